@@ -67,6 +67,27 @@ func (s *stage) usersReady(ctx context.Context) error {
 
 // mayWrite makes a user who may read and write the keys below a prefix.
 func (s *stage) mayWrite(ctx context.Context, user, prefix string) error {
+	return s.makeUser(ctx, user, user, func(k keeper) error {
+		if _, err := k.RoleAdd(ctx, user); err != nil {
+			return err
+		}
+		_, err := k.RoleGrantPermission(ctx, user, prefix, clientv3.GetPrefixRangeEnd(prefix), clientv3.PermissionType(clientv3.PermReadWrite))
+		return err
+	})
+}
+
+// deputise has operators log in as a user who has root's role, as where root's own
+// password is for emergencies.
+func (s *stage) deputise(ctx context.Context) error {
+	if err := s.makeUser(ctx, deputyUser, rootRole, func(keeper) error { return nil }); err != nil {
+		return fmt.Errorf("make a deputy: %w", err)
+	}
+	s.env["ETCDCTL_USER"] = deputyUser
+	return nil
+}
+
+// makeUser makes a user who has a role, once that is there.
+func (s *stage) makeUser(ctx context.Context, user, role string, makeRole func(k keeper) error) error {
 	etcd, err := s.rig.member(ctx, s.intended[0])
 	if err != nil {
 		return err
@@ -79,36 +100,11 @@ func (s *stage) mayWrite(ctx context.Context, user, prefix string) error {
 	if _, err := k.UserAdd(ctx, user, labPassword); err != nil {
 		return err
 	}
-	if _, err := k.RoleAdd(ctx, user); err != nil {
+	if err := makeRole(k); err != nil {
 		return err
 	}
-	if _, err := k.RoleGrantPermission(ctx, user, prefix, clientv3.GetPrefixRangeEnd(prefix), clientv3.PermissionType(clientv3.PermReadWrite)); err != nil {
-		return err
-	}
-	_, err = k.UserGrantRole(ctx, user, user)
+	_, err = k.UserGrantRole(ctx, user, role)
 	return err
-}
-
-// deputise has operators log in as a user who has root's role, as where root's own
-// password is for emergencies.
-func (s *stage) deputise(ctx context.Context) error {
-	etcd, err := s.rig.member(ctx, s.intended[0])
-	if err != nil {
-		return err
-	}
-	defer etcd.Close()
-	k, ok := etcd.(keeper)
-	if !ok {
-		return errors.New("this client cannot make users")
-	}
-	if _, err := k.UserAdd(ctx, deputyUser, labPassword); err != nil {
-		return fmt.Errorf("make a deputy: %w", err)
-	}
-	if _, err := k.UserGrantRole(ctx, deputyUser, rootRole); err != nil {
-		return fmt.Errorf("make a deputy: %w", err)
-	}
-	s.env["ETCDCTL_USER"] = deputyUser
-	return nil
 }
 
 // asksForUsers inspects that every member refuses whoever does not log in, and
