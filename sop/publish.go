@@ -3,6 +3,7 @@ package sop
 import (
 	"fmt"
 	"path"
+	"slices"
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -20,17 +21,22 @@ import (
 // and what it has written is safe.
 
 const (
-	// publishing is how long a learner may take from its start to serving before
-	// it is looked at why it does not.
-	publishing = time.Second
-	// fedAtOnce is how large a database may be for a snapshot of it to be taken in
-	// within that time. A larger one takes its time, and loses little by this.
-	fedAtOnce = 128 << 20
+	// publishing is how long a learner of an empty cluster may take from its start to
+	// serving before it is looked at why it does not, and it has a second more for
+	// each intakeRate bytes. Beside clients that took both of two processors, 1 MB of
+	// small keys was taken in 0.3 s after the start, and 5 MB after 0.6 s.
+	publishing = 300 * time.Millisecond
+	intakeRate = 16 << 20
+	// fedAtOnce is how large a database may be for another start to be sooner than
+	// ReqTimeout. A larger one takes its time, and loses little by this.
+	fedAtOnce = 64 << 20
 )
 
-// snapFiles are what a member writes when it has received a snapshot whole. Of
-// its own accord it does not in its first seconds.
-func snapFiles(h inventory.Host) string { return path.Join(h.DataDir, "member/snap/*.snap") }
+// snapFiles are what a member writes when it has received a snapshot whole; of its
+// own accord it does not in its first seconds. First comes INDEX.snap.db, then
+// TERM-INDEX.snap, and once the log knows of both, the first becomes its backend
+// (server/storage, OpenSnapshotBackend).
+func snapFiles(h inventory.Host) string { return path.Join(h.DataDir, "member/snap/*.snap*") }
 
 // waitsInVain holds when the learner on a host does not serve although its name
 // is published and it was fed by a snapshot: when nothing is wrong with it but
@@ -40,26 +46,30 @@ func waitsInVain(name string) Condition {
 	return func(v View) error {
 		m, ok := v.At(name)
 		leader, led := v.Leader()
+		size := v.LookOf(leader.ID).DBSize
 		switch {
 		case !ok || !m.Learner || !m.Started():
 			return fmt.Errorf("on %s is no learner that has published its name", name)
 		case v.LookOf(m.ID).Answers():
 			return fmt.Errorf("the learner on %s serves", name)
-		case !led || v.LookOf(leader.ID).DBSize > fedAtOnce:
+		case !led || size > fedAtOnce:
 			return fmt.Errorf("the database may be too large for the learner on %s to have it by now", name)
 		}
 		facts, err := v.facts(name)
 		if err != nil {
 			return err
 		}
-		if len(facts.Globs[snapFiles(v.Spec(name))]) == 0 {
+		switch received := facts.Globs[snapFiles(v.Spec(name))]; {
+		case len(received) == 0:
 			return fmt.Errorf("the learner on %s has received no snapshot", name)
+		case slices.ContainsFunc(received, func(file string) bool { return path.Ext(file) == ".db" }):
+			return fmt.Errorf("the learner on %s is taking its snapshot in", name)
 		}
 		up, runs := v.uptime(name)
 		switch active := facts.Units[v.unit()].Active; {
 		case active == "failed":
 			return fmt.Errorf("etcd on %s has failed", name)
-		case active != "deactivating" && (!runs || up < publishing):
+		case active != "deactivating" && (!runs || up < publishing+time.Duration(size)*time.Second/intakeRate):
 			return fmt.Errorf("etcd on %s was started just now", name)
 		}
 		return nil

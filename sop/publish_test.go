@@ -81,6 +81,16 @@ func TestWaitsInVain(t *testing.T) {
 				require.ErrorContains(g.t, waitsInVain(h)(with(young)), "just now")
 				require.NoError(g.t, publishes(h)(with(young)))
 				require.ErrorContains(g.t, waitsInVain(h)(with(func(f *host.Facts, _ *host.Unit) { f.Globs = nil })), "no snapshot")
+				require.ErrorContains(g.t, waitsInVain(h)(with(func(f *host.Facts, _ *host.Unit) {
+					files := snapFiles(v.Spec(h))
+					f.Globs = map[string][]string{files: append(slices.Clone(f.Globs[files]), "/data/etcd/member/snap/0000000000000009.snap.db")}
+				})), "is taking its snapshot in")
+				larger := v
+				larger.Looks = slices.Clone(v.Looks)
+				for i := range larger.Looks {
+					larger.Looks[i].DBSize = 48 << 20
+				}
+				require.ErrorContains(g.t, waitsInVain(h)(larger), "just now")
 				require.NoError(g.t, waitsInVain(h)(with(func(f *host.Facts, u *host.Unit) {
 					young(f, u)
 					u.Active = "deactivating" // while it is started again
