@@ -301,3 +301,14 @@ func TestEnableAuthWithAClientThatIsRoot(t *testing.T) {
 		require.NotContains(t, op.story(), "pg-secret")
 	})
 }
+
+// Patroni would not be told the members any more.
+func TestEnableAuthWhereTheListIsRootsAlone(t *testing.T) {
+	bubble(t, 3, func(g *ground) {
+		g.withClients(3)
+		for _, h := range hosts[:3] {
+			g.w.machines[h].proc.version = "3.6.9"
+		}
+		require.Contains(g.t, g.refusal(g.asRoot(), EnableAuth{}, "auth-version").Found, "etcd 3.6.9")
+	})
+}

@@ -337,6 +337,11 @@ func TestRefusalsInTheMiddle(t *testing.T) {
 			func(*ground) Procedure { return AddMember{Host: hosts[3]} }, "quota-headroom", "add at"},
 		{"a voter dies before the promotion", 3, false, 0, nil, after("wait until it answers", hosts[3], func(g *ground) { m(g, 1).kill() }),
 			func(*ground) Procedure { return AddMember{Host: hosts[3]} }, "voters-answer", "promote at"},
+		{"the newcomer loses etcd's user", 3, false, 0, func(g *ground) { m(g, 3).version = "" }, after("save a snapshot", "", func(g *ground) { delete(m(g, 3).users, "etcd") }),
+			func(*ground) Procedure { return AddMember{Host: hosts[3]} }, "etcd-user", "add at"},
+		{"restored data is lost before its member starts", 3, false, 0, (*ground).loseQuorum, after("write etcd.conf", hosts[2], func(g *ground) {
+			require.NoError(g.t, m(g, 0).do(host.Delete{Path: "/data/etcd"}))
+		}), func(g *ground) Procedure { return g.restore(time.Now()) }, "restored", "systemctl start etcd.service on " + hosts[0]},
 		{"another operator's learner", 4, false, 0, nil, after("save a snapshot", "", func(g *ground) {
 			c := g.etcd()
 			_, err := c.addLearner(c.leader, "https://"+hosts[5]+":2380", time.Now())
