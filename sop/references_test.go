@@ -291,6 +291,35 @@ func TestVIPIsPutBack(t *testing.T) {
 	}
 }
 
+// What is spoiled once vip-manager's file is written keeps it from being restarted: as
+// it runs, it still minds the VIP.
+func TestVIPManagerIsLeftRunning(t *testing.T) {
+	for safeguard, spoil := range map[string]func(g *ground, m *machine){
+		"vip-manager-file": func(_ *ground, m *machine) {
+			m.lay(config.VIPManagerPath, "root", "postgres", 0o600, strings.Replace(m.text(config.VIPManagerPath), vip, "nowhere", 1))
+		},
+		"living-endpoints": func(g *ground, _ *machine) {
+			g.w.machines[hosts[1]].powerOff()
+			g.w.machines[hosts[2]].powerOff()
+		},
+	} {
+		t.Run(safeguard, func(t *testing.T) {
+			bubble(t, 3, func(g *ground) {
+				g.spentList()
+				op := g.operator()
+				op.on = func(r Record) {
+					if r.State == Done && r.Title == "refresh vip-manager.yml" {
+						spoil(g, g.w.machines[r.Host])
+					}
+				}
+				from := len(g.w.sent)
+				g.refused(op, ReloadConfig{}, safeguard)
+				require.Equal(g.t, []string{"write /etc/default/vip-manager.yml on " + pgHosts[1]}, g.acts(from))
+			})
+		})
+	}
+}
+
 // Who bears the VIP comes last, whatever the inventory says of roles, and also
 // where no Patroni tells who leads.
 func TestBearerComesLast(t *testing.T) {

@@ -635,6 +635,7 @@ func (r *Runner) step(ctx context.Context, p Procedure, plan Plan, s Step, rec R
 	scope := ScopeOf(p, Scope{Host: s.Host, Also: s.Also, Subjects: plan.Subjects, Still: leavesMembers(s.Act), Ports: installs(s.Act)})
 	wide := scope
 	wide.Shake, wide.Try, wide.Hash = s.Shake, s.Try, wide.Hash || s.Hash
+	wide.Still = wide.Still && !s.Shake // whom a client has to reach depends on who lives now
 	if changesMembership(s.Act) {
 		wide.AllHosts, wide.Reach, wide.NoClients = true, joins(s.Act), true // its safeguards ask about all members' hosts
 		for _, n := range s.Needs {
