@@ -404,6 +404,23 @@ func vipReadable(name string) Safeguard {
 		}}
 }
 
+// vipManagersRun: no vip-manager of a PostgreSQL cluster has failed. What has ended
+// one at its start may end the next, where there is no old file to put back.
+func vipManagersRun(p postgresView) Safeguard {
+	return Safeguard{Name: "vip-managers-run", Show: "journalctl -u " + config.VIPManagerUnit + " -n 40",
+		Risk: "the next vip-manager may end as well, and leave the VIP up without an owner",
+		Holds: func(v View) error {
+			var all refusals
+			for _, h := range p.hosts {
+				if u := v.hostView(h).Facts.Units[config.VIPManagerUnit]; u.Active == "failed" {
+					all = append(all, &Refusal{Host: h, Found: "vip-manager has failed" + exitOf(u), Needed: "that it starts, before another is restarted",
+						Hint: "mend what it complains of, start it, and run the same command again"})
+				}
+			}
+			return all.or(nil)
+		}}
+}
+
 // vipFindings tells of addresses that are not where they belong, and of files
 // that have another than the inventory.
 func (v View) vipFindings() (all []string) {

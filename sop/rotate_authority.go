@@ -251,7 +251,7 @@ func (p RotateAuthority) vipRestarts(v View, signed ...pemFile) []Step {
 			}
 			steps = append(steps,
 				Step{Title: "restart vip-manager", Host: h, Also: pg.hosts, Act: On{h, host.Systemctl{Verb: host.Restart, Unit: config.VIPManagerUnit}}, Until: read, Shake: true,
-					Needs: []Safeguard{vipVersion(h, cluster), vipReadable(h), clientReaches(a, true), postgresSound(pg)}},
+					Needs: []Safeguard{vipVersion(h, cluster), vipReadable(h), vipManagersRun(pg), clientReaches(a, true), postgresSound(pg)}},
 				Step{Title: "wait for the VIP", Host: h, Also: pg.hosts, Until: All(read, either(ranLong(h, config.VIPManagerUnit), vipSound(h, cluster))), Patience: Settling, Longer: vipPatience},
 			)
 		}
@@ -259,15 +259,18 @@ func (p RotateAuthority) vipRestarts(v View, signed ...pemFile) []Step {
 	return steps
 }
 
-// ranLong holds when a unit was not started lately: what it does now is no doing
-// of ours.
+// ranLong holds when a unit runs, and was not started lately: what it does now is no
+// doing of ours.
 func ranLong(name, unit string) Condition {
 	return func(v View) error {
 		facts, err := v.facts(name)
 		if err != nil {
 			return err
 		}
-		if u := facts.Units[unit]; u.Runs() && facts.Clock.Sub(u.Since) < lately {
+		switch u := facts.Units[unit]; {
+		case u.PID == 0:
+			return fmt.Errorf("%s on %s does not run", unit, name)
+		case facts.Clock.Sub(u.Since) < lately:
 			return fmt.Errorf("%s on %s was started at %s", unit, name, u.Since.Format(time.TimeOnly))
 		}
 		return nil

@@ -130,6 +130,27 @@ func TestAbandonCA(t *testing.T) {
 	})
 }
 
+// A vip-manager that does not survive its restart stops the run, and the next one too:
+// the one that bears the VIP would go the same way, and leave it up without an owner.
+func TestRotateCAWhereVIPManagerEnds(t *testing.T) {
+	bubble(t, 3, func(g *ground) {
+		g.withCerts(3)
+		bearer, replica := g.w.machines[pgHosts[0]], g.w.machines[pgHosts[1]]
+		bearer.vip.dies, replica.vip.dies = clientURLs(1)[0], clientURLs(1)[0]
+		trust := RotateAuthority{Stride: Trust, Stamp: stampNow()}
+		op := g.operator()
+		_, err := op.do(trust)
+		require.ErrorContains(g.t, err, "vip-manager on "+replica.name+" is failed", op.story())
+		require.Equal(g.t, replica.name, g.refusal(g.operator(), trust, "vip-managers-run").Host)
+		require.True(g.t, bearer.vip.on)
+
+		bearer.vip.dies, replica.vip.dies = "", ""
+		replica.startVIP(time.Now())
+		g.must(trust)
+		require.Equal(g.t, []string{bearer.name}, g.bearers())
+	})
+}
+
 func TestRotateCARefusals(t *testing.T) {
 	trusted := func(g *ground) { g.withCerts(3); g.trusting() }
 	signed := func(g *ground) { trusted(g); g.signing() }

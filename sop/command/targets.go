@@ -228,6 +228,7 @@ func Waivable() []string {
 		"unreachable",
 		"versions",
 		"vip-manager-version",
+		"vip-managers-run",
 		"voters-answer",
 		"wanted-version",
 	}
