@@ -37,6 +37,14 @@ func (s *said) String() string {
 	return s.buf.String()
 }
 
+// heeded has the processes that a test starts heed a signal, even under nohup or in the
+// background of a script: what is ignored is passed on to them, what is caught is not.
+func heeded(t *testing.T, s os.Signal) {
+	caught := make(chan os.Signal, 1)
+	signal.Notify(caught, s)
+	t.Cleanup(func() { signal.Stop(caught) })
+}
+
 func TestContext(t *testing.T) {
 	gone := make(chan struct{})
 	for name, c := range map[string]struct {
@@ -89,6 +97,7 @@ func TestAskedTwice(t *testing.T) {
 	}
 	self, err := os.Executable()
 	require.NoError(t, err)
+	heeded(t, syscall.SIGINT)
 	cmd := exec.CommandContext(t.Context(), self, "-test.run=^TestAskedTwice$")
 	cmd.Env = []string{"ETCDRILL_ASKED=1"}
 	out, err := cmd.StdoutPipe()
@@ -139,6 +148,7 @@ func TestOrphaned(t *testing.T) {
 	}
 	self, err := os.Executable()
 	require.NoError(t, err)
+	heeded(t, syscall.SIGHUP)
 	shell := exec.CommandContext(t.Context(), "sh", "-c", `"$0" -test.run='^TestOrphaned$' & wait`, self)
 	shell.Env = []string{"ETCDRILL_ORPHAN=1"}
 	out, err := shell.StdoutPipe()
