@@ -1787,13 +1787,17 @@ func judged(ctx context.Context, verdict scenarios.Verdict, err error) error {
 // most of the time, so more than there are processors.
 const atOnce = "-parallel=4"
 
+// uncached has tests run each time: they draw new seeds. To keep their results, go test
+// would also look at every file that they have opened, which takes it up to two minutes.
+const uncached = "-count=1"
+
 // Test runs the tests that two cores end within ten minutes; check has all of them.
 func Test(ctx context.Context) error {
 	if err := needsGo("test"); err != nil {
 		return err
 	}
 	// The longest first, so that the others run beside it and none is left to the end.
-	if err := tool(ctx, "go", "test", "-short", atOnce, "-timeout=40m", "./scenarios", "./sop", "./sop/host/ssh", "./..."); err != nil {
+	if err := tool(ctx, "go", "test", "-short", atOnce, uncached, "-timeout=40m", "./scenarios", "./sop", "./sop/host/ssh", "./..."); err != nil {
 		return err
 	}
 	fmt.Fprintln(os.Stderr, "NOT TESTED here: machines with systemd, PostgreSQL under Patroni, and etcd of other versions, which take half an hour; go tool mage check has them")
@@ -1909,11 +1913,11 @@ func Check(ctx context.Context) error {
 	// samples what it else sweeps; so these are run as they are, and one after the
 	// other: the sweeps would take the processors away from the members, and labs
 	// the disk from PostgreSQL.
-	if err := tool(ctx, "go", "test", "-race", atOnce, "-timeout=30m", "./sop/...", "./lab/..."); err != nil {
+	if err := tool(ctx, "go", "test", "-race", atOnce, uncached, "-timeout=30m", "./sop/...", "./lab/..."); err != nil {
 		return err
 	}
 	for _, args := range [][]string{{"./sop"}, {"./scenarios"}, {"./scenarios", "-run=^TestStory$", "-stories"}} {
-		if err := tool(ctx, append([]string{"go", "test", atOnce, "-timeout=50m"}, args...)...); err != nil {
+		if err := tool(ctx, append([]string{"go", "test", atOnce, uncached, "-timeout=50m"}, args...)...); err != nil {
 			return err
 		}
 	}
