@@ -851,7 +851,7 @@ func (g *ground) run(ctx context.Context, p sop.Procedure, o options) error {
 		// What was in flight when it stopped may be there by now. Mage leaves
 		// little time after Ctrl-C.
 		last, stop := context.WithTimeout(context.WithoutCancel(ctx), 800*time.Millisecond)
-		if v, err := g.site.Observe(last, sop.ScopeOf(p, sop.Scope{AllHosts: true})); err == nil {
+		if v, err := g.site.Observe(last, sop.ScopeOf(p, sop.Scope{AllHosts: true, Subjects: sop.SubjectsOf(p)})); err == nil {
 			res.View = v
 		}
 		stop()

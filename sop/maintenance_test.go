@@ -439,6 +439,23 @@ func TestRotateCerts(t *testing.T) {
 	})
 }
 
+// A voter that dies between two changes of files is missed before the second.
+func TestRotateCertsMissesAVoter(t *testing.T) {
+	bubble(t, 3, func(g *ground) {
+		g.up()
+		time.Sleep(time.Hour)
+		op := g.operator()
+		op.on = func(r Record) {
+			if r.State == Answered && r.Title == "issue the certificate" {
+				g.w.machines[hosts[(slices.Index(hosts, r.Host)+1)%3]].powerOff()
+			}
+		}
+		from := len(g.w.sent)
+		g.refused(op, RotateCerts{Since: time.Now()}, "voters-answer")
+		require.Empty(g.t, g.acts(from))
+	})
+}
+
 // Certificates that are about to end stop other procedures, and not this one.
 func TestRotateCertsThatEnd(t *testing.T) {
 	bubble(t, 3, func(g *ground) {

@@ -706,6 +706,24 @@ func TestPostponed(t *testing.T) {
 	})
 }
 
+// Who interrupts a run just when etcd puts a change off has interrupted it: nothing failed.
+func TestInterruptedWhilePostponed(t *testing.T) {
+	bubble(t, 3, func(g *ground) {
+		g.up()
+		ctx, interrupt := context.WithCancel(context.Background())
+		defer interrupt()
+		g.w.peril = func(_, what string) fault {
+			if what != "add" {
+				return fault{}
+			}
+			interrupt()
+			return fault{err: rpctypes.ErrUnhealthy}
+		}
+		res, err := g.operator().doCtx(ctx, AddMember{Host: hosts[3]})
+		require.Equal(g.t, 130, ExitStatus(err, res.Changed), "%v", err)
+	})
+}
+
 // A change that etcd rejects is not asked for again.
 func TestRejected(t *testing.T) {
 	bubble(t, 3, func(g *ground) {

@@ -469,6 +469,20 @@ func (r *Runner) firstNeeds(ctx context.Context, p Procedure, plan Plan, v *View
 	return nil
 }
 
+// guardAct is guard right before a change. Looks between changes of files leave the
+// members alone, but no safeguard goes by what they said before the last change.
+func (r *Runner) guardAct(ctx context.Context, p Procedure, plan Plan, needs []Safeguard, v View, name string) (View, error) {
+	if len(needs) > 0 && !v.asked.After(r.acted) {
+		fresh, err := r.Site.Observe(ctx, ScopeOf(p, Scope{Subjects: plan.Subjects}))
+		if err != nil {
+			return v, err
+		}
+		fresh.askedOnce(v)
+		v = fresh
+	}
+	return r.guard(ctx, p, plan, needs, v, name)
+}
+
 // guard looks at safeguards and waits for those that only need time.
 func (r *Runner) guard(ctx context.Context, p Procedure, plan Plan, needs []Safeguard, v View, name string) (View, error) {
 	const rounds = 5 // in case two safeguards take turns
@@ -635,7 +649,6 @@ func (r *Runner) step(ctx context.Context, p Procedure, plan Plan, s Step, rec R
 	scope := ScopeOf(p, Scope{Host: s.Host, Also: s.Also, Subjects: plan.Subjects, Still: leavesMembers(s.Act), Ports: installs(s.Act)})
 	wide := scope
 	wide.Shake, wide.Try, wide.Hash = s.Shake, s.Try, wide.Hash || s.Hash
-	wide.Still = wide.Still && !s.Shake // whom a client has to reach depends on who lives now
 	if changesMembership(s.Act) {
 		wide.AllHosts, wide.Reach, wide.NoClients = true, joins(s.Act), true // its safeguards ask about all members' hosts
 		for _, n := range s.Needs {
@@ -688,7 +701,7 @@ func (r *Runner) step(ctx context.Context, p Procedure, plan Plan, s Step, rec R
 			}
 			return v, r.record(rec.with(Done, "", r.Site.Now().Sub(began)))
 		}
-		if v, err = r.guard(ctx, p, plan, s.Needs, v, s.Host); err != nil {
+		if v, err = r.guardAct(ctx, p, plan, s.Needs, v, s.Host); err != nil {
 			return v, err
 		}
 		if name, costs := v.costsVote(s.Act); costs {
@@ -721,11 +734,11 @@ func (r *Runner) step(ctx context.Context, p Procedure, plan Plan, s Step, rec R
 		}
 		outcome, err := r.act(ctx, s, rec, v)
 		switch {
-		case outcome == Rejected && ctx.Err() != nil: // a snapshot that was cut off
+		case (outcome == Rejected || outcome == Postponed) && ctx.Err() != nil: // a snapshot that was cut off, a change that was put off
 			return v, fmt.Errorf("%s: %w: %w", s.Title, ctx.Err(), err)
 		case outcome == Rejected:
 			return v, fmt.Errorf("%s: %w", s.Title, explained{err})
-		case outcome == Postponed && try < postponements && ctx.Err() == nil:
+		case outcome == Postponed && try < postponements:
 			pause := postponement << try
 			why := fmt.Sprintf("etcd said %q: waiting %v, then looking again", err, pause)
 			if err := r.record(rec.with(Waiting, why, 0)); err != nil {

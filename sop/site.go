@@ -143,12 +143,13 @@ func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
 	}
 	if scope.Still && !last.Taken.IsZero() {
 		v.Looks, v.Members, v.Linear, v.Before, v.Lags = last.Looks, last.Members, last.Linear, last.Before, last.Lags
+		v.asked = last.asked
 		wg.Wait()
 		s.keep(&v)
 		return v, ctx.Err()
 	}
 	endpoints := s.endpoints(v, hosts, last)
-	v.Looks = s.askAll(ctx, endpoints, scope)
+	v.asked, v.Looks = v.Taken, s.askAll(ctx, endpoints, scope)
 	// Members that the inventory does not know.
 	var more []target
 	for _, l := range v.Looks {

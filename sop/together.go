@@ -44,7 +44,7 @@ func (r *Runner) together(ctx context.Context, p Procedure, plan Plan, all []num
 	if len(open) == 0 {
 		return v, nil
 	}
-	v, err := r.guard(ctx, p, plan, needsOf(open), v, scope.Host)
+	v, err := r.guardAct(ctx, p, plan, needsOf(open), v, scope.Host)
 	if err != nil {
 		return v, err
 	}

@@ -40,6 +40,8 @@ type View struct {
 	// Before is the look before this one, a second or more earlier; nil at
 	// first. Two looks tell movement from standstill.
 	Before *View
+
+	asked time.Time // when the members were: before Taken, where only hosts were looked at
 }
 
 // An InventoryFile is the inventory as a file.
