@@ -533,6 +533,9 @@ func dataCompared() Safeguard {
 	return Safeguard{Name: "data-compared", Show: "etcdctl endpoint hashkv --cluster --rev=COMPACTED",
 		Risk: "a voter with wrong data is not found out, and the newcomers may be made from it",
 		Holds: func(v View) error {
+			if v.compared(v.Voters()) == nil { // to find out who was added takes a hash for each second of the day
+				return nil
+			}
 			return v.compared(slices.DeleteFunc(v.Voters(), func(m Member) bool { return v.addedWithin(v.HostOf(m), 24*time.Hour) }))
 		}}
 }

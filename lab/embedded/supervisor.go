@@ -190,6 +190,9 @@ func (s *supervisor) up() (*net.UnixListener, error) {
 	// Files take longer than the network, and need it not.
 	settled := make(chan error, 1)
 	go func() { settled <- s.each(s.settle) }()
+	// From Linux 6.1 on each host can have a table of connections of its own. Else who
+	// lists them walks through that of the whole machine, which goes by its memory.
+	_ = os.WriteFile("/proc/sys/net/ipv4/tcp_child_ehash_entries", []byte("16384"), 0)
 	if err := s.each(func(n *node) error { return n.open(s.ctx) }); err != nil {
 		return nil, err
 	}

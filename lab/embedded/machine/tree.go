@@ -44,6 +44,9 @@ func (t tree) resolve(name string, last bool) (string, error) {
 		}
 		next := path.Join(at, part)
 		info, err := os.Lstat(t.path(next))
+		if err != nil && !slices.Contains(rest, "..") { // there is no link below what is not there
+			return path.Join(next, path.Join(rest...)), nil
+		}
 		if err != nil || info.Mode()&fs.ModeSymlink == 0 || len(rest) == 0 && !last {
 			at = next
 			continue
