@@ -311,6 +311,16 @@ func faults(t *testing.T, l *container.Lab) {
 		require.NoError(t, a.Install(ctx, "3.6.16"))
 		require.Contains(t, script(t, a, "etcd --version"), "etcd Version: 3.6.16")
 	})
+	t.Run("etcd as a package", func(t *testing.T) {
+		require.NoError(t, a.Stock(ctx, image.DefaultEtcd, "3.6.16"))
+		require.Contains(t, script(t, a, "etcd --version"), "etcd Version: "+image.DefaultEtcd)
+		require.Contains(t, script(t, a, "apt-get -y --allow-downgrades install etcd=3.6.16-1 && etcdutl version"), "etcdutl version: 3.6.16")
+
+		require.NoError(t, a.Stock(ctx, image.DefaultEtcd))
+		require.Contains(t, script(t, a, "etcd --version"), "etcd Version: "+image.DefaultEtcd)
+		require.NotContains(t, script(t, a, "apt-cache madison etcd"), "3.6.16")
+		require.ErrorIs(t, a.Stock(ctx, "3.4.0"), image.ErrVersion)
+	})
 }
 
 // Two labs for the same hosts, and the second one makes no image.

@@ -331,6 +331,11 @@ func (l *Lab) Programs(ctx context.Context, version string, log io.Writer) (stri
 // would: what runs goes on with the old one. It is built if it is not in the
 // cache.
 func (m *Machine) Install(ctx context.Context, version string) error {
+	return m.wrong("install etcd "+version, m.bring(ctx, version, "/usr/bin"))
+}
+
+// bring copies the programs of a version of etcd into a directory of the machine.
+func (m *Machine) bring(ctx context.Context, version, dir string) error {
 	bin, err := m.lab.Programs(ctx, version, nil)
 	if err != nil {
 		return err
@@ -339,11 +344,11 @@ func (m *Machine) Install(ctx context.Context, version string) error {
 	for _, name := range []string{"etcd", "etcdctl", "etcdutl"} {
 		b, err := os.ReadFile(filepath.Join(bin, name))
 		if err != nil {
-			return fmt.Errorf("install etcd %s: %w", version, err)
+			return err
 		}
 		entries = append(entries, entry{name, 0o755, b})
 	}
-	return m.wrong("install etcd "+version, m.lab.engine.put(ctx, m.info.Container, "/usr/bin", entries...))
+	return m.lab.engine.put(ctx, m.info.Container, dir, entries...)
 }
 
 // entry is a file to be copied in.
