@@ -38,7 +38,7 @@ func all() []Fault {
 		Degrade(Client, Voters, netswitch.Rule{Delay: time.Millisecond, Loss: 0.5}), Ring(), Bridge(),
 		Truncate(Follower, WAL), Flip(Follower, Backend), TakeImage(Subject), RestoreImage(Subject), Stale(Subject, Leader),
 		Revive(Subject), Foreign(Subject), Edit(Subject, "/etc/etcd/etcd.conf", "a", "b"),
-		DiskFull(Subject), SlowSync(Leader, time.Second), PowerLoss(Voters), Compact(), Corrupt(Follower), Waste(1), Lead(Follower), FillQuota(), EmptyQuota(), Write(3), Rest(time.Second), RestartClients(), LoseData(Follower), Leave(Follower), Unwritten(Follower), AwaitAlarm(), SmallQuota(Subject, 1),
+		DiskFull(Subject), SlowSync(Leader, time.Second), PowerLoss(Voters), Compact(), Corrupt(Follower), Waste(1), Lead(Follower), Unseat(), FillQuota(), EmptyQuota(), Write(3), Rest(time.Second), RestartClients(), LoseData(Follower), Leave(Follower), Unwritten(Follower), AwaitAlarm(), SmallQuota(Subject, 1),
 		Expired(Follower), WrongCA(Follower), ClockOff(Follower, time.Second), EnableAuth(),
 		MovePeer(Follower), ChangePassword(), Demote("deputy"),
 		TearJournal(), BlockJournal(), ForgetJournal(), RememberOther("etcd"), LoseCA(), EditInventory("a", "b"),

@@ -98,6 +98,7 @@ func (f foreign) Source() string { return fmt.Sprintf("fault.Foreign(%s)", f.who
 func (e edit) Source() string {
 	return fmt.Sprintf("fault.Edit(%s, %q, %q, %q)", e.who.source(), e.path, e.old, e.new)
 }
+func (unseat) Source() string       { return "fault.Unseat()" }
 func (l lead) Source() string       { return fmt.Sprintf("fault.Lead(%s)", l.who.source()) }
 func (compaction) Source() string   { return "fault.Compact()" }
 func (w waste) Source() string      { return fmt.Sprintf("fault.Waste(%d)", w.mebibytes) }

@@ -1,0 +1,164 @@
+package fault
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// Lead gives a role's host the leadership, so that it is known who has it. It
+// harms nobody.
+func Lead(who Role) Fault { return lead{who} }
+
+type lead struct{ who Role }
+
+func (l lead) String() string      { return fmt.Sprintf("%s leads", l.who) }
+func (l lead) Kind() string        { return "leadership" }
+func (l lead) Band() Band          { return Harmless }
+func (l lead) Roles() []Role       { return []Role{l.who} }
+func (l lead) Probe(*Ground) error { return l.who.Check() }
+
+func (l lead) Plan(ctx context.Context, g *Ground) (Harm, error) {
+	hosts, err := g.Cast.Hosts(ctx, g, l.who)
+	if err != nil {
+		return Harm{}, err
+	}
+	return handOver(g, hosts[0], func(ctx context.Context) (string, error) {
+		leader, err := g.Cast.Hosts(ctx, g, Leader)
+		if err != nil {
+			return "", err
+		}
+		return leader[0], nil
+	}), nil
+}
+
+// Unseat gives the leadership to another voter, whom the seed draws. It goes by the
+// member list and not by roles: in the middle of a migration there are voters that
+// nobody has cast yet. It harms nobody.
+func Unseat() Fault { return unseat{} }
+
+type unseat struct{}
+
+func (unseat) String() string      { return "another voter leads" }
+func (unseat) Kind() string        { return "leadership" }
+func (unseat) Band() Band          { return Harmless }
+func (unseat) Roles() []Role       { return []Role{Leader} }
+func (unseat) Probe(*Ground) error { return nil }
+
+func (unseat) Plan(ctx context.Context, g *Ground) (Harm, error) {
+	known, err := g.Cast.Hosts(ctx, g, Everyone)
+	if err != nil {
+		return Harm{}, err
+	}
+	leader, followers, err := seated(ctx, g, known)
+	if err != nil {
+		return Harm{}, err
+	}
+	if len(followers) == 0 {
+		return Harm{}, fmt.Errorf("%w: there is no voter beside %s", ErrNoRole, leader)
+	}
+	heir := followers[g.Random.IntN(len(followers))]
+	return handOver(g, heir, func(ctx context.Context) (string, error) {
+		leader, _, err := seated(ctx, g, []string{heir})
+		return leader, err
+	}), nil
+}
+
+// seated asks hosts until one tells who leads, and who else votes.
+func seated(ctx context.Context, g *Ground, hosts []string) (leader string, followers []string, err error) {
+	ctx, stop := context.WithTimeout(ctx, patience)
+	defer stop()
+	for {
+		for _, h := range hosts {
+			if leader, followers, err = seatedAt(ctx, g, h); leader != "" {
+				return leader, followers, nil
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return "", nil, errors.Join(fmt.Errorf("%w: none of %v knows of a leader", ErrNoRole, hosts), err)
+		case <-time.After(50 * time.Millisecond):
+		}
+	}
+}
+
+// seatedAt asks the member on one host, whose list a quorum has to confirm.
+func seatedAt(ctx context.Context, g *Ground, name string) (leader string, followers []string, err error) {
+	ctx, stop := context.WithTimeout(ctx, time.Second)
+	defer stop()
+	c, err := g.Cast.Etcd(ctx, name)
+	if err != nil {
+		return "", nil, err
+	}
+	defer c.Close()
+	st, err := c.Status(ctx, clientURL(name))
+	if err != nil {
+		return "", nil, err
+	}
+	list, err := c.MemberList(ctx)
+	if err != nil {
+		return "", nil, err
+	}
+	for _, m := range list.Members {
+		switch h, ok := hostOf(m.PeerURLs[0]); {
+		case !ok || m.IsLearner:
+		case m.ID == st.Leader:
+			leader = h
+		default:
+			followers = append(followers, h)
+		}
+	}
+	slices.Sort(followers)
+	return leader, followers, nil
+}
+
+// handOver asks whoever leads to give way, until the heir does.
+func handOver(g *Ground, heir string, leads func(context.Context) (string, error)) Harm {
+	return Harm{Hosts: []string{heir}, Passing: true, Do: func(ctx context.Context) error {
+		ctx, stop := context.WithTimeout(ctx, 30*time.Second)
+		defer stop()
+		for {
+			leader, err := leads(ctx)
+			if err != nil || leader == heir {
+				return err
+			}
+			if err := moveLeader(ctx, g, leader, heir); err != nil && ctx.Err() != nil {
+				return err
+			}
+			select {
+			case <-ctx.Done():
+				return ctx.Err()
+			case <-time.After(100 * time.Millisecond): // it is looked at again
+			}
+		}
+	}}
+}
+
+func moveLeader(ctx context.Context, g *Ground, from, to string) error {
+	heir, err := g.Cast.Etcd(ctx, to)
+	if err != nil {
+		return err
+	}
+	defer heir.Close()
+	st, err := heir.Status(ctx, clientURL(to))
+	if err != nil {
+		return err
+	}
+	c, err := g.Cast.Etcd(ctx, from)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	mover, ok := c.(interface {
+		MoveLeader(ctx context.Context, to uint64) (*clientv3.MoveLeaderResponse, error)
+	})
+	if !ok {
+		return errors.New("this client cannot move the leadership")
+	}
+	_, err = mover.MoveLeader(ctx, st.Header.MemberId)
+	return err
+}
