@@ -73,6 +73,8 @@ type Gate struct {
 	n    int
 	last Moment // of the step under way
 	lose atomic.Bool
+	// putOff says that etcd has put off the change under way.
+	putOff atomic.Bool
 }
 
 // EnterGate connects to the gate behind a unix socket.
@@ -105,9 +107,14 @@ func (g *Gate) wait(m Moment) {
 	g.last = m
 }
 
-// Point is for sop.Runner's Point.
+// Point is for sop.Runner's Point. A change that etcd has put off counts neither as sent
+// nor as answered: who strikes "once answered" means the try that comes to something.
 func (g *Gate) Point(p sop.Point) {
-	if g != nil {
+	switch {
+	case g == nil:
+	case p.State == sop.Sent && g.putOff.Load():
+	case p.State == sop.Answered && g.putOff.Swap(false):
+	default:
 		g.wait(Moment{Step: p.Step, Title: p.Title, Host: p.Host, State: p.State})
 	}
 }
@@ -133,7 +140,9 @@ func (g *Gate) Unary(ctx context.Context, method string, req, reply any, cc *grp
 	if g == nil || !changesMembers(method) {
 		return err
 	}
-	if o := sop.Judge(rpctypes.Error(err)); o == sop.Rejected || o == sop.Postponed {
+	o := sop.Judge(rpctypes.Error(err))
+	g.putOff.Store(o == sop.Postponed)
+	if o == sop.Rejected || o == sop.Postponed {
 		return err
 	}
 	g.mu.Lock()

@@ -105,12 +105,6 @@ func Play(ctx context.Context, sc Scenario, spec PlaySpec) Result {
 	if err := sc.Check(); err != nil {
 		return end(Infra, "%v", err)
 	}
-	if sc.Start.Etcd != "" && spec.Stand != nil {
-		return end(Skipped, "skipped: machines have the etcd of their image, and it begins with %s", sc.Start.Etcd)
-	}
-	if sc.Start.Stale > 0 && spec.Stand != nil {
-		return end(Skipped, "skipped: all clients of these machines have one address, and stale ones are told by theirs")
-	}
 	versions, err := Etcds(ctx, spec.Cache, io.Discard, sc.versions()...)
 	if err != nil {
 		return end(Infra, "%v", err)
@@ -125,9 +119,9 @@ func Play(ctx context.Context, sc Scenario, spec PlaySpec) Result {
 	p := &player{sc: sc, seed: seed}
 	sum, err := perform(ctx, show{
 		name: "scenario " + sc.Name, seed: seed, out: spec.Out, report: io.Discard, quiet: quietBeforeScenario,
-		rig: RigSpec{Root: spec.Root, Executable: spec.Executable, Inventory: inventory, Spares: spares, Seed: seed,
+		rig: RigSpec{Root: spec.Root, Executable: spec.Executable, Inventory: inventory, Spares: spares, Seed: seed, Crowded: true,
 			Disks: sc.Start.Disks && baddisk.Possible() == nil, Points: sc.Start.Points, Stand: spec.Stand, Version: sc.Start.Etcd, Versions: versions},
-		unknown: spec.unknown(),
+		unknown: spec.unknown(sc),
 		rows:    p.rows, ended: p.ended,
 	})
 	r.Summary, r.Dir, r.Verdict, r.Reasons = sum, sum.Dir, sum.Verdict, sum.Reasons
@@ -144,12 +138,13 @@ func Play(ctx context.Context, sc Scenario, spec PlaySpec) Result {
 	return r
 }
 
-// unknown is what no scenario can tell there.
-func (spec PlaySpec) unknown() []string {
+// unknown is what a scenario cannot tell there.
+func (spec PlaySpec) unknown(sc Scenario) []string {
+	named := strings.Join(sc.versions(), ", ")
 	if spec.Stand != nil {
-		return []string{"what Patroni and vip-manager do: there are none on these machines", "another etcd than " + image.DefaultEtcd}
+		return []string{"what Patroni and vip-manager do: there are none on these machines", "another etcd than " + cmp.Or(named, image.DefaultEtcd)}
 	}
-	return []string{"what Patroni and vip-manager do: there are none in the embedded lab", "another etcd than " + machine.EmbeddedVersion()}
+	return []string{"what Patroni and vip-manager do: there are none in the embedded lab", "another etcd than " + cmp.Or(named, machine.EmbeddedVersion())}
 }
 
 // A player plays one scenario.
@@ -213,7 +208,7 @@ func (p *player) rows(ctx context.Context, s *stage) ([]row, error) {
 	s.hurt = p.striker.faults
 	p.striker.ground.Disks = sc.Start.Disks && (s.rig.Lab == nil || baddisk.Possible() == nil)
 	p.striker.ground.Points = sc.Start.Points && s.rig.Lab != nil
-	p.striker.watches, p.striker.byLot = watches(plainVerb(sc.Procedure)), sc.Free
+	p.striker.watches, p.striker.byLot, p.striker.swept = watches(plainVerb(sc.Procedure)), sc.Free, sc.like != nil
 	if err := p.striker.probe(); err != nil {
 		if errors.Is(err, errors.ErrUnsupported) {
 			p.skipped = true
@@ -243,7 +238,7 @@ func (p *player) rows(ctx context.Context, s *stage) ([]row, error) {
 	}
 	var typedArgs []string
 	main := row{
-		command: sc.Procedure, main: true, loaded: loaded, available: true, audited: audited, untouched: sc.Ending.Untouched, statuses: sc.Ending.Statuses, dies: sc.Ending.Killed, mayDie: sc.Ending.MayDie, says: sc.Ending.Says,
+		command: sc.Procedure, main: true, loaded: loaded, available: true, audited: audited, untouched: sc.Ending.Untouched, statuses: sc.Ending.Statuses, dies: sc.Ending.Killed, mayDie: sc.Ending.MayDie, says: s.rig.ground.Here(sc.Ending.Says),
 		moments: p.striker.moment,
 		begin: func(ctx context.Context, args []string) error {
 			typedArgs = args

@@ -48,6 +48,9 @@ type RigSpec struct {
 	Mounts     []string // directories of every host that cannot be renamed
 	Disks      bool     // data directories are on disks that can be hurt; see embedded.Spec
 	Points     bool     // members listen for who arms one of their gofail points
+	// Crowded says that other labs share the processors. Its members are as on hosts
+	// with one each then, and spend no time on waking threads that have none to run on.
+	Crowded bool
 	// Version is the etcd that hosts have, empty for the one that is linked in;
 	// Versions are real ones that they can get as a package.
 	Version  string
@@ -71,6 +74,9 @@ func Build(ctx context.Context, spec RigSpec) (*Rig, error) {
 	var environment []string
 	if spec.Points {
 		environment = []string{fault.PointsEnvironment}
+	}
+	if spec.Crowded {
+		environment = append(environment, "GOMAXPROCS=1")
 	}
 	lab, err := embedded.Up(ctx, embedded.Spec{
 		Root: spec.Root, Hosts: hosts, Inventory: spec.Inventory, Seed: spec.Seed,

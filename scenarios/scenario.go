@@ -262,6 +262,8 @@ func (e Ending) String() string {
 	switch {
 	case e.Killed:
 		s = "is killed"
+	case e.MayDie && len(e.Statuses) == 0:
+		s = "is killed or completes"
 	case e.Untouched:
 		s = "is refused, nothing touched"
 	case len(e.Statuses) == 0:

@@ -223,7 +223,7 @@ func TestRowsForMachines(t *testing.T) {
 		count[s.Tier]++
 	}
 	require.Equal(t, 2, count[Smoke], "each that is named is a row")
-	require.Equal(t, 9, count[PR], "each that is named is a row")
+	require.Equal(t, 14, count[PR], "each that is named is a row")
 	require.Greater(t, count[Nightly], 80)
 	_, err = Pick(rows, "soak")
 	require.ErrorIs(t, err, ErrScenario)
@@ -446,6 +446,25 @@ func TestSourceLeavesNothingOut(t *testing.T) {
 }
 
 // --- the kill sweep ---
+
+// A kill point that does not come is never a pass. It is skipped where a sweep has it
+// from a run that took a step which this one had no need of.
+func TestPointThatDoesNotCome(t *testing.T) {
+	for _, c := range []struct {
+		swept bool
+		came  Moment
+		want  Verdict
+	}{
+		{true, Moment{Title: "stop etcd", State: sop.Skipped}, Skipped},
+		{true, Moment{Title: "stop etcd", State: sop.Done}, Unknown},
+		{true, Moment{Title: "start etcd", State: sop.Skipped}, Unknown},
+		{false, Moment{Title: "stop etcd", State: sop.Skipped}, Unknown},
+	} {
+		k := striker{verdict: Pass, swept: c.swept, visited: []Moment{c.came}, strikes: []*pending{{Strike: at(before("stop etcd"), fault.KillOperator())}}}
+		v, why := k.account()
+		require.Equal(t, c.want, v, "%+v: %s", c, why)
+	}
+}
 
 func TestPointsOfASweep(t *testing.T) {
 	row := Scenario{Name: "sweep-add", Procedure: addSpare, Sweep: &Sweep{}}
@@ -771,6 +790,8 @@ func TestGate(t *testing.T) {
 	require.NoError(t, call("/etcdserverpb.KV/Range"))
 	for _, answer = range []error{rpctypes.ErrGRPCUnhealthy, rpctypes.ErrGRPCTooManyLearners} { // nothing is applied
 		require.Equal(t, answer, call("/etcdserverpb.Cluster/MemberAdd"))
+		g.Point(sop.Point{Step: 1, Title: "add as learner", State: sop.Sent})
+		g.Point(sop.Point{Step: 1, Title: "add as learner", State: sop.Answered})
 	}
 	answer = rpctypes.ErrGRPCTimeout
 	require.Equal(t, answer, call("/etcdserverpb.Cluster/MemberAdd"), "there is no reply to lose")
@@ -785,7 +806,9 @@ func TestGate(t *testing.T) {
 	require.NoError(t, <-attended)
 	house.close()
 	require.Equal(t, []string{
-		"began: add as learner", "recorded: add as learner", "applied: add as learner", "applied: add as learner", "unheard: add as learner",
+		"began: add as learner", "recorded: add as learner",
+		"sent: add as learner", "answered: add as learner", // of the refusal, and not of what was put off
+		"applied: add as learner", "applied: add as learner", "unheard: add as learner",
 		"applied: add as learner", "applied: add as learner", "done: add as learner",
 	}, met)
 

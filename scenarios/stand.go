@@ -1,11 +1,13 @@
 package scenarios
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"net"
 	"os"
 	"os/exec"
@@ -20,6 +22,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/etcdrill/etcdrill/lab/container"
+	"github.com/etcdrill/etcdrill/lab/container/image"
 	"github.com/etcdrill/etcdrill/lab/embedded/baddisk"
 	"github.com/etcdrill/etcdrill/lab/embedded/netswitch"
 	"github.com/etcdrill/etcdrill/lab/fault"
@@ -41,18 +44,22 @@ type MachineSpec struct {
 type Stand struct {
 	lab  *container.Lab
 	path string
+	// stocked are the hosts that may have another etcd than that of their image.
+	stocked map[string]bool
 }
 
 // forMachines are the rows for a lab of machines: not those of the kill sweep,
 // which are hundreds of plays, nor the walk, most of whose strikes machines
-// cannot suffer. Smoke and pr are a few that try the kinds of faults that they can;
-// the others are played each night.
+// cannot suffer. Smoke and pr are a few that try the kinds of faults that they can,
+// and the procedures that do most on hosts; the others are played each night.
 func forMachines(all []Scenario) []Scenario {
 	few := map[string]Tier{
 		"add": Smoke, "destroy-safeguarded": Smoke,
 		"remove-leader": PR, "restart-leader-killed-between": PR, "leader-paused-at-promote": PR, "power-lost-once-promoted": PR,
 		"leader-isolated-at-promote": PR, "disk-full-on-newcomer": PR, "certificate-expired": PR,
 		"add-killed-once-announced": PR, "second-operator-removes": PR,
+		"migrate-killed-then-to-others": PR, "replace-dead": PR, "upgrade-killed-once-put": PR,
+		"restore-killed-while-restoring": PR, "survivor-that-runs": PR,
 	}
 	var rows []Scenario
 	for _, s := range all {
@@ -97,19 +104,19 @@ func raise(ctx context.Context, spec MachineSpec, rows []Scenario, progress io.W
 	if lab.Info().Gate != "" {
 		return nil, errors.Join(fmt.Errorf("%w: the machines are reached by a gate, and clients of etcd have no way through it", ErrLab), lab.Down(ctx))
 	}
-	return &Stand{lab: lab, path: spec.Path}, nil
+	return &Stand{lab: lab, path: spec.Path, stocked: map[string]bool{}}, nil
 }
 
 // clear puts a machine back to where it never had etcd, whatever was done to it.
 const clear = `systemctl kill --signal=KILL --kill-whom=all etcd 2>/dev/null
 systemctl unmask etcd 2>/dev/null
 systemctl disable --now etcd 2>/dev/null
-rm -rf /etc/etcd /etc/systemd/system/etcd.service /etc/systemd/system/etcd.service.d /etc/profile.d/etcdctl.sh /run/etcdrill.lock /etc/pki/infra.* /etc/pki/ca.crt
+rm -rf /etc/etcd /etc/systemd/system/etcd.service /etc/systemd/system/etcd.service.d /etc/profile.d/etcdctl.sh /run/etcdrill.lock /etc/pki/infra.* /etc/pki/ca.crt /usr/bin/etcd-*
 find /data -mindepth 1 -delete
 systemctl daemon-reload && systemctl reset-failed`
 
 // build puts the machines back to how they were, and gives the lab the inventory
-// of a scenario.
+// of a scenario, and its versions of etcd as packages.
 func (st *Stand) build(ctx context.Context, spec RigSpec) (*Rig, error) {
 	hosts, err := labHosts(spec)
 	if err != nil {
@@ -117,13 +124,21 @@ func (st *Stand) build(ctx context.Context, spec RigSpec) (*Rig, error) {
 	}
 	info := st.lab.Info()
 	g := &machineGround{Stand: st, began: time.Now(), links: map[netswitch.Link]netswitch.Rule{}, hits: map[netswitch.Link]int64{}, refused: map[string]int64{}}
+	offered := append(slices.Sorted(maps.Keys(spec.Versions)), image.DefaultEtcd)
 	var clearing sync.WaitGroup
 	errs := make([]error, len(info.Machines))
 	for i, m := range st.lab.Machines() {
-		if slices.Contains(hosts, m.Info().For) {
+		plays := slices.Contains(hosts, m.Info().For)
+		if plays {
 			g.hosts = append(g.hosts, m.Host())
+			st.stocked[m.Host()] = st.stocked[m.Host()] || spec.Version != ""
 		}
-		clearing.Go(func() { errs[i] = st.clear(ctx, m) })
+		restock := plays && st.stocked[m.Host()]
+		clearing.Go(func() {
+			if errs[i] = st.clear(ctx, m); errs[i] == nil && restock {
+				errs[i] = m.Stock(ctx, cmp.Or(spec.Version, image.DefaultEtcd), offered...)
+			}
+		})
 	}
 	clearing.Wait()
 	if err := errors.Join(errs...); err != nil {
@@ -213,8 +228,14 @@ func (l lost) Fetch(context.Context, string, io.Writer) error {
 	return fmt.Errorf("%w: %w", host.ErrUnreachable, l.err)
 }
 
-func (g *machineGround) Connect(string) func(ctx context.Context, address string) (net.Conn, error) {
+// Connect implements ground. From a machine it goes through SSH, so that members
+// see that machine's address.
+func (g *machineGround) Connect(at string) func(ctx context.Context, address string) (net.Conn, error) {
+	name := g.Here(at)
 	return func(ctx context.Context, address string) (net.Conn, error) {
+		if slices.Contains(g.hosts, name) {
+			return g.hands.Through(ctx, []inventory.Host{g.inventory.Host(name)})(ctx, address)
+		}
 		var d net.Dialer
 		return d.DialContext(ctx, "tcp", address)
 	}

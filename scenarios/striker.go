@@ -26,6 +26,7 @@ type striker struct {
 	stage   *stage
 	subject string
 	byLot   bool // a strike may never come to pass, never bite, or find nobody
+	swept   bool // its moments are those that another run came by
 
 	newest uint64 // raft term at the last finished step, where a strike had passed by then
 
@@ -233,6 +234,8 @@ func (k *striker) account() (Verdict, string) {
 	for _, p := range k.strikes {
 		switch {
 		case k.byLot, p.Perhaps && !p.struck:
+		case !p.struck && k.swept && k.needless(p.At.Step):
+			return Skipped, fmt.Sprintf("there was no moment %s: this run had no need of that step", p.At)
 		case !p.struck:
 			return Unknown, fmt.Sprintf("%s never struck: there was no moment %s; there were %s", p.Fault, p.At, k.moments())
 		case p.bit != nil:
@@ -240,6 +243,11 @@ func (k *striker) account() (Verdict, string) {
 		}
 	}
 	return Pass, ""
+}
+
+// needless reports whether the operator found a step of this title done already.
+func (k *striker) needless(step string) bool {
+	return slices.ContainsFunc(k.visited, func(m Moment) bool { return m.State == sop.Skipped && after(step).is(m) })
 }
 
 // broken is what the strikes and watches themselves brought to light.

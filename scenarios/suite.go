@@ -151,7 +151,7 @@ func (s Scenario) twin(t Scenario) bool {
 // sample where it names the sweep itself. Missing are names that it did not come by.
 func (spec SuiteSpec) pointsOf(sweep Scenario, base Result) (points []Scenario, missing []string) {
 	whole := sweep
-	whole.Sweep = &Sweep{Elsewhere: sweep.Sweep.Elsewhere}
+	whole.Sweep = &Sweep{Elsewhere: sweep.Sweep.Elsewhere, Unseat: sweep.Sweep.Unseat}
 	if len(whole.points(base, spec.Seed)) == 0 {
 		return nil, []string{"at which to kill its operator"}
 	}

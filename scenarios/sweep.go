@@ -16,11 +16,17 @@ import (
 // played once as it is, then once for each point, on a lab of its own, with the
 // operator killed there and the same command typed again. What is left has to
 // be what the undisturbed operator left.
+//
+// Some steps are called for by a race, in one run and not in the next: a member that
+// was removed may end before it is stopped. A point that does not come for that reason
+// is skipped, aloud.
 type Sweep struct {
 	Points int // how many are tried, by the seed; 0 is all
 	// Elsewhere has the command typed again on another admin host, which has
 	// no journal.
 	Elsewhere bool
+	// Unseat has another voter lead by the time that it is typed again.
+	Unseat bool
 }
 
 // killed are the states of a step at which an operator is killed.
@@ -72,7 +78,7 @@ func sweep() []Scenario {
 			s.Name, s.Tier, s.Sweep = "sample-"+name, PR, &Sweep{Points: 1}
 			all = append(all, s)
 		}
-		s.Name, s.Tier, s.Sweep = "sweep-"+name, Nightly, &Sweep{}
+		s.Name, s.Tier, s.Sweep = "sweep-"+name, Nightly, &Sweep{Unseat: name == "migrate"}
 		all = append(all, s)
 		if name == "add" || name == "remove-leader" || name == "migrate" {
 			s.Name, s.Sweep = "sweep-"+name+"-elsewhere", &Sweep{Elsewhere: true}
@@ -104,9 +110,12 @@ func (s Scenario) points(base Result, seed int64) []Scenario {
 		k.Sweep, k.like = nil, base.Remains
 		k.Name = fmt.Sprintf("%s.%s.%s.%d", s.Name, slug(a.Step), a.State, a.Nth)
 		k.Strikes = append(slices.Clone(s.Strikes), Strike{At: a, Fault: fault.KillOperator()})
-		k.Ending = resumes()
+		if s.Sweep.Unseat {
+			k.Strikes = append(k.Strikes, at(afterwards(), fault.Unseat()))
+		}
+		k.Ending = Ending{MayDie: true}.then(sameAgain) // where he does not, the striker tells why
 		if s.Sweep.Elsewhere {
-			k.Ending = resumes().then(elsewhere + sameAgain)
+			k.Ending = k.Ending.then(elsewhere + sameAgain)
 		}
 		all = append(all, k)
 	}
