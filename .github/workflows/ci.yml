@@ -28,13 +28,13 @@ jobs:
       - name: Check, as root
         if: matrix.user == 'root'
         # The clone belongs to another user, from whom git tells root nothing.
-        run: sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false .ci/run
+        run: sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false .ci/run check
       - name: Let ordinary users make namespaces
         if: matrix.user == 'plain'
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - name: Check, as an ordinary user
         if: matrix.user == 'plain'
-        run: .ci/run
+        run: .ci/run check
       - name: Let the evidence be read
         if: failure() && matrix.user == 'root'
         run: sudo chmod -R a+rX .etcdrill || true
@@ -52,15 +52,16 @@ jobs:
       fail-fast: false
       matrix:
         lab: [embedded, container]
+        pick: [pr, migration, upgrade, recovery]
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26.x"
       - name: Play
-        run: sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false go tool mage scenario:run pr -lab=${{ matrix.lab }} -junit=scenarios.xml
+        run: sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false go tool mage scenario:run ${{ matrix.pick }} -lab=${{ matrix.lab }} -junit=scenarios.xml
       - name: Let the evidence be read
         if: always()
         run: sudo chmod -R a+rX .etcdrill scenarios.xml || true
@@ -68,7 +69,7 @@ jobs:
         if: always()
         uses: actions/upload-artifact@v4
         with:
-          name: scenarios-${{ matrix.lab }}
+          name: scenarios-${{ matrix.lab }}-${{ matrix.pick }}
           path: |
             scenarios.xml
             .etcdrill/runs/
