@@ -123,7 +123,7 @@ func (st *Stand) build(ctx context.Context, spec RigSpec) (*Rig, error) {
 		return nil, err
 	}
 	info := st.lab.Info()
-	g := &machineGround{Stand: st, began: time.Now(), links: map[netswitch.Link]netswitch.Rule{}, hits: map[netswitch.Link]int64{}, refused: map[string]int64{}}
+	g := &machineGround{Stand: st, began: time.Now(), links: map[netswitch.Link]netswitch.Rule{}, hits: map[netswitch.Link]int64{}, refused: map[string]int64{}, off: map[string]bool{}}
 	offered := append(slices.Sorted(maps.Keys(spec.Versions)), image.DefaultEtcd)
 	var clearing sync.WaitGroup
 	errs := make([]error, len(info.Machines))
@@ -194,6 +194,7 @@ type machineGround struct {
 	links   map[netswitch.Link]netswitch.Rule
 	hits    map[netswitch.Link]int64 // of filters that others have taken the place of
 	refused map[string]int64         // writes, by disks that are full
+	off     map[string]bool          // hosts without power
 }
 
 func (g *machineGround) Kind() string            { return "container" }
@@ -348,6 +349,9 @@ const places = "/etc/etcd /etc/systemd/system /etc/profile.d /etc/passwd /etc/gr
 
 // Fingerprint leaves out what members and the fault on the disk write.
 func (g *machineGround) Fingerprint(ctx context.Context, name string) (map[string]string, error) {
+	if g.isOff(name) {
+		return map[string]string{"/": "switched off"}, nil
+	}
 	const look = `find $1 -xdev ! -path '*/member/*' ! -name .etcdrill-filler \( -type f -printf '%p\t%m %u:%g %s ' -exec sha256sum {} \; -o -printf '%p\t%m %u:%g %y %l\n' \) 2>/dev/null; true`
 	out, err := g.sh(ctx, name, look, places)
 	if err != nil {
@@ -365,6 +369,9 @@ func (g *machineGround) Fingerprint(ctx context.Context, name string) (map[strin
 }
 
 func (g *machineGround) Newest(ctx context.Context, name string) (path string, written time.Time, err error) {
+	if g.isOff(name) {
+		return "", time.Time{}, nil
+	}
 	out, err := g.sh(ctx, name, `find $1 -xdev -type f -printf '%T@ %p\n' 2>/dev/null | sort -n | tail -n 1`, places)
 	if err != nil || out == "" {
 		return "", time.Time{}, err
@@ -408,7 +415,21 @@ func (g *machineGround) Power(ctx context.Context, name string, on bool) error {
 	if m.Info().Disk > 0 && !on {
 		return fmt.Errorf("switch %s off: its disk is in memory, and would be empty afterwards: %w", name, errors.ErrUnsupported)
 	}
-	return m.Power(ctx, on)
+	if err := m.Power(ctx, on); err != nil {
+		return err
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.off[name] = !on
+	return nil
+}
+
+// isOff reports whether a host has no power: nobody reads its files then, and nobody
+// writes them.
+func (g *machineGround) isOff(name string) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.off[name]
 }
 
 // BearsLink implements fault.Choosy: packet filters cut, and do nothing else.

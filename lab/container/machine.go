@@ -53,12 +53,16 @@ func (m *Machine) Run(ctx context.Context, argv ...string) (string, error) {
 }
 
 // AwaitUp waits until the machine has booted and sshd listens. A unit that
-// failed is told, and is no error: who hurts machines may expect it.
+// failed is told, and is no error: who hurts machines may expect it. Nor is etcd
+// waited for longer than some seconds: without a quorum it is starting until systemd
+// gives it up.
 func (m *Machine) AwaitUp(ctx context.Context) error {
 	// systemd has its socket some time after it has begun; --wait waits for the
 	// rest of the boot. Its status says how the system is, which is no matter.
 	const wait = `until [ -S /run/systemd/private ]; do sleep 0.05; done
-systemctl is-system-running --wait >/dev/null
+while timeout 5 systemctl is-system-running --wait >/dev/null; [ $? = 124 ]; do
+	[ "$(systemctl list-jobs --no-legend | awk '$4 == "running" { print $2 }')" != etcd.service ] || break
+done
 until ss -Hltn 'sport = :22' | grep -q .; do sleep 0.05; done`
 	_, err := m.run(ctx, []string{"/bin/sh", "-c", wait})
 	if err == nil {
