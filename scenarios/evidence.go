@@ -218,6 +218,9 @@ func effectOf(act string) (check.Effect, string) {
 		if strings.HasPrefix(act, "let the cluster go down to ") || act == "cancel the downgrade" {
 			return check.TurnsVersion, ""
 		}
+		if strings.HasPrefix(act, "move the leadership ") {
+			return check.MovesLeader, ""
+		}
 		switch sop.AuthVerb(act) {
 		case sop.DropRootUser:
 			return check.DropsUser, ""

@@ -31,6 +31,7 @@ func TestEffects(t *testing.T) {
 		{sop.Promote{Host: "10.10.10.13"}, check.Promotes, "10.10.10.13"},
 		{sop.Expel{ID: 0xabc, Host: "fd00::12"}, check.RemovesMember, "fd00::12"},
 		{sop.Downgrade{To: "3.5"}, check.TurnsVersion, ""},
+		{sop.MoveLeader{From: "10.10.10.10"}, check.MovesLeader, ""},
 		{sop.CancelDowngrade{}, check.TurnsVersion, ""},
 		{sop.On{Host: "10.10.10.12", Act: host.SetAside{Path: "/data/etcd"}}, check.TakesData, "10.10.10.12"},
 		{sop.On{Host: "10.10.10.12", Act: host.Delete{Path: "/data/etcd"}}, check.TakesData, "10.10.10.12"},

@@ -84,6 +84,7 @@ const (
 	TakesData      Effect = "take data"    // sets aside or deletes what is in a data directory
 	TurnsVersion   Effect = "turn version" // lets the cluster version go down, or takes that back
 	NamesMembers   Effect = "name members" // writes who is a member into a file
+	MovesLeader    Effect = "move leader"  // has the leader give way
 	DropsUser      Effect = "drop user"    // forgets a user, with his password and roles
 	MakesUser      Effect = "make user"    // makes a user, or gives him a role
 	Other          Effect = "other"
@@ -435,6 +436,10 @@ func Resumed() Checker {
 				// That the version goes down and up again is done for the raft snapshots
 				// that come of it; who cannot tell whether they are there does it again.
 				if !had[s.String()] || s.Effect == TurnsVersion {
+					continue
+				}
+				// None but the leader can give way: who is asked to again has been elected again.
+				if s.Effect == MovesLeader {
 					continue
 				}
 				// Nobody can tell what password a user has while nobody is asked for it; so

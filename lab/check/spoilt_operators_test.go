@@ -270,6 +270,17 @@ func TestDeathOnTheWay(t *testing.T) {
 	require.NoError(t, check.VotesKept().Check(t.Context(), e))
 }
 
+// The leadership may be back where it was by the time that the command is typed again.
+func TestHandedOverAgain(t *testing.T) {
+	for effect, want := range map[check.Effect]error{check.MovesLeader: nil, check.Other: check.ErrViolation} {
+		_, e := operated()
+		for _, o := range []int{adding, addingAgain} {
+			insert(&e.Operators[o], 0, slices.Concat(whole(8, act{effect, "m0"}), whole(9, act{effect, "m1"}))...)
+		}
+		require.ErrorIs(t, check.Resumed().Check(t.Context(), e), want, effect)
+	}
+}
+
 // Where another operator, or a fault, had to do with a host at the same time, nobody
 // can tell who touched it.
 func TestTouchedMeanwhile(t *testing.T) {
