@@ -202,7 +202,7 @@ func receive(path string, write func(w io.Writer) error, sound func(Saved) error
 	}
 	defer os.Remove(part)
 	defer f.Close()
-	count := &counter{to: f}
+	count := &trickle{to: f}
 	if err := write(count); err != nil {
 		return Saved{}, err
 	}
@@ -231,15 +231,25 @@ func receive(path string, write func(w io.Writer) error, sound func(Saved) error
 	return saved, nil
 }
 
-// A counter counts what is written through it.
-type counter struct {
-	to io.Writer
-	n  int64
+// A trickle counts what is written through it, and has it on disk portion by portion.
+// The admin host may be a member's host, whose log waits behind whatever else is
+// synced there: half a second behind a gibibyte.
+type trickle struct {
+	to interface {
+		io.Writer
+		Sync() error
+	}
+	n int64
 }
 
-func (c *counter) Write(b []byte) (int, error) {
-	n, err := c.to.Write(b)
-	c.n += int64(n)
+const portion = 16 << 20 // bytes
+
+func (t *trickle) Write(b []byte) (int, error) {
+	before := t.n / portion
+	n, err := t.to.Write(b)
+	if t.n += int64(n); err == nil && t.n/portion > before {
+		err = t.to.Sync()
+	}
 	return n, err
 }
 

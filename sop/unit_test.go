@@ -508,3 +508,26 @@ func TestRefusalText(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(b), "votes")
 }
+
+// A syncedFile keeps how much it held at each sync.
+type syncedFile struct {
+	size  int
+	syncs []int
+	err   error // of a sync
+}
+
+func (f *syncedFile) Write(b []byte) (int, error) { f.size += len(b); return len(b), nil }
+func (f *syncedFile) Sync() error                 { f.syncs = append(f.syncs, f.size); return f.err }
+
+func TestSnapshotsComeToDiskInPortions(t *testing.T) {
+	f, half := &syncedFile{}, make([]byte, portion/2)
+	w := &trickle{to: f}
+	for range 5 {
+		_, err := w.Write(half)
+		require.NoError(t, err)
+	}
+	require.Equal(t, []int{portion, 2 * portion}, f.syncs)
+	f.err = errors.New("input/output error")
+	_, err := w.Write(half)
+	require.ErrorIs(t, err, f.err, "the kernel tells it to one sync alone")
+}
