@@ -14,12 +14,14 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/version"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.uber.org/zap"
 	"golang.org/x/crypto/bcrypt"
+	"golang.org/x/sys/unix"
 )
 
 // MemberName is argv[0] of a process that is to call MemberMain first thing.
@@ -163,6 +165,7 @@ func serve(t task, owners *owners) {
 	if err != nil {
 		die(1, fmt.Errorf("failed to start: %w", err))
 	}
+	go writeBehind(e.Server.Cfg.SnapDir(), e.Server.ReadyNotify())
 	// Until it is ready, SIGTERM simply ends a real etcd, and so this one.
 	select {
 	case <-e.Server.ReadyNotify():
@@ -190,6 +193,27 @@ func serve(t task, owners *owners) {
 	// status 0.
 	interrupted.Lock()
 	os.Exit(0)
+}
+
+// writeBehind sends the database that a newcomer receives on to the disk as it comes,
+// until the member is ready. etcd syncs it once, at its end, and that is nothing to
+// voters on other hosts. Those of a lab have the same disk: their logs would wait for a
+// second behind each gibibyte.
+func writeBehind(snapDir string, ready <-chan struct{}) {
+	for {
+		select {
+		case <-ready:
+			return
+		case <-time.After(100 * time.Millisecond):
+		}
+		coming, _ := filepath.Glob(filepath.Join(snapDir, "tmp*")) // snap.SaveDBFrom names it
+		for _, name := range coming {
+			if f, err := os.Open(name); err == nil {
+				_ = unix.SyncFileRange(int(f.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WRITE) // else etcd's own sync does it all
+				_ = f.Close()
+			}
+		}
+	}
 }
 
 // fall ends this process by a signal.
