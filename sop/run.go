@@ -477,6 +477,7 @@ func (r *Runner) guardAct(ctx context.Context, p Procedure, plan Plan, needs []S
 		if err != nil {
 			return v, err
 		}
+		fresh.Looks = slices.Clone(fresh.Looks) // other lanes read them, as those of the last look
 		fresh.askedOnce(v)
 		v = fresh
 	}
