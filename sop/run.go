@@ -477,9 +477,7 @@ func (r *Runner) guardAct(ctx context.Context, p Procedure, plan Plan, needs []S
 		if err != nil {
 			return v, err
 		}
-		fresh.Looks = slices.Clone(fresh.Looks) // other lanes read them, as those of the last look
-		fresh.askedOnce(v)
-		v = fresh
+		v = fresh.after(v)
 	}
 	return r.guard(ctx, p, plan, needs, v, name)
 }
@@ -503,8 +501,7 @@ func (r *Runner) guard(ctx context.Context, p Procedure, plan Plan, needs []Safe
 		why = left
 		if s.Passing != Brief && !certain(why) {
 			fresh, err := r.wait(ctx, Record{Procedure: p.String(), Title: s.Name, Host: name, Etcd: true}, s.Holds, r.untilThen(r.Site.Deadlines[s.Passing]), ScopeOf(p, Scope{Host: name, Also: s.Also, Ports: s.Ports, Subjects: plan.Subjects}), v)
-			fresh.askedOnce(v)
-			v = fresh
+			v = fresh.after(v)
 			if round++; err == nil && round <= rounds {
 				i = -1 // the others are looked at again, in a View as fresh
 				continue

@@ -166,6 +166,13 @@ func (v View) askedOnce(earlier View) {
 	}
 }
 
+// after is askedOnce on a copy, for lanes: the others read these looks as the Site's last.
+func (v View) after(earlier View) View {
+	v.Looks = slices.Clone(v.Looks)
+	v.askedOnce(earlier)
+	return v
+}
+
 // A HostView is what was found on one machine.
 type HostView struct {
 	Name    string
