@@ -342,11 +342,21 @@ func hostsReachable(names []string) []Safeguard {
 				if ok && h.Reachable() {
 					return nil
 				}
-				return &Refusal{Host: name, Found: name + " cannot be reached: " + h.Problem, Needed: "every host whose files name the members",
-					Hint: "bring it back, or waive it: -waive=references-reachable:" + name}
+				found, remedy := v.outOfReach(name)
+				return &Refusal{Host: name, Found: found, Needed: "every host whose files name the members",
+					Hint: remedy + ", or waive it: -waive=references-reachable:" + name}
 			}})
 	}
 	return all
+}
+
+// outOfReach says why nothing can be done on a host, and what helps. One that only the
+// member list names was never tried.
+func (v View) outOfReach(name string) (found, remedy string) {
+	if h, tried := v.Host(name); tried {
+		return name + " cannot be reached: " + h.Problem, "bring it back"
+	}
+	return name + " is not in the inventory", "list it there"
 }
 
 // referenceEditable: a client's file can be read, and its endpoints be edited

@@ -429,6 +429,22 @@ func TestForeignClientsAreLeftAlone(t *testing.T) {
 	})
 }
 
+// Nobody has tried to reach a member's host that the inventory does not list, so nobody
+// is sent to bring it back.
+func TestUnlistedHostIsNotCalledDown(t *testing.T) {
+	bubble(t, 3, func(g *ground) {
+		g.up()
+		g.write(strings.Replace(g.read(), "        10.10.10.12: { etcd_seq: 2 } # host 2\n", "", 1))
+		for safeguard, p := range map[string]Procedure{"references-reachable": AddMember{Host: hosts[3]}, "reachable": Restart{Since: time.Now()}} {
+			op := g.operator()
+			op.Runner.Waive = []string{"inventory-agrees"}
+			r := g.refusal(op, p, safeguard)
+			require.Equal(g.t, "10.10.10.12 is not in the inventory", r.Found)
+			require.Contains(g.t, r.Hint, "list it")
+		}
+	})
+}
+
 // A client that cannot be reached is named, waived by host, remembered, shown,
 // and followed up, also when all that it knew is gone.
 func TestUnreachableClientIsADebt(t *testing.T) {

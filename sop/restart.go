@@ -162,7 +162,8 @@ func membersAreHosts() Safeguard {
 			for _, m := range v.Members {
 				name := v.HostOf(m)
 				if h, ok := v.Host(name); !ok || !h.Reachable() {
-					return &Refusal{Host: name, Found: fmt.Sprintf("%s cannot be reached: %s", name, h.Problem), Needed: "every member's host"}
+					found, remedy := v.outOfReach(name)
+					return &Refusal{Host: name, Found: found, Needed: "every member's host", Hint: remedy}
 				}
 			}
 			return nil
