@@ -632,3 +632,10 @@ func TestPointsAreKnown(t *testing.T) {
 	require.ErrorContains(t, CrashAt(Leader, "raftBeforeLunch").Probe(g), `"raftBeforeLunch" is none of the points [raftBeforeSave`)
 	require.False(t, Remedy{Points: []Armed{{"a", AfterSave}}}.Empty())
 }
+
+func TestSides(t *testing.T) {
+	for followers, want := range map[string]string{"": "|c", "a": "|ac", "ab": "c|ab", "abd": "c|abd", "abde": "ac|bde"} {
+		minority, majority := sides("c", strings.Split(followers, ""))
+		require.Equal(t, want, strings.Join(minority, "")+"|"+strings.Join(majority, ""))
+	}
+}

@@ -21,6 +21,8 @@ const (
 	Leader    Role = "leader"
 	Follower  Role = "follower"  // one of them, by the seed
 	Followers Role = "followers" // all of them
+	Minority  Role = "minority"  // the leader, with as many followers as leave the others a quorum
+	Majority  Role = "majority"  // those others
 	Learner   Role = "learner"
 	Subject   Role = "subject"  // the host that the procedure is about
 	Target    Role = "target"   // the host that the step acts on at which it strikes
@@ -33,7 +35,7 @@ const (
 
 // Roles are all roles that have a name.
 func Roles() []Role {
-	return []Role{Leader, Follower, Followers, Learner, Subject, Target, Others, Voters, Client, Admin, Everyone}
+	return []Role{Leader, Follower, Followers, Minority, Majority, Learner, Subject, Target, Others, Voters, Client, Admin, Everyone}
 }
 
 // ErrNoRole says that nothing has this role: it is unknown, or nobody plays it
@@ -111,7 +113,7 @@ func (t Troupe) Hosts(ctx context.Context, g *Ground, r Role) ([]string, error) 
 		return t.learner(ctx)
 	case Voters:
 		hosts = sorted(t.Members())
-	case Leader, Follower, Followers:
+	case Leader, Follower, Followers, Minority, Majority:
 		leader, followers, err := t.led(ctx)
 		if err != nil {
 			return nil, err
@@ -121,6 +123,10 @@ func (t Troupe) Hosts(ctx context.Context, g *Ground, r Role) ([]string, error) 
 			hosts = []string{leader}
 		case Followers:
 			hosts = followers
+		case Minority:
+			hosts, _ = sides(leader, followers)
+		case Majority:
+			_, hosts = sides(leader, followers)
 		case Follower:
 			if len(followers) > 0 {
 				hosts = []string{followers[g.Random.IntN(len(followers))]}
@@ -133,6 +139,14 @@ func (t Troupe) Hosts(ctx context.Context, g *Ground, r Role) ([]string, error) 
 		return nil, fmt.Errorf("%w: %s", ErrNoRole, r)
 	}
 	return hosts, nil
+}
+
+// sides parts the voters into the smallest quorum and the rest. The leader is with the
+// rest, where there is one: that is the partition in which two may think that they lead.
+func sides(leader string, followers []string) (minority, majority []string) {
+	voters := append([]string{leader}, followers...)
+	spare := (len(voters) - 1) / 2
+	return sorted(voters[:spare]), sorted(voters[spare:])
 }
 
 func (t Troupe) subject() []string {
