@@ -90,7 +90,7 @@ func (c *Coverage) Text() string {
 	for _, k := range keys {
 		cell := c.cells[k]
 		if cell == nil {
-			rows = append(rows, []string{k.procedure, k.step, "-", "-", "-", "", "", "", "never"})
+			rows = append(rows, []string{k.procedure, k.step, "-", "-", "-", "", "", "", "by any fault"})
 			continue
 		}
 		rows = append(rows, []string{k.procedure, k.step, k.band, k.fault, k.role, some(cell.green), some(cell.red), some(cell.unknown), some(cell.never)})

@@ -76,6 +76,8 @@ func Mutants() []Mutant {
 			plan: stageAfter("take it out of the references", "remove the member")},
 		{Name: "remove-the-leader", Does: "does not hand the leadership over first", Caught: []string{"remove-leader"},
 			plan: both(skip("hand over the leadership"), forget("leader-handed-over"))},
+		{Name: "go-on-with-the-leader", Does: "does not hand the leadership over when it goes on with a removal", Caught: []string{"remove-leader-killed-early"},
+			plan: both(skip("hand over the leadership"), forget("leader-handed-over"))},
 		{Name: "remove-another", Does: "takes the wrong member's ID", Caught: []string{"remove"}, plan: expelling(another)},
 		{Name: "ids-by-name", Does: "looks the member to remove up by its name", Caught: []string{"wrong-ca-on-the-newcomer"}, plan: expelling(byName)},
 		{Name: "delete-data", Does: "deletes data instead of setting it aside", Caught: []string{"remove"}, host: deleting},
@@ -98,7 +100,22 @@ func Mutants() []Mutant {
 		{Name: "defragment-with-one-dead", Does: "defragments a member while another is down", Caught: []string{"defragment-with-one-down"}, plan: forget("voters-answer", "votes")},
 		{Name: "disarm-blindly", Does: "disarms an alarm whose cause is still there", Caught: []string{"disarm-a-full-database"}, plan: forget("alarm-cause")},
 
+		// work left undone
+		{Name: "leave-it-behind", Does: "leaves a removed member with its unit and its data", Caught: []string{"remove"}, plan: withoutStage("stop it and set its data aside")},
+		{Name: "forget-it-once-removed", Does: "takes a member that is off the list for one that was cleared away", Caught: []string{"remove-killed-once-removed"}, plan: offTheList},
+		{Name: "leave-the-learner", Does: "leaves a learner that it gave up with its unit and its data", Caught: []string{"add-killed-given-up"}, plan: withoutStage("stop it and set its data aside")},
+		{Name: "leave-the-key", Does: "purges all but a member's key", Caught: []string{"purge"}, plan: skip("delete configuration and key")},
+		{Name: "clients-not-told", Does: "tells no client of a newcomer", Caught: []string{"add"}, plan: withoutStage("reload references")},
+		{Name: "nothing-to-reload", Does: "finds no stale file", Caught: []string{"reload-stale-file"}, procedure: idle("reloadConfig")},
+		{Name: "nothing-to-restart", Does: "takes all members for restarted", Caught: []string{"restart"}, procedure: idle("restart")},
+		{Name: "nothing-to-rotate", Does: "takes all certificates for new", Caught: []string{"rotate-certificates"}, procedure: idle("rotateCerts")},
+		{Name: "nothing-to-move", Does: "takes the leader for its heir", Caught: []string{"move-leader"}, procedure: idle("moveLeader")},
+		{Name: "nothing-to-defragment", Does: "finds no waste", Caught: []string{"defragment"}, procedure: idle("defrag")},
+		{Name: "nothing-to-compact", Does: "takes the past for discarded", Caught: []string{"compact"}, procedure: idle("compact")},
+
 		// recovery
+		{Name: "restore-over-the-data", Does: "deletes the data that a snapshot takes the place of", Caught: []string{"restore"}, host: deleting},
+		{Name: "restore-any-snapshot", Does: "does not ask whose a snapshot is", Caught: []string{"restore-of-another-cluster"}, plan: forget("snapshot-cluster")},
 		{Name: "newest-files", Does: "takes the data whose files were written last for the most advanced", Caught: []string{"survivors-one-behind"}, view: newestFiles},
 		{Name: "highest-revision-on-disk", Does: "takes the backend with the highest revision for the most advanced", Caught: []string{"survivors-one-behind"},
 			site: disks.of, view: disks.highest},
@@ -110,8 +127,10 @@ func Mutants() []Mutant {
 		{Name: "safeguard-by-port", Does: "takes a host for empty when no port is open", Caught: []string{"create-over-all-crashed", "create-over-crashed"}, view: portsOnly},
 		{Name: "ignore-etcd-clean", Does: "does not read etcd_clean and etcd_safeguard", Caught: []string{"destroy-safeguarded"}, view: unguarded},
 		{Name: "ignore-consent", Does: "destroys a cluster without consent", Caught: []string{"destroy-wrong-consent"}, plan: noConsent},
+		{Name: "purge-unasked", Does: "purges a cluster without consent", Caught: []string{"purge-wrong-consent"}, plan: noConsent},
+		{Name: "purge-unsaved", Does: "saves no snapshot of a cluster that it purges", Caught: []string{"purge"}, plan: withoutStage("save what is there")},
 		{Name: "ignore-unreachable", Does: "takes a host that cannot be reached for gone", Caught: []string{"destroy-host-off"}, plan: forget("unreachable")},
-		{Name: "ignore-remembered", Does: "works on another cluster than the inventory's", Caught: []string{"destroy-other-cluster"}, plan: forget("remembered-cluster")},
+		{Name: "ignore-remembered", Does: "works on another cluster than the inventory's", Caught: []string{"add-to-other-cluster"}, plan: forget("remembered-cluster")},
 		{Name: "ignore-inventory", Does: "writes the endpoints of a stale inventory", Caught: []string{"add-stale-inventory"}, plan: forget("inventory-agrees")},
 		{Name: "ignore-alarm", Does: "changes members under an alarm", Caught: []string{"alarm-raised"}, plan: forget("no-alarm", "quota-headroom")},
 		{Name: "ignore-ca", Does: "does not compare the CA with the members'", Caught: []string{"wrong-ca-on-a-member"}, plan: forget("ca", "certificates")},
@@ -210,6 +229,9 @@ func (s spoilt) Plan(v sop.View) (sop.Plan, error) {
 	}
 	if s.mutant.plan != nil {
 		p = s.mutant.plan(p, v)
+		if !slices.ContainsFunc(p.Steps(), func(step sop.Step) bool { return step.Until(v) != nil }) {
+			return sop.Plan{}, nil // it misses nothing; that is for scenarios to do
+		}
 	}
 	return p, nil
 }
@@ -249,6 +271,24 @@ func both(fs ...func(sop.Plan, sop.View) sop.Plan) func(sop.Plan, sop.View) sop.
 		}
 		return p
 	}
+}
+
+// idle finds nothing to do where a target is typed.
+func idle(verb string) func(sop.Procedure) sop.Procedure {
+	return func(p sop.Procedure) sop.Procedure {
+		if plainVerb(p.String()) != verb {
+			return p
+		}
+		return spoilt{p, Mutant{plan: func(sop.Plan, sop.View) sop.Plan { return sop.Plan{} }}}
+	}
+}
+
+// offTheList clears a host only in the run that removes its member.
+func offTheList(p sop.Plan, v sop.View) sop.Plan {
+	if slices.ContainsFunc(p.Stages, func(s sop.Stage) bool { return s.Title == "remove the member" }) {
+		return p
+	}
+	return withoutStage("stop it and set its data aside")(p, v)
 }
 
 // eachNeed gives a plan with its safeguards, and those of its steps, changed or

@@ -237,10 +237,17 @@ func (p *player) rows(ctx context.Context, s *stage) ([]row, error) {
 		rows = append(rows, row{name: "a deputy of root's", check: func(ctx context.Context, s *stage, _ Outcome) error { return s.deputise(ctx) }})
 	}
 	var typedArgs []string
+	var own []goal
+	goals := func(args []string) []goal {
+		if slices.Equal(args, typedArgs) {
+			return append(goalsOfMembers(args[0]), own...)
+		}
+		return goalsOfMembers(args[0])
+	}
 	main := row{
 		command: sc.Procedure, main: true, loaded: loaded, available: true, audited: audited, untouched: sc.Ending.Untouched, statuses: sc.Ending.Statuses, dies: sc.Ending.Killed, mayDie: sc.Ending.MayDie, says: s.rig.ground.Here(sc.Ending.Says),
-		moments: p.striker.moment,
-		begin: func(ctx context.Context, args []string) error {
+		moments: p.striker.moment, goals: goals,
+		begin: func(ctx context.Context, args []string) (err error) {
 			typedArgs = args
 			if t := subjectOf(args); t != "" { // LEADER has a name by now
 				p.striker.about(t)
@@ -249,7 +256,8 @@ func (p *player) rows(ctx context.Context, s *stage) ([]row, error) {
 				return err
 			}
 			s.term = s.raftTerm(ctx)
-			return nil
+			own, err = s.goalsFromNow(ctx, sc.Start, args)
+			return err
 		},
 		end: func(ctx context.Context, _ []string) error {
 			if err := p.striker.end(ctx, false); err != nil {
@@ -263,12 +271,13 @@ func (p *player) rows(ctx context.Context, s *stage) ([]row, error) {
 	}
 	rows = append(rows, main)
 	for i, c := range sc.Ending.Then {
-		name := fmt.Sprintf("then (%d) %s", i+1, c)
+		name := fmt.Sprintf("then (%d) %s", i+1, strings.Replace(c, sameAgain, "the same again", 1))
 		away := strings.HasPrefix(c, elsewhere)
 		c = strings.TrimPrefix(c, elsewhere)
-		r := row{command: c, name: name, loaded: loaded, available: true, audited: audited}
+		r := row{command: c, name: name, loaded: loaded, available: true, audited: audited, goals: goals}
 		if c == sameAgain { // to the letter: the leader may be another one by now
 			r.command, r.say = "", func() []string { return typedArgs }
+			r = p.watched(s, r)
 		}
 		if away {
 			r = p.away(s, r)
@@ -290,6 +299,18 @@ func (p *player) waste(ctx context.Context, s *stage, _ Outcome) error {
 	return nil
 }
 
+// watched holds an operator who goes on with the procedure to the same order as the one
+// who began it.
+func (p *player) watched(s *stage, r row) row {
+	r.begin = func(ctx context.Context, _ []string) error {
+		s.term = s.raftTerm(ctx)
+		return nil
+	}
+	r.moments = func(ctx context.Context, _ *Held, m Moment) { p.striker.watched(ctx, m) }
+	r.end = func(context.Context, []string) error { return p.striker.broken() }
+	return r
+}
+
 // away has a row's operator work on another admin host: with the inventory and
 // the keys as they are now, and with no journal.
 func (p *player) away(s *stage, r row) row {
@@ -304,7 +325,7 @@ func (p *player) away(s *stage, r row) row {
 		}
 		return nil
 	}
-	r.end = func(context.Context, []string) error { return s.rig.comeBack() }
+	r.end = func(context.Context, []string) error { return errors.Join(s.rig.comeBack(), p.striker.broken()) }
 	return r
 }
 

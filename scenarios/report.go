@@ -71,6 +71,19 @@ func (d *Database) text() string {
 	return b.String()
 }
 
+// ending tells in one line what an operator typed, and how far it came.
+func (p *Procedure) ending() string {
+	how := fmt.Sprintf("status %d", p.Status)
+	if p.Killed {
+		how = "killed"
+	}
+	if len(p.Steps) == 0 {
+		return fmt.Sprintf("%s: %s, no step taken", p.Command, how)
+	}
+	last := p.Steps[len(p.Steps)-1]
+	return fmt.Sprintf("%s: %s, steps taken: %d, the last %q (%s)", p.Command, how, len(p.Steps), strings.TrimSpace(last.Title+" "+last.Host), last.State)
+}
+
 // steps tells a procedure step by step.
 func (p *Procedure) steps() string {
 	var b strings.Builder

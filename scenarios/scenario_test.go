@@ -377,7 +377,7 @@ func TestFailsAs(t *testing.T) {
 	lost := Finding{Checker: "no-acked-write-lost", Verdict: Violation, Reason: "3 acknowledged writes are missing"}
 	votes := Finding{Checker: "votes-kept", Verdict: Violation, Reason: "there is no quorum"}
 	ended := func(why string) Finding {
-		return Finding{Verdict: Violation, Reason: "addMember 10.10.10.13: exit status 1, 0 was wanted: Error: " + why + " / Safe to walk away"}
+		return Finding{Verdict: Violation, Reason: "addMember 10.10.10.13: exit status 1, 0 was wanted: Error: " + why + "\nSafe to walk away"}
 	}
 	unsure := Finding{Verdict: Unknown, Reason: "kill leader never bit"}
 	require.True(t, of(votes, lost).failsAs(of(unsure, lost, votes)))
@@ -662,7 +662,7 @@ func TestVerdicts(t *testing.T) {
 	text := res.Text(SuiteSpec{Prefix: "etcdrill "})
 	for _, want := range []string{
 		"again: etcdrill scenario:run b -seed=7", "SKIPPED e: the lab cannot", "1 passed, 1 violated, 1 undecided, 1 failed by the lab, 1 skipped",
-		"addMember  promote to voter  process  kill   leader  1      1    1        1", "addMember  write             -        -      -                            never",
+		"addMember  promote to voter  process  kill   leader  1      1    1        1", "addMember  write             -        -      -                            by any fault",
 	} {
 		require.Contains(t, text, want)
 	}
@@ -725,6 +725,32 @@ func TestJUnit(t *testing.T) {
 	require.NotNil(t, s.Cases[4].Skipped)
 	require.Nil(t, s.Cases[0].Failure)
 	require.Equal(t, "kill leader (10.10.10.10)\n", s.Cases[0].Out)
+}
+
+func TestFailureLeadsToTheOperators(t *testing.T) {
+	r := Result{Scenario: Scenario{Name: "a"}, Verdict: Violation, Dir: "runs/1",
+		Reasons: []string{"exit status 3, 0 was wanted: " + lastWords("looking\nError: refused\n  found    a learner\n")},
+		Summary: Summary{Procedures: []Procedure{
+			{Command: "restart", Output: "operators/01", Killed: true, Steps: []Step{{Title: "restart etcd", Host: third, State: "began"}}},
+			{Command: "restart", Output: "operators/02", Status: 3},
+			{Name: "come to rest"},
+		}}}
+	require.Equal(t, "violation  a: exit status 3, 0 was wanted: Error: refused", r.line())
+	require.Contains(t, r.failure("mage "), `
+  why: exit status 3, 0 was wanted: Error: refused
+       | found    a learner
+  kept: runs/1
+        operators/01.err: restart: killed, steps taken: 1, the last "restart etcd 10.10.10.12" (began)
+        operators/02.err: restart: status 3, no step taken
+  again: mage scenario:run a -seed=0
+`)
+}
+
+// Hosts that are worked on side by side end in any order. Shrinking would stop at that.
+func TestMissingRefusalFailsAlikeEachTime(t *testing.T) {
+	one := Finding{Reason: lastWords("refresh etcd.conf\nrefresh etcdctl.sh\ndone")}
+	other := Finding{Reason: lastWords("refresh etcdctl.sh\nrefresh etcd.conf\ndone")}
+	require.Equal(t, one.kind(), other.kind())
 }
 
 func TestReproduced(t *testing.T) {

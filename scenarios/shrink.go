@@ -55,7 +55,6 @@ func (r Result) failsAs(first Result) bool {
 // the reason, without words that have a digit.
 func (f Finding) kind() string {
 	line, _, _ := strings.Cut(f.Reason, "\n")
-	line, _, _ = strings.Cut(line, " / ") // as lastWords joins them
 	words := slices.DeleteFunc(strings.Fields(line), func(w string) bool { return strings.ContainsAny(w, "0123456789") })
 	return f.Checker + ": " + strings.Join(words, " ")
 }

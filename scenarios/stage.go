@@ -65,6 +65,8 @@ type row struct {
 	// it, where nothing else keeps them from it; see budget.
 	available bool
 	main      bool // the play is about it, so that the report tells its steps
+	// goals gives what has to be so if the operator ends with status 0.
+	goals func(args []string) []goal
 	// check looks closer at what came of it.
 	check func(ctx context.Context, s *stage, o Outcome) error
 }
@@ -274,6 +276,11 @@ func (s *stage) perform(ctx context.Context, n int, r row) played {
 	}
 	s.follow(p, err)
 	p.after = slices.Clone(s.intended)
+	if r.goals != nil && err == nil && p.verdict == Pass && !p.outcome.Killed && p.outcome.Status == 0 {
+		if missed := s.reached(ctx, p, r.goals(args)); missed != nil {
+			p.verdict, p.reason = s.verdictOn(ctx, missed), missed.Error()
+		}
+	}
 	if r.end != nil {
 		if ended := r.end(ctx, args); ended != nil && err == nil {
 			v := s.causeOf(ctx, strikeVerdict(ended))
@@ -345,8 +352,9 @@ func verdictOf(status int, mayRefuse bool) Verdict {
 	return Violation
 }
 
-// lastWords is what an operator gave as its reason, in one line; the end of what
-// it said where it gave none.
+// lastWords is what an operator gave as its reason, in its own lines; the end of what
+// it said where it gave none. The first line is what a finding is known by, so it is
+// never one of progress, which differs from run to run.
 func lastWords(said string) string {
 	const most = 6
 	var lines []string
@@ -360,9 +368,9 @@ func lastWords(said string) string {
 	}
 	from := slices.IndexFunc(lines, func(line string) bool { return strings.HasPrefix(line, "Error: ") })
 	if from < 0 {
-		from = max(0, len(lines)-most)
+		return "no error; its last lines were\n" + strings.Join(lines[max(0, len(lines)-most):], "\n")
 	}
-	return strings.Join(lines[from:min(from+most, len(lines))], " / ")
+	return strings.Join(lines[from:min(from+most, len(lines))], "\n")
 }
 
 // untouched runs a row's operator between two looks at every byte of every

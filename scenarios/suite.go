@@ -401,7 +401,8 @@ func (spec SuiteSpec) tell(ctx context.Context, res *SuiteResult) error {
 func (r Result) line() string {
 	s := fmt.Sprintf("%-9s  %s", r.Verdict, r.Scenario.Name)
 	if r.Verdict != Pass && len(r.Reasons) > 0 {
-		s += ": " + r.Reasons[0]
+		why, _, _ := strings.Cut(r.Reasons[0], "\n")
+		s += ": " + why
 	}
 	return s
 }
@@ -415,6 +416,30 @@ func (r Result) rerun(prefix string) string {
 	return again
 }
 
+// failure tells of a result that did not pass: what was played, what was wrong, and
+// where to read on.
+func (r Result) failure(prefix string) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "\n%s  %s\n", r.Verdict, r.Scenario.Name)
+	fmt.Fprintf(&b, "  row: %s\n", r.Scenario.sentence())
+	for _, why := range r.Reasons {
+		fmt.Fprintf(&b, "  why: %s\n", strings.ReplaceAll(why, "\n", "\n       | "))
+	}
+	for _, st := range r.Strikes {
+		fmt.Fprintf(&b, "  strike: %s\n", st.Detail)
+	}
+	if r.Dir != "" {
+		fmt.Fprintf(&b, "  kept: %s\n", r.Dir)
+	}
+	for _, p := range r.Summary.Procedures {
+		if p.Output != "" {
+			fmt.Fprintf(&b, "        %s.err: %s\n", p.Output, p.ending())
+		}
+	}
+	fmt.Fprintf(&b, "  again: %s\n", r.rerun(prefix))
+	return b.String()
+}
+
 // Text is the report for the terminal.
 func (res *SuiteResult) Text(spec SuiteSpec) string {
 	var b strings.Builder
@@ -424,21 +449,9 @@ func (res *SuiteResult) Text(spec SuiteSpec) string {
 	}
 	for _, v := range []Verdict{Violation, Unknown, Infra} {
 		for _, r := range res.Results {
-			if r.Verdict != v {
-				continue
+			if r.Verdict == v {
+				b.WriteString(r.failure(spec.Prefix))
 			}
-			fmt.Fprintf(&b, "\n%s  %s\n", r.Verdict, r.Scenario.Name)
-			fmt.Fprintf(&b, "  row: %s\n", r.Scenario.sentence())
-			for _, why := range r.Reasons {
-				fmt.Fprintf(&b, "  why: %s\n", why)
-			}
-			for _, st := range r.Strikes {
-				fmt.Fprintf(&b, "  strike: %s\n", st.Detail)
-			}
-			if r.Dir != "" {
-				fmt.Fprintf(&b, "  kept: %s\n", r.Dir)
-			}
-			fmt.Fprintf(&b, "  again: %s\n", r.rerun(spec.Prefix))
 		}
 	}
 	if again := res.reproduced(spec.Count); again != "" {

@@ -56,6 +56,8 @@ func watches(verb string) []Watch {
 			{Name: "told-of-two-living-voters-afterwards", At: answered("remove member"), Look: toldOfVoters},
 			{Name: "enough-to-spare", At: answered("remove member"), Look: enoughVoters},
 		}
+	case "destroyCluster", "purgeCluster":
+		return []Watch{{Name: "taken-down-with-a-snapshot", At: before("stop etcd"), Look: snapshotThere}}
 	case "upgrade":
 		return []Watch{
 			{Name: "upgraded-with-a-snapshot", At: before("restart etcd"), Look: snapshotThere},

@@ -1,0 +1,245 @@
+package scenarios
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+)
+
+// A goal is what has to be so when an operator says that it is done. Checkers and
+// watches tell that it did no harm, and one who does nothing does none.
+//
+// It is looked at by the lab's own means, since the procedure's conditions are what is on
+// trial, and before anything is healed. So who cannot be asked then is passed over.
+type goal struct {
+	name    string
+	reached func(ctx context.Context, s *stage, p played) error
+}
+
+// goalsOfMembers are those of a command that says who is a member, or tells clients.
+func goalsOfMembers(verb string) []goal {
+	told, retired := goal{"clients-told", clientsTold}, goal{"former-members-retired", formerRetired}
+	switch verb {
+	case "createCluster", "addMember", "reloadConfig", "restore":
+		return []goal{told}
+	case "removeMember", "replaceMember", "migrate":
+		return []goal{told, retired}
+	case "destroyCluster":
+		return []goal{retired}
+	case "purgeCluster", "purgeHost":
+		return []goal{retired, {"nothing-left", nothingLeft}}
+	}
+	return nil
+}
+
+// goalsFromNow are those of the scenario's own command, however many operators it
+// takes. They go by how things are now, before the first sets out.
+func (s *stage) goalsFromNow(ctx context.Context, start Start, args []string) ([]goal, error) {
+	switch verb := args[0]; {
+	case verb == "restart":
+		return s.renewed(ctx, "process", func(f host.Facts) string {
+			return fmt.Sprint(f.Units[config.UnitName].PID, f.Units[config.UnitName].Since) // PIDs come again after a boot
+		})
+	case verb == "restore" || verb == "createCluster":
+		return s.formerDataKept(ctx)
+	case verb == "rotateCerts":
+		// Certificates tell time in seconds: one of this very second would count as new.
+		if err := pause(ctx, time.Until(time.Now().Truncate(time.Second).Add(time.Second))); err != nil {
+			return nil, err
+		}
+		return s.renewed(ctx, "certificates", func(f host.Facts) string {
+			return string(f.Files[config.CAPath].Content) + string(f.Files[config.ServerCertPath].Content)
+		})
+	case verb == "moveLeader" && len(args) == 1: // one that is named may lead already
+		return []goal{electedAfter(s.term)}, nil
+	case verb == "defrag" && start.Waste > 0:
+		return []goal{wastesLess(int64(start.Waste) << 20 / 2)}, nil
+	case verb == "compact":
+		return []goal{{"past-discarded", pastDiscarded}}, nil
+	}
+	return nil, nil
+}
+
+// reached holds an operator who ended well to its goals.
+func (s *stage) reached(ctx context.Context, p played, goals []goal) error {
+	for _, g := range goals {
+		if err := g.reached(ctx, s, p); err != nil {
+			return fmt.Errorf("the operator said done, and goal %s is not reached: %w", g.name, err)
+		}
+	}
+	return nil
+}
+
+// answersFor are those of some hosts that an operator did not tell to be out of its reach.
+func (p played) answersFor(hosts []string) []string {
+	said := unfolded(p.outcome.Stderr)
+	return slices.DeleteFunc(slices.Clone(hosts), func(h string) bool { return strings.Contains(said, h+" cannot be reached") })
+}
+
+// everyHost looks at etcd's unit, data and files on those of some hosts that are on.
+func (s *stage) everyHost(ctx context.Context, hosts []string, look func(name string, f host.Facts) error) error {
+	q := host.Question{Units: []string{config.UnitName}, Dirs: []string{config.DefaultDataDir, config.ConfDir},
+		Files: []string{config.EnvPath, config.CAPath, config.ServerCertPath}}
+	for _, h := range hosts {
+		f, err := s.rig.ground.Host(h).Look(ctx, q)
+		if errors.Is(err, host.ErrUnreachable) {
+			continue
+		}
+		if err != nil {
+			return fmt.Errorf("%w: look at %s: %w", errLab, h, err)
+		}
+		if err := look(h, f); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// clientsTold: etcdctl on each member's host is told of all members that were within
+// reach, and of nobody who is no member.
+func clientsTold(ctx context.Context, s *stage, p played) error {
+	reached := p.answersFor(p.after)
+	return s.everyHost(ctx, reached, func(name string, f host.Facts) error {
+		env, err := config.ParseClientEnv(f.Files[config.EnvPath].Content)
+		if err != nil {
+			return fmt.Errorf("%s on %s: %w", config.EnvPath, name, err)
+		}
+		named := 0
+		for _, h := range p.after {
+			switch url, err := s.rig.clientURL(h); {
+			case err != nil:
+				return err
+			case slices.Contains(env.Endpoints, url):
+				named++
+			case slices.Contains(reached, h):
+				return fmt.Errorf("%s on %s names %v, and not the member on %s", config.EnvPath, name, env.Endpoints, h)
+			}
+		}
+		if named != len(env.Endpoints) {
+			return fmt.Errorf("%s on %s names %v; the members are on %v", config.EnvPath, name, env.Endpoints, p.after)
+		}
+		return nil
+	})
+}
+
+// former are the hosts that an operator leaves without a member, and that had one or were
+// named by a command: a learner that was given up is in no account of members.
+func (s *stage) former(p played) []string {
+	concerned := slices.Clone(p.before)
+	for _, o := range append(slices.Clone(s.played), p) {
+		concerned = append(concerned, strings.Split(strings.Join(o.args, ","), ",")...)
+	}
+	return slices.DeleteFunc(p.answersFor(s.rig.ground.Hosts()), func(h string) bool {
+		return slices.Contains(p.after, h) || !slices.Contains(concerned, h)
+	})
+}
+
+// formerRetired: where a member was, none runs, and none comes back with the next boot.
+func formerRetired(ctx context.Context, s *stage, p played) error {
+	return s.everyHost(ctx, s.former(p), func(name string, f host.Facts) error {
+		switch unit := f.Units[config.UnitName]; {
+		case f.Dirs[config.DefaultDataDir].WAL:
+			return fmt.Errorf("the data of the former member on %s is still in %s", name, config.DefaultDataDir)
+		case unit.Runs() || unit.Enabled == "enabled":
+			return fmt.Errorf("%s of the former member on %s is %s and %s", config.UnitName, name, unit.Active, unit.Enabled)
+		}
+		return nil
+	})
+}
+
+// nothingLeft: a host that was purged has neither data nor a key.
+func nothingLeft(ctx context.Context, s *stage, p played) error {
+	purged := p.before
+	if p.args[0] == "purgeHost" {
+		purged = p.args[1:2]
+	}
+	return s.everyHost(ctx, p.answersFor(purged), func(name string, f host.Facts) error {
+		for _, path := range []string{config.DefaultDataDir, config.ConfDir} {
+			if d := f.Dirs[path]; len(d.Entries)+len(d.Aside) > 0 {
+				return fmt.Errorf("%s on %s still has %v, and %d that were set aside", path, name, d.Entries, len(d.Aside))
+			}
+		}
+		return nil
+	})
+}
+
+// formerDataKept: the data that a new cluster takes the place of was set aside.
+func (s *stage) formerDataKept(ctx context.Context) ([]goal, error) {
+	var had []string
+	err := s.everyHost(ctx, s.intended, func(name string, f host.Facts) error {
+		if f.Dirs[config.DefaultDataDir].WAL {
+			had = append(had, name)
+		}
+		return nil
+	})
+	return []goal{{"former-data-kept", func(ctx context.Context, s *stage, p played) error {
+		return s.keptAside(ctx, p.answersFor(had))
+	}}}, err
+}
+
+// renewed: no member is left with what it has now.
+func (s *stage) renewed(ctx context.Context, what string, of func(host.Facts) string) ([]goal, error) {
+	had := map[string]string{}
+	err := s.everyHost(ctx, s.intended, func(name string, f host.Facts) error {
+		had[name] = of(f)
+		return nil
+	})
+	return []goal{{"new-" + what, func(ctx context.Context, s *stage, p played) error {
+		return s.everyHost(ctx, p.after, func(name string, f host.Facts) error {
+			if of(f) == had[name] {
+				return fmt.Errorf("the member on %s has the %s that it had before", name, what)
+			}
+			return nil
+		})
+	}}}, err
+}
+
+// electedAfter: the leadership has changed hands since a raft term.
+func electedAfter(term uint64) goal {
+	return goal{"leader-moved", func(ctx context.Context, s *stage, _ played) error {
+		if term != 0 && s.raftTerm(ctx) == term {
+			return fmt.Errorf("the raft term is still %d", term)
+		}
+		return nil
+	}}
+}
+
+// wastesLess: no member's database has so many bytes that are not in use.
+func wastesLess(bytes int64) goal {
+	return goal{"space-given-back", func(ctx context.Context, s *stage, p played) error {
+		dial, err := s.rig.Dial(embedded.Client)
+		if err != nil {
+			return err
+		}
+		for _, h := range p.after {
+			if r, err := s.status(ctx, dial, h); err == nil && r.DbSize-r.DbSizeInUse >= bytes {
+				return fmt.Errorf("the database on %s has %d bytes, %d of which are in use", h, r.DbSize, r.DbSizeInUse)
+			}
+		}
+		return nil
+	}}
+}
+
+// pastDiscarded: the first revision cannot be read any more.
+func pastDiscarded(ctx context.Context, s *stage, p played) error {
+	ctx, stop := context.WithTimeout(ctx, 2*time.Second)
+	defer stop()
+	etcd, err := s.rig.member(ctx, p.after[0])
+	if err != nil {
+		return err
+	}
+	defer etcd.Close()
+	if _, err := etcd.Get(ctx, loadPrefix, clientv3.WithRev(1)); err == nil {
+		return fmt.Errorf("the member on %s still has revision 1", p.after[0])
+	}
+	return nil
+}
