@@ -666,6 +666,7 @@ func TestVerdicts(t *testing.T) {
 	} {
 		require.Contains(t, text, want)
 	}
+	require.Greater(t, strings.Index(text, "violation  b"), strings.LastIndex(text, "by any fault"), "what failed is told after the table")
 	for _, c := range []struct {
 		of   []Verdict
 		want Verdict

@@ -440,12 +440,19 @@ func (r Result) failure(prefix string) string {
 	return b.String()
 }
 
-// Text is the report for the terminal.
+// Text is the report for the terminal. What failed comes last: the table of coverage has
+// hundreds of lines, and a screen or a server's log shows the end.
 func (res *SuiteResult) Text(spec SuiteSpec) string {
 	var b strings.Builder
 	counts := map[Verdict]int{}
 	for _, r := range res.Results {
 		counts[r.Verdict]++
+	}
+	b.WriteString("\n" + res.Coverage.Text())
+	for _, r := range res.Results {
+		if r.Verdict == Skipped {
+			fmt.Fprintf(&b, "SKIPPED %s: %s\n", r.Scenario.Name, strings.Join(r.Reasons, "; "))
+		}
 	}
 	for _, v := range []Verdict{Violation, Unknown, Infra} {
 		for _, r := range res.Results {
@@ -456,12 +463,6 @@ func (res *SuiteResult) Text(spec SuiteSpec) string {
 	}
 	if again := res.reproduced(spec.Count); again != "" {
 		b.WriteString("\n" + again)
-	}
-	b.WriteString("\n" + res.Coverage.Text())
-	for _, r := range res.Results {
-		if r.Verdict == Skipped {
-			fmt.Fprintf(&b, "SKIPPED %s: %s\n", r.Scenario.Name, strings.Join(r.Reasons, "; "))
-		}
 	}
 	fmt.Fprintf(&b, "\n%s: %d passed, %d violated, %d undecided, %d failed by the lab, %d skipped, in %.0f s, seed %d\n",
 		res.Verdict, counts[Pass], counts[Violation], counts[Unknown], counts[Infra], counts[Skipped], res.Seconds, res.Seed)
