@@ -413,7 +413,7 @@ func vipManagersRun(p postgresView) Safeguard {
 			var all refusals
 			for _, h := range p.hosts {
 				if u := v.hostView(h).Facts.Units[config.VIPManagerUnit]; u.Active == "failed" {
-					all = append(all, &Refusal{Host: h, Found: "vip-manager has failed" + exitOf(u), Needed: "that it starts, before another is restarted",
+					all = append(all, &Refusal{Host: h, Found: "vip-manager has failed" + exitOf(u), Needed: "that it starts, before the rotation goes on",
 						Hint: "mend what it complains of, start it, and run the same command again"})
 				}
 			}
@@ -421,8 +421,8 @@ func vipManagersRun(p postgresView) Safeguard {
 		}}
 }
 
-// vipFindings tells of addresses that are not where they belong, and of files
-// that have another than the inventory.
+// vipFindings tells of addresses that are not where they belong, of vip-managers that
+// have failed, and of files that have another address than the inventory.
 func (v View) vipFindings() (all []string) {
 	for _, cluster := range v.postgresClusters() {
 		seen := map[string]bool{}
@@ -434,6 +434,9 @@ func (v View) vipFindings() (all []string) {
 			if err := v.vipPlace(pg.Host, cluster, ip); err != nil && !seen[err.Error()] {
 				all = append(all, "vip: "+err.Error())
 				seen[err.Error()] = true
+			}
+			if u := v.hostView(pg.Host).Facts.Units[config.VIPManagerUnit]; u.Active == "failed" && !isLoopback(ip) {
+				all = append(all, fmt.Sprintf("vip: vip-manager on %s has failed%s: the VIP %s does not follow a failover from or to that host", pg.Host, exitOf(u), ip))
 			}
 			if differs(pg, ip) {
 				all = append(all, fmt.Sprintf("vip: %s on %s has %s, the inventory has %s", config.VIPManagerPath, pg.Host, ip, pg.VIP))

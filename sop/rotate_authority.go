@@ -81,6 +81,10 @@ func (p RotateAuthority) Plan(v View) (Plan, error) {
 	plan := map[Stride]func(View) Plan{Trust: p.trust, Sign: p.sign, Retire: p.retire, Abandon: p.retire}[p.Stride](v)
 	plan.Needs = slices.Concat(caNeeds(), plan.Needs)
 	plan.Reached = append(plan.Reached, everyVoterAnswers(), membersAreHosts())
+	if p.Stride != Abandon { // which may be what lets a vip-manager start again
+		run := v.vipManagersOfOurs()
+		plan.Needs, plan.Reached = append(plan.Needs, run...), append(plan.Reached, run...)
+	}
 	if p.Stride != Sign {
 		plan.Warnings = append(plan.Warnings, restartsStopWrites(v)...)
 	}
@@ -257,6 +261,20 @@ func (p RotateAuthority) vipRestarts(v View, signed ...pemFile) []Step {
 		}
 	}
 	return steps
+}
+
+// vipManagersOfOurs are the safeguards that no vip-manager has failed where they are this
+// cluster's clients. One that does not run has no step, so that nothing else misses it.
+func (v View) vipManagersOfOurs() []Safeguard {
+	clients := v.knownClients()
+	var all []Safeguard
+	for _, cluster := range v.postgresClusters() {
+		pg := v.postgres(cluster)
+		if slices.ContainsFunc(clients, func(c clientTLS) bool { return c.Kind == VIPConf && slices.Contains(pg.hosts, c.Host) }) {
+			all = append(all, vipManagersRun(pg))
+		}
+	}
+	return all
 }
 
 // ranLong holds when a unit runs, and was not started lately: what it does now is no

@@ -151,6 +151,29 @@ func TestRotateCAWhereVIPManagerEnds(t *testing.T) {
 	})
 }
 
+// The last to be restarted is the one that bears the VIP. Where that one ends, no step
+// is left, and yet nobody may be told that all is well.
+func TestRotateCAWhereTheLastVIPManagerEnds(t *testing.T) {
+	bubble(t, 3, func(g *ground) {
+		g.withCerts(3)
+		bearer := g.w.machines[pgHosts[0]]
+		bearer.vip.dies = clientURLs(1)[0]
+		trust := RotateAuthority{Stride: Trust, Stamp: stampNow()}
+		op := g.operator()
+		_, err := op.do(trust)
+		require.ErrorContains(g.t, err, "vip-manager on "+bearer.name+" is failed", op.story())
+		for _, p := range []RotateAuthority{trust, {Stride: Sign}} {
+			require.Equal(g.t, bearer.name, g.refusal(g.operator(), p, "vip-managers-run").Host)
+		}
+		require.Contains(g.t, g.lookedAt(), "vip: vip-manager on "+bearer.name+" has failed, exit status 1: the VIP 10.10.10.2 does not follow a failover from or to that host")
+
+		bearer.vip.dies = ""
+		bearer.startVIP(time.Now())
+		g.must(trust)
+		require.NotContains(g.t, g.lookedAt(), "vip:")
+	})
+}
+
 func TestRotateCARefusals(t *testing.T) {
 	trusted := func(g *ground) { g.withCerts(3); g.trusting() }
 	signed := func(g *ground) { trusted(g); g.signing() }
