@@ -408,7 +408,7 @@ func TestSource(t *testing.T) {
 	i := slices.IndexFunc(all, func(s Scenario) bool { return s.Name == "leader-paused-at-promote" })
 	require.Equal(t, `	{Name: "leader-paused-at-promote", Suites: []string{"learner", "reload"}, Tier: "pr", Start: Start{Spares: 1},
 		Strikes: []Strike{
-			{At: recorded("promote to voter"), Fault: fault.Pause(fault.Leader), For: 3000000000}, // once recorded: "promote to voter": pause leader
+			{At: recorded("promote to voter"), Fault: fault.Pause(fault.Leader), For: 3 * time.Second}, // once recorded: "promote to voter": pause leader
 		},
 		Procedure: "addMember 10.10.10.13", Ending: Ending{Statuses: []int{0, 1, 4, 130}, Then: []string{"AGAIN"}},
 	},
@@ -418,7 +418,7 @@ func TestSource(t *testing.T) {
 // Whoever adds a field to a row has it printed as well.
 func TestSourceLeavesNothingOut(t *testing.T) {
 	row := Scenario{Strikes: []Strike{{At: before("start etcd"), Fault: fault.Bridge(), Until: after("start etcd")}}, Inspections: make([]Inspection, 1), Sweep: &Sweep{}, like: map[string]string{}}
-	parts := []reflect.Value{reflect.ValueOf(&row).Elem(), reflect.ValueOf(&row.Start).Elem(), reflect.ValueOf(&row.Ending).Elem(), reflect.ValueOf(&row.Strikes[0]).Elem()}
+	parts := []reflect.Value{reflect.ValueOf(&row).Elem(), reflect.ValueOf(&row.Start).Elem(), reflect.ValueOf(&row.Ending).Elem(), reflect.ValueOf(&row.Strikes[0]).Elem(), reflect.ValueOf(row.Sweep).Elem()}
 	for _, part := range parts {
 		for i := range part.NumField() {
 			switch f := part.Field(i); f.Kind() {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/sop"
 )
 
@@ -33,9 +34,16 @@ func Shrink(ctx context.Context, r Result, spec SuiteSpec) Scenario {
 		return false
 	}
 	return shrink(r.Scenario, func(s Scenario) bool {
-		ok := fails(s)
-		fmt.Fprintf(spec.Report, "shrink: %s: fails %t\n", s.sentence(), ok)
-		return ok
+		row, outcome := s.sentence(), "does not fail so"
+		if s.Quiet {
+			row += "; without load"
+		}
+		still := fails(s)
+		if still {
+			outcome = "fails still"
+		}
+		fmt.Fprintf(spec.Report, "shrink: %s: %s\n", row, outcome)
+		return still
 	})
 }
 
@@ -125,7 +133,7 @@ func (s Scenario) Source() string {
 				parts = append(parts, "Until: "+k.Until.source())
 			}
 			if k.For > 0 {
-				parts = append(parts, fmt.Sprintf("For: %d", k.For))
+				parts = append(parts, "For: "+fault.DurationSource(k.For))
 			}
 			if k.Stays {
 				parts = append(parts, "Stays: true")
@@ -147,7 +155,7 @@ func (s Scenario) Source() string {
 		}
 	}
 	if s.Patience != 0 {
-		fmt.Fprintf(&b, " Patience: %d,", s.Patience)
+		fmt.Fprintf(&b, " Patience: %s,", fault.DurationSource(s.Patience))
 	}
 	if s.Mutant != "" {
 		fmt.Fprintf(&b, " Mutant: %q,", s.Mutant)
@@ -156,7 +164,7 @@ func (s Scenario) Source() string {
 		fmt.Fprintf(&b, " Swarm: %#v,", s.Swarm)
 	}
 	if s.Sweep != nil {
-		fmt.Fprintf(&b, " Sweep: &Sweep{Points: %d, Elsewhere: %t},", s.Sweep.Points, s.Sweep.Elsewhere)
+		fmt.Fprintf(&b, " Sweep: &Sweep{Points: %d, Elsewhere: %t, Unseat: %t},", s.Sweep.Points, s.Sweep.Elsewhere, s.Sweep.Unseat)
 	}
 	if s.Pending != "" {
 		fmt.Fprintf(&b, " Pending: %q,", s.Pending)

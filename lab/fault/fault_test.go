@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -59,6 +60,29 @@ func TestEveryFaultTellsOfItself(t *testing.T) {
 		_, err := parser.ParseExpr(f.Source())
 		require.NoError(t, err, "%s: %s", f, f.Source())
 		require.Contains(t, f.Source(), "fault.")
+		require.NotContains(t, f.Source(), "000000", "nobody reads nanoseconds")
+	}
+}
+
+func TestDurationSource(t *testing.T) {
+	for d, want := range map[time.Duration]string{
+		3 * time.Second:         "3 * time.Second",
+		-5 * time.Second:        "-5 * time.Second",
+		1500 * time.Millisecond: "1500 * time.Millisecond",
+		time.Microsecond:        "1 * time.Microsecond",
+		time.Second + 1:         "1000000001 * time.Nanosecond",
+	} {
+		require.Equal(t, want, DurationSource(d))
+	}
+}
+
+// Whoever adds a field to a rule has it printed as well.
+func TestRuleSource(t *testing.T) {
+	require.Equal(t, "netswitch.Rule{Loss: 0.05}", ruleSource(netswitch.Rule{Loss: 0.05}))
+	whole := ruleSource(netswitch.Rule{Cut: true, Delay: time.Second, Jitter: time.Millisecond, Loss: 0.1, Duplicate: 0.2, Reorder: 0.3, Rate: 4, Ports: []int{2380}})
+	require.Equal(t, "netswitch.Rule{Cut: true, Delay: 1 * time.Second, Jitter: 1 * time.Millisecond, Loss: 0.1, Duplicate: 0.2, Reorder: 0.3, Rate: 4, Ports: []int{2380}}", whole)
+	for field := range reflect.TypeFor[netswitch.Rule]().Fields() {
+		require.Contains(t, whole, field.Name+": ")
 	}
 }
 

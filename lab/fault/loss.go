@@ -95,7 +95,7 @@ func (rest) Kind() string        { return "rest" }
 func (rest) Band() Band          { return Harmless }
 func (rest) Roles() []Role       { return nil }
 func (rest) Probe(*Ground) error { return nil }
-func (r rest) Source() string    { return fmt.Sprintf("fault.Rest(%d)", r.d) }
+func (r rest) Source() string    { return fmt.Sprintf("fault.Rest(%s)", DurationSource(r.d)) }
 
 func (r rest) Plan(context.Context, *Ground) (Harm, error) {
 	return Harm{Passing: true, Do: func(ctx context.Context) error {

@@ -330,7 +330,7 @@ func KillOperator() Fault {
 // PauseOperator stops the operator by SIGSTOP for a while, as a laptop whose
 // lid is shut: longer than its lock lasts, if the while is.
 func PauseOperator(d time.Duration) Fault {
-	return operator{kind: "pause", detail: " for " + d.String(), source: fmt.Sprintf("fault.PauseOperator(%d)", d), do: func(ctx context.Context, h Handle) error {
+	return operator{kind: "pause", detail: " for " + d.String(), source: fmt.Sprintf("fault.PauseOperator(%s)", DurationSource(d)), do: func(ctx context.Context, h Handle) error {
 		if err := h.Signal(syscall.SIGSTOP); err != nil {
 			return err
 		}
@@ -355,7 +355,7 @@ func InterruptOperator() Fault {
 func Overtaken(after time.Duration, args []string, statuses ...int) Fault {
 	second := Second(args, "", statuses...).(operator)
 	return operator{kind: "overtaken", detail: fmt.Sprintf(" after %v by one who does %v", after, args),
-		source: fmt.Sprintf("fault.Overtaken(%d, %#v%s)", after, args, more(statuses)),
+		source: fmt.Sprintf("fault.Overtaken(%s, %#v%s)", DurationSource(after), args, more(statuses)),
 		do: func(ctx context.Context, h Handle) error {
 			if err := h.Signal(syscall.SIGSTOP); err != nil {
 				return err

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/etcdrill/etcdrill/lab/embedded/netswitch"
 )
@@ -20,9 +21,38 @@ func (r Role) source() string {
 	return fmt.Sprintf("%q", string(r))
 }
 
+// DurationSource gives a duration as Go source, in the largest unit that it is a whole
+// number of: "1500 * time.Millisecond".
+func DurationSource(d time.Duration) string {
+	for _, unit := range []struct {
+		of   time.Duration
+		name string
+	}{{time.Second, "Second"}, {time.Millisecond, "Millisecond"}, {time.Microsecond, "Microsecond"}} {
+		if d%unit.of == 0 {
+			return fmt.Sprintf("%d * time.%s", d/unit.of, unit.name)
+		}
+	}
+	return fmt.Sprintf("%d * time.Nanosecond", d)
+}
+
+// ruleSource names only what a rule does.
 func ruleSource(r netswitch.Rule) string {
-	s := fmt.Sprintf("%#v", r)
-	return strings.ReplaceAll(s, "[]int(nil)", "nil")
+	var fields []string
+	for _, f := range []struct {
+		on    bool
+		name  string
+		value any
+	}{
+		{r.Cut, "Cut", r.Cut},
+		{r.Delay != 0, "Delay", DurationSource(r.Delay)}, {r.Jitter != 0, "Jitter", DurationSource(r.Jitter)},
+		{r.Loss != 0, "Loss", r.Loss}, {r.Duplicate != 0, "Duplicate", r.Duplicate}, {r.Reorder != 0, "Reorder", r.Reorder},
+		{r.Rate != 0, "Rate", r.Rate}, {len(r.Ports) > 0, "Ports", fmt.Sprintf("%#v", r.Ports)},
+	} {
+		if f.on {
+			fields = append(fields, fmt.Sprintf("%s: %v", f.name, f.value))
+		}
+	}
+	return "netswitch.Rule{" + strings.Join(fields, ", ") + "}"
 }
 
 func (k kill) Source() string {
@@ -41,11 +71,11 @@ func (c crashAt) Source() string {
 }
 
 func (w waitAt) Source() string {
-	return fmt.Sprintf("fault.WaitAt(%s, %q, %d)", w.who.source(), string(w.point), w.d)
+	return fmt.Sprintf("fault.WaitAt(%s, %q, %s)", w.who.source(), string(w.point), DurationSource(w.d))
 }
 
 func (v visit) Source() string {
-	return fmt.Sprintf("fault.Visit(%s, %d)", v.off.who.source(), v.d)
+	return fmt.Sprintf("fault.Visit(%s, %s)", v.off.who.source(), DurationSource(v.d))
 }
 
 func (o operator) Source() string { return o.source }
@@ -113,7 +143,7 @@ func (a ailing) Source() string {
 	if a.fault.Full {
 		return fmt.Sprintf("fault.DiskFull(%s)", a.who.source())
 	}
-	return fmt.Sprintf("fault.SlowSync(%s, %d)", a.who.source(), a.fault.SyncDelay)
+	return fmt.Sprintf("fault.SlowSync(%s, %s)", a.who.source(), DurationSource(a.fault.SyncDelay))
 }
 func (p powerLoss) Source() string { return fmt.Sprintf("fault.PowerLoss(%s)", p.off.who.source()) }
 
@@ -125,7 +155,7 @@ func (t trust) Source() string {
 }
 
 func (c clock) Source() string {
-	return fmt.Sprintf("fault.ClockOff(%s, %d)", c.who.source(), c.offset)
+	return fmt.Sprintf("fault.ClockOff(%s, %s)", c.who.source(), DurationSource(c.offset))
 }
 func (b beside) Source() string { return b.source }
 func (auth) Source() string     { return "fault.EnableAuth()" }

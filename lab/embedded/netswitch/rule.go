@@ -34,7 +34,7 @@ type Rule struct {
 	// it; what finds the queue full is dropped.
 	Rate int64
 
-	// Ports nbetweens the rule to TCP segments from or to one of these ports.
+	// Ports narrows the rule to TCP segments from or to one of these ports.
 	// Empty means every frame.
 	Ports []int
 }
