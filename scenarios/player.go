@@ -89,11 +89,12 @@ func loadOfScenario() workload.Profile {
 // Play plays a scenario on a lab of its own. What went wrong is in the result.
 func Play(ctx context.Context, sc Scenario, spec PlaySpec) Result {
 	began := time.Now()
-	sc = sc.drawn(spec.Seed)
-	r := Result{Scenario: sc, Seed: spec.Seed, Verdict: Skipped}
+	suffers, lab := anyFault, ""
 	if spec.Stand != nil {
-		r.lab = " -lab=container"
+		suffers, lab = machinesSuffer, " -lab=container"
 	}
+	sc = sc.drawn(spec.Seed, suffers)
+	r := Result{Scenario: sc, Seed: spec.Seed, Verdict: Skipped, lab: lab}
 	end := func(v Verdict, format string, args ...any) Result {
 		r.Verdict, r.Seconds = v, seconds(time.Since(began))
 		r.Reasons = append(r.Reasons, fmt.Sprintf(format, args...))

@@ -591,16 +591,41 @@ func TestDraw(t *testing.T) {
 			continue
 		}
 		swarms++
-		s := row.drawn(7)
+		s := row.drawn(7, anyFault)
 		require.NoError(t, s.Check(), "%s", s.Source())
 		require.NotEmpty(t, s.Strikes)
-		require.Equal(t, s.Source(), row.drawn(7).Source())
-		require.NotEqual(t, s.Source(), row.drawn(8).Source())
+		require.Equal(t, s.Source(), row.drawn(7, anyFault).Source())
+		require.NotEqual(t, s.Source(), row.drawn(8, anyFault).Source())
 		// What was drawn for a play is shrunk as it is.
-		require.Equal(t, s.Source(), s.drawn(8).Source())
+		require.Equal(t, s.Source(), s.drawn(8, anyFault).Source())
 	}
 	require.Positive(t, swarms)
-	require.Equal(t, draw(7, 1).Source(), draw(7, 1).drawn(8).Source(), "a walk's own are drawn by number")
+	require.Equal(t, draw(7, 1).Source(), draw(7, 1).drawn(8, anyFault).Source(), "a walk's own are drawn by number")
+}
+
+// One strike that machines cannot suffer would have the whole row skipped.
+func TestSwarmsOnMachines(t *testing.T) {
+	row := Scenario{Name: "swarm", Procedure: toSpares, Swarm: stepsOfMove()}
+	kinds := map[string]bool{}
+	for seed := range int64(100) {
+		for _, k := range row.drawn(seed, machinesSuffer).Strikes {
+			kinds[k.Fault.Kind()] = true
+		}
+	}
+	require.ElementsMatch(t, []string{"kill", "pause", "isolation", "bridge", "reply lost", "operator kill"}, slices.Collect(maps.Keys(kinds)))
+}
+
+// A walk that was asked of a mutant is not played by sane operators, to pass.
+func TestWalkOfAMutant(t *testing.T) {
+	t.Setenv("PATH", "") // so that the one that is drawn is skipped, for want of its etcd
+	spec := SuiteSpec{PlaySpec: PlaySpec{Cache: t.TempDir()}, Pattern: "soak", Count: 1, Mutant: "no-lock"}
+	for draw(spec.Seed, 0).Start.Etcd == "" {
+		spec.Seed++
+	}
+	res, err := RunSuite(t.Context(), spec)
+	require.NoError(t, err)
+	require.Len(t, res.Results, 1)
+	require.Contains(t, res.Results[0].rerun(""), "-mutant=no-lock")
 }
 
 // The command that plays a result again names a scenario and a seed: they are enough,

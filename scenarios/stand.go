@@ -74,6 +74,11 @@ func forMachines(all []Scenario) []Scenario {
 	return rows
 }
 
+// machinesSuffer reports whether a fault can be done to machines.
+func machinesSuffer(f fault.Fault) bool {
+	return f.Probe(&fault.Ground{Lab: &machineGround{}}) == nil
+}
+
 // spareDisk is how large the disk of the spare host is, which can be filled. It
 // is in memory: the host that has it cannot lose its power.
 const spareDisk = 512 << 20

@@ -27,7 +27,9 @@ func walk(ctx context.Context, spec SuiteSpec) (SuiteResult, error) {
 			if spec.Count > 0 && n == spec.Count {
 				break
 			}
-			drawn = append(drawn, draw(spec.Seed, n))
+			sc := draw(spec.Seed, n)
+			sc.Mutant = spec.Mutant
+			drawn = append(drawn, sc)
 			n++
 		}
 		res.Results = append(res.Results, batch.playAll(ctx, drawn, began)...)
@@ -60,7 +62,7 @@ func draw(seed int64, n int) Scenario {
 	}
 	hurt := random.IntN(len(way))
 	sc.Start.Before, sc.Procedure = commands[:hurt], commands[hurt]
-	sc = sc.swarmed(random, way[hurt].steps)
+	sc = sc.swarmed(random, way[hurt].steps, anyFault)
 	sc.Ending.Then = append(sc.Ending.Then, commands[hurt+1:]...)
 	return sc
 }
@@ -118,19 +120,23 @@ func stepsOfMove() []string {
 	return []string{"add as learner", "start etcd", "promote to voter", "refresh", "hand over the leadership", "remove member", "set aside"}
 }
 
-// drawn is the scenario with the swarm that a seed draws for it, where it has one.
-func (s Scenario) drawn(seed int64) Scenario {
+// anyFault is what an embedded lab suffers of those that swarms draw.
+func anyFault(fault.Fault) bool { return true }
+
+// drawn is the scenario with the swarm that a seed draws for it, where it has one, of
+// the faults that its lab suffers.
+func (s Scenario) drawn(seed int64, suffers func(fault.Fault) bool) Scenario {
 	steps := s.Swarm
 	if len(steps) == 0 {
 		return s
 	}
 	s.Swarm = nil
-	return s.swarmed(rand.New(rand.NewPCG(uint64(seedOf(seed, s.Name)), 3)), steps)
+	return s.swarmed(rand.New(rand.NewPCG(uint64(seedOf(seed, s.Name)), 3)), steps, suffers)
 }
 
 // swarmed draws up to three strikes at any of these steps, with the operator among
 // the victims as often as not. Some may never strike: a step may not be needed.
-func (s Scenario) swarmed(random *rand.Rand, steps []string) Scenario {
+func (s Scenario) swarmed(random *rand.Rand, steps []string, suffers func(fault.Fault) bool) Scenario {
 	states := []func(string) At{before, recorded, answered, after}
 	moment := func() At {
 		at := states[random.IntN(len(states))](steps[random.IntN(len(steps))])
@@ -139,28 +145,10 @@ func (s Scenario) swarmed(random *rand.Rand, steps []string) Scenario {
 		}
 		return at
 	}
-	someone := []fault.Role{fault.Leader, fault.Follower}
-	who := func() fault.Role { return someone[random.IntN(len(someone))] }
 	for range 1 + random.IntN(3) {
-		at := moment()
-		var f fault.Fault
-		switch random.IntN(8) {
-		case 0:
-			f = fault.Kill(who())
-		case 1:
-			f = fault.Pause(who())
-		case 2:
-			f = fault.Isolate(who())
-		case 3:
-			f = fault.Cut(fault.Admin, who())
-		case 4:
-			f = fault.Degrade(fault.Voters, fault.Voters, netswitch.Rule{Loss: 0.02 + 0.08*random.Float64()})
-		case 5:
-			f = fault.Degrade(who(), fault.Everyone, fault.Slow(time.Duration(random.IntN(40))*time.Millisecond, 5*time.Millisecond))
-		case 6:
-			f = fault.LoseReply()
-		default:
-			f = fault.Bridge()
+		at, f := moment(), drawFault(random)
+		for !suffers(f) {
+			f = drawFault(random)
 		}
 		s.Strikes = append(s.Strikes, Strike{At: at, Fault: f, For: time.Second + time.Duration(random.IntN(2000))*time.Millisecond})
 	}
@@ -171,4 +159,28 @@ func (s Scenario) swarmed(random *rand.Rand, steps []string) Scenario {
 	}
 	s.Free = true
 	return s
+}
+
+// drawFault draws one of the faults that a cluster gets over by itself.
+func drawFault(random *rand.Rand) fault.Fault {
+	someone := []fault.Role{fault.Leader, fault.Follower}
+	who := func() fault.Role { return someone[random.IntN(len(someone))] }
+	switch random.IntN(8) {
+	case 0:
+		return fault.Kill(who())
+	case 1:
+		return fault.Pause(who())
+	case 2:
+		return fault.Isolate(who())
+	case 3:
+		return fault.Cut(fault.Admin, who())
+	case 4:
+		return fault.Degrade(fault.Voters, fault.Voters, netswitch.Rule{Loss: 0.02 + 0.08*random.Float64()})
+	case 5:
+		return fault.Degrade(who(), fault.Everyone, fault.Slow(time.Duration(random.IntN(40))*time.Millisecond, 5*time.Millisecond))
+	case 6:
+		return fault.LoseReply()
+	default:
+		return fault.Bridge()
+	}
 }
