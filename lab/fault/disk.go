@@ -318,7 +318,8 @@ func (s stale) Plan(ctx context.Context, g *Ground) (Harm, error) {
 }
 
 // Revive puts the data that was set aside last on a role's host back into its
-// data directory, as somebody does who wants the former member back.
+// data directory, in the place of any that is there, as somebody does who wants the
+// former member back.
 func Revive(who Role) Fault { return revive{who} }
 
 type revive struct{ who Role }
@@ -343,6 +344,9 @@ func (r revive) Plan(ctx context.Context, g *Ground) (Harm, error) {
 		aside, err := filepath.Glob(filepath.Join(data, host.AsidePrefix+"*"))
 		if err != nil || len(aside) == 0 {
 			return errors.Join(err, fmt.Errorf("nothing was set aside on %s", hosts[0]))
+		}
+		if err := os.RemoveAll(filepath.Join(data, "member")); err != nil {
+			return err
 		}
 		slices.Sort(aside)
 		return copyTree(aside[len(aside)-1], data)
