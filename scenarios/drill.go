@@ -88,7 +88,7 @@ func Drill(ctx context.Context, spec DrillSpec) (Summary, error) {
 // A show is what a drill, a rehearsal and a benchmark have in common.
 type show struct {
 	name    string
-	seed    int64
+	seed    int64 // as -seed takes it; lab and load go by the rig's
 	out     string
 	report  io.Writer
 	quiet   time.Duration
@@ -122,7 +122,7 @@ func perform(ctx context.Context, sh show) (Summary, error) {
 		sum.blame(Infra, "%v", err)
 		return sum, err
 	}
-	s := &stage{dir: dir, summary: &sum, seed: sh.seed, quiet: sh.quiet, profile: sh.profile}
+	s := &stage{dir: dir, summary: &sum, seed: sh.rig.Seed, quiet: sh.quiet, profile: sh.profile}
 	s.tell = func(format string, args ...any) {
 		fmt.Fprintf(sh.report, "%6.1f s  %s\n", time.Since(began).Seconds(), fmt.Sprintf(format, args...))
 	}

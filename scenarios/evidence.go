@@ -312,6 +312,9 @@ var (
 // verdict unknown at best.
 func Check(ctx context.Context, path string) (Summary, error) {
 	d := runDir(path)
+	if err := d.isRun(); err != nil {
+		return Summary{Verdict: Unknown}, fmt.Errorf("check %s: %w: %w", path, ErrNoRun, err)
+	}
 	var head runHead
 	if err := d.read(runFile, &head); err != nil {
 		return Summary{Verdict: Unknown}, err
@@ -345,13 +348,30 @@ func Check(ctx context.Context, path string) (Summary, error) {
 	return again(ctx, was, e), nil
 }
 
+// isRun says what else than a run is there, and where one is to be had.
+func (d runDir) isRun() error {
+	const runs = "runs are the directories in .etcdrill/runs"
+	lacks := func(name string) bool {
+		_, err := os.Stat(d.path(name))
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	switch info, err := os.Stat(string(d)); {
+	case errors.Is(err, fs.ErrNotExist):
+		return errors.New("there is no such directory; " + runs)
+	case err == nil && !info.IsDir():
+		return errors.New("it is a file; " + runs)
+	case !lacks(runFile):
+		return nil
+	case lacks(historyFile) && !lacks(evidenceFile): // see PlaySpec.Lean
+		return errors.New("its history is gone, as that of every scenario that passes among several; play it alone to keep one")
+	}
+	return fmt.Errorf("there is no %s in it; %s", runFile, runs)
+}
+
 // read reads a file of JSON.
 func (d runDir) read(name string, v any) error {
 	b, err := os.ReadFile(d.path(name))
-	switch {
-	case errors.Is(err, fs.ErrNotExist) && name == runFile:
-		return fmt.Errorf("check %s: %w: there is no %s in it", d, ErrNoRun, name)
-	case err != nil:
+	if err != nil {
 		return fmt.Errorf("check %s: %w", d, err)
 	}
 	if err := json.Unmarshal(b, v); err != nil {

@@ -339,6 +339,7 @@ func TestCheckNeverPassesWhatIsNoRun(t *testing.T) {
 		want     string
 	}{
 		"no run.json":                {remove(runFile), ErrNoRun, "there is no run.json in it"},
+		"passed among several":       {func(t *testing.T, dir string) { remove(runFile)(t, dir); remove(historyFile)(t, dir) }, ErrNoRun, "play it alone"},
 		"run of another schema":      {edit(runFile, replace(`"etcdrill_run": 1`, `"etcdrill_run": 2`)), ErrNoRun, "schema 2 in run.json, this program reads 1"},
 		"run.json is no JSON":        {edit(runFile, cut(5)), ErrDamaged, "run.json"},
 		"evidence of another schema": {edit(evidenceFile, replace(`"etcdrill_evidence": 1`, `"etcdrill_evidence": 7`)), ErrNoRun, "schema 7 in evidence.json, this program reads 1"},
@@ -383,6 +384,10 @@ func TestCheckNeverPassesWhatIsNoRun(t *testing.T) {
 	require.ErrorIs(t, err, ErrNoRun)
 	_, err = Check(t.Context(), filepath.Join(t.TempDir(), "nowhere"))
 	require.ErrorIs(t, err, ErrNoRun)
+	require.ErrorContains(t, err, "there is no such directory")
+	_, err = Check(t.Context(), filepath.Join(good, summaryFile))
+	require.ErrorIs(t, err, ErrNoRun)
+	require.ErrorContains(t, err, "it is a file")
 }
 
 // A violation shows in what is left of a run, too.

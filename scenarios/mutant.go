@@ -150,12 +150,14 @@ func Mutants() []Mutant {
 
 // MutantNamed finds a mutant.
 func MutantNamed(name string) (Mutant, error) {
+	var names []string
 	for _, m := range Mutants() {
 		if m.Name == name {
 			return m, nil
 		}
+		names = append(names, m.Name)
 	}
-	return Mutant{}, fmt.Errorf("there is no mutant %q", name)
+	return Mutant{}, fmt.Errorf("there is no mutant %q; there are %s", name, strings.Join(names, ", "))
 }
 
 // Spoil makes the operator of a site one: its hosts are asked for what the

@@ -42,6 +42,7 @@ func TestPlay(t *testing.T) {
 	require.Equal(t, fault.Operator, r.Strikes[0].Band)
 	require.Contains(t, r.Strikes[0].Detail, "struck at ")
 	require.NotZero(t, r.Summary.AckedWrites)
+	require.Equal(t, spec.Seed, r.Summary.Seed, "who has the directory alone plays it again with this")
 	states := map[string]bool{}
 	for _, m := range r.Points {
 		states[string(m.State)] = true

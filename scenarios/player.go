@@ -119,7 +119,7 @@ func Play(ctx context.Context, sc Scenario, spec PlaySpec) Result {
 	inventory, spares := sc.Start.inventory()
 	p := &player{sc: sc, seed: seed}
 	sum, err := perform(ctx, show{
-		name: "scenario " + sc.Name, seed: seed, out: spec.Out, report: io.Discard, quiet: quietBeforeScenario,
+		name: "scenario " + sc.Name, seed: spec.Seed, out: spec.Out, report: io.Discard, quiet: quietBeforeScenario,
 		rig: RigSpec{Root: spec.Root, Executable: spec.Executable, Inventory: inventory, Spares: spares, Seed: seed, Crowded: true,
 			Disks: sc.Start.Disks && baddisk.Possible() == nil, Points: sc.Start.Points, Stand: spec.Stand, Version: sc.Start.Etcd, Versions: versions},
 		unknown: spec.unknown(sc),

@@ -277,7 +277,8 @@ func (e Ending) String() string {
 		s += fmt.Sprintf(" saying %q", e.Says)
 	}
 	if len(e.Then) > 0 {
-		s += ", then " + strings.Join(e.Then, ", ")
+		words := strings.NewReplacer(sameAgain, "the same again", elsewhere, "from another admin host ")
+		s += ", then " + words.Replace(strings.Join(e.Then, ", "))
 	}
 	return s
 }

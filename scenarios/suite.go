@@ -518,7 +518,7 @@ func (s Scenario) sentence() string {
 		words = append(words, "strikes that the seed draws")
 	}
 	if s.Mutant != "" {
-		words = append(words, "by an operator who "+s.Mutant)
+		words = append(words, "by mutant "+s.Mutant)
 	}
 	return strings.Join(append(words, s.Ending.String()), "; ")
 }
