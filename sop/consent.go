@@ -121,7 +121,11 @@ func (v View) consent(verb, command string) *Consent {
 				add(who.Cluster)
 			}
 		}
-		where = append(where, fmt.Sprintf("%s (%s)", h.Name, Bytes(used)))
+		size := Bytes(used)
+		if !hv.Reachable() { // which is not to be taken for a host that has nothing
+			size = "not reached: what it has stays"
+		}
+		where = append(where, fmt.Sprintf("%s (%s)", h.Name, size))
 		names = append(names, h.Name)
 	}
 	add(v.Admin.ClusterID)

@@ -1189,6 +1189,20 @@ func TestCreateWhereTheDisksAreNotMounted(t *testing.T) {
 	})
 }
 
+// Whoever agrees is not told that a host has no data, where nobody could look at it.
+func TestConsentWithAHostThatIsOff(t *testing.T) {
+	bubble(t, 3, func(g *ground) {
+		g.up()
+		g.w.machines[hosts[2]].powerOff()
+		op := g.operator()
+		op.Runner.Waive = []string{"unreachable"}
+		_, err := op.do(DestroyCluster{Stamp: stampNow()})
+		require.NoError(t, err, op.story())
+		require.Len(t, op.consent, 1)
+		require.Contains(t, strings.Join(op.consent[0].Shown, "\n"), hosts[2]+" (not reached: what it has stays)")
+	})
+}
+
 // Where certificates are short-lived, half of their time is enough.
 func TestShortLivedCertificates(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
