@@ -131,11 +131,11 @@ func (c Catch) line() string {
 	for _, r := range c.Results {
 		told = append(told, fmt.Sprintf("%s: %s %s", r.Scenario.Name, r.Verdict, strings.Join(r.Reasons, "; ")))
 	}
-	if c.Unproven != "" {
-		told = append(told, c.Unproven+" does not pass without it either")
-	}
-	if c.Cut {
+	switch {
+	case c.Cut:
 		return fmt.Sprintf("cut off  %s", what)
+	case c.Unproven != "":
+		return fmt.Sprintf("unproven %s: %s", what, strings.Join(append(told, c.Unproven+" does not pass without it either"), " | "))
 	}
 	return fmt.Sprintf("ESCAPED  %s: %s", what, strings.Join(told, " | "))
 }

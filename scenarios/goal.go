@@ -32,7 +32,7 @@ func goalsOfMembers(verb string) []goal {
 	case "createCluster", "addMember", "reloadConfig", "restore":
 		return []goal{told}
 	case "removeMember", "replaceMember", "migrate":
-		return []goal{told, retired}
+		return []goal{told, retired, {"former-members-masked", formerMasked}}
 	case "destroyCluster":
 		return []goal{retired}
 	case "purgeCluster", "purgeHost":
@@ -151,6 +151,16 @@ func formerRetired(ctx context.Context, s *stage, p played) error {
 			return fmt.Errorf("the data of the former member on %s is still in %s", name, config.DefaultDataDir)
 		case unit.Runs() || unit.Enabled == "enabled":
 			return fmt.Errorf("%s of the former member on %s is %s and %s", config.UnitName, name, unit.Active, unit.Enabled)
+		}
+		return nil
+	})
+}
+
+// formerMasked: beside a cluster that goes on, nobody starts a former member by mistake.
+func formerMasked(ctx context.Context, s *stage, p played) error {
+	return s.everyHost(ctx, s.former(p), func(name string, f host.Facts) error {
+		if unit := f.Units[config.UnitName]; unit.Load != "masked" {
+			return fmt.Errorf("%s of the former member on %s is %s, and not masked", config.UnitName, name, unit.Load)
 		}
 		return nil
 	})

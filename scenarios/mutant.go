@@ -66,7 +66,7 @@ func Mutants() []Mutant {
 			Caught: []string{"add-beside-an-outdated-inventory"}, conf: inventoried},
 		{Name: "quota-of-the-template", Does: "writes the template's quota instead of the members'", Caught: []string{"add-with-quota"}, conf: templateQuota},
 		{Name: "no-snapshot", Does: "saves no snapshot before a change of members", Caught: []string{"add"}, plan: skip("save a snapshot")},
-		{Name: "not-enabled", Does: "does not enable the unit", Caught: []string{"add"}, host: ignoring(host.Enable)},
+		{Name: "not-enabled", Does: "does not enable the unit", Caught: []string{"add"}, plan: skip("enable the unit")},
 		{Name: "state-new", Does: "starts a newcomer as if the cluster were new", Caught: []string{"add"}, conf: stateNew},
 
 		// removal
@@ -85,7 +85,7 @@ func Mutants() []Mutant {
 		{Name: "delete-all-data", Does: "deletes the data of a cluster that it takes down", Caught: []string{"sample-destroy"}, host: deleting},
 		{Name: "ignore-spare", Does: "removes a member when nothing may fail then", Caught: []string{"remove-without-spare"}, plan: forget("spare")},
 		{Name: "leave-its-alarm", Does: "removes a corrupt member and leaves etcd's alarm about it", Caught: []string{"corrupt-removed-under-its-alarm"}, plan: withoutStage("take back the alarm")},
-		{Name: "not-masked", Does: "does not mask the unit of a removed member", Caught: []string{"remove"}, host: ignoring(host.Mask)},
+		{Name: "not-masked", Does: "does not mask the unit of a removed member", Caught: []string{"remove"}, plan: skip("mask the unit")},
 
 		// restarts
 		{Name: "restart-at-once", Does: "restarts the next member before the last answers", Caught: []string{"restart-one-slow-to-return"},
@@ -143,7 +143,7 @@ func Mutants() []Mutant {
 		{Name: "believe-the-reply", Does: "goes on after a promotion that failed, and does not read the list", Caught: []string{"leader-isolated-at-promote"},
 			request: pretending, plan: believing},
 		{Name: "stale-list", Does: "trusts a member list that no quorum confirmed", Caught: []string{"leader-that-has-lost-the-others"}, request: unconfirmed},
-		{Name: "same-token", Does: "founds every cluster with the same initial-cluster-token", Caught: []string{"old-member-visits-rebuilt"}, procedure: sameToken},
+		{Name: "same-token", Does: "founds every cluster with the same initial-cluster-token", Caught: []string{"old-member-after-destroy-and-create"}, procedure: sameToken},
 		{Name: "hash-at-zero", Does: "hashes the key space at revision 0", Caught: []string{"add-after-compaction"}, request: hashAtZero},
 	}
 }
@@ -632,15 +632,6 @@ func templateQuota(content string, _ host.Host, _ *sop.Site) string {
 
 func stateNew(content string, _ host.Host, _ *sop.Site) string {
 	return line(content, "initial-cluster-state", func(string) string { return config.StateNew })
-}
-
-func ignoring(verb host.Verb) func(context.Context, host.Host, host.Act) error {
-	return func(ctx context.Context, h host.Host, a host.Act) error {
-		if s, ok := a.(host.Systemctl); ok && s.Verb == verb {
-			return nil
-		}
-		return h.Do(ctx, a)
-	}
 }
 
 // forgetful has etcd drop what it would drop by itself.

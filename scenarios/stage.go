@@ -298,7 +298,7 @@ func (s *stage) perform(ctx context.Context, n int, r row) played {
 		return p
 	}
 	if args[0] == "destroyCluster" && p.outcome.Status == 0 {
-		if err := s.keptAside(ctx, p.before); err != nil {
+		if err := s.keptAside(ctx, p.answersFor(p.before)); err != nil {
 			return end(s.verdictOn(ctx, err), "%v", err)
 		}
 	}
