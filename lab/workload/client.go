@@ -148,6 +148,7 @@ func (c *client) call(ctx context.Context, o *Op) (verdict, error) {
 
 // send makes the call that an operation stands for, and fills in the reply.
 func send(ctx context.Context, etcd Etcd, o *Op) error {
+	ctx = once(ctx)
 	switch o.Kind {
 	case Put:
 		options := []clientv3.OpOption{clientv3.WithPrevKV()}

@@ -11,6 +11,8 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 // Etcd is what loads and checkers ask of one member. A *clientv3.Client with
@@ -70,7 +72,7 @@ type Dialer struct {
 // maybe longer than its context lasts.
 func (d Dialer) Dial(ctx context.Context, endpoint string) (Etcd, error) {
 	options := []grpc.DialOption{
-		grpc.WithChainUnaryInterceptor(failFast),
+		grpc.WithChainUnaryInterceptor(failFast, sendOnce),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: connectBackoff, Multiplier: 1.5, Jitter: 0.2, MaxDelay: connectBackoffMax},
 			MinConnectTimeout: connectTimeout,
@@ -110,4 +112,29 @@ func (d Dialer) Dial(ctx context.Context, endpoint string) (Etcd, error) {
 // refused connection is to fail the call, not to hold it to its deadline.
 func failFast(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 	return invoke(ctx, method, req, reply, cc, append(opts, grpc.WaitForReady(false))...)
+}
+
+// unanswered is the key under which a call's context keeps the error of a try that
+// found its member unavailable.
+type unanswered struct{}
+
+// once marks the context of a call that is not to be sent again when its member is
+// unavailable.
+func once(ctx context.Context) context.Context {
+	return context.WithValue(ctx, unanswered{}, new(error))
+}
+
+// sendOnce keeps a user's second try for the login. clientv3 would spend it on a grant or
+// revoke whose reply was lost, too, and hand on only what came of that: "connection
+// refused" or "lease not found", of a revoke that was made.
+func sendOnce(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+	first, marked := ctx.Value(unanswered{}).(*error)
+	if marked && *first != nil {
+		return *first
+	}
+	err := invoke(ctx, method, req, reply, cc, opts...)
+	if marked && status.Code(err) == codes.Unavailable {
+		*first = err
+	}
+	return err
 }

@@ -7,15 +7,21 @@ import (
 	"errors"
 	"io"
 	"log"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/etcdrill/etcdrill/lab/workload/loopback"
 )
 
 // A certificate of another authority: nothing was sent, and the words are
@@ -34,6 +40,57 @@ func TestHandshakeThatFails(t *testing.T) {
 	_, err = etcd.Put(ctx, "k", "v")
 	require.ErrorContains(t, err, "certificate signed by unknown authority")
 	require.Equal(t, verdict{Fail, false}, judge(err))
+}
+
+// A member ends between a revoke and its reply. Whoever has logged in has a second try,
+// and what comes of that says nothing of the first.
+func TestRevokeWhoseReplyIsLost(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	cluster, err := loopback.Start(ctx, t.TempDir(), loopback.Host(), t.Name(), 1)
+	require.NoError(t, err)
+	defer cluster.Close()
+	witness, err := Dialer{}.Dial(ctx, cluster.Endpoint(0))
+	require.NoError(t, err)
+	defer witness.Close()
+	lease, err := witness.Grant(ctx, 600)
+	require.NoError(t, err)
+	_, err = witness.Put(ctx, "k", "v", clientv3.WithLease(lease.ID))
+	require.NoError(t, err)
+
+	var ended atomic.Bool
+	revoked := func() bool {
+		r, err := witness.Get(ctx, "k")
+		ended.Store(err == nil && r.Count == 0)
+		return ended.Load()
+	}
+	etcd, err := Dialer{User: "root", Password: "secret", Connect: func(ctx context.Context, address string) (net.Conn, error) {
+		if ended.Load() {
+			return nil, syscall.ECONNREFUSED
+		}
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+		return endingConn{conn, revoked}, err
+	}}.Dial(ctx, cluster.Endpoint(0))
+	require.NoError(t, err)
+	defer etcd.Close()
+
+	err = send(ctx, etcd, &Op{Kind: Revoke, Lease: int64(lease.ID)})
+	require.True(t, revoked())
+	require.Equal(t, Unknown, judge(err).outcome, "%v", err)
+}
+
+// An endingConn hands on nothing that comes once something is so.
+type endingConn struct {
+	net.Conn
+	over func() bool
+}
+
+func (c endingConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if c.over() {
+		return 0, io.EOF
+	}
+	return n, err
 }
 
 func TestJudge(t *testing.T) {
