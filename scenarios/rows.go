@@ -215,6 +215,9 @@ func removalRows() []Scenario {
 		{Name: "removed-member-back-once-added-again", Suites: append([]string{"disk"}, suite...), Tier: Nightly, Start: Start{Before: []string{removeThird, "addMember " + third}},
 			Strikes:   []Strike{lasts(At{}, fault.Crash(third)), from(fault.Revive(third)), from(fault.PowerCycle(third))},
 			Procedure: "removeMember " + third, Ending: completes().then("addMember " + third)},
+		// What the first has left on its host still names the second.
+		{Name: "remove-one-after-another", Suites: suite, Tier: Nightly, Start: Start{Spares: 1, Before: []string{removeThird, addSpare}},
+			Procedure: "removeMember " + firstHost + " -waive=spare -reason=scenario", Ending: completes()},
 		{Name: "removed-member-restarts", Suites: suite, Tier: Nightly,
 			Strikes:   []Strike{at(answered("remove member"), fault.PowerCycle(fault.Subject))},
 			Procedure: removeThird, Ending: survives(sameAgain)},

@@ -162,8 +162,8 @@ func notInReferences(ctx context.Context, s *stage, _ Moment, subject string) er
 	}
 	for _, name := range s.rig.ground.Hosts() {
 		content, _, err := s.rig.ground.Read(ctx, name, config.EnvPath)
-		if err != nil || name == subject {
-			continue // there is none
+		if err != nil || name == subject || slices.Contains(s.left, name) {
+			continue // there is none, or it is what a member has left behind
 		}
 		env, err := config.ParseClientEnv(content)
 		if err != nil {
