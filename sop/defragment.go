@@ -15,6 +15,11 @@ import (
 // A member that is defragmented writes its database anew, and answers nobody
 // until that is done. Nothing can stop it: one whose operator was killed goes on,
 // and a rerun finds a member that does not answer, and waits, or refuses.
+//
+// Only those are defragmented whom the plan names. A member counts what a compaction
+// freed when it writes the next time, so on a quiet cluster one may begin to pay while
+// the others are done. Then the run ends with its goal not reached, and the next does
+// the rest. Compact leaves it counted.
 type Defragment struct {
 	// Least is how much a member has to win, in bytes; less than LeastEver is no win.
 	Least int64

@@ -186,6 +186,29 @@ func TestDefragmentLosesTheLeader(t *testing.T) {
 	})
 }
 
+// A member that the plan said not to pay is not silenced on the way, nor is the run called
+// done: the next one does it.
+func TestDefragmentBeginsToPay(t *testing.T) {
+	bubble(t, 3, func(g *ground) {
+		g.up()
+		g.lead(hosts[0])
+		g.waste(500<<20, hosts[1])
+		time.Sleep(time.Second)
+		op := g.operator()
+		op.on = func(r Record) {
+			if r.Title == "defragment" && r.State == Done {
+				g.waste(500<<20, hosts[2])
+			}
+		}
+		_, err := op.do(Defragment{Least: LeastWin})
+		require.ErrorContains(g.t, err, "the goal is not reached: ")
+		require.ErrorContains(g.t, err, "defragment "+hosts[2])
+		require.Equal(g.t, []string{hosts[1]}, g.did("defrag"))
+		g.must(Defragment{Least: LeastWin})
+		require.Equal(g.t, []string{hosts[1], hosts[2]}, g.did("defrag"))
+	})
+}
+
 // An answer that is lost is no reason to do it again: the member says whether it
 // was done. And a rerun waits for a member that is still at it.
 func TestDefragmentUnheard(t *testing.T) {

@@ -817,19 +817,69 @@ func (waste) Roles() []Role       { return []Role{Voters} }
 func (waste) Probe(*Ground) error { return nil }
 
 func (w waste) Plan(ctx context.Context, g *Ground) (Harm, error) {
-	return throughVoter(ctx, g, time.Minute, func(ctx context.Context, c workload.Etcd) error {
-		const key = "/etcdrill/waste"
-		for range w.mebibytes {
-			if _, err := c.Put(ctx, key, strings.Repeat("x", 1<<20)); err != nil {
+	return onAll(ctx, g, Voters, time.Minute, func(ctx context.Context, voters []string) error {
+		used, err := w.leave(ctx, g, voters[0])
+		if err != nil {
+			return err
+		}
+		for _, name := range voters {
+			if err := w.awaitCounted(ctx, g, name, used); err != nil {
 				return err
 			}
 		}
-		r, err := c.Delete(ctx, key)
-		if err == nil {
-			_, err = c.Compact(ctx, r.Header.Revision, clientv3.WithCompactPhysical())
-		}
-		return err
+		return nil
 	})
+}
+
+const wasteKey = "/etcdrill/waste"
+
+// leave writes, deletes and compacts through the member on a host. It tells how many
+// bytes were in use there before.
+func (w waste) leave(ctx context.Context, g *Ground, name string) (used int64, err error) {
+	c, err := g.Cast.Etcd(ctx, name)
+	if err != nil {
+		return 0, err
+	}
+	defer c.Close()
+	s, err := c.Status(ctx, clientURL(name))
+	if err != nil {
+		return 0, err
+	}
+	for range w.mebibytes {
+		if _, err := c.Put(ctx, wasteKey, strings.Repeat("x", 1<<20)); err != nil {
+			return 0, err
+		}
+	}
+	r, err := c.Delete(ctx, wasteKey)
+	if err == nil {
+		_, err = c.Compact(ctx, r.Header.Revision, clientv3.WithCompactPhysical())
+	}
+	return s.DbSizeInUse, err
+}
+
+// awaitCounted writes until the member on a host has grown, and uses little more than was
+// used before: it counts what a compaction freed only when it writes the next time.
+func (w waste) awaitCounted(ctx context.Context, g *Ground, name string, used int64) error {
+	c, err := g.Cast.Etcd(ctx, name)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	bytes := int64(w.mebibytes) << 20
+	for {
+		s, err := c.Status(ctx, clientURL(name))
+		if err == nil && s.DbSize >= bytes && s.DbSizeInUse < used+bytes/2 {
+			return nil
+		}
+		if err == nil {
+			_, err = c.Put(ctx, wasteKey, "")
+		}
+		select {
+		case <-ctx.Done():
+			return errors.Join(fmt.Errorf("the member on %s does not count the space as unused", name), err)
+		case <-time.After(50 * time.Millisecond):
+		}
+	}
 }
 
 // AwaitAlarm waits until every voter knows of an alarm NOSPACE that something
