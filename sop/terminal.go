@@ -12,6 +12,7 @@ package sop
 //     kept word for word, but a byte that a terminal would act on is shown
 //     escaped. On a terminal other languages' letters stay.
 //   - A wait is told once per reason, and again only every ten seconds.
+//   - A warning is told once, however often it is found. The journal has each time.
 //   - The first line says what ground one stands on; the last lines say whether
 //     it is safe to walk away, and how to go on and how to give up.
 //   - Secrets are never printed.
@@ -21,6 +22,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -42,6 +44,7 @@ type Terminal struct {
 
 	stage  string
 	waits  map[string]time.Time // shapes of the reasons that were told in this step
+	warned []string             // the warnings that were told in this run
 	step   int
 	open   string // the line of the step under way, which has no end yet
 	answer string // a short answer, to be told with the end of its step
@@ -66,6 +69,7 @@ func (t *Terminal) Append(r Record) error {
 	}
 	switch r.State {
 	case Began:
+		t.warned = nil
 		t.tell(r, fmt.Sprintf("%s: %s", r.Procedure, r.Detail))
 	case Skipped:
 		// A rerun passes over most of the plan; the count of the next step
@@ -101,7 +105,10 @@ func (t *Terminal) Append(r Record) error {
 		}
 		t.tell(r, subject(r)+end)
 	case Warned:
-		t.tell(r, "warning: "+r.Detail)
+		if !slices.Contains(t.warned, r.Detail) {
+			t.warned = append(t.warned, r.Detail)
+			t.tell(r, "warning: "+r.Detail)
+		}
 	case Finished:
 		if r.Detail != "" {
 			t.tell(r, r.Procedure+": "+r.Detail)

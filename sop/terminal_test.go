@@ -76,6 +76,14 @@ func TestTerminalWaits(t *testing.T) {
 	require.Contains(t, told(t, false, records[:2]...), "2/1 waiting")
 }
 
+func TestTerminalWarnsOnce(t *testing.T) {
+	began := sop.Record{State: sop.Began}
+	spare := sop.Record{State: sop.Warned, Detail: "waived spare: none may fail"}
+	even := sop.Record{State: sop.Warned, Detail: "an even number of voters"}
+	require.Equal(t, 2, strings.Count(told(t, false, began, spare, even, spare), "warning"))
+	require.Equal(t, 2, strings.Count(told(t, false, began, spare, began, spare), "warning"), "each run tells its own")
+}
+
 func TestTerminalLinesFit(t *testing.T) {
 	long := "rpc error: code = Unavailable desc = connection error: desc = \"transport: Error while dialing: dial tcp 10.10.10.13:2379: connect: connection refused\""
 	records := append(steps(), sop.Record{State: sop.Answered, Step: 4, Of: 12, Title: "promote", Detail: long},
