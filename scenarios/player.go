@@ -38,6 +38,14 @@ type PlaySpec struct {
 	Stand *Stand
 }
 
+// labFlag is what a command needs to play on the same kind of lab.
+func (spec PlaySpec) labFlag() string {
+	if spec.Stand != nil {
+		return " -lab=container"
+	}
+	return ""
+}
+
 // A Result is what playing one scenario came to.
 type Result struct {
 	Scenario Scenario
@@ -89,12 +97,12 @@ func loadOfScenario() workload.Profile {
 // Play plays a scenario on a lab of its own. What went wrong is in the result.
 func Play(ctx context.Context, sc Scenario, spec PlaySpec) Result {
 	began := time.Now()
-	suffers, lab := anyFault, ""
+	suffers := anyFault
 	if spec.Stand != nil {
-		suffers, lab = machinesSuffer, " -lab=container"
+		suffers = machinesSuffer
 	}
 	sc = sc.drawn(spec.Seed, suffers)
-	r := Result{Scenario: sc, Seed: spec.Seed, Verdict: Skipped, lab: lab}
+	r := Result{Scenario: sc, Seed: spec.Seed, Verdict: Skipped, lab: spec.labFlag()}
 	end := func(v Verdict, format string, args ...any) Result {
 		r.Verdict, r.Seconds = v, seconds(time.Since(began))
 		r.Reasons = append(r.Reasons, fmt.Sprintf(format, args...))
@@ -272,7 +280,7 @@ func (p *player) rows(ctx context.Context, s *stage) ([]row, error) {
 	}
 	rows = append(rows, main)
 	for i, c := range sc.Ending.Then {
-		name := fmt.Sprintf("then (%d) %s", i+1, strings.Replace(c, sameAgain, "the same again", 1))
+		name := fmt.Sprintf("then (%d) %s", i+1, inWords(c))
 		away := strings.HasPrefix(c, elsewhere)
 		c = strings.TrimPrefix(c, elsewhere)
 		r := row{command: c, name: name, loaded: loaded, available: true, audited: audited, goals: goals}

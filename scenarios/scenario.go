@@ -277,10 +277,14 @@ func (e Ending) String() string {
 		s += fmt.Sprintf(" saying %q", e.Says)
 	}
 	if len(e.Then) > 0 {
-		words := strings.NewReplacer(sameAgain, "the same again", elsewhere, "from another admin host ")
-		s += ", then " + words.Replace(strings.Join(e.Then, ", "))
+		s += ", then " + inWords(strings.Join(e.Then, ", "))
 	}
 	return s
+}
+
+// inWords tells commands that follow a scenario's own as people read them.
+func inWords(then string) string {
+	return strings.NewReplacer(sameAgain, "the same again", elsewhere, "from another admin host ").Replace(then)
 }
 
 // An Inspection is looked at when all commands of a scenario have ended and the

@@ -239,11 +239,7 @@ func (spec SuiteSpec) play(ctx context.Context, sc Scenario, seed int64) Result 
 
 // skipped is the result of a scenario that is not played.
 func (spec SuiteSpec) skipped(sc Scenario, seed int64, why string) Result {
-	r := Result{Scenario: sc, Seed: seed, Verdict: Skipped, Reasons: []string{why}}
-	if spec.Stand != nil {
-		r.lab = " -lab=container"
-	}
-	return r
+	return Result{Scenario: sc, Seed: seed, Verdict: Skipped, Reasons: []string{why}, lab: spec.labFlag()}
 }
 
 // lacks says what is missing on a machine without Go, where an etcd is not kept that

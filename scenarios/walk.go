@@ -3,6 +3,7 @@ package scenarios
 import (
 	"context"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -175,7 +176,7 @@ func drawFault(random *rand.Rand) fault.Fault {
 	case 3:
 		return fault.Cut(fault.Admin, who())
 	case 4:
-		return fault.Degrade(fault.Voters, fault.Voters, netswitch.Rule{Loss: 0.02 + 0.08*random.Float64()})
+		return fault.Degrade(fault.Voters, fault.Voters, netswitch.Rule{Loss: math.Round(20+80*random.Float64()) / 1000})
 	case 5:
 		return fault.Degrade(who(), fault.Everyone, fault.Slow(time.Duration(random.IntN(40))*time.Millisecond, 5*time.Millisecond))
 	case 6:
