@@ -116,7 +116,11 @@ func CreateCluster(
 		token, err := config.NewToken(g.began, rand.Reader)
 		p := sop.CreateCluster{Clean: clean, Safeguard: safeguard, Waive: options{waive: waive}.waived(), Token: token, Stamp: sop.Stamp(g.began)}
 		if on(clean) { // a rebuild is an event, which a rerun has to know
-			p.Since = g.since(p.String())
+			// Tokens tell time in seconds: a first run would take a cluster of this very
+			// second for its own.
+			if since := g.since(p.String()); since.Before(g.began) {
+				p.Since = since
+			}
 		}
 		return p, err
 	})
