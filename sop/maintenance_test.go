@@ -193,7 +193,6 @@ func TestDefragmentBeginsToPay(t *testing.T) {
 		g.up()
 		g.lead(hosts[0])
 		g.waste(500<<20, hosts[1])
-		time.Sleep(time.Second)
 		op := g.operator()
 		op.on = func(r Record) {
 			if r.Title == "defragment" && r.State == Done {
