@@ -269,17 +269,10 @@ func awaitProcess(ctx context.Context, g *Ground, name string) error {
 func awaitAnswer(ctx context.Context, g *Ground, name string) error {
 	ctx, stop := context.WithTimeout(ctx, time.Minute)
 	defer stop()
-	for {
-		err := g.Cast.Answers(ctx, name)
-		if err == nil {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("the member on %s does not answer again: %w", name, err)
-		case <-time.After(50 * time.Millisecond):
-		}
+	if err := poll(ctx, func() error { return g.Cast.Answers(ctx, name) }); err != nil {
+		return fmt.Errorf("the member on %s does not answer again: %w", name, err)
 	}
+	return nil
 }
 
 // Stale puts the data of another host's stopped or running member into the
@@ -748,16 +741,14 @@ func disarm(ctx context.Context, g *Ground, name string) error {
 // awaitAlarm waits until every voter knows of an alarm.
 func awaitAlarm(ctx context.Context, g *Ground, voters []string) error {
 	for _, name := range voters {
-		for {
-			told, err := alarmed(ctx, g, name)
-			if told {
-				break
-			}
-			select {
-			case <-ctx.Done():
+		err := poll(ctx, func() error {
+			if told, err := alarmed(ctx, g, name); !told {
 				return errors.Join(fmt.Errorf("the member on %s does not know of the alarm", name), err)
-			case <-time.After(50 * time.Millisecond):
 			}
+			return nil
+		})
+		if err != nil {
+			return err
 		}
 	}
 	return nil
@@ -866,7 +857,7 @@ func (w waste) awaitCounted(ctx context.Context, g *Ground, name string, used in
 	}
 	defer c.Close()
 	bytes := int64(w.mebibytes) << 20
-	for {
+	return poll(ctx, func() error {
 		s, err := c.Status(ctx, clientURL(name))
 		if err == nil && s.DbSize >= bytes && s.DbSizeInUse < used+bytes/2 {
 			return nil
@@ -874,12 +865,8 @@ func (w waste) awaitCounted(ctx context.Context, g *Ground, name string, used in
 		if err == nil {
 			_, err = c.Put(ctx, wasteKey, "")
 		}
-		select {
-		case <-ctx.Done():
-			return errors.Join(fmt.Errorf("the member on %s does not count the space as unused", name), err)
-		case <-time.After(50 * time.Millisecond):
-		}
-	}
+		return errors.Join(fmt.Errorf("the member on %s does not count the space as unused", name), err)
+	})
 }
 
 // AwaitAlarm waits until every voter knows of an alarm NOSPACE that something

@@ -72,18 +72,18 @@ func (unseat) Plan(ctx context.Context, g *Ground) (Harm, error) {
 func seated(ctx context.Context, g *Ground, hosts []string) (leader string, followers []string, err error) {
 	ctx, stop := context.WithTimeout(ctx, patience)
 	defer stop()
-	for {
+	err = poll(ctx, func() (err error) {
 		for _, h := range hosts {
 			if leader, followers, err = seatedAt(ctx, g, h); leader != "" {
-				return leader, followers, nil
+				return nil
 			}
 		}
-		select {
-		case <-ctx.Done():
-			return "", nil, errors.Join(fmt.Errorf("%w: none of %v knows of a leader", ErrNoRole, hosts), err)
-		case <-time.After(50 * time.Millisecond):
-		}
+		return errors.Join(fmt.Errorf("%w: none of %v knows of a leader", ErrNoRole, hosts), err)
+	})
+	if err != nil {
+		return "", nil, err
 	}
+	return leader, followers, nil
 }
 
 // seatedAt asks the member on one host, whose list a quorum has to confirm.

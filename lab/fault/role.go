@@ -167,27 +167,26 @@ func sorted(names []string) []string {
 func (t Troupe) led(ctx context.Context) (leader string, followers []string, err error) {
 	ctx, stop := context.WithTimeout(ctx, patience)
 	defer stop()
-	for {
+	var unanswered error
+	err = poll(ctx, func() error {
 		var latest uint64
 		members := sorted(t.Members())
 		for _, h := range members {
-			term, askErr := t.leads(ctx, h)
-			if askErr != nil {
-				err = askErr
+			term, err := t.leads(ctx, h)
+			if err != nil {
+				unanswered = err
 			}
 			if term > latest {
 				leader, latest = h, term
 			}
 		}
-		if latest > 0 {
-			return leader, slices.DeleteFunc(members, func(h string) bool { return h == leader }), nil
+		if latest == 0 {
+			return errors.Join(fmt.Errorf("%w: no member says that it leads", ErrNoRole), unanswered)
 		}
-		select {
-		case <-ctx.Done():
-			return "", nil, errors.Join(fmt.Errorf("%w: no member says that it leads", ErrNoRole), err)
-		case <-time.After(50 * time.Millisecond):
-		}
-	}
+		followers = slices.DeleteFunc(members, func(h string) bool { return h == leader })
+		return nil
+	})
+	return leader, followers, err
 }
 
 // leads is the term in which the member on a host leads, 0 where it does not.
