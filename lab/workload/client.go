@@ -148,7 +148,6 @@ func (c *client) call(ctx context.Context, o *Op) (verdict, error) {
 
 // send makes the call that an operation stands for, and fills in the reply.
 func send(ctx context.Context, etcd Etcd, o *Op) error {
-	ctx = once(ctx)
 	switch o.Kind {
 	case Put:
 		options := []clientv3.OpOption{clientv3.WithPrevKV()}
@@ -188,7 +187,7 @@ func send(ctx context.Context, etcd Etcd, o *Op) error {
 	case Txn:
 		return sendTxn(ctx, etcd, o)
 	case Grant:
-		r, err := etcd.Grant(ctx, o.TTL)
+		r, err := etcd.Grant(once(ctx), o.TTL)
 		o.TTL = 0 // what was asked for is the profile's
 		if err != nil {
 			return err
@@ -201,7 +200,7 @@ func send(ctx context.Context, etcd Etcd, o *Op) error {
 		}
 		o.Revision, o.TTL = r.Revision, r.TTL
 	case Revoke:
-		r, err := etcd.Revoke(ctx, clientv3.LeaseID(o.Lease))
+		r, err := etcd.Revoke(once(ctx), clientv3.LeaseID(o.Lease))
 		if err != nil {
 			return err
 		}
