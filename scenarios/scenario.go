@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -126,8 +127,9 @@ type Strike struct {
 }
 
 // At is a moment of the procedure: a state of the step with this title. A title
-// that ends in an ID or a path is named without it. Nth counts the steps of
-// the same title from 1; 0 is the first.
+// that ends in an ID or a path is named without it, and the time in the name of
+// what is set aside is written STAMP. Nth counts the steps of the same title from 1;
+// 0 is the first.
 type At struct {
 	Step  string
 	State sop.State
@@ -193,8 +195,15 @@ func (a At) is(m Moment) bool {
 	if state == sop.Skipped {
 		state = sop.Done // what was to be waited for was there already, as on a slow machine
 	}
-	return a.State == state && (m.Title == a.Step || strings.HasPrefix(m.Title, a.Step+" "))
+	title := unstamped(m.Title)
+	return a.State == state && (title == a.Step || strings.HasPrefix(title, a.Step+" "))
 }
+
+// stamps are what sop.Stamp gives, another in each run.
+var stamps = regexp.MustCompile(`\d{8}T\d{6}Z`)
+
+// unstamped is a title as a scenario names it.
+func unstamped(title string) string { return stamps.ReplaceAllString(title, "STAMP") }
 
 // An Ending is how a scenario has to end.
 type Ending struct {

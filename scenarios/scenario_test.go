@@ -466,6 +466,18 @@ func TestPointThatDoesNotCome(t *testing.T) {
 	}
 }
 
+// What a restore sets aside is named by its time, and so are steps of it.
+func TestPointComesInALaterRun(t *testing.T) {
+	makes := func(stamp string) Moment {
+		return Moment{Step: 1, Title: "make /data/etcd/.removed-" + stamp + "/restore", State: sop.Began}
+	}
+	row := Scenario{Name: "sweep-restore", Sweep: &Sweep{}}
+	points := row.points(Result{Points: []Moment{makes("20260102T150405Z")}}, 1)
+	require.Len(t, points, 1)
+	require.Equal(t, "sweep-restore.make-data-etcd-removed-stamp-restore.began.1", points[0].Name)
+	require.True(t, points[0].Strikes[0].At.is(makes("20260102T150511Z")))
+}
+
 func TestPointsOfASweep(t *testing.T) {
 	row := Scenario{Name: "sweep-add", Procedure: addSpare, Sweep: &Sweep{}}
 	var base Result

@@ -100,7 +100,7 @@ func (s Scenario) points(base Result, seed int64) []Scenario {
 		if !slices.Contains(killed(), m.State) {
 			continue
 		}
-		a := At{Step: trailingID.ReplaceAllString(m.Title, ""), State: m.State}
+		a := At{Step: trailingID.ReplaceAllString(unstamped(m.Title), ""), State: m.State}
 		nth, again := counted.count(a, m)
 		if again {
 			continue
