@@ -338,40 +338,6 @@ func (p *player) away(s *stage, r row) row {
 	return r
 }
 
-// elsewhere is the inventory of another admin host.
-func (r *Rig) elsewhere() string {
-	return filepath.Join(r.ground.Dir(), "elsewhere", filepath.Base(r.Inventory()))
-}
-
-// goElsewhere gives another admin host the inventory and the keys as they are
-// now, and nothing else.
-func (r *Rig) goElsewhere() error {
-	from, dir := filepath.Dir(r.Inventory()), filepath.Dir(r.elsewhere())
-	content, err := os.ReadFile(r.Inventory())
-	if err != nil {
-		return err
-	}
-	if err := errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, 0o700)); err != nil {
-		return err
-	}
-	if err := os.WriteFile(r.elsewhere(), content, 0o600); err != nil {
-		return err
-	}
-	if _, err := os.Stat(filepath.Join(from, "files")); err != nil {
-		return nil // there are no keys yet
-	}
-	return os.CopyFS(filepath.Join(dir, "files"), os.DirFS(filepath.Join(from, "files")))
-}
-
-// comeBack brings the inventory back that another admin host edited.
-func (r *Rig) comeBack() error {
-	content, err := os.ReadFile(r.elsewhere())
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(r.Inventory(), content, 0o600)
-}
-
 // rest is the end of a scenario: all is healed, the cluster comes to rest, and
 // is looked at.
 func (p *player) rest(ctx context.Context, s *stage, _ Outcome) error {

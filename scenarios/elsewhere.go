@@ -1,0 +1,70 @@
+package scenarios
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+)
+
+// elsewhere is the inventory of another admin host.
+func (r *Rig) elsewhere() string {
+	return filepath.Join(r.ground.Dir(), "elsewhere", filepath.Base(r.Inventory()))
+}
+
+// goElsewhere gives another admin host the inventory and the keys as they are
+// now, and nothing else.
+func (r *Rig) goElsewhere() error {
+	from, dir := filepath.Dir(r.Inventory()), filepath.Dir(r.elsewhere())
+	content, err := os.ReadFile(r.Inventory())
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, 0o700)); err != nil {
+		return err
+	}
+	if err := os.WriteFile(r.elsewhere(), content, 0o600); err != nil {
+		return err
+	}
+	if _, err := os.Stat(filepath.Join(from, "files")); err != nil {
+		return nil // there are no keys yet
+	}
+	return os.CopyFS(filepath.Join(dir, "files"), os.DirFS(filepath.Join(from, "files")))
+}
+
+// comeBack brings the inventory back that another admin host edited, and the keys and
+// certificates that were made there.
+func (r *Rig) comeBack() error {
+	content, err := os.ReadFile(r.elsewhere())
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(r.Inventory(), content, 0o600); err != nil {
+		return err
+	}
+	there, here := os.DirFS(filepath.Dir(r.elsewhere())), filepath.Dir(r.Inventory())
+	if _, err := fs.Stat(there, "files"); err != nil {
+		return nil // there are no keys yet
+	}
+	return fs.WalkDir(there, "files", func(name string, e fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		home := filepath.Join(here, name)
+		if _, err := os.Lstat(home); !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		info, err := e.Info()
+		if err != nil {
+			return err
+		}
+		if e.IsDir() {
+			return os.Mkdir(home, info.Mode().Perm())
+		}
+		content, err := fs.ReadFile(there, name)
+		if err != nil {
+			return err
+		}
+		return os.WriteFile(home, content, info.Mode().Perm())
+	})
+}
