@@ -85,6 +85,11 @@ func (p CreateCluster) Plan(v View) (Plan, error) {
 	default:
 		rebuild = true
 	}
+	if token != p.Token { // or Clean would ask for the end of the cluster that was just finished
+		other := p
+		other.Token = token
+		plan.Finishes = other
+	}
 	if rebuild {
 		plan.Needs = append(plan.Needs, sameCluster(), noneSilent())
 		err := mayReplace(v, p.Clean, p.Safeguard)

@@ -53,6 +53,9 @@ type Plan struct {
 	// GiveUp is the command that takes back a plan that was cut off; empty
 	// when there is nothing to take back.
 	GiveUp string
+	// Finishes is the procedure of another run, which was cut off, where the plan goes
+	// on with that: its goal is then the one to be reached. Nil for all others.
+	Finishes Procedure
 }
 
 // Empty reports whether there is nothing to do.

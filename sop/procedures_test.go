@@ -439,6 +439,27 @@ func TestCreateCleanFromAnotherAdminHost(t *testing.T) {
 	})
 }
 
+// Who finds a creation cut off may well add -clean=true the second time. The cluster
+// that is finished then is the goal, though its token is not this run's.
+func TestCreateCleanFinishesACreationThatWasCutOff(t *testing.T) {
+	yes := true
+	for _, title := range []string{"start etcd", "set initial-cluster-state to existing"} {
+		t.Run(title, func(t *testing.T) {
+			bubble(t, 3, func(g *ground) {
+				first := g.create()
+				g.killAt(first, title)
+				p := g.create()
+				p.Clean = &yes
+				op := g.operator()
+				_, err := op.do(p)
+				require.NoError(t, err, op.story())
+				require.Empty(t, op.consent, "nothing is set aside")
+				require.Equal(t, expectedCluster(g.look(), first.Token), g.onlyID())
+			})
+		})
+	}
+}
+
 // Destroy keeps the data, purge deletes it, and afterwards a cluster can be
 // created again, with an ID of its own.
 func TestDestroyAndPurgeAndCreateAgain(t *testing.T) {

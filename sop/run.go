@@ -276,6 +276,10 @@ func (r *Runner) Do(ctx context.Context, p Procedure) (res Result, err error) {
 // election may take.
 func (r *Runner) reached(ctx context.Context, p Procedure, plan Plan) (View, error) {
 	copied := slices.ContainsFunc(plan.Steps(), func(s Step) bool { return changesMembership(s.Act) || carries(s.Act) })
+	goal := p
+	if plan.Finishes != nil {
+		goal = plan.Finishes
+	}
 	var v View
 	err := r.patiently(ctx, func() (final bool, err error) {
 		if v, err = r.Site.Observe(ctx, ScopeOf(p, Scope{AllHosts: true, Hash: copied, Subjects: SubjectsOf(p)})); err != nil {
@@ -284,7 +288,7 @@ func (r *Runner) reached(ctx context.Context, p Procedure, plan Plan) (View, err
 		if err := sameHash().Holds(v); err != nil {
 			return true, err
 		}
-		return false, open(p, v)
+		return false, open(goal, v)
 	}, r.looksAgain(p))
 	return v, err
 }
