@@ -25,12 +25,11 @@ func (p AddMember) String() string { return "addMember " + p.Host }
 func (p AddMember) Subject() string { return p.Host }
 
 // Refuses a host that is a voter already, unless it has never started, was added from
-// here, or the inventory does not have it: then this is a rerun, of a run from another
-// admin host maybe, and there may be references left to refresh.
+// here or within a day, or the inventory does not have it: then this is a rerun, of a run
+// from another admin host maybe, and there may be references left to refresh.
 func (p AddMember) Refuses(v View) error {
 	m, ok := v.At(p.Host)
-	_, ours := v.Admin.Added[p.Host]
-	if _, inFile := v.Wanted.Host(p.Host); !ok || m.pends() || ours || !inFile {
+	if _, inFile := v.Wanted.Host(p.Host); !ok || m.pends() || !inFile || v.came(p.Host) {
 		return nil
 	}
 	return refuse("no-member-yet", p.Host, "to replace it: removeMember first; to refresh the endpoints: reloadConfig",

@@ -74,6 +74,28 @@ func TestGoesOnFromAnotherAdminHost(t *testing.T) {
 	}
 }
 
+// Admin hosts that share their inventory: the newcomer votes and is written there, and
+// nothing but its ID tells that references may be left to refresh.
+func TestGoesOnFromAnotherAdminHostWithTheSameInventory(t *testing.T) {
+	for safeguard, p := range map[string]Procedure{"no-member-yet": AddMember{Host: hosts[3]}, "new-hosts": to(1, 2, 3, 4)} {
+		t.Run(p.String(), func(t *testing.T) {
+			bubble(t, 3, func(g *ground) {
+				g.up()
+				g.killAt(p, "remove the join drop-in")
+				op := g.unaware()
+				_, err := op.do(p)
+				require.NoError(g.t, err, op.story())
+				g.referencesName(1, 2, 3, 4)
+				require.NotContains(g.t, g.w.machines[hosts[3]].files, config.JoinDropInPath)
+
+				late := g.unaware()
+				late.Site.Now = func() time.Time { return time.Now().Add(25 * time.Hour) }
+				g.refusal(late, p, safeguard)
+			})
+		})
+	}
+}
+
 // unaware is an operator on another admin host, which has no journal of what was done.
 func (g *ground) unaware() *operator {
 	g.t.Helper()

@@ -39,7 +39,8 @@ func (p Migrate) Subjects() []string {
 func (p Migrate) Asks(s *Scope) { s.Hash = s.Hash || s.AllHosts }
 
 // Refuses hosts that are the voters' already, unless this migration was begun from
-// here, or the inventory has others: then this is a rerun.
+// here, another admin host has added one of them within a day, or the inventory has
+// others: then this is a rerun.
 func (p Migrate) Refuses(v View) error {
 	if targets(p.Hosts) != nil || !v.Exists() || v.begunBefore(p) {
 		return nil
@@ -57,7 +58,7 @@ func (p Migrate) Refuses(v View) error {
 		inFile = append(inFile, h.Name)
 	}
 	slices.Sort(inFile)
-	if slices.Equal(now, slices.Sorted(slices.Values(p.Hosts))) && slices.Equal(now, inFile) {
+	if slices.Equal(now, slices.Sorted(slices.Values(p.Hosts))) && slices.Equal(now, inFile) && !slices.ContainsFunc(now, v.cameFromElsewhere) {
 		return refuse("new-hosts", "", "to refresh the endpoints: reloadConfig; to see the members: status", "the voters are on these %d hosts already", len(now))
 	}
 	return nil

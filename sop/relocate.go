@@ -103,6 +103,12 @@ func (v View) came(name string) bool {
 	return ours || v.addedWithin(name, 24*time.Hour)
 }
 
+// cameFromElsewhere is came for a member that was not added from here.
+func (v View) cameFromElsewhere(name string) bool {
+	_, ours := v.Admin.Added[name]
+	return !ours && v.came(name)
+}
+
 // addedWithin reports whether a host's member was added no longer ago than that, from
 // whatever admin host. Other ones' journals are not here, but its ID tells: where that of
 // a founder has the token in it, that of one who is added has the second
