@@ -20,7 +20,7 @@ jobs:
           - "test ./lab/embedded -run TestSurvivesKills -rounds=100 -count=1 -timeout=100m" # labs, killed at any moment
           - "test ./sop -exhaustive -timeout=200m" # every kill point, on fakes
     runs-on: ubuntu-24.04
-    timeout-minutes: 240
+    timeout-minutes: 360
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-go@v6
