@@ -21,8 +21,8 @@ import (
 )
 
 var (
-	anyToken = regexp.MustCompile(`etcd-(?:restore-)?\d{8}T\d{6}Z-[0-9a-f]{16}`)
-	anyAside = regexp.MustCompile(`\.removed-\d{8}T\d{6}Z`)
+	anyToken = regexp.MustCompile(`etcd-(?:restore-)?` + stampForm + `-[0-9a-f]{16}`)
+	anyAside = regexp.MustCompile(`\.removed-` + stampForm)
 )
 
 // Remains is what is left of a procedure, without what differs from one time to

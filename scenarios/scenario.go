@@ -199,11 +199,13 @@ func (a At) is(m Moment) bool {
 	return a.State == state && (title == a.Step || strings.HasPrefix(title, a.Step+" "))
 }
 
-// stamps are what sop.Stamp gives, another in each run.
-var stamps = regexp.MustCompile(`\d{8}T\d{6}Z`)
+// stampForm matches what sop.Stamp gives, another in each run.
+const stampForm = `\d{8}T\d{6}Z`
+
+var anyStamp = regexp.MustCompile(stampForm)
 
 // unstamped is a title as a scenario names it.
-func unstamped(title string) string { return stamps.ReplaceAllString(title, "STAMP") }
+func unstamped(title string) string { return anyStamp.ReplaceAllString(title, "STAMP") }
 
 // An Ending is how a scenario has to end.
 type Ending struct {

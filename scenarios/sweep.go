@@ -144,7 +144,7 @@ func slug(title string) string {
 }
 
 // retired is what a CA is called that was put aside, with the moment.
-var retired = regexp.MustCompile(`retired-\d{8}T\d{6}Z`)
+var retired = regexp.MustCompile(`retired-` + stampForm)
 
 // undated gives remains under names without moments.
 func undated(remains map[string]string) map[string]string {

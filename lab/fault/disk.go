@@ -253,23 +253,19 @@ func (i image) Plan(ctx context.Context, g *Ground) (Harm, error) {
 func awaitProcess(ctx context.Context, g *Ground, name string) error {
 	ctx, stop := context.WithTimeout(ctx, 20*time.Second)
 	defer stop()
-	for {
-		if running(ctx, g.Lab, name) {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
+	return poll(ctx, 10*time.Millisecond, func() error {
+		if !running(ctx, g.Lab, name) {
 			return fmt.Errorf("etcd on %s was not started again", name)
-		case <-time.After(10 * time.Millisecond):
 		}
-	}
+		return nil
+	})
 }
 
 // awaitAnswer waits until the member on a host answers.
 func awaitAnswer(ctx context.Context, g *Ground, name string) error {
 	ctx, stop := context.WithTimeout(ctx, time.Minute)
 	defer stop()
-	if err := poll(ctx, func() error { return g.Cast.Answers(ctx, name) }); err != nil {
+	if err := poll(ctx, 50*time.Millisecond, func() error { return g.Cast.Answers(ctx, name) }); err != nil {
 		return fmt.Errorf("the member on %s does not answer again: %w", name, err)
 	}
 	return nil
@@ -586,13 +582,7 @@ func (p powerLoss) Plan(ctx context.Context, g *Ground) (Harm, error) {
 func awaitBite(ctx context.Context, h Harm) {
 	ctx, stop := context.WithTimeout(ctx, 5*time.Second)
 	defer stop()
-	for h.Bit(ctx) != nil {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(5 * time.Millisecond):
-		}
-	}
+	_ = poll(ctx, 5*time.Millisecond, func() error { return h.Bit(ctx) })
 }
 
 // --- space ---
@@ -741,7 +731,7 @@ func disarm(ctx context.Context, g *Ground, name string) error {
 // awaitAlarm waits until every voter knows of an alarm.
 func awaitAlarm(ctx context.Context, g *Ground, voters []string) error {
 	for _, name := range voters {
-		err := poll(ctx, func() error {
+		err := poll(ctx, 50*time.Millisecond, func() error {
 			if told, err := alarmed(ctx, g, name); !told {
 				return errors.Join(fmt.Errorf("the member on %s does not know of the alarm", name), err)
 			}
@@ -857,7 +847,7 @@ func (w waste) awaitCounted(ctx context.Context, g *Ground, name string, used in
 	}
 	defer c.Close()
 	bytes := int64(w.mebibytes) << 20
-	return poll(ctx, func() error {
+	return poll(ctx, 50*time.Millisecond, func() error {
 		s, err := c.Status(ctx, clientURL(name))
 		if err == nil && s.DbSize >= bytes && s.DbSizeInUse < used+bytes/2 {
 			return nil

@@ -72,7 +72,7 @@ func (unseat) Plan(ctx context.Context, g *Ground) (Harm, error) {
 func seated(ctx context.Context, g *Ground, hosts []string) (leader string, followers []string, err error) {
 	ctx, stop := context.WithTimeout(ctx, patience)
 	defer stop()
-	err = poll(ctx, func() (err error) {
+	err = poll(ctx, 50*time.Millisecond, func() (err error) {
 		for _, h := range hosts {
 			if leader, followers, err = seatedAt(ctx, g, h); leader != "" {
 				return nil

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// poll looks at once, and then every 50 ms, until a look finds nothing wrong. When the
-// context ends before that, it gives what the last look found.
-func poll(ctx context.Context, look func() error) error {
+// poll looks at once, and then after each pause, until a look finds nothing wrong. When
+// the context ends before that, it gives what the last look found.
+func poll(ctx context.Context, pause time.Duration, look func() error) error {
 	for {
 		err := look()
 		if err == nil {
@@ -16,7 +16,7 @@ func poll(ctx context.Context, look func() error) error {
 		select {
 		case <-ctx.Done():
 			return err
-		case <-time.After(50 * time.Millisecond):
+		case <-time.After(pause):
 		}
 	}
 }

@@ -168,7 +168,7 @@ func (t Troupe) led(ctx context.Context) (leader string, followers []string, err
 	ctx, stop := context.WithTimeout(ctx, patience)
 	defer stop()
 	var unanswered error
-	err = poll(ctx, func() error {
+	err = poll(ctx, 50*time.Millisecond, func() error {
 		var latest uint64
 		members := sorted(t.Members())
 		for _, h := range members {

@@ -57,17 +57,13 @@ func (a awaitedSnapshot) Probe(g *Ground) error {
 
 func (a awaitedSnapshot) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	return onAll(ctx, g, a.who, 30*time.Second, func(ctx context.Context, hosts []string) error {
-		for {
+		return poll(ctx, 10*time.Millisecond, func() error {
 			log, err := logged(g.Lab.(Files), hosts[0])
-			if err == nil && receives(log) {
-				return nil
-			}
-			select {
-			case <-ctx.Done():
+			if err != nil || !receives(log) {
 				return errors.Join(fmt.Errorf("the member on %s is sent no snapshot", hosts[0]), err)
-			case <-time.After(10 * time.Millisecond):
 			}
-		}
+			return nil
+		})
 	})
 }
 
