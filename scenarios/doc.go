@@ -18,14 +18,40 @@
 //
 // A strike that never struck, or never bit, makes the verdict unknown: it
 // proves nothing. Each scenario is played on an embedded lab of its own, or one
-// after the other on machines (ground.go, stand.go); rows.go has the rows,
-// watch.go what no scenario of a procedure may see, goal.go what has to be so
-// when an operator says done, sweep.go kills operators at every point, and
-// mutant.go has operators who are wrong on purpose, each of whom some scenario
-// has to find out.
+// after the other on the container lab.
 //
-// All leave a directory with the journal of every operator, the history of
-// every client, the members' logs, and a summary of what was seen.
+// Every run leaves a directory with the journal of every operator, the history of
+// every client, the members' logs, and a summary.
 //
-// This is the one package that knows both a procedure and a way to hurt it.
+// # Files
+//
+// What is tested:
+//
+//	scenario.go, moment.go     the types that a scenario is written in
+//	suites.go, suite_*.go      the built-in scenarios, one file per suite
+//	kill_sweep.go, soak.go     scenarios generated from kill points and from the seed
+//	mutant.go                  deliberate bugs that the scenarios must detect
+//
+// How it runs:
+//
+//	select.go, run.go          choose scenarios and run several in parallel
+//	scenario_run.go            turn one scenario into a list of commands
+//	execute.go, command.go     run those commands as processes
+//	gate.go, kill_points.go    pause or kill such a process at a step
+//	fault_injector.go          inject and remove faults
+//	workload.go                the clients
+//	rig.go, lab_*.go           the embedded lab and the container lab
+//	cluster_*.go               queries to the members
+//
+// What is checked:
+//
+//	invariants.go              at a step, while the procedure waits
+//	goal.go                    when a procedure exits with status 0
+//	inspections.go             at the end of a scenario
+//	checkers.go, file_audit.go histories, journals and files, with package lab/check
+//	evidence.go, rundir.go     the run directory, and scenario:check
+//	summary.go, report.go, run_report.go, junit.go, coverage.go   the results
+//
+// The other entry points are in drill.go, rehearse*.go, story*.go, bench*.go,
+// mutant_run.go and shrink.go.
 package scenarios

@@ -5,15 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/container/image"
 	"github.com/etcdrill/etcdrill/lab/fault"
-	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
 )
 
@@ -125,87 +122,6 @@ type Strike struct {
 	// Perhaps takes it that its moment never comes: it only makes an end sooner.
 	Perhaps bool
 }
-
-// At is a moment of the procedure: a state of the step with this title. A title
-// that ends in an ID or a path is named without it, and the time in the name of
-// what is set aside is written STAMP. Nth counts the steps of the same title from 1;
-// 0 is the first.
-type At struct {
-	Step  string
-	State sop.State
-	Nth   int
-}
-
-// visits counts the steps of a title that came to a state. One that etcd puts off
-// is tried again, and comes there as often as it is tried: how often that is differs
-// from run to run, so it counts once.
-type visits map[At]struct {
-	steps int
-	last  Moment
-}
-
-// count notes a moment, and gives which step of its title this is; again says that
-// it was counted before.
-func (v visits) count(at At, m Moment) (nth int, again bool) {
-	c := v[at]
-	again = c.steps > 0 && m.Step == c.last.Step && m.N > c.last.N // N begins anew with each operator
-	if !again {
-		c.steps++
-	}
-	c.last = m
-	v[at] = c
-	return c.steps, again
-}
-
-func before(step string) At   { return At{Step: step, State: sop.Began} }
-func recorded(step string) At { return At{Step: step, State: sop.Recorded} }
-func applied(step string) At  { return At{Step: step, State: Applied} }
-func answered(step string) At { return At{Step: step, State: sop.Answered} }
-func waiting(step string) At  { return At{Step: step, State: sop.Waiting} }
-func after(step string) At    { return At{Step: step, State: sop.Done} }
-
-// afterwards is when the operator has ended, before anything is healed.
-func afterwards() At { return At{State: sop.Finished} }
-
-func (a At) nth(n int) At { a.Nth = n; return a }
-
-// String is the moment in words.
-func (a At) String() string {
-	switch {
-	case a == afterwards():
-		return "after the procedure"
-	case a.Step == "":
-		return "before the procedure"
-	}
-	words := map[sop.State]string{
-		sop.Began: "before", sop.Recorded: "once recorded:", Applied: "once applied:", sop.Sent: "once sent:",
-		sop.Answered: "once answered:", sop.Waiting: "while waiting:", sop.Done: "after",
-	}
-	s := fmt.Sprintf("%s %q", words[a.State], a.Step)
-	if a.Nth > 1 {
-		s += fmt.Sprintf(" (%d)", a.Nth)
-	}
-	return s
-}
-
-// is reports whether a moment is of this kind; which one of several is for the
-// caller to count.
-func (a At) is(m Moment) bool {
-	state := m.State
-	if state == sop.Skipped {
-		state = sop.Done // what was to be waited for was there already, as on a slow machine
-	}
-	title := unstamped(m.Title)
-	return a.State == state && (title == a.Step || strings.HasPrefix(title, a.Step+" "))
-}
-
-// stampForm matches what sop.Stamp gives, another in each run.
-const stampForm = `\d{8}T\d{6}Z`
-
-var anyStamp = regexp.MustCompile(stampForm)
-
-// unstamped is a title as a scenario names it.
-func unstamped(title string) string { return anyStamp.ReplaceAllString(title, "STAMP") }
 
 // An Ending is how a scenario has to end.
 type Ending struct {
@@ -441,54 +357,4 @@ func stepNames() map[string][]string {
 			[]string{"send the snapshot", "restore the data", "wait until all members agree", "set initial-cluster-state to existing", "remember the cluster's ID"}, references,
 			[]string{"delete the copy in", "note that it is restored"}),
 	}
-}
-
-// Pick gives the scenarios that a pattern names: a tier, a suite, or a name in
-// which * stands for anything. Several are joined by commas.
-func Pick(all []Scenario, pattern string) ([]Scenario, error) {
-	var picked []Scenario
-	seen := map[string]bool{}
-	for _, p := range strings.Split(pattern, ",") {
-		found := false
-		for _, s := range all {
-			if !s.matches(p) {
-				continue
-			}
-			found = true
-			if !seen[s.Name] {
-				seen[s.Name] = true
-				picked = append(picked, s)
-			}
-		}
-		if !found {
-			return nil, fmt.Errorf("%w: %q is no tier (%s), no suite (%s) and no scenario's name: scenario:list has them",
-				ErrScenario, p, joinTiers(), strings.Join(Suites(), ", "))
-		}
-	}
-	return picked, nil
-}
-
-func joinTiers() string {
-	var names []string
-	for _, t := range Tiers() {
-		names = append(names, string(t))
-	}
-	return strings.Join(names, ", ")
-}
-
-func (s Scenario) matches(p string) bool {
-	if tier := slices.Index(Tiers(), Tier(p)); tier >= 0 {
-		if Tier(p) == Soak { // the walk alone: it does not end by itself
-			return s.Name == theWalk
-		}
-		return slices.Index(Tiers(), s.Tier) <= tier
-	}
-	if slices.Contains(Suites(), p) {
-		return slices.Contains(s.Suites, p) && s.Tier != Soak
-	}
-	if s.Sweep != nil { // its points are known once it was played
-		p, _, _ = strings.Cut(p, ".")
-	}
-	ok, err := path.Match(p, s.Name)
-	return err == nil && ok
 }

@@ -300,65 +300,6 @@ func (k *striker) faults() (all []check.Fault) {
 // close closes the journal of faults.
 func (k *striker) close() error { return k.ground.Journal.Close() }
 
-// recovered waits until every member that is to be there answers, all agree on a
-// leader, and each hears from a quorum.
-func (s *stage) recovered(ctx context.Context) error {
-	const within = 60 * time.Second
-	ctx, stop := context.WithTimeout(ctx, within)
-	defer stop()
-	dial, err := s.rig.Dial(embedded.Client)
-	if err != nil {
-		return err
-	}
-	last := errors.New("nobody was asked")
-	for {
-		err := s.well(ctx, dial)
-		if err == nil {
-			return nil
-		}
-		if ctx.Err() == nil { // else it tells of whoever was being asked when time was up
-			last = err
-		}
-		if pause(ctx, 100*time.Millisecond) != nil {
-			return fmt.Errorf("not well again within %v of the last remedy: %w", within, last)
-		}
-	}
-}
-
-// well says which members do not answer, do not hear from a quorum, or follow
-// another leader.
-func (s *stage) well(ctx context.Context, dial workload.Dial) error {
-	var ill []string
-	leaders := map[uint64]bool{}
-	for _, h := range s.intended {
-		leader, err := s.follows(ctx, dial, h)
-		if err == nil {
-			leaders[leader] = true
-			err = s.hearsQuorum(ctx, dial, h)
-		}
-		if err != nil {
-			ill = append(ill, fmt.Sprintf("the member on %s: %v", h, err))
-		}
-	}
-	switch {
-	case len(ill) > 0:
-		return errors.New(strings.Join(ill, "; "))
-	case len(leaders) != 1 || leaders[0]:
-		return errors.New("the members do not agree on a leader")
-	}
-	return nil
-}
-
-// hearsQuorum asks the member on a host for the list that a quorum confirms.
-func (s *stage) hearsQuorum(ctx context.Context, dial workload.Dial, name string) error {
-	url, err := s.rig.clientURL(name)
-	if err != nil {
-		return err
-	}
-	_, err = memberList(ctx, dial, url)
-	return err
-}
-
 // subjectOf is the host that a command line is about.
 func subjectOf(args []string) string {
 	if len(args) < 2 {

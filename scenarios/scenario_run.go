@@ -13,11 +13,8 @@ import (
 	"strings"
 	"time"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/lab/container/image"
-	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/lab/embedded/baddisk"
 	"github.com/etcdrill/etcdrill/lab/embedded/machine"
 	"github.com/etcdrill/etcdrill/lab/fault"
@@ -428,68 +425,4 @@ func (p *player) points() []Moment {
 		return nil
 	}
 	return slices.Clone(p.striker.visited)
-}
-
-// writes tries a write through the member on a host: one that follows a leader
-// may yet send what it is given to the one before.
-func (s *stage) writes(ctx context.Context, dial workload.Dial, name, value string) error {
-	ctx, stop := context.WithTimeout(ctx, time.Second)
-	defer stop()
-	etcd, err := s.rig.memberBy(ctx, dial, name)
-	if err != nil {
-		return err
-	}
-	defer etcd.Close()
-	_, err = etcd.Put(ctx, "/etcdrill/well", value)
-	return err
-}
-
-// answering waits until the members on hosts that were healed answer and write
-// again: those that are listed as voters, and whom no strike holds down. Where
-// they do not, what comes next tells.
-func (s *stage) answering(ctx context.Context, hosts, down []string) {
-	ctx, stop := context.WithTimeout(ctx, 30*time.Second)
-	defer stop()
-	dial, err := s.rig.Dial(embedded.Client)
-	if err != nil {
-		return
-	}
-	slices.Sort(hosts)
-	hosts = slices.DeleteFunc(slices.Compact(hosts), func(h string) bool { return slices.Contains(down, h) })
-	for _, h := range hosts {
-		for {
-			if leader, err := s.follows(ctx, dial, h); err == nil && leader != 0 && s.writes(ctx, dial, h, h) == nil {
-				break
-			}
-			if listed, err := s.listedVoter(ctx, dial, hosts, h); err == nil && !listed {
-				break
-			}
-			if pause(ctx, 100*time.Millisecond) != nil {
-				return
-			}
-		}
-	}
-}
-
-// listedVoter asks hosts, until a quorum has confirmed one's answer, whether the
-// member on one of them is a voter.
-func (s *stage) listedVoter(ctx context.Context, dial workload.Dial, hosts []string, name string) (bool, error) {
-	peer, err := s.rig.peerURL(name)
-	if err != nil {
-		return false, err
-	}
-	last := errors.New("nobody is there to be asked")
-	for _, h := range hosts {
-		url, err := s.rig.clientURL(h)
-		if err != nil {
-			return false, err
-		}
-		list, err := memberList(ctx, dial, url)
-		if err != nil {
-			last = err
-			continue
-		}
-		return slices.ContainsFunc(list.Members, func(m *pb.Member) bool { return !m.IsLearner && slices.Contains(m.PeerURLs, peer) }), nil
-	}
-	return false, last
 }

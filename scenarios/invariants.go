@@ -9,9 +9,6 @@ import (
 	"strings"
 	"time"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	clientv3 "go.etcd.io/etcd/client/v3"
-
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/lab/workload"
 	"github.com/etcdrill/etcdrill/sop"
@@ -186,46 +183,6 @@ func votesNow(ctx context.Context, s *stage, _ Moment, subject string) error {
 		return fmt.Errorf("clients are about to be told of %s, which has no vote", subject)
 	}
 	return nil
-}
-
-// member finds the entry of a host in the list that a quorum confirms.
-func (s *stage) member(ctx context.Context, name string) (*pb.Member, bool, error) {
-	dial, err := s.rig.Dial(embedded.Client)
-	if err != nil {
-		return nil, false, err
-	}
-	peer, err := s.rig.peerURL(name)
-	if err != nil {
-		return nil, false, err
-	}
-	for _, h := range s.intended {
-		url, uerr := s.rig.clientURL(h)
-		if uerr != nil {
-			return nil, false, uerr
-		}
-		var r *clientv3.MemberListResponse
-		if r, err = memberList(ctx, dial, url); err != nil {
-			continue
-		}
-		for _, m := range r.Members {
-			if slices.Contains(m.PeerURLs, peer) {
-				return m, true, nil
-			}
-		}
-		return nil, false, nil
-	}
-	return nil, false, err
-}
-
-func memberList(ctx context.Context, dial workload.Dial, url string) (*clientv3.MemberListResponse, error) {
-	ctx, stop := context.WithTimeout(ctx, 2*time.Second)
-	defer stop()
-	etcd, err := dial(ctx, url)
-	if err != nil {
-		return nil, err
-	}
-	defer etcd.Close()
-	return etcd.MemberList(ctx)
 }
 
 // oneLearner: the newcomer was announced as a learner, and there is no other
@@ -409,42 +366,6 @@ func enoughVoters(ctx context.Context, s *stage, _ Moment, _ string) error {
 		return fmt.Errorf("%d voters answer, there were %d", len(voters), len(s.intended))
 	}
 	return nil
-}
-
-// answeringMembers are the client URLs of the members that a quorum lists and
-// that answer: those who vote, and the learners.
-func (s *stage) answeringMembers(ctx context.Context) (voters, learners []string, err error) {
-	dial, err := s.rig.Dial(embedded.Client)
-	if err != nil {
-		return nil, nil, err
-	}
-	for _, name := range s.rig.ground.Hosts() {
-		url, uerr := s.rig.clientURL(name)
-		if uerr != nil {
-			return nil, nil, uerr
-		}
-		var r *clientv3.MemberListResponse
-		if r, err = memberList(ctx, dial, url); err != nil {
-			continue
-		}
-		for _, m := range r.Members {
-			for _, u := range m.ClientURLs {
-				switch {
-				case m.IsLearner:
-					learners = append(learners, u)
-				case answersAt(ctx, dial, u):
-					voters = append(voters, u)
-				}
-			}
-		}
-		return voters, learners, nil
-	}
-	return nil, nil, err
-}
-
-func answersAt(ctx context.Context, dial workload.Dial, url string) bool {
-	_, err := statusOf(ctx, dial, url)
-	return err == nil
 }
 
 // plainVerb is the target of a command line.

@@ -1,0 +1,138 @@
+package scenarios
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/lab/workload"
+)
+
+// recovered waits until every member that is to be there answers, all agree on a
+// leader, and each hears from a quorum.
+func (s *stage) recovered(ctx context.Context) error {
+	const within = 60 * time.Second
+	ctx, stop := context.WithTimeout(ctx, within)
+	defer stop()
+	dial, err := s.rig.Dial(embedded.Client)
+	if err != nil {
+		return err
+	}
+	last := errors.New("nobody was asked")
+	for {
+		err := s.well(ctx, dial)
+		if err == nil {
+			return nil
+		}
+		if ctx.Err() == nil { // else it tells of whoever was being asked when time was up
+			last = err
+		}
+		if pause(ctx, 100*time.Millisecond) != nil {
+			return fmt.Errorf("not well again within %v of the last remedy: %w", within, last)
+		}
+	}
+}
+
+// well says which members do not answer, do not hear from a quorum, or follow
+// another leader.
+func (s *stage) well(ctx context.Context, dial workload.Dial) error {
+	var ill []string
+	leaders := map[uint64]bool{}
+	for _, h := range s.intended {
+		leader, err := s.follows(ctx, dial, h)
+		if err == nil {
+			leaders[leader] = true
+			err = s.hearsQuorum(ctx, dial, h)
+		}
+		if err != nil {
+			ill = append(ill, fmt.Sprintf("the member on %s: %v", h, err))
+		}
+	}
+	switch {
+	case len(ill) > 0:
+		return errors.New(strings.Join(ill, "; "))
+	case len(leaders) != 1 || leaders[0]:
+		return errors.New("the members do not agree on a leader")
+	}
+	return nil
+}
+
+// hearsQuorum asks the member on a host for the list that a quorum confirms.
+func (s *stage) hearsQuorum(ctx context.Context, dial workload.Dial, name string) error {
+	url, err := s.rig.clientURL(name)
+	if err != nil {
+		return err
+	}
+	_, err = memberList(ctx, dial, url)
+	return err
+}
+
+// writes tries a write through the member on a host: one that follows a leader
+// may yet send what it is given to the one before.
+func (s *stage) writes(ctx context.Context, dial workload.Dial, name, value string) error {
+	ctx, stop := context.WithTimeout(ctx, time.Second)
+	defer stop()
+	etcd, err := s.rig.memberBy(ctx, dial, name)
+	if err != nil {
+		return err
+	}
+	defer etcd.Close()
+	_, err = etcd.Put(ctx, "/etcdrill/well", value)
+	return err
+}
+
+// answering waits until the members on hosts that were healed answer and write
+// again: those that are listed as voters, and whom no strike holds down. Where
+// they do not, what comes next tells.
+func (s *stage) answering(ctx context.Context, hosts, down []string) {
+	ctx, stop := context.WithTimeout(ctx, 30*time.Second)
+	defer stop()
+	dial, err := s.rig.Dial(embedded.Client)
+	if err != nil {
+		return
+	}
+	slices.Sort(hosts)
+	hosts = slices.DeleteFunc(slices.Compact(hosts), func(h string) bool { return slices.Contains(down, h) })
+	for _, h := range hosts {
+		for {
+			if leader, err := s.follows(ctx, dial, h); err == nil && leader != 0 && s.writes(ctx, dial, h, h) == nil {
+				break
+			}
+			if listed, err := s.listedVoter(ctx, dial, hosts, h); err == nil && !listed {
+				break
+			}
+			if pause(ctx, 100*time.Millisecond) != nil {
+				return
+			}
+		}
+	}
+}
+
+// listedVoter asks hosts, until a quorum has confirmed one's answer, whether the
+// member on one of them is a voter.
+func (s *stage) listedVoter(ctx context.Context, dial workload.Dial, hosts []string, name string) (bool, error) {
+	peer, err := s.rig.peerURL(name)
+	if err != nil {
+		return false, err
+	}
+	last := errors.New("nobody is there to be asked")
+	for _, h := range hosts {
+		url, err := s.rig.clientURL(h)
+		if err != nil {
+			return false, err
+		}
+		list, err := memberList(ctx, dial, url)
+		if err != nil {
+			last = err
+			continue
+		}
+		return slices.ContainsFunc(list.Members, func(m *pb.Member) bool { return !m.IsLearner && slices.Contains(m.PeerURLs, peer) }), nil
+	}
+	return false, last
+}

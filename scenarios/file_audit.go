@@ -1,0 +1,181 @@
+package scenarios
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/lab/check"
+	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/lab/embedded/machine"
+	"github.com/etcdrill/etcdrill/sop/host"
+)
+
+// untouched runs a row's operator between two looks at every byte of every
+// host. etcd itself may write meanwhile, a version or the end of a lease;
+// where nothing but its own files differ, the operator is asked once more,
+// and what it touches it would touch again. In the end he is blamed for them where
+// there are new revisions too, which etcd does not make of its own accord.
+func (s *stage) untouched(ctx context.Context, p *played) (o Outcome, err error) {
+	const tries = 3
+	began, own := time.Now(), time.Duration(0)
+	for try := 1; ; try++ {
+		waits := time.Now()
+		if err := s.stillness(ctx); err != nil {
+			return o, err
+		}
+		p.other.Etcd += seconds(time.Since(waits))
+		before, err := s.fingerprint(ctx, true)
+		if err != nil {
+			return o, err
+		}
+		revision := int64(0)
+		if try == tries {
+			revision = s.revision(ctx)
+		}
+		if o, err = s.operator(ctx, p); err != nil || p.verdict != Pass {
+			return o, err
+		}
+		own += o.Ended.Sub(o.Began)
+		after, err := s.fingerprint(ctx, false)
+		if err != nil {
+			return o, err
+		}
+		p.audit = auditOf(before, after)
+		diff := machine.DiffFingerprints(before, after)
+		etcdsOwn := !slices.ContainsFunc(diff, func(line string) bool { return !strings.Contains(line, "/member/") })
+		if len(diff) == 0 || !etcdsOwn || try == tries {
+			told := strings.Join(diff[:min(len(diff), 5)], "; ")
+			switch {
+			case len(diff) == 0:
+			case etcdsOwn && revision > 0 && s.revision(ctx) == revision:
+				p.verdict, p.reason = Unknown, "etcd wrote each time, and no key: nobody can tell whether for the operator: "+told
+			default:
+				p.verdict, p.reason = Violation, "it touched what it was to leave alone: "+told
+			}
+			p.other.Own += seconds(time.Since(began) - own - time.Duration(p.other.Etcd*float64(time.Second)))
+			return o, nil
+		}
+	}
+}
+
+// revision is the newest one that a member shows; 0 where none answers.
+func (s *stage) revision(ctx context.Context) (newest int64) {
+	dial, err := s.rig.Dial(embedded.Client)
+	if err != nil {
+		return 0
+	}
+	for _, h := range s.intended {
+		if r, err := s.status(ctx, dial, h); err == nil {
+			newest = max(newest, r.Header.Revision)
+		}
+	}
+	return newest
+}
+
+// audited runs a row's operator between two looks at every byte, whatever else
+// writes meanwhile.
+func (s *stage) audited(ctx context.Context, p *played) (Outcome, error) {
+	before, err := s.fingerprint(ctx, false)
+	if err != nil {
+		return Outcome{}, err
+	}
+	o, err := s.operator(ctx, p)
+	if err != nil {
+		return o, err
+	}
+	after, err := s.fingerprint(ctx, false)
+	if err == nil {
+		p.audit = auditOf(before, after)
+		// The lock of one who was killed is there until the next takes it over.
+		p.audit.Changes = slices.DeleteFunc(p.audit.Changes, func(c check.FileChange) bool { return c.Path == host.LockPath })
+	}
+	return o, err
+}
+
+// fingerprint looks at every byte. The look before is good enough where it may
+// be and nothing was written since.
+func (s *stage) fingerprint(ctx context.Context, again bool) (map[string]string, error) {
+	if again && s.prints != nil {
+		if newest, _, err := s.newestWrite(ctx); err == nil && newest.Before(s.printed) {
+			return s.prints, nil
+		}
+	}
+	began := time.Now()
+	prints, err := s.rig.Fingerprint(ctx)
+	if err == nil {
+		s.prints, s.printed = prints, began
+	}
+	return prints, err
+}
+
+// stillFor is how long no file may have been written for a cluster to count
+// as idle: members commit what they took ten times a second.
+const stillFor = time.Second
+
+// stillness waits until nothing writes on any host.
+func (s *stage) stillness(ctx context.Context) error {
+	const patience = 30 * time.Second
+	tick := time.NewTicker(stillFor / 10)
+	defer tick.Stop()
+	began := time.Now()
+	for {
+		newest, file, err := s.newestWrite(ctx)
+		if err != nil {
+			return err
+		}
+		if time.Since(newest) >= stillFor {
+			return nil
+		}
+		if time.Since(began) > patience {
+			return fmt.Errorf("the lab does not come to rest: %s is written to all the time", file)
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+func (s *stage) newestWrite(ctx context.Context) (newest time.Time, file string, err error) {
+	for _, name := range s.rig.ground.Hosts() {
+		at, written, err := s.rig.ground.Newest(ctx, name)
+		if err != nil {
+			return newest, file, fmt.Errorf("look at the files of %s: %w", name, err)
+		}
+		if written.After(newest) {
+			newest, file = written, at
+		}
+	}
+	return newest, file, nil
+}
+
+// auditOf gives the difference between two fingerprints of all hosts.
+func auditOf(before, after map[string]string) *check.Audit {
+	a := &check.Audit{}
+	add := func(name, what string) {
+		c := check.FileChange{Path: name, What: what}
+		if i := strings.Index(name, ":/"); i >= 0 { // an IPv6 address has colons too
+			c.Host, c.Path = name[:i], name[i+1:]
+		}
+		a.Changes = append(a.Changes, c)
+	}
+	for name, was := range before {
+		switch now, there := after[name]; {
+		case !there:
+			add(name, check.Gone)
+		case now != was:
+			add(name, check.Changed)
+		}
+	}
+	for name := range after {
+		if _, there := before[name]; !there {
+			add(name, check.New)
+		}
+	}
+	slices.SortFunc(a.Changes, func(a, b check.FileChange) int { return strings.Compare(a.String(), b.String()) })
+	return a
+}

@@ -1,0 +1,98 @@
+package scenarios
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop"
+)
+
+// fill puts in what the words of a command stand for.
+func (s *stage) fill(ctx context.Context, words []string) ([]string, error) {
+	args := slices.Clone(words)
+	for i, w := range args {
+		args[i] = strings.Replace(w, "DIR/", string(s.dir)+"/", 1)
+	}
+	roles := map[string]func(context.Context) (string, error){"LEADER": s.leader, "FOLLOWER": s.follower, "LEFT": s.lastLeft, "CLUSTERID": s.clusterID}
+	for _, name := range slices.Sorted(maps.Keys(roles)) {
+		if err := fillIn(args, name, func() (string, error) { return roles[name](ctx) }); err != nil {
+			return nil, err
+		}
+	}
+	for i := range args {
+		args[i] = s.rig.ground.Here(args[i])
+	}
+	// It is the consent to what the other words say.
+	if err := fillIn(args, "CONSENT", func() (string, error) { return s.consent(ctx, args) }); err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(args, func(w string) bool { return w == "" }), nil
+}
+
+// fillIn puts a value in for a name that words end with. A word without a value is
+// left empty.
+func fillIn(words []string, name string, value func() (string, error)) error {
+	for i, w := range words {
+		before, found := strings.CutSuffix(w, name)
+		if !found {
+			continue
+		}
+		v, err := value()
+		if err != nil {
+			return fmt.Errorf("find the %s for %v: %w", strings.ToLower(name), words, err)
+		}
+		if words[i] = before + v; v == "" {
+			words[i] = ""
+		}
+	}
+	return nil
+}
+
+// consent asks for the plan of a command and gives the code that it wants.
+func (s *stage) consent(ctx context.Context, words []string) (string, error) {
+	args := slices.DeleteFunc(slices.Clone(words), func(w string) bool { return w == "" || strings.HasSuffix(w, "CONSENT") })
+	o, err := s.rig.Command(ctx, Command{Args: append(args, "-plan=true", "-json=true"), Out: s.dir.path("operators", "plan")})
+	if err != nil {
+		return "", err
+	}
+	took, _ := spent(o)
+	s.summary.Time = s.summary.Time.plus(took)
+	var plan sop.PlanRecord
+	if err := json.Unmarshal([]byte(o.Stdout), &plan); err != nil {
+		return "", fmt.Errorf("%w: exit status %d: %s", err, o.Status, lastWords(o.Stderr))
+	}
+	return plan.Consent, nil
+}
+
+func (s *stage) leader(ctx context.Context) (string, error) {
+	leader, _, _, err := s.roles(ctx)
+	return leader, err
+}
+
+func (s *stage) lastLeft(context.Context) (string, error) {
+	if len(s.left) == 0 {
+		return "", errors.New("no member was removed")
+	}
+	return s.left[len(s.left)-1], nil
+}
+
+func (s *stage) follower(ctx context.Context) (string, error) {
+	_, followers, _, err := s.roles(ctx)
+	if err == nil && len(followers) == 0 {
+		err = errors.New("there is none")
+	}
+	if err != nil {
+		return "", err
+	}
+	return followers[0], nil
+}
+
+func (s *stage) clusterID(ctx context.Context) (string, error) {
+	_, _, id, err := s.roles(ctx)
+	return sop.ID(id), err
+}

@@ -1,0 +1,132 @@
+package scenarios
+
+import (
+	"fmt"
+	"strings"
+)
+
+// line is a result in one line.
+func (r Result) line() string {
+	s := fmt.Sprintf("%-9s  %s", r.Verdict, r.Scenario.Name)
+	if r.Verdict != Pass && len(r.Reasons) > 0 {
+		why, _, _ := strings.Cut(r.Reasons[0], "\n")
+		s += ": " + why
+	}
+	return s
+}
+
+// rerun is the command that plays a result again.
+func (r Result) rerun(prefix string) string {
+	again := fmt.Sprintf("%sscenario:run %s -seed=%d%s", prefix, r.Scenario.Name, r.Seed, r.lab)
+	if m := r.Scenario.Mutant; m != "" {
+		again += " -mutant=" + m
+	}
+	return again
+}
+
+// failure tells of a result that did not pass: what was played, what was wrong, and
+// where to read on.
+func (r Result) failure(prefix string) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "\n%s  %s\n", r.Verdict, r.Scenario.Name)
+	fmt.Fprintf(&b, "  row: %s\n", r.Scenario.sentence())
+	for _, why := range r.Reasons {
+		fmt.Fprintf(&b, "  why: %s\n", strings.ReplaceAll(why, "\n", "\n       | "))
+	}
+	for _, st := range r.Strikes {
+		fmt.Fprintf(&b, "  strike: %s\n", st.Detail)
+	}
+	if r.Dir != "" {
+		fmt.Fprintf(&b, "  kept: %s\n", r.Dir)
+	}
+	for _, p := range r.Summary.Procedures {
+		if p.Output != "" {
+			fmt.Fprintf(&b, "        %s.err: %s\n", p.Output, p.ending())
+		}
+	}
+	fmt.Fprintf(&b, "  again: %s\n", r.rerun(prefix))
+	return b.String()
+}
+
+// Text is the report for the terminal. What failed comes last: the table of coverage has
+// hundreds of lines, and a screen or a server's log shows the end.
+func (res *SuiteResult) Text(spec SuiteSpec) string {
+	var b strings.Builder
+	counts := map[Verdict]int{}
+	for _, r := range res.Results {
+		counts[r.Verdict]++
+	}
+	b.WriteString("\n" + res.Coverage.Text())
+	for _, r := range res.Results {
+		if r.Verdict == Skipped {
+			fmt.Fprintf(&b, "SKIPPED %s: %s\n", r.Scenario.Name, strings.Join(r.Reasons, "; "))
+		}
+	}
+	for _, v := range []Verdict{Violation, Unknown, Infra} {
+		for _, r := range res.Results {
+			if r.Verdict == v {
+				b.WriteString(r.failure(spec.Prefix))
+			}
+		}
+	}
+	if again := res.reproduced(spec.Count); again != "" {
+		b.WriteString("\n" + again)
+	}
+	fmt.Fprintf(&b, "\n%s: %d passed, %d violated, %d undecided, %d failed by the lab, %d skipped, in %.0f s, seed %d\n",
+		res.Verdict, counts[Pass], counts[Violation], counts[Unknown], counts[Infra], counts[Skipped], res.Seconds, res.Seed)
+	return b.String()
+}
+
+// reproduced says how often each scenario failed that was played several times, and
+// how often that is not known.
+func (res *SuiteResult) reproduced(count int) string {
+	if count < 2 {
+		return ""
+	}
+	type ending struct {
+		name    string
+		verdict Verdict
+	}
+	var names []string
+	times, ended := map[string]int{}, map[ending]int{}
+	for _, r := range res.Results {
+		name := r.Scenario.Name
+		if times[name]++; times[name] == 1 {
+			names = append(names, name)
+		}
+		ended[ending{name, r.Verdict}]++
+	}
+	var b strings.Builder
+	for _, name := range names {
+		var told []string
+		for _, v := range []Verdict{Violation, Unknown, Infra, Skipped} {
+			if n := ended[ending{name, v}]; n > 0 || v == Violation {
+				told = append(told, fmt.Sprintf("%s in %d of %d", v, n, times[name]))
+			}
+		}
+		fmt.Fprintf(&b, "%s: %s\n", name, strings.Join(told, ", "))
+	}
+	return b.String()
+}
+
+// sentence is a row in words.
+func (s Scenario) sentence() string {
+	words := []string{s.Procedure}
+	for _, k := range s.Strikes {
+		w := fmt.Sprintf("%s: %s", k.At, k.Fault)
+		if k.Until.Step != "" {
+			w += fmt.Sprintf(" (until %s)", k.Until)
+		}
+		if k.Stays {
+			w += " (for good)"
+		}
+		words = append(words, w)
+	}
+	if len(s.Swarm) > 0 {
+		words = append(words, "strikes that the seed draws")
+	}
+	if s.Mutant != "" {
+		words = append(words, "by mutant "+s.Mutant)
+	}
+	return strings.Join(append(words, s.Ending.String()), "; ")
+}

@@ -1,0 +1,91 @@
+package scenarios
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+)
+
+// Pick gives the scenarios that a pattern names: a tier, a suite, or a name in
+// which * stands for anything. Several are joined by commas.
+func Pick(all []Scenario, pattern string) ([]Scenario, error) {
+	var picked []Scenario
+	seen := map[string]bool{}
+	for _, p := range strings.Split(pattern, ",") {
+		found := false
+		for _, s := range all {
+			if !s.matches(p) {
+				continue
+			}
+			found = true
+			if !seen[s.Name] {
+				seen[s.Name] = true
+				picked = append(picked, s)
+			}
+		}
+		if !found {
+			return nil, fmt.Errorf("%w: %q is no tier (%s), no suite (%s) and no scenario's name: scenario:list has them",
+				ErrScenario, p, joinTiers(), strings.Join(Suites(), ", "))
+		}
+	}
+	return picked, nil
+}
+
+func joinTiers() string {
+	var names []string
+	for _, t := range Tiers() {
+		names = append(names, string(t))
+	}
+	return strings.Join(names, ", ")
+}
+
+func (s Scenario) matches(p string) bool {
+	if tier := slices.Index(Tiers(), Tier(p)); tier >= 0 {
+		if Tier(p) == Soak { // the walk alone: it does not end by itself
+			return s.Name == theWalk
+		}
+		return slices.Index(Tiers(), s.Tier) <= tier
+	}
+	if slices.Contains(Suites(), p) {
+		return slices.Contains(s.Suites, p) && s.Tier != Soak
+	}
+	if s.Sweep != nil { // its points are known once it was played
+		p, _, _ = strings.Cut(p, ".")
+	}
+	ok, err := path.Match(p, s.Name)
+	return err == nil && ok
+}
+
+// All are all scenarios: the rows, those of the kill sweep, and those of a walk
+// from the seed that the pattern names.
+func All(pattern string, seed int64) ([]Scenario, error) {
+	all := slices.Concat(Rows(), sweep())
+	for _, p := range strings.Split(pattern, ",") {
+		if s, ok := drawnAs(p, seed); ok && !slices.ContainsFunc(all, func(row Scenario) bool { return row.Name == p }) {
+			all = append(all, s)
+		}
+	}
+	seen := map[string]bool{}
+	for _, s := range all {
+		if seen[s.Name] {
+			return nil, fmt.Errorf("%w: two are called %s", ErrScenario, s.Name)
+		}
+		seen[s.Name] = true
+	}
+	return all, nil
+}
+
+// ListText is scenario:list: each row with its tier, suites and what it is
+// about, pending ones with what they wait for.
+func ListText(all []Scenario) string {
+	var b strings.Builder
+	for _, s := range all {
+		what := s.sentence()
+		if s.Pending != "" {
+			what = "PENDING: " + s.Pending
+		}
+		fmt.Fprintf(&b, "%s\t%s\t%s\t%s\n", s.Name, s.Tier, strings.Join(s.Suites, ","), what)
+	}
+	return b.String()
+}

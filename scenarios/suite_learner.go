@@ -1,0 +1,136 @@
+package scenarios
+
+import (
+	"time"
+
+	"github.com/etcdrill/etcdrill/lab/embedded/netswitch"
+	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/sop/config"
+)
+
+// learnerRows: a newcomer that is slow, hurt, or not what it seems.
+func learnerRows() []Scenario {
+	suite := []string{"learner"}
+	return []Scenario{
+		{Name: "add", Suites: suite, Tier: Smoke, Start: grows(), Procedure: addSpare, Ending: completes()},
+		{Name: "add-from-one", Suites: suite, Tier: PR, Start: Start{Hosts: 1, Spares: 1}, Procedure: "addMember 10.10.10.11", Ending: completes()},
+		{Name: "add-from-two", Suites: suite, Tier: Nightly, Start: Start{Hosts: 2, Spares: 1}, Procedure: "addMember " + third, Ending: completes()},
+		{Name: "add-on-stale-data", Suites: append([]string{"safeguard"}, suite...), Tier: Smoke, Start: Start{Before: []string{removeThird}},
+			Strikes: []Strike{from(fault.Revive(fault.Subject))}, Procedure: "addMember " + third, Ending: refuses("blank-host")},
+		{Name: "add-on-copied-data", Suites: suite, Tier: PR, Start: grows(),
+			Strikes: []Strike{from(fault.Stale(fault.Subject, fault.Follower))}, Procedure: addSpare, Ending: refuses("blank-host")},
+		{Name: "leader-killed-at-promote", Suites: suite, Tier: PR, Start: grows(),
+			Strikes: []Strike{at(recorded("promote to voter"), fault.Kill(fault.Leader))}, Procedure: addSpare, Ending: survives(sameAgain)},
+		{Name: "leader-killed-once-promoted", Suites: suite, Tier: Nightly, Start: grows(),
+			Strikes: []Strike{at(applied("promote to voter"), fault.Kill(fault.Leader))}, Procedure: addSpare, Ending: survives(sameAgain)},
+		{Name: "leader-killed-once-announced", Suites: suite, Tier: Nightly, Start: grows(),
+			Strikes: []Strike{at(applied("add as learner"), fault.Kill(fault.Leader))}, Procedure: addSpare, Ending: survives(sameAgain)},
+		// Whoever starts asks the first of the others who is there.
+		{Name: "newcomer-asks-one-who-lags", Suites: suite, Tier: Nightly, Start: Start{Spares: 1, Points: true},
+			Strikes:   []Strike{from(fault.Lead(secondHost)), at(recorded("add as learner"), fault.WaitAt(firstHost, fault.BeforeApply, 5*time.Second))},
+			Procedure: addSpare, Ending: completes()},
+		{Name: "leader-killed-at-catch-up", Suites: suite, Tier: Nightly, Start: grows(),
+			Strikes: []Strike{at(after("start etcd"), fault.Kill(fault.Leader))}, Procedure: addSpare, Ending: survives(sameAgain)},
+		{Name: "learner-killed-before-promote", Suites: suite, Tier: Nightly, Start: grows(),
+			Strikes: []Strike{at(after("wait until caught up"), fault.Kill(fault.Subject))}, Procedure: addSpare, Ending: survives(sameAgain)},
+		{Name: "learner-crashed-before-promote", Suites: suite, Tier: Nightly, Start: grows(),
+			Strikes:   []Strike{at(after("wait until caught up"), fault.Crash(fault.Subject))},
+			Procedure: addSpare, Ending: stops("learner-alive", sameAgain)},
+		{Name: "learner-crashed-once-it-answered", Suites: suite, Tier: PR, Start: grows(),
+			Strikes:   []Strike{at(after("wait until it answers"), fault.Crash(fault.Subject)), cutShort("wait until caught up")},
+			Procedure: addSpare, Ending: stops("", sameAgain)},
+		{Name: "firewall-before-promote", Suites: append([]string{"network"}, suite...), Tier: Nightly, Start: grows(), Quiet: true,
+			Strikes:   []Strike{at(after("wait until caught up"), fault.Firewall(fault.Subject, 2380))},
+			Procedure: addSpare, Ending: stops("refused by safeguard", sameAgain)},
+		{Name: "add-with-quota", Suites: suite, Tier: PR, Start: Start{Spares: 1, Vars: "etcd_quota_backend_bytes: 8589934592"}, Procedure: addSpare, Ending: completes()},
+		{Name: "add-beside-an-outdated-inventory", Suites: suite, Tier: Nightly, Start: Start{Spares: 1, Before: []string{removeThird + " -inventory=none"}},
+			Procedure: addSpare + " -waive=inventory-agrees -reason=scenario", Ending: completes()},
+		{Name: "add-after-compaction", Suites: suite, Tier: PR, Start: grows(),
+			Strikes: []Strike{from(fault.Compact())}, Procedure: addSpare, Ending: completes()},
+		{Name: "learner-cut-before-promote", Suites: append([]string{"network"}, suite...), Tier: Nightly, Start: grows(),
+			Strikes: []Strike{at(after("wait until caught up"), fault.Isolate(fault.Learner))}, Procedure: addSpare, Ending: stops("refused by safeguard", sameAgain)},
+		{Name: "learner-cut-after-ready", Suites: append([]string{"network"}, suite...), Tier: PR, Start: grows(),
+			Strikes: []Strike{brief(recorded("promote to voter"), fault.Isolate(fault.Learner), partition)}, Procedure: addSpare, Ending: survives(sameAgain)},
+		{Name: "learner-cut-one-way", Suites: append([]string{"network"}, suite...), Tier: Nightly, Start: grows(),
+			Strikes: []Strike{brief(recorded("promote to voter"), fault.CutOneWay(fault.Learner, fault.Leader), partition)}, Procedure: addSpare, Ending: survives(sameAgain)},
+		{Name: "newcomer-never-starts", Suites: suite, Tier: PR, Start: grows(),
+			Strikes:   []Strike{lasts(after("start etcd"), fault.Crash(fault.Subject)), cutShort("wait until it answers")},
+			Procedure: addSpare, Ending: stops("", giveUp)},
+		{Name: "newcomer-never-starts-from-one", Suites: suite, Tier: Nightly, Start: Start{Hosts: 1, Spares: 1},
+			Strikes:   []Strike{lasts(after("start etcd"), fault.Crash(fault.Subject)), cutShort("wait until it answers")},
+			Procedure: "addMember 10.10.10.11", Ending: stops("", "removeMember 10.10.10.11")},
+		{Name: "newcomer-never-starts-from-two", Suites: suite, Tier: Nightly, Start: Start{Hosts: 2, Spares: 1},
+			Strikes:   []Strike{lasts(after("start etcd"), fault.Crash(fault.Subject)), cutShort("wait until it answers")},
+			Procedure: "addMember " + third, Ending: stops("", "removeMember "+third)},
+		{Name: "newcomer-founds-its-own", Suites: suite, Tier: Nightly, Start: grows(),
+			Strikes: []Strike{at(before("start etcd"), fault.Edit(fault.Subject, config.ConfPath, "existing", "new")),
+				cutShort("wait until it answers")},
+			Procedure: addSpare, Ending: stops("", giveUp+" -waive=own-data -reason=scenario")},
+		{Name: "learner-small-quota", Suites: append([]string{"disk"}, suite...), Tier: PR, Start: grows(),
+			Strikes:   []Strike{lasts(after("wait until it answers"), fault.SmallQuota(fault.Subject, 1<<16)), at(after("wait until caught up"), fault.AwaitAlarm())},
+			Procedure: addSpare, Ending: stops("no-alarm", giveUp)},
+	}
+}
+
+// snapshotRows: a member is lost, and another fails while the one in its place is sent
+// a snapshot. The link is slow, so that this takes a while.
+func snapshotRows() []Scenario {
+	row := func(name string, start Start, second Strike) Scenario {
+		start.Spares, start.Waste = 1, 1
+		return Scenario{Name: name, Suites: []string{"learner", "removal"}, Tier: Nightly, Start: start, Procedure: replaceIt, Ending: survives(sameAgain),
+			Strikes: []Strike{from(fault.ShortLog(fault.Voters)), from(fault.Write(150)), lasts(At{}, fault.Crash(third)),
+				at(before("start etcd"), fault.Degrade(fault.Leader, fault.Subject, netswitch.Rule{Rate: 512 << 10})),
+				at(after("start etcd"), fault.AwaitSnapshot(fault.Subject)), second}}
+	}
+	began := after("start etcd")
+	return []Scenario{
+		row("sender-killed-as-it-sends-a-snapshot", Start{}, at(began, fault.Kill(fault.Leader))),
+		row("receiver-crashes-before-it-applies-a-snapshot", Start{Points: true}, at(began, fault.CrashAt(fault.Subject, fault.BeforeSnap))),
+		row("disk-full-as-a-snapshot-is-received", Start{Disks: true}, brief(began, fault.DiskFull(fault.Subject), partition)),
+	}
+}
+
+// crashRows: a member crashes in the middle of what a change of members has it
+// do. Nobody writes where it could crash with another write than with the change.
+func crashRows() []Scenario {
+	row := func(name string, tier Tier, moment At, who fault.Role, p fault.Point) Scenario {
+		s := Scenario{Name: name, Suites: []string{"learner"}, Tier: tier, Start: Start{Spares: 1, Points: true}, Procedure: addSpare,
+			Quiet: p != fault.BeforeApply, Strikes: []Strike{at(moment, fault.CrashAt(who, p))}, Ending: survives(sameAgain)}
+		if moment.Step == "remove member" {
+			s.Suites, s.Start.Spares, s.Procedure = []string{"removal"}, 0, removeThird
+		}
+		return s
+	}
+	loaded := func(s Scenario) Scenario { s.Quiet = false; return s }
+	add, promote, remove := recorded("add as learner"), recorded("promote to voter"), recorded("remove member")
+	return []Scenario{
+		row("leader-crashes-before-an-addition-is-saved", Nightly, add, fault.Leader, fault.BeforeSave),
+		row("leader-crashes-once-an-addition-is-saved", Nightly, add, fault.Leader, fault.AfterSave),
+		row("leader-crashes-applying-an-addition", Nightly, add, fault.Leader, fault.BeforeApply),
+		row("leader-crashes-before-a-promotion-is-saved", Nightly, promote, fault.Leader, fault.BeforeSave),
+		row("leader-crashes-before-a-promotion-is-synced", Nightly, promote, fault.Leader, fault.BeforeSync),
+		row("leader-crashes-applying-a-promotion", PR, promote, fault.Leader, fault.BeforeApply),
+		row("follower-crashes-applying-a-promotion", Nightly, promote, fault.Follower, fault.BeforeApply),
+		row("all-crash-applying-a-promotion", Nightly, promote, fault.Voters, fault.BeforeApply),
+		// Who has not applied the promotion counts the votes of one member less.
+		{Name: "leader-crashes-while-a-promotion-is-late-on-a-follower", Suites: []string{"learner"}, Tier: Nightly, Start: Start{Spares: 1, Points: true},
+			Strikes:   []Strike{from(fault.Lead(firstHost)), at(promote, fault.WaitAt(third, fault.BeforeApply, partition)), at(promote, fault.CrashAt(firstHost, fault.BeforeApply))},
+			Procedure: addSpare, Ending: survives(sameAgain)},
+		{Name: "leader-killed-while-a-promotion-is-late-on-a-follower", Suites: []string{"learner"}, Tier: Nightly, Start: Start{Spares: 1, Points: true},
+			Strikes:   []Strike{from(fault.Lead(firstHost)), at(promote, fault.WaitAt(third, fault.BeforeApply, partition)), at(applied("promote to voter"), fault.Kill(fault.Leader))},
+			Procedure: addSpare, Ending: survives(sameAgain)},
+		loaded(row("leader-crashes-committing-a-promotion", Nightly, applied("promote to voter"), fault.Leader, fault.MidCommit)),
+		row("all-crash-committing-a-promotion", Nightly, promote, fault.Voters, fault.BeforeCommit),
+		loaded(row("learner-crashes-before-it-is-promoted", Nightly, after("wait until caught up"), fault.Learner, fault.BeforeSave)),
+		row("learner-crashes-once-its-promotion-is-saved", Nightly, promote, fault.Learner, fault.AfterSave),
+		row("learner-crashes-applying-its-promotion", Nightly, promote, fault.Learner, fault.BeforeApply),
+		row("learner-crashes-committing-its-promotion", Nightly, promote, fault.Learner, fault.MidCommit),
+		row("leader-crashes-before-a-removal-is-saved", Nightly, remove, fault.Leader, fault.BeforeSave),
+		row("leader-crashes-once-a-removal-is-saved", Nightly, remove, fault.Leader, fault.AfterSave),
+		row("leader-crashes-applying-a-removal", Nightly, remove, fault.Leader, fault.BeforeApply),
+		row("others-crash-applying-a-removal", Nightly, remove, fault.Others, fault.BeforeApply),
+		row("removed-crashes-applying-its-removal", Nightly, remove, fault.Subject, fault.BeforeApply),
+		loaded(row("leader-crashes-committing-a-removal", Nightly, applied("remove member"), fault.Leader, fault.MidCommit)),
+		row("others-crash-committing-a-removal", Nightly, remove, fault.Others, fault.MidCommit),
+	}
+}

@@ -1,0 +1,89 @@
+package scenarios
+
+import (
+	"time"
+
+	"github.com/etcdrill/etcdrill/lab/fault"
+)
+
+// moves is a cluster of three with three hosts to move to.
+func moves() Start { return Start{Spares: 3} }
+
+// migrationRows: a whole cluster moves, or one of its members.
+func migrationRows() []Scenario {
+	suite := []string{"migration"}
+	stale := Start{Spares: 3, Infra: true, Stale: 1}
+	const behind = "to no other member: " + infraOfScenario
+	const leftBehind = behind + " (1 connection)"
+	holding := stale
+	holding.Hold = true
+	says := func(e Ending, words string) Ending { e.Says = words; return e }
+	and := func(more ...string) []string { return append(more, suite...) }
+	swarm := func(name string) Scenario {
+		return Scenario{Name: name, Suites: and("operator"), Tier: Nightly, Start: moves(), Procedure: toSpares, Swarm: stepsOfMove(), Ending: survives(sameAgain)}
+	}
+	return []Scenario{
+		{Name: "migrate", Suites: suite, Tier: Smoke, Start: moves(), Procedure: toSpares, Ending: completes()},
+		{Name: "migrate-and-keep-one", Suites: suite, Tier: Nightly, Start: moves(), Procedure: toOthers, Ending: completes()},
+		{Name: "migrate-from-one", Suites: suite, Tier: PR, Start: Start{Hosts: 1, Spares: 1}, Procedure: "migrate 10.10.10.11", Ending: completes()},
+		{Name: "migrate-five-to-five", Suites: suite, Tier: Nightly, Start: Start{Hosts: 5, Spares: 5},
+			Procedure: "migrate 10.10.10.15,10.10.10.16,10.10.10.17,10.10.10.18,10.10.10.19", Ending: completes()},
+		{Name: "migrate-five-to-three", Suites: suite, Tier: Nightly, Start: Start{Hosts: 5, Spares: 2}, Procedure: "migrate 10.10.10.12,10.10.10.15,10.10.10.16", Ending: completes()},
+		{Name: "migrate-killed-elsewhere", Suites: and("operator"), Tier: Nightly, Start: moves(),
+			Strikes: []Strike{at(applied("promote to voter").nth(2), fault.KillOperator())}, Procedure: toSpares, Ending: resumes().then(elsewhere + sameAgain)},
+		{Name: "migrate-killed-then-to-others", Suites: and("operator"), Tier: PR, Start: moves(),
+			Strikes: []Strike{at(answered("start etcd"), fault.KillOperator())}, Procedure: toSpares, Ending: resumes().then(toOthers)},
+		{Name: "migrate-with-one-down", Suites: and("learner"), Tier: Nightly, Start: moves(),
+			Strikes: []Strike{from(fault.Crash("10.10.10.11"))}, Procedure: toSpares, Ending: completes()},
+		{Name: "migrate-one-dies-midway", Suites: and("learner"), Tier: Nightly, Start: moves(),
+			Strikes: []Strike{lasts(after("promote to voter"), fault.Crash("10.10.10.11"))}, Procedure: toSpares, Ending: survives(sameAgain)},
+		{Name: "migrate-with-one-down-that-stays", Suites: and("safeguard"), Tier: PR, Start: moves(),
+			Strikes: []Strike{from(fault.Crash(third))}, Procedure: toOthers, Ending: refuses("voters-answer")},
+		{Name: "migrate-leader-killed-at-hand-over", Suites: suite, Patience: impatient, Tier: PR, Start: moves(),
+			Strikes: []Strike{at(recorded("hand over the leadership"), fault.Kill(fault.Leader))}, Procedure: toSpares, Ending: survives(sameAgain)},
+		{Name: "migrate-leader-killed-at-promote", Suites: suite, Tier: Nightly, Start: moves(),
+			Strikes: []Strike{at(recorded("promote to voter").nth(2), fault.Kill(fault.Leader))}, Procedure: toSpares, Ending: survives(sameAgain)},
+		{Name: "migrate-reply-lost", Suites: and("operator"), Tier: Nightly, Start: moves(),
+			Strikes: []Strike{at(recorded("add as learner").nth(3), fault.LoseReply())}, Procedure: toSpares, Ending: completes()},
+		{Name: "migrate-slow-disk-on-the-leader", Suites: and("disk"), Tier: Nightly, Start: Start{Spares: 3, Disks: true},
+			Strikes: []Strike{at(before("add as learner"), fault.SlowSync(fault.Leader, 300*time.Millisecond))}, Procedure: toSpares, Ending: survives(sameAgain)},
+		{Name: "migrate-isolated-leader", Suites: and("network"), Tier: Nightly, Start: moves(),
+			Strikes: []Strike{brief(before("promote to voter").nth(3), fault.Isolate(fault.Leader), partition)}, Procedure: toSpares, Ending: survives(sameAgain)},
+		// A client on another host knows the members of the start alone: it is named
+		// before the last of those goes.
+		{Name: "migrate-under-stale-clients", Suites: and("reload"), Tier: PR, Start: stale,
+			Strikes:   []Strike{at(waiting("stale-clients"), fault.RestartClients())},
+			Procedure: toSpares, Ending: says(completes(), leftBehind), Inspections: []Inspection{staleAre(true)}},
+		{Name: "migrate-refused-for-stale-clients", Suites: and("reload"), Tier: Nightly, Start: stale,
+			Strikes:   []Strike{at(afterwards(), fault.RestartClients())},
+			Procedure: toSpares + " -stale=refuse", Ending: stops(leftBehind, sameAgain), Inspections: []Inspection{staleAre(true)}},
+		{Name: "migrate-leaves-stale-clients-behind", Suites: and("reload"), Tier: Nightly, Start: stale,
+			Procedure: toSpares + " -stale=ignore", Ending: says(completes(), leftBehind), Inspections: []Inspection{staleAre(false)}},
+		// What it holds is there still when it is restarted, and it is told of what came
+		// while it was cut off.
+		{Name: "migrate-under-a-stale-watch-and-lease", Suites: and("reload"), Tier: Nightly, Start: holding,
+			Strikes:   []Strike{at(waiting("stale-clients"), fault.RestartClients())},
+			Procedure: toSpares, Ending: says(completes(), behind), Inspections: []Inspection{staleAre(true)}},
+		{Name: "migrate-cuts-off-a-watch-and-a-lease", Suites: and("reload"), Tier: Nightly, Start: holding,
+			Strikes:   []Strike{at(afterwards(), fault.RestartClients())},
+			Procedure: toSpares + " -stale=ignore", Ending: says(completes(), behind), Inspections: []Inspection{staleAre(true)}},
+		swarm("migrate-under-swarm-1"), swarm("migrate-under-swarm-2"), swarm("migrate-under-swarm-3"),
+		{Name: "migrate-to-the-same", Suites: and("safeguard"), Tier: PR, Procedure: "migrate 10.10.10.12,10.10.10.10,10.10.10.11", Ending: refuses("new-hosts")},
+		{Name: "migrate-to-one-twice", Suites: and("safeguard"), Tier: Nightly, Start: moves(), Procedure: "migrate 10.10.10.13,10.10.10.14,10.10.10.13", Ending: refuses("valid-hosts")},
+		{Name: "migrate-to-too-few", Suites: and("safeguard"), Tier: Nightly, Start: moves(), Procedure: "migrate 10.10.10.13", Ending: refuses("enough-hosts")},
+		{Name: "migrate-to-a-host-that-is-off", Suites: and("safeguard"), Tier: PR, Start: moves(),
+			Strikes: []Strike{from(fault.PowerOff("10.10.10.14"))}, Procedure: toSpares, Ending: refuses("reachable")},
+		{Name: "replace", Suites: and("learner"), Tier: Nightly, Start: grows(), Procedure: replaceIt, Ending: completes()},
+		{Name: "replace-leader", Suites: suite, Tier: Nightly, Start: grows(), Procedure: "replaceMember LEADER " + spare, Ending: completes()},
+		{Name: "replace-dead", Suites: suite, Tier: PR, Start: grows(), Strikes: []Strike{lasts(At{}, fault.Crash(third))}, Procedure: replaceIt, Ending: completes()},
+		{Name: "replace-dead-killed-between", Suites: and("operator"), Tier: PR, Start: grows(),
+			Strikes: []Strike{lasts(At{}, fault.Crash(third)), at(before("add as learner"), fault.KillOperator())}, Procedure: replaceIt, Ending: resumes()},
+		{Name: "replace-corrupt-under-its-alarm", Suites: and("disk"), Tier: PR, Start: grows(), Quiet: true,
+			Strikes: []Strike{from(fault.Corrupt(third))}, Procedure: replaceIt, Ending: completes(), Inspections: []Inspection{{"no-alarm", noAlarm}}},
+		{Name: "replace-corrupt-killed-before-its-alarm-is-disarmed", Suites: and("disk", "operator"), Tier: Nightly, Start: grows(), Quiet: true,
+			Strikes:   []Strike{from(fault.Corrupt(third)), at(before("disarm"), fault.KillOperator())},
+			Procedure: replaceIt, Ending: resumes(), Inspections: []Inspection{{"no-alarm", noAlarm}}},
+		{Name: "replace-second-failure-at-catch-up", Suites: and("learner"), Tier: PR, Start: grows(),
+			Strikes: []Strike{at(after("start etcd"), fault.Kill(fault.Leader))}, Procedure: replaceIt, Ending: survives(sameAgain)},
+	}
+}

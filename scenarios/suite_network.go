@@ -1,0 +1,65 @@
+package scenarios
+
+import (
+	"time"
+
+	"github.com/etcdrill/etcdrill/lab/embedded/netswitch"
+	"github.com/etcdrill/etcdrill/lab/fault"
+)
+
+// networkRows: every link may be bad.
+func networkRows() []Scenario {
+	suite := []string{"network"}
+	rows := []Scenario{
+		{Name: "operator-sees-a-minority", Suites: suite, Tier: PR, Start: grows(),
+			Strikes:   []Strike{from(fault.Lead(firstHost)), from(fault.Isolate(firstHost)), from(fault.Cut(fault.Admin, secondHost)), from(fault.Cut(fault.Admin, third))},
+			Procedure: addSpare, Ending: refuses("")},
+		{Name: "members-cut-from-each-other", Suites: append([]string{"safeguard"}, suite...), Patience: impatient, Tier: PR,
+			Strikes: []Strike{from(fault.Cut(fault.Voters, fault.Voters))}, Procedure: "restart", Ending: refuses("quorum")},
+		// For as long as an election may take, and that is long here, a leader who hears of
+		// nobody leads on and tells the list as ever. All that is missing is a quorum's word.
+		{Name: "leader-that-has-lost-the-others", Suites: append([]string{"safeguard"}, suite...), Patience: impatient, Tier: Nightly, Start: Start{Vars: "etcd_election_timeout: 10000"},
+			Strikes: []Strike{from(fault.Cut(fault.Voters, fault.Voters))}, Procedure: "restart", Ending: refuses("quorum")},
+		{Name: "operator-cut-from-a-follower", Suites: suite, Tier: Nightly, Start: grows(),
+			Strikes: []Strike{from(fault.Blackhole(fault.Follower))}, Procedure: addSpare, Ending: refuses("")},
+		{Name: "operator-cut-from-the-leader-midway", Suites: suite, Tier: PR, Start: grows(),
+			Strikes: []Strike{brief(before("add as learner"), fault.Blackhole(fault.Leader), partition)}, Procedure: addSpare, Ending: survives(sameAgain)},
+		{Name: "firewall-on-newcomer", Suites: append([]string{"learner"}, suite...), Tier: PR, Start: grows(),
+			Strikes: []Strike{from(fault.Firewall(fault.Subject, 2380))}, Procedure: addSpare, Ending: refuses("peers-reach")},
+		{Name: "firewall-midway", Suites: append([]string{"learner"}, suite...), Tier: Nightly, Start: grows(),
+			Strikes: []Strike{brief(after("start etcd"), fault.Firewall(fault.Subject, 2380), partition)}, Procedure: addSpare, Ending: survives(sameAgain)},
+		{Name: "leader-isolated-at-promote", Suites: suite, Tier: Nightly, Start: grows(),
+			Strikes: []Strike{brief(recorded("promote to voter"), fault.Isolate(fault.Leader), partition)}, Procedure: addSpare, Ending: survives(sameAgain)},
+		{Name: "follower-cut-one-way-at-removal", Suites: suite, Tier: Nightly, Start: Start{Hosts: 5},
+			Strikes:   []Strike{brief(recorded("remove member"), fault.CutOneWay(fault.Follower, fault.Leader), partition)},
+			Procedure: "removeMember 10.10.10.14", Ending: survives(sameAgain)},
+		{Name: "ring-while-shrinking", Suites: append([]string{"removal"}, suite...), Tier: Nightly, Start: Start{Hosts: 5},
+			Strikes: []Strike{brief(before("remove member"), fault.Ring(), partition)}, Procedure: "removeMember 10.10.10.14", Ending: survives(sameAgain)},
+		{Name: "ring-and-bridge-from-five-to-three", Suites: append([]string{"removal"}, suite...), Tier: Nightly, Start: Start{Hosts: 5},
+			Strikes:   []Strike{brief(recorded("remove member"), fault.Ring(), partition), {At: recorded("remove member").nth(2), Fault: fault.Bridge(), For: partition, Perhaps: true}},
+			Procedure: "migrate " + firstHost + "," + secondHost + "," + third, Ending: survives(sameAgain)},
+		{Name: "leader-in-a-minority-at-removal", Suites: append([]string{"removal"}, suite...), Tier: Nightly, Start: Start{Hosts: 5},
+			Strikes: []Strike{brief(recorded("remove member"), fault.Cut(fault.Minority, fault.Majority), partition)}, Procedure: "removeMember " + fifth, Ending: survives(sameAgain)},
+		{Name: "replace-one-that-only-we-cannot-reach", Suites: append([]string{"safeguard"}, suite...), Tier: Nightly, Start: grows(),
+			Strikes: []Strike{from(fault.Lead(firstHost)), from(fault.Blackhole(third))}, Procedure: replaceIt, Ending: refuses("silent-members")},
+		{Name: "bridge-while-growing", Suites: append([]string{"learner"}, suite...), Tier: PR, Start: grows(),
+			Strikes: []Strike{brief(before("add as learner"), fault.Bridge(), partition)}, Procedure: addSpare, Ending: survives(sameAgain)},
+		{Name: "client-cut-from-the-leader", Suites: suite, Tier: Nightly,
+			Strikes: []Strike{brief(before("restart etcd"), fault.Cut(fault.Client, fault.Leader), partition)}, Procedure: "restart", Ending: survives(sameAgain)},
+	}
+	for _, d := range []struct {
+		name string
+		rule netswitch.Rule
+		tier Tier
+	}{
+		{"slow", fault.Slow(20*time.Millisecond, 10*time.Millisecond), PR},
+		{"lossy", netswitch.Rule{Loss: 0.05}, PR},
+		{"duplicating", netswitch.Rule{Duplicate: 0.2}, Nightly},
+		{"reordering", netswitch.Rule{Reorder: 0.2}, Nightly},
+		{"narrow", netswitch.Rule{Rate: 24 << 10}, Nightly},
+	} {
+		rows = append(rows, Scenario{Name: d.name + "-links", Suites: suite, Tier: d.tier, Start: grows(),
+			Strikes: []Strike{at(before("add as learner"), fault.Degrade(fault.Voters, fault.Subject, d.rule))}, Procedure: addSpare, Ending: survives(sameAgain)})
+	}
+	return rows
+}

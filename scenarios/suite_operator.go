@@ -1,0 +1,66 @@
+package scenarios
+
+import (
+	"time"
+
+	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/sop"
+)
+
+// operatorRows: the operator is part of what gets hurt.
+func operatorRows() []Scenario {
+	suite := []string{"operator"}
+	return []Scenario{
+		{Name: "add-killed-once-announced", Suites: suite, Tier: Smoke, Start: grows(),
+			Strikes: []Strike{at(answered("add as learner"), fault.KillOperator())}, Procedure: addSpare, Ending: resumes()},
+		{Name: "add-killed-unheard", Suites: suite, Tier: Nightly, Start: grows(),
+			Strikes: []Strike{at(applied("promote to voter"), fault.KillOperator())}, Procedure: addSpare, Ending: resumes()},
+		{Name: "add-killed-elsewhere", Suites: suite, Tier: PR, Start: grows(),
+			Strikes: []Strike{at(applied("add as learner"), fault.KillOperator())}, Procedure: addSpare, Ending: resumes().then(elsewhere + sameAgain)},
+		{Name: "add-killed-given-up", Suites: suite, Tier: PR, Start: grows(),
+			Strikes: []Strike{at(answered("start etcd"), fault.KillOperator())}, Procedure: addSpare, Ending: resumes().then(giveUp)},
+		{Name: "add-reply-lost", Suites: suite, Tier: Smoke, Start: grows(),
+			Strikes: []Strike{at(recorded("add as learner"), fault.LoseReply())}, Procedure: addSpare, Ending: completes()},
+		{Name: "promote-reply-lost", Suites: suite, Tier: PR, Start: grows(),
+			Strikes: []Strike{at(recorded("promote to voter"), fault.LoseReply())}, Procedure: addSpare, Ending: completes()},
+		{Name: "remove-reply-lost", Suites: suite, Tier: PR,
+			Strikes: []Strike{at(recorded("remove member"), fault.LoseReply())}, Procedure: removeThird, Ending: completes()},
+		{Name: "hand-over-reply-lost", Suites: suite, Tier: Nightly,
+			Strikes: []Strike{at(recorded("hand over the leadership"), fault.LoseReply())}, Procedure: "removeMember LEADER -waive=spare -reason=scenario", Ending: completes()},
+		{Name: "second-operator-removes", Suites: suite, Tier: Smoke, Start: grows(),
+			Strikes:   []Strike{at(before("add as learner"), fault.Second([]string{"removeMember", third, "-waive=spare", "-reason=scenario"}, "refused by safeguard lock", 3))},
+			Procedure: addSpare, Ending: completes()},
+		{Name: "second-operator-adds-the-same", Suites: suite, Tier: PR, Start: grows(),
+			Strikes:   []Strike{at(answered("add as learner"), fault.Second([]string{"addMember", spare}, "refused by safeguard lock", 3))},
+			Procedure: addSpare, Ending: completes()},
+		{Name: "second-operator-destroys", Suites: suite, Tier: Nightly, Start: grows(),
+			Strikes:   []Strike{at(before("promote to voter"), fault.Second([]string{"ELSEWHERE", "destroyCluster", "-confirm=CLUSTERID"}, "refused by safeguard lock", 3))},
+			Procedure: addSpare, Ending: completes()},
+		{Name: "operator-paused-past-its-lock", Suites: suite, Tier: Nightly, Start: grows(),
+			Strikes: []Strike{at(recorded("add as learner"), fault.PauseOperator(12*time.Second))}, Procedure: addSpare, Ending: survives(sameAgain)},
+		{Name: "operator-overtaken-on-its-host", Suites: suite, Tier: Nightly, Start: grows(),
+			Strikes:   []Strike{at(recorded("promote to voter"), fault.Overtaken(sop.LockTTL+2*time.Second, []string{"removeMember", spare}, 3))},
+			Procedure: addSpare, Ending: survives(sameAgain)},
+		{Name: "operator-overtaken", Suites: suite, Tier: Nightly, Start: grows(),
+			Strikes:   []Strike{at(recorded("promote to voter"), fault.Overtaken(sop.LockTTL+2*time.Second, []string{"ELSEWHERE", "removeMember", spare}, 0))},
+			Procedure: addSpare, Ending: stops("", addSpare)},
+		{Name: "operator-interrupted", Suites: suite, Tier: PR, Start: grows(),
+			Strikes: []Strike{at(answered("add as learner"), fault.InterruptOperator())}, Procedure: addSpare, Ending: stops("", sameAgain)},
+		{Name: "journal-torn", Suites: suite, Tier: PR, Start: grows(),
+			Strikes:   []Strike{at(answered("start etcd"), fault.KillOperator()), at(afterwards(), fault.TearJournal())},
+			Procedure: addSpare, Ending: resumes()},
+		{Name: "journal-lost", Suites: suite, Tier: Nightly, Start: grows(),
+			Strikes:   []Strike{at(answered("start etcd"), fault.KillOperator()), at(afterwards(), fault.ForgetJournal())},
+			Procedure: addSpare, Ending: resumes()},
+		{Name: "journal-cannot-be-kept", Suites: suite, Tier: PR, Start: grows(),
+			Strikes: []Strike{from(fault.BlockJournal())}, Procedure: addSpare, Ending: Ending{Statuses: []int{1, 3, 5}, Says: "journal", Untouched: true}},
+		{Name: "snapshot-follower-killed", Suites: suite, Tier: Nightly,
+			Strikes: []Strike{at(recorded("save and verify"), fault.Kill(fault.Followers))}, Procedure: "snapshot DIR/first.db", Ending: survives("snapshot DIR/second.db")},
+		{Name: "auth-enabled-midway", Suites: append([]string{"trust"}, suite...), Tier: Nightly, Start: grows(),
+			Strikes: []Strike{at(before("add as learner"), fault.EnableAuth())}, Procedure: addSpare, Ending: survives(sameAgain)},
+		{Name: "password-changed-midway", Suites: append([]string{"trust"}, suite...), Tier: Nightly, Start: Start{Users: true, Before: []string{"enableAuth"}},
+			Strikes: []Strike{at(before("remove member"), fault.ChangePassword())}, Procedure: removeThird, Ending: stops("", sameAgain)},
+		{Name: "role-revoked-midway", Suites: append([]string{"trust"}, suite...), Tier: Nightly, Start: Start{Users: true, Deputy: true, Before: []string{"enableAuth"}},
+			Strikes: []Strike{at(before("remove member"), fault.Demote(deputyUser))}, Procedure: removeThird, Ending: stops("permission denied", sameAgain)},
+	}
+}

@@ -1,0 +1,102 @@
+package scenarios
+
+import (
+	"slices"
+	"time"
+
+	"github.com/etcdrill/etcdrill/lab/fault"
+)
+
+// recoveryRows: a cluster that has lost its quorum, and a snapshot of it.
+func recoveryRows() []Scenario {
+	const restore = "restore DIR/s.db -confirm=CONSENT"
+	suite := []string{"recovery"}
+	// A check of clientEnv leaves revisions for a snapshot to hold.
+	saved := Start{Before: []string{"clientEnv -check", "snapshot DIR/s.db"}}
+	lost := lasts(At{}, fault.Crash(fault.Voters))
+	killed := func(name string, tier Tier, moment At) Scenario {
+		return Scenario{Name: name, Suites: append([]string{"operator"}, suite...), Tier: tier, Quiet: true, Start: saved,
+			Strikes: []Strike{lost, at(moment, fault.KillOperator())}, Procedure: restore, Ending: resumes()}
+	}
+	const survivors = "snapshot DIR/s.db -survivors"
+	const twoGone = survivors + " -reason=scenario -waive=survivors:" + firstHost + ",survivors:" + secondHost
+	const threeGone = twoGone + ",survivors:" + third
+	left := func(name string, tier Tier, ending Ending, more ...Strike) Scenario {
+		sc := Scenario{Name: name, Suites: suite, Tier: tier, Quiet: true, Start: Start{Hosts: 5}, Procedure: threeGone, Ending: ending, Inspections: []Inspection{keeps(50)},
+			Strikes: []Strike{from(fault.Lead(firstHost)), from(fault.Write(10)), from(fault.Unwritten(spare)), from(fault.Write(10)), from(fault.Rest(time.Second)),
+				lasts(At{}, fault.Crash(fifth)), lasts(At{}, fault.Crash(third)), from(fault.Write(30))}}
+		for _, h := range []fault.Role{spare, firstHost, secondHost} {
+			sc.Strikes = append(sc.Strikes, lasts(At{}, fault.Crash(h)))
+		}
+		for _, h := range []fault.Role{firstHost, secondHost, third} {
+			sc.Strikes = append(sc.Strikes, from(fault.LoseData(h)))
+		}
+		sc.Strikes = append(append(sc.Strikes, from(fault.Leave(fifth))), more...)
+		if ending.Untouched {
+			sc.Suites = append([]string{"safeguard"}, suite...)
+		}
+		return sc
+	}
+	// Its host was off, and comes back with nothing on it. To start the members as they
+	// are would be no way back: those without data vote for whoever asks first, and the
+	// one that was behind would lead.
+	unread := left("survivors-one-unread", Nightly, refuses("survivors").then(threeGone, restore), from(fault.PowerOff(third)))
+	unread.Procedure = twoGone
+	return []Scenario{
+		{Name: "restore", Suites: suite, Tier: Smoke, Quiet: true, Start: saved,
+			Strikes: []Strike{lost}, Procedure: restore, Ending: completes().then("restart")},
+		// The one that is left tells how far the cluster had come.
+		{Name: "restore-loses-what-it-tells", Suites: suite, Tier: Nightly, Quiet: true, Procedure: "snapshot DIR/s.db", Ending: completes().then(restore), Inspections: []Inspection{lossAsTold()},
+			Strikes: []Strike{from(fault.Write(10)), at(afterwards(), fault.Write(20)), at(afterwards(), fault.Rest(time.Second)),
+				lasts(afterwards(), fault.Crash(firstHost)), lasts(afterwards(), fault.Crash(secondHost))}},
+		{Name: "restore-on-blank-hosts", Suites: suite, Tier: PR, Quiet: true,
+			Start:     Start{Before: append(slices.Clone(saved.Before), "purgeCluster -confirm=CLUSTERID")},
+			Procedure: "restore DIR/s.db", Ending: completes().then("restore DIR/s.db")},
+		{Name: "restore-with-a-log-elsewhere", Suites: suite, Tier: Nightly, Quiet: true, Start: Start{Vars: "etcd_wal_dir: /wal/etcd", Before: saved.Before},
+			Strikes: []Strike{lost}, Procedure: restore, Ending: completes()},
+		{Name: "restore-of-3.5", Suites: suite, Tier: Nightly, Quiet: true, Start: Start{Etcd: "3.5.35", Before: saved.Before},
+			Strikes: []Strike{lost}, Procedure: restore, Ending: completes().then("restart"), Inspections: []Inspection{allRun("3.5.35")}},
+		{Name: "restore-of-3.6", Suites: suite, Tier: Nightly, Quiet: true, Start: Start{Etcd: "3.6.16", Before: saved.Before},
+			Strikes: []Strike{lost}, Procedure: restore, Ending: completes().then("upgrade 3.7.3"), Inspections: []Inspection{allRun("3.7.3")}},
+		{Name: "restore-of-an-older-version", Suites: append([]string{"safeguard"}, suite...), Tier: Nightly, Start: Start{Etcd: "3.6.16", Before: append(slices.Clone(saved.Before), "upgrade 3.7.3")},
+			Strikes: []Strike{lasts(At{}, fault.Crash(fault.Voters))}, Procedure: restore, Ending: refuses("versions")},
+		{Name: "restore-over-a-living-quorum", Suites: append([]string{"safeguard"}, suite...), Tier: PR, Start: saved,
+			Procedure: restore, Ending: refuses("living-quorum")},
+		{Name: "restore-of-another-cluster", Suites: append([]string{"safeguard"}, suite...), Tier: Nightly,
+			Start:   Start{Before: append(slices.Clone(saved.Before), "createCluster -clean=true -confirm=CLUSTERID")},
+			Strikes: []Strike{lost}, Procedure: restore, Ending: refuses("snapshot-cluster")},
+		{Name: "snapshot-over-a-snapshot", Suites: append([]string{"safeguard"}, suite...), Tier: Nightly, Start: saved,
+			Procedure: "snapshot DIR/s.db", Ending: refuses("no-overwriting")},
+		{Name: "restore-host-off", Suites: append([]string{"safeguard"}, suite...), Tier: PR, Start: saved,
+			Strikes:   []Strike{from(fault.Crash(firstHost)), from(fault.PowerOff(third))},
+			Procedure: restore, Ending: refuses("unreachable")},
+		killed("restore-killed-before-aside", Nightly, before("set aside").nth(2)),
+		killed("restore-killed-once-sent", Nightly, answered("send the snapshot").nth(2)),
+		killed("restore-killed-while-restoring", PR, recorded("restore the data").nth(2)),
+		killed("restore-killed-before-start", Nightly, before("start etcd").nth(2)),
+		killed("restore-killed-before-it-is-known", Nightly, before("remember the cluster's ID")),
+		{Name: "old-member-after-restore", Suites: append([]string{"removal"}, suite...), Tier: PR, Quiet: true, Start: saved,
+			Strikes:   []Strike{lasts(At{}, fault.PowerOff(third)), from(fault.Crash(firstHost)), at(afterwards(), fault.Visit(third, visit))},
+			Procedure: "restore DIR/s.db -waive=unreachable -reason=scenario -confirm=CONSENT",
+			Ending:    completes().then("removeMember " + third), Inspections: []Inspection{freshToken(third)}},
+		// Three of five are lost for good, and the two that are left do not run. One of
+		// them was behind; its backend is the newer on disk, and so are its files. All
+		// that was acknowledged is in the log of the other.
+		left("survivors-one-behind", PR, completes().then(restore)),
+		left("survivors-killed-while-replaying", PR, resumes().then(sameAgain, restore), at(recorded("replay the log"), fault.KillOperator())),
+		left("survivors-killed-once-saved", Nightly, resumes().then(sameAgain, restore), at(answered("fetch and verify"), fault.KillOperator())),
+		unread,
+		{Name: "survivors-are-a-quorum", Suites: append([]string{"safeguard"}, suite...), Tier: Nightly, Quiet: true,
+			Strikes:   []Strike{lasts(At{}, fault.Crash(fault.Voters)), from(fault.LoseData(third))},
+			Procedure: survivors, Ending: refuses("data-quorum")},
+		{Name: "survivor-that-runs", Suites: suite, Tier: PR, Quiet: true,
+			Strikes: []Strike{from(fault.Lead(firstHost)), from(fault.Write(10)), from(fault.Rest(time.Second)),
+				lasts(At{}, fault.Crash(firstHost)), lasts(At{}, fault.Crash(secondHost)), from(fault.LoseData(firstHost)), from(fault.LoseData(secondHost))},
+			Procedure: twoGone, Ending: completes().then(restore), Inspections: []Inspection{keeps(10)}},
+		{Name: "restore-old-majority-comes-back", Suites: append([]string{"safeguard"}, suite...), Tier: Nightly, Quiet: true, Start: saved,
+			Strikes: []Strike{from(fault.TakeImage(secondHost)), from(fault.TakeImage(third)), lost,
+				at(afterwards(), fault.RestoreImage(secondHost)), at(afterwards(), fault.RestoreImage(third))},
+			Procedure: restore,
+			Ending:    completes().then("restore DIR/s.db -waive=living-quorum -reason=scenario -confirm=CONSENT")},
+	}
+}

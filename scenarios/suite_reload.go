@@ -1,0 +1,35 @@
+package scenarios
+
+import (
+	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/sop/config"
+)
+
+// reloadRows: files and restarts, one member at a time.
+func reloadRows() []Scenario {
+	suite := []string{"reload"}
+	return []Scenario{
+		{Name: "restart", Suites: suite, Tier: Smoke, Procedure: "restart", Ending: completes()},
+		{Name: "restart-with-one-down", Suites: append([]string{"safeguard"}, suite...), Tier: PR,
+			Strikes: []Strike{from(fault.Crash(fault.Follower))}, Procedure: "restart", Ending: refuses("voters-answer")},
+		{Name: "restart-leader-killed-between", Suites: suite, Tier: PR,
+			Strikes: []Strike{at(before("restart etcd").nth(2), fault.Kill(fault.Leader))}, Procedure: "restart", Ending: survives(sameAgain)},
+		{Name: "restart-leader-paused-between", Suites: suite, Tier: PR,
+			Strikes: []Strike{brief(before("restart etcd").nth(2), fault.Pause(fault.Leader), partition)}, Procedure: "restart", Ending: survives(sameAgain)},
+		{Name: "restart-one-dies-midway", Suites: suite, Tier: Nightly,
+			Strikes: []Strike{at(after("wait until it answers"), fault.Crash(fault.Follower))}, Procedure: "restart", Ending: survives(sameAgain)},
+		{Name: "restart-one-slow-to-return", Suites: suite, Tier: Nightly,
+			Strikes: []Strike{brief(after("restart etcd"), fault.Pause(fault.Target), impatient)}, Procedure: "restart", Ending: completes()},
+		{Name: "restart-killed-midway", Suites: append([]string{"operator"}, suite...), Tier: Nightly,
+			Strikes: []Strike{at(answered("restart etcd").nth(2), fault.KillOperator())}, Procedure: "restart", Ending: resumes()},
+		{Name: "reload-killed-before-restart", Suites: append([]string{"operator"}, suite...), Tier: Nightly,
+			Strikes: []Strike{at(before("restart etcd"), fault.KillOperator())}, Procedure: "reloadConfig -restart=true", Ending: resumes()},
+		{Name: "reload-stale-file", Suites: suite, Tier: PR,
+			Strikes:   []Strike{from(fault.Edit("10.10.10.11", config.EnvPath, "https://"+third+":2379", "https://10.10.10.99:2379"))},
+			Procedure: "reloadConfig", Ending: completes()},
+		{Name: "peer-url-updated-not-restarted", Suites: append([]string{"safeguard"}, suite...), Tier: Nightly,
+			Strikes: []Strike{from(fault.MovePeer(third))}, Procedure: "restart", Ending: refuses("inventory-agrees")},
+		{Name: "leader-paused-at-promote", Suites: append([]string{"learner"}, suite...), Tier: PR, Start: grows(),
+			Strikes: []Strike{brief(recorded("promote to voter"), fault.Pause(fault.Leader), partition)}, Procedure: addSpare, Ending: survives(sameAgain)},
+	}
+}

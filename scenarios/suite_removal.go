@@ -1,0 +1,61 @@
+package scenarios
+
+import "github.com/etcdrill/etcdrill/lab/fault"
+
+// removalRows: a member that leaves, and what may come back.
+func removalRows() []Scenario {
+	suite := []string{"removal"}
+	return []Scenario{
+		{Name: "remove", Suites: suite, Tier: Smoke, Procedure: removeThird, Ending: completes()},
+		{Name: "remove-leader", Suites: suite, Tier: PR, Procedure: "removeMember LEADER -waive=spare -reason=scenario", Ending: completes()},
+		{Name: "remove-without-spare", Suites: append([]string{"safeguard"}, suite...), Tier: PR, Procedure: "removeMember " + third, Ending: refuses("spare")},
+		{Name: "remove-killed-once-removed", Suites: append([]string{"operator"}, suite...), Tier: PR,
+			Strikes: []Strike{at(applied("remove member"), fault.KillOperator())}, Procedure: removeThird, Ending: resumes()},
+		{Name: "remove-leader-killed-early", Suites: append([]string{"operator"}, suite...), Tier: Nightly,
+			Strikes: []Strike{from(fault.Lead(third)), at(before("save a snapshot"), fault.KillOperator())}, Procedure: removeThird, Ending: resumes()},
+		{Name: "remove-killed-before-aside", Suites: append([]string{"operator"}, suite...), Tier: Nightly,
+			Strikes: []Strike{at(before("set aside"), fault.KillOperator())}, Procedure: removeThird, Ending: resumes()},
+		{Name: "removed-member-restored", Suites: append([]string{"disk"}, suite...), Tier: PR,
+			Strikes:   []Strike{from(fault.TakeImage(fault.Subject)), at(afterwards(), fault.RestoreImage(fault.Subject))},
+			Procedure: removeThird, Ending: completes().then("reloadConfig"), Inspections: []Inspection{staysApart(third, false)}},
+		// Name and peer URL are those of the member that was added; the data is that of the one before.
+		{Name: "removed-member-back-once-added-again", Suites: append([]string{"disk"}, suite...), Tier: Nightly, Start: Start{Before: []string{removeThird, "addMember " + third}},
+			Strikes:   []Strike{lasts(At{}, fault.Crash(third)), from(fault.Revive(third)), from(fault.PowerCycle(third))},
+			Procedure: "removeMember " + third, Ending: completes().then("addMember " + third)},
+		// What the first has left on its host still names the second.
+		{Name: "remove-one-after-another", Suites: suite, Tier: Nightly, Start: Start{Spares: 1, Before: []string{removeThird, addSpare}},
+			Procedure: "removeMember " + firstHost + " -waive=spare -reason=scenario", Ending: completes()},
+		{Name: "removed-member-restarts", Suites: suite, Tier: Nightly,
+			Strikes:   []Strike{at(answered("remove member"), fault.PowerCycle(fault.Subject))},
+			Procedure: removeThird, Ending: survives(sameAgain)},
+		{Name: "remove-leader-isolated", Suites: append([]string{"network"}, suite...), Patience: impatient, Tier: PR,
+			Strikes: []Strike{from(fault.Isolate(fault.Subject))}, Procedure: "removeMember LEADER -waive=spare,voters-answer -reason=scenario", Ending: survives(sameAgain)},
+		{Name: "leader-killed-at-hand-over", Suites: suite, Tier: Nightly,
+			Strikes: []Strike{at(recorded("hand over the leadership"), fault.Kill(fault.Leader))}, Procedure: "removeMember LEADER -waive=spare -reason=scenario", Ending: survives(sameAgain)},
+		{Name: "leader-paused-at-hand-over", Suites: suite, Tier: Nightly,
+			Strikes: []Strike{brief(recorded("hand over the leadership"), fault.Pause(fault.Leader), partition)}, Procedure: "removeMember LEADER -waive=spare -reason=scenario", Ending: survives(sameAgain)},
+		{Name: "leader-killed-once-removed", Suites: suite, Tier: Nightly,
+			Strikes: []Strike{at(applied("remove member"), fault.Kill(fault.Leader))}, Procedure: removeThird, Ending: survives(sameAgain)},
+		{Name: "replace-dead-member", Suites: append([]string{"learner"}, suite...), Tier: PR, Start: grows(),
+			Strikes: []Strike{lasts(At{}, fault.Crash(third))}, Procedure: "removeMember " + third, Ending: completes().then(addSpare)},
+		{Name: "add-with-one-dead", Suites: append([]string{"safeguard"}, suite...), Tier: PR, Start: grows(),
+			Strikes: []Strike{from(fault.Crash(third))}, Procedure: addSpare + " -waive=voters-answer -reason=scenario", Ending: refuses("votes")},
+		{Name: "corrupt-backend-replaced", Suites: append([]string{"disk"}, suite...), Tier: PR,
+			Strikes: []Strike{from(fault.Flip(third, fault.Backend))}, Procedure: "removeMember " + third, Ending: completes().then("addMember " + third)},
+		{Name: "corrupt-removed-under-its-alarm", Suites: append([]string{"disk"}, suite...), Tier: PR, Quiet: true,
+			Strikes: []Strike{from(fault.Corrupt(third))}, Procedure: "removeMember " + third, Ending: completes().then("addMember " + third),
+			Inspections: []Inspection{{"no-alarm", noAlarm}}},
+		{Name: "corrupt-removed-killed-before-its-alarm-is-disarmed", Suites: append([]string{"disk", "operator"}, suite...), Tier: Nightly, Quiet: true,
+			Strikes:   []Strike{from(fault.Corrupt(third)), at(before("disarm"), fault.KillOperator())},
+			Procedure: "removeMember " + third, Ending: resumes().then(sameAgain, "addMember "+third), Inspections: []Inspection{{"no-alarm", noAlarm}}},
+		{Name: "sound-one-removed-beside-a-corrupt", Suites: append([]string{"disk", "safeguard"}, suite...), Tier: Nightly, Quiet: true,
+			Strikes:   []Strike{from(fault.Corrupt(third))},
+			Procedure: "removeMember " + secondHost + " -waive=spare -reason=scenario", Ending: refuses("no-alarm").then("removeMember " + third)},
+		{Name: "truncated-backend-replaced", Suites: append([]string{"disk"}, suite...), Tier: Nightly,
+			Strikes: []Strike{from(fault.Truncate(third, fault.Backend))}, Procedure: "removeMember " + third, Ending: completes().then("addMember " + third)},
+		{Name: "flipped-wal-replaced", Suites: append([]string{"disk"}, suite...), Tier: Nightly,
+			Strikes: []Strike{from(fault.Flip(third, fault.WAL))}, Procedure: "removeMember " + third, Ending: completes().then("addMember " + third)},
+		{Name: "corrupt-wal-replaced", Suites: append([]string{"disk"}, suite...), Tier: Nightly,
+			Strikes: []Strike{from(fault.Truncate(third, fault.WAL))}, Procedure: "removeMember " + third, Ending: completes().then("addMember " + third)},
+	}
+}

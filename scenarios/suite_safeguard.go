@@ -1,0 +1,63 @@
+package scenarios
+
+import "github.com/etcdrill/etcdrill/lab/fault"
+
+// safeguardRows: who must not be touched is not touched.
+func safeguardRows() []Scenario {
+	suite := []string{"safeguard"}
+	guarded := Start{Vars: "etcd_clean: false\netcd_safeguard: true"}
+	return []Scenario{
+		{Name: "destroy-safeguarded", Suites: suite, Tier: Smoke, Start: guarded,
+			Procedure: "destroyCluster -confirm=CLUSTERID", Ending: refuses("etcd_safeguard")},
+		{Name: "destroy-not-clean", Suites: suite, Tier: PR, Start: Start{Vars: "etcd_clean: false"},
+			Procedure: "destroyCluster -confirm=CLUSTERID", Ending: refuses("etcd_clean")},
+		{Name: "destroy-wrong-consent", Suites: suite, Tier: Nightly,
+			Procedure: "destroyCluster -confirm=abad1dea", Ending: refuses("consent")},
+		{Name: "destroy-by-name", Suites: suite, Tier: PR,
+			Procedure: "destroyCluster -confirm=etcd", Ending: refuses("consent")},
+		{Name: "destroy-host-off", Suites: suite, Tier: PR,
+			Strikes: []Strike{from(fault.PowerOff(third))}, Procedure: "destroyCluster -confirm=CLUSTERID", Ending: refuses("unreachable")},
+		{Name: "add-to-other-cluster", Suites: suite, Tier: PR,
+			Strikes:   []Strike{lasts(At{}, fault.RememberOther("etcd"))},
+			Procedure: "addMember " + spare, Start: grows(), Ending: refuses("remembered-cluster")},
+		// It asks for consent alone, whatever the inventory says.
+		{Name: "purge", Suites: suite, Tier: Nightly, Quiet: true, Start: guarded, Procedure: "purgeCluster -confirm=CLUSTERID", Ending: completes().then("createCluster")},
+		{Name: "purge-wrong-consent", Suites: suite, Tier: Nightly, Procedure: "purgeCluster -confirm=abad1dea", Ending: refuses("consent")},
+		{Name: "purge-a-member", Suites: suite, Tier: Nightly, Procedure: "purgeHost " + third + " -confirm=CLUSTERID", Ending: refuses("no-member")},
+		{Name: "purge-a-host-wrong-consent", Suites: suite, Tier: Nightly, Start: Start{Before: []string{removeThird}},
+			Procedure: "purgeHost " + third + " -confirm=abad1dea", Ending: refuses("consent").then("purgeHost " + third + " -confirm=CONSENT")},
+		{Name: "destroy-other-cluster", Suites: suite, Tier: Nightly,
+			Strikes: []Strike{lasts(At{}, fault.RememberOther("etcd"))}, Procedure: "destroyCluster -confirm=abad1dea", Ending: refuses("remembered-cluster")},
+		{Name: "create-over-crashed", Suites: suite, Tier: Smoke, Start: guarded,
+			Strikes: []Strike{from(fault.Crash(fault.Follower))}, Procedure: "createCluster", Ending: refuses("etcd_safeguard")},
+		{Name: "create-over-all-crashed", Suites: suite, Tier: PR, Start: guarded,
+			Strikes: []Strike{from(fault.Crash(fault.Voters))}, Procedure: "createCluster", Ending: refuses("etcd_safeguard")},
+		{Name: "create-clean-over-safeguarded", Suites: suite, Tier: Nightly, Start: guarded,
+			Procedure: "createCluster -clean=true", Ending: refuses("etcd_safeguard")},
+		{Name: "create-without-ca", Suites: suite, Tier: PR,
+			Strikes: []Strike{from(fault.LoseCA())}, Procedure: "createCluster -clean=true -confirm=CLUSTERID", Ending: refuses("ca")},
+		{Name: "rebuild-with-a-log-elsewhere", Suites: suite, Tier: Nightly, Quiet: true, Start: Start{Vars: "etcd_wal_dir: /wal/etcd"},
+			Procedure: "createCluster -clean=true -confirm=CLUSTERID", Ending: completes()},
+		{Name: "add-on-foreign-cluster", Suites: suite, Tier: PR, Start: grows(),
+			Strikes: []Strike{from(fault.Foreign(fault.Subject))}, Procedure: addSpare, Ending: refuses("blank-host")},
+		{Name: "add-stale-inventory", Suites: suite, Tier: PR, Start: grows(),
+			Strikes:   []Strike{from(fault.EditInventory("        "+third+": {etcd_seq: 3}\n", ""))},
+			Procedure: addSpare, Ending: refuses("inventory-agrees")},
+		{Name: "old-member-after-rebuild", Suites: append([]string{"removal"}, suite...), Tier: Nightly, Quiet: true,
+			Strikes:   []Strike{lasts(At{}, fault.PowerOff(third))},
+			Procedure: "createCluster -clean=true -waive=unreachable -reason=scenario -confirm=CONSENT",
+			Ending:    completes().then("removeMember " + third), Inspections: []Inspection{staysApart(third, true)}},
+		{Name: "old-member-visits-rebuilt", Suites: append([]string{"removal"}, suite...), Tier: PR, Quiet: true,
+			Strikes:   []Strike{lasts(At{}, fault.PowerOff(third)), at(afterwards(), fault.Visit(third, visit))},
+			Procedure: "createCluster -clean=true -waive=unreachable -reason=scenario -confirm=CONSENT",
+			Ending:    completes().then("removeMember " + third), Inspections: []Inspection{freshToken(third)}},
+		{Name: "old-member-after-destroy-and-create", Suites: append([]string{"removal"}, suite...), Tier: Nightly, Quiet: true,
+			Strikes:     []Strike{lasts(At{}, fault.PowerOff(third))},
+			Procedure:   "destroyCluster -waive=unreachable -reason=scenario -confirm=CONSENT",
+			Ending:      completes().then("createCluster -waive=unreachable -reason=scenario -confirm=CONSENT", "removeMember "+third),
+			Inspections: []Inspection{freshToken(third), staysApart(third, true)}},
+		{Name: "destroy-killed-then-created", Suites: append([]string{"operator"}, suite...), Tier: PR, Quiet: true,
+			Strikes:   []Strike{at(before("set aside"), fault.KillOperator())},
+			Procedure: "destroyCluster -confirm=CLUSTERID", Ending: resumes().then(sameAgain, "createCluster")},
+	}
+}

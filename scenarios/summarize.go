@@ -1,0 +1,92 @@
+package scenarios
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/lab/workload"
+)
+
+// account fills in the summary. It is called when all has been played.
+func (s *stage) account() {
+	sum := s.summary
+	if s.history != nil {
+		sum.AckedWrites, sum.LostWrites = s.history.Acked(), len(s.lost)
+		sum.EtcdVersion = versionsOf(s.history)
+	}
+	for _, p := range s.played {
+		if p.command == "" && p.row.args == nil && p.say == nil { // the load alone
+			sum.Time = sum.Time.plus(p.other)
+			continue
+		}
+		proc := s.procedure(p)
+		sum.MaxWriteGapMS = max(sum.MaxWriteGapMS, proc.MaxWriteGapMS)
+		sum.Time = sum.Time.plus(proc.Spent).plus(p.other)
+		sum.Procedures = append(sum.Procedures, proc)
+	}
+}
+
+func versionsOf(h *workload.History) string {
+	var all []string
+	for _, v := range h.Etcd {
+		all = append(all, v)
+	}
+	slices.Sort(all)
+	return strings.Join(slices.Compact(all), ", ")
+}
+
+// procedure sums up one operator.
+func (s *stage) procedure(p played) Procedure {
+	o := p.outcome
+	w := window{o.Began, o.Ended}
+	proc := Procedure{
+		Name: p.title(), Main: p.main, Command: strings.Join(p.args, " "), Verdict: p.verdict, Reason: p.reason, Status: o.Status,
+		Killed: o.Killed, Output: p.out, Seconds: seconds(w.length()), Steps: []Step{},
+	}
+	proc.Spent, proc.ImposedSeconds = spent(o)
+	loaded := p.loaded && s.history != nil && !o.Began.IsZero()
+	if loaded {
+		gap, quiet := gapIn(s.history, w), quietBefore(w, p.quiet)
+		proc.UnderLoad, proc.MaxWriteGapMS, proc.AckedWrites = true, millis(gap.Longest), gap.Acked
+		proc.SlowestClientGapMS = millis(gap.SlowestLongest)
+		proc.QuietGapMS, proc.QuietSeconds = millis(gapIn(s.history, quiet).Longest), seconds(quiet.length())
+		proc.LostWrites = s.lostIn(w)
+	}
+	for _, st := range stepsOf(o.Journal, o.Ended) {
+		step := Step{Title: st.title, Host: st.host, Seconds: seconds(st.length()), State: string(st.state)}
+		if loaded {
+			gap := gapIn(s.history, st.window)
+			step.MaxWriteGapMS, step.AckedWrites, step.LostWrites = millis(gap.Longest), gap.Acked, s.lostIn(st.window)
+		}
+		proc.Steps = append(proc.Steps, step)
+	}
+	if !p.loaded && len(p.args) > 0 && p.args[0] == "createCluster" && p.status == 0 && !p.untouched && s.history != nil {
+		if at, ok := firstWrite(s.history); ok && at.After(o.Began) {
+			proc.FirstWriteSeconds = seconds(at.Sub(o.Began))
+		}
+	}
+	return proc
+}
+
+// lostIn counts the writes that were acknowledged in a window and are lost.
+func (s *stage) lostIn(w window) int {
+	n := 0
+	for _, op := range s.lost {
+		if at := s.history.Base.Add(op.Return); !at.Before(w.from) && at.Before(w.to) {
+			n++
+		}
+	}
+	return n
+}
+
+func firstWrite(h *workload.History) (time.Time, bool) {
+	var first time.Duration
+	found := false
+	for i := range h.Ops {
+		if o := &h.Ops[i]; o.Acked() && (!found || o.Return < first) {
+			first, found = o.Return, true
+		}
+	}
+	return h.Base.Add(first), found
+}

@@ -1,0 +1,105 @@
+package scenarios
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/lab/workload"
+	"github.com/etcdrill/etcdrill/sop/config"
+)
+
+// loadAs starts or ends the load as a row wants it.
+func (s *stage) loadAs(ctx context.Context, r row) error {
+	switch {
+	case r.loaded && s.load == nil && s.history == nil:
+		return s.startLoad(ctx)
+	case !r.loaded && s.load != nil:
+		s.judge(ctx)
+	}
+	return nil
+}
+
+// loadPrefix is where the load's keys are.
+const loadPrefix = "/etcdrill/load/"
+
+func (s *stage) startLoad(ctx context.Context) error {
+	dial, err := s.rig.dialAs(embedded.Client, s.user, s.rig.Password)
+	if err != nil {
+		return fmt.Errorf("give the load a certificate: %w", err)
+	}
+	log, err := workload.CreateLog(s.dir.path(historyFile))
+	if err != nil {
+		return fmt.Errorf("%w: %w", errLab, err)
+	}
+	spec := workload.Spec{Profile: s.profile, Seed: s.seed, Prefix: loadPrefix,
+		Endpoints: func() []string { return s.endpoints(ctx) }, Refresh: s.refresh(), Dial: dial}
+	if s.profile.Stale > 0 { // they are known by their address
+		if spec.DialStale, err = s.rig.Dial(infraOfScenario); err != nil {
+			return fmt.Errorf("give stale clients a certificate: %w", err)
+		}
+	}
+	if s.load, err = workload.Start(ctx, spec, log); err != nil {
+		return fmt.Errorf("%w: clients are not served: %w", fault.ErrBroken, err)
+	}
+	return nil
+}
+
+// refresh is how often the load's clients look at the references: a client that
+// is well served would else stay where it is, and a migration waits for those
+// who are connected to its last old member for a quarter of an hour. On machines a
+// look costs a connection to each.
+func (s *stage) refresh() time.Duration {
+	if s.rig.Lab == nil {
+		return 5 * time.Second
+	}
+	return 500 * time.Millisecond
+}
+
+// restarted are the stale clients of the load, if it is to have any.
+func (s *stage) restarted() fault.Restarted {
+	if s.profile.Stale == 0 {
+		return nil
+	}
+	return staleOf{s}
+}
+
+type staleOf struct{ s *stage }
+
+// RestartStale implements fault.Restarted.
+func (o staleOf) RestartStale() {
+	if o.s.load != nil {
+		o.s.load.RestartStale()
+	}
+}
+
+// endpoints are what a client in the lab goes by: the newest environment file
+// on any host. So the load depends on the references as real clients do.
+func (s *stage) endpoints(ctx context.Context) []string {
+	hosts := s.rig.ground.Hosts()
+	written, named := make([]time.Time, len(hosts)), make([][]string, len(hosts))
+	var reading sync.WaitGroup
+	for i, name := range hosts {
+		reading.Go(func() {
+			content, at, err := s.rig.ground.Read(ctx, name, config.EnvPath)
+			if err != nil {
+				return
+			}
+			if env, err := config.ParseClientEnv(content); err == nil {
+				written[i], named[i] = at, env.Endpoints
+			}
+		})
+	}
+	reading.Wait()
+	var found []string
+	var newest time.Time
+	for i, at := range written {
+		if at.After(newest) && len(named[i]) > 0 {
+			newest, found = at, named[i]
+		}
+	}
+	return found
+}
