@@ -173,7 +173,7 @@ func (m *machines) bench(ctx context.Context, n int, r row, spares *[]string) (p
 		p.args = append(p.args, w)
 	}
 	name := fmt.Sprintf("%02d-%s", n, p.args[0])
-	p.out = filepath.Join("operators", name)
+	p.out = filepath.Join("operators", portableName(name))
 	var err error
 	if p.outcome, err = m.operate(ctx, name, p.args, ""); err != nil {
 		return p, err

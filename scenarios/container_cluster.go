@@ -97,7 +97,7 @@ func (m *machines) operate(ctx context.Context, name string, args []string, afte
 	inventory := m.lab.Info().Inventory
 	home := filepath.Dir(inventory)
 	state := filepath.Join(home, ".etcdrill")
-	out := m.stage.dir.path("operators", name)
+	out := m.stage.dir.path("operators", portableName(name))
 	cmd := exec.CommandContext(ctx, m.executable, args...)
 	cmd.Dir = home
 	// All that an operator gets: nothing of this process's own.
@@ -158,7 +158,7 @@ func (m *machines) keepLogs(ctx context.Context) {
 		if err != nil {
 			fmt.Fprintf(&b, "\nnot all of it: %v\n", err)
 		}
-		if err := os.WriteFile(m.stage.dir.path("members", one.Host()+".log"), b.Bytes(), 0o644); err != nil {
+		if err := os.WriteFile(m.stage.dir.path("members", portableName(one.Host())+".log"), b.Bytes(), 0o644); err != nil {
 			m.stage.summary.blame(Infra, "keep the logs of %s: %v", one.Host(), err)
 		}
 	}

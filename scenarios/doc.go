@@ -34,7 +34,8 @@
 //
 // How it runs:
 //
-//	select.go, run.go          choose scenarios and run several in parallel
+//	select.go, shard.go        choose scenarios
+//	run.go                     run several in parallel
 //	scenario_run.go            turn one scenario into a list of commands
 //	execute.go, command.go     run those commands as processes
 //	gate.go, kill_points.go    pause or kill such a process at a step

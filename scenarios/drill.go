@@ -129,6 +129,9 @@ func perform(ctx context.Context, sh show) (Summary, error) {
 	fmt.Fprintf(sh.report, "%s, seed %d, in %s\n", sh.name, sh.seed, dir)
 
 	failed := s.onStage(ctx, sh)
+	if err := dir.makePortable(); failed == nil && err != nil {
+		failed = fmt.Errorf("rename the files of the run: %w", err)
+	}
 	s.account()
 	if sh.expect != nil {
 		sum.Expect = sh.expect(sum)

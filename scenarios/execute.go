@@ -240,7 +240,7 @@ func (s *stage) perform(ctx context.Context, n int, r row) played {
 		return end(s.causeOf(ctx, Unknown), "%v", err)
 	}
 	p.args, p.before, p.after = args, slices.Clone(s.intended), slices.Clone(s.intended)
-	p.out = filepath.Join("operators", fmt.Sprintf("%02d-%s", n, args[0]))
+	p.out = filepath.Join("operators", portableName(fmt.Sprintf("%02d-%s", n, args[0])))
 	s.tell("%s", r.title())
 	if s.load != nil {
 		s.load.Mark(r.title())

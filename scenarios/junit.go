@@ -48,7 +48,7 @@ type (
 
 // JUnit gives the results as a JUnit file.
 func (res *SuiteResult) JUnit(spec SuiteSpec) ([]byte, error) {
-	suite := junitSuite{Name: "etcdrill scenarios " + spec.Pattern, Tests: len(res.Results), Time: junitSeconds(res.Seconds),
+	suite := junitSuite{Name: "etcdrill scenarios " + spec.Pattern + spec.Shard.label(), Tests: len(res.Results), Time: junitSeconds(res.Seconds),
 		Properties: []junitProperty{{"seed", strconv.FormatInt(res.Seed, 10)}, {"verdict", string(res.Verdict)}}}
 	for _, r := range res.Results {
 		c := junitCase{Name: r.Scenario.Name, Class: "etcdrill." + strings.Join(r.Scenario.Suites, "."), Time: junitSeconds(r.Seconds),

@@ -24,10 +24,13 @@ type Catch struct {
 // RunMutants plays the scenarios that are to find each mutant out, first as
 // they are, to see them pass, and then by the mutant. The verdict is pass when
 // every mutant was found out by a violation; names are of those to play, none
-// for all.
+// for all. spec.Shard selects a part of them.
 func RunMutants(ctx context.Context, spec SuiteSpec, names []string) (Verdict, error) {
 	if spec.Report == nil {
 		spec.Report = io.Discard
+	}
+	if err := spec.Shard.check(); err != nil {
+		return Unknown, err
 	}
 	var mutants []Mutant
 	for _, m := range Mutants() {
@@ -57,7 +60,12 @@ func RunMutants(ctx context.Context, spec SuiteSpec, names []string) (Verdict, e
 	}
 	began := time.Now()
 	spec.Lean = true
-	fmt.Fprintf(spec.Report, "%d mutants, seed %d\n", len(mutants), spec.Seed)
+	mutants = shareOf(spec.Shard, mutants, func(m Mutant) int { return rows[m.Caught[0]].cost() })
+	fmt.Fprintf(spec.Report, "%d mutants%s, seed %d\n", len(mutants), spec.Shard.label(), spec.Seed)
+	if len(mutants) == 0 {
+		fmt.Fprintf(spec.Report, "shard %s is empty: the other shards run all selected mutants\n", spec.Shard)
+	}
+	spec.Shard = Shard{} // a mutant's scenarios all run here
 	sound := spec.controls(ctx, mutants, rows, began)
 	catches := make([]Catch, len(mutants))
 	places := make(chan struct{}, spec.places())
@@ -91,7 +99,7 @@ func (spec SuiteSpec) controls(ctx context.Context, mutants []Mutant, rows map[s
 		}
 	}
 	sound := map[string]bool{}
-	for _, r := range spec.playAll(ctx, picked, began) {
+	for _, r := range spec.playAll(ctx, spec.acts(picked), began) {
 		sound[r.Scenario.Name] = r.Verdict == Pass
 	}
 	return sound

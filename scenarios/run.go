@@ -22,6 +22,7 @@ import (
 type SuiteSpec struct {
 	PlaySpec
 	Pattern string // see Pick
+	Shard   Shard  // the part of the selection to run; the zero value is all of it
 	Lab     string // embedded, or container: machines, which suffer some faults and not others
 	// Machines says where those of -lab=container are made.
 	Machines MachineSpec
@@ -59,6 +60,9 @@ func RunSuite(ctx context.Context, spec SuiteSpec) (res SuiteResult, err error) 
 	if spec.Lab != "" && spec.Lab != "embedded" && !onMachines {
 		return SuiteResult{}, fmt.Errorf("%w: -lab=%s: there are embedded and container", ErrLab, spec.Lab)
 	}
+	if err := spec.Shard.check(); err != nil {
+		return SuiteResult{}, err
+	}
 	all, err := All(spec.Pattern, spec.Seed)
 	if err != nil {
 		return SuiteResult{}, err
@@ -95,7 +99,7 @@ func RunSuite(ctx context.Context, spec SuiteSpec) (res SuiteResult, err error) 
 	if spec.Report == nil {
 		spec.Report = io.Discard
 	}
-	if onMachines {
+	if runs, _ := spec.schedule(picked); onMachines && len(runs) > 0 {
 		if spec.Stand, err = raise(ctx, spec.Machines, picked, spec.Report); err != nil {
 			return SuiteResult{}, err
 		}
@@ -112,22 +116,42 @@ func RunSuite(ctx context.Context, spec SuiteSpec) (res SuiteResult, err error) 
 // swept.
 func (spec SuiteSpec) run(ctx context.Context, picked []Scenario) (SuiteResult, error) {
 	began := time.Now()
-	count := max(spec.Count, 1)
+	runs, twins := spec.schedule(picked)
 	swept := slices.ContainsFunc(picked, func(s Scenario) bool { return s.Sweep != nil })
-	picked, twins := spec.withoutTwins(picked)
-	spec.Lean = len(picked)*count > 1 || swept
+	spec.Lean = len(picked)*max(spec.Count, 1) > 1 || swept
 	res := SuiteResult{Seed: spec.Seed}
-	fmt.Fprintf(spec.Report, "scenarios %s, seed %d: %d to play\n", spec.Pattern, spec.Seed, len(picked)*count)
-	res.Results = append(spec.playAll(ctx, picked, began), twins...)
+	fmt.Fprintf(spec.Report, "scenarios %s%s, seed %d: %d to play\n", spec.Pattern, spec.Shard.label(), spec.Seed, len(runs))
+	res.Results = append(spec.playAll(ctx, runs, began), twins...)
+	return res, spec.conclude(ctx, &res, began)
+}
+
+// schedule returns the runs of the shard, and the results of the scenarios that are
+// skipped because a kill sweep of the shard runs them first.
+func (spec SuiteSpec) schedule(picked []Scenario) (runs []*act, twins []Result) {
+	left, twins := spec.withoutTwins(picked)
+	runs = spec.Shard.share(spec.acts(left))
+	return runs, slices.DeleteFunc(twins, func(r Result) bool {
+		sweep := picked[r.Scenario.twinIn(picked)]
+		return !slices.ContainsFunc(runs, func(a *act) bool { return a.sweeps && !a.borrowed && a.sc.Name == sweep.Name })
+	})
+}
+
+// conclude gives the results their verdict and reports them. A shard that had nothing
+// to run passes: the other shards run the selection.
+func (spec SuiteSpec) conclude(ctx context.Context, res *SuiteResult, began time.Time) error {
 	res.finish(began)
-	return res, spec.tell(ctx, &res)
+	if len(res.Results) == 0 && spec.Shard.Count > 1 && ctx.Err() == nil {
+		res.Verdict = Pass
+		fmt.Fprintf(spec.Report, "shard %s is empty: the other shards run all of %s\n", spec.Shard, spec.Pattern)
+	}
+	return spec.tell(ctx, res)
 }
 
 // withoutTwins leaves out scenarios that a kill sweep among them plays as well,
 // before it kills anybody, and says which.
 func (spec SuiteSpec) withoutTwins(picked []Scenario) (left []Scenario, twins []Result) {
 	for _, s := range picked {
-		i := slices.IndexFunc(picked, func(t Scenario) bool { return t.Sweep != nil && s.twin(t) })
+		i := s.twinIn(picked)
 		if i < 0 {
 			left = append(left, s)
 			continue
@@ -135,6 +159,11 @@ func (spec SuiteSpec) withoutTwins(picked []Scenario) (left []Scenario, twins []
 		twins = append(twins, spec.skipped(s, spec.Seed, "it is what "+picked[i].Name+" plays first"))
 	}
 	return left, twins
+}
+
+// twinIn returns the index of the first kill sweep that is a twin of the scenario, or -1.
+func (s Scenario) twinIn(picked []Scenario) int {
+	return slices.IndexFunc(picked, func(t Scenario) bool { return t.Sweep != nil && s.twin(t) })
 }
 
 // twin says whether a scenario, and that of a sweep without its points, are the
@@ -183,8 +212,7 @@ func (spec SuiteSpec) pointsOf(sweep Scenario, base Result) (points []Scenario, 
 // playAll plays scenarios, several at once, each as often as is asked for, and the
 // points of those that are swept. The results are in the order of the scenarios,
 // and those of points come after all others.
-func (spec SuiteSpec) playAll(ctx context.Context, picked []Scenario, began time.Time) []Result {
-	count, all := max(spec.Count, 1), spec.acts(picked)
+func (spec SuiteSpec) playAll(ctx context.Context, all []*act, began time.Time) []Result {
 	q := &queue{waiting: inTurn(all), total: len(all)}
 	q.changed.L = &q.mu
 	var playing sync.WaitGroup
@@ -193,15 +221,7 @@ func (spec SuiteSpec) playAll(ctx context.Context, picked []Scenario, began time
 			for a := q.next(); a != nil; a = q.next() {
 				a.result = spec.play(ctx, a.sc, a.seed)
 				if a.sweeps && a.result.Verdict == Pass {
-					points, missing := spec.pointsOf(a.sc, a.result)
-					if len(missing) > 0 {
-						a.result.Verdict, a.result.Reasons = Unknown, []string{"there is no point " + strings.Join(missing, ", ")}
-					}
-					for _, p := range points {
-						for i := range count {
-							a.points = append(a.points, &act{sc: p, seed: spec.seedOf(i)})
-						}
-					}
+					spec.expand(a)
 				}
 				q.done(a, func(ended, total int) {
 					line := fmt.Sprintf("%6.1f s  %d of %d  %s", time.Since(began).Seconds(), ended, total, a.result.line())
@@ -214,9 +234,33 @@ func (spec SuiteSpec) playAll(ctx context.Context, picked []Scenario, began time
 		})
 	}
 	playing.Wait()
+	return resultsOf(all)
+}
+
+// expand gives a kill sweep that has passed the runs of its points in this shard.
+func (spec SuiteSpec) expand(a *act) {
+	points, missing := spec.pointsOf(a.sc, a.result)
+	if len(missing) > 0 {
+		a.result.Verdict, a.result.Reasons = Unknown, []string{"there is no point " + strings.Join(missing, ", ")}
+	}
+	for _, p := range points {
+		kill := p.Strikes[len(a.sc.Strikes)] // it follows the sweep's own strikes
+		for i := range max(spec.Count, 1) {
+			if spec.Shard.ownsPoint(a.sc, kill.At, i) {
+				a.points = append(a.points, &act{sc: p, seed: spec.seedOf(i)})
+			}
+		}
+	}
+}
+
+// resultsOf lists the results of runs, and then those of their kill points. A borrowed
+// run is listed only if it did not pass, because its points were then not run.
+func resultsOf(all []*act) []Result {
 	var results, points []Result
 	for _, a := range all {
-		results = append(results, a.result)
+		if !a.borrowed || a.result.Verdict != Pass {
+			results = append(results, a.result)
+		}
 		for _, p := range a.points {
 			points = append(points, p.result)
 		}
@@ -260,8 +304,10 @@ type act struct {
 	sc     Scenario
 	seed   int64
 	sweeps bool // its points are to be played as well
-	result Result
-	points []*act
+	// borrowed marks a kill sweep that another shard reports. This shard runs it to find its points.
+	borrowed bool
+	result   Result
+	points   []*act
 }
 
 // seedOf is the seed of the playing with a number, which counts from 0.

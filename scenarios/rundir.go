@@ -69,6 +69,48 @@ func (d runDir) path(elements ...string) string {
 	return filepath.Join(append([]string{string(d)}, elements...)...)
 }
 
+// portableName replaces the characters that NTFS and GitHub's upload-artifact reject
+// in the name of a file.
+func portableName(name string) string {
+	return strings.Map(func(r rune) rune {
+		if r < ' ' || strings.ContainsRune(`":<>|*?\`, r) {
+			return '_'
+		}
+		return r
+	}, name)
+}
+
+// makePortable gives portable names to the files that faults and commands wrote into
+// the directory, such as the image of a host with an IPv6 address.
+func (d runDir) makePortable() error {
+	entries, err := os.ReadDir(string(d))
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		name := portableName(e.Name())
+		if name != e.Name() {
+			for d.has(name) {
+				name = "_" + name
+			}
+			if err := os.Rename(d.path(e.Name()), d.path(name)); err != nil {
+				return err
+			}
+		}
+		if e.IsDir() {
+			if err := runDir(d.path(name)).makePortable(); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (d runDir) has(name string) bool {
+	_, err := os.Lstat(d.path(name))
+	return err == nil
+}
+
 // journal appends an operator's journal.
 func (d runDir) journal(records []sop.Record) error {
 	f, err := os.OpenFile(d.path(journalFile), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
@@ -87,7 +129,7 @@ func (d runDir) journal(records []sop.Record) error {
 // members keeps what the services of every host of the rig said.
 func (d runDir) members(ctx context.Context, r *Rig) error {
 	for _, name := range r.ground.Hosts() {
-		to, err := os.Create(d.path("members", strings.ReplaceAll(name, ":", "_")+".log"))
+		to, err := os.Create(d.path("members", portableName(name)+".log"))
 		if err == nil {
 			err = errors.Join(r.ground.Logs(ctx, name, to), to.Close())
 		}

@@ -18,25 +18,23 @@ import (
 func walk(ctx context.Context, spec SuiteSpec) (SuiteResult, error) {
 	began := time.Now()
 	res := SuiteResult{Seed: spec.Seed}
-	fmt.Fprintf(spec.Report, "a walk from seed %d: until it is told to stop, or -count or -walk is over\n", spec.Seed)
+	fmt.Fprintf(spec.Report, "a walk from seed %d%s: until it is told to stop, or -count or -walk is over\n", spec.Seed, spec.Shard.label())
 	spec.Lean = true
 	batch := spec
-	batch.Count = 1
-	for n := 0; ctx.Err() == nil && (spec.Count == 0 || n < spec.Count) && (spec.Walk == 0 || time.Since(began) < spec.Walk); {
+	batch.Count = 1 // each is run once
+	more := func(n int) bool { return spec.Count == 0 || n < spec.Count }
+	for n := 0; ctx.Err() == nil && more(n) && (spec.Walk == 0 || time.Since(began) < spec.Walk); {
 		var drawn []Scenario
-		for range spec.places() {
-			if spec.Count > 0 && n == spec.Count {
-				break
+		for ; len(drawn) < spec.places() && more(n); n++ {
+			if spec.Shard.owns(n) {
+				sc := draw(spec.Seed, n)
+				sc.Mutant = spec.Mutant
+				drawn = append(drawn, sc)
 			}
-			sc := draw(spec.Seed, n)
-			sc.Mutant = spec.Mutant
-			drawn = append(drawn, sc)
-			n++
 		}
-		res.Results = append(res.Results, batch.playAll(ctx, drawn, began)...)
+		res.Results = append(res.Results, batch.playAll(ctx, batch.acts(drawn), began)...)
 	}
-	res.finish(began)
-	return res, batch.tell(ctx, &res) // each was played once
+	return res, batch.conclude(ctx, &res, began)
 }
 
 // draw makes the n-th scenario of a walk: two to four procedures one after the other on

@@ -286,7 +286,7 @@ func (t *teller) chapter(ctx context.Context, n int, c Chapter) played {
 	}
 	s.tell("%s", strings.Join(p.args, " "))
 	name := fmt.Sprintf("%02d-%s", n, p.args[0])
-	p.out = filepath.Join("operators", name)
+	p.out = filepath.Join("operators", portableName(name))
 	var err error
 	p.outcome, err = t.operate(ctx, name, p.args, c.Until)
 	s.follow(p, err)
