@@ -90,7 +90,7 @@ func (r *Runner) inTurn(ctx context.Context, p Procedure, plan Plan, all []numbe
 
 // plain reports whether a step asks for nothing but what every look tells.
 func (s Step) plain() bool {
-	return len(s.Also) == 0 && !s.Shake && !s.Hash && !s.Try && s.Rest == 0 && !changesMembership(s.Act)
+	return len(s.Also) == 0 && !s.Shake && !s.Hash && !s.Try && s.Rest == 0 && !traitsOf(s.Act).membership
 }
 
 // wholeRun is the key under which the context of a lane keeps that of its run.

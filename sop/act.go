@@ -420,25 +420,6 @@ func (a On) ByHand(View) []string {
 
 func onHost(name, line string) string { return fmt.Sprintf("ssh %s  %s", name, line) }
 
-// changesMembership reports whether an act touches the member list or its
-// leader.
-func changesMembership(a Act) bool {
-	switch a.(type) {
-	case AddLearner, Promote, Expel, MoveLeader:
-		return true
-	}
-	return false
-}
-
-// joins reports whether an act brings a member in, which the others have to reach.
-func joins(a Act) bool {
-	switch a.(type) {
-	case AddLearner, Promote:
-		return true
-	}
-	return false
-}
-
 // peers gives the initial-cluster of a View: every member, those on joining
 // hosts under the names that they will have. Hosts in without are left out.
 func (v View) peers(joining []string, without ...string) []config.Peer {
@@ -462,87 +443,4 @@ func (v View) peers(joining []string, without ...string) []config.Peer {
 
 func sortPeers(all []config.Peer) {
 	slices.SortFunc(all, func(a, b config.Peer) int { return strings.Compare(a.Name+a.URL, b.Name+b.URL) })
-}
-
-// touches is the host that an act changes something on; empty for none.
-func touches(a Act) string {
-	switch a := a.(type) {
-	case Install:
-		return a.Host
-	case Refresh:
-		return a.Host
-	case PutBack:
-		return a.Host
-	case CopyTarget:
-		return a.Host
-	case EditTrust:
-		return a.Host
-	case Resign:
-		return a.Host
-	case On:
-		return a.Host
-	}
-	return ""
-}
-
-// installs reports whether an act brings programs or users to a host, so that
-// both have to be asked for anew.
-func installs(a Act) bool {
-	on, ok := a.(On)
-	if !ok {
-		return false
-	}
-	switch on.Act.(type) {
-	case host.PutProgram, host.CopyProgram, host.InstallPackage, host.AddUser:
-		return true
-	}
-	return false
-}
-
-// carries reports whether an act takes as long as the database is large.
-func carries(a Act) bool {
-	on, ok := a.(On)
-	if !ok {
-		return false
-	}
-	switch on.Act.(type) {
-	case host.PutFile, host.RestoreData, host.ReplayLog:
-		return true
-	}
-	return false
-}
-
-// saves reports whether an act makes a snapshot, and changes nothing else.
-func saves(a Act) bool {
-	switch a.(type) {
-	case SaveSnapshot, BringSnapshot:
-		return true
-	}
-	return false
-}
-
-// leavesMembers reports whether an act is about files alone, so that no member
-// has to be asked before it or after it.
-func leavesMembers(a Act) bool {
-	switch a := a.(type) {
-	case Install, Refresh, IssueCert, RenewCert, ChangeCA, EditTrust, Resign, EditInventory, MakeCA, TellPatroni, PutBack, CopyTarget, NoteRestore, BringSnapshot:
-		return true
-	case On:
-		switch act := a.Act.(type) {
-		case host.MakeDir, host.RemoveFile, host.SetAside, host.Delete, host.PutProgram, host.CopyProgram, host.PutFile, host.RestoreData, host.ReplayLog, host.InstallPackage, host.AddUser:
-			return true
-		case host.Systemctl:
-			return !slices.Contains([]host.Verb{host.Start, host.Stop, host.Restart, host.Reload}, act.Verb) || act.Unit == config.VIPManagerUnit
-		}
-	}
-	return false
-}
-
-// rewrites reports whether an act has a member go through its whole database.
-func rewrites(a Act) bool {
-	switch a.(type) {
-	case DefragMember, CompactTo:
-		return true
-	}
-	return false
 }

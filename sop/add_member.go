@@ -94,20 +94,20 @@ func newcomerNeeds(v View, h string) []Safeguard {
 
 // announce adds a host as a learner.
 func announce(h string) Step {
-	return Step{Title: "add as learner", Act: AddLearner{h}, Until: isListed(h),
+	return Step{ID: StepAddLearner, Title: "add as learner", Act: AddLearner{h}, Until: isListed(h),
 		Needs: changeNeeds(h, everyVoterAnswers(), installed(h), sameVersion(h), etcdUser(h), blankHost(h), canPromote(h), quotaHeadroom(), settledToAdd())}
 }
 
 // enlist writes a host into the inventory.
 func enlist(h string) Step {
-	return Step{Title: "add to the inventory", Act: EditInventory{Host: h}, Until: wanted(h)}
+	return Step{ID: StepAddToInventory, Title: "add to the inventory", Act: EditInventory{Host: h}, Until: wanted(h)}
 }
 
 // promote gives a learner its vote once it has caught up.
 func promote(v View, h string) []Step {
 	return append([]Step{
-		{Title: "wait until caught up", Host: h, Until: caughtUp(h), Patience: CatchUp, Etcd: true, Sees: &Glimpse{Unit: true}},
-		{Title: "promote to voter", Act: Promote{h}, Until: votes(h), Etcd: true,
+		{ID: StepWaitCaughtUp, Title: "wait until caught up", Host: h, Until: caughtUp(h), Patience: CatchUp, Etcd: true, Sees: &Glimpse{Unit: true}},
+		{ID: StepPromote, Title: "promote to voter", Act: Promote{h}, Until: votes(h), Etcd: true,
 			Needs: changeNeeds(h, everyVoterAnswers(), votersKeepUp(), quotaHeadroom(), canPromote(h), aliveNow(h), reachesBack(h))},
 	}, joined(v, h)...)
 }
@@ -117,7 +117,7 @@ func joined(v View, h string) []Step {
 	path := v.layout().JoinDropInPath()
 	reload := daemonReload(h)
 	reload.Until = All(fileGone(h, path), reload.Until)
-	return together(removeFile(h, path, "remove the join drop-in"), reload)
+	return together(removeFile(StepRemoveDropIn, h, path, "remove the join drop-in"), reload)
 }
 
 // slowLink is how many times longer than expected a newcomer may take to receive
@@ -134,10 +134,10 @@ func startJoining(v View, h string) []Step {
 	// by other means than ours, needs it to start.
 	voter := All(hasStarted(h), votes(h))
 	steps = append(steps, together(
-		Step{Title: "write etcd.conf", Host: h, Act: conf, Until: either(voter, inPlace(conf))},
-		Step{Title: "lift the start timeout while it joins", Host: h, Act: On{h, host.MakeDir{Path: v.layout().JoinDropInDir(), Owner: "root", Group: "root", Mode: 0o755}},
+		Step{ID: StepWriteConfig, Title: "write etcd.conf", Host: h, Act: conf, Until: either(voter, inPlace(conf))},
+		Step{ID: StepMakeDropInDir, Title: "lift the start timeout while it joins", Host: h, Act: On{h, host.MakeDir{Path: v.layout().JoinDropInDir(), Owner: "root", Group: "root", Mode: 0o755}},
 			Until: either(voter, hasDir(h, config.OwnedFile{Path: v.layout().JoinDropInDir(), Owner: "root", Group: "root", Mode: 0o755}))},
-		Step{Title: "write the join drop-in", Host: h, Act: Install{Host: h, File: JoinDropIn, At: v.at(JoinDropIn)}, Until: either(voter, inPlace(Install{Host: h, File: JoinDropIn, At: v.at(JoinDropIn)}))},
+		Step{ID: StepWriteDropIn, Title: "write the join drop-in", Host: h, Act: Install{Host: h, File: JoinDropIn, At: v.at(JoinDropIn)}, Until: either(voter, inPlace(Install{Host: h, File: JoinDropIn, At: v.at(JoinDropIn)}))},
 	)...)
 	// Apart from the files, since these decide whether systemd has to read any.
 	steps = append(steps, daemonReload(h))
@@ -150,8 +150,8 @@ func startJoining(v View, h string) []Step {
 		// A learner that was fed by a snapshot takes itself for far behind, and does
 		// not begin to serve, until it has applied an entry after it: on a quiet
 		// cluster that never comes by itself.
-		Step{Title: "wait until it answers", Host: h, Until: either(waitsInVain(h), comesUp(h)), Patience: Starting, Longer: copying, Etcd: true, Nudge: true, Sees: fed},
-		Step{Title: "let it publish its name again", Host: h, Act: On{h, host.Systemctl{Verb: host.Restart, Unit: v.unit(), NoBlock: true}}, Until: publishes(h), Patience: Starting, Etcd: true},
-		Step{Title: "wait until it serves", Host: h, Until: comesUp(h), Patience: Starting, Longer: copying, Etcd: true, Nudge: true, Sees: fed},
+		Step{ID: StepWaitMember, Title: "wait until it answers", Host: h, Until: either(waitsInVain(h), comesUp(h)), Patience: Starting, Longer: copying, Etcd: true, Nudge: true, Sees: fed},
+		Step{ID: StepRestartLearner, Title: "let it publish its name again", Host: h, Act: On{h, host.Systemctl{Verb: host.Restart, Unit: v.unit(), NoBlock: true}}, Until: publishes(h), Patience: Starting, Etcd: true},
+		Step{ID: StepWaitServing, Title: "wait until it serves", Host: h, Until: comesUp(h), Patience: Starting, Longer: copying, Etcd: true, Nudge: true, Sees: fed},
 	)
 }

@@ -56,9 +56,9 @@ func (p Compact) steps() []Step {
 	needs := []Safeguard{quorate(), oneCluster(), onlyFull(), p.exists()}
 	var steps []Step
 	if first := p.Revision - 1; first > 0 {
-		steps = append(steps, Step{Title: "compact", Act: CompactTo{Revision: first, Keep: p.Keep}, Until: compactedTo(first), Patience: Starting, Etcd: true, Needs: needs})
+		steps = append(steps, Step{ID: StepCompact, Title: "compact", Act: CompactTo{Revision: first, Keep: p.Keep}, Until: compactedTo(first), Patience: Starting, Etcd: true, Needs: needs})
 	}
-	return append(steps, Step{Title: "compact by one more, so that what is free is counted", Act: CompactTo(p),
+	return append(steps, Step{ID: StepCompactAgain, Title: "compact by one more, so that what is free is counted", Act: CompactTo(p),
 		Until: compactedTo(p.Revision), Patience: Starting, Etcd: true, Needs: needs})
 }
 

@@ -163,7 +163,7 @@ func (p CreateCluster) build(v View, token string) []Stage {
 	formed := formedAs(id, hosts)
 	var certs []Step
 	if v.layout().TLS {
-		certs = append(certs, Step{Title: "make the CA", Act: MakeCA{}, Until: hasCA, Needs: []Safeguard{caForCreate()}})
+		certs = append(certs, Step{ID: StepMakeCA, Title: "make the CA", Act: MakeCA{}, Until: hasCA, Needs: []Safeguard{caForCreate()}})
 	}
 	var install, files, start, finish []Step
 	for _, spec := range hosts {
@@ -172,30 +172,30 @@ func (p CreateCluster) build(v View, token string) []Stage {
 		certs = append(certs, certify(v, h)...)
 		install = append(install, installEtcd(v, h)...)
 		files = append(files, prepare(v, h)...)
-		files = append(files, Step{Title: "write etcd.conf", Host: h, Act: conf, Until: either(formed, inPlace(conf)), Together: true}, daemonReload(h))
+		files = append(files, Step{ID: StepWriteConfig, Title: "write etcd.conf", Host: h, Act: conf, Until: either(formed, inPlace(conf)), Together: true}, daemonReload(h))
 		start = append(start, startUnit(v, h, installed(h), isBlankOr(h, id)))
 		existing := Refresh{Host: h, File: Conf, At: v.at(Conf)}
-		finish = append(finish, Step{Title: "set initial-cluster-state to existing", Host: h, Act: existing, Until: All(formed, isFresh(existing)), Together: true})
+		finish = append(finish, Step{ID: StepSetStateExisting, Title: "set initial-cluster-state to existing", Host: h, Act: existing, Until: All(formed, isFresh(existing)), Together: true})
 	}
 	for i, n := 0, len(start); i < n; i++ {
 		// All at once: Type=notify blocks each until there is quorum.
 		start[i].Until = either(formed, start[i].Until)
 		h := start[i].Host
 		// Not before: who gives up until then leaves nothing that a machine starts by itself.
-		start = append(start, enable(v, h), Step{Title: "wait until it answers", Host: h, Until: either(formed, comesUp(h)), Patience: Starting, Etcd: true, Sees: &Glimpse{Unit: true}})
+		start = append(start, enable(v, h), Step{ID: StepWaitMember, Title: "wait until it answers", Host: h, Until: either(formed, comesUp(h)), Patience: Starting, Etcd: true, Sees: &Glimpse{Unit: true}})
 	}
-	start = append(abreast(start), Step{Title: "wait until all members agree", Until: All(formed, hasLeader), Patience: Starting, Etcd: true})
+	start = append(abreast(start), Step{ID: StepWaitCluster, Title: "wait until all members agree", Until: All(formed, hasLeader), Patience: Starting, Etcd: true})
 	for _, spec := range hosts {
 		env := Refresh{Host: spec.Name, File: EnvFile}
-		finish = append(finish, Step{Title: "refresh etcdctl.sh", Host: spec.Name, Act: env, Until: isFresh(env), Together: true})
+		finish = append(finish, Step{ID: StepRefreshClientEnv, Title: "refresh etcdctl.sh", Host: spec.Name, Act: env, Until: isFresh(env), Together: true})
 	}
 	for _, name := range v.Wanted.InfraHosts {
 		if _, member := v.Wanted.Host(name); !member {
 			env := Refresh{Host: name, File: EnvFile}
-			finish = append(finish, Step{Title: "refresh etcdctl.sh", Host: name, Act: env, Until: owed(v, name, isFresh(env))})
+			finish = append(finish, Step{ID: StepRefreshClientEnv, Title: "refresh etcdctl.sh", Host: name, Act: env, Until: owed(v, name, isFresh(env))})
 		}
 	}
-	finish = append(abreast(finish), Step{Title: "remember the cluster's ID", Act: Remember{}, Until: remembers(id)})
+	finish = append(abreast(finish), Step{ID: StepRecordClusterID, Title: "remember the cluster's ID", Act: Remember{}, Until: remembers(id)})
 	return []Stage{
 		{"install etcd", abreast(install)},
 		{"issue certificates", certs},

@@ -99,7 +99,7 @@ func (p Defragment) member(v View, m Member, another bool) []Step {
 	done := p.defragmented(m.ID, before)
 	var steps []Step
 	if another && p.Soak > 0 {
-		steps = append(steps, Step{Title: "soak", Host: h, Until: done, Rest: p.Soak, Patience: Settling, Longer: p.Soak})
+		steps = append(steps, Step{ID: StepSoak, Title: "soak", Host: h, Until: done, Rest: p.Soak, Patience: Settling, Longer: p.Soak})
 	}
 	needs := func(more ...Safeguard) []Safeguard {
 		return slices.Concat([]Safeguard{quorate(), oneCluster(), sameList(), nothingPending(), onlyFull(), everyVoterAnswers()}, more)
@@ -108,9 +108,9 @@ func (p Defragment) member(v View, m Member, another bool) []Step {
 		steps = append(steps, handOver(h, done, needs(hasHeir(h))...))
 	}
 	return append(steps,
-		Step{Title: "defragment", Host: h, Act: DefragMember{Host: h}, Until: done, Patience: Starting, Etcd: true,
+		Step{ID: StepDefragment, Title: "defragment", Host: h, Act: DefragMember{Host: h}, Until: done, Patience: Starting, Etcd: true,
 			Needs: needs(canRestart(h), votersKeepUp(), notLeading(m.ID), roomToDefrag(h))},
-		Step{Title: "wait until it answers", Host: h, Until: All(answers(h), hasLeader, keptUp(h)), Patience: Starting, Etcd: true},
+		Step{ID: StepWaitMember, Title: "wait until it answers", Host: h, Until: All(answers(h), hasLeader, keptUp(h)), Patience: Starting, Etcd: true},
 	)
 }
 

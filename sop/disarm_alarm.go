@@ -41,7 +41,7 @@ func (p DisarmAlarm) Plan(v View) (Plan, error) {
 
 // disarm takes one alarm back.
 func disarm(v View, a Alarm) Step {
-	return Step{Title: "disarm " + a.Kind, Host: v.hostOfID(a.Member), Act: ClearAlarm{a}, Until: isDisarmed(a), Patience: Electing, Etcd: true, Hash: true,
+	return Step{ID: StepDisarmAlarm, Title: "disarm " + a.Kind, Host: v.hostOfID(a.Member), Act: ClearAlarm{a}, Until: isDisarmed(a), Patience: Electing, Etcd: true, Hash: true,
 		Needs: []Safeguard{quorate(), oneCluster(), everyVoterAnswers(), causeGone()}}
 }
 

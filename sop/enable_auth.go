@@ -46,22 +46,22 @@ func (p EnableAuth) Plan(v View) (Plan, error) {
 	}
 	changing := []Safeguard{quorate(), oneCluster(), everyVoterAnswers(), rootPassword(), clientCredentials()}
 	before := func(done Condition) Condition { return either(func(v View) error { return v.authOn() }, done) }
-	step := func(title string, do AuthVerb, done Condition, more ...Safeguard) Step {
-		return Step{Title: title, Act: ChangeAuth{do}, Until: before(done), Patience: Electing, Etcd: true, Needs: append(slices.Clone(changing), more...)}
+	step := func(id StepID, title string, do AuthVerb, done Condition, more ...Safeguard) Step {
+		return Step{ID: id, Title: title, Act: ChangeAuth{do}, Until: before(done), Patience: Electing, Etcd: true, Needs: append(slices.Clone(changing), more...)}
 	}
 	plan := Plan{
 		Needs: slices.Concat(clusterNeeds(), []Safeguard{everyVoterAnswers(), rootPassword(), authVersion(), clientCredentials(), clientsTold(), envCredentials()}),
 		Stages: []Stage{
 			{"make root", []Step{
-				step("add role root", AddRootRole, hasRole(rootName)),
-				step("remove a user root whose password nobody can tell", DropRootUser, lacksUser(rootName)),
-				step("add user root", AddRootUser, knowsUser(rootName)),
-				step("grant root its role", GrantRoot, knowsUser(rootName, rootName)),
+				step(StepAddRootRole, "add role root", AddRootRole, hasRole(rootName)),
+				step(StepRemoveRootUser, "remove a user root whose password nobody can tell", DropRootUser, lacksUser(rootName)),
+				step(StepAddRootUser, "add user root", AddRootUser, knowsUser(rootName)),
+				step(StepGrantRootRole, "grant root its role", GrantRoot, knowsUser(rootName, rootName)),
 			}},
 			{"have everybody log in", []Step{
-				{Title: "enable authentication", Act: ChangeAuth{TurnOn}, Until: func(v View) error { return v.authOn() }, Patience: Electing, Etcd: true,
+				{ID: StepEnableAuth, Title: "enable authentication", Act: ChangeAuth{TurnOn}, Until: func(v View) error { return v.authOn() }, Patience: Electing, Etcd: true,
 					Needs: append(slices.Clone(changing), clientsTold(), envCredentials())},
-				{Title: "wait until all clients get in", Until: All(weGetIn, clientsGetIn), Patience: Electing, Etcd: true},
+				{ID: StepWaitClientsLogIn, Title: "wait until all clients get in", Until: All(weGetIn, clientsGetIn), Patience: Electing, Etcd: true},
 			}},
 		},
 		Warnings: p.others(v),
@@ -72,7 +72,7 @@ func (p EnableAuth) Plan(v View) (Plan, error) {
 		last := &plan.Stages[len(plan.Stages)-1]
 		for _, pg := range v.dependents() {
 			plan.Needs = append(plan.Needs, postgresSound(pg))
-			last.Steps = append(last.Steps, Step{Title: "see that " + pg.name + " goes on", Host: pg.hosts[len(pg.hosts)-1], Also: pg.hosts,
+			last.Steps = append(last.Steps, Step{ID: StepCheckPostgres, Title: "see that " + pg.name + " goes on", Host: pg.hosts[len(pg.hosts)-1], Also: pg.hosts,
 				Until: staysIn(pg), Patience: Settling, Longer: heardWithin})
 		}
 	}

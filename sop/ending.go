@@ -253,7 +253,7 @@ func byHand(open []Step, v View) string {
 		}
 		lines := s.Act.ByHand(v)
 		all = append(all, lines...)
-		if changesMembership(s.Act) {
+		if traitsOf(s.Act).membership {
 			members = append(members, lines...)
 		}
 	}

@@ -51,7 +51,7 @@ func installUtility(v View, h string, done Condition) []Step {
 		return nil
 	}
 	a := host.PutProgram{From: u.Path, Path: v.utility(), SHA256: u.SHA256}
-	return []Step{{Title: "install etcdutl", Host: h, Act: On{h, a}, Until: either(done, utilityFits(h)), Needs: []Safeguard{restorable(h)}}}
+	return []Step{{ID: StepInstallEtcdutl, Title: "install etcdutl", Host: h, Act: On{h, a}, Until: either(done, utilityFits(h)), Needs: []Safeguard{restorable(h)}}}
 }
 
 // restorable: the host has the etcdutl that makes a member's data, or there is one

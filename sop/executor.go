@@ -66,12 +66,13 @@ func (s *Site) do(ctx context.Context, a Act, v View) (answer string, err error)
 		return a.lost(), s.noteRestoring(a.Restoring)
 	case TellPatroni:
 		return "", s.tellPatroni(ctx, a, v)
-	case Install, Refresh, PutBack, CopyTarget, EditTrust, Resign, On:
+	}
+	if traitsOf(a).onHost {
 		w, err := s.onItsHost(a, v)
 		if err != nil {
 			return "", err
 		}
-		return "", s.onHost(ctx, touches(a), w, v)
+		return "", s.onHost(ctx, HostOfAct(a), w, v)
 	}
 	return "", fmt.Errorf("act %T is not one of the set", a)
 }

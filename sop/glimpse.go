@@ -26,45 +26,14 @@ type Glimpse struct {
 // glimpseOf is what to look at after an act that changes so little that nothing
 // else has to be looked at; nil for all others.
 func glimpseOf(a Act, l config.Layout) *Glimpse {
-	var g Glimpse
-	switch a := a.(type) {
-	case Install:
-		switch a.File {
-		case ServerKey:
-			g.Sums = []string{a.path()}
-		case Conf, CACert, ServerCert, UnitFile, JoinDropIn, EnvFile:
-			g.Files = []string{a.path()}
-		default:
-			return nil // those of clients are more than their bytes
-		}
-	case EditTrust:
-		g.Files = []string{a.Path}
-	case Refresh:
-		if a.File != Conf && a.File != EnvFile {
-			return nil
-		}
-		g.Files = []string{a.path()}
-	case On:
-		switch act := a.Act.(type) {
-		case host.MakeDir:
-			g.Dirs = []string{act.Path}
-		case host.RemoveFile:
-			g.Files = []string{act.Path}
-		case host.Systemctl:
-			if act.Verb != host.DaemonReload && (act.Verb != host.Enable || act.Unit != l.Unit) {
-				return nil
-			}
-			g.Unit = true
-		default:
-			return nil
-		}
-	default:
+	g := traitsOf(a).changed
+	if g == nil {
 		return nil
 	}
 	for _, f := range g.Files { // systemd tells that its files are newer than what it has read
 		g.Unit = g.Unit || f == l.UnitPath() || path.Dir(f) == l.JoinDropInDir()
 	}
-	return &g
+	return g
 }
 
 // glimpseAt looks at a part of a host that was looked at before. It says no

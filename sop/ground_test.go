@@ -174,6 +174,7 @@ func (op *operator) journal(p Procedure) Journal {
 		if op.dead.Load() {
 			return errKilled
 		}
+		checkIdentified(op.g.t, r)
 		op.mu.Lock()
 		defer op.mu.Unlock()
 		op.records = append(op.records, r)

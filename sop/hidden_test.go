@@ -32,8 +32,8 @@ func TestPlanWithoutRoot(t *testing.T) {
 		require.NotContains(g.t, text, "would refuse")
 		require.Regexp(g.t, `\? certificates: /etc/etcd/server.crt on 10.10.10.1[123] is not known without root; a run looks at it before it changes anything\n`, text)
 		require.Contains(g.t, text, "? quota: /etc/etcd/etcd.conf on ")
-		require.Contains(g.t, text, "   ? 10.10.10.11     refresh etcd.conf\n")
-		require.Contains(g.t, text, "   = 10.10.10.14     install etcd\n", "what can be seen is told")
+		require.Contains(g.t, text, "   ? 10.10.10.11     refresh etcd.conf [refresh-config]\n")
+		require.Contains(g.t, text, "   = 10.10.10.14     install etcd [install-etcd]\n", "what can be seen is told")
 
 		// The plan is the one that root sees.
 		full, rv, err := g.operator().Runner.Explain(context.Background(), AddMember{Host: hosts[3]})

@@ -29,8 +29,8 @@ import (
 func installEtcd(v View, h string) []Step {
 	ran := func(v View) error { return hasStarted(h)(v) }
 	return []Step{
-		{Title: "install etcd", Host: h, Act: On{h, v.etcdFor()}, Until: either(ran, hasEtcd(h)), Needs: []Safeguard{installable(h)}},
-		{Title: "add the user " + v.layout().User, Host: h, Act: On{h, host.AddUser{Name: v.layout().User, Home: config.HomeDir}}, Until: either(ran, hasUser(h))},
+		{ID: StepInstallEtcd, Title: "install etcd", Host: h, Act: On{h, v.etcdFor()}, Until: either(ran, hasEtcd(h)), Needs: []Safeguard{installable(h)}},
+		{ID: StepAddSystemUser, Title: "add the user " + v.layout().User, Host: h, Act: On{h, host.AddUser{Name: v.layout().User, Home: config.HomeDir}}, Until: either(ran, hasUser(h))},
 	}
 }
 

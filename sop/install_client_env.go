@@ -23,10 +23,10 @@ func (p InstallClientEnv) Plan(v View) (Plan, error) {
 		h, _ := v.Host(name)
 		f := h.Facts.Files[config.EnvPath]
 		if f.Exists && v.meets(name, EnvFile, f.Content) {
-			steps = append(steps, Step{Title: "refresh etcdctl.sh", Host: name, Act: edit, Until: owed(v, name, isFresh(edit))})
+			steps = append(steps, Step{ID: StepRefreshClientEnv, Title: "refresh etcdctl.sh", Host: name, Act: edit, Until: owed(v, name, isFresh(edit))})
 			continue
 		}
-		steps = append(steps, Step{Title: "write etcdctl.sh", Host: name, Act: write, Until: owed(v, name, inPlace(write))})
+		steps = append(steps, Step{ID: StepWriteClientEnv, Title: "write etcdctl.sh", Host: name, Act: write, Until: owed(v, name, inPlace(write))})
 	}
 	return Plan{
 		Needs:  append([]Safeguard{inventorySound(), mayAdminister(), quorate(), oneCluster(), sameCluster(), inventoryAgrees()}, hostsReachable(v.envHosts())...),

@@ -31,21 +31,30 @@ const (
 
 // A Record is one line of a journal.
 type Record struct {
-	Time      time.Time     `json:"time"`
-	Run       string        `json:"run"`
-	Group     string        `json:"group,omitempty"` // of the inventory; earlier versions did not tell it
-	Procedure string        `json:"procedure"`
-	Seq       int           `json:"seq"`            // of the record in the run
-	Step      int           `json:"step,omitempty"` // 1 to Of; 0 for the run as a whole
-	Of        int           `json:"of,omitempty"`
-	Stage     string        `json:"stage,omitempty"`
-	Title     string        `json:"title,omitempty"`
-	Host      string        `json:"host,omitempty"`
-	State     State         `json:"state"`
-	Detail    string        `json:"detail,omitempty"`
-	Act       string        `json:"act,omitempty"`
-	Took      time.Duration `json:"took_ns,omitempty"`
-	Etcd      bool          `json:"etcd,omitempty"` // the time was spent waiting for etcd
+	Time      time.Time `json:"time"`
+	Run       string    `json:"run"`
+	Group     string    `json:"group,omitempty"` // of the inventory; earlier versions did not tell it
+	Procedure string    `json:"procedure"`
+	Seq       int       `json:"seq"`            // of the record in the run
+	Step      int       `json:"step,omitempty"` // 1 to Of; 0 for the run as a whole
+	Of        int       `json:"of,omitempty"`
+	Stage     string    `json:"stage,omitempty"`
+	StepID    StepID    `json:"step_id,omitempty"`
+	Title     string    `json:"title,omitempty"`
+	Host      string    `json:"host,omitempty"`
+	State     State     `json:"state"`
+	Detail    string    `json:"detail,omitempty"`
+	Act       string    `json:"act,omitempty"`
+	// ActKind and ActHost are set wherever Act is: see KindOf and HostOfAct.
+	ActKind ActKind `json:"act_kind,omitempty"`
+	ActHost string  `json:"act_host,omitempty"`
+	// Safeguard names the safeguard that is waited for (state Waiting), was waived
+	// (Warned) or refused the run (Refused).
+	Safeguard string `json:"safeguard,omitempty"`
+	// Cluster is the cluster ID in hexadecimal, in the record that begins a run.
+	Cluster string        `json:"cluster,omitempty"`
+	Took    time.Duration `json:"took_ns,omitempty"`
+	Etcd    bool          `json:"etcd,omitempty"` // the time was spent waiting for etcd
 	// Called is for how much of the time since the record before a member's answer
 	// was waited for.
 	Called time.Duration `json:"called_ns,omitempty"`
@@ -120,7 +129,8 @@ func (j *FileJournal) Append(r Record) error {
 func (j *FileJournal) Close() error { return j.file.Close() }
 
 // ReadJournal reads the records of a journal. A last line that was cut off by
-// a crash is passed over: what it spoke of was never done.
+// a crash is passed over: what it spoke of was never done. Records of the first
+// release get the step IDs, action kinds and other fields that their text implies.
 func ReadJournal(r io.Reader) ([]Record, error) {
 	var all []Record
 	dec := json.NewDecoder(r)
@@ -129,7 +139,7 @@ func ReadJournal(r io.Reader) ([]Record, error) {
 		err := dec.Decode(&rec)
 		switch {
 		case err == nil:
-			all = append(all, rec)
+			all = append(all, rec.upgraded())
 		case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 			return all, nil
 		default:

@@ -68,7 +68,7 @@ func (v View) memberUnit() (path string, content []byte) {
 func foreignUnit(v View, h string) Step {
 	_, content := v.memberUnit()
 	a := host.WriteFile{Path: v.layout().UnitPath(), Content: content, Owner: "root", Group: "root", Mode: 0o644}
-	return Step{Title: "write the unit", Host: h, Act: On{h, a}, Until: hasUnit(h), Needs: []Safeguard{plainUnit(h)}}
+	return Step{ID: StepWriteUnit, Title: "write the unit", Host: h, Act: On{h, a}, Until: hasUnit(h), Needs: []Safeguard{plainUnit(h)}}
 }
 
 // hasUnit holds when systemd knows the unit on a host.
@@ -127,7 +127,7 @@ func keepUnit(v View, h string) []Step {
 	if err != nil || sameUnit(hv.Facts.Files[l.UnitPath()].Content, ours) {
 		return nil
 	}
-	return keep(v, h, l.UnitPath(), "keep a copy of the unit", enabled(h, "masked"))
+	return keep(StepBackUpUnit, v, h, l.UnitPath(), "keep a copy of the unit", enabled(h, "masked"))
 }
 
 // keepConf keeps a configuration that others wrote.
@@ -136,11 +136,11 @@ func keepConf(v View, h string) []Step {
 	if l.OwnDir() != "" {
 		return nil
 	}
-	return keep(v, h, l.Conf, "keep a copy of the configuration")
+	return keep(StepBackUpConfig, v, h, l.Conf, "keep a copy of the configuration")
 }
 
 // keep copies a file beside itself before it is removed.
-func keep(v View, h, path, title string, or ...Condition) []Step {
+func keep(id StepID, v View, h, path, title string, or ...Condition) []Step {
 	hv, _ := v.Host(h)
 	f := hv.Facts.Files[path]
 	if !f.Exists || f.Problem != "" || f.Real == "/dev/null" || len(f.Content) == 0 {
@@ -157,7 +157,7 @@ func keep(v View, h, path, title string, or ...Condition) []Step {
 		}
 		return nil
 	}
-	return []Step{{Title: title, Host: h, Act: On{h, a}, Until: either(append(or, fileGone(h, path), kept)...)}}
+	return []Step{{ID: id, Title: title, Host: h, Act: On{h, a}, Until: either(append(or, fileGone(h, path), kept)...)}}
 }
 
 // sameUnit compares what two units run; comments and limits are not worth

@@ -50,7 +50,7 @@ func (p MoveLeadership) Plan(v View) (Plan, error) {
 	return Plan{
 		Needs: []Safeguard{inventorySound(), notKubeadm(), mayAdminister(), quorate(), oneCluster(), sameCluster(), sameList(), votersKeepUp()},
 		Stages: []Stage{{"hand over the leadership", []Step{
-			{Title: "hand over the leadership", Act: MoveLeader{From: from, To: p.to()}, Until: until, Patience: Electing, Etcd: true,
+			{ID: StepTransferLeader, Title: "hand over the leadership", Act: MoveLeader{From: from, To: p.to()}, Until: until, Patience: Electing, Etcd: true,
 				Needs: []Safeguard{quorate(), oneCluster(), sameList(), p.heir(from)}},
 		}}},
 	}.ifOpen(v), nil

@@ -23,8 +23,9 @@ func (r *Runner) because() string {
 // any more, and is none of the steps: it has no kill point, and that it cannot
 // be written is said and stops nothing.
 func (r *Runner) noteOn(ctx context.Context, p Procedure, a Act, v View) error {
-	name := touches(a)
-	if name == "" || !r.note(name) {
+	t := traitsOf(a)
+	name := t.host
+	if !t.onHost || !r.note(name) {
 		return nil
 	}
 	self := r.Site.Self

@@ -42,12 +42,14 @@ type PlanRecord struct {
 
 // A StepRecord is a step for programs.
 type StepRecord struct {
-	Stage  string   `json:"stage"`
-	Title  string   `json:"title"`
-	Host   string   `json:"host,omitempty"`
-	Holds  bool     `json:"holds"` // what it wants is so already
-	Needs  []string `json:"needs,omitempty"`
-	ByHand []string `json:"by_hand,omitempty"`
+	Stage   string   `json:"stage"`
+	ID      StepID   `json:"step_id,omitempty"`
+	ActKind ActKind  `json:"act_kind,omitempty"` // empty in a step that only waits
+	Title   string   `json:"title"`
+	Host    string   `json:"host,omitempty"`
+	Holds   bool     `json:"holds"` // what it wants is so already
+	Needs   []string `json:"needs,omitempty"`
+	ByHand  []string `json:"by_hand,omitempty"`
 }
 
 // Record gives a plan for programs.
@@ -61,7 +63,7 @@ func (p Plan) Record(name string, v View, waived ...string) PlanRecord {
 	}
 	for _, stage := range p.Stages {
 		for _, s := range stage.Steps {
-			sr := StepRecord{Stage: stage.Title, Title: s.Title, Host: s.Host, Holds: s.Until(v) == nil}
+			sr := StepRecord{Stage: stage.Title, ID: s.ID, ActKind: KindOf(s.Act), Title: s.Title, Host: s.Host, Holds: s.Until(v) == nil}
 			for _, n := range s.Needs {
 				sr.Needs = append(sr.Needs, n.Name)
 			}

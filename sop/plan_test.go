@@ -253,6 +253,7 @@ func (g *ground) command(d *datadriven.TestData) string {
 	case "plan", "references":
 		plan, v, err := op.Runner.Explain(context.Background(), p)
 		if err == nil {
+			checkPlanIdentified(g.t, plan)
 			// As a run would, before it changes anything.
 			op.Runner.Journal, op.Runner.account = JournalFunc(func(Record) error { return nil }), newAccount()
 			if v, err = op.Runner.guard(context.Background(), p, plan, plan.Needs, v, ""); err == nil {

@@ -10,7 +10,7 @@ import (
 )
 
 // Text is the plan as people read it: numbered stages, under each the steps
-// with their safeguards, and what one would type by hand. A step that holds
+// with their IDs and safeguards, and what one would type by hand. A step that holds
 // already is marked with an equals sign, one of which that is not known for lack
 // of rights with a question mark.
 func (p Plan) Text(v View) string {
@@ -54,6 +54,9 @@ func (p Plan) Text(v View) string {
 			line := fmt.Sprintf("   %s %s", mark, s.Title)
 			if s.Host != "" {
 				line = fmt.Sprintf("   %s %-15s %s", mark, s.Host, s.Title)
+			}
+			if s.ID != "" {
+				line += " [" + string(s.ID) + "]"
 			}
 			b.WriteString(line + "\n")
 			if names := namesOf(s.Needs); names != "" {

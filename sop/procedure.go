@@ -79,7 +79,8 @@ type Stage struct {
 
 // A Step makes at most one change in one place and can tell when it has taken.
 type Step struct {
-	Title string      // imperative and lower case: "promote to voter"
+	ID    StepID      // what it does, for programs
+	Title string      // what it does, for people; imperative and lower case: "promote to voter"
 	Host  string      // where it acts; empty for the cluster or the admin host
 	Also  []string    // hosts that its conditions ask about besides
 	Needs []Safeguard // must hold in a fresh View just before Act

@@ -58,24 +58,24 @@ func mayBeSaved() Safeguard {
 func purge(v View, h string) []Step {
 	var steps []Step
 	for _, d := range dataDirs(v.Spec(h)) {
-		steps = append(steps, Step{Title: "delete what is in " + d, Host: h, Act: On{h, host.Delete{Path: d}}, Until: dirGone(h, d), Needs: []Safeguard{isStopped(h)}})
+		steps = append(steps, Step{ID: StepDeleteData, Title: "delete what is in " + d, Host: h, Act: On{h, host.Delete{Path: d}}, Until: dirGone(h, d), Needs: []Safeguard{isStopped(h)}})
 	}
 	l := v.layout()
 	if d := l.OwnDir(); d != "" {
-		steps = append(steps, Step{Title: "delete configuration and key", Host: h, Act: On{h, host.Delete{Path: d}}, Until: dirGone(h, d), Needs: []Safeguard{isStopped(h)}})
+		steps = append(steps, Step{ID: StepDeleteConfigDir, Title: "delete configuration and key", Host: h, Act: On{h, host.Delete{Path: d}}, Until: dirGone(h, d), Needs: []Safeguard{isStopped(h)}})
 	} else {
 		steps = append(steps, keepConf(v, h)...)
-		steps = append(steps, guarded(removeFile(h, l.Conf, "remove the configuration"), isStopped(h)))
+		steps = append(steps, guarded(removeFile(StepRemoveConfig, h, l.Conf, "remove the configuration"), isStopped(h)))
 	}
 	if l.TLS && path.Dir(l.Key) != l.OwnDir() {
-		steps = append(steps, guarded(Step{Title: "remove the key", Host: h, Act: On{h, host.RemoveFile{Path: l.Key}}, Until: noSum(h, l.Key)}, isStopped(h)))
+		steps = append(steps, guarded(Step{ID: StepRemoveKey, Title: "remove the key", Host: h, Act: On{h, host.RemoveFile{Path: l.Key}}, Until: noSum(h, l.Key)}, isStopped(h)))
 	}
 	steps = append(steps, keepUnit(v, h)...)
 	steps = append(steps,
-		Step{Title: "unmask the unit", Host: h, Act: On{h, host.Systemctl{Verb: host.Unmask, Unit: l.Unit}}, Until: notMasked(h)},
-		removeFile(h, l.UnitPath(), "remove the unit's file"),
-		removeFile(h, l.JoinDropInPath(), "remove the join drop-in"),
-		removeFile(h, config.EnvPath, "remove etcdctl's environment"),
+		Step{ID: StepUnmaskUnit, Title: "unmask the unit", Host: h, Act: On{h, host.Systemctl{Verb: host.Unmask, Unit: l.Unit}}, Until: notMasked(h)},
+		removeFile(StepRemoveUnit, h, l.UnitPath(), "remove the unit's file"),
+		removeFile(StepRemoveDropIn, h, l.JoinDropInPath(), "remove the join drop-in"),
+		removeFile(StepRemoveClientEnv, h, config.EnvPath, "remove etcdctl's environment"),
 	)
 	return append(together(steps...), daemonReload(h))
 }

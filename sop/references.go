@@ -98,7 +98,7 @@ func (v View) refreshmentOf(c change) refreshment {
 				continue
 			}
 			a := Refresh{Host: name, File: f, Without: c.without, With: c.with, At: v.at(f)}
-			r.add(f, []string{name}, Step{Title: "refresh " + string(f), Host: name, Act: a, Until: owed(v, name, isFresh(a)), Abreast: true, Together: true})
+			r.add(f, []string{name}, Step{ID: refreshSteps[f], Title: "refresh " + string(f), Host: name, Act: a, Until: owed(v, name, isFresh(a)), Abreast: true, Together: true})
 			r.needs = append(r.needs, ownEditable(a))
 		}
 	}
@@ -305,7 +305,7 @@ func (r *refreshment) take(v View, a Refresh) bool {
 // refreshStep edits a client's file. Members that its host cannot talk to, with
 // the certificate that the client has, are not put into it.
 func refreshStep(a Refresh) Step {
-	return Step{Title: "refresh " + string(a.File), Host: a.Host, Act: a, Until: isFresh(a), Shake: true,
+	return Step{ID: refreshSteps[a.File], Title: "refresh " + string(a.File), Host: a.Host, Act: a, Until: isFresh(a), Shake: true,
 		Needs: []Safeguard{livingEndpoints(a), clientReaches(a, false)}}
 }
 

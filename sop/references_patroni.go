@@ -35,17 +35,6 @@ func (a TellPatroni) ByHand(View) []string {
 	return []string{onHost(a.Host, "systemctl reload "+config.PatroniUnit)}
 }
 
-// harmlessTwice reports whether an act may be done again when nobody knows
-// whether it was done: nothing would ever tell, or it is looked at again first and
-// a second time does no harm.
-func harmlessTwice(a Act) bool {
-	switch a.(type) {
-	case TellPatroni, DefragMember, CompactTo, ClearAlarm:
-		return true
-	}
-	return false
-}
-
 // heardWithin is how recently Patroni must have heard from etcd; its loop_wait
 // is 10 s, its ttl 30 s, unless changed.
 const heardWithin = 60 * time.Second
@@ -211,7 +200,7 @@ func (v View) patroniRefreshment(c change) (r refreshment) {
 			case !v.unitRuns(h, config.PatroniUnit):
 				continue // it reads its file when it starts
 			case stale || was.Owed:
-				r.add(PatroniConf, []string{h}, Step{Title: "reload Patroni", Host: h, Also: p.hosts, Act: TellPatroni{h}, Until: wasTold(h, a),
+				r.add(PatroniConf, []string{h}, Step{ID: StepReloadPatroni, Title: "reload Patroni", Host: h, Also: p.hosts, Act: TellPatroni{h}, Until: wasTold(h, a),
 					Needs: []Safeguard{postgresSound(p)}})
 				r.needs = append(r.needs, postgresSound(p))
 				r.warn(PatroniConf, h, v.pending(h)...)
@@ -249,7 +238,7 @@ func wasTold(name string, a Refresh) Condition {
 // goesOnStep waits until PostgreSQL goes on as before: Patroni reads its file at
 // the beginning of its next turn, up to loop_wait later, and then asks etcd.
 func goesOnStep(p postgresView, told []string) Step {
-	return Step{Title: "see that " + p.name + " goes on", Host: told[len(told)-1], Also: p.hosts, Until: goesOn(p, slices.Clone(told)), Patience: Settling, Longer: heardWithin / 2}
+	return Step{ID: StepCheckPostgres, Title: "see that " + p.name + " goes on", Host: told[len(told)-1], Also: p.hosts, Until: goesOn(p, slices.Clone(told)), Patience: Settling, Longer: heardWithin / 2}
 }
 
 // goesOn holds when every Patroni that answered before still does, with the same

@@ -116,12 +116,12 @@ func (v View) targetRefreshment(c change) (r refreshment) {
 			for _, h := range voters {
 				a := CopyTarget{name, dir, h}
 				if _, ok := v.sibling(a); ok {
-					r.add(Targets, []string{name}, Step{Title: "write the monitoring target of " + v.scraped(h).Name, Host: name, Act: a, Until: hasTarget(a)})
+					r.add(Targets, []string{name}, Step{ID: StepWriteTarget, Title: "write the monitoring target of " + v.scraped(h).Name, Host: name, Act: a, Until: hasTarget(a)})
 				}
 			}
 			for _, p := range facts.Globs[targetGlob(dir)] {
 				if v.isGoneTarget(p, facts.Files[p], c.without) {
-					r.add(Targets, []string{name}, removeFile(name, p, "remove the monitoring target "+path.Base(p)))
+					r.add(Targets, []string{name}, removeFile(StepRemoveTarget, name, p, "remove the monitoring target "+path.Base(p)))
 				}
 			}
 		}

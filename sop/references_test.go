@@ -805,7 +805,7 @@ func TestClientsWithoutRoot(t *testing.T) {
 			require.NoError(g.t, err)
 			require.Empty(g.t, plan.Objections(v))
 			require.Contains(g.t, plan.Text(v), "? references-editable: /etc/patroni/patroni.yml on 10.10.10.16 is not known without root")
-			require.Contains(g.t, plan.Text(v), "   ? 10.10.10.16     refresh vip-manager.yml\n")
+			require.Contains(g.t, plan.Text(v), "   ? 10.10.10.16     refresh vip-manager.yml [refresh-vip-manager]\n")
 		}
 		v, err := g.plain().Site.Observe(context.Background(), Scope{AllHosts: true})
 		require.NoError(g.t, err)

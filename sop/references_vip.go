@@ -215,12 +215,12 @@ func vipRestart(a Refresh, p postgresView, asked bool) []Step {
 	h := a.Host
 	sound, restart := vipSound(h, p.name), On{h, host.Systemctl{Verb: host.Restart, Unit: config.VIPManagerUnit}}
 	return []Step{
-		{Title: "restart vip-manager", Host: h, Also: p.hosts, Act: restart, Until: All(isFresh(a), vipEnough(a, asked)), Shake: true,
+		{ID: StepRestartVIPManager, Title: "restart vip-manager", Host: h, Also: p.hosts, Act: restart, Until: All(isFresh(a), vipEnough(a, asked)), Shake: true,
 			Needs: []Safeguard{vipVersion(h, p.name), vipReadable(h), livingEndpoints(a), clientReaches(a, true), postgresSound(p)}},
-		{Title: "wait for the VIP", Host: h, Also: p.hosts, Until: either(vipHopeless(h), sound), Patience: Settling, Longer: vipPatience},
-		{Title: "put the old list back if the VIP stays away", Host: h, Also: p.hosts, Act: PutBack{h}, Until: either(sound, vipPutBack(h), vipNotOurs(h))},
-		{Title: "restart vip-manager with the old list then", Host: h, Also: p.hosts, Act: restart, Until: either(sound, vipRunsOld(h), vipNotOurs(h))},
-		{Title: "see that the VIP is up with the new list", Host: h, Also: p.hosts, Until: All(vipKept(a), sound)},
+		{ID: StepWaitVIP, Title: "wait for the VIP", Host: h, Also: p.hosts, Until: either(vipHopeless(h), sound), Patience: Settling, Longer: vipPatience},
+		{ID: StepRollBackVIPManager, Title: "put the old list back if the VIP stays away", Host: h, Also: p.hosts, Act: PutBack{h}, Until: either(sound, vipPutBack(h), vipNotOurs(h))},
+		{ID: StepRestartAfterRollback, Title: "restart vip-manager with the old list then", Host: h, Also: p.hosts, Act: restart, Until: either(sound, vipRunsOld(h), vipNotOurs(h))},
+		{ID: StepCheckVIP, Title: "see that the VIP is up with the new list", Host: h, Also: p.hosts, Until: All(vipKept(a), sound)},
 	}
 }
 

@@ -281,7 +281,7 @@ func (r relocation) plan(v View) Plan {
 		asks := !asked && len(t.leave) > 0 && t.leave[0] != final && last.Reachable() && len(v.patronis()) > 0 && r.strangers(v, here)
 		leader, led := v.Leader()
 		if from := v.HostOf(leader); led && (slices.Contains(t.leave, from) || asks && from == final) {
-			stage("hand over the leadership", "", Step{Title: "hand over the leadership", Act: MoveLeader{From: from, To: r.to}, Until: leadsOn(r.to...),
+			stage("hand over the leadership", "", Step{ID: StepTransferLeader, Title: "hand over the leadership", Act: MoveLeader{From: from, To: r.to}, Until: leadsOn(r.to...),
 				Patience: Electing, Etcd: true, Needs: changeNeeds("", hasHeir(from, r.to...))})
 		}
 		if asks {

@@ -187,7 +187,7 @@ func (v View) spares(m Member) []Safeguard {
 // giveUp takes a learner off the list.
 func giveUp(v View, m Member) Step {
 	h := v.HostOf(m)
-	return Step{Title: "remove member " + ID(m.ID), Act: Expel{ID: m.ID, Host: h}, Until: isGone(m.ID), Etcd: true,
+	return Step{ID: StepRemoveMember, Title: "remove member " + ID(m.ID), Act: Expel{ID: m.ID, Host: h}, Until: isGone(m.ID), Etcd: true,
 		Needs: []Safeguard{quorate(), oneCluster(h), sameList(h), nothingPending(h)}}
 }
 
@@ -199,16 +199,16 @@ func expel(v View, m Member, to []string, more ...Safeguard) []Step {
 		more = append(more, knowsAnother(m.ID, v.IDs()))
 	}
 	return []Step{
-		{Title: "hand over the leadership", Act: MoveLeader{From: h, To: to}, Until: either(isGone(m.ID), leadsAmongOthers(h)),
+		{ID: StepTransferLeader, Title: "hand over the leadership", Act: MoveLeader{From: h, To: to}, Until: either(isGone(m.ID), leadsAmongOthers(h)),
 			Patience: Electing, Etcd: true, Needs: changeNeeds(h, hasHeir(h, to...))},
-		{Title: "remove member " + ID(m.ID), Act: Expel{ID: m.ID, Host: h}, Until: isGone(m.ID), Etcd: true,
+		{ID: StepRemoveMember, Title: "remove member " + ID(m.ID), Act: Expel{ID: m.ID, Host: h}, Until: isGone(m.ID), Etcd: true,
 			Needs: slices.Concat(changeNeeds(h, othersAnswer(m.ID), canRemove(m.ID)), more, []Safeguard{settledToRemove(m.ID), notLeading(m.ID)})},
 	}
 }
 
 // strike takes a host out of the inventory.
 func strike(h string) Step {
-	return Step{Title: "remove from the inventory", Act: EditInventory{Host: h, Remove: true}, Until: unwanted(h)}
+	return Step{ID: StepRemoveFromInventory, Title: "remove from the inventory", Act: EditInventory{Host: h, Remove: true}, Until: unwanted(h)}
 }
 
 // leadsAmongOthers holds when the voters but for the one on a host agree on a
@@ -345,12 +345,12 @@ func retire(v View, h, stamp string) []Step {
 		[]Step{disableUnit(v, h)},
 		keepUnit(v, h),
 		[]Step{
-			{Title: "remove the unit's file", Host: h, Act: On{h, host.RemoveFile{Path: l.UnitPath()}}, Until: either(enabled(h, "masked"), fileGone(h, l.UnitPath()))},
-			removeFile(h, l.JoinDropInPath(), "remove the join drop-in"),
-			{Title: "mask the unit", Host: h, Act: On{h, host.Systemctl{Verb: host.Mask, Unit: l.Unit}}, Until: enabled(h, "masked")},
+			{ID: StepRemoveUnit, Title: "remove the unit's file", Host: h, Act: On{h, host.RemoveFile{Path: l.UnitPath()}}, Until: either(enabled(h, "masked"), fileGone(h, l.UnitPath()))},
+			removeFile(StepRemoveDropIn, h, l.JoinDropInPath(), "remove the join drop-in"),
+			{ID: StepMaskUnit, Title: "mask the unit", Host: h, Act: On{h, host.Systemctl{Verb: host.Mask, Unit: l.Unit}}, Until: enabled(h, "masked")},
 		})
 	for _, d := range dataDirs(v.Spec(h)) {
-		steps = append(steps, Step{Title: "set aside " + d, Host: h, Act: On{h, host.SetAside{Path: d, Stamp: stamp}}, Until: dirEmpty(h, d), Needs: []Safeguard{isStopped(h), noMember(h), ownData(h)}})
+		steps = append(steps, Step{ID: StepSetAsideData, Title: "set aside " + d, Host: h, Act: On{h, host.SetAside{Path: d, Stamp: stamp}}, Until: dirEmpty(h, d), Needs: []Safeguard{isStopped(h), noMember(h), ownData(h)}})
 	}
 	return slices.Concat([]Step{guarded(stopUnit(v, h), noMember(h), ownData(h))}, together(steps...), []Step{daemonReload(h)})
 }

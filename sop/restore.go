@@ -95,11 +95,11 @@ func (p Restore) Plan(v View) (Plan, error) {
 	noted := note
 	noted.Done, noted.Ended = true, v.Taken
 	plan.Stages = slices.Concat(
-		[]Stage{{"note what is restored", []Step{{Title: "note what is restored", Act: NoteRestore{note}, Until: isNoted(note)}}}},
+		[]Stage{{"note what is restored", []Step{{ID: StepBeginRestore, Title: "note what is restored", Act: NoteRestore{note}, Until: isNoted(note)}}}},
 		p.fence(v, note),
 		p.bring(v, note),
 		p.start(v, note),
-		[]Stage{{"clear up", append(clearWork(v, note), Step{Title: "note that it is restored", Act: NoteRestore{noted}, Until: isNoted(noted)})}},
+		[]Stage{{"clear up", append(clearWork(v, note), Step{ID: StepFinishRestore, Title: "note that it is restored", Act: NoteRestore{noted}, Until: isNoted(noted)})}},
 	)
 	return plan.ifOpen(v), nil
 }
@@ -320,13 +320,13 @@ func (p Restore) fence(v View, note Restoring) []Stage {
 			s.Until = either(done, s.Until)
 			stop = append(stop, s)
 		}
-		steps := append(keepConf(v, h), removeFile(h, v.layout().Conf, "remove the old etcd.conf"))
+		steps := append(keepConf(v, h), removeFile(StepRemoveConfig, h, v.layout().Conf, "remove the old etcd.conf"))
 		for _, d := range dataDirs(spec) {
 			gone := dirEmpty(h, d)
 			if d == spec.WALDir { // the new log comes first, and where the data did not follow both are made anew
 				gone = either(note.logOn(v, spec), gone)
 			}
-			steps = append(steps, Step{Title: "set aside " + d, Host: h, Act: On{h, host.SetAside{Path: d, Stamp: note.Stamp}}, Until: gone, Needs: []Safeguard{isStopped(h)}})
+			steps = append(steps, Step{ID: StepSetAsideData, Title: "set aside " + d, Host: h, Act: On{h, host.SetAside{Path: d, Stamp: note.Stamp}}, Until: gone, Needs: []Safeguard{isStopped(h)}})
 		}
 		for _, s := range steps {
 			s.Until = either(done, s.Until)
@@ -340,7 +340,7 @@ func (p Restore) fence(v View, note Restoring) []Stage {
 func (p Restore) bring(v View, note Restoring) []Stage {
 	var install, certs, files, sent, data []Step
 	if v.layout().TLS {
-		certs = append(certs, Step{Title: "make the CA", Act: MakeCA{}, Until: hasCA, Needs: []Safeguard{caForCreate()}})
+		certs = append(certs, Step{ID: StepMakeCA, Title: "make the CA", Act: MakeCA{}, Until: hasCA, Needs: []Safeguard{caForCreate()}})
 	}
 	for _, spec := range v.reachableHosts() {
 		h, done := spec.Name, note.restoredOn(v, spec)
@@ -348,12 +348,12 @@ func (p Restore) bring(v View, note Restoring) []Stage {
 		install = append(install, installUtility(v, h, done)...)
 		files = append(files, append(certify(v, h), prepare(v, h)...)...)
 		for _, d := range dataDirs(spec) {
-			work := Step{Title: "make " + note.work(d), Host: h, Act: On{h, host.MakeDir{Path: note.work(d), Owner: "root", Group: "root", Mode: 0o700}}, Until: either(done, dirThere(h, note.work(d)))}
+			work := Step{ID: StepMakeDir, Title: "make " + note.work(d), Host: h, Act: On{h, host.MakeDir{Path: note.work(d), Owner: "root", Group: "root", Mode: 0o700}}, Until: either(done, dirThere(h, note.work(d)))}
 			sent = append(sent, work)
 		}
 		put := host.PutFile{From: p.File, Path: path.Join(note.work(spec.DataDir), note.copyName()), SHA256: p.Snapshot.FileSHA}
-		sent = append(sent, Step{Title: "send the snapshot", Host: h, Act: On{h, put}, Until: either(done, hasCopy(h, put.Path)), Patience: Saving})
-		data = append(data, Step{Title: "restore the data", Host: h, Act: On{h, p.dataOf(v, spec, note, put.Path)}, Until: done, Patience: Saving,
+		sent = append(sent, Step{ID: StepSendSnapshot, Title: "send the snapshot", Host: h, Act: On{h, put}, Until: either(done, hasCopy(h, put.Path)), Patience: Saving})
+		data = append(data, Step{ID: StepRestoreData, Title: "restore the data", Host: h, Act: On{h, p.dataOf(v, spec, note, put.Path)}, Until: done, Patience: Saving,
 			Needs: []Safeguard{isStopped(h), p.versions(), hasUtility(h), emptyOr(h, spec, done)}})
 	}
 	return []Stage{{"install etcd", install}, {"issue certificates", certs}, {"prepare the hosts", files}, {"bring the snapshot to the hosts", sent}, {"restore the data", data}}
@@ -395,7 +395,7 @@ func (p Restore) start(v View, note Restoring) []Stage {
 	for _, spec := range hosts {
 		h, done := spec.Name, note.restoredOn(v, spec)
 		conf := Install{Host: h, File: Conf, State: "new", Token: note.Token, At: v.at(Conf)}
-		files = append(files, Step{Title: "write etcd.conf", Host: h, Act: conf, Until: either(formed, inPlace(conf)), Needs: []Safeguard{isRestored(h, done)}}, daemonReload(h))
+		files = append(files, Step{ID: StepWriteConfig, Title: "write etcd.conf", Host: h, Act: conf, Until: either(formed, inPlace(conf)), Needs: []Safeguard{isRestored(h, done)}}, daemonReload(h))
 		enables = append(enables, enable(v, h))
 		s := startUnit(v, h, installed(h), isRestored(h, done))
 		s.Until = either(formed, s.Until)
@@ -404,11 +404,11 @@ func (p Restore) start(v View, note Restoring) []Stage {
 		}
 		start = append(start, s)
 		existing := Refresh{Host: h, File: Conf, At: v.at(Conf)}
-		finish = append(finish, Step{Title: "set initial-cluster-state to existing", Host: h, Act: existing, Until: All(formed, isFresh(existing))})
+		finish = append(finish, Step{ID: StepSetStateExisting, Title: "set initial-cluster-state to existing", Host: h, Act: existing, Until: All(formed, isFresh(existing))})
 	}
 	start = append(start, enables...) // or a machine that starts anew would start what was refused
-	start = append(start, Step{Title: "wait until all members agree", Until: All(formed, hasLeader, risen), Patience: Starting, Etcd: true})
-	finish = append(finish, Step{Title: "remember the cluster's ID", Act: Remember{}, Until: remembers(id)})
+	start = append(start, Step{ID: StepWaitCluster, Title: "wait until all members agree", Until: All(formed, hasLeader, risen), Patience: Starting, Etcd: true})
+	finish = append(finish, Step{ID: StepRecordClusterID, Title: "remember the cluster's ID", Act: Remember{}, Until: remembers(id)})
 	return []Stage{
 		{"configure the members", files},
 		{"start all members at once", start},
@@ -453,7 +453,7 @@ func clearWork(v View, note Restoring) []Step {
 	for _, spec := range v.reachableHosts() {
 		for _, d := range dataDirs(spec) {
 			work := note.work(d)
-			steps = append(steps, Step{Title: "delete the copy in " + work, Host: spec.Name, Act: On{spec.Name, host.Delete{Path: work}}, Until: dirGone(spec.Name, work)})
+			steps = append(steps, Step{ID: StepDeleteWorkDir, Title: "delete the copy in " + work, Host: spec.Name, Act: On{spec.Name, host.Delete{Path: work}}, Until: dirGone(spec.Name, work)})
 		}
 	}
 	return steps

@@ -160,8 +160,8 @@ func caNeeds() []Safeguard {
 func (p RotateAuthority) trust(v View) Plan {
 	plan := Plan{Stages: []Stage{
 		{"make another CA", []Step{
-			{Title: "make the CA", Act: ChangeCA{Do: MakeNext}, Until: hasOther, Needs: []Safeguard{sameCA(), rotatesHere()}},
-			{Title: "trust it here", Act: ChangeCA{Do: TrustNext}, Until: trustedHere},
+			{ID: StepMakeCA, Title: "make the CA", Act: ChangeCA{Do: MakeNext}, Until: hasOther, Needs: []Safeguard{sameCA(), rotatesHere()}},
+			{ID: StepTrustCALocally, Title: "trust it here", Act: ChangeCA{Do: TrustNext}, Until: trustedHere},
 		}},
 	}, Warnings: v.strangers()}
 	if v.Admin.Rotation.Old == nil { // else it is too late for that
@@ -208,9 +208,9 @@ func trustedHere(v View) error {
 // trusted.
 func editTrust(f pemFile, retire bool) Step {
 	if retire {
-		return Step{Title: "trust it no more in " + f.Path, Host: f.Host, Act: EditTrust{Host: f.Host, Path: f.Path, Retire: true}, Until: trustsNone(f)}
+		return Step{ID: StepDistrustCA, Title: "trust it no more in " + f.Path, Host: f.Host, Act: EditTrust{Host: f.Host, Path: f.Path, Retire: true}, Until: trustsNone(f)}
 	}
-	return Step{Title: "trust it in " + f.Path, Host: f.Host, Act: EditTrust{Host: f.Host, Path: f.Path}, Until: trustsAll(f)}
+	return Step{ID: StepTrustCA, Title: "trust it in " + f.Path, Host: f.Host, Act: EditTrust{Host: f.Host, Path: f.Path}, Until: trustsAll(f)}
 }
 
 // restarts has every member read what it trusts, where it has not.
@@ -254,9 +254,9 @@ func (p RotateAuthority) vipRestarts(v View, signed ...pemFile) []Step {
 				read = All(otherSigns, notOfOld(pemFile{h, c.Cert}), read)
 			}
 			steps = append(steps,
-				Step{Title: "restart vip-manager", Host: h, Also: pg.hosts, Act: On{h, host.Systemctl{Verb: host.Restart, Unit: config.VIPManagerUnit}}, Until: read, Shake: true,
+				Step{ID: StepRestartVIPManager, Title: "restart vip-manager", Host: h, Also: pg.hosts, Act: On{h, host.Systemctl{Verb: host.Restart, Unit: config.VIPManagerUnit}}, Until: read, Shake: true,
 					Needs: []Safeguard{vipVersion(h, cluster), vipReadable(h), vipManagersRun(pg), clientReaches(a, true), postgresSound(pg)}},
-				Step{Title: "wait for the VIP", Host: h, Also: pg.hosts, Until: All(read, either(ranLong(h, config.VIPManagerUnit), vipSound(h, cluster))), Patience: Settling, Longer: vipPatience},
+				Step{ID: StepWaitVIP, Title: "wait for the VIP", Host: h, Also: pg.hosts, Until: All(read, either(ranLong(h, config.VIPManagerUnit), vipSound(h, cluster))), Patience: Settling, Longer: vipPatience},
 			)
 		}
 	}
@@ -303,7 +303,7 @@ func (p RotateAuthority) sign(v View) Plan {
 	plan.Needs = append(plan.Needs, clientsTrust(v)...)
 	plan.Needs = append(plan.Needs, noStrangers())
 	plan.Stages = []Stage{{"sign with the other CA", []Step{
-		{Title: "let the other CA sign", Act: ChangeCA{Do: SignWithNext}, Until: otherSigns, Needs: []Safeguard{membersTrust(), sameCA(), rotatesHere()}},
+		{ID: StepSwitchCA, Title: "let the other CA sign", Act: ChangeCA{Do: SignWithNext}, Until: otherSigns, Needs: []Safeguard{membersTrust(), sameCA(), rotatesHere()}},
 	}}}
 	for i, m := range v.rollingOrder() {
 		h := v.HostOf(m)
@@ -329,7 +329,7 @@ func (p RotateAuthority) sign(v View) Plan {
 			plan.Warnings = append(plan.Warnings, fmt.Sprintf("%s on %s is for servers too: whoever shows it there shows one of the new CA from when it reads it next", f.Path, f.Host))
 		}
 		signed = append(signed, f)
-		clients = append(clients, Step{Title: "sign anew " + f.Path, Host: f.Host, Act: Resign(f), Until: All(otherSigns, notOfOld(f)),
+		clients = append(clients, Step{ID: StepReissueClientCert, Title: "sign anew " + f.Path, Host: f.Host, Act: Resign(f), Until: All(otherSigns, notOfOld(f)),
 			Needs: []Safeguard{membersTrust(), rotatesHere()}})
 	}
 	clients = append(clients, p.vipRestarts(v, signed...)...)
@@ -348,7 +348,7 @@ func (p RotateAuthority) tries(v View) []Step {
 			continue
 		}
 		reaches := clientReaches(Refresh{Host: c.Host, File: c.Kind, At: c.From}, false)
-		steps = append(steps, Step{Title: "try it with " + string(c.Kind), Host: c.Host, Until: All(otherSigns, reaches.Holds), Shake: true})
+		steps = append(steps, Step{ID: StepCheckClientTLS, Title: "try it with " + string(c.Kind), Host: c.Host, Until: All(otherSigns, reaches.Holds), Shake: true})
 	}
 	return steps
 }
@@ -435,13 +435,13 @@ func (p RotateAuthority) retire(v View) Plan {
 	plan.Stages = append(plan.Stages, Stage{"take it from members", steps})
 	plan.Stages = append(plan.Stages, p.restarts(v)...)
 	plan.Stages = append(plan.Stages, Stage{"put the CA aside", []Step{
-		{Title: "trust it no more here", Act: ChangeCA{Do: here}, Until: func(v View) error {
+		{ID: StepDistrustCALocally, Title: "trust it no more here", Act: ChangeCA{Do: here}, Until: func(v View) error {
 			if ca := v.Admin.otherCA(); ca != nil && !pki.HoldsNone(v.Admin.CACert, ca) {
 				return fmt.Errorf("files/pki/ca/ca.crt still has the CA %s", caName(ca))
 			}
 			return nil
 		}},
-		{Title: "put it aside", Act: ChangeCA{Do: aside, Stamp: p.Stamp}, Until: func(v View) error {
+		{ID: StepArchiveCA, Title: "put it aside", Act: ChangeCA{Do: aside, Stamp: p.Stamp}, Until: func(v View) error {
 			if ca := v.Admin.otherCA(); ca != nil {
 				return fmt.Errorf("the CA %s is still there", caName(ca))
 			}

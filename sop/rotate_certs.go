@@ -82,10 +82,10 @@ func (p RotateCerts) revive(v View) Plan {
 		plan.Needs = append(plan.Needs, ownKey(h))
 		fresh, cert := All(issued(h), issuedSince(h, p.Since)), Install{Host: h, File: ServerCert, At: v.at(ServerCert)}
 		steps = append(steps,
-			Step{Title: "issue the certificate", Host: h, Act: RenewCert{h}, Until: fresh, Needs: []Safeguard{signsHere(), ownKey(h)}},
-			Step{Title: "write " + string(ServerCert), Host: h, Act: cert, Until: All(fresh, inPlace(cert)), Needs: []Safeguard{ownKey(h)}})
+			Step{ID: StepIssueCert, Title: "issue the certificate", Host: h, Act: RenewCert{h}, Until: fresh, Needs: []Safeguard{signsHere(), ownKey(h)}},
+			Step{ID: StepWriteCert, Title: "write " + string(ServerCert), Host: h, Act: cert, Until: All(fresh, inPlace(cert)), Needs: []Safeguard{ownKey(h)}})
 	}
-	steps = append(steps, Step{Title: "wait until the members answer", Until: All(quorate().Holds, hasLeader), Patience: Starting, Etcd: true})
+	steps = append(steps, Step{ID: StepWaitCluster, Title: "wait until the members answer", Until: All(quorate().Holds, hasLeader), Patience: Starting, Etcd: true})
 	plan.Stages = []Stage{{"renew all certificates", steps}}
 	return plan
 }
@@ -95,14 +95,14 @@ func (p RotateCerts) revive(v View) Plan {
 func renewMember(v View, m Member, fresh Condition, another bool, soak time.Duration, needs ...Safeguard) []Step {
 	h := v.HostOf(m)
 	cert := Install{Host: h, File: ServerCert, At: v.at(ServerCert)}
-	steps := []Step{{Title: "issue the certificate", Host: h, Act: RenewCert{h}, Until: fresh, Needs: append([]Safeguard{sameCA(), signsHere(), ownKey(h)}, needs...)}}
+	steps := []Step{{ID: StepIssueCert, Title: "issue the certificate", Host: h, Act: RenewCert{h}, Until: fresh, Needs: append([]Safeguard{sameCA(), signsHere(), ownKey(h)}, needs...)}}
 	if another && soak > 0 {
-		steps = append(steps, Step{Title: "soak", Host: h, Until: All(fresh, inPlace(cert)), Rest: soak, Patience: Settling, Longer: soak})
+		steps = append(steps, Step{ID: StepSoak, Title: "soak", Host: h, Until: All(fresh, inPlace(cert)), Rest: soak, Patience: Settling, Longer: soak})
 	}
 	return append(steps,
-		Step{Title: "write " + string(ServerCert), Host: h, Act: cert, Until: All(fresh, inPlace(cert)),
+		Step{ID: StepWriteCert, Title: "write " + string(ServerCert), Host: h, Act: cert, Until: All(fresh, inPlace(cert)),
 			Needs: append([]Safeguard{quorate(), oneCluster(), sameList(), everyVoterAnswers(), ownKey(h)}, needs...)},
-		Step{Title: "wait until it is served", Host: h, Until: All(fresh, serves(h), answers(h), hasLeader), Patience: Starting, Etcd: true},
+		Step{ID: StepWaitCertServed, Title: "wait until it is served", Host: h, Until: All(fresh, serves(h), answers(h), hasLeader), Patience: Starting, Etcd: true},
 	)
 }
 

@@ -47,11 +47,13 @@ type Runner struct {
 // A Point is a moment at which an operator may die: Recorded stands for
 // "after the journal", Began for "before it".
 type Point struct {
-	N     int // counts from 1 through the run
-	Step  int
-	Title string
-	Host  string
-	State State // Began, Recorded, Sent or Answered
+	N       int // counts from 1 through the run
+	Step    int
+	StepID  StepID
+	ActKind ActKind
+	Title   string
+	Host    string
+	State   State // Began, Recorded, Sent or Answered
 }
 
 // A Result is what a run came to.
@@ -188,7 +190,8 @@ func (r *Runner) Do(ctx context.Context, p Procedure) (res Result, err error) {
 		return res, r.refused(p, err)
 	}
 	res.Plan = plan
-	if err := record(Began, fmt.Sprintf("cluster %s, plan %s", ID(v.ClusterID()), plan.Digest(v))+r.because()); err != nil {
+	cluster := ID(v.ClusterID())
+	if err := r.record(Record{Procedure: p.String(), State: Began, Cluster: cluster, Detail: fmt.Sprintf("cluster %s, plan %s", cluster, plan.Digest(v)) + r.because()}); err != nil {
 		return res, err
 	}
 	if plan.Empty() {
@@ -275,7 +278,7 @@ func (r *Runner) Do(ctx context.Context, p Procedure) (res Result, err error) {
 // member that does not answer just then is looked at again, for as long as an
 // election may take.
 func (r *Runner) reached(ctx context.Context, p Procedure, plan Plan) (View, error) {
-	copied := slices.ContainsFunc(plan.Steps(), func(s Step) bool { return changesMembership(s.Act) || carries(s.Act) })
+	copied := slices.ContainsFunc(plan.Steps(), func(s Step) bool { return traitsOf(s.Act).membership || traitsOf(s.Act).copiesData })
 	goal := p
 	if plan.Finishes != nil {
 		goal = plan.Finishes
@@ -460,7 +463,7 @@ func (r *Runner) firstNeeds(ctx context.Context, p Procedure, plan Plan, v *View
 			continue
 		}
 		fresh, err := r.guard(ctx, p, plan, s.Needs, *v, s.Host)
-		if err != nil && ctx.Err() == nil && changesMembership(s.Act) && fresh.Taken.After(v.Taken) {
+		if err != nil && ctx.Err() == nil && traitsOf(s.Act).membership && fresh.Taken.After(v.Taken) {
 			// Something was waited for, and whom the hosts reach was asked before it:
 			// a newcomer may have come up meanwhile.
 			if fresh, err = r.Site.Observe(ctx, Scope{Host: s.Host, Also: s.Also, AllHosts: true, Reach: true, NoClients: true, Subjects: plan.Subjects}); err == nil {
@@ -497,14 +500,14 @@ func (r *Runner) guard(ctx context.Context, p Procedure, plan Plan, needs []Safe
 		}
 		left := s.unwaived(why, r.Waive)
 		if left == nil {
-			if err := r.record(Record{Procedure: p.String(), State: Warned, Host: name, Detail: "waived " + s.Name + ": " + found(why) + r.because()}); err != nil {
+			if err := r.record(Record{Procedure: p.String(), State: Warned, Host: name, Safeguard: s.Name, Detail: "waived " + s.Name + ": " + found(why) + r.because()}); err != nil {
 				return v, err
 			}
 			continue
 		}
 		why = left
 		if s.Passing != Brief && !certain(why) {
-			fresh, err := r.wait(ctx, Record{Procedure: p.String(), Title: s.Name, Host: name, Etcd: true}, s.Holds, r.untilThen(r.Site.Deadlines[s.Passing]), ScopeOf(p, Scope{Host: name, Also: s.Also, Ports: s.Ports, Subjects: plan.Subjects}), v)
+			fresh, err := r.wait(ctx, Record{Procedure: p.String(), Title: s.Name, Safeguard: s.Name, Host: name, Etcd: true}, s.Holds, r.untilThen(r.Site.Deadlines[s.Passing]), ScopeOf(p, Scope{Host: name, Also: s.Also, Ports: s.Ports, Subjects: plan.Subjects}), v)
 			v = fresh.after(v)
 			if round++; err == nil && round <= rounds {
 				i = -1 // the others are looked at again, in a View as fresh
@@ -611,7 +614,7 @@ func (r *Runner) steps(ctx context.Context, p Procedure, plan Plan, v View) (Vie
 		var all []numbered
 		for _, s := range stage.Steps {
 			n++
-			all = append(all, numbered{s, Record{Procedure: p.String(), Step: n, Of: of, Stage: stage.Title, Title: s.Title, Host: s.Host, Etcd: s.Etcd}})
+			all = append(all, numbered{s, Record{Procedure: p.String(), Step: n, Of: of, Stage: stage.Title, StepID: s.ID, Title: s.Title, Host: s.Host, Etcd: s.Etcd}})
 		}
 		for len(all) > 0 {
 			next, take := 1, r.inTurn
@@ -648,11 +651,12 @@ const (
 const repeats = 4
 
 func (r *Runner) step(ctx context.Context, p Procedure, plan Plan, s Step, rec Record, v View) (View, error) {
-	scope := ScopeOf(p, Scope{Host: s.Host, Also: s.Also, Subjects: plan.Subjects, Still: leavesMembers(s.Act), Ports: installs(s.Act)})
+	traits := traitsOf(s.Act)
+	scope := ScopeOf(p, Scope{Host: s.Host, Also: s.Also, Subjects: plan.Subjects, Still: traits.filesOnly, Ports: traits.installs})
 	wide := scope
 	wide.Shake, wide.Try, wide.Hash = s.Shake, s.Try, wide.Hash || s.Hash
-	if changesMembership(s.Act) {
-		wide.AllHosts, wide.Reach, wide.NoClients = true, joins(s.Act), true // its safeguards ask about all members' hosts
+	if traits.membership {
+		wide.AllHosts, wide.Reach, wide.NoClients = true, traits.joins, true // its safeguards ask about all members' hosts
 		for _, n := range s.Needs {
 			wide.Also = append(slices.Clip(wide.Also), n.Also...)
 		}
@@ -661,7 +665,7 @@ func (r *Runner) step(ctx context.Context, p Procedure, plan Plan, s Step, rec R
 	if s.Act == nil {
 		scope.Glimpse = s.Sees
 	}
-	if _, here := s.Act.(IssueCert); here { // on the admin host
+	if traits.local {
 		scope.Host, wide.Host = "", ""
 	}
 	began := r.Site.Now()
@@ -714,7 +718,7 @@ func (r *Runner) step(ctx context.Context, p Procedure, plan Plan, s Step, rec R
 				return v, err
 			}
 		}
-		if changesMembership(s.Act) {
+		if traits.membership {
 			// The wide look waited for hosts; what the members say must be of now.
 			if v, err = r.Site.Observe(ctx, Scope{Subjects: plan.Subjects}); err != nil {
 				return v, err
@@ -752,7 +756,7 @@ func (r *Runner) step(ctx context.Context, p Procedure, plan Plan, s Step, rec R
 			continue
 		case outcome == Postponed:
 			return v, fmt.Errorf("%s: %w", s.Title, explained{err})
-		case outcome == Unknown && harmlessTwice(s.Act) && try < repeats && ctx.Err() == nil:
+		case outcome == Unknown && traits.idempotent && try < repeats && ctx.Err() == nil:
 			if err := r.record(rec.with(Waiting, "nobody knows whether it was done; to do it twice does no harm", 0)); err != nil {
 				return v, err
 			}
@@ -816,26 +820,28 @@ func (r *Runner) lockHeld(ctx context.Context, v View) error {
 // act writes the change down, makes it, and writes down what came of it. A
 // change in flight is not cut off by ctx: it has a deadline of its own.
 func (r *Runner) act(ctx context.Context, s Step, rec Record, v View) (Outcome, error) {
-	rec.Act = s.Act.String()
+	traits := traitsOf(s.Act)
+	rec = rec.withAct(s.Act)
 	r.point(rec, Began)
 	if err := r.record(rec.with(Recorded, "", 0)); err != nil {
 		return Rejected, err
 	}
-	if !saves(s.Act) {
+	if !traits.readOnly {
 		r.change()
 	}
 	r.point(rec, Recorded)
 	began := r.Site.Now()
-	own, done := r.inFlight(ctx, r.patienceOf(s.Act))
-	if saves(s.Act) {
+	timeout := r.Site.Deadlines[traits.timeout]
+	own, done := r.inFlight(ctx, timeout)
+	if traits.readOnly {
 		done()
-		own, done = context.WithTimeout(ctx, r.Site.Deadlines[Saving]) // it changes nothing, so it may be cut off
+		own, done = context.WithTimeout(ctx, timeout) // it changes nothing, so it may be cut off
 	}
 	answer, err := r.Site.do(own, s.Act, v)
 	done()
 	r.acted = r.Site.Now()
 	r.point(rec, Sent)
-	outcome := r.judge(s.Act, err)
+	outcome := traits.judge(err)
 	if err != nil {
 		answer = strings.TrimSpace(answer + " " + Explain(err))
 	}
@@ -862,38 +868,6 @@ func (r *Runner) inFlight(ctx context.Context, patience time.Duration) (context.
 		hurry()
 		stop()
 	}
-}
-
-func (r *Runner) patienceOf(a Act) time.Duration {
-	if changesMembership(a) {
-		return r.Site.Deadlines[Calling]
-	}
-	if installs(a) {
-		return r.Site.Deadlines[Installing]
-	}
-	if carries(a) {
-		return r.Site.Deadlines[Saving]
-	}
-	if rewrites(a) {
-		return r.Site.Deadlines[Rewriting]
-	}
-	return r.Site.Deadlines[Acting]
-}
-
-func (r *Runner) judge(a Act, err error) Outcome {
-	switch a.(type) {
-	case AddLearner, Promote, Expel, MoveLeader:
-		return Judge(err)
-	case DefragMember, CompactTo, ClearAlarm, ChangeAuth, Downgrade, CancelDowngrade:
-		return judgeAnswer(err)
-	}
-	switch {
-	case err == nil:
-		return Applied
-	case errors.Is(err, host.ErrUnknown), errors.Is(err, context.DeadlineExceeded):
-		return Unknown
-	}
-	return Rejected
 }
 
 // wait looks until a condition holds. The last answer is the timeout's message.
@@ -987,7 +961,7 @@ func (r *Runner) point(rec Record, state State) {
 	defer r.pointed.give()
 	r.points++
 	if r.Point != nil {
-		r.Point(Point{N: r.points, Step: rec.Step, Title: rec.Title, Host: rec.Host, State: state})
+		r.Point(Point{N: r.points, Step: rec.Step, StepID: rec.StepID, ActKind: rec.ActKind, Title: rec.Title, Host: rec.Host, State: state})
 	}
 }
 
@@ -999,6 +973,12 @@ func (r *Runner) record(rec Record) error {
 	return r.Journal.Append(rec)
 }
 
+// withAct returns the record with the fields that describe an action.
+func (rec Record) withAct(a Act) Record {
+	rec.Act, rec.ActKind, rec.ActHost = a.String(), KindOf(a), HostOfAct(a)
+	return rec
+}
+
 func (rec Record) with(state State, detail string, took time.Duration) Record {
 	rec.State, rec.Detail, rec.Took = state, detail, took
 	return rec
@@ -1007,16 +987,17 @@ func (rec Record) with(state State, detail string, took time.Duration) Record {
 // refused marks a refusal that came after a change, which is no clean one, and
 // writes the end of the run down.
 func (r *Runner) refused(p Procedure, err error) error {
-	state := Failed
+	rec := Record{Procedure: p.String(), State: Failed}
 	var ref *Refusal
 	if errors.As(err, &ref) {
 		if ref.Safeguard == certificateGiven && !r.hasChanged() {
 			r.Site.request(ref)
 		}
 		ref.Changed = r.hasChanged()
-		state = Refused
+		rec.State, rec.Safeguard = Refused, ref.Safeguard
 	}
-	if jerr := r.record(Record{Procedure: p.String(), State: state, Detail: err.Error()}); jerr != nil {
+	rec.Detail = err.Error()
+	if jerr := r.record(rec); jerr != nil {
 		return errors.Join(err, jerr)
 	}
 	return err

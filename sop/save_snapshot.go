@@ -65,7 +65,7 @@ func (p Snapshot) plan(v View, act SaveSnapshot, needs ...Safeguard) Plan {
 		Needs:    needs,
 		ReadOnly: true,
 		Stages: []Stage{{"save the key space", []Step{
-			{Title: "save and verify", Act: act, Until: p.saved, Patience: Saving, Etcd: true},
+			{ID: StepSnapshot, Title: "save and verify", Act: act, Until: p.saved, Patience: Saving, Etcd: true},
 		}}},
 	}.ifOpen(v)
 }

@@ -239,13 +239,12 @@ func (s *Site) past() (removed, added map[string]time.Time, begun []string) {
 				added[name] = r.Time
 			}
 			// Of those who move several members it is the single act that tells.
-			var name string
-			if n, _ := fmt.Sscanf(r.Act, "add %s as learner", &name); n == 1 {
-				added[name] = r.Time
-			}
-			var id uint64
-			if n, _ := fmt.Sscanf(r.Act, "remove member %x on %s", &id, &name); n == 2 {
-				removed[name] = r.Time
+			switch {
+			case r.ActHost == "": // a member whose host is unknown
+			case r.ActKind == ActAddLearner:
+				added[r.ActHost] = r.Time
+			case r.ActKind == ActRemoveMember:
+				removed[r.ActHost] = r.Time
 			}
 		}
 	}
@@ -256,11 +255,8 @@ func (s *Site) past() (removed, added map[string]time.Time, begun []string) {
 // does not say.
 func clusterOfRun(records []Record) uint64 {
 	for _, r := range records {
-		var id uint64
-		if r.State == Began && r.Step == 0 {
-			if _, err := fmt.Sscanf(r.Detail, "cluster %x,", &id); err == nil {
-				return id
-			}
+		if id, err := strconv.ParseUint(r.Cluster, 16, 64); err == nil {
+			return id
 		}
 	}
 	return 0

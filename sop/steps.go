@@ -101,7 +101,7 @@ func snapshotBefore(made Condition, v View, not ...string) Step {
 		}
 		return snapshotFresh(v)
 	}
-	return Step{Title: "save a snapshot", Act: SaveSnapshot{From: from, Not: not}, Until: either(made, saved), Patience: Saving}
+	return Step{ID: StepSnapshot, Title: "save a snapshot", Act: SaveSnapshot{From: from, Not: not}, Until: either(made, saved), Patience: Saving}
 }
 
 // roomToSave: the admin host has room for a snapshot. It may be a member's host, whose
@@ -171,7 +171,7 @@ func certify(v View, h string) []Step {
 	if !v.layout().TLS || v.Admin.External {
 		return nil
 	}
-	return []Step{{Title: "issue the certificate", Host: h, Act: IssueCert{h}, Until: issued(h), Needs: []Safeguard{sameCA()}}}
+	return []Step{{ID: StepIssueCert, Title: "issue the certificate", Host: h, Act: IssueCert{h}, Until: issued(h), Needs: []Safeguard{sameCA()}}}
 }
 
 // prepare makes directories and unit on a host, and puts the certificate there.
@@ -183,7 +183,7 @@ func prepare(v View, h string) []Step {
 	}
 	for _, d := range l.Dirs() {
 		at := config.OwnedFile{Path: d, Owner: "root", Group: "root", Mode: 0o755}
-		steps = append(steps, Step{Title: "make " + d, Host: h, Act: On{h, host.MakeDir{Path: d, Owner: at.Owner, Group: at.Group, Mode: at.Mode}}, Until: dirThere(h, d)})
+		steps = append(steps, Step{ID: StepMakeDir, Title: "make " + d, Host: h, Act: On{h, host.MakeDir{Path: d, Owner: at.Owner, Group: at.Group, Mode: at.Mode}}, Until: dirThere(h, d)})
 	}
 	steps = append(steps, guarded(makeDir(h, l.Place(config.DataDirectory(spec.DataDir))), etcdUser(h)))
 	if spec.WALDir != "" {
@@ -192,21 +192,21 @@ func prepare(v View, h string) []Step {
 	if l.TLS {
 		for _, f := range []File{CACert, ServerKey, ServerCert} {
 			a := Install{Host: h, File: f, At: v.at(f)}
-			steps = append(steps, Step{Title: "write " + string(f), Host: h, Act: a, Until: inPlace(a)})
+			steps = append(steps, Step{ID: writeSteps[f], Title: "write " + string(f), Host: h, Act: a, Until: inPlace(a)})
 		}
 	}
 	// A package's unit shows once the mask is gone, and is not to be written over.
 	own := l.Form != config.Env
 	unit := Install{Host: h, File: UnitFile, At: v.at(UnitFile)}
-	write := Step{Title: "write the unit", Host: h, Act: unit, Until: inPlace(unit), Together: true}
+	write := Step{ID: StepWriteUnit, Title: "write the unit", Host: h, Act: unit, Until: inPlace(unit), Together: true}
 	if !own {
 		write = foreignUnit(v, h)
 	}
 	env := Install{Host: h, File: EnvFile}
 	return append(together(steps...),
-		Step{Title: "unmask the unit", Host: h, Act: On{h, host.Systemctl{Verb: host.Unmask, Unit: l.Unit}}, Until: notMasked(h), Together: own},
+		Step{ID: StepUnmaskUnit, Title: "unmask the unit", Host: h, Act: On{h, host.Systemctl{Verb: host.Unmask, Unit: l.Unit}}, Until: notMasked(h), Together: own},
 		write,
-		Step{Title: "write etcdctl's environment", Host: h, Act: env, Until: either(fileThere(h, config.EnvPath), inPlace(env)), Together: true},
+		Step{ID: StepWriteClientEnv, Title: "write etcdctl's environment", Host: h, Act: env, Until: either(fileThere(h, config.EnvPath), inPlace(env)), Together: true},
 	)
 }
 
@@ -254,23 +254,23 @@ func notMasked(name string) Condition {
 }
 
 func makeDir(h string, d config.OwnedFile) Step {
-	return Step{Title: "make " + d.Path, Host: h, Act: On{h, host.MakeDir{Path: d.Path, Owner: d.Owner, Group: d.Group, Mode: d.Mode}}, Until: hasDir(h, d)}
+	return Step{ID: StepMakeDir, Title: "make " + d.Path, Host: h, Act: On{h, host.MakeDir{Path: d.Path, Owner: d.Owner, Group: d.Group, Mode: d.Mode}}, Until: hasDir(h, d)}
 }
 
-func removeFile(h, path, title string) Step {
-	return Step{Title: title, Host: h, Act: On{h, host.RemoveFile{Path: path}}, Until: fileGone(h, path)}
+func removeFile(id StepID, h, path, title string) Step {
+	return Step{ID: id, Title: title, Host: h, Act: On{h, host.RemoveFile{Path: path}}, Until: fileGone(h, path)}
 }
 
 func daemonReload(h string) Step {
-	return Step{Title: "let systemd read the unit", Host: h, Act: On{h, host.Systemctl{Verb: host.DaemonReload}}, Until: loaded(h)}
+	return Step{ID: StepDaemonReload, Title: "let systemd read the unit", Host: h, Act: On{h, host.Systemctl{Verb: host.DaemonReload}}, Until: loaded(h)}
 }
 
 func disableUnit(v View, h string) Step {
-	return Step{Title: "disable the unit", Host: h, Act: On{h, host.Systemctl{Verb: host.Disable, Unit: v.unit()}}, Until: enabled(h, "disabled", "masked", "")}
+	return Step{ID: StepDisableUnit, Title: "disable the unit", Host: h, Act: On{h, host.Systemctl{Verb: host.Disable, Unit: v.unit()}}, Until: enabled(h, "disabled", "masked", "")}
 }
 
 func enable(v View, h string) Step {
-	return Step{Title: "enable the unit", Host: h, Act: On{h, host.Systemctl{Verb: host.Enable, Unit: v.unit()}}, Until: enabled(h, "enabled")}
+	return Step{ID: StepEnableUnit, Title: "enable the unit", Host: h, Act: On{h, host.Systemctl{Verb: host.Enable, Unit: v.unit()}}, Until: enabled(h, "enabled")}
 }
 
 // startUnit does not wait for Type=notify, which blocks until there is quorum.
@@ -279,9 +279,9 @@ func startUnit(v View, h string, needs ...Safeguard) Step {
 	if v.layout().Form == config.Env {
 		needs = append(needs, plainUnit(h))
 	}
-	return Step{Title: "start etcd", Host: h, Act: On{h, host.Systemctl{Verb: host.Start, Unit: v.unit(), NoBlock: true}}, Until: runs(h), Needs: needs}
+	return Step{ID: StepStart, Title: "start etcd", Host: h, Act: On{h, host.Systemctl{Verb: host.Start, Unit: v.unit(), NoBlock: true}}, Until: runs(h), Needs: needs}
 }
 
 func stopUnit(v View, h string) Step {
-	return Step{Title: "stop etcd", Host: h, Act: On{h, host.Systemctl{Verb: host.Stop, Unit: v.unit(), NoBlock: true}}, Until: stopped(h), Patience: Electing, Etcd: true}
+	return Step{ID: StepStop, Title: "stop etcd", Host: h, Act: On{h, host.Systemctl{Verb: host.Stop, Unit: v.unit(), NoBlock: true}}, Until: stopped(h), Patience: Electing, Etcd: true}
 }

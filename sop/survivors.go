@@ -217,14 +217,14 @@ func (p Snapshot) replayed(v View, from Survivor, needs []Safeguard) Plan {
 		Needs: append(needs, still...),
 		Stages: []Stage{
 			{"bring a copy of its data to the end of its log", []Step{
-				{Title: "make " + work, Host: h, Act: On{h, host.MakeDir{Path: work, Owner: "root", Group: "root", Mode: 0o700}}, Until: either(saved, dirThere(h, work))},
-				{Title: "replay the log", Host: h, Act: On{h, replay}, Until: either(saved, hasCopy(h, file)), Patience: Saving, Needs: still},
+				{ID: StepMakeDir, Title: "make " + work, Host: h, Act: On{h, host.MakeDir{Path: work, Owner: "root", Group: "root", Mode: 0o700}}, Until: either(saved, dirThere(h, work))},
+				{ID: StepReplayLog, Title: "replay the log", Host: h, Act: On{h, replay}, Until: either(saved, hasCopy(h, file)), Patience: Saving, Needs: still},
 			}},
 			{"save the key space", []Step{
-				{Title: "fetch and verify", Host: h, Act: BringSnapshot{Host: h, Path: file, To: p.File, Index: log.Last.Index}, Until: saved, Patience: Saving},
+				{ID: StepFetchSnapshot, Title: "fetch and verify", Host: h, Act: BringSnapshot{Host: h, Path: file, To: p.File, Index: log.Last.Index}, Until: saved, Patience: Saving},
 			}},
 			{"clear up", []Step{
-				{Title: "delete the copy in " + work, Host: h, Act: On{h, host.Delete{Path: work}}, Until: dirGone(h, work)},
+				{ID: StepDeleteWorkDir, Title: "delete the copy in " + work, Host: h, Act: On{h, host.Delete{Path: work}}, Until: dirGone(h, work)},
 			}},
 		},
 	}

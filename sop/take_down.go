@@ -20,7 +20,7 @@ func takingDown(auth Safeguard) Plan {
 
 // forgetCluster lets another cluster take the place of this one in the inventory.
 func forgetCluster(title string) Stage {
-	return Stage{title, []Step{{Title: "forget the cluster's ID", Act: Remember{Forget: true}, Until: remembers(0)}}}
+	return Stage{title, []Step{{ID: StepForgetClusterID, Title: "forget the cluster's ID", Act: Remember{Forget: true}, Until: remembers(0)}}}
 }
 
 // mayReplace is the safeguard table of createCluster and destroyCluster.
@@ -98,9 +98,9 @@ func takeDown(v View, stamp string) []Stage {
 		// equal token means an equal cluster ID. It goes first, since it is the
 		// data that tells a rerun that something is left here.
 		aside = append(aside, keepConf(v, h)...)
-		aside = append(aside, removeFile(h, v.layout().Conf, "remove the old etcd.conf"))
+		aside = append(aside, removeFile(StepRemoveConfig, h, v.layout().Conf, "remove the old etcd.conf"))
 		for _, d := range dataDirs(spec) {
-			aside = append(aside, Step{Title: "set aside " + d, Host: h, Act: On{h, host.SetAside{Path: d, Stamp: stamp}}, Until: dirEmpty(h, d), Needs: []Safeguard{isStopped(h)}})
+			aside = append(aside, Step{ID: StepSetAsideData, Title: "set aside " + d, Host: h, Act: On{h, host.SetAside{Path: d, Stamp: stamp}}, Until: dirEmpty(h, d), Needs: []Safeguard{isStopped(h)}})
 		}
 	}
 	stages := append(saveFirst(v, time.Time{}), stopAll(v)...)

@@ -16,7 +16,7 @@ import (
 // each is left out that is done already: a run that was cut off within goes on
 // from there. The first that fails leaves those after it undone.
 func (r *Runner) together(ctx context.Context, p Procedure, plan Plan, all []numbered, v View) (View, error) {
-	scope := ScopeOf(p, Scope{Host: all[0].Host, Subjects: plan.Subjects, Still: !slices.ContainsFunc(all, func(s numbered) bool { return !leavesMembers(s.Act) })})
+	scope := ScopeOf(p, Scope{Host: all[0].Host, Subjects: plan.Subjects, Still: !slices.ContainsFunc(all, func(s numbered) bool { return !traitsOf(s.Act).filesOnly })})
 	before, needs := scope, needsOf(all)
 	before.Ports = asksPorts(needs)
 	if len(needs) == 0 {
@@ -141,8 +141,8 @@ func (r *Runner) acts(ctx context.Context, all []numbered, v View) (int, Outcome
 		if i > 0 && ctx.Err() != nil {
 			break
 		}
-		s.rec.Act = s.Act.String()
-		all[i].rec.Act = s.rec.Act
+		s.rec = s.rec.withAct(s.Act)
+		all[i].rec = s.rec
 		r.point(s.rec, Began)
 		if err := r.record(s.rec.with(Recorded, "", 0)); err != nil {
 			return 0, Rejected, err
@@ -158,7 +158,7 @@ func (r *Runner) acts(ctx context.Context, all []numbered, v View) (int, Outcome
 	r.acted = r.Site.Now()
 	outcome := Applied
 	if err != nil {
-		outcome = r.judge(acts[made], err)
+		outcome = traitsOf(acts[made]).judge(err)
 	}
 	for i := range acts {
 		rec := all[i].rec
@@ -193,7 +193,7 @@ func (s *Site) doAll(ctx context.Context, all []Act, v View) (int, error) {
 		}
 		acts = append(acts, w)
 	}
-	h, err := s.host(v.Spec(touches(all[0])))
+	h, err := s.host(v.Spec(HostOfAct(all[0])))
 	if err != nil {
 		return 0, err
 	}

@@ -157,8 +157,8 @@ func TestJudge(t *testing.T) {
 func TestJudgeDowngrade(t *testing.T) {
 	late := status.Error(codes.DeadlineExceeded, "context deadline exceeded")
 	for _, a := range []Act{Downgrade{"3.6"}, CancelDowngrade{}} {
-		require.Equal(t, Unknown, (&Runner{}).judge(a, late), "%s", a)
-		require.Equal(t, Rejected, (&Runner{}).judge(a, rpctypes.ErrDowngradeInProcess), "%s", a)
+		require.Equal(t, Unknown, traitsOf(a).judge(late), "%s", a)
+		require.Equal(t, Rejected, traitsOf(a).judge(rpctypes.ErrDowngradeInProcess), "%s", a)
 	}
 }
 
@@ -198,7 +198,7 @@ func TestReadJournal(t *testing.T) {
 	began := time.Date(2026, 1, 2, 15, 4, 5, 0, time.UTC)
 	var want []Record
 	for i := range 3 {
-		r := Record{Time: began, Run: "r", Procedure: "addMember 10.10.10.13", Seq: i + 1, Step: i, State: Recorded, Title: "add as learner", Act: "add", Took: time.Second}
+		r := Record{Time: began, Run: "r", Procedure: "addMember 10.10.10.13", Seq: i + 1, Step: i, State: Recorded, StepID: StepAddLearner, Title: "add as learner", Act: "add", Took: time.Second}
 		want = append(want, r)
 		require.NoError(t, j.Append(r))
 	}

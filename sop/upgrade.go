@@ -69,7 +69,7 @@ func (p Upgrade) Plan(v View) (Plan, error) {
 		plan.Stages = append(plan.Stages, Stage{"upgrade " + v.MemberName(h), p.member(v, h)})
 	}
 	plan.Stages = append(plan.Stages, Stage{"agree on the cluster version", []Step{
-		{Title: "wait for cluster version " + to.line(), Until: All(clusterIs(to.line()), notDowngrading), Patience: Starting, Etcd: true},
+		{ID: StepWaitClusterVersion, Title: "wait for cluster version " + to.line(), Until: All(clusterIs(to.line()), notDowngrading), Patience: Starting, Etcd: true},
 	}})
 	plan.Stages = slices.DeleteFunc(plan.Stages, func(s Stage) bool { return len(s.Steps) == 0 })
 	plan.Warnings = p.warnings(v, to)
@@ -132,7 +132,7 @@ func (p Upgrade) bring(v View) Stage {
 		h := v.HostOf(m)
 		put, _ := v.etcdFor().(host.PutProgram)
 		put.Path = besidePath(v.layout().Binary, p.Version)
-		stage.Steps = append(stage.Steps, Step{Title: "bring etcd " + p.Version, Host: h, Act: On{h, put}, Until: either(installedIs(h, p.Version), besideIs(h, p.Version)),
+		stage.Steps = append(stage.Steps, Step{ID: StepSendRelease, Title: "bring etcd " + p.Version, Host: h, Act: On{h, put}, Until: either(installedIs(h, p.Version), besideIs(h, p.Version)),
 			Needs: []Safeguard{toBeHad(p.Version, h)}})
 	}
 	return stage
@@ -150,9 +150,9 @@ func (p Upgrade) turn(v View, to release) []Stage {
 	switch {
 	case p.Down && to.steps(high) > 0:
 		return []Stage{{"let the cluster go down", []Step{
-			{Title: "enable the downgrade to " + to.line(), Act: Downgrade{to.line()}, Until: either(clusterIs(to.line()), downgradingTo(to.line())), Etcd: true,
+			{ID: StepEnableDowngrade, Title: "enable the downgrade to " + to.line(), Act: Downgrade{to.line()}, Until: either(clusterIs(to.line()), downgradingTo(to.line())), Etcd: true,
 				Needs: changeNeeds("", everyVoterAnswers())},
-			{Title: "wait until the data is in the form of " + to.line(), Until: storedAs(to.line()), Patience: Starting, Etcd: true, Nudge: true},
+			{ID: StepWaitStorageVersion, Title: "wait until the data is in the form of " + to.line(), Until: storedAs(to.line()), Patience: Starting, Etcd: true, Nudge: true},
 		}}}
 	case !p.Down && to.line() == "3.7" && low.line() == "3.6" && downgradingTo("3.6")(v) != nil:
 		// Also where some run 3.7 already, since nobody can tell who has put it there. But a
@@ -165,7 +165,7 @@ func (p Upgrade) turn(v View, to release) []Stage {
 }
 
 func cancelDowngrade() Step {
-	return Step{Title: "cancel the downgrade", Act: CancelDowngrade{}, Until: notDowngrading, Etcd: true, Needs: changeNeeds("")}
+	return Step{ID: StepCancelDowngrade, Title: "cancel the downgrade", Act: CancelDowngrade{}, Until: notDowngrading, Etcd: true, Needs: changeNeeds("")}
 }
 
 // rewind lets the cluster version go down and up again, for nothing but what
@@ -175,11 +175,11 @@ func cancelDowngrade() Step {
 // entries of 3.5. Where no 3.5 ever ran it costs some seconds.
 func rewind(down, up string) []Step {
 	return []Step{
-		{Title: "enable the downgrade to " + down + ", for which members write raft snapshots", Act: Downgrade{down},
+		{ID: StepEnableDowngrade, Title: "enable the downgrade to " + down + ", for which members write raft snapshots", Act: Downgrade{down},
 			Until: either(clusterIs(down), downgradingTo(down)), Etcd: true, Needs: changeNeeds("", everyVoterAnswers())},
-		{Title: "wait for cluster version " + down, Until: clusterIs(down), Patience: Starting, Etcd: true, Nudge: true},
+		{ID: StepWaitClusterVersion, Title: "wait for cluster version " + down, Until: clusterIs(down), Patience: Starting, Etcd: true, Nudge: true},
 		cancelDowngrade(),
-		{Title: "wait for cluster version " + up, Until: All(clusterIs(up), storedAs(up)), Patience: Starting, Etcd: true, Nudge: true},
+		{ID: StepWaitClusterVersion, Title: "wait for cluster version " + up, Until: All(clusterIs(up), storedAs(up)), Patience: Starting, Etcd: true, Nudge: true},
 	}
 }
 
@@ -192,9 +192,9 @@ func (p Upgrade) member(v View, h string) []Step {
 	hv, _ := v.Host(h)
 	if old := hv.Facts.Etcd.Version; old != "" && old != p.Version {
 		keep := host.CopyProgram{From: l.Binary, Path: besidePath(l.Binary, old)}
-		steps = append(steps, Step{Title: "keep etcd " + old, Host: h, Act: On{h, keep}, Until: either(installedIs(h, p.Version), besideIs(h, old))})
+		steps = append(steps, Step{ID: StepBackUpRelease, Title: "keep etcd " + old, Host: h, Act: On{h, keep}, Until: either(installedIs(h, p.Version), besideIs(h, old))})
 	}
-	put := Step{Title: "put etcd " + p.Version + " in place", Host: h, Until: installedIs(h, p.Version), Needs: []Safeguard{toBeHad(p.Version, h)}}
+	put := Step{ID: StepInstallRelease, Title: "put etcd " + p.Version + " in place", Host: h, Until: installedIs(h, p.Version), Needs: []Safeguard{toBeHad(p.Version, h)}}
 	if p.packaged(v, h) {
 		put.Title = "install etcd " + p.Version
 		put.Act = On{h, p.packageOf(v)}
@@ -208,10 +208,10 @@ func (p Upgrade) member(v View, h string) []Step {
 	}
 	m, _ := v.At(h)
 	return append(steps,
-		Step{Title: "restart etcd", Host: h, Act: On{h, host.Systemctl{Verb: host.Restart, Unit: v.unit(), NoBlock: true}}, Until: done, Patience: Starting, Etcd: true, Try: true,
+		Step{ID: StepRestart, Title: "restart etcd", Host: h, Act: On{h, host.Systemctl{Verb: host.Restart, Unit: v.unit(), NoBlock: true}}, Until: done, Patience: Starting, Etcd: true, Try: true,
 			Needs: changeNeeds("", everyVoterAnswers(p.fallen(v)...), canRestart(h), readsConfiguration(h), votersKeepUp(), notLeading(m.ID), accepts(p.Version, h))},
-		Step{Title: "wait until it answers", Host: h, Until: All(answers(h), hasLeader, keptUp(h)), Patience: Starting, Etcd: true},
-		Step{Title: "soak", Host: h, Until: ranFor(h, p.Soak), Patience: Settling, Longer: p.Soak},
+		Step{ID: StepWaitMember, Title: "wait until it answers", Host: h, Until: All(answers(h), hasLeader, keptUp(h)), Patience: Starting, Etcd: true},
+		Step{ID: StepSoak, Title: "soak", Host: h, Until: ranFor(h, p.Soak), Patience: Settling, Longer: p.Soak},
 	)
 }
 
