@@ -37,10 +37,29 @@
 // View, and its steps are steps like any other: the remedy for a client that
 // does not stand a change is a step too, with a condition of its own.
 //
+// # Files
+//
+//	procedure*.go     Procedure, Plan, Step, Safeguard, and a procedure's optional interfaces
+//	step_id.go        the table of step IDs
+//	step_builders.go  steps that several procedures share
+//	conditions.go     conditions that end a step
+//	safeguards_*.go   shared safeguards, by what they protect
+//	act*.go           actions: their types, kinds, traits and execution
+//	plan_*.go         a plan as text and as JSON
+//	run*.go           the Runner: lock, safeguards, steps, waits and the final summary
+//	journal*.go       the journal, and what is read from earlier runs
+//	site.go, view.go  the Site that is observed and the View that results
+//	observe_*.go      how the admin host, inventory, hosts and members are observed
+//	etcd*.go          connections to etcd, the meaning of its errors, and etcdutl
+//	references*.go    endpoint lists of etcdctl, Patroni, vip-manager and monitoring
+//
+// Each procedure has a file named for it, such as add_member.go or upgrade.go.
+//
 // # How to write one
 //
-// Give it a file verb_noun.go and a struct with its parameters; let Plan read
-// as a table of contents; take acts from act.go, conditions from
-// conditions.go and safeguards from safeguards.go; write its plans down as
-// transcripts in testdata/plan.
+// Give it a file verb_noun.go and a struct with its parameters. Build its Plan
+// from the shared steps, conditions and safeguards, give each new kind of step an
+// ID in step_id.go, and add transcripts of its plans to testdata/plan. The
+// safeguards of a plan are checked before its first change, and those of a step
+// in a fresh View just before that step. No safeguard relies on a check by etcd.
 package sop

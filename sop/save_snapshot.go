@@ -12,7 +12,7 @@ import (
 // It is taken from a follower that belongs to a quorum. Where there is none any
 // more it is the survivors' turn, and only when asked for: whatever data is left
 // is compared, of members that run and of those that do not, and the one that came
-// furthest gives it (survivors.go).
+// furthest gives it (snapshot_survivors.go).
 type Snapshot struct {
 	File   string // absolute path
 	Since  time.Time

@@ -8,7 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// Who was here, why, and until when it was allowed.
+// The audit trail of a run (-reason, lines in the hosts' journals) and its -notAfter limit.
 
 // because is what follows a record that a reason was given for.
 func (r *Runner) because() string {

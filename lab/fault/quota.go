@@ -1,0 +1,253 @@
+package fault
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+)
+
+// FillQuota writes to the cluster until it raises the alarm NOSPACE.
+func FillQuota() Fault { return fillQuota{} }
+
+type fillQuota struct{}
+
+func (fillQuota) String() string      { return "write until the quota is full" }
+func (fillQuota) Kind() string        { return "quota alarm" }
+func (fillQuota) Band() Band          { return Disk }
+func (fillQuota) Roles() []Role       { return []Role{Voters} }
+func (fillQuota) Probe(*Ground) error { return nil }
+
+func (fillQuota) Plan(ctx context.Context, g *Ground) (Harm, error) {
+	const most, size = 4096, 1 << 20
+	voters, err := g.Cast.Hosts(ctx, g, Voters)
+	if err != nil {
+		return Harm{}, err
+	}
+	var full error
+	return Harm{Hosts: voters, Undo: func(ctx context.Context) error {
+		if err := makeRoom(ctx, g, voters); err != nil {
+			return err
+		}
+		return disarm(ctx, g, voters[0])
+	},
+		Do: func(ctx context.Context) error {
+			c, err := g.Cast.Etcd(ctx, voters[0])
+			if err != nil {
+				return err
+			}
+			defer c.Close()
+			ctx, stop := context.WithTimeout(ctx, 2*time.Minute)
+			defer stop()
+			for i := range most {
+				_, err := c.Put(ctx, fmt.Sprintf("/etcdrill/fill/%d", i), strings.Repeat("x", size))
+				if err != nil && strings.Contains(err.Error(), "database space exceeded") {
+					full = err
+					return awaitAlarm(ctx, g, voters)
+				}
+				if ctx.Err() != nil {
+					return ctx.Err()
+				}
+			}
+			return nil
+		},
+		Bit: func(context.Context) error {
+			if full == nil {
+				return errors.New("the quota is larger than what was written")
+			}
+			return nil
+		}}, nil
+}
+
+// EmptyQuota gives the space back that FillQuota took, and leaves the alarm to whoever
+// is to disarm it. It harms nobody.
+func EmptyQuota() Fault { return emptyQuota{} }
+
+type emptyQuota struct{}
+
+func (emptyQuota) String() string      { return "what filled the quota is gone" }
+func (emptyQuota) Kind() string        { return "quota emptied" }
+func (emptyQuota) Band() Band          { return Harmless }
+func (emptyQuota) Roles() []Role       { return []Role{Voters} }
+func (emptyQuota) Probe(*Ground) error { return nil }
+
+func (emptyQuota) Plan(ctx context.Context, g *Ground) (Harm, error) {
+	return onAll(ctx, g, Voters, time.Minute, func(ctx context.Context, voters []string) error { return makeRoom(ctx, g, voters) })
+}
+
+// administered is what giving space back takes of a client.
+type administered interface {
+	Delete(ctx context.Context, key string, opts ...clientv3.OpOption) (*clientv3.DeleteResponse, error)
+	Defragment(ctx context.Context, endpoint string) (*clientv3.DefragmentResponse, error)
+	AlarmList(ctx context.Context) (*clientv3.AlarmResponse, error)
+	AlarmDisarm(ctx context.Context, m *clientv3.AlarmMember) (*clientv3.AlarmResponse, error)
+}
+
+// makeRoom gives the space of a full quota back, as the handbook says: delete,
+// compact, defragment. Where there is nothing to delete it was given back before.
+func makeRoom(ctx context.Context, g *Ground, voters []string) error {
+	c, err := g.Cast.Etcd(ctx, voters[0])
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	admin, ok := c.(administered)
+	if !ok {
+		return errors.New("this client cannot give space back")
+	}
+	ctx, stop := context.WithTimeout(ctx, time.Minute)
+	defer stop()
+	r, err := admin.Delete(ctx, "/etcdrill/fill/", clientv3.WithPrefix())
+	if err != nil {
+		return fmt.Errorf("give space back: %w", err)
+	}
+	if r.Deleted == 0 {
+		return nil
+	}
+	if _, err := c.Compact(ctx, r.Header.Revision, clientv3.WithCompactPhysical()); err != nil && !strings.Contains(err.Error(), "compacted") {
+		return fmt.Errorf("give space back: %w", err)
+	}
+	for _, v := range voters {
+		if err := defragment(ctx, g, v); err != nil {
+			return fmt.Errorf("give space back: %w", err)
+		}
+	}
+	return nil
+}
+
+func defragment(ctx context.Context, g *Ground, name string) error {
+	c, err := g.Cast.Etcd(ctx, name)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	_, err = c.(administered).Defragment(ctx, clientURL(name))
+	return err
+}
+
+// disarm takes back all alarms, by way of the member on a host.
+func disarm(ctx context.Context, g *Ground, name string) error {
+	c, err := g.Cast.Etcd(ctx, name)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	admin, ok := c.(administered)
+	if !ok {
+		return errors.New("this client cannot disarm")
+	}
+	list, err := admin.AlarmList(ctx)
+	if err != nil {
+		return fmt.Errorf("disarm: %w", err)
+	}
+	for _, a := range list.Alarms {
+		if _, err := admin.AlarmDisarm(ctx, (*clientv3.AlarmMember)(a)); err != nil {
+			return fmt.Errorf("disarm: %w", err)
+		}
+	}
+	return nil
+}
+
+// awaitAlarm waits until every voter knows of an alarm.
+func awaitAlarm(ctx context.Context, g *Ground, voters []string) error {
+	for _, name := range voters {
+		err := poll(ctx, 50*time.Millisecond, func() error {
+			if told, err := alarmed(ctx, g, name); !told {
+				return errors.Join(fmt.Errorf("the member on %s does not know of the alarm", name), err)
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func alarmed(ctx context.Context, g *Ground, name string) (bool, error) {
+	c, err := g.Cast.Etcd(ctx, name)
+	if err != nil {
+		return false, err
+	}
+	defer c.Close()
+	// Serializable: each is to know it by itself.
+	if _, err := c.Get(ctx, "/etcdrill/fill/0", clientv3.WithSerializable()); err != nil {
+		return false, err
+	}
+	s, err := c.Status(ctx, clientURL(name))
+	if err != nil {
+		return false, err
+	}
+	return slices.ContainsFunc(s.Errors, func(e string) bool { return strings.Contains(e, "NOSPACE") }), nil
+}
+
+// AwaitAlarm waits until every voter knows of an alarm NOSPACE that something
+// else brings about.
+func AwaitAlarm() Fault { return awaitedAlarm{} }
+
+type awaitedAlarm struct{}
+
+func (awaitedAlarm) String() string      { return "wait for the alarm" }
+func (awaitedAlarm) Kind() string        { return "alarm" }
+func (awaitedAlarm) Band() Band          { return Harmless }
+func (awaitedAlarm) Roles() []Role       { return []Role{Voters} }
+func (awaitedAlarm) Probe(*Ground) error { return nil }
+
+func (awaitedAlarm) Plan(ctx context.Context, g *Ground) (Harm, error) {
+	return onAll(ctx, g, Voters, time.Minute, func(ctx context.Context, voters []string) error {
+		return awaitAlarm(ctx, g, voters)
+	})
+}
+
+// SmallQuota gives a role's hosts a quota of their own, by hand, and restarts
+// their etcd with it.
+func SmallQuota(who Role, bytes int64) Fault { return smallQuota{who, bytes} }
+
+type smallQuota struct {
+	who   Role
+	bytes int64
+}
+
+func (s smallQuota) String() string        { return fmt.Sprintf("quota of %s is %d bytes", s.who, s.bytes) }
+func (s smallQuota) Kind() string          { return "small quota" }
+func (s smallQuota) Band() Band            { return Disk }
+func (s smallQuota) Roles() []Role         { return []Role{s.who} }
+func (s smallQuota) Probe(g *Ground) error { return s.who.Check() }
+func (s smallQuota) edit(conf string) string {
+	return editKey(conf, "quota-backend-bytes", fmt.Sprint(s.bytes))
+}
+
+func (s smallQuota) Plan(ctx context.Context, g *Ground) (Harm, error) {
+	hosts, err := g.Cast.Hosts(ctx, g, s.who)
+	if err != nil {
+		return Harm{}, err
+	}
+	undo := func(ctx context.Context) error { // the alarm outlives its cause
+		voters, err := g.Cast.Hosts(ctx, g, Voters)
+		if err != nil {
+			return err
+		}
+		return disarm(ctx, g, voters[0])
+	}
+	return Harm{Hosts: hosts, Undo: undo, Do: func(ctx context.Context) error {
+		for _, name := range hosts {
+			if err := editFile(ctx, g, name, config.ConfPath, s.edit); err != nil {
+				return err
+			}
+			if err := g.Lab.Host(name).Do(ctx, host.Systemctl{Verb: host.Restart, Unit: memberUnit, NoBlock: true}); err != nil {
+				return err
+			}
+		}
+		return nil
+	}}, nil
+}
+
+func clientURL(name string) string { return "https://" + net.JoinHostPort(name, "2379") }

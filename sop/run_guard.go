@@ -1,0 +1,162 @@
+package sop
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// firstNeeds looks at the safeguards of the first change while nothing has
+// been changed yet, so that a refusal leaves everything as it was.
+func (r *Runner) firstNeeds(ctx context.Context, p Procedure, plan Plan, v *View) error {
+	for _, s := range plan.Steps() {
+		if s.Until(*v) == nil || s.Act == nil {
+			continue
+		}
+		fresh, err := r.guard(ctx, p, plan, s.Needs, *v, s.Host)
+		if err != nil && ctx.Err() == nil && traitsOf(s.Act).membership && fresh.Taken.After(v.Taken) {
+			// Something was waited for, and whom the hosts reach was asked before it:
+			// a newcomer may have come up meanwhile.
+			if fresh, err = r.Site.Observe(ctx, Scope{Host: s.Host, Also: s.Also, AllHosts: true, Reach: true, NoClients: true, Subjects: plan.Subjects}); err == nil {
+				fresh, err = r.guard(ctx, p, plan, s.Needs, fresh, s.Host)
+			}
+		}
+		*v = fresh
+		return err
+	}
+	return nil
+}
+
+// guardAct is guard right before a change. Looks between changes of files leave the
+// members alone, but no safeguard goes by what they said before the last change.
+func (r *Runner) guardAct(ctx context.Context, p Procedure, plan Plan, needs []Safeguard, v View, name string) (View, error) {
+	if len(needs) > 0 && !v.asked.After(r.acted) {
+		fresh, err := r.Site.Observe(ctx, ScopeOf(p, Scope{Subjects: plan.Subjects}))
+		if err != nil {
+			return v, err
+		}
+		v = fresh.after(v)
+	}
+	return r.guard(ctx, p, plan, needs, v, name)
+}
+
+// guard looks at safeguards and waits for those that only need time.
+func (r *Runner) guard(ctx context.Context, p Procedure, plan Plan, needs []Safeguard, v View, name string) (View, error) {
+	const rounds = 5 // in case two safeguards take turns
+	for i, round := 0, 0; i < len(needs); i++ {
+		s := needs[i]
+		why := s.Holds(v)
+		if why == nil {
+			continue
+		}
+		left := s.unwaived(why, r.Waive)
+		if left == nil {
+			if err := r.record(Record{Procedure: p.String(), State: Warned, Host: name, Safeguard: s.Name, Detail: "waived " + s.Name + ": " + found(why) + r.because()}); err != nil {
+				return v, err
+			}
+			continue
+		}
+		why = left
+		if s.Passing != Brief && !certain(why) {
+			fresh, err := r.wait(ctx, Record{Procedure: p.String(), Title: s.Name, Safeguard: s.Name, Host: name, Etcd: true}, s.Holds, r.untilThen(r.Site.Deadlines[s.Passing]), ScopeOf(p, Scope{Host: name, Also: s.Also, Ports: s.Ports, Subjects: plan.Subjects}), v)
+			v = fresh.after(v)
+			if round++; err == nil && round <= rounds {
+				i = -1 // the others are looked at again, in a View as fresh
+				continue
+			}
+			if ctx.Err() != nil {
+				return v, err
+			}
+			if late := r.timely(); late != nil {
+				return v, late
+			}
+			if again := s.Holds(v); again != nil {
+				why = again
+			}
+		}
+		return v, refusalOf(s, why)
+	}
+	return v, nil
+}
+
+// unwaived is what is left of a safeguard's answer; nil when it is to be passed over: by
+// its name, or by its name and each host that it refuses for:
+// "references-reachable:10.10.10.9". Who waives one host has not looked at the others.
+func (s Safeguard) unwaived(why error, names []string) error {
+	if why == nil || s.Risk == "" {
+		return why
+	}
+	if slices.Contains(names, s.Name) {
+		return nil
+	}
+	all := refusalsIn(why)
+	for _, r := range all {
+		if !slices.Contains(names, s.Name+":"+r.Host) {
+			return r
+		}
+	}
+	if len(all) > 0 {
+		return nil
+	}
+	return why
+}
+
+// refusalsIn are those of a safeguard's answer; none where it is of another kind.
+func refusalsIn(why error) refusals {
+	var all refusals
+	var one *Refusal
+	if !errors.As(why, &all) && errors.As(why, &one) {
+		return refusals{one}
+	}
+	return all
+}
+
+// found is what a safeguard found, on each host, without the word of a refusal that it
+// is not.
+func found(why error) string {
+	all := refusalsIn(why)
+	if len(all) == 0 {
+		return why.Error()
+	}
+	var texts []string
+	for _, r := range all {
+		text := r.Found
+		if len(all) > 1 && !strings.Contains(text, r.Host) {
+			text = r.Host + ": " + text
+		}
+		if !slices.Contains(texts, text) {
+			texts = append(texts, text)
+		}
+	}
+	return strings.Join(texts, "; ")
+}
+
+func certain(why error) bool {
+	var ref *Refusal
+	return errors.As(why, &ref) && ref.certain
+}
+
+func refusalOf(s Safeguard, why error) error {
+	var already *Refusal
+	if errors.As(why, &already) {
+		r := *already
+		r.Safeguard = s.Name
+		if r.Show == "" {
+			r.Show = s.Show
+		}
+		r.Risk = s.Risk
+		return &r
+	}
+	var h *Hidden
+	if errors.As(why, &h) {
+		return &Refusal{Safeguard: s.Name, Host: h.Host, Found: h.Path + " cannot be read there by the user who looks", Needed: "root's rights, for a run that is to change something",
+			Show: s.Show, Risk: s.Risk, Hint: "let sudo do it (ansible_become: true), or log in as root"}
+	}
+	r := &Refusal{Safeguard: s.Name, Found: fmt.Sprint(why), Show: s.Show, Risk: s.Risk}
+	if s.Passing != Brief {
+		r.Hint = "it was waited for; when it has passed, run the same command again"
+	}
+	return r
+}

@@ -1,0 +1,96 @@
+package sop
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+)
+
+// lock takes the operator lock and writes a probe through every voter: the
+// first things that a run writes anywhere.
+func (r *Runner) lock(ctx context.Context, p Procedure, plan Plan, v View) error {
+	waiting := func(why string) { _ = r.record(Record{Procedure: p.String(), State: Waiting, Detail: why}) }
+	where := lockPlace{onHosts: plan.NoCluster || !v.Exists() || !v.Votes().HasQuorum(), subjects: plan.Subjects}
+	where.inCluster = v.Exists() && v.Votes().HasQuorum() && v.Linear
+	var err error
+	if where.inCluster && len(v.Alarms()) > 0 {
+		// Under an alarm etcd takes neither leases nor puts, and what may be done
+		// then (an add given up) must not wait for that.
+		where.onHosts, where.inCluster, where.owed, err = true, false, !plan.NoCluster, r.Site.unheld(ctx)
+	}
+	if err == nil {
+		err = r.Site.acquire(ctx, v, p.String(), where, waiting)
+	}
+	if err != nil {
+		return lockRefusal(err)
+	}
+	if where.onHosts {
+		return nil
+	}
+	if err := r.probe(ctx, v, plan.Parting, waiting); err != nil {
+		r.Site.release(ctx)
+		return err
+	}
+	if v.Admin.ClusterID != v.ClusterID() { // the first contact, or somebody has said that this is the one now
+		return r.Site.remember(v.ClusterID())
+	}
+	return nil
+}
+
+// probe writes through every voter that is to stay. What a voter forwards to a
+// leader that has just gone is lost to its own timeout, so where time may mend it,
+// it is written again for as long as an election may take.
+func (r *Runner) probe(ctx context.Context, v View, parting []string, waiting func(why string)) error {
+	err := r.patiently(ctx, func() (final bool, err error) {
+		err = r.Site.probe(ctx, v, parting)
+		return err != nil && !passes(err), err
+	}, func(why error) error {
+		waiting(fmt.Sprintf("%v: writing again", why))
+		return nil
+	})
+	if err == nil || ctx.Err() != nil {
+		return err
+	}
+	return &Refusal{Safeguard: "probe-write", Found: err.Error(), Needed: "a write through every voter that is to stay",
+		Show: "etcdctl put " + LockKey + ".probe x", Hint: "find out first why this voter cannot write"}
+}
+
+// costsVote gives the host of a voter that the others can count on, and that an act
+// takes from them. Under an alarm, which nothing else is removed under, no write would
+// say anything.
+func (v View) costsVote(a Act) (name string, costs bool) {
+	e, expels := a.(Expel)
+	m, listed := v.ByID(e.ID)
+	return e.Host, expels && listed && !m.Learner && v.counts(m) && len(v.Alarms()) == 0
+}
+
+// lockRefusal tells whoever cannot have the lock why, and what to do.
+func lockRefusal(err error) error {
+	var held *Locked
+	switch {
+	case errors.As(err, &held):
+		return &Refusal{Safeguard: "lock", Found: err.Error(), Needed: "one operator at a time",
+			Show: "etcdctl get " + LockKey, Hint: "wait until the other is done"}
+	case errors.Is(err, host.ErrClaimed):
+		return &Refusal{Safeguard: "lock", Found: err.Error(), Needed: "one operator at a time",
+			Show: "cat " + host.LockPath, Hint: "wait until the other is done; if it is known to be over: rm " + host.LockPath + " on that host"}
+	case is(err, rpctypes.ErrUserEmpty, rpctypes.ErrPermissionDenied, rpctypes.ErrAuthFailed, rpctypes.ErrInvalidAuthToken):
+		return &Refusal{Safeguard: "auth", Found: Explain(err), Needed: "etcd's root user where auth is on", Show: "etcdctl auth status",
+			Hint: "set ETCDCTL_USER=root and ETCDCTL_PASSWORD, or etcd_root_password in the inventory"}
+	}
+	return err
+}
+
+// lockHeld looks at the lock right before a change. A cluster that cannot be
+// asked because of what this very run does to it cannot be changed by another
+// operator either.
+func (r *Runner) lockHeld(ctx context.Context, v View) error {
+	if !v.Votes().HasQuorum() {
+		return nil
+	}
+	return r.Site.held(ctx)
+}

@@ -1,0 +1,262 @@
+package sop
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+)
+
+func (r *Runner) steps(ctx context.Context, p Procedure, plan Plan, v View) (View, error) {
+	n, of := 0, len(plan.Steps())
+	for _, stage := range plan.Stages {
+		var all []numbered
+		for _, s := range stage.Steps {
+			n++
+			all = append(all, numbered{s, Record{Procedure: p.String(), Step: n, Of: of, Stage: stage.Title, StepID: s.ID, Title: s.Title, Host: s.Host, Etcd: s.Etcd}})
+		}
+		for len(all) > 0 {
+			next, take := 1, r.inTurn
+			if all[0].Abreast {
+				take = r.abreast
+			}
+			for next < len(all) && all[next].Abreast == all[0].Abreast {
+				next++
+			}
+			err := r.Site.catchUp(ctx, v, func(why string) { _ = r.record(Record{Procedure: p.String(), State: Waiting, Detail: why}) })
+			if err != nil {
+				return v, lockRefusal(err)
+			}
+			if v, err = take(ctx, p, plan, all[:next], v); err != nil {
+				return v, err
+			}
+			all = all[next:]
+		}
+	}
+	return v, nil
+}
+
+// postponements is how often a change that etcd put off is asked for again: after
+// a postponement first, then after twice as long each time, 16 s in all. What is
+// waited for is the rest of etcd's HealthInterval, which is short where the first part
+// was waited out: only etcd knows when its members were connected.
+const (
+	postponements = 6
+	postponement  = 250 * time.Millisecond
+)
+
+// repeats is how often a change that does no harm twice is made again where nobody
+// knows whether it was made.
+const repeats = 4
+
+func (r *Runner) step(ctx context.Context, p Procedure, plan Plan, s Step, rec Record, v View) (View, error) {
+	traits := traitsOf(s.Act)
+	scope := ScopeOf(p, Scope{Host: s.Host, Also: s.Also, Subjects: plan.Subjects, Still: traits.filesOnly, Ports: traits.installs})
+	wide := scope
+	wide.Shake, wide.Try, wide.Hash = s.Shake, s.Try, wide.Hash || s.Hash
+	if traits.membership {
+		wide.AllHosts, wide.Reach, wide.NoClients = true, traits.joins, true // its safeguards ask about all members' hosts
+		for _, n := range s.Needs {
+			wide.Also = append(slices.Clip(wide.Also), n.Also...)
+		}
+	}
+	wide.Ports = wide.Ports || asksPorts(s.Needs)
+	if s.Act == nil {
+		scope.Glimpse = s.Sees
+	}
+	if traits.local {
+		scope.Host, wide.Host = "", ""
+	}
+	began := r.Site.Now()
+	for try := 0; ; try++ {
+		if err := ctx.Err(); err != nil {
+			return v, err
+		}
+		partly := len(s.Needs) == 0 && len(s.Also) == 0 && (s.Sees != nil || glimpseOf(s.Act, v.layout()) != nil)
+		if try > 0 || !r.fresh(v, wide, partly) {
+			fresh, err := r.Site.Observe(ctx, wide)
+			if err != nil {
+				return v, err
+			}
+			v = fresh
+		}
+		var err error
+		if s.Until(v) == nil {
+			state := Skipped
+			if try > 0 {
+				state = Done
+			}
+			r.skipped, r.skippedAt = wide, v.Taken
+			return v, r.record(rec.with(state, "", r.Site.Now().Sub(began)))
+		}
+		if s.Act == nil {
+			until := s.Until
+			if s.Nudge {
+				until = r.nudging(ctx, until)
+			}
+			if s.Rest > 0 {
+				until = either(until, r.rested(s.Rest))
+			}
+			v, err = r.wait(ctx, rec, until, r.untilThen(r.Site.Deadlines[s.Patience]+s.Longer), scope, v)
+			if err != nil {
+				if late := r.timely(); late != nil && ctx.Err() == nil {
+					return v, late
+				}
+				return v, err
+			}
+			return v, r.record(rec.with(Done, "", r.Site.Now().Sub(began)))
+		}
+		if v, err = r.guardAct(ctx, p, plan, s.Needs, v, s.Host); err != nil {
+			return v, err
+		}
+		if name, costs := v.costsVote(s.Act); costs {
+			// One whose disk hangs since the run began answers as ever, and is no help to
+			// those who are left.
+			waiting := func(why string) { _ = r.record(rec.with(Waiting, why, 0)) }
+			if err := r.probe(ctx, v, append(slices.Clone(plan.Parting), name), waiting); err != nil {
+				return v, err
+			}
+		}
+		if traits.membership {
+			// The wide look waited for hosts; what the members say must be of now.
+			if v, err = r.Site.Observe(ctx, Scope{Subjects: plan.Subjects}); err != nil {
+				return v, err
+			}
+			if v, err = r.guard(ctx, p, plan, s.Needs, v, s.Host); err != nil {
+				return v, err
+			}
+		}
+		if !plan.NoCluster && !plan.ReadOnly { // after all that may have been waited for
+			if err := r.lockHeld(ctx, v); err != nil {
+				return v, err
+			}
+		}
+		if err := r.timely(); err != nil {
+			return v, err
+		}
+		if err := r.noteOn(ctx, p, s.Act, v); err != nil {
+			return v, err
+		}
+		outcome, err := r.act(ctx, s, rec, v)
+		switch {
+		case (outcome == Rejected || outcome == Postponed) && ctx.Err() != nil: // a snapshot that was cut off, a change that was put off
+			return v, fmt.Errorf("%s: %w: %w", s.Title, ctx.Err(), err)
+		case outcome == Rejected:
+			return v, fmt.Errorf("%s: %w", s.Title, explained{err})
+		case outcome == Postponed && try < postponements:
+			pause := postponement << try
+			why := fmt.Sprintf("etcd said %q: waiting %v, then looking again", err, pause)
+			if err := r.record(rec.with(Waiting, why, 0)); err != nil {
+				return v, err
+			}
+			if err := sleep(ctx, pause); err != nil {
+				return v, err
+			}
+			continue
+		case outcome == Postponed:
+			return v, fmt.Errorf("%s: %w", s.Title, explained{err})
+		case outcome == Unknown && traits.idempotent && try < repeats && ctx.Err() == nil:
+			if err := r.record(rec.with(Waiting, "nobody knows whether it was done; to do it twice does no harm", 0)); err != nil {
+				return v, err
+			}
+			continue
+		}
+		after := scope
+		after.Glimpse = glimpseOf(s.Act, v.layout())
+		v, werr := r.wait(ctx, rec, s.Until, r.Site.Deadlines[s.Patience]+s.Longer, after, v)
+		if werr != nil {
+			if err != nil {
+				return v, fmt.Errorf("%s: %w (%w), and %w", s.Title, explained{err}, ErrUndecided, werr)
+			}
+			return v, werr
+		}
+		return v, r.record(rec.with(Done, "", r.Site.Now().Sub(began)))
+	}
+}
+
+// fresh reports whether a View, taken after the last change to end the step
+// before, already tells what the next one has to know. A step that has no
+// safeguard and changes one file knows enough of its host, by a part of it, when that
+// was seen whole earlier in this run, and since then only changed by us. What was
+// looked at on all hosts for a step that there was no need to take serves the next
+// that asks the same.
+func (r *Runner) fresh(v View, scope Scope, partly bool) bool {
+	if scope.AllHosts && v.Taken.Equal(r.skippedAt) && reflect.DeepEqual(scope, r.skipped) {
+		return true
+	}
+	if scope.AllHosts || scope.Ports || scope.Shake || scope.Try || scope.Compacted || scope.Hash || scope.Serving || scope.Auth || !v.Taken.After(r.acted) || r.acted.IsZero() {
+		return false
+	}
+	for _, name := range append([]string{scope.Host}, scope.Also...) {
+		h, ok := v.Host(name)
+		seen := h.Taken
+		if partly {
+			seen = h.lastSeen()
+		}
+		if name != "" && (!ok || !seen.After(r.acted)) {
+			return false
+		}
+	}
+	return true
+}
+
+// explained adds what etcd's words mean, and keeps the error.
+type explained struct{ err error }
+
+func (e explained) Error() string { return Explain(e.err) }
+func (e explained) Unwrap() error { return e.err }
+
+// act writes the change down, makes it, and writes down what came of it. A
+// change in flight is not cut off by ctx: it has a deadline of its own.
+func (r *Runner) act(ctx context.Context, s Step, rec Record, v View) (Outcome, error) {
+	traits := traitsOf(s.Act)
+	rec = rec.withAct(s.Act)
+	r.point(rec, Began)
+	if err := r.record(rec.with(Recorded, "", 0)); err != nil {
+		return Rejected, err
+	}
+	if !traits.readOnly {
+		r.change()
+	}
+	r.point(rec, Recorded)
+	began := r.Site.Now()
+	timeout := r.Site.Deadlines[traits.timeout]
+	own, done := r.inFlight(ctx, timeout)
+	if traits.readOnly {
+		done()
+		own, done = context.WithTimeout(ctx, timeout) // it changes nothing, so it may be cut off
+	}
+	answer, err := r.Site.do(own, s.Act, v)
+	done()
+	r.acted = r.Site.Now()
+	r.point(rec, Sent)
+	outcome := traits.judge(err)
+	if err != nil {
+		answer = strings.TrimSpace(answer + " " + Explain(err))
+	}
+	if jerr := r.record(rec.with(Answered, answer, r.Site.Now().Sub(began))); jerr != nil {
+		return Rejected, jerr
+	}
+	r.point(rec, Answered)
+	return outcome, err
+}
+
+// inFlight gives a change a context of its own. That a step on another host has
+// failed does not hurry it.
+func (r *Runner) inFlight(ctx context.Context, patience time.Duration) (context.Context, func()) {
+	if run, ok := ctx.Value(wholeRun{}).(context.Context); ok {
+		ctx = run
+	}
+	own, stop := context.WithTimeout(context.WithoutCancel(ctx), patience)
+	hurry := context.AfterFunc(ctx, func() {
+		if sleep(own, r.Site.Deadlines[Acting]) == nil {
+			stop() // what is let to take its time is not once we are to stop
+		}
+	})
+	return own, func() {
+		hurry()
+		stop()
+	}
+}

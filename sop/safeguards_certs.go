@@ -1,0 +1,105 @@
+package sop
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/pki"
+)
+
+// certificatesLast is how long the members' certificates must still be valid, where
+// they are not made for less than twice as long.
+const certificatesLast = 30 * 24 * time.Hour
+
+// halfLife is half of what certificates are issued for.
+func (v View) halfLife() time.Duration { return cmp.Or(v.Wanted.CertValidity, pki.DefaultValidity) / 2 }
+
+// certificates: what the members serve is of the CA in files/pki, names their
+// host, and does not expire soon.
+func certificates() Safeguard { return certificatesFor(certificatesLast) }
+
+// certificatesFor is certificates for those who do with a shorter time.
+func certificatesFor(left time.Duration) Safeguard {
+	return Safeguard{Name: "certificates", Show: "openssl x509 -in /etc/etcd/server.crt -noout -text",
+		Risk: "a member may be locked out by its peers and clients",
+		Holds: func(v View) error {
+			var all refusals
+			var hidden error
+			if !v.layout().TLS {
+				return nil
+			}
+			for _, m := range v.Voters() {
+				name := v.HostOf(m)
+				h, ok := v.Host(name)
+				if !ok || !h.Reachable() {
+					continue
+				}
+				if why := hiddenIn(name, h.Facts, v.layout().Cert, v.layout().CA); why != nil {
+					hidden = why
+				}
+				crt, ca := h.Facts.Files[v.layout().Cert], h.Facts.Files[v.layout().CA]
+				if !crt.Exists || crt.Problem != "" || ca.Problem != "" {
+					continue // set up otherwise, or not ours to read
+				}
+				if err := pki.CheckLeaf(pki.Pair{CertPEM: crt.Content}, ca.Content, name, v.Taken, min(left, v.halfLife())); err != nil {
+					hint := fmt.Sprintf("compare %s and %s there with the other members', and mend them before it restarts: with the wrong ones it may not come back", v.layout().CA, v.layout().Cert)
+					if pki.CheckLeaf(pki.Pair{CertPEM: crt.Content}, ca.Content, name, v.Taken, 0) == nil {
+						hint = "renew it: rotateCerts"
+					}
+					all = append(all, &Refusal{Host: name, Found: err.Error(), Needed: "a certificate of the cluster's CA that lasts", Hint: hint})
+				}
+			}
+			return all.or(hidden)
+		}}
+}
+
+// sameCA: the CA in files/pki is the one that the members use. A second CA
+// locks every new member out.
+func sameCA() Safeguard {
+	return Safeguard{Name: "ca", Show: "openssl x509 -in files/pki/ca/ca.crt -noout -fingerprint -sha256",
+		Holds: func(v View) error {
+			switch {
+			case !v.layout().TLS:
+				return nil
+			case v.Admin.CAProblem != "":
+				return &Refusal{Found: v.Admin.CAProblem, Needed: "the cluster's CA in files/pki"}
+			case v.Admin.CA == "":
+				return &Refusal{Found: "there is no CA in files/pki beside the inventory", Needed: "the CA that the members' certificates are from",
+					Hint: "copy files/pki from the admin host that created the cluster; a new CA would lock the members out of each other"}
+			}
+			var hidden error
+			for _, m := range v.Voters() {
+				switch err := sameCAOn(v, v.HostOf(m)); {
+				case isHidden(err):
+					hidden = err
+				case err != nil:
+					return err
+				}
+			}
+			return hidden
+		}}
+}
+
+// sameCAOn compares the CA on a host, where it can be read, with files/pki.
+func sameCAOn(v View, name string) error {
+	h, _ := v.Host(name)
+	f := h.Facts.Files[v.layout().CA]
+	if err := v.hiddenOn(name, v.layout().CA); err != nil {
+		return err
+	}
+	if !f.Exists || f.Problem != "" {
+		return nil
+	}
+	// It may trust others beside it, as while one takes the place of another.
+	if !pki.HoldsCerts(f.Content, v.Admin.Signer) {
+		return &Refusal{Host: name, Found: "its CA is not the one in files/pki", Needed: "one CA for all", Hint: "copy files/pki from the admin host that created the cluster"}
+	}
+	return nil
+}
+
+// checkCert asks no more of a certificate than one can have that is issued now: none
+// outlives its CA.
+func checkCert(v View, name string, cert []byte) error {
+	return pki.CheckLeaf(pki.Pair{CertPEM: cert}, v.Admin.CACert, name, v.Taken, min(certificatesLast, v.halfLife(), pki.NotAfter(v.Admin.Signer).Sub(v.Taken)))
+}

@@ -1,0 +1,228 @@
+package sop
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// everyVoterAnswers: each voter, asked on its own, is there. A cluster-wide
+// call hides a dead one. Members on the hosts in except may be dead.
+func everyVoterAnswers(except ...string) Safeguard {
+	return Safeguard{Name: "voters-answer", Show: "etcdctl endpoint status --cluster -w table",
+		Risk: "a change of members while a voter is dead leaves less to spare than it seems",
+		Holds: func(v View) error {
+			var all refusals
+			for _, m := range v.Voters() {
+				if h := v.HostOf(m); !slices.Contains(except, h) && !v.Alive(m) {
+					hint := "bring it back, or remove it first: removeMember " + h
+					if v.mayServe(h) {
+						hint = outOfSight
+					}
+					all = append(all, &Refusal{Host: h, Found: fmt.Sprintf("voter %s on %s does not answer: %s", ID(m.ID), h, short(v.LookOf(m.ID).Problem)),
+						Needed: "every voter answers", Hint: hint})
+				}
+			}
+			return all.or(nil)
+		}}
+}
+
+// mayServe reports whether a member that does not answer us may be there for others: it
+// runs, or they reach its port.
+func (v View) mayServe(name string) bool {
+	return slices.Contains(v.silent(), name) || v.reachedByPeers(name)
+}
+
+// outOfSight is what to do about one that may serve: not to remove it.
+const outOfSight = "etcd runs there. It may be busy, as while it defragments: wait, and the same command again; where its port cannot be reached from here: -tunnel. If it serves nobody, stop it there, and the same command again: systemctl stop etcd"
+
+// quorate: a quorum confirmed the member list just now.
+func quorate() Safeguard {
+	return Safeguard{Name: "quorum", Show: "etcdctl endpoint health --cluster", Passing: Electing,
+		Holds: func(v View) error {
+			if v.Linear && v.Votes().HasQuorum() {
+				return nil
+			}
+			n := v.Votes()
+			hint := "bring voters back first"
+			for _, m := range v.Voters() {
+				if !m.Started() { // as after a member add without --learner to a cluster of one
+					hint = fmt.Sprintf("the voter on %s was added and has never run: start etcd there, with initial-cluster-state existing", v.HostOf(m))
+				}
+			}
+			return &Refusal{certain: !n.HasQuorum(), // else they are about to elect a leader
+				Found:  fmt.Sprintf("%d of %d voters answer, and no quorum confirms the member list", n.Alive(), n.Voters),
+				Needed: fmt.Sprintf("%d living voters", Quorum(n.Voters)), Hint: hint + "; no change of members can be made without quorum"}
+		}}
+}
+
+// oneCluster: all members are of one cluster, the one that this inventory met
+// before, and agree on leader and term, in two looks. Members on the hosts in
+// except may be cut off from the others.
+func oneCluster(except ...string) Safeguard {
+	return Safeguard{Name: "one-cluster", Show: "etcdctl endpoint status --cluster -w json", Passing: Electing,
+		Holds: func(v View) error {
+			for _, l := range v.Looks {
+				if l.Answers() && l.ClusterID != v.ClusterID() {
+					hint := ""
+					if m, listed := v.At(l.Host); listed {
+						hint = fmt.Sprintf("if that host is another cluster's now: etcdctl member remove %s, take it out of the inventory, then reloadConfig", ID(m.ID))
+					}
+					return &Refusal{certain: true, Host: l.Host, Found: fmt.Sprintf("%s is of cluster %s, the others are of %s (cluster ID mismatch)", l.Endpoint, ID(l.ClusterID), ID(v.ClusterID())),
+						Needed: "one cluster ID on all endpoints", Hint: hint}
+				}
+			}
+			for _, m := range v.Voters() {
+				if h := v.HostOf(m); !slices.Contains(except, h) && v.isolated(m) {
+					return &Refusal{Host: h, Found: fmt.Sprintf("the voter on %s answers and knows of no leader, which the others have: it is cut off from them", h), Needed: "one leader for all",
+						Hint: "look at its peer port and at what it says: journalctl -u " + v.unit() + "; or take it out first: removeMember " + h}
+				}
+			}
+			if l, ok := v.Leader(); ok && !v.Alive(l) {
+				return &Refusal{Host: v.HostOf(l), Found: "the others name the member there as their leader, and it does not answer us", Needed: "a leader that answers",
+					Hint: "where its port cannot be reached from here: -tunnel; if it serves nobody, stop it there: systemctl stop " + v.unit()}
+			}
+			if err := v.agreed(except...); err != nil {
+				return err
+			}
+			if b := v.Before; b != nil {
+				was, ok := b.Leader()
+				is, _ := v.Leader()
+				switch then, now := b.LookOf(was.ID).Term, v.LookOf(is.ID).Term; {
+				case !ok:
+				case was.ID != is.ID:
+					return fmt.Errorf("the leader moved from %s to %s between two looks", b.HostOf(was), v.HostOf(is))
+				case b.Alive(was) && then != now:
+					return fmt.Errorf("the leader on %s was elected anew between two looks: raft term %d was followed by %d", v.HostOf(is), then, now)
+				}
+			}
+			return nil
+		}}
+}
+
+// sameCluster: the cluster is the one that this inventory met before.
+func sameCluster() Safeguard {
+	return Safeguard{Name: "remembered-cluster", Show: "etcdctl endpoint status -w json",
+		Risk: "the procedure would run on another cluster than the one this inventory belonged to",
+		Holds: func(v View) error {
+			if r := v.Admin.Restoring; r != nil && !r.Done && v.ClusterID() == expectedCluster(v, r.Token) {
+				return nil // made by a restore from here that was cut off before it was remembered
+			}
+			if was := v.Admin.ClusterID; was != 0 && v.Exists() && was != v.ClusterID() {
+				return &Refusal{Found: fmt.Sprintf("the cluster's ID is %s; beside the inventory %s is remembered", ID(v.ClusterID()), ID(was)),
+					Needed: "the same cluster as before", Hint: "is this the right inventory? Those in one directory share what is remembered: give each a directory of its own"}
+			}
+			return nil
+		}}
+}
+
+// sameList: every voter tells the same member list.
+func sameList(except ...string) Safeguard {
+	return Safeguard{Name: "same-list", Show: "ETCDCTL_ENDPOINTS=EACH:2379 etcdctl member list -w table", Passing: Looking,
+		Holds: func(v View) error {
+			for _, m := range v.LivingVoters() {
+				h, l := v.HostOf(m), v.LookOf(m.ID)
+				if slices.Contains(except, h) {
+					continue // it may be cut off, and that may be why it is to go
+				}
+				if l.Denied != "" {
+					return &Refusal{Host: h, Found: "it does not tell the member list: " + l.Denied, Needed: "a user that may read it"}
+				}
+				if !slices.EqualFunc(l.Members, v.Members, equalMember) {
+					return &Refusal{Host: h, Found: fmt.Sprintf("the member list of %s differs from the others'", h), Needed: "equal lists on all members",
+						Hint: "a zombie or a promotion that was not persisted (etcd issues 20967, 19557): do not change members before this is understood"}
+				}
+			}
+			return nil
+		}}
+}
+
+func equalMember(a, b Member) bool {
+	return a.ID == b.ID && a.Name == b.Name && a.Learner == b.Learner && slices.Equal(a.PeerURLs, b.PeerURLs) && slices.Equal(a.ClientURLs, b.ClientURLs)
+}
+
+// oneMinor: all members run one minor version.
+func oneMinor() Safeguard {
+	return Safeguard{Name: "versions", Show: "etcdctl endpoint status --cluster -w table",
+		Risk: "members of different minors are for the time of an upgrade only",
+		Holds: func(v View) error {
+			var all refusals
+			var first Look
+			for _, l := range v.Looks {
+				if !l.Answers() {
+					continue
+				}
+				if l.Downgrading {
+					all = append(all, &Refusal{Host: l.Host, Found: "a downgrade is under way", Needed: "no downgrade", Hint: "finish it with: upgrade VERSION -downgrade, or go back up with: upgrade VERSION"})
+				}
+				if first.Version != "" && minor(l.Version) != minor(first.Version) {
+					all = append(all, &Refusal{Host: l.Host, Found: fmt.Sprintf("%s runs %s, %s runs %s", l.Host, l.Version, first.Host, first.Version),
+						Needed: "one minor version on all members", Hint: "finish the upgrade first"})
+				}
+				if first.Version == "" {
+					first = l
+				}
+			}
+			return all.or(nil)
+		}}
+}
+
+func minor(version string) string {
+	parts := strings.SplitN(version, ".", 3)
+	if len(parts) < 2 {
+		return version
+	}
+	return parts[0] + "." + parts[1]
+}
+
+// mayAdminister: where the cluster asks for a user, there is one.
+func mayAdminister() Safeguard {
+	return Safeguard{Name: "auth", Show: "etcdctl auth status",
+		Holds: func(v View) error {
+			for _, l := range v.Looks {
+				if l.Denied != "" {
+					return &Refusal{Host: l.Host, Found: "it does not take us for its root user: " + l.Denied, Needed: "etcd's root user where auth is on",
+						Hint: "set ETCDCTL_USER=root and ETCDCTL_PASSWORD, or etcd_root_password in the inventory"}
+				}
+			}
+			return nil
+		}}
+}
+
+// nobody refuses where no member tells its list: because none answers, or
+// because none does without a user.
+func (v View) nobody(hint string) error {
+	auth := mayAdminister()
+	if err := auth.Holds(v); err != nil {
+		return refusalOf(auth, err)
+	}
+	return refuse("quorum", "", hint, "no member of a cluster answers%s", because(v.silence()))
+}
+
+// silence is why the first member that does not answer does not. It may be about us, as
+// where a key cannot be read.
+func (v View) silence() string {
+	for _, l := range v.Looks {
+		if l.Problem != "" {
+			return short(l.Problem)
+		}
+	}
+	return ""
+}
+
+// clocksAgree: no host's clock is more than a second off ours.
+func clocksAgree() Safeguard {
+	const most = time.Second
+	return Safeguard{Name: "clocks", Show: "timedatectl",
+		Risk: "certificates and leases are judged by clocks",
+		Holds: func(v View) error {
+			var all refusals
+			for _, h := range v.Hosts {
+				if h.Reachable() && h.Skew.Abs() > most {
+					all = append(all, &Refusal{Host: h.Name, Found: fmt.Sprintf("its clock is %v off", h.Skew.Round(time.Millisecond)), Needed: "within " + most.String(), Hint: "set up time synchronisation"})
+				}
+			}
+			return all.or(nil)
+		}}
+}

@@ -1,0 +1,139 @@
+package sop
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/inventory"
+)
+
+// reachable: a host can be looked at. What cannot be seen cannot be changed.
+func reachable(names ...string) Safeguard {
+	return Safeguard{Name: "reachable", Show: "ssh HOST true",
+		Holds: func(v View) error {
+			for _, name := range names {
+				if h, ok := v.Host(name); !ok || !h.Reachable() {
+					return &Refusal{Host: name, Found: name + " cannot be reached: " + h.Problem, Needed: "a host that answers"}
+				}
+			}
+			return nil
+		}}
+}
+
+// blankHost: no etcd runs on a newcomer, its ports are free, and its directory
+// holds nothing but what the pending member of this very cluster wrote.
+func blankHost(name string) Safeguard {
+	return Safeguard{Name: "blank-host", Show: "systemctl status etcd; ss -ltnp; ls -A DATA",
+		Holds: func(v View) error {
+			facts, err := v.facts(name)
+			if err != nil {
+				return err
+			}
+			m, listed := v.At(name)
+			spec := v.Spec(name)
+			hidden := hiddenIn(name, facts, dataDirs(spec)...)
+			if listed && hidden == nil && m.Started() && len(logOf(facts, spec)) == 0 && !facts.Units[v.unit()].Runs() {
+				return &Refusal{Host: name, Found: fmt.Sprintf("member %s has run there before, and its data is gone", ID(m.ID)), Needed: "its own data, or a new member",
+					Hint: fmt.Sprintf("removeMember %s, then addMember %s: a member that comes back without its log corrupts the cluster", name, name)}
+			}
+			for _, path := range dataDirs(spec) {
+				d := facts.Dirs[path]
+				if lacksRights(d.Problem) {
+					continue // it is told as not known
+				}
+				if d.Problem != "" {
+					return &Refusal{Host: name, Found: fmt.Sprintf("%s cannot be looked into: %s", path, d.Problem), Needed: "a look at the data directory"}
+				}
+				if len(contents(d)) == 0 {
+					continue
+				}
+				// It ended before it could write its log, as on a full disk. Where systemd
+				// starts it again and again it may have done so, and be named, since the
+				// host was looked at.
+				if listed && !d.WAL && onlyBegun(contents(d)) && (!m.Started() || facts.Units[v.unit()].Runs()) {
+					continue
+				}
+				own, err := Identify(d.WALHead)
+				switch {
+				case listed && d.WAL && err == nil && own.Member == m.ID && own.Cluster == v.ClusterID():
+					continue
+				case err == nil && d.WAL:
+					hint := "if it is not needed any more: purgeHost " + name
+					if own.Cluster == v.ownID() {
+						hint = fmt.Sprintf("to set it aside: removeMember %s; %s", name, hint)
+					}
+					return &Refusal{Host: name, Found: fmt.Sprintf("%s holds the data of member %s of cluster %s", path, ID(own.Member), ID(own.Cluster)), Needed: "an empty data directory", Hint: hint}
+				}
+				return &Refusal{Host: name, Found: fmt.Sprintf("%s is not empty: %s", path, strings.Join(contents(d), ", ")), Needed: "an empty data directory",
+					Hint: "move it away, or if it is not needed any more: purgeHost " + name}
+			}
+			if listed {
+				return hidden // what runs there may be our own learner; its answers say which
+			}
+			if u := facts.Units[v.unit()]; u.Runs() {
+				return &Refusal{Host: name, Found: fmt.Sprintf("%s is %s there (pid %d)", v.unit(), u.Active, u.PID), Needed: "no etcd on the newcomer", Hint: "is it a member of another cluster?"}
+			}
+			for _, port := range []int{spec.ClientPort, spec.PeerPort} {
+				if by, taken := facts.Ports[port]; taken {
+					return &Refusal{Host: name, Found: fmt.Sprintf("port %d is taken by %s (address already in use)", port, by), Needed: "free ports", Hint: "stop what listens there"}
+				}
+			}
+			if l := v.LookAt(name); l.Answers() {
+				return &Refusal{Host: name, Found: fmt.Sprintf("member %s of cluster %s answers there", ID(l.MemberID), ID(l.ClusterID)), Needed: "no etcd on the newcomer"}
+			}
+			return hidden
+		}}
+}
+
+// logHome is the data directory whose disk takes the log.
+func logHome(h inventory.Host) string { return cmp.Or(h.WALDir, h.DataDir) }
+
+func dataDirs(h inventory.Host) []string {
+	if h.WALDir != "" {
+		return []string{h.DataDir, h.WALDir}
+	}
+	return []string{h.DataDir}
+}
+
+// peersReach: the newcomer reaches the voters' peer ports, so that it can
+// fetch the database; and once it runs, they reach its own.
+func peersReach(name string) Safeguard {
+	return Safeguard{Name: "peers-reach", Show: "nc -z HOST 2380",
+		Holds: func(v View) error {
+			facts, err := v.facts(name)
+			if err != nil {
+				return err
+			}
+			for _, m := range v.LivingVoters() {
+				for _, u := range m.PeerURLs {
+					if v.HostOf(m) == name {
+						continue
+					}
+					if problem, asked := facts.Dials[dialable(u)]; asked && problem != "" {
+						return &Refusal{Host: name, Found: fmt.Sprintf("it cannot reach %s: %s", dialable(u), problem), Needed: "the peer ports are open both ways", Hint: "look at the firewall"}
+					}
+				}
+			}
+			return nil
+		}}
+}
+
+// noProxy: no HTTP proxy is in the unit's environment; peers would talk to it.
+func noProxy(name string) Safeguard {
+	return Safeguard{Name: "no-proxy", Show: "systemctl show -p Environment etcd",
+		Risk: "members talk to each other through the proxy",
+		Holds: func(v View) error {
+			facts, err := v.facts(name)
+			if err != nil {
+				return err
+			}
+			for _, e := range facts.Units[v.unit()].Env {
+				key, _, _ := strings.Cut(e, "=")
+				if k := strings.ToUpper(key); k == "HTTP_PROXY" || k == "HTTPS_PROXY" || k == "ALL_PROXY" {
+					return &Refusal{Host: name, Found: "the unit sets " + key, Needed: "no proxy between members", Hint: "take it out of where it comes from: systemctl cat " + v.unit()}
+				}
+			}
+			return nil
+		}}
+}

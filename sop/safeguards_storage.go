@@ -1,0 +1,166 @@
+package sop
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/inventory"
+)
+
+// noAlarm: no member reports an alarm.
+func noAlarm() Safeguard {
+	return Safeguard{Name: "no-alarm", Show: "etcdctl alarm list",
+		Holds: func(v View) error {
+			if a := v.Alarms(); len(a) > 0 {
+				return &Refusal{Found: "alarm raised: " + strings.Join(a, ", "), Needed: "no alarm",
+					Hint: "NOSPACE: compact, then defrag, then alarm:disarm; CORRUPT: find the member that differs first"}
+			}
+			return nil
+		}}
+}
+
+// crowded reports whether a backend is above 80 % of its quota, where that is known.
+func crowded(size, quota int64) bool { return quota > 0 && float64(size) > 0.8*float64(quota) }
+
+// quotaHeadroom: no backend is crowded.
+func quotaHeadroom() Safeguard {
+	return Safeguard{Name: "quota-headroom", Show: "etcdctl endpoint status --cluster -w table",
+		Risk: "the quota may be reached in the middle of the procedure, which stops all writes",
+		Holds: func(v View) error {
+			var all refusals
+			var hidden error
+			for _, l := range v.Looks {
+				quota := l.Quota
+				if quota == 0 && l.Answers() {
+					quota = v.quotaOf(l.Host)
+					if why := v.hiddenOn(l.Host, v.layout().Conf); why != nil {
+						hidden = why
+					}
+				}
+				if l.Answers() && crowded(l.DBSize, quota) {
+					all = append(all, &Refusal{Host: l.Host, Found: fmt.Sprintf("the backend has %d of %d bytes", l.DBSize, quota), Needed: "at most 80 %",
+						Hint: "first: compact -keep=N, then defrag"})
+				}
+			}
+			return all.or(hidden)
+		}}
+}
+
+// hiddenOn says which of some paths on a host could not be seen for lack of
+// rights; nil when all could.
+func (v View) hiddenOn(name string, paths ...string) error {
+	h, ok := v.Host(name)
+	if !ok || !h.Reachable() {
+		return nil
+	}
+	return hiddenIn(name, h.Facts, paths...)
+}
+
+// quotaOf reads a member's quota from its etcd.conf; etcd's own default where
+// the file names none, zero where it cannot be read.
+func (v View) quotaOf(name string) int64 {
+	h, ok := v.Host(name)
+	f := h.Facts.Files[v.layout().Conf]
+	if !ok || !f.Exists || f.Problem != "" {
+		return 0
+	}
+	c, err := v.confOn(h)
+	if err != nil {
+		return 0
+	}
+	return quotaOr2GiB(c.QuotaBytes)
+}
+
+// walRoom is what etcd takes for its log before it writes the first entry: a
+// segment, and the next one in advance (server/storage/wal, SegmentSizeBytes).
+const walRoom = 2 * 64 * 1000 * 1000
+
+// roomOnDisk: the newcomer has room for the database twice over, and for its log.
+func roomOnDisk(name string) Safeguard {
+	return Safeguard{Name: "disk", Show: "df -h DATA",
+		Risk: "the newcomer may run out of space while it receives the database",
+		Holds: func(v View) error {
+			facts, err := v.facts(name)
+			if err != nil {
+				return err
+			}
+			var most int64
+			for _, l := range v.Looks {
+				most = max(most, l.DBSize)
+			}
+			spec := v.Spec(name)
+			room := map[string]int64{spec.DataDir: most}
+			if _, listed := v.At(name); !listed || len(logOf(facts, spec)) == 0 { // else it has begun to receive it
+				room[spec.DataDir] += most
+				room[logHome(spec)] += walRoom
+			}
+			return v.hasRoom(name, room, ", and the database has "+Bytes(most), "the database twice, and two segments of the log")
+		}}
+}
+
+// hasRoom refuses where a data directory's disk has less free than it needs, which is
+// for what is told.
+func (v View) hasRoom(name string, room map[string]int64, found, told string) error {
+	facts, err := v.facts(name)
+	if err != nil {
+		return err
+	}
+	for _, path := range dataDirs(v.Spec(name)) {
+		d := facts.Dirs[path]
+		if d.FreeBytes == 0 && lacksRights(d.Problem) {
+			return &Hidden{Host: name, Path: path}
+		}
+		if d.FreeBytes < room[path] {
+			return &Refusal{Host: name, Found: fmt.Sprintf("%s are free for %s%s", Bytes(d.FreeBytes), path, found),
+				Needed: Bytes(room[path]) + ": " + told, Hint: "make room there, or put the directory on a larger disk"}
+		}
+	}
+	return nil
+}
+
+// quotaFits: the newcomer would not have a smaller quota than the members, nor
+// than the database: that raises NOSPACE for the whole cluster.
+func quotaFits(name string) Safeguard {
+	return Safeguard{Name: "quota", Show: "grep quota /etc/etcd/etcd.conf",
+		Holds: func(v View) error {
+			asked, said := explicitQuota(v.Spec(name))
+			var hidden error
+			would := quotaOr2GiB(v.memberConf(Install{Host: name, File: Conf, State: "existing"}).QuotaBytes)
+			for _, m := range v.LivingVoters() {
+				l, h := v.LookOf(m.ID), v.HostOf(m)
+				quota := l.Quota
+				if quota == 0 {
+					quota = v.quotaOf(h)
+				}
+				if why := v.hiddenOn(h, v.layout().Conf); why != nil {
+					hidden = why // and what it would get is not known either
+					if !said {
+						continue
+					}
+				}
+				switch {
+				case said && quota > asked:
+					return &Refusal{Host: name, Found: fmt.Sprintf("the inventory gives it a quota of %d bytes, the member on %s has %d", asked, h, quota),
+						Needed: "at least the members' quota", Hint: "correct etcd_quota_backend_bytes; a smaller quota raises NOSPACE for the whole cluster"}
+				case quota > would || l.DBSize > would:
+					return &Refusal{Host: name, Found: fmt.Sprintf("it would get a quota of %d bytes; the member on %s has %d, and its backend %d", would, h, quota, l.DBSize),
+						Needed: "at least the members' quota", Hint: "no member's etcd.conf could be read that says more; set etcd_quota_backend_bytes"}
+				}
+			}
+			return hidden
+		}}
+}
+
+func explicitQuota(h inventory.Host) (int64, bool) {
+	switch n := h.Vars["etcd_quota_backend_bytes"].(type) {
+	case int64:
+		return n, true
+	case int:
+		return int64(n), true
+	case string:
+		i, err := strconv.ParseInt(n, 10, 64)
+		return i, err == nil
+	}
+	return 0, false
+}
