@@ -23,36 +23,41 @@ func wrong(format string, args ...any) error { return usageError(fmt.Sprintf(for
 // may begin with the options that mage itself takes: -l, -h, -t and -v. Errors
 // are ErrUsage.
 func Check(args []string, targets []Target) error {
+	_, err := Parse(args, targets)
+	return err
+}
+
+// Parse checks a command line as Check does, and gives the calls in it: none for an
+// empty line, a list or a help.
+func Parse(args []string, targets []Target) ([]Call, error) {
 	args, m, err := skipMage(args)
 	switch {
-	case err != nil:
-		return err
-	case m.list:
-		return nil
+	case err != nil, m.list:
+		return nil, err
 	case m.help:
 		if len(args) > 0 {
-			_, err := find(args[0], targets)
-			return err
+			_, err = find(args[0], targets)
 		}
-		return nil
+		return nil, err
 	}
-	first := ""
+	var calls []Call
 	for len(args) > 0 {
 		t, err := find(args[0], targets)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		if first != "" {
-			if alone := aloneOf(first, t, targets); alone != "" {
-				return wrong("one procedure per call: %s stands alone, call %s by itself", alone, t.Name)
+		if len(calls) > 0 {
+			if alone := aloneOf(calls[len(calls)-1].Target, t, targets); alone != "" {
+				return nil, wrong("one procedure per call: %s stands alone, call %s by itself", alone, t.Name)
 			}
 		}
-		if args, err = t.take(args[1:], targets); err != nil {
-			return err
+		c := Call{Target: t.Name, Flags: map[string]string{}}
+		if args, err = t.take(&c, args[1:], targets); err != nil {
+			return nil, err
 		}
-		first = t.Name
+		calls = append(calls, c)
 	}
-	return nil
+	return calls, nil
 }
 
 // Called gives the target that a command line, which Check accepted, calls
@@ -165,9 +170,9 @@ func find(name string, targets []Target) (Target, error) {
 	return Target{}, wrong("unknown target %q: -l lists the targets", name)
 }
 
-// take reads what belongs to a target and gives the rest, which begins with
+// take reads what belongs to a target into c and gives the rest, which begins with
 // another target or is empty.
-func (t Target) take(args []string, targets []Target) ([]string, error) {
+func (t Target) take(c *Call, args []string, targets []Target) ([]string, error) {
 	for _, name := range t.Args {
 		if len(args) == 0 {
 			return nil, t.wrong("%s is missing", name)
@@ -181,9 +186,8 @@ func (t Target) take(args []string, targets []Target) ([]string, error) {
 		case strings.ContainsFunc(a, unicode.IsControl):
 			return nil, t.wrong("%s %q has a control character in it", name, a)
 		}
-		args = args[1:]
+		c.Args, args = append(c.Args, a), args[1:]
 	}
-	seen := map[string]bool{}
 	var taken []Flag
 	last := ""
 	for len(args) > 0 && strings.HasPrefix(args[0], "-") {
@@ -191,15 +195,18 @@ func (t Target) take(args []string, targets []Target) ([]string, error) {
 		if err != nil {
 			return nil, err
 		}
-		if seen[f.Name] {
+		if c.Has(f.Name) {
 			return nil, t.wrong("-%s stands there twice", f.Name)
 		}
-		seen[f.Name] = true
+		c.Flags[f.Name] = "true"
+		if _, value, given := strings.Cut(args[0], "="); given {
+			c.Flags[f.Name] = value
+		}
 		taken = append(taken, f)
 		last, args = args[0], args[1:]
 	}
 	for _, f := range taken {
-		if f.Beside != "" && !seen[f.Beside] {
+		if f.Beside != "" && !c.Has(f.Beside) {
 			if f.Beside != "reason" {
 				return nil, t.wrong("-%s needs -%s beside it", f.Name, f.Beside)
 			}

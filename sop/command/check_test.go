@@ -10,8 +10,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/stretchr/testify/require"
 )
@@ -143,46 +141,41 @@ func TestLinesFit(t *testing.T) {
 	}
 }
 
-// TestMagefile holds the table against the magefile, which is what mage reads.
-func TestMagefile(t *testing.T) {
-	file, err := parser.ParseFile(token.NewFileSet(), "../../magefile.go", nil, parser.ParseComments)
+// Mage's parameters and a parsed command line give the same call.
+func TestParseAndBindAgree(t *testing.T) {
+	calls, err := Parse([]string{"Scenario:Run", "pr", "-SEED=7", "-walk=1m30s", "-shrink", "-junit=a=b.xml"}, Targets())
 	require.NoError(t, err)
-	var found []Target
-	for _, d := range file.Decls {
-		f, ok := d.(*ast.FuncDecl)
-		if !ok || !f.Name.IsExported() {
-			continue
-		}
-		target := Target{Name: lowerFirst(f.Name.Name)}
-		if f.Recv != nil {
-			target.Name = strings.ToLower(f.Recv.List[0].Type.(*ast.Ident).Name) + ":" + target.Name
-		}
-		for _, p := range f.Type.Params.List {
-			require.Len(t, p.Names, 1, "%s: each parameter on a line of its own", target.Name)
-			name := p.Names[0].Name
-			switch typ := p.Type.(type) {
-			case *ast.SelectorExpr: // context.Context
-			case *ast.Ident:
-				require.Equal(t, "string", typ.Name, target.Name)
-				target.Args = append(target.Args, strings.ToUpper(name))
-			case *ast.StarExpr:
-				target.Flags = append(target.Flags, Flag{Name: name, Type: typeName(typ.X)})
-			}
-		}
-		found = append(found, target)
-	}
-	var table []Target
+	var none *string
+	bound, err := Bind("scenario:run", "pr", none, new(7), (*int)(nil), new(90*time.Second), none, new("a=b.xml"), new(true), none)
+	require.NoError(t, err)
+	require.Equal(t, []Call{bound}, calls)
+	require.Equal(t, []string{"pr"}, bound.Args)
+	require.Equal(t, 7, bound.Int("seed"))
+	require.Equal(t, 90*time.Second, bound.Duration("walk"))
+	require.Equal(t, "a=b.xml", bound.Text("junit"))
+	require.True(t, bound.Bool("shrink"))
+	require.False(t, bound.Has("count"))
+
+	_, err = Bind("scenario:run", "pr")
+	require.ErrorContains(t, err, "go generate")
+}
+
+func TestOverrideKeepsFalseApartFromAbsent(t *testing.T) {
+	calls, err := Parse([]string{"createCluster", "-clean=false"}, Targets())
+	require.NoError(t, err)
+	require.Equal(t, new(false), calls[0].Override("clean"))
+	require.Nil(t, calls[0].Override("safeguard"))
+	require.Nil(t, calls[0].List("waive"))
+}
+
+func TestEverythingHasHelp(t *testing.T) {
 	for _, target := range Targets() {
-		bare := Target{Name: target.Name, Args: target.Args}
+		require.NotEmpty(t, target.Help, target.Name)
+		require.Len(t, target.ArgHelp, len(target.Args), target.Name)
 		for _, f := range target.Flags {
-			bare.Flags = append(bare.Flags, Flag{Name: f.Name, Type: f.Type})
+			require.NotEmpty(t, f.Help, "%s -%s", target.Name, f.Name)
 		}
-		table = append(table, bare)
 	}
-	byName := func(a, b Target) int { return strings.Compare(a.Name, b.Name) }
-	slices.SortFunc(found, byName)
-	slices.SortFunc(table, byName)
-	require.Equal(t, table, found)
 }
 
 // TestWaivable holds the list against the safeguards: those that say what
@@ -240,12 +233,6 @@ func typeName(e ast.Expr) string {
 		return typeName(e.X) + "." + e.Sel.Name
 	}
 	return ""
-}
-
-// lowerFirst names a target as mage does.
-func lowerFirst(s string) string {
-	r, n := utf8.DecodeRuneInString(s)
-	return string(unicode.ToLower(r)) + s[n:]
 }
 
 // asMage reads a command line as mage's generated program does, and gives the

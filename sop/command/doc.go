@@ -1,4 +1,5 @@
-// Package command checks a whole command line before any of it is carried out.
+// Package command declares the targets and their flags, and checks a whole command
+// line before any of it is carried out.
 //
 // Mage reads a command line from left to right and runs each target as soon as
 // it has read it. What is wrong further to the right comes out when the work is
@@ -13,6 +14,7 @@
 //
 // Check accepts less than mage does, and what it accepts mage reads in the same
 // way: a known target, its arguments, then its flags as -name=value, each of
-// them once, and nothing after them. The targets are data, in Targets; a test
-// holds them against the magefile.
+// them once, and nothing after them. Parse also gives the calls, for a front end
+// other than mage. The targets are data, in Targets, and magefile.go is generated
+// from them.
 package command

@@ -1,17 +1,6 @@
 package command
 
-import (
-	"errors"
-	"fmt"
-	"math"
-	"net/netip"
-	"slices"
-	"strconv"
-	"strings"
-	"time"
-
-	"github.com/etcdrill/etcdrill/sop"
-)
+import "github.com/etcdrill/etcdrill/sop"
 
 // A Target is one thing that can be called, with what follows its name.
 type Target struct {
@@ -26,224 +15,18 @@ type Target struct {
 	// Lists marks one whose argument is a list: an empty one is a list too, and
 	// the procedure refuses it.
 	Lists bool
+	// Help completes a sentence that begins with the target's name.
+	Help string
+	// ArgHelp describes each of Args.
+	ArgHelp []string
 }
 
-// A Flag is an option, typed -name=value.
-type Flag struct {
-	Name string
-	Type string // of the magefile's parameter: "string", "int", "bool" or "time.Duration"
-	// Check says what is wrong with a value; nil takes any that is not empty.
-	Check func(value string) error
-	// Beside names a flag that has to stand beside this one; empty for none.
-	Beside string
+func target(name, help string, flags ...Flag) Target {
+	return Target{Name: name, Help: help, Flags: flags}
 }
 
-func boolean(name string) Flag {
-	return Flag{Name: name, Type: "bool", Check: func(v string) error {
-		if _, err := strconv.ParseBool(v); err != nil {
-			return errors.New("give true or false")
-		}
-		return nil
-	}}
-}
-
-func duration(name string) Flag {
-	return Flag{Name: name, Type: "time.Duration", Check: func(v string) error {
-		d, err := time.ParseDuration(v)
-		if err != nil {
-			return errors.New("give a duration, such as 10s or 1m30s")
-		}
-		if d < 0 {
-			return errors.New("a duration is not negative")
-		}
-		return nil
-	}}
-}
-
-func whole(name string) Flag {
-	return Flag{Name: name, Type: "int", Check: func(v string) error {
-		if _, err := strconv.Atoi(v); err != nil {
-			return fmt.Errorf("give a whole number from %d to %d", math.MinInt, math.MaxInt)
-		}
-		return nil
-	}}
-}
-
-func positive(name string) Flag {
-	return Flag{Name: name, Type: "int", Check: func(v string) error {
-		if n, err := strconv.Atoi(v); err != nil || n < 1 {
-			return errors.New("give a whole number from 1")
-		}
-		return nil
-	}}
-}
-
-func size(name string) Flag {
-	return Flag{Name: name, Type: "string", Check: func(v string) error {
-		_, err := sop.ParseBytes(v)
-		return err
-	}}
-}
-
-func natural(name string) Flag {
-	return Flag{Name: name, Type: "int", Check: func(v string) error {
-		if n, err := strconv.Atoi(v); err != nil || n < 0 {
-			return errors.New("give a whole number from 0")
-		}
-		return nil
-	}}
-}
-
-func text(name string) Flag { return Flag{Name: name, Type: "string"} }
-
-func choice(name string, of ...string) Flag {
-	return Flag{Name: name, Type: "string", Check: func(v string) error {
-		if !slices.Contains(of, v) {
-			return fmt.Errorf("give one of %s", strings.Join(of, ", "))
-		}
-		return nil
-	}}
-}
-
-// each checks every element of a comma-separated list, none of which is empty
-// or given twice.
-func each(name string, check func(element string) error) Flag {
-	return Flag{Name: name, Type: "string", Check: func(v string) error {
-		var seen []string
-		for _, e := range strings.Split(v, ",") {
-			switch {
-			case e == "":
-				return errors.New("an element is empty")
-			case slices.Contains(seen, e):
-				return fmt.Errorf("%s stands there twice", e)
-			}
-			seen = append(seen, e)
-			if err := check(e); err != nil {
-				return err
-			}
-		}
-		return nil
-	}}
-}
-
-// waivable takes the name of a safeguard, alone or with the one host that it is
-// waived for: references-reachable:10.10.10.9.
-func waivable(element string) error {
-	name, host, forHost := strings.Cut(element, ":")
-	if slices.Contains(Waivable(), name) {
-		if forHost && host == "" {
-			return fmt.Errorf("%s waives for no host", element)
-		}
-		return nil
-	}
-	if name == "all" {
-		return errors.New("nothing waives all safeguards; name them one by one")
-	}
-	hint := ""
-	if near, ok := nearest(name, Waivable()); ok {
-		hint = fmt.Sprintf("; did you mean %s?", near)
-	}
-	return fmt.Errorf("%s is no safeguard that can be waived%s", name, hint)
-}
-
-func address(s string) error {
-	if _, err := netip.ParseAddr(s); err != nil {
-		return fmt.Errorf("%s is no IP address", s)
-	}
-	return nil
-}
-
-func benchmark(name string) error {
-	all := []string{"LabUp", "LabThroughput", "LabRecording", "CreateCluster", "AddMember", "RemoveFollower", "ReloadRestart", "RollingRestart", "RemoveLeader", "Migrate", "MigrateData", "Upgrade", "Drill"}
-	if slices.Contains(all, name) {
-		return nil
-	}
-	return fmt.Errorf("%s is no benchmark; there are %s", name, strings.Join(all, ", "))
-}
-
-func beside(f Flag, other string) Flag {
-	f.Beside = other
-	return f
-}
-
-// moment takes what sop.ParseMoment reads.
-func moment(v string) error {
-	_, err := sop.ParseMoment(v, time.Time{})
-	return err
-}
-
-func anyElement(string) error { return nil }
-
-func digest(v string) error {
-	if len(v) != 12 || strings.Trim(v, "0123456789abcdef") != "" {
-		return errors.New("give the plan's hash as -plan prints it, 12 hexadecimal digits")
-	}
-	return nil
-}
-
-// Waivable are the safeguards that can be passed over: those that say what
-// that would risk.
-func Waivable() []string {
-	return []string{
-		"absent-peers",
-		"certificates",
-		"client-reaches",
-		"clients-reachable",
-		"clients-renewed",
-		"clients-told",
-		"clients-trust",
-		"clocks",
-		"data-compared",
-		"data-quorum",
-		"defrag-version",
-		"disk",
-		"env-credentials",
-		"inventory-agrees",
-		"living-quorum",
-		"log-applied",
-		"moved-away",
-		"no-member",
-		"no-proxy",
-		"other-clusters",
-		"own-data",
-		"patroni-knows",
-		"patroni-version",
-		"postgres-leader",
-		"postgres-sound",
-		"quota-headroom",
-		"references-editable",
-		"references-reachable",
-		"remembered-cluster",
-		"settings-known",
-		"silent-members",
-		"snapshot-cluster",
-		"snapshot-room",
-		"sound-release",
-		"spare",
-		"stale-clients",
-		"survivors",
-		"unfenced",
-		"unit-configuration",
-		"unknown-clients",
-		"unreachable",
-		"versions",
-		"vip-manager-version",
-		"vip-managers-run",
-		"voters-answer",
-		"wanted-version",
-	}
-}
-
-// procedure gives a target with the flags that every procedure takes, and its
-// own before them.
-func procedure(name string, args []string, own ...Flag) Target {
-	return Target{Name: name, Args: args, Alone: true, Site: true, Flags: append(own,
-		boolean("plan"), boolean("rehearse"), boolean("tunnel"), beside(each("waive", waivable), "reason"), text("reason"), boolean("json"),
-		Flag{Name: "expect", Type: "string", Check: digest}, Flag{Name: "notAfter", Type: "string", Check: moment})}
-}
-
-func listing(t Target) Target {
-	t.Lists = true
+func (t Target) arg(name, help string) Target {
+	t.Args, t.ArgHelp = append(t.Args, name), append(t.ArgHelp, help)
 	return t
 }
 
@@ -252,51 +35,177 @@ func (t Target) with(more ...Flag) Target {
 	return t
 }
 
-// Targets are all targets, in the order of the magefile.
+func (t Target) alone() Target {
+	t.Alone = true
+	return t
+}
+
+func (t Target) listing() Target {
+	t.Lists = true
+	return t
+}
+
+// onCluster gives a target that connects to the hosts of the inventory.
+func onCluster(name, help string, flags ...Flag) Target {
+	t := target(name, help, flags...).alone()
+	t.Site = true
+	return t
+}
+
+// connecting are the flags that say how a cluster is reached.
+func connecting() []Flag {
+	return []Flag{
+		boolean("tunnel").about("connect to etcd through SSH, if its port cannot be reached from here"),
+	}
+}
+
+// query gives a target that only reads from a cluster.
+func query(name, help string, own ...Flag) Target {
+	return onCluster(name, help, connecting()...).with(boolean("json").about("print one line of JSON on stdout")).with(own...)
+}
+
+// procedure gives a target with its own flags, followed by those of every procedure.
+func procedure(name, help string, own ...Flag) Target {
+	return onCluster(name, help, own...).with(
+		boolean("plan").about("dry run: show the steps and change nothing"),
+		boolean("rehearse").about("run it under load on a twin of the cluster in a lab"),
+	).with(connecting()...).with(
+		beside(each("waive", waivable), "reason").about("names of safeguards to skip, comma separated"),
+		text("reason").about("a ticket or a sentence for the journals; required with -waive"),
+		boolean("json").about("print one JSON record per line on stdout"),
+		Flag{Name: "expect", Type: "string", Check: digest}.about("hash of the reviewed plan; any other plan is refused"),
+		Flag{Name: "notAfter", Type: "string", Check: moment}.about("start no change after this time: HH:MM today, or RFC 3339"),
+	)
+}
+
+// Targets are all targets. This is the only place where they and their flags are
+// declared: `go generate ./cmd/...` writes magefile.go from it.
 func Targets() []Target {
-	confirm := text("confirm")
-	data := beside(text("snapshot"), "rehearse")
-	soak := duration("soak")
-	edit := choice("inventory", "edit", "patch", "none")
-	host := []string{"HOST"}
-	clean, safeguard := boolean("clean"), boolean("safeguard")
+	return append(append(clusterTargets(), labTargets()...), developmentTargets()...)
+}
+
+func clusterTargets() []Target {
+	const host = "inventory name of the host"
+	var (
+		confirm   = text("confirm").about("consent without a terminal: the cluster ID, or the code that -plan shows")
+		data      = beside(text("snapshot"), "rehearse").about("with -rehearse: a snapshot of the real cluster to load into the twin")
+		soak      = duration("soak").about("how long to wait after each member before the next (10s; 0s in a lab)")
+		edit      = choice("inventory", "edit", "patch", "none").about("how to update the inventory: edit, patch (print a diff) or none")
+		clean     = boolean("clean").about("whether an existing cluster may be cleared; overrides etcd_clean")
+		safeguard = boolean("safeguard").about("whether an existing cluster is protected; overrides etcd_safeguard")
+	)
 	return []Target{
-		procedure("createCluster", nil, clean, safeguard).with(confirm),
-		procedure("destroyCluster", nil, clean, safeguard).with(confirm),
-		procedure("purgeCluster", nil).with(confirm),
-		procedure("purgeHost", host).with(confirm),
-		procedure("clientEnv", nil, boolean("install"), boolean("check")),
-		procedure("reloadConfig", nil, each("only", anyElement), boolean("restart"), boolean("vips")).with(soak, data),
-		procedure("addMember", host).with(edit, data),
-		procedure("removeMember", host).with(edit, data),
-		procedure("replaceMember", []string{"OLD", "NEW"}).with(edit, data),
-		listing(procedure("migrate", []string{"HOSTS"}, choice("stale", "wait", "refuse", "ignore")).with(edit, data)),
-		procedure("restart", nil).with(soak, data),
-		procedure("upgrade", []string{"VERSION"}, boolean("downgrade")).with(soak, data),
-		procedure("moveLeader", nil, text("to")).with(data),
-		procedure("defrag", nil, size("least")).with(soak, data),
-		procedure("compact", nil, positive("revision"), natural("keep")).with(data),
-		{Name: "alarm:list", Flags: []Flag{boolean("tunnel"), boolean("json")}, Alone: true, Site: true},
-		procedure("alarm:disarm", nil).with(data),
-		procedure("rotateCerts", nil, choice("ca", sop.Strides()...), beside(boolean("clients"), "ca")).with(soak, data),
-		procedure("enableAuth", nil).with(data),
-		procedure("snapshot", []string{"FILE"}, boolean("survivors")),
-		procedure("restore", []string{"FILE"}, boolean("again")).with(confirm),
-		{Name: "status", Flags: []Flag{boolean("tunnel"), boolean("json")}, Alone: true, Site: true},
-		{Name: "sudoers", Flags: []Flag{text("user")}, Alone: true},
-		{Name: "rehearse", Flags: []Flag{whole("seed")}, Alone: true},
-		{Name: "lab:up", Flags: []Flag{choice("kind", "embedded", "container"), text("inventory"), each("hosts", address), text("name"), each("etcd", anyElement)}, Alone: true},
-		{Name: "lab:down", Flags: []Flag{text("name")}, Alone: true},
-		{Name: "lab:list"},
-		{Name: "lab:doctor"},
-		{Name: "lab:heal"},
-		{Name: "scenario:run", Args: []string{"PATTERN"}, Flags: []Flag{choice("lab", "embedded", "container"), whole("seed"), positive("count"), duration("walk"), text("mutant"), text("junit"), boolean("shrink")}, Alone: true},
-		{Name: "scenario:mutants", Flags: []Flag{each("only", anyElement), whole("seed")}, Alone: true},
-		{Name: "scenario:list"},
-		{Name: "scenario:check", Args: []string{"DIR"}},
-		{Name: "test"},
-		{Name: "lint"},
-		{Name: "bench", Flags: []Flag{choice("lab", "embedded", "container"), each("only", benchmark), positive("count"), whole("seed"), positive("rate")}},
-		{Name: "check"},
+		procedure("createCluster", "creates the cluster that the inventory describes", clean, safeguard).with(confirm),
+		procedure("destroyCluster", "stops the whole cluster and sets its data aside", clean, safeguard).with(confirm),
+		procedure("purgeCluster", "stops the whole cluster and deletes all its data").with(confirm),
+		procedure("purgeHost", "deletes what etcd left on a host that is in no cluster").arg("HOST", host).with(confirm),
+		procedure("clientEnv", `prints the environment for etcdctl, for eval "$(...)"`,
+			boolean("install").about("write /etc/profile.d/etcdctl.sh on the hosts; -plan and -rehearse apply to this"),
+			boolean("check").about("put, get and delete a test key through every voter"),
+		),
+		procedure("reloadConfig", "updates every file that lists the endpoints",
+			each("only", anyElement).about("only these hosts or kinds of file, comma separated: 10.10.10.10, etcd.conf, etcdctl.sh, patroni.yml, vip-manager.yml, patronictl.yml, targets"),
+			boolean("restart").about("restart the members afterwards, one at a time"),
+			boolean("vips").about("restart each vip-manager that still runs with an old list"),
+		).with(soak, data),
+		procedure("addMember", "adds one host to the cluster, as a learner first").arg("HOST", host).with(edit, data),
+		procedure("removeMember", "removes one member, or rolls back an interrupted addMember").arg("HOST", host).with(edit, data),
+		procedure("replaceMember", "replaces a running, dead or corrupt member with a new host").
+			arg("OLD", "inventory name of the host to remove").arg("NEW", "inventory name of the host to add").with(edit, data),
+		procedure("migrate", "moves the cluster to other hosts and updates its clients",
+			choice("stale", "wait", "refuse", "ignore").about("what to do about clients that know only old members: wait (default), refuse or ignore"),
+		).arg("HOSTS", "inventory names of all members afterwards, comma separated; some may be members already").listing().with(edit, data),
+		procedure("restart", "restarts the members one at a time, the leader last").with(soak, data),
+		procedure("upgrade", "changes the etcd version of the members, one at a time, the leader last",
+			boolean("downgrade").about("go to an older version, or roll back an upgrade"),
+		).arg("VERSION", "a release such as 3.6.16; one minor version at a time").with(soak, data),
+		procedure("moveLeader", "transfers the leadership",
+			text("to").about("inventory name of the new leader; by default the most up-to-date follower"),
+		).with(data),
+		procedure("defrag", "defragments the databases, one member at a time",
+			size("least").about("skip a member that would free less than this (100MiB)"),
+		).with(soak, data),
+		procedure("compact", "compacts the key history up to a revision",
+			positive("revision").about("the oldest revision to keep"),
+			natural("keep").about("instead of -revision: how many of the latest revisions to keep"),
+		).with(data),
+		query("alarm:list", "lists alarms, their causes, and what to do"),
+		procedure("alarm:disarm", "disarms the alarms whose cause is gone").with(data),
+		procedure("rotateCerts", "renews the members' certificates without a restart; with -ca it replaces the CA",
+			choice("ca", sop.Strides()...).about("phase of replacing the CA: trust, then sign, then retire; abandon rolls back before sign"),
+			beside(boolean("clients"), "ca").about("with -ca=sign: also reissue client certificates that servers use too"),
+		).with(soak, data),
+		procedure("enableAuth", "enables authentication").with(data),
+		procedure("snapshot", "saves a backup of the key space to a file and verifies it",
+			boolean("survivors").about("without a quorum: copy the data of the most advanced member"),
+		).arg("FILE", "file to write; it must not exist"),
+		procedure("restore", "builds a new cluster on the inventory's hosts from a snapshot",
+			boolean("again").about("restore a snapshot that was restored here before"),
+		).arg("FILE", "a snapshot saved by etcdrill or etcdctl").with(confirm),
+		query("status", "shows members, roles, lag, alarms and configuration drift"),
+		target("sudoers", "prints the sudo rules that hosts need, for /etc/sudoers.d",
+			text("user").about("login for hosts that have none in the inventory; by default your own"),
+		).alone(),
+	}
+}
+
+func seed() Flag {
+	return whole("seed").about("seed of everything random; by default a new one, which is printed")
+}
+
+func labKind(name string) Flag {
+	return choice(name, "embedded", "container").about("kind of lab: embedded (default; namespaces on this machine) or container (Docker, with systemd and SSH)")
+}
+
+func labTargets() []Target {
+	part := text("shard").about("run only part I of N equal parts, written I/N; give every part the same -seed")
+	return []Target{
+		target("rehearse", "runs the drill: a cluster's whole life in a lab, under load and with a kill", seed()).alone(),
+		target("lab:up", "creates a lab and prints the path of its inventory on stdout",
+			labKind("kind"),
+			text("inventory").about("build the lab for the hosts of this inventory, which is only read"),
+			each("hosts", address).about("spare hosts, comma separated"),
+			text("name").about("name of the lab; by default lab1, lab2, ... or container1, container2, ..."),
+			each("etcd", anyElement).about("etcd versions: hosts have the first and can install the others; built on first use"),
+		).alone(),
+		target("lab:down", "stops a lab and removes its files",
+			text("name").about("name of the lab; not needed if there is only one"),
+		).alone(),
+		target("lab:list", "lists the labs, including dead ones"),
+		target("lab:doctor", "checks that this machine can run labs, and says how to fix it"),
+		target("lab:heal", "cleans up dead labs and removes the faults of running ones"),
+		target("scenario:run", "runs scenarios: a tier (smoke, pr, nightly, soak), a suite, or names",
+			labKind("lab"),
+			seed(),
+			positive("count").about("how often to run each (1): always with the seed of -seed, else with the next seed each time"),
+			duration("walk").about("how long the soak tier runs (until Ctrl-C)"),
+			text("mutant").about("run with this deliberately wrong implementation of the procedures"),
+			text("junit").about("write the results to this file as JUnit XML"),
+			boolean("shrink").about("reduce a failed scenario to a minimal one, and print it as Go"),
+			part,
+		).arg("PATTERN", "a tier, a suite, or a name with * in it; several with commas").alone(),
+		target("scenario:mutants", "checks that the scenarios catch deliberately wrong procedures",
+			each("only", anyElement).about("only these mutants, comma separated"),
+			seed(),
+			part,
+		).alone(),
+		target("scenario:list", "lists scenarios: name, tier, suites and purpose"),
+		target("scenario:check", "checks a saved run again, from its directory alone").
+			arg("DIR", "directory of the run, such as .etcdrill/runs/latest"),
+	}
+}
+
+func developmentTargets() []Target {
+	return []Target{
+		target("test", "runs the quick tests"),
+		target("lint", "runs gofmt, go vet, staticcheck, actionlint and shellcheck"),
+		target("bench", "runs benchmarks, and prints lines that benchstat reads",
+			labKind("lab"),
+			each("only", benchmark).about("only these benchmarks, comma separated: LabUp,AddMember"),
+			positive("count").about("how often to measure each (5)"),
+			seed(),
+			positive("rate").about("requests per second of all clients together (200 in a container lab, else unlimited)"),
+		),
+		target("check", "runs lint, all tests with and without the race detector, the drill and the smoke scenarios"),
 	}
 }

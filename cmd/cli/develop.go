@@ -1,0 +1,72 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/command"
+)
+
+// goTest is the start of every test command. Tests in labs mostly wait for etcd, so more
+// run at once than there are processors. Results are not cached: tests draw new seeds,
+// and go test would take up to two minutes to check the files that they opened.
+func goTest(args ...string) []string {
+	return append([]string{"go", "test", "-parallel=4", "-count=1", "-timeout=50m"}, args...)
+}
+
+func (p Program) test(ctx context.Context, c command.Call) error {
+	// The slowest packages come first, so that the others run beside them.
+	if err := p.develop(ctx, c, goTest("-short", "./scenarios", "./sop", "./sop/host/ssh", "./...")); err != nil {
+		return err
+	}
+	fmt.Fprintln(p.Stderr, "NOT TESTED here: container labs, PostgreSQL under Patroni, other etcd versions and the slow tests; go tool mage check runs them")
+	return nil
+}
+
+func (p Program) lint(ctx context.Context, c command.Call) error {
+	return p.develop(ctx, c, []string{".ci/lint"})
+}
+
+func (p Program) check(ctx context.Context, c command.Call) error {
+	// Members are too slow under the race detector, and sop then samples its kill points,
+	// so those packages also run without it. They run one after the other: the kill
+	// sweeps would starve the members of CPU, and labs would starve PostgreSQL of disk.
+	return p.develop(ctx, c,
+		[]string{".ci/lint"},
+		[]string{".ci/vuln"},
+		goTest("-race", "./sop/...", "./lab/...", "./cmd/..."),
+		goTest("./sop"),
+		goTest("./scenarios/..."),
+		goTest("./scenarios", "-run=^TestStory$", "-stories"),
+		[]string{"go", "tool", "mage", "rehearse"},
+		[]string{"go", "tool", "mage", "scenario:run", "smoke"},
+	)
+}
+
+// develop runs commands in etcdrill's source tree, up to the first that fails.
+func (p Program) develop(ctx context.Context, c command.Call, commands ...[]string) error {
+	const needs = "%s is for work on etcdrill itself: it needs Go, and its source"
+	if _, err := exec.LookPath("go"); err != nil {
+		return exitf(sop.ExitFailed, needs+" (%v)", c.Target, err)
+	}
+	if _, err := os.Stat("magefile.go"); err != nil {
+		return exitf(sop.ExitFailed, needs+"; run it where magefile.go is", c.Target)
+	}
+	for _, args := range commands {
+		cmd := exec.CommandContext(ctx, args[0], args[1:]...)
+		cmd.Stdout, cmd.Stderr = p.Stdout, p.Stderr
+		cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+		cmd.WaitDelay = 4 * time.Second // less than mage leaves
+		if err := cmd.Run(); ctx.Err() != nil {
+			return exitf(sop.ExitInterrupted, "%s: interrupted", strings.Join(args, " "))
+		} else if err != nil {
+			return exitf(sop.ExitFailed, "%s: %v", strings.Join(args, " "), err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,84 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/scenarios"
+	"github.com/etcdrill/etcdrill/sop"
+)
+
+// An exitError has an exit status. Mage looks for its ExitStatus method.
+type exitError struct {
+	error
+	status int
+}
+
+func (e exitError) ExitStatus() int { return e.status }
+func (e exitError) Unwrap() error   { return e.error }
+
+// ExitStatus gives the exit status for an error of Program.Run: one of sop's Exit constants.
+func ExitStatus(err error) int {
+	if e, ok := errors.AsType[exitError](err); ok {
+		return e.status
+	}
+	return sop.ExitStatus(err, false)
+}
+
+func exit(status int, err error) error { return exitError{err, status} }
+
+func exitf(status int, format string, args ...any) error {
+	return exit(status, fmt.Errorf(format, args...))
+}
+
+// exitText exits with a text that was laid out for the terminal.
+func exitText(status int, text string) error {
+	return exit(status, errors.New(strings.TrimRight(text, "\n")))
+}
+
+// failed gives an error its exit status, for a call that changed nothing. Nil stays nil.
+func failed(err error) error {
+	if err == nil {
+		return nil
+	}
+	if r, ok := errors.AsType[*sop.Refusal](err); ok {
+		return exitText(ExitStatus(err), r.Text())
+	}
+	return exit(ExitStatus(err), err)
+}
+
+// infrastructure marks an error as one of the lab, SSH or Docker. Nil stays nil.
+func infrastructure(err error) error {
+	if err == nil {
+		return nil
+	}
+	return failed(fmt.Errorf("%w: %w", sop.ErrGround, err))
+}
+
+var verdictStatus = map[scenarios.Verdict]int{
+	scenarios.Pass:      sop.ExitOK,
+	scenarios.Violation: sop.ExitFailed,
+	scenarios.Unknown:   sop.ExitUndecided,
+	scenarios.Infra:     sop.ExitInfrastructure,
+}
+
+// judged picks the exit status of a drill, a rehearsal or a scenario run.
+func judged(ctx context.Context, verdict scenarios.Verdict, err error) error {
+	text := fmt.Sprintf("the verdict is %s", verdict)
+	if err != nil {
+		text += fmt.Sprintf(": %v", err)
+	}
+	switch status, known := verdictStatus[verdict]; {
+	case ctx.Err() != nil && verdict != scenarios.Violation: // a violation that was found still counts
+		return exitText(sop.ExitInterrupted, "interrupted")
+	case err != nil && (!known || status == sop.ExitOK):
+		return exitText(sop.ExitInfrastructure, text)
+	case !known:
+		return exitText(sop.ExitUndecided, text)
+	case status != sop.ExitOK:
+		return exitText(status, text)
+	}
+	return nil
+}

@@ -1,0 +1,55 @@
+package cli
+
+import (
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/etcdrill/etcdrill/scenarios"
+	"github.com/etcdrill/etcdrill/sop"
+)
+
+// hooks let the scenario harness stop, kill and sabotage a run. The zero value does nothing.
+type hooks struct {
+	point  func(sop.Point) // called at each kill point; may be nil
+	gate   *scenarios.Gate
+	mutant scenarios.Mutant
+}
+
+// openHooks reads the test hooks from the environment. Outside a lab they are ignored
+// with a warning: a variable left in a shell must not kill a run on production.
+func (s *session) openHooks() (h hooks, err error) {
+	get := func(name string) string {
+		value := os.Getenv(name)
+		if value != "" && !s.inLab {
+			fmt.Fprintf(s.Stderr, "warning: %s is ignored: test hooks work only in a lab\n", name)
+			return ""
+		}
+		return value
+	}
+	// The number of the kill point to die at, and a file that gets a line for each point.
+	if h.point, err = scenarios.KillPoints(get("ETCDRILL_KILL"), get("ETCDRILL_POINTS"), s.Stderr); err != nil {
+		return h, err
+	}
+	// The name of a deliberately wrong implementation.
+	if name := get("ETCDRILL_MUTANT"); name != "" {
+		if h.mutant, err = scenarios.MutantNamed(name); err != nil {
+			return h, fmt.Errorf("ETCDRILL_MUTANT: %w", err)
+		}
+		h.mutant.Spoil(s.site)
+	}
+	// A unix socket at which the run waits at each of its moments.
+	if socket := get("ETCDRILL_GATE"); socket != "" {
+		if h.gate, err = scenarios.EnterGate(socket); err != nil {
+			return h, fmt.Errorf("ETCDRILL_GATE: %w", err)
+		}
+		h.point = h.gate.Point
+	}
+	// How long to wait for a leader.
+	if text := get("ETCDRILL_ELECTING"); text != "" {
+		if s.site.Deadlines[sop.Electing], err = time.ParseDuration(text); err != nil {
+			return h, fmt.Errorf("ETCDRILL_ELECTING: %w", err)
+		}
+	}
+	return h, nil
+}

@@ -1,0 +1,170 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/lab/container"
+	"github.com/etcdrill/etcdrill/lab/container/image"
+	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/lab/embedded/machine"
+	"github.com/etcdrill/etcdrill/scenarios"
+	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/inventory"
+)
+
+func (p Program) labUp(ctx context.Context, c command.Call) error {
+	name, containers := c.Text("name"), c.Text("kind") == "container"
+	if containers && c.Has("etcd") {
+		return exitf(sop.ExitUsage, "-etcd= is for labs of kind embedded: machines have their etcd in their image")
+	}
+	want, err := p.wantedLab(c)
+	if err != nil {
+		return exit(sop.ExitUsage, err)
+	}
+	if name != "" {
+		labs, err := allLabs(ctx)
+		if err != nil {
+			return exit(sop.ExitInfrastructure, err)
+		}
+		// lab:down finds a lab by its name alone. Each kind checks its own names.
+		if slices.ContainsFunc(labs, func(l labEntry) bool { return l.name == name && l.containers != containers }) {
+			return exitf(sop.ExitUsage, "lab %s is running already, of another kind: lab:list shows it, lab:down -name=%s ends it", name, name)
+		}
+	}
+	up := p.embeddedUp
+	if containers {
+		up = p.containerUp
+	}
+	lab, err := up(ctx, want)
+	switch {
+	case errors.Is(err, embedded.ErrExists), errors.Is(err, container.ErrExists):
+		return exitf(sop.ExitUsage, "%w: lab:list shows it, lab:down -name=%s ends it", err, name)
+	case errors.Is(err, image.ErrVersion):
+		return exit(sop.ExitUsage, err)
+	case err != nil && ctx.Err() != nil:
+		return exit(sop.ExitInterrupted, err)
+	case err != nil:
+		return exit(sop.ExitInfrastructure, err)
+	}
+	fmt.Fprintf(p.Stderr, "lab %s is up: %s\n", lab.name, strings.Join(lab.hosts, ", "))
+	fmt.Fprintln(p.Stdout, lab.inventory)
+	return nil
+}
+
+// A labRequest describes a lab to create.
+type labRequest struct {
+	name      string
+	inventory []byte
+	hosts     []string // sorted
+	databases []string // hosts with PostgreSQL, which may have etcd as well
+	etcds     []string // versions that hosts can install; they have the first
+}
+
+// wantedLab reads the flags of lab:up, and the inventory that they name.
+func (p Program) wantedLab(c command.Call) (labRequest, error) {
+	want := labRequest{name: c.Text("name"), etcds: c.List("etcd")}
+	file := c.Text("inventory")
+	content, spare := scenarios.BuiltIn()
+	if file != "" {
+		var err error
+		if content, err = os.ReadFile(file); err != nil {
+			return want, err
+		}
+		spare = nil
+	}
+	socket, ok := embedded.SocketOf(content)
+	if !ok {
+		socket, ok = container.DirOf(content)
+	}
+	if ok {
+		return want, fmt.Errorf("%s is a lab's own inventory already, of the lab behind %s", file, socket)
+	}
+	inv, err := inventory.Parse(file, content)
+	if err != nil {
+		return want, err
+	}
+	name, err := inv.Choose(os.Getenv(envCluster))
+	if err != nil {
+		return want, err
+	}
+	g, err := inv.Group(name)
+	if err != nil {
+		return want, err
+	}
+	hosts := slices.Concat(g.Clients(), spare, c.List("hosts"))
+	for _, h := range g.Hosts {
+		hosts = append(hosts, h.Name)
+	}
+	want.hosts = sortedSet(hosts)
+	for _, pg := range g.Postgres {
+		want.databases = append(want.databases, pg.Host)
+	}
+	var left []string
+	want.inventory, left = scenarios.ForLab(content, g, append(slices.Clone(want.etcds), machine.EmbeddedVersion())...)
+	for _, l := range left {
+		fmt.Fprintln(p.Stderr, "left out: "+l)
+	}
+	return want, nil
+}
+
+func sortedSet(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
+
+func (p Program) embeddedUp(ctx context.Context, want labRequest) (labEntry, error) {
+	root, err := labRoot()
+	if err != nil {
+		return labEntry{}, err
+	}
+	spec := embedded.Spec{Root: root, Name: want.name, Hosts: want.hosts, Inventory: want.inventory, Keep: true, Started: time.Now()}
+	if len(want.etcds) > 0 {
+		_, cache, err := containerDirs()
+		if err != nil {
+			return labEntry{}, err
+		}
+		spec.Version = want.etcds[0]
+		if spec.Versions, err = scenarios.Etcds(ctx, cache, p.Stderr, want.etcds...); err != nil {
+			return labEntry{}, err
+		}
+	}
+	l, err := embedded.Up(ctx, spec)
+	if err != nil {
+		return labEntry{}, err
+	}
+	i := l.Info()
+	return labEntry{name: i.Name, hosts: i.Hosts, inventory: i.Inventory}, nil
+}
+
+func (p Program) containerUp(ctx context.Context, want labRequest) (labEntry, error) {
+	root, cache, err := containerDirs()
+	if err != nil {
+		return labEntry{}, err
+	}
+	engine, err := container.Answers(ctx)
+	if err != nil {
+		return labEntry{}, err
+	}
+	if named := os.Getenv(envDocker); named != "" && named != engine {
+		return labEntry{}, fmt.Errorf("the Docker engine that DOCKER_HOST names, %s, does not answer; the one at %s does, and was not asked: unset DOCKER_HOST to use it", named, engine)
+	}
+	spec := container.Spec{Root: root, Cache: cache, Name: want.name, Inventory: want.inventory, Keep: true, Started: time.Now(), Progress: p.Stderr}
+	for _, h := range sortedSet(slices.Concat(want.hosts, want.databases)) {
+		m := container.MachineSpec{Host: h}
+		if slices.Contains(want.databases, h) {
+			m.Role = image.Database
+		}
+		spec.Machines = append(spec.Machines, m)
+	}
+	l, err := container.Up(ctx, spec)
+	if err != nil {
+		return labEntry{}, err
+	}
+	i := l.Info()
+	fmt.Fprintf(p.Stderr, "by hand: ssh -F %s %s\n", i.SSHConfig, i.Hosts[0])
+	return labEntry{name: i.Name, hosts: i.Hosts, inventory: i.Inventory}, nil
+}

@@ -1,0 +1,145 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/command"
+)
+
+// perform runs a procedure, shows its plan, or rehearses it.
+func (p Program) perform(ctx context.Context, c command.Call, proc procedure) error {
+	if proc.check != nil {
+		if err := proc.check(c); err != nil {
+			return exitf(sop.ExitUsage, "%s: %w", c.Target, err)
+		}
+	}
+	var needs access
+	if proc.access != nil {
+		needs = proc.access(c)
+	}
+	needs.readOnly = needs.readOnly || c.Bool("plan") || c.Bool("rehearse")
+	s, err := p.open(ctx, c, needs)
+	if err != nil {
+		return failed(err)
+	}
+	defer s.close()
+	built, err := proc.build(ctx, s)
+	if err != nil {
+		return failed(err)
+	}
+	built = s.hooks.mutant.Procedure(built)
+	switch {
+	case c.Bool("rehearse"):
+		return s.rehearse(ctx)
+	case c.Bool("plan"):
+		return s.showPlan(ctx, built)
+	}
+	defer s.printSSHCounts()
+	return s.run(ctx, built)
+}
+
+// showPlan prints the plan of a procedure.
+func (s *session) showPlan(ctx context.Context, p sop.Procedure) error {
+	r := sop.Runner{Site: s.site}
+	plan, v, err := r.Explain(ctx, p)
+	fail := func(err error) error {
+		s.command += " -plan" // the advice must not turn a dry run into a real one
+		return s.finish(p, sop.Result{Plan: plan, View: v}, err)
+	}
+	if v.Wanted.Name != "" {
+		s.printHeader(v)
+	}
+	if err != nil {
+		return fail(err)
+	}
+	hash := plan.Digest(v)
+	patch, err := plan.Patch(v)
+	if err != nil {
+		return fail(err)
+	}
+	if s.call.Bool("json") {
+		rec := plan.Record(p.String(), v, waived(s.call)...)
+		rec.Patch = patch
+		if err := s.printJSON(rec); err != nil {
+			return fail(err)
+		}
+	} else {
+		fmt.Fprintf(s.Stdout, "plan of %s\n%s%s", p, plan.Text(v), patch)
+		if plan.Consent != nil {
+			fmt.Fprintf(s.Stdout, "consent: %s\n", plan.Consent.ByHand(s.command))
+		}
+		if !plan.Empty() {
+			fmt.Fprintf(s.Stdout, "reviewed: %s -expect=%s\n", s.command, hash)
+		}
+	}
+	if e := s.call.Text("expect"); e != "" && e != hash {
+		return failed(fmt.Errorf("%w: %s was reviewed, %s is what would be done now", sop.ErrPlanChanged, e, hash))
+	}
+	return nil
+}
+
+// run carries out a procedure.
+func (s *session) run(ctx context.Context, p sop.Procedure) error {
+	if _, err := s.observe(ctx, sop.Scope{}); err != nil {
+		return failed(err)
+	}
+	var notAfter time.Time
+	if s.call.Has("notAfter") {
+		var err error
+		if notAfter, err = sop.ParseMoment(s.call.Text("notAfter"), s.began); err != nil {
+			return exit(sop.ExitUsage, err)
+		}
+	}
+	run := sop.RunName(s.began, p)
+	file, err := s.site.BeginRun(run)
+	if err != nil {
+		return failed(err)
+	}
+	defer file.Close()
+	s.site.Self.Run = run
+	var progress sop.Journal = sop.NewTerminal(s.Stderr, isTerminal(s.Stderr), time.Local)
+	if s.call.Bool("json") {
+		progress = sop.JSONLines(s.Stdout)
+	}
+	agreement := sop.Agreement{Given: s.call.Text("confirm"), Out: s.Stderr}
+	if isTerminal(s.Stdin) {
+		agreement.In = s.Stdin
+	}
+	r := sop.Runner{
+		Site: s.site, Journal: sop.Tee(file, progress, s.hooks.gate), Run: run,
+		Waive: waived(s.call), Expect: s.call.Text("expect"), Reason: s.call.Text("reason"), NotAfter: notAfter,
+		Agree: func(c sop.Consent) error { return agreement.Ask(ctx, c) },
+		Poll:  50 * time.Millisecond, Point: s.hooks.point,
+	}
+	res, err := r.Do(ctx, p)
+	switch {
+	case err != nil || !res.Changed || res.Patch == "":
+	case s.call.Bool("json"):
+		_ = s.printJSON(map[string]string{"patch": res.Patch}) // the result of the run matters more
+	default:
+		fmt.Fprint(s.Stdout, res.Patch)
+	}
+	if err != nil && res.Changed {
+		// A change that was in flight may have taken effect by now. Mage leaves little
+		// time after Ctrl-C.
+		last, stop := context.WithTimeout(context.WithoutCancel(ctx), 800*time.Millisecond)
+		if v, err := s.site.Observe(last, sop.ScopeOf(p, sop.Scope{AllHosts: true, Subjects: sop.SubjectsOf(p)})); err == nil {
+			res.View = v
+		}
+		stop()
+	}
+	return s.finish(p, res, err)
+}
+
+// finish reports how a run ended and picks the exit status.
+func (s *session) finish(p sop.Procedure, res sop.Result, err error) error {
+	text := sop.Ending{Procedure: p, Err: err, Result: res, Command: s.command, Prefix: s.prefix(), Now: time.Now()}.Text()
+	if status := sop.ExitStatus(err, res.Changed); status != sop.ExitOK {
+		return exitText(status, text)
+	}
+	fmt.Fprint(s.Stderr, text)
+	return nil
+}

@@ -1,0 +1,163 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"golang.org/x/term"
+
+	"github.com/etcdrill/etcdrill/lab/container"
+	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/interrupt"
+)
+
+// The environment variables that are read, apart from the test hooks.
+const (
+	envInventory = "INVENTORY"
+	envCluster   = "CLUSTER"
+	envUser      = "ETCDCTL_USER"
+	envPassword  = "ETCDCTL_PASSWORD"
+	envCA        = "ETCDCTL_CACERT"
+	envCert      = "ETCDCTL_CERT"
+	envKey       = "ETCDCTL_KEY"
+	envDocker    = "DOCKER_HOST"
+	envInside    = "ETCDRILL_INSIDE" // control socket of the lab that this process runs in
+	envCalled    = "ETCDRILL_CALLED" // how the user called the process outside that lab
+)
+
+// A Program is one run of etcdrill: its command line and its standard streams.
+type Program struct {
+	// Args is the command line as it was typed, with the program's name first. Advice
+	// repeats it.
+	Args           []string
+	Stdin          io.Reader
+	Stdout, Stderr io.Writer
+}
+
+// Current is the Program that this process is.
+func Current() Program {
+	return Program{Args: os.Args, Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr}
+}
+
+// Init must run before a front end reads the command line. It does not return in
+// three cases: this is one of a lab's own processes, the command line is wrong, or
+// the call is about an embedded lab's cluster and has been run inside that lab.
+func Init() {
+	embedded.Main(os.Args)
+	args := os.Args[1:]
+	// `go tool mage` passes -l and -h on in the environment.
+	if on, _ := strconv.ParseBool(os.Getenv("MAGEFILE_LIST")); on {
+		return
+	}
+	if on, _ := strconv.ParseBool(os.Getenv("MAGEFILE_HELP")); on {
+		args = append([]string{"-h"}, args...)
+	}
+	targets := command.Targets()
+	if err := command.Check(args, targets); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(sop.ExitUsage)
+	}
+	for name, value := range container.Environment() {
+		os.Setenv(name, value)
+	}
+	if t, ok := command.Called(args, targets); ok && t.Site && !command.Set(args, "rehearse") {
+		Current().enterLab()
+	}
+}
+
+// Mage runs a target with the parameters of its Mage function; see command.Bind.
+func Mage(ctx context.Context, target string, params ...any) error {
+	c, err := command.Bind(target, params...)
+	if err != nil {
+		return err
+	}
+	return Current().Run(ctx, c)
+}
+
+// Run carries out one call. ExitStatus gives the exit status for its error.
+func (p Program) Run(ctx context.Context, c command.Call) error {
+	if !slices.Contains(unattended, c.Target) {
+		var stop context.CancelFunc
+		ctx, stop = interrupt.Context(ctx, p.Stderr, orphaned())
+		defer stop()
+	}
+	if run, ok := handlers[c.Target]; ok {
+		return run(p, ctx, c)
+	}
+	if build, ok := procedures[c.Target]; ok {
+		return p.perform(ctx, c, build)
+	}
+	return exitf(sop.ExitUsage, "unknown target %q", c.Target)
+}
+
+// unattended targets have nothing to stop in order, and go on when their parent process
+// exits: a cleanup that a script leaves running must finish.
+var unattended = []string{"lab:down", "lab:heal", "lab:list", "lab:doctor", "scenario:list", "test", "lint", "check"}
+
+// handlers carry out the targets that are more than, or other than, a procedure.
+var handlers = map[string]func(Program, context.Context, command.Call) error{
+	"status":           Program.status,
+	"alarm:list":       Program.alarmList,
+	"clientEnv":        Program.clientEnv,
+	"sudoers":          Program.sudoers,
+	"rehearse":         Program.drill,
+	"lab:up":           Program.labUp,
+	"lab:down":         Program.labDown,
+	"lab:list":         Program.labList,
+	"lab:doctor":       Program.labDoctor,
+	"lab:heal":         Program.labHeal,
+	"scenario:run":     Program.scenarioRun,
+	"scenario:mutants": Program.scenarioMutants,
+	"scenario:list":    Program.scenarioList,
+	"scenario:check":   Program.scenarioCheck,
+	"bench":            Program.bench,
+	"test":             Program.test,
+	"lint":             Program.lint,
+	"check":            Program.check,
+}
+
+// orphaned is closed when the parent process has exited. Inside a lab, the lab
+// watches for that.
+func orphaned() <-chan struct{} {
+	if os.Getenv(envInside) != "" {
+		return nil
+	}
+	return interrupt.Orphaned()
+}
+
+// name is how the user calls this program.
+func (p Program) name() string {
+	if c := os.Getenv(envCalled); c != "" {
+		return c
+	}
+	if interrupt.Program(os.Getppid()) == "mage" {
+		return "go tool mage"
+	}
+	return command.Quoted(p.Args[0])
+}
+
+// prefix is what to type before a target to run it on the same cluster.
+func (p Program) prefix() string {
+	var b strings.Builder
+	for _, name := range []string{envInventory, envCluster} {
+		if v := os.Getenv(name); v != "" {
+			fmt.Fprintf(&b, "%s=%s ", name, command.Quoted(v))
+		}
+	}
+	return b.String() + p.name() + " "
+}
+
+func (p Program) printJSON(v any) error { return json.NewEncoder(p.Stdout).Encode(v) }
+
+func isTerminal(stream any) bool {
+	f, ok := stream.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
+}

@@ -1,0 +1,232 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/scenarios"
+	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/command"
+)
+
+// localInventory names a cluster on this machine's loopback addresses, on ports where
+// nothing listens.
+const localInventory = `all:
+  vars: { etcd_port: 2, ansible_connection: local, ansible_become: false }
+  children:
+    etcd:
+      hosts:
+        127.0.0.11: { etcd_seq: 1 }
+      vars: { etcd_cluster: etcd, etcd_peer_port: 3 }
+`
+
+// A testProgram is a Program whose output is kept.
+type testProgram struct {
+	Program
+	call           command.Call
+	stdout, stderr strings.Builder
+}
+
+// programFor parses a command line, in a home directory of its own with localInventory.
+func programFor(t *testing.T, line string) *testProgram {
+	t.Helper()
+	home := t.TempDir()
+	path := filepath.Join(home, "pigsty.yml")
+	require.NoError(t, os.WriteFile(path, []byte(localInventory), 0o600))
+	t.Setenv("HOME", home)
+	t.Setenv("XDG_CACHE_HOME", home)
+	t.Setenv(envInventory, path)
+	t.Setenv(envCluster, "")
+	t.Setenv(envCalled, "etcdrill")
+	calls, err := command.Parse(strings.Fields(line), command.Targets())
+	require.NoError(t, err)
+	p := &testProgram{call: calls[0]}
+	p.Program = Program{Args: strings.Fields("etcdrill " + line), Stdin: strings.NewReader(""), Stdout: &p.stdout, Stderr: &p.stderr}
+	return p
+}
+
+func (p *testProgram) session(t *testing.T) *session {
+	t.Helper()
+	s, err := p.open(t.Context(), p.call, readHosts())
+	require.NoError(t, err)
+	t.Cleanup(s.close)
+	return s
+}
+
+func TestEveryTargetIsCarriedOut(t *testing.T) {
+	declared := map[string]bool{}
+	for _, target := range command.Targets() {
+		declared[target.Name] = true
+	}
+	implemented := map[string]bool{}
+	for name := range handlers {
+		implemented[name] = true
+	}
+	for name := range procedures {
+		implemented[name] = true
+	}
+	require.Equal(t, declared, implemented)
+}
+
+// A Call gives the zero value for a flag that it does not have, so a misspelt name would
+// go unnoticed, and so would a flag that nothing reads.
+func TestFlagsThatAreReadAreThoseDeclared(t *testing.T) {
+	declared, read := map[string]bool{}, map[string]bool{}
+	for _, target := range command.Targets() {
+		for _, f := range target.Flags {
+			declared[f.Name] = true
+		}
+	}
+	files, err := filepath.Glob("*.go")
+	require.NoError(t, err)
+	for _, name := range files {
+		if strings.HasSuffix(name, "_test.go") {
+			continue
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), name, nil, 0)
+		require.NoError(t, err)
+		for n := range ast.Preorder(file) {
+			call, ok := n.(*ast.CallExpr)
+			if !ok || len(call.Args) != 1 {
+				continue
+			}
+			method, isMethod := call.Fun.(*ast.SelectorExpr)
+			arg, isLiteral := call.Args[0].(*ast.BasicLit)
+			if !isMethod || !isLiteral {
+				continue
+			}
+			switch method.Sel.Name {
+			case "Has", "Text", "List", "Bool", "Override", "Int", "Duration":
+				flag, err := strconv.Unquote(arg.Value)
+				require.NoError(t, err)
+				read[flag] = true
+			}
+		}
+	}
+	require.Equal(t, declared, read)
+}
+
+func TestFlagsReachTheProcedure(t *testing.T) {
+	for line, want := range map[string]func(s *session) sop.Procedure{
+		"addMember h": func(*session) sop.Procedure { return sop.AddMember{Host: "h"} },
+		"destroyCluster -clean=false": func(s *session) sop.Procedure {
+			return sop.DestroyCluster{Clean: new(false), Stamp: s.stamp()}
+		},
+		"replaceMember a b": func(s *session) sop.Procedure { return sop.ReplaceMember{Old: "a", New: "b", Stamp: s.stamp()} },
+		"migrate a,b -stale=refuse": func(s *session) sop.Procedure {
+			return sop.Migrate{Hosts: []string{"a", "b"}, Stamp: s.stamp()}
+		},
+		"restart":          func(s *session) sop.Procedure { return sop.Restart{Soak: sop.Soak, Since: s.began} },
+		"restart -soak=0s": func(s *session) sop.Procedure { return sop.Restart{Since: s.began} },
+		"upgrade v3.6.16 -downgrade -soak=1s": func(*session) sop.Procedure {
+			return sop.Upgrade{Version: "3.6.16", Down: true, Soak: time.Second}
+		},
+		"defrag -least=2MiB":  func(*session) sop.Procedure { return sop.Defragment{Least: 2 << 20, Soak: sop.Soak} },
+		"compact -revision=7": func(*session) sop.Procedure { return sop.Compact{Revision: 7} },
+	} {
+		t.Run(line, func(t *testing.T) {
+			s := programFor(t, line).session(t)
+			got, err := procedures[s.call.Target].build(t.Context(), s)
+			require.NoError(t, err)
+			require.Equal(t, want(s), got)
+		})
+	}
+}
+
+func TestIgnoringStaleClientsWaivesTheirSafeguard(t *testing.T) {
+	require.Equal(t, []string{"disk", "stale-clients"}, waived(programFor(t, "migrate a -stale=ignore -waive=disk -reason=x").call))
+	require.Empty(t, waived(programFor(t, "migrate a -stale=wait").call))
+}
+
+func TestWrongUsage(t *testing.T) {
+	for line, want := range map[string]string{
+		"compact":                             "compact: give -revision=N, or -keep=N",
+		"compact -keep=1 -revision=2":         "compact: give -revision=N, or -keep=N",
+		"rotateCerts -ca=trust -clients":      "-clients goes with -ca=sign",
+		"clientEnv -check -install":           "-check stands without",
+		"lab:up -kind=container -etcd=3.6.16": "-etcd= is for labs of kind embedded",
+		"lab:up -inventory=no-such-file":      "no-such-file",
+		"scenario:run pr -shard=3/2":          "3/2",
+		"scenario:mutants -shard=half":        "use I/N",
+	} {
+		t.Run(line, func(t *testing.T) {
+			p := programFor(t, line)
+			err := p.Run(t.Context(), p.call)
+			require.ErrorContains(t, err, want)
+			require.Equal(t, sop.ExitUsage, ExitStatus(err))
+			require.Empty(t, p.stdout.String())
+		})
+	}
+}
+
+func TestEmptyInventoryVariableIsNotProduction(t *testing.T) {
+	p := programFor(t, "status")
+	t.Chdir(os.Getenv("HOME")) // which has a pigsty.yml
+	t.Setenv(envInventory, "")
+	err := p.Run(t.Context(), p.call)
+	require.ErrorContains(t, err, "INVENTORY is empty")
+	require.Equal(t, sop.ExitUsage, ExitStatus(err))
+}
+
+func TestHooksWorkOnlyInLabs(t *testing.T) {
+	p := programFor(t, "restart")
+	points := filepath.Join(t.TempDir(), "points")
+	all := map[string]string{
+		"ETCDRILL_KILL": "1", "ETCDRILL_POINTS": points, "ETCDRILL_MUTANT": "no-such-mutant",
+		"ETCDRILL_GATE": filepath.Join(t.TempDir(), "gate"), "ETCDRILL_ELECTING": "1ms",
+	}
+	for name, value := range all {
+		t.Setenv(name, value)
+	}
+	s := p.session(t)
+	require.Zero(t, s.hooks)
+	require.Equal(t, sop.StandardDeadlines(), s.site.Deadlines)
+	require.NoFileExists(t, points)
+	for name := range all {
+		require.Contains(t, p.stderr.String(), name+" is ignored")
+	}
+
+	s.inLab = true
+	t.Setenv("ETCDRILL_MUTANT", "")
+	t.Setenv("ETCDRILL_GATE", "")
+	h, err := s.openHooks()
+	require.NoError(t, err)
+	require.NotNil(t, h.point)
+	require.FileExists(t, points)
+	require.Equal(t, time.Millisecond, s.site.Deadlines[sop.Electing])
+}
+
+func TestExitStatusOfVerdicts(t *testing.T) {
+	broken := errors.New("broken")
+	interrupted, cancel := context.WithCancel(t.Context())
+	cancel()
+	for _, c := range []struct {
+		ctx     context.Context
+		verdict scenarios.Verdict
+		err     error
+		want    int
+	}{
+		{t.Context(), scenarios.Pass, nil, 0},
+		{t.Context(), scenarios.Violation, nil, 1},
+		{t.Context(), scenarios.Unknown, broken, 4},
+		{t.Context(), scenarios.Infra, nil, 5},
+		{t.Context(), scenarios.Pass, broken, 5},
+		{t.Context(), "", nil, 4},
+		{interrupted, scenarios.Pass, nil, 130},
+		{interrupted, scenarios.Violation, nil, 1},
+	} {
+		require.Equal(t, c.want, ExitStatus(judged(c.ctx, c.verdict, c.err)), fmt.Sprint(c.verdict, c.err, c.ctx.Err()))
+	}
+}

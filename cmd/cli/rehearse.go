@@ -1,0 +1,81 @@
+package cli
+
+import (
+	"context"
+	"path/filepath"
+
+	"github.com/etcdrill/etcdrill/scenarios"
+	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/command"
+)
+
+// drill runs a cluster's whole life in a lab.
+func (p Program) drill(ctx context.Context, c command.Call) error {
+	spec, err := p.drillSpec(c)
+	if err != nil {
+		return infrastructure(err)
+	}
+	sum, err := scenarios.Drill(ctx, spec)
+	return judged(ctx, sum.Verdict, err)
+}
+
+// rehearse runs this call on a twin of the cluster, in a lab of its own. Production is
+// only read.
+func (s *session) rehearse(ctx context.Context) (err error) {
+	var snapshot string
+	if s.call.Has("snapshot") {
+		if snapshot, err = filepath.Abs(s.call.Text("snapshot")); err != nil {
+			return failed(err)
+		}
+		if _, err := sop.ReadSnapshot(snapshot); err != nil {
+			return failed(sop.Restore{Problem: err.Error()}.Unsound())
+		}
+	}
+	v, err := s.observe(ctx, sop.Scope{})
+	if err != nil {
+		return failed(err)
+	}
+	spec, err := s.drillSpec(s.call)
+	if err != nil {
+		return infrastructure(err)
+	}
+	args := command.Line(s.Args[1:], command.Targets())
+	if s.call.Target == "restore" { // the run in the twin has another working directory
+		if args[1], err = filepath.Abs(args[1]); err != nil {
+			return failed(err)
+		}
+	}
+	twin := scenarios.RehearseSpec{
+		Inventory: v.Inventory.Content, Group: s.site.Group, Args: args,
+		Executable: spec.Executable, Root: spec.Root, Out: spec.Out, Seed: spec.Seed, Report: spec.Report,
+		Snapshot: snapshot, Revision: v.Revision(), Alarms: sop.AlarmsOf(v).Alarms,
+	}
+	if _, twin.Cache, err = containerDirs(); err != nil {
+		return infrastructure(err)
+	}
+	twin.Members, twin.Unlike = twinMembers(v, s.call.Target == "removeMember")
+	if versions := v.Versions(); len(versions) > 0 {
+		twin.Version = versions[0]
+	}
+	sum, err := scenarios.Rehearse(ctx, twin)
+	return judged(ctx, sum.Verdict, err)
+}
+
+// twinMembers gives the hosts that have a member in the twin, and how the twin differs
+// from the cluster. Members of a twin all vote, and all run.
+func twinMembers(v sop.View, withLearners bool) (hosts, unlike []string) {
+	for _, m := range v.Members {
+		h := v.HostOf(m)
+		switch {
+		case m.Learner && !withLearners:
+			unlike = append(unlike, "the learner on "+h+", which the twin does not have yet")
+			continue
+		case m.Learner:
+			unlike = append(unlike, "that the member on "+h+" is a learner: in the twin it votes")
+		case !v.Alive(m):
+			unlike = append(unlike, "what is refused or done otherwise since the member on "+h+" does not answer: in the twin it does")
+		}
+		hosts = append(hosts, h)
+	}
+	return hosts, unlike
+}

@@ -1,0 +1,136 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+
+	"github.com/etcdrill/etcdrill/lab/container"
+	"github.com/etcdrill/etcdrill/scenarios"
+	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/command"
+)
+
+// drillSpec is what every run in a lab needs: the program, the directories and a seed.
+func (p Program) drillSpec(c command.Call) (spec scenarios.DrillSpec, err error) {
+	spec.Report, spec.Seed = p.Stderr, rand.Int64() // 63 bits, so that -seed takes it
+	if c.Has("seed") {
+		spec.Seed = int64(c.Int("seed"))
+	}
+	if spec.Executable, err = os.Executable(); err != nil {
+		return spec, err
+	}
+	if spec.Root, err = labRoot(); err != nil {
+		return spec, err
+	}
+	spec.Out, err = os.Getwd()
+	return spec, err
+}
+
+// suiteSpec reads the flags of a run of scenarios. Its errors have their exit status.
+func (p Program) suiteSpec(c command.Call, pattern string) (scenarios.SuiteSpec, error) {
+	d, err := p.drillSpec(c)
+	spec := scenarios.SuiteSpec{
+		PlaySpec: scenarios.PlaySpec{Executable: d.Executable, Root: d.Root, Out: d.Out, Seed: d.Seed},
+		Machines: scenarios.MachineSpec{Path: os.Getenv("PATH")},
+		Pattern:  pattern, Lab: c.Text("lab"), Same: c.Has("seed"), Count: c.Int("count"),
+		Walk: c.Duration("walk"), Shrink: c.Bool("shrink"), Mutant: c.Text("mutant"),
+		Report: p.Stderr, Prefix: p.name() + " ",
+	}
+	if err == nil {
+		spec.Machines.Root, spec.Machines.Cache, err = containerDirs()
+		spec.PlaySpec.Cache = spec.Machines.Cache
+	}
+	if err != nil {
+		return spec, infrastructure(err)
+	}
+	if c.Has("junit") {
+		if spec.JUnit, err = filepath.Abs(c.Text("junit")); err != nil {
+			return spec, exit(sop.ExitUsage, err)
+		}
+	}
+	if c.Has("shard") {
+		if spec.Shard, err = scenarios.ParseShard(c.Text("shard")); err != nil {
+			return spec, exitf(sop.ExitUsage, "%s: %w", c.Target, err)
+		}
+	}
+	return spec, nil
+}
+
+func (p Program) scenarioRun(ctx context.Context, c command.Call) error {
+	spec, err := p.suiteSpec(c, c.Args[0])
+	if err != nil {
+		return err
+	}
+	res, err := scenarios.RunSuite(ctx, spec)
+	switch {
+	case errors.Is(err, scenarios.ErrScenario), errors.Is(err, scenarios.ErrLab):
+		return exit(sop.ExitUsage, err)
+	case err != nil && res.Verdict == "" && ctx.Err() == nil: // nothing was run
+		return infrastructure(err)
+	}
+	return judged(ctx, res.Verdict, err)
+}
+
+func (p Program) scenarioMutants(ctx context.Context, c command.Call) error {
+	spec, err := p.suiteSpec(c, "mutants")
+	if err != nil {
+		return err
+	}
+	verdict, err := scenarios.RunMutants(ctx, spec, c.List("only"))
+	if errors.Is(err, scenarios.ErrScenario) {
+		return exit(sop.ExitUsage, err)
+	}
+	return judged(ctx, verdict, err)
+}
+
+func (p Program) scenarioList(context.Context, command.Call) error {
+	all, err := scenarios.All("", 0)
+	if err != nil {
+		return exit(sop.ExitFailed, err)
+	}
+	fmt.Fprint(p.Stdout, scenarios.ListText(all))
+	return nil
+}
+
+func (p Program) scenarioCheck(ctx context.Context, c command.Call) error {
+	sum, err := scenarios.Check(ctx, c.Args[0])
+	switch {
+	case errors.Is(err, scenarios.ErrNoRun):
+		return exit(sop.ExitUsage, err)
+	case err == nil:
+		fmt.Fprint(p.Stdout, sum.Text())
+	case !errors.Is(err, scenarios.ErrDamaged): // it cannot be read
+		return exit(sop.ExitInfrastructure, err)
+	}
+	return judged(ctx, sum.Verdict, err)
+}
+
+func (p Program) bench(ctx context.Context, c command.Call) error {
+	d, err := p.drillSpec(c)
+	if err != nil {
+		return infrastructure(err)
+	}
+	spec := scenarios.BenchSpec{
+		Executable: d.Executable, Root: d.Root, Out: d.Out, Seed: d.Seed, Report: p.Stderr, Path: os.Getenv("PATH"),
+		Lab: c.Text("lab"), Only: c.List("only"), Count: c.Int("count"), Rate: float64(c.Int("rate")),
+	}
+	if spec.Machines, spec.Cache, err = containerDirs(); err != nil {
+		return infrastructure(err)
+	}
+	switch err := scenarios.Bench(ctx, spec, p.Stdout); {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		return exitText(sop.ExitInterrupted, "interrupted")
+	case errors.Is(err, scenarios.ErrNoBenchmark):
+		return exit(sop.ExitUsage, err)
+	case errors.Is(err, container.ErrNoDocker):
+		return infrastructure(err)
+	default:
+		return exit(sop.ExitFailed, err)
+	}
+}

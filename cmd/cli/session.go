@@ -1,0 +1,245 @@
+package cli
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/etcdrill/etcdrill/lab/container"
+	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/host/ssh"
+	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/pki"
+)
+
+// A session is one call with its inventory and its connections.
+type session struct {
+	Program
+	call    command.Call
+	command string // the call as it was typed, to be typed again
+	began   time.Time
+
+	inv   *inventory.Inventory
+	group *inventory.Group
+	site  *sop.Site
+
+	inLab bool          // of either kind
+	lab   *embedded.Lab // nil unless the lab is embedded
+	ssh   *ssh.Client   // nil if the lab is embedded
+	hooks hooks
+}
+
+// access is what a call does on the hosts. The zero value may change them, with sudo.
+type access struct {
+	readOnly bool // it changes nothing, and needs no sudo unless root is set
+	root     bool // it reads what only root can
+}
+
+func readHosts() access { return access{readOnly: true} }
+
+// open reads the inventory and prepares the connections to its hosts and members.
+func (p Program) open(ctx context.Context, c command.Call, needs access) (*session, error) {
+	s := &session{Program: p, call: c, began: time.Now(), command: p.prefix() + command.Quoted(command.Lasting(p.Args[1:])...)}
+	if err := s.readInventory(); err != nil {
+		return nil, err
+	}
+	tunnel, err := s.reachHosts(ctx, needs)
+	if err != nil {
+		return nil, err
+	}
+	if s.hooks, err = s.openHooks(); err != nil {
+		return nil, err
+	}
+	s.reachMembers(ctx, tunnel || c.Bool("tunnel"))
+	return s, nil
+}
+
+func (s *session) readInventory() error {
+	path, err := inventoryPath()
+	if err != nil {
+		return err
+	}
+	if s.inv, err = inventory.Read(path); err != nil {
+		return fmt.Errorf("%w: %w", sop.ErrInventory, err)
+	}
+	name, err := s.inv.Choose(os.Getenv(envCluster))
+	if err == nil {
+		s.group, err = s.inv.Group(name)
+	}
+	if err != nil {
+		return fmt.Errorf("%w %s: %w", sop.ErrInventory, path, err)
+	}
+	dir := filepath.Dir(path)
+	s.site = &sop.Site{
+		Inventory: path, Group: name, Edit: "edit",
+		State: filepath.Join(dir, ".etcdrill"), PKI: pki.Dir(filepath.Join(dir, "files", "pki")),
+		Resolve: net.DefaultResolver.LookupHost, Ask: sop.AskVersion, Free: sop.FreeBytes,
+		Now: time.Now, Random: rand.Reader, Deadlines: sop.StandardDeadlines(), Self: sop.Self(),
+		Meter: sop.NewMeter(time.Now),
+	}
+	if s.call.Has("inventory") {
+		s.site.Edit = s.call.Text("inventory")
+	}
+	return nil
+}
+
+// inventoryPath finds the inventory, as an absolute path.
+func inventoryPath() (string, error) {
+	if p, set := os.LookupEnv(envInventory); set {
+		if p == "" { // a user who wanted a lab must not get production
+			return "", fmt.Errorf("%w: INVENTORY is empty, as a lab:up that failed leaves it: name a file, or unset INVENTORY", sop.ErrInventory)
+		}
+		p, err := filepath.Abs(p)
+		if err != nil {
+			return "", fmt.Errorf("%w: %w", sop.ErrInventory, err)
+		}
+		return p, nil
+	}
+	tried := []string{"pigsty.yml"}
+	if home, err := os.UserHomeDir(); err == nil {
+		tried = append(tried, filepath.Join(home, "pigsty", "pigsty.yml"))
+	}
+	for _, p := range tried {
+		if _, err := os.Stat(p); err == nil {
+			return filepath.Abs(p)
+		}
+	}
+	return "", fmt.Errorf("%w: there is neither %s: name it with INVENTORY=FILE", sop.ErrInventory, strings.Join(tried, " nor "))
+}
+
+// reachHosts decides how hosts are reached: through an embedded lab, or with the user's
+// own ssh. It reports whether etcd can only be reached through SSH too.
+func (s *session) reachHosts(ctx context.Context, needs access) (tunnel bool, err error) {
+	if s.inv.Lab != "" {
+		if s.lab, err = embedded.OpenSocket(ctx, s.inv.Lab); err != nil {
+			return false, labGone(s.site.Inventory, s.inv.Lab, err)
+		}
+		s.inLab = true
+		s.site.Hosts = func(spec inventory.Host) (host.Host, error) { return s.lab.Host(spec.Name), nil }
+		return false, nil
+	}
+	if s.ssh, err = ssh.New(ssh.Config{ReadOnly: needs.readOnly, Root: needs.root}); err != nil {
+		return false, infrastructure(err)
+	}
+	s.site.Hosts = func(h inventory.Host) (host.Host, error) {
+		spec, err := ssh.SpecOf(h)
+		if err != nil {
+			return nil, err
+		}
+		return s.ssh.Host(spec), nil
+	}
+	dir, ok := container.DirOf(s.inv.Bytes())
+	if !ok {
+		return false, nil
+	}
+	lab, err := s.confineTo(dir)
+	return lab.Gate != "", err
+}
+
+// confineTo limits the session to the hosts of a container lab. The inventory may have
+// been edited, and a host on the command line may be a real one.
+func (s *session) confineTo(dir string) (container.Info, error) {
+	lab, err := container.Describe(dir)
+	if err != nil {
+		return lab, fmt.Errorf("%w: inventory %s belongs to the lab in %s (%w): make another with lab:up -kind=container", sop.ErrGround, s.site.Inventory, dir, err)
+	}
+	holds := func(h inventory.Host) error {
+		if h.Connection == "local" {
+			return fmt.Errorf("%s is this machine (ansible_connection: local), and not in lab %s", h.Name, lab.Name)
+		}
+		return lab.Holds(h.Name, h.Addr)
+	}
+	for _, h := range s.group.Hosts {
+		if err := holds(h); err != nil {
+			return lab, fmt.Errorf("%w %s: line %d: %w; take the host out, or the first line of a file that is no lab's any more", sop.ErrInventory, s.site.Inventory, h.Line, err)
+		}
+	}
+	s.inLab = true
+	reach := s.site.Hosts
+	s.site.Hosts = func(spec inventory.Host) (host.Host, error) {
+		if err := holds(spec); err != nil {
+			return nil, err
+		}
+		return reach(spec)
+	}
+	return lab, nil
+}
+
+// reachMembers decides how etcd is reached, and with which credentials.
+func (s *session) reachMembers(ctx context.Context, tunnel bool) {
+	user, password := s.group.Login(os.Getenv(envUser), os.Getenv(envPassword))
+	if password != "" {
+		s.site.User, s.site.Password = user, password
+	}
+	var way sop.Way
+	switch {
+	case s.lab == nil && tunnel:
+		first, stop := context.WithTimeout(ctx, s.site.Deadlines[sop.Connecting])
+		way = s.ssh.Through(first, s.group.Hosts)
+		stop()
+	case s.lab != nil && os.Getenv(envInside) != s.inv.Lab:
+		// Outside the lab, its addresses are those of production.
+		way = s.lab.DialContext(embedded.Admin)
+	}
+	if !s.inLab { // this machine's certificates are for production
+		s.site.Named = sop.ClientFiles{CA: os.Getenv(envCA), Cert: os.Getenv(envCert), Key: os.Getenv(envKey)}.Chosen()
+	}
+	s.site.Dial = sop.Access{
+		TLS: func() (*tls.Config, error) {
+			c, _, err := s.site.ClientTLS(s.group, s.site.Named, !s.inLab)
+			return c, err
+		},
+		User: user, Password: password, Way: way,
+		Options: []grpc.DialOption{grpc.WithNoProxy(), grpc.WithChainUnaryInterceptor(s.site.Meter.Unary, s.hooks.mutant.Unary, s.hooks.gate.Unary)},
+	}.Dialer()
+}
+
+// observe reads the state of the cluster and prints the header.
+func (s *session) observe(ctx context.Context, scope sop.Scope) (sop.View, error) {
+	v, err := s.site.Observe(ctx, scope)
+	if err == nil {
+		s.printHeader(v)
+	}
+	return v, err
+}
+
+// printHeader says which cluster this is, and whether it is production.
+func (s *session) printHeader(v sop.View) {
+	place := "PROD"
+	if s.inLab {
+		place = "LAB"
+	}
+	fmt.Fprint(s.Stderr, sop.Header(v, place))
+}
+
+func (s *session) printSSHCounts() {
+	if s.ssh == nil {
+		return
+	}
+	for _, c := range s.ssh.Counts() {
+		fmt.Fprintf(s.Stderr, "%s: connections opened %d, commands run %d\n", c.Host, c.Connections, c.Commands)
+	}
+}
+
+// close closes the connections to members, then those to hosts.
+func (s *session) close() {
+	err := s.site.Close()
+	if s.ssh != nil {
+		err = errors.Join(err, s.ssh.Close())
+	}
+	if err != nil {
+		fmt.Fprintf(s.Stderr, "warning: close the connections: %v\n", err)
+	}
+}
