@@ -80,7 +80,7 @@ func (r *Runner) Explain(ctx context.Context, p Procedure) (Plan, View, error) {
 // planFirst plans, unless the procedure has a reason not to begin at all. That
 // is asked once: what it forbids may be what the procedure itself brings about.
 func planFirst(p Procedure, v View) (Plan, error) {
-	if r, ok := p.(interface{ Refuses(v View) error }); ok {
+	if r, ok := ProcedureAs[Prechecker](p); ok {
 		if err := r.Refuses(v); err != nil {
 			return Plan{}, err
 		}

@@ -6,11 +6,11 @@ import "context"
 // way, and is waited for; if that takes too long, what the safeguards find is
 // the answer.
 func (r *Runner) look(ctx context.Context, p Procedure, forReal bool) (View, error) {
-	if t, ok := p.(interface{ Target() string }); ok {
+	if t, ok := ProcedureAs[VersionTargeter](p); ok {
 		r.Site.target = t.Target()
 	}
 	v, err := r.lookTwice(ctx, p, forReal)
-	a, ok := p.(interface{ Awaits(v View) error })
+	a, ok := ProcedureAs[Awaiter](p)
 	if !ok || !forReal || err != nil || a.Awaits(v) == nil {
 		return v, err
 	}
@@ -36,8 +36,8 @@ func (r *Runner) lookTwice(ctx context.Context, p Procedure, forReal bool) (View
 			return first, err
 		}
 	}
-	_, lossy := p.(interface{ Lossy() })
-	d, asks := p.(interface{ Deep(v View) bool })
+	_, lossy := ProcedureAs[Destructive](p)
+	d, asks := ProcedureAs[BackendInspector](p)
 	once, err := r.Site.Observe(ctx, ScopeOf(p, Scope{AllHosts: true, Reach: true, Hash: forReal, Who: lossy, Disks: forReal && len(subjects) > 0, Subjects: subjects}))
 	if err != nil || !once.Exists() {
 		return once, err

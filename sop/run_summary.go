@@ -223,7 +223,7 @@ func (o Ending) walkAway(open []Step) string {
 
 // locksOut reports whether the cluster may have been told to ask everybody for a user.
 func (o Ending) locksOut() bool {
-	_, enables := o.Procedure.(EnableAuth)
+	_, enables := ProcedureAs[EnableAuth](o.Procedure)
 	a := o.Result.View.auth()
 	return enables && (a == nil || a.On)
 }
