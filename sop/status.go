@@ -30,6 +30,8 @@ type Report struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// Unknown is what could not be seen for lack of rights.
 	Unknown []string `json:"unknown,omitempty"`
+	// Diagnoses are the known failures that were found, in the order in which to repair them.
+	Diagnoses []Diagnosis `json:"diagnoses"`
 }
 
 // A MemberStatus is one line of a Report.
@@ -45,8 +47,11 @@ type MemberStatus struct {
 	Problem string `json:"problem,omitempty"`
 }
 
-// ReportOf sums a View up.
-func ReportOf(v View) Report {
+// ReportOf sums a View up, with remedies for the default Caller.
+func ReportOf(v View) Report { return ReportFor(v, Caller{}) }
+
+// ReportFor sums a View up, with remedies that the caller can paste.
+func ReportFor(v View, caller Caller) Report {
 	n := v.Votes()
 	s := Report{
 		Inventory: v.Inventory.Path, Group: v.Wanted.Name, Voters: n.Voters, Alive: n.Alive(), Spare: n.Spare(),
@@ -76,7 +81,7 @@ func ReportOf(v View) Report {
 	for _, f := range v.Inventory.Warnings {
 		s.Warnings = append(s.Warnings, f.String())
 	}
-	s.Findings, s.Unknown = v.findings(), v.unknown()
+	s.Findings, s.Unknown, s.Diagnoses = v.findings(), v.unknown(), Diagnose(v, caller)
 	return s
 }
 
@@ -244,11 +249,16 @@ func (s Report) Text() string {
 		}
 		fmt.Fprintf(&b, "\nsnapshot%s: %s, revision %d, taken %s\n", of, s.Snapshot.Path, s.Snapshot.Revision, s.Snapshot.Taken.Format(time.RFC3339))
 	}
-	if len(s.Findings)+len(s.Warnings)+len(s.Unknown) > 0 {
+	if len(s.Diagnoses)+len(s.Findings)+len(s.Warnings)+len(s.Unknown) > 0 {
 		b.WriteString("\n")
 	}
+	for _, d := range s.Diagnoses {
+		b.WriteString(d.Text())
+	}
 	for _, f := range s.Findings {
-		fmt.Fprintf(&b, "! %s\n", f)
+		if !slices.ContainsFunc(s.Diagnoses, func(d Diagnosis) bool { return d.Message == f }) {
+			fmt.Fprintf(&b, "! %s\n", f)
+		}
 	}
 	for _, w := range s.Warnings {
 		fmt.Fprintf(&b, "- %s\n", w)

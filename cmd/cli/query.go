@@ -36,10 +36,6 @@ func (s *session) print(report interface{ Text() string }) error {
 	return err
 }
 
-func (p Program) status(ctx context.Context, c command.Call) error {
-	return p.query(ctx, c, everything(), func(s *session, v sop.View) error { return s.print(sop.ReportOf(v)) })
-}
-
 func (p Program) alarmList(ctx context.Context, c command.Call) error {
 	return p.query(ctx, c, everything(), func(s *session, v sop.View) error { return s.print(sop.AlarmsOf(v)) })
 }
