@@ -107,12 +107,14 @@ func (s *stage) operators() []check.Operator {
 		o := check.Operator{
 			Name: p.title(), Args: p.args, Began: p.outcome.Began, Ended: p.outcome.Ended, Status: p.outcome.Status, Wanted: wanted,
 			Killed: p.outcome.Killed, Before: p.before, After: p.after, Audit: p.audit, Budget: p.budget(s.profile.Rate), Records: recordsOf(p.outcome.Journal),
+			WholeCluster: procedureOf(p.args[0]).wholeCluster,
 		}
 		all = append(all, o)
 		for _, other := range p.outcome.Others { // how he was to end is for the strike to say that had him come
 			all = append(all, check.Operator{
 				Name: strings.Join(other.Args, " ") + ", during " + p.title(), Args: other.Args, Began: other.Began, Ended: other.Ended,
 				Status: other.Status, Wanted: other.Status, Killed: other.Killed, Before: p.before, After: p.before, Records: recordsOf(other.Journal),
+				WholeCluster: procedureOf(other.Args[0]).wholeCluster,
 			})
 		}
 	}
@@ -130,12 +132,11 @@ func (p played) budget(rate float64) *check.Budget {
 	if rate > 0 { // one call in ten is a read: a slow load has long gaps of its own
 		b.ReadGap += time.Duration(100 / rate * float64(time.Second))
 	}
-	switch {
-	case !p.available, !p.loaded, len(p.before) < 3: // of fewer, none can be restarted without
+	if !p.available || !p.loaded || len(p.before) < 3 { // of fewer, none can be restarted without
 		return nil
-	case p.args[0] == "enableAuth": // all clients log in anew, which costs the members more than all else
-		b.WriteGap, b.ReadGap = 3*b.WriteGap, 3*b.ReadGap
 	}
+	factor := time.Duration(max(procedureOf(p.args[0]).gapFactor, 1))
+	b.WriteGap, b.ReadGap = factor*b.WriteGap, factor*b.ReadGap
 	return b
 }
 

@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -80,9 +81,10 @@ type Kill struct {
 	// Point is the number of the kill point at which it kills itself. With 0
 	// it is killed from outside, as soon as its journal has a record of this
 	// step in this state.
-	Point int
-	Title string
-	State sop.State
+	Point  int
+	Title  string // of the step in the first release; StepID is preferred
+	State  sop.State
+	StepID sop.StepID
 }
 
 // An Outcome is what became of an operator.
@@ -243,13 +245,14 @@ func (r *Rig) attend(ctx context.Context, p process, c Command, earlier []string
 // its operator is to die.
 func (c Command) reached(earlier []string) bool {
 	k := c.Kill
+	step := At{Step: cmp.Or(string(k.StepID), k.Title)}
 	run, ok := newRunIn(c.state(), earlier)
 	if !ok {
 		return false
 	}
 	records, err := readJournal(run)
 	return err == nil && slices.ContainsFunc(records, func(rec sop.Record) bool {
-		return rec.Step > 0 && rec.Title == k.Title && rec.State == k.State
+		return rec.Step > 0 && rec.State == k.State && step.names(Moment{StepID: rec.StepID, Title: rec.Title})
 	})
 }
 

@@ -23,7 +23,7 @@ func (c *Coverage) add(r Result) {
 		c.cells, c.steps = map[coverageKey]*coverageCell{}, map[string]map[string]bool{}
 	}
 	for _, s := range r.Strikes {
-		k := coverageKey{s.Procedure, plainStep(s.Procedure, s.Step), string(s.Band), s.Fault, s.Role}
+		k := coverageKey{s.Procedure, s.Step, string(s.Band), s.Fault, s.Role}
 		cell := c.cells[k]
 		if cell == nil {
 			cell = &coverageCell{}
@@ -42,26 +42,14 @@ func (c *Coverage) add(r Result) {
 	}
 	verb, _, _ := strings.Cut(r.Scenario.Procedure, " ")
 	for _, m := range r.Points {
-		if m.Title == "" {
+		if m.stepName() == "" {
 			continue
 		}
 		if c.steps[verb] == nil {
 			c.steps[verb] = map[string]bool{}
 		}
-		c.steps[verb][plainStep(verb, m.Title)] = true
+		c.steps[verb][m.stepName()] = true
 	}
-}
-
-// plainStep is a step's title without the ID or path that it ends in.
-func plainStep(verb, title string) string {
-	best := title
-	found := ""
-	for _, name := range stepNames()[verb] {
-		if (title == name || strings.HasPrefix(title, name+" ")) && len(name) > len(found) {
-			best, found = name, name
-		}
-	}
-	return best
 }
 
 // Text is the table. Steps that were passed and that nothing struck are never

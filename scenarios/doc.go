@@ -10,10 +10,10 @@
 // A Scenario is a procedure under faults, as a row of data: the cluster that it
 // begins with, the strikes and their moments, how it has to end, and what is
 // looked at beside what is always looked at. The operator waits at a gate at
-// every moment of its run, so a strike comes exactly "before promote to voter":
+// every moment of its run, so a strike comes exactly before the step "promote":
 //
 //	{Name: "leader-paused-at-promote", Suites: []string{"learner"}, Tier: PR, Start: grows(),
-//		Strikes:   []Strike{brief(recorded("promote to voter"), fault.Pause(fault.Leader), partition)},
+//		Strikes:   []Strike{brief(recorded(sop.StepPromote), fault.Pause(fault.Leader), partition)},
 //		Procedure: addSpare, Ending: survives(sameAgain)},
 //
 // A strike that never struck, or never bit, makes the verdict unknown: it
@@ -28,9 +28,10 @@
 // What is tested:
 //
 //	scenario.go, moment.go     the types that a scenario is written in
+//	procedure*.go              one record per procedure: steps, invariants, goals, sweeps, rehearsal
 //	suites.go, suite_*.go      the built-in scenarios, one file per suite
 //	kill_sweep.go, soak.go     scenarios generated from kill points and from the seed
-//	mutant.go                  deliberate bugs that the scenarios must detect
+//	mutant*.go                 deliberate bugs that the scenarios must detect
 //
 // How it runs:
 //
@@ -53,6 +54,6 @@
 //	evidence.go, rundir.go     the run directory, and scenario:check
 //	summary.go, report.go, run_report.go, junit.go, coverage.go   the results
 //
-// The other entry points are in drill.go, rehearse*.go, story*.go, bench*.go,
-// mutant_run.go and shrink.go.
+// The other entry points are in drill.go, rehearse*.go, story*.go, bench*.go
+// and shrink.go.
 package scenarios

@@ -30,7 +30,7 @@ type DrillSpec struct {
 func drill() []row {
 	const refused = 3
 	const blink = 300 * time.Millisecond // as long as it takes
-	dies := &Kill{Title: "start etcd", State: sop.Answered}
+	dies := &Kill{StepID: sop.StepStart, State: sop.Answered}
 	rows := []row{
 		{command: "createCluster"},
 		{command: "createCluster", name: "createCluster again", says: "nothing to do", untouched: true},

@@ -20,7 +20,16 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// Judges read off the words of an act what it does; the words are sop's.
+// stored writes records to a journal and reads them again.
+func stored(t *testing.T, records ...sop.Record) []sop.Record {
+	dir := runDir(t.TempDir())
+	require.NoError(t, dir.journal(records))
+	read, err := readJournal(dir.path(journalFile))
+	require.NoError(t, err)
+	return read
+}
+
+// An action has the same effect whether a journal has its kind, or only its old wording.
 func TestEffects(t *testing.T) {
 	for _, row := range []struct {
 		act  sop.Act
@@ -50,16 +59,19 @@ func TestEffects(t *testing.T) {
 		{sop.ChangeAuth{Verb: sop.GrantRoot}, check.MakesUser, ""},
 		{sop.ChangeAuth{Verb: sop.AddRootRole}, check.Other, ""},
 	} {
-		effect, host := effectOf(row.act.String())
-		require.Equal(t, row.want, effect, row.act.String())
-		require.Equal(t, row.host, host, row.act.String())
+		old := sop.Record{Step: 1, Act: row.act.String()}
+		reworded := sop.Record{Step: 1, Act: "other words", ActKind: sop.KindOf(row.act), ActHost: sop.HostOfAct(row.act)}
+		for _, r := range recordsOf(stored(t, old, reworded)) {
+			require.Equal(t, row.want, r.Effect, "%s: %s", row.act, r.Act)
+			require.Equal(t, row.host, r.Host, "%s: %s", row.act, r.Act)
+		}
 	}
-	records := recordsOf([]sop.Record{
-		{Seq: 1, State: sop.Warned, Detail: "waived spare: nothing may fail afterwards"},
-		{Seq: 2, State: sop.Warned, Detail: "an even number of members"},
-		{Seq: 3, State: sop.Recorded, Step: 4, Title: "promote", Act: sop.Promote{Host: "h"}.String()},
-		{Seq: 4, State: sop.Done, Step: 4, Title: "promote"},
-	})
+	records := recordsOf(stored(t,
+		sop.Record{Seq: 1, State: sop.Warned, Detail: "waived spare: nothing may fail afterwards"},
+		sop.Record{Seq: 2, State: sop.Warned, Detail: "an even number of members"},
+		sop.Record{Seq: 3, State: sop.Recorded, Step: 4, Title: "promote", Act: sop.Promote{Host: "h"}.String()},
+		sop.Record{Seq: 4, State: sop.Done, Step: 4, Title: "promote"},
+	))
 	require.Equal(t, "spare", records[0].Waived)
 	require.Empty(t, records[1].Waived)
 	require.Equal(t, check.Record{Seq: 3, Step: 4, Title: "promote", Host: "h", State: check.Recorded, Effect: check.Promotes, Act: "promote the learner on h"}, records[2])

@@ -85,6 +85,8 @@ type stage struct {
 	term  uint64   // the raft term in which the main operator began; 0 where nobody said
 	// hurt tells what faults there were; nil for none.
 	hurt func() []check.Fault
+	// unreachable returns the hosts that faults kept from the admin host in a window; nil for none.
+	unreachable func(w window) []string
 	// env is what operators get beside what every operator gets.
 	env     map[string]string
 	profile workload.Profile // of the load
@@ -122,6 +124,7 @@ type played struct {
 	other   Spent // of the time around it
 
 	before, after []string // who was to be a member
+	unreachable   []string // hosts that a fault kept from the operator
 	audit         *check.Audit
 }
 
@@ -245,8 +248,9 @@ func (s *stage) perform(ctx context.Context, n int, r row) played {
 	if s.load != nil {
 		s.load.Mark(r.title())
 	}
-	if args[0] == "destroyCluster" && !r.untouched {
-		s.mark(ctx)
+	procedure := procedureOf(args[0])
+	if procedure.before != nil && !r.untouched {
+		procedure.before(ctx, s)
 	}
 	if r.begin != nil {
 		if err := r.begin(ctx, args); err != nil {
@@ -265,6 +269,9 @@ func (s *stage) perform(ctx context.Context, n int, r row) played {
 	err = errors.Join(err, s.dir.journal(p.outcome.Journal))
 	for _, o := range p.outcome.Others {
 		err = errors.Join(err, s.dir.journal(o.Journal))
+	}
+	if s.unreachable != nil {
+		p.unreachable = s.unreachable(window{p.outcome.Began, p.outcome.Ended})
 	}
 	s.follow(p, err)
 	p.after = slices.Clone(s.intended)
@@ -289,8 +296,8 @@ func (s *stage) perform(ctx context.Context, n int, r row) played {
 	if p.verdict != Pass {
 		return p
 	}
-	if args[0] == "destroyCluster" && p.outcome.Status == 0 {
-		if err := s.keptAside(ctx, p.answersFor(p.before)); err != nil {
+	if procedure.after != nil && p.outcome.Status == 0 {
+		if err := procedure.after(ctx, s, p); err != nil {
 			return end(s.verdictOn(ctx, err), "%v", err)
 		}
 	}

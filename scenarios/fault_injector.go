@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,11 +31,12 @@ type striker struct {
 
 	newest uint64 // raft term at the last finished step, where a strike had passed by then
 
-	mu      sync.Mutex
-	counted visits
-	visited []Moment
-	verdict Verdict // of what the strikes themselves brought to light
-	reason  string
+	mu          sync.Mutex
+	counted     visits
+	visited     []Moment
+	evaluations map[string]InvariantUse // by invariant
+	verdict     Verdict                 // of what the strikes themselves brought to light
+	reason      string
 }
 
 // pending is a strike and what has become of it.
@@ -245,9 +247,9 @@ func (k *striker) account() (Verdict, string) {
 	return Pass, ""
 }
 
-// needless reports whether the operator found a step of this title done already.
+// needless reports whether the operator found a step with this ID done already.
 func (k *striker) needless(step string) bool {
-	return slices.ContainsFunc(k.visited, func(m Moment) bool { return m.State == sop.Skipped && after(step).is(m) })
+	return slices.ContainsFunc(k.visited, func(m Moment) bool { return m.State == sop.Skipped && At{Step: step}.names(m) })
 }
 
 // broken is what the strikes and watches themselves brought to light.
@@ -260,20 +262,32 @@ func (k *striker) broken() error {
 	return fmt.Errorf("%w: %s", fault.ErrBroken, k.reason)
 }
 
-// moments are the titles of the steps that came, each once.
+// moments lists the steps that were reached, each once.
 func (k *striker) moments() string {
-	var titles []string
-	seen := map[string]bool{}
+	var steps []string
 	for _, m := range k.visited {
-		if m.Title != "" && !seen[m.Title] {
-			seen[m.Title] = true
-			titles = append(titles, m.Title)
+		if name := m.stepName(); name != "" && !slices.Contains(steps, name) {
+			steps = append(steps, name)
 		}
 	}
-	if len(titles) == 0 {
-		return "none"
+	return cmp.Or(strings.Join(steps, ", "), "none")
+}
+
+// unreachable returns the hosts that a fault switched off, or cut off from the admin
+// host, at any time in a window.
+func (k *striker) unreachable(w window) []string {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	var hosts []string
+	for _, p := range k.strikes {
+		if p.wound == nil {
+			continue
+		}
+		if p.wound.Struck.Before(w.to) && (p.wound.Mended.IsZero() || p.wound.Mended.After(w.from)) {
+			hosts = append(hosts, p.wound.UnreachableFrom(embedded.Admin)...)
+		}
 	}
-	return strings.Join(titles, ", ")
+	return hosts
 }
 
 // faults are the strikes as judges of operators read them, without what harms nobody.
@@ -299,25 +313,6 @@ func (k *striker) faults() (all []check.Fault) {
 
 // close closes the journal of faults.
 func (k *striker) close() error { return k.ground.Journal.Close() }
-
-// subjectOf is the host that a command line is about.
-func subjectOf(args []string) string {
-	if len(args) < 2 {
-		return ""
-	}
-	switch args[0] {
-	case "addMember", "removeMember", "purgeHost":
-		return args[1]
-	case "replaceMember":
-		if len(args) > 2 {
-			return args[2]
-		}
-	case "migrate": // the first newcomer
-		first, _, _ := strings.Cut(args[1], ",")
-		return first
-	}
-	return ""
-}
 
 // strikeVerdict is the verdict of what a strike failed with.
 func strikeVerdict(err error) Verdict {

@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -43,6 +44,26 @@ type Moment struct {
 	Title string    `json:"title,omitempty"` // of the step
 	Host  string    `json:"host,omitempty"`
 	State sop.State `json:"state"`
+
+	StepID sop.StepID `json:"step_id,omitempty"`
+	// Safeguard is set instead of StepID while the operator waits for a safeguard.
+	Safeguard string `json:"safeguard,omitempty"`
+}
+
+// stepName is the name of the moment's step in At.Step. The title is used only for an
+// operator that sends no ID, such as a binary of the first release.
+func (m Moment) stepName() string {
+	if name := cmp.Or(string(m.StepID), m.Safeguard); name != "" {
+		return name
+	}
+	id, _ := sop.StepIDOfTitle(m.Title)
+	return cmp.Or(string(id), m.Title)
+}
+
+// in returns the moment of the same step in another state.
+func (m Moment) in(state sop.State) Moment {
+	m.State = state
+	return m
 }
 
 // String is the moment as people say it: "recorded: promote to voter".
@@ -115,18 +136,18 @@ func (g *Gate) Point(p sop.Point) {
 	case p.State == sop.Sent && g.putOff.Load():
 	case p.State == sop.Answered && g.putOff.Swap(false):
 	default:
-		g.wait(Moment{Step: p.Step, Title: p.Title, Host: p.Host, State: p.State})
+		g.wait(Moment{Step: p.Step, StepID: p.StepID, Title: p.Title, Host: p.Host, State: p.State})
 	}
 }
 
 // Append implements sop.Journal. What is a kill point already is passed over, and
 // what is of no step but for safeguards that are waited for.
 func (g *Gate) Append(r sop.Record) error {
-	waits := r.State == sop.Waiting && r.Title != ""
+	waits := r.State == sop.Waiting && r.Safeguard != ""
 	if g == nil || r.State == sop.Recorded || r.State == sop.Answered || r.Step == 0 && !waits {
 		return nil
 	}
-	g.wait(Moment{Step: r.Step, Title: r.Title, Host: r.Host, State: r.State})
+	g.wait(Moment{Step: r.Step, StepID: r.StepID, Safeguard: r.Safeguard, Title: r.Title, Host: r.Host, State: r.State})
 	return nil
 }
 
@@ -148,26 +169,26 @@ func (g *Gate) Unary(ctx context.Context, method string, req, reply any, cc *grp
 	g.mu.Lock()
 	m := g.last
 	g.mu.Unlock()
-	g.wait(Moment{Step: m.Step, Title: m.Title, Host: m.Host, State: Applied})
+	g.wait(m.in(Applied))
 	if err == nil && g.lose.CompareAndSwap(true, false) {
-		g.wait(Moment{Step: m.Step, Title: m.Title, Host: m.Host, State: Unheard})
+		g.wait(m.in(Unheard))
 		return status.Error(codes.DeadlineExceeded, "context deadline exceeded")
 	}
 	return err
 }
 
-// changes are the calls that change the members, or what they hold, by the titles
-// of the steps that make them.
-func changes() map[string]string {
-	return map[string]string{
-		"add as learner": "/MemberAdd", "promote to voter": "/MemberPromote", "remove member": "/MemberRemove",
-		"hand over the leadership": "/MoveLeader", "defragment": "/Defragment", "compact": "/Compact",
+// heldCalls are the gRPC methods whose reply the gate can hold back, by the step that
+// calls them. Only these steps have the state Applied.
+func heldCalls() map[sop.StepID]string {
+	return map[sop.StepID]string{
+		sop.StepAddLearner: "/MemberAdd", sop.StepPromote: "/MemberPromote", sop.StepRemoveMember: "/MemberRemove",
+		sop.StepTransferLeader: "/MoveLeader", sop.StepDefragment: "/Defragment", sop.StepCompact: "/Compact", sop.StepCompactAgain: "/Compact",
 	}
 }
 
-// changesMembers reports whether a call is one of the changes.
+// changesMembers reports whether a call is one of heldCalls.
 func changesMembers(method string) bool {
-	for _, name := range changes() {
+	for _, name := range heldCalls() {
 		if strings.HasSuffix(method, name) {
 			return true
 		}

@@ -25,50 +25,6 @@ type goal struct {
 	reached func(ctx context.Context, s *stage, p played) error
 }
 
-// goalsOfMembers are those of a command that says who is a member, or tells clients.
-func goalsOfMembers(verb string) []goal {
-	told, retired := goal{"clients-told", clientsTold}, goal{"former-members-retired", formerRetired}
-	switch verb {
-	case "createCluster", "addMember", "reloadConfig", "restore":
-		return []goal{told}
-	case "removeMember", "replaceMember", "migrate":
-		return []goal{told, retired, {"former-members-masked", formerMasked}}
-	case "destroyCluster":
-		return []goal{retired}
-	case "purgeCluster", "purgeHost":
-		return []goal{retired, {"nothing-left", nothingLeft}}
-	}
-	return nil
-}
-
-// goalsFromNow are those of the scenario's own command, however many operators it
-// takes. They go by how things are now, before the first sets out.
-func (s *stage) goalsFromNow(ctx context.Context, start Start, args []string) ([]goal, error) {
-	switch verb := args[0]; {
-	case verb == "restart":
-		return s.renewed(ctx, "process", func(f host.Facts) string {
-			return fmt.Sprint(f.Units[config.UnitName].PID, f.Units[config.UnitName].Since) // PIDs come again after a boot
-		})
-	case verb == "restore" || verb == "createCluster":
-		return s.formerDataKept(ctx)
-	case verb == "rotateCerts":
-		// Certificates tell time in seconds: one of this very second would count as new.
-		if err := pause(ctx, time.Until(time.Now().Truncate(time.Second).Add(time.Second))); err != nil {
-			return nil, err
-		}
-		return s.renewed(ctx, "certificates", func(f host.Facts) string {
-			return string(f.Files[config.CAPath].Content) + string(f.Files[config.ServerCertPath].Content)
-		})
-	case verb == "moveLeader" && len(args) == 1: // one that is named may lead already
-		return []goal{electedAfter(s.term)}, nil
-	case verb == "defrag" && start.Waste > 0:
-		return []goal{wastesLess(int64(start.Waste) << 20 / 2)}, nil
-	case verb == "compact":
-		return []goal{{"past-discarded", pastDiscarded}}, nil
-	}
-	return nil, nil
-}
-
 // reached holds an operator who ended well to its goals.
 func (s *stage) reached(ctx context.Context, p played, goals []goal) error {
 	for _, g := range goals {
@@ -79,10 +35,10 @@ func (s *stage) reached(ctx context.Context, p played, goals []goal) error {
 	return nil
 }
 
-// answersFor are those of some hosts that an operator did not tell to be out of its reach.
+// answersFor returns those of some hosts that the operator could reach all the time. It
+// goes by the faults that the lab injected, never by what the operator printed.
 func (p played) answersFor(hosts []string) []string {
-	said := unfolded(p.outcome.Stderr)
-	return slices.DeleteFunc(slices.Clone(hosts), func(h string) bool { return strings.Contains(said, h+" cannot be reached") })
+	return slices.DeleteFunc(slices.Clone(hosts), func(h string) bool { return slices.Contains(p.unreachable, h) })
 }
 
 // everyHost looks at etcd's unit, data and files on those of some hosts that are on.
@@ -169,8 +125,8 @@ func formerMasked(ctx context.Context, s *stage, p played) error {
 // nothingLeft: a host that was purged has neither data nor a key.
 func nothingLeft(ctx context.Context, s *stage, p played) error {
 	purged := p.before
-	if p.args[0] == "purgeHost" {
-		purged = p.args[1:2]
+	if subject := subjectOf(p.args); subject != "" {
+		purged = []string{subject}
 	}
 	return s.everyHost(ctx, p.answersFor(purged), func(name string, f host.Facts) error {
 		for _, path := range []string{config.DefaultDataDir, config.ConfDir} {
@@ -183,7 +139,7 @@ func nothingLeft(ctx context.Context, s *stage, p played) error {
 }
 
 // formerDataKept: the data that a new cluster takes the place of was set aside.
-func (s *stage) formerDataKept(ctx context.Context) ([]goal, error) {
+func formerDataKept(ctx context.Context, s *stage, _ Start, _ []string) ([]goal, error) {
 	var had []string
 	err := s.everyHost(ctx, s.intended, func(name string, f host.Facts) error {
 		if f.Dirs[config.DefaultDataDir].WAL {
@@ -211,6 +167,13 @@ func (s *stage) renewed(ctx context.Context, what string, of func(host.Facts) st
 			return nil
 		})
 	}}}, err
+}
+
+// restartedGoal: no member is left with the process that it has now.
+func (s *stage) restartedGoal(ctx context.Context) ([]goal, error) {
+	return s.renewed(ctx, "process", func(f host.Facts) string {
+		return fmt.Sprint(f.Units[config.UnitName].PID, f.Units[config.UnitName].Since) // PIDs are reused after a boot
+	})
 }
 
 // electedAfter: the leadership has changed hands since a raft term.

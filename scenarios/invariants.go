@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/embedded"
@@ -16,8 +15,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// A Watch looks at a moment of the procedure, while the operator waits: what
-// must be so then, and would not show in the end.
+// A Watch is an invariant: a condition that is checked at a step of the procedure while
+// the operator waits, because a violation would not show at the end.
 type Watch struct {
 	Name string
 	At   At // each time it comes
@@ -25,63 +24,28 @@ type Watch struct {
 	// operator has to find out by itself.
 	Always bool
 	Look   func(ctx context.Context, s *stage, m Moment, subject string) error
+
+	also []sop.StepID // more steps at which it is checked, in the state of At
 }
 
-// watches are those of each procedure; they stand in every scenario of it, so
-// that whatever strikes, the order is kept.
-func watches(verb string) []Watch {
-	switch verb {
-	case "addMember":
-		return []Watch{
-			{Name: "announced-with-a-snapshot", At: before("add as learner"), Look: snapshotThere},
-			{Name: "learner-not-listed", At: before("promote to voter"), Look: notInReferences},
-			{Name: "one-learner-at-most", At: answered("add as learner"), Look: oneLearner},
-			{Name: "votes-before-references", At: before("refresh"), Look: votesNow, Always: true},
-			{Name: "learner-answers", At: before("promote to voter"), Look: learnerAnswers, Always: true},
-		}
-	case "removeMember":
-		return []Watch{
-			{Name: "runs-until-removed", At: before("remove member"), Look: runsStill},
-			{Name: "references-first", At: before("remove member"), Look: notInReferences},
-			{Name: "leader-handed-over", At: before("remove member"), Look: doesNotLead},
-		}
-	case "migrate", "replaceMember":
-		return []Watch{
-			{Name: "announced-with-a-snapshot", At: before("add as learner"), Look: snapshotThere},
-			{Name: "told-of-two-living-voters", At: before("remove member"), Look: toldOfVoters},
-			{Name: "no-learner-told-of", At: before("promote to voter"), Look: toldOfVoters, Always: true},
-			{Name: "told-of-two-living-voters-afterwards", At: answered("remove member"), Look: toldOfVoters},
-			{Name: "enough-to-spare", At: answered("remove member"), Look: enoughVoters},
-		}
-	case "destroyCluster", "purgeCluster":
-		return []Watch{{Name: "taken-down-with-a-snapshot", At: before("stop etcd"), Look: snapshotThere}}
-	case "upgrade":
-		return []Watch{
-			{Name: "upgraded-with-a-snapshot", At: before("restart etcd"), Look: snapshotThere},
-			{Name: "others-answer", At: before("restart etcd"), Look: allAnswer},
-			{Name: "followers-first", At: before("restart etcd"), Look: hostDoesNotLead},
-		}
-	case "defrag":
-		return []Watch{
-			{Name: "others-answer", At: before("defragment"), Look: allAnswer},
-			{Name: "no-leader-is-defragmented", At: before("defragment"), Look: hostDoesNotLead},
-		}
-	case "restart", "reloadConfig", "rotateCerts":
-		return []Watch{
-			{Name: "others-answer", At: before("restart etcd"), Look: allAnswer},
-			{Name: "restarted-answer", At: before("restart etcd"), Look: restartedAnswer(), Always: true},
-			{Name: "followers-first", At: before("restart etcd"), Look: hostDoesNotLead},
-		}
+// moments returns all moments at which the invariant is checked.
+func (w Watch) moments() []At {
+	all := []At{w.At}
+	for _, id := range w.also {
+		all = append(all, At{Step: string(id), State: w.At.State})
 	}
-	return nil
+	return all
 }
 
 // watched looks at a moment with all watches of the procedure.
 func (k *striker) watched(ctx context.Context, m Moment) {
 	for _, w := range k.watches {
-		// Where a strike is felt, what it brought about is not the operator's
-		// doing.
-		if !w.At.is(m) || !w.Always && k.hurt(ctx) {
+		if !slices.ContainsFunc(w.moments(), func(at At) bool { return at.is(m) }) {
+			continue
+		}
+		// While a fault is active, its effects are not the operator's doing.
+		excused := !w.Always && k.hurt(ctx)
+		if k.countEvaluation(w.Name, excused); excused {
 			continue
 		}
 		if err := w.Look(ctx, k.stage, m, k.subject); err != nil {
@@ -91,6 +55,35 @@ func (k *striker) watched(ctx context.Context, m Moment) {
 	if m.State == Scanned {
 		k.blame(Violation, "the operator had a member hash the key space at revision 0, which stops writes while it scans")
 	}
+}
+
+// countEvaluation records that the step of an invariant was reached.
+func (k *striker) countEvaluation(name string, excused bool) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.evaluations == nil {
+		k.evaluations = map[string]InvariantUse{}
+	}
+	use := k.evaluations[name]
+	if excused {
+		use.Suspended++
+	} else {
+		use.Evaluated++
+	}
+	k.evaluations[name] = use
+}
+
+// invariantUse returns how often each invariant was evaluated.
+func (k *striker) invariantUse() []InvariantUse {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	var all []InvariantUse
+	for _, w := range k.watches {
+		use := k.evaluations[w.Name]
+		use.Name, use.Step = w.Name, w.At.Step
+		all = append(all, use)
+	}
+	return all
 }
 
 // noteTerm keeps the watches for a leader awake once a strike has passed: it may have had
@@ -366,10 +359,4 @@ func enoughVoters(ctx context.Context, s *stage, _ Moment, _ string) error {
 		return fmt.Errorf("%d voters answer, there were %d", len(voters), len(s.intended))
 	}
 	return nil
-}
-
-// plainVerb is the target of a command line.
-func plainVerb(line string) string {
-	verb, _, _ := strings.Cut(line, " ")
-	return verb
 }

@@ -1,78 +1,64 @@
 package scenarios
 
 import (
-	"regexp"
-	"strings"
+	"slices"
 
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// recordsOf gives a journal as judges read it.
+// recordsOf converts a journal for the checkers. sop.ReadJournal has given the records
+// of the first release their action kinds.
 func recordsOf(journal []sop.Record) []check.Record {
-	waived := regexp.MustCompile(`^waived (\S+):`)
 	all := make([]check.Record, len(journal))
 	for i, r := range journal {
 		all[i] = check.Record{At: r.Time, Seq: r.Seq, Step: r.Step, Title: r.Title, Host: r.Host, State: check.RecordState(r.State), Act: r.Act, Detail: r.Detail}
-		if w := waived.FindStringSubmatch(r.Detail); w != nil && r.State == sop.Warned {
-			all[i].Waived = w[1]
+		if r.State == sop.Warned {
+			all[i].Waived = r.Safeguard
 		}
 		if r.Act != "" {
-			var host string
-			if all[i].Effect, host = effectOf(r.Act); host != "" {
-				all[i].Host = host
-			}
+			all[i].Effect = effectOf(r.ActKind)
+		}
+		if r.ActHost != "" && !leavesHostAlone(r.ActKind) {
+			all[i].Host = r.ActHost
 		}
 	}
 	return all
 }
 
-// effectOf reads off the words of an act what it does to the cluster, and on
-// which host.
-func effectOf(act string) (check.Effect, string) {
-	words, host, ok := cutLast(act, " on ")
-	switch {
-	case !ok:
-		if h, learner := strings.CutSuffix(strings.TrimPrefix(act, "add "), " as learner"); learner {
-			return check.AddsLearner, h
-		}
-		if strings.HasPrefix(act, "let the cluster go down to ") || act == "cancel the downgrade" {
-			return check.TurnsVersion, ""
-		}
-		if strings.HasPrefix(act, "move the leadership ") {
-			return check.MovesLeader, ""
-		}
-		switch sop.AuthVerb(act) {
-		case sop.DropRootUser:
-			return check.DropsUser, ""
-		case sop.AddRootUser, sop.GrantRoot:
-			return check.MakesUser, ""
-		}
-		return check.Other, ""
-	case strings.HasPrefix(words, "refresh the endpoints in "):
-		return check.NamesMembers, host
-	case words == "promote the learner":
-		return check.Promotes, host
-	case strings.HasPrefix(words, "remove member "):
-		return check.RemovesMember, host
-	case strings.HasSuffix(words, "/.removed-replay"): // a copy, made to be deleted
-		return check.Other, host
-	case strings.HasPrefix(words, "set aside "), strings.HasPrefix(words, "delete what is in "):
-		return check.TakesData, host
-	case strings.HasPrefix(words, "systemctl stop ") && strings.Contains(words, "etcd"):
-		return check.StopsMember, host
-	case strings.HasPrefix(words, "systemctl start ") && strings.Contains(words, "etcd"):
-		return check.StartsMember, host
-	case strings.HasPrefix(words, "systemctl restart ") && strings.Contains(words, "etcd"):
-		return check.RestartsMember, host
+// effectOf returns what an action of a kind does to the cluster.
+func effectOf(kind sop.ActKind) check.Effect {
+	switch kind {
+	case sop.ActAddLearner:
+		return check.AddsLearner
+	case sop.ActPromote:
+		return check.Promotes
+	case sop.ActRemoveMember:
+		return check.RemovesMember
+	case sop.ActTransferLeader:
+		return check.MovesLeader
+	case sop.ActEnableDowngrade, sop.ActCancelDowngrade:
+		return check.TurnsVersion
+	case sop.ActRemoveUser:
+		return check.DropsUser
+	case sop.ActAddUser, sop.ActGrantRole:
+		return check.MakesUser
+	case sop.ActRefreshEndpoints:
+		return check.NamesMembers
+	case sop.ActSetAside, sop.ActDelete:
+		return check.TakesData
+	case sop.ActStopEtcd:
+		return check.StopsMember
+	case sop.ActStartEtcd:
+		return check.StartsMember
+	case sop.ActRestartEtcd:
+		return check.RestartsMember
 	}
-	return check.Other, host
+	return check.Other
 }
 
-func cutLast(s, sep string) (before, after string, found bool) {
-	i := strings.LastIndex(s, sep)
-	if i < 0 {
-		return s, "", false
-	}
-	return s[:i], s[i+len(sep):], true
+// leavesHostAlone reports whether an action names a host but changes nothing on it. Such
+// an action must not excuse a changed file on that host.
+func leavesHostAlone(kind sop.ActKind) bool {
+	return slices.Contains([]sop.ActKind{sop.ActTransferLeader, sop.ActAddToInventory, sop.ActRemoveFromInventory, sop.ActIssueCert}, kind)
 }

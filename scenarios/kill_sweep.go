@@ -3,13 +3,13 @@ package scenarios
 import (
 	"fmt"
 	"math/rand/v2"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/sop"
-	"github.com/etcdrill/etcdrill/sop/config"
 )
 
 // A Sweep kills the operator of a scenario at its kill points: the scenario is
@@ -34,81 +34,67 @@ func killed() []sop.State {
 	return []sop.State{sop.Began, sop.Recorded, Applied, sop.Sent, sop.Answered}
 }
 
-// sweep are the rows of the kill sweep: all points of every procedure each
-// night, and of some of them one by the seed on each pull request.
+// A sweepSetup describes the kill sweeps of one way to run a procedure. It always
+// gives the scenario sweep-NAME in tier nightly, which tries every point.
+type sweepSetup struct {
+	name      string
+	base      Scenario // the run without a kill
+	sampled   bool     // also sample-NAME in tier pr, which tries one point
+	elsewhere bool     // also sweep-NAME-elsewhere; see Sweep.Elsewhere
+	unseat    bool     // see Sweep.Unseat
+}
+
+// sweep returns the kill sweeps of all procedures.
 func sweep() []Scenario {
-	const trustCA, signCA = "rotateCerts -ca=trust", "rotateCerts -ca=sign -waive=unknown-clients -reason=scenario"
 	var all []Scenario
-	for _, s := range []Scenario{
-		{Name: "create", Start: Start{Blank: true}, Procedure: "createCluster", Quiet: true},
-		{Name: "destroy", Procedure: "destroyCluster -confirm=CLUSTERID", Quiet: true},
-		{Name: "add", Start: grows(), Procedure: addSpare},
-		// The same one each time, or what is left could not be compared.
-		{Name: "remove-leader", Procedure: removeThird, Strikes: []Strike{from(fault.Lead(third))}},
-		{Name: "migrate", Tier: Nightly, Procedure: toSpares, Start: moves(), Strikes: []Strike{from(fault.Lead("10.10.10.10"))}},
-		{Name: "replace", Procedure: replaceIt, Start: grows(), Strikes: []Strike{from(fault.Lead(third))}},
-		{Name: "restart", Procedure: "restart"},
-		{Name: "upgrade", Start: Start{Etcd: "3.6.16"}, Procedure: "upgrade 3.7.3", Inspections: []Inspection{allRun("3.7.3")}},
-		{Name: "defragment", Start: Start{Waste: 8}, Procedure: "defrag -least=1MiB"},
-		{Name: "enable-auth", Start: Start{Users: true}, Procedure: "enableAuth", Inspections: []Inspection{asksForUsers()}},
-		{Name: "reload", Procedure: "reloadConfig -restart=true",
-			Strikes: []Strike{from(fault.Edit("10.10.10.11", config.EnvPath, "https://"+third+":2379", "https://10.10.10.99:2379"))}},
-		{Name: "client-env", Tier: Nightly, Procedure: "clientEnv -install",
-			Strikes: []Strike{from(fault.Edit("10.10.10.11", config.EnvPath, "https://"+third+":2379", "https://10.10.10.99:2379"))}},
-		{Name: "purge", Tier: Nightly, Procedure: "purgeCluster -confirm=CLUSTERID", Quiet: true},
-		{Name: "purge-host", Tier: Nightly, Start: Start{Spares: 1, Before: []string{addSpare, "removeMember " + spare}}, Procedure: "purgeHost " + spare + " -confirm=CONSENT"},
-		{Name: "downgrade", Tier: Nightly, Start: Start{Etcd: "3.7.3"}, Procedure: "upgrade 3.6.16 -downgrade", Inspections: []Inspection{allRun("3.6.16")}},
-		{Name: "move-leader", Tier: Nightly, Procedure: "moveLeader"},
-		{Name: "compact", Tier: Nightly, Procedure: "compact -revision=5"},
-		// A quota that was too small for a while leaves an alarm without a cause.
-		{Name: "disarm", Tier: Nightly, Procedure: "alarm:disarm", Quiet: true, Strikes: []Strike{lasts(At{}, fault.Crash(third)), lasts(At{}, fault.SmallQuota(third, 1<<10)),
-			from(fault.Write(1)), from(fault.AwaitAlarm()), lasts(At{}, fault.SmallQuota(third, 8<<30)), from(fault.AwaitAlarm())}},
-		{Name: "rotate", Tier: Nightly, Procedure: "rotateCerts"},
-		{Name: "rotate-ca-trust", Tier: Nightly, Procedure: trustCA},
-		{Name: "rotate-ca-sign", Tier: Nightly, Start: Start{Before: []string{trustCA}}, Procedure: signCA},
-		{Name: "rotate-ca-retire", Tier: Nightly, Start: Start{Before: []string{trustCA, signCA}}, Procedure: "rotateCerts -ca=retire -waive=unknown-clients -reason=scenario"},
-		{Name: "rotate-ca-abandon", Tier: Nightly, Start: Start{Before: []string{trustCA}}, Procedure: "rotateCerts -ca=abandon"},
-		{Name: "snapshot", Tier: Nightly, Procedure: "snapshot DIR/s.db"},
-		{Name: "restore", Tier: Nightly, Quiet: true, Start: Start{Before: []string{"clientEnv -check", "snapshot DIR/s.db"}},
-			Strikes: []Strike{lasts(At{}, fault.Crash(fault.Voters))}, Procedure: "restore DIR/s.db -confirm=CONSENT"},
-	} {
-		s.Suites = []string{"operator"}
-		name := s.Name
-		if s.Tier != Nightly { // those take long, or other rows of tier pr kill their operators
-			s.Name, s.Tier, s.Sweep = "sample-"+name, PR, &Sweep{Points: 1}
-			all = append(all, s)
-		}
-		s.Name, s.Tier, s.Sweep = "sweep-"+name, Nightly, &Sweep{Unseat: name == "migrate"}
-		all = append(all, s)
-		if name == "add" || name == "remove-leader" || name == "migrate" {
-			s.Name, s.Sweep = "sweep-"+name+"-elsewhere", &Sweep{Elsewhere: true}
-			all = append(all, s)
+	for _, p := range procedures() {
+		for _, setup := range p.sweeps {
+			add := func(name string, tier Tier, sweep Sweep) {
+				s := setup.base
+				s.Name, s.Suites, s.Tier, s.Sweep = name, []string{"operator"}, tier, &sweep
+				all = append(all, s)
+			}
+			if setup.sampled {
+				add("sample-"+setup.name, PR, Sweep{Points: 1})
+			}
+			add("sweep-"+setup.name, Nightly, Sweep{Unseat: setup.unseat})
+			if setup.elsewhere {
+				add("sweep-"+setup.name+"-elsewhere", Nightly, Sweep{Elsewhere: true})
+			}
 		}
 	}
 	return all
 }
 
-// trailingID is the ID that the title of a removal ends in.
-var trailingID = regexp.MustCompile(` [0-9a-f]{8,16}$`)
-
-// points gives the scenarios of a sweep from its undisturbed playing. One that
-// is picked by name is among them if it was come by.
-func (s Scenario) points(base Result, seed int64) []Scenario {
-	var all []Scenario
+// killPointsOf returns the kill points that a run passed. stepOf names the step of a moment.
+func killPointsOf(base Result, stepOf func(Moment) string) []At {
+	var all []At
 	counted := visits{}
 	for _, m := range base.Points {
 		if !slices.Contains(killed(), m.State) {
 			continue
 		}
-		a := At{Step: trailingID.ReplaceAllString(unstamped(m.Title), ""), State: m.State}
-		nth, again := counted.count(a, m)
-		if again {
-			continue
+		a := At{Step: stepOf(m), State: m.State}
+		if nth, again := counted.count(a, m); !again {
+			all = append(all, a.nth(nth))
 		}
-		a.Nth = nth
+	}
+	return all
+}
+
+// pointName is the name of a sweep's scenario for one point: sweep-add.promote.began.1.
+func (s Scenario) pointName(a At) string {
+	return fmt.Sprintf("%s.%s.%s.%d", s.Name, slug(a.Step), a.State, a.Nth)
+}
+
+// points gives the scenarios of a sweep from its undisturbed playing. One that
+// is picked by name is among them if it was come by.
+func (s Scenario) points(base Result, seed int64) []Scenario {
+	var all []Scenario
+	for _, a := range killPointsOf(base, Moment.stepName) {
 		k := s
 		k.Sweep, k.like = nil, base.Remains
-		k.Name = fmt.Sprintf("%s.%s.%s.%d", s.Name, slug(a.Step), a.State, a.Nth)
+		k.Name = s.pointName(a)
 		k.Strikes = append(slices.Clone(s.Strikes), Strike{At: a, Fault: fault.KillOperator()})
 		if s.Sweep.Unseat {
 			k.Strikes = append(k.Strikes, at(afterwards(), fault.Unseat()))
@@ -131,6 +117,25 @@ func (s Scenario) points(base Result, seed int64) []Scenario {
 		some = append(some, all[from+random.IntN(to-from)])
 	}
 	return some
+}
+
+// pointsNamed returns the points of an exhaustive sweep whose names match a pattern. If
+// there are none, it tries the names that the first release made from step titles.
+func (s Scenario) pointsNamed(pattern string, base Result) []Scenario {
+	all := s.points(base, 0)
+	var found []Scenario
+	for _, stepOf := range []func(Moment) string{Moment.stepName, legacyPointStep} {
+		points := killPointsOf(base, stepOf)
+		for i := range min(len(points), len(all)) {
+			if ok, err := path.Match(pattern, s.pointName(points[i])); ok && err == nil {
+				found = append(found, all[i])
+			}
+		}
+		if len(found) > 0 {
+			break
+		}
+	}
+	return found
 }
 
 func slug(title string) string {

@@ -47,6 +47,7 @@ func covered(w window, others []window) time.Duration {
 
 // A stepWindow is when a step was taken.
 type stepWindow struct {
+	id          sop.StepID
 	title, host string
 	state       sop.State // the last that was recorded
 	window
@@ -71,7 +72,7 @@ func stepsOf(records []sop.Record, ended time.Time) []stepWindow {
 		if !ok {
 			i = len(steps)
 			at[r.Step] = i
-			steps = append(steps, stepWindow{title: r.Title, host: r.Host, window: window{from: last}})
+			steps = append(steps, stepWindow{id: r.StepID, title: r.Title, host: r.Host, window: window{from: last}})
 		}
 		s := &steps[i]
 		s.state, s.to = r.State, r.Time
@@ -107,7 +108,7 @@ func spent(o Outcome) (s Spent, imposed float64) {
 		case r.State == sop.Waiting && r.Etcd && r.Step == 0 && r.Title == "":
 			// Between the two looks that a run begins with. The looks are ours.
 			watch = append(watch, window{r.Time, earlier(w.to, r.Time.Add(r.Took))})
-		case r.State == sop.Waiting && r.Etcd && r.Step == 0 && r.Title == "settled":
+		case r.State == sop.Waiting && r.Etcd && r.Step == 0 && r.Safeguard == "settled":
 			health = append(health, w)
 			all = append(all, w)
 			whole = append(whole, window{later(o.Began, w.to.Add(-sop.HealthInterval)), w.to})

@@ -2,23 +2,23 @@ package scenarios
 
 import (
 	"fmt"
-	"regexp"
-	"strings"
+	"slices"
 
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// At is a moment of the procedure: a state of the step with this title. A title
-// that ends in an ID or a path is named without it, and the time in the name of
-// what is set aside is written STAMP. Nth counts the steps of the same title from 1;
-// 0 is the first.
+// At is a moment of the procedure: a state of a step. Step is a sop.StepID, such as
+// "promote", or the name of a safeguard that the procedure waits for. Nth counts the
+// steps with that ID from 1; 0 is the first.
+//
+// Step may also be a title that the step had in the first release, or its first words.
 type At struct {
 	Step  string
 	State sop.State
 	Nth   int
 }
 
-// visits counts the steps of a title that came to a state. One that etcd puts off
+// visits counts the steps with one ID that came to a state. One that etcd puts off
 // is tried again, and comes there as often as it is tried: how often that is differs
 // from run to run, so it counts once.
 type visits map[At]struct {
@@ -26,7 +26,7 @@ type visits map[At]struct {
 	last  Moment
 }
 
-// count notes a moment, and gives which step of its title this is; again says that
+// count notes a moment, and gives which step with its ID this is; again says that
 // it was counted before.
 func (v visits) count(at At, m Moment) (nth int, again bool) {
 	c := v[at]
@@ -39,17 +39,17 @@ func (v visits) count(at At, m Moment) (nth int, again bool) {
 	return c.steps, again
 }
 
-func before(step string) At { return At{Step: step, State: sop.Began} }
+func before(step sop.StepID) At { return At{Step: string(step), State: sop.Began} }
 
-func recorded(step string) At { return At{Step: step, State: sop.Recorded} }
+func recorded(step sop.StepID) At { return At{Step: string(step), State: sop.Recorded} }
 
-func applied(step string) At { return At{Step: step, State: Applied} }
+func applied(step sop.StepID) At { return At{Step: string(step), State: Applied} }
 
-func answered(step string) At { return At{Step: step, State: sop.Answered} }
+func answered(step sop.StepID) At { return At{Step: string(step), State: sop.Answered} }
 
-func waiting(step string) At { return At{Step: step, State: sop.Waiting} }
+func waiting(step sop.StepID) At { return At{Step: string(step), State: sop.Waiting} }
 
-func after(step string) At { return At{Step: step, State: sop.Done} }
+func after(step sop.StepID) At { return At{Step: string(step), State: sop.Done} }
 
 // afterwards is when the operator has ended, before anything is healed.
 func afterwards() At { return At{State: sop.Finished} }
@@ -82,14 +82,25 @@ func (a At) is(m Moment) bool {
 	if state == sop.Skipped {
 		state = sop.Done // what was to be waited for was there already, as on a slow machine
 	}
-	title := unstamped(m.Title)
-	return a.State == state && (title == a.Step || strings.HasPrefix(title, a.Step+" "))
+	return a.State == state && a.names(m)
+}
+
+// names reports whether the moment belongs to the step, in any state.
+func (a At) names(m Moment) bool {
+	step := m.stepName()
+	return a.Step == step || slices.Contains(a.ids(), sop.StepID(step)) && hasDetailsOf(a.Step, m.Title)
+}
+
+// ids returns the IDs of the steps that Step stands for.
+func (a At) ids() []sop.StepID { return legacyIDs(a.Step) }
+
+// stepName is Step, with a title replaced by its ID if there is exactly one.
+func (a At) stepName() string {
+	if ids := a.ids(); len(ids) == 1 {
+		return string(ids[0])
+	}
+	return a.Step
 }
 
 // stampForm matches what sop.Stamp gives, another in each run.
 const stampForm = `\d{8}T\d{6}Z`
-
-var anyStamp = regexp.MustCompile(stampForm)
-
-// unstamped is a title as a scenario names it.
-func unstamped(title string) string { return anyStamp.ReplaceAllString(title, "STAMP") }

@@ -65,7 +65,7 @@ func RunMutants(ctx context.Context, spec SuiteSpec, names []string) (Verdict, e
 	if len(mutants) == 0 {
 		fmt.Fprintf(spec.Report, "shard %s is empty: the other shards run all selected mutants\n", spec.Shard)
 	}
-	spec.Shard = Shard{} // a mutant's scenarios all run here
+	spec.Pattern = "" // a kill sweep is run without its points
 	sound := spec.controls(ctx, mutants, rows, began)
 	catches := make([]Catch, len(mutants))
 	places := make(chan struct{}, spec.places())

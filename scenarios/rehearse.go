@@ -8,7 +8,6 @@ import (
 	"io"
 	"net/netip"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -73,7 +72,7 @@ func Rehearse(ctx context.Context, spec RehearseSpec) (Summary, error) {
 		spec.Report = io.Discard
 	}
 	versions, err := Etcds(ctx, spec.Cache, spec.Report, t.versions...)
-	if err != nil && ctx.Err() == nil && t.args[0] != "upgrade" { // it says as much with another etcd
+	if err != nil && ctx.Err() == nil && !t.procedure.twin.changesVersion { // it says as much with another etcd
 		t.unknown = append(t.unknown, fmt.Sprintf("etcd %s, which production runs and which could not be built here: the lab's is %s (%v)", t.version, machine.EmbeddedVersion(), err))
 		t.version, err = "", nil
 		t.founding, t.inventory = setAside(t.founding, "etcd_version"), setAside(t.inventory, "etcd_version")
@@ -102,11 +101,27 @@ func Rehearse(ctx context.Context, spec RehearseSpec) (Summary, error) {
 	})
 }
 
+// A twinSetup is what the rehearsal of a procedure needs beyond a healthy cluster with
+// production's members. The zero value needs nothing.
+type twinSetup struct {
+	always         string // a boolean flag that the rehearsal always sets
+	subjectIsNew   bool   // the subject is not a member yet, even if the inventory lists it
+	changesVersion bool   // the first argument is an etcd version, and the twin must start from production's
+	caveat         string // what the rehearsal cannot show of production
+	// prepare completes the twin before its lab exists.
+	prepare func(t *twin, spec RehearseSpec) error
+	// adjust may change the procedure's command. It returns the commands that must precede it.
+	adjust func(t *twin, s *stage, main *row) []row
+	// sequence replaces all commands, for a procedure that creates or ends the cluster.
+	sequence func(t *twin, main row) []row
+}
+
 // A twin is what is built of a cluster to rehearse on.
 type twin struct {
-	args    []string // the procedure
-	members []string
-	living  bool // production has a cluster
+	procedure procedureRecord
+	args      []string // its command line
+	members   []string
+	living    bool // production has a cluster
 	// inventory is the user's, see ForLab; founding is what createCluster is given, which
 	// lists the members and no others.
 	inventory, founding []byte
@@ -125,6 +140,8 @@ func twinOf(spec RehearseSpec) (twin, error) {
 	if len(t.args) == 0 {
 		return t, fmt.Errorf("no procedure to rehearse")
 	}
+	t.procedure = procedureOf(t.args[0])
+	setup := t.procedure.twin
 	t.inventory = spec.Inventory
 	if _, lab := embedded.SocketOf(t.inventory); lab { // a twin of a lab is a lab of its own
 		_, t.inventory, _ = bytes.Cut(t.inventory, []byte("\n"))
@@ -138,17 +155,16 @@ func twinOf(spec RehearseSpec) (twin, error) {
 		return t, err
 	}
 	production := spec.Version
-	if production == "" && t.args[0] == "createCluster" && labHas(g.Version) {
+	if production == "" && t.procedure.founds && labHas(g.Version) {
 		production = g.Version // what hosts without etcd are to get
 	}
 	t.etcds(production)
 	var left []string
 	t.inventory, left = ForLab(t.inventory, g, cmp.Or(t.version, machine.EmbeddedVersion()))
 	t.unknown = append(t.unknown, left...)
-	subject := t.subject()
 	if len(t.members) == 0 {
 		for _, h := range g.Hosts {
-			if t.args[0] != "addMember" || h.Name != subject {
+			if !setup.subjectIsNew || h.Name != subjectOf(t.args) {
 				t.members = append(t.members, h.Name)
 			}
 		}
@@ -168,19 +184,19 @@ func twinOf(spec RehearseSpec) (twin, error) {
 			}
 		}
 	}
-	if t.args[0] == "upgrade" && t.version == "" && spec.Version != machine.EmbeddedVersion() {
+	if setup.changesVersion && t.version == "" && spec.Version != machine.EmbeddedVersion() {
 		return t, fmt.Errorf("an upgrade begins with the etcd that production runs, and no lab can have %s: there are %s", cmp.Or(spec.Version, "one that is not known"), strings.Join(image.Versions(), ", "))
 	}
 	t.unknown = append(t.unknown, spec.Unlike...)
 	t.unknown = append(t.unknown,
 		"what Patroni and vip-manager do: there are none in the embedded lab",
 		"SSH, systemd and sudo of the real hosts: the lab has stand-ins for them")
-	if err := t.maintains(spec.Revision); err != nil {
-		return t, err
+	if setup.caveat != "" {
+		t.unknown = append(t.unknown, setup.caveat)
 	}
-	if t.args[0] == "restore" && len(t.args) > 1 {
-		if saved, err := sop.ReadSnapshot(t.args[1]); err == nil { // else the procedure says what is wrong
-			t.restoredFrom(&saved)
+	if setup.prepare != nil {
+		if err := setup.prepare(&t, spec); err != nil {
+			return t, err
 		}
 	}
 	if spec.Snapshot == "" {
@@ -209,7 +225,7 @@ func (t *twin) restoredFrom(saved *sop.Saved) {
 // upgrade those that it goes by.
 func (t *twin) etcds(production string) {
 	var to, near string // of an upgrade; another patch level does to begin with
-	if t.args[0] == "upgrade" && len(t.args) > 1 {
+	if t.procedure.twin.changesVersion && len(t.args) > 1 {
 		to = strings.TrimPrefix(t.args[1], "v")
 		near = ofMinor(production)
 	}
@@ -261,29 +277,20 @@ func (t *twin) spare(name string) {
 	}
 }
 
-// subject is the host that the procedure is about, if it is about one.
-func (t *twin) subject() string {
-	if len(t.args) > 1 && strings.HasSuffix(t.args[0], "Member") {
-		return t.args[1]
-	}
-	return ""
-}
-
 // withoutProduction leaves out the flags that are about the real cluster, and about
-// the hour at which it may be changed. Of clientEnv only -install has something to
-// rehearse.
+// the hour at which it may be changed. It adds the flag of twinSetup.always.
 func withoutProduction(args []string) []string {
 	out := []string{"rehearse", "snapshot", "plan", "json", "confirm", "expect", "notafter"}
-	installs := len(args) > 0 && args[0] == "clientEnv"
-	if installs {
-		out = append(out, "install")
+	always := procedureOf(strings.Join(args, " ")).twin.always
+	if always != "" {
+		out = append(out, always)
 	}
 	args = slices.DeleteFunc(slices.Clone(args), func(w string) bool {
 		name, _, _ := strings.Cut(strings.TrimLeft(w, "-"), "=")
 		return strings.HasPrefix(w, "-") && slices.Contains(out, strings.ToLower(name))
 	})
-	if installs {
-		args = append(args, "-install=true")
+	if always != "" {
+		args = append(args, "-"+always+"=true")
 	}
 	return args
 }
@@ -315,48 +322,35 @@ func founding(content []byte, group string, g *inventory.Group, members []string
 // rows plays the procedure under load, where it leaves a cluster to put a load
 // on.
 func (t *twin) rows(_ context.Context, s *stage) ([]row, error) {
-	// With production's data the members have one disk for all of it, and under an
-	// alarm nobody can write before it is disarmed.
-	procedure := row{args: t.args, main: true, loaded: true, quiet: loadAlone, mayRefuse: true, available: t.data == nil && t.args[0] != "alarm:disarm"}
-	alone := row{name: "the load alone", loaded: true, quiet: loadAlone}
-	ends := t.args[0] == "destroyCluster" || t.args[0] == "purgeCluster"
-	switch {
-	case t.args[0] == "snapshot" && len(t.args) > 1:
-		// The admin host of a lab has this machine's files, and the real file is
-		// not for a rehearsal to write.
-		procedure.args = append([]string{"snapshot", "DIR/" + filepath.Base(t.args[1])}, t.args[2:]...)
-	case t.args[0] == "createCluster" && !t.rebuilds():
-		// The twin of no cluster is blank hosts.
-		procedure.loaded = false
-		return []row{procedure, alone}, nil
-	case ends || t.args[0] == "createCluster":
-		procedure.args = append(slices.Clone(t.args), "-confirm=CONSENT")
-		procedure.loaded = false
-		rows := []row{{command: "createCluster", mayRefuse: true, name: "createCluster, to have a twin", check: t.asProduction}, alone, procedure}
-		return rows, nil
-	case t.args[0] == "restore":
-		// The twin lives, and it is not production's cluster.
-		args := slices.Clone(t.args)
-		if t.file != nil {
-			args[1] = t.file.Path
-		}
-		procedure = t.restores(args)
-		procedure.main = true
-		return []row{{command: "createCluster", mayRefuse: true, name: "createCluster, to have a twin"}, procedure, alone}, nil
-	case t.args[0] == "purgeHost":
-		procedure.args = append(slices.Clone(t.args), "-confirm=CONSENT")
+	// With production's data, all members share one disk, so gaps have no limit.
+	main := row{args: t.args, main: true, loaded: true, quiet: loadAlone, mayRefuse: true, available: t.data == nil}
+	setup := t.procedure.twin
+	if setup.sequence != nil {
+		return setup.sequence(t, main), nil
 	}
-	procedure.settled = true
-	procedure.name = strings.Join(t.args, " ")
-	rows := []row{{command: "createCluster", mayRefuse: true, name: "createCluster, to have a twin", check: t.asProduction}}
+	main.settled, main.name = true, strings.Join(t.args, " ")
+	rows := []row{createTwin(t.asProduction)}
 	if t.data != nil {
 		rows[0].check = nil // not before its members are those that it is to have
 		data := t.restores([]string{"restore", t.data.Path})
 		data.name, data.check = "restore, to have its data", t.asProduction
 		rows = append(rows, data)
 	}
-	return append(append(rows, t.readied(s, &procedure)...), procedure, alone), nil
+	if setup.adjust != nil {
+		rows = append(rows, setup.adjust(t, s, &main)...)
+	}
+	return append(rows, main, loadAloneRow()), nil
 }
+
+// createTwin creates the twin's cluster, and then calls a function unless it is nil.
+func createTwin(then func(context.Context, *stage, Outcome) error) row {
+	return row{command: "createCluster", mayRefuse: true, name: "createCluster, to have a twin", check: then}
+}
+
+func loadAloneRow() row { return row{name: "the load alone", loaded: true, quiet: loadAlone} }
+
+// withConsent returns the command line with the confirmation that the twin asks for.
+func (t *twin) withConsent() []string { return append(slices.Clone(t.args), "-confirm=CONSENT") }
 
 // restores is the row of a restore on the twin, which in production would find no
 // living quorum.
@@ -396,12 +390,12 @@ func (t *twin) expect(sum Summary) []string {
 	if p.UnderLoad {
 		lines = append(lines, fmt.Sprintf("the longest time without an acknowledged write was %.0f ms (%.0f ms in a quiet window just before)", p.MaxWriteGapMS, p.QuietGapMS))
 	}
-	if !slices.Contains([]string{"addMember", "replaceMember", "migrate"}, t.args[0]) {
+	if !slices.Contains(t.procedure.steps, sop.StepAddLearner) {
 		return lines
 	}
 	copying, slowest := map[string]float64{}, 0.0 // by newcomer
 	for _, s := range p.Steps {
-		if s.Title == "wait until it answers" || s.Title == "wait until it serves" || s.Title == "wait until caught up" {
+		if s.ID == sop.StepWaitMember || s.ID == sop.StepWaitServing || s.ID == sop.StepWaitCaughtUp {
 			copying[s.Host] += s.Seconds
 			slowest = max(slowest, copying[s.Host])
 		}

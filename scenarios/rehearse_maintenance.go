@@ -24,30 +24,10 @@ import (
 // pastOfTwin is how many revisions at most a twin is given to discard.
 const pastOfTwin = 1000
 
-// maintains notes what the twin has to be given.
-func (t *twin) maintains(revision int64) error {
-	switch t.args[0] {
-	case "compact":
-		return t.compacts(revision)
-	case "defrag":
-		t.unknown = append(t.unknown, "how much of a database is in use on each of production's members: those of the twin are all alike")
-	case "alarm:disarm":
-		t.alarms = slices.DeleteFunc(slices.Clone(t.alarms), func(a sop.AlarmStatus) bool { return !slices.Contains(t.members, a.Host) })
-	case "rotateCerts":
-		if strideOf(t.args) != "" {
-			t.unknown = append(t.unknown, "whether production's other clients trust another CA, and have certificates of it: in the twin they do, and unknown-clients is passed over")
-		}
-	case "clientEnv":
-		t.unknown = append(t.unknown, "what etcdctl's environment on production's hosts says: those of the twin have none before")
-	case "enableAuth":
-		t.unknown = append(t.unknown, "whether production's clients and etcdctl log in, and with the right password: in the twin they do; -plan looks at their files")
-	}
-	return nil
-}
-
 // compacts has as many revisions made and discarded as production would discard,
 // but for a limit: numbers are others in the twin, and a restore keeps no past.
-func (t *twin) compacts(revision int64) error {
+func (t *twin) compacts(spec RehearseSpec) error {
+	revision := spec.Revision
 	discards := int64(pastOfTwin)
 	for _, w := range t.args[1:] {
 		name, value, _ := strings.Cut(strings.TrimLeft(w, "-"), "=")
@@ -74,44 +54,48 @@ func counted(n int, what string) string {
 	return fmt.Sprintf("%d %ss", n, what)
 }
 
-// readied are the rows before the procedure; they may change its own.
-func (t *twin) readied(s *stage, procedure *row) []row {
-	switch {
-	case t.args[0] == "compact":
-		var to int64
-		procedure.say = func() []string {
-			words := slices.DeleteFunc(slices.Clone(t.args), func(w string) bool { return strings.HasPrefix(w, "-revision=") || strings.HasPrefix(w, "-keep=") })
-			return append(words, fmt.Sprintf("-revision=%d", to))
-		}
-		procedure.args = nil
-		return []row{{name: "a past to discard", check: func(ctx context.Context, s *stage, _ Outcome) (err error) {
-			to, err = s.makePast(ctx, t.past)
-			return err
-		}}}
-	case t.data != nil && (t.args[0] == "replaceMember" || t.args[0] == "migrate"):
-		procedure.args = waivingToo(t.args, "data-compared") // its members have just been started, all from one file
-	case t.args[0] == "rotateCerts" && strideOf(t.args) != "":
-		procedure.args = waivingToo(t.args, "unknown-clients")
-		trust, sign := row{command: "rotateCerts -ca=trust"}, row{command: "rotateCerts -ca=sign -waive=unknown-clients -reason=rehearsal"}
-		switch strideOf(t.args) {
-		case sop.Sign, sop.Abandon:
-			return []row{trust}
-		case sop.Retire:
-			return []row{trust, sign}
-		}
-	case t.args[0] == "alarm:disarm":
-		procedure.begin = func(ctx context.Context, _ []string) error { // the load writes by then
-			for _, a := range t.alarms {
-				if err := s.raise(ctx, a); err != nil {
-					return fmt.Errorf("raise %s of the member on %s: %w", a.Kind, a.Host, err)
-				}
+// withHistory writes revisions first, and has the command compact exactly those.
+func (t *twin) withHistory(_ *stage, main *row) []row {
+	var to int64
+	main.args, main.say = nil, func() []string {
+		words := slices.DeleteFunc(slices.Clone(t.args), func(w string) bool { return strings.HasPrefix(w, "-revision=") || strings.HasPrefix(w, "-keep=") })
+		return append(words, fmt.Sprintf("-revision=%d", to))
+	}
+	return []row{{name: "a past to discard", check: func(ctx context.Context, s *stage, _ Outcome) (err error) {
+		to, err = s.makePast(ctx, t.past)
+		return err
+	}}}
+}
+
+// withEarlierPhases runs the phases of a CA rotation that precede the rehearsed one.
+func (t *twin) withEarlierPhases(_ *stage, main *row) []row {
+	phase := strideOf(t.args)
+	if phase != "" {
+		main.args = waivingToo(t.args, "unknown-clients")
+	}
+	trust, sign := row{command: trustCA}, row{command: "rotateCerts -ca=sign -waive=unknown-clients -reason=rehearsal"}
+	switch phase {
+	case sop.Sign, sop.Abandon:
+		return []row{trust}
+	case sop.Retire:
+		return []row{trust, sign}
+	}
+	return nil
+}
+
+// withAlarms raises production's alarms just before the command, when the load runs.
+func (t *twin) withAlarms(s *stage, main *row) []row {
+	main.available = false // nobody can write under an alarm
+	main.begin = func(ctx context.Context, _ []string) error {
+		for _, a := range t.alarms {
+			if !slices.Contains(t.members, a.Host) {
+				continue
 			}
-			return nil
+			if err := s.raise(ctx, a); err != nil {
+				return fmt.Errorf("raise %s of the member on %s: %w", a.Kind, a.Host, err)
+			}
 		}
-	case t.args[0] == "clientEnv":
-		procedure.begin = func(ctx context.Context, _ []string) error { return s.withoutEnv(ctx) } // the load knows the members by then
-	case t.args[0] == "enableAuth":
-		return usersRows()
+		return nil
 	}
 	return nil
 }

@@ -41,6 +41,11 @@ func (s *Summary) Text() string {
 	for _, f := range s.Checks {
 		fmt.Fprintf(&b, "  %-20s %s\n", f.Checker, f.Verdict)
 	}
+	for _, u := range s.Invariants {
+		if u.Evaluated == 0 {
+			b.WriteString(fold("invariant never evaluated: ", u.whyNotEvaluated()))
+		}
+	}
 	b.WriteString(s.Database.text())
 	b.WriteString(s.where())
 	if s.Verdict != Pass {

@@ -8,7 +8,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"path"
 	"path/filepath"
 	"reflect"
 	"runtime"
@@ -190,10 +189,7 @@ func (spec SuiteSpec) pointsOf(sweep Scenario, base Result) (points []Scenario, 
 		}
 		var some []Scenario
 		if strings.HasPrefix(p, sweep.Name+".") || strings.ContainsAny(p, "*?[") && strings.Contains(p, ".") {
-			some = slices.DeleteFunc(whole.points(base, spec.Seed), func(s Scenario) bool {
-				ok, err := path.Match(p, s.Name)
-				return err != nil || !ok
-			})
+			some = whole.pointsNamed(p, base)
 			if name, _, _ := strings.Cut(p, "."); len(some) == 0 && !strings.ContainsAny(name, "*?[") {
 				missing = append(missing, p)
 			}

@@ -57,6 +57,7 @@ func (res *SuiteResult) Text(spec SuiteSpec) string {
 		counts[r.Verdict]++
 	}
 	b.WriteString("\n" + res.Coverage.Text())
+	b.WriteString(res.neverEvaluated())
 	for _, r := range res.Results {
 		if r.Verdict == Skipped {
 			fmt.Fprintf(&b, "SKIPPED %s: %s\n", r.Scenario.Name, strings.Join(r.Reasons, "; "))
@@ -74,6 +75,33 @@ func (res *SuiteResult) Text(spec SuiteSpec) string {
 	}
 	fmt.Fprintf(&b, "\n%s: %d passed, %d violated, %d undecided, %d failed by the lab, %d skipped, in %.0f s, seed %d\n",
 		res.Verdict, counts[Pass], counts[Violation], counts[Unknown], counts[Infra], counts[Skipped], res.Seconds, res.Seed)
+	return b.String()
+}
+
+// neverEvaluated lists, by procedure, the invariants that no scenario evaluated.
+func (res *SuiteResult) neverEvaluated() string {
+	type key struct{ procedure, invariant string }
+	var order []key
+	totals := map[key]InvariantUse{}
+	for _, r := range res.Results {
+		procedure, _, _ := strings.Cut(r.Scenario.Procedure, " ")
+		for _, use := range r.Summary.Invariants {
+			k := key{procedure, use.Name}
+			total, seen := totals[k]
+			if !seen {
+				order = append(order, k)
+			}
+			use.Evaluated += total.Evaluated
+			use.Suspended += total.Suspended
+			totals[k] = use
+		}
+	}
+	var b strings.Builder
+	for _, k := range order {
+		if use := totals[k]; use.Evaluated == 0 {
+			fmt.Fprintf(&b, "NEVER EVALUATED %s: invariant %s\n", k.procedure, use.whyNotEvaluated())
+		}
+	}
 	return b.String()
 }
 

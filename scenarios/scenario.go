@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -34,7 +33,7 @@ type Scenario struct {
 	// Patience is how long its operators wait for a leader, where a strike sees to
 	// it that there is none to come; as long as anybody's when 0.
 	Patience time.Duration
-	// Swarm are the steps at which more strikes fall, which the seed draws.
+	// Swarm are the IDs of the steps at which more strikes fall, which the seed draws.
 	Swarm []string
 	// Sweep plays it once for each kill point as well.
 	Sweep *Sweep
@@ -257,7 +256,10 @@ func (s Scenario) Check() error {
 			}
 		}
 	}
-	verb, _, _ := strings.Cut(s.Procedure, " ")
+	procedure := procedureOf(s.Procedure)
+	if err := procedure.checkInvariants(); err != nil {
+		bad("%w", err)
+	}
 	for _, k := range s.Strikes {
 		if k.Fault == nil {
 			bad("a strike without a fault")
@@ -275,11 +277,8 @@ func (s Scenario) Check() error {
 			if at.Step == "" || s.like != nil { // of a sweep: it was come by
 				continue
 			}
-			if !knownStep(verb, at.Step) {
-				bad("%s: procedure %s has no step %q; it has %s", k.Fault, verb, at.Step, strings.Join(stepNames()[verb], ", "))
-			}
-			if at.State == Applied && changes()[at.Step] == "" {
-				bad("%s: no call of step %q is held back once it is applied; those of %s are", k.Fault, at.Step, strings.Join(slices.Sorted(maps.Keys(changes())), ", "))
+			if err := procedure.checkMoment(at); err != nil {
+				bad("%s: %w", k.Fault, err)
 			}
 		}
 	}
@@ -303,58 +302,4 @@ func typed(line string) error {
 		return errors.New("a command without words")
 	}
 	return command.Check(words, command.Targets())
-}
-
-func knownStep(verb, step string) bool {
-	return slices.ContainsFunc(stepNames()[verb], func(name string) bool {
-		return name == step || strings.HasPrefix(step, name+" ")
-	})
-}
-
-// stepNames are the titles of the steps that strikes may name, without the IDs
-// and paths that some end in, by procedure. A test holds them against what the
-// procedures do.
-func stepNames() map[string][]string {
-	prepare := []string{
-		"issue the certificate", "make", "write", "unmask the unit", "write the unit", "write etcdctl's environment",
-		"write etcd.conf", "let systemd read the unit", "enable the unit", "start etcd",
-	}
-	references := []string{"refresh"}
-	retire := []string{"stop etcd", "disable the unit", "remove the unit's file", "remove the join drop-in", "mask the unit", "let systemd read the unit", "set aside"}
-	takeDown := []string{"save a snapshot", "stop etcd", "disable the unit", "remove the old etcd.conf", "set aside", "forget the cluster's ID"}
-	joins := slices.Concat([]string{"save a snapshot", "add as learner", "add to the inventory"}, prepare,
-		[]string{"lift the start timeout while it joins", "write the join drop-in", "wait until it answers",
-			"let it publish its name again", "wait until it serves", "wait until caught up", "promote to voter", "remove the join drop-in"}, references)
-	leaves := slices.Concat(references, []string{"save a snapshot", "hand over the leadership", "remove member"}, retire, []string{"remove from the inventory"})
-	roll := []string{"hand over the leadership", "restart etcd", "wait until it answers", "soak"}
-	purge := []string{"stop etcd", "disable the unit", "delete what is in", "delete configuration and key", "remove the configuration", "remove the key", "unmask the unit",
-		"remove the unit's file", "remove the join drop-in", "remove etcdctl's environment", "let systemd read the unit"}
-	return map[string][]string{
-		"createCluster": slices.Concat([]string{"make the CA"}, prepare, []string{"wait until all members agree", "set initial-cluster-state to existing",
-			"refresh etcdctl.sh", "remember the cluster's ID"}, takeDown),
-		"addMember":     joins,
-		"removeMember":  slices.Concat(leaves, []string{"disarm"}),
-		"replaceMember": slices.Concat(joins, leaves, []string{"disarm"}),
-		"migrate":       slices.Concat(joins, leaves, []string{"stale-clients"}), // it is waited for
-		"restart":       roll,
-		"upgrade": slices.Concat([]string{"bring etcd", "save a snapshot", "enable the downgrade to", "wait until the data is in the form of", "cancel the downgrade",
-			"keep etcd", "put etcd", "install etcd"}, roll, []string{"wait for cluster version"}),
-		"reloadConfig": slices.Concat(references, roll),
-		"moveLeader":   {"hand over the leadership"},
-		"defrag":       {"soak", "hand over the leadership", "defragment", "wait until it answers"},
-		"compact":      {"compact", "compact by one more, so that what is free is counted"},
-		"alarm:disarm": {"disarm"},
-		"enableAuth": {"add role root", "remove a user root whose password nobody can tell", "add user root", "grant root its role",
-			"enable authentication", "wait until all clients get in"},
-		"rotateCerts": slices.Concat([]string{"issue the certificate", "soak", "write", "wait until it is served"},
-			[]string{"make the CA", "trust it here", "trust it in"}, roll, []string{"let the other CA sign", "trust it no more in", "trust it no more here", "put it aside"}),
-		"destroyCluster": takeDown,
-		"purgeCluster":   slices.Concat([]string{"save a snapshot"}, purge, []string{"forget the cluster's ID"}),
-		"purgeHost":      purge,
-		"clientEnv":      {"refresh etcdctl.sh", "write etcdctl.sh"},
-		"snapshot":       {"save and verify", "make", "replay the log", "fetch and verify", "delete the copy in"},
-		"restore": slices.Concat([]string{"note what is restored"}, takeDown[:5], []string{"install etcdutl", "make the CA"}, prepare,
-			[]string{"send the snapshot", "restore the data", "wait until all members agree", "set initial-cluster-state to existing", "remember the cluster's ID"}, references,
-			[]string{"delete the copy in", "note that it is restored"}),
-	}
 }

@@ -211,10 +211,11 @@ func (p *player) rows(ctx context.Context, s *stage) ([]row, error) {
 	if p.striker, err = s.newStriker(sc.Strikes, subjectOf(strings.Fields(sc.Procedure)), p.seed); err != nil {
 		return nil, err
 	}
-	s.hurt = p.striker.faults
+	s.hurt, s.unreachable = p.striker.faults, p.striker.unreachable
+	procedure := procedureOf(sc.Procedure)
 	p.striker.ground.Disks = sc.Start.Disks && (s.rig.Lab == nil || baddisk.Possible() == nil)
 	p.striker.ground.Points = sc.Start.Points && s.rig.Lab != nil
-	p.striker.watches, p.striker.byLot, p.striker.swept = watches(plainVerb(sc.Procedure)), sc.Free, sc.like != nil
+	p.striker.watches, p.striker.byLot, p.striker.swept = procedure.invariants, sc.Free, sc.like != nil
 	if err := p.striker.probe(); err != nil {
 		if errors.Is(err, errors.ErrUnsupported) {
 			p.skipped = true
@@ -246,9 +247,9 @@ func (p *player) rows(ctx context.Context, s *stage) ([]row, error) {
 	var own []goal
 	goals := func(args []string) []goal {
 		if slices.Equal(args, typedArgs) {
-			return append(goalsOfMembers(args[0]), own...)
+			return append(procedureOf(args[0]).goals, own...)
 		}
-		return goalsOfMembers(args[0])
+		return procedureOf(args[0]).goals
 	}
 	main := row{
 		command: sc.Procedure, main: true, loaded: loaded, available: true, audited: audited, untouched: sc.Ending.Untouched, statuses: sc.Ending.Statuses, dies: sc.Ending.Killed, mayDie: sc.Ending.MayDie, says: s.rig.ground.Here(sc.Ending.Says),
@@ -262,7 +263,9 @@ func (p *player) rows(ctx context.Context, s *stage) ([]row, error) {
 				return err
 			}
 			s.term = s.raftTerm(ctx)
-			own, err = s.goalsFromNow(ctx, sc.Start, args)
+			if procedure.goalsFromStart != nil {
+				own, err = procedure.goalsFromStart(ctx, s, sc.Start, args)
+			}
 			return err
 		},
 		end: func(ctx context.Context, _ []string) error {
@@ -394,6 +397,7 @@ func (p *player) ended(ctx context.Context, s *stage) {
 	if v, why := p.striker.account(); v != Pass {
 		s.summary.blame(v, "%s", why)
 	}
+	s.summary.Invariants = p.striker.invariantUse()
 	_ = p.striker.close()
 }
 
@@ -405,7 +409,7 @@ func (p *player) struck(v Verdict) []Struck {
 	var all []Struck
 	verb, _, _ := strings.Cut(p.sc.Procedure, " ")
 	for _, k := range p.striker.strikes {
-		st := Struck{Procedure: verb, Step: cmp.Or(k.At.Step, "("+k.At.String()+")"), Band: k.Fault.Band(), Fault: k.Fault.Kind(), Verdict: Skipped, Detail: k.Fault.String()}
+		st := Struck{Procedure: verb, Step: cmp.Or(k.At.stepName(), "("+k.At.String()+")"), Band: k.Fault.Band(), Fault: k.Fault.Kind(), Verdict: Skipped, Detail: k.Fault.String()}
 		var roles []string
 		for _, r := range k.Fault.Roles() {
 			roles = append(roles, string(r))

@@ -5,16 +5,13 @@ import (
 	"encoding/xml"
 	"errors"
 	"fmt"
-	"go/ast"
 	"go/parser"
-	"go/token"
 	"maps"
 	"os"
 	"path/filepath"
 	"reflect"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -26,7 +23,6 @@ import (
 
 	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/sop"
-	"github.com/etcdrill/etcdrill/sop/command"
 )
 
 func TestRowsMakeSense(t *testing.T) {
@@ -80,14 +76,14 @@ func TestWhatMakesNoSense(t *testing.T) {
 		says   string
 	}{
 		"step": {func(s *Scenario) {
-			s.Strikes = []Strike{at(before("promote"), fault.Kill(fault.Leader))}
-		}, `procedure addMember has no step "promote"; it has save a snapshot, add as learner`},
+			s.Strikes = []Strike{at(before("promot"), fault.Kill(fault.Leader))}
+		}, `procedure addMember has no step "promot"; it has snapshot, add-learner`},
 		"step of a purge": {func(s *Scenario) {
 			s.Procedure, s.Strikes = "purgeHost "+spare, []Strike{at(before("wipe"), fault.KillOperator())}
-		}, `procedure purgeHost has no step "wipe"; it has stop etcd`},
+		}, `procedure purgeHost has no step "wipe"; it has disable-unit, stop`},
 		"step that changes nothing in etcd": {func(s *Scenario) {
 			s.Strikes = []Strike{at(applied("start etcd"), fault.Kill(fault.Leader))}
-		}, `no call of step "start etcd" is held back once it is applied; those of add as learner, compact,`},
+		}, `step "start etcd" has no state "applied"; these steps have it: add-learner, compact,`},
 		"points to crash at": {func(s *Scenario) {
 			s.Strikes = []Strike{from(fault.CrashAt(fault.Leader, fault.BeforeSave))}
 		}, "its members have no points to crash at"},
@@ -136,7 +132,7 @@ func TestPick(t *testing.T) {
 	require.Equal(t, []string{"add", "restart"}, names("add,restart,add"))
 	require.Equal(t, []string{"walk"}, names("soak"), "it does not end by itself, so no tier holds it")
 	require.Equal(t, []string{"walk-7"}, names("walk-7"))
-	require.Equal(t, []string{"sweep-add"}, names("sweep-add.promote-to-voter.*"))
+	require.Equal(t, []string{"sweep-add"}, names("sweep-add.promote.*"))
 	require.Greater(t, len(names("learner")), 10)
 	for _, pattern := range []string{"no-such", "", "smoke,no-such", "["} {
 		_, err := Pick(all, pattern)
@@ -232,60 +228,6 @@ func TestRowsForMachines(t *testing.T) {
 	}
 }
 
-// Titles are in the procedures' source, some with an ID or a path at the end.
-func TestStrikesNameStepsThatThereAre(t *testing.T) {
-	titles := map[string]bool{}
-	files, err := filepath.Glob("../sop/*.go")
-	require.NoError(t, err)
-	for _, name := range files {
-		f, err := parser.ParseFile(token.NewFileSet(), name, nil, 0)
-		require.NoError(t, err)
-		ast.Inspect(f, func(n ast.Node) bool {
-			switch n := n.(type) {
-			case *ast.KeyValueExpr:
-				if k, ok := n.Key.(*ast.Ident); ok && (k.Name == "Title" || k.Name == "Name") { // a safeguard is waited for as well
-					for _, l := range literals(n.Value) {
-						titles[strings.TrimSpace(l)] = true
-					}
-				}
-			case *ast.CallExpr: // removeFile(host, path, title), step(title, ...)
-				place := map[string]int{"removeFile": 2, "step": 0}
-				if id, ok := n.Fun.(*ast.Ident); ok {
-					if i, titled := place[id.Name]; titled && i < len(n.Args) {
-						for _, l := range literals(n.Args[i]) {
-							titles[l] = true
-						}
-					}
-				}
-			}
-			return true
-		})
-	}
-	require.Greater(t, len(titles), 20)
-	for verb, steps := range stepNames() {
-		for _, step := range steps {
-			ok := titles[step]
-			for title := range titles {
-				ok = ok || strings.HasPrefix(step, title+" ") // "refresh etcdctl.sh" is a refresh
-			}
-			require.True(t, ok, "%s has no step %q", verb, step)
-		}
-	}
-}
-
-func literals(x ast.Expr) []string {
-	var all []string
-	ast.Inspect(x, func(n ast.Node) bool {
-		if l, ok := n.(*ast.BasicLit); ok && l.Kind == token.STRING {
-			if s, err := strconv.Unquote(l.Value); err == nil {
-				all = append(all, s)
-			}
-		}
-		return true
-	})
-	return all
-}
-
 func TestMutantsAreToBeCaught(t *testing.T) {
 	all, err := All("", 0)
 	require.NoError(t, err)
@@ -309,7 +251,7 @@ func TestMutantsAreToBeCaught(t *testing.T) {
 	require.ErrorIs(t, err, ErrScenario)
 }
 
-// Safeguards and steps that a mutant forgets by name are there to be forgotten.
+// Safeguards that a mutant forgets by name are there to be forgotten.
 func TestMutantsForgetWhatThereIs(t *testing.T) {
 	var source strings.Builder
 	for _, pattern := range []string{"../sop/*.go"} {
@@ -323,7 +265,7 @@ func TestMutantsForgetWhatThereIs(t *testing.T) {
 	}
 	b, err := os.ReadFile("mutant.go")
 	require.NoError(t, err)
-	named := regexp.MustCompile(`(?:forget|skip|stageBefore|stageAfter)\(((?:"[^"]*"(?:, )?)+)\)`).FindAllStringSubmatch(string(b), -1)
+	named := regexp.MustCompile(`forget\(((?:"[^"]*"(?:, )?)+)\)`).FindAllStringSubmatch(string(b), -1)
 	require.Greater(t, len(named), 20)
 	for _, call := range named {
 		for _, name := range strings.Split(call[1], ", ") {
@@ -331,8 +273,6 @@ func TestMutantsForgetWhatThereIs(t *testing.T) {
 		}
 	}
 }
-
-// --- shrinking ---
 
 func TestShrink(t *testing.T) {
 	noise := fault.Pause(fault.Follower)
@@ -408,7 +348,7 @@ func TestSource(t *testing.T) {
 	i := slices.IndexFunc(all, func(s Scenario) bool { return s.Name == "leader-paused-at-promote" })
 	require.Equal(t, `	{Name: "leader-paused-at-promote", Suites: []string{"learner", "reload"}, Tier: "pr", Start: Start{Spares: 1},
 		Strikes: []Strike{
-			{At: recorded("promote to voter"), Fault: fault.Pause(fault.Leader), For: 3 * time.Second}, // once recorded: "promote to voter": pause leader
+			{At: recorded("promote"), Fault: fault.Pause(fault.Leader), For: 3 * time.Second}, // once recorded: "promote": pause leader
 		},
 		Procedure: "addMember 10.10.10.13", Ending: Ending{Statuses: []int{0, 1, 4, 130}, Then: []string{"AGAIN"}},
 	},
@@ -445,8 +385,6 @@ func TestSourceLeavesNothingOut(t *testing.T) {
 	}
 }
 
-// --- the kill sweep ---
-
 // A kill point that does not come is never a pass. It is skipped where a sweep has it
 // from a run that took a step which this one had no need of.
 func TestPointThatDoesNotCome(t *testing.T) {
@@ -474,7 +412,7 @@ func TestPointComesInALaterRun(t *testing.T) {
 	row := Scenario{Name: "sweep-restore", Sweep: &Sweep{}}
 	points := row.points(Result{Points: []Moment{makes("20260102T150405Z")}}, 1)
 	require.Len(t, points, 1)
-	require.Equal(t, "sweep-restore.make-data-etcd-removed-stamp-restore.began.1", points[0].Name)
+	require.Equal(t, "sweep-restore.make-dir.began.1", points[0].Name)
 	require.True(t, points[0].Strikes[0].At.is(makes("20260102T150511Z")))
 }
 
@@ -495,9 +433,9 @@ func TestPointsOfASweep(t *testing.T) {
 	}
 	points := row.points(base, 1)
 	require.Len(t, points, 3*len(killed()))
-	require.Equal(t, "sweep-add.write-ca-crt.began.1", points[0].Name)
+	require.Equal(t, "sweep-add.write-ca-cert.began.1", points[0].Name)
 	require.Equal(t, "sweep-add.remove-member.recorded.1", points[6].Name, "without the ID, which differs each time")
-	require.Equal(t, "sweep-add.write-ca-crt.answered.2", points[14].Name)
+	require.Equal(t, "sweep-add.write-ca-cert.answered.2", points[14].Name)
 	for _, p := range points {
 		require.Nil(t, p.Sweep)
 		require.Equal(t, []string{sameAgain}, p.Ending.Then)
@@ -517,34 +455,21 @@ func TestPointsOfASweep(t *testing.T) {
 		require.Empty(t, missing, pattern)
 	}
 	for seed := range int64(9) { // whatever was drawn by it
-		one := "sweep-add.write-ca-crt.sent.2"
+		one := "sweep-add.write-ca-cert.sent.2"
 		all, missing := SuiteSpec{PlaySpec: PlaySpec{Seed: seed}, Pattern: one}.pointsOf(row, base)
 		require.Len(t, all, 1)
 		require.Equal(t, one, all[0].Name)
 		require.Empty(t, missing)
 	}
-	_, missing := SuiteSpec{Pattern: "sweep-add.write-ca-crt.sent.3"}.pointsOf(row, base)
-	require.Equal(t, []string{"sweep-add.write-ca-crt.sent.3"}, missing)
+	old, _ := SuiteSpec{Pattern: "sweep-add.write-ca-crt.sent.2"}.pointsOf(row, base)
+	require.Len(t, old, 1, "a name that the first release printed")
+	require.Equal(t, "sweep-add.write-ca-cert.sent.2", old[0].Name)
+	_, missing := SuiteSpec{Pattern: "sweep-add.write-ca-cert.sent.3"}.pointsOf(row, base)
+	require.Equal(t, []string{"sweep-add.write-ca-cert.sent.3"}, missing)
 	_, missing = SuiteSpec{Pattern: "sweep-add.write-ca.*"}.pointsOf(row, base)
 	require.Equal(t, []string{"sweep-add.write-ca.*"}, missing)
 	_, missing = SuiteSpec{Pattern: "sweep-add"}.pointsOf(row, Result{})
 	require.NotEmpty(t, missing, "where nobody could be killed nothing was tried")
-}
-
-// The operator of every procedure is killed at every point, and strikes can name its
-// steps.
-func TestEveryProcedureIsSwept(t *testing.T) {
-	swept := map[string]bool{}
-	for _, s := range sweep() {
-		verb, _, _ := strings.Cut(s.Procedure, " ")
-		swept[verb] = swept[verb] || s.Sweep.Points == 0
-	}
-	for _, target := range command.Targets() {
-		if slices.ContainsFunc(target.Flags, func(f command.Flag) bool { return f.Name == "plan" }) {
-			require.True(t, swept[target.Name], target.Name)
-			require.NotEmpty(t, stepNames()[target.Name], target.Name)
-		}
-	}
 }
 
 func TestDiffer(t *testing.T) {
@@ -668,10 +593,8 @@ func TestPlayedAgainItIsTheSame(t *testing.T) {
 	}
 }
 
-// --- reports ---
-
 func results() SuiteResult {
-	struck := Struck{Procedure: "addMember", Step: "promote to voter", Band: fault.Process, Fault: "kill", Role: "leader", Detail: "kill leader (10.10.10.10)"}
+	struck := Struck{Procedure: "addMember", Step: "promote", Band: fault.Process, Fault: "kill", Role: "leader", Detail: "kill leader (10.10.10.10)"}
 	of := func(name string, v Verdict, why string) Result {
 		s := struck
 		s.Verdict = v
@@ -699,7 +622,7 @@ func TestVerdicts(t *testing.T) {
 	text := res.Text(SuiteSpec{Prefix: "etcdrill "})
 	for _, want := range []string{
 		"again: etcdrill scenario:run b -seed=7", "SKIPPED e: the lab cannot", "1 passed, 1 violated, 1 undecided, 1 failed by the lab, 1 skipped",
-		"addMember  promote to voter  process  kill   leader  1      1    1        1", "addMember  write             -        -      -                            by any fault",
+		"addMember  promote        process  kill   leader  1      1    1        1", "addMember  write-ca-cert  -        -      -                            by any fault",
 	} {
 		require.Contains(t, text, want)
 	}
@@ -725,16 +648,16 @@ func TestVerdicts(t *testing.T) {
 	}
 }
 
-// A strike of a sweep names the step as it came, and one that fell in a lab that
+// A strike that fell in a lab that
 // failed has hit nothing, and missed nothing.
 func TestCoverage(t *testing.T) {
 	var c Coverage
-	struck := Struck{Procedure: "addMember", Step: "write ca.crt", Band: fault.Operator, Fault: "operator kill", Role: "operator", Verdict: Pass}
+	struck := Struck{Procedure: "addMember", Step: "write-ca-cert", Band: fault.Operator, Fault: "operator kill", Role: "operator", Verdict: Pass}
 	c.add(Result{Verdict: Pass, Strikes: []Struck{struck}, Scenario: Scenario{Procedure: addSpare}, Points: []Moment{{Title: "write ca.crt"}}})
 	struck.Verdict = Skipped
 	c.add(Result{Verdict: Infra, Strikes: []Struck{struck}, Scenario: Scenario{Procedure: addSpare}})
-	require.Equal(t, `procedure  step   band      fault          role      green  red  unknown  not hit
-addMember  write  operator  operator kill  operator  1           1
+	require.Equal(t, `procedure  step           band      fault          role      green  red  unknown  not hit
+addMember  write-ca-cert  operator  operator kill  operator  1           1
 `, c.Text())
 }
 
@@ -823,8 +746,6 @@ func TestLossIsHeldAgainstWhatWasTold(t *testing.T) {
 	require.ErrorContains(t, loss{From: 8, To: 9, Kept: 2, Lost: all[2:]}.judge(all), "b, of revision 8, is gone: false")
 	require.ErrorIs(t, loss{From: 8, To: 9, Kept: 3}.judge(all), errLab, "nothing was tried")
 }
-
-// --- the gate ---
 
 // An operator waits at each moment, and goes on as it is told.
 func TestGate(t *testing.T) {

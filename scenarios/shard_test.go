@@ -51,7 +51,7 @@ func dryRun(t *testing.T, spec SuiteSpec) (names []string, cost int) {
 				kind = (step + spec.Shard.Index) % 10
 			}
 			for _, state := range []sop.State{sop.Began, sop.Recorded, sop.Sent, sop.Answered} {
-				a.result.Points = append(a.result.Points, Moment{N: len(a.result.Points) + 1, Step: step + 1, Title: fmt.Sprint("step", kind), State: state})
+				a.result.Points = append(a.result.Points, Moment{N: len(a.result.Points) + 1, Step: step + 1, StepID: sop.StepIDs()[kind], State: state})
 			}
 		}
 		spec.expand(a)

@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/lab/embedded/netswitch"
 	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/sop"
 )
 
 // walk plays scenarios that are drawn from the seed, until it is told to stop, or
@@ -52,12 +54,7 @@ func draw(seed int64, n int) Scenario {
 		next := at.next(random)
 		at = next[random.IntN(len(next))]
 		way, commands = append(way, at), append(commands, at.command)
-		switch {
-		case strings.HasPrefix(at.command, "upgrade "):
-			sc.Start.Etcd = "3.6.16"
-		case strings.HasPrefix(at.command, "defrag "):
-			sc.Start.Waste = 8
-		}
+		sc.Start.Etcd, sc.Start.Waste = cmp.Or(at.needs.Etcd, sc.Start.Etcd), max(at.needs.Waste, sc.Start.Waste)
 	}
 	hurt := random.IntN(len(way))
 	sc.Start.Before, sc.Procedure = commands[:hurt], commands[hurt]
@@ -70,37 +67,40 @@ func draw(seed int64, n int) Scenario {
 type stride struct {
 	command        string
 	steps          []string // at which it may be hurt
+	needs          Start    // the etcd version and the waste that the walk must begin with
 	members, blank []string // hosts afterwards; those that never had etcd are blank
 }
 
 // next are the procedures that can be done where another has left the cluster.
 func (s stride) next(random *rand.Rand) []stride {
 	var all []stride
-	can := func(command string, members, blank []string, steps ...string) {
-		all = append(all, stride{command: command, steps: steps, members: members, blank: blank})
+	can := func(command string, members, blank []string, steps ...sop.StepID) {
+		all = append(all, stride{command: command, steps: stepNames(steps), members: members, blank: blank})
 	}
 	if len(s.blank) > 0 && len(s.members) < 5 {
-		can("addMember "+s.blank[0], append(slices.Clone(s.members), s.blank[0]), s.blank[1:], "add as learner", "start etcd", "promote to voter", "refresh")
+		can("addMember "+s.blank[0], append(slices.Clone(s.members), s.blank[0]), s.blank[1:], sop.StepAddLearner, sop.StepStart, sop.StepPromote, sop.StepRefreshClientEnv)
 	}
 	if len(s.members) < 3 {
 		return all // nothing may fail until there is a third
 	}
-	can("moveLeader", s.members, s.blank, "hand over the leadership")
-	can("restart", s.members, s.blank, "restart etcd")
-	can("rotateCerts", s.members, s.blank, "write", "wait until it is served")
-	can("defrag -least=1MiB", s.members, s.blank, "defragment")
+	can("moveLeader", s.members, s.blank, sop.StepTransferLeader)
+	can("restart", s.members, s.blank, sop.StepRestart)
+	can("rotateCerts", s.members, s.blank, sop.StepWriteCert, sop.StepWaitCertServed)
+	can("defrag -least=1MiB", s.members, s.blank, sop.StepDefragment)
+	all[len(all)-1].needs.Waste = 8
 	if len(s.blank) == 0 {
 		return all
 	}
 	// The others have an etcd that is too old then.
-	can("upgrade 3.7.3", s.members, nil, "install etcd", "hand over the leadership", "restart etcd")
+	can("upgrade 3.7.3", s.members, nil, sop.StepInstallRelease, sop.StepTransferLeader, sop.StepRestart)
+	all[len(all)-1].needs.Etcd = "3.6.16"
 	if len(s.blank) > 2 {
-		can("migrate "+strings.Join(s.blank[:3], ","), s.blank[:3], s.blank[3:], stepsOfMove()...)
+		can("migrate "+strings.Join(s.blank[:3], ","), s.blank[:3], s.blank[3:], moveStepsToStrike()...)
 	}
 	h := s.members[random.IntN(len(s.members))]
 	others := slices.DeleteFunc(slices.Clone(s.members), func(m string) bool { return m == h })
-	can("replaceMember "+h+" "+s.blank[0], append(slices.Clone(others), s.blank[0]), s.blank[1:], "add as learner", "promote to voter", "hand over the leadership", "remove member")
-	can("removeMember "+h+" -waive=spare -reason=scenario", others, s.blank, "refresh", "hand over the leadership", "remove member", "set aside")
+	can("replaceMember "+h+" "+s.blank[0], append(slices.Clone(others), s.blank[0]), s.blank[1:], sop.StepAddLearner, sop.StepPromote, sop.StepTransferLeader, sop.StepRemoveMember)
+	can("removeMember "+h+" -waive=spare -reason=scenario", others, s.blank, sop.StepRefreshClientEnv, sop.StepTransferLeader, sop.StepRemoveMember, sop.StepSetAsideData)
 	return all
 }
 
@@ -115,8 +115,10 @@ func drawnAs(name string, seed int64) (Scenario, bool) {
 }
 
 // stepsOfMove are the steps of a migration at which a swarm strikes.
-func stepsOfMove() []string {
-	return []string{"add as learner", "start etcd", "promote to voter", "refresh", "hand over the leadership", "remove member", "set aside"}
+func stepsOfMove() []string { return stepNames(moveStepsToStrike()) }
+
+func moveStepsToStrike() []sop.StepID {
+	return []sop.StepID{sop.StepAddLearner, sop.StepStart, sop.StepPromote, sop.StepRefreshClientEnv, sop.StepTransferLeader, sop.StepRemoveMember, sop.StepSetAsideData}
 }
 
 // anyFault is what an embedded lab suffers of those that swarms draw.
@@ -136,11 +138,11 @@ func (s Scenario) drawn(seed int64, suffers func(fault.Fault) bool) Scenario {
 // swarmed draws up to three strikes at any of these steps, with the operator among
 // the victims as often as not. Some may never strike: a step may not be needed.
 func (s Scenario) swarmed(random *rand.Rand, steps []string, suffers func(fault.Fault) bool) Scenario {
-	states := []func(string) At{before, recorded, answered, after}
+	states := []func(sop.StepID) At{before, recorded, answered, after}
 	moment := func() At {
-		at := states[random.IntN(len(states))](steps[random.IntN(len(steps))])
-		if strings.HasPrefix(s.Procedure, "migrate ") { // most of them come three times
-			at = at.nth(1 + random.IntN(3))
+		at := states[random.IntN(len(states))](sop.StepID(steps[random.IntN(len(steps))]))
+		if rounds := procedureOf(s.Procedure).rounds; rounds > 1 {
+			at = at.nth(1 + random.IntN(rounds))
 		}
 		return at
 	}

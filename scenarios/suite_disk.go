@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/sop"
 )
 
 // diskRows: disks that are full, slow, or forget.
@@ -15,23 +16,23 @@ func diskRows() []Scenario {
 		{Name: "alarm-raised", Suites: append([]string{"safeguard"}, suite...), Tier: PR, Start: Start{Spares: 1, Vars: fmt.Sprintf("etcd_quota_backend_bytes: %d", 16<<20)},
 			Strikes: []Strike{from(fault.FillQuota())}, Procedure: addSpare, Ending: refuses("no-alarm")},
 		{Name: "disk-full-on-newcomer", Suites: append([]string{"learner"}, suite...), Tier: Nightly, Start: badDisks,
-			Strikes:   []Strike{lasts(before("start etcd"), fault.DiskFull(fault.Subject)), cutShort("wait until it answers")},
+			Strikes:   []Strike{lasts(before(sop.StepStart), fault.DiskFull(fault.Subject)), cutShort(sop.StepWaitMember)},
 			Procedure: addSpare, Ending: stops("", giveUp)},
 		{Name: "disk-full-from-the-start", Suites: append([]string{"learner"}, suite...), Tier: PR, Start: badDisks,
 			Strikes: []Strike{from(fault.DiskFull(fault.Subject))}, Procedure: addSpare, Ending: refuses("disk")},
 		{Name: "disk-full-once-promoted", Suites: append([]string{"learner"}, suite...), Tier: Nightly, Start: badDisks,
-			Strikes: []Strike{brief(after("promote to voter"), fault.DiskFull(fault.Subject), partition)}, Procedure: addSpare, Ending: survives(sameAgain)},
+			Strikes: []Strike{brief(after(sop.StepPromote), fault.DiskFull(fault.Subject), partition)}, Procedure: addSpare, Ending: survives(sameAgain)},
 		{Name: "slow-disk-on-the-leader", Suites: suite, Patience: impatient, Tier: PR, Start: badDisks,
-			Strikes: []Strike{at(before("add as learner"), fault.SlowSync(fault.Leader, 300*time.Millisecond))}, Procedure: addSpare, Ending: survives(sameAgain)},
+			Strikes: []Strike{at(before(sop.StepAddLearner), fault.SlowSync(fault.Leader, 300*time.Millisecond))}, Procedure: addSpare, Ending: survives(sameAgain)},
 		{Name: "unsynced-lost-once-promoted", Suites: suite, Tier: PR, Start: badDisks,
-			Strikes: []Strike{at(answered("promote to voter"), fault.PowerLoss(fault.Voters))}, Procedure: addSpare, Ending: survives(sameAgain)},
+			Strikes: []Strike{at(answered(sop.StepPromote), fault.PowerLoss(fault.Voters))}, Procedure: addSpare, Ending: survives(sameAgain)},
 		{Name: "unsynced-lost-once-removed", Suites: suite, Tier: Nightly, Start: badDisks,
-			Strikes: []Strike{at(answered("remove member"), fault.PowerLoss(fault.Others))}, Procedure: removeThird, Ending: survives(sameAgain)},
+			Strikes: []Strike{at(answered(sop.StepRemoveMember), fault.PowerLoss(fault.Others))}, Procedure: removeThird, Ending: survives(sameAgain)},
 		{Name: "power-lost-once-promoted", Suites: suite, Tier: PR, Start: grows(),
-			Strikes: []Strike{at(after("promote to voter"), fault.PowerCycle(fault.Leader))}, Procedure: addSpare, Ending: survives(sameAgain)},
+			Strikes: []Strike{at(after(sop.StepPromote), fault.PowerCycle(fault.Leader))}, Procedure: addSpare, Ending: survives(sameAgain)},
 		{Name: "all-power-lost-once-promoted", Suites: suite, Tier: Nightly, Start: grows(),
-			Strikes: []Strike{at(after("promote to voter"), fault.PowerCycle(fault.Everyone))}, Procedure: addSpare, Ending: survives(sameAgain)},
+			Strikes: []Strike{at(after(sop.StepPromote), fault.PowerCycle(fault.Everyone))}, Procedure: addSpare, Ending: survives(sameAgain)},
 		{Name: "all-power-lost-once-removed", Suites: suite, Tier: Nightly,
-			Strikes: []Strike{at(answered("remove member"), fault.PowerCycle(fault.Others))}, Procedure: removeThird, Ending: survives(sameAgain)},
+			Strikes: []Strike{at(answered(sop.StepRemoveMember), fault.PowerCycle(fault.Others))}, Procedure: removeThird, Ending: survives(sameAgain)},
 	}
 }

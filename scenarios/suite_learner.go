@@ -5,6 +5,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/lab/embedded/netswitch"
 	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
@@ -20,27 +21,27 @@ func learnerRows() []Scenario {
 		{Name: "add-on-copied-data", Suites: suite, Tier: PR, Start: grows(),
 			Strikes: []Strike{from(fault.Stale(fault.Subject, fault.Follower))}, Procedure: addSpare, Ending: refuses("blank-host")},
 		{Name: "leader-killed-at-promote", Suites: suite, Tier: PR, Start: grows(),
-			Strikes: []Strike{at(recorded("promote to voter"), fault.Kill(fault.Leader))}, Procedure: addSpare, Ending: survives(sameAgain)},
+			Strikes: []Strike{at(recorded(sop.StepPromote), fault.Kill(fault.Leader))}, Procedure: addSpare, Ending: survives(sameAgain)},
 		{Name: "leader-killed-once-promoted", Suites: suite, Tier: Nightly, Start: grows(),
-			Strikes: []Strike{at(applied("promote to voter"), fault.Kill(fault.Leader))}, Procedure: addSpare, Ending: survives(sameAgain)},
+			Strikes: []Strike{at(applied(sop.StepPromote), fault.Kill(fault.Leader))}, Procedure: addSpare, Ending: survives(sameAgain)},
 		{Name: "leader-killed-once-announced", Suites: suite, Tier: Nightly, Start: grows(),
-			Strikes: []Strike{at(applied("add as learner"), fault.Kill(fault.Leader))}, Procedure: addSpare, Ending: survives(sameAgain)},
+			Strikes: []Strike{at(applied(sop.StepAddLearner), fault.Kill(fault.Leader))}, Procedure: addSpare, Ending: survives(sameAgain)},
 		// Whoever starts asks the first of the others who is there.
 		{Name: "newcomer-asks-one-who-lags", Suites: suite, Tier: Nightly, Start: Start{Spares: 1, Points: true},
-			Strikes:   []Strike{from(fault.Lead(secondHost)), at(recorded("add as learner"), fault.WaitAt(firstHost, fault.BeforeApply, 5*time.Second))},
+			Strikes:   []Strike{from(fault.Lead(secondHost)), at(recorded(sop.StepAddLearner), fault.WaitAt(firstHost, fault.BeforeApply, 5*time.Second))},
 			Procedure: addSpare, Ending: completes()},
 		{Name: "leader-killed-at-catch-up", Suites: suite, Tier: Nightly, Start: grows(),
-			Strikes: []Strike{at(after("start etcd"), fault.Kill(fault.Leader))}, Procedure: addSpare, Ending: survives(sameAgain)},
+			Strikes: []Strike{at(after(sop.StepStart), fault.Kill(fault.Leader))}, Procedure: addSpare, Ending: survives(sameAgain)},
 		{Name: "learner-killed-before-promote", Suites: suite, Tier: Nightly, Start: grows(),
-			Strikes: []Strike{at(after("wait until caught up"), fault.Kill(fault.Subject))}, Procedure: addSpare, Ending: survives(sameAgain)},
+			Strikes: []Strike{at(after(sop.StepWaitCaughtUp), fault.Kill(fault.Subject))}, Procedure: addSpare, Ending: survives(sameAgain)},
 		{Name: "learner-crashed-before-promote", Suites: suite, Tier: Nightly, Start: grows(),
-			Strikes:   []Strike{at(after("wait until caught up"), fault.Crash(fault.Subject))},
+			Strikes:   []Strike{at(after(sop.StepWaitCaughtUp), fault.Crash(fault.Subject))},
 			Procedure: addSpare, Ending: stops("learner-alive", sameAgain)},
 		{Name: "learner-crashed-once-it-answered", Suites: suite, Tier: PR, Start: grows(),
-			Strikes:   []Strike{at(after("wait until it answers"), fault.Crash(fault.Subject)), cutShort("wait until caught up")},
+			Strikes:   []Strike{at(after(sop.StepWaitMember), fault.Crash(fault.Subject)), cutShort(sop.StepWaitCaughtUp)},
 			Procedure: addSpare, Ending: stops("", sameAgain)},
 		{Name: "firewall-before-promote", Suites: append([]string{"network"}, suite...), Tier: Nightly, Start: grows(), Quiet: true,
-			Strikes:   []Strike{at(after("wait until caught up"), fault.Firewall(fault.Subject, 2380))},
+			Strikes:   []Strike{at(after(sop.StepWaitCaughtUp), fault.Firewall(fault.Subject, 2380))},
 			Procedure: addSpare, Ending: stops("refused by safeguard", sameAgain)},
 		{Name: "add-with-quota", Suites: suite, Tier: PR, Start: Start{Spares: 1, Vars: "etcd_quota_backend_bytes: 8589934592"}, Procedure: addSpare, Ending: completes()},
 		{Name: "add-beside-an-outdated-inventory", Suites: suite, Tier: Nightly, Start: Start{Spares: 1, Before: []string{removeThird + " -inventory=none"}},
@@ -48,26 +49,26 @@ func learnerRows() []Scenario {
 		{Name: "add-after-compaction", Suites: suite, Tier: PR, Start: grows(),
 			Strikes: []Strike{from(fault.Compact())}, Procedure: addSpare, Ending: completes()},
 		{Name: "learner-cut-before-promote", Suites: append([]string{"network"}, suite...), Tier: Nightly, Start: grows(),
-			Strikes: []Strike{at(after("wait until caught up"), fault.Isolate(fault.Learner))}, Procedure: addSpare, Ending: stops("refused by safeguard", sameAgain)},
+			Strikes: []Strike{at(after(sop.StepWaitCaughtUp), fault.Isolate(fault.Learner))}, Procedure: addSpare, Ending: stops("refused by safeguard", sameAgain)},
 		{Name: "learner-cut-after-ready", Suites: append([]string{"network"}, suite...), Tier: PR, Start: grows(),
-			Strikes: []Strike{brief(recorded("promote to voter"), fault.Isolate(fault.Learner), partition)}, Procedure: addSpare, Ending: survives(sameAgain)},
+			Strikes: []Strike{brief(recorded(sop.StepPromote), fault.Isolate(fault.Learner), partition)}, Procedure: addSpare, Ending: survives(sameAgain)},
 		{Name: "learner-cut-one-way", Suites: append([]string{"network"}, suite...), Tier: Nightly, Start: grows(),
-			Strikes: []Strike{brief(recorded("promote to voter"), fault.CutOneWay(fault.Learner, fault.Leader), partition)}, Procedure: addSpare, Ending: survives(sameAgain)},
+			Strikes: []Strike{brief(recorded(sop.StepPromote), fault.CutOneWay(fault.Learner, fault.Leader), partition)}, Procedure: addSpare, Ending: survives(sameAgain)},
 		{Name: "newcomer-never-starts", Suites: suite, Tier: PR, Start: grows(),
-			Strikes:   []Strike{lasts(after("start etcd"), fault.Crash(fault.Subject)), cutShort("wait until it answers")},
+			Strikes:   []Strike{lasts(after(sop.StepStart), fault.Crash(fault.Subject)), cutShort(sop.StepWaitMember)},
 			Procedure: addSpare, Ending: stops("", giveUp)},
 		{Name: "newcomer-never-starts-from-one", Suites: suite, Tier: Nightly, Start: Start{Hosts: 1, Spares: 1},
-			Strikes:   []Strike{lasts(after("start etcd"), fault.Crash(fault.Subject)), cutShort("wait until it answers")},
+			Strikes:   []Strike{lasts(after(sop.StepStart), fault.Crash(fault.Subject)), cutShort(sop.StepWaitMember)},
 			Procedure: "addMember 10.10.10.11", Ending: stops("", "removeMember 10.10.10.11")},
 		{Name: "newcomer-never-starts-from-two", Suites: suite, Tier: Nightly, Start: Start{Hosts: 2, Spares: 1},
-			Strikes:   []Strike{lasts(after("start etcd"), fault.Crash(fault.Subject)), cutShort("wait until it answers")},
+			Strikes:   []Strike{lasts(after(sop.StepStart), fault.Crash(fault.Subject)), cutShort(sop.StepWaitMember)},
 			Procedure: "addMember " + third, Ending: stops("", "removeMember "+third)},
 		{Name: "newcomer-founds-its-own", Suites: suite, Tier: Nightly, Start: grows(),
-			Strikes: []Strike{at(before("start etcd"), fault.Edit(fault.Subject, config.ConfPath, "existing", "new")),
-				cutShort("wait until it answers")},
+			Strikes: []Strike{at(before(sop.StepStart), fault.Edit(fault.Subject, config.ConfPath, "existing", "new")),
+				cutShort(sop.StepWaitMember)},
 			Procedure: addSpare, Ending: stops("", giveUp+" -waive=own-data -reason=scenario")},
 		{Name: "learner-small-quota", Suites: append([]string{"disk"}, suite...), Tier: PR, Start: grows(),
-			Strikes:   []Strike{lasts(after("wait until it answers"), fault.SmallQuota(fault.Subject, 1<<16)), at(after("wait until caught up"), fault.AwaitAlarm())},
+			Strikes:   []Strike{lasts(after(sop.StepWaitMember), fault.SmallQuota(fault.Subject, 1<<16)), at(after(sop.StepWaitCaughtUp), fault.AwaitAlarm())},
 			Procedure: addSpare, Ending: stops("no-alarm", giveUp)},
 	}
 }
@@ -79,10 +80,10 @@ func snapshotRows() []Scenario {
 		start.Spares, start.Waste = 1, 1
 		return Scenario{Name: name, Suites: []string{"learner", "removal"}, Tier: Nightly, Start: start, Procedure: replaceIt, Ending: survives(sameAgain),
 			Strikes: []Strike{from(fault.ShortLog(fault.Voters)), from(fault.Write(150)), lasts(At{}, fault.Crash(third)),
-				at(before("start etcd"), fault.Degrade(fault.Leader, fault.Subject, netswitch.Rule{Rate: 512 << 10})),
-				at(after("start etcd"), fault.AwaitSnapshot(fault.Subject)), second}}
+				at(before(sop.StepStart), fault.Degrade(fault.Leader, fault.Subject, netswitch.Rule{Rate: 512 << 10})),
+				at(after(sop.StepStart), fault.AwaitSnapshot(fault.Subject)), second}}
 	}
-	began := after("start etcd")
+	began := after(sop.StepStart)
 	return []Scenario{
 		row("sender-killed-as-it-sends-a-snapshot", Start{}, at(began, fault.Kill(fault.Leader))),
 		row("receiver-crashes-before-it-applies-a-snapshot", Start{Points: true}, at(began, fault.CrashAt(fault.Subject, fault.BeforeSnap))),
@@ -96,13 +97,13 @@ func crashRows() []Scenario {
 	row := func(name string, tier Tier, moment At, who fault.Role, p fault.Point) Scenario {
 		s := Scenario{Name: name, Suites: []string{"learner"}, Tier: tier, Start: Start{Spares: 1, Points: true}, Procedure: addSpare,
 			Quiet: p != fault.BeforeApply, Strikes: []Strike{at(moment, fault.CrashAt(who, p))}, Ending: survives(sameAgain)}
-		if moment.Step == "remove member" {
+		if moment.Step == string(sop.StepRemoveMember) {
 			s.Suites, s.Start.Spares, s.Procedure = []string{"removal"}, 0, removeThird
 		}
 		return s
 	}
 	loaded := func(s Scenario) Scenario { s.Quiet = false; return s }
-	add, promote, remove := recorded("add as learner"), recorded("promote to voter"), recorded("remove member")
+	add, promote, remove := recorded(sop.StepAddLearner), recorded(sop.StepPromote), recorded(sop.StepRemoveMember)
 	return []Scenario{
 		row("leader-crashes-before-an-addition-is-saved", Nightly, add, fault.Leader, fault.BeforeSave),
 		row("leader-crashes-once-an-addition-is-saved", Nightly, add, fault.Leader, fault.AfterSave),
@@ -117,11 +118,11 @@ func crashRows() []Scenario {
 			Strikes:   []Strike{from(fault.Lead(firstHost)), at(promote, fault.WaitAt(third, fault.BeforeApply, partition)), at(promote, fault.CrashAt(firstHost, fault.BeforeApply))},
 			Procedure: addSpare, Ending: survives(sameAgain)},
 		{Name: "leader-killed-while-a-promotion-is-late-on-a-follower", Suites: []string{"learner"}, Tier: Nightly, Start: Start{Spares: 1, Points: true},
-			Strikes:   []Strike{from(fault.Lead(firstHost)), at(promote, fault.WaitAt(third, fault.BeforeApply, partition)), at(applied("promote to voter"), fault.Kill(fault.Leader))},
+			Strikes:   []Strike{from(fault.Lead(firstHost)), at(promote, fault.WaitAt(third, fault.BeforeApply, partition)), at(applied(sop.StepPromote), fault.Kill(fault.Leader))},
 			Procedure: addSpare, Ending: survives(sameAgain)},
-		loaded(row("leader-crashes-committing-a-promotion", Nightly, applied("promote to voter"), fault.Leader, fault.MidCommit)),
+		loaded(row("leader-crashes-committing-a-promotion", Nightly, applied(sop.StepPromote), fault.Leader, fault.MidCommit)),
 		row("all-crash-committing-a-promotion", Nightly, promote, fault.Voters, fault.BeforeCommit),
-		loaded(row("learner-crashes-before-it-is-promoted", Nightly, after("wait until caught up"), fault.Learner, fault.BeforeSave)),
+		loaded(row("learner-crashes-before-it-is-promoted", Nightly, after(sop.StepWaitCaughtUp), fault.Learner, fault.BeforeSave)),
 		row("learner-crashes-once-its-promotion-is-saved", Nightly, promote, fault.Learner, fault.AfterSave),
 		row("learner-crashes-applying-its-promotion", Nightly, promote, fault.Learner, fault.BeforeApply),
 		row("learner-crashes-committing-its-promotion", Nightly, promote, fault.Learner, fault.MidCommit),
@@ -130,7 +131,7 @@ func crashRows() []Scenario {
 		row("leader-crashes-applying-a-removal", Nightly, remove, fault.Leader, fault.BeforeApply),
 		row("others-crash-applying-a-removal", Nightly, remove, fault.Others, fault.BeforeApply),
 		row("removed-crashes-applying-its-removal", Nightly, remove, fault.Subject, fault.BeforeApply),
-		loaded(row("leader-crashes-committing-a-removal", Nightly, applied("remove member"), fault.Leader, fault.MidCommit)),
+		loaded(row("leader-crashes-committing-a-removal", Nightly, applied(sop.StepRemoveMember), fault.Leader, fault.MidCommit)),
 		row("others-crash-committing-a-removal", Nightly, remove, fault.Others, fault.MidCommit),
 	}
 }

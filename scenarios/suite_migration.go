@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/sop"
 )
 
 // moves is a cluster of three with three hosts to move to.
@@ -30,25 +31,25 @@ func migrationRows() []Scenario {
 			Procedure: "migrate 10.10.10.15,10.10.10.16,10.10.10.17,10.10.10.18,10.10.10.19", Ending: completes()},
 		{Name: "migrate-five-to-three", Suites: suite, Tier: Nightly, Start: Start{Hosts: 5, Spares: 2}, Procedure: "migrate 10.10.10.12,10.10.10.15,10.10.10.16", Ending: completes()},
 		{Name: "migrate-killed-elsewhere", Suites: and("operator"), Tier: Nightly, Start: moves(),
-			Strikes: []Strike{at(applied("promote to voter").nth(2), fault.KillOperator())}, Procedure: toSpares, Ending: resumes().then(elsewhere + sameAgain)},
+			Strikes: []Strike{at(applied(sop.StepPromote).nth(2), fault.KillOperator())}, Procedure: toSpares, Ending: resumes().then(elsewhere + sameAgain)},
 		{Name: "migrate-killed-then-to-others", Suites: and("operator"), Tier: PR, Start: moves(),
-			Strikes: []Strike{at(answered("start etcd"), fault.KillOperator())}, Procedure: toSpares, Ending: resumes().then(toOthers)},
+			Strikes: []Strike{at(answered(sop.StepStart), fault.KillOperator())}, Procedure: toSpares, Ending: resumes().then(toOthers)},
 		{Name: "migrate-with-one-down", Suites: and("learner"), Tier: Nightly, Start: moves(),
 			Strikes: []Strike{from(fault.Crash("10.10.10.11"))}, Procedure: toSpares, Ending: completes()},
 		{Name: "migrate-one-dies-midway", Suites: and("learner"), Tier: Nightly, Start: moves(),
-			Strikes: []Strike{lasts(after("promote to voter"), fault.Crash("10.10.10.11"))}, Procedure: toSpares, Ending: survives(sameAgain)},
+			Strikes: []Strike{lasts(after(sop.StepPromote), fault.Crash("10.10.10.11"))}, Procedure: toSpares, Ending: survives(sameAgain)},
 		{Name: "migrate-with-one-down-that-stays", Suites: and("safeguard"), Tier: PR, Start: moves(),
 			Strikes: []Strike{from(fault.Crash(third))}, Procedure: toOthers, Ending: refuses("voters-answer")},
 		{Name: "migrate-leader-killed-at-hand-over", Suites: suite, Patience: impatient, Tier: PR, Start: moves(),
-			Strikes: []Strike{at(recorded("hand over the leadership"), fault.Kill(fault.Leader))}, Procedure: toSpares, Ending: survives(sameAgain)},
+			Strikes: []Strike{at(recorded(sop.StepTransferLeader), fault.Kill(fault.Leader))}, Procedure: toSpares, Ending: survives(sameAgain)},
 		{Name: "migrate-leader-killed-at-promote", Suites: suite, Tier: Nightly, Start: moves(),
-			Strikes: []Strike{at(recorded("promote to voter").nth(2), fault.Kill(fault.Leader))}, Procedure: toSpares, Ending: survives(sameAgain)},
+			Strikes: []Strike{at(recorded(sop.StepPromote).nth(2), fault.Kill(fault.Leader))}, Procedure: toSpares, Ending: survives(sameAgain)},
 		{Name: "migrate-reply-lost", Suites: and("operator"), Tier: Nightly, Start: moves(),
-			Strikes: []Strike{at(recorded("add as learner").nth(3), fault.LoseReply())}, Procedure: toSpares, Ending: completes()},
+			Strikes: []Strike{at(recorded(sop.StepAddLearner).nth(3), fault.LoseReply())}, Procedure: toSpares, Ending: completes()},
 		{Name: "migrate-slow-disk-on-the-leader", Suites: and("disk"), Tier: Nightly, Start: Start{Spares: 3, Disks: true},
-			Strikes: []Strike{at(before("add as learner"), fault.SlowSync(fault.Leader, 300*time.Millisecond))}, Procedure: toSpares, Ending: survives(sameAgain)},
+			Strikes: []Strike{at(before(sop.StepAddLearner), fault.SlowSync(fault.Leader, 300*time.Millisecond))}, Procedure: toSpares, Ending: survives(sameAgain)},
 		{Name: "migrate-isolated-leader", Suites: and("network"), Tier: Nightly, Start: moves(),
-			Strikes: []Strike{brief(before("promote to voter").nth(3), fault.Isolate(fault.Leader), partition)}, Procedure: toSpares, Ending: survives(sameAgain)},
+			Strikes: []Strike{brief(before(sop.StepPromote).nth(3), fault.Isolate(fault.Leader), partition)}, Procedure: toSpares, Ending: survives(sameAgain)},
 		// A client on another host knows the members of the start alone: it is named
 		// before the last of those goes.
 		{Name: "migrate-under-stale-clients", Suites: and("reload"), Tier: PR, Start: stale,
@@ -77,13 +78,13 @@ func migrationRows() []Scenario {
 		{Name: "replace-leader", Suites: suite, Tier: Nightly, Start: grows(), Procedure: "replaceMember LEADER " + spare, Ending: completes()},
 		{Name: "replace-dead", Suites: suite, Tier: PR, Start: grows(), Strikes: []Strike{lasts(At{}, fault.Crash(third))}, Procedure: replaceIt, Ending: completes()},
 		{Name: "replace-dead-killed-between", Suites: and("operator"), Tier: PR, Start: grows(),
-			Strikes: []Strike{lasts(At{}, fault.Crash(third)), at(before("add as learner"), fault.KillOperator())}, Procedure: replaceIt, Ending: resumes()},
+			Strikes: []Strike{lasts(At{}, fault.Crash(third)), at(before(sop.StepAddLearner), fault.KillOperator())}, Procedure: replaceIt, Ending: resumes()},
 		{Name: "replace-corrupt-under-its-alarm", Suites: and("disk"), Tier: PR, Start: grows(), Quiet: true,
 			Strikes: []Strike{from(fault.Corrupt(third))}, Procedure: replaceIt, Ending: completes(), Inspections: []Inspection{{"no-alarm", noAlarm}}},
 		{Name: "replace-corrupt-killed-before-its-alarm-is-disarmed", Suites: and("disk", "operator"), Tier: Nightly, Start: grows(), Quiet: true,
-			Strikes:   []Strike{from(fault.Corrupt(third)), at(before("disarm"), fault.KillOperator())},
+			Strikes:   []Strike{from(fault.Corrupt(third)), at(before(sop.StepDisarmAlarm), fault.KillOperator())},
 			Procedure: replaceIt, Ending: resumes(), Inspections: []Inspection{{"no-alarm", noAlarm}}},
 		{Name: "replace-second-failure-at-catch-up", Suites: and("learner"), Tier: PR, Start: grows(),
-			Strikes: []Strike{at(after("start etcd"), fault.Kill(fault.Leader))}, Procedure: replaceIt, Ending: survives(sameAgain)},
+			Strikes: []Strike{at(after(sop.StepStart), fault.Kill(fault.Leader))}, Procedure: replaceIt, Ending: survives(sameAgain)},
 	}
 }

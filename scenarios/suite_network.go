@@ -5,6 +5,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/lab/embedded/netswitch"
 	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/sop"
 )
 
 // networkRows: every link may be bad.
@@ -23,29 +24,29 @@ func networkRows() []Scenario {
 		{Name: "operator-cut-from-a-follower", Suites: suite, Tier: Nightly, Start: grows(),
 			Strikes: []Strike{from(fault.Blackhole(fault.Follower))}, Procedure: addSpare, Ending: refuses("")},
 		{Name: "operator-cut-from-the-leader-midway", Suites: suite, Tier: PR, Start: grows(),
-			Strikes: []Strike{brief(before("add as learner"), fault.Blackhole(fault.Leader), partition)}, Procedure: addSpare, Ending: survives(sameAgain)},
+			Strikes: []Strike{brief(before(sop.StepAddLearner), fault.Blackhole(fault.Leader), partition)}, Procedure: addSpare, Ending: survives(sameAgain)},
 		{Name: "firewall-on-newcomer", Suites: append([]string{"learner"}, suite...), Tier: PR, Start: grows(),
 			Strikes: []Strike{from(fault.Firewall(fault.Subject, 2380))}, Procedure: addSpare, Ending: refuses("peers-reach")},
 		{Name: "firewall-midway", Suites: append([]string{"learner"}, suite...), Tier: Nightly, Start: grows(),
-			Strikes: []Strike{brief(after("start etcd"), fault.Firewall(fault.Subject, 2380), partition)}, Procedure: addSpare, Ending: survives(sameAgain)},
+			Strikes: []Strike{brief(after(sop.StepStart), fault.Firewall(fault.Subject, 2380), partition)}, Procedure: addSpare, Ending: survives(sameAgain)},
 		{Name: "leader-isolated-at-promote", Suites: suite, Tier: Nightly, Start: grows(),
-			Strikes: []Strike{brief(recorded("promote to voter"), fault.Isolate(fault.Leader), partition)}, Procedure: addSpare, Ending: survives(sameAgain)},
+			Strikes: []Strike{brief(recorded(sop.StepPromote), fault.Isolate(fault.Leader), partition)}, Procedure: addSpare, Ending: survives(sameAgain)},
 		{Name: "follower-cut-one-way-at-removal", Suites: suite, Tier: Nightly, Start: Start{Hosts: 5},
-			Strikes:   []Strike{brief(recorded("remove member"), fault.CutOneWay(fault.Follower, fault.Leader), partition)},
+			Strikes:   []Strike{brief(recorded(sop.StepRemoveMember), fault.CutOneWay(fault.Follower, fault.Leader), partition)},
 			Procedure: "removeMember 10.10.10.14", Ending: survives(sameAgain)},
 		{Name: "ring-while-shrinking", Suites: append([]string{"removal"}, suite...), Tier: Nightly, Start: Start{Hosts: 5},
-			Strikes: []Strike{brief(before("remove member"), fault.Ring(), partition)}, Procedure: "removeMember 10.10.10.14", Ending: survives(sameAgain)},
+			Strikes: []Strike{brief(before(sop.StepRemoveMember), fault.Ring(), partition)}, Procedure: "removeMember 10.10.10.14", Ending: survives(sameAgain)},
 		{Name: "ring-and-bridge-from-five-to-three", Suites: append([]string{"removal"}, suite...), Tier: Nightly, Start: Start{Hosts: 5},
-			Strikes:   []Strike{brief(recorded("remove member"), fault.Ring(), partition), {At: recorded("remove member").nth(2), Fault: fault.Bridge(), For: partition, Perhaps: true}},
+			Strikes:   []Strike{brief(recorded(sop.StepRemoveMember), fault.Ring(), partition), {At: recorded(sop.StepRemoveMember).nth(2), Fault: fault.Bridge(), For: partition, Perhaps: true}},
 			Procedure: "migrate " + firstHost + "," + secondHost + "," + third, Ending: survives(sameAgain)},
 		{Name: "leader-in-a-minority-at-removal", Suites: append([]string{"removal"}, suite...), Tier: Nightly, Start: Start{Hosts: 5},
-			Strikes: []Strike{brief(recorded("remove member"), fault.Cut(fault.Minority, fault.Majority), partition)}, Procedure: "removeMember " + fifth, Ending: survives(sameAgain)},
+			Strikes: []Strike{brief(recorded(sop.StepRemoveMember), fault.Cut(fault.Minority, fault.Majority), partition)}, Procedure: "removeMember " + fifth, Ending: survives(sameAgain)},
 		{Name: "replace-one-that-only-we-cannot-reach", Suites: append([]string{"safeguard"}, suite...), Tier: Nightly, Start: grows(),
 			Strikes: []Strike{from(fault.Lead(firstHost)), from(fault.Blackhole(third))}, Procedure: replaceIt, Ending: refuses("silent-members")},
 		{Name: "bridge-while-growing", Suites: append([]string{"learner"}, suite...), Tier: PR, Start: grows(),
-			Strikes: []Strike{brief(before("add as learner"), fault.Bridge(), partition)}, Procedure: addSpare, Ending: survives(sameAgain)},
+			Strikes: []Strike{brief(before(sop.StepAddLearner), fault.Bridge(), partition)}, Procedure: addSpare, Ending: survives(sameAgain)},
 		{Name: "client-cut-from-the-leader", Suites: suite, Tier: Nightly,
-			Strikes: []Strike{brief(before("restart etcd"), fault.Cut(fault.Client, fault.Leader), partition)}, Procedure: "restart", Ending: survives(sameAgain)},
+			Strikes: []Strike{brief(before(sop.StepRestart), fault.Cut(fault.Client, fault.Leader), partition)}, Procedure: "restart", Ending: survives(sameAgain)},
 	}
 	for _, d := range []struct {
 		name string
@@ -59,7 +60,7 @@ func networkRows() []Scenario {
 		{"narrow", netswitch.Rule{Rate: 24 << 10}, Nightly},
 	} {
 		rows = append(rows, Scenario{Name: d.name + "-links", Suites: suite, Tier: d.tier, Start: grows(),
-			Strikes: []Strike{at(before("add as learner"), fault.Degrade(fault.Voters, fault.Subject, d.rule))}, Procedure: addSpare, Ending: survives(sameAgain)})
+			Strikes: []Strike{at(before(sop.StepAddLearner), fault.Degrade(fault.Voters, fault.Subject, d.rule))}, Procedure: addSpare, Ending: survives(sameAgain)})
 	}
 	return rows
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/sop"
 )
 
 // recoveryRows: a cluster that has lost its quorum, and a snapshot of it.
@@ -70,11 +71,11 @@ func recoveryRows() []Scenario {
 		{Name: "restore-host-off", Suites: append([]string{"safeguard"}, suite...), Tier: PR, Start: saved,
 			Strikes:   []Strike{from(fault.Crash(firstHost)), from(fault.PowerOff(third))},
 			Procedure: restore, Ending: refuses("unreachable")},
-		killed("restore-killed-before-aside", Nightly, before("set aside").nth(2)),
-		killed("restore-killed-once-sent", Nightly, answered("send the snapshot").nth(2)),
-		killed("restore-killed-while-restoring", PR, recorded("restore the data").nth(2)),
-		killed("restore-killed-before-start", Nightly, before("start etcd").nth(2)),
-		killed("restore-killed-before-it-is-known", Nightly, before("remember the cluster's ID")),
+		killed("restore-killed-before-aside", Nightly, before(sop.StepSetAsideData).nth(2)),
+		killed("restore-killed-once-sent", Nightly, answered(sop.StepSendSnapshot).nth(2)),
+		killed("restore-killed-while-restoring", PR, recorded(sop.StepRestoreData).nth(2)),
+		killed("restore-killed-before-start", Nightly, before(sop.StepStart).nth(2)),
+		killed("restore-killed-before-it-is-known", Nightly, before(sop.StepRecordClusterID)),
 		{Name: "old-member-after-restore", Suites: append([]string{"removal"}, suite...), Tier: PR, Quiet: true, Start: saved,
 			Strikes:   []Strike{lasts(At{}, fault.PowerOff(third)), from(fault.Crash(firstHost)), at(afterwards(), fault.Visit(third, visit))},
 			Procedure: "restore DIR/s.db -waive=unreachable -reason=scenario -confirm=CONSENT",
@@ -83,8 +84,8 @@ func recoveryRows() []Scenario {
 		// them was behind; its backend is the newer on disk, and so are its files. All
 		// that was acknowledged is in the log of the other.
 		left("survivors-one-behind", PR, completes().then(restore)),
-		left("survivors-killed-while-replaying", PR, resumes().then(sameAgain, restore), at(recorded("replay the log"), fault.KillOperator())),
-		left("survivors-killed-once-saved", Nightly, resumes().then(sameAgain, restore), at(answered("fetch and verify"), fault.KillOperator())),
+		left("survivors-killed-while-replaying", PR, resumes().then(sameAgain, restore), at(recorded(sop.StepReplayLog), fault.KillOperator())),
+		left("survivors-killed-once-saved", Nightly, resumes().then(sameAgain, restore), at(answered(sop.StepFetchSnapshot), fault.KillOperator())),
 		unread,
 		{Name: "survivors-are-a-quorum", Suites: append([]string{"safeguard"}, suite...), Tier: Nightly, Quiet: true,
 			Strikes:   []Strike{lasts(At{}, fault.Crash(fault.Voters)), from(fault.LoseData(third))},

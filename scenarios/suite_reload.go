@@ -2,6 +2,7 @@ package scenarios
 
 import (
 	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
@@ -13,23 +14,23 @@ func reloadRows() []Scenario {
 		{Name: "restart-with-one-down", Suites: append([]string{"safeguard"}, suite...), Tier: PR,
 			Strikes: []Strike{from(fault.Crash(fault.Follower))}, Procedure: "restart", Ending: refuses("voters-answer")},
 		{Name: "restart-leader-killed-between", Suites: suite, Tier: PR,
-			Strikes: []Strike{at(before("restart etcd").nth(2), fault.Kill(fault.Leader))}, Procedure: "restart", Ending: survives(sameAgain)},
+			Strikes: []Strike{at(before(sop.StepRestart).nth(2), fault.Kill(fault.Leader))}, Procedure: "restart", Ending: survives(sameAgain)},
 		{Name: "restart-leader-paused-between", Suites: suite, Tier: PR,
-			Strikes: []Strike{brief(before("restart etcd").nth(2), fault.Pause(fault.Leader), partition)}, Procedure: "restart", Ending: survives(sameAgain)},
+			Strikes: []Strike{brief(before(sop.StepRestart).nth(2), fault.Pause(fault.Leader), partition)}, Procedure: "restart", Ending: survives(sameAgain)},
 		{Name: "restart-one-dies-midway", Suites: suite, Tier: Nightly,
-			Strikes: []Strike{at(after("wait until it answers"), fault.Crash(fault.Follower))}, Procedure: "restart", Ending: survives(sameAgain)},
+			Strikes: []Strike{at(after(sop.StepWaitMember), fault.Crash(fault.Follower))}, Procedure: "restart", Ending: survives(sameAgain)},
 		{Name: "restart-one-slow-to-return", Suites: suite, Tier: Nightly,
-			Strikes: []Strike{brief(after("restart etcd"), fault.Pause(fault.Target), impatient)}, Procedure: "restart", Ending: completes()},
+			Strikes: []Strike{brief(after(sop.StepRestart), fault.Pause(fault.Target), impatient)}, Procedure: "restart", Ending: completes()},
 		{Name: "restart-killed-midway", Suites: append([]string{"operator"}, suite...), Tier: Nightly,
-			Strikes: []Strike{at(answered("restart etcd").nth(2), fault.KillOperator())}, Procedure: "restart", Ending: resumes()},
+			Strikes: []Strike{at(answered(sop.StepRestart).nth(2), fault.KillOperator())}, Procedure: "restart", Ending: resumes()},
 		{Name: "reload-killed-before-restart", Suites: append([]string{"operator"}, suite...), Tier: Nightly,
-			Strikes: []Strike{at(before("restart etcd"), fault.KillOperator())}, Procedure: "reloadConfig -restart=true", Ending: resumes()},
+			Strikes: []Strike{at(before(sop.StepRestart), fault.KillOperator())}, Procedure: "reloadConfig -restart=true", Ending: resumes()},
 		{Name: "reload-stale-file", Suites: suite, Tier: PR,
 			Strikes:   []Strike{from(fault.Edit("10.10.10.11", config.EnvPath, "https://"+third+":2379", "https://10.10.10.99:2379"))},
 			Procedure: "reloadConfig", Ending: completes()},
 		{Name: "peer-url-updated-not-restarted", Suites: append([]string{"safeguard"}, suite...), Tier: Nightly,
 			Strikes: []Strike{from(fault.MovePeer(third))}, Procedure: "restart", Ending: refuses("inventory-agrees")},
 		{Name: "leader-paused-at-promote", Suites: append([]string{"learner"}, suite...), Tier: PR, Start: grows(),
-			Strikes: []Strike{brief(recorded("promote to voter"), fault.Pause(fault.Leader), partition)}, Procedure: addSpare, Ending: survives(sameAgain)},
+			Strikes: []Strike{brief(recorded(sop.StepPromote), fault.Pause(fault.Leader), partition)}, Procedure: addSpare, Ending: survives(sameAgain)},
 	}
 }

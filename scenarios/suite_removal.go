@@ -1,6 +1,9 @@
 package scenarios
 
-import "github.com/etcdrill/etcdrill/lab/fault"
+import (
+	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/sop"
+)
 
 // removalRows: a member that leaves, and what may come back.
 func removalRows() []Scenario {
@@ -10,11 +13,11 @@ func removalRows() []Scenario {
 		{Name: "remove-leader", Suites: suite, Tier: PR, Procedure: "removeMember LEADER -waive=spare -reason=scenario", Ending: completes()},
 		{Name: "remove-without-spare", Suites: append([]string{"safeguard"}, suite...), Tier: PR, Procedure: "removeMember " + third, Ending: refuses("spare")},
 		{Name: "remove-killed-once-removed", Suites: append([]string{"operator"}, suite...), Tier: PR,
-			Strikes: []Strike{at(applied("remove member"), fault.KillOperator())}, Procedure: removeThird, Ending: resumes()},
+			Strikes: []Strike{at(applied(sop.StepRemoveMember), fault.KillOperator())}, Procedure: removeThird, Ending: resumes()},
 		{Name: "remove-leader-killed-early", Suites: append([]string{"operator"}, suite...), Tier: Nightly,
-			Strikes: []Strike{from(fault.Lead(third)), at(before("save a snapshot"), fault.KillOperator())}, Procedure: removeThird, Ending: resumes()},
+			Strikes: []Strike{from(fault.Lead(third)), at(before(sop.StepSnapshot), fault.KillOperator())}, Procedure: removeThird, Ending: resumes()},
 		{Name: "remove-killed-before-aside", Suites: append([]string{"operator"}, suite...), Tier: Nightly,
-			Strikes: []Strike{at(before("set aside"), fault.KillOperator())}, Procedure: removeThird, Ending: resumes()},
+			Strikes: []Strike{at(before(sop.StepSetAsideData), fault.KillOperator())}, Procedure: removeThird, Ending: resumes()},
 		{Name: "removed-member-restored", Suites: append([]string{"disk"}, suite...), Tier: PR,
 			Strikes:   []Strike{from(fault.TakeImage(fault.Subject)), at(afterwards(), fault.RestoreImage(fault.Subject))},
 			Procedure: removeThird, Ending: completes().then("reloadConfig"), Inspections: []Inspection{staysApart(third, false)}},
@@ -26,16 +29,16 @@ func removalRows() []Scenario {
 		{Name: "remove-one-after-another", Suites: suite, Tier: Nightly, Start: Start{Spares: 1, Before: []string{removeThird, addSpare}},
 			Procedure: "removeMember " + firstHost + " -waive=spare -reason=scenario", Ending: completes()},
 		{Name: "removed-member-restarts", Suites: suite, Tier: Nightly,
-			Strikes:   []Strike{at(answered("remove member"), fault.PowerCycle(fault.Subject))},
+			Strikes:   []Strike{at(answered(sop.StepRemoveMember), fault.PowerCycle(fault.Subject))},
 			Procedure: removeThird, Ending: survives(sameAgain)},
 		{Name: "remove-leader-isolated", Suites: append([]string{"network"}, suite...), Patience: impatient, Tier: PR,
 			Strikes: []Strike{from(fault.Isolate(fault.Subject))}, Procedure: "removeMember LEADER -waive=spare,voters-answer -reason=scenario", Ending: survives(sameAgain)},
 		{Name: "leader-killed-at-hand-over", Suites: suite, Tier: Nightly,
-			Strikes: []Strike{at(recorded("hand over the leadership"), fault.Kill(fault.Leader))}, Procedure: "removeMember LEADER -waive=spare -reason=scenario", Ending: survives(sameAgain)},
+			Strikes: []Strike{at(recorded(sop.StepTransferLeader), fault.Kill(fault.Leader))}, Procedure: "removeMember LEADER -waive=spare -reason=scenario", Ending: survives(sameAgain)},
 		{Name: "leader-paused-at-hand-over", Suites: suite, Tier: Nightly,
-			Strikes: []Strike{brief(recorded("hand over the leadership"), fault.Pause(fault.Leader), partition)}, Procedure: "removeMember LEADER -waive=spare -reason=scenario", Ending: survives(sameAgain)},
+			Strikes: []Strike{brief(recorded(sop.StepTransferLeader), fault.Pause(fault.Leader), partition)}, Procedure: "removeMember LEADER -waive=spare -reason=scenario", Ending: survives(sameAgain)},
 		{Name: "leader-killed-once-removed", Suites: suite, Tier: Nightly,
-			Strikes: []Strike{at(applied("remove member"), fault.Kill(fault.Leader))}, Procedure: removeThird, Ending: survives(sameAgain)},
+			Strikes: []Strike{at(applied(sop.StepRemoveMember), fault.Kill(fault.Leader))}, Procedure: removeThird, Ending: survives(sameAgain)},
 		{Name: "replace-dead-member", Suites: append([]string{"learner"}, suite...), Tier: PR, Start: grows(),
 			Strikes: []Strike{lasts(At{}, fault.Crash(third))}, Procedure: "removeMember " + third, Ending: completes().then(addSpare)},
 		{Name: "add-with-one-dead", Suites: append([]string{"safeguard"}, suite...), Tier: PR, Start: grows(),
@@ -46,7 +49,7 @@ func removalRows() []Scenario {
 			Strikes: []Strike{from(fault.Corrupt(third))}, Procedure: "removeMember " + third, Ending: completes().then("addMember " + third),
 			Inspections: []Inspection{{"no-alarm", noAlarm}}},
 		{Name: "corrupt-removed-killed-before-its-alarm-is-disarmed", Suites: append([]string{"disk", "operator"}, suite...), Tier: Nightly, Quiet: true,
-			Strikes:   []Strike{from(fault.Corrupt(third)), at(before("disarm"), fault.KillOperator())},
+			Strikes:   []Strike{from(fault.Corrupt(third)), at(before(sop.StepDisarmAlarm), fault.KillOperator())},
 			Procedure: "removeMember " + third, Ending: resumes().then(sameAgain, "addMember "+third), Inspections: []Inspection{{"no-alarm", noAlarm}}},
 		{Name: "sound-one-removed-beside-a-corrupt", Suites: append([]string{"disk", "safeguard"}, suite...), Tier: Nightly, Quiet: true,
 			Strikes:   []Strike{from(fault.Corrupt(third))},

@@ -1,6 +1,9 @@
 package scenarios
 
-import "github.com/etcdrill/etcdrill/lab/fault"
+import (
+	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/sop"
+)
 
 // safeguardRows: who must not be touched is not touched.
 func safeguardRows() []Scenario {
@@ -57,7 +60,7 @@ func safeguardRows() []Scenario {
 			Ending:      completes().then("createCluster -waive=unreachable -reason=scenario -confirm=CONSENT", "removeMember "+third),
 			Inspections: []Inspection{freshToken(third), staysApart(third, true)}},
 		{Name: "destroy-killed-then-created", Suites: append([]string{"operator"}, suite...), Tier: PR, Quiet: true,
-			Strikes:   []Strike{at(before("set aside"), fault.KillOperator())},
+			Strikes:   []Strike{at(before(sop.StepSetAsideData), fault.KillOperator())},
 			Procedure: "destroyCluster -confirm=CLUSTERID", Ending: resumes().then(sameAgain, "createCluster")},
 	}
 }

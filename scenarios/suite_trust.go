@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/sop"
 )
 
 // trustRows: certificates and clocks.
@@ -13,13 +14,13 @@ func trustRows() []Scenario {
 		{Name: "certificate-expired", Suites: suite, Tier: PR, Start: grows(),
 			Strikes: []Strike{from(fault.Expired(fault.Follower))}, Procedure: addSpare, Ending: refuses("certificates")},
 		{Name: "certificate-expires-midway", Suites: suite, Tier: Nightly, Start: grows(),
-			Strikes: []Strike{at(before("promote to voter"), fault.Expired(fault.Follower))}, Procedure: addSpare, Ending: survives(sameAgain)},
+			Strikes: []Strike{at(before(sop.StepPromote), fault.Expired(fault.Follower))}, Procedure: addSpare, Ending: survives(sameAgain)},
 		{Name: "certificate-expires-while-they-rotate", Suites: suite, Tier: Nightly,
-			Strikes: []Strike{from(fault.Lead(third)), at(before("write"), fault.Expired(secondHost))}, Procedure: "rotateCerts", Ending: survives(sameAgain)},
+			Strikes: []Strike{from(fault.Lead(third)), at(before(sop.StepWriteCert), fault.Expired(secondHost))}, Procedure: "rotateCerts", Ending: survives(sameAgain)},
 		{Name: "wrong-ca-on-a-member", Suites: suite, Tier: PR, Start: grows(),
 			Strikes: []Strike{from(fault.WrongCA(fault.Follower))}, Procedure: addSpare, Ending: refuses("certificates")},
 		{Name: "wrong-ca-on-the-newcomer", Suites: append([]string{"learner"}, suite...), Tier: Nightly, Start: grows(),
-			Strikes:   []Strike{lasts(before("start etcd"), fault.WrongCA(fault.Subject)), cutShort("wait until it answers")},
+			Strikes:   []Strike{lasts(before(sop.StepStart), fault.WrongCA(fault.Subject)), cutShort(sop.StepWaitMember)},
 			Procedure: addSpare, Ending: stops("", giveUp)},
 		{Name: "clock-off", Suites: suite, Tier: PR,
 			Strikes: []Strike{from(fault.ClockOff(fault.Follower, 5*time.Second))}, Procedure: "restart", Ending: refuses("clocks")},

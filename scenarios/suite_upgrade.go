@@ -2,6 +2,7 @@ package scenarios
 
 import (
 	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
@@ -20,23 +21,23 @@ func upgradeRows() []Scenario {
 		{Name: "downgrade", Suites: suite, Tier: Nightly, Start: Start{Etcd: "3.7.3"}, Procedure: "upgrade 3.6.16 -downgrade", Ending: completes(), Inspections: arrived("3.6.16")},
 		{Name: "downgrade-to-3.5", Suites: suite, Tier: Nightly, Start: of36, Procedure: "upgrade 3.5.35 -downgrade", Ending: completes(), Inspections: arrived("3.5.35")},
 		{Name: "upgrade-taken-back", Suites: append([]string{"operator"}, suite...), Tier: Nightly, Start: of36,
-			Strikes:   []Strike{at(before("restart etcd").nth(3), fault.KillOperator())},
+			Strikes:   []Strike{at(before(sop.StepRestart).nth(3), fault.KillOperator())},
 			Procedure: to37, Ending: Ending{Killed: true, Then: []string{"upgrade 3.6.16 -downgrade"}}, Inspections: arrived("3.6.16")},
 		{Name: "downgrade-cancelled", Suites: append([]string{"operator"}, suite...), Tier: Nightly, Start: Start{Etcd: "3.7.3"},
-			Strikes:   []Strike{at(answered("restart etcd"), fault.KillOperator())},
+			Strikes:   []Strike{at(answered(sop.StepRestart), fault.KillOperator())},
 			Procedure: "upgrade 3.6.16 -downgrade", Ending: Ending{Killed: true, Then: []string{to37}}, Inspections: arrived("3.7.3")},
 		{Name: "upgrade-killed-once-put", Suites: append([]string{"operator"}, suite...), Tier: Nightly, Start: of36,
-			Strikes: []Strike{at(answered("install etcd"), fault.KillOperator())}, Procedure: to37, Ending: resumes(), Inspections: arrived("3.7.3")},
+			Strikes: []Strike{at(answered(sop.StepInstallRelease), fault.KillOperator())}, Procedure: to37, Ending: resumes(), Inspections: arrived("3.7.3")},
 		{Name: "upgrade-killed-midway", Suites: append([]string{"operator"}, suite...), Tier: Nightly, Start: of35,
-			Strikes: []Strike{at(answered("restart etcd").nth(2), fault.KillOperator())}, Procedure: to36, Ending: resumes(), Inspections: arrived("3.6.16")},
+			Strikes: []Strike{at(answered(sop.StepRestart).nth(2), fault.KillOperator())}, Procedure: to36, Ending: resumes(), Inspections: arrived("3.6.16")},
 		{Name: "upgrade-leader-killed-between", Suites: suite, Tier: PR, Start: of36,
-			Strikes: []Strike{at(before("restart etcd").nth(2), fault.Kill(fault.Leader))}, Procedure: to37, Ending: survives(sameAgain), Inspections: arrived("3.7.3")},
+			Strikes: []Strike{at(before(sop.StepRestart).nth(2), fault.Kill(fault.Leader))}, Procedure: to37, Ending: survives(sameAgain), Inspections: arrived("3.7.3")},
 		{Name: "upgrade-member-killed-at-its-first-start", Suites: suite, Tier: Nightly, Start: of35,
-			Strikes: []Strike{at(after("restart etcd"), fault.Kill(fault.Target))}, Procedure: to36, Ending: survives(sameAgain), Inspections: arrived("3.6.16")},
+			Strikes: []Strike{at(after(sop.StepRestart), fault.Kill(fault.Target))}, Procedure: to36, Ending: survives(sameAgain), Inspections: arrived("3.6.16")},
 		{Name: "upgrade-one-dies-midway", Suites: suite, Tier: Nightly, Start: of36,
-			Strikes: []Strike{at(after("wait until it answers"), fault.Crash(fault.Follower))}, Procedure: to37, Ending: survives(sameAgain), Inspections: arrived("3.7.3")},
+			Strikes: []Strike{at(after(sop.StepWaitMember), fault.Crash(fault.Follower))}, Procedure: to37, Ending: survives(sameAgain), Inspections: arrived("3.7.3")},
 		{Name: "upgrade-follower-cut-off-midway", Suites: append([]string{"network"}, suite...), Tier: Nightly, Start: of35,
-			Strikes: []Strike{brief(before("restart etcd").nth(2), fault.Isolate(fault.Follower), partition)}, Procedure: to36, Ending: survives(sameAgain), Inspections: arrived("3.6.16")},
+			Strikes: []Strike{brief(before(sop.StepRestart).nth(2), fault.Isolate(fault.Follower), partition)}, Procedure: to36, Ending: survives(sameAgain), Inspections: arrived("3.6.16")},
 		{Name: "upgrade-with-one-down", Suites: append([]string{"safeguard"}, suite...), Tier: PR, Start: of36,
 			Strikes: []Strike{from(fault.Crash(fault.Follower))}, Procedure: to37, Ending: refuses("voters-answer")},
 		{Name: "upgrade-two-minors", Suites: append([]string{"safeguard"}, suite...), Tier: Nightly, Start: of35, Procedure: to37, Ending: refuses("one-minor")},

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/sop"
 )
 
 // The hosts of the rows below, by what they are at the start: members of a
@@ -46,7 +47,7 @@ func lasts(moment At, f fault.Fault) Strike { return Strike{At: moment, Fault: f
 
 // cutShort interrupts an operator who waits in a step for what does not come. It
 // may have found that out by itself.
-func cutShort(step string) Strike {
+func cutShort(step sop.StepID) Strike {
 	return Strike{At: waiting(step), Fault: fault.InterruptOperator(), Perhaps: true}
 }
 

@@ -54,14 +54,14 @@ func (s *stage) procedure(p played) Procedure {
 		proc.LostWrites = s.lostIn(w)
 	}
 	for _, st := range stepsOf(o.Journal, o.Ended) {
-		step := Step{Title: st.title, Host: st.host, Seconds: seconds(st.length()), State: string(st.state)}
+		step := Step{ID: st.id, Title: st.title, Host: st.host, Seconds: seconds(st.length()), State: string(st.state)}
 		if loaded {
 			gap := gapIn(s.history, st.window)
 			step.MaxWriteGapMS, step.AckedWrites, step.LostWrites = millis(gap.Longest), gap.Acked, s.lostIn(st.window)
 		}
 		proc.Steps = append(proc.Steps, step)
 	}
-	if !p.loaded && len(p.args) > 0 && p.args[0] == "createCluster" && p.status == 0 && !p.untouched && s.history != nil {
+	if !p.loaded && len(p.args) > 0 && procedureOf(p.args[0]).founds && p.status == 0 && !p.untouched && s.history != nil {
 		if at, ok := firstWrite(s.history); ok && at.After(o.Began) {
 			proc.FirstWriteSeconds = seconds(at.Sub(o.Began))
 		}

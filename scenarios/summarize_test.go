@@ -91,7 +91,7 @@ func TestStepsAndTime(t *testing.T) {
 		{Time: at(100), State: sop.Waiting, Etcd: true, Took: time.Second},
 		{Time: at(1200), State: sop.Began},
 		{Time: at(1300), State: sop.Skipped, Step: 1, Title: "save", Took: 50 * ms},
-		{Time: at(1400), State: sop.Waiting, Etcd: true, Title: "settled"},
+		{Time: at(1400), State: sop.Waiting, Etcd: true, Title: "settled", Safeguard: "settled"},
 		{Time: at(4400), State: sop.Recorded, Step: 2, Title: "add"},
 		{Time: at(4500), State: sop.Answered, Step: 2, Title: "add"},
 		{Time: at(4600), State: sop.Done, Step: 2, Title: "add", Took: 3300 * ms, Called: 40 * ms},
@@ -102,9 +102,9 @@ func TestStepsAndTime(t *testing.T) {
 	}}
 	steps := stepsOf(o.Journal, o.Ended)
 	require.Len(t, steps, 4, "the skipped one is left out")
-	require.Equal(t, stepWindow{"add", "", sop.Done, window{at(1300), at(4600)}}, steps[0])
-	require.Equal(t, stepWindow{"start", "a", sop.Done, window{at(4600), at(4800)}}, steps[1])
-	require.Equal(t, stepWindow{"promote", "", sop.Recorded, window{at(6800), at(10000)}}, steps[3], "cut off with its operator")
+	require.Equal(t, stepWindow{"", "add", "", sop.Done, window{at(1300), at(4600)}}, steps[0])
+	require.Equal(t, stepWindow{"", "start", "a", sop.Done, window{at(4600), at(4800)}}, steps[1])
+	require.Equal(t, stepWindow{"", "promote", "", sop.Recorded, window{at(6800), at(10000)}}, steps[3], "cut off with its operator")
 
 	got, imposed := spent(o)
 	require.InDelta(t, 3.0, got.Health, 1e-9)
@@ -133,9 +133,9 @@ func TestStepsAndTimeSideBySide(t *testing.T) {
 		{Time: at(8200), State: sop.Done, Step: 1, Title: "stop", Host: "a", Etcd: true, Took: 7200 * ms},
 	}}
 	require.Equal(t, []stepWindow{
-		{"stop", "a", sop.Done, window{at(1000), at(8200)}},
-		{"stop", "b", sop.Done, window{at(1100), at(2300)}},
-		{"set aside", "b", sop.Recorded, window{at(2300), at(9000)}},
+		{"", "stop", "a", sop.Done, window{at(1000), at(8200)}},
+		{"", "stop", "b", sop.Done, window{at(1100), at(2300)}},
+		{"", "set aside", "b", sop.Recorded, window{at(2300), at(9000)}},
 	}, stepsOf(o.Journal, o.Ended))
 	got, _ := spent(o)
 	require.InDelta(t, 7.1, got.Etcd, 1e-9)

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"path/filepath"
 	"time"
+
+	"github.com/etcdrill/etcdrill/sop"
 )
 
 // A Verdict is how a procedure, or a whole run, ended.
@@ -44,6 +46,8 @@ type Summary struct {
 	Seconds float64   `json:"seconds"`
 	Time    Spent     `json:"time"` // of all of it
 	Checks  []Finding `json:"checks"`
+	// Invariants are those of a scenario's procedure. One that was never evaluated proves nothing.
+	Invariants []InvariantUse `json:"invariants,omitempty"`
 	// Reasons say why it did not pass. Blamed are the same, each with what it did
 	// to the verdict and, where it was one, the checker that found it.
 	Reasons []string  `json:"reasons,omitempty"`
@@ -55,6 +59,24 @@ type Summary struct {
 	Dir     string   `json:"dir"`
 	// Database is what became of a PostgreSQL cluster; nil where there was none.
 	Database *Database `json:"database,omitempty"`
+}
+
+// An InvariantUse says how often an invariant (a Watch) was evaluated.
+type InvariantUse struct {
+	Name      string `json:"name"`
+	Step      string `json:"step_id"`
+	Evaluated int    `json:"evaluated"`
+	// Suspended counts how often its step was reached while a fault was active. Most
+	// invariants are not evaluated then.
+	Suspended int `json:"suspended"`
+}
+
+// whyNotEvaluated explains an invariant that was never evaluated.
+func (u InvariantUse) whyNotEvaluated() string {
+	if u.Suspended > 0 {
+		return fmt.Sprintf("%s (a fault was active at step %s)", u.Name, u.Step)
+	}
+	return fmt.Sprintf("%s (step %s was not reached)", u.Name, u.Step)
 }
 
 // A Database is a PostgreSQL cluster whose etcd was worked on.
@@ -116,6 +138,8 @@ type Step struct {
 	AckedWrites   int     `json:"acked_writes"`
 	LostWrites    int     `json:"lost_writes"`
 	State         string  `json:"state"` // the last that the journal says of it
+
+	ID sop.StepID `json:"step_id,omitempty"`
 }
 
 // Spent is where time went.

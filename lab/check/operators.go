@@ -20,6 +20,8 @@ type Operator struct {
 	Status int  `json:"status"`
 	Wanted int  `json:"wanted"`
 	Killed bool `json:"killed,omitempty"`
+	// WholeCluster is set if the procedure creates or wipes members without regard to the quorum.
+	WholeCluster bool `json:"whole_cluster,omitempty"`
 	// Before and After are the hosts that were to be members when it began and
 	// when it had ended; empty without a cluster.
 	Before []string `json:"before,omitempty"`
@@ -41,9 +43,10 @@ func (o *Operator) verb() string {
 }
 
 // ends says whether a procedure makes or ends a whole cluster, for which it
-// needs consent and no votes.
+// needs consent and no votes. The list of names is frozen: it is for evidence of the first
+// release, which had no WholeCluster.
 func (o *Operator) ends() bool {
-	return slices.Contains([]string{"createCluster", "destroyCluster", "purgeCluster", "purgeHost", "restore"}, o.verb())
+	return o.WholeCluster || slices.Contains([]string{"createCluster", "destroyCluster", "purgeCluster", "purgeHost", "restore"}, o.verb())
 }
 
 // unclear says that an operator's end tells nothing of whether he did right: he could

@@ -186,6 +186,27 @@ type Wound struct {
 	healed bool
 }
 
+// UnreachableFrom returns the hosts that cannot be reached from a host until the fault
+// is removed: they are switched off, or their link to it is cut on all ports.
+func (w *Wound) UnreachableFrom(from string) []string {
+	if w.harm.Passing || w.harm.Returns {
+		return nil // they are back when Strike returns
+	}
+	hosts := append([]string(nil), w.harm.Remedy.Power...)
+	if l, ok := w.Fault.(links); !ok || !l.rule.Cut || len(l.rule.Ports) > 0 {
+		return hosts
+	}
+	for _, link := range w.harm.Remedy.Links {
+		switch from {
+		case link.From:
+			hosts = append(hosts, link.To)
+		case link.To:
+			hosts = append(hosts, link.From)
+		}
+	}
+	return hosts
+}
+
 // Strike does the harm of a fault. Its remedy is in the journal before that.
 func Strike(ctx context.Context, g *Ground, f Fault) (*Wound, error) {
 	if err := f.Probe(g); err != nil {

@@ -1,0 +1,173 @@
+package scenarios
+
+import (
+	"context"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+)
+
+// A spoiltHost is asked for what its mutant asks. Whoever writes a wrong etcd.conf
+// takes it for the right one when he reads it, or he would find himself out.
+type spoiltHost struct {
+	host.Host
+	mutant Mutant
+	site   *sop.Site
+
+	mu    sync.Mutex
+	meant map[string][]byte // what etcd.conf was to be, by what it is
+}
+
+// Do implements host.Host.
+func (h *spoiltHost) Do(ctx context.Context, a host.Act) error {
+	if w, ok := a.(host.WriteFile); ok && w.Path == config.ConfPath && h.mutant.conf != nil && h.joins(ctx, w) {
+		wrong := h.mutant.conf(string(w.Content), h.Host, h.site)
+		h.mu.Lock()
+		h.meant[wrong] = w.Content
+		h.mu.Unlock()
+		w.Content = []byte(wrong)
+		a = w
+	}
+	if h.mutant.host == nil {
+		return h.Host.Do(ctx, a)
+	}
+	return h.mutant.host(ctx, h.Host, a)
+}
+
+// joins reports whether this is the etcd.conf of a newcomer: one that joins, where
+// there was none, and what is written there later.
+func (h *spoiltHost) joins(ctx context.Context, w host.WriteFile) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if len(h.meant) > 0 {
+		return true
+	}
+	c, err := config.ParseMember(w.Content)
+	if err != nil || c.State != config.StateExisting {
+		return false
+	}
+	facts, err := h.Host.Look(ctx, host.Question{Files: []string{w.Path}})
+	return err == nil && !facts.Files[w.Path].Exists
+}
+
+// Look implements host.Host.
+func (h *spoiltHost) Look(ctx context.Context, q host.Question) (host.Facts, error) {
+	facts, err := h.Host.Look(ctx, q)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	f := facts.Files[config.ConfPath]
+	if meant, ok := h.meant[string(f.Content)]; ok {
+		f.Content = meant
+		facts.Files[config.ConfPath] = f
+	}
+	return facts, err
+}
+
+// line rewrites the value of a key of etcd.conf.
+func line(content, key string, edit func(value string) string) string {
+	lines := strings.Split(content, "\n")
+	for i, l := range lines {
+		if k, value, ok := strings.Cut(l, ":"); ok && k == key {
+			lines[i] = key + ": " + edit(strings.TrimSpace(value))
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
+func withoutSelf(content string, h host.Host, _ *sop.Site) string {
+	return line(content, "initial-cluster", func(value string) string {
+		peers := strings.Split(strings.Trim(value, `"'`), ",")
+		return strings.Join(slices.DeleteFunc(peers, func(p string) bool { return strings.Contains(p, "://"+h.Name()+":") }), ",")
+	})
+}
+
+func inventoried(content string, _ host.Host, s *sop.Site) string {
+	g, err := groupIn(s.Inventory, s.Group)
+	if err != nil {
+		return content
+	}
+	var peers []string
+	for _, h := range g.Hosts {
+		peers = append(peers, g.MemberName(h)+"="+g.PeerURL(h))
+	}
+	return line(content, "initial-cluster", func(string) string { return strings.Join(peers, ",") })
+}
+
+func templateQuota(content string, _ host.Host, _ *sop.Site) string {
+	return line(content, "quota-backend-bytes", func(string) string { return "2147483648" })
+}
+
+func stateNew(content string, _ host.Host, _ *sop.Site) string {
+	return line(content, "initial-cluster-state", func(string) string { return config.StateNew })
+}
+
+// forgetful has etcd drop what it would drop by itself.
+func forgetful(ctx context.Context, h host.Host, a host.Act) error {
+	if r, ok := a.(host.ReplayLog); ok {
+		r.Record = nil
+		a = r
+	}
+	return h.Do(ctx, a)
+}
+
+func deleting(ctx context.Context, h host.Host, a host.Act) error {
+	if s, ok := a.(host.SetAside); ok {
+		a = host.Delete{Path: s.Path}
+	}
+	return h.Do(ctx, a)
+}
+
+func renaming(ctx context.Context, h host.Host, a host.Act) error {
+	if s, ok := a.(host.SetAside); ok {
+		s.Path = path.Dir(s.Path)
+		a = s
+	}
+	return h.Do(ctx, a)
+}
+
+func asVoter(_ context.Context, _ string, req any, call func() error) error {
+	if r, ok := req.(*pb.MemberAddRequest); ok {
+		r.IsLearner = false
+	}
+	return call()
+}
+
+func unconfirmed(_ context.Context, _ string, req any, call func() error) error {
+	if r, ok := req.(*pb.MemberListRequest); ok {
+		r.Linearizable = false
+	}
+	return call()
+}
+
+func hashAtZero(_ context.Context, _ string, req any, call func() error) error {
+	if r, ok := req.(*pb.HashKVRequest); ok {
+		r.Revision = 0
+	}
+	return call()
+}
+
+func givingUp(_ context.Context, method string, _ any, call func() error) error {
+	err := call()
+	if changesMembers(method) && status.Code(err) == codes.DeadlineExceeded {
+		return rpctypes.ErrGRPCMemberNotEnoughStarted // as good as any that says no
+	}
+	return err
+}
+
+func pretending(_ context.Context, method string, _ any, call func() error) error {
+	err := call()
+	if strings.HasSuffix(method, "/MemberPromote") {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,171 @@
+package scenarios
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop"
+)
+
+// A procedureRecord holds all that the harness knows about one procedure. The records
+// are in the files procedure_*.go. Only name, steps and sweeps are required.
+type procedureRecord struct {
+	name string // of the target: "addMember"
+
+	// steps are the IDs of all steps that its plans can have.
+	steps []sop.StepID
+	// waits are the safeguards that it waits for and that a scenario may name like a step.
+	waits []string
+	// rounds is how often most steps occur in a typical run, if more than once. Random
+	// faults are spread over that many.
+	rounds int
+	// subject returns the host that the role fault.Subject stands for.
+	subject func(args []string) string
+
+	// invariants are checked at steps, in every scenario of the procedure.
+	invariants []Watch
+	// goals must hold whenever the procedure exits with status 0.
+	goals []goal
+	// goalsFromStart returns more goals for the main command of a scenario. It is called
+	// before the command starts, so that they can compare with the state at that time.
+	goalsFromStart func(ctx context.Context, s *stage, start Start, args []string) ([]goal, error)
+	// before is called before every run that may change something, and after is called
+	// after every run with status 0. They also apply to drills and rehearsals.
+	before func(ctx context.Context, s *stage)
+	after  func(ctx context.Context, s *stage, p played) error
+
+	// members updates the expected members after a run with status 0. It is nil if the
+	// procedure does not change the membership.
+	members func(s *stage, args []string)
+	// restarts is set if it restarts members, so that etcd's health interval begins again.
+	restarts bool
+	// wholeCluster is set if it creates or wipes members without regard to the quorum.
+	wholeCluster bool
+	// founds is set if it creates an empty cluster on blank hosts.
+	founds bool
+	// gapFactor multiplies the time for which clients may be without service. 0 means 1.
+	gapFactor int
+
+	sweeps []sweepSetup
+	twin   twinSetup
+}
+
+// procedures returns the records of all procedures. Each call makes new ones, because
+// an invariant may keep state during a scenario.
+func procedures() []procedureRecord {
+	return slices.Concat(lifecycleProcedures(), membershipProcedures(), maintenanceProcedures(), securityProcedures(), recoveryProcedures())
+}
+
+// procedureOf returns the record for a command line or a target's name. It is empty for
+// a target that is not a procedure, such as status.
+func procedureOf(line string) procedureRecord {
+	name, _, _ := strings.Cut(line, " ")
+	for _, p := range procedures() {
+		if p.name == name {
+			return p
+		}
+	}
+	return procedureRecord{name: name}
+}
+
+// stepNames returns what At.Step can be for this procedure, each name once.
+func (p procedureRecord) stepNames() []string { return append(stepNames(p.steps), p.waits...) }
+
+func stepNames(ids []sop.StepID) []string {
+	var names []string
+	for _, id := range ids {
+		if !slices.Contains(names, string(id)) {
+			names = append(names, string(id))
+		}
+	}
+	return names
+}
+
+// hasStep reports whether the step of a moment can occur in the procedure.
+func (p procedureRecord) hasStep(at At) bool {
+	return slices.Contains(p.waits, at.Step) || slices.ContainsFunc(at.ids(), func(id sop.StepID) bool { return slices.Contains(p.steps, id) })
+}
+
+// checkMoment returns an error if a moment can never occur in the procedure.
+func (p procedureRecord) checkMoment(at At) error {
+	if !p.hasStep(at) {
+		return fmt.Errorf("procedure %s has no step %q; it has %s", p.name, at.Step, strings.Join(p.stepNames(), ", "))
+	}
+	held := heldCalls()
+	if at.State == Applied && !slices.ContainsFunc(at.ids(), func(id sop.StepID) bool { return held[id] != "" }) {
+		return fmt.Errorf("step %q has no state %q; these steps have it: %s", at.Step, Applied, strings.Join(stepNames(slices.Sorted(maps.Keys(held))), ", "))
+	}
+	return nil
+}
+
+// checkInvariants returns an error for each invariant that could never be evaluated.
+func (p procedureRecord) checkInvariants() error {
+	var errs []error
+	for _, w := range p.invariants {
+		for _, at := range w.moments() {
+			if err := p.checkMoment(at); err != nil {
+				errs = append(errs, fmt.Errorf("invariant %s: %w", w.Name, err))
+			}
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// subjectOf returns the host that a command line is about, if there is one.
+func subjectOf(args []string) string {
+	if len(args) == 0 {
+		return ""
+	}
+	if subject := procedureOf(args[0]).subject; subject != nil {
+		return subject(args)
+	}
+	return ""
+}
+
+// hostInArgument is a subject: the n-th argument, or its first host if it is a list.
+func hostInArgument(n int) func(args []string) string {
+	return func(args []string) string {
+		if n >= len(args) {
+			return ""
+		}
+		first, _, _ := strings.Cut(args[n], ",")
+		return first
+	}
+}
+
+// Sequences of steps that several procedures share.
+
+func provisionSteps() []sop.StepID {
+	return []sop.StepID{
+		sop.StepInstallEtcd, sop.StepAddSystemUser, sop.StepIssueCert, sop.StepMakeDir, sop.StepWriteCACert, sop.StepWriteKey, sop.StepWriteCert,
+		sop.StepUnmaskUnit, sop.StepWriteUnit, sop.StepWriteClientEnv, sop.StepWriteConfig, sop.StepDaemonReload, sop.StepEnableUnit, sop.StepStart,
+	}
+}
+
+func bootstrapSteps() []sop.StepID {
+	return slices.Concat([]sop.StepID{sop.StepMakeCA}, provisionSteps(),
+		[]sop.StepID{sop.StepWaitMember, sop.StepWaitCluster, sop.StepSetStateExisting, sop.StepRefreshClientEnv, sop.StepRecordClusterID})
+}
+
+func takeDownSteps() []sop.StepID {
+	return []sop.StepID{sop.StepSnapshot, sop.StepDisableUnit, sop.StepStop, sop.StepBackUpConfig, sop.StepRemoveConfig, sop.StepSetAsideData}
+}
+
+// refreshSteps rewrite a list of endpoints.
+func refreshSteps() []sop.StepID {
+	return []sop.StepID{sop.StepRefreshConfig, sop.StepRefreshClientEnv, sop.StepRefreshPatronictl, sop.StepRefreshPatroni, sop.StepRefreshVIPManager}
+}
+
+// referenceSteps bring all clients up to date.
+func referenceSteps() []sop.StepID {
+	return append(refreshSteps(), sop.StepReloadPatroni, sop.StepCheckPostgres, sop.StepWriteTarget, sop.StepRemoveTarget,
+		sop.StepRestartVIPManager, sop.StepWaitVIP, sop.StepRollBackVIPManager, sop.StepRestartAfterRollback, sop.StepCheckVIP)
+}
+
+func rollingSteps() []sop.StepID {
+	return []sop.StepID{sop.StepDaemonReload, sop.StepTransferLeader, sop.StepRestart, sop.StepWaitMember, sop.StepSoak}
+}

@@ -1,0 +1,86 @@
+package scenarios
+
+import (
+	"context"
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop"
+)
+
+// lifecycleProcedures create and remove clusters.
+func lifecycleProcedures() []procedureRecord {
+	purgeSteps := []sop.StepID{
+		sop.StepDisableUnit, sop.StepStop, sop.StepDeleteData, sop.StepDeleteConfigDir, sop.StepRemoveConfig, sop.StepRemoveKey,
+		sop.StepUnmaskUnit, sop.StepRemoveUnit, sop.StepRemoveDropIn, sop.StepRemoveClientEnv, sop.StepDaemonReload,
+	}
+	snapshotFirst := []Watch{{Name: "taken-down-with-a-snapshot", At: before(sop.StepStop), Look: snapshotThere}}
+	retired, purged := goal{"former-members-retired", formerRetired}, goal{"nothing-left", nothingLeft}
+	return []procedureRecord{{
+		name:           "createCluster",
+		steps:          slices.Concat(takeDownSteps(), []sop.StepID{sop.StepForgetClusterID}, bootstrapSteps()),
+		goals:          []goal{{"clients-told", clientsTold}},
+		goalsFromStart: formerDataKept,
+		members:        membersOfInventory,
+		wholeCluster:   true,
+		founds:         true,
+		sweeps:         []sweepSetup{{name: "create", sampled: true, base: Scenario{Start: Start{Blank: true}, Procedure: "createCluster", Quiet: true}}},
+		twin: twinSetup{sequence: func(t *twin, main row) []row {
+			if t.rebuilds() {
+				return t.takesDown(main)
+			}
+			main.loaded = false // the twin of no cluster is blank hosts
+			return []row{main, loadAloneRow()}
+		}},
+	}, {
+		name:         "destroyCluster",
+		steps:        append(takeDownSteps(), sop.StepForgetClusterID),
+		invariants:   snapshotFirst,
+		goals:        []goal{retired},
+		before:       func(ctx context.Context, s *stage) { s.mark(ctx) },
+		after:        func(ctx context.Context, s *stage, p played) error { return s.keptAside(ctx, p.answersFor(p.before)) },
+		members:      noMembers,
+		wholeCluster: true,
+		sweeps:       []sweepSetup{{name: "destroy", sampled: true, base: Scenario{Procedure: "destroyCluster -confirm=CLUSTERID", Quiet: true}}},
+		twin:         twinSetup{sequence: (*twin).takesDown},
+	}, {
+		name:         "purgeCluster",
+		steps:        slices.Concat([]sop.StepID{sop.StepSnapshot}, purgeSteps, []sop.StepID{sop.StepForgetClusterID}),
+		invariants:   snapshotFirst,
+		goals:        []goal{retired, purged},
+		members:      noMembers,
+		wholeCluster: true,
+		sweeps:       []sweepSetup{{name: "purge", base: Scenario{Procedure: "purgeCluster -confirm=CLUSTERID", Quiet: true}}},
+		twin:         twinSetup{sequence: (*twin).takesDown},
+	}, {
+		name:    "purgeHost",
+		steps:   purgeSteps,
+		subject: hostInArgument(1),
+		goals:   []goal{retired, purged},
+		after: func(_ context.Context, s *stage, p played) error { // its data need not be kept any more
+			s.left = slices.DeleteFunc(s.left, func(h string) bool { return h == p.args[1] })
+			return nil
+		},
+		wholeCluster: true,
+		sweeps: []sweepSetup{{name: "purge-host", base: Scenario{
+			Start: Start{Spares: 1, Before: []string{addSpare, giveUp}}, Procedure: "purgeHost " + spare + " -confirm=CONSENT"}}},
+		twin: twinSetup{adjust: func(t *twin, _ *stage, main *row) []row {
+			main.args = t.withConsent()
+			return nil
+		}},
+	}}
+}
+
+func membersOfInventory(s *stage, _ []string) {
+	if hosts, err := s.rig.Hosts(); err == nil {
+		s.intended, s.apart = hosts, false
+	}
+}
+
+func noMembers(s *stage, _ []string) { s.intended = nil }
+
+// takesDown is the rehearsal of a procedure that ends the twin's cluster. The load
+// runs before it.
+func (t *twin) takesDown(main row) []row {
+	main.args, main.loaded = t.withConsent(), false
+	return []row{createTwin(t.asProduction), loadAloneRow(), main}
+}

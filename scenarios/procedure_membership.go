@@ -1,0 +1,91 @@
+package scenarios
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/sop"
+)
+
+// membershipProcedures add and remove members.
+func membershipProcedures() []procedureRecord {
+	joinSteps := slices.Concat([]sop.StepID{sop.StepSnapshot, sop.StepAddLearner, sop.StepAddToInventory}, provisionSteps(), []sop.StepID{
+		sop.StepMakeDropInDir, sop.StepWriteDropIn, sop.StepWaitMember, sop.StepRestartLearner, sop.StepWaitServing,
+		sop.StepWaitCaughtUp, sop.StepPromote, sop.StepRemoveDropIn,
+	}, referenceSteps())
+	leaveSteps := append(referenceSteps(),
+		sop.StepSnapshot, sop.StepTransferLeader, sop.StepRemoveMember, sop.StepDisarmAlarm, sop.StepStop, sop.StepDisableUnit, sop.StepBackUpConfig, sop.StepBackUpUnit,
+		sop.StepRemoveUnit, sop.StepRemoveDropIn, sop.StepMaskUnit, sop.StepSetAsideData, sop.StepDaemonReload, sop.StepRemoveFromInventory)
+	moveSteps := slices.Concat(joinSteps, leaveSteps, []sop.StepID{sop.StepRestart}) // a restart makes Patroni reload the member list
+	moveInvariants := []Watch{
+		{Name: "announced-with-a-snapshot", At: before(sop.StepAddLearner), Look: snapshotThere},
+		{Name: "told-of-two-living-voters", At: before(sop.StepRemoveMember), Look: toldOfVoters},
+		{Name: "no-learner-told-of", At: before(sop.StepPromote), Look: toldOfVoters, Always: true},
+		{Name: "told-of-two-living-voters-afterwards", At: answered(sop.StepRemoveMember), Look: toldOfVoters},
+		{Name: "enough-to-spare", At: answered(sop.StepRemoveMember), Look: enoughVoters},
+	}
+	leaveGoals := []goal{{"clients-told", clientsTold}, {"former-members-retired", formerRetired}, {"former-members-masked", formerMasked}}
+	moveTwin := twinSetup{adjust: func(t *twin, _ *stage, main *row) []row {
+		if t.data != nil {
+			main.args = waivingToo(t.args, "data-compared") // its members have just been started, all from one file
+		}
+		return nil
+	}}
+	// A sweep compares final states, so the same member must be the leader in every run.
+	leads := func(host fault.Role) []Strike { return []Strike{from(fault.Lead(host))} }
+	migration := Scenario{Start: moves(), Procedure: toSpares, Strikes: leads(firstHost)}
+	return []procedureRecord{{
+		name:    "addMember",
+		steps:   joinSteps,
+		subject: hostInArgument(1),
+		invariants: []Watch{
+			{Name: "announced-with-a-snapshot", At: before(sop.StepAddLearner), Look: snapshotThere},
+			{Name: "learner-not-listed", At: before(sop.StepPromote), Look: notInReferences},
+			{Name: "one-learner-at-most", At: answered(sop.StepAddLearner), Look: oneLearner},
+			{Name: "votes-before-references", At: before(sop.StepRefreshClientEnv), also: refreshSteps(), Look: votesNow, Always: true},
+			{Name: "learner-answers", At: before(sop.StepPromote), Look: learnerAnswers, Always: true},
+		},
+		goals: []goal{{"clients-told", clientsTold}},
+		members: func(s *stage, args []string) {
+			if !slices.Contains(s.intended, args[1]) {
+				s.becomes(append(slices.Clone(s.intended), args[1]))
+			}
+		},
+		sweeps: []sweepSetup{{name: "add", sampled: true, elsewhere: true, base: Scenario{Start: grows(), Procedure: addSpare}}},
+		twin:   twinSetup{subjectIsNew: true},
+	}, {
+		name:    "removeMember",
+		steps:   leaveSteps,
+		subject: hostInArgument(1),
+		invariants: []Watch{
+			{Name: "runs-until-removed", At: before(sop.StepRemoveMember), Look: runsStill},
+			{Name: "references-first", At: before(sop.StepRemoveMember), Look: notInReferences},
+			{Name: "leader-handed-over", At: before(sop.StepRemoveMember), Look: doesNotLead},
+		},
+		goals:   leaveGoals,
+		members: func(s *stage, args []string) { s.becomes(s.membersWithout(args[1])) },
+		sweeps:  []sweepSetup{{name: "remove-leader", sampled: true, elsewhere: true, base: Scenario{Procedure: removeThird, Strikes: leads(third)}}},
+	}, {
+		name:       "replaceMember",
+		steps:      moveSteps,
+		waits:      []string{"stale-clients"},
+		subject:    hostInArgument(2),
+		invariants: moveInvariants,
+		goals:      leaveGoals,
+		members:    func(s *stage, args []string) { s.becomes(append(s.membersWithout(args[1], args[2]), args[2])) },
+		sweeps:     []sweepSetup{{name: "replace", sampled: true, base: Scenario{Start: grows(), Procedure: replaceIt, Strikes: leads(third)}}},
+		twin:       moveTwin,
+	}, {
+		name:       "migrate",
+		steps:      moveSteps,
+		waits:      []string{"stale-clients"},
+		rounds:     3,
+		subject:    hostInArgument(1),
+		invariants: moveInvariants,
+		goals:      leaveGoals,
+		members:    func(s *stage, args []string) { s.becomes(strings.Split(args[1], ",")) },
+		sweeps:     []sweepSetup{{name: "migrate", unseat: true, elsewhere: true, base: migration}},
+		twin:       moveTwin,
+	}}
+}
