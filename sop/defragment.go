@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/version"
 )
 
 // Defragment gives the space that a member's database holds and does not use
@@ -152,8 +154,7 @@ func soundDefrag() Safeguard {
 		Holds: func(v View) error {
 			var all refusals
 			for _, l := range v.Looks {
-				var patch int
-				if n, _ := fmt.Sscanf(l.Version, "3.5.%d", &patch); n == 1 && patch < 6 {
+				if is, ok := version.Parse(l.Version); ok && is.Line() == "3.5" && is.Before(3, 5, 6) {
 					all = append(all, &Refusal{Host: l.Host, Found: "it runs etcd " + l.Version, Needed: "etcd 3.5.6 or newer (etcd#14685)", Hint: "upgrade first"})
 				}
 			}

@@ -642,13 +642,3 @@ func (v View) stubbornOn(name string) bool {
 	}
 	return false
 }
-
-// olderThan36: an etcdctl that needs ETCDCTL_API=3, which newer ones warn about
-// at every call. One that is not there needs nothing.
-func olderThan36(version string) bool {
-	var major, minor int
-	if n, _ := fmt.Sscanf(version, "%d.%d", &major, &minor); n != 2 {
-		return false
-	}
-	return major < 3 || major == 3 && minor < 6
-}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/version"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
@@ -368,21 +369,21 @@ func vipVersion(name, cluster string) Safeguard {
 			if err != nil {
 				return err
 			}
-			version, where := "", ""
+			reported, where := "", ""
 			for _, path := range vipManagers() {
-				if b, ok := facts.Programs[path]; ok && version == "" {
-					version, where = b.Version, path
+				if b, ok := facts.Programs[path]; ok && reported == "" {
+					reported, where = b.Version, path
 				}
 			}
-			major, _, _ := strings.Cut(version, ".")
+			is, known := version.Parse(reported)
 			ip, _ := v.vipOf(name)
 			switch {
-			case major == "0" || major == "1":
-				return &Refusal{Host: name, Found: fmt.Sprintf("%s is vip-manager %s, which speaks only etcd's v2 API: it never sees the leader key of Patroni's etcd3", where, version),
+			case known && is.Before(2, 0, 0):
+				return &Refusal{Host: name, Found: fmt.Sprintf("%s is vip-manager %s, which speaks only etcd's v2 API: it never sees the leader key of Patroni's etcd3", where, reported),
 					Needed: "vip-manager 2 or newer", Hint: "install a newer one, or disable the unit: it cannot have worked"}
-			case version == "" && (v.hasAddr(name, ip) && v.vipPlace(name, cluster, ip) == nil):
+			case reported == "" && (v.hasAddr(name, ip) && v.vipPlace(name, cluster, ip) == nil):
 				return nil // it does not say, but it works
-			case version == "":
+			case reported == "":
 				return &Refusal{Host: name, Found: "nobody can tell the version of vip-manager there", Needed: "vip-manager 2 or newer", Hint: "look yourself, and waive it: -waive=vip-manager-version:" + name}
 			}
 			return nil

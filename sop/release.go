@@ -3,27 +3,35 @@ package sop
 import (
 	"cmp"
 	"fmt"
-	"regexp"
-	"strconv"
+
+	"github.com/etcdrill/etcdrill/sop/internal/version"
 )
 
 // A release is a version of etcd: 3.6.16.
 type release struct{ major, minor, patch int }
 
-// releaseForm is how a release is written. What is before one, 3.7.0-rc.1, is no
-// release.
-const releaseForm = `^([0-9]{1,4})\.([0-9]{1,4})\.([0-9]{1,4})$`
-
+// parseRelease reads MAJOR.MINOR.PATCH. A pre-release such as 3.7.0-rc.1 is an error.
 func parseRelease(text string) (release, error) {
-	parts := regexp.MustCompile(releaseForm).FindStringSubmatch(text)
-	if parts == nil {
+	v, ok := version.ParseRelease(text)
+	if !ok {
 		return release{}, fmt.Errorf("%q is no release of etcd", text)
 	}
-	var n [3]int
-	for i := range n {
-		n[i], _ = strconv.Atoi(parts[i+1]) // digits, by the form
+	return release{v.Major, v.Minor, v.Patch}, nil
+}
+
+// minor returns MAJOR.MINOR of a reported version, or the text itself if it is no version.
+func minor(text string) string {
+	if v, ok := version.Parse(text); ok {
+		return v.Line()
 	}
-	return release{n[0], n[1], n[2]}, nil
+	return text
+}
+
+// olderThan36 reports whether an etcdctl needs ETCDCTL_API=3, which newer ones warn about
+// at every call. It is false for an unknown version.
+func olderThan36(text string) bool {
+	v, ok := version.Parse(text)
+	return ok && v.Before(3, 6, 0)
 }
 
 // String is the release as it is written.

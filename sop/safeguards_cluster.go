@@ -3,7 +3,6 @@ package sop
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -166,14 +165,6 @@ func oneMinor() Safeguard {
 			}
 			return all.or(nil)
 		}}
-}
-
-func minor(version string) string {
-	parts := strings.SplitN(version, ".", 3)
-	if len(parts) < 2 {
-		return version
-	}
-	return parts[0] + "." + parts[1]
 }
 
 // mayAdminister: where the cluster asks for a user, there is one.

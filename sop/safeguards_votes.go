@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/version"
 )
 
 // nothingPending: no learner and no unstarted member, but for the host's own.
@@ -174,11 +176,8 @@ func (v View) settledVoters() []Member {
 // before it let another member be announced.
 func (v View) wantsAllConnected() bool {
 	for _, m := range v.LivingVoters() {
-		var major, minor, patch int
-		if n, _ := fmt.Sscanf(v.LookOf(m.ID).Version, "%d.%d.%d", &major, &minor, &patch); n < 3 {
-			return true
-		}
-		if major < 3 || major == 3 && (minor < 5 || minor == 5 && patch < 30 || minor == 6 && patch < 11) {
+		is, ok := version.Parse(v.LookOf(m.ID).Version)
+		if !ok || is.Before(3, 5, 30) || is.Line() == "3.6" && is.Before(3, 6, 11) {
 			return true
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/version"
 )
 
 // A Member is one instance's word about itself.
@@ -114,19 +116,8 @@ const FirstToLogIn = "4.1.1, 4.0.8 or 3.3.9"
 // of 3.6 and of what came after them. One that is older asks for the members without a
 // login, and takes the answer that nobody has to log in for a failure.
 func (m Member) LogsIn() bool {
-	var major, minor, patch int
-	if n, _ := fmt.Sscanf(m.Version, "%d.%d.%d", &major, &minor, &patch); n != 3 {
-		return false
-	}
-	switch {
-	case major == 4 && minor == 1:
-		return patch >= 1
-	case major == 4 && minor == 0:
-		return patch >= 8
-	case major == 3:
-		return minor == 3 && patch >= 9
-	}
-	return major >= 4
+	v, ok := version.Parse(m.Version)
+	return ok && (!v.Before(4, 1, 1) || v.Line() == "4.0" && v.Patch >= 8 || v.Line() == "3.3" && v.Patch >= 9)
 }
 
 // Fresh reports whether it heard from etcd in the last d, by its own clock. One

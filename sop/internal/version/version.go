@@ -1,0 +1,51 @@
+// Package version parses the version numbers of etcd, its tools, Patroni and vip-manager.
+//
+// Parse is for what a program reports about itself, and ignores suffixes.
+// ParseRelease is for a version that has to name exactly one release.
+package version
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+)
+
+// A Version is a version number without any suffix.
+type Version struct{ Major, Minor, Patch int }
+
+var form = regexp.MustCompile(`^v?(\d{1,9})(?:$|\.(\d{1,9})(?:\.(\d{1,9}))?)`)
+
+// Parse reads a version such as "3.6.5", "3.6", "v2.8.0" or "3.7.0-rc.1". Missing numbers
+// are zero. It reports false for text that does not begin with a version.
+func Parse(text string) (Version, bool) {
+	parts := form.FindStringSubmatch(text)
+	if parts == nil {
+		return Version{}, false
+	}
+	var n [3]int
+	for i := range n {
+		n[i], _ = strconv.Atoi(parts[i+1]) // a missing number is zero
+	}
+	return Version{n[0], n[1], n[2]}, true
+}
+
+// ParseRelease is like Parse but accepts only MAJOR.MINOR.PATCH, with nothing around it.
+func ParseRelease(text string) (Version, bool) {
+	v, ok := Parse(text)
+	if !ok || v.String() != text {
+		return Version{}, false
+	}
+	return v, true
+}
+
+// String returns MAJOR.MINOR.PATCH.
+func (v Version) String() string { return fmt.Sprintf("%s.%d", v.Line(), v.Patch) }
+
+// Line returns MAJOR.MINOR.
+func (v Version) Line() string { return fmt.Sprintf("%d.%d", v.Major, v.Minor) }
+
+// Before reports whether v is older than the given version.
+func (v Version) Before(major, minor, patch int) bool {
+	return slices.Compare([]int{v.Major, v.Minor, v.Patch}, []int{major, minor, patch}) < 0
+}
