@@ -1,72 +1,47 @@
 package inventory
 
 import (
+	"context"
 	"fmt"
-	"os"
-	"path/filepath"
+	"maps"
+	"reflect"
 	"slices"
 	"strings"
 )
 
-// Beside finds what group_vars and host_vars beside the inventory say of a group
-// to Ansible, and to nobody here: an etcd_safeguard that stands only there would
-// protect nothing. What the inventory says as well is no finding.
+// Beside finds what group_vars and host_vars beside the file would change for
+// the members of a group, in an inventory from Parse, which does not read them.
+// For an inventory from Read or Load it finds nothing, since those do.
 func (v *Inventory) Beside(group string) []Finding {
-	if !slices.ContainsFunc([]string{"group_vars", "host_vars"}, func(dir string) bool {
-		_, err := os.Stat(filepath.Join(filepath.Dir(v.Path), dir))
-		return err == nil
-	}) {
-		return nil // as nearly everywhere, and this is asked at each look
+	if v.origin.loader != nil {
+		return nil
 	}
-	var found []Finding
-	look := func(dir, name string, here values) {
-		at := filepath.Join(filepath.Dir(v.Path), dir, name)
-		var files []string
-		for _, pattern := range []string{"", ".yml", ".yaml", ".json", "/*"} {
-			more, _ := filepath.Glob(at + pattern) // a name that is no pattern has no files
-			files = append(files, more...)
+	o := v.origin
+	o.loader = &Loader{Config: &Config{}}
+	whole, err := o.load(context.Background())
+	if err != nil {
+		return []Finding{unreadableFinding(place{}, err)}
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	found := map[Finding]bool{}
+	for _, e := range v.hostsOf(group) {
+		here, there := v.hostVars(e.host), whole.hostVars(e.host)
+		for _, f := range there.findings() {
+			if f.Unresolved {
+				found[f] = true
+			}
 		}
-		for _, file := range files {
-			content, err := os.ReadFile(file)
-			if err != nil {
-				continue // a directory
-			}
-			root, err := parseYAML(content)
-			if err != nil {
-				continue // encrypted as a whole, or empty
-			}
-			r := &reader{v: &Inventory{}, budget: 20_000}
-			for _, p := range r.pairs("", root, 0) {
-				k, ok := known(p.name)
+		for _, name := range memberVariables() {
+			x, _ := here.raw(name)
+			if y, ok := there.raw(name); ok && !isSecret(name) && !reflect.DeepEqual(v.plain(x.value), whole.plain(y.value)) {
 				level := Fault
-				if strings.HasPrefix(p.name, "ansible_") { // the host may be reached all the same
+				if strings.HasPrefix(name, "ansible_") { // the host may be reached all the same
 					level = Warning
 				}
-				if !ok || level == Fault && !strings.HasPrefix(p.name, "etcd_") || k.check == anotherBool || k.check == aSecret {
-					continue
-				}
-				x, set := here[p.name]
-				a, b := readScalar(x.value), readScalar(p.value)
-				same := a.text == b.text || a.kind == boolean && a.bool == b.bool && b.kind == boolean || b.kind == vault || isTemplate(b.text)
-				if !set || !same {
-					found = append(found, Finding{0, level, fmt.Sprintf("%s sets %s, and is not read here", file, p.name), "say the same in the inventory"})
-				}
+				found[Finding{Level: level, Text: fmt.Sprintf("%s sets %s, and is not read here", y.file, name), Fix: "say the same in the inventory"}] = true
 			}
 		}
 	}
-	groups := v.above(group)
-	for _, h := range v.hostsOf(group) {
-		here := v.hostVars(h.host)
-		look("host_vars", h.host, here)
-		for _, e := range v.entries {
-			if e.host == h.host {
-				groups = append(groups, v.above(e.group)...)
-			}
-		}
-	}
-	slices.Sort(groups)
-	for _, name := range slices.Compact(groups) {
-		look("group_vars", name, v.groupVars(group))
-	}
-	return found
+	return slices.SortedFunc(maps.Keys(found), compareFindings)
 }

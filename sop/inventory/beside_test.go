@@ -15,7 +15,6 @@ func TestBeside(t *testing.T) {
 		"pigsty.yml":                   "all:\n  vars: { etcd_port: 2379, etcd_wal_dir: /wal/etcd }\n  children:\n    etcd: { hosts: { 10.0.0.1: { etcd_seq: 1 } }, vars: { etcd_cluster: dcs, etcd_clean: true } }\n    rack: { hosts: { 10.0.0.1: } }\n    other: { hosts: { 10.0.0.2: } }\n",
 		"group_vars/etcd.yml":          "etcd_clean: yes\netcd_safeguard: true\netcd_cluster: dcs\netcd_data_dir: /x\nntp: a\n",
 		"group_vars/all/ports.yml":     "etcd_port: 2379\netcd_wal_dir: '{{ wal }}/etcd'\netcd_peer_port: 12380\n",
-		"group_vars/all/vault.yml":     "$ANSIBLE_VAULT;1.1;AES256\n6162\n",
 		"group_vars/rack":              "etcd_clean: no\n",
 		"group_vars/other.yml":         "etcd_clean: false\n",
 		"host_vars/10.0.0.1.yaml":      "etcd_seq: 1\netcd_data: /srv/etcd\n",
@@ -26,13 +25,18 @@ func TestBeside(t *testing.T) {
 		require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
 	}
 	var found []string
-	for _, f := range mustRead(t, filepath.Join(dir, "pigsty.yml")).Beside("etcd") {
+	read := mustRead(t, filepath.Join(dir, "pigsty.yml"))
+	require.Empty(t, read.Beside("etcd"), "Read has read them")
+	parsed, err := Parse(read.Path, read.Bytes())
+	require.NoError(t, err)
+	for _, f := range parsed.Beside("etcd") {
 		found = append(found, strings.ReplaceAll(f.String(), dir+"/", ""))
 	}
 	require.Equal(t, []string{
-		"fault: host_vars/10.0.0.1.yaml sets etcd_data, and is not read here (say the same in the inventory)",
 		"fault: group_vars/all/ports.yml sets etcd_peer_port, and is not read here (say the same in the inventory)",
+		"fault: group_vars/all/ports.yml sets etcd_wal_dir, and is not read here (say the same in the inventory)",
 		"fault: group_vars/etcd.yml sets etcd_safeguard, and is not read here (say the same in the inventory)",
 		"fault: group_vars/rack sets etcd_clean, and is not read here (say the same in the inventory)",
+		"fault: host_vars/10.0.0.1.yaml sets etcd_data, and is not read here (say the same in the inventory)",
 	}, found)
 }

@@ -2,9 +2,10 @@ package inventory
 
 import (
 	"bytes"
+	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
-	"net/netip"
 	"regexp"
 	"slices"
 	"strconv"
@@ -25,17 +26,17 @@ var (
 // AddHost adds a host with its etcd_seq to a group, after the last one and
 // written as that one is. A host that is commented out there is put back, with
 // the etcd_seq that is asked for. One that is there already leaves the content
-// as it is. Errors are ErrNoGroup, ErrByHand, and of broken YAML.
+// as it is. The content is one YAML, JSON or INI file. Errors are ErrNoGroup,
+// ErrByHand, and of broken syntax.
 func AddHost(content []byte, group, host string, seq int) ([]byte, error) {
-	e, err := newEditor(content, group)
+	v, err := parseForEdit(content, group)
 	if err != nil {
 		return nil, fmt.Errorf("add host %s: %w", host, err)
 	}
-	after, err := e.add(host, seq)
-	if err != nil {
-		return nil, fmt.Errorf("add host %s to group %s: %w", host, group, err)
+	if v, err = v.Add(context.Background(), group, host, seq); err != nil {
+		return nil, err
 	}
-	return after, nil
+	return v.content, nil
 }
 
 // RemoveHost takes a host out of a group, with the comment on its own lines and
@@ -43,24 +44,34 @@ func AddHost(content []byte, group, host string, seq int) ([]byte, error) {
 // one that is commented out. Errors are ErrNoGroup, ErrLastHost, ErrByHand, and
 // of broken YAML.
 func RemoveHost(content []byte, group, host string) ([]byte, error) {
-	for {
-		e, err := newEditor(content, group)
-		if err != nil {
-			return nil, fmt.Errorf("remove host %s: %w", host, err)
-		}
-		after, err := e.remove(host)
-		if err != nil {
-			return nil, fmt.Errorf("remove host %s from group %s: %w", host, group, err)
-		}
-		if len(after) == len(content) {
-			return after, nil
-		}
-		content = after // once more: a host may stand twice
+	v, err := parseForEdit(content, group)
+	if err != nil {
+		return nil, fmt.Errorf("remove host %s: %w", host, err)
 	}
+	if v, err = v.Remove(context.Background(), group, host); err != nil {
+		return nil, err
+	}
+	return v.content, nil
 }
 
-// editor is one edit of one content.
+func parseForEdit(content []byte, group string) (*Inventory, error) {
+	if !utf8.Valid(content) && !anyINIHeading.Match(content) {
+		return nil, fmt.Errorf("%w: the file is not UTF-8", ErrByHand)
+	}
+	v, err := parse("", content)
+	if err != nil {
+		return nil, err
+	}
+	if _, ok := v.groups[group]; !ok {
+		return nil, v.noGroup(group)
+	}
+	return v, nil
+}
+
+// editor is one edit of one YAML or JSON file.
 type editor struct {
+	root    *yaml.Node
+	json    bool
 	v       *Inventory
 	group   *group
 	content []byte
@@ -70,18 +81,11 @@ type editor struct {
 }
 
 func newEditor(content []byte, name string) (*editor, error) {
-	if !utf8.Valid(content) {
-		return nil, fmt.Errorf("%w: the file is not UTF-8", ErrByHand)
-	}
-	v, err := parse(content)
+	v, err := parseForEdit(content, name)
 	if err != nil {
 		return nil, err
 	}
-	g, ok := v.groups[name]
-	if !ok {
-		return nil, v.noGroup(name)
-	}
-	e := &editor{v: v, group: g, content: content, lines: splitLines(content), shared: map[*yaml.Node]bool{}}
+	e := &editor{v: v, root: v.sources[0].root, json: json.Valid(content), group: v.groups[name], content: content, lines: splitLines(content), shared: map[*yaml.Node]bool{}}
 	var walk func(n *yaml.Node)
 	walk = func(n *yaml.Node) {
 		e.inOrder = append(e.inOrder, n)
@@ -92,7 +96,7 @@ func newEditor(content []byte, name string) (*editor, error) {
 			walk(c)
 		}
 	}
-	walk(v.root)
+	walk(e.root)
 	return e, nil
 }
 
@@ -101,30 +105,13 @@ func byHand(line int, format string, args ...any) error {
 }
 
 func (e *editor) add(host string, seq int) ([]byte, error) {
-	if _, err := netip.ParseAddr(host); err != nil && !namePattern.MatchString(host) {
-		return nil, fmt.Errorf("%q is neither an IP nor a host name", host)
-	}
-	if seq < 0 || seq > maxSeq {
-		return nil, fmt.Errorf("etcd_seq %d is out of range", seq)
-	}
-	for _, there := range e.v.hostsOf(e.group.name) {
-		n, has := seqOf(e.v.hostVars(there.host)["etcd_seq"].value)
-		switch same := sameHost(there.host, host); {
-		case same && has:
-			return e.content, nil
-		case same:
-			return nil, byHand(there.key.Line, "it is there without a usable etcd_seq; give it etcd_seq: %d", seq)
-		case has && n == seq:
-			return nil, fmt.Errorf("etcd_seq %d is taken by host %s on line %d", seq, there.host, there.key.Line)
-		}
-	}
 	m, err := e.target()
-	if err != nil {
-		return nil, err
+	var hosts *yaml.Node
+	if err == nil {
+		hosts, err = e.keyOf(m)
 	}
-	hosts, err := e.keyOf(m)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w; add %s", err, flowEntry(host, seq, true))
 	}
 	if after, ok := e.uncomment(m, hosts, host, seq); ok {
 		return after, nil
@@ -136,7 +123,7 @@ func (e *editor) add(host string, seq int) ([]byte, error) {
 	} else {
 		after, ok = e.addBlock(m, hosts, host, seq)
 	}
-	if !ok {
+	if !ok || e.json && !json.Valid(after) {
 		return nil, byHand(hosts.Line, "the hosts are written in a way that is not edited here; add %s", flowEntry(host, seq, true))
 	}
 	return after, nil
@@ -152,9 +139,9 @@ func (e *editor) target() (*yaml.Node, error) {
 	case len(all) > 0:
 		return all[len(all)-1], nil
 	case len(e.v.hostsOf(e.group.name)) > 0:
-		return nil, byHand(e.group.line, "the hosts of the group are all in groups below it")
+		return nil, byHand(e.group.at.line, "the hosts of the group are all in groups below it")
 	}
-	return nil, byHand(e.group.line, "the group has no hosts: to add to")
+	return nil, byHand(e.group.at.line, "the group has no hosts: to add to")
 }
 
 // keyOf finds the key whose value is m, and refuses what other parts of the
@@ -177,7 +164,7 @@ func (e *editor) keyOf(m *yaml.Node) (*yaml.Node, error) {
 		}
 		return false
 	}
-	if !find(e.v.root) {
+	if !find(e.root) {
 		return nil, byHand(m.Line, "host %s stands there alone and without a colon", m.Content[0].Value)
 	}
 	if key == nil {
@@ -213,6 +200,9 @@ func (e *editor) entryLike(key, value *yaml.Node, host string, seq int) string {
 		if i, ok := e.opening(value); ok && i+1 < len(e.content) {
 			padded = isSpace(e.content[i+1]) || breakAt(e.content, i+1) > 0
 		}
+	}
+	if e.json {
+		return fmt.Sprintf(`%q: {"etcd_seq": %d}`, host, seq)
 	}
 	s := flowEntry(host, seq, padded)
 	if key != nil {
@@ -469,34 +459,26 @@ func (e *editor) withSeq(after []byte, value, m *yaml.Node, host string, seq int
 	return nil, false
 }
 
-func (e *editor) remove(host string) ([]byte, error) {
-	var found []entry
-	others := false
-	for _, name := range e.v.below(e.group.name) {
-		for _, there := range e.v.groups[name].entries {
-			if sameHost(there.host, host) {
-				found = append(found, there)
-			} else {
-				others = true
-			}
-		}
-	}
-	if len(found) == 0 {
+// remove takes out the first mention of a host. With mayEmpty it may be the only
+// host of its mapping.
+func (e *editor) remove(host string, mayEmpty bool) ([]byte, error) {
+	i := slices.IndexFunc(e.group.entries, func(x entry) bool { return x.host == host })
+	if i < 0 {
 		return e.content, nil
 	}
-	if !others {
-		return nil, fmt.Errorf("line %d: %w", found[0].key.Line, ErrLastHost)
-	}
-	there := found[0]
+	there := e.group.entries[i]
 	m := there.mapping
 	if _, err := e.keyOf(m); err != nil {
 		return nil, err
 	}
 	at := slices.Index(m.Content, there.key)
+	if at < 0 {
+		return nil, byHand(there.key.Line, "the host is written as an alias; take out %s", host)
+	}
 	if e.refersTo(there.key) || e.refersTo(m.Content[at+1]) {
 		return nil, byHand(there.key.Line, "other parts of the file refer to an anchor of the host")
 	}
-	if len(m.Content) == 2 {
+	if len(m.Content) == 2 && !mayEmpty {
 		return nil, byHand(there.key.Line, "group %s would be left without hosts", there.group)
 	}
 	var after []byte
@@ -687,7 +669,7 @@ func (e *editor) added(after []byte, m *yaml.Node, host string) (*yaml.Node, boo
 		return nil, false
 	}
 	var value *yaml.Node
-	ok := same(e.v.root, root, m, func(a, b *yaml.Node) bool {
+	ok := same(e.root, root, m, func(a, b *yaml.Node) bool {
 		if b.Kind != yaml.MappingNode || len(b.Content) != len(a.Content)+2 {
 			return false
 		}
@@ -721,7 +703,10 @@ func (e *editor) isRemoved(after []byte, m *yaml.Node, at int) bool {
 	if err != nil {
 		return false
 	}
-	return same(e.v.root, root, m, func(a, b *yaml.Node) bool {
+	return same(e.root, root, m, func(a, b *yaml.Node) bool {
+		if len(a.Content) == 2 && a.Anchor == "" && empty(b) {
+			return true
+		}
 		if a.Kind != b.Kind || a.Style != b.Style || a.Tag != b.Tag || a.Anchor != b.Anchor || len(b.Content) != len(a.Content)-2 {
 			return false
 		}

@@ -140,18 +140,9 @@ func requireSameBut(t *testing.T, a, b *Inventory, host string) {
 	require.Equal(t, a.order, b.order)
 	for _, name := range a.order {
 		require.Equal(t, a.groups[name].parents, b.groups[name].parents)
-		require.Equal(t, plainVars(a.groupVars(name)), plainVars(b.groupVars(name)))
+		require.Equal(t, a.groupVars(name).written(), b.groupVars(name).written())
 		require.Equal(t, others(a, name, host), others(b, name, host))
 	}
-}
-
-func plainVars(x values) map[string]any {
-	m := map[string]any{}
-	for k, v := range x {
-		budget := 1000
-		m[k] = plain(v.value, 0, &budget)
-	}
-	return m
 }
 
 func others(v *Inventory, group, host string) []Host {

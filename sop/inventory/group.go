@@ -2,17 +2,15 @@ package inventory
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
+	"reflect"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
-
-	"go.yaml.in/yaml/v3"
 )
 
 // A Group is one etcd cluster as the inventory wants it. Values that cannot be
@@ -51,17 +49,24 @@ type Group struct {
 	CAFile, CertFile, KeyFile       string // on the hosts
 	User                            string // who runs etcd
 
+	// ExtraConfig is etcd_extra_config: more settings of etcd by configuration key,
+	// with templates resolved and values as in Host.Vars. It is nil unless set.
+	ExtraConfig map[string]any
+
 	InfraHosts []string // inventory names of the hosts of group infra
 	AdminHost  string   // admin_ip, "" unless set
 
 	Postgres   []Postgres // hosts of PostgreSQL clusters, of any etcd
 	TargetDirs []string   // where infra hosts may keep etcd's monitoring targets
 	Others     []Host     // the hosts that Clients names, for reaching them
+
+	index *clientIndex
 }
 
 // A Host is one machine of the inventory with its values resolved.
 type Host struct {
 	Name   string // in the inventory; the IP that etcd uses
+	File   string // of its entry; "" for the file at Inventory.Path
 	Line   int    // of its entry
 	Seq    int
 	HasSeq bool
@@ -79,36 +84,83 @@ type Host struct {
 	BecomeUser string
 	Connection string // "ssh" or "local", or what is written there
 
+	BecomePassword string // for sudo; "" unless set; never to be printed
+	// Unresolved names the variables that say how to log in to the host and could
+	// not be resolved, each with the reason. Such a host must not be contacted.
+	Unresolved []string
+
 	// Vars is every variable that applies to the host: string, bool, int64,
-	// float64, nil, Vault, []any and map[string]any.
+	// float64, nil, Vault, []any and map[string]any. Templates are resolved in the
+	// variables that etcdrill uses; the others are as they are written.
 	Vars map[string]any
+}
+
+// IsSet reports whether the user has given a variable a value for the host, so
+// that it is not merely at its default.
+func (h Host) IsSet(name string) bool { return h.Vars[name] != nil }
+
+// IsSet reports whether the user has given a variable a value for any member, so
+// that it is not merely at its default.
+func (g *Group) IsSet(name string) bool {
+	return slices.ContainsFunc(g.Hosts, func(h Host) bool { return h.IsSet(name) })
 }
 
 // Group resolves one group. The error is ErrNoGroup.
 func (v *Inventory) Group(name string) (*Group, error) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	g, err := v.withClients(name)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range g.Clients() {
+		g.Others = append(g.Others, v.anyHost(name, clientVariables))
+	}
+	g.index = indexClients(g)
+	return g, nil
+}
+
+// withClients resolves all of a group but Others.
+func (v *Inventory) withClients(name string) (*Group, error) {
+	g, err := v.members(name)
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range v.hostsOf("infra") {
+		g.InfraHosts = append(g.InfraHosts, e.host)
+	}
+	g.Postgres = v.postgres()
+	return g, nil
+}
+
+// members resolves a group without its clients.
+func (v *Inventory) members(name string) (*Group, error) {
 	if _, ok := v.groups[name]; !ok {
 		return nil, v.noGroup(name)
 	}
 	own := v.groupVars(name)
-	g := &Group{
-		Name:         name,
-		Clean:        own.boolean("etcd_clean", true, false),
-		Safeguard:    own.boolean("etcd_safeguard", false, true),
-		RootPassword: own.text("etcd_root_password", ""),
-		AdminHost:    own.text("admin_ip", ""),
+	g := &Group{Name: name, Clean: true}
+	var hosts []values
+	for _, e := range v.hostsOf(name) {
+		x := v.hostVars(e.host)
+		hosts, g.Hosts = append(hosts, x), append(g.Hosts, v.host(e.at(), x, memberVariables()))
 	}
-	entries := v.hostsOf(name)
-	hosts := make([]values, len(entries))
-	if len(entries) > 0 {
-		g.Clean, g.Safeguard = true, false // the hosts decide
+	deciding := hosts
+	if len(hosts) == 0 {
+		deciding = []values{own}
 	}
-	for i, e := range entries {
-		hosts[i] = v.hostVars(e.host)
-		g.Hosts = append(g.Hosts, v.host(e.host, e.key.Line, hosts[i]))
-		g.Clean = g.Clean && hosts[i].boolean("etcd_clean", true, false)
-		g.Safeguard = g.Safeguard || hosts[i].boolean("etcd_safeguard", false, true)
+	// A file that cannot be read may hold either switch.
+	unread := slices.ContainsFunc(v.defects, func(d defect) bool { return d.Unresolved })
+	for _, x := range deciding {
+		unread := unread || slices.ContainsFunc(x.findings(), func(f Finding) bool { return f.Unresolved })
+		g.Clean = g.Clean && !unread && x.boolean("etcd_clean", true, false)
+		g.Safeguard = g.Safeguard || unread || x.boolean("etcd_safeguard", false, true)
 	}
 	// One value for all: the hosts' where they agree, else the group's.
+	g.RootPassword = agreed(hosts, own, func(x values) string { return x.text("etcd_root_password", "") })
+	g.AdminHost = agreed(hosts, own, func(x values) string { return x.text("admin_ip", "") })
+	g.TargetDirs = targetDirs(agreed(hosts, own, func(x values) string { return x.text("prometheus_sd_dir", defaultTargets) }))
+	g.ExtraConfig, _ = agreed(hosts, own, func(x values) any { return x.value("etcd_extra_config") }).(map[string]any)
 	g.Cluster = agreed(hosts, own, func(x values) string { return x.text("etcd_cluster", defaultCluster) })
 	g.ClientPort = agreed(hosts, own, func(x values) int { return x.port("etcd_port", defaultClientPort) })
 	g.PeerPort = agreed(hosts, own, func(x values) int { return x.port("etcd_peer_port", defaultPeerPort) })
@@ -146,62 +198,62 @@ func (v *Inventory) Group(name string) (*Group, error) {
 		}
 		return d
 	})
-	if _, ok := v.groups["infra"]; ok {
-		for _, e := range v.hostsOf("infra") {
-			if !isRange(e.host) {
-				g.InfraHosts = append(g.InfraHosts, e.host)
-			}
-		}
-	}
-	g.Postgres, g.TargetDirs = v.postgres(), targetDirs(own)
-	for _, name := range g.Clients() {
-		g.Others = append(g.Others, v.Host(name))
-	}
 	return g, nil
 }
 
 // Host resolves any host by its inventory name, of whatever group; one that the
 // inventory does not know has the variables of all.
 func (v *Inventory) Host(name string) Host {
-	line := 0
-	for _, e := range v.entries {
-		if e.host == name {
-			line = e.key.Line
-		}
-	}
-	return v.host(name, line, v.hostVars(name))
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.anyHost(name, slices.Concat(memberVariables(), clientVariables))
 }
 
-func (v *Inventory) host(name string, line int, x values) Host {
-	h := Host{
-		Name:       name,
-		Line:       line,
-		ClientPort: x.port("etcd_port", defaultClientPort),
-		PeerPort:   x.port("etcd_peer_port", defaultPeerPort),
-		DataDir:    x.dir("etcd_data", defaultDataDir),
-		WALDir:     x.dir("etcd_wal_dir", ""),
-		// Of the two names of each, the older wins in Ansible, wherever it is set.
-		Addr:       x.text("ansible_ssh_host", x.text("ansible_host", name)),
-		SSHUser:    x.text("ansible_ssh_user", x.text("ansible_user", "")),
-		SSHPort:    x.port("ansible_ssh_port", x.port("ansible_port", 0)),
-		SSHKey:     x.text("ansible_ssh_private_key_file", x.text("ansible_private_key_file", "")),
-		Become:     x.boolean("ansible_become", true, true),
-		BecomeUser: x.text("ansible_become_user", "root"),
-		Connection: x.text("ansible_connection", "ssh"),
-		Vars:       map[string]any{},
+func (v *Inventory) anyHost(name string, used []string) Host {
+	var at place
+	if h, ok := v.hosts[name]; ok {
+		at = h.entries[len(h.entries)-1].at()
 	}
-	if h.Connection == "smart" || h.Connection == "ansible.builtin.ssh" {
+	return v.host(at, v.hostVars(name), used)
+}
+
+// host resolves a host, of whose variables those that are named are used.
+func (v *Inventory) host(at place, x values, used []string) Host {
+	h := Host{
+		Name:           x.host,
+		File:           at.file,
+		Line:           at.line,
+		ClientPort:     x.port("etcd_port", defaultClientPort),
+		PeerPort:       x.port("etcd_peer_port", defaultPeerPort),
+		DataDir:        x.dir("etcd_data", defaultDataDir),
+		WALDir:         x.dir("etcd_wal_dir", ""),
+		Addr:           x.text("ansible_host", x.host),
+		SSHUser:        x.text("ansible_user", ""),
+		SSHPort:        x.port("ansible_port", 0),
+		SSHKey:         x.text("ansible_ssh_private_key_file", ""),
+		Become:         x.flag("ansible_become", true),
+		BecomeUser:     x.text("ansible_become_user", "root"),
+		BecomePassword: x.text("ansible_become_password", ""),
+		Connection:     strings.TrimPrefix(x.text("ansible_connection", "ssh"), "ansible.builtin."),
+		Vars:           x.written(),
+	}
+	if h.Connection == "smart" {
 		h.Connection = "ssh"
 	}
-	if n, ok := seqOf(x["etcd_seq"].value); ok {
-		h.Seq, h.HasSeq = n, true
-	}
-	budget := 20_000
-	for key, variable := range x {
-		h.Vars[key] = plain(variable.value, 0, &budget)
+	h.Seq, h.HasSeq = x.seq()
+	for _, name := range used {
+		switch y, ok := x.get(x.strongest(name)); {
+		case ok && y.unresolved == nil:
+			h.Vars[y.name] = v.plain(y.value)
+		case ok && slices.Contains(loginVariables, name):
+			h.Unresolved = append(h.Unresolved, fmt.Sprintf("%s (%s) %s", y.name, v.located(y.at()), y.unresolved.why))
+		}
 	}
 	return h
 }
+
+// located names the file of a place even where it is the one at Path.
+func (v *Inventory) located(at place) place { return place{cmp.Or(at.file, v.Path), at.line} }
 
 // Host finds a host by its name, or by another spelling of the same IP.
 func (g *Group) Host(name string) (Host, bool) {
@@ -266,195 +318,19 @@ func (g *Group) NextSeq() int {
 	return next
 }
 
-// lineage is a group with those above or below it, itself first.
-func (v *Inventory) lineage(name string, next func(*group) []string) []string {
-	names := []string{name}
-	for i := 0; i < len(names); i++ {
-		g, ok := v.groups[names[i]]
-		if !ok {
-			continue
-		}
-		for _, n := range next(g) {
-			if !slices.Contains(names, n) {
-				names = append(names, n)
-			}
-		}
-	}
-	return names
-}
-
-func (v *Inventory) above(name string) []string {
-	return v.lineage(name, func(g *group) []string { return g.parents })
-}
-
-func (v *Inventory) below(name string) []string {
-	return v.lineage(name, func(g *group) []string { return g.children })
-}
-
-// hostsOf lists the hosts of a group and of those below it, each host once.
-func (v *Inventory) hostsOf(name string) []entry {
-	var hosts []entry
-	seen := map[string]bool{}
-	for _, n := range v.below(name) {
-		for _, e := range v.groups[n].entries {
-			if !seen[e.host] {
-				seen[e.host] = true
-				hosts = append(hosts, e)
-			}
-		}
-	}
-	slices.SortStableFunc(hosts, func(a, b entry) int { return cmp.Compare(a.key.Line, b.key.Line) })
-	return hosts
-}
-
-// values are variables by name, after precedence.
-type values map[string]variable
-
-func (x values) add(vars []variable) {
-	for _, v := range vars {
-		x[v.name] = v
-	}
-}
-
-// groupVars resolves for a group, leaving its hosts aside.
-func (v *Inventory) groupVars(name string) values {
-	x := values{}
-	for _, g := range v.sorted(v.above(name)) {
-		x.add(g.vars)
-	}
-	return x
-}
-
-// hostVars resolves for a host, with every group it is in.
-func (v *Inventory) hostVars(host string) values {
-	names := []string{"all"}
-	for _, e := range v.entries {
-		if e.host != host {
-			continue
-		}
-		for _, n := range v.above(e.group) {
-			if !slices.Contains(names, n) {
-				names = append(names, n)
-			}
-		}
-	}
-	x := values{}
-	for _, g := range v.sorted(names) {
-		x.add(g.vars)
-	}
-	for _, e := range v.entries {
-		if e.host == host {
-			x.add(e.vars)
-		}
-	}
-	return x
-}
-
-// sorted puts groups in Ansible's order, the strongest last.
-func (v *Inventory) sorted(names []string) []*group {
-	var groups []*group
-	for _, n := range names {
-		if g, ok := v.groups[n]; ok {
-			groups = append(groups, g)
-		}
-	}
-	slices.SortFunc(groups, func(a, b *group) int {
-		return cmp.Or(cmp.Compare(a.depth, b.depth), cmp.Compare(a.priority, b.priority), cmp.Compare(a.name, b.name))
-	})
-	return groups
-}
-
-// scalar is a usable value: set, in clear, and no template.
-func (x values) scalar(name string) (scalar, bool) {
-	v, ok := x[name]
-	if !ok {
-		return scalar{}, false
-	}
-	s := readScalar(v.value)
-	return s, s.kind != null && s.kind != vault && s.kind != other && !isTemplate(s.text)
-}
-
-func (x values) text(name, otherwise string) string {
-	if s, ok := x.scalar(name); ok && s.text != "" {
-		return s.text
-	}
-	return otherwise
-}
-
-// dir gives otherwise for a directory that must not be touched.
-func (x values) dir(name, otherwise string) string {
-	p := x.text(name, otherwise)
-	if pathFault(p) != "" {
-		return otherwise
-	}
-	return p
-}
-
-// boolean gives unclear for a value that is set and is no boolean.
-func (x values) boolean(name string, otherwise, unclear bool) bool {
-	v, ok := x[name]
-	if !ok {
-		return otherwise
-	}
-	s := readScalar(v.value)
-	if s.kind != boolean {
-		return unclear
-	}
-	return s.bool
-}
-
-func (x values) port(name string, otherwise int) int {
-	return int(x.positive(name, int64(otherwise), 65535))
-}
-
-// positive gives a number from 1 to most, else otherwise. Digits in quotes
-// count, since templates make no difference.
-func (x values) positive(name string, otherwise, most int64) int64 {
-	if s, ok := x.scalar(name); ok {
-		if n, ok := number(s); ok && n >= 1 && n <= most {
-			return n
-		}
-	}
-	return otherwise
-}
-
-// number reads a whole number, quoted or not.
-func number(s scalar) (int64, bool) {
-	if s.kind == integer {
-		return s.int, true
-	}
-	if s.kind == text && s.quoted {
-		n, err := strconv.ParseInt(s.text, 10, 64)
-		return n, err == nil
-	}
-	return 0, false
-}
-
-// seqOf reads an etcd_seq.
-func seqOf(n *yaml.Node) (int, bool) {
-	if n == nil {
-		return 0, false
-	}
-	i, ok := number(readScalar(n))
-	if !ok || i < 0 || i > maxSeq {
-		return 0, false
-	}
-	return int(i), true
-}
-
 // Bounds: etcd itself allows no longer election timeout.
 const (
 	maxElection = 50_000
 	maxSeq      = 1 << 30
 )
 
-func agreed[T comparable](hosts []values, group values, get func(values) T) T {
+func agreed[T any](hosts []values, group values, get func(values) T) T {
 	if len(hosts) == 0 {
 		return get(group)
 	}
 	first := get(hosts[0])
 	for _, h := range hosts[1:] {
-		if get(h) != first {
+		if !reflect.DeepEqual(get(h), first) {
 			return get(group)
 		}
 	}
@@ -494,89 +370,19 @@ func parseValidity(s string) (time.Duration, error) {
 }
 
 // sameHost compares names, IPs in any spelling.
-func sameHost(a, b string) bool {
-	if a == b {
-		return true
-	}
-	x, errX := netip.ParseAddr(a)
-	y, errY := netip.ParseAddr(b)
-	return errX == nil && errY == nil && x.Unmap() == y.Unmap()
+func sameHost(a, b string) bool { return a == b || canonical(a) == canonical(b) }
+
+func isIP(name string) bool {
+	_, err := netip.ParseAddr(name)
+	return err == nil
 }
 
-// isRange says whether a host key stands for several hosts.
-func isRange(name string) bool { return strings.Contains(name, "[") }
-
-// expand lists the hosts that a range stands for, as in 10.0.0.[1:3], db[01:20:2]
-// and node-[a:c]; none when it is no range, or a very long one.
-func expand(name string) []string {
-	const most = 1000
-	head, rest, ok := strings.Cut(name, "[")
-	if !ok {
-		return []string{name}
-	}
-	span, tail, _ := strings.Cut(rest, "]")
-	b := strings.Split(span+":1", ":") // a step of one, unless there is another
-	if len(b) < 3 {
-		return nil
-	}
-	write := fmt.Sprintf("%%0%dd", len(b[0]))
-	from, errFrom := strconv.Atoi(cmp.Or(b[0], "0"))
-	to, errTo := strconv.Atoi(b[1])
-	if errFrom != nil && len(b[0]) == 1 && len(b[1]) == 1 {
-		from, to, write, errFrom, errTo = int(b[0][0]), int(b[1][0]), "%c", nil, nil
-	}
-	step, err := strconv.Atoi(b[2])
-	if errors.Join(err, errFrom, errTo) != nil || from < 0 || step < 1 || (to-from)/step >= most {
-		return nil
-	}
-	var all []string
-	for i := from; i <= to; i += step {
-		hosts := expand(head + fmt.Sprintf(write, i) + tail)
-		if all = append(all, hosts...); len(hosts) == 0 || len(all) > most {
-			return nil
+// canonical gives the one spelling of a host that sameHost compares.
+func canonical(name string) string {
+	if strings.Contains(name, ":") {
+		if ip, err := netip.ParseAddr(name); err == nil {
+			return ip.Unmap().String()
 		}
 	}
-	return all
-}
-
-// plain turns a node into a value; budget is how many nodes may still be used.
-func plain(n *yaml.Node, depth int, budget *int) any {
-	n = resolve(n)
-	if *budget--; n == nil || depth > depthLimit || *budget <= 0 {
-		return nil
-	}
-	switch n.Kind {
-	case yaml.SequenceNode:
-		list := []any{}
-		for _, c := range n.Content {
-			list = append(list, plain(c, depth+1, budget))
-		}
-		return list
-	case yaml.MappingNode:
-		m := map[string]any{}
-		r := &reader{v: &Inventory{}, budget: *budget}
-		for _, p := range r.pairs("", n, 0) {
-			m[p.name] = plain(p.value, depth+1, budget)
-		}
-		*budget -= len(m)
-		return m
-	}
-	switch s := readScalar(n); s.kind {
-	case null:
-		return nil
-	case boolean:
-		return s.bool
-	case integer:
-		return s.int
-	case float:
-		f, err := strconv.ParseFloat(strings.ReplaceAll(s.text, "_", ""), 64)
-		if err != nil {
-			return s.text // such as a number in sixties
-		}
-		return f
-	case vault:
-		return Vault{}
-	default:
-		return s.text
-	}
+	return name
 }

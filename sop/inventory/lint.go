@@ -3,8 +3,10 @@ package inventory
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/netip"
 	"path"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -39,12 +41,24 @@ type Finding struct {
 	Level Level
 	Text  string
 	Fix   string // what to do; may be empty
+	// File is what the finding is about, where that is not the file at Inventory.Path.
+	File string
+	// Unresolved is set where a file could not be read or a value could not be
+	// resolved, so that something is unknown.
+	Unresolved bool
+	// Clients is set on a Warning that leaves it unknown which hosts are clients
+	// of etcd or how one is reached. Changes that update clients are refused.
+	Clients bool
+}
+
+func compareFindings(a, b Finding) int {
+	return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line), cmp.Compare(a.Level, b.Level), cmp.Compare(a.Text, b.Text), cmp.Compare(a.Fix, b.Fix))
 }
 
 func (f Finding) String() string {
 	s := f.Level.String() + ": " + f.Text
-	if f.Line > 0 {
-		s = fmt.Sprintf("line %d: %s", f.Line, s)
+	if f.Line > 0 || f.File != "" {
+		s = fmt.Sprintf("%s: %s", place{f.File, f.Line}, s)
 	}
 	if f.Fix != "" {
 		s += " (" + f.Fix + ")"
@@ -52,12 +66,14 @@ func (f Finding) String() string {
 	return s
 }
 
-// Lint checks all that bears on one group and gives every finding, by line.
+// Lint checks all that bears on one group and gives every finding, by file and line.
 func (v *Inventory) Lint(name string) []Finding {
-	l := &linter{v: v, name: name}
-	g, err := v.Group(name)
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	l := &linter{v: v, name: name, found: map[Finding]bool{}}
+	g, err := v.withClients(name)
 	if err != nil {
-		l.add(0, Fault, "there is no group "+name, v.there())
+		l.add(place{}, Fault, "there is no group "+name, v.there())
 	} else {
 		l.group = g
 		l.structure()
@@ -65,15 +81,13 @@ func (v *Inventory) Lint(name string) []Finding {
 		l.hosts()
 		l.values()
 		l.cluster()
+		l.clients()
 	}
-	slices.SortFunc(l.found, func(a, b Finding) int {
-		return cmp.Or(cmp.Compare(a.Line, b.Line), cmp.Compare(a.Level, b.Level), cmp.Compare(a.Text, b.Text), cmp.Compare(a.Fix, b.Fix))
-	})
-	return slices.Compact(l.found)
+	return slices.SortedFunc(maps.Keys(l.found), compareFindings)
 }
 
 func (v *Inventory) there() string {
-	if names := v.Groups(); len(names) > 0 {
+	if names := v.etcdGroups(); len(names) > 0 {
 		return "groups with members: " + strings.Join(names, ", ")
 	}
 	return "no group has hosts with etcd_seq"
@@ -83,83 +97,155 @@ type linter struct {
 	v     *Inventory
 	name  string
 	group *Group
-	found []Finding
+	found map[Finding]bool
 }
 
-func (l *linter) add(line int, level Level, text, fix string) {
-	l.found = append(l.found, Finding{line, level, text, fix})
+func (l *linter) add(at place, level Level, text, fix string) {
+	l.found[at.finding(level, text, fix)] = true
 }
+
+func (h Host) at() place { return place{h.File, h.Line} }
 
 // related are the groups whose structure decides about this one.
 func (l *linter) related() []string {
-	return append(l.v.above(l.name), l.v.below(l.name)...)
+	return slices.Concat(l.v.above(l.name), l.v.below(l.name))
 }
 
 // structure passes on what reading found. What is broken in a group that has
 // nothing to do with this one is not held against it.
 func (l *linter) structure() {
 	related := l.related()
+	var ofMembers []string
+	for _, h := range l.group.Hosts {
+		ofMembers = append(ofMembers, l.v.groupsOf(h.Name)...)
+	}
 	for _, d := range l.v.defects {
 		f := d.Finding
-		if d.group != "" && !slices.Contains(related, d.group) {
-			f.Level = max(f.Level, Warning)
+		if d.group != "" && !slices.Contains(related, d.group) && !(d.hides && slices.Contains(ofMembers, d.group)) {
+			f.Level, f.Clients = max(f.Level, Warning), d.hides
 		}
-		l.found = append(l.found, f)
+		l.found[f] = true
 	}
 }
 
-// inScope lists every variable that applies to the group or one of its hosts.
-func (l *linter) inScope() []variable {
-	groups := l.v.above(l.name)
-	var hosts []string
-	for _, e := range l.v.hostsOf(l.name) {
-		hosts = append(hosts, e.host)
-	}
-	var vars []variable
-	for _, e := range l.v.entries {
-		if slices.Contains(hosts, e.host) {
-			groups = append(groups, l.v.above(e.group)...)
-			vars = append(vars, e.vars...)
-		}
-	}
-	for _, name := range l.v.order {
-		if slices.Contains(groups, name) {
-			vars = append(vars, l.v.groups[name].vars...)
-		}
-	}
-	return vars
-}
-
-// variables checks names and values one by one.
+// variables checks the files, names and values that apply to the members.
 func (l *linter) variables() {
-	for _, x := range l.inScope() {
-		k, ok := known(x.name)
-		if !ok {
-			l.unknown(x)
-			continue
+	scopes := []values{l.v.groupVars(l.name)}
+	for _, h := range l.group.Hosts {
+		scopes = append(scopes, l.v.hostVars(h.Name))
+	}
+	if len(scopes) > 1 {
+		scopes = scopes[1:] // the members have all that the group has
+	}
+	named := map[*yaml.Node]bool{}
+	for _, x := range scopes {
+		for _, f := range x.findings() {
+			l.found[f] = true
 		}
-		if k.check == anyValue {
-			continue
+		for _, layer := range x.layers {
+			for _, y := range layer {
+				if _, ok := known(y.name); !ok && !named[y.key] {
+					named[y.key] = true
+					l.unknown(y)
+				}
+			}
 		}
-		l.value(x, k)
-		if x.name == "etcd_seq" && !strings.HasPrefix(x.on, "host ") {
-			l.add(x.key.Line, Fault, "etcd_seq is set on "+x.on+", so that hosts share it", "set it on each host")
+		// Only the value that wins is checked: one that is overridden has no effect.
+		for _, k := range Variables {
+			if y, ok := x.get(x.strongest(k.Name)); ok && y.unresolved == nil && k.check != anyValue && (k.check != aMethod || x.becomes()) {
+				l.value(y, k)
+			}
+		}
+		if y, ok := x.raw("etcd_seq"); ok && !x.setOnHost("etcd_seq") && !readScalar(y.value).template() {
+			l.add(y.at(), Fault, "etcd_seq is set on "+y.on+", so that hosts share it", "set it on each host")
+		}
+		for _, name := range memberVariables() {
+			l.resolved(x, name, name == "admin_ip" || name == "prometheus_sd_dir")
 		}
 	}
 }
+
+// becomes reports whether the user who logs in has to become another.
+func (x values) becomes() bool {
+	return x.flag("ansible_become", true) && x.text("ansible_user", "") != x.text("ansible_become_user", "root")
+}
+
+// resolved reports a variable that is used and whose value is not known. With
+// ofClients only changes that update clients depend on it.
+func (l *linter) resolved(x values, name string, ofClients bool) {
+	y, _ := x.get(x.strongest(name))
+	if y.unresolved == nil {
+		return
+	}
+	f := y.at().finding(Fault, fmt.Sprintf("%s on %s %s", y.name, y.on, y.unresolved.why), y.unresolved.fix)
+	f.Unresolved = true
+	// A password may not be needed. Where it is, the login fails before any change.
+	switch instead := map[string]string{"etcd_root_password": "pass it as ETCDCTL_PASSWORD when auth is on", "ansible_become_password": "use -askBecomePass if sudo needs it"}[name]; {
+	case instead != "" && (f.Fix == "" || y.unresolved.ask):
+		f.Level, f.Fix = Warning, instead
+	case instead != "":
+		f.Level, f.Fix = Warning, f.Fix+"; or "+instead
+	case ofClients:
+		f.Level, f.Clients = Warning, true
+	}
+	l.found[f] = true
+}
+
+// clients checks that it is known which hosts are clients, and how they are reached.
+func (l *linter) clients() {
+	for _, name := range l.v.names {
+		if _, member := l.group.Host(name); member {
+			continue
+		}
+		for _, f := range l.v.hostVars(name).findings() {
+			if f.Unresolved && !l.found[f] {
+				f.Level, f.Clients = Warning, true
+				f.Text += "; it may define clients of etcd"
+				l.found[f] = true
+			}
+		}
+	}
+	for _, p := range l.group.Postgres {
+		x := l.v.hostVars(p.Host)
+		for _, name := range patroniVariables {
+			l.resolved(x, name, true)
+		}
+	}
+	faults := map[place]bool{} // what members and clients share is reported once
+	for f := range l.found {
+		faults[place{f.File, f.Line}] = faults[place{f.File, f.Line}] || f.Level == Fault
+	}
+	for _, host := range l.group.Clients() {
+		x := l.v.hostVars(host)
+		for _, name := range connectionVariables {
+			y, ok := x.get(x.strongest(name))
+			switch method := readScalar(y.value).text; {
+			case !ok || faults[y.at()]:
+			case y.unresolved != nil:
+				l.resolved(x, name, true)
+			case name == "ansible_become_method" && x.becomes() && !isSudo(method):
+				f := y.at().finding(Warning, fmt.Sprintf("%s on %s is %q, which is not supported", y.name, y.on, method), "use sudo")
+				f.Clients = true
+				l.found[f] = true
+			}
+		}
+	}
+}
+
+func isSudo(method string) bool { return method == "sudo" || method == "ansible.builtin.sudo" }
 
 func (l *linter) unknown(x variable) {
 	name, edits := nearest(x.name)
 	near := edits <= 2 && strings.HasPrefix(name, "etcd_") && misspelt(x.name, name)
 	switch {
 	case near && (strings.HasPrefix(x.name, "etcd_") || x.on != "all.vars"):
-		l.add(x.key.Line, Fault, fmt.Sprintf("%s on %s is not known", x.name, x.on), "did you mean "+name+"?")
+		l.add(x.at(), Fault, fmt.Sprintf("%s on %s is not known", x.name, x.on), "did you mean "+name+"?")
 	case strings.HasPrefix(x.name, "etcd_"):
 		fix := "see the reference of variables"
 		if edits <= 5 {
 			fix = "the nearest known name is " + name
 		}
-		l.add(x.key.Line, Warning, fmt.Sprintf("%s on %s is not known and has no effect", x.name, x.on), fix)
+		l.add(x.at(), Warning, fmt.Sprintf("%s on %s is not known and has no effect", x.name, x.on), fix)
 	}
 }
 
@@ -185,28 +271,22 @@ var (
 
 // value checks one value by what its variable must be.
 func (l *linter) value(x variable, k Variable) {
-	line, s := x.key.Line, readScalar(x.value)
+	at, s := x.at(), readScalar(x.value)
 	said := func(level Level, what, fix string) {
-		l.add(line, level, fmt.Sprintf("%s on %s %s", x.name, x.on, what), fix)
+		l.add(at, level, fmt.Sprintf("%s on %s %s", x.name, x.on, what), fix)
 	}
 	switch {
 	case k.check == anotherBool:
-		if b, ok := readBool(s.text); s.kind == text && ok {
+		if b, ok := readBool(s.text); s.kind == text && ok && !s.loose {
 			said(Warning, fmt.Sprintf("is text, %q", s.text), fmt.Sprintf("take the quotes off: %t", b))
 		}
 		return
-	case s.kind == vault || isTemplate(s.text):
-		what := "is encrypted with Ansible Vault, which is not opened here"
-		if s.kind != vault {
-			what = "is a Jinja template, which is not evaluated here"
+	case k.check == aMap:
+		if x.value.Kind != yaml.MappingNode && s.kind != null {
+			said(Fault, "is no map", "write one `key: value` for each setting")
 		}
-		switch {
-		case k.Name == "pg_etcd_password":
-		case k.check == aSecret:
-			said(Warning, what, "pass it as ETCDCTL_PASSWORD when auth is on")
-		default:
-			said(Fault, what, "write the value itself")
-		}
+		return
+	case k.Name == "pg_etcd_password":
 		return
 	case s.kind == other && s.note != "" && k.check == aSecret:
 		said(Fault, "is too large a number", "put it in quotes")
@@ -232,7 +312,9 @@ func (l *linter) value(x variable, k Variable) {
 	}
 	switch k.check {
 	case aBool:
-		l.boolean(said, s)
+		if _, ok := looseBool(s.text); !ok || k.Name != "ansible_become" {
+			l.boolean(said, s)
+		}
 	case aSeq:
 		n, ok := number(s)
 		switch {
@@ -242,7 +324,7 @@ func (l *linter) value(x variable, k Variable) {
 			said(Fault, fmt.Sprintf("is %d, below zero", n), "give it a whole number from 0")
 		case n > maxSeq:
 			said(Fault, fmt.Sprintf("is %d, too large", n), "give it a small number")
-		case s.kind == text:
+		case s.kind == text && !s.loose:
 			said(Warning, fmt.Sprintf("is text, %q", s.text), "take the quotes off")
 		}
 	case aPort:
@@ -313,11 +395,11 @@ func (l *linter) value(x variable, k Variable) {
 			said(Fault, fmt.Sprintf("is %q, not a plain absolute path", s.text), "write it as in "+k.Default)
 		}
 	case anAccess:
-		if !slices.Contains([]string{"ssh", "smart", "ansible.builtin.ssh", "local"}, s.text) {
+		if !slices.Contains([]string{"ssh", "smart", "ansible.builtin.ssh", "local", "ansible.builtin.local"}, s.text) {
 			said(Fault, fmt.Sprintf("is %q, which is not supported", s.text), "use ssh or local")
 		}
 	case aMethod:
-		if s.text != "sudo" && s.text != "ansible.builtin.sudo" {
+		if !isSudo(s.text) {
 			said(Fault, fmt.Sprintf("is %q, which is not supported", s.text), "use sudo")
 		}
 	}
@@ -325,6 +407,12 @@ func (l *linter) value(x variable, k Variable) {
 
 func (l *linter) boolean(said func(Level, string, string), s scalar) {
 	if s.kind == boolean {
+		return
+	}
+	if b, ok := looseBool(s.text); ok && s.loose {
+		if !b {
+			said(Warning, fmt.Sprintf("is text, %q: etcdrill reads it as false, and older Pigsty playbooks as true", s.text), "write False")
+		}
 		return
 	}
 	if b, ok := readBool(s.text); ok && s.kind == text {
@@ -346,9 +434,7 @@ func (l *linter) password(said func(Level, string, string), x variable, s scalar
 
 // setOnAll says whether all.vars holds the same value under the same name.
 func (l *linter) setOnAll(x variable) bool {
-	return slices.ContainsFunc(l.v.groups["all"].vars, func(y variable) bool {
-		return y.name == x.name && readScalar(y.value).text == readScalar(x.value).text
-	})
+	return l.v.groupVars("all").text(x.name, "") == readScalar(x.value).text
 }
 
 // pathFault says why a directory must not be emptied or moved, or nothing.
@@ -384,34 +470,35 @@ func (l *linter) hosts() {
 		next++
 		return fmt.Sprintf("give it etcd_seq: %d", next-1)
 	}
+	related := l.related()
 	seqs := map[int]Host{}
 	ips := map[netip.Addr]Host{}
 	for _, h := range g.Hosts {
 		l.hostName(h, ips)
 		if !h.HasSeq {
 			if _, set := h.Vars["etcd_seq"]; !set {
-				l.add(h.Line, Fault, fmt.Sprintf("host %s has no etcd_seq", h.Name), advice())
+				l.add(h.at(), Fault, fmt.Sprintf("host %s has no etcd_seq", h.Name), advice())
 			}
 			continue
 		}
 		if first, taken := seqs[h.Seq]; taken {
-			l.add(h.Line, Fault, fmt.Sprintf("host %s has etcd_seq %d, which %s on line %d has too", h.Name, h.Seq, first.Name, first.Line),
+			l.add(h.at(), Fault, fmt.Sprintf("host %s has etcd_seq %d, which %s on %s has too", h.Name, h.Seq, first.Name, first.at()),
 				advice())
 			continue
 		}
 		seqs[h.Seq] = h
 	}
-	for _, name := range l.v.Groups() {
-		if name == l.name || slices.Contains(l.related(), name) {
+	for _, name := range l.v.etcdGroups() {
+		if slices.Contains(related, name) {
 			continue
 		}
-		o, err := l.v.Group(name)
+		o, err := l.v.members(name)
 		if err != nil || o.Cluster != g.Cluster {
 			continue
 		}
 		for _, h := range o.Hosts {
 			if mine, same := seqs[h.Seq]; same && h.HasSeq && !sameHost(mine.Name, h.Name) {
-				l.add(mine.Line, Fault, fmt.Sprintf("member %s is also on host %s of group %s, and certificates are kept by member name",
+				l.add(mine.at(), Fault, fmt.Sprintf("member %s is also on host %s of group %s, and certificates are kept by member name",
 					g.MemberName(mine), h.Name, name), "give one of the two groups another etcd_cluster")
 			}
 		}
@@ -419,45 +506,33 @@ func (l *linter) hosts() {
 }
 
 func (l *linter) hostName(h Host, ips map[netip.Addr]Host) {
-	if bare := strings.Trim(h.Name, "[]"); isRange(h.Name) && sameHost(bare, bare) && strings.Count(bare, ":") > 1 {
-		l.add(h.Line, Fault, fmt.Sprintf("host %s has its address in brackets", h.Name), "write "+bare)
-		return
-	}
-	if isRange(h.Name) {
-		l.add(h.Line, Fault, fmt.Sprintf("host range %s is not supported: every member needs its own etcd_seq", h.Name), "write one line for each host")
-		return
-	}
 	if isTemplate(h.Name) {
-		l.add(h.Line, Fault, fmt.Sprintf("host %s is a Jinja template", h.Name), "write the IP")
+		l.add(h.at(), Fault, fmt.Sprintf("host %s is a Jinja template", h.Name), "write the IP")
 		return
 	}
 	ip, err := netip.ParseAddr(h.Name)
 	switch {
 	case err != nil:
-		if _, portErr := netip.ParseAddrPort(h.Name); portErr == nil {
-			l.add(h.Line, Fault, fmt.Sprintf("host %s has a port in its name", h.Name), "write the IP alone, and ansible_port beside it")
-			return
-		}
 		if strings.Trim(h.Name, "0123456789.") == "" {
-			l.add(h.Line, Fault, fmt.Sprintf("host %s is no valid IP", h.Name), "write four numbers from 0 to 255 without leading zeros")
+			l.add(h.at(), Fault, fmt.Sprintf("host %s is no valid IP", h.Name), "write four numbers from 0 to 255 without leading zeros")
 			return
 		}
 		if !namePattern.MatchString(h.Name) {
-			l.add(h.Line, Fault, fmt.Sprintf("host %q is neither an IP nor a host name", h.Name), "write the IP")
+			l.add(h.at(), Fault, fmt.Sprintf("host %q is neither an IP nor a host name", h.Name), "write the IP")
 			return
 		}
-		l.add(h.Line, Note, fmt.Sprintf("host %s is a name: URLs and certificates are made from it, so every host has to resolve it alike", h.Name),
+		l.add(h.at(), Note, fmt.Sprintf("host %s is a name: URLs and certificates are made from it, so every host has to resolve it alike", h.Name),
 			"Pigsty's own playbooks want the IP")
 		return
 	case ip.Zone() != "":
-		l.add(h.Line, Fault, fmt.Sprintf("host %s has a zone, which means nothing to other hosts", h.Name), "use an address with a wider scope")
+		l.add(h.at(), Fault, fmt.Sprintf("host %s has a zone, which means nothing to other hosts", h.Name), "use an address with a wider scope")
 	case ip.IsUnspecified() || ip.IsMulticast():
-		l.add(h.Line, Fault, fmt.Sprintf("host %s is no address of a host", h.Name), "write the host's own IP")
+		l.add(h.at(), Fault, fmt.Sprintf("host %s is no address of a host", h.Name), "write the host's own IP")
 	case ip.IsLoopback():
-		l.add(h.Line, Warning, fmt.Sprintf("host %s is a loopback address, which other hosts cannot reach", h.Name), "write the host's own IP")
+		l.add(h.at(), Warning, fmt.Sprintf("host %s is a loopback address, which other hosts cannot reach", h.Name), "write the host's own IP")
 	}
 	if first, taken := ips[ip.Unmap()]; taken {
-		l.add(h.Line, Fault, fmt.Sprintf("host %s is the same IP as %s on line %d", h.Name, first.Name, first.Line), "keep one of them")
+		l.add(h.at(), Fault, fmt.Sprintf("host %s is the same IP as %s on %s", h.Name, first.Name, first.at()), "keep one of them")
 		return
 	}
 	ips[ip.Unmap()] = h
@@ -471,59 +546,81 @@ func (l *linter) values() {
 		resolved[h.Name] = l.v.hostVars(h.Name)
 	}
 	// at finds where a value comes from, so that one on a group is named once.
-	at := func(h Host, names ...string) (line int, on string) {
+	at := func(h Host, names ...string) (at place, on string) {
 		for _, n := range names {
-			if x, ok := resolved[h.Name][n]; ok {
-				return x.key.Line, x.on
+			if x, ok := resolved[h.Name].raw(n); ok {
+				return x.at(), x.on
 			}
 		}
-		return h.Line, "host " + h.Name
+		return h.at(), "host " + h.Name
 	}
 	for _, h := range g.Hosts {
 		if h.ClientPort == h.PeerPort {
-			line, on := at(h, "etcd_peer_port", "etcd_port")
-			l.add(line, Fault, fmt.Sprintf("port %d on %s is for clients and for peers", h.PeerPort, on), "use two ports")
+			where, on := at(h, "etcd_peer_port", "etcd_port")
+			l.add(where, Fault, fmt.Sprintf("port %d on %s is for clients and for peers", h.PeerPort, on), "use two ports")
 		}
 		data, wal := path.Clean(h.DataDir), path.Clean(h.WALDir)
 		if h.WALDir != "" && (data == wal || strings.HasPrefix(wal+"/", data+"/") || strings.HasPrefix(data+"/", wal+"/")) {
-			line, on := at(h, "etcd_wal_dir")
-			l.add(line, Fault, fmt.Sprintf("etcd_wal_dir %s on %s and etcd_data %s are one within the other", wal, on, data), "keep them apart")
+			where, on := at(h, "etcd_wal_dir")
+			l.add(where, Fault, fmt.Sprintf("etcd_wal_dir %s on %s and etcd_data %s are one within the other", wal, on, data), "keep them apart")
 		}
 		x := resolved[h.Name]
 		election := x.positive("etcd_election_timeout", defaultElection, maxElection)
 		heartbeat := x.positive("etcd_heartbeat_interval", defaultHeartbeat, maxElection)
 		if election < 5*heartbeat {
-			line, on := at(h, "etcd_election_timeout", "etcd_heartbeat_interval")
-			l.add(line, Fault, fmt.Sprintf("the election timeout of %d ms on %s is less than 5 heartbeats of %d ms; etcd would not start", election, on, heartbeat),
+			where, on := at(h, "etcd_election_timeout", "etcd_heartbeat_interval")
+			l.add(where, Fault, fmt.Sprintf("the election timeout of %d ms on %s is less than 5 heartbeats of %d ms; etcd would not start", election, on, heartbeat),
 				fmt.Sprintf("give it etcd_election_timeout: %d", min(10*heartbeat, maxElection)))
 		}
 	}
 	l.binary(resolved)
 	l.client(resolved)
 	l.ports(resolved)
-	for _, name := range []string{"etcd_cluster", "etcd_election_timeout", "etcd_heartbeat_interval", "etcd_quota_backend_bytes", "etcd_version", "etcd_root_password"} {
-		for _, h := range g.Hosts {
-			x, set := resolved[h.Name][name]
-			other := func(o Host) bool { return readScalar(resolved[o.Name][name].value).text != readScalar(x.value).text }
-			if set && strings.HasPrefix(x.on, "host ") && slices.ContainsFunc(g.Hosts, other) {
-				l.add(x.key.Line, Warning, fmt.Sprintf("%s is set on host %s alone, and members should be alike", name, h.Name), "set it on the group")
+	l.alike(resolved)
+}
+
+// alike checks the variables of which a Group has one value for all members.
+func (l *linter) alike(resolved map[string]values) {
+	perHost := []string{"etcd_seq", "etcd_data", "etcd_wal_dir", "etcd_port", "etcd_peer_port", "etcd_clean", "etcd_safeguard"}
+	for _, name := range memberVariables() {
+		if !strings.HasPrefix(name, "etcd_") || slices.Contains(perHost, name) {
+			continue
+		}
+		hosts := l.group.Hosts
+		if !slices.ContainsFunc(hosts, func(h Host) bool {
+			return !reflect.DeepEqual(resolved[h.Name].value(name), resolved[hosts[0].Name].value(name))
+		}) {
+			continue
+		}
+		if x, _ := resolved[""].get(name); x.unresolved != nil {
+			l.add(x.at(), Fault, fmt.Sprintf("%s on %s gives the members different values, and one is needed for all", name, x.on), "write one value")
+			continue
+		}
+		for _, h := range hosts {
+			if x, _ := resolved[h.Name].raw(name); resolved[h.Name].setOnHost(name) {
+				l.add(x.at(), Warning, fmt.Sprintf("%s is set on host %s alone, and members should be alike", name, h.Name), "set it on the group")
 			}
 		}
 	}
 }
 
+func (x values) at(name string) place {
+	y, _ := x.raw(name)
+	return y.at()
+}
+
 // binary checks what is said of a binary that is put on the hosts.
 func (l *linter) binary(resolved map[string]values) {
-	for _, h := range append([]Host{{}}, l.group.Hosts...) {
+	for _, h := range l.group.Hosts {
 		x := resolved[h.Name]
 		from, sum := x.text("etcd_binary_from", ""), x.text("etcd_binary_sha256", "")
 		switch {
 		case from != "" && sum == "":
-			l.add(x["etcd_binary_from"].key.Line, Fault, "etcd_binary_from has no etcd_binary_sha256 beside it", "tell the sum: sha256sum "+from)
+			l.add(x.at("etcd_binary_from"), Fault, "etcd_binary_from has no etcd_binary_sha256 beside it", "tell the sum: sha256sum "+from)
 		case from != "" && x.text("etcd_version", "") == "":
-			l.add(x["etcd_binary_from"].key.Line, Note, "etcd_binary_from without etcd_version is for hosts that have no etcd at all", "set etcd_version to have it replace another one")
+			l.add(x.at("etcd_binary_from"), Note, "etcd_binary_from without etcd_version is for hosts that have no etcd at all", "set etcd_version to have it replace another one")
 		case from == "" && sum != "":
-			l.add(x["etcd_binary_sha256"].key.Line, Warning, "etcd_binary_sha256 has no effect without etcd_binary_from", "name the file")
+			l.add(x.at("etcd_binary_sha256"), Warning, "etcd_binary_sha256 has no effect without etcd_binary_from", "name the file")
 		default:
 			continue
 		}
@@ -539,25 +636,22 @@ func (l *linter) client(resolved map[string]values) {
 	}
 	for _, pair := range [][2]string{{"etcd_client_cert", "etcd_client_key"}, {"etcd_client_key", "etcd_client_cert"}} {
 		if x.text(pair[0], "") != "" && x.text(pair[1], "") == "" {
-			l.add(x[pair[0]].key.Line, Fault, pair[0]+" has no "+pair[1]+" beside it", "name both")
+			l.add(x.at(pair[0]), Fault, pair[0]+" has no "+pair[1]+" beside it", "name both")
 		}
 	}
 }
 
 // ports warns of a client port that PostgreSQL hosts would not learn of.
 func (l *linter) ports(resolved map[string]values) {
-	var seen []*yaml.Node
 	for _, x := range resolved {
-		port, set := x["etcd_port"]
-		if !set || port.on == "all.vars" || slices.Contains(seen, port.key) {
+		port, set := x.raw("etcd_port")
+		if !set || port.on == "all.vars" {
 			continue
 		}
-		seen = append(seen, port.key)
-		all := values{}
-		all.add(l.v.groups["all"].vars)
+		all := l.v.groupVars("all")
 		here := x.port("etcd_port", defaultClientPort)
 		if there := all.port("etcd_port", defaultClientPort); here != there {
-			l.add(port.key.Line, Warning, fmt.Sprintf("etcd_port %d is set on %s only, and PostgreSQL and infra hosts would dial %d", here, port.on, there),
+			l.add(port.at(), Warning, fmt.Sprintf("etcd_port %d is set on %s only, and PostgreSQL and infra hosts would dial %d", here, port.on, there),
 				"set it in all.vars")
 		}
 	}
@@ -565,25 +659,18 @@ func (l *linter) ports(resolved map[string]values) {
 
 // cluster checks the number of members.
 func (l *linter) cluster() {
-	line, n := l.v.groups[l.name].line, len(l.group.Hosts)
+	where, n := l.v.groups[l.name].at, len(l.group.Hosts)
 	switch {
 	case n == 0:
-		l.add(line, Fault, fmt.Sprintf("group %s has no hosts", l.name), "list at least one")
+		l.add(where, Fault, fmt.Sprintf("group %s has no hosts", l.name), "list at least one")
 	case n == 1:
-		l.add(line, Warning, "1 member: it must not fail, and this is no production cluster", "have three")
+		l.add(where, Warning, "1 member: it must not fail, and this is no production cluster", "have three")
 	case n == 2:
-		l.add(line, Warning, "2 members: neither may fail, and this is no production cluster", "have three")
+		l.add(where, Warning, "2 members: neither may fail, and this is no production cluster", "have three")
 	case n%2 == 0:
-		l.add(line, Warning, fmt.Sprintf("%d members: an even number, no more may fail than with %d", n, n-1), fmt.Sprintf("have %d or %d", n-1, n+1))
+		l.add(where, Warning, fmt.Sprintf("%d members: an even number, no more may fail than with %d", n, n-1), fmt.Sprintf("have %d or %d", n-1, n+1))
 	}
 	if n > 7 {
-		l.add(line, Warning, fmt.Sprintf("%d members: every write waits for %d of them", n, n/2+1), "have 3, 5 or 7")
-	}
-	if infra, ok := l.v.groups["infra"]; ok {
-		for _, e := range infra.entries {
-			if isRange(e.host) {
-				l.add(e.key.Line, Warning, fmt.Sprintf("host range %s is not supported, so these infra hosts are passed over", e.host), "write one line for each host")
-			}
-		}
+		l.add(where, Warning, fmt.Sprintf("%d members: every write waits for %d of them", n, n/2+1), "have 3, 5 or 7")
 	}
 }

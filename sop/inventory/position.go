@@ -2,6 +2,7 @@ package inventory
 
 import (
 	"bytes"
+	"slices"
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
@@ -68,11 +69,8 @@ func (l lines) text(line int) []byte { return l.content[l.starts[line-1]:l.end(l
 
 // at is the line that an offset is on.
 func (l lines) at(offset int) int {
-	line := 1
-	for line < l.count() && l.starts[line] <= offset {
-		line++
-	}
-	return line
+	after, _ := slices.BinarySearch(l.starts, offset+1)
+	return max(1, min(after, l.count()))
 }
 
 // offset is where a node begins, or false when the line is too short for it.

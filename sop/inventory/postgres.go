@@ -1,7 +1,6 @@
 package inventory
 
 import (
-	"net/netip"
 	"path"
 	"slices"
 	"strings"
@@ -26,77 +25,158 @@ const (
 	infraTargets       = "/infra/targets" // from Pigsty 4 on, no variable
 )
 
-// postgres lists the hosts of PostgreSQL clusters, in the order of the file:
-// those with a pg_seq or pg_role of their own, and those of a group with a
-// pg_cluster of its own. That a host is in group infra or has a member as well
-// makes no difference.
+// postgres lists the hosts of PostgreSQL clusters, in the order of the inventory.
+// That a host is in group infra or has a member as well makes no difference.
 func (v *Inventory) postgres() []Postgres {
-	var all []Postgres
-	for _, e := range v.entries {
-		known := slices.ContainsFunc(all, func(p Postgres) bool { return p.Host == e.host })
-		if known || isRange(e.host) || !v.isPostgres(e) {
+	type found struct {
+		Postgres
+		entry
+	}
+	var hosts []found
+	for _, name := range v.names {
+		x := v.hostVars(name)
+		if !v.isPostgres(x) {
 			continue
 		}
-		x := v.hostVars(e.host)
+		e := v.postgresEntry(name)
 		p := Postgres{
-			Host:    e.host,
+			Host:    name,
 			Cluster: x.text("pg_cluster", e.group),
 			Role:    x.text("pg_role", ""),
 			Port:    x.port("patroni_port", defaultPatroniPort),
-			TLS:     x.boolean("patroni_ssl_enabled", false, false),
+			TLS:     x.flag("patroni_ssl_enabled", false),
 		}
-		if x.boolean("pg_vip_enabled", false, false) {
-			p.VIP, _, _ = strings.Cut(x.text("pg_vip_address", ""), "/")
-			if _, err := netip.ParseAddr(p.VIP); err != nil {
-				p.VIP = ""
-			}
+		if vip, _, _ := strings.Cut(x.text("pg_vip_address", ""), "/"); x.flag("pg_vip_enabled", false) && isIP(vip) {
+			p.VIP = vip
 		}
-		all = append(all, p)
+		hosts = append(hosts, found{p, e})
+	}
+	slices.SortStableFunc(hosts, func(a, b found) int { return compareEntries(a.entry, b.entry) })
+	var all []Postgres
+	for _, h := range hosts {
+		all = append(all, h.Postgres)
 	}
 	return all
 }
 
-func (v *Inventory) isPostgres(e entry) bool {
-	says := func(vars []variable, names ...string) bool {
-		return slices.ContainsFunc(vars, func(x variable) bool { return slices.Contains(names, x.name) })
-	}
-	if says(e.vars, "pg_seq", "pg_role") {
-		return true
-	}
-	for _, name := range v.above(e.group) {
-		if name != "all" && says(v.groups[name].vars, "pg_cluster") {
-			return true
+var postgresMarks = []string{"pg_cluster", "pg_seq", "pg_role"}
+
+// isPostgres reports whether pg_cluster, pg_seq or pg_role is set on a host, or
+// on one of its groups other than all.
+func (v *Inventory) isPostgres(x values) bool {
+	for _, l := range x.layers {
+		for _, name := range postgresMarks {
+			if y, ok := l[name]; ok && y.on != "all.vars" {
+				return true
+			}
 		}
 	}
 	return false
 }
 
+// postgresEntry is the mention of a PostgreSQL host that says so, else the first.
+func (v *Inventory) postgresEntry(host string) entry {
+	entries := v.hosts[host].entries
+	for _, e := range entries {
+		if len(entries) == 1 || slices.ContainsFunc(e.vars, func(x variable) bool { return slices.Contains(postgresMarks, x.name) }) || v.isPostgres(v.groupVars(e.group)) {
+			return e
+		}
+	}
+	return entries[0]
+}
+
 // targetDirs are where the monitoring of infra hosts may look for etcd targets.
-func targetDirs(own values) []string {
-	dir := own.text("prometheus_sd_dir", defaultTargets)
+func targetDirs(dir string) []string {
 	if !path.IsAbs(dir) {
 		dir = defaultTargets
 	}
 	return slices.Compact([]string{path.Join(dir, "etcd"), path.Join(infraTargets, "etcd")})
 }
 
+// A clientIndex finds the clients of a Group in constant time. Callers may build
+// or change a Group, so an index counts only for the slices that it was made from.
+type clientIndex struct {
+	postgres   []Postgres
+	others     []Host
+	infra      []string
+	postgresAt map[string]int
+	otherAt    map[string]int
+	isInfra    map[string]bool
+}
+
+func indexClients(g *Group) *clientIndex {
+	x := &clientIndex{g.Postgres, g.Others, g.InfraHosts, map[string]int{}, map[string]int{}, map[string]bool{}}
+	for i, p := range slices.Backward(g.Postgres) {
+		x.postgresAt[canonical(p.Host)] = i
+	}
+	for i, h := range g.Others {
+		x.otherAt[h.Name] = i
+	}
+	for _, name := range g.InfraHosts {
+		x.isInfra[name] = true
+	}
+	return x
+}
+
+func sameSlice[T any](a, b []T) bool { return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0]) }
+
 // PostgresOn gives the entry of a host of a PostgreSQL cluster.
 func (g *Group) PostgresOn(host string) (Postgres, bool) {
-	for _, p := range g.Postgres {
-		if sameHost(p.Host, host) {
-			return p, true
-		}
+	var i int
+	var ok bool
+	if g.index != nil && sameSlice(g.index.postgres, g.Postgres) {
+		i, ok = g.index.postgresAt[canonical(host)]
+	} else {
+		i = slices.IndexFunc(g.Postgres, func(p Postgres) bool { return sameHost(p.Host, host) })
+		ok = i >= 0
 	}
-	return Postgres{}, false
+	if !ok {
+		return Postgres{}, false
+	}
+	return g.Postgres[i], true
+}
+
+// Other finds a host of Others by its name.
+func (g *Group) Other(name string) (Host, bool) {
+	var i int
+	var ok bool
+	if g.index != nil && sameSlice(g.index.others, g.Others) {
+		i, ok = g.index.otherAt[name]
+	} else {
+		i = slices.IndexFunc(g.Others, func(h Host) bool { return h.Name == name })
+		ok = i >= 0
+	}
+	if !ok {
+		return Host{}, false
+	}
+	return g.Others[i], true
+}
+
+// IsClient reports whether Clients names a host.
+func (g *Group) IsClient(name string) bool {
+	if _, member := g.Host(name); member || name == "" {
+		return false
+	}
+	if _, ok := g.PostgresOn(name); ok || name == g.AdminHost {
+		return true
+	}
+	if g.index != nil && sameSlice(g.index.infra, g.InfraHosts) {
+		return g.index.isInfra[name]
+	}
+	return slices.Contains(g.InfraHosts, name)
 }
 
 // Clients names the hosts that are no hosts of the group and have files that
 // may name its members: infra hosts, the admin host, PostgreSQL's.
 func (g *Group) Clients() []string {
 	var names []string
+	seen := map[string]bool{"": true}
+	for _, h := range g.Hosts {
+		seen[canonical(h.Name)] = true
+	}
 	add := func(name string) {
-		if _, member := g.Host(name); name != "" && !member && !slices.Contains(names, name) {
-			names = append(names, name)
+		if key := canonical(name); !seen[key] {
+			names, seen[key] = append(names, name), true
 		}
 	}
 	for _, h := range g.InfraHosts {

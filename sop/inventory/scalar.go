@@ -18,7 +18,7 @@ const (
 	boolean
 	integer
 	float
-	vault // !vault: encrypted, not ours to open
+	vault // !vault: encrypted
 	other // no scalar, or a tag that means nothing here
 )
 
@@ -29,7 +29,23 @@ type scalar struct {
 	bool   bool
 	int    int64
 	quoted bool   // text by quotes or by tag, not by its looks
+	loose  bool   // text from a place that has no booleans in lower case, so true is meant as one
+	final  bool   // text that is not evaluated, whatever braces it has
 	note   string // what may surprise in how it was read, else ""
+}
+
+// Tags of nodes that are made here, for text.
+const (
+	iniTag   = "!etcdrill/ini"   // from an INI file
+	finalTag = "!etcdrill/final" // from a template or from ansible.cfg
+)
+
+func plainNode(value string, line int) *yaml.Node {
+	return &yaml.Node{Kind: yaml.ScalarNode, Value: value, Line: line}
+}
+
+func taggedNode(tag, value string, line int) *yaml.Node {
+	return &yaml.Node{Kind: yaml.ScalarNode, Style: yaml.TaggedStyle, Tag: tag, Value: value, Line: line}
 }
 
 // Vault stands in Host.Vars for a value that is encrypted with Ansible Vault.
@@ -53,9 +69,11 @@ func readScalar(n *yaml.Node) scalar {
 		switch n.Tag {
 		case "!vault", "!vault-encrypted":
 			return scalar{kind: vault}
-		case "!!str", "!unsafe", "!":
-			return scalar{kind: text, text: n.Value, quoted: true}
-		case "!!bool", "!!int", "!!float", "!!null":
+		case "!!str", "!unsafe", "!", iniTag, finalTag:
+			return scalar{kind: text, text: n.Value, quoted: true, loose: n.Tag == iniTag || n.Tag == finalTag, final: n.Tag == "!unsafe" || n.Tag == finalTag}
+		case "!!float":
+			return scalar{kind: float, text: n.Value}
+		case "!!bool", "!!int", "!!null":
 			return readPlain(n.Value)
 		}
 		return scalar{kind: other, text: n.Value}
@@ -73,6 +91,9 @@ func readPlain(s string) scalar {
 	}
 	if b, ok := readBool(s); ok {
 		return scalar{kind: boolean, text: s, bool: b}
+	}
+	if c := s[0]; (c < '0' || c > '9') && c != '-' && c != '+' && c != '.' {
+		return scalar{kind: text, text: s} // as most are, and the patterns are slow
 	}
 	if intPattern.MatchString(s) {
 		if i, note, ok := readInt(s); ok {
@@ -95,6 +116,17 @@ func readBool(s string) (value, ok bool) {
 	case "yes", "Yes", "YES", "true", "True", "TRUE", "on", "On", "ON":
 		return true, true
 	case "no", "No", "NO", "false", "False", "FALSE", "off", "Off", "OFF":
+		return false, true
+	}
+	return false, false
+}
+
+// looseBool reads text as Ansible does where it wants a boolean.
+func looseBool(s string) (value, ok bool) {
+	switch strings.ToLower(strings.TrimSpace(s)) {
+	case "y", "yes", "on", "1", "true", "t":
+		return true, true
+	case "n", "no", "off", "0", "false", "f":
 		return false, true
 	}
 	return false, false
@@ -134,6 +166,50 @@ func readInt(s string) (i int64, note string, ok bool) {
 		i, err = strconv.ParseInt(sign+digits, 10, 64)
 	}
 	return i, note, err == nil
+}
+
+// template says whether Ansible would evaluate the text.
+func (s scalar) template() bool { return s.kind == text && !s.final && isTemplate(s.text) }
+
+// plain turns a node into a value of Host.Vars. A node that aliases or hosts
+// share is converted once.
+func (v *Inventory) plain(n *yaml.Node) any {
+	if n = resolve(n); n == nil {
+		return nil
+	}
+	value, ok := v.plains[n]
+	if ok {
+		return value
+	}
+	v.plains[n] = nil // for an alias that leads back to it
+	switch s := readScalar(n); {
+	case n.Kind == yaml.SequenceNode:
+		list := []any{}
+		for _, c := range n.Content {
+			list = append(list, v.plain(c))
+		}
+		value = list
+	case n.Kind == yaml.MappingNode:
+		m := map[string]any{}
+		for _, p := range v.pairsOf(n) {
+			m[p.name] = v.plain(p.value)
+		}
+		value = m
+	case s.kind == null:
+	case s.kind == boolean:
+		value = s.bool
+	case s.kind == integer:
+		value = s.int
+	case s.kind == vault:
+		value = Vault{}
+	default:
+		value = s.text
+		if f, err := strconv.ParseFloat(strings.ReplaceAll(s.text, "_", ""), 64); s.kind == float && err == nil {
+			value = f
+		}
+	}
+	v.plains[n] = value
+	return value
 }
 
 // isTemplate says whether a value is a Jinja template.

@@ -84,7 +84,7 @@ func TestQuotesAndTags(t *testing.T) {
 		`"no"`:                {kind: text, text: "no", quoted: true},
 		`'1'`:                 {kind: text, text: "1", quoted: true},
 		`!!str 1`:             {kind: text, text: "1", quoted: true},
-		`!unsafe "{{"`:        {kind: text, text: "{{", quoted: true},
+		`!unsafe "{{"`:        {kind: text, text: "{{", quoted: true, final: true},
 		`!!bool "yes"`:        {kind: boolean, text: "yes", bool: true},
 		`!!int "010"`:         {kind: integer, text: "010", int: 8, note: "010 is octal in YAML 1.1 and is 8"},
 		`!vault abc`:          {kind: vault},

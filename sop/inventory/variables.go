@@ -2,7 +2,9 @@ package inventory
 
 import (
 	"fmt"
+	"slices"
 	"strings"
+	"sync"
 )
 
 // A Variable is one key of the inventory that is known.
@@ -41,6 +43,7 @@ const (
 	aUnit    // of systemd
 	aForm    // yaml or env
 	aScheme  // https or http
+	aMap
 )
 
 // Defaults of the values that a Group holds.
@@ -68,6 +71,7 @@ var Variables = []Variable{
 	{"etcd_election_timeout", "1000", "group", "election timeout in ms, at least 5 heartbeats", aMillis},
 	{"etcd_heartbeat_interval", "100", "group", "heartbeat interval in ms", aMillis},
 	{"etcd_quota_backend_bytes", "8589934592", "group", "backend quota in bytes; etcdrill's own key", aSize},
+	{"etcd_extra_config", "", "group", "more settings of etcd, as a map from configuration key to value; etcdrill's own key", aMap},
 	{"etcd_version", "", "group", "etcd version that is wanted, as in 3.6.4; etcdrill's own key", aVersion},
 	{"etcd_root_password", "", "all", "password of etcd's user root where auth is on (Pigsty 4 and newer)", aSecret},
 	{"etcd_package", "etcd", "group", "package that brings etcd to a host that has none, or not `etcd_version`; etcdrill's own key", aText},
@@ -101,7 +105,7 @@ var Variables = []Variable{
 	{"pg_vip_enabled", "false", "any", "Pigsty: the PostgreSQL cluster has a virtual IP", anotherBool},
 	{"pg_vip_address", "", "any", "Pigsty: that address, with its mask; vip-manager's own file decides, a difference is told by `status`", anyValue},
 	{"pg_etcd_password", "", "any", "Pigsty 4: password of a PostgreSQL cluster's etcd user; not read", aSecret},
-	{"node_data", "/data", "any", "Pigsty: main data directory of a host; not read", anyValue},
+	{"node_data", "/data", "any", "Pigsty: main data directory of a host; templates may refer to it", anyValue},
 	{"prometheus_enabled", "true", "any", "Pigsty until 3.7: Prometheus is in use; not read", anyValue},
 	{"prometheus_sd_dir", "/etc/prometheus/targets", "any", "Pigsty until 3.7: directory of monitoring targets on infra hosts", anyValue},
 	{"node_admin_enabled", "true", "any", "Pigsty: there is an admin user; not read", anyValue},
@@ -114,7 +118,56 @@ var Variables = []Variable{
 	{"ansible_connection", "ssh", "any", "ssh, or local for the machine that one is on", anAccess},
 	{"ansible_become", "true", "any", "use sudo; the playbooks that this follows do", aBool},
 	{"ansible_become_user", "root", "any", "user that sudo turns to", aText},
+	{"ansible_become_password", "", "any", "password for sudo; `-askBecomePass` prompts for it instead", aSecret},
 	{"ansible_become_method", "sudo", "any", "only sudo is supported", aMethod},
+}
+
+// aliases are Ansible's other names for a variable. Of those that are set, the
+// last wins over the others and over the variable, wherever each is set.
+var aliases = map[string][]string{
+	"ansible_host":                 {"ansible_ssh_host"},
+	"ansible_user":                 {"ansible_ssh_user"},
+	"ansible_port":                 {"ansible_ssh_port"},
+	"ansible_ssh_private_key_file": {"ansible_private_key_file", "ansible_ssh_private_key_file"},
+	"ansible_become_user":          {"ansible_sudo_user"},
+	"ansible_become_password":      {"ansible_become_pass", "ansible_sudo_pass"},
+	"ansible_password":             {"ansible_ssh_pass", "ansible_ssh_password"},
+}
+
+func withAliases(names []string) []string {
+	all := slices.Clone(names)
+	for _, name := range names {
+		all = append(all, aliases[name]...)
+	}
+	return all
+}
+
+var (
+	// loginVariables say which machine ssh connects to, and as whom.
+	loginVariables = []string{"ansible_host", "ansible_port", "ansible_user", "ansible_ssh_private_key_file", "ansible_connection",
+		"ansible_ssh_args", "ansible_ssh_common_args", "ansible_ssh_extra_args"}
+	connectionVariables = slices.Clip(slices.Concat(loginVariables, []string{"ansible_become", "ansible_become_user", "ansible_become_method"}))
+	// patroniVariables are what a change needs to know of a PostgreSQL host.
+	patroniVariables = []string{"pg_cluster", "patroni_port", "patroni_ssl_enabled"}
+	// clientVariables are all that is used of a host that is no member.
+	clientVariables = slices.Concat(connectionVariables, patroniVariables, []string{"ansible_become_password", "pg_role", "pg_vip_enabled", "pg_vip_address"})
+)
+
+// memberVariables are all that is used of a member.
+var memberVariables = sync.OnceValue(func() []string {
+	names := slices.Concat(connectionVariables, []string{"ansible_become_password", "cert_validity", "admin_ip", "prometheus_sd_dir"})
+	for _, k := range Variables {
+		if strings.HasPrefix(k.Name, "etcd_") && k.check != anotherBool && k.check != aState {
+			names = append(names, k.Name)
+		}
+	}
+	return names
+})
+
+// isSecret reports whether the value of a variable must never be shown.
+func isSecret(name string) bool {
+	k, _ := known(name)
+	return k.check == aSecret
 }
 
 // Reference is the table of Variables in Markdown.
@@ -131,8 +184,15 @@ func Reference() string {
 	return b.String()
 }
 
-// known finds a variable by name.
+// known finds a variable by its name or an alias.
 func known(name string) (Variable, bool) {
+	if strings.HasPrefix(name, "ansible_") {
+		for main, others := range aliases {
+			if slices.Contains(others, name) {
+				name = main
+			}
+		}
+	}
 	for _, v := range Variables {
 		if v.Name == name {
 			return v, true

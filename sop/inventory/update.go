@@ -1,0 +1,242 @@
+package inventory
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+)
+
+// A Change is an edit of one inventory file, for Write or Diff.
+type Change struct {
+	Path          string
+	Before, After []byte
+}
+
+// Add gives the inventory as it is with one more host in a group. It writes
+// nothing: see Changes. The host goes into the last file that lists hosts of the
+// group, as AddHost puts it there, and has its host_vars. Errors are ErrNoGroup,
+// and ErrByHand with what to add where the source cannot be edited.
+func (v *Inventory) Add(ctx context.Context, group, host string, seq int) (*Inventory, error) {
+	files, err := v.filesWith(group, host, seq)
+	if err != nil {
+		return nil, fmt.Errorf("add host %s to group %s: %w", host, group, err)
+	}
+	if files == nil {
+		return v, nil
+	}
+	return v.with(ctx, files, plannedHost{group, host, seq})
+}
+
+// Plan is Add for finding out what applies to a host that is about to be added:
+// it also works where no file can be edited.
+func (v *Inventory) Plan(ctx context.Context, group, host string, seq int) (*Inventory, error) {
+	files, _ := v.filesWith(group, host, seq) // Add reports what is wrong
+	return v.with(ctx, files, plannedHost{group, host, seq})
+}
+
+// Remove gives the inventory as it is without a host in a group, in whichever
+// files list it there. It writes nothing: see Changes. Errors are ErrNoGroup,
+// ErrLastHost and ErrByHand.
+func (v *Inventory) Remove(ctx context.Context, group, host string) (*Inventory, error) {
+	for { // again, since a key that stands twice hides its first mention
+		files, err := v.filesWithout(group, host)
+		if err != nil {
+			return nil, fmt.Errorf("remove host %s from group %s: %w", host, group, err)
+		}
+		if len(files) == 0 {
+			return v, nil
+		}
+		if v, err = v.with(ctx, files); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// Changes lists the files in which an inventory from Add or Remove differs from
+// the one that it was made from.
+func (v *Inventory) Changes(from *Inventory) []Change {
+	var changes []Change
+	for _, s := range v.sources {
+		if before := from.origin.files[s.path]; !bytes.Equal(before, s.content) {
+			changes = append(changes, Change{s.path, before, s.content})
+		}
+	}
+	return changes
+}
+
+// FilesOf names the inventory files that list hosts of a group.
+func (v *Inventory) FilesOf(group string) []string {
+	var paths []string
+	for _, e := range v.hostsOf(group) {
+		paths = append(paths, e.source.path)
+	}
+	return slices.Compact(paths)
+}
+
+func (v *Inventory) with(ctx context.Context, files map[string][]byte, planned ...plannedHost) (*Inventory, error) {
+	o := v.origin
+	o.files, o.planned = maps.Clone(o.files), slices.Concat(o.planned, planned)
+	maps.Copy(o.files, files)
+	return o.load(ctx)
+}
+
+// filesWith gives the file that changes when a host is added; nil where the group
+// has it already.
+func (v *Inventory) filesWith(name, host string, seq int) (map[string][]byte, error) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	g, ok := v.groups[name]
+	if !ok {
+		return nil, v.noGroup(name)
+	}
+	if there, err := v.checkAdd(name, host, seq); there || err != nil {
+		return nil, err
+	}
+	// The file with the group's last host, else one that declares the group.
+	var s *source
+	for _, candidate := range v.sources {
+		if candidate.file == g.at.file {
+			s = candidate
+		}
+	}
+	for _, e := range g.entries {
+		if e.source.format != formatPlanned && (s == nil || e.source.readOnly() == "" || len(v.hostsIn(g, s)) == 0) {
+			s = e.source
+		}
+	}
+	if s == nil {
+		s = v.sources[0]
+	}
+	if why := s.readOnly(); why != "" {
+		line := flowEntry(host, seq, true)
+		if s.format == formatINI {
+			line = iniEntry(host, seq)
+		}
+		return nil, fmt.Errorf("%w: %s %s; add to the hosts of group %s: %s", ErrByHand, s.path, why, name, line)
+	}
+	after, err := s.add(name, host, seq)
+	if err != nil {
+		return nil, s.named(err)
+	}
+	return map[string][]byte{s.path: after}, nil
+}
+
+// hostsIn lists the hosts that one source puts into a group.
+func (v *Inventory) hostsIn(g *group, s *source) []entry {
+	return slices.DeleteFunc(slices.Clone(g.entries), func(e entry) bool { return e.source != s })
+}
+
+// checkAdd reports whether the group has the host already, or why it cannot get it.
+func (v *Inventory) checkAdd(group, host string, seq int) (there bool, err error) {
+	if !isIP(host) && !namePattern.MatchString(host) {
+		return false, fmt.Errorf("%q is neither an IP nor a host name", host)
+	}
+	if seq < 0 || seq > maxSeq {
+		return false, fmt.Errorf("etcd_seq %d is out of range", seq)
+	}
+	for _, e := range v.hostsOf(group) {
+		n, has := v.hostVars(e.host).seq()
+		switch same := sameHost(e.host, host); {
+		case same && has:
+			return true, nil
+		case same:
+			return false, e.source.named(byHand(e.key.Line, "it is there without a usable etcd_seq; give it etcd_seq: %d", seq))
+		case has && n == seq:
+			return false, fmt.Errorf("etcd_seq %d is taken by host %s on %s", seq, e.host, e.at())
+		}
+	}
+	return false, nil
+}
+
+// filesWithout gives the files that change when a host is removed.
+func (v *Inventory) filesWithout(name, host string) (map[string][]byte, error) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if _, ok := v.groups[name]; !ok {
+		return nil, v.noGroup(name)
+	}
+	var found []entry
+	others := false
+	for _, below := range v.below(name) {
+		for _, e := range v.groups[below].entries {
+			if sameHost(e.host, host) {
+				found = append(found, e)
+			} else {
+				others = true
+			}
+		}
+	}
+	if len(found) > 0 && !others {
+		return nil, fmt.Errorf("%s: %w", found[0].at(), ErrLastHost)
+	}
+	files := map[string][]byte{}
+	for _, e := range found {
+		s := *e.source
+		if why := s.readOnly(); why != "" {
+			return nil, fmt.Errorf("%w: %s %s; take %s out of group %s", ErrByHand, s.path, why, e.host, e.group)
+		}
+		if e.ranged {
+			return nil, s.named(byHand(e.key.Line, "it is one of the range %s; write the range without %s", e.key.Value, e.host))
+		}
+		if edited, ok := files[s.path]; ok {
+			s.content = edited
+		}
+		g := v.groups[e.group]
+		after, err := s.remove(e.group, e.host, len(v.hostsIn(g, e.source)) < len(g.entries))
+		if err != nil {
+			return nil, s.named(err)
+		}
+		if bytes.Equal(after, e.source.content) {
+			return nil, s.named(byHand(e.key.Line, "the host is written in a way that is not edited here; take out %s", e.host))
+		}
+		files[s.path] = after
+	}
+	return files, nil
+}
+
+// readOnly says why a source cannot be edited; "" where it can.
+func (s *source) readOnly() string {
+	switch {
+	case s.format == formatDynamic:
+		return "is a dynamic inventory"
+	case s.format == formatPlanned:
+		return "does not list the host yet"
+	case isEncrypted(s.content):
+		return "is encrypted with Ansible Vault"
+	}
+	return ""
+}
+
+// named puts the file into an error about one of its lines.
+func (s *source) named(err error) error {
+	if s.file == "" {
+		return err
+	}
+	return fmt.Errorf("%s: %w", s.file, err)
+}
+
+func (s *source) add(group, host string, seq int) ([]byte, error) {
+	if s.format == formatINI {
+		return addToINI(s.content, group, host, seq)
+	}
+	e, err := newEditor(s.content, group)
+	if err != nil {
+		return nil, err
+	}
+	return e.add(host, seq)
+}
+
+// remove takes out one mention of a host. With elsewhere, another file lists
+// hosts of the group too, so this one may be left without any.
+func (s *source) remove(group, host string, elsewhere bool) ([]byte, error) {
+	if s.format == formatINI {
+		return removeFromINI(s.content, group, host)
+	}
+	e, err := newEditor(s.content, group)
+	if err != nil {
+		return nil, err
+	}
+	return e.remove(host, elsewhere)
+}
