@@ -128,7 +128,12 @@ type Question struct {
 	HTTP []string `json:",omitempty"`
 	// TLS are handshakes to try from there with files that lie there.
 	TLS []Handshake `json:",omitempty"`
+	// Journals are systemd units whose latest log lines to read.
+	Journals []string `json:",omitempty"`
 }
+
+// JournalBytes is how much of the end of a unit's log is read.
+const JournalBytes = 128 << 10
 
 // A Trial is a program to run for a moment, to see what it says of arguments,
 // variables and a configuration that it is not to act on. It has five seconds,
@@ -180,6 +185,8 @@ type Facts struct {
 	Addrs      []string            `json:",omitempty"` // without prefix length, loopback left out, sorted
 	HTTP       map[string]Reply    `json:",omitempty"`
 	Handshakes []string            `json:",omitempty"` // one for each of TLS, in its order: "" when the server took the certificate, else the error's text
+	// Journals has the end of each unit's log. It is empty for a user who may not read it.
+	Journals map[string]string `json:",omitempty"`
 }
 
 // A Reply is the answer to a GET.

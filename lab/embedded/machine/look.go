@@ -121,6 +121,12 @@ func (m *Machine) Look(ctx context.Context, q host.Question) (host.Facts, error)
 			}
 		}
 	}
+	if len(q.Journals) > 0 {
+		facts.Journals = map[string]string{}
+		for _, unit := range q.Journals {
+			facts.Journals[unit] = tail(m.Journal(unit), host.JournalBytes)
+		}
+	}
 	if err := m.lookOutside(ctx, q, &facts); err != nil {
 		return host.Facts{}, err
 	}
@@ -129,6 +135,18 @@ func (m *Machine) Look(ctx context.Context, q host.Question) (host.Facts, error)
 		return host.Facts{}, err
 	}
 	return facts, nil
+}
+
+// tail returns the last n bytes of a file, or nothing if it cannot be read.
+func tail(name string, n int64) string {
+	f, err := os.Open(name)
+	if err != nil {
+		return ""
+	}
+	defer func() { _ = f.Close() }()
+	_, _ = f.Seek(-n, io.SeekEnd) // a shorter file is read from its start
+	b, _ := io.ReadAll(io.LimitReader(f, n))
+	return string(b)
 }
 
 func (m *Machine) file(name string) host.File {

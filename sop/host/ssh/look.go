@@ -68,6 +68,9 @@ func question(q host.Question, known programs) (string, error) {
 		call(&calls, "glob", strconv.Itoa(i))
 		calls[len(calls)-1] += " " + globbed(g)
 	}
+	for i, unit := range q.Journals {
+		call(&calls, "journal", strconv.Itoa(i), unit, strconv.Itoa(host.JournalBytes))
+	}
 	if q.Addrs {
 		call(&calls, "addrs")
 	}
@@ -248,6 +251,9 @@ func (a *reading) prepare() {
 	if len(q.Trials) > 0 {
 		f.Trials = make([]host.Tried, len(q.Trials))
 	}
+	if len(q.Journals) > 0 {
+		f.Journals = map[string]string{}
+	}
 	if len(q.Globs) > 0 {
 		f.Globs = map[string][]string{}
 	}
@@ -362,6 +368,12 @@ func (a *reading) line(l string, content []byte) error {
 		return nil
 	case "callers":
 		a.facts.Callers, err = host.CallersIn(string(content), a.q.Callers)
+		return err
+	case "journal":
+		unit, err := asked(a.q.Journals, i)
+		if err == nil {
+			a.facts.Journals[unit] = string(content)
+		}
 		return err
 	case "glob":
 		pattern, err := asked(a.q.Globs, i)

@@ -236,6 +236,12 @@ glob() { # NUMBER NAME...: as the shell has expanded them
 	end
 }
 
+journal() { # NUMBER UNIT BYTES
+	begin journal "$1" is
+	timeout 3 journalctl -q --no-pager -o cat -n 400 -u "$2" 2>/dev/null | tail -c "$3"
+	end
+}
+
 addrs() {
 	if command -v ip >/dev/null 2>&1; then
 		ip -o addr show | while read -r _ _ _ a _; do printf 'addr 0 is %s\n' "$a"; done
