@@ -25,6 +25,9 @@ type actTraits struct {
 	membership bool
 	// joins is set if the action brings in a member that the others have to reach.
 	joins bool
+	// startsEtcd is set if the action starts or restarts etcd, so that the member's
+	// settings are checked first (Plan.guardStarts).
+	startsEtcd bool
 	// installs is set if the action adds programs or users to a host, so that both have
 	// to be observed again.
 	installs bool
@@ -201,6 +204,7 @@ func systemctlTraits(a host.Systemctl) actTraits {
 	if kind, ok := etcdUnitKinds[a.Verb]; ok {
 		t.kind = kind
 	}
+	t.startsEtcd = a.Verb == host.Start || a.Verb == host.Restart
 	if a.Verb == host.DaemonReload || a.Verb == host.Enable {
 		t.changed = &Glimpse{Unit: true}
 	}

@@ -94,6 +94,10 @@ func Gone(minor string) map[string]string {
 		}
 	case "3.7":
 		gone := map[string]string{
+			"discovery":       "discovery-endpoints, or nothing once the member has started",
+			"discovery-proxy": "",
+			"experimental-peer-skip-client-san-verification": "skip-client-san-verification under peer-transport-security; as a flag, --peer-skip-client-san-verification",
+			"experimental-snapshot-catch-up-entries":         "snapshot-catchup-entries",
 			"experimental-compact-hash-check-enabled":        "feature-gates: CompactHashCheck=true",
 			"experimental-enable-lease-checkpoint":           "feature-gates: LeaseCheckpoint=true",
 			"experimental-enable-lease-checkpoint-persist":   "feature-gates: LeaseCheckpointPersist=true",
@@ -104,7 +108,7 @@ func Gone(minor string) map[string]string {
 		for _, name := range []string{
 			"bootstrap-defrag-threshold-megabytes", "compact-hash-check-time", "compaction-batch-limit", "compaction-sleep-interval", "corrupt-check-time",
 			"distributed-tracing-address", "distributed-tracing-instance-id", "distributed-tracing-sampling-rate", "distributed-tracing-service-name",
-			"downgrade-check-time", "enable-distributed-tracing", "memory-mlock", "peer-skip-client-san-verification", "snapshot-catchup-entries",
+			"downgrade-check-time", "enable-distributed-tracing", "memory-mlock", "snapshot-catchup-entries",
 			"warning-apply-duration", "warning-unary-request-duration", "watch-progress-notify-interval",
 		} {
 			gone["experimental-"+name] = name

@@ -1,0 +1,149 @@
+package sop
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/settings"
+)
+
+// guardStarts adds the safeguards on settings to every step that starts or restarts etcd.
+// The Runner applies it to each plan, so that no procedure can leave them out. They are
+// also checked before the first change, on the files as the plan will leave them.
+func (p Plan) guardStarts(v View) Plan {
+	var writes []Step // the open steps so far that write a configuration or a unit
+	var started []string
+	p.Stages = slices.Clone(p.Stages)
+	for i := range p.Stages {
+		p.Stages[i].Steps = slices.Clone(p.Stages[i].Steps)
+		for j, s := range p.Stages[i].Steps {
+			t := traitsOf(s.Act)
+			if _, _, ok := v.writtenSettings(s.Act); ok && s.Until(v) != nil {
+				writes = append(writes, s)
+			}
+			if on, ok := s.Act.(On); !ok || !t.startsEtcd || !v.isEtcdUnit(on.Act) {
+				continue
+			}
+			now := func(v View) *settingsReader {
+				r := v.settingsReader(t.host)
+				r.asLoaded = true
+				return r
+			}
+			p.Stages[i].Steps[j].Needs = slices.Concat(s.Needs, startNeeds(t.host, now))
+			if s.Until(v) == nil || slices.Contains(started, t.host) {
+				continue
+			}
+			started = append(started, t.host)
+			before := slices.Clone(writes)
+			planned := func(v View) *settingsReader { return v.afterWrites(t.host, before) }
+			p.Needs = slices.Concat(p.Needs, startNeeds(t.host, planned))
+			if c, err := planned(v).resolve(); err == nil {
+				p.Warnings = slices.Concat(p.Warnings, ignoredDangers(t.host, c))
+			}
+		}
+	}
+	return p
+}
+
+// isEtcdUnit reports whether a systemctl action is about this cluster's unit. A user's own
+// procedure may restart any other service.
+func (v View) isEtcdUnit(a host.Act) bool {
+	s, ok := a.(host.Systemctl)
+	return ok && strings.TrimSuffix(s.Unit, ".service") == strings.TrimSuffix(v.unit(), ".service")
+}
+
+// writtenSettings returns the file that an action writes, if settings may be in it.
+func (v View) writtenSettings(a Act) (file string, content []byte, ok bool) {
+	switch a := a.(type) {
+	case Install:
+		if a.File == Conf { // it has no dangerous setting, and its content may not be known yet
+			return a.path(), nil, true
+		}
+		if a.File == UnitFile {
+			content, _ := v.content(a) // rendering a unit cannot fail
+			return a.path(), content, true
+		}
+	case On:
+		if w, ok := a.Act.(host.WriteFile); ok {
+			return w.Path, w.Content, true
+		}
+	}
+	return "", nil, false
+}
+
+// afterWrites reads a host's settings as some steps will leave them.
+func (v View) afterWrites(name string, steps []Step) *settingsReader {
+	r := v.settingsReader(name)
+	for _, s := range steps {
+		if HostOfAct(s.Act) != name {
+			continue
+		}
+		if file, content, ok := v.writtenSettings(s.Act); ok {
+			r.assuming(file, content)
+		}
+	}
+	return r
+}
+
+// startNeeds are the safeguards of one start of etcd.
+func startNeeds(name string, reader func(View) *settingsReader) []Safeguard {
+	const show = "systemctl cat etcd; cat /etc/etcd/etcd.conf"
+	off := func(key string) Condition {
+		return func(v View) error {
+			c, _ := reader(v).resolve() // settings-readable reports the error
+			if c.Values[key] != "true" {
+				return nil
+			}
+			return &Refusal{Host: name, Found: danger(name, key, c), Needed: "a configuration without " + key,
+				Hint: fmt.Sprintf("remove it from %s on %s, then run the same command again", c.Sources[key], name)}
+		}
+	}
+	return []Safeguard{
+		{Name: "safe-settings", Show: show, Holds: off("force-new-cluster")},
+		{Name: "fsync", Show: show, Risk: "the member loses acknowledged writes or corrupts its data if its host crashes", Holds: off("unsafe-no-fsync")},
+		{Name: "settings-readable", Show: show, Risk: "etcd may start with a setting that loses data, such as force-new-cluster",
+			Holds: func(v View) error {
+				_, err := reader(v).resolve()
+				if err == nil || isHidden(err) {
+					return err
+				}
+				return &Refusal{Host: name, Found: unreadableSettings(name, err), Needed: "a configuration that can be checked before etcd starts with it",
+					Hint: "correct that and run the same command again; or check the settings yourself and add -waive=settings-readable:" + name}
+			}},
+	}
+}
+
+func unreadableSettings(name string, err error) string {
+	return fmt.Sprintf("the settings of etcd on %s are unknown: %v", name, err)
+}
+
+// dangers says what each dangerous setting does.
+var dangers = map[string]string{
+	"force-new-cluster": "at its next start this member drops all other members, and acknowledged writes can be lost",
+	"unsafe-no-fsync":   "this member acknowledges writes that are not on its disk",
+}
+
+func danger(name, key string, c settings.Config) string {
+	return fmt.Sprintf("%s is set in %s on %s: %s", key, c.Sources[key], name, dangers[key])
+}
+
+// dangerousIn returns the dangerous settings that are turned on.
+func dangerousIn(c settings.Config) []string {
+	return slices.DeleteFunc(c.Values.Names(), func(key string) bool {
+		return settings.Lookup(key).Class != settings.Dangerous || c.Values[key] != "true"
+	})
+}
+
+// ignoredDangers warns of dangerous flags and variables that a configuration file overrides.
+func ignoredDangers(name string, c settings.Config) []string {
+	if c.Ignored == nil {
+		return nil
+	}
+	var all []string
+	for _, key := range dangerousIn(*c.Ignored) {
+		all = append(all, fmt.Sprintf("%s is set in %s on %s; etcd ignores it only because it reads %s, so remove it", key, c.Ignored.Sources[key], name, c.File))
+	}
+	return all
+}
