@@ -1,5 +1,10 @@
 package sop
 
+import (
+	"context"
+	"errors"
+)
+
 // The exit statuses of etcdrill.
 const (
 	ExitOK             = 0   // the goal is reached
@@ -10,3 +15,25 @@ const (
 	ExitInfrastructure = 5   // the lab, SSH or Docker failed
 	ExitInterrupted    = 130 // stopped by a signal, or by the exit of the parent process
 )
+
+// ExitStatus picks the exit status of a run that ended with err. If several apply,
+// undecided wins over interrupted, and interrupted over all others.
+func ExitStatus(err error, changed bool) int {
+	switch {
+	case err == nil:
+		return ExitOK
+	case errors.Is(err, ErrUndecided):
+		return ExitUndecided
+	case errors.Is(err, ErrInterrupted), errors.Is(err, context.Canceled):
+		return ExitInterrupted
+	case errors.Is(err, ErrGround):
+		return ExitInfrastructure
+	case changed:
+		return ExitFailed
+	case errors.Is(err, ErrRefused), errors.Is(err, ErrPlanChanged):
+		return ExitRefused
+	case errors.Is(err, ErrInventory):
+		return ExitUsage
+	}
+	return ExitFailed
+}

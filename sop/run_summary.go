@@ -13,39 +13,6 @@ import (
 // before its next change.
 var ErrInterrupted = errors.New("interrupted")
 
-// ExitStatus picks the exit status of a run that ended with err, and that changed
-// something or did not.
-//
-//	  0  the goal is reached
-//	  1  failed; also refused after the first change
-//	  2  wrong usage: no such inventory or group, or one that cannot be read
-//	  3  refused, nothing was changed
-//	  4  undecided: a change was sent, and nobody can say whether it was made
-//	  5  the ground failed: lab, SSH, Docker
-//	130  interrupted
-//
-// Where several hold, the one that matters most to who comes next wins:
-// undecided over interrupted, interrupted over all others.
-func ExitStatus(err error, changed bool) int {
-	switch {
-	case err == nil:
-		return 0
-	case errors.Is(err, ErrUndecided):
-		return 4
-	case errors.Is(err, ErrInterrupted), errors.Is(err, context.Canceled):
-		return 130
-	case errors.Is(err, ErrGround):
-		return 5
-	case changed:
-		return 1
-	case errors.Is(err, ErrRefused), errors.Is(err, ErrPlanChanged):
-		return 3
-	case errors.Is(err, ErrInventory):
-		return 2
-	}
-	return 1
-}
-
 // An Ending is how a run ended, for the one who has to decide what is next.
 type Ending struct {
 	Procedure Procedure
