@@ -1,0 +1,12 @@
+// Package compat tests the compatibility promises of docs/compatibility.md against
+// files that a released version wrote. It has no code of its own.
+//
+// testdata has a directory for each release, named for its commit. These files are
+// never edited: a test that fails here has found a broken promise.
+//
+//	interface.txt  its targets, arguments, flags, waivers and JSON keys
+//	stored.zip     what it stored: admin/ (inventory, .etcdrill, files/pki), host/ (a
+//	               member's /etc) and run/ (the directory of a scenario run)
+//
+// The keys in stored.zip belong to a lab that no longer exists.
+package compat
