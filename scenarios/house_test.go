@@ -191,7 +191,7 @@ func TestClocksAndSeedsArePassedIn(t *testing.T) {
 	const seed = "everything random comes from one seed that is printed, or the run cannot be played again"
 	v := violations{}
 	for _, f := range sources(t) {
-		if f.test {
+		if f.test || within(f.dir, []string{"cmd"}) { // a front end draws the seed and reads the clock
 			continue
 		}
 		inSOP := within(f.dir, []string{"sop"})

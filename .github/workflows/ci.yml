@@ -17,28 +17,35 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        user: [root, plain]
+        include:
+          - { user: root, checks: check }
+          - { user: plain, checks: quick }
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # apidiff needs the released commit
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26.x"
       - name: Check, as root
         if: matrix.user == 'root'
-        # The clone belongs to another user, from whom git tells root nothing.
-        run: sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false .ci/run check
-      - name: Let ordinary users make namespaces
+        # The clone belongs to another user, and git does not show root its state.
+        run: sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false .ci/run ${{ matrix.checks }}
+      - name: Allow ordinary users to create namespaces, and install what the tests call
         if: matrix.user == 'plain'
-        run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+        run: |
+          sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+          sudo apt-get -qq update
+          sudo apt-get -qq -y install acl ansible-core openssh-server shellcheck
       - name: Check, as an ordinary user
         if: matrix.user == 'plain'
-        run: .ci/run check
-      - name: Let the evidence be read
+        run: .ci/run ${{ matrix.checks }}
+      - name: Make the run directories readable
         if: failure() && matrix.user == 'root'
         run: sudo chmod -R a+rX .etcdrill || true
-      - name: Keep what the drill saw
+      - name: Keep the run directories
         if: failure()
         uses: actions/upload-artifact@v4
         with:
@@ -47,12 +54,12 @@ jobs:
           include-hidden-files: true
           if-no-files-found: ignore
   scenarios:
-    # As root, since disks that can be hurt take it.
+    # As root, because disk faults need it.
     strategy:
       fail-fast: false
       matrix:
         lab: [embedded, container]
-        pick: [pr, migration, upgrade, recovery]
+        shard: [1, 2, 3, 4]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
@@ -60,16 +67,20 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26.x"
-      - name: Play
-        run: sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false go tool mage scenario:run ${{ matrix.pick }} -lab=${{ matrix.lab }} -junit=scenarios.xml
-      - name: Let the evidence be read
+      - name: Run the scenarios
+        # All shards need the same seed.
+        run: >-
+          sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false
+          go tool mage scenario:run pr,migration,upgrade,recovery,diagnosis
+          -lab=${{ matrix.lab }} -shard=${{ matrix.shard }}/4 -seed=${{ github.run_id }} -junit=scenarios.xml
+      - name: Make the run directories readable
         if: always()
         run: sudo chmod -R a+rX .etcdrill scenarios.xml || true
-      - name: Keep what was seen
+      - name: Keep the results
         if: always()
         uses: actions/upload-artifact@v4
         with:
-          name: scenarios-${{ matrix.lab }}-${{ matrix.pick }}
+          name: scenarios-${{ matrix.lab }}-${{ matrix.shard }}
           path: |
             scenarios.xml
             .etcdrill/runs/

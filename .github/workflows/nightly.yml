@@ -8,17 +8,16 @@ permissions:
   contents: read
 
 jobs:
-  play:
+  run:
     strategy:
       fail-fast: false
       matrix:
-        what:
-          - "tool mage scenario:run nightly -junit=scenarios.xml"
-          - "tool mage scenario:run nightly -lab=container -junit=scenarios.xml"
-          - "tool mage scenario:run soak -walk=30m -junit=scenarios.xml"
-          - "tool mage scenario:mutants"
-          - "test ./lab/embedded -run TestSurvivesKills -rounds=100 -count=1 -timeout=100m" # labs, killed at any moment
-          - "test ./sop -exhaustive -timeout=200m" # every kill point, on fakes
+        scenarios:
+          - scenario:run nightly -junit=scenarios.xml
+          - scenario:run nightly -lab=container -junit=scenarios.xml
+          - scenario:run soak -walk=30m -junit=scenarios.xml
+          - scenario:mutants
+        shard: [1, 2, 3, 4]
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     steps:
@@ -26,12 +25,15 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26.x"
-      - name: Play
-        run: sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false go ${{ matrix.what }}
-      - name: Let the evidence be read
+      - name: Run the scenarios
+        # All shards need the same seed.
+        run: >-
+          sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false
+          go tool mage ${{ matrix.scenarios }} -shard=${{ matrix.shard }}/4 -seed=${{ github.run_id }}
+      - name: Make the run directories readable
         if: always()
         run: sudo chmod -R a+rX .etcdrill scenarios.xml || true
-      - name: Keep what was seen
+      - name: Keep the results
         if: always()
         uses: actions/upload-artifact@v4
         with:
@@ -41,3 +43,19 @@ jobs:
             .etcdrill/runs/
           include-hidden-files: true
           if-no-files-found: ignore
+  tests:
+    strategy:
+      fail-fast: false
+      matrix:
+        test:
+          - ./lab/embedded -run TestSurvivesKills -rounds=100 # labs, killed at any moment
+          - ./sop -exhaustive # every kill point, on fakes
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26.x"
+      - name: Test
+        run: sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false go test ${{ matrix.test }} -count=1 -timeout=200m

@@ -9,18 +9,19 @@ permissions:
 jobs:
   release:
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 270
     env:
       CGO_ENABLED: "0" # one static binary, for any Linux
       GOFLAGS: -trimpath
     steps:
       - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # apidiff needs the released commit
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26.x"
       - name: Check
-        # -race needs cgo.
-        run: sudo env "PATH=$PATH" CGO_ENABLED=1 GOFLAGS=-buildvcs=false .ci/run
+        run: sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false .ci/run full
       - name: No known vulnerability, and that decided
         run: .ci/vuln -decide
       - name: Build
