@@ -83,7 +83,7 @@ func (r *Rig) remainsOf(ctx context.Context, name string, all map[string]string)
 		return err
 	}
 	u := f.Units[config.UnitName]
-	if u.Load == "masked" && !u.Runs() {
+	if u.Enabled != "enabled" && !u.Runs() {
 		// How its last process ended is chance: etcd may panic where its state is asked
 		// for while it closes, once it was removed.
 		u.Active, u.Sub = "", ""

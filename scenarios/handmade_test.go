@@ -161,9 +161,10 @@ func TestHandmadeCluster(t *testing.T) {
 		require.NoError(t, err)
 		require.NotContains(t, voters(res.View), name)
 		u := unitOf(t, rig, name)
-		require.Equal(t, "masked", u.Load)
+		require.NotContains(t, []string{"enabled", "masked"}, u.Enabled)
 		require.False(t, u.Runs())
-		require.True(t, files(name, "/etc/default/etcd")["/etc/default/etcd"].Exists)
+		require.True(t, files(name, "/etc/default/etcd.etcdrill-removed")["/etc/default/etcd.etcdrill-removed"].Exists)
+		require.Error(t, rig.Lab.Host(name).Do(t.Context(), host.Systemctl{Verb: host.Start, Unit: "etcd.service"}), "it must not start with etcd's defaults")
 		if name == h13 {
 			require.Equal(t, debianUnit, string(files(name, "/etc/systemd/system/etcd.service.etcdrill-removed")["/etc/systemd/system/etcd.service.etcdrill-removed"].Content))
 		}
@@ -350,7 +351,7 @@ func TestHandmadeYAMLWithTLS(t *testing.T) {
 	require.Equal(t, []string{h11, h12, h13}, voters(look()))
 	f, err := rig.Lab.Host(h10).Look(t.Context(), host.Question{Units: []string{"etcd-prod.service"}, Dirs: []string{"/srv/etcd"}})
 	require.NoError(t, err)
-	require.Equal(t, "masked", f.Units["etcd-prod.service"].Load)
+	require.NotContains(t, []string{"enabled", "masked"}, f.Units["etcd-prod.service"].Enabled)
 	require.Len(t, f.Dirs["/srv/etcd"].Aside, 1)
 }
 

@@ -63,7 +63,7 @@ func TestGrowAndShrink(t *testing.T) {
 		if last[0] == back {
 			back = h14
 		}
-		require.Equal(t, "masked", unitOf(t, rig, back).Load)
+		requireRetired(t, rig, back)
 		res := done(t, rig, sop.AddMember{Host: back})
 		require.Equal(t, sorted([]string{last[0], back}), voters(res.View))
 		f := facts(t, rig, back)
@@ -177,7 +177,7 @@ func requireRetired(t *testing.T, rig *scenarios.Rig, name string) {
 	f := facts(t, rig, name)
 	u := f.Units[config.UnitName]
 	require.False(t, u.Runs(), "%s on %s is %s", config.UnitName, name, u.Active)
-	require.Equal(t, "masked", u.Load)
+	require.NotContains(t, []string{"enabled", "masked"}, u.Enabled)
 	err := rig.Lab.Host(name).Do(t.Context(), host.Systemctl{Verb: host.Start, Unit: config.UnitName})
 	require.Error(t, err, "nobody starts it again, nor does a boot")
 	d := f.Dirs[config.DefaultDataDir]

@@ -171,5 +171,6 @@ func shrunk(t *testing.T, s *site) {
 		require.Contains(t, list, "started, "+name+", ")
 	}
 	require.Equal(t, "0", s.handctl(t, h12, "get /kept/0 --print-value-only"))
-	require.Equal(t, "masked", s.sh(t, h10, "systemctl is-enabled etcd || true"))
+	require.Equal(t, "disabled", s.sh(t, h10, "systemctl is-enabled etcd || true"))
+	require.Equal(t, "blocked", s.sh(t, h10, "systemctl start etcd 2>/dev/null || echo blocked"))
 }

@@ -138,7 +138,7 @@ func StepIDOfTitle(title string) (StepID, bool) {
 
 // StepIDsOfTitlePrefix returns, sorted, the IDs of all steps whose title in the first
 // release was these words or began with them: "refresh" gives the ID of each step that
-// updates an endpoint list.
+// updates an endpoint list. A step that no longer exists brings its successor along.
 func StepIDsOfTitlePrefix(words string) []StepID {
 	var ids []StepID
 	for title, id := range legacyTitles {
@@ -148,6 +148,9 @@ func StepIDsOfTitlePrefix(words string) []StepID {
 	}
 	if id, ok := StepIDOfTitle(words); ok && len(ids) == 0 { // the words reach into the variable rest
 		return []StepID{id}
+	}
+	if slices.Contains(ids, StepMaskUnit) {
+		ids = append(ids, StepRemoveConfig)
 	}
 	slices.Sort(ids)
 	return slices.Compact(ids)

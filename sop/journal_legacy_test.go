@@ -37,6 +37,7 @@ func TestStepIDsOfTitlePrefix(t *testing.T) {
 		"make /etc/etcd": {StepMakeDir},
 		"restart etcd":   {StepRestart},
 		"compact":        {StepCompact, StepCompactAgain},
+		"mask the unit":  {StepMaskUnit, StepRemoveConfig},
 		"ref":            nil,
 		"":               nil,
 	} {

@@ -118,8 +118,7 @@ func plainUnit(name string) Safeguard {
 		}}
 }
 
-// keepUnit keeps a unit that is not ours before its file has to go, as systemd
-// masks none that has one.
+// keepUnit keeps a copy of a unit that is not ours before its file is removed.
 func keepUnit(v View, h string) []Step {
 	l := v.layout()
 	hv, _ := v.Host(h)

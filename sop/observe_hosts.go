@@ -65,7 +65,7 @@ func (s *Site) lookAtHost(ctx context.Context, v View, spec inventory.Host, scop
 	l := v.layout()
 	q := host.Question{
 		Units: []string{l.Unit},
-		Files: []string{kubeadmManifest, l.Conf, config.EnvPath, l.UnitPath(), l.JoinDropInPath(), config.KeptPath(l.UnitPath())},
+		Files: []string{kubeadmManifest, l.Conf, config.EnvPath, l.UnitPath(), l.JoinDropInPath(), config.KeptPath(l.UnitPath()), config.KeptPath(l.Conf)},
 		Dirs:  append([]string{spec.DataDir, config.ConfDir, l.JoinDropInDir()}, l.Dirs()...),
 	}
 	if l.TLS {
@@ -75,10 +75,7 @@ func (s *Site) lookAtHost(ctx context.Context, v View, spec inventory.Host, scop
 		}
 	}
 	if l.Form == config.Env {
-		q.Files = append(q.Files, l.PackagedUnitPath())
-	}
-	if l.OwnDir() == "" {
-		q.Files = append(q.Files, config.KeptPath(l.Conf))
+		q.Files = append(q.Files, l.PackagedUnitPath(), startBlockPath(l))
 	}
 	// What costs a host most to find out, and no step of ours changes.
 	last := s.last()

@@ -156,8 +156,9 @@ func (g *ground) gone(name string) {
 	defer g.w.mu.Unlock()
 	g.w.tick()
 	u := m.unit()
-	require.Equal(g.t, "masked", u.Load)
-	require.Equal(g.t, "masked", u.Enabled)
+	require.NotContains(g.t, []string{"enabled", "masked"}, u.Enabled)
+	require.Nil(g.t, m.files[config.ConfPath], "it cannot start")
+	require.NotNil(g.t, m.files[config.KeptPath(config.ConfPath)], "its configuration is kept")
 	require.False(g.t, u.Runs())
 	d := m.dirFacts("/data/etcd")
 	require.Empty(g.t, d.Entries)
@@ -196,13 +197,13 @@ func TestRemoveMemberOrder(t *testing.T) {
 		g.must(RemoveMember{Host: hosts[2], Stamp: stampNow()})
 		var order []string
 		for _, s := range g.w.sent[from:] {
-			for _, key := range []string{"write /etc/profile.d/etcdctl.sh on " + hosts[0], "move at", "remove at", "systemctl stop", "set aside", "systemctl mask"} {
+			for _, key := range []string{"write /etc/profile.d/etcdctl.sh on " + hosts[0], "move at", "remove at", "systemctl stop", "set aside", "remove /etc/etcd/etcd.conf"} {
 				if strings.HasPrefix(s, key) {
 					order = append(order, key)
 				}
 			}
 		}
-		require.Equal(g.t, []string{"write /etc/profile.d/etcdctl.sh on " + hosts[0], "move at", "remove at", "systemctl stop", "systemctl mask", "set aside"}, order)
+		require.Equal(g.t, []string{"write /etc/profile.d/etcdctl.sh on " + hosts[0], "move at", "remove at", "systemctl stop", "remove /etc/etcd/etcd.conf", "set aside"}, order)
 	})
 }
 
@@ -591,7 +592,7 @@ func TestRemoveWithADiskInTheData(t *testing.T) {
 	})
 }
 
-// A host that was removed can be added again as it is, masked and with its old
+// A host that was removed can be added again as it is, with its old
 // data set aside.
 func TestAddAgain(t *testing.T) {
 	bubble(t, 4, func(g *ground) {

@@ -71,8 +71,9 @@ func purge(v View, h string) []Step {
 		steps = append(steps, guarded(Step{ID: StepRemoveKey, Title: "remove the key", Host: h, Act: On{h, host.RemoveFile{Path: l.Key}}, Until: noSum(h, l.Key)}, isStopped(h)))
 	}
 	steps = append(steps, keepUnit(v, h)...)
+	steps = append(steps, unblockStart(v, h)...)
 	steps = append(steps,
-		Step{ID: StepUnmaskUnit, Title: "unmask the unit", Host: h, Act: On{h, host.Systemctl{Verb: host.Unmask, Unit: l.Unit}}, Until: notMasked(h)},
+		unmaskUnit(v, h),
 		removeFile(StepRemoveUnit, h, l.UnitPath(), "remove the unit's file"),
 		removeFile(StepRemoveDropIn, h, l.JoinDropInPath(), "remove the join drop-in"),
 		removeFile(StepRemoveClientEnv, h, config.EnvPath, "remove etcdctl's environment"),

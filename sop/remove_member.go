@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/etcdrill/etcdrill/sop/host"
 )
 
 // RemoveMember takes one host's member out of the cluster, and gives up an add
@@ -311,48 +309,6 @@ func (v View) fresh(without string) bool {
 		}
 	}
 	return true
-}
-
-// leftovers reports whether anything of a member is left on a host.
-func (v View) leftovers(name string) bool {
-	h, ok := v.Host(name)
-	if !ok || !h.Reachable() {
-		return false
-	}
-	u := h.Facts.Units[v.unit()]
-	if u.Runs() || u.Enabled == "enabled" {
-		return true
-	}
-	if _, begun := v.Admin.Removed[name]; begun && u.Load != "masked" {
-		return true // cut off between two steps that leave no other trace
-	}
-	if u.Load != "masked" && h.Facts.Files[v.layout().UnitPath()].Exists || h.Facts.Files[v.layout().JoinDropInPath()].Exists {
-		return true
-	}
-	for _, d := range dataDirs(v.Spec(name)) {
-		if len(contents(h.Facts.Dirs[d])) > 0 {
-			return true
-		}
-	}
-	return false
-}
-
-// retire stops etcd on a host for good and sets its data aside. The unit's own
-// file goes, since systemd does not mask a unit whose file is in /etc.
-func retire(v View, h, stamp string) []Step {
-	l := v.layout()
-	steps := slices.Concat(
-		[]Step{disableUnit(v, h)},
-		keepUnit(v, h),
-		[]Step{
-			{ID: StepRemoveUnit, Title: "remove the unit's file", Host: h, Act: On{h, host.RemoveFile{Path: l.UnitPath()}}, Until: either(enabled(h, "masked"), fileGone(h, l.UnitPath()))},
-			removeFile(StepRemoveDropIn, h, l.JoinDropInPath(), "remove the join drop-in"),
-			{ID: StepMaskUnit, Title: "mask the unit", Host: h, Act: On{h, host.Systemctl{Verb: host.Mask, Unit: l.Unit}}, Until: enabled(h, "masked")},
-		})
-	for _, d := range dataDirs(v.Spec(h)) {
-		steps = append(steps, Step{ID: StepSetAsideData, Title: "set aside " + d, Host: h, Act: On{h, host.SetAside{Path: d, Stamp: stamp}}, Until: dirEmpty(h, d), Needs: []Safeguard{isStopped(h), noMember(h), ownData(h)}})
-	}
-	return slices.Concat([]Step{guarded(stopUnit(v, h), noMember(h), ownData(h))}, together(steps...), []Step{daemonReload(h)})
 }
 
 func guarded(s Step, needs ...Safeguard) Step {

@@ -203,8 +203,10 @@ func prepare(v View, h string) []Step {
 		write = foreignUnit(v, h)
 	}
 	env := Install{Host: h, File: EnvFile}
-	return append(together(steps...),
-		Step{ID: StepUnmaskUnit, Title: "unmask the unit", Host: h, Act: On{h, host.Systemctl{Verb: host.Unmask, Unit: l.Unit}}, Until: notMasked(h), Together: own},
+	unmask := unmaskUnit(v, h)
+	unmask.Together = own
+	return append(together(append(steps, unblockStart(v, h)...)...),
+		unmask,
 		write,
 		Step{ID: StepWriteClientEnv, Title: "write etcdctl's environment", Host: h, Act: env, Until: either(fileThere(h, config.EnvPath), inPlace(env)), Together: true},
 	)

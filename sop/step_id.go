@@ -34,6 +34,8 @@ const (
 	StepDisableUnit    StepID = "disable-unit"
 	StepMaskUnit       StepID = "mask-unit"
 	StepUnmaskUnit     StepID = "unmask-unit"
+	StepBlockStart     StepID = "block-start"
+	StepUnblockStart   StepID = "unblock-start"
 	StepDaemonReload   StepID = "daemon-reload"
 )
 
@@ -165,8 +167,10 @@ var stepTable = []stepEntry{
 	{StepSoak, "pause between two members"},
 	{StepEnableUnit, "enable the systemd unit"},
 	{StepDisableUnit, "disable the systemd unit"},
-	{StepMaskUnit, "mask the systemd unit"},
+	{StepMaskUnit, "mask the systemd unit (only in journals of the first release)"},
 	{StepUnmaskUnit, "unmask the systemd unit"},
+	{StepBlockStart, "write the drop-in that keeps a removed member's unit from starting"},
+	{StepUnblockStart, "remove the drop-in of a removed member"},
 	{StepDaemonReload, "make systemd reload its unit files"},
 
 	{StepInstallEtcd, "install etcd on a new host"},
