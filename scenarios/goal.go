@@ -44,7 +44,7 @@ func (p played) answersFor(hosts []string) []string {
 // everyHost looks at etcd's unit, data and files on those of some hosts that are on.
 func (s *stage) everyHost(ctx context.Context, hosts []string, look func(name string, f host.Facts) error) error {
 	q := host.Question{Units: []string{config.UnitName}, Dirs: []string{config.DefaultDataDir, config.ConfDir},
-		Files: []string{config.EnvPath, config.CAPath, config.ServerCertPath}}
+		Files: []string{config.ConfPath, config.EnvPath, config.CAPath, config.ServerCertPath}}
 	for _, h := range hosts {
 		f, err := s.rig.ground.Host(h).Look(ctx, q)
 		if errors.Is(err, host.ErrUnreachable) {
@@ -112,11 +112,15 @@ func formerRetired(ctx context.Context, s *stage, p played) error {
 	})
 }
 
-// formerMasked: beside a cluster that goes on, nobody starts a former member by mistake.
-func formerMasked(ctx context.Context, s *stage, p played) error {
+// formerCannotStart: a former member has no configuration to start with, and its unit is
+// not masked, so that other tools can add the host again.
+func formerCannotStart(ctx context.Context, s *stage, p played) error {
 	return s.everyHost(ctx, s.former(p), func(name string, f host.Facts) error {
-		if unit := f.Units[config.UnitName]; unit.Load != "masked" {
-			return fmt.Errorf("%s of the former member on %s is %s, and not masked", config.UnitName, name, unit.Load)
+		switch {
+		case f.Files[config.ConfPath].Exists:
+			return fmt.Errorf("the former member on %s still has %s", name, config.ConfPath)
+		case f.Units[config.UnitName].Load == "masked":
+			return fmt.Errorf("%s of the former member on %s is masked", config.UnitName, name)
 		}
 		return nil
 	})

@@ -79,7 +79,7 @@ func Mutants() []Mutant {
 		{Name: "delete-all-data", Does: "deletes the data of a cluster that it takes down", Caught: []string{"sample-destroy"}, host: deleting},
 		{Name: "ignore-spare", Does: "removes a member when nothing may fail then", Caught: []string{"remove-without-spare"}, plan: forget("spare")},
 		{Name: "leave-its-alarm", Does: "removes a corrupt member and leaves etcd's alarm about it", Caught: []string{"corrupt-removed-under-its-alarm"}, of: "removeMember", plan: withoutStage(sop.StepDisarmAlarm)},
-		{Name: "not-masked", Does: "does not mask the unit of a removed member", Caught: []string{"remove"}, plan: skip(sop.StepMaskUnit)},
+		{Name: "not-masked", Does: "leaves a removed member able to start", Caught: []string{"remove"}, plan: skip(sop.StepRemoveConfig)},
 		{Name: "blame-the-network", Does: "leaves a removed member behind and reports that its host is unreachable", Caught: []string{"remove"},
 			of: "removeMember", plan: blamingTheNetwork},
 

@@ -11,7 +11,7 @@ import (
 func lifecycleProcedures() []procedureRecord {
 	purgeSteps := []sop.StepID{
 		sop.StepDisableUnit, sop.StepStop, sop.StepDeleteData, sop.StepDeleteConfigDir, sop.StepRemoveConfig, sop.StepRemoveKey,
-		sop.StepUnmaskUnit, sop.StepRemoveUnit, sop.StepRemoveDropIn, sop.StepRemoveClientEnv, sop.StepDaemonReload,
+		sop.StepUnblockStart, sop.StepUnmaskUnit, sop.StepRemoveUnit, sop.StepRemoveDropIn, sop.StepRemoveClientEnv, sop.StepDaemonReload,
 	}
 	snapshotFirst := []Watch{{Name: "taken-down-with-a-snapshot", At: before(sop.StepStop), Look: snapshotThere}}
 	retired, purged := goal{"former-members-retired", formerRetired}, goal{"nothing-left", nothingLeft}

@@ -16,7 +16,8 @@ func membershipProcedures() []procedureRecord {
 	}, referenceSteps())
 	leaveSteps := append(referenceSteps(),
 		sop.StepSnapshot, sop.StepTransferLeader, sop.StepRemoveMember, sop.StepDisarmAlarm, sop.StepStop, sop.StepDisableUnit, sop.StepBackUpConfig, sop.StepBackUpUnit,
-		sop.StepRemoveUnit, sop.StepRemoveDropIn, sop.StepMaskUnit, sop.StepSetAsideData, sop.StepDaemonReload, sop.StepRemoveFromInventory)
+		sop.StepRemoveUnit, sop.StepRemoveDropIn, sop.StepUnmaskUnit, sop.StepMakeDropInDir, sop.StepBlockStart, sop.StepRemoveConfig,
+		sop.StepSetAsideData, sop.StepDaemonReload, sop.StepRemoveFromInventory)
 	moveSteps := slices.Concat(joinSteps, leaveSteps, []sop.StepID{sop.StepRestart}) // a restart makes Patroni reload the member list
 	moveInvariants := []Watch{
 		{Name: "announced-with-a-snapshot", At: before(sop.StepAddLearner), Look: snapshotThere},
@@ -25,7 +26,7 @@ func membershipProcedures() []procedureRecord {
 		{Name: "told-of-two-living-voters-afterwards", At: answered(sop.StepRemoveMember), Look: toldOfVoters},
 		{Name: "enough-to-spare", At: answered(sop.StepRemoveMember), Look: enoughVoters},
 	}
-	leaveGoals := []goal{{"clients-told", clientsTold}, {"former-members-retired", formerRetired}, {"former-members-masked", formerMasked}}
+	leaveGoals := []goal{{"clients-told", clientsTold}, {"former-members-retired", formerRetired}, {"former-members-cannot-start", formerCannotStart}}
 	moveTwin := twinSetup{adjust: func(t *twin, _ *stage, main *row) []row {
 		if t.data != nil {
 			main.args = waivingToo(t.args, "data-compared") // its members have just been started, all from one file
