@@ -38,19 +38,12 @@ func withoutUsers(ctx context.Context, of sop.Saved, dir string) (path string, e
 	return path, seal(ctx, path)
 }
 
-// copyBackend copies what a snapshot has before its checksum.
+// copyBackend copies what a backup's plain snapshot has before its checksum.
 func copyBackend(ctx context.Context, of sop.Saved, path string) error {
-	from, err := os.Open(of.Path)
-	if err != nil {
+	if err := sop.UnpackSnapshot(ctx, of.Path, path); err != nil {
 		return err
 	}
-	defer from.Close()
-	to, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = io.CopyN(to, whileWanted{ctx, from}, of.Bytes-sha256.Size)
-	return errors.Join(err, to.Close())
+	return os.Truncate(path, of.Bytes-sha256.Size)
 }
 
 // seal puts the checksum behind a backend, by which a snapshot is proved.

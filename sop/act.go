@@ -29,7 +29,7 @@ type Promote struct{ Host string }
 // Expel takes a member off the list: etcd's MemberRemove.
 type Expel struct {
 	ID   uint64
-	Host string // where it lives, for the reader
+	Host string // where it lives, for the reader; empty if it belongs to no host
 }
 
 // MoveLeader hands leadership from the voter on a host to the one that is
@@ -197,7 +197,12 @@ func (a Promote) ByHand(v View) []string {
 	return []string{"etcdctl member promote " + id}
 }
 
-func (a Expel) String() string { return "remove member " + ID(a.ID) + " on " + a.Host }
+func (a Expel) String() string {
+	if a.Host == "" {
+		return "remove member " + ID(a.ID)
+	}
+	return "remove member " + ID(a.ID) + " on " + a.Host
+}
 
 // ByHand implements Act.
 func (a Expel) ByHand(View) []string { return []string{"etcdctl member remove " + ID(a.ID)} }

@@ -69,10 +69,17 @@ func (s *Site) do(ctx context.Context, a Act, v View) (answer string, err error)
 	}
 	if traitsOf(a).onHost {
 		w, err := s.onItsHost(a, v)
+		if put, sends := w.(host.PutFile); sends {
+			w, err = s.plainSource(ctx, put)
+		}
 		if err != nil {
 			return "", err
 		}
-		return "", s.onHost(ctx, HostOfAct(a), w, v)
+		err = s.onHost(ctx, HostOfAct(a), w, v)
+		if _, replays := w.(host.ReplayLog); replays && err != nil {
+			err = donorError{HostOfAct(a), err}
+		}
+		return "", err
 	}
 	return "", fmt.Errorf("act %T is not one of the set", a)
 }

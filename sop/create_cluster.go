@@ -28,9 +28,12 @@ type CreateCluster struct {
 	Waive []string
 	Token string // a fresh initial-cluster-token
 	Stamp string // names what is set aside
-	// Since is when a run of this very command that was cut off began. The
-	// cluster that it made is the goal of Clean, and not to be cleared again.
+	// Since is when an interrupted run of this command began. A cluster whose token was
+	// made in that second or later is the goal of Clean, and is not cleared again.
+	// Site.ResumeCreate recognises that cluster exactly, and makes Since unnecessary.
 	Since time.Time
+
+	interrupted []creation // see Site.ResumeCreate
 }
 
 // String implements Procedure.
@@ -151,8 +154,12 @@ func (p CreateCluster) rebuilt(v View) bool {
 		return true
 	}
 	token, ok := v.tokenCutOff()
-	made, known := config.TokenTime(token)
-	return ok && known && !p.Since.IsZero() && !made.Before(p.Since.Truncate(time.Second)) && v.ClusterID() == expectedCluster(v, token)
+	if !ok || v.ClusterID() != expectedCluster(v, token) {
+		return false
+	}
+	made, _ := config.TokenTime(token)
+	return slices.ContainsFunc(p.interrupted, func(c creation) bool { return c.made(token, v.ClusterID()) }) ||
+		!p.Since.IsZero() && !made.Before(p.Since.Truncate(time.Second))
 }
 
 // build are the stages from blank hosts to a cluster that is in use.

@@ -52,9 +52,16 @@ type Record struct {
 	// (Warned) or refused the run (Refused).
 	Safeguard string `json:"safeguard,omitempty"`
 	// Cluster is the cluster ID in hexadecimal, in the record that begins a run.
-	Cluster string        `json:"cluster,omitempty"`
-	Took    time.Duration `json:"took_ns,omitempty"`
-	Etcd    bool          `json:"etcd,omitempty"` // the time was spent waiting for etcd
+	Cluster string `json:"cluster,omitempty"`
+	// Token is the initial-cluster-token of the cluster that a run creates or restores, in
+	// the record that begins the run.
+	Token string `json:"token,omitempty"`
+	// Member and MemberName are the ID in hexadecimal and the name of the member that an
+	// action removes.
+	Member     string        `json:"member,omitempty"`
+	MemberName string        `json:"member_name,omitempty"`
+	Took       time.Duration `json:"took_ns,omitempty"`
+	Etcd       bool          `json:"etcd,omitempty"` // the time was spent waiting for etcd
 	// Called is for how much of the time since the record before a member's answer
 	// was waited for.
 	Called time.Duration `json:"called_ns,omitempty"`

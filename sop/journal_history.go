@@ -3,6 +3,7 @@ package sop
 import (
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -44,6 +45,35 @@ func (s *Site) CutOffMove(now time.Time) (MoveLeadership, bool) {
 		return MoveLeadership{From: from}, away && off
 	}
 	return MoveLeadership{}, false
+}
+
+// A pastRemoval is a member that an earlier run began to remove.
+type pastRemoval struct {
+	id   uint64
+	host string
+	// interrupted is set if it was a removal by host that has not been finished.
+	interrupted bool
+}
+
+// pastRemoval finds the last removal of a member with this ID or name.
+func (s *Site) pastRemoval(word string) (last pastRemoval, found bool) {
+	own := s.rememberedID()
+	for _, name := range inside(s.RunsDir(), "*/journal.jsonl") {
+		records := s.ownRun(name)
+		if id := clusterOfRun(records); id != 0 && own != 0 && id != own {
+			continue
+		}
+		for _, r := range records {
+			id, err := strconv.ParseUint(r.Member, 16, 64)
+			switch {
+			case err == nil && r.State == Recorded && word != r.ActHost && (spellsID(word, id) || word == r.MemberName):
+				last, found = pastRemoval{id, r.ActHost, r.Procedure == RemoveMember{Host: r.ActHost}.String()}, true
+			case r.State == Finished && r.Procedure == RemoveMember{Host: last.host}.String():
+				last.interrupted = false
+			}
+		}
+	}
+	return last, found
 }
 
 // ownRun is the journal of a run on our own group's cluster. Those of other groups lie

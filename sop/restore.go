@@ -80,12 +80,15 @@ func (p Restore) Plan(v View) (Plan, error) {
 		Stamp:     note.Stamp,
 		Needs: []Safeguard{inventorySound(), notKubeadm(), p.sameCluster(note), allReachable(), enoughHosts(), noLivingQuorum(note), p.noneElsewhere(note), mayAdminister(), p.admits(), clocksAgree(),
 			caForCreate(), p.versions(), p.quota()},
-		Warnings: slices.Concat([]string{note.lost()}, told(goesOn), told(v.asItWas()), v.endingCA(), p.unknownLeaders(v), p.references(v, note).warnings()),
+		Warnings: slices.Concat([]string{note.lost()}, told(goesOn), p.unpacking(), told(v.asItWas()), v.endingCA(), p.unknownLeaders(v), p.references(v, note).warnings()),
 	}
 	for _, h := range v.reachableHosts() {
 		plan.Needs = append(plan.Needs, installable(h.Name), restorable(h.Name), p.roomToRestore(h.Name, note), portsFree(h.Name), noProxy(h.Name))
 	}
 	plan.Needs = append(plan.Needs, certificatesGiven(v.reachableNames()...), namesFree(v.reachableNames()...))
+	if p.Snapshot.NoChecksum {
+		plan.Needs = append([]Safeguard{p.hasChecksum()}, plan.Needs...)
+	}
 	if p.namesLeaders(v) {
 		plan.Needs = append(plan.Needs, p.nobodyOvertaken(note))
 	}
@@ -151,7 +154,7 @@ func (p Restore) Unsound() error {
 		return nil
 	}
 	r := refuse("snapshot-sound", "", "take another snapshot, or another copy of this one", "%s", p.Problem)
-	r.Needed = "a whole snapshot, as the target snapshot or etcdctl saved it"
+	r.Needed = "a complete snapshot saved by etcdrill or etcdctl, or a copy of member/snap/db; either may be compressed with gzip"
 	return r
 }
 
@@ -165,7 +168,7 @@ func (p Restore) note(v View) Restoring {
 	note := Restoring{SHA256: p.Snapshot.SHA256, Revision: p.Snapshot.Revision, Taken: p.Snapshot.Taken, Token: p.Token, Stamp: p.Stamp, Began: p.Since, Again: p.Again, Former: own}
 	// It is of all that is left as long as no other cluster has taken over since, and
 	// nobody has written to the data again.
-	note.Survivor = p.Snapshot.Survivor && v.untouchedSince(p.Snapshot.Taken) && !slices.ContainsFunc(append(v.presentClusters(), v.Admin.ClusterID), func(id uint64) bool { return id != 0 && id != p.Snapshot.ClusterID })
+	note.Survivor = p.Snapshot.Survivor && !p.Snapshot.Behind && v.untouchedSince(p.Snapshot.Taken) && !slices.ContainsFunc(append(v.presentClusters(), v.Admin.ClusterID), func(id uint64) bool { return id != 0 && id != p.Snapshot.ClusterID })
 	note.Newest, note.Where = v.newestRevision()
 	seen := note.Newest
 	if r := v.Admin.Restoring; r != nil { // nobody may be left to tell what was written since
@@ -297,7 +300,7 @@ func (p Restore) consent(v View, note Restoring) *Consent {
 	if !s.Taken.IsZero() {
 		taken = fmt.Sprintf("%s, from %s of cluster %s", s.Taken.UTC().Format("2006-01-02 15:04:05 MST"), s.From, ID(s.ClusterID))
 	}
-	c.Shown = append(c.Shown, "snapshot: "+p.File, "taken: "+taken, fmt.Sprintf("revision: %d, %s, sha256 %s", s.Revision, Bytes(s.Bytes), s.SHA256[:12]), "lost: "+note.lost())
+	c.Shown = append(c.Shown, "snapshot: "+p.File, "taken: "+taken, fmt.Sprintf("revision: %d, %d keys, %s, sha256 %s", s.Revision, s.Keys, Bytes(s.Bytes), s.SHA256[:12]), "lost: "+note.lost())
 	return c
 }
 

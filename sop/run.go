@@ -110,7 +110,7 @@ func (r *Runner) Do(ctx context.Context, p Procedure) (res Result, err error) {
 	}
 	res.Plan = plan
 	cluster := ID(v.ClusterID())
-	if err := r.record(Record{Procedure: p.String(), State: Began, Cluster: cluster, Detail: fmt.Sprintf("cluster %s, plan %s", cluster, plan.Digest(v)) + r.because()}); err != nil {
+	if err := r.record(Record{Procedure: p.String(), State: Began, Cluster: cluster, Token: plan.token(), Detail: fmt.Sprintf("cluster %s, plan %s", cluster, plan.Digest(v)) + r.because()}); err != nil {
 		return res, err
 	}
 	if plan.Empty() {
@@ -177,6 +177,13 @@ func (r *Runner) Do(ctx context.Context, p Procedure) (res Result, err error) {
 		}
 	}
 	if res.View, err = r.steps(ctx, p, plan, v); err != nil {
+		if name, ok := r.Site.donorFailed(ctx, err); ok {
+			if err := record(Warned, fmt.Sprintf("the data on %s cannot be used, trying another member: %v", name, err)); err != nil {
+				return res, err
+			}
+			r.Site.release(ctx)
+			return r.Do(ctx, p)
+		}
 		return res, r.refused(p, err)
 	}
 	if v, err = r.reached(ctx, p, plan); !v.Taken.IsZero() {

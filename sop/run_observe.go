@@ -6,6 +6,7 @@ import "context"
 // way, and is waited for; if that takes too long, what the safeguards find is
 // the answer.
 func (r *Runner) look(ctx context.Context, p Procedure, forReal bool) (View, error) {
+	r.Site.waived = r.Waive
 	if t, ok := ProcedureAs[VersionTargeter](p); ok {
 		r.Site.target = t.Target()
 	}

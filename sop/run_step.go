@@ -213,6 +213,10 @@ func (e explained) Unwrap() error { return e.err }
 func (r *Runner) act(ctx context.Context, s Step, rec Record, v View) (Outcome, error) {
 	traits := traitsOf(s.Act)
 	rec = rec.withAct(s.Act)
+	if e, ok := s.Act.(Expel); ok {
+		m, _ := v.ByID(e.ID)
+		rec.Member, rec.MemberName = ID(e.ID), m.Name
+	}
 	r.point(rec, Began)
 	if err := r.record(rec.with(Recorded, "", 0)); err != nil {
 		return Rejected, err

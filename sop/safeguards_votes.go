@@ -16,12 +16,16 @@ func nothingPending(except ...string) Safeguard {
 		Holds: func(v View) error {
 			for _, m := range v.Members {
 				h := v.HostOf(m)
-				if slices.Contains(except, h) || !m.pends() {
+				if slices.Contains(except, h) && v.addressable(m) || !m.pends() {
 					continue
 				}
 				what := "learner"
 				if !m.Learner {
 					what = "unstarted voter"
+				}
+				if !v.addressable(m) {
+					return &Refusal{Host: h, Found: fmt.Sprintf("%s is pending, and the peer URL of that host is %s", describeMembers([]Member{m}), v.PeerURL(h)), Needed: "one membership change at a time",
+						Hint: "remove it with: " + v.removeCommand(m)}
 				}
 				return &Refusal{Host: h, Found: fmt.Sprintf("%s %s on %s is pending", what, ID(m.ID), h), Needed: "one membership change at a time",
 					Hint: fmt.Sprintf("finish it with: addMember %s, or give it up with: removeMember %s", h, h)}

@@ -51,12 +51,12 @@ func (p Snapshot) Plan(v View) (Plan, error) {
 	}
 	from, err := v.snapshotFrom()
 	if err != nil {
-		if auth := mayAdminister(); auth.Holds(v) != nil {
+		if auth := votersAdmit(); auth.Holds(v) != nil {
 			return Plan{}, refusalOf(auth, auth.Holds(v))
 		}
 		return Plan{}, refuse("voters-answer", "", "look at it with: status", "%v", err)
 	}
-	return p.plan(v, SaveSnapshot{To: p.File, From: v.HostOf(from)}, mayAdminister(), sameCluster(), p.quorate()), nil
+	return p.plan(v, SaveSnapshot{To: p.File, From: v.HostOf(from)}, votersAdmit(), sameCluster(), p.quorate()), nil
 }
 
 // plan saves and verifies.

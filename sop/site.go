@@ -52,18 +52,22 @@ type Site struct {
 	Self      Holder // who runs
 	Meter     *Meter // of Dial's connections; nil where nobody wants to know
 
-	mu       sync.Mutex
-	conns    map[string]Etcd
-	hosts    map[string]host.Host
-	slow     map[string]miss // by endpoint, of those that let the last look wait in vain
-	lock     *lock
-	logs     map[string]readLog // by host
-	programs map[string]Program // what was read last of those to put on hosts, by path
-	lastView View
-	edited   []byte // the inventory, as this run left it
-	lags     map[uint64][]uint64
-	seen     []View // the looks of the last second, and one that is older
-	target   string // version of etcd that the members are to run; empty where nothing is upgraded
+	mu        sync.Mutex
+	conns     map[string]Etcd
+	hosts     map[string]host.Host
+	slow      map[string]miss // by endpoint, of those that let the last look wait in vain
+	lock      *lock
+	logs      map[string]readLog // by host
+	programs  map[string]Program // what was read last of those to put on hosts, by path
+	lastView  View
+	edited    []byte // the inventory, as this run left it
+	lags      map[uint64][]uint64
+	seen      []View            // the looks of the last second, and one that is older
+	target    string            // version of etcd that the members are to run; empty where nothing is upgraded
+	waived    []string          // see View
+	badDonors map[string]string // see View; replaced, never modified
+
+	unpacked unpackedBackup
 
 	adminMu   sync.Mutex // held while what the admin host keeps is read
 	admin     AdminView
@@ -104,11 +108,11 @@ type Scope struct {
 	Glimpse *Glimpse
 }
 
-// Close closes the connections.
+// Close closes the connections and removes temporary files.
 func (s *Site) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var errs []error
+	errs := []error{s.unpacked.remove()}
 	for _, c := range s.conns {
 		errs = append(errs, c.Close())
 	}
@@ -118,7 +122,7 @@ func (s *Site) Close() error {
 
 // Observe takes one look. It changes nothing, anywhere.
 func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
-	v := View{Taken: s.Now()}
+	v := View{Taken: s.Now(), waived: s.waived, badDonors: s.badDonors}
 	if err := s.readInventory(ctx, &v, scope); err != nil {
 		return View{}, err
 	}

@@ -2,10 +2,13 @@ package sop
 
 import (
 	"bytes"
+	"context"
+	"crypto/sha256"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -18,13 +21,19 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"golang.org/x/crypto/bcrypt"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/etcdrill/etcdrill/sop/internal/boltfile"
 )
 
-// VerifySnapshot proves a snapshot file: its sha256 trailer, and that the
-// backend in it can be read from end to end. The revision is that of the
-// newest key in it, and Keys counts revisions of keys, as etcdutl does.
-// A file that is not sound gives ErrSnapshot.
-func VerifySnapshot(path string) (Saved, error) {
+// VerifySnapshot checks a snapshot file as etcd writes it: its SHA-256 trailer, and that
+// the backend in it can be read from end to end. The revision is that of the newest key
+// in it, and Keys counts the live keys, without etcdrill's own. A damaged file gives
+// ErrSnapshot. ReadSnapshot also takes other forms of a backup.
+func VerifySnapshot(path string) (Saved, error) { return verifySnapshot(path, false) }
+
+// verifySnapshot is VerifySnapshot. If the checksum was not computed by etcd it proves
+// nothing, and each revision is checked against its place in the backend.
+func verifySnapshot(path string, ownChecksum bool) (Saved, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return Saved{}, err
@@ -34,6 +43,9 @@ func VerifySnapshot(path string) (Saved, error) {
 	if err != nil {
 		return Saved{}, err
 	}
+	if err := boltfile.Check(f, size-sha256.Size); err != nil {
+		return Saved{}, fmt.Errorf("%w: %w", ErrSnapshot, err)
+	}
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
 	if err != nil {
 		return Saved{}, fmt.Errorf("%w: %w", ErrSnapshot, err)
@@ -41,34 +53,57 @@ func VerifySnapshot(path string) (Saved, error) {
 	defer db.Close()
 	saved := Saved{Path: path, Bytes: size, SHA256: sum, FileSHA: whole}
 	err = db.View(func(tx *bbolt.Tx) error {
-		var unsound error
+		var damage error
 		for problem := range tx.Check() { // to its end: until then it reads what Close takes away
-			if unsound == nil {
-				unsound = fmt.Errorf("%w: %w", ErrSnapshot, problem)
+			if damage == nil {
+				damage = problem
 			}
 		}
-		if unsound != nil {
-			return unsound
+		if damage != nil {
+			return damage
 		}
 		saved.readMembers(tx)
-		keys := tx.Bucket([]byte("key"))
-		if keys == nil {
-			return fmt.Errorf("%w: it has no bucket of keys", ErrSnapshot)
-		}
-		return keys.ForEach(func(k, value []byte) error {
-			if len(k) < 8 {
-				return fmt.Errorf("%w: a key of %d bytes is no revision", ErrSnapshot, len(k))
-			}
-			saved.Keys++
-			saved.Revision = max(saved.Revision, int64(binary.BigEndian.Uint64(k)))
-			saved.keepLeader(k, value)
-			return nil
-		})
+		return saved.readKeys(tx, ownChecksum)
 	})
 	if err != nil {
-		return Saved{}, err
+		return Saved{}, fmt.Errorf("%w: %w", ErrSnapshot, err)
 	}
 	return saved, nil
+}
+
+// readKeys goes through all revisions, oldest first, to find the newest one, the number of
+// live keys and Patroni's leaders.
+func (s *Saved) readKeys(tx *bbolt.Tx, strict bool) error {
+	const revisionBytes = 17 // a revision that deletes its key has one more
+	keys := tx.Bucket([]byte("key"))
+	if keys == nil {
+		return errors.New("it has no bucket of keys, so it is not an etcd database")
+	}
+	seed, live := maphash.MakeSeed(), map[uint64]struct{}{} // the keys themselves may take gigabytes
+	var kv mvccpb.KeyValue
+	err := keys.ForEach(func(k, value []byte) error {
+		if len(k) < 8 {
+			return fmt.Errorf("a key of %d bytes is no revision", len(k))
+		}
+		revision, deleted := int64(binary.BigEndian.Uint64(k)), len(k) > revisionBytes
+		s.Revision = max(s.Revision, revision)
+		err := proto.Unmarshal(value, &kv)
+		switch {
+		case strict && (err != nil || len(kv.Key) == 0 || !deleted && kv.ModRevision != revision):
+			return fmt.Errorf("revision %d is damaged", revision)
+		case err != nil: // etcd vouches for it, so it is the revision of some key
+			live[maphash.Bytes(seed, k)] = struct{}{}
+			return nil
+		case deleted:
+			delete(live, maphash.Bytes(seed, kv.Key))
+		case !bytes.HasPrefix(kv.Key, []byte(LockKey)): // probes have the same prefix
+			live[maphash.Bytes(seed, kv.Key)] = struct{}{}
+		}
+		s.keepLeader(&kv, deleted)
+		return nil
+	})
+	s.Keys = len(live)
+	return err
 }
 
 // readMembers reads who the members were, whether authentication was on, how far
@@ -102,23 +137,13 @@ func (s *Saved) readMembers(tx *bbolt.Tx) {
 	slices.Sort(s.PeerURLs)
 }
 
-// keepLeader keeps what a revision says where its key is one that names a leader. They
-// come oldest first, so that the last word stays.
-func (s *Saved) keepLeader(revision, value []byte) {
-	const (
-		name     = "/leader"
-		written  = 17  // bytes of a revision; one that deletes its key has a mark behind it
-		farthest = 512 // a key stands before its value, and Patroni's are short
-		longest  = 256 // and so are the names of its instances
-	)
-	if !bytes.Contains(value[:min(len(value), farthest)], []byte(name)) {
+// keepLeader keeps what a revision says if its key names a leader.
+func (s *Saved) keepLeader(kv *mvccpb.KeyValue, deleted bool) {
+	const longest = 256 // the names of Patroni's instances are short
+	if !bytes.HasSuffix(kv.Key, []byte("/leader")) {
 		return
 	}
-	var kv mvccpb.KeyValue
-	if proto.Unmarshal(value, &kv) != nil || !strings.HasSuffix(string(kv.Key), name) {
-		return
-	}
-	if len(revision) > written || len(kv.Value) == 0 || len(kv.Value) > longest {
+	if deleted || len(kv.Value) == 0 || len(kv.Value) > longest {
 		delete(s.Leaders, string(kv.Key))
 		return
 	}
@@ -132,7 +157,12 @@ func (s *Saved) keepLeader(revision, value []byte) {
 // a snapshot, or would not be its root; nil where he would, and where authentication
 // is off in it.
 func SnapshotAdmits(path, user, password string) error {
-	db, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
+	plain, _, remove, err := plainSnapshot(context.Background(), path)
+	if err != nil {
+		return err
+	}
+	defer remove()
+	db, err := bbolt.Open(plain, 0o600, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrSnapshot, err)
 	}
@@ -173,21 +203,34 @@ func recordedBeside(snapshot string) (saved Saved, err error) {
 	return saved, nil
 }
 
-// ReadSnapshot proves a snapshot file, and adds what is recorded beside it. Without
-// a record it is not known where and when it was taken.
+// ReadSnapshot verifies a backup and adds what is recorded beside it. Without a record it
+// is not known where and when it was taken. The backup is a snapshot or a copy of
+// member/snap/db, and may be compressed with gzip; see Saved.Compressed and
+// Saved.NoChecksum. Those forms need room for a temporary copy in os.TempDir.
 func ReadSnapshot(path string) (Saved, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
 		return Saved{}, err
 	}
-	saved, err := VerifySnapshot(path)
+	plain, form, remove, err := plainSnapshot(context.Background(), path)
 	if err != nil {
 		return Saved{}, err
 	}
-	if saved.Keys == 0 {
+	defer remove()
+	saved, err := verifySnapshot(plain, form.noChecksum)
+	if err != nil {
+		return Saved{}, err
+	}
+	saved.Path, saved.Compressed, saved.NoChecksum = path, form.compressed, form.noChecksum
+	if saved.Revision == 0 {
 		return Saved{}, fmt.Errorf("%w: there is no key in it", ErrSnapshot)
 	}
 	beside, err := recordedBeside(path)
+	if errors.Is(err, fs.ErrNotExist) && saved.Compressed { // gzip renames the snapshot, but not its record
+		if original, _ := recordedBeside(strings.TrimSuffix(path, ".gz")); original.SHA256 == saved.SHA256 {
+			beside, err = original, nil
+		}
+	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return saved, nil
@@ -197,6 +240,7 @@ func ReadSnapshot(path string) (Saved, error) {
 		return Saved{}, fmt.Errorf("%w: its sha256 is %s, %s.json is about one with %s", ErrSnapshot, saved.SHA256, path, beside.SHA256)
 	}
 	saved.Taken, saved.From, saved.ClusterID, saved.Version, saved.Survivor = beside.Taken, beside.From, beside.ClusterID, beside.Version, beside.Survivor
+	saved.Behind = beside.Behind
 	if beside.Survivor { // in the file there is but one
 		saved.PeerURLs = beside.PeerURLs
 	}

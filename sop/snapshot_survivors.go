@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
 	"path"
@@ -19,7 +20,7 @@ import (
 // What is left of a cluster that has lost its quorum: members that still run and
 // data of those that do not. They are compared by their logs (raft_log.go).
 //
-// The one that came furthest gives the snapshot. Where it runs and has applied
+// The one that came furthest gives the snapshot (snapshot_donor.go). Where it runs and has applied
 // all of its log, it is asked for one. Else its data is brought to the end of its
 // log first, on a copy and by its own etcd, forced to be alone: only that version
 // of etcd knows how to apply what is in there. What it does not know to be
@@ -134,14 +135,17 @@ func (v View) lastPeers() []string {
 // fromSurvivors takes the snapshot from the member that came furthest, once all
 // that is left was looked at.
 func (p Snapshot) fromSurvivors(v View) (Plan, error) {
-	needs := []Safeguard{notKubeadm(), mayAdminister(), sameCluster(), oneID(), oneLog()}
+	needs := []Safeguard{notKubeadm(), votersAdmit(), sameCluster(), oneID(), oneLog()}
 	for _, name := range v.lastHosts() {
 		needs = append(needs, survivorRead(name))
 	}
 	needs = append(needs, quorumIsLost())
 	all := v.Survivors()
-	best := furthest(logsOf(all))
-	if best < 0 {
+	from, ok := v.donor()
+	if !ok {
+		if len(all) > 0 { // what is wrong with them is more urgent than what else is missing
+			return Plan{}, v.noDonor()
+		}
 		for _, n := range needs {
 			if err := n.Holds(v); err != nil {
 				return Plan{}, refusalOf(n, err)
@@ -149,16 +153,19 @@ func (p Snapshot) fromSurvivors(v View) (Plan, error) {
 		}
 		return Plan{}, refuse("survivors", "", cmp.Or(v.movedAside(v.lastHosts()...), "mount their disks, or restore a snapshot that was taken before: restore FILE"), "no host has data of a member")
 	}
-	needs = append(needs, dataGone())
-	from := all[best]
+	needs = append(needs, dataGone(), noneAhead(from))
 	var plan Plan
 	if from.Serves {
 		plan = p.plan(v, SaveSnapshot{To: p.File, From: from.Host, Only: true}, append(needs, hasApplied(from))...)
 	} else {
 		plan = p.replayed(v, from, needs)
 	}
+	if left := v.otherCopies(from); len(left) > 0 {
+		plan.Stages, plan.ReadOnly = append(plan.Stages, Stage{"delete copies on other hosts", left}), false
+	}
 	if !plan.Empty() {
-		plan.Warnings = append(plan.Warnings, tellOf(all, best)...)
+		best := slices.IndexFunc(all, func(s Survivor) bool { return s.Host == from.Host })
+		plan.Warnings = append(plan.Warnings, v.tellOf(all, best)...)
 		plan.Warnings = append(plan.Warnings, "what none of these has is lost; what is saved becomes a cluster with: restore "+p.File)
 	}
 	return plan, nil
@@ -173,7 +180,7 @@ func logsOf(all []Survivor) []RaftLog {
 }
 
 // tellOf tells how far each survivor came.
-func tellOf(all []Survivor, best int) []string {
+func (v View) tellOf(all []Survivor, best int) []string {
 	var lines []string
 	for i, s := range all {
 		which := "has a log that ends"
@@ -184,7 +191,12 @@ func tellOf(all []Survivor, best int) []string {
 		if !s.Written.IsZero() {
 			line += "; last written " + s.Written.UTC().Format("2006-01-02 15:04:05 MST")
 		}
-		if s.Log.Last.Compare(all[best].Log.Last) > 0 {
+		switch why := v.excluded(s.Host); {
+		case why != "" && isAhead(s, all[best]):
+			line += "; it is not used (" + why + "), and writes that only it has are lost"
+		case why != "":
+			line += "; it is not used (" + why + ")"
+		case s.Log.Last.Compare(all[best].Log.Last) > 0:
 			line += "; its end was never committed: another knows different entries to be"
 		}
 		if i != best {
@@ -203,16 +215,31 @@ func tellOf(all []Survivor, best int) []string {
 // set aside, so that nobody takes it for data.
 func replayDir(h inventory.Host) string { return host.AsidePath(h.DataDir, "replay") }
 
+// replayedFile is the backend that a replay of a survivor's log leaves on its host.
+func replayedFile(v View, s Survivor) string {
+	return path.Join(replayDir(v.Spec(s.Host)), fmt.Sprintf("replayed-%x-%x.db", s.Log.Last.Term, s.Log.Last.Index))
+}
+
+// replayNeeds must hold for a survivor's log to be replayed.
+func replayNeeds(v View, s Survivor) []Safeguard {
+	return []Safeguard{installed(s.Host), isIdle(s.Host), roomToReplay(s.Host, replayedFile(v, s))}
+}
+
+func deleteReplayDir(spec inventory.Host) Step {
+	h, work := spec.Name, replayDir(spec)
+	return Step{ID: StepDeleteWorkDir, Title: "delete the copy in " + work, Host: h, Act: On{h, host.Delete{Path: work}}, Until: dirGone(h, work)}
+}
+
 // replayed brings a copy of a member's data to the end of its log, and saves that.
 func (p Snapshot) replayed(v View, from Survivor, needs []Safeguard) Plan {
 	h, spec, log := from.Host, v.Spec(from.Host), from.Log
 	work, saved := replayDir(spec), p.saved
-	file := path.Join(work, fmt.Sprintf("replayed-%x-%x.db", log.Last.Term, log.Last.Index))
+	file := replayedFile(v, from)
 	replay := host.ReplayLog{Program: v.layout().Binary, DataDir: spec.DataDir, Work: work, Segment: log.segment, Offset: log.offset, Record: log.alone(), Path: file}
 	if spec.WALDir != "" {
 		replay.WALDir = log.dir
 	}
-	still := []Safeguard{installed(h), isIdle(h), roomToReplay(h, file)}
+	still := replayNeeds(v, from)
 	plan := Plan{
 		Needs: append(needs, still...),
 		Stages: []Stage{
@@ -223,9 +250,7 @@ func (p Snapshot) replayed(v View, from Survivor, needs []Safeguard) Plan {
 			{"save the key space", []Step{
 				{ID: StepFetchSnapshot, Title: "fetch and verify", Host: h, Act: BringSnapshot{Host: h, Path: file, To: p.File, Index: log.Last.Index}, Until: saved, Patience: Saving},
 			}},
-			{"clear up", []Step{
-				{ID: StepDeleteWorkDir, Title: "delete the copy in " + work, Host: h, Act: On{h, host.Delete{Path: work}}, Until: dirGone(h, work)},
-			}},
+			{"clear up", []Step{deleteReplayDir(spec)}},
 		},
 	}
 	return plan.ifOpen(v)
@@ -255,9 +280,13 @@ func (s *Site) bringSnapshot(ctx context.Context, a BringSnapshot, v View) (stri
 		}
 		return nil
 	})
+	if errors.Is(err, ErrSnapshot) {
+		err = donorError{a.Host, err}
+	}
 	if err != nil {
 		return "", fmt.Errorf("make a snapshot of the data on %s: %w", a.Host, err)
 	}
+	saved.Behind = v.outrun(a.Host)
 	// In the copy it was the only member.
 	saved.PeerURLs, saved.Members = v.lastPeers(), v.IDs()
 	saved.From, saved.ClusterID, saved.Version, saved.Survivor = "the data on "+a.Host, hv.Log.Cluster, hv.Facts.Etcd.Version, true
@@ -362,7 +391,7 @@ func quorumIsLost() Safeguard {
 				return nil
 			}
 			return &Refusal{Found: fmt.Sprintf("%d of %d members have their data: %s", len(names), n, strings.Join(names, ", ")), Needed: "a quorum that is lost for good",
-				Hint: "start etcd on these hosts, and look with: status; a quorum of them is the cluster as it was"}
+				Hint: "start etcd on these hosts, and look with: status; a quorum of them is the cluster as it was. If they do not start because their data is damaged: -waive=data-quorum"}
 		}}
 }
 

@@ -43,10 +43,13 @@ func (s *Site) saveSnapshot(ctx context.Context, a SaveSnapshot, v View) (string
 	}
 	saved, err := save(ctx, c, path)
 	if err != nil {
+		if a.Only && errors.Is(err, ErrSnapshot) {
+			err = donorError{a.From, err}
+		}
 		return "", fmt.Errorf("save snapshot from %s: %w", look.Endpoint, err)
 	}
 	saved.From, saved.ClusterID, saved.Members, saved.Version = look.Endpoint, v.ClusterID(), v.IDs(), look.Version
-	saved.Survivor = a.Only
+	saved.Survivor, saved.Behind = a.Only, a.Only && v.outrun(a.From)
 	return s.recordSnapshot(saved, path, a.To != "")
 }
 
@@ -266,7 +269,7 @@ func checksum(f *os.File) (sum, whole string, size int64, err error) {
 	// etcd's pages are of 4 KiB or a multiple of 512 bytes; 32 more are the trailer.
 	body := st.Size() - sha256.Size
 	if body <= 0 || body%512 != 0 {
-		return "", "", 0, fmt.Errorf("%w: %d bytes are no whole pages and a checksum; it was cut off", ErrSnapshot, st.Size())
+		return "", "", 0, fmt.Errorf("%w: its %d bytes are not whole pages followed by a checksum", ErrSnapshot, st.Size())
 	}
 	h := sha256.New()
 	if _, err := io.Copy(h, io.NewSectionReader(f, 0, body)); err != nil {

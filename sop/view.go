@@ -42,6 +42,10 @@ type View struct {
 	Before *View
 
 	asked time.Time // when the members were: before Taken, where only hosts were looked at
+	// waived are the safeguards that the run waives, for plans that depend on them.
+	waived []string
+	// badDonors says, by host, why this run could not make a snapshot of the data there.
+	badDonors map[string]string
 }
 
 // An InventoryFile is the inventory as a file.
@@ -310,7 +314,7 @@ type Saved struct {
 	From      string    `json:"from"` // endpoint
 	ClusterID uint64    `json:"cluster_id"`
 	Revision  int64     `json:"revision"`
-	Keys      int       `json:"keys"`
+	Keys      int       `json:"keys"` // live keys, without etcdrill's own; the first release counted revisions
 	Bytes     int64     `json:"bytes"`
 	SHA256    string    `json:"sha256"`                // of the backend, as the trailer has it
 	FileSHA   string    `json:"file_sha256,omitempty"` // of the whole file, as sha256sum prints it
@@ -323,6 +327,13 @@ type Saved struct {
 	// Survivor is set where it is of what the most advanced member had after the
 	// quorum was lost.
 	Survivor bool `json:"survivor,omitempty"`
+	// Behind is set if another survivor had a longer log, but was damaged or waived.
+	Behind bool `json:"behind,omitempty"`
+	// Compressed is set if the file at Path is compressed with gzip, and NoChecksum if it is
+	// a copy of member/snap/db. Bytes and the hashes are then those of the snapshot that
+	// UnpackSnapshot makes of it.
+	Compressed bool `json:"compressed,omitempty"`
+	NoChecksum bool `json:"no_checksum,omitempty"`
 	// Leaders are the keys in it that name a leader, as Patroni's do, and whom. The file
 	// tells, whoever saved it.
 	Leaders map[string]string `json:"-"`

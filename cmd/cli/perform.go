@@ -33,7 +33,7 @@ func (p Program) perform(ctx context.Context, c command.Call, proc procedure) er
 	built = s.hooks.mutant.Procedure(built)
 	switch {
 	case c.Bool("rehearse"):
-		return s.rehearse(ctx)
+		return s.rehearse(ctx, built)
 	case c.Bool("plan"):
 		return s.showPlan(ctx, built)
 	}
@@ -43,7 +43,7 @@ func (p Program) perform(ctx context.Context, c command.Call, proc procedure) er
 
 // showPlan prints the plan of a procedure.
 func (s *session) showPlan(ctx context.Context, p sop.Procedure) error {
-	r := sop.Runner{Site: s.site}
+	r := sop.Runner{Site: s.site, Waive: waived(s.call)}
 	plan, v, err := r.Explain(ctx, p)
 	fail := func(err error) error {
 		s.command += " -plan" // the advice must not turn a dry run into a real one

@@ -40,7 +40,7 @@ var procedures = map[string]procedure{
 	"clientEnv":    simple(func(*session) sop.Procedure { return sop.InstallClientEnv{} }),
 	"reloadConfig": simple(reloadConfig),
 	"addMember":    simple(func(s *session) sop.Procedure { return sop.AddMember{Host: s.call.Args[0]} }),
-	"removeMember": simple(func(s *session) sop.Procedure { return sop.RemoveMember{Host: s.call.Args[0], Stamp: s.stamp()} }),
+	"removeMember": {build: removeMember},
 	"replaceMember": simple(func(s *session) sop.Procedure {
 		return sop.ReplaceMember{Old: s.call.Args[0], New: s.call.Args[1], Stamp: s.stamp()}
 	}),
@@ -64,14 +64,15 @@ var procedures = map[string]procedure{
 func createCluster(_ context.Context, s *session) (sop.Procedure, error) {
 	token, err := config.NewToken(s.began, rand.Reader)
 	p := sop.CreateCluster{Clean: s.call.Override("clean"), Safeguard: s.call.Override("safeguard"), Waive: waived(s.call), Token: token, Stamp: s.stamp()}
-	if s.call.Bool("clean") { // a rerun must recognise the cluster that the interrupted run built
-		// Tokens have a resolution of one second: a first run would take a cluster created
-		// in the same second for its own.
-		if since := s.since(p); since.Before(s.began) {
-			p.Since = since
-		}
+	p, resumed := s.site.ResumeCreate(p)
+	if resumed {
+		fmt.Fprintln(s.Stderr, "resuming an interrupted run: a cluster that it created is not replaced again")
 	}
 	return p, err
+}
+
+func removeMember(ctx context.Context, s *session) (sop.Procedure, error) {
+	return s.site.Removal(ctx, s.call.Args[0], s.stamp())
 }
 
 func reloadConfig(s *session) sop.Procedure {
@@ -175,8 +176,10 @@ func restore(_ context.Context, s *session) (sop.Procedure, error) {
 	p.Since = s.since(p)
 	if p.Snapshot, err = sop.ReadSnapshot(path); err != nil {
 		p.Problem = err.Error()
-	} else if err := sop.SnapshotAdmits(path, s.site.User, s.site.Password); err != nil {
-		p.Denied = err.Error()
+	} else if p.Snapshot.Auth {
+		if err := sop.SnapshotAdmits(path, s.site.User, s.site.Password); err != nil {
+			p.Denied = err.Error()
+		}
 	}
 	return p, nil
 }

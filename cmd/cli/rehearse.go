@@ -21,7 +21,7 @@ func (p Program) drill(ctx context.Context, c command.Call) error {
 
 // rehearse runs this call on a twin of the cluster, in a lab of its own. Production is
 // only read.
-func (s *session) rehearse(ctx context.Context) (err error) {
+func (s *session) rehearse(ctx context.Context, p sop.Procedure) (err error) {
 	var snapshot string
 	if s.call.Has("snapshot") {
 		if snapshot, err = filepath.Abs(s.call.Text("snapshot")); err != nil {
@@ -44,6 +44,13 @@ func (s *session) rehearse(ctx context.Context) (err error) {
 		if args[1], err = filepath.Abs(args[1]); err != nil {
 			return failed(err)
 		}
+	}
+	if s.call.Target == "removeMember" { // members of the twin have other IDs
+		hosts := sop.SubjectsOf(p)
+		if len(hosts) == 0 {
+			return exitf(sop.ExitUsage, "%s is not the member of a host of the inventory, so a twin cannot have it; see what would be done with -plan", args[1])
+		}
+		args[1] = hosts[0]
 	}
 	twin := scenarios.RehearseSpec{
 		Inventory: v.Inventory.Content, Group: s.site.Group, Args: args,

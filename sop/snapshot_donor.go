@@ -1,0 +1,121 @@
+package sop
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// The donor is the survivor that gives the snapshot. A damaged backend only shows when it
+// is read, so the Runner plans again without a donor that failed. It goes on by itself
+// with an equally advanced survivor; one with a shorter log needs a waiver.
+
+// A donorError says that the data on a host gave no valid snapshot.
+type donorError struct {
+	host string
+	err  error
+}
+
+func (e donorError) Error() string { return e.err.Error() }
+func (e donorError) Unwrap() error { return e.err }
+
+// donorFailed reports whether err is a donor's first failure, and keeps it for later Views.
+func (s *Site) donorFailed(ctx context.Context, err error) (name string, ok bool) {
+	var failed donorError
+	if ctx.Err() != nil || !errors.As(err, &failed) || s.badDonors[failed.host] != "" {
+		return "", false
+	}
+	bad := map[string]string{failed.host: short(failed.Error())}
+	maps.Copy(bad, s.badDonors)
+	s.badDonors = bad
+	return failed.host, true
+}
+
+// excluded says why the data on a host is not used; empty if it may be.
+func (v View) excluded(name string) string {
+	switch {
+	case v.badDonors[name] != "":
+		return "no snapshot could be made of it"
+	case slices.Contains(v.waived, "survivors:"+name):
+		return "waived"
+	}
+	return ""
+}
+
+// donor picks the most advanced survivor that is not excluded. Among equals it prefers one
+// that serves, and then one whose log can be replayed right now.
+func (v View) donor() (Survivor, bool) {
+	var ready, blocked []Survivor
+	for _, s := range v.Survivors() {
+		switch {
+		case v.excluded(s.Host) != "":
+		case s.Serves || !slices.ContainsFunc(replayNeeds(v, s), func(n Safeguard) bool { return n.Holds(v) != nil }):
+			ready = append(ready, s)
+		default:
+			blocked = append(blocked, s)
+		}
+	}
+	all := append(ready, blocked...)
+	best := furthest(logsOf(all))
+	if best < 0 {
+		return Survivor{}, false
+	}
+	return all[best], true
+}
+
+// isAhead reports whether a's log may hold committed entries that b's does not.
+func isAhead(a, b Survivor) bool {
+	return a.Log.Last != b.Log.Last && furthest([]RaftLog{b.Log, a.Log}) == 1
+}
+
+// outrun reports whether another survivor is ahead of the one on a host.
+func (v View) outrun(name string) bool {
+	all := v.Survivors()
+	i := slices.IndexFunc(all, func(s Survivor) bool { return s.Host == name })
+	return i >= 0 && slices.ContainsFunc(all, func(s Survivor) bool { return v.excluded(s.Host) != "" && isAhead(s, all[i]) })
+}
+
+// noneAhead: no survivor that failed as a donor has more than the one that takes its place.
+func noneAhead(from Survivor) Safeguard {
+	return Safeguard{Name: "survivors", Show: "etcdutl snapshot status DATA/member/snap/db",
+		Risk: "acknowledged writes that no other member has are given up",
+		Holds: func(v View) error {
+			var all refusals
+			for _, s := range v.Survivors() {
+				if why := v.badDonors[s.Host]; why != "" && isAhead(s, from) {
+					all = append(all, &Refusal{Host: s.Host, Needed: "a usable member that is as advanced",
+						Found: fmt.Sprintf("no snapshot could be made of its data (%s); its log ends at %s, and that of the next member, %s, at %s", why, s.Log.Last, from.Host, from.Log.Last),
+						Hint:  "to use " + from.Host + " and lose the difference: -waive=survivors:" + s.Host})
+				}
+			}
+			return all.or(nil)
+		}}
+}
+
+// noDonor refuses when every survivor is excluded.
+func (v View) noDonor() error {
+	var found []string
+	hint := "restore a snapshot that was taken before: restore FILE"
+	for _, s := range v.Survivors() {
+		why := v.badDonors[s.Host]
+		if why == "" {
+			why, hint = "waived", "the data of a waived host is not used: leave out -waive=survivors:"+s.Host
+		}
+		found = append(found, s.Host+": "+why)
+	}
+	return refuse("survivors", "", hint, "no member's data can be used (%s)", strings.Join(found, "; "))
+}
+
+// otherCopies deletes what failed replays have left on hosts other than the donor's.
+func (v View) otherCopies(from Survivor) []Step {
+	var steps []Step
+	for _, s := range v.Survivors() {
+		if step := deleteReplayDir(v.Spec(s.Host)); s.Host != from.Host && step.Until(v) != nil {
+			steps = append(steps, step)
+		}
+	}
+	return steps
+}
