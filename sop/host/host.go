@@ -290,3 +290,8 @@ type Aside struct {
 	Bytes int64
 	Since time.Time
 }
+
+// ErrSudoPassword says that a host answers, and that sudo there needs a password
+// that was not given or is wrong. Nothing was changed, so such an error is an
+// ErrUnreachable too.
+var ErrSudoPassword = errors.New("no valid sudo password")

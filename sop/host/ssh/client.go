@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -46,6 +47,8 @@ type Client struct {
 
 	mu      sync.Mutex
 	links   map[string]*link
+	recent  []*link        // those that may be connected, the longest idle first
+	limit   int            // of recent
 	running sync.WaitGroup // goroutines and processes
 	closed  bool
 }
@@ -74,7 +77,7 @@ func New(config Config) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("make a directory for control sockets: %w", err)
 	}
-	c := &Client{config: config, dir: dir, links: map[string]*link{}, starts: make(chan func())}
+	c := &Client{config: config, dir: dir, limit: maxConnections, links: map[string]*link{}, starts: make(chan func())}
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	go func() {
 		// The kernel ends a child with the thread that started it, not with the
@@ -171,7 +174,11 @@ type process struct {
 // start starts a process in a session of its own, without a terminal.
 func (c *Client) start(cmd *exec.Cmd, sig syscall.Signal) (*process, error) {
 	p := &process{cmd: cmd, stderr: &tail{}, done: make(chan struct{})}
-	cmd.Stderr = p.stderr
+	if cmd.Stderr != nil {
+		cmd.Stderr = io.MultiWriter(p.stderr, cmd.Stderr)
+	} else {
+		cmd.Stderr = p.stderr
+	}
 	cmd.WaitDelay = lingering
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: sig}
 	c.mu.Lock()

@@ -15,9 +15,9 @@
 // socket, in a directory that nobody else may enter. Callers that come while it
 // is being made wait for it. Everything else goes through the socket, without a
 // further handshake; a connection that is lost is made anew for whoever asks
-// next. Host keys are always strict, and nothing ever asks for a password. All
+// next. Host keys are always strict, and ssh never asks for a password. All
 // processes are in sessions of their own, so that Ctrl-C is ours to hear, and
-// die with us, even by SIGKILL.
+// die with us, even by SIGKILL. At most 100 connections are kept while idle.
 //
 // # Sessions
 //
@@ -38,6 +38,7 @@
 // # Rights
 //
 // A user who is not root becomes root by `sudo -n`, unless the inventory says
-// ansible_become: false. A read-only Client never calls sudo, answers what its
+// ansible_become: false. With Spec.Password it is `sudo -S`, and the password
+// goes to its standard input, only after it has prompted. A read-only Client never calls sudo, answers what its
 // user may see, and refuses to change anything.
 package ssh

@@ -34,17 +34,21 @@ type link struct {
 
 	places chan struct{} // one for each session that is in use
 
+	opening chan struct{} // held while a session is opened with a password; it guards refused
+	refused bool          // sudo did not accept the password
+
 	mu          sync.Mutex
 	attempt     *attempt
 	tries       int
 	failed      error // why the last attempt failed; nil when it did not
 	idle        []*session
+	tunnels     bool // the connection has carried one
 	connections int
 	commands    int
 }
 
 func newLink(c *Client, s Spec, socket string) *link {
-	return &link{client: c, spec: s, socket: socket, places: make(chan struct{}, sessions)}
+	return &link{client: c, spec: s, socket: socket, places: make(chan struct{}, sessions), opening: make(chan struct{}, 1)}
 }
 
 // An attempt is a connection that is being made, that is there, or that failed.
@@ -183,6 +187,7 @@ func (l *link) acquire(ctx context.Context) (*session, error) {
 	case <-ctx.Done():
 		return nil, &Unreachable{Host: l.spec.Name, Said: "earlier commands have not ended (" + ctx.Err().Error() + ")"}
 	}
+	l.client.used(l)
 	s, err := l.session(ctx)
 	if err != nil {
 		<-l.places

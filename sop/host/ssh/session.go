@@ -25,24 +25,6 @@ const loop = `trap "" HUP; export LC_ALL=C; exec 3>&1; echo; echo "@etcdrill rea
 	`while read -r n; do s=$(head -c "$n"); test "${#s}" = "$n" || exit 9; echo "@etcdrill begin"; ` +
 	`e=$( (eval "$s") 2>&1 >&3 3>&-); r=$?; echo "@etcdrill end $r $(printf %s "$e" | base64 -w 0)"; done`
 
-// SudoCommand is the program that sudo is asked to run, for those who want to allow no
-// other.
-const SudoCommand = "/bin/sh"
-
-// command is what the login shell of a host is given to run.
-func (s Spec) command(readOnly bool) string {
-	if !s.Become || readOnly {
-		return "exec /bin/sh -c " + Quote(loop)
-	}
-	// Quoted within quotes: $0 is the loop. What sudo says is read in English.
-	sudo, same := "sudo -n", `test "$(id -u)" = 0`
-	if s.As != "" {
-		sudo += " -u " + Quote(s.As)
-		same = `test "$(id -un)" = ` + Quote(s.As)
-	}
-	return "exec /bin/sh -c " + Quote("export LC_ALL=C; "+same+` && exec /bin/sh -c "$0"; exec `+sudo+` /bin/sh -c "$0"`) + " " + Quote(loop)
-}
-
 // A session is a shell on a host that takes one script after another. One caller
 // at a time has it.
 type session struct {
@@ -52,7 +34,8 @@ type session struct {
 	in, out *os.File
 	lines   *bufio.Reader // of out
 	uid     int           // of the shell
-	spent   bool          // it cannot be used again
+	sudo    *sudoAnswer
+	spent   bool // it cannot be used again
 }
 
 // quit gives a session up. A script that runs is not ended by it: what was begun
@@ -87,6 +70,18 @@ func (s *session) usable() bool {
 
 // open starts a session and waits until it is ready for scripts.
 func (l *link) open(ctx context.Context, a *attempt) (*session, error) {
+	if l.spec.Password != "" {
+		// One at a time, and never again after a refusal: wrong passwords lock accounts.
+		select {
+		case l.opening <- struct{}{}:
+			defer func() { <-l.opening }()
+		case <-ctx.Done():
+			return nil, &Unreachable{Host: l.spec.Name, Said: "sudo has not answered yet (" + ctx.Err().Error() + ")"}
+		}
+		if l.refused {
+			return nil, wrongPassword(l.spec)
+		}
+	}
 	command := l.spec.command(l.client.config.ReadOnly && !l.client.config.Root)
 	var cmd *exec.Cmd
 	if l.spec.Local {
@@ -109,6 +104,7 @@ func (l *link) open(ctx context.Context, a *attempt) (*session, error) {
 				if !stop() {
 					break // killed meanwhile
 				}
+				s.sudo.finish()
 				return s, nil
 			}
 		}
@@ -119,11 +115,15 @@ func (l *link) open(ctx context.Context, a *attempt) (*session, error) {
 	}
 	stop()
 	s.quit()
+	if s.sudo.finish() {
+		l.refused = true
+		return nil, wrongPassword(l.spec)
+	}
 	if err := ctx.Err(); err != nil {
 		return nil, &Unreachable{Host: l.spec.Name, Said: "no shell answered in time (" + err.Error() + ")"}
 	}
 	<-s.process.done
-	said := s.process.stderr.String()
+	said := strings.TrimSpace(strings.ReplaceAll(s.process.stderr.String(), sudoPrompt, ""))
 	if a != nil && !a.master.alive() {
 		said = strings.TrimSpace(a.master.stderr.String() + "\n" + said)
 	}
@@ -148,7 +148,8 @@ func (l *link) begin(cmd *exec.Cmd) (*session, error) {
 		return nil, errors.Join(err, in.Close())
 	}
 	defer theirOut.Close()
-	cmd.Stdin, cmd.Stdout = theirIn, theirOut
+	sudo := &sudoAnswer{in: in, password: l.spec.Password, done: l.spec.Password == ""}
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = theirIn, theirOut, sudo
 	signal := syscall.SIGKILL
 	if l.spec.Local {
 		signal = 0 // it ends with its input
@@ -157,7 +158,7 @@ func (l *link) begin(cmd *exec.Cmd) (*session, error) {
 	if err != nil {
 		return nil, errors.Join(err, in.Close(), out.Close())
 	}
-	s := &session{link: l, process: p, in: in, out: out, lines: bufio.NewReader(out)}
+	s := &session{link: l, process: p, in: in, out: out, sudo: sudo, lines: bufio.NewReader(out)}
 	context.AfterFunc(l.client.ctx, func() {
 		s.quit()
 		p.signal(syscall.SIGKILL)

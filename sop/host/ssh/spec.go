@@ -24,13 +24,29 @@ type Spec struct {
 
 	Become bool   // become BecomeUser by sudo where the user is not root
 	As     string // whom to become; empty is root
+	// Password is given to sudo on its standard input if it prompts for one; never to
+	// be printed.
+	Password string
+	// Method is a become method other than sudo. None is supported, so such a host
+	// can only be used as the user who logs in.
+	Method string
 }
 
 // SpecOf reads the ansible_* variables of a host. They mean what they mean to
-// Ansible, but for two: a password is never used, and host keys are strict
+// Ansible, but for two: an SSH password is never used, and host keys are strict
 // whatever stands there.
 func SpecOf(h inventory.Host) (Spec, error) {
-	s := Spec{Name: h.Name, Addr: h.Addr, User: h.SSHUser, Port: h.SSHPort, Key: h.SSHKey, Become: h.Become}
+	s := Spec{Name: h.Name, Addr: h.Addr, User: h.SSHUser, Port: h.SSHPort, Key: h.SSHKey, Become: h.Become,
+		Password: strings.TrimRight(h.BecomePassword, "\r\n")} // echo adds a line break to what is encrypted
+	if len(h.Unresolved) > 0 { // a default could lead to another machine
+		return Spec{}, fmt.Errorf("host %s was not contacted: %s", h.Name, strings.Join(h.Unresolved, "; "))
+	}
+	if strings.ContainsAny(s.Password, "\r\n") {
+		return Spec{}, fmt.Errorf("host %s: ansible_become_password has a line break, which sudo cannot read", h.Name)
+	}
+	if method, _ := h.Vars["ansible_become_method"].(string); strings.TrimPrefix(method, "ansible.builtin.") != "sudo" {
+		s.Method = method
+	}
 	if h.BecomeUser != "root" {
 		s.As = h.BecomeUser
 	}

@@ -64,6 +64,9 @@ func (m *Machine) DialContext(ctx context.Context, address string) (net.Conn, er
 		var d net.Dialer
 		return d.DialContext(ctx, "tcp", address)
 	}
+	m.link.mu.Lock()
+	m.link.tunnels = true
+	m.link.mu.Unlock()
 	a, err := m.link.connect(ctx)
 	if err != nil {
 		return nil, err

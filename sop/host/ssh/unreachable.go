@@ -12,6 +12,8 @@ type Unreachable struct {
 	Host string
 	Said string // ssh's or sudo's own words
 	Hint string // what to do about it; may be empty
+
+	password bool // the host answered, and sudo lacks a valid password
 }
 
 // Error gives the words and the hint.
@@ -20,8 +22,15 @@ func (u *Unreachable) Error() string {
 	if u.Hint != "" {
 		said += " (" + u.Hint + ")"
 	}
-	return fmt.Sprintf("%v: %s: %s", host.ErrUnreachable, u.Host, said)
+	kind := host.ErrUnreachable
+	if u.password {
+		kind = host.ErrSudoPassword
+	}
+	return fmt.Sprintf("%v: %s: %s", kind, u.Host, said)
 }
+
+// Is reports whether the target is host.ErrSudoPassword, and the cause.
+func (u *Unreachable) Is(target error) bool { return u.password && target == host.ErrSudoPassword }
 
 // Unwrap says what kind of error it is.
 func (u *Unreachable) Unwrap() error { return host.ErrUnreachable }
@@ -32,6 +41,10 @@ func unreachable(s Spec, said string) *Unreachable {
 	user := s.User
 	if user == "" {
 		user = "that user"
+	}
+	if strings.Contains(said, "a password is required") || strings.Contains(said, "interactive authentication is required") {
+		return &Unreachable{Host: s.Name, Said: gist(said), password: true,
+			Hint: "add -askBecomePass, set ansible_become_password, or allow " + user + " what `sudoers` prints, which has NOPASSWD"}
 	}
 	for _, h := range []struct{ words, hint string }{
 		{"REMOTE HOST IDENTIFICATION HAS CHANGED", "the host has another key than known_hosts says: find out why before anything else; if it was set up anew, `ssh-keygen -R " + Quote(s.known()) + "` and `" + by + "` once by hand"},
@@ -48,8 +61,7 @@ func unreachable(s Spec, said string) *Unreachable {
 		{"Connection refused", "nothing listens there for ssh: check ansible_port, and sshd on the host"},
 		{"timed out", "nothing answers there: is the host up, and does a firewall let ssh through?"},
 		{"had not connected after", "nothing answers there, or a jump host is slow: " + by},
-		{"a password is required", "sudo wants a password, and none is ever given: allow " + user + " what `sudoers` prints, or NOPASSWD: ALL as Ansible needs it"},
-		{"interactive authentication is required", "sudo wants a password, and none is ever given: allow " + user + " what `sudoers` prints, or NOPASSWD: ALL as Ansible needs it"},
+		{"become_method", "set ansible_become_method: sudo for this host, or log in as root"},
 		{"you must have a tty", "sudo wants a terminal: take requiretty out of sudoers for " + user},
 		{"is not in the sudoers file", "allow " + user + " what `sudoers` prints"},
 		{"is not allowed to", "allow " + user + " what `sudoers` prints"},

@@ -1,0 +1,4 @@
+package ssh
+
+// SetConnectionLimit replaces maxConnections for one Client.
+func SetConnectionLimit(c *Client, n int) { c.limit = n }

@@ -1,0 +1,81 @@
+package ssh
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"sync"
+)
+
+// SudoCommand is the program that sudo is asked to run, for those who want to allow no
+// other.
+const SudoCommand = "/bin/sh"
+
+// sudoPrompt is what sudo prints on standard error when it wants the password.
+const sudoPrompt = "@etcdrill-password:"
+
+// command is what the login shell of a host is given to run.
+func (s Spec) command(readOnly bool) string {
+	if !s.Become || readOnly {
+		return "exec /bin/sh -c " + Quote(loop)
+	}
+	// Quoted within quotes: $0 is the loop. What sudo says is read in English.
+	sudo, same := "sudo -n", `test "$(id -u)" = 0`
+	if s.Password != "" {
+		sudo = "sudo -S -p " + sudoPrompt
+	}
+	if s.As != "" {
+		sudo += " -u " + Quote(s.As)
+		same = `test "$(id -un)" = ` + Quote(s.As)
+	}
+	become := "exec " + sudo + ` /bin/sh -c "$0"`
+	if s.Method != "" {
+		become = "echo " + Quote("become_method "+s.Method+" is not supported") + " >&2; exit 1"
+	}
+	return "exec /bin/sh -c " + Quote("export LC_ALL=C; "+same+` && exec /bin/sh -c "$0"; `+become) + " " + Quote(loop)
+}
+
+// A sudoAnswer watches the standard error of a session, and sends the password
+// when sudo prompts for it. Without a prompt nothing is sent: where sudo needs no
+// password, the shell would read it instead.
+type sudoAnswer struct {
+	in       io.WriteCloser // of the session
+	password string
+
+	mu      sync.Mutex
+	unread  string // the end of the output, in which a prompt may have begun
+	prompts int
+	done    bool // the shell is ready
+}
+
+func (a *sudoAnswer) Write(b []byte) (int, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for a.unread += string(b); !a.done; {
+		_, rest, prompted := strings.Cut(a.unread, sudoPrompt)
+		if !prompted {
+			break
+		}
+		a.unread = rest
+		if a.prompts++; a.prompts == 1 {
+			_, _ = fmt.Fprintln(a.in, a.password) // a session that has ended says why
+		} else {
+			_ = a.in.Close() // the password is wrong, and sudo gives up at the end of its input
+		}
+	}
+	a.unread = a.unread[max(0, len(a.unread)-len(sudoPrompt)):]
+	return len(b), nil
+}
+
+// finish stops answering, and reports whether sudo has prompted more than once.
+func (a *sudoAnswer) finish() (again bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.done = true
+	return a.prompts > 1
+}
+
+func wrongPassword(s Spec) *Unreachable {
+	return &Unreachable{Host: s.Name, Said: "sudo did not accept the password", password: true,
+		Hint: "correct ansible_become_password, or type it with -askBecomePass"}
+}
