@@ -1,0 +1,272 @@
+package inventory
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// twinPassword stands in a twin for etcd_root_password.
+const twinPassword = "lab-only-password"
+
+// Twin writes the inventory as one self-contained YAML file for a lab: the same
+// groups and hosts, and the variables that etcdrill knows with their resolved
+// values. Spares are hosts that may be added to the group; they keep their
+// host_vars.
+//
+// It holds no secret, because it holds nothing else: no comment, no other
+// variable and no connection setting. etcd_root_password is replaced.
+//
+// It fails where something that applies to the group is not known, since the
+// twin would then not behave like the cluster.
+func (v *Inventory) Twin(ctx context.Context, group string, spares ...string) ([]byte, error) {
+	g, err := v.Group(group)
+	if err != nil {
+		return nil, err
+	}
+	spares = slices.DeleteFunc(slices.Clone(spares), func(name string) bool { _, member := g.Host(name); return member })
+	planned := v
+	for i, name := range spares {
+		if planned, err = planned.Plan(ctx, group, name, g.NextSeq()+i); err != nil {
+			return nil, err
+		}
+	}
+	var unknown []error
+	for _, f := range planned.Lint(group) {
+		if f.Unresolved && f.Level == Fault && !strings.HasPrefix(f.Text, "ansible_") {
+			unknown = append(unknown, errors.New(f.String()))
+		}
+	}
+	if len(unknown) > 0 {
+		return nil, fmt.Errorf("inventory %s: no twin can be made while values are unknown:\n%w", v.Path, errors.Join(unknown...))
+	}
+	wanted := map[string]map[string]any{}
+	planned.mu.Lock()
+	for _, name := range spares {
+		x := planned.hostVars(name)
+		wanted[name] = x.forTwin()
+		if !slices.ContainsFunc(x.files, func(f *varsFiles) bool { _, ok := f.vars["etcd_seq"]; return ok }) {
+			delete(wanted[name], "etcd_seq") // addMember chooses it
+		}
+	}
+	planned.mu.Unlock()
+
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	t := newTwin(v)
+	// What the groups alone give a host shows what it needs of its own.
+	bare, err := t.read()
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range v.names {
+		if wanted[name] == nil {
+			t.setHostVars(name, v.hostVars(name).forTwin(), bare.hostVars(name).forTwin(), "")
+		}
+	}
+	for _, name := range spares {
+		t.setHostVars(name, wanted[name], bare.varsOfGroups(slices.Concat(bare.above(group), bare.groupsOf(name))).forTwin(), "all")
+	}
+	return t.text()
+}
+
+var secretKey = regexp.MustCompile(`(?i)pass|pwd|secret|://[^/@\s]*:[^/@\s]*@`)
+
+// forTwin gives the resolved values that a twin may have.
+func (x values) forTwin() map[string]any {
+	vars := map[string]any{}
+	for _, k := range Variables {
+		y, ok := x.get(k.Name)
+		switch {
+		case !ok || strings.HasPrefix(k.Name, "ansible_"):
+		case k.Name == "etcd_root_password" && readScalar(y.value).kind != null:
+			vars[k.Name] = twinPassword
+		case k.check == aSecret:
+		case y.unresolved == nil:
+			vars[k.Name] = withoutSecrets(x.v.plain(y.value))
+			if s := readScalar(y.value); s.loose && (k.check == aBool || k.check == anotherBool) {
+				if b, ok := looseBool(s.text); ok {
+					vars[k.Name] = b
+				}
+			} else if n, ok := number(s); s.loose && ok && k.check == aSeq {
+				vars[k.Name] = n
+			}
+		}
+	}
+	if x.host != "" && !x.v.isPostgres(x) {
+		for _, name := range postgresMarks {
+			delete(vars, name) // on the host, it would make it one
+		}
+	}
+	return vars
+}
+
+// withoutSecrets leaves out the settings of a map that look like passwords.
+func withoutSecrets(value any) any {
+	m, ok := value.(map[string]any)
+	if !ok {
+		return value
+	}
+	kept := map[string]any{}
+	for key, item := range m {
+		if text, _ := item.(string); !secretKey.MatchString(key) && !(strings.Contains(text, "@") && secretKey.MatchString(text)) {
+			kept[key] = withoutSecrets(item)
+		}
+	}
+	return kept
+}
+
+// A twin is the YAML of a lab's inventory while it is built.
+type twin struct {
+	v       *Inventory
+	all     *yaml.Node
+	entries map[string]map[string]*yaml.Node // the variables of each host, by group
+}
+
+func mapping(style yaml.Style) *yaml.Node { return &yaml.Node{Kind: yaml.MappingNode, Style: style} }
+
+// put adds a pair to a mapping, and gives its value.
+func put(m *yaml.Node, key string, value *yaml.Node) *yaml.Node {
+	m.Content = append(m.Content, nodeOf(key), value)
+	return value
+}
+
+// part gives the mapping under a key, and makes it where there is none.
+func part(m *yaml.Node, key string) *yaml.Node {
+	for i := 0; i < len(m.Content); i += 2 {
+		if m.Content[i].Value == key {
+			return m.Content[i+1]
+		}
+	}
+	return put(m, key, mapping(0))
+}
+
+// nodeOf writes a value of Host.Vars so that it is read as the same.
+func nodeOf(value any) *yaml.Node {
+	switch value := value.(type) {
+	case map[string]any:
+		m := mapping(0)
+		for _, key := range slices.Sorted(maps.Keys(value)) {
+			put(m, key, nodeOf(value[key]))
+		}
+		return m
+	case []any:
+		list := &yaml.Node{Kind: yaml.SequenceNode}
+		for _, item := range value {
+			list.Content = append(list.Content, nodeOf(item))
+		}
+		return list
+	case string:
+		n := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: value}
+		if isTemplate(value) {
+			n.Tag, n.Style = "!unsafe", yaml.DoubleQuotedStyle
+		} else if readPlain(value).kind != text {
+			n.Style = yaml.DoubleQuotedStyle
+		}
+		return n
+	case nil:
+		return plainNode("null", 0)
+	}
+	return plainNode(fmt.Sprint(value), 0)
+}
+
+// newTwin writes every group as a child of all, with its hosts and variables.
+func newTwin(v *Inventory) *twin {
+	t := &twin{v: v, all: mapping(0), entries: map[string]map[string]*yaml.Node{}}
+	children := mapping(0)
+	for _, name := range v.order {
+		g, n := v.groups[name], t.all
+		if name != "all" {
+			n = mapping(0)
+		}
+		for _, e := range g.entries {
+			t.entry(n, e.host, name)
+		}
+		resolved, own := v.groupVars(name).forTwin(), v.ownVars(name)
+		for _, k := range Variables {
+			if _, set := own.raw(k.Name); set {
+				if value, ok := resolved[k.Name]; ok {
+					put(part(n, "vars"), k.Name, nodeOf(value))
+				}
+			}
+		}
+		if name == "all" {
+			continue
+		}
+		if g.priority != 1 {
+			put(part(n, "vars"), "ansible_group_priority", nodeOf(g.priority))
+		}
+		for _, child := range g.children {
+			put(part(n, "children"), child, plainNode("", 0))
+		}
+		if name != "ungrouped" || len(n.Content) > 0 {
+			put(children, name, n)
+		}
+	}
+	put(t.all, "children", children)
+	return t
+}
+
+// entry gives the variables of a host in a group, and lists the host there first
+// if need be.
+func (t *twin) entry(n *yaml.Node, host, group string) *yaml.Node {
+	if t.entries[host] == nil {
+		t.entries[host] = map[string]*yaml.Node{}
+	}
+	if t.entries[host][group] == nil {
+		t.entries[host][group] = put(part(n, "hosts"), host, mapping(yaml.FlowStyle))
+	}
+	return t.entries[host][group]
+}
+
+// setHostVars gives a host the wanted values that it does not inherit. Those of
+// etcd go to its entry in an etcd group, so that the others outlast its removal.
+// With a group, all go to an entry in that one.
+func (t *twin) setHostVars(host string, wanted, inherited map[string]any, group string) {
+	for _, k := range Variables {
+		value, ok := wanted[k.Name]
+		has, inherits := inherited[k.Name]
+		mark := slices.Contains(postgresMarks, k.Name) && t.v.hostVars(host).setOnHost(k.Name)
+		if !ok || inherits && reflect.DeepEqual(has, value) && !mark {
+			continue
+		}
+		in := group
+		if in == "" {
+			in = t.v.postgresEntry(host).group
+			for _, e := range t.v.hosts[host].entries {
+				if strings.HasPrefix(k.Name, "etcd_") && slices.ContainsFunc(t.v.above(e.group), func(name string) bool { return slices.Contains(t.v.etcdGroups(), name) }) {
+					in = e.group
+				}
+			}
+		}
+		put(t.entry(t.all, host, in), k.Name, nodeOf(value))
+	}
+}
+
+func (t *twin) text() ([]byte, error) {
+	root := mapping(0)
+	put(root, "all", t.all)
+	var b bytes.Buffer
+	e := yaml.NewEncoder(&b)
+	e.SetIndent(2)
+	if err := errors.Join(e.Encode(root), e.Close()); err != nil {
+		return nil, fmt.Errorf("write the twin's inventory: %w", err)
+	}
+	return b.Bytes(), nil
+}
+
+func (t *twin) read() (*Inventory, error) {
+	content, err := t.text()
+	if err != nil {
+		return nil, err
+	}
+	return Parse("of the twin", content)
+}
