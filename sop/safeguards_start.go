@@ -100,19 +100,18 @@ func startNeeds(name string, reader func(View) *settingsReader) []Safeguard {
 				Hint: fmt.Sprintf("remove it from %s on %s, then run the same command again", c.Sources[key], name)}
 		}
 	}
-	return []Safeguard{
-		{Name: "safe-settings", Show: show, Holds: off("force-new-cluster")},
-		{Name: "fsync", Show: show, Risk: "the member loses acknowledged writes or corrupts its data if its host crashes", Holds: off("unsafe-no-fsync")},
-		{Name: "settings-readable", Show: show, Risk: "etcd may start with a setting that loses data, such as force-new-cluster",
-			Holds: func(v View) error {
-				_, err := reader(v).resolve()
-				if err == nil || isHidden(err) {
-					return err
-				}
-				return &Refusal{Host: name, Found: unreadableSettings(name, err), Needed: "a configuration that can be checked before etcd starts with it",
-					Hint: "correct that and run the same command again; or check the settings yourself and add -waive=settings-readable:" + name}
-			}},
-	}
+	safe := Safeguard{Name: "safe-settings", Show: show, Holds: off("force-new-cluster")}
+	fsync := Safeguard{Name: "fsync", Show: show, Risk: "the member loses acknowledged writes or corrupts its data if its host crashes", Holds: off("unsafe-no-fsync")}
+	readable := Safeguard{Name: "settings-readable", Show: show, Risk: "etcd may start with a setting that loses data, such as force-new-cluster",
+		Holds: func(v View) error {
+			_, err := reader(v).resolve()
+			if err == nil || isHidden(err) {
+				return err
+			}
+			return &Refusal{Host: name, Found: unreadableSettings(name, err), Needed: "a configuration that can be checked before etcd starts with it",
+				Hint: "correct that and run the same command again; or check the settings yourself and add -waive=settings-readable:" + name}
+		}}
+	return []Safeguard{safe, fsync, readable}
 }
 
 func unreadableSettings(name string, err error) string {
