@@ -9,6 +9,7 @@ const (
 	ActAddLearner      ActKind = "add-learner"
 	ActPromote         ActKind = "promote"
 	ActRemoveMember    ActKind = "remove-member"
+	ActUpdatePeerURL   ActKind = "update-peer-url"
 	ActTransferLeader  ActKind = "transfer-leader"
 	ActEnableDowngrade ActKind = "enable-downgrade"
 	ActCancelDowngrade ActKind = "cancel-downgrade"

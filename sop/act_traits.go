@@ -71,6 +71,8 @@ func declaredTraits(a Act) actTraits {
 		return actTraits{kind: ActPromote, host: a.Host, membership: true, joins: true, timeout: Calling, judge: Judge}
 	case Expel:
 		return actTraits{kind: ActRemoveMember, host: a.Host, membership: true, timeout: Calling, judge: Judge}
+	case updatePeerURL:
+		return actTraits{kind: ActUpdatePeerURL, host: a.host, idempotent: true, timeout: Calling, judge: judgeAnswer}
 	case MoveLeader:
 		return actTraits{kind: ActTransferLeader, host: a.From, membership: true, timeout: Calling, judge: Judge}
 	case Downgrade:

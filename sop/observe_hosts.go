@@ -104,6 +104,9 @@ func (s *Site) lookAtHost(ctx context.Context, v View, spec inventory.Host, scop
 	if m, ok := memberAt(last.Members, v.PeerURL(spec.Name)); ok && m.Learner && !client {
 		q.Globs = append(q.Globs, snapFiles(spec))
 	}
+	if u := known.Facts.Units[l.Unit]; scope.AllHosts && !client && (u.Active == "failed" || u.Active == "activating") {
+		q.Journals = []string{l.Unit} // it says why etcd exits
+	}
 	if scope.Logs && !client {
 		q.Globs, q.Dirs = append(q.Globs, walFiles(spec)...), append(q.Dirs, replayDir(spec))
 	}

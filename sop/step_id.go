@@ -14,6 +14,7 @@ const (
 	StepPromote             StepID = "promote"
 	StepTransferLeader      StepID = "transfer-leader"
 	StepRemoveMember        StepID = "remove-member"
+	StepUpdatePeerURL       StepID = "update-peer-url"
 	StepAddToInventory      StepID = "add-to-inventory"
 	StepRemoveFromInventory StepID = "remove-from-inventory"
 	StepRecordClusterID     StepID = "record-cluster-id"
@@ -36,6 +37,7 @@ const (
 	StepUnmaskUnit     StepID = "unmask-unit"
 	StepBlockStart     StepID = "block-start"
 	StepUnblockStart   StepID = "unblock-start"
+	StepResetFailed    StepID = "reset-failed"
 	StepDaemonReload   StepID = "daemon-reload"
 )
 
@@ -152,6 +154,7 @@ var stepTable = []stepEntry{
 	{StepPromote, "promote the learner to a voter"},
 	{StepTransferLeader, "transfer the leadership"},
 	{StepRemoveMember, "remove a member from the cluster"},
+	{StepUpdatePeerURL, "correct a member's peer URL in the member list"},
 	{StepAddToInventory, "add the host to the inventory"},
 	{StepRemoveFromInventory, "remove the host from the inventory"},
 	{StepRecordClusterID, "record the cluster ID on the admin host"},
@@ -171,6 +174,7 @@ var stepTable = []stepEntry{
 	{StepUnmaskUnit, "unmask the systemd unit"},
 	{StepBlockStart, "write the drop-in that keeps a removed member's unit from starting"},
 	{StepUnblockStart, "remove the drop-in of a removed member"},
+	{StepResetFailed, "clear the failed state of the systemd unit"},
 	{StepDaemonReload, "make systemd reload its unit files"},
 
 	{StepInstallEtcd, "install etcd on a new host"},
