@@ -235,24 +235,24 @@ var (
 )
 
 // upgraded fills in the fields that the first release did not write.
-func (r Record) upgraded() Record {
-	if r.StepID == "" && r.Step > 0 {
-		r.StepID, _ = StepIDOfTitle(r.Title)
+func (rec Record) upgraded() Record {
+	if rec.StepID == "" && rec.Step > 0 {
+		rec.StepID, _ = StepIDOfTitle(rec.Title)
 	}
-	if r.ActKind == "" && r.Act != "" {
-		r.ActKind, r.ActHost = legacyKind(r.Act)
+	if rec.ActKind == "" && rec.Act != "" {
+		rec.ActKind, rec.ActHost = legacyKind(rec.Act)
 	}
-	if r.Cluster == "" && r.State == Began && r.Step == 0 {
-		r.Cluster = firstGroup(legacyCluster, r.Detail)
+	if rec.Cluster == "" && rec.State == Began && rec.Step == 0 {
+		rec.Cluster = firstGroup(legacyCluster, rec.Detail)
 	}
-	if r.Safeguard == "" && r.Step == 0 {
-		if pattern, ok := legacySafeguard[r.State]; ok {
-			r.Safeguard = firstGroup(pattern, r.Detail)
-		} else if r.State == Waiting && !strings.Contains(r.Title, " ") { // a safeguard's name is one word
-			r.Safeguard = r.Title
+	if rec.Safeguard == "" && rec.Step == 0 {
+		if pattern, ok := legacySafeguard[rec.State]; ok {
+			rec.Safeguard = firstGroup(pattern, rec.Detail)
+		} else if rec.State == Waiting && !strings.Contains(rec.Title, " ") { // a safeguard's name is one word
+			rec.Safeguard = rec.Title
 		}
 	}
-	return r
+	return rec
 }
 
 func firstGroup(pattern *regexp.Regexp, s string) string {
