@@ -38,6 +38,9 @@ func makeRunDir(below string, now time.Time) (runDir, error) {
 	if err := os.MkdirAll(runs, 0o755); err != nil {
 		return "", fmt.Errorf("make directory of the run: %w", err)
 	}
+	if err := sop.MakeStateDir(filepath.Dir(runs)); err != nil {
+		return "", fmt.Errorf("make directory of the run: %w", err)
+	}
 	for {
 		name := sop.RunStamp(now)
 		dir := filepath.Join(runs, name)

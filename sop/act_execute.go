@@ -64,6 +64,8 @@ func (s *Site) do(ctx context.Context, a Act, v View) (answer string, err error)
 		return ID(v.ClusterID()), s.remember(v.ClusterID())
 	case NoteRestore:
 		return a.lost(), s.noteRestoring(a.Restoring)
+	case recordUsers:
+		return "", s.recordUsers(a)
 	case TellPatroni:
 		return "", s.tellPatroni(ctx, a, v)
 	}
@@ -109,6 +111,10 @@ func (s *Site) onItsHost(a Act, v View) (host.Act, error) {
 			return nil, err
 		}
 		return w, s.noteEdit(a.Host, VIPConf, v, w.Content, true)
+	case writePassword:
+		return a.file(v)
+	case addLogin:
+		return a.file(v)
 	case CopyTarget:
 		return v.copied(a)
 	case EditTrust:
@@ -341,6 +347,7 @@ func (v View) clientEnv(name string) config.ClientEnv {
 		slices.Sort(env.Endpoints)
 	}
 	h, _ := v.Host(name)
+	env.Admins = v.loginAdmins()
 	env.API3 = olderThan36(h.Facts.Programs[config.EtcdctlPath].Version)
 	_, wanted := v.Wanted.Host(name)
 	if _, member := v.At(name); !member && !wanted && (name == v.Wanted.AdminHost || slices.Contains(v.Wanted.InfraHosts, name)) {
@@ -457,7 +464,7 @@ func (v View) refresh(content []byte, a Refresh) ([]byte, error) {
 	case EnvFile:
 		return config.EditClientEnv(content, a.endpoints(v))
 	case PatroniConf, PatronictlConf:
-		return config.EditPatroni(content, a.endpoints(v))
+		return v.editPatroni(content, a)
 	case VIPConf:
 		return config.EditVIPManager(content, a.endpoints(v))
 	}

@@ -25,6 +25,8 @@ type ClientRecord struct {
 	Patroni map[string]PatroniRecord `json:"patroni,omitempty"`     // by host
 	VIP     map[string][]VIPEdit     `json:"vip_manager,omitempty"` // by host, oldest first
 	Asked   time.Time                `json:"asked,omitzero"`        // when everybody began to be asked for a user, from here
+	// Started has, by host, how each Patroni with use_proxies was configured at its start.
+	Started map[string]PatroniStart `json:"patroni_started,omitempty"`
 }
 
 // A PatroniRecord is what Patroni on a host was last told.
@@ -94,6 +96,9 @@ func (s *Site) noteEdit(name string, f File, v View, after []byte, back bool) er
 		p := r.Patroni[name]
 		p.Owed = true
 		r.Patroni[name] = p
+		if start := v.patroniStartOn(name); start.UseProxies && start.PID != 0 {
+			r.Started = kept(r.Started, map[string]PatroniStart{name: start})
+		}
 	case VIPConf:
 		old, err := config.VIPManagerEndpoints(h.Facts.Files[config.VIPManagerPath].Content)
 		if err != nil {

@@ -82,6 +82,7 @@ type entry struct {
 	name               string
 	peerURL, clientURL string
 	learner            bool
+	advertised         []string // in place of clientURL
 }
 
 type lease struct {
@@ -817,6 +818,9 @@ func (c *cluster) list() []*pb.Member {
 		p := &pb.Member{ID: id, Name: m.name, PeerURLs: []string{m.peerURL}, IsLearner: m.learner}
 		if m.clientURL != "" {
 			p.ClientURLs = []string{m.clientURL}
+		}
+		if m.advertised != nil {
+			p.ClientURLs = m.advertised
 		}
 		all = append(all, p)
 	}

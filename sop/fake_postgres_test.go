@@ -39,23 +39,24 @@ type fakePG struct {
 
 // A fakePatroni is the daemon on one host.
 type fakePatroni struct {
-	pg      *fakePG
-	name    string
-	version string
-	since   time.Time
-	on      bool
-	silent  bool      // its REST API does not answer
-	read    string    // the file, as it was read
-	hup     bool      // it has been told to read it again, and will at its next turn
-	phase   time.Time // of its turns, every loopWait
-	seen    time.Time // when it last asked etcd
-	pending []string  // parameters that wait for a restart
-	behind  int       // timelines that it has not followed
-	lacks   int       // bytes that it has not received
-	knows   []string  // endpoints of the members, as they were when it asked
-	asked   time.Time // when that was
-	at      string    // the endpoint that it is connected to
-	with    int       // process that listens there
+	pg       *fakePG
+	name     string
+	version  string
+	restarts int
+	since    time.Time
+	on       bool
+	silent   bool      // its REST API does not answer
+	read     string    // the file, as it was read
+	hup      bool      // it has been told to read it again, and will at its next turn
+	phase    time.Time // of its turns, every loopWait
+	seen     time.Time // when it last asked etcd
+	pending  []string  // parameters that wait for a restart
+	behind   int       // timelines that it has not followed
+	lacks    int       // bytes that it has not received
+	knows    []string  // endpoints of the members, as they were when it asked
+	asked    time.Time // when that was
+	at       string    // the endpoint that it is connected to
+	with     int       // process that listens there
 }
 
 // follow keeps Patroni connected, as its watch does at once when its member ends: to
@@ -234,7 +235,7 @@ func (m *machine) clientUnit(name string) host.Unit {
 	case name == config.PatroniUnit && m.patroni != nil:
 		u.Load, u.Enabled = "loaded", "enabled"
 		if m.patroni.on {
-			u.Active, u.Sub, u.PID, u.Since = "active", "running", 4000, m.patroni.since.Add(m.skew)
+			u.Active, u.Sub, u.PID, u.Since = "active", "running", 4000+m.patroni.restarts, m.patroni.since.Add(m.skew)
 		}
 	case name == config.VIPManagerUnit && m.vip != nil:
 		u.Load, u.Enabled = "loaded", "disabled"

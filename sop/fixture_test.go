@@ -447,7 +447,7 @@ func (g *ground) fingerprint() string {
 	fmt.Fprintln(h, len(g.w.sent), g.w.sent)
 	g.w.mu.Unlock()
 	require.NoError(g.t, filepath.WalkDir(g.dir, func(p string, d os.DirEntry, err error) error {
-		if err != nil || d.IsDir() || strings.Contains(p, "/runs/") {
+		if err != nil || d.IsDir() || strings.Contains(p, "/runs/") || d.Name() == ".gitignore" {
 			return err
 		}
 		b, err := os.ReadFile(p)

@@ -160,7 +160,7 @@ func inodeOf(f *os.File) string {
 }
 
 func (s *Site) acquireFile(l *lock, self *Holder) error {
-	if err := os.MkdirAll(s.State, 0o700); err != nil {
+	if err := MakeStateDir(s.State); err != nil {
 		return fmt.Errorf("take the lock: %w", err)
 	}
 	path := filepath.Join(s.State, "operator."+s.Group)

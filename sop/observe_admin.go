@@ -154,7 +154,7 @@ func (s *Site) remember(id uint64) error {
 // noteIn writes down what later runs are to know, with a line end, whole or not at all:
 // where the disk is full, what was there stays.
 func (s *Site) noteIn(path string, content []byte) error {
-	if err := os.MkdirAll(s.State, 0o700); err != nil {
+	if err := MakeStateDir(s.State); err != nil {
 		return err
 	}
 	part := path + ".part"
@@ -196,7 +196,7 @@ func RunStamp(t time.Time) string { return t.UTC().Format("20060102T150405.000Z"
 // BeginRun opens the journal of a run, and lets runs/latest point to it.
 func (s *Site) BeginRun(run string) (*FileJournal, error) {
 	dir := filepath.Join(s.RunsDir(), run)
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := errors.Join(MakeStateDir(s.State), os.MkdirAll(dir, 0o700)); err != nil {
 		return nil, fmt.Errorf("keep a journal beside the inventory: %w", err)
 	}
 	file, err := OpenJournal(filepath.Join(dir, "journal.jsonl"))

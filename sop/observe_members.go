@@ -31,7 +31,7 @@ func (s *Site) endpoints(v View, hosts []inventory.Host, last View) []target {
 		}
 	}
 	for _, m := range last.Members {
-		for _, u := range m.ClientURLs {
+		for _, u := range v.clientURLsOf(m) {
 			if t := (target{endpoint: u}); !slices.ContainsFunc(all, t.same) {
 				all = append(all, t)
 			}

@@ -100,6 +100,9 @@ func knowsAnother(id uint64, was []uint64) Safeguard {
 			if !listed || !v.Alive(m) {
 				return nil // nobody is connected to it
 			}
+			if err := v.fixedPatronisKeepOne(m); err != nil {
+				return err
+			}
 			at := v.HostOf(m)
 			left, ok := v.known(at, was)
 			if ok {

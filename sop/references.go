@@ -203,7 +203,7 @@ func (v View) meets(name string, f File, content []byte) bool {
 func (v View) knownURLs(name string) []string {
 	var urls []string
 	for _, m := range v.Members {
-		urls = append(urls, m.ClientURLs...)
+		urls = append(urls, v.urlsNaming(m, name)...)
 	}
 	for _, h := range v.Wanted.Hosts {
 		urls = append(urls, v.Wanted.ClientURL(h))
@@ -273,8 +273,7 @@ func (v View) standingOf(a Refresh) (standing, error) {
 func (v View) byLoopback(name string, endpoints []string) bool {
 	port := fmt.Sprintf(":%d", v.Spec(name).ClientPort)
 	return len(endpoints) > 0 && !slices.ContainsFunc(endpoints, func(e string) bool {
-		h := hostPart(e)
-		return !isLoopback(h) && h != "localhost" || !strings.HasSuffix(e, port)
+		return !isHostLocal(e) || isWildcard(e) || !strings.HasSuffix(e, port)
 	})
 }
 
@@ -403,7 +402,7 @@ func livingEndpoints(a Refresh) Safeguard {
 	return Safeguard{Name: "living-endpoints", Show: "etcdctl endpoint status --cluster", Passing: Electing,
 		Holds: func(v View) error {
 			want := a.endpoints(v)
-			if n, least := v.livingIn(want, a.Without), min(2, len(want)); n < least || least == 0 {
+			if n, least := v.livingIn(want, a.Without), min(2, v.votersIn(want)); n < least || least == 0 {
 				return &Refusal{Host: a.Host, Found: fmt.Sprintf("of %s %d answer", strings.Join(want, ", "), n), Needed: fmt.Sprintf("%d living voters in every list", max(least, 1)),
 					Hint: "bring members back first: a client that is given dead ones alone is cut off"}
 			}
@@ -415,7 +414,7 @@ func livingEndpoints(a Refresh) Safeguard {
 // without left out.
 func (v View) livingIn(endpoints, without []string) (n int) {
 	for _, m := range v.LivingVoters() {
-		if !slices.Contains(without, v.HostOf(m)) && config.MeetsCluster(endpoints, m.ClientURLs) {
+		if !slices.Contains(without, v.HostOf(m)) && config.MeetsCluster(endpoints, v.clientURLsOf(m)) {
 			n++
 		}
 	}
@@ -435,7 +434,7 @@ func clientReaches(a Refresh, strict bool) Safeguard {
 			}
 			want := a.endpoints(v)
 			for _, m := range v.LivingVoters() {
-				for _, u := range m.ClientURLs {
+				for _, u := range v.clientURLsOf(m) {
 					if slices.Contains(a.Without, v.HostOf(m)) || !config.MeetsCluster(want, []string{u}) {
 						continue
 					}
@@ -566,7 +565,7 @@ func askClients(q *host.Question, v View, spec inventory.Host, scope Scope, know
 func memberURLs(v View, scope Scope, last View) []string {
 	var urls []string
 	for _, m := range last.Members {
-		urls = append(urls, m.ClientURLs...)
+		urls = append(urls, v.clientURLsOf(m)...)
 	}
 	for _, h := range scope.Subjects {
 		urls = append(urls, v.ClientURL(h))

@@ -45,10 +45,7 @@ func clientUnit(f File) string {
 // overrideOf finds what a client goes by instead of its file.
 func overrideOf(name string, facts host.Facts, f File) (o override, found bool) {
 	u := facts.Units[clientUnit(f)]
-	env := slices.Clone(u.Env)
-	for _, p := range u.EnvFiles {
-		env = append(env, config.Variables(facts.Files[p].Content)...)
-	}
+	env := unitEnv(facts, u)
 	switch f {
 	case PatroniConf:
 		_, err := config.PatroniEndpoints(facts.Files[f.Path()].Content)

@@ -33,6 +33,9 @@ type Site struct {
 	User  string // RBAC user that Dial comes with, empty when it has none
 	// Password is that user's, for those who make him; never to be printed.
 	Password string
+	// DialAs returns a Dialer that logs in. If it is set and Password is not, the password
+	// in the members' etcd.pass is used when one is needed.
+	DialAs func(user, password string) Dialer
 
 	// Ask runs a program of the admin host and gives what it says of its version;
 	// nil where programs are not run here.
@@ -68,6 +71,9 @@ type Site struct {
 	badDonors map[string]string // see View; replaced, never modified
 
 	unpacked unpackedBackup
+
+	passwordSought  bool   // the members' etcd.pass was read
+	passwordProblem string // why that gave no password
 
 	adminMu   sync.Mutex // held while what the admin host keeps is read
 	admin     AdminView
@@ -147,7 +153,7 @@ func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
 	}
 	if scope.Still && !last.Taken.IsZero() {
 		v.Looks, v.Members, v.Linear, v.Before, v.Lags = last.Looks, last.Members, last.Linear, last.Before, last.Lags
-		v.asked = last.asked
+		v.asked, v.authMode = last.asked, last.authMode
 		wg.Wait()
 		s.keep(&v)
 		return v, ctx.Err()
@@ -158,7 +164,7 @@ func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
 	var more []target
 	for _, l := range v.Looks {
 		for _, m := range l.Members {
-			for _, u := range m.ClientURLs {
+			for _, u := range v.clientURLsOf(m) {
 				t := target{endpoint: u}
 				if !slices.ContainsFunc(endpoints, t.same) && !slices.ContainsFunc(more, t.same) {
 					more = append(more, t)
@@ -168,6 +174,7 @@ func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
 	}
 	v.Looks = append(v.Looks, s.askAll(ctx, more, scope)...)
 	v.Members, v.Linear = s.membership(ctx, v.Looks, v.ClusterID())
+	v.authMode = s.observeAuthMode(ctx, v, last, scope)
 	s.askMore(ctx, &v, scope)
 	for i := range v.Looks { // too dear to be asked twice; it does not change but by a change of members
 		if j := slices.IndexFunc(last.Looks, func(o Look) bool { return o.Stored != nil && o.MemberID == v.Looks[i].MemberID }); j >= 0 && v.Looks[i].Stored == nil {
@@ -184,6 +191,9 @@ func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
 	wg.Wait()
 	if err := ctx.Err(); err != nil {
 		return View{}, err
+	}
+	if s.adoptPassword(ctx, &v, scope) {
+		return s.Observe(ctx, scope)
 	}
 	v.Admin.Connections = s.ownEnds() // those of this very look too
 	v.Before = s.before(v)

@@ -41,7 +41,9 @@ type View struct {
 	// first. Two looks tell movement from standstill.
 	Before *View
 
-	asked time.Time // when the members were: before Taken, where only hosts were looked at
+	asked           time.Time // when the members were: before Taken, where only hosts were looked at
+	authMode        authMode  // see authEnabled
+	passwordProblem string    // why the members' etcd.pass could not be used
 	// waived are the safeguards that the run waives, for plans that depend on them.
 	waived []string
 	// badDonors says, by host, why this run could not make a snapshot of the data there.
@@ -289,6 +291,8 @@ type AdminView struct {
 	User string
 	// password is that user's, for telling whether a client has the same; never printed.
 	password string
+	// lostAuth is the record of a replaced cluster's users; nil when there is none.
+	lostAuth *lostAuth
 	// Binary is the etcd to put on hosts; nil when the inventory names none. Utility
 	// is the etcdutl beside it; nil when there is none.
 	Binary, Utility *Program
@@ -433,7 +437,7 @@ func (v View) LookOf(id uint64) Look {
 	}
 	if m, ok := v.ByID(id); ok {
 		for _, l := range v.Looks {
-			if slices.Contains(m.ClientURLs, l.Endpoint) || l.Host != "" && l.Host == v.HostOf(m) {
+			if slices.Contains(v.clientURLsOf(m), l.Endpoint) || l.Host != "" && l.Host == v.HostOf(m) {
 				return l
 			}
 		}
@@ -602,7 +606,7 @@ func (v View) Alarms() []string {
 func (v View) Endpoints() []string {
 	var urls []string
 	for _, m := range v.LivingVoters() {
-		urls = append(urls, m.ClientURLs...)
+		urls = append(urls, v.clientURLsOf(m)...)
 	}
 	slices.Sort(urls)
 	return slices.Compact(urls)
@@ -616,10 +620,7 @@ func (v View) VoterURLs(without ...string) []string {
 		if slices.Contains(without, v.HostOf(m)) {
 			continue
 		}
-		if len(m.ClientURLs) == 0 {
-			continue
-		}
-		urls = append(urls, m.ClientURLs...)
+		urls = append(urls, v.clientURLsOf(m)...)
 	}
 	slices.Sort(urls)
 	return slices.Compact(urls)

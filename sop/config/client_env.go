@@ -53,14 +53,7 @@ func (c ClientEnv) Render() []byte {
 		}
 	}
 	if c.UserFile != "" {
-		file := shellWord(c.UserFile)
-		fmt.Fprintf(&b, `
-case "$(id -un)" in
-  %s)
-    if [ -r %s ]; then export ETCDCTL_USER="root:$(cat %s)"; fi
-    ;;
-esac
-`, strings.Join(append([]string{"root"}, c.Admins...), "|"), file, file)
+		b.WriteString(loginBlock(c.UserFile, c.Admins))
 	}
 	return []byte(b.String())
 }

@@ -88,7 +88,7 @@ func TestEditPatroniRefuses(t *testing.T) {
 	for content, why := range map[string]string{
 		"scope: a\n":                              "no etcd endpoints",
 		"etcd3: {srv: example.org}\n":             "etcd3.srv",
-		"etcd3:\n  url: http://a:1\n":             "line 2: etcd is given by etcd3.url",
+		"etcd3:\n  url: a\n":                      "line 2: etcd3.url is not a URL",
 		"etcd:\n  hosts: a:1\n":                   "v2 API",
 		"etcd3: &e\n  hosts: [a:1, *e]\n":         "no single value",
 		"etcd3:\n  hosts:\n  - - a:1\n":           "no single value",

@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// PatroniEndpoints gives the endpoints in a Patroni file, etcd3.hosts, or the one
-// in etcd3.host, as host:port. A file without either gives ErrNoEndpoints: it
-// uses another way to find etcd, or another store.
+// PatroniEndpoints returns the endpoints in a Patroni file as host:port. They come from
+// the first of etcd3.proxy, url, hosts and host that is set. A file without any gives
+// ErrNoEndpoints: it uses DNS to find etcd, or another store.
 func PatroniEndpoints(content []byte) ([]string, error) {
 	d, err := parseDocument(content)
 	if err != nil {
@@ -19,6 +19,13 @@ func PatroniEndpoints(content []byte) ([]string, error) {
 }
 
 func (d *document) patroniHosts() ([]string, error) {
+	_, u, err := d.patroniURL()
+	if err != nil {
+		return nil, fmt.Errorf("read Patroni's file: %w", err)
+	}
+	if u != nil {
+		return []string{patroniAddress(u)}, nil
+	}
 	hosts, err := d.list("etcd3", "hosts")
 	if err == nil && len(hosts) == 0 {
 		hosts, err = d.list("etcd3", "host")
@@ -37,10 +44,8 @@ func (d *document) patroniHosts() ([]string, error) {
 		return hosts, nil
 	}
 	err = ErrNoEndpoints
-	for _, key := range []string{"url", "srv", "proxy"} {
-		if p, found := d.find("etcd3", key); found {
-			err = fmt.Errorf("line %d: etcd is given by etcd3.%s, not by etcd3.hosts: %w", p.key.Line, key, ErrNoEndpoints)
-		}
+	if p, found := d.find("etcd3", "srv"); found {
+		err = fmt.Errorf("line %d: etcd is given by etcd3.srv, not by etcd3.hosts: %w", p.key.Line, ErrNoEndpoints)
 	}
 	if p, found := d.find("etcd"); found && errors.Is(err, ErrNoEndpoints) {
 		if _, both := d.find("etcd3"); !both {
@@ -53,7 +58,8 @@ func (d *document) patroniHosts() ([]string, error) {
 // EditPatroni gives a Patroni file with the hosts in etcd3.hosts replaced by
 // endpoints, which may be client URLs, and every other byte as it was. The key
 // etcd3.host, which holds one alone, becomes etcd3.hosts. A file that names the
-// same hosts already is returned as it is.
+// same hosts already is returned as it is. An etcd3.url or etcd3.proxy is changed only
+// if it is none of the endpoints, and then names the first.
 func EditPatroni(content []byte, endpoints []string) ([]byte, error) {
 	if err := checkEndpoints(endpoints); err != nil {
 		return nil, fmt.Errorf("edit Patroni's file: %w", err)
@@ -65,6 +71,9 @@ func EditPatroni(content []byte, endpoints []string) ([]byte, error) {
 	present, err := d.patroniHosts()
 	if err != nil {
 		return nil, err
+	}
+	if key, u, _ := d.patroniURL(); u != nil {
+		return d.editPatroniURL(key, u, endpoints)
 	}
 	if SameEndpoints(present, endpoints) {
 		return content, nil
@@ -96,6 +105,8 @@ type Patroni struct {
 	CA, Cert, Key   string // files for etcd
 	User, Password  string // for etcd
 	Namespace       string // of its keys; "/service/" where the file names none
+	ByURL           bool   // etcd3.url or etcd3.proxy names one endpoint
+	UseProxies      bool   // it does not discover the members
 }
 
 // Prefix is what all keys of its cluster begin with.
@@ -110,14 +121,14 @@ func ParsePatroni(content []byte) (Patroni, error) {
 		return Patroni{}, fmt.Errorf("read Patroni's file: %w", err)
 	}
 	var p Patroni
-	var protocol string
+	var protocol, proxies string
 	for _, f := range []struct {
 		to   *string
 		path []string
 	}{
 		{&p.Scope, []string{"scope"}}, {&p.Name, []string{"name"}},
 		{&p.RESTConnect, []string{"restapi", "connect_address"}}, {&p.PostgresConnect, []string{"postgresql", "connect_address"}},
-		{&protocol, []string{"etcd3", "protocol"}},
+		{&protocol, []string{"etcd3", "protocol"}}, {&proxies, []string{"etcd3", "use_proxies"}},
 		{&p.CA, []string{"etcd3", "cacert"}}, {&p.Cert, []string{"etcd3", "cert"}}, {&p.Key, []string{"etcd3", "key"}},
 		{&p.User, []string{"etcd3", "username"}}, {&p.Password, []string{"etcd3", "password"}}, {&p.Namespace, []string{"namespace"}},
 	} {
@@ -126,5 +137,14 @@ func ParsePatroni(content []byte) (Patroni, error) {
 		}
 	}
 	p.Plain = protocol != "https" && p.CA == ""
+	key, u, err := d.patroniURL()
+	if err != nil {
+		return Patroni{}, fmt.Errorf("read Patroni's file: %w", err)
+	}
+	if u != nil {
+		p.ByURL, p.Plain = true, u.Scheme != "https"
+		p.User, p.Password = d.patroniCredentials(key)
+	}
+	p.UseProxies = key == "proxy" || patroniTrue(proxies)
 	return p, nil
 }
