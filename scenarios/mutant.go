@@ -85,7 +85,7 @@ func Mutants() []Mutant {
 
 		// migration and replacement
 		{Name: "migrate-clients-last", Does: "updates the clients only after the old members are gone", Caught: []string{"migrate"},
-			of: "migrate", plan: stageAfter(sop.StepRefreshConfig, sop.StepRemoveMember)},
+			of: "migrate", plan: both(stageAfter(sop.StepRefreshConfig, sop.StepRemoveMember), forget("stale-clients"))},
 		{Name: "migrate-past-stale-clients", Does: "removes the last old member while a client knows no other", Caught: []string{"migrate-refused-for-stale-clients"},
 			of: "migrate", plan: forget("stale-clients")},
 		{Name: "replace-removes-first", Does: "removes a healthy member before its replacement has joined", Caught: []string{"replace"},
