@@ -148,7 +148,7 @@ func AddMember(
 // RemoveMember removes one member, or rolls back an interrupted addMember.
 func RemoveMember(
 	ctx context.Context,
-	host string, // inventory name of the host
+	host string, // inventory name of the host, or the ID, name or peer URL of a member
 	plan *bool, // dry run: show the steps and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -373,7 +373,7 @@ func Snapshot(
 // Restore builds a new cluster on the inventory's hosts from a snapshot.
 func Restore(
 	ctx context.Context,
-	file string, // a snapshot saved by etcdrill or etcdctl
+	file string, // a snapshot saved by etcdrill or etcdctl, or a copy of member/snap/db; either may be compressed with gzip
 	again *bool, // restore a snapshot that was restored here before
 	plan *bool, // dry run: show the steps and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab

@@ -2,6 +2,7 @@ package sop
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,6 +17,9 @@ import (
 // when the others have agreed on that is its etcd stopped and its data set
 // aside. A host that is dead is passed over, and named.
 //
+// A member that was announced for the host with a wrong scheme or port, and has never
+// started, counts as the host's. To remove a member by ID or name, use Site.Removal.
+//
 // A member whose data is proved to be wrong counts as dead, and an alarm of
 // etcd's about it does not keep it; see ReplaceMember. Under that alarm nobody is
 // served, so the references wait until it is taken back.
@@ -23,6 +27,8 @@ type RemoveMember struct {
 	Host string // inventory name of the host whose member is to go
 	// Stamp names what is set aside: time.Format("20060102T150405Z").
 	Stamp string
+
+	keepHost bool // leave etcd and its data on the host as they are
 }
 
 // String implements Procedure.
@@ -37,12 +43,15 @@ func (p RemoveMember) Asks(s *Scope) { s.Hash = s.Hash || s.AllHosts }
 // Refuses a host that nobody knows, unless it was removed from here: then this
 // is a rerun.
 func (p RemoveMember) Refuses(v View) error {
-	_, listed := v.At(p.Host)
+	if err := v.unclear(p.Host); err != nil {
+		return err
+	}
+	_, listed := v.leaving(p.Host)
 	_, inFile := v.Wanted.Host(p.Host)
 	if listed || inFile || !v.Exists() || validHost(p.Host) != nil || v.wasOurs(p.Host) {
 		return nil
 	}
-	return refuse("known-host", p.Host, "look at the members with: status", "%s is in neither inventory nor member list", p.Host)
+	return refuse("known-host", p.Host, "name a host, or a member by its ID or name; look at the members with: status", "%s is in neither inventory nor member list", p.Host)
 }
 
 // Plan implements Procedure.
@@ -54,7 +63,7 @@ func (p RemoveMember) Plan(v View) (Plan, error) {
 	if !v.Exists() {
 		return Plan{}, v.nobody(cmp.Or(v.asItWas(), "look at it with: status; to take a whole cluster down: destroyCluster"))
 	}
-	m, listed := v.At(h)
+	m, listed := v.leaving(h)
 	_, inFile := v.Wanted.Host(h)
 	hv, _ := v.Host(h)
 	refs := v.refreshmentOf(change{without: []string{h}})
@@ -101,7 +110,15 @@ func (p RemoveMember) Plan(v View) (Plan, error) {
 		references()
 		plan.Needs, plan.GiveUp = beforeServing(plan.Needs), ""
 	}
-	if hv.Reachable() && (listed || v.leftovers(h)) {
+	// A pending member may never have got to its host, or have founded another cluster there.
+	if own := ownData(h); listed && m.pends() && hv.Reachable() {
+		if why := own.unwaived(own.Holds(v), v.waived); errors.Is(why, ErrRefused) {
+			p.keepHost = true
+			plan.Finishes = p
+			plan.Warnings = append(plan.Warnings, fmt.Sprintf("%s is left as it is: %s; to stop etcd there and set that data aside afterwards: removeMember %s -waive=own-data", h, plain(why), h))
+		}
+	}
+	if hv.Reachable() && !p.keepHost && (listed && v.addressable(m) || v.leftovers(h)) {
 		plan.Stages = append(plan.Stages, Stage{"stop it and set its data aside", retire(v, h, p.Stamp)})
 	}
 	if inFile {
@@ -117,7 +134,7 @@ func (p RemoveMember) giveUp(v View, m Member, listed bool) string {
 	switch {
 	case listed && !m.pends():
 		return "reloadConfig"
-	case !listed && v.leftovers(p.Host):
+	case !listed && v.leftovers(p.Host), listed && !v.addressable(m):
 		return ""
 	}
 	return "addMember " + p.Host
@@ -126,7 +143,10 @@ func (p RemoveMember) giveUp(v View, m Member, listed bool) string {
 // needs leaves out what a member that is to go cannot be asked for: it may be
 // dead, cut off or slow, or have raised the alarm itself.
 func (p RemoveMember) needs(v View, m Member, listed bool) []Safeguard {
-	common := []Safeguard{notKubeadm(), mayAdminister(), quorate(), oneCluster(p.Host), sameCluster(), sameList(p.Host), nothingBeside(p.Host), inventoryAgrees(p.Host), votersKeepUp(p.Host)}
+	common := []Safeguard{notKubeadm(), votersAdmit(p.Host), quorate(), oneCluster(p.Host), sameCluster(), sameList(p.Host), nothingBeside(m), inventoryAgrees(p.Host), votersKeepUp(p.Host)}
+	if !listed || m.pends() {
+		common = instead(common, ignoringStranger(p.Host))
+	}
 	switch {
 	case !listed:
 		return append(common, noMember(p.Host))
@@ -149,29 +169,17 @@ func (v View) inTheWay(m Member, outlived []Alarm) bool {
 // leave removes the member.
 func (p RemoveMember) leave(v View, m Member, outlived []Alarm) []Step {
 	if m.Learner {
-		return []Step{giveUp(v, m)}
+		return insteadIn([]Step{giveUp(v, m)}, nothingBeside(m), ignoringStranger(p.Host))
 	}
 	alarm := noAlarmBut(outlived)
 	if v.inTheWay(m, outlived) {
 		alarm = onlyFull()
 	}
-	return insteadIn(expel(v, m, nil, v.spares(m)...), alarm, nothingBeside(p.Host))
-}
-
-// nothingBeside is nothingPending for a member that is to go. Once it is dead, or gone,
-// learners may pend: none of them can be promoted before.
-func nothingBeside(name string) Safeguard {
-	s := nothingPending()
-	s.Holds = func(v View) error {
-		except := []string{name}
-		if m, listed := v.At(name); !listed || !m.Learner && !v.counts(m) {
-			for _, l := range v.Learners() {
-				except = append(except, v.HostOf(l))
-			}
-		}
-		return nothingPending(except...).Holds(v)
+	steps := insteadIn(expel(v, m, nil, v.spares(m)...), alarm, nothingBeside(m))
+	if m.pends() {
+		steps = insteadIn(steps, ignoringStranger(p.Host))
 	}
-	return s
+	return steps
 }
 
 // spares is keepsSpare for one that is any help now.
@@ -197,7 +205,7 @@ func expel(v View, m Member, to []string, more ...Safeguard) []Step {
 		more = append(more, knowsAnother(m.ID, v.IDs()))
 	}
 	return []Step{
-		{ID: StepTransferLeader, Title: "hand over the leadership", Act: MoveLeader{From: h, To: to}, Until: either(isGone(m.ID), leadsAmongOthers(h)),
+		{ID: StepTransferLeader, Title: "hand over the leadership", Act: MoveLeader{From: h, To: to}, Until: either(isGone(m.ID), leadsAmongOthers(m.ID, h)),
 			Patience: Electing, Etcd: true, Needs: changeNeeds(h, hasHeir(h, to...))},
 		{ID: StepRemoveMember, Title: "remove member " + ID(m.ID), Act: Expel{ID: m.ID, Host: h}, Until: isGone(m.ID), Etcd: true,
 			Needs: slices.Concat(changeNeeds(h, othersAnswer(m.ID), canRemove(m.ID)), more, []Safeguard{settledToRemove(m.ID), notLeading(m.ID)})},
@@ -212,17 +220,16 @@ func strike(h string) Step {
 // leadsAmongOthers holds when the voters but for the one on a host agree on a
 // leader that is not there. What that one itself says does not matter: it may
 // be cut off, and that may be why it is to go.
-func leadsAmongOthers(name string) Condition {
+func leadsAmongOthers(id uint64, name string) Condition {
 	return func(v View) error {
-		if m, ok := v.At(name); ok && !v.Alive(m) {
+		if m, ok := v.ByID(id); ok && !v.Alive(m) {
 			return v.agreed()
 		}
 		if err := v.agreed(name); err != nil {
 			return err
 		}
 		leader, _ := v.Leader()
-		m, _ := v.At(name)
-		if l := v.LookOf(m.ID); leader.ID == m.ID || l.Answers() && l.Leader == m.ID {
+		if l := v.LookOf(id); leader.ID == id || l.Answers() && l.Leader == id {
 			return fmt.Errorf("the leader is on %s", name)
 		}
 		return nil
@@ -326,8 +333,11 @@ func noMember(name string) Safeguard {
 				return nil
 			}
 			hint := "to take it out, name it as the member list does: removeMember " + v.HostOf(m)
+			if !v.addressable(m) {
+				hint = "to take it out, name it by its ID: " + v.removeCommand(m)
+			}
 			if _, inFile := v.Wanted.Host(name); inFile {
-				hint = "correct the inventory: its name of the host, etcd_peer_port and etcd_scheme have to give the URL that the member list has"
+				hint = "correct the inventory: its name of the host, etcd_peer_port and etcd_scheme have to give the URL that the member list has; if the member's URL is the wrong one: " + v.removeCommand(m)
 			}
 			return &Refusal{Host: name, Found: fmt.Sprintf("member %s of cluster %s lives there, and is listed at %s, not %s", ID(m.ID), ID(v.ClusterID()), strings.Join(m.PeerURLs, ","), v.PeerURL(name)),
 				Needed: "a host without a member", Hint: hint}

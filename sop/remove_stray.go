@@ -213,7 +213,7 @@ func (p removeStray) Plan(v View) (Plan, error) {
 	remove := Step{ID: StepRemoveMember, Title: "remove member " + ID(m.ID), Act: act, Until: isGone(m.ID), Etcd: true}
 	steps := []Step{snapshotBefore(isGone(m.ID), v)}
 	if m.pends() { // no client knows it, and its vote was never cast
-		remove.Needs = []Safeguard{quorate(), ignoringStrangers(oneCluster(), m), sameList(), canRemove(m.ID), stillPends(m.ID)}
+		remove.Needs = []Safeguard{quorate(), ignoringStranger(h), sameList(h), canRemove(m.ID), stillPends(m.ID)}
 		plan.Needs = append([]Safeguard{notKubeadm(), votersAdmit(), sameCluster()}, remove.Needs...)
 		if !m.Learner {
 			remove.Needs = append(slices.Clip(remove.Needs), settledToRemove(m.ID))
@@ -223,7 +223,7 @@ func (p removeStray) Plan(v View) (Plan, error) {
 	}
 	except := append(homes, h)
 	plan.Parting, plan.GiveUp = except, "reloadConfig"
-	beside := nothingBesideMember(m)
+	beside := nothingBeside(m)
 	plan.Needs = instead(RemoveMember{Host: h}.needs(v, m, true), inventoryAgrees(except...), beside)
 	leave := insteadIn(expel(v, m, nil, v.spares(m)...), beside)
 	leave[len(leave)-1].Act = act
@@ -251,50 +251,4 @@ func stillPends(id uint64) Safeguard {
 			}
 			return nil
 		}}
-}
-
-// nothingBesideMember is nothingPending for the removal of m. Other members may be pending
-// if m is pending too, or else two of them would block each other. Learners may be pending
-// if m is dead or gone, because none of them can be promoted before.
-func nothingBesideMember(m Member) Safeguard {
-	s := nothingPending()
-	s.Holds = func(v View) error {
-		now, listed := v.ByID(m.ID)
-		switch {
-		case listed && now.pends():
-			return nil
-		case !listed || !v.counts(now):
-			v.Members = v.Voters()
-		}
-		return nothingPending().Holds(v)
-	}
-	return s
-}
-
-// votersAdmit is mayAdminister for work that only needs the voters, except those on the
-// given hosts. A learner with other authentication settings rejects every user.
-func votersAdmit(except ...string) Safeguard {
-	return ignoring(mayAdminister(), func(v View, l Look) bool {
-		return v.Exists() && !slices.ContainsFunc(v.Voters(), func(m Member) bool {
-			return !slices.Contains(except, v.HostOf(m)) && v.LookOf(m.ID).Endpoint == l.Endpoint
-		})
-	})
-}
-
-// ignoringStrangers hides from a safeguard what answers in the place of a pending member:
-// started with a wrong configuration, it may have founded a cluster of its own.
-func ignoringStrangers(s Safeguard, m Member) Safeguard {
-	return ignoring(s, func(v View, l Look) bool {
-		return l.Answers() && l.ClusterID != v.ClusterID() && (l.Host == v.HostOf(m) || slices.Contains(m.ClientURLs, l.Endpoint))
-	})
-}
-
-// ignoring hides some members' answers from a safeguard.
-func ignoring(s Safeguard, hidden func(View, Look) bool) Safeguard {
-	holds := s.Holds
-	s.Holds = func(v View) error {
-		v.Looks = slices.DeleteFunc(slices.Clone(v.Looks), func(l Look) bool { return hidden(v, l) })
-		return holds(v)
-	}
-	return s
 }

@@ -190,8 +190,8 @@ func TestRestoreTakesEveryForm(t *testing.T) {
 				require.NoError(t, os.WriteFile(g.file(), c.content, 0o600))
 				began := time.Now()
 				if c.waiver {
-					require.Contains(t, g.refusal(g.operator(), g.restore(began), "snapshot-sound").Hint, "-survivors")
-					return
+					require.Contains(t, g.refusal(g.operator(), g.restore(began), "snapshot-checksum").Hint, "-waive=snapshot-checksum")
+					g.waive = []string{"snapshot-checksum"}
 				}
 				g.killAtNth(g.restore(began), "send the snapshot", 2)
 				unpacked := filepath.Join(g.dir, ".etcdrill", "unpacked.etcd")

@@ -109,7 +109,7 @@ func clusterTargets() []Target {
 			boolean("vips").about("restart each vip-manager that still runs with an old list"),
 		).with(soak, data),
 		procedure("addMember", "adds one host to the cluster, as a learner first").arg("HOST", host).with(edit, data),
-		procedure("removeMember", "removes one member, or rolls back an interrupted addMember").arg("HOST", host).with(edit, data),
+		procedure("removeMember", "removes one member, or rolls back an interrupted addMember").arg("HOST", host+", or the ID, name or peer URL of a member").with(edit, data),
 		procedure("replaceMember", "replaces a running, dead or corrupt member with a new host").
 			arg("OLD", "inventory name of the host to remove").arg("NEW", "inventory name of the host to add").with(edit, data),
 		procedure("migrate", "moves the cluster to other hosts and updates its clients",
@@ -141,7 +141,7 @@ func clusterTargets() []Target {
 		).arg("FILE", "file to write; it must not exist"),
 		procedure("restore", "builds a new cluster on the inventory's hosts from a snapshot",
 			boolean("again").about("restore a snapshot that was restored here before"),
-		).arg("FILE", "a snapshot saved by etcdrill or etcdctl").with(confirm),
+		).arg("FILE", "a snapshot saved by etcdrill or etcdctl, or a copy of member/snap/db; either may be compressed with gzip").with(confirm),
 		query("status", "shows members, roles, lag, alarms and configuration drift"),
 		target("sudoers", "prints the sudo rules that hosts need, for /etc/sudoers.d",
 			text("user").about("login for hosts that have none in the inventory; by default your own"),

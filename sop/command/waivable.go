@@ -44,6 +44,7 @@ func Waivable() []string {
 		"settings-known",
 		"settings-readable",
 		"silent-members",
+		"snapshot-checksum",
 		"snapshot-cluster",
 		"snapshot-room",
 		"sound-release",
