@@ -41,7 +41,7 @@ type result struct {
 // ansibleTimeout bounds one run of Ansible.
 const ansibleTimeout = 5 * time.Minute
 
-var errNoAnsible = errors.New("Ansible is not installed") //nolint:staticcheck // a proper name
+var errNoAnsible = errors.New("no Ansible is installed")
 
 const (
 	installAnsible = "install ansible-core"
@@ -120,9 +120,12 @@ func (a *ansible) execute(ctx context.Context, c call) ([]byte, error) {
 		cmd.ExtraFiles, cmd.Args = []*os.File{r}, append(cmd.Args, "--vault-password-file=/dev/fd/3")
 	}
 	// What Ansible prints may be secret: no log and no callback is to get it.
-	cmd.Env = append(os.Environ(), "ANSIBLE_LOG_PATH="+os.DevNull, "ANSIBLE_LOAD_CALLBACK_PLUGINS=0", "ANSIBLE_DEBUG=0", "ANSIBLE_VERBOSITY=0",
+	for name, value := range a.config.env {
+		cmd.Env = append(cmd.Env, name+"="+value)
+	}
+	cmd.Env = append(cmd.Environ(), "ANSIBLE_LOG_PATH="+os.DevNull, "ANSIBLE_LOAD_CALLBACK_PLUGINS=0", "ANSIBLE_DEBUG=0", "ANSIBLE_VERBOSITY=0",
 		"ANSIBLE_NOCOLOR=1", "ANSIBLE_FORCE_COLOR=0", "ANSIBLE_NO_LOG=0", "ANSIBLE_ASK_VAULT_PASS=0", "ANSIBLE_ASK_PASS=0", "ANSIBLE_BECOME_ASK_PASS=0")
-	if locale := strings.ToLower(cmp.Or(os.Getenv("LC_ALL"), os.Getenv("LC_CTYPE"), os.Getenv("LANG"))); !strings.Contains(locale, "utf") {
+	if locale := strings.ToLower(cmp.Or(a.config.env["LC_ALL"], a.config.env["LC_CTYPE"], a.config.env["LANG"])); !strings.Contains(locale, "utf") {
 		cmd.Env = append(cmd.Env, "LC_ALL=C.UTF-8") // Ansible refuses to run with another encoding
 	}
 	if a.config.Path != "" {
@@ -172,9 +175,9 @@ func (a *ansible) typedPassword() string {
 
 // cannotDecrypt says why nothing can be decrypted; nil where it can be tried.
 func (a *ansible) cannotDecrypt() *unresolved {
-	u := &unresolved{why: needsVault.why, fix: vaultPassword, public: true}
+	u := &unresolved{why: isVault, fix: vaultPassword, public: true}
 	if a == nil {
-		return &unresolved{why: needsVault.why, public: true}
+		return &unresolved{why: isVault, public: true}
 	}
 	if _, err := exec.LookPath("ansible"); err != nil {
 		u.why, u.fix = u.why+", and "+errNoAnsible.Error(), installAnsible+", and "+vaultPassword
@@ -193,7 +196,7 @@ var printedValues = regexp.MustCompile(`@etcdrill:([A-Za-z0-9+/=]+)@`)
 func (a *ansible) evaluate(ctx context.Context, c call, expression string, items any) ([]*yaml.Node, error) {
 	// The variables of all apply to localhost too, and may not be defined for it.
 	local := map[string]any{"etcdrill_items": items}
-	for _, name := range withAliases(append(connectionVariables, "ansible_become_password", "ansible_password")) {
+	for _, name := range withAliases(append(connectionVariables(), "ansible_become_password", "ansible_password")) {
 		local[name] = nil
 	}
 	maps.Copy(local, map[string]any{"ansible_connection": "local", "ansible_become": false, "ansible_become_method": "sudo", "ansible_host": "localhost", "ansible_ssh_host": "localhost"})
@@ -235,14 +238,14 @@ func (a *ansible) decrypt(ctx context.Context, files map[string][]byte) map[stri
 		var items []string
 		state := sha256.New()
 		for _, path := range paths {
-			items = append(items, expandPath(path, "."))
+			items = append(items, absolute(path))
 			state.Write(files[path])
 		}
 		var err error
 		texts, err = a.evaluate(ctx, call{state: fmt.Sprintf("%x", state.Sum(nil)), vault: true}, "query('file', item, rstrip=false, errors='ignore')", items)
-		why = &unresolved{why: needsVault.why + ", and the vault password does not decrypt it", fix: vaultPassword}
+		why = &unresolved{why: isVault + ", and the vault password does not decrypt it", fix: vaultPassword}
 		if err != nil {
-			why.why = needsVault.why + ", and " + err.Error()
+			why.why = isVault + ", and " + err.Error()
 		}
 	}
 	plain := map[string]plaintext{}

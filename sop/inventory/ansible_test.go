@@ -55,9 +55,9 @@ func TestSameAsAnsible(t *testing.T) {
 			}
 			walk("all")
 
-			paths, err := FindConfig().Locate()
+			paths, err := FindConfig(os.Environ()).Locate()
 			require.NoError(t, err)
-			v, err := (&Loader{More: paths[1:]}).Load(t.Context(), paths[0])
+			v, err := (&Loader{Config: FindConfig(os.Environ()), More: paths[1:]}).Load(t.Context(), paths[0])
 			require.NoError(t, err)
 			set := func(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
 			require.Equal(t, slices.Sorted(maps.Keys(theirs)), set(v.names))
@@ -233,7 +233,7 @@ func TestAskingAnsible(t *testing.T) {
 	t.Setenv("ANSIBLE_ASK_VAULT_PASS", "1")
 
 	asked := 0
-	loader := &Loader{AskVaultPassword: func() (string, error) { asked++; return "for tests", nil }}
+	loader := &Loader{Config: FindConfig(os.Environ()), AskVaultPassword: func() (string, error) { asked++; return "for tests", nil }}
 	v, err := loader.Load(t.Context(), "inv")
 	require.NoError(t, err)
 	g := mustGroup(t, v)
@@ -256,7 +256,7 @@ func TestAskingAnsible(t *testing.T) {
 	require.NotContains(t, read(t, "ansible.log"), "@etcdrill")
 
 	require.NoError(t, os.Remove("inv/pg.sh"))
-	v, err = (&Loader{AskVaultPassword: func() (string, error) { return "wrong", nil }}).Load(t.Context(), "inv")
+	v, err = (&Loader{Config: FindConfig(os.Environ()), AskVaultPassword: func() (string, error) { return "wrong", nil }}).Load(t.Context(), "inv")
 	require.NoError(t, err)
 	require.True(t, mustGroup(t, v).Safeguard)
 	require.Contains(t, lintText(v), "inv/group_vars/etcd/vault.yml: fault: cannot be read: it is encrypted with Ansible Vault, and the vault password does not decrypt it")
@@ -269,7 +269,7 @@ func TestOtherPrecedenceIsLeftToAnsible(t *testing.T) {
 		"group_vars/etcd.yml": "etcd_safeguard: false\n",
 		"ansible.cfg":         "[defaults]\nprecedence = groups_plugins_inventory, groups_inventory\n",
 	}.enter(t)
-	v := mustRead(t, "inv.yml")
+	v := mustLoad(t, "inv.yml")
 	require.Empty(t, lintText(v))
 	require.True(t, mustGroup(t, v).Safeguard)
 }
@@ -278,5 +278,5 @@ func TestDynamicInventoryWithoutAnsible(t *testing.T) {
 	tree{"inv.sh": "#!/bin/sh\necho {}\n"}.enter(t)
 	withoutAnsible(t)
 	_, err := Read("inv.sh")
-	require.EqualError(t, err, "inventory inv.sh: it is a dynamic inventory, which needs ansible-inventory, and Ansible is not installed (install ansible-core)")
+	require.EqualError(t, err, "inventory inv.sh: it is a dynamic inventory, which needs ansible-inventory, and no Ansible is installed (install ansible-core)")
 }

@@ -18,9 +18,10 @@ type Config struct {
 	Path string
 
 	values      map[string]setting // by "section.key"
-	environment bool
-	chosen      bool  // by ANSIBLE_CONFIG or the working directory
-	err         error // why the file cannot be parsed
+	env         map[string]string  // nil where the environment is not known
+	envSettings bool               // its ANSIBLE_* variables apply
+	chosen      bool               // by ANSIBLE_CONFIG or the working directory
+	err         error              // why the file cannot be parsed
 }
 
 // A setting is one value of a Config.
@@ -29,29 +30,35 @@ type setting struct {
 	at    place // a line of the file, or $NAME
 }
 
-// FindConfig reads the configuration that Ansible would use: the first readable
+// FindConfig reads the configuration that Ansible would use in an environment,
+// given as os.Environ gives it. That is the first readable
 // file of $ANSIBLE_CONFIG, ./ansible.cfg (unless everyone may write to the
 // directory), ~/.ansible.cfg and /etc/ansible/ansible.cfg. A file that cannot be
 // parsed is a finding of every inventory that is read with it.
-func FindConfig() *Config {
+func FindConfig(environ []string) *Config {
+	c := &Config{env: map[string]string{}, envSettings: true}
+	for _, pair := range environ {
+		name, value, _ := strings.Cut(pair, "=")
+		c.env[name] = value
+	}
 	var chosen []string
-	if path := os.Getenv("ANSIBLE_CONFIG"); path != "" {
-		if path = expandPath(path, "."); isDir(path) {
+	if path := c.env["ANSIBLE_CONFIG"]; path != "" {
+		if path = c.expand(path, "."); isDir(path) {
 			path = filepath.Join(path, "ansible.cfg")
 		}
 		chosen = append(chosen, path)
 	}
 	if info, err := os.Stat("."); err == nil && info.Mode()&0o002 == 0 {
-		chosen = append(chosen, expandPath("ansible.cfg", "."))
+		chosen = append(chosen, absolute("ansible.cfg"))
 	}
-	for i, path := range append(chosen, expandPath("~/.ansible.cfg", "."), "/etc/ansible/ansible.cfg") {
+	for i, path := range append(chosen, c.expand("~/.ansible.cfg", "."), "/etc/ansible/ansible.cfg") {
 		if content, err := readFile(path); err == nil {
-			c := parseConfig(path, content)
-			c.environment, c.chosen = true, i < len(chosen)
-			return c
+			found := parseConfig(path, content)
+			found.env, found.envSettings, found.chosen = c.env, true, i < len(chosen)
+			return found
 		}
 	}
-	return &Config{environment: true}
+	return c
 }
 
 var (
@@ -90,7 +97,7 @@ func (c *Config) get(names ...string) (setting, bool) {
 	for _, name := range slices.Backward(names) {
 		_, key, inFile := strings.Cut(name, ".")
 		if !inFile {
-			if value := os.Getenv(name); value != "" && c.environment {
+			if value := c.env[name]; value != "" && c.envSettings {
 				return setting{value, place{file: "$" + name}}, true
 			}
 			continue
@@ -132,27 +139,31 @@ func (c *Config) enabled(names ...string) bool {
 }
 
 // path makes a path of a setting absolute. In a file it is relative to the file.
-func (s setting) path(path string) string {
+func (c *Config) path(s setting, path string) string {
 	if s.at.line == 0 {
-		return expandPath(path, ".")
+		return c.expand(path, ".")
 	}
-	return expandPath(path, filepath.Dir(s.at.file))
+	return c.expand(path, filepath.Dir(s.at.file))
 }
 
-// expandPath resolves ~ and variables of the environment, and makes a path absolute.
-func expandPath(path, dir string) string {
+// expand resolves ~ and variables of the environment, and makes a path absolute.
+func (c *Config) expand(path, dir string) string {
 	path = os.Expand(path, func(name string) string {
-		if value, ok := os.LookupEnv(name); ok {
+		if value, ok := c.env[name]; ok {
 			return value
 		}
 		return "$" + name
 	})
-	if home, err := os.UserHomeDir(); err == nil && (path == "~" || strings.HasPrefix(path, "~/")) {
+	if home := c.env["HOME"]; home != "" && (path == "~" || strings.HasPrefix(path, "~/")) {
 		path = home + path[1:]
 	}
 	if !filepath.IsAbs(path) {
 		path = filepath.Join(dir, path)
 	}
+	return absolute(path)
+}
+
+func absolute(path string) string {
 	if abs, err := filepath.Abs(path); err == nil {
 		return abs
 	}
@@ -164,7 +175,7 @@ func expandPath(path, dir string) string {
 func (c *Config) inventories() (paths []string, chosen bool) {
 	s, ok := c.get("defaults.inventory", "ANSIBLE_INVENTORY")
 	for _, item := range s.list() {
-		paths = append(paths, s.path(item))
+		paths = append(paths, c.path(s, item))
 	}
 	return paths, ok && (c.chosen || s.at.line == 0)
 }
@@ -181,10 +192,10 @@ func (c *Config) Locate() ([]string, error) {
 	if chosen && len(named) > 0 {
 		return named, nil
 	}
-	tried := []string{"pigsty.yml", expandPath("~/pigsty/pigsty.yml", ".")}
+	tried := []string{"pigsty.yml", c.expand("~/pigsty/pigsty.yml", ".")}
 	for _, path := range tried {
 		if exists(path) {
-			return []string{expandPath(path, ".")}, nil
+			return []string{absolute(path)}, nil
 		}
 	}
 	if len(named) > 0 {
@@ -198,7 +209,7 @@ func (c *Config) Locate() ([]string, error) {
 // Pigsty's etcd.yml beside it. It is "" where there is none.
 func (c *Config) playbookDir() string {
 	if s, ok := c.get("defaults.playbook_dir", "ANSIBLE_PLAYBOOK_DIR"); ok {
-		return s.path(s.value)
+		return c.path(s, s.value)
 	}
 	if dir := filepath.Dir(c.Path); c.Path != "" && exists(filepath.Join(dir, "etcd.yml")) && isDir(filepath.Join(dir, "roles")) {
 		return dir
@@ -233,13 +244,13 @@ func (c *Config) variables() layer {
 	for _, k := range connectionSettings {
 		if s, ok := c.get(k.names...); ok {
 			if k.variable == "ansible_private_key_file" {
-				s.value = s.path(s.value)
+				s.value = c.path(s, s.value)
 			}
 			set(k.variable, s)
 		}
 	}
 	if s, ok := c.get("defaults.become_password_file", "ANSIBLE_BECOME_PASSWORD_FILE"); ok {
-		path := s.path(s.value)
+		path := c.path(s, s.value)
 		content, err := readFile(path)
 		if err == nil && isExecutable(path) {
 			err = fmt.Errorf("%s is a program, which etcdrill does not run", path)

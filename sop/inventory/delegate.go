@@ -71,7 +71,7 @@ func (l *loading) readDynamic(s *source, before []string) error {
 	s.format = formatDynamic
 	c := call{args: []string{"--export"}, state: fmt.Sprintf("%x", sha256.Sum256(s.content))}
 	for _, path := range append(slices.Clone(before), s.path) {
-		c.args = append(c.args, "-i", expandPath(path, "."))
+		c.args = append(c.args, "-i", absolute(path))
 		c.state += fmt.Sprint(stateOf(path))
 		c.vault = c.vault || isEncrypted(l.origin.files[path])
 	}
@@ -127,7 +127,7 @@ func (l *loading) readDynamic(s *source, before []string) error {
 func (l *loading) wholeInventory() call {
 	c := call{files: map[string]any{}}
 	for _, path := range l.paths() {
-		c.args = append(c.args, "-i", expandPath(path, "."))
+		c.args = append(c.args, "-i", absolute(path))
 	}
 	if dir := l.config.playbookDir(); dir != "" {
 		c.args = append(c.args, "--playbook-dir", dir)
@@ -204,15 +204,15 @@ func (l *loading) resolveTemplates() {
 		for _, name := range l.etcdGroups() {
 			for _, e := range l.hostsOf(name) {
 				collect(e.host, memberVariables())
-				collect(l.hostVars(e.host).text("admin_ip", ""), clientVariables)
+				collect(l.hostVars(e.host).text("admin_ip", ""), clientVariables())
 			}
 		}
 		for _, e := range l.hostsOf("infra") {
-			collect(e.host, clientVariables)
+			collect(e.host, clientVariables())
 		}
 		for _, host := range l.names {
 			if l.isPostgres(l.hostVars(host)) {
-				collect(host, clientVariables)
+				collect(host, clientVariables())
 			}
 		}
 		open = slices.DeleteFunc(open, func(q question) bool {
@@ -252,9 +252,9 @@ func (l *loading) ask(open []question, hosts map[question]string) {
 	for i, q := range open {
 		switch written, _ := l.hostVars(hosts[q]).raw(q.name); {
 		case err != nil && q.encrypted != nil:
-			l.answers[q] = answer{err: &unresolved{why: needsVault.why + ", and Ansible could not decrypt it", fix: vaultPassword, public: true}}
+			l.answers[q] = answer{err: &unresolved{why: isVault + ", and Ansible could not decrypt it", fix: vaultPassword, public: true}}
 		case err != nil:
-			l.answers[q] = answer{err: failed(needsJinja.why, err)}
+			l.answers[q] = answer{err: failed(isJinja, err)}
 		case !finalize(found[i], isSecret(q.name) && found[i].Value != written.value.Value):
 			l.answers[q] = answer{err: &unresolved{why: "is a Jinja template that uses an undefined variable or a fact of the host", fix: undefined("").fix, public: true}}
 		default:

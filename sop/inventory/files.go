@@ -2,6 +2,8 @@ package inventory
 
 import (
 	"bytes"
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -90,6 +92,11 @@ func (v *Inventory) Changed() bool {
 		}
 	}
 	return false
+}
+
+// Reload reads the inventory again with the Loader that has read it.
+func (v *Inventory) Reload(ctx context.Context) (*Inventory, error) {
+	return cmp.Or(v.origin.loader, &Loader{}).Load(ctx, v.Path)
 }
 
 // Dirs gives the directory for etcdrill's own state (.etcdrill) and that of the

@@ -114,7 +114,7 @@ func (v *Inventory) Group(name string) (*Group, error) {
 		return nil, err
 	}
 	for _, name := range g.Clients() {
-		g.Others = append(g.Others, v.anyHost(name, clientVariables))
+		g.Others = append(g.Others, v.anyHost(name, clientVariables()))
 	}
 	g.index = indexClients(g)
 	return g, nil
@@ -206,7 +206,7 @@ func (v *Inventory) members(name string) (*Group, error) {
 func (v *Inventory) Host(name string) Host {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.anyHost(name, slices.Compact(slices.Sorted(slices.Values(slices.Concat(memberVariables(), clientVariables)))))
+	return v.anyHost(name, slices.Compact(slices.Sorted(slices.Values(slices.Concat(memberVariables(), clientVariables())))))
 }
 
 func (v *Inventory) anyHost(name string, used []string) Host {

@@ -157,8 +157,8 @@ type defect struct {
 	Finding
 }
 
-// Read reads an inventory file or directory as Loader.Load does, with the
-// ansible.cfg that Ansible would use.
+// Read reads an inventory file or directory as a zero Loader does: with its
+// group_vars and host_vars, and without an ansible.cfg.
 func Read(path string) (*Inventory, error) {
 	return new(Loader).Load(context.Background(), path)
 }

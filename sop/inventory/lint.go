@@ -217,7 +217,7 @@ func (l *linter) clients() {
 	}
 	for _, host := range l.group.Clients() {
 		x := l.v.hostVars(host)
-		for _, name := range connectionVariables {
+		for _, name := range connectionVariables() {
 			y, ok := x.get(x.strongest(name))
 			switch method := readScalar(y.value).text; {
 			case !ok || faults[y.at()]:
@@ -435,6 +435,15 @@ func (l *linter) password(said func(Level, string, string), x variable, s scalar
 // setOnAll says whether all.vars holds the same value under the same name.
 func (l *linter) setOnAll(x variable) bool {
 	return l.v.groupVars("all").text(x.name, "") == readScalar(x.value).text
+}
+
+// CheckDataDir says why a path cannot be a member's data directory, whose content
+// procedures move and delete; nil where it can.
+func CheckDataDir(dir string) error {
+	if fault := pathFault(dir); fault != "" {
+		return fmt.Errorf("%q is no data directory: %s", dir, fault)
+	}
+	return nil
 }
 
 // pathFault says why a directory must not be emptied or moved, or nothing.

@@ -21,7 +21,7 @@ import (
 // answered, so reading an inventory again is quick. The zero Loader is ready for
 // use, and its methods may be called concurrently.
 type Loader struct {
-	// Config is Ansible's configuration; nil is FindConfig's.
+	// Config is Ansible's configuration; see FindConfig. Nil has no settings.
 	Config *Config
 	// More are further sources, read after the one that Load is given.
 	More []string
@@ -119,11 +119,12 @@ func (o origin) load(ctx context.Context) (*Inventory, error) {
 // production's logins and jump hosts are not for labs.
 func (l *loading) configure(loader *Loader) {
 	if loader.Config == nil {
-		loader.Config = FindConfig()
+		loader.Config = &Config{}
 	}
 	l.ansible = &loader.ansible
 	l.ansible.config, l.ansible.askPassword = loader.Config, loader.AskVaultPassword
 	if l.Lab != "" || Marked(l.content, "# etcdrill machines:") != "" {
+		l.config = &Config{env: loader.Config.env}
 		return
 	}
 	l.config = loader.Config
@@ -138,8 +139,8 @@ func (l *loading) configure(loader *Loader) {
 			l.ignored = append(l.ignored, re)
 		}
 	}
-	beside := expandPath("ansible.cfg", filepath.Dir(l.Path))
-	if content, err := readFile(beside); err == nil && l.config.environment && beside != l.config.Path && len(parseConfig(beside, content).variables()) > 0 {
+	beside := absolute(filepath.Join(filepath.Dir(l.Path), "ansible.cfg"))
+	if content, err := readFile(beside); err == nil && l.config.envSettings && beside != l.config.Path && len(parseConfig(beside, content).variables()) > 0 {
 		l.warn(place{file: beside}, "its connection settings are not used, since Ansible does not look for it beside the inventory",
 			"set ANSIBLE_CONFIG="+beside)
 	}

@@ -56,6 +56,13 @@ func needAnsible(t *testing.T) {
 	}
 }
 
+// mustLoad reads an inventory as the command does.
+func mustLoad(t *testing.T, path string) *Inventory {
+	v, err := (&Loader{Config: FindConfig(os.Environ())}).Load(t.Context(), path)
+	require.NoError(t, err)
+	return v
+}
+
 func lintText(v *Inventory) string {
 	var b strings.Builder
 	for _, f := range v.Lint("etcd") {
@@ -83,7 +90,7 @@ func TestSafeguardIsNeverMissed(t *testing.T) {
 		"shadowed file":       {tree{"group_vars/etcd/a.yml": "", "group_vars/etcd.yml": on}, false, "group_vars/etcd.yml: warning: the file is skipped"},
 		"undefined":           {tree{"group_vars/etcd.yml": "etcd_safeguard: '{{ locked }}'"}, true, "group_vars/etcd.yml:1: fault: etcd_safeguard on group etcd refers to locked, which is not defined"},
 		"circular":            {tree{"group_vars/etcd.yml": "etcd_safeguard: '{{ a }}'\na: '{{ etcd_safeguard }}'"}, true, "refers to itself"},
-		"filter":              {tree{"group_vars/etcd.yml": "etcd_safeguard: '{{ 1 == 2 }}'"}, true, "Ansible is not installed (install ansible-core)"},
+		"filter":              {tree{"group_vars/etcd.yml": "etcd_safeguard: '{{ 1 == 2 }}'"}, true, "no Ansible is installed (install ansible-core)"},
 		"encrypted":           {tree{"group_vars/all/v.yml": "$ANSIBLE_VAULT;1.1;AES256\n6162\n"}, true, "group_vars/all/v.yml: fault: cannot be read: it is encrypted"},
 		"broken":              {tree{"host_vars/10.0.0.3.yml": "a: [\n"}, true, "host_vars/10.0.0.3.yml: fault: cannot be read: yaml: line"},
 		"not UTF-8":           {tree{"group_vars/etcd.yml": "a: 1\n# \xc9\xfa\n"}, true, "line 2: the text is not valid UTF-8; save the file as UTF-8"},
@@ -96,7 +103,7 @@ func TestSafeguardIsNeverMissed(t *testing.T) {
 			c.files["inv.yml"] = trio
 			c.files.enter(t)
 			withoutAnsible(t)
-			v := mustRead(t, "inv.yml")
+			v := mustLoad(t, "inv.yml")
 			require.Equal(t, c.protect, mustGroup(t, v).Safeguard)
 			if c.finding == "" {
 				require.Empty(t, lintText(v))
@@ -125,7 +132,7 @@ ansible_become_password: !unsafe "{{ braces"
 	}.enter(t)
 	withoutAnsible(t)
 	t.Setenv("WHO", "ops")
-	v := mustRead(t, "inv.yml")
+	v := mustLoad(t, "inv.yml")
 	g := mustGroup(t, v)
 	h := g.Hosts[1]
 	require.Equal(t, []any{dir + "/keys/10.0.0.2", "ops", false, "/data/etcd-2", 12379, "{{ braces"},
@@ -162,28 +169,28 @@ func TestConfig(t *testing.T) {
 		"lab.yml":                    "# etcdrill lab: /x\n" + trio,
 	}.enter(t)
 	t.Setenv("ANSIBLE_REMOTE_PORT", "2200")
-	paths, err := FindConfig().Locate()
+	paths, err := FindConfig(os.Environ()).Locate()
 	require.NoError(t, err)
 	require.Equal(t, []string{dir + "/inv"}, paths)
-	v := mustRead(t, paths[0])
+	v := mustLoad(t, paths[0])
 	h := v.Host("10.0.0.1")
 	require.Equal(t, []any{"ops", 2200, dir + "/key", "-C\n-J jump"}, []any{h.SSHUser, h.SSHPort, h.SSHKey, h.Vars["ansible_ssh_args"]})
 	require.Equal(t, "root", v.Host("10.0.0.2").SSHUser)
 	require.Equal(t, dir+"/ansible.cfg:7: fault: ansible_become_method on all hosts is \"su\", which is not supported (use sudo)\n", lintText(v))
 	state, keys := v.Dirs()
 	require.Equal(t, []string{dir + "/.etcdrill", dir + "/files/pki"}, []string{state, keys})
-	require.Empty(t, mustRead(t, "lab.yml").Host("10.0.0.1").SSHUser, "production's settings are not a lab's")
+	require.Empty(t, mustLoad(t, "lab.yml").Host("10.0.0.1").SSHUser, "production's settings are not a lab's")
 
 	require.NoError(t, os.MkdirAll("inv/files/pki/ca", 0o700))
 	require.NoError(t, os.WriteFile("inv/files/pki/ca/ca.crt", []byte("-----BEGIN CERTIFICATE-----"), 0o600))
-	v = mustRead(t, paths[0])
+	v = mustLoad(t, paths[0])
 	_, keys = v.Dirs()
 	require.Equal(t, dir+"/inv/files/pki", keys, "what was stored beside inv/hosts.yml is still found")
 	require.Len(t, v.sources, 1)
 
 	require.NoError(t, os.Chmod(dir, 0o777))
-	require.Equal(t, dir+"/.ansible.cfg", FindConfig().Path, "everyone may write to the working directory")
-	paths, err = FindConfig().Locate()
+	require.Equal(t, dir+"/.ansible.cfg", FindConfig(os.Environ()).Path, "everyone may write to the working directory")
+	paths, err = FindConfig(os.Environ()).Locate()
 	require.NoError(t, err)
 	require.Equal(t, []string{dir + "/pigsty.yml"}, paths)
 }
@@ -191,7 +198,7 @@ func TestConfig(t *testing.T) {
 func TestChanged(t *testing.T) {
 	tree{"inv.yml": trio, "group_vars/etcd/a.yml": "a: 1"}.enter(t)
 	for _, path := range []string{"group_vars/etcd/a.yml", "group_vars/etcd/b.yml", "host_vars/10.0.0.1", "inv.yml"} {
-		v := mustRead(t, "inv.yml")
+		v := mustLoad(t, "inv.yml")
 		require.False(t, v.Changed())
 		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o700))
 		require.NoError(t, os.WriteFile(path, []byte(trio+"\n"), 0o600))
@@ -234,7 +241,7 @@ func TestEditing(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c.files["inv/host_vars/10.0.0.4.yml"] = "etcd_data: /ssd/etcd\nansible_port: 2222\n"
 			c.files.enter(t)
-			v := mustRead(t, "inv")
+			v := mustLoad(t, "inv")
 			before := []byte(c.files[c.file])
 			added, err := v.Add(t.Context(), "etcd", "10.0.0.4", 4)
 			require.NoError(t, err)
@@ -264,7 +271,7 @@ func TestTwin(t *testing.T) {
 		"inv/host_vars/10.0.0.5.yml": "$ANSIBLE_VAULT;1.1;AES256\n6162\n",
 	}.enter(t)
 	withoutAnsible(t)
-	v := mustRead(t, "inv")
+	v := mustLoad(t, "inv")
 	text, err := v.Twin(t.Context(), "etcd", "10.0.0.4")
 	require.NoError(t, err)
 	require.NotContains(t, string(text), "s3cret")
@@ -292,7 +299,7 @@ func TestReport(t *testing.T) {
 		"inv.yml":             trio + "    pg: { hosts: { db1: { pg_seq: 1, ansible_user: '{{ who }}' } } }\n",
 		"group_vars/etcd.yml": "\netcd_safeguard: true\nansible_become_password: s3cret\netcd_dta: /a/b\n",
 	}.enter(t)
-	r, err := mustRead(t, "inv.yml").Report("etcd")
+	r, err := mustLoad(t, "inv.yml").Report("etcd")
 	require.NoError(t, err)
 	require.NotContains(t, fmt.Sprintf("%#v", r), "s3cret")
 	require.Equal(t, `inventory inv.yml, group etcd

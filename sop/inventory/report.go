@@ -79,7 +79,7 @@ func (v *Inventory) Report(group string) (Report, error) {
 			h.File, h.Line = v.located(at).file, at.line
 		}
 		if p, ok := g.PostgresOn(name); ok {
-			h.Name, h.Roles, names = p.Cluster, append(h.Roles, "postgres"), slices.Concat(names, clientVariables)
+			h.Name, h.Roles, names = p.Cluster, append(h.Roles, "postgres"), slices.Concat(names, clientVariables())
 		}
 		if g.index.isInfra[name] {
 			h.Roles = append(h.Roles, "infra")
@@ -111,7 +111,7 @@ func (v *Inventory) Report(group string) (Report, error) {
 		if _, listed := v.hosts[name]; listed {
 			at = v.postgresEntry(name).at()
 		}
-		r.Clients = append(r.Clients, describe(name, at, append(connectionVariables, "ansible_become_password")))
+		r.Clients = append(r.Clients, describe(name, at, append(connectionVariables(), "ansible_become_password")))
 	}
 	r.Files = append(r.Files, slices.Sorted(maps.Keys(files))...)
 	for _, f := range findings {

@@ -2,7 +2,6 @@ package inventory
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -31,10 +30,18 @@ func (u *unresolved) Error() string {
 	return "it " + u.why + " (" + u.fix + ")"
 }
 
-var (
-	needsJinja = &unresolved{why: "is a Jinja template that only Ansible can evaluate", fix: "write the value itself", ask: true, public: true}
-	needsVault = &unresolved{why: "is encrypted with Ansible Vault", fix: "write the value itself", ask: true, public: true}
+const (
+	isJinja = "is a Jinja template that only Ansible can evaluate"
+	isVault = "is encrypted with Ansible Vault"
 )
+
+func needsJinja() *unresolved {
+	return &unresolved{why: isJinja, fix: "write the value itself", ask: true, public: true}
+}
+
+func needsVault() *unresolved {
+	return &unresolved{why: isVault, fix: "write the value itself", ask: true, public: true}
+}
 
 // A question is a value that Ansible is asked for. An encrypted value is the
 // same for all hosts, so it has no host and is known by its node.
@@ -99,7 +106,7 @@ func (e *evaluation) node(n *yaml.Node, depth int) (*yaml.Node, *unresolved) {
 	items := n.Content
 	switch s := readScalar(n); {
 	case s.kind == vault:
-		return nil, needsVault
+		return nil, needsVault()
 	case s.template():
 		return e.text(s.text, n.Line, depth)
 	case n.Kind == yaml.ScalarNode:
@@ -138,7 +145,7 @@ var (
 // its value.
 func (e *evaluation) text(template string, line, depth int) (*yaml.Node, *unresolved) {
 	if strings.Contains(template, "{%") || strings.Contains(template, "{#") {
-		return nil, needsJinja
+		return nil, needsJinja()
 	}
 	var b strings.Builder
 	for rest := template; ; {
@@ -148,7 +155,7 @@ func (e *evaluation) text(template string, line, depth int) (*yaml.Node, *unreso
 		}
 		m := jinjaExpression.FindStringSubmatch(rest[i:])
 		if m == nil {
-			return nil, needsJinja
+			return nil, needsJinja()
 		}
 		value, err := e.operand(m[1], depth)
 		if m[2] != "" && (err != nil && err.undefined || err == nil && m[3] != "" && isFalsy(value)) {
@@ -168,7 +175,7 @@ func (e *evaluation) text(template string, line, depth int) (*yaml.Node, *unreso
 		case integer:
 			b.WriteString(strconv.FormatInt(s.int, 10))
 		default:
-			return nil, needsJinja
+			return nil, needsJinja()
 		}
 		e.budget -= len(s.text) / 100
 		rest = rest[i+len(m[0]):]
@@ -190,8 +197,11 @@ func isFalsy(n *yaml.Node) bool {
 func (e *evaluation) operand(operand string, depth int) (*yaml.Node, *unresolved) {
 	switch {
 	case strings.HasPrefix(operand, "lookup("):
+		if e.v.config.env == nil {
+			return nil, needsJinja()
+		}
 		name := jinjaStrings.FindAllString(operand, 2)[1]
-		return taggedNode(finalTag, os.Getenv(name[1:len(name)-1]), 0), nil
+		return taggedNode(finalTag, e.v.config.env[name[1:len(name)-1]], 0), nil
 	case operand[0] == '"' || operand[0] == '\'':
 		return taggedNode(finalTag, operand[1:len(operand)-1], 0), nil
 	case operand[0] <= '9' || slices.Contains([]string{"true", "True", "false", "False"}, operand):
@@ -207,7 +217,7 @@ func (e *evaluation) operand(operand string, depth int) (*yaml.Node, *unresolved
 			return nil, err
 		}
 		if n.Kind == yaml.ScalarNode {
-			return nil, needsJinja
+			return nil, needsJinja()
 		}
 		if n = e.item(n, step); n == nil {
 			err = undefined(operand)
@@ -249,7 +259,7 @@ func (e *evaluation) reference(name string) (*yaml.Node, *unresolved) {
 	switch name {
 	case "inventory_hostname", "inventory_hostname_short":
 		if e.host == "" {
-			return nil, needsJinja
+			return nil, needsJinja()
 		}
 		if name == "inventory_hostname" {
 			return taggedNode(finalTag, e.host, 0), nil
@@ -257,11 +267,11 @@ func (e *evaluation) reference(name string) (*yaml.Node, *unresolved) {
 		if short, _, _ := strings.Cut(e.host, "."); strings.Trim(short, "0123456789") != "" {
 			return taggedNode(finalTag, short, 0), nil
 		}
-		return nil, needsJinja // for an IP it depends on Ansible's version
+		return nil, needsJinja() // for an IP it depends on Ansible's version
 	case "inventory_file":
-		return taggedNode(finalTag, expandPath(file, "."), 0), nil
+		return taggedNode(finalTag, absolute(file), 0), nil
 	case "inventory_dir":
-		if file = expandPath(file, "."); !isDir(file) {
+		if file = absolute(file); !isDir(file) {
 			file = filepath.Dir(file)
 		}
 		return taggedNode(finalTag, file, 0), nil
@@ -271,13 +281,13 @@ func (e *evaluation) reference(name string) (*yaml.Node, *unresolved) {
 		}
 		return nil, &unresolved{why: "refers to playbook_dir, which is not known", fix: "set playbook_dir in ansible.cfg, or use inventory_dir", public: true}
 	case "groups", "group_names", "hostvars", "vars", "omit", "none", "None":
-		return nil, needsJinja
+		return nil, needsJinja()
 	}
 	if y, ok := e.raw(name); ok {
 		return y.value, y.unresolved
 	}
 	if strings.HasPrefix(name, "ansible_") { // a fact, or something else that Ansible sets
-		return nil, needsJinja
+		return nil, needsJinja()
 	}
 	if k, ok := known(name); ok && k.Default != "" { // as in Pigsty's role
 		return plainNode(k.Default, 0), nil

@@ -26,14 +26,14 @@ func (v *Inventory) Add(ctx context.Context, group, host string, seq int) (*Inve
 	if files == nil {
 		return v, nil
 	}
-	return v.with(ctx, files, plannedHost{group, host, seq})
+	return v.with(ctx, files, append(slices.Clip(v.origin.planned), plannedHost{group, host, seq}))
 }
 
 // Plan is Add for finding out what applies to a host that is about to be added:
 // it also works where no file can be edited.
 func (v *Inventory) Plan(ctx context.Context, group, host string, seq int) (*Inventory, error) {
 	files, _ := v.filesWith(group, host, seq) // Add reports what is wrong
-	return v.with(ctx, files, plannedHost{group, host, seq})
+	return v.with(ctx, files, append(slices.Clip(v.origin.planned), plannedHost{group, host, seq}))
 }
 
 // Remove gives the inventory as it is without a host in a group, in whichever
@@ -48,7 +48,8 @@ func (v *Inventory) Remove(ctx context.Context, group, host string) (*Inventory,
 		if len(files) == 0 {
 			return v, nil
 		}
-		if v, err = v.with(ctx, files); err != nil {
+		planned := slices.DeleteFunc(slices.Clone(v.origin.planned), func(p plannedHost) bool { return p.host == host })
+		if v, err = v.with(ctx, files, planned); err != nil {
 			return nil, err
 		}
 	}
@@ -75,9 +76,9 @@ func (v *Inventory) FilesOf(group string) []string {
 	return slices.Compact(paths)
 }
 
-func (v *Inventory) with(ctx context.Context, files map[string][]byte, planned ...plannedHost) (*Inventory, error) {
+func (v *Inventory) with(ctx context.Context, files map[string][]byte, planned []plannedHost) (*Inventory, error) {
 	o := v.origin
-	o.files, o.planned = maps.Clone(o.files), slices.Concat(o.planned, planned)
+	o.files, o.planned = maps.Clone(o.files), planned
 	maps.Copy(o.files, files)
 	return o.load(ctx)
 }

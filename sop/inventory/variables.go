@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 )
 
 // A Variable is one key of the inventory that is known.
@@ -146,23 +145,29 @@ var (
 	// loginVariables say which machine ssh connects to, and as whom.
 	loginVariables = []string{"ansible_host", "ansible_port", "ansible_user", "ansible_ssh_private_key_file", "ansible_connection",
 		"ansible_ssh_args", "ansible_ssh_common_args", "ansible_ssh_extra_args"}
-	connectionVariables = slices.Clip(slices.Concat(loginVariables, []string{"ansible_become", "ansible_become_user", "ansible_become_method"}))
 	// patroniVariables are what a change needs to know of a PostgreSQL host.
 	patroniVariables = []string{"pg_cluster", "patroni_port", "patroni_ssl_enabled"}
-	// clientVariables are all that is used of a host that is no member.
-	clientVariables = slices.Concat(connectionVariables, patroniVariables, []string{"ansible_become_password", "pg_role", "pg_vip_enabled", "pg_vip_address"})
 )
 
+func connectionVariables() []string {
+	return slices.Concat(loginVariables, []string{"ansible_become", "ansible_become_user", "ansible_become_method"})
+}
+
+// clientVariables are all that is used of a host that is no member.
+func clientVariables() []string {
+	return slices.Concat(connectionVariables(), patroniVariables, []string{"ansible_become_password", "pg_role", "pg_vip_enabled", "pg_vip_address"})
+}
+
 // memberVariables are all that is used of a member.
-var memberVariables = sync.OnceValue(func() []string {
-	names := slices.Concat(connectionVariables, []string{"ansible_become_password", "cert_validity", "admin_ip", "prometheus_sd_dir"})
+func memberVariables() []string {
+	names := append(connectionVariables(), "ansible_become_password", "cert_validity", "admin_ip", "prometheus_sd_dir")
 	for _, k := range Variables {
 		if strings.HasPrefix(k.Name, "etcd_") && k.check != anotherBool && k.check != aState {
 			names = append(names, k.Name)
 		}
 	}
 	return names
-})
+}
 
 // isSecret reports whether the value of a variable must never be shown.
 func isSecret(name string) bool {

@@ -30,7 +30,7 @@ type varsFiles struct {
 func (l *loading) readVarsDirs() error {
 	var dirs []string
 	add := func(dir string) {
-		dirs = append(slices.DeleteFunc(dirs, func(d string) bool { return expandPath(d, ".") == expandPath(dir, ".") }), dir)
+		dirs = append(slices.DeleteFunc(dirs, func(d string) bool { return absolute(d) == absolute(dir) }), dir)
 	}
 	for _, path := range l.paths() {
 		if !isDir(path) {

@@ -77,5 +77,5 @@ func (a *sudoAnswer) finish() (again bool) {
 
 func wrongPassword(s Spec) *Unreachable {
 	return &Unreachable{Host: s.Name, Said: "sudo did not accept the password", password: true,
-		Hint: "correct ansible_become_password, or type it with -askBecomePass"}
+		Hint: "correct ansible_become_password; where that is not set, the password is the one typed for -askBecomePass"}
 }
