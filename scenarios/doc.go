@@ -53,6 +53,7 @@
 //	checkers.go, file_audit.go histories, journals and files, with package lab/check
 //	evidence.go, rundir.go     the run directory, and scenario:check
 //	summary.go, report.go, run_report.go, junit.go, coverage.go   the results
+//	report_html.go             report.html and the index, with package internal/report
 //
 // The other entry points are in drill.go, rehearse*.go, story*.go, bench*.go
 // and shrink.go.

@@ -72,7 +72,7 @@ const quietBeforeEach = 1500 * time.Millisecond
 func Drill(ctx context.Context, spec DrillSpec) (Summary, error) {
 	inventory, spares := BuiltIn()
 	return perform(ctx, show{
-		name: "drill", seed: spec.Seed, out: spec.Out, report: spec.Report, quiet: quietBeforeEach,
+		name: "drill", rerun: fmt.Sprint("etcdrill rehearse -seed=", spec.Seed), seed: spec.Seed, out: spec.Out, report: spec.Report, quiet: quietBeforeEach,
 		profile: workload.Profile{Rate: spec.Rate},
 		rig:     RigSpec{Root: spec.Root, Executable: spec.Executable, Inventory: inventory, Spares: spares, Seed: spec.Seed},
 		unknown: []string{
@@ -88,7 +88,9 @@ func Drill(ctx context.Context, spec DrillSpec) (Summary, error) {
 // A show is what a drill, a rehearsal and a benchmark have in common.
 type show struct {
 	name    string
-	seed    int64 // as -seed takes it; lab and load go by the rig's
+	about   string // a description for the report; may be empty
+	rerun   string // the command that reproduces it
+	seed    int64  // as -seed takes it; lab and load go by the rig's
 	out     string
 	report  io.Writer
 	quiet   time.Duration
@@ -111,7 +113,7 @@ func perform(ctx context.Context, sh show) (Summary, error) {
 	}
 	began := time.Now()
 	sum := Summary{Verdict: Pass, Seed: sh.seed, Name: sh.name, Began: began, EtcdVersion: machine.EmbeddedVersion(),
-		Unknown: sh.unknown, Procedures: []Procedure{}, Checks: []Finding{}}
+		Description: sh.about, Rerun: sh.rerun, Unknown: sh.unknown, Procedures: []Procedure{}, Checks: []Finding{}}
 	dir, err := makeRunDir(sh.out, began)
 	if err != nil {
 		sum.blame(Infra, "%v", err)
@@ -143,6 +145,9 @@ func perform(ctx context.Context, sh show) (Summary, error) {
 		failed = err
 	}
 	if err := dir.keep(s.taken); failed == nil {
+		failed = err
+	}
+	if err := dir.writeReport(sum, s.taken); failed == nil {
 		failed = err
 	}
 	if _, err := io.WriteString(sh.report, "\n"+sum.Text()); failed == nil && err != nil {

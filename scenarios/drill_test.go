@@ -28,6 +28,11 @@ func TestDrill(t *testing.T) {
 	require.Positive(t, sum.MaxWriteGapMS)
 
 	run := filepath.Join(out, ".etcdrill", "runs", "latest")
+	page, err := os.ReadFile(filepath.Join(run, "report.html"))
+	require.NoError(t, err)
+	for _, want := range []string{"Passed: ", `class="bar leader"`, `class="bar learner"`, "etcdrill rehearse -seed=7"} {
+		require.Contains(t, string(page), want)
+	}
 	content, err := os.ReadFile(filepath.Join(run, "summary.json"))
 	require.NoError(t, err)
 	// The names that others read.

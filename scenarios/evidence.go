@@ -130,16 +130,22 @@ var (
 // beside either. A run that was cut off before its evidence was taken has the
 // verdict unknown at best.
 func Check(ctx context.Context, path string) (Summary, error) {
-	d := runDir(path)
+	sum, _, err := runDir(path).check(ctx)
+	return sum, err
+}
+
+// check is Check, and also returns the evidence.
+func (d runDir) check(ctx context.Context) (_ Summary, e check.Evidence, _ error) {
+	path := string(d)
 	if err := d.isRun(); err != nil {
-		return Summary{Verdict: Unknown}, fmt.Errorf("check %s: %w: %w", path, ErrNoRun, err)
+		return Summary{Verdict: Unknown}, e, fmt.Errorf("check %s: %w: %w", path, ErrNoRun, err)
 	}
 	var head runHead
 	if err := d.read(runFile, &head); err != nil {
-		return Summary{Verdict: Unknown}, err
+		return Summary{Verdict: Unknown}, e, err
 	}
 	if head.Schema != runSchema {
-		return Summary{Verdict: Unknown}, fmt.Errorf("check %s: %w: schema %d in %s, this program reads %d", path, ErrNoRun, head.Schema, runFile, runSchema)
+		return Summary{Verdict: Unknown}, e, fmt.Errorf("check %s: %w: schema %d in %s, this program reads %d", path, ErrNoRun, head.Schema, runFile, runSchema)
 	}
 	var kept keptEvidence
 	err := d.read(evidenceFile, &kept)
@@ -147,24 +153,23 @@ func Check(ctx context.Context, path string) (Summary, error) {
 		return d.checkCutOff(ctx, head)
 	}
 	if err != nil {
-		return Summary{Verdict: Unknown}, err
+		return Summary{Verdict: Unknown}, e, err
 	}
 	if kept.Schema != runSchema {
-		return Summary{Verdict: Unknown}, fmt.Errorf("check %s: %w: schema %d in %s, this program reads %d", path, ErrNoRun, kept.Schema, evidenceFile, runSchema)
+		return Summary{Verdict: Unknown}, e, fmt.Errorf("check %s: %w: schema %d in %s, this program reads %d", path, ErrNoRun, kept.Schema, evidenceFile, runSchema)
 	}
 	if err := d.unchanged(kept.Files); err != nil {
-		return Summary{Verdict: Unknown}, err
+		return Summary{Verdict: Unknown}, e, err
 	}
 	var was Summary
 	if err := d.read(summaryFile, &was); err != nil {
-		return Summary{Verdict: Unknown}, err
+		return Summary{Verdict: Unknown}, e, err
 	}
-	e, err := d.evidence(kept)
-	if err != nil {
-		return Summary{Verdict: Unknown}, err
+	if e, err = d.evidence(kept); err != nil {
+		return Summary{Verdict: Unknown}, e, err
 	}
-	was.Dir = path
-	return again(ctx, was, e), nil
+	was.Dir, was.Faults = path, e.Faults
+	return again(ctx, was, e), e, nil
 }
 
 // isRun says what else than a run is there, and where one is to be had.
@@ -305,22 +310,22 @@ func again(ctx context.Context, was Summary, e check.Evidence) Summary {
 
 // checkCutOff judges what there is of a run that was cut off: a history may
 // show that a promise was broken, and cannot show that all were kept.
-func (d runDir) checkCutOff(ctx context.Context, head runHead) (Summary, error) {
+func (d runDir) checkCutOff(ctx context.Context, head runHead) (_ Summary, e check.Evidence, _ error) {
 	sum := Summary{Verdict: Pass, Seed: head.Seed, Name: head.Name, Began: head.Began, Procedures: []Procedure{}, Checks: []Finding{}, Unknown: []string{}, Dir: string(d)}
 	sum.blame(Unknown, "the run was cut off before its evidence was taken")
 	h, err := workload.ReadHistory(d.path(historyFile))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return sum, nil
+		return sum, e, nil
 	case errors.Is(err, workload.ErrForeign):
-		return sum, fmt.Errorf("check %s: %w: %w", d, ErrNoRun, err)
+		return sum, e, fmt.Errorf("check %s: %w: %w", d, ErrNoRun, err)
 	case h == nil:
-		return sum, fmt.Errorf("check %s: %w: %w", d, ErrDamaged, err)
+		return sum, e, fmt.Errorf("check %s: %w: %w", d, ErrDamaged, err)
 	case err != nil:
 		sum.blame(Unknown, "%v", err)
 	}
 	sum.AckedWrites, sum.EtcdVersion = h.Acked(), versionsOf(h)
-	e := check.Evidence{History: h}
+	e.History = h
 	checkers := []check.Checker{check.Linearizable(), check.SecondOpinion()}
 	for _, c := range check.ForLoad(e) {
 		if c.Name == check.Watches().Name || c.Name == check.Leases().Name {
@@ -329,5 +334,5 @@ func (d runDir) checkCutOff(ctx context.Context, head runHead) (Summary, error) 
 	}
 	s := &stage{summary: &sum, history: h}
 	s.findings(ctx, e, checkers...)
-	return sum, nil
+	return sum, e, nil
 }

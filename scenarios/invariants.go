@@ -104,6 +104,7 @@ func (k *striker) blame(v Verdict, reason string) {
 	defer k.mu.Unlock()
 	if k.verdict == Pass {
 		k.verdict, k.reason = v, reason
+		k.stage.summary.ViolatedAt = time.Now().UTC()
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/etcdrill/etcdrill/lab/embedded/machine"
 	"github.com/etcdrill/etcdrill/lab/workload"
 	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
@@ -92,6 +93,7 @@ func Rehearse(ctx context.Context, spec RehearseSpec) (Summary, error) {
 	}
 	return perform(ctx, show{
 		name: "rehearsal of " + strings.Join(t.args, " "), seed: spec.Seed, out: spec.Out, report: spec.Report,
+		rerun:   "etcdrill " + command.Quoted(spec.Args...),
 		profile: workload.Profile{Rate: spec.Rate},
 		rig: RigSpec{Root: spec.Root, Executable: spec.Executable, Inventory: t.founding, Group: spec.Group,
 			Spares: t.spares, Seed: spec.Seed, Version: t.version, Versions: versions},

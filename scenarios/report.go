@@ -38,6 +38,9 @@ func (s *Summary) Text() string {
 	} else {
 		b.WriteString("; no procedure ran under load\n")
 	}
+	for _, line := range s.faultLines() {
+		b.WriteString(fold("fault: ", line))
+	}
 	for _, f := range s.Checks {
 		fmt.Fprintf(&b, "  %-20s %s\n", f.Checker, f.Verdict)
 	}
@@ -57,8 +60,29 @@ func (s *Summary) Text() string {
 	for _, u := range s.Unknown {
 		b.WriteString(fold("not seen: ", u))
 	}
-	fmt.Fprintf(&b, "etcd %s, seed %d\n%s\n", s.EtcdVersion, s.Seed, s.Dir)
-	return b.String()
+	fmt.Fprintf(&b, "etcd %s, seed %d\n", s.EtcdVersion, s.Seed)
+	if runDir(s.Dir).has(reportFile) {
+		fmt.Fprintf(&b, "report: %s\n", runDir(s.Dir).path(reportFile))
+	}
+	return b.String() + s.Dir + "\n"
+}
+
+// faultLines describes each fault, with times counted from the start of the run.
+func (s *Summary) faultLines() (lines []string) {
+	for _, f := range s.Faults {
+		line := f.Name
+		if len(f.Hosts) > 0 {
+			line += " (" + strings.Join(f.Hosts, ", ") + ")"
+		}
+		line += fmt.Sprintf(" at %.1f s, ", f.Injected.Sub(s.Began).Seconds())
+		if f.Healed.IsZero() {
+			line += "until the end"
+		} else {
+			line += fmt.Sprintf("for %.1f s", f.Healed.Sub(f.Injected).Seconds())
+		}
+		lines = append(lines, line)
+	}
+	return lines
 }
 
 // text tells what became of PostgreSQL.

@@ -35,6 +35,8 @@ type SuiteSpec struct {
 	Walk   time.Duration // how long the walk goes on; 0 is until told to stop
 	JUnit  string        // file to write; empty for none
 	Shrink bool          // make what failed smaller, and print it
+	// ShowCoverage prints the coverage table even for three runs or fewer.
+	ShowCoverage bool
 	// Prefix is what stands before the name of a target in a command to type.
 	Prefix string
 	Report io.Writer // progress and the report; nil for none
@@ -47,6 +49,7 @@ type SuiteResult struct {
 	Seconds  float64
 	Seed     int64
 	Coverage Coverage
+	Index    string // path of the HTML index over the reports; empty for a single run
 }
 
 // ErrLab says that a kind of lab cannot play scenarios.
@@ -409,7 +412,11 @@ func (res *SuiteResult) finish(began time.Time) {
 }
 
 // tell prints the report, writes the JUnit file, and shrinks what failed.
-func (spec SuiteSpec) tell(ctx context.Context, res *SuiteResult) error {
+func (spec SuiteSpec) tell(ctx context.Context, res *SuiteResult) (err error) {
+	if res.Index, err = res.writeIndex(spec); err != nil {
+		fmt.Fprintf(spec.Report, "warning: no index of the reports: %v\n", err)
+		res.Index = ""
+	}
 	if _, err := io.WriteString(spec.Report, res.Text(spec)); err != nil {
 		return fmt.Errorf("report: %w", err)
 	}

@@ -8,11 +8,34 @@ import (
 // line is a result in one line.
 func (r Result) line() string {
 	s := fmt.Sprintf("%-9s  %s", r.Verdict, r.Scenario.Name)
-	if r.Verdict != Pass && len(r.Reasons) > 0 {
-		why, _, _ := strings.Cut(r.Reasons[0], "\n")
-		s += ": " + why
+	if why := r.firstReason(); why != "" {
+		return s + ": " + why
+	}
+	if r.Summary.AckedWrites > 0 {
+		s += fmt.Sprintf(": %d writes, longest gap %.0f ms", r.Summary.AckedWrites, r.Summary.MaxWriteGapMS)
 	}
 	return s
+}
+
+// firstReason is the first line of why a result is no pass.
+func (r Result) firstReason() string {
+	if r.Verdict == Pass || len(r.Reasons) == 0 {
+		return ""
+	}
+	why, _, _ := strings.Cut(r.Reasons[0], "\n")
+	return why
+}
+
+// success describes a result that passed.
+func (r Result) success() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "\n%s  %s\n", r.Verdict, r.Scenario.Name)
+	fmt.Fprintf(&b, "  writes: %d acknowledged, %d lost, longest gap %.0f ms\n", r.Summary.AckedWrites, r.Summary.LostWrites, r.Summary.MaxWriteGapMS)
+	for _, line := range r.Summary.faultLines() {
+		fmt.Fprintf(&b, "  fault: %s\n", line)
+	}
+	fmt.Fprintf(&b, "  report: %s\n", runDir(r.Dir).path(reportFile))
+	return b.String()
 }
 
 // rerun is the command that plays a result again.
@@ -37,7 +60,7 @@ func (r Result) failure(prefix string) string {
 		fmt.Fprintf(&b, "  strike: %s\n", st.Detail)
 	}
 	if r.Dir != "" {
-		fmt.Fprintf(&b, "  kept: %s\n", r.Dir)
+		fmt.Fprintf(&b, "  report: %s\n  kept: %s\n", runDir(r.Dir).path(reportFile), r.Dir)
 	}
 	for _, p := range r.Summary.Procedures {
 		if p.Output != "" {
@@ -52,12 +75,16 @@ func (r Result) failure(prefix string) string {
 // hundreds of lines, and a screen or a server's log shows the end.
 func (res *SuiteResult) Text(spec SuiteSpec) string {
 	var b strings.Builder
-	counts := map[Verdict]int{}
-	for _, r := range res.Results {
-		counts[r.Verdict]++
+	few := len(res.Results) <= 3
+	if !few || spec.ShowCoverage {
+		b.WriteString("\n" + res.Coverage.Text())
 	}
-	b.WriteString("\n" + res.Coverage.Text())
 	b.WriteString(res.neverEvaluated())
+	for _, r := range res.Results {
+		if few && r.Verdict == Pass {
+			b.WriteString(r.success())
+		}
+	}
 	for _, r := range res.Results {
 		if r.Verdict == Skipped {
 			fmt.Fprintf(&b, "SKIPPED %s: %s\n", r.Scenario.Name, strings.Join(r.Reasons, "; "))
@@ -73,9 +100,21 @@ func (res *SuiteResult) Text(spec SuiteSpec) string {
 	if again := res.reproduced(spec.Count); again != "" {
 		b.WriteString("\n" + again)
 	}
-	fmt.Fprintf(&b, "\n%s: %d passed, %d violated, %d undecided, %d failed by the lab, %d skipped, in %.0f s, seed %d\n",
-		res.Verdict, counts[Pass], counts[Violation], counts[Unknown], counts[Infra], counts[Skipped], res.Seconds, res.Seed)
+	if res.Index != "" {
+		fmt.Fprintf(&b, "\nreports: %s\n", res.Index)
+	}
+	fmt.Fprintf(&b, "\n%s: %s\n", res.Verdict, res.counts())
 	return b.String()
+}
+
+// counts says how many results have each verdict.
+func (res *SuiteResult) counts() string {
+	n := map[Verdict]int{}
+	for _, r := range res.Results {
+		n[r.Verdict]++
+	}
+	return fmt.Sprintf("%d passed, %d violated, %d undecided, %d failed by the lab, %d skipped, in %.0f s, seed %d",
+		n[Pass], n[Violation], n[Unknown], n[Infra], n[Skipped], res.Seconds, res.Seed)
 }
 
 // neverEvaluated lists, by procedure, the invariants that no scenario evaluated.

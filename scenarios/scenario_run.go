@@ -125,6 +125,7 @@ func Play(ctx context.Context, sc Scenario, spec PlaySpec) Result {
 	p := &player{sc: sc, seed: seed}
 	sum, err := perform(ctx, show{
 		name: "scenario " + sc.Name, seed: spec.Seed, out: spec.Out, report: io.Discard, quiet: quietBeforeScenario,
+		about: sc.sentence(), rerun: r.rerun("etcdrill "),
 		rig: RigSpec{Root: spec.Root, Executable: spec.Executable, Inventory: inventory, Spares: spares, Seed: seed, Crowded: true,
 			Disks: sc.Start.Disks && baddisk.Possible() == nil, Points: sc.Start.Points, Stand: spec.Stand, Version: sc.Start.Etcd, Versions: versions},
 		unknown: spec.unknown(sc),

@@ -169,6 +169,9 @@ func Story(ctx context.Context, spec StorySpec) (Summary, error) {
 	if err := sum.write(); failed == nil {
 		failed = err
 	}
+	if err := dir.writeReport(sum, t.stage.taken); failed == nil {
+		failed = err
+	}
 	if _, err := io.WriteString(spec.Report, "\n"+sum.Text()); failed == nil && err != nil {
 		failed = fmt.Errorf("report: %w", err)
 	}

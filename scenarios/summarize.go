@@ -11,6 +11,7 @@ import (
 // account fills in the summary. It is called when all has been played.
 func (s *stage) account() {
 	sum := s.summary
+	sum.Faults = s.taken.Faults
 	if s.history != nil {
 		sum.AckedWrites, sum.LostWrites = s.history.Acked(), len(s.lost)
 		sum.EtcdVersion = versionsOf(s.history)
@@ -42,7 +43,7 @@ func (s *stage) procedure(p played) Procedure {
 	w := window{o.Began, o.Ended}
 	proc := Procedure{
 		Name: p.title(), Main: p.main, Command: strings.Join(p.args, " "), Verdict: p.verdict, Reason: p.reason, Status: o.Status,
-		Killed: o.Killed, Output: p.out, Seconds: seconds(w.length()), Steps: []Step{},
+		Killed: o.Killed, Output: p.out, Seconds: seconds(w.length()), Steps: []Step{}, Began: o.Began.UTC(),
 	}
 	proc.Spent, proc.ImposedSeconds = spent(o)
 	loaded := p.loaded && s.history != nil && !o.Began.IsZero()
@@ -54,7 +55,7 @@ func (s *stage) procedure(p played) Procedure {
 		proc.LostWrites = s.lostIn(w)
 	}
 	for _, st := range stepsOf(o.Journal, o.Ended) {
-		step := Step{ID: st.id, Title: st.title, Host: st.host, Seconds: seconds(st.length()), State: string(st.state)}
+		step := Step{ID: st.id, Title: st.title, Host: st.host, Seconds: seconds(st.length()), State: string(st.state), Began: st.from.UTC()}
 		if loaded {
 			gap := gapIn(s.history, st.window)
 			step.MaxWriteGapMS, step.AckedWrites, step.LostWrites = millis(gap.Longest), gap.Acked, s.lostIn(st.window)

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/sop"
 )
 
@@ -59,6 +60,12 @@ type Summary struct {
 	Dir     string   `json:"dir"`
 	// Database is what became of a PostgreSQL cluster; nil where there was none.
 	Database *Database `json:"database,omitempty"`
+
+	Description string        `json:"description,omitempty"` // what a scenario does
+	Rerun       string        `json:"rerun,omitempty"`       // the command that reproduces the run
+	Faults      []check.Fault `json:"faults,omitempty"`      // in the order of injection
+	// ViolatedAt is when an invariant was first found broken. It is zero if none was.
+	ViolatedAt time.Time `json:"violated_at,omitzero"`
 }
 
 // An InvariantUse says how often an invariant (a Watch) was evaluated.
@@ -127,6 +134,8 @@ type Procedure struct {
 	// etcd, with each HealthInterval whole, whatever else was done in it.
 	ImposedSeconds float64 `json:"imposed_seconds"`
 	Spent
+
+	Began time.Time `json:"began,omitzero"`
 }
 
 // A Step is one step of an operator.
@@ -139,7 +148,8 @@ type Step struct {
 	LostWrites    int     `json:"lost_writes"`
 	State         string  `json:"state"` // the last that the journal says of it
 
-	ID sop.StepID `json:"step_id,omitempty"`
+	ID    sop.StepID `json:"step_id,omitempty"`
+	Began time.Time  `json:"began,omitzero"`
 }
 
 // Spent is where time went.

@@ -15,8 +15,9 @@ import (
 // goTest is the start of every test command. Tests in labs mostly wait for etcd, so more
 // run at once than there are processors. Results are not cached: tests draw new seeds,
 // and go test would take up to two minutes to check the files that they opened.
+// Vet is part of lint.
 func goTest(args ...string) []string {
-	return append([]string{"go", "test", "-parallel=4", "-count=1", "-timeout=50m"}, args...)
+	return append([]string{"go", "test", "-vet=off", "-parallel=4", "-count=1", "-timeout=50m"}, args...)
 }
 
 func (p Program) test(ctx context.Context, c command.Call) error {

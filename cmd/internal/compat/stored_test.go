@@ -169,6 +169,10 @@ func TestRunDirectoryOpens(t *testing.T) {
 	require.Equal(t, scenarios.Pass, summary.Verdict)
 	require.Positive(t, summary.AckedWrites)
 
+	report, err := scenarios.WriteReport(t.Context(), dir)
+	require.NoError(t, err)
+	require.Contains(t, string(read(t, report)), `title="addMember 10.10.10.13: killed, from`, "its commands are on the timeline")
+
 	content := read(t, filepath.Join(dir, "summary.json"))
 	var decoded scenarios.Summary
 	require.NoError(t, json.Unmarshal(content, &decoded))

@@ -1,0 +1,82 @@
+package report
+
+import (
+	"time"
+
+	"github.com/etcdrill/etcdrill/lab/workload"
+)
+
+// A Run is a drill, a rehearsal or a scenario that has ended.
+type Run struct {
+	Name        string
+	Description string
+	Verdict     string   // pass, violation, unknown, infra or skipped
+	Reasons     []string // why it did not pass
+	Rerun       string   // the command that reproduces it
+	Etcd        string
+	Seed        int64
+	Began       time.Time
+	Seconds     float64
+	Acked, Lost int
+
+	Commands []Command
+	Faults   []Fault
+	Checks   []Check
+	Expect   []string // what to expect of production
+	Limits   []string // what the lab cannot show
+
+	History *workload.History    // nil if no load ran
+	Logs    map[string][]LogLine // by host
+	// Incident is the best known time of the violation. It is zero if there is none.
+	Incident time.Time
+}
+
+// A Span is a period of time. A zero To means that it had not ended.
+type Span struct{ From, To time.Time }
+
+func (s Span) overlaps(o Span) bool {
+	return !s.From.IsZero() && !s.From.After(o.To) && (s.To.IsZero() || !s.To.Before(o.From))
+}
+
+// A Command is one run of a procedure.
+type Command struct {
+	Span
+	Name, Verdict, Outcome string
+	Main                   bool // the run is about it, as opposed to setting up
+	UnderLoad              bool
+	Seconds                float64
+	GapMS, QuietGapMS      float64
+	Steps                  []Step
+}
+
+// A Step is one step of a Command.
+type Step struct {
+	Span
+	ID, Title, Host, State string
+	Seconds, GapMS         float64
+	Acked, Lost            int
+}
+
+// A Fault is one injected fault.
+type Fault struct {
+	Span
+	Name  string
+	Hosts []string
+}
+
+// A Check is the result of one checker or invariant.
+type Check struct{ Name, Verdict, Reason string }
+
+// An Index lists the runs of a suite.
+type Index struct {
+	Name, Verdict, Sentence string
+	Entries                 []Entry
+}
+
+// An Entry is one run in an Index.
+type Entry struct {
+	Name, Verdict, Reason string
+	Dir                   string // of its report, relative to the index; empty if it has none
+	Seconds, GapMS        float64
+	Acked, Lost           int
+}

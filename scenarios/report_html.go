@@ -1,0 +1,184 @@
+package scenarios
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/lab/check"
+	"github.com/etcdrill/etcdrill/scenarios/internal/report"
+)
+
+// reportFile is the HTML report in a run directory.
+const reportFile = "report.html"
+
+// WriteReport checks a saved run again, as Check does, and writes its report.html. It
+// returns the path of that file.
+func WriteReport(ctx context.Context, dir string) (string, error) {
+	sum, evidence, err := runDir(dir).check(ctx)
+	if err != nil {
+		return "", err
+	}
+	return runDir(dir).path(reportFile), runDir(dir).writeReport(sum, evidence)
+}
+
+func (d runDir) writeReport(sum Summary, e check.Evidence) error {
+	r := report.Run{
+		Name: sum.Name, Description: sum.Description, Verdict: string(sum.Verdict), Reasons: sum.Reasons, Rerun: sum.Rerun,
+		Etcd: sum.EtcdVersion, Seed: sum.Seed, Began: sum.Began, Seconds: sum.Seconds, Acked: sum.AckedWrites, Lost: sum.LostWrites,
+		Expect: sum.Expect, Limits: sum.Unknown, History: e.History,
+		Commands: reportedCommands(sum.Procedures, e.Operators), Checks: reportedChecks(sum),
+	}
+	for _, f := range sum.Faults {
+		r.Faults = append(r.Faults, report.Fault{Span: report.Span{From: f.Injected, To: f.Healed}, Name: f.Name, Hosts: f.Hosts})
+	}
+	if sum.Verdict == Violation {
+		r.Incident = incident(sum, e, r.Commands)
+	}
+	var err error
+	if r.Logs, err = d.memberLogs(); err != nil {
+		return fmt.Errorf("write the report: %w", err)
+	}
+	return writePage(d.path(reportFile), r.WriteHTML)
+}
+
+// writePage leaves the file as it was if the page cannot be rendered.
+func writePage(path string, render func(io.Writer) error) error {
+	var page bytes.Buffer
+	if err := render(&page); err != nil {
+		return err
+	}
+	return writeFile(path, page.Bytes())
+}
+
+func spanOf(began time.Time, seconds float64) report.Span {
+	if began.IsZero() {
+		return report.Span{}
+	}
+	return report.Span{From: began, To: began.Add(time.Duration(seconds * float64(time.Second)))}
+}
+
+func reportedCommands(procedures []Procedure, operators []check.Operator) (all []report.Command) {
+	for _, p := range procedures {
+		// The first released summaries have no start times. The evidence has those of commands.
+		if i := slices.IndexFunc(operators, func(o check.Operator) bool { return o.Name == p.Name }); i >= 0 && p.Began.IsZero() {
+			p.Began, operators = operators[i].Began, operators[i+1:]
+		}
+		c := report.Command{
+			Span: spanOf(p.Began, p.Seconds), Name: p.Name, Verdict: string(p.Verdict), Outcome: fmt.Sprint("exit status ", p.Status),
+			Main: p.Main, UnderLoad: p.UnderLoad, Seconds: p.Seconds, GapMS: p.MaxWriteGapMS, QuietGapMS: p.QuietGapMS,
+		}
+		if p.Killed {
+			c.Outcome = "killed"
+		} else if p.Verdict == Skipped {
+			c.Outcome = "not run"
+		}
+		for _, s := range p.Steps {
+			c.Steps = append(c.Steps, report.Step{
+				Span: spanOf(s.Began, s.Seconds), ID: cmp.Or(string(s.ID), s.Title), Title: s.Title, Host: s.Host, State: s.State,
+				Seconds: s.Seconds, GapMS: s.MaxWriteGapMS, Acked: s.AckedWrites, Lost: s.LostWrites,
+			})
+		}
+		all = append(all, c)
+	}
+	return all
+}
+
+func reportedChecks(sum Summary) (all []report.Check) {
+	for _, f := range sum.Checks {
+		why, _, _ := strings.Cut(f.Reason, "\n")
+		all = append(all, report.Check{Name: f.Checker, Verdict: string(f.Verdict), Reason: why})
+	}
+	for _, u := range sum.Invariants {
+		if u.Evaluated == 0 {
+			all = append(all, report.Check{Name: u.whyNotEvaluated(), Verdict: string(Skipped)})
+		}
+	}
+	return all
+}
+
+// quotedOp finds the end of an operation that a checker quotes; see workload.Op.String.
+var quotedOp = regexp.MustCompile(` at [0-9][^ ]*\.\.([0-9][^ :]*):`)
+
+// incident is the best known time of a violation: when an invariant was broken, else the
+// end of the first operation that a checker quotes, else the end of the command at fault.
+func incident(sum Summary, e check.Evidence, commands []report.Command) time.Time {
+	if !sum.ViolatedAt.IsZero() {
+		return sum.ViolatedAt
+	}
+	if m := quotedOp.FindStringSubmatch(strings.Join(sum.Reasons, "\n")); m != nil && e.History != nil {
+		if offset, err := time.ParseDuration(m[1]); err == nil {
+			return e.History.Base.Add(offset)
+		}
+	}
+	var last time.Time
+	for _, c := range commands {
+		if c.Verdict == string(Violation) {
+			return c.To
+		}
+		last = cmp.Or(c.To, last)
+	}
+	return last
+}
+
+// memberLogs reads the logs that members has saved, by host.
+func (d runDir) memberLogs() (map[string][]report.LogLine, error) {
+	entries, err := os.ReadDir(d.path("members"))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	logs := map[string][]report.LogLine{}
+	for _, entry := range entries {
+		host, ok := strings.CutSuffix(entry.Name(), ".log")
+		if !ok {
+			continue
+		}
+		content, err := os.ReadFile(d.path("members", entry.Name()))
+		if err != nil {
+			return nil, err
+		}
+		logs[host] = report.ParseLog(string(content))
+	}
+	return logs, nil
+}
+
+// writeIndex writes a page beside the run directories that links to their reports, what
+// did not pass first. It returns its path, or "" if there are not several reports.
+func (res *SuiteResult) writeIndex(spec SuiteSpec) (string, error) {
+	index := report.Index{Name: "scenarios " + spec.Pattern + spec.Shard.label(), Verdict: string(res.Verdict), Sentence: res.counts()}
+	var dirs []string
+	for _, verdict := range []Verdict{Violation, Unknown, Infra, Pass, Skipped} {
+		for _, r := range res.Results {
+			if r.Verdict != verdict {
+				continue
+			}
+			e := report.Entry{
+				Name: r.Scenario.Name, Verdict: string(verdict), Reason: r.firstReason(),
+				Seconds: r.Seconds, GapMS: r.Summary.MaxWriteGapMS, Acked: r.Summary.AckedWrites, Lost: r.Summary.LostWrites,
+			}
+			if r.Dir != "" {
+				e.Dir, dirs = filepath.Base(r.Dir), append(dirs, r.Dir)
+			}
+			index.Entries = append(index.Entries, e)
+		}
+	}
+	if len(dirs) < 2 {
+		return "", nil
+	}
+	name := "index.html"
+	if spec.Shard.Count > 1 {
+		name = fmt.Sprintf("index-%d-of-%d.html", spec.Shard.Index, spec.Shard.Count)
+	}
+	path := filepath.Join(filepath.Dir(dirs[0]), name)
+	return path, writePage(path, index.WriteHTML)
+}
