@@ -142,7 +142,8 @@ func hostInArgument(n int) func(args []string) string {
 func provisionSteps() []sop.StepID {
 	return []sop.StepID{
 		sop.StepInstallEtcd, sop.StepAddSystemUser, sop.StepIssueCert, sop.StepMakeDir, sop.StepWriteCACert, sop.StepWriteKey, sop.StepWriteCert,
-		sop.StepUnblockStart, sop.StepUnmaskUnit, sop.StepWriteUnit, sop.StepWriteClientEnv, sop.StepWriteConfig, sop.StepDaemonReload, sop.StepEnableUnit, sop.StepStart,
+		sop.StepUnblockStart, sop.StepUnmaskUnit, sop.StepWriteUnit, sop.StepWriteClientEnv, sop.StepWritePassword, sop.StepAddLogin,
+		sop.StepWriteConfig, sop.StepDaemonReload, sop.StepEnableUnit, sop.StepStart,
 	}
 }
 

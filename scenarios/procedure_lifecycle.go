@@ -16,8 +16,10 @@ func lifecycleProcedures() []procedureRecord {
 	snapshotFirst := []Watch{{Name: "taken-down-with-a-snapshot", At: before(sop.StepStop), Look: snapshotThere}}
 	retired, purged := goal{"former-members-retired", formerRetired}, goal{"nothing-left", nothingLeft}
 	return []procedureRecord{{
-		name:           "createCluster",
-		steps:          slices.Concat(takeDownSteps(), []sop.StepID{sop.StepForgetClusterID}, bootstrapSteps()),
+		name: "createCluster",
+		steps: slices.Concat(takeDownSteps(), []sop.StepID{sop.StepRecordUsers, sop.StepForgetClusterID}, bootstrapSteps(), []sop.StepID{
+			sop.StepWriteTarget, sop.StepAddRootRole, sop.StepRemoveRootUser, sop.StepAddRootUser, sop.StepGrantRootRole, sop.StepEnableAuth, sop.StepWaitClientsLogIn,
+		}),
 		goals:          []goal{{"clients-told", clientsTold}},
 		goalsFromStart: formerDataKept,
 		members:        membersOfInventory,
@@ -33,7 +35,7 @@ func lifecycleProcedures() []procedureRecord {
 		}},
 	}, {
 		name:         "destroyCluster",
-		steps:        append(takeDownSteps(), sop.StepForgetClusterID),
+		steps:        append(takeDownSteps(), sop.StepRecordUsers, sop.StepForgetClusterID),
 		invariants:   snapshotFirst,
 		goals:        []goal{retired},
 		before:       func(ctx context.Context, s *stage) { s.mark(ctx) },

@@ -47,6 +47,7 @@ func securityProcedures() []procedureRecord {
 	}, {
 		name: "enableAuth",
 		steps: []sop.StepID{
+			sop.StepMakeDir, sop.StepWritePassword, sop.StepAddLogin,
 			sop.StepAddRootRole, sop.StepRemoveRootUser, sop.StepAddRootUser, sop.StepGrantRootRole, sop.StepEnableAuth, sop.StepWaitClientsLogIn, sop.StepCheckPostgres,
 		},
 		gapFactor: 3, // all clients log in at once, and checking passwords is slow

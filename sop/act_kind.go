@@ -32,6 +32,7 @@ const (
 	ActRecordClusterID     ActKind = "record-cluster-id"
 	ActForgetClusterID     ActKind = "forget-cluster-id"
 	ActRecordRestore       ActKind = "record-restore"
+	ActRecordUsers         ActKind = "record-users"
 	ActMakeCA              ActKind = "make-ca"
 	ActChangeCA            ActKind = "change-ca"
 	ActIssueCert           ActKind = "issue-cert"

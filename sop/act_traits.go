@@ -104,6 +104,8 @@ func declaredTraits(a Act) actTraits {
 		return actTraits{kind: ActRecordClusterID}
 	case NoteRestore:
 		return actTraits{kind: ActRecordRestore, filesOnly: true}
+	case recordUsers:
+		return actTraits{kind: ActRecordUsers, filesOnly: true}
 	case MakeCA:
 		return actTraits{kind: ActMakeCA, filesOnly: true}
 	case ChangeCA:
@@ -121,6 +123,10 @@ func declaredTraits(a Act) actTraits {
 		return fileEdit(ActRefreshEndpoints, a.Host, a.changed())
 	case PutBack:
 		return fileEdit(ActRollBackEndpoints, a.Host, nil)
+	case writePassword:
+		return fileEdit(ActWriteFile, a.Host, nil)
+	case addLogin:
+		return fileEdit(ActWriteFile, a.Host, &Glimpse{Files: []string{config.EnvPath}})
 	case CopyTarget:
 		return fileEdit(ActWriteFile, a.Host, nil)
 	case EditTrust:

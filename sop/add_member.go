@@ -48,7 +48,7 @@ func (p AddMember) Plan(v View) (Plan, error) {
 	refs := v.refreshmentOf(change{with: []string{h}})
 	plan := Plan{
 		Needs:    slices.Concat(clusterNeeds(h), []Safeguard{inventoryWritable()}, newcomerNeeds(v, h), []Safeguard{canPromote(h)}, membersReachable(v, h), refs.needs),
-		Warnings: refs.warnings(),
+		Warnings: append(refs.warnings(), v.loginWarnings()...),
 		Subjects: []string{h},
 		GiveUp:   "removeMember " + h,
 		Stages: []Stage{
@@ -129,6 +129,7 @@ const slowLink = 10
 // database.
 func startJoining(v View, h string) []Step {
 	steps := append(certify(v, h), prepare(v, h)...)
+	steps = append(steps, loginIfEnabled(v, h)...)
 	conf := Install{Host: h, File: Conf, State: "existing", At: v.at(Conf)}
 	// Once it votes its etcd.conf is one of the references. One that was added as a voter,
 	// by other means than ours, needs it to start.

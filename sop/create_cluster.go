@@ -23,6 +23,8 @@ import (
 type CreateCluster struct {
 	// Clean and Safeguard override the inventory, nil where they do not.
 	Clean, Safeguard *bool
+	// Auth enables authentication in the new cluster, with the Site's password for root.
+	Auth bool
 	// Waive names the safeguards to pass over, as the Runner's does: the cluster is
 	// whole without hosts that cannot be reached, where they were waived.
 	Waive []string
@@ -38,8 +40,15 @@ type CreateCluster struct {
 
 // String implements Procedure.
 func (p CreateCluster) String() string {
-	return "createCluster" + overrides(p.Clean, p.Safeguard)
+	s := "createCluster" + overrides(p.Clean, p.Safeguard)
+	if p.Auth {
+		s += " -auth"
+	}
+	return s
 }
+
+// Asks implements ScopeWidener.
+func (p CreateCluster) Asks(s *Scope) { s.Auth = s.Auth || p.Auth }
 
 func overrides(clean, safeguard *bool) string {
 	var s string
@@ -80,6 +89,9 @@ func (p CreateCluster) Plan(v View) (Plan, error) {
 		rebuild = true
 	case v.asDescribed() && all.unwaived(all.Holds(v), p.Waive) == nil:
 		if !v.cutOff() {
+			if on, _ := v.authEnabled(); p.Auth && !on { // it may have clients by now
+				return EnableAuth{}.Plan(v)
+			}
 			return Plan{}, nil
 		}
 		token, _ = v.tokenCutOff()
@@ -107,6 +119,7 @@ func (p CreateCluster) Plan(v View) (Plan, error) {
 			plan.Needs = append(plan.Needs, Safeguard{Name: r.Safeguard, Show: r.Show, Holds: View.membersHidden})
 		}
 		plan.Consent = v.consent("set aside", p.String())
+		plan.Consent.Shown = append(plan.Consent.Shown, p.authForecast(v, rebuild)...)
 		plan.GiveUp = "" // nothing that is to go yet
 		plan.Stages = append(plan.Stages, takeDown(v, p.Stamp)...)
 	}
@@ -115,6 +128,8 @@ func (p CreateCluster) Plan(v View) (Plan, error) {
 			plan.Needs = append(plan.Needs, roomForLog(h.Name))
 		}
 	}
+	plan.Needs = append(plan.Needs, p.authNeeds(v, rebuild)...)
+	plan.Warnings = slices.Concat(plan.Warnings, p.authForecast(v, rebuild), p.authWarnings(v))
 	plan.Stages = append(plan.Stages, p.build(v, token)...)
 	return plan.ifOpen(v), nil
 }
@@ -202,14 +217,18 @@ func (p CreateCluster) build(v View, token string) []Stage {
 			finish = append(finish, Step{ID: StepRefreshClientEnv, Title: "refresh etcdctl.sh", Host: name, Act: env, Until: owed(v, name, isFresh(env))})
 		}
 	}
-	finish = append(abreast(finish), Step{ID: StepRecordClusterID, Title: "remember the cluster's ID", Act: Remember{}, Until: remembers(id)})
-	return []Stage{
+	finish = append(abreast(finish), createTargets(v)...)
+	stages := append([]Stage{
 		{"install etcd", abreast(install)},
 		{"issue certificates", certs},
 		{"prepare the hosts", abreast(files)},
 		{"start all members at once", start},
 		{"make it known", finish},
-	}
+	}, p.authStages(v, formed)...)
+	// Last of all: until the ID is recorded, a rerun resumes this creation.
+	last := &stages[len(stages)-1]
+	last.Steps = append(last.Steps, Step{ID: StepRecordClusterID, Title: "remember the cluster's ID", Act: Remember{}, Until: remembers(id)})
+	return stages
 }
 
 func remembers(id uint64) Condition {

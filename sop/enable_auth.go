@@ -2,8 +2,6 @@ package sop
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"slices"
 	"strings"
@@ -45,26 +43,22 @@ func (p EnableAuth) Plan(v View) (Plan, error) {
 		return Plan{}, v.nobody("look at it with: status")
 	}
 	changing := []Safeguard{quorate(), oneCluster(), everyVoterAnswers(), rootPassword(), clientCredentials()}
-	before := func(done Condition) Condition { return either(func(v View) error { return v.authOn() }, done) }
-	step := func(id StepID, title string, do AuthVerb, done Condition, more ...Safeguard) Step {
-		return Step{ID: id, Title: title, Act: ChangeAuth{do}, Until: before(done), Patience: Electing, Etcd: true, Needs: append(slices.Clone(changing), more...)}
+	repaired := v.loginHosts()
+	var files []Step
+	for _, h := range repaired {
+		files = append(files, loginSteps(v, h)...)
 	}
 	plan := Plan{
-		Needs: slices.Concat(clusterNeeds(), []Safeguard{everyVoterAnswers(), rootPassword(), authVersion(), clientCredentials(), clientsTold(), envCredentials()}),
+		Needs: slices.Concat(clusterNeeds(), []Safeguard{everyVoterAnswers(), rootPassword(), authVersion(), clientCredentials(), clientsTold(), envCredentials(repaired...)}),
 		Stages: []Stage{
-			{"make root", []Step{
-				step(StepAddRootRole, "add role root", AddRootRole, hasRole(rootName)),
-				step(StepRemoveRootUser, "remove a user root whose password nobody can tell", DropRootUser, lacksUser(rootName)),
-				step(StepAddRootUser, "add user root", AddRootUser, knowsUser(rootName)),
-				step(StepGrantRootRole, "grant root its role", GrantRoot, knowsUser(rootName, rootName)),
-			}},
+			{"let etcdctl log in", abreast(files)},
+			{"make root", rootSteps(changing)},
 			{"have everybody log in", []Step{
-				{ID: StepEnableAuth, Title: "enable authentication", Act: ChangeAuth{TurnOn}, Until: func(v View) error { return v.authOn() }, Patience: Electing, Etcd: true,
-					Needs: append(slices.Clone(changing), clientsTold(), envCredentials())},
+				turnAuthOn(append(slices.Clone(changing), clientsTold(), envCredentials())),
 				{ID: StepWaitClientsLogIn, Title: "wait until all clients get in", Until: All(weGetIn, clientsGetIn), Patience: Electing, Etcd: true},
 			}},
 		},
-		Warnings: p.others(v),
+		Warnings: append(p.others(v), v.replacedPasswords(repaired)...),
 	}
 	_, high := v.span()
 	plan.Needs = append(plan.Needs, patronisLogIn(v, high, true)...)
@@ -77,6 +71,23 @@ func (p EnableAuth) Plan(v View) (Plan, error) {
 		}
 	}
 	return plan.ifOpen(v), nil
+}
+
+// rootSteps create the root user with our password, unless authentication is on already.
+func rootSteps(needs []Safeguard) []Step {
+	step := func(id StepID, title string, do AuthVerb, done Condition) Step {
+		return Step{ID: id, Title: title, Act: ChangeAuth{do}, Until: either(View.authOn, done), Patience: Electing, Etcd: true, Needs: slices.Clone(needs)}
+	}
+	return []Step{
+		step(StepAddRootRole, "add role root", AddRootRole, hasRole(rootName)),
+		step(StepRemoveRootUser, "remove a user root whose password nobody can tell", DropRootUser, lacksUser(rootName)),
+		step(StepAddRootUser, "add user root", AddRootUser, knowsUser(rootName)),
+		step(StepGrantRootRole, "grant root its role", GrantRoot, knowsUser(rootName, rootName)),
+	}
+}
+
+func turnAuthOn(needs []Safeguard) Step {
+	return Step{ID: StepEnableAuth, Title: "enable authentication", Act: ChangeAuth{TurnOn}, Until: View.authOn, Patience: Electing, Etcd: true, Needs: needs}
 }
 
 // dependents are the PostgreSQL clusters whose Patronis keep their keys here.
@@ -361,37 +372,6 @@ func covers(p *authpb.Permission, key string, all bool) bool {
 	return from <= key && (to == "\x00" || to > key && !(all && strings.HasPrefix(to, key)))
 }
 
-// envCredentials: etcdctl on hosts has a user.
-func envCredentials() Safeguard {
-	return Safeguard{Name: "env-credentials", Show: "grep ETCDCTL_USER " + config.EnvPath,
-		Risk: "etcdctl on that host has to be told a user each time, and what calls it by itself fails",
-		Holds: func(v View) error {
-			var all refusals
-			for _, name := range v.envHosts() {
-				f := v.hostView(name).Facts.Files[config.EnvPath]
-				if env, err := config.ParseClientEnv(f.Content); f.Exists && (err != nil || env.UserFile == "") {
-					all = append(all, &Refusal{Host: name, Found: config.EnvPath + " gives etcdctl no user", Needed: "ETCDCTL_USER there",
-						Hint: fmt.Sprintf("put root's password into %s there (root:etcd 0640), remove %s, then clientEnv -install", config.PassPath, config.EnvPath)})
-				} else if v.keepsOtherPassword(name) {
-					all = append(all, &Refusal{Host: name, Found: config.PassPath + " has another password than ETCDCTL_PASSWORD or the inventory", Needed: "root's password there", Hint: "write it into " + config.PassPath})
-				}
-			}
-			return all.or(nil)
-		}}
-}
-
-// keepsOtherPassword reports whether the file from which etcdctl takes its password on a
-// host has another one than ours. Of a secret only the sum is known.
-func (v View) keepsOtherPassword(name string) bool {
-	sum := v.hostView(name).Facts.Sums[config.PassPath]
-	for _, end := range []string{"", "\n"} {
-		if own := sha256.Sum256([]byte(v.Admin.password + end)); sum == hex.EncodeToString(own[:]) {
-			return false
-		}
-	}
-	return sum != ""
-}
-
 // rootPassword: there is one for root, and it is here.
 func rootPassword() Safeguard {
 	return Safeguard{Name: "root-password", Show: "env | grep -c ETCDCTL_PASSWORD",
@@ -400,7 +380,7 @@ func rootPassword() Safeguard {
 				return nil
 			}
 			return &Refusal{Found: "no password for etcd's root user was given", Needed: "a password for root",
-				Hint: "set ETCDCTL_USER=root and ETCDCTL_PASSWORD, or etcd_root_password in the inventory"}
+				Hint: v.credentialsHint()}
 		}}
 }
 
@@ -500,6 +480,9 @@ func (s *Site) changeAuth(ctx context.Context, a ChangeAuth, v View) (string, er
 		}
 		_, err = auth.AuthEnable(ctx, &pb.AuthEnableRequest{})
 		_ = s.Close() // the connections came without a user; the next ones log in
+		if err == nil {
+			s.forgetLostAuth()
+		}
 	}
 	return "", rpctypes.Error(err)
 }

@@ -63,14 +63,12 @@ func TestEnableAuth(t *testing.T) {
 		g.up()
 		p := EnableAuth{}
 		g.refusal(g.operator(), p, "root-password")
-		r := g.refusal(g.asRoot(), p, "env-credentials")
-		require.Contains(g.t, r.Hint, config.PassPath)
-		g.envUsers(hosts[:3]...)
 		op := g.asRoot()
 		_, err := op.do(p)
 		require.NoError(g.t, err, op.story())
 		c := g.etcd()
 		require.True(g.t, c.auth)
+		g.logsIn(hosts[:3]...)
 		require.Equal(g.t, &fakeUser{secret, []string{"root"}}, c.users["root"])
 		require.NotContains(g.t, op.story(), secret)
 		op = g.asRoot()
@@ -234,7 +232,6 @@ func TestEnableAuthWithAWrongPassword(t *testing.T) {
 func TestEnableAuthKilled(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
-		g.envUsers(hosts[:3]...)
 		for n := 1; ; n++ {
 			cut := g.clone(filepath.Join(scratch(g.t), fmt.Sprint(n)))
 			op := cut.asRoot()
@@ -291,14 +288,12 @@ func TestEnableAuthWithAClientThatIsRoot(t *testing.T) {
 			op.Site.Password = "pg-secret"
 			return op
 		}
-		require.Contains(t, g.refusal(asRoot(), EnableAuth{}, "env-credentials").Found, "another password")
-		for _, h := range append([]string{infraHost}, hosts[:3]...) {
-			g.w.machines[h].files[config.PassPath].content = []byte("pg-secret\n")
-		}
 		op := asRoot()
 		_, err := op.do(EnableAuth{})
 		require.NoError(t, err, op.story())
 		require.NotContains(t, op.story(), "pg-secret")
+		require.Contains(t, op.story(), "has another password than the one given for root, and is overwritten")
+		require.Equal(t, "pg-secret", g.content(infraHost, config.PassPath))
 	})
 }
 

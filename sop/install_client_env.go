@@ -6,7 +6,8 @@ import (
 
 // InstallClientEnv writes etcdctl's environment on every host that is to have
 // it: members and infra hosts. A file that names this cluster already is
-// edited, any other is written anew.
+// edited, any other is written anew. If authentication is enabled, each host also gets
+// root's password.
 type InstallClientEnv struct{}
 
 // String implements Procedure.
@@ -23,13 +24,14 @@ func (p InstallClientEnv) Plan(v View) (Plan, error) {
 		h, _ := v.Host(name)
 		f := h.Facts.Files[config.EnvPath]
 		if f.Exists && v.meets(name, EnvFile, f.Content) {
-			steps = append(steps, Step{ID: StepRefreshClientEnv, Title: "refresh etcdctl.sh", Host: name, Act: edit, Until: owed(v, name, isFresh(edit))})
+			steps = append(steps, loginIfEnabled(v, name, Step{ID: StepRefreshClientEnv, Title: "refresh etcdctl.sh", Host: name, Act: edit, Until: owed(v, name, isFresh(edit))})...)
 			continue
 		}
-		steps = append(steps, Step{ID: StepWriteClientEnv, Title: "write etcdctl.sh", Host: name, Act: write, Until: owed(v, name, inPlace(write))})
+		steps = append(steps, loginIfEnabled(v, name, Step{ID: StepWriteClientEnv, Title: "write etcdctl.sh", Host: name, Act: write, Until: owed(v, name, inPlace(write))})...)
 	}
 	return Plan{
-		Needs:  append([]Safeguard{inventorySound(), mayAdminister(), quorate(), oneCluster(), sameCluster(), inventoryAgrees()}, hostsReachable(v.envHosts())...),
-		Stages: []Stage{{"install etcdctl's environment", steps}},
+		Needs:    append([]Safeguard{inventorySound(), mayAdminister(), quorate(), oneCluster(), sameCluster(), inventoryAgrees()}, hostsReachable(v.envHosts())...),
+		Warnings: v.loginWarnings(),
+		Stages:   []Stage{{"install etcdctl's environment", steps}},
 	}.ifOpen(v), nil
 }

@@ -62,7 +62,7 @@ func (s *Site) readAdmin(ctx context.Context, v *View, scope Scope) {
 	a.Snapshot = s.newestSnapshot(cmp.Or(s.last().ClusterID(), a.ClusterID))
 	a.Room = s.room()
 	a.Binary, a.Utility = s.localBinaries(ctx, v.Wanted)
-	a.Restoring = s.restoring()
+	a.Restoring, a.lostAuth = s.restoring(), s.readLostAuth()
 	if a.Removed, a.Added, a.Begun = last.Removed, last.Added, last.Begun; a.Removed == nil {
 		a.Removed, a.Added, a.Begun = s.past() // what was before this run
 	}

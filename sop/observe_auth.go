@@ -18,13 +18,10 @@ import (
 )
 
 // authMode says whether a cluster has authentication enabled.
-type authMode int
-
-const (
-	authUnknown authMode = iota
-	authDisabled
-	authRequired
-)
+type authMode struct {
+	on, known bool
+	users     []string // sorted, as they were last listed
+}
 
 // authEnabled reports whether authentication is enabled. Without a quorum that may not be
 // known.
@@ -32,40 +29,41 @@ func (v View) authEnabled() (on, known bool) {
 	if a := v.auth(); a != nil {
 		return a.On, true
 	}
-	return v.authMode == authRequired, v.authMode != authUnknown
+	return v.authMode.on, v.authMode.known
 }
 
 // observeAuthMode asks the leader when all hosts are observed, and otherwise keeps the
 // last answer.
 func (s *Site) observeAuthMode(ctx context.Context, v, last View, scope Scope) authMode {
-	if slices.ContainsFunc(v.Looks, func(l Look) bool { return l.Denied != "" && v.isOurs(l) }) {
-		return authRequired
+	var was authMode
+	if v.Exists() && v.ClusterID() == last.ClusterID() {
+		was = last.authMode
 	}
-	same := v.Exists() && v.ClusterID() == last.ClusterID()
-	if same && last.authMode != authUnknown && !scope.AllHosts {
-		return last.authMode
-	}
-	if !v.Linear {
-		return authUnknown
+	enabled := authMode{on: true, known: true, users: was.users}
+	switch {
+	case slices.ContainsFunc(v.Looks, func(l Look) bool { return l.Denied != "" && v.isOurs(l) }):
+		return enabled
+	case was.known && !scope.AllHosts, !v.Linear:
+		return was
 	}
 	ctx, stop := context.WithTimeout(ctx, s.Deadlines[Looking])
 	defer stop()
 	c, err := s.voterFor(ctx, v, 0)
 	if err != nil {
-		return authUnknown
+		return was
 	}
 	// A connection has a user only if it was asked for one, but it can outlive its cluster.
-	if m, ok := c.(*member); ok && m.user != "" && (last.Taken.IsZero() || same && last.authMode == authRequired) {
-		return authRequired
+	if m, ok := c.(*member); ok && m.user != "" && (last.Taken.IsZero() || was.on) {
+		return enabled
 	}
 	// Unlike AuthStatus, a login without a name needs no user and adds nothing to the raft log.
 	switch err := tryLogin(ctx, c, "", ""); {
 	case is(err, rpctypes.ErrAuthNotEnabled):
-		return authDisabled
+		return authMode{known: true}
 	case refusesUser(err):
-		return authRequired
+		return enabled
 	}
-	return authUnknown
+	return was
 }
 
 // isOurs reports whether a look is at a host of the inventory's group.
@@ -82,7 +80,7 @@ func tryLogin(ctx context.Context, c Etcd, user, password string) error {
 // adoptPassword switches to the password in the members' etcd.pass once a password is
 // needed and none was given. It reports whether it did.
 func (s *Site) adoptPassword(ctx context.Context, v *View, scope Scope) bool {
-	if !scope.Auth && v.authMode != authRequired {
+	if !scope.Auth && !v.authMode.on {
 		return false
 	}
 	adopted := s.useMembersPassword(ctx, *v)

@@ -111,7 +111,7 @@ func (s *Site) lookAtHost(ctx context.Context, v View, spec inventory.Host, scop
 		q.Globs, q.Dirs = append(q.Globs, walFiles(spec)...), append(q.Dirs, replayDir(spec))
 	}
 	shakes, programs := askClients(&q, v, spec, scope, known, last)
-	if scope.Auth && slices.Contains(q.Dirs, config.ConfDir) {
+	if (scope.Auth || v.rootSecret() != "") && slices.Contains(q.Dirs, config.ConfDir) {
 		q.Sums = append(q.Sums, config.PassPath)
 	}
 	if scope.Trust {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -77,12 +78,13 @@ func (s *Site) askMore(ctx context.Context, v *View, scope Scope) {
 		wg.Go(func() { s.askMoreOf(ctx, l, scope, user, large, reading) })
 	}
 	wg.Wait()
-	if scope.Auth { // of the first that tells
+	if scope.Auth || scope.Who && v.authMode.on { // of the first that tells
 		for _, l := range voters {
 			if c, err := s.conn(ctx, l.Endpoint); err == nil {
 				asking, stop := context.WithTimeout(ctx, s.Deadlines[Looking])
 				l.Auth = s.authOf(asking, c)
 				if stop(); l.Auth != nil {
+					v.authMode.users = slices.Sorted(maps.Keys(l.Auth.Users))
 					break
 				}
 			}

@@ -66,6 +66,15 @@ func purge(v View, h string) []Step {
 	} else {
 		steps = append(steps, keepConf(v, h)...)
 		steps = append(steps, guarded(removeFile(StepRemoveConfig, h, l.Conf, "remove the configuration"), isStopped(h)))
+		if v.passFile(h) != "" {
+			gone := func(v View) error {
+				if _, err := v.facts(h); err != nil || v.passFile(h) == "" {
+					return err
+				}
+				return fmt.Errorf("%s is on %s", config.PassPath, h)
+			}
+			steps = append(steps, Step{ID: StepRemoveKey, Title: "remove etcd.pass", Host: h, Act: On{h, host.RemoveFile{Path: config.PassPath}}, Until: gone})
+		}
 	}
 	if l.TLS && path.Dir(l.Key) != l.OwnDir() {
 		steps = append(steps, guarded(Step{ID: StepRemoveKey, Title: "remove the key", Host: h, Act: On{h, host.RemoveFile{Path: l.Key}}, Until: noSum(h, l.Key)}, isStopped(h)))

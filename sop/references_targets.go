@@ -161,7 +161,7 @@ func askTargets(q *host.Question, v View, scope Scope, known HostView, last View
 	}
 	slices.Sort(names)
 	for _, dir := range v.Wanted.TargetDirs {
-		q.Globs = append(q.Globs, targetGlob(dir))
+		q.Globs, q.Dirs = append(q.Globs, targetGlob(dir)), append(q.Dirs, dir)
 		paths := known.Facts.Globs[targetGlob(dir)]
 		for _, n := range slices.Compact(slices.Clone(names)) {
 			if p := path.Join(dir, n+".yml"); n != "" && !slices.Contains(paths, p) {

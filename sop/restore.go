@@ -350,6 +350,9 @@ func (p Restore) bring(v View, note Restoring) []Stage {
 		install = append(install, installEtcd(v, h)...)
 		install = append(install, installUtility(v, h, done)...)
 		files = append(files, append(certify(v, h), prepare(v, h)...)...)
+		if p.Snapshot.Auth && v.rootSecret() != "" {
+			files = append(files, loginSteps(v, h)...)
+		}
 		for _, d := range dataDirs(spec) {
 			work := Step{ID: StepMakeDir, Title: "make " + note.work(d), Host: h, Act: On{h, host.MakeDir{Path: note.work(d), Owner: "root", Group: "root", Mode: 0o700}}, Until: either(done, dirThere(h, note.work(d)))}
 			sent = append(sent, work)

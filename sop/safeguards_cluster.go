@@ -174,7 +174,7 @@ func mayAdminister() Safeguard {
 			for _, l := range v.Looks {
 				if l.Denied != "" {
 					return &Refusal{Host: l.Host, Found: "it does not take us for its root user: " + l.Denied, Needed: "etcd's root user where auth is on",
-						Hint: "set ETCDCTL_USER=root and ETCDCTL_PASSWORD, or etcd_root_password in the inventory"}
+						Hint: v.credentialsHint()}
 				}
 			}
 			return nil

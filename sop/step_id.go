@@ -140,6 +140,9 @@ const (
 	StepGrantRootRole    StepID = "grant-root-role"
 	StepEnableAuth       StepID = "enable-auth"
 	StepWaitClientsLogIn StepID = "wait-clients-log-in"
+	StepWritePassword    StepID = "write-password"
+	StepAddLogin         StepID = "add-login"
+	StepRecordUsers      StepID = "record-users"
 )
 
 type stepEntry struct {
@@ -256,6 +259,9 @@ var stepTable = []stepEntry{
 	{StepGrantRootRole, "grant the root role to the root user"},
 	{StepEnableAuth, "enable authentication"},
 	{StepWaitClientsLogIn, "wait until all clients can log in"},
+	{StepWritePassword, "write etcd.pass"},
+	{StepAddLogin, "make etcdctl.sh log in with etcd.pass"},
+	{StepRecordUsers, "record the users of a cluster that is taken down"},
 }
 
 // The IDs of the steps that write a file, or update the endpoints in it.

@@ -103,7 +103,7 @@ func takeDown(v View, stamp string) []Stage {
 			aside = append(aside, Step{ID: StepSetAsideData, Title: "set aside " + d, Host: h, Act: On{h, host.SetAside{Path: d, Stamp: stamp}}, Until: dirEmpty(h, d), Needs: []Safeguard{isStopped(h)}})
 		}
 	}
-	stages := append(saveFirst(v, time.Time{}), stopAll(v)...)
+	stages := slices.Concat(saveFirst(v, time.Time{}), recordAuth(v), stopAll(v))
 	stages = append(stages, Stage{"set the data aside", abreast(aside)})
 	return append(stages, forgetCluster("forget the old cluster"))
 }

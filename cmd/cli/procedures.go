@@ -163,7 +163,7 @@ func snapshot(_ context.Context, s *session) (sop.Procedure, error) {
 	return p, nil
 }
 
-func restore(_ context.Context, s *session) (sop.Procedure, error) {
+func restore(ctx context.Context, s *session) (sop.Procedure, error) {
 	path, err := filepath.Abs(s.call.Args[0])
 	if err != nil {
 		return nil, err
@@ -177,6 +177,7 @@ func restore(_ context.Context, s *session) (sop.Procedure, error) {
 	if p.Snapshot, err = sop.ReadSnapshot(path); err != nil {
 		p.Problem = err.Error()
 	} else if p.Snapshot.Auth {
+		s.site.FindPassword(ctx)
 		if err := sop.SnapshotAdmits(path, s.site.User, s.site.Password); err != nil {
 			p.Denied = err.Error()
 		}

@@ -72,6 +72,10 @@ func (s *session) printClientEnv(v sop.View) error {
 	if err := env.Check(); err != nil {
 		return err
 	}
+	login, export := s.clientLogin(v)
+	if login.Note != "" {
+		notes = append(notes, login.Note)
+	}
 	if s.lab != nil {
 		notes = append(notes, "this lab's addresses lead to it from inside alone. Outside they are those of the cluster that it is a twin of: unset ETCDCTL_ENDPOINTS")
 	}
@@ -79,9 +83,10 @@ func (s *session) printClientEnv(v sop.View) error {
 		fmt.Fprintln(s.Stderr, "warning: "+n)
 	}
 	if s.call.Bool("json") {
-		return s.printJSON(map[string]any{"endpoints": env.Endpoints, "cacert": env.CAFile, "cert": env.CertFile, "key": env.KeyFile, "warnings": notes})
+		return s.printJSON(map[string]any{"endpoints": env.Endpoints, "cacert": env.CAFile, "cert": env.CertFile, "key": env.KeyFile,
+			"auth": login.Needed, "password_file": login.PasswordFile, "warnings": notes})
 	}
-	_, err := s.Stdout.Write(env.Render())
+	_, err := s.Stdout.Write(append(env.Render(), export...))
 	return err
 }
 

@@ -196,14 +196,22 @@ func (s *session) reachMembers(ctx context.Context, tunnel bool) {
 	if !s.inLab { // this machine's certificates are for production
 		s.site.Named = sop.ClientFiles{CA: os.Getenv(envCA), Cert: os.Getenv(envCert), Key: os.Getenv(envKey)}.Chosen()
 	}
-	s.site.Dial = sop.Access{
+	access := sop.Access{
 		TLS: func() (*tls.Config, error) {
 			c, _, err := s.site.ClientTLS(s.group, s.site.Named, !s.inLab)
 			return c, err
 		},
 		User: user, Password: password, Way: way,
 		Options: []grpc.DialOption{grpc.WithNoProxy(), grpc.WithChainUnaryInterceptor(s.site.Meter.Unary, s.hooks.mutant.Unary, s.hooks.gate.Unary)},
-	}.Dialer()
+	}
+	s.site.Dial = access.Dialer()
+	if named := os.Getenv(envUser); named == "" || named == "root" { // etcd.pass has root's password
+		s.site.DialAs = func(user, password string) sop.Dialer {
+			as := access
+			as.User, as.Password = user, password
+			return as.Dialer()
+		}
+	}
 }
 
 // observe reads the state of the cluster and prints the header.

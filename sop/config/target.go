@@ -113,3 +113,9 @@ func replaceWord(text, word, by string) string {
 		at = i + len(word)
 	}
 }
+
+// Target returns a member's monitoring target with the labels that Pigsty's dashboards
+// select by. The address is host:port.
+func Target(m Scraped, cluster, address string) []byte {
+	return fmt.Appendf(nil, "# %s @ %s\n- labels: { ip: %q , ins: %q , cls: %q }\n  targets: [ %q ]\n", m.Name, m.Host, m.Host, m.Name, cluster, address)
+}
