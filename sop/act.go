@@ -7,6 +7,8 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/host/ssh"
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
 )
 
 // An Act is one change, as a value: what is changed and where, in terms of
@@ -183,7 +185,7 @@ func (a AddLearner) String() string { return "add " + a.Host + " as learner" }
 
 // ByHand implements Act.
 func (a AddLearner) ByHand(v View) []string {
-	return []string{fmt.Sprintf("etcdctl member add %s --learner --peer-urls=%s", v.MemberName(a.Host), v.PeerURL(a.Host))}
+	return []string{shell.Sprintf("etcdctl member add %s --learner --peer-urls=%s", v.MemberName(a.Host), v.PeerURL(a.Host))}
 }
 
 func (a Promote) String() string { return "promote the learner on " + a.Host }
@@ -222,14 +224,14 @@ func (a MoveLeader) ByHand(v View) []string {
 	} else if len(a.To) > 0 {
 		to = "ID   # of the voter on " + strings.Join(a.To, " or ")
 	}
-	return []string{fmt.Sprintf("ETCDCTL_ENDPOINTS=%s etcdctl move-leader %s", v.ClientURL(a.From), to)}
+	return []string{shell.Sprintf("ETCDCTL_ENDPOINTS=%s etcdctl move-leader ", v.ClientURL(a.From)) + to}
 }
 
 func (a Downgrade) String() string { return "let the cluster go down to " + a.To }
 
 // ByHand implements Act.
 func (a Downgrade) ByHand(View) []string {
-	return []string{"etcdctl downgrade validate " + a.To, "etcdctl downgrade enable " + a.To}
+	return []string{shell.Sprintf("etcdctl downgrade validate %s", a.To), shell.Sprintf("etcdctl downgrade enable %s", a.To)}
 }
 
 func (a CancelDowngrade) String() string { return "cancel the downgrade" }
@@ -257,18 +259,19 @@ func (a SaveSnapshot) ByHand(v View) []string {
 	return []string{
 		// Not --endpoints: where etcdctl.sh was read, etcdctl takes only one of the
 		// two ways to say it.
-		fmt.Sprintf("ETCDCTL_ENDPOINTS=%s etcdctl snapshot save %s", from, to),
-		"etcdutl snapshot status " + to,
+		shell.Sprintf("ETCDCTL_ENDPOINTS=%s etcdctl snapshot save %s", from, to),
+		shell.Sprintf("etcdutl snapshot status %s", to),
 	}
 }
 
 func (a BringSnapshot) String() string { return "make a snapshot of " + a.Path + " on " + a.Host }
 
 // ByHand implements Act.
-func (a BringSnapshot) ByHand(View) []string {
+func (a BringSnapshot) ByHand(v View) []string {
 	return []string{
-		fmt.Sprintf("scp %s:%s %s   # restored with: etcdutl snapshot restore --skip-hash-check", a.Host, a.Path, a.To),
-		"etcdutl snapshot status " + a.To,
+		v.onHost(a.Host, shell.Sprintf("cat %s", a.Path)) + shell.Sprintf(" > %s", a.To),
+		shell.Sprintf("openssl dgst -sha256 -binary %[1]s >> %[1]s   # the checksum that a snapshot ends with", a.To),
+		shell.Sprintf("etcdutl snapshot status %s", a.To),
 	}
 }
 
@@ -282,9 +285,9 @@ func (a EditInventory) String() string {
 // ByHand implements Act.
 func (a EditInventory) ByHand(v View) []string {
 	if a.Remove {
-		return []string{fmt.Sprintf("vi %s   # group %s: remove %s", v.Inventory.Path, v.Wanted.Name, a.Host)}
+		return []string{shell.Comment(shell.Sprintf("vi %s", v.Inventory.Path), fmt.Sprintf("group %s: remove %s", v.Wanted.Name, a.Host))}
 	}
-	return []string{fmt.Sprintf("vi %s   # group %s: %s: { etcd_seq: %d }", v.Inventory.Path, v.Wanted.Name, a.Host, v.Spec(a.Host).Seq)}
+	return []string{shell.Comment(shell.Sprintf("vi %s", v.Inventory.Path), fmt.Sprintf("group %s: %s: { etcd_seq: %d }", v.Wanted.Name, a.Host, v.Spec(a.Host).Seq))}
 }
 
 func (a MakeCA) String() string { return "make the CA" }
@@ -303,7 +306,7 @@ func (a IssueCert) ByHand(v View) []string {
 		kind = "DNS"
 	}
 	return []string{
-		fmt.Sprintf("openssl req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /O=pigsty/OU=etcd/CN=%s -addext subjectAltName=IP:127.0.0.1,DNS:localhost,%s:%s,DNS:%s -keyout files/pki/etcd/%s.key -out files/pki/csr/%s.csr", n, kind, a.Host, n, n, n),
+		shell.Sprintf("openssl req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /O=pigsty/OU=etcd/CN=%s -addext subjectAltName=IP:127.0.0.1,DNS:localhost,%s:%s,DNS:%s -keyout files/pki/etcd/%s.key -out files/pki/csr/%s.csr", n, kind, a.Host, n, n, n),
 		v.signByHand(n),
 	}
 }
@@ -333,7 +336,7 @@ func (a Install) String() string { return fmt.Sprintf("write %s on %s", a.path()
 // ByHand implements Act.
 func (a Install) ByHand(v View) []string {
 	o := v.owned(a.File)
-	line := fmt.Sprintf("install -o %s -g %s -m %04o NEW %s", o.Owner, o.Group, o.Mode, o.Path)
+	line := shell.Sprintf("install -o %s -g %s -m %04o NEW %s", o.Owner, o.Group, o.Mode, o.Path)
 	_, listed := v.At(a.Host)
 	switch {
 	case a.File == Conf && a.State == "new":
@@ -343,7 +346,7 @@ func (a Install) ByHand(v View) []string {
 	case a.File == Conf: // who is a member by then, etcd says
 		line += "   # initial-cluster: as member add tells it; initial-cluster-state: " + a.State
 	}
-	return []string{onHost(a.Host, line)}
+	return []string{v.onHost(a.Host, line)}
 }
 
 // initialCluster is a comment on what an etcd.conf is to say of its cluster.
@@ -361,7 +364,7 @@ func (a Refresh) String() string {
 
 // ByHand implements Act.
 func (a Refresh) ByHand(v View) []string {
-	line := "vi " + a.path()
+	line := shell.Sprintf("vi %s", a.path())
 	switch a.File {
 	case EnvFile:
 		line += "   # ETCDCTL_ENDPOINTS=" + strings.Join(a.endpoints(v), ",")
@@ -372,7 +375,7 @@ func (a Refresh) ByHand(v View) []string {
 	default:
 		line += initialCluster(a.peers(v), "existing")
 	}
-	return []string{onHost(a.Host, line)}
+	return []string{v.onHost(a.Host, line)}
 }
 
 // Diff is the difference that it makes to a client's file; empty where there is
@@ -415,15 +418,26 @@ func (a Refresh) peers(v View) []config.Peer {
 func (a On) String() string { return a.Act.String() + " on " + a.Host }
 
 // ByHand implements Act.
-func (a On) ByHand(View) []string {
+func (a On) ByHand(v View) []string {
 	var lines []string
 	for _, c := range a.Act.Commands() {
-		lines = append(lines, onHost(a.Host, c))
+		lines = append(lines, v.onHost(a.Host, c))
 	}
 	return lines
 }
 
-func onHost(name, line string) string { return fmt.Sprintf("ssh %s  %s", name, line) }
+// onHost returns what to type on the admin host to run a line as root on a host, with the
+// inventory's SSH and sudo settings. The values in line must be quoted: see package shell.
+func (v View) onHost(name, line string) string {
+	spec, err := ssh.SpecOf(v.Spec(name))
+	if err != nil { // reported when the host is contacted
+		spec = ssh.Spec{Addr: name, Become: true}
+	}
+	return spec.ByHand(line)
+}
+
+// onHost is View.onHost with the default SSH settings.
+func onHost(name, line string) string { return View{}.onHost(name, line) }
 
 // peers gives the initial-cluster of a View: every member, those on joining
 // hosts under the names that they will have. Hosts in without are left out.

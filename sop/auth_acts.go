@@ -17,7 +17,7 @@ func (a writePassword) String() string { return "write " + config.PassPath + " o
 // ByHand implements Act.
 func (a writePassword) ByHand(v View) []string {
 	o := v.passFileOn(a.Host)
-	return []string{onHost(a.Host, fmt.Sprintf("install -o %s -g %s -m %04o NEW %s", o.Owner, o.Group, o.Mode, o.Path)) + "   # NEW holds root's password"}
+	return []string{v.onHost(a.Host, fmt.Sprintf("install -o %s -g %s -m %04o NEW %s", o.Owner, o.Group, o.Mode, o.Path)) + "   # NEW holds root's password"}
 }
 
 func (a writePassword) file(v View) (host.WriteFile, error) {
@@ -35,8 +35,8 @@ type addLogin struct{ Host string }
 func (a addLogin) String() string { return "add the login to " + config.EnvPath + " on " + a.Host }
 
 // ByHand implements Act.
-func (a addLogin) ByHand(View) []string {
-	return []string{onHost(a.Host, "vi "+config.EnvPath) + "   # for root: " + config.ExportLogin(config.PassPath)}
+func (a addLogin) ByHand(v View) []string {
+	return []string{v.onHost(a.Host, "vi "+config.EnvPath) + "   # for root: " + config.ExportLogin(config.PassPath)}
 }
 
 func (a addLogin) file(v View) (host.WriteFile, error) {

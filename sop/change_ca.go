@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
@@ -163,9 +164,9 @@ func (a EditTrust) ByHand(v View) []string {
 		if v.Admin.Rotation.Old == nil {
 			dir = "next"
 		}
-		return []string{onHost(a.Host, fmt.Sprintf("vi %s   # without the certificate in files/pki/ca/%s/ca.crt", a.Path, dir))}
+		return []string{v.onHost(a.Host, shell.Sprintf("vi %s   # without the certificate in files/pki/ca/%s/ca.crt", a.Path, dir))}
 	}
-	return []string{onHost(a.Host, "tee -a "+a.Path) + " < files/pki/ca/next/ca.crt"}
+	return []string{v.onHost(a.Host, shell.Sprintf("tee -a %s", a.Path)) + " < files/pki/ca/next/ca.crt"}
 }
 
 // edited gives the file.
@@ -200,9 +201,9 @@ func (a Resign) ByHand(v View) []string {
 		}
 	}
 	return []string{
-		onHost(a.Host, fmt.Sprintf("openssl x509 -x509toreq -copy_extensions copy -in %s -signkey %s > client.csr", a.Path, key)),
+		v.onHost(a.Host, shell.Sprintf("openssl x509 -x509toreq -copy_extensions copy -in %s -signkey %s", a.Path, key)) + " > client.csr",
 		"openssl x509 -req -copy_extensions copy -days 7300 -CA files/pki/ca/ca.crt -CAkey files/pki/ca/ca.key -in client.csr -out client.crt",
-		onHost(a.Host, fmt.Sprintf("tee %s < client.crt", a.Path)),
+		v.onHost(a.Host, shell.Sprintf("tee %s", a.Path)) + " < client.crt",
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
 )
 
 // Compact discards what the key space was before a revision. It makes room
@@ -125,7 +127,7 @@ func (a CompactTo) String() string {
 
 // ByHand implements Act.
 func (a CompactTo) ByHand(v View) []string {
-	return []string{fmt.Sprintf("ETCDCTL_ENDPOINTS=%s etcdctl --command-timeout=30m compaction --physical %d", strings.Join(v.Endpoints(), ","), a.Revision)}
+	return []string{shell.Sprintf("ETCDCTL_ENDPOINTS=%s etcdctl --command-timeout=30m compaction --physical %d", strings.Join(v.Endpoints(), ","), a.Revision)}
 }
 
 func (s *Site) compact(ctx context.Context, a CompactTo, v View) (string, error) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/version"
 )
 
@@ -192,7 +193,7 @@ func (a DefragMember) String() string { return "defragment the member on " + a.H
 
 // ByHand implements Act.
 func (a DefragMember) ByHand(v View) []string {
-	return []string{fmt.Sprintf("ETCDCTL_ENDPOINTS=%s etcdctl --command-timeout=30m defrag", v.ClientURL(a.Host))}
+	return []string{shell.Sprintf("ETCDCTL_ENDPOINTS=%s etcdctl --command-timeout=30m defrag", v.ClientURL(a.Host))}
 }
 
 func (s *Site) defragment(ctx context.Context, a DefragMember, v View) (string, error) {

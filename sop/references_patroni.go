@@ -31,8 +31,8 @@ type TellPatroni struct{ Host string }
 func (a TellPatroni) String() string { return "reload Patroni on " + a.Host }
 
 // ByHand implements Act.
-func (a TellPatroni) ByHand(View) []string {
-	return []string{onHost(a.Host, "systemctl reload "+config.PatroniUnit)}
+func (a TellPatroni) ByHand(v View) []string {
+	return []string{v.onHost(a.Host, "systemctl reload "+config.PatroniUnit)}
 }
 
 // heardWithin is how recently Patroni must have heard from etcd; its loop_wait

@@ -30,8 +30,8 @@ func (a PutBack) String() string {
 }
 
 // ByHand implements Act.
-func (a PutBack) ByHand(View) []string {
-	return []string{onHost(a.Host, "vi "+config.VIPManagerPath+"   # only if the VIP does not come up: dcs-endpoints as before")}
+func (a PutBack) ByHand(v View) []string {
+	return []string{v.onHost(a.Host, "vi "+config.VIPManagerPath+"   # only if the VIP does not come up: dcs-endpoints as before")}
 }
 
 // putBack gives the file.

@@ -790,7 +790,7 @@ func TestSurvivorsThatWereSetAside(t *testing.T) {
 		g.killAt(g.restore(time.Now()), "restore the data")
 		require.NoError(t, os.Remove(g.file()))
 		r := g.refusal(g.operator(), g.survivors(time.Now()), "survivors")
-		require.Contains(t, r.Hint, "to have it back: mv ")
+		require.Contains(t, r.Hint, "run this again after: ssh "+hosts[0]+" sudo mv ")
 		v, err := g.operator().Site.Observe(context.Background(), Scope{AllHosts: true})
 		require.NoError(t, err)
 		require.Contains(t, strings.Join(ReportOf(v).Findings, "\n"), "set aside on")

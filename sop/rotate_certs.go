@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
@@ -230,7 +231,7 @@ func (a RenewCert) ByHand(v View) []string {
 // -days openssl makes it a certificate for 30.
 func (v View) signByHand(member string) string {
 	days := cmp.Or(v.Wanted.CertValidity, pki.DefaultValidity) / (24 * time.Hour)
-	return fmt.Sprintf("openssl x509 -req -copy_extensions copy -days %d -CA files/pki/ca/ca.crt -CAkey files/pki/ca/ca.key -in files/pki/csr/%[2]s.csr -out files/pki/etcd/%[2]s.crt", max(days, 1), member)
+	return shell.Sprintf("openssl x509 -req -copy_extensions copy -days %d -CA files/pki/ca/ca.crt -CAkey files/pki/ca/ca.key -in files/pki/csr/%[2]s.csr -out files/pki/etcd/%[2]s.crt", max(days, 1), member)
 }
 
 func (s *Site) renewCert(a RenewCert, v View) (string, error) {

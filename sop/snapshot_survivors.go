@@ -14,6 +14,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
@@ -166,7 +167,7 @@ func (p Snapshot) fromSurvivors(v View) (Plan, error) {
 	if !plan.Empty() {
 		best := slices.IndexFunc(all, func(s Survivor) bool { return s.Host == from.Host })
 		plan.Warnings = append(plan.Warnings, v.tellOf(all, best)...)
-		plan.Warnings = append(plan.Warnings, "what none of these has is lost; what is saved becomes a cluster with: restore "+p.File)
+		plan.Warnings = append(plan.Warnings, "what none of these has is lost; what is saved becomes a cluster with: restore "+shell.Quote(p.File))
 	}
 	return plan, nil
 }
@@ -344,7 +345,7 @@ func (v View) movedAside(names ...string) string {
 		dir := v.Spec(name).DataDir
 		for _, a := range slices.Backward(v.hostView(name).Facts.Dirs[dir].Aside) {
 			if a.Path != replayDir(v.Spec(name)) {
-				return fmt.Sprintf("data was set aside on %s: look into %s; to have it back: mv %s/member %s/, and run this again", name, a.Path, a.Path, dir)
+				return fmt.Sprintf("data was set aside on %s: look into %s; to have it back, run this again after: %s", name, a.Path, v.onHost(name, shell.Sprintf("mv %s/member %s/", a.Path, dir)))
 			}
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"path"
 	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
 )
 
 // An Act is one change on one host, as a value. The set is closed: WriteFile,
@@ -15,7 +17,8 @@ import (
 type Act interface {
 	// String says what the act does, imperative and in lower case.
 	String() string
-	// Commands are what an administrator would type on the host instead.
+	// Commands are what an administrator would type on the host instead, as root. Values
+	// are quoted for a POSIX shell.
 	Commands() []string
 	act()
 }
@@ -226,15 +229,15 @@ const LockPath = "/run/etcdrill.lock"
 
 // Commands implements Act.
 func (a WriteFile) Commands() []string {
-	return []string{fmt.Sprintf("install -o %s -g %s -m %04o NEW %s", a.Owner, a.Group, a.Mode.Perm(), a.Path)}
+	return []string{shell.Sprintf("install -o %s -g %s -m %04o NEW %s", a.Owner, a.Group, a.Mode.Perm(), a.Path)}
 }
 
 // Commands implements Act.
-func (a RemoveFile) Commands() []string { return []string{"rm -f " + a.Path} }
+func (a RemoveFile) Commands() []string { return []string{shell.Sprintf("rm -f %s", a.Path)} }
 
 // Commands implements Act.
 func (a MakeDir) Commands() []string {
-	return []string{fmt.Sprintf("install -d -o %s -g %s -m %04o %s", a.Owner, a.Group, a.Mode.Perm(), a.Path)}
+	return []string{shell.Sprintf("install -d -o %s -g %s -m %04o %s", a.Owner, a.Group, a.Mode.Perm(), a.Path)}
 }
 
 // Commands implements Act.
@@ -246,21 +249,21 @@ func (a Systemctl) Commands() []string {
 	if a.Unit != "" {
 		words = append(words, a.Unit)
 	}
-	return []string{strings.Join(words, " ")}
+	return []string{shell.Join(words...)}
 }
 
 // Commands implements Act.
 func (a SetAside) Commands() []string {
 	to := AsidePath(a.Path, a.Stamp)
 	return []string{
-		"mkdir -m 0700 " + to,
-		fmt.Sprintf("find %s -mindepth 1 -maxdepth 1 ! -name '%s*' -exec mv -t %s {} +", a.Path, AsidePrefix, to),
+		shell.Sprintf("mkdir -m 0700 %s", to),
+		shell.Sprintf("find %s -mindepth 1 -maxdepth 1 -not -name %s -exec mv -t %s {} +", a.Path, AsidePrefix+"*", to),
 	}
 }
 
 // Commands implements Act.
 func (a Delete) Commands() []string {
-	return []string{fmt.Sprintf("find %s -mindepth 1 -delete", a.Path)}
+	return []string{shell.Sprintf("find %s -mindepth 1 -delete", a.Path)}
 }
 
 // Commands implements Act.
@@ -271,31 +274,31 @@ func (a Release) Commands() []string { return []string{"rm -f " + LockPath} }
 
 // Commands implements Act.
 func (a PutProgram) Commands() []string {
-	return []string{fmt.Sprintf("install -o root -g root -m 0755 NEW %s   # sha256 %s", a.Path, a.SHA256)}
+	return []string{shell.Sprintf("install -o root -g root -m 0755 NEW %s   # sha256 %s", a.Path, a.SHA256)}
 }
 
 // Commands implements Act.
 func (a CopyProgram) Commands() []string {
-	return []string{fmt.Sprintf("install -o root -g root -m 0755 %s %s.new && mv -f %s.new %s", a.From, a.Path, a.Path, a.Path)}
+	return []string{shell.Sprintf("install -o root -g root -m 0755 %s %s.new && mv -f %s.new %s", a.From, a.Path, a.Path, a.Path)}
 }
 
 // Commands implements Act.
 func (a PutFile) Commands() []string {
-	return []string{fmt.Sprintf("install -o root -g root -m 0600 NEW %s   # sha256 %s", a.Path, a.SHA256)}
+	return []string{shell.Sprintf("install -o root -g root -m 0600 NEW %s   # sha256 %s", a.Path, a.SHA256)}
 }
 
 // Commands implements Act.
 func (a RestoreData) Commands() []string {
 	made := path.Join(a.Work, "made")
-	restore := a.Program + " " + strings.Join(a.Args(made, a.madeWAL()), " ")
-	chown := fmt.Sprintf("chown -R %s:%s %s", a.Owner, a.Group, made)
+	restore := shell.Join(append([]string{a.Program}, a.Args(made, a.madeWAL())...)...)
+	chown := shell.Sprintf("chown -R %s:%s %s", a.Owner, a.Group, made)
 	lines := []string{restore}
 	if a.WALDir == "" {
 		lines = append(lines, chown)
 	} else {
-		lines = append(lines, chown+" "+a.madeWAL(), fmt.Sprintf("mv -T %s %s", a.madeWAL(), a.WALDir))
+		lines = append(lines, chown+" "+shell.Quote(a.madeWAL()), shell.Sprintf("mv -T %s %s", a.madeWAL(), a.WALDir))
 	}
-	return append(lines, fmt.Sprintf("mv -T %s/member %s/member", made, a.DataDir))
+	return append(lines, shell.Sprintf("mv -T %s/member %s/member", made, a.DataDir))
 }
 
 func (a RestoreData) madeWAL() string {
@@ -320,17 +323,17 @@ func (a RestoreData) Args(data, wal string) []string {
 func (a ReplayLog) Commands() []string {
 	made := path.Join(a.Work, "made")
 	data := path.Join(made, "data")
-	lines := []string{"mkdir -p " + data, fmt.Sprintf("cp -aL %s/member %s/", a.DataDir, data)}
+	lines := []string{shell.Sprintf("mkdir -p %s", data), shell.Sprintf("cp -aL %s/member %s/", a.DataDir, data)}
 	if a.WALDir != "" {
-		lines = append(lines, fmt.Sprintf("mkdir %s/member/wal && cp -aL %s/*.wal %s/member/wal/", data, a.WALDir, data))
+		lines = append(lines, shell.Sprintf("mkdir %s/member/wal && cp -aL %s/*.wal %s/member/wal/", data, a.WALDir, data))
 	}
 	if len(a.Record) > 0 {
 		last := path.Join(data, "member/wal", a.Segment)
-		lines = append(lines, fmt.Sprintf("truncate -s %d %s && echo %s | base64 -d >> %s", a.Offset, last, base64.StdEncoding.EncodeToString(a.Record), last))
+		lines = append(lines, shell.Sprintf("truncate -s %d %s && echo %s | base64 -d >> %s", a.Offset, last, base64.StdEncoding.EncodeToString(a.Record), last))
 	}
 	return append(lines,
-		fmt.Sprintf("cd %s && %s %s   # Ctrl-C once it is ready to serve", made, a.Program, strings.Join(a.flags("data"), " ")),
-		fmt.Sprintf("mv -nT %s/member/snap/db %s", data, a.Path))
+		shell.Comment(shell.Sprintf("cd %s && ", made)+shell.Join(append([]string{a.Program}, a.flags("data")...)...), "stop it once it is ready to serve"),
+		shell.Sprintf("mv -nT %s/member/snap/db %s", data, a.Path))
 }
 
 // Config is the configuration with which etcd runs on the copy in a directory. The
@@ -357,14 +360,14 @@ const Serves = "ready to serve client requests"
 // Commands implements Act.
 func (a InstallPackage) Commands() []string {
 	if a.Version == "" {
-		return []string{"apt-get install -y --no-install-recommends " + a.Package + "   # or: dnf install -y " + a.Package}
+		return []string{shell.Sprintf("apt-get install -y --no-install-recommends %[1]s   # or: dnf install -y %[1]s", a.Package)}
 	}
-	return []string{fmt.Sprintf("apt-get install -y --no-install-recommends %s=%s   # or: dnf install -y %s-%s", a.Package, a.Version, a.Package, a.Version)}
+	return []string{shell.Sprintf("apt-get install -y --no-install-recommends %s=%s   # or: dnf install -y %s-%s", a.Package, a.Version, a.Package, a.Version)}
 }
 
 // Commands implements Act.
 func (a AddUser) Commands() []string {
-	return []string{fmt.Sprintf("useradd --system --user-group --no-create-home --home-dir %s --shell /usr/sbin/nologin %s", a.Home, a.Name)}
+	return []string{shell.Sprintf("useradd --system --user-group --no-create-home --home-dir %s --shell /usr/sbin/nologin %s", a.Home, a.Name)}
 }
 
 // Commands implements Act.

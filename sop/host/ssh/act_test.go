@@ -263,7 +263,7 @@ func TestSystemctl(t *testing.T) {
 	require.Contains(t, f.Output, "Job for etcd.service failed because the control process exited with error code.")
 	require.Contains(t, f.Output, "its last words")
 	require.Equal(t, fmt.Sprintf("ssh -l root -p %d -i %s", r.port, r.key), f.Command[:strings.Index(f.Command, " -o ")])
-	require.True(t, strings.HasSuffix(f.Command, " -- 127.0.0.1 'sudo systemctl start etcd.service'"), f.Command)
+	require.True(t, strings.HasSuffix(f.Command, " 127.0.0.1 sudo systemctl start etcd.service"), f.Command)
 	require.ErrorContains(t, f, f.Command)
 	for _, bad := range []host.Systemctl{{Verb: host.Start}, {Verb: "kill", Unit: etcdUnit}, {Verb: host.Stop, Unit: "--all"}} {
 		require.Error(t, m.Do(t.Context(), bad), "%+v", bad)

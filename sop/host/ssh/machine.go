@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
 )
 
 //go:embed prelude.sh
@@ -201,7 +202,7 @@ func (m *Machine) verdict(a host.Act, r reply, uid int, err error) (int, error) 
 
 // failure dresses up what a host said.
 func (m *Machine) failure(a host.Act, r reply, err error, uid int) error {
-	f := &host.Failure{Host: m.Name(), Act: a.String(), Output: r.said, Err: err, Command: m.link.spec.byHand(strings.Join(a.Commands(), " && "))}
+	f := &host.Failure{Host: m.Name(), Act: a.String(), Output: r.said, Err: err, Command: m.link.spec.ByHand(shell.And(a.Commands()...))}
 	switch {
 	case err == nil && r.said == "":
 		f.Err = fmt.Errorf("it ended with status %d", r.status)

@@ -4,18 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-)
 
-// plain are the characters that no shell gives a meaning to, wherever in a word.
-const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./:,@"
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
+)
 
 // Quote writes a word so that a POSIX shell takes it as that word, whatever is
 // in it. A shell cannot have a NUL in a word, and neither can Quote.
 func Quote(word string) string {
-	if word != "" && strings.Trim(word, plain) == "" {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+	return shell.Quote(word)
 }
 
 // quoteAll quotes words and puts spaces between them.

@@ -133,21 +133,3 @@ func (s Spec) target() []string {
 	}
 	return append(append(words, s.Args...), "--", s.Addr)
 }
-
-// byHand is a command as one would type it on the admin host, ready to be pasted.
-func (s Spec) byHand(command string) string {
-	if s.Become {
-		sudo := "sudo "
-		if s.As != "" {
-			sudo += "-u " + Quote(s.As) + " "
-		}
-		if strings.ContainsAny(command, ";|&<>(){}*?'\"$`\\") {
-			command = "sh -c " + Quote(command)
-		}
-		command = sudo + command
-	}
-	if s.Local {
-		return command
-	}
-	return "ssh " + quoteAll(s.target()...) + " " + Quote(command)
-}
