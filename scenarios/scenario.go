@@ -18,7 +18,7 @@ import (
 // looked at.
 type Scenario struct {
 	Name   string   // lower case, words joined by hyphens
-	Suites []string // safeguard, learner, reload, removal, migration, operator, network, disk, trust, maintenance, recovery, upgrade, soak
+	Suites []string // safeguard, learner, reload, removal, migration, operator, network, disk, trust, maintenance, recovery, diagnosis, upgrade, soak
 	Tier   Tier     // the smallest tier that plays it
 	Start  Start
 	// Procedure is what the operator types. LEADER, FOLLOWER, CLUSTERID,
@@ -70,7 +70,7 @@ func Tiers() []Tier { return []Tier{Smoke, PR, Nightly, Soak} }
 
 // Suites are the names of all suites.
 func Suites() []string {
-	return []string{"safeguard", "learner", "reload", "removal", "migration", "operator", "network", "disk", "trust", "maintenance", "recovery", "upgrade", "soak"}
+	return []string{"safeguard", "learner", "reload", "removal", "migration", "operator", "network", "disk", "trust", "maintenance", "recovery", "diagnosis", "upgrade", "soak"}
 }
 
 // Start is the cluster that a scenario begins with.
@@ -137,6 +137,8 @@ type Ending struct {
 	// is healed. AGAIN is the procedure itself, ELSEWHERE before a command has
 	// it typed on another admin host, which has no journal.
 	Then []string
+
+	diagnosis *diagnosisTest // the last command is status, and its advice is followed
 }
 
 // completes: the procedure is done, in spite of it all.
@@ -201,6 +203,9 @@ func (e Ending) String() string {
 	}
 	if e.Says != "" {
 		s += fmt.Sprintf(" saying %q", e.Says)
+	}
+	if e.diagnosis != nil {
+		return "status finds " + e.diagnosis.id + ", and its remedy works"
 	}
 	if len(e.Then) > 0 {
 		s += ", then " + inWords(strings.Join(e.Then, ", "))

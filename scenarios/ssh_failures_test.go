@@ -236,8 +236,7 @@ func (s *site) fails(t *testing.T, status int, words []string, args ...string) {
 	for _, w := range words {
 		require.Contains(t, said, w)
 	}
-	require.Contains(t, said, "Go on: ")
-	require.Contains(t, said, "etcdrill "+args[0])
+	require.Regexp(t, `(?m)^(Go on|Later): +.*etcdrill `, said)
 }
 
 // refuses is fails, with nothing changed on any host, in the cluster, or beside
@@ -245,7 +244,7 @@ func (s *site) fails(t *testing.T, status int, words []string, args ...string) {
 func (s *site) refuses(t *testing.T, words []string, args ...string) {
 	t.Helper()
 	before := s.standing(t)
-	s.fails(t, 3, append(words, "Safe to walk away: nothing was changed"), args...)
+	s.fails(t, 3, append(words, "nothing was changed"), args...)
 	require.Equal(t, before, s.standing(t))
 }
 

@@ -2,6 +2,7 @@ package sop
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -33,17 +34,24 @@ type Diagnosis struct {
 	Manual string `json:"manual,omitempty"`
 	// Loses says which data the remedy discards. It is empty if nothing is lost.
 	Loses string `json:"loses,omitempty"`
-	// Remedy is a list of shell commands for the admin host, to be run in order.
+	// Remedy is a list of shell commands for the admin host, to be run in order. It is
+	// just "status" if only a person can act, or if an earlier Diagnosis comes first.
 	Remedy []string `json:"remedy"`
 }
 
-// A rule describes one known failure.
+// A rule describes one known failure. It has either detect or member. Both read nothing but
+// the View, and report nothing if they cannot tell.
 type rule struct {
 	id       string // stable: users match it
 	severity Severity
 	cause    string // one sentence
-	// detect reads nothing but the View. It returns nothing if it cannot tell.
-	detect func(v View) []finding
+	// explains names the safeguards that refuse because of this failure. Their refusals show
+	// its remedy.
+	explains []string
+	detect   func(v View) []finding
+	// member checks one host of the inventory. A host gets only the first finding of such
+	// rules, which is the root cause.
+	member func(v View, s memberState) *finding
 }
 
 // A finding is one occurrence of a rule's failure. See Diagnosis for the fields.
@@ -56,7 +64,17 @@ type finding struct {
 
 // rules is the table of known failures, in the order in which they have to be repaired.
 func rules() []rule {
-	return slices.Concat(inventoryRules(), settingsRules(), authRules())
+	return slices.Concat(inventoryRules(), accessRules(), settingsRules(), quorumRules(), memberRules(), membershipRules(),
+		storageRules(), clientRules(), authRules(), upkeepRules(), []rule{blockedRule()})
+}
+
+// DiagnosisIDs returns the IDs that a Diagnosis can have.
+func DiagnosisIDs() []string {
+	var ids []string
+	for _, r := range rules() {
+		ids = append(ids, r.id)
+	}
+	return ids
 }
 
 // A diagnosed is a finding with the rule that found it.
@@ -65,19 +83,74 @@ type diagnosed struct {
 	finding
 }
 
-// diagnose applies every rule. Findings that need no action come last.
+// diagnose applies every rule. Warnings come after failures, and notes come last.
 func (v View) diagnose() []diagnosed {
-	var urgent, info []diagnosed
-	for _, r := range rules() {
-		for _, f := range r.detect(v) {
-			if f.severity = cmp.Or(f.severity, r.severity); f.severity == SeverityInfo {
-				info = append(info, diagnosed{r, f})
-			} else {
-				urgent = append(urgent, diagnosed{r, f})
-			}
+	var all []diagnosed
+	add := func(r rule, found ...finding) {
+		for _, f := range found {
+			f.severity = cmp.Or(f.severity, r.severity)
+			all = append(all, diagnosed{r, f})
 		}
 	}
-	return append(urgent, info...)
+	undiagnosed := v.memberStates()
+	for _, r := range rules() {
+		if r.detect != nil {
+			add(r, r.detect(v)...)
+		}
+		if r.member == nil {
+			continue
+		}
+		undiagnosed = slices.DeleteFunc(undiagnosed, func(s memberState) bool {
+			f := r.member(v, s)
+			if f != nil {
+				f.host = s.host
+				add(r, *f)
+			}
+			return f != nil
+		})
+	}
+	add(blockedRule(), v.unexplained(all)...)
+	late := func(d diagnosed) int { return slices.Index([]Severity{SeverityWarning, SeverityInfo}, d.severity) }
+	slices.SortStableFunc(all, func(a, b diagnosed) int { return late(a) - late(b) })
+	return v.withholdRefused(all)
+}
+
+// accountedFor reports whether one of the diagnoses accounts for a safeguard's refusal.
+func accountedFor(all []diagnosed, safeguard string) bool {
+	return slices.ContainsFunc(all, func(d diagnosed) bool { return d.explains(safeguard) })
+}
+
+func (d diagnosed) explains(safeguard string) bool {
+	return d.severity != SeverityInfo && slices.Contains(d.rule.explains, safeguard)
+}
+
+// blockedRule covers the failures that have no rule of their own.
+func blockedRule() rule {
+	return rule{id: "procedures-blocked", severity: SeverityWarning, cause: "A safeguard does not hold, so procedures refuse to run."}
+}
+
+// unexplained reports the safeguards of a running cluster that do not hold, unless a
+// diagnosis already says why.
+func (v View) unexplained(known []diagnosed) (all []finding) {
+	if !v.Linear {
+		return nil
+	}
+	for _, s := range v.statusSafeguards() {
+		if err := s.Holds(v); err != nil && !isHidden(err) && !accountedFor(known, s.Name) {
+			r, _ := errors.AsType[*Refusal](refusalOf(s, err))
+			all = append(all, finding{host: r.Host, message: s.Name + ": " + found(err), manual: r.Hint})
+		}
+	}
+	return all
+}
+
+func (d diagnosed) export(v View, caller Caller) Diagnosis {
+	remedy := d.remedy
+	if len(remedy) == 0 && d.severity != SeverityInfo {
+		remedy = []advice{checkAgain()}
+	}
+	return Diagnosis{ID: d.rule.id, Severity: d.severity, Host: d.host, Message: d.message, Cause: d.rule.cause,
+		Manual: d.manual, Loses: d.loses, Remedy: caller.commands(v, remedy)}
 }
 
 // Diagnose returns the known failures that a View shows, in the order in which to repair
@@ -85,8 +158,7 @@ func (v View) diagnose() []diagnosed {
 func Diagnose(v View, caller Caller) []Diagnosis {
 	all := []Diagnosis{}
 	for _, d := range v.diagnose() {
-		all = append(all, Diagnosis{ID: d.rule.id, Severity: d.severity, Host: d.host, Message: d.message, Cause: d.rule.cause,
-			Manual: d.manual, Loses: d.loses, Remedy: caller.commands(v, d.remedy)})
+		all = append(all, d.export(v, caller))
 	}
 	return all
 }
@@ -94,15 +166,25 @@ func Diagnose(v View, caller Caller) []Diagnosis {
 // NeedsAction reports whether somebody has to do something about it.
 func (d Diagnosis) NeedsAction() bool { return d.Severity != SeverityInfo }
 
-// Text formats a Diagnosis for the terminal. Commands are not wrapped, so that they can
-// be pasted.
+// Text formats a Diagnosis for the terminal. The message and the commands are not wrapped, so
+// that they can be searched and pasted.
 func (d Diagnosis) Text() string {
+	var b strings.Builder
+	b.WriteString(d.explanation())
+	for _, c := range d.Remedy {
+		fmt.Fprintf(&b, "  %-7s%s\n", "run", Plain(c, false))
+	}
+	return b.String()
+}
+
+// explanation is Text without the commands.
+func (d Diagnosis) explanation() string {
 	var b strings.Builder
 	mark := "! "
 	if !d.NeedsAction() {
 		mark = "- "
 	}
-	b.WriteString(wrap(mark, "  ", fmt.Sprintf("%s [%s, %s]", Plain(d.Message, false), d.ID, d.Severity)))
+	fmt.Fprintf(&b, "%s%s [%s]\n", mark, Plain(d.Message, false), d.ID)
 	if !d.NeedsAction() && len(d.Remedy) == 0 {
 		return b.String()
 	}
@@ -110,9 +192,6 @@ func (d Diagnosis) Text() string {
 		if row[1] != "" {
 			b.WriteString(wrap(fmt.Sprintf("  %-7s", row[0]), strings.Repeat(" ", 9), Plain(row[1], false)))
 		}
-	}
-	for _, c := range d.Remedy {
-		fmt.Fprintf(&b, "  %-7s%s\n", "run", Plain(c, false))
 	}
 	return b.String()
 }

@@ -3,12 +3,14 @@ package sop
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// An advice is one command of a remedy: a call of etcdrill, or a shell command on a host.
+// An advice is one command of a remedy: a call of etcdrill, or a shell command on a host
+// or on the admin host.
 type advice struct {
 	args        []string // target, arguments and flags
 	host, shell string
@@ -21,6 +23,55 @@ func runTarget(args ...string) advice { return advice{args: args} }
 // safeguards, and it works in an embedded lab, whose hosts have no shell.
 func runOnHost(name, shell string) advice { return advice{host: name, shell: shell} }
 
+// runHere advises a command on the admin host. The words are quoted when they are printed.
+func runHere(words ...string) advice { return advice{shell: quoteWords(words)} }
+
+// checkAgain advises to run status once more.
+func checkAgain(flags ...string) advice { return runTarget(append([]string{"status"}, flags...)...) }
+
+// waiving adds waivers to a call, with the reason that they require.
+func (a advice) waiving(reason string, names ...string) advice {
+	if len(names) == 0 {
+		return a
+	}
+	if before := a.waived(); len(before) > 0 {
+		a.args, names = a.args[:len(a.args)-2], append(before, names...)
+	}
+	a.args = append(slices.Clone(a.args), "-waive="+strings.Join(names, ","), "-reason="+reason)
+	return a
+}
+
+// flag returns the value of a flag of a call.
+func (a advice) flag(name string) (value string, given bool) {
+	for _, w := range a.args {
+		if key, value, _ := strings.Cut(w, "="); key == "-"+name {
+			return value, true
+		}
+	}
+	return "", false
+}
+
+func (a advice) waived() []string {
+	if names, ok := a.flag("waive"); ok {
+		return strings.Split(names, ",")
+	}
+	return nil
+}
+
+// calls reports whether the advice is a call of one of these targets.
+func (a advice) calls(targets ...string) bool {
+	return len(a.args) > 0 && slices.Contains(targets, a.args[0])
+}
+
+// perHost returns the waiver of a safeguard for each host.
+func perHost(safeguard string, names []string) []string {
+	all := make([]string, len(names))
+	for i, h := range names {
+		all[i] = safeguard + ":" + h
+	}
+	return all
+}
+
 // A Caller describes how the user reaches a cluster, so that advice can be pasted into
 // the same shell.
 type Caller struct {
@@ -29,6 +80,8 @@ type Caller struct {
 	Prefix string
 	// Tunnel is set if the members are reached with -tunnel.
 	Tunnel bool
+	// Sudo is set if the hosts were read as root.
+	Sudo bool
 	// OnHost returns the command line that runs a shell command as root on a host. If it
 	// is nil, such commands are printed as comments.
 	OnHost func(h inventory.Host, shell string) string
@@ -45,19 +98,29 @@ func (c Caller) commands(v View, all []advice) []string {
 
 func (c Caller) command(v View, a advice) string {
 	switch {
+	case a.shell != "" && a.host == "":
+		return a.shell
 	case a.shell != "" && c.OnHost != nil:
 		return c.OnHost(v.Spec(a.host), a.shell)
 	case a.shell != "":
 		return fmt.Sprintf("# on %s: %s", a.host, a.shell)
 	}
-	words := make([]string, len(a.args))
-	for i, w := range a.args {
-		words[i] = quoteArgument(w)
-	}
-	if c.Tunnel {
+	words := slices.Clone(a.args)
+	if _, given := a.flag("tunnel"); c.Tunnel && !given {
 		words = append(words, "-tunnel")
 	}
-	return cmp.Or(c.Prefix, "etcdrill ") + strings.Join(words, " ")
+	if _, given := a.flag("sudo"); c.Sudo && !given && a.calls("status") {
+		words = append(words, "-sudo")
+	}
+	return cmp.Or(c.Prefix, "etcdrill ") + quoteWords(words)
+}
+
+func quoteWords(words []string) string {
+	quoted := make([]string, len(words))
+	for i, w := range words {
+		quoted[i] = quoteArgument(w)
+	}
+	return strings.Join(quoted, " ")
 }
 
 // quoteArgument quotes a word for the shell, or the value of a flag.

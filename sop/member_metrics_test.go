@@ -94,7 +94,7 @@ func TestSlowDisksAreTold(t *testing.T) {
 
 		v, err := g.operator().Site.Observe(context.Background(), Scope{AllHosts: true, Disks: true})
 		require.NoError(g.t, err)
-		require.Contains(g.t, ReportOf(v).Text(), "! slow disk on ")
+		require.Contains(g.t, ReportOf(v).Text(), "- slow disk on ")
 	})
 }
 

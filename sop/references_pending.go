@@ -9,35 +9,72 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
-// settleDebts remembers the hosts whose references could not be refreshed, and
-// forgets those that are up to date again.
-func (s *Site) settleDebts(v View) error {
+// A pending update (AdminView.Debts) is a host whose endpoint lists could not be updated
+// when the voters changed.
+
+// settleDebts is settlePending for any procedure.
+func (s *Site) settleDebts(v View) error { return s.settlePending(AddMember{}, v) }
+
+// settlePending drops the pending updates that are done. If p changes the voters, it records
+// one for each host that cannot be updated.
+func (s *Site) settlePending(p Procedure, v View) error {
+	if !v.Exists() {
+		return nil // without members there is no list to compare with
+	}
 	v.Admin.Removed, _, _ = s.past() // in this run, too: they may be all that a file names
-	owed := slices.DeleteFunc(slices.Clone(v.Admin.Debts), func(name string) bool {
-		_, removed := v.Admin.Removed[name]
-		return removed && !slices.Contains(v.referenceHosts(), name)
-	})
-	r := v.refreshmentOf(change{})
+	pending := v.pendingUpdates()
+	changes := v.changesVoters(p)
+	_, removes := ProcedureAs[RemoveMember](p) // a list can turn out to be useless only once the member is gone
 	for _, name := range v.referenceHosts() {
-		h, ok := v.Host(name)
-		switch {
-		case !ok || !h.Reachable() || v.stubbornOn(name):
-			owed = append(owed, name)
-		case !slices.ContainsFunc(r.steps(), func(s Step) bool { return s.Host == name && s.Until(v) != nil }):
-			owed = slices.DeleteFunc(slices.Clone(owed), func(o string) bool { return o == name })
+		if h, ok := v.Host(name); changes && (!ok || !h.Reachable()) || (changes || removes) && v.stubbornOn(name) {
+			pending = append(pending, name)
 		}
 	}
-	slices.Sort(owed)
-	if owed = slices.Compact(owed); slices.Equal(owed, v.Admin.Debts) {
+	slices.Sort(pending)
+	if pending = slices.Compact(pending); slices.Equal(pending, v.Admin.Debts) {
 		return nil
 	}
-	if len(owed) == 0 {
+	if len(pending) == 0 {
 		return os.Remove(s.debtsPath())
 	}
-	if err := s.noteIn(s.debtsPath(), []byte(strings.Join(owed, "\n"))); err != nil {
-		return fmt.Errorf("remember what is owed: %w", err)
+	if err := s.noteIn(s.debtsPath(), []byte(strings.Join(pending, "\n"))); err != nil {
+		return fmt.Errorf("record the pending updates: %w", err)
 	}
 	return nil
+}
+
+// changesVoters reports whether clients need another list of endpoints after p.
+func (v View) changesVoters(p Procedure) bool {
+	inLists := func(m Member, listed bool) bool { return listed && !m.pends() }
+	for layer := range layers(p) {
+		switch p := layer.(type) {
+		case AddMember, ReplaceMember, Migrate, CreateCluster:
+			return true
+		case RemoveMember:
+			return inLists(v.At(p.Host))
+		case removeStray:
+			return inLists(v.ByID(p.id))
+		case Restore:
+			return len(p.former(v)) > 0 || len(p.Snapshot.PeerURLs) != len(v.Wanted.Hosts)
+		}
+	}
+	return false
+}
+
+// pendingUpdates returns the recorded hosts that still belong to the cluster or its
+// clients, and that are not known to be up to date.
+func (v View) pendingUpdates() []string {
+	if !v.Exists() || len(v.Admin.Debts) == 0 {
+		return nil
+	}
+	hosts, steps := v.referenceHosts(), v.refreshmentOf(change{}).steps()
+	return slices.DeleteFunc(slices.Clone(v.Admin.Debts), func(name string) bool {
+		if !slices.Contains(hosts, name) {
+			return true
+		}
+		h, ok := v.Host(name)
+		return ok && h.Reachable() && !v.stubbornOn(name) && !slices.ContainsFunc(steps, func(s Step) bool { return s.Host == name && s.Until(v) != nil })
+	})
 }
 
 // stubbornOn reports whether a host has a client's file that only a person can

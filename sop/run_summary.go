@@ -1,6 +1,7 @@
 package sop
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,26 +26,33 @@ type Ending struct {
 	Command, Prefix string
 	// Now is when it ended.
 	Now time.Time
+	// Waive names the safeguards that the command skips.
+	Waive []string
+	// Caller says how to write remedies. Its Prefix defaults to the one above.
+	Caller Caller
 }
 
-// Text tells an end: what happened, whether one may walk away, what is pending,
-// one command to go on, one to give up, and both by hand.
+// Text reports how a run ended: what happened, whether it is safe to walk away, what is
+// pending, and the commands to go on and to give up. It offers no command that the last
+// observation shows to be refused.
 func (o Ending) Text() string {
 	var b strings.Builder
 	o.Result.Plan = o.plan()
+	o.Caller.Prefix = cmp.Or(o.Caller.Prefix, o.Prefix)
+	obstacle := o.obstacle()
+	causes := o.causes(obstacle)
 	if o.Err != nil {
-		b.WriteString(o.reason())
+		b.WriteString(o.reason(len(causes) > 0))
 	}
 	if errors.Is(o.Err, ErrPlanChanged) { // -plan sees less than root, and may never show this one
 		b.WriteString("This is the plan now:\n" + o.Result.Plan.Text(o.Result.View))
 	}
-	changed := o.Result.Changed
+	for _, d := range causes {
+		b.WriteString(d.export(o.Result.View, o.Caller).explanation())
+	}
 	open := o.open()
 	b.WriteString(wrap("", "  ", o.walkAway(open)))
-	if o.Err == nil {
-		return b.String()
-	}
-	if changed && len(open) > 0 {
+	if o.Err != nil && o.Result.Changed && len(open) > 0 {
 		s := open[0]
 		what := s.Title
 		if s.Host != "" {
@@ -55,20 +63,8 @@ func (o Ending) Text() string {
 		}
 		b.WriteString(wrap("", "  ", "Pending: "+what))
 	}
-	if goOn := o.goOn(); goOn != "" {
-		fmt.Fprintf(&b, "Go on:   %s\n", goOn)
-		if changed {
-			b.WriteString(byHand(open, o.Result.View))
-		}
-	}
-	if giveUp := o.Result.Plan.GiveUp; giveUp != "" && (changed || o.pending()) {
-		fmt.Fprintf(&b, "Give up: %s%s\n", o.Prefix, giveUp)
-		if p, ok := parseGiveUp(giveUp, o.Now); ok && o.Result.View.Wanted.Name != "" {
-			if plan, err := p.Plan(o.Result.View); err == nil {
-				b.WriteString(byHand(openSteps(plan, o.Result.View), o.Result.View))
-			}
-		}
-	}
+	b.WriteString(o.goOn(obstacle, causes, open))
+	b.WriteString(o.giveUp())
 	return b.String()
 }
 
@@ -96,8 +92,9 @@ func (o Ending) plan() Plan {
 	return now
 }
 
-// reason tells why a run stopped.
-func (o Ending) reason() string {
+// reason says why a run stopped. A diagnosis replaces the general hint of a safeguard that
+// is about the state of the cluster.
+func (o Ending) reason(diagnosed bool) string {
 	var r *Refusal
 	if !errors.As(o.Err, &r) {
 		if o.interrupted() {
@@ -107,7 +104,11 @@ func (o Ending) reason() string {
 		const word = "Error: "
 		return strings.TrimPrefix(wrap(word, "  ", o.Err.Error()), word)
 	}
-	return r.Text()
+	shown := *r
+	if diagnosed && slices.Contains([]string{"quorum", "voters-answer", "nothing-pending", "no-alarm", "member-data"}, r.Safeguard) {
+		shown.Hint = ""
+	}
+	return shown.Text()
 }
 
 func (o Ending) interrupted() bool {
@@ -155,31 +156,36 @@ func openSteps(p Plan, v View) []Step {
 	return slices.DeleteFunc(p.Steps(), func(s Step) bool { return s.Until(v) == nil })
 }
 
-// walkAway says whether one may.
+// walkAway says whether it is safe to. It is only if the cluster serves, or was meant to be gone.
 func (o Ending) walkAway(open []Step) string {
 	v, n := o.Result.View, o.Result.View.Votes()
 	const yes, no = "Safe to walk away: ", "NOT safe to walk away: "
+	down := v.notServing()
 	switch {
-	case o.Err == nil && v.Exists() && !n.HasQuorum():
-		return no + "the goal is reached, but the cluster has no quorum."
-	case o.Err == nil:
-		return yes + "the goal is reached."
 	case errors.Is(o.Err, ErrUndecided):
 		return no + "a change was sent, and nobody can say yet whether it was made."
-	case !o.Result.Changed:
+	case o.Err == nil && (down == "" || o.meantToBeGone()):
+		return yes + "the goal is reached."
+	case o.Err == nil && (!o.observed() || v.lockedOut()):
+		return "The goal is reached. Whether the cluster serves is not known."
+	case o.Err == nil:
+		return no + "the goal is reached, but " + down + "."
+	case !o.Result.Changed && down == "":
 		return yes + "nothing was changed."
-	case v.Wanted.Name == "":
-		return no + "something was changed, and there was no look since."
+	case !o.Result.Changed && (!o.observed() || v.lockedOut() || !v.Exists() && v.Admin.ClusterID == 0):
+		return "The run has ended, and nothing was changed."
+	case !o.Result.Changed:
+		return no + "nothing was changed, but " + down + "."
+	case !o.observed():
+		return no + "changes were made, and the cluster has not been checked since."
 	case o.Result.Plan.NoCluster && len(open) > 0 && n.HasQuorum():
 		return no + fmt.Sprintf("%d steps are open, and until they are done the cluster that answers here is not to be relied on.", len(open))
 	case o.Result.Plan.NoCluster && len(open) > 0:
 		return no + fmt.Sprintf("%d steps are open, and until they are done no cluster serves here.", len(open))
-	case !v.Exists():
-		return no + "no member answers: nothing can be read or written."
-	case !n.HasQuorum():
-		return no + fmt.Sprintf("%d of %d voters answer, which is no quorum: nothing can be written.", n.Alive(), n.Voters)
-	case o.locksOut():
+	case o.locksOut() && v.Exists() && n.HasQuorum():
 		return no + "everybody has to log in now, and not every client is known to get in; the way back: etcdctl --user=root auth disable"
+	case down != "":
+		return no + down + "."
 	case n.Spare() < 1:
 		return no + fmt.Sprintf("%d of %d voters answer, and none may fail.", n.Alive(), n.Voters)
 	case len(v.Learners()) > 0:
@@ -195,18 +201,30 @@ func (o Ending) locksOut() bool {
 	return enables && (a == nil || a.On)
 }
 
-// goOn is the one command that goes on from here.
-func (o Ending) goOn() string {
-	var r *Refusal
-	switch {
-	case errors.Is(o.Err, ErrPlanChanged):
-		return fmt.Sprintf("%s -expect=%s   # once it is reviewed", o.Command, o.Result.Plan.Digest(o.Result.View))
-	case !errors.As(o.Err, &r):
-		return o.Command
-	case r.Safeguard == consentName && r.Hint == "" && o.Result.Plan.Consent != nil:
-		return o.Result.Plan.Consent.ByHand(o.Command)
+// observed reports whether the run got as far as observing the cluster.
+func (o Ending) observed() bool { return o.Result.View.Wanted.Name != "" }
+
+// meantToBeGone reports whether the procedure leaves no cluster on purpose, or had none.
+func (o Ending) meantToBeGone() bool {
+	_, destroys := ProcedureAs[DestroyCluster](o.Procedure)
+	_, purges := ProcedureAs[PurgeCluster](o.Procedure)
+	return destroys || purges || o.observed() && o.Result.View.neverCreated()
+}
+
+// notServing says why clients cannot read and write. It is empty if they can.
+func (v View) notServing() string {
+	_, led := v.Leader()
+	switch n := v.Votes(); {
+	case !v.Exists():
+		return "no member answers: nothing can be read or written"
+	case !n.HasQuorum():
+		return fmt.Sprintf("%d of %d voters answer, which is no quorum: nothing can be written", n.Alive(), n.Voters)
+	case !v.Linear && !led:
+		return "the voters have no leader: nothing can be written"
+	case len(v.raised()) > 0:
+		return "alarm " + v.raised()[0].Kind + " is raised: nothing can be written"
 	}
-	return o.Command + "   # once that is mended"
+	return ""
 }
 
 // byHand gives what one would type instead, as far as it fits here: all of it,
@@ -240,23 +258,4 @@ func byHand(open []Step, v View) string {
 		fmt.Fprintf(&b, "         and %d more, which -plan shows in their order\n", more)
 	}
 	return b.String()
-}
-
-// parseGiveUp makes a procedure of the command that a Plan gives for giving
-// up.
-func parseGiveUp(command string, now time.Time) (Procedure, bool) {
-	words := strings.Fields(command)
-	switch {
-	case len(words) == 2 && words[0] == "removeMember":
-		return RemoveMember{Host: words[1], Stamp: Stamp(now)}, true
-	case len(words) == 2 && words[0] == "addMember":
-		return AddMember{Host: words[1]}, true
-	case len(words) > 1 && words[0] == "upgrade":
-		return Upgrade{Version: words[1], Down: len(words) > 2}, true
-	case len(words) == 2 && words[0] == "rotateCerts":
-		return RotateAuthority{Stride: Abandon, Stamp: Stamp(now)}, true
-	case len(words) == 1 && words[0] == "purgeCluster":
-		return PurgeCluster{}, true
-	}
-	return nil, false
 }

@@ -80,7 +80,7 @@ func TestEnding(t *testing.T) {
 
 	text := ending(&sop.Refusal{Safeguard: "no-alarm", Found: "an alarm"}, sop.Result{Plan: add(h), View: cluster(3, 0, 0)})
 	require.Contains(t, text, "Safe to walk away: nothing was changed.\n")
-	require.Contains(t, text, "Go on:   go tool mage addMember 10.10.10.13   # once that is mended\n")
+	require.Contains(t, text, "Later:   go tool mage addMember 10.10.10.13   # refused by no-alarm until that is repaired\n")
 	require.NotContains(t, text, "Give up")
 
 	pends := sop.Result{Plan: add(h), View: cluster(3, 0, 1)} // since an earlier run
@@ -99,10 +99,11 @@ func TestEnding(t *testing.T) {
 
 	require.Contains(t, ending(errAny, changed(cluster(3, 1, 0))), "NOT safe to walk away: 2 of 3 voters answer, and none may fail.")
 	require.Contains(t, ending(errAny, changed(cluster(3, 2, 0))), "NOT safe to walk away: 1 of 3 voters answer, which is no quorum")
-	require.Contains(t, ending(errAny, changed(sop.View{})), "NOT safe to walk away: something was changed, and there was no look since.")
+	require.Contains(t, ending(errAny, changed(sop.View{})), "NOT safe to walk away: changes were made, and the cluster has not been checked")
 	require.Contains(t, ending(sop.ErrUndecided, changed(cluster(3, 0, 0))), "NOT safe to walk away: a change was sent, and nobody can say")
 	require.Contains(t, ending(errAny, changed(cluster(5, 0, 0))), "Safe to walk away: 5 of 5 voters answer, and 2 may fail.")
-	require.Contains(t, ending(errAny, sop.Result{}), "Safe to walk away: nothing was changed.")
+	require.Contains(t, ending(errAny, sop.Result{}), "The run has ended, and nothing was changed.")
+	require.Contains(t, ending(errAny, sop.Result{View: cluster(3, 2, 0)}), "NOT safe to walk away: nothing was changed, but 1 of 3 voters answer")
 
 	on := changed(cluster(3, 0, 0))
 	on.View.Wanted.Name = "etcd"

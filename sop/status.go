@@ -23,8 +23,8 @@ type Report struct {
 	Members   []MemberStatus `json:"members"`
 	Alarms    []string       `json:"alarms,omitempty"`
 	Snapshot  *Saved         `json:"snapshot,omitempty"`
-	// Findings are what is not as it should be: drift between inventory,
-	// cluster and files, debts, alarms, lag, clocks.
+	// Findings are the raw results of the checks: drift between inventory, cluster
+	// and files, pending updates, alarms, lag, clocks. Diagnoses explain them.
 	Findings []string `json:"findings,omitempty"`
 	// Warnings are what is likely a mistake in the inventory, and stops nothing.
 	Warnings []string `json:"warnings,omitempty"`
@@ -39,7 +39,7 @@ type MemberStatus struct {
 	Host    string `json:"host"`
 	ID      string `json:"id,omitempty"`
 	Name    string `json:"name,omitempty"`
-	Role    string `json:"role"` // leader, follower, learner, unstarted, dead, no member
+	Role    string `json:"role"` // leader, follower, learner, unstarted, dead, no member, unknown
 	Version string `json:"version,omitempty"`
 	Lag     uint64 `json:"lag"`
 	DBSize  int64  `json:"db_size"`
@@ -73,6 +73,9 @@ func ReportFor(v View, caller Caller) Report {
 			ms := MemberStatus{Host: h.Name, Role: "no member", Unit: v.unitState(h.Name)}
 			if l := v.LookAt(h.Name); !l.Answers() {
 				ms.Problem = short(l.Problem)
+			}
+			if v.denied() != nil && !v.Exists() {
+				ms.Role = "unknown"
 			}
 			s.Members = append(s.Members, ms)
 		}
@@ -149,42 +152,32 @@ func (v View) findings() []string {
 		}
 		return slices.Concat(all, []string{cmp.Or(v.turnedAway(), "no member of a cluster answers")}, v.asides())
 	}
-	refs := v.refreshmentOf(change{})
-	for _, s := range slices.Concat(clusterNeeds(), []Safeguard{everyVoterAnswers()}, membersReachable(v), refs.needs) {
-		if s.Name == "inventory-sound" {
-			continue
-		}
+	for _, s := range v.statusSafeguards() {
 		if err := s.Holds(v); err != nil && !isHidden(err) {
 			all = append(all, s.Name+": "+found(err))
 		}
 	}
-	for _, step := range refs.steps() {
-		if h, ok := v.Host(step.Host); !ok || !h.Reachable() || step.Act == nil {
-			continue // a wait is for what is done before it
-		}
-		if err := step.Until(v); err != nil && !isHidden(err) {
-			all = append(all, "drift: "+err.Error())
-		}
+	for _, f := range v.outdatedFiles() {
+		all = append(all, "drift: "+f.why)
 	}
-	all = append(all, v.overrides()...)
-	all = append(all, v.vipFindings()...)
-	all = append(all, v.Admin.rotationFindings()...)
-	for _, d := range v.Admin.Debts {
-		all = append(all, "debt: the references on "+d+" were passed over")
+	all = slices.Concat(all, v.overrides(), v.vipFindings(), v.Admin.rotationFindings())
+	for _, h := range v.pendingUpdates() {
+		all = append(all, "debt: the references on "+h+" were not updated")
 	}
-	if n := len(v.Voters()); n > 0 && n < 3 {
-		all = append(all, fmt.Sprintf("production means three voters or more, there are %d", n))
-	} else if n%2 == 0 {
-		all = append(all, fmt.Sprintf("%d voters bear no more failures than %d", n, n-1))
-	}
-	return slices.Concat(all, v.slowDisks(), v.asides())
+	return slices.Concat(all, v.voterCount(), v.slowDisks(), v.asides())
+}
+
+// statusSafeguards are those that hold in a healthy cluster.
+func (v View) statusSafeguards() []Safeguard {
+	all := slices.Concat(clusterNeeds(), []Safeguard{everyVoterAnswers()}, membersReachable(v), v.refreshmentOf(change{}).needs)
+	return slices.DeleteFunc(all, func(s Safeguard) bool { return s.Name == "inventory-sound" })
 }
 
 // turnedAway says why members that answer tell us nothing; empty where they would,
 // and where nobody answers.
 func (v View) turnedAway() string {
 	if r, ok := mayAdminister().Holds(v).(*Refusal); ok && !v.Exists() { //nolint:errorlint // Holds gives it bare
-		return fmt.Sprintf("members answer, and tell nothing without a user that they take: %s; %s", r.Found, r.Hint)
+		return fmt.Sprintf("authentication is enabled and no valid credentials were given: %s; %s", r.Found, r.Hint)
 	}
 	return ""
 }
@@ -217,6 +210,9 @@ func (v View) asides() []string {
 	return all
 }
 
+// NeedsAction reports whether any diagnosis does.
+func (s Report) NeedsAction() bool { return slices.ContainsFunc(s.Diagnoses, Diagnosis.NeedsAction) }
+
 // Text is the status as people read it.
 func (s Report) Text() string {
 	var b strings.Builder
@@ -226,13 +222,17 @@ func (s Report) Text() string {
 	}
 	fmt.Fprintf(&b, "cluster %s (group %s of %s)\n", id, s.Group, s.Inventory)
 	quorum := "quorum"
-	switch {
-	case s.Voters == 0:
-		quorum = "quorum not known"
-	case !s.Quorum:
+	if !s.Quorum {
 		quorum = "NO QUORUM"
 	}
-	fmt.Fprintf(&b, "%s: %d of %d voters alive, %d more may fail, leader %s, etcd %s\n", quorum, s.Alive, s.Voters, max(s.Spare, 0), orNone(s.Leader), orNone(strings.Join(s.Versions, ", ")))
+	switch {
+	case slices.ContainsFunc(s.Members, func(m MemberStatus) bool { return m.Role == "unknown" }):
+		b.WriteString("quorum not known: the members require credentials\n")
+	case s.Voters == 0:
+		b.WriteString("quorum not known: no member of a cluster answers\n")
+	default:
+		fmt.Fprintf(&b, "%s: %d of %d voters alive, %d more may fail, leader %s, etcd %s\n", quorum, s.Alive, s.Voters, max(s.Spare, 0), orNone(s.Leader), orNone(strings.Join(s.Versions, ", ")))
+	}
 	if len(s.Members) > 0 {
 		fmt.Fprintf(&b, "\n%-15s %-16s %-10s %-9s %-8s %6s %10s  %s\n", "HOST", "ID", "NAME", "ROLE", "VERSION", "LAG", "DB", "UNIT")
 	}
@@ -255,8 +255,8 @@ func (s Report) Text() string {
 	for _, d := range s.Diagnoses {
 		b.WriteString(d.Text())
 	}
-	for _, f := range s.Findings {
-		if !slices.ContainsFunc(s.Diagnoses, func(d Diagnosis) bool { return d.Message == f }) {
+	if s.Diagnoses == nil { // a Report that was stored by an older version
+		for _, f := range s.Findings {
 			fmt.Fprintf(&b, "! %s\n", f)
 		}
 	}
@@ -265,6 +265,9 @@ func (s Report) Text() string {
 	}
 	for _, u := range s.Unknown {
 		fmt.Fprintf(&b, "? %s\n", u)
+	}
+	if slices.ContainsFunc(s.Unknown, func(u string) bool { return strings.Contains(u, "without root") }) {
+		b.WriteString("? status -sudo also reads what only root can\n")
 	}
 	return b.String()
 }

@@ -124,8 +124,12 @@ func (s *session) run(ctx context.Context, p sop.Procedure) error {
 	}
 	if err != nil && res.Changed {
 		// A change that was in flight may have taken effect by now. Mage leaves little
-		// time after Ctrl-C.
-		last, stop := context.WithTimeout(context.WithoutCancel(ctx), 800*time.Millisecond)
+		// time after Ctrl-C; otherwise members that are down must have time to be missed.
+		limit := 800 * time.Millisecond
+		if ctx.Err() == nil {
+			limit = 3 * s.site.Deadlines[sop.Inspecting]
+		}
+		last, stop := context.WithTimeout(context.WithoutCancel(ctx), limit)
 		if v, err := s.site.Observe(last, sop.ScopeOf(p, sop.Scope{AllHosts: true, Subjects: sop.SubjectsOf(p)})); err == nil {
 			res.View = v
 		}
@@ -136,7 +140,7 @@ func (s *session) run(ctx context.Context, p sop.Procedure) error {
 
 // finish reports how a run ended and picks the exit status.
 func (s *session) finish(p sop.Procedure, res sop.Result, err error) error {
-	text := sop.Ending{Procedure: p, Err: err, Result: res, Command: s.command, Prefix: s.prefix(), Now: time.Now()}.Text()
+	text := sop.Ending{Procedure: p, Err: err, Result: res, Command: s.command, Prefix: s.prefix(), Now: time.Now(), Waive: waived(s.call), Caller: s.caller()}.Text()
 	if status := sop.ExitStatus(err, res.Changed); status != sop.ExitOK {
 		return exitText(status, text)
 	}

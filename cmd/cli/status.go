@@ -2,16 +2,49 @@ package cli
 
 import (
 	"context"
+	"strings"
 
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/host/ssh"
+	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
 func (p Program) status(ctx context.Context, c command.Call) error {
-	return p.query(ctx, c, everything(), func(s *session, v sop.View) error { return s.print(sop.ReportFor(v, s.caller())) })
+	s, err := p.open(ctx, c, access{readOnly: true, root: c.Bool("sudo")})
+	if err != nil {
+		return failed(err)
+	}
+	defer s.close()
+	v, err := s.site.Examine(ctx)
+	if err != nil {
+		return failed(err)
+	}
+	s.printHeader(v)
+	report := sop.ReportFor(v, s.caller())
+	if err := s.print(report); err != nil || !c.Bool("check") || !report.NeedsAction() {
+		return failed(err)
+	}
+	var ids []string
+	for _, d := range report.Diagnoses {
+		if d.NeedsAction() {
+			ids = append(ids, strings.TrimSpace(d.ID+" "+d.Host))
+		}
+	}
+	return exitf(sop.ExitFailed, "the cluster needs action: %s", strings.Join(ids, ", "))
 }
 
 // caller describes how this call reached the cluster, so that advice does the same.
 func (s *session) caller() sop.Caller {
-	return sop.Caller{Prefix: s.prefix(), Tunnel: s.call.Bool("tunnel")}
+	c := sop.Caller{Prefix: s.prefix(), Tunnel: s.call.Bool("tunnel"), Sudo: s.call.Bool("sudo")}
+	if s.lab == nil { // from outside an embedded lab, ssh to its addresses would reach production
+		c.OnHost = func(h inventory.Host, shell string) string {
+			spec, err := ssh.SpecOf(h)
+			if err != nil {
+				return "# on " + h.Name + ": " + shell
+			}
+			return spec.ByHand(shell)
+		}
+	}
+	return c
 }

@@ -347,7 +347,8 @@ func (e Evidence) votes(o *Operator, s step, before, after roster) (said []strin
 				down = with(down, h)
 			}
 		}
-		if n > 2 && n-len(down) < quorum(n) {
+		// stopMember prepares the recovery of a cluster whose quorum is lost already.
+		if lost := o.verb() == "stopMember" && n-len(dead) < quorum(n); n > 2 && n-len(down) < quorum(n) && !lost {
 			said = append(said, fmt.Sprintf("%d of %d voters are down, and there is no quorum", len(down), n))
 		}
 	}

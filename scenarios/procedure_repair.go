@@ -1,0 +1,44 @@
+package scenarios
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/config"
+)
+
+// repairProcedures are the remedies of status that work on single members.
+func repairProcedures() []procedureRecord {
+	start := []sop.StepID{sop.StepStop, sop.StepUnmaskUnit, sop.StepDaemonReload, sop.StepEnableUnit, sop.StepResetFailed, sop.StepWaitMember}
+	crashed := lasts(At{}, fault.Crash(third))
+	return []procedureRecord{{
+		name:     "startMember",
+		steps:    append(slices.Clone(start), sop.StepStart),
+		subject:  hostInArgument(1),
+		restarts: true,
+		sweeps:   []sweepSetup{{name: "start", base: Scenario{Strikes: []Strike{crashed}, Procedure: "startMember " + third}}},
+	}, {
+		name:    "stopMember",
+		steps:   []sop.StepID{sop.StepTransferLeader, sop.StepStop},
+		subject: hostInArgument(1),
+		sweeps: []sweepSetup{{name: "stop", base: Scenario{Procedure: "stopMember " + third,
+			Strikes: []Strike{from(fault.Lead(third)), lasts(afterwards(), startsAtEnd(third))}}}},
+	}, {
+		name: "repairMember",
+		steps: append(slices.Clone(start), sop.StepUpdatePeerURL, sop.StepBackUpConfig, sop.StepWriteConfig, sop.StepIssueCert, sop.StepWriteCACert, sop.StepWriteKey, sop.StepWriteCert,
+			sop.StepTransferLeader, sop.StepRestart),
+		subject:  hostInArgument(1),
+		restarts: true,
+		sweeps: []sweepSetup{{name: "repair", base: Scenario{Procedure: "repairMember " + third,
+			Strikes: []Strike{crashed, from(fault.Edit(third, config.ConfPath, third+":2379", third+":2479"))}}}},
+	}, {
+		name:    "forgetHost",
+		steps:   []sop.StepID{sop.StepRemoveFromInventory},
+		subject: hostInArgument(1),
+		members: func(s *stage, args []string) { s.becomes(s.membersWithout(strings.Split(args[1], ",")...)) },
+		sweeps: []sweepSetup{{name: "forget", base: Scenario{Quiet: true, Procedure: "forgetHost " + secondHost + "," + third,
+			Strikes: []Strike{from(fault.PowerOff(secondHost)), from(fault.PowerOff(third))}}}},
+	}}
+}

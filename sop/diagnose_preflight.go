@@ -1,0 +1,170 @@
+package sop
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Advice is checked with the safeguards of the procedure that it names, so that it never
+// offers a command that is bound to be refused.
+
+// procedure returns the procedure that a call would run now. It reports false for calls
+// whose refusals a View of status cannot predict.
+func (a advice) procedure(v View) (Procedure, bool) {
+	var arg string
+	if len(a.args) > 1 && !strings.HasPrefix(a.args[1], "-") {
+		arg = a.args[1]
+	}
+	has := func(flag string) bool { _, given := a.flag(flag); return given }
+	list, stamp := strings.Split(arg, ","), Stamp(v.Taken)
+	var clean *bool
+	if has("clean") {
+		clean = new(true)
+	}
+	switch {
+	case a.calls("addMember"):
+		return AddMember{Host: arg}, true
+	case a.calls("removeMember"):
+		return v.removal(arg, stamp), true
+	case a.calls("migrate"):
+		return Migrate{Hosts: list, Stamp: stamp, Patient: true}, true
+	case a.calls("startMember"):
+		return StartMember{Hosts: list}, true
+	case a.calls("stopMember"):
+		return StopMember{Hosts: list}, true
+	case a.calls("repairMember"):
+		return RepairMember{Hosts: list, Since: v.Taken}, true
+	case a.calls("restart"):
+		return Restart{Since: v.Taken}, true
+	case a.calls("reloadConfig"):
+		return ReloadConfig{Restart: has("restart"), VIPs: has("vips"), Since: v.Taken}, true
+	case a.calls("upgrade"):
+		return Upgrade{Version: arg, Down: has("downgrade")}, true
+	case a.calls("compact"):
+		return Compact{Revision: v.Revision()}, true
+	case a.calls("defrag"):
+		return Defragment{}, true
+	case a.calls("alarm:disarm"):
+		return DisarmAlarm{}, true
+	case a.calls("rotateCerts") && has("ca"):
+		phase, _ := a.flag("ca")
+		return RotateAuthority{Stride: Stride(phase), Stamp: stamp}, true
+	case a.calls("rotateCerts"):
+		return RotateCerts{Since: v.Taken}, true
+	case a.calls("destroyCluster"):
+		return DestroyCluster{Clean: clean, Stamp: stamp}, true
+	case a.calls("purgeCluster"):
+		return PurgeCluster{}, true
+	}
+	return nil, false
+}
+
+// wouldRefuse returns the refusal that a call would meet now, or nil.
+func (v View) wouldRefuse(a advice) *Refusal {
+	p, ok := a.procedure(v)
+	if !ok {
+		return nil
+	}
+	if _, looksFurther := ProcedureAs[VersionTargeter](p); looksFurther || a.calls("rotateCerts") && len(a.args) > 1 {
+		return v.firstRefusal([]Safeguard{mayAdminister(), quorate(), everyVoterAnswers()}, a.waived())
+	}
+	return v.refusalFor(p, a.waived())
+}
+
+// refusalFor returns the refusal that a procedure would meet before its first change, or nil.
+func (v View) refusalFor(p Procedure, waived []string) *Refusal {
+	plan, err := planFirst(p, v)
+	if r, refused := errors.AsType[*Refusal](err); refused {
+		return r
+	}
+	if plan.Empty() {
+		return v.firstRefusal(plan.Reached, waived)
+	}
+	needs := plan.Needs
+	if i := slices.IndexFunc(plan.Steps(), func(s Step) bool { return s.Act != nil && s.Until(v) != nil }); i >= 0 {
+		needs = slices.Concat(needs, plan.Steps()[i].Needs)
+	}
+	return v.firstRefusal(needs, waived)
+}
+
+// firstRefusal returns the first of some safeguards that is sure to refuse. It skips what
+// time may repair, what only root can see, and hosts that were not observed.
+func (v View) firstRefusal(needs []Safeguard, waived []string) *Refusal {
+	for _, s := range needs {
+		why := s.unwaived(s.Holds(v), waived)
+		r, refused := errors.AsType[*Refusal](why)
+		if !refused || s.Passing != Brief && !certain(why) {
+			continue
+		}
+		if _, observed := v.Host(r.Host); r.Host != "" && !observed && slices.Contains([]string{"reachable", "references-reachable"}, s.Name) {
+			continue
+		}
+		r, _ = errors.AsType[*Refusal](refusalOf(s, why))
+		return r
+	}
+	return nil
+}
+
+// firstAccepted returns the first remedy whose first command would not be refused, or else
+// the last one.
+func (v View) firstAccepted(remedies ...[]advice) []advice {
+	for _, r := range remedies[:len(remedies)-1] {
+		if v.wouldRefuse(r[0]) == nil {
+			return r
+		}
+	}
+	return remedies[len(remedies)-1]
+}
+
+// withholdRefused removes each remedy that would be refused now, or that follows one after
+// which the cluster has other members. The next status offers it again.
+func (v View) withholdRefused(all []diagnosed) []diagnosed {
+	var first string // ID of the diagnosis that all later ones wait for
+	var offered []string
+	for i := range all {
+		d := &all[i]
+		at := slices.IndexFunc(d.remedy, func(a advice) bool { return len(a.args) > 0 && !a.calls("status") })
+		if at < 0 {
+			continue
+		}
+		var calls []string
+		for _, a := range d.remedy {
+			if len(a.args) > 0 {
+				calls = append(calls, strings.Join(slices.DeleteFunc(slices.Clone(a.args), func(w string) bool { return strings.HasPrefix(w, "-") }), " "))
+			}
+		}
+		named := strings.Join(calls, ", then ")
+		var r *Refusal
+		if first == "" {
+			r = v.wouldRefuse(d.remedy[at])
+		}
+		if r != nil && at > 0 && !aboutCluster(r) {
+			r = nil // what comes before the call removes this obstacle
+		}
+		switch {
+		case first != "":
+			d.withhold("Repair " + first + " first; status then says whether this still needs " + named + ".")
+		case slices.Contains(offered, fmt.Sprint(d.remedy)):
+			d.withhold("The commands above repair this too.")
+		case r != nil:
+			d.withhold(fmt.Sprintf("The remedy is %s, but safeguard %s would refuse it now: %s.", named, r.Safeguard, strings.TrimSpace(r.Found+because(r.Hint))))
+		case d.severity != SeverityInfo && (!v.Linear || slices.ContainsFunc(d.remedy, func(a advice) bool { return a.calls("addMember", "removeMember", "restore", "createCluster") })):
+			first = d.rule.id
+		default:
+			offered = append(offered, fmt.Sprint(d.remedy))
+		}
+	}
+	return all
+}
+
+// aboutCluster reports whether a refusal is about the state of the whole cluster, which a
+// shell command on one host does not change.
+func aboutCluster(r *Refusal) bool {
+	return slices.Contains([]string{"quorum", "votes", "voters-answer", "no-alarm", "nothing-pending", "one-cluster", "inventory-agrees", "auth", "inventory-sound"}, r.Safeguard)
+}
+
+func (f *finding) withhold(why string) {
+	f.manual, f.remedy, f.loses = strings.TrimSpace(f.manual+" "+why), nil, ""
+}

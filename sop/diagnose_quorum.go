@@ -1,0 +1,261 @@
+package sop
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// quorumRules are about a cluster that does not serve. At most one of them applies.
+func quorumRules() []rule {
+	explains := []string{"quorum", "votes", "voters-answer", "one-cluster", "member-data", "data-quorum"}
+	critical := func(id, cause string) rule {
+		return rule{id: id, severity: SeverityCritical, explains: explains, cause: cause, detect: func(v View) []finding {
+			if found, f := v.outage(); found == id {
+				return []finding{f}
+			}
+			return nil
+		}}
+	}
+	return []rule{
+		critical(procedureInterrupted, "A procedure that builds the cluster was interrupted."),
+		critical(noCluster, "No cluster was created on these hosts, or it was destroyed."),
+		critical(clusterUnreachable, "The members may be serving, but the admin host cannot connect to them."),
+		critical(splitCluster, "Members that lost their data have founded a new cluster beside the old one."),
+		critical(quorumLost, "Fewer than a majority of the voters are connected, but a majority still has its data."),
+		critical(majorityLost, "A majority of the voters has lost its host or its data, so the quorum cannot come back by itself."),
+	}
+}
+
+const (
+	procedureInterrupted = "procedure-interrupted"
+	noCluster            = "no-cluster"
+	clusterUnreachable   = "cluster-unreachable"
+	splitCluster         = "split-cluster"
+	quorumLost           = "quorum-lost"
+	majorityLost         = "majority-lost"
+)
+
+// outage says why the cluster does not serve. The ID is empty if it does.
+func (v View) outage() (id string, f finding) {
+	if r := v.Admin.Restoring; r != nil && !r.Done && r.isOf(v) {
+		for _, typed := range slices.Backward(v.Admin.Begun) {
+			if file, ok := strings.CutPrefix(strings.TrimSuffix(typed, " -again"), "restore "); ok {
+				return procedureInterrupted, finding{message: "the restore of " + file + " was not finished", loses: r.lost(), remedy: v.restoring(file)}
+			}
+		}
+	}
+	if v.usurped() {
+		return splitCluster, v.splitFinding()
+	}
+	if v.Linear || v.lockedOut() {
+		return "", finding{}
+	}
+	voters := v.statesWhere(func(s memberState) bool { return !s.alive && !s.member.Learner && s.expected(v) })
+	count := func(is func(memberState) bool) int {
+		return len(slices.DeleteFunc(slices.Clone(voters), func(s memberState) bool { return !is(s) }))
+	}
+	away := count(func(s memberState) bool { return !s.reachable })
+	silent := count(func(s memberState) bool { return s.unit.Active == "active" && !s.dataLost() })
+	intact := count(func(s memberState) bool { return s.reachable && !s.dataLost() })
+	need := Quorum(v.size())
+	switch {
+	case v.Admin.ClusterID == 0 && v.cutOff():
+		return procedureInterrupted, finding{message: "createCluster was not finished", remedy: []advice{runTarget("createCluster")}}
+	case v.neverCreated():
+		return noCluster, finding{message: "no host of the inventory runs etcd or has its data", remedy: []advice{runTarget("createCluster")}}
+	case !v.Exists() && (away == len(voters) || silent > 0 && silent+away >= need) && !slices.ContainsFunc(voters, v.repairable):
+		f := finding{message: "no member answers the admin host" + because(v.silence()), manual: "Check the network and the firewall between the admin host and the members, and SSH."}
+		if silent > 0 {
+			f.manual, f.remedy = "Open the client port to the admin host, or reach it through SSH with -tunnel.", []advice{checkAgain("-tunnel")}
+		}
+		return clusterUnreachable, f
+	case len(v.LivingVoters())+intact >= need:
+		return quorumLost, v.revive(voters)
+	}
+	return majorityLost, v.rebuildCluster()
+}
+
+// neverCreated reports whether there is no cluster, and none is missing.
+func (v View) neverCreated() bool {
+	return !v.Exists() && v.Admin.ClusterID == 0 && len(v.hostsWithEtcd()) == 0
+}
+
+// votersAnswering says how many voters answer.
+func (v View) votersAnswering() string {
+	if !v.Exists() {
+		return "no member answers"
+	}
+	return fmt.Sprintf("%d of %d voters answer", len(v.LivingVoters()), len(v.Voters()))
+}
+
+// revive starts or repairs the voters that still have their data.
+func (v View) revive(down []memberState) finding {
+	f := finding{message: fmt.Sprintf("no quorum: %s, and %d are needed", v.votersAnswering(), Quorum(v.size()))}
+	if len(v.LivingVoters()) >= Quorum(v.size()) {
+		f.message = fmt.Sprintf("no quorum: %s, but they have no leader", v.votersAnswering())
+	}
+	start := slices.DeleteFunc(slices.Clone(down), func(s memberState) bool {
+		return !s.reachable || s.dataLost() || s.unit.Runs() && s.crash.kind == crashNone
+	})
+	repair := v.statesWhere(v.repairable)
+	switch {
+	case len(v.ended()) == len(v.Wanted.Hosts) && v.wouldRefuse(runTarget("rotateCerts")) == nil && len(start) == 0:
+		f.message, f.remedy = f.message+": their certificates have expired", []advice{runTarget("rotateCerts")}
+	case len(repair) > 0:
+		both := v.statesWhere(func(s memberState) bool {
+			return slices.ContainsFunc(slices.Concat(start, repair), func(o memberState) bool { return o.host == s.host })
+		})
+		f.remedy = []advice{runTarget("repairMember", hostList(both))}
+	case len(start) > 0:
+		f.remedy = []advice{runTarget("startMember", hostList(start))}
+	default:
+		f.manual = "Restore the connections between the members' peer ports. Do not restore a snapshot: the cluster comes back by itself."
+	}
+	return f
+}
+
+// repairable reports whether the remedy for a host is repairMember.
+func (v View) repairable(s memberState) bool {
+	for _, r := range memberRules() {
+		if f := r.member(v, s); f != nil {
+			return len(f.remedy) > 0 && f.remedy[0].calls("repairMember")
+		}
+	}
+	return false
+}
+
+// rebuildCluster makes a new cluster from the best data that is left.
+func (v View) rebuildCluster() finding {
+	var gone, lost []string // hosts; hosts whose data cannot be used
+	var survivors int
+	for _, s := range v.memberStates() {
+		switch {
+		case !s.reachable && !s.alive:
+			gone, lost = append(gone, s.host), append(lost, s.host)
+		case s.data == dataMissing || s.data == dataForeign || s.crash.kind == crashDamaged && mentions(strings.ToLower(s.crash.line), "wal", "crc"):
+			lost = append(lost, s.host)
+		default:
+			survivors++
+		}
+	}
+	f := finding{message: fmt.Sprintf("no quorum: %s, and the others cannot be started", v.votersAnswering())}
+	if len(lost) > 0 {
+		f.message = fmt.Sprintf("no quorum: %s, and the host or the data of %s is lost", v.votersAnswering(), strings.Join(lost, ", "))
+		f.manual = "If you can bring back the host or mount the data disk of " + strings.Join(lost, " or ") + ", do that and run status again: nothing is lost then. " +
+			"Run the commands only if they are gone for good; they build a new cluster."
+	}
+	if len(gone) > 0 {
+		f.manual += " etcd must never start on " + strings.Join(gone, ", ") + " again."
+	}
+	saved := v.Admin.Snapshot
+	ours := saved != nil && saved.ClusterID == v.ownID()
+	switch {
+	case survivors > 0 && ours && saved.Survivor && v.untouchedSince(saved.Taken):
+		f.remedy = v.restoring(saved.Path)
+	case survivors > 0:
+		file := filepath.Join(filepath.Dir(v.Inventory.Path), ".etcdrill", "survivors-"+Stamp(v.Taken)+".db")
+		waivers := perHost("survivors", append(lost, v.strayHosts()...))
+		if survivors >= Quorum(len(v.Wanted.Hosts)) {
+			waivers = append(waivers, "data-quorum")
+		}
+		// A member that runs does not apply the end of its log, which may have been acknowledged.
+		f.remedy = slices.Concat(v.stopping(), []advice{runTarget("snapshot", file, "-survivors").waiving(majorityLost, waivers...)}, v.restoring(file))
+	case ours:
+		f.loses = fmt.Sprintf("every write after revision %d, which was saved at %s", saved.Revision, saved.Taken.UTC().Format(time.RFC3339))
+		f.remedy = slices.Concat(v.stopping(), v.restoring(saved.Path))
+	default:
+		f.manual += " No snapshot is known here. If you have a backup, run restore with that file instead. If the cluster was moved, correct the inventory."
+		f.loses = "all data: the new cluster is empty"
+		f.remedy = append(v.forgetting(), runTarget("createCluster", "-clean=true"))
+	}
+	if survivors > 0 {
+		f.loses = "nothing that the remaining members have"
+		if len(lost) > 0 {
+			f.loses = "writes that reached only " + strings.Join(lost, " and ")
+		}
+	}
+	return f
+}
+
+// stopping stops every member that runs on a host that can be reached.
+func (v View) stopping() []advice {
+	running := v.statesWhere(func(s memberState) bool { return s.unit.Runs() })
+	if len(running) == 0 {
+		return nil
+	}
+	var foreign []string
+	for _, s := range running {
+		if s.data == dataForeign {
+			foreign = append(foreign, s.host)
+		}
+	}
+	return []advice{runTarget("stopMember", hostList(running)).waiving(majorityLost, perHost("own-data", foreign)...)}
+}
+
+// goneHosts are the hosts of the inventory that answer neither SSH nor as a member.
+func (v View) goneHosts() []memberState {
+	return v.statesWhere(func(s memberState) bool { return !s.reachable && !s.look.Answers() })
+}
+
+func (v View) forgetting() []advice {
+	if gone := v.goneHosts(); len(gone) > 0 {
+		return []advice{runTarget("forgetHost", hostList(gone))}
+	}
+	return nil
+}
+
+// restoring restores a snapshot on the hosts that are left.
+func (v View) restoring(file string) []advice {
+	unfenced := v.strayHosts()
+	for _, s := range v.goneHosts() {
+		unfenced = append(unfenced, s.host)
+	}
+	if saved := v.Admin.Snapshot; saved != nil && saved.Path == file {
+		for _, u := range saved.PeerURLs {
+			if _, wanted := v.Wanted.Host(hostPart(u)); !wanted && !slices.Contains(unfenced, hostPart(u)) {
+				unfenced = append(unfenced, hostPart(u))
+			}
+		}
+	}
+	restore := runTarget("restore", file)
+	if v.Linear { // it has come as far as the start of the new cluster
+		return []advice{restore.waiving(majorityLost, perHost("unreachable", unfenced)...)}
+	}
+	return append(v.forgetting(), restore.waiving(majorityLost, perHost("unfenced", unfenced)...))
+}
+
+// strayHosts are the hosts outside the inventory that the member list or a member's
+// configuration names.
+func (v View) strayHosts() (names []string) {
+	add := func(url string) {
+		h := v.HostOf(Member{PeerURLs: []string{url}})
+		_, wanted := v.Wanted.Host(h)
+		if _, removed := v.Admin.Removed[h]; !wanted && !removed && !slices.Contains(names, h) {
+			names = append(names, h)
+		}
+	}
+	for _, m := range v.Members {
+		for _, u := range m.PeerURLs {
+			add(u)
+		}
+	}
+	for _, h := range v.Hosts {
+		conf, _ := v.confOn(h)
+		for _, p := range conf.Initial {
+			add(p.URL)
+		}
+	}
+	return names
+}
+
+// splitFinding is about a new cluster that answers while the recorded one has data left.
+// Only a person can say which of them is wanted.
+func (v View) splitFinding() finding {
+	old := v.statesWhere(func(s memberState) bool { return s.owner.Cluster == v.Admin.ClusterID })
+	return finding{message: fmt.Sprintf("cluster %s answers, but %s has data of cluster %s, which this inventory was last used with", ID(v.ClusterID()), hostList(old), ID(v.Admin.ClusterID)),
+		manual: "Decide which data you need. For the old data, run systemctl stop " + v.unit() + " on the hosts of the new cluster, and status again. " +
+			"For the new data, delete .etcdrill/cluster-id." + v.Wanted.Name + " beside the inventory, and run status again."}
+}

@@ -1,0 +1,122 @@
+package sop
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// storageRules are about alarms, and about the members' databases.
+func storageRules() []rule {
+	return []rule{
+		{id: "data-corrupt", severity: SeverityCritical, explains: []string{"no-alarm", "same-hash", "alarm-cause"}, detect: corruptData,
+			cause: "A member has other data than the rest; under alarm CORRUPT etcd serves nobody."},
+		{id: "alarm-nospace", severity: SeverityCritical, explains: []string{"no-alarm", "quota-headroom", "alarm-cause"}, detect: noSpace,
+			cause: "A database has reached its quota, and etcd rejects all writes until the alarm is disarmed."},
+		{id: "quota-nearly-full", severity: SeverityWarning, explains: []string{"quota-headroom"}, detect: nearlyFull,
+			cause: "A database is above 80 % of its quota; at 100 % etcd rejects all writes."},
+	}
+}
+
+// alarmsOf returns the raised alarms of one kind.
+func (v View) alarmsOf(kind string) []Alarm {
+	return slices.DeleteFunc(v.raised(), func(a Alarm) bool { return a.Kind != kind })
+}
+
+func corruptData(v View) (all []finding) {
+	for _, h := range v.Wanted.Hosts {
+		if wrong := v.provedWrong(h.Name); wrong != nil {
+			all = append(all, finding{host: h.Name, message: wrong.Error(), loses: "what only this member has; the majority's data is kept", remedy: v.rebuilding()})
+		}
+	}
+	if len(all) > 0 {
+		return all
+	}
+	for _, a := range v.alarmsOf("CORRUPT") {
+		f := finding{host: v.hostOfID(a.Member), message: "alarm CORRUPT is raised for member " + ID(a.Member) + " (corrupt cluster)"}
+		r, stays := errors.AsType[*Refusal](v.cause(a))
+		switch m, listed := v.ByID(a.Member); {
+		case !stays:
+			f.message, f.remedy = f.message+", and its cause is gone", []advice{runTarget("alarm:disarm")}
+		case listed && v.Alive(m):
+			found, hint := v.suspicion(f.host)
+			f.message, f.manual = f.message+"; "+found, hint
+		default:
+			f.message, f.manual = f.message+": "+r.Found, r.Hint
+		}
+		all = append(all, f)
+	}
+	if r := v.firstRefusal([]Safeguard{sameHash()}, nil); r != nil && len(all) == 0 {
+		return []finding{{host: r.Host, message: r.Found, manual: "No majority shows which data is right. Bring every voter back, or restore a snapshot from before the corruption."}}
+	}
+	return all
+}
+
+// shrinking compacts the history but for keep revisions and defragments. It returns nothing
+// if that was done and the live keys alone are too large for a share of the quota.
+func (v View) shrinking(keep int64, share float64) (remedy []advice, loses string) {
+	var compacted int64
+	fits := true
+	for _, m := range v.LivingVoters() {
+		l := v.LookOf(m.ID)
+		quota := v.quotaOfMember(l)
+		compacted, fits = max(compacted, l.Compacted), fits && (quota == 0 || float64(l.DBUsed) <= share*float64(quota))
+	}
+	defrag := runTarget("defrag", "-least=0")
+	switch {
+	case fits:
+		return []advice{defrag}, ""
+	case v.Revision()-keep <= compacted+1:
+		return nil, ""
+	}
+	compact := runTarget("compact", fmt.Sprintf("-keep=%d", keep))
+	loses = fmt.Sprintf("the key history before revision %d; current values are kept", v.Revision()-keep)
+	if v.wouldRefuse(defrag) != nil {
+		return []advice{compact}, loses
+	}
+	return []advice{compact, defrag}, loses
+}
+
+const liveKeysTooLarge = "The live keys alone fill the quota. Delete keys, or raise quota-backend-bytes on each member and restart the members one at a time."
+
+func noSpace(v View) []finding {
+	alarms := v.alarmsOf("NOSPACE")
+	if len(alarms) == 0 {
+		return nil
+	}
+	f := finding{host: v.hostOfID(alarms[0].Member), message: "alarm NOSPACE is raised (database space exceeded)"}
+	disarm := runTarget("alarm:disarm")
+	r, full := errors.AsType[*Refusal](v.full())
+	if !full {
+		f.message, f.remedy = f.message+", and its cause is gone", []advice{disarm}
+		return []finding{f}
+	}
+	f.host, f.message = r.Host, fmt.Sprintf("%s: on %s %s", f.message, r.Host, r.Found)
+	if v.quotaOfMember(v.LookAt(r.Host)) == 0 {
+		f.manual, f.remedy = "Only root can read its quota.", []advice{checkAgain("-sudo")}
+		return []finding{f}
+	}
+	f.remedy, f.loses = v.shrinking(0, roomy)
+	switch n := len(f.remedy); {
+	case n == 0:
+		f.manual = liveKeysTooLarge
+	case f.remedy[n-1].calls("defrag"):
+		f.remedy = append(f.remedy, disarm)
+	}
+	return []finding{f}
+}
+
+func nearlyFull(v View) []finding {
+	r := v.firstRefusal([]Safeguard{quotaHeadroom()}, nil)
+	if r == nil || len(v.alarmsOf("NOSPACE")) > 0 {
+		return nil
+	}
+	l := v.LookAt(r.Host)
+	f := finding{host: r.Host, message: fmt.Sprintf("the database on %s has %s of its quota of %s", r.Host, Bytes(l.DBSize), Bytes(v.quotaOfMember(l)))}
+	// Watchers that are a little behind survive this.
+	if f.remedy, f.loses = v.shrinking(min(1000, (v.Revision()-cmp.Or(l.Compacted, 1))/10), 0.8); len(f.remedy) == 0 {
+		f.manual = liveKeysTooLarge
+	}
+	return []finding{f}
+}

@@ -1,0 +1,93 @@
+package sop
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+)
+
+// Examine observes a cluster for Diagnose. If a member seems to have a problem, it
+// observes again a second later, so that an election is not taken for a failure, and then
+// collects the evidence of Investigate. It changes nothing.
+func (s *Site) Examine(ctx context.Context) (View, error) {
+	v, err := s.Observe(ctx, Scope{AllHosts: true, Hash: true, Disks: true})
+	if err != nil || v.allServe() {
+		return v, err
+	}
+	if v.Exists() && (!v.Linear || v.agreed() != nil) {
+		if err := sleep(ctx, apart); err != nil {
+			return v, err
+		}
+		again, err := s.Observe(ctx, Scope{})
+		if err != nil {
+			return v, err
+		}
+		v = again.after(v)
+	}
+	return s.Investigate(ctx, v), ctx.Err()
+}
+
+// allServe reports whether every member answers and follows the same leader.
+func (v View) allServe() bool {
+	return v.Linear && v.agreed() == nil && !slices.ContainsFunc(v.Members, func(m Member) bool { return !v.Alive(m) })
+}
+
+// Investigate returns v with what is too expensive to collect from a healthy cluster: the
+// logs of members that do not answer, whether they answer on their own hosts, and which
+// peer ports each host can reach. What a host does not report in time is left out.
+func (s *Site) Investigate(ctx context.Context, v View) View {
+	if v.allServe() {
+		return v
+	}
+	ctx, stop := context.WithTimeout(ctx, s.Deadlines[Inspecting])
+	defer stop()
+	hosts := slices.Clone(v.Hosts)
+	var wg sync.WaitGroup
+	for i, hv := range hosts {
+		spec, wanted := v.Wanted.Host(hv.Name)
+		if !wanted || !hv.Reachable() {
+			continue
+		}
+		q := v.evidenceFrom(hv.Name)
+		if len(q.Journals)+len(q.Dial) == 0 {
+			continue
+		}
+		wg.Go(func() {
+			h, err := s.host(spec)
+			if err != nil {
+				return
+			}
+			if found, err := h.Look(ctx, q); err == nil {
+				f := &hosts[i].Facts
+				f.Journals, f.Dials, f.HTTP = found.Journals, kept(f.Dials, found.Dials), kept(f.HTTP, found.HTTP)
+			}
+		})
+	}
+	wg.Wait()
+	v.Hosts = hosts
+	return v
+}
+
+// evidenceFrom is what Investigate asks one host.
+func (v View) evidenceFrom(name string) (q host.Question) {
+	if l := v.LookAt(name); !l.Answers() {
+		if l.Denied == "" {
+			q.Journals = []string{v.unit()}
+		}
+		if l.Denied == "" && v.hostView(name).Facts.Units[v.unit()].Active == "active" {
+			q.HTTP = []string{v.versionURL(name)}
+		}
+		return q
+	}
+	for _, h := range v.Wanted.Hosts {
+		if _, listed := v.At(h.Name); listed && h.Name != name && (v.LookAt(h.Name).Leader == 0 || v.LookAt(name).Leader == 0) {
+			q.Dial = append(q.Dial, dialable(v.PeerURL(h.Name)))
+		}
+	}
+	return q
+}
+
+// versionURL is a URL that a member answers without a quorum and without a user.
+func (v View) versionURL(name string) string { return v.ClientURL(name) + "/version" }

@@ -1,0 +1,135 @@
+package sop
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// The last lines of a run say how to go on and how to give up. They use the rules of status.
+
+// obstacle returns the refusal that the same command would meet if it were run again now.
+func (o Ending) obstacle() *Refusal {
+	v := o.Result.View
+	if r, refused := errors.AsType[*Refusal](o.Err); refused {
+		if r.Safeguard == consentName || r.Safeguard == "not-after" { // the next command line is another
+			return nil
+		}
+		return r
+	}
+	if o.Err == nil || errors.Is(o.Err, ErrPlanChanged) || len(v.Hosts) == 0 {
+		return nil
+	}
+	if a, ok := ProcedureAs[Awaiter](o.Procedure); ok && a.Awaits(v) != nil && o.interrupted() {
+		return nil // the next run waits for that
+	}
+	if !o.Result.Changed && o.interrupted() {
+		return nil
+	}
+	plan, err := o.Procedure.Plan(v) // its Prechecker may forbid what this run has brought about
+	if r, refused := errors.AsType[*Refusal](err); refused {
+		return r
+	}
+	return v.firstRefusal(plan.Needs, o.Waive)
+}
+
+// causes returns the diagnoses that explain an obstacle, or why the cluster does not serve.
+func (o Ending) causes(obstacle *Refusal) []diagnosed {
+	v := o.Result.View
+	down := o.Err == nil && v.notServing() != "" && !o.meantToBeGone()
+	if !o.observed() || obstacle == nil && !down {
+		return nil
+	}
+	all := slices.DeleteFunc(v.diagnose(), func(d diagnosed) bool {
+		if down {
+			return d.severity != SeverityCritical
+		}
+		return !d.explains(obstacle.Safeguard)
+	})
+	if !v.Linear && len(all) > 1 { // the first says what to do about them all
+		return all[:1]
+	}
+	return all
+}
+
+// lasting are the safeguards that refuse a command for its own arguments. No repair makes
+// the same command work.
+var lasting = []string{"valid-host", "valid-hosts", "valid-version", "known-host", "known-reference", "known-version", "no-member-yet", "no-overwriting",
+	"not-newer", "not-older", "one-minor", "etcd_clean", "etcd_safeguard", "host-lost", "snapshot-sound"}
+
+// goOn returns the lines that say how to go on.
+func (o Ending) goOn(obstacle *Refusal, causes []diagnosed, open []Step) string {
+	v := o.Result.View
+	r, refused := errors.AsType[*Refusal](o.Err)
+	switch {
+	case errors.Is(o.Err, ErrPlanChanged):
+		return fmt.Sprintf("Go on:   %s -expect=%s   # once it is reviewed\n", o.Command, o.Result.Plan.Digest(v))
+	case refused && r.Safeguard == consentName && r.Hint == "" && o.Result.Plan.Consent != nil:
+		return "Go on:   " + o.Result.Plan.Consent.ByHand(o.Command) + "\n"
+	case refused && r.Safeguard == consentName:
+		return "Go on:   " + o.Command + " -plan\n"
+	case o.Err != nil && obstacle == nil && o.Result.Changed:
+		return "Go on:   " + o.Command + "\n" + byHand(open, v)
+	case o.Err != nil && obstacle == nil:
+		return "Go on:   " + o.Command + "\n"
+	}
+	var b strings.Builder
+	var remedy []advice
+	for _, d := range causes {
+		remedy = append(remedy, d.remedy...)
+	}
+	label := "Go on:  "
+	for _, c := range o.Caller.commands(v, remedy) {
+		fmt.Fprintf(&b, "%s %s\n", label, c)
+		label = "Then:   "
+	}
+	// A remedy that calls this procedure, or builds a new cluster, takes its place.
+	replaced := obstacle != nil && slices.ContainsFunc(remedy, func(a advice) bool {
+		p, _ := a.procedure(v)
+		return a.calls("restore", "createCluster") || p != nil && p.String() == o.Procedure.String()
+	})
+	if obstacle != nil && !replaced && !slices.Contains(lasting, obstacle.Safeguard) {
+		fmt.Fprintf(&b, "Later:   %s   # refused by %s until that is repaired\n", o.Command, obstacle.Safeguard)
+	}
+	return b.String()
+}
+
+// giveUp returns the lines that say how to roll back, if that is possible now.
+func (o Ending) giveUp() string {
+	v := o.Result.View
+	if o.Err == nil || o.Result.Plan.GiveUp == "" || !o.Result.Changed && !o.pending() {
+		return ""
+	}
+	a := runTarget(strings.Fields(o.Result.Plan.GiveUp)...)
+	if !o.observed() {
+		return "Give up: " + o.Caller.command(v, a) + "\n"
+	}
+	var r *Refusal
+	if len(v.Hosts) > 0 { // safeguards need the facts of the hosts
+		r = v.wouldRefuse(a)
+	}
+	switch {
+	case r == nil:
+	case r.Safeguard == "etcd_clean":
+		a.args = append(a.args, "-clean=true")
+	case r.Safeguard == "references-reachable":
+		subject := ""
+		if len(a.args) > 1 {
+			subject = a.args[1]
+		}
+		a = v.skippingClients(a, subject)
+	}
+	if r != nil {
+		if r = v.wouldRefuse(a); r != nil {
+			return wrap("", "  ", fmt.Sprintf("A rollback with %s is not possible now; safeguard %s: %s", a.args[0], r.Safeguard, r.Found))
+		}
+	}
+	text := "Give up: " + o.Caller.command(v, a) + "\n"
+	if p, ok := a.procedure(v); ok && !a.calls("reloadConfig", "migrate", "destroyCluster") {
+		if plan, err := p.Plan(v); err == nil {
+			text += byHand(openSteps(plan, v), v)
+		}
+	}
+	return text
+}

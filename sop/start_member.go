@@ -1,0 +1,154 @@
+package sop
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+)
+
+// StartMember starts members that are stopped, with the data that they have. It needs no
+// quorum, so it also brings a whole cluster back. It refuses a member whose data is lost:
+// one that returns without its log can make the cluster lose acknowledged writes.
+type StartMember struct {
+	Hosts []string // inventory names
+}
+
+// String implements Procedure.
+func (p StartMember) String() string { return "startMember " + strings.Join(p.Hosts, ",") }
+
+// Plan implements Procedure.
+func (p StartMember) Plan(v View) (Plan, error) {
+	plan, err := revival(v, p.Hosts)
+	if err != nil {
+		return Plan{}, err
+	}
+	var start []Step
+	for _, h := range p.Hosts {
+		start = append(start, readyUnit(v, h)...)
+		start = append(start, startUnit(v, h, hasItsData(h)))
+	}
+	plan.Stages = append(plan.Stages, Stage{"start etcd", start}, awaitMembers(v, p.Hosts))
+	return plan.ifOpen(v), nil
+}
+
+// checkHosts refuses a list of hosts that is empty, repeats a host, or names one that the
+// inventory does not have.
+func (v View) checkHosts(names []string) error {
+	hint := "name hosts of the inventory, separated by commas: " + hostList(v.memberStates())
+	for i, h := range names {
+		if _, ok := v.Wanted.Host(h); !ok {
+			return refuse("known-host", "", hint, "%q is not in group %s of the inventory", h, v.Wanted.Name)
+		}
+		if slices.Contains(names[:i], h) {
+			return refuse("valid-hosts", h, hint, "%s is named twice", h)
+		}
+	}
+	if len(names) == 0 {
+		return refuse("valid-hosts", "", hint, "no host is named")
+	}
+	return nil
+}
+
+// revival is the beginning of a plan that brings members back.
+func revival(v View, names []string) (Plan, error) {
+	if err := v.checkHosts(names); err != nil {
+		return Plan{}, err
+	}
+	needs := []Safeguard{inventorySound(), notKubeadm(), reachable(names...), sameCluster()}
+	for _, h := range names {
+		needs = append(needs, hasItsData(h))
+	}
+	plan := Plan{Needs: needs, Reached: needs, NoCluster: !v.Linear, Parting: names}
+	if v.Linear {
+		return plan, nil
+	}
+	// In the election that follows, a member without its log votes for anyone, even for a
+	// member that lacks acknowledged writes.
+	var stop []Step
+	for _, s := range v.statesWhere(func(s memberState) bool { return s.data == dataMissing || s.crash.kind == crashLostLog }) {
+		if s.unit.Runs() && s.expected(v) && !slices.Contains(names, s.host) {
+			stop = append(stop, stopUnit(v, s.host))
+		}
+	}
+	if len(stop) > 0 {
+		plan.Stages = []Stage{{"stop the members that have lost their data", stop}}
+	}
+	return plan, nil
+}
+
+// readyUnit lets systemd start the unit, now and at boot.
+func readyUnit(v View, h string) []Step {
+	notFailed := func(v View) error {
+		facts, err := v.facts(h)
+		if err == nil && facts.Units[v.unit()].Active == "failed" {
+			return fmt.Errorf("%s on %s has failed", v.unit(), h)
+		}
+		return err
+	}
+	boots := enable(v, h)
+	boots.Until = enabled(h, "enabled", "static", "enabled-runtime", "alias", "indirect", "generated")
+	return []Step{
+		{ID: StepUnmaskUnit, Title: "unmask the unit", Host: h, Act: On{h, host.Systemctl{Verb: host.Unmask, Unit: v.unit()}}, Until: notMasked(h)},
+		daemonReload(h),
+		boots,
+		{ID: StepResetFailed, Title: "reset the failed unit", Host: h, Act: On{h, host.Systemctl{Verb: host.ResetFailed, Unit: v.unit()}}, Until: notFailed},
+	}
+}
+
+// awaitMembers waits until the members on some hosts serve. etcd serves nobody before it
+// has a quorum, so there is no wait if these members are too few for one.
+func awaitMembers(v View, names []string) Stage {
+	stage := Stage{Title: "wait for the members"}
+	up := v.statesWhere(func(s memberState) bool {
+		return !s.member.Learner && (s.alive || slices.Contains(names, s.host) || s.waitsForQuorum())
+	})
+	if !v.Linear && len(up) < Quorum(v.size()) || v.denied() != nil {
+		return stage
+	}
+	for _, h := range names {
+		follows := func(v View) error {
+			if !v.Linear || v.stateOf(h).look.Leader == 0 {
+				return fmt.Errorf("the member on %s has no leader yet", h)
+			}
+			return nil
+		}
+		stage.Steps = append(stage.Steps, Step{ID: StepWaitMember, Title: "wait until it answers", Host: h, Until: All(comesUp(h), follows), Patience: Starting, Etcd: true, Sees: &Glimpse{Unit: true}})
+	}
+	return stage
+}
+
+// size is the number of voters. Without a member list it is that of the inventory.
+func (v View) size() int {
+	if v.Exists() {
+		return len(v.Voters())
+	}
+	return len(v.Wanted.Hosts)
+}
+
+// hasItsData: the host has the data of a current member of this cluster.
+func hasItsData(name string) Safeguard {
+	return Safeguard{Name: "member-data", Show: "ls -A DATA",
+		Holds: func(v View) error {
+			s := v.stateOf(name)
+			if !s.reachable || s.alive {
+				return nil // the first is for safeguard reachable
+			}
+			if err := v.hiddenOn(name, dataDirs(v.Spec(name))...); err != nil {
+				return err
+			}
+			var found string
+			switch {
+			case s.data == dataMissing:
+				found = "there is no data of a member in " + v.Spec(name).DataDir
+			case s.data == dataForeign:
+				found = fmt.Sprintf("its data is of cluster %s, and this is cluster %s", ID(s.owner.Cluster), ID(v.ownID()))
+			case s.data == dataRemoved:
+				found = fmt.Sprintf("its data is of member %s, which is not the member of this host", ID(s.owner.Member))
+			default:
+				return nil
+			}
+			return &Refusal{Host: name, Found: found, Needed: "the member's own data", Hint: "mount its disk if that is missing; status shows how to rebuild the member"}
+		}}
+}
