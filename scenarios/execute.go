@@ -59,6 +59,8 @@ type row struct {
 	main      bool // the play is about it, so that the report tells its steps
 	// goals gives what has to be so if the operator ends with status 0.
 	goals func(args []string) []goal
+	// unless leaves the row out if it reports true when the row's turn comes.
+	unless func() bool
 	// check looks closer at what came of it.
 	check func(ctx context.Context, s *stage, o Outcome) error
 }
@@ -132,6 +134,9 @@ type played struct {
 // skipped.
 func (s *stage) play(ctx context.Context, rows []row) {
 	for i, r := range rows {
+		if r.unless != nil && r.unless() {
+			continue
+		}
 		if s.summary.Verdict != Pass {
 			s.played = append(s.played, played{row: r, verdict: Skipped, reason: "skipped because of what came before"})
 			continue

@@ -45,6 +45,8 @@ type RehearseSpec struct {
 	// that are raised there.
 	Revision int64
 	Alarms   []sop.AlarmStatus
+	// Faults are injected into the procedure; see ParseFaults.
+	Faults []Strike
 
 	Executable string    // the etcdrill binary: operators, lab and members
 	Root       string    // directory of labs, absolute
@@ -91,7 +93,7 @@ func Rehearse(ctx context.Context, spec RehearseSpec) (Summary, error) {
 			return Summary{Verdict: Infra, Seed: spec.Seed}, fmt.Errorf("rehearse %s: %w", strings.Join(spec.Args, " "), err)
 		}
 	}
-	return perform(ctx, show{
+	sh, err := show{
 		name: "rehearsal of " + strings.Join(t.args, " "), seed: spec.Seed, out: spec.Out, report: spec.Report,
 		rerun:   "etcdrill " + command.Quoted(spec.Args...),
 		profile: workload.Profile{Rate: spec.Rate},
@@ -100,7 +102,11 @@ func Rehearse(ctx context.Context, spec RehearseSpec) (Summary, error) {
 		unknown: t.unknown,
 		rows:    t.rows,
 		expect:  t.expect,
-	})
+	}.withFaults(t, spec.Faults)
+	if err != nil {
+		return Summary{Verdict: Infra, Seed: spec.Seed}, err
+	}
+	return perform(ctx, sh)
 }
 
 // A twinSetup is what the rehearsal of a procedure needs beyond a healthy cluster with
@@ -282,7 +288,7 @@ func (t *twin) spare(name string) {
 // withoutProduction leaves out the flags that are about the real cluster, and about
 // the hour at which it may be changed. It adds the flag of twinSetup.always.
 func withoutProduction(args []string) []string {
-	out := []string{"rehearse", "snapshot", "plan", "json", "confirm", "expect", "notafter"}
+	out := []string{"rehearse", "fault", "snapshot", "plan", "json", "confirm", "expect", "notafter"}
 	always := procedureOf(strings.Join(args, " ")).twin.always
 	if always != "" {
 		out = append(out, always)

@@ -178,7 +178,18 @@ func (res *SuiteResult) reproduced(count int) string {
 
 // sentence is a row in words.
 func (s Scenario) sentence() string {
-	words := []string{s.Procedure}
+	words := append([]string{s.Procedure}, s.faultWords()...)
+	if len(s.Swarm) > 0 {
+		words = append(words, "strikes that the seed draws")
+	}
+	if s.Mutant != "" {
+		words = append(words, "by mutant "+s.Mutant)
+	}
+	return strings.Join(append(words, s.Ending.String()), "; ")
+}
+
+// faultWords describes each fault of a scenario.
+func (s Scenario) faultWords() (words []string) {
 	for _, k := range s.Strikes {
 		w := fmt.Sprintf("%s: %s", k.At, k.Fault)
 		if k.Until.Step != "" {
@@ -189,11 +200,5 @@ func (s Scenario) sentence() string {
 		}
 		words = append(words, w)
 	}
-	if len(s.Swarm) > 0 {
-		words = append(words, "strikes that the seed draws")
-	}
-	if s.Mutant != "" {
-		words = append(words, "by mutant "+s.Mutant)
-	}
-	return strings.Join(append(words, s.Ending.String()), "; ")
+	return words
 }

@@ -208,23 +208,11 @@ func (p *player) rows(ctx context.Context, s *stage) ([]row, error) {
 	if sc.Patience > 0 {
 		s.env["ETCDRILL_ELECTING"] = sc.Patience.String()
 	}
-	var err error
-	if p.striker, err = s.newStriker(sc.Strikes, subjectOf(strings.Fields(sc.Procedure)), p.seed); err != nil {
+	if err := p.arm(s); err != nil || p.skipped {
 		return nil, err
 	}
-	s.hurt, s.unreachable = p.striker.faults, p.striker.unreachable
 	procedure := procedureOf(sc.Procedure)
-	p.striker.ground.Disks = sc.Start.Disks && (s.rig.Lab == nil || baddisk.Possible() == nil)
-	p.striker.ground.Points = sc.Start.Points && s.rig.Lab != nil
-	p.striker.watches, p.striker.byLot, p.striker.swept = procedure.invariants, sc.Free, sc.like != nil
-	if err := p.striker.probe(); err != nil {
-		if errors.Is(err, errors.ErrUnsupported) {
-			p.skipped = true
-			s.summary.blame(Skipped, "%v", err)
-			return nil, nil
-		}
-		return nil, err
-	}
+	p.striker.watches = procedure.invariants
 	loaded := !sc.Quiet && !sc.Ending.Untouched && !sc.Start.Blank
 	audited := s.rig.Lab != nil // machines take long to tell
 	var rows []row
@@ -269,15 +257,7 @@ func (p *player) rows(ctx context.Context, s *stage) ([]row, error) {
 			}
 			return err
 		},
-		end: func(ctx context.Context, _ []string) error {
-			if err := p.striker.end(ctx, false); err != nil {
-				return err
-			}
-			if healed := p.striker.healed(); len(healed) > 0 && !sc.Ending.Untouched {
-				s.answering(ctx, append(healed, s.intended...), p.striker.felt()) // whoever was hurt, the others may have had another leader
-			}
-			return p.striker.broken()
-		},
+		end: func(ctx context.Context, _ []string) error { return p.removeFaults(ctx, s) },
 	}
 	rows = append(rows, main)
 	for i, c := range sc.Ending.Then {
@@ -295,6 +275,37 @@ func (p *player) rows(ctx context.Context, s *stage) ([]row, error) {
 		rows = append(rows, r)
 	}
 	return append(rows, row{name: "come to rest", loaded: loaded, quiet: quietBeforeScenario, check: p.rest}), nil
+}
+
+// arm prepares the injection of the scenario's faults. It sets p.skipped if the lab does
+// not support one of them.
+func (p *player) arm(s *stage) (err error) {
+	sc := p.sc
+	if p.striker, err = s.newStriker(sc.Strikes, subjectOf(strings.Fields(sc.Procedure)), p.seed); err != nil {
+		return err
+	}
+	s.hurt, s.unreachable = p.striker.faults, p.striker.unreachable
+	p.striker.ground.Disks = sc.Start.Disks && (s.rig.Lab == nil || baddisk.Possible() == nil)
+	p.striker.ground.Points = sc.Start.Points && s.rig.Lab != nil
+	p.striker.byLot, p.striker.swept = sc.Free, sc.like != nil
+	if err = p.striker.probe(); errors.Is(err, errors.ErrUnsupported) {
+		p.skipped = true
+		s.summary.blame(Skipped, "%v", err)
+		return nil
+	}
+	return err
+}
+
+// removeFaults removes the faults that end with the procedure, and waits until the
+// members answer again.
+func (p *player) removeFaults(ctx context.Context, s *stage) error {
+	if err := p.striker.end(ctx, false); err != nil {
+		return err
+	}
+	if healed := p.striker.healed(); len(healed) > 0 && !p.sc.Ending.Untouched {
+		s.answering(ctx, append(healed, s.intended...), p.striker.felt()) // the others may have elected another leader
+	}
+	return p.striker.broken()
 }
 
 // waste has every database hold what is not in use.

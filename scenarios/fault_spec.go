@@ -1,0 +1,204 @@
+package scenarios
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/etcdrill/etcdrill/lab/embedded/netswitch"
+	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/sop"
+)
+
+// A faultKind is a fault that users can name in a fault spec.
+type faultKind struct {
+	name, help string
+	// value is the default of the parameter, and shows its form: a duration or a
+	// percentage. It is empty if there is no parameter.
+	value string
+	// onProcess is set if it hits the etcdrill process. It then has no target, and needs a step.
+	onProcess bool
+	// momentary is set if there is nothing to remove, so that it has no duration.
+	momentary bool
+	// at is the state of the step in which it is injected; by default, before the step.
+	at    sop.State
+	build func(who fault.Role, v faultValue) fault.Fault
+}
+
+// A faultValue is a parsed parameter.
+type faultValue struct {
+	duration time.Duration
+	fraction float64
+}
+
+func onRole(f func(fault.Role) fault.Fault) func(fault.Role, faultValue) fault.Fault {
+	return func(who fault.Role, _ faultValue) fault.Fault { return f(who) }
+}
+
+func alone(f func() fault.Fault) func(fault.Role, faultValue) fault.Fault {
+	return func(fault.Role, faultValue) fault.Fault { return f() }
+}
+
+func faultKinds() []faultKind {
+	return []faultKind{
+		{name: "kill", help: "SIGKILL to etcd; systemd starts it again", momentary: true, build: onRole(fault.Kill)},
+		{name: "crash", help: "SIGKILL to etcd, which stays down", build: onRole(fault.Crash)},
+		{name: "pause", help: "SIGSTOP to etcd", build: onRole(fault.Pause)},
+		{name: "power-off", help: "switches the host off", build: onRole(fault.PowerOff)},
+		{name: "power-loss", help: "reboots the host; unsynced data is lost", momentary: true, build: onRole(fault.PowerLoss)},
+		{name: "isolate", help: "partitions it from members and clients", build: onRole(fault.Isolate)},
+		{name: "unreachable", help: "partitions it from the admin host", build: onRole(fault.Blackhole)},
+		{name: "delay", help: "delays packets to and from members", value: "100ms", build: func(who fault.Role, v faultValue) fault.Fault {
+			return fault.Degrade(who, fault.Everyone, netswitch.Rule{Delay: v.duration})
+		}},
+		{name: "loss", help: "drops packets to and from members", value: "10%", build: func(who fault.Role, v faultValue) fault.Fault {
+			return fault.Degrade(who, fault.Everyone, netswitch.Rule{Loss: v.fraction})
+		}},
+		{name: "disk-full", help: "fills the data disk", build: onRole(fault.DiskFull)},
+		{name: "slow-disk", help: "delays every fsync", value: "300ms", build: func(who fault.Role, v faultValue) fault.Fault {
+			return fault.SlowSync(who, v.duration)
+		}},
+		{name: "kill-operator", help: "SIGKILL to etcdrill", onProcess: true, momentary: true, build: alone(fault.KillOperator)},
+		{name: "lose-reply", help: "loses etcd's reply to the step's change", onProcess: true, momentary: true, at: sop.Recorded, build: alone(fault.LoseReply)},
+	}
+}
+
+const faultSyntax = "NAME[=VALUE][:TARGET][@STEP[#N]][+DURATION]"
+
+var faultSpec = regexp.MustCompile(`^([^=:@+]+)(?:=([^:@+]+))?(?::([^@+]+))?(?:@([^#+]+)(?:#([1-9][0-9]{0,3}))?)?(?:\+(.+))?$`)
+
+// ParseFaults parses comma-separated fault specs for the procedure with the given name,
+// such as "isolate:leader@promote+3s" for addMember. FaultList describes them. Errors wrap
+// ErrScenario.
+func ParseFaults(specs, procedure string) ([]Strike, error) {
+	var strikes []Strike
+	for spec := range strings.SplitSeq(specs, ",") {
+		s, err := parseFault(strings.TrimSpace(spec), procedureOf(procedure))
+		if err != nil {
+			return nil, faultSpecError{fmt.Errorf("fault %q: %w", spec, err)}
+		}
+		strikes = append(strikes, s)
+	}
+	return strikes, nil
+}
+
+type faultSpecError struct{ error }
+
+func (faultSpecError) Is(target error) bool { return target == ErrScenario }
+
+func parseFault(spec string, procedure procedureRecord) (s Strike, err error) {
+	m := faultSpec.FindStringSubmatch(spec)
+	if m == nil {
+		return s, errors.New("write " + faultSyntax + ", such as isolate:leader@promote+3s")
+	}
+	name, value, target, step, nth, duration := m[1], m[2], fault.Role(m[3]), m[4], m[5], m[6]
+	var names []string
+	for _, k := range faultKinds() {
+		names = append(names, k.name)
+	}
+	i := slices.Index(names, name)
+	if i < 0 {
+		return s, fmt.Errorf("there is no fault %s; use one of %s", name, strings.Join(names, ", "))
+	}
+	kind := faultKinds()[i]
+	v, err := kind.parse(value)
+	switch {
+	case err != nil:
+		return s, err
+	case kind.onProcess && target != "":
+		return s, fmt.Errorf("%s acts on the etcdrill process, and takes no target", name)
+	case kind.onProcess && step == "":
+		return s, fmt.Errorf("%s needs a step: write %[1]s@STEP with one of %s", name, strings.Join(procedure.stepNames(), ", "))
+	case kind.momentary && duration != "":
+		return s, fmt.Errorf("%s is over at once, and takes no duration; crash and power-off last", name)
+	case target == fault.Target && step == "":
+		return s, errors.New("target is the host of a step, so it needs @STEP")
+	case target == fault.Subject && procedure.subject == nil:
+		return s, fmt.Errorf("%s is not about one host, so it has no subject", procedure.name)
+	}
+	if !kind.onProcess {
+		target = cmp.Or(target, fault.Leader)
+		if target.Check() != nil {
+			return s, fmt.Errorf("the target %s is neither an IP address nor one of %s", target, roleNames())
+		}
+	}
+	s.Fault = kind.build(target, v)
+	if step != "" {
+		if !slices.Contains(procedure.stepNames(), step) {
+			return s, fmt.Errorf("%s has no step %s; use one of %s", procedure.name, step, strings.Join(procedure.stepNames(), ", "))
+		}
+		s.At = At{Step: step, State: cmp.Or(kind.at, sop.Began)}
+		s.At.Nth, _ = strconv.Atoi(nth) // none is 0
+	}
+	if duration != "" {
+		if s.For, err = time.ParseDuration(duration); err != nil || s.For <= 0 {
+			return s, fmt.Errorf("+%s is not a positive duration, such as +3s", duration)
+		}
+	}
+	return s, nil
+}
+
+// parse reads the parameter of a fault; an empty text stands for the default.
+func (k faultKind) parse(text string) (v faultValue, err error) {
+	switch {
+	case k.value == "" && text != "":
+		return v, fmt.Errorf("%s takes no value", k.name)
+	case k.value == "":
+	case strings.HasSuffix(k.value, "%"):
+		number, percent := strings.CutSuffix(cmp.Or(text, k.value), "%")
+		n, err := strconv.ParseFloat(number, 64)
+		if err != nil || !percent || !(n > 0 && n <= 100) {
+			return v, fmt.Errorf("%s takes a percentage above 0, such as %[1]s=%s", k.name, k.value)
+		}
+		v.fraction = n / 100
+	default:
+		if v.duration, err = time.ParseDuration(cmp.Or(text, k.value)); err != nil || v.duration <= 0 {
+			return v, fmt.Errorf("%s takes a positive duration, such as %[1]s=%s", k.name, k.value)
+		}
+	}
+	return v, nil
+}
+
+func roleNames() string {
+	var names []string
+	for _, r := range fault.Roles() {
+		names = append(names, string(r))
+	}
+	return strings.Join(names, ", ")
+}
+
+// FaultList is fault:list: the syntax of fault specs, the faults with the labs that support
+// them, and the targets.
+func FaultList() string {
+	var b strings.Builder
+	b.WriteString("A fault is " + faultSyntax + ",\nsuch as isolate:leader@promote+3s. Separate several with commas.\n\n")
+	table := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "NAME\tLABS\tEFFECT")
+	for _, k := range faultKinds() {
+		v, _ := k.parse("")
+		f := k.build(fault.Leader, v)
+		labs := "embedded"
+		if needsDisks(f) {
+			labs += "*"
+		}
+		if f.Probe(&fault.Ground{Lab: &machineGround{}, Disks: true}) == nil {
+			labs += ", container"
+		}
+		fmt.Fprintf(table, "%s\t%s\t%s\n", strings.TrimSuffix(k.name+"="+k.value, "="), labs, k.help)
+	}
+	_ = table.Flush() // a strings.Builder does not fail
+	b.WriteString("* needs root and FUSE\n\n")
+	b.WriteString(fold("TARGET: ", "a host's IP address, or one of "+roleNames()+". The default is leader."))
+	b.WriteString(fold("STEP: ", "an ID that -plan prints in brackets; #N picks the Nth step with that ID. The fault starts just before it. Without a step, it starts before the procedure."))
+	b.WriteString(fold("DURATION: ", "such as 3s. Without it, the fault lasts until the procedure has ended."))
+	return b.String()
+}
+
+// needsDisks reports whether a fault needs a lab whose disks can fail.
+func needsDisks(f fault.Fault) bool { return f.Band() == fault.Disk }

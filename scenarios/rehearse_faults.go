@@ -1,0 +1,68 @@
+package scenarios
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/lab/embedded/baddisk"
+	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/sop"
+)
+
+// withFaults injects faults into the main command of a rehearsal. That command may end in
+// any way. If it does not succeed, it is run again once the faults are removed, and then
+// it must.
+func (sh show) withFaults(t twin, strikes []Strike) (show, error) {
+	if len(strikes) == 0 {
+		return sh, nil
+	}
+	for _, k := range strikes {
+		for _, r := range k.Fault.Roles() {
+			if hosts := slices.Concat(t.members, t.spares); !slices.Contains(fault.Roles(), r) && !slices.Contains(hosts, string(r)) {
+				return sh, faultSpecError{fmt.Errorf("fault %q: the twin has no host %s; it has %s", k.Fault, r, strings.Join(hosts, ", "))}
+			}
+		}
+		if needsDisks(k.Fault) {
+			if err := baddisk.Possible(); err != nil {
+				return sh, fmt.Errorf("fault %q: this machine cannot inject disk faults (lab:doctor says why): %w", k.Fault, err)
+			}
+			sh.rig.Disks = true
+		}
+	}
+	p := &player{sc: Scenario{Procedure: strings.Join(t.args, " "), Strikes: strikes, Start: Start{Disks: sh.rig.Disks}}, seed: sh.rig.Seed}
+	plain := sh.rows
+	sh.about, sh.ended = "faults: "+strings.Join(p.sc.faultWords(), "; "), p.ended
+	sh.rows = func(ctx context.Context, s *stage) ([]row, error) {
+		rows, err := plain(ctx, s)
+		if err != nil {
+			return nil, err
+		}
+		if err := p.arm(s); err != nil || p.skipped {
+			return nil, err
+		}
+		i := slices.IndexFunc(rows, func(r row) bool { return r.main })
+		return slices.Replace(rows, i, i+1, p.underFaults(s, rows[i])...), nil
+	}
+	return sh, nil
+}
+
+// underFaults returns a command with the faults, and its rerun.
+func (p *player) underFaults(s *stage, main row) []row {
+	succeeded := false
+	again := main
+	again.name, again.settled, again.unless = "again: "+main.title(), false, func() bool { return succeeded }
+
+	main.statuses = []int{sop.ExitOK, sop.ExitFailed, sop.ExitRefused, sop.ExitUndecided, sop.ExitInfrastructure}
+	main.mayDie, main.moments = true, p.striker.moment
+	main.begin = func(ctx context.Context, _ []string) error { return p.striker.begin(ctx) }
+	main.end = func(ctx context.Context, _ []string) error { return p.removeFaults(ctx, s) }
+	main.check = func(ctx context.Context, s *stage, o Outcome) error {
+		if succeeded = o.Status == sop.ExitOK && !o.Killed; succeeded && again.check != nil {
+			return again.check(ctx, s, o)
+		}
+		return nil
+	}
+	return []row{main, again}
+}
