@@ -161,7 +161,7 @@ func TestRebuildSaysThatAuthIsLost(t *testing.T) {
 					require.Contains(t, strings.Join(op.consent[0].Shown, "\n"), lost)
 				}
 				require.Contains(t, strings.Join(res.Plan.Warnings, "\n"), lost)
-				require.Contains(t, strings.Join(closingNotes(p, res.Plan, res.View), "\n"), "authentication is off, although "+lost)
+				require.Contains(t, strings.Join(strings.Fields(Ending{Procedure: p, Result: res}.Text()), " "), "authentication is off, although "+lost)
 				v, err := g.operator().Site.Observe(g.t.Context(), Scope{AllHosts: true})
 				require.NoError(t, err)
 				require.Equal(t, []string{"authentication is off, although " + lost}, authDiagnoses(v))

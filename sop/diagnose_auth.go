@@ -10,12 +10,13 @@ func authRules() []rule {
 			if message == "" {
 				return nil
 			}
-			manual := "if it is meant to be off, remove etcd_root_password from the inventory"
+			manual := "If it is meant to be off, remove etcd_root_password from the inventory"
 			if lost := v.Admin.lostAuth; lost != nil {
 				manual += " and delete " + lost.path
 			}
+			manual += "."
 			if len(v.Wanted.Postgres) > 0 {
-				manual = "create the users that Patroni and vip-manager log in as (with Pigsty: ./pgsql.yml -t pg_etcd); " + manual
+				manual = "Create the users that Patroni and vip-manager log in as (with Pigsty: ./pgsql.yml -t pg_etcd). " + manual
 			}
 			return []finding{{message: message, manual: manual, remedy: []advice{runTarget("enableAuth")}}}
 		},

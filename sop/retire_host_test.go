@@ -48,8 +48,7 @@ func TestRemovalSaysWhereTheDataIs(t *testing.T) {
 	bubble(t, 4, func(g *ground) {
 		g.up()
 		p := RemoveMember{Host: hosts[3], Stamp: stampNow()}
-		res := g.must(p)
-		text := strings.Join(closingNotes(p, res.Plan, res.View), "\n")
+		text := strings.Join(strings.Fields(Ending{Procedure: p, Result: g.must(p)}.Text()), " ")
 		require.Contains(t, text, "Data set aside on "+p.Host+": /data/etcd/.removed-"+p.Stamp)
 		require.Contains(t, text, "Pigsty's etcd-rm.yml deletes")
 	})

@@ -37,6 +37,7 @@ type Ending struct {
 // observation shows to be refused.
 func (o Ending) Text() string {
 	var b strings.Builder
+	notes := closingNotes(o.Procedure, o.Result.Plan, o.Result.View) // of the plan that was carried out
 	o.Result.Plan = o.plan()
 	o.Caller.Prefix = cmp.Or(o.Caller.Prefix, o.Prefix)
 	obstacle := o.obstacle()
@@ -49,6 +50,9 @@ func (o Ending) Text() string {
 	}
 	for _, d := range causes {
 		b.WriteString(d.export(o.Result.View, o.Caller).explanation())
+	}
+	for _, note := range notes {
+		b.WriteString(wrap("", "  ", note))
 	}
 	open := o.open()
 	b.WriteString(wrap("", "  ", o.walkAway(open)))
