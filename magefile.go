@@ -26,6 +26,7 @@ func CreateCluster(
 	ctx context.Context,
 	clean *bool, // whether an existing cluster may be cleared; overrides etcd_clean
 	safeguard *bool, // whether an existing cluster is protected; overrides etcd_safeguard
+	auth *bool, // enable authentication in the new cluster
 	plan *bool, // dry run: show the steps and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -36,7 +37,7 @@ func CreateCluster(
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
 ) error {
-	return cli.Mage(ctx, "createCluster", clean, safeguard, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, confirm)
+	return cli.Mage(ctx, "createCluster", clean, safeguard, auth, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, confirm)
 }
 
 // DestroyCluster stops the whole cluster and sets its data aside.
@@ -111,6 +112,7 @@ func ClientEnv(
 func ReloadConfig(
 	ctx context.Context,
 	only *string, // only these hosts or kinds of file, comma separated: 10.10.10.10, etcd.conf, etcdctl.sh, patroni.yml, vip-manager.yml, patronictl.yml, targets
+	settings *bool, // also apply the inventory's timing, quota and etcd_extra_config to the members
 	restart *bool, // restart the members afterwards, one at a time
 	vips *bool, // restart each vip-manager that still runs with an old list
 	plan *bool, // dry run: show the steps and change nothing
@@ -124,7 +126,7 @@ func ReloadConfig(
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "reloadConfig", only, restart, vips, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, soak, snapshot)
+	return cli.Mage(ctx, "reloadConfig", only, settings, restart, vips, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, soak, snapshot)
 }
 
 // AddMember adds one host to the cluster, as a learner first.

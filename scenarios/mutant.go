@@ -114,6 +114,7 @@ func Mutants() []Mutant {
 			plan: both(skip(sop.StepWaitMember, sop.StepSoak), forget("quorum", "one-cluster", "same-list", "votes", "voters-keep-up", "voters-answer"))},
 		{Name: "restart-the-leader", Does: "restarts the leader without handing over", Caught: []string{"restart"},
 			plan: both(skip(sop.StepTransferLeader), forget("leader-handed-over"))},
+		{Name: "ignore-force-new-cluster", Does: "restarts a member that has force-new-cluster", Caught: []string{"restart-with-force-new-cluster"}, site: overlookingForceNewCluster},
 		{Name: "ignore-a-dead-member", Does: "restarts members while one is down", Caught: []string{"restart-with-one-down"}, plan: forget("voters-answer")},
 
 		// maintenance

@@ -143,7 +143,7 @@ func provisionSteps() []sop.StepID {
 	return []sop.StepID{
 		sop.StepInstallEtcd, sop.StepAddSystemUser, sop.StepIssueCert, sop.StepMakeDir, sop.StepWriteCACert, sop.StepWriteKey, sop.StepWriteCert,
 		sop.StepUnblockStart, sop.StepUnmaskUnit, sop.StepWriteUnit, sop.StepWriteClientEnv, sop.StepWritePassword, sop.StepAddLogin,
-		sop.StepWriteConfig, sop.StepDaemonReload, sop.StepEnableUnit, sop.StepStart,
+		sop.StepCopyNamedFile, sop.StepBackUpUnit, sop.StepBackUpConfig, sop.StepWriteConfig, sop.StepDaemonReload, sop.StepEnableUnit, sop.StepStart,
 	}
 }
 

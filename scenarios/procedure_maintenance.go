@@ -23,7 +23,7 @@ func maintenanceProcedures() []procedureRecord {
 		sweeps:   []sweepSetup{{name: "restart", sampled: true, base: Scenario{Procedure: "restart"}}},
 	}, {
 		name:       "reloadConfig",
-		steps:      slices.Concat(referenceSteps(), rollingSteps()),
+		steps:      slices.Concat(referenceSteps(), []sop.StepID{sop.StepBackUpConfig, sop.StepEditSettings}, rollingSteps()),
 		invariants: rollingInvariants(),
 		goals:      []goal{{"clients-told", clientsTold}},
 		restarts:   true,

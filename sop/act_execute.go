@@ -1,7 +1,6 @@
 package sop
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -66,6 +65,8 @@ func (s *Site) do(ctx context.Context, a Act, v View) (answer string, err error)
 		return a.lost(), s.noteRestoring(a.Restoring)
 	case recordUsers:
 		return "", s.recordUsers(a)
+	case copyFile:
+		return "", s.copyFile(ctx, a, v)
 	case TellPatroni:
 		return "", s.tellPatroni(ctx, a, v)
 	}
@@ -115,6 +116,9 @@ func (s *Site) onItsHost(a Act, v View) (host.Act, error) {
 		return a.file(v)
 	case addLogin:
 		return a.file(v)
+	case editSettings:
+		w, _, err := a.edited(v)
+		return w, err
 	case CopyTarget:
 		return v.copied(a)
 	case EditTrust:
@@ -307,7 +311,7 @@ func (v View) content(a Install) ([]byte, error) {
 		if len(v.Admin.CACert) == 0 {
 			return nil, pki.ErrNoCA
 		}
-		return v.Admin.CACert, nil
+		return v.caFile(a.Host), nil
 	case ServerCert:
 		if c, ok := v.Admin.Issued[v.MemberName(a.Host)]; ok {
 			return c, nil
@@ -378,63 +382,6 @@ func (v View) logDir(spec inventory.Host) string {
 		return spec.WALDir
 	}
 	return config.LogIn(spec.WALDir)
-}
-
-// memberConf is the etcd.conf of a host. Timing, quota and compaction of one
-// that joins are those of the members that run: a learner with a smaller quota
-// stops the writes of the whole cluster.
-func (v View) memberConf(a Install) config.Member {
-	spec := v.Spec(a.Host)
-	m := config.Member{
-		Name: v.MemberName(a.Host), DataDir: spec.DataDir, WALDir: v.logDir(spec),
-		Token: a.Token, State: a.State,
-		PeerURL: v.PeerURL(a.Host), ClientURL: v.ClientURL(a.Host),
-		ElectionMs: v.Wanted.ElectionMs, HeartbeatMs: v.Wanted.HeartbeatMs, QuotaBytes: v.Wanted.QuotaBytes,
-		CompactionMode: "periodic", CompactionRetention: "24h",
-	}
-	if l := v.layout(); l.TLS {
-		m.CAFile, m.CertFile, m.KeyFile = l.CA, l.Cert, l.Key
-	}
-	if isName(a.Host) {
-		// etcd wants addresses here, and names only in what it advertises.
-		hv, _ := v.Host(a.Host)
-		m.ListenPeer, m.ListenClient = listenURLs(m.PeerURL, hv.Listen), listenURLs(m.ClientURL, hv.Listen, "127.0.0.1")
-	}
-	if a.State == "new" {
-		for _, h := range v.Wanted.Hosts {
-			m.Initial = append(m.Initial, config.Peer{Name: v.Wanted.MemberName(h), URL: v.Wanted.PeerURL(h)})
-		}
-		return m
-	}
-	m.Initial = v.peers([]string{a.Host})
-	if model, ok := v.model(a.Host); ok {
-		m.ElectionMs, m.HeartbeatMs, m.QuotaBytes = model.ElectionMs, model.HeartbeatMs, model.QuotaBytes
-		m.CompactionMode, m.CompactionRetention = model.CompactionMode, model.CompactionRetention
-		m.Token = cmp.Or(model.Token, "etcd-cluster") // etcd's own default; it counts in the first start of a new cluster only
-	}
-	return m
-}
-
-// model is the configuration of a running voter whose host could be looked at,
-// of several the one with the largest quota.
-func (v View) model(except string) (config.Member, bool) {
-	var best config.Member
-	var found bool
-	for _, m := range v.LivingVoters() {
-		name := v.HostOf(m)
-		if name == except {
-			continue
-		}
-		h, ok := v.Host(name)
-		if f := h.Facts.Files[v.layout().Conf]; !ok || !f.Exists || f.Problem != "" {
-			continue
-		}
-		c, err := v.confOn(h)
-		if err == nil && (!found || quotaOr2GiB(c.QuotaBytes) > quotaOr2GiB(best.QuotaBytes)) {
-			best, found = c, true
-		}
-	}
-	return best, found
 }
 
 // quotaOr2GiB is what etcd takes for a quota that is not set.

@@ -121,6 +121,10 @@ func declaredTraits(a Act) actTraits {
 		return fileEdit(ActWriteFile, a.Host, a.changed())
 	case Refresh:
 		return fileEdit(ActRefreshEndpoints, a.Host, a.changed())
+	case editSettings:
+		return fileEdit(ActWriteFile, a.Host, nil)
+	case copyFile:
+		return actTraits{kind: ActWriteFile, host: a.To, onHost: true, filesOnly: true}
 	case PutBack:
 		return fileEdit(ActRollBackEndpoints, a.Host, nil)
 	case writePassword:

@@ -85,7 +85,7 @@ func (p AddMember) Plan(v View) (Plan, error) {
 
 // newcomerNeeds are the safeguards of a host that is to be brought in.
 func newcomerNeeds(v View, h string) []Safeguard {
-	needs := []Safeguard{reachable(h), installable(h), versionFits(h), blankHost(h), quotaFits(h), certificatesGiven(h), namesFree(h), roomOnDisk(h), peersReach(h), noProxy(h)}
+	needs := []Safeguard{reachable(h), installable(h), versionFits(h), blankHost(h), quotaFits(h), certificatesGiven(h), namesFree(h), roomOnDisk(h), peersReach(h), noProxy(h), sameSettings(h)}
 	if v.layout().Form == config.Env {
 		needs = append(needs, plainUnit(h))
 	}
@@ -134,8 +134,10 @@ func startJoining(v View, h string) []Step {
 	// Once it votes its etcd.conf is one of the references. One that was added as a voter,
 	// by other means than ours, needs it to start.
 	voter := All(hasStarted(h), votes(h))
+	written, joining := either(voter, inPlace(conf)), v.joiningSettings(h)
+	steps = slices.Concat(steps, v.provideFiles(h, joining.values, joining.from, voter), keepReplacedConf(v, h, written))
 	steps = append(steps, together(
-		Step{ID: StepWriteConfig, Title: "write etcd.conf", Host: h, Act: conf, Until: either(voter, inPlace(conf))},
+		Step{ID: StepWriteConfig, Title: "write etcd.conf", Host: h, Act: conf, Until: written},
 		Step{ID: StepMakeDropInDir, Title: "lift the start timeout while it joins", Host: h, Act: On{h, host.MakeDir{Path: v.layout().JoinDropInDir(), Owner: "root", Group: "root", Mode: 0o755}},
 			Until: either(voter, hasDir(h, config.OwnedFile{Path: v.layout().JoinDropInDir(), Owner: "root", Group: "root", Mode: 0o755}))},
 		Step{ID: StepWriteDropIn, Title: "write the join drop-in", Host: h, Act: Install{Host: h, File: JoinDropIn, At: v.at(JoinDropIn)}, Until: either(voter, inPlace(Install{Host: h, File: JoinDropIn, At: v.at(JoinDropIn)}))},

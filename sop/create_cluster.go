@@ -78,6 +78,7 @@ func (p CreateCluster) Plan(v View) (Plan, error) {
 		plan.Needs = append(plan.Needs, installable(h.Name), portsFree(h.Name), noProxy(h.Name))
 	}
 	plan.Needs = append(plan.Needs, certificatesGiven(v.reachableNames()...), namesFree(v.reachableNames()...))
+	plan.Needs = append(plan.Needs, foundingNeeds(v)...)
 	plan.Warnings = append(v.endingCA(), v.likelyMistakes()...)
 	token, rebuild, all := p.Token, false, allReachable()
 	switch at := v.hostsWithEtcd(); {
@@ -193,7 +194,7 @@ func (p CreateCluster) build(v View, token string) []Stage {
 		conf := Install{Host: h, File: Conf, State: "new", Token: token, At: v.at(Conf)}
 		certs = append(certs, certify(v, h)...)
 		install = append(install, installEtcd(v, h)...)
-		files = append(files, prepare(v, h)...)
+		files = slices.Concat(files, prepare(v, h), v.provideFiles(h, v.foundingSettings(h), nil, formed), keepReplacedConf(v, h, either(formed, inPlace(conf))))
 		files = append(files, Step{ID: StepWriteConfig, Title: "write etcd.conf", Host: h, Act: conf, Until: either(formed, inPlace(conf)), Together: true}, daemonReload(h))
 		start = append(start, startUnit(v, h, installed(h), isBlankOr(h, id)))
 		existing := Refresh{Host: h, File: Conf, At: v.at(Conf)}

@@ -39,7 +39,8 @@ func (a advice) procedure(v View) (Procedure, bool) {
 	case a.calls("restart"):
 		return Restart{Since: v.Taken}, true
 	case a.calls("reloadConfig"):
-		return ReloadConfig{Restart: has("restart"), VIPs: has("vips"), Since: v.Taken}, true
+		only, _ := a.flag("only")
+		return ReloadConfig{Only: strings.FieldsFunc(only, func(r rune) bool { return r == ',' }), Settings: has("settings"), Restart: has("restart"), VIPs: has("vips"), Since: v.Taken}, true
 	case a.calls("upgrade"):
 		return Upgrade{Version: arg, Down: has("downgrade")}, true
 	case a.calls("compact"):

@@ -1,4 +1,154 @@
 package sop
 
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/settings"
+)
+
 // settingsRules are about the members' etcd settings.
-func settingsRules() []rule { return nil }
+func settingsRules() []rule {
+	return []rule{
+		{id: "dangerous-setting", severity: SeverityCritical, detect: dangerousSettings,
+			cause: "A setting for a one-time recovery or for tests was left in a member's configuration."},
+		{id: "settings-unreadable", severity: SeverityWarning, detect: unreadableConfigurations,
+			cause: "A member's unit, environment file or configuration file is missing or cannot be understood."},
+		{id: "settings-drift", severity: SeverityWarning, detect: settingsDrift,
+			cause: "The inventory or a member's configuration was changed, and the other was not."},
+		{id: "settings-differ", severity: SeverityWarning, detect: differingSettings,
+			cause: "A setting, or a file that it names, was changed on some members only."},
+		{id: "restart-pending", severity: SeverityWarning, detect: pendingRestarts,
+			cause: "etcd reads its settings only when it starts."},
+	}
+}
+
+// configuredMembers are the members' configurations. Without a member list, as when all
+// members are down, they are those left on the inventory's hosts.
+func (v View) configuredMembers() []memberConfig {
+	members := v.some(Member.Started)
+	for _, h := range v.Wanted.Hosts {
+		if !v.Exists() && len(logOf(v.hostView(h.Name).Facts, h)) > 0 {
+			members = append(members, Member{PeerURLs: []string{v.PeerURL(h.Name)}})
+		}
+	}
+	known, _ := v.readMembers(members)
+	return known
+}
+
+func dangerousSettings(v View) []finding {
+	var all []finding
+	members := v.configuredMembers()
+	for _, m := range members {
+		for _, key := range dangerousIn(m.Config) {
+			f := finding{host: m.host, message: danger(m.host, key, m.Config), manual: fmt.Sprintf("Remove %s from %s on %s.", key, m.Sources[key], m.host)}
+			switch {
+			case key != "force-new-cluster":
+				f.severity, f.remedy = SeverityWarning, []advice{runTarget("restart")}
+			case v.Linear && settingsEditable(m.host).Holds(v) == nil:
+				f.manual, f.remedy = "", []advice{runTarget("reloadConfig", "-settings", "-only="+m.host)}
+			}
+			all = append(all, f)
+		}
+		for _, text := range ignoredDangers(m.host, m.Config) {
+			all = append(all, finding{host: m.host, message: text, severity: SeverityInfo})
+		}
+	}
+	return all
+}
+
+func unreadableConfigurations(v View) []finding {
+	var all []finding
+	_, unknown := v.readMembers(v.some(v.Alive)) // other rules explain why a member is down
+	for _, err := range unknown {
+		for _, r := range refusalsIn(err) { // what only root can read is listed as unknown
+			all = append(all, finding{host: r.Host, message: r.Found, manual: "Correct that on " + r.Host + ". Until then, no procedure starts etcd there."})
+		}
+	}
+	return all
+}
+
+func settingsDrift(v View) []finding {
+	if err := inventorySettings().Holds(v); err != nil {
+		return []finding{{message: plain(err), manual: "Correct " + v.Inventory.Path + ".", severity: SeverityError}}
+	}
+	members := v.configuredMembers()
+	var names []string
+	for _, m := range members {
+		wanted, _ := v.wantedSettings(m.host)
+		for _, c := range changesFrom(m.Values, wanted) {
+			names = append(names, c.key.Name)
+		}
+	}
+	f := finding{remedy: []advice{runTarget("reloadConfig", "-settings", "-restart")}}
+	var texts []string
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		k := settings.Lookup(name)
+		var odd []memberConfig
+		var values []string
+		for _, m := range members {
+			if wanted, _ := v.wantedSettings(m.host); !k.Equal(m.Values[name], wanted[name]) {
+				odd, values = append(odd, m), append(values, fmt.Sprintf("%s instead of %s", cmp.Or(m.Values[name], "unset"), cmp.Or(wanted[name], "unset")))
+			}
+		}
+		texts = append(texts, k.String()+" is "+valuesByHost(odd, values))
+	}
+	if len(texts) == 0 {
+		return nil
+	}
+	for _, m := range members {
+		for _, r := range refusalsIn(settingsEditable(m.host).Holds(v)) {
+			f.manual = fmt.Sprintf("Resolve this: %s; %s.", r.Found, r.Hint)
+		}
+	}
+	f.message = "members differ from the inventory: " + strings.Join(texts, "; ")
+	return []finding{f}
+}
+
+func differingSettings(v View) []finding {
+	members := v.configuredMembers()
+	_, differences := v.commonSettings(members)
+	var texts []string
+	for _, d := range differences {
+		wanted, _ := v.wantedSettings(members[0].host)
+		if _, set := wanted[d.key]; !set || d.inFile { // else it is reported as drift
+			texts = append(texts, d.text)
+		}
+	}
+	if len(texts) == 0 {
+		return nil
+	}
+	return []finding{{message: "members differ from each other: " + strings.Join(texts, "; "),
+		manual: "Put the right values into " + extraConfig + " in the inventory. Copy a file that differs from the member that has the right one.",
+		remedy: []advice{runTarget("reloadConfig", "-settings", "-restart")}}}
+}
+
+// pendingRestarts compares a configuration with the copy that was kept of it after the
+// member started. The file's own time says nothing: each membership change edits it.
+func pendingRestarts(v View) []finding {
+	conf := v.layout().Conf
+	members := v.configuredMembers()
+	var hosts []string
+	for _, m := range members {
+		facts := v.hostView(m.host).Facts
+		kept, since := facts.Files[config.KeptPath(conf)], facts.Units[v.unit()].Since
+		if since.IsZero() || !kept.Changed.After(since) {
+			continue
+		}
+		running, err := v.settingsReader(m.host).assuming(conf, kept.Content).resolve()
+		differs := func(name string) bool {
+			k := settings.Lookup(name)
+			return k.Class == settings.ClusterWide && !k.Equal(running.Values[name], m.Values[name])
+		}
+		if err == nil && slices.ContainsFunc(slices.Concat(running.Values.Names(), m.Values.Names()), differs) {
+			hosts = append(hosts, m.host)
+		}
+	}
+	if len(hosts) == 0 {
+		return nil
+	}
+	return []finding{{message: "settings were changed after etcd started on " + strings.Join(hosts, ", "), remedy: []advice{runTarget("restart")}}}
+}

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"path"
+	"slices"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/config"
@@ -129,16 +131,23 @@ func keepUnit(v View, h string) []Step {
 	return keep(StepBackUpUnit, v, h, l.UnitPath(), "keep a copy of the unit", enabled(h, "masked"))
 }
 
-// keepConf keeps a configuration that others wrote.
-func keepConf(v View, h string) []Step {
-	l := v.layout()
-	if l.OwnDir() != "" {
-		return nil
-	}
-	return keep(StepBackUpConfig, v, h, l.Conf, "keep a copy of the configuration")
+// keepConf keeps a copy of a configuration before it is removed, replaced or edited.
+func keepConf(v View, h string, or ...Condition) []Step {
+	return keep(StepBackUpConfig, v, h, v.layout().Conf, "keep a copy of the configuration", or...)
 }
 
-// keep copies a file beside itself before it is removed.
+// keepReplacedConf is keepConf before an Install. A file that an interrupted run has
+// written, with nothing added to it, needs no copy.
+func keepReplacedConf(v View, h string, written Condition) []Step {
+	l, hv := v.layout(), v.hostView(h)
+	if m, err := v.confOn(hv); err == nil && len(m.Other) == 0 && bytes.Equal(m.RenderConf(l.Form), hv.Facts.Files[l.Conf].Content) {
+		return nil
+	}
+	return keepConf(v, h, written)
+}
+
+// keep copies a file beside itself before it is removed. An earlier copy of a
+// configuration gets a name of its own first.
 func keep(id StepID, v View, h, path, title string, or ...Condition) []Step {
 	hv, _ := v.Host(h)
 	f := hv.Facts.Files[path]
@@ -156,7 +165,25 @@ func keep(id StepID, v View, h, path, title string, or ...Condition) []Step {
 		}
 		return nil
 	}
-	return []Step{{ID: id, Title: title, Host: h, Act: On{h, a}, Until: either(append(or, fileGone(h, path), kept)...)}}
+	step := Step{ID: id, Title: title, Host: h, Act: On{h, a}, Until: either(append(or, fileGone(h, path), kept)...)}
+	if earlier := hv.Facts.Files[a.Path]; path == v.layout().Conf && len(earlier.Content) > 0 && kept(v) != nil {
+		return []Step{keepEarlier(step, a.Path, earlier), step}
+	}
+	return []Step{step}
+}
+
+// keepEarlier copies a file that a step overwrites to a name made from its content.
+func keepEarlier(next Step, file string, f host.File) Step {
+	h := next.Host
+	a := host.WriteFile{Path: file + "." + Digest(string(f.Content)), Content: f.Content, Owner: f.Owner, Group: f.Group, Mode: f.Mode}
+	there := func(v View) error {
+		facts, err := v.facts(h)
+		if err == nil && !slices.Contains(facts.Dirs[path.Dir(file)].Entries, path.Base(a.Path)) {
+			err = fmt.Errorf("%s is not on %s", a.Path, h)
+		}
+		return err
+	}
+	return Step{ID: next.ID, Title: "keep the earlier copy of the configuration", Host: h, Act: On{h, a}, Until: either(next.Until, there)}
 }
 
 // sameUnit compares what two units run; comments and limits are not worth

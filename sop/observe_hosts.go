@@ -2,7 +2,6 @@ package sop
 
 import (
 	"context"
-	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -132,6 +131,9 @@ func (s *Site) lookAtHost(ctx context.Context, v View, spec inventory.Host, scop
 			}
 		}
 	}
+	if !client {
+		v.askSettings(&q, spec.Name, scope, last)
+	}
 	if scope.Fill && known.complete() && reflect.DeepEqual(q, known.asked) {
 		return known
 	}
@@ -155,14 +157,9 @@ func (s *Site) lookAtHost(ctx context.Context, v View, spec inventory.Host, scop
 		return hv
 	}
 	answered := s.Now()
-	if more := overriding(facts, slices.Collect(maps.Keys(facts.Files))); len(more) > 0 {
-		// Which files these are was not known before.
-		rest, err := h.Look(ctx, host.Question{Files: more})
-		if err != nil {
-			hv.Problem = err.Error()
-			return hv
-		}
-		facts.Files = kept(facts.Files, rest.Files)
+	if err := v.readNamedFiles(ctx, h, spec.Name, client, &facts, &hv.asked); err != nil {
+		hv.Problem = err.Error()
+		return hv
 	}
 	if q.Etcd == "" {
 		facts.Ports, facts.Users, facts.Etcd = known.Facts.Ports, known.Facts.Users, known.Facts.Etcd

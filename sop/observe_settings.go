@@ -3,9 +3,12 @@ package sop
 import (
 	"context"
 	"maps"
+	"path"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/settings"
 )
 
 // Which files make up a configuration is known only once others were read: a unit names
@@ -19,10 +22,57 @@ func (v View) settingsQuestion(name string, facts host.Facts) host.Question {
 		return host.Question{}
 	}
 	r := &settingsReader{host: name, layout: v.layout(), facts: facts}
-	_, _ = r.resolve() // whoever uses the settings reports errors
+	if conf := r.layout.Conf; !facts.Files[conf].Exists { // a restore takes the settings from the copy
+		r.assuming(conf, facts.Files[config.KeptPath(conf)].Content)
+	}
+	c, _ := r.resolve() // whoever uses the settings reports errors
+	for _, f := range v.namedFiles(c.Values) {
+		if path.IsAbs(f.path) && (f.key == clientCASetting || f.key == peerCASetting) {
+			r.needed.Files = append(r.needed.Files, f.path)
+		}
+	}
+	v.askForNamed(&r.needed, c.Values)
 	loaded := &settingsReader{host: name, layout: r.layout, facts: facts, asLoaded: true, needed: r.needed}
-	_, _ = loaded.resolve()
+	if facts.Units[r.layout.Unit].Stale {
+		_, _ = loaded.resolve()
+	}
 	return loaded.needed
+}
+
+// askForNamed asks for the checksums of the files that some settings name, and whether
+// the directories of their logs exist.
+func (v View) askForNamed(q *host.Question, values settings.Values) {
+	for _, f := range v.namedFiles(values) {
+		if path.IsAbs(f.path) {
+			q.Sums = append(q.Sums, f.path)
+		}
+	}
+	q.Globs = append(q.Globs, logDirs(values)...)
+}
+
+// askSettings adds to the question to a host what its own settings need, and what those
+// need that it may be given.
+func (v View) askSettings(q *host.Question, name string, scope Scope, last View) {
+	known, _ := last.Host(name)
+	extend(q, v.settingsQuestion(name, known.Facts))
+	var more host.Question
+	wanted, _ := v.wantedSettings(name)
+	v.askForNamed(&more, wanted)
+	if r := v.Admin.Restoring; r != nil && !r.Done {
+		v.askForNamed(&more, r.Settings[name])
+	}
+	if m, listed := last.At(name); !listed || m.pends() {
+		for _, h := range v.Wanted.Hosts {
+			c, _ := last.settingsOn(h.Name)
+			v.askForNamed(&more, c.Values)
+		}
+	}
+	extend(q, more)
+	if scope.Try && scope.AllHosts && scope.Host == "" { // see ReloadConfig.Asks
+		if t, ok := last.settingsTrial(name); ok {
+			q.Trials = append(q.Trials, t)
+		}
+	}
 }
 
 // extend adds files, sums and patterns to a question, and returns those that are new.

@@ -18,6 +18,9 @@ type ReloadConfig struct {
 	VIPs    bool     // restart vip-manager wherever it still runs with another list
 	Since   time.Time
 	Soak    time.Duration
+	// Settings also applies the inventory's timing, quota and etcd_extra_config to the
+	// members' configurations.
+	Settings bool
 }
 
 // String implements Procedure.
@@ -25,6 +28,9 @@ func (p ReloadConfig) String() string {
 	s := "reloadConfig"
 	if len(p.Only) > 0 {
 		s += " -only=" + strings.Join(p.Only, ",")
+	}
+	if p.Settings {
+		s += " -settings"
 	}
 	if p.Restart {
 		s += " -restart"
@@ -41,6 +47,39 @@ func (p ReloadConfig) Awaits(v View) error {
 		return nil
 	}
 	return runningAnswer(v)
+}
+
+// Asks has each host try its etcd with the new settings before the first change.
+func (p ReloadConfig) Asks(s *Scope) { s.Try = s.Try || p.Settings && s.AllHosts }
+
+// withSettings adds the inventory's settings to a plan. With a restart, each file is edited
+// just before its member restarts, so that settings which do not work stay on one member.
+func (p ReloadConfig) withSettings(v View, plan Plan, restarts []Stage) Plan {
+	var hosts []string
+	var edits []Step
+	checks := []Safeguard{inventorySettings(), membersAreHosts()}
+	for i, m := range v.rollingOrder() {
+		h := v.HostOf(m)
+		if len(p.Only) > 0 && !slices.Contains(p.Only, h) && !slices.Contains(p.Only, string(Conf)) {
+			continue
+		}
+		hosts, checks = append(hosts, h), append(checks, settingsEditable(h))
+		if p.Restart {
+			restarts[i].Steps = append(applySettings(v, h), restarts[i].Steps...)
+		} else {
+			edits = append(edits, applySettings(v, h)...)
+		}
+	}
+	if len(edits) > 0 {
+		plan.Stages = append(plan.Stages, Stage{"apply the inventory's settings", edits})
+	}
+	if wanted, _ := v.wantedSettings(""); wanted[quotaSetting] != "" { // raising it is the way out of a full database
+		plan.Needs = slices.DeleteFunc(plan.Needs, func(s Safeguard) bool { return s.Name == quotaHeadroom().Name })
+	}
+	plan.Needs = append(plan.Needs, checks...)
+	plan.Reached = checks
+	plan.Warnings = append(plan.Warnings, v.settingsNotes(slices.Sorted(slices.Values(hosts)), p.Restart)...)
+	return plan
 }
 
 // Plan implements Procedure.
@@ -63,9 +102,16 @@ func (p ReloadConfig) Plan(v View) (Plan, error) {
 		refs = refs.only(p.Only)
 	}
 	plan := Plan{Needs: needs, Warnings: refs.warnings(), Stages: []Stage{{"refresh the references", refs.steps()}}}
+	var restarts []Stage
+	if p.Restart {
+		restarts = restartStages(v, p.Since, p.Soak)
+	}
+	if p.Settings {
+		plan = p.withSettings(v, plan, restarts)
+	}
 	if p.Restart {
 		plan.Needs = append(plan.Needs, everyVoterAnswers(), membersAreHosts())
-		plan.Stages = append(plan.Stages, restartStages(v, p.Since, p.Soak)...)
+		plan.Stages = append(plan.Stages, restarts...)
 		plan.Warnings = append(plan.Warnings, restartsStopWrites(v)...)
 	}
 	if plan = plan.ifOpen(v); plan.Empty() {

@@ -79,13 +79,14 @@ func (p Restore) Plan(v View) (Plan, error) {
 		GiveUp:    "destroyCluster",
 		Stamp:     note.Stamp,
 		Needs: []Safeguard{inventorySound(), notKubeadm(), p.sameCluster(note), allReachable(), enoughHosts(), noLivingQuorum(note), p.noneElsewhere(note), mayAdminister(), p.admits(), clocksAgree(),
-			caForCreate(), p.versions(), p.quota()},
+			caForCreate(), p.versions(), p.quota(note)},
 		Warnings: slices.Concat([]string{note.lost()}, told(goesOn), p.unpacking(), told(v.asItWas()), v.endingCA(), p.unknownLeaders(v), p.references(v, note).warnings()),
 	}
 	for _, h := range v.reachableHosts() {
 		plan.Needs = append(plan.Needs, installable(h.Name), restorable(h.Name), p.roomToRestore(h.Name, note), portsFree(h.Name), noProxy(h.Name))
 	}
 	plan.Needs = append(plan.Needs, certificatesGiven(v.reachableNames()...), namesFree(v.reachableNames()...))
+	plan.Needs = append(plan.Needs, note.settingsNeeds(v)...)
 	if p.Snapshot.NoChecksum {
 		plan.Needs = append([]Safeguard{p.hasChecksum()}, plan.Needs...)
 	}
@@ -182,6 +183,7 @@ func (p Restore) note(v View) Restoring {
 	if id := p.Snapshot.ClusterID; id != 0 && !slices.Contains(own, id) {
 		note.Former = append(slices.Clone(own), id)
 	}
+	note.recordSettings(v)
 	note.Code = v.consent("", p.String()).Code
 	return note
 }
@@ -350,6 +352,7 @@ func (p Restore) bring(v View, note Restoring) []Stage {
 		install = append(install, installEtcd(v, h)...)
 		install = append(install, installUtility(v, h, done)...)
 		files = append(files, append(certify(v, h), prepare(v, h)...)...)
+		files = append(files, v.provideFiles(h, note.settingsOf(v, h), note.SettingsFrom, done)...)
 		if p.Snapshot.Auth && v.rootSecret() != "" {
 			files = append(files, loginSteps(v, h)...)
 		}
@@ -679,10 +682,10 @@ func (p Restore) versions() Safeguard {
 }
 
 // quota: the backend fits, or NOSPACE would be raised at once.
-func (p Restore) quota() Safeguard {
+func (p Restore) quota(note Restoring) Safeguard {
 	return Safeguard{Name: "quota", Show: "grep quota INVENTORY",
 		Holds: func(v View) error {
-			if quota := quotaOr2GiB(v.Wanted.QuotaBytes); float64(p.Snapshot.Bytes) > 0.8*float64(quota) {
+			if quota := quotaIn(note.settingsOf(v, v.Wanted.Hosts[0].Name)); float64(p.Snapshot.Bytes) > 0.8*float64(quota) {
 				return &Refusal{Found: fmt.Sprintf("the snapshot has %d bytes, and the quota would be %d", p.Snapshot.Bytes, quota), Needed: "a snapshot of at most 80 % of the quota", Hint: "set etcd_quota_backend_bytes"}
 			}
 			return nil

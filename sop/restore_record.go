@@ -37,6 +37,10 @@ type Restoring struct {
 	// Survivor is set where the snapshot is of the most advanced that was left.
 	Survivor bool `json:"survivor,omitempty"`
 	Done     bool `json:"done"`
+	// Settings are those of the new members, by host and flag name. SettingsFrom are the
+	// hosts whose old members had them. The first release recorded neither.
+	Settings     map[string]map[string]string `json:"settings,omitempty"`
+	SettingsFrom []string                     `json:"settings_from,omitempty"`
 	// Ended is when the run began to look that ended it; zero as long as none has.
 	Ended time.Time `json:"ended,omitzero"`
 }

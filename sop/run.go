@@ -85,7 +85,8 @@ func planFirst(p Procedure, v View) (Plan, error) {
 			return Plan{}, err
 		}
 	}
-	return p.Plan(v)
+	plan, err := p.Plan(v)
+	return plan.guardStarts(v), err
 }
 
 // Do runs a procedure until its goal is reached, a safeguard refuses, or

@@ -65,6 +65,9 @@ func (v View) writtenSettings(a Act) (file string, content []byte, ok bool) {
 			content, _ := v.content(a) // rendering a unit cannot fail
 			return a.path(), content, true
 		}
+	case editSettings:
+		w, _, err := a.edited(v)
+		return w.Path, w.Content, err == nil
 	case On:
 		if w, ok := a.Act.(host.WriteFile); ok {
 			return w.Path, w.Content, true
@@ -96,8 +99,11 @@ func startNeeds(name string, reader func(View) *settingsReader) []Safeguard {
 			if c.Values[key] != "true" {
 				return nil
 			}
-			return &Refusal{Host: name, Found: danger(name, key, c), Needed: "a configuration without " + key,
-				Hint: fmt.Sprintf("remove it from %s on %s, then run the same command again", c.Sources[key], name)}
+			hint := fmt.Sprintf("remove it from %s on %s, then run the same command again", c.Sources[key], name)
+			if m, ok := v.At(name); ok && v.Alive(m) && key == "force-new-cluster" && c.Sources[key] == v.layout().Conf {
+				hint += "; this removes it and applies the inventory's settings there: reloadConfig -settings -only=" + name
+			}
+			return &Refusal{Host: name, Found: danger(name, key, c), Needed: "a configuration without " + key, Hint: hint}
 		}
 	}
 	safe := Safeguard{Name: "safe-settings", Show: show, Holds: off("force-new-cluster")}

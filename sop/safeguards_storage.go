@@ -57,19 +57,13 @@ func (v View) hiddenOn(name string, paths ...string) error {
 	return hiddenIn(name, h.Facts, paths...)
 }
 
-// quotaOf reads a member's quota from its etcd.conf; etcd's own default where
-// the file names none, zero where it cannot be read.
+// quotaOf is the quota in a member's effective configuration; zero if that is unknown.
 func (v View) quotaOf(name string) int64 {
-	h, ok := v.Host(name)
-	f := h.Facts.Files[v.layout().Conf]
-	if !ok || !f.Exists || f.Problem != "" {
-		return 0
-	}
-	c, err := v.confOn(h)
+	c, err := v.settingsOn(name)
 	if err != nil {
 		return 0
 	}
-	return quotaOr2GiB(c.QuotaBytes)
+	return quotaIn(c.Values)
 }
 
 // walRoom is what etcd takes for its log before it writes the first entry: a
@@ -126,7 +120,7 @@ func quotaFits(name string) Safeguard {
 		Holds: func(v View) error {
 			asked, said := explicitQuota(v.Spec(name))
 			var hidden error
-			would := quotaOr2GiB(v.memberConf(Install{Host: name, File: Conf, State: "existing"}).QuotaBytes)
+			would := quotaIn(v.joiningSettings(name).values)
 			for _, m := range v.LivingVoters() {
 				l, h := v.LookOf(m.ID), v.HostOf(m)
 				quota := l.Quota

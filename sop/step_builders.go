@@ -195,6 +195,9 @@ func prepare(v View, h string) []Step {
 			steps = append(steps, Step{ID: writeSteps[f], Title: "write " + string(f), Host: h, Act: a, Until: inPlace(a)})
 		}
 	}
+	if l.Form != config.Env {
+		steps = append(steps, keepUnit(v, h)...)
+	}
 	// A package's unit shows once the mask is gone, and is not to be written over.
 	own := l.Form != config.Env
 	unit := Install{Host: h, File: UnitFile, At: v.at(UnitFile)}

@@ -48,6 +48,8 @@ const (
 	StepAddSystemUser    StepID = "add-system-user"
 	StepMakeDir          StepID = "make-dir"
 	StepWriteConfig      StepID = "write-config"
+	StepEditSettings     StepID = "edit-settings"
+	StepCopyNamedFile    StepID = "copy-named-file"
 	StepSetStateExisting StepID = "set-state-existing"
 	StepWriteUnit        StepID = "write-unit"
 	StepMakeDropInDir    StepID = "make-drop-in-dir"
@@ -185,12 +187,14 @@ var stepTable = []stepEntry{
 	{StepAddSystemUser, "create the system user that runs etcd"},
 	{StepMakeDir, "create a directory"},
 	{StepWriteConfig, "write etcd.conf"},
+	{StepEditSettings, "apply the inventory's settings to etcd.conf"},
+	{StepCopyNamedFile, "copy a file that a setting names from another member"},
 	{StepSetStateExisting, "set initial-cluster-state to existing"},
 	{StepWriteUnit, "write the systemd unit"},
 	{StepMakeDropInDir, "create the directory for the join drop-in"},
 	{StepWriteDropIn, "write the drop-in that lifts the start timeout during a join"},
 	{StepRemoveDropIn, "remove the join drop-in"},
-	{StepBackUpConfig, "copy the configuration before it is removed"},
+	{StepBackUpConfig, "copy the configuration before it is removed, replaced or edited"},
 	{StepBackUpUnit, "copy the systemd unit before it is removed"},
 	{StepRemoveConfig, "remove etcd.conf"},
 	{StepRemoveUnit, "remove the systemd unit"},

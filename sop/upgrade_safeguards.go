@@ -1,6 +1,7 @@
 package sop
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -290,7 +291,9 @@ func settingsKnown(name, line string) Safeguard {
 			if err != nil {
 				return &Refusal{Host: name, Found: err.Error(), Needed: "a configuration that can be read"}
 			}
-			return unknownTo(name, line, l.Conf+" has settings", settings, "take them out, or put in what takes their place, and restart: the etcd that runs now knows that too")
+			const hint = "take them out, or put in what takes their place, and restart: the etcd that runs now knows that too"
+			effective, _ := v.settingsOn(name) // settings-readable reports the error
+			return cmp.Or(unknownTo(name, line, l.Conf+" has settings", settings, hint), unknownTo(name, line, "the unit gives it settings", effective.Values.Names(), hint))
 		}}
 }
 

@@ -63,7 +63,7 @@ var procedures = map[string]procedure{
 
 func createCluster(_ context.Context, s *session) (sop.Procedure, error) {
 	token, err := config.NewToken(s.began, rand.Reader)
-	p := sop.CreateCluster{Clean: s.call.Override("clean"), Safeguard: s.call.Override("safeguard"), Waive: waived(s.call), Token: token, Stamp: s.stamp()}
+	p := sop.CreateCluster{Clean: s.call.Override("clean"), Safeguard: s.call.Override("safeguard"), Auth: s.call.Bool("auth"), Waive: waived(s.call), Token: token, Stamp: s.stamp()}
 	p, resumed := s.site.ResumeCreate(p)
 	if resumed {
 		fmt.Fprintln(s.Stderr, "resuming an interrupted run: a cluster that it created is not replaced again")
@@ -76,7 +76,7 @@ func removeMember(ctx context.Context, s *session) (sop.Procedure, error) {
 }
 
 func reloadConfig(s *session) sop.Procedure {
-	p := sop.ReloadConfig{Only: s.call.List("only"), Restart: s.call.Bool("restart"), VIPs: s.call.Bool("vips"), Soak: s.soak()}
+	p := sop.ReloadConfig{Only: s.call.List("only"), Settings: s.call.Bool("settings"), Restart: s.call.Bool("restart"), VIPs: s.call.Bool("vips"), Soak: s.soak()}
 	p.Since = s.since(p)
 	return p
 }

@@ -95,7 +95,9 @@ func clusterTargets() []Target {
 		safeguard = boolean("safeguard").about("whether an existing cluster is protected; overrides etcd_safeguard")
 	)
 	return []Target{
-		procedure("createCluster", "creates the cluster that the inventory describes", clean, safeguard).with(confirm),
+		procedure("createCluster", "creates the cluster that the inventory describes", clean, safeguard,
+			boolean("auth").about("enable authentication in the new cluster"),
+		).with(confirm),
 		procedure("destroyCluster", "stops the whole cluster and sets its data aside", clean, safeguard).with(confirm),
 		procedure("purgeCluster", "stops the whole cluster and deletes all its data").with(confirm),
 		procedure("purgeHost", "deletes what etcd left on a host that is in no cluster").arg("HOST", host).with(confirm),
@@ -105,6 +107,7 @@ func clusterTargets() []Target {
 		),
 		procedure("reloadConfig", "updates every file that lists the endpoints",
 			each("only", anyElement).about("only these hosts or kinds of file, comma separated: 10.10.10.10, etcd.conf, etcdctl.sh, patroni.yml, vip-manager.yml, patronictl.yml, targets"),
+			boolean("settings").about("also apply the inventory's timing, quota and etcd_extra_config to the members"),
 			boolean("restart").about("restart the members afterwards, one at a time"),
 			boolean("vips").about("restart each vip-manager that still runs with an old list"),
 		).with(soak, data),

@@ -41,6 +41,7 @@ func Waivable() []string {
 		"references-editable",
 		"references-reachable",
 		"remembered-cluster",
+		"same-settings",
 		"settings-known",
 		"settings-readable",
 		"silent-members",
