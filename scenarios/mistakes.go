@@ -1,8 +1,8 @@
 package scenarios
 
 import (
-	"bytes"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -16,6 +16,7 @@ import (
 	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
 // A mistake is a fault that an administrator causes by hand. Suite diagnosis uses them.
@@ -94,6 +95,13 @@ func started(name string) mistake {
 	}}
 }
 
+// serving starts etcd, and waits until it serves.
+func serving(name string) mistake {
+	return mistake{what: "etcd is started", who: name, do: func(ctx context.Context, _ *fault.Ground, h host.Host) error {
+		return startUntil(ctx, h, isActive)
+	}}
+}
+
 // exitsAtStart starts an etcd that cannot run, and waits until it has exited once.
 func exitsAtStart(name string) mistake {
 	return mistake{what: "etcd is started and exits", who: name, do: func(ctx context.Context, _ *fault.Ground, h host.Host) error {
@@ -122,14 +130,28 @@ func rewrite(ctx context.Context, h host.Host, path string, edit func([]byte) ([
 	return h.Do(ctx, host.WriteFile{Path: path, Content: content, Owner: f.Owner, Group: f.Group, Mode: f.Mode, Secret: true})
 }
 
-// editedUntilHealed changes etcd.conf, and changes it back when the fault is removed.
-func editedUntilHealed(name, old, replacement string) mistake {
-	replace := func(old, replacement string) func(context.Context, *fault.Ground, host.Host) error {
-		return func(ctx context.Context, _ *fault.Ground, h host.Host) error {
-			return rewrite(ctx, h, config.ConfPath, func(b []byte) ([]byte, error) { return bytes.Replace(b, []byte(old), []byte(replacement), 1), nil })
+// allExpired gives every member a certificate that has expired.
+func allExpired() mistake {
+	return mistake{what: "all certificates have expired", who: string(fault.Voters), do: func(ctx context.Context, g *fault.Ground, _ host.Host) error {
+		ca, err := g.PKI.Load()
+		if err != nil {
+			return err
 		}
-	}
-	return mistake{what: "etcd.conf is edited", who: name, do: replace(old, replacement), undo: replace(replacement, old)}
+		for i, name := range []string{firstHost, secondHost, third} {
+			leaf := pki.Leaf{Name: fmt.Sprintf("etcd-%d", i+1), Host: g.Here(name), Validity: 10 * time.Minute}
+			old, err := g.PKI.LoadPair(leaf.Name)
+			if err != nil {
+				return err
+			}
+			if err := rewrite(ctx, g.Lab.Host(leaf.Host), config.ServerCertPath, func([]byte) ([]byte, error) {
+				pair, err := ca.Renew(rand.Reader, time.Now().Add(-30*time.Minute), leaf, old)
+				return pair.CertPEM, err
+			}); err != nil {
+				return err
+			}
+		}
+		return nil
+	}}
 }
 
 // copiedFrom overwrites files with those of another host.

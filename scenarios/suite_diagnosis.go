@@ -16,6 +16,7 @@ import (
 // a person would who follows the diagnosis.
 func diagnosisRows() []Scenario {
 	const written = 20
+	const backend = config.DefaultDataDir + "/member/snap/db"
 	broken := func(name string, ending Ending, strikes ...Strike) Scenario {
 		return Scenario{Name: "diagnose-" + name, Suites: []string{"diagnosis"}, Tier: Nightly, Quiet: true, Procedure: "status -json", Ending: ending,
 			Strikes: append([]Strike{from(fault.Write(written))}, strikes...), Inspections: []Inspection{keeps(written)}}
@@ -52,7 +53,9 @@ func diagnosisRows() []Scenario {
 		broken("damaged-wal", diagnosed("member-data-damaged", third), from(fault.Rest(time.Second)), stays(fault.Flip(third, fault.WAL)), from(exitsAtStart(third))),
 		broken("damaged-backend", diagnosed("member-data-damaged", third), from(fault.Rest(time.Second)), stays(fault.Truncate(third, fault.Backend)), from(exitsAtStart(third))),
 		broken("malformed-config", diagnosed("config-unusable", third), crash(third), edit(third, "data-dir:", "data-dir: ["), from(exitsAtStart(third))),
-		broken("crash-loop", diagnosed("member-crash-loop", "loud"), crash(third), from(editedUntilHealed(third, "data-dir:", "log-level: loud\ndata-dir:")), from(exitsAtStart(third))),
+		broken("invalid-setting", diagnosed("config-unusable", "loud"), crash(third), edit(third, "data-dir:", "log-level: loud\ndata-dir:"), from(exitsAtStart(third))),
+		broken("crash-loop", diagnosed("member-crash-loop", "is a directory"), crash(third), from(onHost(third, "the database is replaced by a directory",
+			host.RemoveFile{Path: backend}, host.MakeDir{Path: backend, Owner: config.User, Group: config.User, Mode: 0o700})), from(exitsAtStart(third))),
 		broken("suspended", diagnosed("member-unresponsive", third), from(fault.Lead(firstHost)), stays(fault.Pause(third))),
 		broken("host-gone", diagnosed("member-host-unreachable", third), stays(fault.PowerOff(third))),
 		broken("foreign", diagnosed("member-foreign", "cluster ID mismatch"), append(wipe(third), from(foundsOwnCluster(third)))...),
@@ -68,14 +71,17 @@ func diagnosisRows() []Scenario {
 		// URLs and the network.
 		broken("peer-url-in-list", diagnosed("peer-url-wrong", ":2390"), stays(fault.MovePeer(third))),
 		broken("peer-url-in-config", diagnosed("peer-url-wrong", ":2390"), crash(third), edit(third, `peer-urls: "https://`+third+":2380", `peer-urls: "https://`+third+":2390"), from(started(third))),
+		broken("peer-port-moved", diagnosed("peer-url-wrong", ":2390"), stays(fault.MovePeer(third)), crash(third),
+			edit(third, `peer-urls: "https://`+third+":2380", `peer-urls: "https://`+third+":2390"), from(serving(third))),
 		broken("client-port", diagnosed("client-url-wrong", ":2479"), crash(third), edit(third, ":2379", ":2479"), from(started(third))),
 		broken("loopback-client-url", diagnosed("client-url-wrong", "127.0.0.1"), crash(third),
-			edit(third, `advertise-client-urls: "https://`+third, `advertise-client-urls: "https://127.0.0.1`), from(started(third))),
+			edit(third, `advertise-client-urls: "https://`+third, `advertise-client-urls: "https://127.0.0.1`), from(serving(third))),
 		broken("peer-port-closed", diagnosed("member-partitioned", ":2380"), from(fault.Lead(firstHost)), from(fault.Firewall(third, 2380)), from(fault.Rest(partition))),
 		broken("client-port-closed", diagnosed("client-url-unreachable", third), from(fault.Lead(firstHost)), from(closedToAdmin(third, 2379))),
 
 		// TLS and credentials.
 		broken("expired", diagnosed("tls-expired", third), stays(fault.Expired(third))),
+		broken("all-expired", diagnosed("quorum-lost", "no member answers"), from(fault.Rest(time.Second)), from(allExpired())),
 		broken("untrusted-peers", diagnosed("tls-untrusted-peers", third), stays(fault.WrongCA(third)), crash(third), from(started(third))),
 		broken("wrong-name", diagnosed("tls-wrong-name", third), from(copiedFrom(secondHost, third, config.ServerCertPath, config.ServerKeyPath))),
 		broken("key-mismatch", diagnosed("tls-key-mismatch", third), crash(third), from(copiedFrom(secondHost, third, config.ServerKeyPath)), from(exitsAtStart(third))),

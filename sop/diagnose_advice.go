@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
 )
 
 // An advice is one command of a remedy: a call of etcdrill, or a shell command on a host
@@ -21,7 +21,7 @@ func runTarget(args ...string) advice { return advice{args: args} }
 
 // runOnHost advises a shell command that root runs on a host. Prefer runTarget: it has
 // safeguards, and it works in an embedded lab, whose hosts have no shell.
-func runOnHost(name, shell string) advice { return advice{host: name, shell: shell} }
+func runOnHost(name, line string) advice { return advice{host: name, shell: line} }
 
 // runHere advises a command on the admin host. The words are quoted when they are printed.
 func runHere(words ...string) advice { return advice{shell: quoteWords(words)} }
@@ -82,9 +82,9 @@ type Caller struct {
 	Tunnel bool
 	// Sudo is set if the hosts were read as root.
 	Sudo bool
-	// OnHost returns the command line that runs a shell command as root on a host. If it
-	// is nil, such commands are printed as comments.
-	OnHost func(h inventory.Host, shell string) string
+	// Embedded is set in an embedded lab. Commands for its hosts are printed as comments: they
+	// have no shell, and ssh to their addresses would reach production.
+	Embedded bool
 }
 
 // commands writes advice as command lines. The result is never nil.
@@ -100,8 +100,8 @@ func (c Caller) command(v View, a advice) string {
 	switch {
 	case a.shell != "" && a.host == "":
 		return a.shell
-	case a.shell != "" && c.OnHost != nil:
-		return c.OnHost(v.Spec(a.host), a.shell)
+	case a.shell != "" && !c.Embedded:
+		return v.onHost(a.host, a.shell)
 	case a.shell != "":
 		return fmt.Sprintf("# on %s: %s", a.host, a.shell)
 	}
@@ -128,9 +128,5 @@ func quoteArgument(word string) string {
 	if name, value, ok := strings.Cut(word, "="); ok && strings.HasPrefix(name, "-") {
 		return name + "=" + quoteArgument(value)
 	}
-	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+./:,@%"
-	if word != "" && strings.Trim(word, plain) == "" {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+	return shell.Quote(word)
 }

@@ -39,7 +39,7 @@ func memberRules() []rule {
 	return []rule{
 		failure("peer-url-wrong", intact(peerURLWrong), "The member list, the member's configuration and the inventory do not agree on its peer URL, so the others cannot connect to it.", "inventory-agrees", "no-member", "nothing-pending"),
 		failure("client-url-wrong", intact(clientURLWrong), "The member listens on or advertises another client URL than the inventory says, so clients cannot find it."),
-		failure("config-unusable", intact(configUnusable), "The member's configuration file is missing or malformed, so etcd cannot start.", "own-references"),
+		failure("config-unusable", intact(configUnusable), "The member's configuration file is missing, malformed or has an invalid value, so etcd cannot start.", "own-references"),
 		failure("tls-file-missing", intact(certificate(errTLSFileMissing, "")), "A certificate or key that the member's configuration names is missing or empty.", tls...),
 		failure("tls-key-mismatch", intact(keyMismatch), "The member's private key does not belong to its certificate.", tls...),
 		failure("tls-unknown-authority", intact(certificate(pki.ErrUnknownAuthority, "certificate signed by unknown authority")), "The member's certificate was signed by another CA than the cluster's.", tls...),
@@ -88,7 +88,7 @@ func peerURLWrong(v View, s memberState) *finding {
 	case s.member.Learner:
 		f.remedy = []advice{v.removing(s.member)}
 	case s.worksAsListed(v):
-		f.manual, f.remedy = "The member is configured for the listed URL. Correct the host's name or etcd_peer_port in "+v.Inventory.Path+".", nil
+		f.manual = "The member works at the listed URL. If that is intended, correct the host's name or etcd_peer_port in " + v.Inventory.Path + " instead."
 	}
 	return f
 }
@@ -101,7 +101,7 @@ func clientURLWrong(v View, s memberState) *finding {
 }
 
 func configUnusable(v View, s memberState) *finding {
-	problem := v.configProblem(s.host)
+	problem := v.configProblem(s)
 	if problem == "" || s.look.Answers() && !v.hostView(s.host).Facts.Files[v.layout().Conf].Exists { // it is configured by other means
 		return nil
 	}
@@ -197,9 +197,9 @@ func crashLoop(v View, s memberState) *finding {
 	switch {
 	case s.data == dataUnknown && s.crash.line == "":
 		f.manual, f.remedy = "Only root can read its log and its data directory.", []advice{checkAgain("-sudo")}
-	case s.crash.line == "":
-	case v.Linear && !s.member.Learner:
-		f.manual += fmt.Sprintf(" If you cannot, rebuild the member with removeMember %[1]s -inventory=none and addMember %[1]s.", s.host)
+	case v.Linear && v.crashesUnexplained(s):
+		f.manual = fmt.Sprintf("If you can remove the cause, do that and run startMember %s; journalctl -u %s there has the whole log. Otherwise the commands rebuild the member.", s.host, v.unit())
+		f.remedy = v.rebuilding()
 	}
 	return f
 }

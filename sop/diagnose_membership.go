@@ -59,7 +59,7 @@ func (v View) adding(name string, alsoMissing ...string) advice {
 
 // mustRebuild reports whether a member has to be removed and added again.
 func (v View) mustRebuild(s memberState) bool {
-	return s.listed && s.expected(v) && s.reachable && (s.dataLost() && !v.servesOthers(s) || v.provedWrong(s.host) != nil)
+	return s.listed && s.expected(v) && s.reachable && (s.dataLost() && !v.servesOthers(s) || v.provedWrong(s.host) != nil || v.crashesUnexplained(s))
 }
 
 // servesOthers reports whether a host runs a member of another cluster that has more members.

@@ -245,7 +245,7 @@ func TestDecidingLineOfALog(t *testing.T) {
 		"panic: tocommit(21) is out of range [lastIndex(0)]\n\ngoroutine 1 [running]:":                                     {crashLostLog, "panic: tocommit(21) is out of range [lastIndex(0)]"},
 		`{"level":"fatal","msg":"failed to read WAL, cannot be repaired","error":"walpb: crc mismatch"}`:                   {crashDamaged, "failed to read WAL, cannot be repaired: walpb: crc mismatch"},
 		`{"level":"fatal","msg":"failed to open WAL","error":"open /data/etcd/member/wal/0.tmp: no space left on device"}`: {crashDisk, "failed to open WAL: open /data/etcd/member/wal/0.tmp: no space left on device"},
-		`{"level":"warn","msg":"failed to verify flags","error":"unknown log level"}`:                                      {crashOther, "failed to verify flags: unknown log level"},
+		`{"level":"warn","msg":"failed to verify flags","error":"unknown log level"}`:                                      {crashConfig, "failed to verify flags: unknown log level"},
 		"panic: an old failure\n" + served: {kind: crashOther},
 	} {
 		require.Equal(t, want, crashOf(looping, served+log+noise), log)

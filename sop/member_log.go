@@ -18,6 +18,7 @@ const (
 	crashOther                    // the log names no known cause, or cannot be read
 	crashLostLog                  // it lost raft entries that it had acknowledged
 	crashDamaged                  // its files are damaged
+	crashConfig                   // it rejects its configuration
 	crashKey                      // its certificate and key do not match
 	crashPort                     // it cannot listen
 	crashDisk                     // its disk is full
@@ -44,6 +45,10 @@ var crashSignatures = []struct {
 		"crc mismatch", "wal: ", "walpb: ", "snap: ", "failed to read wal", "failed to open wal", "cannot be repaired", "failed to repair wal", "failed to find database snapshot file",
 		"failed to recover v3 backend", "invalid database", "file size too small", "checksum error", "freepages: ", "page expected to be", "invalid page type",
 		"unexpected fault address", "fatal error: fault", "sigbus", "found data inconsistency", "database file (",
+	}},
+	{crashConfig, []string{
+		"failed to verify flags", "unrecognized level", "invalid value ", "--election-timeout", "--heartbeat-interval", "auto-compaction", "compactionretention",
+		"invalid auth options", "cipher suite", "tls version",
 	}},
 }
 

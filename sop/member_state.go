@@ -158,8 +158,8 @@ func (s memberState) staleClientURL(v View) bool {
 
 // configProblem says why etcd cannot use the configuration file of a host; empty if it
 // can, or if the file cannot be read from here.
-func (v View) configProblem(name string) string {
-	hv, path := v.hostView(name), v.layout().Conf
+func (v View) configProblem(s memberState) string {
+	hv, path := v.hostView(s.host), v.layout().Conf
 	f, asked := hv.Facts.Files[path]
 	switch _, err := v.confOn(hv); {
 	case !asked || f.Problem != "":
@@ -167,6 +167,8 @@ func (v View) configProblem(name string) string {
 		return path + " does not exist"
 	case err != nil && v.layout().Form == config.YAML:
 		return short(err.Error())
+	case s.crash.kind == crashConfig:
+		return s.crash.line
 	}
 	return ""
 }
@@ -256,10 +258,17 @@ func (s memberState) waitsForQuorum() bool {
 }
 
 // worksAsListed reports whether the member answers, and is configured for the peer URL
-// that the member list has. If the inventory has another one, the inventory is wrong.
+// that the member list has.
 func (s memberState) worksAsListed(v View) bool {
 	conf, err := v.confOn(v.hostView(s.host))
 	return s.alive && err == nil && slices.Contains(s.member.PeerURLs, conf.PeerURL)
+}
+
+// crashesUnexplained reports whether the member exits at each start, and neither its log nor
+// its files show a cause that can be repaired in place.
+func (v View) crashesUnexplained(s memberState) bool {
+	return s.crash.kind == crashOther && s.crash.line != "" && s.data == dataOwn && !s.wrongPeerURL(v) &&
+		v.configProblem(s) == "" && len(v.urlChanges(s.host)) == 0 && v.certProblem(s.host) == nil && v.trustProblem(s.host) == nil
 }
 
 // denied returns the answer of the first member that rejects our user, or nil.

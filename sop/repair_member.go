@@ -14,7 +14,7 @@ import (
 
 // RepairMember repairs members in place and keeps their data. It corrects what differs
 // from the inventory and from files/pki: the peer URL in the member list, the URLs in the
-// configuration, a missing or unreadable configuration, and the TLS files. It then restarts
+// configuration, a missing or invalid configuration, and the TLS files. It then restarts
 // each member that needs it or does not serve. A member without a fault is left alone.
 type RepairMember struct {
 	Hosts []string  // inventory names
@@ -33,7 +33,7 @@ func (p RepairMember) Plan(v View) (Plan, error) {
 	plan.Needs = append(plan.Needs, mayAdminister())
 	for _, h := range p.Hosts {
 		s := v.stateOf(h)
-		conf, err := repairConfig(v, h)
+		conf, err := repairConfig(v, s)
 		if err != nil {
 			return Plan{}, err
 		}
@@ -79,19 +79,22 @@ func repairPeerURL(v View, s memberState) []Step {
 	if !s.wrongPeerURL(v) {
 		return nil
 	}
-	return []Step{{ID: StepUpdatePeerURL, Title: "update the peer URL", Act: updatePeerURL{s.member.ID, s.host}, Until: isListed(s.host), Patience: Electing, Etcd: true,
-		Needs: []Safeguard{quorate(), peerURLMoves(s.host)}}}
+	needs := []Safeguard{quorate(), peerURLMoves(s.host)}
+	if s.worksAsListed(v) { // it is cut off from the update until its restart
+		needs = append(needs, keepsQuorum([]string{s.host}))
+	}
+	return []Step{{ID: StepUpdatePeerURL, Title: "update the peer URL", Act: updatePeerURL{s.member.ID, s.host}, Until: isListed(s.host), Patience: Electing, Etcd: true, Needs: needs}}
 }
 
-// peerURLMoves: the member is a voter, and does not work at the URL that is listed.
+// peerURLMoves: the member is a voter, and the inventory fits the other members.
 func peerURLMoves(name string) Safeguard {
 	return Safeguard{Name: "peer-url", Show: "etcdctl member list",
 		Holds: func(v View) error {
 			switch s := v.stateOf(name); {
 			case s.member.Learner: // before 3.6.12 an update makes it a voter
 				return &Refusal{Host: name, Found: "it is a learner", Needed: "a voter", Hint: "remove the learner and add the host again"}
-			case s.worksAsListed(v):
-				return &Refusal{Host: name, Found: "the member list and its configuration agree on " + strings.Join(s.member.PeerURLs, ","), Needed: "an inventory that describes the cluster",
+			case len(inventoryURLsWrong(v)) > 0:
+				return &Refusal{Host: name, Found: "no member has the peer URL that the inventory gives it; this one has " + strings.Join(s.member.PeerURLs, ","), Needed: "an inventory that describes the cluster",
 					Hint: "correct the host's name, etcd_peer_port or etcd_scheme in " + v.Inventory.Path}
 			}
 			return nil
@@ -99,12 +102,12 @@ func peerURLMoves(name string) Safeguard {
 }
 
 // repairConfig corrects the URLs in a member's configuration, or writes a new file if the
-// present one is missing or cannot be parsed. The old file is kept as a copy.
-func repairConfig(v View, h string) ([]Step, error) {
-	l := v.layout()
+// present one is missing or etcd rejects it. The old file is kept as a copy.
+func repairConfig(v View, s memberState) ([]Step, error) {
+	h, l := s.host, v.layout()
 	old := v.hostView(h).Facts.Files[l.Conf]
 	var write Step
-	if problem := v.configProblem(h); problem != "" {
+	if problem := v.configProblem(s); problem != "" {
 		if !v.Exists() {
 			return nil, refuse("quorum", h, "copy "+l.Conf+" from a backup or another member, and correct its name and URLs", "%s, and no member answers to take the settings from", problem)
 		}

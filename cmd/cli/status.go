@@ -6,8 +6,6 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
-	"github.com/etcdrill/etcdrill/sop/host/ssh"
-	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
 func (p Program) status(ctx context.Context, c command.Call) error {
@@ -36,15 +34,5 @@ func (p Program) status(ctx context.Context, c command.Call) error {
 
 // caller describes how this call reached the cluster, so that advice does the same.
 func (s *session) caller() sop.Caller {
-	c := sop.Caller{Prefix: s.prefix(), Tunnel: s.call.Bool("tunnel"), Sudo: s.call.Bool("sudo")}
-	if s.lab == nil { // from outside an embedded lab, ssh to its addresses would reach production
-		c.OnHost = func(h inventory.Host, shell string) string {
-			spec, err := ssh.SpecOf(h)
-			if err != nil {
-				return "# on " + h.Name + ": " + shell
-			}
-			return spec.ByHand(shell)
-		}
-	}
-	return c
+	return sop.Caller{Prefix: s.prefix(), Tunnel: s.call.Bool("tunnel"), Sudo: s.call.Bool("sudo"), Embedded: s.lab != nil}
 }
