@@ -274,6 +274,9 @@ func (p *player) rows(ctx context.Context, s *stage) ([]row, error) {
 		}
 		rows = append(rows, r)
 	}
+	if sc.Ending.diagnosis != nil { // the last command was status
+		rows[len(rows)-1].check = p.followRemedies
+	}
 	return append(rows, row{name: "come to rest", loaded: loaded, quiet: quietBeforeScenario, check: p.rest}), nil
 }
 
