@@ -31,7 +31,12 @@ func diagnosed(id, says string) Ending { return Ending{diagnosis: &diagnosisTest
 // followRemedies checks the first report of status, and then alternates between remedies and status.
 func (p *player) followRemedies(ctx context.Context, s *stage, first Outcome) error {
 	d := p.sc.Ending.diagnosis
-	s.becomes(s.membersWithout(s.rig.ground.Here(d.removed)))
+	if d.removed != "" { // the checkers know the members from what the earlier commands left
+		s.becomes(s.membersWithout(s.rig.ground.Here(d.removed)))
+		for i := range s.played {
+			s.played[i].after = slices.Clone(s.intended)
+		}
+	}
 	due, err := needingAction(first)
 	switch {
 	case err != nil:

@@ -135,7 +135,7 @@ func (v View) rebuildCluster() finding {
 		switch {
 		case !s.reachable && !s.alive:
 			gone, lost = append(gone, s.host), append(lost, s.host)
-		case s.data == dataMissing || s.data == dataForeign || s.crash.kind == crashDamaged && mentions(strings.ToLower(s.crash.line), "wal", "crc"):
+		case s.data == dataMissing || s.data == dataForeign || s.crash.kind == crashDamaged && mentions(strings.ToLower(s.crash.line), "wal", "crc", "proto:"):
 			lost = append(lost, s.host)
 		default:
 			survivors++
@@ -143,7 +143,7 @@ func (v View) rebuildCluster() finding {
 	}
 	f := finding{message: fmt.Sprintf("no quorum: %s, and the others cannot be started", v.votersAnswering())}
 	if len(lost) > 0 {
-		f.message = fmt.Sprintf("no quorum: %s, and the host or the data of %s is lost", v.votersAnswering(), strings.Join(lost, ", "))
+		f.message = fmt.Sprintf("no quorum: %s, and the host or the data of %s is missing", v.votersAnswering(), strings.Join(lost, ", "))
 		f.manual = "If you can bring back the host or mount the data disk of " + strings.Join(lost, " or ") + ", do that and run status again: nothing is lost then. " +
 			"Run the commands only if they are gone for good; they build a new cluster."
 	}

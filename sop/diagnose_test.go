@@ -241,11 +241,12 @@ func TestDecidingLineOfALog(t *testing.T) {
 	const noise = "\n" + `{"level":"warn","msg":"prober detected unhealthy status","error":"permission denied"}` + "\netcd.service: Main process exited, code=exited, status=1/FAILURE\n"
 	looping := host.Unit{Active: "activating", Sub: "auto-restart"}
 	for log, want := range map[string]crash{
-		`{"level":"fatal","msg":"discovery failed","error":"member 1f has already been bootstrapped"}`:                     {crashLostLog, "discovery failed: member 1f has already been bootstrapped"},
-		"panic: tocommit(21) is out of range [lastIndex(0)]\n\ngoroutine 1 [running]:":                                     {crashLostLog, "panic: tocommit(21) is out of range [lastIndex(0)]"},
-		`{"level":"fatal","msg":"failed to read WAL, cannot be repaired","error":"walpb: crc mismatch"}`:                   {crashDamaged, "failed to read WAL, cannot be repaired: walpb: crc mismatch"},
-		`{"level":"fatal","msg":"failed to open WAL","error":"open /data/etcd/member/wal/0.tmp: no space left on device"}`: {crashDisk, "failed to open WAL: open /data/etcd/member/wal/0.tmp: no space left on device"},
-		`{"level":"warn","msg":"failed to verify flags","error":"unknown log level"}`:                                      {crashConfig, "failed to verify flags: unknown log level"},
+		`{"level":"fatal","msg":"discovery failed","error":"member 1f has already been bootstrapped"}`:                                {crashLostLog, "discovery failed: member 1f has already been bootstrapped"},
+		"panic: tocommit(21) is out of range [lastIndex(0)]\n\ngoroutine 1 [running]:":                                                {crashLostLog, "panic: tocommit(21) is out of range [lastIndex(0)]"},
+		`{"level":"fatal","msg":"failed to read WAL, cannot be repaired","error":"walpb: crc mismatch"}`:                              {crashDamaged, "failed to read WAL, cannot be repaired: walpb: crc mismatch"},
+		`{"level":"fatal","msg":"failed to open WAL","error":"open /data/etcd/member/wal/0.tmp: no space left on device"}`:            {crashDisk, "failed to open WAL: open /data/etcd/member/wal/0.tmp: no space left on device"},
+		`{"level":"warn","msg":"failed to verify flags","error":"unknown log level"}`:                                                 {crashConfig, "failed to verify flags: unknown log level"},
+		`{"level":"panic","msg":"failed to open database","error":"open db: permission denied"}` + "\npanic: failed to open database": {crashRights, "failed to open database: open db: permission denied"},
 		"panic: an old failure\n" + served: {kind: crashOther},
 	} {
 		require.Equal(t, want, crashOf(looping, served+log+noise), log)

@@ -42,7 +42,7 @@ var crashSignatures = []struct {
 	{crashKey, []string{"private key does not match public key", "private key type does not match", "failed to find any pem data in key", "failed to parse private key"}},
 	{crashLostLog, []string{"tocommit(", "has already been bootstrapped"}},
 	{crashDamaged, []string{
-		"crc mismatch", "wal: ", "walpb: ", "snap: ", "failed to read wal", "failed to open wal", "cannot be repaired", "failed to repair wal", "failed to find database snapshot file",
+		"crc mismatch", "wal: ", "walpb: ", "snap: ", "proto:", "failed to read wal", "failed to open wal", "cannot be repaired", "failed to repair wal", "failed to find database snapshot file",
 		"failed to recover v3 backend", "invalid database", "file size too small", "checksum error", "freepages: ", "page expected to be", "invalid page type",
 		"unexpected fault address", "fatal error: fault", "sigbus", "found data inconsistency", "database file (",
 	}},
@@ -59,23 +59,33 @@ func crashOf(u host.Unit, journal string) crash {
 	if !looping && u.Active != "activating" {
 		return crash{}
 	}
+	var deciding string
 	for _, raw := range slices.Backward(strings.Split(journal, "\n")) {
-		if strings.Contains(raw, "ready to serve client requests") {
+		waits := strings.Contains(raw, "is starting a new election") || strings.Contains(raw, "failed to publish local member")
+		if strings.Contains(raw, "ready to serve client requests") || waits && !looping { // the latter has read its data and waits for a quorum
 			break
-		}
-		if !looping && strings.Contains(raw, "starting election") || !looping && strings.Contains(raw, "failed to publish local member") {
-			break // this process has read its data and waits for a quorum
 		}
 		line, fatal := fatalLine(raw)
 		if !fatal {
 			continue
 		}
-		for _, s := range crashSignatures {
-			if slices.ContainsFunc(s.texts, func(t string) bool { return strings.Contains(strings.ToLower(line), t) }) {
-				return crash{s.kind, line}
-			}
+		if deciding == "" {
+			deciding = line
+			continue
 		}
-		return crash{crashOther, line}
+		// A Go panic repeats only the message of the log entry before it, without its error.
+		if message, panics := strings.CutPrefix(deciding, "panic: "); panics && strings.HasPrefix(line, message+": ") {
+			deciding = line
+		}
+		break
+	}
+	for _, s := range crashSignatures {
+		if mentions(strings.ToLower(deciding), s.texts...) {
+			return crash{s.kind, deciding}
+		}
+	}
+	if deciding != "" {
+		return crash{crashOther, deciding}
 	}
 	if looping {
 		return crash{kind: crashOther}
