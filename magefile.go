@@ -390,13 +390,75 @@ func Restore(
 	return cli.Mage(ctx, "restore", file, again, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, confirm)
 }
 
-// Status shows members, roles, lag, alarms and configuration drift.
+// StartMember starts stopped members with the data that they have; it needs no quorum.
+func StartMember(
+	ctx context.Context,
+	hosts string, // inventory names of the hosts, comma separated
+	plan *bool, // dry run: show the steps and change nothing
+	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
+	waive *string, // names of safeguards to skip, comma separated
+	reason *string, // a ticket or a sentence for the journals; required with -waive
+	json *bool, // print one JSON record per line on stdout
+	expect *string, // hash of the reviewed plan; any other plan is refused
+	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+) error {
+	return cli.Mage(ctx, "startMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter)
+}
+
+// StopMember stops members, unless the cluster would lose its quorum.
+func StopMember(
+	ctx context.Context,
+	hosts string, // inventory names of the hosts, comma separated
+	plan *bool, // dry run: show the steps and change nothing
+	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
+	waive *string, // names of safeguards to skip, comma separated
+	reason *string, // a ticket or a sentence for the journals; required with -waive
+	json *bool, // print one JSON record per line on stdout
+	expect *string, // hash of the reviewed plan; any other plan is refused
+	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+) error {
+	return cli.Mage(ctx, "stopMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter)
+}
+
+// RepairMember corrects the URLs, configuration file and TLS files of members, and restarts them.
+func RepairMember(
+	ctx context.Context,
+	hosts string, // inventory names of the hosts, comma separated
+	plan *bool, // dry run: show the steps and change nothing
+	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
+	waive *string, // names of safeguards to skip, comma separated
+	reason *string, // a ticket or a sentence for the journals; required with -waive
+	json *bool, // print one JSON record per line on stdout
+	expect *string, // hash of the reviewed plan; any other plan is refused
+	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+) error {
+	return cli.Mage(ctx, "repairMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter)
+}
+
+// ForgetHost takes lost hosts out of the inventory of a cluster without a quorum, before a restore.
+func ForgetHost(
+	ctx context.Context,
+	hosts string, // inventory names of the hosts, comma separated
+	plan *bool, // dry run: show the steps and change nothing
+	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
+	waive *string, // names of safeguards to skip, comma separated
+	reason *string, // a ticket or a sentence for the journals; required with -waive
+	json *bool, // print one JSON record per line on stdout
+	expect *string, // hash of the reviewed plan; any other plan is refused
+	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+) error {
+	return cli.Mage(ctx, "forgetHost", hosts, plan, tunnel, waive, reason, json, expect, notAfter)
+}
+
+// Status shows the members, diagnoses failures, and prints the commands that repair them.
 func Status(
 	ctx context.Context,
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	json *bool, // print one line of JSON on stdout
+	check *bool, // exit with status 1 if anything needs action
+	sudo *bool, // also read what only root can: data directories, certificates and logs
 ) error {
-	return cli.Mage(ctx, "status", tunnel, json)
+	return cli.Mage(ctx, "status", tunnel, json, check, sudo)
 }
 
 // Sudoers prints the sudo rules that hosts need, for /etc/sudoers.d.

@@ -57,7 +57,7 @@ type procedureRecord struct {
 // procedures returns the records of all procedures. Each call makes new ones, because
 // an invariant may keep state during a scenario.
 func procedures() []procedureRecord {
-	return slices.Concat(lifecycleProcedures(), membershipProcedures(), maintenanceProcedures(), securityProcedures(), recoveryProcedures())
+	return slices.Concat(lifecycleProcedures(), membershipProcedures(), maintenanceProcedures(), securityProcedures(), recoveryProcedures(), repairProcedures())
 }
 
 // procedureOf returns the record for a command line or a target's name. It is empty for

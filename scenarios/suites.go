@@ -64,6 +64,6 @@ const visit = 4 * time.Second
 // Rows are the scenarios, by suite. Those of the kill sweep are made from the
 // procedures and stand beside them.
 func Rows() []Scenario {
-	return slices.Concat(safeguardRows(), learnerRows(), removalRows(), snapshotRows(), crashRows(), migrationRows(), reloadRows(), operatorRows(), networkRows(), diskRows(), trustRows(), maintenanceRows(), recoveryRows(), upgradeRows(),
+	return slices.Concat(safeguardRows(), learnerRows(), removalRows(), snapshotRows(), crashRows(), migrationRows(), reloadRows(), operatorRows(), networkRows(), diskRows(), trustRows(), maintenanceRows(), recoveryRows(), diagnosisRows(), upgradeRows(),
 		[]Scenario{{Name: theWalk, Suites: []string{"soak"}, Tier: Soak, Procedure: "restart", Ending: completes()}})
 }

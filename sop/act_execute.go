@@ -24,6 +24,8 @@ func (s *Site) do(ctx context.Context, a Act, v View) (answer string, err error)
 		return s.promote(ctx, a, v)
 	case Expel:
 		return s.removeMember(ctx, a, v)
+	case updatePeerURL:
+		return "", s.updatePeerURL(ctx, a, v)
 	case MoveLeader:
 		return s.moveLeader(ctx, a, v)
 	case Downgrade:

@@ -12,9 +12,6 @@ import (
 // A pending update (AdminView.Debts) is a host whose endpoint lists could not be updated
 // when the voters changed.
 
-// settleDebts is settlePending for any procedure.
-func (s *Site) settleDebts(v View) error { return s.settlePending(AddMember{}, v) }
-
 // settlePending drops the pending updates that are done. If p changes the voters, it records
 // one for each host that cannot be updated.
 func (s *Site) settlePending(p Procedure, v View) error {

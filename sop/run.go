@@ -125,7 +125,7 @@ func (r *Runner) Do(ctx context.Context, p Procedure) (res Result, err error) {
 		}
 		r.Site.tidy(ctx, v)
 		if !plan.ReadOnly && v.Exists() { // a run that was killed may not have come to that
-			if err := r.Site.settleDebts(v); err != nil {
+			if err := r.Site.settlePending(p, v); err != nil {
 				return res, err
 			}
 		}
@@ -173,7 +173,7 @@ func (r *Runner) Do(ctx context.Context, p Procedure) (res Result, err error) {
 	}
 	r.digest = plan.Digest(v)
 	if !plan.ReadOnly && v.Exists() { // who cannot be reached now may be back at the end, and be taken for another's then
-		if err := r.Site.settleDebts(v); err != nil {
+		if err := r.Site.settlePending(p, v); err != nil {
 			return res, r.refused(p, err)
 		}
 	}
@@ -194,7 +194,7 @@ func (r *Runner) Do(ctx context.Context, p Procedure) (res Result, err error) {
 		return res, fmt.Errorf("every step was done, and yet: %w", err)
 	}
 	if !plan.ReadOnly {
-		if err := r.Site.settleDebts(v); err != nil {
+		if err := r.Site.settlePending(p, v); err != nil {
 			return res, err
 		}
 	}

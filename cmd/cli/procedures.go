@@ -47,7 +47,15 @@ var procedures = map[string]procedure{
 	"migrate": simple(func(s *session) sop.Procedure {
 		return sop.Migrate{Hosts: strings.Split(s.call.Args[0], ","), Stamp: s.stamp(), Patient: s.call.Text("stale") != "refuse"}
 	}),
-	"restart": simple(restart),
+	"startMember": simple(func(s *session) sop.Procedure { return sop.StartMember{Hosts: s.hosts()} }),
+	"stopMember":  simple(func(s *session) sop.Procedure { return sop.StopMember{Hosts: s.hosts()} }),
+	"repairMember": simple(func(s *session) sop.Procedure {
+		p := sop.RepairMember{Hosts: s.hosts()}
+		p.Since = s.since(p)
+		return p
+	}),
+	"forgetHost": simple(func(s *session) sop.Procedure { return sop.ForgetHost{Hosts: s.hosts()} }),
+	"restart":    simple(restart),
 	"upgrade": simple(func(s *session) sop.Procedure {
 		return sop.Upgrade{Version: strings.TrimPrefix(s.call.Args[0], "v"), Down: s.call.Bool("downgrade"), Soak: s.soak()}
 	}),
@@ -193,6 +201,9 @@ func waived(c command.Call) []string {
 	}
 	return names
 }
+
+// hosts is the list of hosts in the first argument.
+func (s *session) hosts() []string { return strings.Split(s.call.Args[0], ",") }
 
 // stamp names the files that this run sets aside.
 func (s *session) stamp() string { return sop.Stamp(s.began) }

@@ -1,6 +1,10 @@
 package command
 
-import "github.com/etcdrill/etcdrill/sop"
+import (
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop"
+)
 
 // A Target is one thing that can be called, with what follows its name.
 type Target struct {
@@ -78,6 +82,14 @@ func procedure(name, help string, own ...Flag) Target {
 	)
 }
 
+// repair gives a procedure for a list of broken hosts. It has no -rehearse, because the
+// members of a twin are not broken.
+func repair(name, help string) Target {
+	t := procedure(name, help).arg("HOSTS", "inventory names of the hosts, comma separated").listing()
+	t.Flags = slices.DeleteFunc(t.Flags, func(f Flag) bool { return f.Name == "rehearse" })
+	return t
+}
+
 // Targets are all targets. This is the only place where they and their flags are
 // declared: `go generate ./cmd/...` writes magefile.go from it.
 func Targets() []Target {
@@ -145,7 +157,14 @@ func clusterTargets() []Target {
 		procedure("restore", "builds a new cluster on the inventory's hosts from a snapshot",
 			boolean("again").about("restore a snapshot that was restored here before"),
 		).arg("FILE", "a snapshot saved by etcdrill or etcdctl, or a copy of member/snap/db; either may be compressed with gzip").with(confirm),
-		query("status", "shows members, roles, lag, alarms and configuration drift"),
+		repair("startMember", "starts stopped members with the data that they have; it needs no quorum"),
+		repair("stopMember", "stops members, unless the cluster would lose its quorum"),
+		repair("repairMember", "corrects the URLs, configuration file and TLS files of members, and restarts them"),
+		repair("forgetHost", "takes lost hosts out of the inventory of a cluster without a quorum, before a restore"),
+		query("status", "shows the members, diagnoses failures, and prints the commands that repair them",
+			boolean("check").about("exit with status 1 if anything needs action"),
+			boolean("sudo").about("also read what only root can: data directories, certificates and logs"),
+		),
 		target("sudoers", "prints the sudo rules that hosts need, for /etc/sudoers.d",
 			text("user").about("login for hosts that have none in the inventory; by default your own"),
 		).alone(),
