@@ -1,6 +1,8 @@
 package scenarios_test
 
 import (
+	"bytes"
+	"compress/gzip"
 	"context"
 	"fmt"
 	"os"
@@ -186,6 +188,16 @@ func TestRehearseWithData(t *testing.T) {
 	})
 	file := filepath.Join(t.TempDir(), "s.db")
 	done(t, rig, sop.Snapshot{File: file, Since: time.Now()})
+	// The hardest form of a backup: compressed, and without a checksum like member/snap/db.
+	snapshot, err := os.ReadFile(file)
+	require.NoError(t, err)
+	var packed bytes.Buffer
+	z := gzip.NewWriter(&packed)
+	_, err = z.Write(snapshot[:len(snapshot)-32])
+	require.NoError(t, err)
+	require.NoError(t, z.Close())
+	file += ".gz"
+	require.NoError(t, os.WriteFile(file, packed.Bytes(), 0o600))
 	sum, err := scenarios.Rehearse(t.Context(), scenarios.RehearseSpec{
 		Inventory: []byte(three), Args: []string{"addMember", "10.10.10.13", "-rehearse=true", "-snapshot=" + file}, Snapshot: file,
 		Executable: executable(t), Root: t.TempDir(), Out: keep(t), Seed: 3, Rate: testRate, Report: os.Stderr,

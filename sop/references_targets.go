@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
 )
 
 // Monitoring has one file for each member, named after it. Where a member has
@@ -35,7 +36,9 @@ func (a CopyTarget) ByHand(v View) []string {
 		return nil
 	}
 	from := v.targetPath(a.Dir, like)
-	return []string{onHost(a.Host, fmt.Sprintf("sed 's/%s/%s/; s/%s/%s/g' %s > %s", like.Name, of.Name, like.Host, of.Host, from, v.targetPath(a.Dir, of)))}
+	literal := strings.NewReplacer(`\`, `\\`, "/", `\/`, "&", `\&`, "[", `\[`, "*", `\*`, "^", `\^`, "$", `\$`).Replace
+	script := fmt.Sprintf("s/%s/%s/; s/%s/%s/g", literal(like.Name), literal(of.Name), literal(like.Host), literal(of.Host))
+	return []string{v.onHost(a.Host, shell.Sprintf("sed %s %s > %s", script, from, v.targetPath(a.Dir, of)))}
 }
 
 func (v View) scraped(name string) config.Scraped {

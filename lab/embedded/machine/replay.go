@@ -180,6 +180,11 @@ func (m *Machine) runAlone(ctx context.Context, p program, name, dir string) err
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case !serves:
+		for line := range strings.Lines(said) {
+			if strings.HasPrefix(line, "panic: ") { // its stack trace would hide the cause
+				return saidf("%s", strings.TrimSpace(line))
+			}
+		}
 		return saidf("%s%v", lastLines(said, 5), err)
 	}
 	return nil // it was ended by a signal

@@ -183,7 +183,7 @@ replay_log() {
 	pid=$!
 	until grep -q "$serves" log; do
 		if ! kill -0 "$pid" 2>/dev/null; then
-			die "$(tail -n 5 log)"
+			die "$(grep -m 1 '^panic: ' log || tail -n 5 log)" # a stack trace hides the cause
 		fi
 		sleep 0.1
 	done
