@@ -436,9 +436,6 @@ func (v View) onHost(name, line string) string {
 	return spec.ByHand(line)
 }
 
-// onHost is View.onHost with the default SSH settings.
-func onHost(name, line string) string { return View{}.onHost(name, line) }
-
 // peers gives the initial-cluster of a View: every member, those on joining
 // hosts under the names that they will have. Hosts in without are left out.
 func (v View) peers(joining []string, without ...string) []config.Peer {

@@ -9,6 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
 )
 
 // A settingChange is one setting that a member has otherwise than the inventory wants.
@@ -52,7 +53,9 @@ type editSettings struct{ Host string }
 func (a editSettings) String() string { return "apply the inventory's settings on " + a.Host }
 
 // ByHand implements Act.
-func (a editSettings) ByHand(v View) []string { return []string{onHost(a.Host, "vi "+v.layout().Conf)} }
+func (a editSettings) ByHand(v View) []string {
+	return []string{v.onHost(a.Host, shell.Sprintf("vi %s", v.layout().Conf))}
+}
 
 // Diff lists the settings that change. It quotes no other line, as the file may hold secrets.
 func (a editSettings) Diff(v View) string {

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
@@ -114,9 +115,8 @@ type copyFile struct{ From, To, Path string }
 func (a copyFile) String() string { return fmt.Sprintf("copy %s from %s to %s", a.Path, a.From, a.To) }
 
 // ByHand implements Act.
-func (a copyFile) ByHand(View) []string {
-	file := quoteArgument(quoteArgument(a.Path))
-	return []string{fmt.Sprintf("ssh %s sudo tar -chPf - %s | ssh %s sudo tar -xpPf -", a.From, file, a.To)}
+func (a copyFile) ByHand(v View) []string {
+	return []string{v.onHost(a.From, shell.Sprintf("tar -chPf - %s", a.Path)) + " | " + v.onHost(a.To, "tar -xpPf -")}
 }
 
 // copyFile keeps the mode. Owners other than root become the user that runs etcd, since
