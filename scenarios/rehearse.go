@@ -339,7 +339,7 @@ func (t *twin) rows(_ context.Context, s *stage) ([]row, error) {
 	main.settled, main.name = true, strings.Join(t.args, " ")
 	rows := []row{createTwin(t.asProduction)}
 	if t.data != nil {
-		rows[0].check = nil // not before its members are those that it is to have
+		rows[0].check = nil                                                              // not before its members are those that it is to have
 		data := t.restores([]string{"restore", t.data.Path, "-waive=snapshot-checksum"}) // a twin has nothing to lose
 		data.name, data.check = "restore, to have its data", t.asProduction
 		rows = append(rows, data)
