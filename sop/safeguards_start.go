@@ -14,7 +14,7 @@ import (
 // also checked before the first change, on the files as the plan will leave them.
 func (p Plan) guardStarts(v View) Plan {
 	var writes []Step // the open steps so far that write a configuration or a unit
-	var started []string
+	var stopped, started []string
 	p.Stages = slices.Clone(p.Stages)
 	for i := range p.Stages {
 		p.Stages[i].Steps = slices.Clone(p.Stages[i].Steps)
@@ -22,6 +22,9 @@ func (p Plan) guardStarts(v View) Plan {
 			t := traitsOf(s.Act)
 			if _, _, ok := v.writtenSettings(s.Act); ok && s.Until(v) != nil {
 				writes = append(writes, s)
+			}
+			if t.kind == ActStopEtcd && s.Until(v) != nil {
+				stopped = append(stopped, t.host)
 			}
 			if on, ok := s.Act.(On); !ok || !t.startsEtcd || !v.isEtcdUnit(on.Act) {
 				continue
@@ -32,7 +35,7 @@ func (p Plan) guardStarts(v View) Plan {
 				return r
 			}
 			p.Stages[i].Steps[j].Needs = slices.Concat(s.Needs, startNeeds(t.host, now))
-			if s.Until(v) == nil || slices.Contains(started, t.host) {
+			if s.Until(v) == nil && !slices.Contains(stopped, t.host) || slices.Contains(started, t.host) {
 				continue
 			}
 			started = append(started, t.host)

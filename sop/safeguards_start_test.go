@@ -179,3 +179,14 @@ func TestEveryDangerousSettingIsGuarded(t *testing.T) {
 		require.True(t, slices.ContainsFunc(startNeeds("h", reader), func(s Safeguard) bool { return s.Holds(View{}) != nil }), k.Name)
 	}
 }
+
+// The old members run when the plan is made, so their start steps look done.
+func TestDangerousSettingIsFoundBeforeAClusterIsTakenDown(t *testing.T) {
+	bubble(t, 3, func(g *ground) {
+		g.up()
+		g.putFile(hosts[1], testDropIn, withoutFile+" --force-new-cluster")
+		p := g.create()
+		p.Clean = new(true)
+		g.refusal(g.operator(), p, "safe-settings")
+	})
+}
