@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -39,15 +40,32 @@ func usersRows() []row {
 	}
 }
 
-// usersReady has all be ready for a cluster that asks for users: operators have
-// root's password, and so has etcdctl on the members, whose environment is to be
-// written anew; the clients of the load are users who may write their keys.
-func (s *stage) usersReady(ctx context.Context) error {
-	s.rig.Password, s.user = labPassword, loadUser
+// rootRows give the twin of createCluster -auth a password of its own. The load logs in as
+// root, the only user of a new cluster.
+func rootRows(args []string) []row {
+	if !slices.Contains(args, "-auth") && !slices.Contains(args, "-auth=true") {
+		return nil
+	}
+	return []row{{name: "a password for root", check: func(_ context.Context, s *stage, _ Outcome) error {
+		s.logIn(rootUser)
+		return nil
+	}}}
+}
+
+// logIn gives etcdrill root's password, and makes the load log in as a user.
+func (s *stage) logIn(load string) {
+	s.rig.Password, s.user = labPassword, load
 	if s.env == nil {
 		s.env = map[string]string{}
 	}
 	s.env["ETCDCTL_USER"], s.env["ETCDCTL_PASSWORD"] = rootUser, labPassword
+}
+
+// usersReady has all be ready for a cluster that asks for users: operators have
+// root's password, and so has etcdctl on the members, whose environment is to be
+// written anew; the clients of the load are users who may write their keys.
+func (s *stage) usersReady(ctx context.Context) error {
+	s.logIn(loadUser)
 	for _, h := range s.intended {
 		f := config.PassFile()
 		for _, a := range []host.Act{

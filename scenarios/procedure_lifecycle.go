@@ -28,10 +28,11 @@ func lifecycleProcedures() []procedureRecord {
 		sweeps:         []sweepSetup{{name: "create", sampled: true, base: Scenario{Start: Start{Blank: true}, Procedure: "createCluster", Quiet: true}}},
 		twin: twinSetup{sequence: func(t *twin, main row) []row {
 			if t.rebuilds() {
-				return t.takesDown(main)
+				rows := t.takesDown(main)
+				return slices.Insert(rows, len(rows)-1, rootRows(t.args)...)
 			}
 			main.loaded = false // the twin of no cluster is blank hosts
-			return []row{main, loadAloneRow()}
+			return append(rootRows(t.args), main, loadAloneRow())
 		}},
 	}, {
 		name:         "destroyCluster",

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
@@ -51,7 +52,7 @@ func hiddenIn(name string, facts host.Facts, paths ...string) error {
 func (h HostView) hidden() []string {
 	var all []string
 	for p, f := range h.Facts.Files {
-		if lacksRights(f.Problem) {
+		if lacksRights(f.Problem) && !strings.HasSuffix(p, config.KeptPath("")) { // a copy matters only to the step that makes it
 			all = append(all, p)
 		}
 	}
