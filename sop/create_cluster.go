@@ -72,7 +72,7 @@ func (p CreateCluster) Plan(v View) (Plan, error) {
 	plan := Plan{
 		NoCluster: true,
 		GiveUp:    "destroyCluster",
-		Needs:     []Safeguard{inventorySound(), notKubeadm(), mayAdminister(), allReachable(), oneID(), noForeignMembers(), noAbsentPeers(), notMovedAway(), clocksAgree(), caForCreate()},
+		Needs:     []Safeguard{inventorySound(), notKubeadm(), mayAdminister(), allReachable(), oneID(), noForeignMembers(), noAbsentPeers(), notMovedAway(len(p.interrupted) > 0 || !p.Since.IsZero()), clocksAgree(), caForCreate()},
 	}
 	for _, h := range v.reachableHosts() {
 		plan.Needs = append(plan.Needs, installable(h.Name), portsFree(h.Name), noProxy(h.Name))
@@ -137,13 +137,20 @@ func (p CreateCluster) Plan(v View) (Plan, error) {
 
 // notMovedAway: a new cluster is not founded on hosts without etcd while another is
 // remembered, which may have moved elsewhere: the inventory may be an old copy, or have
-// the next hosts already. What takes a cluster down has it forgotten as the last thing,
-// and leaves data that was set aside and no etcd.conf.
-func notMovedAway() Safeguard {
+// the next hosts already.
+//
+// The exception is a cluster whose teardown ended before it was forgotten. Its hosts have
+// set-aside data and no etcd.conf, as those of removed members do, but they keep their
+// unit file. A package's unit stays in both cases, and then only a resumed run is exempt.
+func notMovedAway(resumed bool) Safeguard {
 	return Safeguard{Name: "moved-away", Show: "etcdctl member list, on the hosts of other copies of the inventory",
 		Risk: "an empty cluster takes the place of one that serves on other hosts",
 		Holds: func(v View) error {
-			takenDown := !v.anyExisting() && slices.ContainsFunc(v.Wanted.Hosts, func(h inventory.Host) bool { return len(v.hostView(h.Name).Facts.Dirs[h.DataDir].Aside) > 0 })
+			takenDown := !v.anyExisting() && slices.ContainsFunc(v.Wanted.Hosts, func(h inventory.Host) bool {
+				facts := v.hostView(h.Name).Facts
+				ownUnit := facts.Files[v.layout().UnitPath()].Exists && facts.Units[v.unit()].Load != "masked"
+				return len(facts.Dirs[h.DataDir].Aside) > 0 && (ownUnit || resumed)
+			})
 			if v.Admin.ClusterID == 0 || len(v.hostsWithEtcd()) > 0 || takenDown {
 				return nil
 			}
