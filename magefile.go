@@ -35,9 +35,10 @@ func CreateCluster(
 	json *bool, // print one JSON record per line on stdout
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
 ) error {
-	return cli.Mage(ctx, "createCluster", clean, safeguard, auth, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, confirm)
+	return cli.Mage(ctx, "createCluster", clean, safeguard, auth, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, confirm)
 }
 
 // DestroyCluster stops the whole cluster and sets its data aside.
@@ -53,9 +54,10 @@ func DestroyCluster(
 	json *bool, // print one JSON record per line on stdout
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
 ) error {
-	return cli.Mage(ctx, "destroyCluster", clean, safeguard, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, confirm)
+	return cli.Mage(ctx, "destroyCluster", clean, safeguard, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, confirm)
 }
 
 // PurgeCluster stops the whole cluster and deletes all its data.
@@ -69,9 +71,10 @@ func PurgeCluster(
 	json *bool, // print one JSON record per line on stdout
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
 ) error {
-	return cli.Mage(ctx, "purgeCluster", plan, rehearse, tunnel, waive, reason, json, expect, notAfter, confirm)
+	return cli.Mage(ctx, "purgeCluster", plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, confirm)
 }
 
 // PurgeHost deletes what etcd left on a host that is in no cluster.
@@ -86,9 +89,10 @@ func PurgeHost(
 	json *bool, // print one JSON record per line on stdout
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
 ) error {
-	return cli.Mage(ctx, "purgeHost", host, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, confirm)
+	return cli.Mage(ctx, "purgeHost", host, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, confirm)
 }
 
 // ClientEnv prints the environment for etcdctl, for eval "$(...)".
@@ -104,8 +108,9 @@ func ClientEnv(
 	json *bool, // print one JSON record per line on stdout
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 ) error {
-	return cli.Mage(ctx, "clientEnv", install, check, plan, rehearse, tunnel, waive, reason, json, expect, notAfter)
+	return cli.Mage(ctx, "clientEnv", install, check, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass)
 }
 
 // ReloadConfig updates every file that lists the endpoints.
@@ -123,10 +128,11 @@ func ReloadConfig(
 	json *bool, // print one JSON record per line on stdout
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "reloadConfig", only, settings, restart, vips, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, soak, snapshot)
+	return cli.Mage(ctx, "reloadConfig", only, settings, restart, vips, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, soak, snapshot)
 }
 
 // AddMember adds one host to the cluster, as a learner first.
@@ -141,10 +147,11 @@ func AddMember(
 	json *bool, // print one JSON record per line on stdout
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "addMember", host, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, inventory, snapshot)
+	return cli.Mage(ctx, "addMember", host, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, inventory, snapshot)
 }
 
 // RemoveMember removes one member, or rolls back an interrupted addMember.
@@ -159,10 +166,11 @@ func RemoveMember(
 	json *bool, // print one JSON record per line on stdout
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "removeMember", host, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, inventory, snapshot)
+	return cli.Mage(ctx, "removeMember", host, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, inventory, snapshot)
 }
 
 // ReplaceMember replaces a running, dead or corrupt member with a new host.
@@ -178,10 +186,11 @@ func ReplaceMember(
 	json *bool, // print one JSON record per line on stdout
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "replaceMember", old, new, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, inventory, snapshot)
+	return cli.Mage(ctx, "replaceMember", old, new, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, inventory, snapshot)
 }
 
 // Migrate moves the cluster to other hosts and updates its clients.
@@ -197,10 +206,11 @@ func Migrate(
 	json *bool, // print one JSON record per line on stdout
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "migrate", hosts, stale, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, inventory, snapshot)
+	return cli.Mage(ctx, "migrate", hosts, stale, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, inventory, snapshot)
 }
 
 // Restart restarts the members one at a time, the leader last.
@@ -214,10 +224,11 @@ func Restart(
 	json *bool, // print one JSON record per line on stdout
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "restart", plan, rehearse, tunnel, waive, reason, json, expect, notAfter, soak, snapshot)
+	return cli.Mage(ctx, "restart", plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, soak, snapshot)
 }
 
 // Upgrade changes the etcd version of the members, one at a time, the leader last.
@@ -233,10 +244,11 @@ func Upgrade(
 	json *bool, // print one JSON record per line on stdout
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "upgrade", version, downgrade, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, soak, snapshot)
+	return cli.Mage(ctx, "upgrade", version, downgrade, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, soak, snapshot)
 }
 
 // MoveLeader transfers the leadership.
@@ -251,9 +263,10 @@ func MoveLeader(
 	json *bool, // print one JSON record per line on stdout
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "moveLeader", to, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, snapshot)
+	return cli.Mage(ctx, "moveLeader", to, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, snapshot)
 }
 
 // Defrag defragments the databases, one member at a time.
@@ -268,10 +281,11 @@ func Defrag(
 	json *bool, // print one JSON record per line on stdout
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "defrag", least, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, soak, snapshot)
+	return cli.Mage(ctx, "defrag", least, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, soak, snapshot)
 }
 
 // Compact compacts the key history up to a revision.
@@ -287,9 +301,10 @@ func Compact(
 	json *bool, // print one JSON record per line on stdout
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "compact", revision, keep, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, snapshot)
+	return cli.Mage(ctx, "compact", revision, keep, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, snapshot)
 }
 
 // Alarm has the targets alarm:...
@@ -315,9 +330,10 @@ func (Alarm) Disarm(
 	json *bool, // print one JSON record per line on stdout
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "alarm:disarm", plan, rehearse, tunnel, waive, reason, json, expect, notAfter, snapshot)
+	return cli.Mage(ctx, "alarm:disarm", plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, snapshot)
 }
 
 // RotateCerts renews the members' certificates without a restart; with -ca it replaces the CA.
@@ -333,10 +349,11 @@ func RotateCerts(
 	json *bool, // print one JSON record per line on stdout
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "rotateCerts", ca, clients, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, soak, snapshot)
+	return cli.Mage(ctx, "rotateCerts", ca, clients, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, soak, snapshot)
 }
 
 // EnableAuth enables authentication.
@@ -350,9 +367,10 @@ func EnableAuth(
 	json *bool, // print one JSON record per line on stdout
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "enableAuth", plan, rehearse, tunnel, waive, reason, json, expect, notAfter, snapshot)
+	return cli.Mage(ctx, "enableAuth", plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, snapshot)
 }
 
 // Snapshot saves a backup of the key space to a file and verifies it.
@@ -368,8 +386,9 @@ func Snapshot(
 	json *bool, // print one JSON record per line on stdout
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 ) error {
-	return cli.Mage(ctx, "snapshot", file, survivors, plan, rehearse, tunnel, waive, reason, json, expect, notAfter)
+	return cli.Mage(ctx, "snapshot", file, survivors, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass)
 }
 
 // Restore builds a new cluster on the inventory's hosts from a snapshot.
@@ -385,9 +404,10 @@ func Restore(
 	json *bool, // print one JSON record per line on stdout
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
 ) error {
-	return cli.Mage(ctx, "restore", file, again, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, confirm)
+	return cli.Mage(ctx, "restore", file, again, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, confirm)
 }
 
 // StartMember starts stopped members with the data that they have; it needs no quorum.
@@ -401,8 +421,9 @@ func StartMember(
 	json *bool, // print one JSON record per line on stdout
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 ) error {
-	return cli.Mage(ctx, "startMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter)
+	return cli.Mage(ctx, "startMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass)
 }
 
 // StopMember stops members, unless the cluster would lose its quorum.
@@ -416,8 +437,9 @@ func StopMember(
 	json *bool, // print one JSON record per line on stdout
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 ) error {
-	return cli.Mage(ctx, "stopMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter)
+	return cli.Mage(ctx, "stopMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass)
 }
 
 // RepairMember corrects the URLs, configuration file and TLS files of members, and restarts them.
@@ -431,8 +453,9 @@ func RepairMember(
 	json *bool, // print one JSON record per line on stdout
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 ) error {
-	return cli.Mage(ctx, "repairMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter)
+	return cli.Mage(ctx, "repairMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass)
 }
 
 // ForgetHost takes lost hosts out of the inventory of a cluster without a quorum, before a restore.
@@ -446,8 +469,9 @@ func ForgetHost(
 	json *bool, // print one JSON record per line on stdout
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 ) error {
-	return cli.Mage(ctx, "forgetHost", hosts, plan, tunnel, waive, reason, json, expect, notAfter)
+	return cli.Mage(ctx, "forgetHost", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass)
 }
 
 // Status shows the members, diagnoses failures, and prints the commands that repair them.
@@ -457,8 +481,20 @@ func Status(
 	json *bool, // print one line of JSON on stdout
 	check *bool, // exit with status 1 if anything needs action
 	sudo *bool, // also read what only root can: data directories, certificates and logs
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 ) error {
-	return cli.Mage(ctx, "status", tunnel, json, check, sudo)
+	return cli.Mage(ctx, "status", tunnel, json, check, sudo, askBecomePass)
+}
+
+// Inventory has the targets inventory:...
+type Inventory mg.Namespace
+
+// Check prints the members, clients and variables of the inventory with their origin, and contacts no host.
+func (Inventory) Check(
+	ctx context.Context,
+	json *bool, // print one line of JSON on stdout
+) error {
+	return cli.Mage(ctx, "inventory:check", json)
 }
 
 // Sudoers prints the sudo rules that hosts need, for /etc/sudoers.d.

@@ -2,6 +2,7 @@ package scenarios
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"regexp"
 	"slices"
@@ -11,9 +12,40 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
+// TwinInventory turns a user's inventory into that of a lab: one file with the resolved
+// variables and without secrets (see inventory.Inventory.Twin), adapted by ForLab. Spares
+// are hosts that may be added to the group. It also says what was set aside, and why.
+func TwinInventory(ctx context.Context, inv *inventory.Inventory, group string, spares []string, etcds ...string) (text []byte, left []string, err error) {
+	g, err := inv.Group(group)
+	if err != nil {
+		return nil, nil, err
+	}
+	if text, err = inv.Twin(ctx, group, spares...); err != nil {
+		return nil, nil, err
+	}
+	text, left = ForLab(text, g, etcds...)
+	return text, append(left, missingInTwin(inv, group, text)...), nil
+}
+
+// missingInTwin lists what refuses a procedure in production and not in the twin.
+func missingInTwin(inv *inventory.Inventory, group string, text []byte) (missing []string) {
+	twin, err := inventory.Parse("twin", text)
+	if err != nil {
+		return nil // the lab reports it
+	}
+	has := twin.Lint(group)
+	for _, f := range inv.Lint(group) {
+		if (f.Level == inventory.Fault || f.Clients) && !slices.ContainsFunc(has, func(o inventory.Finding) bool { return o.Text == f.Text }) {
+			missing = append(missing, "a problem of the inventory that the twin may not have: "+f.String())
+		}
+	}
+	return missing
+}
+
 // ForLab gives a user's inventory as a lab can follow it: what only production has is
 // set aside under another name, so that all else stays as it was written. Etcds are the
-// versions that the lab has. It also tells what was set aside, and why.
+// versions that the lab has. It also tells what was set aside, and why. It does not
+// remove secrets: TwinInventory does.
 func ForLab(content []byte, g *inventory.Group, etcds ...string) (text []byte, left []string) {
 	form := config.Form(cmp.Or(g.ConfForm, string(config.FormOf(g.Conf))))
 	for _, x := range []struct {

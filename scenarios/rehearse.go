@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/container/image"
-	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/lab/embedded/machine"
 	"github.com/etcdrill/etcdrill/lab/workload"
 	"github.com/etcdrill/etcdrill/sop"
@@ -24,8 +23,11 @@ import (
 
 // A RehearseSpec says what procedure to rehearse, and for what cluster.
 type RehearseSpec struct {
-	Inventory []byte // the user's own; it is not written to
-	Group     string // empty is etcd
+	Inventory []byte // the user's own, as one file; it is not written to
+	// Source is the user's inventory with its group_vars and host_vars. Where it is
+	// set, Inventory is not used.
+	Source *inventory.Inventory
+	Group  string // empty is etcd
 	// Args is the procedure's command line. What belongs to the real cluster, as
 	// -confirm does, is left out of it or replaced.
 	Args []string
@@ -130,7 +132,7 @@ type twin struct {
 	args      []string // its command line
 	members   []string
 	living    bool // production has a cluster
-	// inventory is the user's, see ForLab; founding is what createCluster is given, which
+	// inventory is the user's, see TwinInventory; founding is what createCluster is given, which
 	// lists the members and no others.
 	inventory, founding []byte
 	spares              []string // hosts that only the others name
@@ -150,13 +152,12 @@ func twinOf(spec RehearseSpec) (twin, error) {
 	}
 	t.procedure = procedureOf(t.args[0])
 	setup := t.procedure.twin
-	t.inventory = spec.Inventory
-	if _, lab := embedded.SocketOf(t.inventory); lab { // a twin of a lab is a lab of its own
-		_, t.inventory, _ = bytes.Cut(t.inventory, []byte("\n"))
-	}
-	inv, err := inventory.Parse("inventory", t.inventory)
-	if err != nil {
-		return t, err
+	inv := spec.Source
+	if inv == nil {
+		var err error
+		if inv, err = inventory.Parse("inventory", spec.Inventory); err != nil {
+			return t, err
+		}
 	}
 	g, err := inv.Group(spec.Group)
 	if err != nil {
@@ -167,8 +168,16 @@ func twinOf(spec RehearseSpec) (twin, error) {
 		production = g.Version // what hosts without etcd are to get
 	}
 	t.etcds(production)
-	var left []string
-	t.inventory, left = ForLab(t.inventory, g, cmp.Or(t.version, machine.EmbeddedVersion()))
+	var named, left []string
+	for _, w := range t.args[1:] {
+		hosts := strings.Split(w, ",")
+		if _, err := netip.ParseAddr(hosts[0]); err == nil { // no option
+			named = append(named, hosts...)
+		}
+	}
+	if t.inventory, left, err = TwinInventory(context.Background(), inv, spec.Group, named, cmp.Or(t.version, machine.EmbeddedVersion())); err != nil {
+		return t, err
+	}
 	t.unknown = append(t.unknown, left...)
 	if len(t.members) == 0 {
 		for _, h := range g.Hosts {
@@ -184,13 +193,8 @@ func twinOf(spec RehearseSpec) (twin, error) {
 	for _, h := range g.Hosts {
 		t.spare(h.Name)
 	}
-	for _, w := range t.args[1:] {
-		hosts := strings.Split(w, ",")
-		if _, err := netip.ParseAddr(hosts[0]); err == nil { // no option
-			for _, h := range hosts {
-				t.spare(h)
-			}
-		}
+	for _, h := range named {
+		t.spare(h)
 	}
 	if setup.changesVersion && t.version == "" && spec.Version != machine.EmbeddedVersion() {
 		return t, fmt.Errorf("an upgrade begins with the etcd that production runs, and no lab can have %s: there are %s", cmp.Or(spec.Version, "one that is not known"), strings.Join(image.Versions(), ", "))

@@ -215,59 +215,6 @@ func (s *Site) downgrade(ctx context.Context, to string, v View) error {
 	return c.Downgrade(ctx, to)
 }
 
-func (s *Site) editInventory(a EditInventory, v View) (string, error) {
-	after, err := editedInventory(a, v)
-	if err != nil {
-		return "", err
-	}
-	if err := inventory.Write(s.Inventory, v.Inventory.Content, after); err != nil {
-		return "", err
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.edited = after
-	return "", nil
-}
-
-// Patch tries what a plan would change in the inventory, and gives the difference to
-// those who keep the file elsewhere; nothing where it is edited in place. The error is a
-// Refusal for a file that cannot be edited, as where another group shares its hosts.
-func (p Plan) Patch(v View) (string, error) {
-	if v.Inventory.Edit == "none" {
-		return "", nil
-	}
-	var come, leave []EditInventory // in this order, since the last host of a group is not taken out
-	for _, s := range p.Steps() {
-		if a, ok := s.Act.(EditInventory); ok && a.Remove {
-			leave = append(leave, a)
-		} else if ok {
-			come = append(come, a)
-		}
-	}
-	before := v.Inventory.Content
-	for _, a := range append(come, leave...) {
-		var err error
-		if v.Inventory.Content, err = editedInventory(a, v); err != nil {
-			return "", refuse("inventory-writable", "", "edit it yourself, before this or afterwards; with -inventory=none it is left alone", "%v", err)
-		}
-	}
-	if v.Inventory.Edit != "patch" {
-		return "", nil
-	}
-	patch, err := inventory.Diff(v.Inventory.Path, before, v.Inventory.Content)
-	if err != nil {
-		return "", fmt.Errorf("%w: %w; say -inventory=edit, or -inventory=none and change it yourself", ErrInventory, err)
-	}
-	return patch, nil
-}
-
-func editedInventory(a EditInventory, v View) ([]byte, error) {
-	if a.Remove {
-		return inventory.RemoveHost(v.Inventory.Content, v.Wanted.Name, a.Host)
-	}
-	return inventory.AddHost(v.Inventory.Content, v.Wanted.Name, a.Host, v.Spec(a.Host).Seq)
-}
-
 func (s *Site) issue(a IssueCert, v View) (string, error) {
 	ca, err := s.PKI.Load()
 	if err != nil {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
-	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
@@ -108,8 +107,8 @@ func (s *Site) changeCA(a ChangeCA) (string, error) {
 // behind reads from the journals which other groups of the inventory have not gone a
 // stride since the CA was changed for it. Those that were never met from here are not
 // known. Directories of rehearsals name no procedure.
-func (s *Site) behind(content []byte) map[Stride][]string {
-	inv, err := inventory.Parse(s.Inventory, content)
+func (s *Site) behind(f InventoryFile) map[Stride][]string {
+	inv, err := f.source()
 	if err != nil || len(inv.Groups()) < 2 {
 		return nil
 	}

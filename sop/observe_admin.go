@@ -69,7 +69,7 @@ func (s *Site) readAdmin(ctx context.Context, v *View, scope Scope) {
 	a.Connections = s.ownEnds()
 	a.Debts, a.Clients = s.debts(), s.clientRecord()
 	if a.Behind = last.Behind; scope.AllHosts && scope.Trust {
-		a.Behind = s.behind(v.Inventory.Content)
+		a.Behind = s.behind(v.Inventory)
 	}
 }
 

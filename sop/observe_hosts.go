@@ -2,6 +2,7 @@ package sop
 
 import (
 	"context"
+	"errors"
 	"reflect"
 	"slices"
 	"strings"
@@ -15,9 +16,13 @@ import (
 // references', and the subject.
 func hostsOf(v View, scope Scope, last View) []inventory.Host {
 	hosts := slices.Clone(v.Wanted.Hosts)
+	listed := map[string]bool{"": true}
+	for _, h := range hosts {
+		listed[h.Name] = true
+	}
 	add := func(name string) {
-		if name != "" && !slices.ContainsFunc(hosts, func(h inventory.Host) bool { return h.Name == name }) {
-			hosts = append(hosts, v.Spec(name))
+		if !listed[name] {
+			hosts, listed[name] = append(hosts, v.Spec(name)), true
 		}
 	}
 	for _, h := range scope.Subjects {
@@ -153,13 +158,21 @@ func (s *Site) lookAtHost(ctx context.Context, v View, spec inventory.Host, scop
 	asked := s.Now()
 	facts, err := h.Look(ctx, q)
 	if err != nil {
-		hv.Problem = err.Error()
+		hv.Problem, hv.lacksSudo = err.Error(), errors.Is(err, host.ErrSudoPassword)
 		return hv
 	}
 	answered := s.Now()
 	if err := v.readNamedFiles(ctx, h, spec.Name, client, &facts, &hv.asked); err != nil {
 		hv.Problem = err.Error()
 		return hv
+	}
+	if dirs := unaskedDirs(l, facts, spec); len(dirs) > 0 {
+		rest, err := h.Look(ctx, host.Question{Dirs: dirs})
+		if err != nil {
+			hv.Problem = err.Error()
+			return hv
+		}
+		facts.Dirs = kept(facts.Dirs, rest.Dirs)
 	}
 	if q.Etcd == "" {
 		facts.Ports, facts.Users, facts.Etcd = known.Facts.Ports, known.Facts.Users, known.Facts.Etcd

@@ -25,9 +25,8 @@ func (t target) same(o target) bool { return t.endpoint == o.endpoint }
 
 func (s *Site) endpoints(v View, hosts []inventory.Host, last View) []target {
 	var all []target
-	clients := v.Wanted.Clients()
 	for _, h := range hosts {
-		if !slices.Contains(clients, h.Name) || v.comes(h.Name) {
+		if !v.Wanted.IsClient(h.Name) || v.comes(h.Name) {
 			all = append(all, target{v.Wanted.ClientURL(h), h.Name})
 		}
 	}

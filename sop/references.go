@@ -156,8 +156,12 @@ func (v View) infraHosts() []string {
 // referenceHosts are all hosts with files that may name the members.
 func (v View) referenceHosts() []string {
 	names := v.envHosts()
+	listed := map[string]bool{}
+	for _, name := range names {
+		listed[name] = true
+	}
 	for _, p := range v.Wanted.Postgres {
-		if !slices.Contains(names, p.Host) {
+		if !listed[p.Host] {
 			names = append(names, p.Host)
 		}
 	}
@@ -351,7 +355,9 @@ func hostsReachable(names []string) []Safeguard {
 // outOfReach says why nothing can be done on a host, and what helps. One that only the
 // member list names was never tried.
 func (v View) outOfReach(name string) (found, remedy string) {
-	if h, tried := v.Host(name); tried {
+	if h, tried := v.Host(name); h.lacksSudo {
+		return h.Problem, sudoAdvice
+	} else if tried {
 		return name + " cannot be reached: " + h.Problem, "bring it back"
 	}
 	return name + " is not in the inventory", "list it there"
@@ -498,7 +504,7 @@ func onlyClient(v View, name string, scope Scope, last View) bool {
 	if slices.ContainsFunc(last.Members, func(m Member) bool { return last.HostOf(m) == name }) {
 		return false
 	}
-	return slices.Contains(v.Wanted.Clients(), name)
+	return v.Wanted.IsClient(name)
 }
 
 // askClients adds what is to be found out about a host's clients of etcd. It

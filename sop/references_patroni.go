@@ -92,10 +92,7 @@ type postgresView struct {
 func (v View) postgres(cluster string) postgresView {
 	p := postgresView{name: cluster, taken: v.Taken, says: map[string]patroni.Member{}, silent: map[string]error{}}
 	var leaders, wanted []string
-	for _, h := range v.Wanted.Postgres {
-		if h.Cluster != cluster {
-			continue
-		}
+	for _, h := range v.Wanted.PostgresOf(cluster) {
 		p.hosts = append(p.hosts, h.Host)
 		if h.Role == "primary" {
 			wanted = append(wanted, h.Host)
@@ -171,12 +168,10 @@ func (v View) listedLeader(p postgresView) string {
 func (v View) postgresClusters() []string {
 	var names []string
 	for _, p := range v.Wanted.Postgres {
-		if !slices.Contains(names, p.Cluster) {
-			names = append(names, p.Cluster)
-		}
+		names = append(names, p.Cluster)
 	}
 	slices.Sort(names)
-	return names
+	return slices.Compact(names)
 }
 
 // patroniRefreshment is about Patroni's files, cluster by cluster.

@@ -427,9 +427,9 @@ func vipManagersRun(p postgresView) Safeguard {
 func (v View) vipFindings() (all []string) {
 	for _, cluster := range v.postgresClusters() {
 		seen := map[string]bool{}
-		for _, pg := range v.Wanted.Postgres {
+		for _, pg := range v.Wanted.PostgresOf(cluster) {
 			ip, endpoints := v.vipOf(pg.Host)
-			if pg.Cluster != cluster || ip == "" || !config.MeetsCluster(endpoints, v.knownURLs(pg.Host)) {
+			if ip == "" || !config.MeetsCluster(endpoints, v.knownURLs(pg.Host)) {
 				continue
 			}
 			if err := v.vipPlace(pg.Host, cluster, ip); err != nil && !seen[err.Error()] {

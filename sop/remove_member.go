@@ -119,6 +119,7 @@ func (p RemoveMember) Plan(v View) (Plan, error) {
 		}
 	}
 	if hv.Reachable() && !p.keepHost && (listed && v.addressable(m) || v.leftovers(h)) {
+		plan.Warnings = append(plan.Warnings, v.dataWarnings(h)...)
 		plan.Stages = append(plan.Stages, Stage{"stop it and set its data aside", retire(v, h, p.Stamp)})
 	}
 	if inFile {
@@ -350,7 +351,7 @@ func (v View) livesOn(name string) (Member, bool) {
 		return v.ByID(l.MemberID)
 	}
 	h, _ := v.Host(name)
-	who, err := Identify(logOf(h.Facts, v.Spec(name)))
+	who, err := Identify(logOf(h.Facts, v.onDisk(name)))
 	if err != nil || who.Cluster != v.ClusterID() {
 		return Member{}, false
 	}
@@ -372,13 +373,13 @@ func ownData(name string) Safeguard {
 			if l := v.LookAt(name); l.Answers() && l.ClusterID != own {
 				return &Refusal{Host: name, Found: fmt.Sprintf("a member of cluster %s answers there, this is cluster %s", ID(l.ClusterID), ID(own)), Needed: "a host of this cluster", Hint: hint}
 			}
-			head := logOf(facts, v.Spec(name))
+			head := logOf(facts, v.onDisk(name))
 			if len(head) == 0 {
 				// One of ours has a log here before systemd calls it active.
-				if hidden := hiddenIn(name, facts, dataDirs(v.Spec(name))...); hidden != nil || v.LookAt(name).Answers() || facts.Units[v.unit()].Active != "active" {
+				if hidden := hiddenIn(name, facts, dataDirs(v.onDisk(name))...); hidden != nil || v.LookAt(name).Answers() || facts.Units[v.unit()].Active != "active" {
 					return hidden
 				}
-				return &Refusal{Host: name, Found: fmt.Sprintf("an etcd runs there that does not answer us, and it has no data in %s", strings.Join(dataDirs(v.Spec(name)), " or ")), Needed: "a member of this cluster, or none",
+				return &Refusal{Host: name, Found: fmt.Sprintf("an etcd runs there that does not answer us, and it has no data in %s", strings.Join(dataDirs(v.onDisk(name)), " or ")), Needed: "a member of this cluster, or none",
 					Hint: hint, Show: "systemctl status etcd; ss -ltnp"}
 			}
 			if who, err := Identify(head); err != nil || who.Cluster != own {

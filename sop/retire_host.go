@@ -30,7 +30,7 @@ func retire(v View, h, stamp string) []Step {
 		blockStart(v, h),
 		keep(StepBackUpConfig, v, h, l.Conf, "keep a copy of the configuration"),
 		[]Step{guarded(removeFile(StepRemoveConfig, h, l.Conf, "remove the configuration, so that etcd cannot start"), noMember(h), ownData(h))})
-	for _, d := range dataDirs(v.Spec(h)) {
+	for _, d := range dataDirs(v.onDisk(h)) {
 		steps = append(steps, Step{ID: StepSetAsideData, Title: "set aside " + d, Host: h, Act: On{h, host.SetAside{Path: d, Stamp: stamp}}, Until: dirEmpty(h, d), Needs: []Safeguard{isStopped(h), noMember(h), ownData(h)}})
 	}
 	return slices.Concat([]Step{guarded(stopUnit(v, h), noMember(h), ownData(h))}, together(steps...), []Step{daemonReload(h)})
@@ -57,7 +57,7 @@ func (v View) leftovers(name string) bool {
 }
 
 func (v View) holdsData(name string) bool {
-	return slices.ContainsFunc(dataDirs(v.Spec(name)), func(d string) bool { return len(contents(v.hostView(name).Facts.Dirs[d])) > 0 })
+	return slices.ContainsFunc(dataDirs(v.onDisk(name)), func(d string) bool { return len(contents(v.hostView(name).Facts.Dirs[d])) > 0 })
 }
 
 // maskedByFirstRelease recognises how the first release left a removed member's host:

@@ -80,13 +80,16 @@ func (r *Runner) Explain(ctx context.Context, p Procedure) (Plan, View, error) {
 // planFirst plans, unless the procedure has a reason not to begin at all. That
 // is asked once: what it forbids may be what the procedure itself brings about.
 func planFirst(p Procedure, v View) (Plan, error) {
+	if err := unknownValues(p, v); err != nil {
+		return Plan{}, err
+	}
 	if r, ok := ProcedureAs[Prechecker](p); ok {
 		if err := r.Refuses(v); err != nil {
 			return Plan{}, err
 		}
 	}
 	plan, err := p.Plan(v)
-	return plan.guardStarts(v), err
+	return withInventoryNeeds(p, v, plan.guardStarts(v)), err
 }
 
 // Do runs a procedure until its goal is reached, a safeguard refuses, or

@@ -115,10 +115,13 @@ func (r *Runner) abreast(ctx context.Context, p Procedure, plan Plan, all []numb
 	var failed, undecided error
 	var panicked any // outweighs what else failed
 	runners := make([]*Runner, len(hosts))
+	places := make(baton, hostsAtOnce)
 	for i, h := range hosts {
 		own := *r
 		runners[i] = &own
+		places.take()
 		wg.Go(func() {
+			defer places.give()
 			defer func() {
 				if why := recover(); why != nil {
 					worst.Do(func() { panicked = why })

@@ -59,7 +59,7 @@ func inventoryWritable() Safeguard {
 
 // inventorySound: the lint found no fault.
 func inventorySound() Safeguard {
-	return Safeguard{Name: "inventory-sound", Show: "status",
+	return Safeguard{Name: "inventory-sound", Show: "inventory:check",
 		Holds: func(v View) error {
 			if len(v.Inventory.Faults) > 0 {
 				return &Refusal{Found: strings.Join(v.Inventory.Faults, "\n"), Needed: "an inventory without faults", Hint: "correct " + v.Inventory.Path}
@@ -67,6 +67,94 @@ func inventorySound() Safeguard {
 			return nil
 		}}
 }
+
+// unknownValues refuses every change while the inventory leaves something unknown
+// about a member: a plan would have defaults in its place.
+func unknownValues(p Procedure, v View) error {
+	if _, saves := ProcedureAs[Snapshot](p); saves || len(v.Inventory.unresolved) == 0 {
+		return nil
+	}
+	return refusalOf(inventorySound(), &Refusal{Found: strings.Join(v.Inventory.unresolved, "\n"), Show: "inventory:check",
+		Needed: "an inventory whose files and values can all be resolved", Hint: "do what stands in parentheses, then run the same command again"})
+}
+
+// withInventoryNeeds adds to a plan what the state of the inventory asks for.
+func withInventoryNeeds(p Procedure, v View, plan Plan) Plan {
+	if _, saves := ProcedureAs[Snapshot](p); saves {
+		for _, text := range v.Inventory.unresolved {
+			plan.Warnings = append(slices.Clip(plan.Warnings), "unknown in the inventory: "+text)
+		}
+		return plan
+	}
+	if s := clientsKnown(); involvesClients(p) && s.Holds(v) != nil {
+		plan = plan.needing(s)
+	}
+	// A host that only lacks a password must not be taken for a dead one.
+	hosts := slices.Clone(plan.Subjects)
+	if slices.ContainsFunc(slices.Concat(plan.Needs, plan.Reached), func(s Safeguard) bool { return slices.Contains(reachSafeguards, s.Name) }) {
+		for _, h := range v.Wanted.Hosts {
+			hosts = append(hosts, h.Name)
+		}
+	}
+	if s := sudoWorks(hosts); s.Holds(v) != nil {
+		plan = plan.needing(s)
+	}
+	return plan
+}
+
+var reachSafeguards = []string{"reachable", "unreachable", "references-reachable"}
+
+// needing puts a safeguard before all others, also where there is nothing to do.
+func (p Plan) needing(s Safeguard) Plan {
+	p.Needs, p.Reached = append([]Safeguard{s}, p.Needs...), append([]Safeguard{s}, p.Reached...)
+	return p
+}
+
+// involvesClients reports whether a procedure updates the clients of etcd, or has
+// safeguards about them. One that is not listed here is taken to.
+func involvesClients(p Procedure) bool {
+	for layer := range layers(p) {
+		switch layer.(type) {
+		case Compact, Defragment, DisarmAlarm, MoveLeadership, Restart, StartMember, RepairMember, PurgeHost:
+			return false
+		}
+	}
+	return true
+}
+
+// clientsKnown: the inventory says which hosts are clients, and how they are reached.
+func clientsKnown() Safeguard {
+	return Safeguard{Name: "inventory-clients", Show: "inventory:check",
+		Risk: "clients that the inventory does not show are neither checked nor updated, and may lose access to etcd",
+		Holds: func(v View) error {
+			var found []string
+			for _, f := range v.Inventory.Warnings {
+				if f.Clients {
+					found = append(found, f.String())
+				}
+			}
+			if len(found) == 0 {
+				return nil
+			}
+			return &Refusal{Found: strings.Join(found, "\n"), Needed: "an inventory that shows every client of etcd", Hint: "do what stands in parentheses, then run the same command again"}
+		}}
+}
+
+// sudoWorks: no host that answers lacks a valid password for sudo.
+func sudoWorks(names []string) Safeguard {
+	return Safeguard{Name: "sudo", Show: "ssh HOST sudo -n true", Risk: "the host is treated as one that is down, although its etcd may be running",
+		Holds: func(v View) error {
+			var all refusals
+			for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+				if h := v.hostView(name); h.lacksSudo {
+					all = append(all, &Refusal{Host: name, Found: h.Problem, Needed: "root's rights on the host", Hint: sudoAdvice})
+				}
+			}
+			return all.or(nil)
+		}}
+}
+
+const sudoAdvice = "give the password for sudo with -askBecomePass, or as ansible_become_password in the inventory"
 
 // validHost: the name can stand in URLs and certificates.
 func validHost(name string) error {

@@ -17,11 +17,15 @@ import (
 // kept beside it, the hosts, and a way to each member. It does not know
 // whether its hosts are machines or a lab's.
 type Site struct {
-	Inventory string // path of the inventory file
+	Inventory string // path of the inventory file or directory
 	Group     string // its group of etcd hosts
 	// Edit says what becomes of the inventory: edit, patch (only the difference
 	// is shown) or none.
 	Edit string
+
+	// Loaded is the inventory as the caller has read it with a Loader, which then reads
+	// it again when it changes; nil to have a zero Loader read it.
+	Loaded *inventory.Inventory
 
 	State string  // directory beside the inventory: journals, snapshots, what is remembered
 	PKI   pki.Dir // files/pki
@@ -49,6 +53,10 @@ type Site struct {
 	// where names cannot be looked up.
 	Resolve func(ctx context.Context, name string) ([]string, error)
 
+	// Progress is called each time that one of the hosts of an observation is done; nil
+	// where nobody wants to know.
+	Progress func(done, total int)
+
 	Now       func() time.Time
 	Random    io.Reader
 	Deadlines Deadlines
@@ -63,7 +71,7 @@ type Site struct {
 	logs      map[string]readLog // by host
 	programs  map[string]Program // what was read last of those to put on hosts, by path
 	lastView  View
-	edited    []byte // the inventory, as this run left it
+	edited    *inventory.Inventory // as this run left it
 	lags      map[uint64][]uint64
 	seen      []View            // the looks of the last second, and one that is older
 	target    string            // version of etcd that the members are to run; empty where nothing is upgraded
@@ -138,9 +146,10 @@ func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
 	hosts := hostsOf(v, scope, last)
 	var wg sync.WaitGroup
 	looked := make([]HostView, len(hosts))
-	v.Hosts = looked
-	wanted := v // while v itself is filled in
+	v.Hosts, v.hostAt = looked, make(map[string]int, len(hosts))
+	var asked []int
 	for i, h := range hosts {
+		v.hostAt[h.Name] = i
 		if !scope.looksAt(h.Name, onlyClient(v, h.Name, scope, last)) {
 			old, ok := last.Host(h.Name)
 			if !ok {
@@ -149,8 +158,16 @@ func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
 			v.Hosts[i] = old
 			continue
 		}
-		wg.Go(func() { looked[i] = s.lookAtHost(ctx, wanted, h, scope) })
+		asked = append(asked, i)
 	}
+	wanted := v // while v itself is filled in
+	wg.Go(func() {
+		s.eachHost(ctx, len(asked), func(i int) {
+			looked[asked[i]] = s.lookAtHost(ctx, wanted, hosts[asked[i]], scope)
+		}, func(i int) {
+			looked[asked[i]] = HostView{Name: hosts[asked[i]].Name, Problem: ctx.Err().Error()}
+		})
+	})
 	if scope.Still && !last.Taken.IsZero() {
 		v.Looks, v.Members, v.Linear, v.Before, v.Lags = last.Looks, last.Members, last.Linear, last.Before, last.Lags
 		v.asked, v.authMode = last.asked, last.authMode

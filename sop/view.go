@@ -41,6 +41,8 @@ type View struct {
 	// first. Two looks tell movement from standstill.
 	Before *View
 
+	hostAt map[string]int // where each host is in Hosts; only a hint, since callers may change Hosts
+
 	asked           time.Time // when the members were: before Taken, where only hosts were looked at
 	authMode        authMode  // see authEnabled
 	passwordProblem string    // why the members' etcd.pass could not be used
@@ -48,16 +50,6 @@ type View struct {
 	waived []string
 	// badDonors says, by host, why this run could not make a snapshot of the data there.
 	badDonors map[string]string
-}
-
-// An InventoryFile is the inventory as a file.
-type InventoryFile struct {
-	Path     string
-	Content  []byte
-	Edit     string // edit, patch or none: what to do with it
-	Unwrites string // why it cannot be written; empty when it can
-	Faults   []string
-	Warnings []inventory.Finding // notes too
 }
 
 // A Member is an entry of the membership list.
@@ -202,7 +194,8 @@ type HostView struct {
 	Log        *RaftLog
 	LogProblem string
 
-	asked host.Question // what the look at Taken was about
+	lacksSudo bool          // the Problem is that sudo has no valid password
+	asked     host.Question // what the look at Taken was about
 }
 
 // lastSeen is when anything of the host was looked at last.
@@ -345,6 +338,9 @@ type Saved struct {
 
 // Host gives the view of one host.
 func (v View) Host(name string) (HostView, bool) {
+	if i, ok := v.hostAt[name]; ok && i < len(v.Hosts) && v.Hosts[i].Name == name {
+		return v.Hosts[i], true
+	}
 	for _, h := range v.Hosts {
 		if h.Name == name {
 			return h, true
@@ -365,10 +361,8 @@ func (v View) Spec(name string) inventory.Host {
 		}
 	}
 	spec := inventory.Host{Name: name, Addr: name, Become: true, Connection: "ssh"}
-	for _, h := range v.Wanted.Others {
-		if h.Name == name { // how it is reached is its own, what etcd would have there is the group's
-			spec = h
-		}
+	if h, ok := v.Wanted.Other(name); ok { // how it is reached is its own, what etcd would have there is the group's
+		spec = h
 	}
 	spec.ClientPort, spec.PeerPort, spec.DataDir, spec.WALDir = v.Wanted.ClientPort, v.Wanted.PeerPort, v.Wanted.DataDir, v.Wanted.WALDir
 	return spec

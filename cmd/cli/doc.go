@@ -21,7 +21,9 @@
 //	procedures.go   the table from target to sop.Procedure
 //	perform.go      running a procedure, or showing its plan
 //	rehearse.go     -rehearse, and the drill
-//	session.go      the inventory and the connections of one call
+//	inventory.go    finding and reading the inventory, and inventory:check
+//	session.go      the connections of one call
+//	prompt.go       passwords and progress on the terminal
 //	hooks.go        test hooks, which work in labs only
 //	query.go        status, alarm:list, clientEnv and sudoers
 //	lab*.go         the lab: targets, and running a call inside a lab

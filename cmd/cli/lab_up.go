@@ -24,7 +24,7 @@ func (p Program) labUp(ctx context.Context, c command.Call) error {
 	if containers && c.Has("etcd") {
 		return exitf(sop.ExitUsage, "-etcd= is for labs of kind embedded: machines have their etcd in their image")
 	}
-	want, err := p.wantedLab(c)
+	want, err := p.wantedLab(ctx, c)
 	if err != nil {
 		return exit(sop.ExitUsage, err)
 	}
@@ -68,31 +68,28 @@ type labRequest struct {
 }
 
 // wantedLab reads the flags of lab:up, and the inventory that they name.
-func (p Program) wantedLab(c command.Call) (labRequest, error) {
+func (p Program) wantedLab(ctx context.Context, c command.Call) (labRequest, error) {
 	want := labRequest{name: c.Text("name"), etcds: c.List("etcd")}
-	file := c.Text("inventory")
 	content, spare := scenarios.BuiltIn()
-	if file != "" {
-		var err error
-		if content, err = os.ReadFile(file); err != nil {
-			return want, err
-		}
-		spare = nil
-	}
-	socket, ok := embedded.SocketOf(content)
-	if !ok {
-		socket, ok = container.DirOf(content)
-	}
-	if ok {
-		return want, fmt.Errorf("%s is a lab's own inventory already, of the lab behind %s", file, socket)
-	}
-	inv, err := inventory.Parse(file, content)
+	inv, err := inventory.Parse("built-in", content)
 	if err != nil {
 		return want, err
 	}
 	name, err := inv.Choose(os.Getenv(envCluster))
+	file := c.Text("inventory")
+	if file != "" {
+		spare = nil
+		inv, name, err = p.loadInventory(ctx, file)
+	}
 	if err != nil {
 		return want, err
+	}
+	socket, ok := embedded.SocketOf(inv.Bytes())
+	if !ok {
+		socket, ok = container.DirOf(inv.Bytes())
+	}
+	if ok {
+		return want, fmt.Errorf("%s is a lab's own inventory already, of the lab behind %s", file, socket)
 	}
 	g, err := inv.Group(name)
 	if err != nil {
@@ -107,7 +104,12 @@ func (p Program) wantedLab(c command.Call) (labRequest, error) {
 		want.databases = append(want.databases, pg.Host)
 	}
 	var left []string
-	want.inventory, left = scenarios.ForLab(content, g, append(slices.Clone(want.etcds), machine.EmbeddedVersion())...)
+	etcds := append(slices.Clone(want.etcds), machine.EmbeddedVersion())
+	if file == "" {
+		want.inventory, left = scenarios.ForLab(content, g, etcds...)
+	} else if want.inventory, left, err = scenarios.TwinInventory(ctx, inv, name, c.List("hosts"), etcds...); err != nil {
+		return want, err
+	}
 	for _, l := range left {
 		fmt.Fprintln(p.Stderr, "left out: "+l)
 	}

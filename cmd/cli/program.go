@@ -107,6 +107,7 @@ var handlers = map[string]func(Program, context.Context, command.Call) error{
 	"status":           Program.status,
 	"alarm:list":       Program.alarmList,
 	"clientEnv":        Program.clientEnv,
+	"inventory:check":  Program.inventoryCheck,
 	"sudoers":          Program.sudoers,
 	"rehearse":         Program.drill,
 	"lab:up":           Program.labUp,

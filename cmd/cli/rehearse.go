@@ -53,7 +53,7 @@ func (s *session) rehearse(ctx context.Context, p sop.Procedure) (err error) {
 		args[1] = hosts[0]
 	}
 	twin := scenarios.RehearseSpec{
-		Inventory: v.Inventory.Content, Group: s.site.Group, Args: args,
+		Source: s.inv, Group: s.site.Group, Args: args,
 		Executable: spec.Executable, Root: spec.Root, Out: spec.Out, Seed: spec.Seed, Report: spec.Report,
 		Snapshot: snapshot, Revision: v.Revision(), Alarms: sop.AlarmsOf(v).Alarms,
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -8,8 +9,7 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"path/filepath"
-	"strings"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -39,6 +39,8 @@ type session struct {
 	lab   *embedded.Lab // nil unless the lab is embedded
 	ssh   *ssh.Client   // nil if the lab is embedded
 	hooks hooks
+
+	sudoPassword string // typed for -askBecomePass
 }
 
 // access is what a call does on the hosts. The zero value may change them, with sudo.
@@ -52,7 +54,7 @@ func readHosts() access { return access{readOnly: true} }
 // open reads the inventory and prepares the connections to its hosts and members.
 func (p Program) open(ctx context.Context, c command.Call, needs access) (*session, error) {
 	s := &session{Program: p, call: c, began: time.Now(), command: p.prefix() + command.Quoted(command.Lasting(p.Args[1:])...)}
-	if err := s.readInventory(); err != nil {
+	if err := s.readInventory(ctx); err != nil {
 		return nil, err
 	}
 	tunnel, err := s.reachHosts(ctx, needs)
@@ -66,25 +68,19 @@ func (p Program) open(ctx context.Context, c command.Call, needs access) (*sessi
 	return s, nil
 }
 
-func (s *session) readInventory() error {
-	path, err := inventoryPath()
+func (s *session) readInventory(ctx context.Context) error {
+	inv, name, err := s.loadInventory(ctx)
 	if err != nil {
 		return err
 	}
-	if s.inv, err = inventory.Read(path); err != nil {
+	if s.group, err = inv.Group(name); err != nil {
 		return fmt.Errorf("%w: %w", sop.ErrInventory, err)
 	}
-	name, err := s.inv.Choose(os.Getenv(envCluster))
-	if err == nil {
-		s.group, err = s.inv.Group(name)
-	}
-	if err != nil {
-		return fmt.Errorf("%w %s: %w", sop.ErrInventory, path, err)
-	}
-	dir := filepath.Dir(path)
+	s.inv = inv
+	state, keys := inv.Dirs()
 	s.site = &sop.Site{
-		Inventory: path, Group: name, Edit: "edit",
-		State: filepath.Join(dir, ".etcdrill"), PKI: pki.Dir(filepath.Join(dir, "files", "pki")),
+		Inventory: inv.Path, Loaded: inv, Progress: s.progress(), Group: name, Edit: "edit",
+		State: state, PKI: pki.Dir(keys),
 		Resolve: net.DefaultResolver.LookupHost, Ask: sop.AskVersion, Free: sop.FreeBytes,
 		Now: time.Now, Random: rand.Reader, Deadlines: sop.StandardDeadlines(), Self: sop.Self(),
 		Meter: sop.NewMeter(time.Now),
@@ -93,30 +89,6 @@ func (s *session) readInventory() error {
 		s.site.Edit = s.call.Text("inventory")
 	}
 	return nil
-}
-
-// inventoryPath finds the inventory, as an absolute path.
-func inventoryPath() (string, error) {
-	if p, set := os.LookupEnv(envInventory); set {
-		if p == "" { // a user who wanted a lab must not get production
-			return "", fmt.Errorf("%w: INVENTORY is empty, as a lab:up that failed leaves it: name a file, or unset INVENTORY", sop.ErrInventory)
-		}
-		p, err := filepath.Abs(p)
-		if err != nil {
-			return "", fmt.Errorf("%w: %w", sop.ErrInventory, err)
-		}
-		return p, nil
-	}
-	tried := []string{"pigsty.yml"}
-	if home, err := os.UserHomeDir(); err == nil {
-		tried = append(tried, filepath.Join(home, "pigsty", "pigsty.yml"))
-	}
-	for _, p := range tried {
-		if _, err := os.Stat(p); err == nil {
-			return filepath.Abs(p)
-		}
-	}
-	return "", fmt.Errorf("%w: there is neither %s: name it with INVENTORY=FILE", sop.ErrInventory, strings.Join(tried, " nor "))
 }
 
 // reachHosts decides how hosts are reached: through an embedded lab, or with the user's
@@ -130,11 +102,16 @@ func (s *session) reachHosts(ctx context.Context, needs access) (tunnel bool, er
 		s.site.Hosts = func(spec inventory.Host) (host.Host, error) { return s.lab.Host(spec.Name), nil }
 		return false, nil
 	}
+	if sudo := !needs.readOnly || needs.root; sudo && (s.call.Bool("askBecomePass") || inventory.FindConfig(os.Environ()).AsksBecomePassword() && isTerminal(s.Stdin)) {
+		if s.sudoPassword, err = s.askPassword(ctx, "sudo password: "); err != nil {
+			return false, cmp.Or(ctx.Err(), exitf(sop.ExitUsage, "-askBecomePass: %w", err))
+		}
+	}
 	if s.ssh, err = ssh.New(ssh.Config{ReadOnly: needs.readOnly, Root: needs.root}); err != nil {
 		return false, infrastructure(err)
 	}
 	s.site.Hosts = func(h inventory.Host) (host.Host, error) {
-		spec, err := ssh.SpecOf(h)
+		spec, err := ssh.SpecOf(s.withPassword(h)[0])
 		if err != nil {
 			return nil, err
 		}
@@ -146,6 +123,15 @@ func (s *session) reachHosts(ctx context.Context, needs access) (tunnel bool, er
 	}
 	lab, err := s.confineTo(dir)
 	return lab.Gate != "", err
+}
+
+// withPassword gives hosts the typed password for sudo. As in Ansible, the variable wins.
+func (s *session) withPassword(hosts ...inventory.Host) []inventory.Host {
+	hosts = slices.Clone(hosts)
+	for i, h := range hosts {
+		hosts[i].BecomePassword = cmp.Or(h.BecomePassword, s.sudoPassword)
+	}
+	return hosts
 }
 
 // confineTo limits the session to the hosts of a container lab. The inventory may have
@@ -187,7 +173,7 @@ func (s *session) reachMembers(ctx context.Context, tunnel bool) {
 	switch {
 	case s.lab == nil && tunnel:
 		first, stop := context.WithTimeout(ctx, s.site.Deadlines[sop.Connecting])
-		way = s.ssh.Through(first, s.group.Hosts)
+		way = s.ssh.Through(first, s.withPassword(s.group.Hosts...))
 		stop()
 	case s.lab != nil && os.Getenv(envInside) != s.inv.Lab:
 		// Outside the lab, its addresses are those of production.

@@ -63,6 +63,10 @@ func connecting() []Flag {
 	}
 }
 
+func askBecomePass() Flag {
+	return boolean("askBecomePass").about("prompt for the password of sudo; without a terminal, read it from standard input")
+}
+
 // query gives a target that only reads from a cluster.
 func query(name, help string, own ...Flag) Target {
 	return onCluster(name, help, connecting()...).with(boolean("json").about("print one line of JSON on stdout")).with(own...)
@@ -79,6 +83,7 @@ func procedure(name, help string, own ...Flag) Target {
 		boolean("json").about("print one JSON record per line on stdout"),
 		Flag{Name: "expect", Type: "string", Check: digest}.about("hash of the reviewed plan; any other plan is refused"),
 		Flag{Name: "notAfter", Type: "string", Check: moment}.about("start no change after this time: HH:MM today, or RFC 3339"),
+		askBecomePass(),
 	)
 }
 
@@ -164,7 +169,11 @@ func clusterTargets() []Target {
 		query("status", "shows the members, diagnoses failures, and prints the commands that repair them",
 			boolean("check").about("exit with status 1 if anything needs action"),
 			boolean("sudo").about("also read what only root can: data directories, certificates and logs"),
+			askBecomePass(),
 		),
+		target("inventory:check", "prints the members, clients and variables of the inventory with their origin, and contacts no host",
+			boolean("json").about("print one line of JSON on stdout"),
+		).alone(),
 		target("sudoers", "prints the sudo rules that hosts need, for /etc/sudoers.d",
 			text("user").about("login for hosts that have none in the inventory; by default your own"),
 		).alone(),

@@ -102,10 +102,14 @@ type clientIndex struct {
 	postgresAt map[string]int
 	otherAt    map[string]int
 	isInfra    map[string]bool
+	clusters   map[string][]Postgres
 }
 
 func indexClients(g *Group) *clientIndex {
-	x := &clientIndex{g.Postgres, g.Others, g.InfraHosts, map[string]int{}, map[string]int{}, map[string]bool{}}
+	x := &clientIndex{g.Postgres, g.Others, g.InfraHosts, map[string]int{}, map[string]int{}, map[string]bool{}, map[string][]Postgres{}}
+	for _, p := range g.Postgres {
+		x.clusters[p.Cluster] = append(x.clusters[p.Cluster], p)
+	}
 	for i, p := range slices.Backward(g.Postgres) {
 		x.postgresAt[canonical(p.Host)] = i
 	}
@@ -134,6 +138,14 @@ func (g *Group) PostgresOn(host string) (Postgres, bool) {
 		return Postgres{}, false
 	}
 	return g.Postgres[i], true
+}
+
+// PostgresOf lists the hosts of one PostgreSQL cluster.
+func (g *Group) PostgresOf(cluster string) []Postgres {
+	if g.index != nil && sameSlice(g.index.postgres, g.Postgres) {
+		return slices.Clone(g.index.clusters[cluster])
+	}
+	return slices.DeleteFunc(slices.Clone(g.Postgres), func(p Postgres) bool { return p.Cluster != cluster })
 }
 
 // Other finds a host of Others by its name.

@@ -1,0 +1,92 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/inventory"
+)
+
+// inventoryPaths finds the sources of the inventory, as absolute paths.
+func inventoryPaths(config *inventory.Config) ([]string, error) {
+	path, set := os.LookupEnv(envInventory)
+	if !set {
+		paths, err := config.Locate()
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w: name it with INVENTORY=FILE", sop.ErrInventory, err)
+		}
+		return paths, nil
+	}
+	if path == "" { // a user who wanted a lab must not get production
+		return nil, fmt.Errorf("%w: INVENTORY is empty, as a lab:up that failed leaves it: name a file, or unset INVENTORY", sop.ErrInventory)
+	}
+	path, err := filepath.Abs(path)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", sop.ErrInventory, err)
+	}
+	return []string{path}, nil
+}
+
+// inventoryPath is the first of them.
+func inventoryPath() (string, error) {
+	paths, err := inventoryPaths(inventory.FindConfig(os.Environ()))
+	if err != nil {
+		return "", err
+	}
+	return paths[0], nil
+}
+
+// loadInventory reads an inventory and chooses its etcd group. Without paths it
+// reads the user's own.
+func (p Program) loadInventory(ctx context.Context, paths ...string) (inv *inventory.Inventory, group string, err error) {
+	config := inventory.FindConfig(os.Environ())
+	if len(paths) == 0 {
+		if paths, err = inventoryPaths(config); err != nil {
+			return nil, "", err
+		}
+	}
+	loader := &inventory.Loader{Config: config, More: paths[1:]}
+	if isTerminal(p.Stdin) {
+		loader.AskVaultPassword = func() (string, error) { return p.askPassword(ctx, "Vault password: ") }
+	}
+	if inv, err = loader.Load(ctx, paths[0]); ctx.Err() != nil {
+		return nil, "", ctx.Err()
+	} else if err != nil {
+		return nil, "", fmt.Errorf("%w: %w", sop.ErrInventory, err)
+	}
+	if group, err = inv.Choose(os.Getenv(envCluster)); err != nil {
+		return nil, "", fmt.Errorf("%w: %w", sop.ErrInventory, err)
+	}
+	return inv, group, nil
+}
+
+// inventoryCheck prints what the inventory says. It contacts no host.
+func (p Program) inventoryCheck(ctx context.Context, c command.Call) error {
+	var report inventory.Report
+	inv, group, err := p.loadInventory(ctx)
+	if err == nil {
+		report, err = inv.Report(group)
+	}
+	if err != nil {
+		if c.Bool("json") && ctx.Err() == nil { // a program gets JSON in any case
+			path, _ := inventoryPath()
+			err = errors.Join(err, p.printJSON(inventory.Report{Inventory: path, Files: []string{}, Members: []inventory.ReportHost{}, Clients: []inventory.ReportHost{},
+				Errors: []inventory.ReportFinding{{File: path, Message: err.Error()}}, Warnings: []inventory.ReportFinding{}}))
+		}
+		return failed(err)
+	}
+	if c.Bool("json") {
+		err = p.printJSON(report)
+	} else {
+		_, err = fmt.Fprint(p.Stdout, report.Text())
+	}
+	if err == nil && len(report.Errors) > 0 {
+		err = fmt.Errorf("%w %s has errors; procedures refuse to run until they are corrected", sop.ErrInventory, inv.Path)
+	}
+	return failed(err)
+}

@@ -1,0 +1,75 @@
+package sop
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/etcdrill/etcdrill/sop/inventory"
+)
+
+func (s *Site) editInventory(a EditInventory, v View) (string, error) {
+	before, err := v.Inventory.source()
+	if err != nil {
+		return "", err
+	}
+	after, err := editedInventory(before, a, v)
+	if err != nil {
+		return "", err
+	}
+	for _, c := range after.Changes(before) {
+		if err := inventory.Write(c.Path, c.Before, c.After); err != nil {
+			return "", err
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.edited = after
+	return "", nil
+}
+
+// Patch tries what a plan would change in the inventory, and gives the difference to
+// those who keep the file elsewhere; nothing where it is edited in place. The error is a
+// Refusal for a file that cannot be edited, as where another group shares its hosts.
+func (p Plan) Patch(v View) (string, error) {
+	var come, leave []EditInventory // in this order, since the last host of a group is not taken out
+	for _, s := range p.Steps() {
+		if a, ok := s.Act.(EditInventory); ok && a.Remove {
+			leave = append(leave, a)
+		} else if ok {
+			come = append(come, a)
+		}
+	}
+	if v.Inventory.Edit == "none" || len(come)+len(leave) == 0 {
+		return "", nil
+	}
+	before, err := v.Inventory.source()
+	after := before
+	for _, a := range append(come, leave...) {
+		if err == nil {
+			after, err = editedInventory(after, a, v)
+		}
+	}
+	if err != nil {
+		return "", refuse("inventory-writable", "", "edit it yourself, before this or afterwards; with -inventory=none it is left alone", "%v", err)
+	}
+	if v.Inventory.Edit != "patch" {
+		return "", nil
+	}
+	var patch string
+	for _, c := range after.Changes(before) {
+		diff, err := inventory.Diff(c.Path, c.Before, c.After)
+		if err != nil {
+			return "", fmt.Errorf("%w: %w; say -inventory=edit, or -inventory=none and change it yourself", ErrInventory, err)
+		}
+		patch += diff
+	}
+	return patch, nil
+}
+
+// editedInventory is not cancelled: an edit that has begun is finished.
+func editedInventory(inv *inventory.Inventory, a EditInventory, v View) (*inventory.Inventory, error) {
+	if a.Remove {
+		return inv.Remove(context.Background(), v.Wanted.Name, a.Host)
+	}
+	return inv.Add(context.Background(), v.Wanted.Name, a.Host, v.Spec(a.Host).Seq)
+}
