@@ -159,10 +159,22 @@ func settingsEditable(name string) Safeguard {
 					Needed: "a database of at most 80 % of the quota", Hint: "raise etcd_quota_backend_bytes in " + v.Inventory.Path}
 			}
 			if h := v.hostView(name); len(h.Facts.Trials) > 0 {
-				return refusedBy(name, h.Facts.Etcd.Version, h.Facts.Trials[0].Status, h.Facts.Trials[0].Said)
+				return v.rejectedSettings(name, h.Facts.Etcd.Version, h.Facts.Trials[0])
 			}
 			return nil
 		}}
+}
+
+// rejectedSettings refuses if a trial of the edited configuration failed.
+func (v View) rejectedSettings(name, version string, t host.Tried) error {
+	if _, reason, panicked := strings.Cut(t.Said, "panic: "); panicked { // and not the stack that follows
+		t.Said, _, _ = strings.Cut(reason, "\n")
+	}
+	err := refusedBy(name, version, t.Status, t.Said)
+	for _, r := range refusalsIn(err) {
+		r.Needed, r.Hint = "settings that etcd accepts", "correct "+v.Inventory.Path
+	}
+	return err
 }
 
 // settingsTrial starts a host's etcd with the edited configuration and no data directory.

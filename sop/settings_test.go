@@ -243,7 +243,7 @@ func TestReloadConfigRefusesBadSettings(t *testing.T) {
 			g.up()
 			g.w.picky = func(_ string, t host.Trial) string {
 				if strings.Contains(string(t.Config), "loud") {
-					return "unknown log level"
+					return "panic: unknown log level\n\ngoroutine 1 [running]:\nmain.main()"
 				}
 				return ""
 			}
