@@ -27,7 +27,7 @@ func repairProcedures() []procedureRecord {
 			Strikes: []Strike{from(fault.Lead(third)), lasts(afterwards(), startsAtEnd(third))}}}},
 	}, {
 		name: "repairMember",
-		steps: append(slices.Clone(start), sop.StepUpdatePeerURL, sop.StepBackUpConfig, sop.StepWriteConfig, sop.StepIssueCert, sop.StepWriteCACert, sop.StepWriteKey, sop.StepWriteCert,
+		steps: append(slices.Clone(start), sop.StepUpdatePeerURL, sop.StepCopyNamedFile, sop.StepMakeDir, sop.StepBackUpConfig, sop.StepWriteConfig, sop.StepIssueCert, sop.StepWriteCACert, sop.StepWriteKey, sop.StepWriteCert,
 			sop.StepTransferLeader, sop.StepRestart),
 		subject:  hostInArgument(1),
 		restarts: true,

@@ -107,12 +107,15 @@ func repairConfig(v View, s memberState) ([]Step, error) {
 	h, l := s.host, v.layout()
 	old := v.hostView(h).Facts.Files[l.Conf]
 	var write Step
+	var files []Step // that the new settings name
 	if problem := v.configProblem(s); problem != "" {
 		if !v.Exists() {
 			return nil, refuse("quorum", h, "copy "+l.Conf+" from a backup or another member, and correct its name and URLs", "%s, and no member answers to take the settings from", problem)
 		}
 		a := Install{Host: h, File: Conf, State: config.StateExisting, At: v.at(Conf)}
-		write = Step{Act: a, Until: inPlace(a)}
+		joining := v.joiningSettings(h)
+		write, files = Step{Act: a, Until: inPlace(a)}, v.provideFiles(h, joining.values, joining.from, inPlace(a))
+		write.Needs = []Safeguard{sameSettings(h)}
 	} else if changes := v.urlChanges(h); len(changes) > 0 {
 		content, err := config.EditURLs(l.Form, old.Content, changes)
 		if err != nil {
@@ -129,7 +132,7 @@ func repairConfig(v View, s memberState) ([]Step, error) {
 		return nil, nil
 	}
 	write.ID, write.Title, write.Host = StepWriteConfig, "write etcd.conf", h
-	return append(keep(StepBackUpConfig, v, h, l.Conf, "keep a copy of the configuration"), write), nil
+	return slices.Concat(files, keep(StepBackUpConfig, v, h, l.Conf, "keep a copy of the configuration"), []Step{write}), nil
 }
 
 // repairTLS replaces the TLS files that are wrong. etcd reads its certificate and key at
