@@ -258,10 +258,10 @@ func TestTroubleshootingPageHasEveryDiagnosis(t *testing.T) {
 	page, err := os.ReadFile("../docs/troubleshooting.md")
 	require.NoError(t, err)
 	var entries []string
-	for _, m := range regexp.MustCompile("(?m)^### `([a-z-]+)`$").FindAllStringSubmatch(string(page), -1) {
+	for _, m := range regexp.MustCompile("(?m)^### ([a-z-]+)$").FindAllStringSubmatch(string(page), -1) {
 		entries = append(entries, m[1])
 	}
-	require.ElementsMatch(t, DiagnosisIDs(), entries, "docs/troubleshooting.md needs one entry for each rule: ### `ID`")
+	require.ElementsMatch(t, DiagnosisIDs(), entries, "docs/troubleshooting.md needs one entry for each rule, with its ID as the heading")
 	for _, r := range rules() {
 		require.Regexp(t, `^[A-Za-z].*\.$`, r.cause, r.id)
 		require.NotEmpty(t, r.severity, r.id)
