@@ -30,6 +30,7 @@
 //	scenario.go, moment.go     the types that a scenario is written in
 //	procedure*.go              one record per procedure: steps, invariants, goals, sweeps, rehearsal
 //	suites.go, suite_*.go      the built-in scenarios, one file per suite
+//	follow_remedy.go, mistakes.go   suite diagnosis: following the advice of status, and its faults
 //	kill_sweep.go, soak.go     scenarios generated from kill points and from the seed
 //	mutant*.go                 deliberate bugs that the scenarios must detect
 //

@@ -52,6 +52,8 @@
 //	observe_*.go      how the admin host, inventory, hosts and members are observed
 //	etcd*.go          connections to etcd, the meaning of its errors, and etcdutl
 //	references*.go    endpoint lists of etcdctl, Patroni, vip-manager and monitoring
+//	diagnose*.go      the rules of status: known failures, their causes and remedies
+//	member_*.go       the state of one member and its log, for diagnoses and repairs
 //
 // Each procedure has a file named for it, such as add_member.go or upgrade.go.
 //
