@@ -2,7 +2,6 @@ package scenarios
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/sop"
@@ -37,7 +36,7 @@ func repairProcedures() []procedureRecord {
 		name:    "forgetHost",
 		steps:   []sop.StepID{sop.StepRemoveFromInventory},
 		subject: hostInArgument(1),
-		members: func(s *stage, args []string) { s.becomes(s.membersWithout(strings.Split(args[1], ",")...)) },
+		members: func(s *stage, _ []string) { s.apart = true }, // they stay members until the restore
 		sweeps: []sweepSetup{{name: "forget", base: Scenario{Quiet: true, Procedure: "forgetHost " + secondHost + "," + third,
 			Strikes: []Strike{from(fault.PowerOff(secondHost)), from(fault.PowerOff(third))}}}},
 	}}
