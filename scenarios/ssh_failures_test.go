@@ -293,7 +293,7 @@ func (s *site) program(t *testing.T, was, name, script string) (remove func()) {
 // One host of three does not let its admin become root: nothing is begun.
 func noSudo(t *testing.T, s *site) {
 	s.sh(t, h12, "mv /etc/sudoers.d/dba /var/tmp/dba")
-	s.refuses(t, []string{"refused by safeguard unreachable on " + s.host(h12), "sudo wants a password, and none is ever given", "NOPASSWD: ALL"}, "createCluster")
+	s.refuses(t, []string{"refused by safeguard sudo on " + s.host(h12), "-askBecomePass", "NOPASSWD"}, "createCluster")
 	s.sh(t, h12, "mv /var/tmp/dba /etc/sudoers.d/dba")
 	s.succeeds(t, "createCluster")
 	s.write(t)
