@@ -38,6 +38,6 @@ func repairProcedures() []procedureRecord {
 		subject: hostInArgument(1),
 		members: func(s *stage, _ []string) { s.apart = true }, // they stay members until the restore
 		sweeps: []sweepSetup{{name: "forget", base: Scenario{Quiet: true, Procedure: "forgetHost " + secondHost + "," + third,
-			Strikes: []Strike{from(fault.PowerOff(secondHost)), from(fault.PowerOff(third))}}}},
+			Strikes: []Strike{lasts(At{}, fault.PowerOff(secondHost)), lasts(At{}, fault.PowerOff(third))}}}},
 	}}
 }
