@@ -572,8 +572,9 @@ func (Scenario) Run(
 	junit *string, // write the results to this file as JUnit XML
 	shrink *bool, // reduce a failed scenario to a minimal one, and print it as Go
 	shard *string, // run only part I of N equal parts, written I/N; give every part the same -seed
+	coverage *bool, // print the coverage table even for three runs or fewer
 ) error {
-	return cli.Mage(ctx, "scenario:run", pattern, lab, seed, count, walk, mutant, junit, shrink, shard)
+	return cli.Mage(ctx, "scenario:run", pattern, lab, seed, count, walk, mutant, junit, shrink, shard, coverage)
 }
 
 // Mutants checks that the scenarios catch deliberately wrong procedures.
@@ -589,8 +590,17 @@ func (Scenario) Mutants(
 // List lists scenarios: name, tier, suites and purpose.
 func (Scenario) List(
 	ctx context.Context,
+	match *string, // only a tier, a suite or names, as for scenario:run; mutants lists those. The value alone will do
 ) error {
-	return cli.Mage(ctx, "scenario:list")
+	return cli.Mage(ctx, "scenario:list", match)
+}
+
+// Report writes the report.html of a saved run again.
+func (Scenario) Report(
+	ctx context.Context,
+	dir string, // directory of the run, such as .etcdrill/runs/latest
+) error {
+	return cli.Mage(ctx, "scenario:report", dir)
 }
 
 // Check checks a saved run again, from its directory alone.

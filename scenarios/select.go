@@ -76,16 +76,31 @@ func All(pattern string, seed int64) ([]Scenario, error) {
 	return all, nil
 }
 
-// ListText is scenario:list: each row with its tier, suites and what it is
-// about, pending ones with what they wait for.
+// ListText is scenario:list: one line for each scenario, with its name, tier, suites and
+// a description. A single scenario is described in full.
 func ListText(all []Scenario) string {
 	var b strings.Builder
 	for _, s := range all {
 		what := s.sentence()
+		if len(all) > 1 {
+			what = s.brief()
+		}
 		if s.Pending != "" {
 			what = "PENDING: " + s.Pending
 		}
 		fmt.Fprintf(&b, "%s\t%s\t%s\t%s\n", s.Name, s.Tier, strings.Join(s.Suites, ","), what)
 	}
 	return b.String()
+}
+
+// brief is a scenario's procedure and first fault.
+func (s Scenario) brief() string {
+	text, _, _ := strings.Cut(s.Procedure, " ")
+	if len(s.Strikes) > 0 {
+		text += ": " + s.Strikes[0].Fault.String()
+	}
+	if len(s.Strikes) > 1 {
+		text += ", ..."
+	}
+	return clip(text, 48)
 }

@@ -65,6 +65,7 @@ func Init() {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(sop.ExitUsage)
 	}
+	os.Args = append(os.Args[:1:1], command.ForMage(os.Args[1:], targets)...)
 	for name, value := range container.Environment() {
 		os.Setenv(name, value)
 	}
@@ -118,6 +119,7 @@ var handlers = map[string]func(Program, context.Context, command.Call) error{
 	"scenario:run":     Program.scenarioRun,
 	"scenario:mutants": Program.scenarioMutants,
 	"scenario:list":    Program.scenarioList,
+	"scenario:report":  Program.scenarioReport,
 	"scenario:check":   Program.scenarioCheck,
 	"bench":            Program.bench,
 	"test":             Program.test,

@@ -37,7 +37,7 @@ func (p Program) suiteSpec(c command.Call, pattern string) (scenarios.SuiteSpec,
 		PlaySpec: scenarios.PlaySpec{Executable: d.Executable, Root: d.Root, Out: d.Out, Seed: d.Seed},
 		Machines: scenarios.MachineSpec{Path: os.Getenv("PATH")},
 		Pattern:  pattern, Lab: c.Text("lab"), Same: c.Has("seed"), Count: c.Int("count"),
-		Walk: c.Duration("walk"), Shrink: c.Bool("shrink"), Mutant: c.Text("mutant"),
+		Walk: c.Duration("walk"), Shrink: c.Bool("shrink"), Mutant: c.Text("mutant"), ShowCoverage: c.Bool("coverage"),
 		Report: p.Stderr, Prefix: p.name() + " ",
 	}
 	if err == nil {
@@ -87,12 +87,36 @@ func (p Program) scenarioMutants(ctx context.Context, c command.Call) error {
 	return judged(ctx, verdict, err)
 }
 
-func (p Program) scenarioList(context.Context, command.Call) error {
-	all, err := scenarios.All("", 0)
+func (p Program) scenarioList(_ context.Context, c command.Call) error {
+	pattern := c.Text("match")
+	if pattern == "mutants" {
+		for _, m := range scenarios.Mutants() {
+			fmt.Fprintf(p.Stdout, "%s\t%s\n", m.Name, m.Does)
+		}
+		return nil
+	}
+	all, err := scenarios.All(pattern, 0)
+	if err == nil && pattern != "" {
+		all, err = scenarios.Pick(all, pattern)
+	}
 	if err != nil {
-		return exit(sop.ExitFailed, err)
+		return exit(sop.ExitUsage, err)
 	}
 	fmt.Fprint(p.Stdout, scenarios.ListText(all))
+	return nil
+}
+
+func (p Program) scenarioReport(ctx context.Context, c command.Call) error {
+	path, err := scenarios.WriteReport(ctx, c.Args[0])
+	switch {
+	case errors.Is(err, scenarios.ErrNoRun):
+		return exit(sop.ExitUsage, err)
+	case errors.Is(err, scenarios.ErrDamaged):
+		return exit(sop.ExitUndecided, err)
+	case err != nil:
+		return exit(sop.ExitInfrastructure, err)
+	}
+	fmt.Fprintln(p.Stdout, path)
 	return nil
 }
 

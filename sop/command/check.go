@@ -3,6 +3,7 @@ package command
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -58,6 +59,26 @@ func Parse(args []string, targets []Target) ([]Call, error) {
 		calls = append(calls, c)
 	}
 	return calls, nil
+}
+
+// ForMage gives a command line that Check accepted as mage has to see it: a value that
+// stands for a Bare flag gets the flag's name.
+func ForMage(args []string, targets []Target) []string {
+	calls, _ := Parse(args, targets)
+	rest, _, _ := skipMage(args)
+	line := slices.Clone(args)
+	at := len(args) - len(rest)
+	for _, c := range calls {
+		t, _ := find(c.Target, targets)
+		at += 1 + len(c.Args)
+		for _, f := range t.Flags {
+			if f.Bare && c.Has(f.Name) && !strings.HasPrefix(line[at], "-") {
+				line[at] = "-" + f.Name + "=" + line[at]
+			}
+		}
+		at += len(c.Flags)
+	}
+	return line
 }
 
 // Called gives the target that a command line, which Check accepted, calls
@@ -187,6 +208,11 @@ func (t Target) take(c *Call, args []string, targets []Target) ([]string, error)
 			return nil, t.wrong("%s %q has a control character in it", name, a)
 		}
 		c.Args, args = append(c.Args, a), args[1:]
+	}
+	if i := slices.IndexFunc(t.Flags, func(f Flag) bool { return f.Bare }); i >= 0 && len(args) > 0 && !strings.HasPrefix(args[0], "-") {
+		if next, err := find(args[0], targets); err != nil || next.Alone { // else it is the next target
+			args = slices.Concat([]string{"-" + t.Flags[i].Name + "=" + args[0]}, args[1:])
+		}
 	}
 	var taken []Flag
 	last := ""

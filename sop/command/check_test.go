@@ -146,7 +146,7 @@ func TestParseAndBindAgree(t *testing.T) {
 	calls, err := Parse([]string{"Scenario:Run", "pr", "-SEED=7", "-walk=1m30s", "-shrink", "-junit=a=b.xml"}, Targets())
 	require.NoError(t, err)
 	var none *string
-	bound, err := Bind("scenario:run", "pr", none, new(7), (*int)(nil), new(90*time.Second), none, new("a=b.xml"), new(true), none)
+	bound, err := Bind("scenario:run", "pr", none, new(7), (*int)(nil), new(90*time.Second), none, new("a=b.xml"), new(true), none, (*bool)(nil))
 	require.NoError(t, err)
 	require.Equal(t, []Call{bound}, calls)
 	require.Equal(t, []string{"pr"}, bound.Args)
@@ -166,6 +166,21 @@ func TestOverrideKeepsFalseApartFromAbsent(t *testing.T) {
 	require.Equal(t, new(false), calls[0].Override("clean"))
 	require.Nil(t, calls[0].Override("safeguard"))
 	require.Nil(t, calls[0].List("waive"))
+}
+
+func TestOptionalArgument(t *testing.T) {
+	for line, want := range map[string]string{
+		"scenario:list":                    "scenario:list",
+		"-v scenario:list add-* lint":      "-v scenario:list -match=add-* lint",
+		"scenario:list restart":            "scenario:list -match=restart", // a target too, but none that could follow
+		"scenario:list lab:list":           "scenario:list lab:list",
+		"lint scenario:list -match=pr":     "lint scenario:list -match=pr",
+		"scenario:check d scenario:list x": "scenario:check d scenario:list -match=x",
+	} {
+		require.NoError(t, Check(strings.Fields(line), Targets()), line)
+		require.Equal(t, strings.Fields(want), ForMage(strings.Fields(line), Targets()))
+	}
+	require.ErrorContains(t, Check(strings.Fields("scenario:list a -match=b"), Targets()), "twice")
 }
 
 func TestEverythingHasHelp(t *testing.T) {
@@ -295,7 +310,7 @@ func asMage(args []string, targets []Target) (calls []string, ok bool) {
 // FuzzCheck: what is accepted, mage reads to its end, with one call where the
 // target stands alone; and nothing panics.
 func FuzzCheck(f *testing.F) {
-	for _, line := range []string{"addMember 10.10.10.13 -plan", "createCluster -clean false", "-t 5m status", "lint test", "restart -soak=1s -json", "-h x", "purgeHost  -plan"} {
+	for _, line := range []string{"addMember 10.10.10.13 -plan", "createCluster -clean false", "-t 5m status", "lint test", "restart -soak=1s -json", "-h x", "purgeHost  -plan", "scenario:list pr lab:list"} {
 		f.Add(line)
 	}
 	targets := Targets()
@@ -309,7 +324,7 @@ func FuzzCheck(f *testing.F) {
 		if !ok {
 			return // a list or a help
 		}
-		rest, _, err := skipMage(args)
+		rest, _, err := skipMage(ForMage(args, targets))
 		require.NoError(t, err)
 		calls, ok := asMage(rest, targets)
 		require.True(t, ok, "mage stops in the middle of %q", args)

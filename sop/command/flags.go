@@ -21,6 +21,9 @@ type Flag struct {
 	Check func(value string) error
 	// Beside names a flag that has to stand beside this one; empty for none.
 	Beside string
+	// Bare marks an optional argument: the value may stand alone, as the first word after
+	// the other arguments. Mage knows only mandatory ones.
+	Bare bool
 	// Help is the line that describes it.
 	Help string
 }
@@ -132,6 +135,11 @@ func benchmark(name string) error {
 		return nil
 	}
 	return fmt.Errorf("%s is no benchmark; there are %s", name, strings.Join(all, ", "))
+}
+
+func bare(f Flag) Flag {
+	f.Bare = true
+	return f
 }
 
 func beside(f Flag, other string) Flag {

@@ -214,13 +214,18 @@ func labTargets() []Target {
 			text("junit").about("write the results to this file as JUnit XML"),
 			boolean("shrink").about("reduce a failed scenario to a minimal one, and print it as Go"),
 			part,
+			boolean("coverage").about("print the coverage table even for three runs or fewer"),
 		).arg("PATTERN", "a tier, a suite, or a name with * in it; several with commas").alone(),
 		target("scenario:mutants", "checks that the scenarios catch deliberately wrong procedures",
 			each("only", anyElement).about("only these mutants, comma separated"),
 			seed(),
 			part,
 		).alone(),
-		target("scenario:list", "lists scenarios: name, tier, suites and purpose"),
+		target("scenario:list", "lists scenarios: name, tier, suites and purpose",
+			bare(text("match")).about("only a tier, a suite or names, as for scenario:run; mutants lists those. The value alone will do"),
+		),
+		target("scenario:report", "writes the report.html of a saved run again").
+			arg("DIR", "directory of the run, such as .etcdrill/runs/latest"),
 		target("scenario:check", "checks a saved run again, from its directory alone").
 			arg("DIR", "directory of the run, such as .etcdrill/runs/latest"),
 	}
