@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"syscall"
 	"testing"
 	"time"
 
@@ -36,7 +37,9 @@ func own(root, cache string) int {
 	runtime.GC() // nobody has the lab in hand any more; it is still his
 	runtime.GC()
 	fmt.Println(dir)
-	select {}
+	for { // not an empty select, which is a fatal deadlock without cgo
+		_ = syscall.Pause()
+	}
 }
 
 var sample = []byte(`all:

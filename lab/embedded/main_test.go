@@ -77,7 +77,7 @@ func inside(what string, args []string) int {
 	case "deaf": // ignores what can be ignored
 		signal.Ignore(syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 		fmt.Println("deaf")
-		select {}
+		return untilKilled()
 	case "forbidden": // tries where no network namespaces are to be had
 		if err := os.WriteFile("/proc/sys/user/max_net_namespaces", []byte("0"), 0); err != nil {
 			return fail(err)
@@ -120,7 +120,7 @@ func inside(what string, args []string) int {
 		if keep {
 			return 0
 		}
-		select {}
+		return untilKilled()
 	}
 	return fail(fmt.Errorf("unknown role %q", what))
 }
@@ -196,4 +196,12 @@ func output(t testing.TB, lab *Lab, at, what string, args ...string) (int, strin
 	said, err := os.ReadFile(file.Name())
 	require.NoError(t, err)
 	return status, string(said)
+}
+
+// untilKilled blocks for ever. An empty select would not: without cgo, the runtime ends
+// the process with "all goroutines are asleep".
+func untilKilled() int {
+	for {
+		_ = syscall.Pause()
+	}
 }
