@@ -29,6 +29,7 @@ func CreateCluster(
 	auth *bool, // enable authentication in the new cluster
 	plan *bool, // dry run: show the steps and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -38,7 +39,7 @@ func CreateCluster(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
 ) error {
-	return cli.Mage(ctx, "createCluster", clean, safeguard, auth, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, confirm)
+	return cli.Mage(ctx, "createCluster", clean, safeguard, auth, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, confirm)
 }
 
 // DestroyCluster stops the whole cluster and sets its data aside.
@@ -48,6 +49,7 @@ func DestroyCluster(
 	safeguard *bool, // whether an existing cluster is protected; overrides etcd_safeguard
 	plan *bool, // dry run: show the steps and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -57,7 +59,7 @@ func DestroyCluster(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
 ) error {
-	return cli.Mage(ctx, "destroyCluster", clean, safeguard, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, confirm)
+	return cli.Mage(ctx, "destroyCluster", clean, safeguard, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, confirm)
 }
 
 // PurgeCluster stops the whole cluster and deletes all its data.
@@ -65,6 +67,7 @@ func PurgeCluster(
 	ctx context.Context,
 	plan *bool, // dry run: show the steps and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -74,7 +77,7 @@ func PurgeCluster(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
 ) error {
-	return cli.Mage(ctx, "purgeCluster", plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, confirm)
+	return cli.Mage(ctx, "purgeCluster", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, confirm)
 }
 
 // PurgeHost deletes what etcd left on a host that is in no cluster.
@@ -83,6 +86,7 @@ func PurgeHost(
 	host string, // inventory name of the host
 	plan *bool, // dry run: show the steps and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -92,7 +96,7 @@ func PurgeHost(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
 ) error {
-	return cli.Mage(ctx, "purgeHost", host, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, confirm)
+	return cli.Mage(ctx, "purgeHost", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, confirm)
 }
 
 // ClientEnv prints the environment for etcdctl, for eval "$(...)".
@@ -102,6 +106,7 @@ func ClientEnv(
 	check *bool, // put, get and delete a test key through every voter
 	plan *bool, // dry run: show the steps and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -110,7 +115,7 @@ func ClientEnv(
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 ) error {
-	return cli.Mage(ctx, "clientEnv", install, check, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass)
+	return cli.Mage(ctx, "clientEnv", install, check, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass)
 }
 
 // ReloadConfig updates every file that lists the endpoints.
@@ -122,6 +127,7 @@ func ReloadConfig(
 	vips *bool, // restart each vip-manager that still runs with an old list
 	plan *bool, // dry run: show the steps and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -132,7 +138,7 @@ func ReloadConfig(
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "reloadConfig", only, settings, restart, vips, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, soak, snapshot)
+	return cli.Mage(ctx, "reloadConfig", only, settings, restart, vips, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, soak, snapshot)
 }
 
 // AddMember adds one host to the cluster, as a learner first.
@@ -141,6 +147,7 @@ func AddMember(
 	host string, // inventory name of the host
 	plan *bool, // dry run: show the steps and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -151,7 +158,7 @@ func AddMember(
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "addMember", host, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, inventory, snapshot)
+	return cli.Mage(ctx, "addMember", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, inventory, snapshot)
 }
 
 // RemoveMember removes one member, or rolls back an interrupted addMember.
@@ -160,6 +167,7 @@ func RemoveMember(
 	host string, // inventory name of the host, or the ID, name or peer URL of a member
 	plan *bool, // dry run: show the steps and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -170,7 +178,7 @@ func RemoveMember(
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "removeMember", host, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, inventory, snapshot)
+	return cli.Mage(ctx, "removeMember", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, inventory, snapshot)
 }
 
 // ReplaceMember replaces a running, dead or corrupt member with a new host.
@@ -180,6 +188,7 @@ func ReplaceMember(
 	new string, // inventory name of the host to add
 	plan *bool, // dry run: show the steps and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -190,7 +199,7 @@ func ReplaceMember(
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "replaceMember", old, new, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, inventory, snapshot)
+	return cli.Mage(ctx, "replaceMember", old, new, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, inventory, snapshot)
 }
 
 // Migrate moves the cluster to other hosts and updates its clients.
@@ -200,6 +209,7 @@ func Migrate(
 	stale *string, // what to do about clients that know only old members: wait (default), refuse or ignore
 	plan *bool, // dry run: show the steps and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -210,7 +220,7 @@ func Migrate(
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "migrate", hosts, stale, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, inventory, snapshot)
+	return cli.Mage(ctx, "migrate", hosts, stale, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, inventory, snapshot)
 }
 
 // Restart restarts the members one at a time, the leader last.
@@ -218,6 +228,7 @@ func Restart(
 	ctx context.Context,
 	plan *bool, // dry run: show the steps and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -228,7 +239,7 @@ func Restart(
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "restart", plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, soak, snapshot)
+	return cli.Mage(ctx, "restart", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, soak, snapshot)
 }
 
 // Upgrade changes the etcd version of the members, one at a time, the leader last.
@@ -238,6 +249,7 @@ func Upgrade(
 	downgrade *bool, // go to an older version, or roll back an upgrade
 	plan *bool, // dry run: show the steps and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -248,7 +260,7 @@ func Upgrade(
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "upgrade", version, downgrade, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, soak, snapshot)
+	return cli.Mage(ctx, "upgrade", version, downgrade, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, soak, snapshot)
 }
 
 // MoveLeader transfers the leadership.
@@ -257,6 +269,7 @@ func MoveLeader(
 	to *string, // inventory name of the new leader; by default the most up-to-date follower
 	plan *bool, // dry run: show the steps and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -266,7 +279,7 @@ func MoveLeader(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "moveLeader", to, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, snapshot)
+	return cli.Mage(ctx, "moveLeader", to, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, snapshot)
 }
 
 // Defrag defragments the databases, one member at a time.
@@ -275,6 +288,7 @@ func Defrag(
 	least *string, // skip a member that would free less than this (100MiB)
 	plan *bool, // dry run: show the steps and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -285,7 +299,7 @@ func Defrag(
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "defrag", least, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, soak, snapshot)
+	return cli.Mage(ctx, "defrag", least, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, soak, snapshot)
 }
 
 // Compact compacts the key history up to a revision.
@@ -295,6 +309,7 @@ func Compact(
 	keep *int, // instead of -revision: how many of the latest revisions to keep
 	plan *bool, // dry run: show the steps and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -304,7 +319,7 @@ func Compact(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "compact", revision, keep, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, snapshot)
+	return cli.Mage(ctx, "compact", revision, keep, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, snapshot)
 }
 
 // Alarm has the targets alarm:...
@@ -324,6 +339,7 @@ func (Alarm) Disarm(
 	ctx context.Context,
 	plan *bool, // dry run: show the steps and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -333,7 +349,7 @@ func (Alarm) Disarm(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "alarm:disarm", plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, snapshot)
+	return cli.Mage(ctx, "alarm:disarm", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, snapshot)
 }
 
 // RotateCerts renews the members' certificates without a restart; with -ca it replaces the CA.
@@ -343,6 +359,7 @@ func RotateCerts(
 	clients *bool, // with -ca=sign: also reissue client certificates that servers use too
 	plan *bool, // dry run: show the steps and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -353,7 +370,7 @@ func RotateCerts(
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "rotateCerts", ca, clients, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, soak, snapshot)
+	return cli.Mage(ctx, "rotateCerts", ca, clients, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, soak, snapshot)
 }
 
 // EnableAuth enables authentication.
@@ -361,6 +378,7 @@ func EnableAuth(
 	ctx context.Context,
 	plan *bool, // dry run: show the steps and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -370,7 +388,7 @@ func EnableAuth(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "enableAuth", plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, snapshot)
+	return cli.Mage(ctx, "enableAuth", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, snapshot)
 }
 
 // Snapshot saves a backup of the key space to a file and verifies it.
@@ -380,6 +398,7 @@ func Snapshot(
 	survivors *bool, // without a quorum: copy the data of the most advanced member
 	plan *bool, // dry run: show the steps and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -388,7 +407,7 @@ func Snapshot(
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 ) error {
-	return cli.Mage(ctx, "snapshot", file, survivors, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass)
+	return cli.Mage(ctx, "snapshot", file, survivors, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass)
 }
 
 // Restore builds a new cluster on the inventory's hosts from a snapshot.
@@ -398,6 +417,7 @@ func Restore(
 	again *bool, // restore a snapshot that was restored here before
 	plan *bool, // dry run: show the steps and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -407,7 +427,7 @@ func Restore(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
 ) error {
-	return cli.Mage(ctx, "restore", file, again, plan, rehearse, tunnel, waive, reason, json, expect, notAfter, askBecomePass, confirm)
+	return cli.Mage(ctx, "restore", file, again, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, confirm)
 }
 
 // StartMember starts stopped members with the data that they have; it needs no quorum.
@@ -511,6 +531,16 @@ func Rehearse(
 	seed *int, // seed of everything random; by default a new one, which is printed
 ) error {
 	return cli.Mage(ctx, "rehearse", seed)
+}
+
+// Fault has the targets fault:...
+type Fault mg.Namespace
+
+// List lists the faults that -fault= takes, with their targets and parameters.
+func (Fault) List(
+	ctx context.Context,
+) error {
+	return cli.Mage(ctx, "fault:list")
 }
 
 // Lab has the targets lab:...

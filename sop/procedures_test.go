@@ -646,7 +646,7 @@ func TestJournalIsTruthful(t *testing.T) {
 			switch what {
 			case "add", "promote", "remove", "move":
 			default:
-				if !strings.Contains(what, " ") || what == (host.Note{}).String() {
+				if !strings.Contains(what, " ") || what == "auth status" || what == (host.Note{}).String() {
 					return fault{} // a question, the lock, or the line that says who is here
 				}
 			}

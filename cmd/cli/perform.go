@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
 )
@@ -14,6 +15,13 @@ func (p Program) perform(ctx context.Context, c command.Call, proc procedure) er
 	if proc.check != nil {
 		if err := proc.check(c); err != nil {
 			return exitf(sop.ExitUsage, "%s: %w", c.Target, err)
+		}
+	}
+	var faults []scenarios.Strike
+	if c.Has("fault") {
+		var err error
+		if faults, err = scenarios.ParseFaults(c.Text("fault"), c.Target); err != nil {
+			return exitf(sop.ExitUsage, "%w; fault:list explains the syntax", err)
 		}
 	}
 	var needs access
@@ -33,7 +41,7 @@ func (p Program) perform(ctx context.Context, c command.Call, proc procedure) er
 	built = s.hooks.mutant.Procedure(built)
 	switch {
 	case c.Bool("rehearse"):
-		return s.rehearse(ctx, built)
+		return s.rehearse(ctx, built, faults)
 	case c.Bool("plan"):
 		return s.showPlan(ctx, built)
 	}

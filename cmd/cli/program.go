@@ -111,6 +111,7 @@ var handlers = map[string]func(Program, context.Context, command.Call) error{
 	"inventory:check":  Program.inventoryCheck,
 	"sudoers":          Program.sudoers,
 	"rehearse":         Program.drill,
+	"fault:list":       Program.faultList,
 	"lab:up":           Program.labUp,
 	"lab:down":         Program.labDown,
 	"lab:list":         Program.labList,

@@ -152,14 +152,15 @@ func TestIgnoringStaleClientsWaivesTheirSafeguard(t *testing.T) {
 
 func TestWrongUsage(t *testing.T) {
 	for line, want := range map[string]string{
-		"compact":                             "compact: give -revision=N, or -keep=N",
-		"compact -keep=1 -revision=2":         "compact: give -revision=N, or -keep=N",
-		"rotateCerts -ca=trust -clients":      "-clients goes with -ca=sign",
-		"clientEnv -check -install":           "-check stands without",
-		"lab:up -kind=container -etcd=3.6.16": "-etcd= is for labs of kind embedded",
-		"lab:up -inventory=no-such-file":      "no-such-file",
-		"scenario:run pr -shard=3/2":          "3/2",
-		"scenario:mutants -shard=half":        "use I/N",
+		"compact":                                "compact: give -revision=N, or -keep=N",
+		"compact -keep=1 -revision=2":            "compact: give -revision=N, or -keep=N",
+		"rotateCerts -ca=trust -clients":         "-clients goes with -ca=sign",
+		"clientEnv -check -install":              "-check stands without",
+		"lab:up -kind=container -etcd=3.6.16":    "-etcd= is for labs of kind embedded",
+		"lab:up -inventory=no-such-file":         "no-such-file",
+		"restart -rehearse -fault=pause@promote": "restart has no step promote",
+		"scenario:run pr -shard=3/2":             "3/2",
+		"scenario:mutants -shard=half":           "use I/N",
 	} {
 		t.Run(line, func(t *testing.T) {
 			p := programFor(t, line)

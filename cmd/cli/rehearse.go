@@ -2,6 +2,8 @@ package cli
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"path/filepath"
 
 	"github.com/etcdrill/etcdrill/scenarios"
@@ -21,7 +23,7 @@ func (p Program) drill(ctx context.Context, c command.Call) error {
 
 // rehearse runs this call on a twin of the cluster, in a lab of its own. Production is
 // only read.
-func (s *session) rehearse(ctx context.Context, p sop.Procedure) (err error) {
+func (s *session) rehearse(ctx context.Context, p sop.Procedure, faults []scenarios.Strike) (err error) {
 	var snapshot string
 	if s.call.Has("snapshot") {
 		if snapshot, err = filepath.Abs(s.call.Text("snapshot")); err != nil {
@@ -53,7 +55,7 @@ func (s *session) rehearse(ctx context.Context, p sop.Procedure) (err error) {
 		args[1] = hosts[0]
 	}
 	twin := scenarios.RehearseSpec{
-		Source: s.inv, Group: s.site.Group, Args: args,
+		Source: s.inv, Group: s.site.Group, Args: args, Faults: faults,
 		Executable: spec.Executable, Root: spec.Root, Out: spec.Out, Seed: spec.Seed, Report: spec.Report,
 		Snapshot: snapshot, Revision: v.Revision(), Alarms: sop.AlarmsOf(v).Alarms,
 	}
@@ -65,7 +67,15 @@ func (s *session) rehearse(ctx context.Context, p sop.Procedure) (err error) {
 		twin.Version = versions[0]
 	}
 	sum, err := scenarios.Rehearse(ctx, twin)
+	if errors.Is(err, scenarios.ErrScenario) {
+		return exit(sop.ExitUsage, err)
+	}
 	return judged(ctx, sum.Verdict, err)
+}
+
+func (p Program) faultList(context.Context, command.Call) error {
+	_, err := fmt.Fprint(p.Stdout, scenarios.FaultList())
+	return err
 }
 
 // twinMembers gives the hosts that have a member in the twin, and how the twin differs

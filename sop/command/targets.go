@@ -77,6 +77,7 @@ func procedure(name, help string, own ...Flag) Target {
 	return onCluster(name, help, own...).with(
 		boolean("plan").about("dry run: show the steps and change nothing"),
 		boolean("rehearse").about("run it under load on a twin of the cluster in a lab"),
+		beside(text("fault"), "rehearse").about("with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list"),
 	).with(connecting()...).with(
 		beside(each("waive", waivable), "reason").about("names of safeguards to skip, comma separated"),
 		text("reason").about("a ticket or a sentence for the journals; required with -waive"),
@@ -91,7 +92,7 @@ func procedure(name, help string, own ...Flag) Target {
 // members of a twin are not broken.
 func repair(name, help string) Target {
 	t := procedure(name, help).arg("HOSTS", "inventory names of the hosts, comma separated").listing()
-	t.Flags = slices.DeleteFunc(t.Flags, func(f Flag) bool { return f.Name == "rehearse" })
+	t.Flags = slices.DeleteFunc(t.Flags, func(f Flag) bool { return f.Name == "rehearse" || f.Beside == "rehearse" })
 	return t
 }
 
@@ -192,6 +193,7 @@ func labTargets() []Target {
 	part := text("shard").about("run only part I of N equal parts, written I/N; give every part the same -seed")
 	return []Target{
 		target("rehearse", "runs the drill: a cluster's whole life in a lab, under load and with a kill", seed()).alone(),
+		target("fault:list", "lists the faults that -fault= takes, with their targets and parameters"),
 		target("lab:up", "creates a lab and prints the path of its inventory on stdout",
 			labKind("kind"),
 			text("inventory").about("build the lab for the hosts of this inventory, which is only read"),
