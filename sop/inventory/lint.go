@@ -235,6 +235,10 @@ func (l *linter) clients() {
 func isSudo(method string) bool { return method == "sudo" || method == "ansible.builtin.sudo" }
 
 func (l *linter) unknown(x variable) {
+	if k, ok := known(strings.ToLower(x.name)); ok && strings.HasPrefix(k.Name, "etcd_") {
+		l.add(x.at(), Warning, fmt.Sprintf("%s on %s has no effect, since names are case-sensitive", x.name, x.on), "write "+k.Name)
+		return
+	}
 	name, edits := nearest(x.name)
 	near := edits <= 2 && strings.HasPrefix(name, "etcd_") && misspelt(x.name, name)
 	switch {

@@ -88,6 +88,7 @@ func TestSafeguardIsNeverMissed(t *testing.T) {
 		"playbook directory":  {tree{"ansible.cfg": "[defaults]\nplaybook_dir = play", "play/group_vars/etcd.yml": on}, true, ""},
 		"ignored files":       {tree{"group_vars/etcd/.a.yml": on, "group_vars/etcd/a.yml~": on, "group_vars/etcd/a.txt": on, "group_vars/etcd/a.d/a.yml": on}, false, ""},
 		"shadowed file":       {tree{"group_vars/etcd/a.yml": "", "group_vars/etcd.yml": on}, false, "group_vars/etcd.yml: warning: the file is skipped"},
+		"upper case":          {tree{"group_vars/etcd.yml": "ETCD_SAFEGUARD: true"}, false, "ETCD_SAFEGUARD on group etcd has no effect"},
 		"undefined":           {tree{"group_vars/etcd.yml": "etcd_safeguard: '{{ locked }}'"}, true, "group_vars/etcd.yml:1: fault: etcd_safeguard on group etcd refers to locked, which is not defined"},
 		"circular":            {tree{"group_vars/etcd.yml": "etcd_safeguard: '{{ a }}'\na: '{{ etcd_safeguard }}'"}, true, "refers to itself"},
 		"filter":              {tree{"group_vars/etcd.yml": "etcd_safeguard: '{{ 1 == 2 }}'"}, true, "no Ansible is installed (install ansible-core)"},
