@@ -201,7 +201,7 @@ func (c *Config) Locate() ([]string, error) {
 	if len(named) > 0 {
 		return named, nil
 	}
-	return nil, errors.New("there is neither " + strings.Join(tried, " nor ") + ", and no ansible.cfg names an inventory")
+	return nil, errors.New("no ansible.cfg names one, and there is neither " + strings.Join(tried, " nor "))
 }
 
 // playbookDir is the directory of the playbooks, whose group_vars and host_vars
