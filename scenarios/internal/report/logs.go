@@ -33,9 +33,9 @@ func ParseLog(content string) []LogLine {
 
 func parseLine(text string) (LogLine, bool) {
 	if i := strings.Index(text, `{"level"`); i >= 0 {
-		var entry struct{ Level, Ts, Msg, Error string }
+		var entry struct{ Level, TS, Msg, Error string }
 		if json.Unmarshal([]byte(text[i:]), &entry) == nil {
-			at, ok := parseTime(entry.Ts)
+			at, ok := parseTime(entry.TS)
 			if entry.Error != "" {
 				entry.Msg += ": " + entry.Error
 			}
