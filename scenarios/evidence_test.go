@@ -96,7 +96,7 @@ func TestOtherOperatorsAreJudged(t *testing.T) {
 	did := func(act sop.Act) []sop.Record {
 		var all []sop.Record
 		for i, state := range []sop.State{sop.Recorded, sop.Answered, sop.Done} {
-			all = append(all, sop.Record{Time: at.Add(time.Duration(i) * time.Second), Seq: i + 1, Step: 1, State: state, Act: act.String()})
+			all = append(all, sop.Record{Time: at.Add(time.Duration(i) * time.Second), Seq: i + 1, Step: 1, State: state, Act: act.String(), ActKind: sop.KindOf(act), ActHost: sop.HostOfAct(act)})
 		}
 		return all
 	}

@@ -165,9 +165,9 @@ func TestRestoreRefusals(t *testing.T) {
 		file, found string
 	}{
 		"absent":           {filepath.Join(dir, "nothing.db"), "no such file"},
-		"empty":            {write("empty.db", nil), "it was cut off"},
+		"empty":            {write("empty.db", nil), "it is empty"},
 		"truncated":        {write("truncated.db", sound[:len(sound)-4096]), "its trailer says"},
-		"without trailer":  {write("plain.db", sound[:len(sound)-32]), "it was cut off"},
+		"without trailer":  {write("plain.db", sound[:len(sound)-32]), "it has no checksum"},
 		"a flipped bit":    {write("flipped.db", flipped), "its trailer says"},
 		"another's record": {write("other.db", sound), ""},
 	} {
@@ -176,7 +176,11 @@ func TestRestoreRefusals(t *testing.T) {
 				write("other.db.json", []byte(`{"sha256": "00"}`))
 				c.found = "is about one with 00"
 			}
-			r := g.refused(t, restore(t, c.file), "snapshot-sound")
+			safeguard := "snapshot-sound"
+			if name == "without trailer" { // that is a copied db, which a waiver admits
+				safeguard = "snapshot-checksum"
+			}
+			r := g.refused(t, restore(t, c.file), safeguard)
 			require.Contains(t, r.Found, c.found)
 		})
 	}

@@ -38,7 +38,7 @@ func TestPlay(t *testing.T) {
 	require.Equal(t, Pass, r.Verdict, "%v", r.Reasons)
 	require.Len(t, r.Strikes, 1)
 	require.Equal(t, Pass, r.Strikes[0].Verdict)
-	require.Equal(t, "remove member", r.Strikes[0].Step)
+	require.Equal(t, "remove-member", r.Strikes[0].Step)
 	require.Equal(t, fault.Operator, r.Strikes[0].Band)
 	require.Contains(t, r.Strikes[0].Detail, "struck at ")
 	require.NotZero(t, r.Summary.AckedWrites)

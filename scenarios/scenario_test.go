@@ -357,7 +357,7 @@ func TestSource(t *testing.T) {
 
 // Whoever adds a field to a row has it printed as well.
 func TestSourceLeavesNothingOut(t *testing.T) {
-	row := Scenario{Strikes: []Strike{{At: before("start etcd"), Fault: fault.Bridge(), Until: after("start etcd")}}, Inspections: make([]Inspection, 1), Sweep: &Sweep{}, like: map[string]string{}}
+	row := Scenario{Strikes: []Strike{{At: before("start etcd"), Fault: fault.Bridge(), Until: after("start etcd")}}, Inspections: make([]Inspection, 1), Sweep: &Sweep{}, like: map[string]string{}, Ending: Ending{diagnosis: &diagnosisTest{}}}
 	parts := []reflect.Value{reflect.ValueOf(&row).Elem(), reflect.ValueOf(&row.Start).Elem(), reflect.ValueOf(&row.Ending).Elem(), reflect.ValueOf(&row.Strikes[0]).Elem(), reflect.ValueOf(row.Sweep).Elem()}
 	for _, part := range parts {
 		for i := range part.NumField() {
@@ -700,6 +700,7 @@ func TestFailureLeadsToTheOperators(t *testing.T) {
 	require.Contains(t, r.failure("mage "), `
   why: exit status 3, 0 was wanted: Error: refused
        | found    a learner
+  report: runs/1/report.html
   kept: runs/1
         operators/01.err: restart: killed, steps taken: 1, the last "restart etcd 10.10.10.12" (began)
         operators/02.err: restart: status 3, no step taken

@@ -173,6 +173,9 @@ func (s Scenario) Source() string {
 	for _, look := range s.Inspections {
 		fmt.Fprintf(&b, "// Inspections: %s, to be put in by hand\n", look.Name)
 	}
+	if d := s.Ending.diagnosis; d != nil {
+		fmt.Fprintf(&b, "// diagnosis: the remedy of %s was followed; to be put in by hand\n", d.id)
+	}
 	if s.like != nil {
 		b.WriteString("// like: what is left was held against what the sweep's undisturbed operator left\n")
 	}

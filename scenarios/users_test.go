@@ -2,8 +2,10 @@ package scenarios_test
 
 import (
 	"context"
+	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -14,7 +16,6 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/config"
-	"github.com/etcdrill/etcdrill/sop/host"
 )
 
 // as lets an operator work under a user of etcd's own. A member takes its time
@@ -177,16 +178,12 @@ func TestEnableAuth(t *testing.T) {
 	}
 	g.logins = true // to ask for users is written to the log as well
 	g.refused(t, sop.EnableAuth{}, "root-password")
-	r := g.refused(t, sop.EnableAuth{}, "env-credentials", root)
-	require.NotContains(t, r.Text(), password)
-	g.change(func() {
-		for _, h := range []string{h10, h11, h12} {
-			f := config.PassFile()
-			act(t, rig, h, host.WriteFile{Path: f.Path, Content: []byte(password), Owner: f.Owner, Group: f.Group, Mode: f.Mode, Secret: true}, host.RemoveFile{Path: config.EnvPath})
-		}
-		done(t, rig, sop.InstallClientEnv{})
-	})
 	done(t, rig, sop.EnableAuth{}, root)
+	for _, h := range []string{h10, h11, h12} {
+		pass, err := os.ReadFile(filepath.Join(rig.Lab.Root(h), config.PassFile().Path))
+		require.NoError(t, err)
+		require.Equal(t, password, strings.TrimSpace(string(pass)), "enableAuth gives etcdctl on %s the password", h)
+	}
 	g.creds = [2]string{"root", password}
 	g.ask(t, []string{h11}, func(ctx context.Context, c *clientv3.Client) {
 		_, err := c.Put(ctx, "/enabled", "x")
