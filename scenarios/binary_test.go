@@ -51,3 +51,11 @@ func RemoveExecutable() error {
 	}
 	return os.RemoveAll(compiledIn)
 }
+
+// SkipIfShort marks a test that `go tool mage test` has no time for.
+func SkipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("NOT TESTED: a slow test; go test without -short runs it")
+	}
+}

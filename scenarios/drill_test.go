@@ -17,7 +17,13 @@ import (
 
 func executable(t *testing.T) string { return scenarios.Executable(t) }
 
+func slow(t *testing.T) {
+	t.Helper()
+	scenarios.SkipIfShort(t)
+}
+
 func TestDrill(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	out := keep(t)
 	sum, err := scenarios.Drill(t.Context(), scenarios.DrillSpec{Executable: executable(t), Root: t.TempDir(), Out: out, Seed: 7, Rate: testRate, Report: os.Stderr})

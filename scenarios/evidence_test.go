@@ -231,8 +231,8 @@ func saveRun(t *testing.T, spoil func(t *testing.T, s *stage)) string {
 	host := loopback.Host() // where all three are
 	journal := []sop.Record{
 		{Time: began, Seq: 1, State: sop.Began},
-		{Time: began, Seq: 2, Step: 1, State: sop.Recorded, Act: sop.Promote{Host: host}.String()},
-		{Time: began, Seq: 3, Step: 1, State: sop.Answered, Act: sop.Promote{Host: host}.String()},
+		{Time: began, Seq: 2, Step: 1, State: sop.Recorded, Act: sop.Promote{Host: host}.String(), ActKind: sop.ActPromote, ActHost: host},
+		{Time: began, Seq: 3, Step: 1, State: sop.Answered, Act: sop.Promote{Host: host}.String(), ActKind: sop.ActPromote, ActHost: host},
 		{Time: began, Seq: 4, Step: 1, State: sop.Done},
 		{Time: began, Seq: 5, State: sop.Finished},
 	}
@@ -254,6 +254,7 @@ func saveRun(t *testing.T, spoil func(t *testing.T, s *stage)) string {
 
 // What is judged again comes to what was found.
 func TestCheckComesToTheSame(t *testing.T) {
+	SkipIfShort(t)
 	t.Parallel()
 	for name, row := range map[string]struct {
 		spoil  func(t *testing.T, s *stage)

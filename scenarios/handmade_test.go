@@ -283,6 +283,7 @@ peer-transport-security:
 
 // The same with a file in YAML and TLS.
 func TestHandmadeYAMLWithTLS(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	rig := build(t, handmadeYAML, h13)
 	keys := rig.Operator("keys").Site.PKI

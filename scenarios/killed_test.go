@@ -169,6 +169,7 @@ func victims() map[string]victim {
 // again by another. What they leave is what one who was not disturbed leaves,
 // and no write that etcd acknowledged is missing.
 func TestKilled(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	seed := *killSeed
 	if seed == 0 {

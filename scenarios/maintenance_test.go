@@ -37,6 +37,7 @@ func (g *ground) fillQuota(t *testing.T, key string) (written int) {
 // room in the database, and only a defragmentation gives it back. The leadership
 // is moved about beside.
 func TestFullDatabase(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	const quota = 64 << 20
 	rig := build(t, three+fmt.Sprintf("        etcd_quota_backend_bytes: %d\n", quota))
@@ -149,6 +150,7 @@ func TestHashIsKept(t *testing.T) {
 // A large database is copied to a newcomer only once the members' are compared, for
 // which each has to have compacted something.
 func TestLargeDataIsCompared(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	rig := build(t, three, h13)
 	g := on(rig)
@@ -170,6 +172,7 @@ func TestLargeDataIsCompared(t *testing.T) {
 
 // A member that is dead is not passed over, and none is defragmented meanwhile.
 func TestDefragmentWithOneDown(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	rig := build(t, three)
 	g := on(rig)
@@ -200,6 +203,7 @@ func waste(t *testing.T, g *ground, mebibytes int) {
 // Every certificate is another one afterwards, nothing was restarted, and a
 // connection that was there before is still the same.
 func TestRotateCertificates(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	rig := build(t, three)
 	g := on(rig)

@@ -77,6 +77,7 @@ func TestGrowAndShrink(t *testing.T) {
 // Members that are dead when they are removed: without process, without power,
 // and before they ever started.
 func TestRemoveTheDead(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	rig := build(t, three, h13, h14)
 	g := on(rig)

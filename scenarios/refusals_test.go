@@ -47,6 +47,7 @@ const threeAndInfra = `all:
 // along. All of these are played on one lab: each leaves it as it was, and the
 // next begins with the proof of that.
 func TestRefusedNewcomers(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	rig := buildSpec(t, scenarios.RigSpec{Inventory: []byte(three), Spares: []string{h13, h14, h15, h16, h17}})
 	g := on(rig)
@@ -109,6 +110,7 @@ func TestRefusedNewcomers(t *testing.T) {
 
 // What the operator brings along is not what it should be.
 func TestRefusedInventories(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	rig := build(t, three, h13, h14)
 	g := on(rig)
@@ -238,6 +240,7 @@ func TestRefusedInventories(t *testing.T) {
 
 // Hosts that could come back, and the votes that are left without them.
 func TestRefusedWithoutHosts(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	rig := build(t, threeAndInfra, h13)
 	g := on(rig)
@@ -267,6 +270,7 @@ func TestRefusedWithoutHosts(t *testing.T) {
 // The vote rule, three with one dead: nobody is added and no living one is
 // removed, until the dead one is.
 func TestRefusedVotes(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	// The log on a disk of its own is set aside as well.
 	rig := buildSpec(t, scenarios.RigSpec{Inventory: []byte(strings.Replace(three, "etcd_cluster: etcd", "etcd_cluster: etcd\n        etcd_wal_dir: "+walDir, 1)),
@@ -368,6 +372,7 @@ func unwritable(t *testing.T, dir string, f func()) {
 // One change of members at a time: while one is pending, only that host's goes
 // on or is given up.
 func TestPending(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	rig := build(t, three, h13, h14)
 	g := on(rig)
@@ -427,6 +432,7 @@ func TestPending(t *testing.T) {
 
 // An alarm stops everything but the removal of the learner that raised it.
 func TestAlarms(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	const quota = 16 << 20
 	rig := build(t, strings.Replace(three, "etcd_cluster: etcd", fmt.Sprintf("etcd_cluster: etcd\n        etcd_quota_backend_bytes: %d", quota), 1), h13)
@@ -511,6 +517,7 @@ func TestAlarms(t *testing.T) {
 
 // One host was rebuilt alone: two clusters answer on the endpoints of one.
 func TestTwoClusters(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	rig := build(t, three, h13)
 	g := on(rig)

@@ -18,6 +18,7 @@ import (
 // TestRehearseMaintenance: a twin is given what such a procedure is about, so that
 // it has something to do there, and production's data where a snapshot of it is given.
 func TestRehearseMaintenance(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "s.db")
 	t.Run("production", func(t *testing.T) {
@@ -75,6 +76,7 @@ func TestRehearseMaintenance(t *testing.T) {
 // TestRehearseDefragWithData: what a defragmentation takes is measured with the
 // user's own data, of which the free part is kept too.
 func TestRehearseDefragWithData(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	rig := build(t, three)
 	done(t, rig, fresh(t, nil, nil))

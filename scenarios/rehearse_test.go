@@ -20,6 +20,7 @@ import (
 )
 
 func TestRehearseAddMember(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	sum, err := scenarios.Rehearse(t.Context(), scenarios.RehearseSpec{
 		Inventory: []byte(three), Args: []string{"addMember", "10.10.10.13", "-rehearse=true"},
@@ -37,6 +38,7 @@ func TestRehearseAddMember(t *testing.T) {
 }
 
 func TestRehearse(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	for name, args := range map[string][]string{
 		"create":   {"createCluster"},
@@ -71,6 +73,7 @@ func titles(steps []scenarios.Step) []string {
 // TestRehearseInterrupted ends a rehearsal in the middle: what was seen is
 // kept, no verdict is made up, and no lab stays.
 func TestRehearseInterrupted(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
@@ -99,6 +102,7 @@ func (f writerFunc) Write(b []byte) (int, error) { f(b); return len(b), nil }
 // TestRehearseRefused: what production would refuse has not been rehearsed, and
 // the user is told why.
 func TestRehearseRefused(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	sum, err := scenarios.Rehearse(t.Context(), scenarios.RehearseSpec{
 		Inventory: []byte(three), Args: []string{"removeMember", "10.10.10.99"},
@@ -112,6 +116,7 @@ func TestRehearseRefused(t *testing.T) {
 // TestRehearseTwin: the twin has the members that production has, whatever the
 // inventory says, and then gets production's inventory.
 func TestRehearseTwin(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	drifted := strings.Replace(three, "10.10.10.12: { etcd_seq: 3 }\n", "10.10.10.12: { etcd_seq: 3 }\n        10.10.10.13: { etcd_seq: 4 }\n", 1)
 	require.NotEqual(t, three, drifted)
@@ -127,6 +132,7 @@ func TestRehearseTwin(t *testing.T) {
 // TestRehearseOfWhatOnlyProductionHas: a twin does without binaries, packages, versions
 // and keys that no lab has, and says so.
 func TestRehearseOfWhatOnlyProductionHas(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	sum, err := scenarios.Rehearse(t.Context(), scenarios.RehearseSpec{
 		Inventory: []byte(three + `        etcd_version: 3.6.4
@@ -151,6 +157,7 @@ func TestRehearseOfWhatOnlyProductionHas(t *testing.T) {
 // TestRehearseApart: an inventory that does not list the members is no fault of an
 // operator who has to leave it alone.
 func TestRehearseApart(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	drifted := strings.Replace(three, "10.10.10.12: { etcd_seq: 3 }\n", "10.10.10.12: { etcd_seq: 3 }\n        10.10.10.13: { etcd_seq: 4 }\n", 1)
 	for name, c := range map[string]struct {
@@ -176,6 +183,7 @@ func TestRehearseApart(t *testing.T) {
 // TestRehearseWithData: the twin holds what a snapshot of the real cluster has, and
 // the report says what that lets one expect.
 func TestRehearseWithData(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	rig := build(t, three)
 	done(t, rig, fresh(t, nil, nil))
@@ -215,6 +223,7 @@ func TestRehearseWithData(t *testing.T) {
 // TestRehearseWithUsers: production asks for a user, as Pigsty has it by default. Its
 // snapshot is as good as any other, and is left as it was.
 func TestRehearseWithUsers(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	rig, _ := withUsers(t, "rehearsed-users")
 	file := filepath.Join(t.TempDir(), "s.db")

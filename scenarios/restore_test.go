@@ -135,6 +135,7 @@ func TestRestore(t *testing.T) {
 
 // What is no snapshot of this cluster is refused, and nothing touched.
 func TestRestoreRefusals(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	rig := build(t, three)
 	g := on(rig)

@@ -128,6 +128,7 @@ func during(t *testing.T, do func(), callers ...*caller) {
 // it, that know it, and that have a certificate of it, each as long as that does.
 // Operators are cut off on the way.
 func TestRotateCA(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	rig := build(t, three)
 	done(t, rig, create("ca"))

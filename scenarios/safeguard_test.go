@@ -59,6 +59,7 @@ func disagreeing(asked *sop.Consent) with {
 // The whole table of createCluster, destroyCluster and purgeCluster, on data
 // directories that are mount points.
 func TestSafeguardTable(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	hosts := []string{h10, h11, h12}
 	rig := buildSpec(t, scenarios.RigSpec{Inventory: []byte(guarded), Spares: []string{h13}, Mounts: []string{config.DefaultDataDir}})
@@ -226,6 +227,7 @@ func snapshots(t *testing.T, rig *scenarios.Rig) []string {
 // A host that was without power while the others were rebuilt comes back with
 // the old member, and must not disturb the new ones.
 func TestOldMemberComesBack(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	rig := build(t, three)
 	g := on(rig)

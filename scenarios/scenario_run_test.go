@@ -74,6 +74,7 @@ func (meddler) Plan(_ context.Context, g *fault.Ground) (fault.Harm, error) {
 
 // What a procedure touches on a host that it has nothing to do with is found out.
 func TestPlayTouchedElsewhere(t *testing.T) {
+	SkipIfShort(t)
 	t.Parallel()
 	sc := Scenario{Name: "x", Suites: []string{"removal"}, Tier: PR, Start: grows(), Procedure: removeThird, Ending: completes(),
 		Strikes: []Strike{at(before("remove member"), meddler{fault.InterruptOperator()})}}

@@ -206,6 +206,7 @@ func TestReport(t *testing.T) {
 
 // TestRowsThatMustFail plays rows on a real cluster that are to see red.
 func TestRowsThatMustFail(t *testing.T) {
+	SkipIfShort(t)
 	t.Parallel()
 	red := func(t *testing.T, want Verdict, reason string, rows ...row) *Summary {
 		t.Helper()

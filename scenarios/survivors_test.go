@@ -143,7 +143,7 @@ func TestRestoreFromSurvivors(t *testing.T) {
 			require.NoError(t, err)
 			require.EqualValues(t, late, saved.Revision)
 
-			res = done(t, rig, restore(t, file))
+			res = done(t, rig, restore(t, file), waiving("same-settings")) // lazy changed those of one member
 			require.Equal(t, []string{h10, h11, h12, h13, h14}, voters(res.View))
 			requireConsistent(t, rig)
 			for _, name := range []string{h10, h14} {
@@ -158,6 +158,7 @@ func TestRestoreFromSurvivors(t *testing.T) {
 // A cluster of one grows, and its disk dies before the newcomer votes: all that is left is
 // a learner's data, and etcd forces no learner to be alone.
 func TestRestoreFromALearner(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	for _, version := range []string{"", "3.6.16", "3.5.35"} {
 		t.Run("etcd "+version, func(t *testing.T) {

@@ -186,6 +186,7 @@ func TestRehearseUpgrade(t *testing.T) {
 
 // Where production's etcd cannot be built, most is to be learned with another.
 func TestRehearseWithoutProductionsEtcd(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	spec := scenarios.RehearseSpec{
 		Inventory: []byte(three), Args: []string{"restart"}, Version: "3.6.16", Cache: "/dev/null/none",

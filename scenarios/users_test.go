@@ -77,6 +77,7 @@ func withUsers(t *testing.T, token string) (*scenarios.Rig, *ground) {
 
 // Where auth is on, procedures are refused for everybody but etcd's root user.
 func TestAuthRefuses(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	rig, g := withUsers(t, "auth")
 	const reader = "a user who may only read"
@@ -102,6 +103,7 @@ func TestAuthRefuses(t *testing.T) {
 
 // They work as etcd's root.
 func TestAuthWorks(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	rig, _ := withUsers(t, "auth-works")
 	root := as(rig, "root", etcdPassword)
@@ -119,6 +121,7 @@ func TestAuthWorks(t *testing.T) {
 // A snapshot has its users in it. Who restores it has to be its root, which is
 // looked at before anything is touched; and gets in as soon as it serves.
 func TestRestoreWithUsers(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	rig, g := withUsers(t, "restored-users")
 	root := as(rig, "root", etcdPassword)

@@ -158,7 +158,7 @@ func TestSeveralGroups(t *testing.T) {
 
 		// A host of the other cluster is not taken.
 		op := in("etcd")
-		_, err = op.do(AddMember{Host: hosts[1]})
+		_, err = op.do(AddMember{Host: hosts[3]}) // whose etcd_seq is free here
 		require.ErrorIs(g.t, err, ErrRefused)
 		require.ErrorContains(g.t, err, "cluster ID mismatch")
 		// What was removed from one was not removed from the other.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"strings"
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/workload"
@@ -149,7 +150,7 @@ func (l leave) Plan(ctx context.Context, g *Ground) (Harm, error) {
 }
 
 // Unwritten has the members of a role write their backends out only when they must
-// from now on: on disk they fall behind their own logs. They are restarted for it.
+// until their next start: on disk they fall behind their own logs. They are restarted for it.
 func Unwritten(who Role) Fault { return unwritten{who} }
 
 type unwritten struct{ who Role }
@@ -163,7 +164,12 @@ func (u unwritten) Source() string      { return fmt.Sprintf("fault.Unwritten(%s
 
 func (u unwritten) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	return onEach(ctx, g, u.who, func(ctx context.Context, h host.Host) error {
-		return restartWith(ctx, g, h, fmt.Sprintf("backend-batch-interval: %d", time.Hour))
+		line := fmt.Sprintf("backend-batch-interval: %d", time.Hour)
+		if err := restartWith(ctx, g, h, line); err != nil {
+			return err
+		}
+		// The process keeps the setting. In the file it would be a second fault: members that disagree.
+		return editFile(ctx, g, h.Name(), config.ConfPath, func(text string) string { return strings.TrimSuffix(text, "\n"+line+"\n") })
 	})
 }
 
