@@ -236,7 +236,7 @@ func (s *site) fails(t *testing.T, status int, words []string, args ...string) {
 	for _, w := range words {
 		require.Contains(t, said, w)
 	}
-	require.Regexp(t, `(?m)^(Go on|Later): +.*etcdrill `, said)
+	require.Regexp(t, ` (Go on|Later): .*etcdrill `, said)
 }
 
 // refuses is fails, with nothing changed on any host, in the cluster, or beside

@@ -175,7 +175,7 @@ func TestRefusals(t *testing.T) {
 		{"destroy with a safeguard beside the inventory", 3, "", func(g *ground) {
 			require.NoError(g.t, os.Mkdir(g.dir+"/group_vars", 0o700))
 			require.NoError(g.t, os.WriteFile(g.dir+"/group_vars/etcd.yml", []byte("etcd_safeguard: true\n"), 0o600))
-		}, func(*ground) Procedure { return DestroyCluster{Stamp: stampNow()} }, "inventory-sound", "group_vars/etcd.yml sets etcd_safeguard"},
+		}, func(*ground) Procedure { return DestroyCluster{Stamp: stampNow()} }, "etcd_safeguard", "etcd_safeguard is true"},
 		{"destroy members of kubeadm", 3, "", kubeadm(1), func(*ground) Procedure { return DestroyCluster{Stamp: stampNow()} }, "no-kubeadm", "kubeadm"},
 		{"purge members of kubeadm", 3, "", kubeadm(1), func(*ground) Procedure { return PurgeCluster{} }, "no-kubeadm", "kubeadm"},
 		{"purge a host of kubeadm", 3, "", kubeadm(4), func(*ground) Procedure { return PurgeHost{Host: hosts[4]} }, "no-kubeadm", "kubeadm"},

@@ -271,7 +271,10 @@ func daemonReload(h string) Step {
 }
 
 func disableUnit(v View, h string) Step {
-	return Step{ID: StepDisableUnit, Title: "disable the unit", Host: h, Act: On{h, host.Systemctl{Verb: host.Disable, Unit: v.unit()}}, Until: enabled(h, "disabled", "masked", "")}
+	// Until the next daemon-reload, systemd calls a loaded unit whose file was removed "bad".
+	removed := All(enabled(h, "bad", "not-found"), fileGone(h, v.layout().UnitPath()))
+	return Step{ID: StepDisableUnit, Title: "disable the unit", Host: h, Act: On{h, host.Systemctl{Verb: host.Disable, Unit: v.unit()}},
+		Until: either(removed, enabled(h, "disabled", "masked", ""))}
 }
 
 func enable(v View, h string) Step {
