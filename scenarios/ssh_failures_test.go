@@ -406,7 +406,7 @@ exec /usr/bin/sync "$@"`)
 	s.sh(t, h10, "kill -KILL $(cat /run/held) $(pgrep -u dba)")
 	status, said := o.end(t)
 	require.Equal(t, 4, status, "a write that nobody has heard of")
-	for _, w := range []string{"outcome unknown: write /etc/etcd/etcd.conf on " + s.host(h10), "NOT safe to walk away: a change was sent", "host unreachable: " + s.host(h10), "Connection refused", "nothing listens there for ssh", "Go on: ", "etcdrill removeMember " + s.host(h13)} {
+	for _, w := range []string{"outcome unknown: write /etc/etcd/etcd.conf on " + s.host(h10), "NOT safe to walk away: a change was sent", "host unreachable: " + s.host(h10), "Connection refused", "nothing listens there for ssh", "Later: ", "etcdrill removeMember " + s.host(h13)} {
 		require.Contains(t, said, w)
 	}
 	require.Equal(t, before, s.sh(t, h10, conf), "the file is the old one, whole")
