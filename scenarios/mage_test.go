@@ -77,7 +77,7 @@ func TestMage(t *testing.T) {
 			// A script that failed leaves its lab.
 			e.Defer(func() {
 				down := exec.Command(binary, "lab:down")
-				down.Env = append(os.Environ(), "HOME="+e.WorkDir, "TMPDIR="+e.Getenv("TMPDIR"))
+				down.Env = append(os.Environ(), "HOME="+e.WorkDir, "XDG_CACHE_HOME=", "TMPDIR="+e.Getenv("TMPDIR"))
 				if out, err := down.CombinedOutput(); err != nil {
 					t.Errorf("lab:down: %v\n%s", err, out)
 				}
