@@ -13,7 +13,7 @@ import (
 )
 
 // Compact compacts the key space, as every cluster does now and then: from then
-// on members have a hash to compare. It harms nobody.
+// on members have a hash to compare. It harms no member.
 func Compact() Fault { return compaction{} }
 
 type compaction struct{}
@@ -35,7 +35,7 @@ func (compaction) Plan(ctx context.Context, g *Ground) (Harm, error) {
 }
 
 // Waste has every database hold so many mebibytes that are not in use, as one
-// does in which much was changed and compacted. It harms nobody.
+// does in which much was changed and compacted. It harms no member.
 func Waste(mebibytes int) Fault { return waste{mebibytes} }
 
 type waste struct{ mebibytes int }
@@ -65,7 +65,7 @@ func (w waste) Plan(ctx context.Context, g *Ground) (Harm, error) {
 
 const wasteKey = "/etcdrill/waste"
 
-// leave writes, deletes and compacts through the member on a host. It tells how many
+// leave writes, deletes and compacts through the member on a host. It returns how many
 // bytes were in use there before.
 func (w waste) leave(ctx context.Context, g *Ground, name string) (used int64, err error) {
 	c, err := g.Cast.Etcd(ctx, name)

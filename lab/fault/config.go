@@ -9,8 +9,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// Edit replaces text in a file of a role's hosts by hand. It harms nobody who does
-// not read the file anew.
+// Edit replaces text in a file of a role's hosts by hand. It affects only programs that
+// read the file again.
 func Edit(who Role, path, old, replacement string) Fault { return edit{who, path, old, replacement} }
 
 type edit struct {

@@ -68,7 +68,7 @@ func (fillQuota) Plan(ctx context.Context, g *Ground) (Harm, error) {
 }
 
 // EmptyQuota gives the space back that FillQuota took, and leaves the alarm to whoever
-// is to disarm it. It harms nobody.
+// is to disarm it. It harms no member.
 func EmptyQuota() Fault { return emptyQuota{} }
 
 type emptyQuota struct{}
