@@ -1,6 +1,6 @@
 //go:build mage
 
-// Code generated from sop/command/targets.go by "go generate ./cmd/..."; DO NOT EDIT.
+// Code generated from sop/command by "go generate ./cmd/..."; DO NOT EDIT.
 
 // Administration procedures for etcd clusters: rehearsed, and safe to run again.
 //

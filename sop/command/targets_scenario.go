@@ -1,0 +1,30 @@
+package command
+
+func scenarioTargets() []Target {
+	part := text("shard").about("run only part I of N equal parts, written I/N; give every part the same -seed")
+	return []Target{
+		target("scenario:run", "runs scenarios: a tier (smoke, pr, nightly, soak), a suite, or names",
+			labKind("lab"),
+			seed(),
+			positive("count").about("how often to run each (1): always with the seed of -seed, else with the next seed each time"),
+			duration("walk").about("how long the soak tier runs (until Ctrl-C)"),
+			text("mutant").about("run with this deliberately wrong implementation of the procedures"),
+			text("junit").about("write the results to this file as JUnit XML"),
+			boolean("shrink").about("reduce a failed scenario to a minimal one, and print it as Go"),
+			part,
+			boolean("coverage").about("print the coverage table even for three runs or fewer"),
+		).arg("PATTERN", "a tier, a suite, or a name with * in it; several with commas").alone(),
+		target("scenario:mutants", "checks that the scenarios catch deliberately wrong procedures",
+			each("only", anyElement).about("only these mutants, comma separated"),
+			seed(),
+			part,
+		).alone(),
+		target("scenario:list", "lists scenarios: name, tier, suites and purpose",
+			bare(text("match")).about("only a tier, a suite or names, as for scenario:run; mutants lists those. The value alone will do"),
+		),
+		target("scenario:report", "writes the report.html of a saved run again").
+			arg("DIR", "directory of the run, such as .etcdrill/runs/latest"),
+		target("scenario:check", "checks a saved run again, from its directory alone").
+			arg("DIR", "directory of the run, such as .etcdrill/runs/latest"),
+	}
+}
