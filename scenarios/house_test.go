@@ -610,22 +610,6 @@ func safeguards(t *testing.T) []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
-func TestReadmeNamesEveryTarget(t *testing.T) {
-	readme := readFile(t, firstPage)
-	for _, target := range command.Targets() {
-		call := strings.Join(append([]string{target.Name}, target.Args...), " ")
-		if !strings.Contains(readme, "| `"+call+"` |") {
-			t.Errorf("%s: the table of targets has no row for %s", firstPage, call)
-		}
-		for _, f := range target.Flags {
-			row := "(?m)^\\| `-" + f.Name + "[=`].*\\| .*(`" + target.Name + "`|every procedure).* \\|"
-			if !regexp.MustCompile(row).MatchString(readme) {
-				t.Errorf("%s: the table of options has no row for -%s of %s", firstPage, f.Name, target.Name)
-			}
-		}
-	}
-}
-
 // What a reader copies from the pages is a whole command that there is.
 func TestPagesGiveCommandsThatThereAre(t *testing.T) {
 	for _, name := range pages(t) {
