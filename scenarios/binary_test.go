@@ -28,7 +28,7 @@ var compiled = sync.OnceValues(func() (string, error) {
 	}
 	compiledIn = dir
 	path := filepath.Join(dir, "etcdrill")
-	cmd := exec.Command("go", "tool", "mage", "-compile", path)
+	cmd := exec.Command("go", "build", "-o", path, "./cmd/etcdrill")
 	cmd.Dir, cmd.Env = "..", append(os.Environ(), "CGO_ENABLED=0")
 	cmd.Stdout, cmd.Stderr = os.Stderr, os.Stderr
 	return path, cmd.Run()
