@@ -8,12 +8,13 @@
 #
 # The context holds root/, which is laid over the system, and bin/ with etcd,
 # etcdctl and etcdutl, which the program that builds this has put there.
+# python3 is for the modules of Ansible, which runbooks may use.
 FROM debian:trixie AS system
 ENV LANG=C.UTF-8
 RUN apt-get -o Acquire::Retries=3 update \
  && DEBIAN_FRONTEND=noninteractive apt-get -o Acquire::Retries=3 install -y --no-install-recommends \
       systemd systemd-sysv dbus openssh-server sudo \
-      iproute2 nftables procps iputils-ping ca-certificates curl openssl acl coreutils less \
+      iproute2 nftables procps iputils-ping ca-certificates curl openssl acl coreutils less python3 \
  && rm -rf /var/lib/apt/lists/* /etc/ssh/ssh_host_*_key*
 # Nothing in a container can do these, and a machine that is well is "running".
 RUN systemctl mask \
