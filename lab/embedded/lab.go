@@ -64,6 +64,8 @@ func Main(args []string) {
 	case doctorRole:
 		runtime.LockOSThread()
 		os.Exit(examine(args[1:]))
+	case confineRole:
+		os.Exit(confineMain(args[1:]))
 	case machine.MemberName:
 		machine.MemberMain(args)
 		os.Exit(0)
