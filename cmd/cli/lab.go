@@ -4,13 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
-	"syscall"
 
+	"github.com/etcdrill/etcdrill/cmd/internal/labdir"
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/lab/fault"
@@ -146,32 +143,6 @@ func (p Program) labHeal(ctx context.Context, _ command.Call) error {
 	return infrastructure(errors.Join(append(errs, err)...))
 }
 
-// labRoot is the directory of embedded labs. The path of a unix socket must be short,
-// so a user with a long cache path gets a directory among the temporary files.
-func labRoot() (string, error) {
-	const longest = 60
-	if cache, err := os.UserCacheDir(); err == nil && filepath.IsAbs(cache) {
-		if root := filepath.Join(cache, "etcdrill", "labs"); len(root) <= longest {
-			return root, nil
-		}
-	}
-	dir := filepath.Join(os.TempDir(), "etcdrill-"+strconv.Itoa(os.Getuid()))
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return "", fmt.Errorf("make a directory for labs: %w", err)
-	}
-	if fi, err := os.Lstat(dir); err != nil || !fi.IsDir() || fi.Sys().(*syscall.Stat_t).Uid != uint32(os.Getuid()) {
-		return "", fmt.Errorf("directory for labs %s is not ours", dir)
-	}
-	return filepath.Join(dir, "labs"), nil
-}
+func labRoot() (string, error) { return labdir.Embedded() }
 
-// containerDirs are the directory of container labs, and the cache of what their images
-// are built from.
-func containerDirs() (root, cache string, err error) {
-	base, err := os.UserCacheDir()
-	if err != nil || !filepath.IsAbs(base) {
-		return "", "", fmt.Errorf("labs of containers are kept in the user's cache, and there is none: set HOME or XDG_CACHE_HOME (%v)", err)
-	}
-	base = filepath.Join(base, "etcdrill")
-	return filepath.Join(base, "containers"), filepath.Join(base, "images"), nil
-}
+func containerDirs() (root, cache string, err error) { return labdir.Container() }
