@@ -54,6 +54,7 @@ func benchmarks() []benchmark {
 		{[]string{"CreateCluster", "AddMember", "RemoveFollower", "RollingRestart", "RemoveLeader"}, memberRound},
 		{[]string{"Migrate"}, migrateRound},
 		{[]string{"MigrateData"}, migrateDataRound},
+		{[]string{"Memory"}, memoryRound},
 		{[]string{"Upgrade"}, upgradeRound},
 		{[]string{"Drill"}, drillRound},
 	}
@@ -82,6 +83,8 @@ type benchmark struct {
 //	MigrateData     the same with 1 GiB in it; copies-s is what copying that three
 //	                times over the same switch takes, and times-copies how many times
 //	                that it took beyond the median of Migrate in the same run
+//	Memory          addMember, snapshot and restore with 100 MiB and with 1 GiB;
+//	                peak-MiB is the peak resident memory of the etcdrill process
 //	others          the procedure, without the wait for etcd's HealthInterval,
 //	                which is health-wait-s
 //

@@ -22,7 +22,9 @@ const (
 // other hosts can do with less.
 func migrateDataRound(ctx context.Context, b *bench) error {
 	var copying time.Duration
-	rows := func(context.Context, *stage) ([]row, error) {
+	var memory *memoryMeter
+	rows := func(_ context.Context, s *stage) ([]row, error) {
+		memory = s.meterMemory()
 		return []row{
 			{command: "createCluster", check: func(ctx context.Context, s *stage, _ Outcome) error { return s.fillWith(ctx, benchData) }},
 			{name: "MigrateData", command: toSpares + " -waive=data-compared -reason=bench", loaded: true, settled: true, quiet: 10 * time.Second,
@@ -39,7 +41,7 @@ func migrateDataRound(ctx context.Context, b *bench) error {
 	p := sum.Procedures[1]
 	r := measured(p)
 	r.op = time.Duration(p.Seconds * float64(time.Second))
-	r.metrics = append(r.metrics, metric{"copies-s", copying.Seconds()})
+	r.metrics = append(r.metrics, metric{"copies-s", copying.Seconds()}, memory.peak("migrate"))
 	if empty := b.seen["Migrate"]; len(empty) > 0 {
 		var all []float64
 		for _, e := range empty {

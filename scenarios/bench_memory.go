@@ -1,0 +1,92 @@
+package scenarios
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"sync"
+	"time"
+)
+
+// memoryRound measures the peak memory of the procedures that move a whole database, with a
+// small and a large one. The number of members does not matter to that, so it starts with one.
+func memoryRound(ctx context.Context, b *bench) error {
+	for _, size := range []int{100 << 20, benchData} {
+		var memory *memoryMeter
+		rows := func(_ context.Context, s *stage) ([]row, error) {
+			memory = s.meterMemory()
+			return []row{
+				{command: "createCluster", check: func(ctx context.Context, s *stage, _ Outcome) error { return s.fillWith(ctx, size) }},
+				{command: "addMember " + secondHost},
+				{command: "snapshot DIR/s.db"},
+				{command: "restore DIR/s.db -waive=living-quorum -reason=bench -confirm=CONSENT"},
+			}, nil
+		}
+		inventory, spares := Start{Hosts: 1, Spares: 1}.inventory()
+		sum, err := perform(ctx, show{name: "benchmark", seed: b.seed, out: b.spec.Out, report: io.Discard, rows: rows,
+			rig:   RigSpec{Root: b.spec.Root, Executable: b.spec.Executable, Seed: b.seed, Inventory: inventory, Spares: spares},
+			ended: func(_ context.Context, s *stage) { _ = os.Remove(s.dir.path("s.db")) }, // it only takes space
+		})
+		if err := b.passed(sum, err); err != nil {
+			return err
+		}
+		for _, p := range sum.Procedures[1:] {
+			target, _, _ := strings.Cut(p.Command, " ")
+			b.line(fmt.Sprintf("Memory/%s/%dMiB", target, size>>20),
+				result{ops: 1, op: time.Duration(p.Seconds * float64(time.Second)), metrics: []metric{memory.peak(target)}})
+		}
+	}
+	return nil
+}
+
+// A memoryMeter is a lab that notes the peak resident memory of etcdrill's processes, mapped
+// files included. It polls /proc, because the peak in a child's rusage is at least its parent's.
+type memoryMeter struct {
+	ground
+	polling sync.WaitGroup
+	mu      sync.Mutex
+	peaks   map[string]int // KiB, by target
+}
+
+// meterMemory measures the commands of a stage from now on. The stage cannot inject faults then.
+func (s *stage) meterMemory() *memoryMeter {
+	m := &memoryMeter{ground: s.rig.ground, peaks: map[string]int{}}
+	s.rig.ground = m
+	return m
+}
+
+// Operate implements ground.
+func (m *memoryMeter) Operate(ctx context.Context, argv, env []string, dir string, stdout, stderr *os.File) (process, error) {
+	p, err := m.ground.Operate(ctx, argv, env, dir, stdout, stderr)
+	if known, ok := p.(interface{ PID() int }); ok && err == nil {
+		m.polling.Go(func() { m.poll(argv[1], known.PID(), p.Done()) })
+	}
+	return p, err
+}
+
+func (m *memoryMeter) poll(target string, pid int, done <-chan struct{}) {
+	tick := time.NewTicker(10 * time.Millisecond)
+	defer tick.Stop()
+	for {
+		select {
+		case <-done:
+			return
+		case <-tick.C:
+		}
+		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid)) // the process may have exited
+		_, rest, _ := strings.Cut(string(status), "VmHWM:")
+		var kib int
+		_, _ = fmt.Sscan(rest, &kib)
+		m.mu.Lock()
+		m.peaks[target] = max(m.peaks[target], kib)
+		m.mu.Unlock()
+	}
+}
+
+// peak returns the highest peak of a target's processes, once all have exited.
+func (m *memoryMeter) peak(target string) metric {
+	m.polling.Wait()
+	return metric{"peak-MiB", float64(m.peaks[target]) / 1024}
+}
