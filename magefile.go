@@ -37,9 +37,10 @@ func CreateCluster(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
 ) error {
-	return cli.Mage(ctx, "createCluster", clean, safeguard, auth, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, confirm)
+	return cli.Mage(ctx, "createCluster", clean, safeguard, auth, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
 }
 
 // DestroyCluster stops the whole cluster and sets its data aside.
@@ -57,9 +58,10 @@ func DestroyCluster(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
 ) error {
-	return cli.Mage(ctx, "destroyCluster", clean, safeguard, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, confirm)
+	return cli.Mage(ctx, "destroyCluster", clean, safeguard, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
 }
 
 // PurgeCluster stops the whole cluster and deletes all its data.
@@ -75,9 +77,10 @@ func PurgeCluster(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
 ) error {
-	return cli.Mage(ctx, "purgeCluster", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, confirm)
+	return cli.Mage(ctx, "purgeCluster", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
 }
 
 // PurgeHost deletes what etcd left on a host that is in no cluster.
@@ -94,9 +97,10 @@ func PurgeHost(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
 ) error {
-	return cli.Mage(ctx, "purgeHost", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, confirm)
+	return cli.Mage(ctx, "purgeHost", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
 }
 
 // ClientEnv prints the environment for etcdctl, for eval "$(...)".
@@ -114,8 +118,9 @@ func ClientEnv(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 ) error {
-	return cli.Mage(ctx, "clientEnv", install, check, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass)
+	return cli.Mage(ctx, "clientEnv", install, check, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
 }
 
 // ReloadConfig updates every file that lists the endpoints.
@@ -135,10 +140,11 @@ func ReloadConfig(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "reloadConfig", only, settings, restart, vips, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, soak, snapshot)
+	return cli.Mage(ctx, "reloadConfig", only, settings, restart, vips, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot)
 }
 
 // AddMember adds one host to the cluster, as a learner first.
@@ -155,10 +161,11 @@ func AddMember(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "addMember", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, inventory, snapshot)
+	return cli.Mage(ctx, "addMember", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot)
 }
 
 // RemoveMember removes one member, or rolls back an interrupted addMember.
@@ -175,10 +182,11 @@ func RemoveMember(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "removeMember", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, inventory, snapshot)
+	return cli.Mage(ctx, "removeMember", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot)
 }
 
 // ReplaceMember replaces a running, dead or corrupt member with a new host.
@@ -196,10 +204,11 @@ func ReplaceMember(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "replaceMember", old, new, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, inventory, snapshot)
+	return cli.Mage(ctx, "replaceMember", old, new, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot)
 }
 
 // Migrate moves the cluster to other hosts and updates its clients.
@@ -217,10 +226,11 @@ func Migrate(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "migrate", hosts, stale, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, inventory, snapshot)
+	return cli.Mage(ctx, "migrate", hosts, stale, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot)
 }
 
 // Restart restarts the members one at a time, the leader last.
@@ -236,10 +246,11 @@ func Restart(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "restart", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, soak, snapshot)
+	return cli.Mage(ctx, "restart", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot)
 }
 
 // Upgrade changes the etcd version of the members, one at a time, the leader last.
@@ -257,10 +268,11 @@ func Upgrade(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "upgrade", version, downgrade, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, soak, snapshot)
+	return cli.Mage(ctx, "upgrade", version, downgrade, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot)
 }
 
 // MoveLeader transfers the leadership.
@@ -277,9 +289,10 @@ func MoveLeader(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "moveLeader", to, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, snapshot)
+	return cli.Mage(ctx, "moveLeader", to, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot)
 }
 
 // Defrag defragments the databases, one member at a time.
@@ -296,10 +309,11 @@ func Defrag(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "defrag", least, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, soak, snapshot)
+	return cli.Mage(ctx, "defrag", least, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot)
 }
 
 // Compact compacts the key history up to a revision.
@@ -317,9 +331,10 @@ func Compact(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "compact", revision, keep, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, snapshot)
+	return cli.Mage(ctx, "compact", revision, keep, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot)
 }
 
 // Alarm has the targets alarm:...
@@ -347,9 +362,10 @@ func (Alarm) Disarm(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "alarm:disarm", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, snapshot)
+	return cli.Mage(ctx, "alarm:disarm", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot)
 }
 
 // RotateCerts renews the members' certificates without a restart; with -ca it replaces the CA.
@@ -367,10 +383,11 @@ func RotateCerts(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "rotateCerts", ca, clients, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, soak, snapshot)
+	return cli.Mage(ctx, "rotateCerts", ca, clients, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot)
 }
 
 // EnableAuth enables authentication.
@@ -386,9 +403,10 @@ func EnableAuth(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.Mage(ctx, "enableAuth", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, snapshot)
+	return cli.Mage(ctx, "enableAuth", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot)
 }
 
 // Snapshot saves a backup of the key space to a file and verifies it.
@@ -406,8 +424,9 @@ func Snapshot(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 ) error {
-	return cli.Mage(ctx, "snapshot", file, survivors, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass)
+	return cli.Mage(ctx, "snapshot", file, survivors, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
 }
 
 // Restore builds a new cluster on the inventory's hosts from a snapshot.
@@ -425,9 +444,10 @@ func Restore(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
 ) error {
-	return cli.Mage(ctx, "restore", file, again, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, confirm)
+	return cli.Mage(ctx, "restore", file, again, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
 }
 
 // StartMember starts stopped members with the data that they have; it needs no quorum.
@@ -442,8 +462,9 @@ func StartMember(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 ) error {
-	return cli.Mage(ctx, "startMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass)
+	return cli.Mage(ctx, "startMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
 }
 
 // StopMember stops members, unless the cluster would lose its quorum.
@@ -458,8 +479,9 @@ func StopMember(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 ) error {
-	return cli.Mage(ctx, "stopMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass)
+	return cli.Mage(ctx, "stopMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
 }
 
 // RepairMember corrects the URLs, configuration file and TLS files of members, and restarts them.
@@ -474,8 +496,9 @@ func RepairMember(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 ) error {
-	return cli.Mage(ctx, "repairMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass)
+	return cli.Mage(ctx, "repairMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
 }
 
 // ForgetHost takes lost hosts out of the inventory of a cluster without a quorum, before a restore.
@@ -490,8 +513,9 @@ func ForgetHost(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 ) error {
-	return cli.Mage(ctx, "forgetHost", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass)
+	return cli.Mage(ctx, "forgetHost", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
 }
 
 // Status shows the members, diagnoses failures, and prints the commands that repair them.

@@ -166,13 +166,12 @@ func Diagnose(v View, caller Caller) []Diagnosis {
 // NeedsAction reports whether somebody has to do something about it.
 func (d Diagnosis) NeedsAction() bool { return d.Severity != SeverityInfo }
 
-// Text formats a Diagnosis for the terminal. The message and the commands are not wrapped, so
-// that they can be searched and pasted.
+// Text formats a Diagnosis in 80 columns. The commands can be pasted as they are.
 func (d Diagnosis) Text() string {
 	var b strings.Builder
 	b.WriteString(d.explanation())
 	for _, c := range d.Remedy {
-		fmt.Fprintf(&b, "  %-7s%s\n", "run", Plain(c, false))
+		b.WriteString(wrapCommand("  run    ", Plain(c, false)))
 	}
 	return b.String()
 }
@@ -184,7 +183,7 @@ func (d Diagnosis) explanation() string {
 	if !d.NeedsAction() {
 		mark = "- "
 	}
-	fmt.Fprintf(&b, "%s%s [%s]\n", mark, Plain(d.Message, false), d.ID)
+	b.WriteString(wrap(mark, "  ", Plain(brief(d.Message), false)+" ["+d.ID+"]"))
 	if !d.NeedsAction() && len(d.Remedy) == 0 {
 		return b.String()
 	}

@@ -30,7 +30,9 @@ func TestPlanWithoutRoot(t *testing.T) {
 		require.Empty(g.t, plan.Objections(v))
 		text := plan.Text(v)
 		require.NotContains(g.t, text, "would refuse")
-		require.Regexp(g.t, `\? certificates: /etc/etcd/server.crt on 10.10.10.1[123] is not known without root; a run looks at it before it changes anything\n`, text)
+		require.Regexp(g.t, `steps +\d+ to do, \d+ already satisfied, \d+ unknown without root\n`, plan.Summary(v))
+		require.Contains(g.t, plan.Summary(v), "some need root")
+		require.Regexp(g.t, `\? certificates: /etc/etcd/server.crt on 10.10.10.1[123] is not known without root; a run checks it before the first change\n`, text)
 		require.Contains(g.t, text, "? quota: /etc/etcd/etcd.conf on ")
 		require.Contains(g.t, text, "   ? 10.10.10.11     refresh etcd.conf [refresh-config]\n")
 		require.Contains(g.t, text, "   = 10.10.10.14     install etcd [install-etcd]\n", "what can be seen is told")
@@ -46,6 +48,7 @@ func TestPlanWithoutRoot(t *testing.T) {
 		require.NoError(g.t, err)
 		require.Contains(g.t, plan.Text(v), "! blank-host would refuse now: port 2379 is taken by consul")
 		require.Len(g.t, plan.Objections(v), 1)
+		require.Contains(g.t, plan.Summary(v), "would be REFUSED now, by blank-host\n")
 
 		for _, p := range []Procedure{RemoveMember{Host: hosts[2], Stamp: stampNow()}, Restart{}, ReloadConfig{}, DestroyCluster{Stamp: stampNow()}, PurgeCluster{}, Snapshot{File: g.dir + "/x.db"}, InstallClientEnv{}, g.create()} {
 			plan, v, err := g.plain().Runner.Explain(context.Background(), p)

@@ -9,10 +9,86 @@ import (
 	"strings"
 )
 
-// Text is the plan as people read it: numbered stages, under each the steps
-// with their IDs and safeguards, and what one would type by hand. A step that holds
-// already is marked with an equals sign, one of which that is not known for lack
-// of rights with a question mark.
+// The marks of a step in the text of a plan.
+const (
+	markOpen    = "-"
+	markHolds   = "="
+	markUnknown = "?" // only root can check it
+)
+
+func markOf(s Step, v View) string {
+	switch err := s.Until(v); {
+	case err == nil:
+		return markHolds
+	case isHidden(err):
+		return markUnknown
+	}
+	return markOpen
+}
+
+// Summary describes a plan in a few lines, and explains the marks that Text uses. It is
+// empty for an empty plan. Waived names the safeguards that the run would skip.
+func (p Plan) Summary(v View, waived ...string) string {
+	if p.Empty() {
+		return ""
+	}
+	var hosts, refusing []string
+	marks := map[string]int{}
+	for _, s := range p.Steps() {
+		mark := markOf(s, v)
+		marks[mark]++
+		if act := traitsOf(s.Act); mark != markHolds && act.host != "" && !act.readOnly {
+			hosts = append(hosts, act.host)
+		}
+	}
+	for _, r := range p.Objections(v, waived...) {
+		refusing = append(refusing, r.Safeguard)
+	}
+	var b strings.Builder
+	row := func(name, text string) {
+		if text != "" {
+			b.WriteString(wrap(fmt.Sprintf("  %-10s", name), strings.Repeat(" ", 12), text))
+		}
+	}
+	steps := fmt.Sprintf("%d to do, %d already satisfied", marks[markOpen], marks[markHolds])
+	if n := marks[markUnknown]; n > 0 {
+		steps += fmt.Sprintf(", %d unknown without root", n)
+	}
+	var stages []string
+	for _, s := range p.Stages {
+		stages = append(stages, s.Title)
+	}
+	row("stages", firstFew(stages, "; "))
+	row("steps", steps)
+	slices.Sort(hosts)
+	row("on hosts", firstFew(slices.Compact(hosts), ", "))
+	switch {
+	case len(refusing) > 0:
+		row("checks", "a run would be REFUSED now, by "+strings.Join(slices.Compact(refusing), ", "))
+	case slices.ContainsFunc(p.Needs, func(s Safeguard) bool { return isHidden(s.Holds(v)) }):
+		row("checks", "no safeguard refuses it so far; some need root and are left to the run")
+	default:
+		row("checks", "no safeguard refuses it now")
+	}
+	if p.Consent != nil {
+		row("confirm", "required: the run asks for a code, or takes it from -confirm")
+	}
+	b.WriteString("\n  - to do     = already satisfied: skipped unless an earlier step changes that\n" +
+		"  $ the equivalent manual command     ? unknown without root     ! check fails\n\n")
+	return b.String()
+}
+
+// firstFew joins the start of a list, and counts the rest.
+func firstFew(items []string, separator string) string {
+	const most = 6
+	if len(items) > most+1 {
+		items = append(items[:most:most], fmt.Sprintf("and %d more", len(items)-most))
+	}
+	return strings.Join(items, separator)
+}
+
+// Text formats the plan for people: numbered stages, and under each the steps with their
+// IDs, safeguards and equivalent manual commands. Summary explains the marks.
 func (p Plan) Text(v View) string {
 	var b strings.Builder
 	if p.Empty() {
@@ -22,11 +98,11 @@ func (p Plan) Text(v View) string {
 		return b.String() + "nothing to do\n"
 	}
 	if names := namesOf(p.Needs); names != "" {
-		b.WriteString(wrapList("   before anything: ", names))
+		b.WriteString(wrapList("   preflight checks: ", names))
 	}
 	for _, need := range p.Needs {
 		if err := need.Holds(v); isHidden(err) {
-			fmt.Fprintf(&b, "   ? %s: %v; a run looks at it before it changes anything\n", need.Name, err)
+			fmt.Fprintf(&b, "   ? %s: %v; a run checks it before the first change\n", need.Name, err)
 		} else if err != nil {
 			fmt.Fprintf(&b, "   ! %s would refuse now: %v\n", need.Name, plain(err))
 		}
@@ -40,17 +116,11 @@ func (p Plan) Text(v View) string {
 	for i, stage := range p.Stages {
 		title := stage.Title
 		if slices.ContainsFunc(stage.Steps, func(s Step) bool { return s.Abreast && s.Host != stage.Steps[0].Host }) {
-			title += " (hosts side by side)"
+			title += " (hosts in parallel)"
 		}
 		fmt.Fprintf(&b, "%2d %s\n", i+1, title)
 		for _, s := range stage.Steps {
-			mark := "-"
-			switch err := s.Until(v); {
-			case err == nil:
-				mark = "="
-			case isHidden(err):
-				mark = "?"
-			}
+			mark := markOf(s, v)
 			line := fmt.Sprintf("   %s %s", mark, s.Title)
 			if s.Host != "" {
 				line = fmt.Sprintf("   %s %-15s %s", mark, s.Host, s.Title)
@@ -66,7 +136,7 @@ func (p Plan) Text(v View) string {
 				for _, c := range s.Act.ByHand(v) {
 					fmt.Fprintf(&b, "       $ %s\n", c)
 				}
-				if d, ok := s.Act.(interface{ Diff(v View) string }); ok && mark == "-" {
+				if d, ok := s.Act.(interface{ Diff(v View) string }); ok && mark == markOpen {
 					for line := range strings.Lines(d.Diff(v)) {
 						b.WriteString("         " + line)
 					}
@@ -77,9 +147,9 @@ func (p Plan) Text(v View) string {
 	return b.String()
 }
 
-// Digest names a plan: two that would do the same have the same digest. What
-// holds already does not count, since it is what a rerun changes; nor does the moment
-// that what is set aside is named by.
+// Digest identifies a plan: two plans with the same steps have the same digest. It does
+// not depend on which steps are already satisfied, since a rerun changes that, nor on the
+// timestamp in the names of data that is set aside.
 func (p Plan) Digest(v View) string {
 	var b strings.Builder
 	fmt.Fprintln(&b, ID(v.ClusterID()))
@@ -125,7 +195,7 @@ func wrapList(head, list string) string {
 	return b.String()
 }
 
-// plain leaves out the safeguard's name, which stands before it already.
+// plain is the text of an error without the name of its safeguard.
 func plain(err error) string {
 	var r *Refusal
 	if errors.As(err, &r) {

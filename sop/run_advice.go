@@ -13,7 +13,7 @@ import (
 func (o Ending) obstacle() *Refusal {
 	v := o.Result.View
 	if r, refused := errors.AsType[*Refusal](o.Err); refused {
-		if r.Safeguard == consentName || r.Safeguard == "not-after" { // the next command line is another
+		if r.Safeguard == consentName || r.Safeguard == "not-after" { // the next command line differs
 			return nil
 		}
 		return r
@@ -27,7 +27,7 @@ func (o Ending) obstacle() *Refusal {
 	if !o.Result.Changed && o.interrupted() {
 		return nil
 	}
-	plan, err := o.Procedure.Plan(v) // its Prechecker may forbid what this run has brought about
+	plan, err := o.Procedure.Plan(v) // its Prechecker may forbid the state that this run created
 	if r, refused := errors.AsType[*Refusal](err); refused {
 		return r
 	}
@@ -64,7 +64,7 @@ func (o Ending) goOn(obstacle *Refusal, causes []diagnosed, open []Step) string 
 	r, refused := errors.AsType[*Refusal](o.Err)
 	switch {
 	case errors.Is(o.Err, ErrPlanChanged):
-		return fmt.Sprintf("Go on:   %s -expect=%s   # once it is reviewed\n", o.Command, o.Result.Plan.Digest(v))
+		return fmt.Sprintf("Go on:   %s -expect=%s   # after you have reviewed it\n", o.Command, o.Result.Plan.Digest(v))
 	case refused && r.Safeguard == consentName && r.Hint == "" && o.Result.Plan.Consent != nil:
 		return "Go on:   " + o.Result.Plan.Consent.ByHand(o.Command) + "\n"
 	case refused && r.Safeguard == consentName:
@@ -122,7 +122,7 @@ func (o Ending) giveUp() string {
 	}
 	if r != nil {
 		if r = v.wouldRefuse(a); r != nil {
-			return wrap("", "  ", fmt.Sprintf("A rollback with %s is not possible now; safeguard %s: %s", a.args[0], r.Safeguard, r.Found))
+			return wrap("", "  ", fmt.Sprintf("A rollback with %s is not possible now. Safeguard %s would refuse it: %s", a.args[0], r.Safeguard, r.Found))
 		}
 	}
 	text := "Give up: " + o.Caller.command(v, a) + "\n"

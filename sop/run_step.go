@@ -10,6 +10,7 @@ import (
 )
 
 func (r *Runner) steps(ctx context.Context, p Procedure, plan Plan, v View) (View, error) {
+	announcePlan(r.Journal, plan)
 	n, of := 0, len(plan.Steps())
 	for _, stage := range plan.Stages {
 		var all []numbered

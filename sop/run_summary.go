@@ -10,15 +10,15 @@ import (
 	"time"
 )
 
-// ErrInterrupted says that someone, or the loss of the terminal, stopped a run
+// ErrInterrupted reports that a signal, or the loss of the terminal, stopped a run
 // before its next change.
 var ErrInterrupted = errors.New("interrupted")
 
-// An Ending is how a run ended, for the one who has to decide what is next.
+// An Ending describes how a run ended, and what to do next.
 type Ending struct {
 	Procedure Procedure
 	Err       error // nil when the goal is reached
-	// Result is the run's; its View is the last look.
+	// Result is the run's; its View is the last observation.
 	Result Result
 	// Command is the whole command as it was typed, without consent and without
 	// the hash of a reviewed plan; Prefix is what stands before the name of a
@@ -46,7 +46,7 @@ func (o Ending) Text() string {
 		b.WriteString(o.reason(len(causes) > 0))
 	}
 	if errors.Is(o.Err, ErrPlanChanged) { // -plan sees less than root, and may never show this one
-		b.WriteString("This is the plan now:\n" + o.Result.Plan.Text(o.Result.View))
+		b.WriteString("The current plan is:\n" + o.Result.Plan.Text(o.Result.View))
 	}
 	for _, d := range causes {
 		b.WriteString(d.export(o.Result.View, o.Caller).explanation())
@@ -72,8 +72,8 @@ func (o Ending) Text() string {
 	return b.String()
 }
 
-// pending reports whether a member is that the procedure is about: what an earlier run
-// began can be given up, whether this one changed anything or not.
+// pending reports whether the procedure is about a learner or an unstarted member. What an
+// earlier run began can be rolled back, even if this run changed nothing.
 func (o Ending) pending() bool {
 	return slices.ContainsFunc(o.Result.Plan.Subjects, func(h string) bool {
 		m, listed := o.Result.View.At(h)
@@ -81,10 +81,9 @@ func (o Ending) pending() bool {
 	})
 }
 
-// plan is what the same command would do now, where it has changed something. What it
-// did may not hold any more, and is not to be done again: a rebuild stops the members
-// of the old cluster, not those of the new one. And what gives it up depends on how far
-// it came.
+// plan is what the same command would do now, if this run changed something. Finished
+// steps may no longer hold and must not be repeated: a rebuild stops the members of the
+// old cluster, not those of the new one. The rollback also depends on how far the run got.
 func (o Ending) plan() Plan {
 	if o.Err == nil || !o.Result.Changed || o.Result.View.Wanted.Name == "" {
 		return o.Result.Plan
@@ -104,7 +103,7 @@ func (o Ending) reason(diagnosed bool) string {
 		if o.interrupted() {
 			return "interrupted: it stopped before the next change\n"
 		}
-		// Mage puts a word of its own before it.
+		// The front end prints this prefix.
 		const word = "Error: "
 		return strings.TrimPrefix(wrap(word, "  ", o.Err.Error()), word)
 	}
@@ -119,8 +118,8 @@ func (o Ending) interrupted() bool {
 	return errors.Is(o.Err, context.Canceled) || errors.Is(o.Err, ErrInterrupted)
 }
 
-// Text tells a refusal: the safeguard, what was measured and what is needed,
-// on which host, the command that shows it, and what waiving it would risk.
+// Text formats a refusal: the safeguard and the host, what was found and what is needed,
+// the command that shows it, and the risk of waiving it.
 func (r *Refusal) Text() string {
 	var b strings.Builder
 	head := "refused by safeguard " + r.Safeguard
@@ -128,7 +127,7 @@ func (r *Refusal) Text() string {
 		head += " on " + r.Host
 	}
 	if r.Changed {
-		head += ", after something had been changed"
+		head += ", after changes were made"
 	}
 	b.WriteString(head + "\n")
 	row := func(name, s string) {
@@ -143,15 +142,15 @@ func (r *Refusal) Text() string {
 	}
 	row("instead", r.Hint)
 	if r.Risk != "" {
-		row("waiving", fmt.Sprintf("-waive=%s passes over it; the risk: %s", r.Safeguard, r.Risk))
+		row("waiving", fmt.Sprintf("-waive=%s skips this check. Risk: %s", r.Safeguard, r.Risk))
 	}
 	return b.String()
 }
 
-// open are the steps of the plan that do not hold in the last look.
+// open are the steps of the plan that do not hold in the last observation.
 func (o Ending) open() []Step {
 	if o.Result.View.Wanted.Name == "" {
-		return nil // there was no look
+		return nil // nothing was observed
 	}
 	return openSteps(o.Result.Plan, o.Result.View)
 }
@@ -160,18 +159,19 @@ func openSteps(p Plan, v View) []Step {
 	return slices.DeleteFunc(p.Steps(), func(s Step) bool { return s.Until(v) == nil })
 }
 
-// walkAway says whether it is safe to. It is only if the cluster serves, or was meant to be gone.
+// walkAway says whether it is safe to leave. It is only if the cluster serves requests, or
+// was destroyed on purpose.
 func (o Ending) walkAway(open []Step) string {
 	v, n := o.Result.View, o.Result.View.Votes()
 	const yes, no = "Safe to walk away: ", "NOT safe to walk away: "
 	down := v.notServing()
 	switch {
 	case errors.Is(o.Err, ErrUndecided):
-		return no + "a change was sent, and nobody can say yet whether it was made."
+		return no + "a change was sent, and it is not yet known whether it took effect."
 	case o.Err == nil && (down == "" || o.meantToBeGone()):
 		return yes + "the goal is reached."
 	case o.Err == nil && (!o.observed() || v.lockedOut()):
-		return "The goal is reached. Whether the cluster serves is not known."
+		return "The goal is reached. It is not known whether the cluster serves requests."
 	case o.Err == nil:
 		return no + "the goal is reached, but " + down + "."
 	case !o.Result.Changed && down == "":
@@ -183,11 +183,11 @@ func (o Ending) walkAway(open []Step) string {
 	case !o.observed():
 		return no + "changes were made, and the cluster has not been checked since."
 	case o.Result.Plan.NoCluster && len(open) > 0 && n.HasQuorum():
-		return no + fmt.Sprintf("%d steps are open, and until they are done the cluster that answers here is not to be relied on.", len(open))
+		return no + fmt.Sprintf("%d steps remain. Do not rely on the cluster on these hosts until they are done.", len(open))
 	case o.Result.Plan.NoCluster && len(open) > 0:
-		return no + fmt.Sprintf("%d steps are open, and until they are done no cluster serves here.", len(open))
+		return no + fmt.Sprintf("%d steps remain. etcd is unavailable on these hosts until they are done.", len(open))
 	case o.locksOut() && v.Exists() && n.HasQuorum():
-		return no + "everybody has to log in now, and not every client is known to get in; the way back: etcdctl --user=root auth disable"
+		return no + "authentication may be enabled, and some clients may be locked out. To roll back: etcdctl --user=root auth disable"
 	case down != "":
 		return no + down + "."
 	case n.Spare() < 1:
@@ -198,7 +198,7 @@ func (o Ending) walkAway(open []Step) string {
 	return yes + fmt.Sprintf("%d of %d voters answer, and %d may fail.", n.Alive(), n.Voters, n.Spare())
 }
 
-// locksOut reports whether the cluster may have been told to ask everybody for a user.
+// locksOut reports whether this run may have enabled authentication.
 func (o Ending) locksOut() bool {
 	_, enables := ProcedureAs[EnableAuth](o.Procedure)
 	a := o.Result.View.auth()
@@ -231,8 +231,8 @@ func (v View) notServing() string {
 	return ""
 }
 
-// byHand gives what one would type instead, as far as it fits here: all of it,
-// or what touches the membership, which is what one must not get wrong.
+// byHand returns the manual commands for the open steps. If there are many, it prefers
+// those that change the membership, where a mistake costs most.
 func byHand(open []Step, v View) string {
 	const most = 4
 	var all, members []string
@@ -259,7 +259,7 @@ func byHand(open []Step, v View) string {
 		fmt.Fprintf(&b, "         $ %s\n", c)
 	}
 	if more := len(all) - len(shown); more > 0 {
-		fmt.Fprintf(&b, "         and %d more, which -plan shows in their order\n", more)
+		fmt.Fprintf(&b, "         and %d more, which -plan lists in order\n", more)
 	}
 	return b.String()
 }

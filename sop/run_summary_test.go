@@ -41,13 +41,13 @@ func TestExitStatus(t *testing.T) {
 func TestRefusalText(t *testing.T) {
 	r := &sop.Refusal{Safeguard: "spare", Host: "10.10.10.11", Found: "2 of 3 voters would be left, which is a text that is longer than one line can be",
 		Needed: "one that may fail", Show: "etcdctl endpoint status --cluster", Hint: "add a member first", Risk: "nothing may fail", Changed: true}
-	require.Equal(t, `refused by safeguard spare on 10.10.10.11, after something had been changed
+	require.Equal(t, `refused by safeguard spare on 10.10.10.11, after changes were made
   found    2 of 3 voters would be left, which is a text that is longer than one
            line can be
   needed   one that may fail
   see      etcdctl endpoint status --cluster
   instead  add a member first
-  waiving  -waive=spare passes over it; the risk: nothing may fail
+  waiving  -waive=spare skips this check. Risk: nothing may fail
 `, r.Text())
 	require.NotContains(t, (&sop.Refusal{Safeguard: "quorum", Found: "x"}).Text(), "waive")
 }
@@ -100,7 +100,7 @@ func TestEnding(t *testing.T) {
 	require.Contains(t, ending(errAny, changed(cluster(3, 1, 0))), "NOT safe to walk away: 2 of 3 voters answer, and none may fail.")
 	require.Contains(t, ending(errAny, changed(cluster(3, 2, 0))), "NOT safe to walk away: 1 of 3 voters answer, which is no quorum")
 	require.Contains(t, ending(errAny, changed(sop.View{})), "NOT safe to walk away: changes were made, and the cluster has not been checked")
-	require.Contains(t, ending(sop.ErrUndecided, changed(cluster(3, 0, 0))), "NOT safe to walk away: a change was sent, and nobody can say")
+	require.Contains(t, ending(sop.ErrUndecided, changed(cluster(3, 0, 0))), "NOT safe to walk away: a change was sent, and it is not yet known")
 	require.Contains(t, ending(errAny, changed(cluster(5, 0, 0))), "Safe to walk away: 5 of 5 voters answer, and 2 may fail.")
 	require.Contains(t, ending(errAny, sop.Result{}), "The run has ended, and nothing was changed.")
 	require.Contains(t, ending(errAny, sop.Result{View: cluster(3, 2, 0)}), "NOT safe to walk away: nothing was changed, but 1 of 3 voters answer")
@@ -108,11 +108,11 @@ func TestEnding(t *testing.T) {
 	on := changed(cluster(3, 0, 0))
 	on.View.Wanted.Name = "etcd"
 	on.View.Looks[0].Auth = &sop.AuthState{On: true}
-	require.Contains(t, sop.Ending{Procedure: sop.EnableAuth{}, Err: errAny, Result: on}.Text(), "NOT safe to walk away: everybody has to log in now")
+	require.Contains(t, sop.Ending{Procedure: sop.EnableAuth{}, Err: errAny, Result: on}.Text(), "NOT safe to walk away: authentication may be enabled")
 
 	down := sop.Result{Plan: add(h), View: cluster(0, 0, 0), Changed: true}
 	down.Plan.NoCluster, down.View.Wanted.Name = true, "etcd"
-	require.Contains(t, ending(errAny, down), "NOT safe to walk away: 3 steps are open, and until they are done no cluster\n  serves here.")
+	require.Contains(t, ending(errAny, down), "NOT safe to walk away: 3 steps remain. etcd is unavailable on these hosts")
 
 	require.Regexp(t, `addMember 10\.10\.10\.13 -expect=[0-9a-f]{12}   # once it is reviewed\n`, ending(sop.ErrPlanChanged, sop.Result{View: cluster(3, 0, 0)}))
 

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// A Report is what a View comes to, for people and for programs. It is made
-// from a View alone, takes nothing and writes nothing.
+// A Report is the status of a cluster, for people and for programs. It is computed
+// from a View alone.
 type Report struct {
 	Inventory string         `json:"inventory"`
 	Group     string         `json:"group"`
@@ -26,7 +26,7 @@ type Report struct {
 	// Findings are the raw results of the checks: drift between inventory, cluster
 	// and files, pending updates, alarms, lag, clocks. Diagnoses explain them.
 	Findings []string `json:"findings,omitempty"`
-	// Warnings are what is likely a mistake in the inventory, and stops nothing.
+	// Warnings are what is probably a mistake in the inventory, but blocks nothing.
 	Warnings []string `json:"warnings,omitempty"`
 	// Unknown is what could not be seen for lack of rights.
 	Unknown []string `json:"unknown,omitempty"`
@@ -47,10 +47,10 @@ type MemberStatus struct {
 	Problem string `json:"problem,omitempty"`
 }
 
-// ReportOf sums a View up, with remedies for the default Caller.
+// ReportOf summarizes a View, with remedies for the default Caller.
 func ReportOf(v View) Report { return ReportFor(v, Caller{}) }
 
-// ReportFor sums a View up, with remedies that the caller can paste.
+// ReportFor summarizes a View, with remedies that the caller can paste.
 func ReportFor(v View, caller Caller) Report {
 	n := v.Votes()
 	s := Report{
@@ -104,7 +104,7 @@ func (v View) memberStatus(m Member, leader, head uint64) MemberStatus {
 	case m.ID == leader:
 		ms.Role = "leader"
 	case v.isolated(m):
-		ms.Problem = "it knows of no leader, which the others have: it is cut off from them"
+		ms.Problem = "it has no leader although the others have one: it is partitioned from them"
 	}
 	return ms
 }
@@ -139,8 +139,8 @@ func (v View) Versions() []string {
 	return slices.Compact(all)
 }
 
-// findings are all safeguards of a living cluster asked as questions, the
-// drift of files, and what is owed.
+// findings are the failing safeguards of a running cluster, files that have drifted,
+// and pending updates.
 func (v View) findings() []string {
 	var all []string
 	all = append(all, v.Inventory.Faults...)
@@ -173,8 +173,8 @@ func (v View) statusSafeguards() []Safeguard {
 	return slices.DeleteFunc(all, func(s Safeguard) bool { return s.Name == "inventory-sound" })
 }
 
-// turnedAway says why members that answer tell us nothing; empty where they would,
-// and where nobody answers.
+// turnedAway explains why the members reject our requests. It is empty if they accept
+// them, or if no member answers.
 func (v View) turnedAway() string {
 	if r, ok := mayAdminister().Holds(v).(*Refusal); ok && !v.Exists() { //nolint:errorlint // Holds gives it bare
 		return fmt.Sprintf("authentication is enabled and no valid credentials were given: %s; %s", r.Found, r.Hint)
@@ -182,22 +182,22 @@ func (v View) turnedAway() string {
 	return ""
 }
 
-// slowSync is what etcd's own guide wants the log's syncs to stay below, in 99
-// of 100 (op-guide/hardware, "disks").
+// slowSync is etcd's recommended limit for the 99th percentile of WAL fsync
+// (op-guide/hardware, "disks").
 const slowSync = 10 * time.Millisecond
 
-// slowDisks tells of voters whose log waits for their disks.
+// slowDisks reports voters whose WAL fsync is slow.
 func (v View) slowDisks() []string {
 	var all []string
 	for _, m := range v.LivingVoters() {
 		if l := v.LookOf(m.ID); l.Fsync > slowSync {
-			all = append(all, fmt.Sprintf("slow disk on %s: one sync of the log in a hundred takes more than %v; etcd wants less than %v", v.HostOf(m), l.Fsync, slowSync))
+			all = append(all, fmt.Sprintf("slow disk on %s: the 99th percentile of WAL fsync is above %v; etcd recommends less than %v", v.HostOf(m), l.Fsync, slowSync))
 		}
 	}
 	return all
 }
 
-// asides tells of data that was set aside: it takes space until it is deleted.
+// asides reports data that was set aside: it takes space until it is deleted.
 func (v View) asides() []string {
 	var all []string
 	for _, h := range v.Hosts {
@@ -212,76 +212,3 @@ func (v View) asides() []string {
 
 // NeedsAction reports whether any diagnosis does.
 func (s Report) NeedsAction() bool { return slices.ContainsFunc(s.Diagnoses, Diagnosis.NeedsAction) }
-
-// Text is the status as people read it.
-func (s Report) Text() string {
-	var b strings.Builder
-	id := s.ClusterID
-	if id == "" {
-		id = "none"
-	}
-	fmt.Fprintf(&b, "cluster %s (group %s of %s)\n", id, s.Group, s.Inventory)
-	quorum := "quorum"
-	if !s.Quorum {
-		quorum = "NO QUORUM"
-	}
-	switch {
-	case slices.ContainsFunc(s.Members, func(m MemberStatus) bool { return m.Role == "unknown" }):
-		b.WriteString("quorum not known: the members require credentials\n")
-	case s.Voters == 0:
-		b.WriteString("quorum not known: no member of a cluster answers\n")
-	default:
-		fmt.Fprintf(&b, "%s: %d of %d voters alive, %d more may fail, leader %s, etcd %s\n", quorum, s.Alive, s.Voters, max(s.Spare, 0), orNone(s.Leader), orNone(strings.Join(s.Versions, ", ")))
-	}
-	if len(s.Members) > 0 {
-		fmt.Fprintf(&b, "\n%-15s %-16s %-10s %-9s %-8s %6s %10s  %s\n", "HOST", "ID", "NAME", "ROLE", "VERSION", "LAG", "DB", "UNIT")
-	}
-	for _, m := range s.Members {
-		fmt.Fprintf(&b, "%-15s %-16s %-10s %-9s %-8s %6d %10s  %s\n", m.Host, orDash(m.ID), orDash(m.Name), m.Role, orDash(m.Version), m.Lag, Bytes(m.DBSize), orDash(m.Unit))
-		if m.Problem != "" {
-			fmt.Fprintf(&b, "%-15s %s\n", "", m.Problem)
-		}
-	}
-	if s.Snapshot != nil {
-		of := "" // the groups of an inventory keep theirs in one place
-		if id := ID(s.Snapshot.ClusterID); id != s.ClusterID {
-			of = " of cluster " + id
-		}
-		fmt.Fprintf(&b, "\nsnapshot%s: %s, revision %d, taken %s\n", of, s.Snapshot.Path, s.Snapshot.Revision, s.Snapshot.Taken.Format(time.RFC3339))
-	}
-	if len(s.Diagnoses)+len(s.Findings)+len(s.Warnings)+len(s.Unknown) > 0 {
-		b.WriteString("\n")
-	}
-	for _, d := range s.Diagnoses {
-		b.WriteString(d.Text())
-	}
-	if s.Diagnoses == nil { // a Report that was stored by an older version
-		for _, f := range s.Findings {
-			fmt.Fprintf(&b, "! %s\n", f)
-		}
-	}
-	for _, w := range s.Warnings {
-		fmt.Fprintf(&b, "- %s\n", w)
-	}
-	for _, u := range s.Unknown {
-		fmt.Fprintf(&b, "? %s\n", u)
-	}
-	if slices.ContainsFunc(s.Unknown, func(u string) bool { return strings.Contains(u, "without root") }) {
-		b.WriteString("? status -sudo also reads what only root can\n")
-	}
-	return b.String()
-}
-
-func orNone(s string) string {
-	if s == "" {
-		return "none"
-	}
-	return s
-}
-
-func orDash(s string) string {
-	if s == "" {
-		return "-"
-	}
-	return s
-}

@@ -1,27 +1,14 @@
 package sop
 
-// Output rules. What a procedure prints follows these, wherever it is printed.
-//
-//   - Progress and refusals go to stderr, results to stdout.
-//   - A line tells one thing, and has 80 columns at most; what is longer goes on
-//     in the next line, further in. Words that have to be copied whole, such as
-//     commands, are never broken.
-//   - Times bear their zone. How long a step took stands
-//     behind it, unless that was nothing.
-//   - Plain ASCII, always: no colour, no pictures. What hosts and members say is
-//     kept word for word, but a byte that a terminal would act on is shown
-//     escaped. On a terminal other languages' letters stay.
-//   - A wait is told once per reason, and again only every ten seconds.
-//   - A warning is told once, however often it is found. The journal has each time.
-//   - The first line says what ground one stands on; the last lines say whether
-//     it is safe to walk away, and how to go on and how to give up.
-//   - Secrets are never printed.
+// The plain lines of a run, and the helpers that all text output shares. The rules are
+// in docs/output.md.
 
 import (
 	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -33,122 +20,99 @@ import (
 // columns is how wide a line may be.
 const columns = 80
 
-// tellAgain is how long a wait whose reason merely counts on stays untold.
-const tellAgain = 10 * time.Second
+// repeatWait is how often a wait is printed again if only its numbers change.
+const repeatWait = 10 * time.Second
 
-// A Terminal is the journal that people watch.
+// A Terminal is a Journal that prints plain lines for people: one for each finished
+// step, each reason to wait, and each warning.
 type Terminal struct {
+	// Verbose keeps raw gRPC errors, and also prints each action when it starts and each
+	// skipped step.
+	Verbose bool
+
 	w    io.Writer
 	tty  bool
 	zone *time.Location
 
-	stage  string
-	waits  map[string]time.Time // shapes of the reasons that were told in this step
-	warned []string             // the warnings that were told in this run
-	step   int
-	open   string // the line of the step under way, which has no end yet
-	answer string // a short answer, to be told with the end of its step
-	failed error
+	stage   string
+	waits   map[string]time.Time // when each reason was last printed, by waitKey
+	warned  []string             // the warnings that were printed in this run
+	answers map[int]string       // short answers by step, to be printed when the step ends
+	failed  error
 }
 
-// NewTerminal writes progress to w. With tty it shows the step that is under
-// way in a line without end; else every line is whole. Times are shown in zone.
+// NewTerminal writes progress to w, with times in zone. Characters outside ASCII are
+// escaped unless tty is set.
 func NewTerminal(w io.Writer, tty bool, zone *time.Location) *Terminal {
-	return &Terminal{w: w, tty: tty, zone: zone}
+	return &Terminal{w: w, tty: tty, zone: zone, waits: map[string]time.Time{}, answers: map[int]string{}}
 }
 
-// Append implements Journal. A terminal that is gone stops the run: the error
-// is ErrInterrupted.
+// Append implements Journal. If the output is closed, the error is ErrInterrupted,
+// which stops the run.
 func (t *Terminal) Append(r Record) error {
-	if r.Step != t.step {
-		t.step, t.waits, t.answer = r.Step, map[string]time.Time{}, ""
-	}
-	if r.Stage != "" && r.Stage != t.stage && r.State != Skipped {
+	if r.Stage != "" && r.Stage != t.stage && (r.State != Skipped || t.Verbose) {
 		t.stage = r.Stage
-		t.line(r.Stage, "== ")
+		t.line("== ", r.Stage)
 	}
+	if !t.Verbose && (r.State == Waiting || r.State == Answered) {
+		r.Detail = r.Brief()
+	}
+	say := func(s string) { t.line(t.head(r), s) }
 	switch r.State {
 	case Began:
 		t.warned = nil
-		t.tell(r, fmt.Sprintf("%s: %s", r.Procedure, r.Detail))
+		say(r.Procedure + ": " + r.Detail)
 	case Skipped:
-		// A rerun passes over most of the plan; the count of the next step
-		// tells how much.
+		if t.Verbose {
+			say("skipped: " + r.Subject())
+		}
 	case Recorded:
-		if t.tty {
-			t.end("")
-			t.open = t.head(r) + subject(r)
-			t.print(t.open)
+		if t.Verbose {
+			say("starting: " + cmp.Or(r.Act, r.Subject()))
 		}
 	case Answered:
 		const short = 64
-		if len(r.Detail) <= short && !strings.Contains(r.Detail, "\n") {
-			t.answer = r.Detail
-		} else {
-			t.tell(r, "answer: "+r.Detail)
+		delete(t.answers, r.Step)
+		if len(r.Detail) > short || strings.Contains(r.Detail, "\n") {
+			say("answer: " + r.Detail)
+		} else if r.Detail != "" {
+			t.answers[r.Step] = r.Detail
 		}
 	case Waiting:
-		if t.news(r) {
-			t.tell(r, "waiting: "+r.Detail)
+		key := waitKey(r)
+		if last, printed := t.waits[key]; !printed || r.Time.Sub(last) >= repeatWait {
+			t.waits[key] = r.Time
+			say("waiting: " + r.Detail)
 		}
 	case Done:
-		end := ""
-		if t.answer != "" {
-			end = ": " + Plain(t.answer, !t.tty)
+		text := r.Subject()
+		if answer, ok := t.answers[r.Step]; ok {
+			text += ": " + answer
+			delete(t.answers, r.Step)
 		}
 		if took := r.Took.Round(100 * time.Millisecond); took > 0 {
-			end += fmt.Sprintf(" (%.1fs)", took.Seconds())
+			text += fmt.Sprintf(" (%.1fs)", took.Seconds())
 		}
-		if t.open != "" && utf8.RuneCountInString(t.open+end) <= columns {
-			t.end(end)
-			break
-		}
-		t.tell(r, subject(r)+end)
+		say(text)
 	case Warned:
 		if !slices.Contains(t.warned, r.Detail) {
 			t.warned = append(t.warned, r.Detail)
-			t.tell(r, "warning: "+r.Detail)
+			say("warning: " + r.Detail)
 		}
 	case Finished:
-		if r.Detail != "" {
-			t.tell(r, r.Procedure+": "+r.Detail)
-		} else {
-			t.tell(r, r.Procedure+": done")
-		}
-	case Refused, Failed:
-		if t.answer != "" {
-			t.tell(r, "answer: "+t.answer)
-		}
-		t.end("") // the Ending tells the rest
-	}
+		say(r.Procedure + ": " + cmp.Or(r.Detail, "done"))
+	} // an Ending reports refusals and failures
 	return t.failed
 }
 
-// subject names a step and where it acts.
-func subject(r Record) string {
-	if r.Host == "" || strings.Contains(r.Title, r.Host) {
-		return r.Title
-	}
-	return r.Host + ": " + r.Title
-}
-
-// news reports whether a wait is worth a line: its reason was not told in this
-// step, or only its numbers have changed for ten seconds.
-func (t *Terminal) news(r Record) bool {
-	if t.waits == nil {
-		t.waits = map[string]time.Time{}
-	}
-	shape := r.Title + "\x00" + strings.Map(func(c rune) rune {
+// waitKey identifies the reason for a wait within its step, ignoring numbers.
+func waitKey(r Record) string {
+	return fmt.Sprintln(r.Step, r.Title, r.Host) + strings.Map(func(c rune) rune {
 		if unicode.IsDigit(c) {
 			return -1
 		}
 		return c
 	}, r.Detail)
-	if last, told := t.waits[shape]; told && r.Time.Sub(last) < tellAgain {
-		return false
-	}
-	t.waits[shape] = r.Time
-	return true
 }
 
 func (t *Terminal) head(r Record) string {
@@ -160,27 +124,11 @@ func (t *Terminal) head(r Record) string {
 	return h
 }
 
-func (t *Terminal) tell(r Record, s string) {
-	t.end("")
-	head := t.head(r)
-	t.line(s, head)
-}
-
-// end closes the line of the step under way.
-func (t *Terminal) end(with string) {
-	if t.open == "" {
-		return
-	}
-	t.open = ""
-	t.print(with + "\n")
-}
-
-func (t *Terminal) line(s, head string) {
-	t.end("")
+func (t *Terminal) line(head, s string) {
 	indent := strings.Repeat(" ", min(len(head), 16))
 	for i, part := range strings.Split(strings.TrimRight(s, "\n"), "\n") {
 		if i > 0 {
-			head = indent // a text of several lines, such as a difference, keeps them
+			head = indent // a text of several lines, such as a diff, keeps them
 		}
 		t.print(wrap(head, indent, Plain(part, !t.tty)))
 	}
@@ -191,7 +139,7 @@ func (t *Terminal) print(s string) {
 		return
 	}
 	if _, err := io.WriteString(t.w, s); err != nil {
-		t.failed = fmt.Errorf("%w: nobody watches any more: %w", ErrInterrupted, err)
+		t.failed = fmt.Errorf("%w: cannot write the output: %w", ErrInterrupted, err)
 	}
 }
 
@@ -219,8 +167,36 @@ func wrap(head, indent, s string) string {
 	return strings.TrimRight(b.String(), " ") + "\n"
 }
 
-// Plain gives a text that no terminal acts on: control characters are escaped,
-// and with ascii all other than ASCII too. Line ends and tabs stay.
+// wrapCommand breaks a shell command at 80 columns with backslashes, so that it can still
+// be pasted. Quoted text is never broken, and a trailing comment gets its own lines.
+func wrapCommand(head, command string) string {
+	if utf8.RuneCountInString(head+command) <= columns || strings.Contains(command, "\n") {
+		return head + command + "\n"
+	}
+	indent := strings.Repeat(" ", len(head))
+	var b strings.Builder
+	line, comment := head, ""
+	for i, at := range shellWord.FindAllStringIndex(command, -1) {
+		word := command[at[0]:at[1]]
+		if word[0] == '#' {
+			comment = wrap(indent, indent+"# ", command[at[0]:])
+			break
+		}
+		if i > 0 && utf8.RuneCountInString(line+" "+word+` \`) > columns {
+			b.WriteString(line + " \\\n")
+			line = indent + "  "
+		} else if i > 0 {
+			line += " "
+		}
+		line += word
+	}
+	return b.String() + line + "\n" + comment
+}
+
+var shellWord = regexp.MustCompile(`(?:'[^']*'|"(?:[^"\\]|\\.)*"|\\.|\S)+`)
+
+// Plain escapes the control characters in a text, so that a terminal does not act on
+// them. With ascii it also escapes everything outside ASCII. Newlines and tabs stay.
 func Plain(s string, ascii bool) string {
 	var b strings.Builder
 	for i := 0; i < len(s); {
@@ -244,13 +220,14 @@ func JSONLines(w io.Writer) Journal {
 	enc := json.NewEncoder(w)
 	return JournalFunc(func(r Record) error {
 		if err := enc.Encode(r); err != nil {
-			return fmt.Errorf("%w: nobody reads any more: %w", ErrInterrupted, err)
+			return fmt.Errorf("%w: cannot write the output: %w", ErrInterrupted, err)
 		}
 		return nil
 	})
 }
 
-// Header tells what ground a procedure stands on. The place is PROD or LAB.
+// Header is the first line of output: the inventory, the cluster and its health. The
+// place is PROD or LAB.
 func Header(v View, place string) string {
 	s := fmt.Sprintf("%s %s, cluster %s", place, v.Inventory.Path, v.Wanted.Cluster)
 	if !v.Exists() {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -57,11 +58,55 @@ func TestTerminal(t *testing.T) {
 `, told(t, false, steps()...))
 }
 
-// On a terminal the step under way is seen before it is done.
-func TestTerminalOpenLine(t *testing.T) {
-	require.Equal(t, `== announce as learner
-18:49:00 UTC  2/12 add as learner`, told(t, true, steps()[2]))
-	require.Contains(t, told(t, true, steps()...), "18:49:02 UTC  2/12 add as learner: member 2f (0.4s)\n")
+// Steps of a batch are all recorded before the first is done.
+func TestTerminalPrintsEachStepOnce(t *testing.T) {
+	var records []sop.Record
+	for _, state := range []sop.State{sop.Recorded, sop.Answered, sop.Done} {
+		for i, title := range []string{"write ca.crt", "write server.key"} {
+			r := sop.Record{State: state, Step: i + 1, Of: 2, Title: title}
+			if state == sop.Answered {
+				r.Detail = "written"
+			}
+			records = append(records, r)
+		}
+	}
+	for _, tty := range []bool{false, true} {
+		require.Equal(t, "18:49:04 UTC 1/2 write ca.crt: written\n18:49:05 UTC 2/2 write server.key: written\n", told(t, tty, records...))
+	}
+}
+
+const refusedRPC = `rpc error: code = Unavailable desc = connection error: desc = "transport: Error while dialing: dial tcp 10.10.10.13:2379: connect: connection refused"`
+
+func TestBriefDropsRawRPCErrors(t *testing.T) {
+	for raw, want := range map[string]string{
+		"it does not answer: " + refusedRPC:                 "it does not answer: connection refused",
+		"a: " + refusedRPC + "; b: " + refusedRPC:           "a: connection refused; b: connection refused",
+		"no quorum (a: " + refusedRPC + "), and no leader":  "no quorum (a: connection refused), and no leader",
+		"etcd said " + strconv.Quote(refusedRPC) + ": wait": `etcd said "connection refused": wait`,
+		"a: context deadline exceeded":                      "a: timed out",
+		"5000 entries behind":                               "5000 entries behind",
+
+		"rpc error: code = Unknown desc = something new":                                                       "something new",
+		"rpc error: code = Unavailable desc = error reading from server: EOF":                                  "connection closed",
+		"rpc error: code = Unavailable desc = etcdserver: unhealthy cluster (explained)":                       "etcdserver: unhealthy cluster (explained)",
+		`rpc error: code = Unavailable desc = connection error: desc = "transport: x509: expired" (explained)`: "x509: expired (explained)",
+	} {
+		require.Equal(t, want, sop.Record{Detail: raw}.Brief())
+	}
+}
+
+func TestTerminalKeepsRawErrorsForVerbose(t *testing.T) {
+	wait := sop.Record{State: sop.Waiting, Detail: refusedRPC}
+	require.Equal(t, "18:49:00 UTC waiting: connection refused\n", told(t, false, wait))
+	var b strings.Builder
+	term := sop.NewTerminal(&b, false, time.UTC)
+	term.Verbose = true
+	for _, r := range append(steps(), wait) {
+		require.NoError(t, term.Append(r))
+	}
+	for _, want := range []string{refusedRPC, "skipped: save a snapshot", "starting: add as learner"} {
+		require.Contains(t, strings.Join(strings.Fields(b.String()), " "), want)
+	}
 }
 
 func TestTerminalWaits(t *testing.T) {
@@ -85,7 +130,7 @@ func TestTerminalWarnsOnce(t *testing.T) {
 }
 
 func TestTerminalLinesFit(t *testing.T) {
-	long := "rpc error: code = Unavailable desc = connection error: desc = \"transport: Error while dialing: dial tcp 10.10.10.13:2379: connect: connection refused\""
+	long := strings.Repeat("a long reason ", 12)
 	records := append(steps(), sop.Record{State: sop.Answered, Step: 4, Of: 12, Title: "promote", Detail: long},
 		sop.Record{State: sop.Waiting, Step: 4, Of: 12, Title: "promote", Detail: long})
 	for _, tty := range []bool{false, true} {

@@ -106,7 +106,7 @@ func TestCutOffIsAsGoodAsDead(t *testing.T) {
 		g.cutOff(hosts[0])
 		v := g.look()
 		require.Equal(g.t, Votes{Voters: 3, Dead: 1}, v.Votes())
-		require.Contains(g.t, ReportOf(v).Text(), "it is cut off from them")
+		require.Contains(g.t, ReportOf(v).Text(), "it is partitioned from them")
 		r := g.refusal(g.operator(), AddMember{Host: hosts[3]}, "one-cluster")
 		require.Equal(g.t, hosts[0], r.Host)
 		require.Contains(g.t, r.Hint, "removeMember "+hosts[0])

@@ -23,6 +23,7 @@
 //	rehearse.go     -rehearse, and the drill
 //	inventory.go    finding and reading the inventory, and inventory:check
 //	session.go      the connections of one call
+//	progress.go     the live list, plain lines or JSON during a run
 //	prompt.go       passwords and progress on the terminal
 //	hooks.go        test hooks, which work in labs only
 //	query.go        status, alarm:list, clientEnv and sudoers

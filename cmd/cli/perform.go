@@ -75,7 +75,7 @@ func (s *session) showPlan(ctx context.Context, p sop.Procedure) error {
 			return fail(err)
 		}
 	} else {
-		fmt.Fprintf(s.Stdout, "plan of %s\n%s%s", p, plan.Text(v), patch)
+		fmt.Fprintf(s.Stdout, "plan of %s (dry run: nothing is changed)\n%s%s%s", p, plan.Summary(v, waived(s.call)...), plan.Text(v), patch)
 		if plan.Consent != nil {
 			fmt.Fprintf(s.Stdout, "consent: %s\n", plan.Consent.ByHand(s.command))
 		}
@@ -108,21 +108,15 @@ func (s *session) run(ctx context.Context, p sop.Procedure) error {
 	}
 	defer file.Close()
 	s.site.Self.Run = run
-	var progress sop.Journal = sop.NewTerminal(s.Stderr, isTerminal(s.Stderr), time.Local)
-	if s.call.Bool("json") {
-		progress = sop.JSONLines(s.Stdout)
-	}
-	agreement := sop.Agreement{Given: s.call.Text("confirm"), Out: s.Stderr}
-	if isTerminal(s.Stdin) {
-		agreement.In = s.Stdin
-	}
+	progress, endProgress := s.display()
 	r := sop.Runner{
 		Site: s.site, Journal: sop.Tee(file, progress, s.hooks.gate), Run: run,
 		Waive: waived(s.call), Expect: s.call.Text("expect"), Reason: s.call.Text("reason"), NotAfter: notAfter,
-		Agree: func(c sop.Consent) error { return agreement.Ask(ctx, c) },
+		Agree: func(c sop.Consent) error { return s.confirm(ctx, c) },
 		Poll:  50 * time.Millisecond, Point: s.hooks.point,
 	}
 	res, err := r.Do(ctx, p)
+	endProgress(err)
 	switch {
 	case err != nil || !res.Changed || res.Patch == "":
 	case s.call.Bool("json"):

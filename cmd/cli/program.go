@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/etcdrill/etcdrill/cmd/internal/screen"
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/sop"
@@ -85,6 +86,9 @@ func Mage(ctx context.Context, target string, params ...any) error {
 
 // Run carries out one call. ExitStatus gives the exit status for its error.
 func (p Program) Run(ctx context.Context, c command.Call) error {
+	if _, ok := procedures[c.Target]; ok {
+		p.Stderr = screen.Open(p.Stderr) // all that is printed during a run must pass the live list
+	}
 	if !slices.Contains(unattended, c.Target) {
 		var stop context.CancelFunc
 		ctx, stop = interrupt.Context(ctx, p.Stderr, orphaned())

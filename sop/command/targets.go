@@ -81,6 +81,7 @@ func procedure(name, help string, own ...Flag) Target {
 		Flag{Name: "expect", Type: "string", Check: digest}.about("hash of the reviewed plan; any other plan is refused"),
 		Flag{Name: "notAfter", Type: "string", Check: moment}.about("start no change after this time: HH:MM today, or RFC 3339"),
 		askBecomePass(),
+		boolean("verbose").about("print every step and raw gRPC errors as plain lines, also on a terminal"),
 	)
 }
 
