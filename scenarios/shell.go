@@ -1,0 +1,146 @@
+package scenarios
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/etcdrill/etcdrill/lab/embedded"
+)
+
+// A shellSpec describes a user's command line that bash runs in a lab.
+type shellSpec struct {
+	line    string // empty is an interactive shell
+	host    string // of an embedded lab; empty is the admin host
+	dir     string // absolute; empty is the lab's directory, or /root on a host
+	env     map[string]string
+	members []string // hosts whose client URLs are etcdctl's endpoints
+
+	stdin, stdout, stderr *os.File
+	terminal              bool // stdin is a pseudo-terminal
+}
+
+// A shellProcess is a running command line. Signals reach its children too.
+type shellProcess struct {
+	*embedded.Process
+	tools   string // the directory that it sees as embedded.ToolsDir
+	release func() error
+}
+
+// Signal implements process.
+func (p *shellProcess) Signal(sig os.Signal) error { return p.SignalGroup(sig.(syscall.Signal)) }
+
+// startShell starts a command line that can reach the lab and nothing else. The caller
+// must call wait.
+func (r *Rig) startShell(ctx context.Context, spec shellSpec) (_ *shellProcess, err error) {
+	if r.Executable == "" {
+		return nil, ErrNoExecutable
+	}
+	tools, err := os.MkdirTemp(r.ground.Dir(), "shell-")
+	if err != nil {
+		return nil, err
+	}
+	lab, closeLab := r.Lab, func() error { return nil }
+	p := &shellProcess{tools: tools, release: func() error { return errors.Join(closeLab(), os.RemoveAll(tools)) }}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, p.release())
+		}
+	}()
+	env, err := r.writeTools(tools, spec)
+	if err != nil {
+		return nil, err
+	}
+	if g, ok := r.ground.(*machineGround); ok {
+		relay, err := r.openRelay(ctx, g.lab.Info())
+		if err != nil {
+			return nil, err
+		}
+		lab, closeLab = relay.lab, relay.close
+	}
+	c := embedded.Confined{
+		Host: cmp.Or(spec.host, embedded.Admin), Argv: []string{"bash", "--rcfile", toolPath(shellRC)}, Env: env,
+		Dir: cmp.Or(spec.dir, r.ground.Dir()), Writable: []string{r.ground.Dir()},
+		Tools: tools, Executable: r.Executable, Program: shellProgram, Terminal: spec.terminal,
+	}
+	if spec.host != "" {
+		c.Dir = "/root"
+	}
+	if !spec.terminal {
+		c.Argv = []string{"bash", "--norc", "-c", ". " + toolPath(shellRC) + "; " + cmp.Or(spec.line, "exec bash -s")}
+	}
+	p.Process, err = lab.Confine(ctx, c, spec.stdin, spec.stdout, spec.stderr)
+	return p, err
+}
+
+// wait returns the exit status and releases what the process used. When ctx ends first,
+// the process gets SIGTERM, and SIGKILL five seconds later.
+func (p *shellProcess) wait(ctx context.Context) (int, error) {
+	var errs []error
+	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
+		select {
+		case <-p.Done():
+		case <-ctx.Done():
+			if err := p.SignalGroup(sig); !errors.Is(err, os.ErrProcessDone) {
+				errs = append(errs, err)
+			}
+			var stop context.CancelFunc
+			ctx, stop = context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+			defer stop()
+		}
+	}
+	status, err := p.Wait()
+	return status, errors.Join(append(errs, err, p.release())...)
+}
+
+// shell runs a command line with bash on the lab's admin host, in a directory of this
+// machine. It has etcdctl, with the expected members as endpoints. Addresses of the
+// scenario's inventory in the line are replaced by the lab's. The output is kept in
+// operators/NAME.out and .err. An error means that the line could not be run.
+func (s *stage) shell(ctx context.Context, name, line, dir string) (Outcome, error) {
+	return s.attendShell(ctx, s.dir.path("operators", portableName(name)), shellSpec{line: s.rig.ground.Here(line), dir: dir}, nil)
+}
+
+// attendShell runs a command line, with its output in out+".out" and out+".err". If attend
+// is not nil, it is called once the process runs, and must return when that has ended.
+func (s *stage) attendShell(ctx context.Context, out string, spec shellSpec, attend func(*shellProcess)) (o Outcome, err error) {
+	if spec.stdout, err = os.Create(out + ".out"); err != nil {
+		return o, err
+	}
+	defer spec.stdout.Close()
+	if spec.stderr, err = os.Create(out + ".err"); err != nil {
+		return o, err
+	}
+	defer spec.stderr.Close()
+	if spec.dir != "" {
+		if spec.dir, err = filepath.Abs(spec.dir); err != nil {
+			return o, err
+		}
+	}
+	spec.env, spec.members = s.env, s.intended
+	o.Began = time.Now()
+	p, err := s.rig.startShell(ctx, spec)
+	if err != nil {
+		return o, fmt.Errorf("%w: start %s: %w", errLab, strings.TrimSpace(spec.line), err)
+	}
+	attended := make(chan struct{})
+	go func() {
+		defer close(attended)
+		if attend != nil {
+			attend(p)
+		}
+	}()
+	o.Status, err = p.wait(ctx)
+	o.Ended, o.CPU, o.Killed = time.Now(), p.CPU(), o.Status == 128+int(syscall.SIGKILL)
+	<-attended
+	if err = errors.Join(err, o.read(out)); err != nil {
+		return o, fmt.Errorf("%w: %w", errLab, err)
+	}
+	return o, nil
+}
