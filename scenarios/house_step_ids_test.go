@@ -10,8 +10,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-func TestReadmeNamesEveryStepID(t *testing.T) {
-	_, table, found := strings.Cut(readFile(t, procedurePage), "| Area | IDs |\n")
+func TestManualNamesEveryStepID(t *testing.T) {
+	_, table, found := strings.Cut(readFile(t, "docs/step-ids.md"), "| Area | IDs |\n")
 	require.True(t, found)
 	table, _, _ = strings.Cut(table, "\n\n")
 	var documented []sop.StepID

@@ -1,7 +1,6 @@
 package scenarios_test
 
 import (
-	"flag"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -22,9 +21,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
-	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
 // The rules of the repository, each with its reason. An exception has a reason of
@@ -500,12 +497,6 @@ func TestTopLevel(t *testing.T) {
 
 // --- the pages for readers keep up ---
 
-// The pages for readers, by what they have. Each lies beside what it is about.
-const (
-	firstPage     = "README.md"
-	procedurePage = "sop/README.md"
-)
-
 func pages(t *testing.T) []string {
 	return slices.DeleteFunc(tracked(t), func(name string) bool { return path.Ext(name) != ".md" || strings.Contains(name, "testdata/") })
 }
@@ -513,6 +504,7 @@ func pages(t *testing.T) []string {
 // A link within the repository leads to a page that there is, and to a heading on it.
 func TestLinksLeadSomewhere(t *testing.T) {
 	heading := regexp.MustCompile("(?m)^#+ (.+)$")
+	punctuation := regexp.MustCompile(`[^\pL\d _-]`) // GitHub drops it from anchors
 	for _, name := range pages(t) {
 		found := regexp.MustCompile(`\]\(([^)#:]*)(?:#([^)]*))?\)`).FindAllStringSubmatch(readFile(t, name), -1)
 		for _, link := range found {
@@ -528,41 +520,20 @@ func TestLinksLeadSomewhere(t *testing.T) {
 			text := readFile(t, to)
 			anchors := []string{""}
 			for _, h := range heading.FindAllStringSubmatch(text, -1) {
-				anchors = append(anchors, strings.ReplaceAll(strings.ToLower(h[1]), " ", "-"))
+				anchors = append(anchors, strings.ReplaceAll(punctuation.ReplaceAllString(strings.ToLower(h[1]), ""), " ", "-"))
 			}
 			require.Contains(t, anchors, link[2], "%s: %s", name, link[0])
 		}
 	}
 }
 
-// cannotWaive is what the README says of a safeguard that cannot be waived.
-const cannotWaive = "no"
-
-func TestReadmeNamesEverySafeguard(t *testing.T) {
-	readme := readFile(t, procedurePage)
-	told := map[string]string{} // name to what waiving it risks
-	for _, row := range regexp.MustCompile("(?m)^\\| `([a-z_-]+)` \\| .+ \\| (.+) \\|$").FindAllStringSubmatch(between(t, readme, "safeguards"), -1) {
-		told[row[1]] = row[2]
+// The manual's table of safeguards is generated from command.Safeguards.
+func TestEverySafeguardIsDescribed(t *testing.T) {
+	var described []string
+	for _, s := range command.Safeguards() {
+		described = append(described, s.Name)
 	}
-	names := safeguards(t)
-	require.Greater(t, len(names), 20, "safeguards were found at all")
-	for _, name := range names {
-		risk, ok := told[name]
-		waivable := slices.Contains(command.Waivable(), name)
-		switch {
-		case !ok:
-			t.Errorf("%s: the table of safeguards has no row for %s", procedurePage, name)
-		case waivable && risk == cannotWaive:
-			t.Errorf("%s: %s can be waived", procedurePage, name)
-		case !waivable && risk != cannotWaive:
-			t.Errorf("%s: %s cannot be waived", procedurePage, name)
-		}
-	}
-	for name := range told {
-		if !slices.Contains(names, name) {
-			t.Errorf("%s: there is no safeguard %s", procedurePage, name)
-		}
-	}
+	require.ElementsMatch(t, safeguards(t), described, "list A is what package sop refuses with, list B is sop/command/safeguards.go")
 }
 
 // safeguards are the names that a refusal can bear: those of Safeguards and
@@ -610,87 +581,48 @@ func safeguards(t *testing.T) []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
-// What a reader copies from the pages is a whole command that there is.
-func TestPagesGiveCommandsThatThereAre(t *testing.T) {
+// Every command line in a code block is one that etcdrill accepts.
+func TestPagesGiveValidCommands(t *testing.T) {
+	call := regexp.MustCompile(`(?m)^ *(?:\$ )?(?:[A-Z_]+=\S+ )*(?:(?:export \w+=|eval ")\$\()?(?:go tool mage|etcdrill) ([a-z][^#)|>\n]*)`)
+	word := regexp.MustCompile(`(?:'[^']*'|"[^"]*"|\S)+`)
+	checked := 0
 	for _, name := range pages(t) {
-		found := regexp.MustCompile("go tool mage ([^-#)\\s`][^#)\n`]*)").FindAllStringSubmatch(readFile(t, name), -1)
-		if name == firstPage || name == "README.zh.md" {
-			require.Greater(t, len(found), 10, name)
-		}
-		for _, line := range found {
-			if err := command.Check(strings.Fields(line[1]), command.Targets()); err != nil {
+		for _, line := range call.FindAllStringSubmatch(codeBlocks(readFile(t, name)), -1) {
+			checked++
+			if err := command.Check(word.FindAllString(line[1], -1), command.Targets()); err != nil {
 				t.Errorf("%s: %s: %v", name, line[0], err)
 			}
 		}
 	}
+	require.Greater(t, checked, 100, "command lines were found at all")
 }
 
-var rewriteReadme = flag.Bool("readme", false, "write the tables that are made from code into the pages")
-
-// Two tables are made from code: go test ./scenarios -run Tables -readme
-func TestReadmeTables(t *testing.T) {
-	for _, made := range []struct{ page, name, table string }{
-		{firstPage, "variables", inventory.Reference()},
-		{procedurePage, "votes", votesTable()},
-	} {
-		name, table, readme := made.name, made.table, readFile(t, made.page)
-		told := between(t, readme, name)
-		if *rewriteReadme {
-			mark := "<!-- " + name + " -->\n"
-			b := []byte(strings.Replace(readme, mark+told, mark+table, 1))
-			require.NoError(t, os.WriteFile(filepath.Join(house, made.page), b, 0o644))
-			continue
-		}
-		require.Equal(t, table, told, "%s: the table of %s is made from code: go test ./scenarios -run Tables -readme", made.page, name)
-	}
-}
-
-// votesTable is the arithmetic of sop.Votes for the sizes that there are.
-func votesTable() string {
-	const answer, spare = "`voters-answer`", "`spare`"
-	cell := func(possible bool, v sop.Verdict, noSpare string, waivers ...string) string {
-		waivers = slices.DeleteFunc(waivers, func(w string) bool { return w == "" })
-		switch {
-		case !possible:
-			return "-"
-		case v == sop.NoQuorum:
-			return "no"
-		case len(waivers) > 0:
-			return "waiver " + strings.Join(waivers, ", ")
-		case v == sop.NoSpare:
-			return noSpare
-		}
-		return "yes"
-	}
-	when := func(holds bool, s string) string {
-		if holds {
-			return s
-		}
-		return ""
-	}
+// codeBlocks returns the lines of a page that are indented, or fenced as sh.
+func codeBlocks(page string) string {
 	var b strings.Builder
-	b.WriteString("| voters | of them dead | promote one more | remove a dead one | remove a living one | restart a living one |\n|---|---|---|---|---|---|\n")
-	for voters := 1; voters <= 5; voters++ {
-		for dead := 0; dead <= voters-sop.Quorum(voters)+1 && dead < voters; dead++ {
-			n := sop.Votes{Voters: voters, Dead: dead}
-			fmt.Fprintf(&b, "| %d | %d | %s | %s | %s | %s |\n", voters, dead,
-				cell(true, n.Promote(), "yes, with a warning", when(dead > 0, answer)),
-				cell(dead > 0, n.RemoveDead(), "yes"),
-				cell(true, n.RemoveLiving(), "", when(dead > 0, answer), when(n.RemoveLiving() == sop.NoSpare, spare)),
-				cell(true, n.Restart(), "yes, without writes meanwhile", when(dead > 0, answer)))
+	fenced := false
+	for line := range strings.Lines(page) {
+		if strings.HasPrefix(line, "```") {
+			fenced = line == "```sh\n"
+		} else if fenced || strings.HasPrefix(line, "    ") {
+			b.WriteString(line)
 		}
 	}
 	return b.String()
 }
 
-// between gives what stands between the markers <!-- name --> and <!-- /name -->.
-func between(t *testing.T, text, name string) string {
-	t.Helper()
-	_, text, ok := strings.Cut(text, "<!-- "+name+" -->\n")
-	require.True(t, ok, "marker %s", name)
-	text, _, ok = strings.Cut(text, "<!-- /"+name+" -->\n")
-	require.True(t, ok, "marker /%s", name)
-	return text
+func TestReadmeIsShortAndLinksEveryPage(t *testing.T) {
+	readme := readFile(t, "README.md")
+	require.LessOrEqual(t, strings.Count(readme, "\n"), 150, "details belong in docs/")
+	tasks := readFile(t, "docs/tasks/README.md")
+	for _, name := range pages(t) {
+		switch dir, file := path.Split(name); {
+		case dir == "docs/":
+			require.Contains(t, readme, "("+name+")")
+		case dir == "docs/tasks/" && file != "README.md":
+			require.Contains(t, tasks, "("+file+")")
+		}
+	}
 }
 
 func readFile(t *testing.T, name string) string {

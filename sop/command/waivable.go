@@ -7,63 +7,16 @@ import (
 	"strings"
 )
 
-// Waivable are the safeguards that can be passed over: those that say what
-// that would risk.
+// Waivable returns the sorted names of the safeguards that -waive can skip.
 func Waivable() []string {
-	return []string{
-		"absent-peers",
-		"certificates",
-		"client-reaches",
-		"clients-reachable",
-		"clients-renewed",
-		"clients-told",
-		"clients-trust",
-		"clocks",
-		"data-compared",
-		"data-quorum",
-		"defrag-version",
-		"disk",
-		"env-credentials",
-		"fsync",
-		"inventory-agrees",
-		"inventory-clients",
-		"living-quorum",
-		"log-applied",
-		"moved-away",
-		"no-member",
-		"no-proxy",
-		"other-clusters",
-		"own-data",
-		"patroni-knows",
-		"patroni-version",
-		"postgres-leader",
-		"postgres-sound",
-		"quota-headroom",
-		"references-editable",
-		"references-reachable",
-		"remembered-cluster",
-		"same-settings",
-		"settings-known",
-		"settings-readable",
-		"silent-members",
-		"snapshot-checksum",
-		"snapshot-cluster",
-		"snapshot-room",
-		"sound-release",
-		"spare",
-		"stale-clients",
-		"sudo",
-		"survivors",
-		"unfenced",
-		"unit-configuration",
-		"unknown-clients",
-		"unreachable",
-		"versions",
-		"vip-manager-version",
-		"vip-managers-run",
-		"voters-answer",
-		"wanted-version",
+	var names []string
+	for _, s := range Safeguards() {
+		if s.Risk != "" {
+			names = append(names, s.Name)
+		}
 	}
+	slices.Sort(names)
+	return names
 }
 
 // waivable takes the name of a safeguard, alone or with the one host that it is
@@ -72,7 +25,7 @@ func waivable(element string) error {
 	name, host, forHost := strings.Cut(element, ":")
 	if slices.Contains(Waivable(), name) {
 		if forHost && host == "" {
-			return fmt.Errorf("%s waives for no host", element)
+			return fmt.Errorf("%s needs a host after the colon", element)
 		}
 		return nil
 	}

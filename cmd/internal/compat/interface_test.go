@@ -24,7 +24,7 @@ var record = flag.String("record", "", "write the current interface to this file
 
 // Everything in the interface of a release is still there. Additions are allowed.
 func TestInterfaceOfReleases(t *testing.T) {
-	current := slices.Concat(commandLines(), jsonOutputs(), safeguardNames(t))
+	current := slices.Concat(commandLines(), jsonOutputs(), safeguardNames())
 	if *record != "" {
 		require.NoError(t, os.WriteFile(*record, []byte(strings.Join(current, "\n")+"\n"), 0o644))
 	}
@@ -113,18 +113,10 @@ func jsonKeys(path string, t reflect.Type) (lines []string) {
 	return lines
 }
 
-// safeguardNames reads the table of safeguards, which another test holds against the code.
-func safeguardNames(t *testing.T) (lines []string) {
-	page, err := os.ReadFile("../../../sop/README.md")
-	require.NoError(t, err)
-	_, table, _ := strings.Cut(string(page), "<!-- safeguards -->")
-	table, _, found := strings.Cut(table, "<!-- /safeguards -->")
-	require.True(t, found)
-	for row := range strings.Lines(table) {
-		if rest, ok := strings.CutPrefix(row, "| `"); ok {
-			name, _, _ := strings.Cut(rest, "`")
-			lines = append(lines, "safeguard "+name)
-		}
+// safeguardNames lists the declared safeguards, which another test compares with the procedures.
+func safeguardNames() (lines []string) {
+	for _, s := range command.Safeguards() {
+		lines = append(lines, "safeguard "+s.Name)
 	}
 	return lines
 }

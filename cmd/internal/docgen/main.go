@@ -1,0 +1,60 @@
+// Docgen writes the reference tables of the manual from the code.
+//
+// A generated section of a page stands between the lines <!-- NAME --> and
+// <!-- /NAME -->; the text around it is written by hand. Run it with
+// `go generate ./cmd/...`. A test fails if a section is out of date.
+package main
+
+import (
+	"fmt"
+	"log"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/inventory"
+)
+
+//go:generate go run . ../../../docs
+
+// A section is a generated part of a page.
+type section struct {
+	page, name string
+	text       func() string
+}
+
+var sections = []section{
+	{"safeguards.md", "safeguards", safeguardTables},
+	{"safeguards.md", "votes", votesTable},
+	{"variables.md", "variables", inventory.Reference},
+}
+
+func main() {
+	if len(os.Args) != 2 {
+		log.Fatal("usage: docgen DIRECTORY")
+	}
+	for _, s := range sections {
+		_, updated, err := s.update(os.Args[1])
+		if err == nil {
+			err = os.WriteFile(filepath.Join(os.Args[1], s.page), []byte(updated), 0o644)
+		}
+		if err != nil {
+			log.Fatal(err)
+		}
+	}
+}
+
+// update returns the page in dir as it is, and with the section generated again.
+func (s section) update(dir string) (current, updated string, err error) {
+	b, err := os.ReadFile(filepath.Join(dir, s.page))
+	if err != nil {
+		return "", "", err
+	}
+	begin, end := "<!-- "+s.name+" -->\n", "<!-- /"+s.name+" -->\n"
+	before, rest, _ := strings.Cut(string(b), begin)
+	_, after, found := strings.Cut(rest, end)
+	if !found {
+		return "", "", fmt.Errorf("%s needs the lines %q and %q", s.page, begin, end)
+	}
+	return string(b), before + begin + s.text() + end + after, nil
+}
