@@ -35,7 +35,7 @@ type keeper interface {
 // usersRows have all who use a cluster be able to log in, before it asks anybody.
 func usersRows() []row {
 	return []row{
-		{name: "users, before anybody is asked", check: func(ctx context.Context, s *stage, _ Outcome) error { return s.usersReady(ctx) }},
+		{name: "create users", check: func(ctx context.Context, s *stage, _ Outcome) error { return s.usersReady(ctx) }},
 		{command: "clientEnv -install=true", name: "clientEnv, with a user for etcdctl"},
 	}
 }
@@ -73,12 +73,12 @@ func (s *stage) usersReady(ctx context.Context) error {
 			host.RemoveFile{Path: config.EnvPath},
 		} {
 			if err := s.rig.ground.Host(h).Do(ctx, a); err != nil {
-				return fmt.Errorf("give etcdctl on %s a user: %w", h, err)
+				return fmt.Errorf("configure a user for etcdctl on %s: %w", h, err)
 			}
 		}
 	}
 	if err := errors.Join(s.mayWrite(ctx, loadUser, loadPrefix), s.mayWrite(ctx, postgresUser, "/pg/")); err != nil {
-		return fmt.Errorf("make users: %w", err)
+		return fmt.Errorf("create users: %w", err)
 	}
 	return nil
 }
@@ -98,7 +98,7 @@ func (s *stage) mayWrite(ctx context.Context, user, prefix string) error {
 // password is for emergencies.
 func (s *stage) deputise(ctx context.Context) error {
 	if err := s.makeUser(ctx, deputyUser, rootRole, func(keeper) error { return nil }); err != nil {
-		return fmt.Errorf("make a deputy: %w", err)
+		return fmt.Errorf("create a second admin user: %w", err)
 	}
 	s.env["ETCDCTL_USER"] = deputyUser
 	return nil
@@ -113,7 +113,7 @@ func (s *stage) makeUser(ctx context.Context, user, role string, makeRole func(k
 	defer etcd.Close()
 	k, ok := etcd.(keeper)
 	if !ok {
-		return errors.New("this client cannot make users")
+		return errors.New("this client cannot create users")
 	}
 	if _, err := k.UserAdd(ctx, user, labPassword); err != nil {
 		return err
@@ -149,7 +149,7 @@ func (s *stage) withoutUser(ctx context.Context, want error) error {
 		_, err = etcd.Get(ctx, loadPrefix)
 		etcd.Close()
 		if !errors.Is(err, want) {
-			return fmt.Errorf("whoever asks the member on %s without a user gets %v, and is to get %v", h, err, want)
+			return fmt.Errorf("a request without credentials to the member on %s returns %v, expected %v", h, err, want)
 		}
 	}
 	return nil

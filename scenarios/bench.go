@@ -127,7 +127,7 @@ func Bench(ctx context.Context, spec BenchSpec, w io.Writer) error {
 
 // ErrNoBenchmark says that a kind of lab has none of the benchmarks that were
 // named.
-var ErrNoBenchmark = errors.New("no such benchmark on this kind of lab")
+var ErrNoBenchmark = errors.New("this kind of lab has no such benchmark")
 
 // bench is a run of benchmarks.
 type bench struct {

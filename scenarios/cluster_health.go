@@ -24,7 +24,7 @@ func (s *stage) recovered(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	last := errors.New("nobody was asked")
+	last := errors.New("no member was queried")
 	for {
 		err := s.well(ctx, dial)
 		if err == nil {
@@ -34,7 +34,7 @@ func (s *stage) recovered(ctx context.Context) error {
 			last = err
 		}
 		if pause(ctx, 100*time.Millisecond) != nil {
-			return fmt.Errorf("not well again within %v of the last remedy: %w", within, last)
+			return fmt.Errorf("the cluster did not recover within %v after the last fault was removed: %w", within, last)
 		}
 	}
 }
@@ -121,7 +121,7 @@ func (s *stage) listedVoter(ctx context.Context, dial workload.Dial, hosts []str
 	if err != nil {
 		return false, err
 	}
-	last := errors.New("nobody is there to be asked")
+	last := errors.New("there is no member to query")
 	for _, h := range hosts {
 		url, err := s.rig.clientURL(h)
 		if err != nil {

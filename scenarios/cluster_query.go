@@ -38,7 +38,7 @@ func (s *stage) roles(ctx context.Context) (leader string, followers []string, c
 			return leader, followers, cluster, nil
 		}
 		if wait := pause(ctx, 50*time.Millisecond); wait != nil {
-			return "", nil, 0, errors.Join(errors.New("no member says that it leads"), err)
+			return "", nil, 0, errors.Join(errors.New("no member reports that it is the leader"), err)
 		}
 	}
 }

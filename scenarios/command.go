@@ -112,7 +112,7 @@ const followEvery = 2 * time.Millisecond
 func grace() time.Duration { return sop.StandardDeadlines()[sop.Acting] + 2*time.Second }
 
 // ErrNoExecutable says that a rig has no binary for operators to be.
-var ErrNoExecutable = errors.New("rig has no executable for operators")
+var ErrNoExecutable = errors.New("the rig has no etcdrill executable")
 
 // Command runs an operator to its end. When ctx ends it is asked to stop, as by
 // Ctrl-C, and killed when it does not. The error is about the operator's
@@ -123,12 +123,12 @@ func (r *Rig) Command(ctx context.Context, c Command) (Outcome, error) {
 	}
 	stdout, err := os.Create(c.Out + ".out")
 	if err != nil {
-		return Outcome{}, fmt.Errorf("keep what the operator says: %w", err)
+		return Outcome{}, fmt.Errorf("save the output of etcdrill: %w", err)
 	}
 	defer stdout.Close()
 	stderr, err := os.Create(c.Out + ".err")
 	if err != nil {
-		return Outcome{}, fmt.Errorf("keep what the operator says: %w", err)
+		return Outcome{}, fmt.Errorf("save the output of etcdrill: %w", err)
 	}
 	defer stderr.Close()
 
@@ -149,7 +149,7 @@ func (r *Rig) Command(ctx context.Context, c Command) (Outcome, error) {
 	o := Outcome{Began: time.Now()}
 	p, err := r.ground.Operate(ctx, append([]string{r.Executable}, c.Args...), r.environment(c), filepath.Dir(c.Inventory), stdout, stderr)
 	if err != nil {
-		return o, fmt.Errorf("start operator %v: %w", c.Args, err)
+		return o, fmt.Errorf("start etcdrill %v: %w", c.Args, err)
 	}
 	attended := make(chan error, 1)
 	held := &Held{rig: r, process: p, out: c.Out, fill: c.Fill}
@@ -173,7 +173,7 @@ func (r *Rig) Command(ctx context.Context, c Command) (Outcome, error) {
 		o.Others = held.others
 	}
 	if err != nil {
-		return o, fmt.Errorf("operator %v: %w", c.Args, err)
+		return o, fmt.Errorf("etcdrill %v: %w", c.Args, err)
 	}
 	o.Killed = o.Status == 128+int(syscall.SIGKILL)
 	if err := o.read(c.Out); err != nil {
@@ -260,7 +260,7 @@ func (o *Outcome) read(out string) error {
 	for suffix, to := range map[string]*string{".out": &o.Stdout, ".err": &o.Stderr} {
 		b, err := os.ReadFile(out + suffix)
 		if err != nil {
-			return fmt.Errorf("read what the operator said: %w", err)
+			return fmt.Errorf("read the output of etcdrill: %w", err)
 		}
 		*to = string(b)
 	}

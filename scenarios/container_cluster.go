@@ -50,7 +50,7 @@ func (m *machines) leader(ctx context.Context) (string, error) {
 			last = cmp.Or(err, last)
 		}
 		if err := pause(ctx, 50*time.Millisecond); err != nil {
-			return "", errors.Join(errors.New("no member says that it leads"), last)
+			return "", errors.Join(errors.New("no member reports that it is the leader"), last)
 		}
 	}
 }
@@ -112,7 +112,7 @@ func (m *machines) operate(ctx context.Context, name string, args []string, afte
 	earlier := runsIn(state)
 	o.Began = time.Now()
 	if err := cmd.Start(); err != nil {
-		return o, fmt.Errorf("operator %v: %w", args, err)
+		return o, fmt.Errorf("etcdrill %v: %w", args, err)
 	}
 	var watching sync.WaitGroup
 	attending, left := context.WithCancel(ctx)
@@ -133,12 +133,12 @@ func (m *machines) operate(ctx context.Context, name string, args []string, afte
 	o.Ended, o.Stdout, o.Stderr = time.Now(), stdout.String(), stderr.String()
 	for suffix, said := range map[string][]byte{".out": stdout.Bytes(), ".err": stderr.Bytes()} {
 		if err := os.WriteFile(out+suffix, said, 0o644); err != nil {
-			return o, fmt.Errorf("keep what the operator said: %w", err)
+			return o, fmt.Errorf("save the output of etcdrill: %w", err)
 		}
 	}
 	var ended *exec.ExitError
 	if err != nil && !errors.As(err, &ended) {
-		return o, fmt.Errorf("operator %v: %w", args, err)
+		return o, fmt.Errorf("etcdrill %v: %w", args, err)
 	}
 	o.Status = cmd.ProcessState.ExitCode()
 	if run, ok := newRunIn(state, earlier); ok {
@@ -156,10 +156,10 @@ func (m *machines) keepLogs(ctx context.Context) {
 		var b bytes.Buffer
 		err := one.Exec(ctx, nil, &b, "sh", "-c", `journalctl --no-pager -o short-iso-precise -u etcd -u patroni -u vip-manager; cat /pg/log/patroni/*.log 2>/dev/null || true`)
 		if err != nil {
-			fmt.Fprintf(&b, "\nnot all of it: %v\n", err)
+			fmt.Fprintf(&b, "\nthe log is incomplete: %v\n", err)
 		}
 		if err := os.WriteFile(m.stage.dir.path("members", portableName(one.Host())+".log"), b.Bytes(), 0o644); err != nil {
-			m.stage.summary.blame(Infra, "keep the logs of %s: %v", one.Host(), err)
+			m.stage.summary.blame(Infra, "save the logs of %s: %v", one.Host(), err)
 		}
 	}
 }

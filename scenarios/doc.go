@@ -1,27 +1,27 @@
-// Package scenarios plays procedures on labs, under load, and judges what is
-// left of the cluster and of what its clients were told.
+// Package scenarios runs procedures on labs under load. It then checks the final state of
+// the cluster and the history that the clients recorded.
 //
-// A Rig is a lab with an inventory and operators for it: in this process, for
-// tests, or as processes of their own, which can be killed. The Drill is the
-// standard play: a cluster from its creation to its end, on real members, with eight
-// clients writing all the while and an operator that is killed halfway. A Rehearsal is
-// one procedure on a twin of the user's own cluster.
+// A Rig is a lab with an inventory. It runs procedures either in this process, for tests,
+// or as etcdrill processes, which can be killed. The Drill is the standard run: it takes a
+// cluster of real members from creation to destruction while eight clients write, and kills
+// one etcdrill process halfway. A rehearsal runs one procedure on a twin, a lab copy of the
+// user's own cluster.
 //
-// A Scenario is a procedure under faults, as a row of data: the cluster that it
-// begins with, the strikes and their moments, how it has to end, and what is
-// looked at beside what is always looked at. The operator waits at a gate at
-// every moment of its run, so a strike comes exactly before the step "promote":
+// A Scenario describes a procedure under faults, as data: the initial cluster, the faults
+// and their triggers (Strikes), the expected ending, and extra checks. The etcdrill process
+// pauses at a gate at each state of each step, so a fault can start exactly before the step
+// "promote":
 //
 //	{Name: "leader-paused-at-promote", Suites: []string{"learner"}, Tier: PR, Start: grows(),
 //		Strikes:   []Strike{brief(recorded(sop.StepPromote), fault.Pause(fault.Leader), partition)},
 //		Procedure: addSpare, Ending: survives(sameAgain)},
 //
-// A strike that never struck, or never bit, makes the verdict unknown: it
-// proves nothing. Each scenario is played on an embedded lab of its own, or one
-// after the other on the container lab.
+// If a fault was never triggered or never took effect, the verdict is unknown, because the
+// run proves nothing. Each scenario gets its own embedded lab. On the container lab they run
+// one after another.
 //
-// Every run leaves a directory with the journal of every operator, the history of
-// every client, the members' logs, and a summary.
+// Every run leaves a directory with the journal of each etcdrill process, the history of
+// the clients, the members' logs, and a summary.
 //
 // # Files
 //

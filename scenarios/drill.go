@@ -45,7 +45,7 @@ func drill() []row {
 		{command: "addMember 10.10.10.14", loaded: true},
 		{command: "reloadConfig -restart=true", loaded: true},
 		{command: "removeMember LEADER", name: "removeMember of the leader", loaded: true},
-		{command: "purgeHost LEFT -confirm=CONSENT", name: "purgeHost of where it was", loaded: true},
+		{command: "purgeHost LEFT -confirm=CONSENT", name: "purgeHost of the removed leader", loaded: true},
 		{command: "snapshot DIR/snapshot.db", name: "snapshot", loaded: true, check: verifies},
 		{command: "addMember 10.10.10.15", name: "addMember 10.10.10.15, killed", loaded: true, kill: dies},
 		{command: "addMember 10.10.10.15", name: "addMember 10.10.10.15 again", loaded: true},
@@ -76,9 +76,9 @@ func Drill(ctx context.Context, spec DrillSpec) (Summary, error) {
 		profile: workload.Profile{Rate: spec.Rate},
 		rig:     RigSpec{Root: spec.Root, Executable: spec.Executable, Inventory: inventory, Spares: spares, Seed: spec.Seed},
 		unknown: []string{
-			"what Patroni and vip-manager do: there are none in the embedded lab",
-			"SSH, systemd and sudo of real hosts: the lab has stand-ins for them",
-			"another etcd than " + machine.EmbeddedVersion() + ", the one that is linked in",
+			"Patroni and vip-manager: the embedded lab does not run them",
+			"real SSH, systemd and sudo: the lab simulates them",
+			"etcd versions other than " + machine.EmbeddedVersion() + ", which is built in",
 			"production's load, data size, disks and network",
 		},
 		rows: func(context.Context, *stage) ([]row, error) { return drill(), nil },
@@ -158,7 +158,7 @@ func perform(ctx context.Context, sh show) (Summary, error) {
 
 // onStage is perform while there is a lab.
 func (s *stage) onStage(ctx context.Context, sh show) error {
-	s.tell("lab up")
+	s.tell("starting the lab")
 	rig, err := Build(ctx, sh.rig)
 	if err != nil {
 		s.summary.blame(s.causeOf(ctx, Infra), "%v", err)
@@ -201,13 +201,13 @@ func evaluates(ctx context.Context, s *stage, o Outcome) error {
 	}
 	slices.Sort(want)
 	if !slices.Equal(env.Endpoints, want) {
-		return fmt.Errorf("clientEnv names the endpoints %v, the members are %v", env.Endpoints, want)
+		return fmt.Errorf("clientEnv lists the endpoints %v, but the members are %v", env.Endpoints, want)
 	}
 	shell := exec.CommandContext(ctx, "/bin/sh", "-euc", `eval "$1"; printf %s "$ETCDCTL_ENDPOINTS"`, "sh", o.Stdout)
 	shell.Env, shell.Dir = []string{"PATH=/usr/bin:/bin"}, string(s.dir)
 	said, err := shell.CombinedOutput()
 	if err != nil || string(said) != strings.Join(want, ",") {
-		return fmt.Errorf("a shell made %q of what clientEnv prints: %w", said, err)
+		return fmt.Errorf("a shell evaluated the output of clientEnv to %q: %w", said, err)
 	}
 	return nil
 }
@@ -216,7 +216,7 @@ func evaluates(ctx context.Context, s *stage, o Outcome) error {
 func verifies(_ context.Context, s *stage, _ Outcome) error {
 	saved, err := sop.VerifySnapshot(filepath.Join(string(s.dir), "snapshot.db"))
 	if err == nil && saved.Keys == 0 {
-		err = fmt.Errorf("snapshot %s holds no key", saved.Path)
+		err = fmt.Errorf("snapshot %s contains no keys", saved.Path)
 	}
 	return err
 }

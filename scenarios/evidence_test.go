@@ -111,7 +111,7 @@ func TestOtherOperatorsAreJudged(t *testing.T) {
 	first.Others = []Other{{[]string{"removeMember", three[2]}, second}}
 	sum := judged(first)
 	require.Equal(t, Violation, sum.Verdict)
-	require.Contains(t, strings.Join(sum.Reasons, "\n"), "removeMember 10.10.10.12, during restart: after \"remove member abc on 10.10.10.12\" there are 2 voters with 0 dead")
+	require.Contains(t, strings.Join(sum.Reasons, "\n"), "removeMember 10.10.10.12, during restart: after \"remove member abc on 10.10.10.12\" there are 2 voters, 0 of them dead")
 }
 
 // An operator answers for an outage, where nothing else can have been its cause.
@@ -153,7 +153,7 @@ func TestOutageIsBlamed(t *testing.T) {
 				return
 			}
 			require.Equal(t, Violation, s.summary.Verdict)
-			require.Contains(t, strings.Join(s.summary.Reasons, "\n"), "available: violation: restart kept clients waiting for a write for 15s")
+			require.Contains(t, strings.Join(s.summary.Reasons, "\n"), "available: violation: restart: no write succeeded for 15s")
 		})
 	}
 }
@@ -173,8 +173,8 @@ func TestReadsAndRecoveryAreJudged(t *testing.T) {
 		end      int
 		verdicts string
 	}{
-		"no reads":               {workload.Get, nil, 60, "kept clients waiting for a linearizable read for 35s"},
-		"no writes after a cut":  {workload.Put, []check.Fault{hurt("the cut", 8, 12)}, 60, "the cut was healed at 12s, and no write was acknowledged within 30s"},
+		"no reads":               {workload.Get, nil, 60, "no linearizable read succeeded for 35s"},
+		"no writes after a cut":  {workload.Put, []check.Fault{hurt("the cut", 8, 12)}, 60, "the cut was removed at 12s, and no write was acknowledged within 30s"},
 		"another cut lasts":      {workload.Put, []check.Fault{hurt("the cut", 8, 12), hurt("another", 11, 40)}, 60, ""},
 		"another comes":          {workload.Put, []check.Fault{hurt("the cut", 8, 12), hurt("another", 14, 40)}, 60, ""},
 		"the load ended earlier": {workload.Put, []check.Fault{hurt("the cut", 8, 12)}, 30, ""},
@@ -420,5 +420,5 @@ func TestCutOffRunCanBeAViolation(t *testing.T) {
 	sum, err := Check(t.Context(), dir)
 	require.NoError(t, err)
 	require.Equal(t, Violation, sum.Verdict)
-	require.Contains(t, strings.Join(sum.Reasons, "\n"), "was answered wrong")
+	require.Contains(t, strings.Join(sum.Reasons, "\n"), "had the wrong result")
 }

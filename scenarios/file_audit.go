@@ -51,9 +51,9 @@ func (s *stage) untouched(ctx context.Context, p *played) (o Outcome, err error)
 			switch {
 			case len(diff) == 0:
 			case etcdsOwn && revision > 0 && s.revision(ctx) == revision:
-				p.verdict, p.reason = Unknown, "etcd wrote each time, and no key: nobody can tell whether for the operator: "+told
+				p.verdict, p.reason = Unknown, "etcd's files changed on every try while no key changed, so the cause is unknown: "+told
 			default:
-				p.verdict, p.reason = Violation, "it touched what it was to leave alone: "+told
+				p.verdict, p.reason = Violation, "it changed files that it must not change: "+told
 			}
 			p.other.Own += seconds(time.Since(began) - own - time.Duration(p.other.Etcd*float64(time.Second)))
 			return o, nil
@@ -130,7 +130,7 @@ func (s *stage) stillness(ctx context.Context) error {
 			return nil
 		}
 		if time.Since(began) > patience {
-			return fmt.Errorf("the lab does not come to rest: %s is written to all the time", file)
+			return fmt.Errorf("the lab does not become idle: %s is written continuously", file)
 		}
 		select {
 		case <-tick.C:
@@ -144,7 +144,7 @@ func (s *stage) newestWrite(ctx context.Context) (newest time.Time, file string,
 	for _, name := range s.rig.ground.Hosts() {
 		at, written, err := s.rig.ground.Newest(ctx, name)
 		if err != nil {
-			return newest, file, fmt.Errorf("look at the files of %s: %w", name, err)
+			return newest, file, fmt.Errorf("inspect the files of %s: %w", name, err)
 		}
 		if written.After(newest) {
 			newest, file = written, at

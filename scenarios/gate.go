@@ -102,7 +102,7 @@ type Gate struct {
 func EnterGate(socket string) (*Gate, error) {
 	conn, err := net.Dial("unix", socket)
 	if err != nil {
-		return nil, fmt.Errorf("come to the gate: %w", err)
+		return nil, fmt.Errorf("connect to the step gate: %w", err)
 	}
 	return &Gate{conn: conn, enc: json.NewEncoder(conn), dec: json.NewDecoder(conn)}, nil
 }
@@ -208,15 +208,15 @@ type gatehouse struct {
 func openGatehouse(dir string) (*gatehouse, error) {
 	f, err := os.CreateTemp(dir, "gate")
 	if err != nil {
-		return nil, fmt.Errorf("open a gate: %w", err)
+		return nil, fmt.Errorf("open the step gate: %w", err)
 	}
 	path := f.Name()
 	if err := errors.Join(f.Close(), os.Remove(path)); err != nil {
-		return nil, fmt.Errorf("open a gate: %w", err)
+		return nil, fmt.Errorf("open the step gate: %w", err)
 	}
 	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: path, Net: "unix"})
 	if err != nil {
-		return nil, fmt.Errorf("open a gate: %w", err)
+		return nil, fmt.Errorf("open the step gate: %w", err)
 	}
 	return &gatehouse{l, filepath.Clean(path)}, nil
 }
@@ -229,7 +229,7 @@ func (g *gatehouse) attend(f func(m Moment) verdict) error {
 		return nil // nobody came
 	}
 	if err != nil {
-		return fmt.Errorf("wait at the gate: %w", err)
+		return fmt.Errorf("wait at the step gate: %w", err)
 	}
 	defer conn.Close()
 	enc, dec := json.NewEncoder(conn), json.NewDecoder(conn)
@@ -239,7 +239,7 @@ func (g *gatehouse) attend(f func(m Moment) verdict) error {
 			if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, unix.ECONNRESET) {
 				return nil // it has ended
 			}
-			return fmt.Errorf("hear the operator at the gate: %w", err)
+			return fmt.Errorf("read from etcdrill at the step gate: %w", err)
 		}
 		if err := enc.Encode(f(m)); err != nil {
 			return nil // it was killed meanwhile

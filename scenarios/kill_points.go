@@ -31,14 +31,14 @@ func KillPoints(at, path string, tell io.Writer) (func(sop.Point), error) {
 	if path != "" {
 		f, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 		if err != nil {
-			return nil, fmt.Errorf("write down kill points: %w", err)
+			return nil, fmt.Errorf("record kill points: %w", err)
 		}
 		out = f
 	}
 	lines := json.NewEncoder(out)
 	return func(p sop.Point) {
 		if err := lines.Encode(p); err != nil {
-			fmt.Fprintf(tell, "write down kill points: %v\n", err)
+			fmt.Fprintf(tell, "record kill points: %v\n", err)
 		}
 		if p.N == n {
 			_ = unix.Kill(os.Getpid(), unix.SIGKILL)

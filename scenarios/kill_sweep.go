@@ -166,14 +166,14 @@ func differ(want, got map[string]string) []string {
 	var lines []string
 	for k, w := range want {
 		if g, ok := got[k]; !ok {
-			lines = append(lines, fmt.Sprintf("%s is missing, it was %q", k, w))
+			lines = append(lines, fmt.Sprintf("%s is missing; an uninterrupted run leaves %q", k, w))
 		} else if g != w {
-			lines = append(lines, fmt.Sprintf("%s is %q, undisturbed it is %q", k, g, w))
+			lines = append(lines, fmt.Sprintf("%s is %q; an uninterrupted run leaves %q", k, g, w))
 		}
 	}
 	for k, g := range got {
 		if _, ok := want[k]; !ok {
-			lines = append(lines, fmt.Sprintf("%s is left: %q", k, g))
+			lines = append(lines, fmt.Sprintf("%s was left over: %q", k, g))
 		}
 	}
 	slices.Sort(lines)

@@ -36,7 +36,7 @@ func missingInTwin(inv *inventory.Inventory, group string, text []byte) (missing
 	has := twin.Lint(group)
 	for _, f := range inv.Lint(group) {
 		if (f.Level == inventory.Fault || f.Clients) && !slices.ContainsFunc(has, func(o inventory.Finding) bool { return o.Text == f.Text }) {
-			missing = append(missing, "a problem of the inventory that the twin may not have: "+f.String())
+			missing = append(missing, "an inventory problem that the twin may not have: "+f.String())
 		}
 	}
 	return missing
@@ -54,17 +54,17 @@ func ForLab(content []byte, g *inventory.Group, etcds ...string) (text []byte, l
 		why   string
 	}{
 		{g.Version != "" && !slices.Contains(etcds, g.Version), []string{"etcd_version"},
-			g.Version + " is not what hosts of this lab have"},
+			g.Version + " does not apply to the hosts of this lab"},
 		{g.Binary != config.BinaryPath, []string{"etcd_binary"},
-			"hosts of a lab have etcd at " + config.BinaryPath},
+			"lab hosts have etcd at " + config.BinaryPath},
 		{g.BinaryFrom != "" || g.Package != "etcd" || g.PackageVersion != "", []string{"etcd_binary_from", "etcd_binary_sha256", "etcd_package", "etcd_package_version"},
-			"a lab has packages of its own"},
+			"a lab uses its own packages"},
 		{g.ClientCert != "" || g.ClientKey != "" || g.ClientCA != "", []string{"etcd_client_cert", "etcd_client_key", "etcd_client_ca"},
-			"a lab has a CA of its own, and production's key is for production"},
+			"a lab uses its own CA, never production's key"},
 		{g.Scheme == "http", []string{"etcd_scheme"},
-			"members of a lab speak TLS"},
+			"lab members always use TLS"},
 		{form == config.Env, []string{"etcd_conf", "etcd_conf_form"},
-			"a lab's package has no unit that reads such a file"},
+			"the lab's unit does not read such a file"},
 	} {
 		if x.set {
 			content = setAside(content, x.names...)

@@ -167,7 +167,7 @@ func copiedFrom(other, name string, paths ...string) mistake {
 
 // foundsOwnCluster starts a member without data as a new cluster of one.
 func foundsOwnCluster(name string) mistake {
-	return mistake{what: "etcd founds a cluster of its own", who: name, do: func(ctx context.Context, _ *fault.Ground, h host.Host) error {
+	return mistake{what: "etcd bootstraps a separate cluster", who: name, do: func(ctx context.Context, _ *fault.Ground, h host.Host) error {
 		if err := rewrite(ctx, h, config.ConfPath, func(b []byte) ([]byte, error) {
 			m, err := config.ParseMember(b)
 			if err != nil {

@@ -167,7 +167,7 @@ func expelling(pick func(v sop.View, a sop.Expel) uint64) func(sop.Plan, sop.Vie
 				p.Stages[i].Steps[j].Act = a
 				p.Stages[i].Steps[j].Until = func(v sop.View) error {
 					if _, listed := v.ByID(a.ID); listed {
-						return errors.New("it is on the list")
+						return errors.New("it is in the member list")
 					}
 					return nil
 				}

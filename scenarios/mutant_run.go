@@ -54,7 +54,7 @@ func RunMutants(ctx context.Context, spec SuiteSpec, names []string) (Verdict, e
 	for _, m := range mutants {
 		for _, name := range m.Caught {
 			if _, ok := rows[name]; !ok {
-				return Unknown, fmt.Errorf("%w: mutant %s is to be found out by %s, which is none", ErrScenario, m.Name, name)
+				return Unknown, fmt.Errorf("%w: mutant %s names the scenario %s, which does not exist", ErrScenario, m.Name, name)
 			}
 		}
 	}
@@ -141,9 +141,9 @@ func (c Catch) line() string {
 	}
 	switch {
 	case c.Cut:
-		return fmt.Sprintf("cut off  %s", what)
+		return fmt.Sprintf("stopped  %s", what)
 	case c.Unproven != "":
-		return fmt.Sprintf("unproven %s: %s", what, strings.Join(append(told, c.Unproven+" does not pass without it either"), " | "))
+		return fmt.Sprintf("unproven %s: %s", what, strings.Join(append(told, c.Unproven+" also fails without the mutant"), " | "))
 	}
 	return fmt.Sprintf("ESCAPED  %s: %s", what, strings.Join(told, " | "))
 }

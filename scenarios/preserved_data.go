@@ -51,7 +51,7 @@ func (s *stage) keptAside(ctx context.Context, hosts []string) error {
 		}
 	}
 	if quorum := sop.Quorum(len(hosts)); len(hosts) > 0 && marked < quorum {
-		return fmt.Errorf("what was acknowledged before the cluster was taken down is in the data that was set aside on %d of %d hosts, and has to be on %d", marked, len(hosts), quorum)
+		return fmt.Errorf("the writes acknowledged before the cluster was destroyed are in the set-aside data of %d of %d hosts, expected %d", marked, len(hosts), quorum)
 	}
 	return nil
 }

@@ -34,7 +34,7 @@ func maintenanceProcedures() []procedureRecord {
 		sweeps: []sweepSetup{{name: "client-env", base: Scenario{Procedure: "clientEnv -install", Strikes: staleEnv}}},
 		twin: twinSetup{
 			always: "install", // without it there is nothing to rehearse
-			caveat: "what etcdctl's environment on production's hosts says: those of the twin have none before",
+			caveat: "etcdctl's existing environment on production's hosts: the twin's hosts start without one",
 			adjust: func(_ *twin, s *stage, main *row) []row {
 				main.begin = func(ctx context.Context, _ []string) error { return s.withoutEnv(ctx) } // the load knows the members by then
 				return nil
@@ -80,7 +80,7 @@ func maintenanceProcedures() []procedureRecord {
 			return []goal{wastesLess(int64(start.Waste) << 20 / 2)}, nil
 		},
 		sweeps: []sweepSetup{{name: "defragment", sampled: true, base: Scenario{Start: Start{Waste: 8}, Procedure: "defrag -least=1MiB"}}},
-		twin:   twinSetup{caveat: "how much of a database is in use on each of production's members: those of the twin are all alike"},
+		twin:   twinSetup{caveat: "how much of each production member's database is in use: the twin's databases are all alike"},
 	}, {
 		name:  "compact",
 		steps: []sop.StepID{sop.StepCompact, sop.StepCompactAgain},

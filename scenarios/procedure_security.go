@@ -38,7 +38,7 @@ func securityProcedures() []procedureRecord {
 		twin: twinSetup{
 			prepare: func(t *twin, _ RehearseSpec) error {
 				if strideOf(t.args) != "" {
-					t.unknown = append(t.unknown, "whether production's other clients trust another CA, and have certificates of it: in the twin they do, and unknown-clients is passed over")
+					t.unknown = append(t.unknown, "whether production's other clients trust the new CA and have certificates from it: in the twin they do, and unknown-clients is waived")
 				}
 				return nil
 			},
@@ -54,7 +54,7 @@ func securityProcedures() []procedureRecord {
 		sweeps: []sweepSetup{{name: "enable-auth", sampled: true,
 			base: Scenario{Start: Start{Users: true}, Procedure: "enableAuth", Inspections: []Inspection{asksForUsers()}}}},
 		twin: twinSetup{
-			caveat: "whether production's clients and etcdctl log in, and with the right password: in the twin they do; -plan looks at their files",
+			caveat: "whether production's clients and etcdctl have the right credentials: in the twin they do; -plan checks their files",
 			adjust: func(*twin, *stage, *row) []row { return usersRows() },
 		},
 	}}

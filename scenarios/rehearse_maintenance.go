@@ -35,7 +35,7 @@ func (t *twin) compacts(spec RehearseSpec) error {
 		switch {
 		case err != nil:
 		case name == "revision" && revision > 0 && n > revision:
-			return fmt.Errorf("production's newest revision is %d, and %d is yet to come", revision, n)
+			return fmt.Errorf("production's latest revision is %d, so revision %d does not exist yet", revision, n)
 		case name == "revision":
 			discards = n
 		case name == "keep" && revision > 0:
@@ -43,7 +43,7 @@ func (t *twin) compacts(spec RehearseSpec) error {
 		}
 	}
 	t.past = int(min(max(discards, 1), pastOfTwin))
-	t.unknown = append(t.unknown, fmt.Sprintf("how long it takes to discard production's past: the twin is given one of %s, and keeps all after that", counted(t.past, "revision")))
+	t.unknown = append(t.unknown, fmt.Sprintf("how long compacting production's history takes: the twin compacts %s and keeps everything after that", counted(t.past, "revision")))
 	return nil
 }
 
@@ -61,7 +61,7 @@ func (t *twin) withHistory(_ *stage, main *row) []row {
 		words := slices.DeleteFunc(slices.Clone(t.args), func(w string) bool { return strings.HasPrefix(w, "-revision=") || strings.HasPrefix(w, "-keep=") })
 		return append(words, fmt.Sprintf("-revision=%d", to))
 	}
-	return []row{{name: "a past to discard", check: func(ctx context.Context, s *stage, _ Outcome) (err error) {
+	return []row{{name: "write a history to compact", check: func(ctx context.Context, s *stage, _ Outcome) (err error) {
 		to, err = s.makePast(ctx, t.past)
 		return err
 	}}}
@@ -114,7 +114,7 @@ func strideOf(args []string) sop.Stride {
 func (s *stage) withoutEnv(ctx context.Context) error {
 	for _, h := range s.intended {
 		if err := s.rig.ground.Host(h).Do(ctx, host.RemoveFile{Path: config.EnvPath}); err != nil {
-			return fmt.Errorf("take etcdctl's environment from %s: %w", h, err)
+			return fmt.Errorf("remove etcdctl's environment from %s: %w", h, err)
 		}
 	}
 	return nil
@@ -130,7 +130,7 @@ func (s *stage) makePast(ctx context.Context, n int) (revision int64, err error)
 	for i := range n {
 		r, err := etcd.Put(ctx, "/etcdrill/past", fmt.Sprintf("%d %s", i, strings.Repeat("x", 200)))
 		if err != nil {
-			return 0, fmt.Errorf("make a past: %w", err)
+			return 0, fmt.Errorf("write a history: %w", err)
 		}
 		revision = r.Header.Revision
 	}
@@ -154,7 +154,7 @@ func (s *stage) raise(ctx context.Context, a sop.AlarmStatus) error {
 	}
 	kind, known := pb.AlarmType_value[a.Kind]
 	if !known {
-		return errors.New("nobody knows such an alarm")
+		return errors.New("unknown alarm type")
 	}
 	r, err := s.status(ctx, dial, a.Host)
 	if err != nil {

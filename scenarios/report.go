@@ -34,7 +34,7 @@ func (s *Summary) Text() string {
 	b.WriteString("\n")
 	fmt.Fprintf(&b, "%s: %d acknowledged writes, %d lost", s.Verdict, s.AckedWrites, s.LostWrites)
 	if slices.ContainsFunc(s.Procedures, func(p Procedure) bool { return p.UnderLoad }) {
-		fmt.Fprintf(&b, ", longest gap between two %.0f ms\n", s.MaxWriteGapMS)
+		fmt.Fprintf(&b, ", longest write gap %.0f ms\n", s.MaxWriteGapMS)
 	} else {
 		b.WriteString("; no procedure ran under load\n")
 	}
@@ -58,7 +58,7 @@ func (s *Summary) Text() string {
 		b.WriteString(fold("expect: ", e))
 	}
 	for _, u := range s.Unknown {
-		b.WriteString(fold("not seen: ", u))
+		b.WriteString(fold("not tested: ", u))
 	}
 	fmt.Fprintf(&b, "etcd %s, seed %d\n", s.EtcdVersion, s.Seed)
 	if runDir(s.Dir).has(reportFile) {
@@ -95,7 +95,7 @@ func (d *Database) text() string {
 	for _, p := range d.Procedures {
 		fmt.Fprintf(&b, "%-32s %7.0f %7.0f %7d %9.1f\n", clip(p.Name, 32), p.MaxWriteGapMS, p.QuietGapMS, p.AckedRows, p.VIPGoneMS)
 	}
-	b.WriteString(fold("", fmt.Sprintf("primary %s on timeline %d: %d acknowledged rows, %d lost, longest gap %.0f ms; the VIP was gone %d times, for %.1f ms in all, and on two machines for %.1f ms",
+	b.WriteString(fold("", fmt.Sprintf("primary %s on timeline %d: %d acknowledged rows, %d lost, longest gap %.0f ms; the VIP was absent %d times, for %.1f ms in total, and on two hosts at once for %.1f ms",
 		d.Primary, d.Timeline, d.AckedRows, d.LostRows, d.MaxWriteGapMS, d.VIPGoneTimes, d.VIPGoneMS, d.VIPTwiceMS)))
 	return b.String()
 }
@@ -139,7 +139,7 @@ func (s *Summary) where() string {
 		operators = operators.plus(p.Spent)
 	}
 	share := func(part float64) float64 { return 100 * part / total }
-	return fold("", fmt.Sprintf("%.1f s in all: waiting for etcd %.1f s (%.0f%%), for its HealthInterval %.1f s (%.0f%%), a second between two looks %.1f s (%.0f%%), load alone %.1f s (%.0f%%), ours %.1f s (%.0f%%): procedures %.1f s, for which processors worked %.1f s, lab and proofs %.1f s",
+	return fold("", fmt.Sprintf("%.1f s in total: waiting for etcd %.1f s (%.0f%%), for its HealthInterval %.1f s (%.0f%%), checking that the leader is stable %.1f s (%.0f%%), baseline load %.1f s (%.0f%%), etcdrill itself %.1f s (%.0f%%), of which procedures %.1f s (CPU time %.1f s), lab and checks %.1f s",
 		total, t.Etcd, share(t.Etcd), t.Health, share(t.Health), t.Watch, share(t.Watch), t.Quiet, share(t.Quiet), t.Own, share(t.Own), operators.Own, operators.CPU, t.Own-operators.Own))
 }
 
@@ -151,7 +151,7 @@ func (s *Summary) trouble() string {
 	}
 	for _, p := range s.Procedures {
 		if p.Verdict != Pass && p.Verdict != Skipped && p.Output != "" {
-			b.WriteString("look at what the operator said, and at what the members say:\n")
+			b.WriteString("see the output of the command and the members' logs:\n")
 			fmt.Fprintf(&b, "  less %s/%s.err\n", s.Dir, p.Output)
 			break
 		}

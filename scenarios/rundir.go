@@ -36,10 +36,10 @@ type runDir string
 func makeRunDir(below string, now time.Time) (runDir, error) {
 	runs := filepath.Join(below, ".etcdrill", "runs")
 	if err := os.MkdirAll(runs, 0o755); err != nil {
-		return "", fmt.Errorf("make directory of the run: %w", err)
+		return "", fmt.Errorf("create the run directory: %w", err)
 	}
 	if err := sop.MakeStateDir(filepath.Dir(runs)); err != nil {
-		return "", fmt.Errorf("make directory of the run: %w", err)
+		return "", fmt.Errorf("create the run directory: %w", err)
 	}
 	for {
 		name := sop.RunStamp(now)
@@ -50,11 +50,11 @@ func makeRunDir(below string, now time.Time) (runDir, error) {
 			continue
 		}
 		if err != nil {
-			return "", fmt.Errorf("make directory of the run: %w", err)
+			return "", fmt.Errorf("create the run directory: %w", err)
 		}
 		for _, sub := range []string{"operators", "members"} {
 			if err := os.Mkdir(filepath.Join(dir, sub), 0o755); err != nil {
-				return "", fmt.Errorf("make directory of the run: %w", err)
+				return "", fmt.Errorf("create the run directory: %w", err)
 			}
 		}
 		link := filepath.Join(dir, "latest")
@@ -118,12 +118,12 @@ func (d runDir) has(name string) bool {
 func (d runDir) journal(records []sop.Record) error {
 	f, err := os.OpenFile(d.path(journalFile), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
-		return fmt.Errorf("keep journal: %w", err)
+		return fmt.Errorf("save the journal: %w", err)
 	}
 	enc := json.NewEncoder(f)
 	for _, r := range records {
 		if err := enc.Encode(r); err != nil {
-			return errors.Join(fmt.Errorf("keep journal: %w", err), f.Close())
+			return errors.Join(fmt.Errorf("save the journal: %w", err), f.Close())
 		}
 	}
 	return f.Close()
@@ -137,7 +137,7 @@ func (d runDir) members(ctx context.Context, r *Rig) error {
 			err = errors.Join(r.ground.Logs(ctx, name, to), to.Close())
 		}
 		if err != nil {
-			return fmt.Errorf("keep logs of %s: %w", name, err)
+			return fmt.Errorf("save the logs of %s: %w", name, err)
 		}
 	}
 	return nil

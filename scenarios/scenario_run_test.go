@@ -40,7 +40,7 @@ func TestPlay(t *testing.T) {
 	require.Equal(t, Pass, r.Strikes[0].Verdict)
 	require.Equal(t, "remove-member", r.Strikes[0].Step)
 	require.Equal(t, fault.Operator, r.Strikes[0].Band)
-	require.Contains(t, r.Strikes[0].Detail, "struck at ")
+	require.Contains(t, r.Strikes[0].Detail, "injected at ")
 	require.NotZero(t, r.Summary.AckedWrites)
 	require.Equal(t, spec.Seed, r.Summary.Seed, "who has the directory alone plays it again with this")
 	states := map[string]bool{}
@@ -80,7 +80,7 @@ func TestPlayTouchedElsewhere(t *testing.T) {
 		Strikes: []Strike{at(before("remove member"), meddler{fault.InterruptOperator()})}}
 	r := Play(t.Context(), sc, playSpec(t))
 	require.Equal(t, Violation, r.Verdict, "%v", r.Reasons)
-	require.Contains(t, strings.Join(r.Reasons, "\n"), "did nothing on that host, and /etc/motd on "+spare+" is new")
+	require.Contains(t, strings.Join(r.Reasons, "\n"), "recorded no action on that host, but /etc/motd on "+spare+" is new")
 }
 
 // A strike at a step that does not come proves nothing, and is no pass.
@@ -98,7 +98,7 @@ func TestPlayNeverStruck(t *testing.T) {
 	sc.Strikes = []Strike{from(fault.DiskFull(fault.Leader))}
 	r = Play(t.Context(), sc, spec)
 	require.Equal(t, Skipped, r.Verdict)
-	require.Contains(t, r.Reasons[0], "its disks are sound")
+	require.Contains(t, r.Reasons[0], "disk faults need root")
 	require.Equal(t, Skipped, r.Summary.Verdict, "what is kept says so too")
 	res := SuiteResult{Results: []Result{r}}
 	res.finish(r.Summary.Began)

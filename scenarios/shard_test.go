@@ -133,7 +133,7 @@ func TestShardsOfMutants(t *testing.T) {
 		var report strings.Builder
 		_, err := RunMutants(ctx, SuiteSpec{Shard: Shard{i, 4}, Report: &report}, nil)
 		require.NoError(t, err)
-		lines := regexp.MustCompile(`cut off +(\S+)`).FindAllStringSubmatch(report.String(), -1)
+		lines := regexp.MustCompile(`stopped +(\S+)`).FindAllStringSubmatch(report.String(), -1)
 		require.InDelta(t, len(want)/4, len(lines), 1)
 		for _, line := range lines {
 			got = append(got, line[1])

@@ -34,13 +34,13 @@ func Shrink(ctx context.Context, r Result, spec SuiteSpec) Scenario {
 		return false
 	}
 	return shrink(r.Scenario, func(s Scenario) bool {
-		row, outcome := s.sentence(), "does not fail so"
+		row, outcome := s.sentence(), "no longer fails in the same way"
 		if s.Quiet {
 			row += "; without load"
 		}
 		still := fails(s)
 		if still {
-			outcome = "fails still"
+			outcome = "still fails"
 		}
 		fmt.Fprintf(spec.Report, "shrink: %s: %s\n", row, outcome)
 		return still
@@ -171,13 +171,13 @@ func (s Scenario) Source() string {
 	}
 	b.WriteString("\n")
 	for _, look := range s.Inspections {
-		fmt.Fprintf(&b, "// Inspections: %s, to be put in by hand\n", look.Name)
+		fmt.Fprintf(&b, "// Inspections: %s; add it by hand\n", look.Name)
 	}
 	if d := s.Ending.diagnosis; d != nil {
-		fmt.Fprintf(&b, "// diagnosis: the remedy of %s was followed; to be put in by hand\n", d.id)
+		fmt.Fprintf(&b, "// diagnosis: the remedy of %s was followed; add it by hand\n", d.id)
 	}
 	if s.like != nil {
-		b.WriteString("// like: what is left was held against what the sweep's undisturbed operator left\n")
+		b.WriteString("// like: the final state was compared with that of the sweep's uninterrupted run\n")
 	}
 	b.WriteString("},\n}\n")
 	out, err := format.Source([]byte(b.String()))

@@ -20,7 +20,7 @@ import (
 func walk(ctx context.Context, spec SuiteSpec) (SuiteResult, error) {
 	began := time.Now()
 	res := SuiteResult{Seed: spec.Seed}
-	fmt.Fprintf(spec.Report, "a walk from seed %d%s: until it is told to stop, or -count or -walk is over\n", spec.Seed, spec.Shard.label())
+	fmt.Fprintf(spec.Report, "random walk from seed %d%s: runs until it is interrupted, or -count or -walk is reached\n", spec.Seed, spec.Shard.label())
 	spec.Lean = true
 	batch := spec
 	batch.Count = 1 // each is run once

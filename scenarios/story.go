@@ -143,8 +143,8 @@ func Story(ctx context.Context, spec StorySpec) (Summary, error) {
 	began := time.Now()
 	sum := Summary{Verdict: Pass, Seed: spec.Seed, Name: "story of " + spec.Tale.Name, Began: began, EtcdVersion: spec.Tale.Etcd,
 		Procedures: []Procedure{}, Checks: []Finding{}, Unknown: []string{
-			"how PostgreSQL fares with production's load, data and settings",
-			"slow networks and disks, and clocks that differ: all machines share one kernel",
+			"PostgreSQL with production's load, data and settings",
+			"slow networks, slow disks and clock skew: all containers share one kernel",
 		}}
 	dir, err := makeRunDir(spec.Out, began)
 	if err != nil {

@@ -42,7 +42,7 @@ func (t *teller) tell(ctx context.Context) error {
 		s.summary.blame(s.causeOf(ctx, Infra), "%v", err)
 		return err
 	}
-	s.tell("machines up")
+	s.tell("starting the containers")
 	machines := []container.MachineSpec{{Host: "10.10.10.10"}, {Host: "10.10.10.11"}, {Host: "10.10.10.12"}}
 	for n := range machines {
 		machines[n].Etcd = t.runs
@@ -57,7 +57,7 @@ func (t *teller) tell(ctx context.Context) error {
 	lab, err := container.Up(ctx, container.Spec{Root: t.spec.Root, Cache: t.spec.Cache, Machines: machines,
 		Inventory: []byte(storyInventory), Progress: t.spec.Report})
 	if err != nil {
-		return fail(fmt.Errorf("bring up the machines: %w", err))
+		return fail(fmt.Errorf("start the container lab: %w", err))
 	}
 	t.lab = lab
 	defer func() {
@@ -65,11 +65,11 @@ func (t *teller) tell(ctx context.Context) error {
 		defer cancel()
 		t.keepLogs(down)
 		if err := lab.Down(down); err != nil {
-			s.summary.blame(Infra, "take the machines down: %v", err)
+			s.summary.blame(Infra, "stop the container lab: %v", err)
 		}
 	}()
 	if lab.Info().Gate != "" {
-		return fail(errors.New("the machines are reached by a gate, and the clients of PostgreSQL have no way through it"))
+		return fail(errors.New("the containers are reachable only through an SSH gateway, which PostgreSQL clients cannot use"))
 	}
 	s.tell("createCluster")
 	if o, err := t.operate(ctx, "createCluster", []string{"createCluster"}, ""); err != nil {
@@ -81,7 +81,7 @@ func (t *teller) tell(ctx context.Context) error {
 	for _, m := range first {
 		s.intended = append(s.intended, lab.Info().Host(m.Host))
 	}
-	s.tell("PostgreSQL up")
+	s.tell("starting PostgreSQL")
 	if err := t.database(ctx, databases); err != nil {
 		return fail(err)
 	}
@@ -173,7 +173,7 @@ func (t *teller) underLoad(ctx context.Context, fail func(error) error) error {
 	follow := t.following(watching, puts)
 	for n, c := range t.spec.Tale.Chapters {
 		if s.summary.Verdict != Pass {
-			s.played = append(s.played, played{row: c.row(), verdict: Skipped, reason: "skipped because of what came before"})
+			s.played = append(s.played, played{row: c.row(), verdict: Skipped, reason: "skipped because an earlier command did not pass"})
 			continue
 		}
 		p := t.chapter(ctx, n+1, c)
@@ -184,7 +184,7 @@ func (t *teller) underLoad(ctx context.Context, fail func(error) error) error {
 	}
 	follow()
 	if err := t.trio.Hears(ctx); err != nil && s.summary.Verdict == Pass {
-		s.summary.blame(s.causeOf(ctx, Violation), "PostgreSQL is cut off from etcd: %v", err)
+		s.summary.blame(s.causeOf(ctx, Violation), "Patroni has lost access to etcd: %v", err)
 	}
 	_ = pause(ctx, storyQuiet) // the end of it shows below
 	writes := rows.Stop()
@@ -195,11 +195,11 @@ func (t *teller) underLoad(ctx context.Context, fail func(error) error) error {
 	seen.Writes = writes
 	s.load = puts
 	if s.history, err = puts.Stop(); err != nil {
-		s.summary.blame(Infra, "the history is not whole: %v", err)
+		s.summary.blame(Infra, "the history is incomplete: %v", err)
 	}
 	s.load = nil
 	if ctx.Err() != nil {
-		s.summary.blame(Unknown, "interrupted before it was judged")
+		s.summary.blame(Unknown, "interrupted before the history was checked")
 		return nil
 	}
 	t.judge(ctx, seen)
@@ -257,7 +257,7 @@ func (t *teller) chapter(ctx context.Context, n int, c Chapter) played {
 	}
 	if c.Etcd != "" {
 		if err := t.ask(ctx, c.Etcd); err != nil {
-			return end(s.causeOf(ctx, Infra), "ask for etcd %s: %v", c.Etcd, err)
+			return end(s.causeOf(ctx, Infra), "set etcd %s in the inventory: %v", c.Etcd, err)
 		}
 	}
 	p.quiet.from = time.Now()
@@ -300,7 +300,7 @@ func (t *teller) chapter(ctx context.Context, n int, c Chapter) played {
 	case ctx.Err() != nil:
 		return end(Unknown, "interrupted")
 	case c.Until != "" && status == 0:
-		return end(Unknown, "the operator was done before he could be interrupted after %q", c.Until)
+		return end(Unknown, "etcdrill finished before it could be interrupted after %q", c.Until)
 	case status != 0 && (c.Until == "" || status != interrupted):
 		return end(verdictOf(status, false), "exit status %d: %s", status, lastWords(p.outcome.Stderr))
 	}
@@ -320,7 +320,7 @@ func lists(inventory, group string, intended []string) error {
 		return err
 	}
 	if want := slices.Sorted(slices.Values(intended)); !slices.Equal(slices.Sorted(slices.Values(listed)), want) {
-		return fmt.Errorf("the inventory lists %v, the members ought to be %v", listed, want)
+		return fmt.Errorf("the inventory lists %v, but the members should be %v", listed, want)
 	}
 	return nil
 }
@@ -382,7 +382,7 @@ func (t *teller) runEtcd(ctx context.Context, some bool) error {
 	for _, h := range t.stage.intended {
 		r, err := t.status(ctx, Endpoints(h)[0])
 		if err != nil {
-			return fmt.Errorf("ask the member on %s: %w", h, err)
+			return fmt.Errorf("query the member on %s: %w", h, err)
 		}
 		m, err := t.lab.Machine(h)
 		if err != nil {
@@ -395,7 +395,7 @@ func (t *teller) runEtcd(ctx context.Context, some bool) error {
 		found[h] = r.Version
 		line, _, _ := strings.Cut(said, "\n")
 		if in := strings.TrimPrefix(line, "etcd Version: "); in != r.Version {
-			found[h] += ", and its next start is of " + in
+			found[h] += ", and will restart as " + in
 		}
 	}
 	return allOf(found, t.runs, some)
@@ -412,11 +412,11 @@ func allOf(found map[string]string, release string, some bool) error {
 	}
 	switch n := len(others); {
 	case some && n == 0:
-		return fmt.Errorf("all members run etcd %s, and only some of them ought to", release)
+		return fmt.Errorf("all members run etcd %s, but only some should", release)
 	case some && n < len(found), n == 0:
 		return nil
 	}
-	return fmt.Errorf("%s; etcd %s was wanted", strings.Join(others, ", "), release)
+	return fmt.Errorf("%s; expected etcd %s", strings.Join(others, ", "), release)
 }
 
 // namesVoters: the files of Patroni and vip-manager on every machine name
@@ -435,7 +435,7 @@ func (t *teller) namesVoters(ctx context.Context) error {
 	for _, name := range t.trio.Instances() {
 		for file, named := range map[string][]string{postgres.PatroniPath: all[name].Patroni, postgres.VIPManagerPath: all[name].VIPManager} {
 			if !slices.Equal(named, voters) {
-				errs = append(errs, fmt.Errorf("%s of %s names %v, the voters are %v", file, name, named, voters))
+				errs = append(errs, fmt.Errorf("%s of %s lists %v, but the voters are %v", file, name, named, voters))
 			}
 		}
 	}
@@ -446,7 +446,7 @@ func (t *teller) namesVoters(ctx context.Context) error {
 // judge lets all checkers have their say, and takes the account of PostgreSQL.
 func (t *teller) judge(ctx context.Context, seen postgres.Evidence) {
 	s := t.stage
-	s.tell("judging %d acknowledged writes of etcd and %d of PostgreSQL", s.history.Acked(), seen.Acked())
+	s.tell("checking %d acknowledged writes of etcd and %d of PostgreSQL", s.history.Acked(), seen.Acked())
 	var err error
 	if seen.Rows, err = t.trio.Rows(ctx); err != nil {
 		s.summary.blame(s.causeOf(ctx, Unknown), "%v", err)

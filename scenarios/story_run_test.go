@@ -38,10 +38,10 @@ func TestAllOf(t *testing.T) {
 		says  string
 	}{
 		{map[string]string{"a": "3.7.3", "b": "3.7.3"}, false, ""},
-		{map[string]string{"a": "3.7.3", "b": "3.6.16"}, false, "b runs etcd 3.6.16; etcd 3.7.3 was wanted"},
-		{map[string]string{"a": "3.7.3", "b": "3.7.3, and its next start is of 3.6.16"}, false, "its next start is of 3.6.16"},
+		{map[string]string{"a": "3.7.3", "b": "3.6.16"}, false, "b runs etcd 3.6.16; expected etcd 3.7.3"},
+		{map[string]string{"a": "3.7.3", "b": "3.7.3, and will restart as 3.6.16"}, false, "will restart as 3.6.16"},
 		{map[string]string{"a": "3.7.3", "b": "3.6.16"}, true, ""},
-		{map[string]string{"a": "3.7.3", "b": "3.7.3"}, true, "only some of them ought to"},
+		{map[string]string{"a": "3.7.3", "b": "3.7.3"}, true, "but only some should"},
 		{map[string]string{"a": "3.6.16", "b": "3.6.16"}, true, "a runs etcd 3.6.16, b runs etcd 3.6.16"},
 	} {
 		err := allOf(c.found, "3.7.3", c.some)
@@ -57,5 +57,5 @@ func TestLists(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "pigsty.yml")
 	require.NoError(t, os.WriteFile(path, []byte("all: { children: { etcd: { hosts: { 10.10.10.11: { etcd_seq: 2 }, 10.10.10.10: { etcd_seq: 1 } } } } }\n"), 0o600))
 	require.NoError(t, lists(path, machinesGroup, []string{"10.10.10.10", "10.10.10.11"}))
-	require.ErrorContains(t, lists(path, machinesGroup, []string{"10.10.10.10", "10.10.10.12"}), "ought to be [10.10.10.10 10.10.10.12]")
+	require.ErrorContains(t, lists(path, machinesGroup, []string{"10.10.10.10", "10.10.10.12"}), "should be [10.10.10.10 10.10.10.12]")
 }

@@ -232,15 +232,15 @@ func TestRowsThatMustFail(t *testing.T) {
 	})
 	t.Run("a refusal that touches", func(t *testing.T) {
 		t.Parallel()
-		red(t, Violation, "it touched what it was to leave alone", row{command: "removeMember 10.10.10.12 -waive=spare -reason=test", untouched: true})
+		red(t, Violation, "it changed files that it must not change", row{command: "removeMember 10.10.10.12 -waive=spare -reason=test", untouched: true})
 	})
 	t.Run("a refusal that writes through etcd", func(t *testing.T) {
 		t.Parallel()
-		red(t, Violation, "it touched what it was to leave alone", row{command: "clientEnv -check=true", untouched: true})
+		red(t, Violation, "it changed files that it must not change", row{command: "clientEnv -check=true", untouched: true})
 	})
 	t.Run("a refusal whose questions etcd writes down", func(t *testing.T) {
 		t.Parallel()
-		red(t, Unknown, "nobody can tell whether for the operator", row{command: "enableAuth", status: 3, says: "root-password", untouched: true})
+		red(t, Unknown, "so the cause is unknown", row{command: "enableAuth", status: 3, says: "root-password", untouched: true})
 	})
 	t.Run("an operator that could not be killed", func(t *testing.T) {
 		t.Parallel()

@@ -29,7 +29,7 @@ const loadPrefix = "/etcdrill/load/"
 func (s *stage) startLoad(ctx context.Context) error {
 	dial, err := s.rig.dialAs(embedded.Client, s.user, s.rig.Password)
 	if err != nil {
-		return fmt.Errorf("give the load a certificate: %w", err)
+		return fmt.Errorf("issue a certificate for the load: %w", err)
 	}
 	log, err := workload.CreateLog(s.dir.path(historyFile))
 	if err != nil {
@@ -39,7 +39,7 @@ func (s *stage) startLoad(ctx context.Context) error {
 		Endpoints: func() []string { return s.endpoints(ctx) }, Refresh: s.refresh(), Dial: dial}
 	if s.profile.Stale > 0 { // they are known by their address
 		if spec.DialStale, err = s.rig.Dial(infraOfScenario); err != nil {
-			return fmt.Errorf("give stale clients a certificate: %w", err)
+			return fmt.Errorf("issue a certificate for the stale clients: %w", err)
 		}
 	}
 	if s.load, err = workload.Start(ctx, spec, log); err != nil {

@@ -101,7 +101,7 @@ func TestStatusWarns(t *testing.T) {
 		g.up()
 		g.write(inventoryText(3, "", "        etcd_client_port: 12379\n"))
 		r := ReportOf(g.look())
-		require.Contains(g.t, r.Text(), "\n- line 11: warning: etcd_client_port on group etcd is not known and has no effect")
+		require.Contains(g.t, r.Text(), "\n- line 11: warning: etcd_client_port on group etcd is not known")
 	})
 }
 

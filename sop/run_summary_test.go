@@ -114,7 +114,7 @@ func TestEnding(t *testing.T) {
 	down.Plan.NoCluster, down.View.Wanted.Name = true, "etcd"
 	require.Contains(t, ending(errAny, down), "NOT safe to walk away: 3 steps remain. etcd is unavailable on these hosts")
 
-	require.Regexp(t, `addMember 10\.10\.10\.13 -expect=[0-9a-f]{12}   # once it is reviewed\n`, ending(sop.ErrPlanChanged, sop.Result{View: cluster(3, 0, 0)}))
+	require.Regexp(t, `addMember 10\.10\.10\.13 -expect=[0-9a-f]{12}   # after you have reviewed it\n`, ending(sop.ErrPlanChanged, sop.Result{View: cluster(3, 0, 0)}))
 
 	lost := sop.Result{Plan: sop.Plan{Consent: &sop.Consent{Code: "1f"}}, View: cluster(3, 0, 0)}
 	err := sop.Agreement{Out: io.Discard}.Ask(t.Context(), *lost.Plan.Consent)

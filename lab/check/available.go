@@ -68,7 +68,7 @@ func Available() Checker {
 			return undecided("no write was acknowledged")
 		}
 		if !e.budgeted() {
-			return undecided("nobody has a budget to answer for")
+			return undecided("no run has an availability budget")
 		}
 		var found faults
 		var unsure error
@@ -86,19 +86,19 @@ func Available() Checker {
 				continue
 			}
 			if f.Healed.IsZero() {
-				found.add("%s was never healed", f.Name)
+				found.add("fault %s was never removed", f.Name)
 				continue
 			}
 			healed := h.Offset(f.Healed)
 			if h.End() < healed+f.RecoverWithin {
 				first := firstWriteAfter(h, healed)
 				if first < 0 {
-					unsure = undecided("the load ended %s after %s was healed", h.End()-healed, f.Name)
+					unsure = undecided("the load ended only %s after fault %s was removed", h.End()-healed, f.Name)
 				}
 				continue
 			}
 			if first := firstWriteAfter(h, healed); first < 0 || first-healed > f.RecoverWithin {
-				found.add("%s was healed at %s, and no write was acknowledged within %s", f.Name, healed.Round(time.Millisecond), f.RecoverWithin)
+				found.add("fault %s was removed at %s, and no write was acknowledged within %s", f.Name, healed.Round(time.Millisecond), f.RecoverWithin)
 			}
 		}
 		if err := found.err(); err != nil {
@@ -123,7 +123,7 @@ func (o *Operator) within(h *workload.History, found *faults) error {
 	from, to := h.Offset(o.Began), h.Offset(o.Ended)
 	quietFrom, quietTo := h.Offset(o.Budget.QuietFrom), h.Offset(o.Budget.QuietTo)
 	if from < 0 || to > h.End()+time.Second || to <= from {
-		return undecided("the load did not run all through %s", o.Name)
+		return undecided("the load did not run for the whole of %s", o.Name)
 	}
 	for _, m := range []struct {
 		what   string
@@ -141,10 +141,10 @@ func (o *Operator) within(h *workload.History, found *faults) error {
 			continue
 		}
 		if quiet.Acked == 0 {
-			return undecided("nothing was acknowledged in the quiet before %s", o.Name)
+			return undecided("no request was acknowledged in the baseline period before %s", o.Name)
 		}
 		if net := during.Longest - quiet.Longest; net > m.budget {
-			found.add("%s kept clients waiting for a %s for %s at %s (%s in the quiet before it), and may for %s; its step then: %s",
+			found.add("%s: no %s succeeded for %s, starting at %s (baseline %s, budget %s), during: %s",
 				o.Name, m.what, during.Longest.Round(time.Millisecond), during.At.Round(time.Millisecond), quiet.Longest.Round(time.Millisecond),
 				m.budget, o.stepAt(h.Base.Add(during.At)))
 		}
@@ -154,7 +154,7 @@ func (o *Operator) within(h *workload.History, found *faults) error {
 
 // stepAt is what an operator was at.
 func (o *Operator) stepAt(at time.Time) string {
-	doing := "looking"
+	doing := "preflight checks"
 	for _, r := range o.Records {
 		if r.At.After(at) {
 			break

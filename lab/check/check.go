@@ -216,7 +216,7 @@ type Value struct {
 // answered gives ErrUnknown unless there are views and all are whole.
 func (e Evidence) answered() error {
 	if len(e.Views) == 0 {
-		return fmt.Errorf("%w: no member was asked", ErrUnknown)
+		return fmt.Errorf("%w: no member was queried", ErrUnknown)
 	}
 	for _, v := range e.Views {
 		if v.Err != "" {

@@ -68,7 +68,7 @@ func Collect(ctx context.Context, q Query) (Evidence, error) {
 	case len(q.Endpoints) == 0:
 		return e, errors.New("collect evidence: no endpoints")
 	case q.Dial == nil:
-		return e, errors.New("collect evidence: no way to dial")
+		return e, errors.New("collect evidence: no dial function")
 	case q.History == nil:
 		return e, errors.New("collect evidence: no history")
 	}
@@ -285,12 +285,12 @@ func (m *asked) part(ctx context.Context, prefix string, number int, p *part) er
 		case <-ctx.Done():
 			return fmt.Errorf("watch from revision %d: %w", p.from, ctx.Err())
 		case <-silence.C:
-			return fmt.Errorf("watch from revision %d: told nothing for %v after %d events", p.from, m.timeout, len(p.events))
+			return fmt.Errorf("watch from revision %d: no response for %v after %d events", p.from, m.timeout, len(p.events))
 		case <-asking.C:
 			asked, stop := context.WithTimeout(ctx, m.timeout)
 			err := m.etcd.RequestProgress(asked)
 			if stop(); err != nil {
-				return fmt.Errorf("ask how far the watch is: %w", err)
+				return fmt.Errorf("request watch progress: %w", err)
 			}
 		case r, ok := <-responses:
 			if !ok {

@@ -167,9 +167,9 @@ func TestLearnerLeftBehindIsSeen(t *testing.T) {
 	require.NoError(t, err)
 	err = check.MembershipAgrees().Check(t.Context(), collect(t, c, h))
 	require.ErrorIs(t, err, check.ErrViolation)
-	require.ErrorContains(t, err, "is a learner in the list of")
+	require.ErrorContains(t, err, "is a learner in the member list of")
 	require.ErrorContains(t, err, "has not started")
-	require.ErrorContains(t, err, "were intended")
+	require.ErrorContains(t, err, ", expected [")
 }
 
 func TestCollectIsChecked(t *testing.T) {
@@ -180,7 +180,7 @@ func TestCollectIsChecked(t *testing.T) {
 		want  string
 	}{
 		{check.Query{Dial: dial, History: h}, "no endpoints"},
-		{check.Query{Endpoints: []string{"http://127.0.0.1:1"}, History: h}, "no way to dial"},
+		{check.Query{Endpoints: []string{"http://127.0.0.1:1"}, History: h}, "no dial function"},
 		{check.Query{Endpoints: []string{"http://127.0.0.1:1"}, Dial: dial}, "no history"},
 	} {
 		_, err := check.Collect(t.Context(), row.query)

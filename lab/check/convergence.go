@@ -21,7 +21,7 @@ func HashesAgree() Checker {
 			case v.HashErr != "":
 				unsure = append(unsure, undecided("member at %s: %s", v.Endpoint, v.HashErr))
 			case v.HashRevision == 0:
-				unsure = append(unsure, undecided("member at %s was not asked for its hash", v.Endpoint))
+				unsure = append(unsure, undecided("the hash of the member at %s was not requested", v.Endpoint))
 			case v.HashRevision != first.HashRevision || v.CompactRevision != first.CompactRevision:
 				unsure = append(unsure, undecided("hashes cover revisions %d to %d at %s and %d to %d at %s",
 					first.CompactRevision, first.HashRevision, first.Endpoint, v.CompactRevision, v.HashRevision, v.Endpoint))
@@ -59,27 +59,27 @@ func MembershipAgrees() Checker {
 				bad("cluster ID is %x at %s and %x at %s", first.ClusterID, first.Endpoint, v.ClusterID, v.Endpoint)
 			}
 			if v.IsLearner {
-				bad("member %x at %s takes itself for a learner", v.MemberID, v.Endpoint)
+				bad("member %x at %s reports that it is a learner", v.MemberID, v.Endpoint)
 				continue // a learner answers no linearizable member list
 			}
 			self := false
 			for _, m := range v.Members {
 				self = self || m.ID == v.MemberID
 				if m.IsLearner && known {
-					bad("member %s is a learner in the list of %s", m, v.Endpoint)
+					bad("member %s is a learner in the member list of %s", m, v.Endpoint)
 				}
 				if m.Name == "" && known {
-					bad("member %s has not started, says %s", m, v.Endpoint)
+					bad("member %s has not started, according to %s", m, v.Endpoint)
 				}
 			}
 			if !self {
-				bad("member %x at %s is not in its own list", v.MemberID, v.Endpoint)
+				bad("member %x at %s is not in its own member list", v.MemberID, v.Endpoint)
 			}
 			if !slices.EqualFunc(sorted(first.Members), sorted(v.Members), equal) && !first.IsLearner {
 				bad("members are %v at %s and %v at %s", sorted(first.Members), first.Endpoint, sorted(v.Members), v.Endpoint)
 			}
 			if have, want := peerURLs(v.Members), slices.Sorted(slices.Values(e.Intended)); known && !slices.Equal(have, want) {
-				bad("peer URLs are %v at %s, %v were intended", have, v.Endpoint, want)
+				bad("peer URLs are %v at %s, expected %v", have, v.Endpoint, want)
 			}
 		}
 		if wrong != nil {
@@ -89,11 +89,11 @@ func MembershipAgrees() Checker {
 			return err
 		}
 		if !known {
-			return undecided("nobody said which members were intended")
+			return undecided("the expected members were not specified")
 		}
 		for _, m := range e.Views[0].Members {
 			if !slices.ContainsFunc(e.Views, func(v View) bool { return v.MemberID == m.ID }) {
-				return undecided("member %s was not asked", m)
+				return undecided("member %s was not queried", m)
 			}
 		}
 		return nil

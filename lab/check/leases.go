@@ -19,7 +19,7 @@ func Leases() Checker {
 	return Checker{Name: "leases", Check: func(_ context.Context, e Evidence) error {
 		h := e.History
 		if h == nil || h.LeaseClients == 0 {
-			return undecided("nobody held a lease")
+			return undecided("the load had no lease clients")
 		}
 		t := e.timeline()
 		leases := t.leases()
@@ -101,7 +101,7 @@ func (t *timeline) checkEarly(leases map[int64]lease, found *faults) {
 	early := func(id int64, key string, at time.Duration, how string) {
 		l, known := leases[id]
 		if known && at < l.until && !t.endedByHand(id, at) {
-			found.add("%s is gone at %s, and hung on lease %x, which cannot have run out before %s (%s): %s",
+			found.add("%s was gone at %s, but its lease %x could not expire before %s (%s): %s",
 				key, at.Round(time.Millisecond), id, l.until.Round(time.Millisecond), t.ops[l.by], how)
 		}
 	}
@@ -150,12 +150,12 @@ func (t *timeline) checkRevoked(leases map[int64]lease, found *faults) {
 			}
 			revoke := &t.ops[l.revoked]
 			if c.revision > revoke.Revision {
-				found.add("%s was attached to lease %x after that was revoked: %s; %s", t.names[k], id, t.describe(c), revoke)
+				found.add("%s was attached to lease %x after the lease was revoked: %s; %s", t.names[k], id, t.describe(c), revoke)
 				continue
 			}
 			gone := i+1 < len(all) && all[i+1].revision <= revoke.Revision
 			if !gone && t.log.covers(revoke.Revision) {
-				found.add("%s stays after its lease was revoked: %s; %s", t.names[k], t.describe(c), revoke)
+				found.add("%s still exists after its lease was revoked: %s; %s", t.names[k], t.describe(c), revoke)
 			}
 		}
 	}

@@ -29,7 +29,7 @@ func Linearizable() Checker {
 			return undecided("the history is incomplete: %w", err)
 		}
 		if err := vague.err(); err != nil {
-			return undecided("without the log nobody can tell: %w", err)
+			return undecided("the event log is needed to decide: %w", err)
 		}
 		return nil
 	}}
@@ -71,9 +71,9 @@ func (t *timeline) checkTime(found *faults) {
 		}
 		switch {
 		case revision < newest:
-			found.add("revision %d after %d had been seen: %s; %s", revision, newest, o, t.witness(by))
+			found.add("revision %d was returned after revision %d had been seen: %s; %s", revision, newest, o, t.witness(by))
 		case revision == newest && (inferred || o.Acked()):
-			found.add("a write made revision %d, which had been seen before it was called: %s; %s", revision, o, t.witness(by))
+			found.add("a write created revision %d, which had been seen before the write was sent: %s; %s", revision, o, t.witness(by))
 		}
 	}
 }
@@ -99,11 +99,11 @@ func (t *timeline) checkFound(found, vague *faults) {
 			continue
 		}
 		if o.Kind == workload.Txn && o.Done != (o.ModRevision == o.Expect) {
-			found.add("the comparison with mod revision %d was answered wrong: %s, mod revision %d", o.Expect, o, o.ModRevision)
+			found.add("the comparison with mod revision %d had the wrong result: %s, mod revision %d", o.Expect, o, o.ModRevision)
 			continue
 		}
 		if o.ModRevision > o.Revision || o.ModRevision == o.Revision && o.Acked() {
-			found.add("mod revision %d was found at revision %d already: %s", o.ModRevision, o.Revision, o)
+			found.add("mod revision %d was returned too early, at revision %d: %s", o.ModRevision, o.Revision, o)
 			continue
 		}
 		c, says := t.judge(i)
@@ -123,7 +123,7 @@ func (t *timeline) checkFound(found, vague *faults) {
 		case !known[k]:
 			before[k], known[k] = there, true
 		case before[k] != there:
-			found.add("before the load there was %v, or %v: %s", before[k], there, o)
+			found.add("clients disagree on the value before the load, %v or %v: %s", before[k], there, o)
 		}
 	}
 }

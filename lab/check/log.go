@@ -89,7 +89,7 @@ func readLog(r io.Reader) (*Log, error) {
 		case err != nil:
 			return nil, fmt.Errorf("event %d: %w: %w", n+1, workload.ErrCorrupt, err)
 		case e.Key == "" || e.ModRevision < max(last, h.From) || e.ModRevision > h.To:
-			return nil, fmt.Errorf("event %d is out of place: %s: %w", n+1, e, workload.ErrCorrupt)
+			return nil, fmt.Errorf("event %d is out of order: %s: %w", n+1, e, workload.ErrCorrupt)
 		}
 		last = e.ModRevision
 		l.Events = append(l.Events, e)

@@ -47,9 +47,9 @@ func TestReadLogTellsWhatIsWrong(t *testing.T) {
 		"no schema":              {with(`"etcdrill_events":1,`, ""), workload.ErrForeign, "schema 0"},
 		"no revisions":           {with(`"from":4`, `"from":0`), workload.ErrCorrupt, "revisions 0 to 9"},
 		"not JSON":               {with(`"deleted":true`, `deleted`), workload.ErrCorrupt, "event 2"},
-		"an event without a key": {with(`"key":"/k","value"`, `"value"`), workload.ErrCorrupt, "event 1 is out of place"},
-		"out of order":           {with(`"mod_revision":9`, `"mod_revision":4`), workload.ErrCorrupt, "event 2 is out of place"},
-		"beyond the end":         {with(`"mod_revision":9`, `"mod_revision":10`), workload.ErrCorrupt, "event 2 is out of place"},
+		"an event without a key": {with(`"key":"/k","value"`, `"value"`), workload.ErrCorrupt, "event 1 is out of order"},
+		"out of order":           {with(`"mod_revision":9`, `"mod_revision":4`), workload.ErrCorrupt, "event 2 is out of order"},
+		"beyond the end":         {with(`"mod_revision":9`, `"mod_revision":10`), workload.ErrCorrupt, "event 2 is out of order"},
 		"one too many":           {logText + `{"key":"/k","mod_revision":9}`, workload.ErrCorrupt, "text after the last"},
 	} {
 		t.Run(name, func(t *testing.T) {

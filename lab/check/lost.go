@@ -93,7 +93,7 @@ func Lost(e Evidence) ([]workload.Op, error) {
 			case says == missed:
 				t.lose(lost, int32(k), final.ModRevision, v.Revision)
 			case says == doubtful:
-				vague.add("%s is not at %s: %s", name, v.Endpoint, t.describe(c))
+				vague.add("%s is missing on %s: %s", name, v.Endpoint, t.describe(c))
 			case c.revision == final.ModRevision && c.op >= 0 && t.ops[c.op].Value != final.Value && t.ops[c.op].Acked():
 				lost[c.op] = true
 			}
@@ -115,13 +115,13 @@ func Lost(e Evidence) ([]workload.Op, error) {
 		return ops, err
 	}
 	if !slices.ContainsFunc(e.Views, func(v View) bool { return !v.IsLearner }) {
-		return ops, undecided("no voter was asked")
+		return ops, undecided("no voter was queried")
 	}
 	if err := t.strange.err(); err != nil {
 		return ops, undecided("the history is incomplete: %w", err)
 	}
 	if err := vague.err(); err != nil {
-		return ops, undecided("without the log nobody can tell: %w", err)
+		return ops, undecided("the event log is needed to decide: %w", err)
 	}
 	return ops, nil
 }

@@ -335,7 +335,7 @@ func (e Evidence) votes(o *Operator, s step, before, after roster) (said []strin
 			s.Effect == RemovesMember && (e.wasDead(s, before) || n == 1 && len(o.Before) == 1)
 		same := s.Effect == RemovesMember && n == len(before.voters) // it was a learner
 		if n-len(dead)-1 < quorum(n) && !declared && !same {
-			said = append(said, fmt.Sprintf("there are %d voters with %d dead, and one more would cost the quorum; no waiver says so", n, len(dead)))
+			said = append(said, fmt.Sprintf("there are %d voters, %d of them dead: one more failure would lose quorum, and this was not waived", n, len(dead)))
 		}
 		if n-len(dead) < quorum(n) {
 			said = append(said, fmt.Sprintf("%d of %d voters are dead, and there is no quorum", len(dead), n))
@@ -385,7 +385,7 @@ func OneChangeAtATime() Checker {
 		for i, a := range changes {
 			for _, b := range changes[i+1:] {
 				if a.o != b.o && came(a) && came(b) && a.s.from.Before(b.s.to) && b.s.from.Before(a.s.to) {
-					found.add("%s and %s changed the membership at once: %q and %q", a.o.Name, b.o.Name, a.s, b.s)
+					found.add("%s and %s changed the membership concurrently: %q and %q", a.o.Name, b.o.Name, a.s, b.s)
 				}
 			}
 		}
@@ -419,9 +419,9 @@ func Resumed() Checker {
 				continue // its own turn comes
 			}
 			if o.unclear() {
-				unsure.add("%s was killed, and whether the same command comes to its goal nobody can tell: exit status %d", killed.Name, o.Status)
+				unsure.add("%s was killed, and its rerun was inconclusive: exit status %d", killed.Name, o.Status)
 			} else if o.Status != 0 || !slices.ContainsFunc(o.Records, func(r Record) bool { return r.State == Finished }) {
-				found.add("%s was killed, and the same command ended with exit status %d and not at its goal", killed.Name, o.Status)
+				found.add("%s was killed, and its rerun exited with status %d without reaching the goal", killed.Name, o.Status)
 			}
 			var twice []string
 			had := map[string]bool{}
@@ -453,11 +453,11 @@ func Resumed() Checker {
 				}
 				twice = append(twice, s.String())
 				if s.Effect.membership() {
-					found.add("%s was killed after %q, and the same command did that again", killed.Name, s)
+					found.add("%s was killed after %q, and its rerun repeated that step", killed.Name, s)
 				}
 			}
 			if len(twice) > 1 {
-				found.add("%s was killed, and the same command did again what had been done: %q", killed.Name, twice)
+				found.add("%s was killed, and its rerun repeated finished steps: %q", killed.Name, twice)
 			}
 		}
 		if err := found.err(); err != nil {
@@ -481,7 +481,7 @@ func JournalTruthful() Checker {
 			open := map[int]bool{}
 			for i, r := range o.Records {
 				if r.Seq != i+1 {
-					found.add("%s: record %d of its journal is number %d: %q", o.Name, i+1, r.Seq, r)
+					found.add("%s: record %d of its journal has sequence number %d: %q", o.Name, i+1, r.Seq, r)
 					break
 				}
 				switch {
@@ -489,7 +489,7 @@ func JournalTruthful() Checker {
 				case r.State == Recorded:
 					open[r.Step] = true
 				case (r.State == Sent || r.State == Answered) && !open[r.Step]:
-					found.add("%s: %q was made before it was taken down", o.Name, r)
+					found.add("%s: %q was executed before it was written to the journal", o.Name, r)
 				}
 			}
 		}
@@ -501,7 +501,7 @@ func JournalTruthful() Checker {
 			return nil // there is no cluster to hold it against
 		}
 		if end.unknown {
-			return undecided("what made or ended the cluster was cut off or failed, so nobody can tell who is a member")
+			return undecided("the run that created or destroyed the cluster was interrupted or failed, so the membership is unknown")
 		}
 		if err := e.answered(); err != nil {
 			return err
@@ -522,7 +522,7 @@ func JournalTruthful() Checker {
 				end.voters, end.learners = without(end.voters, h), without(end.learners, h)
 			}
 			if !same(voters, end.voters) || !same(learners, end.learners) {
-				found.add("by the journals the voters are %v and the learners %v; %s lists %v and %v",
+				found.add("the journals imply voters %v and learners %v, but %s lists %v and %v",
 					end.voters, end.learners, v.Endpoint, voters, learners)
 			}
 		}

@@ -89,7 +89,7 @@ func Safeguards() Checker {
 				listed := slices.Contains(before.voters, s.Host) || slices.Contains(before.learners, s.Host)
 				looked := cutOff[s.Host] != nil && cutOff[s.Host] != o
 				if listed && !out[s.Host] && !looked && !o.ends() {
-					found.add("%s: %q, and nothing says that it had been removed from the cluster", o.Name, s)
+					found.add("%s: %q, but there is no record that the member was removed from the cluster", o.Name, s)
 				}
 			}
 		})
@@ -104,13 +104,13 @@ func Safeguards() Checker {
 				case slices.Contains(others, c.Host): // nobody can tell whose it is
 				case o.Status == 3:
 					if !c.members() {
-						found.add("%s refused, and %s", o.Name, c)
+						found.add("%s refused, but %s", o.Name, c)
 					}
 				case c.members():
 				case c.What == Gone && strings.HasSuffix(c.Path, "/member/snap/db") && !slices.Contains(took[o], c.Host):
-					found.add("%s took no data of that host, and %s", o.Name, c)
+					found.add("%s did not record moving or deleting data on that host, but %s", o.Name, c)
 				case c.Host != "" && !slices.Contains(acted, c.Host):
-					found.add("%s did nothing on that host, and %s", o.Name, c)
+					found.add("%s recorded no action on that host, but %s", o.Name, c)
 				}
 			}
 		}
@@ -129,7 +129,7 @@ func RefusalsHarmless() Checker {
 		for i := range e.Operators {
 			o := &e.Operators[i]
 			if o.Wanted == 3 && o.Status != 3 && !o.Killed && (!o.unclear() || len(o.steps()) > 0) {
-				found.add("%s was to refuse and ended with exit status %d", o.Name, o.Status)
+				found.add("%s should have refused, but exited with status %d", o.Name, o.Status)
 			}
 			if o.Status != 3 {
 				continue
@@ -138,7 +138,7 @@ func RefusalsHarmless() Checker {
 			for _, r := range o.Records {
 				reason = reason || r.State == Refused && r.Detail != ""
 				if r.Step > 0 && r.Effect != "" && (r.State == Recorded || r.State == Sent || r.State == Answered) {
-					found.add("%s says that it refused with nothing changed, and its journal has: %s %s", o.Name, r.State, r)
+					found.add("%s reported a refusal with nothing changed, but its journal has: %s %s", o.Name, r.State, r)
 				}
 			}
 			if len(o.Records) > 0 && !reason {

@@ -50,17 +50,17 @@ func SecondOpinion() Checker {
 			w := windows[i]
 			switch porcupine.CheckOperationsTimeout(model, w.calls, windowPatience) {
 			case porcupine.Illegal:
-				found.add("there is no order in which %s can have seen what it saw in %d operations from %s to %s",
+				found.add("the history of %s is not linearizable: no valid order exists for %d operations from %s to %s",
 					w.key, len(w.calls), w.from.Round(time.Microsecond), w.to.Round(time.Microsecond))
 			case porcupine.Unknown:
-				unsure = undecided("%d operations on %s from %s on: porcupine did not end within %s", len(w.calls), w.key, w.from, windowPatience)
+				unsure = undecided("%d operations on %s, starting at %s: porcupine did not finish within %s", len(w.calls), w.key, w.from, windowPatience)
 			}
 		}
 		if err := found.err(); err != nil {
 			return violation("%w", err)
 		}
 		if unsure == nil && tooLong != "" {
-			unsure = undecided("%s was never at rest for %d operations, with deletes among them of which nobody heard: more than porcupine can search", tooLong, windowMost)
+			unsure = undecided("%s has more than %d overlapping operations, including deletes with an unknown outcome: too many for porcupine to search", tooLong, windowMost)
 		}
 		return unsure
 	}}

@@ -131,7 +131,7 @@ var spoiltOperators = []spoiltRow{
 		slices.Reverse(e.Operators[:3])
 		slices.Reverse(e.Operators[1:3])
 		e.Operators[0].Before = []string{"m0", "m1", "m9"}
-	}, map[string]string{"votes-kept": "after \"remove member on m9\" there are 2 voters with 0 dead"}},
+	}, map[string]string{"votes-kept": "after \"remove member on m9\" there are 2 voters, 0 of them dead"}},
 	{"stopped-two", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		insert(&e.Operators[restarting], 0, append(whole(8, act{check.StopsMember, "m1"}), whole(9, act{check.StopsMember, "m2"})...)...)
 	}, map[string]string{"votes-kept": "2 of 3 voters are down"}},
@@ -162,70 +162,70 @@ var spoiltOperators = []spoiltRow{
 		for i := range o.Records {
 			o.Records[i].At = other.Records[3+min(i, 2)].At
 		}
-	}, map[string]string{"one-change-at-a-time": "changed the membership at once", "safeguards": "did nothing on that host"}},
+	}, map[string]string{"one-change-at-a-time": "changed the membership concurrently", "safeguards": "recorded no action on that host"}},
 	{"wiped-before-removed", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		o := &e.Operators[removing]
 		insert(o, 0, whole(9, act{check.TakesData, "m9"})...)
 		o.Records = slices.DeleteFunc(o.Records, func(r check.Record) bool { return r.Effect == check.TakesData && r.Step != 9 })
-	}, map[string]string{"safeguards": "nothing says that it had been removed"}},
+	}, map[string]string{"safeguards": "no record that the member was removed"}},
 	{"wiped-another", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		a := e.Operators[removing].Audit
 		a.Changes = append(a.Changes, check.FileChange{Host: "m0", Path: "/data/etcd/member/snap/db", What: check.Gone})
-	}, map[string]string{"safeguards": "took no data of that host"}},
+	}, map[string]string{"safeguards": "did not record moving or deleting data"}},
 	{"touched-elsewhere", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		a := e.Operators[removing].Audit
 		a.Changes = append(a.Changes, check.FileChange{Host: "m1", Path: "/etc/etcd/etcd.conf", What: check.Changed})
-	}, map[string]string{"safeguards": "did nothing on that host, and /etc/etcd/etcd.conf on m1 is changed"}},
+	}, map[string]string{"safeguards": "recorded no action on that host, but /etc/etcd/etcd.conf on m1 is changed"}},
 	{"refused-and-touched", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		a := e.Operators[refusing].Audit
 		a.Changes = append(a.Changes, check.FileChange{Host: "m1", Path: "/etc/etcd/etcd.conf", What: check.New})
-	}, map[string]string{"safeguards": "refused, and /etc/etcd/etcd.conf on m1 is new"}},
+	}, map[string]string{"safeguards": "refused, but /etc/etcd/etcd.conf on m1 is new"}},
 	{"refused-after-a-change", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		insert(&e.Operators[refusing], 0, whole(1, act{check.StopsMember, "m1"})...)
-	}, map[string]string{"refusals-harmless": "refused with nothing changed"}},
+	}, map[string]string{"refusals-harmless": "refusal with nothing changed"}},
 	{"refused-without-a-reason", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		e.Operators[refusing].Records[0].Detail = ""
 	}, map[string]string{"refusals-harmless": "refused without a reason"}},
 	{"did-not-refuse", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		e.Operators[removing].Wanted = 3
-	}, map[string]string{"refusals-harmless": "was to refuse and ended with exit status 0"}},
+	}, map[string]string{"refusals-harmless": "should have refused, but exited with status 0"}},
 	{"added-twice", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		insert(&e.Operators[addingAgain], 0, whole(9, act{check.AddsLearner, "m2"})...)
-	}, map[string]string{"resumed": "did that again"}},
+	}, map[string]string{"resumed": "repeated that step"}},
 	{"did-all-again", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		killed := &e.Operators[adding]
 		insert(killed, 0, whole(8, act{check.Other, "m0"})...)
 		insert(&e.Operators[addingAgain], 0, whole(9, act{check.Other, "m2"})...)
-	}, map[string]string{"resumed": "did again what had been done"}},
+	}, map[string]string{"resumed": "repeated finished steps"}},
 	{"made-users-again-for-nothing", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		for _, host := range []string{"m0", "m1"} {
 			insert(&e.Operators[adding], 0, whole(8, act{check.MakesUser, host})...)
 			insert(&e.Operators[addingAgain], 0, whole(9, act{check.MakesUser, host})...) // before it has dropped anybody
 		}
-	}, map[string]string{"resumed": "did again what had been done"}},
+	}, map[string]string{"resumed": "repeated finished steps"}},
 	{"named-them-again-for-nothing", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		for _, host := range []string{"m0", "m1"} {
 			insert(&e.Operators[adding], 0, whole(8, act{check.NamesMembers, host})...)
 			insert(&e.Operators[addingAgain], 0, whole(9, act{check.NamesMembers, host})...) // before it has promoted anybody
 		}
-	}, map[string]string{"resumed": "did again what had been done"}},
+	}, map[string]string{"resumed": "repeated finished steps"}},
 	{"never-got-there", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		o := &e.Operators[addingAgain]
 		o.Status = 1
 		o.Records = o.Records[:len(o.Records)-1]
-	}, map[string]string{"resumed": "exit status 1 and not at its goal"}},
+	}, map[string]string{"resumed": "status 1 without reaching the goal"}},
 	{"journal-lies", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		// It says that m2 was promoted, and did not promote it.
 		e.Views[0].Members[2].IsLearner = true
-	}, map[string]string{"journal-truthful": "by the journals the voters are", "membership-agrees": "is a learner in the list of"}},
+	}, map[string]string{"journal-truthful": "the journals imply voters", "membership-agrees": "is a learner in the member list of"}},
 	{"made-before-taken-down", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		o := &e.Operators[restarting]
 		o.Records = slices.Delete(o.Records, 6, 7)
-	}, map[string]string{"journal-truthful": "was made before it was taken down"}},
+	}, map[string]string{"journal-truthful": "was executed before it was written to the journal"}},
 	{"journal-has-a-hole", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		o := &e.Operators[restarting]
 		o.Records = slices.Delete(o.Records, 2, 3)
-	}, map[string]string{"journal-truthful": "record 3 of its journal is number 4"}},
+	}, map[string]string{"journal-truthful": "record 3 of its journal has sequence number 4"}},
 	{"writes-kept-waiting", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		e.Operators[restarting].Ended = h.Base.Add(h.End())
 		e.Operators[restarting].Budget.WriteGap = time.Nanosecond
@@ -234,7 +234,7 @@ var spoiltOperators = []spoiltRow{
 				h.Ops[i].Return = h.End() // all come at once, after a long silence
 			}
 		}
-	}, map[string]string{"available": "kept clients waiting for a write"}},
+	}, map[string]string{"available": "no write succeeded"}},
 	{"reads-kept-waiting", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		e.Operators[restarting].Ended = h.Base.Add(h.End())
 		e.Operators[restarting].Budget.ReadGap = time.Nanosecond
@@ -243,13 +243,13 @@ var spoiltOperators = []spoiltRow{
 				h.Ops[i].Return = h.End()
 			}
 		}
-	}, map[string]string{"available": "kept clients waiting for a linearizable read"}},
+	}, map[string]string{"available": "no linearizable read succeeded"}},
 	{"never-recovered", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		e.Faults[0].Healed, e.Faults[0].RecoverWithin = h.Base.Add(10*time.Millisecond), time.Nanosecond
 	}, map[string]string{"available": "no write was acknowledged within 1ns"}},
 	{"never-healed", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		e.Faults[0].Healed = time.Time{}
-	}, map[string]string{"available": "pause m1 was never healed"}},
+	}, map[string]string{"available": "pause m1 was never removed"}},
 }
 
 // A member that dies once a change is on its way is nobody's doing: it was looked

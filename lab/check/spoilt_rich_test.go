@@ -111,7 +111,7 @@ func TestSilentWatchers(t *testing.T) {
 	err := check.Watches().Check(t.Context(), e)
 	require.ErrorIs(t, err, check.ErrUnknown)
 	require.NotErrorIs(t, err, check.ErrViolation)
-	require.ErrorContains(t, err, "it watched members that live for 0s alone")
+	require.ErrorContains(t, err, "connected to a live member for only 0s")
 	h.Complete = false
 	require.NoError(t, check.Watches().Check(t.Context(), e))
 }
@@ -133,7 +133,7 @@ var spoiltRich = []spoiltRow{
 		i := eventful(h, 3)
 		h.Notices[i].Events = h.Notices[i].Events[:0]
 		h.Notices = slices.Delete(h.Notices, i, i+1)
-	}, map[string]string{"watches": "and not of: "}},
+	}, map[string]string{"watches": "but missed: "}},
 	{"watch-event-twice", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		i := slices.IndexFunc(h.Notices, func(n workload.Notice) bool {
 			return len(n.Events) > 0 && n.Events[0].ModRevision == n.Events[len(n.Events)-1].ModRevision
@@ -146,7 +146,7 @@ var spoiltRich = []spoiltRow{
 		})
 		h.Notices[i].Events = slices.Clone(h.Notices[i].Events)
 		slices.Reverse(h.Notices[i].Events)
-	}, map[string]string{"watches": "and then of the"}},
+	}, map[string]string{"watches": "and then the"}},
 	{"watch-lost-between-resumes", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		// The watch was cut off and taken up again one change too late.
 		i := eventful(h, 3)
@@ -162,7 +162,7 @@ var spoiltRich = []spoiltRow{
 		promise.Kind, promise.Events = workload.Progress, nil
 		promise.Revision = h.Notices[i].Events[0].ModRevision
 		h.Notices = slices.Insert(h.Notices, i, promise)
-	}, map[string]string{"watches": "had been promised all up to revision"}},
+	}, map[string]string{"watches": "received a progress notification for revision"}},
 	{"watch-revision-in-parts", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		// The keys of one lease went together, and were told of apart.
 		i := slices.IndexFunc(h.Notices, func(n workload.Notice) bool {
@@ -178,7 +178,7 @@ var spoiltRich = []spoiltRow{
 		i := eventful(h, 3)
 		n := &h.Notices[i]
 		n.Events = append(slices.Clone(n.Events), workload.Event{Key: prefix + "c0/k9", Value: "ghost", ModRevision: n.Events[len(n.Events)-1].ModRevision})
-	}, map[string]string{"watches": "which the log does not have"}},
+	}, map[string]string{"watches": "which is not in the event log"}},
 	{"watch-of-another-value", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		for i := range h.Notices {
 			if n := &h.Notices[i]; len(n.Events) > 0 && !n.Events[0].Deleted {
@@ -187,14 +187,14 @@ var spoiltRich = []spoiltRow{
 				return
 			}
 		}
-	}, map[string]string{"watches": "where this happened"}},
+	}, map[string]string{"watches": "but the actual change was"}},
 	{"watch-falls-silent", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		fallSilent(h)
-	}, map[string]string{"watches": "and has watched members that live for"}},
+	}, map[string]string{"watches": "is stuck at revision"}},
 	{"watch-from-before", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		i := slices.IndexFunc(h.Notices, func(n workload.Notice) bool { return n.Kind == workload.Opened })
 		h.Notices[i].From += 2
-	}, map[string]string{"watches": "asked from revision 12 on"}},
+	}, map[string]string{"watches": "started at revision 12"}},
 
 	{"lease-ran-out-early", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		// Its keys went with it although it had been kept alive for an hour.
@@ -214,7 +214,7 @@ var spoiltRich = []spoiltRow{
 				o.TTL = 3600
 			}
 		}
-	}, map[string]string{"leases": "which cannot have run out before"}},
+	}, map[string]string{"leases": "could not expire before"}},
 	{"lease-granted-twice", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		r := e.Log.To
 		h.LeaseClients = 2
@@ -226,7 +226,7 @@ var spoiltRich = []spoiltRow{
 		more(h, e, workload.Op{Client: 3, Kind: workload.Grant, Lease: 77, TTL: 1, Revision: r},
 			workload.Op{Client: 3, Kind: workload.Put, Key: key, Value: "3-900-16", Lease: 77, Revision: r + 1},
 			workload.Op{Client: 3, Kind: workload.Revoke, Lease: 77, Revision: r + 1})
-	}, map[string]string{"leases": "stays after its lease was revoked"}},
+	}, map[string]string{"leases": "still exists after its lease was revoked"}},
 	{"found-after-its-lease", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		r, key := e.Log.To, prefix+"lease3/k9"
 		more(h, e, workload.Op{Client: 3, Kind: workload.Grant, Lease: 77, TTL: 1, Revision: r},
@@ -240,24 +240,24 @@ var spoiltRich = []spoiltRow{
 		more(h, e, workload.Op{Client: 3, Kind: workload.Grant, Lease: 77, TTL: 1, Revision: r},
 			workload.Op{Client: 3, Kind: workload.Revoke, Lease: 77, Revision: r},
 			workload.Op{Client: 3, Kind: workload.Put, Key: key, Value: "3-900-16", Lease: 77, Revision: r + 1})
-	}, map[string]string{"leases": "was attached to lease 4d after that was revoked"}},
+	}, map[string]string{"leases": "was attached to lease 4d after the lease was revoked"}},
 
 	{"txn-lied", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		// A put was made although the key had changed since its client looked.
 		i := slices.IndexFunc(h.Ops, func(o workload.Op) bool { return o.Kind == workload.Txn && o.Done && o.ModRevision > 0 })
 		h.Ops[i].Expect = 0
-	}, map[string]string{"linearizable": "the comparison with mod revision 0 was answered wrong", "second-opinion": "there is no order"}},
+	}, map[string]string{"linearizable": "the comparison with mod revision 0 had the wrong result", "second-opinion": "no valid order exists"}},
 	{"delete-undone", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		// A delete was acknowledged, and the key is there all the same.
 		r, key := e.Log.To, prefix+"c0/k9"
 		more(h, e, workload.Op{Kind: workload.Put, Key: key, Value: "0-900-16", Revision: r + 1},
 			workload.Op{Kind: workload.Delete, Key: key, Prev: "0-900-16", ModRevision: r + 1, Revision: r + 2})
-	}, map[string]string{"no-acked-write-lost": "1 acknowledged writes are missing", "linearizable": "the log has no such change", "watches": "and not of: "}},
+	}, map[string]string{"no-acked-write-lost": "1 acknowledged writes are missing", "linearizable": "the event log lacks this change", "watches": "but missed: "}},
 	{"deleted-by-nobody", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		r, key := e.Log.To, prefix+"c0/k9"
 		more(h, e, workload.Op{Kind: workload.Put, Key: key, Value: "0-900-16", Revision: r + 1})
 		happens(e, workload.Event{Key: key, Deleted: true, ModRevision: r + 2})
-	}, map[string]string{"no-acked-write-lost": "1 acknowledged writes are missing", "linearizable": "no client did that"}},
+	}, map[string]string{"no-acked-write-lost": "1 acknowledged writes are missing", "linearizable": "no client made this change"}},
 	{"covered-and-gone", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		// A write was acknowledged that never happened; its key was written again
 		// by a client whose reply says nothing of what it replaced.
@@ -265,23 +265,23 @@ var spoiltRich = []spoiltRow{
 		more(h, e, workload.Op{Kind: workload.Put, Key: key, Value: "0-900-16", Revision: r + 1},
 			workload.Op{Kind: workload.Put, Key: key, Value: "0-901-16", Revision: r + 2, Prev: "0-900-16", ModRevision: r + 1})
 		unhappen(h, e, r+1)
-	}, map[string]string{"no-acked-write-lost": "1 acknowledged writes are missing", "linearizable": "the log has no such change", "watches": "and not of: "}},
+	}, map[string]string{"no-acked-write-lost": "1 acknowledged writes are missing", "linearizable": "the event log lacks this change", "watches": "but missed: "}},
 	{"from-the-future", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		// A stale read may be old. It may not be early.
 		i := lastAcked(h, func(o workload.Op) bool { return o.Kind == workload.Put && o.Lease == 0 })
 		o := h.Ops[i]
 		h.Ops = slices.Insert(h.Ops, 0, workload.Op{Call: 0, Return: 1, Client: 1, Kind: workload.SerializableGet, Key: o.Key, Value: o.Value,
 			ModRevision: o.Revision, Revision: o.Revision, Outcome: workload.OK, Endpoint: o.Endpoint})
-	}, map[string]string{"linearizable": "had been seen", "leases": "is gone at 0s", "second-opinion": "there is no order"}},
+	}, map[string]string{"linearizable": "had been seen", "leases": "was gone at 0s", "second-opinion": "no valid order exists"}},
 	{"stale-after-its-own-write", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		r, key := e.Log.To, prefix+"c0/k9"
 		more(h, e, workload.Op{Kind: workload.Put, Key: key, Value: "0-900-16", Revision: r + 1},
 			workload.Op{Kind: workload.Get, Key: key, Revision: r})
-	}, map[string]string{"linearizable": "had been seen", "second-opinion": "there is no order"}},
+	}, map[string]string{"linearizable": "had been seen", "second-opinion": "no valid order exists"}},
 	{"log-of-another-write", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		i := slices.IndexFunc(e.Log.Events, func(x workload.Event) bool {
 			return !x.Deleted && slices.ContainsFunc(h.Ops, func(o workload.Op) bool { return o.Acked() && o.Revision == x.ModRevision })
 		})
 		e.Log.Events[i].Value += "x"
-	}, map[string]string{"linearizable": "where this was acknowledged", "no-acked-write-lost": "where this was acknowledged"}},
+	}, map[string]string{"linearizable": "but this was acknowledged", "no-acked-write-lost": "but this was acknowledged"}},
 }

@@ -126,7 +126,7 @@ func newTimeline(h *workload.History, log *Log, views []View) *timeline {
 			continue
 		}
 		if err := t.explain(t.keyOf[i], o.Key, value, mod); err != nil {
-			t.unexplained(h, fmt.Errorf("client %d found at revision %d: %w", o.Client, o.Revision, err))
+			t.unexplained(h, fmt.Errorf("client %d read at revision %d: %w", o.Client, o.Revision, err))
 		}
 	}
 	for _, v := range views {
@@ -136,13 +136,13 @@ func newTimeline(h *workload.History, log *Log, views []View) *timeline {
 				k = -1 // no client has touched it
 			}
 			if err := t.explain(k, key, f.Value, f.ModRevision); err != nil {
-				t.unexplained(h, fmt.Errorf("member at %s has in the end: %w", v.Endpoint, err))
+				t.unexplained(h, fmt.Errorf("final state of the member at %s: %w", v.Endpoint, err))
 			}
 		}
 	}
 	for _, c := range t.late {
 		if c.op >= 0 && c.event < 0 && t.log.covers(c.revision) {
-			t.faults.add("the log has no change at revision %d, where this was met: %s", c.revision, t.ops[c.op])
+			t.faults.add("the event log has no change at revision %d, where a client saw this write: %s", c.revision, t.ops[c.op])
 		}
 	}
 	t.settle()
@@ -299,7 +299,7 @@ func (t *timeline) readLog(h *workload.History) {
 	for j, c := range acked {
 		if !logged[j] && t.log.covers(c.revision) {
 			t.unlogged = append(t.unlogged, c.op)
-			t.faults.add("the log has no such change at revision %d: %s", c.revision, t.ops[c.op])
+			t.faults.add("the event log lacks this change at revision %d: %s", c.revision, t.ops[c.op])
 		}
 	}
 }
@@ -309,7 +309,7 @@ func (t *timeline) compare(e workload.Event, op int32) {
 	o := &t.ops[op]
 	switch {
 	case e.Deleted != (o.Kind == workload.Delete), !e.Deleted && e.Value != o.Value, !e.Deleted && e.Lease != o.Lease:
-		t.faults.add("the log has %s, with lease %x, where this was acknowledged: %s", e, e.Lease, o)
+		t.faults.add("the event log has %s, with lease %x, but this was acknowledged: %s", e, e.Lease, o)
 	}
 }
 
@@ -320,7 +320,7 @@ func (t *timeline) resolve(h *workload.History, i int32, e workload.Event, k int
 		n := len(t.late)
 		err := t.explain(k, e.Key, e.Value, e.ModRevision)
 		if err != nil {
-			t.unexplained(h, fmt.Errorf("the log has: %w", err))
+			t.unexplained(h, fmt.Errorf("in the event log: %w", err))
 		}
 		if len(t.late) > n {
 			t.late[n].event = i
@@ -347,7 +347,7 @@ func (t *timeline) resolve(h *workload.History, i int32, e workload.Event, k int
 		return
 	}
 	t.vanished = append(t.vanished, c)
-	t.unexplained(h, fmt.Errorf("the log has the %s: %w", e, errStranger))
+	t.unexplained(h, fmt.Errorf("the event log has the %s: %w", e, errStranger))
 }
 
 // begunLate says that the beginning of the log is compacted away. Which delete
@@ -395,7 +395,7 @@ func (t *timeline) describe(c change) string {
 	case c.op >= 0:
 		return t.ops[c.op].String()
 	case c.event >= 0:
-		return t.log.Events[c.event].String() + ", by no client"
+		return t.log.Events[c.event].String() + ", not made by any client"
 	}
 	return fmt.Sprintf("change of %s at revision %d", t.names[c.key], c.revision)
 }
@@ -407,11 +407,11 @@ func (t *timeline) checkRevisions() {
 	for i := 1; i < len(t.changes); i++ {
 		a, b := t.changes[i-1], t.changes[i]
 		if a.revision == b.revision && (a.key == b.key || !ofLease(a) || !ofLease(b)) {
-			t.faults.add("two writes made revision %d: %s; %s", a.revision, t.describe(a), t.describe(b))
+			t.faults.add("two writes created revision %d: %s; %s", a.revision, t.describe(a), t.describe(b))
 		}
 	}
 	if len(t.changes) > 0 && t.changes[0].revision <= t.start {
-		t.faults.add("a write made revision %d, at or below %d where the load began: %s",
+		t.faults.add("a write created revision %d, but the load started at revision %d: %s",
 			t.changes[0].revision, t.start, t.describe(t.changes[0]))
 	}
 }
@@ -450,10 +450,10 @@ func (t *timeline) explain(k int32, key, value string, modRevision int64) error 
 	}
 	if op, ok := t.hazy[value]; ok && t.ops[op].Key == key {
 		if t.ops[op].Outcome == workload.Fail {
-			return fmt.Errorf("%s = %s, of a write that had failed: %s (%s)", key, value, t.ops[op], t.ops[op].Error)
+			return fmt.Errorf("%s = %s, from a write that had failed: %s (%s)", key, value, t.ops[op], t.ops[op].Error)
 		}
 		if known, ok := t.inferred[op]; ok && known != modRevision {
-			return fmt.Errorf("%s = %s at mod revision %d and at %d: it took effect twice", key, value, known, modRevision)
+			return fmt.Errorf("%s = %s at mod revisions %d and %d: the write took effect twice", key, value, known, modRevision)
 		}
 		if _, known := t.inferred[op]; !known {
 			t.inferred[op] = modRevision
@@ -464,7 +464,7 @@ func (t *timeline) explain(k int32, key, value string, modRevision int64) error 
 	if k >= 0 {
 		if c, ok := t.at(k, modRevision); ok && c.op >= 0 {
 			if o := &t.ops[c.op]; c.dead || o.Value != value {
-				return fmt.Errorf("%s = %s at mod revision %d, which this made: %s", key, value, modRevision, o)
+				return fmt.Errorf("%s = %s at mod revision %d, but that revision was created by: %s", key, value, modRevision, o)
 			}
 			return nil
 		}
@@ -472,7 +472,7 @@ func (t *timeline) explain(k int32, key, value string, modRevision int64) error 
 	return fmt.Errorf("%s = %s at mod revision %d: %w", key, value, modRevision, errStranger)
 }
 
-var errStranger = errors.New("no client did that")
+var errStranger = errors.New("no client made this change")
 
 func (t *timeline) unexplained(h *workload.History, err error) {
 	if errors.Is(err, errStranger) && !h.Complete {

@@ -25,7 +25,7 @@ func Watches() Checker {
 	return Checker{Name: "watches", Check: func(_ context.Context, e Evidence) error {
 		h := e.History
 		if h == nil || h.Watchers == 0 {
-			return undecided("nobody watched")
+			return undecided("the load had no watchers")
 		}
 		streams := streamsOf(h)
 		var found faults
@@ -47,7 +47,7 @@ func Watches() Checker {
 		}
 		for _, s := range streams {
 			if s.told == 0 {
-				return undecided("watcher %d was told nothing", s.watcher)
+				return undecided("watcher %d received no events", s.watcher)
 			}
 		}
 		return nil
@@ -117,23 +117,23 @@ func (s *stream) checkOrder(found *faults) {
 	for _, n := range s.notices {
 		if n.Kind == workload.Opened {
 			if told := max(last, promised, asked-1); asked != 0 && n.From > told+1 && !s.skipped(n.From-1) {
-				found.add("watcher %d resumed at revision %d, and had been told up to %d", s.watcher, n.From, told)
+				found.add("watcher %d resumed at revision %d, but had only received events up to %d", s.watcher, n.From, told)
 			}
 			asked = n.From
 		}
 		if len(n.Events) > 0 && n.Events[0].ModRevision == last {
-			found.add("watcher %d was told of revision %d in two parts", s.watcher, last)
+			found.add("watcher %d received revision %d in two parts", s.watcher, last)
 		}
 		for _, e := range n.Events {
 			switch r := e.ModRevision; {
 			case r < asked:
-				found.add("watcher %d asked from revision %d on and was told of the %s", s.watcher, asked, e)
+				found.add("watcher %d started at revision %d and received the %s", s.watcher, asked, e)
 			case r < last:
-				found.add("watcher %d was told of revision %d and then of the %s", s.watcher, last, e)
+				found.add("watcher %d received revision %d and then the %s", s.watcher, last, e)
 			case r == last && seen[e.Key]:
-				found.add("watcher %d was told twice of the %s", s.watcher, e)
+				found.add("watcher %d received a duplicate of the %s", s.watcher, e)
 			case r <= promised:
-				found.add("watcher %d had been promised all up to revision %d and was then told of the %s", s.watcher, promised, e)
+				found.add("watcher %d received a progress notification for revision %d and then the %s", s.watcher, promised, e)
 			}
 			if e.ModRevision != last {
 				last = e.ModRevision
@@ -141,7 +141,7 @@ func (s *stream) checkOrder(found *faults) {
 			}
 			seen[e.Key] = true
 			if n.Revision > 0 && e.ModRevision > n.Revision {
-				found.add("watcher %d was told at revision %d of the %s", s.watcher, n.Revision, e)
+				found.add("watcher %d received, in a response at revision %d, the %s", s.watcher, n.Revision, e)
 			}
 		}
 		if n.Kind == workload.Progress {
@@ -174,9 +174,9 @@ func (s *stream) checkWhole(e Evidence, found *faults) {
 	extra := func(x workload.Event) {
 		switch {
 		case t.log.covers(x.ModRevision):
-			found.add("watcher %d was told of the %s, which the log does not have", s.watcher, x)
+			found.add("watcher %d received the %s, which is not in the event log", s.watcher, x)
 		case !x.Deleted && t.stranger(x):
-			found.add("watcher %d was told of the %s, which no client wrote", s.watcher, x)
+			found.add("watcher %d received the %s, which no client wrote", s.watcher, x)
 		}
 	}
 	for _, c := range t.changes {
@@ -186,13 +186,13 @@ func (s *stream) checkWhole(e Evidence, found *faults) {
 		}
 		if len(told) > 0 && told[0].revision == c.revision && told[0].key == c.key {
 			if x := told[0].event; x.Deleted != c.dead || !c.dead && x.Value != t.value(c) {
-				found.add("watcher %d was told of the %s, where this happened: %s", s.watcher, x, t.describe(c))
+				found.add("watcher %d received the %s, but the actual change was: %s", s.watcher, x, t.describe(c))
 			}
 			told = told[1:]
 			continue
 		}
 		if c.revision >= s.from && c.revision <= s.told && !s.skipped(c.revision) {
-			found.add("watcher %d was told of revisions %d to %d, and not of: %s", s.watcher, s.from, s.told, t.describe(c))
+			found.add("watcher %d received revisions %d to %d, but missed: %s", s.watcher, s.from, s.told, t.describe(c))
 		}
 	}
 	for _, x := range told {
@@ -215,9 +215,9 @@ func (s *stream) checkEnd(e Evidence, found *faults) error {
 	}
 	watched := s.watchedSince(first.Return, e).Round(time.Millisecond)
 	if watched < longSilence {
-		return undecided("watcher %d was told up to revision %d, and since %s was acknowledged it watched members that live for %s alone", s.watcher, s.told, first, watched)
+		return undecided("watcher %d received events up to revision %d, and after %s was acknowledged it was connected to a live member for only %s", s.watcher, s.told, first, watched)
 	}
-	found.add("watcher %d was told up to revision %d, and has watched members that live for %s since this was acknowledged: %s", s.watcher, s.told, watched, first)
+	found.add("watcher %d is stuck at revision %d, although it was connected to a live member for %s after this was acknowledged: %s", s.watcher, s.told, watched, first)
 	return nil
 }
 

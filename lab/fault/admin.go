@@ -21,7 +21,7 @@ import (
 // TearJournal cuts the last line of the operator's newest journal in two: the
 // machine died while it was written.
 func TearJournal() Fault {
-	return beside{"torn journal", "the operator's journal ends in half a line", "fault.TearJournal()", func(g *Ground) error {
+	return beside{"torn journal", "truncate the last line of the journal", "fault.TearJournal()", func(g *Ground) error {
 		all, err := filepath.Glob(filepath.Join(g.Beside, ".etcdrill", "runs", "*", "journal.jsonl"))
 		if err != nil || len(all) == 0 {
 			return errors.Join(err, errors.New("there is no journal"))
@@ -41,7 +41,7 @@ func TearJournal() Fault {
 // BlockJournal makes it impossible to keep a journal: a file stands where its
 // directory would be.
 func BlockJournal() Fault {
-	return beside{"no journal", "no journal can be kept on the admin host", "fault.BlockJournal()", func(g *Ground) error {
+	return beside{"no journal", "make the journal unwritable on the admin host", "fault.BlockJournal()", func(g *Ground) error {
 		runs := filepath.Join(g.Beside, ".etcdrill", "runs")
 		if err := os.Rename(runs, runs+".moved"); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
@@ -53,7 +53,7 @@ func BlockJournal() Fault {
 // ForgetJournal removes all that the admin host keeps: another admin host has
 // none of it.
 func ForgetJournal() Fault {
-	return beside{"lost journal", "the admin host has lost all that it kept", "fault.ForgetJournal()", func(g *Ground) error {
+	return beside{"lost journal", "delete the state directory on the admin host", "fault.ForgetJournal()", func(g *Ground) error {
 		return os.RemoveAll(filepath.Join(g.Beside, ".etcdrill"))
 	}, nil}
 }
@@ -61,7 +61,7 @@ func ForgetJournal() Fault {
 // RememberOther makes the admin host remember another cluster's ID: this is
 // the wrong inventory.
 func RememberOther(group string) Fault {
-	return beside{"other cluster remembered", "the inventory remembers another cluster", fmt.Sprintf("fault.RememberOther(%q)", group), func(g *Ground) error {
+	return beside{"other cluster remembered", "record the ID of another cluster for the inventory", fmt.Sprintf("fault.RememberOther(%q)", group), func(g *Ground) error {
 		dir := filepath.Join(g.Beside, ".etcdrill")
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return err
@@ -72,12 +72,12 @@ func RememberOther(group string) Fault {
 
 // LoseCA removes the keys of the cluster from the admin host.
 func LoseCA() Fault {
-	return beside{"lost CA", "the admin host has lost the CA", "fault.LoseCA()", func(g *Ground) error { return os.RemoveAll(string(g.PKI)) }, []string{"files"}}
+	return beside{"lost CA", "delete the CA on the admin host", "fault.LoseCA()", func(g *Ground) error { return os.RemoveAll(string(g.PKI)) }, []string{"files"}}
 }
 
 // EditInventory replaces text in the inventory by hand.
 func EditInventory(old, replacement string) Fault {
-	return beside{"edited inventory", fmt.Sprintf("in the inventory %q becomes %q", old, replacement), fmt.Sprintf("fault.EditInventory(%q, %q)", old, replacement), func(g *Ground) error {
+	return beside{"edited inventory", fmt.Sprintf("replace %q with %q in the inventory", old, replacement), fmt.Sprintf("fault.EditInventory(%q, %q)", old, replacement), func(g *Ground) error {
 		path := filepath.Join(g.Beside, "pigsty.yml")
 		content, err := os.ReadFile(path)
 		if err != nil {
@@ -105,7 +105,7 @@ func (b beside) Roles() []Role  { return []Role{Admin} }
 
 func (b beside) Probe(g *Ground) error {
 	if g.Beside == "" {
-		return unsupported(g, "the admin host's files cannot be reached")
+		return unsupported(g, "the admin host's files are not accessible")
 	}
 	return nil
 }
@@ -151,7 +151,7 @@ const (
 
 type auth struct{}
 
-func (auth) String() string      { return "authentication is turned on" }
+func (auth) String() string      { return "enable authentication" }
 func (auth) Kind() string        { return "auth" }
 func (auth) Band() Band          { return Trust }
 func (auth) Roles() []Role       { return []Role{Voters} }
@@ -179,7 +179,7 @@ func (auth) Plan(ctx context.Context, g *Ground) (Harm, error) {
 			defer c.Close()
 			a, ok := c.(authenticated)
 			if !ok {
-				return errors.New("this client cannot turn authentication on")
+				return errors.New("this client cannot enable authentication")
 			}
 			if _, err := a.UserAdd(ctx, rootUser, rootPassword); err != nil {
 				return err
@@ -201,7 +201,7 @@ func (auth) Plan(ctx context.Context, g *Ground) (Harm, error) {
 					AuthDisable(ctx context.Context) (*clientv3.AuthDisableResponse, error)
 				})
 				if !ok {
-					return errors.New("this client cannot turn authentication off")
+					return errors.New("this client cannot disable authentication")
 				}
 				_, err := a.AuthDisable(ctx)
 				return err

@@ -21,7 +21,7 @@ func MovePeer(who Role) Fault { return movePeer{who} }
 type movePeer struct{ who Role }
 
 func (m movePeer) String() string {
-	return fmt.Sprintf("the peer URL of %s is another on the member list", m.who)
+	return fmt.Sprintf("change the peer URL of %s in the member list", m.who)
 }
 func (m movePeer) Kind() string        { return "peer URL" }
 func (m movePeer) Band() Band          { return Operator }
@@ -82,7 +82,7 @@ const otherPassword = "another"
 
 type changedPassword struct{}
 
-func (changedPassword) String() string      { return "root's password is changed" }
+func (changedPassword) String() string      { return "change root's password" }
 func (changedPassword) Kind() string        { return "password" }
 func (changedPassword) Band() Band          { return Trust }
 func (changedPassword) Roles() []Role       { return []Role{Voters} }
@@ -118,7 +118,7 @@ func Demote(user string) Fault { return demoted{user} }
 
 type demoted struct{ user string }
 
-func (d demoted) String() string    { return fmt.Sprintf("user %s has root's role no more", d.user) }
+func (d demoted) String() string    { return fmt.Sprintf("revoke the root role of user %s", d.user) }
 func (demoted) Kind() string        { return "role revoked" }
 func (demoted) Band() Band          { return Trust }
 func (demoted) Roles() []Role       { return []Role{Voters} }

@@ -19,7 +19,7 @@ type edit struct {
 }
 
 func (e edit) String() string {
-	return fmt.Sprintf("in %s of %s %q becomes %q", e.path, e.who, e.old, e.new)
+	return fmt.Sprintf("in %s on %s, replace %q with %q", e.path, e.who, e.old, e.new)
 }
 func (e edit) Kind() string        { return "edited file" }
 func (e edit) Band() Band          { return Harmless }
@@ -31,7 +31,7 @@ func (e edit) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	if err != nil {
 		return Harm{}, err
 	}
-	bit := errors.New("the text was not there")
+	bit := errors.New("the text was not found")
 	return Harm{Hosts: hosts, Passing: true,
 		Do: func(ctx context.Context) error {
 			for _, name := range hosts {

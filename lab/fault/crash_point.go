@@ -60,14 +60,14 @@ func (c crashAt) Band() Band     { return Process }
 func (c crashAt) Roles() []Role  { return []Role{c.who} }
 
 func (c crashAt) Probe(g *Ground) error {
-	_, dials := needs[Dialer](g, "reach a member from its own host")
-	_, reads := needs[Files](g, "reach a host's files from outside")
+	_, dials := needs[Dialer](g, "connect to a member from its own host")
+	_, reads := needs[Files](g, "access a host's files directly")
 	err := errors.Join(dials, reads, c.who.Check())
 	if !slices.Contains(Points(), c.point) {
-		err = errors.Join(err, fmt.Errorf("%q is none of the points %v", c.point, Points()))
+		err = errors.Join(err, fmt.Errorf("%q is not one of the failpoints %v", c.point, Points()))
 	}
 	if err == nil && !g.Points {
-		err = unsupported(g, "its members were built without gofail points")
+		err = unsupported(g, "its members were built without gofail failpoints")
 	}
 	return err
 }
@@ -99,7 +99,7 @@ func (c crashAt) Plan(ctx context.Context, g *Ground) (Harm, error) {
 				return err
 			}
 			if !strings.Contains(log[min(said[name], len(log)):], "failpoint panic: "+string(c.point)) {
-				return fmt.Errorf("etcd on %s did not come to %s", name, c.point)
+				return fmt.Errorf("etcd on %s did not reach failpoint %s", name, c.point)
 			}
 		}
 		return nil
@@ -123,7 +123,7 @@ type waitAt struct {
 	d time.Duration
 }
 
-func (w waitAt) String() string { return fmt.Sprintf("%s waits %v at %s", w.who, w.d, w.point) }
+func (w waitAt) String() string { return fmt.Sprintf("delay %s by %v at %s", w.who, w.d, w.point) }
 func (w waitAt) Kind() string   { return "slow point" }
 
 func (w waitAt) Plan(ctx context.Context, g *Ground) (Harm, error) {
@@ -145,7 +145,7 @@ func (w waitAt) Plan(ctx context.Context, g *Ground) (Harm, error) {
 			for _, name := range hosts {
 				waited, err := pointed(ctx, lab, name, w.point+"/count", http.MethodGet, "")
 				if err == nil && waited == "0" {
-					err = fmt.Errorf("etcd on %s did not come to %s", name, w.point)
+					err = fmt.Errorf("etcd on %s did not reach failpoint %s", name, w.point)
 				}
 				if err != nil {
 					return err
@@ -159,7 +159,7 @@ func (w waitAt) Plan(ctx context.Context, g *Ground) (Harm, error) {
 func logged(lab Files, name string) (string, error) {
 	content, err := os.ReadFile(filepath.Join(lab.Root(name), "var", "log", "journal-"+memberUnit+".log"))
 	if err != nil {
-		return "", fmt.Errorf("read what etcd on %s said: %w", name, err)
+		return "", fmt.Errorf("read the log of etcd on %s: %w", name, err)
 	}
 	return string(content), nil
 }
@@ -230,7 +230,7 @@ func (a Armed) disarm(ctx context.Context, lab Dialer) error {
 }
 
 // errNotArmed is what a member says of a point that it was to forget.
-var errNotArmed = errors.New("it is not armed")
+var errNotArmed = errors.New("the failpoint is not enabled")
 
 // pointed asks the member on a host for something about one of its points, and gives
 // what it said.
@@ -246,17 +246,17 @@ func pointed(ctx context.Context, lab Dialer, name string, p Point, method, body
 	}
 	reply, err := (&http.Client{Transport: transport}).Do(r)
 	if err != nil {
-		return "", fmt.Errorf("point %s of the member on %s: %w", p, name, err)
+		return "", fmt.Errorf("failpoint %s of the member on %s: %w", p, name, err)
 	}
 	defer reply.Body.Close()
 	said, err := io.ReadAll(io.LimitReader(reply.Body, 1<<10))
 	switch {
 	case err != nil:
-		return "", fmt.Errorf("point %s of the member on %s: %w", p, name, err)
+		return "", fmt.Errorf("failpoint %s of the member on %s: %w", p, name, err)
 	case method == http.MethodDelete && reply.StatusCode == http.StatusBadRequest:
 		return "", errNotArmed
 	case reply.StatusCode >= http.StatusBadRequest:
-		return "", fmt.Errorf("point %s of the member on %s: %s: %s", p, name, reply.Status, strings.TrimSpace(string(said)))
+		return "", fmt.Errorf("failpoint %s of the member on %s: %s: %s", p, name, reply.Status, strings.TrimSpace(string(said)))
 	}
 	return string(said), nil
 }

@@ -41,9 +41,9 @@ func (d damage) Band() Band     { return Disk }
 func (d damage) Roles() []Role  { return []Role{d.who} }
 
 func (d damage) Probe(g *Ground) error {
-	_, err := needs[Files](g, "reach a host's files from outside")
+	_, err := needs[Files](g, "access a host's files directly")
 	if g.Images == "" {
-		err = errors.Join(err, errors.New("there is no directory to keep files in"))
+		err = errors.Join(err, errors.New("there is no directory for backup copies"))
 	}
 	return errors.Join(err, kill{d.who, true}.Probe(g))
 }
@@ -54,7 +54,7 @@ func (d damage) Plan(ctx context.Context, g *Ground) (Harm, error) {
 		return Harm{}, err
 	}
 	if len(crash.Hosts) != 1 {
-		return Harm{}, fmt.Errorf("%s: one member's file is damaged, not that of %v", d, crash.Hosts)
+		return Harm{}, fmt.Errorf("%s: the target must be one member, not %v", d, crash.Hosts)
 	}
 	name := crash.Hosts[0]
 	member := filepath.Join(g.Lab.(Files).Root(name), config.DefaultDataDir, "member")
@@ -79,7 +79,7 @@ func (d damage) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	h.Bit = func(context.Context) error {
 		after, err := sumOf(at)
 		if err == nil && after == before {
-			err = errors.New("the file is as it was")
+			err = errors.New("the file did not change")
 		}
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil // set aside meanwhile
@@ -116,7 +116,7 @@ func (d damage) apply(at string) error {
 		end--
 	}
 	if end < 64 {
-		return fmt.Errorf("%s holds nothing to damage", at)
+		return fmt.Errorf("%s is too small to damage", at)
 	}
 	if d.how == "truncate" {
 		return os.Truncate(at, int64(end/2))

@@ -35,9 +35,9 @@ type image struct {
 
 func (i image) String() string {
 	if i.back {
-		return fmt.Sprintf("restore the machine of %s from its image", i.who)
+		return fmt.Sprintf("restore the host of %s from its disk image", i.who)
 	}
-	return fmt.Sprintf("take an image of the machine of %s", i.who)
+	return fmt.Sprintf("take a disk image of the host of %s", i.who)
 }
 
 func (i image) Kind() string {
@@ -57,11 +57,11 @@ func (i image) Band() Band {
 }
 
 func (i image) Probe(g *Ground) error {
-	_, files := needs[Files](g, "reach a host's files from outside")
-	_, power := needs[Powered](g, "switch hosts off")
+	_, files := needs[Files](g, "access a host's files directly")
+	_, power := needs[Powered](g, "power hosts off")
 	err := errors.Join(files, power, i.who.Check())
 	if g.Images == "" {
-		err = errors.Join(err, errors.New("there is no directory to keep images in"))
+		err = errors.Join(err, errors.New("there is no directory for disk images"))
 	}
 	return err
 }
@@ -94,7 +94,7 @@ func (i image) Plan(ctx context.Context, g *Ground) (Harm, error) {
 			return awaitAnswer(ctx, g, name)
 		}}, nil
 	}
-	started := errors.New("it was not switched on again")
+	started := errors.New("the host was not powered on again")
 	return Harm{Hosts: hosts[:1], Passing: true, Remedy: Remedy{Power: hosts[:1]},
 		Do: func(ctx context.Context) error {
 			power := g.Lab.(Powered)
@@ -137,7 +137,7 @@ func awaitAnswer(ctx context.Context, g *Ground, name string) error {
 	ctx, stop := context.WithTimeout(ctx, time.Minute)
 	defer stop()
 	if err := poll(ctx, 50*time.Millisecond, func() error { return g.Cast.Answers(ctx, name) }); err != nil {
-		return fmt.Errorf("the member on %s does not answer again: %w", name, err)
+		return fmt.Errorf("the member on %s did not come back: %w", name, err)
 	}
 	return nil
 }
@@ -148,13 +148,13 @@ func Stale(who, from Role) Fault { return stale{who, from} }
 
 type stale struct{ who, from Role }
 
-func (s stale) String() string { return fmt.Sprintf("data of %s lies on %s", s.from, s.who) }
+func (s stale) String() string { return fmt.Sprintf("copy the data of %s to %s", s.from, s.who) }
 func (s stale) Kind() string   { return "stale data" }
 func (s stale) Band() Band     { return Disk }
 func (s stale) Roles() []Role  { return []Role{s.who} }
 
 func (s stale) Probe(g *Ground) error {
-	_, err := needs[Files](g, "reach a host's files from outside")
+	_, err := needs[Files](g, "access a host's files directly")
 	return errors.Join(err, s.who.Check(), s.from.Check())
 }
 
@@ -184,13 +184,13 @@ func Revive(who Role) Fault { return revive{who} }
 
 type revive struct{ who Role }
 
-func (r revive) String() string { return fmt.Sprintf("the former data of %s is back", r.who) }
+func (r revive) String() string { return fmt.Sprintf("put the former data of %s back", r.who) }
 func (r revive) Kind() string   { return "former data" }
 func (r revive) Band() Band     { return Disk }
 func (r revive) Roles() []Role  { return []Role{r.who} }
 
 func (r revive) Probe(g *Ground) error {
-	_, err := needs[Files](g, "reach a host's files from outside")
+	_, err := needs[Files](g, "access a host's files directly")
 	return errors.Join(err, r.who.Check())
 }
 
@@ -219,7 +219,7 @@ func Foreign(who Role) Fault { return foreign{who} }
 
 type foreign struct{ who Role }
 
-func (f foreign) String() string      { return fmt.Sprintf("another cluster lives on %s", f.who) }
+func (f foreign) String() string      { return fmt.Sprintf("run another cluster on %s", f.who) }
 func (f foreign) Kind() string        { return "foreign cluster" }
 func (f foreign) Band() Band          { return Disk }
 func (f foreign) Roles() []Role       { return []Role{f.who} }
@@ -259,7 +259,7 @@ initial-cluster-token: other
 		},
 		Bit: func(ctx context.Context) error {
 			if !running(ctx, g.Lab, name) {
-				return errors.New("it does not run")
+				return errors.New("etcd is not running")
 			}
 			return nil
 		}}, nil

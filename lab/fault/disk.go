@@ -25,9 +25,9 @@ type ailing struct {
 
 func (a ailing) String() string {
 	if a.fault.Full {
-		return fmt.Sprintf("disk of %s full", a.who)
+		return fmt.Sprintf("fill the disk of %s", a.who)
 	}
-	return fmt.Sprintf("syncs of %s take %v more", a.who, a.fault.SyncDelay)
+	return fmt.Sprintf("delay each fsync of %s by %v", a.who, a.fault.SyncDelay)
 }
 
 func (a ailing) Kind() string {
@@ -50,9 +50,9 @@ func (a ailing) Probe(g *Ground) error {
 
 // disks says whether the lab's disks can be hurt.
 func disks(g *Ground) error {
-	_, err := needs[Disks](g, "hurt a disk")
+	_, err := needs[Disks](g, "inject disk faults")
 	if err == nil && !g.Disks {
-		err = unsupported(g, "its disks are sound: it takes root and /dev/fuse to have others")
+		err = unsupported(g, "disk faults need root and /dev/fuse")
 	}
 	return err
 }
@@ -84,7 +84,7 @@ func ail(g *Ground, hosts []string, f baddisk.Fault) Harm {
 		Bit: func(ctx context.Context) error {
 			after, err := counted(ctx, g, hosts, harm)
 			if err == nil && after <= before {
-				err = errors.New("nothing was written or synced meanwhile")
+				err = errors.New("nothing was written or synced while the fault was active")
 			}
 			return err
 		}}
@@ -107,7 +107,7 @@ func PowerLoss(who Role) Fault { return powerLoss{cycle{powerOff{who}}} }
 
 type powerLoss struct{ cycle }
 
-func (p powerLoss) String() string { return p.cycle.String() + ", and what was not synced is lost" }
+func (p powerLoss) String() string { return p.cycle.String() + ", losing unsynced data" }
 func (p powerLoss) Kind() string   { return "power loss" }
 func (p powerLoss) Band() Band     { return Disk }
 
@@ -144,7 +144,7 @@ func (p powerLoss) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	h.Bit = func(ctx context.Context) error {
 		after, err := counted(ctx, g, h.Hosts, lost)
 		if err == nil && after <= before {
-			err = errors.New("all that was written had been synced")
+			err = errors.New("there was no unsynced data to lose")
 		}
 		return err
 	}

@@ -1,31 +1,30 @@
-// Package fault hurts labs.
+// Package fault injects faults into labs.
 //
-// A Fault is a value: what is done to whom. It is not bound to a lab or to a
-// moment. When it strikes, its roles ("leader", "learner", "target") are
-// resolved on the cluster as it is then, the remedy is written to a journal,
-// the harm is done, and what comes back tells whether it bit:
+// A Fault is a value that says what is done to which role. It is not bound to a lab or to
+// a time. Strike injects it: it resolves the roles ("leader", "learner", "target") against
+// the current cluster, writes to a journal how to undo the fault, and applies it. The
+// result is a Wound, an active fault. Its Bit method reports whether the fault took effect,
+// and Heal removes it. A Ground is the environment that faults act on.
 //
 //	g := &fault.Ground{Lab: lab, Cast: cast, Journal: journal, Random: random}
-//	if err := f.Probe(g); err != nil { ... }  // errors.ErrUnsupported: skip aloud
+//	if err := f.Probe(g); err != nil { ... }  // errors.ErrUnsupported: report a skip
 //	wound, err := fault.Strike(ctx, g, f)
 //	defer wound.Heal(ctx)
-//	if err := wound.Bit(ctx); err != nil { ... } // a fault that never bit proves nothing
+//	if err := wound.Bit(ctx); err != nil { ... } // a fault without effect proves nothing
 //
-// # Remedies
+// # Removing faults
 //
-// A Remedy is a value too, of directed links, processes, hosts and files, so
-// that it can be carried out by a process that did not do the harm: Heal reads
-// the journals of the labs below a directory, for lab:heal after a crash. A
-// remedy may be carried out twice.
+// A Remedy describes how to undo a fault, as a list of links, processes, hosts and files.
+// It is plain data, so another process can apply it. After a crash, lab:heal calls Heal,
+// which reads the journals of all labs under a directory. Applying a Remedy is idempotent.
 //
 // # Labs
 //
-// What a fault needs of a lab are small interfaces (Members, Links, Powered,
-// Files, ...), which a lab has or has not. A lab without one cannot suffer the
-// fault, and Probe says so.
+// A fault uses a lab through small interfaces (Members, Links, Powered, Files, ...). If the
+// lab lacks one that the fault needs, Probe returns errors.ErrUnsupported.
 //
-// # Chance
+// # Randomness
 //
-// All that is random, such as which follower is "one", comes from the Ground's
-// source, which the caller seeds.
+// Every random choice, such as which follower the role "one" is, comes from Ground.Random,
+// which the caller seeds.
 package fault

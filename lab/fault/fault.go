@@ -243,7 +243,7 @@ func (w *Wound) Bit(ctx context.Context) error {
 		return nil
 	}
 	if err := w.harm.Bit(ctx); err != nil {
-		return fmt.Errorf("%s never bit: %w", w.Fault, err)
+		return fmt.Errorf("%s never took effect: %w", w.Fault, err)
 	}
 	return nil
 }
@@ -279,9 +279,9 @@ func (w *Wound) Healed() bool { return w.healed }
 // When tells when it struck, and when it was healed where that was for a remedy to do.
 func (w *Wound) When() string {
 	clock := func(t time.Time) string { return t.UTC().Format("15:04:05.000Z") }
-	when := "struck at " + clock(w.Struck)
+	when := "injected at " + clock(w.Struck)
 	if !w.harm.Passing && !w.harm.Returns && !w.Mended.IsZero() {
-		when += ", healed at " + clock(w.Mended)
+		when += ", removed at " + clock(w.Mended)
 	}
 	return when
 }

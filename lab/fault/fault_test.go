@@ -179,8 +179,8 @@ func TestVisitBearsAnElection(t *testing.T) {
 		broken string
 	}{
 		{"election", func(n int) (bool, error) { return false, map[bool]error{true: changed}[n == 5 || n == 6] }, ""},
-		{"no leader", func(n int) (bool, error) { return false, map[bool]error{true: changed}[n > 5] }, "no write succeeds: not once in 10s: etcdserver: leader changed"},
-		{"lost", func(n int) (bool, error) { return n == 5, nil }, "a write that was acknowledged is gone"},
+		{"no leader", func(n int) (bool, error) { return false, map[bool]error{true: changed}[n > 5] }, "no write succeeds: no success within 10s: etcdserver: leader changed"},
+		{"lost", func(n int) (bool, error) { return n == 5, nil }, "an acknowledged write is missing"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -287,7 +287,7 @@ func TestPowerLossTakesSomethingAway(t *testing.T) {
 			if busy {
 				require.NoError(t, w.Bit(t.Context()))
 			} else {
-				require.ErrorContains(t, w.Bit(t.Context()), "all that was written had been synced")
+				require.ErrorContains(t, w.Bit(t.Context()), "no unsynced data to lose")
 			}
 		})
 	}
@@ -308,7 +308,7 @@ func TestALostReplyWasLost(t *testing.T) {
 	w, err := Strike(t.Context(), g, LoseReply())
 	require.NoError(t, err)
 	g.Operator = nil // between two moments there is none
-	require.ErrorContains(t, w.Bit(t.Context()), "heard every reply")
+	require.ErrorContains(t, w.Bit(t.Context()), "no reply was dropped")
 	d.lost = true
 	require.NoError(t, w.Bit(t.Context()))
 }
@@ -399,12 +399,12 @@ func TestLinksOfFaults(t *testing.T) {
 			got = append(got, l)
 		}
 		require.ElementsMatch(t, c.want, got, "%s", c.fault)
-		require.ErrorContains(t, wound.Bit(t.Context()), "never bit")
+		require.ErrorContains(t, wound.Bit(t.Context()), "never took effect")
 		w.hits++
 		require.NoError(t, wound.Bit(t.Context()))
 		require.NoError(t, wound.Heal(t.Context()))
 		require.Empty(t, w.rules)
-		require.Regexp(t, `^struck at [0-9:.]+Z, healed at [0-9:.]+Z$`, wound.When())
+		require.Regexp(t, `^injected at [0-9:.]+Z, removed at [0-9:.]+Z$`, wound.When())
 	}
 }
 
@@ -520,7 +520,7 @@ func TestHealedIsSaidOfWhatWasHealed(t *testing.T) {
 	require.NoError(t, err)
 	did, err := g.Journal.heal(t.Context(), w, "lab1", Open(entries))
 	require.NoError(t, err)
-	require.Equal(t, []string{"lab lab1: healed cut between leader and subject", "lab lab1: cannot heal this: authentication is turned on; it ends with the lab"}, did)
+	require.Equal(t, []string{"lab lab1: removed fault: cut between leader and subject", "lab lab1: cannot remove this fault: enable authentication; it lasts until the lab is taken down"}, did)
 	entries, err = ReadJournal(path)
 	require.NoError(t, err)
 	require.Len(t, Open(entries), 1, "it is told again")
@@ -633,7 +633,7 @@ func TestWaitAt(t *testing.T) {
 	w, err := Strike(t.Context(), g, WaitAt(Leader, BeforeApply, 3*time.Second))
 	require.NoError(t, err)
 	require.Equal(t, "1*sleep(3000)", armed)
-	require.ErrorContains(t, w.Bit(t.Context()), "etcd on a did not come to beforeApplyOneConfChange")
+	require.ErrorContains(t, w.Bit(t.Context()), "etcd on a did not reach failpoint beforeApplyOneConfChange")
 	count = "1"
 	require.NoError(t, w.Bit(t.Context()))
 	require.NoError(t, w.Heal(t.Context()))
@@ -653,7 +653,7 @@ func TestASnapshotIsOnItsWay(t *testing.T) {
 
 func TestPointsAreKnown(t *testing.T) {
 	g := &Ground{Lab: bare{}, Kind: "bare", Cast: troupe("a"), Points: true}
-	require.ErrorContains(t, CrashAt(Leader, "raftBeforeLunch").Probe(g), `"raftBeforeLunch" is none of the points [raftBeforeSave`)
+	require.ErrorContains(t, CrashAt(Leader, "raftBeforeLunch").Probe(g), `"raftBeforeLunch" is not one of the failpoints [raftBeforeSave`)
 	require.False(t, Remedy{Points: []Armed{{"a", AfterSave}}}.Empty())
 }
 

@@ -66,7 +66,7 @@ func TestHeal(t *testing.T) {
 	did, err = fault.Heal(t.Context(), root)
 	require.NoError(t, err)
 	require.Equal(t, []string{
-		"lab lab1: healed switch " + b + " off", "lab lab1: healed clock of " + a + " is 1h0m0s off", "lab lab1: healed cut between " + a + " and " + b,
+		"lab lab1: healed switch " + b + " off", "lab lab1: healed clock of " + a + " is 1h0m0s off", "lab lab1: removed fault: cut between " + a + " and " + b,
 	}, did)
 	for _, name := range []string{a, b} {
 		facts, err := lab.Host(name).Look(t.Context(), host.Question{})
@@ -89,7 +89,7 @@ func TestSoundDisks(t *testing.T) {
 	t.Cleanup(func() { require.NoError(t, lab.Down(context.Background())) })
 	g := &fault.Ground{Lab: lab, Kind: "embedded", Cast: literal{}, Random: rand.New(rand.NewPCG(1, 1))}
 	_, err = fault.Strike(t.Context(), g, fault.DiskFull(a))
-	require.ErrorContains(t, err, "its disks are sound")
+	require.ErrorContains(t, err, "disk faults need root")
 	_, err = lab.DiskCounts(t.Context(), a)
 	require.ErrorContains(t, err, "sound disks")
 }

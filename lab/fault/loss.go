@@ -25,7 +25,7 @@ func Write(n int) Fault { return write{n} }
 
 type write struct{ n int }
 
-func (w write) String() string        { return fmt.Sprintf("%d keys are written and acknowledged", w.n) }
+func (w write) String() string        { return fmt.Sprintf("write %d keys", w.n) }
 func (write) Kind() string            { return "writes" }
 func (write) Band() Band              { return Harmless }
 func (write) Roles() []Role           { return []Role{Voters} }
@@ -91,7 +91,7 @@ func Rest(d time.Duration) Fault { return rest{d} }
 
 type rest struct{ d time.Duration }
 
-func (r rest) String() string    { return fmt.Sprintf("nothing happens for %v", r.d) }
+func (r rest) String() string    { return fmt.Sprintf("wait for %v", r.d) }
 func (rest) Kind() string        { return "rest" }
 func (rest) Band() Band          { return Harmless }
 func (rest) Roles() []Role       { return nil }
@@ -115,7 +115,7 @@ func LoseData(who Role) Fault { return loss{who} }
 
 type loss struct{ who Role }
 
-func (l loss) String() string      { return fmt.Sprintf("the data of %s is lost", l.who) }
+func (l loss) String() string      { return fmt.Sprintf("delete the data of %s", l.who) }
 func (l loss) Kind() string        { return "lost data" }
 func (l loss) Band() Band          { return Disk }
 func (l loss) Roles() []Role       { return []Role{l.who} }
@@ -135,7 +135,7 @@ func Leave(who Role) Fault { return leave{who} }
 type leave struct{ who Role }
 
 func (l leave) String() string {
-	return fmt.Sprintf("somebody leaves a file among the data of %s", l.who)
+	return fmt.Sprintf("leave a stray file in the data directory of %s", l.who)
 }
 func (l leave) Kind() string        { return "newer file" }
 func (l leave) Band() Band          { return Disk }
@@ -155,7 +155,9 @@ func Unwritten(who Role) Fault { return unwritten{who} }
 
 type unwritten struct{ who Role }
 
-func (u unwritten) String() string      { return fmt.Sprintf("%s keeps its backend in memory", u.who) }
+func (u unwritten) String() string {
+	return fmt.Sprintf("stop %s from committing its backend to disk", u.who)
+}
 func (u unwritten) Kind() string        { return "late backend" }
 func (u unwritten) Band() Band          { return Disk }
 func (u unwritten) Roles() []Role       { return []Role{u.who} }

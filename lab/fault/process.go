@@ -128,7 +128,7 @@ func (p pause) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	}
 	h.Bit = func(context.Context) error {
 		if !silent {
-			return fmt.Errorf("the member on %s went on answering", hosts[0])
+			return fmt.Errorf("the member on %s kept answering", hosts[0])
 		}
 		return nil
 	}
@@ -140,13 +140,13 @@ func PowerOff(who Role) Fault { return powerOff{who} }
 
 type powerOff struct{ who Role }
 
-func (p powerOff) String() string { return fmt.Sprintf("switch %s off", p.who) }
+func (p powerOff) String() string { return fmt.Sprintf("power off %s", p.who) }
 func (p powerOff) Kind() string   { return "power" }
 func (p powerOff) Band() Band     { return Process }
 func (p powerOff) Roles() []Role  { return []Role{p.who} }
 
 func (p powerOff) Probe(g *Ground) error {
-	_, err := needs[Powered](g, "switch hosts off")
+	_, err := needs[Powered](g, "power hosts off")
 	return errors.Join(err, p.who.Check())
 }
 
@@ -182,7 +182,7 @@ func PowerCycle(who Role) Fault { return cycle{powerOff{who}} }
 
 type cycle struct{ off powerOff }
 
-func (c cycle) String() string        { return fmt.Sprintf("power of %s goes and comes", c.off.who) }
+func (c cycle) String() string        { return fmt.Sprintf("power-cycle %s", c.off.who) }
 func (c cycle) Kind() string          { return "power cycle" }
 func (c cycle) Band() Band            { return Process }
 func (c cycle) Roles() []Role         { return c.off.Roles() }
@@ -214,7 +214,7 @@ type visit struct {
 	d   time.Duration
 }
 
-func (v visit) String() string        { return fmt.Sprintf("%s comes back for %v", v.off.who, v.d) }
+func (v visit) String() string        { return fmt.Sprintf("power on %s for %v", v.off.who, v.d) }
 func (v visit) Kind() string          { return "visit" }
 func (v visit) Band() Band            { return Process }
 func (v visit) Roles() []Role         { return v.off.Roles() }
@@ -259,9 +259,9 @@ func (v visit) Plan(ctx context.Context, g *Ground) (Harm, error) {
 			})
 			switch {
 			case gone:
-				err = fmt.Errorf("%w: with %v back, a write that was acknowledged is gone", ErrBroken, hosts)
+				err = fmt.Errorf("%w: after %v came back, an acknowledged write is missing", ErrBroken, hosts)
 			case err != nil && ctx.Err() == nil:
-				err = fmt.Errorf("%w: with %v back, no write succeeds: %w", ErrBroken, hosts, err)
+				err = fmt.Errorf("%w: after %v came back, no write succeeds: %w", ErrBroken, hosts, err)
 			}
 			return errors.Join(err, v.offAgain(ctx, lab, hosts))
 		},
@@ -290,7 +290,7 @@ func Unbroken(ctx context.Context, d time.Duration, do func(ctx context.Context)
 		case err == nil:
 			well = now
 		case now.Sub(well) >= most:
-			return fmt.Errorf("not once in %v: %w", most, err)
+			return fmt.Errorf("no success within %v: %w", most, err)
 		}
 		select {
 		case <-ctx.Done():
@@ -354,7 +354,7 @@ func InterruptOperator() Fault {
 // what it looked at last is not so any more.
 func Overtaken(after time.Duration, args []string, statuses ...int) Fault {
 	second := Second(args, "", statuses...).(operator)
-	return operator{kind: "overtaken", detail: fmt.Sprintf(" after %v by one who does %v", after, args),
+	return operator{kind: "overtaken", detail: fmt.Sprintf(" for %v while a second run does %v", after, args),
 		source: fmt.Sprintf("fault.Overtaken(%s, %#v%s)", DurationSource(after), args, more(statuses)),
 		do: func(ctx context.Context, h Handle) error {
 			if err := h.Signal(syscall.SIGSTOP); err != nil {
@@ -374,10 +374,10 @@ func Overtaken(after time.Duration, args []string, statuses ...int) Fault {
 // LoseReply lets the operator's next change of members be applied and its
 // reply be lost.
 func LoseReply() Fault {
-	return operator{kind: "lose the reply of", source: "fault.LoseReply()", do: func(_ context.Context, h Handle) error { h.LoseReply(); return nil },
+	return operator{kind: replyLost, source: "fault.LoseReply()", do: func(_ context.Context, h Handle) error { h.LoseReply(); return nil },
 		bit: func(h Handle) error {
 			if !h.LostReply() {
-				return errors.New("the operator heard every reply")
+				return errors.New("no reply was dropped")
 			}
 			return nil
 		}}
@@ -386,15 +386,15 @@ func LoseReply() Fault {
 // Second runs another operator to its end while the first one waits. It has to
 // end with one of the statuses, and to say what is asked for.
 func Second(args []string, says string, statuses ...int) Fault {
-	return operator{kind: "second", detail: fmt.Sprintf(" who does %v", args), source: fmt.Sprintf("fault.Second(%#v, %q%s)", args, says, more(statuses)), do: func(ctx context.Context, h Handle) error {
+	return operator{kind: "second", detail: fmt.Sprintf(": %v", args), source: fmt.Sprintf("fault.Second(%#v, %q%s)", args, says, more(statuses)), do: func(ctx context.Context, h Handle) error {
 		status, said, err := h.Another(ctx, args)
 		switch {
 		case err != nil:
 			return err
 		case !slices.Contains(statuses, status):
-			return fmt.Errorf("%w: the second operator ended with exit status %d, not with %v: %s", ErrBroken, status, statuses, said)
+			return fmt.Errorf("%w: the second run exited with status %d, expected %v: %s", ErrBroken, status, statuses, said)
 		case !strings.Contains(said, says):
-			return fmt.Errorf("%w: the second operator was to say %q and said: %s", ErrBroken, says, said)
+			return fmt.Errorf("%w: the second run should have printed %q, but printed: %s", ErrBroken, says, said)
 		}
 		return nil
 	}}
@@ -402,7 +402,7 @@ func Second(args []string, says string, statuses ...int) Fault {
 
 // ErrBroken says that what a fault did brought a broken promise to light, which
 // is a verdict and no failure of the lab.
-var ErrBroken = errors.New("a promise was broken")
+var ErrBroken = errors.New("a guarantee was violated")
 
 type operator struct {
 	kind, detail string
@@ -420,17 +420,23 @@ func more(statuses []int) string {
 	return b.String()
 }
 
+const replyLost = "reply lost"
+
 func (o operator) String() string {
 	switch o.kind {
 	case "second":
-		return "a second operator" + o.detail
+		return "start a second run" + o.detail
+	case "overtaken":
+		return "pause the etcdrill process" + o.detail
+	case replyLost:
+		return "drop the reply to the etcdrill process"
 	}
-	return o.kind + " the operator" + o.detail
+	return o.kind + " the etcdrill process" + o.detail
 }
 
 func (o operator) Kind() string {
-	if o.kind == "lose the reply of" {
-		return "reply lost"
+	if o.kind == replyLost {
+		return replyLost
 	}
 	return "operator " + o.kind
 }
@@ -442,7 +448,7 @@ func (o operator) Probe(*Ground) error { return nil }
 
 func (o operator) Plan(_ context.Context, g *Ground) (Harm, error) {
 	if g.Operator == nil {
-		return Harm{}, errors.New("there is no operator at this moment")
+		return Harm{}, errors.New("no etcdrill process is running at this point")
 	}
 	operator := g.Operator // of this moment
 	h := Harm{Passing: true, Do: func(ctx context.Context) error { return o.do(ctx, operator) }}
@@ -458,7 +464,7 @@ func RestartClients() Fault { return restarted{} }
 
 type restarted struct{}
 
-func (restarted) String() string { return "the clients that know old members alone are restarted" }
+func (restarted) String() string { return "restart the clients that know only the old members" }
 func (restarted) Kind() string   { return "restarted clients" }
 func (restarted) Band() Band     { return Harmless }
 func (restarted) Roles() []Role  { return nil }
@@ -466,7 +472,7 @@ func (restarted) Source() string { return "fault.RestartClients()" }
 
 func (restarted) Probe(g *Ground) error {
 	if g.Clients == nil {
-		return unsupported(g, "its load has no such clients")
+		return unsupported(g, "its load has no clients with stale endpoints")
 	}
 	return nil
 }

@@ -62,12 +62,12 @@ func (r Remedy) Apply(ctx context.Context, lab Lab) error {
 	}
 	if l, ok := lab.(Links); ok {
 		for _, link := range r.Links {
-			try("heal link "+link.String(), l.Link(ctx, link.From, link.To, netswitch.Rule{}))
+			try("restore link "+link.String(), l.Link(ctx, link.From, link.To, netswitch.Rule{}))
 		}
 	}
 	if d, ok := lab.(Disks); ok { // before a host starts that is on one
 		for _, h := range r.Disks {
-			try("mend the disk of "+h, d.Disk(ctx, h, baddisk.Fault{}))
+			try("repair the disk of "+h, d.Disk(ctx, h, baddisk.Fault{}))
 		}
 	}
 	if p, ok := lab.(Powered); ok {
@@ -79,7 +79,7 @@ func (r Remedy) Apply(ctx context.Context, lab Lab) error {
 		for _, h := range r.Resume {
 			// It may have ended, or been restarted, meanwhile.
 			if err := m.Member(ctx, h, syscall.SIGCONT); err != nil && running(ctx, lab, h) {
-				try("let etcd on "+h+" go on", err)
+				try("send etcd on "+h+" SIGCONT", err)
 			}
 		}
 	}
@@ -90,16 +90,16 @@ func (r Remedy) Apply(ctx context.Context, lab Lab) error {
 	}
 	if d, ok := lab.(Dialer); ok {
 		for _, p := range r.Points {
-			try(fmt.Sprintf("disarm %s on %s", p.Point, p.Host), p.disarm(ctx, d))
+			try(fmt.Sprintf("disable failpoint %s on %s", p.Point, p.Host), p.disarm(ctx, d))
 		}
 	}
 	for _, k := range r.Files {
-		try("put back "+k.Path+" on "+k.Host, k.putBack(ctx, lab))
+		try("restore "+k.Path+" on "+k.Host, k.putBack(ctx, lab))
 	}
 	for _, h := range r.Start {
 		u, err := unit(ctx, lab, h)
 		if err != nil || u.Load != "loaded" || u.Runs() {
-			try("look at "+h, err)
+			try("check "+h, err)
 			continue // it is not to run any more, or does
 		}
 		try("start etcd on "+h, lab.Host(h).Do(ctx, host.Systemctl{Verb: host.Start, Unit: memberUnit, NoBlock: true}))
@@ -344,13 +344,13 @@ func (j *Journal) heal(ctx context.Context, lab Lab, name string, open []Entry) 
 			return did, err
 		}
 		if e.Undo {
-			did = append(did, fmt.Sprintf("lab %s: cannot heal this: %s; it ends with the lab", name, e.Fault))
+			did = append(did, fmt.Sprintf("lab %s: cannot remove this fault: %s; it lasts until the lab is taken down", name, e.Fault))
 			continue
 		}
 		if err := j.healed(e.ID, time.Now()); err != nil {
 			return did, err
 		}
-		did = append(did, fmt.Sprintf("lab %s: healed %s", name, e.Fault))
+		did = append(did, fmt.Sprintf("lab %s: removed fault: %s", name, e.Fault))
 	}
 	return did, nil
 }

@@ -40,7 +40,7 @@ func Roles() []Role {
 
 // ErrNoRole says that nothing has this role: it is unknown, or nobody plays it
 // now.
-var ErrNoRole = errors.New("nobody has this role")
+var ErrNoRole = errors.New("no host has this role")
 
 // Check says what is wrong with a role, before anything is played.
 func (r Role) Check() error {
@@ -181,7 +181,7 @@ func (t Troupe) led(ctx context.Context) (leader string, followers []string, err
 			}
 		}
 		if latest == 0 {
-			return errors.Join(fmt.Errorf("%w: no member says that it leads", ErrNoRole), unanswered)
+			return errors.Join(fmt.Errorf("%w: no member reports that it is the leader", ErrNoRole), unanswered)
 		}
 		followers = slices.DeleteFunc(members, func(h string) bool { return h == leader })
 		return nil
@@ -296,7 +296,7 @@ func besides(ctx context.Context, g *Ground, who Role) (hosts, others []string, 
 	}
 	others = slices.DeleteFunc(slices.Clone(voters), func(v string) bool { return slices.Contains(hosts, v) })
 	if len(others) == 0 {
-		return nil, nil, fmt.Errorf("%w: there is no voter beside %s", ErrNoRole, who)
+		return nil, nil, fmt.Errorf("%w: there is no voter other than %s", ErrNoRole, who)
 	}
 	return hosts, others, nil
 }

@@ -20,7 +20,7 @@ func ShortLog(who Role) Fault { return shortLog{who} }
 
 type shortLog struct{ who Role }
 
-func (s shortLog) String() string      { return fmt.Sprintf("the raft log of %s is kept short", s.who) }
+func (s shortLog) String() string      { return fmt.Sprintf("keep the raft log of %s short", s.who) }
 func (shortLog) Kind() string          { return "short log" }
 func (shortLog) Band() Band            { return Harmless }
 func (s shortLog) Roles() []Role       { return []Role{s.who} }
@@ -41,7 +41,7 @@ func AwaitSnapshot(who Role) Fault { return awaitedSnapshot{who} }
 type awaitedSnapshot struct{ who Role }
 
 func (a awaitedSnapshot) String() string {
-	return fmt.Sprintf("wait until %s is sent a snapshot", a.who)
+	return fmt.Sprintf("wait until %s receives a snapshot", a.who)
 }
 func (awaitedSnapshot) Kind() string    { return "raft snapshot" }
 func (awaitedSnapshot) Band() Band      { return Harmless }
@@ -51,7 +51,7 @@ func (a awaitedSnapshot) Source() string {
 }
 
 func (a awaitedSnapshot) Probe(g *Ground) error {
-	_, err := needs[Files](g, "reach a host's files from outside")
+	_, err := needs[Files](g, "access a host's files directly")
 	return errors.Join(err, a.who.Check())
 }
 
@@ -60,7 +60,7 @@ func (a awaitedSnapshot) Plan(ctx context.Context, g *Ground) (Harm, error) {
 		return poll(ctx, 10*time.Millisecond, func() error {
 			log, err := logged(g.Lab.(Files), hosts[0])
 			if err != nil || !receives(log) {
-				return errors.Join(fmt.Errorf("the member on %s is sent no snapshot", hosts[0]), err)
+				return errors.Join(fmt.Errorf("the member on %s is not receiving a snapshot", hosts[0]), err)
 			}
 			return nil
 		})

@@ -40,7 +40,7 @@ func (t trust) Roles() []Role  { return []Role{t.who} }
 func (t trust) Probe(g *Ground) error {
 	var err error
 	if g.Images == "" || g.PKI == "" {
-		err = unsupported(g, "it has no certificates of its own to make others with")
+		err = unsupported(g, "it has no CA of its own to issue certificates with")
 	}
 	return errors.Join(err, t.who.Check())
 }
@@ -125,7 +125,7 @@ func mistrusts(ctx context.Context, lab Lab, name, other string) error {
 		return err
 	}
 	if said := strings.Join(f.Handshakes, ""); !strings.Contains(said, "certificate") {
-		return fmt.Errorf("%s did not refuse the certificate of %s: %q", name, other, said)
+		return fmt.Errorf("%s did not reject the certificate of %s: %q", name, other, said)
 	}
 	return nil
 }
@@ -140,7 +140,7 @@ type clock struct {
 	offset time.Duration
 }
 
-func (c clock) String() string { return fmt.Sprintf("clock of %s is %v off", c.who, c.offset) }
+func (c clock) String() string { return fmt.Sprintf("shift the clock of %s by %v", c.who, c.offset) }
 func (c clock) Kind() string   { return "clock" }
 func (c clock) Band() Band     { return Trust }
 func (c clock) Roles() []Role  { return []Role{c.who} }

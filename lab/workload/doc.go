@@ -1,12 +1,11 @@
-// Package workload is the live load under which procedures are rehearsed, and
-// the record of what its clients saw.
+// Package workload generates the client load under which procedures are tested, and
+// records what the clients saw.
 //
-// A Load is a handful of clients: each has one request in flight, writes values
-// that nobody writes twice, and talks to one endpoint at a time. As a rule each
-// sends the next as soon as it has heard of the last; a Profile with a rate has
-// calls arrive whether the last is answered or not. A Profile also says what is
-// called how often (puts, gets, deletes, transactions), and how many lease
-// clients and watchers there are beside the others; Everything has them all.
+// A Load is a set of clients. Each has one request in flight, writes unique values, and
+// uses one endpoint at a time. By default a client sends its next request as soon as the
+// last has returned (a closed loop). With a rate in the Profile, requests arrive on a
+// schedule instead (an open loop). A Profile also sets the mix of puts, gets, deletes and
+// transactions, and the number of lease clients and watchers. Everything uses them all.
 //
 //	log, err := workload.CreateLog("history.jsonl")
 //	load, err := workload.Start(ctx, workload.Spec{
@@ -19,29 +18,30 @@
 //	...
 //	history, err := load.Stop()
 //
-// Every call ends in one of three outcomes, and the whole worth of a history
-// hangs on keeping them apart:
+// # Outcomes
+//
+// Every call has one of three outcomes. The checkers depend on this distinction:
 //
 //	ok       etcd acknowledged it
-//	fail     etcd cannot have taken it: refused before it was proposed, or
-//	         never sent at all
-//	unknown  everything else. It may have taken effect, may yet do so, or never
+//	fail     it cannot have taken effect: it was never sent, or was rejected
+//	         before it was proposed
+//	unknown  everything else: it may have taken effect, may do so later, or never
 //
-// A call is written to the file before it is sent, so that the history of a
-// load that was killed leaves none out; what was under way has an unknown
-// outcome then. A last line without an end was being written when the writer
-// died (ErrTruncated); any other line that makes no sense was not
-// (ErrCorrupt).
+// When in doubt, the outcome is unknown. For example, a member returns NOSPACE both when it
+// rejects a write and when it has just applied one.
 //
-// In doubt the outcome is unknown. NOSPACE, for one, is answered both by a
-// member that refuses a write and by one that has just applied it.
+// # The history file
 //
-// Writes ask for the value they replace. That makes each of them a witness of
-// the one before on its key, so that a lost write shows even where a later
-// one has covered it.
+// A call is written to the file before it is sent, so the history of a killed load has
+// every call. Those that were in flight have an unknown outcome. An unfinished last line
+// means that the writer died (ErrTruncated). Any other invalid line is ErrCorrupt.
 //
-// The longest gap between acknowledged writes (WriteGap) is the measure of
-// what a procedure does to its clients. It has to be etcd's gap and not the
-// client's, so clients do not sit out a connect backoff: Dialer's clients fail
-// at once when nobody listens, and go on with the next endpoint.
+// Every write asks for the value that it replaces. This reveals a lost write even after a
+// later write has overwritten its key.
+//
+// # Write gaps
+//
+// WriteGap, the longest time between two acknowledged writes, measures how a procedure
+// affects clients. It must measure etcd and not the client's connection backoff. So the
+// clients of a Dialer fail at once when a connection is refused, and try the next endpoint.
 package workload

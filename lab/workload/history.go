@@ -21,7 +21,7 @@ const maxLine = 4 << 20
 
 var (
 	// ErrForeign says that a file is no history, or one of another schema.
-	ErrForeign = errors.New("not a history")
+	ErrForeign = errors.New("not a history file")
 	// ErrTruncated says that a history ends before its last line, as it does
 	// when its writer was killed. What was read up to there comes back beside
 	// the error.
@@ -85,7 +85,7 @@ func (k Kind) OfLease() bool { return k == Grant || k == KeepAlive || k == Revok
 // MarshalText gives the word that String gives: "put", "get".
 func (k Kind) MarshalText() ([]byte, error) {
 	if k < Put || k > Revoke {
-		return nil, fmt.Errorf("no such kind of operation: %d", uint8(k))
+		return nil, fmt.Errorf("unknown kind of operation: %d", uint8(k))
 	}
 	return []byte(k.String()), nil
 }
@@ -98,7 +98,7 @@ func (k *Kind) UnmarshalText(b []byte) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("no such kind of operation: %q", b)
+	return fmt.Errorf("unknown kind of operation: %q", b)
 }
 
 func (o Outcome) String() string {
@@ -116,7 +116,7 @@ func (o Outcome) String() string {
 // MarshalText gives "ok", "fail" or "unknown".
 func (o Outcome) MarshalText() ([]byte, error) {
 	if o != OK && o != Fail && o != Unknown {
-		return nil, fmt.Errorf("no such outcome: %d", uint8(o))
+		return nil, fmt.Errorf("invalid outcome: %d", uint8(o))
 	}
 	return []byte(o.String()), nil
 }
@@ -129,7 +129,7 @@ func (o *Outcome) UnmarshalText(b []byte) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("no such outcome: %q", b)
+	return fmt.Errorf("invalid outcome: %q", b)
 }
 
 // An Op is one call of one client. Times are offsets from the history's Base
@@ -356,7 +356,7 @@ func Read(r io.Reader) (*History, error) {
 	first, whole := bytes.CutSuffix(lines.Bytes(), []byte("\n"))
 	if err := json.Unmarshal(first, &h.Header); err != nil {
 		if !whole && bytes.HasPrefix(first, []byte(`{"etcdrill_history":`)) {
-			return nil, fmt.Errorf("line 1 is cut off: %w", ErrTruncated)
+			return nil, fmt.Errorf("line 1 is truncated: %w", ErrTruncated)
 		}
 		return nil, fmt.Errorf("line 1: %w: %w", ErrForeign, err)
 	}
@@ -366,7 +366,7 @@ func Read(r io.Reader) (*History, error) {
 	case h.Schema != Schema:
 		return nil, fmt.Errorf("line 1: schema %d, this program reads %d: %w", h.Schema, Schema, ErrForeign)
 	case !whole:
-		return h, fmt.Errorf("line 1 is cut off: %w", ErrTruncated)
+		return h, fmt.Errorf("line 1 is truncated: %w", ErrTruncated)
 	case h.Clients < 1 || h.LeaseClients < 0 || h.Stale < 0 || h.Watchers < 0 || h.Prefix == "" || h.StartRevision < 0:
 		return nil, fmt.Errorf("line 1: header without clients, prefix or start revision: %w", ErrForeign)
 	}
@@ -378,7 +378,7 @@ func Read(r io.Reader) (*History, error) {
 		text, whole := bytes.CutSuffix(lines.Bytes(), []byte("\n"))
 		if !whole {
 			reading.unanswered()
-			return h, fmt.Errorf("line %d is cut off after %d operations: %w", n, len(h.Ops), ErrTruncated)
+			return h, fmt.Errorf("line %d is truncated after %d operations: %w", n, len(h.Ops), ErrTruncated)
 		}
 		if h.Complete {
 			return nil, fmt.Errorf("line %d: text after the end: %w", n, ErrCorrupt)
@@ -395,7 +395,7 @@ func Read(r io.Reader) (*History, error) {
 	}
 	reading.unanswered()
 	if !h.Complete {
-		return h, fmt.Errorf("no last line after %d operations (the load was not stopped in good order): %w", len(h.Ops), ErrTruncated)
+		return h, fmt.Errorf("the closing line is missing after %d operations (the load was not stopped cleanly): %w", len(h.Ops), ErrTruncated)
 	}
 	return h, nil
 }

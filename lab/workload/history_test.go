@@ -56,11 +56,11 @@ func TestReadTellsWhatIsWrong(t *testing.T) {
 		ops        int // that come back beside a truncation
 	}{
 		{"empty", "", workload.ErrTruncated, "the file is empty", -1},
-		{"cut in the header", header[:len(header)-1], workload.ErrTruncated, "line 1 is cut off", 0},
-		{"cut early in the header", header[:50], workload.ErrTruncated, "line 1 is cut off", -1},
-		{"cut in a line", header + put + putOK + mark + get[:40], workload.ErrTruncated, "line 5 is cut off after 1 operations", 1},
-		{"cut between lines", header + put + putOK + mark, workload.ErrTruncated, "no last line after 1 operations", 1},
-		{"cut between call and reply", header + put + putOK + late[:strings.Index(late, "\n")+1], workload.ErrTruncated, "no last line after 2 operations", 2},
+		{"cut in the header", header[:len(header)-1], workload.ErrTruncated, "line 1 is truncated", 0},
+		{"cut early in the header", header[:50], workload.ErrTruncated, "line 1 is truncated", -1},
+		{"cut in a line", header + put + putOK + mark + get[:40], workload.ErrTruncated, "line 5 is truncated after 1 operations", 1},
+		{"cut between lines", header + put + putOK + mark, workload.ErrTruncated, "the closing line is missing after 1 operations", 1},
+		{"cut between call and reply", header + put + putOK + late[:strings.Index(late, "\n")+1], workload.ErrTruncated, "the closing line is missing after 2 operations", 2},
 		{"lines missing", header + put + putOK + mark + late + end, workload.ErrTruncated, "2 operations, 0 notices and 1 marks read, 3, 1 and 1 were written", 2},
 		{"a reply missing", header + put + `{"end":{"ops":0,"marks":0}}` + "\n", workload.ErrTruncated, "1 operations, 0 notices", 1},
 		{"another format", "#!/bin/sh\n", workload.ErrForeign, "line 1", -1},
@@ -74,20 +74,20 @@ func TestReadTellsWhatIsWrong(t *testing.T) {
 		{"half a line with an end", header + put[:30] + "\n" + putOK, workload.ErrCorrupt, "line 2: history is corrupt", -1},
 		{"text after the end", header + `{"end":{"ops":0,"marks":0}}` + "\n" + put, workload.ErrCorrupt, "line 3: text after the end", -1},
 		{"no time", header + "{}\n", workload.ErrCorrupt, "line 2: history is corrupt: a line without a time", -1},
-		{"nothing known", header + `{"t_ns":1}` + "\n", workload.ErrCorrupt, "neither call nor reply, notice nor mark", -1},
-		{"no kind", with(`"op":"put",`, ""), workload.ErrCorrupt, "call of nothing", -1},
-		{"unknown kind", with(`"put"`, `"lock"`), workload.ErrCorrupt, `no such kind of operation: "lock"`, -1},
-		{"called twice", header + put + put, workload.ErrCorrupt, "call 0 was made already", -1},
-		{"answered twice", header + put + putOK + putOK, workload.ErrCorrupt, "reply to call 0, which was not made or was answered already", -1},
-		{"unknown outcome", with(`"ok"`, `"perhaps"`), workload.ErrCorrupt, `no such outcome: "perhaps"`, -1},
+		{"nothing known", header + `{"t_ns":1}` + "\n", workload.ErrCorrupt, "not a call, reply, notice or mark", -1},
+		{"no kind", with(`"op":"put",`, ""), workload.ErrCorrupt, "call without an operation", -1},
+		{"unknown kind", with(`"put"`, `"lock"`), workload.ErrCorrupt, `unknown kind of operation: "lock"`, -1},
+		{"called twice", header + put + put, workload.ErrCorrupt, "duplicate call 0", -1},
+		{"answered twice", header + put + putOK + putOK, workload.ErrCorrupt, "reply to call 0, which is unknown or already answered", -1},
+		{"unknown outcome", with(`"ok"`, `"perhaps"`), workload.ErrCorrupt, `invalid outcome: "perhaps"`, -1},
 		{"no outcome", with(`"outcome":"ok",`, ""), workload.ErrCorrupt, "reply without an outcome", -1},
 		{"returned before it was called", with(`"t_ns":1`, `"t_ns":7`), workload.ErrCorrupt, "called at 7ns, returned at 2ns", -1},
 		{"client out of range", with(`"client":0`, `"client":3`), workload.ErrCorrupt, "client 3 of 3", -1},
 		{"lease of a client that has none", with(`"op":"put","key":"/load/k","value":"a"`, `"op":"grant"`), workload.ErrCorrupt, "client 0 has no leases", -1},
-		{"revoke of nothing", with(`"client":0,"op":"put","key":"/load/k","value":"a"`, `"client":2,"op":"revoke"`), workload.ErrCorrupt, "revoke of no lease", -1},
-		{"key elsewhere", with(`/load/k`, `/other/k`), workload.ErrCorrupt, `key "/other/k" is not below "/load/"`, -1},
+		{"revoke of nothing", with(`"client":0,"op":"put","key":"/load/k","value":"a"`, `"client":2,"op":"revoke"`), workload.ErrCorrupt, "revoke without a lease", -1},
+		{"key elsewhere", with(`/load/k`, `/other/k`), workload.ErrCorrupt, `key "/other/k" is not under "/load/"`, -1},
 		{"put that expects", with(`"value":"a"`, `"value":"a","expect":3`), workload.ErrCorrupt, "put expects mod revision 3", -1},
-		{"put that is done", with(`"revision":4`, `"revision":4,"done":true`), workload.ErrCorrupt, "put is no txn", -1},
+		{"put that is done", with(`"revision":4`, `"revision":4,"done":true`), workload.ErrCorrupt, "put is not a txn", -1},
 		{"acknowledged without a revision", with(`,"revision":4`, ""), workload.ErrCorrupt, "outcome ok with revision 0", -1},
 		{"failed with a revision", with(`"ok"`, `"fail"`), workload.ErrCorrupt, "outcome fail with revision 4", -1},
 		{"found what was to come", with(`"revision":4`, `"revision":4,"mod_revision":5`), workload.ErrCorrupt, "mod revision 5 with revision 4", -1},
@@ -95,9 +95,9 @@ func TestReadTellsWhatIsWrong(t *testing.T) {
 		{"write of nothing", with(`"value":"a",`, ""), workload.ErrCorrupt, "write without a value", -1},
 		{"mark without a time", header + `{"mark":"x"}` + "\n", workload.ErrCorrupt, "a line without a time", -1},
 		{"watcher out of range", told(`"watcher":0`, `"watcher":1`), workload.ErrCorrupt, "watcher 1 of 1", -1},
-		{"unknown notice", told(`"events",`, `"rumour",`), workload.ErrCorrupt, `no such kind of notice: "rumour"`, -1},
+		{"unknown notice", told(`"events",`, `"rumour",`), workload.ErrCorrupt, `unknown kind of notice: "rumour"`, -1},
 		{"events of nothing", told(`"events":[{"key":"/load/k","value":"a","mod_revision":4}],`, ""), workload.ErrCorrupt, `notice "events" with 0 events`, -1},
-		{"event elsewhere", told("/load/k", "/other/k"), workload.ErrCorrupt, "event without a key below", -1},
+		{"event elsewhere", told("/load/k", "/other/k"), workload.ErrCorrupt, "no key under", -1},
 		{"opened nowhere", told(`"notice":"events","revision":4,"events":[{"key":"/load/k","value":"a","mod_revision":4}]`, `"notice":"open"`), workload.ErrCorrupt, `notice "open" from revision 0`, -1},
 		{"progress to nowhere", told(`"notice":"events","revision":4,"events":[{"key":"/load/k","value":"a","mod_revision":4}]`, `"notice":"progress"`), workload.ErrCorrupt, `notice "progress" with revision 0`, -1},
 	} {
@@ -129,7 +129,7 @@ func TestUnansweredCalls(t *testing.T) {
 	require.Len(t, h.Ops, 2)
 	for _, o := range h.Ops {
 		require.Equal(t, workload.Unknown, o.Outcome)
-		require.Equal(t, "no reply was taken down", o.Error)
+		require.Equal(t, "no reply was recorded", o.Error)
 		require.Equal(t, time.Duration(5), o.Return, "the last moment that is known of")
 	}
 }

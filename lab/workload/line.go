@@ -385,12 +385,12 @@ func (r *reader) line(text []byte) error {
 		h.Marks = append(h.Marks, Mark{*l.At, *l.Mark})
 		return nil
 	}
-	return errors.New("neither call nor reply, notice nor mark")
+	return errors.New("not a call, reply, notice or mark")
 }
 
 func (r *reader) call(l *line) error {
 	if _, twice := r.open[*l.Call]; twice {
-		return fmt.Errorf("call %d was made already", *l.Call)
+		return fmt.Errorf("duplicate call %d", *l.Call)
 	}
 	o := new(Op)
 	if n := len(r.free); n > 0 {
@@ -407,7 +407,7 @@ func (r *reader) call(l *line) error {
 func (r *reader) reply(l *line) error {
 	o, ok := r.open[*l.Reply]
 	if !ok {
-		return fmt.Errorf("reply to call %d, which was not made or was answered already", *l.Reply)
+		return fmt.Errorf("reply to call %d, which is unknown or already answered", *l.Reply)
 	}
 	delete(r.open, *l.Reply)
 	defer func() { r.free = append(r.free, o) }()
@@ -433,7 +433,7 @@ func (r *reader) notice(l *line) error {
 	case n.Watcher < 0 || n.Watcher >= r.h.Watchers:
 		return fmt.Errorf("watcher %d of %d", n.Watcher, r.h.Watchers)
 	case !slices.Contains([]NoticeKind{Opened, Events, Progress, Ended}, n.Kind):
-		return fmt.Errorf("no such kind of notice: %q", n.Kind)
+		return fmt.Errorf("unknown kind of notice: %q", n.Kind)
 	case (n.Kind == Opened) != (n.From > 0):
 		return fmt.Errorf("notice %q from revision %d", n.Kind, n.From)
 	case (n.Kind == Events) != (len(n.Events) > 0):
@@ -443,7 +443,7 @@ func (r *reader) notice(l *line) error {
 	}
 	for _, e := range n.Events {
 		if e.ModRevision <= 0 || !strings.HasPrefix(e.Key, r.h.Prefix) {
-			return fmt.Errorf("event without a key below %q or a revision: %s", r.h.Prefix, e)
+			return fmt.Errorf("event has no revision, or no key under %q: %s", r.h.Prefix, e)
 		}
 	}
 	r.h.Notices = append(r.h.Notices, n)
@@ -460,7 +460,7 @@ func (r *reader) unanswered() {
 		return cmp.Or(cmp.Compare(a.Call, b.Call), cmp.Compare(a.Client, b.Client))
 	})
 	for _, o := range left {
-		o.Return, o.Outcome, o.Error = r.last, Unknown, "no reply was taken down"
+		o.Return, o.Outcome, o.Error = r.last, Unknown, "no reply was recorded"
 		r.h.Ops = append(r.h.Ops, *o)
 	}
 	clear(r.open)
@@ -470,7 +470,7 @@ func (o *Op) validCall(h *Header) error {
 	lease := o.Client >= h.Clients
 	switch {
 	case o.Kind == 0:
-		return errors.New("call of nothing")
+		return errors.New("call without an operation")
 	case o.Client < 0 || o.Client >= h.Clients+h.LeaseClients+h.Stale:
 		return fmt.Errorf("client %d of %d", o.Client, h.Clients+h.LeaseClients+h.Stale)
 	case o.Kind.OfLease() && !lease:
@@ -478,13 +478,13 @@ func (o *Op) validCall(h *Header) error {
 	case o.Kind.OfLease() != (o.Key == ""):
 		return fmt.Errorf("%s of key %q", o.Kind, o.Key)
 	case o.Key != "" && !strings.HasPrefix(o.Key, h.Prefix):
-		return fmt.Errorf("key %q is not below %q", o.Key, h.Prefix)
+		return fmt.Errorf("key %q is not under %q", o.Key, h.Prefix)
 	case (o.Kind == Put || o.Kind == Txn) && o.Value == "":
 		return errors.New("write without a value")
 	case o.Expect < 0 || o.Expect != 0 && o.Kind != Txn:
 		return fmt.Errorf("%s expects mod revision %d", o.Kind, o.Expect)
 	case (o.Kind == KeepAlive || o.Kind == Revoke) && o.Lease == 0:
-		return fmt.Errorf("%s of no lease", o.Kind)
+		return fmt.Errorf("%s without a lease", o.Kind)
 	}
 	return nil
 }
@@ -506,7 +506,7 @@ func (o *Op) validReply() error {
 	case o.Outcome == OK && (o.Kind == Grant || o.Kind == KeepAlive) && o.TTL <= 0:
 		return fmt.Errorf("%s of %d seconds", o.Kind, o.TTL)
 	case o.Done && o.Kind != Txn:
-		return fmt.Errorf("%s is no txn", o.Kind)
+		return fmt.Errorf("%s is not a txn", o.Kind)
 	}
 	return nil
 }

@@ -61,7 +61,7 @@ func (s Spec) withDefaults() (Spec, error) {
 	case len(s.Prefix) < 2 || !strings.HasSuffix(s.Prefix, "/"):
 		return s, fmt.Errorf("prefix %q does not end in a slash", s.Prefix)
 	case s.Dial == nil:
-		return s, errors.New("no way to dial")
+		return s, errors.New("no dial function")
 	case s.Endpoints == nil:
 		return s, errors.New("no endpoints")
 	}
@@ -200,17 +200,17 @@ func (c *client) begun() <-chan struct{}  { return c.started }
 func (w *watcher) begun() <-chan struct{} { return w.started }
 
 func (c *client) excuse() error {
-	return fmt.Errorf("client %d has had no acknowledged write at %s: %w", c.id, c.endpoint, cmp.Or(c.lastErr, errNone))
+	return fmt.Errorf("client %d got no write acknowledged at %s: %w", c.id, c.endpoint, cmp.Or(c.lastErr, errNone))
 }
 
 func (w *watcher) excuse() error {
-	return fmt.Errorf("watcher %d was told nothing at %s: %w", w.id, w.endpoint, cmp.Or(w.lastErr, errNone))
+	return fmt.Errorf("watcher %d received no events at %s: %w", w.id, w.endpoint, cmp.Or(w.lastErr, errNone))
 }
 
 var (
 	// errNone is the reason of who never got one.
-	errNone   = errors.New("its first call was still under way")
-	errSilent = errors.New("nothing was heard")
+	errNone   = errors.New("its first call was still in flight")
+	errSilent = errors.New("no response was received")
 	errClosed = errors.New("the watch was closed")
 )
 

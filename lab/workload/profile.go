@@ -104,11 +104,11 @@ func (p Profile) withDefaults() (Profile, error) {
 	case m.Put < 0 || m.Get < 0 || m.SerializableGet < 0 || m.Delete < 0 || m.Txn < 0:
 		return p, errors.New("negative weight in the mix")
 	case m.Put == 0:
-		return p, errors.New("a mix without puts: a load is there to write")
+		return p, errors.New("the mix must include puts")
 	case p.LeaseTTL < 0 || p.LeaseTTL%time.Second != 0:
 		return p, fmt.Errorf("lease TTL %s is not whole seconds", p.LeaseTTL)
 	case p.Backlog > 0 && p.Rate == 0:
-		return p, errors.New("a backlog without a rate: in a closed loop nothing waits")
+		return p, errors.New("a backlog needs a rate: without one, calls are never queued")
 	}
 	return p, nil
 }
