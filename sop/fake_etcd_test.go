@@ -590,7 +590,11 @@ func (c *cluster) addLearner(asked uint64, url string, now time.Time) (*entry, e
 		return nil, rpctypes.ErrUnhealthy
 	}
 	c.head++ // even one that is rejected when it is applied
-	sum := sha1.Sum(fmt.Appendf(nil, "%s%d", url, now.Unix()))
+	salt := now.Unix()
+	if c.w.timelessIDs {
+		salt = int64(len(c.removed))
+	}
+	sum := sha1.Sum(fmt.Appendf(nil, "%s%d", url, salt))
 	id := binary.BigEndian.Uint64(sum[:8])
 	if _, gone := c.removed[id]; gone {
 		return nil, rpctypes.ErrMemberNotFound

@@ -30,6 +30,9 @@ import (
 
 // A world is all that an operator can reach.
 type world struct {
+	// timelessIDs keeps the time out of new members' IDs, by which members are ordered.
+	timelessIDs bool
+
 	mu       sync.Mutex
 	machines map[string]*machine // by address, which is the inventory's name
 	clusters map[uint64]*cluster // all that ever were

@@ -51,8 +51,10 @@ type Record struct {
 	// Safeguard names the safeguard that is waited for (state Waiting), was waived
 	// (Warned) or refused the run (Refused).
 	Safeguard string `json:"safeguard,omitempty"`
-	// Cluster is the cluster ID in hexadecimal, in the record that begins a run.
+	// Cluster is the cluster ID in hexadecimal, and Term the raft term of its leader, in the
+	// records that begin and finish a run.
 	Cluster string `json:"cluster,omitempty"`
+	Term    uint64 `json:"term,omitempty"`
 	// Token is the initial-cluster-token of the cluster that a run creates or restores, in
 	// the record that begins the run.
 	Token string `json:"token,omitempty"`

@@ -63,7 +63,10 @@ func clusterOf(t *testing.T, d *datadriven.TestData) *ground {
 	d.ScanArgs(t, "voters", &voters)
 	inFile := voters
 	d.MaybeScanArgs(t, "inventory", &inFile)
+	// IDs are made from the time, and must not depend on how fast procedures are.
+	time.Sleep(time.Until(time.Now().Truncate(time.Hour).Add(time.Hour)))
 	g := newGround(t, scratch(t), max(voters, inFile))
+	g.w.timelessIDs = true
 	var etcd string
 	if d.MaybeScanArgs(t, "etcd", &etcd) {
 		g.runs(etcd)
@@ -347,11 +350,14 @@ func (g *ground) text(s string) string {
 		s = strings.ReplaceAll(s, ID(c.id), "CLUSTER-ID")
 	}
 	s = printPattern.ReplaceAllString(s, "(FINGERPRINT)")
+	s = timePattern.ReplaceAllString(s, "TIME")
 	return codePattern.ReplaceAllString(strings.ReplaceAll(s, g.dir+"/", ""), "code CODE")
 }
 
 // printPattern is what tells two CAs apart: keys are others each time.
 var printPattern = regexp.MustCompile(`\((?:[0-9A-F]{2}:){3}[0-9A-F]{2}\)`)
+
+var timePattern = regexp.MustCompile(`2000-\d\d-\d\d \d\d:\d\d:\d\d UTC|2000\d{4}T\d{6}Z`)
 
 var heirPattern = regexp.MustCompile(`move-leader [0-9a-f]+`)
 

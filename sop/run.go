@@ -33,6 +33,8 @@ type Runner struct {
 	*account
 	acted  time.Time // when the last act returned
 	digest string    // of the plan that is carried out
+	// stableAt is when the leader will have been known for a second; no change is made before.
+	stableAt time.Time
 	// skipped is what was looked at, and when, for the last step that there was no
 	// need to take.
 	skipped   Scope
@@ -114,7 +116,7 @@ func (r *Runner) Do(ctx context.Context, p Procedure) (res Result, err error) {
 	}
 	res.Plan = plan
 	cluster := ID(v.ClusterID())
-	if err := r.record(Record{Procedure: p.String(), State: Began, Cluster: cluster, Token: plan.token(), Detail: fmt.Sprintf("cluster %s, plan %s", cluster, plan.Digest(v)) + r.because()}); err != nil {
+	if err := r.record(Record{Procedure: p.String(), State: Began, Cluster: cluster, Term: v.term(), Token: plan.token(), Detail: fmt.Sprintf("cluster %s, plan %s", cluster, plan.Digest(v)) + r.because()}); err != nil {
 		return res, err
 	}
 	if plan.Empty() {
@@ -163,6 +165,9 @@ func (r *Runner) Do(ctx context.Context, p Procedure) (res Result, err error) {
 		}
 	}
 	if !plan.ReadOnly {
+		if v, err = r.confirmLeader(ctx, p, plan, v); err != nil {
+			return res, r.refused(p, err)
+		}
 		if err := r.lock(ctx, p, plan, v); err != nil {
 			return res, r.refused(p, err)
 		}
@@ -201,7 +206,11 @@ func (r *Runner) Do(ctx context.Context, p Procedure) (res Result, err error) {
 			return res, err
 		}
 	}
-	return res, record(Finished, "")
+	end := Record{Procedure: p.String(), State: Finished}
+	if end.Term = v.term(); end.Term != 0 {
+		end.Cluster = ID(v.ClusterID())
+	}
+	return res, r.record(end)
 }
 
 // reached reports whether the goal is: that is what a fresh plan says. A host or

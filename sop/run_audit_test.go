@@ -96,7 +96,7 @@ func TestNotAfter(t *testing.T) {
 		began := time.Now()
 		whole.must(AddMember{Host: hosts[3]})
 		took := time.Since(began)
-		require.Greater(g.t, took, time.Second)
+		require.Greater(g.t, took, 16*time.Millisecond)
 		refusals := 0
 		for after := time.Duration(0); after < took; after += took / 16 {
 			cut := g.clone(filepath.Join(scratch(g.t), after.String()))

@@ -1,6 +1,10 @@
 package sop
 
-import "context"
+import (
+	"context"
+	"slices"
+	"time"
+)
 
 // look is the first look. What a run that was cut off has restarted is on its
 // way, and is waited for; if that takes too long, what the safeguards find is
@@ -10,7 +14,7 @@ func (r *Runner) look(ctx context.Context, p Procedure, forReal bool) (View, err
 	if t, ok := ProcedureAs[VersionTargeter](p); ok {
 		r.Site.target = t.Target()
 	}
-	v, err := r.lookTwice(ctx, p, forReal)
+	v, err := r.survey(ctx, p, forReal)
 	a, ok := ProcedureAs[Awaiter](p)
 	if !ok || !forReal || err != nil || a.Awaits(v) == nil {
 		return v, err
@@ -19,23 +23,20 @@ func (r *Runner) look(ctx context.Context, p Procedure, forReal bool) (View, err
 	if _, err := r.wait(ctx, rec, a.Awaits, r.Site.Deadlines[Electing], Scope{AllHosts: true}, v); ctx.Err() != nil {
 		return v, err
 	}
-	return r.lookTwice(ctx, p, forReal)
+	return r.survey(ctx, p, forReal)
 }
 
-// lookTwice looks at the members twice where there is a cluster: movement of
-// leader or term shows only between two. The second between them is time for all
-// that takes longer. Some hosts are looked at twice in it, since what to ask them for
-// depends on what the files say that they have.
-func (r *Runner) lookTwice(ctx context.Context, p Procedure, forReal bool) (View, error) {
+// survey observes everything that a plan is made from. Some hosts are observed twice,
+// because their files say what else to ask them.
+//
+// An election shows only between two observations that are a second apart. If the cluster
+// is steady, that second cannot change the plan, so it is left to confirmLeader: a
+// refusal or an empty plan does not wait for it.
+func (r *Runner) survey(ctx context.Context, p Procedure, forReal bool) (View, error) {
 	subjects := SubjectsOf(p)
 	first, err := r.Site.Observe(ctx, Scope{Subjects: subjects})
 	if err != nil {
 		return first, err
-	}
-	if first.Exists() && forReal {
-		if err := r.record(Record{Procedure: p.String(), State: Waiting, Etcd: true, Took: apart, Detail: "looking twice, a second apart"}); err != nil {
-			return first, err
-		}
 	}
 	_, lossy := ProcedureAs[Destructive](p)
 	d, asks := ProcedureAs[BackendInspector](p)
@@ -46,16 +47,97 @@ func (r *Runner) lookTwice(ctx context.Context, p Procedure, forReal bool) (View
 	if !first.Exists() {
 		first = once
 	}
-	if _, err := r.Site.Observe(ctx, ScopeOf(p, Scope{Stored: asks && d.Deep(once), AllHosts: true, Reach: true, Write: forReal, Fill: true, Subjects: subjects})); err != nil {
+	v, err := r.Site.Observe(ctx, ScopeOf(p, Scope{Stored: asks && d.Deep(once), AllHosts: true, Reach: true, Write: forReal, Fill: true, Subjects: subjects}))
+	if err != nil {
 		return once, err
 	}
-	if err := sleep(ctx, apart-r.Site.Now().Sub(first.Taken)); err != nil {
+	r.stableAt = first.Taken.Add(apart)
+	if v.steadySince(first) {
+		if seen, ok := r.Site.termRecorded(v); ok && seen.Before(first.Taken) {
+			r.stableAt = seen.Add(apart)
+		}
+		return v.after(once), nil
+	}
+	if forReal {
+		err = r.awaitStableLeader(ctx, p)
+	} else {
+		err = sleep(ctx, r.stableAt.Sub(r.Site.Now()))
+	}
+	if err != nil {
 		return once, err
 	}
-	v, err := r.Site.Observe(ctx, ScopeOf(p, Scope{Subjects: subjects}))
+	if v, err = r.Site.Observe(ctx, ScopeOf(p, Scope{Subjects: subjects})); err != nil {
+		return v, err
+	}
+	return v.after(once), nil
+}
+
+// steadySince reports whether nothing is in motion: the leader and its term are the same,
+// every voter that runs follows it and applies entries, and no unit is starting or stopping.
+func (v View) steadySince(first View) bool {
+	v.Before = &first
+	inTransition := func(h HostView) bool {
+		state := h.Facts.Units[v.unit()].Active
+		return state == "activating" || state == "deactivating"
+	}
+	return v.Linear && v.term() != 0 && v.term() == first.term() && runningAnswer(v) == nil &&
+		!slices.ContainsFunc(v.Voters(), v.standsStill) && !slices.ContainsFunc(v.Hosts, inTransition)
+}
+
+// term is the raft term of the leader that all living voters follow; zero if there is none.
+func (v View) term() uint64 {
+	leader, _ := v.Leader()
+	if v.agreed() != nil {
+		return 0
+	}
+	return v.LookOf(leader.ID).Term
+}
+
+// confirmLeader takes the second observation that survey has left out, and checks that the
+// leader has stayed. It comes before the lock, which is the first write of a run.
+func (r *Runner) confirmLeader(ctx context.Context, p Procedure, plan Plan, v View) (View, error) {
+	if !v.asked.Before(r.stableAt) {
+		return v, nil
+	}
+	if err := r.awaitStableLeader(ctx, p); err != nil {
+		return v, err
+	}
+	fresh, err := r.Site.Observe(ctx, ScopeOf(p, Scope{Subjects: SubjectsOf(p)}))
 	if err != nil {
 		return v, err
 	}
-	v.askedOnce(once) // counts for both
-	return v, nil
+	needs := slices.DeleteFunc(slices.Clone(plan.Needs), func(s Safeguard) bool { return s.Name != oneCluster().Name })
+	return r.guard(ctx, p, plan, needs, fresh.after(v), "")
+}
+
+// awaitStableLeader waits until the leader was first seen a second ago.
+func (r *Runner) awaitStableLeader(ctx context.Context, p Procedure) error {
+	rest := r.stableAt.Sub(r.Site.Now())
+	if rest <= 0 {
+		return nil
+	}
+	if err := r.record(Record{Procedure: p.String(), State: Waiting, Etcd: true, Took: rest, Detail: "checking that the leader is stable"}); err != nil {
+		return err
+	}
+	return sleep(ctx, rest)
+}
+
+// termRecorded returns when the last run recorded the term that the cluster is still in.
+// A term has one leader and never comes back, so there has been no election since.
+func (s *Site) termRecorded(v View) (time.Time, bool) {
+	leader, _ := v.Leader()
+	// A cluster that was created again can have the ID and the term of its predecessor.
+	up, known := v.uptime(v.HostOf(leader))
+	for _, name := range slices.Backward(inside(s.RunsDir(), "*/journal.jsonl")) {
+		records := slices.DeleteFunc(s.ownRun(name), func(r Record) bool { return r.Term == 0 })
+		for _, r := range records {
+			if known && r.Cluster == ID(v.ClusterID()) && r.Term == v.term() && v.Taken.Sub(r.Time) <= up {
+				return r.Time, true
+			}
+		}
+		if len(records) > 0 {
+			break
+		}
+	}
+	return time.Time{}, false
 }

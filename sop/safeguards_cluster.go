@@ -1,6 +1,7 @@
 package sop
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -85,7 +86,7 @@ func oneCluster(except ...string) Safeguard {
 			if err := v.agreed(except...); err != nil {
 				return err
 			}
-			if b := v.Before; b != nil {
+			if b := cmp.Or(v.Before, v.first); b != nil {
 				was, ok := b.Leader()
 				is, _ := v.Leader()
 				switch then, now := b.LookOf(was.ID).Term, v.LookOf(is.ID).Term; {

@@ -170,7 +170,7 @@ func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
 	})
 	if scope.Still && !last.Taken.IsZero() {
 		v.Looks, v.Members, v.Linear, v.Before, v.Lags = last.Looks, last.Members, last.Linear, last.Before, last.Lags
-		v.asked, v.authMode = last.asked, last.authMode
+		v.asked, v.authMode, v.first = last.asked, last.authMode, last.first
 		wg.Wait()
 		s.keep(&v)
 		return v, ctx.Err()
@@ -213,7 +213,7 @@ func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
 		return s.Observe(ctx, scope)
 	}
 	v.Admin.Connections = s.ownEnds() // those of this very look too
-	v.Before = s.before(v)
+	v.Before, v.first = s.before(v)
 	v.Lags = s.sampleLags(v)
 	s.keep(&v)
 	return v, nil
@@ -266,23 +266,24 @@ func (s *Site) sampleLags(v View) map[uint64][]uint64 {
 const apart = time.Second
 
 // before picks the look that v is to be compared with, the youngest that is at
-// least a second older, and keeps v for those to come.
-func (s *Site) before(v View) *View {
+// least a second older, and keeps v for those to come. If none is that old, it
+// returns the first observation instead.
+func (s *Site) before(v View) (found, first *View) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var found *View
 	for i := range s.seen {
 		if v.Taken.Sub(s.seen[i].Taken) < apart {
 			break
 		}
 		found = &s.seen[i]
 	}
-	kept := v
-	kept.Before = nil
+	if found == nil && len(s.seen) > 0 {
+		first = &s.seen[0]
+	}
 	young := slices.IndexFunc(s.seen, func(o View) bool { return v.Taken.Sub(o.Taken) < apart })
 	if young < 0 {
 		young = len(s.seen)
 	}
-	s.seen = append(slices.Clone(s.seen[max(0, young-1):]), kept)
-	return found
+	s.seen = append(slices.Clone(s.seen[max(0, young-1):]), v)
+	return found, first
 }

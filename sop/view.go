@@ -41,6 +41,9 @@ type View struct {
 	// first. Two looks tell movement from standstill.
 	Before *View
 
+	// first is the first observation, which stands in for Before during the first second.
+	first *View
+
 	hostAt map[string]int // where each host is in Hosts; only a hint, since callers may change Hosts
 
 	asked           time.Time // when the members were: before Taken, where only hosts were looked at
@@ -491,7 +494,8 @@ func (v View) some(keep func(Member) bool) []Member {
 // a leader, and it knows of none, in the look before too. Its vote is nobody's.
 func (v View) isolated(m Member) bool {
 	leader, led := v.Leader()
-	return led && v.Alive(m) && !m.Learner && m.ID != leader.ID && v.LookOf(m.ID).Leader == 0 && (v.Before == nil || v.Before.isolated(m))
+	before := cmp.Or(v.Before, v.first)
+	return led && v.Alive(m) && !m.Learner && m.ID != leader.ID && v.LookOf(m.ID).Leader == 0 && (before == nil || before.isolated(m))
 }
 
 // counts reports whether a voter is there for the others.
