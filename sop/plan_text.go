@@ -61,7 +61,7 @@ func (p Plan) Summary(v View, waived ...string) string {
 	row("stages", firstFew(stages, "; "))
 	row("steps", steps)
 	slices.Sort(hosts)
-	row("on hosts", firstFew(slices.Compact(hosts), ", "))
+	row("hosts", firstFew(slices.Compact(hosts), ", "))
 	switch {
 	case len(refusing) > 0:
 		row("checks", "a run would be REFUSED now, by "+strings.Join(slices.Compact(refusing), ", "))
