@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/hostlocal"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
@@ -43,8 +44,8 @@ func isHostLocal(endpoint string) bool {
 		return true
 	}
 	name := strings.TrimSuffix(strings.ToLower(hostPart(endpoint)), ".")
-	if ip, err := netip.ParseAddr(name); err == nil {
-		return ip.Unmap().IsLoopback() || isWildcard(endpoint)
+	if _, err := netip.ParseAddr(name); err == nil {
+		return hostlocal.Is(name) || isWildcard(endpoint)
 	}
 	first, _, _ := strings.Cut(name, ".")
 	return name == "" || strings.HasSuffix(name, ".localhost") ||

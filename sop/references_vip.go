@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/hostlocal"
 	"github.com/etcdrill/etcdrill/sop/internal/version"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
@@ -278,7 +279,7 @@ func (v View) vipPlace(name, cluster, ip string) error {
 }
 
 // isLoopback: Pigsty until 3.7 wrote 127.0.0.1 where there is no VIP.
-func isLoopback(ip string) bool { return strings.HasPrefix(ip, "127.") || ip == "::1" }
+func isLoopback(ip string) bool { return hostlocal.Is(ip) }
 
 func (v View) hasAddr(name, ip string) bool {
 	facts, err := v.facts(name)

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/etcdrill/etcdrill/sop/internal/hostlocal"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
@@ -236,7 +237,7 @@ func (v View) forHost(name string, k settings.Key, text string) string {
 func (v View) foreignAddress(name, urls string) string {
 	for _, u := range settings.Items(urls) {
 		address := hostPart(u)
-		if ip, err := netip.ParseAddr(address); err == nil && !ip.IsLoopback() && !ip.IsUnspecified() && v.withoutAddress(name, address) == address {
+		if ip, err := netip.ParseAddr(address); err == nil && !hostlocal.Is(address) && !ip.IsUnspecified() && v.withoutAddress(name, address) == address {
 			return address
 		}
 	}

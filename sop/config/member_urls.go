@@ -7,6 +7,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/hostlocal"
 )
 
 // A URLChange is a URL setting of a member that does not fit the URL at which the member
@@ -64,7 +66,7 @@ func advertises(advertised, want string) bool {
 	switch {
 	case !same || a == w:
 		return same
-	case a == "localhost" || ipA.IsLoopback() || ipA.IsUnspecified():
+	case a == "localhost" || hostlocal.Is(a) || ipA.IsUnspecified():
 		return false
 	}
 	return ipA == nil || ipW == nil || ipA.Equal(ipW)

@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/etcdrill/etcdrill/sop/internal/hostlocal"
 )
 
 // Level says how much a Finding matters.
@@ -541,7 +543,7 @@ func (l *linter) hostName(h Host, ips map[netip.Addr]Host) {
 		l.add(h.at(), Fault, fmt.Sprintf("host %s has a zone, which means nothing to other hosts", h.Name), "use an address with a wider scope")
 	case ip.IsUnspecified() || ip.IsMulticast():
 		l.add(h.at(), Fault, fmt.Sprintf("host %s is no address of a host", h.Name), "write the host's own IP")
-	case ip.IsLoopback():
+	case hostlocal.Is(h.Name):
 		l.add(h.at(), Warning, fmt.Sprintf("host %s is a loopback address, which other hosts cannot reach", h.Name), "write the host's own IP")
 	}
 	if first, taken := ips[ip.Unmap()]; taken {

@@ -13,6 +13,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/hostlocal"
 )
 
 // subjectAltNames gives what a member's certificate is valid for.
@@ -159,7 +161,7 @@ func shareHost(oldIPs []net.IP, oldNames []string, newIPs []net.IP, newNames []s
 func ownHosts(ips []net.IP, names []string, member string) []string {
 	var own []string
 	for _, ip := range ips {
-		if !ip.IsLoopback() {
+		if !hostlocal.Is(ip.String()) {
 			own = append(own, ip.String())
 		}
 	}
