@@ -21,6 +21,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/platform"
 )
 
 // LockKey is where the lock of a cluster is kept, under a lease of LockTTL.
@@ -47,16 +48,13 @@ type Holder struct {
 
 // Self is who runs this process.
 func Self() Holder {
-	h := Holder{PID: os.Getpid()}
+	h := Holder{PID: os.Getpid(), BootID: platform.BootID()}
 	if u, err := user.Current(); err == nil {
 		h.User = u.Username
 	} else {
 		h.User = strconv.Itoa(os.Getuid())
 	}
 	h.Host, _ = os.Hostname() // a host without a name is told apart by its boot
-	if b, err := os.ReadFile("/proc/sys/kernel/random/boot_id"); err == nil {
-		h.BootID = strings.TrimSpace(string(b))
-	}
 	return h
 }
 

@@ -7,12 +7,11 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 	"syscall"
 	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/platform"
 )
 
 // Context gives a context that ends when someone wants us to stop, and says why it
@@ -115,10 +114,10 @@ func Orphaned() <-chan struct{} {
 	if parent <= 1 || signal.Ignored(syscall.SIGHUP) {
 		return gone // in a container 1 may be how we were started
 	}
-	above := parentOf(parent)
+	above := platform.Parent(parent)
 	byMage := Program(parent) == "mage" && above > 1 && Program(above) == "go"
 	go func() {
-		for os.Getppid() == parent && (!byMage || parentOf(parent) == above) {
+		for os.Getppid() == parent && (!byMage || platform.Parent(parent) == above) {
 			<-time.After(parentLooks)
 		}
 		close(gone)
@@ -130,27 +129,4 @@ func Orphaned() <-chan struct{} {
 const parentLooks = 100 * time.Millisecond
 
 // Program is the name of what a process executes; empty when it may not be known.
-func Program(pid int) string {
-	exe, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid))
-	if err != nil {
-		return ""
-	}
-	return filepath.Base(strings.TrimSuffix(exe, " (deleted)"))
-}
-
-func parentOf(pid int) int {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
-		return 0
-	}
-	// The name in parentheses may hold anything, parentheses included.
-	fields := strings.Fields(string(b[strings.LastIndexByte(string(b), ')')+1:]))
-	if len(fields) < 2 {
-		return 0
-	}
-	ppid, err := strconv.Atoi(fields[1])
-	if err != nil {
-		return 0
-	}
-	return ppid
-}
+func Program(pid int) string { return platform.Program(pid) }

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/sop/internal/platform"
 )
 
 const patience, tick = 10 * time.Second, 5 * time.Millisecond
@@ -128,8 +130,8 @@ func TestProgram(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, filepath.Base(exe), Program(os.Getpid()))
 	require.Empty(t, Program(-1))
-	require.Equal(t, os.Getppid(), parentOf(os.Getpid()))
-	require.Zero(t, parentOf(-1))
+	require.Equal(t, os.Getppid(), platform.Parent(os.Getpid()))
+	require.Zero(t, platform.Parent(-1))
 }
 
 // TestOrphaned has a process started by one that ends then, and one by one that stays.

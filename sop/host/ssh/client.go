@@ -16,6 +16,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/etcdrill/etcdrill/sop/internal/platform"
 )
 
 // A Config says how a Client works. The zero Config is for changes, with the
@@ -180,7 +182,6 @@ func (c *Client) start(cmd *exec.Cmd, sig syscall.Signal) (*process, error) {
 		cmd.Stderr = p.stderr
 	}
 	cmd.WaitDelay = lingering
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: sig}
 	c.mu.Lock()
 	if c.closed {
 		c.mu.Unlock()
@@ -189,14 +190,19 @@ func (c *Client) start(cmd *exec.Cmd, sig syscall.Signal) (*process, error) {
 	c.running.Add(1)
 	c.mu.Unlock()
 	started := make(chan error)
-	c.starts <- func() { started <- cmd.Start() }
+	var wait func() error
+	c.starts <- func() {
+		var err error
+		wait, err = platform.Start(cmd, sig)
+		started <- err
+	}
 	if err := <-started; err != nil {
 		c.running.Done()
 		return nil, err
 	}
 	go func() {
 		defer c.running.Done()
-		p.err = cmd.Wait()
+		p.err = wait()
 		close(p.done)
 	}()
 	return p, nil

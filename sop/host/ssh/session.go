@@ -63,7 +63,7 @@ func (s *session) usable() bool {
 	err = raw.Control(func(fd uintptr) {
 		fds := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}
 		_, err := unix.Poll(fds, 0)
-		read = err != nil || fds[0].Revents&unix.POLLERR == 0
+		read = err != nil || fds[0].Revents&(unix.POLLERR|unix.POLLHUP) == 0
 	})
 	return err == nil && read
 }
