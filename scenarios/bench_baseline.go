@@ -1,3 +1,5 @@
+//go:build linux
+
 package scenarios
 
 import (
@@ -90,12 +92,12 @@ func startPlain(ctx context.Context, dir, executable string) (p *plain, err erro
 	return p, err
 }
 
-// plainHosts are three loopback addresses of this process's own.
+// plainHosts are three loopback addresses of this process's own, below those of labs.
 func plainHosts() []string {
 	first := net.ParseIP(loopback.Host()).To4()
 	var hosts []string
 	for i := range 3 {
-		hosts = append(hosts, net.IPv4(127, first[1]+byte(64*i), first[2], first[3]).String())
+		hosts = append(hosts, net.IPv4(127, first[1]%16+byte(16*(i+1)), first[2], first[3]).String())
 	}
 	return hosts
 }

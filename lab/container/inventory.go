@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/etcdrill/etcdrill/lab/internal/address"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
@@ -24,32 +24,6 @@ func DirOf(content []byte) (dir string, ok bool) {
 	return dir, dir != ""
 }
 
-var address = regexp.MustCompile(`[0-9]{1,3}(?:\.[0-9]{1,3}){3}`)
-
-// readdress replaces all addresses of text, as mapped tells; an address that it
-// does not know stays. Digits and dots beside four numbers make something else
-// of them.
-func readdress(text []byte, mapped func(netip.Addr) (netip.Addr, bool)) []byte {
-	var out []byte
-	last := 0
-	beside := func(i int) bool {
-		return i >= 0 && i < len(text) && (text[i] == '.' || text[i] >= '0' && text[i] <= '9')
-	}
-	for _, at := range address.FindAllIndex(text, -1) {
-		a, err := netip.ParseAddr(string(text[at[0]:at[1]]))
-		// A full stop may end a sentence.
-		after := beside(at[1]) && (text[at[1]] != '.' || beside(at[1]+1))
-		if err != nil || beside(at[0]-1) || after {
-			continue
-		}
-		if to, ok := mapped(a); ok {
-			out = append(append(out, text[last:at[0]]...), to.String()...)
-			last = at[1]
-		}
-	}
-	return append(out, text[last:]...)
-}
-
 // reach is what an inventory says of how its hosts are reached.
 type reach struct {
 	Key        string // private key
@@ -61,7 +35,7 @@ type reach struct {
 // not a machine of the lab. It says which hosts it left out.
 func translate(content []byte, mapped func(netip.Addr) (netip.Addr, bool), machine func(host string) bool, r reach) (text []byte, left []string, err error) {
 	var doc yaml.Node
-	if err := yaml.Unmarshal(readdress(content, mapped), &doc); err != nil {
+	if err := yaml.Unmarshal(address.Replace(content, mapped), &doc); err != nil {
 		return nil, nil, fmt.Errorf("read inventory: %w", err)
 	}
 	if len(doc.Content) != 1 || doc.Content[0].Kind != yaml.MappingNode {

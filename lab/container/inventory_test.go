@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/lab/internal/address"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
@@ -26,7 +27,7 @@ func TestReaddress(t *testing.T) {
 		{"192.168.0.1 8.8.8.8", "192.168.0.1 8.8.8.8"},
 		{"1.10.10.10.10 10.10.10.10.5 110.10.10.10 10.10.10.999 10.10.10.", "1.10.10.10.10 10.10.10.10.5 110.10.10.10 10.10.10.999 10.10.10."},
 	} {
-		require.Equal(t, c.is, string(readdress([]byte(c.was), example().addr)), c.was)
+		require.Equal(t, c.is, string(address.Replace([]byte(c.was), example().addr)), c.was)
 	}
 }
 

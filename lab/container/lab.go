@@ -23,6 +23,7 @@ import (
 	"github.com/testcontainers/testcontainers-go"
 
 	"github.com/etcdrill/etcdrill/lab/container/image"
+	"github.com/etcdrill/etcdrill/lab/internal/address"
 )
 
 // A MachineSpec says what one machine is.
@@ -179,7 +180,7 @@ func (l *Lab) raise(ctx context.Context, s Spec, from []netip.Prefix, images map
 	m, name, err := l.engine.makeNetwork(ctx, from, func(m mapping) (netip.Addr, error) {
 		var err error
 		i.Gateway, err = m.free(func(a netip.Addr) bool {
-			stands := readdress(s.Inventory, m.addr)
+			stands := address.Replace(s.Inventory, m.addr)
 			return slices.ContainsFunc(s.Machines, func(x MachineSpec) bool { return inLab(m, x.Host) == a.String() }) ||
 				strings.Contains(string(stands), a.String())
 		})
@@ -311,7 +312,7 @@ func (i Info) Here(text string) string {
 	if err != nil {
 		return text // there was no lab without one
 	}
-	return string(readdress([]byte(text), m.addr))
+	return string(address.Replace([]byte(text), m.addr))
 }
 
 // inLab maps a host's name, which networksOf has found to be an address.

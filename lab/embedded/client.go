@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,27 +43,12 @@ func OpenSocket(ctx context.Context, socket string) (*Lab, error) {
 		return nil, err
 	}
 	if r.Info == nil {
-		return nil, fmt.Errorf("lab at %s does not say what it is", socket)
+		return nil, fmt.Errorf("the lab at %s sent no description", socket)
 	}
 	l.info = *r.Info
 	l.info.Alive = true
 	l.info.PID = peerPID(conn)
 	return l, nil
-}
-
-// peerPID is the process that listens, as this one counts.
-func peerPID(conn *net.UnixConn) int {
-	raw, err := conn.SyscallConn()
-	if err != nil {
-		return 0
-	}
-	pid := 0
-	_ = raw.Control(func(fd uintptr) {
-		if cred, err := unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED); err == nil {
-			pid = int(cred.Pid)
-		}
-	})
-	return pid
 }
 
 // dial connects to the supervisor.
@@ -208,7 +194,7 @@ func (h *remote) Look(ctx context.Context, q host.Question) (host.Facts, error) 
 		return host.Facts{}, err
 	}
 	if r.Facts == nil {
-		return host.Facts{}, fmt.Errorf("look at %s: empty answer", h.name)
+		return host.Facts{}, fmt.Errorf("query %s: empty reply", h.name)
 	}
 	return *r.Facts, nil
 }
@@ -264,7 +250,7 @@ func (l *Lab) DialContext(at string) func(ctx context.Context, address string) (
 			return nil, err
 		}
 		defer conn.Close()
-		_, files, err := l.over(ctx, conn, request{Op: opSocket, At: at, V6: to.Addr().Is6()})
+		r, files, err := l.over(ctx, conn, request{Op: opSocket, At: at, Address: to, V6: to.Addr().Is6()})
 		if err != nil {
 			return nil, fmt.Errorf("dial %s from %s: %w", address, at, err)
 		}
@@ -272,7 +258,7 @@ func (l *Lab) DialContext(at string) func(ctx context.Context, address string) (
 			closeAll(files)
 			return nil, fmt.Errorf("dial %s from %s: the lab gave %d sockets", address, at, len(files))
 		}
-		return connect(ctx, files[0], to)
+		return connect(ctx, files[0], cmp.Or(r.Address, to))
 	}
 }
 
@@ -359,9 +345,9 @@ func (p *Process) await() {
 	_, err := receive(p.conn, &r)
 	switch {
 	case err != nil:
-		p.status, p.err = -1, fmt.Errorf("%w: exit status not heard: %w", ErrGone, err)
+		p.status, p.err = -1, fmt.Errorf("%w: no exit status received: %w", ErrGone, err)
 	case r.Exit == nil:
-		p.status, p.err = -1, fmt.Errorf("exit status not told: %w", r.Error.err())
+		p.status, p.err = -1, fmt.Errorf("no exit status received: %w", r.Error.err())
 	default:
 		p.status, p.cpu = *r.Exit, r.CPU
 	}
@@ -393,9 +379,9 @@ func (p *Process) CPU() time.Duration {
 func (p *Process) Signal(sig os.Signal) error {
 	s, ok := sig.(syscall.Signal)
 	if !ok {
-		return fmt.Errorf("signal %v is none of this system", sig)
+		return fmt.Errorf("unsupported signal %v", sig)
 	}
-	err := unix.PidfdSendSignal(int(p.ref.Fd()), s, nil, 0)
+	err := signalProcess(p.ref, s)
 	if errors.Is(err, unix.ESRCH) {
 		return os.ErrProcessDone
 	}
@@ -429,4 +415,15 @@ func lookPath(name string, env []string, dir string) (string, error) {
 		}
 	}
 	return "", fmt.Errorf("command %s is not in the PATH %s: %w", name, path, fs.ErrNotExist)
+}
+
+// pidIn finds the PID in /proc/PID/fdinfo of a reference to a process.
+func pidIn(fdinfo []byte) int {
+	for line := range strings.Lines(string(fdinfo)) {
+		if value, ok := strings.CutPrefix(line, "Pid:"); ok {
+			pid, _ := strconv.Atoi(strings.TrimSpace(value))
+			return max(pid, 0)
+		}
+	}
+	return 0
 }

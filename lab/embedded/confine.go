@@ -52,6 +52,8 @@ func (l *Lab) Confine(ctx context.Context, c Confined, stdin, stdout, stderr *os
 	switch {
 	case len(c.Argv) == 0:
 		return nil, errors.New("exec without a command")
+	case l.info.Loopback:
+		return nil, fmt.Errorf("a loopback lab cannot keep a command away from this machine's files and services; lab:doctor says how to allow namespaces: %w", errors.ErrUnsupported)
 	case slices.Contains(l.info.Hosts, c.Host):
 		arg.Root = l.Root(c.Host)
 	case c.Host != Admin:

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/netip"
 	"os"
 	"syscall"
 	"time"
@@ -52,6 +53,7 @@ type request struct {
 	Argv     []string        `json:",omitempty"`
 	Env      []string        `json:",omitempty"`
 	Dir      string          `json:",omitempty"`
+	Address  netip.AddrPort  `json:",omitzero"` // socket: what it is to be connected to
 	V6       bool            `json:",omitempty"`
 	On       bool            `json:",omitempty"`
 	Signal   syscall.Signal  `json:",omitempty"`
@@ -70,6 +72,8 @@ type reply struct {
 	Exit  *int          `json:",omitempty"`
 	CPU   time.Duration `json:",omitempty"` // that the process had, when it has ended
 	Done  []string      `json:",omitempty"`
+
+	Address netip.AddrPort `json:",omitzero"` // to connect the socket to
 
 	Counters map[netswitch.Link]netswitch.Counter `json:",omitempty"`
 	Counts   *baddisk.Counts                      `json:",omitempty"`
@@ -178,6 +182,8 @@ var errorKinds = map[string]error{
 	"not-exist":   os.ErrNotExist,
 	"permission":  os.ErrPermission,
 	"unsupported": errors.ErrUnsupported,
+	"no-route":    syscall.ENETUNREACH,
+	"refused":     syscall.ECONNREFUSED,
 }
 
 func toWire(err error) *wireError {
@@ -224,3 +230,12 @@ type remoteError struct {
 
 func (e *remoteError) Error() string { return e.text }
 func (e *remoteError) Unwrap() error { return e.sentinel }
+
+// encode is for what cannot fail.
+func encode(v any) []byte {
+	b, err := json.MarshalIndent(v, "", "  ")
+	if err != nil {
+		panic(err)
+	}
+	return append(b, '\n')
+}

@@ -41,7 +41,7 @@ var (
 	// socket in it.
 	ErrSocketPath = errors.New("path of the control socket is too long")
 	// ErrExists says that a lab of this name is running.
-	ErrExists = errors.New("lab is running already")
+	ErrExists = errors.New("lab is already running")
 )
 
 // claim makes the directory of a new lab and gives the lock that says it is
@@ -65,14 +65,14 @@ func claim(ctx context.Context, root, name string) (dir string, alive *os.File, 
 			return "", nil, fmt.Errorf("%w: %s", ErrExists, name)
 		}
 		if err := pause(ctx); err != nil {
-			return "", nil, fmt.Errorf("wait for the last processes of lab %s to end: %w", name, err)
+			return "", nil, fmt.Errorf("wait for the last processes of lab %s to exit: %w", name, err)
 		}
 	}
 }
 
 // errHeld says that processes of a lab of this name live: it runs, or is just
 // starting or ending.
-var errHeld = errors.New("lab is held by living processes")
+var errHeld = errors.New("processes of the lab are still running")
 
 func tryClaim(root, name string) (dir string, alive *os.File, graves []string, err error) {
 	lock, err := shelf.Lock(root)
@@ -87,7 +87,7 @@ func tryClaim(root, name string) (dir string, alive *os.File, graves []string, e
 		}
 		dir = filepath.Join(root, name)
 		if socket := filepath.Join(dir, socketName); len(socket) > maxSocketPath {
-			return dir, nil, graves, fmt.Errorf("%w: %s has %d bytes, %d are possible; keep labs in a shorter directory",
+			return dir, nil, graves, fmt.Errorf("%w: %s has %d bytes, and the limit is %d; keep labs in a shorter directory",
 				ErrSocketPath, socket, len(socket), maxSocketPath)
 		}
 		err := os.Mkdir(dir, 0o700)
@@ -98,7 +98,7 @@ func tryClaim(root, name string) (dir string, alive *os.File, graves []string, e
 			}
 			return dir, alive, graves, nil
 		case !errors.Is(err, fs.ErrExist):
-			return dir, nil, graves, fmt.Errorf("make directory of lab %s: %w", name, err)
+			return dir, nil, graves, fmt.Errorf("create the directory of lab %s: %w", name, err)
 		case generated:
 			continue
 		case !dead(dir):
@@ -178,7 +178,7 @@ func removeRests(root string) (did []string, err error) {
 			errs = append(errs, fmt.Errorf("remove dead lab: %w", err))
 			continue
 		}
-		did = append(did, "removed the rest of dead lab "+e.Name())
+		did = append(did, "removed the remaining files of dead lab "+e.Name())
 	}
 	return did, errors.Join(errs...)
 }

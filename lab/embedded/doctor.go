@@ -1,6 +1,9 @@
+//go:build linux
+
 package embedded
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
+	"slices"
 	"syscall"
 	"time"
 
@@ -19,20 +22,62 @@ import (
 	"github.com/etcdrill/etcdrill/lab/shelf"
 )
 
-// A Check is one thing that a lab needs of this machine, tried.
-type Check struct {
-	Name   string
-	OK     bool
-	Needed bool   // without it there is no lab; else it is slower or poorer
-	Detail string // what was seen, or why it failed
-	Fix    string // what to do, empty when all is well
-}
-
 // Doctor tries everything that a lab is made of, one after the other, and says
 // for each whether it works here and what to do when it does not. It reads no
 // settings: some systems let namespaces be made and take away what they are
 // good for.
 func Doctor(ctx context.Context, root string) []Check {
+	all := namespaceChecks(ctx, root)
+	if !slices.ContainsFunc(all, func(c Check) bool { return c.Needed && !c.OK }) || !errors.Is(Namespaces(ctx, ""), ErrNoUserNamespaces) {
+		return all
+	}
+	for i := range all {
+		all[i].Needed = false
+	}
+	detail, err := tryLab(ctx, Spec{Root: root, Loopback: true})
+	if err != nil {
+		return append(all, Check{Name: "loopback lab", Needed: true, Detail: err.Error(), Fix: "correct that, or allow namespaces as described above"})
+	}
+	return append(all, Check{Name: "loopback lab", Needed: true, OK: true,
+		Detail: detail + "; it is used because namespaces are not available, and has no network or disk faults"})
+}
+
+// Namespaces checks that this user can make a lab with namespaces. If the error wraps
+// ErrNoUserNamespaces, only a lab with Spec.Loopback is possible. The executable is as
+// Spec.Executable.
+func Namespaces(ctx context.Context, executable string) error {
+	cmd := exec.CommandContext(ctx, cmp.Or(executable, self))
+	cmd.Args, cmd.Env, cmd.SysProcAttr = []string{doctorRole, "probe"}, []string{}, namespaces()
+	said, err := cmd.Output()
+	switch {
+	case err == nil:
+		return nil
+	case cmd.ProcessState == nil && forbidden(err):
+		return fmt.Errorf("%w (%w)", ErrNoUserNamespaces, err)
+	case cmd.ProcessState.ExitCode() == probeRefused:
+		return fmt.Errorf("%w (%s)", ErrNoUserNamespaces, said)
+	}
+	return fmt.Errorf("check for namespaces: %w", err)
+}
+
+// probeRefused is the exit status of a probe whose namespaces are of no use.
+const probeRefused = 77
+
+// probe runs inside new namespaces. AppArmor on Ubuntu lets them be made, and then denies
+// everything in them.
+func probe() int {
+	route, err := openRTNetlink()
+	if err == nil {
+		err = cmp.Or(unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""), route.do(addBridge(bridgeName, bridge)))
+	}
+	if err != nil {
+		fmt.Print(err)
+		return probeRefused
+	}
+	return 0
+}
+
+func namespaceChecks(ctx context.Context, root string) []Check {
 	var all []Check
 	add := func(name string, needed bool, fix string, detail string, err error) bool {
 		c := Check{Name: name, OK: err == nil, Needed: needed, Detail: detail}
@@ -44,19 +89,19 @@ func Doctor(ctx context.Context, root string) []Check {
 	}
 	user := fmt.Sprintf("uid %d", os.Getuid())
 	if privileged() {
-		user += ", privileged: no user namespace needed"
+		user += ", privileged, so no user namespace is needed"
 	} else {
-		user += ", plain user: a user namespace is needed"
+		user += ", unprivileged, so a user namespace is needed"
 	}
 	add("kernel", true, "", "Linux "+kernel()+", "+user, nil)
 
-	ok := add("directory of labs", true,
+	ok := add("lab directory", true,
 		"make the directory writable, or choose a shorter one", root, tryRoot(root))
 	const allow = "sysctl -w kernel.unprivileged_userns_clone=1 (older Debian), " +
 		"sysctl -w user.max_user_namespaces=10000 (RHEL), " +
 		"in a container --security-opt seccomp=unconfined; or run as root"
 	if !privileged() {
-		ok = add("user namespace", true, allow, "made, one user mapped",
+		ok = add("user namespace", true, allow, "created, with one user mapped",
 			tryNamespaces(unix.CLONE_NEWUSER)) && ok
 	}
 	for _, n := range []struct {
@@ -71,7 +116,7 @@ func Doctor(ctx context.Context, root string) []Check {
 		if n.flag == unix.CLONE_NEWNET {
 			fix += "; sysctl -w user.max_net_namespaces=10000"
 		}
-		ok = add(n.name, true, fix, "made", tryNamespaces(flags)) && ok
+		ok = add(n.name, true, fix, "created", tryNamespaces(flags)) && ok
 	}
 	if !ok {
 		return all
@@ -81,7 +126,7 @@ func Doctor(ctx context.Context, root string) []Check {
 	found, err := examined(ctx)
 	all = append(all, found...)
 	if err != nil {
-		add("inside the namespaces", true, "report this with what is said above", "", err)
+		add("inside the namespaces", true, "report a bug, and include this output", "", err)
 		return all
 	}
 	for _, c := range found {
@@ -90,16 +135,16 @@ func Doctor(ctx context.Context, root string) []Check {
 		}
 	}
 	began := time.Now()
-	detail, err := tryLab(ctx, root)
-	add("a whole lab", true, "report this with what is said above",
-		fmt.Sprintf("%s, all in %v", detail, time.Since(began).Round(time.Millisecond)), err)
+	detail, err := tryLab(ctx, Spec{Root: root})
+	add("test lab", true, "report a bug, and include this output",
+		fmt.Sprintf("%s, %v in total", detail, time.Since(began).Round(time.Millisecond)), err)
 	return all
 }
 
 func tryRoot(root string) error {
 	// The longest that a lab would ask for.
 	if socket := filepath.Join(root, "lab99", socketName); len(socket) > maxSocketPath {
-		return fmt.Errorf("%w: %s has %d bytes, %d are possible", ErrSocketPath, socket, len(socket), maxSocketPath)
+		return fmt.Errorf("%w: %s has %d bytes, and the limit is %d", ErrSocketPath, socket, len(socket), maxSocketPath)
 	}
 	lock, err := shelf.Lock(root)
 	if err != nil {
@@ -126,7 +171,7 @@ func examined(ctx context.Context) ([]Check, error) {
 		return nil, err
 	}
 	defer log.Close()
-	cmd, tether, err := bear(self, []string{doctorRole, "examine"}, log)
+	cmd, tether, err := bear(self, []string{doctorRole, "examine"}, namespaces(), log)
 	if err != nil {
 		return nil, err
 	}
@@ -156,6 +201,8 @@ func examine(args []string) int {
 	switch args[0] {
 	case "nothing":
 		return 0
+	case "probe":
+		return probe()
 	case "chroot":
 		if err := unix.Chroot("/proc"); err != nil {
 			return 1
@@ -176,10 +223,10 @@ func examine(args []string) int {
 		}
 		return send(tether, c) == nil && err == nil
 	}
-	const stripped = "something took the privileges away inside the user namespace: " +
+	const stripped = "a security module denies privileges inside the user namespace: " +
 		"sysctl -w kernel.apparmor_restrict_unprivileged_userns=0 (Ubuntu 23.10 and newer), or an AppArmor profile with \"userns,\" for this binary; or run as root"
 
-	if !tell("privileges inside", true, stripped, "mounts are private", unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, "")) {
+	if !tell("privileges in the namespaces", true, stripped, "mounts are private", unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, "")) {
 		return 1
 	}
 	outer, err := os.Open("/proc")
@@ -187,20 +234,20 @@ func examine(args []string) int {
 		return 1
 	}
 	defer outer.Close()
-	tell("a /proc of its own", false, "nothing needs doing: some containers forbid it, and labs do without",
+	tell("private /proc", false, "none needed: labs work without it",
 		"mounted", unix.Mount("proc", "/proc", "proc", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, ""))
 
 	route, err := openRTNetlink()
 	if err == nil {
 		err = route.do(addBridge(bridgeName, bridge))
 	}
-	if !tell("bridge", true, "modprobe bridge; else "+stripped, "made", err) {
+	if !tell("bridge", true, "modprobe bridge; else "+stripped, "created", err) {
 		return 1
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	a, b, err := pair(ctx)
-	if !tell("host namespaces", true, "sysctl -w user.max_net_namespaces=10000", "two made, each with a thread", err) {
+	if !tell("host namespaces", true, "sysctl -w user.max_net_namespaces=10000", "two created", err) {
 		return 1
 	}
 	err = route.do(a.plug(bridge), b.plug(bridge))
@@ -212,24 +259,24 @@ func examine(args []string) int {
 	if err == nil {
 		err = route.awaitUp(ctx, a.port, b.port)
 	}
-	if !tell("veth pairs", true, "modprobe veth", "two made, with the addresses "+a.name+" and "+b.name, err) {
+	if !tell("veth pairs", true, "modprobe veth", "two created, with the addresses "+a.name+" and "+b.name, err) {
 		return 1
 	}
 	took, err := exchange(ctx, a, b)
 	if !tell("packets over the bridge", true,
 		"a firewall filters bridged frames: sysctl -w net.bridge.bridge-nf-call-iptables=0",
-		fmt.Sprintf("TCP there and back in %v", took), err) {
+		fmt.Sprintf("TCP round trip in %v", took), err) {
 		return 1
 	}
 	took, err = exchangeOverSwitch(ctx, route, a, b)
-	tell("packets over the switch", false, "faults of links need packet sockets (CAP_NET_RAW in the lab); faults of processes work without",
-		fmt.Sprintf("TCP there and back in %v", took), err)
+	tell("packets over the switch", false, "network faults need packet sockets (CAP_NET_RAW in the lab); process faults work without them",
+		fmt.Sprintf("TCP round trip in %v", took), err)
 
 	cmd := &exec.Cmd{Path: self, Args: []string{doctorRole, "chroot"}, Env: []string{}}
-	if !tell("chroot", true, stripped, "a child changed its root", a.run(cmd)) {
+	if !tell("chroot", true, stripped, "a child process changed its root directory", a.run(cmd)) {
 		return 1
 	}
-	tell("another owner for files", false, "nothing needs doing: owners are written down beside the files",
+	tell("chown", false, "none needed: the lab records file owners itself",
 		"possible", tryChown())
 	return 0
 }
@@ -343,9 +390,10 @@ func tryChown() error {
 }
 
 // tryLab makes a lab, runs a process in it, dials in it and ends it.
-func tryLab(ctx context.Context, root string) (detail string, err error) {
+func tryLab(ctx context.Context, s Spec) (detail string, err error) {
 	began := time.Now()
-	lab, err := Up(ctx, Spec{Root: root, Hosts: []string{"192.0.2.1", "192.0.2.2"}})
+	s.Hosts = []string{"192.0.2.1", "192.0.2.2"}
+	lab, err := Up(ctx, s)
 	if err != nil {
 		return "", err
 	}
@@ -360,33 +408,14 @@ func tryLab(ctx context.Context, root string) (detail string, err error) {
 	}
 	status, err := p.Wait()
 	if err != nil || status != 0 {
-		return "", fmt.Errorf("process in the lab ended with status %d: %w", status, err)
+		return "", fmt.Errorf("a process in the lab exited with status %d: %w", status, err)
 	}
-	conn, err := lab.DialContext(Client)(ctx, "192.0.2.1:7")
+	conn, err := lab.DialContext(Client)(ctx, lab.info.Here("192.0.2.1:2379"))
 	if err == nil {
-		return "", errors.Join(errors.New("somebody listens where nobody should"), conn.Close())
+		return "", errors.Join(errors.New("a connection to an unused port succeeded"), conn.Close())
 	}
 	if !errors.Is(err, unix.ECONNREFUSED) {
 		return "", fmt.Errorf("host in the lab does not answer: %w", err)
 	}
 	return detail, nil
-}
-
-// Text gives checks as lines for people.
-func Text(checks []Check) string {
-	var b strings.Builder
-	for _, c := range checks {
-		word := "ok  "
-		switch {
-		case !c.OK && c.Needed:
-			word = "FAIL"
-		case !c.OK:
-			word = "no  "
-		}
-		fmt.Fprintf(&b, "%s  %s: %s\n", word, c.Name, c.Detail)
-		if c.Fix != "" {
-			fmt.Fprintf(&b, "      fix: %s\n", c.Fix)
-		}
-	}
-	return b.String()
 }

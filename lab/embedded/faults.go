@@ -1,3 +1,5 @@
+//go:build linux
+
 package embedded
 
 import (
@@ -25,6 +27,9 @@ func (s *supervisor) link(r request) error {
 	}
 	if r.Rule == nil {
 		return errors.New("link without a rule")
+	}
+	if s.charter.Info.Loopback && !r.Rule.Zero() {
+		return fmt.Errorf("network faults need namespaces, and this is a loopback lab: %w", errors.ErrUnsupported)
 	}
 	if r.At == r.To {
 		return fmt.Errorf("link from %s to itself", r.At)
@@ -182,7 +187,12 @@ func (s *supervisor) power(ctx context.Context, name string, on bool) error {
 // goodbye to its connections. Its network namespace goes with it, so that
 // nothing of the old boot is heard again. Needs the lock.
 func (s *supervisor) powerOff(n *node) error {
-	s.say("power of %s goes off", n.name)
+	s.say("powering off %s", n.name)
+	if n.lab != nil {
+		n.close()
+		n.guest.PowerOff()
+		return nil
+	}
 	if len(s.rules) > 0 {
 		if err := s.fault.RemovePort(n.name); err != nil {
 			return err
@@ -193,7 +203,7 @@ func (s *supervisor) powerOff(n *node) error {
 	}
 	space, err := os.Readlink(fmt.Sprintf("/proc/self/fd/%d", n.ns.Fd()))
 	if err != nil {
-		return fmt.Errorf("name the network namespace of %s: %w", n.name, err)
+		return fmt.Errorf("identify the network namespace of %s: %w", n.name, err)
 	}
 	n.close()
 	n.guest.PowerOff()
@@ -203,7 +213,7 @@ func (s *supervisor) powerOff(n *node) error {
 		lost, err := n.disk.Forget()
 		s.say("disk of %s has lost %d writes that were not synced", n.name, lost)
 		if err != nil {
-			return fmt.Errorf("let the disk of %s forget: %w", n.name, err)
+			return fmt.Errorf("discard the unsynced writes of %s: %w", n.name, err)
 		}
 	}
 	return nil
@@ -211,15 +221,16 @@ func (s *supervisor) powerOff(n *node) error {
 
 // powerOn makes the host anew. Needs the lock.
 func (s *supervisor) powerOn(ctx context.Context, n *node) error {
-	s.say("power of %s goes on", n.name)
+	s.say("powering on %s", n.name)
 	if err := n.open(s.ctx); err != nil {
 		return err
 	}
-	err := s.replug(n)
-	if err == nil {
-		err = n.guest.PowerOn(ctx)
+	if n.lab == nil {
+		if err := s.replug(n); err != nil {
+			return err
+		}
 	}
-	return err
+	return n.guest.PowerOn(ctx)
 }
 
 func (s *supervisor) replug(n *node) error {
@@ -311,7 +322,12 @@ func (s *supervisor) statusLine(pid, key string) string {
 	if err != nil {
 		return ""
 	}
-	for line := range strings.Lines(string(data)) {
+	return statusField(data, key)
+}
+
+// statusField finds a value in /proc/PID/status.
+func statusField(status []byte, key string) string {
+	for line := range strings.Lines(string(status)) {
 		if value, ok := strings.CutPrefix(line, key); ok {
 			return strings.TrimSpace(value)
 		}

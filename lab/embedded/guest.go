@@ -1,3 +1,5 @@
+//go:build linux
+
 package embedded
 
 import (
@@ -21,6 +23,10 @@ func (s *supervisor) settle(n *node) error {
 	if !s.charter.Nodes[i].Guest {
 		return nil
 	}
+	var onLoopback *machine.Loopback
+	if n.lab != nil {
+		onLoopback = &machine.Loopback{Address: n.addrs[0], Local: localOf(n.addrs[0]), Environment: n.lab.proxyEnvironment()}
+	}
 	m, err := machine.New(machine.Config{
 		Name:        n.name,
 		Root:        filepath.Join(s.dir, hostsName, n.name),
@@ -29,6 +35,7 @@ func (s *supervisor) settle(n *node) error {
 		Version:     s.charter.Version,
 		Mounts:      s.charter.Mounts,
 		Environment: s.charter.Environment,
+		Loopback:    onLoopback,
 		Spawn:       func(cmd *exec.Cmd) error { return s.spawn(n, cmd) },
 		Dial:        n.dial,
 		Within:      n.within,
@@ -54,7 +61,7 @@ func (s *supervisor) setDisk(r request) (*baddisk.Counts, error) {
 		return nil, err
 	}
 	if n.disk == nil {
-		return nil, fmt.Errorf("disk of %s: the lab was made with sound disks: %w", n.name, errors.ErrUnsupported)
+		return nil, fmt.Errorf("disk of %s: the lab was created without disk faults: %w", n.name, errors.ErrUnsupported)
 	}
 	if r.Disk != nil {
 		s.say("disk of %s: %+v", n.name, *r.Disk)
@@ -74,7 +81,7 @@ func (s *supervisor) setClock(r request) error {
 	if err != nil {
 		return err
 	}
-	s.say("clock of %s is %v off", n.name, r.Offset)
+	s.say("clock offset of %s is %v", n.name, r.Offset)
 	n.offset.Store(int64(r.Offset))
 	return nil
 }

@@ -1,6 +1,9 @@
+//go:build linux
+
 package embedded
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,30 +26,11 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
-// The hosts that every lab has beside those of its inventory. They have an
-// address and can run processes, but no files or services of their own.
-const (
-	Admin  = "admin"  // where the operator works
-	Client = "client" // where load comes from
-)
-
 // Roles of this binary, by argv[0].
 const (
 	supervisorRole = "etcdrill-supervisor"
+	guardRole      = "etcdrill-guard"
 	doctorRole     = "etcdrill-doctor"
-)
-
-var (
-	// ErrNoUserNamespaces says that the kernel does not let this user make the
-	// namespaces that a lab consists of. The text has the remedy.
-	ErrNoUserNamespaces = errors.New("this user may not make the namespaces of a lab: " +
-		"run as root, or allow it with " +
-		"sysctl -w kernel.unprivileged_userns_clone=1 (older Debian), " +
-		"sysctl -w user.max_user_namespaces=10000 user.max_net_namespaces=10000 (RHEL), " +
-		"sysctl -w kernel.apparmor_restrict_unprivileged_userns=0 (Ubuntu 23.10 and newer); " +
-		"in a container, run it with --security-opt seccomp=unconfined; lab:doctor tells which")
-	// ErrGone says that the lab's supervisor does not answer: the lab is over.
-	ErrGone = errors.New("lab is gone")
 )
 
 // Main plays the role that args[0] names when a lab re-executed this binary,
@@ -61,6 +45,9 @@ func Main(args []string) {
 		// Host namespaces are made on other threads; this one shows the lab's.
 		runtime.LockOSThread()
 		os.Exit(supervise())
+	case guardRole:
+		runtime.LockOSThread() // the supervisor is signalled when this thread ends
+		os.Exit(guard(args[1:]))
 	case doctorRole:
 		runtime.LockOSThread()
 		os.Exit(examine(args[1:]))
@@ -72,69 +59,15 @@ func Main(args []string) {
 	}
 }
 
-// A Spec says what lab to make.
-type Spec struct {
-	Root      string    // directory that holds labs, absolute; made when absent
-	Name      string    // of the lab, a file name; empty takes the first free of lab1, lab2, ...
-	Hosts     []string  // IP addresses, as in the inventory
-	Inventory []byte    // copied into the lab, with a first line that names the lab
-	Keep      bool      // the lab outlives its creator; else it ends with it
-	Seed      int64     // of the faults of links
-	Started   time.Time // what Info tells; zero is now
-
-	// Executable is a binary whose main function calls Main; empty is this
-	// one.
-	Executable string
-
-	// Versions are real, statically linked etcd binaries by version, beside
-	// the one that is linked into Executable; Version is the one that is
-	// installed on the hosts, empty is the linked one.
-	Versions map[string]string
-	Version  string
-	// Environment is what the services of every host have in their environment
-	// besides, NAME=value each.
-	Environment []string
-	// Mounts are directories of every host that count as mount points, so that
-	// they cannot be renamed.
-	Mounts []string
-	// Disks puts every host's data directory on a disk that can be hurt, and
-	// that loses what was not synced when the power goes. It takes root;
-	// baddisk.Possible tells.
-	Disks bool
-}
-
-// Info describes a lab.
-type Info struct {
-	Name      string
-	Dir       string
-	Socket    string // control socket
-	Inventory string // path of the lab's inventory
-	Hosts     []string
-	Addresses map[string][]netip.Addr // of all hosts, Admin and Client included
-	Started   time.Time
-	UID       int    // user outside the lab
-	UserSpace bool   // the lab has a user namespace of its own
-	Kernel    string // release
-
-	PID   int  `json:"-"` // of the supervisor, as the reader counts; 0 when it does not answer
-	Alive bool `json:"-"` // some process of the lab lives
-}
-
-// A Lab is a running lab.
-type Lab struct {
-	socket string
-	info   Info
-}
-
 // Up makes a lab and returns when its hosts can be reached. When ctx ends
 // first, or anything fails, nothing is left. Errors that a caller acts on:
 // ErrNoUserNamespaces, ErrExists, ErrSocketPath.
 func Up(ctx context.Context, s Spec) (*Lab, error) {
 	if !filepath.IsAbs(s.Root) {
-		return nil, fmt.Errorf("directory of labs %q is no absolute path", s.Root)
+		return nil, fmt.Errorf("the lab directory %q is not an absolute path", s.Root)
 	}
 	if s.Name != filepath.Base(filepath.Clean("/"+s.Name)) && s.Name != "" || strings.HasPrefix(s.Name, ".") {
-		return nil, fmt.Errorf("name of lab %q is no plain file name", s.Name)
+		return nil, fmt.Errorf("invalid lab name %q: it must not contain a slash or start with a dot", s.Name)
 	}
 	nodes, err := plan(s.Hosts, s.Inventory)
 	if err != nil {
@@ -148,13 +81,13 @@ func Up(ctx context.Context, s Spec) (*Lab, error) {
 	// another lab once this one has failed.
 	own, err := os.OpenFile(alive.Name(), os.O_RDWR, 0)
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("bring up lab %s: %w", filepath.Base(dir), err), alive.Close())
+		return nil, errors.Join(fmt.Errorf("start lab %s: %w", filepath.Base(dir), err), alive.Close())
 	}
 	defer own.Close()
 	lab, err := raise(ctx, s, nodes, dir, alive)
 	_ = alive.Close()
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("bring up lab %s: %w", filepath.Base(dir), err), discard(dir, own))
+		return nil, errors.Join(fmt.Errorf("start lab %s: %w", filepath.Base(dir), err), discard(dir, own))
 	}
 	return lab, nil
 }
@@ -164,7 +97,7 @@ func discard(dir string, alive *os.File) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	if err := waitDead(ctx, alive); err != nil {
-		return fmt.Errorf("wait for its processes to end: %w", err)
+		return fmt.Errorf("wait for its processes to exit: %w", err)
 	}
 	return remove(dir, alive)
 }
@@ -180,30 +113,39 @@ func raise(ctx context.Context, s Spec, nodes []nodeSpec, dir string, alive *os.
 			Addresses: map[string][]netip.Addr{},
 			Started:   s.Started,
 			UID:       os.Getuid(),
-			UserSpace: !privileged(),
+			UserSpace: !s.Loopback && !privileged(),
+			Loopback:  s.Loopback,
 			Kernel:    kernel(),
 		},
 		Nodes: nodes, Seed: s.Seed, Keep: s.Keep,
-		Versions: s.Versions, Version: s.Version, Mounts: s.Mounts, Disks: s.Disks, Environment: s.Environment,
+		Versions: s.Versions, Version: s.Version, Mounts: s.Mounts, Disks: s.Disks && !s.Loopback, Environment: s.Environment,
 	}
-	if s.Disks {
+	role, attr, inherited := supervisorRole, namespaces(), []*os.File{alive}
+	if s.Loopback {
+		reservation, err := c.moveToLoopback(s.Inventory)
+		if err != nil {
+			return nil, err
+		}
+		defer reservation.Close()
+		role, attr, inherited = guardRole, &syscall.SysProcAttr{Setsid: true}, append(inherited, reservation)
+	}
+	if c.Disks {
 		c.Mounts = append(slices.Clone(s.Mounts), config.DefaultDataDir)
 	}
 	if c.Info.Started.IsZero() {
 		c.Info.Started = time.Now()
 	}
-	for _, n := range nodes {
+	for _, n := range c.Nodes {
 		c.Info.Addresses[n.Name] = n.Addrs
 	}
 	if err := os.WriteFile(filepath.Join(dir, infoName), encode(c.Info), 0o600); err != nil {
-		return nil, fmt.Errorf("write lab down: %w", err)
+		return nil, fmt.Errorf("save the lab's description: %w", err)
 	}
-	inventory := append([]byte(inventoryMark+c.Info.Socket+"\n"), s.Inventory...)
-	if err := os.WriteFile(c.Info.Inventory, inventory, 0o600); err != nil {
-		return nil, fmt.Errorf("write inventory: %w", err)
+	if err := c.Info.writeInventory(s.Inventory); err != nil {
+		return nil, err
 	}
 	if err := os.Mkdir(filepath.Join(dir, hostsName), 0o755); err != nil {
-		return nil, fmt.Errorf("make directory of hosts: %w", err)
+		return nil, fmt.Errorf("create the hosts' directory: %w", err)
 	}
 	log, err := os.OpenFile(filepath.Join(dir, logName), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
@@ -211,11 +153,7 @@ func raise(ctx context.Context, s Spec, nodes []nodeSpec, dir string, alive *os.
 	}
 	defer log.Close()
 
-	executable := s.Executable
-	if executable == "" {
-		executable = self
-	}
-	cmd, tether, err := bear(executable, []string{supervisorRole, dir}, log, alive)
+	cmd, tether, err := bear(cmp.Or(s.Executable, self), []string{role, dir}, attr, log, inherited...)
 	if err != nil {
 		return nil, err
 	}
@@ -234,7 +172,7 @@ func raise(ctx context.Context, s Spec, nodes []nodeSpec, dir string, alive *os.
 		}
 		return nil, withLog(err, dir)
 	}
-	c.Info.PID = cmd.Process.Pid
+	c.Info.PID = cmp.Or(b.PID, cmd.Process.Pid)
 	c.Info.Alive = true
 	return &Lab{socket: c.Info.Socket, info: c.Info}, nil
 }
@@ -253,12 +191,12 @@ func deliver(ctx context.Context, tether *net.UnixConn, c charter) (birth, error
 	case ctx.Err() != nil:
 		return b, ctx.Err()
 	case err != nil:
-		return b, fmt.Errorf("supervisor did not come up: %w", err)
+		return b, fmt.Errorf("the supervisor did not start: %w", err)
 	case b.Problem != "":
 		return b, errors.New(b.Problem)
 	}
 	if err := send(tether, "heard"); err != nil {
-		return b, fmt.Errorf("supervisor did not stay: %w", err)
+		return b, fmt.Errorf("the supervisor exited after it started: %w", err)
 	}
 	return b, nil
 }
@@ -278,30 +216,30 @@ func withLog(err error, dir string) error {
 	if len(said) == 0 {
 		return err
 	}
-	return fmt.Errorf("%w; the supervisor said: %s", err, strings.TrimSpace(string(said)))
+	return fmt.Errorf("%w; supervisor log: %s", err, strings.TrimSpace(string(said)))
 }
 
-// bear starts a process of this binary in namespaces of its own, on a tether.
-func bear(executable string, argv []string, log *os.File, extra ...*os.File) (*exec.Cmd, *net.UnixConn, error) {
+// bear starts a process of this binary, and returns a connection to it.
+func bear(executable string, argv []string, attr *syscall.SysProcAttr, log *os.File, extra ...*os.File) (*exec.Cmd, *net.UnixConn, error) {
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
-		return nil, nil, fmt.Errorf("make the supervisor's tether: %w", err)
+		return nil, nil, fmt.Errorf("connect to the supervisor: %w", err)
 	}
 	tether, err := unixConn(os.NewFile(uintptr(pair[0]), "tether"))
 	theirs := os.NewFile(uintptr(pair[1]), "tether")
 	defer theirs.Close()
 	if err != nil {
-		return nil, nil, fmt.Errorf("make the supervisor's tether: %w", err)
+		return nil, nil, fmt.Errorf("connect to the supervisor: %w", err)
 	}
 	cmd := &exec.Cmd{
 		Path: executable, Args: argv, Dir: "/", Env: []string{},
 		Stdout: log, Stderr: log,
 		ExtraFiles:  append([]*os.File{theirs}, extra...),
-		SysProcAttr: namespaces(),
+		SysProcAttr: attr,
 	}
 	if err := cmd.Start(); err != nil {
 		_ = tether.Close()
-		if forbidden(err) {
+		if attr.Cloneflags != 0 && forbidden(err) {
 			return nil, nil, fmt.Errorf("%w (%w)", ErrNoUserNamespaces, err)
 		}
 		return nil, nil, fmt.Errorf("start supervisor: %w", err)
@@ -343,24 +281,12 @@ func privileged() bool {
 	return os.Geteuid() == 0 && data[0].Effective&need == need
 }
 
-// inventoryMark begins the first line of a lab's inventory; the control socket
-// follows.
-const inventoryMark = "# etcdrill lab: "
-
-// SocketOf finds the control socket that a lab's inventory names. It reports
-// false for any other inventory.
-func SocketOf(inventory []byte) (socket string, ok bool) {
-	line, _, _ := strings.Cut(string(inventory), "\n")
-	socket, ok = strings.CutPrefix(line, inventoryMark)
-	return strings.TrimSpace(socket), ok && strings.TrimSpace(socket) != ""
-}
-
 // plan gives every host its place, and picks addresses for Admin and Client:
 // the highest free ones beside the first host, of each family in use. An
 // address that stands anywhere in the inventory is not free.
 func plan(hosts []string, inventory []byte) ([]nodeSpec, error) {
 	if len(hosts) == 0 {
-		return nil, errors.New("lab without hosts")
+		return nil, errors.New("a lab needs at least one host")
 	}
 	taken := map[netip.Addr]bool{}
 	var nodes []nodeSpec
@@ -368,13 +294,13 @@ func plan(hosts []string, inventory []byte) ([]nodeSpec, error) {
 	for _, h := range hosts {
 		a, err := netip.ParseAddr(h)
 		if err != nil {
-			return nil, fmt.Errorf("host %q is no IP address, by which a lab knows its hosts: take a copy of the inventory that has addresses in the place of names", h)
+			return nil, fmt.Errorf("host %q is not an IP address, which a lab needs: use a copy of the inventory with addresses instead of names", h)
 		}
 		if taken[a] {
-			return nil, fmt.Errorf("host %s stands there twice", h)
+			return nil, fmt.Errorf("host %s is listed twice", h)
 		}
 		if a.IsUnspecified() || a.IsLoopback() || a.IsMulticast() || a.Zone() != "" || a.Is4In6() {
-			return nil, fmt.Errorf("host %s is no address that a host can have", h)
+			return nil, fmt.Errorf("a lab host cannot have the address %s", h)
 		}
 		taken[a] = true
 		if !slices.ContainsFunc(firsts, func(b netip.Addr) bool { return a.Is4() == b.Is4() }) {
@@ -389,7 +315,7 @@ func plan(hosts []string, inventory []byte) ([]nodeSpec, error) {
 				return taken[a] || strings.Contains(string(inventory), a.String())
 			})
 			if !ok {
-				return nil, fmt.Errorf("no free address for %s beside %s", name, first)
+				return nil, fmt.Errorf("no free address for the %s host in the network of %s", name, first)
 			}
 			taken[a] = true
 			n.Addrs = append(n.Addrs, a)

@@ -1,3 +1,5 @@
+//go:build linux
+
 package embedded
 
 import (
@@ -414,6 +416,7 @@ func TestHostLooksAndDoes(t *testing.T) {
 }
 
 func TestKeptLabOutlivesItsCreator(t *testing.T) {
+	needNamespaces(t)
 	dir := root(t)
 	for _, keep := range []string{"keep", "end"} {
 		cmd := exec.Command(executable(t), append([]string{"inside", "up", dir, keep, keep}, hosts4...)...)
@@ -486,6 +489,7 @@ func TestEnd(t *testing.T) {
 }
 
 func TestDownKeepsEvidence(t *testing.T) {
+	needNamespaces(t)
 	dir := root(t)
 	lab, err := Up(deadline(t), Spec{Root: dir, Hosts: hosts4})
 	require.NoError(t, err)
@@ -547,18 +551,23 @@ func TestDoctor(t *testing.T) {
 		require.True(t, c.OK || !c.Needed, "%+v", c)
 		require.Equal(t, c.OK, c.Fix == "", "%+v", c)
 	}
-	require.Equal(t, "a whole lab", checks[len(checks)-1].Name)
+	want := "test lab"
+	if namespacesHere() != nil {
+		want = "loopback lab"
+	}
+	require.Equal(t, want, checks[len(checks)-1].Name)
 	nothingLeft(t, dir)
 
 	bad := Doctor(deadline(t), filepath.Join(dir, strings.Repeat("x", 100)))
 	last := bad[len(bad)-1]
-	require.True(t, slices.ContainsFunc(bad, func(c Check) bool { return c.Name == "directory of labs" && !c.OK && c.Fix != "" }))
-	require.NotEqual(t, "a whole lab", last.Name)
+	require.True(t, slices.ContainsFunc(bad, func(c Check) bool { return c.Name == "lab directory" && !c.OK && c.Fix != "" }))
+	require.NotEqual(t, "test lab", last.Name)
 }
 
 // A user namespace with a limit of its own stands for a system that allows no
 // labs.
 func TestWhereNamespacesAreForbidden(t *testing.T) {
+	needNamespaces(t)
 	dir := root(t)
 	cmd := exec.Command(executable(t), "inside", "forbidden", dir)
 	cmd.SysProcAttr = &syscall.SysProcAttr{
@@ -569,14 +578,15 @@ func TestWhereNamespacesAreForbidden(t *testing.T) {
 	said, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s", said)
 	t.Logf("%s", said)
-	require.Contains(t, string(said), "lab:doctor tells which")
-	require.Contains(t, string(said), "FAIL  network namespace")
+	require.Contains(t, string(said), "lab:doctor shows which")
+	require.Contains(t, string(said), "no    network namespace")
 	require.Contains(t, string(said), "max_net_namespaces")
-	require.NotContains(t, string(said), "a whole lab")
+	require.Contains(t, string(said), "ok    loopback lab")
 	nothingLeft(t, dir)
 }
 
 func TestManyLabsAtOnce(t *testing.T) {
+	needNamespaces(t)
 	dir := root(t)
 	const many = 4
 	made := make(chan *Lab, many)
@@ -631,6 +641,7 @@ func BenchmarkExec(b *testing.B) {
 
 // A lab that just dies takes the connection, and gives no answer.
 func TestHealMeetsADyingLab(t *testing.T) {
+	needNamespaces(t)
 	dir := root(t)
 	alive := filepath.Join(dir, "x", aliveName)
 	require.NoError(t, os.Mkdir(filepath.Dir(alive), 0o700))

@@ -66,7 +66,7 @@ func (l *Lab) down(ctx context.Context, keep bool) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		alive = nil
 	} else if err != nil {
-		return fmt.Errorf("end lab %s: %w", l.info.Name, err)
+		return fmt.Errorf("stop lab %s: %w", l.info.Name, err)
 	} else {
 		defer alive.Close()
 	}
@@ -79,14 +79,14 @@ func (l *Lab) down(ctx context.Context, keep bool) error {
 	defer cancel()
 	killed := false
 	if _, err := l.ask(asked, request{Op: opDown, Keep: keep}); err != nil && ref != nil {
-		if err := unix.PidfdSendSignal(int(ref.Fd()), unix.SIGKILL, nil, 0); err != nil && !errors.Is(err, unix.ESRCH) {
+		if err := signalProcess(ref, unix.SIGKILL); err != nil && !errors.Is(err, unix.ESRCH) {
 			return fmt.Errorf("kill lab %s: %w", l.info.Name, err)
 		}
 		killed = true
 	}
 	if alive != nil {
 		if err := waitDead(ctx, alive); err != nil {
-			return fmt.Errorf("wait for the last processes of lab %s to end: %w", l.info.Name, err)
+			return fmt.Errorf("wait for the last processes of lab %s to exit: %w", l.info.Name, err)
 		}
 	}
 	if keep || alive == nil {
@@ -112,11 +112,8 @@ func (l *Lab) reference(ctx context.Context) *os.File {
 	if pid <= 1 {
 		return nil
 	}
-	fd, err := unix.PidfdOpen(pid, 0)
-	if err != nil {
-		return nil
-	}
-	return os.NewFile(uintptr(fd), "supervisor")
+	ref, _ := openProcess(pid)
+	return ref
 }
 
 // End ends the lab in a directory, whatever became of it, and removes all that is left
@@ -248,17 +245,17 @@ func kill(file string) ([]string, error) {
 		if err != nil || pid == os.Getpid() || !holds(pid, file) {
 			continue
 		}
-		ref, err := unix.PidfdOpen(pid, 0)
+		ref, err := openProcess(pid)
 		if err != nil {
 			continue
 		}
 		// Looked at again, now that the number cannot change its meaning.
 		if holds(pid, file) {
-			if err := unix.PidfdSendSignal(ref, unix.SIGKILL, nil, 0); err == nil {
+			if err := signalProcess(ref, unix.SIGKILL); err == nil {
 				did = append(did, "killed process "+strconv.Itoa(pid)+" of a lab without a supervisor")
 			}
 		}
-		_ = unix.Close(ref)
+		_ = ref.Close()
 	}
 	return did, nil
 }

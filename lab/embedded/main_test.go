@@ -1,3 +1,5 @@
+//go:build linux
+
 package embedded
 
 import (
@@ -8,8 +10,10 @@ import (
 	"io"
 	"net"
 	"os"
+	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -78,9 +82,19 @@ func inside(what string, args []string) int {
 		signal.Ignore(syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 		fmt.Println("deaf")
 		return untilKilled()
+	case "daemon": // leaves a process behind in a session of its own, and prints its PID
+		cmd := &exec.Cmd{Path: self, Args: []string{"daemon", "inside", "deaf"}, SysProcAttr: &syscall.SysProcAttr{Setsid: true}}
+		if err := cmd.Start(); err != nil {
+			return fail(err)
+		}
+		fmt.Println(cmd.Process.Pid)
+		return 0
 	case "forbidden": // tries where no network namespaces are to be had
 		if err := os.WriteFile("/proc/sys/user/max_net_namespaces", []byte("0"), 0); err != nil {
 			return fail(err)
+		}
+		if err := Namespaces(ctx, ""); !errors.Is(err, ErrNoUserNamespaces) {
+			return fail(fmt.Errorf("probe: %w", err))
 		}
 		_, err := Up(ctx, Spec{Root: args[0], Hosts: hosts4})
 		if !errors.Is(err, ErrNoUserNamespaces) {
@@ -112,7 +126,7 @@ func inside(what string, args []string) int {
 		return 0
 	case "up": // makes a lab, says where, and stays
 		keep := args[2] == "keep"
-		lab, err := Up(ctx, Spec{Root: args[0], Name: args[1], Hosts: args[3:], Keep: keep})
+		lab, err := Up(ctx, Spec{Root: args[0], Name: args[1], Hosts: args[3:], Keep: keep, Loopback: args[2] == "loopback"})
 		if err != nil {
 			return fail(err)
 		}
@@ -141,8 +155,20 @@ func root(t testing.TB) string {
 	return dir
 }
 
+func needNamespaces(t testing.TB) {
+	t.Helper()
+	if err := namespacesHere(); errors.Is(err, ErrNoUserNamespaces) {
+		t.Skip("NOT TESTED: this test needs namespaces")
+	}
+}
+
+var namespacesHere = sync.OnceValue(func() error { return Namespaces(context.Background(), "") })
+
 func up(t testing.TB, s Spec) *Lab {
 	t.Helper()
+	if !s.Loopback {
+		needNamespaces(t)
+	}
 	if s.Root == "" {
 		s.Root = root(t)
 	}

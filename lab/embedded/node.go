@@ -1,8 +1,9 @@
+//go:build linux
+
 package embedded
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -30,13 +31,6 @@ const (
 	bridgeName = "lab"
 )
 
-var (
-	// ErrNoHost says that the lab has no host of that name.
-	ErrNoHost = errors.New("lab has no such host")
-	// ErrPoweredOff says that a host is switched off.
-	ErrPoweredOff = errors.New("host is powered off")
-)
-
 // A guest is what lives on a host: its files and its service manager.
 type guest interface {
 	host.Host
@@ -55,6 +49,7 @@ type node struct {
 	mac   net.HardwareAddr
 	port  int // interface number of its end in the lab's namespace
 	guest guest
+	lab   *Info // set in a loopback lab, where the host has no namespace
 
 	offset atomic.Int64  // of its clock, in nanoseconds
 	disk   *baddisk.Disk // under the data directory; nil is a sound one
@@ -73,6 +68,9 @@ func (n *node) open(ctx context.Context) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	t, err := startThread(func() error {
+		if n.lab != nil {
+			return nil
+		}
 		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 			return fmt.Errorf("make network namespace of %s: %w", n.name, err)
 		}
@@ -176,6 +174,11 @@ func (n *node) socket(v6 bool) (int, error) {
 		fd, err = unix.Socket(domain, unix.SOCK_STREAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.IPPROTO_TCP)
 		return err
 	})
+	if err == nil && n.lab != nil { // so that the other end sees this host's address
+		if err = unix.Bind(fd, &unix.SockaddrInet4{Addr: n.addrs[0].As4()}); err != nil {
+			_ = unix.Close(fd)
+		}
+	}
 	return fd, err
 }
 
@@ -184,6 +187,9 @@ func (n *node) dial(ctx context.Context, address string) (net.Conn, error) {
 	to, err := netip.ParseAddrPort(address)
 	if err != nil {
 		return nil, fmt.Errorf("address %q: %w", address, err)
+	}
+	if to, err = n.destination(to); err != nil {
+		return nil, fmt.Errorf("dial tcp %s: %w", address, err)
 	}
 	fd, err := n.socket(to.Addr().Is6())
 	if err != nil {

@@ -1,8 +1,9 @@
+//go:build linux
+
 package embedded
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -15,7 +16,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -60,6 +60,7 @@ type nodeSpec struct {
 type birth struct {
 	Problem   string
 	Forbidden bool // it is a question of privileges
+	PID       int  // of the supervisor, where the creator has started its guard
 }
 
 // supervisor runs a lab from inside its namespaces.
@@ -93,18 +94,21 @@ type supervisor struct {
 func supervise() int {
 	tether, err := unixConn(os.NewFile(tetherFD, "tether"))
 	if err != nil {
-		fmt.Fprintf(os.Stderr, "etcdrill-supervisor is started by a lab only: %v\n", err)
-		return 2
-	}
-	if os.Getpid() != 1 {
-		// It ends its lab by killing whatever it can: never outside a lab.
-		fmt.Fprintln(os.Stderr, "etcdrill-supervisor is the first process of a lab only")
+		fmt.Fprintf(os.Stderr, "etcdrill-supervisor can only be started by a lab: %v\n", err)
 		return 2
 	}
 	var c charter
 	if _, err := receive(tether, &c); err != nil {
-		fmt.Fprintf(os.Stderr, "hear from creator: %v\n", err)
+		fmt.Fprintf(os.Stderr, "read the lab's specification: %v\n", err)
 		return 1
+	}
+	var born birth
+	if c.Info.Loopback {
+		born.PID = os.Getpid()
+	} else if os.Getpid() != 1 {
+		// It ends such a lab by killing every process that it can see.
+		fmt.Fprintln(os.Stderr, "etcdrill-supervisor must be the first process of a lab's PID namespace")
+		return 2
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -119,14 +123,14 @@ func supervise() int {
 	}
 	listener, err := s.up()
 	if err != nil {
-		_ = send(tether, birth{Problem: err.Error(), Forbidden: !s.wired && errors.Is(err, fs.ErrPermission)})
+		_ = send(tether, birth{Problem: err.Error(), Forbidden: !c.Info.Loopback && !s.wired && errors.Is(err, fs.ErrPermission)})
 		s.say("%v", err)
 		return 1
 	}
 	go s.reap()
 	go s.heed()
 	go s.serve(listener)
-	if err := send(tether, birth{}); err != nil {
+	if err := send(tether, born); err != nil {
 		s.down(false)
 	}
 	// The creator holds its end as long as it lives. It says that it has heard
@@ -136,7 +140,7 @@ func supervise() int {
 		if err == nil {
 			_, _ = receive(tether, &word)
 		}
-		s.say("the creator is gone: the lab ends")
+		s.say("the creating process has exited: stopping the lab")
 		s.down(false)
 	}
 	select {}
@@ -163,8 +167,7 @@ func (s *supervisor) say(format string, args ...any) {
 	fmt.Fprintf(s.log, "%s %s\n", time.Now().Format(time.RFC3339Nano), fmt.Sprintf(format, args...))
 }
 
-// up makes everything: hosts in parallel, then the wiring in one call to the
-// kernel, then what is inside the hosts.
+// up makes the hosts and opens the control socket.
 func (s *supervisor) up() (*net.UnixListener, error) {
 	unix.Umask(0o022)
 	if err := unix.Dup3(aliveFD, keptFD, 0); err != nil {
@@ -172,53 +175,16 @@ func (s *supervisor) up() (*net.UnixListener, error) {
 	}
 	_ = unix.Close(aliveFD)
 	s.alive = os.NewFile(keptFD, aliveName)
-	var err error
-	if s.proc, err = os.Open("/proc"); err != nil {
-		return nil, fmt.Errorf("open /proc: %w", err)
-	}
-	if err := s.mounts(); err != nil {
-		return nil, err
-	}
-	if s.route, err = openRTNetlink(); err != nil {
-		return nil, err
-	}
 	for i, spec := range s.charter.Nodes {
 		n := &node{name: spec.Name, addrs: spec.Addrs, mac: hardware(spec.Addrs[0]), port: firstPort + i}
 		s.nodes = append(s.nodes, n)
 		s.byName[n.name] = n
 	}
-	// Files take longer than the network, and need it not.
-	settled := make(chan error, 1)
-	go func() { settled <- s.each(s.settle) }()
-	// From Linux 6.1 on each host can have a table of connections of its own. Else who
-	// lists them walks through that of the whole machine, which goes by its memory.
-	_ = os.WriteFile("/proc/sys/net/ipv4/tcp_child_ehash_entries", []byte("16384"), 0)
-	if err := s.each(func(n *node) error { return n.open(s.ctx) }); err != nil {
-		return nil, err
+	up := s.upInNamespaces
+	if s.charter.Info.Loopback {
+		up = s.upOnLoopback
 	}
-	messages := []message{addBridge(bridgeName, bridge)}
-	for _, n := range s.nodes {
-		messages = append(messages, n.plug(bridge))
-	}
-	if err := s.route.do(messages...); err != nil {
-		return nil, fmt.Errorf("wire the lab: %w", err)
-	}
-	// Where the machine filters bridged frames, the lab's bridge is spared.
-	for _, name := range []string{"iptables", "ip6tables", "arptables"} {
-		_ = os.WriteFile("/proc/sys/net/bridge/bridge-nf-call-"+name, []byte("0"), 0)
-	}
-	if err := s.each(func(n *node) error { return n.furnish(s.nodes) }); err != nil {
-		return nil, err
-	}
-	s.wired = true
-	ports := make([]int, 0, len(s.nodes))
-	for _, n := range s.nodes {
-		ports = append(ports, n.port)
-	}
-	if err := s.route.awaitUp(s.ctx, ports...); err != nil {
-		return nil, err
-	}
-	if err := <-settled; err != nil {
+	if err := up(); err != nil {
 		return nil, err
 	}
 	socket := filepath.Join(s.dir, socketName)
@@ -232,6 +198,52 @@ func (s *supervisor) up() (*net.UnixListener, error) {
 	return listener, nil
 }
 
+// upInNamespaces makes the hosts in parallel, and connects them in one call to the kernel.
+func (s *supervisor) upInNamespaces() error {
+	var err error
+	if s.proc, err = os.Open("/proc"); err != nil {
+		return fmt.Errorf("open /proc: %w", err)
+	}
+	if err := s.mounts(); err != nil {
+		return err
+	}
+	if s.route, err = openRTNetlink(); err != nil {
+		return err
+	}
+	// Files take longer than the network, and need it not.
+	settled := make(chan error, 1)
+	go func() { settled <- s.each(s.settle) }()
+	// From Linux 6.1 on each host can have a table of connections of its own. Else who
+	// lists them walks through that of the whole machine, which goes by its memory.
+	_ = os.WriteFile("/proc/sys/net/ipv4/tcp_child_ehash_entries", []byte("16384"), 0)
+	if err := s.each(func(n *node) error { return n.open(s.ctx) }); err != nil {
+		return err
+	}
+	messages := []message{addBridge(bridgeName, bridge)}
+	for _, n := range s.nodes {
+		messages = append(messages, n.plug(bridge))
+	}
+	if err := s.route.do(messages...); err != nil {
+		return fmt.Errorf("connect the lab's hosts: %w", err)
+	}
+	// Where the machine filters bridged frames, the lab's bridge is spared.
+	for _, name := range []string{"iptables", "ip6tables", "arptables"} {
+		_ = os.WriteFile("/proc/sys/net/bridge/bridge-nf-call-"+name, []byte("0"), 0)
+	}
+	if err := s.each(func(n *node) error { return n.furnish(s.nodes) }); err != nil {
+		return err
+	}
+	s.wired = true
+	ports := make([]int, 0, len(s.nodes))
+	for _, n := range s.nodes {
+		ports = append(ports, n.port)
+	}
+	if err := s.route.awaitUp(s.ctx, ports...); err != nil {
+		return err
+	}
+	return <-settled
+}
+
 // mounts makes the mount namespace private, and gives it a /proc that counts
 // processes as the lab does. Some containers forbid the latter; then the lab
 // makes do with the outer one.
@@ -240,7 +252,7 @@ func (s *supervisor) mounts() error {
 		return fmt.Errorf("make mounts private: %w", err)
 	}
 	if err := unix.Mount("proc", "/proc", "proc", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, ""); err != nil {
-		s.say("no /proc of the lab's own: %v", err)
+		s.say("cannot mount a private /proc: %v", err)
 	}
 	return nil
 }
@@ -306,7 +318,7 @@ func (s *supervisor) reapOne() bool {
 func (s *supervisor) heed() {
 	asked := make(chan os.Signal, 1)
 	signal.Notify(asked, unix.SIGTERM, unix.SIGINT, unix.SIGHUP)
-	s.say("%v: the lab ends", <-asked)
+	s.say("%v: stopping the lab", <-asked)
 	s.down(s.charter.Keep)
 }
 
@@ -315,11 +327,10 @@ func (s *supervisor) heed() {
 func (s *supervisor) down(keepFiles bool, replies ...func()) {
 	s.ending.Do(func() {
 		s.forks.Lock() // no new children
-		_ = unix.Kill(-1, unix.SIGKILL)
-		for {
-			if _, err := unix.Wait4(-1, nil, 0, nil); err != nil && !errors.Is(err, unix.EINTR) {
-				break // nobody is left
-			}
+		if s.charter.Info.Loopback {
+			killDescendants()
+		} else {
+			killNamespace()
 		}
 		for _, n := range s.nodes {
 			if n.disk != nil {
@@ -338,6 +349,16 @@ func (s *supervisor) down(keepFiles bool, replies ...func()) {
 		}
 		os.Exit(0)
 	})
+}
+
+// killNamespace kills and reaps all other processes of the lab's PID namespace.
+func killNamespace() {
+	_ = unix.Kill(-1, unix.SIGKILL)
+	for {
+		if _, err := unix.Wait4(-1, nil, 0, nil); err != nil && !errors.Is(err, unix.EINTR) {
+			return
+		}
+	}
 }
 
 func (s *supervisor) serve(l *net.UnixListener) {
@@ -406,7 +427,7 @@ func (s *supervisor) answer(conn *net.UnixConn, r request, files []*os.File) {
 	case opCounters:
 		out.Counters = s.counters()
 	case opDown:
-		s.say("asked to end")
+		s.say("stop requested")
 		s.down(r.Keep, func() { _ = send(conn, reply{}) })
 		return
 	default:
@@ -414,7 +435,7 @@ func (s *supervisor) answer(conn *net.UnixConn, r request, files []*os.File) {
 	}
 	out.Error = toWire(err)
 	if err := send(conn, out); err != nil && r.Op != opLook {
-		s.say("answer to %s not heard: %v", r.Op, err)
+		s.say("send the reply to %s: %v", r.Op, err)
 	}
 }
 
@@ -438,6 +459,9 @@ func hangup(conn *net.UnixConn, f func()) (stop func()) {
 
 func (s *supervisor) node(name string) (*node, error) {
 	n := s.byName[name]
+	if here := s.charter.Info.Here(name); n == nil && s.byName[here] != nil {
+		return nil, fmt.Errorf("%w: %s; in this lab its address is %s", ErrNoHost, name, here)
+	}
 	if n == nil {
 		return nil, fmt.Errorf("%w: %s", ErrNoHost, name)
 	}
@@ -481,7 +505,7 @@ func (s *supervisor) look(ctx context.Context, r request) (*host.Facts, error) {
 		return nil, err
 	}
 	if r.Question == nil {
-		return nil, errors.New("look without a question")
+		return nil, errors.New("the request has no query")
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -525,7 +549,7 @@ func (s *supervisor) do(ctx context.Context, r request) error {
 		}
 	case <-life.Done():
 	}
-	return fmt.Errorf("%w: connection to %s lost while it was asked to %s", host.ErrUnknown, n.name, act)
+	return fmt.Errorf("%w: lost the connection to %s during: %s", host.ErrUnknown, n.name, act)
 }
 
 // fetch opens a file of a host and hands it over.
@@ -565,15 +589,20 @@ func (s *supervisor) signal(r request) error {
 func (s *supervisor) socket(conn *net.UnixConn, r request) {
 	fd := -1
 	n, err := s.node(r.At)
+	to, v6 := r.Address, r.V6
+	if err == nil && n.lab != nil {
+		to, err = n.destination(to)
+		v6 = false
+	}
 	if err == nil {
-		fd, err = n.socket(r.V6)
+		fd, err = n.socket(v6)
 	}
 	if err != nil {
 		_ = send(conn, reply{Error: toWire(err)})
 		return
 	}
 	defer unix.Close(fd)
-	_ = send(conn, reply{}, fd)
+	_ = send(conn, reply{Address: to}, fd)
 }
 
 // exec starts a process inside a host, tells its PID and hands over a
@@ -591,12 +620,15 @@ func (s *supervisor) exec(conn *net.UnixConn, r request, files []*os.File) {
 		return
 	}
 	cmd := &exec.Cmd{
-		Path: r.Path, Args: r.Argv, Env: r.Env, Dir: r.Dir,
+		Path: r.Path, Args: r.Argv, Dir: r.Dir,
 		Stdin: files[0], Stdout: files[1], Stderr: files[2],
 		SysProcAttr: &syscall.SysProcAttr{Setsid: true},
 	}
-	if cmd.Env == nil {
-		cmd.Env = []string{}
+	cmd.Env = append(append([]string{}, r.Env...), s.charter.Info.proxyEnvironment()...)
+	_, life, err := n.inside()
+	if err != nil {
+		fail(err)
+		return
 	}
 	if err := s.spawn(n, cmd); err != nil {
 		fail(fmt.Errorf("start %s on %s: %w", r.Path, n.name, err))
@@ -610,7 +642,7 @@ func (s *supervisor) exec(conn *net.UnixConn, r request, files []*os.File) {
 		err = send(conn, reply{PID: s.outer(ref)}, ref)
 		_ = unix.Close(ref)
 	} else {
-		fail(fmt.Errorf("refer to process %d: %w", pid, err))
+		fail(fmt.Errorf("open process %d: %w", pid, err))
 	}
 	kill := func() { _ = unix.Kill(-pid, unix.SIGKILL) }
 	if err != nil {
@@ -618,8 +650,9 @@ func (s *supervisor) exec(conn *net.UnixConn, r request, files []*os.File) {
 		_ = cmd.Wait()
 		return
 	}
-	stop := hangup(conn, kill)
+	stop, spare := hangup(conn, kill), context.AfterFunc(life, kill)
 	err = cmd.Wait()
+	spare()
 	stop()
 	if cmd.ProcessState == nil {
 		s.say("wait for %s on %s: %v", r.Path, n.name, err)
@@ -642,17 +675,6 @@ func (s *supervisor) outer(pidfd int) int {
 	return pidIn(data)
 }
 
-// pidIn finds the PID in /proc/PID/fdinfo of a reference to a process.
-func pidIn(fdinfo []byte) int {
-	for line := range strings.Lines(string(fdinfo)) {
-		if value, ok := strings.CutPrefix(line, "Pid:"); ok {
-			pid, _ := strconv.Atoi(strings.TrimSpace(value))
-			return max(pid, 0)
-		}
-	}
-	return 0
-}
-
 // readProc reads a file of the outer /proc.
 func (s *supervisor) readProc(name string) ([]byte, error) {
 	fd, err := unix.Openat(int(s.proc.Fd()), name, unix.O_RDONLY|unix.O_CLOEXEC, 0)
@@ -670,13 +692,4 @@ func kernel() string {
 		return ""
 	}
 	return unix.ByteSliceToString(u.Release[:])
-}
-
-// encode is for what cannot fail.
-func encode(v any) []byte {
-	b, err := json.MarshalIndent(v, "", "  ")
-	if err != nil {
-		panic(err)
-	}
-	return append(b, '\n')
 }

@@ -1,3 +1,5 @@
+//go:build linux
+
 package embedded
 
 import (
@@ -36,6 +38,7 @@ const plainUser = 64087
 // are at work, and demands that the next one comes up at once and that nothing
 // stays behind.
 func TestSurvivesKills(t *testing.T) {
+	needNamespaces(t)
 	s := *seed
 	if s == 0 {
 		s = uint64(time.Now().UnixNano()) >> 1
@@ -77,6 +80,7 @@ func TestSurvivesKills(t *testing.T) {
 
 // TestSurvivesKillsAsPlainUser is the same without privileges.
 func TestSurvivesKillsAsPlainUser(t *testing.T) {
+	needNamespaces(t)
 	if os.Getuid() != 0 {
 		t.Skip("this is a plain user already; the pass as root was not run")
 	}

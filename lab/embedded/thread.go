@@ -1,3 +1,5 @@
+//go:build linux
+
 package embedded
 
 import (
@@ -7,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-var errThreadEnded = errors.New("the host's thread has ended")
+var errThreadEnded = errors.New("the host's thread has exited")
 
 // A thread runs functions on one OS thread, which stays in the namespace that
 // setup put it in. Processes that are started on it, and sockets that are made

@@ -190,11 +190,14 @@ func Bridge() Fault { return shape{"bridge"} }
 
 type shape struct{ kind string }
 
-func (s shape) String() string        { return s.kind + " of voters" }
-func (s shape) Kind() string          { return s.kind }
-func (s shape) Band() Band            { return Network }
-func (s shape) Roles() []Role         { return []Role{Voters} }
-func (s shape) Probe(g *Ground) error { _, err := needs[Links](g, "hurt a link"); return err }
+func (s shape) String() string { return s.kind + " of voters" }
+func (s shape) Kind() string   { return s.kind }
+func (s shape) Band() Band     { return Network }
+func (s shape) Roles() []Role  { return []Role{Voters} }
+
+func (s shape) Probe(g *Ground) error {
+	return links{from: Voters, rule: netswitch.Rule{Cut: true}}.Probe(g)
+}
 
 func (s shape) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	voters, err := g.Cast.Hosts(ctx, g, Voters)

@@ -28,7 +28,7 @@ type Counts struct {
 
 // ErrNotPossible says that this machine, or this user, has no filesystems in
 // user space.
-var ErrNotPossible = errors.New("a disk that can be hurt takes root and /dev/fuse")
+var ErrNotPossible = errors.New("disk faults need root and /dev/fuse")
 
 // Possible says why no disk can be mounted: an error that wraps ErrNotPossible.
 func Possible() error {

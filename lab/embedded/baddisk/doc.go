@@ -1,19 +1,17 @@
-// Package baddisk is a disk that can be full, slow, or forgetful.
+// Package baddisk simulates a disk that is full, is slow, or loses unsynced writes.
 //
-// It is a filesystem in user space over a directory of a sound one. Everything
-// passes through, and what is written stands in the directory at once; beside
-// that a Disk keeps what each write and truncation took away, until the file is
-// synced. Forget puts it all back: what a machine finds after its power went,
-// had its disk kept nothing that was not asked to be kept. Names are durable at
-// once, with or without a sync of their directory.
+// A Disk is a FUSE filesystem mounted over a directory. Writes go to that directory at
+// once. Until a file is synced, the Disk also keeps the data that each write or truncation
+// replaced. Forget puts that data back, as after a power failure. Changes to directories
+// are durable at once, even without a sync.
 //
 //	d, err := baddisk.Mount(dir)
 //	d.Set(baddisk.Fault{SyncDelay: 300 * time.Millisecond})
 //	d.Set(baddisk.Fault{Full: true})
-//	d.Set(baddisk.Fault{})        // sound again
-//	lost, err := d.Forget()       // with all that used it dead
+//	d.Set(baddisk.Fault{})        // healthy again
+//	lost, err := d.Forget()       // after killing the processes that use it
 //	err = d.Unmount()
 //
-// It takes root and /dev/fuse; Possible tells. The process that mounts a disk
-// serves it, and must not map its files into memory: it would wait for itself.
+// Mounting needs root and /dev/fuse, which Possible checks. The process that mounts a
+// disk serves it, and would deadlock if it mapped one of its files into memory.
 package baddisk

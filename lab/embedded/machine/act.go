@@ -1,3 +1,5 @@
+//go:build linux
+
 package machine
 
 import (
@@ -63,7 +65,7 @@ func (m *Machine) Do(ctx context.Context, a host.Act) error {
 	case host.Note:
 		err = m.noteLine(a)
 	default:
-		return fmt.Errorf("act %T on %s: not one of the set", a, m.name)
+		return fmt.Errorf("unsupported action %T on %s", a, m.name)
 	}
 	return m.failure(a, err)
 }
@@ -253,7 +255,7 @@ func (m *Machine) makeDir(a host.MakeDir) error {
 
 func (m *Machine) setAside(a host.SetAside) error {
 	if a.Stamp == "" || strings.Contains(a.Stamp, "/") {
-		return fmt.Errorf("stamp %q is no part of a file name", a.Stamp)
+		return fmt.Errorf("timestamp %q cannot be part of a file name", a.Stamp)
 	}
 	real, err := m.root.resolve(a.Path, true)
 	if err != nil {

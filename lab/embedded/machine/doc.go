@@ -1,33 +1,30 @@
-// Package machine makes a lab host out of a directory.
+// Package machine turns a directory into a lab host.
 //
-// The directory is the host's root: it holds a small Debian-like tree, and
-// every path that a procedure names is a path in there. Symbolic links are
-// followed inside it, an absolute target meaning the host's own root.
+// The directory is the host's root. It holds a small Debian-like tree, and every path
+// that a procedure uses is a path in that tree. Symbolic links are resolved inside it.
 //
 //	m, err := machine.New(machine.Config{Name: "10.10.10.11", Root: dir, Executable: self})
 //	err = m.Do(ctx, host.Systemctl{Verb: host.Start, Unit: "etcd.service"})
 //	facts, err := m.Look(ctx, host.Question{Units: []string{"etcd.service"}})
 //
-// A Machine is a host.Host, so a procedure cannot tell it from a real one.
-// What a real one has and a directory has not is played as faithfully as a
-// procedure can notice:
+// A Machine implements host.Host, so a procedure cannot distinguish it from a real host.
+// It simulates the parts of a host that a procedure can observe:
 //
-//   - The service manager reads real unit files and their drop-ins and goes
-//     through systemd's states, blocking starts, timeouts, automatic restarts
-//     and their rate limit included. It knows Type=simple, exec and notify.
-//   - Members are processes of their own. /usr/bin/etcd in a root is a line
-//     of text that names the version that this binary was linked with; the
-//     service manager then executes this binary anew with argv[0] set to
-//     MemberName, and its main function calls MemberMain, which changes its
-//     root and starts the server. A real, statically linked etcd at that
-//     place is executed in the root as it is.
-//   - Owners are written down beside the root, in ROOT.owners.json, since a
-//     lab of an ordinary user has only one user to give files to. What has no
-//     entry belongs to whoever owns its directory. Permission bits are real;
-//     but nobody is kept from reading a file, as everything runs as one user.
-//   - PowerOff kills everything and empties /run; until PowerOn the host
-//     cannot be reached.
+//   - The service manager reads real unit files and drop-ins, and follows systemd's
+//     states, blocking starts, timeouts, automatic restarts and start rate limit. It
+//     supports Type=simple, exec and notify.
+//   - Members are separate processes. /usr/bin/etcd is a line of text with the etcd
+//     version that is linked into this binary. To start it, the service manager executes
+//     this binary with MemberName as argv[0]; its main function calls MemberMain, which
+//     changes the root directory and starts the server. A real, statically linked etcd
+//     at that path is executed as it is.
+//   - File owners are recorded next to the root, in ROOT.owners.json, because a lab may
+//     have only one real user. A file without an entry has the owner of its directory.
+//     Permission bits are real, but they keep no process of the lab from reading a file.
+//   - PowerOff kills all processes. The host is unreachable until PowerOn, which also
+//     empties /run.
 //
-// The network is not this package's business: Config.Spawn starts a process
-// inside the host's network namespace, and Config.Dial connects from there.
+// The caller provides the network: Config.Spawn starts a process in the host's network
+// namespace, and Config.Dial connects from there. With Config.Loopback a machine needs
+// neither a namespace nor chroot. Machines exist only on Linux.
 package machine

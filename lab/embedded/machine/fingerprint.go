@@ -91,8 +91,7 @@ func sum(file string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	// What the kernel reads ahead is no hole any more, and has it read further ahead.
-	_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_RANDOM)
+	noReadAhead(f)
 	h := sha256.New()
 	size, block, zero := info.Size(), make([]byte, 64<<10), make([]byte, 64<<10)
 	for at := int64(0); at < size; at += int64(len(block)) {

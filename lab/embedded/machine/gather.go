@@ -1,8 +1,9 @@
+//go:build linux
+
 package machine
 
 import (
 	"fmt"
-	"os"
 	"strconv"
 	"strings"
 )
@@ -21,8 +22,8 @@ func gathered(t task) (string, error) {
 	}
 	for _, e := range t.Env {
 		name, value, _ := strings.Cut(e, "=")
-		if name, ok := strings.CutPrefix(name, "ETCD_"); ok {
-			set(strings.ReplaceAll(strings.ToLower(name), "_", "-"), value)
+		if strings.HasPrefix(name, "ETCD_") {
+			set(settingName(name), value)
 		}
 	}
 	for i := 1; i < len(t.Args); i++ {
@@ -54,8 +55,7 @@ func gathered(t task) (string, error) {
 	if peer.Len() > 0 {
 		top.WriteString("peer-transport-security:\n" + peer.String())
 	}
-	file := fmt.Sprintf("/run/etcd-%d.conf", os.Getpid())
-	return file, os.WriteFile(file, []byte(top.String()), 0o600)
+	return t.writeConfig([]byte(top.String()))
 }
 
 func ofTLS(name string) bool {

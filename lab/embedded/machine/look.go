@@ -1,3 +1,5 @@
+//go:build linux
+
 package machine
 
 import (
@@ -85,11 +87,14 @@ func (m *Machine) Look(ctx context.Context, q host.Question) (host.Facts, error)
 	}
 	if len(q.Callers) > 0 {
 		tables, err := m.networkSays(ctx, socketTables, roleTables)
+		if l := m.config.Loopback; l != nil {
+			tables = l.ownSockets(tables)
+		}
 		if err == nil {
 			facts.Callers, err = host.CallersIn(tables, q.Callers)
 		}
 		if err != nil {
-			return host.Facts{}, fmt.Errorf("list who is connected to %s: %w", m.name, err)
+			return host.Facts{}, fmt.Errorf("list the connections to %s: %w", m.name, err)
 		}
 	}
 	if len(q.Dial) > 0 {
@@ -334,7 +339,7 @@ func (m *Machine) binary(ctx context.Context, name string) host.Binary {
 		}
 		return b
 	}
-	b.Problem = "it does not tell its version"
+	b.Problem = "it does not print its version"
 	if err != nil {
 		b.Problem += ": " + err.Error()
 	}

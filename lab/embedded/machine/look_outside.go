@@ -1,3 +1,5 @@
+//go:build linux
+
 package machine
 
 import (
@@ -26,7 +28,9 @@ const (
 
 // lookOutside answers what is asked of the host's addresses and of services.
 func (m *Machine) lookOutside(ctx context.Context, q host.Question, facts *host.Facts) error {
-	if q.Addrs {
+	if l := m.config.Loopback; q.Addrs && l != nil {
+		facts.Addrs = []string{l.Address.String()}
+	} else if q.Addrs {
 		text, err := m.networkSays(ctx, interfaceAddrs, roleAddrs)
 		if err != nil {
 			return fmt.Errorf("list addresses of %s: %w", m.name, err)
@@ -175,7 +179,7 @@ func (m *Machine) shake(ctx context.Context, h host.Handshake) error {
 			return m.inside(err)
 		}
 		if !config.RootCAs.AppendCertsFromPEM(pem) {
-			return fmt.Errorf("%s: no certificate is in it", h.CA)
+			return fmt.Errorf("%s: the file has no certificate", h.CA)
 		}
 	}
 	if h.Cert != "" || h.Key != "" {

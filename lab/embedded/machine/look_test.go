@@ -1,3 +1,5 @@
+//go:build linux
+
 package machine_test
 
 import (
@@ -26,7 +28,7 @@ func TestPrograms(t *testing.T) {
 	require.Equal(t, map[string]host.Binary{
 		"/usr/bin/etcd":    {Path: "/usr/bin/etcd", Version: machine.EmbeddedVersion()},
 		"/usr/bin/patroni": {Path: "/usr/bin/patroni", Version: "4.0.7"},
-		"/usr/bin/mute":    {Path: "/usr/bin/mute", Problem: "it does not tell its version"},
+		"/usr/bin/mute":    {Path: "/usr/bin/mute", Problem: "it does not print its version"},
 	}, facts.Programs)
 
 	idle(t, m, "patroni.service", "Type=notify")

@@ -1,3 +1,5 @@
+//go:build linux
+
 package machine
 
 import (
@@ -16,8 +18,6 @@ import (
 	"sync"
 	"syscall"
 	"time"
-
-	"go.etcd.io/etcd/api/v3/version"
 
 	"github.com/etcdrill/etcdrill/sop/host"
 )
@@ -47,11 +47,9 @@ type Config struct {
 	// Environment is what units have in their environment beside what systemd and
 	// their files give them, NAME=value each.
 	Environment []string
+	// Loopback runs the machine without chroot and without a network namespace.
+	Loopback *Loopback
 }
-
-// EmbeddedVersion is the version of etcd that this binary can be a member of
-// without any other file.
-func EmbeddedVersion() string { return version.Version }
 
 // A Machine is a lab host. It implements host.Host.
 type Machine struct {
@@ -87,7 +85,7 @@ func New(c Config) (*Machine, error) {
 	case c.Name == "":
 		return nil, errors.New("machine has no name")
 	case c.Root == "" || !filepath.IsAbs(c.Root):
-		return nil, fmt.Errorf("root of machine %s is no absolute path: %q", c.Name, c.Root)
+		return nil, fmt.Errorf("the root of machine %s is not an absolute path: %q", c.Name, c.Root)
 	case c.Executable == "":
 		return nil, fmt.Errorf("machine %s has no executable for its members", c.Name)
 	}
@@ -170,7 +168,7 @@ func (m *Machine) install(version string) error {
 	from, ok := m.config.Versions[version]
 	if !ok {
 		known := slices.Sorted(maps.Keys(m.config.Versions))
-		return fmt.Errorf("install etcd %s on %s: no such version here, only the embedded %s and %v", version, m.name, EmbeddedVersion(), known)
+		return fmt.Errorf("install etcd %s on %s: no such version in this lab, which has %s and %v", version, m.name, EmbeddedVersion(), known)
 	}
 	binary, err := os.ReadFile(from)
 	if err != nil {

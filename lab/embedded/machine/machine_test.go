@@ -1,3 +1,5 @@
+//go:build linux
+
 package machine_test
 
 import (
@@ -5,8 +7,10 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -25,6 +29,17 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
+// canChroot reports whether the processes of a machine can change their root directory.
+var canChroot = sync.OnceValue(func() bool {
+	cmd := exec.Command("/bin/sh", "-c", ":")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Chroot: "/"}
+	if uid := os.Geteuid(); uid != 0 {
+		cmd.SysProcAttr.Cloneflags = syscall.CLONE_NEWUSER
+		cmd.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{HostID: uid, Size: 1}}
+	}
+	return cmd.Run() == nil
+})
+
 const etcdUnit = "etcd.service"
 
 // patience bounds a wait that only a defect could make long.
@@ -37,6 +52,9 @@ func newMachine(t *testing.T, with ...func(*machine.Config)) *machine.Machine {
 	c := machine.Config{Name: "n1", Root: filepath.Join(t.TempDir(), "root"), Executable: self}
 	for _, w := range with {
 		w(&c)
+	}
+	if c.Spawn == nil && !canChroot() {
+		t.Skip("NOT TESTED: this test needs chroot, or a user namespace")
 	}
 	m, err := machine.New(c)
 	require.NoError(t, err)

@@ -1,3 +1,5 @@
+//go:build linux
+
 package machine
 
 import (
@@ -35,7 +37,7 @@ func MemberMain(args []string) {
 		args = args[1:]
 	}
 	if len(args) != 1 {
-		die(2, errors.New("to be executed by a lab machine only"))
+		die(2, errors.New("this program can only be started by a lab"))
 	}
 	var t task
 	if err := json.Unmarshal([]byte(args[0]), &t); err != nil {
@@ -55,15 +57,22 @@ func MemberMain(args []string) {
 	}
 	owners, err := readOwners(t.Root)
 	if err != nil && t.Role == roleEtcd {
-		die(1, fmt.Errorf("read who owns what: %w", err))
+		die(1, fmt.Errorf("read the file owners: %w", err))
 	}
 	// Only now, in the process itself: a binary that is not static could not
 	// be executed with its root changed already.
-	if err := syscall.Chroot(t.Root); err != nil {
-		die(1, fmt.Errorf("chroot to %s: %w", t.Root, err))
+	if t.Loopback == nil {
+		if err := syscall.Chroot(t.Root); err != nil {
+			die(1, fmt.Errorf("chroot to %s: %w", t.Root, err))
+		}
 	}
-	if err := syscall.Chdir(t.Dir); err != nil {
+	if err := syscall.Chdir(t.real(t.Dir)); err != nil {
 		die(exitChdir, fmt.Errorf("chdir to %s: %w", t.Dir, err))
+	}
+	if t.Loopback != nil {
+		if t, err = t.withoutChroot(); err != nil {
+			die(1, err)
+		}
 	}
 	switch t.Role {
 	case roleEtcd:
@@ -80,7 +89,7 @@ func MemberMain(args []string) {
 	case roleExec:
 		err := syscall.Exec(t.Args[0], t.Args, t.Env)
 		if errors.Is(err, fs.ErrNotExist) {
-			err = fmt.Errorf("%w: it, or the dynamic loader that it wants: a lab host runs statically linked programs only", err)
+			err = fmt.Errorf("%w: the program or its dynamic loader is missing; a lab host runs only statically linked programs", err)
 		}
 		die(exitExec, fmt.Errorf("execute %s: %w", t.Args[0], err))
 	}
@@ -99,12 +108,12 @@ func beginsLog(t task, owners *owners, dir string) error {
 	if dir == "" || wal.Exist(dir) {
 		return nil
 	}
-	dir = filepath.Clean(dir)
+	dir = filepath.Clean(t.onHost(dir))
 	mine := func(name string) bool { return t.User == "" || t.User == "root" || owners.of(name).User == t.User }
 	if !mine(filepath.Dir(dir)) {
 		return &fs.PathError{Op: "mkdir", Path: dir + ".tmp", Err: syscall.EACCES}
 	}
-	inside, err := os.ReadDir(dir)
+	inside, err := os.ReadDir(t.real(dir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -138,7 +147,7 @@ func serve(t task, owners *owners) {
 	if file == "" {
 		var err error
 		if file, err = gathered(t); err != nil {
-			die(1, fmt.Errorf("gather the configuration: %w", err))
+			die(1, fmt.Errorf("read flags and variables: %w", err))
 		}
 	}
 	cfg, err := embed.ConfigFromFile(file)
@@ -276,7 +285,11 @@ func idle(t task) {
 }
 
 func occupy(t task) {
-	l, err := net.Listen("tcp", ":"+t.Args[1])
+	address := ":" + t.Args[1]
+	if t.Loopback != nil {
+		address = t.Loopback.bind(address)[0]
+	}
+	l, err := net.Listen("tcp", address)
 	if err != nil {
 		die(1, err)
 	}

@@ -1,3 +1,5 @@
+//go:build linux
+
 package machine
 
 import (
@@ -9,6 +11,7 @@ import (
 	"io"
 	"io/fs"
 	"net"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -49,6 +52,8 @@ type task struct {
 	Env    []string // NAME=value, all that the program is to have
 	User   string   // whom a member belongs to on the host; empty for root
 	Mounts []string // what counts as mount points on the host
+
+	Loopback *Loopback // set where the root directory cannot be changed
 }
 
 // Roles of a task.
@@ -73,6 +78,11 @@ func baseEnv() []string {
 }
 
 func (m *Machine) taskCommand(t task) *exec.Cmd {
+	if t.Loopback = m.config.Loopback; t.Loopback != nil {
+		for _, e := range t.Loopback.Environment {
+			t.Env = assign(t.Env, e)
+		}
+	}
 	spec, err := json.Marshal(t)
 	if err != nil {
 		panic(err) // strings only
@@ -356,9 +366,12 @@ func (m *Machine) listeners(ctx context.Context) (map[int]string, error) {
 	holders := map[int]string{}
 	for line := range strings.Lines(table) {
 		var port int
-		var inode string
-		if _, err := fmt.Sscan(line, &port, &inode); err != nil {
+		var inode, address string
+		if _, err := fmt.Sscan(line, &port, &inode, &address); err != nil {
 			return nil, fmt.Errorf("read listening sockets: %q: %w", line, err)
+		}
+		if a, _ := netip.ParseAddr(address); m.config.Loopback != nil && !m.config.Loopback.has(a) {
+			continue
 		}
 		command, ours := known[inode]
 		switch {

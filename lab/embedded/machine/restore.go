@@ -1,3 +1,5 @@
+//go:build linux
+
 package machine
 
 import (
@@ -151,7 +153,7 @@ func (m *Machine) etcdutl(ctx context.Context, args []string) error {
 	case err != nil:
 		return err
 	case p.role != roleEtcdutl && p.role != roleExec:
-		return saidf("%s is no etcdutl", args[0])
+		return saidf("%s is not etcdutl", args[0])
 	}
 	said, err := m.ask(ctx, m.command(p.role, "/", args...))
 	if err != nil {
@@ -173,7 +175,7 @@ func utility(args []string) (said string, err error) {
 		return fmt.Sprintf("etcdutl version: %s\nAPI version: %s\n", version.Version, version.APIVersion), nil
 	}
 	if len(args) < 4 || args[1] != "snapshot" || args[2] != "restore" {
-		return "", fmt.Errorf("a lab's etcdutl knows version and snapshot restore FILE, not %s", strings.Join(args[1:], " "))
+		return "", fmt.Errorf("the lab's etcdutl supports only version and snapshot restore FILE, not %s", strings.Join(args[1:], " "))
 	}
 	c := snapshot.RestoreConfig{SnapshotPath: args[3]}
 	for _, arg := range args[4:] {

@@ -1,8 +1,11 @@
+//go:build linux
+
 package machine
 
 import (
 	"encoding/binary"
 	"fmt"
+	"net/netip"
 	"os"
 	"strconv"
 	"strings"
@@ -11,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// listeningSockets lists port and inode of every listening TCP socket in the
+// listeningSockets lists port, inode and address of every listening TCP socket in the
 // network namespace of the calling thread, one a line. The kernel is asked for
 // these alone where it can be: its tables as text cost a walk through the
 // connections of all namespaces.
@@ -31,6 +34,7 @@ const (
 	diagRequestSize  = 56
 	diagStatesAt     = 4
 	diagPortAt       = 4
+	diagAddressAt    = 8
 	diagInodeAt      = 68
 	tcpListen        = 10
 )
@@ -69,7 +73,11 @@ func askListening(out *strings.Builder, family uint8) error {
 			case m.Header.Type != sockDiagByFamily || len(m.Data) < diagInodeAt+4:
 				return fmt.Errorf("read answer about sockets: message of type %d", m.Header.Type)
 			}
-			fmt.Fprintf(out, "%d %d\n", binary.BigEndian.Uint16(m.Data[diagPortAt:]), binary.NativeEndian.Uint32(m.Data[diagInodeAt:]))
+			address := netip.AddrFrom16([16]byte(m.Data[diagAddressAt:])).Unmap()
+			if family == unix.AF_INET {
+				address = netip.AddrFrom4([4]byte(m.Data[diagAddressAt:]))
+			}
+			fmt.Fprintf(out, "%d %d %s\n", binary.BigEndian.Uint16(m.Data[diagPortAt:]), binary.NativeEndian.Uint32(m.Data[diagInodeAt:]), address)
 		}
 	}
 }
@@ -92,7 +100,7 @@ func listeningInTables() (string, error) {
 		if err != nil {
 			return "", fmt.Errorf("read socket %q: %w", f[local], err)
 		}
-		fmt.Fprintf(&out, "%d %s\n", port, f[inode])
+		fmt.Fprintf(&out, "%d %s %s\n", port, f[inode], tableAddr(f[local]))
 	}
 	return out.String(), nil
 }

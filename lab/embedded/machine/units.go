@@ -1,3 +1,5 @@
+//go:build linux
+
 package machine
 
 import (
@@ -143,7 +145,7 @@ func (m *Machine) request(a host.Systemctl) (*job, error) {
 		return nil, nil
 	}
 	if a.Unit == "" || strings.Contains(a.Unit, "/") || !strings.HasSuffix(a.Unit, ".service") {
-		return nil, saidf("Failed to %s %s: a lab host knows only units whose name ends in .service.", a.Verb, a.Unit)
+		return nil, saidf("Failed to %s %s: a lab host supports only units whose name ends in .service.", a.Verb, a.Unit)
 	}
 	switch a.Verb {
 	case host.Start, host.Restart:
@@ -309,7 +311,7 @@ func (m *Machine) stop(u *unit) *job {
 	case u.sub == "auto-restart":
 		m.quiet(u)
 		u.active, u.sub = "inactive", "dead"
-		m.note(u, "Stopped, the scheduled restart is called off.")
+		m.note(u, "Stopped; the scheduled restart is canceled.")
 		return j.finish(nil)
 	case u.cmd == nil:
 		return j.finish(nil)

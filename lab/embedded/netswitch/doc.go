@@ -1,13 +1,12 @@
-// Package netswitch is a layer-2 switch in user space that can be hurt.
+// Package netswitch is a layer-2 switch in user space that injects network faults.
 //
-// The healthy links of a lab run over a kernel bridge. While a link is
-// faulted, the outer veth ends of the hosts are taken off the bridge and
-// plugged in here, and every network fault there is happens in this package:
+// The healthy links of a lab use a kernel bridge. While a link has a fault, the outer
+// veth ends of the hosts are moved from the bridge to this switch:
 //
 //	sw := netswitch.New(seed)
 //	defer sw.Close()
 //
-//	// Rules first, ports second: then no frame passes unhurt.
+//	// Set rules before adding ports, so that they apply to the first frame.
 //	err := sw.SetRule("etcd-1", "etcd-2", netswitch.Rule{Cut: true})
 //	for _, h := range hosts {
 //		wire, err := netswitch.OpenPort(h.OuterVeth) // in the lab's network namespace
@@ -18,72 +17,58 @@
 //
 // # Links and rules
 //
-// A Link is directed: etcd-1 to etcd-2 and etcd-2 to etcd-1 are two links, and
-// cutting one of them is a one-way partition. A link has at most one Rule; one
-// that is not the Zero rule applies, in this order:
+// A Link is directed: etcd-1 to etcd-2 and etcd-2 to etcd-1 are two links, and cutting
+// one of them is a one-way partition. A link has at most one Rule. Its parts apply in
+// this order:
 //
-//	cut      every frame is dropped, address resolution too
-//	loss     a frame is dropped
-//	rate     a token bucket before a bounded queue; what finds it full is dropped
-//	delay    a frame is held for Delay and up to Jitter more
-//	reorder  a frame is held 1 to 10 ms longer still, while later ones go ahead
-//	duplicate  the frame arrives twice
+//	cut        drops every frame, including address resolution
+//	loss       drops some frames
+//	rate       limits by a token bucket and a bounded queue, and drops when that is full
+//	delay      holds a frame for Delay plus up to Jitter
+//	reorder    holds a frame 1 to 10 ms longer, while later ones pass
+//	duplicate  delivers a frame twice
 //
-// Frames keep their order under any Delay, Jitter and Rate; only Reorder
-// breaks it. Where Ports is set, the rule sees only TCP segments from or to
-// these ports, as a firewall does. ARP and IPv6 neighbour discovery are
-// touched by a cut of the whole link and by nothing else: a lost ARP request
-// is a second without a connection, which would drown the fault that was
-// asked for.
+// Only Reorder changes the order of frames. A rule with Ports applies only to TCP segments
+// from or to those ports, like a firewall. ARP and IPv6 neighbour discovery are affected
+// only by a cut of the whole link: a lost ARP request blocks connections for a second,
+// which would hide the effect of the requested fault.
 //
-// SetRule works at once. When it returns, frames that arrive meet the new
-// rule, and frames that were being held have met it as well: a cut has dropped
-// them, a heal has delivered them.
+// SetRule takes effect before it returns, also for frames that are being held: a cut drops
+// them, and a heal delivers them. A rule may name ports that do not exist yet, and stays
+// when a port is removed.
 //
-// A rule may name ports that are not there yet, and outlives those that are
-// removed: it belongs to the link's name.
+// # Randomness
 //
-// # What is seeded
+// Each directed link has its own generator, seeded with the seed and the link's two names.
+// Every frame under a rule takes four draws, whatever the rule is. So what happens to the
+// nth such frame does not depend on other links, and raising Loss does not change which
+// frames are duplicated. The traffic itself is not deterministic.
 //
-// Each directed link draws from a generator of its own, made from the seed and
-// the link's two names. A frame under a rule takes four draws, whatever the
-// rule is. So the fate of the nth such frame of a link does not depend on
-// other links, and turning up Loss does not change which frames are
-// duplicated. What is not seeded is the traffic: TCP retransmits when the
-// machine's scheduler lets it.
+// # Counters
 //
-// # Did it bite
-//
-// Counters tells per link what passed and what was done to it. A fault whose
-// counters stay at zero has not been tested. Overruns tells what the kernel
-// dropped before the switch saw it; it must be zero for a seeded fault to be
-// the only one.
+// Counters reports for each link what passed and what the rule did. A fault whose counters
+// stay at zero had no effect. Overruns reports the frames that the kernel dropped before
+// the switch saw them; unless it is zero, there was more loss than was requested.
 //
 // # Checksums and large frames
 //
-// A veth hands its frames on without TCP checksums and up to 64 KiB long: both
-// are left to a network card that is not there. OpenPort asks the kernel for
-// the virtio-net header that says what is missing, and the switch carries it
-// along. On a link without a rule such a frame passes whole, header and all,
-// and the receiving kernel takes it as its own. On a link with a rule it is
-// first split into the segments that a wire would have carried, so that loss,
-// order and rate mean what they say. Nothing has to be switched off in the
-// hosts, and nothing has to be switched on again after a crash.
+// A veth passes frames of up to 64 KiB without TCP checksums, because it leaves both to
+// offloading. OpenPort asks the kernel for the virtio-net header that describes this. On
+// a link without a rule, such a frame passes whole, with its header. On a link with a
+// rule it is first split into segments, so that loss, order and rate apply to realistic
+// packets. Offloading stays enabled on the hosts, so a crash leaves nothing to restore.
 //
-// # Which port a frame goes to
+// # Forwarding
 //
-// A frame to a group address goes to all other ports. One to a host's address
-// goes to the port that declared this MAC or was seen sending from it. Where
-// several ports share one MAC the destination IP decides. Where nothing is
-// known, the frame goes to all other ports. A bridge may be plugged in as a
-// port like any other (declare no IP or MAC for it), so that hosts still on
-// the bridge reach those on the switch; rules then see all of these hosts as
-// one.
+// A frame for a multicast or broadcast address goes to all other ports. A unicast frame
+// goes to the port that declared the MAC address or has sent from it. If several ports
+// share a MAC address, the destination IP decides. An unknown destination goes to all
+// other ports. A bridge can be added as a port without IP or MAC; rules then treat all
+// hosts on that bridge as one.
 //
-// # Parts
+// # Files
 //
-// The model of a link (line.go) has no sockets, no goroutines and no clock:
-// frames and times go in, frames that are due come out. switch.go is the pump
-// around it, wire_linux.go the packet socket, frame.go all that is known of
-// bytes.
+// line.go models one link without sockets, goroutines or a clock: it takes frames and
+// times, and returns the frames that are due. switch.go moves frames between ports,
+// wire_linux.go is the packet socket, and frame.go parses and splits frames.
 package netswitch

@@ -87,7 +87,7 @@ func New(seed int64) *Switch {
 // MAC that is not six bytes, ErrClosed.
 func (s *Switch) AddPort(p Port) error {
 	if p.Wire == nil {
-		return fmt.Errorf("add port %s: it has no wire", p.Name)
+		return fmt.Errorf("add port %s: it has no Wire", p.Name)
 	}
 	added := &port{Port: p, done: make(chan struct{})}
 	if err := s.plug(added); err != nil {
@@ -112,7 +112,7 @@ func (s *Switch) plug(p *port) error {
 		return ErrClosed
 	}
 	if s.ports[p.Name] != nil {
-		return errors.New("there is one of this name")
+		return errors.New("a port of this name exists")
 	}
 	if other := s.owners[p.IP]; other != nil {
 		return fmt.Errorf("port %s has address %v", other.Name, p.IP)
@@ -134,7 +134,7 @@ func (s *Switch) RemovePort(name string) error {
 	p := s.ports[name]
 	if p == nil {
 		s.mu.Unlock()
-		return fmt.Errorf("remove port %s: there is none of this name", name)
+		return fmt.Errorf("remove port %s: no such port", name)
 	}
 	delete(s.ports, name)
 	s.chart()
