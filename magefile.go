@@ -614,10 +614,10 @@ func (Lab) Heal(
 // Scenario has the targets scenario:...
 type Scenario mg.Namespace
 
-// Run runs scenarios: a tier (smoke, pr, nightly, soak), a suite, or names.
+// Run runs scenario files, or built-in scenarios by tier (smoke, pr, nightly, soak), suite or name.
 func (Scenario) Run(
 	ctx context.Context,
-	pattern string, // a tier, a suite, or a name with * in it; several with commas
+	pattern string, // a file, a directory, a tier, a suite, or a name with * in it; several with commas
 	lab *string, // kind of lab: embedded (default; namespaces on this machine) or container (Docker, with systemd and SSH)
 	seed *int, // seed of everything random; by default a new one, which is printed
 	count *int, // how often to run each (1): always with the seed of -seed, else with the next seed each time
@@ -627,8 +627,19 @@ func (Scenario) Run(
 	shrink *bool, // reduce a failed scenario to a minimal one, and print it as Go
 	shard *string, // run only part I of N equal parts, written I/N; give every part the same -seed
 	coverage *bool, // print the coverage table even for three runs or fewer
+	inventory *string, // run on a twin of this inventory, except for files that name their own
+	markdown *string, // write a summary to this file as Markdown
 ) error {
-	return cli.Mage(ctx, "scenario:run", pattern, lab, seed, count, walk, mutant, junit, shrink, shard, coverage)
+	return cli.Mage(ctx, "scenario:run", pattern, lab, seed, count, walk, mutant, junit, shrink, shard, coverage, inventory, markdown)
+}
+
+// Init writes a starting set of scenario files for your inventory.
+func (Scenario) Init(
+	ctx context.Context,
+	dir *string, // directory to write them to (etcd-scenarios). The value alone will do
+	inventory *string, // the inventory; by default the one that procedures use
+) error {
+	return cli.Mage(ctx, "scenario:init", dir, inventory)
 }
 
 // Mutants checks that the scenarios catch deliberately wrong procedures.

@@ -85,7 +85,7 @@ func (s *stage) listed(e check.Evidence) {
 	if len(e.Intended) == 0 || s.apart {
 		return
 	}
-	found := Finding{Checker: "inventory-agrees", Verdict: Pass}
+	found := Finding{Checker: inventoryCheck, Verdict: Pass}
 	if err := lists(s.rig.Inventory(), s.rig.Group, s.intended); err != nil {
 		found.Verdict, found.Reason = Violation, err.Error()
 		s.summary.blamed(found)

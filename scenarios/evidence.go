@@ -294,7 +294,9 @@ func again(ctx context.Context, was Summary, e check.Evidence) Summary {
 	for _, f := range was.Checks {
 		if !anew(f.Checker) {
 			now.Checks = append(now.Checks, f)
-			now.Verdict = worse(now.Verdict, f.Verdict)
+			if !now.expected(f) {
+				now.Verdict = worse(now.Verdict, f.Verdict)
+			}
 		}
 	}
 	s := &stage{summary: &now, history: e.History}

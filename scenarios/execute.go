@@ -80,6 +80,8 @@ type stage struct {
 	// midway is set when an operator who changes members stopped before his goal, until
 	// one has come to it.
 	midway bool
+	// halfway is set when a scenario ends in that state on purpose.
+	halfway bool
 	// apart is set when the inventory need not list the members: it did not before
 	// anybody worked on them, or an operator was to leave it alone.
 	apart bool
@@ -229,7 +231,7 @@ func (s *stage) perform(ctx context.Context, n int, r row) played {
 	}
 	words := r.args
 	if words == nil {
-		words = strings.Fields(r.command)
+		words = commandWords(r.command)
 	}
 	if r.say != nil {
 		words = r.say()
@@ -319,7 +321,10 @@ const settledSlack = 500 * time.Millisecond
 
 // operator runs a row's operator and judges how it ended.
 func (s *stage) operator(ctx context.Context, p *played) (Outcome, error) {
-	o, err := s.rig.Command(ctx, Command{Args: p.args, Kill: p.kill, Out: s.dir.path(p.out), Moments: p.moments, Fill: s.fill, Inventory: p.inventory, Env: s.env})
+	fill := func(ctx context.Context, words []string) ([]string, error) { // of a fault's command
+		return s.fill(ctx, s.rig.renamed.inEach(words))
+	}
+	o, err := s.rig.Command(ctx, Command{Args: p.args, Kill: p.kill, Out: s.dir.path(p.out), Moments: p.moments, Fill: fill, Inventory: p.inventory, Env: s.env})
 	if err != nil {
 		return o, err
 	}

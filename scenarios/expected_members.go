@@ -32,7 +32,7 @@ func (s *stage) membersWithout(hosts ...string) []string {
 
 // unsettled says that nobody knows who is to be a member: what was to come after a
 // change that stopped midway was not played.
-func (s *stage) unsettled() bool { return s.midway && s.summary.Verdict != Pass }
+func (s *stage) unsettled() bool { return s.midway && (s.halfway || s.summary.Verdict != Pass) }
 
 // becomes notes who is to be a member from now on, and who is none any more.
 func (s *stage) becomes(members []string) {

@@ -68,7 +68,7 @@ func (s *stage) newStriker(strikes []Strike, subject string, seed int64) (*strik
 		return nil, err
 	}
 	k.ground = &fault.Ground{
-		Lab: s.rig.ground, Kind: s.rig.ground.Kind(), Here: s.rig.ground.Here, Journal: journal, Random: rand.New(rand.NewPCG(uint64(seed), 1)),
+		Lab: s.rig.ground, Kind: s.rig.ground.Kind(), Here: s.rig.here, Journal: journal, Random: rand.New(rand.NewPCG(uint64(seed), 1)),
 		Acked: s.heard, Clients: s.restarted(), PKI: s.rig.pki(), Beside: filepath.Dir(s.rig.Inventory()), Images: s.dir.path("kept"),
 		Cast: fault.Troupe{
 			// The identity is there once the cluster was created.
@@ -236,6 +236,7 @@ func (k *striker) account() (Verdict, string) {
 	for _, p := range k.strikes {
 		switch {
 		case k.byLot, p.Perhaps && !p.struck:
+		case !p.struck && len(k.visited) == 0 && k.stage != nil && k.stage.summary.Verdict != Pass: // it failed before the procedure
 		case !p.struck && k.swept && k.needless(p.At.Step):
 			return Skipped, fmt.Sprintf("there was no moment %s: this run had no need of that step", p.At)
 		case !p.struck:

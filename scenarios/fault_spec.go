@@ -81,16 +81,12 @@ func ParseFaults(specs, procedure string) ([]Strike, error) {
 	for spec := range strings.SplitSeq(specs, ",") {
 		s, err := parseFault(strings.TrimSpace(spec), procedureOf(procedure))
 		if err != nil {
-			return nil, faultSpecError{fmt.Errorf("fault %q: %w", spec, err)}
+			return nil, usageError{fmt.Errorf("fault %q: %w", spec, err)}
 		}
 		strikes = append(strikes, s)
 	}
 	return strikes, nil
 }
-
-type faultSpecError struct{ error }
-
-func (faultSpecError) Is(target error) bool { return target == ErrScenario }
 
 func parseFault(spec string, procedure procedureRecord) (s Strike, err error) {
 	m := faultSpec.FindStringSubmatch(spec)
@@ -104,7 +100,7 @@ func parseFault(spec string, procedure procedureRecord) (s Strike, err error) {
 	}
 	i := slices.Index(names, name)
 	if i < 0 {
-		return s, fmt.Errorf("there is no fault %s; use one of %s", name, strings.Join(names, ", "))
+		return s, fmt.Errorf("there is no fault %s; %s", name, suggest(name, names))
 	}
 	kind := faultKinds()[i]
 	v, err := kind.parse(value)
@@ -125,13 +121,13 @@ func parseFault(spec string, procedure procedureRecord) (s Strike, err error) {
 	if !kind.onProcess {
 		target = cmp.Or(target, fault.Leader)
 		if target.Check() != nil {
-			return s, fmt.Errorf("the target %s is neither an IP address nor one of %s", target, roleNames())
+			return s, fmt.Errorf("the target %s is neither an IP address nor a role; %s", target, suggest(string(target), strings.Split(roleNames(), ", ")))
 		}
 	}
 	s.Fault = kind.build(target, v)
 	if step != "" {
 		if !slices.Contains(procedure.stepNames(), step) {
-			return s, fmt.Errorf("%s has no step %s; use one of %s", procedure.name, step, strings.Join(procedure.stepNames(), ", "))
+			return s, fmt.Errorf("%s has no step %s; %s", procedure.name, step, suggest(step, procedure.stepNames()))
 		}
 		s.At = At{Step: step, State: cmp.Or(kind.at, sop.Began)}
 		s.At.Nth, _ = strconv.Atoi(nth) // none is 0

@@ -38,8 +38,8 @@ func TestWrongFaults(t *testing.T) {
 	for spec, want := range map[string]string{
 		"isolate,":               "write NAME",
 		"pause+3s@restart":       "+3s@restart is not a positive duration",
-		"isolat:leader":          "there is no fault isolat; use one of kill,",
-		"pause:boss":             "neither an IP address nor one of leader,",
+		"isolat:leader":          "there is no fault isolat; did you mean isolate?",
+		"pause:boss":             "neither an IP address nor a role; use one of leader,",
 		"pause@promote":          "restart has no step promote; use one of",
 		"pause@restart#0":        "write NAME",
 		"pause+0s":               "not a positive duration",

@@ -94,7 +94,7 @@ func (r *Rig) remainsOf(ctx context.Context, name string, all map[string]string)
 		return err
 	}
 	for path, print := range prints {
-		if rest, in := strings.CutPrefix(path, config.DefaultDataDir+"/"); in {
+		if rest, in := strings.CutPrefix(path, r.dataDir(name)+"/"); in {
 			if strings.Contains(rest, "/") {
 				continue // data
 			}

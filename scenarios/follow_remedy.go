@@ -32,7 +32,7 @@ func diagnosed(id, says string) Ending { return Ending{diagnosis: &diagnosisTest
 func (p *player) followRemedies(ctx context.Context, s *stage, first Outcome) error {
 	d := p.sc.Ending.diagnosis
 	if d.removed != "" { // the checkers know the members from what the earlier commands left
-		s.becomes(s.membersWithout(s.rig.ground.Here(d.removed)))
+		s.becomes(s.membersWithout(s.rig.here(d.removed)))
 		for i := range s.played {
 			s.played[i].after = slices.Clone(s.intended)
 		}
@@ -43,7 +43,7 @@ func (p *player) followRemedies(ctx context.Context, s *stage, first Outcome) er
 		return err
 	case len(due) == 0:
 		return fmt.Errorf("status found nothing that needs action; want %s", d.id)
-	case due[0].ID != d.id || !strings.Contains(due[0].Message, s.rig.ground.Here(d.says)):
+	case due[0].ID != d.id || !strings.Contains(due[0].Message, s.rig.here(d.says)):
 		return fmt.Errorf("the first diagnosis is %s (%s); want %s (%s)", due[0].ID, due[0].Message, d.id, d.says)
 	case d.loses && due[0].Loses == "":
 		return fmt.Errorf("%s does not announce that its remedy loses writes", d.id)

@@ -43,9 +43,9 @@ func (p played) answersFor(hosts []string) []string {
 
 // everyHost looks at etcd's unit, data and files on those of some hosts that are on.
 func (s *stage) everyHost(ctx context.Context, hosts []string, look func(name string, f host.Facts) error) error {
-	q := host.Question{Units: []string{config.UnitName}, Dirs: []string{config.DefaultDataDir, config.ConfDir},
-		Files: []string{config.ConfPath, config.EnvPath, config.CAPath, config.ServerCertPath}}
 	for _, h := range hosts {
+		q := host.Question{Units: []string{config.UnitName}, Dirs: []string{s.rig.dataDir(h), config.ConfDir},
+			Files: []string{config.ConfPath, config.EnvPath, config.CAPath, config.ServerCertPath}}
 		f, err := s.rig.ground.Host(h).Look(ctx, q)
 		if errors.Is(err, host.ErrUnreachable) {
 			continue
@@ -103,8 +103,8 @@ func (s *stage) former(p played) []string {
 func formerRetired(ctx context.Context, s *stage, p played) error {
 	return s.everyHost(ctx, s.former(p), func(name string, f host.Facts) error {
 		switch unit := f.Units[config.UnitName]; {
-		case f.Dirs[config.DefaultDataDir].WAL:
-			return fmt.Errorf("the data of the former member on %s is still in %s", name, config.DefaultDataDir)
+		case f.Dirs[s.rig.dataDir(name)].WAL:
+			return fmt.Errorf("the data of the former member on %s is still in %s", name, s.rig.dataDir(name))
 		case unit.Runs() || unit.Enabled == "enabled":
 			return fmt.Errorf("%s of the former member on %s is %s and %s", config.UnitName, name, unit.Active, unit.Enabled)
 		}
@@ -133,7 +133,7 @@ func nothingLeft(ctx context.Context, s *stage, p played) error {
 		purged = []string{subject}
 	}
 	return s.everyHost(ctx, p.answersFor(purged), func(name string, f host.Facts) error {
-		for _, path := range []string{config.DefaultDataDir, config.ConfDir} {
+		for _, path := range []string{s.rig.dataDir(name), config.ConfDir} {
 			if d := f.Dirs[path]; len(d.Entries)+len(d.Aside) > 0 {
 				return fmt.Errorf("%s on %s still has %v, and %d that were set aside", path, name, d.Entries, len(d.Aside))
 			}
@@ -146,7 +146,7 @@ func nothingLeft(ctx context.Context, s *stage, p played) error {
 func formerDataKept(ctx context.Context, s *stage, _ Start, _ []string) ([]goal, error) {
 	var had []string
 	err := s.everyHost(ctx, s.intended, func(name string, f host.Facts) error {
-		if f.Dirs[config.DefaultDataDir].WAL {
+		if f.Dirs[s.rig.dataDir(name)].WAL {
 			had = append(had, name)
 		}
 		return nil

@@ -110,11 +110,11 @@ func noDropIn(ctx context.Context, s *stage) error {
 // aside and not deleted.
 func dataKept(ctx context.Context, s *stage) error {
 	for _, h := range s.left {
-		aside, err := s.rig.ground.Glob(ctx, h, filepath.Join(config.DefaultDataDir, host.AsidePrefix+"*", "*"))
+		aside, err := s.rig.ground.Glob(ctx, h, filepath.Join(s.rig.dataDir(h), host.AsidePrefix+"*", "*"))
 		if err != nil {
 			return err
 		}
-		data, err := s.rig.ground.Glob(ctx, h, filepath.Join(config.DefaultDataDir, "member"))
+		data, err := s.rig.ground.Glob(ctx, h, filepath.Join(s.rig.dataDir(h), "member"))
 		if err != nil {
 			return err
 		}
@@ -133,7 +133,7 @@ func staysApart(name string, runs bool) Inspection {
 	return Inspection{Name: "stays-apart", Look: func(ctx context.Context, s *stage) error {
 		// As long as it takes to stand for election several times.
 		const watch = 4 * time.Second
-		name := s.rig.ground.Here(name)
+		name := s.rig.here(name)
 		if runs {
 			if err := s.began(ctx, name); err != nil {
 				return err
@@ -187,7 +187,7 @@ func (s *stage) began(ctx context.Context, name string) error {
 // former member would be taken for one of the new cluster.
 func freshToken(away string) Inspection {
 	return Inspection{Name: "fresh-token", Look: func(ctx context.Context, s *stage) error {
-		former, err := s.token(ctx, s.rig.ground.Here(away))
+		former, err := s.token(ctx, s.rig.here(away))
 		if err != nil {
 			return err
 		}

@@ -223,14 +223,14 @@ func learnerAnswers(ctx context.Context, s *stage, _ Moment, subject string) err
 // runsStill: the member that is to go runs with its data until it is off the
 // list.
 func runsStill(ctx context.Context, s *stage, _ Moment, subject string) error {
-	f, err := s.rig.ground.Host(subject).Look(ctx, host.Question{Units: []string{config.UnitName}, Dirs: []string{config.DefaultDataDir}})
+	f, err := s.rig.ground.Host(subject).Look(ctx, host.Question{Units: []string{config.UnitName}, Dirs: []string{s.rig.dataDir(subject)}})
 	if errors.Is(err, host.ErrUnreachable) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	if !f.Dirs[config.DefaultDataDir].WAL {
+	if !f.Dirs[s.rig.dataDir(subject)].WAL {
 		return fmt.Errorf("the data of %s was moved away before it was removed from the cluster", subject)
 	}
 	if !f.Units[config.UnitName].Runs() {

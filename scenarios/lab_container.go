@@ -85,22 +85,27 @@ const spareDisk = 512 << 20
 
 // raise makes the machines that the rows need.
 func raise(ctx context.Context, spec MachineSpec, rows []Scenario, progress io.Writer) (*Stand, error) {
-	var widest Start
-	for _, s := range rows {
-		widest.Hosts = max(widest.Hosts, s.Start.hosts()+s.Start.Spares)
-		widest.Infra = widest.Infra || s.Start.Infra
-	}
-	from, _ := widest.inventory()
 	var machines []container.MachineSpec
-	for i := range widest.Hosts {
-		m := container.MachineSpec{Host: hostOfScenario(i)}
-		if m.Host == spare {
-			m.Disk = spareDisk
+	var from []byte // each scenario replaces it with its own
+	for _, s := range rows {
+		t, err := s.Start.twin(ctx)
+		if err != nil {
+			return nil, err
 		}
-		machines = append(machines, m)
-	}
-	if widest.Infra {
-		machines = append(machines, container.MachineSpec{Host: infraOfScenario})
+		hosts, err := labHosts(RigSpec{Inventory: t.founding, Group: s.Start.group(), Spares: t.spares})
+		if err != nil {
+			return nil, err
+		}
+		from = t.founding
+		for _, h := range hosts {
+			i := slices.IndexFunc(machines, func(m container.MachineSpec) bool { return m.Host == h })
+			if i < 0 {
+				i, machines = len(machines), append(machines, container.MachineSpec{Host: h})
+			}
+			if h == spare && s.Start.Inventory == nil || s.Start.Disks && len(t.spares) > 0 && h == t.spares[0] {
+				machines[i].Disk = spareDisk
+			}
+		}
 	}
 	lab, err := container.Up(ctx, container.Spec{Root: spec.Root, Cache: spec.Cache, Machines: machines, Inventory: from, Progress: progress})
 	if err != nil {
@@ -112,12 +117,14 @@ func raise(ctx context.Context, spec MachineSpec, rows []Scenario, progress io.W
 	return &Stand{lab: lab, path: spec.Path, stocked: map[string]bool{}}, nil
 }
 
-// clear puts a machine back to where it never had etcd, whatever was done to it.
+// clear puts a machine back to where it never had etcd, whatever was done to it. Its
+// arguments are the data directories of the next scenario.
 const clear = `systemctl kill --signal=KILL --kill-whom=all etcd 2>/dev/null
 systemctl unmask etcd 2>/dev/null
 systemctl disable --now etcd 2>/dev/null
 rm -rf /etc/etcd /etc/systemd/system/etcd.service /etc/systemd/system/etcd.service.d /etc/profile.d/etcdctl.sh /run/etcdrill.lock /etc/pki/infra.* /etc/pki/ca.crt /usr/bin/etcd-*
 find /data -mindepth 1 -delete
+for dir; do [ ! -d "$dir" ] || find "$dir" -mindepth 1 -delete; done
 systemctl daemon-reload && systemctl reset-failed`
 
 // build puts the machines back to how they were, and gives the lab the inventory
@@ -126,6 +133,14 @@ func (st *Stand) build(ctx context.Context, spec RigSpec) (*Rig, error) {
 	hosts, err := labHosts(spec)
 	if err != nil {
 		return nil, err
+	}
+	group, err := groupOf(spec.Inventory, spec.Group)
+	if err != nil {
+		return nil, err
+	}
+	dirs := []string{group.DataDir, group.WALDir}
+	for _, h := range group.Hosts {
+		dirs = append(dirs, h.DataDir, h.WALDir)
 	}
 	info := st.lab.Info()
 	g := &machineGround{Stand: st, began: time.Now(), links: map[netswitch.Link]netswitch.Rule{}, hits: map[netswitch.Link]int64{}, refused: map[string]int64{}, off: map[string]bool{}}
@@ -140,7 +155,7 @@ func (st *Stand) build(ctx context.Context, spec RigSpec) (*Rig, error) {
 		}
 		restock := plays && st.stocked[m.Host()]
 		clearing.Go(func() {
-			if errs[i] = st.clear(ctx, m); errs[i] == nil && restock {
+			if errs[i] = st.clear(ctx, m, dirs); errs[i] == nil && restock {
 				errs[i] = m.Stock(ctx, cmp.Or(spec.Version, image.DefaultEtcd), offered...)
 			}
 		})
@@ -167,14 +182,14 @@ func (st *Stand) build(ctx context.Context, spec RigSpec) (*Rig, error) {
 	return &Rig{Group: spec.Group, Executable: spec.Executable, ground: g}, nil
 }
 
-func (st *Stand) clear(ctx context.Context, m *container.Machine) error {
+func (st *Stand) clear(ctx context.Context, m *container.Machine, dirs []string) error {
 	if _, err := m.Heal(ctx); err != nil {
 		return err
 	}
 	if err := m.Power(ctx, true); err != nil {
 		return err
 	}
-	_, err := m.Run(ctx, "/bin/sh", "-c", clear)
+	_, err := m.Run(ctx, append([]string{"/bin/sh", "-c", clear, "sh"}, dirs...)...)
 	return err
 }
 

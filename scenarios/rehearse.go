@@ -85,16 +85,11 @@ func Rehearse(ctx context.Context, spec RehearseSpec) (Summary, error) {
 	if err != nil {
 		return Summary{Verdict: Infra, Seed: spec.Seed}, fmt.Errorf("rehearse %s: %w", strings.Join(spec.Args, " "), err)
 	}
-	if t.file != nil && t.file.Auth {
-		dir, err := os.MkdirTemp(spec.Out, "twin")
-		if err == nil {
-			defer os.RemoveAll(dir)
-			t.file.Path, err = withoutUsers(ctx, *t.file, dir)
-		}
-		if err != nil {
-			return Summary{Verdict: Infra, Seed: spec.Seed}, fmt.Errorf("rehearse %s: %w", strings.Join(spec.Args, " "), err)
-		}
+	remove, err := t.disableAuth(ctx, spec.Out)
+	if err != nil {
+		return Summary{Verdict: Infra, Seed: spec.Seed}, fmt.Errorf("rehearse %s: %w", strings.Join(spec.Args, " "), err)
 	}
+	defer remove()
 	sh, err := show{
 		name: "rehearsal of " + strings.Join(t.args, " "), seed: spec.Seed, out: spec.Out, report: spec.Report,
 		rerun:   "etcdrill " + command.Quoted(spec.Args...),

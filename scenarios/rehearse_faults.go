@@ -21,7 +21,7 @@ func (sh show) withFaults(t twin, strikes []Strike) (show, error) {
 	for _, k := range strikes {
 		for _, r := range k.Fault.Roles() {
 			if hosts := slices.Concat(t.members, t.spares); !slices.Contains(fault.Roles(), r) && !slices.Contains(hosts, string(r)) {
-				return sh, faultSpecError{fmt.Errorf("fault %q: the twin has no host %s; it has %s", k.Fault, r, strings.Join(hosts, ", "))}
+				return sh, usageError{fmt.Errorf("fault %q: the twin has no host %s; it has %s", k.Fault, r, strings.Join(hosts, ", "))}
 			}
 		}
 		if needsDisks(k.Fault) {

@@ -34,7 +34,9 @@ type Rig struct {
 	// empty where it never does.
 	Password string
 
-	ground ground
+	ground   ground
+	renamed  hostMap           // for a built-in scenario on a twin
+	dataDirs map[string]string // by host; see dataDir
 }
 
 // RigSpec says what rig to build.

@@ -15,14 +15,29 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
 // A SuiteSpec says which scenarios to play, and how.
 type SuiteSpec struct {
 	PlaySpec
-	Pattern string // see Pick
-	Shard   Shard  // the part of the selection to run; the zero value is all of it
-	Lab     string // embedded, or container: machines, which suffer some faults and not others
+	// Pattern selects scenarios as for Pick. It may also name scenario files, and
+	// directories of them.
+	Pattern string
+	// Scenarios take the place of the built-in ones. An empty Pattern then selects them all.
+	Scenarios []Scenario
+	// Inventory is the path of an inventory. Scenarios without one of their own run on a
+	// twin of it, or are skipped if they do not fit it.
+	Inventory string
+	Group     string // of inventories, unless a file names one; empty chooses as procedures do
+	// ReadInventory loads an inventory; nil is inventory.Read.
+	ReadInventory func(ctx context.Context, path string) (*inventory.Inventory, error)
+	// UnusedInventory is the value of INVENTORY. The run says that it does not apply.
+	UnusedInventory string
+
+	Shard Shard  // the part of the selection to run; the zero value is all of it
+	Lab   string // embedded, or container: machines, which suffer some faults and not others
 	// Machines says where those of -lab=container are made.
 	Machines MachineSpec
 	Count    int // how often each is played, each time with the next seed; 1 when 0
@@ -34,7 +49,9 @@ type SuiteSpec struct {
 	Mutant string        // who the operators are, to see what that looks like; empty for sane ones
 	Walk   time.Duration // how long the walk goes on; 0 is until told to stop
 	JUnit  string        // file to write; empty for none
-	Shrink bool          // make what failed smaller, and print it
+	// Markdown is a file to write a summary to, as for a CI job; empty for none.
+	Markdown string
+	Shrink   bool // make what failed smaller, and print it
 	// ShowCoverage prints the coverage table even for three runs or fewer.
 	ShowCoverage bool
 	// Prefix is what stands before the name of a target in a command to type.
@@ -65,21 +82,11 @@ func RunSuite(ctx context.Context, spec SuiteSpec) (res SuiteResult, err error) 
 	if err := spec.Shard.check(); err != nil {
 		return SuiteResult{}, err
 	}
-	all, err := All(spec.Pattern, spec.Seed)
+	picked, ignored, err := spec.pick(ctx)
 	if err != nil {
 		return SuiteResult{}, err
 	}
-	if onMachines {
-		all = forMachines(all)
-	}
-	picked, err := Pick(all, spec.Pattern)
-	if err != nil && onMachines {
-		err = fmt.Errorf("%w; on machines neither a kill sweep nor the walk is played", err)
-	}
-	if err != nil {
-		return SuiteResult{}, err
-	}
-	walks := len(picked) == 1 && picked[0].Name == theWalk
+	walks := len(picked) == 1 && picked[0].Name == theWalk && picked[0].unfit == ""
 	if spec.Walk > 0 && !walks {
 		return SuiteResult{}, fmt.Errorf("%w: -walk is about soak alone, and %s is picked", ErrScenario, spec.Pattern)
 	}
@@ -93,6 +100,9 @@ func RunSuite(ctx context.Context, spec SuiteSpec) (res SuiteResult, err error) 
 	}
 	for i := range picked {
 		picked[i].Mutant = spec.Mutant
+		if lab := picked[i].lab; lab != "" && (lab == "container") != onMachines {
+			picked[i].unfit = "it needs -lab=" + lab
+		}
 		bad = append(bad, picked[i].Check())
 	}
 	if err := errors.Join(bad...); err != nil {
@@ -101,8 +111,10 @@ func RunSuite(ctx context.Context, spec SuiteSpec) (res SuiteResult, err error) 
 	if spec.Report == nil {
 		spec.Report = io.Discard
 	}
-	if runs, _ := spec.schedule(picked); onMachines && len(runs) > 0 {
-		if spec.Stand, err = raise(ctx, spec.Machines, picked, spec.Report); err != nil {
+	fmt.Fprint(spec.Report, spec.preamble(picked, ignored))
+	fitting := slices.DeleteFunc(slices.Clone(picked), func(s Scenario) bool { return s.unfit != "" })
+	if runs, _ := spec.schedule(picked); onMachines && len(runs) > 0 && len(fitting) > 0 {
+		if spec.Stand, err = raise(ctx, spec.Machines, fitting, spec.Report); err != nil {
 			return SuiteResult{}, err
 		}
 		defer func() { err = errors.Join(err, spec.Stand.down(ctx)) }()
@@ -122,7 +134,7 @@ func (spec SuiteSpec) run(ctx context.Context, picked []Scenario) (SuiteResult, 
 	swept := slices.ContainsFunc(picked, func(s Scenario) bool { return s.Sweep != nil })
 	spec.Lean = len(picked)*max(spec.Count, 1) > 1 || swept
 	res := SuiteResult{Seed: spec.Seed}
-	fmt.Fprintf(spec.Report, "scenarios %s%s, seed %d: %d to play\n", spec.Pattern, spec.Shard.label(), spec.Seed, len(runs))
+	fmt.Fprintf(spec.Report, "scenarios %s%s, seed %d: %d to run\n", spec.Pattern, spec.Shard.label(), spec.Seed, len(runs))
 	res.Results = append(spec.playAll(ctx, runs, began), twins...)
 	return res, spec.conclude(ctx, &res, began)
 }
@@ -171,7 +183,7 @@ func (s Scenario) twinIn(picked []Scenario) int {
 // twin says whether a scenario, and that of a sweep without its points, are the
 // same but for their names.
 func (s Scenario) twin(t Scenario) bool {
-	if s.Sweep != nil || len(s.Swarm)+len(s.Strikes)+len(t.Strikes)+len(s.Inspections)+len(t.Inspections) > 0 {
+	if s.Sweep != nil || s.file != "" || len(s.Swarm)+len(s.Strikes)+len(t.Strikes)+len(s.Inspections)+len(t.Inspections) > 0 {
 		return false
 	}
 	return s.Procedure == t.Procedure && s.Quiet == t.Quiet && s.Mutant == t.Mutant &&
@@ -272,6 +284,9 @@ func (spec SuiteSpec) play(ctx context.Context, sc Scenario, seed int64) Result 
 	if ctx.Err() != nil {
 		return spec.skipped(sc, seed, "interrupted")
 	}
+	if sc.unfit != "" {
+		return spec.skipped(sc, seed, sc.unfit)
+	}
 	if err := spec.lacks(ctx, sc); err != nil {
 		return spec.skipped(sc, seed, err.Error())
 	}
@@ -324,7 +339,7 @@ func (spec SuiteSpec) acts(picked []Scenario) []*act {
 	for _, sc := range picked {
 		for i := range max(spec.Count, 1) {
 			a := &act{sc: sc, seed: spec.seedOf(i), sweeps: sc.Sweep != nil && i == 0}
-			if drawn, ok := drawnAs(sc.Name, a.seed); ok && a.seed != spec.Seed {
+			if drawn, ok := drawnAs(sc.Name, a.seed); ok && a.seed != spec.Seed && sc.unfit == "" {
 				drawn.Mutant = sc.Mutant
 				a.sc = drawn
 			}
@@ -423,6 +438,11 @@ func (spec SuiteSpec) tell(ctx context.Context, res *SuiteResult) (err error) {
 	if spec.JUnit != "" {
 		if err := res.writeJUnit(spec); err != nil {
 			return err
+		}
+	}
+	if spec.Markdown != "" {
+		if err := writeFile(spec.Markdown, []byte(res.markdown(spec))); err != nil {
+			return fmt.Errorf("write the summary: %w", err)
 		}
 	}
 	if !spec.Shrink {

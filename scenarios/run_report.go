@@ -2,7 +2,10 @@ package scenarios
 
 import (
 	"fmt"
+	"slices"
 	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/command"
 )
 
 // line is a result in one line.
@@ -30,9 +33,16 @@ func (r Result) firstReason() string {
 func (r Result) success() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "\n%s  %s\n", r.Verdict, r.Scenario.Name)
-	fmt.Fprintf(&b, "  writes: %d acknowledged, %d lost, longest gap %.0f ms\n", r.Summary.AckedWrites, r.Summary.LostWrites, r.Summary.MaxWriteGapMS)
+	if r.Summary.AckedWrites > 0 {
+		fmt.Fprintf(&b, "  writes: %d acknowledged, %d lost, longest gap %.0f ms\n", r.Summary.AckedWrites, r.Summary.LostWrites, r.Summary.MaxWriteGapMS)
+	}
 	for _, line := range r.Summary.faultLines() {
 		fmt.Fprintf(&b, "  fault: %s\n", line)
+	}
+	for _, f := range r.Summary.Checks {
+		if r.Summary.expected(f) {
+			fmt.Fprintf(&b, "  failed as expected: %s: %s\n", f.Checker, firstLine(f.Reason))
+		}
 	}
 	fmt.Fprintf(&b, "  report: %s\n", runDir(r.Dir).path(reportFile))
 	return b.String()
@@ -40,7 +50,11 @@ func (r Result) success() string {
 
 // rerun is the command that plays a result again.
 func (r Result) rerun(prefix string) string {
-	again := fmt.Sprintf("%sscenario:run %s -seed=%d%s", prefix, r.Scenario.Name, r.Seed, r.lab)
+	what := r.Scenario.Name
+	if file := r.Scenario.file; file != "" {
+		what = command.Quoted(file)
+	}
+	again := fmt.Sprintf("%sscenario:run %s%s -seed=%d%s", prefix, what, r.Scenario.inventoryFlag, r.Seed, r.lab)
 	if m := r.Scenario.Mutant; m != "" {
 		again += " -mutant=" + m
 	}
@@ -52,12 +66,12 @@ func (r Result) rerun(prefix string) string {
 func (r Result) failure(prefix string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "\n%s  %s\n", r.Verdict, r.Scenario.Name)
-	fmt.Fprintf(&b, "  row: %s\n", r.Scenario.sentence())
+	fmt.Fprintf(&b, "  scenario: %s\n", r.Scenario.sentence())
 	for _, why := range r.Reasons {
 		fmt.Fprintf(&b, "  why: %s\n", strings.ReplaceAll(why, "\n", "\n       | "))
 	}
 	for _, st := range r.Strikes {
-		fmt.Fprintf(&b, "  strike: %s\n", st.Detail)
+		fmt.Fprintf(&b, "  fault: %s\n", st.Detail)
 	}
 	if r.Dir != "" {
 		fmt.Fprintf(&b, "  report: %s\n  kept: %s\n", runDir(r.Dir).path(reportFile), r.Dir)
@@ -75,11 +89,15 @@ func (r Result) failure(prefix string) string {
 // hundreds of lines, and a screen or a server's log shows the end.
 func (res *SuiteResult) Text(spec SuiteSpec) string {
 	var b strings.Builder
-	few := len(res.Results) <= 3
+	// Users' own scenarios are read one by one, and are not meant to cover every step.
+	files := !slices.ContainsFunc(res.Results, func(r Result) bool { return r.Scenario.file == "" })
+	few := len(res.Results) <= 3 || files
 	if !few || spec.ShowCoverage {
 		b.WriteString("\n" + res.Coverage.Text())
 	}
-	b.WriteString(res.neverEvaluated())
+	if !files || spec.ShowCoverage {
+		b.WriteString(res.neverEvaluated())
+	}
 	for _, r := range res.Results {
 		if few && r.Verdict == Pass {
 			b.WriteString(r.success())
@@ -185,7 +203,23 @@ func (s Scenario) sentence() string {
 	if s.Mutant != "" {
 		words = append(words, "by mutant "+s.Mutant)
 	}
-	return strings.Join(append(words, s.Ending.String()), "; ")
+	words = append(words, s.Ending.String())
+	if len(s.violations) > 0 {
+		words = append(words, "expected to fail: "+strings.Join(s.violations, ", "))
+	}
+	return strings.Join(words, "; ")
+}
+
+// about describes a scenario in its report.
+func (s Scenario) about() string {
+	text := s.sentence()
+	if s.Start.Inventory != nil {
+		text += "; on a " + s.inventoryName()
+	}
+	if s.description != "" {
+		text = s.description + " (" + text + ")"
+	}
+	return text
 }
 
 // faultWords describes each fault of a scenario.
@@ -194,6 +228,9 @@ func (s Scenario) faultWords() (words []string) {
 		w := fmt.Sprintf("%s: %s", k.At, k.Fault)
 		if k.Until.Step != "" {
 			w += fmt.Sprintf(" (until %s)", k.Until)
+		}
+		if k.For > 0 {
+			w += fmt.Sprintf(" (for %v)", k.For)
 		}
 		if k.Stays {
 			w += " (for good)"

@@ -11,6 +11,8 @@ import (
 	"github.com/etcdrill/etcdrill/lab/container/image"
 	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/host/ssh"
+	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
 // A Scenario is one row of a suite: a procedure on a cluster, what strikes it
@@ -18,8 +20,8 @@ import (
 // looked at.
 type Scenario struct {
 	Name   string   // lower case, words joined by hyphens
-	Suites []string // safeguard, learner, reload, removal, migration, operator, network, disk, trust, maintenance, recovery, diagnosis, upgrade, soak
-	Tier   Tier     // the smallest tier that plays it
+	Suites []string // any names; Suites returns those of the built-in scenarios
+	Tier   Tier     // the smallest tier that includes it; empty for none
 	Start  Start
 	// Procedure is what the operator types. LEADER, FOLLOWER, CLUSTERID,
 	// CONSENT and DIR/ stand for what they are at that moment.
@@ -47,7 +49,21 @@ type Scenario struct {
 	// drawn by lot.
 	Free bool
 
+	// Dir is the working directory of shell commands: that of the scenario's file.
+	Dir string
+
 	like map[string]string // what has to be left
+
+	file        string        // that it was read from; empty if it is written in Go
+	description string        // by the file's author
+	lab         string        // the only kind of lab that it runs on; empty for any
+	maxWriteGap time.Duration // 0 sets no limit of its own
+	violations  []string      // the checks that must fail
+
+	inventoryPath string  // of Start.Inventory, as the user wrote it
+	inventoryFlag string  // what its command line needs for that inventory, after a space
+	renamed       hostMap // if it was moved to a twin
+	unfit         string  // why it is skipped
 }
 
 // A Tier says how often a scenario is played: smoke before each push, pr on
@@ -89,6 +105,15 @@ type Start struct {
 	Users  bool     // all who use the cluster can log in, though it asks nobody yet
 	Deputy bool     // operators log in as one who has root's role, and not as root; with Users, once enableAuth has made that role
 	Before []string // commands of operators before the procedure, none of which is hurt
+
+	// Inventory makes the cluster a twin of a user's; see TwinInventory. Hosts, Spares,
+	// Infra and Vars then do not apply. It is nil for the built-in inventory.
+	Inventory *inventory.Inventory
+	Group     string // of Inventory; empty is etcd
+	// SpareHosts are more hosts of the lab. They are not members at the start, even if the
+	// inventory lists them.
+	SpareHosts []string
+	Snapshot   string // absolute path of a snapshot that the cluster is restored from
 }
 
 // versions are the versions of etcd that a scenario is about.
@@ -138,6 +163,7 @@ type Ending struct {
 	// it typed on another admin host, which has no journal.
 	Then []string
 
+	rerun     bool           // unless the command succeeds, it runs again once the faults are removed
 	diagnosis *diagnosisTest // the last command is status, and its advice is followed
 }
 
@@ -182,12 +208,15 @@ func (e Ending) then(commands ...string) Ending { e.Then = commands; return e }
 const (
 	sameAgain = "AGAIN"
 	elsewhere = "ELSEWHERE "
+	inShell   = "SHELL " // before a shell command in Start.Before or Ending.Then
 )
 
 // String is the ending in words.
 func (e Ending) String() string {
 	var s string
 	switch {
+	case e.rerun && e.Says == "":
+		s = "completes, at the latest in a second run"
 	case e.Killed:
 		s = "is killed"
 	case e.MayDie && len(e.Statuses) == 0:
@@ -215,7 +244,7 @@ func (e Ending) String() string {
 
 // inWords tells commands that follow a scenario's own as people read them.
 func inWords(then string) string {
-	return strings.NewReplacer(sameAgain, "the same again", elsewhere, "from another admin host ").Replace(then)
+	return strings.NewReplacer(sameAgain, "the same again", elsewhere, "from another admin host ", inShell, "").Replace(then)
 }
 
 // An Inspection is looked at when all commands of a scenario have ended and the
@@ -237,15 +266,7 @@ func (s Scenario) Check() error {
 	if s.Name == "" || strings.Trim(s.Name, "abcdefghijklmnopqrstuvwxyz0123456789-.") != "" {
 		bad("a name is of lower-case letters, digits and hyphens")
 	}
-	for _, name := range s.Suites {
-		if !slices.Contains(Suites(), name) {
-			bad("there is no suite %s; there are %s", name, strings.Join(Suites(), ", "))
-		}
-	}
-	if len(s.Suites) == 0 {
-		bad("it is in no suite")
-	}
-	if !slices.Contains(Tiers(), s.Tier) {
+	if s.Tier != "" && !slices.Contains(Tiers(), s.Tier) {
 		bad("there is no tier %q", s.Tier)
 	}
 	if s.Pending != "" {
@@ -255,7 +276,7 @@ func (s Scenario) Check() error {
 		bad("%w", err)
 	}
 	for _, c := range append(slices.Clone(s.Start.Before), s.Ending.Then...) {
-		if c = strings.TrimPrefix(c, elsewhere); c != sameAgain {
+		if c = strings.TrimPrefix(c, elsewhere); c != sameAgain && !strings.HasPrefix(c, inShell) {
 			if err := typed(c); err != nil {
 				bad("%w", err)
 			}
@@ -290,9 +311,17 @@ func (s Scenario) Check() error {
 	return errors.Join(errs...)
 }
 
+// commandWords splits a command line as a shell does. A stray quote stands for itself.
+func commandWords(line string) []string {
+	if words, err := ssh.Words(line); err == nil {
+		return words
+	}
+	return strings.Fields(line)
+}
+
 // typed checks a command line of a scenario as an operator's is.
 func typed(line string) error {
-	words := strings.Fields(line)
+	words := commandWords(line)
 	for i, w := range words {
 		for _, name := range []string{"CLUSTERID", "CONSENT"} {
 			words[i] = strings.Replace(words[i], name, "0123456789abcdef", 1)

@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -121,14 +122,24 @@ func Play(ctx context.Context, sc Scenario, spec PlaySpec) Result {
 		}
 	}
 	seed := seedOf(spec.Seed, sc.Name)
-	inventory, spares := sc.Start.inventory()
-	p := &player{sc: sc, seed: seed}
+	t, err := sc.Start.twin(ctx)
+	if err != nil {
+		return end(Infra, "%v", err)
+	}
+	if sc.Start.Snapshot != "" {
+		remove, err := t.loadSnapshot(ctx, sc.Start.Snapshot, spec.Out)
+		if err != nil {
+			return end(Infra, "%v", err)
+		}
+		defer remove()
+	}
+	p := &player{sc: sc, seed: seed, twin: t}
 	sum, err := perform(ctx, show{
 		name: "scenario " + sc.Name, seed: spec.Seed, out: spec.Out, report: io.Discard, quiet: quietBeforeScenario,
-		about: sc.sentence(), rerun: r.rerun("etcdrill "),
-		rig: RigSpec{Root: spec.Root, Executable: spec.Executable, Inventory: inventory, Spares: spares, Seed: seed, Crowded: true,
+		about: sc.about(), rerun: r.rerun("etcdrill "),
+		rig: RigSpec{Root: spec.Root, Executable: spec.Executable, Inventory: t.founding, Group: sc.Start.Group, Spares: t.spares, Seed: seed, Crowded: true,
 			Disks: sc.Start.Disks && baddisk.Possible() == nil, Points: sc.Start.Points, Stand: spec.Stand, Version: sc.Start.Etcd, Versions: versions},
-		unknown: spec.unknown(sc),
+		unknown: append(spec.unknown(sc), t.unknown...),
 		rows:    p.rows, ended: p.ended,
 	})
 	r.Summary, r.Dir, r.Verdict, r.Reasons = sum, sum.Dir, sum.Verdict, sum.Reasons
@@ -158,6 +169,7 @@ func (spec PlaySpec) unknown(sc Scenario) []string {
 type player struct {
 	sc      Scenario
 	seed    int64
+	twin    *twin // the lab's inventory and data
 	striker *striker
 	skipped bool // the lab cannot suffer a strike
 	remains map[string]string
@@ -211,27 +223,18 @@ func (p *player) rows(ctx context.Context, s *stage) ([]row, error) {
 	if err := p.arm(s); err != nil || p.skipped {
 		return nil, err
 	}
+	dirs, err := p.twin.dataDirs(s.rig)
+	if err != nil {
+		return nil, err
+	}
+	s.rig.dataDirs, s.rig.renamed, s.summary.ExpectedViolations = dirs, sc.renamed, sc.violations
 	procedure := procedureOf(sc.Procedure)
 	p.striker.watches = procedure.invariants
 	loaded := !sc.Quiet && !sc.Ending.Untouched && !sc.Start.Blank
 	audited := s.rig.Lab != nil // machines take long to tell
-	var rows []row
-	if !sc.Start.Blank {
-		create := row{command: "createCluster"}
-		if sc.Start.Waste > 0 {
-			create.check = p.waste
-		}
-		rows = append(rows, create)
-	}
-	if sc.Start.Users {
-		rows = append(rows, usersRows()...)
-	}
-	for _, c := range sc.Start.Before {
-		rows = append(rows, row{command: c})
-	}
-	if sc.Start.Deputy {
-		rows = append(rows, row{name: "a deputy of root's", check: func(ctx context.Context, s *stage, _ Outcome) error { return s.deputise(ctx) }})
-	}
+	// With a snapshot, all members copy the data on one disk, so gaps have no built-in limit.
+	available := p.twin.data == nil
+	rows := p.setupRows()
 	var typedArgs []string
 	var own []goal
 	goals := func(args []string) []goal {
@@ -241,7 +244,7 @@ func (p *player) rows(ctx context.Context, s *stage) ([]row, error) {
 		return procedureOf(args[0]).goals
 	}
 	main := row{
-		command: sc.Procedure, main: true, loaded: loaded, available: true, audited: audited, untouched: sc.Ending.Untouched, statuses: sc.Ending.Statuses, dies: sc.Ending.Killed, mayDie: sc.Ending.MayDie, says: s.rig.ground.Here(sc.Ending.Says),
+		command: sc.Procedure, main: true, loaded: loaded, available: available, audited: audited, untouched: sc.Ending.Untouched, statuses: sc.Ending.Statuses, dies: sc.Ending.Killed, mayDie: sc.Ending.MayDie, says: s.rig.ground.Here(sc.Ending.Says),
 		moments: p.striker.moment, goals: goals,
 		begin: func(ctx context.Context, args []string) (err error) {
 			typedArgs = args
@@ -259,12 +262,25 @@ func (p *player) rows(ctx context.Context, s *stage) ([]row, error) {
 		},
 		end: func(ctx context.Context, _ []string) error { return p.removeFaults(ctx, s) },
 	}
+	succeeded := false
+	main.check = func(_ context.Context, _ *stage, o Outcome) error {
+		succeeded = o.Status == 0 && !o.Killed
+		return nil
+	}
 	rows = append(rows, main)
+	if sc.Ending.rerun {
+		rows = append(rows, p.watched(s, row{name: "again: " + main.title(), say: func() []string { return typedArgs },
+			unless: func() bool { return succeeded }, loaded: loaded, available: available, audited: audited, goals: goals}))
+	}
 	for i, c := range sc.Ending.Then {
 		name := fmt.Sprintf("then (%d) %s", i+1, inWords(c))
+		if script, ok := strings.CutPrefix(c, inShell); ok {
+			rows = append(rows, p.shellRow(fmt.Sprintf("after-%d", i+1), script, loaded))
+			continue
+		}
 		away := strings.HasPrefix(c, elsewhere)
 		c = strings.TrimPrefix(c, elsewhere)
-		r := row{command: c, name: name, loaded: loaded, available: true, audited: audited, goals: goals}
+		r := row{command: c, name: name, loaded: loaded, available: available, audited: audited, goals: goals}
 		if c == sameAgain { // to the letter: the leader may be another one by now
 			r.command, r.say = "", func() []string { return typedArgs }
 			r = p.watched(s, r)
@@ -278,6 +294,55 @@ func (p *player) rows(ctx context.Context, s *stage) ([]row, error) {
 		rows[len(rows)-1].check = p.followRemedies
 	}
 	return append(rows, row{name: "come to rest", loaded: loaded, quiet: quietBeforeScenario, check: p.rest}), nil
+}
+
+// setupRows create the cluster that the scenario starts with.
+func (p *player) setupRows() (rows []row) {
+	start := p.sc.Start
+	if start.Blank && p.sc.file != "" {
+		rows = rootRows(commandWords(p.sc.Procedure))
+	}
+	if !start.Blank {
+		// A user's inventory may be refused, and then nothing was tested.
+		rows = append(rows, row{command: "createCluster", mayRefuse: start.Inventory != nil})
+	}
+	if data := p.twin.data; data != nil {
+		restore := p.twin.restores([]string{"restore", data.Path, "-waive=snapshot-checksum"})
+		restore.name = "restore " + filepath.Base(data.Path)
+		rows = append(rows, restore)
+	}
+	if !bytes.Equal(p.twin.founding, p.twin.inventory) {
+		rows = append(rows, row{name: "list the spare hosts in the inventory", check: p.listSpares})
+	}
+	if start.Waste > 0 {
+		rows = append(rows, row{name: "fill the databases", check: p.waste})
+	}
+	if start.Users {
+		rows = append(rows, usersRows()...)
+	}
+	for i, c := range start.Before {
+		if script, ok := strings.CutPrefix(c, inShell); ok {
+			rows = append(rows, p.shellRow(fmt.Sprintf("before-%d", i+1), script, false))
+		} else {
+			rows = append(rows, row{command: c})
+		}
+	}
+	if start.Deputy {
+		rows = append(rows, row{name: "a deputy of root's", check: func(ctx context.Context, s *stage, _ Outcome) error { return s.deputise(ctx) }})
+	}
+	return rows
+}
+
+// listSpares gives the lab the user's inventory, which lists hosts that are not members yet.
+func (p *player) listSpares(ctx context.Context, s *stage, o Outcome) error {
+	if g, ok := s.rig.ground.(*machineGround); ok {
+		_, err := g.lab.Furnish(p.twin.inventory)
+		s.apart = true
+		return err
+	}
+	t := *p.twin
+	t.inventory = []byte(s.rig.ground.Here(string(t.inventory)))
+	return t.asProduction(ctx, s, o)
 }
 
 // arm prepares the injection of the scenario's faults. It sets p.skipped if the lab does
@@ -360,8 +425,13 @@ func (p *player) rest(ctx context.Context, s *stage, _ Outcome) error {
 		s.summary.blame(s.causeOf(ctx, Infra), "%v", err)
 		return nil
 	}
+	if p.sc.file != "" && s.midway {
+		s.acceptVoters(ctx)
+	}
 	if len(s.intended) > 0 {
-		if err := s.recovered(ctx); err != nil {
+		if err := s.recovered(ctx); p.sc.file != "" {
+			s.record(ctx, recoversCheck, err) // the file may expect it to fail
+		} else if err != nil {
 			return err
 		}
 	}
@@ -380,12 +450,7 @@ func (p *player) rest(ctx context.Context, s *stage, _ Outcome) error {
 		checks = append(standing(), checks...)
 	}
 	for _, c := range checks {
-		found := Finding{Checker: c.Name, Verdict: Pass}
-		if err := c.Look(ctx, s); err != nil {
-			found.Verdict, found.Reason = s.verdictOn(ctx, err), err.Error()
-			s.summary.blamed(found)
-		}
-		s.summary.Checks = append(s.summary.Checks, found)
+		s.record(ctx, c.Name, c.Look(ctx, s))
 	}
 	if s.load == nil && s.history == nil && len(s.intended) > 0 {
 		// Nobody wrote; what the members say of each other is judged all the same.
@@ -412,6 +477,10 @@ func (p *player) ended(ctx context.Context, s *stage) {
 	if v, why := p.striker.account(); v != Pass {
 		s.summary.blame(v, "%s", why)
 	}
+	if p.sc.maxWriteGap > 0 {
+		s.checkWriteGap(ctx, p.sc.maxWriteGap)
+	}
+	s.summary.requireViolations()
 	s.summary.Invariants = p.striker.invariantUse()
 	_ = p.striker.close()
 }

@@ -92,8 +92,6 @@ func TestWhatMakesNoSense(t *testing.T) {
 		}, `has no step "hand over the leadership"`},
 		"role":           {func(s *Scenario) { s.Strikes = []Strike{from(fault.Kill("boss"))} }, `"boss" is neither an address nor one of leader`},
 		"fault":          {func(s *Scenario) { s.Strikes = []Strike{{At: before("start etcd")}} }, "a strike without a fault"},
-		"suite":          {func(s *Scenario) { s.Suites = []string{"chaos"} }, "there is no suite chaos"},
-		"no suite":       {func(s *Scenario) { s.Suites = nil }, "it is in no suite"},
 		"tier":           {func(s *Scenario) { s.Tier = "weekly" }, `there is no tier "weekly"`},
 		"name":           {func(s *Scenario) { s.Name = "Add a member" }, "a name is of"},
 		"procedure":      {func(s *Scenario) { s.Procedure = "addMembr 10.10.10.13" }, "addMember"},

@@ -25,19 +25,26 @@ func Pick(all []Scenario, pattern string) ([]Scenario, error) {
 			}
 		}
 		if !found {
-			return nil, fmt.Errorf("%w: %q is no tier (%s), no suite (%s) and no scenario's name: scenario:list has them",
-				ErrScenario, p, joinTiers(), strings.Join(Suites(), ", "))
+			return nil, unknownPattern(all, p)
 		}
 	}
 	return picked, nil
 }
 
-func joinTiers() string {
-	var names []string
+func unknownPattern(all []Scenario, pattern string) error {
+	var tiers, suites, names []string
 	for _, t := range Tiers() {
-		names = append(names, string(t))
+		tiers = append(tiers, string(t))
 	}
-	return strings.Join(names, ", ")
+	for _, s := range all {
+		suites, names = append(suites, s.Suites...), append(names, s.Name)
+	}
+	suites = slices.Compact(slices.Sorted(slices.Values(suites)))
+	if near, ok := nearest(pattern, slices.Concat(tiers, suites, names)); ok {
+		return fmt.Errorf("%w: %q; did you mean %s?", ErrScenario, pattern, near)
+	}
+	return fmt.Errorf("%w: %q is not a tier (%s), a suite (%s), a name that scenario:list shows, or a file",
+		ErrScenario, pattern, strings.Join(tiers, ", "), strings.Join(suites, ", "))
 }
 
 func (s Scenario) matches(p string) bool {
@@ -45,9 +52,9 @@ func (s Scenario) matches(p string) bool {
 		if Tier(p) == Soak { // the walk alone: it does not end by itself
 			return s.Name == theWalk
 		}
-		return slices.Index(Tiers(), s.Tier) <= tier
+		return s.Tier != "" && slices.Index(Tiers(), s.Tier) <= tier
 	}
-	if slices.Contains(Suites(), p) {
+	if slices.Contains(Suites(), p) || slices.Contains(s.Suites, p) {
 		return slices.Contains(s.Suites, p) && s.Tier != Soak
 	}
 	if s.Sweep != nil { // its points are known once it was played

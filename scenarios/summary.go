@@ -64,6 +64,9 @@ type Summary struct {
 	Description string        `json:"description,omitempty"` // what a scenario does
 	Rerun       string        `json:"rerun,omitempty"`       // the command that reproduces the run
 	Faults      []check.Fault `json:"faults,omitempty"`      // in the order of injection
+	// ExpectedViolations are the checks that must fail. Their violations are in Checks, and
+	// do not count against the verdict.
+	ExpectedViolations []string `json:"expected_violations,omitempty"`
 	// ViolatedAt is when an invariant was first found broken. It is zero if none was.
 	ViolatedAt time.Time `json:"violated_at,omitzero"`
 }
@@ -192,6 +195,9 @@ func (s *Summary) blame(v Verdict, format string, args ...any) {
 
 // blamed is blame for what a checker found.
 func (s *Summary) blamed(f Finding) {
+	if s.expected(f) {
+		return
+	}
 	s.Verdict = worse(s.Verdict, f.Verdict)
 	s.Blamed = append(s.Blamed, f)
 	if f.Checker != "" {

@@ -44,10 +44,21 @@ func inventoryPath() (string, error) {
 // loadInventory reads an inventory and chooses its etcd group. Without paths it
 // reads the user's own.
 func (p Program) loadInventory(ctx context.Context, paths ...string) (inv *inventory.Inventory, group string, err error) {
+	if inv, err = p.loadAllGroups(ctx, paths...); err != nil {
+		return nil, "", err
+	}
+	if group, err = inv.Choose(os.Getenv(envCluster)); err != nil {
+		return nil, "", fmt.Errorf("%w: %w", sop.ErrInventory, err)
+	}
+	return inv, group, nil
+}
+
+// loadAllGroups is loadInventory without the choice of a group.
+func (p Program) loadAllGroups(ctx context.Context, paths ...string) (inv *inventory.Inventory, err error) {
 	config := inventory.FindConfig(os.Environ())
 	if len(paths) == 0 {
 		if paths, err = inventoryPaths(config); err != nil {
-			return nil, "", err
+			return nil, err
 		}
 	}
 	loader := &inventory.Loader{Config: config, More: paths[1:]}
@@ -55,14 +66,11 @@ func (p Program) loadInventory(ctx context.Context, paths ...string) (inv *inven
 		loader.AskVaultPassword = func() (string, error) { return p.askPassword(ctx, "Vault password: ") }
 	}
 	if inv, err = loader.Load(ctx, paths[0]); ctx.Err() != nil {
-		return nil, "", ctx.Err()
+		return nil, ctx.Err()
 	} else if err != nil {
-		return nil, "", fmt.Errorf("%w: %w", sop.ErrInventory, err)
+		return nil, fmt.Errorf("%w: %w", sop.ErrInventory, err)
 	}
-	if group, err = inv.Choose(os.Getenv(envCluster)); err != nil {
-		return nil, "", fmt.Errorf("%w: %w", sop.ErrInventory, err)
-	}
-	return inv, group, nil
+	return inv, nil
 }
 
 // inventoryCheck prints what the inventory says. It contacts no host.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
 // drillSpec is what every run in a lab needs: the program, the directories and a seed.
@@ -65,6 +67,14 @@ func (p Program) scenarioRun(ctx context.Context, c command.Call) error {
 	if err != nil {
 		return err
 	}
+	spec.Inventory, spec.Group, spec.UnusedInventory = c.Text("inventory"), os.Getenv(envCluster), os.Getenv(envInventory)
+	spec.Markdown = c.Text("markdown")
+	spec.ReadInventory = func(ctx context.Context, path string) (*inventory.Inventory, error) {
+		return p.loadAllGroups(ctx, path)
+	}
+	if spec.Group != "" {
+		spec.Prefix = envCluster + "=" + command.Quoted(spec.Group) + " " + spec.Prefix
+	}
 	res, err := scenarios.RunSuite(ctx, spec)
 	switch {
 	case errors.Is(err, scenarios.ErrScenario), errors.Is(err, scenarios.ErrLab):
@@ -73,6 +83,30 @@ func (p Program) scenarioRun(ctx context.Context, c command.Call) error {
 		return infrastructure(err)
 	}
 	return judged(ctx, res.Verdict, err)
+}
+
+func (p Program) scenarioInit(ctx context.Context, c command.Call) error {
+	var paths []string
+	if c.Has("inventory") {
+		paths = []string{c.Text("inventory")}
+	}
+	inv, group, err := p.loadInventory(ctx, paths...)
+	if err != nil {
+		return failed(err)
+	}
+	dir := cmp.Or(c.Text("dir"), "etcd-scenarios")
+	files, err := scenarios.WriteStarters(ctx, dir, inv, group)
+	for _, file := range files {
+		fmt.Fprintln(p.Stdout, file)
+	}
+	if errors.Is(err, scenarios.ErrScenario) {
+		return exit(sop.ExitUsage, err)
+	} else if err != nil {
+		return failed(err)
+	}
+	fmt.Fprintf(p.Stderr, "Wrote scenarios for %s, group %s. They run in a lab, and contact none of its hosts.\nRun them: %s scenario:run %s\n",
+		inv.Path, group, p.name(), command.Quoted(filepath.Clean(dir)+"/"))
+	return nil
 }
 
 func (p Program) scenarioMutants(ctx context.Context, c command.Call) error {

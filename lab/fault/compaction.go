@@ -73,7 +73,7 @@ func (w waste) leave(ctx context.Context, g *Ground, name string) (used int64, e
 		return 0, err
 	}
 	defer c.Close()
-	s, err := c.Status(ctx, clientURL(name))
+	s, err := c.Status(ctx, g.clientURL(name))
 	if err != nil {
 		return 0, err
 	}
@@ -99,7 +99,7 @@ func (w waste) awaitCounted(ctx context.Context, g *Ground, name string, used in
 	defer c.Close()
 	bytes := int64(w.mebibytes) << 20
 	return poll(ctx, 50*time.Millisecond, func() error {
-		s, err := c.Status(ctx, clientURL(name))
+		s, err := c.Status(ctx, g.clientURL(name))
 		if err == nil && s.DbSize >= bytes && s.DbSizeInUse < used+bytes/2 {
 			return nil
 		}

@@ -81,7 +81,7 @@ func (c corrupt) Plan(ctx context.Context, g *Ground) (Harm, error) {
 			if err != nil {
 				return err
 			}
-			return raiseCorrupt(ctx, m, clientURL(name))
+			return raiseCorrupt(ctx, m, g.clientURL(name))
 		})
 	}}, nil
 }

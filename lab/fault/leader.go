@@ -95,7 +95,7 @@ func seatedAt(ctx context.Context, g *Ground, name string) (leader string, follo
 		return "", nil, err
 	}
 	defer c.Close()
-	st, err := c.Status(ctx, clientURL(name))
+	st, err := c.Status(ctx, g.clientURL(name))
 	if err != nil {
 		return "", nil, err
 	}
@@ -144,7 +144,7 @@ func moveLeader(ctx context.Context, g *Ground, from, to string) error {
 		return err
 	}
 	defer heir.Close()
-	st, err := heir.Status(ctx, clientURL(to))
+	st, err := heir.Status(ctx, g.clientURL(to))
 	if err != nil {
 		return err
 	}

@@ -129,7 +129,7 @@ func defragment(ctx context.Context, g *Ground, name string) error {
 		return err
 	}
 	defer c.Close()
-	_, err = c.(administered).Defragment(ctx, clientURL(name))
+	_, err = c.(administered).Defragment(ctx, g.clientURL(name))
 	return err
 }
 
@@ -182,7 +182,7 @@ func alarmed(ctx context.Context, g *Ground, name string) (bool, error) {
 	if _, err := c.Get(ctx, "/etcdrill/fill/0", clientv3.WithSerializable()); err != nil {
 		return false, err
 	}
-	s, err := c.Status(ctx, clientURL(name))
+	s, err := c.Status(ctx, g.clientURL(name))
 	if err != nil {
 		return false, err
 	}
@@ -250,4 +250,12 @@ func (s smallQuota) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	}}, nil
 }
 
-func clientURL(name string) string { return "https://" + net.JoinHostPort(name, "2379") }
+// clientURL is that of the member on a host. Only a Troupe knows of another port than 2379.
+func (g *Ground) clientURL(name string) string {
+	if t, ok := g.Cast.(Troupe); ok {
+		if url, err := t.URL(name); err == nil {
+			return url
+		}
+	}
+	return "https://" + net.JoinHostPort(name, "2379")
+}

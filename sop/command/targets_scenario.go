@@ -3,7 +3,7 @@ package command
 func scenarioTargets() []Target {
 	part := text("shard").about("run only part I of N equal parts, written I/N; give every part the same -seed")
 	return []Target{
-		target("scenario:run", "runs scenarios: a tier (smoke, pr, nightly, soak), a suite, or names",
+		target("scenario:run", "runs scenario files, or built-in scenarios by tier (smoke, pr, nightly, soak), suite or name",
 			labKind("lab"),
 			seed(),
 			positive("count").about("how often to run each (1): always with the seed of -seed, else with the next seed each time"),
@@ -13,7 +13,13 @@ func scenarioTargets() []Target {
 			boolean("shrink").about("reduce a failed scenario to a minimal one, and print it as Go"),
 			part,
 			boolean("coverage").about("print the coverage table even for three runs or fewer"),
-		).arg("PATTERN", "a tier, a suite, or a name with * in it; several with commas").alone(),
+			text("inventory").about("run on a twin of this inventory, except for files that name their own"),
+			text("markdown").about("write a summary to this file as Markdown"),
+		).arg("PATTERN", "a file, a directory, a tier, a suite, or a name with * in it; several with commas").alone(),
+		target("scenario:init", "writes a starting set of scenario files for your inventory",
+			bare(text("dir")).about("directory to write them to (etcd-scenarios). The value alone will do"),
+			text("inventory").about("the inventory; by default the one that procedures use"),
+		).alone(),
 		target("scenario:mutants", "checks that the scenarios catch deliberately wrong procedures",
 			each("only", anyElement).about("only these mutants, comma separated"),
 			seed(),

@@ -1,0 +1,372 @@
+package scenarios
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/etcdrill/etcdrill/lab/container/image"
+	"github.com/etcdrill/etcdrill/lab/embedded/machine"
+	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/sop"
+)
+
+// A scenarioFile turns one YAML file into a Scenario. docs/scenarios.md and
+// scenario.schema.json describe the format.
+type scenarioFile struct {
+	yamlReader
+	sc Scenario
+	// at has the value of each key that the file sets, those of expect included.
+	at map[string]*yaml.Node
+	// snapshots are the files that commands write, as the scenario file names them.
+	snapshots []string
+}
+
+// keys are the keys of the file. Those without a function depend on others, and are read
+// by the methods that read calls.
+func (f *scenarioFile) keys() yamlKeys {
+	return f.noting(yamlKeys{
+		"name":        func(n *yaml.Node) { f.sc.Name = f.text(n) },
+		"description": func(n *yaml.Node) { f.sc.description = f.text(n) },
+		"inventory":   nil,
+		"group":       nil,
+		"hosts":       func(n *yaml.Node) { f.sc.Start.SpareHosts = f.hosts(n) },
+		"etcd":        f.version,
+		"snapshot":    f.snapshot,
+		"lab":         f.lab,
+		"before":      nil,
+		"run":         nil,
+		"faults":      nil,
+		"after":       nil,
+		"expect":      func(n *yaml.Node) { f.mapping(n, f.expectKeys()) },
+		"checks":      f.checks,
+	})
+}
+
+func (f *scenarioFile) expectKeys() yamlKeys {
+	ending := &f.sc.Ending
+	return f.noting(yamlKeys{
+		"exit-status":   f.exitStatus,
+		"refusal":       f.refusal,
+		"output":        func(n *yaml.Node) { ending.Says = f.text(n) },
+		"rerun":         func(n *yaml.Node) { ending.rerun = f.boolean(n) },
+		"members":       func(n *yaml.Node) { f.members(n, allMembers) },
+		"voters":        func(n *yaml.Node) { f.members(n, onlyVoters) },
+		"max-write-gap": f.maxWriteGap,
+		"violations":    nil,
+	})
+}
+
+// noting makes each key record its value in f.at.
+func (f *scenarioFile) noting(keys yamlKeys) yamlKeys {
+	for key, read := range keys {
+		keys[key] = func(n *yaml.Node) {
+			if f.at[key] = n; read != nil {
+				read(n)
+			}
+		}
+	}
+	return keys
+}
+
+// items returns the list under a key, which may be absent.
+func (f *scenarioFile) items(key string) []*yaml.Node {
+	if f.at[key] == nil {
+		return nil
+	}
+	return f.list(f.at[key])
+}
+
+// errNotScenario marks a YAML file of another kind, such as an inventory or a playbook.
+var errNotScenario = errors.New("not a scenario file")
+
+// readScenarioFile reads a file. The error lists all that is wrong with it.
+func readScenarioFile(ctx context.Context, path string, inventories *inventories) (Scenario, error) {
+	content, err := os.ReadFile(path)
+	if err != nil {
+		return Scenario{}, err
+	}
+	f := &scenarioFile{yamlReader: yamlReader{path: path}, at: map[string]*yaml.Node{}, sc: Scenario{file: path, Suites: []string{"files"}}}
+	switch roots := f.documents(content); {
+	case len(f.errs) > 0:
+	case len(roots) == 0 || !isScenario(roots[0]):
+		return Scenario{}, errNotScenario
+	case len(roots) > 1:
+		f.fail(roots[1], "a file holds one scenario; move this document to a file of its own")
+	default:
+		f.read(ctx, roots[0], inventories)
+	}
+	return f.sc, f.err()
+}
+
+// isScenario reports whether a document has one of the keys that mark a scenario.
+func isScenario(root *yaml.Node) bool {
+	for i := 0; root.Kind == yaml.MappingNode && i < len(root.Content); i += 2 {
+		if slices.Contains([]string{"run", "script", "faults", "expect", "checks", "before", "inventory", "hosts"}, root.Content[i].Value) {
+			return true
+		}
+	}
+	return false
+}
+
+func (f *scenarioFile) read(ctx context.Context, root *yaml.Node, inventories *inventories) {
+	f.mapping(root, f.keys())
+	f.name(root)
+	hasInventory := f.inventory(ctx, root, inventories)
+	f.commands(root)
+	f.faults(hasInventory)
+	f.ending()
+	f.violations()
+	if len(f.errs) > 0 {
+		return
+	}
+	if _, err := f.sc.Start.twin(ctx); err != nil {
+		f.fail(cmp.Or(f.at["inventory"], root), "%v", err)
+	}
+}
+
+var notInName = regexp.MustCompile(`[^a-z0-9.]+`)
+
+// name checks the scenario's name, which by default comes from that of the file.
+func (f *scenarioFile) name(root *yaml.Node) {
+	base := strings.TrimSuffix(filepath.Base(f.path), filepath.Ext(f.path))
+	valid := cmp.Or(strings.Trim(notInName.ReplaceAllString(strings.ToLower(cmp.Or(f.sc.Name, base)), "-"), "-"), "scenario")
+	f.sc.Name = cmp.Or(f.sc.Name, valid)
+	_, drawn := drawnAs(f.sc.Name, 0)
+	switch at := cmp.Or(f.at["name"], root); {
+	case f.sc.Name != valid:
+		f.fail(at, "a name has lower-case letters, digits, dots and hyphens; write %s", valid)
+	case f.sc.Name == theWalk || drawn:
+		f.fail(at, "the name %s is reserved for the soak test; set another with name:", f.sc.Name)
+	}
+}
+
+// resolve returns a path that the file names, as seen from the working directory.
+func (f *scenarioFile) resolve(path string) string {
+	if filepath.IsAbs(path) {
+		return path
+	}
+	return filepath.Join(filepath.Dir(f.path), path)
+}
+
+// absolute is resolve for processes that have another working directory.
+func (f *scenarioFile) absolute(n *yaml.Node, path string) string {
+	abs, err := filepath.Abs(f.resolve(path))
+	if err != nil {
+		f.fail(n, "%v", err)
+	}
+	return abs
+}
+
+// inventory loads the scenario's inventory, and reports whether that succeeded.
+func (f *scenarioFile) inventory(ctx context.Context, root *yaml.Node, all *inventories) bool {
+	path, group := all.fallback, ""
+	if n := f.at["group"]; n != nil {
+		group = f.text(n)
+	}
+	if n := f.at["inventory"]; n != nil {
+		if path = f.text(n); path == "" {
+			return false
+		}
+		path = f.resolve(path)
+		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+			f.fail(n, "inventory %s does not exist; paths are relative to the scenario file", path)
+			return false
+		}
+	}
+	if path == "" {
+		if group != "" {
+			f.fail(f.at["group"], "group needs an inventory: add inventory:, or run with -inventory=FILE")
+		}
+		return true
+	}
+	if err := all.use(ctx, &f.sc, path, group); err != nil {
+		f.fail(cmp.Or(f.at["inventory"], root), "%v", err)
+		return false
+	}
+	return true
+}
+
+var hostName = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9._-]*$`)
+
+func (f *scenarioFile) hosts(n *yaml.Node) (hosts []string) {
+	for _, item := range f.list(n) {
+		h := f.text(item)
+		switch _, err := netip.ParseAddr(h); {
+		case h == "":
+		case err != nil && !hostName.MatchString(h):
+			f.fail(item, "%q is not an IP address or a host name", h)
+		case slices.Contains(hosts, h):
+			f.fail(item, "%s is listed twice", h)
+		default:
+			hosts = append(hosts, h)
+		}
+	}
+	return hosts
+}
+
+func (f *scenarioFile) lab(n *yaml.Node) {
+	kinds := []string{"embedded", "container"}
+	if f.sc.lab = f.text(n); f.sc.lab != "" && !slices.Contains(kinds, f.sc.lab) {
+		f.fail(n, "unknown kind of lab %q; %s", f.sc.lab, suggest(f.sc.lab, kinds))
+	}
+}
+
+func (f *scenarioFile) version(n *yaml.Node) {
+	if v := f.text(n); v != "" && f.knownVersion(n, v) {
+		f.sc.Start.Etcd = v
+	}
+}
+
+func (f *scenarioFile) knownVersion(n *yaml.Node, version string) bool {
+	if !labHas(version) {
+		all := slices.Compact(slices.Sorted(slices.Values(append(image.Versions(), machine.EmbeddedVersion()))))
+		f.fail(n, "labs have no etcd %s; use one of %s", version, strings.Join(all, ", "))
+	}
+	return labHas(version)
+}
+
+func (f *scenarioFile) snapshot(n *yaml.Node) {
+	if path := f.text(n); path != "" {
+		f.sc.Start.Snapshot = f.absolute(n, path)
+		if _, err := sop.ReadSnapshot(f.sc.Start.Snapshot); err != nil {
+			f.fail(n, "%v", err)
+		}
+	}
+}
+
+// faults reads the fault specs. Their hosts can be checked only if the inventory was read.
+func (f *scenarioFile) faults(checkHosts bool) {
+	for _, n := range f.items("faults") {
+		specs := f.text(n)
+		if specs == "" || f.sc.Procedure == "" { // the steps depend on the procedure
+			continue
+		}
+		strikes, err := ParseFaults(specs, f.sc.Procedure)
+		if err != nil {
+			f.fail(n, "%v", err)
+		}
+		for _, k := range strikes {
+			f.sc.Start.Disks = f.sc.Start.Disks || needsDisks(k.Fault)
+			for _, r := range k.Fault.Roles() {
+				if checkHosts && !slices.Contains(fault.Roles(), r) {
+					f.inLab(n, string(r))
+				}
+			}
+			if k.Fault.Kind() == fault.KillOperator().Kind() {
+				f.sc.Ending.MayDie = true
+				if !f.sc.Ending.rerun && f.at["after"] == nil {
+					f.fail(n, "this fault kills the command; add rerun: true under expect, or commands that clean up under after")
+				}
+			}
+		}
+		f.sc.Strikes = append(f.sc.Strikes, strikes...)
+	}
+}
+
+func (f *scenarioFile) inLab(n *yaml.Node, host string) {
+	if hosts := slices.Concat(f.sc.Start.members(), f.sc.Start.SpareHosts); !slices.Contains(hosts, host) {
+		f.fail(n, "the lab has no host %s; it has %s. Add spare hosts under hosts", host, strings.Join(hosts, ", "))
+	}
+}
+
+func (f *scenarioFile) exitStatus(n *yaml.Node) {
+	items := []*yaml.Node{n}
+	if n.Kind == yaml.SequenceNode && len(n.Content) > 0 {
+		items = f.list(n)
+	}
+	for _, item := range items {
+		f.sc.Ending.Statuses = append(f.sc.Ending.Statuses, f.number(item, 255))
+	}
+}
+
+func (f *scenarioFile) refusal(n *yaml.Node) {
+	f.text(n)
+}
+
+func (f *scenarioFile) maxWriteGap(n *yaml.Node) {
+	var err error
+	if f.sc.maxWriteGap, err = time.ParseDuration(n.Value); err != nil || f.sc.maxWriteGap <= 0 {
+		f.fail(n, "max-write-gap is a positive duration with a unit, such as 10s or 500ms")
+	}
+}
+
+// members reads a number of members, or their hosts.
+func (f *scenarioFile) members(n *yaml.Node, which memberKind) {
+	if n.Kind == yaml.SequenceNode {
+		f.sc.Inspections = append(f.sc.Inspections, membersOn(which, f.hosts(n)))
+		return
+	}
+	f.sc.Inspections = append(f.sc.Inspections, memberCount(which, f.number(n, 255)))
+}
+
+// ending completes the expectations that depend on each other.
+func (f *scenarioFile) ending() {
+	e := &f.sc.Ending
+	if n := f.at["refusal"]; n != nil {
+		for _, key := range []string{"exit-status", "output"} {
+			if f.at[key] != nil {
+				f.fail(f.at[key], "refusal already sets the exit status and the output; remove %s", key)
+			}
+		}
+		refused := refuses(n.Value)
+		// Faults and logins make members write. The checker refusals-harmless applies anyway.
+		e.Says, e.Statuses, e.Untouched = refused.Says, refused.Statuses, len(f.sc.Strikes) == 0 && !f.sc.Start.Users && len(e.Then) == 0 && !e.rerun && f.sc.maxWriteGap == 0
+		if slices.ContainsFunc(f.sc.Strikes, func(k Strike) bool { return k.At != At{} }) {
+			e.Statuses = []int{sop.ExitFailed, sop.ExitRefused} // a refusal after the first change has status 1
+		}
+	}
+	if e.rerun && e.Statuses == nil {
+		e.Statuses, e.MayDie = []int{sop.ExitOK, sop.ExitFailed, sop.ExitRefused, sop.ExitUndecided, sop.ExitInfrastructure}, true
+	}
+	if f.sc.maxWriteGap > 0 && f.sc.Quiet {
+		f.fail(f.at["max-write-gap"], "max-write-gap cannot be measured: no client writes in a scenario that creates, restores or removes the whole cluster")
+	}
+}
+
+// checks reads the user's check commands.
+func (f *scenarioFile) checks(n *yaml.Node) {
+	for _, item := range f.list(n) {
+		var name, script string
+		if errs := len(f.errs); item.Kind != yaml.MappingNode {
+			script = f.text(item)
+		} else if f.mapping(item, yamlKeys{
+			"name":  func(n *yaml.Node) { name = f.text(n) },
+			"shell": func(n *yaml.Node) { script = f.text(n) },
+		}); script == "" && len(f.errs) == errs {
+			f.fail(item, "this check has no shell command")
+		}
+		if script != "" {
+			f.sc.Inspections = append(f.sc.Inspections, shellCheck(cmp.Or(name, firstLine(script)), f.absolute(item, "."), script))
+		}
+	}
+}
+
+// violations reads the checks that are expected to fail.
+func (f *scenarioFile) violations() {
+	names := f.sc.checkNames()
+	for i, name := range names {
+		if slices.Contains(names[:i], name) {
+			f.fail(f.at["checks"], "two checks are named %q; give each its own name:", name)
+		}
+	}
+	for _, n := range f.items("violations") {
+		switch name := f.text(n); {
+		case name == "":
+		case !slices.Contains(names, name):
+			f.fail(n, "this scenario has no check %q; %s", name, suggest(name, names))
+		default:
+			f.sc.violations = append(f.sc.violations, name)
+		}
+	}
+}

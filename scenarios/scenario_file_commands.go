@@ -1,0 +1,154 @@
+package scenarios
+
+import (
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/host/ssh"
+)
+
+// commands reads before, run and after, in the order in which they run.
+func (f *scenarioFile) commands(root *yaml.Node) {
+	sc := &f.sc
+	sc.Dir = f.absolute(root, ".")
+	for _, n := range f.items("before") {
+		sc.Start.Before = append(sc.Start.Before, f.commandOrShell(n))
+	}
+	if n := f.at["run"]; n != nil {
+		f.run(n)
+	} else {
+		f.fail(root, `run is missing: name the command to test, such as "run: restart"`)
+	}
+	for _, n := range f.items("after") {
+		sc.Ending.Then = append(sc.Ending.Then, f.commandOrShell(n))
+	}
+	for _, line := range append([]string{sc.Procedure}, sc.Ending.Then...) {
+		// Acknowledged writes do not outlive the cluster.
+		p := procedureOf(line)
+		sc.Quiet = sc.Quiet || p.wholeCluster && p.subject == nil
+	}
+}
+
+func (f *scenarioFile) run(n *yaml.Node) {
+	refused := f.at["refusal"] != nil
+	words := f.command(n, !refused)
+	if words == nil {
+		return
+	}
+	start, procedure, subject := &f.sc.Start, procedureOf(words[0]), subjectOf(words)
+	f.sc.Procedure = command.Quoted(words...)
+	if refused || len(start.Before) > 0 && strings.Contains(strings.Join(start.Before, " "), subject) {
+		return
+	}
+	start.Blank = procedure.founds && start.Snapshot == "" && !command.Set(words, "clean")
+	if procedure.twin.subjectIsNew && start.Inventory != nil && !slices.Contains(start.SpareHosts, subject) {
+		start.SpareHosts = append(start.SpareHosts, subject) // the inventory may list it already
+	}
+}
+
+// commandOrShell reads an etcdrill command, or {shell: COMMAND}.
+func (f *scenarioFile) commandOrShell(n *yaml.Node) (line string) {
+	if n.Kind != yaml.MappingNode {
+		return command.Quoted(f.command(n, true)...)
+	}
+	errs := len(f.errs)
+	f.mapping(n, yamlKeys{"shell": func(n *yaml.Node) { line = inShell + f.text(n) }})
+	if line == "" && len(f.errs) == errs {
+		f.fail(n, "the shell command is missing")
+	}
+	return line
+}
+
+// command reads an etcdrill command, and prepares the scenario for it. It returns nil
+// after an error.
+func (f *scenarioFile) command(n *yaml.Node, consent bool) []string {
+	line := f.text(n)
+	if line == "" {
+		return nil
+	}
+	words, err := ssh.Words(line)
+	if err != nil {
+		f.fail(n, "%v", err)
+		return nil
+	}
+	if len(words) > 1 && words[0] == "etcdrill" {
+		words = words[1:]
+	}
+	var names []string
+	targets := slices.DeleteFunc(command.Targets(), func(t command.Target) bool { return !t.Site })
+	for _, t := range targets {
+		names = append(names, t.Name)
+	}
+	i := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, words[0]) })
+	if i < 0 {
+		hint := suggest(words[0], names)
+		if _, near := nearest(words[0], names); !near && n != f.at["run"] {
+			hint = `for another program, write "shell: ` + firstLine(line) + `"`
+		}
+		f.fail(n, "%q is not an etcdrill command for a cluster; %s", words[0], hint)
+		return nil
+	}
+	if err := typed(command.Quoted(words...)); err != nil {
+		f.fail(n, "%v", err)
+		return nil
+	}
+	words = command.Line(words, targets)
+	has := func(flag string) bool {
+		return slices.ContainsFunc(words, func(w string) bool { return w == flag || strings.HasPrefix(w, flag+"=") })
+	}
+	if has("-rehearse") {
+		f.fail(n, "a scenario already runs in a lab; remove -rehearse, and use the keys faults and snapshot")
+		return nil
+	}
+	if consent && !has("-confirm") && slices.ContainsFunc(targets[i].Flags, func(f command.Flag) bool { return f.Name == "confirm" }) {
+		words = append(words, "-confirm=CONSENT")
+	}
+	f.prepare(n, words)
+	return words
+}
+
+// prepare gives the lab what a command needs, and points its files to the right place.
+func (f *scenarioFile) prepare(n *yaml.Node, words []string) {
+	start := &f.sc.Start
+	for _, w := range words[1:] {
+		for h := range strings.SplitSeq(w, ",") {
+			if _, err := netip.ParseAddr(h); err == nil && !strings.HasPrefix(w, "-") && !slices.Contains(slices.Concat(start.members(), start.SpareHosts), h) {
+				start.SpareHosts = append(start.SpareHosts, h)
+			}
+		}
+	}
+	switch words[0] {
+	case "enableAuth":
+		start.Users = true
+	case "upgrade":
+		if words[1] = strings.TrimPrefix(words[1], "v"); f.knownVersion(n, words[1]) && start.Etcd == "" && f.at["etcd"] == nil {
+			f.fail(n, "upgrade needs the version to start from; set it with etcd:")
+		}
+	case "snapshot": // the lab has this machine's files, and must not write a real backup
+		f.snapshots = append(f.snapshots, words[1])
+		words[1] = "DIR/" + filepath.Base(words[1])
+	case "restore":
+		if slices.Contains(f.snapshots, words[1]) {
+			words[1] = "DIR/" + filepath.Base(words[1])
+			return
+		}
+		words[1] = f.absolute(n, words[1])
+		if _, err := os.Stat(words[1]); err != nil {
+			f.fail(n, "%v", err)
+		}
+	}
+}
+
+func firstLine(text string) string {
+	line, _, more := strings.Cut(text, "\n")
+	if more {
+		return line + " ..."
+	}
+	return line
+}

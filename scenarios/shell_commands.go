@@ -1,0 +1,44 @@
+package scenarios
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+)
+
+// shellCheck passes if a shell command exits with status 0 on the lab's admin host.
+func shellCheck(name, dir, script string) Inspection {
+	return Inspection{name, func(ctx context.Context, s *stage) error {
+		return s.mustSucceed(ctx, fmt.Sprintf("check-%d", len(s.summary.Checks)+1), script, dir)
+	}}
+}
+
+// shellRow runs a shell command before or after the procedure.
+func (p *player) shellRow(id, script string, loaded bool) row {
+	return row{name: firstLine(script), loaded: loaded, check: func(ctx context.Context, s *stage, _ Outcome) error {
+		s.tell("%s", firstLine(script))
+		return s.mustSucceed(ctx, id, script, p.sc.Dir)
+	}}
+}
+
+// mustSucceed runs a shell command, and stops it if it takes too long. The id names the
+// files of its output.
+func (s *stage) mustSucceed(ctx context.Context, id, script, dir string) error {
+	const timeout = 5 * time.Minute
+	running, stop := context.WithTimeout(ctx, timeout)
+	defer stop()
+	// Without the options, only the last command of several would count.
+	o, err := s.shell(running, id, "set -e -o pipefail; "+script, dir)
+	switch {
+	case ctx.Err() == nil && running.Err() != nil:
+		return fmt.Errorf("it did not exit within %v", timeout)
+	case err != nil:
+		return fmt.Errorf("%w: %w", errLab, err)
+	case o.Status == 0:
+		return nil
+	}
+	lines := strings.Split(strings.TrimSpace(o.Stdout+o.Stderr), "\n")
+	return fmt.Errorf("exit status %d: %s", o.Status, cmp.Or(strings.Join(lines[max(len(lines)-6, 0):], "\n"), "no output"))
+}
