@@ -2,21 +2,16 @@
 // inventory, to hosts and labs, and to the terminal. It is the only package that
 // reads the command line and the environment.
 //
-// A front end calls Init first, and then Program.Run for each call on the command
-// line. The magefile is one such front end; another one needs no more than this:
-//
-//	cli.Init()
-//	calls, _ := command.Parse(os.Args[1:], command.Targets()) // Init has checked it
-//	for _, c := range calls {
-//		if err := cli.Current().Run(ctx, c); err != nil {
-//			fmt.Fprintln(os.Stderr, "Error:", err)
-//			os.Exit(cli.ExitStatus(err))
-//		}
-//	}
+// Main is the whole etcdrill program. A magefile calls Init first, and then Mage from each
+// of its targets. Another front end calls Init, and then Program.Run for each call that
+// command.Read finds on the command line.
 //
 // Targets and flags are declared in package command. The files here are:
 //
-//	program.go      Init, Run, and the table from target to function
+//	main.go         Main and Init: from the command line to the calls
+//	imported.go     targets that a user's own magefile imports
+//	help.go         help, version and completion
+//	program.go      Run, and the table from target to function
 //	exit.go         exit statuses
 //	procedures.go   the table from target to sop.Procedure
 //	perform.go      running a procedure, or showing its plan
@@ -31,5 +26,3 @@
 //	scenario.go     the scenario: targets and bench
 //	develop.go      test, lint and check
 package cli
-
-//go:generate go run ../internal/magegen ../../magefile.go

@@ -2,32 +2,81 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log"
 	"os"
+	"os/signal"
 	"runtime/debug"
+	"slices"
+	"strconv"
 
+	"github.com/etcdrill/etcdrill/cmd/internal/manual"
+	"github.com/etcdrill/etcdrill/lab/container"
+	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
 )
 
 // Main is the whole etcdrill program. It runs the command line of this process and exits.
 func Main() {
-	Init()
-	log.SetOutput(io.Discard) // libraries log there; mage discards it too
-	p := Current()
-	calls, _ := command.Parse(p.Args[1:], command.Targets()) // Init has checked it
-	if len(calls) == 0 {
-		for _, t := range command.Targets() {
-			fmt.Fprintf(p.Stdout, "  %-18s %s\n", t.Name, t.Help)
-		}
+	request := start()
+	log.SetFlags(0)
+	if !request.Verbose {
+		log.SetOutput(io.Discard) // as under Mage
 	}
-	os.Exit(p.runAll(context.Background(), calls))
+	os.Exit(Current().runAll(request))
 }
 
-// runAll runs calls up to the first that fails, and returns the exit status.
-func (p Program) runAll(ctx context.Context, calls []command.Call) (status int) {
+// Init must run before a front end other than Main reads the command line. It rewrites os.Args
+// in canonical form. It does not return in three cases: this is a helper process of a lab or of
+// shell completion, the command line is wrong, or the call is about an embedded lab's cluster
+// and has been run inside that lab.
+func Init() { start() }
+
+// start is Init, and returns what the command line asks for.
+func start() command.Request {
+	runHelper()
+	targets := command.Targets()
+	if asked, err := manual.Complete(os.Stdout, os.Args[1:], targets); asked {
+		os.Exit(ExitStatus(err))
+	}
+	request, err := command.Read(append(mageOptions(), os.Args[1:]...), targets)
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(sop.ExitUsage)
+	}
+	os.Args = append(os.Args[:1:1], request.Words...)
+	for name, value := range container.Environment() {
+		os.Setenv(name, value)
+	}
+	first := request.Calls[0]
+	if t, _ := command.Find(first.Target, targets); t.Site && !first.Bool("rehearse") {
+		Current().enterLab()
+	}
+	return request
+}
+
+// runHelper does not return if a lab started this binary as one of its own programs.
+func runHelper() {
+	embedded.Main(os.Args)
+}
+
+// mageOptions are the options that Mage also reads from the environment, and that must
+// keep a target from running.
+func mageOptions() (options []string) {
+	if on, _ := strconv.ParseBool(os.Getenv("MAGEFILE_LIST")); on {
+		options = append(options, "-l")
+	}
+	if on, _ := strconv.ParseBool(os.Getenv("MAGEFILE_HELP")); on {
+		options = append(options, "-h")
+	}
+	return options
+}
+
+// runAll runs the calls of a request up to the first that fails, and returns the exit status.
+func (p Program) runAll(request command.Request) (status int) {
 	// Go exits with status 2 after a panic, which would tell scripts that nothing was changed.
 	defer func() {
 		if r := recover(); r != nil {
@@ -35,11 +84,34 @@ func (p Program) runAll(ctx context.Context, calls []command.Call) (status int) 
 			status = sop.ExitFailed
 		}
 	}()
-	for _, c := range calls {
-		if err := p.Run(ctx, c); err != nil {
-			fmt.Fprintln(p.Stderr, "Error:", err)
-			return ExitStatus(err)
+	ctx := context.Background()
+	if request.Timeout != 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, request.Timeout)
+		defer cancel()
+	}
+	for _, c := range request.Calls {
+		err := p.runInterruptibly(ctx, c)
+		if err == nil {
+			continue
 		}
+		fmt.Fprintln(p.Stderr, "Error:", err)
+		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			fmt.Fprintf(p.Stderr, "stopped by the timeout -t=%s\n", request.Timeout)
+			return sop.ExitFailed // as under Mage
+		}
+		return ExitStatus(err)
 	}
 	return sop.ExitOK
+}
+
+// runInterruptibly is Run, but the first Ctrl-C also cancels an unattended target, as under Mage.
+func (p Program) runInterruptibly(ctx context.Context, c command.Call) error {
+	if slices.Contains(unattended, c.Target) {
+		var stop context.CancelFunc
+		ctx, stop = signal.NotifyContext(ctx, os.Interrupt)
+		defer stop()
+		context.AfterFunc(ctx, stop)
+	}
+	return p.Run(ctx, c)
 }

@@ -7,14 +7,11 @@ import (
 	"io"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 
 	"golang.org/x/term"
 
 	"github.com/etcdrill/etcdrill/cmd/internal/screen"
-	"github.com/etcdrill/etcdrill/lab/container"
-	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/interrupt"
@@ -36,8 +33,7 @@ const (
 
 // A Program is one run of etcdrill: its command line and its standard streams.
 type Program struct {
-	// Args is the command line as it was typed, with the program's name first. Advice
-	// repeats it.
+	// Args is the command line, with the program's name first. Advice repeats it.
 	Args           []string
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
@@ -46,33 +42,6 @@ type Program struct {
 // Current is the Program that this process is.
 func Current() Program {
 	return Program{Args: os.Args, Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr}
-}
-
-// Init must run before a front end reads the command line. It does not return in
-// three cases: this is one of a lab's own processes, the command line is wrong, or
-// the call is about an embedded lab's cluster and has been run inside that lab.
-func Init() {
-	embedded.Main(os.Args)
-	args := os.Args[1:]
-	// `go tool mage` passes -l and -h on in the environment.
-	if on, _ := strconv.ParseBool(os.Getenv("MAGEFILE_LIST")); on {
-		return
-	}
-	if on, _ := strconv.ParseBool(os.Getenv("MAGEFILE_HELP")); on {
-		args = append([]string{"-h"}, args...)
-	}
-	targets := command.Targets()
-	if err := command.Check(args, targets); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(sop.ExitUsage)
-	}
-	os.Args = append(os.Args[:1:1], command.ForMage(os.Args[1:], targets)...)
-	for name, value := range container.Environment() {
-		os.Setenv(name, value)
-	}
-	if t, ok := command.Called(args, targets); ok && t.Site && !command.Set(args, "rehearse") {
-		Current().enterLab()
-	}
 }
 
 // Mage runs a target with the parameters of its Mage function; see command.Bind.
@@ -128,6 +97,9 @@ var handlers = map[string]func(Program, context.Context, command.Call) error{
 	"scenario:report":  Program.scenarioReport,
 	"scenario:check":   Program.scenarioCheck,
 	"bench":            Program.bench,
+	"help":             Program.help,
+	"version":          Program.version,
+	"completion":       Program.completion,
 	"test":             Program.test,
 	"lint":             Program.lint,
 	"check":            Program.check,
@@ -161,7 +133,17 @@ func (p Program) prefix() string {
 			fmt.Fprintf(&b, "%s=%s ", name, command.Quoted(v))
 		}
 	}
-	return b.String() + p.name() + " "
+	return b.String() + p.called()
+}
+
+// called is what the user types before a target. After the namespace of imported
+// targets, as in "mage etcd:", there is no space.
+func (p Program) called() string {
+	name := p.name()
+	if strings.HasSuffix(name, ":") {
+		return name
+	}
+	return name + " "
 }
 
 func (p Program) printJSON(v any) error { return json.NewEncoder(p.Stdout).Encode(v) }

@@ -18,7 +18,7 @@ type Call struct {
 // Bind makes a Call from the parameters of a Mage target: its arguments as strings,
 // then a pointer for each of its flags, nil for one that is absent.
 func Bind(name string, params ...any) (Call, error) {
-	t, err := find(name, Targets())
+	t, err := Find(name, Targets())
 	if err != nil {
 		return Call{}, err
 	}

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -47,60 +48,100 @@ func TestAccepted(t *testing.T) {
 	}
 }
 
+// Each usual spelling has the meaning of its canonical form.
+func TestUsualSpellings(t *testing.T) {
+	for line, want := range map[string]string{
+		"addMember h --plan":                          "addMember h -plan",
+		"add-member --dry-run h":                      "addMember h -plan",
+		"ADD_MEMBER -dryRun=false h":                  "addMember h -plan=false",
+		"addMember --reason text --waive disk h":      "addMember h -reason=text -waive=disk",
+		"addMember --reason=-x=y -- h":                "addMember h -reason=-x=y",
+		"addMember --reason false --plan h":           "addMember h -reason=false -plan",
+		"addMember --reason status status":            "addMember status -reason=status",
+		"replace-member a --json b --not-after 17:30": "replaceMember a b -json -notAfter=17:30",
+		"-t 5m create-cluster --clean=false":          "-t 5m createCluster -clean=false",
+		"rehearse --seed -5":                          "rehearse -seed=-5",
+		"lab up --kind container":                     "lab:up -kind=container",
+		"alarm-list":                                  "alarm:list",
+		"scenario run a.yml b.yml --seed 1":           "scenario:run a.yml,b.yml -seed=1",
+		"--version":                                   "version",
+		"help lab:list":                               "help -topic=lab:list",
+		"add-member --help":                           "help -topic=addMember",
+		"destroyCluster -confirm=x -nonsense -h":      "help -topic=destroyCluster",
+		"-h add-member":                               "-h addMember",
+		// Patterns that were accepted before these words were targets.
+		"scenario:list version":  "scenario:list -match=version",
+		"scenario:list lab-list": "scenario:list -match=lab-list",
+	} {
+		got, err := Read(strings.Fields(line), Targets())
+		require.NoError(t, err, line)
+		require.Equal(t, strings.Fields(want), got.Words, line)
+		canonical, err := Read(got.Words, Targets())
+		require.NoError(t, err, line)
+		require.Equal(t, canonical, got, line)
+	}
+}
+
 func TestRefused(t *testing.T) {
 	for line, want := range map[string]string{
-		"addMembr 10.10.10.13":                    `did you mean addMember?`,
-		"lab:upp":                                 `did you mean lab:up?`,
-		"fly":                                     `-l lists the targets`,
-		"-h nosuchthing":                          `unknown target`,
-		"-plan addMember 10.10.10.13":             `a target's own flags stand after its name`,
-		"-t":                                      `needs a duration`,
-		"-t=soon status":                          `give a duration`,
-		"-l=perhaps":                              `takes no value`,
-		"-- status":                               `unknown option -`,
-		"addMember":                               `HOST is missing`,
-		"addMember -plan 10.10.10.13":             `HOST is missing before -plan`,
-		"addMember 10.10.10.13 10.10.10.14":       `"10.10.10.14" is one argument too many`,
-		"addMember 10.10.10.13 -plan extra":       `"extra" is one argument too many`,
-		"addMember 10.10.10.13 --plan":            `write -plan, with one dash`,
-		"addMember 10.10.10.13 -h":                `for help write: -h addMember`,
-		"addMember 10.10.10.13 -plam":             `did you mean -plan?`,
-		"addMember 10.10.10.13 -soak=1s":          `no flag -soak`,
-		"addMember 10.10.10.13 -plan -plan":       `stands there twice`,
-		"addMember 10.10.10.13 -waive":            `-waive=VALUE`,
-		"addMember 10.10.10.13 -waive=":           `has no value`,
-		"addMember 10.10.10.13 -waive=all":        `nothing waives all`,
-		"addMember 10.10.10.13 -waive=spar":       `did you mean spare?`,
-		"addMember 10.10.10.13 -waive=quorum":     `quorum is no safeguard that can be waived`,
-		"addMember 10.10.10.13 -waive=disk,,disk": `an element is empty`,
-		"addMember 10.10.10.13 -waive=disk,disk":  `disk stands there twice`,
-		"addMember 10.10.10.13 -waive=disk":       `-waive needs -reason=TEXT beside it`,
-		"addMember 10.10.10.13 -waive=disk -plan": `-waive needs -reason=TEXT beside it`,
-		"addMember 10.10.10.13 -reason=":          `has no value`,
-		"restart -notAfter=5pm":                   `give a time as HH:MM`,
-		"restart -notAfter=25:00":                 `give a time as HH:MM`,
-		"addMember 10.10.10.13 -inventory=keep":   `give one of edit, patch, none`,
-		"addMember 10.10.10.13 -expect=xyz":       `12 hexadecimal digits`,
-		"addMember 10.10.10.13 -plan=perhaps":     `give true or false`,
-		"addMember 10.10.10.13 status":            `one procedure per call: status stands alone`,
-		"lint createCluster":                      `one procedure per call: createCluster stands alone`,
-		"createCluster lint":                      `one procedure per call: createCluster stands alone`,
-		"createCluster -clean false":              `write -clean=false, as one word`,
-		"createCluster -clean=no":                 `give true or false`,
-		"createCluster destroyCluster":            `one procedure per call`,
-		"restart -soak=fast":                      `give a duration`,
-		"restart -soak=-1s":                       `not negative`,
-		"status now":                              `one argument too many`,
-		"lab:up -kind=podman":                     `give one of embedded, container`,
-		"lab:up -hosts=node-1":                    `node-1 is no IP address`,
-		"purgeHost":                               `HOST is missing`,
-		"snapshot":                                `FILE is missing`,
-		"lint -x":                                 `no flag -x`,
-		"bench -count=0":                          `from 1`,
-		"bench -only=LabDown":                     `LabDown is no benchmark`,
-		"rehearse -seed=9223372036854775808":      `give a whole number`,
-		"status -":                                `no flag -`,
-		"status -=x":                              `no flag -`,
+		"addMembr h":                          `did you mean addMember?`,
+		"lab:upp":                             `did you mean lab:up?`,
+		"alarm":                               `use one of alarm:list, alarm:disarm`,
+		"fly":                                 `"help" lists all targets`,
+		"-h nosuchthing":                      `unknown target`,
+		"--plan addMember h":                  `write the target first`,
+		"--version destroyCluster":            `--version takes no target`,
+		"-t":                                  `-t needs a duration`,
+		"-t=soon status":                      `-t needs a duration`,
+		"-l=perhaps":                          `takes no value`,
+		"-- status":                           `unknown option "--"`,
+		"addMember":                           `HOST is missing`,
+		"addMember --reason h":                `HOST is missing`,
+		"addMember h i":                       `unexpected argument "i"`,
+		"addMember h plan":                    `did you mean -plan?`,
+		"migrate a, b":                        `separate HOSTS with commas`,
+		"addMember h -- -plan":                `an argument cannot begin with a dash`,
+		"addMember h ---plan":                 `unknown option`,
+		"addMember h --plam":                  `did you mean -plan?`,
+		"addMember h -soak=1s":                `unknown option "-soak"`,
+		"lab:down --dry-run":                  `unknown option "--dry-run"`,
+		"addMember h -plan --dry-run":         `-plan is given twice`,
+		"addMember h -waive":                  `-waive=VALUE`,
+		"addMember h --reason --plan":         `-reason needs a value`,
+		"addMember h --reason disk full":      `unexpected argument "full"`,
+		"compact --keep --plan":               `-keep=--plan: use a whole number`,
+		"addMember h -waive=":                 `the value of -waive is empty`,
+		"addMember h -waive=all":              `all safeguards`,
+		"addMember h -waive=spar":             `did you mean spare?`,
+		"addMember h -waive=quorum":           `be waived`,
+		"addMember h -waive=disk,,disk":       `an empty element`,
+		"addMember h -waive=disk,disk":        `disk is listed twice`,
+		"addMember h -waive=disk -plan":       `-waive requires -reason=TEXT`,
+		"addMember h -fault=kill":             `-fault requires -rehearse`,
+		"restart -notAfter=5pm":               `HH:MM`,
+		"restart -notAfter=25:00":             `HH:MM`,
+		"addMember h -inventory=keep":         `use one of edit, patch, none`,
+		"addMember h -expect=xyz":             `12 hexadecimal digits`,
+		"addMember h -plan=perhaps":           `use true or false`,
+		"addMember h status":                  `addMember and status cannot be on one command line`,
+		"lint createCluster":                  `cannot be on one command line`,
+		"createCluster lint":                  `cannot be on one command line`,
+		"createCluster help":                  `cannot be on one command line`,
+		"createCluster -clean false":          `write -clean=false, as one word`,
+		"create-cluster --clean No":           `write -clean=false, as one word`,
+		"snapshot --survivors false":          `write -survivors=false, as one word`,
+		"removeMember --dry-run true":         `write -plan=true, as one word`,
+		"createCluster -clean -- false":       `unexpected argument "false"`,
+		"createCluster -clean=no":             `use true or false`,
+		"restart -soak=fast":                  `use a duration`,
+		"restart -soak=-1s":                   `must not be negative`,
+		"lab:up -kind=podman":                 `use one of embedded`,
+		"lab:up -hosts=node-1":                `node-1 is not an IP address`,
+		"bench -count=0":                      `1 or more`,
+		"bench -only=LabDown":                 `LabDown is not a benchmark`,
+		"rehearse -seed=99999999999999999999": `use a whole number`,
+		"status -":                            `unknown option "-"`,
+		"status -=x":                          `unknown option "-"`,
 	} {
 		err := Check(strings.Fields(line), Targets())
 		require.ErrorIs(t, err, ErrUsage, line)
@@ -145,8 +186,14 @@ func TestLinesFit(t *testing.T) {
 func TestParseAndBindAgree(t *testing.T) {
 	calls, err := Parse([]string{"Scenario:Run", "pr", "-SEED=7", "-walk=1m30s", "-shrink", "-junit=a=b.xml"}, Targets())
 	require.NoError(t, err)
-	var none *string
-	bound, err := Bind("scenario:run", "pr", none, new(7), (*int)(nil), new(90*time.Second), none, new("a=b.xml"), new(true), none, (*bool)(nil))
+	target, err := Find("scenario:run", Targets())
+	require.NoError(t, err)
+	given := map[string]any{"seed": new(7), "walk": new(90 * time.Second), "junit": new("a=b.xml"), "shrink": new(true)}
+	params := []any{"pr"}
+	for _, f := range target.Flags {
+		params = append(params, cmp.Or(given[f.Name], any((*string)(nil))))
+	}
+	bound, err := Bind("scenario:run", params...)
 	require.NoError(t, err)
 	require.Equal(t, []Call{bound}, calls)
 	require.Equal(t, []string{"pr"}, bound.Args)
@@ -252,7 +299,7 @@ func typeName(e ast.Expr) string {
 
 // asMage reads a command line as mage's generated program does, and gives the
 // calls that it would make; false when it would stop, at whatever point.
-func asMage(args []string, targets []Target) (calls []string, ok bool) {
+func asMage(args []string, targets []Target) (calls []Call, ok bool) {
 	for x := 0; x < len(args); {
 		i := slices.IndexFunc(targets, func(t Target) bool { return strings.EqualFold(t.Name, args[x]) })
 		if i < 0 {
@@ -263,12 +310,11 @@ func asMage(args []string, targets []Target) (calls []string, ok bool) {
 		if x+len(target.Args) > len(args) {
 			return calls, false
 		}
-		call := target.Name
+		call := Call{Target: target.Name, Flags: map[string]string{}}
 		for range target.Args {
-			call += "|" + args[x]
+			call.Args = append(call.Args, args[x])
 			x++
 		}
-		values := map[string]string{}
 		for len(target.Flags) > 0 && x < len(args) && strings.HasPrefix(args[x], "-") {
 			name, value, given := strings.Cut(args[x][1:], "=")
 			name = strings.ToLower(name)
@@ -294,46 +340,35 @@ func asMage(args []string, targets []Target) (calls []string, ok bool) {
 					return calls, false
 				}
 			}
-			values[name] = value
+			call.Flags[target.Flags[j].Name] = value
 			x++
-		}
-		for _, f := range target.Flags {
-			if v, ok := values[strings.ToLower(f.Name)]; ok {
-				call += "|-" + f.Name + "=" + v
-			}
 		}
 		calls = append(calls, call)
 	}
 	return calls, true
 }
 
-// FuzzCheck: what is accepted, mage reads to its end, with one call where the
-// target stands alone; and nothing panics.
+// FuzzCheck: Mage reads the canonical form of an accepted line to its end and makes the same
+// calls, and reading that form again changes nothing.
 func FuzzCheck(f *testing.F) {
-	for _, line := range []string{"addMember 10.10.10.13 -plan", "createCluster -clean false", "-t 5m status", "lint test", "restart -soak=1s -json", "-h x", "purgeHost  -plan", "scenario:list pr lab:list"} {
+	for _, line := range []string{"add-member --dry-run h", "createCluster -clean false", "-t 5m status", "lint test", "restart --soak 1s -json", "-h x", "purgeHost  -plan", "scenario:list pr lab:list", "lab up --help"} {
 		f.Add(line)
 	}
 	targets := Targets()
 	f.Fuzz(func(t *testing.T, line string) {
-		args := strings.Split(line, " ")
-		if err := Check(args, targets); err != nil {
+		r, err := Read(strings.Split(line, " "), targets)
+		if err != nil {
 			require.ErrorIs(t, err, ErrUsage)
 			return
 		}
-		called, ok := Called(args, targets)
-		if !ok {
-			return // a list or a help
-		}
-		rest, _, err := skipMage(ForMage(args, targets))
+		again, err := Read(r.Words, targets)
 		require.NoError(t, err)
-		calls, ok := asMage(rest, targets)
-		require.True(t, ok, "mage stops in the middle of %q", args)
-		require.NotEmpty(t, calls)
-		if called.Alone {
-			require.Len(t, calls, 1)
+		require.Equal(t, r, again)
+		if r.mageHelp {
+			return
 		}
-		for _, c := range calls {
-			require.False(t, strings.Contains(c, "||"), "an empty argument in %q", c)
-		}
+		calls, ok := asMage(Line(r.Words, targets), targets)
+		require.True(t, ok, "Mage stops in the middle of %q", r.Words)
+		require.Equal(t, r.Calls, calls)
 	})
 }

@@ -1,20 +1,21 @@
-// Package command declares the targets and their flags, and checks a whole command
-// line before any of it is carried out.
+// Package command declares the targets and their flags, and reads a whole command
+// line before any of it runs.
 //
-// Mage reads a command line from left to right and runs each target as soon as
-// it has read it. What is wrong further to the right comes out when the work is
-// done: "createCluster -clean false" creates with clean=true and complains
-// about false afterwards, and "addMember -plan HOST" adds a host named -plan.
-// So the magefile asks Check first:
+// Read is the parser of both the etcdrill program and the magefile:
 //
-//	if err := command.Check(os.Args[1:], command.Targets()); err != nil {
-//		fmt.Fprintln(os.Stderr, err)
-//		os.Exit(2)
-//	}
+//	request, err := command.Read(os.Args[1:], command.Targets())
 //
-// Check accepts less than mage does, and what it accepts mage reads in the same
-// way: a known target, its arguments, then its flags as -name=value, each of
-// them once, and nothing after them. Parse also gives the calls, for a front end
-// other than mage. The targets are data, in Targets, and magefile.go is generated
-// from them.
+// It accepts the usual spellings: add-member for addMember, --plan and --dry-run for
+// -plan, "--reason TEXT" for -reason=TEXT, and flags before arguments. It refuses a line
+// that could be read in two ways, such as "createCluster -clean false".
+//
+// Mage knows only one spelling, and starts a target before it has read the rest of the
+// line. So Read also returns the line in that canonical form: the target, its arguments,
+// then its flags as -name=value. Mage, advice and processes in labs get that form.
+//
+// The flag and pflag packages do not fit. The first stops at the first argument, the second
+// reads -plan as four short flags, and both read "-clean false" as -clean=true.
+//
+// The targets are data, in targets_*.go. `go generate ./cmd/...` writes the Mage functions
+// and docs/commands.md from them.
 package command

@@ -17,15 +17,17 @@ import (
 type Flag struct {
 	Name string
 	Type string // of the magefile's parameter: "string", "int", "bool" or "time.Duration"
-	// Check says what is wrong with a value; nil takes any that is not empty.
+	// Check validates a value. If it is nil, any value that is not empty is valid.
 	Check func(value string) error
-	// Beside names a flag that has to stand beside this one; empty for none.
+	// Beside names a flag that this one requires; empty for none.
 	Beside string
-	// Bare marks an optional argument: the value may stand alone, as the first word after
-	// the other arguments. Mage knows only mandatory ones.
+	// Bare marks an optional argument, which Mage does not have: the value may be given
+	// without the flag's name, after the other arguments.
 	Bare bool
 	// Help is the line that describes it.
 	Help string
+	// Choices are all valid values, if there is a fixed list.
+	Choices []string
 }
 
 // about gives the flag with its line of help.
@@ -37,7 +39,7 @@ func (f Flag) about(help string) Flag {
 func boolean(name string) Flag {
 	return Flag{Name: name, Type: "bool", Check: func(v string) error {
 		if _, err := strconv.ParseBool(v); err != nil {
-			return errors.New("give true or false")
+			return errors.New("use true or false")
 		}
 		return nil
 	}}
@@ -47,10 +49,10 @@ func duration(name string) Flag {
 	return Flag{Name: name, Type: "time.Duration", Check: func(v string) error {
 		d, err := time.ParseDuration(v)
 		if err != nil {
-			return errors.New("give a duration, such as 10s or 1m30s")
+			return errors.New("use a duration, such as 10s or 1m30s")
 		}
 		if d < 0 {
-			return errors.New("a duration is not negative")
+			return errors.New("the duration must not be negative")
 		}
 		return nil
 	}}
@@ -59,7 +61,7 @@ func duration(name string) Flag {
 func whole(name string) Flag {
 	return Flag{Name: name, Type: "int", Check: func(v string) error {
 		if _, err := strconv.Atoi(v); err != nil {
-			return fmt.Errorf("give a whole number from %d to %d", math.MinInt, math.MaxInt)
+			return fmt.Errorf("use a whole number from %d to %d", math.MinInt, math.MaxInt)
 		}
 		return nil
 	}}
@@ -68,7 +70,7 @@ func whole(name string) Flag {
 func positive(name string) Flag {
 	return Flag{Name: name, Type: "int", Check: func(v string) error {
 		if n, err := strconv.Atoi(v); err != nil || n < 1 {
-			return errors.New("give a whole number from 1")
+			return errors.New("use a whole number, 1 or more")
 		}
 		return nil
 	}}
@@ -84,7 +86,7 @@ func size(name string) Flag {
 func natural(name string) Flag {
 	return Flag{Name: name, Type: "int", Check: func(v string) error {
 		if n, err := strconv.Atoi(v); err != nil || n < 0 {
-			return errors.New("give a whole number from 0")
+			return errors.New("use a whole number, 0 or more")
 		}
 		return nil
 	}}
@@ -93,9 +95,9 @@ func natural(name string) Flag {
 func text(name string) Flag { return Flag{Name: name, Type: "string"} }
 
 func choice(name string, of ...string) Flag {
-	return Flag{Name: name, Type: "string", Check: func(v string) error {
+	return Flag{Name: name, Type: "string", Choices: of, Check: func(v string) error {
 		if !slices.Contains(of, v) {
-			return fmt.Errorf("give one of %s", strings.Join(of, ", "))
+			return fmt.Errorf("use one of %s", strings.Join(of, ", "))
 		}
 		return nil
 	}}
@@ -109,9 +111,9 @@ func each(name string, check func(element string) error) Flag {
 		for _, e := range strings.Split(v, ",") {
 			switch {
 			case e == "":
-				return errors.New("an element is empty")
+				return errors.New("the list has an empty element")
 			case slices.Contains(seen, e):
-				return fmt.Errorf("%s stands there twice", e)
+				return fmt.Errorf("%s is listed twice", e)
 			}
 			seen = append(seen, e)
 			if err := check(e); err != nil {
@@ -124,17 +126,17 @@ func each(name string, check func(element string) error) Flag {
 
 func address(s string) error {
 	if _, err := netip.ParseAddr(s); err != nil {
-		return fmt.Errorf("%s is no IP address", s)
+		return fmt.Errorf("%s is not an IP address", s)
 	}
 	return nil
 }
 
 func benchmark(name string) error {
-	all := []string{"LabUp", "LabThroughput", "LabRecording", "CreateCluster", "AddMember", "RemoveFollower", "ReloadRestart", "RollingRestart", "RemoveLeader", "Migrate", "MigrateData", "Upgrade", "Drill"}
+	all := []string{"LabUp", "LabThroughput", "LabRecording", "CreateCluster", "AddMember", "RemoveFollower", "ReloadRestart", "RollingRestart", "RemoveLeader", "Migrate", "MigrateData", "Memory", "Upgrade", "Drill"}
 	if slices.Contains(all, name) {
 		return nil
 	}
-	return fmt.Errorf("%s is no benchmark; there are %s", name, strings.Join(all, ", "))
+	return fmt.Errorf("%s is not a benchmark; use one of %s", name, strings.Join(all, ", "))
 }
 
 func bare(f Flag) Flag {
@@ -147,7 +149,7 @@ func beside(f Flag, other string) Flag {
 	return f
 }
 
-// moment takes what sop.ParseMoment reads.
+// moment accepts what sop.ParseMoment reads.
 func moment(v string) error {
 	_, err := sop.ParseMoment(v, time.Time{})
 	return err
@@ -157,7 +159,7 @@ func anyElement(string) error { return nil }
 
 func digest(v string) error {
 	if len(v) != 12 || strings.Trim(v, "0123456789abcdef") != "" {
-		return errors.New("give the plan's hash as -plan prints it, 12 hexadecimal digits")
+		return errors.New("use the hash that -plan prints: 12 hexadecimal digits")
 	}
 	return nil
 }

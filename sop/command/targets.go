@@ -96,7 +96,7 @@ func repair(name, help string) Target {
 // Targets are all targets. They and their flags are declared only in the files
 // targets_*.go: `go generate ./cmd/...` writes magefile.go from them.
 func Targets() []Target {
-	return slices.Concat(clusterTargets(), labTargets(), scenarioTargets(), developmentTargets())
+	return slices.Concat(clusterTargets(), labTargets(), scenarioTargets(), programTargets(), developmentTargets())
 }
 
 func seed() Flag {

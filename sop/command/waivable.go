@@ -33,7 +33,7 @@ func waivable(element string) error {
 		return errors.New("nothing waives all safeguards; name them one by one")
 	}
 	hint := ""
-	if near, ok := nearest(name, Waivable()); ok {
+	if near, ok := Nearest(name, Waivable()); ok {
 		hint = fmt.Sprintf("; did you mean %s?", near)
 	}
 	return fmt.Errorf("%s is no safeguard that can be waived%s", name, hint)

@@ -7,8 +7,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host/ssh"
 )
 
-// Quoted writes words so that they can be pasted into a shell, which takes them
-// literally. Of an option it quotes the value alone.
+// Quoted quotes words so that they can be pasted into a shell. In an option it quotes only
+// the value.
 func Quoted(words ...string) string {
 	quoted := make([]string, len(words))
 	for i, w := range words {
@@ -21,10 +21,10 @@ func Quoted(words ...string) string {
 	return strings.Join(quoted, " ")
 }
 
-// Lasting leaves out of a command line what holds for this one call: consent, the
-// hash of a reviewed plan, the time after which nothing begins, and -plan.
+// Lasting returns a command line in canonical form, without the flags that apply to one
+// run only: -confirm, -expect, -notAfter and -plan. Advice repeats that line and appends flags.
 func Lasting(args []string) []string {
-	return slices.DeleteFunc(slices.Clone(args), func(a string) bool {
+	return slices.DeleteFunc(ForMage(args, Targets()), func(a string) bool {
 		name, _, _ := strings.Cut(strings.ToLower(a), "=")
 		return name == "-confirm" || name == "-expect" || name == "-notafter" || name == "-plan"
 	})

@@ -20,4 +20,6 @@ func TestQuoted(t *testing.T) {
 func TestLasting(t *testing.T) {
 	require.Equal(t, []string{"addMember", "h", "-waive=votes", "-planned=1"},
 		Lasting([]string{"addMember", "h", "-plan", "-waive=votes", "-Confirm=cafe", "-expect=1", "-notAfter=17:00", "-planned=1", "-plan=true"}))
+	require.Equal(t, []string{"restore", "f", "-reason=it is time"},
+		Lasting([]string{"restore", "--dry-run", "--confirm", "cafe", "--reason", "it is time", "--not-after", "17:00", "--", "f"}))
 }

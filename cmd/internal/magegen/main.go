@@ -1,31 +1,58 @@
-// Magegen writes magefile.go from command.Targets.
+// Magegen writes the files that are derived from command.Targets: magefile.go, the same
+// targets for mage:import in cmd/targets, and docs/commands.md.
 //
 // Mage takes a target's flags from the parameters of its function, so a flag that
-// every procedure has must stand in every signature. Generating the signatures keeps
+// every procedure has must be in every signature. Generating the signatures keeps
 // each flag declared once. Run it with `go generate ./cmd/...`.
 package main
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"go/format"
 	"log"
 	"os"
+	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/cmd/internal/manual"
 	"github.com/etcdrill/etcdrill/sop/command"
 )
 
-const header = `//go:build mage
+//go:generate go run . ../../..
 
-// Code generated from sop/command by "go generate ./cmd/..."; DO NOT EDIT.
+const notice = "// Code generated from sop/command by \"go generate ./cmd/...\"; DO NOT EDIT.\n\n"
 
-// Administration procedures for etcd clusters: rehearsed, and safe to run again.
+const magefileHeader = "//go:build mage\n\n" + notice + `// Administration procedures for etcd clusters, and labs that test them.
 //
-// INVENTORY names the inventory (pigsty.yml, else ~/pigsty/pigsty.yml), CLUSTER
-// its group (etcd). Flags come after the arguments; -h TARGET lists them.
+// "go tool mage help" lists the targets by purpose, and
+// "go tool mage help TARGET" shows the options of one, with examples.
 package main
+
+import (
+	"context"
+	"os"
+	"time"
+
+	"github.com/magefile/mage/mg"
+
+	"github.com/etcdrill/etcdrill/cmd/cli"
+)
+
+//mage:multiline
+
+func init() {
+	if len(os.Args) == 1 {
+		os.Args = append(os.Args, "help")
+	}
+	cli.Init()
+}
+`
+
+const importableHeader = notice + `package targets
 
 import (
 	"context"
@@ -36,26 +63,42 @@ import (
 	"github.com/etcdrill/etcdrill/cmd/cli"
 )
 
-//mage:multiline
-
-func init() { cli.Init() }
+func init() { cli.InitImported() }
 `
+
+// notImportable are about etcdrill itself, and most magefiles have their own of these names.
+var notImportable = []string{"test", "lint", "check", "bench", "help", "version", "completion"}
 
 func main() {
 	if len(os.Args) != 2 {
-		log.Fatal("usage: magegen FILE")
+		log.Fatal("usage: magegen REPOSITORY")
 	}
-	source, err := magefile(command.Targets())
-	if err == nil {
-		err = os.WriteFile(os.Args[1], source, 0o644)
-	}
+	files, err := generate()
 	if err != nil {
 		log.Fatal(err)
 	}
+	for name, content := range files {
+		if err := os.WriteFile(filepath.Join(os.Args[1], name), content, 0o644); err != nil {
+			log.Fatal(err)
+		}
+	}
 }
 
-// magefile gives the source of a magefile with these targets.
-func magefile(targets []command.Target) ([]byte, error) {
+// generate returns the content of each file, by its path in the repository.
+func generate() (map[string][]byte, error) {
+	all := command.Targets()
+	magefile, err1 := functions(magefileHeader, "Mage", all)
+	some := slices.DeleteFunc(slices.Clone(all), func(t command.Target) bool { return slices.Contains(notImportable, t.Name) })
+	importable, err2 := functions(importableHeader, "MageImported", some)
+	return map[string][]byte{
+		"magefile.go":            magefile,
+		"cmd/targets/targets.go": importable,
+		"docs/commands.md":       []byte(manual.Reference(all)),
+	}, errors.Join(err1, err2)
+}
+
+// functions returns Go source with a Mage function for each target, which calls run of package cli.
+func functions(header, run string, targets []command.Target) ([]byte, error) {
 	b := bytes.NewBufferString(header)
 	declared := map[string]bool{}
 	for _, t := range targets {
@@ -78,7 +121,7 @@ func magefile(targets []command.Target) ([]byte, error) {
 			fmt.Fprintf(b, "%s *%s, // %s\n", f.Name, f.Type, f.Help)
 			call = append(call, f.Name)
 		}
-		fmt.Fprintf(b, ") error {\nreturn cli.Mage(%s)\n}\n", strings.Join(call, ", "))
+		fmt.Fprintf(b, ") error {\nreturn cli.%s(%s)\n}\n", run, strings.Join(call, ", "))
 	}
 	return format.Source(b.Bytes())
 }

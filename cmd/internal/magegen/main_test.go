@@ -2,17 +2,18 @@ package main
 
 import (
 	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/etcdrill/etcdrill/sop/command"
 )
 
-func TestMagefileIsUpToDate(t *testing.T) {
-	want, err := magefile(command.Targets())
+func TestGeneratedFilesAreUpToDate(t *testing.T) {
+	files, err := generate()
 	require.NoError(t, err)
-	got, err := os.ReadFile("../../../magefile.go")
-	require.NoError(t, err)
-	require.Equal(t, string(want), string(got), "run: go generate ./cmd/...")
+	for name, want := range files {
+		got, err := os.ReadFile(filepath.Join("../../..", name))
+		require.NoError(t, err)
+		require.Equal(t, string(want), string(got), "%s is out of date: run go generate ./cmd/...", name)
+	}
 }

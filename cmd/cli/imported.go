@@ -1,0 +1,123 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/interrupt"
+)
+
+// In a magefile that imports cmd/targets, the command line and the process belong to the user.
+// So each call runs in a child process of the same binary, which InitImported turns into the
+// etcdrill program. Labs and rehearsals start the binary in the same way.
+
+// InitImported is Init for package targets. It returns unless etcdrill started this process.
+func InitImported() {
+	runHelper()
+	self, _ := os.Executable()
+	// A script in a lab inherits the variable, and may call the user's own Mage targets.
+	byMage := interrupt.Program(os.Getppid()) == "mage" && filepath.Base(self) != "mage"
+	if os.Getenv(envCalled) != "" && !byMage {
+		Main()
+	}
+}
+
+// MageImported is Mage for package targets.
+func MageImported(ctx context.Context, target string, params ...any) error {
+	c, err := command.Bind(target, params...)
+	if err != nil {
+		return err
+	}
+	called, err := checkTyped(c, os.Args[1:])
+	if err != nil {
+		return exit(sop.ExitUsage, err)
+	}
+	words := append([]string{c.Target}, c.Args...)
+	for _, name := range slices.Sorted(maps.Keys(c.Flags)) {
+		words = append(words, "-"+name+"="+c.Flags[name])
+	}
+	return runChild(ctx, called, words)
+}
+
+// RunImported runs a command line for package targets.
+func RunImported(ctx context.Context, words []string) error { return runChild(ctx, "etcdrill", words) }
+
+// mageCommand is how the user calls their own magefile.
+func mageCommand() string {
+	if interrupt.Program(os.Getppid()) != "mage" {
+		return command.Quoted(os.Args[0])
+	}
+	if _, err := exec.LookPath("mage"); err == nil {
+		return "mage"
+	}
+	return "go tool mage"
+}
+
+// checkTyped checks the part of the user's command line that Mage has not read when it makes a
+// call, so that "createCluster -clean false" is refused before it runs. It returns how advice
+// names the program, with the namespace that the targets were imported into.
+func checkTyped(c command.Call, args []string) (called string, err error) {
+	targets := command.Targets()
+	t, _ := command.Find(c.Target, targets) // Bind has found it
+	called = "etcdrill"
+	for i, word := range args {
+		var line []string
+		switch at := len(word) - len(t.Name); {
+		case at >= 0 && strings.EqualFold(word[at:], t.Name) && (at == 0 || word[at-1] == ':'):
+			called = strings.TrimSpace(mageCommand() + " " + word[:at])
+			line = slices.Concat([]string{t.Name}, args[i+1:])
+		case i+1 < len(args) && !strings.HasPrefix(args[i+1], "-") && strings.HasPrefix(word, "-"):
+			// Under an alias the target's name is not there, but its last flag is.
+			if f, ok := t.Flag(word); ok && f.Type == "bool" && c.Has(f.Name) {
+				line = slices.Concat([]string{t.Name}, c.Args, args[i:])
+			}
+		}
+		if t.Alone && line != nil {
+			if err := command.Check(line, targets); err != nil {
+				return "", err
+			}
+		}
+	}
+	return called, nil
+}
+
+// runChild runs a command line in a child process. called is how advice names the program.
+func runChild(ctx context.Context, called string, words []string) error {
+	request, err := command.Read(words, command.Targets())
+	if err != nil {
+		return exit(sop.ExitUsage, err)
+	}
+	self, err := os.Executable()
+	if err != nil {
+		return failed(err)
+	}
+	target := request.Calls[0].Target
+	if !slices.Contains(unattended, target) {
+		var stop context.CancelFunc
+		ctx, stop = interrupt.Context(ctx, io.Discard, orphaned()) // the child reports it
+		defer stop()
+	}
+	child := exec.CommandContext(ctx, self, request.Words...)
+	child.Env = append(os.Environ(), envCalled+"="+called)
+	child.Stdin, child.Stdout, child.Stderr = os.Stdin, os.Stdout, os.Stderr
+	child.Cancel = func() error { return child.Process.Signal(syscall.SIGTERM) }
+	err = child.Run()
+	if e, ok := errors.AsType[*exec.ExitError](err); ok {
+		status := e.ExitCode()
+		if w, ok := e.Sys().(syscall.WaitStatus); ok && w.Signaled() {
+			status = 128 + int(w.Signal())
+		}
+		return exitf(status, "%s exited with status %d", target, status)
+	}
+	return failed(err)
+}

@@ -1,0 +1,7 @@
+// Package manual describes the command line: help in the terminal, docs/commands.md, and
+// shell completion.
+//
+// All three are derived from command.Targets, so a new target or flag appears in them
+// without a change here. pages.go adds what the declarations are too short for: a group,
+// a longer description and examples. Code in its texts is marked as in Markdown.
+package manual

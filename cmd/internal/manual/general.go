@@ -1,0 +1,77 @@
+package manual
+
+const introduction = "`etcdrill addMember 10.10.10.13` and, in the source tree, `go tool mage addMember 10.10.10.13` do the same. " +
+	"Every procedure is idempotent: after an interruption or a failure, run the same command again. " +
+	"It skips what is already done, and exits with 0 if nothing is left to do."
+
+var spellings = []row{
+	{"add-member", "`addMember`. Case, dashes and underscores do not matter in the names of targets and options"},
+	{"lab up", "`lab:up`; `lab-up` works too"},
+	{"--plan, --dry-run", "`-plan`"},
+	{"--reason 'disk failed'", "`-reason='disk failed'`. A value that begins with a dash needs the `=`"},
+	{"addMember --plan HOST", "`addMember HOST -plan`. Options may be anywhere after the target; `--` ends them"},
+	{"addMember --help", "`help addMember`"},
+}
+
+const ambiguities = "The whole line is checked before anything runs, and an error in it gives exit status 2. " +
+	"A boolean option takes a value only with `=`: `-clean false` is refused, and `-clean=false` turns it off. " +
+	"An option cannot be given twice, and one command line runs only one procedure."
+
+var leadingOptions = []row{
+	{"-h [TARGET], -l", "print help"},
+	{"--version", "print the version"},
+	{"-t DURATION", "timeout: stop after this time, with exit status 1"},
+	{"-v", "print what libraries log"},
+}
+
+const throughMage = "Mage reads the options before the target itself. So with Mage, `-h` and `-l` print Mage's shorter help, " +
+	"and `--version` prints Mage's version: use the targets `help` and `version`. " +
+	"Mage's `-t` ends the process at once, whereas `etcdrill -t` first waits for the change in progress."
+
+var environment = []row{
+	{"INVENTORY", "the inventory, a file or a directory. By default the one in `ansible.cfg`, else `./pigsty.yml`, else `~/pigsty/pigsty.yml`. " +
+		"An empty value, as a failed `lab:up` leaves it, is refused"},
+	{"CLUSTER", "the inventory's group of etcd hosts. By default the group `etcd`, else the only one"},
+	{"ETCDCTL_USER, ETCDCTL_PASSWORD", "the login, if etcd's authentication is enabled. By default `root` with `etcd_root_password`. " +
+		"They are sent only to a cluster that requires them, and never printed"},
+	{"ETCDCTL_CACERT, ETCDCTL_CERT, ETCDCTL_KEY", "a client certificate; labs do not use it. By default a certificate for one day is issued from `files/pki` beside the inventory"},
+}
+
+var exitStatuses = []row{
+	{"0", "done, or there was nothing to do"},
+	{"1", "failed, or refused after the first change"},
+	{"2", "wrong usage: an error in the command line, the inventory or the group"},
+	{"3", "refused by a safeguard; nothing was changed"},
+	{"4", "undecided: a change was sent, and it is not yet known whether it took effect"},
+	{"5", "infrastructure error, for example of SSH or of the lab"},
+	{"130", "interrupted"},
+}
+
+const aboutExitStatuses = "If several apply, 4 takes precedence over 130, and 130 over the others. " +
+	"Rehearsals, scenarios and `scenario:check` exit with 0 if they passed, 1 if a check failed, " +
+	"4 if the result is inconclusive or a saved run is damaged or truncated, and 5 if the lab failed. " +
+	"A directory that is not a saved run, or has an unknown format version, gives 2."
+
+// commonOptions are the flags that most procedures have, with what their declarations leave out.
+var commonOptions = map[string]string{
+	"plan": "Each step is shown with the command that does it by hand. A dry run uses no sudo, " +
+		"so facts that only root can read are marked with a question mark",
+	"rehearse":      "The real cluster is only read",
+	"fault":         "",
+	"snapshot":      "It may be in any form that `restore` accepts",
+	"tunnel":        "",
+	"waive":         "`NAME:HOST` skips one for a single host. `help NAME` shows the risk",
+	"reason":        "It is recorded in the run's journal and on every host that is changed",
+	"json":          "",
+	"expect":        "`-plan` prints the hash",
+	"notAfter":      "A change in progress is completed, and the same command resumes later",
+	"askBecomePass": "",
+	"verbose":       "",
+}
+
+// placeholders stand for the values of flags. The default is the flag's name in capitals.
+var placeholders = map[string]string{
+	"confirm": "CODE", "etcd": "VERSIONS", "expect": "HASH", "fault": "FAULTS", "inventory": "FILE", "junit": "FILE",
+	"least": "SIZE", "match": "PATTERN", "mutant": "NAME", "notAfter": "TIME", "only": "LIST", "reason": "TEXT",
+	"shard": "I/N", "snapshot": "FILE", "to": "HOST", "user": "NAME", "waive": "NAMES",
+}

@@ -1,0 +1,119 @@
+package manual
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/command"
+)
+
+const width = 80 // of help in a terminal
+
+// Overview lists the targets by purpose. called is what the user types before a target,
+// such as "go tool mage ".
+func Overview(targets []command.Target, called string) string {
+	var h help
+	h.paragraph("etcdrill runs administration procedures on etcd clusters, and tests them in labs.")
+	h.section("Usage", called+"TARGET [ARGUMENTS] [OPTIONS]")
+	for _, g := range groups {
+		var rows []row
+		for _, t := range g.targets(targets) {
+			rows = append(rows, row{signature(t), t.Help})
+		}
+		h.table(string(g), rows)
+	}
+	h.table("Options before the target", leadingOptions)
+	h.table("Environment", environment)
+	h.table("Exit status", exitStatuses)
+	h.paragraph(fmt.Sprintf("\"%sTARGET --help\" shows the options of a target, with examples.", called))
+	return h.text()
+}
+
+// Topic describes a target or a safeguard. Its error is command.ErrUsage.
+func Topic(name string, targets []command.Target, called string) (string, error) {
+	t, err := command.Find(name, targets)
+	if err == nil {
+		return targetHelp(t, called), nil
+	}
+	all := command.Safeguards()
+	if i := slices.IndexFunc(all, func(s command.Safeguard) bool { return s.Name == name }); i >= 0 {
+		return safeguardHelp(all[i]), nil
+	}
+	return "", err
+}
+
+func targetHelp(t command.Target, called string) string {
+	var h help
+	h.paragraph(summary(t))
+	usage := called + signature(t)
+	if slices.ContainsFunc(t.Flags, func(f command.Flag) bool { return !f.Bare }) {
+		usage += " [OPTIONS]"
+	}
+	h.section("Usage", usage)
+	h.section("Examples", examples(t, called)...)
+	h.table("Arguments", arguments(t))
+	own, common := options(t)
+	h.table("Options", own)
+	h.table("Common options", common)
+	if see := pages[t.Name].see; see != "" {
+		h.paragraph("Manual: docs/" + see)
+	}
+	return h.text()
+}
+
+func safeguardHelp(s command.Safeguard) string {
+	var h help
+	h.paragraph(fmt.Sprintf("Safeguard %s checks this: %s.", s.Name, s.Checks))
+	if s.Risk == "" {
+		h.paragraph("It cannot be waived.")
+	} else {
+		h.paragraph(fmt.Sprintf("To skip it, add -waive=%s -reason=TEXT. The risk: %s.", s.Name, s.Risk))
+	}
+	h.paragraph("Manual: docs/safeguards.md")
+	return h.text()
+}
+
+// help is a text of blocks with empty lines between them.
+type help struct{ blocks []string }
+
+func (h *help) text() string { return strings.Join(h.blocks, "\n\n") + "\n" }
+
+func (h *help) paragraph(text string) {
+	h.blocks = append(h.blocks, strings.Join(wrap(text, width), "\n"))
+}
+
+// section adds indented lines under a title, or nothing if there are none.
+func (h *help) section(title string, lines ...string) {
+	if len(lines) > 0 {
+		h.blocks = append(h.blocks, title+":\n  "+strings.Join(lines, "\n  "))
+	}
+}
+
+// table adds a section of two columns. A long term gets a line of its own.
+func (h *help) table(title string, rows []row) {
+	const column = 21
+	var lines []string
+	for _, r := range rows {
+		term := r.term
+		if len(term) > column-2 {
+			lines, term = append(lines, term), ""
+		}
+		for _, line := range wrap(r.text, width-column-2) {
+			lines, term = append(lines, fmt.Sprintf("%-*s%s", column, term, line)), ""
+		}
+	}
+	h.section(title, lines...)
+}
+
+// wrap breaks a text into lines, and removes its code marks.
+func wrap(text string, limit int) (lines []string) {
+	for _, word := range strings.Fields(strings.ReplaceAll(text, "`", "")) {
+		if last := len(lines) - 1; last >= 0 && len(lines[last])+1+len(word) <= limit {
+			lines[last] += " " + word
+		} else {
+			lines = append(lines, word)
+		}
+	}
+	return lines
+}

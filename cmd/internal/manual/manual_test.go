@@ -1,0 +1,99 @@
+package manual
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/sop/command"
+)
+
+func TestPagesDescribeWhatExists(t *testing.T) {
+	call := regexp.MustCompile(`(?:etcdrill|go tool mage) ((?:'[^']*'|[^')|#])*)`)
+	word := regexp.MustCompile(`(?:'[^']*'|\S)+`)
+	for name, p := range pages {
+		target, err := command.Find(name, command.Targets())
+		require.NoError(t, err)
+		require.Equal(t, target.Name, name)
+		for flag := range p.options {
+			_, ok := target.Flag(flag)
+			require.True(t, ok, "%s has no flag -%s", name, flag)
+		}
+		require.NotEmpty(t, p.examples, name)
+		for _, example := range p.examples {
+			words := word.FindAllString(call.FindStringSubmatch(example)[1], -1)
+			for i := range words {
+				words[i] = strings.ReplaceAll(words[i], "'", "")
+			}
+			require.NoError(t, command.Check(words, command.Targets()), example)
+		}
+	}
+}
+
+func TestHelpIsCompleteAndFits(t *testing.T) {
+	targets := command.Targets()
+	overview := Overview(targets, "etcdrill ")
+	all := overview
+	for _, target := range targets {
+		require.Regexp(t, `(?m)^  `+target.Name+`\b`, overview)
+		text, err := Topic(target.Name, targets, "etcdrill ")
+		require.NoError(t, err)
+		for _, f := range target.Flags {
+			require.Contains(t, text, "\n  -"+f.Name, target.Name)
+		}
+		all += text
+	}
+	for line := range strings.SplitSeq(all, "\n") {
+		require.LessOrEqual(t, len(line), width, line)
+	}
+}
+
+func TestATargetNeedsNoPage(t *testing.T) {
+	targets := []command.Target{{Name: "lab:new", Help: "does <a|b>", Flags: []command.Flag{{Name: "colour", Type: "string", Help: "a|b *"}}}}
+	require.Contains(t, Overview(targets, ""), "Rehearse in a lab:\n  lab:new ")
+	require.Contains(t, Reference(targets), "| `-colour=COLOUR` | a\\|b \\* |\n")
+}
+
+func TestHelpOfASafeguard(t *testing.T) {
+	text, err := Topic("spare", command.Targets(), "")
+	require.NoError(t, err)
+	require.Contains(t, text, "-waive=spare -reason=TEXT")
+	text, err = Topic("quorum", command.Targets(), "")
+	require.NoError(t, err)
+	require.Contains(t, text, "cannot be waived")
+	_, err = Topic("fly", command.Targets(), "")
+	require.ErrorIs(t, err, command.ErrUsage)
+}
+
+func TestCompletion(t *testing.T) {
+	const noFiles, files = ":4", ":0"
+	for line, want := range map[string][]string{
+		"addM":                             {"addMember", noFiles},
+		"add-":                             {"add-member", noFiles},
+		"-t 5m alarm:":                     {"alarm:disarm", "alarm:list", noFiles},
+		"help moveL":                       {"moveLeader", noFiles},
+		"completion z":                     {"zsh", noFiles},
+		"add-member -pl":                   {"-plan", noFiles},
+		"addMember h --dr":                 {"--dry-run", noFiles},
+		"addMember h --not-":               {"--not-after", noFiles},
+		"addMember h -inventory=p":         {"patch", noFiles},
+		"addMember h --inventory n":        {"none", noFiles},
+		"addMember h -waive=disk,spa":      {"disk,spare", noFiles},
+		"createCluster -clean=f":           {"false", noFiles},
+		"createCluster -clean ":            {noFiles},
+		"lab up --inventory ":              {files},
+		"restore ":                         {files},
+		"addMember h -rehearse -snapshot=": {files},
+	} {
+		var out strings.Builder
+		asked, err := Complete(&out, append([]string{"__completeNoDesc"}, strings.Split(line, " ")...), command.Targets())
+		require.NoError(t, err)
+		require.True(t, asked)
+		got := strings.Fields(out.String())
+		slices.Sort(got[:len(got)-1])
+		require.Equal(t, want, got, line)
+	}
+}

@@ -1,0 +1,658 @@
+// Code generated from sop/command by "go generate ./cmd/..."; DO NOT EDIT.
+
+package targets
+
+import (
+	"context"
+	"time"
+
+	"github.com/magefile/mage/mg"
+
+	"github.com/etcdrill/etcdrill/cmd/cli"
+)
+
+func init() { cli.InitImported() }
+
+// CreateCluster creates the cluster that the inventory describes.
+func CreateCluster(
+	ctx context.Context,
+	clean *bool, // whether an existing cluster may be cleared; overrides etcd_clean
+	safeguard *bool, // whether an existing cluster is protected; overrides etcd_safeguard
+	auth *bool, // enable authentication in the new cluster
+	plan *bool, // dry run: show the steps and change nothing
+	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
+	waive *string, // names of safeguards to skip, comma separated
+	reason *string, // a ticket or a sentence for the journals; required with -waive
+	json *bool, // print one JSON record per line on stdout
+	expect *string, // hash of the reviewed plan; any other plan is refused
+	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
+) error {
+	return cli.MageImported(ctx, "createCluster", clean, safeguard, auth, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
+}
+
+// DestroyCluster stops the whole cluster and sets its data aside.
+func DestroyCluster(
+	ctx context.Context,
+	clean *bool, // whether an existing cluster may be cleared; overrides etcd_clean
+	safeguard *bool, // whether an existing cluster is protected; overrides etcd_safeguard
+	plan *bool, // dry run: show the steps and change nothing
+	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
+	waive *string, // names of safeguards to skip, comma separated
+	reason *string, // a ticket or a sentence for the journals; required with -waive
+	json *bool, // print one JSON record per line on stdout
+	expect *string, // hash of the reviewed plan; any other plan is refused
+	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
+) error {
+	return cli.MageImported(ctx, "destroyCluster", clean, safeguard, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
+}
+
+// PurgeCluster stops the whole cluster and deletes all its data.
+func PurgeCluster(
+	ctx context.Context,
+	plan *bool, // dry run: show the steps and change nothing
+	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
+	waive *string, // names of safeguards to skip, comma separated
+	reason *string, // a ticket or a sentence for the journals; required with -waive
+	json *bool, // print one JSON record per line on stdout
+	expect *string, // hash of the reviewed plan; any other plan is refused
+	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
+) error {
+	return cli.MageImported(ctx, "purgeCluster", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
+}
+
+// PurgeHost deletes what etcd left on a host that is in no cluster.
+func PurgeHost(
+	ctx context.Context,
+	host string, // inventory name of the host
+	plan *bool, // dry run: show the steps and change nothing
+	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
+	waive *string, // names of safeguards to skip, comma separated
+	reason *string, // a ticket or a sentence for the journals; required with -waive
+	json *bool, // print one JSON record per line on stdout
+	expect *string, // hash of the reviewed plan; any other plan is refused
+	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
+) error {
+	return cli.MageImported(ctx, "purgeHost", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
+}
+
+// ClientEnv prints the environment for etcdctl, for eval "$(...)".
+func ClientEnv(
+	ctx context.Context,
+	install *bool, // write /etc/profile.d/etcdctl.sh on the hosts; -plan and -rehearse apply to this
+	check *bool, // put, get and delete a test key through every voter
+	plan *bool, // dry run: show the steps and change nothing
+	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
+	waive *string, // names of safeguards to skip, comma separated
+	reason *string, // a ticket or a sentence for the journals; required with -waive
+	json *bool, // print one JSON record per line on stdout
+	expect *string, // hash of the reviewed plan; any other plan is refused
+	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+) error {
+	return cli.MageImported(ctx, "clientEnv", install, check, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
+}
+
+// ReloadConfig updates every file that lists the endpoints.
+func ReloadConfig(
+	ctx context.Context,
+	only *string, // only these hosts or kinds of file, comma separated: 10.10.10.10, etcd.conf, etcdctl.sh, patroni.yml, vip-manager.yml, patronictl.yml, targets
+	settings *bool, // also apply the inventory's timing, quota and etcd_extra_config to the members
+	restart *bool, // restart the members afterwards, one at a time
+	vips *bool, // restart each vip-manager that still runs with an old list
+	plan *bool, // dry run: show the steps and change nothing
+	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
+	waive *string, // names of safeguards to skip, comma separated
+	reason *string, // a ticket or a sentence for the journals; required with -waive
+	json *bool, // print one JSON record per line on stdout
+	expect *string, // hash of the reviewed plan; any other plan is refused
+	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
+	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
+) error {
+	return cli.MageImported(ctx, "reloadConfig", only, settings, restart, vips, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot)
+}
+
+// AddMember adds one host to the cluster, as a learner first.
+func AddMember(
+	ctx context.Context,
+	host string, // inventory name of the host
+	plan *bool, // dry run: show the steps and change nothing
+	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
+	waive *string, // names of safeguards to skip, comma separated
+	reason *string, // a ticket or a sentence for the journals; required with -waive
+	json *bool, // print one JSON record per line on stdout
+	expect *string, // hash of the reviewed plan; any other plan is refused
+	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
+	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
+) error {
+	return cli.MageImported(ctx, "addMember", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot)
+}
+
+// RemoveMember removes one member, or rolls back an interrupted addMember.
+func RemoveMember(
+	ctx context.Context,
+	host string, // inventory name of the host, or the ID, name or peer URL of a member
+	plan *bool, // dry run: show the steps and change nothing
+	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
+	waive *string, // names of safeguards to skip, comma separated
+	reason *string, // a ticket or a sentence for the journals; required with -waive
+	json *bool, // print one JSON record per line on stdout
+	expect *string, // hash of the reviewed plan; any other plan is refused
+	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
+	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
+) error {
+	return cli.MageImported(ctx, "removeMember", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot)
+}
+
+// ReplaceMember replaces a running, dead or corrupt member with a new host.
+func ReplaceMember(
+	ctx context.Context,
+	old string, // inventory name of the host to remove
+	new string, // inventory name of the host to add
+	plan *bool, // dry run: show the steps and change nothing
+	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
+	waive *string, // names of safeguards to skip, comma separated
+	reason *string, // a ticket or a sentence for the journals; required with -waive
+	json *bool, // print one JSON record per line on stdout
+	expect *string, // hash of the reviewed plan; any other plan is refused
+	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
+	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
+) error {
+	return cli.MageImported(ctx, "replaceMember", old, new, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot)
+}
+
+// Migrate moves the cluster to other hosts and updates its clients.
+func Migrate(
+	ctx context.Context,
+	hosts string, // inventory names of all members afterwards, comma separated; some may be members already
+	stale *string, // what to do about clients that know only old members: wait (default), refuse or ignore
+	plan *bool, // dry run: show the steps and change nothing
+	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
+	waive *string, // names of safeguards to skip, comma separated
+	reason *string, // a ticket or a sentence for the journals; required with -waive
+	json *bool, // print one JSON record per line on stdout
+	expect *string, // hash of the reviewed plan; any other plan is refused
+	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
+	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
+) error {
+	return cli.MageImported(ctx, "migrate", hosts, stale, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot)
+}
+
+// Restart restarts the members one at a time, the leader last.
+func Restart(
+	ctx context.Context,
+	plan *bool, // dry run: show the steps and change nothing
+	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
+	waive *string, // names of safeguards to skip, comma separated
+	reason *string, // a ticket or a sentence for the journals; required with -waive
+	json *bool, // print one JSON record per line on stdout
+	expect *string, // hash of the reviewed plan; any other plan is refused
+	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
+	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
+) error {
+	return cli.MageImported(ctx, "restart", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot)
+}
+
+// Upgrade changes the etcd version of the members, one at a time, the leader last.
+func Upgrade(
+	ctx context.Context,
+	version string, // a release such as 3.6.16; one minor version at a time
+	downgrade *bool, // go to an older version, or roll back an upgrade
+	plan *bool, // dry run: show the steps and change nothing
+	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
+	waive *string, // names of safeguards to skip, comma separated
+	reason *string, // a ticket or a sentence for the journals; required with -waive
+	json *bool, // print one JSON record per line on stdout
+	expect *string, // hash of the reviewed plan; any other plan is refused
+	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
+	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
+) error {
+	return cli.MageImported(ctx, "upgrade", version, downgrade, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot)
+}
+
+// MoveLeader transfers the leadership.
+func MoveLeader(
+	ctx context.Context,
+	to *string, // inventory name of the new leader; by default the most up-to-date follower
+	plan *bool, // dry run: show the steps and change nothing
+	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
+	waive *string, // names of safeguards to skip, comma separated
+	reason *string, // a ticket or a sentence for the journals; required with -waive
+	json *bool, // print one JSON record per line on stdout
+	expect *string, // hash of the reviewed plan; any other plan is refused
+	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
+) error {
+	return cli.MageImported(ctx, "moveLeader", to, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot)
+}
+
+// Defrag defragments the databases, one member at a time.
+func Defrag(
+	ctx context.Context,
+	least *string, // skip a member that would free less than this (100MiB)
+	plan *bool, // dry run: show the steps and change nothing
+	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
+	waive *string, // names of safeguards to skip, comma separated
+	reason *string, // a ticket or a sentence for the journals; required with -waive
+	json *bool, // print one JSON record per line on stdout
+	expect *string, // hash of the reviewed plan; any other plan is refused
+	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
+	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
+) error {
+	return cli.MageImported(ctx, "defrag", least, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot)
+}
+
+// Compact compacts the key history up to a revision.
+func Compact(
+	ctx context.Context,
+	revision *int, // the oldest revision to keep
+	keep *int, // instead of -revision: how many of the latest revisions to keep
+	plan *bool, // dry run: show the steps and change nothing
+	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
+	waive *string, // names of safeguards to skip, comma separated
+	reason *string, // a ticket or a sentence for the journals; required with -waive
+	json *bool, // print one JSON record per line on stdout
+	expect *string, // hash of the reviewed plan; any other plan is refused
+	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
+) error {
+	return cli.MageImported(ctx, "compact", revision, keep, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot)
+}
+
+// Alarm has the targets alarm:...
+type Alarm mg.Namespace
+
+// List lists alarms, their causes, and what to do.
+func (Alarm) List(
+	ctx context.Context,
+	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
+	json *bool, // print one line of JSON on stdout
+) error {
+	return cli.MageImported(ctx, "alarm:list", tunnel, json)
+}
+
+// Disarm disarms the alarms whose cause is gone.
+func (Alarm) Disarm(
+	ctx context.Context,
+	plan *bool, // dry run: show the steps and change nothing
+	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
+	waive *string, // names of safeguards to skip, comma separated
+	reason *string, // a ticket or a sentence for the journals; required with -waive
+	json *bool, // print one JSON record per line on stdout
+	expect *string, // hash of the reviewed plan; any other plan is refused
+	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
+) error {
+	return cli.MageImported(ctx, "alarm:disarm", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot)
+}
+
+// RotateCerts renews the members' certificates without a restart; with -ca it replaces the CA.
+func RotateCerts(
+	ctx context.Context,
+	ca *string, // phase of replacing the CA: trust, then sign, then retire; abandon rolls back before sign
+	clients *bool, // with -ca=sign: also reissue client certificates that servers use too
+	plan *bool, // dry run: show the steps and change nothing
+	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
+	waive *string, // names of safeguards to skip, comma separated
+	reason *string, // a ticket or a sentence for the journals; required with -waive
+	json *bool, // print one JSON record per line on stdout
+	expect *string, // hash of the reviewed plan; any other plan is refused
+	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
+	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
+) error {
+	return cli.MageImported(ctx, "rotateCerts", ca, clients, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot)
+}
+
+// EnableAuth enables authentication.
+func EnableAuth(
+	ctx context.Context,
+	plan *bool, // dry run: show the steps and change nothing
+	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
+	waive *string, // names of safeguards to skip, comma separated
+	reason *string, // a ticket or a sentence for the journals; required with -waive
+	json *bool, // print one JSON record per line on stdout
+	expect *string, // hash of the reviewed plan; any other plan is refused
+	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
+) error {
+	return cli.MageImported(ctx, "enableAuth", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot)
+}
+
+// Snapshot saves a backup of the key space to a file and verifies it.
+func Snapshot(
+	ctx context.Context,
+	file string, // file to write; it must not exist
+	survivors *bool, // without a quorum: copy the data of the most advanced member
+	plan *bool, // dry run: show the steps and change nothing
+	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
+	waive *string, // names of safeguards to skip, comma separated
+	reason *string, // a ticket or a sentence for the journals; required with -waive
+	json *bool, // print one JSON record per line on stdout
+	expect *string, // hash of the reviewed plan; any other plan is refused
+	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+) error {
+	return cli.MageImported(ctx, "snapshot", file, survivors, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
+}
+
+// Restore builds a new cluster on the inventory's hosts from a snapshot.
+func Restore(
+	ctx context.Context,
+	file string, // a snapshot saved by etcdrill or etcdctl, or a copy of member/snap/db; either may be compressed with gzip
+	again *bool, // restore a snapshot that was restored here before
+	plan *bool, // dry run: show the steps and change nothing
+	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
+	waive *string, // names of safeguards to skip, comma separated
+	reason *string, // a ticket or a sentence for the journals; required with -waive
+	json *bool, // print one JSON record per line on stdout
+	expect *string, // hash of the reviewed plan; any other plan is refused
+	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
+) error {
+	return cli.MageImported(ctx, "restore", file, again, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
+}
+
+// StartMember starts stopped members with the data that they have; it needs no quorum.
+func StartMember(
+	ctx context.Context,
+	hosts string, // inventory names of the hosts, comma separated
+	plan *bool, // dry run: show the steps and change nothing
+	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
+	waive *string, // names of safeguards to skip, comma separated
+	reason *string, // a ticket or a sentence for the journals; required with -waive
+	json *bool, // print one JSON record per line on stdout
+	expect *string, // hash of the reviewed plan; any other plan is refused
+	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+) error {
+	return cli.MageImported(ctx, "startMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
+}
+
+// StopMember stops members, unless the cluster would lose its quorum.
+func StopMember(
+	ctx context.Context,
+	hosts string, // inventory names of the hosts, comma separated
+	plan *bool, // dry run: show the steps and change nothing
+	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
+	waive *string, // names of safeguards to skip, comma separated
+	reason *string, // a ticket or a sentence for the journals; required with -waive
+	json *bool, // print one JSON record per line on stdout
+	expect *string, // hash of the reviewed plan; any other plan is refused
+	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+) error {
+	return cli.MageImported(ctx, "stopMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
+}
+
+// RepairMember corrects the URLs, configuration file and TLS files of members, and restarts them.
+func RepairMember(
+	ctx context.Context,
+	hosts string, // inventory names of the hosts, comma separated
+	plan *bool, // dry run: show the steps and change nothing
+	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
+	waive *string, // names of safeguards to skip, comma separated
+	reason *string, // a ticket or a sentence for the journals; required with -waive
+	json *bool, // print one JSON record per line on stdout
+	expect *string, // hash of the reviewed plan; any other plan is refused
+	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+) error {
+	return cli.MageImported(ctx, "repairMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
+}
+
+// ForgetHost takes lost hosts out of the inventory of a cluster without a quorum, before a restore.
+func ForgetHost(
+	ctx context.Context,
+	hosts string, // inventory names of the hosts, comma separated
+	plan *bool, // dry run: show the steps and change nothing
+	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
+	waive *string, // names of safeguards to skip, comma separated
+	reason *string, // a ticket or a sentence for the journals; required with -waive
+	json *bool, // print one JSON record per line on stdout
+	expect *string, // hash of the reviewed plan; any other plan is refused
+	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+) error {
+	return cli.MageImported(ctx, "forgetHost", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
+}
+
+// Status shows the members, diagnoses failures, and prints the commands that repair them.
+func Status(
+	ctx context.Context,
+	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
+	json *bool, // print one line of JSON on stdout
+	check *bool, // exit with status 1 if anything needs action
+	sudo *bool, // also read what only root can: data directories, certificates and logs
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+) error {
+	return cli.MageImported(ctx, "status", tunnel, json, check, sudo, askBecomePass)
+}
+
+// Inventory has the targets inventory:...
+type Inventory mg.Namespace
+
+// Check prints the members, clients and variables of the inventory with their origin, and contacts no host.
+func (Inventory) Check(
+	ctx context.Context,
+	json *bool, // print one line of JSON on stdout
+) error {
+	return cli.MageImported(ctx, "inventory:check", json)
+}
+
+// Sudoers prints the sudo rules that hosts need, for /etc/sudoers.d.
+func Sudoers(
+	ctx context.Context,
+	user *string, // login for hosts that have none in the inventory; by default your own
+) error {
+	return cli.MageImported(ctx, "sudoers", user)
+}
+
+// Rehearse runs the drill: a cluster's whole life in a lab, under load and with a kill.
+func Rehearse(
+	ctx context.Context,
+	seed *int, // seed of everything random; by default a new one, which is printed
+) error {
+	return cli.MageImported(ctx, "rehearse", seed)
+}
+
+// Fault has the targets fault:...
+type Fault mg.Namespace
+
+// List lists the faults that -fault= takes, with their targets and parameters.
+func (Fault) List(
+	ctx context.Context,
+) error {
+	return cli.MageImported(ctx, "fault:list")
+}
+
+// Lab has the targets lab:...
+type Lab mg.Namespace
+
+// Up creates a lab and prints the path of its inventory on stdout.
+func (Lab) Up(
+	ctx context.Context,
+	kind *string, // kind of lab: embedded (default; namespaces on this machine) or container (Docker, with systemd and SSH)
+	inventory *string, // build the lab for the hosts of this inventory, which is only read
+	hosts *string, // spare hosts, comma separated
+	name *string, // name of the lab; by default lab1, lab2, ... or container1, container2, ...
+	etcd *string, // etcd versions: hosts have the first and can install the others; built on first use
+) error {
+	return cli.MageImported(ctx, "lab:up", kind, inventory, hosts, name, etcd)
+}
+
+// Down stops a lab and removes its files.
+func (Lab) Down(
+	ctx context.Context,
+	name *string, // name of the lab; not needed if there is only one
+) error {
+	return cli.MageImported(ctx, "lab:down", name)
+}
+
+// List lists the labs, including dead ones.
+func (Lab) List(
+	ctx context.Context,
+) error {
+	return cli.MageImported(ctx, "lab:list")
+}
+
+// Doctor checks that this machine can run labs, and says how to fix it.
+func (Lab) Doctor(
+	ctx context.Context,
+) error {
+	return cli.MageImported(ctx, "lab:doctor")
+}
+
+// Heal cleans up dead labs and removes the faults of running ones.
+func (Lab) Heal(
+	ctx context.Context,
+) error {
+	return cli.MageImported(ctx, "lab:heal")
+}
+
+// Scenario has the targets scenario:...
+type Scenario mg.Namespace
+
+// Run runs scenarios: a tier (smoke, pr, nightly, soak), a suite, or names.
+func (Scenario) Run(
+	ctx context.Context,
+	pattern string, // a tier, a suite, or a name with * in it; several with commas
+	lab *string, // kind of lab: embedded (default; namespaces on this machine) or container (Docker, with systemd and SSH)
+	seed *int, // seed of everything random; by default a new one, which is printed
+	count *int, // how often to run each (1): always with the seed of -seed, else with the next seed each time
+	walk *time.Duration, // how long the soak tier runs (until Ctrl-C)
+	mutant *string, // run with this deliberately wrong implementation of the procedures
+	junit *string, // write the results to this file as JUnit XML
+	shrink *bool, // reduce a failed scenario to a minimal one, and print it as Go
+	shard *string, // run only part I of N equal parts, written I/N; give every part the same -seed
+	coverage *bool, // print the coverage table even for three runs or fewer
+) error {
+	return cli.MageImported(ctx, "scenario:run", pattern, lab, seed, count, walk, mutant, junit, shrink, shard, coverage)
+}
+
+// Mutants checks that the scenarios catch deliberately wrong procedures.
+func (Scenario) Mutants(
+	ctx context.Context,
+	only *string, // only these mutants, comma separated
+	seed *int, // seed of everything random; by default a new one, which is printed
+	shard *string, // run only part I of N equal parts, written I/N; give every part the same -seed
+) error {
+	return cli.MageImported(ctx, "scenario:mutants", only, seed, shard)
+}
+
+// List lists scenarios: name, tier, suites and purpose.
+func (Scenario) List(
+	ctx context.Context,
+	match *string, // only a tier, a suite or names, as for scenario:run; mutants lists those. The value alone will do
+) error {
+	return cli.MageImported(ctx, "scenario:list", match)
+}
+
+// Report writes the report.html of a saved run again.
+func (Scenario) Report(
+	ctx context.Context,
+	dir string, // directory of the run, such as .etcdrill/runs/latest
+) error {
+	return cli.MageImported(ctx, "scenario:report", dir)
+}
+
+// Check checks a saved run again, from its directory alone.
+func (Scenario) Check(
+	ctx context.Context,
+	dir string, // directory of the run, such as .etcdrill/runs/latest
+) error {
+	return cli.MageImported(ctx, "scenario:check", dir)
+}

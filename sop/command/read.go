@@ -1,0 +1,351 @@
+package command
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+)
+
+// ErrUsage matches every error about a command line. Its exit status is 2.
+var ErrUsage = errors.New("wrong usage")
+
+type usageError string
+
+func (e usageError) Error() string        { return string(e) }
+func (e usageError) Is(target error) bool { return target == ErrUsage }
+
+func wrong(format string, args ...any) error { return usageError(fmt.Sprintf(format, args...)) }
+
+// A Request is what a command line asks for.
+type Request struct {
+	// Calls are to be run in order. There is at least one: an empty line, -l, -h and
+	// --help are calls of help, and --version is a call of version.
+	Calls []Call
+	// Words is the line in canonical form, which Mage reads with the same meaning.
+	Words   []string
+	Timeout time.Duration // of -t; 0 is none
+	Verbose bool          // -v
+
+	mageHelp bool // Mage has an answer of its own to the line: it is empty, or has -l or -h
+}
+
+// Read parses a command line, without the program's name. Its errors are ErrUsage.
+func Read(args []string, targets []Target) (Request, error) {
+	p := reader{rest: args, targets: targets}
+	if err := p.line(); err != nil {
+		return Request{}, err
+	}
+	return p.Request, nil
+}
+
+// A reader moves the words of a line from rest into a Request.
+type reader struct {
+	Request
+	rest    []string
+	targets []Target
+}
+
+func (p *reader) next() string {
+	word := p.rest[0]
+	p.rest = p.rest[1:]
+	return word
+}
+
+func (p *reader) atFlag() bool { return len(p.rest) > 0 && strings.HasPrefix(p.rest[0], "-") }
+
+func (p *reader) line() error {
+	all := p.rest
+	given, err := p.leadingOptions()
+	if err != nil {
+		return err
+	}
+	p.Words = slices.Clone(all[:len(all)-len(p.rest)])
+	if given["version"] {
+		if len(p.rest) > 0 {
+			return wrong("--version takes no target and no argument: remove %q", p.rest[0])
+		}
+		p.Request = Request{Calls: []Call{{Target: "version", Flags: map[string]string{}}}, Words: []string{"version"}}
+		return nil
+	}
+	if given["l"] || given["h"] || len(p.rest) == 0 {
+		var t Target
+		if !given["l"] && len(p.rest) > 0 {
+			if t, err = p.target(); err != nil {
+				return err
+			}
+			p.Words = append(p.Words, t.Name)
+		}
+		p.Calls, p.mageHelp = []Call{helpCall(t.Name)}, true
+		return nil
+	}
+	var previous Target
+	for len(p.rest) > 0 {
+		t, err := p.target()
+		switch {
+		case err != nil:
+			return err
+		case asksForHelp(p.rest):
+			p.Request = Request{Calls: []Call{helpCall(t.Name)}, Words: []string{"help", "-topic=" + t.Name}}
+			return nil
+		case len(p.Calls) > 0 && (t.Alone || previous.Alone):
+			return wrong("%s and %s cannot be on one command line: run them one after the other", previous.Name, t.Name)
+		}
+		if err := p.call(t); err != nil {
+			return usageError(fmt.Sprintf("%s: %v\n%s", t.Name, err, t.usage()))
+		}
+		previous = t
+	}
+	return nil
+}
+
+func helpCall(topic string) Call {
+	c := Call{Target: "help", Flags: map[string]string{}}
+	if topic != "" {
+		c.Flags["topic"] = topic
+	}
+	return c
+}
+
+func asksForHelp(words []string) bool {
+	if i := slices.Index(words, "--"); i >= 0 {
+		words = words[:i]
+	}
+	return slices.ContainsFunc(words, func(w string) bool { return w == "-h" || w == "-help" || w == "--help" })
+}
+
+// leadingOptions reads the options before the first target, and returns the switches that are
+// on. They are Mage's own. The flags of a target cannot be there, because Mage would take them.
+func (p *reader) leadingOptions() (map[string]bool, error) {
+	given := map[string]bool{}
+	for p.atFlag() {
+		word := p.next()
+		name, value, hasValue := cutFlag(word)
+		switch name {
+		case "help", "version":
+			if hasValue {
+				return nil, wrong("--%s takes no value", name)
+			}
+			given[strings.Replace(name, "help", "h", 1)] = true
+		case "l", "h", "v":
+			on, err := strconv.ParseBool(value)
+			if hasValue && err != nil {
+				return nil, wrong("-%s takes no value", name)
+			}
+			given[name] = given[name] || on || !hasValue
+		case "t":
+			if !hasValue && len(p.rest) > 0 {
+				value = p.next()
+			}
+			var err error
+			if p.Timeout, err = time.ParseDuration(value); err != nil {
+				return nil, wrong("-t needs a duration, such as 5m")
+			}
+		default:
+			return nil, wrong("unknown option %q before the target: write the target first, then its options", word)
+		}
+	}
+	p.Verbose = given["v"]
+	return given, nil
+}
+
+// target reads the name of a target: one word, or two as in "lab up".
+func (p *reader) target() (Target, error) {
+	name := p.next()
+	if len(p.rest) > 0 {
+		if i := slices.IndexFunc(p.targets, func(t Target) bool { return strings.EqualFold(t.Name, name+":"+p.rest[0]) }); i >= 0 {
+			if _, err := Find(name, p.targets); err != nil {
+				p.next()
+				return p.targets[i], nil
+			}
+		}
+	}
+	return Find(name, p.targets)
+}
+
+// call reads the arguments and flags of t, up to the next target.
+func (p *reader) call(t Target) error {
+	c := Call{Target: t.Name, Flags: map[string]string{}}
+	var flags []string // in canonical form, in the order in which they were typed
+	set := func(f Flag, value string, hasValue bool) error {
+		if c.Has(f.Name) {
+			return fmt.Errorf("-%s is given twice", f.Name)
+		}
+		if !hasValue {
+			c.Flags[f.Name], flags = "true", append(flags, "-"+f.Name)
+			return nil
+		}
+		c.Flags[f.Name], flags = value, append(flags, "-"+f.Name+"="+value)
+		return f.checkValue(value)
+	}
+	optional := slices.IndexFunc(t.Flags, func(f Flag) bool { return f.Bare })
+	onlyArguments := false
+words:
+	for len(p.rest) > 0 {
+		var err error
+		switch word := p.rest[0]; {
+		case word == "--" && !onlyArguments:
+			p.next()
+			onlyArguments = true
+		case p.atFlag() && !onlyArguments:
+			err = p.flag(t, set)
+		case p.atFlag():
+			err = fmt.Errorf("an argument cannot begin with a dash: put options before --, and write a file as %q", "./"+word)
+		case len(c.Args) < len(t.Args):
+			err = t.checkArgument(len(c.Args), word)
+			c.Args = append(c.Args, p.next())
+		case t.takesPatterns() && word != "":
+			last := len(c.Args) - 1
+			err = t.checkArgument(last, word)
+			c.Args[last] += "," + p.next()
+		case optional >= 0 && !c.Has(t.Flags[optional].Name) && (t.Alone || !p.canFollow(word)):
+			err = set(t.Flags[optional], p.next(), true)
+		default:
+			if _, err := Find(word, p.targets); err != nil || onlyArguments {
+				return t.unexpected(word)
+			}
+			break words
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if len(c.Args) < len(t.Args) {
+		return fmt.Errorf("%s is missing", t.Args[len(c.Args)])
+	}
+	for _, f := range t.Flags {
+		switch {
+		case f.Beside == "" || !c.Has(f.Name) || c.Has(f.Beside):
+		case f.Beside == "reason":
+			return fmt.Errorf("-%s requires -reason=TEXT: a ticket or a sentence, which is recorded in the journals", f.Name)
+		default:
+			return fmt.Errorf("-%s requires -%s", f.Name, f.Beside)
+		}
+	}
+	p.Calls = append(p.Calls, c)
+	p.Words = slices.Concat(p.Words, []string{t.Name}, c.Args, flags)
+	return nil
+}
+
+// canFollow reports whether a word is the exact name of a target that may share a command
+// line. Such a word starts the next call; it is not an optional argument.
+func (p *reader) canFollow(word string) bool {
+	return slices.ContainsFunc(p.targets, func(t Target) bool { return !t.Alone && strings.EqualFold(t.Name, word) })
+}
+
+// flag reads one flag with its value, and passes them to set.
+func (p *reader) flag(t Target, set func(f Flag, value string, hasValue bool) error) error {
+	word := p.next()
+	f, ok := t.Flag(word)
+	if !ok {
+		return t.unknownFlag(word)
+	}
+	_, value, hasValue := cutFlag(word)
+	switch {
+	case hasValue:
+	case f.Type == "bool":
+		if len(p.rest) == 0 {
+			break
+		}
+		if on, ok := truthOf(p.rest[0]); ok {
+			return fmt.Errorf("\"%s %s\" is ambiguous: write -%s=%t, as one word", word, p.rest[0], f.Name, on)
+		}
+	case len(p.rest) == 0, p.atFlag() && f.Type != "int": // the next flag is never taken for a value
+		return fmt.Errorf("-%s needs a value: write -%[1]s=VALUE", f.Name)
+	default:
+		value, hasValue = p.next(), true
+	}
+	return set(f, value, hasValue)
+}
+
+// truthOf reads the words that people use for true and false.
+func truthOf(word string) (on, ok bool) {
+	switch strings.ToLower(word) {
+	case "true", "t", "yes", "y", "on", "1":
+		return true, true
+	case "false", "f", "no", "n", "off", "0":
+		return false, true
+	}
+	return false, false
+}
+
+func (f Flag) checkValue(value string) error {
+	switch {
+	case value == "":
+		return fmt.Errorf("the value of -%s is empty", f.Name)
+	case strings.ContainsFunc(value, unicode.IsControl):
+		return fmt.Errorf("-%s=%q contains a control character", f.Name, value)
+	case f.Check == nil:
+		return nil
+	}
+	if err := f.Check(value); err != nil {
+		return fmt.Errorf("-%s=%s: %w", f.Name, value, err)
+	}
+	return nil
+}
+
+func (t Target) checkArgument(i int, value string) error {
+	switch {
+	case value == "" && !t.Lists:
+		return fmt.Errorf("%s is empty", t.Args[i])
+	case strings.ContainsFunc(value, unicode.IsControl):
+		return fmt.Errorf("%s %q contains a control character", t.Args[i], value)
+	}
+	return nil
+}
+
+// takesPatterns reports whether the last argument may be several words, as a shell expands
+// *.yml. They are joined with commas.
+func (t Target) takesPatterns() bool { return len(t.Args) > 0 && t.Args[len(t.Args)-1] == "PATTERN" }
+
+func (t Target) unexpected(word string) error {
+	if _, ok := t.Flag(word); ok {
+		return fmt.Errorf("unexpected argument %q: did you mean -%s?", word, word)
+	}
+	if t.Lists {
+		return fmt.Errorf("unexpected argument %q: separate %s with commas, without spaces", word, t.Args[len(t.Args)-1])
+	}
+	return fmt.Errorf("unexpected argument %q", word)
+}
+
+func (t Target) unknownFlag(word string) error {
+	var names []string
+	for _, f := range t.Flags {
+		names = append(names, f.Name)
+	}
+	typed, _, _ := strings.Cut(word, "=")
+	name, _, _ := cutFlag(word)
+	if near, ok := Nearest(name, names); ok && len(name) > 2 {
+		return fmt.Errorf("unknown option %q: did you mean -%s?", typed, near)
+	}
+	return fmt.Errorf("unknown option %q", typed)
+}
+
+// usage is the synopsis that follows an error.
+func (t Target) usage() string {
+	const width = 80
+	words := slices.Clone(t.Args)
+	for _, f := range t.Flags {
+		switch f.Type {
+		case "bool":
+			words = append(words, "[-"+f.Name+"]")
+		case "time.Duration":
+			words = append(words, "[-"+f.Name+"=DURATION]")
+		default:
+			words = append(words, "[-"+f.Name+"=VALUE]")
+		}
+	}
+	var b strings.Builder
+	line := "usage: " + t.Name
+	for _, word := range words {
+		if len(line)+1+len(word) > width {
+			b.WriteString(line + "\n")
+			line = "      "
+		}
+		line += " " + word
+	}
+	return fmt.Sprintf("%s%s\n\"%s --help\" shows details and examples.", b.String(), line, t.Name)
+}
