@@ -12,8 +12,8 @@ const builtIn = `all:
         etcd_cluster: etcd
 `
 
-// BuiltIn gives the built-in inventory, and spares: hosts that its lab has and
-// the inventory does not, to be added.
+// BuiltIn returns the built-in inventory, and the spare hosts that its lab has for new
+// members.
 func BuiltIn() (inventory []byte, spares []string) {
 	return []byte(builtIn), []string{"10.10.10.13", "10.10.10.14", "10.10.10.15"}
 }

@@ -21,10 +21,10 @@ func (s *stage) judge(ctx context.Context) {
 	history, err := s.load.Stop()
 	s.load, s.history = nil, history
 	if err != nil {
-		s.summary.blame(Infra, "the history is not whole: %v", err)
+		s.summary.blame(Infra, "the history is incomplete: %v", err)
 	}
 	if ctx.Err() != nil {
-		s.summary.blame(Unknown, "interrupted before the load was judged")
+		s.summary.blame(Unknown, "interrupted before the history was checked")
 		return
 	}
 	asked := time.Now()
@@ -41,7 +41,7 @@ func (s *stage) judge(ctx context.Context) {
 }
 
 func (s *stage) evidence(ctx context.Context) (check.Evidence, error) {
-	s.tell("judging %d acknowledged writes", s.history.Acked())
+	s.tell("checking %d acknowledged writes", s.history.Acked())
 	dial, err := s.rig.Dial(embedded.Client)
 	if err != nil {
 		return check.Evidence{}, err

@@ -17,8 +17,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// A Command is an operator who is a process of its own, on the rig's admin
-// host.
+// A Command is an etcdrill process on the rig's admin host.
 type Command struct {
 	Args []string          // target, arguments, flags
 	Env  map[string]string // beside what every operator gets
@@ -34,7 +33,7 @@ type Command struct {
 	Inventory string
 }
 
-// Held is an operator that waits at a gate. It implements fault.Handle.
+// Held is an etcdrill process that waits at a gate. It implements fault.Handle.
 type Held struct {
 	rig     *Rig
 	process process
@@ -45,17 +44,17 @@ type Held struct {
 	others  []Other
 }
 
-// Signal sends a signal to the operator's process alone.
+// Signal sends a signal to the process, but not to its children.
 func (h *Held) Signal(sig os.Signal) error { return h.process.Signal(sig) }
 
-// LoseReply has the reply to the operator's next change of members be lost.
+// LoseReply drops the reply to the process's next membership change.
 func (h *Held) LoseReply() { h.lose = true }
 
-// LostReply reports whether one was lost.
+// LostReply reports whether a reply was dropped.
 func (h *Held) LostReply() bool { return h.lost.Load() }
 
-// Another runs a second operator to its end, on another admin host where the
-// first word is ELSEWHERE.
+// Another runs a second process to its end. If the first word is ELSEWHERE, it runs as if
+// on another admin host.
 func (h *Held) Another(ctx context.Context, args []string) (status int, said string, err error) {
 	if args, err = h.fill(ctx, args); err != nil {
 		return 0, "", err
@@ -76,7 +75,7 @@ func (h *Held) Another(ctx context.Context, args []string) (status int, said str
 	return o.Status, o.Stdout + o.Stderr, err
 }
 
-// A Kill is the death of an operator by SIGKILL.
+// A Kill says when to send SIGKILL to a Command.
 type Kill struct {
 	// Point is the number of the kill point at which it kills itself. With 0
 	// it is killed from outside, as soon as its journal has a record of this
@@ -87,7 +86,7 @@ type Kill struct {
 	StepID sop.StepID
 }
 
-// An Outcome is what became of an operator.
+// An Outcome is the result of a Command.
 type Outcome struct {
 	Status         int // exit status; 128+9 for one that was killed
 	Stdout, Stderr string
@@ -98,7 +97,7 @@ type Outcome struct {
 	Others         []Other       // who came while it waited, in turn
 }
 
-// An Other is an operator who came while another was at work.
+// An Other is a second process that ran during a Command.
 type Other struct {
 	Args []string
 	Outcome
@@ -111,12 +110,12 @@ const followEvery = 2 * time.Millisecond
 // change that is on its way, and to say where the run stands.
 func grace() time.Duration { return sop.StandardDeadlines()[sop.Acting] + 2*time.Second }
 
-// ErrNoExecutable says that a rig has no binary for operators to be.
+// ErrNoExecutable reports that a rig has no etcdrill binary.
 var ErrNoExecutable = errors.New("the rig has no etcdrill executable")
 
-// Command runs an operator to its end. When ctx ends it is asked to stop, as by
-// Ctrl-C, and killed when it does not. The error is about the operator's
-// surroundings; how it ended is the outcome's.
+// Command runs a process to its end. When ctx ends, the process is interrupted, as by
+// Ctrl-C, and killed if it does not stop. The error is an infrastructure error; the
+// Outcome says how the process ended.
 func (r *Rig) Command(ctx context.Context, c Command) (Outcome, error) {
 	if r.Executable == "" {
 		return Outcome{}, ErrNoExecutable

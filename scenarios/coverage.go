@@ -6,9 +6,8 @@ import (
 	"strings"
 )
 
-// A Coverage counts, for each procedure, step, fault and role, how often a
-// strike was borne, brought something to light, came to nothing that can be judged, or
-// never came to pass.
+// A Coverage counts, for each procedure, step, fault and role, how often a fault passed,
+// failed, was inconclusive, or was never triggered.
 type Coverage struct {
 	cells map[coverageKey]*coverageCell
 	steps map[string]map[string]bool // by procedure: those that were seen at all
@@ -52,8 +51,7 @@ func (c *Coverage) add(r Result) {
 	}
 }
 
-// Text is the table. Steps that were passed and that nothing struck are never
-// hit by anything.
+// Text formats the table. It also lists the steps that ran and were not hit by any fault.
 func (c *Coverage) Text() string {
 	if len(c.cells) == 0 {
 		return ""

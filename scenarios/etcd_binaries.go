@@ -11,10 +11,9 @@ import (
 	"github.com/etcdrill/etcdrill/lab/embedded/machine"
 )
 
-// Etcds gives real etcd binaries of versions, by version, for labs of members
-// that this binary cannot be itself. They are built from their modules the first
-// time, which takes a minute each and the go command, and kept in cache. The
-// version that is linked in is not among them: no file is needed for it.
+// Etcds returns the paths of real etcd binaries by version. Each is built from its Go
+// module on first use, which needs the go command and about a minute, and is then kept in
+// cache. The built-in version needs no binary and is left out.
 func Etcds(ctx context.Context, cache string, log io.Writer, versions ...string) (map[string]string, error) {
 	all := map[string]string{}
 	for _, v := range versions {

@@ -81,7 +81,7 @@ func (d runDir) keep(e check.Evidence) error {
 	if e.Log != nil {
 		f, err := os.Create(d.path(eventsFile))
 		if err != nil {
-			return fmt.Errorf("keep events: %w", err)
+			return fmt.Errorf("save events: %w", err)
 		}
 		if err := errors.Join(e.Log.Write(f), f.Close()); err != nil {
 			return err
@@ -93,7 +93,7 @@ func (d runDir) keep(e check.Evidence) error {
 			continue
 		}
 		if err != nil {
-			return fmt.Errorf("keep evidence: %w", err)
+			return fmt.Errorf("save evidence: %w", err)
 		}
 		k.Files[name] = sum
 	}
@@ -115,20 +115,18 @@ func (d runDir) sum(name string) (string, error) {
 
 var (
 	// ErrNoRun says that a directory holds no run that can be judged.
-	ErrNoRun = errors.New("not a run")
+	ErrNoRun = errors.New("not a run directory")
 	// ErrDamaged says that a run is not as it was when it ended, or ends too
 	// early: nobody can tell how it went.
-	ErrDamaged = errors.New("the run is damaged")
+	ErrDamaged = errors.New("the run directory is damaged")
 )
 
-// Check judges a saved run again, from its directory alone: what checkers say
-// of history, events, journals and views. How each operator ended, and what the
-// lab itself found, is taken from the run's own summary.
+// Check runs the checkers again on a saved run directory. The result of each command, and
+// the lab's own findings, are taken from the run's summary.
 //
-// An error wraps ErrNoRun for what is no run or one of another schema, and
-// ErrDamaged for one that is truncated, corrupt or changed; there is no pass
-// beside either. A run that was cut off before its evidence was taken has the
-// verdict unknown at best.
+// An error wraps ErrNoRun if the directory is not a run or has another schema, and
+// ErrDamaged if it is truncated, corrupt or changed. The verdict is then never a pass. A
+// run that was interrupted before its evidence was collected is at best unknown.
 func Check(ctx context.Context, path string) (Summary, error) {
 	sum, _, err := runDir(path).check(ctx)
 	return sum, err
@@ -174,7 +172,7 @@ func (d runDir) check(ctx context.Context) (_ Summary, e check.Evidence, _ error
 
 // isRun says what else than a run is there, and where one is to be had.
 func (d runDir) isRun() error {
-	const runs = "runs are the directories in .etcdrill/runs"
+	const runs = "run directories are in .etcdrill/runs"
 	lacks := func(name string) bool {
 		_, err := os.Stat(d.path(name))
 		return errors.Is(err, fs.ErrNotExist)
@@ -187,7 +185,7 @@ func (d runDir) isRun() error {
 	case !lacks(runFile):
 		return nil
 	case lacks(historyFile) && !lacks(evidenceFile): // see PlaySpec.Lean
-		return errors.New("its history is gone, as that of every scenario that passes among several; play it alone to keep one")
+		return errors.New("its history was deleted, as for every passing scenario in a run of several; run the scenario alone to keep its history")
 	}
 	return fmt.Errorf("there is no %s in it; %s", runFile, runs)
 }
@@ -207,18 +205,18 @@ func (d runDir) read(name string, v any) error {
 // unchanged sees that all files of the run are there, and as they were.
 func (d runDir) unchanged(files map[string]string) error {
 	if files[summaryFile] == "" {
-		return fmt.Errorf("check %s: %w: %s names no %s", d, ErrDamaged, evidenceFile, summaryFile)
+		return fmt.Errorf("check %s: %w: %s does not list %s", d, ErrDamaged, evidenceFile, summaryFile)
 	}
 	for name, want := range files {
 		if filepath.Base(name) != name {
-			return fmt.Errorf("check %s: %w: %s names a file elsewhere: %q", d, ErrDamaged, evidenceFile, name)
+			return fmt.Errorf("check %s: %w: %s lists a file outside the directory: %q", d, ErrDamaged, evidenceFile, name)
 		}
 		sum, err := d.sum(name)
 		if err != nil {
 			return fmt.Errorf("check %s: %w: %w", d, ErrDamaged, err)
 		}
 		if sum != want {
-			return fmt.Errorf("check %s: %w: %s is not as it was when the run ended (sha256 %.12s, was %.12s)", d, ErrDamaged, name, sum, want)
+			return fmt.Errorf("check %s: %w: %s has changed since the run ended (sha256 %.12s, was %.12s)", d, ErrDamaged, name, sum, want)
 		}
 	}
 	return nil
@@ -248,7 +246,7 @@ func (d runDir) evidence(kept keptEvidence) (check.Evidence, error) {
 		}
 	}
 	if len(kept.Journal) != len(e.Operators) {
-		return e, damaged(fmt.Errorf("%d operators, and the journals of %d", len(e.Operators), len(kept.Journal)))
+		return e, damaged(fmt.Errorf("%d runs are listed, but there are journals for %d", len(e.Operators), len(kept.Journal)))
 	}
 	var journal []sop.Record
 	if has(journalFile) {
@@ -264,7 +262,7 @@ func (d runDir) evidence(kept keptEvidence) (check.Evidence, error) {
 		journal = journal[n:]
 	}
 	if len(journal) > 0 && len(e.Operators) > 0 { // without any, it was interrupted before they were judged
-		return e, damaged(fmt.Errorf("%s has %d records of nobody", journalFile, len(journal)))
+		return e, damaged(fmt.Errorf("%s has %d records that belong to no run", journalFile, len(journal)))
 	}
 	return e, nil
 }
@@ -305,7 +303,7 @@ func again(ctx context.Context, was Summary, e check.Evidence) Summary {
 		now.LostWrites = len(s.lost)
 	}
 	if !judged && now.Verdict == Pass {
-		now.blame(Unknown, "there is nothing in it that could be judged")
+		now.blame(Unknown, "it contains nothing that can be checked")
 	}
 	return now
 }
@@ -314,7 +312,7 @@ func again(ctx context.Context, was Summary, e check.Evidence) Summary {
 // show that a promise was broken, and cannot show that all were kept.
 func (d runDir) checkCutOff(ctx context.Context, head runHead) (_ Summary, e check.Evidence, _ error) {
 	sum := Summary{Verdict: Pass, Seed: head.Seed, Name: head.Name, Began: head.Began, Procedures: []Procedure{}, Checks: []Finding{}, Unknown: []string{}, Dir: string(d)}
-	sum.blame(Unknown, "the run was cut off before its evidence was taken")
+	sum.blame(Unknown, "the run was interrupted before its evidence was collected")
 	h, err := workload.ReadHistory(d.path(historyFile))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):

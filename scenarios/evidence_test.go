@@ -352,25 +352,25 @@ func TestCheckNeverPassesWhatIsNoRun(t *testing.T) {
 		want     string
 	}{
 		"no run.json":                {remove(runFile), ErrNoRun, "there is no run.json in it"},
-		"passed among several":       {func(t *testing.T, dir string) { remove(runFile)(t, dir); remove(historyFile)(t, dir) }, ErrNoRun, "play it alone"},
+		"passed among several":       {func(t *testing.T, dir string) { remove(runFile)(t, dir); remove(historyFile)(t, dir) }, ErrNoRun, "run the scenario alone"},
 		"run of another schema":      {edit(runFile, replace(`"etcdrill_run": 1`, `"etcdrill_run": 2`)), ErrNoRun, "schema 2 in run.json, this program reads 1"},
 		"run.json is no JSON":        {edit(runFile, cut(5)), ErrDamaged, "run.json"},
 		"evidence of another schema": {edit(evidenceFile, replace(`"etcdrill_evidence": 1`, `"etcdrill_evidence": 7`)), ErrNoRun, "schema 7 in evidence.json, this program reads 1"},
 		"evidence truncated":         {edit(evidenceFile, cut(40)), ErrDamaged, "evidence.json: unexpected end of JSON input"},
-		"evidence without files":     {edit(evidenceFile, replace(`"summary.json"`, `"summary"`)), ErrDamaged, "names no summary.json"},
-		"history truncated":          {edit(historyFile, cut(40)), ErrDamaged, "history.jsonl is not as it was when the run ended"},
-		"history changed":            {edit(historyFile, replace(`"outcome":"ok"`, `"outcome":"no"`)), ErrDamaged, "history.jsonl is not as it was"},
+		"evidence without files":     {edit(evidenceFile, replace(`"summary.json"`, `"summary"`)), ErrDamaged, "does not list summary.json"},
+		"history truncated":          {edit(historyFile, cut(40)), ErrDamaged, "history.jsonl has changed since the run ended"},
+		"history changed":            {edit(historyFile, replace(`"outcome":"ok"`, `"outcome":"no"`)), ErrDamaged, "history.jsonl has changed"},
 		"history gone":               {remove(historyFile), ErrDamaged, "history.jsonl"},
 		"events gone":                {remove(eventsFile), ErrDamaged, "events.jsonl"},
-		"journal truncated":          {edit(journalFile, cut(40)), ErrDamaged, "journal.jsonl is not as it was"},
-		"summary changed":            {edit(summaryFile, replace(`"seed": 4`, `"seed": 5`)), ErrDamaged, "summary.json is not as it was"},
+		"journal truncated":          {edit(journalFile, cut(40)), ErrDamaged, "journal.jsonl has changed"},
+		"summary changed":            {edit(summaryFile, replace(`"seed": 4`, `"seed": 5`)), ErrDamaged, "summary.json has changed"},
 		"history of another schema":  {resum(historyFile, replace(`"etcdrill_history":2`, `"etcdrill_history":1`)), ErrNoRun, "schema 1, this program reads 2"},
 		"events of another schema":   {resum(eventsFile, replace(`"etcdrill_events":1`, `"etcdrill_events":3`)), ErrNoRun, "schema 3, this program reads 1"},
 		"history corrupt":            {resum(historyFile, replace(`"outcome":"ok"`, `"outcome":"no"`)), ErrDamaged, "history is corrupt"},
 		"journal of fewer":           {resum(journalFile, func([]byte) []byte { return nil }), ErrDamaged, "journal.jsonl ends before the records of addMember"},
-		"cut off":                    {remove(evidenceFile), nil, "the run was cut off before its evidence was taken"},
+		"cut off":                    {remove(evidenceFile), nil, "the run was interrupted before its evidence was collected"},
 		"cut off, history truncated": {func(t *testing.T, dir string) { remove(evidenceFile)(t, dir); edit(historyFile, cut(40))(t, dir) }, nil, "history is truncated"},
-		"cut off before any load":    {func(t *testing.T, dir string) { remove(evidenceFile)(t, dir); remove(historyFile)(t, dir) }, nil, "cut off"},
+		"cut off before any load":    {func(t *testing.T, dir string) { remove(evidenceFile)(t, dir); remove(historyFile)(t, dir) }, nil, "interrupted"},
 		"cut off, history corrupt": {func(t *testing.T, dir string) {
 			remove(evidenceFile)(t, dir)
 			edit(historyFile, replace(`"outcome":"ok"`, `"outcome":"no"`))(t, dir)

@@ -140,7 +140,7 @@ func (s *stage) play(ctx context.Context, rows []row) {
 			continue
 		}
 		if s.summary.Verdict != Pass {
-			s.played = append(s.played, played{row: r, verdict: Skipped, reason: "skipped because of what came before"})
+			s.played = append(s.played, played{row: r, verdict: Skipped, reason: "skipped because an earlier command did not pass"})
 			continue
 		}
 		if err := ctx.Err(); err != nil {
@@ -150,7 +150,7 @@ func (s *stage) play(ctx context.Context, rows []row) {
 		}
 		if err := s.loadAs(ctx, r); err != nil {
 			s.summary.blame(s.verdictOn(ctx, err), "%v", err)
-			s.played = append(s.played, played{row: r, verdict: Skipped, reason: "there was no load"})
+			s.played = append(s.played, played{row: r, verdict: Skipped, reason: "the load did not start"})
 			continue
 		}
 		p := s.perform(ctx, i+1, r)
@@ -333,19 +333,19 @@ func (s *stage) operator(ctx context.Context, p *played) (Outcome, error) {
 	switch {
 	case (p.kill != nil || p.dies || p.mayDie) && o.Killed:
 	case p.dies:
-		p.verdict, p.reason = Unknown, fmt.Sprintf("the operator ended with exit status %d before a strike killed it: %s", o.Status, lastWords(o.Stderr))
+		p.verdict, p.reason = Unknown, fmt.Sprintf("etcdrill exited with status %d before a fault killed it: %s", o.Status, lastWords(o.Stderr))
 	case p.kill != nil:
-		p.verdict, p.reason = Unknown, fmt.Sprintf("the operator ended with exit status %d before it could be killed", o.Status)
+		p.verdict, p.reason = Unknown, fmt.Sprintf("etcdrill exited with status %d before it could be killed", o.Status)
 	case ctx.Err() != nil:
 		p.verdict, p.reason = Unknown, "interrupted"
 	case o.Killed:
-		p.verdict, p.reason = Infra, "the operator was killed, and not by us"
+		p.verdict, p.reason = Infra, "etcdrill was killed by something outside the scenario"
 	case p.statuses != nil && !slices.Contains(p.statuses, o.Status):
-		p.verdict, p.reason = verdictOf(o.Status, p.mayRefuse), fmt.Sprintf("exit status %d, one of %v was wanted: %s", o.Status, p.statuses, lastWords(o.Stderr))
+		p.verdict, p.reason = verdictOf(o.Status, p.mayRefuse), fmt.Sprintf("exit status %d, expected one of %v: %s", o.Status, p.statuses, lastWords(o.Stderr))
 	case p.statuses == nil && o.Status != p.status:
-		p.verdict, p.reason = verdictOf(o.Status, p.mayRefuse), fmt.Sprintf("exit status %d, %d was wanted: %s", o.Status, p.status, lastWords(o.Stderr))
+		p.verdict, p.reason = verdictOf(o.Status, p.mayRefuse), fmt.Sprintf("exit status %d, expected %d: %s", o.Status, p.status, lastWords(o.Stderr))
 	case !strings.Contains(unfolded(said), unfolded(p.says)):
-		p.verdict, p.reason = Violation, fmt.Sprintf("it was to say %q and said: %s", p.says, lastWords(said))
+		p.verdict, p.reason = Violation, fmt.Sprintf("expected the output to contain %q, got: %s", p.says, lastWords(said))
 	}
 	return o, nil
 }
@@ -373,11 +373,11 @@ func lastWords(said string) string {
 		}
 	}
 	if len(lines) == 0 {
-		return "(it said nothing)"
+		return "(no output)"
 	}
 	from := slices.IndexFunc(lines, func(line string) bool { return strings.HasPrefix(line, "Error: ") })
 	if from < 0 {
-		return "no error; its last lines were\n" + strings.Join(lines[max(0, len(lines)-most):], "\n")
+		return "no error was printed; the last lines were\n" + strings.Join(lines[max(0, len(lines)-most):], "\n")
 	}
 	return strings.Join(lines[from:min(from+most, len(lines))], "\n")
 }

@@ -238,9 +238,9 @@ func (k *striker) account() (Verdict, string) {
 		case k.byLot, p.Perhaps && !p.struck:
 		case !p.struck && len(k.visited) == 0 && k.stage != nil && k.stage.summary.Verdict != Pass: // it failed before the procedure
 		case !p.struck && k.swept && k.needless(p.At.Step):
-			return Skipped, fmt.Sprintf("there was no moment %s: this run had no need of that step", p.At)
+			return Skipped, fmt.Sprintf("the trigger %s was not reached: this run did not need that step", p.At)
 		case !p.struck:
-			return Unknown, fmt.Sprintf("%s never struck: there was no moment %s; there were %s", p.Fault, p.At, k.moments())
+			return Unknown, fmt.Sprintf("%s was never triggered: the run did not reach %s; it reached %s", p.Fault, p.At, k.moments())
 		case p.bit != nil:
 			return Unknown, p.bit.Error()
 		}

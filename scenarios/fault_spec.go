@@ -112,7 +112,7 @@ func parseFault(spec string, procedure procedureRecord) (s Strike, err error) {
 	case kind.onProcess && step == "":
 		return s, fmt.Errorf("%s needs a step: write %[1]s@STEP with one of %s", name, strings.Join(procedure.stepNames(), ", "))
 	case kind.momentary && duration != "":
-		return s, fmt.Errorf("%s is over at once, and takes no duration; crash and power-off last", name)
+		return s, fmt.Errorf("%s is instantaneous and takes no duration; use crash or power-off for a lasting fault", name)
 	case target == fault.Target && step == "":
 		return s, errors.New("target is the host of a step, so it needs @STEP")
 	case target == fault.Subject && procedure.subject == nil:

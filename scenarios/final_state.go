@@ -25,9 +25,8 @@ var (
 	anyAside = regexp.MustCompile(`\.removed-` + stampForm)
 )
 
-// Remains is what is left of a procedure, without what differs from one time to
-// the next: IDs, keys, moments, and who leads. Two operators who came to the same
-// end have left the same.
+// Remains is the final state after a procedure, without what varies between runs: IDs,
+// keys, times and the leader. Two runs that reached the same goal have equal Remains.
 func (r *Rig) Remains(ctx context.Context) (map[string]string, error) {
 	all := map[string]string{}
 	o := r.Operator("remains")
@@ -43,7 +42,7 @@ func (r *Rig) Remains(ctx context.Context) (map[string]string, error) {
 	all["debts"] = strings.Join(v.Admin.Debts, " ")
 	for _, name := range r.ground.Hosts() {
 		if err := r.remainsOf(ctx, name, all); err != nil {
-			return nil, fmt.Errorf("what is left on %s: %w", name, err)
+			return nil, fmt.Errorf("inspect the final state of %s: %w", name, err)
 		}
 	}
 	content, err := os.ReadFile(r.Inventory())
@@ -140,7 +139,7 @@ func (r *Rig) noKeysOfOperators(ctx context.Context, voters []string) error {
 			return nil
 		}
 		if pause(ctx, 200*time.Millisecond) != nil {
-			return errors.Join(fmt.Errorf("%w: the lock of an operator stays at %s", fault.ErrBroken, sop.LockKey), err)
+			return errors.Join(fmt.Errorf("%w: the etcdrill lock was left at %s", fault.ErrBroken, sop.LockKey), err)
 		}
 	}
 }

@@ -24,20 +24,19 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// Applied is the moment at which a change of members was made and its reply has
-// come, of which the operator knows nothing yet. One that timed out may have been
-// made; for one that etcd refused, or put off, there is no such moment.
+// Applied is the moment when the reply to a membership change has arrived, but the
+// procedure has not seen it yet. A change that timed out has this moment too, because it
+// may have been applied. One that etcd rejected or postponed does not.
 const Applied sop.State = "applied"
 
-// Unheard is the moment at which the reply to a change was lost.
+// Unheard is the moment when the reply to a change was dropped.
 const Unheard sop.State = "unheard"
 
 // Scanned is the moment before a member is asked for a hash at revision 0,
 // which no procedure has a reason to do.
 const Scanned sop.State = "scanned"
 
-// A Moment is a place in an operator's run: a kill point, or a record of its
-// journal.
+// A Moment is a point in a run: a kill point, or a record of its journal.
 type Moment struct {
 	N     int       `json:"n"` // counts from 1 through the run
 	Step  int       `json:"step,omitempty"`
@@ -66,7 +65,7 @@ func (m Moment) in(state sop.State) Moment {
 	return m
 }
 
-// String is the moment as people say it: "recorded: promote to voter".
+// String describes the moment: "recorded: promote to voter".
 func (m Moment) String() string {
 	at := ""
 	if m.Host != "" {
@@ -81,11 +80,11 @@ type verdict struct {
 	Lose bool `json:"lose,omitempty"`
 }
 
-// A Gate stops an operator at every moment of its run until whoever plays it
-// lets it go on. It is the operator's side. A nil Gate stops nobody.
+// A Gate pauses an etcdrill process at every moment of its run, until the harness lets it
+// continue. It is the process's end of the connection. A nil Gate does nothing.
 //
-// When the other side is gone the operator dies: it was started to be hurt, and
-// must not go on unwatched.
+// If the harness is gone, the process dies: it was started for a test and must not
+// continue unsupervised.
 type Gate struct {
 	mu   sync.Mutex
 	conn net.Conn
@@ -128,8 +127,8 @@ func (g *Gate) wait(m Moment) {
 	g.last = m
 }
 
-// Point is for sop.Runner's Point. A change that etcd has put off counts neither as sent
-// nor as answered: who strikes "once answered" means the try that comes to something.
+// Point is for sop.Runner's Point. A change that etcd postponed counts neither as sent nor
+// as answered, so a fault "once answered" applies to the attempt that has an effect.
 func (g *Gate) Point(p sop.Point) {
 	switch {
 	case g == nil:
@@ -140,8 +139,8 @@ func (g *Gate) Point(p sop.Point) {
 	}
 }
 
-// Append implements sop.Journal. What is a kill point already is passed over, and
-// what is of no step but for safeguards that are waited for.
+// Append implements sop.Journal. It skips records that are also kill points, and records
+// outside of steps, except for waits for a safeguard.
 func (g *Gate) Append(r sop.Record) error {
 	waits := r.State == sop.Waiting && r.Safeguard != ""
 	if g == nil || r.State == sop.Recorded || r.State == sop.Answered || r.Step == 0 && !waits {
@@ -151,8 +150,8 @@ func (g *Gate) Append(r sop.Record) error {
 	return nil
 }
 
-// Unary is a gRPC interceptor that stops the operator between a change of
-// members and its reply, and loses the reply where it was told to.
+// Unary is a gRPC interceptor that pauses the process between a membership change and its
+// reply, and drops the reply on request.
 func (g *Gate) Unary(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, call grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 	if r, ok := req.(*pb.HashKVRequest); ok && g != nil && r.Revision == 0 {
 		g.wait(Moment{State: Scanned})

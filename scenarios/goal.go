@@ -29,7 +29,7 @@ type goal struct {
 func (s *stage) reached(ctx context.Context, p played, goals []goal) error {
 	for _, g := range goals {
 		if err := g.reached(ctx, s, p); err != nil {
-			return fmt.Errorf("the operator said done, and goal %s is not reached: %w", g.name, err)
+			return fmt.Errorf("etcdrill reported success, but goal %s was not reached: %w", g.name, err)
 		}
 	}
 	return nil
@@ -51,7 +51,7 @@ func (s *stage) everyHost(ctx context.Context, hosts []string, look func(name st
 			continue
 		}
 		if err != nil {
-			return fmt.Errorf("%w: look at %s: %w", errLab, h, err)
+			return fmt.Errorf("%w: inspect %s: %w", errLab, h, err)
 		}
 		if err := look(h, f); err != nil {
 			return err
@@ -77,11 +77,11 @@ func clientsTold(ctx context.Context, s *stage, p played) error {
 			case slices.Contains(env.Endpoints, url):
 				named++
 			case slices.Contains(reached, h):
-				return fmt.Errorf("%s on %s names %v, and not the member on %s", config.EnvPath, name, env.Endpoints, h)
+				return fmt.Errorf("%s on %s lists %v, which lacks the member on %s", config.EnvPath, name, env.Endpoints, h)
 			}
 		}
 		if named != len(env.Endpoints) {
-			return fmt.Errorf("%s on %s names %v; the members are on %v", config.EnvPath, name, env.Endpoints, p.after)
+			return fmt.Errorf("%s on %s lists %v, but the members are on %v", config.EnvPath, name, env.Endpoints, p.after)
 		}
 		return nil
 	})
@@ -135,7 +135,7 @@ func nothingLeft(ctx context.Context, s *stage, p played) error {
 	return s.everyHost(ctx, p.answersFor(purged), func(name string, f host.Facts) error {
 		for _, path := range []string{s.rig.dataDir(name), config.ConfDir} {
 			if d := f.Dirs[path]; len(d.Entries)+len(d.Aside) > 0 {
-				return fmt.Errorf("%s on %s still has %v, and %d that were set aside", path, name, d.Entries, len(d.Aside))
+				return fmt.Errorf("%s on %s still contains %v, and %d set-aside directories", path, name, d.Entries, len(d.Aside))
 			}
 		}
 		return nil
@@ -166,7 +166,7 @@ func (s *stage) renewed(ctx context.Context, what string, of func(host.Facts) st
 	return []goal{{"new-" + what, func(ctx context.Context, s *stage, p played) error {
 		return s.everyHost(ctx, p.after, func(name string, f host.Facts) error {
 			if of(f) == had[name] {
-				return fmt.Errorf("the member on %s has the %s that it had before", name, what)
+				return fmt.Errorf("the member on %s still has its previous %s", name, what)
 			}
 			return nil
 		})

@@ -40,7 +40,7 @@ func (s *stage) everyMember(ctx context.Context, look func(name string, r *clien
 	for _, h := range s.intended {
 		r, err := s.status(ctx, dial, h)
 		if err != nil {
-			return fmt.Errorf("ask the member on %s: %w", h, err)
+			return fmt.Errorf("query the member on %s: %w", h, err)
 		}
 		if err := look(h, r); err != nil {
 			return err
@@ -68,7 +68,7 @@ func startsAtBoot(ctx context.Context, s *stage) error {
 			return err
 		}
 		if e := f.Units[config.UnitName].Enabled; e != "enabled" {
-			return fmt.Errorf("%s is %q on %s: it would not come back after a reboot", config.UnitName, e, h)
+			return fmt.Errorf("%s is %q on %s: it would not start after a reboot", config.UnitName, e, h)
 		}
 	}
 	return nil
@@ -100,7 +100,7 @@ func noDropIn(ctx context.Context, s *stage) error {
 			return err
 		}
 		if len(found) > 0 {
-			return fmt.Errorf("%s is left on %s", config.JoinDropInPath, h)
+			return fmt.Errorf("%s was left on %s", config.JoinDropInPath, h)
 		}
 	}
 	return nil
@@ -156,11 +156,11 @@ func staysApart(name string, runs bool) Inspection {
 			}
 			return err
 		}); err != nil {
-			return fmt.Errorf("%w: with the old member of %s back, no write succeeds: %w", fault.ErrBroken, name, err)
+			return fmt.Errorf("%w: after the old member on %s came back, no write succeeds: %w", fault.ErrBroken, name, err)
 		}
 		for _, m := range r.Members {
 			if slices.Contains(m.PeerURLs, peer) {
-				return fmt.Errorf("the old member of %s is on the list again, as %x", name, m.ID)
+				return fmt.Errorf("the old member on %s is in the member list again, as %x", name, m.ID)
 			}
 		}
 		return nil
@@ -177,7 +177,7 @@ func (s *stage) began(ctx context.Context, name string) error {
 			return nil
 		}
 		if pause(ctx, 100*time.Millisecond) != nil {
-			return fmt.Errorf("etcd on %s was never started again, so nothing was tried: %w", name, errors.Join(ctx.Err(), err))
+			return fmt.Errorf("etcd on %s was never restarted, so this was not tested: %w", name, errors.Join(ctx.Err(), err))
 		}
 	}
 }
@@ -193,7 +193,7 @@ func freshToken(away string) Inspection {
 		}
 		now, err := s.token(ctx, s.intended[0])
 		if err == nil && now == former {
-			err = fmt.Errorf("the new cluster has the former one's initial-cluster-token, %s", now)
+			err = fmt.Errorf("the new cluster reuses the previous initial-cluster-token, %s", now)
 		}
 		return err
 	}}
@@ -215,7 +215,7 @@ func staleAre(served bool) Inspection {
 	name := map[bool]string{true: "stale-clients-served", false: "stale-clients-left-behind"}[served]
 	return Inspection{name, func(ctx context.Context, s *stage) error {
 		if s.load == nil {
-			return errors.New("there is no load")
+			return errors.New("no load is running")
 		}
 		var last error
 		for range 100 { // the call that is under way may be the last of its kind
@@ -241,7 +241,7 @@ func (s *stage) stale(served bool) error {
 			return err == nil && slices.Contains(c.Knows, url)
 		})
 		if c.Served != served || known != served {
-			return fmt.Errorf("a client that knows %v is served: %v, by %s; a member is among them: %v", c.Knows, c.Served, c.Endpoint, known)
+			return fmt.Errorf("a client with the endpoints %v: served %v, by %s; one of its endpoints is a member: %v", c.Knows, c.Served, c.Endpoint, known)
 		}
 	}
 	return nil
@@ -272,10 +272,10 @@ func (s *stage) counts(ctx context.Context, dial workload.Dial, name string, n i
 	defer etcd.Close()
 	r, err := etcd.Get(ctx, fault.KeptPrefix, clientv3.WithPrefix(), clientv3.WithCountOnly())
 	if err != nil {
-		return fmt.Errorf("ask the member on %s: %w", name, err)
+		return fmt.Errorf("query the member on %s: %w", name, err)
 	}
 	if r.Count != n {
-		return fmt.Errorf("of %d keys that were acknowledged %d are on %s", n, r.Count, name)
+		return fmt.Errorf("%d keys were acknowledged, but %d are on %s", n, r.Count, name)
 	}
 	return nil
 }
@@ -305,9 +305,9 @@ func lossAsTold() Inspection {
 	return Inspection{"loss-as-told", func(ctx context.Context, s *stage) error {
 		var told sop.Restoring
 		if b, err := os.ReadFile(filepath.Join(s.rig.State(), "restore."+s.rig.Group)); err != nil {
-			return fmt.Errorf("%w: read what the restore told: %w", errLab, err)
+			return fmt.Errorf("%w: read the record of the restore: %w", errLab, err)
 		} else if err := json.Unmarshal(b, &told); err != nil {
-			return fmt.Errorf("read what the restore told: %w", err)
+			return fmt.Errorf("read the record of the restore: %w", err)
 		}
 		etcd, err := s.rig.member(ctx, s.intended[0])
 		if err != nil {
@@ -316,7 +316,7 @@ func lossAsTold() Inspection {
 		defer etcd.Close()
 		r, err := etcd.Get(ctx, fault.KeptPrefix, clientv3.WithPrefix())
 		if err != nil {
-			return fmt.Errorf("ask the member on %s: %w", s.intended[0], err)
+			return fmt.Errorf("query the member on %s: %w", s.intended[0], err)
 		}
 		there := map[string]bool{}
 		for _, kv := range r.Kvs {
@@ -337,12 +337,12 @@ func lossAsTold() Inspection {
 // judge holds what is gone against what was told.
 func (l loss) judge(all []ackedWrite) error {
 	if l.Kept == 0 || len(l.Lost) == 0 {
-		return fmt.Errorf("%w: %d acknowledged writes are there and %d are gone: it takes some of both to tell", errLab, l.Kept, len(l.Lost))
+		return fmt.Errorf("%w: %d acknowledged writes were kept and %d were lost; the check needs some of each", errLab, l.Kept, len(l.Lost))
 	}
 	for _, w := range all {
 		gone, told := slices.Contains(l.Lost, w), w.Revision >= l.From && w.Revision <= l.To
 		if gone != told {
-			return fmt.Errorf("revisions %d to %d were told to be gone; %s, of revision %d, is gone: %v", l.From, l.To, w.Key, w.Revision, gone)
+			return fmt.Errorf("revisions %d to %d were reported as lost, but for %s at revision %d, lost is %v", l.From, l.To, w.Key, w.Revision, gone)
 		}
 	}
 	return nil

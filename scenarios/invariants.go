@@ -15,8 +15,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// A Watch is an invariant: a condition that is checked at a step of the procedure while
-// the operator waits, because a violation would not show at the end.
+// A Watch is an invariant: a condition that is checked while the procedure is paused at a
+// step, because a violation would not show at the end.
 type Watch struct {
 	Name string
 	At   At // each time it comes
@@ -53,7 +53,7 @@ func (k *striker) watched(ctx context.Context, m Moment) {
 		}
 	}
 	if m.State == Scanned {
-		k.blame(Violation, "the operator had a member hash the key space at revision 0, which stops writes while it scans")
+		k.blame(Violation, "etcdrill requested a hash at revision 0, which blocks writes while the member scans")
 	}
 }
 
@@ -142,7 +142,7 @@ func snapshotThere(_ context.Context, s *stage, _ Moment, _ string) error {
 			return nil
 		}
 	}
-	return errors.New("no snapshot was saved before a change of members")
+	return errors.New("no snapshot was saved before a membership change")
 }
 
 // notInReferences: no client's file names the subject.
@@ -161,7 +161,7 @@ func notInReferences(ctx context.Context, s *stage, _ Moment, subject string) er
 			return err
 		}
 		if slices.Contains(env.Endpoints, url) {
-			return fmt.Errorf("clients on %s are told of %s", name, url)
+			return fmt.Errorf("clients on %s are configured with %s", name, url)
 		}
 	}
 	return nil
@@ -174,7 +174,7 @@ func votesNow(ctx context.Context, s *stage, _ Moment, subject string) error {
 		return nil // nobody can say
 	}
 	if !ok || m.IsLearner {
-		return fmt.Errorf("clients are about to be told of %s, which has no vote", subject)
+		return fmt.Errorf("clients are about to be configured with %s, which is not a voter", subject)
 	}
 	return nil
 }
@@ -198,10 +198,10 @@ func oneLearner(ctx context.Context, s *stage, _ Moment, subject string) error {
 	for _, m := range r.Members {
 		if slices.Contains(m.PeerURLs, peer) {
 			if !m.IsLearner {
-				return fmt.Errorf("%s was announced as a voter", subject)
+				return fmt.Errorf("%s was added as a voter, not as a learner", subject)
 			}
 		} else if m.IsLearner || m.Name == "" {
-			return fmt.Errorf("member %x is pending beside it", m.ID)
+			return fmt.Errorf("member %x is pending at the same time", m.ID)
 		}
 	}
 	return nil
@@ -252,7 +252,7 @@ func doesNotLead(ctx context.Context, s *stage, _ Moment, subject string) error 
 func (s *stage) ledSince(ctx context.Context, dial workload.Dial, name string) error {
 	r, err := s.status(ctx, dial, name)
 	if err == nil && r.Leader == r.Header.MemberId && r.RaftTerm <= s.term {
-		return fmt.Errorf("%s leads, and is about to go", name)
+		return fmt.Errorf("%s is the leader, and is about to be stopped or removed", name)
 	}
 	return nil
 }
@@ -294,7 +294,7 @@ func (s *stage) led(ctx context.Context, dial workload.Dial, name string) error 
 			return err
 		}
 		if pause(ctx, 50*time.Millisecond) != nil {
-			return errors.New("it follows no leader")
+			return errors.New("it has no leader")
 		}
 	}
 }
@@ -332,7 +332,7 @@ func toldOfVoters(ctx context.Context, s *stage, _ Moment, _ string) error {
 		living := 0
 		for _, u := range env.Endpoints {
 			if slices.Contains(learners, u) {
-				return fmt.Errorf("clients on %s are told of %s, which has no vote", name, u)
+				return fmt.Errorf("clients on %s are configured with %s, which is not a voter", name, u)
 			}
 			if slices.Contains(voters, u) {
 				living++
@@ -342,7 +342,7 @@ func toldOfVoters(ctx context.Context, s *stage, _ Moment, _ string) error {
 			continue // of an earlier command
 		}
 		if least := min(2, len(voters), len(s.intended)); living < least {
-			return fmt.Errorf("clients on %s are told of %v, %d of which vote and answer", name, env.Endpoints, living)
+			return fmt.Errorf("clients on %s are configured with %v, of which only %d are live voters", name, env.Endpoints, living)
 		}
 	}
 	return nil
@@ -357,7 +357,7 @@ func enoughVoters(ctx context.Context, s *stage, _ Moment, _ string) error {
 		return nil // nobody can say
 	}
 	if len(voters) < min(len(s.intended), 3) || len(voters) > most {
-		return fmt.Errorf("%d voters answer, there were %d", len(voters), len(s.intended))
+		return fmt.Errorf("%d voters answer; the cluster had %d", len(voters), len(s.intended))
 	}
 	return nil
 }

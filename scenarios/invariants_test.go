@@ -121,7 +121,7 @@ func TestElectionsAreNobodysDoing(t *testing.T) {
 	member := func(all ...look) workload.Dial {
 		return func(context.Context, string) (workload.Etcd, error) { return says{all: &all}, nil }
 	}
-	require.ErrorContains(t, s.ledSince(t.Context(), member(look{1, 4}), third), "leads, and is about to go")
+	require.ErrorContains(t, s.ledSince(t.Context(), member(look{1, 4}), third), "is the leader, and is about to be")
 	require.NoError(t, s.ledSince(t.Context(), member(look{2, 4}), third))
 	require.NoError(t, s.ledSince(t.Context(), member(look{1, 5}), third), "it was elected since")
 
@@ -130,5 +130,5 @@ func TestElectionsAreNobodysDoing(t *testing.T) {
 	require.Error(t, s.led(t.Context(), member(), third))
 	over, stop := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer stop()
-	require.ErrorContains(t, s.led(over, member(make([]look, 99)...), third), "follows no leader")
+	require.ErrorContains(t, s.led(over, member(make([]look, 99)...), third), "has no leader")
 }

@@ -12,10 +12,10 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// KillPoints are for those who hurt operators. What it gives kills this process by
-// SIGKILL at the point with the number at, and adds a line of JSON to the file at path
-// for each point that it comes to. Either may be empty; where both are, it gives nil.
-// What cannot be written is told.
+// KillPoints returns a test hook for sop.Runner's Point. The hook kills this process with
+// SIGKILL at the kill point with the number at, and appends a line of JSON to the file at
+// path for each point that it reaches. Either may be empty; if both are, the hook is nil.
+// Write errors are printed.
 func KillPoints(at, path string, tell io.Writer) (func(sop.Point), error) {
 	if at == "" && path == "" {
 		return nil, nil

@@ -12,14 +12,14 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// A Sweep kills the operator of a scenario at its kill points: the scenario is
-// played once as it is, then once for each point, on a lab of its own, with the
-// operator killed there and the same command typed again. What is left has to
-// be what the undisturbed operator left.
+// A Sweep kills a scenario's procedure at each of its kill points. The scenario first runs
+// uninterrupted. It then runs once for each point, on a lab of its own: the process is
+// killed there, and the same command is run again. The final state must equal that of the
+// uninterrupted run.
 //
-// Some steps are called for by a race, in one run and not in the next: a member that
-// was removed may end before it is stopped. A point that does not come for that reason
-// is skipped, aloud.
+// Some steps depend on a race, and occur only in some runs: a removed member may exit
+// before it is stopped. A point that is not reached for that reason is reported as
+// skipped.
 type Sweep struct {
 	Points int // how many are tried, by the seed; 0 is all
 	// Elsewhere has the command typed again on another admin host, which has

@@ -42,10 +42,9 @@ func missingInTwin(inv *inventory.Inventory, group string, text []byte) (missing
 	return missing
 }
 
-// ForLab gives a user's inventory as a lab can follow it: what only production has is
-// set aside under another name, so that all else stays as it was written. Etcds are the
-// versions that the lab has. It also tells what was set aside, and why. It does not
-// remove secrets: TwinInventory does.
+// ForLab adapts a user's inventory to a lab. It renames the variables that apply only to
+// production and leaves everything else as written, and returns what it renamed and why.
+// Etcds are the versions that the lab has. It does not remove secrets: TwinInventory does.
 func ForLab(content []byte, g *inventory.Group, etcds ...string) (text []byte, left []string) {
 	form := config.Form(cmp.Or(g.ConfForm, string(config.FormOf(g.Conf))))
 	for _, x := range []struct {

@@ -13,12 +13,11 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// A Mutant is an operator who is wrong on purpose, in one way. Scenarios are
-// shown to find each out; what finds none proves nothing.
+// A Mutant is etcdrill with one deliberate bug. Mutants show that the scenarios can detect
+// bugs.
 //
-// A plan is data, and etcd and the hosts are interfaces, so a mutant needs no
-// other code than that of the procedures: it changes what they plan, ask for,
-// or send.
+// A plan is data, and etcd and the hosts are interfaces. So a mutant runs the real
+// procedures, and changes only what they plan, ask for, or send.
 type Mutant struct {
 	Name string
 	Does string // "promotes a learner that it has not looked at"
@@ -183,8 +182,7 @@ func MutantNamed(name string) (Mutant, error) {
 	return Mutant{}, fmt.Errorf("there is no mutant %q; use one of %s", name, strings.Join(names, ", "))
 }
 
-// Spoil makes the operator of a site one: its hosts are asked for what the
-// mutant asks.
+// Spoil applies the mutant to the requests that a site sends to its hosts.
 func (m Mutant) Spoil(s *sop.Site) {
 	if m.site != nil {
 		m.site(s)
@@ -211,7 +209,7 @@ func (m Mutant) Unary(ctx context.Context, method string, req, reply any, cc *gr
 	return m.request(ctx, method, req, next)
 }
 
-// Procedure makes a procedure the mutant's.
+// Procedure applies the mutant to a procedure.
 func (m Mutant) Procedure(p sop.Procedure) sop.Procedure {
 	if m.procedure != nil {
 		p = m.procedure(p)

@@ -74,7 +74,7 @@ func (r Result) failure(prefix string) string {
 		fmt.Fprintf(&b, "  fault: %s\n", st.Detail)
 	}
 	if r.Dir != "" {
-		fmt.Fprintf(&b, "  report: %s\n  kept: %s\n", runDir(r.Dir).path(reportFile), r.Dir)
+		fmt.Fprintf(&b, "  report: %s\n  files: %s\n", runDir(r.Dir).path(reportFile), r.Dir)
 	}
 	for _, p := range r.Summary.Procedures {
 		if p.Output != "" {
@@ -85,8 +85,8 @@ func (r Result) failure(prefix string) string {
 	return b.String()
 }
 
-// Text is the report for the terminal. What failed comes last: the table of coverage has
-// hundreds of lines, and a screen or a server's log shows the end.
+// Text is the report for the terminal. Failures come last, because the coverage table has
+// hundreds of lines and readers see the end.
 func (res *SuiteResult) Text(spec SuiteSpec) string {
 	var b strings.Builder
 	// Users' own scenarios are read one by one, and are not meant to cover every step.
@@ -131,7 +131,7 @@ func (res *SuiteResult) counts() string {
 	for _, r := range res.Results {
 		n[r.Verdict]++
 	}
-	return fmt.Sprintf("%d passed, %d violated, %d undecided, %d failed by the lab, %d skipped, in %.0f s, seed %d",
+	return fmt.Sprintf("%d passed, %d failed, %d inconclusive, %d infrastructure errors, %d skipped, in %.0f s, seed %d",
 		n[Pass], n[Violation], n[Unknown], n[Infra], n[Skipped], res.Seconds, res.Seed)
 }
 
@@ -198,10 +198,10 @@ func (res *SuiteResult) reproduced(count int) string {
 func (s Scenario) sentence() string {
 	words := append([]string{s.Procedure}, s.faultWords()...)
 	if len(s.Swarm) > 0 {
-		words = append(words, "strikes that the seed draws")
+		words = append(words, "random faults chosen by the seed")
 	}
 	if s.Mutant != "" {
-		words = append(words, "by mutant "+s.Mutant)
+		words = append(words, "with mutant "+s.Mutant)
 	}
 	words = append(words, s.Ending.String())
 	if len(s.violations) > 0 {
@@ -233,7 +233,7 @@ func (s Scenario) faultWords() (words []string) {
 			w += fmt.Sprintf(" (for %v)", k.For)
 		}
 		if k.Stays {
-			w += " (for good)"
+			w += " (permanently)"
 		}
 		words = append(words, w)
 	}

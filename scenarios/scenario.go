@@ -15,9 +15,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// A Scenario is one row of a suite: a procedure on a cluster, what strikes it
-// and when, how that has to end, and what is looked at beside what is always
-// looked at.
+// A Scenario is one test of a suite: a procedure on a cluster, the faults and their
+// triggers, the expected ending, and extra checks.
 type Scenario struct {
 	Name   string   // lower case, words joined by hyphens
 	Suites []string // any names; Suites returns those of the built-in scenarios
@@ -66,8 +65,8 @@ type Scenario struct {
 	unfit         string  // why it is skipped
 }
 
-// A Tier says how often a scenario is played: smoke before each push, pr on
-// every pull request, nightly, and soak until told to stop.
+// A Tier says how often a scenario runs: smoke before each push, pr on every pull request,
+// nightly, and soak until it is stopped.
 type Tier string
 
 // The tiers, each with all of those before it.
@@ -132,7 +131,7 @@ func (s Scenario) versions() []string {
 	return all
 }
 
-// A Strike is a fault and its moment.
+// A Strike is a fault and its trigger.
 type Strike struct {
 	At    At // zero: before the procedure begins
 	Fault fault.Fault
@@ -222,7 +221,7 @@ func (e Ending) String() string {
 	case e.MayDie && len(e.Statuses) == 0:
 		s = "is killed or completes"
 	case e.Untouched:
-		s = "is refused, nothing touched"
+		s = "is refused and changes nothing"
 	case len(e.Statuses) == 0:
 		s = "completes"
 	case slices.Contains(e.Statuses, 0):
@@ -244,27 +243,27 @@ func (e Ending) String() string {
 
 // inWords tells commands that follow a scenario's own as people read them.
 func inWords(then string) string {
-	return strings.NewReplacer(sameAgain, "the same again", elsewhere, "from another admin host ", inShell, "").Replace(then)
+	return strings.NewReplacer(sameAgain, "the same command again", elsewhere, "from another admin host ", inShell, "").Replace(then)
 }
 
-// An Inspection is looked at when all commands of a scenario have ended and the
-// cluster has come to rest.
+// An Inspection is a check that runs after all commands of a scenario have ended and the
+// cluster has recovered.
 type Inspection struct {
 	Name string
 	Look func(ctx context.Context, s *stage) error
 }
 
-// ErrScenario says that a scenario, or a pattern for scenarios, makes no sense.
+// ErrScenario reports an invalid scenario, or an invalid pattern for scenarios.
 var ErrScenario = errors.New("no such scenario")
 
-// Check says what is wrong with a scenario, before anything is played.
+// Check validates a scenario before anything runs.
 func (s Scenario) Check() error {
 	var errs []error
 	bad := func(format string, args ...any) {
 		errs = append(errs, fmt.Errorf("scenario %s: %w", s.Name, fmt.Errorf(format, args...)))
 	}
 	if s.Name == "" || strings.Trim(s.Name, "abcdefghijklmnopqrstuvwxyz0123456789-.") != "" {
-		bad("a name is of lower-case letters, digits and hyphens")
+		bad("a name may contain only lower-case letters, digits, dots and hyphens")
 	}
 	if s.Tier != "" && !slices.Contains(Tiers(), s.Tier) {
 		bad("there is no tier %q", s.Tier)
@@ -288,7 +287,7 @@ func (s Scenario) Check() error {
 	}
 	for _, k := range s.Strikes {
 		if k.Fault == nil {
-			bad("a strike without a fault")
+			bad("a Strike has no fault")
 			continue
 		}
 		for _, r := range k.Fault.Roles() {
@@ -297,7 +296,7 @@ func (s Scenario) Check() error {
 			}
 		}
 		if strings.HasSuffix(k.Fault.Kind(), " point") && !s.Start.Points {
-			bad("%s: its members have no points to crash at, or to wait: Start.Points", k.Fault)
+			bad("%s: failpoints need Start.Points", k.Fault)
 		}
 		for _, at := range []At{k.At, k.Until} {
 			if at.Step == "" || s.like != nil { // of a sweep: it was come by
@@ -333,7 +332,7 @@ func typed(line string) error {
 		}
 	}
 	if len(words) == 0 {
-		return errors.New("a command without words")
+		return errors.New("the command is empty")
 	}
 	return command.Check(words, command.Targets())
 }

@@ -474,7 +474,7 @@ func TestDiffer(t *testing.T) {
 	want := map[string]string{"a": "1", "b": "2", "c": "3"}
 	require.Empty(t, differ(want, want))
 	require.Empty(t, differ(map[string]string{"admin:/files/pki/ca/retired-20261222T140000Z/ca.crt": "-rw-r--r--"}, map[string]string{"admin:/files/pki/ca/retired-20261222T140207Z/ca.crt": "-rw-r--r--"}))
-	require.Equal(t, []string{`a is "9", undisturbed it is "1"`, `b is missing, it was "2"`, `d is left: "4"`}, differ(want, map[string]string{"a": "9", "c": "3", "d": "4"}))
+	require.Equal(t, []string{`a is "9"; an uninterrupted run leaves "1"`, `b is missing; an uninterrupted run leaves "2"`, `d was left over: "4"`}, differ(want, map[string]string{"a": "9", "c": "3", "d": "4"}))
 }
 
 // A walk is the same each time from the same seed.
@@ -619,7 +619,7 @@ func TestVerdicts(t *testing.T) {
 	require.Equal(t, Violation, res.Verdict)
 	text := res.Text(SuiteSpec{Prefix: "etcdrill "})
 	for _, want := range []string{
-		"again: etcdrill scenario:run b -seed=7", "SKIPPED e: the lab cannot", "1 passed, 1 violated, 1 undecided, 1 failed by the lab, 1 skipped",
+		"again: etcdrill scenario:run b -seed=7", "SKIPPED e: the lab cannot", "1 passed, 1 failed, 1 inconclusive, 1 infrastructure errors, 1 skipped",
 		"addMember  promote        process  kill   leader  1      1    1        1", "addMember  write-ca-cert  -        -      -                            by any fault",
 	} {
 		require.Contains(t, text, want)
@@ -699,7 +699,7 @@ func TestFailureLeadsToTheOperators(t *testing.T) {
   why: exit status 3, 0 was wanted: Error: refused
        | found    a learner
   report: runs/1/report.html
-  kept: runs/1
+  files: runs/1
         operators/01.err: restart: killed, steps taken: 1, the last "restart etcd 10.10.10.12" (began)
         operators/02.err: restart: status 3, no step taken
   again: mage scenario:run a -seed=0
@@ -797,7 +797,7 @@ func TestGate(t *testing.T) {
 	}, met)
 
 	_, err = EnterGate(filepath.Join(dir, "none"))
-	require.ErrorContains(t, err, "come to the gate")
+	require.ErrorContains(t, err, "connect to the step gate")
 	var none *Gate
 	none.Point(sop.Point{})
 	require.NoError(t, none.Append(sop.Record{Step: 1}))

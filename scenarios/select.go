@@ -64,8 +64,8 @@ func (s Scenario) matches(p string) bool {
 	return err == nil && ok
 }
 
-// All are all scenarios: the rows, those of the kill sweep, and those of a walk
-// from the seed that the pattern names.
+// All returns all scenarios: those of the suites and the kill sweeps, and those of a
+// random walk from the seed if the pattern names them.
 func All(pattern string, seed int64) ([]Scenario, error) {
 	all := slices.Concat(Rows(), sweep())
 	for _, p := range strings.Split(pattern, ",") {
@@ -76,7 +76,7 @@ func All(pattern string, seed int64) ([]Scenario, error) {
 	seen := map[string]bool{}
 	for _, s := range all {
 		if seen[s.Name] {
-			return nil, fmt.Errorf("%w: two are called %s", ErrScenario, s.Name)
+			return nil, fmt.Errorf("%w: two scenarios are named %s", ErrScenario, s.Name)
 		}
 		seen[s.Name] = true
 	}

@@ -15,10 +15,9 @@ import (
 // fail: what fails may not fail each time.
 const shrinkTries = 2
 
-// Shrink makes the row of a result that failed smaller for as long as it still
-// fails for the same reason: without strikes, without load, without commands before
-// and after. It gives the smallest, which keeps the name: the seeds of its parts come
-// from that.
+// Shrink reduces a failed scenario for as long as it still fails for the same reason, by
+// dropping faults, the load, and the commands before and after. It returns the smallest
+// version, which keeps the name, because its seeds derive from that.
 func Shrink(ctx context.Context, r Result, spec SuiteSpec) Scenario {
 	one := spec.PlaySpec
 	one.Seed, one.Lean = r.Seed, true
@@ -112,8 +111,8 @@ func smallerThan(s Scenario) []Scenario {
 	return all
 }
 
-// Source is the row as Go source, to be put among the rows. What no source can say
-// stands in comments.
+// Source is the scenario as Go source, to be added to a suite. What cannot be expressed in
+// source is noted in comments.
 func (s Scenario) Source() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "package x\nvar _ = []Scenario{\n{Name: %q, Suites: %#v, Tier: %q,", s.Name, s.Suites, s.Tier)

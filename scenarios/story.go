@@ -41,9 +41,8 @@ const (
 	storyQuiet = 2 * time.Second
 )
 
-// A Tale is what a story tells of its site: how it begins, and what is done to its
-// etcd, as a table of contents. PostgreSQL takes writes through its VIP all the
-// while.
+// A Tale is the script of a story: the initial site, and the procedures that run on its
+// etcd. PostgreSQL takes writes through its VIP throughout.
 type Tale struct {
 	Name string
 	// Etcd is the release that the members begin with, empty for
@@ -53,8 +52,7 @@ type Tale struct {
 	Chapters []Chapter
 }
 
-// A Chapter is one operator of a story. SPARE, SPARES and LEADER stand for what
-// they are at that moment.
+// A Chapter is one command of a story. SPARE, SPARES and LEADER are resolved when it runs.
 type Chapter struct {
 	Name, Command string
 	// Etcd is the release that all members run in the end. The inventory asks for
@@ -66,8 +64,7 @@ type Chapter struct {
 	Until string
 }
 
-// Membership is the runbook as it is needed most: a member comes, the leader
-// goes, all are restarted.
+// Membership is the most common runbook: add a member, remove the leader, restart all.
 func Membership() Tale {
 	return Tale{
 		Name:   "membership",
@@ -83,9 +80,9 @@ func Membership() Tale {
 	}
 }
 
-// Renewal leaves nothing as it was: etcd goes from 3.5 to 3.6 and to 3.7, by way of
-// an upgrade that was begun and taken back, and then to three other hosts. Of these
-// one comes with the old etcd, so that it gets the new one first; the others have it.
+// Renewal upgrades etcd from 3.5 to 3.6 and to 3.7, including one upgrade that is
+// interrupted and rolled back, and then migrates to three other hosts. One of those starts
+// with the old etcd and must be upgraded first.
 func Renewal() Tale {
 	return Tale{
 		Name:   "renewal",
@@ -101,9 +98,9 @@ func Renewal() Tale {
 	}
 }
 
-// Trust is another CA, in its three strides. The clients of etcd that no file of the
-// inventory's hosts names are the story's own load, which goes by what the admin host
-// keeps: so they are waived.
+// Trust replaces the CA, in its three phases. The safeguard against unknown clients is
+// waived: the only such client is the story's own load, which uses the admin host's
+// certificates.
 func Trust() Tale {
 	const waived = " -waive=unknown-clients -reason=story"
 	return Tale{
@@ -116,7 +113,7 @@ func Trust() Tale {
 	}
 }
 
-// A StorySpec says how to play a story.
+// A StorySpec says how to run a story.
 type StorySpec struct {
 	Tale       Tale
 	Executable string    // the etcdrill binary: every operator is a process of it
@@ -128,11 +125,10 @@ type StorySpec struct {
 	Report     io.Writer // progress, and the report at the end; nil for none
 }
 
-// Story plays an end-to-end story: PostgreSQL under Patroni and vip-manager, on
-// real machines, takes writes through its virtual IP, while operators who reach
-// the machines by SSH do to its etcd what the tale says. The summary says how it
-// went. An error means that it could not be played, or that what was seen could
-// not be kept; there may be a summary beside it.
+// Story runs an end-to-end story on the container lab. PostgreSQL under Patroni and
+// vip-manager takes writes through its virtual IP, while the tale's procedures run on its
+// etcd over SSH. The summary has the verdict. An error means that the story could not run
+// or that its results could not be saved; there may still be a summary.
 func Story(ctx context.Context, spec StorySpec) (Summary, error) {
 	if spec.Report == nil {
 		spec.Report = io.Discard

@@ -61,8 +61,8 @@ const impatient = 8 * time.Second
 // visit is long enough for a member that comes back to campaign several times.
 const visit = 4 * time.Second
 
-// Rows are the scenarios, by suite. Those of the kill sweep are made from the
-// procedures and stand beside them.
+// Rows returns the built-in scenarios, by suite. Those of the kill sweeps are generated
+// from the procedures and are not included.
 func Rows() []Scenario {
 	return slices.Concat(safeguardRows(), learnerRows(), removalRows(), snapshotRows(), crashRows(), migrationRows(), reloadRows(), operatorRows(), networkRows(), diskRows(), trustRows(), maintenanceRows(), recoveryRows(), diagnosisRows(), upgradeRows(),
 		[]Scenario{{Name: theWalk, Suites: []string{"soak"}, Tier: Soak, Procedure: "restart", Ending: completes()}})

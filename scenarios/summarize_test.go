@@ -226,7 +226,7 @@ func TestRowsThatMustFail(t *testing.T) {
 	}
 	t.Run("another exit status", func(t *testing.T) {
 		t.Parallel()
-		sum := red(t, Violation, "exit status 0, 3 was wanted",
+		sum := red(t, Violation, "exit status 0, expected 3",
 			row{command: "createCluster", status: 3}, row{command: "status"})
 		require.Equal(t, Skipped, sum.Procedures[2].Verdict, "what comes after is not played")
 	})
@@ -260,7 +260,7 @@ func TestRowsThatMustFail(t *testing.T) {
 	})
 	t.Run("words that were not said", func(t *testing.T) {
 		t.Parallel()
-		red(t, Violation, "it was to say", row{command: "status", says: "all is lost"})
+		red(t, Violation, "expected the output to contain", row{command: "status", says: "all is lost"})
 	})
 	t.Run("a member that nobody intended", func(t *testing.T) {
 		t.Parallel()

@@ -31,8 +31,7 @@ func worse(a, b Verdict) Verdict {
 	return Pass
 }
 
-// A Summary is what a run came to. Durations are in seconds, gaps in
-// milliseconds.
+// A Summary is the result of a run. Durations are in seconds, gaps in milliseconds.
 type Summary struct {
 	Verdict       Verdict     `json:"verdict"`
 	Seed          int64       `json:"seed"`
@@ -111,7 +110,7 @@ type DatabaseImpact struct {
 	VIPGoneMS     float64 `json:"vip_gone_ms"`
 }
 
-// A Procedure is one operator in a Summary.
+// A Procedure is one command in a Summary.
 type Procedure struct {
 	Name          string  `json:"name"`
 	Main          bool    `json:"main,omitempty"` // the run is about it
@@ -141,7 +140,7 @@ type Procedure struct {
 	Began time.Time `json:"began,omitzero"`
 }
 
-// A Step is one step of an operator.
+// A Step is one step of a Procedure.
 type Step struct {
 	Title         string  `json:"title"`
 	Host          string  `json:"host"`

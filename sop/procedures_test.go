@@ -1072,7 +1072,7 @@ func TestEndingOfARebuild(t *testing.T) {
 				res.View, err = g.operator().Site.Observe(context.Background(), Scope{AllHosts: true})
 				require.NoError(t, err)
 				text := Ending{Procedure: p, Err: context.Canceled, Result: res, Command: "x createCluster -clean=true", Now: time.Now()}.Text()
-				require.Contains(t, strings.Join(strings.Fields(text), " "), "steps are open, and until they are done the cluster that answers")
+				require.Contains(t, strings.Join(strings.Fields(text), " "), "steps remain. Do not rely on the cluster")
 				require.Contains(t, text, "Pending: ")
 				require.Equal(t, stops, strings.Contains(text, "systemctl stop") || strings.Contains(text, "systemctl disable"), text)
 			})

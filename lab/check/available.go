@@ -8,8 +8,8 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
-// A Budget is how long clients may be kept waiting by an operator, beyond what
-// they wait anyhow. Zero is no limit.
+// A Budget is how much longer than the baseline a procedure may keep clients waiting. Zero
+// is no limit.
 type Budget struct {
 	WriteGap time.Duration `json:"write_gap_ns,omitempty"`
 	ReadGap  time.Duration `json:"read_gap_ns,omitempty"` // between linearizable gets
@@ -18,7 +18,7 @@ type Budget struct {
 	QuietTo   time.Time `json:"quiet_to"`
 }
 
-// A Fault is harm that was done to a cluster.
+// A Fault is a fault that was injected into a cluster.
 type Fault struct {
 	Name     string    `json:"name"`
 	Hosts    []string  `json:"hosts"` // that it was done to
@@ -57,10 +57,9 @@ func (f Fault) during(o *Operator) bool {
 	return f.Injected.Before(o.Ended) && (f.Healed.IsZero() || f.Healed.After(o.Began))
 }
 
-// Available checks that clients were not kept waiting for longer than each
-// operator's budget allows, and that they could write again in time after each
-// fault was healed. It is undecided where the load did not run. An operator during
-// whose work a host was hurt is not blamed for what clients waited.
+// Available checks that no run kept clients waiting for longer than its budget, and that
+// clients could write again in time after each fault was removed. It is inconclusive if
+// the load did not run. A run is exempt if a fault was active on a host during it.
 func Available() Checker {
 	return Checker{Name: "available", Check: func(_ context.Context, e Evidence) error {
 		h := e.History

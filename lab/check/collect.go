@@ -16,7 +16,7 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
-// A Query says where evidence is to be had.
+// A Query says where to collect evidence.
 type Query struct {
 	// Endpoints are the client URLs of the members, one of each; Dial reaches
 	// one of them and no other.
@@ -40,8 +40,8 @@ type Query struct {
 	Clock func() time.Time
 }
 
-// HashKey is written before a compaction, so that there is always something
-// new to compact and the cluster is seen to take a write.
+// HashKey is written before a compaction, so that there is always something new to
+// compact. It also shows that the cluster accepts writes.
 const HashKey = "/etcdrill/check"
 
 const (
@@ -55,10 +55,9 @@ const (
 	hashRounds = 3
 )
 
-// Collect asks the members, each on its own, what they hold in the end. What
-// a member does not answer is told in its view, and leaves checks undecided;
-// an error is returned only for a query that makes no sense or a ctx that has
-// ended.
+// Collect reads the final state of each member separately. A member's failure is recorded
+// in its View and makes checks inconclusive. Collect returns an error only for an invalid
+// query or a ctx that has ended.
 func Collect(ctx context.Context, q Query) (Evidence, error) {
 	if q.Clock == nil {
 		q.Clock = time.Now

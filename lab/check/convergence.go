@@ -37,10 +37,10 @@ func HashesAgree() Checker {
 	}}
 }
 
-// MembershipAgrees checks that all members name the same members, with the
-// intended peer URLs, all started, none of them a learner, in one cluster, and
-// that each of them takes itself for a voter. Where nobody said who was intended, a
-// change may be half made: then one who is yet to start or to vote is no violation.
+// MembershipAgrees checks that all members report the same cluster and member list, with
+// the intended peer URLs, and that every member is a started voter. If no members were
+// specified as intended, a change may be half done, so a learner or an unstarted member in
+// the list is no violation.
 func MembershipAgrees() Checker {
 	return Checker{Name: "membership-agrees", Check: func(_ context.Context, e Evidence) error {
 		// What is plainly wrong is told even where a member is silent.

@@ -7,14 +7,13 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
-// Leases checks that no lease is granted twice, that no key vanishes before the
-// lease that it hangs on can have run out, that none stays when its lease is
-// revoked, and that nothing is attached to a lease that is gone.
+// Leases checks that no lease is granted twice, that no key disappears before its lease
+// can have expired, that no key outlives a revoked lease, and that no key is attached to a
+// revoked lease.
 //
-// A grant or keepalive that was answered was made at some moment after its
-// call, so the lease lasts until the call and its TTL at least. A key that is
-// known to be gone earlier, and that nobody deleted, vanished too early. The
-// other end is open: an election gives every lease its whole TTL again.
+// An acknowledged grant or keepalive took effect after it was sent, so the lease lasts at
+// least until that time plus its TTL. A key that is gone earlier, and was not deleted,
+// expired too early. There is no upper bound, because an election renews every lease.
 func Leases() Checker {
 	return Checker{Name: "leases", Check: func(_ context.Context, e Evidence) error {
 		h := e.History

@@ -9,8 +9,8 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
-// Linearizable checks that all that the clients saw fits the order that the
-// revisions give: (a) to (c) of the package comment.
+// Linearizable checks that everything the clients saw is consistent with the order of the
+// revisions: (a) to (c) of the package comment.
 func Linearizable() Checker {
 	return Checker{Name: "linearizable", Check: func(_ context.Context, e Evidence) error {
 		h := e.History

@@ -14,9 +14,9 @@ import (
 // logSchema is the version of the format that logs are kept in.
 const logSchema = 1
 
-// A Log is what a member says that happened to the keys of a load: every change
-// of revisions From to To, as a watch from there told of it when all was over.
-// It says what became of writes that nobody heard of again.
+// A Log is the event log of a load's keys: every change in revisions From to To, read with
+// a watch on one member after the run. It shows what became of writes with an unknown
+// outcome.
 type Log struct {
 	Endpoint string
 	From, To int64

@@ -32,10 +32,9 @@ func (e *LostError) Error() string {
 // Unwrap gives ErrViolation.
 func (e *LostError) Unwrap() error { return ErrViolation }
 
-// NoAckedWriteLost checks that each acknowledged write, deletes included, is
-// in the log, and is the final state of its key on every voter or was replaced
-// by a later one that is known. The error is a *LostError where writes are
-// missing.
+// NoAckedWriteLost checks that each acknowledged write or delete is in the event log, and
+// is either the final state of its key on every voter or was replaced by a known later
+// write. If writes are missing, the error is a *LostError.
 func NoAckedWriteLost() Checker {
 	return Checker{Name: "no-acked-write-lost", Check: func(_ context.Context, e Evidence) error {
 		lost, err := Lost(e)
@@ -46,11 +45,11 @@ func NoAckedWriteLost() Checker {
 	}}
 }
 
-// Lost gives the acknowledged writes that are missing: their number is the
-// report's lost_writes. An error wraps ErrUnknown where a voter was not heard
-// or the history does not account for what was found, ErrViolation where
-// something was found that no client can have written. Writes that are
-// certainly missing are given beside an error too.
+// Lost returns the acknowledged writes that are missing; their number is the report's
+// lost_writes. The error wraps ErrUnknown if a voter did not answer or the history is too
+// incomplete to explain the state, and ErrViolation if the state has something that no
+// client can have written. Writes that are certainly missing are returned even with an
+// error.
 func Lost(e Evidence) ([]workload.Op, error) {
 	h := e.History
 	if h == nil || h.Acked() == 0 {

@@ -6,12 +6,12 @@ import (
 	"strings"
 )
 
-// An Audit is what differs between two looks at the files of all hosts.
+// An Audit is the difference between the files of all hosts before and after a run.
 type Audit struct {
 	Changes []FileChange `json:"changes,omitempty"`
 }
 
-// A FileChange is one file, directory or link that is not as it was.
+// A FileChange is one file, directory or link that has changed.
 type FileChange struct {
 	Host string `json:"host"` // empty for the admin host's inventory
 	Path string `json:"path"`
@@ -63,11 +63,11 @@ func (e Evidence) meanwhile(o *Operator) (hosts []string) {
 	return hosts
 }
 
-// Safeguards checks that operators leave alone what is not theirs to touch. The
-// data of a host is taken only when it has been proved to be no member any more
-// or its whole cluster is ended. Where every byte was looked at, no host has
-// changed but by an act that the journal has for it, and after a refusal none
-// has; but for hosts that others had to do with at the same time.
+// Safeguards checks that runs change only what they may. A host's data may be moved or
+// deleted only after its member was removed, or when its whole cluster is destroyed. If a
+// run has an Audit, every changed host must have an action in the journal, and a refusal
+// must change nothing. Hosts that another run or a fault changed at the same time are
+// exempt.
 func Safeguards() Checker {
 	return Checker{Name: "safeguards", Check: func(_ context.Context, e Evidence) error {
 		var found faults
@@ -121,8 +121,8 @@ func Safeguards() Checker {
 	}}
 }
 
-// RefusalsHarmless checks that operators that were to refuse did, with a
-// reason, and before any change.
+// RefusalsHarmless checks that runs that had to refuse did so, with a reason and before
+// any change.
 func RefusalsHarmless() Checker {
 	return Checker{Name: "refusals-harmless", Check: func(_ context.Context, e Evidence) error {
 		var found faults

@@ -25,12 +25,11 @@ const (
 	windowPatience = 20 * time.Second
 )
 
-// SecondOpinion has porcupine search for an order of the operations, which
-// knows nothing of revisions: a register for each key, in windows that begin
-// and end when nobody is at work on it. Where a key never comes to rest, its
-// revisions say which operations make a window, and no more. Keys that hang on
-// leases are left out, since etcd itself deletes them. Where a window cannot be
-// decided, nor is the whole.
+// SecondOpinion has porcupine search for a valid order of the operations without using
+// revisions. Each key is a register, checked in windows that begin and end when no
+// operation on it is in flight. If a key is never idle, revisions are used only to split
+// it into windows. Keys with leases are left out, because etcd itself deletes them. One
+// inconclusive window makes the whole check inconclusive.
 func SecondOpinion() Checker {
 	return Checker{Name: "second-opinion", Check: func(ctx context.Context, e Evidence) error {
 		h := e.History

@@ -147,7 +147,7 @@ var spoiltOperators = []spoiltRow{
 		e.Operators[adding].Before = []string{"m0", "m1"}
 		e.Operators = e.Operators[:2]
 		e.Faults = append(e.Faults, check.Fault{Name: "kill m1", Hosts: []string{"m1"}, Injected: h.Base, Kills: true})
-	}, map[string]string{"votes-kept": "there are 3 voters with 1 dead"}},
+	}, map[string]string{"votes-kept": "there are 3 voters, 1 of them dead"}},
 	{"two-learners", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		o := &e.Operators[addingAgain]
 		insert(o, 0, append(whole(8, act{check.AddsLearner, "m8"}), whole(9, act{check.RemovesMember, "m8"})...)...)

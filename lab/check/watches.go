@@ -15,12 +15,10 @@ import (
 // one (workload: drainWithin).
 const longSilence = 5 * time.Second
 
-// Watches checks what watchers were told: changes in the order of their
-// revisions, each once, all of one revision together, none left out between the
-// first revision that was asked for and the last that was told of, however
-// often the watch was resumed, and nothing that did not happen. In the end they
-// have been told of all that was acknowledged; it is undecided where there was
-// nobody to tell them.
+// Watches checks the events that watchers received: in revision order, each once, each
+// revision in one response, none missing even across reconnections, and none invented. By
+// the end, a watcher must have received every acknowledged write. That part is
+// inconclusive if it was not connected to a live member for long enough.
 func Watches() Checker {
 	return Checker{Name: "watches", Check: func(_ context.Context, e Evidence) error {
 		h := e.History

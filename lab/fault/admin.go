@@ -18,8 +18,8 @@ import (
 // The admin host is a machine like any other: what the operator keeps there is
 // hurt by these.
 
-// TearJournal cuts the last line of the operator's newest journal in two: the
-// machine died while it was written.
+// TearJournal truncates the last line of the newest journal, as a crash of the admin host
+// would.
 func TearJournal() Fault {
 	return beside{"torn journal", "truncate the last line of the journal", "fault.TearJournal()", func(g *Ground) error {
 		all, err := filepath.Glob(filepath.Join(g.Beside, ".etcdrill", "runs", "*", "journal.jsonl"))
@@ -38,8 +38,8 @@ func TearJournal() Fault {
 	}, nil}
 }
 
-// BlockJournal makes it impossible to keep a journal: a file stands where its
-// directory would be.
+// BlockJournal makes the journal unwritable, by putting a file in the place of its
+// directory.
 func BlockJournal() Fault {
 	return beside{"no journal", "make the journal unwritable on the admin host", "fault.BlockJournal()", func(g *Ground) error {
 		runs := filepath.Join(g.Beside, ".etcdrill", "runs")
@@ -50,16 +50,16 @@ func BlockJournal() Fault {
 	}, []string{".etcdrill/runs"}}
 }
 
-// ForgetJournal removes all that the admin host keeps: another admin host has
-// none of it.
+// ForgetJournal deletes the state directory of the admin host, as if the next run came
+// from another machine.
 func ForgetJournal() Fault {
 	return beside{"lost journal", "delete the state directory on the admin host", "fault.ForgetJournal()", func(g *Ground) error {
 		return os.RemoveAll(filepath.Join(g.Beside, ".etcdrill"))
 	}, nil}
 }
 
-// RememberOther makes the admin host remember another cluster's ID: this is
-// the wrong inventory.
+// RememberOther records the ID of another cluster on the admin host, as if the inventory
+// were the wrong one.
 func RememberOther(group string) Fault {
 	return beside{"other cluster remembered", "record the ID of another cluster for the inventory", fmt.Sprintf("fault.RememberOther(%q)", group), func(g *Ground) error {
 		dir := filepath.Join(g.Beside, ".etcdrill")
@@ -138,8 +138,8 @@ func (b beside) Plan(_ context.Context, g *Ground) (Harm, error) {
 		}}, nil
 }
 
-// EnableAuth turns etcd's authentication on meanwhile, as a colleague may: the
-// operator has no user. It is turned off again in the end.
+// EnableAuth enables authentication behind etcdrill's back, so that it has no credentials.
+// Removing the fault disables authentication again.
 func EnableAuth() Fault { return auth{} }
 
 // The user of a lab's cluster while its authentication is on.

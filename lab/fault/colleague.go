@@ -13,9 +13,9 @@ import (
 
 // What a colleague may do meanwhile, by other means than ours.
 
-// MovePeer gives the member on a role's host another peer port on the member list, as
-// etcdctl member update does, and nobody restarts it: it listens where it did, and
-// whoever connects to it anew looks for it elsewhere.
+// MovePeer changes the peer port of a role's member in the member list, as etcdctl member
+// update does, without a restart. The member keeps listening on the old port, and new
+// connections go to the new one.
 func MovePeer(who Role) Fault { return movePeer{who} }
 
 type movePeer struct{ who Role }
@@ -73,9 +73,9 @@ func (m movePeer) Plan(ctx context.Context, g *Ground) (Harm, error) {
 		}}, nil
 }
 
-// ChangePassword gives etcd's root another password meanwhile, as a colleague may: it
-// logs out whoever is logged in as root, and the operator knows the old one alone. He
-// gets that back in the end.
+// ChangePassword changes the password of etcd's root user behind etcdrill's back. That
+// invalidates root's tokens, and etcdrill knows only the old password. Removing the fault
+// restores it.
 func ChangePassword() Fault { return changedPassword{} }
 
 const otherPassword = "another"
@@ -111,9 +111,9 @@ func (changedPassword) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	return Harm{Hosts: voters, Do: change(rootPassword, otherPassword), Undo: change(otherPassword, rootPassword)}, nil
 }
 
-// Demote takes root's role from a user meanwhile, as a colleague may: he still logs in,
-// and may not do what he did. He gets it back in the end. etcd lets nobody take it from
-// the user root.
+// Demote revokes the root role of a user, who can still authenticate but lacks
+// permissions. Removing the fault grants it again. etcd does not allow this for the user
+// root.
 func Demote(user string) Fault { return demoted{user} }
 
 type demoted struct{ user string }

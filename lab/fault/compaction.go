@@ -12,13 +12,13 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
-// Compact compacts the key space, as every cluster does now and then: from then
-// on members have a hash to compare. It harms no member.
+// Compact compacts the key history, after which members have a hash to compare. It harms
+// no member.
 func Compact() Fault { return compaction{} }
 
 type compaction struct{}
 
-func (compaction) String() string      { return "the key space is compacted" }
+func (compaction) String() string      { return "compact the key history" }
 func (compaction) Kind() string        { return "compaction" }
 func (compaction) Band() Band          { return Harmless }
 func (compaction) Roles() []Role       { return []Role{Voters} }
@@ -34,14 +34,14 @@ func (compaction) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	})
 }
 
-// Waste has every database hold so many mebibytes that are not in use, as one
-// does in which much was changed and compacted. It harms no member.
+// Waste leaves the given number of mebibytes unused in every database, as after many
+// changes and a compaction. It harms no member.
 func Waste(mebibytes int) Fault { return waste{mebibytes} }
 
 type waste struct{ mebibytes int }
 
 func (w waste) String() string {
-	return fmt.Sprintf("%d MiB of every database are not in use", w.mebibytes)
+	return fmt.Sprintf("leave %d MiB unused in every database", w.mebibytes)
 }
 func (waste) Kind() string        { return "unused space" }
 func (waste) Band() Band          { return Harmless }
@@ -106,6 +106,6 @@ func (w waste) awaitCounted(ctx context.Context, g *Ground, name string, used in
 		if err == nil {
 			_, err = c.Put(ctx, wasteKey, "")
 		}
-		return errors.Join(fmt.Errorf("the member on %s does not count the space as unused", name), err)
+		return errors.Join(fmt.Errorf("the member on %s does not report the space as unused", name), err)
 	})
 }

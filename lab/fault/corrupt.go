@@ -19,21 +19,20 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// Corrupt gives the member on a role's host other data than the rest have, in a
-// value, where no checksum finds out, and has the key space compacted, so that
-// hashes tell. Then the alarm is raised that etcd raises itself where its check of
-// hashes is on.
+// Corrupt changes a value in the database of a role's member, where no checksum detects
+// it, and compacts the key history so that the hashes differ. It then raises the CORRUPT
+// alarm, as etcd's own corruption check would.
 func Corrupt(who Role) Fault { return corrupt{who} }
 
 type corrupt struct{ who Role }
 
-func (c corrupt) String() string { return fmt.Sprintf("the data of %s is wrong", c.who) }
+func (c corrupt) String() string { return fmt.Sprintf("corrupt the data of %s", c.who) }
 func (c corrupt) Kind() string   { return "corruption" }
 func (c corrupt) Band() Band     { return Disk }
 func (c corrupt) Roles() []Role  { return []Role{c.who} }
 
 func (c corrupt) Probe(g *Ground) error {
-	_, err := needs[Files](g, "reach a host's files from outside")
+	_, err := needs[Files](g, "access a host's files directly")
 	return errors.Join(err, c.who.Check())
 }
 
@@ -103,7 +102,7 @@ func spoil(backend string) error {
 		return err
 	}
 	if !bytes.Contains(content, []byte(soundBit)) {
-		return fmt.Errorf("%s does not hold what was written", backend)
+		return fmt.Errorf("%s does not contain the value that was written", backend)
 	}
 	return os.WriteFile(backend, bytes.ReplaceAll(content, []byte(soundBit), []byte(wrongBit)), 0o600)
 }

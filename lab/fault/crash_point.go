@@ -16,8 +16,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A Point is a place in etcd's own code, a gofail point of it, at which a member
-// can be made to crash, or to wait.
+// A Point is a gofail failpoint in etcd's code, at which a member can be made to crash or
+// to wait.
 type Point string
 
 // The points that are used here. etcd has more of them.
@@ -32,7 +32,7 @@ const (
 	BeforeRename Point = "defragBeforeRename"       // a database was written anew, and has not taken the place of the old one
 )
 
-// Points are all of them.
+// Points returns all failpoints.
 func Points() []Point {
 	return []Point{BeforeSave, AfterSave, BeforeSync, BeforeApply, BeforeSnap, BeforeCommit, MidCommit, BeforeRename}
 }
@@ -44,9 +44,8 @@ const (
 	PointsEnvironment = "GOFAIL_HTTP=" + PointsAddress
 )
 
-// CrashAt has the etcd of a role's hosts crash as soon as it comes to a point:
-// not when it is told so, but in the middle of what it does then. systemd starts
-// it again. The members have to be built with their points.
+// CrashAt crashes etcd on a role's hosts the next time it reaches a failpoint. systemd
+// restarts it. The members must be built with failpoints.
 func CrashAt(who Role, p Point) Fault { return crashAt{who, p} }
 
 type crashAt struct {
@@ -114,8 +113,8 @@ func (c crashAt) disarmed(hosts []string) (r Remedy) {
 	return r
 }
 
-// WaitAt has the etcd of a role's hosts wait for a while when it comes to a point next,
-// so that what it does there comes late. The members have to be built with their points.
+// WaitAt delays etcd on a role's hosts the next time it reaches a failpoint. The members
+// must be built with failpoints.
 func WaitAt(who Role, p Point, d time.Duration) Fault { return waitAt{crashAt{who, p}, d} }
 
 type waitAt struct {
@@ -164,10 +163,9 @@ func logged(lab Files, name string) (string, error) {
 	return string(content), nil
 }
 
-// Gone tells for how long the members that a wound took away, and that come back
-// by themselves, were gone: from when the first of them ended to when the last
-// had started again, which is zero where one has not. Where the lab does not tell,
-// it is the time of the wound itself.
+// Gone returns the downtime of members that restart by themselves after a fault: from the
+// first exit to the last start. The end is zero if one has not started again. If the lab
+// does not report these times, they are those of the fault itself.
 func (w *Wound) Gone() (from, to time.Time) {
 	from, to = w.Struck, w.Mended
 	lab, ok := w.ground.Lab.(Files)
@@ -213,7 +211,7 @@ func saidAfter(log, text string, after time.Time) time.Time {
 	return time.Time{}
 }
 
-// Armed is a point of a host's member that is armed.
+// Armed is an enabled failpoint of a host's member.
 type Armed struct {
 	Host  string
 	Point Point

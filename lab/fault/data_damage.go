@@ -12,7 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
-// A DataFile is one of the two things that a member keeps.
+// A DataFile is a member's WAL or its backend database.
 type DataFile string
 
 // The files of a member.

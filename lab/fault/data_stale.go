@@ -20,12 +20,12 @@ func imagePaths() []string {
 	return []string{config.DefaultDataDir, config.ConfDir, "/etc/systemd/system"}
 }
 
-// TakeImage keeps an image of a role's host, as a backup of a virtual machine
-// does. It harms nothing; RestoreImage does, later.
+// TakeImage takes a disk image of a role's host, like a backup of a virtual machine. It is
+// harmless until RestoreImage uses it.
 func TakeImage(who Role) Fault { return image{who, false} }
 
-// RestoreImage brings a host back to the image that TakeImage took, and
-// switches its power off and on: what ran there then runs again.
+// RestoreImage restores the image that TakeImage took and power-cycles the host, so that
+// what ran at that time runs again.
 func RestoreImage(who Role) Fault { return image{who, true} }
 
 type image struct {
@@ -142,8 +142,8 @@ func awaitAnswer(ctx context.Context, g *Ground, name string) error {
 	return nil
 }
 
-// Stale puts the data of another host's stopped or running member into the
-// data directory of a role's host: somebody copied it there.
+// Stale copies the data of another host's member, stopped or running, into the data
+// directory of a role's host.
 func Stale(who, from Role) Fault { return stale{who, from} }
 
 type stale struct{ who, from Role }
@@ -177,9 +177,8 @@ func (s stale) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	}}, nil
 }
 
-// Revive puts the data that was set aside last on a role's host back into its
-// data directory, in the place of any that is there, as somebody does who wants the
-// former member back.
+// Revive moves the data that was last set aside on a role's host back into its data
+// directory, replacing what is there.
 func Revive(who Role) Fault { return revive{who} }
 
 type revive struct{ who Role }
@@ -213,8 +212,7 @@ func (r revive) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	}}, nil
 }
 
-// Foreign starts an etcd of its own on a role's host, a cluster of one that
-// knows no TLS: somebody else's.
+// Foreign starts an unrelated single-member etcd cluster, without TLS, on a role's host.
 func Foreign(who Role) Fault { return foreign{who} }
 
 type foreign struct{ who Role }

@@ -13,7 +13,7 @@ import (
 // hosts.
 func DiskFull(who Role) Fault { return ailing{who, baddisk.Fault{Full: true}} }
 
-// SlowSync delays every sync of a role's hosts.
+// SlowSync delays every fsync on a role's hosts.
 func SlowSync(who Role, delay time.Duration) Fault {
 	return ailing{who, baddisk.Fault{SyncDelay: delay}}
 }
@@ -102,7 +102,7 @@ func counted(ctx context.Context, g *Ground, hosts []string, what func(c baddisk
 	return sum, nil
 }
 
-// PowerLoss is PowerCycle on disks that forget what was not synced.
+// PowerLoss is a PowerCycle that loses unsynced data.
 func PowerLoss(who Role) Fault { return powerLoss{cycle{powerOff{who}}} }
 
 type powerLoss struct{ cycle }

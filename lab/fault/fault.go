@@ -15,7 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-// A Fault is a harm, as a value.
+// A Fault describes what to inject and where. Strike injects it.
 type Fault interface {
 	// String says it in words: "cut learner from leader".
 	String() string
@@ -35,7 +35,7 @@ type Fault interface {
 	Plan(ctx context.Context, g *Ground) (Harm, error)
 }
 
-// A Band is a lane of reports.
+// A Band is the category of a fault in reports.
 type Band string
 
 // The bands.
@@ -66,7 +66,7 @@ type Harm struct {
 	Passing, Returns bool
 }
 
-// A Ground is what faults act on.
+// A Ground is the environment that faults act on.
 type Ground struct {
 	Lab  Lab
 	Kind string // of the lab, for messages: "embedded"
@@ -98,7 +98,7 @@ type Ground struct {
 	Now    func() time.Time
 }
 
-// Restarted are clients that can be started anew, with the endpoints of now.
+// Restarted are clients that can be restarted with the current endpoints.
 type Restarted interface{ RestartStale() }
 
 // A Lab is a place with hosts.
@@ -122,8 +122,8 @@ type Links interface {
 	Counters(ctx context.Context) (map[netswitch.Link]netswitch.Counter, error)
 }
 
-// Choosy is a lab that owns links or disks, and can bear only some of what may
-// become of them. It says why it cannot bear the others.
+// Choosy is a lab that supports only some link or disk faults, and says why it lacks the
+// others.
 type Choosy interface {
 	BearsLink(from, to Role, rule netswitch.Rule) error
 	// BearsDisk is asked of a disk that does nothing too: one that forgets, at a
@@ -136,12 +136,12 @@ type Files interface {
 	Root(name string) string
 }
 
-// Clocks is a lab that can set what a host takes for the time.
+// Clocks is a lab that can shift the time that a host reports.
 type Clocks interface {
 	Clock(ctx context.Context, name string, offset time.Duration) error
 }
 
-// Disks is a lab whose disks can be hurt.
+// Disks is a lab that supports disk faults.
 type Disks interface {
 	Disk(ctx context.Context, name string, f baddisk.Fault) error
 	DiskCounts(ctx context.Context, name string) (baddisk.Counts, error)
@@ -173,7 +173,7 @@ func needs[T any](g *Ground, what string) (T, error) {
 	return t, nil
 }
 
-// A Wound is a fault that has struck.
+// A Wound is a fault that has been injected.
 type Wound struct {
 	Fault  Fault
 	Hosts  []string
@@ -207,7 +207,7 @@ func (w *Wound) UnreachableFrom(from string) []string {
 	return hosts
 }
 
-// Strike does the harm of a fault. Its remedy is in the journal before that.
+// Strike injects a fault. It first writes the Remedy to the journal.
 func Strike(ctx context.Context, g *Ground, f Fault) (*Wound, error) {
 	if err := f.Probe(g); err != nil {
 		return nil, fmt.Errorf("%s: %w", f, err)
@@ -236,8 +236,8 @@ func (g *Ground) now() time.Time {
 	return g.Now()
 }
 
-// Bit gives nil when the harm was felt, else what is missing. It may be asked
-// more than once, and after the remedy.
+// Bit returns nil if the fault took effect, and else what is missing. It may be called
+// more than once, and after Heal.
 func (w *Wound) Bit(ctx context.Context) error {
 	if w.harm.Bit == nil {
 		return nil
@@ -248,7 +248,7 @@ func (w *Wound) Bit(ctx context.Context) error {
 	return nil
 }
 
-// Heal carries the remedy out. A second time it does nothing.
+// Heal removes the fault. A second call does nothing.
 func (w *Wound) Heal(ctx context.Context) error {
 	if w.healed {
 		return nil
@@ -267,16 +267,16 @@ func (w *Wound) Heal(ctx context.Context) error {
 	return w.ground.Journal.healed(w.id, w.ground.now())
 }
 
-// Passing reports whether the harm was over in a moment and needs no remedy.
+// Passing reports whether the fault is instantaneous and need not be removed.
 func (w *Wound) Passing() bool { return w.harm.Passing }
 
-// Returns reports whether the members that were struck come back by themselves.
+// Returns reports whether the affected members restart by themselves.
 func (w *Wound) Returns() bool { return w.harm.Returns }
 
-// Healed reports whether the remedy was carried out.
+// Healed reports whether the fault was removed.
 func (w *Wound) Healed() bool { return w.healed }
 
-// When tells when it struck, and when it was healed where that was for a remedy to do.
+// When says when the fault was injected, and when it was removed if that was needed.
 func (w *Wound) When() string {
 	clock := func(t time.Time) string { return t.UTC().Format("15:04:05.000Z") }
 	when := "injected at " + clock(w.Struck)
@@ -286,7 +286,7 @@ func (w *Wound) When() string {
 	return when
 }
 
-// String says what was struck, with the hosts that its roles were.
+// String names the fault and the hosts that its roles resolved to.
 func (w *Wound) String() string {
 	if len(w.Hosts) == 0 {
 		return w.Fault.String()

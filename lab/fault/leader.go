@@ -10,8 +10,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// Lead gives a role's host the leadership, so that it is known who has it. It
-// harms nobody.
+// Lead transfers the leadership to a role's host, so that the leader is known. It is
+// harmless.
 func Lead(who Role) Fault { return lead{who} }
 
 type lead struct{ who Role }
@@ -36,14 +36,14 @@ func (l lead) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	}), nil
 }
 
-// Unseat gives the leadership to another voter, whom the seed draws. It goes by the
-// member list and not by roles: in the middle of a migration there are voters that
-// nobody has cast yet. It harms nobody.
+// Unseat transfers the leadership to another voter, chosen by the seed. It uses the member
+// list and not roles, because during a migration some voters have no role yet. It is
+// harmless.
 func Unseat() Fault { return unseat{} }
 
 type unseat struct{}
 
-func (unseat) String() string      { return "another voter leads" }
+func (unseat) String() string      { return "move the leadership to another voter" }
 func (unseat) Kind() string        { return "leadership" }
 func (unseat) Band() Band          { return Harmless }
 func (unseat) Roles() []Role       { return []Role{Leader} }
@@ -59,7 +59,7 @@ func (unseat) Plan(ctx context.Context, g *Ground) (Harm, error) {
 		return Harm{}, err
 	}
 	if len(followers) == 0 {
-		return Harm{}, fmt.Errorf("%w: there is no voter beside %s", ErrNoRole, leader)
+		return Harm{}, fmt.Errorf("%w: there is no voter other than %s", ErrNoRole, leader)
 	}
 	heir := followers[g.Random.IntN(len(followers))]
 	return handOver(g, heir, func(ctx context.Context) (string, error) {
@@ -78,7 +78,7 @@ func seated(ctx context.Context, g *Ground, hosts []string) (leader string, foll
 				return nil
 			}
 		}
-		return errors.Join(fmt.Errorf("%w: none of %v knows of a leader", ErrNoRole, hosts), err)
+		return errors.Join(fmt.Errorf("%w: none of %v reports a leader", ErrNoRole, hosts), err)
 	})
 	if err != nil {
 		return "", nil, err

@@ -19,8 +19,8 @@ import (
 // KeptPrefix is where Write puts its keys.
 const KeptPrefix = "/etcdrill/kept/"
 
-// Write has a client write so many keys, each of which is acknowledged. It harms
-// nobody.
+// Write writes the given number of keys, and waits for each to be acknowledged. It is
+// harmless.
 func Write(n int) Fault { return write{n} }
 
 type write struct{ n int }
@@ -86,7 +86,7 @@ func putThrough(ctx context.Context, g *Ground, open map[string]workload.Etcd, v
 	return err
 }
 
-// Rest lets time pass, in which members write out what they have.
+// Rest waits, so that members can flush their data.
 func Rest(d time.Duration) Fault { return rest{d} }
 
 type rest struct{ d time.Duration }
@@ -109,8 +109,7 @@ func (r rest) Plan(context.Context, *Ground) (Harm, error) {
 	}}, nil
 }
 
-// LoseData deletes the data of a role's hosts, whose members do not run, as the
-// loss of a disk does.
+// LoseData deletes the data of a role's stopped members, as the loss of a disk would.
 func LoseData(who Role) Fault { return loss{who} }
 
 type loss struct{ who Role }
@@ -128,8 +127,8 @@ func (l loss) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	})
 }
 
-// Leave puts a file among the data of a role's hosts, so that something there is
-// newer than all else.
+// Leave puts a stray file into the data directory of a role's hosts, newer than all others
+// there.
 func Leave(who Role) Fault { return leave{who} }
 
 type leave struct{ who Role }
@@ -149,8 +148,8 @@ func (l leave) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	})
 }
 
-// Unwritten has the members of a role write their backends out only when they must
-// until their next start: on disk they fall behind their own logs. They are restarted for it.
+// Unwritten restarts a role's members so that they commit their backend only when they
+// must, until their next start. On disk, the backend then falls behind the WAL.
 func Unwritten(who Role) Fault { return unwritten{who} }
 
 type unwritten struct{ who Role }

@@ -16,31 +16,30 @@ import (
 // DialFunc opens a connection to "address:port".
 type DialFunc = func(ctx context.Context, address string) (net.Conn, error)
 
-// Cut drops everything between two roles, both ways.
+// Cut drops all packets between two roles, in both directions.
 func Cut(from, to Role) Fault {
 	return links{kind: "cut", from: from, to: to, both: true, rule: netswitch.Rule{Cut: true}}
 }
 
-// CutOneWay drops everything that one role sends to another, and nothing of
-// what comes back.
+// CutOneWay drops all packets from one role to another, but not those in the other
+// direction.
 func CutOneWay(from, to Role) Fault {
 	return links{kind: "one-way cut", from: from, to: to, rule: netswitch.Rule{Cut: true}}
 }
 
-// Degrade makes the links between two roles bad, both ways: delay, jitter,
-// loss, duplication, reordering, rate.
+// Degrade impairs the links between two roles, in both directions: delay, jitter, loss,
+// duplication, reordering, rate.
 func Degrade(from, to Role, rule netswitch.Rule) Fault {
 	return links{kind: degradation(rule), from: from, to: to, both: true, rule: rule}
 }
 
-// Isolate cuts a role off from every other host but the operator's, which goes
-// on seeing it, as an operator on the wrong side of a partition does.
+// Isolate partitions a role from every host except the admin host, as if etcdrill were on
+// the wrong side of the partition.
 func Isolate(who Role) Fault {
 	return links{kind: "isolation", from: who, to: "", both: true, rule: netswitch.Rule{Cut: true}}
 }
 
-// Firewall closes the peer port of a role's hosts and nothing else: clients
-// and SSH come through.
+// Firewall blocks one port of a role's hosts, such as the peer port. Other traffic passes.
 func Firewall(who Role, port int) Fault {
 	return links{kind: "firewall", from: who, to: "", both: true, rule: netswitch.Rule{Cut: true, Ports: []int{port}}}
 }
@@ -73,9 +72,9 @@ type links struct {
 func (l links) String() string {
 	switch {
 	case l.kind == "firewall":
-		return fmt.Sprintf("firewall closes port %d of %s", l.rule.Ports[0], l.from)
+		return fmt.Sprintf("block port %d of %s with a firewall", l.rule.Ports[0], l.from)
 	case l.to == "":
-		return fmt.Sprintf("%s isolated from the other members", l.from)
+		return fmt.Sprintf("isolate %s from the other members", l.from)
 	case !l.both:
 		return fmt.Sprintf("%s from %s to %s", l.rule, l.from, l.to)
 	}
@@ -93,7 +92,7 @@ func (l links) Roles() []Role {
 }
 
 func (l links) Probe(g *Ground) error {
-	_, err := needs[Links](g, "hurt a link")
+	_, err := needs[Links](g, "inject network faults")
 	if c, ok := g.Lab.(Choosy); ok {
 		err = errors.Join(err, c.BearsLink(l.from, l.to, l.rule))
 	}
@@ -101,7 +100,7 @@ func (l links) Probe(g *Ground) error {
 		err = errors.Join(err, r.Check())
 	}
 	if l.rule.Zero() {
-		err = errors.Join(err, errors.New("a rule that does nothing is no fault"))
+		err = errors.Join(err, errors.New("the network rule is empty"))
 	}
 	return errors.Join(err, l.rule.Validate())
 }
@@ -176,16 +175,15 @@ func onLinks(ctx context.Context, g *Ground, pairs []netswitch.Link, rule netswi
 					return nil
 				}
 			}
-			return fmt.Errorf("no frame met it on %s", strconv.Itoa(len(pairs))+" links")
+			return fmt.Errorf("no packet was affected on %s", strconv.Itoa(len(pairs))+" links")
 		}}, nil
 }
 
-// Ring lets every voter see a majority, and no two the same: each sees itself
-// and its nearest neighbours. It takes four voters.
+// Ring lets every voter reach a different majority: itself and its nearest neighbors. It
+// needs four voters.
 func Ring() Fault { return shape{"ring"} }
 
-// Bridge parts the voters into two halves that see each other only through one
-// that sees all.
+// Bridge partitions the voters into two halves, with one voter that reaches both.
 func Bridge() Fault { return shape{"bridge"} }
 
 type shape struct{ kind string }
@@ -212,7 +210,7 @@ func (s shape) Plan(ctx context.Context, g *Ground) (Harm, error) {
 		sees, least = ringed, 4
 	}
 	if len(voters) < least {
-		return Harm{}, fmt.Errorf("%w: a %s takes %d voters, there are %d", ErrNoRole, s.kind, least, len(voters))
+		return Harm{}, fmt.Errorf("%w: a %s needs %d voters, there are %d", ErrNoRole, s.kind, least, len(voters))
 	}
 	var pairs []netswitch.Link
 	for i := range voters {
@@ -239,11 +237,11 @@ func ringed(n, i, j int) bool {
 	return away <= right || n-away <= left
 }
 
-// Blackhole makes the connections from the operator to a role's hosts silent
-// rather than refused.
+// Blackhole drops the packets from the admin host to a role's hosts, so that connections
+// time out instead of being refused.
 func Blackhole(who Role) Fault { return Cut(Admin, who) }
 
-// Slow is the rule of a link over a long way.
+// Slow is the rule for a long-distance link.
 func Slow(delay, jitter time.Duration) netswitch.Rule {
 	return netswitch.Rule{Delay: delay, Jitter: jitter}
 }

@@ -13,11 +13,11 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// Kill ends the etcd of a role's hosts by SIGKILL; systemd starts it again.
+// Kill sends SIGKILL to etcd on a role's hosts. systemd restarts it.
 func Kill(who Role) Fault { return kill{who, false} }
 
-// Crash ends the etcd of a role's hosts by SIGKILL and keeps it down until the
-// remedy starts it again.
+// Crash sends SIGKILL to etcd on a role's hosts, and keeps it down until the fault is
+// removed.
 func Crash(who Role) Fault { return kill{who, true} }
 
 type kill struct {
@@ -88,8 +88,8 @@ func (k kill) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	return h, nil
 }
 
-// Pause stops the etcd of a role's hosts by SIGSTOP, as a hypervisor does that
-// moves a machine. The remedy lets it go on.
+// Pause sends SIGSTOP to etcd on a role's hosts, like a stalled virtual machine. Removing
+// the fault resumes it.
 func Pause(who Role) Fault { return pause{who} }
 
 type pause struct{ who Role }
@@ -135,7 +135,7 @@ func (p pause) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	return h, nil
 }
 
-// PowerOff switches the hosts of a role off; the remedy switches them on.
+// PowerOff powers a role's hosts off until the fault is removed.
 func PowerOff(who Role) Fault { return powerOff{who} }
 
 type powerOff struct{ who Role }
@@ -176,8 +176,7 @@ func (p powerOff) Plan(ctx context.Context, g *Ground) (Harm, error) {
 		}}, nil
 }
 
-// PowerCycle switches the hosts of a role off and on again, all of them off
-// before the first is on.
+// PowerCycle powers all hosts of a role off, and then on again.
 func PowerCycle(who Role) Fault { return cycle{powerOff{who}} }
 
 type cycle struct{ off powerOff }
@@ -204,9 +203,8 @@ func (c cycle) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	return h, nil
 }
 
-// Visit switches the hosts of a role on for a while and off again. Meanwhile the
-// cluster has to take every write and to keep what it had: whoever came back is
-// not to disturb it.
+// Visit powers a role's hosts on for a while, and off again. Meanwhile the cluster must
+// keep accepting writes and keep its data: a returning host must not disrupt it.
 func Visit(who Role, d time.Duration) Fault { return visit{powerOff{who}, d} }
 
 type visit struct {
@@ -273,9 +271,9 @@ func (v visit) Plan(ctx context.Context, g *Ground) (Harm, error) {
 		}}, nil
 }
 
-// Unbroken does something over and over for a while. A call may fail, as for an election:
-// it gives the failure of the last one when none has succeeded for ten seconds, which is
-// as much as any election takes on a machine that has others to serve.
+// Unbroken repeats a call for a while. Single calls may fail, as during an election. It
+// returns the last error if none has succeeded for ten seconds, which is enough for an
+// election on a busy machine.
 func Unbroken(ctx context.Context, d time.Duration, do func(ctx context.Context) error) error {
 	const most = 10 * time.Second
 	began := time.Now()
@@ -310,7 +308,7 @@ func (v visit) offAgain(ctx context.Context, lab Powered, hosts []string) error 
 
 // --- the operator ---
 
-// A Handle is the operator's process, as those who hurt it hold it.
+// A Handle is the etcdrill process that a fault acts on.
 type Handle interface {
 	Signal(sig os.Signal) error
 	// LoseReply has the operator carry out its next change of members without
@@ -322,13 +320,13 @@ type Handle interface {
 	Another(ctx context.Context, args []string) (status int, said string, err error)
 }
 
-// KillOperator ends the operator by SIGKILL.
+// KillOperator sends SIGKILL to the etcdrill process.
 func KillOperator() Fault {
 	return operator{kind: "kill", source: "fault.KillOperator()", do: func(_ context.Context, h Handle) error { return h.Signal(syscall.SIGKILL) }}
 }
 
-// PauseOperator stops the operator by SIGSTOP for a while, as a laptop whose
-// lid is shut: longer than its lock lasts, if the while is.
+// PauseOperator stops the etcdrill process with SIGSTOP for a while, like a suspended
+// laptop. A long pause lets its lock expire.
 func PauseOperator(d time.Duration) Fault {
 	return operator{kind: "pause", detail: " for " + d.String(), source: fmt.Sprintf("fault.PauseOperator(%s)", DurationSource(d)), do: func(ctx context.Context, h Handle) error {
 		if err := h.Signal(syscall.SIGSTOP); err != nil {
@@ -344,14 +342,13 @@ func PauseOperator(d time.Duration) Fault {
 	}}
 }
 
-// InterruptOperator asks the operator to stop, as Ctrl-C does.
+// InterruptOperator asks the etcdrill process to stop, as Ctrl-C does.
 func InterruptOperator() Fault {
 	return operator{kind: "interrupt", source: "fault.InterruptOperator()", do: func(_ context.Context, h Handle) error { return h.Signal(syscall.SIGTERM) }}
 }
 
-// Overtaken stops the operator by SIGSTOP for a while, long enough for its lock
-// to run out, lets a second one run to its end then, and lets the first go on:
-// what it looked at last is not so any more.
+// Overtaken stops the etcdrill process with SIGSTOP until its lock expires, lets a second
+// run finish, and then resumes the first, whose last observation is now stale.
 func Overtaken(after time.Duration, args []string, statuses ...int) Fault {
 	second := Second(args, "", statuses...).(operator)
 	return operator{kind: "overtaken", detail: fmt.Sprintf(" for %v while a second run does %v", after, args),
@@ -371,8 +368,7 @@ func Overtaken(after time.Duration, args []string, statuses ...int) Fault {
 		}}
 }
 
-// LoseReply lets the operator's next change of members be applied and its
-// reply be lost.
+// LoseReply lets the next membership change be applied, and drops its reply.
 func LoseReply() Fault {
 	return operator{kind: replyLost, source: "fault.LoseReply()", do: func(_ context.Context, h Handle) error { h.LoseReply(); return nil },
 		bit: func(h Handle) error {
@@ -383,8 +379,8 @@ func LoseReply() Fault {
 		}}
 }
 
-// Second runs another operator to its end while the first one waits. It has to
-// end with one of the statuses, and to say what is asked for.
+// Second runs a second etcdrill process to its end while the first waits. It must exit
+// with one of the statuses and print the given text.
 func Second(args []string, says string, statuses ...int) Fault {
 	return operator{kind: "second", detail: fmt.Sprintf(": %v", args), source: fmt.Sprintf("fault.Second(%#v, %q%s)", args, says, more(statuses)), do: func(ctx context.Context, h Handle) error {
 		status, said, err := h.Another(ctx, args)
@@ -400,8 +396,8 @@ func Second(args []string, says string, statuses ...int) Fault {
 	}}
 }
 
-// ErrBroken says that what a fault did brought a broken promise to light, which
-// is a verdict and no failure of the lab.
+// ErrBroken reports that a fault revealed a violated guarantee. That is a verdict, not an
+// infrastructure error.
 var ErrBroken = errors.New("a guarantee was violated")
 
 type operator struct {
@@ -458,8 +454,8 @@ func (o operator) Plan(_ context.Context, g *Ground) (Harm, error) {
 	return h, nil
 }
 
-// RestartClients restarts the clients that know old endpoints alone, with those of
-// now, as somebody does who is told of them. It harms nobody.
+// RestartClients restarts the clients that know only old endpoints, with the current ones.
+// It is harmless.
 func RestartClients() Fault { return restarted{} }
 
 type restarted struct{}

@@ -67,13 +67,13 @@ func (fillQuota) Plan(ctx context.Context, g *Ground) (Harm, error) {
 		}}, nil
 }
 
-// EmptyQuota gives the space back that FillQuota took, and leaves the alarm to whoever
-// is to disarm it. It harms no member.
+// EmptyQuota frees the space that FillQuota used, and leaves the alarm raised. It harms no
+// member.
 func EmptyQuota() Fault { return emptyQuota{} }
 
 type emptyQuota struct{}
 
-func (emptyQuota) String() string      { return "what filled the quota is gone" }
+func (emptyQuota) String() string      { return "free the space that filled the quota" }
 func (emptyQuota) Kind() string        { return "quota emptied" }
 func (emptyQuota) Band() Band          { return Harmless }
 func (emptyQuota) Roles() []Role       { return []Role{Voters} }
@@ -101,23 +101,23 @@ func makeRoom(ctx context.Context, g *Ground, voters []string) error {
 	defer c.Close()
 	admin, ok := c.(administered)
 	if !ok {
-		return errors.New("this client cannot give space back")
+		return errors.New("this client cannot defragment")
 	}
 	ctx, stop := context.WithTimeout(ctx, time.Minute)
 	defer stop()
 	r, err := admin.Delete(ctx, "/etcdrill/fill/", clientv3.WithPrefix())
 	if err != nil {
-		return fmt.Errorf("give space back: %w", err)
+		return fmt.Errorf("reclaim space: %w", err)
 	}
 	if r.Deleted == 0 {
 		return nil
 	}
 	if _, err := c.Compact(ctx, r.Header.Revision, clientv3.WithCompactPhysical()); err != nil && !strings.Contains(err.Error(), "compacted") {
-		return fmt.Errorf("give space back: %w", err)
+		return fmt.Errorf("reclaim space: %w", err)
 	}
 	for _, v := range voters {
 		if err := defragment(ctx, g, v); err != nil {
-			return fmt.Errorf("give space back: %w", err)
+			return fmt.Errorf("reclaim space: %w", err)
 		}
 	}
 	return nil
@@ -142,7 +142,7 @@ func disarm(ctx context.Context, g *Ground, name string) error {
 	defer c.Close()
 	admin, ok := c.(administered)
 	if !ok {
-		return errors.New("this client cannot disarm")
+		return errors.New("this client cannot disarm alarms")
 	}
 	list, err := admin.AlarmList(ctx)
 	if err != nil {
@@ -161,7 +161,7 @@ func awaitAlarm(ctx context.Context, g *Ground, voters []string) error {
 	for _, name := range voters {
 		err := poll(ctx, 50*time.Millisecond, func() error {
 			if told, err := alarmed(ctx, g, name); !told {
-				return errors.Join(fmt.Errorf("the member on %s does not know of the alarm", name), err)
+				return errors.Join(fmt.Errorf("the member on %s does not report the alarm", name), err)
 			}
 			return nil
 		})
@@ -189,8 +189,7 @@ func alarmed(ctx context.Context, g *Ground, name string) (bool, error) {
 	return slices.ContainsFunc(s.Errors, func(e string) bool { return strings.Contains(e, "NOSPACE") }), nil
 }
 
-// AwaitAlarm waits until every voter knows of an alarm NOSPACE that something
-// else brings about.
+// AwaitAlarm waits until every voter reports a NOSPACE alarm that something else causes.
 func AwaitAlarm() Fault { return awaitedAlarm{} }
 
 type awaitedAlarm struct{}
@@ -216,7 +215,9 @@ type smallQuota struct {
 	bytes int64
 }
 
-func (s smallQuota) String() string        { return fmt.Sprintf("quota of %s is %d bytes", s.who, s.bytes) }
+func (s smallQuota) String() string {
+	return fmt.Sprintf("set the quota of %s to %d bytes", s.who, s.bytes)
+}
 func (s smallQuota) Kind() string          { return "small quota" }
 func (s smallQuota) Band() Band            { return Disk }
 func (s smallQuota) Roles() []Role         { return []Role{s.who} }

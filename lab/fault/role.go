@@ -12,8 +12,8 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
-// A Role says whom a fault strikes. It is resolved when the fault strikes. An
-// IP address stands for the host that bears it.
+// A Role is the target of a fault. It is resolved when the fault is injected. An IP
+// address stands for the host that has it.
 type Role string
 
 // The roles.
@@ -38,11 +38,10 @@ func Roles() []Role {
 	return []Role{Leader, Follower, Followers, Minority, Majority, Learner, Subject, Target, Others, Voters, Client, Admin, Everyone}
 }
 
-// ErrNoRole says that nothing has this role: it is unknown, or nobody plays it
-// now.
+// ErrNoRole reports that a role is unknown, or that no host has it now.
 var ErrNoRole = errors.New("no host has this role")
 
-// Check says what is wrong with a role, before anything is played.
+// Check validates a role before anything runs.
 func (r Role) Check() error {
 	if slices.Contains(Roles(), r) {
 		return nil
@@ -57,7 +56,7 @@ func (r Role) Check() error {
 	return fmt.Errorf("%w: %q is neither an address nor one of %s", ErrNoRole, string(r), strings.Join(names, ", "))
 }
 
-// A Cast knows who plays which role now.
+// A Cast resolves roles to hosts.
 type Cast interface {
 	// Hosts are the hosts of a role, sorted but for one that is picked.
 	Hosts(ctx context.Context, g *Ground, r Role) ([]string, error)
@@ -69,7 +68,7 @@ type Cast interface {
 	Etcd(ctx context.Context, host string) (workload.Etcd, error)
 }
 
-// A Troupe is a Cast that asks the members.
+// A Troupe is a Cast that queries the members.
 type Troupe struct {
 	Dial workload.Dial // from where the cluster can be reached
 	// Login is Dial as a user.

@@ -13,9 +13,9 @@ import (
 // What a leader sends to a member that lags by more than the leader's own log has: a
 // raft snapshot, the whole database.
 
-// ShortLog has the members of a role keep few entries of their logs in memory from now
-// on, so that a newcomer is sent a snapshot and not the entries, once some hundred more
-// were made. They are restarted for it. It harms nobody.
+// ShortLog restarts a role's members so that they keep few raft entries in memory. After a
+// few hundred more writes, a new member receives a snapshot instead of entries. It is
+// harmless.
 func ShortLog(who Role) Fault { return shortLog{who} }
 
 type shortLog struct{ who Role }
@@ -34,8 +34,8 @@ func (s shortLog) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	})
 }
 
-// AwaitSnapshot waits until a role's member is being sent a snapshot. Only over a slow
-// link is it so for long.
+// AwaitSnapshot waits until a role's member is receiving a snapshot. That lasts long only
+// over a slow link.
 func AwaitSnapshot(who Role) Fault { return awaitedSnapshot{who} }
 
 type awaitedSnapshot struct{ who Role }

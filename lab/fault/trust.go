@@ -18,13 +18,12 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-// Expired gives a role's hosts a certificate of the right CA that has expired.
-// Members read it anew for every connection: those that there are live on.
+// Expired gives a role's hosts an expired certificate from the right CA. Members reload it
+// for every new connection; existing connections stay open.
 func Expired(who Role) Fault { return trust{who, "expired certificate"} }
 
-// WrongCA gives a role's hosts another CA to trust, as where a second one was
-// made by mistake. Members read it when they start: one that runs does not know yet
-// that it will not come back.
+// WrongCA makes a role's hosts trust another CA. Members read it only when they start, so
+// a running member is unaffected until its next restart.
 func WrongCA(who Role) Fault { return trust{who, "wrong CA"} }
 
 type trust struct {
@@ -130,9 +129,8 @@ func mistrusts(ctx context.Context, lab Lab, name, other string) error {
 	return nil
 }
 
-// ClockOff puts the clocks of a role's hosts off, as the hosts tell it. What
-// runs there goes by this machine's own clock: no lab can give one process
-// another wall clock.
+// ClockOff shifts the time that a role's hosts report. Their processes still use this
+// machine's clock, because a lab cannot give a process its own wall clock.
 func ClockOff(who Role, offset time.Duration) Fault { return clock{who, offset} }
 
 type clock struct {

@@ -57,8 +57,8 @@ const (
 	loginTimeout = 5 * time.Second
 )
 
-// A Dialer makes clients that tell a failure at once: one attempt for each
-// call, no waiting for a connection that was refused, no second of backoff.
+// A Dialer makes clients that fail fast: one attempt for each call, no waiting for a
+// refused connection, and no backoff.
 type Dialer struct {
 	TLS      *tls.Config // nil for plain http endpoints
 	User     string      // empty where the cluster has no auth
@@ -68,8 +68,7 @@ type Dialer struct {
 	Connect func(ctx context.Context, address string) (net.Conn, error)
 }
 
-// Dial is a Dial. It blocks only where there is a user to authenticate, and then
-// maybe longer than its context lasts.
+// Dial is a Dial. It blocks only to authenticate a user, and may then outlast its context.
 func (d Dialer) Dial(ctx context.Context, endpoint string) (Etcd, error) {
 	options := []grpc.DialOption{
 		grpc.WithChainUnaryInterceptor(failFast, sendOnce),

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// A Gap is what a window of a history says of the availability of writes.
-// Times are offsets from the history's base.
+// A Gap describes the availability of writes in a window of a history. Times are offsets
+// from the history's base.
 type Gap struct {
 	From, To time.Duration
 	// Longest is the longest time between two consecutive acknowledged writes

@@ -163,8 +163,8 @@ type Op struct {
 	Endpoint string
 }
 
-// Acked says whether the operation is an acknowledged write: it is known to
-// have changed its key, at Revision. A delete of nothing has not.
+// Acked reports whether the operation is an acknowledged write: it is known to have
+// changed its key, at Revision. A delete of a missing key is not one.
 func (o *Op) Acked() bool {
 	if o.Outcome != OK {
 		return false
@@ -216,7 +216,7 @@ func (o Op) String() string {
 	return s
 }
 
-// An Event is one change of one key, as a watch tells of it.
+// An Event is one change of one key, as a watch reports it.
 type Event struct {
 	Key         string `json:"key"`
 	Deleted     bool   `json:"deleted,omitempty"`
@@ -232,7 +232,7 @@ func (e Event) String() string {
 	return fmt.Sprintf("put of %s = %s at revision %d", e.Key, e.Value, e.ModRevision)
 }
 
-// A NoticeKind is what a watcher was told.
+// A NoticeKind is the type of a Notice.
 type NoticeKind string
 
 // The kinds of notice.
@@ -243,7 +243,7 @@ const (
 	Ended    NoticeKind = "ended"    // the watch is over; it may be resumed
 )
 
-// A Notice is what a watcher did or was told, at one moment.
+// A Notice is one thing that a watcher did or received.
 type Notice struct {
 	At       time.Duration `json:"t_ns"`
 	Watcher  int           `json:"watcher"`
@@ -285,9 +285,9 @@ type Header struct {
 	Profile *Profile `json:"profile,omitempty"`
 }
 
-// A History is all that the clients of a load saw, in the order of the
-// replies as far as that can be told. Calls that were never answered, because
-// the load itself was killed, come last, with an unknown outcome.
+// A History is everything that the clients of a load saw, roughly in the order of the
+// replies. Calls that were never answered, because the load was killed, come last, with an
+// unknown outcome.
 type History struct {
 	Header
 	Ops     []Op
@@ -340,7 +340,7 @@ func ReadHistory(path string) (*History, error) {
 	return h, nil
 }
 
-// Read is ReadHistory for what is no file.
+// Read is ReadHistory for an io.Reader.
 func Read(r io.Reader) (*History, error) {
 	lines := bufio.NewScanner(r)
 	lines.Buffer(make([]byte, 0, 64<<10), maxLine)

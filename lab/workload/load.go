@@ -68,7 +68,7 @@ func (s Spec) withDefaults() (Spec, error) {
 	return s, nil
 }
 
-// A Load is a load under way.
+// A Load is a running load.
 type Load struct {
 	spec  Spec
 	log   *Log
@@ -97,13 +97,13 @@ type Load struct {
 	err      error
 }
 
-// Start puts a load on a cluster and returns once every client has had one
-// acknowledged write, and every watcher a response. Where that takes longer than StartWithin, or ctx ends,
-// it stops the load and says which client has had none, and why. A nil log
-// keeps the history in memory only. The log is the load's from here on.
+// Start starts a load and returns once every client has had one write acknowledged and
+// every watcher has had a response. If that takes longer than StartWithin, or ctx ends, it
+// stops the load and reports which client failed, and why. A nil log keeps the history in
+// memory only. The load takes ownership of the log.
 //
-// The load runs until Stop, or until ctx ends, which breaks off the calls
-// under way; Stop must be called in either case.
+// The load runs until Stop, or until ctx ends, which cancels the calls in flight. Stop
+// must be called in either case.
 func Start(ctx context.Context, spec Spec, log *Log) (*Load, error) {
 	if log == nil {
 		log = NewLog()
@@ -308,16 +308,15 @@ func (l *Load) acknowledge(revision int64) {
 	}
 }
 
-// TurnedAway is how many arrivals of an open loop found no free client and no
-// room to wait.
+// TurnedAway is how many requests of an open loop were dropped, because no client was free
+// and the backlog was full.
 func (l *Load) TurnedAway() int64 { return l.log.turnedAway() }
 
 // Mark names the present moment in the history.
 func (l *Load) Mark(name string) { l.log.mark(Mark{l.Now(), name}) }
 
-// UseEndpoints moves the clients over to these endpoints, evenly, each after
-// the call it has under way. Spec.Endpoints is asked no more. An empty list
-// is ignored.
+// UseEndpoints spreads the clients evenly over these endpoints, each after its call in
+// flight. Spec.Endpoints is no longer used. An empty list is ignored.
 func (l *Load) UseEndpoints(list []string) {
 	if len(list) == 0 {
 		return
@@ -353,10 +352,9 @@ func (l *Load) generation() (n int, evenly bool) {
 	return l.changes, l.chosen != nil
 }
 
-// Stop ends the load: the clients finish the calls they have under way, the
-// watchers are told of the last write or given up after ten seconds, the
-// file is synced, nothing is left running. The history is whole even where
-// the error says that the file is not. Stop may be called again.
+// Stop ends the load. Clients finish their calls in flight, watchers get up to ten seconds
+// to receive the last write, and the file is synced. The returned history is complete even
+// if the error reports that the file is not. Stop may be called again.
 func (l *Load) Stop() (*History, error) {
 	l.stopOnce.Do(func() {
 		close(l.stopping)

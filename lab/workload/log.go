@@ -13,8 +13,8 @@ import (
 // file. Calls are there before they are sent, with all that came before.
 const flushEvery = 200 * time.Millisecond
 
-// A Log takes down a history while it happens, in memory and in a file. It
-// belongs to the load it is given to, which closes it.
+// A Log records a history as it happens, in memory and optionally in a file. The load that
+// it is given to closes it.
 type Log struct {
 	mu      sync.Mutex
 	history History
@@ -29,10 +29,9 @@ type Log struct {
 // NewLog is a log in memory only.
 func NewLog() *Log { return &Log{} }
 
-// CreateLog is a log that is also written to a new file, as JSON lines. A call
-// is handed to the kernel before it is sent: the death of this process, by
-// SIGKILL too, leaves none out. The file is synced at the end only, and must
-// not exist.
+// CreateLog returns a log that is also written to a new file, as JSON lines. A call is
+// passed to the kernel before it is sent, so none is lost even if this process is killed.
+// The file must not exist, and is synced only at the end.
 func CreateLog(path string) (*Log, error) {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if err != nil {

@@ -90,8 +90,8 @@ func (c *connection) renew() {
 	c.endpoint = c.fixed[c.id%len(c.fixed)]
 }
 
-// RestartStale restarts the stale clients with the endpoints of now, each after the
-// call that it has under way.
+// RestartStale restarts the stale clients with the current endpoints, each after its call
+// in flight.
 func (l *Load) RestartStale() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -104,7 +104,7 @@ func (l *Load) lives() int {
 	return l.reborn
 }
 
-// A Standing is how a stale client stands.
+// A Standing is the state of a stale client.
 type Standing struct {
 	Knows    []string // endpoints
 	Endpoint string   // that it called last
@@ -118,7 +118,7 @@ func (l *Load) standing(c *client, served bool) {
 	c.last = Standing{Knows: c.fixed, Endpoint: c.endpoint, Served: served}
 }
 
-// Stale tells how the stale clients stand.
+// Stale returns the states of the stale clients.
 func (l *Load) Stale() []Standing {
 	l.mu.Lock()
 	defer l.mu.Unlock()
