@@ -56,8 +56,12 @@ func (s *Site) readStored(ctx context.Context, c Etcd, size int64) (*Stored, err
 		return nil, err
 	}
 	defer r.Close()
-	if _, err := io.Copy(f, r); err != nil {
+	sum := newTrailerCheck()
+	if _, err := io.Copy(io.MultiWriter(f, sum), r); err != nil {
 		return nil, fmt.Errorf("read the backend: %w", err)
+	}
+	if _, err := sum.result(); err != nil {
+		return nil, err
 	}
 	return storedIn(f)
 }
@@ -85,11 +89,8 @@ func (s *Site) scratch(size int64) (*os.File, error) {
 	return f, nil
 }
 
-// storedIn reads the member list in a snapshot file.
+// storedIn reads the member list in a snapshot file whose checksum is correct.
 func storedIn(f *os.File) (*Stored, error) {
-	if _, _, _, err := checksum(f); err != nil {
-		return nil, err
-	}
 	db, err := bbolt.Open(f.Name(), 0o600, &bbolt.Options{ReadOnly: true, Timeout: time.Second,
 		OpenFile: func(string, int, os.FileMode) (*os.File, error) { return f, nil }})
 	if err != nil {

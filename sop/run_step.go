@@ -11,6 +11,8 @@ import (
 
 func (r *Runner) steps(ctx context.Context, p Procedure, plan Plan, v View) (View, error) {
 	announcePlan(r.Journal, plan)
+	ctx, stop := r.Site.prefetchSnapshot(ctx, plan, v)
+	defer stop()
 	n, of := 0, len(plan.Steps())
 	for _, stage := range plan.Stages {
 		var all []numbered
@@ -231,7 +233,7 @@ func (r *Runner) act(ctx context.Context, s Step, rec Record, v View) (Outcome, 
 	own, done := r.inFlight(ctx, timeout)
 	if traits.readOnly {
 		done()
-		own, done = context.WithTimeout(ctx, timeout) // it changes nothing, so it may be cut off
+		own, done = context.WithTimeout(r.withByteProgress(ctx, rec), timeout) // it changes nothing, so it may be cut off
 	}
 	answer, err := r.Site.do(own, s.Act, v)
 	done()

@@ -8,7 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/maphash"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -23,6 +23,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdrill/etcdrill/sop/internal/boltfile"
+	"github.com/etcdrill/etcdrill/sop/internal/keyset"
 )
 
 // VerifySnapshot checks a snapshot file as etcd writes it: its SHA-256 trailer, and that
@@ -39,102 +40,93 @@ func verifySnapshot(path string, ownChecksum bool) (Saved, error) {
 		return Saved{}, err
 	}
 	defer f.Close()
-	sum, whole, size, err := checksum(f)
-	if err != nil {
+	sum := newTrailerCheck()
+	if _, err := io.Copy(sum, f); err != nil {
 		return Saved{}, err
 	}
-	if err := boltfile.Check(f, size-sha256.Size); err != nil {
-		return Saved{}, fmt.Errorf("%w: %w", ErrSnapshot, err)
+	saved, err := sum.result()
+	if err == nil {
+		saved.Path = path
+		err = saved.readBackend(f, ownChecksum)
 	}
-	db, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
 	if err != nil {
-		return Saved{}, fmt.Errorf("%w: %w", ErrSnapshot, err)
-	}
-	defer db.Close()
-	saved := Saved{Path: path, Bytes: size, SHA256: sum, FileSHA: whole}
-	err = db.View(func(tx *bbolt.Tx) error {
-		var damage error
-		for problem := range tx.Check() { // to its end: until then it reads what Close takes away
-			if damage == nil {
-				damage = problem
-			}
-		}
-		if damage != nil {
-			return damage
-		}
-		saved.readMembers(tx)
-		return saved.readKeys(tx, ownChecksum)
-	})
-	if err != nil {
-		return Saved{}, fmt.Errorf("%w: %w", ErrSnapshot, err)
+		return Saved{}, err
 	}
 	return saved, nil
 }
 
-// readKeys goes through all revisions, oldest first, to find the newest one, the number of
-// live keys and Patroni's leaders.
-func (s *Saved) readKeys(tx *bbolt.Tx, strict bool) error {
-	const revisionBytes = 17 // a revision that deletes its key has one more
-	keys := tx.Bucket([]byte("key"))
-	if keys == nil {
-		return errors.New("it has no bucket of keys, so it is not an etcd database")
-	}
-	seed, live := maphash.MakeSeed(), map[uint64]struct{}{} // the keys themselves may take gigabytes
-	var kv mvccpb.KeyValue
-	err := keys.ForEach(func(k, value []byte) error {
-		if len(k) < 8 {
-			return fmt.Errorf("a key of %d bytes is no revision", len(k))
+// readBackend checks the backend of a snapshot of s.Bytes bytes, and fills in what it has.
+// It reads each page once. bbolt is not used, because it would map the whole file into memory.
+func (s *Saved) readBackend(f io.ReaderAt, strict bool) error {
+	live, hasKeys := keyset.New(), false
+	defer live.Close()
+	err := boltfile.Walk(f, s.Bytes-sha256.Size, func(bucket, key, value []byte) error {
+		switch string(bucket) {
+		case "":
+			hasKeys = hasKeys || string(key) == "key"
+		case "key":
+			return s.readRevision(key, value, live, strict)
+		case "members":
+			s.readMember(value)
+		case "auth":
+			s.Auth = s.Auth || string(key) == "authEnabled" && slices.Equal(value, []byte{1})
+		case "meta":
+			switch {
+			case string(key) == "storageVersion": // since 3.6
+				s.Storage = string(value)
+			case string(key) == "consistent_index" && len(value) == 8:
+				s.Index = binary.BigEndian.Uint64(value)
+			}
 		}
-		revision, deleted := int64(binary.BigEndian.Uint64(k)), len(k) > revisionBytes
-		s.Revision = max(s.Revision, revision)
-		err := proto.Unmarshal(value, &kv)
-		switch {
-		case strict && (err != nil || len(kv.Key) == 0 || !deleted && kv.ModRevision != revision):
-			return fmt.Errorf("revision %d is damaged", revision)
-		case err != nil: // etcd vouches for it, so it is the revision of some key
-			live[maphash.Bytes(seed, k)] = struct{}{}
-			return nil
-		case deleted:
-			delete(live, maphash.Bytes(seed, kv.Key))
-		case !bytes.HasPrefix(kv.Key, []byte(LockKey)): // probes have the same prefix
-			live[maphash.Bytes(seed, kv.Key)] = struct{}{}
-		}
-		s.keepLeader(&kv, deleted)
 		return nil
 	})
-	s.Keys = len(live)
+	if err == nil && !hasKeys {
+		err = errors.New("it has no bucket of keys, so it is not an etcd database")
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrSnapshot, err)
+	}
+	slices.Sort(s.Members)
+	slices.Sort(s.PeerURLs)
+	s.Keys, err = live.Len()
 	return err
 }
 
-// readMembers reads who the members were, whether authentication was on, how far
-// the log is applied, and for which minor version of etcd the backend is; those
-// before 3.6 do not say. The cluster's ID is not in there.
-func (s *Saved) readMembers(tx *bbolt.Tx) {
-	if meta := tx.Bucket([]byte("meta")); meta != nil {
-		s.Storage = string(meta.Get([]byte("storageVersion")))
-		if index := meta.Get([]byte("consistent_index")); len(index) == 8 {
-			s.Index = binary.BigEndian.Uint64(index)
-		}
+// readRevision is called for all revisions, oldest first. It finds the newest one, the live
+// keys and Patroni's leaders.
+func (s *Saved) readRevision(k, value []byte, live *keyset.Set, strict bool) error {
+	const revisionBytes = 17 // a revision that deletes its key has one more
+	if len(k) < 8 {
+		return fmt.Errorf("a key of %d bytes is no revision", len(k))
 	}
-	if auth := tx.Bucket([]byte("auth")); auth != nil {
-		s.Auth = slices.Equal(auth.Get([]byte("authEnabled")), []byte{1})
-	}
-	members := tx.Bucket([]byte("members"))
-	if members == nil {
-		return
-	}
-	_ = members.ForEach(func(_, value []byte) error {
-		var m struct {
-			ID       uint64   `json:"id"`
-			PeerURLs []string `json:"peerURLs"`
-		}
-		if json.Unmarshal(value, &m) == nil { // what cannot be read is not known
-			s.Members, s.PeerURLs = append(s.Members, m.ID), append(s.PeerURLs, m.PeerURLs...)
-		}
+	revision, deleted := int64(binary.BigEndian.Uint64(k)), len(k) > revisionBytes
+	s.Revision = max(s.Revision, revision)
+	var kv mvccpb.KeyValue
+	err := proto.Unmarshal(value, &kv)
+	switch {
+	case strict && (err != nil || len(kv.Key) == 0 || !deleted && kv.ModRevision != revision):
+		return fmt.Errorf("revision %d is damaged", revision)
+	case err != nil: // etcd vouches for it, so it is the revision of some key
+		live.Put(k)
 		return nil
-	})
-	slices.Sort(s.Members)
-	slices.Sort(s.PeerURLs)
+	case deleted:
+		live.Delete(kv.Key)
+	case !bytes.HasPrefix(kv.Key, []byte(LockKey)): // probes have the same prefix
+		live.Put(kv.Key)
+	}
+	s.keepLeader(&kv, deleted)
+	return nil
+}
+
+// readMember adds an entry of the member list. The cluster's ID is not in a snapshot.
+func (s *Saved) readMember(value []byte) {
+	var m struct {
+		ID       uint64   `json:"id"`
+		PeerURLs []string `json:"peerURLs"`
+	}
+	if json.Unmarshal(value, &m) == nil { // what cannot be read is not known
+		s.Members, s.PeerURLs = append(s.Members, m.ID), append(s.PeerURLs, m.PeerURLs...)
+	}
 }
 
 // keepLeader keeps what a revision says if its key names a leader.

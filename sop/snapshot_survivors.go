@@ -268,26 +268,32 @@ func (s *Site) bringSnapshot(ctx context.Context, a BringSnapshot, v View) (stri
 	if hv.Log == nil {
 		return "", fmt.Errorf("make a snapshot: nothing is known of the log on %s", a.Host)
 	}
-	saved, err := receive(a.To, func(w io.Writer) error {
+	d, err := startDownload(ctx, a.To, 0, func(ctx context.Context, w io.Writer) error {
 		sum := sha256.New()
 		if err := h.Fetch(ctx, a.Path, io.MultiWriter(w, sum)); err != nil {
 			return err
 		}
 		_, err := w.Write(sum.Sum(nil))
 		return err
-	}, func(saved Saved) error {
-		if saved.Index < a.Index {
-			return fmt.Errorf("%w: the log is applied up to index %d in it, and not up to %d", ErrSnapshot, saved.Index, a.Index)
-		}
-		return nil
 	})
+	var saved Saved
+	if err == nil {
+		defer d.discard()
+		saved, err = d.wait(ctx)
+	}
+	if err == nil && saved.Index < a.Index {
+		err = fmt.Errorf("%w: the log is applied up to index %d in it, and not up to %d", ErrSnapshot, saved.Index, a.Index)
+	}
+	if err == nil {
+		saved, err = d.keep()
+	}
 	if errors.Is(err, ErrSnapshot) {
 		err = donorError{a.Host, err}
 	}
 	if err != nil {
 		return "", fmt.Errorf("make a snapshot of the data on %s: %w", a.Host, err)
 	}
-	saved.Behind = v.outrun(a.Host)
+	saved.Behind, saved.Taken = v.outrun(a.Host), s.Now().UTC()
 	// In the copy it was the only member.
 	saved.PeerURLs, saved.Members = v.lastPeers(), v.IDs()
 	saved.From, saved.ClusterID, saved.Version, saved.Survivor = "the data on "+a.Host, hv.Log.Cluster, hv.Facts.Etcd.Version, true

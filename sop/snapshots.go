@@ -3,8 +3,6 @@ package sop
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,48 +12,94 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"golang.org/x/sys/unix"
 )
 
-// saveSnapshot streams the key space of a follower to a file, checks it, and
-// puts what is known of it beside it.
-func (s *Site) saveSnapshot(ctx context.Context, a SaveSnapshot, v View) (string, error) {
-	from, err := s.giver(ctx, a, v)
-	if err != nil {
-		return "", err
-	}
-	path := a.To
-	if path == "" {
-		if err := os.MkdirAll(s.snapshotsDir(), 0o700); err != nil {
-			return "", fmt.Errorf("save snapshot: %w", err)
-		}
-		if err := s.keepSnapshots(keptSnapshots - 1); err != nil { // afterwards it may be too late
+// saveSnapshot streams the key space of a follower to a file, verifies it, and writes a
+// record beside it.
+func (s *Site) saveSnapshot(ctx context.Context, a SaveSnapshot, v View) (answer string, err error) {
+	d := s.prefetched(ctx, a, v)
+	if d == nil {
+		if d, err = s.downloadSnapshot(ctx, a, v, false); err != nil {
 			return "", err
 		}
-		path = filepath.Join(s.snapshotsDir(), RunStamp(s.Now())+".db")
 	}
-	look := v.LookOf(from.ID)
-	c, err := s.conn(ctx, look.Endpoint)
-	if err != nil {
-		return "", err
+	defer d.discard()
+	saved, err := d.wait(ctx)
+	if err == nil {
+		saved, err = d.keep()
 	}
-	saved, err := save(ctx, c, path)
 	if err != nil {
 		if a.Only && errors.Is(err, ErrSnapshot) {
 			err = donorError{a.From, err}
 		}
-		return "", fmt.Errorf("save snapshot from %s: %w", look.Endpoint, err)
+		return "", fmt.Errorf("save snapshot from %s: %w", d.from.Endpoint, err)
 	}
-	saved.From, saved.ClusterID, saved.Members, saved.Version = look.Endpoint, v.ClusterID(), v.IDs(), look.Version
-	saved.Survivor, saved.Behind = a.Only, a.Only && v.outrun(a.From)
-	return s.recordSnapshot(saved, path, a.To != "")
+	saved.From, saved.ClusterID, saved.Members, saved.Version = d.from.Endpoint, d.cluster, d.members, d.from.Version
+	saved.Survivor, saved.Behind, saved.Taken = a.Only, a.Only && v.outrun(a.From), d.ended.UTC()
+	return s.recordSnapshot(saved, d.path, a.To != "")
 }
 
-// recordSnapshot puts beside a snapshot what is known of it.
+// A memberDownload is the download of a snapshot from a running member.
+type memberDownload struct {
+	*download
+	from    Look
+	cluster uint64
+	members []uint64
+	ended   time.Time // set when the last byte has arrived
+}
+
+// downloadSnapshot picks a member and starts the download. If other steps run meanwhile, it
+// needs its own connection, so that their requests do not queue behind it.
+func (s *Site) downloadSnapshot(ctx context.Context, a SaveSnapshot, v View, ownConnection bool) (*memberDownload, error) {
+	from, err := s.giver(ctx, a, v)
+	if err != nil {
+		return nil, err
+	}
+	path := a.To
+	if path == "" {
+		if err := os.MkdirAll(s.snapshotsDir(), 0o700); err != nil {
+			return nil, fmt.Errorf("save snapshot: %w", err)
+		}
+		removeAbandonedDownloads(s.snapshotsDir())
+		if err := s.keepSnapshots(keptSnapshots - 1); err != nil { // afterwards it may be too late
+			return nil, err
+		}
+		path = filepath.Join(s.snapshotsDir(), RunStamp(s.Now())+".db")
+	}
+	d := &memberDownload{from: v.LookOf(from.ID), cluster: v.ClusterID(), members: v.IDs()}
+	dial := s.conn
+	if ownConnection {
+		dial = s.Dial
+	}
+	d.download, err = startDownload(ctx, path, d.from.DBSize, func(ctx context.Context, w io.Writer) error {
+		c, err := dial(ctx, d.from.Endpoint)
+		if err != nil {
+			return err
+		}
+		if ownConnection {
+			defer c.Close()
+		}
+		r, err := c.Snapshot(ctx)
+		if err != nil {
+			return err
+		}
+		defer r.Close()
+		_, err = io.Copy(w, r)
+		d.ended = s.Now()
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("save snapshot from %s: %w", d.from.Endpoint, err)
+	}
+	return d, nil
+}
+
+// recordSnapshot writes what is known of a snapshot beside it.
 func (s *Site) recordSnapshot(saved Saved, path string, elsewhere bool) (string, error) {
-	saved.Taken = s.Now().UTC()
 	b, err := json.MarshalIndent(saved, "", "  ")
 	if err != nil {
 		return "", fmt.Errorf("save snapshot: %w", err)
@@ -181,110 +225,8 @@ func (s *Site) giver(ctx context.Context, a SaveSnapshot, v View) (Member, error
 	return slices.MaxFunc(all, func(a, b Member) int { return cmp.Compare(v.LookOf(a.ID).Applied, v.LookOf(b.ID).Applied) }), nil
 }
 
-// save writes a snapshot beside its name first and moves it into place once it
-// is proved: the sha256 that etcd appends is over all bytes before it, and
-// neither etcdctl nor etcdutl checks it on saving.
-func save(ctx context.Context, c Etcd, path string) (Saved, error) {
-	return receive(path, func(w io.Writer) error {
-		r, err := c.Snapshot(ctx)
-		if err != nil {
-			return err
-		}
-		defer r.Close()
-		_, err = io.Copy(w, r)
-		return err
-	}, nil)
-}
-
-// receive writes a snapshot's file and proves it; sound may ask more of it.
-func receive(path string, write func(w io.Writer) error, sound func(Saved) error) (Saved, error) {
-	part := path + ".part"
-	f, err := os.OpenFile(part, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
-	if err != nil {
-		return Saved{}, err
-	}
-	defer os.Remove(part)
-	defer f.Close()
-	count := &trickle{to: f}
-	if err := write(count); err != nil {
-		return Saved{}, err
-	}
-	if err := f.Sync(); err != nil {
-		return Saved{}, err
-	}
-	saved, err := VerifySnapshot(part)
-	if err != nil {
-		return Saved{}, err
-	}
-	if saved.Bytes != count.n {
-		return Saved{}, fmt.Errorf("%d bytes arrived, %d are on disk", count.n, saved.Bytes)
-	}
-	if sound != nil {
-		if err := sound(saved); err != nil {
-			return Saved{}, err
-		}
-	}
-	if err := os.Rename(part, path); err != nil {
-		return Saved{}, err
-	}
-	saved.Path = path
-	if abs, err := filepath.Abs(path); err == nil {
-		saved.Path = abs
-	}
-	return saved, nil
-}
-
-// A trickle counts what is written through it, and has it on disk portion by portion.
-// The admin host may be a member's host, whose log waits behind whatever else is
-// synced there: half a second behind a gibibyte.
-type trickle struct {
-	to interface {
-		io.Writer
-		Sync() error
-	}
-	n int64
-}
-
-const portion = 16 << 20 // bytes
-
-func (t *trickle) Write(b []byte) (int, error) {
-	before := t.n / portion
-	n, err := t.to.Write(b)
-	if t.n += int64(n); err == nil && t.n/portion > before {
-		err = t.to.Sync()
-	}
-	return n, err
-}
-
 // ErrSnapshot says that a file is no sound snapshot.
 var ErrSnapshot = errors.New("not a sound snapshot")
-
-// checksum proves the sha256 trailer of a snapshot file, and gives the sum of the
-// whole file beside it.
-func checksum(f *os.File) (sum, whole string, size int64, err error) {
-	st, err := f.Stat()
-	if err != nil {
-		return "", "", 0, err
-	}
-	// etcd's pages are of 4 KiB or a multiple of 512 bytes; 32 more are the trailer.
-	body := st.Size() - sha256.Size
-	if body <= 0 || body%512 != 0 {
-		return "", "", 0, fmt.Errorf("%w: its %d bytes are not whole pages followed by a checksum", ErrSnapshot, st.Size())
-	}
-	h := sha256.New()
-	if _, err := io.Copy(h, io.NewSectionReader(f, 0, body)); err != nil {
-		return "", "", 0, err
-	}
-	want := make([]byte, sha256.Size)
-	if _, err := f.ReadAt(want, body); err != nil {
-		return "", "", 0, err
-	}
-	if got := h.Sum(nil); !slices.Equal(got, want) {
-		return "", "", 0, fmt.Errorf("%w: its sha256 is %x, its trailer says %x", ErrSnapshot, got, want)
-	}
-	h.Write(want)
-	return hex.EncodeToString(want), hex.EncodeToString(h.Sum(nil)), st.Size(), nil
-}
 
 func (s *Site) snapshotsDir() string { return filepath.Join(s.State, "snapshots") }
 

@@ -1,0 +1,236 @@
+package sop
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"hash"
+	"io"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// A download receives a snapshot in the background and verifies it. The file gets its
+// name only from keep, so a file of that name is always complete, verified and on disk.
+type download struct {
+	path     string
+	part     *os.File // locked while it is in use; nil once it is kept or discarded
+	expected int64    // bytes; 0 if unknown
+	received atomic.Int64
+	cancel   context.CancelFunc
+
+	done  chan struct{} // closed when saved and err are set
+	saved Saved
+	err   error
+}
+
+const partSuffix = ".part"
+
+// startDownload starts to save what send writes. The caller must call discard.
+func startDownload(ctx context.Context, path string, expected int64, send func(context.Context, io.Writer) error) (*download, error) {
+	part, err := os.OpenFile(path+partSuffix, os.O_CREATE|os.O_RDWR|os.O_TRUNC, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	_ = unix.Flock(int(part.Fd()), unix.LOCK_EX|unix.LOCK_NB) // see removeAbandonedDownloads
+	d := &download{path: path, part: part, expected: expected, done: make(chan struct{})}
+	ctx, d.cancel = context.WithCancel(ctx)
+	go func() {
+		defer close(d.done)
+		d.saved, d.err = d.receive(ctx, send)
+	}()
+	return d, nil
+}
+
+// receive checks the checksum while the bytes arrive. The page tree can only be followed in
+// the complete file, so that is read once, while the last bytes are synced.
+func (d *download) receive(ctx context.Context, send func(context.Context, io.Writer) error) (Saved, error) {
+	file, sum := &backgroundSync{File: d.part}, newTrailerCheck()
+	err := send(ctx, io.MultiWriter(&trickle{to: file}, sum, byteCounter{&d.received}))
+	if err == nil {
+		err = file.Sync()
+	}
+	var saved Saved
+	if err == nil {
+		saved, err = sum.result()
+	}
+	if err == nil {
+		err = saved.readBackend(d.part, false)
+	}
+	if err = errors.Join(err, file.wait()); err != nil {
+		return Saved{}, err
+	}
+	st, err := d.part.Stat()
+	if err == nil && st.Size() != saved.Bytes {
+		err = fmt.Errorf("%d bytes arrived, but %d are on disk", saved.Bytes, st.Size())
+	}
+	return saved, err
+}
+
+// progressInterval is how often the progress of a download is recorded.
+const progressInterval = time.Second
+
+// wait returns the verified snapshot, and reports the progress until then.
+func (d *download) wait(ctx context.Context) (Saved, error) {
+	report, _ := ctx.Value(byteProgressKey{}).(func(done, total int64))
+	tick := time.NewTicker(progressInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-d.done:
+			return d.saved, d.err
+		case <-ctx.Done():
+			return Saved{}, ctx.Err()
+		case <-tick.C:
+			if report != nil {
+				report(d.received.Load(), d.expected)
+			}
+		}
+	}
+}
+
+// keep gives the verified file its name.
+func (d *download) keep() (Saved, error) {
+	if err := os.Rename(d.part.Name(), d.path); err != nil {
+		return Saved{}, err
+	}
+	_ = d.part.Close() // it has been synced
+	d.part = nil
+	if dir, err := os.Open(filepath.Dir(d.path)); err == nil {
+		_ = dir.Sync() // some file systems cannot sync a directory
+		_ = dir.Close()
+	}
+	saved := d.saved
+	saved.Path = d.path
+	if abs, err := filepath.Abs(d.path); err == nil {
+		saved.Path = abs
+	}
+	return saved, nil
+}
+
+// discard stops the download and removes its file, unless that was kept.
+func (d *download) discard() {
+	d.cancel()
+	<-d.done
+	if d.part != nil {
+		_ = os.Remove(d.part.Name()) // else a later run does
+		_ = d.part.Close()
+		d.part = nil
+	}
+}
+
+// removeAbandonedDownloads removes the partial snapshots that killed runs left in a directory.
+func removeAbandonedDownloads(dir string) {
+	for _, name := range inside(dir, "*.db"+partSuffix) {
+		if f, err := os.Open(name); err == nil {
+			if unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil {
+				_ = os.Remove(name) // it only takes space
+			}
+			_ = f.Close()
+		}
+	}
+}
+
+type byteProgressKey struct{}
+
+// withByteProgress makes a download record its progress as part of a step.
+func (r *Runner) withByteProgress(ctx context.Context, rec Record) context.Context {
+	return context.WithValue(ctx, byteProgressKey{}, func(done, total int64) {
+		text := Bytes(done)
+		if total > 0 {
+			text += " of " + Bytes(max(total, done)) // the database may have grown since it was observed
+		}
+		_ = r.record(rec.with(Waiting, text+" received", 0)) // if the journal fails, so does the step's next record
+	})
+}
+
+type byteCounter struct{ n *atomic.Int64 }
+
+func (c byteCounter) Write(b []byte) (int, error) {
+	c.n.Add(int64(len(b)))
+	return len(b), nil
+}
+
+// A trickle syncs a file after each portion. The admin host may also be a member's host,
+// whose WAL would wait half a second behind the sync of a whole gibibyte.
+type trickle struct {
+	to interface {
+		io.Writer
+		Sync() error
+	}
+	n int64
+}
+
+const portion = 16 << 20 // bytes
+
+func (t *trickle) Write(b []byte) (int, error) {
+	before := t.n / portion
+	n, err := t.to.Write(b)
+	if t.n += int64(n); err == nil && t.n/portion > before {
+		err = t.to.Sync()
+	}
+	return n, err
+}
+
+// A backgroundSync is a file that can be written while its last Sync is in progress.
+type backgroundSync struct {
+	*os.File
+	pending chan error // nil if no sync is in progress
+}
+
+// Sync returns the error of the previous sync, or starts the next one.
+func (f *backgroundSync) Sync() error {
+	if err := f.wait(); err != nil {
+		return err
+	}
+	pending := make(chan error, 1)
+	f.pending = pending
+	go func() { pending <- f.File.Sync() }()
+	return nil
+}
+
+func (f *backgroundSync) wait() (err error) {
+	if f.pending != nil {
+		err, f.pending = <-f.pending, nil
+	}
+	return err
+}
+
+// A trailerCheck verifies the SHA-256 that etcd appends to a snapshot, as the snapshot is
+// written to it. Neither etcdctl nor etcdutl checks it on saving.
+type trailerCheck struct {
+	sum  hash.Hash
+	last []byte // not hashed yet, because they may be the trailer
+	size int64
+}
+
+func newTrailerCheck() *trailerCheck { return &trailerCheck{sum: sha256.New()} }
+
+func (c *trailerCheck) Write(b []byte) (int, error) {
+	c.size += int64(len(b))
+	c.last = append(c.last, b...)
+	if n := len(c.last) - sha256.Size; n > 0 {
+		c.sum.Write(c.last[:n])
+		c.last = append(c.last[:0], c.last[n:]...)
+	}
+	return len(b), nil
+}
+
+// result returns the size and the checksums, after the last write.
+func (c *trailerCheck) result() (Saved, error) {
+	if body := c.size - sha256.Size; body <= 0 || body%sectorSize != 0 {
+		return Saved{}, fmt.Errorf("%w: its %d bytes are not whole pages followed by a checksum", ErrSnapshot, c.size)
+	}
+	if got := c.sum.Sum(nil); !bytes.Equal(got, c.last) {
+		return Saved{}, fmt.Errorf("%w: its sha256 is %x, its trailer says %x", ErrSnapshot, got, c.last)
+	}
+	c.sum.Write(c.last)
+	return Saved{Bytes: c.size, SHA256: hex.EncodeToString(c.last), FileSHA: hex.EncodeToString(c.sum.Sum(nil))}, nil
+}
