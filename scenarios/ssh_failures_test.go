@@ -338,7 +338,7 @@ func wrongUser(t *testing.T, s *site) {
 
 func hostKeyChanged(t *testing.T, s *site) {
 	require.NoError(t, s.machine(t, h13).Rekey(s.ctx))
-	s.refuses(t, []string{"refused by safeguard reachable on " + s.host(h13), "REMOTE HOST IDENTIFICATION HAS CHANGED", "find out why before anything else", "ssh-keygen -R " + s.host(h13)}, "addMember", s.host(h13))
+	s.refuses(t, []string{"refused by safeguard reachable on " + s.host(h13), "REMOTE HOST IDENTIFICATION HAS CHANGED", "find out why first", "ssh-keygen -R " + s.host(h13)}, "addMember", s.host(h13))
 	// Its administrator tells the new key.
 	key := s.sh(t, h13, "cut -d ' ' -f 1,2 /etc/ssh/ssh_host_ed25519_key.pub")
 	known := s.lab.Info().KnownHosts
@@ -369,7 +369,7 @@ func portTaken(t *testing.T, s *site) {
 func wrongCA(t *testing.T, s *site) {
 	s.sh(t, h11, `cp -a /etc/etcd/ca.crt /var/tmp/ca.crt
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout /dev/null -out /etc/etcd/ca.crt -subj /CN=pigsty-ca -days 30 2>/dev/null`)
-	s.refuses(t, []string{"refused by safeguard certificates on " + s.host(h11), "the CA here is", "compare /etc/etcd/ca.crt and /etc/etcd/server.crt there", "openssl x509 -in"}, "addMember", s.host(h13))
+	s.refuses(t, []string{"refused by safeguard certificates on " + s.host(h11), "the local CA is", "compare /etc/etcd/ca.crt and /etc/etcd/server.crt there", "openssl x509 -in"}, "addMember", s.host(h13))
 	s.sh(t, h11, "cp -a /var/tmp/ca.crt /etc/etcd/ca.crt")
 }
 
@@ -406,7 +406,7 @@ exec /usr/bin/sync "$@"`)
 	s.sh(t, h10, "kill -KILL $(cat /run/held) $(pgrep -u dba)")
 	status, said := o.end(t)
 	require.Equal(t, 4, status, "a write that nobody has heard of")
-	for _, w := range []string{"outcome unknown: write /etc/etcd/etcd.conf on " + s.host(h10), "NOT safe to walk away: a change was sent", "host unreachable: " + s.host(h10), "Connection refused", "nothing listens there for ssh", "Later: ", "etcdrill removeMember " + s.host(h13)} {
+	for _, w := range []string{"outcome unknown: write /etc/etcd/etcd.conf on " + s.host(h10), "NOT safe to walk away: a change was sent", "host unreachable: " + s.host(h10), "Connection refused", "nothing listens on the SSH port", "Later: ", "etcdrill removeMember " + s.host(h13)} {
 		require.Contains(t, said, w)
 	}
 	require.Equal(t, before, s.sh(t, h10, conf), "the file is the old one, whole")

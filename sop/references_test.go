@@ -525,7 +525,7 @@ func TestClientsThatCannotFollow(t *testing.T) {
 		was := m.text(config.PatroniPath)
 		m.lay(config.PatroniPath, "postgres", "postgres", 0o640, shared)
 		r = g.refusal(g.operator(), AddMember{Host: hosts[3]}, "references-editable")
-		require.Contains(g.t, r.Found, "etcd3.hosts is given by name")
+		require.Contains(g.t, r.Found, "etcd3.hosts comes from a YAML alias")
 
 		text := strings.Replace(was, "hosts: '10", "hosts: &h '10", 1)
 		m.lay(config.PatroniPath, "postgres", "postgres", 0o640, text)

@@ -726,8 +726,8 @@ func TestLikelyMistakes(t *testing.T) {
 	bubble(t, 2, func(g *ground) {
 		g.write(inventoryText(2, "", "        etcd_port: 12379\n"))
 		said := strings.Join(g.must(g.create()).Plan.Warnings, "\n")
-		require.Contains(t, said, "inventory, line 10: etcd_port 12379 is set on group etcd only, and PostgreSQL and infra hosts would dial 2379 (set it in all.vars)")
-		require.Contains(t, said, "2 members: neither may fail")
+		require.Contains(t, said, "inventory, line 10: etcd_port 12379 is set only on group etcd, so PostgreSQL and infra hosts would connect to port 2379 (set it in all.vars)")
+		require.Contains(t, said, "2 members: they tolerate no failure")
 		require.NotContains(t, strings.Join(g.must(Restart{Since: time.Now()}).Plan.Warnings, "\n"), "etcd_port")
 	})
 }

@@ -19,15 +19,15 @@ type keyPair struct {
 func newKey(comment string) (keyPair, error) {
 	public, private, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
-		return keyPair{}, fmt.Errorf("make an SSH key: %w", err)
+		return keyPair{}, fmt.Errorf("generate an SSH key: %w", err)
 	}
 	block, err := ssh.MarshalPrivateKey(private, comment)
 	if err != nil {
-		return keyPair{}, fmt.Errorf("make an SSH key: %w", err)
+		return keyPair{}, fmt.Errorf("generate an SSH key: %w", err)
 	}
 	p, err := ssh.NewPublicKey(public)
 	if err != nil {
-		return keyPair{}, fmt.Errorf("make an SSH key: %w", err)
+		return keyPair{}, fmt.Errorf("generate an SSH key: %w", err)
 	}
 	return keyPair{pem.EncodeToMemory(block), strings.TrimSpace(string(ssh.MarshalAuthorizedKey(p)))}, nil
 }

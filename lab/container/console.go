@@ -22,7 +22,7 @@ import (
 type console struct{ client.HijackedResponse }
 
 // errUnheard says that a console was gone before it began with a command.
-var errUnheard = errors.New("its console is gone")
+var errUnheard = errors.New("its console has closed")
 
 // consoles are those of a lab that nobody uses at the moment, by container.
 type consoles struct {
@@ -130,7 +130,7 @@ func (c console) run(ctx context.Context, argv []string) (string, error) {
 	case !out.begun() && !errs.begun():
 		return "", errUnheard
 	}
-	return "", errors.Join(errors.New("the machine broke it off"), err)
+	return "", errors.Join(errors.New("the container aborted it"), err)
 }
 
 // An answer is what comes on one output of a console.

@@ -37,7 +37,7 @@ const rootIDName = ".id"
 // and gives the identity of the root.
 func lockRoot(root string) (lock *os.File, id string, err error) {
 	if !filepath.IsAbs(root) || strings.ContainsAny(root, " \t\n'\"\\$`%~") {
-		return nil, "", fmt.Errorf("directory of labs %q has to be an absolute path without blanks and quotes, as it stands in options of ssh", root)
+		return nil, "", fmt.Errorf("the directory of labs, %q, must be an absolute path without spaces or quotes, because it is used in ssh options", root)
 	}
 	f, err := shelf.Lock(root)
 	if err != nil {
@@ -153,7 +153,7 @@ func writeInfo(i Info) error {
 		return err
 	}
 	if err := os.WriteFile(filepath.Join(i.Dir, infoName), append(b, '\n'), 0o600); err != nil {
-		return fmt.Errorf("write lab down: %w", err)
+		return fmt.Errorf("save the lab's state: %w", err)
 	}
 	return nil
 }

@@ -37,7 +37,7 @@ func Doctor(ctx context.Context, root, cache string) []Check {
 		return err == nil
 	}
 	e, err := connect(ctx)
-	if !add("Docker engine", "see above; without one there is the embedded lab", "", err) {
+	if !add("Docker engine", "see above; the embedded lab needs no Docker", "", err) {
 		return all
 	}
 	defer e.close()
@@ -51,28 +51,28 @@ func Doctor(ctx context.Context, root, cache string) []Check {
 		return all
 	}
 	ssh, err := exec.LookPath("ssh")
-	add("ssh", "install openssh-client: machines are reached by it", ssh, err)
+	add("ssh", "install openssh-client, which is needed to reach the hosts", ssh, err)
 
 	ref, err := image.Ref(image.Machine, image.DefaultEtcd, v.Arch)
 	there := false
 	if err == nil {
 		there, err = image.Have(ctx, e.docker, ref)
 	}
-	if !add("image of a machine", "see above", ref+" is there", err) {
+	if !add("image of a host", "see above", ref+" is there", err) {
 		return all
 	}
 	if !there {
 		c := &all[len(all)-1]
-		c.OK, c.Needed, c.Detail = false, false, ref+" is not there; the first lab makes it, which takes some minutes"
-		c.Fix = "nothing needs doing, if what follows is well"
+		c.OK, c.Needed, c.Detail = false, false, ref+" does not exist; the first lab builds it, which takes a few minutes"
+		c.Fix = "no action is needed if the checks below pass"
 		gocmd, err := exec.LookPath("go")
-		add("go, to build etcd", "install Go, or docker load the image where it was made", gocmd, err)
-		add("Debian, to build on", "let the engine reach a registry, or run lab:up once as root on Debian", image.Base, tryBase(ctx, e))
+		add("go, to build etcd", "install Go, or build the image elsewhere and docker load it", gocmd, err)
+		add("Debian base image", "let the engine reach a registry, or run lab:up once as root on Debian", image.Base, tryBase(ctx, e))
 		return all
 	}
 	began := time.Now()
 	detail, err := tryLab(ctx, root, cache)
-	add("a whole lab of machines", "report this with what is said above",
+	add("a complete container lab", "report this as a bug, with the output above",
 		fmt.Sprintf("%s, all in %v", detail, time.Since(began).Round(100*time.Millisecond)), err)
 	return all
 }
@@ -87,7 +87,7 @@ func tryBase(ctx context.Context, e engine) error {
 	if _, err := exec.LookPath("apt-get"); err == nil && os.Geteuid() == 0 {
 		return nil
 	}
-	return errors.New("it is not there: a registry has to give it, since this user cannot make it by debootstrap")
+	return errors.New("it is missing and must be pulled from a registry, since this user cannot run debootstrap")
 }
 
 // tryLab makes a lab of one machine, reaches it and ends it.
@@ -112,5 +112,5 @@ func tryLab(ctx context.Context, root, cache string) (detail string, err error) 
 	if err != nil {
 		return "", fmt.Errorf("ssh and sudo: %w: %s", err, out)
 	}
-	return detail + ", reached by ssh, root by sudo", nil
+	return detail + ", reached by ssh, with root through sudo", nil
 }

@@ -39,7 +39,7 @@ func translate(content []byte, mapped func(netip.Addr) (netip.Addr, bool), machi
 		return nil, nil, fmt.Errorf("read inventory: %w", err)
 	}
 	if len(doc.Content) != 1 || doc.Content[0].Kind != yaml.MappingNode {
-		return nil, nil, errors.New("read inventory: its outermost value is no mapping")
+		return nil, nil, errors.New("read inventory: its top level is not a mapping")
 	}
 	root := doc.Content[0]
 	t := translator{machine: machine, seen: map[*yaml.Node]bool{}}

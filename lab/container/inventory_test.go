@@ -162,7 +162,7 @@ func TestNames(t *testing.T) {
 	ctx := t.Context()
 	for _, name := range []string{"../x", "a b", ".hidden", "a/b", "x'"} {
 		_, err := Up(ctx, Spec{Root: t.TempDir(), Name: name, Machines: []MachineSpec{{Host: "10.10.10.10"}}})
-		require.ErrorContains(t, err, "no plain file name", name)
+		require.ErrorContains(t, err, "not a plain file name", name)
 	}
 	_, _, err := lockRoot(t.TempDir() + "/with blank/x")
 	require.ErrorContains(t, err, "without blanks")
@@ -176,7 +176,7 @@ func TestNames(t *testing.T) {
 	i := Info{Name: "x", Hosts: []string{"198.19.0.10"}, Machines: []MachineInfo{{Host: "198.19.0.10", For: "10.10.10.10"}}}
 	require.NoError(t, i.Holds("198.19.0.10", "198.19.0.10"))
 	require.ErrorContains(t, i.Holds("198.19.0.10", "10.10.10.10"), "outside of lab x")
-	require.ErrorContains(t, i.Holds("10.10.10.10", "10.10.10.10"), "198.19.0.10 stands for it")
-	require.ErrorContains(t, i.Holds("10.10.10.11", "10.10.10.11"), "no machine of lab x")
+	require.ErrorContains(t, i.Holds("10.10.10.10", "10.10.10.10"), "its address there is 198.19.0.10")
+	require.ErrorContains(t, i.Holds("10.10.10.11", "10.10.10.11"), "not a host of lab x")
 	require.False(t, bytes.Contains([]byte(i.commonArgs()), []byte("Proxy")))
 }

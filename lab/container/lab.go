@@ -109,7 +109,7 @@ const (
 // a caller acts on: ErrNoDocker, ErrExists, image.ErrNoBase, image.ErrVersion.
 func Up(ctx context.Context, s Spec) (*Lab, error) {
 	if s.Name != filepath.Base(filepath.Clean("/"+s.Name)) && s.Name != "" || strings.HasPrefix(s.Name, ".") || strings.ContainsAny(s.Name, " \t\n'\"\\$`%~") {
-		return nil, fmt.Errorf("name of lab %q is no plain file name", s.Name)
+		return nil, fmt.Errorf("the lab name %q is not a plain file name", s.Name)
 	}
 	if s.Progress == nil {
 		s.Progress = io.Discard
@@ -257,7 +257,7 @@ func (l *Lab) raise(ctx context.Context, s Spec, from []netip.Prefix, images map
 		return err
 	}
 	for _, h := range left {
-		fmt.Fprintf(s.Progress, "the lab's inventory is without %s: the lab has no machine for it\n", h)
+		fmt.Fprintf(s.Progress, "the lab's inventory leaves out %s, for which the lab has no container\n", h)
 	}
 	if err := os.WriteFile(i.SSHConfig, []byte(i.sshConfig()), 0o600); err != nil {
 		return fmt.Errorf("write configuration of ssh: %w", err)
@@ -269,7 +269,7 @@ func (l *Lab) raise(ctx context.Context, s Spec, from []netip.Prefix, images map
 		return err
 	}
 	if err := os.WriteFile(filepath.Join(i.Dir, completeName), nil, 0o600); err != nil {
-		return fmt.Errorf("write lab down: %w", err)
+		return fmt.Errorf("save the lab's state: %w", err)
 	}
 	return nil
 }
@@ -482,7 +482,7 @@ func Open(ctx context.Context, dir string) (*Lab, error) {
 	}
 	there, err := l.containers(ctx)
 	if err == nil && len(there) == 0 {
-		err = fmt.Errorf("%w: no machine of lab %s is left", ErrGone, i.Name)
+		err = fmt.Errorf("%w: lab %s has no container left", ErrGone, i.Name)
 	}
 	if err != nil {
 		return nil, errors.Join(err, e.close())
@@ -511,12 +511,12 @@ func (i Info) Holds(name, addr string) error {
 		return nil
 	}
 	if slices.Contains(i.Hosts, name) {
-		return fmt.Errorf("host %s is to be reached at %s, outside of lab %s", name, addr, i.Name)
+		return fmt.Errorf("host %s has the SSH address %s, which is outside of lab %s", name, addr, i.Name)
 	}
 	if h := i.Host(name); h != "" {
-		return fmt.Errorf("%s is no machine of lab %s: %s stands for it there", name, i.Name, h)
+		return fmt.Errorf("%s is not a host of lab %s; its address there is %s", name, i.Name, h)
 	}
-	return fmt.Errorf("%s is no machine of lab %s; it has %s", name, i.Name, strings.Join(i.Hosts, ", "))
+	return fmt.Errorf("%s is not a host of lab %s, which has %s", name, i.Name, strings.Join(i.Hosts, ", "))
 }
 
 // Machines are all machines, in Spec's order.
@@ -540,7 +540,7 @@ func (l *Lab) Machine(name string) (*Machine, error) {
 			return m, nil
 		}
 	}
-	return nil, fmt.Errorf("lab %s has no machine %s; it has %s", l.info.Name, name, strings.Join(l.info.Hosts, ", "))
+	return nil, fmt.Errorf("lab %s has no host %s; it has %s", l.info.Name, name, strings.Join(l.info.Hosts, ", "))
 }
 
 // containers are what the engine has of the lab.

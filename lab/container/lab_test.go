@@ -371,7 +371,7 @@ func TestKilledCreator(t *testing.T) {
 
 	did, err = container.Heal(ctx, root)
 	require.NoError(t, err)
-	require.Equal(t, []string{"removed lab container1: its creator is gone"}, did)
+	require.Equal(t, []string{"removed lab container1: the process that created it has exited"}, did)
 	require.Empty(t, docker(t, "ps", "-aq", "--filter", "label=etcdrill.root="+info.Root))
 	require.Empty(t, docker(t, "network", "ls", "-q", "--filter", "label=etcdrill.root="+info.Root))
 	require.Empty(t, docker(t, "volume", "ls", "-q", "--filter", "label=etcdrill.root="+info.Root))
@@ -399,7 +399,7 @@ func TestKept(t *testing.T) {
 	require.ErrorIs(t, err, container.ErrGone)
 	did, err = container.Heal(ctx, root)
 	require.NoError(t, err)
-	require.Equal(t, []string{"removed lab kept: its machines are gone"}, did)
+	require.Equal(t, []string{"removed lab kept: its containers are gone"}, did)
 	require.Empty(t, docker(t, "volume", "ls", "-q", "--filter", "label=etcdrill.root="+l.Info().Root), "their data is too")
 	labs, err := container.List(ctx, root)
 	require.NoError(t, err)
@@ -460,8 +460,8 @@ func TestDoctor(t *testing.T) {
 	for _, c := range container.Doctor(t.Context(), filepath.Join(t.TempDir(), "labs"), cache) {
 		require.True(t, c.OK, "%s: %s", c.Name, c.Detail)
 		require.Empty(t, c.Fix)
-		if c.Name == "a whole lab of machines" {
-			require.Contains(t, c.Detail, "reached by ssh, root by sudo")
+		if c.Name == "a complete container lab" {
+			require.Contains(t, c.Detail, "reached by ssh, with root through sudo")
 			l = nil
 		}
 	}
@@ -485,7 +485,7 @@ func TestDiscard(t *testing.T) {
 	did, err := container.Heal(ctx, root)
 	require.NoError(t, err)
 	require.Len(t, did, 1)
-	require.Contains(t, did[0], "left as it is: lab is with another Docker engine")
+	require.Contains(t, did[0], "left as it is: the lab belongs to another Docker engine")
 	require.NotEmpty(t, docker(t, "ps", "-q", "--filter", "label=etcdrill.root="+i.Root))
 
 	require.NoError(t, os.Remove(filepath.Join(i.Dir, "lab.json")))

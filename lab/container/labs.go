@@ -34,7 +34,7 @@ func List(ctx context.Context, root string) ([]Info, error) {
 		}
 		switch {
 		case err != nil:
-			i.State = "no engine answers"
+			i.State = "Docker does not answer"
 		case broken != nil:
 			i.State = "dead"
 		case e.has(i) != nil:
@@ -62,7 +62,7 @@ func state(i Info, there []container.Summary) string {
 	case len(there) == 0:
 		return "dead"
 	case running < len(i.Machines):
-		return fmt.Sprintf("%d of %d machines run", running, len(i.Machines))
+		return fmt.Sprintf("%d of %d containers are running", running, len(i.Machines))
 	}
 	return "up"
 }
@@ -76,10 +76,10 @@ func (l *Lab) Down(ctx context.Context) error {
 	err := l.engine.remove(ctx, labelRoot+"="+l.info.Root, labelLab+"="+l.info.Name)
 	if err != nil {
 		// The directory stays, so that it can be tried again.
-		return fmt.Errorf("end lab %s: %w", l.info.Name, err)
+		return fmt.Errorf("remove lab %s: %w", l.info.Name, err)
 	}
 	if err := os.RemoveAll(l.info.Dir); err != nil {
-		return fmt.Errorf("end lab %s: %w", l.info.Name, err)
+		return fmt.Errorf("remove lab %s: %w", l.info.Name, err)
 	}
 	l.owner.end()
 	return l.engine.close()
@@ -247,7 +247,7 @@ func (e engine) bury(ctx context.Context, root string) (did []string, living []*
 			}
 		}
 		if orphaned(dir, info) {
-			end(name, "its creator is gone")
+			end(name, "the process that created it has exited")
 			continue
 		}
 		names = append(names, name)
@@ -264,7 +264,7 @@ func (e engine) bury(ctx context.Context, root string) (did []string, living []*
 			errs = append(errs, err)
 		case len(there) == 0:
 			names = slices.DeleteFunc(names, func(n string) bool { return n == name })
-			end(name, "its machines are gone")
+			end(name, "its containers are gone")
 		default:
 			living = append(living, l)
 		}

@@ -291,7 +291,7 @@ const filler = "/data/.etcdrill-filler"
 // that of the engine's host.
 func (m *Machine) Fill(ctx context.Context, leave int64) error {
 	if m.info.Disk == 0 {
-		return m.wrong("fill /data", fmt.Errorf("%w: it is the disk of the engine's host; order the machine with Disk", errors.ErrUnsupported))
+		return m.wrong("fill /data", fmt.Errorf("%w: it is the Docker host's own disk; set Disk in the machine's spec", errors.ErrUnsupported))
 	}
 	_, err := m.run(ctx, []string{"/bin/sh", "-c", fmt.Sprintf(
 		`set -e; free=$(df --output=avail -B1 /data | tail -1); want=$((free - %d)); if [ "$want" -gt 0 ]; then dd if=/dev/zero of=%s bs=1M iflag=count_bytes count="$want" oflag=append conv=notrunc status=none; fi`, leave, filler)})

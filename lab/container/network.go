@@ -35,10 +35,10 @@ func networksOf(hosts []string) ([]netip.Prefix, error) {
 	for _, h := range hosts {
 		a, err := netip.ParseAddr(h)
 		if err != nil || !a.Is4() {
-			return nil, fmt.Errorf("host %s is no IPv4 address: machines have those alone; the embedded lab (-kind=embedded) has names and IPv6 as well", h)
+			return nil, fmt.Errorf("host %s is not an IPv4 address, which container labs require; the embedded lab (-kind=embedded) also supports names and IPv6", h)
 		}
 		if seen[a] {
-			return nil, fmt.Errorf("host %s stands there twice", h)
+			return nil, fmt.Errorf("host %s is listed twice", h)
 		}
 		seen[a] = true
 		p, err := a.Prefix(block)
@@ -50,7 +50,7 @@ func networksOf(hosts []string) ([]netip.Prefix, error) {
 		}
 	}
 	if len(all) == 0 {
-		return nil, errors.New("lab without machines")
+		return nil, errors.New("the lab has no hosts")
 	}
 	const most = 16
 	if len(all) > most {
@@ -99,7 +99,7 @@ func (m mapping) usable(a netip.Addr) error {
 	last[2] |= byte(host >> 8)
 	last[3] |= byte(host)
 	if a == m.to.Addr() || a == netip.AddrFrom4(last) {
-		return fmt.Errorf("%s is the first or last address of its network, which no machine can have", a)
+		return fmt.Errorf("%s is the first or last address of its network, which a host cannot have", a)
 	}
 	return nil
 }
@@ -166,7 +166,7 @@ func (e engine) makeNetwork(ctx context.Context, from []netip.Prefix, gateway fu
 		}
 		last = err
 	}
-	return m, "", fmt.Errorf("no network is free in %s: this machine's routes or other labs have all of it (%w)", pool(), last)
+	return m, "", fmt.Errorf("no network is free in %s: this machine's routes or other labs use all of it (%w)", pool(), last)
 }
 
 // overlaps reports whether an engine refused a network since another has the

@@ -25,16 +25,16 @@ func Environment() map[string]string {
 
 var (
 	// ErrNoDocker says that no Docker engine answers. The text has the remedy.
-	ErrNoDocker = errors.New("no Docker engine answers: labs of containers need one; " +
+	ErrNoDocker = errors.New("Docker does not answer, and container labs need it; " +
 		"start it (systemctl start docker), let this user use it (usermod -aG docker USER, and log in again), " +
 		"or name one elsewhere with DOCKER_HOST=tcp://HOST:PORT; lab:up without -kind needs none")
 	// ErrExists says that a lab of this name is there already.
-	ErrExists = errors.New("lab is there already")
+	ErrExists = errors.New("the lab already exists")
 	// ErrGone says that a lab's machines are gone.
 	ErrGone = errors.New("lab is gone")
 	// ErrElsewhere says that a lab is with another engine than the one that
 	// answers.
-	ErrElsewhere = errors.New("lab is with another Docker engine")
+	ErrElsewhere = errors.New("the lab belongs to another Docker engine")
 )
 
 // engine is a Docker engine.
@@ -66,7 +66,7 @@ func connect(ctx context.Context) (engine, error) {
 		return engine{}, errors.Join(fmt.Errorf("ask the Docker engine about itself: %w", err), e.close())
 	}
 	if r.Info.OSType != "linux" {
-		return engine{}, errors.Join(fmt.Errorf("the Docker engine runs %s containers; labs are of Linux machines", r.Info.OSType), e.close())
+		return engine{}, errors.Join(fmt.Errorf("the Docker engine runs %s containers, but labs need Linux containers", r.Info.OSType), e.close())
 	}
 	// The ID alone may be that of a machine that this one was copied from.
 	e.id = strings.Join([]string{r.Info.ID, r.Info.Name, r.Info.DockerRootDir}, " ")
@@ -108,5 +108,5 @@ func (e engine) has(i Info) error {
 	if i.EngineID == e.id {
 		return nil
 	}
-	return fmt.Errorf("%w: lab %s is with the one at %s, and %s answers: set DOCKER_HOST", ErrElsewhere, i.Name, i.Engine, e.docker.DaemonHost())
+	return fmt.Errorf("%w: lab %s belongs to the engine at %s, but the one in use is %s; set DOCKER_HOST", ErrElsewhere, i.Name, i.Engine, e.docker.DaemonHost())
 }

@@ -31,7 +31,7 @@ func Lock(root string) (*os.File, error) {
 }
 
 // ErrHeld says that a living process holds a lock.
-var ErrHeld = errors.New("it is held by a living process")
+var ErrHeld = errors.New("it is held by a running process")
 
 // Hold makes a file and holds its lock, for as long as the file, or a copy of it
 // in another process, is open.

@@ -84,17 +84,17 @@ func (c ClientEnv) Check() error {
 	}
 	for _, s := range c.Endpoints {
 		if splitEndpoint(s).scheme == "" && c.CAFile != "" {
-			return fmt.Errorf("client environment: endpoint %q needs its https://, or etcdctl speaks plain text", s)
+			return fmt.Errorf("client environment: endpoint %q needs https://, or etcdctl would not use TLS", s)
 		}
 	}
 	for _, v := range []struct{ name, path string }{{envCA, c.CAFile}, {envCert, c.CertFile}, {envKey, c.KeyFile}, {envUser, c.UserFile}} {
 		if v.path != "" && !shellPath.MatchString(v.path) {
-			return fmt.Errorf("client environment: %s: %q is no absolute path of letters, digits and ._-+@", v.name, v.path)
+			return fmt.Errorf("client environment: %s: %q is not an absolute path of letters, digits and ._-+@", v.name, v.path)
 		}
 	}
 	for _, name := range c.Admins {
 		if !userName.MatchString(name) {
-			return fmt.Errorf("client environment: %q is no user name", name)
+			return fmt.Errorf("client environment: %q is not a valid user name", name)
 		}
 	}
 	return nil
@@ -285,7 +285,7 @@ func editClientEnv(content []byte, endpoints []string) ([]byte, error) {
 			continue
 		}
 		if at.name != "" {
-			return nil, fmt.Errorf("line %d: %s is set a second time, first in line %d; which one counts is for a person to see", a.line, envEndpoints, at.line)
+			return nil, fmt.Errorf("line %d: %s is set a second time, first in line %d; remove one of them", a.line, envEndpoints, at.line)
 		}
 		at = a
 	}
@@ -303,7 +303,7 @@ func editClientEnv(content []byte, endpoints []string) ([]byte, error) {
 	}
 	edited := splice(content, at.start, at.end, text)
 	if again, err := ParseClientEnv(edited); err != nil || !slices.Equal(again.Endpoints, endpoints) {
-		return nil, fmt.Errorf("line %d: %s cannot be edited automatically: the new value would not be read back", at.line, envEndpoints)
+		return nil, fmt.Errorf("line %d: %s cannot be edited automatically: the edit would not give the intended value", at.line, envEndpoints)
 	}
 	return edited, nil
 }

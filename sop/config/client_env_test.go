@@ -103,7 +103,7 @@ func TestClientEnvCheckRefuses(t *testing.T) {
 	require.ErrorContains(t, c.Check(), "ETCDCTL_KEY")
 	c = stockEnv()
 	c.Admins = []string{"x)"}
-	require.ErrorContains(t, c.Check(), "no user name")
+	require.ErrorContains(t, c.Check(), "not a valid user name")
 }
 
 // sh has a shell read a file and print what etcdctl would see, one value to a
@@ -148,7 +148,7 @@ func TestShellsReadClientEnv(t *testing.T) {
 			require.Equal(t, want, sh(t, shell, c.Render(), `eval "$(cat FILE)"; `+printEnv), "%s, eval", shell)
 		}
 		out := sh(t, shell, stock.Render(), ". FILE; alias e; alias em")
-		require.Contains(t, out, "e='etcdctl'")
+		require.Regexp(t, `\be='?etcdctl'?\n`, out) // zsh prints it without quotes
 		require.Contains(t, out, "em='etcdctl member'")
 	}
 }

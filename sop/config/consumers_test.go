@@ -90,8 +90,8 @@ func TestEditPatroniRefuses(t *testing.T) {
 		"etcd3: {srv: example.org}\n":             "etcd3.srv",
 		"etcd3:\n  url: a\n":                      "line 2: etcd3.url is not a URL",
 		"etcd:\n  hosts: a:1\n":                   "v2 API",
-		"etcd3: &e\n  hosts: [a:1, *e]\n":         "no single value",
-		"etcd3:\n  hosts:\n  - - a:1\n":           "no single value",
+		"etcd3: &e\n  hosts: [a:1, *e]\n":         "not a single value",
+		"etcd3:\n  hosts:\n  - - a:1\n":           "not a single value",
 		"etcd3:\n  hosts: &h [a:1]\nx: *h\n":      "anchor",
 		"etcd3:\n  hosts: a:1\n  hosts: b:1\n":    "2 times",
 		"etcd3:\n  hosts: [a:1, # one\n   b:1]\n": "comment inside the brackets",
@@ -105,7 +105,7 @@ func TestEditPatroniRefuses(t *testing.T) {
 // What others are given by name is read, and is for a person to edit: who else goes by
 // it is not to be told. Nothing is asked of a person where it names the members already.
 func TestConsumersWithAliases(t *testing.T) {
-	const shared = "is given by name (*name, <<) and may be others' too; it is not edited automatically"
+	const shared = "comes from a YAML alias (*name, <<) that other keys may share; it is not edited automatically"
 	for content, want := range map[string][]string{
 		"x: &dcs {hosts: 'a:1,b:1', protocol: https}\netcd3: *dcs\n":                      {"a:1", "b:1"},
 		"x: &dcs\n  hosts: a:1,b:1\netcd3:\n  <<: *dcs\n  protocol: https\n":              {"a:1", "b:1"},
@@ -234,7 +234,7 @@ func TestParsePatroni(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, p.Plain)
 	_, err = ParsePatroni([]byte("scope: [a]\n"))
-	require.ErrorContains(t, err, "scope is no single value")
+	require.ErrorContains(t, err, "scope is not a single value")
 }
 
 const wholeVIPManager = `interval: 1000
@@ -259,12 +259,12 @@ func TestParseVIPManager(t *testing.T) {
 	_, err = ParseVIPManager([]byte(strings.NewReplacer("netmask", "mask", "interface", "iface", "trigger-key", "key").Replace(wholeVIPManager)))
 	require.NoError(t, err, "the names of version 1 are still taken")
 	for from, why := range map[string]string{
-		"ip: 10.10.10.3\n":                       "ip is not in it",
-		"netmask: 24\n":                          "netmask is not in it",
-		"interface: eth1\n":                      "interface is not in it",
-		"trigger-key: \"/pg/pg-test/leader\"\n":  "trigger-key is not in it",
+		"ip: 10.10.10.3\n":                       "ip is missing",
+		"netmask: 24\n":                          "netmask is missing",
+		"interface: eth1\n":                      "interface is missing",
+		"trigger-key: \"/pg/pg-test/leader\"\n":  "trigger-key is missing",
 		"  - https://10.10.10.10:2379\n":         "no etcd endpoints",
-		"etcd-key-file: \"/pg/cert/server.key\"": "etcd-cert-file needs",
+		"etcd-key-file: \"/pg/cert/server.key\"": "etcd-cert-file unless",
 	} {
 		_, err := ParseVIPManager([]byte(strings.Replace(wholeVIPManager, from, "", 1)))
 		require.ErrorContains(t, err, why, "without %q", from)
@@ -294,7 +294,7 @@ func TestTargetLike(t *testing.T) {
 	require.Equal(t, "db-1.example", TargetHost([]byte("- labels: {a:b, ip: db-1.example}\n  targets: [ db-1.example:2379 ]")))
 	require.Equal(t, "fd00::1", TargetHost([]byte("- targets: [ '[fd00::1]:2379' ]")))
 	_, err = TargetLike([]byte(target), Scraped{"etcd-2", "10.10.10.2"}, from)
-	require.ErrorContains(t, err, "does not name etcd-2")
+	require.ErrorContains(t, err, "does not contain etcd-2")
 	for _, bad := range []Scraped{{"", "10.0.0.1"}, {"a\nb", "10.0.0.1"}, {"etcd-3", "10.0.0.1 #"}} {
 		_, err := TargetLike([]byte(target), from, bad)
 		require.Error(t, err)

@@ -12,7 +12,7 @@ import (
 
 // ErrNoEndpoints says that a file names no etcd endpoints, so that there is
 // nothing in it to compare or to edit.
-var ErrNoEndpoints = errors.New("no etcd endpoints in it")
+var ErrNoEndpoints = errors.New("it has no etcd endpoints")
 
 // An endpoint taken apart. The scheme may be empty: Patroni's lists have none.
 type endpoint struct {
@@ -80,14 +80,14 @@ var hostName = regexp.MustCompile(`^[A-Za-z0-9_]([A-Za-z0-9_-]*[A-Za-z0-9_])?(\.
 // and YAML files, so only addresses and names with a port are let through.
 func checkEndpoints(endpoints []string) error {
 	if len(endpoints) == 0 {
-		return errors.New("an empty list of endpoints would cut the client off")
+		return errors.New("an empty list of endpoints would lock the client out")
 	}
 	for i, s := range endpoints {
 		if err := checkEndpoint(s); err != nil {
 			return err
 		}
 		if slices.Contains(endpoints[:i], s) {
-			return fmt.Errorf("endpoint %q stands twice in the list", s)
+			return fmt.Errorf("endpoint %q appears twice in the list", s)
 		}
 	}
 	return nil
@@ -125,7 +125,7 @@ func checkEndpoint(s string) error {
 // checkURL is checkEndpoint for what needs its scheme.
 func checkURL(s string) error {
 	if !strings.Contains(s, "://") {
-		return fmt.Errorf("%q is no URL: https:// is missing", s)
+		return fmt.Errorf("%q is not a URL: https:// is missing", s)
 	}
 	return checkEndpoint(s)
 }

@@ -332,7 +332,7 @@ func parseMember(content []byte) (Member, error) {
 	d, err := parseDocument(content)
 	if err != nil {
 		if envStyle.Match(content) {
-			return Member{}, errors.New("it sets environment variables (ETCD_NAME=... and so on) and is no YAML file for etcd --config-file")
+			return Member{}, errors.New("it sets environment variables (ETCD_NAME=... and so on), so it is not a YAML file for etcd --config-file")
 		}
 		return Member{}, err
 	}
@@ -431,7 +431,7 @@ func (d *document) others() ([]Setting, error) {
 		}
 		v := resolved(p.value)
 		if v == nil || v.Kind != yaml.MappingNode {
-			return nil, fmt.Errorf("line %d: %s is no mapping", p.key.Line, section)
+			return nil, fmt.Errorf("line %d: %s is not a mapping", p.key.Line, section)
 		}
 		if err := collect(section, v, keyCert, keyKey, keyCA); err != nil {
 			return nil, err
@@ -443,7 +443,7 @@ func (d *document) others() ([]Setting, error) {
 // check refuses what initial-cluster cannot hold.
 func (p Peer) check() error {
 	if !memberName.MatchString(p.Name) {
-		return fmt.Errorf("%s: the member at %s has no name, or one that cannot be written there: %q", keyInitial, p.URL, p.Name)
+		return fmt.Errorf("%s: the member at %s has no name, or one that is not valid in this list: %q", keyInitial, p.URL, p.Name)
 	}
 	if err := checkURL(p.URL); err != nil {
 		return fmt.Errorf("%s: %w", keyInitial, err)
@@ -492,7 +492,7 @@ func (m Member) Check() error {
 		self = self || p.Name == m.Name && slices.Contains(splitList(m.PeerURL), p.URL)
 	}
 	if !self {
-		fault("%s does not hold %s=%s, the member itself", keyInitial, m.Name, m.PeerURL)
+		fault("%s does not contain the member itself, %s=%s", keyInitial, m.Name, m.PeerURL)
 	}
 	if m.ElectionMs != 0 && m.HeartbeatMs != 0 && m.ElectionMs < 5*m.HeartbeatMs {
 		fault("%s %d: at least five times the %s of %d is needed", keyElection, m.ElectionMs, keyHeartbeat, m.HeartbeatMs)

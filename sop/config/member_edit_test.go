@@ -105,11 +105,11 @@ func TestEditMemberRefuses(t *testing.T) {
 	for content, why := range map[string]string{
 		"initial-cluster: >-\n  a=http://h:1\n":                          "block of text",
 		"initial-cluster: a=http://h:1,\n  b=http://i:1\n":               "several lines",
-		"x: &a a=http://h:1\ninitial-cluster: *a\n":                      "no single value",
+		"x: &a a=http://h:1\ninitial-cluster: *a\n":                      "a mapping or an alias",
 		"initial-cluster: &a a=http://h:1\nx: *a\n":                      "anchor",
 		"initial-cluster: !!str a=http://h:1\n":                          "tag",
-		"initial-cluster: a=http://h:1\ninitial-cluster: a=http://h:2\n": "stands there 2 times",
-		"{name: a}\n":      "not added to a mapping in brackets",
+		"initial-cluster: a=http://h:1\ninitial-cluster: a=http://h:2\n": "appears 2 times",
+		"{name: a}\n":      "cannot be added automatically to a mapping in brackets",
 		"logger: a\n...\n": "cannot be edited automatically",
 		"- name: a\n":      "not a YAML mapping",
 	} {
@@ -121,7 +121,7 @@ func TestEditMemberRefuses(t *testing.T) {
 	for why, e := range map[string]MemberEdit{
 		"has no name":                    {Initial: &[]Peer{{"", "https://10.10.10.13:2380"}}},
 		"no valid host":                  {Initial: &[]Peer{{"a", "https://10.10.10.13\":2380"}}},
-		"is no URL":                      {Initial: &[]Peer{{"a", "10.10.10.13:2380"}}},
+		"is not a URL":                   {Initial: &[]Peer{{"a", "10.10.10.13:2380"}}},
 		"initial-cluster must not be":    {Initial: &[]Peer{}},
 		"new or existing is expected":    {State: ptr("old")},
 		"token must not be empty":        {Token: ptr("")},
@@ -142,10 +142,10 @@ func TestCheckCatchesABadEdit(t *testing.T) {
 	existing := scalar{text: StateExisting}
 	for edited, why := range map[string]string{
 		"name: a\ninitial-cluster-state: existing\nlog-outputs: [x]\n":                             "",
-		"name: a\ninitial-cluster-state: exist\nlog-outputs: [x]\n":                                "would not be read back",
-		"name: a\nlog-outputs: [x]\n":                                                              "would not be read back",
-		"name: a\ninitial-cluster-state: existing\ninitial-cluster-state: new\nlog-outputs: [x]\n": "would not be read back",
-		"name: a\ninitial-cluster-state: new\ninitial-cluster-state: existing\nlog-outputs: [x]\n": "would not be read back",
+		"name: a\ninitial-cluster-state: exist\nlog-outputs: [x]\n":                                "would not give the intended value",
+		"name: a\nlog-outputs: [x]\n":                                                              "would not give the intended value",
+		"name: a\ninitial-cluster-state: existing\ninitial-cluster-state: new\nlog-outputs: [x]\n": "would not give the intended value",
+		"name: a\ninitial-cluster-state: new\ninitial-cluster-state: existing\nlog-outputs: [x]\n": "would not give the intended value",
 		"name: b\ninitial-cluster-state: existing\nlog-outputs: [x]\n":                             "other keys would change",
 		"name: a\ninitial-cluster-state: existing\nlog-outputs: [x, y]\n":                          "other keys would change",
 		"name: a\ninitial-cluster-state: existing\n":                                               "other keys would change",

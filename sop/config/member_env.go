@@ -56,7 +56,7 @@ func parseEnv(content []byte) (Member, error) {
 			continue
 		}
 		if a.computed {
-			return Member{}, fmt.Errorf("line %d: %s is computed, or quoted in a way that is not understood", a.line, a.name)
+			return Member{}, fmt.Errorf("line %d: %s is computed, or quoted in a way that etcdrill cannot read", a.line, a.name)
 		}
 		var err error
 		switch a.name {
@@ -178,7 +178,7 @@ func (e MemberEdit) applyEnv(content []byte) ([]byte, error) {
 		return nil, err
 	}
 	if (e != MemberEdit{State: e.State, Initial: e.Initial}) {
-		return nil, errors.New("only the members and the state of a file of variables are edited")
+		return nil, errors.New("in an environment file, only the member list and the cluster state can be edited")
 	}
 	if e.State != nil && *e.State != present.State {
 		if content, err = setVariable(content, variable(keyState), *e.State); err != nil {
@@ -195,7 +195,7 @@ func (e MemberEdit) applyEnv(content []byte) ([]byte, error) {
 	case err != nil:
 		return nil, err
 	case e.State != nil && again.State != *e.State, e.Initial != nil && !samePeers(again.Initial, *e.Initial):
-		return nil, errors.New("the new values would not be read back; it is for a person to edit")
+		return nil, errors.New("the edit would not give the intended values; edit the file by hand")
 	}
 	return content, nil
 }
@@ -208,7 +208,7 @@ func setVariable(content []byte, name, value string) ([]byte, error) {
 			continue
 		}
 		if at.name != "" {
-			return nil, fmt.Errorf("line %d: %s is set a second time, first in line %d; which one counts is for a person to see", a.line, name, at.line)
+			return nil, fmt.Errorf("line %d: %s is set a second time, first in line %d; remove one of them", a.line, name, at.line)
 		}
 		at = a
 	}

@@ -53,7 +53,7 @@ func TestEnvironmentFile(t *testing.T) {
 	}
 	quota := int64(1)
 	_, err = EditConf(Env, []byte(environment), MemberEdit{Quota: &quota})
-	require.ErrorContains(t, err, "only the members and the state")
+	require.ErrorContains(t, err, "only the member list and the cluster state")
 }
 
 func TestRenderEnvironment(t *testing.T) {

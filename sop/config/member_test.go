@@ -159,11 +159,11 @@ func TestParseMemberRefuses(t *testing.T) {
 		"name: [a\n":                         "not valid YAML",
 		"name: \xff\n":                       "not UTF-8",
 		"ETCD_NAME=a\nETCD_DATA_DIR=/d\n":    "environment variables",
-		"name: {a: b}\n":                     "line 1: name is no single value",
-		"a: 1\nquota-backend-bytes: \"8\"\n": "line 2: quota-backend-bytes is no whole number",
+		"name: {a: b}\n":                     "line 1: name is not a single value",
+		"a: 1\nquota-backend-bytes: \"8\"\n": "line 2: quota-backend-bytes is not a whole number",
 		"quota-backend-bytes: -1\n":          "out of range",
 		"initial-cluster: a\n":               "not NAME=URL",
-		"client-transport-security: yes\n":   "client-transport-security is no mapping",
+		"client-transport-security: yes\n":   "client-transport-security is not a mapping",
 	} {
 		_, err := ParseMember([]byte(content))
 		require.ErrorContains(t, err, why, "%q", content)
@@ -178,7 +178,7 @@ func TestMemberCheckNamesAllFaults(t *testing.T) {
 	err := m.Check()
 	for _, part := range []string{
 		`name "a b"`, `data-dir "data"`, `initial-cluster-state "maybe"`, "initial-cluster-token is empty", "advertise-client-urls is empty",
-		"the member at https://10.10.10.13:2380 has no name", "is no URL", "does not hold a b=", "at least five times",
+		"the member at https://10.10.10.13:2380 has no name", "is not a URL", "does not contain the member itself, a b=", "at least five times",
 	} {
 		require.ErrorContains(t, err, part)
 	}

@@ -49,7 +49,7 @@ func (d *document) patroniHosts() ([]string, error) {
 	}
 	if p, found := d.find("etcd"); found && errors.Is(err, ErrNoEndpoints) {
 		if _, both := d.find("etcd3"); !both {
-			err = fmt.Errorf("line %d: the section etcd speaks etcd's old v2 API, which no living etcd has: %w", p.key.Line, ErrNoEndpoints)
+			err = fmt.Errorf("line %d: the section etcd uses etcd's v2 API, which current versions do not serve: %w", p.key.Line, ErrNoEndpoints)
 		}
 	}
 	return nil, fmt.Errorf("read Patroni's file: %w", err)

@@ -23,11 +23,11 @@ func Sudoers(rules []SudoRule) ([]byte, error) {
 	for i, r := range rules {
 		rules[i].As = cmp.Or(r.As, "root")
 		if !strings.HasPrefix(r.Command, "/") || strings.ContainsAny(r.Command, " \t\n\r\x00\"\\,:=#*?[]!") {
-			return nil, fmt.Errorf("sudoers: %q is no command with a plain absolute path", r.Command)
+			return nil, fmt.Errorf("sudoers: %q is not a command with a plain absolute path", r.Command)
 		}
 		for _, name := range []string{r.User, rules[i].As} {
 			if !sudoUser(name) {
-				return nil, fmt.Errorf("sudoers: %q cannot stand there as the name of a user", name)
+				return nil, fmt.Errorf("sudoers: %q is not a valid user name", name)
 			}
 		}
 	}

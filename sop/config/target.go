@@ -21,19 +21,19 @@ type Scraped struct {
 // of who made it.
 func TargetLike(content []byte, from, to Scraped) ([]byte, error) {
 	if !TargetNames(content, from) {
-		return nil, fmt.Errorf("make a monitoring target: its model does not name %s and %s", from.Name, from.Host)
+		return nil, fmt.Errorf("create a monitoring target: the existing target that it copies does not contain %s and %s", from.Name, from.Host)
 	}
 	switch {
 	case to.Name == "" || strings.ContainsAny(to.Name, "\"'\n\r:{}[],#"):
-		return nil, fmt.Errorf("make a monitoring target: %q is no member's name", to.Name)
+		return nil, fmt.Errorf("create a monitoring target: %q is not a valid member name", to.Name)
 	case to.Host == "" || strings.ContainsAny(to.Host, "\"'\n\r{},# "):
-		return nil, fmt.Errorf("make a monitoring target: %q is no host", to.Host)
+		return nil, fmt.Errorf("create a monitoring target: %q is not a valid host", to.Host)
 	}
 	// Between the two steps a mark stands for the name: the new host may be part
 	// of it, and the old one of the new.
 	const mark = "\x00name\x00"
 	if strings.Contains(string(content), mark) {
-		return nil, errors.New("make a monitoring target: its model is no text")
+		return nil, errors.New("create a monitoring target: the existing target that it copies is not text")
 	}
 	text := replaceWord(string(content), from.Name, mark)
 	text = replaceWord(text, from.Host, to.Host)

@@ -127,10 +127,10 @@ func ParseUnit(content []byte) (UnitSpec, error) {
 	}
 	switch commands {
 	case 0:
-		return UnitSpec{}, errors.New("read unit file: there is no ExecStart in it")
+		return UnitSpec{}, errors.New("read unit file: it has no ExecStart")
 	case 1:
 	default:
-		return UnitSpec{}, fmt.Errorf("read unit file: there are %d ExecStart commands in it", commands)
+		return UnitSpec{}, fmt.Errorf("read unit file: it has %d ExecStart commands", commands)
 	}
 	words, err := systemdWords(strings.TrimLeft(command, "-@:+!|"))
 	if err != nil {

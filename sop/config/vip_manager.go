@@ -112,14 +112,14 @@ func ParseVIPManager(content []byte) (VIPManager, error) {
 		case err != nil:
 			return VIPManager{}, fmt.Errorf("read vip-manager's file: %w", err)
 		case *f.to == "" && f.needed:
-			return VIPManager{}, fmt.Errorf("read vip-manager's file: %s is not in it, and vip-manager does not start without", f.key)
+			return VIPManager{}, fmt.Errorf("read vip-manager's file: %s is missing, and vip-manager does not start without it", f.key)
 		}
 	}
 	if _, err := netip.ParseAddr(m.IP); err != nil {
-		return VIPManager{}, fmt.Errorf("read vip-manager's file: ip: %q is no IP address", m.IP)
+		return VIPManager{}, fmt.Errorf("read vip-manager's file: ip: %q is not an IP address", m.IP)
 	}
 	if m.Cert != "" && (m.Key == "" || m.CA == "") {
-		return VIPManager{}, errors.New("read vip-manager's file: etcd-cert-file needs etcd-key-file and etcd-ca-file, and vip-manager does not start without")
+		return VIPManager{}, errors.New("read vip-manager's file: vip-manager does not start with etcd-cert-file unless etcd-key-file and etcd-ca-file are set too")
 	}
 	if m.Endpoints, err = d.vipManagerEndpoints(); err != nil {
 		return VIPManager{}, err

@@ -43,7 +43,7 @@ func parseDocument(src []byte) (d *document, err error) {
 	}
 	switch err := dec.Decode(&more); {
 	case err == nil:
-		return nil, errors.New("more than one YAML document in it")
+		return nil, errors.New("it has more than one YAML document")
 	case !errors.Is(err, io.EOF):
 		return nil, fmt.Errorf("not valid YAML: %w", err)
 	}
@@ -166,7 +166,7 @@ func (p *place) in(m *yaml.Node, name string, seen map[*yaml.Node]bool) bool {
 // own says why a value that others may go by too is for a person to edit.
 func (p place) own(name string) error {
 	if p.shared {
-		return fmt.Errorf("line %d: %s is given by name (*name, <<) and may be others' too; it is not edited automatically", p.key.Line, name)
+		return fmt.Errorf("line %d: %s comes from a YAML alias (*name, <<) that other keys may share; it is not edited automatically", p.key.Line, name)
 	}
 	return nil
 }
@@ -179,7 +179,7 @@ func (d *document) text(path ...string) (string, error) {
 	}
 	v := resolved(p.value)
 	if v == nil || v.Kind != yaml.ScalarNode {
-		return "", fmt.Errorf("line %d: %s is no single value", p.key.Line, strings.Join(path, "."))
+		return "", fmt.Errorf("line %d: %s is not a single value", p.key.Line, strings.Join(path, "."))
 	}
 	return v.Value, nil
 }
@@ -193,7 +193,7 @@ func (d *document) number(path ...string) (int64, error) {
 	}
 	var n int64
 	if v := resolved(p.value); v == nil || v.ShortTag() == "!!str" || v.Decode(&n) != nil {
-		return 0, fmt.Errorf("line %d: %s is no whole number", p.key.Line, strings.Join(path, "."))
+		return 0, fmt.Errorf("line %d: %s is not a whole number", p.key.Line, strings.Join(path, "."))
 	}
 	return n, nil
 }
@@ -210,7 +210,7 @@ func (d *document) list(path ...string) ([]string, error) {
 		var items []string
 		for _, n := range v.Content {
 			if n = resolved(n); n == nil || n.Kind != yaml.ScalarNode {
-				return nil, fmt.Errorf("line %d: %s holds something that is no single value", p.key.Line, strings.Join(path, "."))
+				return nil, fmt.Errorf("line %d: %s has an item that is not a single value", p.key.Line, strings.Join(path, "."))
 			}
 			items = append(items, n.Value)
 		}
@@ -249,7 +249,7 @@ func (d *document) span(n *yaml.Node) (start, end int, err error) {
 		return 0, 0, fmt.Errorf("line %d: %s, which is not edited automatically", n.Line, why)
 	}
 	if n.Kind != yaml.ScalarNode {
-		return fail("the value is no single value")
+		return fail("the value is a list, a mapping or an alias")
 	}
 	if n.Anchor != "" || n.Style&yaml.TaggedStyle != 0 {
 		return fail("the value has an anchor or a tag")
@@ -374,7 +374,7 @@ func setScalar(content []byte, value scalar, after []string, path ...string) ([]
 	var edited []byte
 	switch {
 	case found && p.times > 1:
-		return nil, fmt.Errorf("line %d: %s stands there %d times", p.key.Line, name, p.times)
+		return nil, fmt.Errorf("line %d: %s appears %d times", p.key.Line, name, p.times)
 	case found && value.is(p.value):
 		return content, nil
 	case found && p.shared:
@@ -387,7 +387,7 @@ func setScalar(content []byte, value scalar, after []string, path ...string) ([]
 		}
 		colon := bytes.IndexByte(content[end:], ':')
 		if colon < 0 {
-			return nil, fmt.Errorf("line %d: %s has neither a value nor a place for one", p.key.Line, name)
+			return nil, fmt.Errorf("line %d: %s has no value, and one cannot be inserted", p.key.Line, name)
 		}
 		end += colon + 1
 		edited = splice(content, end, end, " "+value.write(yaml.DoubleQuotedStyle, p.flow))
@@ -398,7 +398,7 @@ func setScalar(content []byte, value scalar, after []string, path ...string) ([]
 		}
 		edited = splice(content, start, end, value.write(p.value.Style, p.flow))
 	case len(path) != 1:
-		return nil, fmt.Errorf("%s is not in it", name)
+		return nil, fmt.Errorf("%s is not in the file", name)
 	default:
 		if edited, err = d.insert(path[0], value, after); err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
@@ -411,7 +411,7 @@ func setScalar(content []byte, value scalar, after []string, path ...string) ([]
 // after that is there, with an empty line around it where the file has them.
 func (d *document) insert(key string, value scalar, after []string) ([]byte, error) {
 	if d.root.Style&yaml.FlowStyle != 0 {
-		return nil, errors.New("missing, and not added to a mapping in brackets automatically")
+		return nil, errors.New("missing, and cannot be added automatically to a mapping in brackets")
 	}
 	style := yaml.DoubleQuotedStyle
 	if value.bare {
@@ -471,13 +471,13 @@ func setList(content []byte, items []string, path ...string) ([]byte, error) {
 	name := strings.Join(path, ".")
 	p, found := d.find(path...)
 	if !found {
-		return nil, fmt.Errorf("%s is not in it", name)
+		return nil, fmt.Errorf("%s is not in the file", name)
 	}
 	if err := p.own(name); err != nil {
 		return nil, err
 	}
 	if p.times > 1 {
-		return nil, fmt.Errorf("line %d: %s stands there %d times", p.key.Line, name, p.times)
+		return nil, fmt.Errorf("line %d: %s appears %d times", p.key.Line, name, p.times)
 	}
 	if p.value.Kind == yaml.ScalarNode {
 		separator := ","
@@ -564,7 +564,7 @@ func (d *document) setBlockList(list *yaml.Node, items []string) ([]byte, error)
 		}
 		begin := d.lines[n.Line-1]
 		if !dash.Match(d.src[begin:s]) {
-			return nil, fmt.Errorf("line %d: the item does not stand on a line of its own; the list is not edited automatically", n.Line)
+			return nil, fmt.Errorf("line %d: the item is not on its own line; the list is not edited automatically", n.Line)
 		}
 		end := d.lineEnd(1 + lastAtOrBefore(d.lines, e))
 		if i == 0 {
@@ -597,7 +597,7 @@ func (d *document) check(edited []byte, wanted func(*yaml.Node) bool, path ...st
 	}
 	p, found := now.find(path...)
 	if !found || p.times != 1 || !wanted(p.value) {
-		return fmt.Errorf("%s cannot be edited automatically: the new value would not be read back", name)
+		return fmt.Errorf("%s cannot be edited automatically: the edit would not give the intended value", name)
 	}
 	if !same(without(d.root, path), without(now.root, path)) {
 		return fmt.Errorf("%s cannot be edited automatically: other keys would change with it", name)

@@ -204,7 +204,7 @@ func (a SetAside) String() string    { return "set aside " + a.Path }
 func (a Delete) String() string      { return "delete what is in " + a.Path }
 func (a Claim) String() string       { return "take the host's lock" }
 func (a Release) String() string     { return "release the host's lock" }
-func (a PutProgram) String() string  { return "put program " + a.Path }
+func (a PutProgram) String() string  { return "install program " + a.Path }
 func (a PutFile) String() string     { return "put " + a.Path }
 func (a RestoreData) String() string { return "restore the data in " + a.DataDir }
 func (a ReplayLog) String() string   { return "bring a copy of " + a.DataDir + " to the end of its log" }
@@ -384,7 +384,7 @@ func AsidePath(dir, stamp string) string { return path.Join(dir, AsidePrefix+sta
 func Marshal(a Act) ([]byte, error) {
 	kind, ok := kindOf(a)
 	if !ok {
-		return nil, fmt.Errorf("act %T is not one of the set", a)
+		return nil, fmt.Errorf("unknown action %T", a)
 	}
 	body, err := json.Marshal(a)
 	if err != nil {

@@ -67,7 +67,7 @@ var (
 	// ErrUnknown says that a change was sent and its outcome not heard.
 	ErrUnknown = errors.New("outcome unknown")
 	// ErrClaimed says that another run holds the lock that a Claim asked for.
-	ErrClaimed = errors.New("claimed by another run")
+	ErrClaimed = errors.New("locked by another run")
 )
 
 // A Failure is an act that a host refused or could not finish. Output is all

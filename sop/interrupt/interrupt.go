@@ -41,7 +41,7 @@ func Context(parent context.Context, say io.Writer, orphaned <-chan struct{}) (c
 				return
 			case s := <-signals:
 				if s == syscall.SIGINT {
-					fmt.Fprintln(say, "interrupt: ending at once; the same command finds out what was done, and goes on")
+					fmt.Fprintln(say, "interrupt: exiting at once; run the same command again to resume")
 					signal.Reset(s)
 					_ = syscall.Kill(os.Getpid(), syscall.SIGINT)
 					return // a third time may have come before the end does
@@ -70,7 +70,7 @@ func wanted(ctx context.Context, signals chan os.Signal, orphaned <-chan struct{
 		case s := <-signals:
 			return s.String()
 		case <-orphaned:
-			return "whoever started this is gone"
+			return "the parent process has exited"
 		case <-ctx.Done():
 			// Mage may have ended its context for a signal that has yet to come here.
 			if why := context.Cause(ctx); !errors.Is(why, errOver) {

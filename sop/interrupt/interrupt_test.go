@@ -54,7 +54,7 @@ func TestContext(t *testing.T) {
 		says string
 	}{
 		"a signal":                {func(context.CancelFunc) { _ = syscall.Kill(os.Getpid(), syscall.SIGTERM) }, "terminated: stopping before the next change\n"},
-		"whoever started us":      {func(context.CancelFunc) { close(gone) }, "whoever started this is gone: stopping before the next change\n"},
+		"whoever started us":      {func(context.CancelFunc) { close(gone) }, "the parent process has exited: stopping before the next change\n"},
 		"the context that it has": {func(cancel context.CancelFunc) { cancel() }, "interrupt: stopping before the next change\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -106,7 +106,7 @@ func TestAskedTwice(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, cmd.Start())
 	said := bufio.NewScanner(out)
-	for _, line := range []string{"ready", "interrupt: stopping before the next change", "interrupt: ending at once; the same command finds out what was done, and goes on"} {
+	for _, line := range []string{"ready", "interrupt: stopping before the next change", "interrupt: exiting at once; run the same command again to resume"} {
 		require.True(t, said.Scan())
 		require.Equal(t, line, said.Text())
 		_ = cmd.Process.Signal(syscall.SIGINT)

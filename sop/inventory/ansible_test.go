@@ -238,7 +238,7 @@ func TestAskingAnsible(t *testing.T) {
 	require.NoError(t, err)
 	g := mustGroup(t, v)
 	require.Contains(t, lintText(v), "inv/group_vars/pg.yml:2: warning: patroni_port on group pg is a Jinja template")
-	require.NotContains(t, lintText(v), "fault")
+	require.NotContains(t, lintText(v), "error:")
 	require.Equal(t, []any{false, "s3cret", "/srv/A12", "sudo-s3cret"}, []any{g.Safeguard, g.RootPassword, g.Hosts[1].DataDir, g.Hosts[1].BecomePassword})
 	require.Equal(t, []any{"main", 2222, "postgres"}, []any{g.Postgres[0].Cluster, g.Others[0].SSHPort, g.Others[0].SSHUser})
 	runs := len(loader.ansible.results)
@@ -259,7 +259,7 @@ func TestAskingAnsible(t *testing.T) {
 	v, err = (&Loader{Config: FindConfig(os.Environ()), AskVaultPassword: func() (string, error) { return "wrong", nil }}).Load(t.Context(), "inv")
 	require.NoError(t, err)
 	require.True(t, mustGroup(t, v).Safeguard)
-	require.Contains(t, lintText(v), "inv/group_vars/etcd/vault.yml: fault: cannot be read: it is encrypted with Ansible Vault, and the vault password does not decrypt it")
+	require.Contains(t, lintText(v), "inv/group_vars/etcd/vault.yml: error: cannot be read: it is encrypted with Ansible Vault, and the vault password does not decrypt it")
 }
 
 func TestOtherPrecedenceIsLeftToAnsible(t *testing.T) {
@@ -278,5 +278,5 @@ func TestDynamicInventoryWithoutAnsible(t *testing.T) {
 	tree{"inv.sh": "#!/bin/sh\necho {}\n"}.enter(t)
 	withoutAnsible(t)
 	_, err := Read("inv.sh")
-	require.EqualError(t, err, "inventory inv.sh: it is a dynamic inventory, which needs ansible-inventory, and no Ansible is installed (install ansible-core)")
+	require.EqualError(t, err, "inventory inv.sh: it is a dynamic inventory, which needs ansible-inventory, and Ansible is not installed (install ansible-core)")
 }

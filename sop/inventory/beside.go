@@ -39,7 +39,7 @@ func (v *Inventory) Beside(group string) []Finding {
 				if strings.HasPrefix(name, "ansible_") { // the host may be reached all the same
 					level = Warning
 				}
-				found[Finding{Level: level, Text: fmt.Sprintf("%s sets %s, and is not read here", y.file, name), Fix: "say the same in the inventory"}] = true
+				found[Finding{Level: level, Text: fmt.Sprintf("%s sets %s, but etcdrill does not read that file", y.file, name), Fix: "set it in the inventory too"}] = true
 			}
 		}
 	}

@@ -33,10 +33,10 @@ func TestBeside(t *testing.T) {
 		found = append(found, strings.ReplaceAll(f.String(), dir+"/", ""))
 	}
 	require.Equal(t, []string{
-		"fault: group_vars/all/ports.yml sets etcd_peer_port, and is not read here (say the same in the inventory)",
-		"fault: group_vars/all/ports.yml sets etcd_wal_dir, and is not read here (say the same in the inventory)",
-		"fault: group_vars/etcd.yml sets etcd_safeguard, and is not read here (say the same in the inventory)",
-		"fault: group_vars/rack sets etcd_clean, and is not read here (say the same in the inventory)",
-		"fault: host_vars/10.0.0.1.yaml sets etcd_data, and is not read here (say the same in the inventory)",
+		"error: group_vars/all/ports.yml sets etcd_peer_port, but etcdrill does not read that file (set it in the inventory too)",
+		"error: group_vars/all/ports.yml sets etcd_wal_dir, but etcdrill does not read that file (set it in the inventory too)",
+		"error: group_vars/etcd.yml sets etcd_safeguard, but etcdrill does not read that file (set it in the inventory too)",
+		"error: group_vars/rack sets etcd_clean, but etcdrill does not read that file (set it in the inventory too)",
+		"error: host_vars/10.0.0.1.yaml sets etcd_data, but etcdrill does not read that file (set it in the inventory too)",
 	}, found)
 }

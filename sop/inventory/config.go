@@ -81,7 +81,7 @@ func parseConfig(path string, content []byte) *Config {
 		case line[0] == '[' && end > 1:
 			section, last = line[1:end], ""
 		case section == "" || option == nil:
-			c.err = fmt.Errorf("line %d is neither a [section] nor a name = value in one", i+1)
+			c.err = fmt.Errorf("line %d is neither a [section] nor a name = value inside a section", i+1)
 			return c
 		default:
 			last, lastIndent = section+"."+strings.ToLower(option[1]), indent

@@ -9,7 +9,7 @@ import "github.com/etcdrill/etcdrill/sop/internal/diff"
 func Diff(path string, before, after []byte) (string, error) {
 	patch, secretLine := diff.Patch(path, before, after)
 	if secretLine > 0 {
-		return "", byHand(secretLine, "a line that changes holds a secret, which a patch would show")
+		return "", byHand(secretLine, "a changed line contains a secret, which a patch would show")
 	}
 	return patch, nil
 }

@@ -17,7 +17,7 @@ import (
 
 var (
 	// ErrLastHost says that a group would be left without hosts.
-	ErrLastHost = errors.New("the last host of the group is not removed")
+	ErrLastHost = errors.New("the last host of the group cannot be removed")
 	// ErrByHand says that an edit cannot be made here without touching more
 	// than the host. Nothing was changed.
 	ErrByHand = errors.New("edit by hand")
@@ -124,7 +124,7 @@ func (e *editor) add(host string, seq int) ([]byte, error) {
 		after, ok = e.addBlock(m, hosts, host, seq)
 	}
 	if !ok || e.json && !json.Valid(after) {
-		return nil, byHand(hosts.Line, "the hosts are written in a way that is not edited here; add %s", flowEntry(host, seq, true))
+		return nil, byHand(hosts.Line, "etcdrill cannot edit the way the hosts are written; add %s", flowEntry(host, seq, true))
 	}
 	return after, nil
 }
@@ -139,9 +139,9 @@ func (e *editor) target() (*yaml.Node, error) {
 	case len(all) > 0:
 		return all[len(all)-1], nil
 	case len(e.v.hostsOf(e.group.name)) > 0:
-		return nil, byHand(e.group.at.line, "the hosts of the group are all in groups below it")
+		return nil, byHand(e.group.at.line, "all hosts of the group are in its child groups")
 	}
-	return nil, byHand(e.group.at.line, "the group has no hosts: to add to")
+	return nil, byHand(e.group.at.line, "the group has no hosts: key to add the host to")
 }
 
 // keyOf finds the key whose value is m, and refuses what other parts of the
@@ -165,7 +165,7 @@ func (e *editor) keyOf(m *yaml.Node) (*yaml.Node, error) {
 		return false
 	}
 	if !find(e.root) {
-		return nil, byHand(m.Line, "host %s stands there alone and without a colon", m.Content[0].Value)
+		return nil, byHand(m.Line, "host %s is the only host and has no colon", m.Content[0].Value)
 	}
 	if key == nil {
 		return nil, byHand(m.Line, "the hosts are shared with other parts of the file by an anchor")
@@ -473,7 +473,7 @@ func (e *editor) remove(host string, mayEmpty bool) ([]byte, error) {
 	}
 	at := slices.Index(m.Content, there.key)
 	if at < 0 {
-		return nil, byHand(there.key.Line, "the host is written as an alias; take out %s", host)
+		return nil, byHand(there.key.Line, "the host is written as an alias; remove %s", host)
 	}
 	if e.refersTo(there.key) || e.refersTo(m.Content[at+1]) {
 		return nil, byHand(there.key.Line, "other parts of the file refer to an anchor of the host")
@@ -489,7 +489,7 @@ func (e *editor) remove(host string, mayEmpty bool) ([]byte, error) {
 		after, ok = e.removeBlock(m, at)
 	}
 	if !ok {
-		return nil, byHand(there.key.Line, "the hosts are written in a way that is not edited here; take out %s", there.host)
+		return nil, byHand(there.key.Line, "etcdrill cannot edit the way the hosts are written; remove %s", there.host)
 	}
 	return after, nil
 }

@@ -28,7 +28,7 @@ func addToINI(content []byte, group, host string, seq int) ([]byte, error) {
 		last = heading
 	}
 	if last == 0 {
-		return nil, byHand(mention, "there is no section [%s]; add to it, or to a group below it: %s", group, iniEntry(host, seq))
+		return nil, byHand(mention, "there is no section [%s]; add this to it or to a child group: %s", group, iniEntry(host, seq))
 	}
 	l := splitLines(content)
 	_, end := l.bounds(last)

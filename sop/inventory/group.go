@@ -349,12 +349,12 @@ func parseValidity(s string) (time.Duration, error) {
 			i++
 		}
 		if i == len(rest) {
-			return 0, fmt.Errorf("%q has a number without one of w, d, h, m, s", s)
+			return 0, fmt.Errorf("%q has a number without a unit (w, d, h, m or s)", s)
 		}
 		unit, ok := units[rest[i]]
 		n, err := strconv.ParseInt(rest[:i], 10, 64)
 		if !ok || err != nil {
-			return 0, fmt.Errorf("%q is no duration in w, d, h, m, s", s)
+			return 0, fmt.Errorf("%q is not a duration in w, d, h, m or s", s)
 		}
 		const most = time.Duration(1<<63 - 1)
 		if n > int64(most/unit) || total > most-time.Duration(n)*unit {
@@ -364,7 +364,7 @@ func parseValidity(s string) (time.Duration, error) {
 		rest = rest[i+1:]
 	}
 	if total <= 0 {
-		return 0, fmt.Errorf("%q is no time at all", s)
+		return 0, fmt.Errorf("%q is zero", s)
 	}
 	return total, nil
 }

@@ -368,7 +368,7 @@ func (v *Inventory) setDepths() error {
 			at := depth(p)
 			if at == open {
 				v.defects = append(v.defects, defect{group: name,
-					Finding: g.at.finding(Fault, fmt.Sprintf("group %s is among its own parents", name), "take it out of one of them")})
+					Finding: g.at.finding(Fault, fmt.Sprintf("group %s is its own ancestor", name), "remove it from one of its parent groups")})
 				continue
 			}
 			d = max(d, at+1)

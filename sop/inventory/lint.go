@@ -30,7 +30,7 @@ const (
 func (l Level) String() string {
 	switch l {
 	case Fault:
-		return "fault"
+		return "error"
 	case Warning:
 		return "warning"
 	}
@@ -159,7 +159,7 @@ func (l *linter) variables() {
 			}
 		}
 		if y, ok := x.raw("etcd_seq"); ok && !x.setOnHost("etcd_seq") && !readScalar(y.value).template() {
-			l.add(y.at(), Fault, "etcd_seq is set on "+y.on+", so that hosts share it", "set it on each host")
+			l.add(y.at(), Fault, "etcd_seq is set on "+y.on+", so several hosts have the same number", "set it on each host")
 		}
 		for _, name := range memberVariables() {
 			l.resolved(x, name, name == "admin_ip" || name == "prometheus_sd_dir")
@@ -182,7 +182,7 @@ func (l *linter) resolved(x values, name string, ofClients bool) {
 	f := y.at().finding(Fault, fmt.Sprintf("%s on %s %s", y.name, y.on, y.unresolved.why), y.unresolved.fix)
 	f.Unresolved = true
 	// A password may not be needed. Where it is, the login fails before any change.
-	switch instead := map[string]string{"etcd_root_password": "pass it as ETCDCTL_PASSWORD when auth is on", "ansible_become_password": "use -askBecomePass if sudo needs it"}[name]; {
+	switch instead := map[string]string{"etcd_root_password": "pass it as ETCDCTL_PASSWORD if authentication is enabled", "ansible_become_password": "use -askBecomePass if sudo needs it"}[name]; {
 	case instead != "" && (f.Fix == "" || y.unresolved.ask):
 		f.Level, f.Fix = Warning, instead
 	case instead != "":
@@ -247,7 +247,7 @@ func (l *linter) unknown(x variable) {
 	case near && (strings.HasPrefix(x.name, "etcd_") || x.on != "all.vars"):
 		l.add(x.at(), Fault, fmt.Sprintf("%s on %s is not known", x.name, x.on), "did you mean "+name+"?")
 	case strings.HasPrefix(x.name, "etcd_"):
-		fix := "see the reference of variables"
+		fix := "see docs/variables.md"
 		if edits <= 5 {
 			fix = "the nearest known name is " + name
 		}
@@ -284,12 +284,12 @@ func (l *linter) value(x variable, k Variable) {
 	switch {
 	case k.check == anotherBool:
 		if b, ok := readBool(s.text); s.kind == text && ok && !s.loose {
-			said(Warning, fmt.Sprintf("is text, %q", s.text), fmt.Sprintf("take the quotes off: %t", b))
+			said(Warning, fmt.Sprintf("is text, %q", s.text), fmt.Sprintf("remove the quotes: %t", b))
 		}
 		return
 	case k.check == aMap:
 		if x.value.Kind != yaml.MappingNode && s.kind != null {
-			said(Fault, "is no map", "write one `key: value` for each setting")
+			said(Fault, "is not a map", "write one `key: value` for each setting")
 		}
 		return
 	case k.Name == "pg_etcd_password":
@@ -301,15 +301,15 @@ func (l *linter) value(x variable, k Variable) {
 		said(Fault, fmt.Sprintf("is %s: %s", s.text, s.note), "write a smaller one")
 		return
 	case s.kind == other:
-		said(Fault, "is no single value", "write one value")
+		said(Fault, "is not a single value", "write one value")
 		return
 	case s.kind == null:
 		if k.check == aSeq {
-			said(Fault, "is empty", "give it a whole number")
+			said(Fault, "is empty", "set it to a whole number")
 		} else if k.check == aBool {
 			said(Fault, "is empty", "write true or false")
 		} else if k.Default != "" {
-			said(Warning, "is empty, so "+k.Default+" is used", "write a value or take the line out")
+			said(Warning, "is empty, so "+k.Default+" is used", "write a value or remove the line")
 		}
 		return
 	}
@@ -325,48 +325,48 @@ func (l *linter) value(x variable, k Variable) {
 		n, ok := number(s)
 		switch {
 		case !ok:
-			said(Fault, fmt.Sprintf("is %s, not a whole number", s.text), "give it a whole number")
+			said(Fault, fmt.Sprintf("is %s, not a whole number", s.text), "set it to a whole number")
 		case n < 0:
-			said(Fault, fmt.Sprintf("is %d, below zero", n), "give it a whole number from 0")
+			said(Fault, fmt.Sprintf("is %d, which is negative", n), "set it to a whole number from 0")
 		case n > maxSeq:
-			said(Fault, fmt.Sprintf("is %d, too large", n), "give it a small number")
+			said(Fault, fmt.Sprintf("is %d, too large", n), "set it to a small number")
 		case s.kind == text && !s.loose:
-			said(Warning, fmt.Sprintf("is text, %q", s.text), "take the quotes off")
+			said(Warning, fmt.Sprintf("is text, %q", s.text), "remove the quotes")
 		}
 	case aPort:
 		if n, ok := number(s); !ok || n < 1 || n > 65535 {
-			said(Fault, fmt.Sprintf("is %s, not a port", s.text), "give it a number from 1 to 65535")
+			said(Fault, fmt.Sprintf("is %s, not a port", s.text), "set it to a number from 1 to 65535")
 		}
 	case aMillis:
 		if n, ok := number(s); !ok || n < 1 || n > maxElection {
-			said(Fault, fmt.Sprintf("is %s, not a time in ms", s.text), fmt.Sprintf("give it a number from 1 to %d", maxElection))
+			said(Fault, fmt.Sprintf("is %s, not a time in ms", s.text), fmt.Sprintf("set it to a number from 1 to %d", maxElection))
 		}
 	case aSize:
 		switch n, ok := number(s); {
 		case !ok || n < 1:
-			said(Fault, fmt.Sprintf("is %s, not a size in bytes", s.text), "give it a whole number, such as 8589934592")
+			said(Fault, fmt.Sprintf("is %s, not a size in bytes", s.text), "set it to a whole number, such as 8589934592")
 		case n > defaultQuota:
-			said(Note, fmt.Sprintf("is %d, more than the 8 GiB that etcd suggests as the most", n), "")
+			said(Note, fmt.Sprintf("is %d, more than etcd's suggested maximum of 8 GiB", n), "")
 		}
 	case aPath:
 		if fault := pathFault(s.text); fault != "" {
-			said(Fault, fmt.Sprintf("is %q: %s", s.text, fault), "use a directory of etcd's own, such as "+defaultDataDir)
+			said(Fault, fmt.Sprintf("is %q: %s", s.text, fault), "use a directory that only etcd uses, such as "+defaultDataDir)
 		}
 	case aName:
 		if !namePattern.MatchString(s.text) {
-			said(Fault, fmt.Sprintf("is %q, and file names are made from it", s.text), "use letters, digits, dot, dash, underscore")
+			said(Fault, fmt.Sprintf("is %q, which cannot be part of a file name", s.text), "use letters, digits, dot, dash, underscore")
 		}
 	case aVersion:
 		if !versionPattern.MatchString(s.text) {
-			said(Fault, fmt.Sprintf("is %s, not a full version", s.text), "write all three numbers, as in 3.6.4")
+			said(Fault, fmt.Sprintf("is %s, not a full version", s.text), "write all three numbers, such as 3.6.4")
 		}
 	case aValidity:
 		if _, err := parseValidity(s.text); err != nil {
-			said(Fault, "is no duration: "+err.Error(), "write it as in "+defaultValidity)
+			said(Fault, "is not a duration: "+err.Error(), "write a path such as "+defaultValidity)
 		}
 	case aState:
 		if s.text != "new" && s.text != "existing" {
-			said(Warning, fmt.Sprintf("is %q, neither new nor existing", s.text), "take the line out")
+			said(Warning, fmt.Sprintf("is %q, neither new nor existing", s.text), "remove the line")
 		}
 	case aSecret:
 		if k.Name == "etcd_root_password" {
@@ -378,7 +378,7 @@ func (l *linter) value(x variable, k Variable) {
 		}
 	case aUnit:
 		if !unitPattern.MatchString(s.text) {
-			said(Fault, fmt.Sprintf("is %q, not the name of a service", s.text), "write it as in etcd.service")
+			said(Fault, fmt.Sprintf("is %q, not the name of a service", s.text), "write a name such as etcd.service")
 		}
 	case aForm:
 		if s.text != "yaml" && s.text != "env" {
@@ -388,17 +388,17 @@ func (l *linter) value(x variable, k Variable) {
 		switch s.text {
 		case "https":
 		case "http":
-			said(Warning, "is http: whoever reaches the ports reads and writes everything, and can join", "use TLS")
+			said(Warning, "is http: anyone who can reach the ports can read and write all keys, and join the cluster", "use TLS")
 		default:
 			said(Fault, fmt.Sprintf("is %q", s.text), "write https or http")
 		}
 	case aSum:
 		if !sumPattern.MatchString(s.text) {
-			said(Fault, "is no sha256", "write its 64 hexadecimal digits, as sha256sum tells them")
+			said(Fault, "is not a sha256 checksum", "write the 64 hexadecimal digits that sha256sum prints")
 		}
 	case anyFile:
 		if !path.IsAbs(s.text) || path.Clean(s.text) != s.text || strings.ContainsAny(s.text, "\x00\n\r") {
-			said(Fault, fmt.Sprintf("is %q, not a plain absolute path", s.text), "write it as in "+k.Default)
+			said(Fault, fmt.Sprintf("is %q, not a plain absolute path", s.text), "write a path such as "+k.Default)
 		}
 	case anAccess:
 		if !slices.Contains([]string{"ssh", "smart", "ansible.builtin.ssh", "local", "ansible.builtin.local"}, s.text) {
@@ -422,8 +422,8 @@ func (l *linter) boolean(said func(Level, string, string), s scalar) {
 		return
 	}
 	if b, ok := readBool(s.text); ok && s.kind == text {
-		said(Fault, fmt.Sprintf("is text, %q, and any text counts as true in the original playbooks", s.text),
-			fmt.Sprintf("take the quotes off: %t", b))
+		said(Fault, fmt.Sprintf("is text, %q, and Pigsty's playbooks treat any text as true", s.text),
+			fmt.Sprintf("remove the quotes: %t", b))
 		return
 	}
 	said(Fault, fmt.Sprintf("is %s, not a boolean", s.text), "write true or false")
@@ -434,7 +434,7 @@ func (l *linter) password(said func(Level, string, string), x variable, s scalar
 		said(Warning, "is the default that Pigsty publishes", "choose one of your own")
 	}
 	if x.on != "all.vars" && !l.setOnAll(x) {
-		said(Warning, "is not in all.vars, where the roles of PostgreSQL read it", "set it in all.vars")
+		said(Warning, "is not in all.vars, where Pigsty's PostgreSQL roles read it", "set it in all.vars")
 	}
 }
 
@@ -447,7 +447,7 @@ func (l *linter) setOnAll(x variable) bool {
 // procedures move and delete; nil where it can.
 func CheckDataDir(dir string) error {
 	if fault := pathFault(dir); fault != "" {
-		return fmt.Errorf("%q is no data directory: %s", dir, fault)
+		return fmt.Errorf("%q cannot be a data directory: %s", dir, fault)
 	}
 	return nil
 }
@@ -458,9 +458,9 @@ func pathFault(p string) string {
 	case !path.IsAbs(p):
 		return "it is not absolute"
 	case strings.ContainsAny(p, "\x00\n\r"):
-		return "it has characters that no directory should have"
+		return "it contains unsafe characters"
 	case path.Clean(p) != strings.TrimSuffix(p, "/"):
-		return "it is not written plainly, as " + path.Clean(p)
+		return "it is not a clean path; write " + path.Clean(p)
 	}
 	parts := strings.Split(strings.Trim(p, "/"), "/")
 	if len(parts) < 2 || parts[0] == "" {
@@ -468,11 +468,11 @@ func pathFault(p string) string {
 	}
 	switch parts[0] {
 	case "etc", "usr", "bin", "sbin", "lib", "lib64", "boot", "dev", "proc", "sys", "run":
-		return "/" + parts[0] + " is the system's"
+		return "/" + parts[0] + " is a system directory"
 	}
 	switch path.Clean(p) {
 	case "/var/lib", "/var/log", "/var/cache", "/var/spool", "/var/tmp", "/var/run", "/var/lock":
-		return "it is the system's"
+		return "it is a system directory"
 	}
 	return ""
 }
@@ -483,7 +483,7 @@ func (l *linter) hosts() {
 	next := g.NextSeq()
 	advice := func() string {
 		next++
-		return fmt.Sprintf("give it etcd_seq: %d", next-1)
+		return fmt.Sprintf("set its etcd_seq: %d", next-1)
 	}
 	related := l.related()
 	seqs := map[int]Host{}
@@ -497,7 +497,7 @@ func (l *linter) hosts() {
 			continue
 		}
 		if first, taken := seqs[h.Seq]; taken {
-			l.add(h.at(), Fault, fmt.Sprintf("host %s has etcd_seq %d, which %s on %s has too", h.Name, h.Seq, first.Name, first.at()),
+			l.add(h.at(), Fault, fmt.Sprintf("host %s has etcd_seq %d, the same as %s on %s", h.Name, h.Seq, first.Name, first.at()),
 				advice())
 			continue
 		}
@@ -513,7 +513,7 @@ func (l *linter) hosts() {
 		}
 		for _, h := range o.Hosts {
 			if mine, same := seqs[h.Seq]; same && h.HasSeq && !sameHost(mine.Name, h.Name) {
-				l.add(mine.at(), Fault, fmt.Sprintf("member %s is also on host %s of group %s, and certificates are kept by member name",
+				l.add(mine.at(), Fault, fmt.Sprintf("member %s is also on host %s of group %s, but certificates are stored by member name",
 					g.MemberName(mine), h.Name, name), "give one of the two groups another etcd_cluster")
 			}
 		}
@@ -529,20 +529,20 @@ func (l *linter) hostName(h Host, ips map[netip.Addr]Host) {
 	switch {
 	case err != nil:
 		if strings.Trim(h.Name, "0123456789.") == "" {
-			l.add(h.at(), Fault, fmt.Sprintf("host %s is no valid IP", h.Name), "write four numbers from 0 to 255 without leading zeros")
+			l.add(h.at(), Fault, fmt.Sprintf("host %s is not a valid IP address", h.Name), "write four numbers from 0 to 255 without leading zeros")
 			return
 		}
 		if !namePattern.MatchString(h.Name) {
 			l.add(h.at(), Fault, fmt.Sprintf("host %q is neither an IP nor a host name", h.Name), "write the IP")
 			return
 		}
-		l.add(h.at(), Note, fmt.Sprintf("host %s is a name: URLs and certificates are made from it, so every host has to resolve it alike", h.Name),
-			"Pigsty's own playbooks want the IP")
+		l.add(h.at(), Note, fmt.Sprintf("host %s is a name that is used in URLs and certificates, so all hosts must resolve it to the same address", h.Name),
+			"Pigsty's playbooks need an IP address")
 		return
 	case ip.Zone() != "":
-		l.add(h.at(), Fault, fmt.Sprintf("host %s has a zone, which means nothing to other hosts", h.Name), "use an address with a wider scope")
+		l.add(h.at(), Fault, fmt.Sprintf("host %s has an IPv6 zone, which other hosts cannot use", h.Name), "use an address with a wider scope")
 	case ip.IsUnspecified() || ip.IsMulticast():
-		l.add(h.at(), Fault, fmt.Sprintf("host %s is no address of a host", h.Name), "write the host's own IP")
+		l.add(h.at(), Fault, fmt.Sprintf("host %s is not a unicast address", h.Name), "write the host's own IP")
 	case hostlocal.Is(h.Name):
 		l.add(h.at(), Warning, fmt.Sprintf("host %s is a loopback address, which other hosts cannot reach", h.Name), "write the host's own IP")
 	}
@@ -572,12 +572,12 @@ func (l *linter) values() {
 	for _, h := range g.Hosts {
 		if h.ClientPort == h.PeerPort {
 			where, on := at(h, "etcd_peer_port", "etcd_port")
-			l.add(where, Fault, fmt.Sprintf("port %d on %s is for clients and for peers", h.PeerPort, on), "use two ports")
+			l.add(where, Fault, fmt.Sprintf("port %d on %s is both the client port and the peer port", h.PeerPort, on), "use two ports")
 		}
 		data, wal := path.Clean(h.DataDir), path.Clean(h.WALDir)
 		if h.WALDir != "" && (data == wal || strings.HasPrefix(wal+"/", data+"/") || strings.HasPrefix(data+"/", wal+"/")) {
 			where, on := at(h, "etcd_wal_dir")
-			l.add(where, Fault, fmt.Sprintf("etcd_wal_dir %s on %s and etcd_data %s are one within the other", wal, on, data), "keep them apart")
+			l.add(where, Fault, fmt.Sprintf("etcd_wal_dir %s on %s and etcd_data %s overlap", wal, on, data), "use separate directories")
 		}
 		x := resolved[h.Name]
 		election := x.positive("etcd_election_timeout", defaultElection, maxElection)
@@ -585,7 +585,7 @@ func (l *linter) values() {
 		if election < 5*heartbeat {
 			where, on := at(h, "etcd_election_timeout", "etcd_heartbeat_interval")
 			l.add(where, Fault, fmt.Sprintf("the election timeout of %d ms on %s is less than 5 heartbeats of %d ms; etcd would not start", election, on, heartbeat),
-				fmt.Sprintf("give it etcd_election_timeout: %d", min(10*heartbeat, maxElection)))
+				fmt.Sprintf("set this: etcd_election_timeout: %d", min(10*heartbeat, maxElection)))
 		}
 	}
 	l.binary(resolved)
@@ -608,12 +608,12 @@ func (l *linter) alike(resolved map[string]values) {
 			continue
 		}
 		if x, _ := resolved[""].get(name); x.unresolved != nil {
-			l.add(x.at(), Fault, fmt.Sprintf("%s on %s gives the members different values, and one is needed for all", name, x.on), "write one value")
+			l.add(x.at(), Fault, fmt.Sprintf("%s on %s gives the members different values, but they need the same one", name, x.on), "write one value")
 			continue
 		}
 		for _, h := range hosts {
 			if x, _ := resolved[h.Name].raw(name); resolved[h.Name].setOnHost(name) {
-				l.add(x.at(), Warning, fmt.Sprintf("%s is set on host %s alone, and members should be alike", name, h.Name), "set it on the group")
+				l.add(x.at(), Warning, fmt.Sprintf("%s is set only on host %s, but members should have the same settings", name, h.Name), "set it on the group")
 			}
 		}
 	}
@@ -631,9 +631,9 @@ func (l *linter) binary(resolved map[string]values) {
 		from, sum := x.text("etcd_binary_from", ""), x.text("etcd_binary_sha256", "")
 		switch {
 		case from != "" && sum == "":
-			l.add(x.at("etcd_binary_from"), Fault, "etcd_binary_from has no etcd_binary_sha256 beside it", "tell the sum: sha256sum "+from)
+			l.add(x.at("etcd_binary_from"), Fault, "etcd_binary_from needs etcd_binary_sha256", "compute it with: sha256sum "+from)
 		case from != "" && x.text("etcd_version", "") == "":
-			l.add(x.at("etcd_binary_from"), Note, "etcd_binary_from without etcd_version is for hosts that have no etcd at all", "set etcd_version to have it replace another one")
+			l.add(x.at("etcd_binary_from"), Note, "without etcd_version, etcd_binary_from is used only on hosts that have no etcd", "set etcd_version to replace another version")
 		case from == "" && sum != "":
 			l.add(x.at("etcd_binary_sha256"), Warning, "etcd_binary_sha256 has no effect without etcd_binary_from", "name the file")
 		default:
@@ -666,7 +666,7 @@ func (l *linter) ports(resolved map[string]values) {
 		all := l.v.groupVars("all")
 		here := x.port("etcd_port", defaultClientPort)
 		if there := all.port("etcd_port", defaultClientPort); here != there {
-			l.add(port.at(), Warning, fmt.Sprintf("etcd_port %d is set on %s only, and PostgreSQL and infra hosts would dial %d", here, port.on, there),
+			l.add(port.at(), Warning, fmt.Sprintf("etcd_port %d is set only on %s, so PostgreSQL and infra hosts would connect to port %d", here, port.on, there),
 				"set it in all.vars")
 		}
 	}
@@ -679,13 +679,13 @@ func (l *linter) cluster() {
 	case n == 0:
 		l.add(where, Fault, fmt.Sprintf("group %s has no hosts", l.name), "list at least one")
 	case n == 1:
-		l.add(where, Warning, "1 member: it must not fail, and this is no production cluster", "have three")
+		l.add(where, Warning, "1 member: it tolerates no failure, so it is not suitable for production", "have three")
 	case n == 2:
-		l.add(where, Warning, "2 members: neither may fail, and this is no production cluster", "have three")
+		l.add(where, Warning, "2 members: they tolerate no failure, so this is not suitable for production", "have three")
 	case n%2 == 0:
-		l.add(where, Warning, fmt.Sprintf("%d members: an even number, no more may fail than with %d", n, n-1), fmt.Sprintf("have %d or %d", n-1, n+1))
+		l.add(where, Warning, fmt.Sprintf("%d members: an even number tolerates no more failures than %d", n, n-1), fmt.Sprintf("use %d or %d", n-1, n+1))
 	}
 	if n > 7 {
-		l.add(where, Warning, fmt.Sprintf("%d members: every write waits for %d of them", n, n/2+1), "have 3, 5 or 7")
+		l.add(where, Warning, fmt.Sprintf("%d members: every write waits for %d of them", n, n/2+1), "use 3, 5 or 7")
 	}
 }

@@ -257,7 +257,7 @@ func (l *loading) walk(dir string, depth int, files *[]string) error {
 		case slices.ContainsFunc(endings, func(e string) bool { return strings.HasSuffix(name, e) }):
 		case slices.ContainsFunc(l.ignored, func(re *regexp.Regexp) bool { return re.MatchString(name) }):
 		case byDefault && strings.HasSuffix(name, ".ini") && !l.ansible.readsINIInDirectories(l.ctx):
-			l.warn(place{file: path}, "the file is skipped, since Ansible by default ignores *.ini in an inventory directory", "rename it, as to "+strings.TrimSuffix(name, ".ini"))
+			l.warn(place{file: path}, "the file is skipped, since Ansible by default ignores *.ini in an inventory directory", "rename it, for example to "+strings.TrimSuffix(name, ".ini"))
 		case isDir(path):
 			if err := l.walk(path, depth+1, files); err != nil {
 				return err

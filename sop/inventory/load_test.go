@@ -89,13 +89,13 @@ func TestSafeguardIsNeverMissed(t *testing.T) {
 		"ignored files":       {tree{"group_vars/etcd/.a.yml": on, "group_vars/etcd/a.yml~": on, "group_vars/etcd/a.txt": on, "group_vars/etcd/a.d/a.yml": on}, false, ""},
 		"shadowed file":       {tree{"group_vars/etcd/a.yml": "", "group_vars/etcd.yml": on}, false, "group_vars/etcd.yml: warning: the file is skipped"},
 		"upper case":          {tree{"group_vars/etcd.yml": "ETCD_SAFEGUARD: true"}, false, "ETCD_SAFEGUARD on group etcd has no effect"},
-		"undefined":           {tree{"group_vars/etcd.yml": "etcd_safeguard: '{{ locked }}'"}, true, "group_vars/etcd.yml:1: fault: etcd_safeguard on group etcd refers to locked, which is not defined"},
+		"undefined":           {tree{"group_vars/etcd.yml": "etcd_safeguard: '{{ locked }}'"}, true, "group_vars/etcd.yml:1: error: etcd_safeguard on group etcd refers to locked, which is not defined"},
 		"circular":            {tree{"group_vars/etcd.yml": "etcd_safeguard: '{{ a }}'\na: '{{ etcd_safeguard }}'"}, true, "refers to itself"},
-		"filter":              {tree{"group_vars/etcd.yml": "etcd_safeguard: '{{ 1 == 2 }}'"}, true, "no Ansible is installed (install ansible-core)"},
-		"encrypted":           {tree{"group_vars/all/v.yml": "$ANSIBLE_VAULT;1.1;AES256\n6162\n"}, true, "group_vars/all/v.yml: fault: cannot be read: it is encrypted"},
-		"broken":              {tree{"host_vars/10.0.0.3.yml": "a: [\n"}, true, "host_vars/10.0.0.3.yml: fault: cannot be read: yaml: line"},
+		"filter":              {tree{"group_vars/etcd.yml": "etcd_safeguard: '{{ 1 == 2 }}'"}, true, "Ansible is not installed (install ansible-core)"},
+		"encrypted":           {tree{"group_vars/all/v.yml": "$ANSIBLE_VAULT;1.1;AES256\n6162\n"}, true, "group_vars/all/v.yml: error: cannot be read: it is encrypted"},
+		"broken":              {tree{"host_vars/10.0.0.3.yml": "a: [\n"}, true, "host_vars/10.0.0.3.yml: error: cannot be read: yaml: line"},
 		"not UTF-8":           {tree{"group_vars/etcd.yml": "a: 1\n# \xc9\xfa\n"}, true, "line 2: the text is not valid UTF-8; save the file as UTF-8"},
-		"vars plugin":         {tree{"ansible.cfg": "[defaults]\nvars_plugins_enabled = host_group_vars,community.sops.sops"}, true, "ansible.cfg:2: fault: cannot be read: it changes how Ansible finds variables"},
+		"vars plugin":         {tree{"ansible.cfg": "[defaults]\nvars_plugins_enabled = host_group_vars,community.sops.sops"}, true, "ansible.cfg:2: error: cannot be read: it changes how Ansible finds variables"},
 		"unused template":     {tree{"group_vars/all.yml": "motd: '{{ a | b }}'\nkey: !vault abc\npg_role_x: '{% if a %}{% endif %}'"}, false, ""},
 		"overridden template": {tree{"group_vars/all.yml": "etcd_safeguard: '{{ a | b }}'", "group_vars/etcd.yml": "etcd_safeguard: false"}, false, ""},
 		"file of no host":     {tree{"group_vars/web.yml": "$ANSIBLE_VAULT;1.1;AES256\n6162\n"}, false, ""},
@@ -156,7 +156,7 @@ ansible_become_password: !unsafe "{{ braces"
 func TestValueThatDiffersByHostIsRefused(t *testing.T) {
 	v, err := Parse("x.yml", []byte(trio+"  vars: { etcd_cert_file: '/etc/etcd/{{ inventory_hostname }}.crt' }\n"))
 	require.NoError(t, err)
-	require.Contains(t, lintText(v), "line 8: fault: etcd_cert_file on all.vars gives the members different values")
+	require.Contains(t, lintText(v), "line 8: error: etcd_cert_file on all.vars gives the members different values")
 }
 
 func TestConfig(t *testing.T) {
@@ -177,7 +177,7 @@ func TestConfig(t *testing.T) {
 	h := v.Host("10.0.0.1")
 	require.Equal(t, []any{"ops", 2200, dir + "/key", "-C\n-J jump"}, []any{h.SSHUser, h.SSHPort, h.SSHKey, h.Vars["ansible_ssh_args"]})
 	require.Equal(t, "root", v.Host("10.0.0.2").SSHUser)
-	require.Equal(t, dir+"/ansible.cfg:7: fault: ansible_become_method on all hosts is \"su\", which is not supported (use sudo)\n", lintText(v))
+	require.Equal(t, dir+"/ansible.cfg:7: error: ansible_become_method on all hosts is \"su\", which is not supported (use sudo)\n", lintText(v))
 	state, keys := v.Dirs()
 	require.Equal(t, []string{dir + "/.etcdrill", dir + "/files/pki"}, []string{state, keys})
 	require.Empty(t, mustLoad(t, "lab.yml").Host("10.0.0.1").SSHUser, "production's settings are not a lab's")
@@ -292,7 +292,7 @@ func TestTwin(t *testing.T) {
 	require.ElementsMatch(t, g.Postgres, mustGroup(t, twin).Postgres)
 
 	_, err = v.Twin(t.Context(), "etcd", "10.0.0.5")
-	require.ErrorContains(t, err, "inv/host_vars/10.0.0.5.yml: fault: cannot be read")
+	require.ErrorContains(t, err, "inv/host_vars/10.0.0.5.yml: error: cannot be read")
 }
 
 func TestReport(t *testing.T) {

@@ -73,7 +73,7 @@ func expandRanges(done, rest string, names *[]string) error {
 	}
 	step, err := strconv.ParseInt(bounds[2], 10, 32)
 	if cmp.Or(errFrom, errTo, err) != nil || step < 1 {
-		return fmt.Errorf("[%s] is no range of numbers or letters", span)
+		return fmt.Errorf("[%s] is not a range of numbers or letters", span)
 	}
 	for i := from; i <= to; i += step {
 		before := len(*names)

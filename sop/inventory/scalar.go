@@ -105,7 +105,7 @@ func readPlain(s string) scalar {
 		return scalar{kind: float, text: s}
 	}
 	if strings.HasPrefix(s, "0o") {
-		return scalar{kind: text, text: s, note: "0o is octal in YAML 1.2 only, to Ansible it is text"}
+		return scalar{kind: text, text: s, note: "0o is octal only in YAML 1.2; Ansible reads it as text"}
 	}
 	return scalar{kind: text, text: s}
 }
@@ -154,7 +154,7 @@ func readInt(s string) (i int64, note string, ok bool) {
 		if sign == "-" {
 			total = -total
 		}
-		return total, s + " counts in sixties in YAML 1.1 and is " + strconv.FormatInt(total, 10), true
+		return total, s + " is base 60 in YAML 1.1 and is " + strconv.FormatInt(total, 10), true
 	case strings.HasPrefix(digits, "0b"):
 		i, err = strconv.ParseInt(sign+digits[2:], 2, 64)
 	case strings.HasPrefix(digits, "0x"):

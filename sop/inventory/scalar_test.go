@@ -92,7 +92,7 @@ func TestQuotesAndTags(t *testing.T) {
 		`[ 1 ]`:               {kind: other},
 		`{ a: 1 }`:            {kind: other},
 		"|\n  yes\n":          {kind: text, text: "yes\n", quoted: true},
-		`0o17`:                {kind: text, text: "0o17", note: "0o is octal in YAML 1.2 only, to Ansible it is text"},
+		`0o17`:                {kind: text, text: "0o17", note: "0o is octal only in YAML 1.2; Ansible reads it as text"},
 		`9999999999999999999`: {kind: other, text: "9999999999999999999", note: "the number is out of range"},
 	} {
 		var doc yaml.Node

@@ -46,7 +46,7 @@ func (v *Inventory) Twin(ctx context.Context, group string, spares ...string) ([
 		}
 	}
 	if len(unknown) > 0 {
-		return nil, fmt.Errorf("inventory %s: no twin can be made while values are unknown:\n%w", v.Path, errors.Join(unknown...))
+		return nil, fmt.Errorf("inventory %s: cannot build a twin while values are unknown:\n%w", v.Path, errors.Join(unknown...))
 	}
 	wanted := map[string]map[string]any{}
 	planned.mu.Lock()

@@ -143,7 +143,7 @@ func (v *Inventory) checkAdd(group, host string, seq int) (there bool, err error
 		case same && has:
 			return true, nil
 		case same:
-			return false, e.source.named(byHand(e.key.Line, "it is there without a usable etcd_seq; give it etcd_seq: %d", seq))
+			return false, e.source.named(byHand(e.key.Line, "it is in the inventory without a valid etcd_seq; set its etcd_seq: %d", seq))
 		case has && n == seq:
 			return false, fmt.Errorf("etcd_seq %d is taken by host %s on %s", seq, e.host, e.at())
 		}
@@ -176,10 +176,10 @@ func (v *Inventory) filesWithout(name, host string) (map[string][]byte, error) {
 	for _, e := range found {
 		s := *e.source
 		if why := s.readOnly(); why != "" {
-			return nil, fmt.Errorf("%w: %s %s; take %s out of group %s", ErrByHand, s.path, why, e.host, e.group)
+			return nil, fmt.Errorf("%w: %s %s; remove %s from group %s", ErrByHand, s.path, why, e.host, e.group)
 		}
 		if e.ranged {
-			return nil, s.named(byHand(e.key.Line, "it is one of the range %s; write the range without %s", e.key.Value, e.host))
+			return nil, s.named(byHand(e.key.Line, "it is part of the range %s; write the range without %s", e.key.Value, e.host))
 		}
 		if edited, ok := files[s.path]; ok {
 			s.content = edited
@@ -190,7 +190,7 @@ func (v *Inventory) filesWithout(name, host string) (map[string][]byte, error) {
 			return nil, s.named(err)
 		}
 		if bytes.Equal(after, e.source.content) {
-			return nil, s.named(byHand(e.key.Line, "the host is written in a way that is not edited here; take out %s", e.host))
+			return nil, s.named(byHand(e.key.Line, "etcdrill cannot edit the way the host is written; remove %s", e.host))
 		}
 		files[s.path] = after
 	}

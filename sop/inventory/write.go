@@ -14,7 +14,7 @@ import (
 )
 
 // ErrChanged says that the file is not what the edit started from.
-var ErrChanged = errors.New("the inventory was changed meanwhile")
+var ErrChanged = errors.New("the inventory was changed by someone else in the meantime")
 
 // CheckWritable tries whether Write could replace the file, with its owner and
 // mode kept, and leaves nothing behind.
@@ -39,16 +39,16 @@ func CheckWritable(path string) error {
 		return fmt.Errorf("inventory cannot be replaced: %w", err)
 	}
 	if err := os.Remove(temp); err != nil {
-		return fmt.Errorf("remove trial file: %w", err)
+		return fmt.Errorf("remove test file: %w", err)
 	}
 	// A file that is a mount of its own, as one that a container was given, can be
 	// written and not replaced. A link to it crosses the same border.
 	switch err := os.Link(target, temp); {
 	case errors.Is(err, unix.EXDEV):
-		return fmt.Errorf("inventory cannot be replaced: %s is mounted by itself; mount its directory", target)
+		return fmt.Errorf("inventory cannot be replaced: %s is a mount point; mount its directory instead", target)
 	case err == nil:
 		if err := os.Remove(temp); err != nil {
-			return fmt.Errorf("remove trial link: %w", err)
+			return fmt.Errorf("remove test link: %w", err)
 		}
 	}
 	return nil
@@ -75,7 +75,7 @@ func Write(path string, before, after []byte) error {
 		return errors.Join(err, os.Remove(temp))
 	}
 	if err := os.Rename(temp, target); err != nil {
-		return errors.Join(fmt.Errorf("put inventory in place: %w", err), os.Remove(temp))
+		return errors.Join(fmt.Errorf("replace the inventory file: %w", err), os.Remove(temp))
 	}
 	dir, err := os.Open(filepath.Dir(target))
 	if err != nil {
@@ -108,7 +108,7 @@ func stage(target string, content []byte) (path string, err error) {
 		return "", err
 	}
 	if !info.Mode().IsRegular() {
-		return "", fmt.Errorf("%s is no regular file", target)
+		return "", fmt.Errorf("%s is not a regular file", target)
 	}
 	f, err := os.CreateTemp(filepath.Dir(target), "."+filepath.Base(target)+".*")
 	if err != nil {

@@ -130,7 +130,7 @@ func TestDiff(t *testing.T) {
 	require.Empty(t, diff)
 }
 
-// TestMounted: a file that is mounted by itself cannot be replaced, which is told
+// TestMounted: a file that is a mount point cannot be replaced, which is told
 // before anything has changed.
 func TestMounted(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "pigsty.yml")
@@ -149,7 +149,7 @@ func TestMounted(t *testing.T) {
 		t.Skipf("NOT TESTED: nothing can be mounted here: %v", got[0])
 	}
 	require.ErrorIs(t, got[2], unix.EBUSY)
-	require.ErrorContains(t, got[1], "is mounted by itself")
+	require.ErrorContains(t, got[1], "is a mount point")
 	left, err := os.ReadDir(filepath.Dir(path))
 	require.NoError(t, err)
 	require.Len(t, left, 1)

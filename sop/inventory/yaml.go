@@ -19,7 +19,7 @@ var errEmpty = errors.New("the file is empty")
 func parseYAML(content []byte) (*yaml.Node, error) {
 	root, err := parseDocument(content)
 	if err == nil && root.Kind != yaml.MappingNode {
-		return nil, errors.New("not an inventory: its outermost value is no mapping")
+		return nil, errors.New("not an inventory: its top level is not a mapping")
 	}
 	return root, err
 }
@@ -63,7 +63,7 @@ func decode(content []byte) (*yaml.Node, error) {
 	}
 	switch err := d.Decode(&more); {
 	case err == nil:
-		return nil, fmt.Errorf("line %d: a second document begins, an inventory is one", more.Line)
+		return nil, fmt.Errorf("line %d: a second YAML document starts here, but an inventory must be one document", more.Line)
 	case !errors.Is(err, io.EOF):
 		return nil, err
 	}
@@ -163,7 +163,7 @@ func (r *reader) pairs(group string, n *yaml.Node, depth int) []pair {
 		}
 		key, value := resolve(n.Content[i]), n.Content[i+1]
 		if key == nil || key.Kind != yaml.ScalarNode {
-			r.defect(group, n.Content[i].Line, Fault, "a key that is no text", "give it a plain name")
+			r.defect(group, n.Content[i].Line, Fault, "a key that is not text", "give it a plain name")
 			continue
 		}
 		if isMerge(key) {
@@ -175,11 +175,11 @@ func (r *reader) pairs(group string, n *yaml.Node, depth int) []pair {
 			if r.ofVars {
 				level = Warning // no variable of ours has such a name
 			}
-			r.defect(group, key.Line, level, fmt.Sprintf("the key %q is no text to Ansible", key.Value), "put it in quotes")
+			r.defect(group, key.Line, level, fmt.Sprintf("Ansible does not read the key %q as text", key.Value), "put it in quotes")
 		}
 		p := pair{key.Value, n.Content[i], resolve(value), n}
 		if p.value == nil {
-			r.defect(group, key.Line, Fault, fmt.Sprintf("the alias at %s leads back to itself", key.Value), "write the value out")
+			r.defect(group, key.Line, Fault, fmt.Sprintf("the alias at %s refers to itself", key.Value), "write the value out")
 			continue
 		}
 		if at, twice := seen[p.name]; twice {
@@ -192,7 +192,7 @@ func (r *reader) pairs(group string, n *yaml.Node, depth int) []pair {
 				about = p.name
 			}
 			r.defect(about, key.Line, level,
-				fmt.Sprintf("%s stands twice, first on line %d; only the last one counts", p.name, own[at].key.Line),
+				fmt.Sprintf("%s appears twice, first on line %d; only the last one counts", p.name, own[at].key.Line),
 				"keep one of them")
 			own[at] = p
 			continue
@@ -297,7 +297,7 @@ func (r *reader) group(name string, key, n *yaml.Node, parent string, depth int)
 		return
 	}
 	if n.Kind != yaml.MappingNode {
-		r.defect(name, key.Line, Fault, "group "+name+" is no mapping", "give it hosts: and vars:")
+		r.defect(name, key.Line, Fault, "group "+name+" is not a mapping", "give it hosts: and vars:")
 		return
 	}
 	// The order is the file's, as Ansible's is: of a host that stands in several
@@ -307,7 +307,7 @@ func (r *reader) group(name string, key, n *yaml.Node, parent string, depth int)
 			p.value = alone(p.value)
 		}
 		if slices.Contains([]string{"hosts", "vars", "children"}, p.name) && p.value.Kind != yaml.MappingNode && readScalar(p.value).kind != null {
-			r.hidden(name, p.key.Line, fmt.Sprintf("%s of group %s is no mapping", p.name, name), "write one `name: value` for each")
+			r.hidden(name, p.key.Line, fmt.Sprintf("%s of group %s is not a mapping", p.name, name), "write one `name: value` for each")
 			continue
 		}
 		switch p.name {
@@ -326,7 +326,7 @@ func (r *reader) group(name string, key, n *yaml.Node, parent string, depth int)
 					fix = "did you mean " + word + "?"
 				}
 			}
-			r.defect(name, p.key.Line, Warning, fmt.Sprintf("group %s has an unknown part %s, Ansible passes over it", name, p.name), fix)
+			r.defect(name, p.key.Line, Warning, fmt.Sprintf("group %s has the unknown key %s, which Ansible ignores", name, p.name), fix)
 		}
 	}
 }
@@ -349,7 +349,7 @@ func (r *reader) hosts(g *group, n *yaml.Node) {
 		case h.value.Kind == yaml.MappingNode:
 			e.vars = r.vars(g.name, "host "+h.name, h.value)
 		case readScalar(h.value).kind != null:
-			r.hidden(g.name, key.Line, fmt.Sprintf("host %s has a value that is no mapping", h.name), "write { etcd_seq: N }")
+			r.hidden(g.name, key.Line, fmt.Sprintf("host %s has a value that is not a mapping", h.name), "write { etcd_seq: N }")
 		}
 		if err := r.v.addHosts(e); errors.Is(err, errLimit) {
 			r.err = fmt.Errorf("line %d: %w", key.Line, err)

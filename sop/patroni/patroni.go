@@ -34,7 +34,7 @@ type Member struct {
 }
 
 // ErrReply says that a reply is none of Patroni's.
-var ErrReply = errors.New("not a reply of Patroni")
+var ErrReply = errors.New("not a reply from Patroni")
 
 // ParseMember reads GET /patroni.
 func ParseMember(body []byte) (Member, error) {

@@ -89,11 +89,11 @@ func NewCA(random io.Reader, now time.Time) (*CA, error) { return makeCA(random,
 func makeCA(random io.Reader, now time.Time, name string) (*CA, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), random)
 	if err != nil {
-		return nil, fmt.Errorf("make the CA's key: %w", err)
+		return nil, fmt.Errorf("generate the CA's key: %w", err)
 	}
 	serial, err := newSerial(random)
 	if err != nil {
-		return nil, fmt.Errorf("make the CA: %w", err)
+		return nil, fmt.Errorf("create the CA: %w", err)
 	}
 	template := &x509.Certificate{
 		SerialNumber:          serial,
@@ -128,10 +128,10 @@ func readCA(certPEM, keyPEM []byte) (*CA, error) {
 	}
 	i := slices.IndexFunc(certs, func(c *x509.Certificate) bool { return fits(c, key) })
 	if i < 0 {
-		return nil, errors.New("ca.key is not the key of ca.crt; one of them was exchanged, put back the one that belongs to the certificates of the members")
+		return nil, errors.New("ca.key is not the key of ca.crt; one of them was replaced, so restore the one that belongs to the members' certificates")
 	}
 	if !certs[i].IsCA || certs[i].KeyUsage != 0 && certs[i].KeyUsage&x509.KeyUsageCertSign == 0 {
-		return nil, fmt.Errorf("ca.crt: %q is no CA: it may not sign certificates", certs[i].Subject.CommonName)
+		return nil, fmt.Errorf("ca.crt: %q is not a CA, so it cannot sign certificates", certs[i].Subject.CommonName)
 	}
 	return &CA{Cert: certs[i], CertPEM: bytes.Clone(certPEM), key: key, keyPEM: bytes.Clone(keyPEM)}, nil
 }
@@ -141,7 +141,7 @@ var safeName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$`)
 // checkName refuses what cannot be a DNS name and the name of a file at once.
 func checkName(name string) error {
 	if !safeName.MatchString(name) || len(name) > 200 {
-		return fmt.Errorf("member name %q cannot stand in a certificate: letters, digits, dots, dashes and underscores are expected", name)
+		return fmt.Errorf("member name %q is not valid in a certificate: use letters, digits, dots, dashes and underscores", name)
 	}
 	return nil
 }
@@ -186,13 +186,13 @@ func (ca *CA) issue(random io.Reader, now time.Time, leaf Leaf, key crypto.Signe
 		return Pair{}, err
 	}
 	if leaf.Validity < 0 {
-		return Pair{}, fmt.Errorf("validity of %s is below zero", leaf.Validity)
+		return Pair{}, fmt.Errorf("validity of %s is negative", leaf.Validity)
 	}
 	if !now.Before(ca.Cert.NotAfter) {
-		return Pair{}, fmt.Errorf("the CA has expired at %s: it can sign nothing any more", ca.Cert.NotAfter.UTC().Format(time.RFC3339))
+		return Pair{}, fmt.Errorf("the CA expired at %s and cannot sign any more", ca.Cert.NotAfter.UTC().Format(time.RFC3339))
 	}
 	if now.Before(ca.Cert.NotBefore) {
-		return Pair{}, fmt.Errorf("the CA is valid only from %s on: the clock here, %s, is wrong", ca.Cert.NotBefore.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
+		return Pair{}, fmt.Errorf("the CA is valid only from %s, so this machine's clock (%s) is probably wrong", ca.Cert.NotBefore.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 	}
 	ips, names, err := subjectAltNames(leaf)
 	if err != nil {
@@ -276,7 +276,7 @@ var isAddress = regexp.MustCompile(`^[0-9.]+$`)
 func checkHost(host string) error {
 	if ip, err := netip.ParseAddr(host); err == nil {
 		if ip.Zone() != "" || ip.IsUnspecified() {
-			return fmt.Errorf("host %q: a certificate cannot be for such an address", host)
+			return fmt.Errorf("host %q: a certificate cannot be issued for such an address", host)
 		}
 		return nil
 	}

@@ -120,9 +120,9 @@ func TestIssueNeverOutlivesTheCA(t *testing.T) {
 	pair := issue(t, ca, Leaf{Name: "m", Host: "10.0.0.1", Validity: 200 * 365 * 24 * time.Hour})
 	require.Equal(t, ca.Cert.NotAfter, first(t, pair.CertPEM).NotAfter)
 	_, err := ca.Issue(rand.Reader, ca.Cert.NotAfter, Leaf{Name: "m", Host: "10.0.0.1"})
-	require.ErrorContains(t, err, "the CA has expired at 2125-")
+	require.ErrorContains(t, err, "the CA expired at 2125-")
 	_, err = ca.Issue(rand.Reader, ca.Cert.NotBefore.Add(-time.Second), Leaf{Name: "m", Host: "10.0.0.1"})
-	require.ErrorContains(t, err, "the clock here")
+	require.ErrorContains(t, err, "this machine's clock")
 }
 
 func TestIssueRefuses(t *testing.T) {
@@ -200,8 +200,8 @@ func TestReadCARefuses(t *testing.T) {
 	damaged := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: []byte("hush hush")})
 	for why, c := range map[string]struct{ cert, key []byte }{
 		"ca.key is not the key of ca.crt":                {ca.CertPEM, other.keyPEM},
-		`ca.crt: "m" is no CA`:                           {leaf.CertPEM, leaf.KeyPEM},
-		"ca.crt: there is no certificate in it":          {nil, ca.keyPEM},
+		`ca.crt: "m" is not a CA`:                        {leaf.CertPEM, leaf.KeyPEM},
+		"ca.crt: it contains no certificate":             {nil, ca.keyPEM},
 		"ca.crt: not a readable certificate":             {pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: []byte("x")}), ca.keyPEM},
 		"ca.key: there is no private key in it":          {ca.CertPEM, ca.CertPEM},
 		"ca.key: the key is damaged or of a kind that i": {ca.CertPEM, damaged},
@@ -256,7 +256,7 @@ func TestNothingPrintsAKey(t *testing.T) {
 
 func TestFingerprintRefuses(t *testing.T) {
 	_, err := Fingerprint([]byte("x"))
-	require.ErrorContains(t, err, "there is no certificate in it")
+	require.ErrorContains(t, err, "it contains no certificate")
 }
 
 func TestShareHost(t *testing.T) {

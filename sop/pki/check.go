@@ -17,7 +17,7 @@ var (
 	// ErrNotValidFor: it lacks an address at which the member is dialled.
 	ErrNotValidFor = errors.New("certificate is valid for other hosts")
 	// ErrExpired: it is outside its time, or will be too soon.
-	ErrExpired = errors.New("certificate has expired or is not yet valid, or will not be long enough")
+	ErrExpired = errors.New("certificate has expired or is not yet valid, or expires soon")
 	// ErrKeyMismatch: the private key is another one's.
 	ErrKeyMismatch = errors.New("private key does not match public key")
 	// ErrUsage: it may not be used as server or not as client.
@@ -125,7 +125,7 @@ func checkTrust(leaf *x509.Certificate, between, authorities []*x509.Certificate
 			fault(ErrUnknownAuthority, "%s", strings.TrimPrefix(err.Error(), "x509: "))
 			return nil
 		default:
-			fault(ErrUnknownAuthority, "certificate signed by unknown authority: %q signed it, the CA here is %q %s",
+			fault(ErrUnknownAuthority, "certificate signed by unknown authority: it was signed by %q, but the local CA is %q %s",
 				leaf.Issuer.CommonName, authorities[0].Subject.CommonName, fingerprint(authorities[0]))
 			return nil
 		}
@@ -137,9 +137,9 @@ func checkTime(what string, leaf *x509.Certificate, now time.Time, minLeft time.
 	stamp := func(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 	switch left := leaf.NotAfter.Sub(now); {
 	case now.Before(leaf.NotBefore):
-		fault(ErrExpired, "%s is not yet valid: it begins at %s, now is %s; look at the clocks", what, stamp(leaf.NotBefore), stamp(now))
+		fault(ErrExpired, "%s is not yet valid: it is valid from %s, and the time is %s; check the clocks", what, stamp(leaf.NotBefore), stamp(now))
 	case left <= 0:
-		fault(ErrExpired, "%s has expired at %s", what, stamp(leaf.NotAfter))
+		fault(ErrExpired, "%s expired at %s", what, stamp(leaf.NotAfter))
 	case left < minLeft:
 		fault(ErrExpired, "%s expires at %s, in %d days; at least %d are needed", what, stamp(leaf.NotAfter), left/(24*time.Hour), minLeft/(24*time.Hour))
 	}
@@ -175,7 +175,7 @@ func (ca *CA) Verifies(certPEM []byte) error {
 		}
 		if len(chain) == 0 || at.CheckSignatureFrom(chain[0]) != nil {
 			return fmt.Errorf("certificate of %q: %w", leaf.Subject.CommonName, finding{ErrUnknownAuthority, fmt.Sprintf(
-				"certificate signed by unknown authority: %q signed it, and the key of the CA here, %q %s, did not; the two may bear the same name. Find the files/pki that the cluster was made with",
+				"certificate signed by unknown authority: it was signed by %q, not by the key of the local CA %q %s, even if the names are the same. Find the files/pki that the cluster was created with",
 				leaf.Issuer.CommonName, ca.Cert.Subject.CommonName, fingerprint(ca.Cert))})
 		}
 		at, chain = chain[0], chain[1:]

@@ -34,14 +34,14 @@ func TestCheckLeaf(t *testing.T) {
 		{name: "read off a connection", pair: Pair{CertPEM: good.CertPEM}},
 		{name: "by name", pair: named, host: "db.example.org"},
 		{name: "just long enough", pair: good, left: 100 * day},
-		{name: "another CA", pair: strange, kind: ErrUnknownAuthority, text: `certificate of "etcd-1": certificate signed by unknown authority: "pigsty-ca" signed it, the CA here is "pigsty-ca" `},
+		{name: "another CA", pair: strange, kind: ErrUnknownAuthority, text: `certificate of "etcd-1": certificate signed by unknown authority: it was signed by "pigsty-ca", but the local CA is "pigsty-ca" `},
 		{name: "another host", pair: good, host: "10.10.10.11", kind: ErrNotValidFor, text: "certificate is valid for 127.0.0.1, 10.10.10.10, not 10.10.10.11"},
 		{name: "another name", pair: good, host: "db.example.org", kind: ErrNotValidFor, text: "certificate is valid for localhost, etcd-1, not db.example.org"},
-		{name: "expired", pair: good, now: start().Add(101 * day), kind: ErrExpired, text: "certificate has expired at 2026-04-12T03:04:05Z"},
+		{name: "expired", pair: good, now: start().Add(101 * day), kind: ErrExpired, text: "certificate expired at 2026-04-12T03:04:05Z"},
 		{name: "soon", pair: good, now: start().Add(90 * day), left: 30 * day, kind: ErrExpired, text: "expires at 2026-04-12T03:04:05Z, in 10 days; at least 30 are needed"},
-		{name: "too early", pair: good, now: start().Add(-2 * time.Hour), kind: ErrExpired, text: "not yet valid: it begins at 2026-01-02T02:04:05Z, now is 2026-01-02T01:04:05Z; look at the clocks"},
+		{name: "too early", pair: good, now: start().Add(-2 * time.Hour), kind: ErrExpired, text: "not yet valid: it is valid from 2026-01-02T02:04:05Z, and the time is 2026-01-02T01:04:05Z; check the clocks"},
 		{name: "another key", pair: Pair{CertPEM: good.CertPEM, KeyPEM: strange.KeyPEM}, kind: ErrKeyMismatch, text: "private key does not match public key"},
-		{name: "no key", pair: Pair{CertPEM: good.CertPEM, KeyPEM: []byte("x")}, kind: ErrKeyMismatch, text: "there is no private key in it"},
+		{name: "no key", pair: Pair{CertPEM: good.CertPEM, KeyPEM: []byte("x")}, kind: ErrKeyMismatch, text: "it contains no private key"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if c.host == "" {
@@ -69,8 +69,8 @@ func TestCheckLeaf(t *testing.T) {
 		require.ErrorIs(t, all, kind, "all at once")
 	}
 	require.NotContains(t, all.Error(), "\n")
-	require.ErrorContains(t, CheckLeaf(Pair{}, ca.CertPEM, "h", start(), 0), "there is no certificate in it")
-	require.ErrorContains(t, CheckLeaf(good, nil, "h", start(), 0), "CA: there is no certificate in it")
+	require.ErrorContains(t, CheckLeaf(Pair{}, ca.CertPEM, "h", start(), 0), "it contains no certificate")
+	require.ErrorContains(t, CheckLeaf(good, nil, "h", start(), 0), "CA: it contains no certificate")
 }
 
 // sign makes a certificate that Issue would not.
@@ -135,5 +135,5 @@ func TestVerifies(t *testing.T) {
 	err := second.Verifies(pair.CertPEM)
 	require.ErrorIs(t, err, ErrUnknownAuthority)
 	require.ErrorContains(t, err, "certificate signed by unknown authority")
-	require.ErrorContains(t, second.Verifies(nil), "there is no certificate in it")
+	require.ErrorContains(t, second.Verifies(nil), "it contains no certificate")
 }

@@ -26,7 +26,7 @@ var (
 	// there.
 	ErrHalfCA = errors.New("half a CA")
 	// ErrExists says that a CA is there and was not written over.
-	ErrExists = errors.New("a CA is there already")
+	ErrExists = errors.New("a CA already exists")
 	// ErrTaken says that a certificate of this name is there, for another host.
 	ErrTaken = errors.New("it is for another host")
 )
@@ -59,11 +59,11 @@ func (d Dir) Load() (*CA, error) {
 	}
 	switch {
 	case noKey && noCert:
-		return nil, fmt.Errorf("%w in %s: for a cluster that runs, put its files/pki beside the inventory; for a new one createCluster makes it", ErrNoCA, filepath.Dir(d.CAKeyPath()))
+		return nil, fmt.Errorf("%w in %s: for an existing cluster, put its files/pki beside the inventory; for a new cluster, createCluster creates it", ErrNoCA, filepath.Dir(d.CAKeyPath()))
 	case noKey:
-		return nil, fmt.Errorf("%w: %s is there and %s is not: without the key nothing can be signed; put it back from where the cluster was made (where no member has ever started, remove the file instead)", ErrHalfCA, d.CACertPath(), d.CAKeyPath())
+		return nil, fmt.Errorf("%w: %s exists but %s is missing, so nothing can be signed; copy the key from where the cluster was created (if no member has ever started, remove the certificate instead)", ErrHalfCA, d.CACertPath(), d.CAKeyPath())
 	case noCert:
-		return nil, fmt.Errorf("%w: %s is there and %s is not: put it back, on a member it is /etc/etcd/ca.crt (where no member has ever started, remove the key instead)", ErrHalfCA, d.CAKeyPath(), d.CACertPath())
+		return nil, fmt.Errorf("%w: %s exists but %s is missing; copy it from /etc/etcd/ca.crt on a member (if no member has ever started, remove the key instead)", ErrHalfCA, d.CAKeyPath(), d.CACertPath())
 	}
 	ca, err := readCA(certPEM, keyPEM)
 	if err != nil {
@@ -80,14 +80,14 @@ func (d Dir) LoadCert() ([]byte, error) {
 	case err != nil:
 		return nil, fmt.Errorf("read the CA's certificate: %w", err)
 	case missing:
-		return nil, fmt.Errorf("%w: %s is not there", ErrNoCA, d.CACertPath())
+		return nil, fmt.Errorf("%w: %s does not exist", ErrNoCA, d.CACertPath())
 	}
 	certs, err := parseCerts(certPEM)
 	if err != nil {
 		return nil, fmt.Errorf("read the CA's certificate: %s: %w", d.CACertPath(), err)
 	}
 	if !certs[0].IsCA {
-		return nil, fmt.Errorf("read the CA's certificate: %s: %q is no CA", d.CACertPath(), certs[0].Subject.CommonName)
+		return nil, fmt.Errorf("read the CA's certificate: %s: %q is not a CA", d.CACertPath(), certs[0].Subject.CommonName)
 	}
 	return certPEM, nil
 }
@@ -316,7 +316,7 @@ func (d Dir) savePair(name string, pair Pair) error {
 		return err
 	} else if !missing {
 		if err := taken(old, certs[0].IPAddresses, certs[0].DNSNames, name); err != nil {
-			return fmt.Errorf("%s: %w; an etcd_seq must not be used again: give the new member another, or move the old files away", d.CertPath(name), err)
+			return fmt.Errorf("%s: %w; an etcd_seq must not be reused: give the new member another, or move the old files away", d.CertPath(name), err)
 		}
 	}
 	for _, dir := range []string{"etcd", "csr"} {

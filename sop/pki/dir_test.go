@@ -107,7 +107,7 @@ func TestLoadHalfACA(t *testing.T) {
 		_, err := d.Load()
 		require.ErrorIs(t, err, ErrHalfCA)
 		require.NotErrorIs(t, err, ErrNoCA)
-		require.ErrorContains(t, err, missing(d)+" is not")
+		require.ErrorContains(t, err, missing(d)+" is missing")
 		require.ErrorIs(t, d.Save(newCA(t)), ErrExists, "half a CA is not written over either")
 	}
 }
@@ -158,7 +158,7 @@ func TestPairs(t *testing.T) {
 	require.NoError(t, d.SavePair("etcd-1", renewed))
 	err = d.SavePair("etcd-1", issue(t, ca, Leaf{Name: "etcd-1", Host: "10.10.10.11"}))
 	require.ErrorIs(t, err, ErrTaken)
-	require.ErrorContains(t, err, "an etcd_seq must not be used again")
+	require.ErrorContains(t, err, "an etcd_seq must not be reused")
 	got, err = d.LoadPair("etcd-1")
 	require.NoError(t, err)
 	require.Equal(t, renewed.CertPEM, got.CertPEM)
@@ -199,7 +199,7 @@ func TestPairsRefuse(t *testing.T) {
 	for _, name := range []string{"", "..", "../ca/ca", "a/b", "/a"} {
 		require.Error(t, d.SavePair(name, a), "%q", name)
 		_, err := d.LoadPair(name)
-		require.ErrorContains(t, err, "cannot stand in a certificate", "%q", name)
+		require.ErrorContains(t, err, "is not valid in a certificate", "%q", name)
 		require.Error(t, d.RemovePair(name), "%q", name)
 	}
 	require.Empty(t, names(t, string(d)), "a refusal writes nothing")

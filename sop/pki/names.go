@@ -56,7 +56,7 @@ func parseCerts(text []byte) ([]*x509.Certificate, error) {
 		certs = append(certs, cert)
 	}
 	if len(certs) == 0 {
-		return nil, errors.New("there is no certificate in it (-----BEGIN CERTIFICATE-----)")
+		return nil, errors.New("it contains no certificate (-----BEGIN CERTIFICATE-----)")
 	}
 	return certs, nil
 }
@@ -67,10 +67,10 @@ func parseKey(text []byte) (crypto.Signer, error) {
 	for {
 		var block *pem.Block
 		if block, text = pem.Decode(text); block == nil {
-			return nil, errors.New("there is no private key in it (-----BEGIN PRIVATE KEY-----)")
+			return nil, errors.New("it contains no private key (-----BEGIN PRIVATE KEY-----)")
 		}
 		if block.Type == "ENCRYPTED PRIVATE KEY" || strings.Contains(block.Headers["Proc-Type"], "ENCRYPTED") {
-			return nil, errors.New("the key is encrypted and no passphrase is ever asked for; decrypt it for the time of this run: openssl pkey -in KEY -out PLAIN")
+			return nil, errors.New("the key is encrypted, and etcdrill does not ask for a passphrase; decrypt it for this run: openssl pkey -in KEY -out PLAIN")
 		}
 		var key any
 		var err error
@@ -85,7 +85,7 @@ func parseKey(text []byte) (crypto.Signer, error) {
 			continue // such as EC PARAMETERS
 		}
 		if err != nil {
-			return nil, errors.New("the key is damaged or of a kind that is not known: openssl pkey -noout -check -in KEY says more")
+			return nil, errors.New("the key is damaged or of an unknown type; check it with: openssl pkey -noout -check -in KEY")
 		}
 		signer, ok := key.(crypto.Signer)
 		if !ok {

@@ -25,7 +25,7 @@ import (
 // Each change is whole or not at all, and each can be made again.
 
 // ErrNoRotation says that no other CA was made.
-var ErrNoRotation = errors.New("no other CA is on its way")
+var ErrNoRotation = errors.New("no CA rotation is in progress")
 
 // A Rotation is how far a CA has come in taking the place of another.
 type Rotation struct {
@@ -86,7 +86,7 @@ func NewCANamed(random io.Reader, now time.Time, name string) (*CA, error) {
 // all; where there is one already it gives ErrExists.
 func (d Dir) SaveNext(ca *CA) error {
 	if err := d.saveBeside(d.nextDir(), ca.keyPEM, ca.CertPEM); err != nil {
-		return fmt.Errorf("save the CA that is to sign: %w", err)
+		return fmt.Errorf("save the new CA: %w", err)
 	}
 	return nil
 }
@@ -152,7 +152,7 @@ func (d Dir) rewrite(edit func(now []byte) ([]byte, error)) error {
 // has both.
 func (d Dir) SignWithNext() error {
 	if err := d.signWithNext(); err != nil {
-		return fmt.Errorf("sign with the other CA: %w", err)
+		return fmt.Errorf("switch to the new CA: %w", err)
 	}
 	return nil
 }
@@ -243,7 +243,7 @@ func putAside(dir, stamp string) (string, error) {
 		return "", ErrNoRotation
 	}
 	if err != nil {
-		return "", fmt.Errorf("put a CA aside: %w", err)
+		return "", fmt.Errorf("archive a CA: %w", err)
 	}
 	return to, syncDir(filepath.Dir(to))
 }
@@ -331,7 +331,7 @@ func RemoveCerts(text, certs []byte) ([]byte, error) {
 		out = append(out, part...)
 	}
 	if left == 0 {
-		return nil, errors.New("no other certificate would be left in it")
+		return nil, errors.New("it would have no certificate left")
 	}
 	return out, nil
 }
@@ -374,15 +374,15 @@ func vouches(ca, c *x509.Certificate) bool {
 func (ca *CA) Resign(random io.Reader, now time.Time, certPEM []byte) ([]byte, error) {
 	certs, err := parseCerts(certPEM)
 	if err != nil {
-		return nil, fmt.Errorf("sign a certificate anew: %w", err)
+		return nil, fmt.Errorf("reissue a certificate: %w", err)
 	}
 	was := certs[0]
 	if was.IsCA {
-		return nil, fmt.Errorf("sign a certificate anew: %q is a CA", was.Subject.CommonName)
+		return nil, fmt.Errorf("reissue a certificate: %q is a CA", was.Subject.CommonName)
 	}
 	serial, err := newSerial(random)
 	if err != nil {
-		return nil, fmt.Errorf("sign a certificate anew: %w", err)
+		return nil, fmt.Errorf("reissue a certificate: %w", err)
 	}
 	end := now.Add(was.NotAfter.Sub(was.NotBefore))
 	if end.After(ca.Cert.NotAfter) {
@@ -400,7 +400,7 @@ func (ca *CA) Resign(random io.Reader, now time.Time, certPEM []byte) ([]byte, e
 		BasicConstraintsValid: was.BasicConstraintsValid,
 	}, ca.Cert, was.PublicKey, ca.key)
 	if err != nil {
-		return nil, fmt.Errorf("sign the certificate of %q anew: %w", was.Subject.CommonName, err)
+		return nil, fmt.Errorf("reissue the certificate of %q: %w", was.Subject.CommonName, err)
 	}
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), nil
 }

@@ -106,8 +106,8 @@ func TestRotationRefuses(t *testing.T) {
 	}{
 		{"no key", "there is no CA in", nil, newCA(t).CertPEM},
 		{"another's key", "is not the key of ca.crt", newCA(t).keyPEM, newCA(t).CertPEM},
-		{"no CA", "is no CA", pair.KeyPEM, pair.CertPEM},
-		{"no certificate", "there is no certificate in it", newCA(t).keyPEM, []byte("none")},
+		{"no CA", "is not a CA", pair.KeyPEM, pair.CertPEM},
+		{"no certificate", "it contains no certificate", newCA(t).keyPEM, []byte("none")},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			d, _, _ := rotating(t)
@@ -205,7 +205,7 @@ func TestCertFiles(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "# ours\n"+string(a.CertPEM)+"# theirs\n# the end\n", string(less))
 	_, err = RemoveCerts(less, a.CertPEM)
-	require.ErrorContains(t, err, "no other certificate would be left")
+	require.ErrorContains(t, err, "no certificate left")
 	_, err = AddCerts(nil, a.CertPEM)
 	require.Error(t, err)
 }

@@ -44,7 +44,7 @@ func (m Maker) ensureBase(ctx context.Context) error {
 	if pulled == nil {
 		return nil
 	}
-	fmt.Fprintf(m.log(), "no registry gives it (%v); making it by debootstrap, which takes a minute or two\n", pulled)
+	fmt.Fprintf(m.log(), "it cannot be pulled (%v); building it with debootstrap, which takes a minute or two\n", pulled)
 	if err := m.bootstrap(ctx); err != nil {
 		return fmt.Errorf("%w: the registry says: %w; and debootstrap: %w", ErrNoBase, pulled, err)
 	}
@@ -125,7 +125,7 @@ func mirrors(ctx context.Context) ([]string, error) {
 	}
 	all := mirrorsIn(said)
 	if len(all) == 0 {
-		return nil, errors.New("apt here has no sources to take Debian from")
+		return nil, errors.New("apt has no sources to install Debian from")
 	}
 	return all, nil
 }

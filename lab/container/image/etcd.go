@@ -26,7 +26,7 @@ const DefaultEtcd = "3.7.3"
 var modules embed.FS
 
 // ErrVersion says that there is no module for a version of etcd.
-var ErrVersion = errors.New("no such version of etcd can be built")
+var ErrVersion = errors.New("this version of etcd cannot be built")
 
 // Versions are the versions of etcd that can be built, in no particular order
 // but always the same.
@@ -157,7 +157,7 @@ func buildProgram(ctx context.Context, work, arch, name string) error {
 func goCommand(ctx context.Context, dir, arch string, args ...string) ([]byte, error) {
 	said, err := command(ctx, dir, []string{"CGO_ENABLED=0", "GOOS=linux", "GOARCH=" + arch, "GOFLAGS=", "GOWORK=off", "GOEXPERIMENT="}, "go", args...)
 	if errors.Is(err, exec.ErrNotFound) {
-		return nil, errors.New("the go command is needed for this, and is not in the PATH: install Go, or make the lab once where there is one and move the image with docker save and load")
+		return nil, errors.New("the go command is needed but is not in the PATH: install Go, or create the lab once on a machine that has it and copy the image with docker save and docker load")
 	}
 	return said, err
 }

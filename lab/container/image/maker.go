@@ -76,7 +76,7 @@ func (s *shared) Write(b []byte) (int, error) {
 // Ref is the name of an image for a processor, as Go names it.
 func Ref(role Role, etcd, arch string) (string, error) {
 	if role != Machine && role != Database && role != Packaged {
-		return "", fmt.Errorf("no machine is a %q", role)
+		return "", fmt.Errorf("%q is not a kind of machine", role)
 	}
 	key, err := keyOfEtcd(etcd, arch)
 	if err != nil {
@@ -99,7 +99,7 @@ func Ref(role Role, etcd, arch string) (string, error) {
 func Arch(ctx context.Context, docker client.APIClient) (string, error) {
 	v, err := docker.ServerVersion(ctx, client.ServerVersionOptions{})
 	if err != nil {
-		return "", fmt.Errorf("ask the engine for its processor: %w", err)
+		return "", fmt.Errorf("ask the engine for its architecture: %w", err)
 	}
 	return v.Arch, nil
 }
@@ -195,7 +195,7 @@ func (m Maker) Ensure(ctx context.Context, role Role, etcd string) (ref string, 
 // lock waits until nobody else on this machine makes images with this cache.
 func (m Maker) lock(ctx context.Context) (*os.File, error) {
 	if !filepath.IsAbs(m.Cache) {
-		return nil, fmt.Errorf("directory for etcd's binaries %q is no absolute path", m.Cache)
+		return nil, fmt.Errorf("the directory for etcd's binaries, %q, is not an absolute path", m.Cache)
 	}
 	if err := os.MkdirAll(m.Cache, 0o755); err != nil {
 		return nil, fmt.Errorf("make directory for etcd's binaries: %w", err)
@@ -222,7 +222,7 @@ func (m Maker) lock(ctx context.Context) (*os.File, error) {
 		return f, nil
 	case <-ctx.Done():
 		go func() { <-locked; _ = f.Close() }() // whoever holds it ends some time
-		return nil, fmt.Errorf("wait for another process that makes images: %w", ctx.Err())
+		return nil, fmt.Errorf("wait for another process that builds images: %w", ctx.Err())
 	}
 }
 

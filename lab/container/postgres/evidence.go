@@ -83,7 +83,7 @@ func (e Evidence) noRowLost() error {
 		return undecided("no row was acknowledged")
 	}
 	if e.After.Leader == "" {
-		return undecided("nobody knows the primary in the end")
+		return undecided("the primary is unknown at the end")
 	}
 	sent := map[int64]workload.Outcome{}
 	for _, w := range e.Writes {
@@ -104,7 +104,7 @@ func (e Evidence) noRowLost() error {
 			case !ok:
 				return violation("%s has row %d, which nobody sent", name, id)
 			case outcome == workload.Fail:
-				return undecided("%s has row %d, which was taken for refused: the load's own account is wrong", name, id)
+				return undecided("%s has row %d, which the load recorded as refused: the load's own record is wrong", name, id)
 			}
 		}
 	}
@@ -117,7 +117,7 @@ func (e Evidence) samePrimary() error {
 	before, after := e.Before, e.After
 	switch {
 	case before.Leader == "" || after.Leader == "" || before.Timeline == 0 || after.Timeline == 0:
-		return undecided("Patroni did not tell leader and timeline at both ends: %q on %d, then %q on %d",
+		return undecided("Patroni did not report leader and timeline at both the start and the end: %q on %d, then %q on %d",
 			before.Leader, before.Timeline, after.Leader, after.Timeline)
 	case before.Leader != after.Leader:
 		return violation("Patroni's leader was %s and is %s", before.Leader, after.Leader)
@@ -144,16 +144,16 @@ func (e Evidence) samePrimary() error {
 		case s.Timeline != 0 && s.Timeline != before.Timeline:
 			return violation("%s was on timeline %d at %s", s.Instance, s.Timeline, clock(s.At))
 		case started != "" && s.Started != started:
-			return violation("the primary %s was started anew at %s", s.Instance, s.Started)
+			return violation("the primary %s was restarted at %s", s.Instance, s.Started)
 		}
 		started = s.Started
 	}
 	if asked == 0 {
-		return undecided("%s never told how it was", before.Leader)
+		return undecided("%s never reported its state", before.Leader)
 	}
 	for _, w := range e.Writes {
 		if w.Outcome == workload.OK && w.Instance != before.Leader {
-			return violation("row %d was taken by %s at %s", w.ID, w.Instance, clock(w.Return))
+			return violation("row %d was accepted by %s at %s", w.ID, w.Instance, clock(w.Return))
 		}
 	}
 	return nil
@@ -200,9 +200,9 @@ func (e Evidence) oneHolder() error {
 func (e Evidence) whole() error {
 	switch {
 	case len(e.Blind) > 0:
-		return undecided("the VIP was not watched all the while: %s", e.Blind[0])
+		return undecided("the VIP was not monitored the whole time: %s", e.Blind[0])
 	case e.From.IsZero() || !e.From.Before(e.To):
-		return undecided("the VIP was not watched")
+		return undecided("the VIP was not monitored")
 	}
 	return nil
 }

@@ -79,7 +79,7 @@ func TestCheckersComplain(t *testing.T) {
 		"refused row is there": {
 			spoil: func(e *Evidence) { e.Rows["pg-1"] = append(e.Rows["pg-1"], 6) },
 			want:  map[string]check.Verdict{"no-acked-row-lost": check.Undecided},
-			says:  "taken for refused",
+			says:  "recorded as refused",
 		},
 		"rows of one instance not read": {
 			spoil: func(e *Evidence) { delete(e.Rows, "pg-2") },
@@ -109,7 +109,7 @@ func TestCheckersComplain(t *testing.T) {
 		"primary restarted": {
 			spoil: func(e *Evidence) { e.States[4].Started = "sunday" },
 			want:  map[string]check.Verdict{"same-primary": check.Violation},
-			says:  "started anew at sunday",
+			says:  "restarted at sunday",
 		},
 		"primary demoted for a while": {
 			spoil: func(e *Evidence) { e.States[4].Role = "replica" },
@@ -133,12 +133,12 @@ func TestCheckersComplain(t *testing.T) {
 		"no leader in the end": {
 			spoil: func(e *Evidence) { e.After = Topology{} },
 			want:  map[string]check.Verdict{"same-primary": check.Undecided, "no-acked-row-lost": check.Undecided, "vip-on-primary": check.Violation},
-			says:  "did not tell",
+			says:  "did not report",
 		},
 		"row taken by a replica": {
 			spoil: func(e *Evidence) { e.Writes[2].Instance = "pg-3" },
 			want:  map[string]check.Verdict{"same-primary": check.Violation},
-			says:  "row 3 was taken by pg-3",
+			says:  "row 3 was accepted by pg-3",
 		},
 		"VIP on two machines": {
 			spoil: func(e *Evidence) {
@@ -155,12 +155,12 @@ func TestCheckersComplain(t *testing.T) {
 		"watch broke off": {
 			spoil: func(e *Evidence) { e.Blind = []string{"pg-2: EOF"} },
 			want:  map[string]check.Verdict{"one-vip-holder": check.Undecided, "vip-on-primary": check.Undecided},
-			says:  "not watched all the while: pg-2: EOF",
+			says:  "not monitored the whole time: pg-2: EOF",
 		},
 		"not watched": {
 			spoil: func(e *Evidence) { e.From, e.To, e.Holdings = time.Time{}, time.Time{}, nil },
 			want:  map[string]check.Verdict{"one-vip-holder": check.Undecided, "vip-on-primary": check.Undecided},
-			says:  "the VIP was not watched",
+			says:  "the VIP was not monitored",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

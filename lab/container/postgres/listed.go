@@ -77,7 +77,7 @@ func listed(patroni, vipManager []byte) (Listed, error) {
 	for _, e := range v.Endpoints {
 		u, err := url.Parse(e)
 		if err != nil || u.Host == "" {
-			return Listed{}, fmt.Errorf("read dcs-endpoints of %s: %q is no URL", VIPManagerPath, e)
+			return Listed{}, fmt.Errorf("read dcs-endpoints of %s: %q is not a URL", VIPManagerPath, e)
 		}
 		l.VIPManager = append(l.VIPManager, u.Host)
 	}

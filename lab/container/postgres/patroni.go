@@ -113,7 +113,7 @@ func (c *Cluster) Hears(ctx context.Context) error {
 			case s.Problem != "":
 				return errors.New(s.Problem)
 			case s.Seen.Before(since):
-				return fmt.Errorf("the last that Patroni of %s heard from etcd was at %s, now it is %s", i.Name, s.Seen.UTC().Format(time.TimeOnly), s.At.UTC().Format(time.TimeOnly))
+				return fmt.Errorf("Patroni on %s last heard from etcd at %s, and it is now %s", i.Name, s.Seen.UTC().Format(time.TimeOnly), s.At.UTC().Format(time.TimeOnly))
 			}
 			return nil
 		})
@@ -187,7 +187,7 @@ func (t Topology) settled(instances int) error {
 	case t.Timeline == 0:
 		return fmt.Errorf("the timeline of %s is not known yet", t.Leader)
 	case len(t.Replicas) != instances-1:
-		return fmt.Errorf("there are %d replicas, %d are wanted", len(t.Replicas), instances-1)
+		return fmt.Errorf("there are %d replicas instead of %d", len(t.Replicas), instances-1)
 	}
 	for name, state := range t.Replicas {
 		if state != "streaming" {

@@ -72,7 +72,7 @@ func (s Spec) withDefaults() (Spec, error) {
 	case len(s.Machines) == 0:
 		return s, errors.New("no machines")
 	case !s.VIP.IsValid() || !s.VIP.Addr().Is4():
-		return s, fmt.Errorf("VIP %s is no IPv4 address with a prefix length", s.VIP)
+		return s, fmt.Errorf("VIP %s is not an IPv4 address with a prefix length", s.VIP)
 	case len(s.Endpoints) == 0:
 		return s, errors.New("no etcd endpoints")
 	case s.CA == nil:
@@ -369,7 +369,7 @@ func (i instance) replayed(ctx context.Context, lsn string) error {
 func (c *Cluster) instance(name string) (instance, error) {
 	n := slices.IndexFunc(c.instances, func(i instance) bool { return i.Name == name })
 	if n < 0 {
-		return instance{}, fmt.Errorf("the leader %q that Patroni names is none of ours", name)
+		return instance{}, fmt.Errorf("Patroni's leader %q is not in this lab", name)
 	}
 	return c.instances[n], nil
 }

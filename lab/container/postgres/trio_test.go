@@ -92,7 +92,7 @@ func TestTrio(t *testing.T) {
 		const turn = 10 * time.Second // Patroni's loop_wait
 		short, cancel := context.WithTimeout(ctx, turn+2*time.Second)
 		defer cancel()
-		require.ErrorContains(t, trio.Hears(short), "heard from etcd was at")
+		require.ErrorContains(t, trio.Hears(short), "last heard from etcd at")
 	})
 }
 

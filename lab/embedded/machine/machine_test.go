@@ -139,7 +139,7 @@ func TestBinaryThatIsNone(t *testing.T) {
 	facts = look(t, m, host.Question{Etcd: "/usr/bin/plain"})
 	require.Contains(t, facts.Etcd.Problem, "permission denied")
 	facts = look(t, m, host.Question{Etcd: "/usr/bin/broken"})
-	require.Contains(t, facts.Etcd.Problem, "does not tell its version")
+	require.Contains(t, facts.Etcd.Problem, "does not print its version")
 	require.Empty(t, facts.Etcd.Version)
 }
 

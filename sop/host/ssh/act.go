@@ -36,11 +36,11 @@ func scriptOf(a host.Act) (string, error) {
 	}
 	for _, w := range words {
 		if strings.ContainsRune(w, 0) {
-			return "", errors.New("a NUL is in it")
+			return "", errors.New("it contains a NUL byte")
 		}
 	}
 	if strings.ContainsRune(before, 0) {
-		return "", errors.New("a NUL is in it")
+		return "", errors.New("it contains a NUL byte")
 	}
 	return before + quoteAll(words...), nil
 }
@@ -58,7 +58,7 @@ func callOf(a host.Act) ([]string, error) {
 		return systemctl(a)
 	case host.SetAside:
 		if a.Stamp == "" || strings.ContainsAny(a.Stamp, "/\n") {
-			return nil, fmt.Errorf("stamp %q is no part of a file name", a.Stamp)
+			return nil, fmt.Errorf("timestamp %q is not valid in a file name", a.Stamp)
 		}
 		// Without a slash at its end, as the kernel lists the mount points below it.
 		return []string{"set_aside", path.Clean(a.Path), a.Stamp}, absolute(a.Path)
@@ -77,7 +77,7 @@ func callOf(a host.Act) ([]string, error) {
 	case host.InstallPackage:
 		for _, w := range []string{a.Package, a.Version} {
 			if strings.HasPrefix(w, "-") || strings.ContainsAny(w, " \n/=") {
-				return nil, fmt.Errorf("%q is no name or version of a package", w)
+				return nil, fmt.Errorf("%q is not a valid package name or version", w)
 			}
 		}
 		if a.Package == "" {
@@ -101,7 +101,7 @@ func callOf(a host.Act) ([]string, error) {
 		return append([]string{"restore_data", a.Program, a.Work, a.WALWork, a.DataDir, a.WALDir, a.Owner, a.Group}, a.Args(restoredData, "")...), errors.Join(bad...)
 	case host.ReplayLog:
 		if a.Segment == "" || strings.ContainsAny(a.Segment, "/\n") || a.Offset < 0 {
-			return nil, fmt.Errorf("%q at %d is no place in a log", a.Segment, a.Offset)
+			return nil, fmt.Errorf("%q at %d is not a valid position in a log", a.Segment, a.Offset)
 		}
 		paths := []string{a.Program, a.DataDir, a.Work, a.Path}
 		if a.WALDir != "" {
@@ -128,7 +128,7 @@ func callOf(a host.Act) ([]string, error) {
 const restoredData = "@DATA@"
 
 // errNoAct says that an act is not one of the set.
-var errNoAct = errors.New("not one of the set")
+var errNoAct = errors.New("the action is not known")
 
 func systemctl(a host.Systemctl) ([]string, error) {
 	switch a.Verb {
@@ -139,7 +139,7 @@ func systemctl(a host.Systemctl) ([]string, error) {
 	case host.DaemonReload:
 		return []string{"unit", string(a.Verb), ""}, nil
 	default:
-		return nil, fmt.Errorf("systemctl has no verb %q here", a.Verb)
+		return nil, fmt.Errorf("systemctl %q is not supported", a.Verb)
 	}
 	words := []string{"unit", string(a.Verb), a.Unit}
 	if a.NoBlock {
@@ -228,7 +228,7 @@ func (m *Machine) put(ctx context.Context, a host.Act, kind, from, to, sha strin
 		return m.failure(a, reply{}, err, 0)
 	}
 	if got := hex.EncodeToString(sum.Sum(nil)); got != want {
-		return m.failure(a, reply{}, fmt.Errorf("%s: its sha256 is %s, and not %s", from, got, want), 0)
+		return m.failure(a, reply{}, fmt.Errorf("%s: its sha256 is %s instead of %s", from, got, want), 0)
 	}
 	status, err := m.change(ctx, a, preludeScript+actScript+quoteAll("have_"+kind, to, want), nil)
 	if status != statusSend {

@@ -528,7 +528,7 @@ func TestDoAll(t *testing.T) {
 		require.NoError(t, err)
 		require.Zero(t, made)
 		_, err = newClient(t, readOnly).Host(r.spec("root")).DoAll(t.Context(), []host.Act{b})
-		require.ErrorContains(t, err, "looking only")
+		require.ErrorContains(t, err, "read-only")
 	})
 }
 

@@ -174,7 +174,7 @@ func TestUnreachable(t *testing.T) {
 		said, hint string
 	}{
 		{"host key changed", "root", known(fmt.Sprintf("[127.0.0.1]:%d %s", r.port, otherKey)), nil, "REMOTE HOST IDENTIFICATION HAS CHANGED",
-			fmt.Sprintf("find out why before anything else; if it was set up anew, `ssh-keygen -R '[127.0.0.1]:%d'`", r.port)},
+			fmt.Sprintf("find out why first; if the host was reinstalled, run `ssh-keygen -R '[127.0.0.1]:%d'`", r.port)},
 		{"host key unknown", "root", known(""), nil, "host key is known for [127.0.0.1]", "compare its fingerprint"},
 		{"host keys not wanted", "root", known(""), argument("-o StrictHostKeyChecking=no"), "host key is known for [127.0.0.1]", "compare its fingerprint"},
 		{"wrong user", "mallory", nil, nil, "Permission denied (publickey)", "check ansible_user"},
@@ -220,7 +220,7 @@ func TestNoSSHProgram(t *testing.T) {
 	m := newClient(t, func(c *ssh.Config) { c.Program = "/no/such/ssh" }).Host(ssh.Spec{Name: "10.10.10.11", Addr: "127.0.0.1"})
 	_, err := m.Look(t.Context(), host.Question{})
 	require.ErrorIs(t, err, host.ErrUnreachable)
-	require.ErrorContains(t, err, "ssh program of this machine is needed")
+	require.ErrorContains(t, err, "ssh must be installed on this machine")
 }
 
 // One who answers to nobody costs the patience of whoever asks, and no more.
@@ -593,7 +593,7 @@ func TestTunnel(t *testing.T) {
 	require.NoError(t, err)
 	_, err = io.ReadAll(closed)
 	require.ErrorContains(t, err, "tunnel through 10.10.10.11 to 127.0.0.1:")
-	require.ErrorContains(t, err, "nothing answers there as the host sees it")
+	require.ErrorContains(t, err, "the host cannot connect to that address")
 	require.NoError(t, closed.Close())
 
 	// Deadlines are kept, and Close ends a Read.

@@ -34,9 +34,9 @@ func (m *Machine) Fetch(ctx context.Context, path string, w io.Writer) error {
 	m.link.release(s)
 	switch {
 	case err == nil && r.status != 0:
-		err = fmt.Errorf("the script ended with status %d: %s", r.status, r.said)
+		err = fmt.Errorf("the script exited with status %d: %s", r.status, r.said)
 	case err != nil && ctx.Err() != nil:
-		err = &Unreachable{Host: m.Name(), Said: "it did not send all in time (" + ctx.Err().Error() + ")"}
+		err = &Unreachable{Host: m.Name(), Said: "the transfer timed out (" + ctx.Err().Error() + ")"}
 	case err != nil:
 		err = unreachable(m.link.spec, err.Error())
 	}

@@ -123,7 +123,7 @@ func (l *link) make(a *attempt) {
 	cmd := exec.Command(l.client.config.Program, masterArgs(l.spec, a.socket)...)
 	p, err := l.client.start(cmd, syscall.SIGTERM)
 	if err != nil {
-		a.err = &Unreachable{Host: l.spec.Name, Said: err.Error(), Hint: "the ssh program of this machine is needed"}
+		a.err = &Unreachable{Host: l.spec.Name, Said: err.Error(), Hint: "ssh must be installed on this machine"}
 		return
 	}
 	a.master = p
@@ -185,7 +185,7 @@ func (l *link) acquire(ctx context.Context) (*session, error) {
 	select {
 	case l.places <- struct{}{}:
 	case <-ctx.Done():
-		return nil, &Unreachable{Host: l.spec.Name, Said: "earlier commands have not ended (" + ctx.Err().Error() + ")"}
+		return nil, &Unreachable{Host: l.spec.Name, Said: "earlier commands have not finished (" + ctx.Err().Error() + ")"}
 	}
 	l.client.used(l)
 	s, err := l.session(ctx)

@@ -26,7 +26,7 @@ func question(q host.Question, known programs) (string, error) {
 	call := func(to *[]string, words ...string) {
 		for _, w := range words {
 			if strings.ContainsRune(w, 0) {
-				errs = append(errs, fmt.Errorf("%q: a NUL is in it", w))
+				errs = append(errs, fmt.Errorf("%q contains a NUL byte", w))
 			}
 		}
 		*to = append(*to, quoteAll(words...))
@@ -182,7 +182,7 @@ func answer(q host.Question, out []byte, known programs) (host.Facts, error) {
 }
 
 // errShort says that a script ended before it had told everything.
-var errShort = errors.New("the answer was cut off")
+var errShort = errors.New("the answer was truncated")
 
 // A reading is an answer that is being read.
 type reading struct {
@@ -260,7 +260,7 @@ func (a *reading) prepare() {
 	if len(q.HTTP) > 0 {
 		f.HTTP = map[string]host.Reply{}
 		for _, u := range q.HTTP {
-			f.HTTP[u] = host.Reply{Problem: "no URL of http or https"}
+			f.HTTP[u] = host.Reply{Problem: "not an http or https URL"}
 		}
 	}
 	if len(q.TLS) > 0 {
@@ -279,7 +279,7 @@ func (a *reading) prepare() {
 func asked[T any](all []T, i int) (T, error) {
 	if i < 0 || i >= len(all) {
 		var none T
-		return none, fmt.Errorf("number %d was not asked", i)
+		return none, fmt.Errorf("item %d was not requested", i)
 	}
 	return all[i], nil
 }
@@ -426,7 +426,7 @@ func (a *reading) line(l string, content []byte) error {
 	case "clock":
 		return a.clock(value)
 	}
-	return errors.New("no such answer is known")
+	return errors.New("unknown kind of answer")
 }
 
 // unnamed is who listens where we may not look.
@@ -712,7 +712,7 @@ func (a *reading) units(word, text string) error {
 	}
 	blocks := strings.Split(strings.TrimSpace(text), "\n\n")
 	if len(blocks) != len(a.q.Units) {
-		return fmt.Errorf("systemctl show told of %d units and not of %d", len(blocks), len(a.q.Units))
+		return fmt.Errorf("systemctl show reported %d units instead of %d", len(blocks), len(a.q.Units))
 	}
 	a.facts.Units = map[string]host.Unit{}
 	for i, block := range blocks {
@@ -787,7 +787,7 @@ func (a *reading) program(i int, word, value string) error {
 	case "same":
 		was, ok := a.known[name]
 		if !ok {
-			return fmt.Errorf("%s is said to be as it was, and was not known", name)
+			return fmt.Errorf("%s is reported as unchanged, but was never read", name)
 		}
 		b = was.binary
 	case "said":
@@ -798,7 +798,7 @@ func (a *reading) program(i int, word, value string) error {
 			return err
 		}
 		if b.Version = host.VersionIn(string(out)); b.Version == "" {
-			b.Problem = "it does not tell its version"
+			b.Problem = "it does not print its version"
 			if status != "0" {
 				b.Problem += ": exit status " + status
 			}

@@ -199,7 +199,7 @@ func TestPortsUsersProgramsNames(t *testing.T) {
 		require.Equal(t, map[string]host.Binary{
 			"/usr/bin/etcdctl": {Path: "/usr/bin/etcdctl", Version: "3.7.3"},
 			"/usr/bin/patroni": {Path: "/usr/bin/patroni", Version: "4.0.7"},
-			"/usr/bin/mute":    {Path: "/usr/bin/mute", Problem: "it does not tell its version: exit status 3"},
+			"/usr/bin/mute":    {Path: "/usr/bin/mute", Problem: "it does not print its version: exit status 3"},
 			"/usr/bin/weak":    {Path: "/usr/bin/weak", Problem: "Permission denied"},
 			"/usr/bin":         {Path: "/usr/bin", Problem: "not a regular file"},
 		}, facts.Programs)
@@ -281,8 +281,8 @@ func TestVersionIsAskedOnce(t *testing.T) {
 		r.shell("rm /usr/bin/etcd")
 		require.Equal(t, host.Binary{Path: "/usr/bin/etcd"}, look(t, m, host.Question{Etcd: "/usr/bin/etcd"}).Etcd)
 		r.write("/usr/bin/etcd", "#!/bin/sh\necho x >>/tmp/asked\nexit 3\n", 0o755)
-		require.Equal(t, "it does not tell its version: exit status 3", look(t, m, host.Question{Etcd: "/usr/bin/etcd"}).Etcd.Problem)
-		require.Equal(t, "it does not tell its version: exit status 3", look(t, m, host.Question{Etcd: "/usr/bin/etcd"}).Etcd.Problem)
+		require.Equal(t, "it does not print its version: exit status 3", look(t, m, host.Question{Etcd: "/usr/bin/etcd"}).Etcd.Problem)
+		require.Equal(t, "it does not print its version: exit status 3", look(t, m, host.Question{Etcd: "/usr/bin/etcd"}).Etcd.Problem)
 		require.Equal(t, "5", r.shell("grep -c x /tmp/asked"), "one that does not tell is asked each time")
 	})
 }
@@ -469,7 +469,7 @@ func TestReadOnly(t *testing.T) {
 	require.Equal(t, map[int]string{r.port: "another program"}, facts.Ports)
 	require.True(t, facts.Users["etcd"])
 
-	require.ErrorContains(t, m.Do(t.Context(), write("/tmp/x", "")), "for looking only")
+	require.ErrorContains(t, m.Do(t.Context(), write("/tmp/x", "")), "read-only")
 	_, err := os.Lstat(r.path("/tmp/x"))
 	require.ErrorIs(t, err, fs.ErrNotExist)
 	_, err = os.Lstat(r.path("/tmp/sudo"))

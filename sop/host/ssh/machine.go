@@ -62,7 +62,7 @@ func (m *Machine) Look(ctx context.Context, q host.Question) (host.Facts, error)
 	}
 	script, err := question(q, known)
 	if err != nil {
-		return host.Facts{}, fmt.Errorf("look at %s: %w", m.Name(), err)
+		return host.Facts{}, fmt.Errorf("check host %s: %w", m.Name(), err)
 	}
 	for try := 0; ; try++ {
 		s, err := m.link.acquire(ctx)
@@ -79,14 +79,14 @@ func (m *Machine) Look(ctx context.Context, q host.Question) (host.Facts, error)
 		case err != nil:
 			return host.Facts{}, unreachable(m.link.spec, err.Error())
 		case r.status != 0:
-			return host.Facts{}, fmt.Errorf("look at %s: the script ended with status %d: %s", m.Name(), r.status, r.said)
+			return host.Facts{}, fmt.Errorf("check host %s: the script exited with status %d: %s", m.Name(), r.status, r.said)
 		}
 		facts, err := answer(q, r.out, known)
 		if errors.Is(err, errChanged) && try < 3 {
 			continue
 		}
 		if err != nil {
-			return host.Facts{}, fmt.Errorf("look at %s: %w", m.Name(), err)
+			return host.Facts{}, fmt.Errorf("check host %s: %w", m.Name(), err)
 		}
 		m.mu.Lock()
 		m.programs = known
@@ -96,7 +96,7 @@ func (m *Machine) Look(ctx context.Context, q host.Question) (host.Facts, error)
 }
 
 // errReadOnly is why a read-only Client changes nothing.
-var errReadOnly = errors.New("this connection is for looking only")
+var errReadOnly = errors.New("this connection is read-only")
 
 // Statuses of scripts that are no failures.
 const (
@@ -205,9 +205,9 @@ func (m *Machine) failure(a host.Act, r reply, err error, uid int) error {
 	f := &host.Failure{Host: m.Name(), Act: a.String(), Output: r.said, Err: err, Command: m.link.spec.ByHand(shell.And(a.Commands()...))}
 	switch {
 	case err == nil && r.said == "":
-		f.Err = fmt.Errorf("it ended with status %d", r.status)
+		f.Err = fmt.Errorf("it exited with status %d", r.status)
 	case err == nil && uid != 0 && strings.Contains(r.said, "ermission denied"):
-		f.Err = errors.New("it was tried without root's rights: set ansible_become: true")
+		f.Err = errors.New("it ran without root privileges: set ansible_become: true")
 	}
 	return f
 }

@@ -74,7 +74,7 @@ func Words(line string) ([]string, error) {
 			i += 1 + n
 		case c == '\\':
 			if i+1 == len(line) {
-				return nil, errors.New("a backslash stands at the end")
+				return nil, errors.New("it ends with a backslash")
 			}
 			i++
 			if line[i] == '\n' {

@@ -131,7 +131,7 @@ func (l *link) open(ctx context.Context, a *attempt) (*session, error) {
 		said = before.String()
 	}
 	if said == "" {
-		said = fmt.Sprintf("the shell ended with status %d before it was ready", s.process.status())
+		said = fmt.Sprintf("the shell exited with status %d before it was ready", s.process.status())
 	}
 	return nil, unreachable(l.spec, said)
 }

@@ -62,7 +62,7 @@ func SpecOf(h inventory.Host) (Spec, error) {
 	}
 	for _, v := range []struct{ name, value string }{{"address", s.Addr}, {"ansible_user", s.User}, {"ansible_ssh_private_key_file", s.Key}, {"ansible_become_user", s.As}} {
 		if strings.HasPrefix(v.value, "-") || strings.ContainsFunc(v.value, unicode.IsControl) {
-			return Spec{}, fmt.Errorf("host %s: %s %q: it would be taken for an option", h.Name, v.name, v.value)
+			return Spec{}, fmt.Errorf("host %s: %s %q: ssh would read it as an option", h.Name, v.name, v.value)
 		}
 	}
 	for _, name := range []string{"ansible_ssh_args", "ansible_ssh_common_args", "ansible_ssh_extra_args"} {
@@ -72,7 +72,7 @@ func SpecOf(h inventory.Host) (Spec, error) {
 		}
 		text, ok := value.(string)
 		if !ok {
-			return Spec{}, fmt.Errorf("host %s: %s is no text", h.Name, name)
+			return Spec{}, fmt.Errorf("host %s: %s is not text", h.Name, name)
 		}
 		words, err := Words(text)
 		if err == nil {
@@ -97,13 +97,13 @@ func optionsOnly(words []string) error {
 	for i := 0; i < len(words); i++ {
 		w := words[i]
 		if len(w) < 2 || w[0] != '-' {
-			return fmt.Errorf("%q is no option: ssh would take it for a host or a command", w)
+			return fmt.Errorf("%q is not an option: ssh would read it as a host or a command", w)
 		}
 	letters:
 		for j := 1; j < len(w); j++ {
 			switch c := w[j]; {
 			case strings.IndexByte(ours, c) >= 0:
-				return fmt.Errorf("option -%c cannot be used: this connection is made for commands", c)
+				return fmt.Errorf("option -%c cannot be used on a connection that runs commands", c)
 			case strings.IndexByte(valued, c) >= 0:
 				if j+1 == len(w) {
 					if i++; i == len(words) {

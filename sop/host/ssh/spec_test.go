@@ -35,7 +35,7 @@ func TestSpecOf(t *testing.T) {
 	}
 	for vars, want := range map[string]string{
 		"{ ansible_connection: paramiko }":                     `ansible_connection "paramiko": only ssh and local`,
-		"{ ansible_host: -oProxyCommand=x }":                   "taken for an option",
+		"{ ansible_host: -oProxyCommand=x }":                   "read it as an option",
 		"{ ansible_user: -x }":                                 "ansible_user",
 		"{ ansible_ssh_common_args: elsewhere }":               `"elsewhere" is no option`,
 		"{ ansible_ssh_common_args: -o A=b elsewhere }":        `"elsewhere" is no option`,
@@ -44,8 +44,8 @@ func TestSpecOf(t *testing.T) {
 		"{ ansible_ssh_extra_args: -vM }":                      "option -M cannot be used",
 		"{ ansible_ssh_extra_args: -Z }":                       "option -Z is not known",
 		`{ ansible_ssh_args: "-o 'A=b" }`:                      "not closed",
-		"{ ansible_ssh_args: 4 }":                              "is no text",
-		`{ ansible_host: "a\nb" }`:                             "taken for an option",
+		"{ ansible_ssh_args: 4 }":                              "is not text",
+		`{ ansible_host: "a\nb" }`:                             "read it as an option",
 		"{ ansible_ssh_common_args: -- }":                      "option -- is not known",
 		"{ ansible_ssh_common_args: -o ControlPath=x -S none}": "option -S cannot be used",
 	} {

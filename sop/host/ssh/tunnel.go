@@ -41,7 +41,7 @@ func (c *Client) Through(ctx context.Context, hosts []inventory.Host) func(ctx c
 		named := func(m *Machine) bool { return m.Name() == name }
 		own := slices.Concat(slices.DeleteFunc(slices.Clone(machines), func(m *Machine) bool { return !named(m) }),
 			slices.DeleteFunc(slices.Clone(machines), named))
-		err = errors.New("there is no host to go through")
+		err = errors.New("there is no host to tunnel through")
 		for _, m := range own {
 			conn, merr := m.DialContext(ctx, address)
 			if merr == nil {
@@ -140,7 +140,7 @@ func (t *tunnel) Read(b []byte) (int, error) {
 	switch {
 	case strings.Contains(said, "forwarding request failed"):
 		// ssh keeps the far end's own reason to itself.
-		said += " (nothing answers there as the host sees it, or its sshd has AllowTcpForwarding no)"
+		said += " (the host cannot connect to that address, or its sshd has AllowTcpForwarding no)"
 	case said == "":
 		said = "the connection was closed"
 	}
