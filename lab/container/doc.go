@@ -1,5 +1,5 @@
-// Package container is a lab of real machines: Debian with systemd as PID 1 and
-// sshd, in containers that testcontainers-go starts.
+// Package container is a lab whose hosts are Docker containers: Debian with systemd as
+// PID 1, and sshd.
 //
 //	lab, err := container.Up(ctx, container.Spec{
 //		Root:      filepath.Join(cache, "etcdrill", "containers"),
@@ -9,47 +9,38 @@
 //	})
 //	defer lab.Down(ctx)
 //
-// It hands out an ordinary inventory: its machines are reached by the SSH that
-// reaches production, as the admin user dba who becomes root by sudo. What
-// distinguishes them from hosts that Pigsty has prepared is told in the
-// Dockerfile of package image. Who uses testcontainers sets the environment that
-// Environment gives, before anything else.
+// It provides an ordinary inventory. The hosts are reached by the same SSH code as in
+// production, as the user dba with sudo. The Dockerfile in package image says how they
+// differ from hosts that Pigsty has prepared. Set the variables that Environment
+// returns before the first call.
 //
 // # Addresses
 //
-// Each lab has an internal Docker network of its own: reachable from the
-// engine's host, and without a way out. It is taken from 198.19.0.0/16, which is
-// set apart for tests of networks, and never overlaps a route of this machine: a
-// connected route to production's addresses would cut production off. So the
-// hosts of the inventory get other addresses, which end as theirs do, and the
-// lab's inventory is the given one with all addresses of those networks replaced
-// (10.10.10.2 may become 198.19.0.2), every ansible_ variable taken out, and
-// hosts that have no machine left out. No connection that it describes leads
-// anywhere but into the lab.
+// Each lab has its own internal Docker network, which the Docker host can reach and
+// which has no route out. Its range is part of 198.19.0.0/16, reserved for network
+// tests, and never overlaps a route of this machine; using production's addresses would
+// make production unreachable from here. So the hosts get new addresses with the same
+// last number (10.10.10.2 may become 198.19.0.2). The lab's inventory has these addresses,
+// none of the original ansible_ variables, and only the hosts that have a container.
 //
-// # Where the engine runs
+// # Remote engines
 //
-// Nothing is mounted from this machine; files go in by the engine's own copying.
-// So the engine may run elsewhere (DOCKER_HOST). Addresses are reachable from
-// its host alone, though: for a remote engine the lab has one container more,
-// the gate, which publishes a port, and the inventory's SSH options jump over it.
-// What speaks to etcd has to take the same way. The engine's host must let us
-// publish a port, and its routes cannot be known from here.
+// Files are copied into containers, not mounted, so the engine can run elsewhere
+// (DOCKER_HOST). The lab then has one more container, the gate, which publishes a port
+// and serves as the SSH jump host. Connections to etcd must go through it too. The Docker
+// host must allow a published port, and its routes cannot be checked from here.
 //
-// # Death
+// # Cleanup
 //
-// Containers outlive their creator, so a lab is known by labels and by its
-// directory. Unless it is kept, its creator holds a lock there, which the kernel
-// frees whatever becomes of it; Heal removes what such labs left. Labels bear the
-// identity of the directory that holds labs, so that an engine can serve several
-// users, and nobody removes another's.
+// Containers outlive the process that created them, so a lab is identified by labels and
+// by its directory. Unless the lab is kept, its creator holds a file lock there. Heal
+// removes the labs whose lock is free. The labels identify the directory of labs, so
+// users who share an engine do not remove each other's labs.
 //
 // # Faults
 //
-// A Machine can be switched off and on, rebooted, paused, unplugged, limited,
-// filled up, and shut off from single ports or peers. Clocks cannot be hurt:
-// containers share the kernel's, a time namespace has no wall clock of its own,
-// and a Go program reads the kernel's page past any library that is preloaded.
-// Faults can be seen on the machines themselves,
-// so Heal needs no list of them.
+// A Machine can be powered off and on, rebooted, paused, unplugged, limited, filled up,
+// and cut off from single ports or peers. Heal finds these faults by inspecting the
+// machines. Clocks cannot be changed: containers share the kernel's wall clock, and Go
+// programs bypass preloaded libraries when they read it.
 package container

@@ -1,12 +1,13 @@
-// Package shelf is the directory that holds labs of one kind, one directory each.
+// Package shelf manages the directory that holds the labs of one kind, each in a
+// subdirectory.
 //
-//	lock, err := shelf.Lock(root) // while a lab's directory is made, judged or moved
+//	lock, err := shelf.Lock(root) // while a lab's directory is created, checked or moved
 //	defer lock.Close()
-//	if shelf.Abandoned(filepath.Join(dir, "alive")) { ... } // it may go
+//	if shelf.Abandoned(filepath.Join(dir, "alive")) { ... } // it can be removed
 //
-// Who lives is told by locks on files, which the kernel lets go of when their
-// last holder dies, however that was. Nothing has to be cleaned up for that, and
-// no process ID is trusted, which may be another's by now.
+// A lab is alive while a process holds its file lock. The kernel releases the lock when
+// that process exits, so no cleanup is needed, and no process ID is trusted after it may
+// have been reused.
 //
-// Names that begin with a dot are the shelf's own and no lab's.
+// Names that begin with a dot are reserved for this package.
 package shelf

@@ -1,27 +1,23 @@
-// Package config knows the files that etcd and its clients read on a host:
-// etcd.conf, the systemd unit, the etcdctl environment, Patroni's and
-// vip-manager's lists of endpoints.
+// Package config reads, renders and edits the files of etcd and its clients:
+// etcd.conf, the systemd unit, the etcdctl environment, and the endpoint lists of
+// Patroni and vip-manager.
 //
-// Everything here is a function from bytes to bytes. Reading a file from a
-// host and writing it back is the business of others, so that a plan can show
-// a change before it is made and a test needs no host.
+// Its functions take bytes and return bytes. They do not access hosts, so a plan
+// can show a change before it is made, and tests need no host.
 //
-// There are two ways to a new file. A file that is not there yet is rendered
-// whole, in the form Pigsty gives it, so that its playbooks and its users find
-// what they expect:
+// A new file is rendered in Pigsty's format, so that Pigsty's playbooks can
+// continue from it:
 //
 //	content := config.Member{Name: "etcd-1", ...}.Render()
 //
-// A file that is there belongs to whoever wrote it. It is edited in place: the
-// values of the named keys change and every other byte stays, comments, order,
-// quoting and line ends included.
+// An existing file is edited in place. Only the values of the named keys change;
+// comments, order, quoting and line endings stay.
 //
 //	after, err := config.EditMember(before, config.MemberEdit{State: &existing})
 //	fmt.Print(config.Diff(config.ConfPath, before, after))
 //
-// An edit is checked before it is handed out: the new text is read again and
-// must differ from the old in the named keys and in nothing else. What cannot
-// be edited safely is refused with the line and the reason, and is then for a
-// person to edit. An edit that would change nothing returns the very bytes it
-// was given, so bytes.Equal tells whether a reload is due.
+// Each edit parses its own result and checks that nothing else has changed. If a
+// file cannot be edited safely, the error gives the line and the reason. An edit
+// that changes nothing returns its input, so bytes.Equal shows whether a reload
+// is needed.
 package config

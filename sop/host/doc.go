@@ -1,19 +1,13 @@
-// Package host says what a procedure asks of a machine.
-//
-// A procedure knows two things of a machine: it can be looked at, and it can
-// be asked for one change at a time.
+// Package host defines what a procedure can do on a machine: observe it (Look),
+// and make one change at a time (Do).
 //
 //	facts, err := h.Look(ctx, host.Question{Units: []string{"etcd.service"}})
 //	err = h.Do(ctx, host.Systemctl{Verb: host.Start, Unit: "etcd.service"})
 //
-// A question is answered in one round trip and changes nothing. An act is a
-// value, so that the plan that is shown, the journal that is kept and the
-// change that is made are all read off the same thing: its Commands are what
-// an administrator would type.
+// A Question takes one round trip and changes nothing. An Act is a value, so the
+// plan, the journal and the change itself all come from the same data. Its Commands
+// are what an administrator would type instead. Every Act is idempotent.
 //
-// Real machines are reached over SSH, lab machines through the lab's
-// supervisor. A procedure cannot tell which one it talks to, and nothing in
-// this package lets it ask.
-//
-// Every act may be asked for again: what is so already is not an error.
+// Real hosts are reached over SSH, and those of an embedded lab through the lab's
+// supervisor. This package gives a procedure no way to distinguish them.
 package host

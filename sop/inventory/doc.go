@@ -2,7 +2,7 @@
 //
 // The inventory is the user's own Ansible inventory, usually Pigsty's: a group
 // with a host for every member, each with its etcd_seq, and variables on hosts,
-// on groups and on all. It says what is wanted; only the cluster can say what is.
+// on groups and on all. It describes the desired state, not the actual one.
 //
 //	v, err := inventory.Read("pigsty.yml")
 //	name, err := v.Choose("")        // the group: etcd, or the only one there is
@@ -13,8 +13,8 @@
 //
 // Only an inventory of which no source can be read is an error. Every other
 // defect is a Finding, and Group answers all the same, so that a cluster can be
-// inspected and repaired with a faulty inventory. A switch that protects data
-// and is not known counts as protecting.
+// inspected and repaired despite errors in the inventory. If a variable that
+// protects data cannot be resolved, the data counts as protected.
 //
 // # Values
 //
@@ -31,8 +31,8 @@
 // newline stay. Each edit reads its own result again and compares it with what
 // was there; where anything but that host would differ, it fails with ErrByHand,
 // says at which line, and changes nothing. Write puts the result in place, and
-// only over the very bytes that the edit started from. Inventory.Add and
+// only if the file has not changed since it was read. Inventory.Add and
 // Inventory.Remove do the same for an inventory of several files.
 //
-// Variables is the one table of what is known, and Reference prints it.
+// Variables lists all known variables, and Reference prints it.
 package inventory

@@ -362,7 +362,7 @@ func (l *linter) value(x variable, k Variable) {
 		}
 	case aValidity:
 		if _, err := parseValidity(s.text); err != nil {
-			said(Fault, "is not a duration: "+err.Error(), "write a path such as "+defaultValidity)
+			said(Fault, "is not a duration: "+err.Error(), "write one such as "+defaultValidity)
 		}
 	case aState:
 		if s.text != "new" && s.text != "existing" {

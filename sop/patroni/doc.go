@@ -1,26 +1,18 @@
-// Package patroni reads what Patroni says of itself.
+// Package patroni parses the replies of Patroni's REST API.
 //
-// Patroni is etcd's client that matters most: it keeps the leader key of a
-// PostgreSQL cluster there. It has a REST API on each of its hosts, and three of
-// its pages tell whether a change around it did harm:
+// Patroni keeps the leader key of a PostgreSQL cluster in etcd. Three endpoints show
+// whether a change to etcd has affected it. GET /patroni describes one instance: its
+// state, role, timeline, and when it last heard from etcd. GET /cluster lists all
+// instances as recorded in etcd. GET /config is the dynamic configuration, including
+// the intervals.
 //
-//   - GET /patroni is one instance's word about itself: state, role, timeline,
-//     and when it last heard from etcd.
+//	m, err := patroni.ParseMember(reply.Body)
+//	if m.Leads() && m.Fresh(clock, 30*time.Second) { ... }
 //
-//   - GET /cluster is what it has read in etcd about all instances: who leads,
-//     on which timeline.
+// Neither the API nor patronictl shows what Patroni has loaded from its own file. So
+// what else a reload would activate can only be inferred, from names and addresses.
 //
-//   - GET /config is the dynamic configuration: how often it does what.
-//
-//     m, err := patroni.ParseMember(reply.Body)
-//     if m.Leads() && m.Fresh(clock, 30*time.Second) { ... }
-//
-// Neither page, nor patronictl, tells what Patroni has read from its own file:
-// /config and show-config give the dynamic configuration in etcd. What a reload
-// would activate besides a known change can therefore be guessed at from names
-// and addresses, which do show, and not be known.
-//
-// Versions differ: a primary was called master until 4.0, an instance's name is
-// told from 3.1 on, and the time of the last word from etcd from 2.1 on. What
-// an older one does not tell is left empty; what makes no sense is an error.
+// Before Patroni 4.0 the primary was called master. An instance's name is reported
+// from 3.1 on, and the time of its last contact with etcd from 2.1 on. Fields that an
+// older version lacks are left empty; an invalid reply is an error.
 package patroni

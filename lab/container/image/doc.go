@@ -1,30 +1,25 @@
-// Package image makes the images of container labs, once.
+// Package image builds and caches the images of container labs.
 //
 //	ref, built, err := image.Maker{Docker: client, Cache: dir, Log: os.Stderr}.Ensure(ctx, image.Machine, "3.7.3")
 //
-// An image is made from the Dockerfile and the files below root, which are
-// linked into this package, and from real etcd binaries. Its tag is a hash of
-// all that goes into it, so that an image that is there is the right one, and a
-// change of any of it makes another.
+// An image is built from the embedded Dockerfile, the files in the directory root, and
+// real etcd binaries. Its tag is a hash of these inputs, so any change gives a new image.
 //
 // # etcd
 //
-// For each version there is a module of its own in the directory etcd: a .mod
-// that names etcd's three programs as tools, and the .sum beside it. They are
-// laid out in a temporary directory, built without cgo by the go command, and
-// kept in Cache under a hash of what they were made from. They are modules of
-// their own because no program can be linked with three versions of etcd, and
-// bear another name than go.mod because files of another module cannot be
-// embedded. To add a version, in an empty directory with a go.mod:
+// The directory etcd has a module for each version: a .mod file that names etcd's three
+// programs as tools, and its .sum file. They are built without cgo in a temporary
+// directory, and cached under a hash of their inputs. They are separate modules because
+// one program cannot link three versions of etcd, and are not called go.mod because the
+// files of another module cannot be embedded. To add a version, run this in an empty
+// directory with a go.mod:
 //
 //	go get -tool go.etcd.io/etcd/server/v3@vX go.etcd.io/etcd/etcdctl/v3@vX go.etcd.io/etcd/etcdutl/v3@vX
 //	go mod tidy
 //
 // # Debian
 //
-// The Dockerfile begins with debian:trixie. Where the engine has it, or can
-// pull it, that is all. Else, as root on a Debian machine, it is made by
-// debootstrap from the mirror that this machine's own apt uses, and imported
-// under that name. Builds use the network of the engine's host, since there are
-// machines whose mirror answers to nobody else.
+// The base image is debian:trixie. If the engine neither has it nor can pull it, root on
+// a Debian machine builds it with debootstrap from apt's mirror. Builds use the Docker
+// host's network, because some mirrors answer only that host.
 package image

@@ -1,6 +1,5 @@
-// Package postgres puts PostgreSQL with high availability on machines of a lab,
-// the way Pigsty leaves it, and watches what becomes of it while others work on
-// the etcd below.
+// Package postgres sets up highly available PostgreSQL in a container lab, as Pigsty
+// does, and monitors it while procedures change its etcd.
 //
 //	trio, err := postgres.Up(ctx, postgres.Spec{
 //		Cluster: "pg-test", Machines: machines, VIP: vip,
@@ -15,28 +14,23 @@
 //	evidence.Rows, err = trio.Rows(ctx)
 //	findings := check.Judge(ctx, evidence ...)
 //
-// Each machine has PostgreSQL, Patroni and vip-manager from Debian's packages,
-// with real clients of a real etcd: Patroni keeps its leader key there, and
-// vip-manager puts the virtual IP (VIP) up where that key points.
+// Each host has PostgreSQL, Patroni and vip-manager from Debian's packages. Patroni keeps
+// its leader key in etcd, and vip-manager puts the virtual IP (VIP) on the host that the
+// key names.
 //
-// # How things are measured
+// # Measurements
 //
-// The writer's rows are numbered, and nobody sends a number twice. An insert
-// that was acknowledged has to be there in the end; one that ended in doubt may
-// be. Clients connect to the VIP as applications do, from the process that
-// judges: so the acknowledgements of PostgreSQL and those of etcd are told by
-// one clock, and an insert that failed is told from one in doubt by the
-// protocol, which a psql on a machine would not tell.
+// Every inserted row has a unique number. An acknowledged row must exist at the end; one
+// with an unknown outcome may. The clients connect to the VIP from the checking process.
+// So acknowledgements from PostgreSQL and etcd share one clock, and the protocol shows
+// whether an insert failed or is undecided, which psql would not.
 //
-// Whether a machine holds the VIP is not sampled: the kernel of each machine
-// reports every address that comes and goes, and all machines of a lab share
-// the clock of one engine. So the shortest time for which the VIP was on two
-// machines shows, and for how long it was on none is known to the microsecond.
-// The watch proves itself: at both ends an address of its own is put up and
-// taken away, and where that is not reported the watch has not seen a thing.
+// The VIP is not polled: each host's kernel reports every address change, and all hosts
+// share one clock. So even a brief overlap on two hosts is seen, and a gap is measured to
+// the microsecond. The monitor tests itself with an address of its own at the start and
+// at the end; if that is not reported, its result is discarded.
 //
-// That Patroni kept its leader is told by the timeline above all: PostgreSQL
-// begins a new one with each promotion, so that none can be missed between two
-// looks. A primary that was taken down and came back tells by the start of its
-// postmaster.
+// A failover shows in the timeline, which PostgreSQL increases with each promotion, so
+// none can be missed between two checks. A restart of the primary shows in the start time
+// of its postmaster.
 package postgres

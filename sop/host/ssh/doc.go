@@ -1,7 +1,5 @@
-// Package ssh reaches real machines through the user's own ssh program.
-//
-// It is a host.Host over a terminal's ssh, so that agent, keys, jump hosts,
-// ~/.ssh/config and known_hosts are what they are when one types `ssh HOST`:
+// Package ssh implements host.Host with the user's own ssh program, so the agent,
+// keys, jump hosts, ~/.ssh/config and known_hosts work as they do for `ssh HOST`:
 //
 //	c, err := ssh.New(ssh.Config{})
 //	defer c.Close()
@@ -11,34 +9,32 @@
 //
 // # Connections
 //
-// A Client makes one connection to each host: an ssh that only keeps a control
-// socket, in a directory that nobody else may enter. Callers that come while it
-// is being made wait for it. Everything else goes through the socket, without a
-// further handshake; a connection that is lost is made anew for whoever asks
-// next. Host keys are always strict, and ssh never asks for a password. All
-// processes are in sessions of their own, so that Ctrl-C is ours to hear, and
-// die with us, even by SIGKILL. At most 100 connections are kept while idle.
+// A Client opens one master connection to each host, with its control socket in a
+// private directory. Concurrent callers wait for that connection and share it. A
+// lost connection is opened again by the next call. Host keys are always checked,
+// and ssh never prompts for a password. Each ssh process has its own session, so
+// Ctrl-C reaches only etcdrill, and it exits when etcdrill does, even after
+// SIGKILL. At most 100 idle connections are kept.
 //
 // # Sessions
 //
-// Over the socket runs, as root, a shell that waits for scripts on its standard
-// input, a line with the length before each. Only one that has arrived whole is
-// begun, and what it does is told between two marks, with its exit status and
-// all of its standard error. So neither a script nor what it writes is ever on a
-// command line, and a look is one round trip. The shell may be any POSIX sh; what
-// the scripts call is in coreutils, findutils and grep, and systemctl.
+// On the host, a root shell reads scripts from its standard input, each after a
+// line with its length. A script runs only if it arrived complete. Its output, exit
+// status and standard error come back between two markers. So no script or file
+// content appears on a command line, and an observation takes one round trip.
+// Any POSIX sh works; the scripts call coreutils, findutils, grep and systemctl.
 //
-// # What an error means
+// # Errors
 //
-// Before a script was sent, nothing has changed: host.ErrUnreachable, with ssh's
-// own words. After that and without the second mark it is not known what was
-// done: host.ErrUnknown, also when our own patience ended. A script that ended
-// with another status than 0 is a *host.Failure.
+// If the script was not sent, nothing has changed, and the error is
+// host.ErrUnreachable with ssh's message. If it was sent and the second marker does
+// not arrive, including after a timeout, the error is host.ErrUnknown. A script that
+// exits with a non-zero status gives a *host.Failure.
 //
-// # Rights
+// # Privileges
 //
-// A user who is not root becomes root by `sudo -n`, unless the inventory says
-// ansible_become: false. With Spec.Password it is `sudo -S`, and the password
-// goes to its standard input, only after it has prompted. A read-only Client never calls sudo, answers what its
-// user may see, and refuses to change anything.
+// A user other than root runs `sudo -n`, unless the inventory has ansible_become:
+// false. With Spec.Password it runs `sudo -S`, and writes the password to its
+// standard input only after the prompt. A read-only Client never calls sudo, reports
+// what its user can read, and refuses every change.
 package ssh
