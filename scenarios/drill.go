@@ -24,6 +24,9 @@ type DrillSpec struct {
 	Seed       int64     // of the load and the lab
 	Rate       float64   // calls a second of all clients together; 0 is as fast as they are answered
 	Report     io.Writer // progress, and the report at the end; nil for none
+	// Lab is the kind of lab, as ChooseLab takes it. A container lab also needs Machines.
+	Lab      string
+	Machines MachineSpec
 }
 
 // drill is the standard drill, as a table of contents.
@@ -70,19 +73,25 @@ const quietBeforeEach = 1500 * time.Millisecond
 // says how it went. An error means that it could not be played, or that what
 // was seen could not be kept; there may be a summary beside it.
 func Drill(ctx context.Context, spec DrillSpec) (Summary, error) {
+	kind, err := ChooseLab(ctx, spec.Lab, spec.Executable, spec.Report)
+	if err != nil {
+		return Summary{Verdict: Infra, Seed: spec.Seed}, err
+	}
+	rerun := fmt.Sprint("etcdrill rehearse -seed=", spec.Seed)
+	if kind != embeddedLab {
+		rerun += " -lab=" + kind
+	}
 	inventory, spares := BuiltIn()
-	return perform(ctx, show{
-		name: "drill", rerun: fmt.Sprint("etcdrill rehearse -seed=", spec.Seed), seed: spec.Seed, out: spec.Out, report: spec.Report, quiet: quietBeforeEach,
+	return show{
+		name: "drill", rerun: rerun, seed: spec.Seed, out: spec.Out, report: spec.Report, quiet: quietBeforeEach,
 		profile: workload.Profile{Rate: spec.Rate},
-		rig:     RigSpec{Root: spec.Root, Executable: spec.Executable, Inventory: inventory, Spares: spares, Seed: spec.Seed},
+		rig:     RigSpec{Root: spec.Root, Executable: spec.Executable, Inventory: inventory, Group: "etcd", Spares: spares, Seed: spec.Seed},
 		unknown: []string{
-			"Patroni and vip-manager: the embedded lab does not run them",
-			"real SSH, systemd and sudo: the lab simulates them",
 			"etcd versions other than " + machine.EmbeddedVersion() + ", which is built in",
 			"production's load, data size, disks and network",
 		},
 		rows: func(context.Context, *stage) ([]row, error) { return drill(), nil },
-	})
+	}.performOn(ctx, kind, spec.Machines)
 }
 
 // A show is what a drill, a rehearsal and a benchmark have in common.

@@ -73,6 +73,7 @@ func build(t *testing.T, inventory string, spares ...string) *scenarios.Rig {
 
 func buildSpec(t *testing.T, spec scenarios.RigSpec) *scenarios.Rig {
 	t.Helper()
+	scenarios.NeedNamespaces(t)
 	spec.Root, spec.Seed = t.TempDir(), 1
 	rig, err := scenarios.Build(t.Context(), spec)
 	require.NoError(t, err)

@@ -12,7 +12,9 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/lab/embedded/baddisk"
 	"github.com/etcdrill/etcdrill/lab/embedded/machine"
+	"github.com/etcdrill/etcdrill/lab/embedded/netswitch"
 	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
@@ -24,6 +26,8 @@ type ground interface {
 	Kind() string // of the lab, as -lab has it
 	Dir() string  // of the lab, on this machine
 	Inventory() string
+	// SetInventory replaces the lab's inventory by one with the addresses of the rows.
+	SetInventory(content []byte) error
 	Hosts() []string // all that the lab has, those beside the inventory's too
 	// Here puts the lab's own addresses into a text that has those of the rows.
 	Here(text string) string
@@ -61,15 +65,39 @@ type process interface {
 // cells are an embedded lab as a ground.
 type cells struct{ *embedded.Lab }
 
-func (c cells) Kind() string            { return "embedded" }
+func (c cells) Kind() string {
+	if c.Info().Loopback {
+		return loopbackLab
+	}
+	return embeddedLab
+}
+
 func (c cells) Dir() string             { return c.Info().Dir }
 func (c cells) Inventory() string       { return c.Info().Inventory }
 func (c cells) Hosts() []string         { return c.Info().Hosts }
-func (c cells) Here(text string) string { return text }
+func (c cells) Here(text string) string { return c.Info().Here(text) }
 
 func (c cells) Connect(at string) func(ctx context.Context, address string) (net.Conn, error) {
-	return c.DialContext(at)
+	return c.DialContext(c.Here(at))
 }
+
+// BearsLink implements fault.Choosy.
+func (c cells) BearsLink(_, _ fault.Role, _ netswitch.Rule) error {
+	return c.needsNamespaces("network")
+}
+
+// BearsDisk implements fault.Choosy.
+func (c cells) BearsDisk(baddisk.Fault) error { return c.needsNamespaces("disk") }
+
+func (c cells) needsNamespaces(what string) error {
+	if !c.Info().Loopback {
+		return nil
+	}
+	return fmt.Errorf("loopback lab: %s faults need namespaces: %w", what, errors.ErrUnsupported)
+}
+
+// loopbackSuffers reports whether a loopback lab supports a fault that a swarm draws.
+func loopbackSuffers(f fault.Fault) bool { return f.Band() != fault.Network && !needsDisks(f) }
 
 func (c cells) Operate(ctx context.Context, argv, env []string, dir string, stdout, stderr *os.File) (process, error) {
 	return c.Exec(ctx, embedded.Admin, argv, env, dir, nil, stdout, stderr)

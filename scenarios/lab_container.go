@@ -37,6 +37,8 @@ type MachineSpec struct {
 	Root  string // directory of container labs, absolute
 	Cache string // directory of etcd's binaries, absolute
 	Path  string // PATH of the operators, who need ssh
+
+	gate bool // see container.Spec.Gate
 }
 
 // A Stand is a lab of machines that scenarios are played on one after the other:
@@ -107,12 +109,16 @@ func raise(ctx context.Context, spec MachineSpec, rows []Scenario, progress io.W
 			}
 		}
 	}
-	lab, err := container.Up(ctx, container.Spec{Root: spec.Root, Cache: spec.Cache, Machines: machines, Inventory: from, Progress: progress})
-	if err != nil {
-		return nil, fmt.Errorf("bring up the machines: %w", err)
+	return spec.up(ctx, machines, from, progress)
+}
+
+func (spec MachineSpec) up(ctx context.Context, machines []container.MachineSpec, inventory []byte, progress io.Writer) (*Stand, error) {
+	if spec.Root == "" || spec.Cache == "" {
+		return nil, errors.New("a container lab needs a cache directory: set HOME or XDG_CACHE_HOME")
 	}
-	if lab.Info().Gate != "" {
-		return nil, errors.Join(fmt.Errorf("%w: the machines are reached by a gate, and clients of etcd have no way through it", ErrLab), lab.Down(ctx))
+	lab, err := container.Up(ctx, container.Spec{Root: spec.Root, Cache: spec.Cache, Machines: machines, Inventory: inventory, Gate: spec.gate, Progress: progress})
+	if err != nil {
+		return nil, fmt.Errorf("start the container lab: %w", err)
 	}
 	return &Stand{lab: lab, path: spec.Path, stocked: map[string]bool{}}, nil
 }
@@ -223,6 +229,11 @@ func (g *machineGround) Inventory() string       { return g.lab.Info().Inventory
 func (g *machineGround) Hosts() []string         { return slices.Clone(g.hosts) }
 func (g *machineGround) Here(text string) string { return g.lab.Info().Here(text) }
 
+func (g *machineGround) SetInventory(content []byte) error {
+	_, err := g.lab.Furnish(content)
+	return err
+}
+
 func (g *machineGround) Host(name string) host.Host {
 	spec, err := ssh.SpecOf(g.inventory.Host(name))
 	if err != nil {
@@ -250,10 +261,16 @@ func (l lost) Fetch(context.Context, string, io.Writer) error {
 }
 
 // Connect implements ground. From a machine it goes through SSH, so that members
-// see that machine's address.
+// see that machine's address. So it does where machines are reached through a gate.
 func (g *machineGround) Connect(at string) func(ctx context.Context, address string) (net.Conn, error) {
-	name := g.Here(at)
 	return func(ctx context.Context, address string) (net.Conn, error) {
+		name := g.Here(at)
+		if !slices.Contains(g.hosts, name) && g.lab.Info().Gate != "" {
+			name, _, _ = net.SplitHostPort(address)
+			if !slices.Contains(g.hosts, name) {
+				return nil, fmt.Errorf("dial %s: it is not a host of the lab", address)
+			}
+		}
 		if slices.Contains(g.hosts, name) {
 			return g.hands.Through(ctx, []inventory.Host{g.inventory.Host(name)})(ctx, address)
 		}

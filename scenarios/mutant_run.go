@@ -32,6 +32,12 @@ func RunMutants(ctx context.Context, spec SuiteSpec, names []string) (Verdict, e
 	if err := spec.Shard.check(); err != nil {
 		return Unknown, err
 	}
+	if err := spec.chooseLab(ctx); err != nil {
+		return Unknown, err
+	}
+	if spec.Lab == containerLab {
+		return Unknown, fmt.Errorf("%w: mutants need an embedded lab, and so Linux", ErrLab)
+	}
 	var mutants []Mutant
 	for _, m := range Mutants() {
 		if len(names) == 0 || slices.Contains(names, m.Name) {
@@ -143,7 +149,7 @@ func (c Catch) line() string {
 	case c.Cut:
 		return fmt.Sprintf("stopped  %s", what)
 	case c.Unproven != "":
-		return fmt.Sprintf("unproven %s: %s", what, strings.Join(append(told, c.Unproven+" also fails without the mutant"), " | "))
+		return fmt.Sprintf("unproven %s: %s", what, strings.Join(append(told, c.Unproven+" does not pass without the mutant"), " | "))
 	}
 	return fmt.Sprintf("ESCAPED  %s: %s", what, strings.Join(told, " | "))
 }

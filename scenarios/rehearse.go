@@ -1,13 +1,11 @@
 package scenarios
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"net/netip"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -56,6 +54,9 @@ type RehearseSpec struct {
 	Seed       int64     // of the load and the lab
 	Rate       float64   // calls a second of all clients together; 0 is as fast as they are answered
 	Report     io.Writer // progress, and the report at the end; nil for none
+	// Lab is the kind of lab, as ChooseLab takes it. A container lab also needs Machines.
+	Lab      string
+	Machines MachineSpec
 }
 
 // loadAlone is how long the load of a rehearsal runs alone before the
@@ -75,6 +76,10 @@ func Rehearse(ctx context.Context, spec RehearseSpec) (Summary, error) {
 	}
 	if spec.Report == nil {
 		spec.Report = io.Discard
+	}
+	kind, err := ChooseLab(ctx, spec.Lab, spec.Executable, spec.Report)
+	if err != nil {
+		return Summary{Verdict: Infra, Seed: spec.Seed}, err
 	}
 	versions, err := Etcds(ctx, spec.Cache, spec.Report, t.versions...)
 	if err != nil && ctx.Err() == nil && !t.procedure.twin.changesVersion { // it says as much with another etcd
@@ -99,11 +104,11 @@ func Rehearse(ctx context.Context, spec RehearseSpec) (Summary, error) {
 		unknown: t.unknown,
 		rows:    t.rows,
 		expect:  t.expect,
-	}.withFaults(t, spec.Faults)
+	}.withFaults(t, kind, spec.Faults)
 	if err != nil {
 		return Summary{Verdict: Infra, Seed: spec.Seed}, err
 	}
-	return perform(ctx, sh)
+	return sh.performOn(ctx, kind, spec.Machines)
 }
 
 // A twinSetup is what the rehearsal of a procedure needs beyond a healthy cluster with
@@ -195,9 +200,6 @@ func twinOf(spec RehearseSpec) (twin, error) {
 		return t, fmt.Errorf("an upgrade begins with the etcd that production runs, and no lab can have %s: there are %s", cmp.Or(spec.Version, "one that is not known"), strings.Join(image.Versions(), ", "))
 	}
 	t.unknown = append(t.unknown, spec.Unlike...)
-	t.unknown = append(t.unknown,
-		"what Patroni and vip-manager do: there are none in the embedded lab",
-		"SSH, systemd and sudo of the real hosts: the lab has stand-ins for them")
 	if setup.caveat != "" {
 		t.unknown = append(t.unknown, setup.caveat)
 	}
@@ -429,16 +431,7 @@ func (t *twin) rebuilds() bool {
 // asProduction gives the lab the user's inventory, once there are the members
 // that production has: from here on the two may disagree, as they do there.
 func (t *twin) asProduction(_ context.Context, s *stage, _ Outcome) error {
-	now, err := os.ReadFile(s.rig.Inventory())
-	if err != nil {
-		return err
-	}
-	mark, _, _ := bytes.Cut(now, []byte("\n"))
-	content := append(append(slices.Clone(mark), '\n'), t.inventory...)
-	if bytes.Equal(now, content) {
-		return nil
-	}
-	if err := os.WriteFile(s.rig.Inventory(), content, 0o600); err != nil {
+	if err := s.rig.ground.SetInventory(t.inventory); err != nil {
 		return fmt.Errorf("give the twin production's inventory: %w", err)
 	}
 	s.apart = lists(s.rig.Inventory(), s.rig.Group, s.intended) != nil

@@ -14,7 +14,7 @@ import (
 // withFaults injects faults into the main command of a rehearsal. That command may end in
 // any way. If it does not succeed, it is run again once the faults are removed, and then
 // it must.
-func (sh show) withFaults(t twin, strikes []Strike) (show, error) {
+func (sh show) withFaults(t twin, kind string, strikes []Strike) (show, error) {
 	if len(strikes) == 0 {
 		return sh, nil
 	}
@@ -25,7 +25,7 @@ func (sh show) withFaults(t twin, strikes []Strike) (show, error) {
 			}
 		}
 		if needsDisks(k.Fault) {
-			if err := baddisk.Possible(); err != nil {
+			if err := baddisk.Possible(); err != nil && kind == embeddedLab {
 				return sh, fmt.Errorf("fault %q: this machine cannot inject disk faults (lab:doctor says why): %w", k.Fault, err)
 			}
 			sh.rig.Disks = true

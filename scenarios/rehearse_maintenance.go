@@ -91,6 +91,7 @@ func (t *twin) withAlarms(s *stage, main *row) []row {
 			if !slices.Contains(t.members, a.Host) {
 				continue
 			}
+			a.Host = s.rig.ground.Here(a.Host)
 			if err := s.raise(ctx, a); err != nil {
 				return fmt.Errorf("raise %s of the member on %s: %w", a.Kind, a.Host, err)
 			}

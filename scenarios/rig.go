@@ -58,6 +58,9 @@ type RigSpec struct {
 	Version  string
 	Versions map[string]string
 	Stand    *Stand // of machines; nil makes an embedded lab
+	// Loopback makes an embedded lab without namespaces, whose hosts have other addresses
+	// than the inventory's; see embedded.Spec.
+	Loopback bool
 }
 
 // Build brings a lab up for an inventory. It has a host for every host of the
@@ -83,7 +86,7 @@ func Build(ctx context.Context, spec RigSpec) (*Rig, error) {
 	lab, err := embedded.Up(ctx, embedded.Spec{
 		Root: spec.Root, Hosts: hosts, Inventory: spec.Inventory, Seed: spec.Seed,
 		Executable: spec.Executable, Mounts: spec.Mounts, Disks: spec.Disks,
-		Version: spec.Version, Versions: spec.Versions, Environment: environment,
+		Version: spec.Version, Versions: spec.Versions, Environment: environment, Loopback: spec.Loopback,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("bring up the lab: %w", err)

@@ -37,7 +37,7 @@ type SuiteSpec struct {
 	UnusedInventory string
 
 	Shard Shard  // the part of the selection to run; the zero value is all of it
-	Lab   string // embedded, or container: machines, which suffer some faults and not others
+	Lab   string // the kind of lab, as ChooseLab takes it; not every kind supports every fault
 	// Machines says where those of -lab=container are made.
 	Machines MachineSpec
 	Count    int // how often each is played, each time with the next seed; 1 when 0
@@ -69,16 +69,16 @@ type SuiteResult struct {
 	Index    string // path of the HTML index over the reports; empty for a single run
 }
 
-// ErrLab says that a kind of lab cannot play scenarios.
-var ErrLab = errors.New("this kind of lab cannot play scenarios")
+// ErrLab means that the requested kind of lab is unknown, or not available on this system.
+var ErrLab = errors.New("cannot use this lab")
 
 // RunSuite plays scenarios, each on a lab of its own. An error means that
 // nothing was played.
 func RunSuite(ctx context.Context, spec SuiteSpec) (res SuiteResult, err error) {
-	onMachines := spec.Lab == "container"
-	if spec.Lab != "" && spec.Lab != "embedded" && !onMachines {
-		return SuiteResult{}, fmt.Errorf("%w: -lab=%s: there are embedded and container", ErrLab, spec.Lab)
+	if err := spec.chooseLab(ctx); err != nil {
+		return SuiteResult{}, err
 	}
+	onMachines := spec.Lab == containerLab
 	if err := spec.Shard.check(); err != nil {
 		return SuiteResult{}, err
 	}
@@ -124,6 +124,16 @@ func RunSuite(ctx context.Context, spec SuiteSpec) (res SuiteResult, err error) 
 		return walk(ctx, spec)
 	}
 	return spec.run(ctx, picked)
+}
+
+// chooseLab settles the kind of lab.
+func (spec *SuiteSpec) chooseLab(ctx context.Context) (err error) {
+	if spec.Loopback {
+		spec.Lab = cmp.Or(spec.Lab, loopbackLab)
+	}
+	spec.Lab, err = ChooseLab(ctx, spec.Lab, spec.Executable, spec.Report)
+	spec.Loopback = spec.Lab == loopbackLab
+	return err
 }
 
 // run plays the scenarios that were picked, then the points of those that are

@@ -34,12 +34,17 @@ type PlaySpec struct {
 	Cache string
 	// Stand is the lab of machines to play on; nil is an embedded lab for each.
 	Stand *Stand
+	// Loopback makes each embedded lab one without namespaces; see embedded.Spec.
+	Loopback bool
 }
 
 // labFlag is what a command needs to play on the same kind of lab.
 func (spec PlaySpec) labFlag() string {
 	if spec.Stand != nil {
 		return " -lab=container"
+	}
+	if spec.Loopback {
+		return " -lab=loopback"
 	}
 	return ""
 }
@@ -98,6 +103,8 @@ func Play(ctx context.Context, sc Scenario, spec PlaySpec) Result {
 	suffers := anyFault
 	if spec.Stand != nil {
 		suffers = machinesSuffer
+	} else if spec.Loopback {
+		suffers = loopbackSuffers
 	}
 	sc = sc.drawn(spec.Seed, suffers)
 	r := Result{Scenario: sc, Seed: spec.Seed, Verdict: Skipped, lab: spec.labFlag()}
@@ -138,7 +145,7 @@ func Play(ctx context.Context, sc Scenario, spec PlaySpec) Result {
 		name: "scenario " + sc.Name, seed: spec.Seed, out: spec.Out, report: io.Discard, quiet: quietBeforeScenario,
 		about: sc.about(), rerun: r.rerun("etcdrill "),
 		rig: RigSpec{Root: spec.Root, Executable: spec.Executable, Inventory: t.founding, Group: sc.Start.Group, Spares: t.spares, Seed: seed, Crowded: true,
-			Disks: sc.Start.Disks && baddisk.Possible() == nil, Points: sc.Start.Points, Stand: spec.Stand, Version: sc.Start.Etcd, Versions: versions},
+			Disks: sc.Start.Disks && baddisk.Possible() == nil, Points: sc.Start.Points, Stand: spec.Stand, Loopback: spec.Loopback, Version: sc.Start.Etcd, Versions: versions},
 		unknown: append(spec.unknown(sc), t.unknown...),
 		rows:    p.rows, ended: p.ended,
 	})
@@ -312,7 +319,7 @@ func (p *player) setupRows() (rows []row) {
 		rows = append(rows, restore)
 	}
 	if !bytes.Equal(p.twin.founding, p.twin.inventory) {
-		rows = append(rows, row{name: "list the spare hosts in the inventory", check: p.listSpares})
+		rows = append(rows, row{name: "list the spare hosts in the inventory", check: p.twin.asProduction})
 	}
 	if start.Waste > 0 {
 		rows = append(rows, row{name: "fill the databases", check: p.waste})
@@ -331,18 +338,6 @@ func (p *player) setupRows() (rows []row) {
 		rows = append(rows, row{name: "a deputy of root's", check: func(ctx context.Context, s *stage, _ Outcome) error { return s.deputise(ctx) }})
 	}
 	return rows
-}
-
-// listSpares gives the lab the user's inventory, which lists hosts that are not members yet.
-func (p *player) listSpares(ctx context.Context, s *stage, o Outcome) error {
-	if g, ok := s.rig.ground.(*machineGround); ok {
-		_, err := g.lab.Furnish(p.twin.inventory)
-		s.apart = true
-		return err
-	}
-	t := *p.twin
-	t.inventory = []byte(s.rig.ground.Here(string(t.inventory)))
-	return t.asProduction(ctx, s, o)
 }
 
 // arm prepares the injection of the scenario's faults. It sets p.skipped if the lab does

@@ -16,7 +16,7 @@ import (
 
 func playSpec(t *testing.T) PlaySpec {
 	t.Helper()
-	return PlaySpec{Executable: testBinary(t), Root: t.TempDir(), Out: t.TempDir(), Seed: 1}
+	return PlaySpec{Executable: testBinary(t), Root: t.TempDir(), Out: t.TempDir(), Seed: 1, Loopback: !HasNamespaces(t)}
 }
 
 func named(t *testing.T, name string) Scenario {

@@ -18,6 +18,9 @@ func (p Program) drill(ctx context.Context, c command.Call) error {
 		return infrastructure(err)
 	}
 	sum, err := scenarios.Drill(ctx, spec)
+	if errors.Is(err, scenarios.ErrLab) {
+		return exit(sop.ExitUsage, err)
+	}
 	return judged(ctx, sum.Verdict, err)
 }
 
@@ -57,6 +60,7 @@ func (s *session) rehearse(ctx context.Context, p sop.Procedure, faults []scenar
 	twin := scenarios.RehearseSpec{
 		Source: s.inv, Group: s.site.Group, Args: args, Faults: faults,
 		Executable: spec.Executable, Root: spec.Root, Out: spec.Out, Seed: spec.Seed, Report: spec.Report,
+		Lab: spec.Lab, Machines: spec.Machines,
 		Snapshot: snapshot, Revision: v.Revision(), Alarms: sop.AlarmsOf(v).Alarms,
 	}
 	if _, twin.Cache, err = containerDirs(); err != nil {
@@ -67,7 +71,7 @@ func (s *session) rehearse(ctx context.Context, p sop.Procedure, faults []scenar
 		twin.Version = versions[0]
 	}
 	sum, err := scenarios.Rehearse(ctx, twin)
-	if errors.Is(err, scenarios.ErrScenario) {
+	if errors.Is(err, scenarios.ErrScenario) || errors.Is(err, scenarios.ErrLab) {
 		return exit(sop.ExitUsage, err)
 	}
 	return judged(ctx, sum.Verdict, err)

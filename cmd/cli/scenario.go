@@ -10,11 +10,18 @@ import (
 	"path/filepath"
 
 	"github.com/etcdrill/etcdrill/lab/container"
+	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
+
+// envLab is the kind of lab for calls that name none, and for -rehearse.
+const envLab = "ETCDRILL_LAB"
+
+// labKind returns the kind of lab that the user asked for; see scenarios.ChooseLab.
+func labKind(c command.Call) string { return cmp.Or(c.Text("lab"), c.Text("kind"), os.Getenv(envLab)) }
 
 // drillSpec is what every run in a lab needs: the program, the directories and a seed.
 func (p Program) drillSpec(c command.Call) (spec scenarios.DrillSpec, err error) {
@@ -28,6 +35,9 @@ func (p Program) drillSpec(c command.Call) (spec scenarios.DrillSpec, err error)
 	if spec.Root, err = labRoot(); err != nil {
 		return spec, err
 	}
+	spec.Lab, spec.Machines.Path = labKind(c), os.Getenv("PATH")
+	// Only a container lab needs these, and it reports when they are missing.
+	spec.Machines.Root, spec.Machines.Cache, _ = containerDirs()
 	spec.Out, err = os.Getwd()
 	return spec, err
 }
@@ -37,14 +47,13 @@ func (p Program) suiteSpec(c command.Call, pattern string) (scenarios.SuiteSpec,
 	d, err := p.drillSpec(c)
 	spec := scenarios.SuiteSpec{
 		PlaySpec: scenarios.PlaySpec{Executable: d.Executable, Root: d.Root, Out: d.Out, Seed: d.Seed},
-		Machines: scenarios.MachineSpec{Path: os.Getenv("PATH")},
-		Pattern:  pattern, Lab: c.Text("lab"), Same: c.Has("seed"), Count: c.Int("count"),
+		Machines: d.Machines,
+		Pattern:  pattern, Lab: d.Lab, Same: c.Has("seed"), Count: c.Int("count"),
 		Walk: c.Duration("walk"), Shrink: c.Bool("shrink"), Mutant: c.Text("mutant"), ShowCoverage: c.Bool("coverage"),
 		Report: p.Stderr, Prefix: p.name() + " ",
 	}
 	if err == nil {
-		spec.Machines.Root, spec.Machines.Cache, err = containerDirs()
-		spec.PlaySpec.Cache = spec.Machines.Cache
+		_, spec.Cache, err = containerDirs()
 	}
 	if err != nil {
 		return spec, infrastructure(err)
@@ -115,7 +124,7 @@ func (p Program) scenarioMutants(ctx context.Context, c command.Call) error {
 		return err
 	}
 	verdict, err := scenarios.RunMutants(ctx, spec, c.List("only"))
-	if errors.Is(err, scenarios.ErrScenario) {
+	if errors.Is(err, scenarios.ErrScenario) || errors.Is(err, scenarios.ErrLab) {
 		return exit(sop.ExitUsage, err)
 	}
 	return judged(ctx, verdict, err)
@@ -174,7 +183,7 @@ func (p Program) bench(ctx context.Context, c command.Call) error {
 	}
 	spec := scenarios.BenchSpec{
 		Executable: d.Executable, Root: d.Root, Out: d.Out, Seed: d.Seed, Report: p.Stderr, Path: os.Getenv("PATH"),
-		Lab: c.Text("lab"), Only: c.List("only"), Count: c.Int("count"), Rate: float64(c.Int("rate")),
+		Lab: d.Lab, Only: c.List("only"), Count: c.Int("count"), Rate: float64(c.Int("rate")),
 	}
 	if spec.Machines, spec.Cache, err = containerDirs(); err != nil {
 		return infrastructure(err)
@@ -184,9 +193,9 @@ func (p Program) bench(ctx context.Context, c command.Call) error {
 		return nil
 	case ctx.Err() != nil:
 		return exitText(sop.ExitInterrupted, "interrupted")
-	case errors.Is(err, scenarios.ErrNoBenchmark):
+	case errors.Is(err, scenarios.ErrNoBenchmark), errors.Is(err, scenarios.ErrLab):
 		return exit(sop.ExitUsage, err)
-	case errors.Is(err, container.ErrNoDocker):
+	case errors.Is(err, container.ErrNoDocker), errors.Is(err, embedded.ErrNoUserNamespaces):
 		return infrastructure(err)
 	default:
 		return exit(sop.ExitFailed, err)

@@ -175,8 +175,8 @@ func (s *session) reachMembers(ctx context.Context, tunnel bool) {
 		first, stop := context.WithTimeout(ctx, s.site.Deadlines[sop.Connecting])
 		way = s.ssh.Through(first, s.withPassword(s.group.Hosts...))
 		stop()
-	case s.lab != nil && os.Getenv(envInside) != s.inv.Lab:
-		// Outside the lab, its addresses are those of production.
+	case s.lab != nil && (os.Getenv(envInside) != s.inv.Lab || s.lab.Info().Loopback):
+		// This process has the machine's own network, which may lead to production.
 		way = s.lab.DialContext(embedded.Admin)
 	}
 	if !s.inLab { // this machine's certificates are for production

@@ -2,6 +2,7 @@ package fault_test
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -40,6 +41,9 @@ func TestHeal(t *testing.T) {
 	const a, b = "10.10.10.10", "10.10.10.11"
 	root := t.TempDir()
 	lab, err := embedded.Up(t.Context(), embedded.Spec{Root: root, Hosts: []string{a, b}, Inventory: []byte("all: {}\n")})
+	if errors.Is(err, embedded.ErrNoUserNamespaces) {
+		t.Skip("NOT TESTED: this test needs namespaces")
+	}
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, lab.Down(context.Background())) })
 	did, err := fault.Heal(t.Context(), root)
@@ -83,13 +87,13 @@ func TestHeal(t *testing.T) {
 
 // Disks that were made sound cannot ail, and say so.
 func TestSoundDisks(t *testing.T) {
-	const a = "10.10.10.10"
-	lab, err := embedded.Up(t.Context(), embedded.Spec{Root: t.TempDir(), Hosts: []string{a}, Inventory: []byte("all: {}\n")})
+	lab, err := embedded.Up(t.Context(), embedded.Spec{Root: t.TempDir(), Hosts: []string{"10.10.10.10"}, Loopback: true})
 	require.NoError(t, err)
+	a := lab.Info().Hosts[0]
 	t.Cleanup(func() { require.NoError(t, lab.Down(context.Background())) })
 	g := &fault.Ground{Lab: lab, Kind: "embedded", Cast: literal{}, Random: rand.New(rand.NewPCG(1, 1))}
-	_, err = fault.Strike(t.Context(), g, fault.DiskFull(a))
+	_, err = fault.Strike(t.Context(), g, fault.DiskFull(fault.Role(a)))
 	require.ErrorContains(t, err, "disk faults need root")
 	_, err = lab.DiskCounts(t.Context(), a)
-	require.ErrorContains(t, err, "sound disks")
+	require.ErrorContains(t, err, "without disk faults")
 }

@@ -1,0 +1,72 @@
+package scenarios
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"runtime"
+
+	"github.com/etcdrill/etcdrill/lab/container"
+	"github.com/etcdrill/etcdrill/lab/embedded"
+)
+
+// The kinds of lab, as -lab= names them.
+const (
+	embeddedLab  = "embedded"
+	loopbackLab  = "loopback"
+	containerLab = "container"
+)
+
+// ChooseLab returns the kind of lab to use: embedded, loopback or container. An empty
+// kind is embedded where this user may create namespaces, loopback elsewhere on Linux,
+// and container on other systems. For a loopback lab it prints one line with its limits
+// to report, which may be nil. The executable is the etcdrill binary. Errors wrap ErrLab.
+func ChooseLab(ctx context.Context, kind, executable string, report io.Writer) (string, error) {
+	switch linux := runtime.GOOS == "linux"; {
+	case kind == containerLab, kind == "" && !linux:
+		return containerLab, nil
+	case kind != "" && kind != embeddedLab && kind != loopbackLab:
+		return "", fmt.Errorf("%w: unknown kind %q; use embedded, loopback or container", ErrLab, kind)
+	case !linux:
+		return "", fmt.Errorf("%w: kind %s needs Linux; leave the kind out to use Docker", ErrLab, kind)
+	case kind == embeddedLab, kind == "" && !errors.Is(embedded.Namespaces(ctx, executable), embedded.ErrNoUserNamespaces):
+		return embeddedLab, nil
+	}
+	if report != nil {
+		fmt.Fprintln(report, embedded.LoopbackLimits)
+	}
+	return loopbackLab, nil
+}
+
+// performOn is perform on a kind of lab that ChooseLab has returned.
+func (sh show) performOn(ctx context.Context, kind string, machines MachineSpec) (sum Summary, err error) {
+	sh.rig.Loopback = kind == loopbackLab
+	sh.unknown = append(sh.unknown, "Patroni and vip-manager: this lab does not run them")
+	if kind != containerLab {
+		sh.unknown = append(sh.unknown, "real SSH, systemd and sudo: the lab simulates them")
+		return perform(ctx, sh)
+	}
+	if sh.rig.Stand, err = machines.raiseFor(ctx, sh.rig, sh.report); err != nil {
+		return Summary{Verdict: Infra, Seed: sh.seed}, err
+	}
+	defer func() { err = errors.Join(err, sh.rig.Stand.down(ctx)) }()
+	return perform(ctx, sh)
+}
+
+// raiseFor makes the machines of one rig.
+func (spec MachineSpec) raiseFor(ctx context.Context, rig RigSpec, progress io.Writer) (*Stand, error) {
+	hosts, err := labHosts(rig)
+	if err != nil {
+		return nil, err
+	}
+	var machines []container.MachineSpec
+	for _, h := range hosts {
+		m := container.MachineSpec{Host: h}
+		if rig.Disks {
+			m.Disk = spareDisk
+		}
+		machines = append(machines, m)
+	}
+	return spec.up(ctx, machines, rig.Inventory, progress)
+}

@@ -1,0 +1,70 @@
+package scenarios
+
+import (
+	"io"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/lab/container"
+	"github.com/etcdrill/etcdrill/lab/embedded"
+)
+
+// HasNamespaces reports whether this user can make an embedded lab with namespaces.
+func HasNamespaces(t *testing.T) bool {
+	t.Helper()
+	kind, err := ChooseLab(t.Context(), "", "", io.Discard)
+	require.NoError(t, err)
+	return kind == embeddedLab
+}
+
+// NeedNamespaces skips a test that needs the inventory's own addresses, or network faults.
+func NeedNamespaces(t *testing.T) {
+	t.Helper()
+	if !HasNamespaces(t) {
+		t.Skip("NOT TESTED: this test needs a lab with namespaces; lab:doctor says how to allow them")
+	}
+}
+
+// A loopback lab runs process faults, and skips the others with a reason.
+func TestLoopbackLab(t *testing.T) {
+	t.Parallel()
+	var report strings.Builder
+	res, err := RunSuite(t.Context(), SuiteSpec{PlaySpec: playSpec(t), Lab: "loopback", Report: &report,
+		Pattern: "power-lost-once-promoted,leader-isolated-at-promote,disk-full-on-newcomer"})
+	require.NoError(t, err)
+	require.Equal(t, 1, strings.Count(report.String(), embedded.LoopbackLimits))
+	require.Len(t, res.Results, 3)
+	for _, r := range res.Results {
+		if r.Scenario.Name == "power-lost-once-promoted" {
+			require.Equal(t, Pass, r.Verdict, r.Reasons)
+			require.Equal(t, Pass, r.Strikes[0].Verdict)
+			continue
+		}
+		require.Equal(t, Skipped, r.Verdict, r.Reasons)
+		require.Contains(t, strings.Join(r.Reasons, " "), "faults need namespaces")
+	}
+}
+
+// This is how a rehearsal runs on macOS, where Docker's networks are in a virtual machine.
+func TestRehearseOnContainersBehindAGate(t *testing.T) {
+	SkipIfShort(t)
+	if _, err := container.Answers(t.Context()); err != nil {
+		t.Skip("NOT TESTED: this test needs Docker:", err)
+	}
+	cache, err := os.UserCacheDir()
+	require.NoError(t, err)
+	root, err := os.MkdirTemp("", "gate") // sockets need a short path
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, os.RemoveAll(root)) })
+	inventory, spares := BuiltIn()
+	sum, err := Rehearse(t.Context(), RehearseSpec{
+		Inventory: inventory, Args: []string{"addMember", spares[0]}, Executable: testBinary(t), Out: t.TempDir(), Rate: 20,
+		Lab: "container", Machines: MachineSpec{Root: root, Cache: cache + "/etcdrill/images", Path: os.Getenv("PATH"), gate: true},
+	})
+	require.NoError(t, err)
+	require.Equal(t, Pass, sum.Verdict, sum.Reasons)
+	require.Positive(t, sum.AckedWrites)
+}
