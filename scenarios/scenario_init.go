@@ -68,7 +68,7 @@ func renderStarters(ctx context.Context, dir string, start Start) (files []start
 	}
 	election := max(time.Duration(g.ElectionMs)*time.Millisecond, time.Second)
 	data := map[string]any{
-		"Inventory": strconv.Quote(path), "Group": strconv.Quote(g.Name), "Spare": strconv.Quote(spares[0]),
+		"Inventory": strconv.Quote(path), "Group": strconv.Quote(g.Name), "Spare": spares[0],
 		"Members": len(g.Hosts), "Grown": len(g.Hosts) + 1, "Outage": 3 * election, "Gap": 10 * election,
 	}
 	all, err := template.ParseFS(starters, "starters/*.tmpl")
