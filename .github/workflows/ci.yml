@@ -54,7 +54,6 @@ jobs:
           include-hidden-files: true
           if-no-files-found: ignore
   scenarios:
-    # As root, because disk faults need it.
     strategy:
       fail-fast: false
       matrix:
@@ -67,22 +66,26 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26.x"
-      - name: Run the scenarios
-        # All shards need the same seed.
-        run: >-
-          sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false
-          go tool mage scenario:run pr,migration,upgrade,recovery,diagnosis
-          -lab=${{ matrix.lab }} -shard=${{ matrix.shard }}/4 -seed=${{ github.run_id }} -junit=scenarios.xml
-      - name: Make the run directories readable
-        if: always()
-        run: sudo chmod -R a+rX .etcdrill scenarios.xml || true
-      - name: Keep the results
-        if: always()
-        uses: actions/upload-artifact@v4
+      - uses: ./.github/actions/scenarios
         with:
-          name: scenarios-${{ matrix.lab }}-${{ matrix.shard }}
-          path: |
-            scenarios.xml
-            .etcdrill/runs/
-          include-hidden-files: true
-          if-no-files-found: ignore
+          scenarios: pr,migration,upgrade,recovery,diagnosis
+          lab: ${{ matrix.lab }}
+          shard: ${{ matrix.shard }}/4
+          artifact: scenarios
+  examples:
+    strategy:
+      fail-fast: false
+      matrix:
+        lab: [embedded, container]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 40
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26.x"
+      - uses: ./.github/actions/scenarios
+        with:
+          scenarios: scenarios/examples/
+          lab: ${{ matrix.lab }}
+          artifact: examples
