@@ -2,14 +2,15 @@
 
 // Code generated from sop/command by "go generate ./cmd/..."; DO NOT EDIT.
 
-// Administration procedures for etcd clusters: rehearsed, and safe to run again.
+// Administration procedures for etcd clusters, and labs that test them.
 //
-// INVENTORY names the inventory (pigsty.yml, else ~/pigsty/pigsty.yml), CLUSTER
-// its group (etcd). Flags come after the arguments; -h TARGET lists them.
+// "go tool mage help" lists the targets by purpose, and
+// "go tool mage help TARGET" shows the options of one, with examples.
 package main
 
 import (
 	"context"
+	"os"
 	"time"
 
 	"github.com/magefile/mage/mg"
@@ -19,7 +20,12 @@ import (
 
 //mage:multiline
 
-func init() { cli.Init() }
+func init() {
+	if len(os.Args) == 1 {
+		os.Args = append(os.Args, "help")
+	}
+	cli.Init()
+}
 
 // CreateCluster creates the cluster that the inventory describes.
 func CreateCluster(
@@ -578,8 +584,47 @@ func (Lab) Up(
 	hosts *string, // spare hosts, comma separated
 	name *string, // name of the lab; by default lab1, lab2, ... or container1, container2, ...
 	etcd *string, // etcd versions: hosts have the first and can install the others; built on first use
+	disks *bool, // give hosts data disks that lab:fault can fill or slow down
 ) error {
-	return cli.Mage(ctx, "lab:up", kind, inventory, hosts, name, etcd)
+	return cli.Mage(ctx, "lab:up", kind, inventory, hosts, name, etcd, disks)
+}
+
+// Shell opens a shell in a lab, with etcdctl and its environment.
+func (Lab) Shell(
+	ctx context.Context,
+	name *string, // name of the lab; by default that of INVENTORY, or else the only one
+	host *string, // address of the host to run on; by default the admin host
+) error {
+	return cli.Mage(ctx, "lab:shell", name, host)
+}
+
+// Exec runs a shell command in a lab, and exits with its status.
+func (Lab) Exec(
+	ctx context.Context,
+	command string, // one quoted command line for bash, such as 'etcdctl put a 10'
+	name *string, // name of the lab; by default that of INVENTORY, or else the only one
+	host *string, // address of the host to run on; by default the admin host
+) error {
+	return cli.Mage(ctx, "lab:exec", command, name, host)
+}
+
+// Fault injects faults into a lab, until lab:heal or for their +DURATION.
+func (Lab) Fault(
+	ctx context.Context,
+	faults string, // comma separated, such as isolate:leader or pause:follower+10s; see fault:list
+	name *string, // name of the lab; by default that of INVENTORY, or else the only one
+) error {
+	return cli.Mage(ctx, "lab:fault", faults, name)
+}
+
+// Logs prints the logs of etcd on a lab's hosts.
+func (Lab) Logs(
+	ctx context.Context,
+	name *string, // name of the lab; by default that of INVENTORY, or else the only one
+	host *string, // only this host
+	lines *int, // only the last lines of each host
+) error {
+	return cli.Mage(ctx, "lab:logs", name, host, lines)
 }
 
 // Down stops a lab and removes its files.
@@ -590,7 +635,7 @@ func (Lab) Down(
 	return cli.Mage(ctx, "lab:down", name)
 }
 
-// List lists the labs, including dead ones.
+// List lists the labs, including dead ones, and their active faults.
 func (Lab) List(
 	ctx context.Context,
 ) error {
@@ -607,8 +652,9 @@ func (Lab) Doctor(
 // Heal cleans up dead labs and removes the faults of running ones.
 func (Lab) Heal(
 	ctx context.Context,
+	name *string, // only remove the faults of this lab
 ) error {
-	return cli.Mage(ctx, "lab:heal")
+	return cli.Mage(ctx, "lab:heal", name)
 }
 
 // Scenario has the targets scenario:...
@@ -674,6 +720,29 @@ func (Scenario) Check(
 	dir string, // directory of the run, such as .etcdrill/runs/latest
 ) error {
 	return cli.Mage(ctx, "scenario:check", dir)
+}
+
+// Help lists the targets by purpose, or describes one target or safeguard.
+func Help(
+	ctx context.Context,
+	topic *string, // name of a target or of a safeguard
+) error {
+	return cli.Mage(ctx, "help", topic)
+}
+
+// Version prints the version of etcdrill.
+func Version(
+	ctx context.Context,
+) error {
+	return cli.Mage(ctx, "version")
+}
+
+// Completion prints a completion script for a shell.
+func Completion(
+	ctx context.Context,
+	shell string, // bash, zsh or fish
+) error {
+	return cli.Mage(ctx, "completion", shell)
 }
 
 // Test runs the quick tests.

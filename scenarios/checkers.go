@@ -107,7 +107,7 @@ func (s *stage) operators() []check.Operator {
 		o := check.Operator{
 			Name: p.title(), Args: p.args, Began: p.outcome.Began, Ended: p.outcome.Ended, Status: p.outcome.Status, Wanted: wanted,
 			Killed: p.outcome.Killed, Before: p.before, After: p.after, Audit: p.audit, Budget: p.budget(s.profile.Rate), Records: recordsOf(p.outcome.Journal),
-			WholeCluster: procedureOf(p.args[0]).wholeCluster,
+			WholeCluster: procedureOf(p.args[0]).wholeCluster, Script: isScript(p.args),
 		}
 		all = append(all, o)
 		for _, other := range p.outcome.Others { // how he was to end is for the strike to say that had him come

@@ -96,7 +96,8 @@ type stage struct {
 	profile workload.Profile // of the load
 	// user is who the load's clients are, with the password of all; empty for
 	// nobody.
-	user string
+	user   string
+	script scriptSettings
 
 	load    *workload.Load
 	history *workload.History
@@ -130,6 +131,7 @@ type played struct {
 	before, after []string // who was to be a member
 	unreachable   []string // hosts that a fault kept from the operator
 	audit         *check.Audit
+	events        []stepWindow // of the cluster, while a script ran
 }
 
 // play plays rows in turn. After the first that does not pass, the others are
@@ -321,6 +323,9 @@ const settledSlack = 500 * time.Millisecond
 
 // operator runs a row's operator and judges how it ended.
 func (s *stage) operator(ctx context.Context, p *played) (Outcome, error) {
+	if isScript(p.args) {
+		return s.runScript(ctx, p)
+	}
 	fill := func(ctx context.Context, words []string) ([]string, error) { // of a fault's command
 		return s.fill(ctx, s.rig.renamed.inEach(words))
 	}

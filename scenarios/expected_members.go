@@ -8,7 +8,7 @@ func (s *stage) follow(p played, err error) {
 	procedure := procedureOf(p.args[0])
 	changes := procedure.members != nil
 	done := err == nil && !p.outcome.Killed && p.outcome.Status == 0
-	if refused := err == nil && p.outcome.Status == 3; changes && !refused {
+	if refused := err == nil && p.outcome.Status == 3 && !isScript(p.args); changes && !refused {
 		s.midway = !done
 	}
 	if !done {

@@ -52,7 +52,7 @@ func faultKinds() []faultKind {
 		{name: "pause", help: "SIGSTOP to etcd", build: onRole(fault.Pause)},
 		{name: "power-off", help: "switches the host off", build: onRole(fault.PowerOff)},
 		{name: "power-loss", help: "reboots the host; unsynced data is lost", momentary: true, build: onRole(fault.PowerLoss)},
-		{name: "isolate", help: "partitions it from members and clients", build: onRole(fault.Isolate)},
+		{name: "isolate", help: "partitions it from the other members", build: onRole(fault.Isolate)},
 		{name: "unreachable", help: "partitions it from the admin host", build: onRole(fault.Blackhole)},
 		{name: "delay", help: "delays packets to and from members", value: "100ms", build: func(who fault.Role, v faultValue) fault.Fault {
 			return fault.Degrade(who, fault.Everyone, netswitch.Rule{Delay: v.duration})
@@ -64,21 +64,30 @@ func faultKinds() []faultKind {
 		{name: "slow-disk", help: "delays every fsync", value: "300ms", build: func(who fault.Role, v faultValue) fault.Fault {
 			return fault.SlowSync(who, v.duration)
 		}},
-		{name: "kill-operator", help: "SIGKILL to etcdrill", onProcess: true, momentary: true, build: alone(fault.KillOperator)},
+		{name: "kill-operator", help: "SIGKILL to etcdrill, or to the script", onProcess: true, momentary: true, build: alone(fault.KillOperator)},
 		{name: "lose-reply", help: "loses etcd's reply to the step's change", onProcess: true, momentary: true, at: sop.Recorded, build: alone(fault.LoseReply)},
 	}
 }
 
 const faultSyntax = "NAME[=VALUE][:TARGET][@STEP[#N]][+DURATION]"
 
-var faultSpec = regexp.MustCompile(`^([^=:@+]+)(?:=([^:@+]+))?(?::([^@+]+))?(?:@([^#+]+)(?:#([1-9][0-9]{0,3}))?)?(?:\+(.+))?$`)
+// patternSyntax matches /REGEXP/, which stands in place of a step.
+const patternSyntax = `/(?:[^/\\]|\\.)+/`
+
+// firstSpec matches up to the first comma outside a pattern.
+var firstSpec = regexp.MustCompile(`^(?:@` + patternSyntax + `|[^,])*`)
+
+var faultSpec = regexp.MustCompile(`^([^=:@+]+)(?:=([^:@+]+))?(?::([^@+]+))?(?:@(` + patternSyntax + `|[^#+]+)(?:#([1-9][0-9]{0,3}))?)?(?:\+(.+))?$`)
 
 // ParseFaults parses comma-separated fault specs for the procedure with the given name,
 // such as "isolate:leader@promote+3s" for addMember. FaultList describes them. Errors wrap
-// ErrScenario.
+// ErrScenario. The steps of the procedure "script" are events, such as learner-added, and
+// /REGEXP/ for a line of output.
 func ParseFaults(specs, procedure string) ([]Strike, error) {
 	var strikes []Strike
-	for spec := range strings.SplitSeq(specs, ",") {
+	for more := true; more; {
+		spec := firstSpec.FindString(specs)
+		specs, more = strings.CutPrefix(specs[len(spec):], ",")
 		s, err := parseFault(strings.TrimSpace(spec), procedureOf(procedure))
 		if err != nil {
 			return nil, usageError{fmt.Errorf("fault %q: %w", spec, err)}
@@ -104,9 +113,18 @@ func parseFault(spec string, procedure procedureRecord) (s Strike, err error) {
 	}
 	kind := faultKinds()[i]
 	v, err := kind.parse(value)
+	_, onOutput := outputPattern(step)
 	switch {
 	case err != nil:
 		return s, err
+	case len(procedure.stepNames()) == 0 && (step != "" || kind.onProcess):
+		return s, fmt.Errorf("%s has no steps, so it takes neither @STEP nor a fault that needs one", procedure.name)
+	case procedure.name == scriptVerb && kind.at != "":
+		return s, fmt.Errorf("%s works only on etcdrill's own procedures", name)
+	case onOutput && procedure.name != scriptVerb:
+		return s, fmt.Errorf("only a script takes a pattern; %s has the steps %s", procedure.name, strings.Join(procedure.stepNames(), ", "))
+	case onOutput && target == fault.Target:
+		return s, errors.New("a line of output has no target; name a role or a host")
 	case kind.onProcess && target != "":
 		return s, fmt.Errorf("%s acts on the etcdrill process, and takes no target", name)
 	case kind.onProcess && step == "":
@@ -126,7 +144,11 @@ func parseFault(spec string, procedure procedureRecord) (s Strike, err error) {
 	}
 	s.Fault = kind.build(target, v)
 	if step != "" {
-		if !slices.Contains(procedure.stepNames(), step) {
+		if onOutput {
+			if err := procedure.checkMoment(At{Step: step}); err != nil {
+				return s, err
+			}
+		} else if !slices.Contains(procedure.stepNames(), step) {
 			return s, fmt.Errorf("%s has no step %s; %s", procedure.name, step, suggest(step, procedure.stepNames()))
 		}
 		s.At = At{Step: step, State: cmp.Or(kind.at, sop.Began)}
@@ -192,7 +214,8 @@ func FaultList() string {
 	b.WriteString("* needs root and FUSE\n\n")
 	b.WriteString(fold("TARGET: ", "a host's IP address, or one of "+roleNames()+". The default is leader."))
 	b.WriteString(fold("STEP: ", "an ID that -plan prints in brackets; #N picks the Nth step with that ID. The fault starts just before it. Without a step, it starts before the procedure."))
-	b.WriteString(fold("DURATION: ", "such as 3s. Without it, the fault lasts until the procedure has ended."))
+	b.WriteString(fold("STEP of a script: ", "/REGEXP/ for a line of its output, or one of "+strings.Join(clusterEventNames(), ", ")+"."))
+	b.WriteString(fold("DURATION: ", "such as 3s. Without it, the fault lasts until the procedure has ended, or after lab:fault until lab:heal."))
 	return b.String()
 }
 

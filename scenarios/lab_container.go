@@ -149,7 +149,7 @@ func (st *Stand) build(ctx context.Context, spec RigSpec) (*Rig, error) {
 		dirs = append(dirs, h.DataDir, h.WALDir)
 	}
 	info := st.lab.Info()
-	g := &machineGround{Stand: st, began: time.Now(), links: map[netswitch.Link]netswitch.Rule{}, hits: map[netswitch.Link]int64{}, refused: map[string]int64{}, off: map[string]bool{}}
+	g := newMachineGround(st, time.Now())
 	offered := append(slices.Sorted(maps.Keys(spec.Versions)), image.DefaultEtcd)
 	var clearing sync.WaitGroup
 	errs := make([]error, len(info.Machines))
@@ -221,6 +221,10 @@ type machineGround struct {
 	hits    map[netswitch.Link]int64 // of filters that others have taken the place of
 	refused map[string]int64         // writes, by disks that are full
 	off     map[string]bool          // hosts without power
+}
+
+func newMachineGround(st *Stand, began time.Time) *machineGround {
+	return &machineGround{Stand: st, began: began, links: map[netswitch.Link]netswitch.Rule{}, hits: map[netswitch.Link]int64{}, refused: map[string]int64{}, off: map[string]bool{}}
 }
 
 func (g *machineGround) Kind() string            { return "container" }
@@ -423,7 +427,8 @@ func (g *machineGround) Logs(ctx context.Context, name string, to io.Writer) err
 	if err != nil {
 		return err
 	}
-	err = m.Exec(ctx, nil, to, "journalctl", "--no-pager", "-o", "short-iso-precise", "-u", "etcd", "-t", "etcdrill", fmt.Sprintf("--since=@%d", g.began.Unix()))
+	err = m.Exec(ctx, nil, to, "journalctl", "--no-pager", "-o", "short-iso-precise", fmt.Sprintf("--since=@%d", g.began.Unix()),
+		"_SYSTEMD_UNIT="+config.UnitName, "+", "UNIT="+config.UnitName, "+", "SYSLOG_IDENTIFIER=etcdrill") // + means or
 	if err != nil { // switched off, say
 		_, err = fmt.Fprintf(to, "not all of it: %v\n", err)
 	}

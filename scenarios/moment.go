@@ -69,6 +69,11 @@ func (a At) String() string {
 		sop.Answered: "once answered:", sop.Waiting: "while waiting:", sop.Done: "after",
 	}
 	s := fmt.Sprintf("%s %q", words[a.State], a.Step)
+	if _, ok := outputPattern(a.Step); ok {
+		s = "when the output matches " + a.Step
+	} else if slices.Contains(clusterEventNames(), a.Step) {
+		s = "at " + a.Step
+	}
 	if a.Nth > 1 {
 		s += fmt.Sprintf(" (%d)", a.Nth)
 	}

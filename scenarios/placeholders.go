@@ -14,6 +14,9 @@ import (
 
 // fill puts in what the words of a command stand for.
 func (s *stage) fill(ctx context.Context, words []string) ([]string, error) {
+	if isScript(words) {
+		return s.fillScript(ctx, words)
+	}
 	args := slices.Clone(words)
 	for i, w := range args {
 		args[i] = strings.Replace(w, "DIR/", string(s.dir)+"/", 1)

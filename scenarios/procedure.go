@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -64,7 +65,7 @@ func procedures() []procedureRecord {
 // a target that is not a procedure, such as status.
 func procedureOf(line string) procedureRecord {
 	name, _, _ := strings.Cut(line, " ")
-	for _, p := range procedures() {
+	for _, p := range append(procedures(), scriptRecord()) {
 		if p.name == name {
 			return p
 		}
@@ -92,6 +93,10 @@ func (p procedureRecord) hasStep(at At) bool {
 
 // checkMoment returns an error if a moment can never occur in the procedure.
 func (p procedureRecord) checkMoment(at At) error {
+	if pattern, ok := outputPattern(at.Step); ok && p.name == scriptVerb {
+		_, err := regexp.Compile(pattern)
+		return err
+	}
 	if !p.hasStep(at) {
 		return fmt.Errorf("procedure %s has no step %q; it has %s", p.name, at.Step, strings.Join(p.stepNames(), ", "))
 	}

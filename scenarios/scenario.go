@@ -24,6 +24,9 @@ type Scenario struct {
 	Start  Start
 	// Procedure is what the operator types. LEADER, FOLLOWER, CLUSTERID,
 	// CONSENT and DIR/ stand for what they are at that moment.
+	//
+	// "script LINE" runs a shell command in place of a procedure, in Dir on the lab's admin
+	// host. Its faults are bound to events of the cluster or to its output; see ParseFaults.
 	Procedure   string
 	Strikes     []Strike
 	Ending      Ending
@@ -58,6 +61,8 @@ type Scenario struct {
 	lab         string        // the only kind of lab that it runs on; empty for any
 	maxWriteGap time.Duration // 0 sets no limit of its own
 	violations  []string      // the checks that must fail
+
+	scriptTimeout time.Duration // 0 is defaultScriptTimeout
 
 	inventoryPath string  // of Start.Inventory, as the user wrote it
 	inventoryFlag string  // what its command line needs for that inventory, after a space
@@ -312,6 +317,9 @@ func (s Scenario) Check() error {
 
 // commandWords splits a command line as a shell does. A stray quote stands for itself.
 func commandWords(line string) []string {
+	if script, ok := strings.CutPrefix(line, scriptVerb+" "); ok {
+		return []string{scriptVerb, script} // bash splits it
+	}
 	if words, err := ssh.Words(line); err == nil {
 		return words
 	}
@@ -321,6 +329,9 @@ func commandWords(line string) []string {
 // typed checks a command line of a scenario as an operator's is.
 func typed(line string) error {
 	words := commandWords(line)
+	if isScript(words) {
+		return nil
+	}
 	for i, w := range words {
 		for _, name := range []string{"CLUSTERID", "CONSENT"} {
 			words[i] = strings.Replace(words[i], name, "0123456789abcdef", 1)

@@ -46,6 +46,8 @@ func (f *scenarioFile) keys() yamlKeys {
 		"lab":         f.lab,
 		"before":      nil,
 		"run":         nil,
+		"script":      nil,
+		"timeout":     nil,
 		"faults":      nil,
 		"after":       nil,
 		"expect":      func(n *yaml.Node) { f.mapping(n, f.expectKeys()) },

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"go.yaml.in/yaml/v3"
 
@@ -20,10 +21,18 @@ func (f *scenarioFile) commands(root *yaml.Node) {
 	for _, n := range f.items("before") {
 		sc.Start.Before = append(sc.Start.Before, f.commandOrShell(n))
 	}
-	if n := f.at["run"]; n != nil {
-		f.run(n)
-	} else {
-		f.fail(root, `run is missing: name the command to test, such as "run: restart"`)
+	switch run, script := f.at["run"], f.at["script"]; {
+	case run != nil && script != nil:
+		f.fail(script, "a scenario tests one command; remove run or script")
+	case run != nil:
+		f.run(run)
+	case script != nil:
+		f.script(script)
+	default:
+		f.fail(root, `run is missing: name the command to test, such as "run: restart", or your own with "script: ./restart.sh"`)
+	}
+	if n := f.at["timeout"]; n != nil {
+		f.timeout(n)
 	}
 	for _, n := range f.items("after") {
 		sc.Ending.Then = append(sc.Ending.Then, f.commandOrShell(n))
@@ -49,6 +58,35 @@ func (f *scenarioFile) run(n *yaml.Node) {
 	start.Blank = procedure.founds && start.Snapshot == "" && !command.Set(words, "clean")
 	if procedure.twin.subjectIsNew && start.Inventory != nil && !slices.Contains(start.SpareHosts, subject) {
 		start.SpareHosts = append(start.SpareHosts, subject) // the inventory may list it already
+	}
+}
+
+// script reads the command line of a user's runbook.
+func (f *scenarioFile) script(n *yaml.Node) {
+	line := strings.TrimSpace(f.text(n))
+	if line == "" {
+		return
+	}
+	f.sc.Procedure = scriptVerb + " " + line
+	f.prepare(n, append([]string{scriptVerb}, scriptAddresses(line)...))
+	if program := scriptWord.FindString(line); strings.HasPrefix(program, "./") || strings.HasPrefix(program, "../") {
+		if info, err := os.Stat(f.resolve(program)); err != nil {
+			f.fail(n, "%s does not exist; paths are relative to the scenario file", f.resolve(program))
+		} else if info.Mode()&0o111 == 0 {
+			f.fail(n, "%s is not executable; run chmod +x %[1]s", f.resolve(program))
+		}
+	}
+	if refusal := f.at["refusal"]; refusal != nil {
+		f.fail(refusal, "a script has no safeguards; use exit-status and output")
+	}
+}
+
+func (f *scenarioFile) timeout(n *yaml.Node) {
+	var err error
+	if f.sc.scriptTimeout, err = time.ParseDuration(n.Value); err != nil || f.sc.scriptTimeout <= 0 {
+		f.fail(n, "timeout is a positive duration with a unit, such as 30m")
+	} else if f.at["script"] == nil {
+		f.fail(n, "timeout applies only to a script")
 	}
 }
 

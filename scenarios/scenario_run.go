@@ -347,6 +347,12 @@ func (p *player) arm(s *stage) (err error) {
 	if p.striker, err = s.newStriker(sc.Strikes, subjectOf(strings.Fields(sc.Procedure)), p.seed); err != nil {
 		return err
 	}
+	s.script = scriptSettings{dir: sc.Dir, timeout: sc.scriptTimeout, striker: p.striker}
+	if isScript(commandWords(sc.Procedure)) && !s.rig.confines() {
+		p.skipped = true
+		s.summary.blame(Skipped, "a loopback lab cannot keep a script away from this machine and its network; lab:doctor says how to allow namespaces")
+		return nil
+	}
 	s.hurt, s.unreachable = p.striker.faults, p.striker.unreachable
 	p.striker.ground.Disks = sc.Start.Disks && (s.rig.Lab == nil || baddisk.Possible() == nil)
 	p.striker.ground.Points = sc.Start.Points && s.rig.Lab != nil

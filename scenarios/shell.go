@@ -24,37 +24,57 @@ type shellSpec struct {
 
 	stdin, stdout, stderr *os.File
 	terminal              bool // stdin is a pseudo-terminal
+	gated                 bool // etcdctl and ssh wait for a scriptMonitor
 }
 
 // A shellProcess is a running command line. Signals reach its children too.
 type shellProcess struct {
 	*embedded.Process
-	tools   string // the directory that it sees as embedded.ToolsDir
+	tools   string // its tools directory on this machine
 	release func() error
 }
 
 // Signal implements process.
 func (p *shellProcess) Signal(sig os.Signal) error { return p.SignalGroup(sig.(syscall.Signal)) }
 
-// startShell starts a command line that can reach the lab and nothing else. The caller
-// must call wait.
+// confines reports whether the lab can keep a command away from this machine's files and
+// network. A loopback lab has no namespaces for that.
+func (r *Rig) confines() bool { return r.Lab == nil || !r.Lab.Info().Loopback }
+
+// startShell starts a command line in the lab. The caller must call wait.
 func (r *Rig) startShell(ctx context.Context, spec shellSpec) (_ *shellProcess, err error) {
-	if r.Executable == "" {
+	switch {
+	case r.Executable == "":
 		return nil, ErrNoExecutable
+	case spec.host != "" && !r.confines():
+		return nil, usageError{errors.New("the hosts of a loopback lab have no shell: leave out -host=, or use another kind of lab")}
 	}
-	tools, err := os.MkdirTemp(r.ground.Dir(), "shell-")
-	if err != nil {
+	tools := shellTools{seen: embedded.ToolsDir}
+	if tools.dir, err = os.MkdirTemp(r.ground.Dir(), "shell-"); err != nil {
 		return nil, err
 	}
+	if !r.confines() {
+		tools.seen = tools.dir
+	}
 	lab, closeLab := r.Lab, func() error { return nil }
-	p := &shellProcess{tools: tools, release: func() error { return errors.Join(closeLab(), os.RemoveAll(tools)) }}
+	p := &shellProcess{tools: tools.dir, release: func() error { return errors.Join(closeLab(), os.RemoveAll(tools.dir)) }}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, p.release())
 		}
 	}()
-	env, err := r.writeTools(tools, spec)
-	if err != nil {
+	c := embedded.Confined{
+		Host: cmp.Or(spec.host, embedded.Admin), Argv: []string{"bash", "--rcfile", tools.path(shellRC)},
+		Dir: cmp.Or(spec.dir, r.ground.Dir()), Writable: []string{r.ground.Dir()},
+		Tools: tools.dir, Executable: r.Executable, Program: shellProgram, Terminal: spec.terminal,
+	}
+	if spec.host != "" {
+		c.Dir = "/root"
+	}
+	if !spec.terminal {
+		c.Argv = []string{"bash", "--norc", "-c", ". " + tools.word(shellRC) + "; " + cmp.Or(spec.line, "exec bash --norc -s")}
+	}
+	if c.Env, err = r.writeTools(tools, spec); err != nil {
 		return nil, err
 	}
 	if g, ok := r.ground.(*machineGround); ok {
@@ -64,18 +84,11 @@ func (r *Rig) startShell(ctx context.Context, spec shellSpec) (_ *shellProcess, 
 		}
 		lab, closeLab = relay.lab, relay.close
 	}
-	c := embedded.Confined{
-		Host: cmp.Or(spec.host, embedded.Admin), Argv: []string{"bash", "--rcfile", toolPath(shellRC)}, Env: env,
-		Dir: cmp.Or(spec.dir, r.ground.Dir()), Writable: []string{r.ground.Dir()},
-		Tools: tools, Executable: r.Executable, Program: shellProgram, Terminal: spec.terminal,
+	if r.confines() {
+		p.Process, err = lab.Confine(ctx, c, spec.stdin, spec.stdout, spec.stderr)
+	} else {
+		p.Process, err = lab.Exec(ctx, c.Host, c.Argv, c.Env, c.Dir, spec.stdin, spec.stdout, spec.stderr)
 	}
-	if spec.host != "" {
-		c.Dir = "/root"
-	}
-	if !spec.terminal {
-		c.Argv = []string{"bash", "--norc", "-c", ". " + toolPath(shellRC) + "; " + cmp.Or(spec.line, "exec bash -s")}
-	}
-	p.Process, err = lab.Confine(ctx, c, spec.stdin, spec.stdout, spec.stderr)
 	return p, err
 }
 

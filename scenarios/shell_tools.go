@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/embedded"
@@ -22,74 +24,90 @@ import (
 // Files in the tools directory of a shell.
 const (
 	shellRC      = "rc"               // read by bash first
-	shellProgram = "libexec/etcdrill" // the etcdrill binary, which is etcdctl too
+	shellProgram = "libexec/etcdrill" // the etcdrill binary
+	shellEtcdctl = "libexec/etcdctl"  // a link to it
 )
 
-// toolPath is the path of a file in the tools directory, as the shell sees it.
-func toolPath(name string) string { return path.Join(embedded.ToolsDir, name) }
+// shellTools is a directory with the commands and the certificate of one shell.
+type shellTools struct {
+	dir  string // on this machine
+	seen string // by the shell
+}
+
+// path is that of a file in the directory, as the shell sees it.
+func (t shellTools) path(name string) string { return path.Join(t.seen, name) }
+
+// word is path, quoted for a shell.
+func (t shellTools) word(name string) string { return ssh.Quote(t.path(name)) }
 
 // writeTools fills the tools directory of a shell, and returns the shell's environment.
-func (r *Rig) writeTools(dir string, spec shellSpec) ([]string, error) {
-	files, env, err := r.clientFiles(spec.members)
+func (r *Rig) writeTools(t shellTools, spec shellSpec) ([]string, error) {
+	files, env, err := r.clientFiles(t, spec.members)
 	if err != nil {
 		return nil, err
 	}
+	env["PYTHONUNBUFFERED"] = "1" // a fault may wait for a line of output
+	if r.Lab == nil {
+		env["ANSIBLE_INVENTORY"] = r.Inventory()
+	}
 	maps.Copy(env, spec.env)
-	prompt := fmt.Sprintf(`lab %s, admin host:\w\$ `, filepath.Base(r.ground.Dir()))
-	files[shellRC] = fmt.Sprintf("PATH=%s:$PATH\n", toolPath("bin"))
+	files[shellRC] = "PATH=" + t.word("bin") + ":$PATH\n"
 	if spec.host != "" {
-		prompt = strings.Replace(prompt, "admin host", spec.host, 1)
 		env["HOME"] = "/root"
 		files[shellRC] += fmt.Sprintf("if [ -r %[1]s ]; then . %[1]s; fi\n", config.EnvPath)
 	}
 	if spec.terminal {
+		prompt := fmt.Sprintf(`[lab %s] %s:\w\$ `, filepath.Base(r.ground.Dir()), cmp.Or(spec.host, embedded.Admin))
 		files[shellRC] += "PS1=" + ssh.Quote(prompt) + "\n"
 	}
-	files[shellProgram] = ""
-	for name, script := range r.toolScripts(spec) {
+	files[shellProgram] = "" // Confine mounts the binary here
+	for name, script := range r.toolScripts(t, spec) {
 		files["bin/"+name] = "#!/bin/sh\n" + script + "\n"
 	}
-	if r.Lab == nil {
-		env["ANSIBLE_INVENTORY"] = r.Inventory()
-	}
+	var errs []error
 	for name, content := range files {
-		name = filepath.Join(dir, name)
-		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, []byte(content), 0o700)); err != nil {
-			return nil, err
-		}
+		name = filepath.Join(t.dir, name)
+		errs = append(errs, os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, []byte(content), 0o700))
 	}
-	if err := os.Symlink(path.Base(shellProgram), filepath.Join(dir, path.Dir(shellProgram), "etcdctl")); err != nil {
-		return nil, err
+	if program := filepath.Join(t.dir, shellProgram); !r.confines() {
+		errs = append(errs, os.Remove(program), os.Symlink(r.Executable, program))
 	}
-	return r.environment(Command{Inventory: r.Inventory(), Env: env}), nil
+	errs = append(errs, os.Symlink(path.Base(shellProgram), filepath.Join(t.dir, shellEtcdctl)))
+	if spec.gated {
+		errs = append(errs, syscall.Mkfifo(filepath.Join(t.dir, gateArrive), 0o600), syscall.Mkfifo(filepath.Join(t.dir, gateProceed), 0o600))
+	}
+	return r.environment(Command{Inventory: r.Inventory(), Env: env}), errors.Join(errs...)
 }
 
 // toolScripts returns the commands that come first on the PATH of a shell, by name.
-func (r *Rig) toolScripts(spec shellSpec) map[string]string {
-	// A wrapper finds the program of its own name further down the PATH.
-	unwrapped := fmt.Sprintf(`PATH=$(printf %%s ":$PATH" | sed 's|:%s||g; s|^:||')`, toolPath("bin")) + "\n"
+func (r *Rig) toolScripts(t shellTools, spec shellSpec) map[string]string {
+	gate := ""
+	if spec.gated {
+		gate = fmt.Sprintf("true >%s; true >%s\n", t.word(gateArrive), t.word(gateProceed))
+	}
+	// With this directory off the PATH, a script finds the real program of its own name.
+	unwrap := fmt.Sprintf(`PATH=$(echo "$PATH" | tr : '\n' | grep -vxF %s | paste -sd: -)`, t.word("bin")) + "\n"
 	missing := func(why string) string { return `echo "${0##*/}: ` + why + `" >&2; exit 127` }
-	scripts := map[string]string{"etcdctl": fmt.Sprintf(`exec %s "$@"`, toolPath(path.Dir(shellProgram)+"/etcdctl"))}
+	scripts := map[string]string{"etcdctl": gate + "exec " + t.word(shellEtcdctl) + ` "$@"`}
 	for _, name := range []string{"ssh", "scp", "sftp"} {
-		// The addresses of an embedded lab are production's, and ssh may find an open
-		// connection to production in a control socket.
-		scripts[name] = missing("the embedded lab has no SSH; use the container lab")
+		// The real ssh could find an open connection to production in a control socket.
+		scripts[name] = missing("only the container lab has SSH")
 		if g, ok := r.ground.(*machineGround); ok {
-			scripts[name] = unwrapped + fmt.Sprintf(`exec %s -F %s -o ControlPath=/run/ssh-%%C "$@"`, name, ssh.Quote(g.lab.Info().SSHConfig))
+			scripts[name] = gate + unwrap + fmt.Sprintf(`exec %s -F %s -o ControlPath=/run/ssh-%%C "$@"`, name, ssh.Quote(g.lab.Info().SSHConfig))
 		}
 	}
 	if spec.host == "" {
-		scripts["etcdrill"] = unwrapped + fmt.Sprintf(`exec %s "$@"`, toolPath(shellProgram))
+		scripts["etcdrill"] = gate + unwrap + "exec " + t.word(shellProgram) + ` "$@"`
 		return scripts
 	}
-	scripts["systemctl"] = missing("hosts of the embedded lab have no systemd; use lab:fault, or the container lab")
-	scripts["journalctl"] = missing("hosts of the embedded lab have no systemd; the logs are in /var/log")
+	scripts["systemctl"] = missing("only the container lab has systemd; lab:fault can stop etcd")
+	scripts["journalctl"] = missing("only the container lab has systemd; the logs are in /var/log")
 	return scripts
 }
 
 // clientFiles returns a client certificate as files of the tools directory, and etcdctl's
 // environment. There is no certificate before a cluster was created.
-func (r *Rig) clientFiles(members []string) (files, env map[string]string, err error) {
+func (r *Rig) clientFiles(t shellTools, members []string) (files, env map[string]string, err error) {
 	urls := make([]string, len(members))
 	for i, h := range members {
 		if urls[i], err = r.clientURL(h); err != nil {
@@ -113,7 +131,7 @@ func (r *Rig) clientFiles(members []string) (files, env map[string]string, err e
 		variable, name string
 		content        []byte
 	}{{"ETCDCTL_CACERT", "ca.crt", ca.CertPEM}, {"ETCDCTL_CERT", "client.crt", pair.CertPEM}, {"ETCDCTL_KEY", "client.key", pair.KeyPEM}} {
-		files[f.name], env[f.variable] = string(f.content), toolPath(f.name)
+		files[f.name], env[f.variable] = string(f.content), t.path(f.name)
 	}
 	return files, env, nil
 }

@@ -54,7 +54,7 @@ func (s *stage) procedure(p played) Procedure {
 		proc.QuietGapMS, proc.QuietSeconds = millis(gapIn(s.history, quiet).Longest), seconds(quiet.length())
 		proc.LostWrites = s.lostIn(w)
 	}
-	for _, st := range stepsOf(o.Journal, o.Ended) {
+	for _, st := range append(stepsOf(o.Journal, o.Ended), p.events...) {
 		step := Step{ID: st.id, Title: st.title, Host: st.host, Seconds: seconds(st.length()), State: string(st.state), Began: st.from.UTC()}
 		if loaded {
 			gap := gapIn(s.history, st.window)

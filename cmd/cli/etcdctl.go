@@ -8,13 +8,15 @@ import (
 	"go.etcd.io/etcd/etcdctl/v3/ctlv3"
 )
 
-// Called by the name etcdctl, this binary is etcd's own etcdctl. Labs get theirs this way,
-// so that it needs neither Go nor a download.
-func init() {
+// Package ctlv3 turns this on for the whole process, which may be a user's own program.
+func init() { cobra.EnablePrefixMatching = false }
+
+// runEtcdctl runs etcd's own etcdctl and exits, if this binary was called by that name. Labs
+// get their etcdctl this way, so that it needs neither Go nor a download.
+func runEtcdctl() {
 	if filepath.Base(os.Args[0]) == "etcdctl" {
+		cobra.EnablePrefixMatching = true
 		ctlv3.MustStart()
 		os.Exit(0)
 	}
-	// Package ctlv3 turns this on for the whole process, which may be a user's own program.
-	cobra.EnablePrefixMatching = false
 }

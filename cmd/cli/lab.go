@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
 )
@@ -19,6 +20,7 @@ import (
 type labEntry struct {
 	containers             bool
 	name, state, inventory string
+	dir                    string
 	hosts                  []string
 	down                   func(context.Context) error
 }
@@ -35,7 +37,7 @@ func allLabs(ctx context.Context) ([]labEntry, error) {
 	}
 	var all []labEntry
 	for _, i := range local {
-		l := labEntry{name: i.Name, state: "up", inventory: i.Inventory, hosts: i.Hosts}
+		l := labEntry{name: i.Name, state: "up", inventory: i.Inventory, dir: i.Dir, hosts: i.Hosts}
 		if i.PID == 0 {
 			l.state = "dead"
 			if i.Alive {
@@ -53,36 +55,48 @@ func allLabs(ctx context.Context) ([]labEntry, error) {
 		return nil, err
 	}
 	for _, i := range containers {
-		all = append(all, labEntry{containers: true, name: i.Name, state: i.State, inventory: i.Inventory, hosts: i.Hosts,
+		all = append(all, labEntry{containers: true, name: i.Name, state: i.State, inventory: i.Inventory, dir: i.Dir, hosts: i.Hosts,
 			down: func(ctx context.Context) error { return container.Discard(ctx, i.Dir) }})
 	}
 	return all, nil
 }
 
-func (p Program) labDown(ctx context.Context, c command.Call) error {
+// chooseLab returns the lab with a name, or without a name the only one. It returns nil
+// if there is no lab to choose from.
+func chooseLab(ctx context.Context, name string) (*labEntry, error) {
 	labs, err := allLabs(ctx)
 	if err != nil {
-		return exit(sop.ExitInfrastructure, err)
+		return nil, exit(sop.ExitInfrastructure, err)
 	}
-	name := c.Text("name")
 	labs = slices.DeleteFunc(labs, func(l labEntry) bool { return name != "" && l.name != name })
 	switch {
+	case len(labs) == 1:
+		return &labs[0], nil
 	case len(labs) == 0 && name != "":
-		return exitf(sop.ExitUsage, "there is no lab %s: lab:list shows what there is", name)
+		return nil, exitf(sop.ExitUsage, "there is no lab %s: lab:list shows the labs", name)
 	case len(labs) == 0:
+		return nil, nil
+	}
+	var names []string
+	for _, l := range labs {
+		names = append(names, l.name)
+	}
+	return nil, exitf(sop.ExitUsage, "there are several labs: choose one with -name=%s", strings.Join(names, ", -name="))
+}
+
+func (p Program) labDown(ctx context.Context, c command.Call) error {
+	lab, err := chooseLab(ctx, c.Text("name"))
+	if err != nil {
+		return err
+	}
+	if lab == nil {
 		fmt.Fprintln(p.Stderr, "there is no lab")
 		return nil
-	case len(labs) > 1:
-		var names []string
-		for _, l := range labs {
-			names = append(names, l.name)
-		}
-		return exitf(sop.ExitUsage, "which one? -name=%s", strings.Join(names, ", -name="))
 	}
-	if err := labs[0].down(ctx); err != nil {
+	if err := lab.down(ctx); err != nil {
 		return exit(sop.ExitInfrastructure, err)
 	}
-	fmt.Fprintf(p.Stderr, "lab %s is down\n", labs[0].name)
+	fmt.Fprintf(p.Stderr, "lab %s is down\n", lab.name)
 	return nil
 }
 
@@ -91,10 +105,26 @@ func (p Program) labList(ctx context.Context, _ command.Call) error {
 	if err != nil {
 		return exit(sop.ExitInfrastructure, err)
 	}
+	var errs []error
 	for _, l := range labs {
-		fmt.Fprintf(p.Stdout, "%s\t%s\t%s\t%s\n", l.name, l.state, l.inventory, strings.Join(l.hosts, ","))
+		columns := []string{l.name, l.state, l.inventory, strings.Join(l.hosts, ",")}
+		faults, err := l.activeFaults()
+		if errs = append(errs, err); len(faults) > 0 {
+			columns = append(columns, "faults: "+strings.Join(faults, "; "))
+		}
+		fmt.Fprintln(p.Stdout, strings.Join(columns, "\t"))
 	}
-	return nil
+	return infrastructure(errors.Join(errs...))
+}
+
+// activeFaults describes the faults of a lab that have not been removed, oldest first.
+func (l labEntry) activeFaults() ([]string, error) {
+	active, err := fault.Active(l.dir)
+	var all []string
+	for _, e := range slices.Backward(active) {
+		all = append(all, fmt.Sprintf("%s (%s)", e.Fault, strings.Join(e.Hosts, ", ")))
+	}
+	return all, err
 }
 
 func (p Program) labDoctor(ctx context.Context, _ command.Call) error {
@@ -122,7 +152,16 @@ func (p Program) labDoctor(ctx context.Context, _ command.Call) error {
 	return nil
 }
 
-func (p Program) labHeal(ctx context.Context, _ command.Call) error {
+func (p Program) labHeal(ctx context.Context, c command.Call) error {
+	if c.Has("name") {
+		return inLab(ctx, c, func(lab *scenarios.RunningLab) error {
+			done, err := lab.Heal(ctx)
+			for _, line := range done {
+				fmt.Fprintln(p.Stdout, line)
+			}
+			return err
+		})
+	}
 	root, err := labRoot()
 	if err != nil {
 		return exit(sop.ExitInfrastructure, err)
@@ -135,12 +174,30 @@ func (p Program) labHeal(ctx context.Context, _ command.Call) error {
 			fmt.Fprintln(p.Stdout, line)
 		}
 	}
-	heal(embedded.Heal, root)
+	// Journals come first. What remains then was not injected as a fault, or is dead.
 	heal(fault.Heal, root)
+	heal(embedded.Heal, root)
 	if root, _, err = containerDirs(); err == nil {
+		heal(healContainerFaults, root)
 		heal(container.Heal, root)
 	}
 	return infrastructure(errors.Join(append(errs, err)...))
+}
+
+// healContainerFaults is fault.Heal for container labs.
+func healContainerFaults(ctx context.Context, root string) (done []string, err error) {
+	labs, err := container.List(ctx, root)
+	for _, i := range labs {
+		if active, _ := fault.Active(i.Dir); len(active) == 0 || i.State == "dead" {
+			continue
+		}
+		err = errors.Join(err, withLab(ctx, i.Inventory, func(lab *scenarios.RunningLab) error {
+			lines, err := lab.Heal(ctx)
+			done = append(done, lines...)
+			return err
+		}))
+	}
+	return done, err
 }
 
 func labRoot() (string, error) { return labdir.Embedded() }

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/lab/container/image"
 	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/lab/embedded/baddisk"
 	"github.com/etcdrill/etcdrill/lab/embedded/machine"
 	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/sop"
@@ -65,11 +66,12 @@ type labRequest struct {
 	hosts     []string // sorted
 	databases []string // hosts with PostgreSQL, which may have etcd as well
 	etcds     []string // versions that hosts can install; they have the first
+	disks     bool     // data disks can fail
 }
 
 // wantedLab reads the flags of lab:up, and the inventory that they name.
 func (p Program) wantedLab(ctx context.Context, c command.Call) (labRequest, error) {
-	want := labRequest{name: c.Text("name"), etcds: c.List("etcd")}
+	want := labRequest{name: c.Text("name"), etcds: c.List("etcd"), disks: c.Bool("disks")}
 	content, spare := scenarios.BuiltIn()
 	inv, err := inventory.Parse("built-in", content)
 	if err != nil {
@@ -123,7 +125,12 @@ func (p Program) embeddedUp(ctx context.Context, want labRequest) (labEntry, err
 	if err != nil {
 		return labEntry{}, err
 	}
-	spec := embedded.Spec{Root: root, Name: want.name, Hosts: want.hosts, Inventory: want.inventory, Keep: true, Started: time.Now()}
+	spec := embedded.Spec{Root: root, Name: want.name, Hosts: want.hosts, Inventory: want.inventory, Disks: want.disks, Keep: true, Started: time.Now()}
+	if want.disks {
+		if err := baddisk.Possible(); err != nil {
+			return labEntry{}, fmt.Errorf("-disks needs root and FUSE: %w", err)
+		}
+	}
 	if len(want.etcds) > 0 {
 		_, cache, err := containerDirs()
 		if err != nil {
@@ -157,6 +164,9 @@ func (p Program) containerUp(ctx context.Context, want labRequest) (labEntry, er
 	spec := container.Spec{Root: root, Cache: cache, Name: want.name, Inventory: want.inventory, Keep: true, Started: time.Now(), Progress: p.Stderr}
 	for _, h := range sortedSet(slices.Concat(want.hosts, want.databases)) {
 		m := container.MachineSpec{Host: h}
+		if want.disks {
+			m.Disk = 1 << 30 // in memory, but only what is used
+		}
 		if slices.Contains(want.databases, h) {
 			m.Role = image.Database
 		}

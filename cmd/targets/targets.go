@@ -570,8 +570,47 @@ func (Lab) Up(
 	hosts *string, // spare hosts, comma separated
 	name *string, // name of the lab; by default lab1, lab2, ... or container1, container2, ...
 	etcd *string, // etcd versions: hosts have the first and can install the others; built on first use
+	disks *bool, // give hosts data disks that lab:fault can fill or slow down
 ) error {
-	return cli.MageImported(ctx, "lab:up", kind, inventory, hosts, name, etcd)
+	return cli.MageImported(ctx, "lab:up", kind, inventory, hosts, name, etcd, disks)
+}
+
+// Shell opens a shell in a lab, with etcdctl and its environment.
+func (Lab) Shell(
+	ctx context.Context,
+	name *string, // name of the lab; by default that of INVENTORY, or else the only one
+	host *string, // address of the host to run on; by default the admin host
+) error {
+	return cli.MageImported(ctx, "lab:shell", name, host)
+}
+
+// Exec runs a shell command in a lab, and exits with its status.
+func (Lab) Exec(
+	ctx context.Context,
+	command string, // one quoted command line for bash, such as 'etcdctl put a 10'
+	name *string, // name of the lab; by default that of INVENTORY, or else the only one
+	host *string, // address of the host to run on; by default the admin host
+) error {
+	return cli.MageImported(ctx, "lab:exec", command, name, host)
+}
+
+// Fault injects faults into a lab, until lab:heal or for their +DURATION.
+func (Lab) Fault(
+	ctx context.Context,
+	faults string, // comma separated, such as isolate:leader or pause:follower+10s; see fault:list
+	name *string, // name of the lab; by default that of INVENTORY, or else the only one
+) error {
+	return cli.MageImported(ctx, "lab:fault", faults, name)
+}
+
+// Logs prints the logs of etcd on a lab's hosts.
+func (Lab) Logs(
+	ctx context.Context,
+	name *string, // name of the lab; by default that of INVENTORY, or else the only one
+	host *string, // only this host
+	lines *int, // only the last lines of each host
+) error {
+	return cli.MageImported(ctx, "lab:logs", name, host, lines)
 }
 
 // Down stops a lab and removes its files.
@@ -582,7 +621,7 @@ func (Lab) Down(
 	return cli.MageImported(ctx, "lab:down", name)
 }
 
-// List lists the labs, including dead ones.
+// List lists the labs, including dead ones, and their active faults.
 func (Lab) List(
 	ctx context.Context,
 ) error {
@@ -599,17 +638,18 @@ func (Lab) Doctor(
 // Heal cleans up dead labs and removes the faults of running ones.
 func (Lab) Heal(
 	ctx context.Context,
+	name *string, // only remove the faults of this lab
 ) error {
-	return cli.MageImported(ctx, "lab:heal")
+	return cli.MageImported(ctx, "lab:heal", name)
 }
 
 // Scenario has the targets scenario:...
 type Scenario mg.Namespace
 
-// Run runs scenarios: a tier (smoke, pr, nightly, soak), a suite, or names.
+// Run runs scenario files, or built-in scenarios by tier (smoke, pr, nightly, soak), suite or name.
 func (Scenario) Run(
 	ctx context.Context,
-	pattern string, // a tier, a suite, or a name with * in it; several with commas
+	pattern string, // a file, a directory, a tier, a suite, or a name with * in it; several with commas
 	lab *string, // kind of lab: embedded (default; namespaces on this machine) or container (Docker, with systemd and SSH)
 	seed *int, // seed of everything random; by default a new one, which is printed
 	count *int, // how often to run each (1): always with the seed of -seed, else with the next seed each time
@@ -619,8 +659,19 @@ func (Scenario) Run(
 	shrink *bool, // reduce a failed scenario to a minimal one, and print it as Go
 	shard *string, // run only part I of N equal parts, written I/N; give every part the same -seed
 	coverage *bool, // print the coverage table even for three runs or fewer
+	inventory *string, // run on a twin of this inventory, except for files that name their own
+	markdown *string, // write a summary to this file as Markdown
 ) error {
-	return cli.MageImported(ctx, "scenario:run", pattern, lab, seed, count, walk, mutant, junit, shrink, shard, coverage)
+	return cli.MageImported(ctx, "scenario:run", pattern, lab, seed, count, walk, mutant, junit, shrink, shard, coverage, inventory, markdown)
+}
+
+// Init writes a starting set of scenario files for your inventory.
+func (Scenario) Init(
+	ctx context.Context,
+	dir *string, // directory to write them to (etcd-scenarios). The value alone will do
+	inventory *string, // the inventory; by default the one that procedures use
+) error {
+	return cli.MageImported(ctx, "scenario:init", dir, inventory)
 }
 
 // Mutants checks that the scenarios catch deliberately wrong procedures.

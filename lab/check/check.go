@@ -50,7 +50,8 @@ func ForLoad(e Evidence) []Checker {
 // ForOperators gives those that judge the operators, when all have ended.
 func ForOperators(e Evidence) []Checker {
 	var all []Checker
-	if len(e.Operators) > 0 {
+	// These read the journals, which do not cover what a script has changed.
+	if len(e.Operators) > 0 && !slices.ContainsFunc(e.Operators, func(o Operator) bool { return o.Script }) {
 		all = append(all, VotesKept(), OneChangeAtATime(), Safeguards(), RefusalsHarmless(), Resumed(), JournalTruthful())
 	}
 	if e.budgeted() {

@@ -22,6 +22,8 @@ type Operator struct {
 	Killed bool `json:"killed,omitempty"`
 	// WholeCluster is set if the procedure creates or wipes members without regard to the quorum.
 	WholeCluster bool `json:"whole_cluster,omitempty"`
+	// Script is set for a user's own program, which keeps no journal.
+	Script bool `json:"script,omitempty"`
 	// Before and After are the hosts that were to be members when it began and
 	// when it had ended; empty without a cluster.
 	Before []string `json:"before,omitempty"`

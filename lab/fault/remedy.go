@@ -11,12 +11,10 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"sync"
 	"syscall"
 	"time"
 
-	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/lab/embedded/baddisk"
 	"github.com/etcdrill/etcdrill/lab/embedded/netswitch"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -290,50 +288,6 @@ func Open(entries []Entry) []Entry {
 		}
 	}
 	return open
-}
-
-// Heal carries out what the fault journals of the living labs below a
-// directory say is open. It says what it did, one line each. Dead labs are
-// embedded.Heal's.
-func Heal(ctx context.Context, root string) ([]string, error) {
-	var did []string
-	var errs []error
-	labs, err := embedded.List(ctx, root)
-	if err != nil {
-		return nil, err
-	}
-	for _, info := range labs {
-		path := filepath.Join(info.Dir, JournalName)
-		entries, err := ReadJournal(path)
-		if errors.Is(err, fs.ErrNotExist) || info.PID == 0 {
-			continue
-		}
-		if err == nil {
-			var lines []string
-			lines, err = healLab(ctx, info, path, Open(entries))
-			did = append(did, lines...)
-		}
-		if err != nil {
-			errs = append(errs, fmt.Errorf("heal faults of lab %s: %w", info.Name, err))
-		}
-	}
-	return did, errors.Join(errs...)
-}
-
-func healLab(ctx context.Context, info embedded.Info, path string, open []Entry) ([]string, error) {
-	if len(open) == 0 {
-		return nil, nil
-	}
-	lab, err := embedded.Open(ctx, info.Dir)
-	if err != nil {
-		return nil, err
-	}
-	j, err := OpenJournal(path)
-	if err != nil {
-		return nil, err
-	}
-	defer j.Close()
-	return j.heal(ctx, lab, info.Name, open)
 }
 
 // heal carries out what is written down of the remedies. What takes more stays open.

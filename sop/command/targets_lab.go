@@ -10,12 +10,32 @@ func labTargets() []Target {
 			each("hosts", address).about("spare hosts, comma separated"),
 			text("name").about("name of the lab; by default lab1, lab2, ... or container1, container2, ..."),
 			each("etcd", anyElement).about("etcd versions: hosts have the first and can install the others; built on first use"),
+			boolean("disks").about("give hosts data disks that lab:fault can fill or slow down"),
+		).alone(),
+		target("lab:shell", "opens a shell in a lab, with etcdctl and its environment", labName(), labHost()).alone(),
+		target("lab:exec", "runs a shell command in a lab, and exits with its status", labName(), labHost()).
+			arg("COMMAND", "one quoted command line for bash, such as 'etcdctl put a 10'").alone(),
+		target("lab:fault", "injects faults into a lab, until lab:heal or for their +DURATION", labName()).
+			arg("FAULTS", "comma separated, such as isolate:leader or pause:follower+10s; see fault:list").alone(),
+		target("lab:logs", "prints the logs of etcd on a lab's hosts", labName(),
+			text("host").about("only this host"),
+			positive("lines").about("only the last lines of each host"),
 		).alone(),
 		target("lab:down", "stops a lab and removes its files",
 			text("name").about("name of the lab; not needed if there is only one"),
 		).alone(),
-		target("lab:list", "lists the labs, including dead ones"),
+		target("lab:list", "lists the labs, including dead ones, and their active faults"),
 		target("lab:doctor", "checks that this machine can run labs, and says how to fix it"),
-		target("lab:heal", "cleans up dead labs and removes the faults of running ones"),
+		target("lab:heal", "cleans up dead labs and removes the faults of running ones",
+			text("name").about("only remove the faults of this lab"),
+		),
 	}
+}
+
+func labName() Flag {
+	return text("name").about("name of the lab; by default that of INVENTORY, or else the only one")
+}
+
+func labHost() Flag {
+	return text("host").about("address of the host to run on; by default the admin host")
 }

@@ -1,0 +1,176 @@
+package scenarios
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop"
+)
+
+// Two named pipes in the tools directory make a gate. etcdctl and ssh open each for writing
+// before they start, which blocks until the monitor opens it for reading. The monitor
+// polls between the two. So a fault takes effect before the first such call after its event,
+// however fast the script is.
+const (
+	gateArrive  = "arrive"
+	gateProceed = "proceed"
+)
+
+// A scriptMonitor follows the cluster and the output of a running script, and passes what
+// happens to the striker.
+type scriptMonitor struct {
+	stage   *stage
+	striker *striker // nil injects nothing
+	cluster *clusterWatcher
+	out     string // the script's output, without .out and .err
+
+	read    map[string]int64 // bytes of whole lines, by suffix
+	moments int
+	events  []timedEvent
+	err     error
+}
+
+type timedEvent struct {
+	clusterEvent
+	at time.Time
+}
+
+// awaited reports whether a fault still waits for its event or its line of output.
+func (m *scriptMonitor) awaited() bool { return len(m.awaitedSteps()) > 0 }
+
+func (m *scriptMonitor) awaitedSteps() (steps []string) {
+	if m.striker == nil {
+		return nil
+	}
+	m.striker.mu.Lock()
+	defer m.striker.mu.Unlock()
+	for _, p := range m.striker.strikes {
+		if !p.struck {
+			steps = append(steps, p.At.Step)
+		}
+		if !p.dead {
+			steps = append(steps, p.Until.Step)
+		}
+	}
+	slices.Sort(steps)
+	return slices.DeleteFunc(slices.Compact(steps), func(step string) bool { return step == "" })
+}
+
+// attend polls until the script has ended, and once more for its last changes.
+func (m *scriptMonitor) attend(ctx context.Context, script *shellProcess) {
+	held := &Held{rig: m.stage.rig, process: script, out: m.out, fill: m.stage.fill}
+	// open fails if there is no gate, or no longer one.
+	open := func(name string) io.Closer {
+		f, _ := os.OpenFile(filepath.Join(script.tools, name), os.O_RDONLY|syscall.O_NONBLOCK, 0)
+		return f
+	}
+	tick := time.NewTicker(25 * time.Millisecond)
+	defer tick.Stop()
+	for gated, ended := true, false; !ended; {
+		if gated && !m.awaited() {
+			gated = false
+			defer open(gateArrive).Close()
+			defer open(gateProceed).Close()
+			tick.Reset(100 * time.Millisecond)
+		}
+		select {
+		case <-script.Done():
+			ended = true
+		case <-tick.C:
+		}
+		_ = open(gateArrive).Close()
+		m.poll(ctx, held)
+		_ = open(gateProceed).Close()
+	}
+}
+
+func (m *scriptMonitor) poll(ctx context.Context, held *Held) {
+	events := m.cluster.poll(ctx)
+	if voters := m.cluster.voters(); len(events) > 0 && len(voters) > 0 {
+		m.stage.becomes(voters)
+	}
+	for _, e := range events {
+		// An event of a learner follows the same event of a member, and replaces it in the report.
+		if n := len(m.events); n > 0 && (e.name == learnerAdded || e.name == learnerStarted) {
+			m.events = m.events[:n-1]
+		}
+		m.events = append(m.events, timedEvent{e, time.Now()})
+	}
+	for _, e := range events {
+		if k := m.striker; k != nil && k.subject == "" && e.name != leaderChanged {
+			k.mu.Lock()
+			k.about(e.host)
+			k.mu.Unlock()
+		}
+		m.pass(ctx, held, e.name, e.host)
+	}
+	for _, line := range m.newLines() {
+		for _, step := range m.awaitedSteps() {
+			if pattern, ok := outputPattern(step); ok {
+				if found, _ := regexp.MatchString(pattern, line); found { // checkMoment has compiled it
+					m.pass(ctx, held, step, "")
+				}
+			}
+		}
+	}
+}
+
+func (m *scriptMonitor) pass(ctx context.Context, held *Held, step, host string) {
+	if m.striker != nil && ctx.Err() == nil {
+		m.moments++
+		m.striker.moment(ctx, held, Moment{N: m.moments, Step: m.moments, StepID: sop.StepID(step), Title: step, Host: host, State: sop.Began})
+	}
+}
+
+// newLines returns the whole lines that the script has written since the last call.
+func (m *scriptMonitor) newLines() (lines []string) {
+	if m.err != nil || !m.awaited() {
+		return nil
+	}
+	if m.read == nil {
+		m.read = map[string]int64{}
+	}
+	for _, suffix := range []string{".out", ".err"} {
+		text, err := readFrom(m.out+suffix, m.read[suffix])
+		m.err = errors.Join(m.err, err)
+		text = text[:bytes.LastIndexByte(text, '\n')+1]
+		m.read[suffix] += int64(len(text))
+		for line := range strings.Lines(string(text)) {
+			lines = append(lines, strings.TrimRight(line, "\r\n"))
+		}
+	}
+	return lines
+}
+
+func readFrom(path string, offset int64) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	if _, err := f.Seek(offset, io.SeekStart); err != nil {
+		return nil, err
+	}
+	return io.ReadAll(f)
+}
+
+// steps are the cluster's events as the steps of a report. Each lasts until the next.
+func (m *scriptMonitor) steps(end time.Time) (steps []stepWindow) {
+	for i, e := range m.events {
+		step := stepWindow{id: sop.StepID(e.name), title: strings.ReplaceAll(e.name, "-", " "), host: e.host, state: sop.Done, window: window{earlier(e.at, end), end}}
+		if i+1 < len(m.events) {
+			step.to = earlier(m.events[i+1].at, end)
+		}
+		steps = append(steps, step)
+	}
+	return steps
+}
