@@ -16,7 +16,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
-// A DrillSpec says how to play the drill.
+// A DrillSpec says how to run the drill.
 type DrillSpec struct {
 	Executable string    // the etcdrill binary: operators, lab and members
 	Root       string    // directory of labs, absolute
@@ -68,10 +68,10 @@ func drill() []row {
 // before each procedure.
 const quietBeforeEach = 1500 * time.Millisecond
 
-// Drill plays the standard drill: the procedures of a cluster's life, on the built-in
-// inventory, under load, with an operator that is killed halfway. The summary
-// says how it went. An error means that it could not be played, or that what
-// was seen could not be kept; there may be a summary beside it.
+// Drill runs the standard drill: the procedures of a cluster's life, on the built-in
+// inventory, under load, with one run killed halfway. The summary has the verdict. An
+// error means that the drill could not run or that its results could not be saved; there
+// may still be a summary.
 func Drill(ctx context.Context, spec DrillSpec) (Summary, error) {
 	kind, err := ChooseLab(ctx, spec.Lab, spec.Executable, spec.Report)
 	if err != nil {

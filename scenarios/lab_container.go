@@ -32,7 +32,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// MachineSpec says where scenarios are played on machines.
+// MachineSpec configures the container lab for scenarios.
 type MachineSpec struct {
 	Root  string // directory of container labs, absolute
 	Cache string // directory of etcd's binaries, absolute
@@ -41,8 +41,8 @@ type MachineSpec struct {
 	gate bool // see container.Spec.Gate
 }
 
-// A Stand is a lab of machines that scenarios are played on one after the other:
-// machines take long to make, and are put back to how they were instead.
+// A Stand is a container lab on which scenarios run one after another. Containers are slow
+// to create, so they are reset between scenarios.
 type Stand struct {
 	lab  *container.Lab
 	path string
@@ -370,11 +370,11 @@ func moment1970(text string) (time.Time, error) {
 	whole, parts, _ := strings.Cut(text, ".")
 	s, err := strconv.ParseInt(whole, 10, 64)
 	if err != nil {
-		return time.Time{}, fmt.Errorf("read a time: %w", err)
+		return time.Time{}, fmt.Errorf("parse a time: %w", err)
 	}
 	ns, err := strconv.ParseInt((parts + "000000000")[:9], 10, 64)
 	if err != nil {
-		return time.Time{}, fmt.Errorf("read a time: %w", err)
+		return time.Time{}, fmt.Errorf("parse a time: %w", err)
 	}
 	return time.Unix(s, ns), nil
 }
@@ -430,7 +430,7 @@ func (g *machineGround) Logs(ctx context.Context, name string, to io.Writer) err
 	err = m.Exec(ctx, nil, to, "journalctl", "--no-pager", "-o", "short-iso-precise", fmt.Sprintf("--since=@%d", g.began.Unix()),
 		"_SYSTEMD_UNIT="+config.UnitName, "+", "UNIT="+config.UnitName, "+", "SYSLOG_IDENTIFIER=etcdrill") // + means or
 	if err != nil { // switched off, say
-		_, err = fmt.Fprintf(to, "not all of it: %v\n", err)
+		_, err = fmt.Fprintf(to, "the log is incomplete: %v\n", err)
 	}
 	return err
 }
@@ -455,7 +455,7 @@ func (g *machineGround) Power(ctx context.Context, name string, on bool) error {
 		return err
 	}
 	if m.Info().Disk > 0 && !on {
-		return fmt.Errorf("switch %s off: its disk is in memory, and would be empty afterwards: %w", name, errors.ErrUnsupported)
+		return fmt.Errorf("power off %s: its disk is in memory and would be empty afterwards: %w", name, errors.ErrUnsupported)
 	}
 	if err := m.Power(ctx, on); err != nil {
 		return err
@@ -478,13 +478,13 @@ func (g *machineGround) isOff(name string) bool {
 func (g *machineGround) BearsLink(from, to fault.Role, rule netswitch.Rule) error {
 	for _, r := range []fault.Role{from, to} {
 		if r == fault.Admin || r == fault.Client {
-			return fmt.Errorf("container lab: operators and clients are on one machine, outside of it: %w", errors.ErrUnsupported)
+			return fmt.Errorf("container lab: etcdrill and the clients share one machine outside the lab: %w", errors.ErrUnsupported)
 		}
 	}
 	if rule.Cut || rule.Zero() {
 		return nil
 	}
-	return fmt.Errorf("container lab: links can be cut, and not made to %s: %w", rule, errors.ErrUnsupported)
+	return fmt.Errorf("container lab: links can be cut, but %s is not available: %w", rule, errors.ErrUnsupported)
 }
 
 // BearsDisk implements fault.Choosy.
@@ -492,7 +492,7 @@ func (g *machineGround) BearsDisk(f baddisk.Fault) error {
 	if f.Full {
 		return nil
 	}
-	return fmt.Errorf("container lab: a disk can be full, and neither slow nor forgetful: %w", errors.ErrUnsupported)
+	return fmt.Errorf("container lab: a disk can be filled, but cannot be slow or lose unsynced data: %w", errors.ErrUnsupported)
 }
 
 // Link implements fault.Links, by the packet filter of the receiver.

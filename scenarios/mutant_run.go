@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// A Catch is what became of one mutant.
+// A Catch is the result for one mutant.
 type Catch struct {
 	Mutant   Mutant
 	By       string   // the scenario that found it out; empty when none did
@@ -21,10 +21,9 @@ type Catch struct {
 	Cut      bool     // it was interrupted before a scenario could find it out
 }
 
-// RunMutants plays the scenarios that are to find each mutant out, first as
-// they are, to see them pass, and then by the mutant. The verdict is pass when
-// every mutant was found out by a violation; names are of those to play, none
-// for all. spec.Shard selects a part of them.
+// RunMutants runs the scenarios that must detect each mutant: first without it, to see
+// them pass, and then with it. The verdict is pass if every mutant caused a violation.
+// Names select the mutants; none selects all. spec.Shard selects a part of them.
 func RunMutants(ctx context.Context, spec SuiteSpec, names []string) (Verdict, error) {
 	if spec.Report == nil {
 		spec.Report = io.Discard

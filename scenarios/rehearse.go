@@ -63,9 +63,8 @@ type RehearseSpec struct {
 // procedure, and after it, when what it left behind would show.
 const loadAlone = 3 * time.Second
 
-// Rehearse plays one procedure on a twin of the inventory's cluster, under
-// load: same members, variables and addresses, in a lab, with a CA of the lab's
-// own. Errors are as Drill's.
+// Rehearse runs one procedure under load on a twin of the inventory's cluster: a lab with
+// the same members, variables and addresses, and a CA of its own. Errors are as for Drill.
 func Rehearse(ctx context.Context, spec RehearseSpec) (Summary, error) {
 	if spec.Group == "" {
 		spec.Group = "etcd"
@@ -83,7 +82,7 @@ func Rehearse(ctx context.Context, spec RehearseSpec) (Summary, error) {
 	}
 	versions, err := Etcds(ctx, spec.Cache, spec.Report, t.versions...)
 	if err != nil && ctx.Err() == nil && !t.procedure.twin.changesVersion { // it says as much with another etcd
-		t.unknown = append(t.unknown, fmt.Sprintf("etcd %s, which production runs and which could not be built here: the lab's is %s (%v)", t.version, machine.EmbeddedVersion(), err))
+		t.unknown = append(t.unknown, fmt.Sprintf("production's etcd %s: it could not be built here, so the lab runs %s (%v)", t.version, machine.EmbeddedVersion(), err))
 		t.version, err = "", nil
 		t.founding, t.inventory = setAside(t.founding, "etcd_version"), setAside(t.inventory, "etcd_version")
 	}
@@ -185,7 +184,7 @@ func twinOf(spec RehearseSpec) (twin, error) {
 				t.members = append(t.members, h.Name)
 			}
 		}
-		t.unknown = append(t.unknown, "whether production's members are those of the inventory: nobody asked them")
+		t.unknown = append(t.unknown, "whether production's members match the inventory: they were not queried")
 	}
 	if t.founding, err = founding(t.inventory, spec.Group, g, t.members); err != nil {
 		return t, err
@@ -197,7 +196,7 @@ func twinOf(spec RehearseSpec) (twin, error) {
 		t.spare(h)
 	}
 	if setup.changesVersion && t.version == "" && spec.Version != machine.EmbeddedVersion() {
-		return t, fmt.Errorf("an upgrade begins with the etcd that production runs, and no lab can have %s: there are %s", cmp.Or(spec.Version, "one that is not known"), strings.Join(image.Versions(), ", "))
+		return t, fmt.Errorf("an upgrade must start from production's etcd version, but labs cannot run %s; they can run %s", cmp.Or(spec.Version, "an unknown version"), strings.Join(image.Versions(), ", "))
 	}
 	t.unknown = append(t.unknown, spec.Unlike...)
 	if setup.caveat != "" {
@@ -218,7 +217,7 @@ func twinOf(spec RehearseSpec) (twin, error) {
 	}
 	t.restoredFrom(&saved)
 	t.data = t.file
-	t.unknown = append(t.unknown, "production's load, disks and network: the data is its own, as of "+asOf(saved)+", and all members share this machine's disk and processors")
+	t.unknown = append(t.unknown, "production's load, disks and network: the data is production's, as of "+asOf(saved)+", but all members share this machine's disk and processors")
 	return t, nil
 }
 
@@ -226,7 +225,7 @@ func twinOf(spec RehearseSpec) (twin, error) {
 func (t *twin) restoredFrom(saved *sop.Saved) {
 	t.file = saved
 	if saved.Auth {
-		t.unknown = append(t.unknown, "what it takes to log in: authentication is on in the snapshot, and off in the twin")
+		t.unknown = append(t.unknown, "authentication: it is enabled in the snapshot and disabled in the twin")
 	}
 }
 
@@ -240,12 +239,12 @@ func (t *twin) etcds(production string) {
 	}
 	switch {
 	case production == "":
-		t.unknown = append(t.unknown, "etcd "+machine.EmbeddedVersion()+" in the lab, production's version was not asked")
+		t.unknown = append(t.unknown, "etcd "+machine.EmbeddedVersion()+" runs in the lab; production's version was not queried")
 	case !labHas(production) && near != "" && near != to:
 		t.version, t.versions = near, []string{near}
-		t.unknown = append(t.unknown, fmt.Sprintf("etcd %s, which production runs: the twin begins with %s", production, t.version))
+		t.unknown = append(t.unknown, fmt.Sprintf("production's etcd %s: the twin starts with %s", production, t.version))
 	case !labHas(production):
-		t.unknown = append(t.unknown, fmt.Sprintf("etcd %s, which production runs: the lab's is %s", production, machine.EmbeddedVersion()))
+		t.unknown = append(t.unknown, fmt.Sprintf("production's etcd %s: the lab runs %s", production, machine.EmbeddedVersion()))
 	case production != machine.EmbeddedVersion():
 		t.version, t.versions = production, []string{production}
 	}
@@ -313,7 +312,7 @@ func founding(content []byte, group string, g *inventory.Group, members []string
 			continue
 		}
 		if content, err = inventory.AddHost(content, group, m, seq); err != nil {
-			return nil, fmt.Errorf("give the twin the member %s, which the inventory does not list: %w", m, err)
+			return nil, fmt.Errorf("add member %s, which is not in the inventory, to the twin: %w", m, err)
 		}
 		seq++
 	}
@@ -322,7 +321,7 @@ func founding(content []byte, group string, g *inventory.Group, members []string
 			continue
 		}
 		if content, err = inventory.RemoveHost(content, group, h.Name); err != nil {
-			return nil, fmt.Errorf("give the twin no member %s: %w", h.Name, err)
+			return nil, fmt.Errorf("leave member %s out of the twin: %w", h.Name, err)
 		}
 	}
 	return content, nil
@@ -342,7 +341,7 @@ func (t *twin) rows(_ context.Context, s *stage) ([]row, error) {
 	if t.data != nil {
 		rows[0].check = nil                                                              // not before its members are those that it is to have
 		data := t.restores([]string{"restore", t.data.Path, "-waive=snapshot-checksum"}) // a twin has nothing to lose
-		data.name, data.check = "restore, to have its data", t.asProduction
+		data.name, data.check = "restore the data into the twin", t.asProduction
 		rows = append(rows, data)
 	}
 	if setup.adjust != nil {
@@ -353,7 +352,7 @@ func (t *twin) rows(_ context.Context, s *stage) ([]row, error) {
 
 // createTwin creates the twin's cluster, and then calls a function unless it is nil.
 func createTwin(then func(context.Context, *stage, Outcome) error) row {
-	return row{command: "createCluster", mayRefuse: true, name: "createCluster, to have a twin", check: then}
+	return row{command: "createCluster", mayRefuse: true, name: "createCluster for the twin", check: then}
 }
 
 func loadAloneRow() row { return row{name: "the load alone", loaded: true, quiet: loadAlone} }
@@ -395,9 +394,9 @@ func (t *twin) expect(sum Summary) []string {
 	}
 	p := sum.Procedures[i]
 	size := sop.Bytes(t.data.Bytes)
-	lines := []string{fmt.Sprintf("with the %s of data that production had, %.1f s, of which %.1f s waiting for etcd; longer there by the soak between members (-soak, 10 s each) where members are restarted, and by what SSH takes", size, p.Seconds, p.Etcd)}
+	lines := []string{fmt.Sprintf("with production's %s of data it takes %.1f s, of which %.1f s is waiting for etcd; in production, add the SSH round trips and the pause after each restarted member (-soak, 10 s by default)", size, p.Seconds, p.Etcd)}
 	if p.UnderLoad {
-		lines = append(lines, fmt.Sprintf("the longest time without an acknowledged write was %.0f ms (%.0f ms in a quiet window just before)", p.MaxWriteGapMS, p.QuietGapMS))
+		lines = append(lines, fmt.Sprintf("the longest time without an acknowledged write was %.0f ms (%.0f ms in the baseline period just before)", p.MaxWriteGapMS, p.QuietGapMS))
 	}
 	if !slices.Contains(t.procedure.steps, sop.StepAddLearner) {
 		return lines
@@ -414,7 +413,7 @@ func (t *twin) expect(sum Summary) []string {
 		who = fmt.Sprintf("the slowest of %d learners", len(copying))
 	}
 	if slowest > 0 {
-		lines = append(lines, fmt.Sprintf("%s had the %s after %.1f s, over a network without delay; over a slower one at least the time that it takes to send them", who, size, slowest))
+		lines = append(lines, fmt.Sprintf("%s received the %s in %.1f s on a network without delay; a slower network adds at least the transfer time", who, size, slowest))
 	}
 	return lines
 }
@@ -432,7 +431,7 @@ func (t *twin) rebuilds() bool {
 // that production has: from here on the two may disagree, as they do there.
 func (t *twin) asProduction(_ context.Context, s *stage, _ Outcome) error {
 	if err := s.rig.ground.SetInventory(t.inventory); err != nil {
-		return fmt.Errorf("give the twin production's inventory: %w", err)
+		return fmt.Errorf("copy production's inventory to the twin: %w", err)
 	}
 	s.apart = lists(s.rig.Inventory(), s.rig.Group, s.intended) != nil
 	return nil

@@ -213,11 +213,11 @@ func TestRehearseWithData(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, scenarios.Pass, sum.Verdict, sum.Reasons)
 	require.Len(t, sum.Procedures, 3)
-	require.Equal(t, "restore, to have its data", sum.Procedures[1].Name)
+	require.Equal(t, "restore the data into the twin", sum.Procedures[1].Name)
 	require.NotContains(t, sum.Procedures[2].Command, "-snapshot")
 	require.Len(t, sum.Expect, 3)
 	require.Regexp(t, `the learner had the (19|2\d)\.\d MiB after`, sum.Expect[2])
-	require.Contains(t, strings.Join(sum.Unknown, "\n"), "the data is its own")
+	require.Contains(t, strings.Join(sum.Unknown, "\n"), "the data is production's")
 }
 
 // TestRehearseWithUsers: production asks for a user, as Pigsty has it by default. Its
@@ -248,7 +248,7 @@ func TestRehearseWithUsers(t *testing.T) {
 		})
 		require.NoError(t, err)
 		require.Equal(t, scenarios.Pass, sum.Verdict, sum.Reasons)
-		require.Contains(t, strings.Join(sum.Unknown, "\n"), "what it takes to log in")
+		require.Contains(t, strings.Join(sum.Unknown, "\n"), "disabled in the twin")
 		require.Contains(t, strings.Join(sum.Expect, "\n"), c.expect)
 	}
 	require.Equal(t, was, sumOfFile(t, file))

@@ -31,7 +31,7 @@ func TestTwinOfAnUpgrade(t *testing.T) {
 		}
 		require.NoError(t, err, "%+v", c)
 		require.Equal(t, c.begins, twin.version)
-		require.Equal(t, c.production != c.begins, strings.Contains(strings.Join(twin.unknown, "\n"), "which production runs"))
+		require.Equal(t, c.production != c.begins, strings.Contains(strings.Join(twin.unknown, "\n"), "production's etcd "))
 	}
 	twin, err := twinOf(RehearseSpec{Inventory: three, Group: "etcd", Args: []string{"restart"}, Version: machine.EmbeddedVersion()})
 	require.NoError(t, err)

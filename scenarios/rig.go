@@ -23,7 +23,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-// A Rig is a lab with an inventory, and operators for it.
+// A Rig is a lab with an inventory, on which procedures can run.
 type Rig struct {
 	Lab   *embedded.Lab // nil where it is of machines
 	Group string
@@ -89,7 +89,7 @@ func Build(ctx context.Context, spec RigSpec) (*Rig, error) {
 		Version: spec.Version, Versions: spec.Versions, Environment: environment, Loopback: spec.Loopback,
 	})
 	if err != nil {
-		return nil, fmt.Errorf("bring up the lab: %w", err)
+		return nil, fmt.Errorf("start the lab: %w", err)
 	}
 	return &Rig{Lab: lab, Group: spec.Group, Executable: spec.Executable, ground: cells{lab}}, nil
 }
@@ -118,7 +118,7 @@ func labHosts(spec RigSpec) ([]string, error) {
 // Inventory is the path of the lab's inventory.
 func (r *Rig) Inventory() string { return r.ground.Inventory() }
 
-// State is where operators keep journals and snapshots.
+// State is the directory of journals and snapshots.
 func (r *Rig) State() string { return filepath.Join(filepath.Dir(r.Inventory()), ".etcdrill") }
 
 func (r *Rig) pki() pki.Dir {
@@ -147,8 +147,8 @@ func clientTLS(keys pki.Dir) (*tls.Config, error) {
 	return pki.TLSConfig(ca.CertPEM, p.CertPEM, p.KeyPEM)
 }
 
-// Dial reaches one member from a host of the lab, for loads and judges; as root
-// where the cluster asks for users.
+// Dial connects to one member from a host of the lab, for loads and checkers. It logs in
+// as root if authentication is enabled.
 func (r *Rig) Dial(at string) (workload.Dial, error) {
 	if r.Password != "" {
 		return r.dialAs(at, rootUser, r.Password)
@@ -164,15 +164,15 @@ func (r *Rig) dialAs(at, user, password string) (workload.Dial, error) {
 	return workload.Dialer{TLS: config, Connect: r.ground.Connect(at), User: user, Password: password}.Dial, nil
 }
 
-// An Operator works on a rig from within this process, with sockets of the
-// lab's admin host.
+// An Operator runs procedures on a rig within this process, using the network of the lab's
+// admin host.
 type Operator struct {
 	Site   *sop.Site
 	Runner *sop.Runner
 	Told   []sop.Record // all that its journal took
 }
 
-// Operator gives an operator. Close its Site when done.
+// Operator returns a new Operator. Close its Site when done.
 func (r *Rig) Operator(run string) *Operator {
 	o := &Operator{}
 	dial := r.ground.Connect(embedded.Admin)
@@ -195,8 +195,8 @@ func (r *Rig) Operator(run string) *Operator {
 	return o
 }
 
-// Fingerprint hashes every file of every host, but for what a member writes of
-// its own accord while it idles: its log.
+// Fingerprint hashes every file of every host, except the logs, which an idle member also
+// writes.
 func (r *Rig) Fingerprint(ctx context.Context) (map[string]string, error) {
 	all := map[string]string{}
 	hosts := r.ground.Hosts()

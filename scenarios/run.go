@@ -19,7 +19,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// A SuiteSpec says which scenarios to play, and how.
+// A SuiteSpec says which scenarios to run, and how.
 type SuiteSpec struct {
 	PlaySpec
 	// Pattern selects scenarios as for Pick. It may also name scenario files, and
@@ -59,7 +59,7 @@ type SuiteSpec struct {
 	Report io.Writer // progress and the report; nil for none
 }
 
-// A SuiteResult is what playing scenarios came to.
+// A SuiteResult is the result of running scenarios.
 type SuiteResult struct {
 	Verdict  Verdict
 	Results  []Result // in the order of the rows, a scenario's counts together
@@ -72,8 +72,7 @@ type SuiteResult struct {
 // ErrLab means that the requested kind of lab is unknown, or not available on this system.
 var ErrLab = errors.New("cannot use this lab")
 
-// RunSuite plays scenarios, each on a lab of its own. An error means that
-// nothing was played.
+// RunSuite runs scenarios, each on a lab of its own. An error means that none was run.
 func RunSuite(ctx context.Context, spec SuiteSpec) (res SuiteResult, err error) {
 	if err := spec.chooseLab(ctx); err != nil {
 		return SuiteResult{}, err
@@ -88,14 +87,14 @@ func RunSuite(ctx context.Context, spec SuiteSpec) (res SuiteResult, err error) 
 	}
 	walks := len(picked) == 1 && picked[0].Name == theWalk && picked[0].unfit == ""
 	if spec.Walk > 0 && !walks {
-		return SuiteResult{}, fmt.Errorf("%w: -walk is about soak alone, and %s is picked", ErrScenario, spec.Pattern)
+		return SuiteResult{}, fmt.Errorf("%w: -walk applies only to soak, but %s was selected", ErrScenario, spec.Pattern)
 	}
 	var bad []error
 	if spec.Mutant != "" {
 		_, err := MutantNamed(spec.Mutant)
 		bad = append(bad, err)
 		if onMachines {
-			bad = append(bad, errors.New("mutants work in embedded labs alone"))
+			bad = append(bad, errors.New("mutants work only in embedded labs"))
 		}
 	}
 	for i := range picked {
@@ -180,7 +179,7 @@ func (spec SuiteSpec) withoutTwins(picked []Scenario) (left []Scenario, twins []
 			left = append(left, s)
 			continue
 		}
-		twins = append(twins, spec.skipped(s, spec.Seed, "it is what "+picked[i].Name+" plays first"))
+		twins = append(twins, spec.skipped(s, spec.Seed, "the sweep "+picked[i].Name+" runs it first"))
 	}
 	return left, twins
 }
@@ -206,7 +205,7 @@ func (spec SuiteSpec) pointsOf(sweep Scenario, base Result) (points []Scenario, 
 	whole := sweep
 	whole.Sweep = &Sweep{Elsewhere: sweep.Sweep.Elsewhere, Unseat: sweep.Sweep.Unseat}
 	if len(whole.points(base, spec.Seed)) == 0 {
-		return nil, []string{"at which to kill its operator"}
+		return nil, []string{"at which to kill etcdrill"}
 	}
 	for _, p := range strings.Split(spec.Pattern, ",") {
 		if !sweep.matches(p) {
@@ -247,7 +246,7 @@ func (spec SuiteSpec) playAll(ctx context.Context, all []*act, began time.Time) 
 				q.done(a, func(ended, total int) {
 					line := fmt.Sprintf("%6.1f s  %d of %d  %s", time.Since(began).Seconds(), ended, total, a.result.line())
 					if len(a.points) > 0 {
-						line += fmt.Sprintf(": %d kill points to play", len(a.points))
+						line += fmt.Sprintf(": %d kill points to run", len(a.points))
 					}
 					fmt.Fprintln(spec.Report, line)
 				})
@@ -262,7 +261,7 @@ func (spec SuiteSpec) playAll(ctx context.Context, all []*act, began time.Time) 
 func (spec SuiteSpec) expand(a *act) {
 	points, missing := spec.pointsOf(a.sc, a.result)
 	if len(missing) > 0 {
-		a.result.Verdict, a.result.Reasons = Unknown, []string{"there is no point " + strings.Join(missing, ", ")}
+		a.result.Verdict, a.result.Reasons = Unknown, []string{"there is no kill point " + strings.Join(missing, ", ")}
 	}
 	for _, p := range points {
 		kill := p.Strikes[len(a.sc.Strikes)] // it follows the sweep's own strikes
@@ -439,7 +438,7 @@ func (res *SuiteResult) finish(began time.Time) {
 // tell prints the report, writes the JUnit file, and shrinks what failed.
 func (spec SuiteSpec) tell(ctx context.Context, res *SuiteResult) (err error) {
 	if res.Index, err = res.writeIndex(spec); err != nil {
-		fmt.Fprintf(spec.Report, "warning: no index of the reports: %v\n", err)
+		fmt.Fprintf(spec.Report, "warning: cannot write the index of the reports: %v\n", err)
 		res.Index = ""
 	}
 	if _, err := io.WriteString(spec.Report, res.Text(spec)); err != nil {
@@ -465,7 +464,7 @@ func (spec SuiteSpec) tell(ctx context.Context, res *SuiteResult) (err error) {
 		}
 		shrunk[r.Scenario.Name] = true
 		small := Shrink(ctx, r, spec)
-		if _, err := fmt.Fprintf(spec.Report, "\nthe smallest row that still fails; in the place of %s it is played by: %s\n\n%s\n", r.Scenario.Name, r.rerun(spec.Prefix), small.Source()); err != nil {
+		if _, err := fmt.Fprintf(spec.Report, "\nThis is the smallest scenario that still fails. Put it in place of %s, then run: %s\n\n%s\n", r.Scenario.Name, r.rerun(spec.Prefix), small.Source()); err != nil {
 			return fmt.Errorf("report: %w", err)
 		}
 	}

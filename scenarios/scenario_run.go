@@ -22,7 +22,7 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
-// A PlaySpec says where scenarios are played.
+// A PlaySpec says where scenarios run.
 type PlaySpec struct {
 	Executable string // the etcdrill binary: operators, lab and members
 	Root       string // directory of labs, absolute
@@ -49,7 +49,7 @@ func (spec PlaySpec) labFlag() string {
 	return ""
 }
 
-// A Result is what playing one scenario came to.
+// A Result is the result of one scenario.
 type Result struct {
 	Scenario Scenario
 	Seed     int64 // of the PlaySpec
@@ -65,7 +65,7 @@ type Result struct {
 	lab string // the option that names the kind of lab, with a blank before it
 }
 
-// Struck is what became of one strike of a scenario.
+// Struck is the result of one Strike of a scenario.
 type Struck struct {
 	Procedure string  // its verb
 	Step      string  // that it struck at, or was to
@@ -97,7 +97,7 @@ func loadOfScenario() workload.Profile {
 	return p
 }
 
-// Play plays a scenario on a lab of its own. What went wrong is in the result.
+// Play runs a scenario on a lab of its own. Errors are part of the result.
 func Play(ctx context.Context, sc Scenario, spec PlaySpec) Result {
 	began := time.Now()
 	suffers := anyFault
@@ -167,9 +167,9 @@ func Play(ctx context.Context, sc Scenario, spec PlaySpec) Result {
 func (spec PlaySpec) unknown(sc Scenario) []string {
 	named := strings.Join(sc.versions(), ", ")
 	if spec.Stand != nil {
-		return []string{"what Patroni and vip-manager do: there are none on these machines", "another etcd than " + cmp.Or(named, image.DefaultEtcd)}
+		return []string{"Patroni and vip-manager: these containers do not run them", "etcd versions other than " + cmp.Or(named, image.DefaultEtcd)}
 	}
-	return []string{"what Patroni and vip-manager do: there are none in the embedded lab", "another etcd than " + cmp.Or(named, machine.EmbeddedVersion())}
+	return []string{"Patroni and vip-manager: the embedded lab does not run them", "etcd versions other than " + cmp.Or(named, machine.EmbeddedVersion())}
 }
 
 // A player plays one scenario.
@@ -300,7 +300,7 @@ func (p *player) rows(ctx context.Context, s *stage) ([]row, error) {
 	if sc.Ending.diagnosis != nil { // the last command was status
 		rows[len(rows)-1].check = p.followRemedies
 	}
-	return append(rows, row{name: "come to rest", loaded: loaded, quiet: quietBeforeScenario, check: p.rest}), nil
+	return append(rows, row{name: "wait for the cluster to recover", loaded: loaded, quiet: quietBeforeScenario, check: p.rest}), nil
 }
 
 // setupRows create the cluster that the scenario starts with.
@@ -335,7 +335,7 @@ func (p *player) setupRows() (rows []row) {
 		}
 	}
 	if start.Deputy {
-		rows = append(rows, row{name: "a deputy of root's", check: func(ctx context.Context, s *stage, _ Outcome) error { return s.deputise(ctx) }})
+		rows = append(rows, row{name: "create a second admin user", check: func(ctx context.Context, s *stage, _ Outcome) error { return s.deputise(ctx) }})
 	}
 	return rows
 }
@@ -384,7 +384,7 @@ func (p *player) waste(ctx context.Context, s *stage, _ Outcome) error {
 		err = h.Do(ctx)
 	}
 	if err != nil {
-		s.summary.blame(s.causeOf(ctx, Infra), "waste space: %v", err)
+		s.summary.blame(s.causeOf(ctx, Infra), "create unused space: %v", err)
 	}
 	return nil
 }
@@ -443,7 +443,7 @@ func (p *player) rest(ctx context.Context, s *stage, _ Outcome) error {
 		}
 		p.remains = left
 		if lines := differ(p.sc.like, left); p.sc.like != nil && len(lines) > 0 {
-			s.summary.blame(Violation, "what is left is not what an undisturbed operator leaves: %s", strings.Join(lines[:min(len(lines), 8)], "; "))
+			s.summary.blame(Violation, "the final state differs from that of an uninterrupted run: %s", strings.Join(lines[:min(len(lines), 8)], "; "))
 		}
 	}
 	checks := p.sc.Inspections

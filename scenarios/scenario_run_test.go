@@ -91,7 +91,7 @@ func TestPlayNeverStruck(t *testing.T) {
 		Strikes: []Strike{at(before("restart etcd"), fault.Kill(fault.Leader))}}
 	r := Play(t.Context(), sc, spec)
 	require.Equal(t, Unknown, r.Verdict, "%v", r.Reasons)
-	require.Contains(t, strings.Join(r.Reasons, "\n"), "never struck")
+	require.Contains(t, strings.Join(r.Reasons, "\n"), "never triggered")
 	require.Equal(t, Skipped, r.Strikes[0].Verdict)
 
 	// A lab that cannot suffer a fault skips it, aloud.

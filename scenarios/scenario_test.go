@@ -86,19 +86,19 @@ func TestWhatMakesNoSense(t *testing.T) {
 		}, `step "start etcd" has no state "applied"; these steps have it: add-learner, compact,`},
 		"points to crash at": {func(s *Scenario) {
 			s.Strikes = []Strike{from(fault.CrashAt(fault.Leader, fault.BeforeSave))}
-		}, "its members have no points to crash at"},
+		}, "failpoints need Start.Points"},
 		"step to heal at": {func(s *Scenario) {
 			s.Strikes = []Strike{{Fault: fault.Kill(fault.Leader), Until: after("hand over the leadership")}}
 		}, `has no step "hand over the leadership"`},
 		"role":           {func(s *Scenario) { s.Strikes = []Strike{from(fault.Kill("boss"))} }, `"boss" is neither an address nor one of leader`},
-		"fault":          {func(s *Scenario) { s.Strikes = []Strike{{At: before("start etcd")}} }, "a strike without a fault"},
+		"fault":          {func(s *Scenario) { s.Strikes = []Strike{{At: before("start etcd")}} }, "a Strike has no fault"},
 		"tier":           {func(s *Scenario) { s.Tier = "weekly" }, `there is no tier "weekly"`},
-		"name":           {func(s *Scenario) { s.Name = "Add a member" }, "a name is of"},
+		"name":           {func(s *Scenario) { s.Name = "Add a member" }, "a name may contain only"},
 		"procedure":      {func(s *Scenario) { s.Procedure = "addMembr 10.10.10.13" }, "addMember"},
 		"argument":       {func(s *Scenario) { s.Procedure = "addMember" }, "HOST"},
 		"later command":  {func(s *Scenario) { s.Ending.Then = []string{"removeMember"} }, "HOST"},
 		"waiver":         {func(s *Scenario) { s.Procedure = "restart -waive=all -reason=x" }, "nothing waives all"},
-		"empty":          {func(s *Scenario) { s.Procedure = "" }, "a command without words"},
+		"empty":          {func(s *Scenario) { s.Procedure = "" }, "the command is empty"},
 		"command before": {func(s *Scenario) { s.Start.Before = []string{"lab:dwn"} }, "lab:dwn"},
 	} {
 		s := good
@@ -195,7 +195,7 @@ func TestTwinsArePlayedOnce(t *testing.T) {
 	require.NoError(t, err)
 	left, twins := SuiteSpec{}.withoutTwins(picked)
 	require.Len(t, twins, 1)
-	require.Equal(t, "skipped    restart: it is what sample-restart plays first", twins[0].line(), "it is in the report")
+	require.Equal(t, "skipped    restart: the sweep sample-restart runs it first", twins[0].line(), "it is in the report")
 	require.Len(t, left, 3, "a sweep that begins with a strike is no twin of a row without")
 	picked, err = Pick(all, "restart,remove")
 	require.NoError(t, err)
@@ -741,8 +741,8 @@ func TestWithoutGo(t *testing.T) {
 func TestLossIsHeldAgainstWhatWasTold(t *testing.T) {
 	all := []ackedWrite{{"a", 7}, {"b", 8}, {"c", 9}}
 	require.NoError(t, loss{From: 8, To: 9, Kept: 1, Lost: all[1:]}.judge(all))
-	require.ErrorContains(t, loss{From: 8, To: 8, Kept: 1, Lost: all[1:]}.judge(all), "c, of revision 9, is gone: true")
-	require.ErrorContains(t, loss{From: 8, To: 9, Kept: 2, Lost: all[2:]}.judge(all), "b, of revision 8, is gone: false")
+	require.ErrorContains(t, loss{From: 8, To: 8, Kept: 1, Lost: all[1:]}.judge(all), "c at revision 9, lost is true")
+	require.ErrorContains(t, loss{From: 8, To: 9, Kept: 2, Lost: all[2:]}.judge(all), "b at revision 8, lost is false")
 	require.ErrorIs(t, loss{From: 8, To: 9, Kept: 3}.judge(all), errLab, "nothing was tried")
 }
 
@@ -831,7 +831,7 @@ func TestVerdictsOfStrikes(t *testing.T) {
 	k := &striker{verdict: Pass, strikes: []*pending{{Strike: at(before("start etcd"), fault.Kill(fault.Leader))}}}
 	v, why := k.account()
 	require.Equal(t, Unknown, v, "a strike that never struck has proved nothing")
-	require.Contains(t, why, "never struck")
+	require.Contains(t, why, "never triggered")
 	k.byLot = true
 	v, _ = k.account()
 	require.Equal(t, Pass, v)

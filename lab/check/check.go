@@ -17,25 +17,24 @@ var (
 	ErrUnknown = errors.New("undecided")
 )
 
-// A Checker judges one promise. Check gives nil, or an error that wraps
-// ErrViolation or ErrUnknown. It does not change the evidence.
+// A Checker verifies one guarantee. Check returns nil, or an error that wraps ErrViolation
+// or ErrUnknown. It does not change the evidence.
 type Checker struct {
 	Name  string
 	Check func(ctx context.Context, e Evidence) error
 }
 
-// All are the checkers that judge any load on any cluster. For gives those of
-// a run.
+// All returns the checkers that apply to any load on any cluster. For returns those of a
+// run.
 func All() []Checker {
 	return []Checker{NoAckedWriteLost(), Linearizable(), HashesAgree(), MembershipAgrees()}
 }
 
-// For gives the checkers that evidence calls for: ForLoad and ForOperators.
+// For returns the checkers that apply to the evidence: ForLoad and ForOperators.
 func For(e Evidence) []Checker { return append(ForLoad(e), ForOperators(e)...) }
 
-// ForLoad gives those that judge a load and its cluster: All, the second
-// opinion, and those for whose promise there was an occasion. Without leases,
-// say, there is nothing to say of leases.
+// ForLoad returns the checkers of a load and its cluster: All, SecondOpinion, and Watches
+// and Leases if the load used those features.
 func ForLoad(e Evidence) []Checker {
 	all := append(All(), SecondOpinion())
 	if h := e.History; h != nil && h.Watchers > 0 {
@@ -47,7 +46,8 @@ func ForLoad(e Evidence) []Checker {
 	return all
 }
 
-// ForOperators gives those that judge the operators, when all have ended.
+// ForOperators returns the checkers of the procedures' runs. Use them after all runs have
+// ended.
 func ForOperators(e Evidence) []Checker {
 	var all []Checker
 	// These read the journals, which do not cover what a script has changed.
@@ -70,15 +70,15 @@ const (
 	Undecided Verdict = "unknown"
 )
 
-// A Finding is the verdict of one checker, Err its reason, nil with a pass.
+// A Finding is the verdict of one checker. Err is the reason, and nil for a pass.
 type Finding struct {
 	Checker string
 	Verdict Verdict
 	Err     error
 }
 
-// Judge makes the checks in turn. An error that wraps neither sentinel, and a
-// ctx that has ended, count as undecided.
+// Judge runs the checkers in order. An error that wraps neither sentinel, or a ctx that
+// has ended, makes a check inconclusive.
 func Judge(ctx context.Context, e Evidence, checkers ...Checker) []Finding {
 	if e.History != nil {
 		e.order = &order{}
@@ -101,7 +101,7 @@ func Judge(ctx context.Context, e Evidence, checkers ...Checker) []Finding {
 	return findings
 }
 
-// Evidence is what checkers judge.
+// Evidence is the input of the checkers.
 type Evidence struct {
 	// History is what the load's clients saw, and Log what a member says of the
 	// same keys; nil where it could not be had (LogErr). Both are kept apart
@@ -158,7 +158,7 @@ func (e Evidence) log() *Log {
 	return &whole
 }
 
-// A View is what one member says.
+// A View is the state that one member reports.
 type View struct {
 	Endpoint string `json:"endpoint"`
 	// Err says what the member did not answer; empty when all is here.

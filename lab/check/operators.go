@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// An Operator is one run of a procedure, as its journal and its surroundings
-// tell of it.
+// An Operator is one run of a procedure: its command, its exit status and its journal.
 type Operator struct {
 	Name  string    `json:"name"`
 	Args  []string  `json:"args"` // as they were typed, the verb first
@@ -60,7 +59,7 @@ func (o *Operator) waives(name string) bool {
 	return slices.ContainsFunc(o.Records, func(r Record) bool { return r.State == Warned && r.Waived == name })
 }
 
-// A RecordState is what a record says of its step.
+// A RecordState is the state of a step in a record.
 type RecordState string
 
 // The states that matter here, as journals spell them.
@@ -292,10 +291,9 @@ func (e Evidence) revived(host string, from, to time.Time) bool {
 	})
 }
 
-// VotesKept checks that no operator led the cluster to where one more crash
-// would cost its quorum, unless that was said and agreed to (a waiver, or a
-// cluster of fewer than three), and that none took the quorum itself by what it
-// stopped.
+// VotesKept checks that no run left the cluster one failure away from losing quorum,
+// unless that was waived or the cluster has fewer than three members. It also checks that
+// no run lost quorum by stopping members.
 func VotesKept() Checker {
 	return Checker{Name: "votes-kept", Check: func(_ context.Context, e Evidence) error {
 		var found faults
@@ -357,9 +355,9 @@ func (e Evidence) votes(o *Operator, s step, before, after roster) (said []strin
 	return said
 }
 
-// OneChangeAtATime checks that there was never more than one membership change
-// pending: no learner beside another, no change of anything else while one
-// waits to be promoted, but that a dead member goes, and no two operators at it at once.
+// OneChangeAtATime checks that at most one membership change was pending at any time.
+// While a learner waits for promotion, the only other change allowed is the removal of a
+// dead member. Two runs must never change the membership concurrently.
 func OneChangeAtATime() Checker {
 	return Checker{Name: "one-change-at-a-time", Check: func(_ context.Context, e Evidence) error {
 		var found faults
@@ -398,9 +396,8 @@ func OneChangeAtATime() Checker {
 	}}
 }
 
-// Resumed checks that an operator that was killed and called again comes to
-// its goal, and makes no change again that was made: at most the one that was
-// under way when it died.
+// Resumed checks that the rerun of a killed run reaches the goal, and repeats no change
+// except the one that was in flight.
 func Resumed() Checker {
 	return Checker{Name: "resumed", Check: func(_ context.Context, e Evidence) error {
 		var found, unsure faults
@@ -472,9 +469,8 @@ func Resumed() Checker {
 	}}
 }
 
-// JournalTruthful checks that what journals say was done is so: that each act
-// was taken down before it was made, and that the members are those that come
-// of all changes that were.
+// JournalTruthful checks that each action was recorded before it was made, and that the
+// final membership is the one that the journals imply.
 func JournalTruthful() Checker {
 	return Checker{Name: "journal-truthful", Check: func(_ context.Context, e Evidence) error {
 		var found faults

@@ -23,8 +23,8 @@ import (
 // memberUnit is the unit that runs etcd on a host.
 const memberUnit = "etcd.service"
 
-// A Remedy undoes a harm. It is a value, written down before the harm is done,
-// and carrying it out twice does no harm of its own.
+// A Remedy undoes a fault. It is plain data, recorded before the fault is injected, and
+// applying it is idempotent.
 type Remedy struct {
 	Links  []netswitch.Link `json:",omitempty"` // to be healthy again
 	Resume []string         `json:",omitempty"` // hosts whose stopped process goes on
@@ -36,8 +36,8 @@ type Remedy struct {
 	Points []Armed          `json:",omitempty"` // of members, at which they would crash
 }
 
-// A Kept is a file of a host of which a copy was kept. It is put back only
-// where it still holds what the fault wrote.
+// A Kept is a file of a host with a backup copy. The copy is restored only if the file
+// still holds what the fault wrote.
 type Kept struct {
 	Host, Path string
 	Copy       string // on this machine
@@ -49,8 +49,7 @@ func (r Remedy) Empty() bool {
 	return len(r.Links)+len(r.Resume)+len(r.Power)+len(r.Start)+len(r.Clocks)+len(r.Disks)+len(r.Files)+len(r.Points) == 0
 }
 
-// Apply carries the remedy out on a lab. It goes on after a failure, and gives
-// all of them.
+// Apply applies the remedy to a lab. It continues after a failure, and returns all errors.
 func (r Remedy) Apply(ctx context.Context, lab Lab) error {
 	var errs []error
 	try := func(what string, err error) {
@@ -176,16 +175,16 @@ type Entry struct {
 	Healed bool     `json:",omitempty"` // the fault of this ID was healed
 }
 
-// A Journal takes down every fault before its harm is done, on disk. A nil
-// Journal takes down nothing.
+// A Journal records every fault on disk before it is injected. A nil Journal records
+// nothing.
 type Journal struct {
 	mu   sync.Mutex
 	file *os.File
 	last int
 }
 
-// OpenJournal opens the journal of a lab for appending, or begins it. Half a line at
-// its end is cut off, or what comes next would be one with it.
+// OpenJournal opens or creates the journal of a lab for appending. It removes an
+// unfinished last line, which would corrupt the next.
 func OpenJournal(path string) (*Journal, error) {
 	entries, err := ReadJournal(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -249,8 +248,8 @@ func (j *Journal) append(e Entry) error {
 	return nil
 }
 
-// ReadJournal reads a fault journal. A last line that was cut off is passed
-// over: its harm was not done.
+// ReadJournal reads a fault journal. It skips a truncated last line, whose fault was never
+// injected.
 func ReadJournal(path string) ([]Entry, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -275,7 +274,7 @@ func ReadJournal(path string) ([]Entry, error) {
 	return all, lines.Err()
 }
 
-// Open are the faults of a journal that were not healed, the newest first.
+// Open returns the faults of a journal that were not removed, the newest first.
 func Open(entries []Entry) []Entry {
 	healed := map[int]bool{}
 	for _, e := range entries {
