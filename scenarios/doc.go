@@ -28,6 +28,9 @@
 // What is tested:
 //
 //	scenario.go, moment.go     the types that a scenario is written in
+//	scenario_file*.go          scenario files in YAML, with yaml_reader.go and scenario.schema.json
+//	scenario_init.go           scenario:init, from the templates in starters/
+//	scenario_twin.go           a scenario on a twin of a user's inventory
 //	procedure*.go              one record per procedure: steps, invariants, goals, sweeps, rehearsal
 //	suites.go, suite_*.go      the built-in scenarios, one file per suite
 //	follow_remedy.go, mistakes.go   suite diagnosis: following the advice of status, and its faults
@@ -36,7 +39,7 @@
 //
 // How it runs:
 //
-//	select.go, shard.go        choose scenarios
+//	select*.go, shard.go       choose scenarios, and find their files
 //	run.go                     run several in parallel
 //	scenario_run.go            turn one scenario into a list of commands
 //	execute.go, command.go     run those commands as processes
@@ -51,9 +54,10 @@
 //	invariants.go              at a step, while the procedure waits
 //	goal.go                    when a procedure exits with status 0
 //	inspections.go             at the end of a scenario
+//	expectations.go, shell_commands.go   what a scenario file expects, and its own checks
 //	checkers.go, file_audit.go histories, journals and files, with package lab/check
 //	evidence.go, rundir.go     the run directory, and scenario:check
-//	summary.go, report.go, run_report.go, junit.go, coverage.go   the results
+//	summary.go, report.go, run_report.go, run_markdown.go, junit.go, coverage.go   the results
 //	report_html.go             report.html and the index, with package internal/report
 //
 // The other entry points are in drill.go, rehearse*.go, story*.go, bench*.go

@@ -42,6 +42,9 @@ func (s *Summary) Text() string {
 		b.WriteString(fold("fault: ", line))
 	}
 	for _, f := range s.Checks {
+		if s.expected(f) {
+			f.Verdict += ", as expected"
+		}
 		fmt.Fprintf(&b, "  %-20s %s\n", f.Checker, f.Verdict)
 	}
 	for _, u := range s.Invariants {

@@ -36,7 +36,7 @@ func (d runDir) writeReport(sum Summary, e check.Evidence) error {
 	r := report.Run{
 		Name: sum.Name, Description: sum.Description, Verdict: string(sum.Verdict), Reasons: sum.Reasons, Rerun: sum.Rerun,
 		Etcd: sum.EtcdVersion, Seed: sum.Seed, Began: sum.Began, Seconds: sum.Seconds, Acked: sum.AckedWrites, Lost: sum.LostWrites,
-		Expect: sum.Expect, Limits: sum.Unknown, History: e.History,
+		Expect: sum.Expect, MustFail: sum.ExpectedViolations, Limits: sum.Unknown, History: e.History,
 		Commands: reportedCommands(sum.Procedures, e.Operators), Checks: reportedChecks(sum),
 	}
 	for _, f := range sum.Faults {

@@ -214,10 +214,10 @@ func (s Scenario) sentence() string {
 func (s Scenario) about() string {
 	text := s.sentence()
 	if s.Start.Inventory != nil {
-		text += "; on a " + s.inventoryName()
+		text += ". Inventory: " + s.inventoryName()
 	}
 	if s.description != "" {
-		text = s.description + " (" + text + ")"
+		text = strings.TrimSuffix(s.description, ".") + ". Scenario: " + text
 	}
 	return text
 }

@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"slices"
@@ -95,7 +96,10 @@ func ListText(all []Scenario) string {
 		if s.Pending != "" {
 			what = "PENDING: " + s.Pending
 		}
-		fmt.Fprintf(&b, "%s\t%s\t%s\t%s\n", s.Name, s.Tier, strings.Join(s.Suites, ","), what)
+		if s.unfit != "" {
+			what = "SKIPPED: " + s.unfit
+		}
+		fmt.Fprintf(&b, "%s\t%s\t%s\t%s\n", s.Name, cmp.Or(s.Tier, "-"), strings.Join(s.Suites, ","), what)
 	}
 	return b.String()
 }

@@ -20,15 +20,21 @@ type usageError struct{ error }
 
 func (usageError) Is(target error) bool { return target == ErrScenario }
 
-// pick returns the scenarios that the pattern selects, and the YAML files in its
-// directories that are not scenarios.
+// Select returns the scenarios that RunSuite would run in all shards. It reads and checks
+// the files that the pattern names, and starts no lab.
+func (spec SuiteSpec) Select(ctx context.Context) ([]Scenario, error) {
+	picked, _, err := spec.pick(ctx)
+	return picked, err
+}
+
+// pick is Select, and also returns the YAML files in directories that are not scenarios.
 func (spec SuiteSpec) pick(ctx context.Context) (picked []Scenario, ignored []string, err error) {
 	all := spec.Scenarios
 	if all == nil {
 		if all, err = All(spec.Pattern, spec.Seed); err != nil {
 			return nil, nil, err
 		}
-		if spec.Lab == "container" {
+		if spec.Lab == containerLab {
 			all = forMachines(all)
 		}
 	}
@@ -43,7 +49,7 @@ func (spec SuiteSpec) pick(ctx context.Context) (picked []Scenario, ignored []st
 		picked = slices.Clone(all)
 	} else if len(names) > 0 {
 		if picked, err = Pick(all, strings.Join(names, ",")); err != nil {
-			if spec.Lab == "container" {
+			if spec.Lab == containerLab {
 				err = fmt.Errorf("%w; the container lab runs neither kill sweeps nor the soak test", err)
 			}
 			return nil, nil, err

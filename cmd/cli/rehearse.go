@@ -17,6 +17,7 @@ func (p Program) drill(ctx context.Context, c command.Call) error {
 	if err != nil {
 		return infrastructure(err)
 	}
+	p.sayBuiltIn(c)
 	sum, err := scenarios.Drill(ctx, spec)
 	if errors.Is(err, scenarios.ErrLab) {
 		return exit(sop.ExitUsage, err)

@@ -78,9 +78,7 @@ func (p Program) scenarioRun(ctx context.Context, c command.Call) error {
 	}
 	spec.Inventory, spec.Group, spec.UnusedInventory = c.Text("inventory"), os.Getenv(envCluster), os.Getenv(envInventory)
 	spec.Markdown = c.Text("markdown")
-	spec.ReadInventory = func(ctx context.Context, path string) (*inventory.Inventory, error) {
-		return p.loadAllGroups(ctx, path)
-	}
+	spec.ReadInventory = p.scenarioInventory
 	if spec.Group != "" {
 		spec.Prefix = envCluster + "=" + command.Quoted(spec.Group) + " " + spec.Prefix
 	}
@@ -92,6 +90,18 @@ func (p Program) scenarioRun(ctx context.Context, c command.Call) error {
 		return infrastructure(err)
 	}
 	return judged(ctx, res.Verdict, err)
+}
+
+func (p Program) scenarioInventory(ctx context.Context, path string) (*inventory.Inventory, error) {
+	return p.loadAllGroups(ctx, path)
+}
+
+// sayBuiltIn starts the output of a run that always uses the built-in inventory.
+func (p Program) sayBuiltIn(c command.Call) {
+	fmt.Fprintln(p.Stderr, "inventory: built-in")
+	if os.Getenv(envInventory) != "" {
+		fmt.Fprintf(p.Stderr, "note: INVENTORY does not apply to %s; to test on a twin of it, use scenario:run -inventory=FILE, or a procedure with -rehearse\n", c.Target)
+	}
 }
 
 func (p Program) scenarioInit(ctx context.Context, c command.Call) error {
@@ -123,6 +133,7 @@ func (p Program) scenarioMutants(ctx context.Context, c command.Call) error {
 	if err != nil {
 		return err
 	}
+	p.sayBuiltIn(c)
 	verdict, err := scenarios.RunMutants(ctx, spec, c.List("only"))
 	if errors.Is(err, scenarios.ErrScenario) || errors.Is(err, scenarios.ErrLab) {
 		return exit(sop.ExitUsage, err)
@@ -130,7 +141,7 @@ func (p Program) scenarioMutants(ctx context.Context, c command.Call) error {
 	return judged(ctx, verdict, err)
 }
 
-func (p Program) scenarioList(_ context.Context, c command.Call) error {
+func (p Program) scenarioList(ctx context.Context, c command.Call) error {
 	pattern := c.Text("match")
 	if pattern == "mutants" {
 		for _, m := range scenarios.Mutants() {
@@ -138,10 +149,7 @@ func (p Program) scenarioList(_ context.Context, c command.Call) error {
 		}
 		return nil
 	}
-	all, err := scenarios.All(pattern, 0)
-	if err == nil && pattern != "" {
-		all, err = scenarios.Pick(all, pattern)
-	}
+	all, err := scenarios.SuiteSpec{Pattern: cmp.Or(pattern, "*"), Inventory: c.Text("inventory"), Group: os.Getenv(envCluster), ReadInventory: p.scenarioInventory}.Select(ctx)
 	if err != nil {
 		return exit(sop.ExitUsage, err)
 	}

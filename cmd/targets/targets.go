@@ -687,9 +687,10 @@ func (Scenario) Mutants(
 // List lists scenarios: name, tier, suites and purpose.
 func (Scenario) List(
 	ctx context.Context,
-	match *string, // only a tier, a suite or names, as for scenario:run; mutants lists those. The value alone will do
+	match *string, // only a tier, a suite, names or files, as for scenario:run; mutants lists those. The value alone will do
+	inventory *string, // as for scenario:run; shows which scenarios do not fit this inventory
 ) error {
-	return cli.MageImported(ctx, "scenario:list", match)
+	return cli.MageImported(ctx, "scenario:list", match, inventory)
 }
 
 // Report writes the report.html of a saved run again.

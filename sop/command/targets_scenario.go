@@ -26,7 +26,8 @@ func scenarioTargets() []Target {
 			part,
 		).alone(),
 		target("scenario:list", "lists scenarios: name, tier, suites and purpose",
-			bare(text("match")).about("only a tier, a suite or names, as for scenario:run; mutants lists those. The value alone will do"),
+			bare(text("match")).about("only a tier, a suite, names or files, as for scenario:run; mutants lists those. The value alone will do"),
+			text("inventory").about("as for scenario:run; shows which scenarios do not fit this inventory"),
 		),
 		target("scenario:report", "writes the report.html of a saved run again").
 			arg("DIR", "directory of the run, such as .etcdrill/runs/latest"),

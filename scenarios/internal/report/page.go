@@ -81,6 +81,9 @@ func (r Run) sentence(longest *pause) string {
 		}
 		return fmt.Sprintf("%s: %s.", verdictWord(r.Verdict), strings.TrimRight(clip(why), ".:"))
 	}
+	if len(r.MustFail) > 0 {
+		return "Passed, because these checks were expected to fail and did: " + strings.Join(r.MustFail, ", ") + "."
+	}
 	if longest == nil {
 		return "Passed: every check held, and no procedure ran under load."
 	}

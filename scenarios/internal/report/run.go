@@ -23,6 +23,7 @@ type Run struct {
 	Faults   []Fault
 	Checks   []Check
 	Expect   []string // what to expect of production
+	MustFail []string // the checks that the scenario expects to fail
 	Limits   []string // what the lab cannot show
 
 	History *workload.History    // nil if no load ran
