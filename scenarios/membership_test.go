@@ -29,7 +29,7 @@ func TestGrowAndShrink(t *testing.T) {
 			require.Empty(t, res.View.Learners())
 			requireConsistent(t, rig)
 			if i == 0 {
-				require.Contains(t, res.Plan.Warnings[0], "nothing may fail")
+				require.Contains(t, res.Plan.Warnings[0], "tolerates no failure")
 			}
 		}
 	})

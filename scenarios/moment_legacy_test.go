@@ -72,10 +72,11 @@ func TestOldTitlesMatchTheSameSteps(t *testing.T) {
 	for name, steps := range plannedSteps(t) {
 		for _, old := range releasedTitles()[name] {
 			for _, m := range steps {
-				if id, ok := sop.StepIDOfTitle(m.Title); !ok || id != m.StepID {
-					continue // it was reworded or added since
+				title := releasedTitle(m)
+				if id, ok := sop.StepIDOfTitle(title); !ok || id != m.StepID {
+					continue // it was added since
 				}
-				want := strings.HasPrefix(m.Title+" ", old+" ")
+				want := strings.HasPrefix(title+" ", old+" ")
 				if m.StepID == sop.StepInstallRelease && (old == "put etcd" || old == "install etcd") {
 					want = true // one step, from a binary or from a package
 				}
@@ -84,6 +85,28 @@ func TestOldTitlesMatchTheSameSteps(t *testing.T) {
 			}
 		}
 	}
+}
+
+// Names of kill points in the first release were made from titles. This fails when a title
+// is reworded without an entry in rewordedTitles.
+func TestRewordedTitlesAreListed(t *testing.T) {
+	released := map[sop.StepID]bool{}
+	for _, titles := range releasedTitles() {
+		for _, title := range titles {
+			for _, id := range sop.StepIDsOfTitlePrefix(title) {
+				released[id] = true
+			}
+		}
+	}
+	for _, steps := range plannedSteps(t) {
+		for _, m := range steps {
+			if id, _ := sop.StepIDOfTitle(releasedTitle(m)); released[m.StepID] {
+				require.Equal(t, m.StepID, id, "%q", m.Title)
+			}
+		}
+	}
+	require.Equal(t, "hand-over-the-leadership", legacyPointStep(Moment{StepID: sop.StepTransferLeader, Title: "other words"}))
+	require.Equal(t, "see-that-pg-test-goes-on", legacyPointStep(Moment{StepID: sop.StepCheckPostgres, Title: "check that pg-test keeps running"}))
 }
 
 func TestOldTitlesKeepTheirDetails(t *testing.T) {

@@ -64,11 +64,11 @@ func TestRefusedNewcomers(t *testing.T) {
 	for _, c := range []struct {
 		name, host, safeguard, found string
 	}{
-		{"is a member", h11, "no-member-yet", "voter already"},
-		{"runs another etcd", h14, "blank-host", "/data/etcd holds the data of member"},
+		{"is a member", h11, "no-member-yet", "already a voter"},
+		{"runs another etcd", h14, "blank-host", "/data/etcd contains the data of member"},
 		{"has no power", h15, "reachable", "cannot be reached"},
-		{"has data of another cluster", h16, "blank-host", "/data/etcd holds the data of member"},
-		{"has its peer port taken", h17, "blank-host", "port 2380 is taken"},
+		{"has data of another cluster", h16, "blank-host", "/data/etcd contains the data of member"},
+		{"has its peer port taken", h17, "blank-host", "port 2380 is in use"},
 	} {
 		chain(t, "add host that "+c.name, func(t *testing.T) {
 			r := g.refused(t, sop.AddMember{Host: c.host}, c.safeguard)
@@ -85,7 +85,7 @@ func TestRefusedNewcomers(t *testing.T) {
 			act(t, rig, h14, host.WriteFile{Path: config.ConfPath, Content: []byte(conf), Owner: "etcd", Group: "etcd", Mode: 0o644}, host.Systemctl{Verb: host.Start, Unit: config.UnitName})
 		})
 		r := g.refused(t, sop.AddMember{Host: h14}, "blank-host")
-		require.Contains(t, r.Found, "etcd.service is active there")
+		require.Contains(t, r.Found, "etcd.service is active on this host")
 	})
 	chain(t, "purge a member", func(t *testing.T) {
 		g.refused(t, sop.PurgeHost{Host: h12}, "no-member")
@@ -97,7 +97,7 @@ func TestRefusedNewcomers(t *testing.T) {
 	// Removal.
 	chain(t, "remove a host that nobody knows", func(t *testing.T) {
 		r := g.refused(t, remove(h13), "known-host")
-		require.Contains(t, r.Found, "neither inventory nor member list")
+		require.Contains(t, r.Found, "not in the inventory and is not a member")
 	})
 	chain(t, "remove one of three without the waiver", func(t *testing.T) {
 		for _, name := range []string{leader(t, observe(t, rig)), h12} {

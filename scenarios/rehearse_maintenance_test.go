@@ -36,13 +36,13 @@ func TestRehearseMaintenance(t *testing.T) {
 		alarms []sop.AlarmStatus
 		holds  bool // the twin has production's data
 	}{
-		"move the leader": {args: []string{"moveLeader"}, does: "hand over the leadership", holds: true},
+		"move the leader": {args: []string{"moveLeader"}, does: "transfer the leadership", holds: true},
 		"defragment":      {args: []string{"defrag"}},
 		"compact":         {args: []string{"compact", "-revision=48211"}, does: "compact"},
 		"rotate":          {args: []string{"rotateCerts"}, does: "issue the certificate", holds: true},
 		"another CA":      {args: []string{"rotateCerts", "-ca=trust"}, does: "restart etcd"},
 		"sign":            {args: []string{"rotateCerts", "-ca=sign"}, does: "issue the certificate"},
-		"retire":          {args: []string{"rotateCerts", "-ca=retire"}, does: "put it aside"},
+		"retire":          {args: []string{"rotateCerts", "-ca=retire"}, does: "archive the CA's files"},
 		"disarm":          {args: []string{"alarm:disarm"}, does: "disarm NOSPACE", alarms: []sop.AlarmStatus{{Kind: "NOSPACE", Host: h11}, {Kind: "NOSPACE", Member: "1267"}}, holds: true},
 		"client env":      {args: []string{"clientEnv", "-notafter=00:00"}, does: "write etcdctl.sh"},
 		"enable auth":     {args: []string{"enableAuth"}, does: "enable authentication", holds: true},

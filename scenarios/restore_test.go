@@ -74,7 +74,7 @@ func TestRestore(t *testing.T) {
 
 	chain(t, "a quorum lives", func(t *testing.T) {
 		r := g.refused(t, restore(t, file), "living-quorum")
-		require.Contains(t, r.Found, fmt.Sprintf("at revision %d; the snapshot is of revision %d", newest, kept))
+		require.Contains(t, r.Found, fmt.Sprintf("at revision %d; the snapshot is at revision %d", newest, kept))
 	})
 	chain(t, "two of three have lost their disks", func(t *testing.T) {
 		for _, name := range []string{h10, h12} {
@@ -85,7 +85,7 @@ func TestRestore(t *testing.T) {
 		_, err := run(t, rig, restore(t, file), disagreeing(&asked))
 		require.ErrorIs(t, err, sop.ErrRefused)
 		require.Equal(t, sop.ID(old), asked.Code)
-		require.Contains(t, fmt.Sprint(asked.Shown), fmt.Sprintf("the writes of 7 revisions, %d to %d, are gone", kept+1, newest))
+		require.Contains(t, fmt.Sprint(asked.Shown), fmt.Sprintf("the writes of 7 revisions, %d to %d, are lost", kept+1, newest))
 
 		res := done(t, rig, restore(t, file))
 		id = res.View.ClusterID()
@@ -167,15 +167,15 @@ func TestRestoreRefusals(t *testing.T) {
 	}{
 		"absent":           {filepath.Join(dir, "nothing.db"), "no such file"},
 		"empty":            {write("empty.db", nil), "it is empty"},
-		"truncated":        {write("truncated.db", sound[:len(sound)-4096]), "its trailer says"},
+		"truncated":        {write("truncated.db", sound[:len(sound)-4096]), "the checksum at its end is"},
 		"without trailer":  {write("plain.db", sound[:len(sound)-32]), "it has no checksum"},
-		"a flipped bit":    {write("flipped.db", flipped), "its trailer says"},
+		"a flipped bit":    {write("flipped.db", flipped), "the checksum at its end is"},
 		"another's record": {write("other.db", sound), ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if name == "another's record" {
 				write("other.db.json", []byte(`{"sha256": "00"}`))
-				c.found = "is about one with 00"
+				c.found = ".json records 00"
 			}
 			safeguard := "snapshot-sound"
 			if name == "without trailer" { // that is a copied db, which a waiver admits
@@ -192,7 +192,7 @@ func TestRestoreRefusals(t *testing.T) {
 		p = restore(t, filepath.Join(dir, "foreign.db"))
 		p.Snapshot.ClusterID = 0xbad
 		r := g.refused(t, p, "snapshot-cluster")
-		require.Contains(t, r.Found, "of cluster bad")
+		require.Contains(t, r.Found, "belongs to cluster bad")
 	})
 	t.Run("a host without power", func(t *testing.T) {
 		require.NoError(t, rig.Lab.Power(t.Context(), h12, false))

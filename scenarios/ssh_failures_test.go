@@ -355,13 +355,13 @@ func hostKeyChanged(t *testing.T, s *site) {
 func clockOff(t *testing.T, s *site) {
 	t.Log("NOT TESTED: a member that itself lives by a clock that is off; containers share the kernel's, time namespaces leave the wall clock alone, and etcd reads it past any preloaded library; so here a host only tells another time")
 	remove := s.program(t, h13, "date", `exec /usr/bin/date -d "@$(($(/usr/bin/date +%s) + 3600))" "$@"`)
-	s.refuses(t, []string{"refused by safeguard clocks on " + s.host(h13), "its clock is 59m5", "set up time synchronisation", "timedatectl"}, "addMember", s.host(h13))
+	s.refuses(t, []string{"refused by safeguard clocks on " + s.host(h13), "its clock differs from the admin host's by 59m5", "set up time synchronization", "timedatectl"}, "addMember", s.host(h13))
 	remove()
 }
 
 func portTaken(t *testing.T, s *site) {
 	s.sh(t, h13, `systemd-run -q --unit=other perl -MIO::Socket -e '@l = IO::Socket::INET->new(LocalPort => 2379, Listen => 1); sleep'; until ss -Hltn 'sport = :2379' | grep -q .; do sleep 0.05; done`)
-	s.refuses(t, []string{"refused by safeguard blank-host on " + s.host(h13), "port 2379 is taken by perl", "address already in use", "free ports", "ss -ltnp", "stop what listens there"}, "addMember", s.host(h13))
+	s.refuses(t, []string{"refused by safeguard blank-host on " + s.host(h13), "port 2379 is in use by perl", "address already in use", "free client and peer ports", "ss -ltnp", "stop the process that listens on the port"}, "addMember", s.host(h13))
 	s.sh(t, h13, "systemctl stop other")
 }
 
@@ -369,7 +369,7 @@ func portTaken(t *testing.T, s *site) {
 func wrongCA(t *testing.T, s *site) {
 	s.sh(t, h11, `cp -a /etc/etcd/ca.crt /var/tmp/ca.crt
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout /dev/null -out /etc/etcd/ca.crt -subj /CN=pigsty-ca -days 30 2>/dev/null`)
-	s.refuses(t, []string{"refused by safeguard certificates on " + s.host(h11), "the local CA is", "compare /etc/etcd/ca.crt and /etc/etcd/server.crt there", "openssl x509 -in"}, "addMember", s.host(h13))
+	s.refuses(t, []string{"refused by safeguard certificates on " + s.host(h11), "the local CA is", "compare /etc/etcd/ca.crt and /etc/etcd/server.crt on this host", "openssl x509 -in"}, "addMember", s.host(h13))
 	s.sh(t, h11, "cp -a /var/tmp/ca.crt /etc/etcd/ca.crt")
 }
 
@@ -379,7 +379,7 @@ func wrongCAOnNewcomer(t *testing.T, s *site) {
 	s.sh(t, h13, `openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout /dev/null -out /var/tmp/ca.crt -subj /CN=pigsty-ca -days 30 2>/dev/null
 mkdir -p /etc/systemd/system/etcd.service.d
 printf '[Service]\nExecStartPre=+/bin/cp /var/tmp/ca.crt /etc/etcd/ca.crt\n' >/etc/systemd/system/etcd.service.d/ca.conf`)
-	s.fails(t, 1, []string{"wait until it answers", "etcd.service on " + s.host(h13) + " ends as soon as it is started", "journalctl -u etcd.service",
+	s.fails(t, 1, []string{"wait until the member answers", "etcd.service on " + s.host(h13) + " is in a crash loop", "journalctl -u etcd.service",
 		"Safe to walk away: 3 of 3 voters answer; a learner is pending", "Pending: write ca.crt on " + s.host(h13), "Give up: ", "etcdrill removeMember " + s.host(h13)}, "addMember", s.host(h13))
 	require.Contains(t, s.sh(t, h13, "journalctl -u etcd.service -n 40 --no-pager"), "x509: certificate signed by unknown authority", "the hint leads to the cause")
 	s.write(t)
@@ -425,9 +425,9 @@ exec /usr/bin/sync "$@"`)
 func diskFull(t *testing.T, s *site) {
 	spare := s.machine(t, h14)
 	require.NoError(t, spare.Fill(s.ctx, 1<<20))
-	s.refuses(t, []string{"refused by safeguard disk on " + s.host(h14), "1.0 MiB are free for /data/etcd", "two segments of the log", "make room there", "df -h"}, "addMember", s.host(h14))
+	s.refuses(t, []string{"refused by safeguard disk on " + s.host(h14), "1.0 MiB are free for /data/etcd", "two WAL segments", "free disk space on the host", "df -h"}, "addMember", s.host(h14))
 	// As if it had filled up right after that look.
-	s.fails(t, 1, []string{"wait until it answers", "etcd.service on " + s.host(h14) + " ends as soon as it is started", "exit status", "journalctl -u etcd.service",
+	s.fails(t, 1, []string{"wait until the member answers", "etcd.service on " + s.host(h14) + " is in a crash loop", "exit status", "journalctl -u etcd.service",
 		"Safe to walk away: 3 of 3 voters answer; a learner is pending", "Give up: ", "etcdrill removeMember " + s.host(h14)}, "addMember", s.host(h14), "-waive=disk", "-reason=trial")
 	require.Contains(t, s.sh(t, h14, "journalctl -u etcd.service -n 40 --no-pager"), "no space left on device", "the hint leads to the cause")
 	s.write(t)

@@ -14,7 +14,7 @@ func moves() Start { return Start{Spares: 3} }
 func migrationRows() []Scenario {
 	suite := []string{"migration"}
 	stale := Start{Spares: 3, Infra: true, Stale: 1}
-	const behind = "to no other member: " + infraOfScenario
+	const behind = "connected only to this member: " + infraOfScenario
 	const leftBehind = behind + " (1 connection)"
 	holding := stale
 	holding.Hold = true

@@ -135,7 +135,7 @@ func TestRestoreFromSurvivors(t *testing.T) {
 			refusedBy(t, rig, p, "survivors")
 			before := g.once(t)
 			res := done(t, rig, p, waiving("survivors:"+h10, "survivors:"+h11, "survivors:"+h12))
-			require.Contains(t, res.Plan.Warnings[0], h13+" gives the snapshot: its log ends at term")
+			require.Contains(t, res.Plan.Warnings[0], h13+" is the source of the snapshot: its log ends at term")
 			for _, line := range g.once(t).diff(before) {
 				require.NotContains(t, line, config.DefaultDataDir+"/member", "what is left of the cluster was only read")
 			}

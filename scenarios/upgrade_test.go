@@ -114,7 +114,7 @@ func TestPromotionsThatWereNotStored(t *testing.T) {
 		// All run what etcd's own guide asks for, and that is not enough: a member
 		// mends what it hears of others after its own start.
 		r = refusedBy(t, rig, upgrade("3.6.16"), "stored-members")
-		require.Contains(t, r.Found, "as a learner, though it was promoted")
+		require.Contains(t, r.Found, "as a learner, although it was promoted")
 		require.Contains(t, r.Hint, "restart")
 		done(t, rig, sop.Restart{Since: time.Now()})
 		done(t, rig, upgrade("3.6.16"))

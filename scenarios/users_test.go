@@ -138,10 +138,10 @@ func TestRestoreWithUsers(t *testing.T) {
 		return p
 	}
 	for why, p := range map[string]sop.Restore{
-		"no user is given":          denied("", ""),
-		"it has no user mallory":    denied("mallory", etcdPassword),
-		"root has another password": denied("root", "wrong"),
-		"reader has not the role":   denied("reader", etcdPassword),
+		"no user is given":                   denied("", ""),
+		"it has no user mallory":             denied("mallory", etcdPassword),
+		"root has a different password":      denied("root", "wrong"),
+		"reader does not have the root role": denied("reader", etcdPassword),
 	} {
 		r := refusedBy(t, rig, p, "auth")
 		require.Contains(t, r.Found, why)

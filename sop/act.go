@@ -11,9 +11,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 )
 
-// An Act is one change, as a value: what is changed and where, in terms of
-// hosts and files, never of IDs that are not known yet. The executor resolves
-// it against a fresh View just before it is made.
+// An Act is an action: one change, described as a value. It refers to hosts and files,
+// never to IDs that are not known yet. The Runner resolves it against a fresh View just
+// before it executes it.
 type Act interface {
 	// String says what it does, imperative and in lower case.
 	String() string
@@ -22,32 +22,32 @@ type Act interface {
 	ByHand(v View) []string
 }
 
-// AddLearner announces a host to the cluster as a learner.
+// AddLearner adds a host to the cluster as a learner.
 type AddLearner struct{ Host string }
 
-// Promote gives the learner on a host its vote.
+// Promote promotes the learner on a host to a voter.
 type Promote struct{ Host string }
 
-// Expel takes a member off the list: etcd's MemberRemove.
+// Expel removes a member from the cluster, with etcd's MemberRemove.
 type Expel struct {
 	ID   uint64
 	Host string // where it lives, for the reader; empty if it belongs to no host
 }
 
-// MoveLeader hands leadership from the voter on a host to the one that is
-// closest behind it when the time has come.
+// MoveLeader transfers the leadership from the voter on a host to the voter that lags
+// least at that time.
 type MoveLeader struct {
 	From string
 	To   []string // only to a voter on one of these hosts; none is anybody
 }
 
-// Downgrade lets the cluster go down to a minor version, the one below its own.
+// Downgrade enables a downgrade to the previous minor version.
 type Downgrade struct{ To string }
 
-// CancelDowngrade takes a Downgrade back.
+// CancelDowngrade cancels a Downgrade.
 type CancelDowngrade struct{}
 
-// SaveSnapshot saves the key space of a follower and verifies the file.
+// SaveSnapshot saves a snapshot from a follower and verifies the file.
 type SaveSnapshot struct {
 	To   string   // file; empty for the admin host's own collection
 	From string   // host, as planned; another follower serves as well
@@ -55,8 +55,8 @@ type SaveSnapshot struct {
 	Only bool     // no other than From does
 }
 
-// BringSnapshot makes a snapshot file of a backend that is on a host, which has
-// applied at least all entries up to an index, and verifies it.
+// BringSnapshot fetches a backend file from a host as a snapshot, and verifies that it has
+// applied all entries up to an index.
 type BringSnapshot struct {
 	Host  string
 	Path  string // of the backend, on the host
@@ -70,17 +70,17 @@ type EditInventory struct {
 	Remove bool
 }
 
-// MakeCA makes the CA of a new cluster.
+// MakeCA creates the CA of a new cluster.
 type MakeCA struct{}
 
 // IssueCert issues the certificate of the member on a host.
 type IssueCert struct{ Host string }
 
-// Remember keeps the cluster's ID beside the inventory, or forgets it.
+// Remember records the cluster ID next to the inventory, or deletes that record.
 type Remember struct{ Forget bool }
 
-// NoteRestore writes down on the admin host what is restored, so that a rerun
-// knows it for its own.
+// NoteRestore records on the admin host which snapshot is being restored, so that a rerun
+// can resume the restore.
 type NoteRestore struct{ Restoring }
 
 // Install writes one of etcd's files on a host.
@@ -100,7 +100,7 @@ func (a Install) path() string {
 	return a.File.Path()
 }
 
-// A File is one of those that a procedure puts on a host.
+// A File is one of the files that procedures write on a host.
 type File string
 
 // The files of a member.
@@ -123,7 +123,8 @@ const (
 	Targets        File = "targets" // one file for each member
 )
 
-// Path is where a file stands on a host; empty for Targets, which are several.
+// Path returns the file's path on a host. It is empty for Targets, which stands for
+// several files.
 func (f File) Path() string {
 	switch f {
 	case PatroniConf:
@@ -157,8 +158,8 @@ func (f File) owned() config.OwnedFile {
 	return config.OwnedFile{}
 }
 
-// Refresh edits the endpoints in a file that is on a host already; every other
-// byte of it stays.
+// Refresh updates the endpoints in an existing file on a host, and preserves every other
+// byte.
 type Refresh struct {
 	Host    string
 	File    File
@@ -175,7 +176,7 @@ func (a Refresh) path() string {
 	return a.File.Path()
 }
 
-// On makes a change that needs nothing but the host.
+// On executes an action that needs only the host.
 type On struct {
 	Host string
 	Act  host.Act
@@ -211,9 +212,9 @@ func (a Expel) ByHand(View) []string { return []string{"etcdctl member remove " 
 
 func (a MoveLeader) String() string {
 	if len(a.To) > 0 {
-		return fmt.Sprintf("move the leadership from %s to %s", a.From, strings.Join(a.To, " or "))
+		return fmt.Sprintf("transfer the leadership from %s to %s", a.From, strings.Join(a.To, " or "))
 	}
-	return "move the leadership away from " + a.From
+	return "transfer the leadership away from " + a.From
 }
 
 // ByHand implements Act.
@@ -227,7 +228,7 @@ func (a MoveLeader) ByHand(v View) []string {
 	return []string{shell.Sprintf("ETCDCTL_ENDPOINTS=%s etcdctl move-leader ", v.ClientURL(a.From)) + to}
 }
 
-func (a Downgrade) String() string { return "let the cluster go down to " + a.To }
+func (a Downgrade) String() string { return "enable a downgrade to " + a.To }
 
 // ByHand implements Act.
 func (a Downgrade) ByHand(View) []string {
@@ -270,7 +271,7 @@ func (a BringSnapshot) String() string { return "make a snapshot of " + a.Path +
 func (a BringSnapshot) ByHand(v View) []string {
 	return []string{
 		v.onHost(a.Host, shell.Sprintf("cat %s", a.Path)) + shell.Sprintf(" > %s", a.To),
-		shell.Sprintf("openssl dgst -sha256 -binary %[1]s >> %[1]s   # the checksum that a snapshot ends with", a.To),
+		shell.Sprintf("openssl dgst -sha256 -binary %[1]s >> %[1]s   # append the checksum that ends a snapshot file", a.To),
 		shell.Sprintf("etcdutl snapshot status %s", a.To),
 	}
 }
@@ -290,7 +291,7 @@ func (a EditInventory) ByHand(v View) []string {
 	return []string{shell.Comment(shell.Sprintf("vi %s", v.Inventory.Path), fmt.Sprintf("group %s: %s: { etcd_seq: %d }", v.Wanted.Name, a.Host, v.Spec(a.Host).Seq))}
 }
 
-func (a MakeCA) String() string { return "make the CA" }
+func (a MakeCA) String() string { return "create the CA" }
 
 // ByHand implements Act.
 func (a MakeCA) ByHand(View) []string {
@@ -313,9 +314,9 @@ func (a IssueCert) ByHand(v View) []string {
 
 func (a Remember) String() string {
 	if a.Forget {
-		return "forget the cluster's ID"
+		return "delete the recorded cluster ID"
 	}
-	return "remember the cluster's ID"
+	return "record the cluster ID"
 }
 
 // ByHand implements Act.
@@ -323,9 +324,9 @@ func (a Remember) ByHand(View) []string { return nil }
 
 func (a NoteRestore) String() string {
 	if a.Done {
-		return "note that it is restored"
+		return "record that the restore is complete"
 	}
-	return "note what is restored"
+	return "record which snapshot is being restored"
 }
 
 // ByHand implements Act.
@@ -344,7 +345,7 @@ func (a Install) ByHand(v View) []string {
 	case a.File == Conf && listed:
 		line += initialCluster(v.memberConf(a).Initial, a.State)
 	case a.File == Conf: // who is a member by then, etcd says
-		line += "   # initial-cluster: as member add tells it; initial-cluster-state: " + a.State
+		line += "   # initial-cluster: as printed by member add; initial-cluster-state: " + a.State
 	}
 	return []string{v.onHost(a.Host, line)}
 }
@@ -359,7 +360,7 @@ func initialCluster(peers []config.Peer, state string) string {
 }
 
 func (a Refresh) String() string {
-	return fmt.Sprintf("refresh the endpoints in %s on %s", a.path(), a.Host)
+	return fmt.Sprintf("update the endpoints in %s on %s", a.path(), a.Host)
 }
 
 // ByHand implements Act.
@@ -378,8 +379,8 @@ func (a Refresh) ByHand(v View) []string {
 	return []string{v.onHost(a.Host, line)}
 }
 
-// Diff is the difference that it makes to a client's file; empty where there is
-// none, or none can be told yet.
+// Diff returns the change to a client's file. It is empty if nothing changes or the change
+// is not known yet.
 func (a Refresh) Diff(v View) string {
 	f := v.hostView(a.Host).Facts.Files[a.path()]
 	if !a.File.isClients() || !f.Exists {

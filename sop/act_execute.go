@@ -86,7 +86,7 @@ func (s *Site) do(ctx context.Context, a Act, v View) (answer string, err error)
 		}
 		return "", err
 	}
-	return "", fmt.Errorf("act %T is not one of the set", a)
+	return "", fmt.Errorf("unknown action type %T", a)
 }
 
 // changed forgets what was read on the admin host, which an act may have changed.
@@ -130,7 +130,7 @@ func (s *Site) onItsHost(a Act, v View) (host.Act, error) {
 	case On:
 		return a.Act, nil
 	}
-	return nil, fmt.Errorf("act %T is none on a host", a)
+	return nil, fmt.Errorf("action type %T does not run on a host", a)
 }
 
 func (s *Site) onHost(ctx context.Context, name string, a host.Act, v View) error {
@@ -190,7 +190,7 @@ func (s *Site) removeMember(ctx context.Context, a Expel, v View) (string, error
 func (s *Site) moveLeader(ctx context.Context, a MoveLeader, v View) (string, error) {
 	to, ok := v.heir(a.From, a.To...)
 	if !ok {
-		return "", errors.New("no other voter is close behind the leader")
+		return "", errors.New("no other voter is in sync with the leader")
 	}
 	leader, ok := v.Leader()
 	if !ok {
@@ -285,7 +285,7 @@ func (v View) content(a Install) ([]byte, error) {
 		}
 		return m.RenderConf(v.layout().Form), nil
 	}
-	return nil, fmt.Errorf("file %q is not one of the set", a.File)
+	return nil, fmt.Errorf("unknown file %q", a.File)
 }
 
 // clientEnv is etcdctl's environment on a host. An infra host that is no member

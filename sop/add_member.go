@@ -8,12 +8,11 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// AddMember brings one host into the cluster as a voter.
+// AddMember adds one host to the cluster as a voter.
 //
-// The newcomer joins as a learner, which has no vote and so cannot cost the
-// cluster its quorum, and is promoted once it answers and has caught up with
-// the leader. Run again after an interruption, it goes on from wherever the
-// cluster is.
+// The new member joins as a learner, which has no vote and so cannot cost the cluster its
+// quorum. It is promoted once it answers and is in sync with the leader. After an
+// interruption, a rerun resumes from the cluster's current state.
 type AddMember struct {
 	Host string // inventory name of the host to bring in
 }
@@ -21,28 +20,29 @@ type AddMember struct {
 // String implements Procedure.
 func (p AddMember) String() string { return "addMember " + p.Host }
 
-// Subject is the host that may be in neither inventory nor member list.
+// Subject implements SingleHost.
 func (p AddMember) Subject() string { return p.Host }
 
-// Refuses a host that is a voter already, unless it has never started, was added from
-// here or within a day, or the inventory does not have it: then this is a rerun, of a run
-// from another admin host maybe, and there may be references left to refresh.
+// Refuses implements Prechecker. It refuses a host that is already a voter, unless the
+// member has never started, was added from this admin host or within a day, or is missing
+// from the inventory. In those cases this is a rerun, perhaps from another admin host, and
+// endpoint lists may still need an update.
 func (p AddMember) Refuses(v View) error {
 	m, ok := v.At(p.Host)
 	if _, inFile := v.Wanted.Host(p.Host); !ok || m.pends() || !inFile || v.came(p.Host) {
 		return nil
 	}
-	return refuse("no-member-yet", p.Host, "to replace it: removeMember first; to refresh the endpoints: reloadConfig",
-		"it is a voter already, member %s", ID(m.ID))
+	return refuse("no-member-yet", p.Host, "to replace the member, run removeMember first; to update the endpoint lists: reloadConfig",
+		"the host is already a voter, member %s", ID(m.ID))
 }
 
 // Plan implements Procedure.
 func (p AddMember) Plan(v View) (Plan, error) {
 	if err := v.named(p.Host); err != nil {
-		return Plan{}, refuse("valid-host", p.Host, "name the host as in the inventory", "%v", err)
+		return Plan{}, refuse("valid-host", p.Host, "write the host exactly as in the inventory", "%v", err)
 	}
 	if !v.Exists() {
-		return Plan{}, v.nobody(cmp.Or(v.asItWas(), v.elsewhere(), "look at it with: status; a cluster that is not there is made by createCluster"))
+		return Plan{}, v.nobody(cmp.Or(v.asItWas(), v.elsewhere(), "to diagnose the cluster: status; to create a new cluster: createCluster"))
 	}
 	h := p.Host
 	refs := v.refreshmentOf(change{with: []string{h}})
@@ -52,11 +52,11 @@ func (p AddMember) Plan(v View) (Plan, error) {
 		Subjects: []string{h},
 		GiveUp:   "removeMember " + h,
 		Stages: []Stage{
-			{"announce as learner", append(installEtcd(v, h), snapshotBefore(isListed(h), v), announce(h))},
-			{"write it into the inventory", []Step{enlist(h)}},
-			{"start as existing", startJoining(v, h)},
+			{"add as learner", append(installEtcd(v, h), snapshotBefore(isListed(h), v), announce(h))},
+			{"add to the inventory", []Step{enlist(h)}},
+			{"start the new member", startJoining(v, h)},
 			{"promote to voter", promote(v, h)},
-			{"reload references", refs.steps()},
+			{"update the endpoint lists", refs.steps()},
 		},
 	}
 	if m, in := v.At(h); in && !m.pends() {
@@ -64,8 +64,8 @@ func (p AddMember) Plan(v View) (Plan, error) {
 		plan.Needs = slices.Concat(clusterNeeds(h), []Safeguard{inventoryWritable()}, membersReachable(v, h), refs.needs)
 		plan.Stages = []Stage{
 			{"promote to voter", joined(v, h)},
-			{"write it into the inventory", []Step{enlist(h)}},
-			{"reload references", refs.steps()},
+			{"add to the inventory", []Step{enlist(h)}},
+			{"update the endpoint lists", refs.steps()},
 		}
 	}
 	_, in := v.At(h)
@@ -76,9 +76,9 @@ func (p AddMember) Plan(v View) (Plan, error) {
 		return plan.ifOpen(v), nil
 	}
 	if n := len(v.Voters()); n == 1 {
-		plan.Warnings = append(plan.Warnings, "from one voter to two nothing may fail: add the third right away")
+		plan.Warnings = append(plan.Warnings, "a cluster of two voters tolerates no failure: add a third member right away")
 	} else if n%2 == 1 {
-		plan.Warnings = append(plan.Warnings, "an even number of voters bears no more failures than one less: add another")
+		plan.Warnings = append(plan.Warnings, "an even number of voters tolerates no more failures than one voter fewer: add another member")
 	}
 	return plan.ifOpen(v), nil
 }
@@ -106,7 +106,7 @@ func enlist(h string) Step {
 // promote gives a learner its vote once it has caught up.
 func promote(v View, h string) []Step {
 	return append([]Step{
-		{ID: StepWaitCaughtUp, Title: "wait until caught up", Host: h, Until: caughtUp(h), Patience: CatchUp, Etcd: true, Sees: &Glimpse{Unit: true}},
+		{ID: StepWaitCaughtUp, Title: "wait until the learner is in sync", Host: h, Until: caughtUp(h), Patience: CatchUp, Etcd: true, Sees: &Glimpse{Unit: true}},
 		{ID: StepPromote, Title: "promote to voter", Act: Promote{h}, Until: votes(h), Etcd: true,
 			Needs: changeNeeds(h, everyVoterAnswers(), votersKeepUp(), quotaHeadroom(), canPromote(h), aliveNow(h), reachesBack(h))},
 	}, joined(v, h)...)
@@ -138,9 +138,9 @@ func startJoining(v View, h string) []Step {
 	steps = slices.Concat(steps, v.provideFiles(h, joining.values, joining.from, voter), keepReplacedConf(v, h, written))
 	steps = append(steps, together(
 		Step{ID: StepWriteConfig, Title: "write etcd.conf", Host: h, Act: conf, Until: written},
-		Step{ID: StepMakeDropInDir, Title: "lift the start timeout while it joins", Host: h, Act: On{h, host.MakeDir{Path: v.layout().JoinDropInDir(), Owner: "root", Group: "root", Mode: 0o755}},
+		Step{ID: StepMakeDropInDir, Title: "create the join drop-in's directory", Host: h, Act: On{h, host.MakeDir{Path: v.layout().JoinDropInDir(), Owner: "root", Group: "root", Mode: 0o755}},
 			Until: either(voter, hasDir(h, config.OwnedFile{Path: v.layout().JoinDropInDir(), Owner: "root", Group: "root", Mode: 0o755}))},
-		Step{ID: StepWriteDropIn, Title: "write the join drop-in", Host: h, Act: Install{Host: h, File: JoinDropIn, At: v.at(JoinDropIn)}, Until: either(voter, inPlace(Install{Host: h, File: JoinDropIn, At: v.at(JoinDropIn)}))},
+		Step{ID: StepWriteDropIn, Title: "write the join drop-in (no start timeout)", Host: h, Act: Install{Host: h, File: JoinDropIn, At: v.at(JoinDropIn)}, Until: either(voter, inPlace(Install{Host: h, File: JoinDropIn, At: v.at(JoinDropIn)}))},
 	)...)
 	// Apart from the files, since these decide whether systemd has to read any.
 	steps = append(steps, daemonReload(h))
@@ -153,8 +153,8 @@ func startJoining(v View, h string) []Step {
 		// A learner that was fed by a snapshot takes itself for far behind, and does
 		// not begin to serve, until it has applied an entry after it: on a quiet
 		// cluster that never comes by itself.
-		Step{ID: StepWaitMember, Title: "wait until it answers", Host: h, Until: either(waitsInVain(h), comesUp(h)), Patience: Starting, Longer: copying, Etcd: true, Nudge: true, Sees: fed},
-		Step{ID: StepRestartLearner, Title: "let it publish its name again", Host: h, Act: On{h, host.Systemctl{Verb: host.Restart, Unit: v.unit(), NoBlock: true}}, Until: publishes(h), Patience: Starting, Etcd: true},
-		Step{ID: StepWaitServing, Title: "wait until it serves", Host: h, Until: comesUp(h), Patience: Starting, Longer: copying, Etcd: true, Nudge: true, Sees: fed},
+		Step{ID: StepWaitMember, Title: "wait until the member answers", Host: h, Until: either(waitsInVain(h), comesUp(h)), Patience: Starting, Longer: copying, Etcd: true, Nudge: true, Sees: fed},
+		Step{ID: StepRestartLearner, Title: "restart the learner if it is stuck", Host: h, Act: On{h, host.Systemctl{Verb: host.Restart, Unit: v.unit(), NoBlock: true}}, Until: publishes(h), Patience: Starting, Etcd: true},
+		Step{ID: StepWaitServing, Title: "wait until the member serves requests", Host: h, Until: comesUp(h), Patience: Starting, Longer: copying, Etcd: true, Nudge: true, Sees: fed},
 	)
 }

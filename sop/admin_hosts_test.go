@@ -16,7 +16,7 @@ import (
 // Who added a member is gone, and his inventory with him. From another admin host the
 // same command goes on, also when the member votes already, and gives it its own number.
 func TestAddGoesOnFromAnotherAdminHost(t *testing.T) {
-	for _, at := range []string{"add to the inventory", "write etcd.conf", "promote to voter", "remove the join drop-in", "refresh etcdctl.sh"} {
+	for _, at := range []string{"add to the inventory", "write etcd.conf", "promote to voter", "remove the join drop-in", "update etcdctl.sh"} {
 		t.Run(at, func(t *testing.T) {
 			bubble(t, 3, func(g *ground) {
 				g.up()
@@ -107,7 +107,7 @@ func (g *ground) unaware() *operator {
 // That members came a short time ago is known on any admin host: Patroni, which has not
 // asked for them yet, is not cut off from etcd by one that did not bring them in.
 func TestPatroniKeepsEtcdFromAnotherAdminHost(t *testing.T) {
-	for _, at := range []string{"hand over the leadership", "restart etcd, so that Patroni asks for the members"} {
+	for _, at := range []string{"transfer the leadership", "restart etcd, so that Patroni reloads the member list"} {
 		t.Run("migrate, cut off at "+at, func(t *testing.T) {
 			bubble(t, 3, func(g *ground) {
 				g.withClients(3)

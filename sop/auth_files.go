@@ -19,12 +19,12 @@ import (
 func loginSteps(v View, h string, between ...Step) []Step {
 	var steps []Step
 	if !v.hostView(h).Facts.Dirs[config.ConfDir].Exists {
-		steps = append(steps, Step{ID: StepMakeDir, Title: "make " + config.ConfDir, Host: h,
+		steps = append(steps, Step{ID: StepMakeDir, Title: "create " + config.ConfDir, Host: h,
 			Act: On{h, host.MakeDir{Path: config.ConfDir, Owner: "root", Group: "root", Mode: 0o755}}, Until: owed(v, h, dirThere(h, config.ConfDir))})
 	}
 	steps = append(steps, Step{ID: StepWritePassword, Title: "write etcd.pass", Host: h, Act: writePassword{h}, Until: owed(v, h, hasPassword(h))})
 	steps = append(steps, between...)
-	return append(steps, Step{ID: StepAddLogin, Title: "let etcdctl.sh log in", Host: h, Act: addLogin{h}, Until: owed(v, h, logsIn(h))})
+	return append(steps, Step{ID: StepAddLogin, Title: "add the login to etcdctl.sh", Host: h, Act: addLogin{h}, Until: owed(v, h, logsIn(h))})
 }
 
 // loginIfEnabled is loginSteps for a cluster that has authentication enabled, and only
@@ -100,7 +100,7 @@ func (v View) loginHosts() []string {
 func (v View) replacedPasswords(names []string) (warnings []string) {
 	for _, name := range names {
 		if v.rootSecret() != "" && v.hostView(name).Facts.Sums[config.PassPath] != "" && hasPassword(name)(v) != nil {
-			warnings = append(warnings, fmt.Sprintf("%s on %s has another password than the one given for root, and is overwritten", config.PassPath, name))
+			warnings = append(warnings, fmt.Sprintf("%s on %s has a different password than the one given for root, and is overwritten", config.PassPath, name))
 		}
 	}
 	return warnings

@@ -1,6 +1,7 @@
 package sop
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -56,7 +57,17 @@ type ChangeCA struct {
 	Stamp string // of what is put aside
 }
 
-func (a ChangeCA) String() string { return string(a.Do) + " in files/pki" }
+func (a ChangeCA) String() string {
+	what := map[CAVerb]string{
+		MakeNext:        "create the new CA",
+		SignWithNext:    "make the new CA the signing CA",
+		TrustOldNoMore:  "stop trusting the old CA",
+		PutOldAside:     "archive the old CA",
+		TrustNextNoMore: "stop trusting the new CA",
+		PutNextAside:    "archive the new CA",
+	}[a.Do]
+	return cmp.Or(what, string(a.Do)) + " in files/pki"
+}
 
 // ByHand implements Act.
 func (a ChangeCA) ByHand(View) []string {
@@ -101,7 +112,7 @@ func (s *Site) changeCA(a ChangeCA) (string, error) {
 	case PutNextAside:
 		return s.PKI.RetireNext(a.Stamp)
 	}
-	return "", fmt.Errorf("change of the CA %q is not one of the set", a.Do)
+	return "", fmt.Errorf("unknown CA change %q", a.Do)
 }
 
 // behind reads from the journals which other groups of the inventory have not gone a
@@ -142,8 +153,8 @@ func (s *Site) behind(f InventoryFile) map[Stride][]string {
 	return behind
 }
 
-// EditTrust adds the other CA to a file of certificates on a host, or takes one
-// out; every other byte of it stays.
+// EditTrust adds a CA to a trust bundle on a host, or removes one, and preserves every
+// other byte.
 type EditTrust struct {
 	Host, Path string
 	Retire     bool
@@ -151,7 +162,7 @@ type EditTrust struct {
 
 func (a EditTrust) String() string {
 	if a.Retire {
-		return fmt.Sprintf("take the CA out of %s on %s", a.Path, a.Host)
+		return fmt.Sprintf("remove the CA from %s on %s", a.Path, a.Host)
 	}
 	return fmt.Sprintf("add the CA to %s on %s", a.Path, a.Host)
 }
@@ -186,10 +197,10 @@ func (v View) edited(a EditTrust) (host.WriteFile, error) {
 	return host.WriteFile{Path: a.Path, Content: text, Owner: f.Owner, Group: f.Group, Mode: f.Mode}, nil
 }
 
-// Resign has the certificate of a client signed anew, for the key that it has.
+// Resign reissues a client's certificate for its existing key.
 type Resign struct{ Host, Path string }
 
-func (a Resign) String() string { return fmt.Sprintf("sign %s on %s anew", a.Path, a.Host) }
+func (a Resign) String() string { return fmt.Sprintf("reissue %s on %s", a.Path, a.Host) }
 
 // ByHand implements Act.
 func (a Resign) ByHand(v View) []string {

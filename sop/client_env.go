@@ -14,11 +14,12 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
-// ClientFiles are the certificate files that a client has.
+// ClientFiles are a client's TLS files.
 type ClientFiles struct{ CA, Cert, Key string }
 
-// Chosen gives the files where somebody may have chosen them. On members and infra hosts a
-// profile names those of the host for every shell, also of users who cannot read them.
+// Chosen returns the files if the user may have chosen them. On members and infra hosts, a
+// shell profile sets the host's own files for every user, including users who cannot read
+// them.
 func (f ClientFiles) Chosen() ClientFiles {
 	if f.Key != config.ServerKeyPath && f.Key != config.InfraKeyPath {
 		return f
@@ -34,18 +35,18 @@ func (f ClientFiles) readable() error {
 	key, err := os.Open(f.Key)
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("this user cannot read %s: use sudo, or ask for membership of its group", f.Key)
+		return fmt.Errorf("the current user cannot read %s: use sudo, or add the user to the file's group", f.Key)
 	case err != nil:
 		return err
 	}
 	return key.Close()
 }
 
-// ReadableClient picks the files of a client that this user can read: those that he
-// named, the inventory's, an infra host's own, a member's, or those of the admin host
-// that issued them. Own says that this machine's files count; those of a lab's
-// cluster are never there. The notes tell of files that are there and that he cannot
-// read, and of named ones in any case; where he can read none, the first is given.
+// ReadableClient picks client TLS files that the current user can read: those that the
+// user specified, the inventory's, an infra host's, a member's, or those of the admin host
+// that issued them. The files of this machine count only if own is set; a lab's files are
+// never there. The notes report files that exist or were specified but cannot be read. If
+// none can be read, the first is returned.
 func (s *Site) ReadableClient(v View, own bool) (files ClientFiles, notes []string) {
 	if !v.layout().TLS {
 		return files, nil
@@ -97,9 +98,9 @@ func (s *Site) clientFilesOn(v View, own bool) []ClientFiles {
 	return all
 }
 
-// ClientEnv gives the environment of etcdctl: the endpoints of the living
-// voters, never a learner. When nothing answers they are the inventory's, and
-// the warning says so.
+// ClientEnv returns the environment for etcdctl, with the endpoints of the available
+// voters and never a learner. If no member answers, it uses the inventory's endpoints and
+// returns a warning.
 func ClientEnv(v View, f ClientFiles) (env config.ClientEnv, warning string) {
 	env = config.ClientEnv{Endpoints: v.Endpoints(), CAFile: f.CA, CertFile: f.Cert, KeyFile: f.Key}
 	if len(env.Endpoints) > 0 {
@@ -109,11 +110,11 @@ func ClientEnv(v View, f ClientFiles) (env config.ClientEnv, warning string) {
 		env.Endpoints = append(env.Endpoints, v.Wanted.ClientURL(h))
 	}
 	slices.Sort(env.Endpoints)
-	return env, cmp.Or(v.turnedAway(), "no voter answers") + ": these are the inventory's endpoints, and nobody has confirmed them"
+	return env, cmp.Or(v.turnedAway(), "no voter answers") + "; these endpoints come from the inventory and are not verified"
 }
 
-// CheckClient tries what a client does: it puts, gets and deletes a key of its
-// own through each living voter, and tells what it did.
+// CheckClient puts, gets and deletes a test key through each available voter, and returns
+// what it did.
 func (s *Site) CheckClient(ctx context.Context, v View) ([]string, error) {
 	voters := v.LivingVoters()
 	if len(voters) == 0 {
@@ -132,7 +133,7 @@ func (s *Site) CheckClient(ctx context.Context, v View) ([]string, error) {
 		if err == nil {
 			var r *clientv3.GetResponse
 			if r, err = c.KV().Get(ctx, key); err == nil && (len(r.Kvs) != 1 || string(r.Kvs[0].Value) != "check") {
-				err = errors.New("the key that was put did not come back")
+				err = errors.New("the key that was written could not be read back")
 			}
 		}
 		if err == nil {

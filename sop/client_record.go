@@ -16,11 +16,10 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// A ClientRecord is what this admin host did to files that a process reads only
-// when it starts or is told to. No file, unit or API says which list of
-// endpoints such a process has in its head: a unit's start and a file's change
-// tell nothing of edits in between. So each edit is written down, before it is
-// made, with the process that ran at that moment.
+// A ClientRecord records this admin host's edits of files that a process reads only at
+// startup or on reload. No file, unit or API shows which endpoints such a process
+// currently uses. So each edit is recorded before it is made, together with the process
+// that was running then.
 type ClientRecord struct {
 	Patroni map[string]PatroniRecord `json:"patroni,omitempty"`     // by host
 	VIP     map[string][]VIPEdit     `json:"vip_manager,omitempty"` // by host, oldest first
@@ -29,7 +28,7 @@ type ClientRecord struct {
 	Started map[string]PatroniStart `json:"patroni_started,omitempty"`
 }
 
-// A PatroniRecord is what Patroni on a host was last told.
+// A PatroniRecord records the last reload of Patroni on a host.
 type PatroniRecord struct {
 	Owed bool      `json:"owed,omitempty"` // its file was edited, and it was not told since
 	Told time.Time `json:"told,omitzero"`  // when it was last told to read its file
@@ -40,7 +39,7 @@ type PatroniRecord struct {
 	Timeline int    `json:"timeline,omitempty"`
 }
 
-// A VIPEdit is one edit of ours in a vip-manager file.
+// A VIPEdit is one edit that etcdrill made to a vip-manager file.
 type VIPEdit struct {
 	BootID string   `json:"boot_id,omitempty"`
 	PID    int      `json:"pid,omitempty"` // process at that time, 0 when none ran
@@ -75,7 +74,7 @@ func (s *Site) keepClientRecord(r ClientRecord) error {
 		err = s.noteIn(s.clientRecordPath(), b)
 	}
 	if err != nil {
-		return fmt.Errorf("write down what clients were given: %w", err)
+		return fmt.Errorf("record the clients' endpoints: %w", err)
 	}
 	return nil
 }

@@ -14,8 +14,15 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-// ClientTLS looks for the client certificate that members are dialled with. Whoever
-// names one means it: what is named and cannot be used is an error. In this order:
+// The beginnings of ClientTLS's errors. A Look keeps only the text of an error, so
+// diagnoses recognize them by these constants.
+const (
+	noClientCertificate    = "no client certificate was found"
+	namedClientCertificate = "client certificate named by"
+)
+
+// ClientTLS finds the client certificate for connections to members. A certificate that
+// is specified but unusable is an error. It tries these sources in order:
 //
 //  1. the environment: ETCDCTL_CERT, ETCDCTL_KEY and ETCDCTL_CACERT, here as named
 //  2. the inventory: etcd_client_cert, etcd_client_key and etcd_client_ca
@@ -24,8 +31,8 @@ import (
 //  5. with own, what this very machine has as an infra host or a member, if this
 //     user can read it
 //
-// It also tells where the certificate is from. The error of the last resort tells
-// what was tried and why each would not do.
+// It also returns the source of the certificate. If there is none, the error says why
+// each source failed.
 func (s *Site) ClientTLS(g *inventory.Group, named ClientFiles, own bool) (*tls.Config, string, error) {
 	if files, by := s.told(g, named); by != "" {
 		if files.CA == "" {
@@ -33,7 +40,7 @@ func (s *Site) ClientTLS(g *inventory.Group, named ClientFiles, own bool) (*tls.
 		}
 		c, err := loadTLS(files)
 		if err != nil {
-			return nil, "", fmt.Errorf("client certificate named by %s: %w", by, err)
+			return nil, "", fmt.Errorf(namedClientCertificate+" %s: %w", by, err)
 		}
 		return c, by, nil
 	}
@@ -69,10 +76,11 @@ func (s *Site) ClientTLS(g *inventory.Group, named ClientFiles, own bool) (*tls.
 	for _, err := range tried {
 		why = append(why, err.Error())
 	}
-	return nil, "", fmt.Errorf("no client certificate was found: %s; name one with ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY, or in the inventory with etcd_client_cert and etcd_client_key", strings.Join(why, "; "))
+	return nil, "", fmt.Errorf(noClientCertificate+": %s; specify one with ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY, or in the inventory with etcd_client_cert and etcd_client_key", strings.Join(why, "; "))
 }
 
-// InventoryClient gives the files that the inventory names, as absolute paths.
+// InventoryClient returns the client TLS files that the inventory specifies, as absolute
+// paths.
 func (s *Site) InventoryClient(g *inventory.Group) ClientFiles {
 	at := func(p string) string {
 		if p == "" || filepath.IsAbs(p) {
@@ -193,9 +201,10 @@ func certificatesGiven(names ...string) Safeguard {
 			if len(found) == 0 {
 				return nil
 			}
-			r.Found = strings.Join(found, "; ") + "; and the key of the CA is not in files/pki, so none can be issued"
-			r.Needed = "files/pki/etcd/NAME.crt and NAME.key of each member, as server and client, signed by the CA in files/pki/ca/ca.crt"
-			r.Hint = "have them signed; if the CA is Pigsty's own, put files/pki/ca/ca.key back"
+			r.Found = strings.Join(found, "; ") + "; no certificate can be issued, because the CA's key is not in files/pki"
+			r.Needed = "files/pki/etcd/NAME.crt and NAME.key for each member, valid for server and client authentication and signed by " +
+				"the CA in files/pki/ca/ca.crt"
+			r.Hint = "have the certificates signed by the CA; if it is Pigsty's own CA, restore files/pki/ca/ca.key"
 			return &r
 		}}
 }
@@ -216,8 +225,9 @@ func namesFree(names ...string) Safeguard {
 					continue
 				}
 				if err := pki.Taken(old, pki.Leaf{Name: member, Host: name}); err != nil {
-					return &Refusal{Host: name, Found: fmt.Sprintf("it would be %s, and there is files/pki/etcd/%s.crt: %v", member, member, err), Needed: "a member name that nobody had",
-						Hint: fmt.Sprintf("give the host another etcd_seq; or, if the other one is gone for good, move files/pki/etcd/%s.* away", member)}
+					return &Refusal{Host: name, Found: fmt.Sprintf("the new member would be named %s, but files/pki/etcd/%s.crt already exists: %v", member, member, err), Needed: "a member name that has not been used before",
+						Hint: fmt.Sprintf("give the host a different etcd_seq; or, if the former member is permanently gone, "+
+							"move files/pki/etcd/%s.* elsewhere", member)}
 				}
 			}
 			return nil
@@ -231,12 +241,13 @@ func (s *Site) request(r *Refusal) {
 	for _, leaf := range r.missing {
 		path, err := s.PKI.Request(s.Random, leaf)
 		if err != nil {
-			r.Hint += fmt.Sprintf("; no request could be written: %v", err)
+			r.Hint += fmt.Sprintf("; the signing request could not be written: %v", err)
 			return
 		}
 		paths = append(paths, path)
 	}
-	r.Hint = fmt.Sprintf("have these requests signed by the CA, for server and client authentication, with the names that they ask for: %s. "+
-		"Put each certificate to %s and run the same command again; its key is beside that place already. If the CA is Pigsty's own, put files/pki/ca/ca.key back instead",
+	r.Hint = fmt.Sprintf("have the CA sign these requests for server and client authentication, with the requested names: %s. "+
+		"Save each certificate as %s, where its key already is, and run the same command again. If it is Pigsty's own CA, "+
+		"restore files/pki/ca/ca.key instead",
 		strings.Join(paths, ", "), s.PKI.CertPath("NAME"))
 }

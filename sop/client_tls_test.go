@@ -264,7 +264,7 @@ func TestUnreadableKey(t *testing.T) {
 		defer func() { require.NoError(t, unix.Setfsuid(0)) }()
 	}
 	named := ClientFiles{CA: "/my/ca.crt", Cert: "/my/me.crt", Key: key}
-	told := "this user cannot read " + key + ": use sudo"
+	told := "the current user cannot read " + key + ": use sudo"
 	for _, c := range []struct {
 		by    string
 		site  *Site

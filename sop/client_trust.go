@@ -151,11 +151,11 @@ func (v View) pem(f pemFile) ([]byte, error) {
 	}
 	switch got := facts.Files[f.Path]; {
 	case !got.Exists:
-		return nil, fmt.Errorf("%s is not on %s", f.Path, f.Host)
+		return nil, fmt.Errorf("%s does not exist on %s", f.Path, f.Host)
 	case got.Problem != "":
 		return nil, fmt.Errorf("%s on %s cannot be read: %s", f.Path, f.Host, got.Problem)
 	case pki.NotAfter(got.Content).IsZero():
-		return nil, fmt.Errorf("%s on %s holds no readable certificate", f.Path, f.Host)
+		return nil, fmt.Errorf("%s on %s contains no readable certificate", f.Path, f.Host)
 	default:
 		return got.Content, nil
 	}
@@ -166,7 +166,7 @@ func (v View) pem(f pemFile) ([]byte, error) {
 func trustsAll(f pemFile) Condition {
 	return func(v View) error {
 		if v.Admin.otherCA() == nil {
-			return fmt.Errorf("no other CA was made yet")
+			return fmt.Errorf("the new CA has not been created yet")
 		}
 		text, err := v.pem(f)
 		if err != nil {
@@ -174,7 +174,7 @@ func trustsAll(f pemFile) Condition {
 		}
 		for _, ca := range [][]byte{v.Admin.Signer, v.Admin.otherCA()} {
 			if !pki.HoldsCerts(text, ca) {
-				return fmt.Errorf("%s on %s does not have the CA %s", f.Path, f.Host, caName(ca))
+				return fmt.Errorf("%s on %s does not contain the CA %s", f.Path, f.Host, caName(ca))
 			}
 		}
 		return nil
@@ -194,7 +194,7 @@ func trustsNone(f pemFile) Condition {
 			return err
 		}
 		if !pki.HoldsNone(text, ca) {
-			return fmt.Errorf("%s on %s still has the CA %s", f.Path, f.Host, caName(ca))
+			return fmt.Errorf("%s on %s still contains the CA %s", f.Path, f.Host, caName(ca))
 		}
 		return nil
 	}
@@ -214,7 +214,7 @@ func startedSince(name, unit string, paths ...string) Condition {
 		}
 		for _, p := range paths {
 			if f := facts.Files[p]; p != "" && f.Exists && !u.Since.After(f.Changed) {
-				return fmt.Errorf("%s on %s runs since before %s was changed, and reads it when it starts", strings.TrimSuffix(unit, ".service"), name, p)
+				return fmt.Errorf("%s on %s was started before %s was changed, and reads that file only at startup", strings.TrimSuffix(unit, ".service"), name, p)
 			}
 		}
 		return nil

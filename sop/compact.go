@@ -9,11 +9,11 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 )
 
-// Compact discards what the key space was before a revision. It makes room
-// inside the database, which Defragment then gives back to the filesystem.
+// Compact compacts the key history up to a revision. This frees space inside the database,
+// which Defragment then returns to the filesystem.
 //
-// A watch that is behind the revision is ended, and a client that comes back with
-// an older one has to read anew: who that may be is told before.
+// etcd cancels watches that are behind the revision, and their clients have to read the
+// keys again. The plan warns of such watches.
 type Compact struct {
 	Revision int64 // the oldest that is left
 	Keep     int64 // how many were to be kept when Revision was made of it; 0 when it was given
@@ -27,22 +27,22 @@ func (p Compact) String() string {
 	return fmt.Sprintf("compact to revision %d", p.Revision)
 }
 
-// Lossy has the first look ask who depends on the cluster.
+// Lossy implements Destructive.
 func (p Compact) Lossy() {}
 
-// Asks has looks ask how far the key space is compacted.
+// Asks implements ScopeWidener: it needs each member's compacted revision.
 func (p Compact) Asks(s *Scope) { s.Compacted = true }
 
 // Plan implements Procedure.
 func (p Compact) Plan(v View) (Plan, error) {
 	if !v.Exists() {
-		return Plan{}, v.nobody("look at it with: status")
+		return Plan{}, v.nobody("to diagnose the cluster: status")
 	}
 	plan := Plan{Needs: []Safeguard{
 		inventorySound(), notKubeadm(), mayAdminister(), quorate(), oneCluster(), sameCluster(), sameList(), onlyFull(), p.exists(), sameHash(), votersKeepUp(),
 	}}
 	if p.Revision < 1 {
-		plan.Warnings = []string{fmt.Sprintf("the key space is at revision %d: there is nothing older than what is to be kept", v.Revision())}
+		plan.Warnings = []string{fmt.Sprintf("the current revision is %d, so there is no older history to compact", v.Revision())}
 		return plan, nil
 	}
 	plan.Warnings = p.watches(v)
@@ -60,7 +60,7 @@ func (p Compact) steps() []Step {
 	if first := p.Revision - 1; first > 0 {
 		steps = append(steps, Step{ID: StepCompact, Title: "compact", Act: CompactTo{Revision: first, Keep: p.Keep}, Until: compactedTo(first), Patience: Starting, Etcd: true, Needs: needs})
 	}
-	return append(steps, Step{ID: StepCompactAgain, Title: "compact by one more, so that what is free is counted", Act: CompactTo(p),
+	return append(steps, Step{ID: StepCompactAgain, Title: "compact one more revision to update the size in use", Act: CompactTo(p),
 		Until: compactedTo(p.Revision), Patience: Starting, Etcd: true, Needs: needs})
 }
 
@@ -69,12 +69,12 @@ func (p Compact) watches(v View) []string {
 	var all []string
 	for _, m := range v.LivingVoters() {
 		if w := v.LookOf(m.ID).Watches; w != nil && w.Open > 0 {
-			all = append(all, fmt.Sprintf("%s has %d open watches, %d of them behind; one that is behind revision %d is ended", v.HostOf(m), w.Open, w.Behind, p.Revision))
+			all = append(all, fmt.Sprintf("%s has %d open watches, %d of them lagging; etcd cancels a watch that is behind revision %d", v.HostOf(m), w.Open, w.Behind, p.Revision))
 		}
 	}
 	slices.Sort(all)
 	if p.Revision == v.Revision() {
-		all = append(all, "nothing older than now is kept: a client that watches from the revision that it has just read may have to read anew")
+		all = append(all, "no history is kept: a client that watches from a revision it has just read may have to read the keys again")
 	}
 	return all
 }
@@ -84,14 +84,14 @@ func (p Compact) exists() Safeguard {
 	return Safeguard{Name: "past-revision", Show: "etcdctl endpoint status --cluster -w json",
 		Holds: func(v View) error {
 			if now := v.Revision(); p.Revision > now {
-				return &Refusal{Found: fmt.Sprintf("revision %d is yet to come, the key space is at %d", p.Revision, now), Needed: "a revision that there is",
-					Hint: "give an older one, or -keep=N"}
+				return &Refusal{Found: fmt.Sprintf("revision %d is in the future; the current revision is %d", p.Revision, now), Needed: "a revision that is not newer than the current one",
+					Hint: "give an older revision, or use -keep=N"}
 			}
 			return nil
 		}}
 }
 
-// Revision is the newest that a living voter has come to.
+// Revision returns the highest revision of any available voter.
 func (v View) Revision() int64 {
 	var newest int64
 	for _, m := range v.LivingVoters() {
@@ -105,14 +105,14 @@ func compactedTo(revision int64) Condition {
 	return func(v View) error {
 		for _, m := range v.LivingVoters() {
 			if l := v.LookOf(m.ID); l.Compacted < revision {
-				return fmt.Errorf("the key space on %s is not compacted to revision %d yet", v.HostOf(m), revision)
+				return fmt.Errorf("the key history on %s is not compacted to revision %d yet", v.HostOf(m), revision)
 			}
 		}
 		return nil
 	}
 }
 
-// CompactTo discards what the key space was before a revision.
+// CompactTo compacts the key history up to a revision.
 type CompactTo struct {
 	Revision int64
 	Keep     int64 // that it was made of; the revision then moves from look to look
@@ -120,7 +120,7 @@ type CompactTo struct {
 
 func (a CompactTo) String() string {
 	if a.Keep > 0 {
-		return fmt.Sprintf("compact to where %d revisions are kept", a.Keep)
+		return fmt.Sprintf("compact the key history, keeping %d revisions", a.Keep)
 	}
 	return fmt.Sprintf("compact to revision %d", a.Revision)
 }

@@ -12,9 +12,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// MaxLag is how many raft entries a learner may be behind when it is promoted.
-// etcd takes 90 % of the leader's index for good enough, which after a million
-// entries is a hundred thousand.
+// MaxLag is how many raft entries a learner may be behind when it is promoted. etcd itself
+// accepts 90 % of the leader's index, which after a million entries is a lag of a hundred
+// thousand.
 const MaxLag = 500
 
 // lagSamples is how many looks in a row must find it so.
@@ -25,9 +25,9 @@ func (v View) facts(name string) (host.Facts, error) {
 	h, ok := v.Host(name)
 	switch {
 	case !ok:
-		return host.Facts{}, fmt.Errorf("%s was not looked at", name)
+		return host.Facts{}, fmt.Errorf("%s was not inspected", name)
 	case !h.Reachable():
-		return host.Facts{}, fmt.Errorf("%s cannot be looked at: %s", name, h.Problem)
+		return host.Facts{}, fmt.Errorf("%s cannot be inspected: %s", name, h.Problem)
 	}
 	return h.Facts, nil
 }
@@ -84,9 +84,9 @@ func answers(name string) Condition {
 		case !l.Answers():
 			return fmt.Errorf("member on %s does not answer: %s", name, short(l.Problem))
 		case l.MemberID != m.ID:
-			return fmt.Errorf("member %s answers on %s, %s is listed there", ID(l.MemberID), name, ID(m.ID))
+			return fmt.Errorf("member %s answers on %s, but the member list has %s at that address", ID(l.MemberID), name, ID(m.ID))
 		case l.ClusterID != v.ClusterID():
-			return fmt.Errorf("the member on %s is of cluster %s, not %s", name, ID(l.ClusterID), ID(v.ClusterID()))
+			return fmt.Errorf("the member on %s belongs to cluster %s, not %s", name, ID(l.ClusterID), ID(v.ClusterID()))
 		}
 		return nil
 	}
@@ -116,7 +116,7 @@ func caughtUp(name string) Condition {
 		}
 		lags := v.Lags[m.ID]
 		if len(lags) < lagSamples {
-			return fmt.Errorf("the learner on %s was seen %d of %d times in a row", name, len(lags), lagSamples)
+			return fmt.Errorf("the learner on %s answers (check %d of %d)", name, len(lags), lagSamples)
 		}
 		if worst := slices.Max(lags); worst > MaxLag {
 			return fmt.Errorf("the learner on %s is %d entries behind the leader, at most %d are allowed", name, lags[len(lags)-1], MaxLag)
@@ -145,7 +145,7 @@ func votes(name string) Condition {
 			}
 		}
 		if l := v.LookOf(m.ID); l.Answers() && l.Learner {
-			return fmt.Errorf("the member on %s takes itself for a learner", name)
+			return fmt.Errorf("the member on %s still reports that it is a learner", name)
 		}
 		return nil
 	}
@@ -174,7 +174,7 @@ func upFor(d time.Duration) Condition {
 		for _, m := range v.LivingVoters() {
 			name := v.HostOf(m)
 			if up, known := v.uptime(name); known && up < d {
-				return fmt.Errorf("etcd on %s was started at %s, and etcd wants its voters to have been connected for %v", name, v.Taken.Add(-up).Format(time.TimeOnly), HealthInterval)
+				return fmt.Errorf("etcd on %s started at %s, and etcd accepts a membership change only after all voters have been connected for %v", name, v.Taken.Add(-up).Format(time.TimeOnly), HealthInterval)
 			}
 		}
 		return nil
@@ -202,10 +202,10 @@ func ranFor(name string, d time.Duration) Condition {
 		}
 		up, ok := v.uptime(name)
 		if !ok {
-			return fmt.Errorf("etcd on %s does not run", name)
+			return fmt.Errorf("etcd on %s is not running", name)
 		}
 		if up < d {
-			return fmt.Errorf("soaking: etcd on %s has run for %v of %v", name, up.Round(time.Second), d)
+			return fmt.Errorf("soak time: etcd on %s has run for %v of %v", name, up.Round(time.Second), d)
 		}
 		return nil
 	}
@@ -248,14 +248,14 @@ func inPlace(a Install) Condition {
 		}
 		f := facts.Files[a.path()]
 		if !f.Exists {
-			return fmt.Errorf("%s is not on %s", a.path(), a.Host)
+			return fmt.Errorf("%s does not exist on %s", a.path(), a.Host)
 		}
 		want, err := v.content(a)
 		if err != nil {
 			return err
 		}
 		if !bytes.Equal(f.Content, want) {
-			return fmt.Errorf("%s on %s differs", a.path(), a.Host)
+			return fmt.Errorf("%s on %s does not have the expected contents", a.path(), a.Host)
 		}
 		o := v.owned(a.File)
 		if f.Owner != o.Owner || f.Group != o.Group || f.Mode.Perm() != o.Mode.Perm() {
@@ -285,7 +285,7 @@ func isFresh(a Refresh) Condition {
 			return err
 		}
 		if !bytes.Equal(f.Content, want) {
-			return fmt.Errorf("%s on %s has other endpoints", a.path(), a.Host)
+			return fmt.Errorf("%s on %s has outdated endpoints", a.path(), a.Host)
 		}
 		return nil
 	}
@@ -302,7 +302,7 @@ func fileGone(name, path string) Condition {
 			return err
 		}
 		if facts.Files[path].Exists {
-			return fmt.Errorf("%s is on %s", path, name)
+			return fmt.Errorf("%s exists on %s", path, name)
 		}
 		return nil
 	}
@@ -320,7 +320,7 @@ func hasDir(name string, d config.OwnedFile) Condition {
 		case !got.Exists && lacksRights(got.Problem):
 			return &Hidden{Host: name, Path: d.Path}
 		case !got.Exists:
-			return fmt.Errorf("%s is not on %s", d.Path, name)
+			return fmt.Errorf("%s does not exist on %s", d.Path, name)
 		case got.Owner != d.Owner || got.Group != d.Group || got.Mode.Perm() != d.Mode.Perm():
 			return fmt.Errorf("%s on %s is %s:%s %04o", d.Path, name, got.Owner, got.Group, got.Mode.Perm())
 		}
@@ -339,7 +339,7 @@ func dirEmpty(name, path string) Condition {
 			return err
 		}
 		if left := contents(facts.Dirs[path]); len(left) > 0 {
-			return fmt.Errorf("%s on %s holds %s", path, name, strings.Join(left, ", "))
+			return fmt.Errorf("%s on %s contains %s", path, name, strings.Join(left, ", "))
 		}
 		return nil
 	}
@@ -430,7 +430,7 @@ func loaded(name string) Condition {
 			return err
 		}
 		if facts.Units[v.unit()].Stale {
-			return fmt.Errorf("systemd on %s has not read the changed unit", name)
+			return fmt.Errorf("systemd on %s has not reloaded the changed unit", name)
 		}
 		return nil
 	}
@@ -475,11 +475,11 @@ func snapshotFresh(v View) error {
 	s := v.Admin.Snapshot
 	switch {
 	case s == nil:
-		return errors.New("no verified snapshot is there")
+		return errors.New("there is no verified snapshot")
 	case s.ClusterID != v.ClusterID():
-		return fmt.Errorf("the newest snapshot is of cluster %s", ID(s.ClusterID))
+		return fmt.Errorf("the newest snapshot belongs to cluster %s", ID(s.ClusterID))
 	case !slices.Equal(s.Members, v.IDs()):
-		return errors.New("the newest snapshot is from before the last change of members")
+		return errors.New("the newest snapshot was taken before the last membership change")
 	case v.Taken.Sub(s.Taken) > 10*time.Minute:
 		return fmt.Errorf("the newest snapshot is %v old", v.Taken.Sub(s.Taken).Round(time.Minute))
 	}

@@ -12,7 +12,7 @@ import (
 // consentName is the safeguard that a human is.
 const consentName = "consent"
 
-// Agreement asks a human for consent.
+// Agreement asks the user for confirmation.
 type Agreement struct {
 	// Given is the code that came with the command; empty when none did.
 	Given string
@@ -22,8 +22,8 @@ type Agreement struct {
 	Out io.Writer
 }
 
-// Ask shows what is at stake and takes the code. Anything but the right code is
-// a refusal. It ends with ctx; a line that is typed after that goes unread.
+// Ask shows what would be lost and reads the confirmation code. Anything but the right
+// code is a refusal. Ask returns when ctx ends, and ignores a line that is typed later.
 func (a Agreement) Ask(ctx context.Context, c Consent) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "This will %s:\n", c.Verb)
@@ -31,26 +31,26 @@ func (a Agreement) Ask(ctx context.Context, c Consent) error {
 		b.WriteString(wrap("  ", "    ", Plain(s, a.In == nil)))
 	}
 	if _, err := io.WriteString(a.Out, b.String()); err != nil {
-		return fmt.Errorf("%w: nobody watches any more: %w", ErrInterrupted, err)
+		return fmt.Errorf("%w: the output cannot be written: %w", ErrInterrupted, err)
 	}
-	const needed = "the code of what is to be lost, which is the cluster's ID where it has one"
+	const needed = "the confirmation code, which is the cluster ID if there is one"
 	no := func(found string) error {
 		return &Refusal{Safeguard: consentName, Found: found, Needed: needed, Show: shows[consentName]}
 	}
 	switch {
 	case c.Code == "":
-		return no("there is no code, so nobody can agree")
+		return no("no confirmation code could be determined")
 	case a.Given == c.Code:
 		return nil
 	case a.Given != "":
 		// The right code is not told to whoever came with a wrong one: that is
 		// how the wrong cluster is destroyed.
-		return &Refusal{Safeguard: consentName, Found: fmt.Sprintf("-confirm=%s is not the code of what is here", a.Given),
-			Needed: needed, Show: shows[consentName], Hint: "is this the right inventory? -plan shows the code"}
+		return &Refusal{Safeguard: consentName, Found: fmt.Sprintf("-confirm=%s does not match the confirmation code for this cluster", a.Given),
+			Needed: needed, Show: shows[consentName], Hint: "check that this is the right inventory; -plan shows the code"}
 	case a.In == nil:
-		return no("nobody is at a terminal to agree")
+		return no("there is no terminal to ask for confirmation")
 	}
-	fmt.Fprintf(a.Out, "To agree, type the code %s: ", c.Code)
+	fmt.Fprintf(a.Out, "To confirm, type the code %s: ", c.Code)
 	type answer struct {
 		text string
 		err  error
@@ -67,24 +67,24 @@ func (a Agreement) Ask(ctx context.Context, c Consent) error {
 	case got := <-typed:
 		if got.err != nil && got.text == "" {
 			fmt.Fprintln(a.Out)
-			return no("nothing was typed")
+			return no("no code was typed")
 		}
 		if s := strings.TrimSpace(got.text); s != c.Code {
-			return no(fmt.Sprintf("%q was typed", s))
+			return no(fmt.Sprintf("%q was typed, which is not the code", s))
 		}
 	}
 	return nil
 }
 
-// ByHand tells the command that comes with consent.
+// ByHand returns the command with the confirmation code.
 func (c Consent) ByHand(command string) string {
 	if c.Code == "" {
-		return command + "   # it tells the code, which only root can see, and waits for it"
+		return command + "   # prints the confirmation code (reading it needs root) and asks for it"
 	}
 	return command + " -confirm=" + c.Code
 }
 
-// Consent is what a human has to agree to before data is set aside or deleted.
+// Consent is what the user has to confirm before data is set aside or deleted.
 type Consent struct {
 	Verb string // "set aside", "delete"
 	// Code is what has to be typed: the cluster ID in hex, or where none can be
@@ -111,7 +111,7 @@ func (v View) consent(verb, command string) *Consent {
 		hv, _ := v.Host(h.Name)
 		hidden = hidden || v.hiddenOn(h.Name, dataDirs(h)...) != nil
 		if v.lacksData(h.Name) {
-			lacking = append(lacking, fmt.Sprintf("NO DATA: a member has run on %s, and nothing of it is in %s: is the disk mounted?", h.Name, strings.Join(dataDirs(h), ", ")))
+			lacking = append(lacking, fmt.Sprintf("NO DATA: a member has run on %s, but %s contains none of its data; check that the disk is mounted", h.Name, strings.Join(dataDirs(h), ", ")))
 		}
 		var used int64
 		for _, path := range dataDirs(h) {
@@ -123,7 +123,7 @@ func (v View) consent(verb, command string) *Consent {
 		}
 		size := Bytes(used)
 		if !hv.Reachable() { // which is not to be taken for a host that has nothing
-			size = "not reached: what it has stays"
+			size = "unreachable: its data is not touched"
 		}
 		where = append(where, fmt.Sprintf("%s (%s)", h.Name, size))
 		names = append(names, h.Name)

@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// Falling is why a member does not answer whose process ends each time that
+// Falling is the error for a member in a crash loop: its process exits each time that
 // systemd starts it.
 type Falling struct {
 	Host, Unit string
@@ -14,16 +14,16 @@ type Falling struct {
 	Err        error  // what the member's endpoint says
 }
 
-// Error names the command that tells more.
+// Error includes the command that shows the log.
 func (f *Falling) Error() string {
-	what := "ends as soon as it is started"
+	what := "is in a crash loop"
 	if f.Failed {
-		what = "has ended"
+		what = "has exited"
 	}
-	return fmt.Sprintf("%s on %s %s (%s); why, it says there: journalctl -u %s -n 40", f.Unit, f.Host, what, f.State, f.Unit)
+	return fmt.Sprintf("%s on %s %s (%s); to see why, run on that host: journalctl -u %s -n 40", f.Unit, f.Host, what, f.State, f.Unit)
 }
 
-// Unwrap gives what the endpoint says.
+// Unwrap returns the endpoint's error.
 func (f *Falling) Unwrap() error { return f.Err }
 
 // comesUp holds when the member on a host answers and has published its name.

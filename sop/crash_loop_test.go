@@ -37,9 +37,9 @@ func TestFalling(t *testing.T) {
 		starting, falling, failed := as("activating", "start", 0), as("activating", "auto-restart", 2), as("failed", "failed", 1)
 		var f *Falling
 		require.False(g.t, errors.As(starting, &f))
-		require.ErrorContains(g.t, falling, "ends as soon as it is started (activating, auto-restart, exit status 2)")
+		require.ErrorContains(g.t, falling, "is in a crash loop (activating, auto-restart, exit status 2)")
 		require.ErrorContains(g.t, falling, "journalctl -u etcd.service")
-		require.ErrorContains(g.t, failed, "has ended (failed, failed, exit status 1)")
+		require.ErrorContains(g.t, failed, "has exited (failed, failed, exit status 1)")
 
 		var n falls
 		for range 10 {
@@ -101,7 +101,7 @@ func TestAddAfterFullDisk(t *testing.T) {
 		g.up()
 		op := g.operator()
 		op.on = func(r Record) {
-			if r.Title == "let systemd read the unit" && r.State == Done { // and it would be started next
+			if r.Title == "reload systemd's unit files" && r.State == Done { // and it would be started next
 				op.Runner.Journal = JournalFunc(func(Record) error { return ErrInterrupted })
 			}
 		}
@@ -141,7 +141,7 @@ func TestLearnerComesUpMeanwhile(t *testing.T) {
 		g.up()
 		op := g.operator()
 		op.on = func(r Record) {
-			if r.Title == "wait until caught up" && (r.State == Done || r.State == Skipped) {
+			if r.Title == "wait until the learner is in sync" && (r.State == Done || r.State == Skipped) {
 				op.Runner.Journal = JournalFunc(func(Record) error { return ErrInterrupted })
 			}
 		}

@@ -19,7 +19,7 @@ func (p CreateCluster) authStages(v View, formed Condition) []Stage {
 	for i := range steps { // not what a cluster that is being replaced says
 		steps[i].Until = All(formed, steps[i].Until)
 	}
-	return []Stage{{"let etcdctl log in", abreast(files)}, {"enable authentication", steps}}
+	return []Stage{{"set up etcdctl's login", abreast(files)}, {"enable authentication", steps}}
 }
 
 // authNeeds are the safeguards of -auth. An empty cluster has no clients to lock out, but

@@ -13,13 +13,12 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-// CreateCluster brings up the cluster that the inventory describes.
+// CreateCluster creates the cluster that the inventory describes.
 //
-// All hosts are looked at before the first is touched. A host has etcd if its
-// unit runs, its data directory holds a log, or a living peer lists it; one
-// that cannot be reached counts as having it, since it could come back. What
-// is there already is only replaced when etcd_clean allows it, etcd_safeguard
-// does not forbid it, and a human agreed.
+// All hosts are inspected before the first change. A host has etcd if its unit is running,
+// its data directory contains a WAL, or an available peer lists it. An unreachable host
+// counts as having etcd, because it could come back. An existing etcd is replaced only if
+// etcd_clean allows it, etcd_safeguard does not forbid it, and the user confirms.
 type CreateCluster struct {
 	// Clean and Safeguard override the inventory, nil where they do not.
 	Clean, Safeguard *bool
@@ -61,13 +60,13 @@ func overrides(clean, safeguard *bool) string {
 	return s
 }
 
-// Lossy says that data may be set aside.
+// Lossy implements Destructive.
 func (p CreateCluster) Lossy() {}
 
 // Plan implements Procedure.
 func (p CreateCluster) Plan(v View) (Plan, error) {
 	if len(v.Wanted.Hosts) == 0 {
-		return Plan{}, refuse("inventory-sound", "", "add hosts to it", "group %s has no hosts", v.Wanted.Name)
+		return Plan{}, refuse("inventory-sound", "", "add hosts to that group in the inventory", "group %s has no hosts", v.Wanted.Name)
 	}
 	plan := Plan{
 		NoCluster: true,
@@ -116,7 +115,7 @@ func (p CreateCluster) Plan(v View) (Plan, error) {
 		if errors.As(err, &r) {
 			// It may be one of ours that was cut off, which would be gone on with. A run
 			// has to see that, or it is refused.
-			plan.Warnings = append(plan.Warnings, "whether what is there may be replaced is not known without root: "+plain(err))
+			plan.Warnings = append(plan.Warnings, "without root, it is unknown whether the existing etcd may be replaced: "+plain(err))
 			plan.Needs = append(plan.Needs, Safeguard{Name: r.Safeguard, Show: r.Show, Holds: View.membersHidden})
 		}
 		plan.Consent = v.consent("set aside", p.String())
@@ -144,7 +143,7 @@ func (p CreateCluster) Plan(v View) (Plan, error) {
 // unit file. A package's unit stays in both cases, and then only a resumed run is exempt.
 func notMovedAway(resumed bool) Safeguard {
 	return Safeguard{Name: "moved-away", Show: "etcdctl member list, on the hosts of other copies of the inventory",
-		Risk: "an empty cluster takes the place of one that serves on other hosts",
+		Risk: "an empty cluster replaces one that is still running on other hosts",
 		Holds: func(v View) error {
 			takenDown := !v.anyExisting() && slices.ContainsFunc(v.Wanted.Hosts, func(h inventory.Host) bool {
 				facts := v.hostView(h.Name).Facts
@@ -154,8 +153,10 @@ func notMovedAway(resumed bool) Safeguard {
 			if v.Admin.ClusterID == 0 || len(v.hostsWithEtcd()) > 0 || takenDown {
 				return nil
 			}
-			return &Refusal{Found: "none of these hosts has etcd, and cluster " + ID(v.Admin.ClusterID) + " is remembered: it may serve on others",
-				Needed: "hosts of a cluster that was taken down", Hint: "does " + v.Inventory.Path + " name its members? Or is it another inventory's, in the same directory: give each a directory of its own. If that cluster is gone for good: destroyCluster forgets it"}
+			return &Refusal{Found: "none of these hosts has etcd, but cluster " + ID(v.Admin.ClusterID) + " is recorded for this inventory and may be running on other hosts",
+				Needed: "no other cluster recorded for this inventory", Hint: "check that " + v.Inventory.Path + " lists that cluster's members. " +
+					"If the record belongs to another inventory in the same directory, give each inventory its own directory. " +
+					"If that cluster no longer exists, delete the record: destroyCluster"}
 		}}
 }
 
@@ -163,10 +164,10 @@ func notMovedAway(resumed bool) Safeguard {
 // on the same disk.
 func roomForLog(name string) Safeguard {
 	return Safeguard{Name: "disk", Show: "df -h DATA",
-		Risk: "etcd does not start there, and what was there before is stopped by then",
+		Risk: "etcd may fail to start on that host, after the old cluster has already been stopped",
 		Holds: func(v View) error {
 			spec := v.Spec(name)
-			return v.hasRoom(name, map[string]int64{logHome(spec): walRoom}, "", "two segments of the log")
+			return v.hasRoom(name, map[string]int64{logHome(spec): walRoom}, "", "two WAL segments")
 		}}
 }
 
@@ -193,7 +194,7 @@ func (p CreateCluster) build(v View, token string) []Stage {
 	formed := formedAs(id, hosts)
 	var certs []Step
 	if v.layout().TLS {
-		certs = append(certs, Step{ID: StepMakeCA, Title: "make the CA", Act: MakeCA{}, Until: hasCA, Needs: []Safeguard{caForCreate()}})
+		certs = append(certs, Step{ID: StepMakeCA, Title: "create the CA", Act: MakeCA{}, Until: hasCA, Needs: []Safeguard{caForCreate()}})
 	}
 	var install, files, start, finish []Step
 	for _, spec := range hosts {
@@ -212,17 +213,17 @@ func (p CreateCluster) build(v View, token string) []Stage {
 		start[i].Until = either(formed, start[i].Until)
 		h := start[i].Host
 		// Not before: who gives up until then leaves nothing that a machine starts by itself.
-		start = append(start, enable(v, h), Step{ID: StepWaitMember, Title: "wait until it answers", Host: h, Until: either(formed, comesUp(h)), Patience: Starting, Etcd: true, Sees: &Glimpse{Unit: true}})
+		start = append(start, enable(v, h), Step{ID: StepWaitMember, Title: "wait until the member answers", Host: h, Until: either(formed, comesUp(h)), Patience: Starting, Etcd: true, Sees: &Glimpse{Unit: true}})
 	}
-	start = append(abreast(start), Step{ID: StepWaitCluster, Title: "wait until all members agree", Until: All(formed, hasLeader), Patience: Starting, Etcd: true})
+	start = append(abreast(start), Step{ID: StepWaitCluster, Title: "wait until the cluster has formed", Until: All(formed, hasLeader), Patience: Starting, Etcd: true})
 	for _, spec := range hosts {
 		env := Refresh{Host: spec.Name, File: EnvFile}
-		finish = append(finish, Step{ID: StepRefreshClientEnv, Title: "refresh etcdctl.sh", Host: spec.Name, Act: env, Until: isFresh(env), Together: true})
+		finish = append(finish, Step{ID: StepRefreshClientEnv, Title: "update etcdctl.sh", Host: spec.Name, Act: env, Until: isFresh(env), Together: true})
 	}
 	for _, name := range v.Wanted.InfraHosts {
 		if _, member := v.Wanted.Host(name); !member {
 			env := Refresh{Host: name, File: EnvFile}
-			finish = append(finish, Step{ID: StepRefreshClientEnv, Title: "refresh etcdctl.sh", Host: name, Act: env, Until: owed(v, name, isFresh(env))})
+			finish = append(finish, Step{ID: StepRefreshClientEnv, Title: "update etcdctl.sh", Host: name, Act: env, Until: owed(v, name, isFresh(env))})
 		}
 	}
 	finish = append(abreast(finish), createTargets(v)...)
@@ -231,21 +232,21 @@ func (p CreateCluster) build(v View, token string) []Stage {
 		{"issue certificates", certs},
 		{"prepare the hosts", abreast(files)},
 		{"start all members at once", start},
-		{"make it known", finish},
+		{"update the configuration files", finish},
 	}, p.authStages(v, formed)...)
 	// Last of all: until the ID is recorded, a rerun resumes this creation.
 	last := &stages[len(stages)-1]
-	last.Steps = append(last.Steps, Step{ID: StepRecordClusterID, Title: "remember the cluster's ID", Act: Remember{}, Until: remembers(id)})
+	last.Steps = append(last.Steps, Step{ID: StepRecordClusterID, Title: "record the cluster ID", Act: Remember{}, Until: remembers(id)})
 	return stages
 }
 
 func remembers(id uint64) Condition {
 	return func(v View) error {
 		if v.Admin.ClusterID != id {
-			return fmt.Errorf("cluster %s is not remembered yet", ID(id))
+			return fmt.Errorf("cluster ID %s is not recorded yet", ID(id))
 		}
 		if r := v.Admin.Restoring; id == 0 && r != nil && !r.Done {
-			return errors.New("a restore is not given up yet")
+			return errors.New("an unfinished restore is still recorded")
 		}
 		return nil
 	}
@@ -283,7 +284,7 @@ func formedAsWanted(v View) error { return formedOn(v, v.reachableHosts()) }
 func formedAs(id uint64, hosts []inventory.Host) Condition {
 	return func(v View) error {
 		if v.ClusterID() != id {
-			return fmt.Errorf("no cluster %s answers yet", ID(id))
+			return fmt.Errorf("cluster %s does not answer yet", ID(id))
 		}
 		return formedOn(v, hosts)
 	}
@@ -299,7 +300,7 @@ func formedOn(v View, hosts []inventory.Host) error {
 		}
 	}
 	if n := len(v.Members); n != len(v.Wanted.Hosts) {
-		return fmt.Errorf("there are %d members, the inventory has %d hosts", n, len(v.Wanted.Hosts))
+		return fmt.Errorf("the cluster has %d members, but the inventory has %d hosts", n, len(v.Wanted.Hosts))
 	}
 	return nil
 }
@@ -501,7 +502,8 @@ func (v View) endingCA() []string {
 	if v.Admin.Signer == nil || !v.layout().TLS || ends.Sub(v.Taken) >= certificatesLast {
 		return nil
 	}
-	return []string{fmt.Sprintf("the CA ends at %s, and the new certificates with it: when the cluster serves, let another CA take its place: rotateCerts -ca=trust", ends.Format(time.RFC3339))}
+	return []string{fmt.Sprintf("the CA expires at %s, and the new certificates expire with it; once the cluster is running, "+
+		"rotate the CA: rotateCerts -ca=trust", ends.Format(time.RFC3339))}
 }
 
 // caForCreate: a CA is made only when no host has one; elsewhere the CA in
@@ -513,11 +515,14 @@ func caForCreate() Safeguard {
 				return nil
 			}
 			if v.Admin.CAProblem != "" {
-				return &Refusal{Found: v.Admin.CAProblem, Needed: "a CA in files/pki, or none"}
+				return &Refusal{Found: v.Admin.CAProblem, Needed: "a valid CA in files/pki, or none at all",
+					Hint: "correct the files, or copy files/pki from the admin host that created the CA"}
 			}
 			if ends := pki.NotAfter(v.Admin.Signer); v.Admin.Signer != nil && !v.Taken.Before(ends) {
-				return &Refusal{Found: "the CA in files/pki has ended at " + ends.Format(time.RFC3339) + ", and all certificates with it", Needed: "a CA that can sign",
-					Hint: "sign it anew with the key that it has, and put that in its place here, on every host and at every client: openssl x509 -in files/pki/ca/ca.crt -signkey files/pki/ca/ca.key -days 36500; then restart etcd on every host, since it reads its CA when it starts: systemctl restart --no-block etcd"}
+				return &Refusal{Found: "the CA in files/pki expired at " + ends.Format(time.RFC3339) + ", and all certificates expired with it", Needed: "a CA that has not expired",
+					Hint: "renew the CA certificate with its existing key: openssl x509 -in files/pki/ca/ca.crt -signkey " +
+						"files/pki/ca/ca.key -days 36500. Install the result in files/pki, on every host and on every client. " +
+						"Then restart etcd on every host, because it reads its CA only at startup: systemctl restart --no-block etcd"}
 			}
 			onHost := sameCAOn
 			if v.Admin.CA == "" {
@@ -544,8 +549,9 @@ func noCAOn(v View, name string) error {
 			return err
 		}
 		if hv.Facts.Files[path].Exists {
-			return &Refusal{Host: name, Found: "it has a CA certificate, " + path + ", and there is no CA in files/pki", Needed: "the CA that this host's certificates are from",
-				Hint: "copy files/pki from the admin host that set it up; if it is lost for good, move " + path + " away on every host: then another is made, which clients have to trust"}
+			return &Refusal{Host: name, Found: "the host has the CA certificate " + path + ", but there is no CA in files/pki", Needed: "the CA that signed this host's certificates",
+				Hint: "copy files/pki from the admin host that set up this host. If the CA is permanently lost, move " + path + " away on every host; createCluster then " +
+					"creates a new CA, which all clients must trust"}
 		}
 	}
 	return nil
@@ -565,7 +571,7 @@ func portsFree(name string) Safeguard {
 			spec := v.Spec(name)
 			for _, port := range []int{spec.ClientPort, spec.PeerPort} {
 				if by, taken := facts.Ports[port]; taken {
-					return &Refusal{Host: name, Found: fmt.Sprintf("port %d is taken by %s (address already in use), and %s does not run", port, by, v.unit()), Needed: "free ports", Hint: "stop what listens there"}
+					return &Refusal{Host: name, Found: fmt.Sprintf("port %d is in use by %s (address already in use), and %s is not running", port, by, v.unit()), Needed: "free client and peer ports", Hint: "stop the process that listens on the port"}
 				}
 			}
 			return nil
@@ -592,7 +598,8 @@ func isBlankOr(name string, id uint64) Safeguard {
 				if who, err := Identify(d.WALHead); err == nil && who.Cluster == id {
 					continue
 				}
-				return &Refusal{Host: name, Found: path + " holds other data", Needed: "an empty data directory"}
+				return &Refusal{Host: name, Found: path + " contains data that does not belong to the new cluster", Needed: "an empty data directory",
+					Hint: "move the contents elsewhere, then run the same command again"}
 			}
 			return nil
 		}}

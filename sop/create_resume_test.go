@@ -48,7 +48,7 @@ func (g *ground) keeps(token string) {
 func TestCreateCleanResumesByToken(t *testing.T) {
 	for name, kill := range map[string]func(*ground, Procedure){
 		"before the last steps": func(g *ground, p Procedure) { g.killAtNth(p, "set initial-cluster-state to existing", 2) },
-		"before the last step":  func(g *ground, p Procedure) { g.killAt(p, "remember the cluster's ID") },
+		"before the last step":  func(g *ground, p Procedure) { g.killAt(p, "record the cluster ID") },
 		"after the last step":   (*ground).killAtTheEnd,
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -83,7 +83,7 @@ func (v View) dataWarnings(name string) []string {
 	case !hv.Reachable() || hiddenIn(name, hv.Facts, append(dataDirs(own), v.layout().Conf)...) != nil:
 		return nil
 	case v.misplacedData(name) != "":
-		return []string{v.misplacedData(name) + "; the member's own is set aside"}
+		return []string{v.misplacedData(name) + "; the directory that the member uses is set aside"}
 	case listed && m.Started() && len(logOf(hv.Facts, own)) == 0:
 		return []string{fmt.Sprintf("no data of the member on %s was found in %s; if it is elsewhere, it is not set aside", name, strings.Join(dataDirs(own), " or "))}
 	}

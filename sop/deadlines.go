@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Patience names how long something may take. The zero Patience is Brief.
+// Patience names a timeout in Deadlines. The zero Patience is Brief.
 type Patience int
 
 // The rows of the table of deadlines.
@@ -28,11 +28,11 @@ const (
 	patiences                  // how many there are
 )
 
-// Deadlines is the one table of deadlines.
+// Deadlines is the table of all timeouts.
 type Deadlines [patiences]time.Duration
 
-// StandardDeadlines are those of production. Who presses Ctrl-C waits for what is on
-// its way, for Calling or Acting at most.
+// StandardDeadlines returns the timeouts for production. After Ctrl-C, a run waits for the
+// action in progress, for Calling or Acting at most.
 func StandardDeadlines() Deadlines {
 	return Deadlines{
 		Brief:      10 * time.Second,
@@ -53,26 +53,26 @@ func StandardDeadlines() Deadlines {
 	}
 }
 
-// HealthInterval is how long voters must have been connected before etcd lets
-// the membership change (etcdserver.HealthInterval, a constant of the server).
+// HealthInterval is how long voters must have been connected before etcd accepts a
+// membership change (etcdserver.HealthInterval, a constant of the server).
 const HealthInterval = 5 * time.Second
 
-// LockTTL is how long the lock of a dead operator outlives it.
+// LockTTL is how long the lock remains after the process that holds it has died.
 const LockTTL = 10 * time.Second
 
 // Soak is the pause between the members of a rolling procedure in production:
 // Patroni's loop_wait.
 const Soak = 10 * time.Second
 
-// ParseMoment reads a moment of the near future: RFC 3339, or HH:MM of the day of
-// now, where now's zone is meant.
+// ParseMoment parses a time in the near future: RFC 3339, or HH:MM on the day and in the
+// time zone of now.
 func ParseMoment(text string, now time.Time) (time.Time, error) {
 	if t, err := time.Parse(time.RFC3339, text); err == nil {
 		return t, nil
 	}
 	t, err := time.Parse("15:04", text)
 	if err != nil {
-		return time.Time{}, errors.New("give a time as HH:MM, which is today, or as in 2006-01-02T15:04:05+02:00")
+		return time.Time{}, errors.New("give a time as HH:MM (today) or in the form 2006-01-02T15:04:05+02:00")
 	}
 	return time.Date(now.Year(), now.Month(), now.Day(), t.Hour(), t.Minute(), 0, 0, now.Location()), nil
 }

@@ -11,29 +11,29 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/version"
 )
 
-// Defragment gives the space that a member's database holds and does not use
-// back to its filesystem: one member at a time, followers first, the leader last
-// and after it has handed over, and only where it pays.
+// Defragment returns the unused space in each member's database to the filesystem. It
+// defragments one member at a time, and only members where that frees enough space.
+// Followers come first; the leader comes last, after a leadership transfer.
 //
-// A member that is defragmented writes its database anew, and answers nobody
-// until that is done. Nothing can stop it: one whose operator was killed goes on,
-// and a rerun finds a member that does not answer, and waits, or refuses.
+// A member serves no requests while it rewrites its database, and this cannot be
+// cancelled. If the run is killed, the member continues; a rerun finds that it does not
+// answer, and waits or refuses.
 //
-// Only those are defragmented whom the plan names. A member counts what a compaction
-// freed when it writes the next time, so on a quiet cluster one may begin to pay while
-// the others are done. Then the run ends with its goal not reached, and the next does
-// the rest. Compact leaves it counted.
+// Only the members in the plan are defragmented. A member reports the space that a
+// compaction freed only after its next write, so on an idle cluster one may cross the
+// threshold during the run. The run then ends without reaching its goal, and the next run
+// does the rest. Compact avoids this by making members update the size.
 type Defragment struct {
 	// Least is how much a member has to win, in bytes; less than LeastEver is no win.
 	Least int64
 	Soak  time.Duration // how long the cluster is left in peace between two members
 }
 
-// LeastWin is what a member has to win unless somebody says otherwise.
+// LeastWin is the default for how many bytes a defragmentation must free.
 const LeastWin = 100 << 20
 
-// LeastEver is what a member has to win in any case: a database that was just written
-// anew has pages that are not in use, too, a few dozen kilobytes of them.
+// LeastEver is the lower limit for that threshold: even a freshly rewritten database has a
+// few dozen kilobytes of unused pages.
 const LeastEver = 1 << 20
 
 // leastShare is the part of a database that has to be unused, unless it is full.
@@ -45,7 +45,7 @@ func (p Defragment) String() string { return "defrag" }
 // Plan implements Procedure.
 func (p Defragment) Plan(v View) (Plan, error) {
 	if !v.Exists() {
-		return Plan{}, v.nobody("look at it with: status")
+		return Plan{}, v.nobody("to diagnose the cluster: status")
 	}
 	plan := Plan{Needs: []Safeguard{
 		inventorySound(), notKubeadm(), mayAdminister(), quorate(), oneCluster(), sameCluster(), sameList(), nothingPending(), inventoryAgrees(),
@@ -60,7 +60,7 @@ func (p Defragment) Plan(v View) (Plan, error) {
 		}
 	}
 	if n := len(v.Voters()); n < 2 && len(plan.Stages) > 0 {
-		plan.Warnings = append(plan.Warnings, "with one voter nobody answers meanwhile")
+		plan.Warnings = append(plan.Warnings, "the cluster has only one voter, so it is unavailable during the defragmentation")
 	}
 	if plan.Empty() {
 		return Plan{Warnings: plan.Warnings, Reached: []Safeguard{mayAdminister(), everyVoterAnswers()}}, nil
@@ -68,8 +68,8 @@ func (p Defragment) Plan(v View) (Plan, error) {
 	return plan, nil
 }
 
-// Awaits is a member that an earlier run left at it: it does not answer before
-// it is done.
+// Awaits implements Awaiter: it waits for a member that is still defragmenting after an
+// interrupted run.
 func (p Defragment) Awaits(v View) error { return runningAnswer(v) }
 
 // least is how much a member has to win.
@@ -90,9 +90,9 @@ func (p Defragment) wins(v View, m Member) string {
 	case !l.Answers():
 		return fmt.Sprintf("%s does not answer: %s", v.HostOf(m), short(l.Problem))
 	case p.pays(l, v):
-		return text + fmt.Sprintf("; defragmenting wins about %s, and it answers nobody meanwhile", Bytes(l.DBSize-l.DBUsed))
+		return text + fmt.Sprintf("; defragmenting frees about %s, and the member serves no requests meanwhile", Bytes(l.DBSize-l.DBUsed))
 	}
-	return text + fmt.Sprintf("; defragmenting does not pay: it would win %s, wanted are %s and %.0f %%", Bytes(l.DBSize-l.DBUsed), Bytes(p.least()), 100*leastShare)
+	return text + fmt.Sprintf("; skipped: defragmenting would free %s, and the minimum is %s and %.0f %%", Bytes(l.DBSize-l.DBUsed), Bytes(p.least()), 100*leastShare)
 }
 
 // member defragments one, once the others have had their peace since the last.
@@ -113,7 +113,7 @@ func (p Defragment) member(v View, m Member, another bool) []Step {
 	return append(steps,
 		Step{ID: StepDefragment, Title: "defragment", Host: h, Act: DefragMember{Host: h}, Until: done, Patience: Starting, Etcd: true,
 			Needs: needs(canRestart(h), votersKeepUp(), notLeading(m.ID), roomToDefrag(h))},
-		Step{ID: StepWaitMember, Title: "wait until it answers", Host: h, Until: All(answers(h), hasLeader, keptUp(h)), Patience: Starting, Etcd: true},
+		Step{ID: StepWaitMember, Title: "wait until the member answers", Host: h, Until: All(answers(h), hasLeader, keptUp(h)), Patience: Starting, Etcd: true},
 	)
 }
 
@@ -127,7 +127,7 @@ func (p Defragment) defragmented(id uint64, before Look) Condition {
 		case !l.Answers():
 			return fmt.Errorf("the member on %s does not answer: %s", v.HostOf(m), short(l.Problem))
 		case p.pays(l, v) && l.DBSize > before.DBSize-(before.DBSize-before.DBUsed)/2:
-			return fmt.Errorf("the database of %s has %s, %s of them in use", v.HostOf(m), Bytes(l.DBSize), Bytes(l.DBUsed))
+			return fmt.Errorf("the database on %s is %s, of which %s is in use", v.HostOf(m), Bytes(l.DBSize), Bytes(l.DBUsed))
 		}
 		return nil
 	}
@@ -139,7 +139,7 @@ func onlyFull() Safeguard {
 	s.Holds = func(v View) error {
 		for _, a := range v.Alarms() {
 			if !strings.Contains(a, "NOSPACE") {
-				return &Refusal{Found: "alarm raised: " + a, Needed: "no alarm but NOSPACE", Hint: "find the member that differs first: alarm:list"}
+				return &Refusal{Found: "alarm raised: " + a, Needed: "no alarm other than NOSPACE", Hint: "find the corrupt member first: alarm:list"}
 			}
 		}
 		return nil
@@ -151,12 +151,12 @@ func onlyFull() Safeguard {
 // middle of a defragmentation.
 func soundDefrag() Safeguard {
 	return Safeguard{Name: "defrag-version", Show: "etcdctl endpoint status --cluster -w table",
-		Risk: "a member that ends meanwhile applies entries twice, and its revisions differ from the others' from then on",
+		Risk: "a member that crashes during defragmentation applies entries twice, and its revisions then differ from the other members'",
 		Holds: func(v View) error {
 			var all refusals
 			for _, l := range v.Looks {
 				if is, ok := version.Parse(l.Version); ok && is.Line() == "3.5" && is.Before(3, 5, 6) {
-					all = append(all, &Refusal{Host: l.Host, Found: "it runs etcd " + l.Version, Needed: "etcd 3.5.6 or newer (etcd#14685)", Hint: "upgrade first"})
+					all = append(all, &Refusal{Host: l.Host, Found: "the member runs etcd " + l.Version, Needed: "etcd 3.5.6 or newer (etcd#14685)", Hint: "upgrade first: upgrade VERSION"})
 				}
 			}
 			return all.or(nil)
@@ -166,11 +166,12 @@ func soundDefrag() Safeguard {
 // roomToDefrag: the database can be written anew beside itself.
 func roomToDefrag(name string) Safeguard {
 	return Safeguard{Name: "disk", Show: "df -h DATA",
-		Risk: "the filesystem runs full while the database is written anew, and etcd ends when it cannot write its log",
+		Risk: "the disk may fill up while the database is rewritten, and etcd crashes if it cannot write its WAL",
 		Holds: func(v View) error {
 			facts, err := v.facts(name)
 			if err != nil {
-				return &Refusal{Host: name, Found: fmt.Sprintf("how much space is left there cannot be seen: %v", err), Needed: "room for the database a second time"}
+				return &Refusal{Host: name, Found: fmt.Sprintf("the free disk space cannot be determined: %v", err), Needed: "room for a second copy of the database",
+					Hint: "restore SSH access to the host, or check the space yourself and add -waive=disk"}
 			}
 			m, _ := v.At(name)
 			l, path := v.LookOf(m.ID), v.Spec(name).DataDir
@@ -179,14 +180,14 @@ func roomToDefrag(name string) Safeguard {
 				return &Hidden{Host: name, Path: path}
 			}
 			if need := l.DBUsed + l.DBUsed/10; d.FreeBytes < need {
-				return &Refusal{Host: name, Found: fmt.Sprintf("%s are free for %s, and %s of the database are in use", Bytes(d.FreeBytes), path, Bytes(l.DBUsed)),
-					Needed: Bytes(need) + ": what is in use, and a tenth", Hint: "make room there first"}
+				return &Refusal{Host: name, Found: fmt.Sprintf("%s are free for %s, and the database has %s in use", Bytes(d.FreeBytes), path, Bytes(l.DBUsed)),
+					Needed: Bytes(need) + ": the size in use plus 10%", Hint: "free disk space on the host first"}
 			}
 			return nil
 		}}
 }
 
-// DefragMember has the member on a host write its database anew.
+// DefragMember defragments the member on a host.
 type DefragMember struct{ Host string }
 
 func (a DefragMember) String() string { return "defragment the member on " + a.Host }

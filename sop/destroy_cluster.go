@@ -10,14 +10,14 @@ type DestroyCluster struct {
 // String implements Procedure.
 func (p DestroyCluster) String() string { return "destroyCluster" + overrides(p.Clean, p.Safeguard) }
 
-// Lossy says that data may be set aside.
+// Lossy implements Destructive.
 func (p DestroyCluster) Lossy() {}
 
 // Plan implements Procedure.
 func (p DestroyCluster) Plan(v View) (Plan, error) {
 	plan := takingDown(mayAdminister())
 	if len(v.hostsWithEtcd()) == 0 {
-		plan.Stages = []Stage{forgetCluster("forget the cluster")}
+		plan.Stages = []Stage{forgetCluster("delete the record of the cluster")}
 		return plan.ifOpen(v), nil
 	}
 	if err := mayReplace(v, p.Clean, p.Safeguard); err != nil {

@@ -126,7 +126,7 @@ func (d diagnosed) explains(safeguard string) bool {
 
 // blockedRule covers the failures that have no rule of their own.
 func blockedRule() rule {
-	return rule{id: "procedures-blocked", severity: SeverityWarning, cause: "A safeguard does not hold, so procedures refuse to run."}
+	return rule{id: "procedures-blocked", severity: SeverityWarning, cause: "A safeguard fails, so procedures refuse to run."}
 }
 
 // unexplained reports the safeguards of a running cluster that do not hold, unless a

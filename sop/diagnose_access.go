@@ -15,13 +15,13 @@ func accessRules() []rule {
 		{id: "credentials-missing", severity: SeverityError, explains: access, detect: credentialsMissing,
 			cause: "Authentication is enabled, and no password was given."},
 		{id: "credentials-rejected", severity: SeverityError, explains: access, detect: credentialsRejected,
-			cause: "Authentication is enabled, and the user has another password or lacks the root role."},
+			cause: "Authentication is enabled, and the password is wrong or the user lacks the root role."},
 		{id: "client-certificate-unusable", severity: SeverityError, explains: access, detect: clientCertificateUnusable,
 			cause: "The admin host has no client certificate that the members accept."},
 		{id: "ca-mismatch", severity: SeverityError, explains: append(access, "certificates"), detect: caMismatch,
-			cause: "files/pki beside the inventory does not hold the CA that signed the members' certificates."},
+			cause: "files/pki next to the inventory does not contain the CA that signed the members' certificates."},
 		{id: "inventory-urls-wrong", severity: SeverityError, explains: append(access, "inventory-agrees", "no-member"), detect: inventoryURLsWrong,
-			cause: "The members use another scheme, port or address than the inventory says."},
+			cause: "The members use a different scheme, port or address than the inventory says."},
 		{id: "cluster-changed", severity: SeverityError, explains: []string{"remembered-cluster"}, detect: clusterChanged,
 			cause: "The cluster was rebuilt by other means, or this is the wrong inventory."},
 	}
@@ -49,7 +49,7 @@ func credentialsRejected(v View) []finding {
 // Texts of TLS errors, as Go's client reports them.
 var (
 	rejectsOurCertificate = []string{"remote error: tls:"}
-	lacksOurCertificate   = []string{"no client certificate was found", "client certificate named by"}
+	lacksOurCertificate   = []string{noClientCertificate, namedClientCertificate}
 	unknownAuthority      = []string{"certificate signed by unknown authority"}
 )
 
@@ -77,7 +77,7 @@ func clientCertificateUnusable(v View) []finding {
 		slices.ContainsFunc(v.reachableNames(), func(h string) bool { return v.trustProblem(h) != nil }) {
 		return nil
 	}
-	return []finding{{message: "no member can be asked: " + problem,
+	return []finding{{message: "no member can be queried: " + problem,
 		manual: "Copy files/pki from the admin host that created the cluster, or name a valid client certificate with ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY."}}
 }
 
@@ -90,7 +90,7 @@ func caMismatch(v View) []finding {
 		return nil
 	}
 	return []finding{{message: "the cluster's CA is not in files/pki: " + problem,
-		manual: "Copy files/pki from the admin host that created the cluster to " + filepath.Dir(v.Inventory.Path) + ". Do not create a new CA: it would lock the members out of each other."}}
+		manual: "Copy files/pki from the admin host that created the cluster to " + filepath.Dir(v.Inventory.Path) + ". Do not create a new CA: the members would reject its certificates."}}
 }
 
 // lockedOut reports whether members may serve others while they turn the admin host away.

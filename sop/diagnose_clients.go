@@ -13,7 +13,7 @@ func clientRules() []rule {
 		{id: "update-pending", severity: SeverityWarning, explains: []string{"references-reachable", "references-editable"}, detect: updatesPending,
 			cause: "The members were changed while this host could not be updated, so its files list the old ones."},
 		{id: "endpoints-outdated", severity: SeverityWarning, detect: endpointsOutdated,
-			cause: "A file lists other endpoints than the cluster's voters."},
+			cause: "A file lists endpoints that differ from the cluster's voters."},
 		{id: "host-unreachable", severity: SeverityWarning, explains: []string{"references-reachable", "reachable"}, detect: hostsUnreachable,
 			cause: "SSH to the host fails, so its files cannot be checked or updated."},
 		{id: "vip-misplaced", severity: SeverityWarning, detect: messages(View.vipFindings, "Check vip-manager on the PostgreSQL hosts: systemctl status vip-manager."),
@@ -46,7 +46,7 @@ func updatesPending(v View) (all []finding) {
 		switch {
 		case !v.hostView(h).Reachable():
 			f.message += ", and it cannot be reached: " + v.unreachableBecause(h)
-			f.manual = "Bring the host back, and run reloadConfig. If it is gone for good, take it out of " + v.Inventory.Path + "."
+			f.manual = "Bring the host back, and run reloadConfig. If it is permanently gone, remove it from " + v.Inventory.Path + "."
 		case v.stubbornOn(h):
 			f.manual = "Edit the list by hand. The voters are " + strings.Join(v.VoterURLs(), ",") + "."
 			for _, s := range v.refreshmentOf(change{}).needs {
@@ -127,7 +127,8 @@ func hostsUnreachable(v View) (all []finding) {
 	for _, h := range v.Hosts {
 		_, wanted := v.Wanted.Host(h.Name)
 		if !h.Reachable() && (!wanted || !v.Exists() || v.stateOf(h.Name).alive) && !slices.Contains(v.pendingUpdates(), h.Name) {
-			all = append(all, finding{host: h.Name, message: h.Name + " cannot be reached: " + short(h.Problem), manual: "Repair SSH to the host. If it is gone for good, take it out of " + v.Inventory.Path + "."})
+			all = append(all, finding{host: h.Name, message: h.Name + " cannot be reached: " + short(h.Problem), manual: "Repair SSH access to the host. " +
+				"If it is permanently gone, remove it from " + v.Inventory.Path + "."})
 		}
 	}
 	return all

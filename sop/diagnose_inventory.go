@@ -8,14 +8,14 @@ func inventoryRules() []rule {
 		{id: "inventory-clients-unknown", severity: SeverityWarning, detect: unknownClients,
 			cause: "The inventory leaves clients of etcd unknown, and procedures that involve clients refuse to run."},
 		{id: "data-dir-differs", severity: SeverityWarning, detect: dataDirDiffers,
-			cause: "A member keeps its data in another directory than the inventory says."},
+			cause: "A member keeps its data in a different directory than the inventory says."},
 	}
 }
 
 func unknownClients(v View) (all []finding) {
 	for _, f := range v.Inventory.Warnings {
 		if f.Clients {
-			all = append(all, finding{message: f.String(), manual: "Do what stands in parentheses.", remedy: []advice{runTarget("inventory:check")}})
+			all = append(all, finding{message: f.String(), manual: "Follow the advice in parentheses.", remedy: []advice{runTarget("inventory:check")}})
 		}
 	}
 	return all
@@ -24,7 +24,8 @@ func unknownClients(v View) (all []finding) {
 func dataDirDiffers(v View) (all []finding) {
 	for _, h := range v.Wanted.Hosts {
 		if text := v.misplacedData(h.Name); text != "" && v.holdsData(h.Name) {
-			all = append(all, finding{host: h.Name, message: text, manual: "Set etcd_data and etcd_wal_dir for this host to what it has.", remedy: []advice{runTarget("inventory:check")}})
+			all = append(all, finding{host: h.Name, message: text, manual: "Set etcd_data and etcd_wal_dir for this host to the " +
+				"directories that the member uses.", remedy: []advice{runTarget("inventory:check")}})
 		}
 	}
 	return all

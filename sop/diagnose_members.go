@@ -38,11 +38,12 @@ func memberRules() []rule {
 	tls := []string{"certificates", "ca"}
 	return []rule{
 		failure("peer-url-wrong", intact(peerURLWrong), "The member list, the member's configuration and the inventory do not agree on its peer URL, so the others cannot connect to it.", "inventory-agrees", "no-member", "nothing-pending"),
-		failure("client-url-wrong", intact(clientURLWrong), "The member listens on or advertises another client URL than the inventory says, so clients cannot find it."),
+		failure("client-url-wrong", intact(clientURLWrong), "The member listens on or advertises a different client URL than the "+
+			"inventory says, so clients cannot find it."),
 		failure("config-unusable", intact(configUnusable), "The member's configuration file is missing, malformed or has an invalid value, so etcd cannot start.", "own-references"),
 		failure("tls-file-missing", intact(certificate(errTLSFileMissing, "")), "A certificate or key that the member's configuration names is missing or empty.", tls...),
 		failure("tls-key-mismatch", intact(keyMismatch), "The member's private key does not belong to its certificate.", tls...),
-		failure("tls-unknown-authority", intact(certificate(pki.ErrUnknownAuthority, "certificate signed by unknown authority")), "The member's certificate was signed by another CA than the cluster's.", tls...),
+		failure("tls-unknown-authority", intact(certificate(pki.ErrUnknownAuthority, "certificate signed by unknown authority")), "The member's certificate was not signed by the cluster's CA.", tls...),
 		failure("tls-expired", intact(certificate(pki.ErrExpired, "certificate has expired or is not yet valid")), "The member's certificate has expired or is not valid yet.", tls...),
 		failure("tls-wrong-name", intact(certificate(pki.ErrNotValidFor, "certificate is valid for", "cannot validate certificate for")), "The member's certificate does not name its address.", tls...),
 		failure("tls-wrong-usage", intact(certificate(pki.ErrUsage, "incompatible key usage")), "The member's certificate may not be used for both server and client authentication.", tls...),
@@ -51,11 +52,12 @@ func memberRules() []rule {
 		failure("member-port-taken", intact(portTaken), "The member cannot listen, because another program uses its port or its address is not on the host."),
 		failure("member-permission-denied", intact(permissionDenied), "The user that runs etcd may not open one of the member's files."),
 		failure("member-crash-loop", intact(crashLoop), "etcd exits each time that systemd starts it."),
-		failure("member-stopped", intact(memberStopped), "etcd does not run on the member's host."),
-		failure("client-url-unreachable", intact(clientURLUnreachable), "The member answers on its own host, but a firewall or a route keeps the admin host out."),
+		failure("member-stopped", intact(memberStopped), "etcd is not running on the member's host."),
+		failure("client-url-unreachable", intact(clientURLUnreachable), "The member answers on its own host, "+
+			"but a firewall or a route blocks the admin host."),
 		failure("member-unresponsive", intact(unresponsive), "etcd runs but does not answer: it is suspended, its disk hangs, or it cannot reach its peers."),
 		failure("member-partitioned", partitioned, "The member runs, but cannot exchange messages with the leader."),
-		failure("member-host-unreachable", hostGone, "The member's host is down or cut off from the network.", "reachable", "references-reachable", "unreachable"),
+		failure("member-host-unreachable", hostGone, "The member's host is down or disconnected from the network.", "reachable", "references-reachable", "unreachable"),
 		failure("member-foreign", foreignData, "The host has data of another cluster (cluster ID mismatch), often because etcd was started with an empty directory and initial-cluster-state new.", "own-data", "nothing-pending"),
 		failure("member-wiped", wiped, "The member has lost its data, and cannot rejoin under its old ID without putting acknowledged writes at risk.", "blank-host", "nothing-pending"),
 		failure("member-data-damaged", damaged, "The member's write-ahead log or database is damaged."),
@@ -163,7 +165,7 @@ func diskFull(v View, s memberState) *finding {
 	if s.crash.kind != crashDisk {
 		return nil
 	}
-	return &finding{message: s.exits(), manual: fmt.Sprintf("Free space on the disk of %s on %s. Do not delete anything in its directory member.", v.Spec(s.host).DataDir, s.host), remedy: starting(s)}
+	return &finding{message: s.exits(), manual: fmt.Sprintf("Free space on the disk of %s on %s. Do not delete anything in its member subdirectory.", v.Spec(s.host).DataDir, s.host), remedy: starting(s)}
 }
 
 func portTaken(v View, s memberState) *finding {
@@ -225,7 +227,7 @@ func clientURLUnreachable(v View, s memberState) *finding {
 	if s.alive || !asked || reply.Status == 0 && !mentions(strings.ToLower(reply.Problem), "alert", "remote error") {
 		return nil
 	}
-	return &finding{message: fmt.Sprintf("%s answers on its host, but not the admin host: %s", v.ClientURL(s.host), short(s.look.Problem)),
+	return &finding{message: fmt.Sprintf("%s answers locally, but cannot be reached from the admin host: %s", v.ClientURL(s.host), short(s.look.Problem)),
 		manual: fmt.Sprintf("Open port %d of %s to the admin host and to clients, or reach it through SSH with -tunnel.", v.Spec(s.host).ClientPort, s.host), remedy: []advice{checkAgain("-tunnel")}}
 }
 
@@ -234,7 +236,7 @@ func unresponsive(v View, s memberState) *finding {
 		return nil
 	}
 	f := &finding{message: fmt.Sprintf("etcd on %s is %s but does not answer: %s", s.host, s.unit.Active, short(s.look.Problem)),
-		manual: "A member does not answer while it starts or is defragmented; wait if that is so. The command restarts it.", remedy: repairing(s)}
+		manual: "If the member is starting or defragmenting, wait. Otherwise, the command restarts it.", remedy: repairing(s)}
 	if blocked := v.blockedPeers(s.host); blocked != "" && s.unit.Active != "active" {
 		f.message, f.manual, f.remedy = f.message+"; "+blocked, "Open the peer ports between the members, in both directions.", nil
 	}

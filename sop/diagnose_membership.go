@@ -141,9 +141,10 @@ func foreignData(v View, s memberState) *finding {
 		return nil
 	}
 	f := &finding{message: fmt.Sprintf("%s has data of cluster %s, and this is cluster %s (cluster ID mismatch)", s.host, ID(s.owner.Cluster), ID(v.ownID())),
-		manual: "Check that nobody needs cluster " + ID(s.owner.Cluster) + ".", loses: "nothing of this cluster; the other cluster's data on " + s.host + " is set aside", remedy: v.rebuilding()}
+		manual: "Check that you no longer need cluster " + ID(s.owner.Cluster) + ".", loses: "nothing of this cluster; the other cluster's data on " + s.host + " is set aside", remedy: v.rebuilding()}
 	if v.servesOthers(s) || !s.reachable {
-		f.manual = fmt.Sprintf("The host is in use by another cluster. Remove its member here with etcdctl member remove %s, and take the host out of the inventory.", ID(s.member.ID))
+		f.manual = fmt.Sprintf("The host is in use by another cluster. Remove its member from this cluster with etcdctl member remove "+
+			"%s, and remove the host from the inventory.", ID(s.member.ID))
 		f.loses, f.remedy = "", nil
 	}
 	return f
@@ -154,7 +155,7 @@ func wiped(v View, s memberState) *finding {
 	switch {
 	case s.data == dataMissing:
 		f.message = fmt.Sprintf("the member on %s has no data in %s", s.host, strings.Join(dataDirs(v.Spec(s.host)), " or "))
-		f.manual = "If its disk is only not mounted, mount it and run status again."
+		f.manual = "If its data disk is not mounted, mount it and run status again."
 	case s.data == dataRemoved:
 		f.message = fmt.Sprintf("%s has the data of member %s, but its member is %s", s.host, ID(s.owner.Member), ID(s.member.ID))
 	case s.crash.kind == crashLostLog:
@@ -276,12 +277,12 @@ func hostsNotMembers(v View) (all []finding) {
 	}
 	for _, s := range outside {
 		f := finding{host: s.host, message: s.host + " is in the inventory but is not a member", remedy: slices.Concat(clear, add),
-			manual: "If the host is not meant to be a member, take it out of " + v.Inventory.Path + " instead."}
+			manual: "If the host is not meant to be a member, remove it from " + v.Inventory.Path + " instead."}
 		switch {
 		case !s.reachable:
 			f.message, f.manual = f.message+", and cannot be reached", "If the host is meant to be a member, bring it back and run status again."
 		case v.servesOthers(s):
-			f.message, f.manual, f.remedy = f.message+": it serves cluster "+ID(s.owner.Cluster), "Take it out of "+v.Inventory.Path+".", nil
+			f.message, f.manual, f.remedy = f.message+": it serves cluster "+ID(s.owner.Cluster), "Remove it from "+v.Inventory.Path+".", nil
 		case s.data == dataRemoved:
 			f.message += fmt.Sprintf(": its member %s has been permanently removed", ID(s.owner.Member))
 		case s.data == dataForeign:

@@ -23,7 +23,7 @@ func quorumRules() []rule {
 		critical(procedureInterrupted, "A procedure that builds the cluster was interrupted."),
 		critical(noCluster, "No cluster was created on these hosts, or it was destroyed."),
 		critical(clusterUnreachable, "The members may be serving, but the admin host cannot connect to them."),
-		critical(splitCluster, "Members that lost their data have founded a new cluster beside the old one."),
+		critical(splitCluster, "Members that lost their data have formed a new cluster next to the old one (split brain)."),
 		critical(quorumLost, "Fewer than a majority of the voters are connected, but a majority still has its data."),
 		critical(majorityLost, "A majority of the voters has lost its host or its data, so the quorum cannot come back by itself."),
 	}

@@ -11,7 +11,7 @@ import (
 func storageRules() []rule {
 	return []rule{
 		{id: "data-corrupt", severity: SeverityCritical, explains: []string{"no-alarm", "same-hash", "alarm-cause"}, detect: corruptData,
-			cause: "A member has other data than the rest; under alarm CORRUPT etcd serves nobody."},
+			cause: "A member has different data than the others; while the CORRUPT alarm is active, etcd serves no requests."},
 		{id: "alarm-nospace", severity: SeverityCritical, explains: []string{"no-alarm", "quota-headroom", "alarm-cause"}, detect: noSpace,
 			cause: "A database has reached its quota, and etcd rejects all writes until the alarm is disarmed."},
 		{id: "quota-nearly-full", severity: SeverityWarning, explains: []string{"quota-headroom"}, detect: nearlyFull,
@@ -113,7 +113,7 @@ func nearlyFull(v View) []finding {
 		return nil
 	}
 	l := v.LookAt(r.Host)
-	f := finding{host: r.Host, message: fmt.Sprintf("the database on %s has %s of its quota of %s", r.Host, Bytes(l.DBSize), Bytes(v.quotaOfMember(l)))}
+	f := finding{host: r.Host, message: fmt.Sprintf("the database on %s takes %s of its quota of %s", r.Host, Bytes(l.DBSize), Bytes(v.quotaOfMember(l)))}
 	// Watchers that are a little behind survive this.
 	if f.remedy, f.loses = v.shrinking(min(1000, (v.Revision()-cmp.Or(l.Compacted, 1))/10), 0.8); len(f.remedy) == 0 {
 		f.manual = liveKeysTooLarge

@@ -136,7 +136,7 @@ func TestWipedMemberIsNotBlamedOnItsEndpoints(t *testing.T) {
 		g.wipeData(hosts[2])
 		g.editConf(hosts[2], `"existing"`, `"new"`)
 		r := ReportFor(g.examine(), Caller{Prefix: "INVENTORY='a b.yml' etcdrill ", Tunnel: true})
-		require.NotContains(g.t, r.Text()+strings.Join(r.Findings, "\n"), "other endpoints")
+		require.NotContains(g.t, r.Text()+strings.Join(r.Findings, "\n"), "outdated endpoints")
 		require.Equal(g.t, []string{
 			"INVENTORY='a b.yml' etcdrill removeMember " + hosts[2] + " -inventory=none -tunnel",
 			"INVENTORY='a b.yml' etcdrill addMember " + hosts[2] + " -tunnel",

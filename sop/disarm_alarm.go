@@ -7,22 +7,20 @@ import (
 	"strings"
 )
 
-// DisarmAlarm takes back the alarms whose cause is gone, and no other: one whose
-// cause is still there is raised again by the next write, or hides that a member
-// has other data than the rest.
+// DisarmAlarm disarms only the alarms whose cause is gone. Any other alarm would be raised
+// again by the next write, or disarming it would hide a corrupt member.
 type DisarmAlarm struct{}
 
 // String implements Procedure.
 func (p DisarmAlarm) String() string { return "alarm:disarm" }
 
-// Asks has looks ask for the members' hashes: that they agree is what one kind
-// of alarm is about.
+// Asks implements ScopeWidener: it needs the members' hashes to judge a CORRUPT alarm.
 func (p DisarmAlarm) Asks(s *Scope) { s.Hash = true }
 
 // Plan implements Procedure.
 func (p DisarmAlarm) Plan(v View) (Plan, error) {
 	if !v.Exists() {
-		return Plan{}, v.nobody("look at it with: status")
+		return Plan{}, v.nobody("to diagnose the cluster: status")
 	}
 	plan := Plan{
 		Needs: []Safeguard{inventorySound(), notKubeadm(), mayAdminister(), quorate(), oneCluster(), sameCluster(), sameList(), everyVoterAnswers(), causeGone()},
@@ -45,7 +43,7 @@ func disarm(v View, a Alarm) Step {
 		Needs: []Safeguard{quorate(), oneCluster(), everyVoterAnswers(), causeGone()}}
 }
 
-// An Alarm is one that a member has raised.
+// An Alarm is an alarm that a member has raised.
 type Alarm struct {
 	Member uint64 // zero where nobody can say which
 	Kind   string // NOSPACE or CORRUPT
@@ -111,7 +109,8 @@ func (v View) cause(a Alarm) error {
 	case "CORRUPT":
 		return v.differing(a)
 	}
-	return &Refusal{Found: fmt.Sprintf("nobody knows what alarm %q is for", a.Kind), Needed: "an alarm that is known", Hint: "look at the release notes of etcd"}
+	return &Refusal{Found: fmt.Sprintf("alarm %q is unknown to etcdrill", a.Kind), Needed: "a NOSPACE or CORRUPT alarm", Hint: "look the alarm up in etcd's release notes, " +
+		"remove its cause, then run: etcdctl alarm disarm"}
 }
 
 // roomy is the part of its quota that a database may have when NOSPACE is taken
@@ -129,15 +128,18 @@ func (v View) full() error {
 		quota := v.quotaOfMember(l)
 		switch {
 		case quota == 0:
-			return &Refusal{Host: h, Found: fmt.Sprintf("its quota is not known, its database has %s", Bytes(l.DBSize)), Needed: "a quota that can be read", Hint: "have " + h + " reachable by SSH; or, if its database is well below its quota: etcdctl alarm disarm"}
+			return &Refusal{Host: h, Found: fmt.Sprintf("the quota is unknown, and the database size is %s", Bytes(l.DBSize)), Needed: "a quota that can be read", Hint: "make " + h + " reachable over SSH; or, " +
+				"if its database is well below its quota: etcdctl alarm disarm"}
 		case float64(l.DBSize) <= roomy*float64(quota):
 			continue
 		case float64(l.DBUsed) <= roomy*float64(quota):
-			return &Refusal{Host: h, Found: fmt.Sprintf("its database has %s of %s, %s of them in use", Bytes(l.DBSize), Bytes(quota), Bytes(l.DBUsed)),
-				Needed: fmt.Sprintf("at most %.0f %%", 100*roomy), Hint: "defrag -least=0 gives back what is not in use; compact makes more of it"}
+			return &Refusal{Host: h, Found: fmt.Sprintf("the database takes %s of the quota of %s, and %s of it is in use", Bytes(l.DBSize), Bytes(quota), Bytes(l.DBUsed)),
+				Needed: fmt.Sprintf("at most %.0f %% of the quota", 100*roomy), Hint: "release the unused space: defrag -least=0; to free more, run compact first"}
 		}
-		return &Refusal{Host: h, Found: fmt.Sprintf("%s of the %s of its quota are in use", Bytes(l.DBUsed), Bytes(quota)),
-			Needed: fmt.Sprintf("at most %.0f %%", 100*roomy), Hint: "compact -keep=N, then defrag -least=0; if that is not enough delete keys, or raise quota-backend-bytes on every member and restart them by hand, one by one, the leader last: systemctl restart etcd"}
+		return &Refusal{Host: h, Found: fmt.Sprintf("%s of the quota of %s is in use", Bytes(l.DBUsed), Bytes(quota)),
+			Needed: fmt.Sprintf("at most %.0f %% of the quota", 100*roomy), Hint: "run compact -keep=N, then defrag -least=0. If that is not enough, " +
+				"delete keys, or raise quota-backend-bytes on every member and restart the members by hand, one at a time, " +
+				"the leader last: systemctl restart etcd"}
 	}
 	return nil
 }
@@ -155,14 +157,15 @@ func (v View) quotaOfMember(l Look) int64 {
 // that it is about is none any more, and all that are left are proved to have the
 // same data.
 func (v View) differing(a Alarm) error {
-	const which = "the member that is wrong has to go first; its hash at the last compacted revision is not that of the others: etcdctl endpoint hashkv --cluster --rev=COMPACTED"
+	const which = "remove the corrupt member first. It is the one whose hash at the last compacted revision differs from the others': " +
+		"etcdctl endpoint hashkv --cluster --rev=COMPACTED"
 	if a.Member == 0 {
-		return &Refusal{Found: "members' data differ, and no majority says whose is right", Needed: "proof which member is wrong", Hint: which}
+		return &Refusal{Found: "the members have different data, and no majority has the same hash", Needed: "proof of which member is corrupt", Hint: which}
 	}
 	if m, ok := v.ByID(a.Member); ok {
 		h := v.HostOf(m)
-		return &Refusal{Host: h, Found: fmt.Sprintf("member %s has other data than the rest, and is still a member", ID(a.Member)), Needed: "a member made anew from the others' data",
-			Hint: fmt.Sprintf("%s. If it is this one: replaceMember %s NEW; where there is no other host: removeMember %s, then addMember %s", which, h, h, h)}
+		return &Refusal{Host: h, Found: fmt.Sprintf("member %s has different data than the others and is still a member", ID(a.Member)), Needed: "a new member in its place, with a copy of the other members' data",
+			Hint: fmt.Sprintf("%s. If it is this member: replaceMember %s NEW; without a spare host: removeMember %s, then addMember %s", which, h, h, h)}
 	}
 	members := v // one that was removed answers for a second more
 	members.Looks = slices.DeleteFunc(slices.Clone(v.Looks), func(l Look) bool {
@@ -176,7 +179,7 @@ func (v View) differing(a Alarm) error {
 	for _, m := range v.Voters() {
 		l := v.LookOf(m.ID)
 		if !l.Hashed || first != nil && (l.HashTo != first.HashTo || l.HashSince != first.HashSince) {
-			return &Refusal{Host: v.HostOf(m), Found: "whether it has the same data as the others is not known", Needed: "one hash on all voters, at the same compacted revision",
+			return &Refusal{Host: v.HostOf(m), Found: "it is unknown whether this member has the same data as the others", Needed: "the same hash on all voters, at the same compacted revision",
 				Hint: restartForHash}
 		}
 		first = &l
@@ -185,9 +188,10 @@ func (v View) differing(a Alarm) error {
 }
 
 // restartForHash is for members that hashed unlike spans.
-const restartForHash = "etcd compacts nothing under this alarm. Members that were restarted hash the same span: restart those that were not, one by one (systemctl restart etcd), and look again; etcdctl endpoint hashkv --cluster"
+const restartForHash = "etcd cannot compact while this alarm is active. After a restart, members hash the same range of revisions: " +
+	"restart those that have not been restarted, one at a time (systemctl restart etcd), then compare again: etcdctl endpoint hashkv --cluster"
 
-// ClearAlarm takes one alarm back.
+// ClearAlarm disarms one alarm.
 type ClearAlarm struct{ Alarm Alarm }
 
 func (a ClearAlarm) String() string {
@@ -196,7 +200,7 @@ func (a ClearAlarm) String() string {
 
 // ByHand implements Act.
 func (a ClearAlarm) ByHand(View) []string {
-	return []string{"etcdctl alarm disarm   # all alarms at once, there is no other way by hand"}
+	return []string{"etcdctl alarm disarm   # disarms all alarms; etcdctl cannot disarm just one"}
 }
 
 func (s *Site) clearAlarm(ctx context.Context, a ClearAlarm, v View) (string, error) {
@@ -207,8 +211,7 @@ func (s *Site) clearAlarm(ctx context.Context, a ClearAlarm, v View) (string, er
 	return "", c.Disarm(ctx, a.Alarm.Member, a.Alarm.Kind)
 }
 
-// An AlarmReport tells the alarms, whether their cause is gone, and what the
-// databases have, for people and for programs.
+// An AlarmReport lists the alarms, whether their cause is gone, and the database sizes.
 type AlarmReport struct {
 	Alarms    []AlarmStatus `json:"alarms"`
 	Databases []Database    `json:"databases"`
@@ -226,7 +229,7 @@ type AlarmStatus struct {
 	Remedy string `json:"remedy,omitempty"`
 }
 
-// A Database is what a member holds.
+// A Database describes the size of a member's database.
 type Database struct {
 	Host    string `json:"host"`
 	Size    int64  `json:"size"`
@@ -235,7 +238,7 @@ type Database struct {
 	Problem string `json:"problem,omitempty"`
 }
 
-// AlarmsOf sums the alarms of a View up.
+// AlarmsOf summarizes the alarms in a View.
 func AlarmsOf(v View) AlarmReport {
 	r := AlarmReport{Alarms: []AlarmStatus{}}
 	for _, a := range v.raised() {
@@ -257,7 +260,7 @@ func AlarmsOf(v View) AlarmReport {
 	return r
 }
 
-// Text is the report as people read it.
+// Text formats the report for the terminal.
 func (r AlarmReport) Text() string {
 	var b strings.Builder
 	if len(r.Alarms) == 0 {
@@ -266,7 +269,7 @@ func (r AlarmReport) Text() string {
 	for _, a := range r.Alarms {
 		fmt.Fprintf(&b, "! %s, member %s %s\n", a.Kind, a.Member, a.Host)
 		if a.Cause == "" {
-			b.WriteString("  its cause is gone: alarm:disarm takes it back\n")
+			b.WriteString("  its cause is gone; to clear it: alarm:disarm\n")
 			continue
 		}
 		b.WriteString(wrap("  cause:   ", "           ", strings.TrimSpace(a.On+" "+a.Cause)))

@@ -1,41 +1,42 @@
-// Package sop holds etcd's standard operating procedures.
+// Package sop implements etcd's standard operating procedures.
 //
-// One idea carries it: observe, plan, guard, do, until, record.
+// Every procedure follows the same cycle: observe, plan, check, act, wait, record.
 //
-//   - A View is one look at a cluster: what its members say, each asked on its
-//     own, what is on its hosts, and what the inventory wants.
-//   - A Procedure turns a View into a Plan. That is a pure function: it reads
-//     nothing but the View, and an empty Plan means that the goal is reached.
-//   - A Plan is a list of stages, and a stage a list of steps. A Step makes at
-//     most one change in one place. Its Act is a value, so that the plan that
-//     is shown, the journal that is kept, and the change that is made are all
-//     read off the same thing.
-//   - A Condition is a question to a View; its error is the answer in words.
-//     Safeguards, waits and skips are all Conditions.
-//   - A Runner looks afresh before each step, skips the step when its Until
-//     holds already, refuses when a safeguard does not hold, writes the act to
-//     the Journal, does it, and looks until the step's Until holds. After the
-//     last step it plans again and demands an empty plan.
+//   - A View is one observation of a cluster: the report of each member, the state
+//     of the hosts, and the inventory.
+//   - A Procedure turns a View into a Plan. This is a pure function, and an empty
+//     Plan means that the goal is reached.
+//   - A Plan is a list of stages, and a stage is a list of steps. A Step makes at
+//     most one change in one place. Its action (Act) is a value, so the dry run, the
+//     journal and the change itself all come from the same description.
+//   - A Condition checks a View, and its error says what is missing. Safeguards
+//     (preflight checks), waits and skips are all Conditions.
+//   - A Runner observes the cluster again before each step. It skips the step if its
+//     Until condition already holds, and refuses if a safeguard fails. Otherwise it
+//     records the action in the Journal, executes it, and polls until the condition
+//     holds. After the last step it plans again and requires an empty plan.
 //
-// There is no undo. A run that is killed leaves a state from which the same
-// command plans the rest; a change that cannot be finished is given up by
-// another procedure (an add by RemoveMember).
+// Procedures are idempotent, and there is no automatic rollback. After an interrupted
+// run, the same command plans the remaining steps. A change that cannot be finished is
+// rolled back by another procedure, for example AddMember by RemoveMember.
 //
-// # What every procedure promises
+// # Guarantees
 //
-// One membership change at a time. Newcomers join as learners and are promoted
-// only when they answer now and have caught up in absolute terms. The leader is
-// handed over before it is stopped or removed. Members are matched by peer URL
-// and ID, never by name. A membership call that timed out is unknown until the
-// member list says which. Data is set aside, not deleted. A refusal changes
-// nothing.
+//   - There is one membership change at a time.
+//   - A new member joins as a learner. It is promoted only if it answers and is at
+//     most MaxLag entries behind the leader.
+//   - The leadership is transferred before the leader is stopped or removed.
+//   - Members are matched by peer URL and ID, never by name.
+//   - The outcome of a membership call that timed out is read from the member list.
+//   - Old data is set aside. Only PurgeHost and PurgeCluster delete it.
+//   - A safeguard refuses before the change that it protects.
 //
-// # Who else has to know
+// # Endpoint lists
 //
-// Clients have lists of the members, and each kind has its own way to be told:
-// see references.go. A refreshment is computed like the rest of a plan, from a
-// View, and its steps are steps like any other: the remedy for a client that
-// does not stand a change is a step too, with a condition of its own.
+// Clients such as Patroni, vip-manager and etcdctl keep lists of the members, which
+// the code calls references. Each kind of client has its own way to update its list;
+// see references.go. These updates are ordinary steps that are planned from a View.
+// So is the rollback for a client that fails with its new list.
 //
 // # Files
 //
@@ -57,11 +58,11 @@
 //
 // Each procedure has a file named for it, such as add_member.go or upgrade.go.
 //
-// # How to write one
+// # Adding a procedure
 //
-// Give it a file verb_noun.go and a struct with its parameters. Build its Plan
-// from the shared steps, conditions and safeguards, give each new kind of step an
-// ID in step_id.go, and add transcripts of its plans to testdata/plan. The
-// safeguards of a plan are checked before its first change, and those of a step
-// in a fresh View just before that step. No safeguard relies on a check by etcd.
+// Create a file verb_noun.go with a struct for the parameters. Build the Plan from the
+// shared steps, conditions and safeguards, give each new kind of step an ID in
+// step_id.go, and add transcripts of the plans to testdata/plan. A plan's safeguards are
+// checked before its first change, and a step's safeguards just before that step, in a
+// fresh View. No safeguard relies on a check by etcd.
 package sop

@@ -14,14 +14,12 @@ import (
 	"github.com/etcdrill/etcdrill/sop/patroni"
 )
 
-// EnableAuth makes etcd's root user and has the cluster ask everybody for a user
-// from then on.
+// EnableAuth creates etcd's root user and enables authentication.
 //
-// From that moment a client that does not log in is cut off, with no warning. So
-// it is refused while any client that is known has no user and password in its
-// file, or one that etcd does not have, or that may not do what the client does.
-// What nobody can try before is whether the passwords are right; that is the first
-// thing that is looked at afterwards. The last is whether PostgreSQL goes on.
+// From then on, a client that does not log in is locked out without warning. So the
+// procedure refuses while a known client has no credentials in its file, or uses a user
+// that does not exist or lacks a permission. Passwords cannot be tested beforehand, so
+// they are checked first afterwards. The last check is that PostgreSQL keeps running.
 type EnableAuth struct{}
 
 // rootName is etcd's own name for the user, and the role, that may do all.
@@ -30,17 +28,17 @@ const rootName = "root"
 // String implements Procedure.
 func (p EnableAuth) String() string { return "enableAuth" }
 
-// Asks has looks ask for users and roles. etcd answers that by way of its log, as
-// it does a login: nothing that it holds is changed by it.
+// Asks implements ScopeWidener: it needs the users and roles. etcd sends these requests
+// through its raft log, as it does a login, but they change no data.
 func (p EnableAuth) Asks(s *Scope) { s.Auth = true }
 
-// Lossy has the first look ask who depends on the cluster.
+// Lossy implements Destructive.
 func (p EnableAuth) Lossy() {}
 
 // Plan implements Procedure.
 func (p EnableAuth) Plan(v View) (Plan, error) {
 	if !v.Exists() {
-		return Plan{}, v.nobody("look at it with: status")
+		return Plan{}, v.nobody("to diagnose the cluster: status")
 	}
 	changing := []Safeguard{quorate(), oneCluster(), everyVoterAnswers(), rootPassword(), clientCredentials()}
 	repaired := v.loginHosts()
@@ -51,11 +49,11 @@ func (p EnableAuth) Plan(v View) (Plan, error) {
 	plan := Plan{
 		Needs: slices.Concat(clusterNeeds(), []Safeguard{everyVoterAnswers(), rootPassword(), authVersion(), clientCredentials(), clientsTold(), envCredentials(repaired...)}),
 		Stages: []Stage{
-			{"let etcdctl log in", abreast(files)},
-			{"make root", rootSteps(changing)},
-			{"have everybody log in", []Step{
+			{"set up etcdctl's login", abreast(files)},
+			{"create the root user", rootSteps(changing)},
+			{"enable authentication", []Step{
 				turnAuthOn(append(slices.Clone(changing), clientsTold(), envCredentials())),
-				{ID: StepWaitClientsLogIn, Title: "wait until all clients get in", Until: All(weGetIn, clientsGetIn), Patience: Electing, Etcd: true},
+				{ID: StepWaitClientsLogIn, Title: "wait until all clients can log in", Until: All(weGetIn, clientsGetIn), Patience: Electing, Etcd: true},
 			}},
 		},
 		Warnings: append(p.others(v), v.replacedPasswords(repaired)...),
@@ -66,7 +64,7 @@ func (p EnableAuth) Plan(v View) (Plan, error) {
 		last := &plan.Stages[len(plan.Stages)-1]
 		for _, pg := range v.dependents() {
 			plan.Needs = append(plan.Needs, postgresSound(pg))
-			last.Steps = append(last.Steps, Step{ID: StepCheckPostgres, Title: "see that " + pg.name + " goes on", Host: pg.hosts[len(pg.hosts)-1], Also: pg.hosts,
+			last.Steps = append(last.Steps, Step{ID: StepCheckPostgres, Title: "check that " + pg.name + " keeps running", Host: pg.hosts[len(pg.hosts)-1], Also: pg.hosts,
 				Until: staysIn(pg), Patience: Settling, Longer: heardWithin})
 		}
 	}
@@ -80,9 +78,9 @@ func rootSteps(needs []Safeguard) []Step {
 	}
 	return []Step{
 		step(StepAddRootRole, "add role root", AddRootRole, hasRole(rootName)),
-		step(StepRemoveRootUser, "remove a user root whose password nobody can tell", DropRootUser, lacksUser(rootName)),
+		step(StepRemoveRootUser, "remove a root user with an unknown password", DropRootUser, lacksUser(rootName)),
 		step(StepAddRootUser, "add user root", AddRootUser, knowsUser(rootName)),
-		step(StepGrantRootRole, "grant root its role", GrantRoot, knowsUser(rootName, rootName)),
+		step(StepGrantRootRole, "grant the root role to root", GrantRoot, knowsUser(rootName, rootName)),
 	}
 }
 
@@ -111,10 +109,10 @@ func staysIn(pg postgresView) Condition {
 			return err
 		}
 		if v.Taken.Sub(v.Admin.Clients.Asked) < heardWithin {
-			return fmt.Errorf("a Patroni that is cut off would lead on for up to %v", heardWithin)
+			return fmt.Errorf("a Patroni that is locked out stays the leader for up to %v", heardWithin)
 		}
 		if err := goes(v); err != nil {
-			return fmt.Errorf("%w; if Patroni does not get in, go back: etcdctl --user=root auth disable", err)
+			return fmt.Errorf("%w; if Patroni cannot log in, roll back: etcdctl --user=root auth disable", err)
 		}
 		return nil
 	}
@@ -125,17 +123,17 @@ func (p EnableAuth) others(v View) []string {
 	if v.authOn() == nil {
 		return nil
 	}
-	all := []string{"what connects and is in no file that is known here is cut off unless it logs in; the way back is: etcdctl --user=root auth disable"}
+	all := []string{"clients that etcdrill does not know are locked out unless they log in; to roll back: etcdctl --user=root auth disable"}
 	for _, m := range v.LivingVoters() {
 		if w := v.LookOf(m.ID).Watches; w != nil && w.Open > 0 {
-			all = append(all, fmt.Sprintf("%s has %d open watches; etcd does not tell whose", v.HostOf(m), w.Open))
+			all = append(all, fmt.Sprintf("%s has %d open watches; etcd does not report which clients own them", v.HostOf(m), w.Open))
 		}
 	}
 	slices.Sort(all[1:])
 	return all
 }
 
-// An AuthState is what etcd knows of users.
+// An AuthState holds etcd's users and roles.
 type AuthState struct {
 	On    bool
 	Users map[string][]string             // roles, by user
@@ -159,7 +157,7 @@ func (v View) auth() *AuthState {
 func (v View) authOn() error {
 	switch a := v.auth(); {
 	case a == nil:
-		return fmt.Errorf("whether authentication is on is not known")
+		return fmt.Errorf("it is unknown whether authentication is enabled")
 	case !a.On:
 		return fmt.Errorf("authentication is off")
 	}
@@ -193,7 +191,7 @@ func knowsUser(name string, roles ...string) Condition {
 func lacksUser(name string) Condition {
 	return func(v View) error {
 		if a := v.auth(); a == nil || a.Users[name] != nil {
-			return fmt.Errorf("there is a user %s", name)
+			return fmt.Errorf("user %s exists", name)
 		}
 		return nil
 	}
@@ -203,7 +201,7 @@ func lacksUser(name string) Condition {
 func weGetIn(v View) error {
 	for _, l := range v.Looks {
 		if l.Denied != "" {
-			return fmt.Errorf("%s does not take us for root: %s", l.Host, l.Denied)
+			return fmt.Errorf("%s rejects the root credentials: %s", l.Host, l.Denied)
 		}
 	}
 	return v.authOn()
@@ -218,9 +216,10 @@ func clientsGetIn(v View) error {
 	for _, c := range v.clientLogins() {
 		switch problem, tried := a.Logins[c.key()]; {
 		case !tried:
-			return fmt.Errorf("whether user %s of %s on %s gets in was not tried", c.User, c.Path, c.Host)
+			return fmt.Errorf("the login of user %s from %s on %s has not been tested", c.User, c.Path, c.Host)
 		case problem != "":
-			return fmt.Errorf("user %s does not get in with the password in %s on %s: %s; correct one of the two (etcdctl --user=root user passwd %s), or go back: etcdctl --user=root auth disable", c.User, c.Path, c.Host, problem, c.User)
+			return fmt.Errorf("user %s cannot log in with the password in %s on %s: %s; "+
+				"correct the file or the password in etcd (etcdctl --user=root user passwd %s), or roll back: etcdctl --user=root auth disable", c.User, c.Path, c.Host, problem, c.User)
 		}
 	}
 	return nil
@@ -266,7 +265,8 @@ func clientCredentials() Safeguard {
 		Holds: func(v View) error {
 			for _, name := range v.referenceHosts() {
 				if h, ok := v.Host(name); !ok || !h.Reachable() {
-					return &Refusal{Host: name, Found: name + " cannot be reached, so whether its clients log in is not known: " + h.Problem, Needed: "a look at every host with clients"}
+					return &Refusal{Host: name, Found: name + " cannot be reached, so the credentials of its clients cannot be checked: " + h.Problem, Needed: "SSH access to every host that has clients",
+						Hint: "bring the host back, or remove it from the inventory if it is permanently gone"}
 				}
 			}
 			a := v.auth()
@@ -287,7 +287,7 @@ func clientCredentials() Safeguard {
 // whom but us it was told nobody knows.
 func clientsTold() Safeguard {
 	return Safeguard{Name: "clients-told", Show: "systemctl show -p ExecMainStartTimestamp patroni vip-manager",
-		Risk: "a program that has not read its user is cut off; a PostgreSQL whose Patroni is takes no writes any more",
+		Risk: "a program that has not loaded its credentials is locked out; if Patroni loses access to etcd, its PostgreSQL stops accepting writes",
 		Holds: func(v View) error {
 			var all refusals
 			for _, c := range v.clientLogins() {
@@ -307,8 +307,8 @@ func clientsTold() Safeguard {
 					all[n-1].Found += "; " + found
 					continue
 				}
-				all = append(all, &Refusal{Host: c.Host, Found: found, Needed: "programs that have read their user and password",
-					Hint: "restart vip-manager there; reload Patroni, and when you have, waive it: -waive=clients-told:" + c.Host})
+				all = append(all, &Refusal{Host: c.Host, Found: found, Needed: "programs that have loaded their user and password",
+					Hint: "on that host, restart vip-manager and reload Patroni; a reload cannot be detected, so then add -waive=clients-told:" + c.Host})
 			}
 			return all.or(nil)
 		}}
@@ -323,22 +323,23 @@ func (c clientLogin) check(a *AuthState, root string) error {
 	}
 	hint := fmt.Sprintf("etcdctl user add %[1]s; etcdctl role add %[1]s; etcdctl role grant-permission --prefix=true %[1]s %[2]s %[3]s; etcdctl user grant-role %[1]s %[1]s", orNone(c.User), wants, c.Prefix)
 	lacks := func(format string, args ...any) error {
-		return &Refusal{Host: c.Host, Found: fmt.Sprintf(format, args...), Needed: "a client that logs in, as a user who may do what it does", Hint: hint}
+		return &Refusal{Host: c.Host, Found: fmt.Sprintf(format, args...), Needed: "a client that logs in as a user with the permissions it needs", Hint: hint}
 	}
 	switch {
 	case c.User == "" || c.password == "":
-		return &Refusal{Host: c.Host, Found: c.Path + " has no user and password", Needed: "a client that logs in", Hint: "give it both, and let its program read them; where authentication is off they do no harm, but to a Patroni before " + patroni.FirstToLogIn + ": upgrade that first"}
+		return &Refusal{Host: c.Host, Found: c.Path + " has no user and password", Needed: "a client that logs in", Hint: "add a user and password to the file, " +
+			"and reload the client. They are harmless while authentication is off, except for Patroni before " + patroni.FirstToLogIn + ", which must be upgraded first"}
 	case c.User == rootName && c.password != root:
-		return &Refusal{Host: c.Host, Found: fmt.Sprintf("%s logs in as root, with another password than root is to get", c.Path), Needed: "a client that gets in",
-			Hint: "give it a user of its own; or give root the password that it has: ETCDCTL_PASSWORD, or etcd_root_password in the inventory"}
+		return &Refusal{Host: c.Host, Found: fmt.Sprintf("%s logs in as root, with a different password than the one root will get", c.Path), Needed: "a client with valid credentials",
+			Hint: "give the client its own user; or use the client's password for root, in ETCDCTL_PASSWORD or in etcd_root_password in the inventory"}
 	case c.User == rootName:
 		return nil
 	case a == nil:
-		return lacks("whether etcd has user %s is not known", c.User)
+		return lacks("it is unknown whether etcd has the user %s", c.User)
 	case a.Users[c.User] == nil:
-		return lacks("etcd has no user %s, whom %s names", c.User, c.Path)
+		return lacks("etcd has no user %s, which %s uses", c.User, c.Path)
 	case !a.may(c.User, c.Prefix, c.Writes):
-		return lacks("user %s, whom %s names, has no permission to %s %s", c.User, c.Path, wants, c.Prefix)
+		return lacks("user %s, which %s uses, has no permission to %s %s", c.User, c.Path, wants, c.Prefix)
 	}
 	return nil
 }
@@ -390,8 +391,9 @@ func authVersion() Safeguard {
 		Holds: func(v View) error {
 			for _, l := range v.Looks {
 				if slices.Contains([]string{"3.6.9", "3.5.28"}, l.Version) && len(v.Wanted.Postgres) > 0 {
-					return &Refusal{Host: l.Host, Found: "etcd " + l.Version + " tells its member list to root alone (etcd#21516), and Patroni has to read it", Needed: "another patch version",
-						Hint: "upgrade first"}
+					return &Refusal{Host: l.Host, Found: "etcd " + l.Version + " allows only root to read the member list (etcd#21516), " +
+						"and Patroni must read it", Needed: "a patch release without that bug",
+						Hint: "upgrade first: upgrade VERSION"}
 				}
 			}
 			return nil
@@ -412,7 +414,7 @@ func patronisLogIn(v View, with release, asks bool) []Safeguard {
 			continue
 		}
 		all = append(all, Safeguard{Name: "patroni-version", Show: "patroni --version",
-			Risk: "Patroni there loses etcd, at once or when it starts the next time, and its PostgreSQL takes no writes then",
+			Risk: "Patroni on that host loses access to etcd, immediately or at its next start, and its PostgreSQL stops accepting writes",
 			Holds: func(v View) error {
 				m, err := v.patroniOn(c.Host)
 				if err == nil && m.LogsIn() {
@@ -421,10 +423,11 @@ func patronisLogIn(v View, with release, asks bool) []Safeguard {
 				if why := v.hiddenOn(c.Host, c.Path); why != nil {
 					return why
 				}
-				r := &Refusal{Host: c.Host, Found: fmt.Sprintf("Patroni %s there has a user, and does not get along with the authentication of etcd %s", orNone(m.Version), with),
-					Needed: "Patroni " + patroni.FirstToLogIn + ", or newer", Hint: "upgrade Patroni first, replicas before the primary"}
+				r := &Refusal{Host: c.Host, Found: fmt.Sprintf("Patroni %s on this host logs in to etcd, "+
+					"but is incompatible with authentication in etcd %s", orNone(m.Version), with),
+					Needed: "Patroni " + patroni.FirstToLogIn + " or newer", Hint: "upgrade Patroni first, replicas before the primary"}
 				if err != nil {
-					r.Found = fmt.Sprintf("whether Patroni there gets along with the authentication of etcd %s is not known: %v", with, err)
+					r.Found = fmt.Sprintf("it is unknown whether Patroni on this host is compatible with authentication in etcd %s: %v", with, err)
 				}
 				return r
 			}})
@@ -432,7 +435,7 @@ func patronisLogIn(v View, with release, asks bool) []Safeguard {
 	return all
 }
 
-// An AuthVerb is one change of what etcd knows of users.
+// An AuthVerb is one change to etcd's users, roles or authentication.
 type AuthVerb string
 
 // The changes.
@@ -444,7 +447,8 @@ const (
 	TurnOn       AuthVerb = "enable authentication"
 )
 
-// ChangeAuth changes what etcd knows of users. The password is not part of it.
+// ChangeAuth changes etcd's users, roles or authentication. It does not contain the
+// password.
 type ChangeAuth struct{ Verb AuthVerb }
 
 func (a ChangeAuth) String() string { return string(a.Verb) }

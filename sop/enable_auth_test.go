@@ -141,7 +141,7 @@ func TestEnableAuthWithAnOldPatroni(t *testing.T) {
 		op := g.asRoot()
 		op.Runner.Waive = []string{"patroni-version:" + pgHosts[0]}
 		_, err := op.do(EnableAuth{})
-		require.ErrorContains(g.t, err, "does not see the leader key of pg-test in etcd any more", op.story())
+		require.ErrorContains(g.t, err, "no longer sees the leader key of pg-test in etcd", op.story())
 		require.ErrorContains(g.t, err, "auth disable")
 	})
 }
@@ -217,7 +217,7 @@ func TestEnableAuthWithAWrongPassword(t *testing.T) {
 		g.grants("pg", "another", "/pg/", authpb.READWRITE)
 		op := g.asRoot()
 		_, err := op.do(EnableAuth{})
-		require.ErrorContains(g.t, err, "user pg does not get in")
+		require.ErrorContains(g.t, err, "user pg cannot log in")
 		require.ErrorContains(g.t, err, "auth disable")
 		require.NotContains(g.t, err.Error(), "pg-secret")
 		g.etcd().users["pg"].password = "pg-secret"
@@ -282,7 +282,7 @@ func TestEnableAuthWithAClientThatIsRoot(t *testing.T) {
 		g.etcd().users["root"] = &fakeUser{"pg-secret", []string{"root"}}
 		g.etcd().roles["root"] = []*authpb.Permission{}
 		r := g.refusal(g.asRoot(), EnableAuth{}, "client-credentials")
-		require.Contains(t, r.Found, "another password than root is to get")
+		require.Contains(t, r.Found, "a different password than the one root will get")
 		asRoot := func() *operator {
 			op := g.asRoot()
 			op.Site.Password = "pg-secret"
@@ -292,7 +292,7 @@ func TestEnableAuthWithAClientThatIsRoot(t *testing.T) {
 		_, err := op.do(EnableAuth{})
 		require.NoError(t, err, op.story())
 		require.NotContains(t, op.story(), "pg-secret")
-		require.Contains(t, op.story(), "has another password than the one given for root, and is overwritten")
+		require.Contains(t, op.story(), "has a different password than the one given for root, and is overwritten")
 		require.Equal(t, "pg-secret", g.content(infraHost, config.PassPath))
 	})
 }

@@ -25,8 +25,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Etcd is one member, dialled on its own: a balanced client hides a dead one.
-// Requests fail fast; the words are upstream's own.
+// Etcd is a connection to a single member; a load-balancing client would hide a member
+// that is down. Requests fail fast and return etcd's own errors.
 type Etcd interface {
 	Status(ctx context.Context) (*pb.StatusResponse, error)
 	// Members reads the membership list, with a quorum's word or without.
@@ -76,7 +76,7 @@ type Etcd interface {
 	Close() error
 }
 
-// A Dialer reaches one member.
+// A Dialer connects to one member.
 type Dialer func(ctx context.Context, endpoint string) (Etcd, error)
 
 // member implements Etcd by upstream's client. Reads of state go through the
@@ -129,7 +129,7 @@ func (s *Site) ownEnds() []string {
 	return all
 }
 
-// A Way connects to an address. The nil Way is this machine's own network.
+// A Way is a dial function. The nil Way uses this machine's network.
 type Way func(ctx context.Context, address string) (net.Conn, error)
 
 func (w Way) connect(ctx context.Context, address string) (net.Conn, error) {
@@ -139,9 +139,9 @@ func (w Way) connect(ctx context.Context, address string) (net.Conn, error) {
 	return w(ctx, address)
 }
 
-// DialMember dials one member with upstream's client. The configuration gives
-// TLS, user and password; endpoints and logger are set here, and a login is given
-// eight seconds at least.
+// DialMember connects to one member with etcd's client. cfg provides TLS, user and
+// password; DialMember sets the endpoints and the logger, and allows at least eight
+// seconds for a login.
 func DialMember(cfg clientv3.Config, endpoint string, way Way) (Etcd, error) {
 	web := &http.Transport{TLSClientConfig: cfg.TLS, DisableKeepAlives: true, DisableCompression: true} // members have better things to do
 	own := &ends{}
@@ -225,7 +225,7 @@ func (g *guestOf) Status(ctx context.Context) (*pb.StatusResponse, error) {
 		if g.token == "" {
 			token, err := g.borrow(ctx)
 			if err != nil {
-				return nil, fmt.Errorf("borrow a login for the learner: %w", err)
+				return nil, fmt.Errorf("get an auth token for the learner from a voter: %w", err)
 			}
 			g.token = token
 		}
@@ -375,7 +375,7 @@ func (m *member) Served(ctx context.Context) ([]byte, error) {
 	}
 	defer r.Body.Close()
 	if r.TLS == nil || len(r.TLS.PeerCertificates) == 0 {
-		return nil, fmt.Errorf("read the certificate of %s: it shows none", m.endpoint)
+		return nil, fmt.Errorf("read the certificate of %s: the member presents none", m.endpoint)
 	}
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: r.TLS.PeerCertificates[0].Raw}), nil
 }
@@ -394,7 +394,7 @@ func (m *member) watchers(ctx context.Context, metric string) (int, error) {
 	watchers := -1
 	err := m.metrics(ctx, samples{metric: func(_ string, value float64) { watchers = int(value) }})
 	if err == nil && watchers < 0 {
-		err = errors.New("read metrics: the number of watchers is not among them")
+		err = errors.New("read metrics: the number of watchers is missing")
 	}
 	return watchers, err
 }

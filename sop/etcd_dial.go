@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// An Access is how members are reached, and as whom.
+// An Access holds the network path and the credentials for connections to members.
 type Access struct {
 	// TLS finds the identity that members are shown. It is asked at each call until
 	// it has one, since createCluster makes the CA.
@@ -29,7 +29,7 @@ type Access struct {
 	Options        []grpc.DialOption
 }
 
-// Dialer reaches members, each on its own.
+// Dialer returns a Dialer that connects to each member separately.
 func (a Access) Dialer() Dialer {
 	identity := a.identity()
 	return func(ctx context.Context, endpoint string) (Etcd, error) {

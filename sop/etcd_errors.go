@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// An Outcome is what an answer to a membership call means. A call that was
-// not answered is Unknown: the list says which, never a second call.
+// An Outcome classifies the response to a membership call. A call without a response is
+// Unknown: the member list then decides, and the call is not repeated blindly.
 type Outcome int
 
 // The outcomes.
@@ -22,8 +22,8 @@ const (
 	Unknown                  // made or not: list the members
 )
 
-// Judge tells what an answer to a membership call means, by the table in
-// etcd's api/v3rpc/rpctypes and what the server does before it proposes.
+// Judge classifies the response to a membership call, based on etcd's api/v3rpc/rpctypes
+// and on the checks that the server makes before it proposes a change.
 func Judge(err error) Outcome {
 	switch {
 	case err == nil:
@@ -73,7 +73,7 @@ func is(err error, targets ...error) bool {
 	return false
 }
 
-// Explain gives etcd's own words, kept as they are, and what they mean.
+// Explain returns etcd's error text, unchanged, followed by its meaning.
 func Explain(err error) string {
 	text := err.Error()
 	for _, m := range meanings {
@@ -86,18 +86,18 @@ func Explain(err error) string {
 
 // meanings explains the texts that people search for at night.
 var meanings = []struct{ words, meaning string }{
-	{"unhealthy cluster", "fewer voters than a quorum of the new size have been connected to each other for 5 s"},
-	{"too many learner members in cluster", "another learner is pending; finish or give up that one first"},
+	{"unhealthy cluster", "too few voters have been connected to each other for 5 s to form a quorum of the new size"},
+	{"too many learner members in cluster", "another learner has not been promoted; promote or remove it first"},
 	{"in sync with leader", "the learner has not caught up with the leader yet"},
 	{"not enough started members", "a member on the list has never started; start it or remove it first"},
-	{"member count is unequal", "initial-cluster names other members than the cluster has"},
-	{"cluster ID mismatch", "the data or the peers are those of another cluster"},
+	{"member count is unequal", "initial-cluster does not match the cluster's member list"},
+	{"cluster ID mismatch", "the data directory or the peers belong to another cluster"},
 	{"permanently removed", "this member was removed; its data cannot be used again"},
-	{"tocommit(", "the member lost log entries that it had acknowledged; remove it and add it with an empty directory"},
-	{"database space exceeded", "the backend has reached its quota; compact, defragment, then disarm the alarm"},
-	{"request timed out", "no quorum answered in time; whether it was done is unknown"},
-	{"certificate signed by unknown authority", "the other side's certificate is from another CA"},
+	{"tocommit(", "the member lost raft entries that it had acknowledged; remove it, then add it again with an empty data directory"},
+	{"database space exceeded", "the database has reached its quota; compact, defragment, then disarm the alarm"},
+	{"request timed out", "no quorum answered in time; the request may or may not have been applied"},
+	{"certificate signed by unknown authority", "the other side's certificate is signed by a different CA"},
 	{"certificate is valid for", "the certificate does not name this address"},
-	{"permission denied", "the user may not do this"},
+	{"permission denied", "the user lacks the permission for this request"},
 	{"address already in use", "another program listens on this port"},
 }

@@ -24,7 +24,7 @@ func utilityFits(name string) Condition {
 		b := facts.Programs[v.utility()]
 		switch {
 		case b.Version == "":
-			return fmt.Errorf("no usable etcdutl is at %s of %s%s", v.utility(), name, because(b.Problem))
+			return fmt.Errorf("there is no usable etcdutl at %s on %s%s", v.utility(), name, because(b.Problem))
 		case minor(b.Version) != minor(facts.Etcd.Version):
 			return fmt.Errorf("etcdutl on %s is %s, and etcd is %s", name, b.Version, orNone(facts.Etcd.Version))
 		case bumps(b.Version) != nil:
@@ -39,7 +39,7 @@ func utilityFits(name string) Condition {
 func bumps(version string) error {
 	first := release{3, 5, 10} // etcd pull request 16165
 	if r, err := parseRelease(version); err == nil && r.compare(first) < 0 {
-		return fmt.Errorf("%s cannot raise the revision of what it restores, %s is the first that can", version, first)
+		return fmt.Errorf("version %s cannot bump the revision in a restore; that needs %s or newer", version, first)
 	}
 	return nil
 }
@@ -69,12 +69,14 @@ func restorable(name string) Safeguard {
 			case why == nil, u != nil && u.Problem == "":
 				return nil
 			case u != nil:
-				return &Refusal{Host: name, Found: "etcdutl beside etcd_binary_from: " + u.Problem, Needed: "an etcdutl to put on the host"}
+				return &Refusal{Host: name, Found: "etcdutl next to etcd_binary_from: " + u.Problem, Needed: "an etcdutl binary to install on the host",
+					Hint: "put etcdutl from the same release next to the binary that etcd_binary_from names"}
 			case hasEtcd(name)(v) != nil && v.Wanted.BinaryFrom == "":
 				return nil // the package may bring it; it is looked at again before it is used
 			}
-			return &Refusal{Host: name, Found: why.Error(), Needed: "etcd's own etcdutl, of the version of etcd",
-				Hint: "install the package that has it (on Debian etcd-client), or name a binary in etcd_binary_from that has etcdutl beside it"}
+			return &Refusal{Host: name, Found: why.Error(), Needed: "an etcdutl of the same minor version as etcd",
+				Hint: "install the package that contains etcdutl (etcd-client on Debian), " +
+					"or set etcd_binary_from to an etcd binary that has etcdutl next to it"}
 		}}
 }
 
@@ -82,7 +84,8 @@ func restorable(name string) Safeguard {
 func hasUtility(name string) Safeguard {
 	return Safeguard{Name: "etcdutl", Show: "etcdutl version", Holds: func(v View) error {
 		if err := utilityFits(name)(v); err != nil {
-			return &Refusal{Host: name, Found: err.Error(), Needed: "etcd's own etcdutl, of the version of etcd"}
+			return &Refusal{Host: name, Found: err.Error(), Needed: "an etcdutl of the same minor version as etcd",
+				Hint: "install it on the host, then run the same command again"}
 		}
 		return nil
 	}}

@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// ForgetHost takes hosts that are lost for good out of the inventory of a cluster that has
-// no quorum, so that Restore can build the new cluster on the remaining hosts. It changes
-// nothing but the inventory. With a quorum, use RemoveMember.
+// ForgetHost removes permanently lost hosts from the inventory of a cluster that has no
+// quorum, so that Restore can build the new cluster on the remaining hosts. It changes
+// only the inventory. With a quorum, use RemoveMember.
 type ForgetHost struct {
 	Hosts []string // inventory names
 }
@@ -20,7 +20,8 @@ func (p ForgetHost) listed(v View) []string {
 	return slices.DeleteFunc(slices.Clone(p.Hosts), func(h string) bool { return unwanted(h)(v) == nil })
 }
 
-// Refuses a host that the inventory does not have, unless this repeats an earlier run.
+// Refuses implements Prechecker. It refuses a host that is not in the inventory, unless
+// this repeats an earlier run.
 func (p ForgetHost) Refuses(v View) error {
 	if slices.Contains(v.Admin.Begun, p.String()) {
 		return nil
@@ -40,7 +41,7 @@ func (p ForgetHost) Plan(v View) (Plan, error) {
 	}
 	plan := Plan{NoCluster: true, Needs: []Safeguard{inventorySound(), mayAdminister(), hostsLost(names), inventoryWritable()},
 		Warnings: []string{"etcd must never start on " + strings.Join(names, ", ") + " again: old members could form a second cluster (split brain)"},
-		Stages:   []Stage{{"take the lost hosts out of the inventory", steps}}}
+		Stages:   []Stage{{"remove the lost hosts from the inventory", steps}}}
 	return plan.ifOpen(v), nil
 }
 
@@ -48,7 +49,7 @@ func (p ForgetHost) Plan(v View) (Plan, error) {
 func hostsLost(names []string) Safeguard {
 	return Safeguard{Name: "host-lost", Show: "ssh HOST true",
 		Holds: func(v View) error {
-			const needed = "a host that is gone, in a cluster without a quorum"
+			const needed = "an unreachable host, in a cluster without a quorum"
 			for _, h := range names {
 				switch s := v.stateOf(h); {
 				case v.Linear || v.Votes().HasQuorum():

@@ -29,7 +29,7 @@ func (v View) named(name string) error {
 		as = v.HostOf(m)
 	}
 	if as != name {
-		return fmt.Errorf("%s is written %s there", name, as)
+		return fmt.Errorf("%s is spelled %s in the inventory or member list", name, as)
 	}
 	return nil
 }

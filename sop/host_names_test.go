@@ -103,7 +103,7 @@ func TestHostsByIPv6(t *testing.T) {
 			RemoveMember{Host: "fd00::11", Stamp: stampNow()}, ReplaceMember{Old: "fd00::11", New: "fd00::15", Stamp: stampNow()},
 			RemoveMember{Host: "FD00::14", Stamp: stampNow()},
 		} {
-			require.Contains(g.t, g.refusal(g.operator(), p, "valid-host").Found, " is written ")
+			require.Contains(g.t, g.refusal(g.operator(), p, "valid-host").Found, " is spelled ")
 		}
 		g.refusal(g.operator(), Migrate{Hosts: []string{"fd00::11", "fd00::15", "fd00::16"}, Stamp: stampNow()}, "valid-hosts")
 		g.must(RemoveMember{Host: "fd00::12", Stamp: stampNow()})

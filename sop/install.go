@@ -64,7 +64,7 @@ func hasEtcd(name string) Condition {
 		}
 		switch b, want := facts.Etcd, v.Wanted.Version; {
 		case b.Version == "":
-			return fmt.Errorf("no usable etcd is at %s of %s%s", v.Wanted.Binary, name, because(b.Problem))
+			return fmt.Errorf("there is no usable etcd at %s on %s%s", v.Wanted.Binary, name, because(b.Problem))
 		case want != "" && b.Version != want:
 			return fmt.Errorf("etcd on %s is %s, and etcd_version asks for %s", name, b.Version, want)
 		}
@@ -110,10 +110,11 @@ func installable(name string) Safeguard {
 			case b == nil:
 				return nil // whether the package is to be had is for the host to find out
 			case b.Problem != "":
-				return &Refusal{Host: name, Found: "etcd_binary_from: " + b.Problem, Needed: "a binary to put on the host", Hint: "correct etcd_binary_from"}
+				return &Refusal{Host: name, Found: "etcd_binary_from: " + b.Problem, Needed: "an etcd binary to install on the host", Hint: "correct etcd_binary_from"}
 			case b.SHA256 != g.BinarySHA256:
-				return &Refusal{Host: name, Found: fmt.Sprintf("the sha256 of %s is %s, etcd_binary_sha256 is %s", b.Path, b.SHA256, orNone(g.BinarySHA256)),
-					Needed: "the binary that was meant", Hint: "find out which of the two is right before any host runs it"}
+				return &Refusal{Host: name, Found: fmt.Sprintf("the sha256 of %s is %s, but etcd_binary_sha256 is %s", b.Path, b.SHA256, orNone(g.BinarySHA256)),
+					Needed: "a binary that matches etcd_binary_sha256", Hint: "compare both with the checksum of the etcd release, " +
+						"and correct etcd_binary_from or etcd_binary_sha256"}
 			}
 			return nil
 		}}
@@ -125,7 +126,8 @@ func installed(name string) Safeguard {
 	return Safeguard{Name: "installed", Show: "etcd --version",
 		Holds: func(v View) error {
 			if err := hasEtcd(name)(v); err != nil {
-				return &Refusal{Host: name, Found: err.Error(), Needed: "an installed etcd"}
+				return &Refusal{Host: name, Found: err.Error(), Needed: "an installed etcd",
+					Hint: "install etcd on the host, or correct etcd_binary_from, etcd_package or etcd_version in the inventory"}
 			}
 			if v.Exists() {
 				return nil // the members decide, which is another safeguard's business
@@ -134,8 +136,8 @@ func installed(name string) Safeguard {
 			for _, h := range v.reachableHosts() {
 				other, _ := v.Host(h.Name)
 				if b := other.Facts.Etcd; b.Version != "" && minor(b.Version) != minor(own.Facts.Etcd.Version) {
-					return &Refusal{Host: name, Found: fmt.Sprintf("it has etcd %s, %s has %s", own.Facts.Etcd.Version, h.Name, b.Version), Needed: "one minor version on all hosts",
-						Hint: "say which in the inventory: etcd_version"}
+					return &Refusal{Host: name, Found: fmt.Sprintf("this host has etcd %s, but %s has %s", own.Facts.Etcd.Version, h.Name, b.Version), Needed: "one minor version on all hosts",
+						Hint: "set etcd_version in the inventory"}
 				}
 			}
 			return nil
@@ -151,7 +153,7 @@ func versionFits(name string) Safeguard {
 			if err != nil {
 				return err
 			}
-			has, what := facts.Etcd.Version, "it has etcd "+facts.Etcd.Version
+			has, what := facts.Etcd.Version, "the host has etcd "+facts.Etcd.Version
 			if hasEtcd(name)(v) != nil {
 				has, what = v.Wanted.Version, "etcd_version asks for "+v.Wanted.Version
 			}
@@ -172,18 +174,18 @@ func sameVersion(name string) Safeguard {
 			}
 			b := facts.Etcd
 			if b.Version == "" {
-				return &Refusal{Host: name, Found: fmt.Sprintf("no usable etcd is at %s%s", v.Wanted.Binary, because(b.Problem)), Needed: "an installed etcd",
+				return &Refusal{Host: name, Found: fmt.Sprintf("there is no usable etcd at %s%s", v.Wanted.Binary, because(b.Problem)), Needed: "an installed etcd",
 					Hint: "install the version that the members run"}
 			}
-			return v.ofTheMembersMinor(name, b.Version, "it has etcd "+b.Version)
+			return v.ofTheMembersMinor(name, b.Version, "the host has etcd "+b.Version)
 		}}
 }
 
 func (v View) ofTheMembersMinor(name, version, what string) error {
 	for _, l := range v.Looks {
 		if l.Answers() && minor(l.Version) != minor(version) {
-			return &Refusal{Host: name, Found: fmt.Sprintf("%s, the members run %s", what, l.Version), Needed: "the members' minor version",
-				Hint: "install the version that the members run, or have it installed: etcd_version: " + l.Version}
+			return &Refusal{Host: name, Found: fmt.Sprintf("%s, but the members run %s", what, l.Version), Needed: "the members' minor version",
+				Hint: "install the version that the members run, or set it in the inventory so that it is installed: etcd_version: " + l.Version}
 		}
 	}
 	return nil
@@ -226,8 +228,8 @@ func (s *Site) localBinaries(ctx context.Context, g inventory.Group) (etcd, util
 	return etcd, utility
 }
 
-// AskVersion asks a program of this machine for its version, which it says in a line
-// as etcd does: "etcd Version: 3.7.3".
+// AskVersion returns the version of a local program that prints it as etcd does: "etcd
+// Version: 3.7.3".
 func AskVersion(ctx context.Context, program string) (string, error) {
 	out, err := exec.CommandContext(ctx, program, "--version").Output()
 	if err != nil {
@@ -236,7 +238,7 @@ func AskVersion(ctx context.Context, program string) (string, error) {
 	first, _, _ := strings.Cut(string(out), "\n")
 	_, version, ok := strings.Cut(first, "Version: ")
 	if !ok {
-		return "", fmt.Errorf("%s says %q, which is no version of etcd", program, first)
+		return "", fmt.Errorf("%s printed %q, which is not an etcd version", program, first)
 	}
 	return strings.TrimSpace(version), nil
 }
@@ -270,7 +272,7 @@ func (s *Site) localProgram(path string) *Program {
 		return fail(fmt.Errorf("%s: %w", p.Path, err))
 	}
 	if head = head[:n]; bytes.Equal(head, []byte(gzipped)) || bytes.Equal(head, []byte(zipped)) {
-		return fail(errors.New(p.Path + " is an archive: unpack it, and name the etcd that is in it"))
+		return fail(errors.New(p.Path + " is an archive: unpack it, and give the path of the etcd binary in it"))
 	}
 	sum := sha256.New()
 	if _, err := io.Copy(sum, io.MultiReader(bytes.NewReader(head), f)); err != nil {

@@ -4,10 +4,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
-// InstallClientEnv writes etcdctl's environment on every host that is to have
-// it: members and infra hosts. A file that names this cluster already is
-// edited, any other is written anew. If authentication is enabled, each host also gets
-// root's password.
+// InstallClientEnv writes etcdctl's environment on members and infra hosts. A file that
+// already lists this cluster is edited; any other is replaced. If authentication is
+// enabled, each host also gets root's password.
 type InstallClientEnv struct{}
 
 // String implements Procedure.
@@ -16,7 +15,7 @@ func (p InstallClientEnv) String() string { return "clientEnv -install" }
 // Plan implements Procedure.
 func (p InstallClientEnv) Plan(v View) (Plan, error) {
 	if len(v.LivingVoters()) == 0 {
-		return Plan{}, refuse("voters-answer", "", "look at it with: status", "no voter answers, so there are no endpoints to install")
+		return Plan{}, refuse("voters-answer", "", "to diagnose the cluster: status", "no voter answers, so there are no endpoints to install")
 	}
 	var steps []Step
 	for _, name := range v.envHosts() {
@@ -24,7 +23,7 @@ func (p InstallClientEnv) Plan(v View) (Plan, error) {
 		h, _ := v.Host(name)
 		f := h.Facts.Files[config.EnvPath]
 		if f.Exists && v.meets(name, EnvFile, f.Content) {
-			steps = append(steps, loginIfEnabled(v, name, Step{ID: StepRefreshClientEnv, Title: "refresh etcdctl.sh", Host: name, Act: edit, Until: owed(v, name, isFresh(edit))})...)
+			steps = append(steps, loginIfEnabled(v, name, Step{ID: StepRefreshClientEnv, Title: "update etcdctl.sh", Host: name, Act: edit, Until: owed(v, name, isFresh(edit))})...)
 			continue
 		}
 		steps = append(steps, loginIfEnabled(v, name, Step{ID: StepWriteClientEnv, Title: "write etcdctl.sh", Host: name, Act: write, Until: owed(v, name, inPlace(write))})...)

@@ -114,7 +114,7 @@ func TestInstalledVersionIsLookedAtBeforeItIsAnnounced(t *testing.T) {
 		require.ErrorAs(g.t, err, &r, op.story())
 		require.Equal(g.t, "newcomer-version", r.Safeguard)
 		require.True(g.t, r.Changed, "the package is there now")
-		require.Equal(g.t, "it has etcd 3.6.16, the members run 3.7.3", r.Found)
+		require.Equal(g.t, "the host has etcd 3.6.16, but the members run 3.7.3", r.Found)
 		require.Equal(g.t, votersText(1, 2, 3), g.roles())
 		require.Equal(g.t, inventoryText(3, "", ""), g.read())
 

@@ -27,9 +27,10 @@ func (s *Site) editInventory(a EditInventory, v View) (string, error) {
 	return "", nil
 }
 
-// Patch tries what a plan would change in the inventory, and gives the difference to
-// those who keep the file elsewhere; nothing where it is edited in place. The error is a
-// Refusal for a file that cannot be edited, as where another group shares its hosts.
+// Patch tests the plan's changes to the inventory and returns them as a diff, for users
+// who keep the file elsewhere. The diff is empty if the file is edited in place. The error
+// is a Refusal if the file cannot be edited, for example because another group shares its
+// hosts.
 func (p Plan) Patch(v View) (string, error) {
 	var come, leave []EditInventory // in this order, since the last host of a group is not taken out
 	for _, s := range p.Steps() {
@@ -50,7 +51,7 @@ func (p Plan) Patch(v View) (string, error) {
 		}
 	}
 	if err != nil {
-		return "", refuse("inventory-writable", "", "edit it yourself, before this or afterwards; with -inventory=none it is left alone", "%v", err)
+		return "", refuse("inventory-writable", "", "edit the inventory yourself, before or after the run, and add -inventory=none", "%v", err)
 	}
 	if v.Inventory.Edit != "patch" {
 		return "", nil
@@ -59,7 +60,7 @@ func (p Plan) Patch(v View) (string, error) {
 	for _, c := range after.Changes(before) {
 		diff, err := inventory.Diff(c.Path, c.Before, c.After)
 		if err != nil {
-			return "", fmt.Errorf("%w: %w; say -inventory=edit, or -inventory=none and change it yourself", ErrInventory, err)
+			return "", fmt.Errorf("%w: %w; use -inventory=edit, or use -inventory=none and edit the file yourself", ErrInventory, err)
 		}
 		patch += diff
 	}

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// A State is what has become of a step.
+// A State is the state of a step or a run in a Record.
 type State string
 
 // The states of a step. Recorded, Sent and Answered are kill points: an
@@ -69,14 +69,14 @@ type Record struct {
 	Called time.Duration `json:"called_ns,omitempty"`
 }
 
-// A Journal takes down what a run is about to do and what came of it. The run
-// waits for Append and stops if it fails, so nothing happens unrecorded.
+// A Journal records what a run is about to do, and the result. The run waits for Append
+// and stops if it fails, so no change goes unrecorded.
 type Journal interface {
 	Append(r Record) error
 }
 
-// Tee appends to several journals, the first of which is the one that counts:
-// it is written first, and no other sees a record that it failed to take.
+// Tee appends to several journals. The first is authoritative: it is written first, and
+// the others do not get a record that it failed to store.
 func Tee(first Journal, others ...Journal) Journal { return tee(append([]Journal{first}, others...)) }
 
 type tee []Journal
@@ -96,16 +96,16 @@ type JournalFunc func(Record) error
 // Append calls f.
 func (f JournalFunc) Append(r Record) error { return f(r) }
 
-// A FileJournal keeps records as lines of JSON. What is about to be done, and
-// how a run ended, is on disk before Append returns; a crash of the whole
-// machine may cost the lines in between, which tell what can be seen again.
+// A FileJournal stores records as JSON lines. Actions that are about to run, and the end
+// of a run, are synced to disk before Append returns. A machine crash may lose the other
+// lines, which only describe what can be observed again.
 type FileJournal struct {
 	mu   sync.Mutex
 	file *os.File
 }
 
-// OpenJournal opens a journal for appending, or begins it. The file is for its
-// owner alone.
+// OpenJournal opens a journal for appending, or creates it. Only the owner can read the
+// file.
 func OpenJournal(path string) (*FileJournal, error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -137,9 +137,9 @@ func (j *FileJournal) Append(r Record) error {
 // Close closes the file.
 func (j *FileJournal) Close() error { return j.file.Close() }
 
-// ReadJournal reads the records of a journal. A last line that was cut off by
-// a crash is passed over: what it spoke of was never done. Records of the first
-// release get the step IDs, action kinds and other fields that their text implies.
+// ReadJournal reads the records of a journal. It ignores a last line that a crash has
+// truncated, because that action never ran. Records of the first release get the step IDs,
+// action kinds and other fields that their text implies.
 func ReadJournal(r io.Reader) ([]Record, error) {
 	var all []Record
 	dec := json.NewDecoder(r)

@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// CutOff finds when a procedure began that was cut off after its first change,
-// and was not finished since, within the hour before now: the event that a
-// rerun goes on with.
+// CutOff returns the start time of a run that was interrupted after its first change,
+// within the hour before now, and has not been finished since. A rerun resumes from that
+// time.
 func (s *Site) CutOff(procedure string, now time.Time) (began time.Time, ok bool) {
 	const latest = time.Hour
 	// Rehearsals may be kept in the same place; their directories name no
@@ -31,9 +31,9 @@ func (s *Site) CutOff(procedure string, now time.Time) (began time.Time, ok bool
 	return began, ok
 }
 
-// CutOffMove gives the last hand-over within the hour before now that named no
-// new leader and was cut off after its change was written down: it may have been
-// made, and another would be one too many.
+// CutOffMove returns the last leadership transfer without a transferee that was
+// interrupted after its action was recorded, within the hour before now. That transfer may
+// have happened, and must not be repeated.
 func (s *Site) CutOffMove(now time.Time) (MoveLeadership, bool) {
 	for _, name := range slices.Backward(inside(s.RunsDir(), "*-moveLeader*/journal.jsonl")) { // they begin with their time
 		records := s.ownRun(name)

@@ -19,8 +19,9 @@ func notKubeadm() Safeguard {
 	return Safeguard{Name: "no-kubeadm", Show: "ls " + kubeadmManifest,
 		Holds: func(v View) error {
 			refuse := func(name, found string) error {
-				return &Refusal{Host: name, Found: "its etcd is kubeadm's: " + found, Needed: "an etcd that is a service of systemd",
-					Hint: "kubeadm join --control-plane adds a member, kubeadm reset on the host removes it, and a dead one goes with: etcdctl member remove ID. status and snapshot can be used"}
+				return &Refusal{Host: name, Found: "etcd on this host is managed by kubeadm: " + found, Needed: "an etcd that runs as a systemd service",
+					Hint: "to add a member: kubeadm join --control-plane; to remove one, on its host: kubeadm reset; " +
+						"to remove one that is down: etcdctl member remove ID. status and snapshot work with kubeadm"}
 			}
 			var hidden error
 			for _, h := range v.Hosts {
@@ -33,9 +34,9 @@ func notKubeadm() Safeguard {
 				case v.hiddenOn(h.Name, kubeadmManifest) != nil:
 					hidden = v.hiddenOn(h.Name, kubeadmManifest)
 				case h.Facts.Files[kubeadmManifest].Exists:
-					return refuse(h.Name, kubeadmManifest+" is there")
+					return refuse(h.Name, kubeadmManifest+" exists")
 				case spec.DataDir == kubeadmDataDir && kubelet.Load == "loaded" && dir.WAL && !unit.Runs():
-					return refuse(h.Name, fmt.Sprintf("%s is there, %s does not run, and data of a member is in %s", kubeletUnit, v.unit(), spec.DataDir))
+					return refuse(h.Name, fmt.Sprintf("%s exists, %s is not running, and %s contains member data", kubeletUnit, v.unit(), spec.DataDir))
 				}
 			}
 			return hidden

@@ -106,7 +106,7 @@ func plainUnit(name string) Safeguard {
 				}
 			}
 			if path == "" {
-				return &Refusal{Host: name, Found: "there is no " + l.Unit + ", and no member's could be read", Needed: "the unit that runs etcd", Hint: "install the package that the members have"}
+				return &Refusal{Host: name, Found: "the host has no " + l.Unit + ", and no member's unit could be read", Needed: "the unit that runs etcd", Hint: "install the etcd package that the members have"}
 			}
 			u, err := config.ParseUnit(content)
 			if err == nil {
@@ -114,7 +114,7 @@ func plainUnit(name string) Safeguard {
 			}
 			if err != nil {
 				return &Refusal{Host: name, Found: fmt.Sprintf("%s: %v", path, err), Needed: "a unit that reads " + l.Conf,
-					Hint: "move what is one member's own from the unit to " + l.Conf + ", or name the right file in etcd_conf"}
+					Hint: "move the member-specific settings from the unit to " + l.Conf + ", or set etcd_conf to the right file"}
 			}
 			return nil
 		}}
@@ -128,12 +128,12 @@ func keepUnit(v View, h string) []Step {
 	if err != nil || sameUnit(hv.Facts.Files[l.UnitPath()].Content, ours) {
 		return nil
 	}
-	return keep(StepBackUpUnit, v, h, l.UnitPath(), "keep a copy of the unit", enabled(h, "masked"))
+	return keep(StepBackUpUnit, v, h, l.UnitPath(), "back up the unit", enabled(h, "masked"))
 }
 
 // keepConf keeps a copy of a configuration before it is removed, replaced or edited.
 func keepConf(v View, h string, or ...Condition) []Step {
-	return keep(StepBackUpConfig, v, h, v.layout().Conf, "keep a copy of the configuration", or...)
+	return keep(StepBackUpConfig, v, h, v.layout().Conf, "back up the configuration", or...)
 }
 
 // keepReplacedConf is keepConf before an Install. A file that an interrupted run has
@@ -179,11 +179,11 @@ func keepEarlier(next Step, file string, f host.File) Step {
 	there := func(v View) error {
 		facts, err := v.facts(h)
 		if err == nil && !slices.Contains(facts.Dirs[path.Dir(file)].Entries, path.Base(a.Path)) {
-			err = fmt.Errorf("%s is not on %s", a.Path, h)
+			err = fmt.Errorf("%s does not exist on %s", a.Path, h)
 		}
 		return err
 	}
-	return Step{ID: next.ID, Title: "keep the earlier copy of the configuration", Host: h, Act: On{h, a}, Until: either(next.Until, there)}
+	return Step{ID: next.ID, Title: "back up the previous backup of the configuration", Host: h, Act: On{h, a}, Until: either(next.Until, there)}
 }
 
 // sameUnit compares what two units run; comments and limits are not worth

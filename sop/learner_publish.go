@@ -49,9 +49,9 @@ func waitsInVain(name string) Condition {
 		size := v.LookOf(leader.ID).DBSize
 		switch {
 		case !ok || !m.Learner || !m.Started():
-			return fmt.Errorf("on %s is no learner that has published its name", name)
+			return fmt.Errorf("%s has no learner that has published its name", name)
 		case v.LookOf(m.ID).Answers():
-			return fmt.Errorf("the learner on %s serves", name)
+			return fmt.Errorf("the learner on %s serves requests", name)
 		case !led || size > fedAtOnce:
 			return fmt.Errorf("the database may be too large for the learner on %s to have it by now", name)
 		}
@@ -63,14 +63,14 @@ func waitsInVain(name string) Condition {
 		case len(received) == 0:
 			return fmt.Errorf("the learner on %s has received no snapshot", name)
 		case slices.ContainsFunc(received, func(file string) bool { return path.Ext(file) == ".db" }):
-			return fmt.Errorf("the learner on %s is taking its snapshot in", name)
+			return fmt.Errorf("the learner on %s is applying its snapshot", name)
 		}
 		up, runs := v.uptime(name)
 		switch active := facts.Units[v.unit()].Active; {
 		case active == "failed":
 			return fmt.Errorf("etcd on %s has failed", name)
 		case active != "deactivating" && (!runs || up < publishing+time.Duration(size)*time.Second/intakeRate):
-			return fmt.Errorf("etcd on %s was started just now", name)
+			return fmt.Errorf("etcd on %s has only just started", name)
 		}
 		return nil
 	}
@@ -81,7 +81,8 @@ func waitsInVain(name string) Condition {
 func publishes(name string) Condition {
 	return func(v View) error {
 		if waitsInVain(name)(v) == nil {
-			return fmt.Errorf("the learner on %s waits for the entry that publishes its name, which came to it within its snapshot", name)
+			return fmt.Errorf("the learner on %s is stuck waiting for the raft entry that publishes its name, "+
+				"which it already received as part of a snapshot", name)
 		}
 		return nil
 	}

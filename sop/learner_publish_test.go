@@ -36,7 +36,7 @@ func TestPublishedWithinASnapshot(t *testing.T) {
 				require.Equal(g.t, votersText(1, 2, 3, 4), g.roles())
 				again := 0
 				for _, r := range op.records {
-					if r.State == Recorded && r.Title == "let it publish its name again" {
+					if r.State == Recorded && r.Title == "restart the learner if it is stuck" {
 						require.Equal(g.t, "systemctl restart etcd.service on "+hosts[3], r.Act)
 						again++
 					}
@@ -61,7 +61,7 @@ func TestWaitsInVain(t *testing.T) {
 		h := hosts[3]
 		op := g.operator()
 		op.Runner.Point = func(p Point) {
-			if p.Title == "let it publish its name again" {
+			if p.Title == "restart the learner if it is stuck" {
 				v := op.Site.last()
 				require.NoError(g.t, waitsInVain(h)(v))
 				require.Error(g.t, publishes(h)(v))
@@ -78,19 +78,19 @@ func TestWaitsInVain(t *testing.T) {
 				young := func(_ *host.Facts, u *host.Unit) {
 					u.Since = v.Hosts[i].Facts.Clock.Add(v.Taken.Sub(v.Hosts[i].Taken) - publishing/2)
 				}
-				require.ErrorContains(g.t, waitsInVain(h)(with(young)), "just now")
+				require.ErrorContains(g.t, waitsInVain(h)(with(young)), "only just started")
 				require.NoError(g.t, publishes(h)(with(young)))
 				require.ErrorContains(g.t, waitsInVain(h)(with(func(f *host.Facts, _ *host.Unit) { f.Globs = nil })), "no snapshot")
 				require.ErrorContains(g.t, waitsInVain(h)(with(func(f *host.Facts, _ *host.Unit) {
 					files := snapFiles(v.Spec(h))
 					f.Globs = map[string][]string{files: append(slices.Clone(f.Globs[files]), "/data/etcd/member/snap/0000000000000009.snap.db")}
-				})), "is taking its snapshot in")
+				})), "is applying its snapshot")
 				larger := v
 				larger.Looks = slices.Clone(v.Looks)
 				for i := range larger.Looks {
 					larger.Looks[i].DBSize = 48 << 20
 				}
-				require.ErrorContains(g.t, waitsInVain(h)(larger), "just now")
+				require.ErrorContains(g.t, waitsInVain(h)(larger), "only just started")
 				require.NoError(g.t, waitsInVain(h)(with(func(f *host.Facts, u *host.Unit) {
 					young(f, u)
 					u.Active = "deactivating" // while it is started again

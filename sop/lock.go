@@ -24,14 +24,14 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/platform"
 )
 
-// LockKey is where the lock of a cluster is kept, under a lease of LockTTL.
+// LockKey is the key of a cluster's lock, which has a lease of LockTTL.
 //
-// The lock keeps two operators apart as far as that can be. etcd has no
-// membership call that is conditional on a key, so it cannot fence one that
-// was sent before the lock was lost; and Ansible does not take it.
+// The lock keeps two etcdrill runs apart, with two limits. etcd has no membership call
+// that is conditional on a key, so a call that was sent before the lock was lost cannot be
+// fenced. And Ansible does not take the lock.
 const LockKey = "/etcdrill/lock"
 
-// A Holder is who holds a lock.
+// A Holder identifies the process that holds a lock.
 type Holder struct {
 	User      string    `json:"user"`
 	Host      string    `json:"host"`
@@ -46,7 +46,7 @@ type Holder struct {
 	Claims []string `json:"claims,omitempty"`
 }
 
-// Self is who runs this process.
+// Self returns the Holder for this process.
 func Self() Holder {
 	h := Holder{PID: os.Getpid(), BootID: platform.BootID()}
 	if u, err := user.Current(); err == nil {
@@ -58,7 +58,7 @@ func Self() Holder {
 	return h
 }
 
-// String names the holder for a human.
+// String describes the holder.
 func (h Holder) String() string {
 	return fmt.Sprintf("%s@%s (pid %d) since %s, doing %q", h.User, h.Host, h.PID, h.Started.Format(time.RFC3339), h.Procedure)
 }
@@ -81,13 +81,13 @@ type lock struct {
 	lost error
 }
 
-// Locked says who holds the lock.
+// Locked is the error for a lock that another run holds.
 type Locked struct{ By Holder }
 
 // Error implements error.
 func (l *Locked) Error() string { return "the lock is held by " + l.By.String() }
 
-// ErrLockLost says that the lock was there and is not any more.
+// ErrLockLost means that the run no longer holds its lock.
 var ErrLockLost = errors.New("the operator lock was lost")
 
 // A lockPlace says where a lock is taken: in the cluster, on its hosts, or in
@@ -251,7 +251,7 @@ func (s *Site) acquireKey(ctx context.Context, l *lock, self Holder, waiting fun
 			return &Locked{By: holder} // its holder renewed it
 		}
 		lastTTL = ttl
-		waiting(fmt.Sprintf("the lock of %s, which runs out in %d s unless its holder is alive", holder, max(ttl, 0)))
+		waiting(fmt.Sprintf("the lock of %s, which expires in %d s unless its holder renews it", holder, max(ttl, 0)))
 		if err := sleep(ctx, 500*time.Millisecond); err != nil {
 			return err
 		}
@@ -364,13 +364,13 @@ func (s *Site) held(ctx context.Context) error {
 	}
 	c, err := s.anyVoter(ctx)
 	if err != nil {
-		return fmt.Errorf("look at the lock: %w", err)
+		return fmt.Errorf("check the lock: %w", err)
 	}
 	r, err := within(ctx, s.Deadlines[Calling], func(ctx context.Context) (*clientv3.GetResponse, error) {
 		return c.KV().Get(ctx, LockKey)
 	})
 	if err != nil {
-		return fmt.Errorf("look at the lock: %w", err)
+		return fmt.Errorf("check the lock: %w", err)
 	}
 	if len(r.Kvs) == 0 || clientv3.LeaseID(r.Kvs[0].Lease) != l.lease {
 		return ErrLockLost
@@ -383,7 +383,7 @@ func (s *Site) held(ctx context.Context) error {
 func (s *Site) unheld(ctx context.Context) error {
 	c, err := s.anyVoter(ctx)
 	if err != nil {
-		return fmt.Errorf("look at the lock: %w", err)
+		return fmt.Errorf("check the lock: %w", err)
 	}
 	r, err := within(ctx, s.Deadlines[Calling], func(ctx context.Context) (*clientv3.GetResponse, error) {
 		return c.KV().Get(ctx, LockKey)
@@ -392,7 +392,7 @@ func (s *Site) unheld(ctx context.Context) error {
 	case is(err, rpctypes.ErrCorrupt):
 		return nil // it answers no reads either
 	case err != nil:
-		return fmt.Errorf("look at the lock: %w", err)
+		return fmt.Errorf("check the lock: %w", err)
 	case len(r.Kvs) == 0:
 		return nil
 	}

@@ -118,7 +118,7 @@ func TestTakeover(t *testing.T) {
 		}
 		_, err := op.do(AddMember{Host: hosts[3]})
 		require.NoError(g.t, err, op.story())
-		require.Contains(g.t, op.story(), "which runs out in")
+		require.Contains(g.t, op.story(), "which expires in")
 		require.Greater(g.t, time.Since(began), LockTTL-2*time.Second)
 	})
 }
@@ -297,7 +297,7 @@ func TestProbeWaits(t *testing.T) {
 		op := g.operator()
 		_, err := op.do(AddMember{Host: hosts[3]})
 		require.NoError(g.t, err, op.story())
-		require.Contains(g.t, op.story(), "writing again")
+		require.Contains(g.t, op.story(), "retrying the write")
 	})
 }
 

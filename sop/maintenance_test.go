@@ -146,8 +146,8 @@ func TestDefragment(t *testing.T) {
 		require.Equal(g.t, []string{hosts[1]}, g.did("move"))
 		require.GreaterOrEqual(g.t, time.Since(began), 2*defragTime+p.Soak)
 		require.Less(g.t, time.Since(began), 2*defragTime+p.Soak+10*time.Second)
-		require.Contains(g.t, strings.Join(res.Plan.Warnings, "\n"), "wins about 500.0 MiB")
-		require.Contains(g.t, strings.Join(res.Plan.Warnings, "\n"), "does not pay: it would win 50.0 MiB")
+		require.Contains(g.t, strings.Join(res.Plan.Warnings, "\n"), "frees about 500.0 MiB")
+		require.Contains(g.t, strings.Join(res.Plan.Warnings, "\n"), "skipped: defragmenting would free 50.0 MiB")
 		require.EqualValues(g.t, leftUnused, g.etcd().unused[g.idOn(hosts[1])])
 		g.nothingToDo(p)
 
@@ -300,12 +300,12 @@ func TestCompact(t *testing.T) {
 		g.refusal(g.operator(), Compact{Revision: 5000}, "past-revision")
 		res := g.must(Compact{Revision: 90, Keep: 10})
 		require.Equal(g.t, int64(90), g.etcd().compacted)
-		require.Contains(g.t, strings.Join(res.Plan.Warnings, "\n"), "7 open watches, 1 of them behind")
+		require.Contains(g.t, strings.Join(res.Plan.Warnings, "\n"), "7 open watches, 1 of them lagging")
 		g.nothingToDo(Compact{Revision: 90, Keep: 10})
 		g.nothingToDo(Compact{Revision: 50})
 		res = g.must(Compact{Revision: -5, Keep: 1000})
 		require.True(g.t, res.Plan.Empty())
-		require.Contains(g.t, res.Plan.Warnings[0], "nothing older")
+		require.Contains(g.t, res.Plan.Warnings[0], "no older history")
 		require.Equal(g.t, int64(90), g.etcd().compacted)
 		// It works under NOSPACE, for which it is the remedy, and not under CORRUPT.
 		g.etcd().alarms[g.idOn(hosts[0])] = "NOSPACE"
@@ -392,7 +392,7 @@ func TestDisarmCorrupt(t *testing.T) {
 		delete(c.alarms, g.idOn(hosts[1]))
 		c.alarms[4711] = "CORRUPT"
 		r = g.refusal(g.operator(), p, "alarm-cause")
-		require.Contains(g.t, r.Found, "not known", "nothing was ever compacted, so there is no hash")
+		require.Contains(g.t, r.Found, "unknown", "nothing was ever compacted, so there is no hash")
 		g.revisions(100)
 		c.compacted = 50
 		c.hashes[g.idOn(hosts[2])] = 1
@@ -587,7 +587,7 @@ func TestRotateCertsThatAreNotTaken(t *testing.T) {
 		g.etcd().stuck = map[uint64][]byte{g.idOn(hosts[1]): old}
 		op := g.operator()
 		_, err := op.do(RotateCerts{Since: time.Now()})
-		require.ErrorContains(g.t, err, "still shows another certificate")
+		require.ErrorContains(g.t, err, "still presents a different certificate")
 		require.Equal(g.t, 1, strings.Count(strings.Join(g.w.sent, "\n"), "write "+config.ServerCertPath)-3, "three were written when it was created")
 	})
 }

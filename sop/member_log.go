@@ -114,4 +114,4 @@ func fatalLine(raw string) (string, bool) {
 }
 
 // String is the deciding line, for a message.
-func (c crash) String() string { return cmp.Or(c.line, "no line of its log says why") }
+func (c crash) String() string { return cmp.Or(c.line, "its log does not show the cause") }

@@ -75,7 +75,7 @@ func TestHashesAreComparedAfterwards(t *testing.T) {
 			}
 		}
 		_, err := op.do(AddMember{Host: hosts[3]})
-		require.ErrorContains(g.t, err, "corruption")
+		require.ErrorContains(g.t, err, "refused by safeguard same-hash on ")
 		require.Equal(g.t, 1, ExitStatus(err, true), "what was done is done")
 	})
 }

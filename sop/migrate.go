@@ -8,13 +8,13 @@ import (
 	"time"
 )
 
-// Migrate moves the whole cluster to other hosts, of which some may be members
-// already. Every newcomer is brought in before an old member goes, unless that
-// would make too many voters; the references are switched while both sets live;
-// the leadership goes to a host that stays.
+// Migrate moves the whole cluster to other hosts, some of which may be members already.
+// All new members are added before an old one is removed, unless that would make too many
+// voters. The endpoint lists are switched while both sets are running, and the leadership
+// moves to a host that stays.
 //
-// It may be run again at any time, with other hosts too: what is left to do is
-// read off the cluster.
+// It can be run again at any time, even with different hosts, because it derives the
+// remaining work from the cluster's state.
 type Migrate struct {
 	Hosts []string // inventory names of all hosts that are to have the voters
 	// Stamp names what is set aside: time.Format("20060102T150405Z").
@@ -27,7 +27,7 @@ type Migrate struct {
 // String implements Procedure.
 func (p Migrate) String() string { return "migrate " + strings.Join(p.Hosts, ",") }
 
-// Subjects are the hosts that may be in neither inventory nor member list.
+// Subjects implements MultiHost.
 func (p Migrate) Subjects() []string {
 	if targets(p.Hosts) != nil {
 		return nil
@@ -35,12 +35,13 @@ func (p Migrate) Subjects() []string {
 	return p.Hosts
 }
 
-// Asks for what the members' data hashes to: all others are made from it.
+// Asks implements ScopeWidener: it needs the members' hashes, because the new members copy
+// their data.
 func (p Migrate) Asks(s *Scope) { s.Hash = s.Hash || s.AllHosts }
 
-// Refuses hosts that are the voters' already, unless this migration was begun from
-// here, another admin host has added one of them within a day, or the inventory has
-// others: then this is a rerun.
+// Refuses implements Prechecker. It refuses if the hosts already are the voters, unless
+// this is a rerun: the migration was started from this admin host, another admin host
+// added one of them within a day, or the inventory lists different hosts.
 func (p Migrate) Refuses(v View) error {
 	if targets(p.Hosts) != nil || !v.Exists() || v.begunBefore(p) {
 		return nil
@@ -59,7 +60,7 @@ func (p Migrate) Refuses(v View) error {
 	}
 	slices.Sort(inFile)
 	if slices.Equal(now, slices.Sorted(slices.Values(p.Hosts))) && slices.Equal(now, inFile) && !slices.ContainsFunc(now, v.cameFromElsewhere) {
-		return refuse("new-hosts", "", "to refresh the endpoints: reloadConfig; to see the members: status", "the voters are on these %d hosts already", len(now))
+		return refuse("new-hosts", "", "to update the endpoint lists: reloadConfig; to list the members: status", "the voters are on these %d hosts already", len(now))
 	}
 	return nil
 }
@@ -91,8 +92,8 @@ func (p Migrate) enough(v View) error {
 		})
 	}
 	if len(p.Hosts) < need() {
-		return refuse("enough-hosts", "", fmt.Sprintf("name %d hosts or more; to make a cluster smaller, one by one: removeMember", need()),
-			"%s for a cluster of %d", counted(len(p.Hosts), "host"), len(old))
+		return refuse("enough-hosts", "", fmt.Sprintf("give at least %d hosts; to shrink the cluster, remove one member at a time: removeMember", need()),
+			"%s given for a cluster of %d members", counted(len(p.Hosts), "host"), len(old))
 	}
 	return nil
 }
@@ -100,25 +101,25 @@ func (p Migrate) enough(v View) error {
 // Plan implements Procedure.
 func (p Migrate) Plan(v View) (Plan, error) {
 	if err := targets(p.Hosts); err != nil {
-		return Plan{}, refuse("valid-hosts", "", "name every host that is to have a member, comma separated", "%v", err)
+		return Plan{}, refuse("valid-hosts", "", "list every host that should have a member, separated by commas", "%v", err)
 	}
 	for _, h := range p.Hosts {
 		if err := v.named(h); err != nil {
-			return Plan{}, refuse("valid-hosts", h, "name the hosts as in the inventory", "%v", err)
+			return Plan{}, refuse("valid-hosts", h, "write the hosts exactly as in the inventory", "%v", err)
 		}
 	}
 	if !v.Exists() {
-		return Plan{}, v.nobody(cmp.Or(v.asItWas(), v.elsewhere(), "look at it with: status; a cluster that is not there is made by createCluster"))
+		return Plan{}, v.nobody(cmp.Or(v.asItWas(), v.elsewhere(), "to diagnose the cluster: status; to create a new cluster: createCluster"))
 	}
 	r := v.relocate(p.Hosts, p.Stamp)
 	for _, h := range slices.Concat(r.lost, r.leave, r.drop) {
 		if _, in := v.Wanted.Host(h); !in { // nobody looks there, whether it lives or who needs it
-			hint := "write it into " + v.Inventory.Path + " again: migrate takes it out when it is gone"
+			hint := "add the host to " + v.Inventory.Path + " again; migrate removes it from the inventory after it has removed the member"
 			if slices.Contains(r.drop, h) {
-				hint = "give the learner up first: removeMember " + h
+				hint = "remove the learner first: removeMember " + h
 			}
 			return Plan{}, refuse("inventory-agrees", h, hint,
-				"its member is to go, and the inventory does not have it")
+				"the member on this host would be removed, but the host is not in the inventory")
 		}
 	}
 	if err := p.enough(v); err != nil {
@@ -132,10 +133,10 @@ func (p Migrate) Plan(v View) (Plan, error) {
 	plan.Needs = append(r.needs(v, clusterNeeds(r.about()...)), plan.Needs...)
 	plan.Subjects, plan.GiveUp = p.Subjects(), r.back(v)
 	if n := len(p.Hosts); n%2 == 0 {
-		plan.Warnings = append(plan.Warnings, fmt.Sprintf("an even number of voters (%d) bears no more failures than one less", n))
+		plan.Warnings = append(plan.Warnings, fmt.Sprintf("an even number of voters (%d) tolerates no more failures than one voter fewer", n))
 	}
 	if is, was := (Votes{Voters: len(p.Hosts)}).Spare(), v.Votes().Spare(); is < was && len(r.come) > 0 && len(r.leave) > len(r.come) {
-		plan.Warnings = append(plan.Warnings, fmt.Sprintf("of %d voters %d may fail, now it is %d", len(p.Hosts), is, was))
+		plan.Warnings = append(plan.Warnings, fmt.Sprintf("a cluster of %d voters has a failure tolerance of %d; the current cluster has %d", len(p.Hosts), is, was))
 	}
 	return plan.ifOpen(v), nil
 }

@@ -191,18 +191,19 @@ func (r relocation) plan(v View) Plan {
 	}
 	out := func(h string) {
 		if hv, ok := v.Host(h); ok && hv.Reachable() {
-			stage("stop it and set its data aside", h, retire(v, h, r.stamp)...)
+			stage("stop etcd and set its data aside", h, retire(v, h, r.stamp)...)
 		} else {
-			plan.Warnings = append(plan.Warnings, fmt.Sprintf("%s cannot be reached: its etcd is not stopped and its data stays; purgeHost %s when it is back", h, h))
+			plan.Warnings = append(plan.Warnings, fmt.Sprintf("%s cannot be reached, so its etcd is not stopped and its data is left in "+
+				"place; run purgeHost %s when the host is back", h, h))
 		}
 		if _, in := v.Wanted.Host(h); in {
-			stage("take it out of the inventory", h, strike(h))
+			stage("remove from the inventory", h, strike(h))
 		}
 	}
 	quiet := func(of Member) { // at once: under CORRUPT nothing is written
 		for _, a := range r.outlived {
 			if a.Member == of.ID {
-				stage("take back the alarm", "member "+ID(a.Member), disarm(v, a))
+				stage("disarm the alarm", "member "+ID(a.Member), disarm(v, a))
 			}
 		}
 	}
@@ -215,22 +216,22 @@ func (r relocation) plan(v View) Plan {
 	// goes: it may have the old hosts alone here, and the last of a group is not taken out.
 	for _, h := range r.to {
 		if _, in := v.Wanted.Host(h); !in && !slices.Contains(r.come, h) {
-			stage("write it into the inventory", h, enlist(h))
+			stage("add to the inventory", h, enlist(h))
 		}
 	}
 	for _, h := range r.again { // as a member of its own, with data of its own
-		stage("stop it and set its data aside", h, retire(v, h, r.stamp)...)
+		stage("stop etcd and set its data aside", h, retire(v, h, r.stamp)...)
 	}
 	for _, h := range r.rest {
 		if v.leftovers(h) {
-			stage("stop it and set its data aside", h, retire(v, h, r.stamp)...)
+			stage("stop etcd and set its data aside", h, retire(v, h, r.stamp)...)
 		}
-		stage("take it out of the inventory", h, strike(h))
+		stage("remove from the inventory", h, strike(h))
 	}
 	for _, h := range r.drop {
 		m, _ := v.At(h)
-		plan.Warnings = append(plan.Warnings, fmt.Sprintf("the learner on %s is given up: it is not among the hosts that are wanted", h))
-		stage("give up the learner", h, giveUp(v, m))
+		plan.Warnings = append(plan.Warnings, fmt.Sprintf("the learner on %s is removed because its host is not one of the given hosts", h))
+		stage("remove the learner", h, giveUp(v, m))
 		out(h)
 	}
 	var install []Step
@@ -247,7 +248,7 @@ func (r relocation) plan(v View) Plan {
 		// A learner that is to stay cannot be promoted before this one is gone.
 		steps := insteadIn(expel(v, m, r.to, more...), noAlarmBut(r.outlived), everyVoterAnswers(r.lost...), nothingPending(slices.Concat(r.come, []string{h})...))
 		if v.Alive(m) && len(r.outlived) == 0 { // proved to be wrong; under its alarm nobody is served
-			refresh("take it out of the references", h, change{without: slices.Concat(r.lost, r.drop)})
+			refresh("remove from the endpoint lists", h, change{without: slices.Concat(r.lost, r.drop)})
 		}
 		stage("remove the member", h, slices.Concat(save(isGone(m.ID)), steps)...)
 		quiet(m)
@@ -268,24 +269,24 @@ func (r relocation) plan(v View) Plan {
 	}
 	for _, t := range r.turns(len(v.Voters())) {
 		for _, h := range t.come {
-			stage("announce as learner", h, append(save(votes(h)), announce(h))...)
-			stage("write it into the inventory", h, enlist(h))
-			stage("start as existing", h, startJoining(v, h)...)
+			stage("add as learner", h, append(save(votes(h)), announce(h))...)
+			stage("add to the inventory", h, enlist(h))
+			stage("start the new member", h, startJoining(v, h)...)
 			stage("promote to voter", h, promote(v, h)...)
 		}
 		here = append(here, t.come...)
 		gone = append(gone, t.leave...)
-		refresh("switch the references", "", change{without: slices.Clone(gone), with: slices.Clone(here), parting: t.leave})
+		refresh("switch the endpoint lists", "", change{without: slices.Clone(gone), with: slices.Clone(here), parting: t.leave})
 		// Whoever knows the old members alone has to ask for the others while two of them live.
 		last, _ := v.Host(final) // where it is out of reach, Patroni's own time to ask is waited for
 		asks := !asked && len(t.leave) > 0 && t.leave[0] != final && last.Reachable() && len(v.patronis()) > 0 && r.strangers(v, here)
 		leader, led := v.Leader()
 		if from := v.HostOf(leader); led && (slices.Contains(t.leave, from) || asks && from == final) {
-			stage("hand over the leadership", "", Step{ID: StepTransferLeader, Title: "hand over the leadership", Act: MoveLeader{From: from, To: r.to}, Until: leadsOn(r.to...),
+			stage("transfer the leadership", "", Step{ID: StepTransferLeader, Title: "transfer the leadership", Act: MoveLeader{From: from, To: r.to}, Until: leadsOn(r.to...),
 				Patience: Electing, Etcd: true, Needs: changeNeeds("", hasHeir(from, r.to...))})
 		}
 		if asks {
-			stage("let Patroni ask for the members", final, askAgain(v, final, r.leave)...)
+			stage("make Patroni reload the member list", final, askAgain(v, final, r.leave)...)
 			asked = true
 		}
 		for _, h := range t.leave {
@@ -301,7 +302,7 @@ func (r relocation) plan(v View) Plan {
 		}
 	}
 	if len(r.come) == 0 && len(r.leave) == 0 {
-		refresh("refresh the references", "", change{without: slices.Concat(r.lost, r.drop)})
+		refresh("update the endpoint lists", "", change{without: slices.Concat(r.lost, r.drop)})
 	}
 	for _, h := range r.to { // what a run that was cut off has left to do
 		if slices.Contains(r.come, h) {
@@ -364,10 +365,10 @@ func (r relocation) needs(v View, common []Safeguard) []Safeguard {
 // enough: the new set bears a failure, or as many as there are to spare now.
 func (r relocation) enough() Safeguard {
 	return Safeguard{Name: "spare", Show: "etcdctl endpoint status --cluster",
-		Risk: "nothing may fail afterwards: one more dead member stops all writes",
+		Risk: "the cluster will tolerate no failure: one more failed member stops all writes",
 		Holds: func(v View) error {
 			if after := (Votes{Voters: len(r.to)}); after.Spare() < 1 && after.Spare() < v.Votes().Spare() {
-				return &Refusal{Found: fmt.Sprintf("of %d voters none may fail", len(r.to)), Needed: "one voter to spare afterwards", Hint: "name one host more, or waive it"}
+				return &Refusal{Found: fmt.Sprintf("a cluster of %d voters tolerates no failure", len(r.to)), Needed: "a cluster that still tolerates one failure", Hint: "give one more host, or add -waive=spare"}
 			}
 			return nil
 		}}
@@ -397,8 +398,8 @@ func (r relocation) stillLost(id uint64) Safeguard {
 		err := lowers(v)
 		var ref *Refusal
 		if errors.As(err, &ref) {
-			ref.Found = "it answers again; " + ref.Found
-			ref.Hint = "run the same command again: a member that lives goes once the new one votes"
+			ref.Found = "the member answers again; " + ref.Found
+			ref.Hint = "run the same command again: an available member is removed only after the new one is promoted"
 		}
 		return err
 	}
@@ -409,7 +410,8 @@ func (r relocation) stillLost(id uint64) Safeguard {
 // answer the others either. Behind a firewall it would be a living one. Its own host tells,
 // or where that is out of reach too, the others' hosts.
 func lostToAll(name string) Safeguard {
-	return Safeguard{Name: "silent-members", Show: "systemctl status etcd; nc -z HOST 2380", Risk: "a member that serves others is taken from them, and one less may fail",
+	return Safeguard{Name: "silent-members", Show: "systemctl status etcd; nc -z HOST 2380", Risk: "a member that still serves other clients is " +
+		"removed, and the cluster tolerates one failure fewer",
 		Holds: func(v View) error {
 			m, listed := v.At(name)
 			h, _ := v.Host(name)
@@ -420,7 +422,7 @@ func lostToAll(name string) Safeguard {
 			if !listed || v.Alive(m) || !lives {
 				return nil
 			}
-			return v.tooSilent([]string{name}, "a member that nobody reaches").or(nil)
+			return v.tooSilent([]string{name}, "a member that is unreachable for the other members too").or(nil)
 		}}
 }
 
@@ -476,8 +478,8 @@ func (r relocation) expected(v View) string {
 	gone := len(r.leave) + len(r.lost) + len(r.drop)
 	each := max(copying, HealthInterval+settledMargin) + perNewcomer
 	total := copying + time.Duration(len(r.come))*each + time.Duration(gone)*perRemoval
-	return fmt.Sprintf("about %v: a snapshot of %s at %s a second, %s at %v, %s at %v",
-		total.Round(time.Second), Bytes(size), Bytes(copyRate), counted(len(r.come), "newcomer"), each.Round(time.Second), counted(gone, "removal"), perRemoval)
+	return fmt.Sprintf("about %v: a snapshot of %s at %s per second, %s at %v each, %s at %v each",
+		total.Round(time.Second), Bytes(size), Bytes(copyRate), counted(len(r.come), "new member"), each.Round(time.Second), counted(gone, "removal"), perRemoval)
 }
 
 func counted(n int, what string) string {
@@ -500,20 +502,20 @@ func counted(n int, what string) string {
 // passed over.
 func (r relocation) noneLeftBehind(m Member, name string, last bool) Safeguard {
 	return Safeguard{Name: "stale-clients", Show: "ss -tn state established sport = :2379", Passing: r.clients, Also: slices.Concat(r.leave, r.to),
-		Risk: "these clients have no living endpoint any more until they are restarted with the new ones",
+		Risk: "these clients have no working endpoint until they are restarted with the new endpoints",
 		Holds: func(v View) error {
 			if isGone(m.ID)(v) == nil {
 				return nil
 			}
 			if _, err := v.facts(name); err != nil && !v.Alive(m) {
-				return &Refusal{certain: true, Host: name, Found: "it is gone, with whoever was connected to it: " + err.Error(), Needed: "a look at its connections",
-					Hint: "run the same command again: a dead member goes first"}
+				return &Refusal{certain: true, Host: name, Found: "the member is down, so its clients cannot be listed: " + err.Error(), Needed: "a list of the member's client connections",
+					Hint: "run the same command again: a member that is down is removed first"}
 			} else if err != nil {
-				return &Refusal{Host: name, Found: "who is connected to it cannot be seen: " + err.Error(), Needed: "a look at its connections",
-					Hint: "have it reachable, or leave them behind: -waive=stale-clients"}
+				return &Refusal{Host: name, Found: "the member's clients cannot be listed: " + err.Error(), Needed: "a list of the member's client connections",
+					Hint: "make the host reachable, or accept that its clients may lose access: -waive=stale-clients"}
 			}
 			if h, _ := v.Host(name); len(h.asked.Callers) == 0 {
-				return fmt.Errorf("%s was not asked who is connected to it", name)
+				return fmt.Errorf("the client connections of %s have not been listed yet", name)
 			}
 			most := map[string]int{}
 			for _, o := range v.Voters() {
@@ -534,8 +536,8 @@ func (r relocation) noneLeftBehind(m Member, name string, last bool) Safeguard {
 				return nil
 			}
 			slices.Sort(found)
-			return &Refusal{Host: name, Found: "clients that are connected to it and to no other member: " + strings.Join(found, ", "), Needed: "clients that know the members that stay",
-				Hint: "restart them with the new endpoints, or leave them behind: -waive=stale-clients"}
+			return &Refusal{Host: name, Found: "these clients are connected only to this member: " + strings.Join(found, ", "), Needed: "clients that have the endpoints of the remaining members",
+				Hint: "restart the clients with the new endpoints, or accept that they lose access: -waive=stale-clients"}
 		}}
 }
 
@@ -577,16 +579,16 @@ func targets(hosts []string) error {
 	for _, h := range hosts {
 		switch err := validHost(h); {
 		case h == "":
-			return errors.New("an empty name is among the hosts")
+			return errors.New("the list of hosts contains an empty name")
 		case err != nil:
 			return err
 		case slices.Contains(seen, h):
-			return fmt.Errorf("%s is named twice", h)
+			return fmt.Errorf("%s is given twice", h)
 		}
 		seen = append(seen, h)
 	}
 	if len(seen) == 0 {
-		return errors.New("no host is named")
+		return errors.New("no host is given")
 	}
 	return nil
 }

@@ -111,7 +111,7 @@ func TestMigrate(t *testing.T) {
 				g.movedAs(c.to, len(c.from), seqs)
 				led := 0
 				for _, r := range op.records {
-					if r.State == Answered && r.Title == "hand over the leadership" {
+					if r.State == Answered && r.Title == "transfer the leadership" {
 						led++
 					}
 				}
@@ -229,7 +229,7 @@ func TestMigrateGivesThePatch(t *testing.T) {
 // A run that was cut off is given other hosts: what it had begun there is given
 // up.
 func TestMigrateElsewhereMidway(t *testing.T) {
-	for _, title := range []string{"write etcd.conf", "promote to voter", "remove the join drop-in", "refresh etcdctl.sh"} {
+	for _, title := range []string{"write etcd.conf", "promote to voter", "remove the join drop-in", "update etcdctl.sh"} {
 		t.Run(title, func(t *testing.T) {
 			t.Parallel()
 			bubble(t, 3, func(g *ground) {
@@ -250,7 +250,7 @@ func TestMigrateElsewhereMidway(t *testing.T) {
 // Whoever goes on with a migration days later does not take members out with nothing but
 // the snapshot of then.
 func TestMigrateGoesOnLater(t *testing.T) {
-	for _, title := range []string{"start etcd", "promote to voter", "refresh etcdctl.sh"} {
+	for _, title := range []string{"start etcd", "promote to voter", "update etcdctl.sh"} {
 		t.Run(title, func(t *testing.T) {
 			t.Parallel()
 			bubble(t, 3, func(g *ground) {
@@ -314,7 +314,7 @@ func TestMigrateFromOtherPeerURLs(t *testing.T) {
 			op := g.operator()
 			op.Runner.Waive = []string{"voters-answer"}
 			r := g.refusal(op, to(4, 5, 6), "no-member")
-			require.Contains(g.t, r.Found, "is listed at https://"+r.Host+":12380")
+			require.Contains(g.t, r.Found, "its peer URL is https://"+r.Host+":12380")
 			require.Contains(g.t, r.Hint, "etcd_peer_port")
 		})
 	}
@@ -409,7 +409,7 @@ func TestMigrateStaleClientsOutOfSight(t *testing.T) {
 		var told []string
 		op := g.operator()
 		op.on = func(r Record) {
-			if r.State != Waiting || r.Title != "stale-clients" || !strings.Contains(r.Detail, "10.10.10.50") && !strings.Contains(r.Detail, "cannot be looked at") {
+			if r.State != Waiting || r.Title != "stale-clients" || !strings.Contains(r.Detail, "10.10.10.50") && !strings.Contains(r.Detail, "cannot be inspected") {
 				return
 			}
 			told = append(told, r.Detail)
@@ -444,7 +444,7 @@ func TestMigrateOneThatIsOutOfReach(t *testing.T) {
 				r := g.refusal(g.reaching(hosts[0], hosts[1]), p, "silent-members")
 				require.Equal(g.t, hosts[2], r.Host)
 				require.Contains(g.t, r.Hint, "-tunnel")
-				require.Contains(g.t, r.Risk, "taken from them")
+				require.Contains(g.t, r.Risk, "still serves other clients")
 			}
 		})
 	}
@@ -520,7 +520,7 @@ func TestMigrateToEnough(t *testing.T) {
 	bubble(t, 5, func(g *ground) {
 		g.up()
 		r := g.refusal(g.operator(), to(1, 2), "enough-hosts")
-		require.Contains(g.t, r.Hint, "name 3 hosts")
+		require.Contains(g.t, r.Hint, "at least 3 hosts")
 	})
 	bubble(t, 1, func(g *ground) { // grown today, which is no run that was cut off
 		g.up()
@@ -532,7 +532,7 @@ func TestMigrateToEnough(t *testing.T) {
 		for _, elsewhere := range []bool{false, true} {
 			bubble(t, 1, func(g *ground) {
 				g.up()
-				g.killAt(to(2), "refresh etcdctl.sh")
+				g.killAt(to(2), "update etcdctl.sh")
 				require.Len(g.t, g.voterHosts(), 2)
 				op := g.operator()
 				if elsewhere {
@@ -630,7 +630,7 @@ func TestMigrateByAnInventoryOfTheNextHosts(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		g.write("all: {children: {etcd: {hosts: {" + hosts[3] + ": {etcd_seq: 4}, " + hosts[4] + ": {etcd_seq: 5}, " + hosts[5] + ": {etcd_seq: 6}}, vars: {etcd_cluster: etcd}}}}\n")
-		require.Contains(g.t, g.refusal(g.operator(), to(4, 5, 6), "quorum").Hint, "has to name the members")
+		require.Contains(g.t, g.refusal(g.operator(), to(4, 5, 6), "quorum").Hint, "add the hosts of its current members")
 		require.NotEmpty(g.t, g.refusal(g.operator(), g.create(), "moved-away").Risk)
 	})
 }
@@ -677,7 +677,7 @@ func TestMigrateFromOneThatDiesMidway(t *testing.T) {
 		g.lead(hosts[0])
 		op := g.operator()
 		op.on = func(r Record) {
-			if r.State == Answered && r.Title == "hand over the leadership" {
+			if r.State == Answered && r.Title == "transfer the leadership" {
 				g.w.machines[hosts[1]].powerOff()
 			}
 		}

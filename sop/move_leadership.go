@@ -6,12 +6,12 @@ import (
 	"strings"
 )
 
-// MoveLeadership hands the leadership over: to the voter on a host, or from one
-// to whoever is closest behind it.
+// MoveLeadership transfers the leadership to the voter on a host, or away from a host to
+// the voter that lags least.
 //
-// Where To is empty its goal is an event, "the leader is not on From any more";
-// From is the host that led when it was asked for, so that a run that was cut off
-// after the change does not make another.
+// If To is empty, the goal is that the leader is no longer on From. From is the host that
+// was the leader when the command started, so that resuming an interrupted run does not
+// transfer the leadership twice.
 type MoveLeadership struct {
 	From string // host that led when it was asked for; not asked when To is given
 	To   string // host whose voter is to lead; empty for any other than From's
@@ -25,18 +25,19 @@ func (p MoveLeadership) String() string {
 	return "moveLeader from " + p.From
 }
 
-// Plan implements Procedure. It leaves out what the cluster can do without: a
-// leader on a host that ails is moved away while another member is down.
+// Plan implements Procedure. It has only the essential safeguards, so that the leadership
+// can leave an unhealthy host while another member is down.
 func (p MoveLeadership) Plan(v View) (Plan, error) {
 	if !v.Exists() {
-		return Plan{}, v.nobody("look at it with: status")
+		return Plan{}, v.nobody("to diagnose the cluster: status")
 	}
 	if len(v.Voters()) < 2 {
-		return Plan{}, refuse("heir", "", "add a member first: addMember HOST", "there is one voter, which leads")
+		return Plan{}, refuse("heir", "", "add a member first: addMember HOST", "the cluster has only one voter, "+
+			"so no other member can become the leader")
 	}
 	if p.From == "" && p.To == "" {
 		// An election was under way, and whoever has won it may be the one to go.
-		return Plan{}, refuse("heir", "", "run the same command again, or name who is to lead: -to=HOST", "nobody led when it was asked who does")
+		return Plan{}, refuse("heir", "", "run the same command again, or choose the new leader: -to=HOST", "the cluster had no leader when it was checked")
 	}
 	from, until := p.From, leadsElsewhere(p.From)
 	if p.To != "" {
@@ -49,8 +50,8 @@ func (p MoveLeadership) Plan(v View) (Plan, error) {
 	}
 	return Plan{
 		Needs: []Safeguard{inventorySound(), notKubeadm(), mayAdminister(), quorate(), oneCluster(), sameCluster(), sameList(), votersKeepUp()},
-		Stages: []Stage{{"hand over the leadership", []Step{
-			{ID: StepTransferLeader, Title: "hand over the leadership", Act: MoveLeader{From: from, To: p.to()}, Until: until, Patience: Electing, Etcd: true,
+		Stages: []Stage{{"transfer the leadership", []Step{
+			{ID: StepTransferLeader, Title: "transfer the leadership", Act: MoveLeader{From: from, To: p.to()}, Until: until, Patience: Electing, Etcd: true,
 				Needs: []Safeguard{quorate(), oneCluster(), sameList(), p.heir(from)}},
 		}}},
 	}.ifOpen(v), nil
@@ -58,16 +59,16 @@ func (p MoveLeadership) Plan(v View) (Plan, error) {
 
 // voter refuses a host that has no vote, and so can never lead.
 func (p MoveLeadership) voter(v View) error {
-	const hint = "look at the members with: status"
+	const hint = "to list the members: status"
 	if err := validHost(p.To); err != nil {
-		return refuse("valid-host", p.To, "name the host as in the inventory", "%v", err)
+		return refuse("valid-host", p.To, "write the host exactly as in the inventory", "%v", err)
 	}
 	m, ok := v.At(p.To)
 	if !ok {
 		return refuse("known-host", p.To, hint, "no member is on %s", p.To)
 	}
 	if m.Learner {
-		return refuse("heir", p.To, "promote it first: addMember "+p.To, "member %s is a learner, which never leads", ID(m.ID))
+		return refuse("heir", p.To, "promote it first: addMember "+p.To, "member %s is a learner, and a learner cannot become the leader", ID(m.ID))
 	}
 	return nil
 }
@@ -81,7 +82,7 @@ func (p MoveLeadership) heir(from string) Safeguard {
 		m, _ := v.At(p.To)
 		if !v.Alive(m) {
 			return &Refusal{certain: true, Host: p.To, Found: fmt.Sprintf("voter %s does not answer: %s", ID(m.ID), short(v.LookOf(m.ID).Problem)),
-				Needed: "a living voter", Hint: "bring it back, or name another"}
+				Needed: "an available voter", Hint: "bring the member back, or choose another one with -to=HOST"}
 		}
 		return closeBehind(v, m)
 	}

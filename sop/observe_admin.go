@@ -146,7 +146,7 @@ func idIn(path string) uint64 {
 
 func (s *Site) remember(id uint64) error {
 	if err := s.noteIn(s.idPath(), []byte(ID(id))); err != nil {
-		return fmt.Errorf("remember the cluster's ID: %w", err)
+		return fmt.Errorf("record the cluster ID: %w", err)
 	}
 	return nil
 }
@@ -175,13 +175,12 @@ func (s *Site) forget() error {
 		}
 	}
 	if err := os.Remove(s.idPath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("forget the cluster's ID: %w", err)
+		return fmt.Errorf("delete the recorded cluster ID: %w", err)
 	}
 	return nil
 }
 
-// RunName names a run of a procedure, for its directory: names sort by when they
-// began.
+// RunName returns the name of a run's directory. The names sort by start time.
 func RunName(began time.Time, p Procedure) string {
 	verb, _, _ := strings.Cut(strings.ReplaceAll(p.String(), ":", "-"), " ")
 	if s := SubjectsOf(p); len(s) == 1 {
@@ -190,14 +189,14 @@ func RunName(began time.Time, p Procedure) string {
 	return RunStamp(began) + "-" + verb
 }
 
-// RunStamp is a moment as the names of runs and snapshots have it, which sort by it.
+// RunStamp formats a time for the names of runs and snapshots, so that they sort by time.
 func RunStamp(t time.Time) string { return t.UTC().Format("20060102T150405.000Z") }
 
 // BeginRun opens the journal of a run, and lets runs/latest point to it.
 func (s *Site) BeginRun(run string) (*FileJournal, error) {
 	dir := filepath.Join(s.RunsDir(), run)
 	if err := errors.Join(MakeStateDir(s.State), os.MkdirAll(dir, 0o700)); err != nil {
-		return nil, fmt.Errorf("keep a journal beside the inventory: %w", err)
+		return nil, fmt.Errorf("create the journal directory next to the inventory: %w", err)
 	}
 	file, err := OpenJournal(filepath.Join(dir, "journal.jsonl"))
 	if err != nil {

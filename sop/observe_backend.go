@@ -17,16 +17,16 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// Stored is the member list as it is in a member's backend. Up to 3.5 a member
-// goes by another one, of its v2 store; from 3.6 on by this one. Where they
-// differ, an upgrade brings the difference to light.
+// Stored is the member list in a member's backend. Up to 3.5, a member uses the list in
+// its v2 store instead; from 3.6 on, it uses this one. An upgrade exposes any difference
+// between them.
 type Stored struct {
 	Members []StoredMember // by ID
 	Auth    bool           // authentication is on
 	Problem string         // why it could not be read; empty when it could
 }
 
-// A StoredMember is an entry of it.
+// A StoredMember is an entry of a Stored list.
 type StoredMember struct {
 	ID      uint64
 	Name    string
@@ -76,7 +76,8 @@ func (s *Site) scratch(size int64) (*os.File, error) {
 	}
 	if s.Free != nil {
 		if free, need := s.Free(dir), size+walRoom; free > 0 && free < need {
-			return nil, fmt.Errorf("on the admin host %s are free in %s, and %s are needed for a copy of the database and the log of an etcd that may live there", Bytes(free), dir, Bytes(need))
+			return nil, fmt.Errorf("the admin host has %s free in %s, and needs %s for a copy of the database and for the WAL of an "+
+				"etcd member that may run there", Bytes(free), dir, Bytes(need))
 		}
 	}
 	f, err := os.CreateTemp(dir, "stored-")
@@ -136,16 +137,18 @@ func (s Stored) differs(told []Member) error {
 		t, ok := find(told, m.ID)
 		switch {
 		case !ok:
-			return fmt.Errorf("its backend has member %s (%s), which is on no list: a zombie, which 3.6 brings back (etcd#20967)", ID(m.ID), orNone(m.Name))
+			return fmt.Errorf("its database contains member %s (%s), which is not in the member list; "+
+				"etcd 3.6 brings such a zombie member back (etcd#20967)", ID(m.ID), orNone(m.Name))
 		case m.Learner && !t.Learner:
-			return fmt.Errorf("its backend has member %s (%s) as a learner, though it was promoted: 3.6 takes its vote away, or does not start at all (etcd#19557)", ID(m.ID), orNone(m.Name))
+			return fmt.Errorf("its database stores member %s (%s) as a learner, although it was promoted; "+
+				"etcd 3.6 demotes that member or fails to start (etcd#19557)", ID(m.ID), orNone(m.Name))
 		case m.Learner != t.Learner:
-			return fmt.Errorf("its backend has member %s (%s) as a voter, and the list has it as a learner", ID(m.ID), orNone(m.Name))
+			return fmt.Errorf("its database stores member %s (%s) as a voter, but the member list has it as a learner", ID(m.ID), orNone(m.Name))
 		}
 	}
 	for _, t := range told {
 		if !slices.ContainsFunc(s.Members, func(m StoredMember) bool { return m.ID == t.ID }) {
-			return fmt.Errorf("its backend lacks member %s (%s), which is on the list", ID(t.ID), orNone(t.Name))
+			return fmt.Errorf("its database lacks member %s (%s), which is in the member list", ID(t.ID), orNone(t.Name))
 		}
 	}
 	return nil

@@ -7,7 +7,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// Dependents asks a voter who would miss the cluster. It reads, without quorum.
+// Dependents asks a voter which clients use the cluster. It only reads, and needs no
+// quorum.
 func (s *Site) Dependents(ctx context.Context, c Etcd) *Dependents {
 	const most = 8
 	d := &Dependents{Watchers: -1}

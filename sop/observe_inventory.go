@@ -92,7 +92,7 @@ func (s *Site) fillInventory(ctx context.Context, v *View, scope Scope) error {
 	v.Inventory.add(loaded.findings)
 	if last.Inventory.loaded != nil && len(last.Inventory.unresolved) == 0 && len(v.Inventory.unresolved) > 0 {
 		// A plan that is under way must not go on with defaults in their place.
-		return fmt.Errorf("it has changed, and values are unknown now: %s", strings.Join(v.Inventory.unresolved, "; "))
+		return fmt.Errorf("the inventory has changed and now has unknown values: %s", strings.Join(v.Inventory.unresolved, "; "))
 	}
 	least := loaded.group.NextSeq()
 	for _, name := range scope.Subjects {

@@ -99,7 +99,7 @@ func TestRemoveSetsAsideTheMembersOwnData(t *testing.T) {
 				_, err = op.do(p)
 				require.NoError(g.t, err, op.story())
 				require.Equal(g.t, []string{host.AsidePrefix + p.Stamp}, g.w.machines[hosts[2]].entries("/data/etcd"))
-				require.Contains(g.t, op.story(), "the member's own is set aside")
+				require.Contains(g.t, op.story(), "the directory that the member uses is set aside")
 			})
 		})
 	}

@@ -272,13 +272,13 @@ func (s *Site) hash(ctx context.Context, c Etcd, l *Look, large bool) {
 	l.Compacted = compacted
 	switch {
 	case is(err, rpctypes.ErrCompacted) && !cachesHashes(l.Version):
-		l.Unhashed = "etcd " + l.Version + " keeps no hashes, 3.5.5 and newer do"
+		l.Unhashed = "etcd " + l.Version + " does not cache hashes; 3.5.5 and newer do"
 	case is(err, rpctypes.ErrCompacted):
-		l.Unhashed = fmt.Sprintf("it has kept no hash at revision %d, the last but one that was compacted", to)
+		l.Unhashed = fmt.Sprintf("the member has no cached hash for revision %d, the one before the last compacted revision", to)
 	case err != nil:
 		l.Unhashed = Explain(err)
 	case h == nil:
-		l.Unhashed = "nothing was compacted yet"
+		l.Unhashed = "nothing has been compacted yet"
 	default:
 		l.Hash, l.HashSince, l.HashTo, l.Hashed = h.Hash, h.CompactRevision, to, true
 	}

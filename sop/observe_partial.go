@@ -11,10 +11,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// A Glimpse is a look at a small part of a host. A whole look starts two dozen
-// programs there, and a newcomer takes as many acts that each change one file:
-// after those, that file is looked at. Whoever has a safeguard to hold looks
-// at the whole host again.
+// A Glimpse is a partial observation of a host. A full observation starts two dozen
+// programs there, so after an action that changes one file, only that file is checked. A
+// step with safeguards observes the whole host again.
 type Glimpse struct {
 	Files []string // to read
 	Sums  []string // secrets

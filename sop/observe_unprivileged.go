@@ -14,13 +14,13 @@ import (
 // conditions ask about. What could not be seen is neither so nor not so: it is
 // told as not known, and a run looks at it before it changes anything.
 
-// A Hidden is an answer that needs rights which the look did not have.
+// Hidden is the error for a fact that could not be observed without root privileges.
 type Hidden struct {
 	Host string
 	Path string // what could not be seen
 }
 
-// Error gives both.
+// Error names the path and the host.
 func (h *Hidden) Error() string {
 	return fmt.Sprintf("%s on %s is not known without root", h.Path, h.Host)
 }

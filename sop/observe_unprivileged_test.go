@@ -34,7 +34,7 @@ func TestPlanWithoutRoot(t *testing.T) {
 		require.Contains(g.t, plan.Summary(v), "some need root")
 		require.Regexp(g.t, `\? certificates: /etc/etcd/server.crt on 10.10.10.1[123] is not known without root; a run checks it before the first change\n`, text)
 		require.Contains(g.t, text, "? quota: /etc/etcd/etcd.conf on ")
-		require.Contains(g.t, text, "   ? 10.10.10.11     refresh etcd.conf [refresh-config]\n")
+		require.Contains(g.t, text, "   ? 10.10.10.11     update etcd.conf [refresh-config]\n")
 		require.Contains(g.t, text, "   = 10.10.10.14     install etcd [install-etcd]\n", "what can be seen is told")
 
 		// The plan is the one that root sees.
@@ -46,7 +46,7 @@ func TestPlanWithoutRoot(t *testing.T) {
 		g.w.machines[hosts[3]].listeners[2379] = "consul"
 		plan, v, err = g.plain().Runner.Explain(context.Background(), AddMember{Host: hosts[3]})
 		require.NoError(g.t, err)
-		require.Contains(g.t, plan.Text(v), "! blank-host would refuse now: port 2379 is taken by consul")
+		require.Contains(g.t, plan.Text(v), "! blank-host would refuse now: port 2379 is in use by consul")
 		require.Len(g.t, plan.Objections(v), 1)
 		require.Contains(g.t, plan.Summary(v), "would be REFUSED now, by blank-host\n")
 
@@ -90,7 +90,7 @@ func TestStatusWithoutUser(t *testing.T) {
 		text := ReportOf(v).Text() + Header(v, "PROD")
 		require.Equal(g.t, 2, strings.Count(strings.Join(strings.Fields(text), " "), "authentication is enabled and no"), text)
 		require.NotContains(g.t, text, "NO QUORUM")
-		require.NotContains(g.t, text, "no member of a cluster answers")
+		require.NotContains(g.t, text, "no etcd member answers")
 	})
 }
 
@@ -153,7 +153,7 @@ func TestCodeThatOnlyRootSees(t *testing.T) {
 			require.NoError(t, g.operator().Site.forget())
 			plan, _, err := g.plain().Runner.Explain(context.Background(), p)
 			require.NoError(t, err)
-			require.Equal(t, "purge   # it tells the code, which only root can see, and waits for it", plan.Consent.ByHand("purge"))
+			require.Equal(t, "purge   # prints the confirmation code (reading it needs root) and asks for it", plan.Consent.ByHand("purge"))
 			full, _, err := g.operator().Runner.Explain(context.Background(), p)
 			require.NoError(t, err)
 			op := g.operator()

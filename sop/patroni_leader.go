@@ -28,7 +28,7 @@ func (p Restore) namesLeaders(v View) bool {
 // another has.
 func (p Restore) nobodyOvertaken(note Restoring) Safeguard {
 	return Safeguard{Name: "postgres-leader", Show: "curl http://HOST:8008/patroni",
-		Risk:    "Patroni promotes whom the snapshot names, and what only the others have is lost",
+		Risk:    "Patroni promotes the instance that the snapshot names as leader, and transactions that only the other instances have are lost",
 		Passing: Settling, // without etcd they are about to step down
 		Holds: func(v View) error {
 			if note.made(v) {
@@ -45,7 +45,7 @@ func (p Restore) nobodyOvertaken(note Restoring) Safeguard {
 // overtaken refuses for the host of one PostgreSQL cluster that a leader key names, where
 // another leads now or has more. On hosts that cannot be looked at it may be any.
 func (v View) overtaken(now postgresView, keys map[string]string) refusals {
-	const needed = "that it leads now, has all that the others have, or has no Patroni that runs"
+	const needed = "that instance is the current primary, or has all data that the others have, or its Patroni is stopped"
 	names := leadersOf(keys, v.scopeOf(now))
 	if len(names) == 0 {
 		return nil
@@ -53,8 +53,9 @@ func (v View) overtaken(now postgresView, keys map[string]string) refusals {
 	var away refusals
 	for _, h := range now.hosts {
 		if _, err := v.facts(h); err != nil {
-			away = append(away, &Refusal{certain: true, Host: h, Found: fmt.Sprintf("the snapshot names %s as leader of %s, which may be on %s: %v", strings.Join(names, " and "), now.name, h, err),
-				Needed: needed, Hint: "see to it that Patroni does not run there, and waive it for this host"})
+			away = append(away, &Refusal{certain: true, Host: h, Found: fmt.Sprintf("the snapshot names %s as leader of %s, "+
+				"and that instance may be on %s: %v", strings.Join(names, " and "), now.name, h, err),
+				Needed: needed, Hint: "make sure that Patroni is not running on this host, then add -waive=postgres-leader:" + h})
 			continue
 		}
 		_, name := v.instanceOn(h)
@@ -67,7 +68,8 @@ func (v View) overtaken(now postgresView, keys map[string]string) refusals {
 		}
 		hint := fmt.Sprintf("stop Patroni on %s until the new leader holds the key: systemctl stop patroni", h)
 		if !certain {
-			hint = fmt.Sprintf("find out who led last, by timeline and location that pg_controldata tells on each host. If it was %s: -waive=postgres-leader:%s. Only if it was another: %s", name, h, hint)
+			hint = fmt.Sprintf("find the last primary: compare the timeline and WAL location from pg_controldata on each host. "+
+				"If it was %s: -waive=postgres-leader:%s. Only if it was another instance: %s", name, h, hint)
 		}
 		return refusals{{certain: certain, Host: h, Found: fmt.Sprintf("the snapshot names %s as leader of %s, and %s", name, now.name, why), Needed: needed, Hint: hint}}
 	}
@@ -93,11 +95,11 @@ func (v View) outdoes(now postgresView, h string) (why string, certain bool) {
 		case other == h, !answers && err == nil && !v.unitRuns(other, config.PatroniUnit):
 			continue // it is in no race
 		case !answers:
-			return fmt.Sprintf("nobody can tell who has led since: %v", now.silent[other]), false
+			return fmt.Sprintf("the latest primary is unknown: %v", now.silent[other]), false
 		case is.Written == 0 || o.Written == 0:
-			return fmt.Sprintf("nobody can tell whether %s has more", v.instance(other)), false
+			return fmt.Sprintf("it is unknown whether %s has newer data", v.instance(other)), false
 		case o.Timeline > is.Timeline || o.Timeline == is.Timeline && o.Written > is.Written:
-			return v.instance(other) + " has more", true
+			return v.instance(other) + " has newer data", true
 		}
 	}
 	return "", true
@@ -112,7 +114,8 @@ func (p Restore) unknownLeaders(v View) (all []string) {
 	}
 	for _, key := range slices.Sorted(maps.Keys(p.Snapshot.Leaders)) {
 		if !slices.ContainsFunc(scopes, func(s string) bool { return isOfScope(key, s) }) {
-			all = append(all, fmt.Sprintf("the snapshot names %s in %s, and the inventory has no such PostgreSQL cluster: if that is Patroni's key, and another leads there now, stop Patroni on the host of %[1]s before", p.Snapshot.Leaders[key], key))
+			all = append(all, fmt.Sprintf("the snapshot names %s in %s, and the inventory has no such PostgreSQL cluster: "+
+				"if that is Patroni's leader key and another instance is the primary now, first stop Patroni on the host of %[1]s", p.Snapshot.Leaders[key], key))
 		}
 	}
 	return all

@@ -25,8 +25,8 @@ import (
 // have asked since others came: after that time, or where etcd on it was restarted
 // meanwhile, with a second one beside it that they knew.
 
-// PatroniAsks is how often Patroni asks for the members anew, with its turn added,
-// unless it is configured otherwise.
+// PatroniAsks is how often Patroni reloads the member list by default, plus one iteration
+// of its loop.
 const PatroniAsks = 10*30*time.Second + 10*time.Second
 
 // patronis are the hosts whose Patroni runs and keeps its keys in this cluster.
@@ -94,7 +94,7 @@ func (v View) known(at string, was []uint64, going ...string) (left time.Duratio
 // were members before.
 func knowsAnother(id uint64, was []uint64) Safeguard {
 	return Safeguard{Name: "patroni-knows", Show: "journalctl -u etcd | grep 'ready to serve'", Passing: Following,
-		Risk: "Patroni has no member left that it knows until it is restarted: the primary steps down, or goes on without etcd",
+		Risk: "Patroni knows no remaining member until it is restarted: the primary is demoted, or runs on without etcd",
 		Holds: func(v View) error {
 			m, listed := v.ByID(id)
 			if !listed || !v.Alive(m) {
@@ -112,8 +112,9 @@ func knowsAnother(id uint64, was []uint64) Safeguard {
 			if len(who) == 0 {
 				return nil
 			}
-			return &Refusal{Host: at, Found: fmt.Sprintf("it may be the last member that Patroni on %s knows, which asks for the others in %d min at the latest", strings.Join(who, ", "), max(int(left.Minutes()), 1)),
-				Needed: "that Patroni has asked since they came", Hint: "wait for it, and run the same command again"}
+			return &Refusal{Host: at, Found: fmt.Sprintf("this may be the last member that Patroni on %s knows; "+
+				"Patroni reloads the member list within %d min", strings.Join(who, ", "), max(int(left.Minutes()), 1)),
+				Needed: "a Patroni that has reloaded the member list since the new members joined", Hint: "wait that long, then run the same command again"}
 		}}
 }
 
@@ -124,14 +125,14 @@ func askAgain(v View, h string, going []string) []Step {
 	was := v.IDs()
 	asked := func(v View) error {
 		if _, runs := v.uptime(h); !runs {
-			return fmt.Errorf("etcd on %s does not run", h)
+			return fmt.Errorf("etcd on %s is not running", h)
 		}
 		if _, ok := v.known(h, was, going...); !ok {
-			return fmt.Errorf("etcd on %s has run for longer than the new members", h)
+			return fmt.Errorf("etcd on %s has not been restarted since the new members joined", h)
 		}
 		return nil
 	}
 	steps := restartNow(v, h, asked)
-	steps[0].Title += ", so that Patroni asks for the members"
+	steps[0].Title += ", so that Patroni reloads the member list"
 	return append([]Step{reloadBefore(h, asked)}, steps...)
 }

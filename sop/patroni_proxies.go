@@ -84,7 +84,7 @@ func (v View) fixedPatronisKeepOne(leaving Member) error {
 	for _, name := range v.fixedPatronis() {
 		endpoints := v.patroniStartOn(name).Endpoints
 		knows := func(m Member) bool { return v.listNames(endpoints, name, m) }
-		found := "Patroni there has use_proxies set and discovers no members. "
+		found := "Patroni on this host has use_proxies set and does not discover members. "
 		switch {
 		case len(endpoints) == 0:
 			found += "Its configuration was changed after it started, so " + v.HostOf(leaving) + " may be the last member that it knows"
@@ -93,9 +93,9 @@ func (v View) fixedPatronisKeepOne(leaving Member) error {
 		default:
 			found += fmt.Sprintf("It was started with %s, and %s is the last running member among them", strings.Join(endpoints, ", "), v.HostOf(leaving))
 		}
-		all = append(all, &Refusal{Host: name, Found: found, Needed: "a Patroni that was started with a member that stays", certain: true,
+		all = append(all, &Refusal{Host: name, Found: found, Needed: "a Patroni that was started with the endpoint of a remaining member", certain: true,
 			Show: "systemctl show -p ExecMainStartTimestamp patroni; stat -L " + config.PatroniPath,
-			Hint: "restart Patroni there (systemctl restart patroni; on a primary, switch over first), then run the same command again"})
+			Hint: "restart Patroni on this host (systemctl restart patroni; on a primary, switch over first), then run the same command again"})
 	}
 	return all.or(nil)
 }

@@ -5,9 +5,8 @@ import (
 	"slices"
 )
 
-// Objections are the safeguards that do not hold in a View and would refuse the
-// first change of a plan, each with what it found. Those that only need time are
-// not among them.
+// Objections returns the refusals that the plan's first change would get in a View. It
+// leaves out safeguards that only need time.
 func (p Plan) Objections(v View, names ...string) []*Refusal {
 	needs := slices.Clone(p.Needs)
 	if open := openSteps(p, v); len(open) > 0 {
@@ -28,7 +27,7 @@ func (p Plan) Objections(v View, names ...string) []*Refusal {
 	return all
 }
 
-// A PlanRecord is a plan for programs.
+// A PlanRecord is the machine-readable form of a plan.
 type PlanRecord struct {
 	Procedure string       `json:"procedure"`
 	Hash      string       `json:"hash"`
@@ -40,7 +39,7 @@ type PlanRecord struct {
 	Patch     string       `json:"patch,omitempty"` // of the inventory, with -inventory=patch
 }
 
-// A StepRecord is a step for programs.
+// A StepRecord is the machine-readable form of a step.
 type StepRecord struct {
 	Stage   string   `json:"stage"`
 	ID      StepID   `json:"step_id,omitempty"`
@@ -52,7 +51,7 @@ type StepRecord struct {
 	ByHand  []string `json:"by_hand,omitempty"`
 }
 
-// Record gives a plan for programs.
+// Record returns the machine-readable form of a plan.
 func (p Plan) Record(name string, v View, waived ...string) PlanRecord {
 	rec := PlanRecord{Procedure: name, Hash: p.Digest(v), Warnings: p.Warnings, Expected: p.Expected, Steps: []StepRecord{}}
 	if p.Consent != nil {

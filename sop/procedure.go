@@ -22,7 +22,7 @@ type Procedure interface {
 	Plan(v View) (Plan, error)
 }
 
-// A Plan is what is to be done, in order.
+// A Plan lists the steps of a procedure, in order.
 type Plan struct {
 	// Needs must hold before the first change; a refusal here leaves
 	// everything as it was. Steps carry needs of their own.
@@ -70,14 +70,14 @@ func (p Plan) Steps() []Step {
 	return all
 }
 
-// A Stage is a group of steps under one title, as an administrator would tell
-// it: "announce as learner".
+// A Stage is a group of steps under one title, such as "add as learner".
 type Stage struct {
 	Title string
 	Steps []Step
 }
 
-// A Step makes at most one change in one place and can tell when it has taken.
+// A Step makes at most one change in one place, and has a condition that shows when the
+// change has taken effect.
 type Step struct {
 	ID    StepID      // what it does, for programs
 	Title string      // what it does, for people; imperative and lower case: "promote to voter"
@@ -119,12 +119,11 @@ type Step struct {
 	Try bool
 }
 
-// A Condition is a question to a View. A nil answer means that it holds; an
-// error says what is missing, in words fit for a progress line. A Condition
-// that cannot tell does not hold.
+// A Condition checks a View. It returns nil if it holds, or an error that says what is
+// missing, worded for a progress line. If the facts are unknown, it does not hold.
 type Condition func(v View) error
 
-// All holds when every one of cs does; the first that does not answers.
+// All holds if every condition in cs holds. It returns the first error.
 func All(cs ...Condition) Condition {
 	return func(v View) error {
 		for _, c := range cs {
@@ -136,8 +135,8 @@ func All(cs ...Condition) Condition {
 	}
 }
 
-// A Safeguard is a Condition that protects the cluster from its administrator.
-// It is waived by name, one at a time; nothing waives them all.
+// A Safeguard is a preflight check: a named Condition that must hold before a change.
+// Safeguards are waived by name, one at a time; no option waives them all.
 type Safeguard struct {
 	Name  string
 	Holds Condition
@@ -159,7 +158,7 @@ func asksPorts(needs []Safeguard) bool {
 	return slices.ContainsFunc(needs, func(s Safeguard) bool { return s.Ports })
 }
 
-// A Refusal is a safeguard that would not go on.
+// A Refusal is the error of a safeguard that does not hold.
 type Refusal struct {
 	Safeguard string // its name, as -waive takes it
 	Host      string // where it was measured; empty for the cluster
@@ -174,10 +173,10 @@ type Refusal struct {
 	missing []pki.Leaf // certificates that somebody else has to sign
 }
 
-// ErrRefused is what every Refusal is.
+// ErrRefused matches every Refusal in errors.Is.
 var ErrRefused = errors.New("refused")
 
-// Error gives name, host and what was found.
+// Error returns the safeguard's name, the host and what was found.
 func (r *Refusal) Error() string {
 	var b strings.Builder
 	b.WriteString("refused by safeguard " + r.Safeguard)

@@ -99,7 +99,7 @@ func TestGrowOneByOne(t *testing.T) {
 			seqs := []int{1, 2, 3, 4, 5}[:n]
 			require.Equal(g.t, votersText(seqs...), g.roles())
 			g.referencesName(seqs...)
-			require.Equal(g.t, n == 2, strings.Contains(op.story(), "nothing may fail"), "only from one to two: %s", op.story())
+			require.Equal(g.t, n == 2, strings.Contains(op.story(), "tolerates no failure"), "only from one to two: %s", op.story())
 			g.nothingToDo(AddMember{Host: hosts[n-1]})
 			_, dropIn := g.w.machines[hosts[n-1]].files[config.JoinDropInPath]
 			require.False(g.t, dropIn, "the drop-in is for the time of the join")
@@ -584,7 +584,7 @@ func TestRemoveWithADiskInTheData(t *testing.T) {
 		op := g.operator()
 		_, err := op.do(remove)
 		require.ErrorContains(g.t, err, "Device or resource busy")
-		require.Contains(g.t, op.story(), "on "+hosts[3]+" a disk is mounted at /data/etcd/member/wal, so that /data/etcd cannot be emptied")
+		require.Contains(g.t, op.story(), "on "+hosts[3]+" a disk is mounted at /data/etcd/member/wal, so /data/etcd cannot be emptied")
 		require.Equal(g.t, votersText(1, 2, 3), g.roles())
 		delete(g.w.machines[hosts[3]].mounts, "/data/etcd/member/wal")
 		g.must(remove)
@@ -759,7 +759,7 @@ func TestRejected(t *testing.T) {
 		}
 		_, err := g.operator().do(AddMember{Host: hosts[3]})
 		require.ErrorIs(g.t, err, rpctypes.ErrTooManyLearners)
-		require.ErrorContains(g.t, err, "another learner is pending")
+		require.ErrorContains(g.t, err, "another learner has not been promoted")
 		require.Equal(g.t, 1, n)
 	})
 }
@@ -1022,7 +1022,7 @@ func TestWaitsForHealthInterval(t *testing.T) {
 		_, err := op.do(AddMember{Host: hosts[3]})
 		require.NoError(g.t, err, op.story())
 		require.Equal(g.t, 1, n, "etcd was asked once, when it was ready\n%s", op.story())
-		require.Contains(g.t, op.story(), "wants its voters to have been connected")
+		require.Contains(g.t, op.story(), "only after all voters have been connected")
 	})
 }
 
@@ -1114,7 +1114,7 @@ func TestCreateDoesNotPassOverASilentHost(t *testing.T) {
 		_, err := op.do(g.create())
 		require.ErrorContains(g.t, err, hosts[2])
 		require.NotContains(g.t, op.story(), "set initial-cluster-state", "two of three are no cluster as wanted\n%s", op.story())
-		require.Contains(g.t, op.story(), "done      wait until it answers "+hosts[0], "they do answer\n%s", op.story())
+		require.Contains(g.t, op.story(), "done      wait until the member answers "+hosts[0], "they do answer\n%s", op.story())
 		g.w.peril = nil
 		g.w.machines[hosts[2]].reach = true
 		g.must(g.create())
@@ -1174,7 +1174,7 @@ func TestRoomForASnapshot(t *testing.T) {
 		}
 		p := AddMember{Host: hosts[3]}
 		r := g.refusal(free(size+walRoom-1), p, "snapshot-room")
-		require.Contains(t, r.Found, "on the admin host")
+		require.Contains(t, r.Found, "the admin host has")
 		for i := range keptSnapshots {
 			require.NoError(t, os.WriteFile(filepath.Join(kept, fmt.Sprintf("1999010%dT000000.000Z.db", i)), []byte("old"), 0o600))
 		}
@@ -1220,7 +1220,7 @@ func TestConsentWithAHostThatIsOff(t *testing.T) {
 		_, err := op.do(DestroyCluster{Stamp: stampNow()})
 		require.NoError(t, err, op.story())
 		require.Len(t, op.consent, 1)
-		require.Contains(t, strings.Join(op.consent[0].Shown, "\n"), hosts[2]+" (not reached: what it has stays)")
+		require.Contains(t, strings.Join(op.consent[0].Shown, "\n"), hosts[2]+" (unreachable: its data is not touched)")
 	})
 }
 

@@ -10,10 +10,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// PurgeCluster takes the whole cluster down and deletes what is there: data,
-// also what was set aside, configuration, keys, unit and environment. It asks
-// neither etcd_clean nor etcd_safeguard. What is left of a cluster that served is
-// the snapshot on the admin host that is taken first.
+// PurgeCluster stops the whole cluster and deletes its data, including data that was set
+// aside, and its configuration, keys, unit and environment. It ignores etcd_clean and
+// etcd_safeguard. If the cluster is running, a snapshot is first saved on the admin host.
 type PurgeCluster struct {
 	Since time.Time // when it was asked for: an older snapshot is none of what is deleted
 }
@@ -21,7 +20,7 @@ type PurgeCluster struct {
 // String implements Procedure.
 func (p PurgeCluster) String() string { return "purgeCluster" }
 
-// Lossy says that data may be deleted.
+// Lossy implements Destructive.
 func (p PurgeCluster) Lossy() {}
 
 // Plan implements Procedure.
@@ -32,7 +31,7 @@ func (p PurgeCluster) Plan(v View) (Plan, error) {
 		wipe = append(wipe, purge(v, spec.Name)...)
 	}
 	plan.Stages = append(saveFirst(v, p.Since), stopAll(v)...)
-	plan.Stages = append(plan.Stages, Stage{"delete what is left", abreast(wipe)}, forgetCluster("forget the cluster"))
+	plan.Stages = append(plan.Stages, Stage{"delete the remaining files", abreast(wipe)}, forgetCluster("delete the record of the cluster"))
 	if plan = plan.ifOpen(v); !plan.Empty() {
 		plan.Consent = v.consent("delete", p.String())
 	}
@@ -47,7 +46,8 @@ func mayBeSaved() Safeguard {
 		err := known(v)
 		var r *Refusal
 		if errors.As(err, &r) {
-			r.Hint += "; where nobody knows the password, stop etcd on every host (systemctl stop etcd) and run it again: no snapshot is saved then"
+			r.Hint += "; if the password is lost, stop etcd on every host (systemctl stop etcd) and run the same command again, " +
+				"which then saves no snapshot"
 		}
 		return err
 	}
@@ -58,7 +58,7 @@ func mayBeSaved() Safeguard {
 func purge(v View, h string) []Step {
 	var steps []Step
 	for _, d := range dataDirs(v.Spec(h)) {
-		steps = append(steps, Step{ID: StepDeleteData, Title: "delete what is in " + d, Host: h, Act: On{h, host.Delete{Path: d}}, Until: dirGone(h, d), Needs: []Safeguard{isStopped(h)}})
+		steps = append(steps, Step{ID: StepDeleteData, Title: "delete the contents of " + d, Host: h, Act: On{h, host.Delete{Path: d}}, Until: dirGone(h, d), Needs: []Safeguard{isStopped(h)}})
 	}
 	l := v.layout()
 	if d := l.OwnDir(); d != "" {
@@ -71,7 +71,7 @@ func purge(v View, h string) []Step {
 				if _, err := v.facts(h); err != nil || v.passFile(h) == "" {
 					return err
 				}
-				return fmt.Errorf("%s is on %s", config.PassPath, h)
+				return fmt.Errorf("%s exists on %s", config.PassPath, h)
 			}
 			steps = append(steps, Step{ID: StepRemoveKey, Title: "remove etcd.pass", Host: h, Act: On{h, host.RemoveFile{Path: config.PassPath}}, Until: gone})
 		}
@@ -83,7 +83,7 @@ func purge(v View, h string) []Step {
 	steps = append(steps, unblockStart(v, h)...)
 	steps = append(steps,
 		unmaskUnit(v, h),
-		removeFile(StepRemoveUnit, h, l.UnitPath(), "remove the unit's file"),
+		removeFile(StepRemoveUnit, h, l.UnitPath(), "remove the unit file"),
 		removeFile(StepRemoveDropIn, h, l.JoinDropInPath(), "remove the join drop-in"),
 		removeFile(StepRemoveClientEnv, h, config.EnvPath, "remove etcdctl's environment"),
 	)
@@ -98,7 +98,7 @@ func noSum(name, path string) Condition {
 			return err
 		}
 		if _, there := facts.Sums[path]; there {
-			return fmt.Errorf("%s is on %s", path, name)
+			return fmt.Errorf("%s exists on %s", path, name)
 		}
 		return nil
 	}

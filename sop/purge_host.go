@@ -7,30 +7,30 @@ import (
 	"strings"
 )
 
-// PurgeHost deletes what is left of etcd on one host that is in no cluster.
+// PurgeHost deletes the remaining etcd files on a host that belongs to no cluster.
 type PurgeHost struct{ Host string }
 
 // String implements Procedure.
 func (p PurgeHost) String() string { return "purgeHost " + p.Host }
 
-// Subject is the host that may not be in the inventory.
+// Subject implements SingleHost.
 func (p PurgeHost) Subject() string { return p.Host }
 
 // Plan implements Procedure.
 func (p PurgeHost) Plan(v View) (Plan, error) {
 	h := p.Host
 	if err := validHost(h); err != nil {
-		return Plan{}, refuse("valid-host", h, "name the host as in the inventory", "%v", err)
+		return Plan{}, refuse("valid-host", h, "write the host exactly as in the inventory", "%v", err)
 	}
 	if m, listed := v.At(h); listed {
-		return Plan{}, refuse("no-member", h, "take it out first: removeMember "+h, "it is member %s of cluster %s", ID(m.ID), ID(v.ClusterID()))
+		return Plan{}, refuse("no-member", h, "remove the member first: removeMember "+h, "the host runs member %s of cluster %s", ID(m.ID), ID(v.ClusterID()))
 	}
 	if s := noMember(h); s.Holds(v) != nil {
 		return Plan{}, refusalOf(s, s.Holds(v))
 	}
 	if l := v.LookAt(h); l.Answers() {
 		if own := v.ClusterID(); v.Exists() && l.ClusterID != own || !v.Linear && len(l.Members) > 1 {
-			return Plan{}, refuse("no-member", h, "take it out of its own cluster first", "member %s of cluster %s answers there", ID(l.MemberID), ID(l.ClusterID))
+			return Plan{}, refuse("no-member", h, "remove the member from its own cluster first", "member %s of cluster %s answers on this host", ID(l.MemberID), ID(l.ClusterID))
 		}
 	}
 	plan := Plan{NoCluster: true, Subjects: []string{h}, Needs: []Safeguard{reachable(h), notKubeadm(), certainlyAlone(h), nothingForeign(h)}}
@@ -38,7 +38,7 @@ func (p PurgeHost) Plan(v View) (Plan, error) {
 		disableUnit(v, h),
 		stopUnit(v, h),
 	}, purge(v, h))
-	plan.Stages = []Stage{{"delete what is left", steps}}
+	plan.Stages = []Stage{{"delete the remaining files", steps}}
 	if plan = plan.ifOpen(v); !plan.Empty() {
 		plan.Consent = p.consent(v)
 	}
@@ -88,8 +88,9 @@ func nothingForeign(name string) Safeguard {
 			if id := v.ownID(); id != 0 && who.Cluster == id && v.Linear {
 				return nil // a former member of ours, and a quorum does not list it
 			}
-			return &Refusal{Host: name, Found: fmt.Sprintf("etcd runs there, and nothing shows that it is not a member of another cluster (its log says cluster %s)", ID(who.Cluster)),
-				Needed: "a host on which no etcd runs", Hint: "if you are sure, stop it yourself first: systemctl stop etcd"}
+			return &Refusal{Host: name, Found: fmt.Sprintf("etcd is running on this host and may be a member of another cluster (its "+
+				"WAL has cluster ID %s)", ID(who.Cluster)),
+				Needed: "a host on which etcd is not running", Hint: "if you are sure that it is not needed, stop it on that host first: systemctl stop etcd"}
 		}}
 }
 
@@ -97,23 +98,25 @@ func nothingForeign(name string) Safeguard {
 // alone that the inventory has, nor one that holds this cluster's data: it may be a
 // member's host by another name.
 func certainlyAlone(name string) Safeguard {
-	return Safeguard{Name: "no-member", Show: "etcdctl member list", Risk: "a member of a cluster that cannot be asked now may be lost",
+	return Safeguard{Name: "no-member", Show: "etcdctl member list", Risk: "the host may hold a member of a cluster that is unreachable " +
+		"now, and that member's data would be deleted",
 		Holds: func(v View) error {
 			if v.Exists() {
 				return nil
 			}
-			const needed = "a cluster's word"
+			const needed = "a member list that shows that the host is not a member"
 			if _, inFile := v.Wanted.Host(name); inFile {
 				if _, others := v.absentPeers(); len(v.Wanted.Hosts) == 1 && len(others) == 0 {
 					return nil
 				}
-				return &Refusal{Host: name, Found: "it is in the inventory, and no member answers that could say whether it is one of them", Needed: needed,
-					Hint: cmp.Or(v.asItWas(), "for the whole cluster: purgeCluster")}
+				return &Refusal{Host: name, Found: "the host is in the inventory, and no member answers to confirm that it has been removed", Needed: needed,
+					Hint: cmp.Or(v.asItWas(), "to delete the whole cluster: purgeCluster")}
 			}
 			hv, _ := v.Host(name)
 			if who, err := Identify(logOf(hv.Facts, v.Spec(name))); err == nil && slices.Contains(append(v.presentClusters(), v.Admin.ClusterID), who.Cluster) {
-				return &Refusal{Host: name, Found: fmt.Sprintf("it has the data of member %s of this inventory's cluster %s, and nobody answers that could say whether that is a member still", ID(who.Member), ID(who.Cluster)), Needed: needed,
-					Hint: "start etcd on the cluster's hosts, and give the same command again"}
+				return &Refusal{Host: name, Found: fmt.Sprintf("the host has the data of member %s of this inventory's cluster %s, "+
+					"and no member answers to confirm that it has been removed", ID(who.Member), ID(who.Cluster)), Needed: needed,
+					Hint: "start etcd on the cluster's hosts, then run the same command again"}
 			}
 			return nil
 		}}

@@ -1,16 +1,16 @@
 package sop
 
-// Votes counts the voters of a cluster and how many of them are dead. A voter
-// that does not answer counts as dead: it may be alive, but nobody can say so.
+// Votes counts the voters of a cluster and how many of them are down. A voter that does
+// not answer counts as down, even though it may be running.
 //
-// Nothing here asks etcd for leave: the server's own checks change from
-// release to release, and a promotion passes them with the newcomer dead.
+// Its methods do not rely on etcd's own checks, which change between releases and allow
+// the promotion of a learner that is down.
 type Votes struct {
 	Voters int
 	Dead   int
 }
 
-// A Verdict is the arithmetic's answer to a change of membership.
+// A Verdict says what a membership change does to the quorum.
 type Verdict int
 
 // The answers, from the best to the worst.
@@ -31,17 +31,16 @@ func Quorum(n int) int { return n/2 + 1 }
 // Alive is the number of voters that answer.
 func (v Votes) Alive() int { return v.Voters - v.Dead }
 
-// HasQuorum reports whether the living voters can commit anything.
+// HasQuorum reports whether the available voters form a quorum.
 func (v Votes) HasQuorum() bool { return v.Voters > 0 && v.Alive() >= Quorum(v.Voters) }
 
-// Spare is how many more voters may fail before the quorum is lost; it is
-// negative when it is lost already.
+// Spare is the failure tolerance: how many more voters may fail before the quorum is lost.
+// It is negative if the quorum is already lost.
 func (v Votes) Spare() int { return v.Alive() - Quorum(v.Voters) }
 
-// Promote judges the promotion of one learner to voter, with the newcomer
-// counted as dead, since that is how it may turn out in the next moment. From
-// one voter to two that can never hold; it is the only way out of a cluster
-// of one, so it is answered with NoSpare instead.
+// Promote judges the promotion of one learner. It counts the new voter as down, because it
+// may fail at any moment. Going from one voter to two can never pass that test, but is the
+// only way to grow such a cluster, so the verdict is NoSpare.
 func (v Votes) Promote() Verdict {
 	switch {
 	case v.Voters == 1 && v.Dead == 0:
@@ -56,8 +55,8 @@ func (v Votes) Promote() Verdict {
 	return Allowed
 }
 
-// RemoveDead judges the removal of a voter that does not answer. It lowers
-// nothing; it only has to be committed by those who are left.
+// RemoveDead judges the removal of a voter that does not answer. That does not reduce the
+// failure tolerance, but needs a quorum to be committed.
 func (v Votes) RemoveDead() Verdict {
 	switch {
 	case v.Dead < 1 || v.Voters < 2 || !v.HasQuorum():
@@ -80,9 +79,9 @@ func (v Votes) RemoveLiving() Verdict {
 	return Allowed
 }
 
-// Restart judges taking one living voter away for a while: the others must be
-// a quorum without it. A cluster that is too small for that is unavailable
-// until the voter is back, which is told as NoSpare.
+// Restart judges the restart of an available voter: the others must form a quorum without
+// it. A cluster that is too small for that is unavailable until the voter is back, and the
+// verdict is NoSpare.
 func (v Votes) Restart() Verdict {
 	without := Votes{Voters: v.Voters, Dead: v.Dead + 1}
 	switch {

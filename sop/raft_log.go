@@ -37,10 +37,10 @@ func (p Position) Compare(o Position) int {
 	return cmp.Or(cmp.Compare(p.Term, o.Term), cmp.Compare(p.Index, o.Index))
 }
 
-// String tells it in words.
+// String returns the term and the index.
 func (p Position) String() string { return fmt.Sprintf("term %d, index %d", p.Term, p.Index) }
 
-// A RaftLog is what a write-ahead log tells of how far its member came.
+// A RaftLog describes how far a member's write-ahead log goes.
 type RaftLog struct {
 	Identity
 	Last   Position // where it ends
@@ -187,7 +187,7 @@ const maxRecord = 1 << 30
 func (r *logReader) segment(name string, in io.Reader, last bool) error {
 	var number, first uint64 // of the file, and the index that it begins at
 	if n, err := fmt.Sscanf(name, "%16x-%16x.wal", &number, &first); n != 2 {
-		return fmt.Errorf("%w: %s is no name of its files: %w", ErrLog, name, err)
+		return fmt.Errorf("%w: %s is not a valid segment name: %w", ErrLog, name, err)
 	}
 	if !r.begun {
 		r.floor = max(first, 1) - 1
@@ -207,7 +207,7 @@ func (r *logReader) segment(name string, in io.Reader, last bool) error {
 		return fmt.Errorf("%w: %s: %w", ErrLog, name, err)
 	}
 	if !r.begun {
-		return fmt.Errorf("%w: %s: nothing is in it", ErrLog, name)
+		return fmt.Errorf("%w: %s: the file is empty", ErrLog, name)
 	}
 	return nil
 }
@@ -226,7 +226,7 @@ func (r *logReader) next(b *bufio.Reader, last bool) (bool, error) {
 	case errors.Is(err, io.EOF):
 		return false, nil
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		return torn(errors.New("it was cut off"))
+		return torn(errors.New("the file is truncated"))
 	case err != nil:
 		return false, err
 	}
@@ -239,12 +239,12 @@ func (r *logReader) next(b *bufio.Reader, last bool) (bool, error) {
 		pad = int64(field>>56) & 7
 	}
 	if size > maxRecord {
-		return torn(fmt.Errorf("a record of %d bytes", size))
+		return torn(fmt.Errorf("a record has the invalid size of %d bytes", size))
 	}
 	var body bytes.Buffer
 	switch n, err := io.CopyN(&body, b, size+pad); {
 	case errors.Is(err, io.EOF):
-		return torn(fmt.Errorf("a record of %d bytes, of which %d are there", size, n))
+		return torn(fmt.Errorf("a record of %d bytes is truncated after %d", size, n))
 	case err != nil:
 		return false, err
 	}
@@ -253,13 +253,13 @@ func (r *logReader) next(b *bufio.Reader, last bool) (bool, error) {
 	switch {
 	case !ok || rec.kind != crcRecord && rec.crc != crc:
 		if halfWritten(body.Bytes(), r.log.offset+8) {
-			return torn(errors.New("a record that is not whole"))
+			return torn(errors.New("a record is incomplete"))
 		}
 		return false, errors.New("a record's checksum is wrong")
 	case rec.kind == crcRecord && r.begun && rec.crc != r.log.crc:
-		return false, errors.New("the checksum of what comes before is another")
+		return false, errors.New("the checksum does not match the previous segment")
 	case rec.kind != crcRecord && !r.begun:
-		return false, errors.New("it does not begin with a checksum")
+		return false, errors.New("the file does not begin with a checksum")
 	case rec.kind == crcRecord:
 		r.log.crc, r.begun = rec.crc, true
 	default:
@@ -290,14 +290,14 @@ func (r *logReader) take(rec record) error {
 	case metadataRecord:
 		who, err := identity(rec.data)
 		if err == nil && l.Identity != (Identity{}) && l.Identity != who {
-			err = errors.New("it is of two members")
+			err = errors.New("the files belong to two different members")
 		}
 		l.Identity = who
 		return err
 	case stateRecord: // a raftpb.HardState
 		n, err := numbers(rec.data)
 		if err == nil && (n[1] == 0 || n[1] < l.Term || n[3] < l.Commit) { // a checksum does not tell of a record's type
-			err = fmt.Errorf("a state of term %d and commit index %d after one of %d and %d", n[1], n[3], l.Term, l.Commit)
+			err = fmt.Errorf("a hard state with term %d and commit index %d follows one with term %d and commit index %d", n[1], n[3], l.Term, l.Commit)
 		}
 		l.Term, l.Vote, l.Commit = n[1], n[2], n[3]
 		return err
@@ -318,7 +318,7 @@ func (r *logReader) take(rec record) error {
 	case crcRecord:
 		return nil
 	}
-	return fmt.Errorf("a record of type %d", rec.kind)
+	return fmt.Errorf("unknown record type %d", rec.kind)
 }
 
 // entry adds an entry. It takes the place of what was at its index, and of all
@@ -326,14 +326,14 @@ func (r *logReader) take(rec record) error {
 func (r *logReader) entry(p Position) error {
 	l := &r.log
 	if p.Term == 0 || p.Index == 0 {
-		return fmt.Errorf("an entry of %s", p)
+		return fmt.Errorf("invalid entry at %s", p)
 	}
 	if s := r.before; s != nil && p.Index <= l.runs[0].from {
 		l.Last, l.runs = s.Last, s.runs // the snapshot never came
 	}
 	r.before = nil
 	if before := max(l.Last.Index, r.floor); p.Index > before+1 {
-		return fmt.Errorf("entry %d follows on entry %d", p.Index, before)
+		return fmt.Errorf("entry %d follows entry %d", p.Index, before)
 	}
 	l.runs = slices.DeleteFunc(slices.Clone(l.runs), func(o run) bool { return o.from >= p.Index })
 	if n := len(l.runs); n == 0 || l.runs[n-1].term != p.Term {
@@ -353,7 +353,7 @@ func (r *logReader) end() (RaftLog, error) {
 	case l.Identity == (Identity{}):
 		return RaftLog{}, fmt.Errorf("%w: %w", ErrLog, ErrNoIdentity)
 	case len(l.runs) > 0 && l.Commit > l.Last.Index:
-		return RaftLog{}, fmt.Errorf("%w: it ends at index %d, and says that %d is committed", ErrLog, l.Last.Index, l.Commit)
+		return RaftLog{}, fmt.Errorf("%w: the last entry has index %d, but the commit index is %d", ErrLog, l.Last.Index, l.Commit)
 	}
 	return l, nil
 }

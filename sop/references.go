@@ -97,7 +97,7 @@ func (v View) refreshmentOf(c change) refreshment {
 				continue
 			}
 			a := Refresh{Host: name, File: f, Without: c.without, With: c.with, At: v.at(f)}
-			r.add(f, []string{name}, Step{ID: refreshSteps[f], Title: "refresh " + string(f), Host: name, Act: a, Until: owed(v, name, isFresh(a)), Abreast: true, Together: true})
+			r.add(f, []string{name}, Step{ID: refreshSteps[f], Title: "update " + string(f), Host: name, Act: a, Until: owed(v, name, isFresh(a)), Abreast: true, Together: true})
 			r.needs = append(r.needs, ownEditable(a))
 		}
 	}
@@ -261,9 +261,9 @@ func (v View) standingOf(a Refresh) (standing, error) {
 	case v.byLoopback(a.Host, endpoints) && v.isMemberHost(a.Host) && !slices.Contains(a.Without, a.Host):
 		return neighbour, nil
 	case v.byLoopback(a.Host, endpoints) && v.hadMember(a):
-		return stubborn, fmt.Errorf("%s names %s, the member on that very host, which goes or is gone", a.path(), strings.Join(endpoints, ", "))
+		return stubborn, fmt.Errorf("%s lists %s, the member on the same host, which is being removed or has been removed", a.path(), strings.Join(endpoints, ", "))
 	case !config.MeetsCluster(endpoints, v.knownURLs(a.Host)):
-		return foreign, fmt.Errorf("%s names %s and no member of this cluster", a.path(), strings.Join(endpoints, ", "))
+		return foreign, fmt.Errorf("%s lists %s and no member of this cluster", a.path(), strings.Join(endpoints, ", "))
 	}
 	if _, err := v.refresh(f.Content, a); err != nil {
 		return stubborn, fmt.Errorf("%s: %w", a.path(), err)
@@ -293,7 +293,7 @@ func (v View) hadMember(a Refresh) bool {
 func (r *refreshment) take(v View, a Refresh) bool {
 	switch s, why := v.standingOf(a); s {
 	case foreign, overridden:
-		r.warn(a.File, a.Host, fmt.Sprintf("%s on %s is left alone: %v", a.File, a.Host, why))
+		r.warn(a.File, a.Host, fmt.Sprintf("%s on %s is not changed: %v", a.File, a.Host, why))
 	case stubborn:
 		r.needs = append(r.needs, referenceEditable(a))
 		return isHidden(why)
@@ -307,7 +307,7 @@ func (r *refreshment) take(v View, a Refresh) bool {
 // refreshStep edits a client's file. Members that its host cannot talk to, with
 // the certificate that the client has, are not put into it.
 func refreshStep(a Refresh) Step {
-	return Step{ID: refreshSteps[a.File], Title: "refresh " + string(a.File), Host: a.Host, Act: a, Until: isFresh(a), Shake: true,
+	return Step{ID: refreshSteps[a.File], Title: "update " + string(a.File), Host: a.Host, Act: a, Until: isFresh(a), Shake: true,
 		Needs: []Safeguard{livingEndpoints(a), clientReaches(a, false)}}
 }
 
@@ -338,15 +338,15 @@ func hostsReachable(names []string) []Safeguard {
 	var all []Safeguard
 	for _, name := range names {
 		all = append(all, Safeguard{Name: "references-reachable", Show: "ssh HOST true",
-			Risk: "files on that host keep naming the old members; it is remembered as a debt",
+			Risk: "files on that host keep the old endpoints; this is recorded as a pending update, so run reloadConfig when the host is back",
 			Holds: func(v View) error {
 				h, ok := v.Host(name)
 				if ok && h.Reachable() {
 					return nil
 				}
 				found, remedy := v.outOfReach(name)
-				return &Refusal{Host: name, Found: found, Needed: "every host whose files name the members",
-					Hint: remedy + ", or waive it: -waive=references-reachable:" + name}
+				return &Refusal{Host: name, Found: found, Needed: "SSH access to every host that has an endpoint list",
+					Hint: remedy + ", or add -waive=references-reachable:" + name}
 			}})
 	}
 	return all
@@ -358,16 +358,16 @@ func (v View) outOfReach(name string) (found, remedy string) {
 	if h, tried := v.Host(name); h.lacksSudo {
 		return h.Problem, sudoAdvice
 	} else if tried {
-		return name + " cannot be reached: " + h.Problem, "bring it back"
+		return name + " cannot be reached: " + h.Problem, "bring the host back"
 	}
-	return name + " is not in the inventory", "list it there"
+	return name + " is not in the inventory", "add it to the inventory"
 }
 
 // referenceEditable: a client's file can be read, and its endpoints be edited
 // without a person.
 func referenceEditable(a Refresh) Safeguard {
 	return Safeguard{Name: "references-editable", Show: "less " + a.path(),
-		Risk: "that file keeps naming the old members until a person edits it; it is remembered as a debt",
+		Risk: "that file keeps the old endpoints until you edit it; this is recorded as a pending update",
 		Holds: func(v View) error {
 			s, why := v.standingOf(a)
 			switch {
@@ -376,11 +376,11 @@ func referenceEditable(a Refresh) Safeguard {
 			case isHidden(why):
 				return why
 			}
-			r := &Refusal{Host: a.Host, Found: why.Error(), Needed: "a list of endpoints that can be edited in place", Hint: "edit it by hand"}
+			r := &Refusal{Host: a.Host, Found: why.Error(), Needed: "a list of endpoints that can be edited in place", Hint: "edit the endpoints by hand"}
 			if o, found := overrideOf(a.Host, v.hostView(a.Host).Facts, a.File); found {
-				r.Needed, r.Hint, r.Show = "a list that holds living voters afterwards", o.advice(v, a), "systemctl cat "+clientUnit(a.File)
+				r.Needed, r.Hint, r.Show = "an endpoint list that still has available voters after the change", o.advice(v, a), "systemctl cat "+clientUnit(a.File)
 			}
-			r.Hint += ", or waive it: -waive=references-editable:" + a.Host
+			r.Hint += ", or add -waive=references-editable:" + a.Host
 			return r
 		}}
 }
@@ -396,7 +396,7 @@ func ownEditable(a Refresh) Safeguard {
 				return nil
 			}
 			if _, err := v.refresh(f.Content, a); err != nil && !errors.Is(err, config.ErrNoEndpoints) { // without any it is left alone
-				return &Refusal{Host: a.Host, Found: fmt.Sprintf("%s: %v", a.path(), err), Needed: "a file that can be edited in place", Hint: "put it right by hand"}
+				return &Refusal{Host: a.Host, Found: fmt.Sprintf("%s: %v", a.path(), err), Needed: "a file that can be edited in place", Hint: "correct the file by hand, then run the same command again"}
 			}
 			return nil
 		}}
@@ -409,8 +409,8 @@ func livingEndpoints(a Refresh) Safeguard {
 		Holds: func(v View) error {
 			want := a.endpoints(v)
 			if n, least := v.livingIn(want, a.Without), min(2, v.votersIn(want)); n < least || least == 0 {
-				return &Refusal{Host: a.Host, Found: fmt.Sprintf("of %s %d answer", strings.Join(want, ", "), n), Needed: fmt.Sprintf("%d living voters in every list", max(least, 1)),
-					Hint: "bring members back first: a client that is given dead ones alone is cut off"}
+				return &Refusal{Host: a.Host, Found: fmt.Sprintf("of the endpoints %s, only %d answer", strings.Join(want, ", "), n), Needed: fmt.Sprintf("%d available voters in every endpoint list", max(least, 1)),
+					Hint: "bring the members back first: a client whose endpoints are all down loses access to etcd"}
 			}
 			return nil
 		}}
@@ -431,7 +431,7 @@ func (v View) livingIn(endpoints, without []string) (n int) {
 // its own host. Strictly, one that could not be tried does not do.
 func clientReaches(a Refresh, strict bool) Safeguard {
 	return Safeguard{Name: "client-reaches", Show: "openssl s_client -connect HOST:2379 -CAfile CA -cert CERT -key KEY",
-		Risk: "the client may be cut off from etcd when it starts the next time",
+		Risk: "the client may lose access to etcd at its next start",
 		Holds: func(v View) error {
 			h, ok := v.Host(a.Host)
 			f := h.Facts.Files[a.path()]
@@ -447,10 +447,11 @@ func clientReaches(a Refresh, strict bool) Safeguard {
 					problem, tried := h.tried(handshake(a.File, f.Content, u))
 					switch {
 					case tried && problem != "":
-						return &Refusal{Host: a.Host, Found: fmt.Sprintf("with the certificate in %s it cannot talk to %s: %s", a.path(), u, problem), Needed: "a client that every member takes",
-							Hint: "look at the firewall, and at the certificate's CA"}
+						return &Refusal{Host: a.Host, Found: fmt.Sprintf("with the certificate in %s, the host cannot connect to %s: %s", a.path(), u, problem), Needed: "a client that can connect to every member",
+							Hint: "check the firewall, and that the cluster's CA signed the certificate"}
 					case !tried && strict:
-						return &Refusal{Host: a.Host, Found: fmt.Sprintf("whether it can talk to %s with the certificate in %s could not be tried", u, a.path()), Needed: "a client that every member takes"}
+						return &Refusal{Host: a.Host, Found: fmt.Sprintf("the connection to %s with the certificate in %s could not be tested", u, a.path()), Needed: "a client that can connect to every member",
+							Hint: "test the connection yourself, then add -waive=client-reaches:" + a.Host}
 					}
 				}
 			}

@@ -25,9 +25,9 @@ type override struct {
 func (o override) String() string {
 	names := orNone(strings.Join(o.Endpoints, ", "))
 	if strings.HasSuffix(o.Name, "_SRV") {
-		names = "what DNS tells"
+		names = "endpoints from DNS"
 	}
-	return fmt.Sprintf("%s in %s on %s names %s", o.Name, o.at, o.on, names)
+	return fmt.Sprintf("%s in %s on %s lists %s", o.Name, o.at, o.on, names)
 }
 
 // clientUnit is what runs the program of a client's file; empty for one that is run
@@ -90,12 +90,12 @@ func overriding(facts host.Facts, asked []string) []string {
 // are the endpoints that are in its file.
 func (v View) overruled(a Refresh, o override, own []string) (standing, error) {
 	known, loop := v.knownURLs(a.Host), v.byLoopback(a.Host, o.Endpoints)
-	counts := fmt.Errorf("%s, and counts before it", o)
+	counts := fmt.Errorf("%s, which overrides the file", o)
 	switch {
 	case loop && v.isMemberHost(a.Host) && !slices.Contains(a.Without, a.Host):
 		return overridden, counts
 	case loop && v.hadMember(a):
-		return stubborn, fmt.Errorf("%s, the member on that very host, which goes or is gone", o)
+		return stubborn, fmt.Errorf("%s, the member on the same host, which is being removed or has been removed", o)
 	case !config.MeetsCluster(o.Endpoints, known) && !config.MeetsCluster(own, known):
 		return foreign, fmt.Errorf("%s and no member of this cluster", o)
 	}
@@ -116,10 +116,10 @@ func (v View) outlives(a Refresh, o override) error {
 		}
 	}
 	if after == 0 || after < least && after < v.livingIn(o.Endpoints, nil) {
-		return fmt.Errorf("%s, and counts before %s: %d of them are living voters then", o, a.path(), after)
+		return fmt.Errorf("%s, which overrides %s: only %d of them would be available voters after the change", o, a.path(), after)
 	}
 	if u := v.hostView(a.Host).Facts.Units[clientUnit(a.File)]; a.File == VIPConf && len(a.Without) > 0 && u.PID != 0 && o.changed.After(u.Since) {
-		return fmt.Errorf("%s, and vip-manager was started before that file was changed: what it runs with is not known", o)
+		return fmt.Errorf("%s, and vip-manager was started before that file was changed, so its current endpoints are unknown", o)
 	}
 	return nil
 }
@@ -131,7 +131,7 @@ func (o override) advice(v View, a Refresh) string {
 	if v.livingIn(list, nil) == 0 {
 		list = append(list, v.VoterURLs()...)
 	}
-	text := fmt.Sprintf("take %s out of %s, so that %s counts", o.Name, o.at, a.path())
+	text := fmt.Sprintf("remove %s from %s, so that %s takes effect", o.Name, o.at, a.path())
 	switch o.Name {
 	case "PATRONI_ETCD3_HOSTS":
 		for i, u := range list {
@@ -139,7 +139,7 @@ func (o override) advice(v View, a Refresh) string {
 		}
 		fallthrough
 	case "VIP_DCS_ENDPOINTS", "--dcs-endpoints":
-		text += fmt.Sprintf(", or write %s=%s there", o.Name, strings.Join(list, ","))
+		text += fmt.Sprintf(", or set %s=%s there", o.Name, strings.Join(list, ","))
 	}
 	if !strings.HasPrefix(o.Name, "PATRONI") {
 		text += ", and restart vip-manager"
@@ -154,7 +154,7 @@ func (v View) overrides() (all []string) {
 		for _, f := range []File{PatroniConf, VIPConf} {
 			a := Refresh{Host: pg.Host, File: f}
 			if s, why := v.standingOf(a); s == overridden {
-				text := fmt.Sprintf("reference: %s is left alone: %v", a.path(), why)
+				text := fmt.Sprintf("endpoint list: %s is not changed: %v", a.path(), why)
 				if o, _ := overrideOf(pg.Host, v.hostView(pg.Host).Facts, f); !config.SameEndpoints(o.Endpoints, a.endpoints(v)) {
 					text += "; " + o.advice(v, a)
 				}

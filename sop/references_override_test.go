@@ -52,14 +52,14 @@ func TestOverriddenClients(t *testing.T) {
 				m.lay(c.at, "root", "root", 0o600, c.says)
 				was := m.text(c.file)
 				found := g.lookedAt()
-				require.Contains(g.t, found, "reference: "+c.file+" is left alone")
+				require.Contains(g.t, found, "endpoint list: "+c.file+" is not changed")
 				require.Contains(g.t, found, " in "+c.at+" on "+pgHosts[1])
 				require.NotContains(g.t, found, "hush")
 
 				r := g.refusal(g.operator(), to(4, 5, 6), "references-editable")
 				require.Equal(g.t, pgHosts[1], r.Host)
 				require.Contains(g.t, r.Found, " in "+c.at+" on "+pgHosts[1])
-				require.Contains(g.t, r.Found, "0 of them are living voters then")
+				require.Contains(g.t, r.Found, "only 0 of them would be available voters")
 				require.Contains(g.t, r.Hint, c.advice)
 				require.NotContains(g.t, r.Found+r.Hint, "hush")
 
@@ -97,7 +97,7 @@ func TestOverrideIsADebt(t *testing.T) {
 		}
 		found := g.lookedAt()
 		require.Contains(g.t, found, "debt: the references on "+pgHosts[1])
-		require.Contains(g.t, found, "references-editable: PATRONI_ETCD3_HOSTS in the unit patroni.service on 10.10.10.16 names 10.10.10.11:2379, 10.10.10.12:2379")
+		require.Contains(g.t, found, "references-editable: PATRONI_ETCD3_HOSTS in the unit patroni.service on 10.10.10.16 lists 10.10.10.11:2379, 10.10.10.12:2379")
 		m.told = nil
 		g.must(ReloadConfig{})
 		require.NotContains(g.t, g.lookedAt(), "debt")
@@ -143,7 +143,7 @@ func TestOverrideByAnotherEtcd(t *testing.T) {
 		m := g.w.machines[pgHosts[1]]
 		m.told = map[string]host.Unit{config.PatroniUnit: {Env: []string{"PATRONI_ETCD3_URL=https://postgres:hush@10.9.9.1:2379"}}}
 		r := g.refusal(g.operator(), AddMember{Host: hosts[3]}, "references-editable")
-		require.Contains(g.t, r.Found, "PATRONI_ETCD3_URL in the unit patroni.service on 10.10.10.16 names 10.9.9.1:2379")
+		require.Contains(g.t, r.Found, "PATRONI_ETCD3_URL in the unit patroni.service on 10.10.10.16 lists 10.9.9.1:2379")
 		text, err := config.EditPatroni([]byte(m.text(config.PatroniPath)), []string{"https://10.9.9.2:2379"})
 		require.NoError(g.t, err)
 		m.lay(config.PatroniPath, "postgres", "postgres", 0o640, string(text))
@@ -167,7 +167,7 @@ func TestDebtsOfAMigration(t *testing.T) {
 		op := g.operator()
 		op.Runner.Waive = []string{"references-editable:" + pgHosts[1], "references-reachable:" + infraHost}
 		op.on = func(r Record) {
-			if r.State == Answered && r.Title == "hand over the leadership" {
+			if r.State == Answered && r.Title == "transfer the leadership" {
 				g.w.mu.Lock()
 				away.reach = true
 				g.w.mu.Unlock()

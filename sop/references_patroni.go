@@ -24,8 +24,7 @@ import (
 // turn: what it cannot read, or what else was in the file, shows now, with
 // somebody watching.
 
-// TellPatroni lets Patroni on a host read its file again: SIGHUP, by way of the
-// unit's own reload.
+// TellPatroni reloads Patroni on a host, with systemctl reload, which sends SIGHUP.
 type TellPatroni struct{ Host string }
 
 func (a TellPatroni) String() string { return "reload Patroni on " + a.Host }
@@ -60,18 +59,18 @@ func (v View) patroniOn(name string) (patroni.Member, error) {
 	}
 	p, ok := v.Wanted.PostgresOn(name)
 	if !ok {
-		return patroni.Member{}, fmt.Errorf("%s is no PostgreSQL host of the inventory", name)
+		return patroni.Member{}, fmt.Errorf("%s is not a PostgreSQL host in the inventory", name)
 	}
 	r, asked := facts.HTTP[restURL(p, "patroni")]
 	switch {
 	case !asked:
-		return patroni.Member{}, fmt.Errorf("on %s Patroni was not asked", name)
+		return patroni.Member{}, fmt.Errorf("Patroni on %s was not queried", name)
 	case r.Status == 0:
-		return patroni.Member{}, fmt.Errorf("on %s Patroni does not answer: %s", name, short(r.Problem))
+		return patroni.Member{}, fmt.Errorf("Patroni on %s does not answer: %s", name, short(r.Problem))
 	}
 	m, err := patroni.ParseMember(r.Body)
 	if err != nil {
-		return patroni.Member{}, fmt.Errorf("on %s Patroni: status %d: %w", name, r.Status, err)
+		return patroni.Member{}, fmt.Errorf("Patroni on %s: status %d: %w", name, r.Status, err)
 	}
 	return m, nil
 }
@@ -113,10 +112,10 @@ func (v View) postgres(cluster string) postgresView {
 	case 0:
 		p.leader = v.listedLeader(p)
 		if p.leader == "" && len(p.says) > 0 {
-			p.problem = "nobody leads " + cluster
+			p.problem = "there is no leader in " + cluster
 		}
 	default:
-		p.problem = fmt.Sprintf("%s take themselves for the leader of %s", strings.Join(leaders, " and "), cluster)
+		p.problem = fmt.Sprintf("%s each report being the leader of %s", strings.Join(leaders, " and "), cluster)
 	}
 	p.timeline = p.says[p.leader].Timeline
 	for _, h := range p.hosts {
@@ -224,7 +223,7 @@ func wasTold(name string, a Refresh) Condition {
 			return err
 		}
 		if v.Admin.Clients.Patroni[name].Owed && v.unitRuns(name, config.PatroniUnit) {
-			return fmt.Errorf("on %s Patroni has not been told of its file", name)
+			return fmt.Errorf("Patroni on %s has not been reloaded yet", name)
 		}
 		return nil
 	}
@@ -233,7 +232,7 @@ func wasTold(name string, a Refresh) Condition {
 // goesOnStep waits until PostgreSQL goes on as before: Patroni reads its file at
 // the beginning of its next turn, up to loop_wait later, and then asks etcd.
 func goesOnStep(p postgresView, told []string) Step {
-	return Step{ID: StepCheckPostgres, Title: "see that " + p.name + " goes on", Host: told[len(told)-1], Also: p.hosts, Until: goesOn(p, slices.Clone(told)), Patience: Settling, Longer: heardWithin / 2}
+	return Step{ID: StepCheckPostgres, Title: "check that " + p.name + " keeps running", Host: told[len(told)-1], Also: p.hosts, Until: goesOn(p, slices.Clone(told)), Patience: Settling, Longer: heardWithin / 2}
 }
 
 // goesOn holds when every Patroni that answered before still does, with the same
@@ -249,7 +248,7 @@ func goesOn(was postgresView, told []string) Condition {
 			}
 		}
 		if was.leader != "" && is.leader != was.leader {
-			return fmt.Errorf("%s led %s, now it is %s", was.leader, was.name, orNone(is.leader))
+			return fmt.Errorf("%s was the leader of %s; now the leader is %s", was.leader, was.name, orNone(is.leader))
 		}
 		for _, h := range was.hosts {
 			if _, ok := was.says[h]; !ok {
@@ -264,22 +263,22 @@ func goesOn(was postgresView, told []string) Condition {
 			case !m.Runs() && was.says[h].Runs():
 				return fmt.Errorf("PostgreSQL on %s is %s", h, m.State)
 			case m.Unlocked && !was.says[h].Unlocked, m.Failsafe && !was.says[h].Failsafe:
-				return fmt.Errorf("on %s Patroni does not see the leader key of %s in etcd any more", h, was.name)
+				return fmt.Errorf("Patroni on %s no longer sees the leader key of %s in etcd", h, was.name)
 			case was.timeline != 0 && m.Timeline != 0 && m.Timeline != was.timeline && m.Timeline != was.says[h].Timeline:
 				return fmt.Errorf("PostgreSQL on %s is on timeline %d, %s was on %d", h, m.Timeline, was.name, was.timeline)
 			case !m.Fresh(clock, heardWithin):
-				return fmt.Errorf("on %s Patroni heard from etcd %v ago", h, clock.Sub(m.LastSeen).Round(time.Second))
+				return fmt.Errorf("Patroni on %s last reached etcd %v ago", h, clock.Sub(m.LastSeen).Round(time.Second))
 			case !slices.Contains(told, h):
 				continue
 			}
 			at := v.Admin.Clients.Patroni[h]
 			if at.Owed || at.Told.IsZero() {
-				return fmt.Errorf("on %s Patroni has not been told of its file", h)
+				return fmt.Errorf("Patroni on %s has not been reloaded yet", h)
 			}
 			// It tells whole seconds, by its host's clock.
 			since := at.Told.Add(hv.Skew).Truncate(time.Second).Add(time.Second)
 			if !m.LastSeen.IsZero() && m.LastSeen.Before(since) {
-				return fmt.Errorf("on %s Patroni has not asked etcd since it was told of its file", h)
+				return fmt.Errorf("Patroni on %s has not contacted etcd since it was reloaded", h)
 			}
 		}
 		return nil
@@ -295,13 +294,13 @@ func (v View) hostView(name string) HostView {
 // can be told afterwards whether a reload or a restart did harm.
 func postgresSound(p postgresView) Safeguard {
 	return Safeguard{Name: "postgres-sound", Show: "patronictl list", Passing: Settling, Also: p.hosts,
-		Risk: "nobody can tell whether the change did PostgreSQL harm",
+		Risk: "it cannot be verified that PostgreSQL is unaffected by the change",
 		Holds: func(v View) error {
 			now := v.postgres(p.name)
 			if now.problem == "" {
 				return nil
 			}
-			return &Refusal{Host: p.hosts[len(p.hosts)-1], Found: now.problem, Needed: "a leader whose key is in etcd", Hint: "mend the PostgreSQL cluster first"}
+			return &Refusal{Host: p.hosts[len(p.hosts)-1], Found: now.problem, Needed: "a PostgreSQL leader that holds its leader key in etcd", Hint: "repair the PostgreSQL cluster first"}
 		}}
 }
 
@@ -324,7 +323,7 @@ func (v View) pending(name string) []string {
 		c, _ := patroni.ParseCluster(h.Facts.HTTP[restURL(pg, "cluster")].Body)
 		differs := func(what, file, runs string) {
 			if file != "" && runs != "" && file != runs {
-				seen = append(seen, fmt.Sprintf("%s is %s there and %s in what runs", what, file, runs))
+				seen = append(seen, fmt.Sprintf("%s is %s in the file and %s in the running Patroni", what, file, runs))
 			}
 		}
 		differs("scope", f.Scope, m.Scope)
@@ -336,12 +335,13 @@ func (v View) pending(name string) []string {
 			}
 		}
 		if len(m.Pending) > 0 {
-			seen = append(seen, "PostgreSQL waits for a restart for "+strings.Join(m.Pending, ", "))
+			seen = append(seen, "PostgreSQL has a pending restart for "+strings.Join(m.Pending, ", "))
 		}
 	}
-	text := fmt.Sprintf("the reload of Patroni on %s activates whatever else was changed in %s since Patroni last read it; Patroni tells nobody what it has read", name, config.PatroniPath)
+	text := fmt.Sprintf("reloading Patroni on %s also activates any other change made to %s since Patroni last read it; "+
+		"Patroni does not report which configuration it has loaded", name, config.PatroniPath)
 	if len(seen) > 0 {
-		text += ". What shows: " + strings.Join(seen, "; ")
+		text += ". Known differences: " + strings.Join(seen, "; ")
 	}
 	return []string{text}
 }

@@ -16,8 +16,8 @@ import (
 // one, a newcomer gets one in the same form; that of a removed member goes.
 // Where there is none, monitoring is somebody else's business.
 
-// CopyTarget makes the monitoring target of the member on a host, like that of
-// another.
+// CopyTarget writes the monitoring target of a member, using another member's target as a
+// template.
 type CopyTarget struct {
 	Host   string // where the file is
 	Dir    string
@@ -70,7 +70,7 @@ func (v View) sibling(a CopyTarget) (config.Scraped, bool) {
 func (v View) copied(a CopyTarget) (host.WriteFile, error) {
 	like, ok := v.sibling(a)
 	if !ok {
-		return host.WriteFile{}, fmt.Errorf("%s on %s has no target of another member to go by", a.Dir, a.Host)
+		return host.WriteFile{}, fmt.Errorf("%s on %s has no target file of another member to use as a template", a.Dir, a.Host)
 	}
 	of := v.scraped(a.Member)
 	f := v.hostView(a.Host).Facts.Files[v.targetPath(a.Dir, like)]
@@ -95,7 +95,7 @@ func hasTarget(a CopyTarget) Condition {
 		if _, ok := v.sibling(a); !ok {
 			return nil
 		}
-		return fmt.Errorf("%s is not on %s", p, a.Host)
+		return fmt.Errorf("%s does not exist on %s", p, a.Host)
 	}
 }
 

@@ -128,7 +128,7 @@ func TestAddMemberWithClients(t *testing.T) {
 		}
 		require.Equal(g.t, "promote", strings.Fields(order[0])[0])
 		require.Equal(g.t, []string{"write " + infraHost, "write " + pgHosts[1], "systemctl " + pgHosts[1], "write " + pgHosts[0], "systemctl " + pgHosts[0], "write " + pgHosts[1], "write " + pgHosts[0]}, order[1:])
-		require.Contains(g.t, op.story(), "has not asked etcd since", "it waits for Patroni's next turn")
+		require.Contains(g.t, op.story(), "has not contacted etcd since", "it waits for Patroni's next turn")
 		require.NotContains(g.t, op.story(), "hush")
 		g.nothingToDo(AddMember{Host: hosts[3]})
 		g.nothingToDo(ReloadConfig{})
@@ -276,7 +276,7 @@ func TestVIPIsPutBack(t *testing.T) {
 				before := g.clientFiles()
 				op := g.operator()
 				_, err := op.do(ReloadConfig{})
-				require.ErrorContains(g.t, err, "was given its old list again", op.story())
+				require.ErrorContains(g.t, err, "was rolled back to its old endpoints", op.story())
 				require.Equal(g.t, before[pgHosts[0]+config.VIPManagerPath], g.content(pgHosts[0], config.VIPManagerPath))
 				require.Equal(g.t, []string{pgHosts[0]}, g.bearers(), op.story())
 				require.True(g.t, m.vip.on)
@@ -308,7 +308,7 @@ func TestVIPManagerIsLeftRunning(t *testing.T) {
 				g.spentList()
 				op := g.operator()
 				op.on = func(r Record) {
-					if r.State == Done && r.Title == "refresh vip-manager.yml" {
+					if r.State == Done && r.StepID == StepRefreshVIPManager {
 						spoil(g, g.w.machines[r.Host])
 					}
 				}
@@ -385,7 +385,7 @@ func TestKilledWhilePuttingBack(t *testing.T) {
 					if mended && err != nil {
 						// It was found ended: not to be started is put back first.
 						require.True(g.t, c.ends)
-						require.ErrorContains(g.t, err, "old list again")
+						require.ErrorContains(g.t, err, "rolled back to its old endpoints")
 						require.Equal(g.t, []string{pgHosts[0]}, cut.bearers())
 						again = cut.operator()
 						_, err = again.do(ReloadConfig{})
@@ -395,7 +395,7 @@ func TestKilledWhilePuttingBack(t *testing.T) {
 						require.Equal(g.t, clientURLs(1, 2, 3), cut.w.machines[pgHosts[0]].vip.list, "%+v", at)
 						cut.nothingToDo(ReloadConfig{})
 					} else {
-						require.ErrorContains(g.t, err, "old list again", "%+v\n%s", at, again.story())
+						require.ErrorContains(g.t, err, "rolled back to its old endpoints", "%+v\n%s", at, again.story())
 					}
 					cut.settle()
 					require.Equal(g.t, []string{pgHosts[0]}, cut.bearers(), "%+v\n%s", at, again.story())
@@ -420,7 +420,7 @@ func TestForeignClientsAreLeftAlone(t *testing.T) {
 		op := g.operator()
 		_, err := op.do(AddMember{Host: hosts[3]})
 		require.NoError(g.t, err, op.story())
-		require.Contains(g.t, op.story(), "left alone")
+		require.Contains(g.t, op.story(), "is not changed")
 		for _, s := range g.acts(from) {
 			require.NotContains(g.t, s, pgHosts[1])
 		}
@@ -440,7 +440,7 @@ func TestUnlistedHostIsNotCalledDown(t *testing.T) {
 			op.Runner.Waive = []string{"inventory-agrees"}
 			r := g.refusal(op, p, safeguard)
 			require.Equal(g.t, "10.10.10.12 is not in the inventory", r.Found)
-			require.Contains(g.t, r.Hint, "list it")
+			require.Contains(g.t, r.Hint, "add it to the inventory")
 		}
 	})
 }
@@ -564,21 +564,21 @@ func TestClientOfTheMemberOnItsHost(t *testing.T) {
 		p := RemoveMember{Host: own, Stamp: stampNow()}
 		r := g.refusal(g.operator(), p, "references-editable")
 		require.Equal(g.t, own, r.Host)
-		require.Contains(g.t, r.Found, "the member on that very host")
+		require.Contains(g.t, r.Found, "the member on the same host")
 		op := g.operator()
 		op.Runner.Waive = []string{"references-editable:" + own}
 		_, err = op.do(p)
 		require.NoError(g.t, err, op.story())
 		v, err = g.operator().Site.Observe(context.Background(), Scope{AllHosts: true})
 		require.NoError(g.t, err)
-		require.Contains(g.t, strings.Join(ReportOf(v).Findings, "\n"), "references-editable: /etc/patroni/patroni.yml names 127.0.0.1:2379")
+		require.Contains(g.t, strings.Join(ReportOf(v).Findings, "\n"), "references-editable: /etc/patroni/patroni.yml lists 127.0.0.1:2379")
 	})
 }
 
 // A reload that PostgreSQL does not stand ends the run before the primary's turn.
 func TestUpsetPostgres(t *testing.T) {
 	for name, upset := range map[string]func(p *fakePG, m *machine){
-		"led":            func(p *fakePG, m *machine) { p.leader = m.name; p.timeline++ },
+		"now the leader": func(p *fakePG, m *machine) { p.leader = m.name; p.timeline++ },
 		"is on timeline": func(p *fakePG, _ *machine) { p.timeline++ },
 		"not answer":     func(_ *fakePG, m *machine) { m.patroni.silent = true },
 	} {
@@ -631,7 +631,7 @@ func TestReloadTellsOfWhatItCannotEdit(t *testing.T) {
 			res, err := op.do(ReloadConfig{Only: c.only})
 			require.NoError(g.t, err)
 			require.True(g.t, res.Plan.Empty())
-			require.Equal(g.t, c.told, strings.Contains(op.story(), "does not name the members as it should"), "%v\n%s", c.only, op.story())
+			require.Equal(g.t, c.told, strings.Contains(op.story(), "the endpoint list is not updated"), "%v\n%s", c.only, op.story())
 		}
 	})
 }
@@ -661,7 +661,7 @@ func TestLeaderlessPostgres(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3).leader = ""
 		r := g.refusal(g.operator(), AddMember{Host: hosts[3]}, "postgres-sound")
-		require.Contains(g.t, r.Found, "nobody leads pg-test")
+		require.Contains(g.t, r.Found, "there is no leader in pg-test")
 		g.nothingToDo(ReloadConfig{})
 	})
 }
@@ -805,7 +805,7 @@ func TestClientsWithoutRoot(t *testing.T) {
 			require.NoError(g.t, err)
 			require.Empty(g.t, plan.Objections(v))
 			require.Contains(g.t, plan.Text(v), "? references-editable: /etc/patroni/patroni.yml on 10.10.10.16 is not known without root")
-			require.Contains(g.t, plan.Text(v), "   ? 10.10.10.16     refresh vip-manager.yml [refresh-vip-manager]\n")
+			require.Contains(g.t, plan.Text(v), "   ? 10.10.10.16     update vip-manager.yml [refresh-vip-manager]\n")
 		}
 		v, err := g.plain().Site.Observe(context.Background(), Scope{AllHosts: true})
 		require.NoError(g.t, err)

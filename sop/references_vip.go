@@ -22,12 +22,11 @@ import (
 // before; who bears the address comes last; and where the address does not come
 // back, the old list does.
 
-// PutBack gives a vip-manager file the list of endpoints that it had before the
-// last edit.
+// PutBack rolls a vip-manager file back to the endpoints that it had before the last edit.
 type PutBack struct{ Host string }
 
 func (a PutBack) String() string {
-	return "put the old endpoints back into " + config.VIPManagerPath + " on " + a.Host
+	return "restore the old endpoints in " + config.VIPManagerPath + " on " + a.Host
 }
 
 // ByHand implements Act.
@@ -39,7 +38,7 @@ func (a PutBack) ByHand(v View) []string {
 func putBack(a PutBack, v View) (host.WriteFile, error) {
 	edits := v.Admin.Clients.VIP[a.Host]
 	if len(edits) == 0 {
-		return host.WriteFile{}, fmt.Errorf("no edit of %s on %s is known", config.VIPManagerPath, a.Host)
+		return host.WriteFile{}, fmt.Errorf("no edit of %s on %s is recorded", config.VIPManagerPath, a.Host)
 	}
 	f := v.hostView(a.Host).Facts.Files[config.VIPManagerPath]
 	content, err := config.EditVIPManager(f.Content, edits[len(edits)-1].Before)
@@ -136,10 +135,10 @@ func vipEnough(a Refresh, asked bool) Condition {
 		}
 		runs, want := v.vipRuns(a.Host), a.endpoints(v)
 		if (asked || len(a.Without) > 0) && v.vipGuessed(a.Host) {
-			return fmt.Errorf("vip-manager on %s runs with a list that nobody knows: others have changed %s while it ran", a.Host, config.VIPManagerPath)
+			return fmt.Errorf("the endpoints that vip-manager on %s uses are unknown: %s was changed outside etcdrill after it started", a.Host, config.VIPManagerPath)
 		}
 		if n, least := v.livingIn(runs, a.Without), min(2, len(want)); n < least {
-			return fmt.Errorf("vip-manager on %s runs with %s, %d of which live", a.Host, orNone(strings.Join(runs, ", ")), n)
+			return fmt.Errorf("vip-manager on %s runs with %s, %d of which are available", a.Host, orNone(strings.Join(runs, ", ")), n)
 		}
 		if asked && !config.SameEndpoints(runs, want) {
 			return fmt.Errorf("vip-manager on %s runs with %s", a.Host, orNone(strings.Join(runs, ", ")))
@@ -187,10 +186,11 @@ func (v View) vipRefreshment(c change) (r refreshment) {
 			r.needs = append(r.needs, vipVersion(h, cluster), postgresSound(p))
 			r.add(VIPConf, []string{h}, vipRestart(a, p, c.vips)...)
 			if ip, _ := v.vipOf(h); v.hasAddr(h, ip) {
-				r.warn(VIPConf, h, fmt.Sprintf("vip-manager on %s is restarted: the VIP %s is gone until etcd has answered it", h, ip))
+				r.warn(VIPConf, h, fmt.Sprintf("vip-manager on %s is restarted: the VIP %s is down until vip-manager has reconnected to etcd", h, ip))
 			}
 			if v.vipGuessed(h) {
-				r.warn(VIPConf, h, fmt.Sprintf("others have changed %s on %s since vip-manager started: its restart activates all of that", a.path(), h))
+				r.warn(VIPConf, h, fmt.Sprintf("%s on %s was changed outside etcdrill after vip-manager started: "+
+					"the restart activates those changes too", a.path(), h))
 			}
 		}
 	}
@@ -220,9 +220,9 @@ func vipRestart(a Refresh, p postgresView, asked bool) []Step {
 		{ID: StepRestartVIPManager, Title: "restart vip-manager", Host: h, Also: p.hosts, Act: restart, Until: All(isFresh(a), vipEnough(a, asked)), Shake: true,
 			Needs: []Safeguard{vipVersion(h, p.name), vipReadable(h), livingEndpoints(a), clientReaches(a, true), postgresSound(p)}},
 		{ID: StepWaitVIP, Title: "wait for the VIP", Host: h, Also: p.hosts, Until: either(vipHopeless(h), sound), Patience: Settling, Longer: vipPatience},
-		{ID: StepRollBackVIPManager, Title: "put the old list back if the VIP stays away", Host: h, Also: p.hosts, Act: PutBack{h}, Until: either(sound, vipPutBack(h), vipNotOurs(h))},
-		{ID: StepRestartAfterRollback, Title: "restart vip-manager with the old list then", Host: h, Also: p.hosts, Act: restart, Until: either(sound, vipRunsOld(h), vipNotOurs(h))},
-		{ID: StepCheckVIP, Title: "see that the VIP is up with the new list", Host: h, Also: p.hosts, Until: All(vipKept(a), sound)},
+		{ID: StepRollBackVIPManager, Title: "roll back the endpoints if the VIP stays down", Host: h, Also: p.hosts, Act: PutBack{h}, Until: either(sound, vipPutBack(h), vipNotOurs(h))},
+		{ID: StepRestartAfterRollback, Title: "restart vip-manager if rolled back", Host: h, Also: p.hosts, Act: restart, Until: either(sound, vipRunsOld(h), vipNotOurs(h))},
+		{ID: StepCheckVIP, Title: "check that the VIP is up with the new endpoints", Host: h, Also: p.hosts, Until: All(vipKept(a), sound)},
 	}
 }
 
@@ -271,9 +271,9 @@ func (v View) vipPlace(name, cluster, ip string) error {
 	case len(bear) > 1 && (here || expected == name):
 		return fmt.Errorf("the VIP %s of %s is on %s", ip, cluster, strings.Join(bear, " and "))
 	case expected == name && !here:
-		return fmt.Errorf("the VIP %s is not on %s, which leads %s", ip, expected, cluster)
+		return fmt.Errorf("the VIP %s is not on %s, the leader of %s", ip, expected, cluster)
 	case expected != "" && expected != name && here:
-		return fmt.Errorf("the VIP %s is on %s, and %s leads %s", ip, name, expected, cluster)
+		return fmt.Errorf("the VIP %s is on %s, but %s is the leader of %s", ip, name, expected, cluster)
 	}
 	return nil
 }
@@ -297,7 +297,7 @@ func vipNotOurs(name string) Condition {
 		}
 		u := facts.Units[config.VIPManagerUnit]
 		if len(v.Admin.Clients.VIP[name]) > 0 && (!u.Runs() || facts.Clock.Sub(u.Since) < lately) {
-			return fmt.Errorf("vip-manager on %s has a list from here, and has not run with it for long", name)
+			return fmt.Errorf("vip-manager on %s has not run with the updated endpoints for long enough", name)
 		}
 		return nil
 	}
@@ -319,7 +319,7 @@ func vipHopeless(name string) Condition {
 			return fmt.Errorf("vip-manager on %s has run for %v of %v", name, up.Round(time.Second), vipPatience)
 		}
 		if vipNotOurs(name)(v) == nil {
-			return fmt.Errorf("vip-manager on %s may yet bring the VIP up", name)
+			return fmt.Errorf("vip-manager on %s may still bring the VIP up", name)
 		}
 		return nil
 	}
@@ -331,7 +331,7 @@ func vipPutBack(name string) Condition {
 		edits := v.Admin.Clients.VIP[name]
 		_, now := v.vipOf(name)
 		if n := len(edits); n == 0 || !edits[n-1].Back || !config.SameEndpoints(now, edits[n-1].After) {
-			return fmt.Errorf("%s on %s has the new list", config.VIPManagerPath, name)
+			return fmt.Errorf("%s on %s has the new endpoints", config.VIPManagerPath, name)
 		}
 		return nil
 	}
@@ -345,7 +345,7 @@ func vipRunsOld(name string) Condition {
 		}
 		_, now := v.vipOf(name)
 		if !v.unitRuns(name, config.VIPManagerUnit) || !config.SameEndpoints(v.vipRuns(name), now) {
-			return fmt.Errorf("vip-manager on %s does not run with the old list", name)
+			return fmt.Errorf("vip-manager on %s is not running with the old endpoints", name)
 		}
 		return nil
 	}
@@ -355,7 +355,7 @@ func vipRunsOld(name string) Condition {
 func vipKept(a Refresh) Condition {
 	return func(v View) error {
 		if vipPutBack(a.Host)(v) == nil {
-			return fmt.Errorf("vip-manager on %s was given its old list again: with the new one the VIP did not come up where it belongs", a.Host)
+			return fmt.Errorf("vip-manager on %s was rolled back to its old endpoints: with the new ones, the VIP did not come up on the leader", a.Host)
 		}
 		return isFresh(a)(v)
 	}
@@ -364,7 +364,7 @@ func vipKept(a Refresh) Condition {
 // vipVersion: vip-manager is one that speaks to etcd as it is.
 func vipVersion(name, cluster string) Safeguard {
 	return Safeguard{Name: "vip-manager-version", Show: "vip-manager --version",
-		Risk: "version 1 speaks only etcd's old v2 API: it never sees a leader, and the VIP does not come back",
+		Risk: "vip-manager 1 supports only etcd's v2 API, so it never sees a leader and the VIP stays down",
 		Holds: func(v View) error {
 			facts, err := v.facts(name)
 			if err != nil {
@@ -380,12 +380,13 @@ func vipVersion(name, cluster string) Safeguard {
 			ip, _ := v.vipOf(name)
 			switch {
 			case known && is.Before(2, 0, 0):
-				return &Refusal{Host: name, Found: fmt.Sprintf("%s is vip-manager %s, which speaks only etcd's v2 API: it never sees the leader key of Patroni's etcd3", where, reported),
-					Needed: "vip-manager 2 or newer", Hint: "install a newer one, or disable the unit: it cannot have worked"}
+				return &Refusal{Host: name, Found: fmt.Sprintf("%s is vip-manager %s, which supports only etcd's v2 API and cannot see "+
+					"the leader key that Patroni writes with etcd3", where, reported),
+					Needed: "vip-manager 2 or newer", Hint: "install a newer vip-manager, or disable its unit: this version cannot have been working"}
 			case reported == "" && (v.hasAddr(name, ip) && v.vipPlace(name, cluster, ip) == nil):
 				return nil // it does not say, but it works
 			case reported == "":
-				return &Refusal{Host: name, Found: "nobody can tell the version of vip-manager there", Needed: "vip-manager 2 or newer", Hint: "look yourself, and waive it: -waive=vip-manager-version:" + name}
+				return &Refusal{Host: name, Found: "the version of vip-manager on this host cannot be determined", Needed: "vip-manager 2 or newer", Hint: "check the version yourself, then add -waive=vip-manager-version:" + name}
 			}
 			return nil
 		}}
@@ -400,7 +401,8 @@ func vipReadable(name string) Safeguard {
 				return err
 			}
 			if _, err := config.ParseVIPManager(facts.Files[config.VIPManagerPath].Content); err != nil {
-				return &Refusal{Host: name, Found: err.Error(), Needed: "a file that vip-manager starts with", Hint: "correct it: vip-manager would end, and leave the VIP up without an owner"}
+				return &Refusal{Host: name, Found: err.Error(), Needed: "a valid vip-manager configuration", Hint: "correct the file; otherwise vip-manager " +
+					"exits and leaves the VIP up and unmanaged"}
 			}
 			return nil
 		}}
@@ -410,13 +412,13 @@ func vipReadable(name string) Safeguard {
 // one at its start may end the next, where there is no old file to put back.
 func vipManagersRun(p postgresView) Safeguard {
 	return Safeguard{Name: "vip-managers-run", Show: "journalctl -u " + config.VIPManagerUnit + " -n 40",
-		Risk: "the next vip-manager may end as well, and leave the VIP up without an owner",
+		Risk: "the next vip-manager may fail too, and leave the VIP up and unmanaged",
 		Holds: func(v View) error {
 			var all refusals
 			for _, h := range p.hosts {
 				if u := v.hostView(h).Facts.Units[config.VIPManagerUnit]; u.Active == "failed" {
-					all = append(all, &Refusal{Host: h, Found: "vip-manager has failed" + exitOf(u), Needed: "that it starts, before the rotation goes on",
-						Hint: "mend what it complains of, start it, and run the same command again"})
+					all = append(all, &Refusal{Host: h, Found: "vip-manager has failed" + exitOf(u), Needed: "a running vip-manager before the rotation continues",
+						Hint: "correct the error in its log, start it, and run the same command again"})
 				}
 			}
 			return all.or(nil)

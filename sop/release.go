@@ -14,7 +14,7 @@ type release struct{ major, minor, patch int }
 func parseRelease(text string) (release, error) {
 	v, ok := version.ParseRelease(text)
 	if !ok {
-		return release{}, fmt.Errorf("%q is no release of etcd", text)
+		return release{}, fmt.Errorf("%q is not an etcd release", text)
 	}
 	return release{v.Major, v.Minor, v.Patch}, nil
 }

@@ -7,11 +7,10 @@ import (
 	"time"
 )
 
-// ReloadConfig brings every file that names the members up to date: etcd.conf
-// on members, etcdctl's environment on members, admin and infra hosts, and the
-// files of Patroni, vip-manager, patronictl and monitoring. etcd reads its file
-// only when it starts, and what a member needs of the others it has in its data,
-// so no member is restarted unless asked.
+// ReloadConfig updates every file that lists the members: etcd.conf on members, etcdctl's
+// environment on members, admin and infra hosts, and the files of Patroni, vip-manager,
+// patronictl and monitoring. It restarts members only on request, because a running member
+// keeps the member list in its data.
 type ReloadConfig struct {
 	Only    []string // hosts or kinds of file; empty for all
 	Restart bool     // restart the members afterwards, one at a time
@@ -41,7 +40,7 @@ func (p ReloadConfig) String() string {
 	return s
 }
 
-// Awaits is as of Restart.
+// Awaits implements Awaiter, like Restart.Awaits.
 func (p ReloadConfig) Awaits(v View) error {
 	if !p.Restart {
 		return nil
@@ -85,7 +84,7 @@ func (p ReloadConfig) withSettings(v View, plan Plan, restarts []Stage) Plan {
 // Plan implements Procedure.
 func (p ReloadConfig) Plan(v View) (Plan, error) {
 	if !v.Exists() {
-		return Plan{}, v.nobody("look at it with: status")
+		return Plan{}, v.nobody("to diagnose the cluster: status")
 	}
 	refs := v.refreshmentOf(change{vips: p.VIPs})
 	needs := clusterNeeds()
@@ -96,12 +95,13 @@ func (p ReloadConfig) Plan(v View) (Plan, error) {
 		hosts := v.referenceHosts()
 		for _, o := range p.Only {
 			if !slices.Contains(known, o) && !slices.Contains(hosts, o) {
-				return Plan{}, refuse("known-reference", "", "name hosts, or of the files: "+strings.Join(known, ", "), "-only=%s is neither a host with references nor a kind of them", o)
+				return Plan{}, refuse("known-reference", "", "give hosts, or any of these files: "+strings.Join(known, ", "), "-only=%s is neither a host that has an "+
+					"endpoint list nor the name of such a file", o)
 			}
 		}
 		refs = refs.only(p.Only)
 	}
-	plan := Plan{Needs: needs, Warnings: refs.warnings(), Stages: []Stage{{"refresh the references", refs.steps()}}}
+	plan := Plan{Needs: needs, Warnings: refs.warnings(), Stages: []Stage{{"update the endpoint lists", refs.steps()}}}
 	var restarts []Stage
 	if p.Restart {
 		restarts = restartStages(v, p.Since, p.Soak)
@@ -124,9 +124,9 @@ func (p ReloadConfig) Plan(v View) (Plan, error) {
 			}
 			switch s.Name {
 			case "references-reachable":
-				plan.Warnings = append(plan.Warnings, plain(why)+": what its files name is not known")
+				plan.Warnings = append(plan.Warnings, plain(why)+"; its endpoint lists were not checked")
 			case "references-editable":
-				plan.Warnings = append(plan.Warnings, why.Host+": "+plain(why)+": it does not name the members as it should")
+				plan.Warnings = append(plan.Warnings, why.Host+": "+plain(why)+"; the endpoint list is not updated")
 			}
 		}
 	}

@@ -9,20 +9,20 @@ import (
 	"time"
 )
 
-// RemoveMember takes one host's member out of the cluster, and gives up an add
-// that was cut off.
+// RemoveMember removes the member on a host from the cluster. It also rolls back an
+// interrupted AddMember.
 //
-// The references go first, so that no client is left with an endpoint that is
-// about to vanish; then the leadership, if it is there; then the member; only
-// when the others have agreed on that is its etcd stopped and its data set
-// aside. A host that is dead is passed over, and named.
+// It first updates the endpoint lists, so that no client is left with the endpoint. It
+// then transfers the leadership if necessary and removes the member. Only when the others
+// have committed the removal does it stop etcd and set the data aside. An unreachable host
+// is skipped with a warning.
 //
-// A member that was announced for the host with a wrong scheme or port, and has never
-// started, counts as the host's. To remove a member by ID or name, use Site.Removal.
+// A member that was added for the host with a wrong scheme or port, and has never started,
+// counts as the host's. To remove a member by ID or name, use Site.Removal.
 //
-// A member whose data is proved to be wrong counts as dead, and an alarm of
-// etcd's about it does not keep it; see ReplaceMember. Under that alarm nobody is
-// served, so the references wait until it is taken back.
+// A member whose hash differs from the majority's is removed like a member that is down,
+// and its CORRUPT alarm is disarmed; see ReplaceMember. etcd serves no clients under that
+// alarm, so the endpoint lists are updated afterwards.
 type RemoveMember struct {
 	Host string // inventory name of the host whose member is to go
 	// Stamp names what is set aside: time.Format("20060102T150405Z").
@@ -34,14 +34,14 @@ type RemoveMember struct {
 // String implements Procedure.
 func (p RemoveMember) String() string { return "removeMember " + p.Host }
 
-// Subject is the host that may be in neither inventory nor member list.
+// Subject implements SingleHost.
 func (p RemoveMember) Subject() string { return p.Host }
 
-// Asks for what the members' data hashes to, which the plan depends on.
+// Asks implements ScopeWidener: the plan depends on the members' hashes.
 func (p RemoveMember) Asks(s *Scope) { s.Hash = s.Hash || s.AllHosts }
 
-// Refuses a host that nobody knows, unless it was removed from here: then this
-// is a rerun.
+// Refuses implements Prechecker. It refuses an unknown host, unless it was removed from
+// this admin host, which makes this a rerun.
 func (p RemoveMember) Refuses(v View) error {
 	if err := v.unclear(p.Host); err != nil {
 		return err
@@ -51,17 +51,17 @@ func (p RemoveMember) Refuses(v View) error {
 	if listed || inFile || !v.Exists() || validHost(p.Host) != nil || v.wasOurs(p.Host) {
 		return nil
 	}
-	return refuse("known-host", p.Host, "name a host, or a member by its ID or name; look at the members with: status", "%s is in neither inventory nor member list", p.Host)
+	return refuse("known-host", p.Host, "give a host, a member ID or a member name; to list the members: status", "%s is not in the inventory and is not a member", p.Host)
 }
 
 // Plan implements Procedure.
 func (p RemoveMember) Plan(v View) (Plan, error) {
 	h := p.Host
 	if err := v.named(h); err != nil {
-		return Plan{}, refuse("valid-host", h, "name the host as in the inventory", "%v", err)
+		return Plan{}, refuse("valid-host", h, "write the host exactly as in the inventory", "%v", err)
 	}
 	if !v.Exists() {
-		return Plan{}, v.nobody(cmp.Or(v.asItWas(), "look at it with: status; to take a whole cluster down: destroyCluster"))
+		return Plan{}, v.nobody(cmp.Or(v.asItWas(), "to diagnose the cluster: status; to take the whole cluster down: destroyCluster"))
 	}
 	m, listed := v.leaving(h)
 	_, inFile := v.Wanted.Host(h)
@@ -83,18 +83,20 @@ func (p RemoveMember) Plan(v View) (Plan, error) {
 		GiveUp:   p.giveUp(v, m, listed),
 	}
 	if listed && !m.Learner && len(v.Voters()) > 1 && len(v.Voters())%2 == 1 {
-		plan.Warnings = append(plan.Warnings, fmt.Sprintf("an even number of voters (%d) bears no more failures than one less", len(v.Voters())-1))
+		plan.Warnings = append(plan.Warnings, fmt.Sprintf("an even number of voters (%d) tolerates no more failures than one voter fewer", len(v.Voters())-1))
 	}
 	if wrong := v.provedWrong(h); wrong != nil {
-		plan.Warnings = append(plan.Warnings, fmt.Sprintf("%v: it counts as dead, and nothing of it is copied; afterwards it can be made anew: addMember %s", wrong, h))
+		plan.Warnings = append(plan.Warnings, fmt.Sprintf("%v. It is treated as a failed member, and none of its data is copied; "+
+			"to add it again afterwards: addMember %s", wrong, h))
 	}
 	if !hv.Reachable() {
-		plan.Warnings = append(plan.Warnings, fmt.Sprintf("%s cannot be reached: its etcd is not stopped and its data stays; purgeHost %s when it is back", h, h))
+		plan.Warnings = append(plan.Warnings, fmt.Sprintf("%s cannot be reached, so its etcd is not stopped and its data is left in "+
+			"place; run purgeHost %s when the host is back", h, h))
 	}
 	references := func() {
 		if listed || !v.fresh(h) {
 			plan.Needs, plan.Warnings = append(plan.Needs, refs.needs...), append(plan.Warnings, refs.warnings()...)
-			plan.Stages = append(plan.Stages, Stage{"take it out of the references", refs.steps()})
+			plan.Stages = append(plan.Stages, Stage{"remove from the endpoint lists", refs.steps()})
 		}
 	}
 	if len(outlived) == 0 {
@@ -105,7 +107,7 @@ func (p RemoveMember) Plan(v View) (Plan, error) {
 	}
 	if len(outlived) > 0 {
 		for _, a := range outlived {
-			plan.Stages = append(plan.Stages, Stage{"take back the alarm", []Step{disarm(v, a)}})
+			plan.Stages = append(plan.Stages, Stage{"disarm the alarm", []Step{disarm(v, a)}})
 		}
 		references()
 		plan.Needs, plan.GiveUp = beforeServing(plan.Needs), ""
@@ -115,15 +117,16 @@ func (p RemoveMember) Plan(v View) (Plan, error) {
 		if why := own.unwaived(own.Holds(v), v.waived); errors.Is(why, ErrRefused) {
 			p.keepHost = true
 			plan.Finishes = p
-			plan.Warnings = append(plan.Warnings, fmt.Sprintf("%s is left as it is: %s; to stop etcd there and set that data aside afterwards: removeMember %s -waive=own-data", h, plain(why), h))
+			plan.Warnings = append(plan.Warnings, fmt.Sprintf("%s is left unchanged: %s; to stop etcd there and set that data aside "+
+				"afterwards: removeMember %s -waive=own-data", h, plain(why), h))
 		}
 	}
 	if hv.Reachable() && !p.keepHost && (listed && v.addressable(m) || v.leftovers(h)) {
 		plan.Warnings = append(plan.Warnings, v.dataWarnings(h)...)
-		plan.Stages = append(plan.Stages, Stage{"stop it and set its data aside", retire(v, h, p.Stamp)})
+		plan.Stages = append(plan.Stages, Stage{"stop etcd and set its data aside", retire(v, h, p.Stamp)})
 	}
 	if inFile {
-		plan.Stages = append(plan.Stages, Stage{"take it out of the inventory", []Step{strike(h)}})
+		plan.Stages = append(plan.Stages, Stage{"remove from the inventory", []Step{strike(h)}})
 	}
 	return plan.ifOpen(v), nil
 }
@@ -206,7 +209,7 @@ func expel(v View, m Member, to []string, more ...Safeguard) []Step {
 		more = append(more, knowsAnother(m.ID, v.IDs()))
 	}
 	return []Step{
-		{ID: StepTransferLeader, Title: "hand over the leadership", Act: MoveLeader{From: h, To: to}, Until: either(isGone(m.ID), leadsAmongOthers(m.ID, h)),
+		{ID: StepTransferLeader, Title: "transfer the leadership", Act: MoveLeader{From: h, To: to}, Until: either(isGone(m.ID), leadsAmongOthers(m.ID, h)),
 			Patience: Electing, Etcd: true, Needs: changeNeeds(h, hasHeir(h, to...))},
 		{ID: StepRemoveMember, Title: "remove member " + ID(m.ID), Act: Expel{ID: m.ID, Host: h}, Until: isGone(m.ID), Etcd: true,
 			Needs: slices.Concat(changeNeeds(h, othersAnswer(m.ID), canRemove(m.ID)), more, []Safeguard{settledToRemove(m.ID), notLeading(m.ID)})},
@@ -256,7 +259,7 @@ func notLeading(id uint64) Safeguard {
 	return Safeguard{Name: "leader-handed-over", Show: "etcdctl endpoint status --cluster -w table",
 		Holds: func(v View) error {
 			if l, ok := v.Leader(); ok && l.ID == id && len(v.Voters()) > 1 {
-				return &Refusal{Host: v.HostOf(l), Found: "it leads", Needed: "another leader", Hint: "run the same command again"}
+				return &Refusal{Host: v.HostOf(l), Found: "this member is the leader", Needed: "another member as the leader", Hint: "run the same command again"}
 			}
 			return nil
 		}}
@@ -295,7 +298,7 @@ func hasHeir(from string, among ...string) Safeguard {
 	return Safeguard{Name: "heir", Show: "etcdctl endpoint status --cluster -w table", Passing: Electing,
 		Holds: func(v View) error {
 			if _, ok := v.heir(from, among...); !ok {
-				return fmt.Errorf("no other living voter%s is at most %d entries behind", onOneOf(among), MaxLag)
+				return fmt.Errorf("no other available voter%s is within %d entries of the leader", onOneOf(among), MaxLag)
 			}
 			return nil
 		}}
@@ -333,14 +336,15 @@ func noMember(name string) Safeguard {
 			if !lives {
 				return nil
 			}
-			hint := "to take it out, name it as the member list does: removeMember " + v.HostOf(m)
+			hint := "to remove the member, give its host as the member list has it: removeMember " + v.HostOf(m)
 			if !v.addressable(m) {
-				hint = "to take it out, name it by its ID: " + v.removeCommand(m)
+				hint = "to remove the member, give its ID: " + v.removeCommand(m)
 			}
 			if _, inFile := v.Wanted.Host(name); inFile {
-				hint = "correct the inventory: its name of the host, etcd_peer_port and etcd_scheme have to give the URL that the member list has; if the member's URL is the wrong one: " + v.removeCommand(m)
+				hint = "correct the inventory: the host's name, etcd_peer_port and etcd_scheme must match the URL in the member list; " +
+					"if the member's URL is the wrong one: " + v.removeCommand(m)
 			}
-			return &Refusal{Host: name, Found: fmt.Sprintf("member %s of cluster %s lives there, and is listed at %s, not %s", ID(m.ID), ID(v.ClusterID()), strings.Join(m.PeerURLs, ","), v.PeerURL(name)),
+			return &Refusal{Host: name, Found: fmt.Sprintf("member %s of cluster %s runs on this host, but its peer URL is %s, not %s", ID(m.ID), ID(v.ClusterID()), strings.Join(m.PeerURLs, ","), v.PeerURL(name)),
 				Needed: "a host without a member", Hint: hint}
 		}}
 }
@@ -361,7 +365,8 @@ func (v View) livesOn(name string) (Member, bool) {
 // ownData: what lies or runs on a host is of this cluster. A host may have been
 // given to another one meanwhile.
 func ownData(name string) Safeguard {
-	const hint = "correct the inventory if this host is another cluster's; a newcomer that founded one of its own by mistake is what the waiver is for"
+	const hint = "if this host belongs to another cluster, correct the inventory; if a new member started its own cluster by mistake, " +
+		"add -waive=own-data"
 	return Safeguard{Name: "own-data", Show: "ETCDCTL_ENDPOINTS=HOST:2379 etcdctl endpoint status -w json",
 		Risk: "a member of another cluster is stopped, and its data is set aside",
 		Holds: func(v View) error {
@@ -371,7 +376,7 @@ func ownData(name string) Safeguard {
 			}
 			own := v.ownID()
 			if l := v.LookAt(name); l.Answers() && l.ClusterID != own {
-				return &Refusal{Host: name, Found: fmt.Sprintf("a member of cluster %s answers there, this is cluster %s", ID(l.ClusterID), ID(own)), Needed: "a host of this cluster", Hint: hint}
+				return &Refusal{Host: name, Found: fmt.Sprintf("a member of cluster %s answers on this host, but this is cluster %s", ID(l.ClusterID), ID(own)), Needed: "a host of this cluster", Hint: hint}
 			}
 			head := logOf(facts, v.onDisk(name))
 			if len(head) == 0 {
@@ -379,11 +384,11 @@ func ownData(name string) Safeguard {
 				if hidden := hiddenIn(name, facts, dataDirs(v.onDisk(name))...); hidden != nil || v.LookAt(name).Answers() || facts.Units[v.unit()].Active != "active" {
 					return hidden
 				}
-				return &Refusal{Host: name, Found: fmt.Sprintf("an etcd runs there that does not answer us, and it has no data in %s", strings.Join(dataDirs(v.onDisk(name)), " or ")), Needed: "a member of this cluster, or none",
+				return &Refusal{Host: name, Found: fmt.Sprintf("etcd is running on this host, but it does not answer and has no data in %s", strings.Join(dataDirs(v.onDisk(name)), " or ")), Needed: "a member of this cluster on the host, or no etcd at all",
 					Hint: hint, Show: "systemctl status etcd; ss -ltnp"}
 			}
 			if who, err := Identify(head); err != nil || who.Cluster != own {
-				return &Refusal{Host: name, Found: fmt.Sprintf("its data is of cluster %s, this is cluster %s", ID(who.Cluster), ID(own)), Needed: "data of this cluster", Hint: hint}
+				return &Refusal{Host: name, Found: fmt.Sprintf("the data on this host belongs to cluster %s, but this is cluster %s", ID(who.Cluster), ID(own)), Needed: "data of this cluster", Hint: hint}
 			}
 			return nil
 		}}
@@ -410,5 +415,5 @@ func isStopped(name string) Safeguard {
 		}}
 }
 
-// Stamp names what is set aside at a moment.
+// Stamp formats a time for the names of directories that are set aside.
 func Stamp(t time.Time) string { return t.UTC().Format("20060102T150405Z") }

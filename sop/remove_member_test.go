@@ -18,9 +18,9 @@ func TestRemoveWrong(t *testing.T) {
 		says    string
 	}{
 		{"wrong", func(*ground, string) {}, "remove", "2 of 3 voters have hash"},
-		{"and etcd knows", func(g *ground, wrong string) { g.alarm(wrong) }, "remove disarm", "it counts as dead"},
-		{"and large, and etcd knows", func(g *ground, wrong string) { g.etcd().dbSize = 2 * hashable; g.alarm(wrong) }, "remove disarm", "it counts as dead"},
-		{"and leads", func(g *ground, wrong string) { g.lead(wrong); g.alarm(wrong) }, "remove disarm", "it counts as dead"},
+		{"and etcd knows", func(g *ground, wrong string) { g.alarm(wrong) }, "remove disarm", "treated as a failed member"},
+		{"and large, and etcd knows", func(g *ground, wrong string) { g.etcd().dbSize = 2 * hashable; g.alarm(wrong) }, "remove disarm", "treated as a failed member"},
+		{"and leads", func(g *ground, wrong string) { g.lead(wrong); g.alarm(wrong) }, "remove disarm", "treated as a failed member"},
 		{"and is dead", func(g *ground, wrong string) { g.alarm(wrong); g.w.machines[wrong].kill() }, "remove disarm", ""},
 		{"and is off", func(g *ground, wrong string) { g.alarm(wrong); g.w.machines[wrong].powerOff() }, "remove disarm", "purgeHost"},
 		{"and is gone, and its alarm not", func(g *ground, wrong string) {
@@ -71,15 +71,15 @@ func TestRemoveWrongNeedsProof(t *testing.T) {
 		prepare     func(g *ground)
 		found, hint string
 	}{
-		{"nothing was compacted", func(*ground) {}, "nothing was compacted", "compact -keep=N"},
-		{"equal hashes", func(g *ground) { g.etcd().compacted = g.etcd().revision }, "what differs was written since", "compact -keep=N"},
+		{"nothing was compacted", func(*ground) {}, "nothing has been compacted", "compact -keep=N"},
+		{"equal hashes", func(g *ground) { g.etcd().compacted = g.etcd().revision }, "written after that revision", "compact -keep=N"},
 		{"three hashes", func(g *ground) { g.corrupt(hosts[1]); g.etcd().hashes[g.idOn(hosts[2])] = 8 }, "no majority", "restore FILE"},
-		{"another is wrong", func(g *ground) { g.corrupt(hosts[2]) }, "the data of the member on " + hosts[2] + " is wrong", "removeMember " + hosts[2]},
+		{"another is wrong", func(g *ground) { g.corrupt(hosts[2]) }, "the data of the member on " + hosts[2] + " is corrupt", "removeMember " + hosts[2]},
 		{"the alarm is about another", func(g *ground) {
 			g.corrupt(hosts[1])
 			g.etcd().alarms = map[uint64]string{}
 			g.alarm(hosts[2])
-		}, "the data of the member on " + hosts[1] + " is wrong", "etcdctl alarm disarm"},
+		}, "the data of the member on " + hosts[1] + " is corrupt", "etcdctl alarm disarm"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -114,7 +114,7 @@ func TestRestartedMembersProveNothing(t *testing.T) {
 		require.NoError(g.t, v.provedWrong(hosts[1]))
 		found, hint := v.suspicion(hosts[1])
 		require.Contains(g.t, found, hosts[1]+" has")
-		require.Contains(g.t, hint, "restart those that were not")
+		require.Contains(g.t, hint, "restart those that have not been restarted")
 	})
 }
 

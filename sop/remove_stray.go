@@ -137,7 +137,7 @@ func (v View) unclear(name string) error {
 		return nil
 	}
 	return refuse("known-host", name, "if that peer URL is mistyped, remove the member by its ID: "+v.removeCommands(strays),
-		"no member has the peer URL %s; on no host of the inventory: %s", v.PeerURL(name), describeMembers(strays))
+		"no member has the peer URL %s; these members match no host in the inventory: %s", v.PeerURL(name), describeMembers(strays))
 }
 
 func (v View) removeCommands(members []Member) string {
@@ -186,13 +186,13 @@ func (p removeStray) Refuses(v View) error {
 		}
 		return refuse("known-host", "", "name one of them by its ID: "+strings.Join(ids, ", or: "), "%s is ambiguous: %s", p.word, describeMembers(called))
 	}
-	return refuse("known-host", "", "look at the members with: status", "no member has the ID or peer URL %s", p.word)
+	return refuse("known-host", "", "to list the members: status", "no member has the ID or peer URL %s", p.word)
 }
 
 // Plan implements Procedure.
 func (p removeStray) Plan(v View) (Plan, error) {
 	if !v.Exists() {
-		return Plan{}, v.nobody(cmp.Or(v.asItWas(), "look at it with: status"))
+		return Plan{}, v.nobody(cmp.Or(v.asItWas(), "to diagnose the cluster: status"))
 	}
 	m, listed := v.ByID(p.id)
 	if !listed {
@@ -236,7 +236,7 @@ func (p removeStray) Plan(v View) (Plan, error) {
 		refs := v.refreshmentOf(change{without: []string{h}})
 		plan.Needs = slices.Concat(plan.Needs, membersReachable(v, except...), refs.needs)
 		plan.Warnings = append(plan.Warnings, refs.warnings()...)
-		plan.Stages = []Stage{{"take it out of the references", refs.steps()}}
+		plan.Stages = []Stage{{"remove from the endpoint lists", refs.steps()}}
 	}
 	plan.Stages = append(plan.Stages, Stage{"remove the member", append(steps, leave...)})
 	return plan.ifOpen(v), nil

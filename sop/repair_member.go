@@ -92,7 +92,7 @@ func peerURLMoves(name string) Safeguard {
 		Holds: func(v View) error {
 			switch s := v.stateOf(name); {
 			case s.member.Learner: // before 3.6.12 an update makes it a voter
-				return &Refusal{Host: name, Found: "it is a learner", Needed: "a voter", Hint: "remove the learner and add the host again"}
+				return &Refusal{Host: name, Found: "the member is a learner", Needed: "a voter", Hint: "remove the learner and add the host again"}
 			case len(inventoryURLsWrong(v)) > 0:
 				return &Refusal{Host: name, Found: "no member has the peer URL that the inventory gives it; this one has " + strings.Join(s.member.PeerURLs, ","), Needed: "an inventory that describes the cluster",
 					Hint: "correct the host's name, etcd_peer_port or etcd_scheme in " + v.Inventory.Path}
@@ -110,7 +110,7 @@ func repairConfig(v View, s memberState) ([]Step, error) {
 	var files []Step // that the new settings name
 	if problem := v.configProblem(s); problem != "" {
 		if !v.Exists() {
-			return nil, refuse("quorum", h, "copy "+l.Conf+" from a backup or another member, and correct its name and URLs", "%s, and no member answers to take the settings from", problem)
+			return nil, refuse("quorum", h, "copy "+l.Conf+" from a backup or another member, and correct its name and URLs", "%s, and the settings cannot be copied because no member answers", problem)
 		}
 		a := Install{Host: h, File: Conf, State: config.StateExisting, At: v.at(Conf)}
 		joining := v.joiningSettings(h)
@@ -132,7 +132,7 @@ func repairConfig(v View, s memberState) ([]Step, error) {
 		return nil, nil
 	}
 	write.ID, write.Title, write.Host = StepWriteConfig, "write etcd.conf", h
-	return slices.Concat(files, keep(StepBackUpConfig, v, h, l.Conf, "keep a copy of the configuration"), []Step{write}), nil
+	return slices.Concat(files, keep(StepBackUpConfig, v, h, l.Conf, "back up the configuration"), []Step{write}), nil
 }
 
 // repairTLS replaces the TLS files that are wrong. etcd reads its certificate and key at

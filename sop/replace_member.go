@@ -8,15 +8,13 @@ import (
 	"strings"
 )
 
-// ReplaceMember puts a new host in the place of a member.
+// ReplaceMember replaces a member with one on a new host.
 //
-// A member that lives goes once the new one votes. One that is dead goes first,
-// since nobody could be promoted before. So does one whose data is proved to be
-// wrong: most of the voters came to the same hash at the compacted revision, and
-// it to another. It is of no use to anybody, and what is copied must not be
-// copied from it. etcd keeps an alarm by the member's ID, and keeps it when the
-// member is none any more; until somebody takes CORRUPT back, it takes no write
-// at all. So that is done as soon as the member is gone.
+// An available member is removed after the new one is promoted. A member that is down is
+// removed first, because no learner could be promoted before that. So is a corrupt member,
+// whose hash at the compacted revision differs from the majority's, so that none of its
+// data is copied. etcd keeps a CORRUPT alarm even after its member is removed, and accepts
+// no writes until it is disarmed, so the alarm is disarmed right after the removal.
 type ReplaceMember struct {
 	Old, New string // inventory names
 	// Stamp names what is set aside: time.Format("20060102T150405Z").
@@ -26,7 +24,7 @@ type ReplaceMember struct {
 // String implements Procedure.
 func (p ReplaceMember) String() string { return "replaceMember " + p.Old + " " + p.New }
 
-// Subjects are the hosts that may be in neither inventory nor member list.
+// Subjects implements MultiHost.
 func (p ReplaceMember) Subjects() []string {
 	if p.invalid() != nil {
 		return nil
@@ -34,7 +32,7 @@ func (p ReplaceMember) Subjects() []string {
 	return []string{p.New, p.Old}
 }
 
-// Asks for what the members' data hashes to, which the plan depends on.
+// Asks implements ScopeWidener: the plan depends on the members' hashes.
 func (p ReplaceMember) Asks(s *Scope) { s.Hash = s.Hash || s.AllHosts }
 
 func (p ReplaceMember) invalid() error {
@@ -44,13 +42,14 @@ func (p ReplaceMember) invalid() error {
 		}
 	}
 	if p.Old == p.New {
-		return fmt.Errorf("%s cannot be put in its own place", p.Old)
+		return fmt.Errorf("%s cannot replace itself", p.Old)
 	}
 	return nil
 }
 
-// Refuses an old host that nobody knows, and a new one that is a voter already,
-// unless this is a rerun, as where the inventory does not have the new one.
+// Refuses implements Prechecker. It refuses an unknown old host, and a new host that is
+// already a voter, unless this is a rerun, for example because the new host is missing
+// from the inventory.
 func (p ReplaceMember) Refuses(v View) error {
 	if p.invalid() != nil || !v.Exists() || slices.Contains(v.Admin.Begun, p.String()) {
 		return nil
@@ -62,9 +61,9 @@ func (p ReplaceMember) Refuses(v View) error {
 	_, known := v.Wanted.Host(p.New)
 	switch {
 	case voter && listed && known:
-		return refuse("no-member-yet", p.New, "to take the other one out: removeMember "+p.Old, "it is a voter already, member %s", ID(m.ID))
+		return refuse("no-member-yet", p.New, "to remove the old member: removeMember "+p.Old, "the host is already a voter, member %s", ID(m.ID))
 	case !listed && !inFile && !v.wasOurs(p.Old):
-		return refuse("known-host", p.Old, "look at the members with: status; to add a host: addMember "+p.New, "%s is in neither inventory nor member list", p.Old)
+		return refuse("known-host", p.Old, "to list the members: status; to add a host: addMember "+p.New, "%s is not in the inventory and is not a member", p.Old)
 	}
 	return nil
 }
@@ -72,13 +71,13 @@ func (p ReplaceMember) Refuses(v View) error {
 // Plan implements Procedure.
 func (p ReplaceMember) Plan(v View) (Plan, error) {
 	if p.Old == p.New && validHost(p.Old) == nil {
-		return Plan{}, refuse("valid-host", p.Old, fmt.Sprintf("to make it anew on the same host: removeMember %s, then addMember %s", p.Old, p.Old), "%s cannot be put in its own place", p.Old)
+		return Plan{}, refuse("valid-host", p.Old, fmt.Sprintf("to rebuild the member on the same host: removeMember %s, then addMember %s", p.Old, p.Old), "%s cannot replace itself", p.Old)
 	}
 	if err := cmp.Or(p.invalid(), v.named(p.Old), v.named(p.New)); err != nil {
-		return Plan{}, refuse("valid-host", "", "name the hosts as in the inventory", "%v", err)
+		return Plan{}, refuse("valid-host", "", "write the hosts exactly as in the inventory", "%v", err)
 	}
 	if !v.Exists() {
-		return Plan{}, v.nobody("look at it with: status")
+		return Plan{}, v.nobody("to diagnose the cluster: status")
 	}
 	to := []string{p.New}
 	for _, m := range v.Voters() {
@@ -114,11 +113,12 @@ func (p ReplaceMember) Plan(v View) (Plan, error) {
 		plan.Needs = beforeServing(plan.Needs)
 	}
 	if wrong != nil {
-		plan.Warnings = append(plan.Warnings, wrong.Error()+": it goes first, and nothing of it is copied")
+		plan.Warnings = append(plan.Warnings, wrong.Error()+". It is removed first, and none of its data is copied")
 	} else if slices.Contains(r.lost, p.Old) {
-		plan.Warnings = append(plan.Warnings, "the member on "+p.Old+" does not answer: it goes first, and until the new one votes less may fail")
+		plan.Warnings = append(plan.Warnings, "the member on "+p.Old+" does not answer: it is removed first, "+
+			"and failure tolerance is reduced until the new member is promoted")
 	} else if why := v.compared(v.Voters()); why != nil && len(r.come) > 0 && len(r.leave) > 0 && !v.large() { // else it is refused
-		plan.Warnings = append(plan.Warnings, found(why)+"; to know it first: compact -keep=N")
+		plan.Warnings = append(plan.Warnings, found(why)+"; to compare the data first: compact -keep=N")
 	}
 	if _, listed := v.At(p.New); listed && len(r.leave) > 0 {
 		plan.GiveUp = "removeMember " + p.New
@@ -145,7 +145,7 @@ func (v View) provedWrong(name string) error {
 	}
 	for d, n := range count {
 		if n >= Quorum(len(v.Voters())) && d.since == own.HashSince && d.to == own.HashTo && d.hash != own.Hash {
-			return fmt.Errorf("the data of the member on %s is wrong: at revision %d %d of %d voters have hash %d, it has %d", name, d.to, n, len(v.Voters()), d.hash, own.Hash)
+			return fmt.Errorf("the data of the member on %s is corrupt: at revision %d, %d of %d voters have hash %d and this member has %d", name, d.to, n, len(v.Voters()), d.hash, own.Hash)
 		}
 	}
 	return nil
@@ -218,7 +218,8 @@ func noAlarmUnlessProved(name string, known []Alarm) Safeguard {
 			return err
 		}
 		found, hint := v.suspicion(name)
-		return &Refusal{Host: name, Found: strings.TrimSpace(r.Found) + "; " + found, Needed: "proof that it is the one whose data is wrong: most voters with one hash, it with another", Hint: hint,
+		return &Refusal{Host: name, Found: strings.TrimSpace(r.Found) + "; " + found, Needed: "proof that this is the corrupt member: " +
+			"a majority of voters with the same hash, and this member with a different one", Hint: hint,
 			Show: "etcdctl endpoint hashkv --cluster --rev=COMPACTED"}
 	}
 	return s
@@ -227,7 +228,8 @@ func noAlarmUnlessProved(name string, known []Alarm) Safeguard {
 // suspicion says what the voters' data hashes to, where that does not prove that
 // the member on a host is the wrong one, and what would bring the proof.
 func (v View) suspicion(name string) (found, hint string) {
-	const compacted = "etcd compacts nothing under this alarm: etcdctl alarm disarm, at once compact -keep=N, and the same command again"
+	const compacted = "etcd cannot compact while this alarm is active: run etcdctl alarm disarm, immediately run compact -keep=N, " +
+		"then run the same command again"
 	own := v.LookAt(name)
 	var told []string
 	hashes, alike := map[uint32]bool{}, true
@@ -237,26 +239,27 @@ func (v View) suspicion(name string) (found, hint string) {
 		switch {
 		case m.Learner:
 		case wrong != nil && h == name:
-			return wrong.Error(), "an alarm is about another member: see alarm:list. If that one has the data of most: etcdctl alarm disarm, and the same command again"
+			return wrong.Error(), "an alarm names another member (see alarm:list). If that member has the same hash as the majority, " +
+				"run etcdctl alarm disarm, then run the same command again"
 		case wrong != nil:
-			return wrong.Error(), "that one has to go: removeMember " + h
+			return wrong.Error(), "remove that member instead: removeMember " + h
 		case !l.Hashed:
-			told, alike = append(told, h+" has none"), false
+			told, alike = append(told, h+" has no hash"), false
 		default:
-			told = append(told, fmt.Sprintf("%s has %d of revisions %d to %d", h, l.Hash, max(l.HashSince, 0), l.HashTo))
+			told = append(told, fmt.Sprintf("%s has %d for revisions %d to %d", h, l.Hash, max(l.HashSince, 0), l.HashTo))
 			hashes[l.Hash], alike = true, alike && l.HashSince == own.HashSince && l.HashTo == own.HashTo
 		}
 	}
 	found = "hashes at the last compacted revision: " + strings.Join(told, ", ")
 	switch {
 	case len(hashes) == 0:
-		return "no voter tells a hash at a compacted revision, as when nothing was compacted yet", compacted
+		return "no voter reports a hash at a compacted revision, probably because nothing has been compacted yet", compacted
 	case !alike:
 		return found, restartForHash
 	case len(hashes) == 1:
-		return found + ": what differs was written since", compacted
+		return found + "; the difference is in data that was written after that revision", compacted
 	}
-	return found + ": no majority says whose data is right", "restore a snapshot from before: restore FILE"
+	return found + "; no majority of voters has the same hash", "restore a snapshot from before the corruption: restore FILE"
 }
 
 // agreeWithout: once a member is gone, what is left lets alarms about it be taken

@@ -53,12 +53,12 @@ func TestReplaceMember(t *testing.T) {
 	}{
 		{"alive", func(*ground) {}, "add promote remove", 1, ""},
 		{"leading", func(g *ground) { g.lead(hosts[1]) }, "add promote remove", 1, ""},
-		{"dead", func(g *ground) { g.w.machines[hosts[1]].kill() }, "remove add promote", 0, "does not answer: it goes first"},
+		{"dead", func(g *ground) { g.w.machines[hosts[1]].kill() }, "remove add promote", 0, "does not answer: it is removed first"},
 		{"off", func(g *ground) { g.w.machines[hosts[1]].powerOff() }, "remove add promote", 0, "purgeHost " + hosts[1]},
 		{"corrupt", func(g *ground) { g.corrupt(hosts[1]) }, "remove add promote", 0, "2 of 3 voters have hash"},
 		{"corrupt, large and leading", func(g *ground) { g.lead(hosts[1]); g.corrupt(hosts[1]); g.etcd().dbSize = 2 * hashable }, "remove add promote", 0, "2 of 3 voters have hash"},
 		{"corrupt, and etcd knows", func(g *ground) { g.corrupt(hosts[1]); g.alarm(hosts[1]) }, "remove disarm add promote", 0, "2 of 3 voters have hash"},
-		{"dead, and known to be corrupt", func(g *ground) { g.corrupt(hosts[1]); g.alarm(hosts[1]); g.w.machines[hosts[1]].kill() }, "remove disarm add promote", 0, "does not answer: it goes first"},
+		{"dead, and known to be corrupt", func(g *ground) { g.corrupt(hosts[1]); g.alarm(hosts[1]); g.w.machines[hosts[1]].kill() }, "remove disarm add promote", 0, "does not answer: it is removed first"},
 		{"gone, and its alarm not", func(g *ground) {
 			g.corrupt(hosts[1])
 			g.alarm(hosts[1])
@@ -132,7 +132,7 @@ func TestReplaceOneThatComesBack(t *testing.T) {
 		var r *Refusal
 		require.ErrorAs(g.t, err, &r, op.story())
 		require.Equal(g.t, "spare", r.Safeguard)
-		require.Contains(g.t, r.Found, "it answers again")
+		require.Contains(g.t, r.Found, "the member answers again")
 		require.Equal(g.t, votersText(1, 2, 3), g.roles())
 
 		op = g.operator()
@@ -163,24 +163,24 @@ func TestReplaceOneThatDiesMeanwhile(t *testing.T) {
 // Nothing is copied from a large database as long as nobody knows whether it is the
 // right one; a small one is young, and that is said aloud.
 func TestReplaceUncompared(t *testing.T) {
-	const unknown = "whether the voters have the same data is not known"
+	const unknown = "it is unknown whether the voters have the same data"
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		g.revisions(100)
 		op := g.operator()
 		plan, _, err := op.Runner.Explain(context.Background(), replace(2, 4))
 		require.NoError(g.t, err)
-		require.Contains(g.t, strings.Join(plan.Warnings, "\n"), unknown+": nothing was compacted yet")
+		require.Contains(g.t, strings.Join(plan.Warnings, "\n"), unknown+": nothing has been compacted yet")
 
 		c := g.etcd()
 		c.dbSize = 2 * hashable
 		for _, p := range []Procedure{replace(2, 4), Migrate{Hosts: hosts[3:6], Stamp: stampNow()}} {
-			require.Contains(g.t, g.refusal(g.operator(), p, "data-compared").Found, unknown+": nothing was compacted yet")
+			require.Contains(g.t, g.refusal(g.operator(), p, "data-compared").Found, unknown+": nothing has been compacted yet")
 		}
 		g.must(Compact{Revision: 90})
 		c.forgot[g.idOn(hosts[2])] = 2
 		r := g.refusal(g.operator(), replace(2, 4), "data-compared")
-		require.Contains(g.t, r.Found, "has kept no hash at revision 89")
+		require.Contains(g.t, r.Found, "has no cached hash for revision 89")
 		require.Equal(g.t, hosts[2], r.Host)
 
 		g.must(Compact{Revision: 95})
@@ -231,7 +231,7 @@ func TestReplaceUnderAnAlarm(t *testing.T) {
 		g.w.machines[hosts[1]].kill()
 		time.Sleep(6 * time.Second)
 		r := g.refusal(g.operator(), replace(2, 4), "alarm-cause")
-		require.Contains(g.t, r.Found, "is not known")
+		require.Contains(g.t, r.Found, "it is unknown whether")
 	})
 }
 

@@ -9,12 +9,11 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// Restart restarts every member, one at a time: followers first, the leader
-// last and after it has handed over.
+// Restart is a rolling restart: one member at a time, followers first, and the leader
+// last, after a leadership transfer.
 //
-// Its goal is an event, "every process started after Since"; the moment is
-// kept in the journal, so that a run that was cut off goes on where it was and
-// does not begin again.
+// Its goal is that every process started after Since. That time is kept in the journal, so
+// that an interrupted run resumes instead of starting over.
 type Restart struct {
 	Since time.Time     // processes that began before are restarted
 	Soak  time.Duration // how long each must have run before the next is touched
@@ -26,7 +25,7 @@ func (p Restart) String() string { return "restart" }
 // Plan implements Procedure.
 func (p Restart) Plan(v View) (Plan, error) {
 	if !v.Exists() {
-		return Plan{}, v.nobody("look at it with: status")
+		return Plan{}, v.nobody("to diagnose the cluster: status")
 	}
 	plan := Plan{Needs: slices.Concat(clusterNeeds(), []Safeguard{everyVoterAnswers(), membersAreHosts()})}
 	plan.Stages = restartStages(v, p.Since, p.Soak)
@@ -34,8 +33,8 @@ func (p Restart) Plan(v View) (Plan, error) {
 	return plan.ifOpen(v), nil
 }
 
-// Awaits is a member that an earlier run restarted just before it was cut off:
-// it is given the time to answer before anything is made of its silence.
+// Awaits implements Awaiter: it waits for a member that an interrupted run has just
+// restarted, instead of treating it as down.
 func (p Restart) Awaits(v View) error { return runningAnswer(v) }
 
 func runningAnswer(v View) error {
@@ -43,7 +42,7 @@ func runningAnswer(v View) error {
 		h, ok := v.Host(spec.Name)
 		l := v.LookAt(spec.Name)
 		if ok && h.Reachable() && h.Facts.Units[v.unit()].Runs() && !l.Answers() && l.Denied == "" {
-			return fmt.Errorf("etcd on %s runs and does not answer yet", spec.Name)
+			return fmt.Errorf("etcd on %s is running but does not answer yet", spec.Name)
 		}
 	}
 	return nil
@@ -110,13 +109,13 @@ func restartUntil(v View, h string, done Condition, soak time.Duration) []Step {
 
 // handOver has a member give up the leadership before it is busy, where it leads by then.
 func handOver(h string, done Condition, needs ...Safeguard) Step {
-	return Step{ID: StepTransferLeader, Title: "hand over the leadership", Host: h, Act: MoveLeader{From: h}, Until: either(done, leadsElsewhere(h)), Patience: Electing, Etcd: true, Needs: needs}
+	return Step{ID: StepTransferLeader, Title: "transfer the leadership", Host: h, Act: MoveLeader{From: h}, Until: either(done, leadsElsewhere(h)), Patience: Electing, Etcd: true, Needs: needs}
 }
 
 // restartsStopWrites warns where there is no quorum without the one that restarts.
 func restartsStopWrites(v View) []string {
 	if n := v.Votes(); n.Voters < 3 {
-		return []string{fmt.Sprintf("with %d voters the cluster does not write while one restarts", n.Voters)}
+		return []string{fmt.Sprintf("with %d voters, the cluster accepts no writes while a member restarts", n.Voters)}
 	}
 	return nil
 }
@@ -127,7 +126,7 @@ func restartNow(v View, h string, done Condition) []Step {
 	return []Step{
 		{ID: StepRestart, Title: "restart etcd", Host: h, Act: On{h, host.Systemctl{Verb: host.Restart, Unit: v.unit(), NoBlock: true}}, Until: done, Patience: Starting, Etcd: true,
 			Needs: changeNeeds("", canRestart(h), everyVoterAnswers(h), votersKeepUp(), notLeading(m.ID))},
-		{ID: StepWaitMember, Title: "wait until it answers", Host: h, Until: All(comesUp(h), hasLeader, keptUp(h)), Patience: Starting, Etcd: true, Sees: &Glimpse{Unit: true}},
+		{ID: StepWaitMember, Title: "wait until the member answers", Host: h, Until: All(comesUp(h), hasLeader, keptUp(h)), Patience: Starting, Etcd: true, Sees: &Glimpse{Unit: true}},
 	}
 }
 
@@ -163,7 +162,7 @@ func membersAreHosts() Safeguard {
 				name := v.HostOf(m)
 				if h, ok := v.Host(name); !ok || !h.Reachable() {
 					found, remedy := v.outOfReach(name)
-					return &Refusal{Host: name, Found: found, Needed: "every member's host", Hint: remedy}
+					return &Refusal{Host: name, Found: found, Needed: "SSH access to every member's host", Hint: remedy}
 				}
 			}
 			return nil

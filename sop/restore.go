@@ -16,16 +16,14 @@ import (
 
 // Restore builds a new cluster on the inventory's hosts from a snapshot.
 //
-// It is a new cluster, with a token and so an ID of its own: an old member that
-// comes back cannot talk to it. What is left of the old one is stopped and set
-// aside on every host before the first member of the new one starts, and all of
-// them start together, from the same file. The revision is raised far above
-// anything that the old cluster can have reached and counts as compacted, so
-// that a client which watches from an old revision is told to look anew.
+// The cluster has a new token and so a new ID, which keeps old members from joining it.
+// The old members are stopped and their data is set aside on every host before the new
+// members start, together and from the same file. The revision is bumped far above any
+// that the old cluster can have reached and is marked as compacted, so that clients that
+// watch from an old revision have to read the keys again.
 //
-// What is written on the admin host before the first change lets a rerun go on
-// with the same token. A member's data is there whole or not at all, so each
-// host tells by itself how far it came.
+// A record on the admin host lets a rerun resume with the same token. A member's data is
+// restored atomically, so each host shows how far the restore got.
 type Restore struct {
 	File     string // absolute path
 	Snapshot Saved  // as it was proved
@@ -41,9 +39,9 @@ type Restore struct {
 	Stamp string // names what is set aside
 }
 
-// Bump is what is added to the newest revision of a snapshot, as often as it takes to
-// get above what clients saw of a cluster that was restored itself. A cluster that
-// takes a thousand writes a second needs eleven days for as many.
+// Bump is added to the newest revision of a snapshot, several times if the cluster had
+// been restored before. A cluster with a thousand writes per second needs eleven days for
+// that many revisions.
 const Bump = 1_000_000_000
 
 // String implements Procedure.
@@ -55,7 +53,7 @@ func (p Restore) String() string {
 	return s
 }
 
-// Lossy says that data may be set aside.
+// Lossy implements Destructive.
 func (p Restore) Lossy() {}
 
 // Plan implements Procedure.
@@ -64,15 +62,17 @@ func (p Restore) Plan(v View) (Plan, error) {
 		return Plan{}, err
 	}
 	if len(v.Wanted.Hosts) == 0 {
-		return Plan{}, refuse("inventory-sound", "", "add hosts to it", "group %s has no hosts", v.Wanted.Name)
+		return Plan{}, refuse("inventory-sound", "", "add hosts to that group in the inventory", "group %s has no hosts", v.Wanted.Name)
 	}
 	note := p.note(v)
 	if note.Done && note.made(v) {
-		return Plan{Warnings: []string{fmt.Sprintf("this snapshot was restored here, begun %s; to set aside what was written since, and restore it again: -again", note.Began.UTC().Format("2006-01-02 15:04:05 MST"))}}, nil
+		return Plan{Warnings: []string{fmt.Sprintf("this snapshot has already been restored (started %s); "+
+			"to restore it again and set aside everything written since: -again", note.Began.UTC().Format("2006-01-02 15:04:05 MST"))}}, nil
 	}
 	goesOn := ""
 	if note.made(v) {
-		goesOn = fmt.Sprintf("this only finishes the restore that was begun %s: the cluster serves, and what was written since stays; to set that aside, and restore the snapshot again: -again", note.Began.UTC().Format("2006-01-02 15:04:05 MST"))
+		goesOn = fmt.Sprintf("this run only finishes the restore that started %s: the cluster is running, "+
+			"and data written since then is kept; to restore the snapshot again and set that data aside: -again", note.Began.UTC().Format("2006-01-02 15:04:05 MST"))
 	}
 	plan := Plan{
 		NoCluster: true,
@@ -99,11 +99,11 @@ func (p Restore) Plan(v View) (Plan, error) {
 	noted := note
 	noted.Done, noted.Ended = true, v.Taken
 	plan.Stages = slices.Concat(
-		[]Stage{{"note what is restored", []Step{{ID: StepBeginRestore, Title: "note what is restored", Act: NoteRestore{note}, Until: isNoted(note)}}}},
+		[]Stage{{"record which snapshot is being restored", []Step{{ID: StepBeginRestore, Title: "record which snapshot is being restored", Act: NoteRestore{note}, Until: isNoted(note)}}}},
 		p.fence(v, note),
 		p.bring(v, note),
 		p.start(v, note),
-		[]Stage{{"clear up", append(clearWork(v, note), Step{ID: StepFinishRestore, Title: "note that it is restored", Act: NoteRestore{noted}, Until: isNoted(noted)})}},
+		[]Stage{{"clean up", append(clearWork(v, note), Step{ID: StepFinishRestore, Title: "record that the restore is complete", Act: NoteRestore{noted}, Until: isNoted(noted)})}},
 	)
 	return plan.ifOpen(v), nil
 }
@@ -134,7 +134,8 @@ func (v View) asItWas() string {
 	}
 	for _, hosts := range at {
 		if len(hosts) >= Quorum(len(v.Wanted.Hosts)) {
-			return fmt.Sprintf("the members on %s have their data, which is a quorum: once they run, the cluster is as it was. Start them: systemctl enable --now --no-block %s; why one does not run: journalctl -u %s",
+			return fmt.Sprintf("the members on %s have their data and form a quorum, so starting them brings the cluster back: "+
+				"systemctl enable --now --no-block %s; if one does not start, see: journalctl -u %s",
 				strings.Join(hosts, ", "), v.unit(), v.unit())
 		}
 	}
@@ -146,15 +147,16 @@ func (v View) elsewhere() string {
 	if v.Admin.ClusterID == 0 || v.Exists() || len(v.hostsWithEtcd()) > 0 {
 		return ""
 	}
-	return "cluster " + ID(v.Admin.ClusterID) + " is remembered: the inventory has to name the members that it has now, beside others"
+	return "cluster " + ID(v.Admin.ClusterID) + " is recorded for this inventory but is not on these hosts: " +
+		"add the hosts of its current members to the inventory"
 }
 
-// Unsound refuses a file that is no sound snapshot.
+// Unsound returns a Refusal if the file is not a valid snapshot.
 func (p Restore) Unsound() error {
 	if p.Problem == "" {
 		return nil
 	}
-	r := refuse("snapshot-sound", "", "take another snapshot, or another copy of this one", "%s", p.Problem)
+	r := refuse("snapshot-sound", "", "use another snapshot, or another copy of this one", "%s", p.Problem)
 	r.Needed = "a complete snapshot saved by etcdrill or etcdctl, or a copy of member/snap/db; either may be compressed with gzip"
 	return r
 }
@@ -227,7 +229,7 @@ func (r Restoring) made(v View) bool {
 func isNoted(r Restoring) Condition {
 	return func(v View) error {
 		if n := v.Admin.Restoring; n == nil || n.Token != r.Token || r.Done && !n.Done {
-			return errors.New("the restore is not written down yet")
+			return errors.New("the restore is not recorded yet")
 		}
 		return nil
 	}
@@ -295,10 +297,10 @@ func (p Restore) consent(v View, note Restoring) *Consent {
 	if !slices.ContainsFunc(v.reachableHosts(), func(h inventory.Host) bool { return v.hasEtcd(h.Name) && note.restoredOn(v, h)(v) != nil }) {
 		return nil
 	}
-	c := v.consent("set aside what is left of this cluster, and restore a snapshot", p.String())
+	c := v.consent("set aside the remaining data of this cluster, and restore a snapshot", p.String())
 	c.Code = note.Code
 	s := p.Snapshot
-	taken := "unknown: nothing is recorded beside it"
+	taken := "unknown: the snapshot has no .json record"
 	if !s.Taken.IsZero() {
 		taken = fmt.Sprintf("%s, from %s of cluster %s", s.Taken.UTC().Format("2006-01-02 15:04:05 MST"), s.From, ID(s.ClusterID))
 	}
@@ -345,7 +347,7 @@ func (p Restore) fence(v View, note Restoring) []Stage {
 func (p Restore) bring(v View, note Restoring) []Stage {
 	var install, certs, files, sent, data []Step
 	if v.layout().TLS {
-		certs = append(certs, Step{ID: StepMakeCA, Title: "make the CA", Act: MakeCA{}, Until: hasCA, Needs: []Safeguard{caForCreate()}})
+		certs = append(certs, Step{ID: StepMakeCA, Title: "create the CA", Act: MakeCA{}, Until: hasCA, Needs: []Safeguard{caForCreate()}})
 	}
 	for _, spec := range v.reachableHosts() {
 		h, done := spec.Name, note.restoredOn(v, spec)
@@ -357,7 +359,7 @@ func (p Restore) bring(v View, note Restoring) []Stage {
 			files = append(files, loginSteps(v, h)...)
 		}
 		for _, d := range dataDirs(spec) {
-			work := Step{ID: StepMakeDir, Title: "make " + note.work(d), Host: h, Act: On{h, host.MakeDir{Path: note.work(d), Owner: "root", Group: "root", Mode: 0o700}}, Until: either(done, dirThere(h, note.work(d)))}
+			work := Step{ID: StepMakeDir, Title: "create " + note.work(d), Host: h, Act: On{h, host.MakeDir{Path: note.work(d), Owner: "root", Group: "root", Mode: 0o700}}, Until: either(done, dirThere(h, note.work(d)))}
 			sent = append(sent, work)
 		}
 		put := host.PutFile{From: p.File, Path: path.Join(note.work(spec.DataDir), note.copyName()), SHA256: p.Snapshot.FileSHA}
@@ -365,7 +367,7 @@ func (p Restore) bring(v View, note Restoring) []Stage {
 		data = append(data, Step{ID: StepRestoreData, Title: "restore the data", Host: h, Act: On{h, p.dataOf(v, spec, note, put.Path)}, Until: done, Patience: Saving,
 			Needs: []Safeguard{isStopped(h), p.versions(), hasUtility(h), emptyOr(h, spec, done)}})
 	}
-	return []Stage{{"install etcd", install}, {"issue certificates", certs}, {"prepare the hosts", files}, {"bring the snapshot to the hosts", sent}, {"restore the data", data}}
+	return []Stage{{"install etcd", install}, {"issue certificates", certs}, {"prepare the hosts", files}, {"copy the snapshot to the hosts", sent}, {"restore the data", data}}
 }
 
 func (p Restore) dataOf(v View, spec inventory.Host, note Restoring, snapshot string) host.RestoreData {
@@ -395,7 +397,7 @@ func (p Restore) start(v View, note Restoring) []Stage {
 	risen := func(v View) error {
 		for _, m := range v.LivingVoters() {
 			if l := v.LookOf(m.ID); l.Revision < note.Revision+note.bump() {
-				return fmt.Errorf("the member on %s is at revision %d, and the snapshot's is %d, raised by %d", v.HostOf(m), l.Revision, note.Revision, note.bump())
+				return fmt.Errorf("the member on %s is at revision %d; expected the snapshot's revision %d, bumped by %d", v.HostOf(m), l.Revision, note.Revision, note.bump())
 			}
 		}
 		return nil
@@ -416,13 +418,13 @@ func (p Restore) start(v View, note Restoring) []Stage {
 		finish = append(finish, Step{ID: StepSetStateExisting, Title: "set initial-cluster-state to existing", Host: h, Act: existing, Until: All(formed, isFresh(existing))})
 	}
 	start = append(start, enables...) // or a machine that starts anew would start what was refused
-	start = append(start, Step{ID: StepWaitCluster, Title: "wait until all members agree", Until: All(formed, hasLeader, risen), Patience: Starting, Etcd: true})
-	finish = append(finish, Step{ID: StepRecordClusterID, Title: "remember the cluster's ID", Act: Remember{}, Until: remembers(id)})
+	start = append(start, Step{ID: StepWaitCluster, Title: "wait until the cluster has formed", Until: All(formed, hasLeader, risen), Patience: Starting, Etcd: true})
+	finish = append(finish, Step{ID: StepRecordClusterID, Title: "record the cluster ID", Act: Remember{}, Until: remembers(id)})
 	return []Stage{
 		{"configure the members", files},
 		{"start all members at once", start},
-		{"make it known", finish},
-		{"refresh the references", p.references(v, note).steps()},
+		{"update the configuration files", finish},
+		{"update the endpoint lists", p.references(v, note).steps()},
 	}
 }
 
@@ -475,7 +477,7 @@ func clearWork(v View, note Restoring) []Step {
 func (r Restoring) restoredOn(v View, spec inventory.Host) Condition {
 	return All(r.logOn(v, spec), func(v View) error {
 		if hv, _ := v.Host(spec.Name); !slices.Contains(hv.Facts.Dirs[spec.DataDir].Entries, "member") {
-			return fmt.Errorf("%s on %s has only the log of its member", spec.DataDir, spec.Name)
+			return fmt.Errorf("%s on %s has the member's WAL but not its database", spec.DataDir, spec.Name)
 		}
 		return nil
 	})
@@ -493,7 +495,7 @@ func (r Restoring) logOn(v View, spec inventory.Host) Condition {
 			return err
 		}
 		if who, err := Identify(logOf(facts, spec)); err != nil || who != want {
-			return fmt.Errorf("%s on %s does not hold the data of member %s of cluster %s", spec.DataDir, spec.Name, ID(want.Member), ID(want.Cluster))
+			return fmt.Errorf("%s on %s does not contain the data of member %s of cluster %s", spec.DataDir, spec.Name, ID(want.Member), ID(want.Cluster))
 		}
 		return nil
 	}
@@ -507,7 +509,7 @@ func hasCopy(name, file string) Condition {
 			return err
 		}
 		if !slices.Contains(facts.Dirs[path.Dir(file)].Entries, path.Base(file)) {
-			return fmt.Errorf("%s is not on %s", file, name)
+			return fmt.Errorf("%s does not exist on %s", file, name)
 		}
 		return nil
 	}
@@ -528,7 +530,8 @@ func (p Restore) sameCluster(note Restoring) Safeguard {
 				if slices.Contains(own, s.ClusterID) {
 					return nil
 				}
-				return &Refusal{Found: fmt.Sprintf("the snapshot is of cluster %s, here is %s", ID(s.ClusterID), idsOf(own)), Needed: "a snapshot of this cluster", Hint: "is this the right file, and the right inventory? Where a restore of it was begun from another admin host: -waive=snapshot-cluster"}
+				return &Refusal{Found: fmt.Sprintf("the snapshot belongs to cluster %s, but this inventory's cluster is %s", ID(s.ClusterID), idsOf(own)), Needed: "a snapshot of this cluster", Hint: "check that this is the right file and the " +
+					"right inventory; if a restore of this snapshot was started from another admin host: -waive=snapshot-cluster"}
 			}
 			// Nothing is known of one of the two: the members in the file tell.
 			for _, h := range v.Wanted.Hosts {
@@ -537,7 +540,8 @@ func (p Restore) sameCluster(note Restoring) Safeguard {
 				}
 			}
 			return &Refusal{Found: fmt.Sprintf("the members in the snapshot are %s, and none of them is on this inventory's hosts", orNone(strings.Join(s.PeerURLs, ", "))),
-				Needed: "a snapshot of this cluster", Hint: "is this the right file, and the right inventory? On hosts that are all new nothing else can tell"}
+				Needed: "a snapshot of this cluster", Hint: "check that this is the right file and the right inventory; " +
+					"to restore onto hosts that are all new: -waive=snapshot-cluster"}
 		}}
 }
 
@@ -553,14 +557,14 @@ func idsOf(ids []uint64) string {
 // be another one as well, which somebody has begun on a host that had lost its disk.
 func noLivingQuorum(note Restoring) Safeguard {
 	return Safeguard{Name: "living-quorum", Show: "etcdctl endpoint status --cluster -w table",
-		Risk: "a cluster that serves is taken down, and what was written to it after the snapshot is gone",
+		Risk: "a running cluster is taken down, and the restored cluster lacks everything written after the snapshot",
 		Holds: func(v View) error {
 			var all refusals
 			own, made := v.ClusterID(), expectedCluster(v, note.Token)
 			for _, l := range v.Looks {
 				if _, wanted := v.Wanted.Host(l.Host); wanted && l.Answers() && l.Leader != 0 && l.ClusterID != own && l.ClusterID != made {
-					all = append(all, &Refusal{Host: l.Host, Found: fmt.Sprintf("another cluster, %s, serves there, at revision %d", ID(l.ClusterID), l.Revision), Needed: "no cluster that serves on these hosts",
-						Hint: "save what was written to it, if anybody needs that (etcdctl snapshot save); then stop it there: systemctl stop etcd"})
+					all = append(all, &Refusal{Host: l.Host, Found: fmt.Sprintf("another cluster, %s, is running on this host, at revision %d", ID(l.ClusterID), l.Revision), Needed: "no running cluster on these hosts",
+						Hint: "back up its data if you need it (etcdctl snapshot save), then stop it on that host: systemctl stop etcd"})
 				}
 			}
 			if own == made {
@@ -570,14 +574,15 @@ func noLivingQuorum(note Restoring) Safeguard {
 			n := v.Votes()
 			if n.HasQuorum() || v.Linear {
 				newest, _ := v.newestRevision()
-				hint := "to go back to the snapshot all the same: -waive=living-quorum"
+				hint := "to roll back to the snapshot anyway: -waive=living-quorum"
 				switch {
 				case n.Dead > 0:
-					hint = "a dead member is replaced, not restored: removeMember HOST, then addMember HOST"
+					hint = "replace the failed member instead of restoring the cluster: removeMember HOST, then addMember HOST"
 				case newest >= note.Revision+Bump:
-					hint = "it looks as if it had been restored from this snapshot already, as from another admin host; what is left to do then: reloadConfig"
+					hint = "the cluster seems to have been restored from this snapshot already, perhaps from another admin host; if so, " +
+						"finish with: reloadConfig"
 				}
-				all = append(all, &Refusal{Found: fmt.Sprintf("%d of %d voters of cluster %s answer, at revision %d; the snapshot is of revision %d", n.Alive(), n.Voters, ID(v.ClusterID()), newest, note.Revision),
+				all = append(all, &Refusal{Found: fmt.Sprintf("%d of %d voters of cluster %s answer, at revision %d; the snapshot is at revision %d", n.Alive(), n.Voters, ID(v.ClusterID()), newest, note.Revision),
 					Needed: needed, Hint: hint})
 				return all.or(nil)
 			}
@@ -599,7 +604,7 @@ func (r Restoring) silent(v View) []string {
 // the snapshot tells who they were, but for those that were removed from here.
 func (p Restore) noneElsewhere(note Restoring) Safeguard {
 	return Safeguard{Name: "unfenced", Show: "etcdctl member list",
-		Risk: "an old member that is not stopped goes on answering clients that know it, and where they are a majority so does a whole old cluster",
+		Risk: "an old member that is not stopped keeps answering its clients, and a majority of old members runs as a second cluster (split brain)",
 		Holds: func(v View) error {
 			if v.ClusterID() == expectedCluster(v, note.Token) {
 				return nil
@@ -625,8 +630,8 @@ func (p Restore) noneElsewhere(note Restoring) Safeguard {
 			if len(names) == 0 {
 				return nil
 			}
-			return refuseOn(names, Refusal{Found: "members of the old cluster, and not in the inventory: " + strings.Join(names, ", "), Needed: "an old cluster that cannot come back",
-				Hint: "stop etcd there and mask its unit, or see to it that these hosts are gone for good; then waive it"}).or(nil)
+			return refuseOn(names, Refusal{Found: "these members of the old cluster are not in the inventory: " + strings.Join(names, ", "), Needed: "an old cluster that cannot come back",
+				Hint: "stop etcd on those hosts and mask its unit, or make sure that they never come back; then add -waive=unfenced"}).or(nil)
 		}}
 }
 
@@ -639,7 +644,7 @@ func enoughHosts() Safeguard {
 				return nil
 			}
 			return &Refusal{Found: fmt.Sprintf("%d of %d hosts can be reached, and the new cluster needs %d", up, n, Quorum(n)), Needed: "a quorum of the new cluster",
-				Hint: "take hosts that are lost off the inventory, and add others when the cluster serves again"}
+				Hint: "remove the lost hosts from the inventory (forgetHost HOSTS), and add new members once the cluster is running again"}
 		}}
 }
 
@@ -651,15 +656,17 @@ func (p Restore) admits() Safeguard {
 			if p.Denied == "" {
 				return nil
 			}
-			return &Refusal{Found: p.Denied, Needed: "etcd's root user, as he was when the snapshot was taken",
-				Hint: "set ETCDCTL_USER=root and the ETCDCTL_PASSWORD of then, or etcd_root_password in the inventory; every client's password is that of then, too. A cluster that still serves with another one is given that first: etcdctl --user=root user passwd root"}
+			return &Refusal{Found: p.Denied, Needed: "the root credentials from the time of the snapshot",
+				Hint: "set ETCDCTL_USER=root and ETCDCTL_PASSWORD, or etcd_root_password in the inventory, " +
+					"to the password from the time of the snapshot; the clients' passwords also revert to that time. " +
+					"If the cluster is still running with a different password, change it first: etcdctl --user=root user passwd root"}
 		}}
 }
 
 // versions: the etcd on the hosts is of the snapshot's minor version.
 func (p Restore) versions() Safeguard {
 	return Safeguard{Name: "versions", Show: "etcd --version",
-		Risk: "etcd reads the backend of its own minor version, and the one before it",
+		Risk: "etcd can read only a database of its own minor version or the previous one",
 		Holds: func(v View) error {
 			var all refusals
 			was := p.Snapshot.Version
@@ -668,13 +675,13 @@ func (p Restore) versions() Safeguard {
 			}
 			for _, h := range v.reachableHosts() {
 				hv, _ := v.Host(h.Name)
-				is, what := hv.Facts.Etcd.Version, "it has etcd "+hv.Facts.Etcd.Version
+				is, what := hv.Facts.Etcd.Version, "the host has etcd "+hv.Facts.Etcd.Version
 				if hasEtcd(h.Name)(v) != nil && v.Wanted.Version != "" { // it is installed on the way
 					is, what = v.Wanted.Version, "etcd_version asks for "+v.Wanted.Version
 				}
 				if is != "" && was != "" && minor(is) != minor(was) {
-					all = append(all, &Refusal{Host: h.Name, Found: fmt.Sprintf("%s, the snapshot is of %s", what, was), Needed: "one minor version",
-						Hint: "install the etcd that the snapshot is of, name that in etcd_version, and upgrade when the cluster serves again"})
+					all = append(all, &Refusal{Host: h.Name, Found: fmt.Sprintf("%s, but the snapshot is from etcd %s", what, was), Needed: "the snapshot's minor version on every host",
+						Hint: "install the snapshot's etcd version and set it in etcd_version; upgrade once the cluster is running again"})
 				}
 			}
 			return all.or(nil)
@@ -686,7 +693,7 @@ func (p Restore) quota(note Restoring) Safeguard {
 	return Safeguard{Name: "quota", Show: "grep quota INVENTORY",
 		Holds: func(v View) error {
 			if quota := quotaIn(note.settingsOf(v, v.Wanted.Hosts[0].Name)); float64(p.Snapshot.Bytes) > 0.8*float64(quota) {
-				return &Refusal{Found: fmt.Sprintf("the snapshot has %d bytes, and the quota would be %d", p.Snapshot.Bytes, quota), Needed: "a snapshot of at most 80 % of the quota", Hint: "set etcd_quota_backend_bytes"}
+				return &Refusal{Found: fmt.Sprintf("the snapshot size is %d bytes, and the quota would be %d", p.Snapshot.Bytes, quota), Needed: "a snapshot of at most 80 % of the quota", Hint: "raise etcd_quota_backend_bytes in the inventory"}
 			}
 			return nil
 		}}
@@ -695,7 +702,7 @@ func (p Restore) quota(note Restoring) Safeguard {
 // roomToRestore: the host has room for the snapshot and for what is made of it.
 func (p Restore) roomToRestore(name string, note Restoring) Safeguard {
 	return Safeguard{Name: "disk", Show: "df -h DATA",
-		Risk: "the host may run out of space in the middle",
+		Risk: "the host may run out of disk space during the restore",
 		Holds: func(v View) error {
 			facts, err := v.facts(name)
 			if err != nil {
@@ -715,8 +722,9 @@ func (p Restore) roomToRestore(name string, note Restoring) Safeguard {
 					return &Hidden{Host: name, Path: d}
 				}
 				if free := facts.Dirs[d].FreeBytes; free < room[d] {
-					return &Refusal{Host: name, Found: fmt.Sprintf("%s are free for %s, and the snapshot has %s", Bytes(free), d, Bytes(p.Snapshot.Bytes)),
-						Needed: Bytes(room[d]) + ": the snapshot twice, and two segments of the log; what is set aside stays where it is", Hint: fmt.Sprintf("make room there: %s/made-* may go, and not %s, which has the data of the old cluster", note.work(d), host.AsidePath(d, note.Stamp))}
+					return &Refusal{Host: name, Found: fmt.Sprintf("%s are free for %s, and the snapshot size is %s", Bytes(free), d, Bytes(p.Snapshot.Bytes)),
+						Needed: Bytes(room[d]) + ": twice the snapshot size, and two WAL segments; data that is set aside stays on the disk", Hint: fmt.Sprintf("free disk space on the host: "+
+							"you can delete %s/made-*, but keep %s, which has the data of the old cluster", note.work(d), host.AsidePath(d, note.Stamp))}
 				}
 			}
 			return nil
@@ -739,7 +747,7 @@ func isRestored(name string, done Condition) Safeguard {
 	return Safeguard{Name: "restored", Show: "ls -A DATA",
 		Holds: func(v View) error {
 			if err := done(v); err != nil {
-				return &Refusal{Host: name, Found: err.Error(), Needed: "the restored data: without it an empty member would be founded"}
+				return &Refusal{Host: name, Found: err.Error(), Needed: "the restored data; without it, the member would start empty", Hint: "run the same command again"}
 			}
 			return nil
 		}}

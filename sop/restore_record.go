@@ -12,8 +12,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// A Restoring is a restore that was begun: what a rerun has to know of it, since
-// neither its token nor what was lost can be read off the hosts.
+// Restoring is the record of a restore in progress. A rerun needs it, because the hosts
+// show neither the token nor what was lost.
 type Restoring struct {
 	SHA256   string    `json:"sha256"` // of the snapshot's file
 	Revision int64     `json:"revision"`
@@ -71,17 +71,17 @@ func (r Restoring) lost() string {
 	}
 	switch {
 	case r.Newest <= r.Revision && r.Survivor:
-		return fmt.Sprintf("nothing is gone that any member had whose data could be read then: the snapshot (%s) is of the one that came furthest", at)
+		return fmt.Sprintf("no data is lost from any readable member: the snapshot (%s) comes from the most advanced one", at)
 	case r.Newest == 0:
-		return fmt.Sprintf("what was written after the snapshot (%s) is gone; how much that was is not known: no member tells a revision", at)
+		return fmt.Sprintf("all writes after the snapshot (%s) are lost; their number is unknown, because no member reports a revision", at)
 	case r.Newest <= r.Revision:
-		return fmt.Sprintf("no write is known to be gone: the snapshot (%s) is as new as anything seen, revision %d on %s", at, r.Newest, r.Where)
+		return fmt.Sprintf("no write is known to be lost: the snapshot (%s) is at least as new as the newest revision seen, %d on %s", at, r.Newest, r.Where)
 	}
-	gone := fmt.Sprintf("the writes of %d revisions, %d to %d, are gone", r.Newest-r.Revision-r.Skipped, r.Revision+1, r.Newest)
+	gone := fmt.Sprintf("the writes of %d revisions, %d to %d, are lost", r.Newest-r.Revision-r.Skipped, r.Revision+1, r.Newest)
 	if r.Skipped > 0 {
 		gone += fmt.Sprintf(" (%d between them were skipped by an earlier restore)", r.Skipped)
 	}
-	return fmt.Sprintf("%s: the snapshot is of %s, and %s had %d; what came after that nobody saw", gone, at, r.Where, r.Newest)
+	return fmt.Sprintf("%s: the snapshot is at %s, and %s had revision %d; any later writes are lost too", gone, at, r.Where, r.Newest)
 }
 
 func (s *Site) restoringPath() string { return filepath.Join(s.State, "restore."+s.Group) }
@@ -105,7 +105,7 @@ func (s *Site) noteRestoring(r Restoring) error {
 		err = s.noteIn(s.restoringPath(), b)
 	}
 	if err != nil {
-		return fmt.Errorf("note the restore: %w", err)
+		return fmt.Errorf("record the restore: %w", err)
 	}
 	return nil
 }

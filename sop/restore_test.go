@@ -84,7 +84,7 @@ func TestRestore(t *testing.T) {
 		require.NoError(t, err, op.story())
 		require.NotEqual(t, was, res.View.ClusterID())
 		require.Len(t, res.View.LivingVoters(), 3)
-		require.Contains(t, res.Plan.Warnings[0], "5 revisions, 5 to 9, are gone")
+		require.Contains(t, res.Plan.Warnings[0], "5 revisions, 5 to 9, are lost")
 		require.Equal(t, ID(was), op.consent[0].Code)
 		for _, h := range hosts[:3] {
 			require.Len(t, g.w.machines[h].dirFacts(config.DefaultDataDir).Aside, 1)
@@ -105,7 +105,7 @@ func TestRestoreOfAHostThatWasAway(t *testing.T) {
 		op := g.operator()
 		op.Runner.Waive = []string{"unreachable"}
 		op.Runner.Point = func(pt Point) {
-			if pt.Title == "remember the cluster's ID" {
+			if pt.Title == "record the cluster ID" {
 				op.dead.Store(true) // nothing can be written down any more
 			}
 		}
@@ -189,7 +189,7 @@ func TestRestoreGoesOnAfterItsClusterHasServed(t *testing.T) {
 		g.up()
 		g.loseQuorum()
 		began := time.Now()
-		g.killAt(g.restore(began), "note that it is restored")
+		g.killAt(g.restore(began), "record that the restore is complete")
 		first := g.onlyID()
 		g.lose(hosts[1])
 		time.Sleep(6 * time.Second)
@@ -212,7 +212,7 @@ func TestRestoreGivenUpLate(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		g.loseQuorum()
-		g.killAt(g.restore(time.Now()), "remember the cluster's ID")
+		g.killAt(g.restore(time.Now()), "record the cluster ID")
 		g.onlyID()
 		g.must(DestroyCluster{Stamp: stampNow()})
 	})
@@ -458,7 +458,7 @@ func TestGiveUpARestore(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		g.loseQuorum()
-		g.killAt(g.restore(time.Now()), "remember the cluster's ID")
+		g.killAt(g.restore(time.Now()), "record the cluster ID")
 		g.must(DestroyCluster{Stamp: stampNow()})
 	})
 }
@@ -473,7 +473,7 @@ func TestRestoreWithACAThatEnds(t *testing.T) {
 		op := g.operator()
 		res, err := op.do(g.restore(time.Now()))
 		require.NoError(t, err, op.story())
-		require.Contains(t, strings.Join(res.Plan.Warnings, "\n"), "the CA ends at 2000-01-11T")
+		require.Contains(t, strings.Join(res.Plan.Warnings, "\n"), "the CA expires at 2000-01-11T")
 		g.w.machines[hosts[0]].kill()
 		g.w.machines[hosts[1]].kill()
 		time.Sleep(11 * 24 * time.Hour)
@@ -536,7 +536,7 @@ func TestRestoreAfterItsClusterWasTakenDown(t *testing.T) {
 		bubble(t, 3, func(g *ground) {
 			g.up()
 			g.loseQuorum()
-			g.killAt(g.restore(time.Now()), "note that it is restored")
+			g.killAt(g.restore(time.Now()), "record that the restore is complete")
 			first := g.onlyID()
 			g.etcd().revision += 100
 			seen := g.etcd().revision
@@ -565,12 +565,12 @@ func TestRestoreAfterAFailover(t *testing.T) {
 		found string // "" where nobody is to lose anything
 	}{
 		"another leads":                  {func(pg *fakePG, _, other *machine) { pg.leader, pg.timeline = other.name, 2 }, "pg-test-2 is the primary"},
-		"nobody leads, another has more": {func(pg *fakePG, old, _ *machine) { pg.leader, old.patroni.lacks = "", 10 }, "pg-test-2 has more"},
+		"nobody leads, another has more": {func(pg *fakePG, old, _ *machine) { pg.leader, old.patroni.lacks = "", 10 }, "pg-test-2 has newer data"},
 		"nobody leads, another is on a newer timeline": {func(pg *fakePG, old, other *machine) {
 			pg.leader, old.patroni.behind, other.patroni.lacks = "", 1, 10
-		}, "pg-test-2 has more"},
-		"nobody leads, another is silent": {func(pg *fakePG, _, other *machine) { pg.leader, other.patroni.silent = "", true }, "nobody can tell who has led since"},
-		"its host is away":                {func(_ *fakePG, old, _ *machine) { old.powerOff() }, "which may be on 10.10.10.15"},
+		}, "pg-test-2 has newer data"},
+		"nobody leads, another is silent": {func(pg *fakePG, _, other *machine) { pg.leader, other.patroni.silent = "", true }, "the latest primary is unknown"},
+		"its host is away":                {func(_ *fakePG, old, _ *machine) { old.powerOff() }, "that instance may be on 10.10.10.15"},
 		"nobody leads, all have the same": {func(pg *fakePG, _, _ *machine) { pg.leader = "" }, ""},
 		"nobody leads, another is off":    {func(pg *fakePG, _, other *machine) { pg.leader, other.patroni.on = "", false }, ""},
 		"the same leads":                  {func(*fakePG, *machine, *machine) {}, ""},
@@ -686,7 +686,7 @@ func TestRestoreWaitsForTheVIP(t *testing.T) {
 				m.addrs[vip], m.vip.rejects = false, m.vip.list[0]
 				op := g.operator()
 				op.Runner.Point = func(pt Point) {
-					if pt.Title == "remember the cluster's ID" && pt.State == Answered {
+					if pt.Title == "record the cluster ID" && pt.State == Answered {
 						time.AfterFunc(20*time.Second, func() {
 							g.w.mu.Lock()
 							defer g.w.mu.Unlock()
@@ -728,7 +728,7 @@ func TestRestoreThatWasNeverEnded(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		g.loseQuorum()
-		g.killAt(g.restore(time.Now()), "note that it is restored")
+		g.killAt(g.restore(time.Now()), "record that the restore is complete")
 		first := g.onlyID()
 		time.Sleep(time.Hour)
 		anew := g.clone(filepath.Join(scratch(g.t), "anew"))
@@ -757,7 +757,7 @@ func TestRestoreWhereAllHaveTheirData(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		plan, _, err := g.operator().Runner.Explain(context.Background(), g.restore(time.Now()))
 		require.NoError(t, err)
-		require.Contains(t, strings.Join(plan.Warnings, "\n"), "once they run, the cluster is as it was")
+		require.Contains(t, strings.Join(plan.Warnings, "\n"), "starting them brings the cluster back")
 	})
 }
 
@@ -790,7 +790,7 @@ func TestSurvivorsThatWereSetAside(t *testing.T) {
 		g.killAt(g.restore(time.Now()), "restore the data")
 		require.NoError(t, os.Remove(g.file()))
 		r := g.refusal(g.operator(), g.survivors(time.Now()), "survivors")
-		require.Contains(t, r.Hint, "run this again after: ssh "+hosts[0]+" sudo mv ")
+		require.Contains(t, r.Hint, "run the same command again: ssh "+hosts[0]+" sudo mv ")
 		v, err := g.operator().Site.Observe(context.Background(), Scope{AllHosts: true})
 		require.NoError(t, err)
 		require.Contains(t, strings.Join(ReportOf(v).Findings, "\n"), "set aside on")
@@ -810,7 +810,7 @@ func TestRestoreAgainIsEnded(t *testing.T) {
 		}
 		op, p := again()
 		op.Runner.Point = func(pt Point) {
-			if pt.Title == "remember the cluster's ID" {
+			if pt.Title == "record the cluster ID" {
 				op.dead.Store(true)
 			}
 		}

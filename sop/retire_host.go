@@ -24,11 +24,11 @@ func retire(v View, h, stamp string) []Step {
 	}
 	steps = slices.Concat(steps, keepUnit(v, h),
 		[]Step{
-			{ID: StepRemoveUnit, Title: "remove the unit's file", Host: h, Act: On{h, host.RemoveFile{Path: l.UnitPath()}}, Until: either(enabled(h, "masked"), fileGone(h, l.UnitPath()))},
+			{ID: StepRemoveUnit, Title: "remove the unit file", Host: h, Act: On{h, host.RemoveFile{Path: l.UnitPath()}}, Until: either(enabled(h, "masked"), fileGone(h, l.UnitPath()))},
 			removeFile(StepRemoveDropIn, h, l.JoinDropInPath(), "remove the join drop-in"),
 		},
 		blockStart(v, h),
-		keep(StepBackUpConfig, v, h, l.Conf, "keep a copy of the configuration"),
+		keep(StepBackUpConfig, v, h, l.Conf, "back up the configuration"),
 		[]Step{guarded(removeFile(StepRemoveConfig, h, l.Conf, "remove the configuration, so that etcd cannot start"), noMember(h), ownData(h))})
 	for _, d := range dataDirs(v.onDisk(h)) {
 		steps = append(steps, Step{ID: StepSetAsideData, Title: "set aside " + d, Host: h, Act: On{h, host.SetAside{Path: d, Stamp: stamp}}, Until: dirEmpty(h, d), Needs: []Safeguard{isStopped(h), noMember(h), ownData(h)}})
@@ -90,12 +90,12 @@ func blockStart(v View, h string) []Step {
 	written := func(v View) error {
 		facts, err := v.facts(h)
 		if err == nil && !bytes.Equal(facts.Files[a.Path].Content, a.Content) {
-			err = fmt.Errorf("%s is not on %s", a.Path, h)
+			err = fmt.Errorf("%s does not exist on %s", a.Path, h)
 		}
 		return err
 	}
 	return []Step{
-		{ID: StepMakeDropInDir, Title: "make " + l.JoinDropInDir(), Host: h, Act: On{h, host.MakeDir{Path: l.JoinDropInDir(), Owner: "root", Group: "root", Mode: 0o755}}, Until: dirThere(h, l.JoinDropInDir())},
+		{ID: StepMakeDropInDir, Title: "create " + l.JoinDropInDir(), Host: h, Act: On{h, host.MakeDir{Path: l.JoinDropInDir(), Owner: "root", Group: "root", Mode: 0o755}}, Until: dirThere(h, l.JoinDropInDir())},
 		{ID: StepBlockStart, Title: "make the unit require its configuration", Host: h, Act: On{h, a}, Until: written},
 	}
 }

@@ -11,22 +11,22 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-// RotateAuthority lets another CA take the place of the one that a cluster has, in
-// strides between which everything goes on for as long as one likes:
+// RotateAuthority rotates a cluster's CA in three phases, with any amount of time between
+// them.
 //
-//   - trust: another CA is made, and trusted beside the present one: by every
-//     member, which reads what it trusts only when it starts, and so is restarted,
-//     and by every client that is known. Nothing is signed by it yet.
-//   - sign: it signs from then on, and every member shows a certificate of it. A
-//     client that does not trust it would be cut off by the first of them.
-//   - retire: the CA before is trusted no more. A client that shows a certificate
-//     of it would be cut off.
+// Trust creates a new CA and adds it to the trust bundles of all members and known
+// clients. Members are restarted, because they read the bundle only at startup.
 //
-// So each stride is refused while a client that is known is not as far, and tells
-// before its first change who is connected that is not known. How far a rotation
-// has come stands in files/pki/ca and on the hosts, and nowhere else: each stride
-// goes on by the same command, whoever was killed, and wherever. One that is not
-// to go on is abandoned as long as nothing was signed.
+// Sign makes the new CA the signing CA and gives every member a certificate from it. A
+// client that does not trust the new CA would be locked out.
+//
+// Retire removes the old CA from the bundles. A client that presents a certificate from it
+// would be locked out.
+//
+// Each phase refuses while a known client is not ready, and reports unknown clients before
+// its first change. The state of a rotation is only in files/pki/ca and on the hosts, so
+// the same command resumes any interrupted phase. Abandon cancels a rotation before the
+// Sign phase.
 type RotateAuthority struct {
 	Stride Stride
 	// Clients has certificates signed anew, too, that clients show and that are
@@ -36,7 +36,7 @@ type RotateAuthority struct {
 	Stamp   string        // names what is put aside
 }
 
-// A Stride is one of those of a rotation.
+// A Stride is a phase of a CA rotation.
 type Stride string
 
 // The strides.
@@ -47,7 +47,7 @@ const (
 	Abandon Stride = "abandon"
 )
 
-// Strides are all of them.
+// Strides returns all phases.
 func Strides() []string {
 	return []string{string(Trust), string(Sign), string(Retire), string(Abandon)}
 }
@@ -61,16 +61,17 @@ func (p RotateAuthority) String() string {
 	return s
 }
 
-// Asks has looks read what members and clients trust and show.
+// Asks implements ScopeWidener: it needs the trust bundles and certificates of members and
+// clients.
 func (p RotateAuthority) Asks(s *Scope) { s.Serving, s.Trust = true, true }
 
-// Awaits is as of Restart.
+// Awaits implements Awaiter, like Restart.Awaits.
 func (p RotateAuthority) Awaits(v View) error { return runningAnswer(v) }
 
 // Plan implements Procedure.
 func (p RotateAuthority) Plan(v View) (Plan, error) {
 	if !v.Exists() {
-		return Plan{}, v.nobody("look at it with: status")
+		return Plan{}, v.nobody("to diagnose the cluster: status")
 	}
 	if !v.layout().TLS {
 		return Plan{Warnings: []string{"this cluster has no TLS, so there is no CA"}}, nil
@@ -102,19 +103,21 @@ func (p RotateAuthority) fits(a AdminView) error {
 	case a.CAProblem != "", a.External:
 		return nil // told by safeguards
 	case a.RotationProblem != "":
-		return refuse("ca-rotation", "", "put files/pki/ca/next right, or move it away: then another CA is made", "%s", a.RotationProblem)
+		return refuse("ca-rotation", "", "correct files/pki/ca/next, or move it elsewhere so that a new CA is created", "%s", a.RotationProblem)
 	case r.Next != nil && r.Old != nil && !pki.HoldsCerts(a.Signer, r.Old) && !pki.HoldsCerts(a.Signer, r.Next):
-		return refuse("ca-rotation", "", "move files/pki/ca/next away, and end the rotation before first: rotateCerts -ca=sign, then -ca=retire",
-			"a third CA is in files/pki/ca/next, %s, while %s signs and %s is still trusted", caName(r.Next), caName(a.Signer), caName(r.Old))
+		return refuse("ca-rotation", "", "move files/pki/ca/next elsewhere, and finish the previous rotation first: "+
+			"rotateCerts -ca=sign, then -ca=retire",
+			"files/pki/ca/next contains a third CA, %s, while %s is the signing CA and %s is still trusted", caName(r.Next), caName(a.Signer), caName(r.Old))
 	case r.Next != nil && r.Old == nil && (p.Stride == Trust || p.Stride == Sign) && !pki.SelfIssued(r.Next):
-		return refuse("ca-rotation", "", "put one there that is signed by itself, or move files/pki/ca/next away: then one is made",
-			"the CA %s in files/pki/ca/next is signed by another, and clients such as Patroni trust it only where they have that one too", caName(r.Next))
+		return refuse("ca-rotation", "", "put a self-signed CA there, or move files/pki/ca/next elsewhere so that one is created",
+			"the CA %s in files/pki/ca/next is an intermediate CA, and clients such as Patroni trust it only if they also have its root CA", caName(r.Next))
 	case p.Stride == Sign && r.Next == nil && r.Old == nil:
-		return refuse("ca-rotation", "", "begin with: rotateCerts -ca=trust", "no other CA is on its way")
+		return refuse("ca-rotation", "", "start one: rotateCerts -ca=trust", "no CA rotation is in progress")
 	case p.Stride == Retire && r.Next != nil:
-		return refuse("ca-rotation", "", "go on with: rotateCerts -ca=sign; or give the new one up: rotateCerts -ca=abandon", "the CA %s does not sign yet", caName(r.Next))
+		return refuse("ca-rotation", "", "to continue: rotateCerts -ca=sign; to cancel the rotation: rotateCerts -ca=abandon", "the CA %s is not the signing CA yet", caName(r.Next))
 	case p.Stride == Abandon && r.Old != nil:
-		return refuse("ca-rotation", "", "go on with: rotateCerts -ca=sign, then -ca=retire", "the CA %s has signed already", caName(a.Signer))
+		return refuse("ca-rotation", "", "to continue: rotateCerts -ca=sign, then -ca=retire", "the CA %s is already the signing CA, "+
+			"so the rotation cannot be cancelled", caName(a.Signer))
 	}
 	return nil
 }
@@ -124,9 +127,10 @@ func (p RotateAuthority) next(v View) []string {
 	r := v.Admin.Rotation
 	switch {
 	case p.Stride == Trust && r.Next != nil:
-		return []string{"both CAs are trusted; once every other client has files/pki/ca/ca.crt, go on with: rotateCerts -ca=sign"}
+		return []string{"both CAs are trusted; once all other clients have files/pki/ca/ca.crt, continue with: rotateCerts -ca=sign"}
 	case r.Old != nil && p.Stride != Retire:
-		return []string{fmt.Sprintf("the CA %s is still trusted; once no client shows a certificate of it, go on with: rotateCerts -ca=retire", caName(r.Old))}
+		return []string{fmt.Sprintf("the CA %s is still trusted; once no client presents a certificate that it signed, continue with: "+
+			"rotateCerts -ca=retire", caName(r.Old))}
 	}
 	return nil
 }
@@ -139,9 +143,10 @@ func (a AdminView) rotationFindings() []string {
 	case goes == nil:
 		return nil
 	case a.Rotation.Next != nil:
-		return []string{fmt.Sprintf("CA: %s is on its way: go on with rotateCerts -ca=trust and -ca=sign, or give it up with -ca=abandon", caName(comes))}
+		return []string{fmt.Sprintf("CA: the rotation to %s is in progress: continue with rotateCerts -ca=trust and -ca=sign, "+
+			"or cancel it with -ca=abandon", caName(comes))}
 	default:
-		return []string{fmt.Sprintf("CA: %s signs, and %s is still trusted: end it with rotateCerts -ca=sign and -ca=retire", caName(comes), caName(goes))}
+		return []string{fmt.Sprintf("CA: %s is the signing CA, and %s is still trusted: finish the rotation with rotateCerts -ca=sign and -ca=retire", caName(comes), caName(goes))}
 	}
 }
 
@@ -159,9 +164,9 @@ func caNeeds() []Safeguard {
 
 func (p RotateAuthority) trust(v View) Plan {
 	plan := Plan{Stages: []Stage{
-		{"make another CA", []Step{
-			{ID: StepMakeCA, Title: "make the CA", Act: ChangeCA{Do: MakeNext}, Until: hasOther, Needs: []Safeguard{sameCA(), rotatesHere()}},
-			{ID: StepTrustCALocally, Title: "trust it here", Act: ChangeCA{Do: TrustNext}, Until: trustedHere},
+		{"create the new CA", []Step{
+			{ID: StepMakeCA, Title: "create the CA", Act: ChangeCA{Do: MakeNext}, Until: hasOther, Needs: []Safeguard{sameCA(), rotatesHere()}},
+			{ID: StepTrustCALocally, Title: "trust the CA on the admin host", Act: ChangeCA{Do: TrustNext}, Until: trustedHere},
 		}},
 	}, Warnings: v.strangers()}
 	if v.Admin.Rotation.Old == nil { // else it is too late for that
@@ -172,7 +177,7 @@ func (p RotateAuthority) trust(v View) Plan {
 		write = append(write, editTrust(pemFile{v.HostOf(m), v.layout().CA}, false))
 		plan.Needs = append(plan.Needs, holdsCA(pemFile{v.HostOf(m), v.layout().CA}))
 	}
-	plan.Stages = append(plan.Stages, Stage{"write it beside the other on members", write})
+	plan.Stages = append(plan.Stages, Stage{"add the new CA on the members", write})
 	plan.Stages = append(plan.Stages, p.restarts(v)...)
 	var clients []Step
 	for _, f := range v.trustFiles() {
@@ -181,7 +186,7 @@ func (p RotateAuthority) trust(v View) Plan {
 	}
 	clients = append(clients, p.vipRestarts(v)...)
 	if len(clients) > 0 {
-		plan.Stages = append(plan.Stages, Stage{"have clients trust it", clients})
+		plan.Stages = append(plan.Stages, Stage{"add the new CA on the clients", clients})
 	}
 	plan.Needs = append(plan.Needs, clientsReachable(v)...)
 	return plan
@@ -190,7 +195,7 @@ func (p RotateAuthority) trust(v View) Plan {
 // hasOther holds when another CA was made.
 func hasOther(v View) error {
 	if v.Admin.otherCA() == nil {
-		return fmt.Errorf("no other CA was made yet")
+		return fmt.Errorf("the new CA has not been created yet")
 	}
 	return nil
 }
@@ -199,7 +204,7 @@ func hasOther(v View) error {
 func trustedHere(v View) error {
 	other := v.Admin.otherCA()
 	if other == nil || !pki.HoldsCerts(v.Admin.CACert, other) {
-		return fmt.Errorf("files/pki/ca/ca.crt does not have the other CA")
+		return fmt.Errorf("files/pki/ca/ca.crt does not contain the new CA")
 	}
 	return nil
 }
@@ -208,9 +213,9 @@ func trustedHere(v View) error {
 // trusted.
 func editTrust(f pemFile, retire bool) Step {
 	if retire {
-		return Step{ID: StepDistrustCA, Title: "trust it no more in " + f.Path, Host: f.Host, Act: EditTrust{Host: f.Host, Path: f.Path, Retire: true}, Until: trustsNone(f)}
+		return Step{ID: StepDistrustCA, Title: "remove the CA from " + f.Path, Host: f.Host, Act: EditTrust{Host: f.Host, Path: f.Path, Retire: true}, Until: trustsNone(f)}
 	}
-	return Step{ID: StepTrustCA, Title: "trust it in " + f.Path, Host: f.Host, Act: EditTrust{Host: f.Host, Path: f.Path}, Until: trustsAll(f)}
+	return Step{ID: StepTrustCA, Title: "add the CA to " + f.Path, Host: f.Host, Act: EditTrust{Host: f.Host, Path: f.Path}, Until: trustsAll(f)}
 }
 
 // restarts has every member read what it trusts, where it has not.
@@ -287,7 +292,7 @@ func ranLong(name, unit string) Condition {
 		}
 		switch u := facts.Units[unit]; {
 		case u.PID == 0:
-			return fmt.Errorf("%s on %s does not run", unit, name)
+			return fmt.Errorf("%s on %s is not running", unit, name)
 		case facts.Clock.Sub(u.Since) < lately:
 			return fmt.Errorf("%s on %s was started at %s", unit, name, u.Since.Format(time.TimeOnly))
 		}
@@ -302,8 +307,8 @@ func (p RotateAuthority) sign(v View) Plan {
 	plan.Needs = append(plan.Needs, clientsReachable(v)...)
 	plan.Needs = append(plan.Needs, clientsTrust(v)...)
 	plan.Needs = append(plan.Needs, noStrangers())
-	plan.Stages = []Stage{{"sign with the other CA", []Step{
-		{ID: StepSwitchCA, Title: "let the other CA sign", Act: ChangeCA{Do: SignWithNext}, Until: otherSigns, Needs: []Safeguard{membersTrust(), sameCA(), rotatesHere()}},
+	plan.Stages = []Stage{{"switch to the new CA", []Step{
+		{ID: StepSwitchCA, Title: "make the new CA the signing CA", Act: ChangeCA{Do: SignWithNext}, Until: otherSigns, Needs: []Safeguard{membersTrust(), sameCA(), rotatesHere()}},
 	}}}
 	for i, m := range v.rollingOrder() {
 		h := v.HostOf(m)
@@ -323,13 +328,15 @@ func (p RotateAuthority) sign(v View) Plan {
 		case err != nil || !v.Admin.signedByOld(text):
 			continue
 		case pki.Serves(text) && !p.Clients:
-			plan.Warnings = append(plan.Warnings, fmt.Sprintf("%s on %s is for servers too, PostgreSQL say, whose own clients would have to trust the new CA: it is left alone. Issue it anew, or let it be signed anew: rotateCerts -ca=sign -clients", f.Path, f.Host))
+			plan.Warnings = append(plan.Warnings, fmt.Sprintf("%s on %s is also a server certificate, for example of PostgreSQL, "+
+				"whose clients would have to trust the new CA, so it is not changed. Reissue it yourself, or run: rotateCerts -ca=sign -clients", f.Path, f.Host))
 			continue
 		case pki.Serves(text):
-			plan.Warnings = append(plan.Warnings, fmt.Sprintf("%s on %s is for servers too: whoever shows it there shows one of the new CA from when it reads it next", f.Path, f.Host))
+			plan.Warnings = append(plan.Warnings, fmt.Sprintf("%s on %s is also a server certificate: after its next reload, "+
+				"that server presents a certificate from the new CA", f.Path, f.Host))
 		}
 		signed = append(signed, f)
-		clients = append(clients, Step{ID: StepReissueClientCert, Title: "sign anew " + f.Path, Host: f.Host, Act: Resign(f), Until: All(otherSigns, notOfOld(f)),
+		clients = append(clients, Step{ID: StepReissueClientCert, Title: "reissue " + f.Path, Host: f.Host, Act: Resign(f), Until: All(otherSigns, notOfOld(f)),
 			Needs: []Safeguard{membersTrust(), rotatesHere()}})
 	}
 	clients = append(clients, p.vipRestarts(v, signed...)...)
@@ -348,7 +355,7 @@ func (p RotateAuthority) tries(v View) []Step {
 			continue
 		}
 		reaches := clientReaches(Refresh{Host: c.Host, File: c.Kind, At: c.From}, false)
-		steps = append(steps, Step{ID: StepCheckClientTLS, Title: "try it with " + string(c.Kind), Host: c.Host, Until: All(otherSigns, reaches.Holds), Shake: true})
+		steps = append(steps, Step{ID: StepCheckClientTLS, Title: "test TLS with " + string(c.Kind), Host: c.Host, Until: All(otherSigns, reaches.Holds), Shake: true})
 	}
 	return steps
 }
@@ -356,7 +363,7 @@ func (p RotateAuthority) tries(v View) []Step {
 // otherSigns holds when the CA that was made is the one that signs.
 func otherSigns(v View) error {
 	if r := v.Admin.Rotation; r.Next != nil || r.Old == nil {
-		return fmt.Errorf("the other CA does not sign yet")
+		return fmt.Errorf("the new CA is not the signing CA yet")
 	}
 	return nil
 }
@@ -366,7 +373,7 @@ func otherSigns(v View) error {
 func signedAnew(name string) Condition {
 	return func(v View) error {
 		if !pki.SignedBy(v.Admin.Issued[v.MemberName(name)], v.Admin.Signer) {
-			return fmt.Errorf("the certificate of %s is not by the CA %s", name, caName(v.Admin.Signer))
+			return fmt.Errorf("the certificate of %s is not signed by the CA %s", name, caName(v.Admin.Signer))
 		}
 		return nil
 	}
@@ -380,7 +387,7 @@ func notOfOld(f pemFile) Condition {
 			return err
 		}
 		if goes, _ := v.Admin.succession(); v.Admin.signedByOld(text) {
-			return fmt.Errorf("%s on %s is by the CA %s", f.Path, f.Host, caName(goes))
+			return fmt.Errorf("%s on %s is signed by the CA %s", f.Path, f.Host, caName(goes))
 		}
 		return nil
 	}
@@ -417,12 +424,13 @@ func (p RotateAuthority) retire(v View) Plan {
 		steps = append(steps, editTrust(f, true))
 		plan.Needs = append(plan.Needs, holdsCA(f))
 		if p.Stride == Retire && slices.ContainsFunc(v.Wanted.Postgres, func(pg inventory.Postgres) bool { return pg.Host == f.Host }) {
-			plan.Warnings = append(plan.Warnings, fmt.Sprintf("%s on %s may be what PostgreSQL trusts its own clients by, too (ssl_ca_file, as Pigsty has it): those who log in with a certificate of the old CA are refused once it has read that", f.Path, f.Host))
+			plan.Warnings = append(plan.Warnings, fmt.Sprintf("PostgreSQL may also use %s on %s to verify its own clients (ssl_ca_file, "+
+				"as in Pigsty): after its next reload, it rejects client certificates from the old CA", f.Path, f.Host))
 		}
 	}
 	steps = append(steps, p.vipRestarts(v)...)
 	if len(steps) > 0 {
-		plan.Stages = append(plan.Stages, Stage{"have clients trust it no more", steps})
+		plan.Stages = append(plan.Stages, Stage{"remove the CA from the clients", steps})
 	}
 	steps = nil
 	for _, m := range v.byHost() {
@@ -432,18 +440,18 @@ func (p RotateAuthority) retire(v View) Plan {
 		}
 		steps = append(steps, s)
 	}
-	plan.Stages = append(plan.Stages, Stage{"take it from members", steps})
+	plan.Stages = append(plan.Stages, Stage{"remove the CA from the members", steps})
 	plan.Stages = append(plan.Stages, p.restarts(v)...)
-	plan.Stages = append(plan.Stages, Stage{"put the CA aside", []Step{
-		{ID: StepDistrustCALocally, Title: "trust it no more here", Act: ChangeCA{Do: here}, Until: func(v View) error {
+	plan.Stages = append(plan.Stages, Stage{"archive the CA", []Step{
+		{ID: StepDistrustCALocally, Title: "stop trusting the CA on the admin host", Act: ChangeCA{Do: here}, Until: func(v View) error {
 			if ca := v.Admin.otherCA(); ca != nil && !pki.HoldsNone(v.Admin.CACert, ca) {
-				return fmt.Errorf("files/pki/ca/ca.crt still has the CA %s", caName(ca))
+				return fmt.Errorf("files/pki/ca/ca.crt still contains the CA %s", caName(ca))
 			}
 			return nil
 		}},
-		{ID: StepArchiveCA, Title: "put it aside", Act: ChangeCA{Do: aside, Stamp: p.Stamp}, Until: func(v View) error {
+		{ID: StepArchiveCA, Title: "archive the CA's files", Act: ChangeCA{Do: aside, Stamp: p.Stamp}, Until: func(v View) error {
 			if ca := v.Admin.otherCA(); ca != nil {
-				return fmt.Errorf("the CA %s is still there", caName(ca))
+				return fmt.Errorf("the CA %s has not been archived yet", caName(ca))
 			}
 			return nil
 		}},

@@ -16,8 +16,11 @@ func rotatesHere() Safeguard {
 		if !v.Admin.External {
 			return nil
 		}
-		return &Refusal{Found: "the key of the CA is not in files/pki: somebody else signs", Needed: "the CA's key",
-			Hint: "by hand, in the same strides: the new CA's certificate behind the old one's in files/pki/ca/ca.crt, in every member's ca.crt and at every client, then: restart; certificates by the new CA into files/pki/etcd and onto the hosts; the old CA's certificate out of all of them, then: restart"}
+		return &Refusal{Found: "the CA's key is not in files/pki, so certificates are signed externally", Needed: "the CA's key",
+			Hint: "rotate the CA by hand, in three phases. 1: append the new CA's certificate to files/pki/ca/ca.crt, " +
+				"to every member's ca.crt and to every client's CA file, then run restart. 2: " +
+				"put certificates from the new CA into files/pki/etcd and on the hosts. 3: " +
+				"remove the old CA's certificate from all those files, then run restart"}
 	}}
 }
 
@@ -38,7 +41,7 @@ func filesNamed() Safeguard {
 				}
 				conf, err := v.confOn(hv)
 				if err != nil {
-					return &Refusal{Host: h, Found: err.Error(), Needed: "a configuration that can be read"}
+					return &Refusal{Host: h, Found: err.Error(), Needed: "a configuration that can be read", Hint: "correct " + l.Conf + " on this host"}
 				}
 				peer := config.TLSFiles{CAFile: conf.CAFile, CertFile: conf.CertFile}
 				if conf.PeerTLS != nil {
@@ -48,8 +51,9 @@ func filesNamed() Safeguard {
 					{conf.CAFile, l.CA, "etcd_ca_file"}, {peer.CAFile, l.CA, "etcd_ca_file"}, {conf.CertFile, l.Cert, "etcd_cert_file"}, {peer.CertFile, l.Cert, "etcd_cert_file"},
 				} {
 					if f.named != "" && f.named != f.given {
-						return &Refusal{Host: h, Found: fmt.Sprintf("%s names %s, and %s is what would be changed", l.Conf, f.named, f.given), Needed: "one CA file and one certificate of a member, for clients and peers",
-							Hint: fmt.Sprintf("set %s: %s in the inventory, if all members name it for both; or let them name %s, and restart", f.variable, f.named, f.given)}
+						return &Refusal{Host: h, Found: fmt.Sprintf("%s uses %s, but the rotation would change %s", l.Conf, f.named, f.given), Needed: "the same CA file and certificate for client and peer connections",
+							Hint: fmt.Sprintf("if all members use that file for both, set %s: %s in the inventory; "+
+								"otherwise configure them to use %s, and run restart", f.variable, f.named, f.given)}
 					}
 				}
 			}
@@ -61,14 +65,14 @@ func filesNamed() Safeguard {
 // as well.
 func othersFollow(s Stride) Safeguard {
 	return Safeguard{Name: "other-clusters", Show: "grep -l 'rotateCerts -ca=' .etcdrill/runs/*/journal.jsonl",
-		Risk: "the members of that cluster and this machine do not trust each other any more, and nothing can be done there from here",
+		Risk: "the members of that cluster and the admin host no longer trust each other, so etcdrill cannot manage that cluster from here",
 		Holds: func(v View) error {
 			late := v.Admin.Behind[s]
 			if len(late) == 0 {
 				return nil
 			}
-			return &Refusal{Found: fmt.Sprintf("the certificates of %s are of the same CA, and %s has not been run there from here", strings.Join(late, ", "), RotateAuthority{Stride: s}),
-				Needed: "every cluster of this CA as far", Hint: fmt.Sprintf("first: CLUSTER=%s etcdrill %s", late[0], RotateAuthority{Stride: s})}
+			return &Refusal{Found: fmt.Sprintf("%s uses the same CA, and %s has not been run for it from this admin host", strings.Join(late, ", "), RotateAuthority{Stride: s}),
+				Needed: "every cluster that uses this CA in the same phase", Hint: fmt.Sprintf("first: CLUSTER=%s etcdrill %s", late[0], RotateAuthority{Stride: s})}
 		}}
 }
 
@@ -85,10 +89,10 @@ func holdsCA(f pemFile) Safeguard {
 			case isHidden(err):
 				return err
 			case err != nil:
-				return &Refusal{Host: f.Host, Found: err.Error(), Needed: "a file of the CAs that are trusted", Hint: "put files/pki/ca/ca.crt there"}
+				return &Refusal{Host: f.Host, Found: err.Error(), Needed: "a readable file with the trusted CAs", Hint: "copy files/pki/ca/ca.crt to that path"}
 			case v.Admin.Signer != nil && !pki.HoldsCerts(text, v.Admin.Signer):
-				return &Refusal{Host: f.Host, Found: fmt.Sprintf("%s does not have the CA that signs, %s", f.Path, caName(v.Admin.Signer)), Needed: "a client that trusts the members",
-					Hint: "is it another cluster's? Else put files/pki/ca/ca.crt there"}
+				return &Refusal{Host: f.Host, Found: fmt.Sprintf("%s does not contain the signing CA, %s", f.Path, caName(v.Admin.Signer)), Needed: "a client that trusts the members",
+					Hint: "check whether the file belongs to another cluster; if not, copy files/pki/ca/ca.crt to that path"}
 			}
 			return nil
 		}}
@@ -119,7 +123,7 @@ func membersRenewed() Safeguard {
 			for _, m := range v.Members {
 				h := v.HostOf(m)
 				lacks := func(found string) error {
-					return &Refusal{certain: true, Host: h, Found: found, Needed: "certificates of the new CA on every member", Hint: "first: rotateCerts -ca=sign"}
+					return &Refusal{certain: true, Host: h, Found: found, Needed: "certificates from the new CA on every member", Hint: "first: rotateCerts -ca=sign"}
 				}
 				text, err := v.pem(pemFile{h, v.layout().Cert})
 				shown, _ := pki.Fingerprint(text)
@@ -129,13 +133,13 @@ func membersRenewed() Safeguard {
 				case err != nil:
 					return lacks(err.Error())
 				case !pki.SignedBy(text, v.Admin.Signer):
-					return lacks(fmt.Sprintf("%s there is not by the CA %s", v.layout().Cert, caName(v.Admin.Signer)))
+					return lacks(fmt.Sprintf("%s on this host is not signed by the CA %s", v.layout().Cert, caName(v.Admin.Signer)))
 				case l.Answers() && l.Served == "": // it restarts just now, or is slow to tell
-					return fmt.Errorf("which certificate %s shows is not known", h)
+					return fmt.Errorf("the certificate that %s presents is not known yet", h)
 				case l.Answers() && l.Served != shown:
-					return lacks("the member shows another certificate than the one that is there")
+					return lacks("the member presents a different certificate than the one on its disk")
 				case signedAnew(h)(v) != nil:
-					return lacks(fmt.Sprintf("the certificate in files/pki/etcd of %s is not by the CA %s", v.MemberName(h), caName(v.Admin.Signer)))
+					return lacks(fmt.Sprintf("the certificate of %s in files/pki/etcd is not signed by the CA %s", v.MemberName(h), caName(v.Admin.Signer)))
 				}
 			}
 			return nil
@@ -150,10 +154,10 @@ func clientsReachable(v View) []Safeguard {
 			continue
 		}
 		all = append(all, Safeguard{Name: "clients-reachable", Show: "ssh HOST true",
-			Risk: "clients on that host that trust the old CA alone, or show a certificate of it, are cut off",
+			Risk: "clients on that host are locked out if they trust only the old CA or present a certificate from it",
 			Holds: func(v View) error {
 				if h, ok := v.Host(name); !ok || !h.Reachable() {
-					return &Refusal{Host: name, Found: name + " cannot be reached: " + h.Problem, Needed: "a look at every host with clients", Hint: "bring it back, or waive it: -waive=clients-reachable:" + name}
+					return &Refusal{Host: name, Found: name + " cannot be reached: " + h.Problem, Needed: "SSH access to every host that has clients", Hint: "bring the host back, or add -waive=clients-reachable:" + name}
 				}
 				for _, a := range clientPaths() { // of one whose file cannot be seen nothing is planned
 					if why := v.hiddenOn(name, a.path()); why != nil {
@@ -174,13 +178,13 @@ func clientsTrust(v View) []Safeguard {
 			continue
 		}
 		all = append(all, Safeguard{Name: "clients-trust", Show: "openssl crl2pkcs7 -nocrl -certfile FILE | openssl pkcs7 -print_certs -noout",
-			Risk: "that client is cut off by the first member that shows a certificate of the new CA",
+			Risk: "that client cannot connect to members that present a certificate from the new CA",
 			Holds: func(v View) error {
 				err := All(trustsAll(pemFile{c.Host, c.CA}), c.hasRead(c.CA))(v)
 				if err == nil || isHidden(err) {
 					return err
 				}
-				return &Refusal{Host: c.Host, Found: err.Error() + ", which " + c.From + " names", Needed: "clients that trust both CAs", Hint: "first: rotateCerts -ca=trust"}
+				return &Refusal{Host: c.Host, Found: err.Error() + " (configured in " + c.From + ")", Needed: "clients that trust both CAs", Hint: "first: rotateCerts -ca=trust"}
 			}})
 	}
 	return all
@@ -195,7 +199,7 @@ func clientsRenewed(v View) []Safeguard {
 			continue
 		}
 		all = append(all, Safeguard{Name: "clients-renewed", Show: "openssl x509 -in FILE -noout -issuer",
-			Risk: "that client is cut off once the members trust the old CA no more",
+			Risk: "that client is locked out once the members stop trusting the old CA",
 			Holds: func(v View) error {
 				read := c.hasRead(c.CA, c.Cert)
 				if c.CA != "" {
@@ -205,8 +209,8 @@ func clientsRenewed(v View) []Safeguard {
 				if err == nil || isHidden(err) {
 					return err
 				}
-				return &Refusal{Host: c.Host, Found: err.Error() + ", which " + c.From + " names", Needed: "no certificate of the old CA at a client",
-					Hint: "issue it anew by the CA in files/pki/ca, or: rotateCerts -ca=sign -clients"}
+				return &Refusal{Host: c.Host, Found: err.Error() + " (configured in " + c.From + ")", Needed: "no client with a certificate from the old CA",
+					Hint: "reissue the certificate with the CA in files/pki/ca, or run: rotateCerts -ca=sign -clients"}
 			}})
 	}
 	return all
@@ -216,11 +220,12 @@ func clientsRenewed(v View) []Safeguard {
 // shows.
 func noStrangers() Safeguard {
 	return Safeguard{Name: "unknown-clients", Show: "ss -tn state established sport = :2379",
-		Risk: "those that trust the old CA alone, or show a certificate of it, are cut off",
+		Risk: "clients that trust only the old CA, or present a certificate from it, are locked out",
 		Holds: func(v View) error {
 			if all := v.connectedStrangers(); len(all) > 0 {
-				return &Refusal{Found: strings.Join(all, "; ") + ", and no client is known there", Needed: "a look at the clients there",
-					Hint: "see that they have files/pki/ca/ca.crt, and certificates of its first CA before the old one is retired; then waive it: -waive=unknown-clients"}
+				return &Refusal{Found: strings.Join(all, "; ") + ", and etcdrill knows no client there", Needed: "a manual check of those clients",
+					Hint: "give those clients files/pki/ca/ca.crt and, before the old CA is retired, " +
+						"certificates from the first CA in that file; then add -waive=unknown-clients"}
 			}
 			return nil
 		}}
@@ -230,7 +235,7 @@ func noStrangers() Safeguard {
 func (v View) strangers() []string {
 	var all []string
 	for _, s := range v.connectedStrangers() {
-		all = append(all, s+": whoever is a client there needs files/pki/ca/ca.crt before: rotateCerts -ca=sign")
+		all = append(all, s+": give the clients there files/pki/ca/ca.crt before you run rotateCerts -ca=sign")
 	}
 	return all
 }
@@ -262,8 +267,8 @@ func (v View) connectedStrangers() []string {
 	return all
 }
 
-// An OwnFiles is what this admin host shows to members where it is told to by
-// environment or inventory.
+// OwnFiles are the TLS files that the environment or the inventory specifies for this
+// admin host's connections to members.
 type OwnFiles struct {
 	Files    ClientFiles
 	CA, Cert []byte
@@ -276,11 +281,12 @@ func ownFiles(do func(a AdminView) string) Safeguard {
 		Holds: func(v View) error {
 			switch o := v.Admin.Own; {
 			case o.Problem != "":
-				return &Refusal{Found: o.Problem, Needed: "a client certificate for the members"}
+				return &Refusal{Found: o.Problem, Needed: "a client certificate for the members",
+					Hint: "correct ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY, or etcd_client_cert and etcd_client_key in the inventory"}
 			default:
 				if found := do(v.Admin); found != "" {
-					return &Refusal{Found: found, Needed: "an operator who is not cut off by himself",
-						Hint: "bring the file up to date, or name none: files/pki issues one"}
+					return &Refusal{Found: found, Needed: "TLS files with which etcdrill can still connect afterwards",
+						Hint: "update the file, or stop specifying it: etcdrill then issues its own certificate from files/pki"}
 				}
 			}
 			return nil
@@ -293,7 +299,7 @@ func trustsBoth(a AdminView) string {
 	}
 	for _, ca := range [][]byte{a.Signer, a.otherCA()} {
 		if ca != nil && !pki.HoldsCerts(a.Own.CA, ca) {
-			return fmt.Sprintf("%s, by which members are trusted from here, does not have the CA %s", a.Own.Files.CA, caName(ca))
+			return fmt.Sprintf("%s, which etcdrill uses to verify the members, does not contain the CA %s", a.Own.Files.CA, caName(ca))
 		}
 	}
 	return ""
@@ -302,9 +308,9 @@ func trustsBoth(a AdminView) string {
 func showsNew(a AdminView) string {
 	switch {
 	case a.Own.CA != nil && !pki.HoldsCerts(a.Own.CA, a.Signer):
-		return fmt.Sprintf("%s, by which members are trusted from here, does not have the CA %s", a.Own.Files.CA, caName(a.Signer))
+		return fmt.Sprintf("%s, which etcdrill uses to verify the members, does not contain the CA %s", a.Own.Files.CA, caName(a.Signer))
 	case a.Own.Cert != nil && a.signedByOld(a.Own.Cert):
-		return fmt.Sprintf("%s, which is shown to members from here, is by the CA %s", a.Own.Files.Cert, caName(a.Rotation.Old))
+		return fmt.Sprintf("%s, which etcdrill presents to the members, is signed by the CA %s", a.Own.Files.Cert, caName(a.Rotation.Old))
 	}
 	return ""
 }

@@ -34,7 +34,7 @@ func TestRotateCA(t *testing.T) {
 		now, err := keys.Load()
 		require.NoError(g.t, err)
 		require.True(g.t, now.Cert.Equal(was.Cert), "nothing is signed by the other one yet")
-		require.Contains(g.t, strings.Join(g.look().findings(), "\n"), "is on its way: go on with")
+		require.Contains(g.t, strings.Join(g.look().findings(), "\n"), "is in progress: continue with")
 		g.nothingToDo(RotateAuthority{Stride: Trust})
 
 		g.signing()
@@ -45,7 +45,7 @@ func TestRotateCA(t *testing.T) {
 		for _, h := range hosts[:3] {
 			require.True(g.t, pki.SignedBy(g.certOn(h), now.SigningPEM()))
 		}
-		require.Contains(g.t, strings.Join(g.look().findings(), "\n"), "is still trusted: end it with")
+		require.Contains(g.t, strings.Join(g.look().findings(), "\n"), "is still trusted: finish the rotation with")
 		g.nothingToDo(RotateAuthority{Stride: Sign, Clients: true})
 		g.nothingToDo(RotateAuthority{Stride: Trust})
 
@@ -338,7 +338,7 @@ func TestRotateCALeavesServersAlone(t *testing.T) {
 		op := g.operator()
 		res, err := op.do(RotateAuthority{Stride: Sign})
 		require.NoError(g.t, err, op.story())
-		require.Contains(g.t, res.Plan.Warnings[0], "is left alone")
+		require.Contains(g.t, res.Plan.Warnings[0], "so it is not changed")
 		require.Equal(g.t, was, g.content(pgHosts[0], clientCert))
 		g.refusal(g.operator(), RotateAuthority{Stride: Retire}, "clients-renewed")
 		g.must(RotateAuthority{Stride: Sign, Clients: true})

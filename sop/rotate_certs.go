@@ -13,16 +13,14 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-// RotateCerts gives every member another certificate, by the CA that the cluster
-// has and for the key that the member has.
+// RotateCerts gives every member a new certificate, from the current CA and for its
+// existing key.
 //
-// etcd reads its certificate at each handshake, so that nothing is restarted and
-// no connection ends; and since the key stays, the new file takes the place of the
-// old one at once, and there is no moment at which the two do not fit. One member
-// at a time, and the next only once a connection of our own was shown the new one.
+// etcd reads its certificate at each handshake, so nothing is restarted and no connection
+// is closed. The key does not change, so certificate and key always match. Members are
+// renewed one at a time, each after the previous one has presented its new certificate.
 //
-// Its goal is an event, "every member serves a certificate that was issued after
-// Since".
+// Its goal is that every member presents a certificate that was issued after Since.
 type RotateCerts struct {
 	Since time.Time
 	Soak  time.Duration // how long the cluster is left in peace between two members
@@ -31,17 +29,18 @@ type RotateCerts struct {
 // String implements Procedure.
 func (p RotateCerts) String() string { return "rotateCerts" }
 
-// Asks has looks try which certificate each member shows.
+// Asks implements ScopeWidener: it needs the certificate that each member presents.
 func (p RotateCerts) Asks(s *Scope) { s.Serving = true }
 
-// Plan implements Procedure. That a certificate is about to end is no obstacle
-// here: this is the remedy.
+// Plan implements Procedure. It does not refuse for certificates that expire soon, because
+// it is the remedy for them.
 func (p RotateCerts) Plan(v View) (Plan, error) {
 	if v.layout().TLS && len(v.ended()) > 0 {
 		return p.revive(v), nil
 	}
 	if !v.Exists() {
-		return Plan{}, v.nobody("look at it with: status; whether certificates have ended only root sees, so run it without -plan for that")
+		return Plan{}, v.nobody("to diagnose the cluster: status; only root can check whether the certificates have expired, " +
+			"so run the command without -plan for that")
 	}
 	if !v.layout().TLS {
 		return Plan{Warnings: []string{"this cluster has no TLS, so there is nothing to renew"}}, nil
@@ -77,7 +76,8 @@ func (v View) ended() []string {
 func (p RotateCerts) revive(v View) Plan {
 	names := v.reachableNames()
 	plan := Plan{NoCluster: true, Needs: []Safeguard{inventorySound(), notKubeadm(), allReachable(), clocksAgree(), caForCreate(), signsHere()},
-		Warnings: []string{"certificates have ended on " + strings.Join(v.ended(), ", ") + ": all are renewed at once; members take them without a restart"}}
+		Warnings: []string{"certificates have expired on " + strings.Join(v.ended(), ", ") + ": all are renewed at once, " +
+			"and the members load them without a restart"}}
 	var steps []Step
 	for _, h := range names {
 		plan.Needs = append(plan.Needs, ownKey(h))
@@ -103,13 +103,13 @@ func renewMember(v View, m Member, fresh Condition, another bool, soak time.Dura
 	return append(steps,
 		Step{ID: StepWriteCert, Title: "write " + string(ServerCert), Host: h, Act: cert, Until: All(fresh, inPlace(cert)),
 			Needs: append([]Safeguard{quorate(), oneCluster(), sameList(), everyVoterAnswers(), ownKey(h)}, needs...)},
-		Step{ID: StepWaitCertServed, Title: "wait until it is served", Host: h, Until: All(fresh, serves(h), answers(h), hasLeader), Patience: Starting, Etcd: true},
+		Step{ID: StepWaitCertServed, Title: "wait until the member presents it", Host: h, Until: All(fresh, serves(h), answers(h), hasLeader), Patience: Starting, Etcd: true},
 	)
 }
 
 // clients names the certificates that are somebody else's to renew.
 func (p RotateCerts) clients(v View) []string {
-	const not = "is not renewed by this: whoever issued it does"
+	const not = "is not renewed by this command; renew it with its issuer"
 	var all []string
 	name := func(host, cert string) {
 		if cert != "" && cert != v.layout().Cert {
@@ -152,7 +152,7 @@ func issuedSince(name string, since time.Time) Condition {
 	return func(v View) error {
 		at, ok := v.Admin.IssuedAt[v.MemberName(name)]
 		if !ok || at.Before(since.Truncate(time.Second)) {
-			return fmt.Errorf("the certificate of %s is from before %s", name, since.Format(time.TimeOnly))
+			return fmt.Errorf("the certificate of %s was issued before %s", name, since.Format(time.TimeOnly))
 		}
 		return nil
 	}
@@ -169,9 +169,9 @@ func serves(name string) Condition {
 		m, _ := v.At(name)
 		switch l := v.LookOf(m.ID); {
 		case l.Served == "":
-			return fmt.Errorf("which certificate %s shows is not known", name)
+			return fmt.Errorf("the certificate that %s presents is not known yet", name)
 		case l.Served != want:
-			return fmt.Errorf("%s still shows another certificate", name)
+			return fmt.Errorf("%s still presents a different certificate", name)
 		}
 		return nil
 	}
@@ -194,8 +194,8 @@ func ownKey(name string) Safeguard {
 			}
 			member := v.MemberName(name)
 			if want := v.Admin.KeySums[member]; want == "" || facts.Sums[path] != want {
-				return &Refusal{Host: name, Found: fmt.Sprintf("%s there is not the key in files/pki of %s%s", path, member, because(v.Admin.Unusable[member])),
-					Needed: "the key that the member runs with", Hint: "copy files/pki from the admin host that created the cluster"}
+				return &Refusal{Host: name, Found: fmt.Sprintf("%s on this host is not the key of %s in files/pki%s", path, member, because(v.Admin.Unusable[member])),
+					Needed: "a copy of the member's current key in files/pki", Hint: "copy files/pki from the admin host that created the cluster"}
 			}
 			return nil
 		}}
@@ -206,21 +206,22 @@ func signsHere() Safeguard {
 	return Safeguard{Name: "ca-key", Show: "ls files/pki/ca/ca.key",
 		Holds: func(v View) error {
 			if v.Admin.External {
-				return &Refusal{Found: "the key of the CA is not in files/pki: somebody else signs", Needed: "the CA's key",
-					Hint: "have new certificates signed for the requests in files/pki/csr, and write each to its host: etcd reads it at the next handshake"}
+				return &Refusal{Found: "the CA's key is not in files/pki, so certificates are signed externally", Needed: "the CA's key",
+					Hint: "have the CA sign the requests in files/pki/csr, and copy each certificate to its host; " +
+						"etcd loads it at the next TLS handshake"}
 			}
 			if ends := pki.NotAfter(v.Admin.Signer); v.Admin.Signer != nil && ends.Sub(v.Taken) < certificatesLast {
-				return &Refusal{Found: fmt.Sprintf("the CA itself ends at %s, and what it signs with it", ends.Format(time.RFC3339)), Needed: "a CA that lasts for 30 days more",
-					Hint: "let another take its place: rotateCerts -ca=trust, then -ca=sign, then -ca=retire"}
+				return &Refusal{Found: fmt.Sprintf("the CA expires at %s, and new certificates would expire with it", ends.Format(time.RFC3339)), Needed: "a CA that is valid for at least 30 more days",
+					Hint: "rotate the CA: rotateCerts -ca=trust, then -ca=sign, then -ca=retire"}
 			}
 			return nil
 		}}
 }
 
-// RenewCert issues another certificate for the member on a host, for its key.
+// RenewCert issues a new certificate for the existing key of the member on a host.
 type RenewCert struct{ Host string }
 
-func (a RenewCert) String() string { return "issue another certificate for " + a.Host }
+func (a RenewCert) String() string { return "issue a new certificate for " + a.Host }
 
 // ByHand implements Act.
 func (a RenewCert) ByHand(v View) []string {
@@ -258,7 +259,7 @@ func (s *Site) renewCert(a RenewCert, v View) (string, error) {
 func (s *Site) datedNow(name string) error {
 	now := s.Now()
 	if err := os.Chtimes(s.PKI.CertPath(name), now, now); err != nil {
-		return fmt.Errorf("date the certificate of %s: %w", name, err)
+		return fmt.Errorf("set the modification time of the certificate of %s: %w", name, err)
 	}
 	return nil
 }

@@ -41,8 +41,8 @@ type Runner struct {
 	skippedAt time.Time
 }
 
-// A Point is a moment at which an operator may die: Recorded stands for
-// "after the journal", Began for "before it".
+// A Point is a kill point: a moment at which tests can kill the process. Began is before
+// the journal entry of an action, and Recorded is after it.
 type Point struct {
 	N       int // counts from 1 through the run
 	Step    int
@@ -53,7 +53,7 @@ type Point struct {
 	State   State // Began, Recorded, Sent or Answered
 }
 
-// A Result is what a run came to.
+// A Result is the outcome of a run.
 type Result struct {
 	Plan    Plan
 	View    View   // the last look
@@ -62,14 +62,14 @@ type Result struct {
 	Took    time.Duration
 }
 
-// ErrUndecided says that a change was sent and that nobody can say whether it
-// was made.
+// ErrUndecided means that a change was sent and its outcome is unknown.
 var ErrUndecided = errors.New("undecided")
 
 // ErrPlanChanged says that the plan is not the one that was reviewed.
 var ErrPlanChanged = errors.New("the plan has changed")
 
-// Explain gives the plan and what of it holds already, and takes no step.
+// Explain is a dry run: it returns the plan and the View that it is based on, and takes no
+// step.
 func (r *Runner) Explain(ctx context.Context, p Procedure) (Plan, View, error) {
 	v, err := r.look(ctx, p, false)
 	if err != nil {
@@ -137,7 +137,7 @@ func (r *Runner) Do(ctx context.Context, p Procedure) (res Result, err error) {
 		return res, record(Finished, "nothing to do")
 	}
 	if r.Expect != "" && r.Expect != plan.Digest(v) {
-		return res, fmt.Errorf("%w: %s was reviewed, %s is what would be done now", ErrPlanChanged, r.Expect, plan.Digest(v))
+		return res, fmt.Errorf("%w: %s was reviewed, but the current plan is %s", ErrPlanChanged, r.Expect, plan.Digest(v))
 	}
 	for _, w := range append(slices.Clone(plan.Warnings), v.slowDisks()...) {
 		if err := record(Warned, w); err != nil {
@@ -158,7 +158,7 @@ func (r *Runner) Do(ctx context.Context, p Procedure) (res Result, err error) {
 	}
 	if plan.Consent != nil {
 		if r.Agree == nil {
-			return res, r.refused(p, refuse("consent", "", "give the code that -plan shows: -confirm=CODE", "nobody was there to agree"))
+			return res, r.refused(p, refuse("consent", "", "give the code that -plan shows: -confirm=CODE", "there is no terminal to ask for confirmation"))
 		}
 		if err := r.Agree(*plan.Consent); err != nil {
 			return res, r.refused(p, err)
@@ -199,7 +199,7 @@ func (r *Runner) Do(ctx context.Context, p Procedure) (res Result, err error) {
 		res.View = v
 	}
 	if err != nil {
-		return res, fmt.Errorf("every step was done, and yet: %w", err)
+		return res, fmt.Errorf("all steps are done, but the final check failed: %w", err)
 	}
 	if !plan.ReadOnly {
 		if err := r.Site.settlePending(p, v); err != nil {
@@ -228,7 +228,7 @@ func (r *Runner) reached(ctx context.Context, p Procedure, plan Plan) (View, err
 			return true, err
 		}
 		if err := sameHash().Holds(v); err != nil {
-			return true, err
+			return true, refusalOf(sameHash(), err)
 		}
 		return false, open(goal, v)
 	}, r.looksAgain(p))
@@ -274,9 +274,9 @@ func (r *Runner) again(ctx context.Context, p Procedure, was Plan, before View) 
 	}
 	switch {
 	case plan.Consent != nil && (was.Consent == nil || was.Consent.Code != plan.Consent.Code):
-		return plan, v, fmt.Errorf("%w while it was waited for: it would now be about %s", ErrPlanChanged, plan.Consent.Code)
+		return plan, v, fmt.Errorf("%w during the wait for confirmation or for the lock: the confirmation code is now %s", ErrPlanChanged, plan.Consent.Code)
 	case r.Expect != "" && r.Expect != plan.Digest(v):
-		return plan, v, fmt.Errorf("%w: %s was reviewed, %s is what would be done now", ErrPlanChanged, r.Expect, plan.Digest(v))
+		return plan, v, fmt.Errorf("%w: %s was reviewed, but the current plan is %s", ErrPlanChanged, r.Expect, plan.Digest(v))
 	}
 	v, err = r.guard(ctx, p, plan, plan.Needs, v, "")
 	return plan, v, err

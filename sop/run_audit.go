@@ -33,7 +33,7 @@ func (r *Runner) noteOn(ctx context.Context, p Procedure, a Act, v View) error {
 	own, stop := context.WithTimeout(context.WithoutCancel(ctx), r.Site.Deadlines[Looking])
 	defer stop()
 	if err := r.Site.onHost(own, name, host.Note{Line: line}, v); err != nil {
-		return r.record(Record{Procedure: p.String(), State: Warned, Host: name, Detail: "no line could be left in the host's journal: " + err.Error()})
+		return r.record(Record{Procedure: p.String(), State: Warned, Host: name, Detail: "the audit line could not be written to the host's journal: " + err.Error()})
 	}
 	return nil
 }
@@ -45,8 +45,8 @@ func (r *Runner) timely() error {
 		return nil
 	}
 	const format = "15:04:05 MST"
-	return refuse("not-after", "", "run the same command again when there is time, with a later -notAfter or without",
-		"it is %s, and no change is to begin after %s", now.Format(format), r.NotAfter.In(now.Location()).Format(format))
+	return refuse("not-after", "", "run the same command again with a later -notAfter, or without it",
+		"it is %s, and -notAfter allows no change to start after %s", now.Format(format), r.NotAfter.In(now.Location()).Format(format))
 }
 
 // untilThen shortens a wait that no change of ours has caused: what follows it

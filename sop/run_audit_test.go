@@ -60,7 +60,7 @@ func TestNoteThatCannotBeWritten(t *testing.T) {
 		require.NoError(t, err)
 		told := 0
 		for _, r := range op.records {
-			if r.State == Warned && strings.Contains(r.Detail, "no line could be left in the host's journal: logger:") {
+			if r.State == Warned && strings.Contains(r.Detail, "the audit line could not be written to the host's journal: logger:") {
 				told++
 			}
 		}
@@ -77,7 +77,7 @@ func TestWaiverKeepsItsReason(t *testing.T) {
 		op.Runner.Waive, op.Runner.Reason = []string{"clocks"}, "CHG-8"
 		_, err := op.do(AddMember{Host: hosts[3]})
 		require.NoError(g.t, err)
-		require.Regexp(g.t, `waived clocks: .*3s off.*, reason: CHG-8`, op.story())
+		require.Regexp(g.t, `waived clocks: .*by 3s.*, reason: CHG-8`, op.story())
 		names, err := filepath.Glob(filepath.Join(op.Site.RunsDir(), op.Runner.Run+"-*", "journal.jsonl"))
 		require.NoError(g.t, err)
 		require.Len(g.t, names, 1)

@@ -169,7 +169,7 @@ func (r *Runner) acts(ctx context.Context, all []numbered, v View) (int, Outcome
 		case i == made || outcome == Unknown:
 			answer = Explain(err)
 		default:
-			answer = "not made, since " + all[made].Title + " failed"
+			answer = "not attempted, because " + all[made].Title + " failed"
 		}
 		if jerr := r.record(rec.with(Answered, answer, r.Site.Now().Sub(began))); jerr != nil {
 			return made, Rejected, jerr

@@ -99,7 +99,7 @@ func TestTogetherCut(t *testing.T) {
 			if made == 0 {
 				// Nothing came of it in time, so nobody knows whether it will.
 				require.ErrorIs(g.t, err, ErrUndecided)
-				require.ErrorContains(g.t, err, "make /etc/etcd")
+				require.ErrorContains(g.t, err, "create /etc/etcd")
 				cut.must(AddMember{Host: hosts[3]})
 			} else {
 				require.NoError(g.t, err, op.story())
@@ -138,7 +138,7 @@ func TestTogetherFails(t *testing.T) {
 		}
 		require.Empty(g.t, said["write server.key"])
 		require.Contains(g.t, said["write server.crt"], full.Error())
-		require.Equal(g.t, "not made, since write server.crt failed", said["write etcd.conf"])
+		require.Equal(g.t, "not attempted, because write server.crt failed", said["write etcd.conf"])
 		require.False(g.t, slices.ContainsFunc(g.w.sent, func(s string) bool { return strings.HasPrefix(s, "write /etc/etcd/etcd.conf on "+hosts[3]) }))
 		g.w.peril = nil
 		g.must(AddMember{Host: hosts[3]})

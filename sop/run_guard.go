@@ -151,12 +151,12 @@ func refusalOf(s Safeguard, why error) error {
 	}
 	var h *Hidden
 	if errors.As(why, &h) {
-		return &Refusal{Safeguard: s.Name, Host: h.Host, Found: h.Path + " cannot be read there by the user who looks", Needed: "root's rights, for a run that is to change something",
-			Show: s.Show, Risk: s.Risk, Hint: "let sudo do it (ansible_become: true), or log in as root"}
+		return &Refusal{Safeguard: s.Name, Host: h.Host, Found: h.Path + " cannot be read by the current user on this host", Needed: "root privileges, for a run that makes changes",
+			Show: s.Show, Risk: s.Risk, Hint: "use sudo (ansible_become: true), or log in as root"}
 	}
 	r := &Refusal{Safeguard: s.Name, Found: fmt.Sprint(why), Show: s.Show, Risk: s.Risk}
 	if s.Passing != Brief {
-		r.Hint = "it was waited for; when it has passed, run the same command again"
+		r.Hint = "the wait for this condition timed out; check it with status, then run the same command again"
 	}
 	return r
 }

@@ -49,14 +49,14 @@ func (r *Runner) probe(ctx context.Context, v View, parting []string, waiting fu
 		err = r.Site.probe(ctx, v, parting)
 		return err != nil && !passes(err), err
 	}, func(why error) error {
-		waiting(fmt.Sprintf("%v: writing again", why))
+		waiting(fmt.Sprintf("%v: retrying the write", why))
 		return nil
 	})
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
-	return &Refusal{Safeguard: "probe-write", Found: err.Error(), Needed: "a write through every voter that is to stay",
-		Show: "etcdctl put " + LockKey + ".probe x", Hint: "find out first why this voter cannot write"}
+	return &Refusal{Safeguard: "probe-write", Found: err.Error(), Needed: "a successful write through every remaining voter",
+		Show: "etcdctl put " + LockKey + ".probe x", Hint: "find out why this voter cannot write: status"}
 }
 
 // costsVote gives the host of a voter that the others can count on, and that an act
@@ -73,13 +73,13 @@ func lockRefusal(err error) error {
 	var held *Locked
 	switch {
 	case errors.As(err, &held):
-		return &Refusal{Safeguard: "lock", Found: err.Error(), Needed: "one operator at a time",
-			Show: "etcdctl get " + LockKey, Hint: "wait until the other is done"}
+		return &Refusal{Safeguard: "lock", Found: err.Error(), Needed: "one etcdrill run at a time",
+			Show: "etcdctl get " + LockKey, Hint: "wait until the other run has finished, then run the same command again"}
 	case errors.Is(err, host.ErrClaimed):
-		return &Refusal{Safeguard: "lock", Found: err.Error(), Needed: "one operator at a time",
-			Show: "cat " + host.LockPath, Hint: "wait until the other is done; if it is known to be over: rm " + host.LockPath + " on that host"}
+		return &Refusal{Safeguard: "lock", Found: err.Error(), Needed: "one etcdrill run at a time",
+			Show: "cat " + host.LockPath, Hint: "wait until the other run has finished; if you are sure that it has ended, run rm " + host.LockPath + " on that host"}
 	case is(err, rpctypes.ErrUserEmpty, rpctypes.ErrPermissionDenied, rpctypes.ErrAuthFailed, rpctypes.ErrInvalidAuthToken):
-		return &Refusal{Safeguard: "auth", Found: Explain(err), Needed: "etcd's root user where auth is on", Show: "etcdctl auth status",
+		return &Refusal{Safeguard: "auth", Found: Explain(err), Needed: "the credentials of etcd's root user, because authentication is enabled", Show: "etcdctl auth status",
 			Hint: "set ETCDCTL_USER=root and ETCDCTL_PASSWORD, or etcd_root_password in the inventory"}
 	}
 	return err

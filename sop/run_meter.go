@@ -8,9 +8,9 @@ import (
 	"google.golang.org/grpc"
 )
 
-// A Meter tells for how long a run waited for etcd: a request to a member was under
-// way. Whatever was done beside it took no time of its own. Under load that is most of
-// what a look costs. Handshakes with members are in it. The nil Meter measures nothing.
+// A Meter measures how long a run waited for etcd: the time during which at least one
+// request to a member, or a handshake, was in progress. Under load, that is most of the
+// cost of an observation. The nil Meter measures nothing.
 type Meter struct {
 	now func() time.Time
 
@@ -20,11 +20,11 @@ type Meter struct {
 	total time.Duration
 }
 
-// NewMeter makes a Meter that goes by a clock.
+// NewMeter returns a Meter that uses the given clock.
 func NewMeter(now func() time.Time) *Meter { return &Meter{now: now} }
 
-// Unary is an interceptor for the connections to members. What is streamed,
-// snapshots and leases that are kept alive in the background, is left out.
+// Unary is an interceptor for the connections to members. It does not measure streams,
+// such as snapshots and lease keep-alives.
 func (m *Meter) Unary(ctx context.Context, method string, req, reply any, c *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 	m.change(1)
 	defer m.change(-1)

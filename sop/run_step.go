@@ -150,7 +150,7 @@ func (r *Runner) step(ctx context.Context, p Procedure, plan Plan, s Step, rec R
 			return v, fmt.Errorf("%s: %w", s.Title, explained{err})
 		case outcome == Postponed && try < postponements:
 			pause := postponement << try
-			why := fmt.Sprintf("etcd said %q: waiting %v, then looking again", err, pause)
+			why := fmt.Sprintf("etcd answered %q: retrying in %v", err, pause)
 			if err := r.record(rec.with(Waiting, why, 0)); err != nil {
 				return v, err
 			}
@@ -161,7 +161,7 @@ func (r *Runner) step(ctx context.Context, p Procedure, plan Plan, s Step, rec R
 		case outcome == Postponed:
 			return v, fmt.Errorf("%s: %w", s.Title, explained{err})
 		case outcome == Unknown && traits.idempotent && try < repeats && ctx.Err() == nil:
-			if err := r.record(rec.with(Waiting, "nobody knows whether it was done; to do it twice does no harm", 0)); err != nil {
+			if err := r.record(rec.with(Waiting, "the outcome is unknown; retrying, because the action is idempotent", 0)); err != nil {
 				return v, err
 			}
 			continue

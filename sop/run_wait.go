@@ -31,7 +31,7 @@ func (r *Runner) patiently(ctx context.Context, try func() (final bool, err erro
 // looksAgain tells why a look at everything is taken once more.
 func (r *Runner) looksAgain(p Procedure) func(why error) error {
 	return func(why error) error {
-		return r.record(Record{Procedure: p.String(), State: Waiting, Took: r.Site.Deadlines[Electing], Detail: why.Error() + ": looking again"})
+		return r.record(Record{Procedure: p.String(), State: Waiting, Took: r.Site.Deadlines[Electing], Detail: why.Error() + ": checking again"})
 	}
 }
 
@@ -60,7 +60,7 @@ func (r *Runner) wait(ctx context.Context, rec Record, until Condition, patience
 			last = last.Add(blip)
 		}
 		if !r.Site.Now().Before(last) {
-			return v, fmt.Errorf("%s: not within %v: %w", strings.TrimSpace(rec.Title+" "+rec.Host), patience, why)
+			return v, fmt.Errorf("%s: timed out after %v: %w", strings.TrimSpace(rec.Title+" "+rec.Host), patience, why)
 		}
 		if text := found(why); text != told {
 			told = text
@@ -115,7 +115,7 @@ func (r *Runner) nudging(ctx context.Context, until Condition) Condition {
 func (r *Runner) rested(d time.Duration) Condition {
 	return func(View) error {
 		if past := r.Site.Now().Sub(r.acted); !r.acted.IsZero() && past < d {
-			return fmt.Errorf("soaking: %v of %v", past.Round(time.Second), d)
+			return fmt.Errorf("soak time: %v of %v", past.Round(time.Second), d)
 		}
 		return nil
 	}

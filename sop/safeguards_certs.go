@@ -22,7 +22,7 @@ func certificates() Safeguard { return certificatesFor(certificatesLast) }
 // certificatesFor is certificates for those who do with a shorter time.
 func certificatesFor(left time.Duration) Safeguard {
 	return Safeguard{Name: "certificates", Show: "openssl x509 -in /etc/etcd/server.crt -noout -text",
-		Risk: "a member may be locked out by its peers and clients",
+		Risk: "peers and clients may reject the member's certificate",
 		Holds: func(v View) error {
 			var all refusals
 			var hidden error
@@ -43,11 +43,13 @@ func certificatesFor(left time.Duration) Safeguard {
 					continue // set up otherwise, or not ours to read
 				}
 				if err := pki.CheckLeaf(pki.Pair{CertPEM: crt.Content}, ca.Content, name, v.Taken, min(left, v.halfLife())); err != nil {
-					hint := fmt.Sprintf("compare %s and %s there with the other members', and mend them before it restarts: with the wrong ones it may not come back", v.layout().CA, v.layout().Cert)
+					hint := fmt.Sprintf("compare %s and %s on this host with those of the other members, "+
+						"and correct them before etcd restarts: with the wrong files the member may not rejoin", v.layout().CA, v.layout().Cert)
 					if pki.CheckLeaf(pki.Pair{CertPEM: crt.Content}, ca.Content, name, v.Taken, 0) == nil {
-						hint = "renew it: rotateCerts"
+						hint = "renew the certificate: rotateCerts"
 					}
-					all = append(all, &Refusal{Host: name, Found: err.Error(), Needed: "a certificate of the cluster's CA that lasts", Hint: hint})
+					all = append(all, &Refusal{Host: name, Found: err.Error(), Needed: "a certificate that is signed by the cluster's " +
+						"CA and does not expire soon", Hint: hint})
 				}
 			}
 			return all.or(hidden)
@@ -63,10 +65,11 @@ func sameCA() Safeguard {
 			case !v.layout().TLS:
 				return nil
 			case v.Admin.CAProblem != "":
-				return &Refusal{Found: v.Admin.CAProblem, Needed: "the cluster's CA in files/pki"}
+				return &Refusal{Found: v.Admin.CAProblem, Needed: "the cluster's CA in files/pki",
+					Hint: "correct the files, or copy files/pki from the admin host that created the cluster"}
 			case v.Admin.CA == "":
-				return &Refusal{Found: "there is no CA in files/pki beside the inventory", Needed: "the CA that the members' certificates are from",
-					Hint: "copy files/pki from the admin host that created the cluster; a new CA would lock the members out of each other"}
+				return &Refusal{Found: "there is no CA in files/pki next to the inventory", Needed: "the CA that signed the members' certificates",
+					Hint: "copy files/pki from the admin host that created the cluster; the members would reject certificates from a new CA"}
 			}
 			var hidden error
 			for _, m := range v.Voters() {
@@ -93,7 +96,7 @@ func sameCAOn(v View, name string) error {
 	}
 	// It may trust others beside it, as while one takes the place of another.
 	if !pki.HoldsCerts(f.Content, v.Admin.Signer) {
-		return &Refusal{Host: name, Found: "its CA is not the one in files/pki", Needed: "one CA for all", Hint: "copy files/pki from the admin host that created the cluster"}
+		return &Refusal{Host: name, Found: "the member does not trust the CA in files/pki", Needed: "the same CA on all members and in files/pki", Hint: "copy files/pki from the admin host that created the cluster"}
 	}
 	return nil
 }

@@ -11,17 +11,17 @@ import (
 // call hides a dead one. Members on the hosts in except may be dead.
 func everyVoterAnswers(except ...string) Safeguard {
 	return Safeguard{Name: "voters-answer", Show: "etcdctl endpoint status --cluster -w table",
-		Risk: "a change of members while a voter is dead leaves less to spare than it seems",
+		Risk: "a membership change while a voter is down leaves less failure tolerance than the member count suggests",
 		Holds: func(v View) error {
 			var all refusals
 			for _, m := range v.Voters() {
 				if h := v.HostOf(m); !slices.Contains(except, h) && !v.Alive(m) {
-					hint := "bring it back, or remove it first: removeMember " + h
+					hint := "bring the member back, or remove it first: removeMember " + h
 					if v.mayServe(h) {
 						hint = outOfSight
 					}
 					all = append(all, &Refusal{Host: h, Found: fmt.Sprintf("voter %s on %s does not answer: %s", ID(m.ID), h, short(v.LookOf(m.ID).Problem)),
-						Needed: "every voter answers", Hint: hint})
+						Needed: "an answer from every voter", Hint: hint})
 				}
 			}
 			return all.or(nil)
@@ -35,7 +35,9 @@ func (v View) mayServe(name string) bool {
 }
 
 // outOfSight is what to do about one that may serve: not to remove it.
-const outOfSight = "etcd runs there. It may be busy, as while it defragments: wait, and the same command again; where its port cannot be reached from here: -tunnel. If it serves nobody, stop it there, and the same command again: systemctl stop etcd"
+const outOfSight = "etcd is running on that host and may be busy, for example defragmenting: wait, then run the same command again. " +
+	"If its client port cannot be reached from here, add -tunnel. If it serves no clients, " +
+	"stop it on that host and run the same command again: systemctl stop etcd"
 
 // quorate: a quorum confirmed the member list just now.
 func quorate() Safeguard {
@@ -45,15 +47,15 @@ func quorate() Safeguard {
 				return nil
 			}
 			n := v.Votes()
-			hint := "bring voters back first"
+			hint := "bring the missing voters back first (status shows how)"
 			for _, m := range v.Voters() {
 				if !m.Started() { // as after a member add without --learner to a cluster of one
-					hint = fmt.Sprintf("the voter on %s was added and has never run: start etcd there, with initial-cluster-state existing", v.HostOf(m))
+					hint = fmt.Sprintf("the voter on %s was added but never started: start etcd there with initial-cluster-state set to existing", v.HostOf(m))
 				}
 			}
 			return &Refusal{certain: !n.HasQuorum(), // else they are about to elect a leader
 				Found:  fmt.Sprintf("%d of %d voters answer, and no quorum confirms the member list", n.Alive(), n.Voters),
-				Needed: fmt.Sprintf("%d living voters", Quorum(n.Voters)), Hint: hint + "; no change of members can be made without quorum"}
+				Needed: fmt.Sprintf("%d available voters", Quorum(n.Voters)), Hint: hint + "; the membership cannot be changed without a quorum"}
 		}}
 }
 
@@ -67,21 +69,24 @@ func oneCluster(except ...string) Safeguard {
 				if l.Answers() && l.ClusterID != v.ClusterID() {
 					hint := ""
 					if m, listed := v.At(l.Host); listed {
-						hint = fmt.Sprintf("if that host is another cluster's now: etcdctl member remove %s, take it out of the inventory, then reloadConfig", ID(m.ID))
+						hint = fmt.Sprintf("if that host now belongs to another cluster, run etcdctl member remove %s, "+
+							"remove the host from the inventory, then run reloadConfig", ID(m.ID))
 					}
-					return &Refusal{certain: true, Host: l.Host, Found: fmt.Sprintf("%s is of cluster %s, the others are of %s (cluster ID mismatch)", l.Endpoint, ID(l.ClusterID), ID(v.ClusterID())),
+					return &Refusal{certain: true, Host: l.Host, Found: fmt.Sprintf("%s belongs to cluster %s, but the other members "+
+						"belong to %s (cluster ID mismatch)", l.Endpoint, ID(l.ClusterID), ID(v.ClusterID())),
 						Needed: "one cluster ID on all endpoints", Hint: hint}
 				}
 			}
 			for _, m := range v.Voters() {
 				if h := v.HostOf(m); !slices.Contains(except, h) && v.isolated(m) {
-					return &Refusal{Host: h, Found: fmt.Sprintf("the voter on %s answers and knows of no leader, which the others have: it is cut off from them", h), Needed: "one leader for all",
-						Hint: "look at its peer port and at what it says: journalctl -u " + v.unit() + "; or take it out first: removeMember " + h}
+					return &Refusal{Host: h, Found: fmt.Sprintf("the voter on %s answers but has no leader, while the others have one: "+
+						"it is partitioned from them", h), Needed: "the same leader on all voters",
+						Hint: "check its peer port and its log: journalctl -u " + v.unit() + "; or remove it first: removeMember " + h}
 				}
 			}
 			if l, ok := v.Leader(); ok && !v.Alive(l) {
-				return &Refusal{Host: v.HostOf(l), Found: "the others name the member there as their leader, and it does not answer us", Needed: "a leader that answers",
-					Hint: "where its port cannot be reached from here: -tunnel; if it serves nobody, stop it there: systemctl stop " + v.unit()}
+				return &Refusal{Host: v.HostOf(l), Found: "the other members report this member as their leader, but it does not answer the admin host", Needed: "a leader that answers",
+					Hint: "if its client port cannot be reached from here, add -tunnel; if it serves no clients, stop it on that host: systemctl stop " + v.unit()}
 			}
 			if err := v.agreed(except...); err != nil {
 				return err
@@ -92,9 +97,9 @@ func oneCluster(except ...string) Safeguard {
 				switch then, now := b.LookOf(was.ID).Term, v.LookOf(is.ID).Term; {
 				case !ok:
 				case was.ID != is.ID:
-					return fmt.Errorf("the leader moved from %s to %s between two looks", b.HostOf(was), v.HostOf(is))
+					return fmt.Errorf("the leader moved from %s to %s between two checks", b.HostOf(was), v.HostOf(is))
 				case b.Alive(was) && then != now:
-					return fmt.Errorf("the leader on %s was elected anew between two looks: raft term %d was followed by %d", v.HostOf(is), then, now)
+					return fmt.Errorf("the leader on %s was re-elected between two checks: the raft term changed from %d to %d", v.HostOf(is), then, now)
 				}
 			}
 			return nil
@@ -104,14 +109,15 @@ func oneCluster(except ...string) Safeguard {
 // sameCluster: the cluster is the one that this inventory met before.
 func sameCluster() Safeguard {
 	return Safeguard{Name: "remembered-cluster", Show: "etcdctl endpoint status -w json",
-		Risk: "the procedure would run on another cluster than the one this inventory belonged to",
+		Risk: "the procedure would run on a different cluster than the one this inventory was last used with",
 		Holds: func(v View) error {
 			if r := v.Admin.Restoring; r != nil && !r.Done && v.ClusterID() == expectedCluster(v, r.Token) {
 				return nil // made by a restore from here that was cut off before it was remembered
 			}
 			if was := v.Admin.ClusterID; was != 0 && v.Exists() && was != v.ClusterID() {
-				return &Refusal{Found: fmt.Sprintf("the cluster's ID is %s; beside the inventory %s is remembered", ID(v.ClusterID()), ID(was)),
-					Needed: "the same cluster as before", Hint: "is this the right inventory? Those in one directory share what is remembered: give each a directory of its own"}
+				return &Refusal{Found: fmt.Sprintf("the cluster ID is %s, but the ID recorded for this inventory is %s", ID(v.ClusterID()), ID(was)),
+					Needed: "the same cluster as before", Hint: "check that this is the right inventory. " +
+						"Inventories in the same directory share the recorded cluster ID, so give each its own directory"}
 			}
 			return nil
 		}}
@@ -127,11 +133,12 @@ func sameList(except ...string) Safeguard {
 					continue // it may be cut off, and that may be why it is to go
 				}
 				if l.Denied != "" {
-					return &Refusal{Host: h, Found: "it does not tell the member list: " + l.Denied, Needed: "a user that may read it"}
+					return &Refusal{Host: h, Found: "the member denies access to the member list: " + l.Denied, Needed: "an etcd user that is allowed to read the member list"}
 				}
 				if !slices.EqualFunc(l.Members, v.Members, equalMember) {
-					return &Refusal{Host: h, Found: fmt.Sprintf("the member list of %s differs from the others'", h), Needed: "equal lists on all members",
-						Hint: "a zombie or a promotion that was not persisted (etcd issues 20967, 19557): do not change members before this is understood"}
+					return &Refusal{Host: h, Found: fmt.Sprintf("the member list on %s differs from that of the other members", h), Needed: "equal lists on all members",
+						Hint: "the cause may be a zombie member or a promotion that was not persisted (etcd issues 20967, 19557); " +
+							"compare the lists and find the cause before you change the membership"}
 				}
 			}
 			return nil
@@ -145,7 +152,7 @@ func equalMember(a, b Member) bool {
 // oneMinor: all members run one minor version.
 func oneMinor() Safeguard {
 	return Safeguard{Name: "versions", Show: "etcdctl endpoint status --cluster -w table",
-		Risk: "members of different minors are for the time of an upgrade only",
+		Risk: "etcd supports mixed minor versions only during an upgrade",
 		Holds: func(v View) error {
 			var all refusals
 			var first Look
@@ -154,11 +161,12 @@ func oneMinor() Safeguard {
 					continue
 				}
 				if l.Downgrading {
-					all = append(all, &Refusal{Host: l.Host, Found: "a downgrade is under way", Needed: "no downgrade", Hint: "finish it with: upgrade VERSION -downgrade, or go back up with: upgrade VERSION"})
+					all = append(all, &Refusal{Host: l.Host, Found: "a downgrade is in progress", Needed: "no downgrade in progress", Hint: "to finish it: upgrade VERSION -downgrade; " +
+						"to return to the newer version: upgrade VERSION"})
 				}
 				if first.Version != "" && minor(l.Version) != minor(first.Version) {
 					all = append(all, &Refusal{Host: l.Host, Found: fmt.Sprintf("%s runs %s, %s runs %s", l.Host, l.Version, first.Host, first.Version),
-						Needed: "one minor version on all members", Hint: "finish the upgrade first"})
+						Needed: "one minor version on all members", Hint: "finish the upgrade first: upgrade VERSION"})
 				}
 				if first.Version == "" {
 					first = l
@@ -174,7 +182,8 @@ func mayAdminister() Safeguard {
 		Holds: func(v View) error {
 			for _, l := range v.Looks {
 				if l.Denied != "" {
-					return &Refusal{Host: l.Host, Found: "it does not take us for its root user: " + l.Denied, Needed: "etcd's root user where auth is on",
+					return &Refusal{Host: l.Host, Found: "the member rejects the request: " + l.Denied, Needed: "the credentials of etcd's root user, " +
+						"because authentication is enabled",
 						Hint: v.credentialsHint()}
 				}
 			}
@@ -189,7 +198,7 @@ func (v View) nobody(hint string) error {
 	if err := auth.Holds(v); err != nil {
 		return refusalOf(auth, err)
 	}
-	return refuse("quorum", "", hint, "no member of a cluster answers%s", because(v.silence()))
+	return refuse("quorum", "", hint, "no etcd member answers%s", because(v.silence()))
 }
 
 // silence is why the first member that does not answer does not. It may be about us, as
@@ -207,12 +216,12 @@ func (v View) silence() string {
 func clocksAgree() Safeguard {
 	const most = time.Second
 	return Safeguard{Name: "clocks", Show: "timedatectl",
-		Risk: "certificates and leases are judged by clocks",
+		Risk: "certificate validity and lease expiry depend on the clocks",
 		Holds: func(v View) error {
 			var all refusals
 			for _, h := range v.Hosts {
 				if h.Reachable() && h.Skew.Abs() > most {
-					all = append(all, &Refusal{Host: h.Name, Found: fmt.Sprintf("its clock is %v off", h.Skew.Round(time.Millisecond)), Needed: "within " + most.String(), Hint: "set up time synchronisation"})
+					all = append(all, &Refusal{Host: h.Name, Found: fmt.Sprintf("its clock differs from the admin host's by %v", h.Skew.Round(time.Millisecond)), Needed: "a difference of at most " + most.String(), Hint: "set up time synchronization (NTP) on both hosts"})
 				}
 			}
 			return all.or(nil)

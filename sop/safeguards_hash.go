@@ -20,8 +20,9 @@ func sameHash() Safeguard {
 				}
 				hashed := span{l.HashSince, l.HashTo}
 				if other, ok := seen[hashed]; ok && other.Hash != l.Hash {
-					return &Refusal{Host: l.Host, Found: fmt.Sprintf("at revision %d %s has hash %d and %s has %d: corruption", l.HashTo, l.Host, l.Hash, other.Host, other.Hash),
-						Needed: "equal data on all members", Hint: "find out which member is wrong before anything is copied from it"}
+					return &Refusal{Host: l.Host, Found: fmt.Sprintf("at revision %d, %s has hash %d and %s has hash %d: "+
+						"the data is corrupt on at least one of them", l.HashTo, l.Host, l.Hash, other.Host, other.Hash),
+						Needed: "the same data on all members", Hint: "find the corrupt member before any data is copied from it: status"}
 				}
 				seen[hashed] = l
 			}
@@ -34,7 +35,7 @@ func sameHash() Safeguard {
 // the others' within a day, as by a run that was cut off, need not be compared.
 func dataCompared() Safeguard {
 	return Safeguard{Name: "data-compared", Show: "etcdctl endpoint hashkv --cluster --rev=COMPACTED",
-		Risk: "a voter with wrong data is not found out, and the newcomers may be made from it",
+		Risk: "a voter with corrupt data goes unnoticed, and the new members may copy their data from it",
 		Holds: func(v View) error {
 			if v.compared(v.Voters()) == nil { // to find out who was added takes a hash for each second of the day
 				return nil
@@ -57,10 +58,10 @@ func (v View) compared(voters []Member) error {
 	var first *Look
 	for _, m := range voters {
 		l := v.LookOf(m.ID)
-		why, hint := l.Unhashed, "have etcd make one: compact -keep=N, and the same command again"
+		why, hint := l.Unhashed, "etcd computes a hash when it compacts: run compact -keep=N, then run the same command again"
 		switch {
 		case why != "" && !cachesHashes(l.Version):
-			hint = "upgrade to a newer patch release first, or waive it"
+			hint = "upgrade to a newer patch release first, or add -waive=data-compared"
 		case why != "":
 		case !l.Hashed:
 			continue // it was not asked in this look, or does not answer
@@ -70,9 +71,9 @@ func (v View) compared(voters []Member) error {
 		case l.HashTo == first.HashTo && l.HashSince == first.HashSince:
 			continue
 		default:
-			why = "it hashed other revisions than others"
+			why = "its hash covers different revisions than those of the other voters"
 		}
-		return &Refusal{Host: v.HostOf(m), Found: "whether the voters have the same data is not known: " + why, Needed: "one hash on all voters, at the same compacted revision",
+		return &Refusal{Host: v.HostOf(m), Found: "it is unknown whether the voters have the same data: " + why, Needed: "the same hash on all voters, at the same compacted revision",
 			Hint: hint}
 	}
 	return nil

@@ -15,8 +15,8 @@ func TestHashesOfUnlikeSpans(t *testing.T) {
 	}}
 	voters := []Member{{ID: 1}, {ID: 2}}
 	require.NoError(t, sameHash().Holds(v))
-	require.ErrorContains(t, v.compared(voters), "it hashed other revisions")
+	require.ErrorContains(t, v.compared(voters), "its hash covers different revisions")
 	v.Looks[1].HashSince = 12
-	require.ErrorContains(t, sameHash().Holds(v), "corruption")
+	require.ErrorContains(t, sameHash().Holds(v), "the data is corrupt")
 	require.NoError(t, v.compared(voters))
 }

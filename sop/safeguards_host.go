@@ -14,7 +14,8 @@ func reachable(names ...string) Safeguard {
 		Holds: func(v View) error {
 			for _, name := range names {
 				if h, ok := v.Host(name); !ok || !h.Reachable() {
-					return &Refusal{Host: name, Found: name + " cannot be reached: " + h.Problem, Needed: "a host that answers"}
+					return &Refusal{Host: name, Found: name + " cannot be reached: " + h.Problem, Needed: "SSH access to the host",
+						Hint: "check that the host is up and accepts SSH logins, then run the same command again"}
 				}
 			}
 			return nil
@@ -34,8 +35,8 @@ func blankHost(name string) Safeguard {
 			spec := v.Spec(name)
 			hidden := hiddenIn(name, facts, dataDirs(spec)...)
 			if listed && hidden == nil && m.Started() && len(logOf(facts, spec)) == 0 && !facts.Units[v.unit()].Runs() {
-				return &Refusal{Host: name, Found: fmt.Sprintf("member %s has run there before, and its data is gone", ID(m.ID)), Needed: "its own data, or a new member",
-					Hint: fmt.Sprintf("removeMember %s, then addMember %s: a member that comes back without its log corrupts the cluster", name, name)}
+				return &Refusal{Host: name, Found: fmt.Sprintf("member %s has run on this host before, and its data is missing", ID(m.ID)), Needed: "the member's own data, or a new member in its place",
+					Hint: fmt.Sprintf("removeMember %s, then addMember %s: a member that restarts without its raft log corrupts the cluster", name, name)}
 			}
 			for _, path := range dataDirs(spec) {
 				d := facts.Dirs[path]
@@ -43,7 +44,8 @@ func blankHost(name string) Safeguard {
 					continue // it is told as not known
 				}
 				if d.Problem != "" {
-					return &Refusal{Host: name, Found: fmt.Sprintf("%s cannot be looked into: %s", path, d.Problem), Needed: "a look at the data directory"}
+					return &Refusal{Host: name, Found: fmt.Sprintf("%s cannot be read: %s", path, d.Problem), Needed: "a readable data directory",
+						Hint: "check the directory and its disk, then run the same command again"}
 				}
 				if len(contents(d)) == 0 {
 					continue
@@ -59,28 +61,30 @@ func blankHost(name string) Safeguard {
 				case listed && d.WAL && err == nil && own.Member == m.ID && own.Cluster == v.ClusterID():
 					continue
 				case err == nil && d.WAL:
-					hint := "if it is not needed any more: purgeHost " + name
+					hint := "if the data is no longer needed, delete it: purgeHost " + name
 					if own.Cluster == v.ownID() {
-						hint = fmt.Sprintf("to set it aside: removeMember %s; %s", name, hint)
+						hint = fmt.Sprintf("to set the data aside: removeMember %s; %s", name, hint)
 					}
-					return &Refusal{Host: name, Found: fmt.Sprintf("%s holds the data of member %s of cluster %s", path, ID(own.Member), ID(own.Cluster)), Needed: "an empty data directory", Hint: hint}
+					return &Refusal{Host: name, Found: fmt.Sprintf("%s contains the data of member %s of cluster %s", path, ID(own.Member), ID(own.Cluster)), Needed: "an empty data directory", Hint: hint}
 				}
 				return &Refusal{Host: name, Found: fmt.Sprintf("%s is not empty: %s", path, strings.Join(contents(d), ", ")), Needed: "an empty data directory",
-					Hint: "move it away, or if it is not needed any more: purgeHost " + name}
+					Hint: "move the contents elsewhere, or delete them if they are no longer needed: purgeHost " + name}
 			}
 			if listed {
 				return hidden // what runs there may be our own learner; its answers say which
 			}
 			if u := facts.Units[v.unit()]; u.Runs() {
-				return &Refusal{Host: name, Found: fmt.Sprintf("%s is %s there (pid %d)", v.unit(), u.Active, u.PID), Needed: "no etcd on the newcomer", Hint: "is it a member of another cluster?"}
+				return &Refusal{Host: name, Found: fmt.Sprintf("%s is %s on this host (pid %d)", v.unit(), u.Active, u.PID), Needed: "no running etcd on the new host", Hint: "check whether the host belongs to another " +
+					"cluster; if its etcd is not needed, stop it and run the same command again"}
 			}
 			for _, port := range []int{spec.ClientPort, spec.PeerPort} {
 				if by, taken := facts.Ports[port]; taken {
-					return &Refusal{Host: name, Found: fmt.Sprintf("port %d is taken by %s (address already in use)", port, by), Needed: "free ports", Hint: "stop what listens there"}
+					return &Refusal{Host: name, Found: fmt.Sprintf("port %d is in use by %s (address already in use)", port, by), Needed: "free client and peer ports", Hint: "stop the process that listens on the port"}
 				}
 			}
 			if l := v.LookAt(name); l.Answers() {
-				return &Refusal{Host: name, Found: fmt.Sprintf("member %s of cluster %s answers there", ID(l.MemberID), ID(l.ClusterID)), Needed: "no etcd on the newcomer"}
+				return &Refusal{Host: name, Found: fmt.Sprintf("member %s of cluster %s answers on this host", ID(l.MemberID), ID(l.ClusterID)), Needed: "no running etcd on the new host",
+					Hint: "choose another host, or stop that etcd if it is not needed and run the same command again"}
 			}
 			return hidden
 		}}
@@ -111,7 +115,7 @@ func peersReach(name string) Safeguard {
 						continue
 					}
 					if problem, asked := facts.Dials[dialable(u)]; asked && problem != "" {
-						return &Refusal{Host: name, Found: fmt.Sprintf("it cannot reach %s: %s", dialable(u), problem), Needed: "the peer ports are open both ways", Hint: "look at the firewall"}
+						return &Refusal{Host: name, Found: fmt.Sprintf("the host cannot reach %s: %s", dialable(u), problem), Needed: "peer ports that are open in both directions", Hint: "open the peer port in the firewall, then run the same command again"}
 					}
 				}
 			}
@@ -122,7 +126,7 @@ func peersReach(name string) Safeguard {
 // noProxy: no HTTP proxy is in the unit's environment; peers would talk to it.
 func noProxy(name string) Safeguard {
 	return Safeguard{Name: "no-proxy", Show: "systemctl show -p Environment etcd",
-		Risk: "members talk to each other through the proxy",
+		Risk: "traffic between members goes through the proxy",
 		Holds: func(v View) error {
 			facts, err := v.facts(name)
 			if err != nil {
@@ -131,7 +135,8 @@ func noProxy(name string) Safeguard {
 			for _, e := range facts.Units[v.unit()].Env {
 				key, _, _ := strings.Cut(e, "=")
 				if k := strings.ToUpper(key); k == "HTTP_PROXY" || k == "HTTPS_PROXY" || k == "ALL_PROXY" {
-					return &Refusal{Host: name, Found: "the unit sets " + key, Needed: "no proxy between members", Hint: "take it out of where it comes from: systemctl cat " + v.unit()}
+					return &Refusal{Host: name, Found: "the systemd unit sets " + key, Needed: "no proxy between members", Hint: "remove the variable from the unit or its " +
+						"drop-in; to find it: systemctl cat " + v.unit()}
 				}
 			}
 			return nil

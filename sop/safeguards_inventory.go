@@ -12,21 +12,21 @@ import (
 // for those that the procedure is about.
 func inventoryAgrees(except ...string) Safeguard {
 	return Safeguard{Name: "inventory-agrees", Show: "etcdctl member list",
-		Risk: "endpoints of hosts that are no members would be written to clients, or members left out",
+		Risk: "clients would be given endpoints of hosts that are not members, or would miss some members",
 		Holds: func(v View) error {
 			missing, extra := v.drift(except...)
 			var parts []string
 			if len(missing) > 0 {
-				parts = append(parts, "in the inventory and no members: "+strings.Join(missing, ", "))
+				parts = append(parts, "in the inventory but not in the cluster: "+strings.Join(missing, ", "))
 			}
 			if len(extra) > 0 {
-				parts = append(parts, "members and not in the inventory: "+strings.Join(extra, ", "))
+				parts = append(parts, "in the cluster but not in the inventory: "+strings.Join(extra, ", "))
 			}
 			if len(parts) == 0 {
 				return nil
 			}
-			return &Refusal{Found: strings.Join(parts, "; "), Needed: "an inventory that agrees with the cluster",
-				Hint: "is this an old copy of the inventory? Edit " + v.Inventory.Path + ", or finish what was begun there"}
+			return &Refusal{Found: strings.Join(parts, "; "), Needed: "an inventory that lists exactly the cluster's members",
+				Hint: "if this is an outdated copy of the inventory, edit " + v.Inventory.Path + "; if an earlier addMember or removeMember is unfinished, run it again"}
 		}}
 }
 
@@ -51,7 +51,7 @@ func inventoryWritable() Safeguard {
 	return Safeguard{Name: "inventory-writable", Show: "ls -l INVENTORY",
 		Holds: func(v View) error {
 			if v.Inventory.Unwrites != "" {
-				return &Refusal{Found: v.Inventory.Unwrites, Needed: "an inventory that can be edited", Hint: "give leave to write it, or say -inventory=patch or -inventory=none"}
+				return &Refusal{Found: v.Inventory.Unwrites, Needed: "an inventory that can be edited", Hint: "make the file writable, or use -inventory=patch or -inventory=none"}
 			}
 			return nil
 		}}
@@ -62,7 +62,7 @@ func inventorySound() Safeguard {
 	return Safeguard{Name: "inventory-sound", Show: "inventory:check",
 		Holds: func(v View) error {
 			if len(v.Inventory.Faults) > 0 {
-				return &Refusal{Found: strings.Join(v.Inventory.Faults, "\n"), Needed: "an inventory without faults", Hint: "correct " + v.Inventory.Path}
+				return &Refusal{Found: strings.Join(v.Inventory.Faults, "\n"), Needed: "an inventory without errors", Hint: "correct " + v.Inventory.Path}
 			}
 			return nil
 		}}
@@ -75,7 +75,7 @@ func unknownValues(p Procedure, v View) error {
 		return nil
 	}
 	return refusalOf(inventorySound(), &Refusal{Found: strings.Join(v.Inventory.unresolved, "\n"), Show: "inventory:check",
-		Needed: "an inventory whose files and values can all be resolved", Hint: "do what stands in parentheses, then run the same command again"})
+		Needed: "an inventory whose files and values can all be resolved", Hint: "follow the advice in parentheses, then run the same command again"})
 }
 
 // withInventoryNeeds adds to a plan what the state of the inventory asks for.
@@ -136,7 +136,7 @@ func clientsKnown() Safeguard {
 			if len(found) == 0 {
 				return nil
 			}
-			return &Refusal{Found: strings.Join(found, "\n"), Needed: "an inventory that shows every client of etcd", Hint: "do what stands in parentheses, then run the same command again"}
+			return &Refusal{Found: strings.Join(found, "\n"), Needed: "an inventory that shows every client of etcd", Hint: "follow the advice in parentheses, then run the same command again"}
 		}}
 }
 
@@ -147,7 +147,7 @@ func sudoWorks(names []string) Safeguard {
 			var all refusals
 			for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 				if h := v.hostView(name); h.lacksSudo {
-					all = append(all, &Refusal{Host: name, Found: h.Problem, Needed: "root's rights on the host", Hint: sudoAdvice})
+					all = append(all, &Refusal{Host: name, Found: h.Problem, Needed: "root privileges on the host", Hint: sudoAdvice})
 				}
 			}
 			return all.or(nil)
@@ -160,14 +160,14 @@ const sudoAdvice = "give the password for sudo with -askBecomePass, or as ansibl
 func validHost(name string) error {
 	if bare := strings.Trim(name, "[]"); bare != name {
 		if _, err := netip.ParseAddr(bare); err == nil {
-			return fmt.Errorf("%s is written without brackets: %s", name, bare)
+			return fmt.Errorf("write %s without brackets: %s", name, bare)
 		}
 	}
 	if ip, err := netip.ParseAddr(name); err == nil && ip.Zone() == "" {
 		return nil
 	}
 	if _, err := url.Parse("https://" + name); err != nil || name == "" || strings.ContainsAny(name, "/,:* \t") && strings.Count(name, ":") < 2 {
-		return fmt.Errorf("%q is no host", name)
+		return fmt.Errorf("%q is not a valid host name or address", name)
 	}
 	return nil
 }

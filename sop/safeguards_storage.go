@@ -14,7 +14,7 @@ func noAlarm() Safeguard {
 		Holds: func(v View) error {
 			if a := v.Alarms(); len(a) > 0 {
 				return &Refusal{Found: "alarm raised: " + strings.Join(a, ", "), Needed: "no alarm",
-					Hint: "NOSPACE: compact, then defrag, then alarm:disarm; CORRUPT: find the member that differs first"}
+					Hint: "for NOSPACE, run compact, then defrag, then alarm:disarm; for CORRUPT, first find the corrupt member: status"}
 			}
 			return nil
 		}}
@@ -39,8 +39,8 @@ func quotaHeadroom() Safeguard {
 					}
 				}
 				if l.Answers() && crowded(l.DBSize, quota) {
-					all = append(all, &Refusal{Host: l.Host, Found: fmt.Sprintf("the backend has %d of %d bytes", l.DBSize, quota), Needed: "at most 80 %",
-						Hint: "first: compact -keep=N, then defrag"})
+					all = append(all, &Refusal{Host: l.Host, Found: fmt.Sprintf("the database uses %d bytes of its quota of %d", l.DBSize, quota), Needed: "at most 80% of the quota in use",
+						Hint: "free space first: compact -keep=N, then defrag"})
 				}
 			}
 			return all.or(hidden)
@@ -73,7 +73,7 @@ const walRoom = 2 * 64 * 1000 * 1000
 // roomOnDisk: the newcomer has room for the database twice over, and for its log.
 func roomOnDisk(name string) Safeguard {
 	return Safeguard{Name: "disk", Show: "df -h DATA",
-		Risk: "the newcomer may run out of space while it receives the database",
+		Risk: "the new member may run out of disk space while it receives the database",
 		Holds: func(v View) error {
 			facts, err := v.facts(name)
 			if err != nil {
@@ -89,7 +89,7 @@ func roomOnDisk(name string) Safeguard {
 				room[spec.DataDir] += most
 				room[logHome(spec)] += walRoom
 			}
-			return v.hasRoom(name, room, ", and the database has "+Bytes(most), "the database twice, and two segments of the log")
+			return v.hasRoom(name, room, ", and the database size is "+Bytes(most), "twice the database size, and two WAL segments")
 		}}
 }
 
@@ -107,7 +107,7 @@ func (v View) hasRoom(name string, room map[string]int64, found, told string) er
 		}
 		if d.FreeBytes < room[path] {
 			return &Refusal{Host: name, Found: fmt.Sprintf("%s are free for %s%s", Bytes(d.FreeBytes), path, found),
-				Needed: Bytes(room[path]) + ": " + told, Hint: "make room there, or put the directory on a larger disk"}
+				Needed: Bytes(room[path]) + ": " + told, Hint: "free disk space on the host, or move the directory to a larger disk"}
 		}
 	}
 	return nil
@@ -135,11 +135,13 @@ func quotaFits(name string) Safeguard {
 				}
 				switch {
 				case said && quota > asked:
-					return &Refusal{Host: name, Found: fmt.Sprintf("the inventory gives it a quota of %d bytes, the member on %s has %d", asked, h, quota),
-						Needed: "at least the members' quota", Hint: "correct etcd_quota_backend_bytes; a smaller quota raises NOSPACE for the whole cluster"}
+					return &Refusal{Host: name, Found: fmt.Sprintf("the inventory gives the new member a quota of %d bytes, but the member on %s has %d", asked, h, quota),
+						Needed: "a quota at least as large as that of the existing members", Hint: "correct etcd_quota_backend_bytes; a smaller quota raises NOSPACE for the whole cluster"}
 				case quota > would || l.DBSize > would:
-					return &Refusal{Host: name, Found: fmt.Sprintf("it would get a quota of %d bytes; the member on %s has %d, and its backend %d", would, h, quota, l.DBSize),
-						Needed: "at least the members' quota", Hint: "no member's etcd.conf could be read that says more; set etcd_quota_backend_bytes"}
+					return &Refusal{Host: name, Found: fmt.Sprintf("the new member would get a quota of %d bytes; "+
+						"the member on %s has a quota of %d and a database of %d bytes", would, h, quota, l.DBSize),
+						Needed: "a quota at least as large as that of the existing members", Hint: "set etcd_quota_backend_bytes in the inventory; " +
+							"no readable etcd.conf of a member sets a larger quota"}
 				}
 			}
 			return hidden

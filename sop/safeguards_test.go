@@ -63,11 +63,11 @@ func TestRefusals(t *testing.T) {
 		safeguard string
 		found     string // words that it must say
 	}{
-		{"add a member", 3, "", nil, func(*ground) Procedure { return AddMember{Host: hosts[1]} }, "no-member-yet", "it is a voter already"},
+		{"add a member", 3, "", nil, func(*ground) Procedure { return AddMember{Host: hosts[1]} }, "no-member-yet", "the host is already a voter"},
 		{"add data of another cluster", 3, "", func(g *ground) {
 			m(g, 3).mkdir("/data/etcd/member/wal", "etcd", "etcd", 0o700)
 			m(g, 3).files["/data/etcd/member/wal/0.wal"] = &node{content: walHead(0xabc, 0xdef), owner: "etcd"}
-		}, add, "blank-host", "holds the data of member abc of cluster def"},
+		}, add, "blank-host", "contains the data of member abc of cluster def"},
 		{"add data of no cluster", 3, "", func(g *ground) {
 			m(g, 3).mkdir("/data/etcd/postgres", "postgres", "postgres", 0o700)
 		}, add, "blank-host", "postgres"},
@@ -75,19 +75,19 @@ func TestRefusals(t *testing.T) {
 		{"add a host where etcd runs", 3, "", func(g *ground) {
 			m(g, 3).write(unitOn("/data/etcd"))
 			m(g, 3).start(time.Now())
-		}, add, "blank-host", "etcd.service is activating there"},
+		}, add, "blank-host", "etcd.service is activating on this host"},
 		{"add a host whose port is taken", 3, "", func(g *ground) { m(g, 3).listeners[2379] = "kube-apiserver" }, add, "blank-host", "address already in use"},
 		{"add with another learner pending", 3, "", pending(true), add, "nothing-pending", "learner"},
 		{"add with another unstarted", 3, "", pending(false), add, "nothing-pending", hosts[4]},
 		{"remove with another pending", 4, "", pending(false), removeOf(1), "nothing-pending", hosts[4]},
 		{"restart with one pending", 3, "", pending(true), restart, "nothing-pending", hosts[4]},
-		{"add with one of three dead", 3, "", func(g *ground) { m(g, 2).kill() }, add, "votes", "1 of 3 voters are dead"},
-		{"remove a living one with one of three dead", 3, "", func(g *ground) { m(g, 2).kill() }, removeOf(1), "votes", "1 of 3 voters are dead"},
-		{"remove the last", 1, "", nil, removeOf(0), "votes", "it is the last voter"},
-		{"remove a stranger", 3, "", nil, removeOf(5), "known-host", "in neither inventory nor member list"},
-		{"remove what is no host", 3, "", nil, func(*ground) Procedure { return RemoveMember{Host: "a host"} }, "valid-host", "is no host"},
-		{"add what is no host", 3, "", nil, func(*ground) Procedure { return AddMember{Host: "10.10.10.*"} }, "valid-host", "is no host"},
-		{"remove down to two", 3, "", nil, removeOf(1), "spare", "nothing may fail"},
+		{"add with one of three dead", 3, "", func(g *ground) { m(g, 2).kill() }, add, "votes", "1 of 3 voters are down"},
+		{"remove a living one with one of three dead", 3, "", func(g *ground) { m(g, 2).kill() }, removeOf(1), "votes", "1 of 3 voters are down"},
+		{"remove the last", 1, "", nil, removeOf(0), "votes", "this member is the last voter"},
+		{"remove a stranger", 3, "", nil, removeOf(5), "known-host", "not in the inventory and is not a member"},
+		{"remove what is no host", 3, "", nil, func(*ground) Procedure { return RemoveMember{Host: "a host"} }, "valid-host", "is not a valid host name"},
+		{"add what is no host", 3, "", nil, func(*ground) Procedure { return AddMember{Host: "10.10.10.*"} }, "valid-host", "is not a valid host name"},
+		{"remove down to two", 3, "", nil, removeOf(1), "spare", "would tolerate no failure"},
 		{"add with a smaller quota", 3, "        etcd_quota_backend_bytes: 2147483648\n", nil, add, "quota", "2147483648"},
 		{"create with a host that could come back", 3, "", func(g *ground) { g.must(PurgeCluster{}); m(g, 2).powerOff() },
 			func(g *ground) Procedure { return g.create() }, "unreachable", "cannot be reached"},
@@ -117,14 +117,14 @@ func TestRefusals(t *testing.T) {
 		}, add, "one-cluster", "do not agree on a leader"},
 		{"add with an inventory that contradicts", 3, "", func(g *ground) {
 			g.write(strings.Replace(g.read(), "        10.10.10.12: { etcd_seq: 2 } # host 2\n", "", 1))
-		}, add, "inventory-agrees", "members and not in the inventory: 10.10.10.12"},
+		}, add, "inventory-agrees", "in the cluster but not in the inventory: 10.10.10.12"},
 		{"add where a file that names the members cannot be edited", 3, "", func(g *ground) {
 			f := g.w.machines[hosts[1]].files[config.EnvPath]
 			f.content = append(f.content, f.content...)
 		}, add, "own-references", config.EnvPath},
 		{"add with a stale inventory", 3, "", func(g *ground) {
 			g.write(strings.Replace(g.read(), "      vars:", "        10.10.10.16: { etcd_seq: 9 }\n      vars:", 1))
-		}, add, "inventory-agrees", "in the inventory and no members: 10.10.10.16"},
+		}, add, "inventory-agrees", "in the inventory but not in the cluster: 10.10.10.16"},
 		{"add to a faulty inventory", 3, "", func(g *ground) {
 			g.write(strings.Replace(g.read(), "etcd_seq: 2", "etcd_seq: 1", 1))
 		}, add, "inventory-sound", "etcd_seq"},
@@ -132,16 +132,16 @@ func TestRefusals(t *testing.T) {
 		{"remove from an inventory that cannot be written", 4, "", (*ground).lockInventory, removeOf(1), "inventory-writable", "writable"},
 		{"another cluster than before", 3, "", func(g *ground) {
 			require.NoError(g.t, os.WriteFile(g.dir+"/.etcdrill/cluster-id.etcd", []byte("1234\n"), 0o600))
-		}, add, "remembered-cluster", "1234 is remembered"},
+		}, add, "remembered-cluster", "the ID recorded for this inventory is 1234"},
 		{"destroy another cluster than before", 3, "", func(g *ground) {
 			require.NoError(g.t, os.WriteFile(g.dir+"/.etcdrill/cluster-id.etcd", []byte("1234\n"), 0o600))
-		}, func(*ground) Procedure { return DestroyCluster{Stamp: stampNow()} }, "remembered-cluster", "1234 is remembered"},
+		}, func(*ground) Procedure { return DestroyCluster{Stamp: stampNow()} }, "remembered-cluster", "the ID recorded for this inventory is 1234"},
 		{"destroy two clusters at once", 3, "", func(g *ground) {
 			g.lie(hosts[2], func(r *pb.StatusResponse) { r.Header.ClusterId = 0xbad })
 		}, func(*ground) Procedure { return DestroyCluster{Stamp: stampNow()} }, "one-cluster", "bad"},
 		{"no quorum", 3, "", func(g *ground) { m(g, 1).kill(); m(g, 2).kill(); time.Sleep(3 * time.Second) }, add, "quorum", "1 of 3 voters answer"},
-		{"nobody answers", 3, "", func(g *ground) { m(g, 0).kill(); m(g, 1).kill(); m(g, 2).kill() }, add, "quorum", "no member"},
-		{"remove, nobody answers", 3, "", func(g *ground) { m(g, 0).kill(); m(g, 1).kill(); m(g, 2).kill() }, removeOf(1), "quorum", "no member"},
+		{"nobody answers", 3, "", func(g *ground) { m(g, 0).kill(); m(g, 1).kill(); m(g, 2).kill() }, add, "quorum", "no etcd member"},
+		{"remove, nobody answers", 3, "", func(g *ground) { m(g, 0).kill(); m(g, 1).kill(); m(g, 2).kill() }, removeOf(1), "quorum", "no etcd member"},
 		{"restart without quorum to spare", 4, "", func(g *ground) { m(g, 3).kill() }, restart, "voters-answer", "does not answer"},
 		{"a leader that is elected again and again", 3, "", func(g *ground) {
 			c, at := g.etcd(), time.Now()
@@ -152,7 +152,7 @@ func TestRefusals(t *testing.T) {
 				}
 				return fault{}
 			}
-		}, add, "one-cluster", "was elected anew"},
+		}, add, "one-cluster", "was re-elected"},
 		{"lists that differ", 3, "", func(g *ground) {
 			c := g.etcd()
 			for id, e := range c.members {
@@ -165,9 +165,9 @@ func TestRefusals(t *testing.T) {
 			c := g.etcd()
 			c.compacted = 1
 			c.hashes[c.voters()[1]] = 1
-		}, add, "same-hash", "corruption"},
+		}, add, "same-hash", "the data is corrupt"},
 		{"a backend near its quota", 3, "", func(g *ground) { g.etcd().dbSize = 7 << 30 }, add, "quota-headroom", "bytes"},
-		{"add a host of kubeadm", 3, "", kubeadm(3), add, "no-kubeadm", "its etcd is kubeadm's: /etc/kubernetes/manifests/etcd.yaml is there"},
+		{"add a host of kubeadm", 3, "", kubeadm(3), add, "no-kubeadm", "managed by kubeadm: /etc/kubernetes/manifests/etcd.yaml exists"},
 		{"remove a member of kubeadm", 3, "", kubeadm(1), removeOf(1), "no-kubeadm", "kubeadm"},
 		{"restart members of kubeadm", 3, "", kubeadm(1), restart, "no-kubeadm", "kubeadm"},
 		{"destroy with a safeguard that is misspelt", 3, "        etcd_safegaurd: true\n", nil,
@@ -181,7 +181,7 @@ func TestRefusals(t *testing.T) {
 		{"purge a host of kubeadm", 3, "", kubeadm(4), func(*ground) Procedure { return PurgeHost{Host: hosts[4]} }, "no-kubeadm", "kubeadm"},
 		{"two minors", 3, "", func(g *ground) { m(g, 1).is("3.6.16") }, add, "versions", "3.6.16"},
 		{"a newcomer of another minor", 3, "", func(g *ground) { m(g, 3).version = "3.6.16" }, add, "newcomer-version", "3.6.16"},
-		{"a newcomer that is to have another minor", 3, "        etcd_version: 3.6.16\n", nil, add, "newcomer-version", "etcd_version asks for 3.6.16, the members run 3.7.3"},
+		{"a newcomer that is to have another minor", 3, "        etcd_version: 3.6.16\n", nil, add, "newcomer-version", "etcd_version asks for 3.6.16, but the members run 3.7.3"},
 		{"a newcomer without etcd, and no binary for it", 3, "        etcd_binary_from: none\n        etcd_binary_sha256: " + strings.Repeat("0", 64) + "\n",
 			func(g *ground) { m(g, 3).version = "" }, add, "installed", "no such file"},
 		{"a newcomer without etcd, and another binary", 3, "        etcd_binary_from: pigsty.yml\n        etcd_binary_sha256: " + strings.Repeat("0", 64) + "\n",
@@ -190,29 +190,30 @@ func TestRefusals(t *testing.T) {
 			g.etcd().dbSize = 3 << 30
 			m(g, 3).free = 4 << 30
 			m(g, 3).mkdir("/data/etcd", "etcd", "etcd", 0o700)
-		}, add, "disk", "4.0 GiB are free for /data/etcd, and the database has 3.0 GiB"},
+		}, add, "disk", "4.0 GiB are free for /data/etcd, and the database size is 3.0 GiB"},
 		{"a newcomer without room for the log", 3, "", func(g *ground) { m(g, 3).free = 100 << 20 }, add, "disk", "100.0 MiB are free"},
 		{"a newcomer behind a firewall", 3, "", func(g *ground) { m(g, 3).deaf[hosts[1]+":2380"] = true }, add, "peers-reach", "i/o timeout"},
 		{"a newcomer with a unit and a proxy", 3, "", func(g *ground) {
 			m(g, 3).files[config.UnitPath] = &node{}
 			m(g, 3).env = []string{"https_proxy=http://proxy:3128"}
 		}, add, "no-proxy", "https_proxy"},
-		{"a clock that is off", 3, "", func(g *ground) { m(g, 1).skew = 3 * time.Second }, add, "clocks", "3s off"},
+		{"a clock that is off", 3, "", func(g *ground) { m(g, 1).skew = 3 * time.Second }, add, "clocks", "by 3s"},
 		{"no CA", 3, "", func(g *ground) { require.NoError(g.t, os.RemoveAll(g.dir+"/files")) }, add, "ca", "there is no CA"},
 		{"another CA", 3, "", func(g *ground) {
 			require.NoError(g.t, os.RemoveAll(g.dir+"/files"))
 			ca, err := pki.NewCA(g.operator().Site.Random, time.Now())
 			require.NoError(g.t, err)
 			require.NoError(g.t, pki.Dir(g.dir+"/files/pki").Save(ca))
-		}, add, "ca", "not the one in files/pki"},
+		}, add, "ca", "does not trust the CA in files/pki"},
 		{"a number that was another's", 4, "", func(g *ground) {
 			g.must(RemoveMember{Host: hosts[3], Stamp: stampNow()})
 			g.write(strings.Replace(inventoryText(4, "", ""), hosts[3], hosts[4], 1))
-		}, func(*ground) Procedure { return AddMember{Host: hosts[4]} }, "certificate-name", "it would be etcd-4, and there is files/pki/etcd/etcd-4.crt: it is for another host: " + hosts[3]},
+		}, func(*ground) Procedure { return AddMember{Host: hosts[4]} }, "certificate-name", "would be named etcd-4, but " +
+			"files/pki/etcd/etcd-4.crt already exists: it is for another host: " + hosts[3]},
 		{"create with a number that was another's", 1, "", func(g *ground) {
 			g.must(PurgeCluster{})
 			g.write(strings.Replace(g.read(), hosts[0], hosts[1], 1))
-		}, func(g *ground) Procedure { return g.create() }, "certificate-name", "etcd-1.crt: it is for another host: " + hosts[0]},
+		}, func(g *ground) Procedure { return g.create() }, "certificate-name", "etcd-1.crt already exists: it is for another host: " + hosts[0]},
 		{"auth is on", 3, "", func(g *ground) { g.etcd().auth = true }, add, "auth", "user name is empty"},
 		{"auth is on, remove", 4, "", func(g *ground) { g.etcd().auth = true }, removeOf(1), "auth", "user name is empty"},
 		{"voters that lag", 3, "", func(g *ground) {
@@ -233,7 +234,7 @@ func TestRefusals(t *testing.T) {
 		{"create where a port is taken", 1, "", func(g *ground) { g.must(PurgeCluster{}); m(g, 0).listeners[2380] = "consul" },
 			func(g *ground) Procedure { return g.create() }, "ports-free", "consul"},
 		{"reload what is no reference", 3, "", nil, func(*ground) Procedure { return ReloadConfig{Only: []string{"10.9.9.9"}} }, "known-reference", "10.9.9.9"},
-		{"purge a member's host", 3, "", nil, func(*ground) Procedure { return PurgeHost{Host: hosts[1]} }, "no-member", "it is member"},
+		{"purge a member's host", 3, "", nil, func(*ground) Procedure { return PurgeHost{Host: hosts[1]} }, "no-member", "the host runs member"},
 		{"purge an unreachable host", 3, "", func(g *ground) { m(g, 4).powerOff() }, func(*ground) Procedure { return PurgeHost{Host: hosts[4]} }, "reachable", "cannot be reached"},
 		{"purge a host when nobody answers", 3, "", func(g *ground) { m(g, 0).kill(); m(g, 1).kill(); m(g, 2).kill() },
 			func(*ground) Procedure { return PurgeHost{Host: hosts[1]} }, "no-member", "no member answers"},
@@ -301,7 +302,7 @@ func TestRefusalsInTheMiddle(t *testing.T) {
 			func(*ground) Procedure { return Restart{Since: time.Now(), Soak: 5 * time.Second} }, "voters-answer", "systemctl restart etcd.service on " + hosts[2]},
 		{"voters do not reach the newcomer", 3, false, 0, func(g *ground) { m(g, 0).deaf[hosts[3]+":2380"] = true }, nil,
 			func(*ground) Procedure { return AddMember{Host: hosts[3]} }, "peers-reach", "promote at"},
-		{"the leadership comes back", 4, false, 1, nil, after("hand over the leadership", "", func(g *ground) { g.lead(hosts[1]) }),
+		{"the leadership comes back", 4, false, 1, nil, after("transfer the leadership", "", func(g *ground) { g.lead(hosts[1]) }),
 			func(*ground) Procedure { return RemoveMember{Host: hosts[1], Stamp: stampNow()} }, "leader-handed-over", "remove at"},
 		{"nobody can take the leadership", 4, false, 1, func(g *ground) {
 			c := g.etcd()
@@ -329,13 +330,13 @@ func TestRefusalsInTheMiddle(t *testing.T) {
 			func(*ground) Procedure { return AddMember{Host: hosts[3]} }, "no-proxy", "systemctl start etcd.service on " + hosts[3]},
 		{"a proxy in a drop-in of a founder", 3, true, 0, func(g *ground) { m(g, 2).env = []string{"HTTPS_PROXY=http://proxy:3128"} }, nil,
 			func(g *ground) Procedure { return g.create() }, "no-proxy", "systemctl start etcd.service on " + hosts[2]},
-		{"an alarm before the promotion", 3, false, 0, nil, after("wait until it answers", hosts[3], func(g *ground) { c := g.etcd(); c.alarms[c.leader] = "CORRUPT" }),
+		{"an alarm before the promotion", 3, false, 0, nil, after("wait until the member answers", hosts[3], func(g *ground) { c := g.etcd(); c.alarms[c.leader] = "CORRUPT" }),
 			func(*ground) Procedure { return AddMember{Host: hosts[3]} }, "no-alarm", "promote at"},
-		{"the quota fills before the promotion", 3, false, 0, nil, after("wait until it answers", hosts[3], func(g *ground) { g.etcd().dbSize = 7 << 30 }),
+		{"the quota fills before the promotion", 3, false, 0, nil, after("wait until the member answers", hosts[3], func(g *ground) { g.etcd().dbSize = 7 << 30 }),
 			func(*ground) Procedure { return AddMember{Host: hosts[3]} }, "quota-headroom", "promote at"},
 		{"the quota fills before anybody is announced", 3, false, 0, func(g *ground) { m(g, 3).version = "" }, after("save a snapshot", "", func(g *ground) { g.etcd().dbSize = 7 << 30 }),
 			func(*ground) Procedure { return AddMember{Host: hosts[3]} }, "quota-headroom", "add at"},
-		{"a voter dies before the promotion", 3, false, 0, nil, after("wait until it answers", hosts[3], func(g *ground) { m(g, 1).kill() }),
+		{"a voter dies before the promotion", 3, false, 0, nil, after("wait until the member answers", hosts[3], func(g *ground) { m(g, 1).kill() }),
 			func(*ground) Procedure { return AddMember{Host: hosts[3]} }, "voters-answer", "promote at"},
 		{"the newcomer loses etcd's user", 3, false, 0, func(g *ground) { m(g, 3).version = "" }, after("save a snapshot", "", func(g *ground) { delete(m(g, 3).users, "etcd") }),
 			func(*ground) Procedure { return AddMember{Host: hosts[3]} }, "etcd-user", "add at"},

@@ -24,11 +24,11 @@ func nothingPending(except ...string) Safeguard {
 					what = "unstarted voter"
 				}
 				if !v.addressable(m) {
-					return &Refusal{Host: h, Found: fmt.Sprintf("%s is pending, and the peer URL of that host is %s", describeMembers([]Member{m}), v.PeerURL(h)), Needed: "one membership change at a time",
+					return &Refusal{Host: h, Found: fmt.Sprintf("%s has not finished joining, and the peer URL of that host should be %s", describeMembers([]Member{m}), v.PeerURL(h)), Needed: "one membership change at a time",
 						Hint: "remove it with: " + v.removeCommand(m)}
 				}
-				return &Refusal{Host: h, Found: fmt.Sprintf("%s %s on %s is pending", what, ID(m.ID), h), Needed: "one membership change at a time",
-					Hint: fmt.Sprintf("finish it with: addMember %s, or give it up with: removeMember %s", h, h)}
+				return &Refusal{Host: h, Found: fmt.Sprintf("%s %s on %s has not finished joining", what, ID(m.ID), h), Needed: "one membership change at a time",
+					Hint: fmt.Sprintf("to finish adding it: addMember %s; to cancel: removeMember %s", h, h)}
 			}
 			return nil
 		}}
@@ -45,8 +45,9 @@ func canPromote(name string) Safeguard {
 			if n.Promote() != NoQuorum {
 				return nil
 			}
-			return &Refusal{Found: fmt.Sprintf("%d of %d voters are dead; with %d voters and the newcomer dead too, %d would be alive and %d are needed", n.Dead, n.Voters, n.Voters+1, n.Alive(), Quorum(n.Voters+1)),
-				Needed: "enough living voters for a quorum of the new size", Hint: v.withoutTheDead()}
+			return &Refusal{Found: fmt.Sprintf("%d of %d voters are down; if the new member failed too, "+
+				"a cluster of %d voters would have %d available and need %d", n.Dead, n.Voters, n.Voters+1, n.Alive(), Quorum(n.Voters+1)),
+				Needed: "enough available voters for a quorum of the larger cluster", Hint: v.withoutTheDead()}
 		}}
 }
 
@@ -57,15 +58,15 @@ func (v View) withoutTheDead() string {
 		switch h := v.HostOf(m); {
 		case v.Alive(m):
 		case v.mayServe(h):
-			return h + " does not answer, and " + outOfSight
+			return h + " does not answer: " + outOfSight
 		default:
 			names = append(names, "removeMember "+h)
 		}
 	}
 	if len(names) == 0 {
-		return "remove the dead member first"
+		return "first remove the member that is down"
 	}
-	return "remove the dead member first: " + strings.Join(names, "; ")
+	return "first remove the member that is down: " + strings.Join(names, "; ")
 }
 
 // canRemove: the votes allow the removal, of a dead voter or a living one.
@@ -78,7 +79,7 @@ func canRemove(id uint64) Safeguard {
 			}
 			n := v.Votes()
 			if n.Voters == 1 {
-				return &Refusal{Host: v.HostOf(m), Found: "it is the last voter", Needed: "a cluster keeps its last member", Hint: "to take the cluster down: destroyCluster"}
+				return &Refusal{Host: v.HostOf(m), Found: "this member is the last voter", Needed: "at least one remaining voter", Hint: "to take the cluster down: destroyCluster"}
 			}
 			verdict, left := n.RemoveLiving(), Votes{n.Voters - 1, n.Dead}
 			if !v.counts(m) {
@@ -87,15 +88,16 @@ func canRemove(id uint64) Safeguard {
 			if verdict != NoQuorum {
 				return nil
 			}
-			return &Refusal{Host: v.HostOf(m), Found: fmt.Sprintf("%d of %d voters are dead; %d would be alive of %d and %d are needed", n.Dead, n.Voters, left.Alive(), left.Voters, Quorum(left.Voters)),
-				Needed: "a quorum now and afterwards", Hint: "bring dead members back; else " + v.withoutTheDead()}
+			return &Refusal{Host: v.HostOf(m), Found: fmt.Sprintf("%d of %d voters are down; after the removal %d of %d would be "+
+				"available, and a quorum needs %d", n.Dead, n.Voters, left.Alive(), left.Voters, Quorum(left.Voters)),
+				Needed: "a quorum before and after the removal", Hint: "bring back the members that are down; otherwise, " + v.withoutTheDead()}
 		}}
 }
 
 // keepsSpare: after the removal something may still fail.
 func keepsSpare(id uint64) Safeguard {
 	return Safeguard{Name: "spare", Show: "etcdctl endpoint status --cluster",
-		Risk: "nothing may fail afterwards: one more dead member stops all writes",
+		Risk: "the cluster will tolerate no failure: one more failed member stops all writes",
 		Holds: func(v View) error {
 			m, ok := v.ByID(id)
 			if !ok || m.Learner || !v.counts(m) {
@@ -105,8 +107,8 @@ func keepsSpare(id uint64) Safeguard {
 			if n.RemoveLiving() != NoSpare {
 				return nil
 			}
-			return &Refusal{Host: v.HostOf(m), Found: fmt.Sprintf("with %d voters left, %d of them alive, nothing may fail", n.Voters-1, n.Alive()-1),
-				Needed: "one voter to spare afterwards", Hint: "add a member first, or waive it"}
+			return &Refusal{Host: v.HostOf(m), Found: fmt.Sprintf("with %d voters left, %d of them available, the cluster would tolerate no failure", n.Voters-1, n.Alive()-1),
+				Needed: "a cluster that still tolerates one failure", Hint: "add a member first (addMember HOST), or add -waive=spare"}
 		}}
 }
 
@@ -122,8 +124,8 @@ func canRestart(name string) Safeguard {
 			if n.Restart() != NoQuorum {
 				return nil
 			}
-			return &Refusal{Host: name, Found: fmt.Sprintf("%d of %d voters are dead; without this one too no quorum is left", n.Dead, n.Voters),
-				Needed: "a quorum without the member that restarts", Hint: "bring the dead member back first"}
+			return &Refusal{Host: name, Found: fmt.Sprintf("%d of %d voters are down; restarting this one would lose the quorum", n.Dead, n.Voters),
+				Needed: "a quorum without the member that restarts", Hint: "first bring back the member that is down (status shows how)"}
 		}}
 }
 
@@ -205,7 +207,7 @@ func votersKeepUp(except ...string) Safeguard {
 				case head > l.Applied && head-l.Applied > 10*MaxLag:
 					return fmt.Errorf("voter on %s is %d entries behind the leader", h, head-l.Applied)
 				case v.standsStill(m):
-					return fmt.Errorf("voter on %s has applied none of what the leader had committed a second ago: does its disk hang?", h)
+					return fmt.Errorf("voter on %s has not applied any entry that the leader committed a second ago; check whether its disk is stalled", h)
 				}
 			}
 			return nil

@@ -6,13 +6,12 @@ import (
 	"time"
 )
 
-// Snapshot saves the key space to a file and verifies it. Its goal is an
-// event, a file saved since the run began, so its moment is a value.
+// Snapshot saves a backup to a file and verifies it. Its goal is a file that was saved
+// after the run began.
 //
-// It is taken from a follower that belongs to a quorum. Where there is none any
-// more it is the survivors' turn, and only when asked for: whatever data is left
-// is compared, of members that run and of those that do not, and the one that came
-// furthest gives it (snapshot_survivors.go).
+// The snapshot comes from a follower that is part of a quorum. Without a quorum, and only
+// on request, it compares the remaining data of running and stopped members, and uses the
+// most advanced one (see snapshot_survivors.go).
 type Snapshot struct {
 	File   string // absolute path
 	Since  time.Time
@@ -30,7 +29,7 @@ func (p Snapshot) String() string {
 	return s
 }
 
-// Asks for the logs of those that are to be compared.
+// Asks implements ScopeWidener: it needs the logs of the members that are compared.
 func (p Snapshot) Asks(s *Scope) { s.Logs = p.Survivors }
 
 // saved holds when the file was saved since the run began.
@@ -44,7 +43,7 @@ func (p Snapshot) saved(v View) error {
 // Plan implements Procedure.
 func (p Snapshot) Plan(v View) (Plan, error) {
 	if p.Exists && p.saved(v) != nil {
-		return Plan{}, refuse("no-overwriting", "", "name another file", "%s is there already", p.File)
+		return Plan{}, refuse("no-overwriting", "", "give another file name", "%s already exists", p.File)
 	}
 	if p.Survivors && !(v.Linear && v.Votes().HasQuorum()) {
 		return p.fromSurvivors(v)
@@ -54,7 +53,7 @@ func (p Snapshot) Plan(v View) (Plan, error) {
 		if auth := votersAdmit(); auth.Holds(v) != nil {
 			return Plan{}, refusalOf(auth, auth.Holds(v))
 		}
-		return Plan{}, refuse("voters-answer", "", "look at it with: status", "%v", err)
+		return Plan{}, refuse("voters-answer", "", "to diagnose the cluster: status", "%v", err)
 	}
 	return p.plan(v, SaveSnapshot{To: p.File, From: v.HostOf(from)}, votersAdmit(), sameCluster(), p.quorate()), nil
 }
@@ -64,7 +63,7 @@ func (p Snapshot) plan(v View, act SaveSnapshot, needs ...Safeguard) Plan {
 	return Plan{
 		Needs:    needs,
 		ReadOnly: true,
-		Stages: []Stage{{"save the key space", []Step{
+		Stages: []Stage{{"save the snapshot", []Step{
 			{ID: StepSnapshot, Title: "save and verify", Act: act, Until: p.saved, Patience: Saving, Etcd: true},
 		}}},
 	}.ifOpen(v)
@@ -79,9 +78,9 @@ func (p Snapshot) quorate() Safeguard {
 				if v.Linear {
 					return nil
 				}
-				unheard = ", and they do not form a quorum: some are cut off from the others"
+				unheard = ", but they do not form a quorum: some are partitioned from the others"
 			}
-			return &Refusal{certain: !n.HasQuorum(), Found: fmt.Sprintf("%d of %d voters answer%s", n.Alive(), n.Voters, unheard), Needed: fmt.Sprintf("%d living voters", Quorum(n.Voters)),
-				Hint: "bring voters back; where they are lost, save what is left with: snapshot FILE -survivors"}
+			return &Refusal{certain: !n.HasQuorum(), Found: fmt.Sprintf("%d of %d voters answer%s", n.Alive(), n.Voters, unheard), Needed: fmt.Sprintf("%d available voters", Quorum(n.Voters)),
+				Hint: "bring the voters back; if they are permanently lost, save the remaining data: snapshot FILE -survivors"}
 		}}
 }

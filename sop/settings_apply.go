@@ -123,7 +123,7 @@ func settingsApplied(name string) Condition {
 	return func(v View) error {
 		_, changes, err := v.pendingChanges(name)
 		if err == nil && len(changes) > 0 {
-			err = fmt.Errorf("%s on %s is not the inventory's", changes[0].key, name)
+			err = fmt.Errorf("%s on %s differs from the inventory", changes[0].key, name)
 		}
 		return err
 	}
@@ -155,7 +155,7 @@ func settingsEditable(name string) Safeguard {
 				return err
 			}
 			if size := v.LookAt(name).DBSize; crowded(size, quotaIn(values)) {
-				return &Refusal{Host: name, Found: fmt.Sprintf("%s would be %s, and the database on %s has %s; the cluster would soon raise NOSPACE", quotaSetting, Bytes(quotaIn(values)), name, Bytes(size)),
+				return &Refusal{Host: name, Found: fmt.Sprintf("%s would be %s, and the database size on %s is %s; the cluster would soon raise NOSPACE", quotaSetting, Bytes(quotaIn(values)), name, Bytes(size)),
 					Needed: "a database of at most 80 % of the quota", Hint: "raise etcd_quota_backend_bytes in " + v.Inventory.Path}
 			}
 			if h := v.hostView(name); len(h.Facts.Trials) > 0 {

@@ -99,7 +99,7 @@ func (v View) provideFiles(name string, values settings.Values, from []string, d
 		there := func(v View) error {
 			facts, err := v.facts(name)
 			if err == nil && len(facts.Globs[dir]) == 0 {
-				err = fmt.Errorf("%s is not on %s", dir, name)
+				err = fmt.Errorf("%s does not exist on %s", dir, name)
 			}
 			return err
 		}

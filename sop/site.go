@@ -13,9 +13,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-// A Site is the ground that procedures stand on: the inventory and what is
-// kept beside it, the hosts, and a way to each member. It does not know
-// whether its hosts are machines or a lab's.
+// A Site is the environment in which procedures run: the inventory and the state next to
+// it, the hosts, and the connections to members. It does not know whether its hosts are
+// real or belong to a lab.
 type Site struct {
 	Inventory string // path of the inventory file or directory
 	Group     string // its group of etcd hosts
@@ -91,10 +91,10 @@ type Site struct {
 // ErrInventory says that the inventory cannot be used.
 var ErrInventory = errors.New("inventory")
 
-// ErrGround says that what the procedures stand on failed: a lab, SSH, Docker.
-var ErrGround = errors.New("the ground failed")
+// ErrGround is an infrastructure error: a lab, SSH or Docker failed.
+var ErrGround = errors.New("infrastructure error")
 
-// A Scope says what a look is about. The zero Scope asks the members only.
+// A Scope selects what an observation covers. The zero Scope queries only the members.
 type Scope struct {
 	AllHosts  bool     // look at every host
 	Host      string   // look at this host
@@ -134,7 +134,7 @@ func (s *Site) Close() error {
 	return errors.Join(errs...)
 }
 
-// Observe takes one look. It changes nothing, anywhere.
+// Observe observes the cluster once. It changes nothing.
 func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
 	v := View{Taken: s.Now(), waived: s.waived, badDonors: s.badDonors}
 	if err := s.readInventory(ctx, &v, scope); err != nil {
@@ -153,7 +153,7 @@ func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
 		if !scope.looksAt(h.Name, onlyClient(v, h.Name, scope, last)) {
 			old, ok := last.Host(h.Name)
 			if !ok {
-				old = HostView{Name: h.Name, Problem: "not looked at"}
+				old = HostView{Name: h.Name, Problem: "not inspected"}
 			}
 			v.Hosts[i] = old
 			continue

@@ -81,12 +81,12 @@ func (v View) outrun(name string) bool {
 // noneAhead: no survivor that failed as a donor has more than the one that takes its place.
 func noneAhead(from Survivor) Safeguard {
 	return Safeguard{Name: "survivors", Show: "etcdutl snapshot status DATA/member/snap/db",
-		Risk: "acknowledged writes that no other member has are given up",
+		Risk: "acknowledged writes that no other member has are lost",
 		Holds: func(v View) error {
 			var all refusals
 			for _, s := range v.Survivors() {
 				if why := v.badDonors[s.Host]; why != "" && isAhead(s, from) {
-					all = append(all, &Refusal{Host: s.Host, Needed: "a usable member that is as advanced",
+					all = append(all, &Refusal{Host: s.Host, Needed: "a usable member whose log is at least as long",
 						Found: fmt.Sprintf("no snapshot could be made of its data (%s); its log ends at %s, and that of the next member, %s, at %s", why, s.Log.Last, from.Host, from.Log.Last),
 						Hint:  "to use " + from.Host + " and lose the difference: -waive=survivors:" + s.Host})
 				}
@@ -98,7 +98,7 @@ func noneAhead(from Survivor) Safeguard {
 // noDonor refuses when every survivor is excluded.
 func (v View) noDonor() error {
 	var found []string
-	hint := "restore a snapshot that was taken before: restore FILE"
+	hint := "restore an earlier snapshot: restore FILE"
 	for _, s := range v.Survivors() {
 		why := v.badDonors[s.Host]
 		if why == "" {

@@ -83,7 +83,7 @@ func TestSurvivorWithAShorterLogNeedsAWaiver(t *testing.T) {
 		res := g.must(g.survivors(time.Now()))
 		require.Contains(t, strings.Join(res.Plan.Warnings, "\n"), "it is not used (waived), and writes that only it has are lost")
 		require.True(t, g.savedFrom(hosts[2]).Behind)
-		require.NotContains(t, g.must(g.restore(time.Now())).Plan.Warnings[0], "nothing is gone")
+		require.NotContains(t, g.must(g.restore(time.Now())).Plan.Warnings[0], "no data is lost")
 	})
 }
 

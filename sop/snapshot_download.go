@@ -229,7 +229,7 @@ func (c *trailerCheck) result() (Saved, error) {
 		return Saved{}, fmt.Errorf("%w: its %d bytes are not whole pages followed by a checksum", ErrSnapshot, c.size)
 	}
 	if got := c.sum.Sum(nil); !bytes.Equal(got, c.last) {
-		return Saved{}, fmt.Errorf("%w: its sha256 is %x, its trailer says %x", ErrSnapshot, got, c.last)
+		return Saved{}, fmt.Errorf("%w: its sha256 is %x, but the checksum at its end is %x", ErrSnapshot, got, c.last)
 	}
 	c.sum.Write(c.last)
 	return Saved{Bytes: c.size, SHA256: hex.EncodeToString(c.last), FileSHA: hex.EncodeToString(c.sum.Sum(nil))}, nil

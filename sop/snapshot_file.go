@@ -81,7 +81,7 @@ func (s *Saved) readBackend(f io.ReaderAt, strict bool) error {
 		return nil
 	})
 	if err == nil && !hasKeys {
-		err = errors.New("it has no bucket of keys, so it is not an etcd database")
+		err = errors.New("it has no key bucket, so it is not an etcd database")
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrSnapshot, err)
@@ -97,7 +97,7 @@ func (s *Saved) readBackend(f io.ReaderAt, strict bool) error {
 func (s *Saved) readRevision(k, value []byte, live *keyset.Set, strict bool) error {
 	const revisionBytes = 17 // a revision that deletes its key has one more
 	if len(k) < 8 {
-		return fmt.Errorf("a key of %d bytes is no revision", len(k))
+		return fmt.Errorf("a key of %d bytes is not a valid revision", len(k))
 	}
 	revision, deleted := int64(binary.BigEndian.Uint64(k)), len(k) > revisionBytes
 	s.Revision = max(s.Revision, revision)
@@ -145,9 +145,9 @@ func (s *Saved) keepLeader(kv *mvccpb.KeyValue, deleted bool) {
 	s.Leaders[string(kv.Key)] = string(kv.Value)
 }
 
-// SnapshotAdmits says why a user would not get into a cluster that is restored from
-// a snapshot, or would not be its root; nil where he would, and where authentication
-// is off in it.
+// SnapshotAdmits returns an error if a user could not log in, or would lack the root role,
+// in a cluster that is restored from a snapshot. It returns nil if authentication is off
+// in the snapshot.
 func SnapshotAdmits(path, user, password string) error {
 	plain, _, remove, err := plainSnapshot(context.Background(), path)
 	if err != nil {
@@ -165,19 +165,19 @@ func SnapshotAdmits(path, user, password string) error {
 		case auth == nil || !slices.Equal(auth.Get([]byte("authEnabled")), []byte{1}):
 			return nil
 		case user == "":
-			return errors.New("authentication is on in the snapshot, and no user is given")
+			return errors.New("authentication is enabled in the snapshot, and no user is given")
 		case users == nil || users.Get([]byte(user)) == nil:
-			return fmt.Errorf("authentication is on in the snapshot, and it has no user %s", user)
+			return fmt.Errorf("authentication is enabled in the snapshot, and it has no user %s", user)
 		}
 		var u authpb.User
 		if err := proto.Unmarshal(users.Get([]byte(user)), &u); err != nil {
 			return fmt.Errorf("user %s in the snapshot: %w", user, err)
 		}
 		if bcrypt.CompareHashAndPassword(u.Password, []byte(password)) != nil {
-			return fmt.Errorf("authentication is on in the snapshot, and %s has another password there", user)
+			return fmt.Errorf("authentication is enabled in the snapshot, and %s has a different password there", user)
 		}
 		if !slices.Contains(u.Roles, "root") {
-			return fmt.Errorf("authentication is on in the snapshot, and %s has not the role root there", user)
+			return fmt.Errorf("authentication is enabled in the snapshot, and %s does not have the root role there", user)
 		}
 		return nil
 	})
@@ -215,7 +215,7 @@ func ReadSnapshot(path string) (Saved, error) {
 	}
 	saved.Path, saved.Compressed, saved.NoChecksum = path, form.compressed, form.noChecksum
 	if saved.Revision == 0 {
-		return Saved{}, fmt.Errorf("%w: there is no key in it", ErrSnapshot)
+		return Saved{}, fmt.Errorf("%w: it contains no keys", ErrSnapshot)
 	}
 	beside, err := recordedBeside(path)
 	if errors.Is(err, fs.ErrNotExist) && saved.Compressed { // gzip renames the snapshot, but not its record
@@ -227,9 +227,9 @@ func ReadSnapshot(path string) (Saved, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		return saved, nil
 	case err != nil:
-		return Saved{}, fmt.Errorf("%w: what is recorded in %s.json cannot be read: %w", ErrSnapshot, path, err)
+		return Saved{}, fmt.Errorf("%w: its record %s.json cannot be read: %w", ErrSnapshot, path, err)
 	case beside.SHA256 != saved.SHA256:
-		return Saved{}, fmt.Errorf("%w: its sha256 is %s, %s.json is about one with %s", ErrSnapshot, saved.SHA256, path, beside.SHA256)
+		return Saved{}, fmt.Errorf("%w: its sha256 is %s, but %s.json records %s", ErrSnapshot, saved.SHA256, path, beside.SHA256)
 	}
 	saved.Taken, saved.From, saved.ClusterID, saved.Version, saved.Survivor = beside.Taken, beside.From, beside.ClusterID, beside.Version, beside.Survivor
 	saved.Behind = beside.Behind

@@ -139,7 +139,7 @@ func TestDamagedBackupsSayWhatIsWrong(t *testing.T) {
 		"gzip without its CRC":     {packed[:len(packed)-4], "gzip file is truncated"},
 		"gzip with a wrong CRC":    {overwritten(packed, len(packed)-8, "xxxx"), "gzip file is damaged"},
 		"gzip of a truncated file": {compress(t, snapshot[:len(snapshot)-100]), "it is truncated"},
-		"gzip of a damaged file":   {compress(t, overwritten(snapshot, 20000, "x")), "its trailer says"},
+		"gzip of a damaged file":   {compress(t, overwritten(snapshot, 20000, "x")), "the checksum at its end is"},
 		"truncated in a page":      {snapshot[:10000], "it is truncated"},
 		"truncated after a page":   {snapshot[:5*4096], "it is truncated: it has 5 of"},
 		"truncated after page 0":   {snapshot[:4096], "it is truncated"},

@@ -27,7 +27,7 @@ import (
 // of etcd knows how to apply what is in there. What it does not know to be
 // committed is kept as well, see RaftLog.alone.
 
-// A Survivor is a member whose data is there.
+// A Survivor is a member that still has its data.
 type Survivor struct {
 	Host    string
 	Log     RaftLog
@@ -35,7 +35,7 @@ type Survivor struct {
 	Serves  bool      // it answers, and has a vote
 }
 
-// Survivors are those whose logs could be read, those that serve first.
+// Survivors returns the members whose logs could be read, with the running ones first.
 func (v View) Survivors() []Survivor {
 	id := v.lostCluster()
 	var all []Survivor
@@ -152,7 +152,8 @@ func (p Snapshot) fromSurvivors(v View) (Plan, error) {
 				return Plan{}, refusalOf(n, err)
 			}
 		}
-		return Plan{}, refuse("survivors", "", cmp.Or(v.movedAside(v.lastHosts()...), "mount their disks, or restore a snapshot that was taken before: restore FILE"), "no host has data of a member")
+		return Plan{}, refuse("survivors", "", cmp.Or(v.movedAside(v.lastHosts()...), "mount the members' data disks, "+
+			"or restore an earlier snapshot: restore FILE"), "no host has member data")
 	}
 	needs = append(needs, dataGone(), noneAhead(from))
 	var plan Plan
@@ -167,7 +168,7 @@ func (p Snapshot) fromSurvivors(v View) (Plan, error) {
 	if !plan.Empty() {
 		best := slices.IndexFunc(all, func(s Survivor) bool { return s.Host == from.Host })
 		plan.Warnings = append(plan.Warnings, v.tellOf(all, best)...)
-		plan.Warnings = append(plan.Warnings, "what none of these has is lost; what is saved becomes a cluster with: restore "+shell.Quote(p.File))
+		plan.Warnings = append(plan.Warnings, "writes that none of these members has are lost; to create a cluster from the snapshot: restore "+shell.Quote(p.File))
 	}
 	return plan, nil
 }
@@ -186,9 +187,9 @@ func (v View) tellOf(all []Survivor, best int) []string {
 	for i, s := range all {
 		which := "has a log that ends"
 		if i == best {
-			which = "gives the snapshot: its log ends"
+			which = "is the source of the snapshot: its log ends"
 		}
-		line := fmt.Sprintf("%s %s at %s, and it knows %d to be committed", s.Host, which, s.Log.Last, s.Log.Commit)
+		line := fmt.Sprintf("%s %s at %s, and its commit index is %d", s.Host, which, s.Log.Last, s.Log.Commit)
 		if !s.Written.IsZero() {
 			line += "; last written " + s.Written.UTC().Format("2006-01-02 15:04:05 MST")
 		}
@@ -198,7 +199,7 @@ func (v View) tellOf(all []Survivor, best int) []string {
 		case why != "":
 			line += "; it is not used (" + why + ")"
 		case s.Log.Last.Compare(all[best].Log.Last) > 0:
-			line += "; its end was never committed: another knows different entries to be"
+			line += "; its last entries were never committed, because another member has committed different ones"
 		}
 		if i != best {
 			lines = append(lines, line)
@@ -206,7 +207,8 @@ func (v View) tellOf(all []Survivor, best int) []string {
 		}
 		lines = append([]string{line}, lines...)
 		if n := s.Log.Last.Index - min(s.Log.Commit, s.Log.Last.Index); n > 0 {
-			lines = append(lines, fmt.Sprintf("what its member was not told to be committed, the last %d of its entries, is kept: it may have been acknowledged", n))
+			lines = append(lines, fmt.Sprintf("the last %d entries of that log are not marked as committed, "+
+				"but are kept because they may have been acknowledged", n))
 		}
 	}
 	return lines
@@ -244,14 +246,14 @@ func (p Snapshot) replayed(v View, from Survivor, needs []Safeguard) Plan {
 	plan := Plan{
 		Needs: append(needs, still...),
 		Stages: []Stage{
-			{"bring a copy of its data to the end of its log", []Step{
-				{ID: StepMakeDir, Title: "make " + work, Host: h, Act: On{h, host.MakeDir{Path: work, Owner: "root", Group: "root", Mode: 0o700}}, Until: either(saved, dirThere(h, work))},
-				{ID: StepReplayLog, Title: "replay the log", Host: h, Act: On{h, replay}, Until: either(saved, hasCopy(h, file)), Patience: Saving, Needs: still},
+			{"replay the WAL in a copy of the member's data", []Step{
+				{ID: StepMakeDir, Title: "create " + work, Host: h, Act: On{h, host.MakeDir{Path: work, Owner: "root", Group: "root", Mode: 0o700}}, Until: either(saved, dirThere(h, work))},
+				{ID: StepReplayLog, Title: "replay the WAL", Host: h, Act: On{h, replay}, Until: either(saved, hasCopy(h, file)), Patience: Saving, Needs: still},
 			}},
-			{"save the key space", []Step{
+			{"save the snapshot", []Step{
 				{ID: StepFetchSnapshot, Title: "fetch and verify", Host: h, Act: BringSnapshot{Host: h, Path: file, To: p.File, Index: log.Last.Index}, Until: saved, Patience: Saving},
 			}},
-			{"clear up", []Step{deleteReplayDir(spec)}},
+			{"clean up", []Step{deleteReplayDir(spec)}},
 		},
 	}
 	return plan.ifOpen(v)
@@ -266,7 +268,7 @@ func (s *Site) bringSnapshot(ctx context.Context, a BringSnapshot, v View) (stri
 	}
 	hv, _ := v.Host(a.Host)
 	if hv.Log == nil {
-		return "", fmt.Errorf("make a snapshot: nothing is known of the log on %s", a.Host)
+		return "", fmt.Errorf("make a snapshot: the WAL on %s has not been read", a.Host)
 	}
 	d, err := startDownload(ctx, a.To, 0, func(ctx context.Context, w io.Writer) error {
 		sum := sha256.New()
@@ -282,7 +284,7 @@ func (s *Site) bringSnapshot(ctx context.Context, a BringSnapshot, v View) (stri
 		saved, err = d.wait(ctx)
 	}
 	if err == nil && saved.Index < a.Index {
-		err = fmt.Errorf("%w: the log is applied up to index %d in it, and not up to %d", ErrSnapshot, saved.Index, a.Index)
+		err = fmt.Errorf("%w: its applied index is %d instead of %d", ErrSnapshot, saved.Index, a.Index)
 	}
 	if err == nil {
 		saved, err = d.keep()
@@ -305,13 +307,13 @@ func (s *Site) bringSnapshot(ctx context.Context, a BringSnapshot, v View) (stri
 // survivorRead: it is known how far the member on a host came, if its data is there.
 func survivorRead(name string) Safeguard {
 	return Safeguard{Name: "survivors", Show: "systemctl status etcd; ls -A DATA",
-		Risk: "acknowledged writes that no other member has are given up",
+		Risk: "acknowledged writes that no other member has are lost",
 		Holds: func(v View) error {
-			const needed = "a look at every member that could have more than the others"
+			const needed = "access to the data of every member that may be ahead of the others"
 			h, ok := v.Host(name)
 			if !ok || !h.Reachable() {
-				return &Refusal{Host: name, Found: fmt.Sprintf("the host cannot be looked at%s", because(h.Problem)), Needed: needed,
-					Hint: "bring the host back, or into the inventory; if it is lost: -waive=survivors:" + name}
+				return &Refusal{Host: name, Found: fmt.Sprintf("the host cannot be inspected%s", because(h.Problem)), Needed: needed,
+					Hint: "bring the host back, or add it to the inventory; if it is permanently lost: -waive=survivors:" + name}
 			}
 			spec := v.Spec(name)
 			if err := hiddenIn(name, h.Facts, dataDirs(spec)...); err != nil {
@@ -319,11 +321,11 @@ func survivorRead(name string) Safeguard {
 			}
 			switch id := v.lostCluster(); {
 			case h.LogProblem != "":
-				return &Refusal{Host: name, Found: "how far its member came cannot be read: " + h.LogProblem, Needed: needed,
-					Hint: "if the others are known to have all that it has: -waive=survivors:" + name}
+				return &Refusal{Host: name, Found: "the member's WAL cannot be read: " + h.LogProblem, Needed: needed,
+					Hint: "if you are sure that the other members have all of its data: -waive=survivors:" + name}
 			case h.Log != nil && id != 0 && h.Log.Cluster != id:
-				return &Refusal{Host: name, Found: fmt.Sprintf("its data is of cluster %s, and %s is the one that was here", ID(h.Log.Cluster), ID(id)), Needed: needed,
-					Hint: "if its member was one of this cluster, look for where that data is; if not: -waive=survivors:" + name}
+				return &Refusal{Host: name, Found: fmt.Sprintf("the data on this host belongs to cluster %s, but this inventory's cluster is %s", ID(h.Log.Cluster), ID(id)), Needed: needed,
+					Hint: "if the host had a member of this cluster, find that member's data; if not: -waive=survivors:" + name}
 			}
 			return nil // it was read, or there is none: see dataGone
 		}}
@@ -333,14 +335,15 @@ func survivorRead(name string) Safeguard {
 // just not be mounted, and could have more than all that was found.
 func dataGone() Safeguard {
 	return Safeguard{Name: "survivors", Show: "findmnt; ls -A DATA",
-		Risk: "acknowledged writes that no other member has are given up",
+		Risk: "acknowledged writes that no other member has are lost",
 		Holds: func(v View) error {
 			names := slices.DeleteFunc(v.lastHosts(), func(name string) bool {
 				h, ok := v.Host(name)
 				return !ok || !h.Reachable() || h.Log != nil || h.LogProblem != ""
 			})
-			return refuseOn(names, Refusal{Found: "no data of a member is on " + strings.Join(names, ", ") + ": is the disk mounted?", Needed: "a look at every member that could have more than the others",
-				Hint: cmp.Or(v.movedAside(names...), "mount it, and run this again; for each host whose data is gone for good: -waive=survivors:HOST")}).or(nil)
+			return refuseOn(names, Refusal{Found: "there is no member data on " + strings.Join(names, ", ") + "; the data disk may not be mounted", Needed: "access to the data of every member that may be ahead of the others",
+				Hint: cmp.Or(v.movedAside(names...), "mount the disk and run the same command again; "+
+					"for each host whose data is permanently lost: -waive=survivors:HOST")}).or(nil)
 		}}
 }
 
@@ -351,7 +354,7 @@ func (v View) movedAside(names ...string) string {
 		dir := v.Spec(name).DataDir
 		for _, a := range slices.Backward(v.hostView(name).Facts.Dirs[dir].Aside) {
 			if a.Path != replayDir(v.Spec(name)) {
-				return fmt.Sprintf("data was set aside on %s: look into %s; to have it back, run this again after: %s", name, a.Path, v.onHost(name, shell.Sprintf("mv %s/member %s/", a.Path, dir)))
+				return fmt.Sprintf("data was set aside on %s, in %s; to use it, move it back and then run the same command again: %s", name, a.Path, v.onHost(name, shell.Sprintf("mv %s/member %s/", a.Path, dir)))
 			}
 		}
 	}
@@ -374,15 +377,15 @@ func oneLog() Safeguard {
 			if len(found) == 0 {
 				return nil
 			}
-			return &Refusal{Found: strings.Join(found, ", ") + ", and which of them was here is not remembered", Needed: "data of one cluster",
-				Hint: "set the data aside that is not of this cluster, or take its host off the inventory"}
+			return &Refusal{Found: strings.Join(found, ", ") + ", and no cluster ID is recorded for this inventory", Needed: "data of one cluster",
+				Hint: "move the other cluster's data away, or remove its host from the inventory"}
 		}}
 }
 
 // quorumIsLost: there is not enough data for the cluster to come up by itself.
 func quorumIsLost() Safeguard {
 	return Safeguard{Name: "data-quorum", Show: "systemctl status etcd; ls -A DATA",
-		Risk: "a cluster that would come up by itself is replaced by a new one",
+		Risk: "a cluster that would recover by itself is replaced by a new one",
 		Holds: func(v View) error {
 			n := len(v.lastHosts())
 			if v.Exists() {
@@ -397,8 +400,9 @@ func quorumIsLost() Safeguard {
 			if len(names) < Quorum(n) {
 				return nil
 			}
-			return &Refusal{Found: fmt.Sprintf("%d of %d members have their data: %s", len(names), n, strings.Join(names, ", ")), Needed: "a quorum that is lost for good",
-				Hint: "start etcd on these hosts, and look with: status; a quorum of them is the cluster as it was. If they do not start because their data is damaged: -waive=data-quorum"}
+			return &Refusal{Found: fmt.Sprintf("%d of %d members have their data: %s", len(names), n, strings.Join(names, ", ")), Needed: "a permanently lost quorum",
+				Hint: "start etcd on these hosts and check with status: they form a quorum, so the cluster recovers. " +
+					"If they do not start because their data is damaged: -waive=data-quorum"}
 		}}
 }
 
@@ -406,14 +410,15 @@ func quorumIsLost() Safeguard {
 // missing in what it gives.
 func hasApplied(s Survivor) Safeguard {
 	return Safeguard{Name: "log-applied", Show: "ETCDCTL_ENDPOINTS=MEMBER:2379 etcdctl endpoint status -w json",
-		Risk: "the last entries of its log are left out, which may have been acknowledged",
+		Risk: "the snapshot lacks the last entries of the member's log, which may have been acknowledged",
 		Holds: func(v View) error {
 			applied := v.LookAt(s.Host).Applied
 			if hv, _ := v.Host(s.Host); hv.Log == nil || hv.Log.Last.Index <= applied {
 				return nil
 			}
-			return &Refusal{Host: s.Host, Found: fmt.Sprintf("its log ends at index %d, and it has applied it up to %d: it was not told that the rest is committed", s.Log.Last.Index, applied), Needed: "all that it has",
-				Hint: "stop it (systemctl stop etcd), and run this again: it is brought to the end of its log then"}
+			return &Refusal{Host: s.Host, Found: fmt.Sprintf("the member's log ends at index %d, but it has applied only up to %d, "+
+				"because the rest is not marked as committed", s.Log.Last.Index, applied), Needed: "a snapshot with all entries of the member's log",
+				Hint: "stop etcd on that host (systemctl stop etcd) and run the same command again, which then replays the whole log"}
 		}}
 }
 
@@ -422,8 +427,8 @@ func isIdle(name string) Safeguard {
 	return Safeguard{Name: "stopped", Show: "systemctl is-active etcd",
 		Holds: func(v View) error {
 			if err := stopped(name)(v); err != nil {
-				return &Refusal{Host: name, Found: err.Error() + ", and serves nobody", Needed: "data that nobody writes to",
-					Hint: "stop it, and run this again: systemctl stop etcd"}
+				return &Refusal{Host: name, Found: err.Error() + ", but serves no requests", Needed: "data that no process is writing to",
+					Hint: "stop etcd on that host (systemctl stop etcd), then run the same command again"}
 			}
 			return nil
 		}}
@@ -433,7 +438,7 @@ func isIdle(name string) Safeguard {
 // an earlier run.
 func roomToReplay(name, replayed string) Safeguard {
 	return Safeguard{Name: "disk", Show: "df -h DATA",
-		Risk: "the host may run out of space in the middle; the data itself is only read",
+		Risk: "the host may run out of disk space during the copy; the original data is only read",
 		Holds: func(v View) error {
 			facts, err := v.facts(name)
 			if err != nil || hasCopy(name, replayed)(v) == nil {
@@ -448,7 +453,8 @@ func roomToReplay(name, replayed string) Safeguard {
 				}
 			}
 			if free := facts.Dirs[spec.DataDir].FreeBytes; free < need {
-				return &Refusal{Host: name, Found: fmt.Sprintf("%s are free for %s, which has %s", Bytes(free), spec.DataDir, Bytes(need)), Needed: "room for a copy", Hint: "make room there, and keep what was set aside: it may have what no member has"}
+				return &Refusal{Host: name, Found: fmt.Sprintf("%s are free for %s, which uses %s", Bytes(free), spec.DataDir, Bytes(need)), Needed: "room for a copy of the data", Hint: "free disk space on the host, " +
+					"but keep the data that was set aside: it may contain writes that no member has"}
 			}
 			return nil
 		}}

@@ -159,7 +159,7 @@ func TestRestoreOfSurvivorsThatServedAgain(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			plan, _, err := g.operator().Runner.Explain(context.Background(), g.restore(time.Now()))
 			require.NoError(t, err)
-			require.Contains(t, plan.Warnings[0], "how much that was is not known")
+			require.Contains(t, plan.Warnings[0], "their number is unknown")
 		})
 	}
 }
@@ -177,9 +177,9 @@ func TestSnapshotOfSurvivors(t *testing.T) {
 		op := g.operator()
 		res, err := op.do(g.survivors(time.Now()))
 		require.NoError(t, err, op.story())
-		require.Contains(t, res.Plan.Warnings[0], hosts[4]+" gives the snapshot: its log ends at term 2, index ")
+		require.Contains(t, res.Plan.Warnings[0], hosts[4]+" is the source of the snapshot: its log ends at term 2, index ")
 		require.Contains(t, strings.Join(res.Plan.Warnings, "\n"), hosts[3]+" has a log that ends at term 2, index ")
-		require.Contains(t, strings.Join(res.Plan.Warnings, "\n"), "the last 2 of its entries, is kept")
+		require.Contains(t, strings.Join(res.Plan.Warnings, "\n"), "the last 2 entries of that log are not marked as committed, but are kept")
 		saved, err := ReadSnapshot(g.file())
 		require.NoError(t, err)
 		require.True(t, saved.Survivor)
@@ -190,7 +190,7 @@ func TestSnapshotOfSurvivors(t *testing.T) {
 		op = g.operator()
 		res, err = op.do(g.restore(time.Now()))
 		require.NoError(t, err, op.story())
-		require.Contains(t, res.Plan.Warnings[0], "nothing is gone that any member had whose data could be read then")
+		require.Contains(t, res.Plan.Warnings[0], "no data is lost from any readable member")
 		require.Len(t, res.View.LivingVoters(), 5)
 
 		// It says nothing of what that cluster has written since.
@@ -200,7 +200,7 @@ func TestSnapshotOfSurvivors(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		plan, _, err := g.operator().Runner.Explain(context.Background(), g.restore(time.Now()))
 		require.NoError(t, err)
-		require.Contains(t, plan.Warnings[0], "how much that was is not known")
+		require.Contains(t, plan.Warnings[0], "their number is unknown")
 	})
 }
 
@@ -213,21 +213,21 @@ func TestSurvivorsRefused(t *testing.T) {
 		host             string
 		waive            string // lets it go on; empty where nothing does
 	}{
-		"a disk is away":   {func(g *ground) {}, "survivors", "no data of a member is on " + strings.Join(hosts[:3], ", ") + ": is the disk mounted?", hosts[1], "survivors:" + hosts[1]},
-		"a host is off":    {func(g *ground) { g.w.machines[hosts[2]].powerOff() }, "survivors", "cannot be looked at", hosts[2], "survivors:" + hosts[2]},
-		"a damaged log":    {func(g *ground) { g.holds(hosts[3], []byte("this is no log at all")) }, "survivors", "how far its member came cannot be read", hosts[3], "survivors:" + hosts[3]},
-		"another's data":   {func(g *ground) { g.holds(hosts[0], walHead(0xabc, 0xdef)) }, "survivors", "its data is of cluster def", hosts[0], "survivors:" + hosts[0]},
-		"nothing is left":  {func(g *ground) { g.lose(hosts[3], hosts[4]) }, "survivors", "no host has data", "", ""},
+		"a disk is away":   {func(g *ground) {}, "survivors", "there is no member data on " + strings.Join(hosts[:3], ", ") + "; the data disk may not be mounted", hosts[1], "survivors:" + hosts[1]},
+		"a host is off":    {func(g *ground) { g.w.machines[hosts[2]].powerOff() }, "survivors", "cannot be inspected", hosts[2], "survivors:" + hosts[2]},
+		"a damaged log":    {func(g *ground) { g.holds(hosts[3], []byte("this is no log at all")) }, "survivors", "the member's WAL cannot be read", hosts[3], "survivors:" + hosts[3]},
+		"another's data":   {func(g *ground) { g.holds(hosts[0], walHead(0xabc, 0xdef)) }, "survivors", "the data on this host belongs to cluster def", hosts[0], "survivors:" + hosts[0]},
+		"nothing is left":  {func(g *ground) { g.lose(hosts[3], hosts[4]) }, "survivors", "no host has member data", "", ""},
 		"a quorum is left": {func(g *ground) { g.comesBack(hosts[2]) }, "data-quorum", "3 of 5 members have their data", "", "data-quorum"},
-		"one of them runs": {func(g *ground) { g.w.machines[hosts[4]].powerOn(); time.Sleep(time.Second) }, "stopped", "is activating, and serves nobody", hosts[4], ""},
+		"one of them runs": {func(g *ground) { g.w.machines[hosts[4]].powerOn(); time.Sleep(time.Second) }, "stopped", "is activating, but serves no requests", hosts[4], ""},
 		"no room":          {func(g *ground) { g.w.machines[hosts[4]].free = 10 }, "disk", "are free", hosts[4], "disk"},
 		"not remembered, and of two": {func(g *ground) {
 			g.holds(hosts[0], walHead(0xabc, 0xdef))
 			require.NoError(g.t, os.Remove(g.dir+"/.etcdrill/cluster-id.etcd"))
-		}, "one-cluster", "which of them was here is not remembered", "", ""},
+		}, "one-cluster", "no cluster ID is recorded for this inventory", "", ""},
 		"a member that is not in the inventory": {func(g *ground) {
 			g.write(strings.Replace(inventoryText(5, "", ""), "        "+hosts[2]+": { etcd_seq: 3 } # host 3\n", "", 1))
-		}, "survivors", "cannot be looked at", hosts[2], "survivors:" + hosts[2]},
+		}, "survivors", "cannot be inspected", hosts[2], "survivors:" + hosts[2]},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, 5, func(g *ground) {

@@ -205,7 +205,7 @@ func (s *Site) giver(ctx context.Context, a SaveSnapshot, v View) (Member, error
 	if a.Only {
 		m, ok := v.At(a.From)
 		if !ok || m.Learner || !v.Alive(m) {
-			return Member{}, fmt.Errorf("save snapshot: the member on %s does not answer any more", a.From)
+			return Member{}, fmt.Errorf("save snapshot: the member on %s no longer answers", a.From)
 		}
 		return m, nil
 	}
@@ -225,8 +225,8 @@ func (s *Site) giver(ctx context.Context, a SaveSnapshot, v View) (Member, error
 	return slices.MaxFunc(all, func(a, b Member) int { return cmp.Compare(v.LookOf(a.ID).Applied, v.LookOf(b.ID).Applied) }), nil
 }
 
-// ErrSnapshot says that a file is no sound snapshot.
-var ErrSnapshot = errors.New("not a sound snapshot")
+// ErrSnapshot means that a file is not a valid snapshot.
+var ErrSnapshot = errors.New("not a valid snapshot")
 
 func (s *Site) snapshotsDir() string { return filepath.Join(s.State, "snapshots") }
 
@@ -244,8 +244,8 @@ func (s *Site) room() int64 {
 	return room
 }
 
-// FreeBytes is what may still be written where a path is, or would be; zero where
-// that cannot be told.
+// FreeBytes returns the free space on the filesystem that holds a path, or would hold it.
+// It returns zero if that is unknown.
 func FreeBytes(path string) int64 {
 	var disk unix.Statfs_t
 	for unix.Statfs(path, &disk) != nil {

@@ -42,11 +42,11 @@ func (v View) checkHosts(names []string) error {
 			return refuse("known-host", "", hint, "%q is not in group %s of the inventory", h, v.Wanted.Name)
 		}
 		if slices.Contains(names[:i], h) {
-			return refuse("valid-hosts", h, hint, "%s is named twice", h)
+			return refuse("valid-hosts", h, hint, "%s is given twice", h)
 		}
 	}
 	if len(names) == 0 {
-		return refuse("valid-hosts", "", hint, "no host is named")
+		return refuse("valid-hosts", "", hint, "no host is given")
 	}
 	return nil
 }
@@ -114,7 +114,7 @@ func awaitMembers(v View, names []string) Stage {
 			}
 			return nil
 		}
-		stage.Steps = append(stage.Steps, Step{ID: StepWaitMember, Title: "wait until it answers", Host: h, Until: All(comesUp(h), follows), Patience: Starting, Etcd: true, Sees: &Glimpse{Unit: true}})
+		stage.Steps = append(stage.Steps, Step{ID: StepWaitMember, Title: "wait until the member answers", Host: h, Until: All(comesUp(h), follows), Patience: Starting, Etcd: true, Sees: &Glimpse{Unit: true}})
 	}
 	return stage
 }
@@ -141,14 +141,15 @@ func hasItsData(name string) Safeguard {
 			var found string
 			switch {
 			case s.data == dataMissing:
-				found = "there is no data of a member in " + v.Spec(name).DataDir
+				found = "there is no member data in " + v.Spec(name).DataDir
 			case s.data == dataForeign:
-				found = fmt.Sprintf("its data is of cluster %s, and this is cluster %s", ID(s.owner.Cluster), ID(v.ownID()))
+				found = fmt.Sprintf("the data on this host belongs to cluster %s, but this is cluster %s", ID(s.owner.Cluster), ID(v.ownID()))
 			case s.data == dataRemoved:
-				found = fmt.Sprintf("its data is of member %s, which is not the member of this host", ID(s.owner.Member))
+				found = fmt.Sprintf("the data on this host belongs to member %s, which is not this host's current member", ID(s.owner.Member))
 			default:
 				return nil
 			}
-			return &Refusal{Host: name, Found: found, Needed: "the member's own data", Hint: "mount its disk if that is missing; status shows how to rebuild the member"}
+			return &Refusal{Host: name, Found: found, Needed: "the member's own data", Hint: "if the data disk is not mounted, mount it; " +
+				"otherwise status shows how to rebuild the member"}
 		}}
 }

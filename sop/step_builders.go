@@ -44,7 +44,8 @@ func (v View) fixtures(p Plan) []string {
 		}
 		hv, _ := v.Host(on.Host)
 		for _, mount := range hv.Facts.Dirs[dir].Below {
-			all = append(all, fmt.Sprintf("on %s a disk is mounted at %s, so that %s cannot be emptied: once etcd is stopped there, umount %s and give the same command again", on.Host, mount, dir, mount))
+			all = append(all, fmt.Sprintf("on %s a disk is mounted at %s, so %s cannot be emptied: once etcd is stopped there, "+
+				"run umount %s, then run the same command again", on.Host, mount, dir, mount))
 		}
 	}
 	return all
@@ -97,7 +98,7 @@ func snapshotBefore(made Condition, v View, not ...string) Step {
 	}
 	saved := func(v View) error {
 		if s := v.Admin.Snapshot; s != nil && slices.Contains(wrong, s.From) {
-			return errors.New("the newest snapshot is of a member whose data is wrong")
+			return errors.New("the newest snapshot was taken from a member with corrupt data")
 		}
 		return snapshotFresh(v)
 	}
@@ -108,13 +109,14 @@ func snapshotBefore(made Condition, v View, not ...string) Step {
 // etcd ends when it cannot write its log.
 func roomToSave() Safeguard {
 	return Safeguard{Name: "snapshot-room", Show: "df -h .etcdrill",
-		Risk: "the disk of the admin host runs full, and an etcd that lives there ends",
+		Risk: "the admin host's disk may fill up, which would crash any etcd member on that host",
 		Holds: func(v View) error {
 			size, _ := v.copying()
 			need := size + walRoom
 			if room := v.Admin.Room; room > 0 && room < need {
-				return &Refusal{Found: fmt.Sprintf("on the admin host %s are free for a snapshot, and the database has %s", Bytes(room), Bytes(size)),
-					Needed: Bytes(need) + ": the database, and two segments of the log of an etcd that may live there", Hint: "make room there: old snapshots in .etcdrill/snapshots may go"}
+				return &Refusal{Found: fmt.Sprintf("the admin host has %s free for a snapshot, and the database size is %s", Bytes(room), Bytes(size)),
+					Needed: Bytes(need) + ": the database size, and two WAL segments for an etcd member that may run on the admin host", Hint: "free disk space on the admin host, " +
+						"for example by deleting old snapshots in .etcdrill/snapshots"}
 			}
 			return nil
 		}}
@@ -139,12 +141,13 @@ func reachesBack(name string) Safeguard {
 				}
 				problem, asked := facts.Dials[url]
 				if asked && problem != "" {
-					return &Refusal{Host: v.HostOf(m), Found: fmt.Sprintf("it cannot reach %s: %s", url, problem), Needed: "the peer ports are open both ways", Hint: "look at the firewall"}
+					return &Refusal{Host: v.HostOf(m), Found: fmt.Sprintf("the host cannot reach %s: %s", url, problem), Needed: "peer ports that are open in both directions", Hint: "open the peer port in the firewall, then run the same command again"}
 				}
 				reached = reached || asked
 			}
 			if !reached {
-				return &Refusal{Host: name, Found: "no voter's host could be asked to try its peer port", Needed: "one that reaches it"}
+				return &Refusal{Host: name, Found: "the new member's peer port could not be tested, because no voter's host is reachable", Needed: "at least one voter's host that can connect to the port",
+					Hint: "restore SSH access to a voter's host, then run the same command again"}
 			}
 			return nil
 		}}
@@ -183,7 +186,7 @@ func prepare(v View, h string) []Step {
 	}
 	for _, d := range l.Dirs() {
 		at := config.OwnedFile{Path: d, Owner: "root", Group: "root", Mode: 0o755}
-		steps = append(steps, Step{ID: StepMakeDir, Title: "make " + d, Host: h, Act: On{h, host.MakeDir{Path: d, Owner: at.Owner, Group: at.Group, Mode: at.Mode}}, Until: dirThere(h, d)})
+		steps = append(steps, Step{ID: StepMakeDir, Title: "create " + d, Host: h, Act: On{h, host.MakeDir{Path: d, Owner: at.Owner, Group: at.Group, Mode: at.Mode}}, Until: dirThere(h, d)})
 	}
 	steps = append(steps, guarded(makeDir(h, l.Place(config.DataDirectory(spec.DataDir))), etcdUser(h)))
 	if spec.WALDir != "" {
@@ -223,7 +226,7 @@ func dirThere(name, path string) Condition {
 			return err
 		}
 		if !facts.Dirs[path].Exists {
-			return fmt.Errorf("%s is not on %s", path, name)
+			return fmt.Errorf("%s does not exist on %s", path, name)
 		}
 		return nil
 	}
@@ -239,7 +242,7 @@ func fileThere(name, path string) Condition {
 			return err
 		}
 		if !facts.Files[path].Exists {
-			return fmt.Errorf("%s is not on %s", path, name)
+			return fmt.Errorf("%s does not exist on %s", path, name)
 		}
 		return nil
 	}
@@ -259,7 +262,7 @@ func notMasked(name string) Condition {
 }
 
 func makeDir(h string, d config.OwnedFile) Step {
-	return Step{ID: StepMakeDir, Title: "make " + d.Path, Host: h, Act: On{h, host.MakeDir{Path: d.Path, Owner: d.Owner, Group: d.Group, Mode: d.Mode}}, Until: hasDir(h, d)}
+	return Step{ID: StepMakeDir, Title: "create " + d.Path, Host: h, Act: On{h, host.MakeDir{Path: d.Path, Owner: d.Owner, Group: d.Group, Mode: d.Mode}}, Until: hasDir(h, d)}
 }
 
 func removeFile(id StepID, h, path, title string) Step {
@@ -267,7 +270,7 @@ func removeFile(id StepID, h, path, title string) Step {
 }
 
 func daemonReload(h string) Step {
-	return Step{ID: StepDaemonReload, Title: "let systemd read the unit", Host: h, Act: On{h, host.Systemctl{Verb: host.DaemonReload}}, Until: loaded(h)}
+	return Step{ID: StepDaemonReload, Title: "reload systemd's unit files", Host: h, Act: On{h, host.Systemctl{Verb: host.DaemonReload}}, Until: loaded(h)}
 }
 
 func disableUnit(v View, h string) Step {

@@ -33,7 +33,7 @@ func (p StopMember) Plan(v View) (Plan, error) {
 		if s := v.stateOf(h); s.data == dataForeign {
 			plan.Needs = append(plan.Needs, ownData(h))
 		} else if v.Linear && s.alive && !s.member.Learner {
-			steps = append(steps, Step{ID: StepTransferLeader, Title: "hand over the leadership", Host: h, Act: MoveLeader{From: h, To: staying},
+			steps = append(steps, Step{ID: StepTransferLeader, Title: "transfer the leadership", Host: h, Act: MoveLeader{From: h, To: staying},
 				Until: either(stopped(h), leadsAmongOthers(s.member.ID, h)), Patience: Electing, Etcd: true, Needs: []Safeguard{hasHeir(h, staying...)}})
 		}
 		stop := guarded(stopUnit(v, h), keepsQuorum(p.Hosts))

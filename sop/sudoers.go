@@ -5,9 +5,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// SudoRules are what has to be allowed on the hosts of a group, and on those
-// whose files name its members: the one command, for each user that hosts are
-// reached as. A host that the inventory names no user for is reached as user.
+// SudoRules returns the sudoers rules that the hosts of a group and of its clients need:
+// one command for each SSH user. user is the default for hosts that have no user in the
+// inventory.
 func SudoRules(inv *inventory.Inventory, g *inventory.Group, user, command string) []config.SudoRule {
 	var rules []config.SudoRule
 	add := func(h inventory.Host) {

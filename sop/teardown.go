@@ -20,7 +20,7 @@ func takingDown(auth Safeguard) Plan {
 
 // forgetCluster lets another cluster take the place of this one in the inventory.
 func forgetCluster(title string) Stage {
-	return Stage{title, []Step{{ID: StepForgetClusterID, Title: "forget the cluster's ID", Act: Remember{Forget: true}, Until: remembers(0)}}}
+	return Stage{title, []Step{{ID: StepForgetClusterID, Title: "delete the recorded cluster ID", Act: Remember{Forget: true}, Until: remembers(0)}}}
 }
 
 // mayReplace is the safeguard table of createCluster and destroyCluster.
@@ -35,9 +35,9 @@ func mayReplace(v View, clean, safeguard *bool) error {
 	at := v.hostsWithEtcd()
 	switch {
 	case guarded:
-		return refuse("etcd_safeguard", at[0], "it protects this cluster; to override it for one run: -safeguard=false", "etcd_safeguard is true and etcd is on %s", strings.Join(at, ", "))
+		return refuse("etcd_safeguard", at[0], "the variable protects this cluster; to override it for one run: -safeguard=false", "etcd_safeguard is true, and etcd exists on %s", strings.Join(at, ", "))
 	case !mayClean:
-		return refuse("etcd_clean", at[0], "to override it for one run: -clean=true", "etcd_clean is false and etcd is on %s", strings.Join(at, ", "))
+		return refuse("etcd_clean", at[0], "to override it for one run: -clean=true", "etcd_clean is false, and etcd exists on %s", strings.Join(at, ", "))
 	}
 	return nil
 }
@@ -52,17 +52,17 @@ func saveFirst(v View, since time.Time) []Stage {
 		if !v.Exists() {
 			return nil
 		}
-		return fmt.Errorf("the cluster is still there")
+		return fmt.Errorf("the cluster still exists")
 	}
 	recent := func(v View) error {
 		if s := v.Admin.Snapshot; s != nil && s.Taken.Before(since) {
-			return errors.New("the newest snapshot is from before this run")
+			return errors.New("the newest snapshot was taken before this run")
 		}
 		return nil
 	}
 	save := snapshotBefore(none, v)
 	save.Until = either(none, All(recent, save.Until))
-	return []Stage{{"save what is there", []Step{save}}}
+	return []Stage{{"back up the old cluster", []Step{save}}}
 }
 
 // stopAll stops every member, the leader last: one that stops with the others tries
@@ -83,7 +83,7 @@ func stopAll(v View) []Stage {
 		}
 	}
 	if len(last) > 0 {
-		return []Stage{{"stop every member but the leader", abreast(stop)}, {"stop the leader", last}}
+		return []Stage{{"stop every member except the leader", abreast(stop)}, {"stop the leader", last}}
 	}
 	return []Stage{{"stop every member", abreast(stop)}}
 }
@@ -105,18 +105,19 @@ func takeDown(v View, stamp string) []Stage {
 	}
 	stages := slices.Concat(saveFirst(v, time.Time{}), recordAuth(v), stopAll(v))
 	stages = append(stages, Stage{"set the data aside", abreast(aside)})
-	return append(stages, forgetCluster("forget the old cluster"))
+	return append(stages, forgetCluster("delete the record of the old cluster"))
 }
 
 // allReachable: a host that cannot be looked at could come back with its old
 // data, and cannot be fenced.
 func allReachable() Safeguard {
-	return Safeguard{Name: "unreachable", Show: "ssh HOST true", Risk: "a host that comes back with an old member disturbs or corrupts the cluster",
+	return Safeguard{Name: "unreachable", Show: "ssh HOST true", Risk: "if that host comes back, its old member can disrupt or corrupt the cluster",
 		Holds: func(v View) error {
 			var all refusals
 			for _, h := range v.Wanted.Hosts {
 				if hv, ok := v.Host(h.Name); !ok || !hv.Reachable() {
-					all = append(all, &Refusal{Host: h.Name, Found: h.Name + " cannot be reached: " + hv.Problem, Needed: "a look at every host before the first is touched"})
+					all = append(all, &Refusal{Host: h.Name, Found: h.Name + " cannot be reached: " + hv.Problem, Needed: "SSH access to every host before the first change",
+						Hint: "bring the host back; or make sure that etcd never starts there again, then add -waive=unreachable:" + h.Name})
 				}
 			}
 			return all.or(nil)
@@ -135,17 +136,19 @@ func (v View) silent() []string {
 
 // tooSilent refuses for silent members.
 func (v View) tooSilent(on []string, needed string) refusals {
-	return refuseOn(on, Refusal{Found: fmt.Sprintf("etcd runs on %s and does not answer us, which says nothing of whether it serves others: %s", strings.Join(on, ", "), short(v.LookAt(on[0]).Problem)),
-		Needed: needed, Hint: "where its port cannot be reached from here: -tunnel; if it serves nobody, stop it there: systemctl stop etcd"})
+	return refuseOn(on, Refusal{Found: fmt.Sprintf("etcd is running on %s and does not answer the admin host, but it may still serve other clients: %s", strings.Join(on, ", "), short(v.LookAt(on[0]).Problem)),
+		Needed: needed, Hint: "if its client port cannot be reached from here, add -tunnel; if it serves no clients, " +
+			"stop it on that host: systemctl stop etcd"})
 }
 
 // noneSilent: what is to be taken down answers, so that it is known what it is, and
 // that a snapshot of it can be saved first. With a quorum it is known without the rest.
 func noneSilent() Safeguard {
-	return Safeguard{Name: "silent-members", Show: "systemctl status etcd; etcdctl endpoint status", Risk: "a cluster that serves others is taken down, and no snapshot of it is saved first",
+	return Safeguard{Name: "silent-members", Show: "systemctl status etcd; etcdctl endpoint status", Risk: "a cluster that still serves other clients is " +
+		"taken down without a snapshot",
 		Holds: func(v View) error {
 			if silent := v.silent(); len(silent) > 0 && !v.Votes().HasQuorum() {
-				return v.tooSilent(silent, "an answer of what is to be taken down").or(nil)
+				return v.tooSilent(silent, "an answer from the cluster that would be taken down").or(nil)
 			}
 			return nil
 		}}
@@ -164,7 +167,7 @@ func noForeignMembers() Safeguard {
 				}
 			}
 			if len(extra) > 0 {
-				return &Refusal{Found: "members and not in the inventory: " + strings.Join(extra, ", "), Needed: "an inventory that names every member", Hint: "correct " + v.Inventory.Path}
+				return &Refusal{Found: "in the cluster but not in the inventory: " + strings.Join(extra, ", "), Needed: "an inventory that names every member", Hint: "correct " + v.Inventory.Path}
 			}
 			return nil
 		}}
@@ -174,11 +177,12 @@ func noForeignMembers() Safeguard {
 // the inventory has them all. Those that it lacks may serve without these.
 func noAbsentPeers() Safeguard {
 	return Safeguard{Name: "absent-peers", Show: "grep ETCD_INITIAL_CLUSTER etcd.conf",
-		Risk: "members on other hosts may serve, and would be a second cluster, or lose their quorum",
+		Risk: "members on other hosts may be running; they would form a second cluster (split brain) or lose their quorum",
 		Holds: func(v View) error {
 			if name, peers := v.absentPeers(); len(peers) > 0 {
-				return &Refusal{Host: name, Found: fmt.Sprintf("no member answers, and the one of %s last knew of others that the inventory does not have: %s", name, strings.Join(peers, ", ")),
-					Needed: "an inventory that names every member", Hint: "is this an old copy of " + v.Inventory.Path + "? Correct it; if they were removed before: -waive=absent-peers"}
+				return &Refusal{Host: name, Found: fmt.Sprintf("no member answers, and the configuration on %s lists members that are "+
+					"not in the inventory: %s", name, strings.Join(peers, ", ")),
+					Needed: "an inventory that names every member", Hint: "if this is an outdated copy of the inventory, correct " + v.Inventory.Path + "; if those members were removed earlier: -waive=absent-peers"}
 			}
 			return nil
 		}}
@@ -216,8 +220,9 @@ func oneID() Safeguard {
 		Holds: func(v View) error {
 			for _, l := range v.Looks {
 				if l.Answers() && l.ClusterID != v.ClusterID() {
-					return &Refusal{Host: l.Host, Found: fmt.Sprintf("%s is of cluster %s, the others are of %s (cluster ID mismatch)", l.Endpoint, ID(l.ClusterID), ID(v.ClusterID())),
-						Needed: "one cluster ID on all endpoints", Hint: "take the odd one out first: it is not this cluster's"}
+					return &Refusal{Host: l.Host, Found: fmt.Sprintf("%s belongs to cluster %s, but the other members belong to %s "+
+						"(cluster ID mismatch)", l.Endpoint, ID(l.ClusterID), ID(v.ClusterID())),
+						Needed: "one cluster ID on all endpoints", Hint: "this host belongs to another cluster: remove it from the inventory first"}
 				}
 			}
 			return nil

@@ -52,7 +52,7 @@ func TestSnapshotWithoutQuorum(t *testing.T) {
 		g.w.machines[hosts[1]].powerOff()
 		g.cutOff(hosts[2])
 		r := g.refusal(g.operator(), Snapshot{File: g.file(), Since: time.Now()}, "quorum")
-		require.Contains(g.t, r.Found, "2 of 3 voters answer, and they do not form a quorum")
+		require.Contains(g.t, r.Found, "2 of 3 voters answer, but they do not form a quorum")
 	})
 }
 
@@ -125,7 +125,7 @@ func TestDiskHangsMeanwhile(t *testing.T) {
 		never       string
 		safeguard   string
 	}{
-		{"wait until it answers", hosts[1], func() Procedure { return Restart{Since: time.Now(), Soak: 5 * time.Second} }, "systemctl restart etcd.service on " + hosts[2], "voters-keep-up"},
+		{"wait until the member answers", hosts[1], func() Procedure { return Restart{Since: time.Now(), Soak: 5 * time.Second} }, "systemctl restart etcd.service on " + hosts[2], "voters-keep-up"},
 		{"start etcd", hosts[3], func() Procedure { return AddMember{Host: hosts[3]} }, "promote at", "voters-keep-up"},
 		{"save a snapshot", "", func() Procedure { return RemoveMember{Host: hosts[2], Stamp: stampNow()} }, "remove at", "probe-write"},
 	} {

@@ -11,13 +11,12 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// Upgrade lets every member run another version of etcd, one at a time:
-// followers first, the leader last and after it has handed over.
+// Upgrade is a rolling upgrade: one member at a time, followers first, and the leader
+// last, after a leadership transfer.
 //
-// It goes one minor version at a time, as etcd itself does. Until the last
-// member runs the new one the cluster stays at its cluster version, and each
-// member can go back to its old binary, which is kept beside the new one; from
-// then on only Down leads back.
+// Like etcd, it moves one minor version at a time. Until the last member runs the new
+// version, the cluster version stays the same, and each member can roll back to its old
+// binary, which is kept next to the new one. After that, only Down can roll back.
 type Upgrade struct {
 	Version string // a release: "3.6.16"
 	// Down asks to go to an older version.
@@ -33,24 +32,25 @@ func (p Upgrade) String() string {
 	return "upgrade " + p.Version
 }
 
-// Target is the version whose whereabouts on the hosts are looked for.
+// Target implements VersionTargeter.
 func (p Upgrade) Target() string { return p.Version }
 
-// Deep reports whether the member list in every member's backend has to be read:
-// where the etcd that comes goes by it and the one that runs does not. A member
-// writes its backend out for that, so it is not asked where there is no way.
+// Deep implements BackendInspector. The stored member lists are needed if the new version
+// uses them and the running one does not. Each member has to send its whole backend, so
+// they are not read if the upgrade would be refused anyway.
 func (p Upgrade) Deep(v View) bool {
 	to, err := p.path(v)
 	return err == nil && (!p.Down && to.line() == "3.6" || listsForRoot(to))
 }
 
-// Awaits is a member that an earlier run restarted just before it was cut off.
+// Awaits implements Awaiter: it waits for a member that an interrupted run has just
+// restarted.
 func (p Upgrade) Awaits(v View) error { return runningAnswer(v) }
 
 // Plan implements Procedure.
 func (p Upgrade) Plan(v View) (Plan, error) {
 	if !v.Exists() {
-		return Plan{}, v.nobody(p.byHand(v, "look at it with: status"))
+		return Plan{}, v.nobody(p.byHand(v, "to diagnose the cluster: status"))
 	}
 	to, err := p.path(v)
 	if err != nil {
@@ -68,7 +68,7 @@ func (p Upgrade) Plan(v View) (Plan, error) {
 		h := v.HostOf(m)
 		plan.Stages = append(plan.Stages, Stage{"upgrade " + v.MemberName(h), p.member(v, h)})
 	}
-	plan.Stages = append(plan.Stages, Stage{"agree on the cluster version", []Step{
+	plan.Stages = append(plan.Stages, Stage{"wait for the cluster version", []Step{
 		{ID: StepWaitClusterVersion, Title: "wait for cluster version " + to.line(), Until: All(clusterIs(to.line()), notDowngrading), Patience: Starting, Etcd: true},
 	}})
 	plan.Stages = slices.DeleteFunc(plan.Stages, func(s Stage) bool { return len(s.Steps) == 0 })
@@ -98,12 +98,13 @@ func (p Upgrade) warnings(v View, to release) []string {
 	low, _ := v.span()
 	switch {
 	case !p.Down && low.steps(to) > 0:
-		all = append(all, fmt.Sprintf("once the last member runs %s the cluster version is %s: from then on the only way back is: upgrade %s -downgrade", p.Version, to.line(), low))
+		all = append(all, fmt.Sprintf("once the last member runs %s, the cluster version becomes %s; after that, the only rollback is: "+
+			"upgrade %s -downgrade", p.Version, to.line(), low))
 	case !p.Down && v.downgrading():
-		all = append(all, "a downgrade is under way, and is cancelled")
+		all = append(all, "a downgrade is in progress and will be cancelled")
 	}
 	if newer, ok := newest(to.line()); ok && to.compare(newer) > 0 {
-		all = append(all, fmt.Sprintf("etcdrill was tried with %s and not with %s", newer, to))
+		all = append(all, fmt.Sprintf("etcdrill was tested with etcd %s, not with %s", newer, to))
 	}
 	return all
 }
@@ -123,7 +124,7 @@ func (p Upgrade) back(v View) string {
 // bring puts the new etcd beside the one that runs, wherever it comes from the
 // admin host.
 func (p Upgrade) bring(v View) Stage {
-	stage := Stage{Title: "bring etcd " + p.Version + " to the hosts"}
+	stage := Stage{Title: "copy etcd " + p.Version + " to the hosts"}
 	b := v.Admin.Binary
 	if b == nil || b.Version != "" && b.Version != p.Version {
 		return stage // there is none, or it is another, and what is beside is all there is
@@ -132,7 +133,7 @@ func (p Upgrade) bring(v View) Stage {
 		h := v.HostOf(m)
 		put, _ := v.etcdFor().(host.PutProgram)
 		put.Path = besidePath(v.layout().Binary, p.Version)
-		stage.Steps = append(stage.Steps, Step{ID: StepSendRelease, Title: "bring etcd " + p.Version, Host: h, Act: On{h, put}, Until: either(installedIs(h, p.Version), besideIs(h, p.Version)),
+		stage.Steps = append(stage.Steps, Step{ID: StepSendRelease, Title: "copy etcd " + p.Version, Host: h, Act: On{h, put}, Until: either(installedIs(h, p.Version), besideIs(h, p.Version)),
 			Needs: []Safeguard{toBeHad(p.Version, h)}})
 	}
 	return stage
@@ -149,10 +150,10 @@ func (p Upgrade) turn(v View, to release) []Stage {
 	low, high := v.span()
 	switch {
 	case p.Down && to.steps(high) > 0:
-		return []Stage{{"let the cluster go down", []Step{
+		return []Stage{{"enable the downgrade", []Step{
 			{ID: StepEnableDowngrade, Title: "enable the downgrade to " + to.line(), Act: Downgrade{to.line()}, Until: either(clusterIs(to.line()), downgradingTo(to.line())), Etcd: true,
 				Needs: changeNeeds("", everyVoterAnswers())},
-			{ID: StepWaitStorageVersion, Title: "wait until the data is in the form of " + to.line(), Until: storedAs(to.line()), Patience: Starting, Etcd: true, Nudge: true},
+			{ID: StepWaitStorageVersion, Title: "wait for storage version " + to.line(), Until: storedAs(to.line()), Patience: Starting, Etcd: true, Nudge: true},
 		}}}
 	case !p.Down && to.line() == "3.7" && low.line() == "3.6" && downgradingTo("3.6")(v) != nil:
 		// Also where some run 3.7 already, since nobody can tell who has put it there. But a
@@ -192,7 +193,7 @@ func (p Upgrade) member(v View, h string) []Step {
 	hv, _ := v.Host(h)
 	if old := hv.Facts.Etcd.Version; old != "" && old != p.Version {
 		keep := host.CopyProgram{From: l.Binary, Path: besidePath(l.Binary, old)}
-		steps = append(steps, Step{ID: StepBackUpRelease, Title: "keep etcd " + old, Host: h, Act: On{h, keep}, Until: either(installedIs(h, p.Version), besideIs(h, old))})
+		steps = append(steps, Step{ID: StepBackUpRelease, Title: "back up etcd " + old, Host: h, Act: On{h, keep}, Until: either(installedIs(h, p.Version), besideIs(h, old))})
 	}
 	put := Step{ID: StepInstallRelease, Title: "put etcd " + p.Version + " in place", Host: h, Until: installedIs(h, p.Version), Needs: []Safeguard{toBeHad(p.Version, h)}}
 	if p.packaged(v, h) {
@@ -210,7 +211,7 @@ func (p Upgrade) member(v View, h string) []Step {
 	return append(steps,
 		Step{ID: StepRestart, Title: "restart etcd", Host: h, Act: On{h, host.Systemctl{Verb: host.Restart, Unit: v.unit(), NoBlock: true}}, Until: done, Patience: Starting, Etcd: true, Try: true,
 			Needs: changeNeeds("", everyVoterAnswers(p.fallen(v)...), canRestart(h), readsConfiguration(h), votersKeepUp(), notLeading(m.ID), accepts(p.Version, h))},
-		Step{ID: StepWaitMember, Title: "wait until it answers", Host: h, Until: All(answers(h), hasLeader, keptUp(h)), Patience: Starting, Etcd: true},
+		Step{ID: StepWaitMember, Title: "wait until the member answers", Host: h, Until: All(answers(h), hasLeader, keptUp(h)), Patience: Starting, Etcd: true},
 		Step{ID: StepSoak, Title: "soak", Host: h, Until: ranFor(h, p.Soak), Patience: Settling, Longer: p.Soak},
 	)
 }
@@ -265,7 +266,7 @@ func installedIs(name, version string) Condition {
 			return err
 		}
 		if b := facts.Etcd; b.Version != version {
-			return fmt.Errorf("etcd in %s of %s is %s%s", v.layout().Binary, name, orNone(b.Version), because(b.Problem))
+			return fmt.Errorf("the version of %s on %s is %s%s", v.layout().Binary, name, orNone(b.Version), because(b.Problem))
 		}
 		return nil
 	}
@@ -280,7 +281,7 @@ func besideIs(name, version string) Condition {
 		}
 		at := besidePath(v.layout().Binary, version)
 		if b := facts.Programs[at]; b.Version != version {
-			return fmt.Errorf("etcd in %s of %s is %s%s", at, name, orNone(b.Version), because(b.Problem))
+			return fmt.Errorf("the version of %s on %s is %s%s", at, name, orNone(b.Version), because(b.Problem))
 		}
 		return nil
 	}
@@ -326,9 +327,9 @@ func clusterIs(line string) Condition {
 			}
 			switch {
 			case is == "":
-				return fmt.Errorf("the member on %s tells no cluster version", v.HostOf(m))
+				return fmt.Errorf("the member on %s reports no cluster version", v.HostOf(m))
 			case minor(is) != line:
-				return fmt.Errorf("the cluster version is %s, says the member on %s", minor(is), v.HostOf(m))
+				return fmt.Errorf("the cluster version is %s, according to the member on %s", minor(is), v.HostOf(m))
 			}
 		}
 		return nil
@@ -341,7 +342,7 @@ func (v View) downgrading() bool { return notDowngrading(v) != nil }
 func notDowngrading(v View) error {
 	for _, l := range v.Looks {
 		if l.Answers() && l.Downgrading {
-			return fmt.Errorf("a downgrade to %s is under way, says the member on %s", minor(l.DowngradeTo), l.Host)
+			return fmt.Errorf("a downgrade to %s is in progress, according to the member on %s", minor(l.DowngradeTo), l.Host)
 		}
 	}
 	return nil
@@ -352,7 +353,7 @@ func downgradingTo(line string) Condition {
 	return func(v View) error {
 		for _, m := range v.LivingVoters() {
 			if l := v.LookOf(m.ID); !l.Downgrading || minor(l.DowngradeTo) != line {
-				return fmt.Errorf("the member on %s knows of no downgrade to %s", v.HostOf(m), line)
+				return fmt.Errorf("the member on %s reports no downgrade to %s", v.HostOf(m), line)
 			}
 		}
 		return nil
@@ -365,7 +366,7 @@ func storedAs(line string) Condition {
 	return func(v View) error {
 		for _, m := range v.LivingVoters() {
 			if l := v.LookOf(m.ID); l.Storage != "" && minor(l.Storage) != line {
-				return fmt.Errorf("the data on %s is in the form of %s", v.HostOf(m), minor(l.Storage))
+				return fmt.Errorf("the storage version on %s is %s", v.HostOf(m), minor(l.Storage))
 			}
 		}
 		return nil

@@ -44,41 +44,44 @@ func (v View) releaseOf(m Member) string {
 func (p Upgrade) path(v View) (release, error) {
 	to, err := parseRelease(p.Version)
 	if err != nil {
-		return to, refuse("valid-version", "", "give a release of etcd, as in 3.6.16", "%v", err)
+		return to, refuse("valid-version", "", "give an etcd release, such as 3.6.16", "%v", err)
 	}
 	if _, ok := newest(to.line()); !ok {
-		return to, refuse("known-version", "", "etcdrill knows the way from 3.5 to 3.6 to 3.7, and what stands in it; of others it knows neither", "etcd %s is of no minor version that is known", to)
+		return to, refuse("known-version", "", "give a release of 3.5, 3.6 or 3.7; etcdrill knows the upgrade path and its hazards only for those", "etcd %s is not a supported minor version", to)
 	}
 	for _, m := range v.LivingVoters() {
 		r, err := parseRelease(v.LookOf(m.ID).Version)
 		if _, known := newest(r.line()); err != nil || !known {
-			return to, refuse("known-version", v.HostOf(m), "an etcd before 3.5 goes to 3.5 by hand, as etcd's upgrade guide says, and from there on with etcdrill",
-				"the member runs etcd %s, which is of no minor version that is known", orNone(v.LookOf(m.ID).Version))
+			return to, refuse("known-version", v.HostOf(m), "if it is older than 3.5, upgrade to 3.5 by hand with etcd's upgrade guide; "+
+				"etcdrill can upgrade from there",
+				"the member runs etcd %s, which is not a supported minor version", orNone(v.LookOf(m.ID).Version))
 		}
 	}
 	low, high := v.span()
 	if low == (release{}) {
-		return to, refuse("voters-answer", "", "look at it with: status", "no voter tells its version")
+		return to, refuse("voters-answer", "", "to diagnose the cluster: status", "no voter reports its version")
 	}
 	if p.Down {
 		switch {
 		case to.compare(low) > 0 && (low.line() == high.line() || to.line() != low.line()): // else a patch release beside those that come down
-			return to, refuse("not-newer", "", "to go up: upgrade "+p.Version, "-downgrade is there to go to an older version: the oldest member runs %s", low)
+			return to, refuse("not-newer", "", "to upgrade: upgrade "+p.Version, "-downgrade needs an older version, and the oldest member runs %s", low)
 		case to.steps(high) > 1:
 			first, _ := newest(release{high.major, high.minor - 1, 0}.line())
-			return to, refuse("one-minor", "", "first: upgrade "+first.String()+" -downgrade", "from %s to %s are %d minor versions, and etcd goes down one at a time", high, to, to.steps(high))
+			return to, refuse("one-minor", "", "first: upgrade "+first.String()+" -downgrade", "%s and %s are %d minor versions apart, "+
+				"and etcd downgrades one minor version at a time", high, to, to.steps(high))
 		}
 		return to, nil
 	}
 	switch {
 	case to.compare(high) < 0:
-		back := "to go back to it: upgrade " + p.Version + " -downgrade"
+		back := "to downgrade: upgrade " + p.Version + " -downgrade"
 		if to.compare(low) > 0 && low.line() != high.line() && to.line() != low.line() {
 			back = "first: upgrade " + high.String()
 		}
 		return to, refuse("not-older", "", back, "%s is older than %s, which a member runs", to, high)
 	case low.steps(to) > 1:
-		return to, refuse("one-minor", "", "first: upgrade "+low.next().String(), "from %s to %s are %d minor versions, and etcd goes up one at a time", low, to, low.steps(to))
+		return to, refuse("one-minor", "", "first: upgrade "+low.next().String(), "%s and %s are %d minor versions apart, "+
+			"and etcd upgrades one minor version at a time", low, to, low.steps(to))
 	}
 	for _, m := range v.byHost() {
 		if m.Learner || !v.Alive(m) {
@@ -91,7 +94,9 @@ func (p Upgrade) path(v View) (release, error) {
 				first += " -downgrade"
 			}
 			return to, refuse("patch-level", v.HostOf(m), first,
-				"the member runs %s; every member must run %s or newer before the first goes to %s: older ones leave members behind in their data that are learners there, or were removed (etcd issues 19557, 20793, 20967)", r, ripe(r.line()), to.line())
+				"the member runs %s; every member must run %s or newer before the upgrade to %s, "+
+					"because older releases can store promoted members as learners and keep removed members in their database (etcd "+
+					"issues 19557, 20793, 20967)", r, ripe(r.line()), to.line())
 		}
 	}
 	return to, nil
@@ -147,24 +152,26 @@ func toBeHad(version, name string) Safeguard {
 				return nil
 			}
 			g, b := v.Wanted, v.Admin.Binary
-			const ways = "name a binary of it in etcd_binary_from and etcd_binary_sha256, or a package in etcd_package; or put one on the hosts as "
+			const ways = "set etcd_binary_from and etcd_binary_sha256 to a binary of that version, or etcd_package to a package of it; " +
+				"or copy the binary to the hosts as "
 			hint := ways + besidePath(v.layout().Binary, version)
 			switch {
 			case b != nil && b.Problem != "":
 				return &Refusal{Host: name, Found: "etcd_binary_from: " + b.Problem, Needed: "etcd " + version, Hint: hint}
 			case b != nil && b.SHA256 != g.BinarySHA256:
-				return &Refusal{Host: name, Found: fmt.Sprintf("the sha256 of %s is %s, etcd_binary_sha256 is %s", b.Path, b.SHA256, orNone(g.BinarySHA256)),
-					Needed: "the binary that was meant", Hint: "find out which of the two is right before any host runs it"}
+				return &Refusal{Host: name, Found: fmt.Sprintf("the sha256 of %s is %s, but etcd_binary_sha256 is %s", b.Path, b.SHA256, orNone(g.BinarySHA256)),
+					Needed: "a binary that matches etcd_binary_sha256", Hint: "compare both with the checksum of the etcd release, " +
+						"and correct etcd_binary_from or etcd_binary_sha256"}
 			case b != nil && b.Version != "" && b.Version != version:
-				return &Refusal{Host: name, Found: fmt.Sprintf("it has no etcd %s, and %s is etcd %s", version, b.Path, b.Version), Needed: "etcd " + version, Hint: hint}
+				return &Refusal{Host: name, Found: fmt.Sprintf("the host does not have etcd %s, and %s is etcd %s", version, b.Path, b.Version), Needed: "etcd " + version, Hint: hint}
 			case b != nil:
 				return nil
 			case !offered(version, facts.Offers):
-				offers := "none at all"
+				offers := "none"
 				if len(facts.Offers) > 0 {
 					offers = strings.Join(facts.Offers, ", ")
 				}
-				return &Refusal{Host: name, Found: fmt.Sprintf("it has no etcd %s, and of package %s it could install %s", version, g.Package, offers), Needed: "etcd " + version, Hint: hint}
+				return &Refusal{Host: name, Found: fmt.Sprintf("the host does not have etcd %s; the available versions of package %s are: %s", version, g.Package, offers), Needed: "etcd " + version, Hint: hint}
 			}
 			return nil
 		}}
@@ -185,10 +192,10 @@ func offered(version string, offers []string) bool {
 // wantedVersion: the inventory asks for no other version.
 func wantedVersion(version string) Safeguard {
 	return Safeguard{Name: "wanted-version", Show: "grep etcd_version INVENTORY",
-		Risk: "a host that is added later gets another version than the members run",
+		Risk: "a host that is added later gets a different version than the members run",
 		Holds: func(v View) error {
 			if w := v.Wanted.Version; w != "" && w != version {
-				return &Refusal{Found: fmt.Sprintf("the inventory asks for etcd_version %s", w), Needed: "etcd_version " + version + ", or none",
+				return &Refusal{Found: fmt.Sprintf("the inventory asks for etcd_version %s", w), Needed: "etcd_version " + version + ", or no etcd_version",
 					Hint: fmt.Sprintf("set etcd_version: %s in %s", version, v.Inventory.Path)}
 			}
 			return nil
@@ -198,14 +205,14 @@ func wantedVersion(version string) Safeguard {
 // soundRelease: the version has no fault that this cluster would suffer from.
 func soundRelease(to release) Safeguard {
 	return Safeguard{Name: "sound-release", Show: "etcdctl auth status",
-		Risk: "clients that log in as another user than root are refused the member list",
+		Risk: "clients that log in as a user other than root cannot read the member list",
 		Holds: func(v View) error {
 			if !listsForRoot(to) || !v.asksForUser() {
 				return nil
 			}
 			better, _ := newest(to.line())
-			return &Refusal{Found: fmt.Sprintf("authentication is on, and etcd %s tells the member list to its root user alone (etcd#21516)", to),
-				Needed: "a release without that fault", Hint: "upgrade " + better.String()}
+			return &Refusal{Found: fmt.Sprintf("authentication is enabled, and etcd %s allows only root to read the member list (etcd#21516)", to),
+				Needed: "a release without that bug", Hint: "upgrade " + better.String()}
 		}}
 }
 
@@ -221,8 +228,9 @@ func quotaAfterRestart(name string) Safeguard {
 		Holds: func(v View) error {
 			quota, size := v.quotaOf(name), v.LookAt(name).DBSize
 			if quota > 0 && size > quota {
-				return &Refusal{Host: name, Found: fmt.Sprintf("its configuration gives it a quota of %s, and its database has %s", Bytes(quota), Bytes(size)), Needed: "a quota above the size of the database",
-					Hint: "raise the quota in " + v.layout().Conf + ", or compact and defragment first: after its next start it would raise NOSPACE for the whole cluster"}
+				return &Refusal{Host: name, Found: fmt.Sprintf("the member's configuration sets a quota of %s, but its database size is %s", Bytes(quota), Bytes(size)), Needed: "a quota above the size of the database",
+					Hint: "raise the quota in " + v.layout().Conf + ", or compact and defragment first; " +
+						"otherwise the member raises NOSPACE for the whole cluster when it restarts"}
 			}
 			return v.hiddenOn(name, v.layout().Conf)
 		}}
@@ -244,14 +252,15 @@ func optionsKnown(name, line string) Safeguard {
 					options = append(options, option)
 				}
 			}
-			return unknownTo(name, line, "the unit has options", options, "etcd would not start with them: change the unit")
+			return unknownTo(name, line, "the unit has options", options, "remove these options from the unit; etcd does not start with them")
 		}}
 }
 
 // readsConfiguration: the unit starts etcd with the host's configuration. A package may
 // have brought one that does not.
 func readsConfiguration(name string) Safeguard {
-	return Safeguard{Name: "unit-configuration", Show: "systemctl cat etcd", Risk: "etcd starts with its defaults: not as this member, and maybe as a cluster of its own",
+	return Safeguard{Name: "unit-configuration", Show: "systemctl cat etcd", Risk: "etcd starts with its default settings instead of as " +
+		"this member, and may form a new cluster",
 		Holds: func(v View) error {
 			hv, _ := v.Host(name)
 			u, l := hv.Facts.Units[v.unit()], v.layout()
@@ -267,8 +276,8 @@ func readsConfiguration(name string) Safeguard {
 					return nil
 				}
 			}
-			return &Refusal{Host: name, Found: fmt.Sprintf("%s starts etcd without %s: the package has brought it", u.Path, l.Conf), Needed: "a unit that starts etcd with its configuration",
-				Hint: "put a unit that does into " + l.UnitPath() + ", then run the same command again; the old etcd runs on meanwhile"}
+			return &Refusal{Host: name, Found: fmt.Sprintf("%s, which comes from the package, starts etcd without %s", u.Path, l.Conf), Needed: "a unit that starts etcd with its configuration",
+				Hint: "install such a unit as " + l.UnitPath() + ", then run the same command again; the old etcd keeps running meanwhile"}
 		}}
 }
 
@@ -276,7 +285,7 @@ func readsConfiguration(name string) Safeguard {
 // know. It would be passed over without a word.
 func settingsKnown(name, line string) Safeguard {
 	return Safeguard{Name: "settings-known", Show: "cat /etc/etcd/etcd.conf",
-		Risk: "what these settings do is lost, and etcd says nothing",
+		Risk: "etcd silently ignores these settings",
 		Holds: func(v View) error {
 			l := v.layout()
 			if err := v.hiddenOn(name, l.Conf); err != nil {
@@ -289,11 +298,11 @@ func settingsKnown(name, line string) Safeguard {
 			}
 			settings, err := config.Settings(l.Form, f.Content)
 			if err != nil {
-				return &Refusal{Host: name, Found: err.Error(), Needed: "a configuration that can be read"}
+				return &Refusal{Host: name, Found: err.Error(), Needed: "a configuration that can be read", Hint: "correct " + l.Conf + " on this host"}
 			}
-			const hint = "take them out, or put in what takes their place, and restart: the etcd that runs now knows that too"
+			const hint = "remove the settings or use their replacements, which the running etcd also supports, then run: restart"
 			effective, _ := v.settingsOn(name) // settings-readable reports the error
-			return cmp.Or(unknownTo(name, line, l.Conf+" has settings", settings, hint), unknownTo(name, line, "the unit gives it settings", effective.Values.Names(), hint))
+			return cmp.Or(unknownTo(name, line, l.Conf+" has settings", settings, hint), unknownTo(name, line, "the unit has settings", effective.Values.Names(), hint))
 		}}
 }
 
@@ -313,7 +322,7 @@ func unknownTo(name, line, what string, settings []string, hint string) error {
 	if len(found) == 0 {
 		return nil
 	}
-	return &Refusal{Host: name, Found: fmt.Sprintf("%s that etcd %s does not know: %s", what, line, strings.Join(found, ", ")), Needed: "only what it knows", Hint: hint}
+	return &Refusal{Host: name, Found: fmt.Sprintf("%s that etcd %s does not know: %s", what, line, strings.Join(found, ", ")), Needed: "only settings that the new version supports", Hint: hint}
 }
 
 // accepts: the new etcd was started with the host's own configuration, and took
@@ -326,8 +335,8 @@ func accepts(version, name string) Safeguard {
 			case err != nil:
 				return err
 			case len(facts.Trials) == 0:
-				return &Refusal{Host: name, Found: fmt.Sprintf("etcd %s was not tried with the configuration there", version), Needed: "a trial before the old etcd is stopped",
-					Hint: "look whether " + v.layout().Conf + " can be read"}
+				return &Refusal{Host: name, Found: fmt.Sprintf("etcd %s could not be tested with the host's configuration", version), Needed: "a test start before the old etcd is stopped",
+					Hint: "check that " + v.layout().Conf + " can be read"}
 			}
 			return refusedBy(name, version, facts.Trials[0].Status, facts.Trials[0].Said)
 		}}
@@ -355,8 +364,8 @@ func refusedBy(name, version string, status int, said string) error {
 	if line := lastLine(said); line != "" {
 		said = line
 	}
-	return &Refusal{Host: name, Found: fmt.Sprintf("etcd %s does not take its configuration: exit status %d, %q", version, status, said), Needed: "a configuration that the new etcd takes",
-		Hint: "correct it and run the same command again; the old etcd still runs"}
+	return &Refusal{Host: name, Found: fmt.Sprintf("etcd %s rejects the host's configuration: exit status %d, %q", version, status, said), Needed: "a configuration that the new etcd accepts",
+		Hint: "correct the configuration and run the same command again; the old etcd is still running"}
 }
 
 // lastLine is the last line of what a program said that is not blank.
@@ -375,15 +384,19 @@ func storedMembers(id uint64) Safeguard {
 			if !l.Answers() || minor(l.Version) != "3.5" {
 				return nil
 			}
-			const hint = "restart: a member writes its own entry into all backends when it starts, and mends its own, once all of them run 3.5.32 or newer; an upgrade to that mends only what is told after it"
+			const hint = "once all members run 3.5.32 or newer, run: restart. At startup, " +
+				"each member writes its own entry to every database and repairs its own database. " +
+				"The upgrade to that release alone corrects only later changes"
 			switch {
 			case l.Stored == nil:
-				return &Refusal{Host: h, Found: "the member list in its backend was not read", Needed: "a look at it"}
+				return &Refusal{Host: h, Found: "the member list in the member's database was not read", Needed: "the member list from the member's database",
+					Hint: "check that the member answers and that the admin host has room for a snapshot, then run the same command again"}
 			case l.Stored.Problem != "":
-				return &Refusal{Host: h, Found: "the member list in its backend cannot be read: " + l.Stored.Problem, Needed: "a look at it"}
+				return &Refusal{Host: h, Found: "the member list in the member's database cannot be read: " + l.Stored.Problem, Needed: "the member list from the member's database",
+					Hint: "check that the member answers and that the admin host has room for a snapshot, then run the same command again"}
 			}
 			if err := l.Stored.differs(v.Members); err != nil {
-				return &Refusal{Host: h, Found: err.Error(), Needed: "the same members in its backend as on its list", Hint: hint}
+				return &Refusal{Host: h, Found: err.Error(), Needed: "the same members in the database as in the member list", Hint: hint}
 			}
 			return nil
 		}}

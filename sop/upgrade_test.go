@@ -136,8 +136,8 @@ func TestUpgradeRefuses(t *testing.T) {
 		safeguard      string
 		found          string
 	}{
-		{"no version", "3.6.16", "3.7", false, nil, "valid-version", `"3.7" is no release`},
-		{"no release", "3.6.16", "3.7.0-rc.1", false, nil, "valid-version", "is no release"},
+		{"no version", "3.6.16", "3.7", false, nil, "valid-version", `"3.7" is not an etcd release`},
+		{"no release", "3.6.16", "3.7.0-rc.1", false, nil, "valid-version", "is not an etcd release"},
 		{"one of the future", "3.7.3", "3.8.0", false, nil, "known-version", "3.8.0"},
 		{"one of the past", "3.4.30", "3.5.35", false, nil, "known-version", "etcd 3.4.30"},
 		{"an older one", "3.7.3", "3.6.16", false, nil, "not-older", "older than 3.7.3"},
@@ -149,8 +149,8 @@ func TestUpgradeRefuses(t *testing.T) {
 		{"mixed, one too far behind", "3.6.16", "3.7.3", false, func(g *ground) {
 			g.lie(hosts[2], func(r *pb.StatusResponse) { r.Version = "3.5.35" })
 		}, "one-minor", "2 minor versions"},
-		{"not to be had", "3.6.16", "3.7.2", false, nil, "to-be-had", "it could install 3.5.16-4"},
-		{"no package at all", "3.6.16", "3.7.3", false, func(g *ground) { g.w.offers = []string{} }, "to-be-had", "none at all"},
+		{"not to be had", "3.6.16", "3.7.2", false, nil, "to-be-had", "are: 3.5.16-4"},
+		{"no package at all", "3.6.16", "3.7.3", false, func(g *ground) { g.w.offers = []string{} }, "to-be-had", "are: none"},
 		{"a binary of another version", "3.6.16", "3.7.3", false, func(g *ground) { g.write(inventoryText(3, "", g.binary("3.7.2"))) }, "to-be-had", "is etcd 3.7.2"},
 		{"a binary that was not meant", "3.6.16", "3.7.3", false, func(g *ground) {
 			vars := g.binary("3.7.3")
@@ -199,7 +199,7 @@ func TestUpgradeRefuses(t *testing.T) {
 		}, "stored-members", "etcd#19557"},
 		{"a zombie", "3.5.35", "3.6.16", false, func(g *ground) {
 			g.etcd().ghosts[g.member(hosts[0]).id] = []uint64{0xdead}
-		}, "stored-members", "dead (ghost), which is on no list"},
+		}, "stored-members", "dead (ghost), which is not in the member list"},
 		{"a backend that cannot be read", "3.5.35", "3.6.16", false, func(g *ground) { g.w.spoil = true }, "stored-members", "cannot be read"},
 		{"a new etcd that does not take the configuration", "3.6.16", "3.7.3", false, func(g *ground) {
 			for _, m := range g.w.machines {
@@ -289,7 +289,7 @@ func TestUpgradeReadsBackendsBesideItsState(t *testing.T) {
 		op := g.operator()
 		op.Site.Free = func(string) int64 { return walRoom }
 		r := g.refusal(op, Upgrade{Version: "3.6.16"}, "stored-members")
-		require.Contains(g.t, r.Found, "on the admin host 122.1 MiB are free in "+g.dir)
+		require.Contains(g.t, r.Found, "the admin host has 122.1 MiB free in "+g.dir)
 		require.Zero(g.t, asked)
 		_, _, err := g.operator().Runner.Explain(context.Background(), Upgrade{Version: "3.6.16"})
 		require.NoError(g.t, err)
@@ -455,7 +455,7 @@ func TestDowngrade(t *testing.T) {
 		require.Empty(g.t, g.etcd().down, "etcd itself ends it")
 
 		res := up.must(Upgrade{Version: "3.7.3"})
-		require.Contains(g.t, strings.Join(res.Plan.Warnings, "\n"), "a downgrade is under way, and is cancelled")
+		require.Contains(g.t, strings.Join(res.Plan.Warnings, "\n"), "a downgrade is in progress and will be cancelled")
 		require.Equal(g.t, runningText("3.7.3", 3), up.running())
 		require.Empty(g.t, up.etcd().down)
 	})

@@ -13,8 +13,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-// A View is what one look at a cluster found. It is never updated: to know
-// more, observe again.
+// A View is one observation of a cluster. It is never updated: observe again for newer
+// facts.
 type View struct {
 	Taken time.Time
 	// Wanted is the inventory's group: what ought to be.
@@ -64,15 +64,15 @@ type Member struct {
 	Learner    bool
 }
 
-// Started reports whether the member has ever run: it publishes its name then.
-// It says nothing about now.
+// Started reports whether the member has ever run, which is when it publishes its name. It
+// may not be running now.
 func (m Member) Started() bool { return m.Name != "" }
 
 // pends reports whether it was announced and is no voter that has run yet: it is to be
 // finished, or to be given up.
 func (m Member) pends() bool { return m.Learner || !m.Started() }
 
-// A Look is what one member said of itself and of the others.
+// A Look is one member's report about itself and the cluster.
 type Look struct {
 	Endpoint string
 	Host     string // the inventory's name of the host it is on, empty when it is none of them
@@ -118,14 +118,14 @@ type Watches struct {
 	Behind int // that have not been told all yet
 }
 
-// Dependents are those who would miss a cluster.
+// Dependents describes the clients that use a cluster.
 type Dependents struct {
 	Keys     int64    // in the key space, ours left out
 	Leased   []string // keys under a lease, as leader keys are; at most the first few
 	Watchers int      // open watches on the member that was asked; -1 when it does not say
 }
 
-// Lines tells them to a human.
+// Lines formats them for the terminal.
 func (d Dependents) Lines() []string {
 	lines := []string{fmt.Sprintf("keys: %d", d.Keys)}
 	if d.Watchers >= 0 {
@@ -137,7 +137,7 @@ func (d Dependents) Lines() []string {
 	return lines
 }
 
-// Answers reports whether the member was there.
+// Answers reports whether the member answered.
 func (l Look) Answers() bool { return l.Problem == "" }
 
 // corrupt reports whether the member tells of a CORRUPT alarm, under which it serves
@@ -209,7 +209,7 @@ func (h HostView) lastSeen() time.Time {
 	return h.Taken
 }
 
-// Reachable reports whether the host could be looked at.
+// Reachable reports whether the host could be inspected.
 func (h HostView) Reachable() bool { return h.Problem == "" }
 
 // complete reports whether all that a look asked was answered. What was waited for
@@ -390,8 +390,7 @@ func (v View) ClientURL(name string) string { return v.Wanted.ClientURL(v.Spec(n
 // MemberName is what the member on a host is, or would be, called.
 func (v View) MemberName(name string) string { return v.Wanted.MemberName(v.Spec(name)) }
 
-// At gives the member that lives on a host, matched by peer URL and never by
-// name.
+// At returns the member on a host, matched by peer URL and never by name.
 func (v View) At(name string) (Member, bool) {
 	return memberAt(v.Members, v.PeerURL(name))
 }
@@ -405,8 +404,8 @@ func memberAt(members []Member, peerURL string) (Member, bool) {
 	return Member{}, false
 }
 
-// HostOf gives the name of the host that a member lives on: the inventory's
-// where the peer URL is of one of its hosts, else the URL's own host part.
+// HostOf returns the name of a member's host: the name in the inventory if the peer URL
+// matches one of its hosts, or else the host part of the URL.
 func (v View) HostOf(m Member) string {
 	for _, h := range v.Wanted.Hosts {
 		if slices.Contains(m.PeerURLs, v.Wanted.PeerURL(h)) {
@@ -424,8 +423,8 @@ func (v View) ByID(id uint64) (Member, bool) {
 	return find(v.Members, id)
 }
 
-// LookOf gives what a member said when it was asked; the zero Look with a
-// Problem when it was not or did not answer.
+// LookOf returns a member's report. If the member was not queried or did not answer, the
+// Look has a Problem.
 func (v View) LookOf(id uint64) Look {
 	for _, l := range v.Looks {
 		if l.Answers() && l.MemberID == id {
@@ -442,10 +441,10 @@ func (v View) LookOf(id uint64) Look {
 			return Look{Problem: "it has not started yet"}
 		}
 	}
-	return Look{Problem: "it was not asked"}
+	return Look{Problem: "it was not queried"}
 }
 
-// LookAt gives what answered at a host's client URL.
+// LookAt returns the report of the member at a host's client URL.
 func (v View) LookAt(name string) Look {
 	url := v.ClientURL(name)
 	for _, l := range v.Looks {
@@ -456,7 +455,7 @@ func (v View) LookAt(name string) Look {
 	if m, ok := v.At(name); ok {
 		return v.LookOf(m.ID)
 	}
-	return Look{Endpoint: url, Problem: "it was not asked"}
+	return Look{Endpoint: url, Problem: "it was not queried"}
 }
 
 // Alive reports whether a member answers now, as a member of this cluster.
@@ -470,7 +469,7 @@ func (v View) Voters() []Member {
 	return v.some(func(m Member) bool { return !m.Learner })
 }
 
-// Learners are the members without one.
+// Learners are the members without a vote.
 func (v View) Learners() []Member {
 	return v.some(func(m Member) bool { return m.Learner })
 }
@@ -501,8 +500,7 @@ func (v View) isolated(m Member) bool {
 // counts reports whether a voter is there for the others.
 func (v View) counts(m Member) bool { return v.Alive(m) && !v.isolated(m) }
 
-// Votes counts the voters and the dead among them. One that is cut off is as good as
-// dead.
+// Votes counts the voters and those that are down. A partitioned voter counts as down.
 func (v View) Votes() Votes {
 	return Votes{Voters: len(v.Voters()), Dead: len(v.some(func(m Member) bool { return !m.Learner && !v.counts(m) }))}
 }
@@ -510,10 +508,10 @@ func (v View) Votes() Votes {
 // Exists reports whether any member of a cluster answered.
 func (v View) Exists() bool { return len(v.Members) > 0 }
 
-// ClusterID is that of the members that answered; zero when none did. Where
-// they differ it is the one of most, and safeguard one-cluster refuses. A host
-// that the inventory does not have may be another cluster's, with all of its
-// members, and counts only when none of the inventory's answers.
+// ClusterID returns the cluster ID of the members that answered, or zero if none did. If
+// they differ, it is the most frequent ID, and safeguard one-cluster refuses. A host
+// outside the inventory may belong to another cluster, so it counts only if no host of the
+// inventory answers.
 func (v View) ClusterID() uint64 {
 	count := map[uint64]int{}
 	var best uint64
@@ -545,9 +543,8 @@ func (v View) ownID() uint64 {
 	return v.Admin.ClusterID
 }
 
-// Leader is the member that a quorum of the voters names, at the highest raft
-// term that one of them knows. A voter that is cut off from the others names
-// none, and does not count.
+// Leader returns the leader that a quorum of the voters reports, at the highest raft term
+// that any of them knows. A partitioned voter reports none and does not count.
 func (v View) Leader() (Member, bool) {
 	var term uint64
 	for _, m := range v.LivingVoters() {
@@ -583,7 +580,7 @@ func (v View) agreed(except ...string) error {
 	for _, m := range v.LivingVoters() {
 		h, l := v.HostOf(m), v.LookOf(m.ID)
 		if !slices.Contains(except, h) && (l.Leader != leader.ID || l.Term != term) {
-			return fmt.Errorf("the voters do not agree on a leader: the one on %s names another, or another term, than the one on %s", h, v.HostOf(leader))
+			return fmt.Errorf("the voters do not agree on a leader: the voter on %s reports a different leader or term than the voter on %s", h, v.HostOf(leader))
 		}
 	}
 	return nil
@@ -599,8 +596,8 @@ func (v View) Alarms() []string {
 	return slices.Compact(all)
 }
 
-// Endpoints are the client URLs of the living voters, sorted: what clients
-// should be given. Learners are never among them.
+// Endpoints returns the sorted client URLs of the available voters, for use by clients. It
+// never includes learners.
 func (v View) Endpoints() []string {
 	var urls []string
 	for _, m := range v.LivingVoters() {
@@ -610,8 +607,8 @@ func (v View) Endpoints() []string {
 	return slices.Compact(urls)
 }
 
-// VoterURLs are the client URLs of all voters, dead ones too, without those on
-// the hosts that are named.
+// VoterURLs returns the client URLs of all voters, including those that are down, except
+// those on the given hosts.
 func (v View) VoterURLs(without ...string) []string {
 	var urls []string
 	for _, m := range v.Voters() {

@@ -10,13 +10,12 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// An Identity is whose data a write-ahead log holds.
+// An Identity identifies the member and the cluster that a write-ahead log belongs to.
 type Identity struct {
 	Member, Cluster uint64
 }
 
-// ErrNoIdentity says that the beginning of a WAL segment does not tell whose
-// it is.
+// ErrNoIdentity means that a WAL segment does not begin with a member ID and a cluster ID.
 var ErrNoIdentity = errors.New("no member and cluster ID at the beginning of the log")
 
 // Identify reads member and cluster ID from the first bytes of a WAL segment:

@@ -84,7 +84,7 @@ func (s *session) showPlan(ctx context.Context, p sop.Procedure) error {
 		}
 	}
 	if e := s.call.Text("expect"); e != "" && e != hash {
-		return failed(fmt.Errorf("%w: %s was reviewed, %s is what would be done now", sop.ErrPlanChanged, e, hash))
+		return failed(fmt.Errorf("%w: %s was reviewed, but the current plan is %s", sop.ErrPlanChanged, e, hash))
 	}
 	return nil
 }
