@@ -464,7 +464,7 @@ func (spec SuiteSpec) tell(ctx context.Context, res *SuiteResult) (err error) {
 		}
 		shrunk[r.Scenario.Name] = true
 		small := Shrink(ctx, r, spec)
-		if _, err := fmt.Fprintf(spec.Report, "\nThis is the smallest scenario that still fails. Put it in place of %s, then run: %s\n\n%s\n", r.Scenario.Name, r.rerun(spec.Prefix), small.Source()); err != nil {
+		if _, err := fmt.Fprintf(spec.Report, "\nThis is the smallest scenario that still fails. Put it in place of %s, then run: %s\n\n%s\n", r.Scenario.Name, r.rerun(spec.Prefix), small.reduced()); err != nil {
 			return fmt.Errorf("report: %w", err)
 		}
 	}

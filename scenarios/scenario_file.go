@@ -19,6 +19,7 @@ import (
 	"github.com/etcdrill/etcdrill/lab/embedded/machine"
 	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/command"
 )
 
 // A scenarioFile turns one YAML file into a Scenario. docs/scenarios.md and
@@ -114,7 +115,7 @@ func readScenarioFile(ctx context.Context, path string, inventories *inventories
 // isScenario reports whether a document has one of the keys that mark a scenario.
 func isScenario(root *yaml.Node) bool {
 	for i := 0; root.Kind == yaml.MappingNode && i < len(root.Content); i += 2 {
-		if slices.Contains([]string{"run", "script", "faults", "expect", "checks", "before", "inventory", "hosts"}, root.Content[i].Value) {
+		if slices.Contains([]string{"name", "description", "run", "script", "faults", "expect", "checks", "before", "inventory", "hosts"}, root.Content[i].Value) {
 			return true
 		}
 	}
@@ -127,6 +128,13 @@ func (f *scenarioFile) read(ctx context.Context, root *yaml.Node, inventories *i
 	hasInventory := f.inventory(ctx, root, inventories)
 	f.commands(root)
 	f.faults(hasInventory)
+	for _, key := range []string{"members", "voters"} {
+		if n := f.at[key]; n != nil && hasInventory {
+			for _, host := range n.Content {
+				f.inLab(host, unaliased(host).Value)
+			}
+		}
+	}
 	f.ending()
 	f.violations()
 	if len(f.errs) > 0 {
@@ -182,7 +190,7 @@ func (f *scenarioFile) inventory(ctx context.Context, root *yaml.Node, all *inve
 		}
 		path = f.resolve(path)
 		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-			f.fail(n, "inventory %s does not exist; paths are relative to the scenario file", path)
+			f.fail(n, "inventory %s does not exist%s", path, cmp.Or(nearestFile(path), "; paths are relative to the scenario file"))
 			return false
 		}
 	}
@@ -293,7 +301,17 @@ func (f *scenarioFile) exitStatus(n *yaml.Node) {
 }
 
 func (f *scenarioFile) refusal(n *yaml.Node) {
-	f.text(n)
+	var names []string
+	for _, s := range command.Safeguards() {
+		names = append(names, s.Name)
+	}
+	if name := f.text(n); name != "" && !slices.Contains(names, name) {
+		hint := "docs/safeguards.md lists them"
+		if near, ok := command.Nearest(name, names); ok {
+			hint = "did you mean " + near + "?"
+		}
+		f.fail(n, "there is no safeguard %q; %s", name, hint)
+	}
 }
 
 func (f *scenarioFile) maxWriteGap(n *yaml.Node) {
@@ -322,8 +340,9 @@ func (f *scenarioFile) ending() {
 			}
 		}
 		refused := refuses(n.Value)
-		// Faults and logins make members write. The checker refusals-harmless applies anyway.
-		e.Says, e.Statuses, e.Untouched = refused.Says, refused.Statuses, len(f.sc.Strikes) == 0 && !f.sc.Start.Users && len(e.Then) == 0 && !e.rerun && f.sc.maxWriteGap == 0
+		e.Says, e.Statuses = refused.Says, refused.Statuses
+		// Faults, logins and the load make members write. The checker refusals-harmless applies anyway.
+		e.Untouched = len(f.sc.Strikes) == 0 && !f.sc.Start.Users && len(e.Then) == 0 && !e.rerun && f.sc.maxWriteGap == 0
 		if slices.ContainsFunc(f.sc.Strikes, func(k Strike) bool { return k.At != At{} }) {
 			e.Statuses = []int{sop.ExitFailed, sop.ExitRefused} // a refusal after the first change has status 1
 		}

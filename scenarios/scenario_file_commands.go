@@ -126,7 +126,7 @@ func (f *scenarioFile) command(n *yaml.Node, consent bool) []string {
 	i := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, words[0]) })
 	if i < 0 {
 		hint := suggest(words[0], names)
-		if _, near := nearest(words[0], names); !near && n != f.at["run"] {
+		if _, near := command.Nearest(words[0], names); !near && n != f.at["run"] {
 			hint = `for another program, write "shell: ` + firstLine(line) + `"`
 		}
 		f.fail(n, "%q is not an etcdrill command for a cluster; %s", words[0], hint)

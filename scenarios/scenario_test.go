@@ -23,6 +23,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
 func TestRowsMakeSense(t *testing.T) {
@@ -355,11 +356,16 @@ func TestSource(t *testing.T) {
 
 // Whoever adds a field to a row has it printed as well.
 func TestSourceLeavesNothingOut(t *testing.T) {
-	row := Scenario{Strikes: []Strike{{At: before("start etcd"), Fault: fault.Bridge(), Until: after("start etcd")}}, Inspections: make([]Inspection, 1), Sweep: &Sweep{}, like: map[string]string{}, Ending: Ending{diagnosis: &diagnosisTest{}}}
+	row := Scenario{Strikes: []Strike{{At: before("start etcd"), Fault: fault.Bridge(), Until: after("start etcd")}}, Inspections: make([]Inspection, 1), Sweep: &Sweep{}, like: map[string]string{}, Ending: Ending{diagnosis: &diagnosisTest{}},
+		Start: Start{Inventory: &inventory.Inventory{}}}
 	parts := []reflect.Value{reflect.ValueOf(&row).Elem(), reflect.ValueOf(&row.Start).Elem(), reflect.ValueOf(&row.Ending).Elem(), reflect.ValueOf(&row.Strikes[0]).Elem(), reflect.ValueOf(row.Sweep).Elem()}
 	for _, part := range parts {
 		for i := range part.NumField() {
-			switch f := part.Field(i); f.Kind() {
+			f := part.Field(i)
+			if !f.CanSet() {
+				continue
+			}
+			switch f.Kind() {
 			case reflect.Bool:
 				f.SetBool(true)
 			case reflect.Int, reflect.Int64:
@@ -378,7 +384,9 @@ func TestSourceLeavesNothingOut(t *testing.T) {
 	require.NoError(t, err, source)
 	for _, part := range parts {
 		for i := range part.NumField() {
-			require.Regexp(t, `\b`+part.Type().Field(i).Name+":", source, part.Type().String())
+			if !part.Field(i).IsZero() || part.Field(i).CanSet() { // the others come from files alone
+				require.Regexp(t, `\b`+part.Type().Field(i).Name+":", source, part.Type().String())
+			}
 		}
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/command"
 )
 
 // Pick gives the scenarios that a pattern names: a tier, a suite, or a name in
@@ -41,7 +43,7 @@ func unknownPattern(all []Scenario, pattern string) error {
 		suites, names = append(suites, s.Suites...), append(names, s.Name)
 	}
 	suites = slices.Compact(slices.Sorted(slices.Values(suites)))
-	if near, ok := nearest(pattern, slices.Concat(tiers, suites, names)); ok {
+	if near, ok := command.Nearest(pattern, slices.Concat(tiers, suites, names)); ok {
 		return fmt.Errorf("%w: %q; did you mean %s?", ErrScenario, pattern, near)
 	}
 	return fmt.Errorf("%w: %q is not a tier (%s), a suite (%s), a name that scenario:list shows, or a file",

@@ -156,7 +156,7 @@ func nearestFile(path string) string {
 	for _, e := range entries {
 		names = append(names, e.Name())
 	}
-	if near, ok := nearest(base, names); ok {
+	if near, ok := command.Nearest(base, names); ok {
 		return "; did you mean " + dir + near + "?"
 	}
 	return ""

@@ -111,6 +111,18 @@ func smallerThan(s Scenario) []Scenario {
 	return all
 }
 
+// reduced describes the result of Shrink. A scenario from a file is not printed as Go.
+func (s Scenario) reduced() string {
+	if s.file == "" {
+		return s.Source()
+	}
+	text := s.sentence()
+	if len(s.Start.Before) > 0 {
+		text = "before: " + inWords(strings.Join(s.Start.Before, ", ")) + "\n" + text
+	}
+	return text
+}
+
 // Source is the scenario as Go source, to be added to a suite. What cannot be expressed in
 // source is noted in comments.
 func (s Scenario) Source() string {
@@ -165,6 +177,9 @@ func (s Scenario) Source() string {
 	if s.Sweep != nil {
 		fmt.Fprintf(&b, " Sweep: &Sweep{Points: %d, Elsewhere: %t, Unseat: %t},", s.Sweep.Points, s.Sweep.Elsewhere, s.Sweep.Unseat)
 	}
+	if s.Dir != "" {
+		fmt.Fprintf(&b, " Dir: %q,", s.Dir)
+	}
 	if s.Pending != "" {
 		fmt.Fprintf(&b, " Pending: %q,", s.Pending)
 	}
@@ -174,6 +189,9 @@ func (s Scenario) Source() string {
 	}
 	if d := s.Ending.diagnosis; d != nil {
 		fmt.Fprintf(&b, "// diagnosis: the remedy of %s was followed; add it by hand\n", d.id)
+	}
+	if s.Start.Inventory != nil {
+		fmt.Fprintf(&b, "// Inventory: %q; add it by hand\n", s.Start.Inventory.Path)
 	}
 	if s.like != nil {
 		b.WriteString("// like: the final state was compared with that of the sweep's uninterrupted run\n")
@@ -230,6 +248,15 @@ func (s Start) source() string {
 	}
 	if len(s.Before) > 0 {
 		parts = append(parts, fmt.Sprintf("Before: %#v", s.Before))
+	}
+	if s.Group != "" {
+		parts = append(parts, fmt.Sprintf("Group: %q", s.Group))
+	}
+	if len(s.SpareHosts) > 0 {
+		parts = append(parts, fmt.Sprintf("SpareHosts: %#v", s.SpareHosts))
+	}
+	if s.Snapshot != "" {
+		parts = append(parts, fmt.Sprintf("Snapshot: %q", s.Snapshot))
 	}
 	if len(parts) == 0 {
 		return ""

@@ -13,6 +13,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/etcdrill/etcdrill/sop/command"
 )
 
 // A yamlReader reads values from the nodes of one file. It collects all errors, each with
@@ -128,7 +130,7 @@ func (r *yamlReader) number(n *yaml.Node, most int) (i int) {
 
 // suggest names what a wrong name was probably meant to be, or else all valid names.
 func suggest(name string, valid []string) string {
-	if near, ok := nearest(name, valid); ok {
+	if near, ok := command.Nearest(name, valid); ok {
 		return "did you mean " + near + "?"
 	}
 	return "use one of " + strings.Join(valid, ", ")
