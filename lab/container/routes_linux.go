@@ -3,29 +3,35 @@ package container
 import (
 	"fmt"
 	"net/netip"
-
-	"github.com/vishvananda/netlink"
-	"golang.org/x/sys/unix"
+	"syscall"
 )
 
-// routes are the networks that this machine has a way to, whatever table it
-// stands in. The way to everything is none of them, and its halves and
-// quarters, as VPNs write it, are not either.
+// routes returns the IPv4 networks that this machine has a route to, in any routing table.
+// It leaves out the default route, and the halves and quarters of it that VPNs add.
 func routes() ([]netip.Prefix, error) {
-	const short = 8
-	all, err := netlink.RouteListFiltered(unix.AF_INET, &netlink.Route{Table: unix.RT_TABLE_UNSPEC}, netlink.RT_FILTER_TABLE)
+	const shortest = 8
+	dump, err := syscall.NetlinkRIB(syscall.RTM_GETROUTE, syscall.AF_INET)
+	if err != nil {
+		return nil, fmt.Errorf("list routes: %w", err)
+	}
+	messages, err := syscall.ParseNetlinkMessage(dump)
 	if err != nil {
 		return nil, fmt.Errorf("list routes: %w", err)
 	}
 	var prefixes []netip.Prefix
-	for _, r := range all {
-		if r.Dst == nil {
+	for _, m := range messages {
+		if m.Header.Type != syscall.RTM_NEWROUTE {
 			continue
 		}
-		a, ok := netip.AddrFromSlice(r.Dst.IP.To4())
-		ones, _ := r.Dst.Mask.Size()
-		if ok && ones >= short {
-			prefixes = append(prefixes, netip.PrefixFrom(a, ones))
+		attributes, err := syscall.ParseNetlinkRouteAttr(&m)
+		if err != nil {
+			return nil, fmt.Errorf("list routes: %w", err)
+		}
+		bits := int(m.Data[1]) // rtm_dst_len of struct rtmsg
+		for _, a := range attributes {
+			if addr, ok := netip.AddrFromSlice(a.Value); ok && a.Attr.Type == syscall.RTA_DST && bits >= shortest {
+				prefixes = append(prefixes, netip.PrefixFrom(addr, bits))
+			}
 		}
 	}
 	return prefixes, nil
