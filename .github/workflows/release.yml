@@ -9,35 +9,27 @@ permissions:
 jobs:
   release:
     runs-on: ubuntu-24.04
-    timeout-minutes: 270
-    env:
-      CGO_ENABLED: "0" # one static binary, for any Linux
-      GOFLAGS: -trimpath
+    timeout-minutes: 300
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # apidiff needs the released commit
+          fetch-depth: 0 # apidiff needs the released commit, and GoReleaser the tags
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26.x"
       - name: Check
         run: sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false .ci/run full
-      - name: No known vulnerability, and that decided
+      - name: Check for known vulnerabilities
         run: .ci/vuln -decide
-      - name: Build
+      - name: Build without publishing
+        run: .ci/release
+      - name: Install the package, and run the drill with it
         run: |
-          set -euo pipefail
-          for arch in amd64 arm64; do
-            go tool mage -goos linux -goarch "$arch" -ldflags '-s -w' -compile "$PWD/etcdrill-linux-$arch"
-          done
-          sha256sum etcdrill-linux-* | tee sha256sums
-          # What is released can at least be run here.
-          ./etcdrill-linux-amd64 -l
-          if file etcdrill-linux-amd64 | grep -q 'dynamically linked'; then
-            echo 'the binary is not static' >&2
-            exit 1
-          fi
+          sudo dpkg --install dist/release/etcdrill_*_amd64.deb
+          cd "$RUNNER_TEMP"
+          etcdrill version | grep -F "etcdrill $GITHUB_REF_NAME "
+          sudo etcdrill rehearse
       - name: Publish
         env:
-          GH_TOKEN: ${{ github.token }}
-        run: gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes etcdrill-linux-* sha256sums
+          GITHUB_TOKEN: ${{ github.token }}
+        run: .ci/release publish
