@@ -36,8 +36,11 @@ type BenchSpec struct {
 	// Rate is how many calls a second the clients make all together. With 0 they
 	// call again as soon as they are answered; on machines MachineRate stands
 	// for it.
-	Rate   float64
-	Report io.Writer // progress and medians; nil for none
+	Rate float64
+	// Latency is the round-trip time to add between the operator and the hosts of a
+	// container lab. The clients are not delayed.
+	Latency time.Duration
+	Report  io.Writer // progress and medians; nil for none
 }
 
 // MachineRate is the load of benchmarks on machines, in calls a second. They
@@ -89,9 +92,14 @@ type benchmark struct {
 //	                which is health-wait-s
 //
 // gap-ms is the longest write gap less the quiet gap before it; ssh-connections
-// and ssh-commands are the most that one machine took. A write that
-// was lost, or any other verdict than pass, is an error.
+// and ssh-commands are the most that one machine took. On a container lab,
+// manual-s and manual-gap-ms are those of a runbook of plain ssh and etcdctl, and
+// times-manual is ns/op divided by manual-s. A write that was lost, or any other
+// verdict than pass, is an error.
 func Bench(ctx context.Context, spec BenchSpec, w io.Writer) error {
+	if spec.Latency > 0 && spec.Lab != "container" {
+		return fmt.Errorf("%w: -latency delays SSH, which only -lab=container uses", ErrNoBenchmark)
+	}
 	if spec.Count == 0 {
 		spec.Count = 5
 	}
@@ -396,7 +404,7 @@ func measured(p Procedure) result {
 	op := cmp.Or(p.FirstWriteSeconds, p.Seconds) - p.Health
 	r := result{ops: 1, op: time.Duration(op * float64(time.Second))}
 	if p.UnderLoad {
-		r.metrics = append(r.metrics, metric{"gap-ms", max(p.MaxWriteGapMS-p.QuietGapMS, 0)})
+		r.metrics = append(r.metrics, metric{"gap-ms", addedGap(p)})
 	}
 	r.metrics = append(r.metrics, metric{"etcd-wait-s", p.Etcd}, metric{"own-s", p.Own}, metric{"watch-s", p.Watch})
 	if p.UnderLoad {
@@ -404,6 +412,9 @@ func measured(p Procedure) result {
 	}
 	return r
 }
+
+// addedGap is by how many milliseconds the longest write gap exceeds that of the quiet window.
+func addedGap(p Procedure) float64 { return max(p.MaxWriteGapMS-p.QuietGapMS, 0) }
 
 func drillRound(ctx context.Context, b *bench) error {
 	sum, err := Drill(ctx, b.drill())

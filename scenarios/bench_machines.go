@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/check"
@@ -41,10 +42,9 @@ func machineRows() []row {
 	}
 }
 
-// rowsFor are the rows up to the last one that is named: each leaves the cluster
-// as the next wants it.
-func rowsFor(names []string) []row {
-	rows := machineRows()
+// upTo returns the rows up to the last one that is named, because each leaves the cluster
+// as the next needs it. Without names it returns all.
+func upTo(rows []row, names []string) []row {
 	for n := len(rows); n > 0 && len(names) > 0; n-- {
 		if slices.Contains(names, rows[n-1].name) {
 			return rows[:n]
@@ -53,27 +53,93 @@ func rowsFor(names []string) []row {
 	return rows
 }
 
-// machineRound measures one lab of six machines, with a client load on it from
-// this machine.
-func machineRound(ctx context.Context, b *bench) (err error) {
-	dir, err := makeRunDir(b.spec.Out, time.Now())
+// machineRound measures the manual runbook and then etcdrill, each on a fresh lab.
+func machineRound(ctx context.Context, b *bench) error {
+	rows := upTo(machineRows(), b.spec.Only)
+	var names []string
+	for _, r := range rows {
+		names = append(names, r.name)
+	}
+	manual, err := b.onMachines(ctx, upTo(manualRows(), names), (*benchLab).byHand)
+	if err != nil {
+		return fmt.Errorf("manual runbook: %w", err)
+	}
+	own, err := b.onMachines(ctx, rows, (*benchLab).byEtcdrill)
 	if err != nil {
 		return err
 	}
+	for i, p := range own {
+		if rows[i].name == "" {
+			continue // it only makes room for the next
+		}
+		r := measured(p.Procedure)
+		opened, run := sshCounts(p.stderr)
+		r.metrics = append(r.metrics, metric{"ssh-connections", float64(opened)}, metric{"ssh-commands", float64(run)})
+		if j := slices.IndexFunc(manual, func(m timed) bool { return m.Name == p.Name }); j >= 0 {
+			r = r.against(manual[j].Procedure)
+		}
+		b.line(p.Name, r)
+	}
+	return nil
+}
+
+// A benchLab is a container lab on which procedures are timed.
+type benchLab struct {
+	*machines
+	spec      BenchSpec
+	sshConfig string // for ssh -F
+}
+
+// A benchOperator carries out one procedure on a lab. Its output is kept under the name.
+type benchOperator func(l *benchLab, ctx context.Context, name string, args []string) (Outcome, error)
+
+// timed is a procedure that was measured, with what it printed.
+type timed struct {
+	Procedure
+	stderr string
+}
+
+// byEtcdrill runs a procedure of etcdrill. Only SSH is delayed, so with a latency the
+// calls to etcd go through it.
+func (l *benchLab) byEtcdrill(ctx context.Context, name string, args []string) (Outcome, error) {
+	if l.spec.Latency > 0 {
+		args = append(slices.Clip(args), "-tunnel=true")
+	}
+	return l.operate(ctx, name, args, "")
+}
+
+// onMachines times rows on a fresh lab of six machines, with a client load from this machine.
+func (b *bench) onMachines(ctx context.Context, rows []row, operator benchOperator) (all []timed, err error) {
+	dir, err := makeRunDir(b.spec.Out, time.Now())
+	if err != nil {
+		return nil, err
+	}
 	sum := Summary{Verdict: Pass, Seed: b.seed, Name: "benchmark", Began: time.Now(), Dir: string(dir)}
-	m := &machines{executable: b.spec.Executable, path: b.spec.Path, stage: &stage{dir: dir, summary: &sum, seed: b.seed}}
+	m := &benchLab{spec: b.spec, machines: &machines{executable: b.spec.Executable, path: b.spec.Path, stage: &stage{dir: dir, summary: &sum, seed: b.seed}}}
 	inventory, spares := BuiltIn()
 	m.lab, err = container.Up(ctx, container.Spec{Root: b.spec.Machines, Cache: b.spec.Cache, Machines: machinesFor(inventory, spares), Inventory: inventory, Progress: b.spec.Report})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer func() {
 		down, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 		defer cancel()
 		err = errors.Join(err, m.lab.Down(down))
 	}()
-	err = m.measure(ctx, b, spares)
-	return b.passed(sum, err)
+	if m.stage.intended, err = hostsIn(m.lab.Info().Inventory, machinesGroup); err != nil {
+		return nil, err
+	}
+	if m.sshConfig = m.lab.Info().SSHConfig; b.spec.Latency > 0 {
+		var relays sync.WaitGroup
+		defer relays.Wait()
+		relaying, stop := context.WithCancel(ctx)
+		defer stop()
+		if err := m.slowDown(relaying, b.spec.Latency, &relays); err != nil {
+			return nil, err
+		}
+	}
+	all, err = m.measure(ctx, rows, spares, operator)
+	return all, b.passed(sum, err)
 }
 
 func machinesFor(content []byte, spares []string) []container.MachineSpec {
@@ -88,31 +154,31 @@ func machinesFor(content []byte, spares []string) []container.MachineSpec {
 	return all
 }
 
-// measure plays the rows and prints a line for each.
-func (m *machines) measure(ctx context.Context, b *bench, spares []string) error {
+// measure runs the rows, and checks that no acknowledged write was lost.
+func (m *benchLab) measure(ctx context.Context, rows []row, spares []string, operator benchOperator) ([]timed, error) {
 	s := m.stage
 	var load *workload.Load
 	var first time.Duration // from createCluster's start to a write
-	for n, r := range rowsFor(b.spec.Only) {
+	for n, r := range rows {
 		if r.loaded && load == nil {
 			log, err := workload.CreateLog(s.dir.path(historyFile))
 			if err != nil {
-				return err
+				return nil, err
 			}
-			if load, err = workload.Start(ctx, workload.Spec{Profile: workload.Profile{Rate: cmp.Or(b.spec.Rate, MachineRate)}, Seed: s.seed, Prefix: loadPrefix, Endpoints: workload.Fixed(Endpoints(s.intended...)...), Dial: m.dial}, log); err != nil {
-				return err
+			if load, err = workload.Start(ctx, workload.Spec{Profile: workload.Profile{Rate: cmp.Or(m.spec.Rate, MachineRate)}, Seed: s.seed, Prefix: loadPrefix, Endpoints: workload.Fixed(Endpoints(s.intended...)...), Dial: m.dial}, log); err != nil {
+				return nil, err
 			}
 			defer func() { _, _ = load.Stop() }() // a second time it has nothing to say
 		}
-		p, err := m.bench(ctx, n+1, r, &spares)
+		p, err := m.bench(ctx, n+1, r, &spares, operator)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		s.played = append(s.played, p)
 		switch {
 		case !r.loaded:
 			if first, err = m.firstWrite(ctx, p.outcome.Began); err != nil {
-				return err
+				return nil, err
 			}
 		default:
 			load.UseEndpoints(Endpoints(s.intended...))
@@ -121,36 +187,30 @@ func (m *machines) measure(ctx context.Context, b *bench, spares []string) error
 	var err error
 	if load != nil {
 		if s.history, err = load.Stop(); err != nil {
-			return err
+			return nil, err
 		}
 		if err := m.lost(ctx); err != nil {
-			return err
+			return nil, err
 		}
 	}
+	var all []timed
 	for _, p := range s.played {
-		if p.name == "" {
-			continue // it only makes room for the next
-		}
 		proc := s.procedure(p)
 		if !p.loaded {
 			proc.FirstWriteSeconds = seconds(first)
 		}
-		r := measured(proc)
-		opened, run := sshCounts(p.outcome.Stderr)
-		r.metrics = append(r.metrics, metric{"ssh-connections", float64(opened)}, metric{"ssh-commands", float64(run)})
-		b.line(p.name, r)
+		all = append(all, timed{proc, p.outcome.Stderr})
 	}
-	return nil
+	return all, nil
 }
 
-// bench plays one row, past etcd's HealthInterval.
-func (m *machines) bench(ctx context.Context, n int, r row, spares *[]string) (played, error) {
+// bench runs one row, after etcd's HealthInterval.
+func (m *benchLab) bench(ctx context.Context, n int, r row, spares *[]string, operator benchOperator) (played, error) {
 	s := m.stage
 	p := played{row: r, verdict: Pass, quiet: window{from: time.Now()}}
 	if r.loaded {
-		// As long as the longest of them, so that there is a baseline for it.
-		const quiet = 10 * time.Second
-		if err := pause(ctx, max(quiet, time.Until(s.changed.Add(sop.HealthInterval+settledSlack)))); err != nil {
+		// It is also the quiet window that the write gap is compared with.
+		if err := pause(ctx, sop.HealthInterval+settledSlack); err != nil {
 			return p, err
 		}
 	}
@@ -175,7 +235,7 @@ func (m *machines) bench(ctx context.Context, n int, r row, spares *[]string) (p
 	name := fmt.Sprintf("%02d-%s", n, p.args[0])
 	p.out = filepath.Join("operators", portableName(name))
 	var err error
-	if p.outcome, err = m.operate(ctx, name, p.args, ""); err != nil {
+	if p.outcome, err = operator(m, ctx, name, p.args); err != nil {
 		return p, err
 	}
 	if p.outcome.Status != 0 {
@@ -187,10 +247,6 @@ func (m *machines) bench(ctx context.Context, n int, r row, spares *[]string) (p
 			return p, err
 		}
 		m.dial = workload.Dialer{TLS: config}.Dial
-		if s.intended, err = hostsIn(m.lab.Info().Inventory, machinesGroup); err != nil {
-			return p, err
-		}
-		s.changed = p.outcome.Ended
 		return p, nil
 	}
 	s.follow(p, nil)

@@ -1,0 +1,99 @@
+package scenarios
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+)
+
+// slowDown puts a link with a round-trip time between this machine and the sshd of every
+// host. Both etcdrill and the manual runbook then use it, until ctx ends.
+func (l *benchLab) slowDown(ctx context.Context, roundTrip time.Duration, relays *sync.WaitGroup) error {
+	info := l.lab.Info()
+	var config strings.Builder
+	for _, h := range info.Hosts {
+		listener, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			return fmt.Errorf("delay the link to %s: %w", h, err)
+		}
+		relays.Go(func() { relay(ctx, listener, net.JoinHostPort(h, "22"), roundTrip) })
+		fmt.Fprintf(&config, "Host %[1]s\n  HostKeyAlias %[1]s\n  HostName 127.0.0.1\n  Port %d\n", h, listener.Addr().(*net.TCPAddr).Port)
+	}
+	fmt.Fprintf(&config, "Host *\n  Include %s\n", info.SSHConfig)
+	l.sshConfig = filepath.Join(info.Dir, "ssh_config.delayed")
+	vars := filepath.Join(filepath.Dir(info.Inventory), "group_vars")
+	err := os.MkdirAll(vars, 0o700)
+	if err == nil {
+		err = os.WriteFile(l.sshConfig, []byte(config.String()), 0o600)
+	}
+	if err == nil {
+		err = os.WriteFile(filepath.Join(vars, "all.yml"), fmt.Appendf(nil, "ansible_ssh_extra_args: %q\n", "-F "+l.sshConfig), 0o600)
+	}
+	if err != nil {
+		return fmt.Errorf("delay the links: %w", err)
+	}
+	return nil
+}
+
+// relay forwards the connections of a listener to an address until ctx ends. It delays data
+// by half the round-trip time in each direction, and each connection by one round trip,
+// which stands for the TCP handshake.
+func relay(ctx context.Context, listener net.Listener, address string, roundTrip time.Duration) {
+	context.AfterFunc(ctx, func() { _ = listener.Close() })
+	var all sync.WaitGroup
+	defer all.Wait()
+	for {
+		client, err := listener.Accept()
+		if err != nil {
+			return
+		}
+		all.Go(func() {
+			defer client.Close()
+			if pause(ctx, roundTrip) != nil {
+				return
+			}
+			server, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+			if err != nil {
+				return
+			}
+			defer server.Close()
+			defer context.AfterFunc(ctx, func() { _, _ = client.Close(), server.Close() })()
+			var both sync.WaitGroup
+			both.Go(func() { delay(ctx, server, client, roundTrip/2) })
+			delay(ctx, client, server, roundTrip/2)
+			both.Wait()
+		})
+	}
+}
+
+// delay copies one direction of a connection, and then closes its destination. It goes on
+// reading while data waits, so that the delay does not limit the throughput.
+func delay(ctx context.Context, to, from net.Conn, by time.Duration) {
+	type chunk struct {
+		data []byte
+		due  time.Time
+	}
+	inFlight := make(chan chunk, 1024)
+	go func() {
+		defer close(inFlight)
+		for {
+			data := make([]byte, 32<<10)
+			n, err := from.Read(data)
+			inFlight <- chunk{data[:n], time.Now().Add(by)}
+			if err != nil {
+				return
+			}
+		}
+	}()
+	for c := range inFlight {
+		if pause(ctx, time.Until(c.due)) == nil {
+			_, _ = to.Write(c.data) // if it fails, the other direction ends the connection
+		}
+	}
+	_ = to.Close()
+}
