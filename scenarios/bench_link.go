@@ -21,7 +21,7 @@ func (l *benchLab) slowDown(ctx context.Context, roundTrip time.Duration, relays
 		if err != nil {
 			return fmt.Errorf("delay the link to %s: %w", h, err)
 		}
-		relays.Go(func() { relay(ctx, listener, net.JoinHostPort(h, "22"), roundTrip) })
+		relays.Go(func() { delayConnections(ctx, listener, net.JoinHostPort(h, "22"), roundTrip) })
 		fmt.Fprintf(&config, "Host %[1]s\n  HostKeyAlias %[1]s\n  HostName 127.0.0.1\n  Port %d\n", h, listener.Addr().(*net.TCPAddr).Port)
 	}
 	fmt.Fprintf(&config, "Host *\n  Include %s\n", info.SSHConfig)
@@ -40,10 +40,10 @@ func (l *benchLab) slowDown(ctx context.Context, roundTrip time.Duration, relays
 	return nil
 }
 
-// relay forwards the connections of a listener to an address until ctx ends. It delays data
+// delayConnections forwards the connections of a listener to an address until ctx ends. It delays data
 // by half the round-trip time in each direction, and each connection by one round trip,
 // which stands for the TCP handshake.
-func relay(ctx context.Context, listener net.Listener, address string, roundTrip time.Duration) {
+func delayConnections(ctx context.Context, listener net.Listener, address string, roundTrip time.Duration) {
 	context.AfterFunc(ctx, func() { _ = listener.Close() })
 	var all sync.WaitGroup
 	defer all.Wait()

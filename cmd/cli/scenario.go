@@ -191,7 +191,7 @@ func (p Program) bench(ctx context.Context, c command.Call) error {
 	}
 	spec := scenarios.BenchSpec{
 		Executable: d.Executable, Root: d.Root, Out: d.Out, Seed: d.Seed, Report: p.Stderr, Path: os.Getenv("PATH"),
-		Lab: d.Lab, Only: c.List("only"), Count: c.Int("count"), Rate: float64(c.Int("rate")),
+		Lab: d.Lab, Only: c.List("only"), Count: c.Int("count"), Rate: float64(c.Int("rate")), Latency: c.Duration("latency"),
 	}
 	if spec.Machines, spec.Cache, err = containerDirs(); err != nil {
 		return infrastructure(err)

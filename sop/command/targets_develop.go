@@ -10,6 +10,7 @@ func developmentTargets() []Target {
 			positive("count").about("how often to measure each (5)"),
 			seed(),
 			positive("rate").about("requests per second of all clients together (200 in a container lab, else unlimited)"),
+			duration("latency").about("round-trip time to add between etcdrill and the hosts of a container lab, such as 50ms"),
 		),
 		target("check", "runs lint, all tests with and without the race detector, the drill and the smoke scenarios"),
 	}
