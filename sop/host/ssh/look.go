@@ -116,7 +116,11 @@ func question(q host.Question, known programs) (string, error) {
 	script := "exec </dev/null\n" + preludeScript + lookScript
 	if len(waits) > 0 {
 		script += "{\n" + strings.Join(waits, " &\n") + " &\nwait\n} | "
-		calls = append(calls, "cat")
+		if len(q.HTTP)+len(q.Trials) > 0 {
+			calls = append(calls, "cat")
+		} else {
+			calls = append(calls, "lines")
+		}
 	}
 	calls = append(calls, "boot") // last, so that the clock is as of the answer
 	return script + "{\necho \"$mark\"\n" + strings.Join(calls, "\n") + "\n} | base64 -w 3000", errors.Join(errs...)

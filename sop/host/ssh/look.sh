@@ -8,7 +8,10 @@ begin() { printf '+%s %s %s\n' "$@"; } # KIND NUMBER WORD
 end() { printf '\n%s\n' "$mark"; }
 
 # Short answers of what runs side by side are encoded by themselves.
-b64() { base64 -w 0; }
+b64() { [ -z "$1" ] || printf %.2000s "$1" | base64 -w 0; }
+
+# lines copies its input as cat does. It is faster for a few short lines only.
+lines() { while IFS= read -r l; do printf '%s\n' "$l"; done; }
 
 # A look is taken often, and each program that is started costs milliseconds of
 # the host's. So one program is asked about all files, and what the shell can see
@@ -250,12 +253,20 @@ addrs() {
 	fi
 }
 
+# started prints when this process began: field 22, the 20th after its name.
+started() {
+	read -r s </proc/self/stat
+	# shellcheck disable=SC2086 # the fields are numbers
+	set -- ${s##*) }
+	echo "${20}"
+}
+
 boot() {
 	read -r b </proc/sys/kernel/random/boot_id
 	printf 'boot 0 is %s\n' "$b"
 	# A container of LXC has a /proc/uptime of its own, which systemd does not go by;
 	# when a process began is told in hundredths of a second of the machine's.
-	up=$(cut -d ' ' -f 22 /proc/self/stat)
+	up=$(started &)
 	printf 'clock 0 is %s %s\n' "$(date +%s.%N)" "$up"
 }
 
@@ -275,7 +286,7 @@ program() { # NUMBER PATH ASK STAMP: one that is still as it was then is not run
 		printf 'program %s same\n' "$1"
 	else
 		s=$(timeout 5 "$2" "$3" 2>&1 </dev/null)
-		printf 'program %s said %s %s %s\n' "$1" "$?" "$stamp" "$(printf %s "$s" | head -c 2000 | b64)"
+		printf 'program %s said %s %s %s\n' "$1" "$?" "$stamp" "$(b64 "$s")"
 	fi
 }
 
@@ -318,7 +329,7 @@ dial() { # NUMBER HOST PORT
 	else
 		s='neither bash nor curl is on the host to try it with' && false
 	fi
-	printf 'dial %s said %s %s\n' "$1" "$?" "$(printf %s "$s" | head -c 2000 | b64)"
+	printf 'dial %s said %s %s\n' "$1" "$?" "$(b64 "$s")"
 }
 
 http() { # NUMBER URL
@@ -339,7 +350,7 @@ shake() { # NUMBER HOST PORT KIND CA CERT KEY, where KIND is ip or hostname
 	n=$1 h=$2 p=$3 kind=$4 ca=$5 cert=$6 key=$7
 	for f in "$ca" "$cert" "$key"; do
 		if [ "$f" ] && ! s=$(head -c 1 -- "$f" 2>&1); then
-			printf 'shake %s said 1 %s\n' "$n" "$(printf %s "$f: ${s##*: }" | b64)"
+			printf 'shake %s said 1 %s\n' "$n" "$(b64 "$f: ${s##*: }")"
 			return
 		fi
 	done
@@ -360,5 +371,5 @@ shake() { # NUMBER HOST PORT KIND CA CERT KEY, where KIND is ip or hostname
 	else
 		s='neither curl nor openssl is on the host to try it with' && false
 	fi
-	printf 'shake %s said %s %s\n' "$n" "$?" "$(printf %s "$s" | head -c 2000 | b64)"
+	printf 'shake %s said %s %s\n' "$n" "$?" "$(b64 "$s")"
 }
