@@ -585,11 +585,12 @@ func safeguards(t *testing.T) []string {
 func TestPagesGiveValidCommands(t *testing.T) {
 	call := regexp.MustCompile(`(?m)^ *(?:\$ )?(?:[A-Z_]+=\S+ )*(?:(?:export \w+=|eval ")\$\()?(?:go tool mage|etcdrill) ([a-z][^#)|>\n]*)`)
 	word := regexp.MustCompile(`(?:'[^']*'|"[^"]*"|\S)+`)
+	variable := regexp.MustCompile(`"\$\w+"`)
 	checked := 0
 	for _, name := range pages(t) {
 		for _, line := range call.FindAllStringSubmatch(codeBlocks(readFile(t, name)), -1) {
 			checked++
-			if err := command.Check(word.FindAllString(line[1], -1), command.Targets()); err != nil {
+			if err := command.Check(word.FindAllString(variable.ReplaceAllString(line[1], "1"), -1), command.Targets()); err != nil {
 				t.Errorf("%s: %s: %v", name, line[0], err)
 			}
 		}

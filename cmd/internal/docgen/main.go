@@ -1,8 +1,3 @@
-// Docgen writes the reference tables of the manual from the code.
-//
-// A generated section of a page stands between the lines <!-- NAME --> and
-// <!-- /NAME -->; the text around it is written by hand. Run it with
-// `go generate ./cmd/...`. A test fails if a section is out of date.
 package main
 
 import (
@@ -12,10 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
-
-//go:generate go run . ../../../docs
 
 // A section is a generated part of a page.
 type section struct {
@@ -27,6 +21,7 @@ var sections = []section{
 	{"safeguards.md", "safeguards", safeguardTables},
 	{"safeguards.md", "votes", votesTable},
 	{"variables.md", "variables", inventory.Reference},
+	{"faults.md", "faults", func() string { return "```text\n" + scenarios.FaultList() + "```\n" }},
 }
 
 func main() {

@@ -1,0 +1,8 @@
+// Docgen writes the reference tables of the manual from the code.
+//
+// A generated section of a page stands between the lines <!-- NAME --> and
+// <!-- /NAME -->; the text around it is written by hand. Run it with
+// `go generate ./cmd/...`. A test fails if a section is out of date.
+package main
+
+//go:generate go run . ../../../docs
