@@ -211,7 +211,7 @@ func FaultList() string {
 		fmt.Fprintf(table, "%s\t%s\t%s\n", strings.TrimSuffix(k.name+"="+k.value, "="), labs, k.help)
 	}
 	_ = table.Flush() // a strings.Builder does not fail
-	b.WriteString("* needs root and FUSE\n\n")
+	b.WriteString("* needs root and FUSE\nA loopback lab is an embedded lab without network and disk faults.\n\n")
 	b.WriteString(fold("TARGET: ", "a host's IP address, or one of "+roleNames()+". The default is leader."))
 	b.WriteString(fold("STEP: ", "an ID that -plan prints in brackets; #N picks the Nth step with that ID. The fault starts just before it. Without a step, it starts before the procedure."))
 	b.WriteString(fold("STEP of a script: ", "/REGEXP/ for a line of its output, or one of "+strings.Join(clusterEventNames(), ", ")+"."))

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
@@ -18,12 +19,16 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/lab/container"
+	"github.com/etcdrill/etcdrill/scenarios"
 )
 
 // needsNoLoader looks at the binary that users have: it needs nothing of the
 // machine that it runs on.
 func needsNoLoader(t *testing.T, binary string) {
 	t.Helper()
+	if runtime.GOOS != "linux" {
+		return
+	}
 	file, err := elf.Open(binary)
 	require.NoError(t, err)
 	defer func() { require.NoError(t, file.Close()) }()
@@ -62,6 +67,9 @@ func TestMage(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Dir: "testdata/mage",
 		Condition: func(cond string) (bool, error) {
+			if cond == "namespaces" {
+				return scenarios.HasNamespaces(t), nil
+			}
 			if cond != "docker" {
 				return false, fmt.Errorf("unknown condition %s", cond)
 			}

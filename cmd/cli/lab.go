@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -134,19 +135,22 @@ func (p Program) labDoctor(ctx context.Context, _ command.Call) error {
 	}
 	checks := embedded.Doctor(ctx, root)
 	fmt.Fprint(p.Stdout, embedded.Text(checks))
-	root, cache, err := containerDirs()
-	if err != nil {
-		return exit(sop.ExitInfrastructure, err)
-	}
 	fmt.Fprintln(p.Stdout, "labs of containers, lab:up -kind=container:")
 	var more []embedded.Check
-	for _, c := range container.Doctor(ctx, root, cache) {
-		more = append(more, embedded.Check(c))
+	if root, cache, err := containerDirs(); err != nil {
+		more = append(more, embedded.Check{Name: "cache directory", Needed: true, Detail: err.Error()})
+	} else {
+		for _, c := range container.Doctor(ctx, root, cache) {
+			more = append(more, embedded.Check(c))
+		}
 	}
 	fmt.Fprint(p.Stdout, embedded.Text(more))
+	if runtime.GOOS != "linux" { // container labs are the only kind
+		checks = more
+	}
 	for _, c := range checks {
 		if c.Needed && !c.OK {
-			return exitf(sop.ExitInfrastructure, "no lab can be had on this machine: %s", c.Name)
+			return exitf(sop.ExitInfrastructure, "this machine cannot run a lab: the check %q failed", c.Name)
 		}
 	}
 	return nil

@@ -21,13 +21,20 @@ import (
 )
 
 func (p Program) labUp(ctx context.Context, c command.Call) error {
-	name, containers := c.Text("name"), c.Text("kind") == "container"
+	kind, err := scenarios.ChooseLab(ctx, labKind(c), "", p.Stderr)
+	if err != nil {
+		return exit(sop.ExitUsage, err)
+	}
+	name, containers := c.Text("name"), kind == "container"
 	if containers && c.Has("etcd") {
-		return exitf(sop.ExitUsage, "-etcd= is for labs of kind embedded: machines have their etcd in their image")
+		return exitf(sop.ExitUsage, "-etcd= is not for container labs: their image has etcd")
 	}
 	want, err := p.wantedLab(ctx, c)
 	if err != nil {
 		return exit(sop.ExitUsage, err)
+	}
+	if want.loopback = kind == "loopback"; want.loopback && want.disks {
+		return exitf(sop.ExitUsage, "-disks needs a lab with namespaces: lab:doctor says how to allow them")
 	}
 	if name != "" {
 		labs, err := allLabs(ctx)
@@ -67,6 +74,7 @@ type labRequest struct {
 	databases []string // hosts with PostgreSQL, which may have etcd as well
 	etcds     []string // versions that hosts can install; they have the first
 	disks     bool     // data disks can fail
+	loopback  bool     // it has no namespaces
 }
 
 // wantedLab reads the flags of lab:up, and the inventory that they name.
@@ -125,7 +133,7 @@ func (p Program) embeddedUp(ctx context.Context, want labRequest) (labEntry, err
 	if err != nil {
 		return labEntry{}, err
 	}
-	spec := embedded.Spec{Root: root, Name: want.name, Hosts: want.hosts, Inventory: want.inventory, Disks: want.disks, Keep: true, Started: time.Now()}
+	spec := embedded.Spec{Root: root, Name: want.name, Hosts: want.hosts, Inventory: want.inventory, Disks: want.disks, Loopback: want.loopback, Keep: true, Started: time.Now()}
 	if want.disks {
 		if err := baddisk.Possible(); err != nil {
 			return labEntry{}, fmt.Errorf("-disks needs root and FUSE: %w", err)

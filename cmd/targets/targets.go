@@ -545,8 +545,9 @@ func Sudoers(
 func Rehearse(
 	ctx context.Context,
 	seed *int, // seed of everything random; by default a new one, which is printed
+	lab *string, // kind of lab: embedded (namespaces), loopback (needs no privileges; no network or disk faults) or container (Docker, with systemd and SSH); by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
-	return cli.MageImported(ctx, "rehearse", seed)
+	return cli.MageImported(ctx, "rehearse", seed, lab)
 }
 
 // Fault has the targets fault:...
@@ -565,7 +566,7 @@ type Lab mg.Namespace
 // Up creates a lab and prints the path of its inventory on stdout.
 func (Lab) Up(
 	ctx context.Context,
-	kind *string, // kind of lab: embedded (default; namespaces on this machine) or container (Docker, with systemd and SSH)
+	kind *string, // kind of lab: embedded (namespaces), loopback (needs no privileges; no network or disk faults) or container (Docker, with systemd and SSH); by default ETCDRILL_LAB, else the first that this machine supports
 	inventory *string, // build the lab for the hosts of this inventory, which is only read
 	hosts *string, // spare hosts, comma separated
 	name *string, // name of the lab; by default lab1, lab2, ... or container1, container2, ...
@@ -650,7 +651,7 @@ type Scenario mg.Namespace
 func (Scenario) Run(
 	ctx context.Context,
 	pattern string, // a file, a directory, a tier, a suite, or a name with * in it; several with commas
-	lab *string, // kind of lab: embedded (default; namespaces on this machine) or container (Docker, with systemd and SSH)
+	lab *string, // kind of lab: embedded (namespaces), loopback (needs no privileges; no network or disk faults) or container (Docker, with systemd and SSH); by default ETCDRILL_LAB, else the first that this machine supports
 	seed *int, // seed of everything random; by default a new one, which is printed
 	count *int, // how often to run each (1): always with the seed of -seed, else with the next seed each time
 	walk *time.Duration, // how long the soak tier runs (until Ctrl-C)

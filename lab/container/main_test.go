@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"syscall"
 	"testing"
 	"time"
 
@@ -38,7 +37,7 @@ func own(root, cache string) int {
 	runtime.GC()
 	fmt.Println(dir)
 	for { // not an empty select, which is a fatal deadlock without cgo
-		_ = syscall.Pause()
+		<-time.After(time.Hour)
 	}
 }
 

@@ -104,5 +104,5 @@ func seed() Flag {
 }
 
 func labKind(name string) Flag {
-	return choice(name, "embedded", "container").about("kind of lab: embedded (default; namespaces on this machine) or container (Docker, with systemd and SSH)")
+	return choice(name, "embedded", "loopback", "container").about("kind of lab: embedded (namespaces), loopback (needs no privileges; no network or disk faults) or container (Docker, with systemd and SSH); by default ETCDRILL_LAB, else the first that this machine supports")
 }

@@ -2,7 +2,7 @@ package command
 
 func labTargets() []Target {
 	return []Target{
-		target("rehearse", "runs the drill: a cluster's whole life in a lab, under load and with a kill", seed()).alone(),
+		target("rehearse", "runs the drill: a cluster's whole life in a lab, under load and with a kill", seed(), labKind("lab")).alone(),
 		target("fault:list", "lists the faults that -fault= takes, with their targets and parameters"),
 		target("lab:up", "creates a lab and prints the path of its inventory on stdout",
 			labKind("kind"),

@@ -13,11 +13,11 @@ import (
 )
 
 // Embedded returns the directory of embedded labs. The path of a unix socket must be short,
-// so a user with a long cache path gets a directory among the temporary files.
+// so a user whose cache has a long path, or is not writable, gets a temporary directory.
 func Embedded() (string, error) {
 	const longest = 60
 	if cache, err := os.UserCacheDir(); err == nil && filepath.IsAbs(cache) {
-		if root := filepath.Join(cache, "etcdrill", "labs"); len(root) <= longest {
+		if root := filepath.Join(cache, "etcdrill", "labs"); len(root) <= longest && os.MkdirAll(root, 0o700) == nil {
 			return root, nil
 		}
 	}

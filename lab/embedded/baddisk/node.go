@@ -116,14 +116,6 @@ func (h *file) Write(_ context.Context, data []byte, at int64) (uint32, syscall.
 	return uint32(n), fs.ToErrno(err)
 }
 
-// Allocate implements fs.FileAllocater.
-func (h *file) Allocate(_ context.Context, at, size uint64, mode uint32) syscall.Errno {
-	if h.disk.full() {
-		return syscall.ENOSPC
-	}
-	return fs.ToErrno(unix.Fallocate(int(h.f.Fd()), mode, int64(at), int64(size)))
-}
-
 // Fsync implements fs.FileFsyncer.
 func (h *file) Fsync(ctx context.Context, _ uint32) syscall.Errno {
 	if d := h.disk.now().SyncDelay; d > 0 {

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -108,7 +107,7 @@ func newRig(t *testing.T, options ...string) *rig {
 	require.NoError(t, err)
 	r.cmd = exec.Command("sh", "-c", rigScript, "rig", mount, files)
 	r.cmd.Stdout, r.cmd.Stderr = log, log
-	r.cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWPID, Pdeathsig: syscall.SIGKILL}
+	r.cmd.SysProcAttr = ownNamespaces(t)
 	require.NoError(t, r.cmd.Start())
 	require.NoError(t, log.Close())
 	r.pid = r.cmd.Process.Pid

@@ -1,0 +1,26 @@
+package scenarios
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/etcdrill/etcdrill/lab/workload"
+)
+
+// A throughput is a rate of acknowledged writes.
+type throughput float64 // puts per second
+
+// measureThroughput puts a load on endpoints for a while. With no reads every
+// acknowledged call is a write. The log is nil for a load in memory.
+func measureThroughput(ctx context.Context, dial workload.Dial, endpoints []string, prefix string, seed int64, d time.Duration, log *workload.Log) (throughput, error) {
+	load, err := workload.Start(ctx, workload.Spec{Seed: seed, Prefix: prefix, Profile: workload.Profile{Mix: workload.Mix{Put: 1}}, Endpoints: workload.Fixed(endpoints...), Dial: dial}, log)
+	if err != nil {
+		return 0, err
+	}
+	acked, began := load.Acked(), load.Now()
+	waited := pause(ctx, d)
+	rate := throughput(float64(load.Acked()-acked) / (load.Now() - began).Seconds())
+	_, err = load.Stop()
+	return rate, errors.Join(waited, err)
+}
