@@ -47,7 +47,7 @@
 //	fault_injector.go          inject and remove faults
 //	workload.go                the clients
 //	rig.go, lab_*.go           the embedded lab and the container lab
-//	cluster_*.go               queries to the members
+//	cluster*.go                queries to the members, and Cluster, for Go tests and checks
 //
 // What is checked:
 //

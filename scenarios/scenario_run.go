@@ -36,6 +36,8 @@ type PlaySpec struct {
 	Stand *Stand
 	// Loopback makes each embedded lab one without namespaces; see embedded.Spec.
 	Loopback bool
+
+	handOver *handOver // set by StartCluster
 }
 
 // labFlag is what a command needs to play on the same kind of lab.
@@ -140,7 +142,7 @@ func Play(ctx context.Context, sc Scenario, spec PlaySpec) Result {
 		}
 		defer remove()
 	}
-	p := &player{sc: sc, seed: seed, twin: t}
+	p := &player{sc: sc, seed: seed, twin: t, handOver: spec.handOver}
 	sum, err := perform(ctx, show{
 		name: "scenario " + sc.Name, seed: spec.Seed, out: spec.Out, report: io.Discard, quiet: quietBeforeScenario,
 		about: sc.about(), rerun: r.rerun("etcdrill "),
@@ -180,6 +182,8 @@ type player struct {
 	striker *striker
 	skipped bool // the lab cannot suffer a strike
 	remains map[string]string
+
+	handOver *handOver // takes the place of all but the set-up; nil for a scenario
 }
 
 // The hosts of scenarios.
@@ -242,6 +246,9 @@ func (p *player) rows(ctx context.Context, s *stage) ([]row, error) {
 	// With a snapshot, all members copy the data on one disk, so gaps have no built-in limit.
 	available := p.twin.data == nil
 	rows := p.setupRows()
+	if p.handOver != nil {
+		return append(rows, p.handOver.row(p.striker.ground.Disks)), nil
+	}
 	var typedArgs []string
 	var own []goal
 	goals := func(args []string) []goal {

@@ -1,0 +1,111 @@
+package etcdtest
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/etcdrill/etcdrill/cmd/cli"
+	"github.com/etcdrill/etcdrill/cmd/internal/labdir"
+	"github.com/etcdrill/etcdrill/lab/container"
+	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/scenarios"
+)
+
+// init takes over if a lab has started this binary.
+func init() {
+	embedded.Main(os.Args)
+	// The harness sets the variable. The arguments of a test are flags, never a target.
+	procedure := os.Getenv("ETCDRILL_CALLED") != "" && len(os.Args) > 1 && !strings.HasPrefix(os.Args[1], "-")
+	if procedure || filepath.Base(os.Args[0]) == "etcdctl" { // the latter in a scenario's shell commands
+		cli.Main()
+	}
+}
+
+// Start creates a cluster in a lab of its own, and removes both when the test ends. It fails
+// the test if that is not possible. Tests that call it may run in parallel.
+func Start(t testing.TB, options ...Option) *scenarios.Cluster {
+	t.Helper()
+	spec := configure(t, scenarios.Start{}, options)
+	c, err := scenarios.StartCluster(t.Context(), spec.SuiteSpec, spec.Start)
+	if err != nil {
+		t.Fatalf("etcdtest: start a cluster: %v", err)
+	}
+	t.Cleanup(func() {
+		if err := c.Close(context.WithoutCancel(t.Context())); err != nil {
+			t.Errorf("etcdtest: remove the cluster: %v", err)
+		}
+	})
+	return c
+}
+
+// RunScenario runs a scenario in a lab of its own and logs the result. Any verdict other than
+// pass fails the test, also that of a scenario that the lab cannot run. Options override the
+// scenario's Start. With WithInventory, the built-in addresses in the scenario, from
+// 10.10.10.10 on, stand for the inventory's hosts and then the spares.
+func RunScenario(t testing.TB, sc scenarios.Scenario, options ...Option) scenarios.Result {
+	t.Helper()
+	spec := configure(t, sc.Start, options)
+	sc.Start = spec.Start
+	spec.Scenarios, spec.Group = []scenarios.Scenario{sc}, sc.Start.Group
+	res, err := scenarios.RunSuite(t.Context(), spec.SuiteSpec)
+	if err != nil {
+		t.Fatalf("etcdtest: run scenario %s: %v", sc.Name, err)
+	}
+	if r := res.Results[0]; r.Dir != "" {
+		t.Log("\n" + r.Summary.Text())
+	}
+	for _, r := range res.Results { // a kill sweep has several
+		if r.Verdict != scenarios.Pass && (r.Verdict != scenarios.Skipped || res.Verdict != scenarios.Pass) {
+			t.Errorf("etcdtest: scenario %s: %s: %s", r.Scenario.Name, r.Verdict, strings.Join(r.Reasons, "\n"))
+		}
+	}
+	return res.Results[0]
+}
+
+// configure applies options to the defaults.
+func configure(t testing.TB, start scenarios.Start, options []Option) settings {
+	t.Helper()
+	s, err := defaults(t.ArtifactDir())
+	s.Start = start
+	for _, apply := range options {
+		if err == nil {
+			err = apply(&s)
+		}
+	}
+	if err != nil {
+		t.Fatalf("etcdtest: %v", err)
+	}
+	if s.Lab == "container" || runtime.GOOS != "linux" { // not always: it affects the test's own use of testcontainers
+		for name, value := range container.Environment() {
+			os.Setenv(name, value)
+		}
+	}
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("etcdtest: WithSeed(%d) repeats the random choices; go test -artifacts keeps the logs in %s", s.Seed, s.Out)
+		}
+	})
+	return s
+}
+
+func defaults(artifacts string) (s settings, err error) {
+	s.Seed, s.Lab, s.Machines.Path = rand.Int64(), os.Getenv("ETCDRILL_LAB"), os.Getenv("PATH")
+	if s.Executable, err = os.Executable(); err != nil {
+		return s, fmt.Errorf("find the test binary: %w", err)
+	}
+	if s.Root, err = labdir.Embedded(); err != nil {
+		return s, err
+	}
+	if s.Machines.Root, s.Cache, err = labdir.Container(); err != nil {
+		return s, err
+	}
+	s.Machines.Cache = s.Cache
+	s.Out, err = os.MkdirTemp(artifacts, "etcd-")
+	return s, err
+}

@@ -1,0 +1,172 @@
+package scenarios
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/url"
+	"sync"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
+
+	"github.com/etcdrill/etcdrill/lab/embedded"
+)
+
+// Endpoints returns the client URLs of the members, in the order of Members. They are ports
+// on 127.0.0.1 that are forwarded into the lab, so any process can connect to them. A host
+// keeps its port for the life of the cluster.
+func (c *Cluster) Endpoints() []string {
+	var urls []string
+	for _, h := range c.stage.intended {
+		if f := c.forwarders[h]; f != nil {
+			urls = append(urls, f.url())
+		}
+	}
+	return urls
+}
+
+// ClientConfig returns the configuration for a client of your own: the endpoints, a client
+// certificate of the lab's CA, and root's password if authentication is enabled. With hosts,
+// it connects to those only. Such a client never leaves the lab, even if it follows the
+// URLs of the member list.
+func (c *Cluster) ClientConfig(hosts ...string) (clientv3.Config, error) {
+	rig := c.stage.rig
+	config := clientv3.Config{DialTimeout: 5 * time.Second, Logger: zap.NewNop()}
+	for _, h := range hosts {
+		f := c.forwarders[h]
+		if f == nil {
+			return config, fmt.Errorf("the lab has no host %s; it has %v", h, rig.ground.Hosts())
+		}
+		config.Endpoints = append(config.Endpoints, f.url())
+	}
+	if len(hosts) == 0 {
+		config.Endpoints = c.Endpoints()
+	}
+	var err error
+	if config.TLS, err = rig.TLS(); err != nil {
+		return config, err
+	}
+	if rig.Password != "" {
+		config.Username, config.Password = rootUser, rig.Password
+	}
+	// gRPC's default backoff would keep a client away from a recovered member for minutes.
+	retry := backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.5, Jitter: 0.2, MaxDelay: 500 * time.Millisecond}
+	config.DialOptions = []grpc.DialOption{
+		grpc.WithContextDialer(c.dial),
+		grpc.WithConnectParams(grpc.ConnectParams{Backoff: retry, MinConnectTimeout: 2 * time.Second}),
+	}
+	return config, nil
+}
+
+// dial connects to an endpoint, or to the address that a member has in the lab.
+func (c *Cluster) dial(ctx context.Context, address string) (net.Conn, error) {
+	host, _, _ := net.SplitHostPort(address)
+	for name, f := range c.forwarders {
+		if address == f.listener.Addr().String() || host == name {
+			return f.dial(ctx)
+		}
+	}
+	return nil, fmt.Errorf("%s is not an endpoint of the lab", address)
+}
+
+// Client returns a client of all members. Run keeps its endpoints up to date, and Close
+// closes it. After a change of the CA or of authentication, make a new one from ClientConfig.
+func (c *Cluster) Client() *clientv3.Client { return c.client }
+
+// connect makes the client, unless there is one or there is no member.
+func (c *Cluster) connect() error {
+	switch {
+	case len(c.stage.intended) == 0:
+		return nil
+	case c.client != nil:
+		c.client.SetEndpoints(c.Endpoints()...)
+		return nil
+	}
+	config, err := c.ClientConfig()
+	if err == nil {
+		c.client, err = clientv3.New(config)
+	}
+	return err
+}
+
+func (c *Cluster) disconnect() (err error) {
+	if c.client != nil {
+		_ = c.client.Close() // it fails if the user has closed it
+	}
+	for _, f := range c.forwarders {
+		err = errors.Join(err, f.close())
+	}
+	return err
+}
+
+// A forwarder connects a port on 127.0.0.1 to the client port of one host in a lab.
+type forwarder struct {
+	listener net.Listener
+	dial     func(ctx context.Context) (net.Conn, error)
+	stop     context.CancelFunc
+	running  sync.WaitGroup
+}
+
+func (r *Rig) forward(host string) (*forwarder, error) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, fmt.Errorf("open an endpoint for %s: %w", host, err)
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	f := &forwarder{listener: listener, stop: stop}
+	f.dial = func(ctx context.Context) (net.Conn, error) {
+		text, err := r.clientURL(host) // a spare has no port until it is in the inventory
+		if err != nil {
+			return nil, err
+		}
+		u, err := url.Parse(text)
+		if err != nil {
+			return nil, err
+		}
+		return r.ground.Connect(embedded.Client)(ctx, u.Host)
+	}
+	f.running.Go(func() {
+		for {
+			conn, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			f.running.Go(func() { f.relay(ctx, conn) })
+		}
+	})
+	return f, nil
+}
+
+func (f *forwarder) url() string { return "https://" + f.listener.Addr().String() }
+
+// relay copies in both directions until one side closes.
+func (f *forwarder) relay(ctx context.Context, client net.Conn) {
+	defer client.Close()
+	member, err := f.dial(ctx)
+	if err != nil {
+		return
+	}
+	defer member.Close()
+	ctx, done := context.WithCancel(ctx)
+	defer done()
+	for _, ends := range [][2]net.Conn{{client, member}, {member, client}} {
+		f.running.Go(func() {
+			_, _ = io.Copy(ends[0], ends[1]) // the peers see an error as a closed connection
+			done()
+		})
+	}
+	<-ctx.Done()
+}
+
+func (f *forwarder) close() error {
+	f.stop()
+	err := f.listener.Close()
+	f.running.Wait()
+	return err
+}
