@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -59,11 +60,47 @@ func TestWrongFaults(t *testing.T) {
 	}
 }
 
+func TestFaultBeforeAStepThatOnlyWaits(t *testing.T) {
+	skipped := func(id sop.StepID) Moment { return Moment{StepID: id, State: sop.Skipped} }
+	require.True(t, before(sop.StepWaitCaughtUp).is(skipped(sop.StepWaitCaughtUp)))
+	require.True(t, before(sop.StepSoak).is(Moment{StepID: sop.StepSoak, State: sop.Waiting}))
+	require.True(t, after(sop.StepWaitCaughtUp).is(skipped(sop.StepWaitCaughtUp)))
+	require.False(t, before(sop.StepPromote).is(skipped(sop.StepPromote)))
+}
+
+func TestFaultsOfScripts(t *testing.T) {
+	got, err := ParseFaults(`pause:target@learner-started+3s, isolate@/^a{1,2}\/b+ #1/#2+1s,kill-operator@promoted`, "script ./add.sh")
+	require.NoError(t, err)
+	require.Len(t, got, 3)
+	require.Equal(t, before(learnerStarted), got[0].At)
+	require.Equal(t, before(`/^a{1,2}\/b+ #1/`).nth(2), got[1].At)
+	require.Equal(t, time.Second, got[1].For)
+	require.NoError(t, Scenario{Name: "add", Procedure: "script ./add.sh", Strikes: got}.Check())
+
+	for spec, want := range map[string]string{
+		"pause@promote":       "promoted",
+		"pause@/(/":           "missing closing )",
+		"pause:target@/x/":    "has no target",
+		"lose-reply@promoted": "own procedures",
+	} {
+		_, err := ParseFaults(spec, "script ./add.sh")
+		require.ErrorIs(t, err, ErrScenario, spec)
+		require.ErrorContains(t, err, want, spec)
+	}
+	_, err = ParseFaults("pause@/x/", "restart")
+	require.ErrorContains(t, err, "only a script takes a pattern")
+}
+
 func TestFaultList(t *testing.T) {
 	list := FaultList()
 	require.Regexp(t, `\npause +embedded, container +`, list)
 	require.Regexp(t, `\ndelay=100ms +embedded  +delays`, list)
 	require.Regexp(t, `\npower-loss +embedded\*  +`, list)
+	manual, err := os.ReadFile("../docs/faults.md")
+	require.NoError(t, err)
+	for _, k := range faultKinds() {
+		require.Contains(t, string(manual), "\n| `"+strings.TrimSuffix(k.name+"="+k.value, "=")+"` |")
+	}
 	for line := range strings.Lines(list) {
 		require.LessOrEqual(t, len(line), 81, line)
 	}

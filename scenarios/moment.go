@@ -3,6 +3,7 @@ package scenarios
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/etcdrill/etcdrill/sop"
 )
@@ -83,11 +84,20 @@ func (a At) String() string {
 // is reports whether a moment is of this kind; which one of several is for the
 // caller to count.
 func (a At) is(m Moment) bool {
+	if a.State == sop.Began && m.onlyWaits() {
+		return a.names(m) // it has no moment Began, so its first moment counts
+	}
 	state := m.State
 	if state == sop.Skipped {
 		state = sop.Done // what was to be waited for was there already, as on a slow machine
 	}
 	return a.State == state && a.names(m)
+}
+
+// onlyWaits reports whether a moment belongs to a step that changes nothing.
+func (m Moment) onlyWaits() bool {
+	id := string(m.StepID)
+	return id == "" && m.Safeguard != "" || m.StepID == sop.StepSoak || strings.HasPrefix(id, "wait-") || strings.HasPrefix(id, "check-")
 }
 
 // names reports whether the moment belongs to the step, in any state.
