@@ -43,6 +43,9 @@
 //	run.go                     run several in parallel
 //	scenario_run.go            turn one scenario into a list of commands
 //	execute.go, command.go     run those commands as processes
+//	shell*.go                  run a user's shell command in a lab
+//	script*.go                 run a user's runbook, with faults at the events of cluster_events.go
+//	running_lab*.go            lab:shell, lab:exec, lab:fault and lab:logs
 //	gate.go, kill_points.go    pause or kill such a process at a step
 //	fault_injector.go          inject and remove faults
 //	workload.go                the clients

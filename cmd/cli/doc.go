@@ -23,6 +23,7 @@
 //	hooks.go        test hooks, which work in labs only
 //	query.go        status, alarm:list, clientEnv and sudoers
 //	lab*.go         the lab: targets, and running a call inside a lab
+//	etcdctl.go      this binary as the etcdctl of labs
 //	scenario.go     the scenario: targets and bench
 //	develop.go      test, lint and check
 package cli

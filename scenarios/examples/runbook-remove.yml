@@ -1,0 +1,8 @@
+# yaml-language-server: $schema=../scenario.schema.json
+description: A runbook that needs only etcdctl removes the leader. The new leader then hangs for two seconds.
+inventory: pigsty.yml
+script: ./remove-member.sh LEADER
+faults:
+  - pause:leader@member-removed+2s
+expect:
+  voters: 2
