@@ -61,7 +61,9 @@ func (s *stage) evidence(ctx context.Context) (check.Evidence, error) {
 	if s.unsettled() {
 		q.Intended = nil
 	}
-	return check.Collect(ctx, q)
+	e, err := check.Collect(ctx, q)
+	e.Halfway = s.halfway
+	return e, err
 }
 
 // findings takes down what the checkers say of the evidence.

@@ -143,8 +143,12 @@ func Play(ctx context.Context, sc Scenario, spec PlaySpec) Result {
 		defer remove()
 	}
 	p := &player{sc: sc, seed: seed, twin: t, handOver: spec.handOver}
+	quiet := quietBeforeScenario
+	if sc.file != "" { // people read its report, and compare with the time before the command
+		quiet = quietBeforeEach
+	}
 	sum, err := perform(ctx, show{
-		name: "scenario " + sc.Name, seed: spec.Seed, out: spec.Out, report: io.Discard, quiet: quietBeforeScenario,
+		name: "scenario " + sc.Name, seed: spec.Seed, out: spec.Out, report: io.Discard, quiet: quiet,
 		about: sc.about(), rerun: r.rerun("etcdrill "),
 		rig: RigSpec{Root: spec.Root, Executable: spec.Executable, Inventory: t.founding, Group: sc.Start.Group, Spares: t.spares, Seed: seed, Crowded: true,
 			Disks: sc.Start.Disks && baddisk.Possible() == nil, Points: sc.Start.Points, Stand: spec.Stand, Loopback: spec.Loopback, Version: sc.Start.Etcd, Versions: versions},

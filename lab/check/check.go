@@ -114,6 +114,9 @@ type Evidence struct {
 	// Intended are the peer URLs that the members should have. Empty means
 	// that nobody said.
 	Intended []string `json:"intended,omitempty"`
+	// Halfway is set if a change of members was left unfinished on purpose. No member list
+	// is intended then, and the members only have to agree on theirs.
+	Halfway bool `json:"halfway,omitempty"`
 	// Taken is when the members were asked.
 	Taken time.Time `json:"taken"`
 	// Operators are all who worked on the cluster, in the order in which they

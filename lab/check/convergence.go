@@ -88,6 +88,9 @@ func MembershipAgrees() Checker {
 		if err := e.answered(); err != nil {
 			return err
 		}
+		if !known && e.Halfway {
+			return nil
+		}
 		if !known {
 			return undecided("the expected members were not specified")
 		}
