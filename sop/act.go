@@ -17,8 +17,8 @@ import (
 type Act interface {
 	// String says what it does, imperative and in lower case.
 	String() string
-	// ByHand is what an administrator would type, on the admin host unless a
-	// line says otherwise.
+	// ByHand returns the equivalent manual commands, for the admin host unless a line says
+	// otherwise.
 	ByHand(v View) []string
 }
 
@@ -38,7 +38,7 @@ type Expel struct {
 // least at that time.
 type MoveLeader struct {
 	From string
-	To   []string // only to a voter on one of these hosts; none is anybody
+	To   []string // hosts of the possible transferees; empty for any voter
 }
 
 // Downgrade enables a downgrade to the previous minor version.
@@ -50,9 +50,9 @@ type CancelDowngrade struct{}
 // SaveSnapshot saves a snapshot from a follower and verifies the file.
 type SaveSnapshot struct {
 	To   string   // file; empty for the admin host's own collection
-	From string   // host, as planned; another follower serves as well
-	Not  []string // hosts whose members do not
-	Only bool     // no other than From does
+	From string   // planned source host; another follower may be used instead
+	Not  []string // hosts that must not be the source
+	Only bool     // From is the only allowed source
 }
 
 // BringSnapshot fetches a backend file from a host as a snapshot, and verifies that it has

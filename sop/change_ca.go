@@ -54,7 +54,7 @@ const (
 // ChangeCA changes what is in files/pki/ca.
 type ChangeCA struct {
 	Do    CAVerb
-	Stamp string // of what is put aside
+	Stamp string // timestamp in the name of the archive directory
 }
 
 func (a ChangeCA) String() string {

@@ -23,18 +23,18 @@ import (
 type ClientRecord struct {
 	Patroni map[string]PatroniRecord `json:"patroni,omitempty"`     // by host
 	VIP     map[string][]VIPEdit     `json:"vip_manager,omitempty"` // by host, oldest first
-	Asked   time.Time                `json:"asked,omitzero"`        // when everybody began to be asked for a user, from here
+	Asked   time.Time                `json:"asked,omitzero"`        // when this admin host enabled authentication
 	// Started has, by host, how each Patroni with use_proxies was configured at its start.
 	Started map[string]PatroniStart `json:"patroni_started,omitempty"`
 }
 
 // A PatroniRecord records the last reload of Patroni on a host.
 type PatroniRecord struct {
-	Owed bool      `json:"owed,omitempty"` // its file was edited, and it was not told since
-	Told time.Time `json:"told,omitzero"`  // when it was last told to read its file
+	Owed bool      `json:"owed,omitempty"` // its file was edited, and it has not been reloaded since
+	Told time.Time `json:"told,omitzero"`  // time of the last reload
 	Sum  string    `json:"sum,omitempty"`  // sha256 of the file that it read then, hex
-	// Leader is the host that led its PostgreSQL cluster then, and Timeline on which
-	// timeline; empty where that was not known.
+	// Leader and Timeline are the leader's host and the timeline of its PostgreSQL cluster
+	// at that time; empty if unknown.
 	Leader   string `json:"leader,omitempty"`
 	Timeline int    `json:"timeline,omitempty"`
 }
@@ -45,9 +45,9 @@ type VIPEdit struct {
 	PID    int      `json:"pid,omitempty"` // process at that time, 0 when none ran
 	Before []string `json:"before"`
 	After  []string `json:"after"`
-	Back   bool     `json:"back,omitempty"` // it put the edit before it back
-	// Unread: others had changed the file since that process started, so that it
-	// may run with neither list.
+	Back   bool     `json:"back,omitempty"` // it rolled back the previous edit
+	// Unread is set if the file was changed outside etcdrill after that process started, so
+	// that the process may use neither list.
 	Unread bool `json:"unread,omitempty"`
 }
 

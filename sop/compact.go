@@ -16,7 +16,7 @@ import (
 // keys again. The plan warns of such watches.
 type Compact struct {
 	Revision int64 // the oldest that is left
-	Keep     int64 // how many were to be kept when Revision was made of it; 0 when it was given
+	Keep     int64 // number of revisions to keep, if Revision was computed from it; 0 otherwise
 }
 
 // String implements Procedure.
@@ -115,7 +115,7 @@ func compactedTo(revision int64) Condition {
 // CompactTo compacts the key history up to a revision.
 type CompactTo struct {
 	Revision int64
-	Keep     int64 // that it was made of; the revision then moves from look to look
+	Keep     int64 // number of revisions to keep; Revision then changes between observations
 }
 
 func (a CompactTo) String() string {

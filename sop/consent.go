@@ -18,7 +18,7 @@ type Agreement struct {
 	Given string
 	// In is the terminal to ask at; nil when there is none.
 	In io.Reader
-	// Out is where what is at stake is shown.
+	// Out is where the affected data is listed.
 	Out io.Writer
 }
 
@@ -87,10 +87,10 @@ func (c Consent) ByHand(command string) string {
 // Consent is what the user has to confirm before data is set aside or deleted.
 type Consent struct {
 	Verb string // "set aside", "delete"
-	// Code is what has to be typed: the cluster ID in hex, or where none can be
-	// had a code that the plan shows. It is empty where only root could tell it.
+	// Code is the confirmation code: the cluster ID in hex or, if there is none, a code
+	// that the plan shows. It is empty if only root could read it.
 	Code string
-	// Shown tells what is at stake, one line each.
+	// Shown lists what is affected, one line each.
 	Shown []string
 }
 

@@ -9,7 +9,7 @@ import (
 // systemd starts it.
 type Falling struct {
 	Host, Unit string
-	State      string // of the unit, and how its process ended
+	State      string // state of the unit, and exit status of its process
 	Failed     bool   // systemd has given up
 	Err        error  // what the member's endpoint says
 }

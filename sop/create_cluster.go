@@ -24,8 +24,8 @@ type CreateCluster struct {
 	Clean, Safeguard *bool
 	// Auth enables authentication in the new cluster, with the Site's password for root.
 	Auth bool
-	// Waive names the safeguards to pass over, as the Runner's does: the cluster is
-	// whole without hosts that cannot be reached, where they were waived.
+	// Waive names the waived safeguards, as in the Runner. The cluster counts as complete
+	// without unreachable hosts that are waived.
 	Waive []string
 	Token string // a fresh initial-cluster-token
 	Stamp string // names what is set aside

@@ -10,21 +10,21 @@ type Patience int
 
 // The rows of the table of deadlines.
 const (
-	Brief      Patience = iota // a change that is there as soon as it was made
-	Looking                    // one member, asked once
+	Brief      Patience = iota // a change that takes effect immediately
+	Looking                    // one query to one member
 	Calling                    // one membership call
 	Acting                     // one change on one host
 	Electing                   // a leader that every voter agrees on
 	Starting                   // a process that starts and answers
 	Settling                   // etcd's HealthInterval, after the last start or change
 	CatchUp                    // a learner that receives the whole database
-	Installing                 // a package or a binary on its way to a host
-	Saving                     // a snapshot on its way to the admin host
-	Rewriting                  // a database that its member writes anew, or compacts
-	Expiring                   // a lock whose holder is gone
-	Connecting                 // the first connection to a host, by way of others maybe
-	Following                  // clients that are to follow the members to other hosts
-	Inspecting                 // one host, asked once: programs have to run there
+	Installing                 // the transfer and installation of a package or binary
+	Saving                     // the transfer of a snapshot to the admin host
+	Rewriting                  // a defragmentation or compaction
+	Expiring                   // the expiry of a lock whose holder has died
+	Connecting                 // the first connection to a host, possibly through jump hosts
+	Following                  // clients that have to switch to the members on new hosts
+	Inspecting                 // one inspection of one host
 	patiences                  // how many there are
 )
 

@@ -24,9 +24,10 @@ import (
 // threshold during the run. The run then ends without reaching its goal, and the next run
 // does the rest. Compact avoids this by making members update the size.
 type Defragment struct {
-	// Least is how much a member has to win, in bytes; less than LeastEver is no win.
+	// Least is how many bytes a defragmentation must free. Values below LeastEver count as
+	// LeastEver.
 	Least int64
-	Soak  time.Duration // how long the cluster is left in peace between two members
+	Soak  time.Duration // pause between two members
 }
 
 // LeastWin is the default for how many bytes a defragmentation must free.

@@ -45,7 +45,7 @@ func disarm(v View, a Alarm) Step {
 
 // An Alarm is an alarm that a member has raised.
 type Alarm struct {
-	Member uint64 // zero where nobody can say which
+	Member uint64 // zero if the member is unknown
 	Kind   string // NOSPACE or CORRUPT
 }
 
@@ -222,8 +222,8 @@ type AlarmStatus struct {
 	Kind   string `json:"kind"`
 	Member string `json:"member"`
 	Host   string `json:"host,omitempty"`
-	// Cause is why it has to stay, and Remedy what to do; empty when it can be
-	// disarmed.
+	// Cause is why the alarm cannot be disarmed, and Remedy is what to do; both are empty
+	// if it can be.
 	Cause  string `json:"cause,omitempty"`
 	On     string `json:"on,omitempty"` // host of the cause
 	Remedy string `json:"remedy,omitempty"`

@@ -138,8 +138,7 @@ type AuthState struct {
 	On    bool
 	Users map[string][]string             // roles, by user
 	Roles map[string][]*authpb.Permission // by role
-	// Logins are the clients whose login was tried, with what came of it: empty
-	// when they got in.
+	// Logins has the result of each client login that was tested; empty means success.
 	Logins map[string]string
 }
 

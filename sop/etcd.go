@@ -29,46 +29,45 @@ import (
 // that is down. Requests fail fast and return etcd's own errors.
 type Etcd interface {
 	Status(ctx context.Context) (*pb.StatusResponse, error)
-	// Members reads the membership list, with a quorum's word or without.
+	// Members reads the member list, linearizably or not.
 	Members(ctx context.Context, linearizable bool) (*pb.MemberListResponse, error)
 	AddLearner(ctx context.Context, peerURL string) (*pb.MemberAddResponse, error)
 	Promote(ctx context.Context, id uint64) error
 	Remove(ctx context.Context, id uint64) error
 	// MoveLeader must be asked of the leader.
 	MoveLeader(ctx context.Context, to uint64) error
-	// ClusterVersion is the minor that the members agreed on: "3.6.0". Nothing as
-	// long as they have not.
+	// ClusterVersion is the version that the members agreed on, such as "3.6.0". It is
+	// empty until they agree.
 	ClusterVersion(ctx context.Context) (string, error)
-	// Downgrade lets the cluster go down to a minor version, or takes that back
-	// when the version is empty.
+	// Downgrade enables a downgrade to a minor version, or cancels it if the version is
+	// empty.
 	Downgrade(ctx context.Context, version string) error
-	// HashKV hashes the key space at a revision. Revisions that were compacted to
-	// are cached until the member starts anew; any other stops writes while it is
-	// scanned, and below the last compacted one is refused.
+	// HashKV hashes the keys at a revision. Hashes at compacted revisions are cached until
+	// the member restarts. Any other revision blocks writes during the scan, and one below
+	// the last compacted revision is rejected.
 	HashKV(ctx context.Context, revision int64) (*pb.HashKVResponse, error)
 	// Compacted gives the last compacted revision, zero when there is none.
 	Compacted(ctx context.Context) (int64, error)
-	// Defragment writes the member's database anew. It answers nobody meanwhile,
-	// and goes on when the caller is gone.
+	// Defragment rewrites the member's database. The member serves no requests meanwhile,
+	// and continues even if the caller exits.
 	Defragment(ctx context.Context) error
-	// Compact discards the key space's past before a revision, and waits until
-	// the member has done so on its disk.
+	// Compact compacts the key history up to a revision, and waits until the member has
+	// done so on disk.
 	Compact(ctx context.Context, revision int64) error
-	// Disarm takes an alarm of a member back.
+	// Disarm disarms an alarm of a member.
 	Disarm(ctx context.Context, id uint64, kind string) error
-	// Served is the certificate, PEM, that the member shows to one who connects
-	// now.
+	// Served is the PEM certificate that the member presents to a new connection.
 	Served(ctx context.Context) ([]byte, error)
 	// Snapshot gives the backend as a stream, with its sha256 as trailer.
 	Snapshot(ctx context.Context) (io.ReadCloser, error)
 	// Watchers is how many watches are open on this member, by its metrics.
 	Watchers(ctx context.Context) (int, error)
-	// Behind is how many of them have not been told all yet.
+	// Behind is how many of those watches are lagging.
 	Behind(ctx context.Context) (int, error)
-	// Fsync is how long the slowest hundredth of its syncs of the log took at
-	// least, since it started, by its metrics; zero when it has made none.
+	// Fsync is a lower bound for the 99th percentile of its WAL fsync duration since it
+	// started, from its metrics; zero if it has made no fsync.
 	Fsync(ctx context.Context) (time.Duration, error)
-	// Auth knows users and roles.
+	// Auth manages users and roles.
 	Auth() pb.AuthClient
 	// KV and Lease serve the lock and the probes.
 	KV() clientv3.KV

@@ -19,11 +19,10 @@ import (
 
 // An Access holds the network path and the credentials for connections to members.
 type Access struct {
-	// TLS finds the identity that members are shown. It is asked at each call until
-	// it has one, since createCluster makes the CA.
+	// TLS finds the client certificate. It is called for each request until it returns one,
+	// because createCluster creates the CA.
 	TLS func() (*tls.Config, error)
-	// User and Password are for a cluster that has authentication on. One that has
-	// it off is told of neither.
+	// User and Password are used only if the cluster has authentication enabled.
 	User, Password string
 	Way            Way // nil is this machine's own network
 	Options        []grpc.DialOption

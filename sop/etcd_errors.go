@@ -16,10 +16,10 @@ type Outcome int
 
 // The outcomes.
 const (
-	Applied   Outcome = iota // the change is there, or was before
+	Applied   Outcome = iota // the change was made, now or earlier
 	Rejected                 // definitely not made, and asking again will not help
-	Postponed                // definitely not made; it may be asked again after a while and a fresh look
-	Unknown                  // made or not: list the members
+	Postponed                // definitely not made; it can be retried after a wait and a new observation
+	Unknown                  // may or may not have been made; the member list decides
 )
 
 // Judge classifies the response to a membership call, based on etcd's api/v3rpc/rpctypes

@@ -17,12 +17,12 @@ type State string
 // operator that dies there leaves the step in that state.
 const (
 	Began    State = "began"    // of a run or a stage
-	Skipped  State = "skipped"  // what it wants is so already
+	Skipped  State = "skipped"  // the step's condition already holds
 	Waiting  State = "waiting"  // with the reason as detail
 	Recorded State = "recorded" // about to be made
-	Sent     State = "sent"     // made; the answer has not been looked at
+	Sent     State = "sent"     // sent; the response has not been examined yet
 	Answered State = "answered" // with the answer as detail
-	Done     State = "done"     // what it wants is so now
+	Done     State = "done"     // the step's condition holds now
 	Warned   State = "warned"
 	Refused  State = "refused"
 	Failed   State = "failed"
@@ -33,7 +33,7 @@ const (
 type Record struct {
 	Time      time.Time `json:"time"`
 	Run       string    `json:"run"`
-	Group     string    `json:"group,omitempty"` // of the inventory; earlier versions did not tell it
+	Group     string    `json:"group,omitempty"` // of the inventory; earlier versions did not record it
 	Procedure string    `json:"procedure"`
 	Seq       int       `json:"seq"`            // of the record in the run
 	Step      int       `json:"step,omitempty"` // 1 to Of; 0 for the run as a whole
@@ -64,8 +64,8 @@ type Record struct {
 	MemberName string        `json:"member_name,omitempty"`
 	Took       time.Duration `json:"took_ns,omitempty"`
 	Etcd       bool          `json:"etcd,omitempty"` // the time was spent waiting for etcd
-	// Called is for how much of the time since the record before a member's answer
-	// was waited for.
+	// Called is how much of the time since the previous record was spent waiting for
+	// members to respond.
 	Called time.Duration `json:"called_ns,omitempty"`
 }
 

@@ -19,8 +19,7 @@ type Migrate struct {
 	Hosts []string // inventory names of all hosts that are to have the voters
 	// Stamp names what is set aside: time.Format("20060102T150405Z").
 	Stamp string
-	// Patient has it wait for clients that know old members alone, instead of
-	// refusing at once.
+	// Patient waits for clients that know only old members, instead of refusing at once.
 	Patient bool
 }
 

@@ -13,8 +13,8 @@ import (
 // was the leader when the command started, so that resuming an interrupted run does not
 // transfer the leadership twice.
 type MoveLeadership struct {
-	From string // host that led when it was asked for; not asked when To is given
-	To   string // host whose voter is to lead; empty for any other than From's
+	From string // host of the leader when the command started; ignored if To is set
+	To   string // host of the transferee; empty for any voter other than From's
 }
 
 // String implements Procedure.

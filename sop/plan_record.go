@@ -46,7 +46,7 @@ type StepRecord struct {
 	ActKind ActKind  `json:"act_kind,omitempty"` // empty in a step that only waits
 	Title   string   `json:"title"`
 	Host    string   `json:"host,omitempty"`
-	Holds   bool     `json:"holds"` // what it wants is so already
+	Holds   bool     `json:"holds"` // the step is already satisfied
 	Needs   []string `json:"needs,omitempty"`
 	ByHand  []string `json:"by_hand,omitempty"`
 }

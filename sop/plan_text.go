@@ -149,14 +149,19 @@ func (p Plan) Text(v View) string {
 
 // Digest identifies a plan: two plans with the same steps have the same digest. It does
 // not depend on which steps are already satisfied, since a rerun changes that, nor on the
-// timestamp in the names of data that is set aside.
+// timestamp in the names of data that is set aside. A built-in step counts by its ID, host,
+// safeguards and action, so rewording a title does not change the digest.
 func (p Plan) Digest(v View) string {
 	var b strings.Builder
 	fmt.Fprintln(&b, ID(v.ClusterID()))
 	for _, stage := range p.Stages {
-		fmt.Fprintln(&b, stage.Title)
+		fmt.Fprintln(&b)
 		for _, s := range stage.Steps {
-			fmt.Fprintln(&b, s.Host, s.Title, namesOf(s.Needs))
+			name := string(s.ID)
+			if !s.ID.Known() { // only the title describes a user's own step
+				name += " " + s.Title
+			}
+			fmt.Fprintln(&b, s.Host, name, namesOf(s.Needs))
 			if s.Act != nil {
 				fmt.Fprintln(&b, s.Act.String())
 			}

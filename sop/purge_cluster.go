@@ -14,7 +14,7 @@ import (
 // aside, and its configuration, keys, unit and environment. It ignores etcd_clean and
 // etcd_safeguard. If the cluster is running, a snapshot is first saved on the admin host.
 type PurgeCluster struct {
-	Since time.Time // when it was asked for: an older snapshot is none of what is deleted
+	Since time.Time // start of the command; an older snapshot does not count as the backup
 }
 
 // String implements Procedure.

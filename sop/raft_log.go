@@ -44,10 +44,10 @@ func (p Position) String() string { return fmt.Sprintf("term %d, index %d", p.Te
 type RaftLog struct {
 	Identity
 	Last   Position // where it ends
-	Term   uint64   // that the member had seen; it may be of an election that came to nothing
+	Term   uint64   // highest term that the member has seen, possibly of a failed election
 	Vote   uint64
 	Commit uint64 // up to here the member knew that the entries are committed; more may be
-	Torn   bool   // it ends in a record that was not written whole, as after a crash
+	Torn   bool   // the last record is incomplete, as after a crash
 
 	runs    []run  // of the entries that were read, in order
 	dir     string // where its files are

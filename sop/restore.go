@@ -26,14 +26,14 @@ import (
 // restored atomically, so each host shows how far the restore got.
 type Restore struct {
 	File     string // absolute path
-	Snapshot Saved  // as it was proved
+	Snapshot Saved  // result of the verification
 	Problem  string // why it cannot be used; empty when it can
-	// Denied is why our user would not get in once it is restored; empty when he
-	// would. Users and passwords are those of the snapshot then.
+	// Denied is why our user could not log in after the restore, which brings back the
+	// snapshot's users and passwords; empty if it could.
 	Denied string
 	// Again restores a snapshot once more that was restored here before.
 	Again bool
-	// Since is when this run began, or the one that was cut off.
+	// Since is when this run began, or the interrupted run that it resumes.
 	Since time.Time
 	Token string // a fresh initial-cluster-token
 	Stamp string // names what is set aside

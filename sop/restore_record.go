@@ -18,7 +18,7 @@ type Restoring struct {
 	SHA256   string    `json:"sha256"` // of the snapshot's file
 	Revision int64     `json:"revision"`
 	Bump     int64     `json:"bump,omitempty"` // what is added to it
-	Taken    time.Time `json:"taken,omitzero"` // when the snapshot was
+	Taken    time.Time `json:"taken,omitzero"` // when the snapshot was taken
 	Token    string    `json:"token"`          // initial-cluster-token of the new cluster
 	Stamp    string    `json:"stamp"`          // names what is set aside
 	Began    time.Time `json:"began"`
@@ -31,17 +31,18 @@ type Restoring struct {
 	// is the host that had it.
 	Newest int64  `json:"newest_seen"`
 	Where  string `json:"seen_on,omitempty"`
-	// Skipped is how many revisions between the snapshot's and the newest nobody wrote:
-	// an earlier restore had raised it by so many.
+	// Skipped is how many revisions between the snapshot's and the newest were never
+	// written, because an earlier restore bumped the revision.
 	Skipped int64 `json:"skipped,omitempty"`
-	// Survivor is set where the snapshot is of the most advanced that was left.
+	// Survivor is set if the snapshot comes from the most advanced remaining member.
 	Survivor bool `json:"survivor,omitempty"`
 	Done     bool `json:"done"`
 	// Settings are those of the new members, by host and flag name. SettingsFrom are the
 	// hosts whose old members had them. The first release recorded neither.
 	Settings     map[string]map[string]string `json:"settings,omitempty"`
 	SettingsFrom []string                     `json:"settings_from,omitempty"`
-	// Ended is when the run began to look that ended it; zero as long as none has.
+	// Ended is the time of the first observation of the run that finished the restore; zero
+	// until then.
 	Ended time.Time `json:"ended,omitzero"`
 }
 

@@ -29,11 +29,10 @@ import (
 // Sign phase.
 type RotateAuthority struct {
 	Stride Stride
-	// Clients has certificates signed anew, too, that clients show and that are
-	// for servers as well.
+	// Clients also reissues client certificates that double as server certificates.
 	Clients bool
-	Soak    time.Duration // how long the cluster is left in peace between two members
-	Stamp   string        // names what is put aside
+	Soak    time.Duration // pause between two members
+	Stamp   string        // timestamp in the name of the archive directory
 }
 
 // A Stride is a phase of a CA rotation.

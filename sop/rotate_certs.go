@@ -23,7 +23,7 @@ import (
 // Its goal is that every member presents a certificate that was issued after Since.
 type RotateCerts struct {
 	Since time.Time
-	Soak  time.Duration // how long the cluster is left in peace between two members
+	Soak  time.Duration // pause between two members
 }
 
 // String implements Procedure.

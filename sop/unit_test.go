@@ -367,6 +367,10 @@ func TestDigest(t *testing.T) {
 	} {
 		require.NotEqual(t, plan(step), plan(other), name)
 	}
+	wait := Step{ID: StepWaitMember, Title: "wait", Host: "a"}
+	require.NotEqual(t, plan(wait), plan(Step{ID: StepWaitServing, Title: "wait", Host: "a"}))
+	reworded := Plan{Stages: []Stage{{"other words", []Step{{ID: StepWaitMember, Title: "other words", Host: "a"}}}}}
+	require.Equal(t, plan(wait), reworded.Digest(View{}))
 }
 
 // A plan that was reviewed is still the same when it is to be carried out.

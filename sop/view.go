@@ -19,26 +19,26 @@ type View struct {
 	Taken time.Time
 	// Wanted is the inventory's group: what ought to be.
 	Wanted inventory.Group
-	// Newcomers are what the inventory would say of the subjects if they were
-	// added, in the order in which they were named.
+	// Newcomers are the inventory entries that the subjects would get if they were added,
+	// in the order in which they were given.
 	Newcomers []inventory.Host
 	// Inventory is the file itself.
 	Inventory InventoryFile
-	// Members is the membership list. Linear says that a quorum confirmed it
-	// just now; otherwise it is the word of the member with the highest term.
+	// Members is the member list. Linear is set if a quorum confirmed it just now;
+	// otherwise it comes from the member with the highest term.
 	Members []Member
 	Linear  bool
-	// Looks are what the members said, each asked on its own, by endpoint.
+	// Looks are the reports of the individual members, by endpoint.
 	Looks []Look
 	// Hosts are the machines of the inventory's group, of the references and of
 	// the plan's subject, each with what was found.
 	Hosts []HostView
 	// Admin is what the admin host keeps.
 	Admin AdminView
-	// Lags are how many entries each learner was behind in the last few looks.
+	// Lags are how many entries each learner was behind in the last few observations.
 	Lags map[uint64][]uint64
-	// Before is the look before this one, a second or more earlier; nil at
-	// first. Two looks tell movement from standstill.
+	// Before is an observation from at least a second earlier, which shows what has
+	// changed; nil at first.
 	Before *View
 
 	// first is the first observation, which stands in for Before during the first second.
@@ -77,7 +77,7 @@ type Look struct {
 	Endpoint string
 	Host     string // the inventory's name of the host it is on, empty when it is none of them
 	Problem  string // why it did not answer, etcd's own words; empty when it did
-	Denied   string // why it would not be administered by our user; empty when it would, or was not asked
+	Denied   string // why it denies our user administrative access; empty if it does not, or was not queried
 
 	ClusterID, MemberID uint64
 	Leader              uint64 // member ID, zero when it knows none
@@ -87,9 +87,9 @@ type Look struct {
 	DBSize, DBUsed      int64 // bytes of the backend, allocated and in use
 	Quota               int64 // bytes; zero when the member does not say (3.5)
 	Learner             bool
-	Downgrading         bool     // a downgrade is under way
+	Downgrading         bool     // a downgrade is in progress
 	DowngradeTo         string   // to this version
-	Storage             string   // version of the form that the backend is in; empty when the member does not say (3.5)
+	Storage             string   // storage version of the backend; empty if the member does not report it (3.5)
 	Cluster             string   // cluster version, as far as it was asked
 	Stored              *Stored  // the member list in the backend; nil when not asked
 	Alarms              []string // as Status gives them: "memberID:1 alarm:NOSPACE"
@@ -97,25 +97,25 @@ type Look struct {
 	Revision            int64
 	Compacted           int64  // last compacted revision, zero when none or not asked
 	Hash                uint32 // HashKV at HashTo
-	// HashSince is the compaction that the hash begins after: the one before
-	// HashTo where it was cached then, HashTo itself from a member that was made
-	// from a snapshot since. Hashes of unlike spans say nothing of each other.
+	// HashSince is the compacted revision after which the hash begins: the one before
+	// HashTo if the hash was cached, or HashTo itself on a member that has received a
+	// snapshot since. Hashes of different ranges cannot be compared.
 	HashSince  int64
 	HashTo     int64 // the revision that was hashed: Compacted, or of a large database the one before
 	Hashed     bool
-	Unhashed   string // why it was asked for its hash in vain; empty when it was not
+	Unhashed   string // why a requested hash is missing; empty otherwise
 	Took       time.Duration
-	Fsync      time.Duration // what the slowest hundredth of its syncs of the log took at least; zero when not asked
+	Fsync      time.Duration // lower bound for the 99th percentile of its WAL fsync duration; zero if not queried
 	Dependents *Dependents   // who depends on the cluster; nil when not asked
-	Auth       *AuthState    // what it knows of users; nil when not asked, or not told
-	Served     string        // fingerprint of the certificate that it shows; empty when not asked
-	Watches    *Watches      // open on this member; nil when not asked, or not told
+	Auth       *AuthState    // users and roles; nil if not queried or not reported
+	Served     string        // fingerprint of the certificate that it presents; empty if not queried
+	Watches    *Watches      // open on this member; nil if not queried or not reported
 }
 
 // Watches counts the open watches of a member.
 type Watches struct {
 	Open   int
-	Behind int // that have not been told all yet
+	Behind int // how many are lagging
 }
 
 // Dependents describes the clients that use a cluster.
@@ -177,23 +177,22 @@ func (v View) after(earlier View) View {
 // A HostView is what was found on one machine.
 type HostView struct {
 	Name    string
-	Problem string // why it could not be looked at; empty when it could
+	Problem string // why it could not be inspected; empty if it could
 	Facts   host.Facts
 	Taken   time.Time
-	// Glimpsed is when a part of the facts was looked at anew, right after an act
-	// of ours that was about nothing else; zero when none was since Taken.
+	// Glimpsed is the time of the last partial observation (see Glimpse); zero if there was
+	// none since Taken.
 	Glimpsed time.Time
 	// Skew is how far the host's clock is ahead of ours.
 	Skew time.Duration
-	// Shakes are TLS handshakes that were tried from there: "" when the member
-	// took the certificate, else the error's text. One that is not in it was not
-	// tried, or the host could not.
+	// Shakes are the results of TLS handshakes from this host: "" if the member accepted
+	// the certificate, or else the error text. Missing entries were not tested.
 	Shakes map[host.Handshake]string
 	// Listen is the address that etcd is to listen on where the inventory has the
 	// host by name; empty for all of them.
 	Listen string
-	// Log is how far the host's member came by its write-ahead log; nil where there is
-	// none, or where it was not asked for. LogProblem says why it could not be read.
+	// Log describes the member's write-ahead log; nil if there is none or it was not read.
+	// LogProblem says why it could not be read.
 	Log        *RaftLog
 	LogProblem string
 
@@ -235,7 +234,7 @@ func (h HostView) complete() bool {
 
 // An AdminView is what the admin host keeps beside the inventory.
 type AdminView struct {
-	// ClusterID is the one remembered from the first contact; zero when none.
+	// ClusterID is the ID that was recorded at the first contact; zero if there is none.
 	ClusterID uint64
 	// CA is the fingerprint of the CA in files/pki, empty when there is none;
 	// CAProblem says what is wrong with it.
@@ -244,23 +243,21 @@ type AdminView struct {
 	// Signer is the certificate of the CA that signs, alone; CACert may have others
 	// that are trusted.
 	Signer []byte
-	// Rotation is how far another CA has come in taking its place; RotationProblem
-	// why that cannot be told.
+	// Rotation is the state of a CA rotation. RotationProblem says why it is unknown.
 	Rotation        pki.Rotation
 	RotationProblem string
-	// Behind are the other groups whose certificates are of files/pki as well, by the
-	// stride of a rotation that they have not gone yet.
+	// Behind are the other groups that use the CA in files/pki, by the rotation phase that
+	// they have not completed.
 	Behind map[Stride][]string
-	// Own are the files that we were told to connect to members with.
+	// Own are the TLS files that the user specified for connections to members.
 	Own OwnFiles
-	// External is set where only the CA's certificate is in files/pki: somebody
-	// else signs.
+	// External is set if files/pki has the CA's certificate but not its key.
 	External bool
 	// Issued are the certificates in files/pki/etcd, PEM, by member name.
 	Issued map[string][]byte
 	// IssuedAt is when those were put there.
 	IssuedAt map[string]time.Time
-	// Unusable says of those that are there and not among Issued what is wrong.
+	// Unusable says what is wrong with each certificate that exists but is not in Issued.
 	Unusable map[string]string
 	// KeySums are the sha256 of their keys, hex.
 	KeySums map[string]string
@@ -279,7 +276,7 @@ type AdminView struct {
 	// Connections are the ends on this machine of our own connections to members,
 	// as "address:port".
 	Connections []string
-	// Debts are references that could not be refreshed and were waived.
+	// Debts are the hosts with a pending update of their endpoint lists.
 	Debts []string
 	// Clients is what this admin host did to Patroni and vip-manager.
 	Clients ClientRecord
@@ -301,7 +298,7 @@ type Program struct {
 	Path    string // absolute
 	SHA256  string // hex
 	Problem string // why it cannot be read
-	Version string // as it tells it here; empty when it could not be asked
+	Version string // as it prints it on the admin host; empty if it could not be run
 
 	size     int64
 	modified time.Time
@@ -324,8 +321,7 @@ type Saved struct {
 	Storage   string    `json:"storage_version,omitempty"` // of the backend; empty before 3.6
 	Auth      bool      `json:"auth,omitempty"`            // authentication is on in it
 	Index     uint64    `json:"raft_index,omitempty"`      // of the last entry that is applied in it
-	// Survivor is set where it is of what the most advanced member had after the
-	// quorum was lost.
+	// Survivor is set if it comes from the most advanced member after the quorum was lost.
 	Survivor bool `json:"survivor,omitempty"`
 	// Behind is set if another survivor had a longer log, but was damaged or waived.
 	Behind bool `json:"behind,omitempty"`
