@@ -80,6 +80,8 @@ func TestUsualSpellings(t *testing.T) {
 		require.NoError(t, err, line)
 		require.Equal(t, canonical, got, line)
 	}
+	require.Equal(t, []string{"lab:exec", "etcdctl put 'a b' --help", "-name=x"},
+		ForMage([]string{"lab:exec", "--name", "x", "--", "etcdctl", "put", "a b", "--help"}, Targets()))
 }
 
 func TestRefused(t *testing.T) {
@@ -99,6 +101,7 @@ func TestRefused(t *testing.T) {
 		"addMember --reason h":                `HOST is missing`,
 		"addMember h i":                       `unexpected argument "i"`,
 		"addMember h plan":                    `did you mean -plan?`,
+		"lab:exec etcdctl put a":              `in quotes, or after --`,
 		"migrate a, b":                        `separate HOSTS with commas`,
 		"addMember h -- -plan":                `an argument cannot begin with a dash`,
 		"addMember h ---plan":                 `unknown option`,

@@ -190,6 +190,9 @@ words:
 		case word == "--" && !onlyArguments:
 			p.next()
 			onlyArguments = true
+			if slices.Equal(t.Args[len(c.Args):], []string{"COMMAND"}) && len(p.rest) > 1 {
+				p.rest = []string{Quoted(p.rest...)} // as in "lab:exec -- etcdctl get a --prefix"
+			}
 		case p.atFlag() && !onlyArguments:
 			err = p.flag(t, set)
 		case p.atFlag():
@@ -304,6 +307,9 @@ func (t Target) takesPatterns() bool { return len(t.Args) > 0 && t.Args[len(t.Ar
 func (t Target) unexpected(word string) error {
 	if _, ok := t.Flag(word); ok {
 		return fmt.Errorf("unexpected argument %q: did you mean -%s?", word, word)
+	}
+	if slices.Contains(t.Args, "COMMAND") {
+		return fmt.Errorf("unexpected argument %q: put the command in quotes, or after --", word)
 	}
 	if t.Lists {
 		return fmt.Errorf("unexpected argument %q: separate %s with commas, without spaces", word, t.Args[len(t.Args)-1])
