@@ -35,6 +35,8 @@ var environment = []row{
 	{"ETCDCTL_USER, ETCDCTL_PASSWORD", "the login, if etcd's authentication is enabled. By default `root` with `etcd_root_password`. " +
 		"They are sent only to a cluster that requires them, and never printed"},
 	{"ETCDCTL_CACERT, ETCDCTL_CERT, ETCDCTL_KEY", "a client certificate; labs do not use it. By default a certificate for one day is issued from `files/pki` beside the inventory"},
+	{"ETCDRILL_LAB", "the kind of lab for `-rehearse`, and for targets that are not given one: `embedded`, `loopback` or `container`"},
+	{"NO_COLOR", "if set, the terminal output has no colors"},
 }
 
 var exitStatuses = []row{
@@ -71,7 +73,7 @@ var commonOptions = map[string]string{
 
 // placeholders stand for the values of flags. The default is the flag's name in capitals.
 var placeholders = map[string]string{
-	"confirm": "CODE", "etcd": "VERSIONS", "expect": "HASH", "fault": "FAULTS", "inventory": "FILE", "junit": "FILE",
+	"confirm": "CODE", "etcd": "VERSIONS", "expect": "HASH", "fault": "FAULTS", "inventory": "FILE", "junit": "FILE", "markdown": "FILE",
 	"least": "SIZE", "match": "PATTERN", "mutant": "NAME", "notAfter": "TIME", "only": "LIST", "reason": "TEXT",
 	"shard": "I/N", "snapshot": "FILE", "to": "HOST", "user": "NAME", "waive": "NAMES",
 }

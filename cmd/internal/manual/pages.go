@@ -168,6 +168,7 @@ var pages = map[string]page{
 		examples: []string{"etcdrill rehearse", "etcdrill rehearse -seed=7 # repeat a run"},
 	},
 	"lab:up": {
+		see:   "labs.md",
 		about: "The lab runs until `lab:down`. With `INVENTORY` set to the printed path, every target works on the lab.",
 		options: map[string]string{"etcd": "For embedded labs: 3.5.16, 3.5.35, 3.6.16 or 3.7.3. " +
 			"Building an older version needs Go, and takes about a minute"},
@@ -177,22 +178,36 @@ var pages = map[string]page{
 			"etcdrill lab:up -kind=container",
 		},
 	},
+	"lab:shell": {see: "labs.md", examples: []string{"etcdrill lab:shell", "etcdrill lab:shell -host=10.10.10.11"}},
+	"lab:exec": {
+		see: "labs.md", about: "After `--` the command needs no quotes.",
+		examples: []string{"etcdrill lab:exec 'etcdctl put a 10'", "etcdrill lab:exec -- etcdctl get a --prefix"},
+	},
+	"lab:fault":  {see: "faults.md", examples: []string{"etcdrill lab:fault isolate:leader # until lab:heal", "etcdrill lab:fault pause:follower+10s"}},
+	"lab:logs":   {see: "labs.md", examples: []string{"etcdrill lab:logs -host=10.10.10.11 -lines=20"}},
 	"lab:down":   {examples: []string{"etcdrill lab:down", "etcdrill lab:down -name=lab2"}},
 	"lab:list":   {about: "Each line has the name, the state, the inventory and the hosts.", examples: []string{"etcdrill lab:list"}},
 	"lab:doctor": {examples: []string{"etcdrill lab:doctor"}},
-	"lab:heal":   {examples: []string{"etcdrill lab:heal"}},
+	"lab:heal":   {examples: []string{"etcdrill lab:heal", "etcdrill lab:heal -name=lab1"}},
 
 	"fault:list": {see: "faults.md", examples: []string{"etcdrill fault:list"}},
 	"scenario:run": {
+		see:   "scenarios.md",
 		about: "A scenario is a procedure under faults. Each runs in a lab of its own.",
 		options: map[string]string{
 			"junit":  "Each result has its seed and the command that repeats it",
 			"mutant": "This shows what a failure looks like; `scenario:list mutants` lists the names",
 		},
-		examples: []string{"etcdrill scenario:run smoke", "etcdrill scenario:run 'add-*' -seed=7 -junit=results.xml"},
+		examples: []string{
+			"etcdrill scenario:run smoke",
+			"etcdrill scenario:run etcd-scenarios/ -junit=results.xml",
+			"etcdrill scenario:run 'add-*' -seed=7 -inventory=pigsty.yml",
+		},
 	},
+	"scenario:init":    {see: "scenarios.md", examples: []string{"etcdrill scenario:init", "etcdrill scenario:init tests/etcd -inventory=pigsty.yml"}},
 	"scenario:mutants": {examples: []string{"etcdrill scenario:mutants"}},
 	"scenario:list": {
+		see:      "suites.md",
 		about:    "A single scenario is shown in full.",
 		examples: []string{"etcdrill scenario:list", "etcdrill scenario:list smoke", "etcdrill scenario:list mutants"},
 	},
