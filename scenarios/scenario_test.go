@@ -98,7 +98,7 @@ func TestWhatMakesNoSense(t *testing.T) {
 		"procedure":      {func(s *Scenario) { s.Procedure = "addMembr 10.10.10.13" }, "addMember"},
 		"argument":       {func(s *Scenario) { s.Procedure = "addMember" }, "HOST"},
 		"later command":  {func(s *Scenario) { s.Ending.Then = []string{"removeMember"} }, "HOST"},
-		"waiver":         {func(s *Scenario) { s.Procedure = "restart -waive=all -reason=x" }, "nothing waives all"},
+		"waiver":         {func(s *Scenario) { s.Procedure = "restart -waive=all -reason=x" }, "cannot waive all"},
 		"empty":          {func(s *Scenario) { s.Procedure = "" }, "the command is empty"},
 		"command before": {func(s *Scenario) { s.Start.Before = []string{"lab:dwn"} }, "lab:dwn"},
 	} {

@@ -51,12 +51,12 @@ func (p Program) check(ctx context.Context, c command.Call) error {
 
 // develop runs commands in etcdrill's source tree, up to the first that fails.
 func (p Program) develop(ctx context.Context, c command.Call, commands ...[]string) error {
-	const needs = "%s is for work on etcdrill itself: it needs Go, and its source"
+	const needs = "%s is for developing etcdrill, and needs Go and the source tree"
 	if _, err := exec.LookPath("go"); err != nil {
 		return exitf(sop.ExitFailed, needs+" (%v)", c.Target, err)
 	}
 	if _, err := os.Stat("magefile.go"); err != nil {
-		return exitf(sop.ExitFailed, needs+"; run it where magefile.go is", c.Target)
+		return exitf(sop.ExitFailed, needs+"; run it in the directory of magefile.go", c.Target)
 	}
 	for _, args := range commands {
 		cmd := exec.CommandContext(ctx, args[0], args[1:]...)

@@ -23,7 +23,7 @@ func inventoryPaths(config *inventory.Config) ([]string, error) {
 		return paths, nil
 	}
 	if path == "" { // a user who wanted a lab must not get production
-		return nil, fmt.Errorf("%w: INVENTORY is empty, as a lab:up that failed leaves it: name a file, or unset INVENTORY", sop.ErrInventory)
+		return nil, fmt.Errorf("%w: INVENTORY is empty, perhaps because lab:up failed: set it to a file, or unset it", sop.ErrInventory)
 	}
 	path, err := filepath.Abs(path)
 	if err != nil {

@@ -102,7 +102,7 @@ func moveLeader(ctx context.Context, s *session) (sop.Procedure, error) {
 		return sop.MoveLeadership{To: s.call.Text("to")}, nil
 	}
 	if p, ok := s.site.CutOffMove(s.began); ok {
-		fmt.Fprintf(s.Stderr, "going on with the run that was cut off: %s\n", p)
+		fmt.Fprintf(s.Stderr, "resuming an interrupted run: %s\n", p)
 		return p, nil
 	}
 	v, err := s.site.Observe(ctx, sop.Scope{})
@@ -123,7 +123,7 @@ func defrag(_ context.Context, s *session) (_ sop.Procedure, err error) {
 
 func checkCompact(c command.Call) error {
 	if c.Has("revision") == c.Has("keep") {
-		return errors.New("give -revision=N, or -keep=N")
+		return errors.New("give either -revision=N or -keep=N")
 	}
 	return nil
 }
@@ -139,7 +139,7 @@ func compact(ctx context.Context, s *session) (sop.Procedure, error) {
 
 func checkRotateCerts(c command.Call) error {
 	if c.Bool("clients") && sop.Stride(c.Text("ca")) != sop.Sign {
-		return errors.New("-clients goes with -ca=sign")
+		return errors.New("-clients requires -ca=sign")
 	}
 	return nil
 }
@@ -219,7 +219,7 @@ func (s *session) soak() time.Duration {
 // since is when the work on p began: now, or at the start of an interrupted run of it.
 func (s *session) since(p sop.Procedure) time.Time {
 	if began, ok := s.site.CutOff(p.String(), s.began); ok {
-		fmt.Fprintf(s.Stderr, "going on with the run that was cut off, begun %s\n", began.Local().Format("15:04:05 MST"))
+		fmt.Fprintf(s.Stderr, "resuming an interrupted run that started at %s\n", began.Local().Format("15:04:05 MST"))
 		return began
 	}
 	return s.began

@@ -152,10 +152,10 @@ func TestIgnoringStaleClientsWaivesTheirSafeguard(t *testing.T) {
 
 func TestWrongUsage(t *testing.T) {
 	for line, want := range map[string]string{
-		"compact":                                "compact: give -revision=N, or -keep=N",
-		"compact -keep=1 -revision=2":            "compact: give -revision=N, or -keep=N",
-		"rotateCerts -ca=trust -clients":         "-clients goes with -ca=sign",
-		"clientEnv -check -install":              "-check stands without",
+		"compact":                                "compact: give either -revision=N or -keep=N",
+		"compact -keep=1 -revision=2":            "compact: give either -revision=N or -keep=N",
+		"rotateCerts -ca=trust -clients":         "-clients requires -ca=sign",
+		"clientEnv -check -install":              "-check cannot be combined",
 		"lab:up -kind=container -etcd=3.6.16":    "-etcd= is for labs of kind embedded",
 		"lab:up -inventory=no-such-file":         "no-such-file",
 		"restart -rehearse -fault=pause@promote": "restart has no step promote",

@@ -44,7 +44,7 @@ func (p Program) clientEnv(ctx context.Context, c command.Call) error {
 	install := c.Bool("install") || c.Bool("plan") || c.Bool("rehearse")
 	switch {
 	case install && c.Bool("check"):
-		return exitf(sop.ExitUsage, "clientEnv: -check stands without -install, -plan and -rehearse")
+		return exitf(sop.ExitUsage, "clientEnv: -check cannot be combined with -install, -plan or -rehearse")
 	case install:
 		return p.perform(ctx, c, procedures[c.Target])
 	case c.Bool("check"):
@@ -77,7 +77,7 @@ func (s *session) printClientEnv(v sop.View) error {
 		notes = append(notes, login.Note)
 	}
 	if s.lab != nil {
-		notes = append(notes, "this lab's addresses lead to it from inside alone. Outside they are those of the cluster that it is a twin of: unset ETCDCTL_ENDPOINTS")
+		notes = append(notes, "these endpoints reach the lab only from inside it, as in lab:shell. Outside they are the real cluster's addresses: unset ETCDCTL_ENDPOINTS")
 	}
 	for _, n := range notes {
 		fmt.Fprintln(s.Stderr, "warning: "+n)
@@ -98,7 +98,7 @@ func (p Program) sudoers(ctx context.Context, c command.Call) error {
 	defer s.close()
 	rules := sop.SudoRules(s.inv, s.group, cmp.Or(c.Text("user"), sop.Self().User), ssh.SudoCommand)
 	if len(rules) == 0 {
-		fmt.Fprintln(p.Stderr, "no host is reached by sudo: the inventory says root, or ansible_become: false")
+		fmt.Fprintln(p.Stderr, "no host needs sudo: the inventory logs in as root, or sets ansible_become: false")
 		return nil
 	}
 	text, err := config.Sudoers(rules)

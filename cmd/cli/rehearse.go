@@ -54,7 +54,7 @@ func (s *session) rehearse(ctx context.Context, p sop.Procedure, faults []scenar
 	if s.call.Target == "removeMember" { // members of the twin have other IDs
 		hosts := sop.SubjectsOf(p)
 		if len(hosts) == 0 {
-			return exitf(sop.ExitUsage, "%s is not the member of a host of the inventory, so a twin cannot have it; see what would be done with -plan", args[1])
+			return exitf(sop.ExitUsage, "member %s is on no host of the inventory, so its removal cannot be rehearsed; use -plan for a dry run", args[1])
 		}
 		args[1] = hosts[0]
 	}
@@ -95,7 +95,7 @@ func twinMembers(v sop.View, withLearners bool) (hosts, unlike []string) {
 		case m.Learner:
 			unlike = append(unlike, "that the member on "+h+" is a learner: in the twin it votes")
 		case !v.Alive(m):
-			unlike = append(unlike, "what is refused or done otherwise since the member on "+h+" does not answer: in the twin it does")
+			unlike = append(unlike, "the effects of the unreachable member on "+h+": in the twin it is running")
 		}
 		hosts = append(hosts, h)
 	}

@@ -139,7 +139,7 @@ func (s *session) withPassword(hosts ...inventory.Host) []inventory.Host {
 func (s *session) confineTo(dir string) (container.Info, error) {
 	lab, err := container.Describe(dir)
 	if err != nil {
-		return lab, fmt.Errorf("%w: inventory %s belongs to the lab in %s (%w): make another with lab:up -kind=container", sop.ErrGround, s.site.Inventory, dir, err)
+		return lab, fmt.Errorf("%w: inventory %s belongs to the lab in %s (%w): create a new lab with lab:up -kind=container", sop.ErrGround, s.site.Inventory, dir, err)
 	}
 	holds := func(h inventory.Host) error {
 		if h.Connection == "local" {
@@ -149,7 +149,7 @@ func (s *session) confineTo(dir string) (container.Info, error) {
 	}
 	for _, h := range s.group.Hosts {
 		if err := holds(h); err != nil {
-			return lab, fmt.Errorf("%w %s: line %d: %w; take the host out, or the first line of a file that is no lab's any more", sop.ErrInventory, s.site.Inventory, h.Line, err)
+			return lab, fmt.Errorf("%w %s: line %d: %w; remove the host, or remove the file's first line if it no longer belongs to a lab", sop.ErrInventory, s.site.Inventory, h.Line, err)
 		}
 	}
 	s.inLab = true

@@ -30,11 +30,11 @@ func waivable(element string) error {
 		return nil
 	}
 	if name == "all" {
-		return errors.New("nothing waives all safeguards; name them one by one")
+		return errors.New("you cannot waive all safeguards; name each one")
 	}
 	hint := ""
 	if near, ok := Nearest(name, Waivable()); ok {
 		hint = fmt.Sprintf("; did you mean %s?", near)
 	}
-	return fmt.Errorf("%s is no safeguard that can be waived%s", name, hint)
+	return fmt.Errorf("%s is not a safeguard that can be waived%s", name, hint)
 }
