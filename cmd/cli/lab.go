@@ -135,7 +135,7 @@ func (p Program) labDoctor(ctx context.Context, _ command.Call) error {
 	}
 	checks := embedded.Doctor(ctx, root)
 	fmt.Fprint(p.Stdout, embedded.Text(checks))
-	fmt.Fprintln(p.Stdout, "labs of containers, lab:up -kind=container:")
+	fmt.Fprintln(p.Stdout, "container labs, lab:up -kind=container:")
 	var more []embedded.Check
 	if root, cache, err := containerDirs(); err != nil {
 		more = append(more, embedded.Check{Name: "cache directory", Needed: true, Detail: err.Error()})

@@ -43,7 +43,7 @@ func (p Program) labUp(ctx context.Context, c command.Call) error {
 		}
 		// lab:down finds a lab by its name alone. Each kind checks its own names.
 		if slices.ContainsFunc(labs, func(l labEntry) bool { return l.name == name && l.containers != containers }) {
-			return exitf(sop.ExitUsage, "lab %s is running already, of another kind: lab:list shows it, lab:down -name=%s ends it", name, name)
+			return exitf(sop.ExitUsage, "a lab of another kind is already named %s: choose another name, or remove it with lab:down -name=%s", name, name)
 		}
 	}
 	up := p.embeddedUp
@@ -53,7 +53,7 @@ func (p Program) labUp(ctx context.Context, c command.Call) error {
 	lab, err := up(ctx, want)
 	switch {
 	case errors.Is(err, embedded.ErrExists), errors.Is(err, container.ErrExists):
-		return exitf(sop.ExitUsage, "%w: lab:list shows it, lab:down -name=%s ends it", err, name)
+		return exitf(sop.ExitUsage, "%w: choose another name, or remove it with lab:down -name=%s", err, name)
 	case errors.Is(err, image.ErrVersion):
 		return exit(sop.ExitUsage, err)
 	case err != nil && ctx.Err() != nil:
@@ -99,7 +99,7 @@ func (p Program) wantedLab(ctx context.Context, c command.Call) (labRequest, err
 		socket, ok = container.DirOf(inv.Bytes())
 	}
 	if ok {
-		return want, fmt.Errorf("%s is a lab's own inventory already, of the lab behind %s", file, socket)
+		return want, fmt.Errorf("%s is already the inventory of the lab at %s: give the inventory of a real cluster", file, socket)
 	}
 	g, err := inv.Group(name)
 	if err != nil {
@@ -167,7 +167,7 @@ func (p Program) containerUp(ctx context.Context, want labRequest) (labEntry, er
 		return labEntry{}, err
 	}
 	if named := os.Getenv(envDocker); named != "" && named != engine {
-		return labEntry{}, fmt.Errorf("the Docker engine that DOCKER_HOST names, %s, does not answer; the one at %s does, and was not asked: unset DOCKER_HOST to use it", named, engine)
+		return labEntry{}, fmt.Errorf("the Docker engine at DOCKER_HOST=%s does not answer; to use the one at %s, unset DOCKER_HOST", named, engine)
 	}
 	spec := container.Spec{Root: root, Cache: cache, Name: want.name, Inventory: want.inventory, Keep: true, Started: time.Now(), Progress: p.Stderr}
 	for _, h := range sortedSet(slices.Concat(want.hosts, want.databases)) {

@@ -50,7 +50,7 @@ func (p Program) suiteSpec(c command.Call, pattern string) (scenarios.SuiteSpec,
 		Machines: d.Machines,
 		Pattern:  pattern, Lab: d.Lab, Same: c.Has("seed"), Count: c.Int("count"),
 		Walk: c.Duration("walk"), Shrink: c.Bool("shrink"), Mutant: c.Text("mutant"), ShowCoverage: c.Bool("coverage"),
-		Report: p.Stderr, Prefix: p.name() + " ",
+		Report: p.Stderr, Prefix: p.called(),
 	}
 	if err == nil {
 		_, spec.Cache, err = containerDirs()
@@ -123,8 +123,8 @@ func (p Program) scenarioInit(ctx context.Context, c command.Call) error {
 	} else if err != nil {
 		return failed(err)
 	}
-	fmt.Fprintf(p.Stderr, "Wrote scenarios for %s, group %s. They run in a lab, and contact none of its hosts.\nRun them: %s scenario:run %s\n",
-		inv.Path, group, p.name(), command.Quoted(filepath.Clean(dir)+"/"))
+	fmt.Fprintf(p.Stderr, "Wrote scenarios for %s, group %s. They run in a lab, and contact none of its hosts.\nRun them: %sscenario:run %s\n",
+		inv.Path, group, p.called(), command.Quoted(filepath.Clean(dir)+"/"))
 	return nil
 }
 
