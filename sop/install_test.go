@@ -62,11 +62,11 @@ func TestInstallOnNewcomer(t *testing.T) {
 		{"a package", "", nil, "install package etcd 3.7*"},
 		{"a package of a version", "", func(*ground) string { return "        etcd_version: v3.7.3\n        etcd_package: etcd-server\n" }, "install package etcd-server 3.7.3*"},
 		{"a package as its manager spells it", "", func(*ground) string { return "        etcd_package_version: 3.7.3-1\n" }, "install package etcd 3.7.3-1"},
-		{"a binary", "", func(g *ground) string { return g.binary("3.7.3") }, "put program /usr/bin/etcd"},
-		{"another place", "", func(g *ground) string { return g.binary("3.7.3") + "        etcd_binary: /opt/etcd/bin/etcd\n" }, "put program /opt/etcd/bin/etcd"},
+		{"a binary", "", func(g *ground) string { return g.binary("3.7.3") }, "install program /usr/bin/etcd"},
+		{"another place", "", func(g *ground) string { return g.binary("3.7.3") + "        etcd_binary: /opt/etcd/bin/etcd\n" }, "install program /opt/etcd/bin/etcd"},
 		{"what it has", "3.7.3", nil, ""},
 		{"what it has and is asked for", "3.7.3", func(g *ground) string { return "        etcd_version: 3.7.3\n" + g.binary("3.7.3") }, ""},
-		{"another patch than it has", "3.7.1", func(g *ground) string { return "        etcd_version: 3.7.3\n" + g.binary("3.7.3") }, "put program /usr/bin/etcd"},
+		{"another patch than it has", "3.7.1", func(g *ground) string { return "        etcd_version: 3.7.3\n" + g.binary("3.7.3") }, "install program /usr/bin/etcd"},
 		{"another patch, and none is asked for", "3.7.1", nil, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -84,7 +84,7 @@ func TestInstallOnNewcomer(t *testing.T) {
 				require.Contains(g.t, sent, "add user etcd")
 				var installs []string
 				for _, s := range sent {
-					if strings.HasPrefix(s, "install package") || strings.HasPrefix(s, "put program") {
+					if strings.HasPrefix(s, "install package") || strings.HasPrefix(s, "install program") {
 						installs = append(installs, s)
 					}
 				}

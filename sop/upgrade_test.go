@@ -66,7 +66,7 @@ func TestUpgrade(t *testing.T) {
 		{"a package", "3.5.35", "3.6.16", nil, "install package etcd 3.6.16*"},
 		{"a package as its manager spells it", "3.6.16", "3.7.3", func(g *ground) { g.write(inventoryText(3, "", "        etcd_package_version: 3.7.3-1\n")) }, "install package etcd 3.7.3-1"},
 		{"a package version of another time", "3.6.16", "3.7.3", func(g *ground) { g.write(inventoryText(3, "", "        etcd_package_version: 3.6.16-1\n")) }, "install package etcd 3.7.3*"},
-		{"a binary", "3.6.16", "3.7.3", func(g *ground) { g.write(inventoryText(3, "", g.binary("3.7.3"))) }, "put program /usr/bin/etcd-3.7.3"},
+		{"a binary", "3.6.16", "3.7.3", func(g *ground) { g.write(inventoryText(3, "", g.binary("3.7.3"))) }, "install program /usr/bin/etcd-3.7.3"},
 		{"one that lies there", "3.6.16", "3.7.3", func(g *ground) {
 			g.w.offers = []string{}
 			for _, m := range g.w.machines {
@@ -98,7 +98,7 @@ func TestUpgrade(t *testing.T) {
 				require.Equal(g.t, runningText(c.to, 3), g.running())
 				var brought, restarted []string
 				for _, s := range g.w.sent {
-					if what, on, _ := strings.Cut(s, " on "); strings.HasPrefix(what, "install package") || strings.HasPrefix(what, "put program") {
+					if what, on, _ := strings.Cut(s, " on "); strings.HasPrefix(what, "install package") || strings.HasPrefix(what, "install program") {
 						brought = append(brought, what)
 					} else if strings.HasPrefix(what, "systemctl restart") {
 						restarted = append(restarted, on)
