@@ -157,13 +157,15 @@ func TestExamplesInAnotherModule(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, os.CopyFS(dir, os.DirFS("_examples")))
 	const module = "github.com/etcdrill/etcdrill"
-	sums, err := os.ReadFile(filepath.Join(root, "go.sum"))
-	require.NoError(t, err)
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "go.sum"), sums, 0o644))
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "go.mod"),
-		fmt.Appendf(nil, "module example.com/app\n\nrequire %s v0.0.0\n\nreplace %[1]s => %q\n", module, root), 0o644))
-	cmd := exec.CommandContext(t.Context(), "go", "test", "-mod=mod", "-vet=off", "-v", ".")
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOWORK=off")
+	// It has our requirements, as after go mod tidy, so that nothing is downloaded.
+	for name, more := range map[string]string{"go.sum": "", "go.mod": fmt.Sprintf("\nrequire %s v0.0.0\n\nreplace %[1]s => %q\n", module, root)} {
+		ours, err := os.ReadFile(filepath.Join(root, name))
+		require.NoError(t, err)
+		text := strings.Replace(string(ours), "module "+module, "module example.com/app", 1) + more
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
+	}
+	cmd := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-ldflags=-s -w", "-v", ".")
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOWORK=off", "GOPROXY=off")
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	require.Equal(t, 3, strings.Count(string(out), "--- PASS: "), "%s", out)
