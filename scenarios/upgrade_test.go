@@ -181,7 +181,7 @@ func TestRehearseUpgrade(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, scenarios.Pass, sum.Verdict, sum.Reasons)
 	require.Contains(t, titles(sum.Procedures[1].Steps), "install etcd 3.7.3")
-	require.NotContains(t, strings.Join(sum.Unknown, "\n"), "which production runs")
+	require.NotContains(t, strings.Join(sum.Unknown, "\n"), "production's etcd ")
 }
 
 // Where production's etcd cannot be built, most is to be learned with another.
@@ -195,7 +195,7 @@ func TestRehearseWithoutProductionsEtcd(t *testing.T) {
 	sum, err := scenarios.Rehearse(t.Context(), spec)
 	require.NoError(t, err)
 	require.Equal(t, scenarios.Pass, sum.Verdict, sum.Reasons)
-	require.Contains(t, strings.Join(sum.Unknown, "\n"), "etcd 3.6.16, which production runs and which could not be built here")
+	require.Contains(t, strings.Join(sum.Unknown, "\n"), "production's etcd 3.6.16: it could not be built here")
 	spec.Args = []string{"upgrade", "3.7.3"}
 	sum, err = scenarios.Rehearse(t.Context(), spec)
 	require.Error(t, err, "of an upgrade nothing is")

@@ -21,7 +21,7 @@ func TestInALab(t *testing.T) {
 	home, err := os.MkdirTemp("", "screen") // short, for the lab's sockets
 	require.NoError(t, err)
 	t.Cleanup(func() { os.RemoveAll(home) })
-	exe := filepath.Join(home, "etcdrill")
+	exe := filepath.Join(home, "bin", "etcdrill")
 	out, err := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-o", exe, "../../etcdrill").CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	t.Setenv("XDG_CACHE_HOME", home)
@@ -58,7 +58,7 @@ func TestInALab(t *testing.T) {
 	}
 
 	_, text = on("restart -soak=1h", 130, func(w *window) {
-		w.await(" of 1h")
+		w.await("1h0m0s")
 		w.press("\x03")
 	})
 	require.Regexp(t, `(?m)^stopped .* 1/4 `, text)
