@@ -769,8 +769,9 @@ func Bench(
 	count *int, // how often to measure each (5)
 	seed *int, // seed of everything random; by default a new one, which is printed
 	rate *int, // requests per second of all clients together (200 in a container lab, else unlimited)
+	latency *time.Duration, // round-trip time to add between etcdrill and the hosts of a container lab, such as 50ms
 ) error {
-	return cli.Mage(ctx, "bench", lab, only, count, seed, rate)
+	return cli.Mage(ctx, "bench", lab, only, count, seed, rate, latency)
 }
 
 // Check runs lint, all tests with and without the race detector, the drill and the smoke scenarios.
