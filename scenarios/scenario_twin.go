@@ -163,6 +163,16 @@ type renamedFault struct {
 
 func (f renamedFault) String() string { return f.hosts.in(f.Fault.String()) }
 
+func (f renamedFault) Roles() (roles []fault.Role) {
+	for _, r := range f.Fault.Roles() {
+		if renamed := fault.Role(f.hosts.in(string(r))); renamed.Check() == nil { // a host name is not a valid role
+			r = renamed
+		}
+		roles = append(roles, r)
+	}
+	return roles
+}
+
 // onTwin moves a scenario that was written for the built-in inventory to a twin of the
 // run's inventory. One that does not fit there is marked as skipped.
 func (s Scenario) onTwin(ctx context.Context, all *inventories) (Scenario, error) {

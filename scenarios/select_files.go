@@ -68,7 +68,7 @@ func (spec SuiteSpec) pick(ctx context.Context) (picked []Scenario, ignored []st
 	}
 	for _, sc := range files {
 		if i := slices.IndexFunc(picked, func(o Scenario) bool { return o.Name == sc.Name }); i >= 0 {
-			return nil, nil, usageError{fmt.Errorf("%s: the name %s is also used by %s; set another with name:", sc.file, sc.Name, cmp.Or(picked[i].file, "a built-in scenario"))}
+			return nil, nil, usageError{fmt.Errorf("%s: the name %s is also used by %s; set another with the key name", sc.file, sc.Name, cmp.Or(picked[i].file, "a built-in scenario"))}
 		}
 		picked = append(picked, sc)
 	}
@@ -114,7 +114,7 @@ func readScenarioFiles(ctx context.Context, paths []string, inventories *invento
 			}
 		}
 		if err == nil && !found {
-			err = fmt.Errorf("%s has no scenario: a scenario is a .yml or .yaml file with the key run. scenario:init writes some", path)
+			err = fmt.Errorf("%s has no scenario: a scenario is a .yml or .yaml file with the key run or script. scenario:init writes some", path)
 		}
 		errs = append(errs, err)
 	}

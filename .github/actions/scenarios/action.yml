@@ -21,7 +21,7 @@ inputs:
     description: The path of an etcdrill program. By default, the action builds the version that it belongs to, which needs Go.
     default: ""
   sudo:
-    description: Run as root. Disk faults need that, and so do labs on Ubuntu 24.04, which restricts namespaces.
+    description: Run as root. Disk faults need that, and so does the embedded lab on Ubuntu 24.04, which restricts namespaces.
     default: "true"
   artifact:
     description: The start of the artifact's name; the lab and the shard are appended. Empty uploads nothing.
