@@ -38,11 +38,11 @@ func TestOverriddenClients(t *testing.T) {
 		advice string
 	}{
 		"patroni": {config.PatroniPath, config.PatroniUnit, host.Unit{EnvFiles: []string{envFile, "/etc/none"}}, envFile,
-			"PATRONI_SUPERUSER_PASSWORD=hush\nPATRONI_ETCD3_HOSTS=" + bare + "\n", "write PATRONI_ETCD3_HOSTS=10.10.10.14:2379,10.10.10.15:2379,10.10.10.16:2379"},
+			"PATRONI_SUPERUSER_PASSWORD=hush\nPATRONI_ETCD3_HOSTS=" + bare + "\n", "set PATRONI_ETCD3_HOSTS=10.10.10.14:2379,10.10.10.15:2379,10.10.10.16:2379"},
 		"vip-manager": {config.VIPManagerPath, config.VIPManagerUnit, host.Unit{DropIns: []string{dropIn}, Env: []string{"VIP_ETCD_PASSWORD=hush", "VIP_DCS_ENDPOINTS=" + urls}}, dropIn,
-			"[Service]\nEnvironment=VIP_ETCD_PASSWORD=hush VIP_DCS_ENDPOINTS=" + urls + "\n", "write VIP_DCS_ENDPOINTS=https://10.10.10.14:2379,"},
+			"[Service]\nEnvironment=VIP_ETCD_PASSWORD=hush VIP_DCS_ENDPOINTS=" + urls + "\n", "set VIP_DCS_ENDPOINTS=https://10.10.10.14:2379,"},
 		"an option": {config.VIPManagerPath, config.VIPManagerUnit, host.Unit{DropIns: []string{dropIn}, Args: []string{"/usr/bin/vip-manager", "--etcd-password=hush", "--dcs-endpoints=" + urls}}, dropIn,
-			"[Service]\nExecStart=\nExecStart=/usr/bin/vip-manager --etcd-password=hush --dcs-endpoints=" + urls + "\n", "write --dcs-endpoints=https://10.10.10.14:2379,"},
+			"[Service]\nExecStart=\nExecStart=/usr/bin/vip-manager --etcd-password=hush --dcs-endpoints=" + urls + "\n", "set --dcs-endpoints=https://10.10.10.14:2379,"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, 3, func(g *ground) {
@@ -70,8 +70,8 @@ func TestOverriddenClients(t *testing.T) {
 				require.NoError(g.t, err, op.story())
 				require.Equal(g.t, was, m.text(c.file), "a file that does not count is left alone")
 				require.NotContains(g.t, op.story(), "hush")
-				variable, _, _ := strings.Cut(strings.TrimPrefix(c.advice, "write "), "=")
-				require.Contains(g.t, g.lookedAt(), "take "+variable+" out of "+c.at)
+				variable, _, _ := strings.Cut(strings.TrimPrefix(c.advice, "set "), "=")
+				require.Contains(g.t, g.lookedAt(), "remove "+variable+" from "+c.at)
 
 				// Without the variable the file counts, and is what it should be after a run.
 				m.told = nil
@@ -150,7 +150,7 @@ func TestOverrideByAnotherEtcd(t *testing.T) {
 		op := g.operator()
 		_, err = op.do(AddMember{Host: hosts[3]})
 		require.NoError(g.t, err, op.story())
-		require.Contains(g.t, op.story(), "names 10.9.9.1:2379 and no member of this cluster")
+		require.Contains(g.t, op.story(), "lists 10.9.9.1:2379 and no member of this cluster")
 		require.Equal(g.t, string(text), m.text(config.PatroniPath))
 	})
 }
