@@ -106,6 +106,13 @@ func Bench(ctx context.Context, spec BenchSpec, w io.Writer) error {
 	if spec.Report == nil {
 		spec.Report = io.Discard
 	}
+	kind, err := ChooseLab(ctx, spec.Lab, spec.Executable, nil)
+	if err != nil {
+		return err
+	}
+	if spec.Lab = kind; kind == loopbackLab {
+		return fmt.Errorf("%w: benchmarks need namespaces (lab:doctor says how to allow them) or -lab=container", ErrLab)
+	}
 	b := &bench{spec: spec, out: w, seen: map[string][]result{}}
 	b.printf("goos: %s\ngoarch: %s\npkg: github.com/etcdrill/etcdrill\n", runtime.GOOS, runtime.GOARCH)
 	all := benchmarks()

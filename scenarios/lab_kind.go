@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"runtime"
+	"slices"
+	"strings"
 
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/lab/embedded"
@@ -69,4 +71,10 @@ func (spec MachineSpec) raiseFor(ctx context.Context, rig RigSpec, progress io.W
 		machines = append(machines, m)
 	}
 	return spec.up(ctx, machines, rig.Inventory, progress)
+}
+
+// usesShell reports whether a scenario runs shell commands on the lab's admin host.
+func (s Scenario) usesShell() bool {
+	return s.shellChecks || strings.HasPrefix(s.Procedure, scriptVerb+" ") ||
+		slices.ContainsFunc(slices.Concat(s.Start.Before, s.Ending.Then), func(c string) bool { return strings.HasPrefix(c, inShell) })
 }

@@ -350,16 +350,7 @@ func unwritable(t *testing.T, dir string, f func()) {
 				ended <- errors.New("it was not finished")
 			}
 		}()
-		err := unix.Unshare(unix.CLONE_FS | unix.CLONE_NEWNS)
-		if err == nil {
-			err = unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, "")
-		}
-		if err == nil {
-			err = unix.Mount(dir, dir, "", unix.MS_BIND, "")
-		}
-		if err == nil {
-			err = unix.Mount("", dir, "", unix.MS_BIND|unix.MS_REMOUNT|unix.MS_RDONLY, "")
-		}
+		err := mountReadOnly(dir)
 		if err == nil {
 			f()
 		}

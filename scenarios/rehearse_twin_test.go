@@ -113,3 +113,5 @@ func TestWhoAnswersForTheInventory(t *testing.T) {
 		})
 	}
 }
+
+func (p paper) SetInventory(content []byte) error { return os.WriteFile(p.inventory, content, 0o600) }

@@ -16,6 +16,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
@@ -309,9 +310,12 @@ func (spec SuiteSpec) skipped(sc Scenario, seed int64, why string) Result {
 	return Result{Scenario: sc, Seed: seed, Verdict: Skipped, Reasons: []string{why}, lab: spec.labFlag()}
 }
 
-// lacks says what is missing on a machine without Go, where an etcd is not kept that
-// would have to be built.
+// lacks says what a scenario needs and this machine does not have: namespaces for its
+// shell commands, or Go to build its etcd.
 func (spec SuiteSpec) lacks(ctx context.Context, sc Scenario) error {
+	if sc.usesShell() && (spec.Loopback || spec.Stand != nil && embedded.Namespaces(ctx, spec.Executable) != nil) {
+		return errors.New("its shell commands need Linux namespaces; lab:doctor says how to allow them")
+	}
 	if _, err := exec.LookPath("go"); err == nil || spec.Stand != nil {
 		return nil
 	}

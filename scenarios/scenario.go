@@ -62,6 +62,7 @@ type Scenario struct {
 	maxWriteGap time.Duration // 0 sets no limit of its own
 	violations  []string      // the checks that must fail
 
+	shellChecks   bool          // some of its Inspections are shell commands
 	scriptTimeout time.Duration // 0 is defaultScriptTimeout
 
 	inventoryPath string  // of Start.Inventory, as the user wrote it

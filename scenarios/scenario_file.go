@@ -369,6 +369,7 @@ func (f *scenarioFile) checks(n *yaml.Node) {
 		}
 		if script != "" {
 			f.sc.Inspections = append(f.sc.Inspections, shellCheck(cmp.Or(name, firstLine(script)), f.absolute(item, "."), script))
+			f.sc.shellChecks = true
 		}
 	}
 }

@@ -9,13 +9,11 @@ import (
 	"math/big"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"golang.org/x/sys/unix"
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -257,11 +255,8 @@ func TestChosenFiles(t *testing.T) {
 func TestUnreadableKey(t *testing.T) {
 	key := filepath.Join(t.TempDir(), "me.key")
 	require.NoError(t, os.WriteFile(key, nil, 0))
-	if os.Geteuid() == 0 { // whom modes do not bind, but as somebody else
-		runtime.LockOSThread()
-		defer runtime.UnlockOSThread()
-		require.NoError(t, unix.Setfsuid(65534))
-		defer func() { require.NoError(t, unix.Setfsuid(0)) }()
+	if os.Geteuid() == 0 {
+		obeyFileModes(t)
 	}
 	named := ClientFiles{CA: "/my/ca.crt", Cert: "/my/me.crt", Key: key}
 	told := "the current user cannot read " + key + ": use sudo"

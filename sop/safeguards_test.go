@@ -2,7 +2,6 @@ package sop
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -11,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"golang.org/x/sys/unix"
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -395,17 +393,7 @@ func (g *ground) lockInventory() {
 		require.NoError(g.t, os.Chmod(g.inventory(), 0o444))
 		return
 	}
-	f, err := os.Open(g.inventory())
-	require.NoError(g.t, err)
-	set := func(flags int) error {
-		return unix.IoctlSetPointerInt(int(f.Fd()), unix.FS_IOC_SETFLAGS, flags)
-	}
-	const immutable = 0x10 // FS_IMMUTABLE_FL
-	if err := set(immutable); err != nil {
-		f.Close()
-		g.t.Skipf("root writes everything here: %v", err)
-	}
-	g.t.Cleanup(func() { require.NoError(g.t, errors.Join(set(0), f.Close())) })
+	makeImmutable(g.t, g.inventory())
 }
 
 // The pending host itself goes on.

@@ -254,7 +254,7 @@ func FreeBytes(path string) int64 {
 		}
 		path = filepath.Dir(path)
 	}
-	return int64(disk.Bavail) * disk.Bsize
+	return int64(disk.Bavail) * int64(disk.Bsize)
 }
 
 // newestSnapshot is the one that was proved last, of our own cluster where there is

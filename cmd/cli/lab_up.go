@@ -27,7 +27,7 @@ func (p Program) labUp(ctx context.Context, c command.Call) error {
 	}
 	name, containers := c.Text("name"), kind == "container"
 	if containers && c.Has("etcd") {
-		return exitf(sop.ExitUsage, "-etcd= is not for container labs: their image has etcd")
+		return exitf(sop.ExitUsage, "-etcd= is for labs of kind embedded or loopback: a container lab has the etcd of its image")
 	}
 	want, err := p.wantedLab(ctx, c)
 	if err != nil {

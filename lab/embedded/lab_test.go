@@ -528,7 +528,7 @@ func TestUpRefuses(t *testing.T) {
 	}
 	ended, cancel := context.WithCancel(ctx)
 	cancel()
-	_, err = Up(ended, Spec{Root: dir, Hosts: hosts4})
+	_, err = Up(ended, Spec{Root: dir, Hosts: hosts4, Loopback: namespacesHere() != nil})
 	require.ErrorIs(t, err, context.Canceled)
 	nothingLeft(t, dir)
 }
