@@ -36,6 +36,9 @@ func (p AddMember) Refuses(v View) error {
 		"the host is already a voter, member %s", ID(m.ID))
 }
 
+// Asks implements ScopeWidener.
+func (p AddMember) Asks(s *Scope) { s.subjectTools = true }
+
 // Plan implements Procedure.
 func (p AddMember) Plan(v View) (Plan, error) {
 	if err := v.named(p.Host); err != nil {

@@ -507,17 +507,24 @@ func (s *Site) claim(ctx context.Context, l *lock, v View, self Holder) error {
 	if l.former.File != "" {
 		claim.Supersedes = []string{l.former.token()} // this host may have booted since
 	}
-	for _, name := range self.Claims {
+	take := func(name string) error {
 		h, err := s.host(v.Spec(name))
+		if err == nil {
+			ctx, stop := context.WithTimeout(ctx, s.Deadlines[Acting])
+			defer stop()
+			err = h.Do(ctx, claim)
+		}
 		if err != nil {
 			return fmt.Errorf("take the lock of %s: %w", name, err)
 		}
-		l.claimed = append(l.claimed, name) // even if the answer is lost
-		ctx, stop := context.WithTimeout(ctx, s.Deadlines[Acting])
-		err = h.Do(ctx, claim)
-		stop()
-		if err != nil {
-			return fmt.Errorf("take the lock of %s: %w", name, err)
+		return nil
+	}
+	// The first host decides between two runs. If both asked all hosts at once, both could lose.
+	first := min(1, len(self.Claims))
+	for _, names := range [][]string{self.Claims[:first], self.Claims[first:]} {
+		l.claimed = append(l.claimed, names...) // even if an answer is lost
+		if err := inParallel(names, take); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -578,29 +585,23 @@ func (s *Site) underLease() []clientv3.OpOption {
 // those on the hosts in except: a status answers without quorum, a write does not.
 func (s *Site) probe(ctx context.Context, v View, except []string) error {
 	key := LockKey + ".probe." + s.Self.Run
-	for _, m := range v.LivingVoters() {
-		if slices.Contains(except, v.HostOf(m)) {
-			continue
-		}
+	voters := slices.DeleteFunc(v.LivingVoters(), func(m Member) bool { return slices.Contains(except, v.HostOf(m)) })
+	return inParallel(voters, func(m Member) error {
 		endpoint := v.LookOf(m.ID).Endpoint
 		c, err := s.conn(ctx, endpoint)
-		if err != nil {
-			return fmt.Errorf("write through %s: %w", endpoint, err)
+		ctx, stop := context.WithTimeout(ctx, s.Deadlines[Calling])
+		defer stop()
+		if err == nil {
+			_, err = c.KV().Put(ctx, key, "probe", s.underLease()...)
 		}
-		err = func() error {
-			ctx, stop := context.WithTimeout(ctx, s.Deadlines[Calling])
-			defer stop()
-			if _, err := c.KV().Put(ctx, key, "probe", s.underLease()...); err != nil {
-				return err
-			}
-			_, err := c.KV().Delete(ctx, key)
-			return err
-		}()
+		if err == nil {
+			_, err = c.KV().Delete(ctx, key)
+		}
 		if err != nil {
 			return fmt.Errorf("write through %s: %w", endpoint, explained{err})
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 // passes reports whether what a write failed with may be over in a moment: it was

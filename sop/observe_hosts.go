@@ -55,8 +55,12 @@ func (s *Site) host(spec inventory.Host) (host.Host, error) {
 }
 
 func (s *Site) lookAtHost(ctx context.Context, v View, spec inventory.Host, scope Scope) HostView {
-	if scope.Glimpse != nil && spec.Name == scope.Host {
-		if hv, ok := s.glimpseAt(ctx, v, spec, *scope.Glimpse); ok {
+	part := scope.ofOthers
+	if spec.Name == scope.Host {
+		part = scope.Glimpse
+	}
+	if part != nil {
+		if hv, ok := s.glimpseAt(ctx, v, spec, *part); ok {
 			return hv
 		}
 	}

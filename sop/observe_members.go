@@ -108,11 +108,17 @@ func (s *Site) askMoreOf(ctx context.Context, l *Look, scope Scope, user, large 
 		return
 	}
 	if scope.Stored || scope.Hash {
+		var unknown error
+		if scope.Hash { // it reads no database, so all voters are asked at once
+			l.Compacted, unknown = within(ctx, s.Deadlines[Looking], c.Compacted)
+		}
 		reading.take()
 		if scope.Stored {
 			l.Stored = s.stored(ctx, c, l.DBSize)
 		}
-		if scope.Hash {
+		if unknown != nil {
+			l.Unhashed = Explain(unknown)
+		} else if scope.Hash {
 			hashing, stop := context.WithTimeout(ctx, s.Deadlines[Looking])
 			s.hash(hashing, c, l, large && !l.corrupt())
 			stop()
@@ -175,6 +181,13 @@ func (s *Site) ask(ctx context.Context, t target, scope Scope) Look {
 	if err != nil {
 		return fail(err)
 	}
+	members := func() (*pb.MemberListResponse, error) { return c.Members(ctx, false) }
+	if _, guest := c.(*guestOf); !guest && !slices.ContainsFunc(last.Looks, func(o Look) bool { return o.Endpoint == t.endpoint && (o.Learner || !o.Answers()) }) {
+		members = sync.OnceValues(members) // it is probably a voter: both calls share one round trip
+		var early sync.WaitGroup
+		early.Go(func() { _, _ = members() })
+		defer func() { stop(); early.Wait() }()
+	}
 	st, err := c.Status(ctx)
 	if err != nil {
 		s.loginNext(t.endpoint, c, err)
@@ -201,7 +214,7 @@ func (s *Site) ask(ctx context.Context, t target, scope Scope) Look {
 	}
 	slices.Sort(l.Alarms) // etcd tells them in any order
 	if !l.Learner {
-		list, err := c.Members(ctx, false)
+		list, err := members()
 		switch {
 		case refusesUser(err):
 			s.loginNext(t.endpoint, c, err)
@@ -260,16 +273,15 @@ func (s *Site) loginNext(endpoint string, c Etcd, err error) {
 // one before that: etcd tells it where a compaction to there has left it behind, and else
 // refuses at once instead of reading the database (server/storage/mvcc, hashByRev).
 func (s *Site) hash(ctx context.Context, c Etcd, l *Look, large bool) {
-	compacted, err := c.Compacted(ctx)
-	to := compacted
+	to := l.Compacted
 	if large {
 		to--
 	}
 	var h *pb.HashKVResponse
-	if err == nil && to > 0 {
+	var err error
+	if to > 0 {
 		h, err = c.HashKV(ctx, to)
 	}
-	l.Compacted = compacted
 	switch {
 	case is(err, rpctypes.ErrCompacted) && !cachesHashes(l.Version):
 		l.Unhashed = "etcd " + l.Version + " does not cache hashes; 3.5.5 and newer do"

@@ -1,6 +1,7 @@
 package sop
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"path"
@@ -21,6 +22,10 @@ type Glimpse struct {
 	Globs []string
 	Unit  bool // and what systemd says of etcd's unit
 }
+
+// glimpse is the part of its host that a step has to observe to see that it is done; nil for
+// the whole host.
+func (s Step) glimpse(v View) *Glimpse { return cmp.Or(s.Sees, glimpseOf(s.Act, v.layout())) }
 
 // glimpseOf is what to look at after an act that changes so little that nothing
 // else has to be looked at; nil for all others.

@@ -1,6 +1,7 @@
 package sop
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"sync/atomic"
@@ -34,4 +35,15 @@ func (s *Site) eachHost(ctx context.Context, n int, look, skip func(i int)) {
 		})
 	}
 	wg.Wait()
+}
+
+// inParallel calls do for all elements at once, and returns the error of the first that has one.
+func inParallel[T any](all []T, do func(T) error) error {
+	errs := make([]error, len(all))
+	var wg sync.WaitGroup
+	for i, one := range all {
+		wg.Go(func() { errs[i] = do(one) })
+	}
+	wg.Wait()
+	return cmp.Or(errs...)
 }

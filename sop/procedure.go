@@ -104,8 +104,9 @@ type Step struct {
 	// Together is set where the act is done as soon as it was made. Steps of one
 	// host that follow each other and have it are sent there in one go.
 	Together bool
-	// Sees is all that a step without Act has to see of Host while it waits; nil
-	// for the whole host.
+	// Sees is the part of Host that Until depends on and that can change while the step
+	// waits; nil for the whole host. Safeguards always see the whole of Host. In a change of
+	// members or of the leader, it is also all that they see of the other members' hosts.
 	Sees *Glimpse
 	// Rest ends a step without Act once the cluster has been left in peace for so
 	// long since the last change of the run, whatever its Until says.

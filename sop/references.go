@@ -514,7 +514,7 @@ func askClients(q *host.Question, v View, spec inventory.Host, scope Scope, know
 	full := scope.AllHosts || known.Facts.Clock.IsZero()
 	_, wanted := v.Wanted.Host(spec.Name)
 	infra := slices.Contains(v.infraHosts(), spec.Name)
-	if infra || wanted || slices.Contains(scope.Subjects, spec.Name) {
+	if (infra || wanted) && !scope.subjectTools || slices.Contains(scope.Subjects, spec.Name) {
 		if full || scope.Ports {
 			q.Programs = append(q.Programs, config.EtcdctlPath)
 		}

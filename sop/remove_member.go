@@ -38,7 +38,7 @@ func (p RemoveMember) String() string { return "removeMember " + p.Host }
 func (p RemoveMember) Subject() string { return p.Host }
 
 // Asks implements ScopeWidener: the plan depends on the members' hashes.
-func (p RemoveMember) Asks(s *Scope) { s.Hash = s.Hash || s.AllHosts }
+func (p RemoveMember) Asks(s *Scope) { s.Hash, s.subjectTools = s.Hash || s.AllHosts, true }
 
 // Refuses implements Prechecker. It refuses an unknown host, unless it was removed from
 // this admin host, which makes this a rerun.
@@ -210,7 +210,7 @@ func expel(v View, m Member, to []string, more ...Safeguard) []Step {
 	}
 	return []Step{
 		{ID: StepTransferLeader, Title: "transfer the leadership", Act: MoveLeader{From: h, To: to}, Until: either(isGone(m.ID), leadsAmongOthers(m.ID, h)),
-			Patience: Electing, Etcd: true, Needs: changeNeeds(h, hasHeir(h, to...))},
+			Patience: Electing, Etcd: true, Sees: &Glimpse{Unit: true}, Needs: changeNeeds(h, hasHeir(h, to...))},
 		{ID: StepRemoveMember, Title: "remove member " + ID(m.ID), Act: Expel{ID: m.ID, Host: h}, Until: isGone(m.ID), Etcd: true,
 			Needs: slices.Concat(changeNeeds(h, othersAnswer(m.ID), canRemove(m.ID)), more, []Safeguard{settledToRemove(m.ID), notLeading(m.ID)})},
 	}

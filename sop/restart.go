@@ -22,6 +22,9 @@ type Restart struct {
 // String implements Procedure.
 func (p Restart) String() string { return "restart" }
 
+// Asks implements ScopeWidener.
+func (p Restart) Asks(s *Scope) { s.subjectTools = true }
+
 // Plan implements Procedure.
 func (p Restart) Plan(v View) (Plan, error) {
 	if !v.Exists() {
@@ -103,13 +106,13 @@ func restartUntil(v View, h string, done Condition, soak time.Duration) []Step {
 		steps = append(steps, handOver(h, done, changeNeeds("", hasHeir(h))...))
 	}
 	return append(append(steps, restartNow(v, h, done)...),
-		Step{ID: StepSoak, Title: "soak", Host: h, Until: ranFor(h, soak), Patience: Settling, Longer: soak},
+		Step{ID: StepSoak, Title: "soak", Host: h, Until: ranFor(h, soak), Sees: &Glimpse{Unit: true}, Patience: Settling, Longer: soak},
 	)
 }
 
 // handOver has a member give up the leadership before it is busy, where it leads by then.
 func handOver(h string, done Condition, needs ...Safeguard) Step {
-	return Step{ID: StepTransferLeader, Title: "transfer the leadership", Host: h, Act: MoveLeader{From: h}, Until: either(done, leadsElsewhere(h)), Patience: Electing, Etcd: true, Needs: needs}
+	return Step{ID: StepTransferLeader, Title: "transfer the leadership", Host: h, Act: MoveLeader{From: h}, Until: either(done, leadsElsewhere(h)), Sees: &Glimpse{Unit: true}, Patience: Electing, Etcd: true, Needs: needs}
 }
 
 // restartsStopWrites warns where there is no quorum without the one that restarts.
@@ -124,7 +127,7 @@ func restartsStopWrites(v View) []string {
 func restartNow(v View, h string, done Condition) []Step {
 	m, _ := v.At(h)
 	return []Step{
-		{ID: StepRestart, Title: "restart etcd", Host: h, Act: On{h, host.Systemctl{Verb: host.Restart, Unit: v.unit(), NoBlock: true}}, Until: done, Patience: Starting, Etcd: true,
+		{ID: StepRestart, Title: "restart etcd", Host: h, Act: On{h, host.Systemctl{Verb: host.Restart, Unit: v.unit(), NoBlock: true}}, Until: done, Patience: Starting, Etcd: true, Sees: &Glimpse{Unit: true},
 			Needs: changeNeeds("", canRestart(h), everyVoterAnswers(h), votersKeepUp(), notLeading(m.ID))},
 		{ID: StepWaitMember, Title: "wait until the member answers", Host: h, Until: All(comesUp(h), hasLeader, keptUp(h)), Patience: Starting, Etcd: true, Sees: &Glimpse{Unit: true}},
 	}

@@ -35,10 +35,6 @@ type Runner struct {
 	digest string    // of the plan that is carried out
 	// stableAt is when the leader will have been known for a second; no change is made before.
 	stableAt time.Time
-	// skipped is what was looked at, and when, for the last step that there was no
-	// need to take.
-	skipped   Scope
-	skippedAt time.Time
 }
 
 // A Point is a kill point: a moment at which tests can kill the process. Began is before

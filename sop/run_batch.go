@@ -122,12 +122,12 @@ func untilsOf(all []numbered) Condition {
 func glimpseOfAll(all []numbered, v View) *Glimpse {
 	var sum Glimpse
 	for _, s := range all {
-		g := glimpseOf(s.Act, v.layout())
+		g := s.glimpse(v)
 		if g == nil {
 			return nil
 		}
 		sum.Files, sum.Sums, sum.Dirs = append(sum.Files, g.Files...), append(sum.Sums, g.Sums...), append(sum.Dirs, g.Dirs...)
-		sum.Unit = sum.Unit || g.Unit
+		sum.Globs, sum.Unit = append(sum.Globs, g.Globs...), sum.Unit || g.Unit
 	}
 	return &sum
 }

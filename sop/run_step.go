@@ -3,7 +3,6 @@ package sop
 import (
 	"context"
 	"fmt"
-	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -66,8 +65,13 @@ func (r *Runner) step(ctx context.Context, p Procedure, plan Plan, s Step, rec R
 		}
 	}
 	wide.Ports = wide.Ports || asksPorts(s.Needs)
-	if s.Act == nil {
-		scope.Glimpse = s.Sees
+	scope.Glimpse = s.glimpse(v)
+	partly := len(s.Needs) == 0 && len(s.Also) == 0 && scope.Glimpse != nil
+	if partly && !wide.Ports && !wide.Shake && !wide.Try {
+		wide.Glimpse = scope.Glimpse
+	}
+	if traits.membership && len(wide.Also) == 0 {
+		wide.ofOthers = s.Sees
 	}
 	if traits.local {
 		scope.Host, wide.Host = "", ""
@@ -77,21 +81,17 @@ func (r *Runner) step(ctx context.Context, p Procedure, plan Plan, s Step, rec R
 		if err := ctx.Err(); err != nil {
 			return v, err
 		}
-		partly := len(s.Needs) == 0 && len(s.Also) == 0 && (s.Sees != nil || glimpseOf(s.Act, v.layout()) != nil)
+		var err error
 		if try > 0 || !r.fresh(v, wide, partly) {
-			fresh, err := r.Site.Observe(ctx, wide)
-			if err != nil {
+			if v, err = r.observeBefore(ctx, s, scope, wide, v); err != nil {
 				return v, err
 			}
-			v = fresh
 		}
-		var err error
 		if s.Until(v) == nil {
 			state := Skipped
 			if try > 0 {
 				state = Done
 			}
-			r.skipped, r.skippedAt = wide, v.Taken
 			return v, r.record(rec.with(state, "", r.Site.Now().Sub(began)))
 		}
 		if s.Act == nil {
@@ -166,9 +166,7 @@ func (r *Runner) step(ctx context.Context, p Procedure, plan Plan, s Step, rec R
 			}
 			continue
 		}
-		after := scope
-		after.Glimpse = glimpseOf(s.Act, v.layout())
-		v, werr := r.wait(ctx, rec, s.Until, r.Site.Deadlines[s.Patience]+s.Longer, after, v)
+		v, werr := r.wait(ctx, rec, s.Until, r.Site.Deadlines[s.Patience]+s.Longer, scope, v)
 		if werr != nil {
 			if err != nil {
 				return v, fmt.Errorf("%s: %w (%w), and %w", s.Title, explained{err}, ErrUndecided, werr)
@@ -179,16 +177,30 @@ func (r *Runner) step(ctx context.Context, p Procedure, plan Plan, s Step, rec R
 	}
 }
 
-// fresh reports whether a View, taken after the last change to end the step
-// before, already tells what the next one has to know. A step that has no
-// safeguard and changes one file knows enough of its host, by a part of it, when that
-// was seen whole earlier in this run, and since then only changed by us. What was
-// looked at on all hosts for a step that there was no need to take serves the next
-// that asks the same.
-func (r *Runner) fresh(v View, scope Scope, partly bool) bool {
-	if scope.AllHosts && v.Taken.Equal(r.skippedAt) && reflect.DeepEqual(scope, r.skipped) {
-		return true
+// observeBefore observes what a step needs in order to begin. A change of members that seems
+// to be made already is first checked in the narrow scope of its Until, because its
+// safeguards, which need every host, are not evaluated if it is skipped.
+func (r *Runner) observeBefore(ctx context.Context, s Step, narrow, wide Scope, v View) (View, error) {
+	scopes := []Scope{wide}
+	if traitsOf(s.Act).membership && s.Until(v) == nil {
+		scopes = []Scope{narrow, wide}
 	}
+	for _, scope := range scopes {
+		fresh, err := r.Site.Observe(ctx, scope)
+		if err != nil {
+			return v, err
+		}
+		if v = fresh; s.Until(v) == nil {
+			break
+		}
+	}
+	return v, nil
+}
+
+// fresh reports whether a View that was taken after the last change already has what the
+// next step needs. If partly is set, a partial observation of the host is enough: the step
+// has no safeguards, and the host was observed in full earlier in this run.
+func (r *Runner) fresh(v View, scope Scope, partly bool) bool {
 	if scope.AllHosts || scope.Ports || scope.Shake || scope.Try || scope.Compacted || scope.Hash || scope.Serving || scope.Auth || !v.Taken.After(r.acted) || r.acted.IsZero() {
 		return false
 	}

@@ -120,6 +120,11 @@ type Scope struct {
 	// Glimpse, where it is not nil, keeps the look at Host to what an act of ours
 	// there was about. What else is known of the host stays as it was.
 	Glimpse *Glimpse
+
+	ofOthers *Glimpse // like Glimpse, for the hosts other than Host
+	// subjectTools limits to the Subjects the hosts on which etcdctl and etcdutl are run to
+	// learn their versions.
+	subjectTools bool
 }
 
 // Close closes the connections and removes temporary files.

@@ -290,9 +290,9 @@ func startUnit(v View, h string, needs ...Safeguard) Step {
 	if v.layout().Form == config.Env {
 		needs = append(needs, plainUnit(h))
 	}
-	return Step{ID: StepStart, Title: "start etcd", Host: h, Act: On{h, host.Systemctl{Verb: host.Start, Unit: v.unit(), NoBlock: true}}, Until: runs(h), Needs: needs}
+	return Step{ID: StepStart, Title: "start etcd", Host: h, Act: On{h, host.Systemctl{Verb: host.Start, Unit: v.unit(), NoBlock: true}}, Until: runs(h), Sees: &Glimpse{Unit: true}, Needs: needs}
 }
 
 func stopUnit(v View, h string) Step {
-	return Step{ID: StepStop, Title: "stop etcd", Host: h, Act: On{h, host.Systemctl{Verb: host.Stop, Unit: v.unit(), NoBlock: true}}, Until: stopped(h), Patience: Electing, Etcd: true}
+	return Step{ID: StepStop, Title: "stop etcd", Host: h, Act: On{h, host.Systemctl{Verb: host.Stop, Unit: v.unit(), NoBlock: true}}, Until: stopped(h), Sees: &Glimpse{Unit: true}, Patience: Electing, Etcd: true}
 }
