@@ -45,7 +45,7 @@ func Mutants() []Mutant {
 		// the learner
 		{Name: "promote-blindly", Does: "promotes a learner without checking that it has caught up",
 			Caught: []string{"learner-crashed-once-it-answered"},
-			plan:   both(skip(sop.StepWaitCaughtUp), forget("learner-alive", "peers-reach"))},
+			plan:   both(skip(sop.StepWaitServing, sop.StepWaitCaughtUp), forget("learner-alive", "peers-reach"))},
 		{Name: "promote-unreached", Does: "does not check that the voters can reach the new member", Caught: []string{"firewall-before-promote"}, plan: forget("peers-reach", "learner-alive")},
 		{Name: "add-as-voter", Does: "adds a voter instead of a learner", Caught: []string{"add", "newcomer-never-starts-from-one"}, request: asVoter},
 		{Name: "list-the-learner", Does: "gives clients the learner's endpoint before it votes", Caught: []string{"add"},

@@ -135,6 +135,7 @@ func TestReplaceOneThatComesBack(t *testing.T) {
 		require.Contains(g.t, r.Found, "the member answers again")
 		require.Equal(g.t, votersText(1, 2, 3), g.roles())
 
+		time.Sleep(HealthInterval) // it connected some time after it was started
 		op = g.operator()
 		_, err = op.do(replace(2, 4))
 		require.NoError(g.t, err, op.story())
