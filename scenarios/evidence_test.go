@@ -31,6 +31,8 @@ func stored(t *testing.T, records ...sop.Record) []sop.Record {
 
 // An action has the same effect whether a journal has its kind, or only its old wording.
 func TestEffects(t *testing.T) {
+	asReleased := strings.NewReplacer("enable a downgrade to", "let the cluster go down to",
+		"transfer the leadership", "move the leadership", "update the endpoints", "refresh the endpoints")
 	for _, row := range []struct {
 		act  sop.Act
 		want check.Effect
@@ -59,7 +61,7 @@ func TestEffects(t *testing.T) {
 		{sop.ChangeAuth{Verb: sop.GrantRoot}, check.MakesUser, ""},
 		{sop.ChangeAuth{Verb: sop.AddRootRole}, check.Other, ""},
 	} {
-		old := sop.Record{Step: 1, Act: row.act.String()}
+		old := sop.Record{Step: 1, Act: asReleased.Replace(row.act.String())}
 		reworded := sop.Record{Step: 1, Act: "other words", ActKind: sop.KindOf(row.act), ActHost: sop.HostOfAct(row.act)}
 		for _, r := range recordsOf(stored(t, old, reworded)) {
 			require.Equal(t, row.want, r.Effect, "%s: %s", row.act, r.Act)

@@ -272,7 +272,7 @@ func (g *ground) command(d *datadriven.TestData) string {
 		}
 		if d.Cmd == "references" { // that stage alone, and what is said aloud
 			for _, s := range plan.Stages {
-				if strings.Contains(s.Title, "references") {
+				if slices.ContainsFunc(s.Steps, func(s Step) bool { return s.ID == StepRefreshClientEnv || s.ID == StepRefreshPatroni }) {
 					plan.Stages = []Stage{s}
 				}
 			}
