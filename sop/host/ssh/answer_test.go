@@ -83,7 +83,7 @@ func TestAnswer(t *testing.T) {
 	for i, line := range strings.Split(anAnswer(), "\n") {
 		if strings.HasPrefix(line, "clock") {
 			_, err := answered(strings.Join(strings.Split(anAnswer(), "\n")[:i], "\n"))
-			require.ErrorContains(t, err, "cut off")
+			require.ErrorContains(t, err, "truncated")
 		}
 	}
 	for _, bad := range []string{"nonsense", "file x read", "file 9 real /x", raw("dir 9 wal", "x"), "clock 0 is soon 1", "program 9 said 0 ", "program 0 same", raw("units 0 are", "MainPID=x"), raw("units 0 problem", "no bus")} {

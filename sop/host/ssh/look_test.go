@@ -388,7 +388,7 @@ func connections(t *testing.T, r *rig, with string) {
 	require.Equal(t, host.Reply{Status: 200, Body: []byte("a\x00b\n\netcdrill:0\n\xff")}, facts.HTTP[plain.URL+"/bytes"])
 	require.Zero(t, facts.HTTP["http://"+free+"/"].Status)
 	require.NotEmpty(t, facts.HTTP["http://"+free+"/"].Problem)
-	require.Contains(t, facts.HTTP["file:///etc/passwd"].Problem, "no URL")
+	require.Contains(t, facts.HTTP["file:///etc/passwd"].Problem, "not an http or https URL")
 	require.NotEmpty(t, facts.HTTP["::"].Problem)
 
 	h := facts.Handshakes
