@@ -96,8 +96,9 @@ type stage struct {
 	profile workload.Profile // of the load
 	// user is who the load's clients are, with the password of all; empty for
 	// nobody.
-	user   string
-	script scriptSettings
+	user     string
+	script   scriptSettings
+	userPath string // see PlaySpec
 
 	load    *workload.Load
 	history *workload.History

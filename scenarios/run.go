@@ -78,6 +78,7 @@ func RunSuite(ctx context.Context, spec SuiteSpec) (res SuiteResult, err error) 
 	if err := spec.chooseLab(ctx); err != nil {
 		return SuiteResult{}, err
 	}
+	spec.userPath = spec.Machines.Path
 	onMachines := spec.Lab == containerLab
 	if err := spec.Shard.check(); err != nil {
 		return SuiteResult{}, err

@@ -44,9 +44,6 @@ func (l *RunningLab) Run(ctx context.Context, c LabCommand) (status int, err err
 		}
 		delete(spec.env, "PATH")
 	}
-	if !l.rig.confines() && spec.host == "" {
-		fmt.Fprintf(c.Stderr, "warning: lab %s is a loopback lab, so commands have this machine's files and network\n", l.name)
-	}
 	if spec.members, err = l.rig.Hosts(); err != nil {
 		return 0, err
 	}

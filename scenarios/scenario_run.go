@@ -38,6 +38,7 @@ type PlaySpec struct {
 	Loopback bool
 
 	handOver *handOver // set by StartCluster
+	userPath string    // PATH of the user's shell commands; empty is the system's
 }
 
 // labFlag is what a command needs to play on the same kind of lab.
@@ -142,7 +143,7 @@ func Play(ctx context.Context, sc Scenario, spec PlaySpec) Result {
 		}
 		defer remove()
 	}
-	p := &player{sc: sc, seed: seed, twin: t, handOver: spec.handOver}
+	p := &player{sc: sc, seed: seed, twin: t, handOver: spec.handOver, userPath: spec.userPath}
 	quiet := quietBeforeScenario
 	if sc.file != "" { // people read its report, and compare with the time before the command
 		quiet = quietBeforeEach
@@ -180,12 +181,13 @@ func (spec PlaySpec) unknown(sc Scenario) []string {
 
 // A player plays one scenario.
 type player struct {
-	sc      Scenario
-	seed    int64
-	twin    *twin // the lab's inventory and data
-	striker *striker
-	skipped bool // the lab cannot suffer a strike
-	remains map[string]string
+	sc       Scenario
+	seed     int64
+	twin     *twin // the lab's inventory and data
+	striker  *striker
+	userPath string
+	skipped  bool // the lab cannot suffer a strike
+	remains  map[string]string
 
 	handOver *handOver // takes the place of all but the set-up; nil for a scenario
 }
@@ -358,12 +360,8 @@ func (p *player) arm(s *stage) (err error) {
 	if p.striker, err = s.newStriker(sc.Strikes, subjectOf(strings.Fields(sc.Procedure)), p.seed); err != nil {
 		return err
 	}
+	s.userPath = p.userPath
 	s.script = scriptSettings{dir: sc.Dir, timeout: sc.scriptTimeout, striker: p.striker}
-	if isScript(commandWords(sc.Procedure)) && !s.rig.confines() {
-		p.skipped = true
-		s.summary.blame(Skipped, "a loopback lab cannot keep a script away from this machine and its network; lab:doctor says how to allow namespaces")
-		return nil
-	}
 	s.hurt, s.unreachable = p.striker.faults, p.striker.unreachable
 	p.striker.ground.Disks = sc.Start.Disks && (s.rig.Lab == nil || baddisk.Possible() == nil)
 	p.striker.ground.Points = sc.Start.Points && s.rig.Lab != nil

@@ -99,7 +99,10 @@ func (s *stage) runScript(ctx context.Context, p *played) (Outcome, error) {
 		return o, err
 	}
 	p.events = m.steps(o.Ended)
-	said := lastLines(cmp.Or(strings.TrimSpace(o.Stderr), o.Stdout))
+	said := strings.TrimSpace(lastLines(o.Stdout) + "\n" + lastLines(o.Stderr))
+	if said != "" {
+		said = "; the end of its output and errors:\n" + said
+	}
 	wanted := p.statuses
 	if wanted == nil {
 		wanted = []int{p.status}
@@ -120,11 +123,8 @@ func (s *stage) runScript(ctx context.Context, p *played) (Outcome, error) {
 	return o, nil
 }
 
-// lastLines quotes the end of a script's output, for the end of a sentence.
+// lastLines returns the end of a command's output.
 func lastLines(output string) string {
-	if output = strings.TrimSpace(output); output == "" {
-		return ""
-	}
-	lines := strings.Split(output, "\n")
-	return "; its last lines:\n" + strings.Join(lines[max(0, len(lines)-6):], "\n")
+	lines := strings.Split(strings.TrimSpace(output), "\n")
+	return strings.Join(lines[max(0, len(lines)-6):], "\n")
 }

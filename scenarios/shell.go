@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -37,42 +38,33 @@ type shellProcess struct {
 // Signal implements process.
 func (p *shellProcess) Signal(sig os.Signal) error { return p.SignalGroup(sig.(syscall.Signal)) }
 
-// confines reports whether the lab can keep a command away from this machine's files and
-// network. A loopback lab has no namespaces for that.
-func (r *Rig) confines() bool { return r.Lab == nil || !r.Lab.Info().Loopback }
-
-// startShell starts a command line in the lab. The caller must call wait.
+// startShell starts a command line that can reach the lab and nothing else. The caller
+// must call wait.
 func (r *Rig) startShell(ctx context.Context, spec shellSpec) (_ *shellProcess, err error) {
-	switch {
-	case r.Executable == "":
+	if r.Executable == "" {
 		return nil, ErrNoExecutable
-	case spec.host != "" && !r.confines():
-		return nil, usageError{errors.New("the hosts of a loopback lab have no shell: leave out -host=, or use another kind of lab")}
 	}
-	tools := shellTools{seen: embedded.ToolsDir}
-	if tools.dir, err = os.MkdirTemp(r.ground.Dir(), "shell-"); err != nil {
+	tools, err := os.MkdirTemp(r.ground.Dir(), "shell-")
+	if err != nil {
 		return nil, err
 	}
-	if !r.confines() {
-		tools.seen = tools.dir
-	}
 	lab, closeLab := r.Lab, func() error { return nil }
-	p := &shellProcess{tools: tools.dir, release: func() error { return errors.Join(closeLab(), os.RemoveAll(tools.dir)) }}
+	p := &shellProcess{tools: tools, release: func() error { return errors.Join(closeLab(), os.RemoveAll(tools)) }}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, p.release())
 		}
 	}()
 	c := embedded.Confined{
-		Host: cmp.Or(spec.host, embedded.Admin), Argv: []string{"bash", "--rcfile", tools.path(shellRC)},
+		Host: cmp.Or(spec.host, embedded.Admin), Argv: []string{"bash", "--rcfile", toolPath(shellRC)},
 		Dir: cmp.Or(spec.dir, r.ground.Dir()), Writable: []string{r.ground.Dir()},
-		Tools: tools.dir, Executable: r.Executable, Program: shellProgram, Terminal: spec.terminal,
+		Tools: tools, Executable: r.Executable, Program: shellProgram, Terminal: spec.terminal,
 	}
 	if spec.host != "" {
 		c.Dir = "/root"
 	}
 	if !spec.terminal {
-		c.Argv = []string{"bash", "--norc", "-c", ". " + tools.word(shellRC) + "; " + cmp.Or(spec.line, "exec bash --norc -s")}
+		c.Argv = []string{"bash", "--norc", "-c", ". " + toolPath(shellRC) + "; " + cmp.Or(spec.line, "exec bash --norc -s")}
 	}
 	if c.Env, err = r.writeTools(tools, spec); err != nil {
 		return nil, err
@@ -84,11 +76,7 @@ func (r *Rig) startShell(ctx context.Context, spec shellSpec) (_ *shellProcess, 
 		}
 		lab, closeLab = relay.lab, relay.close
 	}
-	if r.confines() {
-		p.Process, err = lab.Confine(ctx, c, spec.stdin, spec.stdout, spec.stderr)
-	} else {
-		p.Process, err = lab.Exec(ctx, c.Host, c.Argv, c.Env, c.Dir, spec.stdin, spec.stdout, spec.stderr)
-	}
+	p.Process, err = lab.Confine(ctx, c, spec.stdin, spec.stdout, spec.stderr)
 	return p, err
 }
 
@@ -136,7 +124,10 @@ func (s *stage) attendShell(ctx context.Context, out string, spec shellSpec, att
 			return o, err
 		}
 	}
-	spec.env, spec.members = s.env, s.intended
+	spec.env, spec.members = map[string]string{}, s.intended
+	if maps.Copy(spec.env, s.env); s.userPath != "" {
+		spec.env["PATH"] = s.userPath
+	}
 	o.Began = time.Now()
 	p, err := s.rig.startShell(ctx, spec)
 	if err != nil {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
 	"time"
 )
 
@@ -39,6 +38,5 @@ func (s *stage) mustSucceed(ctx context.Context, id, script, dir string) error {
 	case o.Status == 0:
 		return nil
 	}
-	lines := strings.Split(strings.TrimSpace(o.Stdout+o.Stderr), "\n")
-	return fmt.Errorf("exit status %d: %s", o.Status, cmp.Or(strings.Join(lines[max(len(lines)-6, 0):], "\n"), "no output"))
+	return fmt.Errorf("exit status %d: %s", o.Status, cmp.Or(lastLines(o.Stdout+o.Stderr), "no output"))
 }

@@ -28,21 +28,12 @@ const (
 	shellEtcdctl = "libexec/etcdctl"  // a link to it
 )
 
-// shellTools is a directory with the commands and the certificate of one shell.
-type shellTools struct {
-	dir  string // on this machine
-	seen string // by the shell
-}
-
-// path is that of a file in the directory, as the shell sees it.
-func (t shellTools) path(name string) string { return path.Join(t.seen, name) }
-
-// word is path, quoted for a shell.
-func (t shellTools) word(name string) string { return ssh.Quote(t.path(name)) }
+// toolPath is the path of a file in the tools directory, as the shell sees it.
+func toolPath(name string) string { return path.Join(embedded.ToolsDir, name) }
 
 // writeTools fills the tools directory of a shell, and returns the shell's environment.
-func (r *Rig) writeTools(t shellTools, spec shellSpec) ([]string, error) {
-	files, env, err := r.clientFiles(t, spec.members)
+func (r *Rig) writeTools(dir string, spec shellSpec) ([]string, error) {
+	files, env, err := r.clientFiles(spec.members)
 	if err != nil {
 		return nil, err
 	}
@@ -51,44 +42,42 @@ func (r *Rig) writeTools(t shellTools, spec shellSpec) ([]string, error) {
 		env["ANSIBLE_INVENTORY"] = r.Inventory()
 	}
 	maps.Copy(env, spec.env)
-	files[shellRC] = "PATH=" + t.word("bin") + ":$PATH\n"
+	files[shellRC] = "PATH=" + toolPath("bin") + ":$PATH\n"
 	if spec.host != "" {
 		env["HOME"] = "/root"
 		files[shellRC] += fmt.Sprintf("if [ -r %[1]s ]; then . %[1]s; fi\n", config.EnvPath)
 	}
 	if spec.terminal {
-		prompt := fmt.Sprintf(`[lab %s] %s:\w\$ `, filepath.Base(r.ground.Dir()), cmp.Or(spec.host, embedded.Admin))
-		files[shellRC] += "PS1=" + ssh.Quote(prompt) + "\n"
+		// The name is in a variable, because bash expands the prompt again.
+		where := fmt.Sprintf("[lab %s] %s", filepath.Base(r.ground.Dir()), cmp.Or(spec.host, embedded.Admin))
+		files[shellRC] += "lab_prompt=" + ssh.Quote(where) + `; PS1='$lab_prompt:\w\$ '` + "\n"
 	}
 	files[shellProgram] = "" // Confine mounts the binary here
-	for name, script := range r.toolScripts(t, spec) {
+	for name, script := range r.toolScripts(spec) {
 		files["bin/"+name] = "#!/bin/sh\n" + script + "\n"
 	}
 	var errs []error
 	for name, content := range files {
-		name = filepath.Join(t.dir, name)
+		name = filepath.Join(dir, name)
 		errs = append(errs, os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, []byte(content), 0o700))
 	}
-	if program := filepath.Join(t.dir, shellProgram); !r.confines() {
-		errs = append(errs, os.Remove(program), os.Symlink(r.Executable, program))
-	}
-	errs = append(errs, os.Symlink(path.Base(shellProgram), filepath.Join(t.dir, shellEtcdctl)))
+	errs = append(errs, os.Symlink(path.Base(shellProgram), filepath.Join(dir, shellEtcdctl)))
 	if spec.gated {
-		errs = append(errs, syscall.Mkfifo(filepath.Join(t.dir, gateArrive), 0o600), syscall.Mkfifo(filepath.Join(t.dir, gateProceed), 0o600))
+		errs = append(errs, syscall.Mkfifo(filepath.Join(dir, gateArrive), 0o600), syscall.Mkfifo(filepath.Join(dir, gateProceed), 0o600))
 	}
 	return r.environment(Command{Inventory: r.Inventory(), Env: env}), errors.Join(errs...)
 }
 
 // toolScripts returns the commands that come first on the PATH of a shell, by name.
-func (r *Rig) toolScripts(t shellTools, spec shellSpec) map[string]string {
+func (r *Rig) toolScripts(spec shellSpec) map[string]string {
 	gate := ""
 	if spec.gated {
-		gate = fmt.Sprintf("true >%s; true >%s\n", t.word(gateArrive), t.word(gateProceed))
+		gate = fmt.Sprintf("true >%s; true >%s\n", toolPath(gateArrive), toolPath(gateProceed))
 	}
 	// With this directory off the PATH, a script finds the real program of its own name.
-	unwrap := fmt.Sprintf(`PATH=$(echo "$PATH" | tr : '\n' | grep -vxF %s | paste -sd: -)`, t.word("bin")) + "\n"
+	unwrap := fmt.Sprintf(`PATH=$(echo "$PATH" | tr : '\n' | grep -vxF %s | paste -sd: -)`, toolPath("bin")) + "\n"
 	missing := func(why string) string { return `echo "${0##*/}: ` + why + `" >&2; exit 127` }
-	scripts := map[string]string{"etcdctl": gate + "exec " + t.word(shellEtcdctl) + ` "$@"`}
+	scripts := map[string]string{"etcdctl": gate + "exec " + toolPath(shellEtcdctl) + ` "$@"`}
 	for _, name := range []string{"ssh", "scp", "sftp"} {
 		// The real ssh could find an open connection to production in a control socket.
 		scripts[name] = missing("only the container lab has SSH")
@@ -97,7 +86,7 @@ func (r *Rig) toolScripts(t shellTools, spec shellSpec) map[string]string {
 		}
 	}
 	if spec.host == "" {
-		scripts["etcdrill"] = gate + unwrap + "exec " + t.word(shellProgram) + ` "$@"`
+		scripts["etcdrill"] = gate + unwrap + "exec " + toolPath(shellProgram) + ` "$@"`
 		return scripts
 	}
 	scripts["systemctl"] = missing("only the container lab has systemd; lab:fault can stop etcd")
@@ -107,7 +96,7 @@ func (r *Rig) toolScripts(t shellTools, spec shellSpec) map[string]string {
 
 // clientFiles returns a client certificate as files of the tools directory, and etcdctl's
 // environment. There is no certificate before a cluster was created.
-func (r *Rig) clientFiles(t shellTools, members []string) (files, env map[string]string, err error) {
+func (r *Rig) clientFiles(members []string) (files, env map[string]string, err error) {
 	urls := make([]string, len(members))
 	for i, h := range members {
 		if urls[i], err = r.clientURL(h); err != nil {
@@ -131,7 +120,7 @@ func (r *Rig) clientFiles(t shellTools, members []string) (files, env map[string
 		variable, name string
 		content        []byte
 	}{{"ETCDCTL_CACERT", "ca.crt", ca.CertPEM}, {"ETCDCTL_CERT", "client.crt", pair.CertPEM}, {"ETCDCTL_KEY", "client.key", pair.KeyPEM}} {
-		files[f.name], env[f.variable] = string(f.content), t.path(f.name)
+		files[f.name], env[f.variable] = string(f.content), toolPath(f.name)
 	}
 	return files, env, nil
 }
