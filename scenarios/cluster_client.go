@@ -77,6 +77,7 @@ func (c *Cluster) dial(ctx context.Context, address string) (net.Conn, error) {
 
 // Client returns a client of all members. Run keeps its endpoints up to date, and Close
 // closes it. After a change of the CA or of authentication, make a new one from ClientConfig.
+// It is nil until a cluster has been created.
 func (c *Cluster) Client() *clientv3.Client { return c.client }
 
 // connect makes the client, unless there is one or there is no member.

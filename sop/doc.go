@@ -55,6 +55,7 @@
 //	references*.go    endpoint lists of etcdctl, Patroni, vip-manager and monitoring
 //	diagnose*.go      the rules of status: known failures, their causes and remedies
 //	member_*.go       the state of one member and its log, for diagnoses and repairs
+//	snapshot*.go      snapshots: choosing the member, downloading, verifying and keeping them
 //
 // Each procedure has a file named for it, such as add_member.go or upgrade.go.
 //

@@ -79,9 +79,9 @@ func TestSnapshotOverlapsWithEarlierSteps(t *testing.T) {
 		pause     time.Duration // at the first change of a file
 		downloads int32
 	}{
-		"is used":                   {downloads: 1},
-		"is repeated if it failed":  {failFirst: true, downloads: 2},
-		"is repeated if it is old ": {pause: prefetchAge + time.Minute, downloads: 2},
+		"is used":                  {downloads: 1},
+		"is repeated if it failed": {failFirst: true, downloads: 2},
+		"is repeated if it is old": {pause: prefetchAge + time.Minute, downloads: 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, 4, func(g *ground) {
