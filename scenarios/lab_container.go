@@ -185,6 +185,13 @@ func (st *Stand) build(ctx context.Context, spec RigSpec) (*Rig, error) {
 	if g.hands, err = ssh.New(ssh.Config{}); err != nil {
 		return nil, err
 	}
+	if info.Gate != "" { // two SSH handshakes may take longer than a client waits for a connection
+		var all []inventory.Host
+		for _, h := range g.hosts {
+			all = append(all, g.inventory.Host(h))
+		}
+		g.hands.Through(ctx, all)
+	}
 	return &Rig{Group: spec.Group, Executable: spec.Executable, ground: g}, nil
 }
 
