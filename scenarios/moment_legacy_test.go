@@ -80,6 +80,9 @@ func TestOldTitlesMatchTheSameSteps(t *testing.T) {
 				if m.StepID == sop.StepInstallRelease && (old == "put etcd" || old == "install etcd") {
 					want = true // one step, from a binary or from a package
 				}
+				if m.StepID == sop.StepRemoveConfig && old == "mask the unit" {
+					want = true // it replaced that step
+				}
 				reworded := Moment{StepID: m.StepID, Title: "other words"}
 				require.Equal(t, want, At{Step: old}.is(reworded), "%s: %q and %q", name, old, m.Title)
 			}

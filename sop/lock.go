@@ -41,7 +41,7 @@ type Holder struct {
 	Procedure string    `json:"procedure"`
 	Started   time.Time `json:"started"`
 	File      string    `json:"file"`  // the lock file on the holder's host
-	Inode     string    `json:"inode"` // and which file that is: two containers may call theirs alike
+	Inode     string    `json:"inode"` // identifies that file, because two containers may use the same path
 	// Claims are the hosts whose locks it took, or was about to take.
 	Claims []string `json:"claims,omitempty"`
 }
@@ -88,7 +88,7 @@ type Locked struct{ By Holder }
 func (l *Locked) Error() string { return "the lock is held by " + l.By.String() }
 
 // ErrLockLost means that the run no longer holds its lock.
-var ErrLockLost = errors.New("the operator lock was lost")
+var ErrLockLost = errors.New("the lock was lost")
 
 // A lockPlace says where a lock is taken: in the cluster, on its hosts, or in
 // both, as when the cluster is about to be taken down.

@@ -27,12 +27,12 @@ type Plan struct {
 	// Needs must hold before the first change; a refusal here leaves
 	// everything as it was. Steps carry needs of their own.
 	Needs []Safeguard
-	// Reached must hold for an empty plan to mean that the goal is reached: what
-	// could not be looked at may be otherwise.
+	// Reached must hold before an empty plan counts as success, because hosts that could
+	// not be inspected may still need changes.
 	Reached []Safeguard
-	// Consent is what a human has to agree to, nil when nothing is lost.
+	// Consent is what the user has to confirm; nil if nothing is lost.
 	Consent *Consent
-	// Warnings are said aloud and stop nothing.
+	// Warnings are printed and do not stop the run.
 	Warnings []string
 	Stages   []Stage
 	// NoCluster is set when the plan has no cluster to keep its lock in, so
@@ -41,20 +41,23 @@ type Plan struct {
 	// ReadOnly is set when the plan changes nothing in the cluster or on its
 	// hosts, and so takes no lock.
 	ReadOnly bool
-	// Subjects are the hosts that the plan is about, looked at before every
-	// change; none when it is about all of them.
+	// Subjects are the hosts that the plan is about, which are inspected before every
+	// change. It is empty if the plan is about all hosts.
 	Subjects []string
-	// Parting are the hosts whose members go, and so need not take a write.
+	// Parting are the hosts whose members are removed, and so need not accept a probe
+	// write.
 	Parting []string
-	// Expected is how long it may take, and why; empty when that is not told.
+	// Expected is the estimated duration and its explanation; empty if there is no
+	// estimate.
 	Expected string
-	// Stamp is the moment that what is set aside is named by, where titles tell it.
+	// Stamp is the timestamp in the names of data that is set aside, if the steps contain
+	// it.
 	Stamp string
-	// GiveUp is the command that takes back a plan that was cut off; empty
-	// when there is nothing to take back.
+	// GiveUp is the command that rolls back an interrupted run of this plan; empty if there
+	// is nothing to roll back.
 	GiveUp string
-	// Finishes is the procedure of another run, which was cut off, where the plan goes
-	// on with that: its goal is then the one to be reached. Nil for all others.
+	// Finishes is the procedure of an interrupted run that this plan resumes, whose goal
+	// then applies. It is nil otherwise.
 	Finishes Procedure
 }
 
@@ -82,41 +85,39 @@ type Step struct {
 	ID    StepID      // what it does, for programs
 	Title string      // what it does, for people; imperative and lower case: "promote to voter"
 	Host  string      // where it acts; empty for the cluster or the admin host
-	Also  []string    // hosts that its conditions ask about besides
+	Also  []string    // other hosts that its conditions need
 	Needs []Safeguard // must hold in a fresh View just before Act
 	Act   Act         // nil in a step that only waits
 	// Until ends the step. A step whose Until holds beforehand is skipped. It
 	// is never nil.
 	Until Condition
-	// Patience names the row of the table of deadlines that ends the wait.
+	// Patience selects the timeout of the wait.
 	Patience Patience
-	// Longer is added to that deadline.
+	// Longer is added to that timeout.
 	Longer time.Duration
-	// Etcd is set where the time is spent waiting for etcd, not for us.
+	// Etcd is set if the time is spent waiting for etcd and not for etcdrill.
 	Etcd bool
 	// Nudge writes to the cluster while a step without Act waits, for what etcd
 	// only does when something is written.
 	Nudge bool
-	// Abreast is set where the step has nothing to wait for on other hosts. Steps
-	// that follow each other and have it are taken side by side, those of one host
-	// in order.
+	// Abreast is set if the step does not depend on other hosts. Consecutive steps that
+	// have it run in parallel, in order on each host.
 	Abreast bool
-	// Together is set where the act is done as soon as it was made. Steps of one
-	// host that follow each other and have it are sent there in one go.
+	// Together is set if the action takes effect immediately. Consecutive steps of one host
+	// that have it are sent as one batch.
 	Together bool
 	// Sees is the part of Host that Until depends on and that can change while the step
 	// waits; nil for the whole host. Safeguards always see the whole of Host. In a change of
 	// members or of the leader, it is also all that they see of the other members' hosts.
 	Sees *Glimpse
-	// Rest ends a step without Act once the cluster has been left in peace for so
-	// long since the last change of the run, whatever its Until says.
+	// Rest ends a step without Act when this much time has passed since the run's last
+	// change, regardless of Until.
 	Rest time.Duration
-	// Shake is set where its safeguards ask for TLS handshakes from Host.
+	// Shake is set if its safeguards need TLS handshakes from Host.
 	Shake bool
-	// Hash is set where they ask what the members' data hashes to.
+	// Hash is set if they need the members' hashes.
 	Hash bool
-	// Try is set where they ask what the etcd that Host is to run makes of its
-	// configuration.
+	// Try is set if they need a test start of the new etcd with Host's configuration.
 	Try bool
 }
 
@@ -141,16 +142,16 @@ func All(cs ...Condition) Condition {
 type Safeguard struct {
 	Name  string
 	Holds Condition
-	// Show is the command with which an administrator sees it for himself.
+	// Show is a command with which an administrator can check it by hand.
 	Show string
 	// Risk is what waiving it would risk; empty when it cannot be waived.
 	Risk string
-	// Passing is set where the safeguard only needs time: it is waited for, up
-	// to the deadline of its Patience, before it refuses.
+	// Passing is set if the safeguard only needs time. The Runner waits for it up to this
+	// timeout before it refuses.
 	Passing Patience
-	// Also are hosts that it asks about besides the step's, and who is connected to them.
+	// Also are other hosts that it needs, together with their client connections.
 	Also []string
-	// Ports is set where it asks who listens on the host, which not every look tells.
+	// Ports is set if it needs the host's listening ports, which are not always observed.
 	Ports bool
 }
 
@@ -168,7 +169,7 @@ type Refusal struct {
 	Show      string // the command that shows it
 	Risk      string // what waiving it would risk; empty when it cannot be waived
 	Hint      string // what to do instead
-	Changed   bool   // something had been changed before, so this is no clean refusal
+	Changed   bool   // the run had already made changes before it was refused
 
 	certain bool       // time will not mend it
 	missing []pki.Leaf // certificates that somebody else has to sign

@@ -14,20 +14,20 @@ type Runner struct {
 	Site    *Site
 	Journal Journal
 	Run     string // names the run in journal and lock
-	// Waive names the safeguards to pass over.
+	// Waive names the safeguards to skip.
 	Waive []string
-	// Reason is why, in the words of whoever runs it: a ticket, a sentence. It is
-	// kept in the journal and on the hosts; empty when none was given.
+	// Reason is the user's reason for the run, such as a ticket. It is kept in the journal
+	// and on the hosts; empty if none was given.
 	Reason string
 	// NotAfter is when the last change may begin; zero when there is no such time.
 	NotAfter time.Time
 	// Expect is the digest of the plan that was reviewed; empty when none was.
 	Expect string
-	// Agree asks for consent; nil agrees to nothing.
+	// Agree asks for confirmation; if it is nil, nothing is confirmed.
 	Agree func(Consent) error
-	// Poll is the pause between two looks while waiting.
+	// Poll is the pause between two observations during a wait.
 	Poll time.Duration
-	// Point is called at each kill point, for those who hurt operators.
+	// Point is called at each kill point, so that tests can kill the run there.
 	Point func(p Point)
 
 	*account
@@ -52,9 +52,9 @@ type Point struct {
 // A Result is the outcome of a run.
 type Result struct {
 	Plan    Plan
-	View    View   // the last look
+	View    View   // the last observation
 	Changed bool   // something was changed
-	Patch   string // what is to be changed in the inventory, where that is left to others
+	Patch   string // diff for the inventory, if the user applies it
 	Took    time.Duration
 }
 

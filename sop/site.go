@@ -27,41 +27,39 @@ type Site struct {
 	// it again when it changes; nil to have a zero Loader read it.
 	Loaded *inventory.Inventory
 
-	State string  // directory beside the inventory: journals, snapshots, what is remembered
+	State string  // directory next to the inventory for journals, snapshots and recorded state
 	PKI   pki.Dir // files/pki
 
 	Hosts func(spec inventory.Host) (host.Host, error)
 	Dial  Dialer
-	// Named are the files that Dial was told to come with, empty where it was not.
+	// Named are the TLS files that the user specified for Dial; empty if none.
 	Named ClientFiles
 	User  string // RBAC user that Dial comes with, empty when it has none
-	// Password is that user's, for those who make him; never to be printed.
+	// Password is that user's password. It must never be printed.
 	Password string
 	// DialAs returns a Dialer that logs in. If it is set and Password is not, the password
 	// in the members' etcd.pass is used when one is needed.
 	DialAs func(user, password string) Dialer
 
-	// Ask runs a program of the admin host and gives what it says of its version;
-	// nil where programs are not run here.
+	// Ask runs a program on the admin host and returns its version; nil if programs are not
+	// run here.
 	Ask func(ctx context.Context, program string) (string, error)
 
-	// Free tells how many bytes may still be written where a path of the admin host is,
-	// or would be; nil where nobody wants to know.
+	// Free returns the free space for a path on the admin host; nil to skip that check.
 	Free func(path string) int64
 
 	// Resolve gives the addresses of a host that the inventory has by name; nil
 	// where names cannot be looked up.
 	Resolve func(ctx context.Context, name string) ([]string, error)
 
-	// Progress is called each time that one of the hosts of an observation is done; nil
-	// where nobody wants to know.
+	// Progress, if not nil, is called each time that an observation finishes a host.
 	Progress func(done, total int)
 
 	Now       func() time.Time
 	Random    io.Reader
 	Deadlines Deadlines
-	Self      Holder // who runs
-	Meter     *Meter // of Dial's connections; nil where nobody wants to know
+	Self      Holder // identifies this process in locks
+	Meter     *Meter // of Dial's connections; may be nil
 
 	mu        sync.Mutex
 	conns     map[string]Etcd
@@ -96,29 +94,29 @@ var ErrGround = errors.New("infrastructure error")
 
 // A Scope selects what an observation covers. The zero Scope queries only the members.
 type Scope struct {
-	AllHosts  bool     // look at every host
-	Host      string   // look at this host
-	Also      []string // and at these
+	AllHosts  bool     // inspect every host
+	Host      string   // inspect this host
+	Also      []string // and these
 	NoClients bool     // of AllHosts, leave out those that are nothing but clients
 	Shake     bool     // let Host try TLS handshakes with the members, as its clients would
 	Hash      bool     // ask every member for its hash at the last compacted revision
 	Compacted bool     // ask every member how far it has compacted
 	Auth      bool     // ask for users and roles, and where authentication is on have known clients log in
 	Serving   bool     // ask every member for its certificate, by a handshake of its own
-	Trust     bool     // read the certificates that clients on hosts trust and show, and ask members who is connected
+	Trust     bool     // read the trust bundles and certificates of clients, and list the members' connections
 	Reach     bool     // let hosts try each other's peer ports
 	Who       bool     // ask who depends on the cluster
 	Disks     bool     // ask the voters how slow their disks are
 	Write     bool     // try whether the inventory can be written
 	Ports     bool     // ask Host for its listeners too
-	Still     bool     // the members have not changed since the last look, so that only hosts are asked
-	Fill      bool     // a host that was looked at just before is asked again only where there is more to ask it
+	Still     bool     // the members have not changed since the last observation, so only hosts are inspected
+	Fill      bool     // inspect a host that was just inspected only if more facts are needed
 	Subjects  []string // hosts that may be in neither inventory nor list
 	Try       bool     // let Host try the etcd that it is to run with the configuration that it has
-	Stored    bool     // ask every voter for the member list that is in its backend
-	Logs      bool     // read how far the log of each host that is looked at goes
-	// Glimpse, where it is not nil, keeps the look at Host to what an act of ours
-	// there was about. What else is known of the host stays as it was.
+	Stored    bool     // read the member list in each voter's backend
+	Logs      bool     // read the end of the WAL on each inspected host
+	// Glimpse, if not nil, limits the inspection of Host to what an action has changed.
+	// Other facts about the host keep their old values.
 	Glimpse *Glimpse
 
 	ofOthers *Glimpse // like Glimpse, for the hosts other than Host
