@@ -115,6 +115,10 @@ func (f *scenarioFile) command(n *yaml.Node, consent bool) []string {
 		f.fail(n, "%v", err)
 		return nil
 	}
+	if len(words) == 0 {
+		f.fail(n, "the command is empty")
+		return nil
+	}
 	if len(words) > 1 && words[0] == "etcdrill" {
 		words = words[1:]
 	}
@@ -123,7 +127,11 @@ func (f *scenarioFile) command(n *yaml.Node, consent bool) []string {
 	for _, t := range targets {
 		names = append(names, t.Name)
 	}
-	i := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, words[0]) })
+	words = command.ForMage(words, command.Targets())
+	if t, err := command.Find(words[0], targets); err == nil {
+		words[0] = t.Name // also if the rest of the line is wrong
+	}
+	i := slices.Index(names, words[0])
 	if i < 0 {
 		hint := suggest(words[0], names)
 		if _, near := command.Nearest(words[0], names); !near && n != f.at["run"] {

@@ -120,6 +120,7 @@ func TestScenarioFilePreparesItsCommand(t *testing.T) {
 		"run: createCluster":                                         func(s Scenario) bool { return s.Start.Blank && s.Quiet },
 		"run: destroyCluster":                                        func(s Scenario) bool { return s.Procedure == "destroyCluster -confirm=CONSENT" && s.Quiet },
 		"run: destroyCluster\nexpect: {refusal: consent}":            func(s Scenario) bool { return s.Procedure == "destroyCluster" && s.Ending.Untouched },
+		"run: add-member --reason x 10.20.0.4":                       func(s Scenario) bool { return s.Procedure == "addMember 10.20.0.4 -reason=x" },
 		"run: enableAuth":                                            func(s Scenario) bool { return s.Start.Users },
 		"before: [snapshot a.db]\nrun: restore a.db":                 func(s Scenario) bool { return strings.HasPrefix(s.Procedure, "restore DIR/a.db ") },
 		"run: addMember 10.20.0.3":                                   func(s Scenario) bool { return len(s.Start.members()) == 2 },
