@@ -346,5 +346,13 @@ func typed(line string) error {
 	if len(words) == 0 {
 		return errors.New("the command is empty")
 	}
-	return command.Check(words, command.Targets())
+	request, err := command.Read(words, command.Targets())
+	if err != nil {
+		return err
+	}
+	// The harness finds a procedure and its host by their positions.
+	if t, _ := command.Find(words[0], command.Targets()); t.Site && !slices.EqualFunc(words, request.Words, strings.EqualFold) {
+		return fmt.Errorf("in Go, write the command in canonical form: %s", command.Quoted(command.ForMage(commandWords(line), command.Targets())...))
+	}
+	return nil
 }

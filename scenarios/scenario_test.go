@@ -97,6 +97,7 @@ func TestWhatMakesNoSense(t *testing.T) {
 		"name":           {func(s *Scenario) { s.Name = "Add a member" }, "a name may contain only"},
 		"procedure":      {func(s *Scenario) { s.Procedure = "addMembr 10.10.10.13" }, "addMember"},
 		"argument":       {func(s *Scenario) { s.Procedure = "addMember" }, "HOST"},
+		"spelling":       {func(s *Scenario) { s.Procedure = "add-member --json h" }, "canonical form: addMember h -json"},
 		"later command":  {func(s *Scenario) { s.Ending.Then = []string{"removeMember"} }, "HOST"},
 		"waiver":         {func(s *Scenario) { s.Procedure = "restart -waive=all -reason=x" }, "cannot waive all"},
 		"empty":          {func(s *Scenario) { s.Procedure = "" }, "the command is empty"},
