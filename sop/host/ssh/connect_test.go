@@ -225,6 +225,9 @@ func TestNoSSHProgram(t *testing.T) {
 
 // One who answers to nobody costs the patience of whoever asks, and no more.
 func TestSilence(t *testing.T) {
+	if _, err := exec.LookPath("ssh"); err != nil {
+		missing(t, err.Error())
+	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer l.Close()
