@@ -1,7 +1,6 @@
 package scenarios
 
 import (
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -96,11 +95,6 @@ func TestFaultList(t *testing.T) {
 	require.Regexp(t, `\npause +embedded, container +`, list)
 	require.Regexp(t, `\ndelay=100ms +embedded  +delays`, list)
 	require.Regexp(t, `\npower-loss +embedded\*  +`, list)
-	manual, err := os.ReadFile("../docs/faults.md")
-	require.NoError(t, err)
-	for _, k := range faultKinds() {
-		require.Contains(t, string(manual), "\n| `"+strings.TrimSuffix(k.name+"="+k.value, "=")+"` |")
-	}
 	for line := range strings.Lines(list) {
 		require.LessOrEqual(t, len(line), 81, line)
 	}

@@ -76,8 +76,8 @@ func TestMage(t *testing.T) {
 			_, err := container.Answers(t.Context())
 			return err == nil, nil
 		},
-		WorkdirRoot:   root,
-		UpdateScripts: false,
+		WorkdirRoot:     root,
+		ContinueOnError: true, // one run shows every mismatch
 		Setup: func(e *testscript.Env) error {
 			e.Setenv("HOME", e.WorkDir)
 			e.Setenv("ETCDRILL", binary)

@@ -150,7 +150,7 @@ func (v View) findings() []string {
 				all = append(all, h.Name+" cannot be reached: "+h.Problem)
 			}
 		}
-		return slices.Concat(all, []string{cmp.Or(v.turnedAway(), "no member of a cluster answers")}, v.asides())
+		return slices.Concat(all, []string{cmp.Or(v.turnedAway(), "no etcd member answers")}, v.asides())
 	}
 	for _, s := range v.statusSafeguards() {
 		if err := s.Holds(v); err != nil && !isHidden(err) {

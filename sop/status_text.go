@@ -25,7 +25,7 @@ func (s Report) Text() string {
 	case slices.ContainsFunc(s.Members, func(m MemberStatus) bool { return m.Role == "unknown" }):
 		say("", "quorum not known: the members require credentials")
 	case s.Voters == 0:
-		say("", "quorum not known: no member of a cluster answers")
+		say("", "quorum not known: no etcd member answers")
 	default:
 		say("", "%s: %d of %d voters alive, %d more may fail, leader %s, etcd %s", quorum, s.Alive, s.Voters, max(s.Spare, 0), orNone(s.Leader), orNone(strings.Join(s.Versions, ", ")))
 	}

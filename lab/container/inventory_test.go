@@ -165,7 +165,7 @@ func TestNames(t *testing.T) {
 		require.ErrorContains(t, err, "not a plain file name", name)
 	}
 	_, _, err := lockRoot(t.TempDir() + "/with blank/x")
-	require.ErrorContains(t, err, "without blanks")
+	require.ErrorContains(t, err, "without spaces")
 	_, ok := DirOf([]byte("etcd: {}\n# etcdrill machines: /x\n"))
 	require.False(t, ok, "only the comments that it begins with count")
 	dir, ok := DirOf([]byte("---\n# mine\n# etcdrill machines: /x\netcd: {}\n"))

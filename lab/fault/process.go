@@ -425,7 +425,7 @@ func (o operator) String() string {
 	case "overtaken":
 		return "pause the etcdrill process" + o.detail
 	case replyLost:
-		return "drop the reply to the etcdrill process"
+		return "drop the reply of etcd"
 	}
 	return o.kind + " the etcdrill process" + o.detail
 }

@@ -169,7 +169,7 @@ func TestPromptIsNotOverwritten(t *testing.T) {
 	r.console.Answered()
 	w.await("waiting: the lock")
 	r.Close(context.Canceled)
-	w.shows("This will delete:\nTo agree, type the code 1f: 1f\nstopped   0.0s  preflight checks\n")
+	w.shows("This will delete:\nTo confirm, type the code 1f: 1f\nstopped   0.0s  preflight checks\n")
 }
 
 func TestNoColorAndNoForeignEscapes(t *testing.T) {

@@ -109,7 +109,7 @@ func TestUpRefuses(t *testing.T) {
 	good := sketch(t, 4).spec
 	for says, spoil := range map[string]func(s *Spec){
 		"no machines":                 func(s *Spec) { s.Machines = nil },
-		"no IPv4 address":             func(s *Spec) { s.VIP = netip.Prefix{} },
+		"not an IPv4 address":         func(s *Spec) { s.VIP = netip.Prefix{} },
 		"no etcd endpoints":           func(s *Spec) { s.Endpoints = nil },
 		"no CA":                       func(s *Spec) { s.CA = nil },
 		"no layout of Pigsty 2":       func(s *Spec) { s.Generation = 2 },
