@@ -14,6 +14,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 	"github.com/stretchr/testify/require"
@@ -164,6 +165,9 @@ func hurt(ts *testscript.TestScript, c *exec.Cmd, text string, sig os.Signal) {
 	said, err := c.StderrPipe()
 	ts.Check(err)
 	ts.Check(c.Start())
+	// A command that never prints the text must fail the script, not hang it.
+	stuck := time.AfterFunc(3*time.Minute, func() { _ = c.Process.Kill() })
+	defer stuck.Stop()
 	var all strings.Builder
 	lines := bufio.NewScanner(said)
 	for sent := false; lines.Scan(); {

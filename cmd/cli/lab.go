@@ -28,7 +28,7 @@ type labEntry struct {
 
 // allLabs lists the labs of both kinds.
 func allLabs(ctx context.Context) ([]labEntry, error) {
-	root, err := labRoot()
+	root, err := labdir.Embedded()
 	if err != nil {
 		return nil, err
 	}
@@ -48,7 +48,7 @@ func allLabs(ctx context.Context) ([]labEntry, error) {
 		l.down = func(ctx context.Context) error { return embedded.End(ctx, i.Dir) }
 		all = append(all, l)
 	}
-	if root, _, err = containerDirs(); err != nil {
+	if root, _, err = labdir.Container(); err != nil {
 		return all, nil // without a directory for container labs there are none
 	}
 	containers, err := container.List(ctx, root)
@@ -129,7 +129,7 @@ func (l labEntry) activeFaults() ([]string, error) {
 }
 
 func (p Program) labDoctor(ctx context.Context, _ command.Call) error {
-	root, err := labRoot()
+	root, err := labdir.Embedded()
 	if err != nil {
 		return exit(sop.ExitInfrastructure, err)
 	}
@@ -137,7 +137,7 @@ func (p Program) labDoctor(ctx context.Context, _ command.Call) error {
 	fmt.Fprint(p.Stdout, embedded.Text(checks))
 	fmt.Fprintln(p.Stdout, "container labs, lab:up -kind=container:")
 	var more []embedded.Check
-	if root, cache, err := containerDirs(); err != nil {
+	if root, cache, err := labdir.Container(); err != nil {
 		more = append(more, embedded.Check{Name: "cache directory", Needed: true, Detail: err.Error()})
 	} else {
 		for _, c := range container.Doctor(ctx, root, cache) {
@@ -166,7 +166,7 @@ func (p Program) labHeal(ctx context.Context, c command.Call) error {
 			return err
 		})
 	}
-	root, err := labRoot()
+	root, err := labdir.Embedded()
 	if err != nil {
 		return exit(sop.ExitInfrastructure, err)
 	}
@@ -181,7 +181,7 @@ func (p Program) labHeal(ctx context.Context, c command.Call) error {
 	// Journals come first. What remains then was not injected as a fault, or is dead.
 	heal(fault.Heal, root)
 	heal(embedded.Heal, root)
-	if root, _, err = containerDirs(); err == nil {
+	if root, _, err = labdir.Container(); err == nil {
 		heal(healContainerFaults, root)
 		heal(container.Heal, root)
 	}
@@ -203,7 +203,3 @@ func healContainerFaults(ctx context.Context, root string) (done []string, err e
 	}
 	return done, err
 }
-
-func labRoot() (string, error) { return labdir.Embedded() }
-
-func containerDirs() (root, cache string, err error) { return labdir.Container() }

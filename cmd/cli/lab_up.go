@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/cmd/internal/labdir"
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/lab/container/image"
 	"github.com/etcdrill/etcdrill/lab/embedded"
@@ -129,7 +130,7 @@ func (p Program) wantedLab(ctx context.Context, c command.Call) (labRequest, err
 func sortedSet(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
 
 func (p Program) embeddedUp(ctx context.Context, want labRequest) (labEntry, error) {
-	root, err := labRoot()
+	root, err := labdir.Embedded()
 	if err != nil {
 		return labEntry{}, err
 	}
@@ -140,7 +141,7 @@ func (p Program) embeddedUp(ctx context.Context, want labRequest) (labEntry, err
 		}
 	}
 	if len(want.etcds) > 0 {
-		_, cache, err := containerDirs()
+		_, cache, err := labdir.Container()
 		if err != nil {
 			return labEntry{}, err
 		}
@@ -158,7 +159,7 @@ func (p Program) embeddedUp(ctx context.Context, want labRequest) (labEntry, err
 }
 
 func (p Program) containerUp(ctx context.Context, want labRequest) (labEntry, error) {
-	root, cache, err := containerDirs()
+	root, cache, err := labdir.Container()
 	if err != nil {
 		return labEntry{}, err
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"github.com/etcdrill/etcdrill/cmd/internal/labdir"
 	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
@@ -64,7 +65,7 @@ func (s *session) rehearse(ctx context.Context, p sop.Procedure, faults []scenar
 		Lab: spec.Lab, Machines: spec.Machines,
 		Snapshot: snapshot, Revision: v.Revision(), Alarms: sop.AlarmsOf(v).Alarms,
 	}
-	if _, twin.Cache, err = containerDirs(); err != nil {
+	if _, twin.Cache, err = labdir.Container(); err != nil {
 		return infrastructure(err)
 	}
 	twin.Members, twin.Unlike = twinMembers(v, s.call.Target == "removeMember")

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/etcdrill/etcdrill/cmd/internal/labdir"
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/scenarios"
@@ -32,12 +33,12 @@ func (p Program) drillSpec(c command.Call) (spec scenarios.DrillSpec, err error)
 	if spec.Executable, err = os.Executable(); err != nil {
 		return spec, err
 	}
-	if spec.Root, err = labRoot(); err != nil {
+	if spec.Root, err = labdir.Embedded(); err != nil {
 		return spec, err
 	}
 	spec.Lab, spec.Machines.Path = labKind(c), os.Getenv("PATH")
 	// Only a container lab needs these, and it reports when they are missing.
-	spec.Machines.Root, spec.Machines.Cache, _ = containerDirs()
+	spec.Machines.Root, spec.Machines.Cache, _ = labdir.Container()
 	spec.Out, err = os.Getwd()
 	return spec, err
 }
@@ -53,7 +54,7 @@ func (p Program) suiteSpec(c command.Call, pattern string) (scenarios.SuiteSpec,
 		Report: p.Stderr, Prefix: p.called(),
 	}
 	if err == nil {
-		_, spec.Cache, err = containerDirs()
+		_, spec.Cache, err = labdir.Container()
 	}
 	if err != nil {
 		return spec, infrastructure(err)
@@ -193,7 +194,7 @@ func (p Program) bench(ctx context.Context, c command.Call) error {
 		Executable: d.Executable, Root: d.Root, Out: d.Out, Seed: d.Seed, Report: p.Stderr, Path: os.Getenv("PATH"),
 		Lab: d.Lab, Only: c.List("only"), Count: c.Int("count"), Rate: float64(c.Int("rate")), Latency: c.Duration("latency"),
 	}
-	if spec.Machines, spec.Cache, err = containerDirs(); err != nil {
+	if spec.Machines, spec.Cache, err = labdir.Container(); err != nil {
 		return infrastructure(err)
 	}
 	switch err := scenarios.Bench(ctx, spec, p.Stdout); {

@@ -70,7 +70,7 @@ func TestHeal(t *testing.T) {
 	did, err = fault.Heal(t.Context(), root)
 	require.NoError(t, err)
 	require.Equal(t, []string{
-		"lab lab1: healed switch " + b + " off", "lab lab1: healed clock of " + a + " is 1h0m0s off", "lab lab1: removed fault: cut between " + a + " and " + b,
+		"lab lab1: removed fault: power off " + b, "lab lab1: removed fault: shift the clock of " + a + " by 1h0m0s", "lab lab1: removed fault: cut between " + a + " and " + b,
 	}, did)
 	for _, name := range []string{a, b} {
 		facts, err := lab.Host(name).Look(t.Context(), host.Question{})

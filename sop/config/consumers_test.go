@@ -270,7 +270,7 @@ func TestParseVIPManager(t *testing.T) {
 		require.ErrorContains(t, err, why, "without %q", from)
 	}
 	_, err = ParseVIPManager([]byte(strings.Replace(wholeVIPManager, "10.10.10.3", "soon", 1)))
-	require.ErrorContains(t, err, "no IP address")
+	require.ErrorContains(t, err, "not an IP address")
 }
 
 const target = `# etcd-1 @ 10.10.10.1

@@ -203,7 +203,7 @@ func TestReadCARefuses(t *testing.T) {
 		`ca.crt: "m" is not a CA`:                        {leaf.CertPEM, leaf.KeyPEM},
 		"ca.crt: it contains no certificate":             {nil, ca.keyPEM},
 		"ca.crt: not a readable certificate":             {pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: []byte("x")}), ca.keyPEM},
-		"ca.key: there is no private key in it":          {ca.CertPEM, ca.CertPEM},
+		"ca.key: it contains no private key":             {ca.CertPEM, ca.CertPEM},
 		"ca.key: the key is damaged or of a kind that i": {ca.CertPEM, damaged},
 	} {
 		_, err := readCA(c.cert, c.key)

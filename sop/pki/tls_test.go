@@ -120,7 +120,7 @@ func TestTLSConfigRefuses(t *testing.T) {
 	_, err := TLSConfig(ca.CertPEM, a.CertPEM, b.KeyPEM)
 	require.ErrorIs(t, err, ErrKeyMismatch)
 	for why, in := range map[string][3][]byte{
-		"CA: there":          {nil, a.CertPEM, a.KeyPEM},
+		"CA: it contains":    {nil, a.CertPEM, a.KeyPEM},
 		"certificate: there": {ca.CertPEM, nil, a.KeyPEM},
 		"private key: there": {ca.CertPEM, a.CertPEM, nil},
 	} {

@@ -128,7 +128,7 @@ func TestCheckersComplain(t *testing.T) {
 				}
 			},
 			want: map[string]check.Verdict{"same-primary": check.Undecided},
-			says: "pg-1 never told",
+			says: "pg-1 never reported",
 		},
 		"no leader in the end": {
 			spoil: func(e *Evidence) { e.After = Topology{} },

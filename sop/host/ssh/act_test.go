@@ -488,7 +488,7 @@ func TestActThatIsNone(t *testing.T) {
 	require.NoError(t, err)
 	defer c.Close()
 	m := c.Host(ssh.Spec{Name: "10.10.10.11", Addr: "127.0.0.1"})
-	require.ErrorContains(t, m.Do(t.Context(), nil), "not one of the set")
+	require.ErrorContains(t, m.Do(t.Context(), nil), "the action is not known")
 	ctx, stop := context.WithCancelCause(t.Context())
 	stop(errors.New("enough"))
 	require.ErrorIs(t, m.Do(ctx, write("/x", "")), host.ErrUnreachable)
