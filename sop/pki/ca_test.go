@@ -199,12 +199,12 @@ func TestReadCARefuses(t *testing.T) {
 	leaf := issue(t, ca, Leaf{Name: "m", Host: "10.0.0.1"})
 	damaged := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: []byte("hush hush")})
 	for why, c := range map[string]struct{ cert, key []byte }{
-		"ca.key is not the key of ca.crt":                {ca.CertPEM, other.keyPEM},
-		`ca.crt: "m" is not a CA`:                        {leaf.CertPEM, leaf.KeyPEM},
-		"ca.crt: it contains no certificate":             {nil, ca.keyPEM},
-		"ca.crt: not a readable certificate":             {pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: []byte("x")}), ca.keyPEM},
-		"ca.key: it contains no private key":             {ca.CertPEM, ca.CertPEM},
-		"ca.key: the key is damaged or of a kind that i": {ca.CertPEM, damaged},
+		"ca.key is not the key of ca.crt":                  {ca.CertPEM, other.keyPEM},
+		`ca.crt: "m" is not a CA`:                          {leaf.CertPEM, leaf.KeyPEM},
+		"ca.crt: it contains no certificate":               {nil, ca.keyPEM},
+		"ca.crt: not a readable certificate":               {pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: []byte("x")}), ca.keyPEM},
+		"ca.key: it contains no private key":               {ca.CertPEM, ca.CertPEM},
+		"ca.key: the key is damaged or of an unknown type": {ca.CertPEM, damaged},
 	} {
 		_, err := readCA(c.cert, c.key)
 		require.ErrorContains(t, err, why)

@@ -120,9 +120,9 @@ func TestTLSConfigRefuses(t *testing.T) {
 	_, err := TLSConfig(ca.CertPEM, a.CertPEM, b.KeyPEM)
 	require.ErrorIs(t, err, ErrKeyMismatch)
 	for why, in := range map[string][3][]byte{
-		"CA: it contains":    {nil, a.CertPEM, a.KeyPEM},
-		"certificate: there": {ca.CertPEM, nil, a.KeyPEM},
-		"private key: there": {ca.CertPEM, a.CertPEM, nil},
+		"CA: it contains":          {nil, a.CertPEM, a.KeyPEM},
+		"certificate: it contains": {ca.CertPEM, nil, a.KeyPEM},
+		"private key: it contains": {ca.CertPEM, a.CertPEM, nil},
 	} {
 		_, err := TLSConfig(in[0], in[1], in[2])
 		require.ErrorContains(t, err, why)
