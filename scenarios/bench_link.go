@@ -13,8 +13,8 @@ import (
 
 // slowDown puts a link with a round-trip time between this machine and the sshd of every
 // host. Both etcdrill and the manual runbook then use it, until ctx ends.
-func (l *benchLab) slowDown(ctx context.Context, roundTrip time.Duration, relays *sync.WaitGroup) error {
-	info := l.lab.Info()
+func (m *benchLab) slowDown(ctx context.Context, roundTrip time.Duration, relays *sync.WaitGroup) error {
+	info := m.lab.Info()
 	var config strings.Builder
 	for _, h := range info.Hosts {
 		listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -25,14 +25,14 @@ func (l *benchLab) slowDown(ctx context.Context, roundTrip time.Duration, relays
 		fmt.Fprintf(&config, "Host %[1]s\n  HostKeyAlias %[1]s\n  HostName 127.0.0.1\n  Port %d\n", h, listener.Addr().(*net.TCPAddr).Port)
 	}
 	fmt.Fprintf(&config, "Host *\n  Include %s\n", info.SSHConfig)
-	l.sshConfig = filepath.Join(info.Dir, "ssh_config.delayed")
+	m.sshConfig = filepath.Join(info.Dir, "ssh_config.delayed")
 	vars := filepath.Join(filepath.Dir(info.Inventory), "group_vars")
 	err := os.MkdirAll(vars, 0o700)
 	if err == nil {
-		err = os.WriteFile(l.sshConfig, []byte(config.String()), 0o600)
+		err = os.WriteFile(m.sshConfig, []byte(config.String()), 0o600)
 	}
 	if err == nil {
-		err = os.WriteFile(filepath.Join(vars, "all.yml"), fmt.Appendf(nil, "ansible_ssh_extra_args: %q\n", "-F "+l.sshConfig), 0o600)
+		err = os.WriteFile(filepath.Join(vars, "all.yml"), fmt.Appendf(nil, "ansible_ssh_extra_args: %q\n", "-F "+m.sshConfig), 0o600)
 	}
 	if err != nil {
 		return fmt.Errorf("delay the links: %w", err)

@@ -101,11 +101,11 @@ type timed struct {
 
 // byEtcdrill runs a procedure of etcdrill. Only SSH is delayed, so with a latency the
 // calls to etcd go through it.
-func (l *benchLab) byEtcdrill(ctx context.Context, name string, args []string) (Outcome, error) {
-	if l.spec.Latency > 0 {
+func (m *benchLab) byEtcdrill(ctx context.Context, name string, args []string) (Outcome, error) {
+	if m.spec.Latency > 0 {
 		args = append(slices.Clip(args), "-tunnel=true")
 	}
-	return l.operate(ctx, name, args, "")
+	return m.operate(ctx, name, args, "")
 }
 
 // onMachines times rows on a fresh lab of six machines, with a client load from this machine.

@@ -28,10 +28,10 @@ func manualRows() []row {
 }
 
 // byHand runs a procedure of the manual runbook.
-func (l *benchLab) byHand(ctx context.Context, name string, args []string) (o Outcome, err error) {
+func (m *benchLab) byHand(ctx context.Context, name string, args []string) (o Outcome, err error) {
 	cmd := exec.CommandContext(ctx, "sh", append([]string{"-c", manualRunbook, "runbook"}, args...)...)
-	cmd.Dir, cmd.WaitDelay = l.lab.Info().Dir, grace()
-	cmd.Env = []string{"PATH=" + cmp.Or(l.path, "/usr/local/bin:/usr/bin:/bin"), "SSH_CONFIG=" + l.sshConfig, "MEMBERS=" + strings.Join(l.stage.intended, " ")}
+	cmd.Dir, cmd.WaitDelay = m.lab.Info().Dir, grace()
+	cmd.Env = []string{"PATH=" + cmp.Or(m.path, "/usr/local/bin:/usr/bin:/bin"), "SSH_CONFIG=" + m.sshConfig, "MEMBERS=" + strings.Join(m.stage.intended, " ")}
 	var output bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &output, &output
 	o.Began = time.Now()
@@ -41,7 +41,7 @@ func (l *benchLab) byHand(ctx context.Context, name string, args []string) (o Ou
 		return o, fmt.Errorf("manual runbook %v: %w", args, err)
 	}
 	o.Status = cmd.ProcessState.ExitCode()
-	return o, os.WriteFile(l.stage.dir.path("operators", portableName(name))+".err", output.Bytes(), 0o644)
+	return o, os.WriteFile(m.stage.dir.path("operators", portableName(name))+".err", output.Bytes(), 0o644)
 }
 
 // against adds to a result how it compares with the manual runbook's.

@@ -7,16 +7,16 @@ import (
 )
 
 // Subject names the step of a record and the host that it acts on.
-func (r Record) Subject() string {
-	if r.Host == "" || strings.Contains(r.Title, r.Host) {
-		return r.Title
+func (rec Record) Subject() string {
+	if rec.Host == "" || strings.Contains(rec.Title, rec.Host) {
+		return rec.Title
 	}
-	return r.Host + ": " + r.Title
+	return rec.Host + ": " + rec.Title
 }
 
 // Brief is the Detail of a record with each raw gRPC error reduced to its cause, such as
 // "connection refused". etcd's own error texts are kept.
-func (r Record) Brief() string { return brief(r.Detail) }
+func (rec Record) Brief() string { return brief(rec.Detail) }
 
 // A record holds errors as text, so they are found by gRPC's format. An error that is
 // not in quotes extends to a semicolon, an unmatched parenthesis or the end of the line.

@@ -25,7 +25,7 @@ func Environment() map[string]string {
 
 var (
 	// ErrNoDocker says that no Docker engine answers. The text has the remedy.
-	ErrNoDocker = errors.New("Docker does not answer, and container labs need it; " +
+	ErrNoDocker = errors.New("the Docker engine does not answer, and container labs need it; " +
 		"start it (systemctl start docker), let this user use it (usermod -aG docker USER, and log in again), " +
 		"or name one elsewhere with DOCKER_HOST=tcp://HOST:PORT; lab:up without -kind needs none")
 	// ErrExists says that a lab of this name is there already.

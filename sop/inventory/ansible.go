@@ -41,7 +41,7 @@ type result struct {
 // ansibleTimeout bounds one run of Ansible.
 const ansibleTimeout = 5 * time.Minute
 
-var errNoAnsible = errors.New("Ansible is not installed")
+var errNoAnsible = errors.New("no Ansible is installed")
 
 const (
 	installAnsible = "install ansible-core"

@@ -278,5 +278,5 @@ func TestDynamicInventoryWithoutAnsible(t *testing.T) {
 	tree{"inv.sh": "#!/bin/sh\necho {}\n"}.enter(t)
 	withoutAnsible(t)
 	_, err := Read("inv.sh")
-	require.EqualError(t, err, "inventory inv.sh: it is a dynamic inventory, which needs ansible-inventory, and Ansible is not installed (install ansible-core)")
+	require.EqualError(t, err, "inventory inv.sh: it is a dynamic inventory, which needs ansible-inventory, and no Ansible is installed (install ansible-core)")
 }

@@ -51,8 +51,8 @@ func withoutAnsible(t *testing.T) { t.Setenv("PATH", t.TempDir()) }
 
 func needAnsible(t *testing.T) {
 	if _, err := exec.LookPath("ansible-inventory"); err != nil {
-		fmt.Fprintf(os.Stderr, "SKIPPED %s: Ansible is not installed (apt-get install ansible-core)\n", t.Name())
-		t.Skip("Ansible is not installed")
+		fmt.Fprintf(os.Stderr, "SKIPPED %s: no Ansible is installed (apt-get install ansible-core)\n", t.Name())
+		t.Skip("no Ansible is installed")
 	}
 }
 
@@ -91,7 +91,7 @@ func TestSafeguardIsNeverMissed(t *testing.T) {
 		"upper case":          {tree{"group_vars/etcd.yml": "ETCD_SAFEGUARD: true"}, false, "ETCD_SAFEGUARD on group etcd has no effect"},
 		"undefined":           {tree{"group_vars/etcd.yml": "etcd_safeguard: '{{ locked }}'"}, true, "group_vars/etcd.yml:1: error: etcd_safeguard on group etcd refers to locked, which is not defined"},
 		"circular":            {tree{"group_vars/etcd.yml": "etcd_safeguard: '{{ a }}'\na: '{{ etcd_safeguard }}'"}, true, "refers to itself"},
-		"filter":              {tree{"group_vars/etcd.yml": "etcd_safeguard: '{{ 1 == 2 }}'"}, true, "Ansible is not installed (install ansible-core)"},
+		"filter":              {tree{"group_vars/etcd.yml": "etcd_safeguard: '{{ 1 == 2 }}'"}, true, "no Ansible is installed (install ansible-core)"},
 		"encrypted":           {tree{"group_vars/all/v.yml": "$ANSIBLE_VAULT;1.1;AES256\n6162\n"}, true, "group_vars/all/v.yml: error: cannot be read: it is encrypted"},
 		"broken":              {tree{"host_vars/10.0.0.3.yml": "a: [\n"}, true, "host_vars/10.0.0.3.yml: error: cannot be read: yaml: line"},
 		"not UTF-8":           {tree{"group_vars/etcd.yml": "a: 1\n# \xc9\xfa\n"}, true, "line 2: the text is not valid UTF-8; save the file as UTF-8"},

@@ -113,7 +113,7 @@ func (c *Cluster) Hears(ctx context.Context) error {
 			case s.Problem != "":
 				return errors.New(s.Problem)
 			case s.Seen.Before(since):
-				return fmt.Errorf("Patroni on %s last heard from etcd at %s, and it is now %s", i.Name, s.Seen.UTC().Format(time.TimeOnly), s.At.UTC().Format(time.TimeOnly))
+				return fmt.Errorf("the Patroni on %s last heard from etcd at %s, and it is now %s", i.Name, s.Seen.UTC().Format(time.TimeOnly), s.At.UTC().Format(time.TimeOnly))
 			}
 			return nil
 		})
