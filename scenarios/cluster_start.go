@@ -27,7 +27,7 @@ func StartCluster(ctx context.Context, spec SuiteSpec, start Start) (*Cluster, e
 	life, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	go func() {
 		defer cancel()
-		res, err := RunSuite(life, SuiteSpec{PlaySpec: spec.PlaySpec, Lab: spec.Lab, Machines: spec.Machines, Report: spec.Report, Scenarios: []Scenario{sc}})
+		res, err := RunSuite(life, SuiteSpec{PlaySpec: spec.PlaySpec, Lab: spec.Lab, Machines: spec.Machines, Report: spec.Report, Source: &SuiteSource{Scenarios: []Scenario{sc}}})
 		if err == nil && res.Verdict != Pass {
 			err = errors.New(strings.Join(res.Results[0].Reasons, "\n"))
 		}
@@ -76,7 +76,7 @@ func (h *handOver) row(disks bool) row {
 
 // useInventory makes a scenario start with all members of the spec's inventory.
 func (s *Scenario) useInventory(ctx context.Context, spec SuiteSpec) error {
-	all := &inventories{group: spec.Group, read: spec.ReadInventory, loaded: map[string]*inventory.Inventory{}}
+	all := &inventories{group: spec.Group, read: spec.source().ReadInventory, loaded: map[string]*inventory.Inventory{}}
 	if err := all.use(ctx, s, spec.Inventory, s.Start.Group); err != nil {
 		return err
 	}

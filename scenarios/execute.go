@@ -328,7 +328,7 @@ func (s *stage) operator(ctx context.Context, p *played) (Outcome, error) {
 		return s.runScript(ctx, p)
 	}
 	fill := func(ctx context.Context, words []string) ([]string, error) { // of a fault's command
-		return s.fill(ctx, s.rig.renamed.inEach(words))
+		return s.fill(ctx, s.rig.layout().renamed.inEach(words))
 	}
 	o, err := s.rig.Command(ctx, Command{Args: p.args, Kill: p.kill, Out: s.dir.path(p.out), Moments: p.moments, Fill: fill, Inventory: p.inventory, Env: s.env})
 	if err != nil {

@@ -34,9 +34,8 @@ type Rig struct {
 	// empty where it never does.
 	Password string
 
-	ground   ground
-	renamed  hostMap           // for a built-in scenario on a twin
-	dataDirs map[string]string // by host; see dataDir
+	ground ground
+	onTwin *twinLayout // nil unless a scenario runs on a twin; a pointer keeps Rig comparable
 }
 
 // RigSpec says what rig to build.

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/embedded"
-	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
 // A SuiteSpec says which scenarios to run, and how.
@@ -26,14 +25,12 @@ type SuiteSpec struct {
 	// Pattern selects scenarios as for Pick. It may also name scenario files, and
 	// directories of them.
 	Pattern string
-	// Scenarios take the place of the built-in ones. An empty Pattern then selects them all.
-	Scenarios []Scenario
+	// Source is optional. It is a pointer, because SuiteSpec has to stay comparable.
+	Source *SuiteSource
 	// Inventory is the path of an inventory. Scenarios without one of their own run on a
 	// twin of it, or are skipped if they do not fit it.
 	Inventory string
 	Group     string // of inventories, unless a file names one; empty chooses as procedures do
-	// ReadInventory loads an inventory; nil is inventory.Read.
-	ReadInventory func(ctx context.Context, path string) (*inventory.Inventory, error)
 	// UnusedInventory is the value of INVENTORY. The run says that it does not apply.
 	UnusedInventory string
 

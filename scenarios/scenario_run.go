@@ -244,7 +244,7 @@ func (p *player) rows(ctx context.Context, s *stage) ([]row, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.rig.dataDirs, s.rig.renamed, s.summary.ExpectedViolations = dirs, sc.renamed, sc.violations
+	s.rig.onTwin, s.summary.ExpectedViolations = &twinLayout{sc.renamed, dirs}, sc.violations
 	procedure := procedureOf(sc.Procedure)
 	p.striker.watches = procedure.invariants
 	loaded := !sc.Quiet && !sc.Ending.Untouched && !sc.Start.Blank

@@ -133,7 +133,17 @@ func (t *twin) dataDirs(r *Rig) (map[string]string, error) {
 	return dirs, nil
 }
 
-func (r *Rig) dataDir(host string) string { return cmp.Or(r.dataDirs[host], config.DefaultDataDir) }
+func (r *Rig) dataDir(host string) string {
+	return cmp.Or(r.layout().dataDirs[host], config.DefaultDataDir)
+}
+
+// A twinLayout is how a twin differs from the built-in inventory.
+type twinLayout struct {
+	renamed  hostMap           // for a built-in scenario
+	dataDirs map[string]string // by host
+}
+
+func (r *Rig) layout() twinLayout { return *cmp.Or(r.onTwin, &twinLayout{}) }
 
 // A hostMap maps the addresses of the built-in inventory to the hosts of a twin. The two
 // may overlap, so it must be applied to a text only once.
@@ -153,7 +163,7 @@ func (r hostMap) inEach(texts []string) (renamed []string) {
 }
 
 // here puts the lab's addresses into a text from the code of a scenario.
-func (r *Rig) here(text string) string { return r.ground.Here(r.renamed.in(text)) }
+func (r *Rig) here(text string) string { return r.ground.Here(r.layout().renamed.in(text)) }
 
 // A renamedFault describes itself with the hosts of a twin. It finds them through fault.Ground.Here.
 type renamedFault struct {

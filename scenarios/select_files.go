@@ -27,9 +27,19 @@ func (spec SuiteSpec) Select(ctx context.Context) ([]Scenario, error) {
 	return picked, err
 }
 
+// A SuiteSource replaces where a suite gets its scenarios and inventories from.
+type SuiteSource struct {
+	// Scenarios take the place of the built-in ones. An empty Pattern then selects them all.
+	Scenarios []Scenario
+	// ReadInventory loads an inventory; nil is inventory.Read.
+	ReadInventory func(ctx context.Context, path string) (*inventory.Inventory, error)
+}
+
+func (spec SuiteSpec) source() SuiteSource { return *cmp.Or(spec.Source, &SuiteSource{}) }
+
 // pick is Select, and also returns the YAML files in directories that are not scenarios.
 func (spec SuiteSpec) pick(ctx context.Context) (picked []Scenario, ignored []string, err error) {
-	all := spec.Scenarios
+	all := spec.source().Scenarios
 	if all == nil {
 		if all, err = All(spec.Pattern, spec.Seed); err != nil {
 			return nil, nil, err
@@ -38,14 +48,14 @@ func (spec SuiteSpec) pick(ctx context.Context) (picked []Scenario, ignored []st
 			all = forMachines(all)
 		}
 	}
-	inventories := &inventories{fallback: spec.Inventory, group: spec.Group, read: spec.ReadInventory, loaded: map[string]*inventory.Inventory{}}
+	inventories := &inventories{fallback: spec.Inventory, group: spec.Group, read: spec.source().ReadInventory, loaded: map[string]*inventory.Inventory{}}
 	if spec.Inventory != "" {
 		if err := inventories.use(ctx, &Scenario{}, spec.Inventory, ""); err != nil {
 			return nil, nil, usageError{fmt.Errorf("-inventory: %w", err)}
 		}
 	}
 	names, paths := splitPattern(all, spec.Pattern)
-	if spec.Scenarios != nil && spec.Pattern == "" {
+	if spec.source().Scenarios != nil && spec.Pattern == "" {
 		picked = slices.Clone(all)
 	} else if len(names) > 0 {
 		if picked, err = Pick(all, strings.Join(names, ",")); err != nil {

@@ -79,7 +79,7 @@ func (p Program) scenarioRun(ctx context.Context, c command.Call) error {
 	}
 	spec.Inventory, spec.Group, spec.UnusedInventory = c.Text("inventory"), os.Getenv(envCluster), os.Getenv(envInventory)
 	spec.Markdown = c.Text("markdown")
-	spec.ReadInventory = p.scenarioInventory
+	spec.Source = &scenarios.SuiteSource{ReadInventory: p.scenarioInventory}
 	if spec.Group != "" {
 		spec.Prefix = envCluster + "=" + command.Quoted(spec.Group) + " " + spec.Prefix
 	}
@@ -150,7 +150,7 @@ func (p Program) scenarioList(ctx context.Context, c command.Call) error {
 		}
 		return nil
 	}
-	all, err := scenarios.SuiteSpec{Pattern: cmp.Or(pattern, "*"), Inventory: c.Text("inventory"), Group: os.Getenv(envCluster), ReadInventory: p.scenarioInventory}.Select(ctx)
+	all, err := scenarios.SuiteSpec{Pattern: cmp.Or(pattern, "*"), Inventory: c.Text("inventory"), Group: os.Getenv(envCluster), Source: &scenarios.SuiteSource{ReadInventory: p.scenarioInventory}}.Select(ctx)
 	if err != nil {
 		return exit(sop.ExitUsage, err)
 	}

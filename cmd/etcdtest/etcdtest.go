@@ -52,7 +52,7 @@ func RunScenario(t testing.TB, sc scenarios.Scenario, options ...Option) scenari
 	t.Helper()
 	spec := configure(t, sc.Start, options)
 	sc.Start = spec.Start
-	spec.Scenarios, spec.Group = []scenarios.Scenario{sc}, sc.Start.Group
+	spec.Source, spec.Group = &scenarios.SuiteSource{Scenarios: []scenarios.Scenario{sc}}, sc.Start.Group
 	res, err := scenarios.RunSuite(t.Context(), spec.SuiteSpec)
 	if err != nil {
 		t.Fatalf("etcdtest: run scenario %s: %v", sc.Name, err)
