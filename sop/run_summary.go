@@ -222,7 +222,7 @@ func (v View) notServing() string {
 	case !v.Exists():
 		return "no member answers: nothing can be read or written"
 	case !n.HasQuorum():
-		return fmt.Sprintf("%d of %d voters answer, which is no quorum: nothing can be written", n.Alive(), n.Voters)
+		return fmt.Sprintf("%d of %d voters answer, which is not a quorum: nothing can be written", n.Alive(), n.Voters)
 	case !v.Linear && !led:
 		return "the voters have no leader: nothing can be written"
 	case len(v.raised()) > 0:

@@ -98,7 +98,7 @@ func TestEnding(t *testing.T) {
 	require.Contains(t, text, "$ etcdctl member promote 4\n")
 
 	require.Contains(t, ending(errAny, changed(cluster(3, 1, 0))), "NOT safe to walk away: 2 of 3 voters answer, and none may fail.")
-	require.Contains(t, ending(errAny, changed(cluster(3, 2, 0))), "NOT safe to walk away: 1 of 3 voters answer, which is no quorum")
+	require.Contains(t, ending(errAny, changed(cluster(3, 2, 0))), "NOT safe to walk away: 1 of 3 voters answer, which is not a quorum")
 	require.Contains(t, ending(errAny, changed(sop.View{})), "NOT safe to walk away: changes were made, and the cluster has not been checked")
 	require.Contains(t, ending(sop.ErrUndecided, changed(cluster(3, 0, 0))), "NOT safe to walk away: a change was sent, and it is not yet known")
 	require.Contains(t, ending(errAny, changed(cluster(5, 0, 0))), "Safe to walk away: 5 of 5 voters answer, and 2 may fail.")
