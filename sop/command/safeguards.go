@@ -50,7 +50,7 @@ var safeguardTopics = []struct {
 		{"quorum", "a quorum of voters has just confirmed the member list", ""},
 		{"voters-answer", "every voter answers a direct request. This is not required when a dead voter is removed",
 			"the cluster tolerates fewer failures during the change than its size suggests"},
-		{"one-cluster", "all endpoints report one cluster ID, one leader and one raft term, in two checks a second apart", ""},
+		{"one-cluster", "all endpoints report one cluster ID, one leader and one raft term, and that leader has led for at least a second", ""},
 		{"same-list", "all voters report the same member list", ""},
 		{"nothing-pending", "there is no learner or unstarted member other than HOST's, so membership changes one at a time. A pending member can always be removed, and so can a dead voter while there is a learner", ""},
 		{"votes", "a quorum remains after the change", ""},
