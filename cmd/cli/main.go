@@ -78,7 +78,7 @@ func mageOptions() (options []string) {
 
 // runAll runs the calls of a request up to the first that fails, and returns the exit status.
 func (p Program) runAll(request command.Request) (status int) {
-	// Go exits with status 2 after a panic, which would tell scripts that nothing was changed.
+	// Go exits with status 2 after a panic, which scripts would read as a usage error, with nothing changed.
 	defer func() {
 		if r := recover(); r != nil {
 			fmt.Fprintf(p.Stderr, "Error: internal error: %v\n%s", r, debug.Stack())

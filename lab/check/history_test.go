@@ -227,9 +227,9 @@ func TestUndecided(t *testing.T) {
 		{"silent member", func(h *workload.History, e *check.Evidence) { e.Views[1].Err = "dial: connection refused" }, check.NoAckedWriteLost(), "member at https://m1:2379: dial: connection refused"},
 		{"silent member", func(h *workload.History, e *check.Evidence) { e.Views[1].Err = "dial: connection refused" }, check.HashesAgree(), "connection refused"},
 		{"silent member", func(h *workload.History, e *check.Evidence) { e.Views[1].Err = "dial: connection refused" }, check.MembershipAgrees(), "connection refused"},
-		{"nobody asked", func(h *workload.History, e *check.Evidence) { e.Views = nil }, check.NoAckedWriteLost(), "no member was queried"},
-		{"nobody asked", func(h *workload.History, e *check.Evidence) { e.Views = nil }, check.HashesAgree(), "no member was queried"},
-		{"nobody asked", func(h *workload.History, e *check.Evidence) { e.Views = nil }, check.MembershipAgrees(), "no member was queried"},
+		{"no member queried", func(h *workload.History, e *check.Evidence) { e.Views = nil }, check.NoAckedWriteLost(), "no member was queried"},
+		{"no member queried", func(h *workload.History, e *check.Evidence) { e.Views = nil }, check.HashesAgree(), "no member was queried"},
+		{"no member queried", func(h *workload.History, e *check.Evidence) { e.Views = nil }, check.MembershipAgrees(), "no member was queried"},
 		{"one not asked", func(h *workload.History, e *check.Evidence) { e.Views = e.Views[:2] }, check.MembershipAgrees(), "was not queried"},
 		{"no intention", func(h *workload.History, e *check.Evidence) { e.Intended = nil }, check.MembershipAgrees(), "were not specified"},
 		{"no intention, a learner", func(h *workload.History, e *check.Evidence) {
@@ -240,7 +240,7 @@ func TestUndecided(t *testing.T) {
 		}, check.MembershipAgrees(), "were not specified"},
 		{"no hash", func(h *workload.History, e *check.Evidence) { e.Views[0].HashRevision = 0 }, check.HashesAgree(), "was not requested"},
 		{"unlike spans", func(h *workload.History, e *check.Evidence) { e.Views[1].CompactRevision++ }, check.HashesAgree(), "hashes cover revisions 4 to"},
-		{"nobody to answer for it", func(h *workload.History, e *check.Evidence) {}, check.Available(), "no run has an availability budget"},
+		{"no availability budget", func(h *workload.History, e *check.Evidence) {}, check.Available(), "no run has an availability budget"},
 		{"learners only", func(h *workload.History, e *check.Evidence) {
 			for v := range e.Views {
 				e.Views[v].IsLearner = true
