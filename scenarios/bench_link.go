@@ -3,17 +3,17 @@ package scenarios
 import (
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"time"
 )
 
 // slowDown puts a link with a round-trip time between this machine and the sshd of every
-// host. Both etcdrill and the manual runbook then use it, until ctx ends.
-func (m *benchLab) slowDown(ctx context.Context, roundTrip time.Duration, relays *sync.WaitGroup) error {
+// host. Both etcdrill and the manual runbook then use it, until closeLinks.
+func (m *benchLab) slowDown(roundTrip time.Duration) error {
 	info := m.lab.Info()
 	var config strings.Builder
 	for _, h := range info.Hosts {
@@ -21,7 +21,7 @@ func (m *benchLab) slowDown(ctx context.Context, roundTrip time.Duration, relays
 		if err != nil {
 			return fmt.Errorf("delay the link to %s: %w", h, err)
 		}
-		relays.Go(func() { delayConnections(ctx, listener, net.JoinHostPort(h, "22"), roundTrip) })
+		m.links = append(m.links, forwardSlowly(listener, net.JoinHostPort(h, "22"), roundTrip))
 		fmt.Fprintf(&config, "Host %[1]s\n  HostKeyAlias %[1]s\n  HostName 127.0.0.1\n  Port %d\n", h, listener.Addr().(*net.TCPAddr).Port)
 	}
 	fmt.Fprintf(&config, "Host *\n  Include %s\n", info.SSHConfig)
@@ -40,40 +40,28 @@ func (m *benchLab) slowDown(ctx context.Context, roundTrip time.Duration, relays
 	return nil
 }
 
-// delayConnections forwards the connections of a listener to an address until ctx ends. It delays data
-// by half the round-trip time in each direction, and each connection by one round trip,
-// which stands for the TCP handshake.
-func delayConnections(ctx context.Context, listener net.Listener, address string, roundTrip time.Duration) {
-	context.AfterFunc(ctx, func() { _ = listener.Close() })
-	var all sync.WaitGroup
-	defer all.Wait()
-	for {
-		client, err := listener.Accept()
-		if err != nil {
-			return
-		}
-		all.Go(func() {
-			defer client.Close()
-			if pause(ctx, roundTrip) != nil {
-				return
-			}
-			server, err := new(net.Dialer).DialContext(ctx, "tcp", address)
-			if err != nil {
-				return
-			}
-			defer server.Close()
-			defer context.AfterFunc(ctx, func() { _, _ = client.Close(), server.Close() })()
-			var both sync.WaitGroup
-			both.Go(func() { delay(ctx, server, client, roundTrip/2) })
-			delay(ctx, client, server, roundTrip/2)
-			both.Wait()
-		})
+func (m *benchLab) closeLinks() {
+	for _, f := range m.links {
+		_ = f.close() // nothing is buffered in a listener
 	}
 }
 
-// delay copies one direction of a connection, and then closes its destination. It goes on
-// reading while data waits, so that the delay does not limit the throughput.
-func delay(ctx context.Context, to, from net.Conn, by time.Duration) {
+// forwardSlowly forwards the connections of a listener to an address. It delays data by half
+// the round-trip time in each direction, and each connection by one round trip, which stands
+// for the TCP handshake.
+func forwardSlowly(listener net.Listener, address string, roundTrip time.Duration) *forwarder {
+	dial := func(ctx context.Context) (net.Conn, error) {
+		if err := pause(ctx, roundTrip); err != nil {
+			return nil, err
+		}
+		return new(net.Dialer).DialContext(ctx, "tcp", address)
+	}
+	return forward(listener, dial, func(ctx context.Context, to io.Writer, from io.Reader) { delay(ctx, to, from, roundTrip/2) })
+}
+
+// delay copies one direction of a connection. It goes on reading while data waits, so that
+// the delay does not limit the throughput.
+func delay(ctx context.Context, to io.Writer, from io.Reader, by time.Duration) {
 	type chunk struct {
 		data []byte
 		due  time.Time
@@ -95,5 +83,4 @@ func delay(ctx context.Context, to, from net.Conn, by time.Duration) {
 			_, _ = to.Write(c.data) // if it fails, the other direction ends the connection
 		}
 	}
-	_ = to.Close()
 }

@@ -17,7 +17,10 @@ func TestDelayAddsLatencyOnly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sender, from := net.Pipe()
 		to, receiver := net.Pipe()
-		go delay(t.Context(), to, from, 25*time.Millisecond)
+		go func() {
+			defer to.Close()
+			delay(t.Context(), to, from, 25*time.Millisecond)
+		}()
 		began := time.Now()
 		for _, word := range []string{"one ", "two ", "three"} {
 			_, err := io.WriteString(sender, word)

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/check"
@@ -87,7 +86,8 @@ func machineRound(ctx context.Context, b *bench) error {
 type benchLab struct {
 	*machines
 	spec      BenchSpec
-	sshConfig string // for ssh -F
+	sshConfig string       // for ssh -F
+	links     []*forwarder // of slowDown
 }
 
 // A benchOperator carries out one procedure on a lab. Its output is kept under the name.
@@ -130,11 +130,8 @@ func (b *bench) onMachines(ctx context.Context, rows []row, operator benchOperat
 		return nil, err
 	}
 	if m.sshConfig = m.lab.Info().SSHConfig; b.spec.Latency > 0 {
-		var relays sync.WaitGroup
-		defer relays.Wait()
-		relaying, stop := context.WithCancel(ctx)
-		defer stop()
-		if err := m.slowDown(relaying, b.spec.Latency, &relays); err != nil {
+		defer m.closeLinks()
+		if err := m.slowDown(b.spec.Latency); err != nil {
 			return nil, err
 		}
 	}

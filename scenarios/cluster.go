@@ -46,7 +46,7 @@ func NewInspection(name string, check func(ctx context.Context, c *Cluster) erro
 func (s *stage) cluster() (*Cluster, error) {
 	c := &Cluster{stage: s, forwarders: map[string]*forwarder{}}
 	for _, name := range s.rig.ground.Hosts() {
-		f, err := s.rig.forward(name)
+		f, err := s.rig.forwardClientPort(name)
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("%w: %w", errLab, err), c.disconnect())
 		}

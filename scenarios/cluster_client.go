@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/url"
-	"sync"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -106,22 +104,13 @@ func (c *Cluster) disconnect() (err error) {
 	return err
 }
 
-// A forwarder connects a port on 127.0.0.1 to the client port of one host in a lab.
-type forwarder struct {
-	listener net.Listener
-	dial     func(ctx context.Context) (net.Conn, error)
-	stop     context.CancelFunc
-	running  sync.WaitGroup
-}
-
-func (r *Rig) forward(host string) (*forwarder, error) {
+// forwardClientPort connects a port on 127.0.0.1 to the client port of one host in a lab.
+func (r *Rig) forwardClientPort(host string) (*forwarder, error) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, fmt.Errorf("open an endpoint for %s: %w", host, err)
 	}
-	ctx, stop := context.WithCancel(context.Background())
-	f := &forwarder{listener: listener, stop: stop}
-	f.dial = func(ctx context.Context) (net.Conn, error) {
+	return forward(listener, func(ctx context.Context) (net.Conn, error) {
 		text, err := r.clientURL(host) // a spare has no port until it is in the inventory
 		if err != nil {
 			return nil, err
@@ -131,43 +120,7 @@ func (r *Rig) forward(host string) (*forwarder, error) {
 			return nil, err
 		}
 		return r.ground.Connect(embedded.Client)(ctx, u.Host)
-	}
-	f.running.Go(func() {
-		for {
-			conn, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			f.running.Go(func() { f.relay(ctx, conn) })
-		}
-	})
-	return f, nil
+	}, plainCopy), nil
 }
 
 func (f *forwarder) url() string { return "https://" + f.listener.Addr().String() }
-
-// relay copies in both directions until one side closes.
-func (f *forwarder) relay(ctx context.Context, client net.Conn) {
-	defer client.Close()
-	member, err := f.dial(ctx)
-	if err != nil {
-		return
-	}
-	defer member.Close()
-	ctx, done := context.WithCancel(ctx)
-	defer done()
-	for _, ends := range [][2]net.Conn{{client, member}, {member, client}} {
-		f.running.Go(func() {
-			_, _ = io.Copy(ends[0], ends[1]) // the peers see an error as a closed connection
-			done()
-		})
-	}
-	<-ctx.Done()
-}
-
-func (f *forwarder) close() error {
-	f.stop()
-	err := f.listener.Close()
-	f.running.Wait()
-	return err
-}

@@ -4,12 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/netip"
 	"os"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/container"
@@ -20,11 +18,9 @@ import (
 // user's command must not use its network. It runs in an empty embedded lab instead, whose
 // hosts have the addresses of the machines and forward some TCP ports to them.
 type relay struct {
-	lab       *embedded.Lab
-	root      string
-	listeners []net.Listener
-	stop      context.CancelFunc
-	running   sync.WaitGroup
+	lab        *embedded.Lab
+	root       string
+	forwarders []*forwarder
 }
 
 // relayedPorts are SSH, PostgreSQL, Patroni, and etcd's ports in the inventory.
@@ -56,53 +52,24 @@ func (r *Rig) openRelay(ctx context.Context, machines container.Info) (*relay, e
 	if y.lab, err = embedded.Up(ctx, embedded.Spec{Root: y.root, Hosts: machines.Hosts, Executable: r.Executable}); err != nil {
 		return nil, errors.Join(fmt.Errorf("create the admin host: %w", err), os.RemoveAll(y.root))
 	}
-	life, stop := context.WithCancel(context.WithoutCancel(ctx))
-	y.stop = stop
+	dialer := net.Dialer{Timeout: 10 * time.Second}
 	for _, h := range machines.Hosts {
 		for _, port := range ports {
 			l, err := y.lab.Listen(ctx, netip.AddrPortFrom(netip.MustParseAddr(h), uint16(port)))
 			if err != nil {
 				return nil, errors.Join(err, y.close())
 			}
-			y.listeners = append(y.listeners, l)
-			y.running.Go(func() {
-				for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
-					y.running.Go(func() { forward(life, conn.(*net.TCPConn), l.Addr().String()) })
-				}
-			})
+			dial := func(ctx context.Context) (net.Conn, error) { return dialer.DialContext(ctx, "tcp", l.Addr().String()) }
+			y.forwarders = append(y.forwarders, forward(l, dial, plainCopy))
 		}
 	}
 	return y, nil
 }
 
-// forward joins a connection to an address, until both sides have closed or ctx ends.
-func forward(ctx context.Context, inside *net.TCPConn, address string) {
-	defer inside.Close()
-	d := net.Dialer{Timeout: 10 * time.Second}
-	conn, err := d.DialContext(ctx, "tcp", address)
-	if err != nil {
-		_ = inside.SetLinger(0) // a reset is the nearest thing to a refusal
-		return
-	}
-	outside := conn.(*net.TCPConn)
-	defer outside.Close()
-	defer context.AfterFunc(ctx, func() { _, _ = inside.Close(), outside.Close() })()
-	var both sync.WaitGroup
-	for _, way := range [][2]*net.TCPConn{{inside, outside}, {outside, inside}} {
-		both.Go(func() {
-			_, _ = io.Copy(way[0], way[1]) // the peers notice a broken connection themselves
-			_ = way[0].CloseWrite()
-		})
-	}
-	both.Wait()
-}
-
 func (y *relay) close() error {
-	y.stop()
-	for _, l := range y.listeners {
-		_ = l.Close() // nothing is buffered in a listener
+	for _, f := range y.forwarders {
+		_ = f.close() // nothing is buffered in a listener
 	}
-	y.running.Wait()
 	ctx, stop := context.WithTimeout(context.Background(), 30*time.Second)
 	defer stop()
 	return errors.Join(y.lab.Down(ctx), os.RemoveAll(y.root))
