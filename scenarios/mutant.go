@@ -20,7 +20,7 @@ import (
 // procedures, and changes only what they plan, ask for, or send.
 type Mutant struct {
 	Name string
-	Does string // "promotes a learner that it has not looked at"
+	Does string // "promotes a learner that it has not checked"
 	// Caught are the scenarios that are to find it out; the first that does
 	// is enough.
 	Caught []string

@@ -134,7 +134,7 @@ func (v View) full() error {
 			continue
 		case float64(l.DBUsed) <= roomy*float64(quota):
 			return &Refusal{Host: h, Found: fmt.Sprintf("the database takes %s of the quota of %s, and %s of it is in use", Bytes(l.DBSize), Bytes(quota), Bytes(l.DBUsed)),
-				Needed: fmt.Sprintf("at most %.0f %% of the quota", 100*roomy), Hint: "release the unused space: defrag -least=0; to free more, run compact first"}
+				Needed: fmt.Sprintf("at most %.0f %% of the quota", 100*roomy), Hint: "release the unused space: defrag -least=0; to free more, first run compact -keep=N"}
 		}
 		return &Refusal{Host: h, Found: fmt.Sprintf("%s of the quota of %s is in use", Bytes(l.DBUsed), Bytes(quota)),
 			Needed: fmt.Sprintf("at most %.0f %% of the quota", 100*roomy), Hint: "run compact -keep=N, then defrag -least=0. If that is not enough, " +

@@ -467,6 +467,7 @@ func (g *ground) refused(op *operator, p Procedure, safeguard string) *Refusal {
 	var r *Refusal
 	require.ErrorAs(g.t, err, &r, "%s\n%s", p, op.story())
 	require.Equal(g.t, safeguard, r.Safeguard, "%v", err)
+	require.True(g.t, r.Hint != "" || safeguard == consentName, "a refusal says what to do: %+v", r)
 	return r
 }
 
@@ -478,7 +479,6 @@ func (g *ground) refusal(op *operator, p Procedure, safeguard string) *Refusal {
 	r := g.refused(op, p, safeguard)
 	require.ErrorIs(g.t, r, ErrRefused)
 	require.NotEmpty(g.t, r.Found)
-	require.True(g.t, r.Needed != "" || r.Hint != "" || r.Risk != "", "a refusal says what to do: %+v", r)
 	require.False(g.t, r.Changed)
 	require.Equal(g.t, before, g.fingerprint(), "a refusal changes nothing\n%s", op.story())
 	return r

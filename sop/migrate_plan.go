@@ -410,7 +410,7 @@ func (r relocation) stillLost(id uint64) Safeguard {
 // answer the others either. Behind a firewall it would be a living one. Its own host tells,
 // or where that is out of reach too, the others' hosts.
 func lostToAll(name string) Safeguard {
-	return Safeguard{Name: "silent-members", Show: "systemctl status etcd; nc -z HOST 2380", Risk: "a member that still serves other clients is " +
+	return Safeguard{Name: "silent-members", Show: "systemctl status etcd; nc -z HOST PEER_PORT", Risk: "a member that still serves other clients is " +
 		"removed, and the cluster tolerates one failure fewer",
 		Holds: func(v View) error {
 			m, listed := v.At(name)

@@ -96,11 +96,11 @@ func TestOverrideIsADebt(t *testing.T) {
 			require.NoError(g.t, err, op.story())
 		}
 		found := g.lookedAt()
-		require.Contains(g.t, found, "debt: the references on "+pgHosts[1])
+		require.Contains(g.t, found, "pending update: the endpoint lists on "+pgHosts[1])
 		require.Contains(g.t, found, "references-editable: PATRONI_ETCD3_HOSTS in the unit patroni.service on 10.10.10.16 lists 10.10.10.11:2379, 10.10.10.12:2379")
 		m.told = nil
 		g.must(ReloadConfig{})
-		require.NotContains(g.t, g.lookedAt(), "debt")
+		require.NotContains(g.t, g.lookedAt(), "pending update")
 	})
 }
 
@@ -176,7 +176,7 @@ func TestDebtsOfAMigration(t *testing.T) {
 		_, err := op.do(to(4, 5, 6))
 		require.NoError(g.t, err, op.story())
 		require.ElementsMatch(g.t, []string{infraHost, pgHosts[1]}, g.operator().Site.debts())
-		require.Contains(g.t, g.lookedAt(), "debt: the references on "+pgHosts[1])
+		require.Contains(g.t, g.lookedAt(), "pending update: the endpoint lists on "+pgHosts[1])
 		m.told = nil
 		g.must(ReloadConfig{})
 		require.Empty(g.t, g.operator().Site.debts())

@@ -467,7 +467,7 @@ func TestUnreachableClientIsADebt(t *testing.T) {
 		v, err := g.operator().Site.Observe(context.Background(), Scope{AllHosts: true})
 		require.NoError(g.t, err)
 		require.Equal(g.t, []string{pgHosts[1]}, v.Admin.Debts)
-		require.Contains(g.t, strings.Join(ReportOf(v).Findings, "\n"), "debt: the references on "+pgHosts[1])
+		require.Contains(g.t, strings.Join(ReportOf(v).Findings, "\n"), "pending update: the endpoint lists on "+pgHosts[1])
 		m.reach = true
 		v, err = g.operator().Site.Observe(context.Background(), Scope{AllHosts: true})
 		require.NoError(g.t, err)

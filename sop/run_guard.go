@@ -154,7 +154,7 @@ func refusalOf(s Safeguard, why error) error {
 		return &Refusal{Safeguard: s.Name, Host: h.Host, Found: h.Path + " cannot be read by the current user on this host", Needed: "root privileges, for a run that makes changes",
 			Show: s.Show, Risk: s.Risk, Hint: "use sudo (ansible_become: true), or log in as root"}
 	}
-	r := &Refusal{Safeguard: s.Name, Found: fmt.Sprint(why), Show: s.Show, Risk: s.Risk}
+	r := &Refusal{Safeguard: s.Name, Found: fmt.Sprint(why), Show: s.Show, Risk: s.Risk, Hint: "to diagnose the cluster: status"}
 	if s.Passing != Brief {
 		r.Hint = "the wait for this condition timed out; check it with status, then run the same command again"
 	}

@@ -111,40 +111,11 @@ func (o Ending) reason(diagnosed bool) string {
 	if diagnosed && slices.Contains([]string{"quorum", "voters-answer", "nothing-pending", "no-alarm", "member-data"}, r.Safeguard) {
 		shown.Hint = ""
 	}
-	return shown.Text()
+	return shown.typeable(o.Result.View, o.Caller).Text()
 }
 
 func (o Ending) interrupted() bool {
 	return errors.Is(o.Err, context.Canceled) || errors.Is(o.Err, ErrInterrupted)
-}
-
-// Text formats a refusal: the safeguard and the host, what was found and what is needed,
-// the command that shows it, and the risk of waiving it.
-func (r *Refusal) Text() string {
-	var b strings.Builder
-	head := "refused by safeguard " + r.Safeguard
-	if r.Host != "" {
-		head += " on " + r.Host
-	}
-	if r.Changed {
-		head += ", after changes were made"
-	}
-	b.WriteString(head + "\n")
-	row := func(name, s string) {
-		if s != "" {
-			b.WriteString(wrap(fmt.Sprintf("  %-8s ", name), strings.Repeat(" ", 11), s))
-		}
-	}
-	row("found", r.Found)
-	row("needed", r.Needed)
-	if r.Show != "" {
-		fmt.Fprintf(&b, "  %-8s %s\n", "see", r.Show)
-	}
-	row("instead", r.Hint)
-	if r.Risk != "" {
-		row("waiving", fmt.Sprintf("-waive=%s skips this check. Risk: %s", r.Safeguard, r.Risk))
-	}
-	return b.String()
 }
 
 // open are the steps of the plan that do not hold in the last observation.
@@ -168,8 +139,12 @@ func (o Ending) walkAway(open []Step) string {
 	switch {
 	case errors.Is(o.Err, ErrUndecided):
 		return no + "a change was sent, and it is not yet known whether it took effect."
-	case o.Err == nil && (down == "" || o.meantToBeGone()):
+	case o.Err == nil && (down == "" && n.Dead == 0 || o.meantToBeGone()):
 		return yes + "the goal is reached."
+	case o.Err == nil && down == "" && n.Spare() < 1:
+		return no + fmt.Sprintf("the goal is reached, but only %d of %d voters answer, and none may fail.", n.Alive(), n.Voters)
+	case o.Err == nil && down == "":
+		return yes + fmt.Sprintf("the goal is reached. Only %d of %d voters answer, and %d may fail.", n.Alive(), n.Voters, n.Spare())
 	case o.Err == nil && (!o.observed() || v.lockedOut()):
 		return "The goal is reached. It is not known whether the cluster serves requests."
 	case o.Err == nil:

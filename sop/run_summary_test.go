@@ -77,6 +77,9 @@ func TestEnding(t *testing.T) {
 	changed := func(v sop.View) sop.Result { return sop.Result{Plan: add(h), View: v, Changed: true} }
 
 	require.Equal(t, "Safe to walk away: the goal is reached.\n", ending(nil, changed(cluster(3, 0, 0))))
+	// A member can crash between the last check and its promotion.
+	require.Contains(t, ending(nil, changed(cluster(4, 1, 0))), "NOT safe to walk away: the goal is reached, but only 3 of 4 voters answer")
+	require.Contains(t, ending(nil, changed(cluster(5, 1, 0))), "Safe to walk away: the goal is reached. Only 4 of 5 voters answer, and 1 may")
 
 	text := ending(&sop.Refusal{Safeguard: "no-alarm", Found: "an alarm"}, sop.Result{Plan: add(h), View: cluster(3, 0, 0)})
 	require.Contains(t, text, "Safe to walk away: nothing was changed.\n")

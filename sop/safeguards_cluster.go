@@ -125,7 +125,7 @@ func sameCluster() Safeguard {
 
 // sameList: every voter tells the same member list.
 func sameList(except ...string) Safeguard {
-	return Safeguard{Name: "same-list", Show: "ETCDCTL_ENDPOINTS=EACH:2379 etcdctl member list -w table", Passing: Looking,
+	return Safeguard{Name: "same-list", Show: "ETCDCTL_ENDPOINTS=HOST:2379 etcdctl member list -w table", Passing: Looking,
 		Holds: func(v View) error {
 			for _, m := range v.LivingVoters() {
 				h, l := v.HostOf(m), v.LookOf(m.ID)
@@ -133,7 +133,8 @@ func sameList(except ...string) Safeguard {
 					continue // it may be cut off, and that may be why it is to go
 				}
 				if l.Denied != "" {
-					return &Refusal{Host: h, Found: "the member denies access to the member list: " + l.Denied, Needed: "an etcd user that is allowed to read the member list"}
+					return &Refusal{Host: h, Found: "the member denies access to the member list: " + l.Denied, Needed: "an etcd user that is allowed to read the member list",
+						Hint: v.credentialsHint()}
 				}
 				if !slices.EqualFunc(l.Members, v.Members, equalMember) {
 					return &Refusal{Host: h, Found: fmt.Sprintf("the member list on %s differs from that of the other members", h), Needed: "equal lists on all members",

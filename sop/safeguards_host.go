@@ -103,7 +103,7 @@ func dataDirs(h inventory.Host) []string {
 // peersReach: the newcomer reaches the voters' peer ports, so that it can
 // fetch the database; and once it runs, they reach its own.
 func peersReach(name string) Safeguard {
-	return Safeguard{Name: "peers-reach", Show: "nc -z HOST 2380",
+	return Safeguard{Name: "peers-reach", Show: "nc -z HOST PEER_PORT",
 		Holds: func(v View) error {
 			facts, err := v.facts(name)
 			if err != nil {
@@ -115,7 +115,8 @@ func peersReach(name string) Safeguard {
 						continue
 					}
 					if problem, asked := facts.Dials[dialable(u)]; asked && problem != "" {
-						return &Refusal{Host: name, Found: fmt.Sprintf("the host cannot reach %s: %s", dialable(u), problem), Needed: "peer ports that are open in both directions", Hint: "open the peer port in the firewall, then run the same command again"}
+						return &Refusal{Host: name, Found: fmt.Sprintf("the host cannot reach %s: %s", dialable(u), problem), Show: showPort(dialable(u)),
+							Needed: "peer ports that are open in both directions", Hint: "open the peer port in the firewall, then run the same command again"}
 					}
 				}
 			}

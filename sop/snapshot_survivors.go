@@ -409,7 +409,7 @@ func quorumIsLost() Safeguard {
 // hasApplied: a member that runs has applied all of its log, so that nothing is
 // missing in what it gives.
 func hasApplied(s Survivor) Safeguard {
-	return Safeguard{Name: "log-applied", Show: "ETCDCTL_ENDPOINTS=MEMBER:2379 etcdctl endpoint status -w json",
+	return Safeguard{Name: "log-applied", Show: "ETCDCTL_ENDPOINTS=HOST:2379 etcdctl endpoint status -w json",
 		Risk: "the snapshot lacks the last entries of the member's log, which may have been acknowledged",
 		Holds: func(v View) error {
 			applied := v.LookAt(s.Host).Applied

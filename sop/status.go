@@ -162,7 +162,7 @@ func (v View) findings() []string {
 	}
 	all = slices.Concat(all, v.overrides(), v.vipFindings(), v.Admin.rotationFindings())
 	for _, h := range v.pendingUpdates() {
-		all = append(all, "debt: the references on "+h+" were not updated")
+		all = append(all, "pending update: the endpoint lists on "+h+" were not updated")
 	}
 	return slices.Concat(all, v.voterCount(), v.slowDisks(), v.asides())
 }

@@ -125,13 +125,13 @@ func roomToSave() Safeguard {
 // aliveNow: the learner answers now and is close behind. Neither etcd nor a
 // list says so: it promotes one that was stopped after it had caught up.
 func aliveNow(name string) Safeguard {
-	return Safeguard{Name: "learner-alive", Show: "ETCDCTL_ENDPOINTS=LEARNER:2379 etcdctl endpoint status", Passing: Electing, Holds: caughtUp(name)}
+	return Safeguard{Name: "learner-alive", Show: "ETCDCTL_ENDPOINTS=HOST:2379 etcdctl endpoint status", Passing: Electing, Holds: caughtUp(name)}
 }
 
 // reachesBack: the voters reach the newcomer's peer port, on which it listens
 // by now. At least one must have tried and succeeded.
 func reachesBack(name string) Safeguard {
-	return Safeguard{Name: "peers-reach", Show: "nc -z NEWCOMER 2380",
+	return Safeguard{Name: "peers-reach", Show: "nc -z HOST PEER_PORT",
 		Holds: func(v View) error {
 			url, reached := dialable(v.PeerURL(name)), false
 			for _, m := range v.LivingVoters() {
@@ -141,7 +141,8 @@ func reachesBack(name string) Safeguard {
 				}
 				problem, asked := facts.Dials[url]
 				if asked && problem != "" {
-					return &Refusal{Host: v.HostOf(m), Found: fmt.Sprintf("the host cannot reach %s: %s", url, problem), Needed: "peer ports that are open in both directions", Hint: "open the peer port in the firewall, then run the same command again"}
+					return &Refusal{Host: v.HostOf(m), Found: fmt.Sprintf("the host cannot reach %s: %s", url, problem), Show: showPort(url),
+						Needed: "peer ports that are open in both directions", Hint: "open the peer port in the firewall, then run the same command again"}
 				}
 				reached = reached || asked
 			}

@@ -176,7 +176,7 @@ func noForeignMembers() Safeguard {
 // noAbsentPeers: where nobody answers, what members last knew of the others tells whether
 // the inventory has them all. Those that it lacks may serve without these.
 func noAbsentPeers() Safeguard {
-	return Safeguard{Name: "absent-peers", Show: "grep ETCD_INITIAL_CLUSTER etcd.conf",
+	return Safeguard{Name: "absent-peers", Show: "grep -i initial.cluster /etc/etcd/etcd.conf",
 		Risk: "members on other hosts may be running; they would form a second cluster (split brain) or lose their quorum",
 		Holds: func(v View) error {
 			if name, peers := v.absentPeers(); len(peers) > 0 {

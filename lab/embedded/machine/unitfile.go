@@ -339,7 +339,7 @@ func span(text string) (time.Duration, error) {
 		}
 		number, err := strconv.ParseFloat(rest[:n], 64)
 		if err != nil {
-			return 0, fmt.Errorf("%q is no time span", text)
+			return 0, fmt.Errorf("%q is not a time span", text)
 		}
 		rest = rest[n:]
 		n = strings.IndexAny(rest, "0123456789.")
@@ -348,7 +348,7 @@ func span(text string) (time.Duration, error) {
 		}
 		unit, ok := spanUnit(rest[:n])
 		if !ok {
-			return 0, fmt.Errorf("%q is no time span", text)
+			return 0, fmt.Errorf("%q is not a time span", text)
 		}
 		sum += time.Duration(number * float64(unit))
 		rest = rest[n:]

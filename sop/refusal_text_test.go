@@ -1,0 +1,56 @@
+package sop_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/sop"
+)
+
+// printed returns a refusal as the end of a run prints it, on one line.
+func printed(r sop.Refusal, v sop.View, prefix string) string {
+	r.Safeguard = "valid-host"
+	text := sop.Ending{Procedure: planned{}, Err: &r, Result: sop.Result{View: v}, Prefix: prefix}.Text()
+	text, _, _ = strings.Cut(text, "Safe to walk away")
+	_, text, _ = strings.Cut(text, "\n")
+	return strings.Join(strings.Fields(text), " ")
+}
+
+func TestRefusalUsesTheClustersOwnPaths(t *testing.T) {
+	v := cluster(3, 0, 0)
+	v.Inventory.Path = "my hosts.yml"
+	v.Wanted.Unit, v.Wanted.Conf, v.Wanted.DataDir, v.Wanted.ClientPort, v.Wanted.PeerPort = "kv.service", "/etc/kv.yml", "/srv/kv", 12379, 12380
+	for show, want := range map[string]string{
+		"systemctl status etcd; ls -A DATA":                     "systemctl status kv.service; ls -A /srv/kv",
+		"systemctl show -p Environment etcd":                    "systemctl show -p Environment kv.service",
+		"grep quota /etc/etcd/etcd.conf; grep quota INVENTORY":  "grep quota /etc/kv.yml; grep quota 'my hosts.yml'",
+		"nc -z HOST PEER_PORT":                                  "nc -z 10.10.10.11 12380",
+		"ETCDCTL_ENDPOINTS=HOST:2379 etcdctl endpoint status":   "ETCDCTL_ENDPOINTS=https://10.10.10.11:12379 etcdctl endpoint status",
+		"less /DATA/HOST.yml; etcd --version; systemctl cat pg": "less /DATA/HOST.yml; etcd --version; systemctl cat pg",
+	} {
+		require.Equal(t, "see "+want, printed(sop.Refusal{Host: "10.10.10.11", Show: show}, v, ""))
+	}
+	require.Equal(t, "see ssh HOST true", printed(sop.Refusal{Show: "ssh HOST true"}, v, ""), "it is about no single host")
+	require.Equal(t, "instead stop etcd first (systemctl stop kv.service)", printed(sop.Refusal{Hint: "stop etcd first (systemctl stop etcd)"}, v, ""))
+}
+
+func TestRefusalNamesTheProgram(t *testing.T) {
+	v := cluster(3, 0, 0)
+	require.Equal(t, "see etcdrill alarm:list", printed(sop.Refusal{Show: "alarm:list"}, v, ""))
+	for _, want := range []string{
+		"to diagnose the cluster: @status",
+		"@removeMember 10.10.10.11, then @addMember 10.10.10.11",
+		"upgrade first: @upgrade VERSION",
+		"run @compact -keep=N, then @defrag",
+		"add a member first (@addMember HOST)",
+		"restart the clients; then restart etcd on every host",
+		"if an earlier addMember or removeMember is unfinished, run it again",
+		"back up its data (etcdctl snapshot save)",
+		"restore SSH access to the host",
+	} {
+		const prefix = "INVENTORY='$1.yml' mage etcd:"
+		require.Equal(t, "instead "+strings.ReplaceAll(want, "@", prefix), printed(sop.Refusal{Hint: strings.ReplaceAll(want, "@", "")}, v, prefix))
+	}
+}
