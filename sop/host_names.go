@@ -9,15 +9,15 @@ import (
 	"slices"
 )
 
-// isName reports whether a host stands in the inventory by name.
+// isName reports whether host is a name rather than an IP address.
 func isName(host string) bool {
 	_, err := netip.ParseAddr(host)
 	return err != nil
 }
 
-// named: a name can stand in URLs, and is written as the inventory or, without it,
-// the member list has it. Hosts are told apart by their names as they are written,
-// and an IPv6 address has several spellings.
+// named returns an error unless name is valid in URLs and is spelled as in the inventory or,
+// if the inventory does not list the host, as in the member list. Hosts are compared by their
+// spelling, and an IPv6 address has several spellings.
 func (v View) named(name string) error {
 	if err := validHost(name); err != nil {
 		return err
@@ -34,10 +34,11 @@ func (v View) named(name string) error {
 	return nil
 }
 
-// listenOn picks the address that etcd is to listen on for a name: the one of
-// the host's own that the name leads to, as seen from the admin host. A host
-// itself often takes its own name for 127.0.1.1. Where none of its addresses is
-// the name's, as behind a translation, and it has several, it is all of them.
+// listenOn picks the address that etcd listens on for a host name: the host's own address that
+// the name resolves to on the admin host. The host itself often resolves its name to
+// 127.0.1.1. If the name resolves to none of the host's addresses, as with NAT, listenOn
+// returns the host's only address. If the host has several, it returns "", which means all of
+// them.
 func (s *Site) listenOn(ctx context.Context, name string, own []string) string {
 	if s.Resolve != nil {
 		if found, err := s.Resolve(ctx, name); err == nil {
@@ -55,7 +56,7 @@ func (s *Site) listenOn(ctx context.Context, name string, own []string) string {
 	return ""
 }
 
-// listenURLs gives what to listen on for an advertised URL.
+// listenURLs returns the listen URLs for an advertised URL.
 func listenURLs(advertised, address string, more ...string) []string {
 	u, err := url.Parse(advertised)
 	if err != nil {

@@ -18,14 +18,14 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// How etcd comes to a host. What a host has is used when it is etcd_version, or
-// when none is asked for; else the binary that etcd_binary_from names is put
-// there, or the package that etcd_package names is installed. What came of it is
-// looked at before anybody relies on it.
+// This file installs etcd on a host. An existing etcd is used if it matches etcd_version, or
+// if no version is requested. Otherwise the binary in etcd_binary_from is copied to the host,
+// or the package in etcd_package is installed. The result is checked before any step relies on
+// it.
 
-// installEtcd brings etcd and its user to a host. The package comes first, since
-// it may bring the user along. A host whose member has run is left alone: which
-// version that one runs is the business of an upgrade.
+// installEtcd returns the steps that install etcd and add its user on a host. The package
+// comes first, because it may create the user. The steps skip a host whose member has already
+// run: only an upgrade changes that member's version.
 func installEtcd(v View, h string) []Step {
 	ran := func(v View) error { return hasStarted(h)(v) }
 	return []Step{
@@ -34,8 +34,8 @@ func installEtcd(v View, h string) []Step {
 	}
 }
 
-// etcdFor is what brings etcd to a host: of the members' minor version where there are
-// any, and none is asked for.
+// etcdFor returns the action that installs etcd on a host. If no package version is requested
+// and the cluster has members, it uses their minor version.
 func (v View) etcdFor() host.Act {
 	g := v.Wanted
 	if g.BinaryFrom != "" {
@@ -47,7 +47,7 @@ func (v View) etcdFor() host.Act {
 	}
 	a := host.InstallPackage{Package: g.Package, Version: g.PackageVersion}
 	if a.Version == "" && g.Version != "" {
-		a.Version = g.Version + "*" // the packager's own number follows
+		a.Version = g.Version + "*" // matches the package's release suffix
 	}
 	if low, _ := v.span(); a.Version == "" && low != (release{}) {
 		a.Version = low.line() + "*"
@@ -55,7 +55,7 @@ func (v View) etcdFor() host.Act {
 	return a
 }
 
-// hasEtcd holds when a host has the etcd that is asked for.
+// hasEtcd holds when a host has the requested version of etcd.
 func hasEtcd(name string) Condition {
 	return func(v View) error {
 		facts, err := v.facts(name)
@@ -79,7 +79,7 @@ func because(problem string) string {
 	return ": " + problem
 }
 
-// hasUser holds when the user that runs etcd is on a host.
+// hasUser holds when the user that runs etcd exists on a host.
 func hasUser(name string) Condition {
 	return func(v View) error {
 		facts, err := v.facts(name)
@@ -93,14 +93,14 @@ func hasUser(name string) Condition {
 	}
 }
 
-// installable: the host has the etcd that is asked for, or there is something to
-// bring it from.
+// installable checks that the host has the requested etcd, or that there is a source to
+// install it from.
 func installable(name string) Safeguard {
 	return Safeguard{Name: "installed", Show: "etcd --version",
 		Holds: func(v View) error {
 			h, ok := v.Host(name)
 			if !ok || !h.Reachable() {
-				return nil // told by another safeguard, and waivable there
+				return nil // another safeguard reports this, and can be waived
 			}
 			if hasEtcd(name)(v) == nil {
 				return nil
@@ -108,7 +108,7 @@ func installable(name string) Safeguard {
 			g, b := v.Wanted, v.Admin.Binary
 			switch {
 			case b == nil:
-				return nil // whether the package is to be had is for the host to find out
+				return nil // only the host can find out whether the package is available
 			case b.Problem != "":
 				return &Refusal{Host: name, Found: "etcd_binary_from: " + b.Problem, Needed: "an etcd binary to install on the host", Hint: "correct etcd_binary_from"}
 			case b.SHA256 != g.BinarySHA256:
@@ -120,8 +120,8 @@ func installable(name string) Safeguard {
 		}}
 }
 
-// installed: the host has the etcd that is asked for, and of the same minor
-// version as the other hosts of a new cluster.
+// installed checks that the host has the requested etcd. For a new cluster, it also checks
+// that the other hosts have the same minor version.
 func installed(name string) Safeguard {
 	return Safeguard{Name: "installed", Show: "etcd --version",
 		Holds: func(v View) error {
@@ -130,7 +130,7 @@ func installed(name string) Safeguard {
 					Hint: "install etcd on the host, or correct etcd_binary_from, etcd_package or etcd_version in the inventory"}
 			}
 			if v.Exists() {
-				return nil // the members decide, which is another safeguard's business
+				return nil // another safeguard compares it with the members' version
 			}
 			own, _ := v.Host(name)
 			for _, h := range v.reachableHosts() {
@@ -144,8 +144,8 @@ func installed(name string) Safeguard {
 		}}
 }
 
-// versionFits: what the newcomer has, or will get as far as the inventory says,
-// is of the members' minor version. It is asked before anything is installed.
+// versionFits checks that the etcd that a new member has, or will get according to the
+// inventory, has the members' minor version. It is checked before anything is installed.
 func versionFits(name string) Safeguard {
 	return Safeguard{Name: "newcomer-version", Show: "etcd --version",
 		Holds: func(v View) error {
@@ -158,13 +158,13 @@ func versionFits(name string) Safeguard {
 				has, what = v.Wanted.Version, "etcd_version asks for "+v.Wanted.Version
 			}
 			if has == "" {
-				return nil // what comes of it is looked at before it is announced
+				return nil // the installed version is checked before the member is added
 			}
 			return v.ofTheMembersMinor(name, has, what)
 		}}
 }
 
-// sameVersion: the etcd on a newcomer is of the members' minor.
+// sameVersion checks that the etcd on a new member's host has the members' minor version.
 func sameVersion(name string) Safeguard {
 	return Safeguard{Name: "newcomer-version", Show: "etcd --version",
 		Holds: func(v View) error {
@@ -191,7 +191,8 @@ func (v View) ofTheMembersMinor(name, version, what string) error {
 	return nil
 }
 
-// etcdUser: the user that runs etcd is there before files are given to it.
+// etcdUser checks that the user that runs etcd exists, before files are written with it as
+// their owner.
 func etcdUser(name string) Safeguard {
 	return Safeguard{Name: "etcd-user", Show: "id etcd",
 		Holds: func(v View) error {
@@ -202,8 +203,8 @@ func etcdUser(name string) Safeguard {
 		}}
 }
 
-// localBinaries look at the binaries that are to be put on hosts: etcd, and the
-// etcdutl that lies beside it.
+// localBinaries inspects the binaries that are to be copied to hosts: etcd, and the etcdutl in
+// the same directory.
 func (s *Site) localBinaries(ctx context.Context, g inventory.Group) (etcd, utility *Program) {
 	if g.BinaryFrom == "" {
 		return nil, nil
@@ -217,9 +218,9 @@ func (s *Site) localBinaries(ctx context.Context, g inventory.Group) (etcd, util
 		utility = s.localProgram(beside)
 	}
 	etcd = s.localProgram(path)
-	if s.Ask != nil && etcd.Version == "" && etcd.SHA256 != "" && etcd.SHA256 == g.BinarySHA256 { // no other is run
+	if s.Ask != nil && etcd.Version == "" && etcd.SHA256 != "" && etcd.SHA256 == g.BinarySHA256 { // never run an unverified binary
 		ctx, stop := context.WithTimeout(ctx, s.Deadlines[Looking])
-		etcd.Version, _ = s.Ask(ctx, path) // it may be for another processor
+		etcd.Version, _ = s.Ask(ctx, path) // may fail: it may be built for another architecture
 		stop()
 		s.mu.Lock()
 		s.programs[path] = *etcd
@@ -243,7 +244,8 @@ func AskVersion(ctx context.Context, program string) (string, error) {
 	return strings.TrimSpace(version), nil
 }
 
-// localProgram takes the sum of a program anew only when the file has changed.
+// localProgram inspects a local binary. It computes the checksum again only if the file has
+// changed.
 func (s *Site) localProgram(path string) *Program {
 	p := Program{Path: path}
 	fail := func(err error) *Program {
@@ -288,7 +290,7 @@ func (s *Site) localProgram(path string) *Program {
 	return &p
 }
 
-// How the archives begin that etcd is published in.
+// Magic numbers of the archive formats that etcd is released in.
 const (
 	gzipped = "\x1f\x8b"
 	zipped  = "PK"

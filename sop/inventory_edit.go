@@ -32,7 +32,7 @@ func (s *Site) editInventory(a EditInventory, v View) (string, error) {
 // is a Refusal if the file cannot be edited, for example because another group shares its
 // hosts.
 func (p Plan) Patch(v View) (string, error) {
-	var come, leave []EditInventory // in this order, since the last host of a group is not taken out
+	var come, leave []EditInventory // additions first, because the last host of a group cannot be removed
 	for _, s := range p.Steps() {
 		if a, ok := s.Act.(EditInventory); ok && a.Remove {
 			leave = append(leave, a)

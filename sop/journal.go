@@ -13,29 +13,29 @@ import (
 // A State is the state of a step or a run in a Record.
 type State string
 
-// The states of a step. Recorded, Sent and Answered are kill points: an
-// operator that dies there leaves the step in that state.
+// The states of a step. Recorded, Sent and Answered are kill points: if the etcdrill process
+// is killed there, the step stays in that state.
 const (
-	Began    State = "began"    // of a run or a stage
+	Began    State = "began"    // a run or a stage has started
 	Skipped  State = "skipped"  // the step's condition already holds
-	Waiting  State = "waiting"  // with the reason as detail
-	Recorded State = "recorded" // about to be made
+	Waiting  State = "waiting"  // Detail is the reason
+	Recorded State = "recorded" // the action is about to be sent
 	Sent     State = "sent"     // sent; the response has not been examined yet
-	Answered State = "answered" // with the answer as detail
+	Answered State = "answered" // Detail is the response
 	Done     State = "done"     // the step's condition holds now
 	Warned   State = "warned"
 	Refused  State = "refused"
 	Failed   State = "failed"
-	Finished State = "finished" // of a run: the goal is reached
+	Finished State = "finished" // the run has reached its goal
 )
 
 // A Record is one line of a journal.
 type Record struct {
 	Time      time.Time `json:"time"`
 	Run       string    `json:"run"`
-	Group     string    `json:"group,omitempty"` // of the inventory; earlier versions did not record it
+	Group     string    `json:"group,omitempty"` // the inventory group; earlier versions did not record it
 	Procedure string    `json:"procedure"`
-	Seq       int       `json:"seq"`            // of the record in the run
+	Seq       int       `json:"seq"`            // the record's position in the run
 	Step      int       `json:"step,omitempty"` // 1 to Of; 0 for the run as a whole
 	Of        int       `json:"of,omitempty"`
 	Stage     string    `json:"stage,omitempty"`
@@ -90,7 +90,7 @@ func (t tee) Append(r Record) error {
 	return nil
 }
 
-// JournalFunc makes a function a Journal.
+// JournalFunc adapts a function to the Journal interface.
 type JournalFunc func(Record) error
 
 // Append calls f.

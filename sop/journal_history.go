@@ -13,19 +13,19 @@ import (
 // time.
 func (s *Site) CutOff(procedure string, now time.Time) (began time.Time, ok bool) {
 	const latest = time.Hour
-	// Rehearsals may be kept in the same place; their directories name no
-	// procedure.
+	// Rehearsals may be stored in the same directory. Their names contain no procedure, so the
+	// pattern does not match them.
 	verb, _, _ := strings.Cut(procedure, " ")
-	for _, name := range slices.Backward(inside(s.RunsDir(), "*-"+verb+"*/journal.jsonl")) { // they begin with their time
+	for _, name := range slices.Backward(inside(s.RunsDir(), "*-"+verb+"*/journal.jsonl")) { // names sort by start time
 		records := s.ownRun(name)
-		if len(records) == 0 || records[0].Procedure != procedure || records[0].Time.After(now) { // by a clock that was ahead
+		if len(records) == 0 || records[0].Procedure != procedure || records[0].Time.After(now) { // a future time is from a clock that was ahead
 			continue
 		}
 		if records[len(records)-1].State == Finished || now.Sub(records[0].Time) > latest {
 			break
 		}
 		if slices.ContainsFunc(records, func(r Record) bool { return r.State == Recorded }) {
-			began, ok = records[0].Time, true // and the one before it may have been the first
+			began, ok = records[0].Time, true // keep searching: an earlier run may have been the first
 		}
 	}
 	return began, ok
@@ -35,7 +35,7 @@ func (s *Site) CutOff(procedure string, now time.Time) (began time.Time, ok bool
 // interrupted after its action was recorded, within the hour before now. That transfer may
 // have happened, and must not be repeated.
 func (s *Site) CutOffMove(now time.Time) (MoveLeadership, bool) {
-	for _, name := range slices.Backward(inside(s.RunsDir(), "*-moveLeader*/journal.jsonl")) { // they begin with their time
+	for _, name := range slices.Backward(inside(s.RunsDir(), "*-moveLeader*/journal.jsonl")) { // names sort by start time
 		records := s.ownRun(name)
 		if len(records) == 0 {
 			continue
@@ -76,8 +76,8 @@ func (s *Site) pastRemoval(word string) (last pastRemoval, found bool) {
 	return last, found
 }
 
-// ownRun is the journal of a run on our own group's cluster. Those of other groups lie
-// beside it, and have nothing to tell.
+// ownRun reads the journal of a run. It returns nil for a run of another inventory group,
+// because all groups share the directory.
 func (s *Site) ownRun(name string) []Record {
 	records := readRun(name)
 	if len(records) > 0 && records[0].Group != "" && records[0].Group != s.Group {
@@ -86,7 +86,7 @@ func (s *Site) ownRun(name string) []Record {
 	return records
 }
 
-// readRun reads what it can of a journal, which may have been cut off.
+// readRun reads as much as it can of a journal, which may be truncated.
 func readRun(name string) []Record {
 	f, err := os.Open(name)
 	if err != nil {

@@ -5,16 +5,15 @@ import (
 	"slices"
 )
 
-// Where kubeadm has etcd: as a static pod, with its data in a directory that
-// others use too.
+// kubeadm runs etcd as a static pod. Other installations use the same data directory.
 const (
 	kubeadmManifest = "/etc/kubernetes/manifests/etcd.yaml"
 	kubeadmDataDir  = "/var/lib/etcd"
 	kubeletUnit     = "kubelet.service"
 )
 
-// notKubeadm: no etcd on the hosts that this is about is a pod of kubeadm, which
-// makes, names and removes its members itself, and keeps their certificates.
+// notKubeadm checks that kubeadm does not manage etcd on any of the hosts involved. kubeadm
+// creates, names and removes its members itself, and manages their certificates.
 func notKubeadm() Safeguard {
 	return Safeguard{Name: "no-kubeadm", Show: "ls " + kubeadmManifest,
 		Holds: func(v View) error {
@@ -43,7 +42,7 @@ func notKubeadm() Safeguard {
 		}}
 }
 
-// concernsEtcd reports whether a host is, was or is to be a member's.
+// concernsEtcd reports whether a host has, had or will have a member.
 func (v View) concernsEtcd(name string) bool {
 	_, wanted := v.Wanted.Host(name)
 	return wanted || v.comes(name) || slices.ContainsFunc(v.Members, func(m Member) bool { return v.HostOf(m) == name })

@@ -13,11 +13,11 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// A cluster may have been set up by somebody else, with another unit, other
-// files and other names. The inventory says what differs from Pigsty's layout;
-// the members' names are in the member list, and nowhere else.
+// A cluster may have been set up by another tool, with a different unit, files and names. The
+// inventory specifies what differs from Pigsty's layout. The members' names come only from the
+// member list.
 
-// layoutOf is where a group's cluster has its files.
+// layoutOf returns the file layout of a group's cluster.
 func layoutOf(g inventory.Group) config.Layout {
 	p := config.Pigsty()
 	l := config.Layout{
@@ -30,13 +30,13 @@ func layoutOf(g inventory.Group) config.Layout {
 
 func (v View) layout() config.Layout { return layoutOf(v.Wanted) }
 
-// unit is the unit that runs etcd.
+// unit returns the name of the systemd unit that runs etcd.
 func (v View) unit() string { return v.layout().Unit }
 
-// owned gives a file's place, owner and mode in this cluster's layout.
+// owned returns a file's path, owner and mode in this cluster's layout.
 func (v View) owned(f File) config.OwnedFile { return v.layout().Place(f.owned()) }
 
-// at gives a file's place where it is not Pigsty's.
+// at returns a file's path if it differs from the path in Pigsty's layout, and "" otherwise.
 func (v View) at(f File) string {
 	if p := v.owned(f).Path; p != f.Path() {
 		return p
@@ -50,8 +50,8 @@ func (v View) confOn(h HostView) (config.Member, error) {
 	return config.ParseConf(l.Form, h.Facts.Files[l.Conf].Content)
 }
 
-// memberUnit is the unit that the members run, for a newcomer whose package has
-// brought none: an administrator's own, else a package's.
+// memberUnit returns the unit file that the members run, for a new member whose package did
+// not install one. It prefers a unit written by an administrator to a packaged one.
 func (v View) memberUnit() (path string, content []byte) {
 	l := v.layout()
 	for _, p := range []string{l.UnitPath(), l.PackagedUnitPath()} {
@@ -65,15 +65,15 @@ func (v View) memberUnit() (path string, content []byte) {
 	return "", nil
 }
 
-// foreignUnit is the step that gives a host the members' unit, where none of our
-// own belongs.
+// foreignUnit returns the step that copies the members' unit to a host, for layouts that do
+// not use etcdrill's own unit.
 func foreignUnit(v View, h string) Step {
 	_, content := v.memberUnit()
 	a := host.WriteFile{Path: v.layout().UnitPath(), Content: content, Owner: "root", Group: "root", Mode: 0o644}
 	return Step{ID: StepWriteUnit, Title: "write the unit", Host: h, Act: On{h, a}, Until: hasUnit(h), Needs: []Safeguard{plainUnit(h)}}
 }
 
-// hasUnit holds when systemd knows the unit on a host.
+// hasUnit holds when systemd has loaded the unit on a host.
 func hasUnit(name string) Condition {
 	return func(v View) error {
 		facts, err := v.facts(name)
@@ -87,14 +87,14 @@ func hasUnit(name string) Condition {
 	}
 }
 
-// plainUnit: a newcomer can run the unit that the members run, since what makes
-// one of them another than the next stands in a file and not in the unit.
+// plainUnit checks that a new member can run the members' unit. The member-specific settings
+// must be in a file, not in the unit.
 func plainUnit(name string) Safeguard {
 	return Safeguard{Name: "plain-unit", Show: "systemctl cat etcd",
 		Holds: func(v View) error {
 			l := v.layout()
 			if l.Form == config.YAML {
-				return nil // the unit is ours
+				return nil // etcdrill writes the unit
 			}
 			path, content := v.memberUnit()
 			if hv, ok := v.Host(name); ok && hv.Reachable() {

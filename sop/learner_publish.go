@@ -9,39 +9,40 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// A member serves once it has published its name, which is to say once it has
-// applied the entry by which it does (etcdserver.publishV3). A learner proposes
-// that entry as soon as it hears of a leader, by the same message that makes the
-// leader find out that the learner needs a snapshot. If the entry is applied by
-// the leader before the snapshot is made, it comes to the learner within it, and
-// the learner, which never applies it by itself, waits for it in vain until etcd's
-// ReqTimeout: five seconds and two election timeouts. Then it proposes another. A
-// process that is started again does so at once, and needs no snapshot any more.
-// Until it serves, a signal ends etcd at once, as a crash would: it has no vote yet,
-// and what it has written is safe.
+// A member serves requests once it has published its name, that is, once it has applied the
+// raft entry that publishes it (etcdserver.publishV3). A learner proposes that entry on the
+// first message from a leader. The same message makes the leader discover that the learner
+// needs a snapshot. If the leader applies the entry before it creates the snapshot, the
+// learner receives the entry as part of the snapshot and never applies it. The learner then
+// waits until etcd's ReqTimeout (five seconds plus two election timeouts) and proposes a new
+// entry.
+//
+// A restarted learner proposes the entry immediately, and no longer needs a snapshot. Until
+// etcd serves requests, a signal terminates it immediately, like a crash. That is safe: the
+// learner has no vote yet, and the data that it has written is not lost.
 
 const (
-	// publishing is how long a learner of an empty cluster may take from its start to
-	// serving before it is looked at why it does not, and it has a second more for
-	// each intakeRate bytes. Beside clients that took both of two processors, 1 MB of
-	// small keys was taken in 0.3 s after the start, and 5 MB after 0.6 s.
+	// publishing is how long a learner of an empty cluster may take from start to serving
+	// before the cause is investigated. The learner gets one more second for every intakeRate
+	// bytes. With clients saturating both CPUs of a two-CPU machine, a learner had loaded 1 MB
+	// of small keys 0.3 s after its start, and 5 MB after 0.6 s.
 	publishing = 300 * time.Millisecond
 	intakeRate = 16 << 20
-	// fedAtOnce is how large a database may be for another start to be sooner than
-	// ReqTimeout. A larger one takes its time, and loses little by this.
+	// fedAtOnce is the largest database for which a restart is faster than waiting for
+	// ReqTimeout. A larger one is slow to transfer anyway, so the wait costs little.
 	fedAtOnce = 64 << 20
 )
 
-// snapFiles are what a member writes when it has received a snapshot whole; of its
-// own accord it does not in its first seconds. First comes INDEX.snap.db, then
-// TERM-INDEX.snap, and once the log knows of both, the first becomes its backend
-// (server/storage, OpenSnapshotBackend).
+// snapFiles returns the pattern of the files that a member writes when it has received a
+// complete snapshot. A member creates no snapshot of its own in its first seconds. It writes
+// INDEX.snap.db, then TERM-INDEX.snap. Once the WAL has recorded both, the first file becomes
+// its backend (server/storage, OpenSnapshotBackend).
 func snapFiles(h inventory.Host) string { return path.Join(h.DataDir, "member/snap/*.snap*") }
 
-// waitsInVain holds when the learner on a host does not serve although its name
-// is published and it was fed by a snapshot: when nothing is wrong with it but
-// that the two came together. One that is being stopped for it is not over it; one
-// that failed is another matter.
+// waitsInVain holds when the learner on a host is stuck as described above: its name is
+// published and it has received a snapshot, but it does not serve requests. The condition
+// still holds while the learner is being stopped for the restart. It does not hold if the unit
+// has failed.
 func waitsInVain(name string) Condition {
 	return func(v View) error {
 		m, ok := v.At(name)
@@ -76,8 +77,7 @@ func waitsInVain(name string) Condition {
 	}
 }
 
-// publishes holds when nothing keeps the member on a host from publishing its name,
-// or when it has.
+// publishes holds unless the learner on a host is stuck publishing its name. See waitsInVain.
 func publishes(name string) Condition {
 	return func(v View) error {
 		if waitsInVain(name)(v) == nil {

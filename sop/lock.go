@@ -42,7 +42,7 @@ type Holder struct {
 	Started   time.Time `json:"started"`
 	File      string    `json:"file"`  // the lock file on the holder's host
 	Inode     string    `json:"inode"` // identifies that file, because two containers may use the same path
-	// Claims are the hosts whose locks it took, or was about to take.
+	// Claims lists the hosts that the holder has locked, or was about to lock.
 	Claims []string `json:"claims,omitempty"`
 }
 
@@ -54,7 +54,7 @@ func Self() Holder {
 	} else {
 		h.User = strconv.Itoa(os.Getuid())
 	}
-	h.Host, _ = os.Hostname() // a host without a name is told apart by its boot
+	h.Host, _ = os.Hostname() // without a hostname, the boot ID identifies the host
 	return h
 }
 
@@ -63,17 +63,17 @@ func (h Holder) String() string {
 	return fmt.Sprintf("%s@%s (pid %d) since %s, doing %q", h.User, h.Host, h.PID, h.Started.Format(time.RFC3339), h.Procedure)
 }
 
-// token says that two claims come from the same place. The lock file sees to
-// it that only one run at a time speaks for it.
+// token identifies the origin of a claim: the host, its boot and the lock file. The lock file
+// ensures that only one run at a time uses a token.
 func (h Holder) token() string { return fmt.Sprintf("%s %s %s %s", h.Host, h.BootID, h.File, h.Inode) }
 
 type lock struct {
 	file    *os.File
 	lease   clientv3.LeaseID
-	claimed []string // hosts
-	former  Holder   // who held the file before and did not give it up: it is gone
+	claimed []string // host names
+	former  Holder   // the file's previous holder, if it exited without releasing the lock
 	self    Holder
-	owed    bool // an alarm keeps it from being taken in the cluster
+	owed    bool // an alarm has prevented taking the lock in the cluster
 	stop    context.CancelFunc
 	done    chan struct{}
 
@@ -90,16 +90,17 @@ func (l *Locked) Error() string { return "the lock is held by " + l.By.String() 
 // ErrLockLost means that the run no longer holds its lock.
 var ErrLockLost = errors.New("the lock was lost")
 
-// A lockPlace says where a lock is taken: in the cluster, on its hosts, or in
-// both, as when the cluster is about to be taken down.
+// A lockPlace specifies where a lock is taken: in the cluster, on its hosts, or both. Both are
+// used, for example, when the cluster is about to be stopped.
 type lockPlace struct {
 	inCluster, onHosts bool
-	owed               bool     // in the cluster too, as soon as no alarm forbids it
-	subjects           []string // hosts that are claimed although the inventory does not have them
+	owed               bool     // also lock in the cluster, once no alarm prevents it
+	subjects           []string // hosts to lock although they are not in the inventory
 }
 
-// acquire takes the lock file on this host, then the lock in the cluster or,
-// where there is none, on its hosts. waiting is told what it waits for.
+// acquire takes the lock file on the admin host. Then it takes the lock in the cluster, on the
+// hosts, or both, as where specifies. It calls waiting with a description of what it waits
+// for.
 func (s *Site) acquire(ctx context.Context, v View, procedure string, where lockPlace, waiting func(string)) error {
 	l := &lock{done: make(chan struct{})}
 	close(l.done)
@@ -135,8 +136,8 @@ func (s *Site) acquire(ctx context.Context, v View, procedure string, where lock
 	return nil
 }
 
-// catchUp takes the lock in the cluster once the alarm is gone under which that
-// could not be: whoever comes next looks for it there alone.
+// catchUp takes the lock in the cluster once the alarm that prevented this is cleared. A later
+// run checks for the lock only in the cluster.
 func (s *Site) catchUp(ctx context.Context, v View, waiting func(string)) error {
 	s.mu.Lock()
 	l := s.lock
@@ -148,7 +149,7 @@ func (s *Site) catchUp(ctx context.Context, v View, waiting func(string)) error 
 	return s.acquireKey(ctx, l, l.self, waiting)
 }
 
-// inodeOf tells a file from all others on this machine.
+// inodeOf returns the device and inode numbers, which identify a file on this machine.
 func inodeOf(f *os.File) string {
 	var st unix.Stat_t
 	if err := unix.Fstat(int(f.Fd()), &st); err != nil {
@@ -173,7 +174,7 @@ func (s *Site) acquireFile(l *lock, self *Holder) error {
 		}
 		var other Holder
 		if b, err := os.ReadFile(path); err == nil {
-			_ = json.Unmarshal(b, &other) // a holder that has not written its name yet stays nameless
+			_ = json.Unmarshal(b, &other) // the holder may not have written the file yet
 		}
 		return &Locked{By: other}
 	}
@@ -182,7 +183,7 @@ func (s *Site) acquireFile(l *lock, self *Holder) error {
 	}
 	self.File, self.Inode = path, inodeOf(f)
 	if b, err := os.ReadFile(path); err == nil {
-		_ = json.Unmarshal(b, &l.former) // empty where it was given up
+		_ = json.Unmarshal(b, &l.former) // the file is empty if the lock was released
 	}
 	b, err := json.Marshal(self)
 	if err == nil {
@@ -199,9 +200,9 @@ func (s *Site) acquireFile(l *lock, self *Holder) error {
 	return nil
 }
 
-// acquireKey puts the key under a lease. A holder of the same host and boot
-// whose lock file we now hold is gone, and its key is taken over at once; any
-// other is given the time in which its lease would run out.
+// acquireKey creates the lock key with a lease. If the key's holder has the same host, boot
+// and lock file as this run, that holder has exited, and the key is taken over immediately.
+// For any other holder, acquireKey waits for the lease to expire.
 func (s *Site) acquireKey(ctx context.Context, l *lock, self Holder, waiting func(string)) error {
 	value, err := json.Marshal(self)
 	if err != nil {
@@ -215,7 +216,7 @@ func (s *Site) acquireKey(ctx context.Context, l *lock, self Holder, waiting fun
 			return fmt.Errorf("take the lock: %w", err)
 		}
 		if l.lease != 0 {
-			// It was granted before the wait, and is to last for the run.
+			// Renew the lease: it was granted before the wait, and must last for the run.
 			_, err := within(ctx, s.Deadlines[Calling], func(ctx context.Context) (*clientv3.LeaseKeepAliveResponse, error) {
 				return c.Lease().KeepAliveOnce(ctx, l.lease)
 			})
@@ -258,8 +259,8 @@ func (s *Site) acquireKey(ctx context.Context, l *lock, self Holder, waiting fun
 	}
 }
 
-// tryKey gives revision zero when the lock was taken, else its holder and the
-// lease that it is held under.
+// tryKey tries once to take the lock. It returns a zero lease ID on success, and otherwise the
+// lock's holder and lease ID.
 func (s *Site) tryKey(ctx context.Context, c Etcd, l *lock, value string, self Holder) (Holder, clientv3.LeaseID, error) {
 	ctx, stop := context.WithTimeout(ctx, s.Deadlines[Calling])
 	defer stop()
@@ -274,7 +275,7 @@ func (s *Site) tryKey(ctx context.Context, c Etcd, l *lock, value string, self H
 	}
 	kv := r.Responses[0].GetResponseRange().Kvs[0]
 	if clientv3.LeaseID(kv.Lease) == l.lease {
-		return Holder{}, 0, nil // an earlier try of ours that was not answered
+		return Holder{}, 0, nil // an earlier attempt succeeded, but its response was lost
 	}
 	var other Holder
 	if err := json.Unmarshal(kv.Value, &other); err != nil {
@@ -290,7 +291,7 @@ func (s *Site) tryKey(ctx context.Context, c Etcd, l *lock, value string, self H
 	if !r.Succeeded {
 		return other, clientv3.LeaseID(kv.Lease), nil
 	}
-	// The old lease is of no use to anybody; it ends by itself if this fails.
+	// The old lease is no longer needed. If this call fails, the lease expires.
 	_, _ = c.Lease().Revoke(ctx, clientv3.LeaseID(kv.Lease))
 	return Holder{}, 0, nil
 }
@@ -308,7 +309,7 @@ func (s *Site) ttlOf(ctx context.Context, c Etcd, lease clientv3.LeaseID) (int64
 	return r.TTL, nil
 }
 
-// keepAlive renews the lease through whichever voter answers.
+// keepAlive renews the lease in the background, through any voter that responds.
 func (s *Site) keepAlive(l *lock) {
 	ctx, stop := context.WithCancel(context.Background())
 	l.stop, l.done = stop, make(chan struct{})
@@ -345,7 +346,7 @@ func (s *Site) renew(ctx context.Context, lease clientv3.LeaseID) error {
 	return last
 }
 
-// held looks at the lock again.
+// held checks that the run still holds the lock.
 func (s *Site) held(ctx context.Context) error {
 	s.mu.Lock()
 	l := s.lock
@@ -354,7 +355,7 @@ func (s *Site) held(ctx context.Context) error {
 		return ErrLockLost
 	}
 	if l.lease == 0 {
-		return nil // a claim on hosts: their next boot ends it, nothing else
+		return nil // locks on hosts do not expire; only a reboot ends them
 	}
 	l.mu.Lock()
 	lost := l.lost
@@ -378,8 +379,8 @@ func (s *Site) held(ctx context.Context) error {
 	return nil
 }
 
-// unheld looks whether another operator holds the lock in the cluster, for a
-// run that cannot take it there.
+// unheld checks that no other run holds the lock in the cluster. It is for a run that cannot
+// take the lock there.
 func (s *Site) unheld(ctx context.Context) error {
 	c, err := s.anyVoter(ctx)
 	if err != nil {
@@ -390,7 +391,7 @@ func (s *Site) unheld(ctx context.Context) error {
 	})
 	switch {
 	case is(err, rpctypes.ErrCorrupt):
-		return nil // it answers no reads either
+		return nil // reads fail too under a CORRUPT alarm
 	case err != nil:
 		return fmt.Errorf("check the lock: %w", err)
 	case len(r.Kvs) == 0:
@@ -407,12 +408,12 @@ func (s *Site) unheld(ctx context.Context) error {
 		f.Close()
 	}
 	if self.File, err = filepath.Abs(path); err == nil && other.token() == self.token() {
-		return nil // left by a run from here; the lock file says whether it lives
+		return nil // from a run on this host; the lock file shows whether it is still running
 	}
 	return &Locked{By: other}
 }
 
-// release gives the lock up. What it cannot reach runs out by itself.
+// release releases the lock. A part of the lock that it cannot reach expires later.
 func (s *Site) release(ctx context.Context) {
 	s.mu.Lock()
 	l := s.lock
@@ -423,8 +424,8 @@ func (s *Site) release(ctx context.Context) {
 	}
 }
 
-// hurried is how long giving the lock up may take a run that was told to stop, and
-// may have waited for a change in flight by then.
+// hurried is the timeout for releasing the lock after the run was cancelled. By then the run
+// may already have waited for a change in flight.
 const hurried = time.Second
 
 func (s *Site) free(ctx context.Context, l *lock) {
@@ -462,15 +463,14 @@ func (s *Site) free(ctx context.Context, l *lock) {
 	wg.Wait()
 	if l.file != nil {
 		if !slices.Contains(kept, true) {
-			_ = l.file.Truncate(0) // or the next run looks after what is left
+			_ = l.file.Truncate(0) // otherwise the next run releases the remaining host locks
 		}
 		l.file.Close()
 	}
 }
 
-// unclaim gives up what a run that was killed has left claimed on hosts, but
-// for those that are about to be claimed again. What it cannot reach ends with
-// the host's next boot.
+// unclaim releases the host locks that a killed run left behind, except on hosts that are
+// about to be locked again. A lock on an unreachable host ends at that host's next boot.
 func (s *Site) unclaim(ctx context.Context, v View, former Holder, except []string) {
 	for _, name := range former.Claims {
 		h, err := s.host(v.Spec(name))
@@ -483,8 +483,8 @@ func (s *Site) unclaim(ctx context.Context, v View, former Holder, except []stri
 	}
 }
 
-// tidy ends a lock whose holder on this host was killed after its last change,
-// so that there is nothing left to do but this.
+// tidy releases the lock of a run on this admin host that was killed after its last change,
+// when no other work remains.
 func (s *Site) tidy(ctx context.Context, v View) {
 	f, err := os.OpenFile(filepath.Join(s.State, "operator."+s.Group), os.O_RDWR, 0)
 	if err != nil {
@@ -492,7 +492,7 @@ func (s *Site) tidy(ctx context.Context, v View) {
 	}
 	defer f.Close()
 	if unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) != nil {
-		return // its holder lives
+		return // the holder is still running
 	}
 	var former Holder
 	if json.NewDecoder(f).Decode(&former) == nil {
@@ -505,7 +505,7 @@ func (s *Site) claim(ctx context.Context, l *lock, v View, self Holder) error {
 	s.Self.File, s.Self.Inode = self.File, self.Inode
 	claim := host.Claim{Owner: self.String(), Token: self.token()}
 	if l.former.File != "" {
-		claim.Supersedes = []string{l.former.token()} // this host may have booted since
+		claim.Supersedes = []string{l.former.token()} // the admin host may have rebooted since
 	}
 	take := func(name string) error {
 		h, err := s.host(v.Spec(name))
@@ -530,7 +530,7 @@ func (s *Site) claim(ctx context.Context, l *lock, v View, self Holder) error {
 	return nil
 }
 
-// living are the endpoints of the voters that answered last.
+// living returns the endpoints of the voters that responded in the last observation.
 func (s *Site) living() []string {
 	v := s.last()
 	var all []string
@@ -540,8 +540,8 @@ func (s *Site) living() []string {
 	return all
 }
 
-// anyVoter gives a connection to a living voter, the leader first: it is the
-// one that answers without asking another.
+// anyVoter returns a connection to a live voter. It prefers the leader, which does not have to
+// forward requests.
 func (s *Site) anyVoter(ctx context.Context) (Etcd, error) {
 	v := s.last()
 	if l, ok := v.Leader(); ok && v.Alive(l) {
@@ -559,7 +559,7 @@ func within[T any](ctx context.Context, d time.Duration, call func(context.Conte
 	return call(ctx)
 }
 
-// sleep waits, unless ctx ends before.
+// sleep waits for d, or until ctx is done.
 func sleep(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -571,7 +571,8 @@ func sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// underLease puts a key under the lock's lease, so that it goes with it.
+// underLease returns the options that attach a key to the lock's lease, so that the key is
+// deleted with the lock.
 func (s *Site) underLease() []clientv3.OpOption {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -581,8 +582,8 @@ func (s *Site) underLease() []clientv3.OpOption {
 	return []clientv3.OpOption{clientv3.WithLease(s.lock.lease)}
 }
 
-// probe writes and deletes a key of its own through every living voter, but for
-// those on the hosts in except: a status answers without quorum, a write does not.
+// probe writes and deletes a temporary key through every live voter that is not on a host in
+// except. Unlike a status request, a write needs a quorum.
 func (s *Site) probe(ctx context.Context, v View, except []string) error {
 	key := LockKey + ".probe." + s.Self.Run
 	voters := slices.DeleteFunc(v.LivingVoters(), func(m Member) bool { return slices.Contains(except, v.HostOf(m)) })
@@ -604,8 +605,8 @@ func (s *Site) probe(ctx context.Context, v View, except []string) error {
 	})
 }
 
-// passes reports whether what a write failed with may be over in a moment: it was
-// not answered, or there was nobody to answer it.
+// passes reports whether the error of a write may be transient: the request timed out, or the
+// server was unavailable.
 func passes(err error) bool {
 	code := status.Code(err)
 	if own := (rpctypes.EtcdError{}); errors.As(err, &own) {
@@ -614,7 +615,7 @@ func passes(err error) bool {
 	return code == codes.Unavailable || code == codes.DeadlineExceeded || errors.Is(err, context.DeadlineExceeded)
 }
 
-// nudge makes an entry in the cluster's log, and leaves nothing else.
+// nudge appends an entry to the raft log, and leaves no key behind.
 func (s *Site) nudge(ctx context.Context) error {
 	c, err := s.anyVoter(ctx)
 	if err != nil {
@@ -629,7 +630,7 @@ func (s *Site) nudge(ctx context.Context) error {
 	return nil
 }
 
-// short cuts a text to its first line.
+// short returns the first line of text.
 func short(text string) string {
 	line, _, _ := strings.Cut(text, "\n")
 	return line

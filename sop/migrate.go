@@ -16,8 +16,9 @@ import (
 // It can be run again at any time, even with different hosts, because it derives the
 // remaining work from the cluster's state.
 type Migrate struct {
-	Hosts []string // inventory names of all hosts that are to have the voters
-	// Stamp names what is set aside: time.Format("20060102T150405Z").
+	Hosts []string // inventory names of all target hosts
+	// Stamp is the timestamp in the names of data that is set aside:
+	// time.Format("20060102T150405Z").
 	Stamp string
 	// Patient waits for clients that know only old members, instead of refusing at once.
 	Patient bool
@@ -48,7 +49,7 @@ func (p Migrate) Refuses(v View) error {
 	var now []string
 	for _, m := range v.Members {
 		if m.Learner {
-			return nil // one is to be given up, or to be finished
+			return nil // a learner must still be removed or promoted
 		}
 		now = append(now, v.HostOf(m))
 	}
@@ -64,7 +65,7 @@ func (p Migrate) Refuses(v View) error {
 	return nil
 }
 
-// begunBefore reports whether a migration to these hosts was begun from here.
+// begunBefore reports whether a migration to these hosts was started from this admin host.
 func (v View) begunBefore(p Migrate) bool {
 	want := slices.Sorted(slices.Values(p.Hosts))
 	return slices.ContainsFunc(v.Admin.Begun, func(procedure string) bool {
@@ -73,9 +74,9 @@ func (v View) begunBefore(p Migrate) bool {
 	})
 }
 
-// enough refuses fewer hosts than a quorum of the members that were there before. Those
-// that came in a run that was cut off are not counted, as far as that is known and as many
-// as such a run brings, nor is more than a cluster has between two migrations.
+// enough refuses fewer target hosts than a quorum of the original voters. Voters that an
+// interrupted run is known to have added are not counted, up to the number that such a run can
+// add. The count is also capped at the largest size that a cluster has between migrations.
 func (p Migrate) enough(v View) error {
 	old := v.Voters()
 	need := func() int { return Quorum(min(len(old), mostVoters-2)) }
@@ -112,7 +113,7 @@ func (p Migrate) Plan(v View) (Plan, error) {
 	}
 	r := v.relocate(p.Hosts, p.Stamp)
 	for _, h := range slices.Concat(r.lost, r.leave, r.drop) {
-		if _, in := v.Wanted.Host(h); !in { // nobody looks there, whether it lives or who needs it
+		if _, in := v.Wanted.Host(h); !in { // such a host is not observed, so its state and its dependents are unknown
 			hint := "add the host to " + v.Inventory.Path + " again; migrate removes it from the inventory after it has removed the member"
 			if slices.Contains(r.drop, h) {
 				hint = "remove the learner first: removeMember " + h

@@ -11,39 +11,41 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
-// A relocation is what is left to be done until the voters are on the hosts
-// where they are to be, as a View shows it. Nothing of it is remembered: a run
-// that was cut off, or given other hosts, goes on from what there is.
+// A relocation is the work that remains until the voters are on the target hosts. It is
+// computed from a View and never stored, so a run that was interrupted, or is given different
+// hosts, continues from the current state.
 //
-// The order is newcomers first, then references, then leadership, then the old
-// members. So the cluster never has less to spare than at the start, each file is
-// edited once, between two sets of living voters, and the leadership moves once.
-// Two kinds of member do not wait for that: one that is dead, or proved to be
-// wrong, is no help to anybody, and goes first; and a learner that nobody wants
-// any more stands in the way of the next.
+// The order is: add the new members, update the endpoint lists, transfer the leadership,
+// remove the old members. In this order the cluster never tolerates fewer failures than at the
+// start, each file is edited once while both sets of voters are running, and the leadership
+// moves once.
+//
+// Two kinds of member are removed first. One is a voter that is dead or whose data is proven
+// to be corrupt, because it is of no use to the cluster. The other is a learner that is no
+// longer wanted, because it blocks the next learner.
 type relocation struct {
-	to    []string // hosts that are to have the voters
-	come  []string // those of them that have none yet, one that is pending first
-	leave []string // living voters that are to go: followers first, the leader last
-	lost  []string // voters that go before anybody comes
-	drop  []string // learners that nobody wants any more
-	rest  []string // former members' hosts with something left on them or in the inventory
-	again []string // those to come on which the data of a former member is left
-	stamp string   // names what is set aside
-	// clients is how long those are waited for that know nobody but a member that is to
-	// go; Brief where nobody looks for them.
+	to    []string // target hosts of the voters
+	come  []string // target hosts without a voter, a pending one first
+	leave []string // live voters to remove: followers first, the leader last
+	lost  []string // voters to remove before any member is added
+	drop  []string // learners that are no longer wanted
+	rest  []string // former members' hosts that still have files or an inventory entry
+	again []string // hosts in come that still have a former member's data
+	stamp string   // timestamp in the names of data that is set aside
+	// clients is the timeout for clients that are connected only to a member that will be
+	// removed. Brief means that clients are not checked.
 	clients Patience
-	// outlived are the alarms of members that are gone, or are lost: to be taken
-	// back before anybody comes.
+	// outlived lists the alarms of members that are already removed or are in lost. They are
+	// disarmed before any member is added.
 	outlived []Alarm
 }
 
-// mostVoters is how many voters there are at most, for the time of a relocation
-// too: each write waits for a majority of them.
+// mostVoters is the maximum number of voters, even during a relocation. Every write waits for
+// a majority of them.
 const mostVoters = 7
 
-// relocate compares the members with the hosts where they are to be. Voters on
-// the hosts in wrong are lost although they answer.
+// relocate compares the member list with the target hosts. Voters on the hosts in wrong count
+// as lost although they respond.
 func (v View) relocate(to []string, stamp string, wrong ...string) relocation {
 	r := relocation{to: to, stamp: stamp}
 	for _, m := range v.rollingOrder() {
@@ -77,8 +79,8 @@ func (v View) relocate(to []string, stamp string, wrong ...string) relocation {
 	return r
 }
 
-// wasOurs reports whether a host that is no member was one, or was about to be
-// one: this admin host has said so, or the host's own data does.
+// wasOurs reports whether a host without a member had one, or was about to get one, according
+// to this admin host's journals or to the data on the host.
 func (v View) wasOurs(name string) bool {
 	_, removed := v.Admin.Removed[name]
 	_, added := v.Admin.Added[name]
@@ -89,30 +91,31 @@ func (v View) wasOurs(name string) bool {
 	return v.hasOurs(name) || len(h.Facts.Dirs[v.Spec(name).DataDir].Aside) > 0
 }
 
-// hasOurs reports whether data of this cluster is on a host.
+// hasOurs reports whether a host has data of this cluster.
 func (v View) hasOurs(name string) bool {
 	h, _ := v.Host(name)
 	who, err := Identify(logOf(h.Facts, v.Spec(name)))
 	return err == nil && who.Cluster == v.ownID()
 }
 
-// came reports whether a host's member is none of those that were there before: it was
-// added from here, or within a day from another admin host.
+// came reports whether the member on a host is new: it was added from this admin host, or from
+// another admin host within the last day.
 func (v View) came(name string) bool {
 	_, ours := v.Admin.Added[name]
 	return ours || v.addedWithin(name, 24*time.Hour)
 }
 
-// cameFromElsewhere is came for a member that was not added from here.
+// cameFromElsewhere is like came, but only for members that were not added from this admin
+// host.
 func (v View) cameFromElsewhere(name string) bool {
 	_, ours := v.Admin.Added[name]
 	return !ours && v.came(name)
 }
 
-// addedWithin reports whether a host's member was added no longer ago than that, from
-// whatever admin host. Other ones' journals are not here, but its ID tells: where that of
-// a founder has the token in it, that of one who is added has the second
-// (server/etcdserver/api/membership, computeMemberID).
+// addedWithin reports whether the member on a host was added within the last d, from any admin
+// host. The journals of other admin hosts are not available, so it uses the member ID. etcd
+// derives the ID of an initial member from the cluster token, and the ID of an added member
+// from the time in seconds (server/etcdserver/api/membership, computeMemberID).
 func (v View) addedWithin(name string, d time.Duration) bool {
 	if added, ours := v.Admin.Added[name]; ours && v.Taken.Sub(added) < d {
 		return true
@@ -122,7 +125,7 @@ func (v View) addedWithin(name string, d time.Duration) bool {
 		return false
 	}
 	urls := strings.Join(slices.Sorted(slices.Values(m.PeerURLs)), "")
-	latest := v.Taken.Add(time.Minute) // the member that added it may have been ahead of us
+	latest := v.Taken.Add(time.Minute) // the clock of the member that added it may be ahead
 	for at := latest.Unix(); at > v.Taken.Add(-d).Unix(); at-- {
 		if expectedMember(urls, strconv.FormatInt(at, 10)) == m.ID {
 			return true
@@ -131,18 +134,19 @@ func (v View) addedWithin(name string, d time.Duration) bool {
 	return false
 }
 
-// about are the hosts that it is about.
+// about returns all hosts that the relocation involves.
 func (r relocation) about() []string {
 	all := slices.Concat(r.to, r.leave, r.lost, r.drop, r.rest)
 	slices.Sort(all)
 	return slices.Compact(all)
 }
 
-// A turn is some newcomers and the old members that go for them.
+// A turn is a batch of new members, and the old members that they replace.
 type turn struct{ come, leave []string }
 
-// turns splits a relocation so that there are not too many voters at any time,
-// and between two turns no fewer than there are to be or were.
+// turns splits a relocation into batches, so that there are never too many voters. Between two
+// turns, the number of voters stays at or above the target number and the original number, the
+// latter capped at mostVoters-2.
 func (r relocation) turns(voters int) []turn {
 	come, leave, n := r.come, r.leave, voters-len(r.lost)
 	least := max(len(r.to), min(n, mostVoters-2))
@@ -150,12 +154,12 @@ func (r relocation) turns(voters int) []turn {
 	for len(come) > 0 || len(leave) > 0 {
 		room := mostVoters - n
 		if room < 1 && n-1 < least || len(leave) == 0 {
-			room = max(room, 1) // more than is good, for a while
+			room = max(room, 1) // temporarily exceed mostVoters
 		}
 		c := max(0, min(len(come), room))
 		n += c
 		l := len(leave)
-		if c < len(come) { // others are to come
+		if c < len(come) { // more members are added in a later turn
 			l = max(0, min(l, n-least))
 		}
 		n -= l
@@ -165,7 +169,7 @@ func (r relocation) turns(voters int) []turn {
 	return all
 }
 
-// plan gives the steps.
+// plan returns the steps of the relocation.
 func (r relocation) plan(v View) Plan {
 	var plan Plan
 	stage := func(title, h string, steps ...Step) {
@@ -182,7 +186,7 @@ func (r relocation) plan(v View) Plan {
 		stage(title, h, refs.steps()...)
 	}
 	saved := false
-	save := func(made Condition) []Step { // once, before the first change of members that is left to make
+	save := func(made Condition) []Step { // one snapshot, before the first remaining membership change
 		if saved {
 			return nil
 		}
@@ -200,7 +204,7 @@ func (r relocation) plan(v View) Plan {
 			stage("remove from the inventory", h, strike(h))
 		}
 	}
-	quiet := func(of Member) { // at once: under CORRUPT nothing is written
+	quiet := func(of Member) { // right after the removal: a CORRUPT alarm blocks all writes
 		for _, a := range r.outlived {
 			if a.Member == of.ID {
 				stage("disarm the alarm", "member "+ID(a.Member), disarm(v, a))
@@ -212,14 +216,15 @@ func (r relocation) plan(v View) Plan {
 			quiet(Member{ID: a.Member})
 		}
 	}
-	// Those who were added from another admin host come into the inventory before anybody
-	// goes: it may have the old hosts alone here, and the last of a group is not taken out.
+	// Members that were added from another admin host are added to the inventory before any
+	// host is removed from it. This copy of the inventory may list only the old hosts, and the
+	// last host of a group cannot be removed.
 	for _, h := range r.to {
 		if _, in := v.Wanted.Host(h); !in && !slices.Contains(r.come, h) {
 			stage("add to the inventory", h, enlist(h))
 		}
 	}
-	for _, h := range r.again { // as a member of its own, with data of its own
+	for _, h := range r.again { // the host gets a new member, with new data
 		stage("stop etcd and set its data aside", h, retire(v, h, r.stamp)...)
 	}
 	for _, h := range r.rest {
@@ -245,9 +250,10 @@ func (r relocation) plan(v View) Plan {
 		if !v.Alive(m) {
 			more = append(more, r.stillLost(m.ID), lostToAll(h))
 		}
-		// A learner that is to stay cannot be promoted before this one is gone.
+		// Allow a learner on a target host: it cannot be promoted until this member is
+		// removed.
 		steps := insteadIn(expel(v, m, r.to, more...), noAlarmBut(r.outlived), everyVoterAnswers(r.lost...), nothingPending(slices.Concat(r.come, []string{h})...))
-		if v.Alive(m) && len(r.outlived) == 0 { // proved to be wrong; under its alarm nobody is served
+		if v.Alive(m) && len(r.outlived) == 0 { // its data is corrupt; under an alarm no client is served anyway
 			refresh("remove from the endpoint lists", h, change{without: slices.Concat(r.lost, r.drop)})
 		}
 		stage("remove the member", h, slices.Concat(save(isGone(m.ID)), steps)...)
@@ -255,11 +261,11 @@ func (r relocation) plan(v View) Plan {
 		out(h)
 	}
 	gone, here := slices.Concat(r.lost, r.drop), []string(nil)
-	final, asked := "", false // the old member that goes last
+	final, asked := "", false // the old member that is removed last
 	if n := len(r.leave); n > 0 {
 		final = r.leave[n-1]
 	}
-	for _, h := range r.leave { // nobody would see it later either, and wait for it
+	for _, h := range r.leave { // refuse now: its clients could not be listed later either
 		if hv, ok := v.Host(h); ok && !hv.Reachable() && r.clients != Brief {
 			m, _ := v.At(h)
 			unseen := r.noneLeftBehind(m, h, h == final)
@@ -277,8 +283,9 @@ func (r relocation) plan(v View) Plan {
 		here = append(here, t.come...)
 		gone = append(gone, t.leave...)
 		refresh("switch the endpoint lists", "", change{without: slices.Clone(gone), with: slices.Clone(here), parting: t.leave})
-		// Whoever knows the old members alone has to ask for the others while two of them live.
-		last, _ := v.Host(final) // where it is out of reach, Patroni's own time to ask is waited for
+		// A Patroni that knows only the old members must reload the member list while two of
+		// them are still running.
+		last, _ := v.Host(final) // if it is unreachable, wait for Patroni's periodic reload
 		asks := !asked && len(t.leave) > 0 && t.leave[0] != final && last.Reachable() && len(v.patronis()) > 0 && r.strangers(v, here)
 		leader, led := v.Leader()
 		if from := v.HostOf(leader); led && (slices.Contains(t.leave, from) || asks && from == final) {
@@ -304,7 +311,7 @@ func (r relocation) plan(v View) Plan {
 	if len(r.come) == 0 && len(r.leave) == 0 {
 		refresh("update the endpoint lists", "", change{without: slices.Concat(r.lost, r.drop)})
 	}
-	for _, h := range r.to { // what a run that was cut off has left to do
+	for _, h := range r.to { // finish what an interrupted run left undone
 		if slices.Contains(r.come, h) {
 			continue
 		}
@@ -316,8 +323,8 @@ func (r relocation) plan(v View) Plan {
 	return plan
 }
 
-// strangers reports whether some of those that stay have a voter once newcomers are
-// here, and no Patroni need know any of them.
+// strangers reports whether, once the hosts in here are added, the target hosts have voters
+// and Patroni may know none of them.
 func (r relocation) strangers(v View, here []string) bool {
 	staying := len(here) > 0
 	for _, h := range r.to {
@@ -333,12 +340,12 @@ func (r relocation) strangers(v View, here []string) bool {
 	return staying
 }
 
-// needs are the safeguards before the first change.
+// needs returns the safeguards that are checked before the first change.
 func (r relocation) needs(v View, common []Safeguard) []Safeguard {
 	needs := append(common, inventoryWritable(), everyVoterAnswers(r.lost...))
 	for _, h := range r.come {
 		needs = append(needs, slices.DeleteFunc(newcomerNeeds(v, h), func(s Safeguard) bool {
-			return s.Name == "blank-host" && slices.Contains(r.again, h) // it will be
+			return s.Name == "blank-host" && slices.Contains(r.again, h) // the plan sets the old data aside first
 		})...)
 	}
 	if len(r.lost) == 0 {
@@ -362,7 +369,8 @@ func (r relocation) needs(v View, common []Safeguard) []Safeguard {
 	return append(needs, membersReachable(v, slices.Concat(r.come, r.lost, r.drop)...)...)
 }
 
-// enough: the new set bears a failure, or as many as there are to spare now.
+// enough checks that the target cluster tolerates one failure, or as many as the cluster does
+// now.
 func (r relocation) enough() Safeguard {
 	return Safeguard{Name: "spare", Show: "etcdctl endpoint status --cluster",
 		Risk: "the cluster will tolerate no failure: one more failed member stops all writes",
@@ -374,8 +382,8 @@ func (r relocation) enough() Safeguard {
 		}}
 }
 
-// keepsAsMuch: after the removal something may still fail, or as much as before it or in the
-// end.
+// keepsAsMuch checks that after the removal the cluster tolerates one failure, or as many as
+// before the removal, or as many as the target cluster.
 func (r relocation) keepsAsMuch(id uint64) Safeguard {
 	s := keepsSpare(id)
 	lowers := s.Holds
@@ -389,8 +397,8 @@ func (r relocation) keepsAsMuch(id uint64) Safeguard {
 	return s
 }
 
-// stillLost: a member that goes before anybody comes, because it did not answer,
-// has not come back meanwhile; or it can be spared all the same.
+// stillLost checks that a member that is removed first, because it did not respond, has not
+// come back. If it has, the removal must satisfy keepsAsMuch.
 func (r relocation) stillLost(id uint64) Safeguard {
 	s := r.keepsAsMuch(id)
 	lowers := s.Holds
@@ -406,9 +414,9 @@ func (r relocation) stillLost(id uint64) Safeguard {
 	return s
 }
 
-// lostToAll: a member that goes as a dead one, because it did not answer us, does not
-// answer the others either. Behind a firewall it would be a living one. Its own host tells,
-// or where that is out of reach too, the others' hosts.
+// lostToAll checks that a member that is removed as dead, because it did not respond to
+// etcdrill, is also unreachable for the other members. It may be alive behind a firewall. The
+// check uses the member's own host or, if that is unreachable too, the other members' hosts.
 func lostToAll(name string) Safeguard {
 	return Safeguard{Name: "silent-members", Show: "systemctl status etcd; nc -z HOST PEER_PORT", Risk: "a member that still serves other clients is " +
 		"removed, and the cluster tolerates one failure fewer",
@@ -416,7 +424,7 @@ func lostToAll(name string) Safeguard {
 			m, listed := v.At(name)
 			h, _ := v.Host(name)
 			lives := v.reachedByPeers(name)
-			if h.Reachable() { // what runs there may be another cluster's
+			if h.Reachable() { // the etcd there may belong to another cluster
 				lives = slices.Contains(v.silent(), name) && v.hasOurs(name)
 			}
 			if !listed || v.Alive(m) || !lives {
@@ -426,8 +434,8 @@ func lostToAll(name string) Safeguard {
 		}}
 }
 
-// reachedByPeers reports whether the host of a living voter reaches the peer port of another
-// host.
+// reachedByPeers reports whether the host of any live voter can connect to the peer port of
+// the named host.
 func (v View) reachedByPeers(name string) bool {
 	return slices.ContainsFunc(v.LivingVoters(), func(m Member) bool {
 		h, _ := v.Host(v.HostOf(m))
@@ -436,8 +444,8 @@ func (v View) reachedByPeers(name string) bool {
 	})
 }
 
-// back is the command that takes a relocation back, as long as nobody is gone
-// who would be missed; empty when it only goes forward.
+// back returns the command that rolls a relocation back. It returns "" if no rollback is
+// possible, because old members that it would need are gone.
 func (r relocation) back(v View) string {
 	var old []string
 	for _, m := range v.Voters() {
@@ -455,16 +463,16 @@ func (r relocation) back(v View) string {
 }
 
 const (
-	// copyRate is what a newcomer is expected to receive the database with, in
-	// bytes a second: half of what a link of 1 Gbit/s carries.
+	// copyRate is the expected rate at which a new member receives the database, in bytes per
+	// second: half the capacity of a 1 Gbit/s link.
 	copyRate = 60 << 20
-	// perNewcomer and perRemoval are what steps take besides, over SSH.
+	// perNewcomer and perRemoval are the expected times of the other steps, over SSH.
 	perNewcomer = 8 * time.Second
 	perRemoval  = 6 * time.Second
 )
 
-// copying is the size of the largest database, and how long a newcomer is expected
-// to receive it.
+// copying returns the size of the largest database, and the time that a new member is expected
+// to need to receive it.
 func (v View) copying() (size int64, took time.Duration) {
 	for _, l := range v.Looks {
 		size = max(size, l.DBSize)
@@ -472,7 +480,7 @@ func (v View) copying() (size int64, took time.Duration) {
 	return size, time.Duration(float64(size) / copyRate * float64(time.Second))
 }
 
-// expected tells how long it may take, from the size of the data.
+// expected describes the estimated duration, based on the size of the database.
 func (r relocation) expected(v View) string {
 	size, copying := v.copying()
 	gone := len(r.leave) + len(r.lost) + len(r.drop)
@@ -489,17 +497,20 @@ func counted(n int, what string) string {
 	return fmt.Sprintf("%d %ss", n, what)
 }
 
-// --- who would be left behind ---
+// --- clients that would lose access ---
 
-// noneLeftBehind: nobody is connected to a member that is to go, and to no other. Who was
-// started with its endpoint alone, and never asks for others, would have none left.
+// noneLeftBehind checks that no client is connected only to a member that will be removed. A
+// client that was started with that endpoint alone, and never discovers others, would have no
+// endpoint left.
 //
-// A client is told by its address, and is taken to be connected to all members that it
-// knows, as etcd's own is. Before the last old member goes one that has more connections
-// to that than to any of the new ones is counted too: others behind its address may have
-// followed. That Patroni knows the new ones has a safeguard of its own, and vip-manager is
-// restarted where its list is spent, so PostgreSQL hosts whose files are refreshed are
-// passed over.
+// Clients are identified by address. A client is assumed to connect to every member that it
+// knows, as etcd's own client does. Before the last old member is removed, an address also
+// counts if it has more connections to that member than to any new one, because only some of
+// the clients behind it may have switched.
+//
+// PostgreSQL hosts whose files etcdrill updates are skipped. A separate safeguard checks that
+// Patroni knows the new members, and vip-manager is restarted if none of its endpoints would
+// remain.
 func (r relocation) noneLeftBehind(m Member, name string, last bool) Safeguard {
 	return Safeguard{Name: "stale-clients", Show: "ss -tn state established sport = :2379", Passing: r.clients, Also: slices.Concat(r.leave, r.to),
 		Risk: "these clients have no working endpoint until they are restarted with the new endpoints",
@@ -541,8 +552,8 @@ func (r relocation) noneLeftBehind(m Member, name string, last bool) Safeguard {
 		}}
 }
 
-// callersOf counts who was connected to the clients' port of a host's member when that was
-// asked last, by address: not the member itself, and not us.
+// callersOf counts the connections to the client port of a host's member by source address, as
+// last observed. It excludes connections from the host itself and from etcdrill.
 func (v View) callersOf(name string) map[string]int {
 	h, _ := v.Host(name)
 	f, count := h.Facts, map[string]int{}
@@ -556,8 +567,8 @@ func (v View) callersOf(name string) map[string]int {
 	return count
 }
 
-// lookedAfter reports whether an address is a PostgreSQL host's whose clients of
-// this cluster are refreshed by us.
+// lookedAfter reports whether address belongs to a PostgreSQL host that runs Patroni on this
+// cluster, and whose endpoint lists etcdrill updates.
 func (v View) lookedAfter(address string) bool {
 	for _, p := range v.Wanted.Postgres {
 		facts, err := v.facts(p.Host)
@@ -570,7 +581,7 @@ func (v View) lookedAfter(address string) bool {
 	return false
 }
 
-// targets says what is wrong with a list of hosts that are to have the voters.
+// targets validates a list of target hosts.
 func targets(hosts []string) error {
 	var seen []string
 	if len(hosts) == 1 && hosts[0] == "" {

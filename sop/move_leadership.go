@@ -36,7 +36,8 @@ func (p MoveLeadership) Plan(v View) (Plan, error) {
 			"so no other member can become the leader")
 	}
 	if p.From == "" && p.To == "" {
-		// An election was under way, and whoever has won it may be the one to go.
+		// An election was in progress. Its winner may be the member that the user wants to
+		// move the leadership away from.
 		return Plan{}, refuse("heir", "", "run the same command again, or choose the new leader: -to=HOST", "the cluster had no leader when it was checked")
 	}
 	from, until := p.From, leadsElsewhere(p.From)
@@ -57,7 +58,7 @@ func (p MoveLeadership) Plan(v View) (Plan, error) {
 	}.ifOpen(v), nil
 }
 
-// voter refuses a host that has no vote, and so can never lead.
+// voter refuses a target host without a voter, because only a voter can become the leader.
 func (p MoveLeadership) voter(v View) error {
 	const hint = "to list the members: status"
 	if err := validHost(p.To); err != nil {
@@ -89,7 +90,7 @@ func (p MoveLeadership) heir(from string) Safeguard {
 	return s
 }
 
-// to is where the leadership is to go, if that was said.
+// to returns the transferee's host, or nil if none was specified.
 func (p MoveLeadership) to() []string {
 	if p.To == "" {
 		return nil
@@ -97,7 +98,7 @@ func (p MoveLeadership) to() []string {
 	return []string{p.To}
 }
 
-// leadsOn holds when every living voter names one on these hosts as the leader.
+// leadsOn holds when all live voters agree that the leader is on one of these hosts.
 func leadsOn(names ...string) Condition {
 	return func(v View) error {
 		if err := v.agreed(); err != nil {
@@ -110,7 +111,8 @@ func leadsOn(names ...string) Condition {
 	}
 }
 
-// closeBehind holds for a voter that can take the leadership over at once.
+// closeBehind returns an error if a voter lags too far behind to become the leader
+// immediately.
 func closeBehind(v View, m Member) error {
 	var head uint64
 	for _, o := range v.LivingVoters() {

@@ -18,8 +18,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-// readAdmin reads what the admin host keeps. While a run polls, nobody but the
-// run itself changes it.
+// readAdmin reads the state that is stored on the admin host. Polls use a cached copy, because
+// only the run itself changes that state while it polls.
 func (s *Site) readAdmin(ctx context.Context, v *View, scope Scope) {
 	s.adminMu.Lock()
 	defer s.adminMu.Unlock()
@@ -64,7 +64,7 @@ func (s *Site) readAdmin(ctx context.Context, v *View, scope Scope) {
 	a.Binary, a.Utility = s.localBinaries(ctx, v.Wanted)
 	a.Restoring, a.lostAuth = s.restoring(), s.readLostAuth()
 	if a.Removed, a.Added, a.Begun = last.Removed, last.Added, last.Begun; a.Removed == nil {
-		a.Removed, a.Added, a.Begun = s.past() // what was before this run
+		a.Removed, a.Added, a.Begun = s.past() // read once: the history before this run
 	}
 	a.Connections = s.ownEnds()
 	a.Debts, a.Clients = s.debts(), s.clientRecord()
@@ -79,7 +79,8 @@ func (s *Site) readIssued(a *AdminView, name string) {
 		return
 	}
 	if err == nil {
-		// A run that was cut off between the two leaves the key of another.
+		// A run that was interrupted between writing the key and the certificate leaves a
+		// mismatched pair.
 		err = p.Matches()
 	}
 	if err != nil {
@@ -94,7 +95,7 @@ func (s *Site) readIssued(a *AdminView, name string) {
 	}
 }
 
-// certNames are the members that certificates were issued for.
+// certNames returns the names of the members for which certificates were issued.
 func (s *Site) certNames() []string {
 	paths := inside(filepath.Dir(s.PKI.CertPath("")), "*.crt")
 	for i, p := range paths {
@@ -103,8 +104,8 @@ func (s *Site) certNames() []string {
 	return paths
 }
 
-// inside gives the paths below a directory that match a pattern, sorted. The
-// directory's own name is none, whatever is in it.
+// inside returns the sorted paths below dir that match pattern. Glob characters in dir have no
+// special meaning.
 func inside(dir, pattern string) []string {
 	names, err := fs.Glob(os.DirFS(dir), pattern)
 	if err != nil {
@@ -123,7 +124,7 @@ func (s *Site) idPathOf(group string) string { return filepath.Join(s.State, "cl
 
 func (s *Site) rememberedID() uint64 { return idIn(s.idPath()) }
 
-// rememberedIDs are those of the clusters of all groups that were met from here.
+// rememberedIDs returns the cluster IDs that this admin host has recorded, for all groups.
 func (s *Site) rememberedIDs() []uint64 {
 	var ids []uint64
 	for _, path := range inside(s.State, "cluster-id.*") {
@@ -151,8 +152,8 @@ func (s *Site) remember(id uint64) error {
 	return nil
 }
 
-// noteIn writes down what later runs are to know, with a line end, whole or not at all:
-// where the disk is full, what was there stays.
+// noteIn atomically writes content and a newline to a state file for later runs. If the disk
+// is full, the old content is kept.
 func (s *Site) noteIn(path string, content []byte) error {
 	if err := MakeStateDir(s.State); err != nil {
 		return err
@@ -165,8 +166,8 @@ func (s *Site) noteIn(path string, content []byte) error {
 	return os.Rename(part, path)
 }
 
-// forget says that there is no cluster any more, nor one that is being restored: the
-// next restore is another one, with a token of its own.
+// forget records that the cluster no longer exists, and that no restore is in progress. The
+// next restore starts from the beginning, with a new token.
 func (s *Site) forget() error {
 	if r := s.restoring(); r != nil && !r.Done {
 		r.Done = true
@@ -192,7 +193,8 @@ func RunName(began time.Time, p Procedure) string {
 // RunStamp formats a time for the names of runs and snapshots, so that they sort by time.
 func RunStamp(t time.Time) string { return t.UTC().Format("20060102T150405.000Z") }
 
-// BeginRun opens the journal of a run, and lets runs/latest point to it.
+// BeginRun opens the journal of a run, and points the symlink runs/latest to the run's
+// directory.
 func (s *Site) BeginRun(run string) (*FileJournal, error) {
 	dir := filepath.Join(s.RunsDir(), run)
 	if err := errors.Join(MakeStateDir(s.State), os.MkdirAll(dir, 0o700)); err != nil {
@@ -202,7 +204,7 @@ func (s *Site) BeginRun(run string) (*FileJournal, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The link is a convenience: without it the directories still sort by time.
+	// The link is only a convenience: the directories also sort by time.
 	fresh := filepath.Join(dir, "latest")
 	if os.Symlink(run, fresh) == nil {
 		_ = os.Rename(fresh, filepath.Join(s.RunsDir(), "latest"))
@@ -210,12 +212,12 @@ func (s *Site) BeginRun(run string) (*FileJournal, error) {
 	return file, nil
 }
 
-// RunsDir is where the journals of runs are kept, one directory each.
+// RunsDir returns the directory of the journals. It has one subdirectory for each run.
 func (s *Site) RunsDir() string { return filepath.Join(s.State, "runs") }
 
-// past reads from the journals which hosts were removed from here, which adds
-// were begun, and which procedures. Runs on another cluster, of another group or
-// of an earlier time, do not count.
+// past reads from this admin host's journals which hosts were removed, which additions were
+// started, and which procedures were started. It ignores runs on other clusters: those of
+// other groups, and earlier clusters of this group.
 func (s *Site) past() (removed, added map[string]time.Time, begun []string) {
 	removed, added = map[string]time.Time{}, map[string]time.Time{}
 	own := s.rememberedID()
@@ -237,7 +239,7 @@ func (s *Site) past() (removed, added map[string]time.Time, begun []string) {
 			if name, ok := strings.CutPrefix(r.Procedure, "addMember "); ok {
 				added[name] = r.Time
 			}
-			// Of those who move several members it is the single act that tells.
+			// For procedures that move several members, the individual action names the host.
 			switch {
 			case r.ActHost == "": // a member whose host is unknown
 			case r.ActKind == ActAddLearner:
@@ -250,8 +252,7 @@ func (s *Site) past() (removed, added map[string]time.Time, begun []string) {
 	return removed, added, begun
 }
 
-// clusterOfRun reads from a journal which cluster the run was about; zero when it
-// does not say.
+// clusterOfRun returns the cluster ID in the records of a run, or zero if they have none.
 func clusterOfRun(records []Record) uint64 {
 	for _, r := range records {
 		if id, err := strconv.ParseUint(r.Cluster, 16, 64); err == nil {

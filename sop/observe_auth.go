@@ -66,7 +66,7 @@ func (s *Site) observeAuthMode(ctx context.Context, v, last View, scope Scope) a
 	return was
 }
 
-// isOurs reports whether a look is at a host of the inventory's group.
+// isOurs reports whether l is an observation of a host in the inventory's group.
 func (v View) isOurs(l Look) bool {
 	_, wanted := v.Wanted.Host(l.Host)
 	return wanted
@@ -152,7 +152,7 @@ func (s *Site) membersPassword(ctx context.Context, v View) (string, error) {
 	return found[0], nil
 }
 
-// tryRoot logs in at the first voter that has answered, if only to turn us away.
+// tryRoot logs in at the first voter that has responded, even if it denied the request.
 func (s *Site) tryRoot(ctx context.Context, v View, password string) error {
 	err := errors.New("no voter answers")
 	for _, l := range v.Looks {

@@ -21,9 +21,9 @@ import (
 // its v2 store instead; from 3.6 on, it uses this one. An upgrade exposes any difference
 // between them.
 type Stored struct {
-	Members []StoredMember // by ID
-	Auth    bool           // authentication is on
-	Problem string         // why it could not be read; empty when it could
+	Members []StoredMember // sorted by ID
+	Auth    bool           // authentication is enabled
+	Problem string         // why the backend could not be read; empty on success
 }
 
 // A StoredMember is an entry of a Stored list.
@@ -33,8 +33,8 @@ type StoredMember struct {
 	Learner bool
 }
 
-// stored reads the backend of a member, which it sends as a snapshot. What is
-// read is not kept.
+// stored downloads a snapshot from a member and reads the member list in it. The snapshot is
+// not kept.
 func (s *Site) stored(ctx context.Context, c Etcd, size int64) *Stored {
 	ctx, stop := context.WithTimeout(ctx, s.Deadlines[Saving])
 	defer stop()
@@ -66,12 +66,12 @@ func (s *Site) readStored(ctx context.Context, c Etcd, size int64) (*Stored, err
 	return storedIn(f)
 }
 
-// scratch is a file for a whole database, beside what the admin host keeps: a directory
-// for temporary files may be in memory. It has no name any more, so that nothing of the
-// keys is left behind, whatever ends us.
+// scratch creates a temporary file for a whole database in the admin host's state directory,
+// because the system's temporary directory may be in memory. The file is unlinked immediately,
+// so that no keys stay on disk however the process exits.
 func (s *Site) scratch(size int64) (*os.File, error) {
 	dir := s.State
-	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) { // nothing was changed from here yet
+	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) { // no run has changed anything from here yet
 		dir = filepath.Dir(dir)
 	}
 	if s.Free != nil {
@@ -130,8 +130,8 @@ func storedIn(f *os.File) (*Stored, error) {
 	return &found, nil
 }
 
-// differs says how a stored member list differs from the one that is told; nil
-// when they are the same.
+// differs returns an error that describes how the stored member list differs from the reported
+// one, or nil if they are equal.
 func (s Stored) differs(told []Member) error {
 	for _, m := range s.Members {
 		t, ok := find(told, m.ID)

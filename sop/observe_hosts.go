@@ -12,8 +12,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// hostsOf lists the machines that a look is about: the group's, the
-// references', and the subject.
+// hostsOf lists the hosts to observe: the group's hosts, the procedure's subjects, the hosts
+// with endpoint lists, and the hosts of the last observation.
 func hostsOf(v View, scope Scope, last View) []inventory.Host {
 	hosts := slices.Clone(v.Wanted.Hosts)
 	listed := map[string]bool{"": true}
@@ -78,14 +78,15 @@ func (s *Site) lookAtHost(ctx context.Context, v View, spec inventory.Host, scop
 	}
 	if l.TLS {
 		q.Files, q.Sums = append(q.Files, l.CA, l.Cert), []string{l.Key}
-		if v.Admin.CA == "" { // before one is made
+		if v.Admin.CA == "" { // only needed before a CA is created
 			q.Files = append(q.Files, config.InfraCAPath)
 		}
 	}
 	if l.Form == config.Env {
 		q.Files = append(q.Files, l.PackagedUnitPath(), startBlockPath(l))
 	}
-	// What costs a host most to find out, and no step of ours changes.
+	// Facts that are expensive to collect, and that no step changes, are usually reused from
+	// the last observation.
 	last := s.last()
 	known, _ := last.Host(spec.Name)
 	client := onlyClient(v, spec.Name, scope, last)
@@ -95,7 +96,7 @@ func (s *Site) lookAtHost(ctx context.Context, v View, spec inventory.Host, scop
 		q.Ports, q.Users, q.Etcd = []int{spec.ClientPort, spec.PeerPort}, []string{l.User}, l.Binary
 		q.Addrs = isName(spec.Name)
 	}
-	if !client && (scope.Trust || slices.Contains(scope.Also, spec.Name)) { // the kernel goes through a table as large as its memory allows
+	if !client && (scope.Trust || slices.Contains(scope.Also, spec.Name)) { // expensive: the kernel scans a table whose size grows with its memory
 		q.Callers = []int{spec.ClientPort}
 	}
 	if spec.DataDir == kubeadmDataDir && !client {
@@ -113,7 +114,7 @@ func (s *Site) lookAtHost(ctx context.Context, v View, spec inventory.Host, scop
 		q.Globs = append(q.Globs, snapFiles(spec))
 	}
 	if u := known.Facts.Units[l.Unit]; scope.AllHosts && !client && (u.Active == "failed" || u.Active == "activating") {
-		q.Journals = []string{l.Unit} // it says why etcd exits
+		q.Journals = []string{l.Unit} // the log shows why etcd exits
 	}
 	if scope.Logs && !client {
 		q.Globs, q.Dirs = append(q.Globs, walFiles(spec)...), append(q.Dirs, replayDir(spec))
@@ -154,7 +155,7 @@ func (s *Site) lookAtHost(ctx context.Context, v View, spec inventory.Host, scop
 	}
 	patience := s.Deadlines[Inspecting]
 	if len(q.Dial) > 0 || len(q.TLS) > 0 {
-		patience *= 2 // the host itself waits for peers that do not answer
+		patience *= 2 // the host waits for peers that do not respond
 	}
 	whole := ctx
 	ctx, stop := context.WithTimeout(ctx, patience)
@@ -205,7 +206,7 @@ func (s *Site) lookAtHost(ctx context.Context, v View, spec inventory.Host, scop
 	}
 	hv.Facts, hv.Shakes = facts, shaken(known.Shakes, shakes, facts.Handshakes)
 	if !facts.Clock.IsZero() {
-		// The answer is somewhere between question and receipt.
+		// The host read its clock at some time between the request and the response.
 		switch {
 		case facts.Clock.Before(asked):
 			hv.Skew = facts.Clock.Sub(asked)

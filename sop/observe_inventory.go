@@ -19,16 +19,16 @@ import (
 type InventoryFile struct {
 	Path     string
 	Content  []byte // nil for a directory
-	Edit     string // edit, patch or none: what to do with it
-	Unwrites string // why it cannot be written; empty when it can
+	Edit     string // how to apply changes: edit, patch or none
+	Unwrites string // why it is not writable; empty if it is
 	Faults   []string
-	Warnings []inventory.Finding // notes too
+	Warnings []inventory.Finding // includes notes
 
 	unresolved []string // those Faults that leave a value unknown
 	loaded     *loadedInventory
 }
 
-// A loadedInventory is one reading of the inventory, with what follows from it.
+// A loadedInventory is a parsed inventory, with the values derived from it.
 type loadedInventory struct {
 	inv      *inventory.Inventory
 	group    *inventory.Group
@@ -41,13 +41,13 @@ type newMemberKey struct {
 	seq  int
 }
 
-// newMember is what the inventory would say of a host that it does not have yet.
+// A newMember is the entry that the inventory would have for a host that it does not list yet.
 type newMember struct {
 	inventory.Host
-	faults []inventory.Finding // that it would add
+	faults []inventory.Finding // errors that adding the host would introduce
 }
 
-// source is the inventory itself. A View that no Site has made has only Content.
+// source returns the parsed inventory. A View that was not created by a Site has only Content.
 func (f InventoryFile) source() (*inventory.Inventory, error) {
 	if f.loaded != nil {
 		return f.loaded.inv, nil
@@ -91,7 +91,7 @@ func (s *Site) fillInventory(ctx context.Context, v *View, scope Scope) error {
 	v.Inventory = InventoryFile{Path: s.Inventory, Content: loaded.inv.Bytes(), Edit: cmp.Or(s.Edit, "edit"), loaded: loaded}
 	v.Inventory.add(loaded.findings)
 	if last.Inventory.loaded != nil && len(last.Inventory.unresolved) == 0 && len(v.Inventory.unresolved) > 0 {
-		// A plan that is under way must not go on with defaults in their place.
+		// A running plan must not continue with defaults in place of the unknown values.
 		return fmt.Errorf("the inventory has changed and now has unknown values: %s", strings.Join(v.Inventory.unresolved, "; "))
 	}
 	least := loaded.group.NextSeq()
@@ -113,7 +113,7 @@ func (s *Site) fillInventory(ctx context.Context, v *View, scope Scope) error {
 	return nil
 }
 
-// currentInventory gives the known inventory, unless its files have changed.
+// currentInventory returns known, or reloads the inventory if its files have changed.
 func (s *Site) currentInventory(ctx context.Context, known *loadedInventory) (*loadedInventory, error) {
 	var inv *inventory.Inventory
 	var err error
@@ -139,9 +139,9 @@ func (s *Site) currentInventory(ctx context.Context, known *loadedInventory) (*l
 	return &loadedInventory{inv: inv, group: g, findings: inv.Lint(s.Group)}, nil
 }
 
-// settledInventory reads an inventory that has changed. An editor that saves a file
-// takes it away for a moment, or has written a part of it, so a change that is not
-// this run's own is read until it stays.
+// settledInventory reloads an inventory that has changed. While an editor saves a file, the
+// file may be missing or incomplete for a moment. So unless this run made the change, the
+// inventory is reloaded until it is stable.
 func (s *Site) settledInventory(ctx context.Context, known *inventory.Inventory) (*inventory.Inventory, error) {
 	const pause, most = 50 * time.Millisecond, 40
 	s.mu.Lock()
@@ -163,9 +163,9 @@ func (s *Site) settledInventory(ctx context.Context, known *inventory.Inventory)
 	return inv, err
 }
 
-// newcomer gives what the inventory would say of a host if it were added. Unless its
-// host_vars give it an etcd_seq, it gets one that nobody had: neither the inventory,
-// nor a member, nor a certificate, nor a host that is named before it.
+// newcomer returns the entry that the inventory would have for a host if it were added. Unless
+// its host_vars set etcd_seq, the host gets a number that is not used by the inventory, a
+// member, a certificate, or an earlier host of the same command.
 func (s *Site) newcomer(ctx context.Context, loaded *loadedInventory, name string, seq int) (newMember, error) {
 	g := loaded.group
 	if h, ok := g.Host(name); ok && h.HasSeq {
@@ -185,29 +185,31 @@ func (s *Site) newcomer(ctx context.Context, loaded *loadedInventory, name strin
 	for _, m := range members {
 		used(m.Name)
 	}
-	// Where the inventory is ours to edit, it has the number before a certificate
-	// does; a certificate without it is of an earlier member on that host.
+	// If etcdrill edits the inventory, it records the number there before it issues a
+	// certificate. A certificate with an unrecorded number then belongs to an earlier member
+	// on that host.
 	there, pending := memberAt(members, g.PeerURL(inventory.Host{Name: name, PeerPort: g.PeerPort}))
 	pending = pending && s.Edit != "" && s.Edit != "edit"
-	// What somebody else has signed for this host is meant for it, and the number
-	// with it; else each certificate that comes would ask for another.
+	// A certificate that an external CA has signed for this host is meant for it, so its
+	// number is reused. Otherwise each new certificate would raise the number, and require
+	// another certificate.
 	if _, err := s.PKI.Load(); errors.Is(err, pki.ErrHalfCA) {
 		pending = true
 	}
 	for _, n := range s.certNames() {
 		if own, ok := s.issuedTo(n, g.Cluster, name); ok && pending {
-			seq = own // it is being added, and the number is its own
+			seq = own // the host is being added, and already has this number
 			break
 		}
 		used(n)
 	}
 	if own, ok := numbered(there.Name); ok {
-		seq = own // it was added from another admin host, and bears its number
+		seq = own // added from another admin host; the member's name has the number
 	}
 	return loaded.plan(ctx, name, seq)
 }
 
-// plan resolves a host as a member with a number.
+// plan resolves the inventory's settings for a host as a member with the etcd_seq seq.
 func (l *loadedInventory) plan(ctx context.Context, name string, seq int) (newMember, error) {
 	if m, ok := l.planned.Load(newMemberKey{name, seq}); ok {
 		return m.(newMember), nil
@@ -215,7 +217,7 @@ func (l *loadedInventory) plan(ctx context.Context, name string, seq int) (newMe
 	inv, err := l.inv.Plan(ctx, l.group.Name, name, seq)
 	if ctx.Err() != nil {
 		return newMember{}, ctx.Err()
-	} else if err != nil { // it is no name of a host, which the procedure refuses
+	} else if err != nil { // not a valid host name; the procedure refuses it
 		inv = l.inv
 	}
 	m := newMember{Host: inv.Host(name)}
@@ -232,7 +234,8 @@ func (l *loadedInventory) plan(ctx context.Context, name string, seq int) (newMe
 	return m, nil
 }
 
-// issuedTo gives the etcd_seq under which a certificate was issued to a host.
+// issuedTo returns the etcd_seq in a member name, if that member's certificate was issued to
+// host.
 func (s *Site) issuedTo(member, cluster, host string) (int, bool) {
 	p, err := s.PKI.LoadPair(member)
 	if err != nil {

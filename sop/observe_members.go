@@ -52,14 +52,15 @@ func (s *Site) askAll(ctx context.Context, targets []target, scope Scope) []Look
 	return looks
 }
 
-// hashable is how large a backend may be for its hash to be computed, which etcd does
-// while writes wait: 80 to 90 ms for 300 MB, and seconds for as many small keys as make
-// a gibibyte. Under CORRUPT there are none to wait, and everything depends on it.
+// hashable is the largest backend for which a hash is computed. Writes block while etcd
+// computes it: for 80 to 90 ms with 300 MB, and for seconds with a gibibyte of small keys. The
+// limit does not apply under a CORRUPT alarm, when there are no writes to block and the hash
+// is essential.
 const hashable = 128 << 20
 
-// askMore asks voters what is too dear to ask of every member at every look.
-// What has a member read its whole database is asked of one at a time: all of
-// them at once would stop the writes of a large cluster.
+// askMore sends voters the queries that are too expensive for every observation. Queries that
+// read the whole database go to one voter at a time, because running them on all voters at
+// once would stall the writes of a large cluster.
 func (s *Site) askMore(ctx context.Context, v *View, scope Scope) {
 	user := scope.AllHosts && s.User != ""
 	if !scope.Hash && !scope.Who && !user && !scope.Disks && !scope.Stored && !scope.Compacted && !scope.Serving && !scope.Auth {
@@ -77,7 +78,7 @@ func (s *Site) askMore(ctx context.Context, v *View, scope Scope) {
 		wg.Go(func() { s.askMoreOf(ctx, l, scope, user, large, reading) })
 	}
 	wg.Wait()
-	if scope.Auth || scope.Who && v.authMode.on { // of the first that tells
+	if scope.Auth || scope.Who && v.authMode.on { // use the first voter that responds
 		for _, l := range voters {
 			if c, err := s.conn(ctx, l.Endpoint); err == nil {
 				asking, stop := context.WithTimeout(ctx, s.Deadlines[Looking])
@@ -101,7 +102,7 @@ func (s *Site) askMore(ctx context.Context, v *View, scope Scope) {
 	}
 }
 
-// askMoreOf asks one voter. Whoever has the baton lets it read its database.
+// askMoreOf queries one voter. It holds reading while the voter reads its database.
 func (s *Site) askMoreOf(ctx context.Context, l *Look, scope Scope, user, large bool, reading baton) {
 	c, err := s.conn(ctx, l.Endpoint)
 	if err != nil {
@@ -131,10 +132,10 @@ func (s *Site) askMoreOf(ctx context.Context, l *Look, scope Scope, user, large 
 		l.Denied = cmp.Or(l.Denied, s.denied(ctx, l.Endpoint, c))
 	}
 	if scope.Disks {
-		l.Fsync, _ = c.Fsync(ctx) // told only where it is known
+		l.Fsync, _ = c.Fsync(ctx) // optional: reported only if available
 	}
 	if scope.Compacted && !l.Hashed {
-		l.Compacted, _ = c.Compacted(ctx) // else it is none
+		l.Compacted, _ = c.Compacted(ctx) // zero on error
 	}
 	if scope.Serving {
 		if cert, err := c.Served(ctx); err == nil {
@@ -146,7 +147,7 @@ func (s *Site) askMoreOf(ctx context.Context, l *Look, scope Scope, user, large 
 	}
 }
 
-// ask asks one member for what it knows, none of which needs a quorum.
+// ask queries one member for its status and member list. Neither needs a quorum.
 func (s *Site) ask(ctx context.Context, t target, scope Scope) Look {
 	l := Look{Endpoint: t.endpoint, Host: t.host}
 	patience := s.Deadlines[Looking]
@@ -154,7 +155,7 @@ func (s *Site) ask(ctx context.Context, t target, scope Scope) Look {
 	missed, slow := s.slow[t.endpoint]
 	last := s.lastView
 	s.mu.Unlock()
-	if slow && !scope.AllHosts { // a poll does not wait for it each time
+	if slow && !scope.AllHosts { // do not wait the full timeout at every poll
 		patience = missed.next(patience)
 		const again = 2 * time.Second
 		i := slices.IndexFunc(last.Looks, func(o Look) bool { return o.Endpoint == t.endpoint })
@@ -168,7 +169,7 @@ func (s *Site) ask(ctx context.Context, t target, scope Scope) Look {
 	fail := func(err error) Look {
 		l.Problem = Explain(err)
 		if refusesUser(err) {
-			l.Denied = l.Problem // with auth on, 3.6.9 and newer tell nothing at all
+			l.Denied = l.Problem // with authentication enabled, 3.6.9 and newer deny even Status
 		}
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			s.miss(t.endpoint, patience)
@@ -212,7 +213,7 @@ func (s *Site) ask(ctx context.Context, t target, scope Scope) Look {
 			l.Alarms = append(l.Alarms, e)
 		}
 	}
-	slices.Sort(l.Alarms) // etcd tells them in any order
+	slices.Sort(l.Alarms) // etcd returns them in any order
 	if !l.Learner {
 		list, err := members()
 		switch {
@@ -226,7 +227,7 @@ func (s *Site) ask(ctx context.Context, t target, scope Scope) Look {
 		}
 	}
 	if s.target != "" && !l.Learner {
-		l.Cluster, _ = c.ClusterVersion(ctx) // where it is not told, the form of the backend tells
+		l.Cluster, _ = c.ClusterVersion(ctx) // if this fails, the storage version is used
 	}
 	l.Took = s.Now().Sub(began)
 	return l
@@ -234,7 +235,7 @@ func (s *Site) ask(ctx context.Context, t target, scope Scope) Look {
 
 func byID(a, b Member) int { return cmp.Compare(a.ID, b.ID) }
 
-// membersOf is etcd's own list as ours, by ID.
+// membersOf converts etcd's member list, and sorts it by ID.
 func membersOf(list []*pb.Member) []Member {
 	var all []Member
 	for _, m := range list {
@@ -244,9 +245,9 @@ func membersOf(list []*pb.Member) []Member {
 	return all
 }
 
-// denied says why the user that c comes with may not administer the cluster;
-// nothing when he may. A list of members is told to every user; a hash to none
-// but root, and at a revision that is yet to come it costs nothing.
+// denied returns the reason why c's user may not administer the cluster, or "" if it may. It
+// calls HashKV, because every user may list the members but only root may request a hash. A
+// request for a future revision costs nothing.
 func (s *Site) denied(ctx context.Context, endpoint string, c Etcd) string {
 	if _, err := c.HashKV(ctx, math.MaxInt64); refusesUser(err) {
 		s.loginNext(endpoint, c, err)
@@ -255,23 +256,25 @@ func (s *Site) denied(ctx context.Context, endpoint string, c Etcd) string {
 	return ""
 }
 
-// refusesUser: etcd wants another user, or one at all.
+// refusesUser reports whether err means that etcd requires a user, or a different user.
 func refusesUser(err error) bool {
 	return is(err, rpctypes.ErrUserEmpty, rpctypes.ErrUserNotFound, rpctypes.ErrAuthFailed, rpctypes.ErrInvalidAuthToken, rpctypes.ErrPermissionDenied)
 }
 
-// loginNext has the next call to a member log in where it says that we came without a
-// user, or as the one that our certificate names. The connection is from before it had heard that authentication is on, which
-// a follower may hear later than whoever turned it on.
+// loginNext makes the next call to a member log in, if err shows that the call had no user, or
+// only the user in the client certificate. Such a connection was made before the member knew
+// that authentication is enabled. A follower may learn that later than the client that enabled
+// it.
 func (s *Site) loginNext(endpoint string, c Etcd, err error) {
 	if s.User != "" && is(err, rpctypes.ErrUserEmpty, rpctypes.ErrUserNotFound) {
-		_ = s.hangUp(endpoint, c) // nothing was written through it
+		_ = s.hangUp(endpoint, c) // nothing was written through this connection
 	}
 }
 
-// hash asks for the hash at the last compacted revision, and of a large database for the
-// one before that: etcd tells it where a compaction to there has left it behind, and else
-// refuses at once instead of reading the database (server/storage/mvcc, hashByRev).
+// hash requests the hash at the last compacted revision. For a large database it requests the
+// revision before that. etcd returns that hash if a compaction to that revision has cached it,
+// and otherwise fails immediately instead of reading the database (server/storage/mvcc,
+// hashByRev).
 func (s *Site) hash(ctx context.Context, c Etcd, l *Look, large bool) {
 	to := l.Compacted
 	if large {
@@ -296,15 +299,15 @@ func (s *Site) hash(ctx context.Context, c Etcd, l *Look, large bool) {
 	}
 }
 
-// A miss is a look that an endpoint let wait in vain.
+// A miss records that a query of an endpoint timed out.
 type miss struct {
 	at       time.Time
-	patience time.Duration // that it was given
+	patience time.Duration // the timeout that expired
 }
 
-// next is how long a poll waits for the same endpoint: a quarter of all patience, and
-// twice as long each time until it is all again. One that is only slow is not
-// taken for dead for good.
+// next returns the timeout for the next poll of the same endpoint. It starts at a quarter of
+// the full timeout and doubles each time until it reaches the full timeout, so a member that
+// is only slow is not treated as dead forever.
 func (m miss) next(all time.Duration) time.Duration {
 	if m.patience >= all {
 		return all / 4
@@ -321,7 +324,7 @@ func (s *Site) miss(endpoint string, patience time.Duration) {
 	s.slow[endpoint] = miss{s.Now(), patience}
 }
 
-// met says that an endpoint answers in time, be it that nobody is there.
+// met records that a query of an endpoint ended in time, even if with an error.
 func (s *Site) met(endpoint string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -354,7 +357,8 @@ func (s *Site) conn(ctx context.Context, endpoint string) (Etcd, error) {
 	return c, nil
 }
 
-// login gives a token of our user by way of any voter that answered last.
+// login returns an authentication token for the Site's user, from any voter that responded in
+// the last observation.
 func (s *Site) login(ctx context.Context) (string, error) {
 	err := errors.New("no voter answers")
 	for _, endpoint := range s.living() {
@@ -374,8 +378,8 @@ func (s *Site) login(ctx context.Context) (string, error) {
 	return "", err
 }
 
-// admitted dials a member anew that was a learner when it was dialled and is
-// none any more, so that it takes our login.
+// admitted reconnects to a member that was a learner when it was dialed and has since been
+// promoted, so that the connection can log in.
 func (s *Site) admitted(ctx context.Context, endpoint string, c Etcd) (Etcd, error) {
 	if err := s.hangUp(endpoint, c); err != nil {
 		return nil, err
@@ -383,7 +387,7 @@ func (s *Site) admitted(ctx context.Context, endpoint string, c Etcd) (Etcd, err
 	return s.conn(ctx, endpoint)
 }
 
-// hangUp closes a connection, so that the next call to the member dials it anew.
+// hangUp closes a connection, so that the next call to the member reconnects.
 func (s *Site) hangUp(endpoint string, c Etcd) error {
 	s.mu.Lock()
 	if s.conns[endpoint] == c {
@@ -393,10 +397,9 @@ func (s *Site) hangUp(endpoint string, c Etcd) error {
 	return c.Close()
 }
 
-// membership asks a voter for the list with a quorum's word, and falls back to
-// the list of the member with the highest term. The leader is asked first: a follower
-// whose disk hangs names it too, and would be waited for in vain until all patience
-// is spent.
+// membership requests a linearizable member list from a voter, and falls back to the list of
+// the member with the highest term. The leader is queried first. A follower with a hung disk
+// still reports a leader, and querying it would use up the whole timeout.
 func (s *Site) membership(ctx context.Context, looks []Look, cluster uint64) ([]Member, bool) {
 	var best *Look
 	ctx, stop := context.WithTimeout(ctx, s.Deadlines[Looking])

@@ -16,33 +16,33 @@ import (
 // programs there, so after an action that changes one file, only that file is checked. A
 // step with safeguards observes the whole host again.
 type Glimpse struct {
-	Files []string // to read
-	Sums  []string // secrets
+	Files []string // files to read
+	Sums  []string // secret files, of which only the checksum is read
 	Dirs  []string
 	Globs []string
-	Unit  bool // and what systemd says of etcd's unit
+	Unit  bool // also query systemd for the state of etcd's unit
 }
 
 // glimpse is the part of its host that a step has to observe to see that it is done; nil for
 // the whole host.
 func (s Step) glimpse(v View) *Glimpse { return cmp.Or(s.Sees, glimpseOf(s.Act, v.layout())) }
 
-// glimpseOf is what to look at after an act that changes so little that nothing
-// else has to be looked at; nil for all others.
+// glimpseOf returns what to observe after an action that changes only a known part of a host.
+// It returns nil for all other actions.
 func glimpseOf(a Act, l config.Layout) *Glimpse {
 	g := traitsOf(a).changed
 	if g == nil {
 		return nil
 	}
-	for _, f := range g.Files { // systemd tells that its files are newer than what it has read
+	for _, f := range g.Files { // systemd reports whether a unit's files have changed since it read them
 		g.Unit = g.Unit || f == l.UnitPath() || path.Dir(f) == l.JoinDropInDir()
 	}
 	return g
 }
 
-// glimpseAt looks at a part of a host that was looked at before. It says no
-// where that is not enough: the host has not been seen yet or could not be,
-// something of what is asked was not asked for before, or it has been booted.
+// glimpseAt observes a part of a host that was observed before. It returns false if a full
+// observation is needed: the host has not been observed yet or was unreachable, g includes
+// something that was not queried before, or the host has rebooted.
 func (s *Site) glimpseAt(ctx context.Context, v View, spec inventory.Host, g Glimpse) (HostView, bool) {
 	known, ok := s.last().Host(spec.Name)
 	if !ok || !known.Reachable() || known.Taken.IsZero() || !knows(known.Facts, g) {
@@ -67,21 +67,21 @@ func (s *Site) glimpseAt(ctx context.Context, v View, spec inventory.Host, g Gli
 	hv.Facts.Files = kept(known.Facts.Files, facts.Files)
 	hv.Facts.Dirs = kept(known.Facts.Dirs, facts.Dirs)
 	hv.Facts.Units = kept(known.Facts.Units, facts.Units)
-	// What is not there is not in the answer.
+	// Missing files are absent from the response, so drop their old entries.
 	hv.Facts.Sums = kept(without(known.Facts.Sums, g.Sums), facts.Sums)
 	hv.Facts.Globs = kept(without(known.Facts.Globs, g.Globs), facts.Globs)
 	return hv, true
 }
 
-// knows reports whether all that a Glimpse asks for was asked for before. Sums
-// and globs of files that are not there are in no answer.
+// knows reports whether everything in a Glimpse was queried before. It does not check sums and
+// globs, because a response omits them for missing files.
 func knows(f host.Facts, g Glimpse) bool {
 	return !slices.ContainsFunc(g.Files, func(p string) bool { _, ok := f.Files[p]; return !ok }) &&
 		!slices.ContainsFunc(g.Dirs, func(p string) bool { _, ok := f.Dirs[p]; return !ok }) &&
 		(!g.Unit || len(f.Units) > 0)
 }
 
-// kept is what is known after a look that did not ask about all.
+// kept merges the result of a partial observation into the known facts.
 func kept[T any](known, asked map[string]T) map[string]T {
 	if len(asked) == 0 {
 		return known
@@ -94,7 +94,7 @@ func kept[T any](known, asked map[string]T) map[string]T {
 	return all
 }
 
-// without is what is known, but for what was asked about.
+// without returns a copy of known without the keys in asked.
 func without[T any](known map[string]T, asked []string) map[string]T {
 	rest := maps.Clone(known)
 	for _, k := range asked {

@@ -10,14 +10,14 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// status and -plan do without root, and root alone may see some of what
-// conditions ask about. What could not be seen is neither so nor not so: it is
-// told as not known, and a run looks at it before it changes anything.
+// status and -plan work without root, but some facts that conditions need are visible only to
+// root. Such a fact is treated as neither true nor false. It is reported as unknown, and a run
+// checks it before it changes anything.
 
 // Hidden is the error for a fact that could not be observed without root privileges.
 type Hidden struct {
 	Host string
-	Path string // what could not be seen
+	Path string // the path that could not be read
 }
 
 // Error names the path and the host.
@@ -30,13 +30,14 @@ func isHidden(err error) bool {
 	return errors.As(err, &h)
 }
 
-// lacksRights reads the problem that a host tells of a file or a directory.
+// lacksRights reports whether the problem that a host reported for a file or directory is a
+// permission error.
 func lacksRights(problem string) bool {
 	return strings.Contains(strings.ToLower(problem), "permission denied")
 }
 
-// hiddenIn gives the first of some paths that could not be seen; nil when all
-// could, or were not asked for.
+// hiddenIn returns a Hidden error for the first path that could not be read without root. It
+// returns nil if all paths were read, or were not queried.
 func hiddenIn(name string, facts host.Facts, paths ...string) error {
 	for _, p := range paths {
 		sum, summed := facts.Sums[p]
@@ -48,7 +49,7 @@ func hiddenIn(name string, facts host.Facts, paths ...string) error {
 	return nil
 }
 
-// hidden lists all that could not be seen on a host.
+// hidden lists the paths on a host that could not be read without root.
 func (h HostView) hidden() []string {
 	var all []string
 	for p, f := range h.Facts.Files {
@@ -70,7 +71,7 @@ func (h HostView) hidden() []string {
 	return slices.Compact(all)
 }
 
-// unknown tells what of a View is not known for lack of rights, one line a host.
+// unknown describes what a View lacks because of missing privileges, one line for each host.
 func (v View) unknown() []string {
 	var all []string
 	for _, h := range v.Hosts {

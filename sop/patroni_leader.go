@@ -12,24 +12,25 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
-// A snapshot has the leader key of each PostgreSQL cluster, and its lease comes back
-// with it. Patroni goes by the name in there: who is named is promoted, without a race
-// and whatever it lacks, and who has led since steps down (process_healthy_cluster in
-// patroni/ha.py). Where the Patroni that is named does not run, the key ends with its
-// lease, and the others hold a race as ever.
+// A snapshot contains the leader key of each PostgreSQL cluster, and a restore brings the key
+// back with its lease. Patroni trusts the name in that key. The named instance is promoted
+// without a leader race, however much data it lacks, and the instance that has been the
+// primary since then is demoted (process_healthy_cluster in patroni/ha.py). If the named
+// Patroni is not running, the key expires with its lease, and the other instances hold a
+// normal leader race.
 
-// namesLeaders reports whether the snapshot names leaders, and there are hosts of
-// PostgreSQL to hold that against.
+// namesLeaders reports whether the snapshot contains leader keys, and the inventory has
+// PostgreSQL hosts to compare them with.
 func (p Restore) namesLeaders(v View) bool {
 	return len(p.Snapshot.Leaders) > 0 && len(v.Wanted.Postgres) > 0
 }
 
-// nobodyOvertaken: nobody is promoted for being named in the snapshot who lacks what
-// another has.
+// nobodyOvertaken checks that the snapshot's leader keys do not promote an instance that lacks
+// data that another instance has.
 func (p Restore) nobodyOvertaken(note Restoring) Safeguard {
 	return Safeguard{Name: "postgres-leader", Show: "curl http://HOST:8008/patroni",
 		Risk:    "Patroni promotes the instance that the snapshot names as leader, and transactions that only the other instances have are lost",
-		Passing: Settling, // without etcd they are about to step down
+		Passing: Settling, // without etcd, the primaries are about to be demoted
 		Holds: func(v View) error {
 			if note.made(v) {
 				return nil // Patroni has read the key by now
@@ -42,8 +43,9 @@ func (p Restore) nobodyOvertaken(note Restoring) Safeguard {
 		}}
 }
 
-// overtaken refuses for the host of one PostgreSQL cluster that a leader key names, where
-// another leads now or has more. On hosts that cannot be looked at it may be any.
+// overtaken checks one PostgreSQL cluster. It refuses for the host that a leader key names, if
+// another instance is the primary now or has more data. It also refuses for hosts that cannot
+// be observed, because the named instance may be on any of them.
 func (v View) overtaken(now postgresView, keys map[string]string) refusals {
 	const needed = "that instance is the current primary, or has all data that the others have, or its Patroni is stopped"
 	names := leadersOf(keys, v.scopeOf(now))
@@ -76,10 +78,10 @@ func (v View) overtaken(now postgresView, keys map[string]string) refusals {
 	return away
 }
 
-// outdoes says who is not to lose the lead to the instance on a host; "" where nobody is
-// worse off. Without etcd a primary steps down, unless in failsafe mode: then it counts
-// who has written most, as in Patroni's own race. It is not certain where one cannot be
-// asked.
+// outdoes returns the reason why the instance on host h must not become the primary, or "" if
+// no other instance would lose data. Without etcd a primary is demoted, unless failsafe mode
+// is on. If there is no primary, the instance that has written most wins, as in Patroni's own
+// leader race. certain is false if an instance cannot be queried.
 func (v View) outdoes(now postgresView, h string) (why string, certain bool) {
 	is, says := now.says[h]
 	switch {
@@ -93,7 +95,7 @@ func (v View) outdoes(now postgresView, h string) (why string, certain bool) {
 		_, err := v.facts(other)
 		switch {
 		case other == h, !answers && err == nil && !v.unitRuns(other, config.PatroniUnit):
-			continue // it is in no race
+			continue // it takes no part in a leader race
 		case !answers:
 			return fmt.Sprintf("the latest primary is unknown: %v", now.silent[other]), false
 		case is.Written == 0 || o.Written == 0:
@@ -105,8 +107,8 @@ func (v View) outdoes(now postgresView, h string) (why string, certain bool) {
 	return "", true
 }
 
-// unknownLeaders tells of leaders in the snapshot that nobody can ask, since the inventory
-// does not have their hosts.
+// unknownLeaders returns warnings for leaders in the snapshot that cannot be checked, because
+// the inventory does not list their hosts.
 func (p Restore) unknownLeaders(v View) (all []string) {
 	var scopes []string
 	for _, cluster := range v.postgresClusters() {
@@ -121,7 +123,8 @@ func (p Restore) unknownLeaders(v View) (all []string) {
 	return all
 }
 
-// leadersOf are those that keys name for a scope. With Citus each group has its own.
+// leadersOf returns the leader names that keys hold for a scope. With Citus, each group has
+// its own leader.
 func leadersOf(keys map[string]string, scope string) (names []string) {
 	for _, key := range slices.Sorted(maps.Keys(keys)) {
 		if isOfScope(key, scope) {
@@ -131,8 +134,9 @@ func leadersOf(keys map[string]string, scope string) (names []string) {
 	return names
 }
 
-// isOfScope: before the scope there is Patroni's namespace, which may be any, and behind
-// it the number of the group where there are some.
+// isOfScope reports whether a leader key belongs to a scope. In the key, the scope follows
+// Patroni's namespace, which can be anything. If the cluster has groups, the group number
+// follows the scope.
 func isOfScope(key, scope string) bool {
 	of := path.Dir(key)
 	if _, err := strconv.Atoi(path.Base(of)); err == nil && path.Base(of) != scope {
@@ -141,8 +145,8 @@ func isOfScope(key, scope string) bool {
 	return path.Base(of) == scope
 }
 
-// scopeOf is what Patroni calls a cluster: in Pigsty, and where nobody tells, what the
-// inventory does.
+// scopeOf returns Patroni's name for a cluster. If no host reports one, it returns the name in
+// the inventory, which is the same in Pigsty.
 func (v View) scopeOf(p postgresView) string {
 	for _, h := range p.hosts {
 		if scope, _ := v.instanceOn(h); scope != "" {
@@ -152,21 +156,21 @@ func (v View) scopeOf(p postgresView) string {
 	return p.name
 }
 
-// instanceOn is what Patroni on a host calls its cluster and itself: by its own word, or
-// by its file where it is silent.
+// instanceOn returns the scope and instance name of the Patroni on a host. It uses Patroni's
+// response or, if there is none, its configuration file.
 func (v View) instanceOn(h string) (scope, name string) {
 	m, _ := v.patroniOn(h)
 	f, _ := config.ParsePatroni(v.hostView(h).Facts.Files[config.PatroniPath].Content)
 	return cmp.Or(m.Scope, f.Scope), cmp.Or(m.Name, f.Name)
 }
 
-// instance names it to people.
+// instance returns the name of the instance on a host, for messages.
 func (v View) instance(h string) string {
 	_, name := v.instanceOn(h)
 	return cmp.Or(name, h)
 }
 
-// postgresHosts are the inventory's.
+// postgresHosts returns the PostgreSQL hosts in the inventory.
 func (v View) postgresHosts() (names []string) {
 	for _, p := range v.Wanted.Postgres {
 		names = append(names, p.Host)

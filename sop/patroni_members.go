@@ -12,24 +12,24 @@ import (
 	"github.com/etcdrill/etcdrill/sop/patroni"
 )
 
-// Patroni keeps a list of the members, and no reload makes it take another. It
-// asks for them anew once in ten times its ttl, and when the member that it is
-// connected to fails it while another of its list lives (set_ttl and
-// _do_http_request in patroni/dcs/etcd.py). Where all members of its list go in
-// between, it tries them, and those that its file named when it started, for
-// ever: the primary steps down, or goes on in failsafe mode, until Patroni is
-// restarted. Three hosts that are exchanged for three others in a minute are such
-// a case.
+// Patroni caches the etcd member list, and reloading its configuration does not replace that
+// list. It fetches the list again at intervals of ten times its ttl, and when the member that
+// it is connected to fails while another member in its list is running (set_ttl and
+// _do_http_request in patroni/dcs/etcd.py). If all members in its list are removed between two
+// fetches, it retries them forever, along with those that its file listed at startup. The
+// primary is then demoted, or continues in failsafe mode, until Patroni is restarted. This
+// happens, for example, if three hosts are replaced by three others within a minute.
 //
-// So the last member that every Patroni knows goes only when it is known that they
-// have asked since others came: after that time, or where etcd on it was restarted
-// meanwhile, with a second one beside it that they knew.
+// So the last member that every Patroni knows is removed only when Patroni is known to have
+// fetched the list since the new members joined. That is the case after the interval has
+// passed, or after etcd on that member was restarted while a second member that Patroni knew
+// was running.
 
 // PatroniAsks is how often Patroni reloads the member list by default, plus one iteration
 // of its loop.
 const PatroniAsks = 10*30*time.Second + 10*time.Second
 
-// patronis are the hosts whose Patroni runs and keeps its keys in this cluster.
+// patronis returns the hosts on which Patroni runs and stores its keys in this cluster.
 func (v View) patronis() (names []string) {
 	for _, p := range v.Wanted.Postgres {
 		facts, err := v.facts(p.Host)
@@ -45,8 +45,8 @@ func (v View) patronis() (names []string) {
 	return names
 }
 
-// patroniAsks is how long it takes until each Patroni has asked for the members anew,
-// and a newcomer had the data that it needs to be among them.
+// patroniAsks returns the time until every Patroni has reloaded the member list, plus the time
+// that a new member needs to receive the data before it appears in that list.
 func (v View) patroniAsks() time.Duration {
 	longest := time.Duration(0)
 	for _, name := range v.patronis() {
@@ -61,14 +61,14 @@ func (v View) patroniAsks() time.Duration {
 	return longest + copying
 }
 
-// addedLately reports whether a host's member was added so short a time ago that a
-// Patroni may not have asked since.
+// addedLately reports whether the member on a host was added so recently that a Patroni may
+// not have reloaded the member list since.
 func (v View) addedLately(name string) bool { return v.addedWithin(name, 2*v.patroniAsks()) }
 
-// known reports whether every Patroni that is connected to the member on a host
-// knows another that lives, and is not about to go. Who was no member in was, or was
-// added a short time ago, is known to those alone who have asked since. If not, it
-// tells how long that takes yet.
+// known reports whether every Patroni that is connected to the member on host at also knows
+// another live member that is not in going. A member that is not in was, or was added
+// recently, is known only to a Patroni that has reloaded the member list since. If ok is
+// false, left is the remaining time to wait.
 func (v View) known(at string, was []uint64, going ...string) (left time.Duration, ok bool) {
 	others := slices.DeleteFunc(v.LivingVoters(), func(m Member) bool {
 		h := v.HostOf(m)
@@ -90,15 +90,15 @@ func (v View) known(at string, was []uint64, going ...string) (left time.Duratio
 	return left, false
 }
 
-// knowsAnother: the member to go is not the last that a Patroni knows. Those in was
-// were members before.
+// knowsAnother checks that the member to be removed is not the last one that a Patroni knows.
+// was lists the original members.
 func knowsAnother(id uint64, was []uint64) Safeguard {
 	return Safeguard{Name: "patroni-knows", Show: "journalctl -u etcd | grep 'ready to serve'", Passing: Following,
 		Risk: "Patroni knows no remaining member until it is restarted: the primary is demoted, or runs on without etcd",
 		Holds: func(v View) error {
 			m, listed := v.ByID(id)
 			if !listed || !v.Alive(m) {
-				return nil // nobody is connected to it
+				return nil // no client is connected to it
 			}
 			if err := v.fixedPatronisKeepOne(m); err != nil {
 				return err
@@ -118,9 +118,9 @@ func knowsAnother(id uint64, was []uint64) Safeguard {
 		}}
 }
 
-// askAgain restarts the member on a host that is to go, while another that Patroni
-// knows is there: whoever was connected to it goes to that one, and asks for the
-// members.
+// askAgain returns the steps that restart a member that will be removed, while another member
+// that Patroni knows is still running. Each Patroni that was connected to it switches to the
+// other member, and reloads the member list.
 func askAgain(v View, h string, going []string) []Step {
 	was := v.IDs()
 	asked := func(v View) error {

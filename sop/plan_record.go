@@ -32,11 +32,11 @@ type PlanRecord struct {
 	Procedure string       `json:"procedure"`
 	Hash      string       `json:"hash"`
 	Warnings  []string     `json:"warnings,omitempty"`
-	Expected  string       `json:"expected,omitempty"` // how long it may take
-	Consent   string       `json:"consent,omitempty"`  // the code to give
-	Refused   []string     `json:"refused,omitempty"`  // by these safeguards, as things are
+	Expected  string       `json:"expected,omitempty"` // estimated duration
+	Consent   string       `json:"consent,omitempty"`  // the confirmation code
+	Refused   []string     `json:"refused,omitempty"`  // safeguards that would refuse the run now
 	Steps     []StepRecord `json:"steps"`
-	Patch     string       `json:"patch,omitempty"` // of the inventory, with -inventory=patch
+	Patch     string       `json:"patch,omitempty"` // diff of the inventory, with -inventory=patch
 }
 
 // A StepRecord is the machine-readable form of a step.

@@ -209,7 +209,7 @@ func plain(err error) string {
 	return err.Error()
 }
 
-// Digest is a short hash of a text, for plans and codes.
+// Digest returns a short hash of text, for plan hashes and confirmation codes.
 func Digest(text string) string {
 	sum := sha256.Sum256([]byte(text))
 	return hex.EncodeToString(sum[:6])

@@ -10,22 +10,21 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-// A Procedure is one standard operating procedure with its parameters filled
-// in: AddMember{Host: "10.10.10.13"} is a Procedure, "adding members" is not.
+// A Procedure is a standard operating procedure together with its parameters, such as
+// AddMember{Host: "10.10.10.13"}.
 type Procedure interface {
-	// String is the procedure and its subject, as it is typed:
-	// "addMember 10.10.10.13".
+	// String returns the procedure and its subject as on the command line: "addMember
+	// 10.10.10.13".
 	String() string
-	// Plan gives the steps that lead from v to the goal. It reads nothing but
-	// v. An empty Plan means that the goal is reached; a *Refusal says that no
-	// plan is safe from here.
+	// Plan returns the steps that lead from v to the goal. It reads only v. An empty Plan
+	// means that the goal is reached. A *Refusal means that no plan is safe in this state.
 	Plan(v View) (Plan, error)
 }
 
 // A Plan lists the steps of a procedure, in order.
 type Plan struct {
-	// Needs must hold before the first change; a refusal here leaves
-	// everything as it was. Steps carry needs of their own.
+	// Needs must hold before the first change, so a refusal here leaves everything unchanged.
+	// Steps have additional safeguards of their own.
 	Needs []Safeguard
 	// Reached must hold before an empty plan counts as success, because hosts that could
 	// not be inspected may still need changes.
@@ -35,11 +34,11 @@ type Plan struct {
 	// Warnings are printed and do not stop the run.
 	Warnings []string
 	Stages   []Stage
-	// NoCluster is set when the plan has no cluster to keep its lock in, so
-	// that the lock is kept on the hosts.
+	// NoCluster is set if there is no cluster to store the lock in. The lock is then taken on
+	// the hosts.
 	NoCluster bool
-	// ReadOnly is set when the plan changes nothing in the cluster or on its
-	// hosts, and so takes no lock.
+	// ReadOnly is set if the plan changes nothing in the cluster or on its hosts. Such a plan
+	// takes no lock.
 	ReadOnly bool
 	// Subjects are the hosts that the plan is about, which are inspected before every
 	// change. It is empty if the plan is about all hosts.
@@ -64,7 +63,7 @@ type Plan struct {
 // Empty reports whether there is nothing to do.
 func (p Plan) Empty() bool { return len(p.Stages) == 0 }
 
-// Steps gives all steps in order.
+// Steps returns all steps in order.
 func (p Plan) Steps() []Step {
 	var all []Step
 	for _, s := range p.Stages {
@@ -84,11 +83,11 @@ type Stage struct {
 type Step struct {
 	ID    StepID      // what it does, for programs
 	Title string      // what it does, for people; imperative and lower case: "promote to voter"
-	Host  string      // where it acts; empty for the cluster or the admin host
+	Host  string      // the host that it acts on; empty for the cluster or the admin host
 	Also  []string    // other hosts that its conditions need
 	Needs []Safeguard // must hold in a fresh View just before Act
 	Act   Act         // nil in a step that only waits
-	// Until ends the step. A step whose Until holds beforehand is skipped. It
+	// Until is the condition that ends the step. If it already holds, the step is skipped. It
 	// is never nil.
 	Until Condition
 	// Patience selects the timeout of the wait.
@@ -97,8 +96,8 @@ type Step struct {
 	Longer time.Duration
 	// Etcd is set if the time is spent waiting for etcd and not for etcdrill.
 	Etcd bool
-	// Nudge writes to the cluster while a step without Act waits, for what etcd
-	// only does when something is written.
+	// Nudge is set if the Runner writes to the cluster while a step without Act waits. etcd
+	// does some things only after a write.
 	Nudge bool
 	// Abreast is set if the step does not depend on other hosts. Consecutive steps that
 	// have it run in parallel, in order on each host.
@@ -144,7 +143,8 @@ type Safeguard struct {
 	Holds Condition
 	// Show is a command with which an administrator can check it by hand.
 	Show string
-	// Risk is what waiving it would risk; empty when it cannot be waived.
+	// Risk describes the risk of waiving the safeguard. It is empty if the safeguard cannot be
+	// waived.
 	Risk string
 	// Passing is set if the safeguard only needs time. The Runner waits for it up to this
 	// timeout before it refuses.
@@ -155,24 +155,24 @@ type Safeguard struct {
 	Ports bool
 }
 
-// asksPorts reports whether one of them asks who listens on the host.
+// asksPorts reports whether any of the safeguards needs the host's listening ports.
 func asksPorts(needs []Safeguard) bool {
 	return slices.ContainsFunc(needs, func(s Safeguard) bool { return s.Ports })
 }
 
 // A Refusal is the error of a safeguard that does not hold.
 type Refusal struct {
-	Safeguard string // its name, as -waive takes it
-	Host      string // where it was measured; empty for the cluster
-	Found     string // what was measured
-	Needed    string // what would be needed
-	Show      string // the command that shows it
-	Risk      string // what waiving it would risk; empty when it cannot be waived
+	Safeguard string // the safeguard's name, as used with -waive
+	Host      string // the host that was checked; empty for the cluster
+	Found     string // what was found
+	Needed    string // what is required
+	Show      string // a command that shows the problem
+	Risk      string // the risk of waiving it; empty if it cannot be waived
 	Hint      string // what to do instead
 	Changed   bool   // the run had already made changes before it was refused
 
-	certain bool       // time will not mend it
-	missing []pki.Leaf // certificates that somebody else has to sign
+	certain bool       // waiting will not fix it
+	missing []pki.Leaf // certificates that an external CA has to sign
 }
 
 // ErrRefused matches every Refusal in errors.Is.
@@ -189,17 +189,17 @@ func (r *Refusal) Error() string {
 	return b.String()
 }
 
-// Is makes errors.Is(err, ErrRefused) hold.
+// Is reports whether target is ErrRefused, for errors.Is.
 func (r *Refusal) Is(target error) bool { return target == ErrRefused }
 
-// refusals are what a safeguard has against several hosts, so that each is waived by
-// itself. To those who ask for one it is the first.
+// refusals holds a safeguard's refusals for several hosts, so that each can be waived
+// separately. As a single error, it acts as the first refusal.
 type refusals []*Refusal
 
 func (r refusals) Error() string { return r[0].Error() }
 func (r refusals) Unwrap() error { return r[0] }
 
-// refuseOn is one refusal for several hosts, which tells of them all.
+// refuseOn returns a copy of r for each host.
 func refuseOn(hosts []string, r Refusal) refusals {
 	var all refusals
 	for _, h := range hosts {
@@ -210,7 +210,7 @@ func refuseOn(hosts []string, r Refusal) refusals {
 	return all
 }
 
-// or gives them as an error, or another one where there are none.
+// or returns r as an error, or err if r is empty.
 func (r refusals) or(err error) error {
 	if len(r) == 0 {
 		return err
@@ -223,8 +223,8 @@ func refuse(safeguard, host, hint, format string, args ...any) *Refusal {
 	return &Refusal{Safeguard: safeguard, Host: host, Hint: hint, Show: shows[safeguard], Found: fmt.Sprintf(format, args...)}
 }
 
-// shows are the commands that show what a Plan itself refuses for; those of
-// safeguards stand beside them.
+// shows maps the refusals that Plan methods return to a command that shows the problem. A
+// Safeguard has its command in its Show field.
 var shows = map[string]string{
 	"ca-rotation":     "ls -R files/pki/ca",
 	"consent":         "the same command with -plan",

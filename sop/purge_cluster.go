@@ -38,7 +38,7 @@ func (p PurgeCluster) Plan(v View) (Plan, error) {
 	return plan, nil
 }
 
-// mayBeSaved is mayAdminister, with a way out for those who have no password any more.
+// mayBeSaved is mayAdminister, with a hint for users who have lost the password.
 func mayBeSaved() Safeguard {
 	s := mayAdminister()
 	known := s.Holds
@@ -54,7 +54,8 @@ func mayBeSaved() Safeguard {
 	return s
 }
 
-// purge deletes what is left of etcd on one host: data, key, unit, environment.
+// purge returns the steps that delete etcd's remaining files on one host: data, key, unit and
+// environment.
 func purge(v View, h string) []Step {
 	var steps []Step
 	for _, d := range dataDirs(v.Spec(h)) {
@@ -90,7 +91,7 @@ func purge(v View, h string) []Step {
 	return append(together(steps...), daemonReload(h))
 }
 
-// noSum holds when a file that is known by its sum alone is not there.
+// noSum holds when a file that is observed only by its checksum does not exist.
 func noSum(name, path string) Condition {
 	return func(v View) error {
 		facts, err := v.facts(name)

@@ -45,7 +45,8 @@ func (p PurgeHost) Plan(v View) (Plan, error) {
 	return plan, nil
 }
 
-// consent's code is the ID of the cluster whose data the host holds.
+// consent returns the confirmation for the purge. Its code is the ID of the cluster whose data
+// is on the host, or a digest if the data has no readable ID.
 func (p PurgeHost) consent(v View) *Consent {
 	hv, _ := v.Host(p.Host)
 	c := &Consent{Verb: "delete", Shown: []string{"inventory: " + v.Inventory.Path, "host: " + p.Host}}
@@ -69,9 +70,9 @@ func (p PurgeHost) consent(v View) *Consent {
 	return c
 }
 
-// nothingForeign: no etcd runs on the host but a member that this cluster has
-// let go. What runs without an answer that we understand may be a member of
-// another cluster, with another CA.
+// nothingForeign checks that no etcd runs on the host, except for a member that was removed
+// from this cluster. An etcd without a usable response may be a member of another cluster,
+// with a different CA.
 func nothingForeign(name string) Safeguard {
 	return Safeguard{Name: "no-member", Show: "systemctl status etcd; ss -ltnp",
 		Holds: func(v View) error {
@@ -86,7 +87,7 @@ func nothingForeign(name string) Safeguard {
 				return nil
 			}
 			if id := v.ownID(); id != 0 && who.Cluster == id && v.Linear {
-				return nil // a former member of ours, and a quorum does not list it
+				return nil // a former member: the linearizable member list does not have it
 			}
 			return &Refusal{Host: name, Found: fmt.Sprintf("etcd is running on this host and may be a member of another cluster (its "+
 				"WAL has cluster ID %s)", ID(who.Cluster)),
@@ -94,9 +95,9 @@ func nothingForeign(name string) Safeguard {
 		}}
 }
 
-// certainlyAlone: where no member answers that could say so, a host is not taken for
-// alone that the inventory has, nor one that holds this cluster's data: it may be a
-// member's host by another name.
+// certainlyAlone checks that a host has no member when no member responds to confirm that. It
+// refuses a host that is in the inventory. It also refuses a host that has this cluster's
+// data, which may be a member's host under another name.
 func certainlyAlone(name string) Safeguard {
 	return Safeguard{Name: "no-member", Show: "etcdctl member list", Risk: "the host may hold a member of a cluster that is unreachable " +
 		"now, and that member's data would be deleted",

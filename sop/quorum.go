@@ -13,22 +13,22 @@ type Votes struct {
 // A Verdict says what a membership change does to the quorum.
 type Verdict int
 
-// The answers, from the best to the worst.
+// The verdicts, from best to worst.
 const (
-	Allowed  Verdict = iota // and a member can be lost afterwards
-	NoSpare                 // quorum is kept, but nothing may fail afterwards
-	NoQuorum                // the change would cost the cluster its quorum, or cannot be committed
+	Allowed  Verdict = iota // the cluster still tolerates a failure afterwards
+	NoSpare                 // the quorum is kept, but no failure is tolerated afterwards
+	NoQuorum                // the change would lose the quorum, or cannot be committed
 )
 
-// String gives the verdict in one word.
+// String returns the verdict as one word.
 func (v Verdict) String() string {
 	return [...]string{"allowed", "no-spare", "no-quorum"}[v]
 }
 
-// Quorum is the number of voters that must agree: a majority of n.
+// Quorum returns the number of voters that must agree: a majority of n.
 func Quorum(n int) int { return n/2 + 1 }
 
-// Alive is the number of voters that answer.
+// Alive returns the number of voters that respond.
 func (v Votes) Alive() int { return v.Voters - v.Dead }
 
 // HasQuorum reports whether the available voters form a quorum.
@@ -48,7 +48,7 @@ func (v Votes) Promote() Verdict {
 	case v.Alive() < Quorum(v.Voters+1):
 		return NoQuorum
 	}
-	// With the newcomer alive, as it was just seen to be.
+	// Here the new voter counts as alive, since it has just responded.
 	if v.Alive()+1-Quorum(v.Voters+1) < 1 {
 		return NoSpare
 	}

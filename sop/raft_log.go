@@ -14,22 +14,21 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// How far a member came stands in its write-ahead log and nowhere else: an entry
-// is synced there before it is acknowledged to anybody. The backend lags behind by
-// as much as is not written out yet, a tenth of a second by default, and the times
-// of files say when something was written, not what.
+// Only the write-ahead log (WAL) shows how far a member got: an entry is synced to the WAL
+// before it is acknowledged. The backend lags behind by whatever has not been flushed yet, a
+// tenth of a second by default. File times show when something was written, but not what.
 //
-// So the log of a stopped member is read, on the admin host, by the code below. It
-// only takes what a host can always give, the content of files. The alternatives
-// were worse: etcdutl has no command for it; to start the member, even alone on a
-// copy, tells its applied index and not where its log ends; and etcd's own reader
-// is in the server's module, which is not for procedures (a test holds the two
-// against each other). Of the log no more is read than is needed, its last files
-// as far back as the member's own commit index.
+// So the code below reads the WAL of a stopped member, on the admin host. It needs only the
+// content of files, which every host can provide. It reads no more than it needs: the last
+// segments, back to the member's own commit index.
+//
+// The alternatives are worse. etcdutl has no command for this. Starting the member, even alone
+// on a copy, shows its applied index but not the end of its log. etcd's own reader is in the
+// server module, which procedures must not import; a test compares the two readers.
 
-// A Position is a place in a raft log. Of two logs the one that ends at the higher
-// position is the more advanced: with the later term, or in the same term with the
-// higher index. That is how raft itself decides who may lead.
+// A Position is a position in a raft log. Of two logs, the one that ends at the higher
+// position is more up to date: it has the later term, or the same term and the higher index.
+// Raft uses the same rule in leader elections.
 type Position struct{ Term, Index uint64 }
 
 // Compare orders positions as raft does.
@@ -43,27 +42,27 @@ func (p Position) String() string { return fmt.Sprintf("term %d, index %d", p.Te
 // A RaftLog describes how far a member's write-ahead log goes.
 type RaftLog struct {
 	Identity
-	Last   Position // where it ends
+	Last   Position // position of the last entry
 	Term   uint64   // highest term that the member has seen, possibly of a failed election
 	Vote   uint64
-	Commit uint64 // up to here the member knew that the entries are committed; more may be
+	Commit uint64 // commit index as the member knew it; later entries may be committed too
 	Torn   bool   // the last record is incomplete, as after a crash
 
-	runs    []run  // of the entries that were read, in order
-	dir     string // where its files are
-	segment string // name of the last one
-	offset  int64  // in it, where the last whole record ends
-	crc     uint32 // of the records up to there
+	runs    []run  // terms of the entries that were read, in order
+	dir     string // directory of the segments
+	segment string // name of the last segment
+	offset  int64  // end of the last complete record in that segment
+	crc     uint32 // checksum of the records up to offset
 }
 
-// A run is entries of one term.
+// A run is a sequence of entries with the same term.
 type run struct{ from, term uint64 }
 
-// ErrLog says that a write-ahead log cannot be read.
+// ErrLog means that a write-ahead log cannot be read.
 var ErrLog = errors.New("write-ahead log")
 
-// termAt is the term of the entry at an index. It is not known of entries that
-// were not read, and of what is beyond the end.
+// termAt returns the term of the entry at an index. The term is unknown for entries that were
+// not read, and for indexes beyond the end of the log.
 func (l RaftLog) termAt(index uint64) (term uint64, known bool) {
 	if index > l.Last.Index {
 		return 0, false
@@ -79,21 +78,20 @@ func (l RaftLog) termAt(index uint64) (term uint64, known bool) {
 // reaches reports whether the entries were read back to the commit index.
 func (l RaftLog) reaches() bool { return len(l.runs) > 0 && l.runs[0].from <= max(l.Commit, 1) }
 
-// holds reports whether the log has a committed entry, of which the position is
-// known.
+// holds reports whether the log contains the committed entry at position p.
 func (l RaftLog) holds(p Position) bool {
 	if l.Commit >= p.Index {
-		return true // no two members ever know different entries to be committed
+		return true // committed entries are the same on all members
 	}
 	term, known := l.termAt(p.Index)
 	return known && term == p.Term
 }
 
-// furthest gives the log with which nothing is lost that any of them has and that
-// can be known to be committed: the one at the highest position, among those that
-// hold the latest entry that any member knew to be committed. Only in rare cases
-// is there a difference between the two (figure 8 of the raft paper): the end of a
-// log may be of a later term and yet never have been committed. It is -1 for none.
+// furthest returns the index of the log that loses no entry known to be committed in any of
+// the logs, or -1 if there is none. It considers only the logs that contain the latest entry
+// that any member knew to be committed, and picks the one that ends at the highest position.
+// That restriction rarely matters (figure 8 of the raft paper): the end of a log may have a
+// later term although it was never committed.
 func furthest(logs []RaftLog) int {
 	var sure Position
 	for _, l := range logs {
@@ -112,13 +110,16 @@ func furthest(logs []RaftLog) int {
 	return best
 }
 
-// alone are records for the end of a copy's log, whose member is to be forced to be
-// alone: that it votes, and that all of the log is committed.
+// alone returns the records to append to a copy of the log, before its member is forced to
+// form a single-member cluster. They make the member a voter, and mark the whole log as
+// committed.
 //
-// etcd drops what its member does not know to be committed. That may have been
-// acknowledged by a leader who is lost; and what was not, nobody was told of either way.
-// And a learner it cannot force, but panics: "removed all voters". One that votes already
-// is not promoted, and no harm is done.
+// etcd drops the entries that the member does not know to be committed. A leader that is now
+// lost may have acknowledged them. If it did not, no client got a response, so keeping them is
+// safe too.
+//
+// etcd cannot force a learner, and panics with "removed all voters". For a member that already
+// is a voter, the promotion has no effect.
 func (l RaftLog) alone() []byte {
 	term, vote, index := max(l.Term, l.Last.Term), l.Vote, l.Last.Index+1
 	if term != l.Term {
@@ -133,7 +134,7 @@ func (l RaftLog) alone() []byte {
 	return append(frame(entryRecord, entry, crc), frame(stateRecord, state, crc32.Update(crc, castagnoli(), state))...)
 }
 
-// fields is a message whose first fields are these numbers.
+// fields encodes a protobuf message with these numbers as its first fields.
 func fields(all ...uint64) (b []byte) {
 	for i, n := range all {
 		b = protowire.AppendVarint(protowire.AppendTag(b, protowire.Number(i+1), protowire.VarintType), n)
@@ -141,7 +142,7 @@ func fields(all ...uint64) (b []byte) {
 	return b
 }
 
-// castagnoli is the table of the checksums in a log.
+// castagnoli returns the CRC table for the checksums in a WAL.
 func castagnoli() *crc32.Table { return crc32.MakeTable(crc32.Castagnoli) }
 
 // The types of a walpb.Record.
@@ -153,8 +154,8 @@ const (
 	snapshotRecord = 5
 )
 
-// frame is a walpb.Record as it stands in a log: its length, and zeros to a
-// multiple of 8 bytes.
+// frame encodes a walpb.Record as it is stored in a WAL: prefixed with its length, and padded
+// with zeros to a multiple of 8 bytes.
 func frame(kind uint64, data []byte, crc uint32) []byte {
 	var rec []byte
 	rec = protowire.AppendVarint(protowire.AppendTag(rec, 1, protowire.VarintType), kind)
@@ -170,22 +171,23 @@ func frame(kind uint64, data []byte, crc uint32) []byte {
 	return slices.Concat(binary.LittleEndian.AppendUint64(nil, field), rec, make([]byte, pad))
 }
 
-// A logReader reads the files of a log, one after the other.
+// A logReader reads the segments of a WAL in order.
 type logReader struct {
 	log   RaftLog
-	begun bool   // a checksum record has come
-	floor uint64 // the last entry before the first file
-	// What there was before a snapshot that came from a leader: a crash may leave
-	// its record without the state that goes with it, and then it never came.
+	begun bool   // a checksum record has been read
+	floor uint64 // index of the last entry before the first segment
+	// before is the state before the last snapshot that was received from a leader. A crash
+	// may leave the snapshot record without its hard state. The snapshot then counts as never
+	// received.
 	before *RaftLog
 }
 
-// maxRecord bounds the length of a record that is believed.
+// maxRecord is the largest record length that is accepted as valid.
 const maxRecord = 1 << 30
 
-// segment reads one file. Only the last may end in a record that is not whole.
+// segment reads one segment file. Only the last segment may end in an incomplete record.
 func (r *logReader) segment(name string, in io.Reader, last bool) error {
-	var number, first uint64 // of the file, and the index that it begins at
+	var number, first uint64 // the segment's sequence number and first index
 	if n, err := fmt.Sscanf(name, "%16x-%16x.wal", &number, &first); n != 2 {
 		return fmt.Errorf("%w: %s is not a valid segment name: %w", ErrLog, name, err)
 	}
@@ -203,7 +205,7 @@ func (r *logReader) segment(name string, in io.Reader, last bool) error {
 			break
 		}
 	}
-	if _, err := io.Copy(io.Discard, b); err != nil { // what was allotted in advance
+	if _, err := io.Copy(io.Discard, b); err != nil { // the preallocated space
 		return fmt.Errorf("%w: %s: %w", ErrLog, name, err)
 	}
 	if !r.begun {
@@ -212,7 +214,7 @@ func (r *logReader) segment(name string, in io.Reader, last bool) error {
 	return nil
 }
 
-// next takes one record. It is false at the end.
+// next reads one record. It returns false at the end of the segment.
 func (r *logReader) next(b *bufio.Reader, last bool) (bool, error) {
 	torn := func(err error) (bool, error) {
 		if !last {
@@ -232,7 +234,7 @@ func (r *logReader) next(b *bufio.Reader, last bool) (bool, error) {
 	}
 	field := binary.LittleEndian.Uint64(head[:])
 	if field == 0 {
-		return false, nil // from here on it was only allotted
+		return false, nil // the rest is preallocated space
 	}
 	size, pad := int64(field&(1<<56-1)), int64(0)
 	if int64(field) < 0 {
@@ -269,8 +271,8 @@ func (r *logReader) next(b *bufio.Reader, last bool) (bool, error) {
 	return true, r.take(rec)
 }
 
-// halfWritten reports whether bytes that begin at an offset of a file have a whole
-// sector of zeros: one that never reached the disk.
+// halfWritten reports whether b, which starts at offset in a file, contains a sector that is
+// all zeros. Such a sector never reached the disk.
 func halfWritten(b []byte, offset int64) bool {
 	const sector = 512
 	for len(b) > 0 {
@@ -283,7 +285,7 @@ func halfWritten(b []byte, offset int64) bool {
 	return false
 }
 
-// take adds a record to what is known.
+// take applies a record to r.log.
 func (r *logReader) take(rec record) error {
 	l := &r.log
 	switch rec.kind {
@@ -296,7 +298,7 @@ func (r *logReader) take(rec record) error {
 		return err
 	case stateRecord: // a raftpb.HardState
 		n, err := numbers(rec.data)
-		if err == nil && (n[1] == 0 || n[1] < l.Term || n[3] < l.Commit) { // a checksum does not tell of a record's type
+		if err == nil && (n[1] == 0 || n[1] < l.Term || n[3] < l.Commit) { // the checksum does not cover the record type
 			err = fmt.Errorf("a hard state with term %d and commit index %d follows one with term %d and commit index %d", n[1], n[3], l.Term, l.Commit)
 		}
 		l.Term, l.Vote, l.Commit = n[1], n[2], n[3]
@@ -309,7 +311,7 @@ func (r *logReader) take(rec record) error {
 		return r.entry(Position{Term: n[2], Index: n[3]})
 	case snapshotRecord: // a walpb.Snapshot
 		n, err := numbers(rec.data)
-		if err == nil && n[1] > max(l.Last.Index, r.floor) { // it came from a leader; those of its own are of entries that are there
+		if err == nil && n[1] > max(l.Last.Index, r.floor) { // received from a leader; a local snapshot covers only existing entries
 			before := *l
 			r.before = &before
 			l.Last, l.runs = Position{Term: n[2], Index: n[1]}, []run{{n[1], n[2]}}
@@ -321,15 +323,14 @@ func (r *logReader) take(rec record) error {
 	return fmt.Errorf("unknown record type %d", rec.kind)
 }
 
-// entry adds an entry. It takes the place of what was at its index, and of all
-// that came after that.
+// entry adds an entry. It replaces the entry at the same index, and all later entries.
 func (r *logReader) entry(p Position) error {
 	l := &r.log
 	if p.Term == 0 || p.Index == 0 {
 		return fmt.Errorf("invalid entry at %s", p)
 	}
 	if s := r.before; s != nil && p.Index <= l.runs[0].from {
-		l.Last, l.runs = s.Last, s.runs // the snapshot never came
+		l.Last, l.runs = s.Last, s.runs // the snapshot was never applied
 	}
 	r.before = nil
 	if before := max(l.Last.Index, r.floor); p.Index > before+1 {
@@ -343,7 +344,7 @@ func (r *logReader) entry(p Position) error {
 	return nil
 }
 
-// end gives what was read.
+// end validates and returns the log that was read.
 func (r *logReader) end() (RaftLog, error) {
 	l := r.log
 	if s := r.before; s != nil && l.Commit < l.runs[0].from {
@@ -358,7 +359,7 @@ func (r *logReader) end() (RaftLog, error) {
 	return l, nil
 }
 
-// numbers reads the fields 1 to 3 of a message that are numbers.
+// numbers decodes the varint fields 1 to 3 of a protobuf message.
 func numbers(b []byte) (n [4]uint64, err error) {
 	for len(b) > 0 {
 		num, typ, size := protowire.ConsumeTag(b)

@@ -11,27 +11,26 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// References are the files that name the members: etcd.conf, etcdctl's
-// environment, and those of other clients. Only the endpoints in them are
-// edited; a file that would not change is left alone, and then nothing is
-// reloaded or restarted either.
+// References are the files with endpoint lists: etcd.conf, etcdctl's environment, and the
+// files of other clients. Only the endpoints in them are edited. A file that would not change
+// is not written, and then nothing is reloaded or restarted.
 //
-// Which PostgreSQL belongs to which etcd is in no inventory. A client's file is
-// ours if the endpoints that it holds now meet this cluster's members; any other
-// is left alone.
+// The inventory does not say which PostgreSQL cluster uses which etcd cluster. A client's file
+// belongs to this cluster if its current endpoints include one of the members. Other files are
+// not changed.
 
-// A change is what the references are to say: the voters, dead ones too, which
-// may come back; without some, with others that are voters by then. A learner is
-// never among them.
+// A change describes the new endpoint lists: the current voters, minus the hosts in without,
+// plus the hosts in with. Dead voters are included, because they may come back. Learners are
+// never included.
 type change struct {
 	without []string // hosts whose members are left out
-	with    []string // hosts whose members are voters by then
-	parting []string // of the hosts that go, those where etcdctl is told of the others
-	vips    bool     // restart vip-manager wherever it runs with another list
+	with    []string // hosts whose members will be voters by then
+	parting []string // hosts in without on which etcdctl's environment is still updated
+	vips    bool     // restart every vip-manager that runs with a different list
 }
 
-// A reference is what brings one kind of file up to date on some hosts, and lets
-// who reads it know.
+// A reference holds the steps that update one kind of file on some hosts, and that notify the
+// programs that read it.
 type reference struct {
 	kind     File
 	hosts    []string
@@ -39,8 +38,8 @@ type reference struct {
 	warnings []string
 }
 
-// A refreshment is all of that: the parts in order, and what must hold before
-// the first of them.
+// A refreshment is a complete update of the endpoint lists: its parts in order, and the
+// safeguards that must hold before the first part.
 type refreshment struct {
 	parts []reference
 	needs []Safeguard
@@ -74,8 +73,7 @@ func (r refreshment) steps() []Step {
 	return all
 }
 
-// only leaves out what concerns neither one of the hosts nor one of the kinds
-// that are named.
+// only keeps the parts whose kind, or one of whose hosts, is in names.
 func (r refreshment) only(names []string) refreshment {
 	named := func(p reference) bool {
 		return slices.Contains(names, string(p.kind)) || slices.ContainsFunc(p.hosts, func(h string) bool { return slices.Contains(names, h) })
@@ -84,7 +82,7 @@ func (r refreshment) only(names []string) refreshment {
 	return r
 }
 
-// refreshmentOf gives everything that a change of the members asks for.
+// refreshmentOf returns all updates that a membership change requires.
 func (v View) refreshmentOf(c change) refreshment {
 	var r refreshment
 	for _, name := range v.envHosts(c.with...) {
@@ -108,8 +106,9 @@ func (v View) refreshmentOf(c change) refreshment {
 	return r
 }
 
-// owed holds for a host that could not be reached when the plan was made: its
-// references are a debt that status shows, and that a rerun pays.
+// owed returns c, or a condition that always holds if the host was unreachable when the plan
+// was made. That host's endpoint lists become a pending update, which status shows and a rerun
+// applies.
 func owed(v View, name string, c Condition) Condition {
 	if h, ok := v.Host(name); ok && !h.Reachable() {
 		return func(View) error { return nil }
@@ -122,8 +121,8 @@ func (v View) isMemberHost(name string) bool {
 	return ok
 }
 
-// envHosts are the hosts that have etcdctl's environment: members, infra hosts
-// and the admin host.
+// envHosts returns the hosts that have etcdctl's environment: the members' hosts, the infra
+// hosts and the admin host.
 func (v View) envHosts(also ...string) []string {
 	var names []string
 	add := func(name string) {
@@ -144,7 +143,7 @@ func (v View) envHosts(also ...string) []string {
 	return names
 }
 
-// infraHosts are those with monitoring and administration on them.
+// infraHosts returns the hosts for monitoring and administration.
 func (v View) infraHosts() []string {
 	names := slices.Clone(v.Wanted.InfraHosts)
 	if a := v.Wanted.AdminHost; a != "" && !slices.Contains(names, a) {
@@ -153,7 +152,7 @@ func (v View) infraHosts() []string {
 	return names
 }
 
-// referenceHosts are all hosts with files that may name the members.
+// referenceHosts returns all hosts that may have endpoint lists.
 func (v View) referenceHosts() []string {
 	names := v.envHosts()
 	listed := map[string]bool{}
@@ -168,7 +167,7 @@ func (v View) referenceHosts() []string {
 	return names
 }
 
-// referenceKinds are the kinds of files that -only takes.
+// referenceKinds returns the kinds of files that -only accepts.
 func referenceKinds() []string {
 	var names []string
 	for _, f := range []File{Conf, EnvFile, PatroniConf, VIPConf, PatronictlConf, Targets} {
@@ -177,10 +176,11 @@ func referenceKinds() []string {
 	return names
 }
 
-// isClients reports whether a file is a client's own, with its secrets in it.
+// isClients reports whether f is a client's own configuration file, which contains its
+// secrets.
 func (f File) isClients() bool { return f == PatroniConf || f == VIPConf || f == PatronictlConf }
 
-// endpointsIn reads the endpoints that a client's file holds.
+// endpointsIn returns the endpoints in a client's file.
 func endpointsIn(f File, content []byte) ([]string, error) {
 	switch f {
 	case PatroniConf, PatronictlConf:
@@ -192,10 +192,10 @@ func endpointsIn(f File, content []byte) ([]string, error) {
 	return env.Endpoints, err
 }
 
-// meets reports whether a file on a host names any member of this cluster. One
-// that does not belongs to another cluster's clients and is left alone. On a
-// host that still is in debt the members that were removed from here count too:
-// they may be all that it knows.
+// meets reports whether a file on a host lists any member of this cluster. Any other file
+// belongs to a client of another cluster, and is not changed. On a host with a pending update,
+// members that were removed by runs from this admin host count too, because the file may list
+// no others.
 func (v View) meets(name string, f File, content []byte) bool {
 	if f == Conf {
 		return true
@@ -220,19 +220,19 @@ func (v View) knownURLs(name string) []string {
 	return urls
 }
 
-// standing says how a client's file stands to this cluster.
+// standing is the relation of a client's file to this cluster.
 type standing int
 
 const (
-	absent     standing = iota // there is none, or the host was not looked at
-	foreign                    // it names another etcd, or none
-	neighbour                  // it is ours, by the member on its own host, and stays as it is
-	overridden                 // it is ours, by an override that will do, and stays as it is
-	editable                   // it is ours
-	stubborn                   // it is ours, or may be, and cannot be edited
+	absent     standing = iota // no file, or the host was not observed
+	foreign                    // lists another cluster, or no endpoints
+	neighbour                  // lists only the member on its own host; not changed
+	overridden                 // an acceptable override lists this cluster; not changed
+	editable                   // lists this cluster, and can be edited
+	stubborn                   // lists or may list this cluster, but cannot be edited
 )
 
-// standingOf tells it, with the reason where there is one.
+// standingOf returns the standing of a client's file, and the reason if there is one.
 func (v View) standingOf(a Refresh) (standing, error) {
 	facts, err := v.facts(a.Host)
 	if err != nil {
@@ -271,9 +271,9 @@ func (v View) standingOf(a Refresh) (standing, error) {
 	return editable, nil
 }
 
-// byLoopback reports whether a client knows the member on its own host alone, by the
-// loopback address. What else it can reach, and whether with TLS, is not to be told
-// from that: its list is for a person to edit.
+// byLoopback reports whether endpoints lists only the member on the client's own host, by a
+// loopback address. That does not show which other members the client can reach, or whether it
+// can use TLS, so such a list must be edited by hand.
 func (v View) byLoopback(name string, endpoints []string) bool {
 	port := fmt.Sprintf(":%d", v.Spec(name).ClientPort)
 	return len(endpoints) > 0 && !slices.ContainsFunc(endpoints, func(e string) bool {
@@ -281,15 +281,16 @@ func (v View) byLoopback(name string, endpoints []string) bool {
 	})
 }
 
-// hadMember reports whether the member on a host goes, or was removed from here.
+// hadMember reports whether the member on a's host is being removed, or was removed by a run
+// from this admin host.
 func (v View) hadMember(a Refresh) bool {
 	_, removed := v.Admin.Removed[a.Host]
 	return removed || slices.Contains(a.Without, a.Host)
 }
 
-// take looks at a client's file: it reports whether it is to be refreshed, and
-// notes what has to hold and what is to be said. One that could not be seen for
-// lack of rights is taken for ours until a run knows better.
+// take reports whether a client's file must be updated, and adds the safeguards and warnings
+// for it. A file that could not be read without root is assumed to belong to this cluster
+// until a run reads it.
 func (r *refreshment) take(v View, a Refresh) bool {
 	switch s, why := v.standingOf(a); s {
 	case foreign, overridden:
@@ -304,15 +305,15 @@ func (r *refreshment) take(v View, a Refresh) bool {
 	return false
 }
 
-// refreshStep edits a client's file. Members that its host cannot talk to, with
-// the certificate that the client has, are not put into it.
+// refreshStep returns the step that edits a client's file. The step is refused if the host
+// cannot connect to one of the members with the client's certificate.
 func refreshStep(a Refresh) Step {
 	return Step{ID: refreshSteps[a.File], Title: "update " + string(a.File), Host: a.Host, Act: a, Until: isFresh(a), Shake: true,
 		Needs: []Safeguard{livingEndpoints(a), clientReaches(a, false)}}
 }
 
-// patronictlRefreshment is about patronictl's own file on infra hosts, which
-// nothing has read but the command that is typed next.
+// patronictlRefreshment returns the updates of patronictl's own file on infra hosts. No reload
+// is needed, because each command reads the file.
 func (v View) patronictlRefreshment(c change) (r refreshment) {
 	for _, name := range v.infraHosts() {
 		for _, path := range []string{config.PatronictlPath, config.PatronictlInfraPath} {
@@ -327,9 +328,9 @@ func (v View) patronictlRefreshment(c change) (r refreshment) {
 
 // --- safeguards ---
 
-// membersReachable: the hosts whose files name the members can be looked at,
-// since those have to be refreshed. There is one for each host, so that each is
-// waived by itself.
+// membersReachable checks that the hosts with endpoint lists are reachable, because the lists
+// have to be updated. It returns one safeguard for each host, so that each can be waived
+// separately.
 func membersReachable(v View, except ...string) []Safeguard {
 	return hostsReachable(slices.DeleteFunc(v.referenceHosts(), func(h string) bool { return slices.Contains(except, h) }))
 }
@@ -352,8 +353,8 @@ func hostsReachable(names []string) []Safeguard {
 	return all
 }
 
-// outOfReach says why nothing can be done on a host, and what helps. One that only the
-// member list names was never tried.
+// outOfReach returns the reason why a host cannot be used, and the remedy. A host that is only
+// in the member list was never contacted.
 func (v View) outOfReach(name string) (found, remedy string) {
 	if h, tried := v.Host(name); h.lacksSudo {
 		return h.Problem, sudoAdvice
@@ -363,8 +364,8 @@ func (v View) outOfReach(name string) (found, remedy string) {
 	return name + " is not in the inventory", "add it to the inventory"
 }
 
-// referenceEditable: a client's file can be read, and its endpoints be edited
-// without a person.
+// referenceEditable checks that a client's file can be read, and that its endpoints can be
+// edited automatically.
 func referenceEditable(a Refresh) Safeguard {
 	return Safeguard{Name: "references-editable", Show: "less " + a.path(),
 		Risk: "that file keeps the old endpoints until you edit it; this is recorded as a pending update",
@@ -385,8 +386,8 @@ func referenceEditable(a Refresh) Safeguard {
 		}}
 }
 
-// ownEditable: a member's or etcdctl's file can be edited in place. When members have
-// changed it is late to find out that it cannot.
+// ownEditable checks that a member's or etcdctl's file can be edited in place. After the
+// membership change it would be too late to find out.
 func ownEditable(a Refresh) Safeguard {
 	return Safeguard{Name: "own-references", Show: "less " + a.path(),
 		Holds: func(v View) error {
@@ -395,15 +396,15 @@ func ownEditable(a Refresh) Safeguard {
 			if !f.Exists || f.Problem != "" {
 				return nil
 			}
-			if _, err := v.refresh(f.Content, a); err != nil && !errors.Is(err, config.ErrNoEndpoints) { // without any it is left alone
+			if _, err := v.refresh(f.Content, a); err != nil && !errors.Is(err, config.ErrNoEndpoints) { // a file without endpoints is not changed
 				return &Refusal{Host: a.Host, Found: fmt.Sprintf("%s: %v", a.path(), err), Needed: "a file that can be edited in place", Hint: "correct the file by hand, then run the same command again"}
 			}
 			return nil
 		}}
 }
 
-// livingEndpoints: what a file is to name holds two living voters, or all that
-// there are where there is only one.
+// livingEndpoints checks that a new endpoint list has two live voters, or one if it lists only
+// one voter.
 func livingEndpoints(a Refresh) Safeguard {
 	return Safeguard{Name: "living-endpoints", Show: "etcdctl endpoint status --cluster", Passing: Electing,
 		Holds: func(v View) error {
@@ -416,8 +417,7 @@ func livingEndpoints(a Refresh) Safeguard {
 		}}
 }
 
-// livingIn counts the living voters that a list names, those on the hosts in
-// without left out.
+// livingIn counts the live voters in endpoints, except those on the hosts in without.
 func (v View) livingIn(endpoints, without []string) (n int) {
 	for _, m := range v.LivingVoters() {
 		if !slices.Contains(without, v.HostOf(m)) && config.MeetsCluster(endpoints, v.clientURLsOf(m)) {
@@ -427,8 +427,8 @@ func (v View) livingIn(endpoints, without []string) (n int) {
 	return n
 }
 
-// clientReaches: the living voters take the certificate that a client has, from
-// its own host. Strictly, one that could not be tried does not do.
+// clientReaches checks that the live voters accept a client's certificate in a connection from
+// the client's host. If strict is set, a connection that could not be tested fails the check.
 func clientReaches(a Refresh, strict bool) Safeguard {
 	return Safeguard{Name: "client-reaches", Show: "openssl s_client -connect HOST:2379 -CAfile CA -cert CERT -key KEY",
 		Risk: "the client may lose access to etcd at its next start",
@@ -459,7 +459,8 @@ func clientReaches(a Refresh, strict bool) Safeguard {
 		}}
 }
 
-// tried tells how a connection went, a plain one where there is no TLS.
+// tried returns the result of a test connection: a TLS handshake, or a plain connection if s
+// has no CA.
 func (h HostView) tried(s host.Handshake) (problem string, tried bool) {
 	if s.CA == "" {
 		problem, tried = h.Facts.Dials[s.Address]
@@ -469,8 +470,8 @@ func (h HostView) tried(s host.Handshake) (problem string, tried bool) {
 	return problem, tried
 }
 
-// handshake is the connection that a client would make to a member, by its file.
-// Without a CA it is plain.
+// handshake returns the connection that a client would make to a member, according to its
+// file. Without a CA, the connection does not use TLS.
 func handshake(f File, content []byte, url string) host.Handshake {
 	s := host.Handshake{Address: dialable(url)}
 	if strings.HasPrefix(url, "http://") {
@@ -489,15 +490,15 @@ func handshake(f File, content []byte, url string) host.Handshake {
 	return s
 }
 
-// --- what is asked of hosts ---
+// --- queries to hosts ---
 
-// looksAt reports whether a look is about a host.
+// looksAt reports whether an observation with this scope includes a host.
 func (s Scope) looksAt(name string, client bool) bool {
 	return s.AllHosts && (!client || !s.NoClients) || s.Host == name || slices.Contains(s.Also, name)
 }
 
-// onlyClient reports whether a host has nothing to do with etcd but to be its
-// client: no member is on it, none is wanted, none is coming.
+// onlyClient reports whether a host is only a client of etcd: it has no member, is not in the
+// inventory's group, and is not about to be added.
 func onlyClient(v View, name string, scope Scope, last View) bool {
 	if _, wanted := v.Wanted.Host(name); wanted || slices.Contains(scope.Subjects, name) {
 		return false
@@ -508,8 +509,8 @@ func onlyClient(v View, name string, scope Scope, last View) bool {
 	return v.Wanted.IsClient(name)
 }
 
-// askClients adds what is to be found out about a host's clients of etcd. It
-// gives the handshakes that are asked for, and whether programs are.
+// askClients adds the queries about a host's etcd clients to q. It returns the requested
+// handshakes, and whether q queries any programs.
 func askClients(q *host.Question, v View, spec inventory.Host, scope Scope, known HostView, last View) (shakes []host.Handshake, programs bool) {
 	full := scope.AllHosts || known.Facts.Clock.IsZero()
 	_, wanted := v.Wanted.Host(spec.Name)
@@ -541,7 +542,7 @@ func askClients(q *host.Question, v View, spec inventory.Host, scope Scope, know
 			q.HTTP = append(q.HTTP, restURL(p, "config"))
 		}
 		q.Addrs = true
-		if full || scope.Ports { // all of them, or those that were not asked for would be forgotten
+		if full || scope.Ports { // query all programs: those left out would be dropped from the facts
 			q.Programs = append(q.Programs, vipManagers()...)
 		}
 	}
@@ -568,7 +569,7 @@ func askClients(q *host.Question, v View, spec inventory.Host, scope Scope, know
 	return shakes, len(q.Programs) > 0
 }
 
-// memberURLs are those that a client may be given.
+// memberURLs returns the client URLs that an endpoint list may get.
 func memberURLs(v View, scope Scope, last View) []string {
 	var urls []string
 	for _, m := range last.Members {
@@ -581,7 +582,7 @@ func memberURLs(v View, scope Scope, last View) []string {
 	return slices.Compact(urls)
 }
 
-// shaken adds the answers to handshakes to those that are known.
+// shaken merges the results of handshakes into the known results.
 func shaken(known map[host.Handshake]string, asked []host.Handshake, answers []string) map[host.Handshake]string {
 	if len(answers) != len(asked) || len(asked) == 0 {
 		return known

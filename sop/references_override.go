@@ -10,16 +10,16 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// Patroni goes by variables, and vip-manager by variables and options, before it
-// goes by its file. They come from its unit, among passwords and much that is
-// nobody's business, so they are read and for a person to edit.
+// Environment variables override Patroni's file. Environment variables and options override
+// vip-manager's file. They are set in the unit, along with passwords and other private
+// settings, so etcdrill only reads them. They must be edited by hand.
 
-// An override is such a list, and where it stands.
+// An override is an endpoint list that overrides a client's file, and its location.
 type override struct {
 	config.Override
 	on      string    // host
-	at      string    // a file; the unit where that is not known
-	changed time.Time // that file, by its host's clock; zero where it is not known
+	at      string    // the file that sets it, or the unit if the file is unknown
+	changed time.Time // when that file changed, by the host's clock; zero if unknown
 }
 
 func (o override) String() string {
@@ -30,8 +30,8 @@ func (o override) String() string {
 	return fmt.Sprintf("%s in %s on %s lists %s", o.Name, o.at, o.on, names)
 }
 
-// clientUnit is what runs the program of a client's file; empty for one that is run
-// by hand.
+// clientUnit returns the unit of the program that reads a client's file, or "" for a program
+// that is run by hand.
 func clientUnit(f File) string {
 	switch f {
 	case PatroniConf:
@@ -42,7 +42,7 @@ func clientUnit(f File) string {
 	return ""
 }
 
-// overrideOf finds what a client goes by instead of its file.
+// overrideOf finds the endpoint list that a client uses instead of the one in its file.
 func overrideOf(name string, facts host.Facts, f File) (o override, found bool) {
 	u := facts.Units[clientUnit(f)]
 	env := unitEnv(facts, u)
@@ -57,7 +57,7 @@ func overrideOf(name string, facts host.Facts, f File) (o override, found bool) 
 		return override{}, false
 	}
 	o.on, o.at = name, "the unit "+clientUnit(f)
-	for i, p := range slices.Concat([]string{u.Path}, u.DropIns, u.EnvFiles) { // the last that has it counts
+	for i, p := range slices.Concat([]string{u.Path}, u.DropIns, u.EnvFiles) { // the last file that sets it wins
 		file := facts.Files[p]
 		has := strings.Contains(string(file.Content), o.Name)
 		if i > len(u.DropIns) {
@@ -70,9 +70,9 @@ func overrideOf(name string, facts host.Facts, f File) (o override, found bool) 
 	return o, true
 }
 
-// overriding are the files that tell it, but for those that are asked for already: what
-// the units of clients take their variables from, and where there is an override, the
-// units' own, one of which may have it.
+// overriding returns the files that are needed to locate overrides, except those in asked.
+// These are the environment files of the clients' units and, if there is an override, the unit
+// file and its drop-ins, one of which may set it.
 func overriding(facts host.Facts, asked []string) []string {
 	var all []string
 	for _, f := range []File{PatroniConf, VIPConf} {
@@ -86,8 +86,8 @@ func overriding(facts host.Facts, asked []string) []string {
 	return slices.DeleteFunc(slices.Compact(all), func(p string) bool { return p == "" || slices.Contains(asked, p) })
 }
 
-// overruled tells how a client stands to this cluster that goes by an override; own
-// are the endpoints that are in its file.
+// overruled returns the standing of a client that has an override. own lists the endpoints in
+// its file.
 func (v View) overruled(a Refresh, o override, own []string) (standing, error) {
 	known, loop := v.knownURLs(a.Host), v.byLoopback(a.Host, o.Endpoints)
 	counts := fmt.Errorf("%s, which overrides the file", o)
@@ -105,12 +105,13 @@ func (v View) overruled(a Refresh, o override, own []string) (standing, error) {
 	return overridden, counts
 }
 
-// outlives says what is wrong with an override once members have changed: with the
-// list that the client starts with the next time, and with vip-manager's, which goes
-// on with what it was started with. One that was short before may stay so.
+// outlives returns an error if an override will not be adequate after the membership change.
+// It checks the list that the client will use at its next start. For vip-manager, which keeps
+// the list that it was started with, it also checks that this list is known. A list that
+// already had too few voters may stay that way.
 func (v View) outlives(a Refresh, o override) error {
 	after, least := v.livingIn(o.Endpoints, a.Without), min(2, len(a.endpoints(v)))
-	for _, h := range a.With { // voters by then
+	for _, h := range a.With { // these will be voters by then
 		if m, ok := v.At(h); (!ok || m.Learner) && config.MeetsCluster(o.Endpoints, []string{v.ClientURL(h)}) {
 			after++
 		}
@@ -124,8 +125,8 @@ func (v View) outlives(a Refresh, o override) error {
 	return nil
 }
 
-// advice says what to do about an override. A program that starts before members
-// have changed has to find living ones, too.
+// advice says how to fix an override. The suggested list also has live members for a program
+// that starts before the membership change.
 func (o override) advice(v View, a Refresh) string {
 	list := a.endpoints(v)
 	if v.livingIn(list, nil) == 0 {
@@ -147,8 +148,8 @@ func (o override) advice(v View, a Refresh) string {
 	return text
 }
 
-// overrides tells of every client of this cluster that goes by something else than
-// the file that is refreshed.
+// overrides describes every client of this cluster that uses an override instead of the file
+// that etcdrill updates.
 func (v View) overrides() (all []string) {
 	for _, pg := range v.Wanted.Postgres {
 		for _, f := range []File{PatroniConf, VIPConf} {

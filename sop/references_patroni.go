@@ -17,12 +17,13 @@ import (
 	"github.com/etcdrill/etcdrill/sop/patroni"
 )
 
-// Patroni finds the members by itself once it runs, as long as one lives that it
-// knows, and no reload makes it take other hosts: etcd3.hosts counts at its next
-// start. So a wrong file shows months later. It is reloaded
-// nevertheless, replicas first and the primary last, and looked at after each
-// turn: what it cannot read, or what else was in the file, shows now, with
-// somebody watching.
+// A running Patroni discovers the members itself, as long as one member that it knows is
+// running. A reload does not change its hosts: etcd3.hosts takes effect at the next start. So
+// a wrong file may go unnoticed for months.
+//
+// etcdrill reloads Patroni anyway, the replicas first and the primary last, and checks it
+// after each of the two. An unreadable file, or the effect of other changes in it, then shows
+// up while an administrator is watching.
 
 // TellPatroni reloads Patroni on a host, with systemctl reload, which sends SIGHUP.
 type TellPatroni struct{ Host string }
@@ -34,15 +35,14 @@ func (a TellPatroni) ByHand(v View) []string {
 	return []string{v.onHost(a.Host, "systemctl reload "+config.PatroniUnit)}
 }
 
-// heardWithin is how recently Patroni must have heard from etcd; its loop_wait
-// is 10 s, its ttl 30 s, unless changed.
+// heardWithin is how recently Patroni must have reached etcd. By default, its loop_wait is 10
+// s and its ttl is 30 s.
 const heardWithin = 60 * time.Second
 
-// lately is how long ago something may have been done to a client that a rerun
-// still looks at what came of it.
+// lately is how long after an action on a client a rerun still checks the result.
 const lately = 5 * time.Minute
 
-// restURL is a page of Patroni's REST API, on the host's own address.
+// restURL returns the URL of a page of Patroni's REST API, at the host's own address.
 func restURL(p inventory.Postgres, page string) string {
 	scheme := "http"
 	if p.TLS {
@@ -51,7 +51,7 @@ func restURL(p inventory.Postgres, page string) string {
 	return scheme + "://" + net.JoinHostPort(p.Host, strconv.Itoa(p.Port)) + "/" + page
 }
 
-// patroniOn gives what Patroni on a host says of itself.
+// patroniOn returns the status that Patroni on a host reports.
 func (v View) patroniOn(name string) (patroni.Member, error) {
 	facts, err := v.facts(name)
 	if err != nil {
@@ -75,19 +75,19 @@ func (v View) patroniOn(name string) (patroni.Member, error) {
 	return m, nil
 }
 
-// A postgresView is how a PostgreSQL cluster is, by its Patronis' own word.
+// A postgresView is the state of a PostgreSQL cluster, as its Patroni instances report it.
 type postgresView struct {
 	name     string
-	taken    time.Time // when it was looked at
-	hosts    []string  // all, replicas first, who leads last
-	leader   string    // host; "" when none is known, or several take themselves for it
+	taken    time.Time // time of the observation
+	hosts    []string  // all hosts: replicas first, the leader last
+	leader   string    // host; "" if unknown, or if several claim to be the leader
 	timeline int       // the leader's; 0 when unknown
 	says     map[string]patroni.Member
-	silent   map[string]error // why a host said nothing
-	problem  string           // what is wrong with the cluster as a whole
+	silent   map[string]error // why a host did not respond
+	problem  string           // a problem of the cluster as a whole
 }
 
-// postgres looks at one PostgreSQL cluster.
+// postgres returns the state of one PostgreSQL cluster.
 func (v View) postgres(cluster string) postgresView {
 	p := postgresView{name: cluster, taken: v.Taken, says: map[string]patroni.Member{}, silent: map[string]error{}}
 	var leaders, wanted []string
@@ -136,8 +136,8 @@ func (v View) postgres(cluster string) postgresView {
 	return p
 }
 
-// listedLeader is the host that leads by what the others have read in etcd: its
-// own Patroni may be silent.
+// listedLeader returns the leader's host according to what the instances have read from etcd.
+// The leader's own Patroni may not respond.
 func (v View) listedLeader(p postgresView) string {
 	for _, h := range p.hosts {
 		facts, err := v.facts(h)
@@ -163,7 +163,7 @@ func (v View) listedLeader(p postgresView) string {
 	return ""
 }
 
-// postgresClusters names the inventory's PostgreSQL clusters.
+// postgresClusters returns the names of the PostgreSQL clusters in the inventory.
 func (v View) postgresClusters() []string {
 	var names []string
 	for _, p := range v.Wanted.Postgres {
@@ -173,7 +173,7 @@ func (v View) postgresClusters() []string {
 	return slices.Compact(names)
 }
 
-// patroniRefreshment is about Patroni's files, cluster by cluster.
+// patroniRefreshment returns the updates of Patroni's files, one cluster at a time.
 func (v View) patroniRefreshment(c change) (r refreshment) {
 	for _, cluster := range v.postgresClusters() {
 		p := v.postgres(cluster)
@@ -184,7 +184,7 @@ func (v View) patroniRefreshment(c change) (r refreshment) {
 			if !r.take(v, a) {
 				continue
 			}
-			if h == p.leader && len(told) > 0 { // the replicas' turn is over
+			if h == p.leader && len(told) > 0 { // check the replicas before the primary is updated
 				r.add(PatroniConf, told, goesOnStep(p, told))
 				seen = len(told)
 			}
@@ -215,8 +215,8 @@ func (v View) unitRuns(name, unit string) bool {
 	return err == nil && facts.Units[unit].Runs()
 }
 
-// wasTold holds when Patroni was told of its file as it is, or has no process
-// to be told.
+// wasTold holds when Patroni's file is up to date, and Patroni has been reloaded since or is
+// not running.
 func wasTold(name string, a Refresh) Condition {
 	return func(v View) error {
 		if err := isFresh(a)(v); err != nil {
@@ -229,15 +229,16 @@ func wasTold(name string, a Refresh) Condition {
 	}
 }
 
-// goesOnStep waits until PostgreSQL goes on as before: Patroni reads its file at
-// the beginning of its next turn, up to loop_wait later, and then asks etcd.
+// goesOnStep returns a step that waits until PostgreSQL is seen to run as before. Patroni
+// reads its file at the start of its next loop iteration, up to loop_wait later, and then
+// contacts etcd.
 func goesOnStep(p postgresView, told []string) Step {
 	return Step{ID: StepCheckPostgres, Title: "check that " + p.name + " keeps running", Host: told[len(told)-1], Also: p.hosts, Until: goesOn(p, slices.Clone(told)), Patience: Settling, Longer: heardWithin / 2}
 }
 
-// goesOn holds when every Patroni that answered before still does, with the same
-// leader on the same timeline, and has heard from etcd since it was told. Who led just
-// before the first was told counts: what went before that was no reload's doing.
+// goesOn holds when every Patroni that responded before still responds, with the same leader
+// and timeline, and has reached etcd since it was reloaded. The baseline is the leader just
+// before the first reload, because no reload can have caused an earlier change.
 func goesOn(was postgresView, told []string) Condition {
 	return func(v View) error {
 		was, is := was, v.postgres(was.name)
@@ -252,7 +253,7 @@ func goesOn(was postgresView, told []string) Condition {
 		}
 		for _, h := range was.hosts {
 			if _, ok := was.says[h]; !ok {
-				continue // it said nothing before, so that nothing can be compared
+				continue // it did not respond before, so there is nothing to compare
 			}
 			if err := is.silent[h]; err != nil {
 				return err
@@ -275,7 +276,7 @@ func goesOn(was postgresView, told []string) Condition {
 			if at.Owed || at.Told.IsZero() {
 				return fmt.Errorf("Patroni on %s has not been reloaded yet", h)
 			}
-			// It tells whole seconds, by its host's clock.
+			// Patroni reports whole seconds, by its host's clock.
 			since := at.Told.Add(hv.Skew).Truncate(time.Second).Add(time.Second)
 			if !m.LastSeen.IsZero() && m.LastSeen.Before(since) {
 				return fmt.Errorf("Patroni on %s has not contacted etcd since it was reloaded", h)
@@ -290,8 +291,8 @@ func (v View) hostView(name string) HostView {
 	return h
 }
 
-// postgresSound: somebody leads the PostgreSQL cluster and sees etcd, so that it
-// can be told afterwards whether a reload or a restart did harm.
+// postgresSound checks that the PostgreSQL cluster has a leader and can reach etcd. Only then
+// can a later check show whether a reload or restart did harm.
 func postgresSound(p postgresView) Safeguard {
 	return Safeguard{Name: "postgres-sound", Show: "patronictl list", Passing: Settling, Also: p.hosts,
 		Risk: "it cannot be verified that PostgreSQL is unaffected by the change",
@@ -304,9 +305,9 @@ func postgresSound(p postgresView) Safeguard {
 		}}
 }
 
-// pending tells what a reload would activate besides our edit, as far as that
-// can be known: not at all, or not needed, when the file is what it was when we
-// last let Patroni read it.
+// pending returns a warning about what a reload would activate besides etcdrill's edit, as far
+// as that can be known. It returns nil if a reload is already pending, or if the file has not
+// changed since etcdrill last reloaded Patroni.
 func (v View) pending(name string) []string {
 	h := v.hostView(name)
 	content := h.Facts.Files[config.PatroniPath].Content

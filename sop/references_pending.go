@@ -18,7 +18,7 @@ func (s *Site) settlePending(p Procedure, v View) error {
 	if !v.Exists() {
 		return nil // without members there is no list to compare with
 	}
-	v.Admin.Removed, _, _ = s.past() // in this run, too: they may be all that a file names
+	v.Admin.Removed, _, _ = s.past() // include this run's removals: a file may list no other members
 	pending := v.pendingUpdates()
 	changes := v.changesVoters(p)
 	_, removes := ProcedureAs[RemoveMember](p) // a list can turn out to be useless only once the member is gone
@@ -74,9 +74,9 @@ func (v View) pendingUpdates() []string {
 	})
 }
 
-// stubbornOn reports whether a host has a client's file that only a person can
-// edit, and that does not name the members as it should. Those that were removed from
-// here may be all that it names.
+// stubbornOn reports whether a host has a client's file that does not list the right members,
+// and that must be edited by hand. The file may list only members that were removed by runs
+// from this admin host.
 func (v View) stubbornOn(name string) bool {
 	v.Admin.Debts = append(slices.Clone(v.Admin.Debts), name)
 	for _, f := range []File{PatroniConf, VIPConf, PatronictlConf} {

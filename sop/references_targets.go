@@ -12,16 +12,16 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 )
 
-// Monitoring has one file for each member, named after it. Where a member has
-// one, a newcomer gets one in the same form; that of a removed member goes.
-// Where there is none, monitoring is somebody else's business.
+// Monitoring has one target file for each member, named after the member. If an existing
+// member has one, a new member gets one in the same format. The file of a removed member is
+// deleted. If there are no such files, etcdrill does not manage monitoring.
 
 // CopyTarget writes the monitoring target of a member, using another member's target as a
 // template.
 type CopyTarget struct {
-	Host   string // where the file is
+	Host   string // host that has the file
 	Dir    string
-	Member string // host whose member it is for
+	Member string // host of the monitored member
 }
 
 func (a CopyTarget) String() string {
@@ -50,7 +50,7 @@ func (v View) scraped(name string) config.Scraped {
 
 func (v View) targetPath(dir string, m config.Scraped) string { return path.Join(dir, m.Name+".yml") }
 
-// sibling finds a member whose target can be a model.
+// sibling finds a member whose target can be used as a template.
 func (v View) sibling(a CopyTarget) (config.Scraped, bool) {
 	facts, err := v.facts(a.Host)
 	if err != nil {
@@ -66,7 +66,7 @@ func (v View) sibling(a CopyTarget) (config.Scraped, bool) {
 	return config.Scraped{}, false
 }
 
-// copied gives the file.
+// copied returns the action that writes the new target file.
 func (v View) copied(a CopyTarget) (host.WriteFile, error) {
 	like, ok := v.sibling(a)
 	if !ok {
@@ -78,8 +78,8 @@ func (v View) copied(a CopyTarget) (host.WriteFile, error) {
 	return host.WriteFile{Path: v.targetPath(a.Dir, of), Content: content, Owner: f.Owner, Group: f.Group, Mode: f.Mode}, err
 }
 
-// hasTarget holds when a member has a target that names it, and also where no
-// other member has one.
+// hasTarget holds when a member has a target file that names it, or when no other member has
+// one.
 func hasTarget(a CopyTarget) Condition {
 	return func(v View) error {
 		facts, err := v.facts(a.Host)
@@ -99,7 +99,7 @@ func hasTarget(a CopyTarget) Condition {
 	}
 }
 
-// targetRefreshment is about the monitoring targets on infra hosts.
+// targetRefreshment returns the updates of the monitoring targets on infra hosts.
 func (v View) targetRefreshment(c change) (r refreshment) {
 	var voters []string
 	for _, m := range v.Voters() {
@@ -132,8 +132,8 @@ func (v View) targetRefreshment(c change) (r refreshment) {
 	return r
 }
 
-// isGoneTarget reports whether a file is the target of a member that goes, or
-// that was removed from here.
+// isGoneTarget reports whether a file is the target of a member that is being removed, or that
+// was removed by a run from this admin host.
 func (v View) isGoneTarget(p string, f host.File, without []string) bool {
 	h := config.TargetHost(f.Content)
 	if !f.Exists || h == "" || !strings.HasPrefix(path.Base(p), v.Wanted.Cluster+"-") || !bytes.Contains(f.Content, []byte(v.Wanted.Cluster)) {
@@ -149,8 +149,8 @@ func (v View) isGoneTarget(p string, f host.File, without []string) bool {
 
 func targetGlob(dir string) string { return path.Join(dir, "*.yml") }
 
-// askTargets asks for the targets that there are. What a directory holds is
-// known from the look before.
+// askTargets adds the queries for the existing target files to q. The contents of a directory
+// are known from the previous observation.
 func askTargets(q *host.Question, v View, scope Scope, known HostView, last View) {
 	var names []string
 	for _, h := range v.Wanted.Hosts {

@@ -13,14 +13,14 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// vip-manager reads its list of endpoints when it starts and never finds others.
-// At its start it takes the address down until etcd has answered: for some
-// milliseconds where one of the list lives, for good where none does, and one
-// that cannot read its file ends and leaves the address up without an owner. So
-// it is not restarted while the list that it runs with still holds two living
-// voters, and when it is, everything that it needs is tried from its own host
-// before; who bears the address comes last; and where the address does not come
-// back, the old list does.
+// vip-manager reads its endpoint list at startup, and never discovers other members. At
+// startup it also takes the VIP down until etcd responds. That takes a few milliseconds if a
+// listed member is running, and forever if none is. A vip-manager that cannot read its file
+// exits, and leaves the VIP up and unmanaged.
+//
+// So vip-manager is not restarted while the list that it runs with still has two live voters.
+// Before a restart, everything that it needs is tested from its own host. The host that holds
+// the VIP is restarted last. If the VIP does not come back, the old list is restored.
 
 // PutBack rolls a vip-manager file back to the endpoints that it had before the last edit.
 type PutBack struct{ Host string }
@@ -34,7 +34,7 @@ func (a PutBack) ByHand(v View) []string {
 	return []string{v.onHost(a.Host, "vi "+config.VIPManagerPath+"   # only if the VIP does not come up: dcs-endpoints as before")}
 }
 
-// putBack gives the file.
+// putBack returns the action that writes the file with its old endpoints.
 func putBack(a PutBack, v View) (host.WriteFile, error) {
 	edits := v.Admin.Clients.VIP[a.Host]
 	if len(edits) == 0 {
@@ -46,19 +46,19 @@ func putBack(a PutBack, v View) (host.WriteFile, error) {
 }
 
 const (
-	// vipSettles is how long a vip-manager must have run before the address is
-	// believed to be where it is because of it: the one that ran before leaves it.
+	// vipSettles is how long a vip-manager must have run before the VIP's location is
+	// attributed to it. The previous process leaves the VIP in place.
 	vipSettles = 4 * time.Second
-	// vipPatience is how long it is given to bring the address up.
+	// vipPatience is the time that vip-manager gets to bring the VIP up.
 	vipPatience = 12 * time.Second
 )
 
-// vipManagers are where the program may be: the second is Debian's package of
-// version 2 and newer.
+// vipManagers returns the possible paths of the program. The second is from Debian's package
+// of version 2 and newer.
 func vipManagers() []string { return []string{config.VIPManagerBin, config.VIPManagerBin + "2"} }
 
-// vipOf gives what the vip-manager file of a host says, also where vip-manager
-// itself would not take it.
+// vipOf returns the VIP and the endpoints in a host's vip-manager file. It returns the
+// endpoints even if vip-manager would reject the file.
 func (v View) vipOf(name string) (ip string, endpoints []string) {
 	facts, err := v.facts(name)
 	if err != nil {
@@ -73,11 +73,11 @@ func (v View) vipOf(name string) (ip string, endpoints []string) {
 	return m.IP, endpoints
 }
 
-// vipRuns gives the list that the vip-manager on a host runs with, as far as it
-// is known: where two lists are possible, what they have in common. Nothing
-// tells it but our own edits; a process that started before the first of them is
-// believed to have read what that found, and one without any, the file as it is;
-// see vipGuessed.
+// vipRuns returns the endpoint list that the vip-manager on a host runs with, as far as it is
+// known. If two lists are possible, it returns their intersection. The only evidence is the
+// record of etcdrill's own edits. A process that started before the first edit is assumed to
+// have read the list that this edit found. If there are no edits, it is assumed to have read
+// the current file. See vipGuessed.
 func (v View) vipRuns(name string) []string {
 	facts, err := v.facts(name)
 	if err != nil {
@@ -92,14 +92,14 @@ func (v View) vipRuns(name string) []string {
 		return now
 	case k == 0:
 		return edits[0].Before
-	case k > 0: // it started between the edit before and this one
+	case k > 0: // it started between the previous edit and this one
 		return common(edits[k-1].After, edits[k].Before)
 	}
 	return common(edits[len(edits)-1].After, now)
 }
 
-// vipGuessed reports whether that is no more than a guess: others had changed the
-// file since the process started, and nothing tells what it was before.
+// vipGuessed reports whether the result of vipRuns is only a guess: the file was changed
+// externally after the process started, and its earlier content is unknown.
 func (v View) vipGuessed(name string) bool {
 	facts, err := v.facts(name)
 	if err != nil {
@@ -112,22 +112,23 @@ func (v View) vipGuessed(name string) bool {
 	return edits[0].Unread && edits[0].PID == facts.Units[config.VIPManagerUnit].PID && edits[0].BootID == facts.BootID
 }
 
-// changedUnder reports whether the file of vip-manager was changed while it ran: by
-// hand, by a playbook, or by etcdrill from another admin host.
+// changedUnder reports whether vip-manager's file was changed while it was running: by hand,
+// by a playbook, or by etcdrill on another admin host.
 func changedUnder(facts host.Facts) bool {
 	u := facts.Units[config.VIPManagerUnit]
 	return u.PID != 0 && !u.Since.IsZero() && facts.Files[config.VIPManagerPath].Changed.After(u.Since)
 }
 
-// common are the endpoints that are in both lists.
+// common returns the endpoints that are in both lists.
 func common(a, b []string) []string {
 	return slices.DeleteFunc(slices.Clone(a), func(e string) bool { return !config.MeetsCluster([]string{e}, b) })
 }
 
-// vipEnough holds when the running list of a host will do: it holds two living
-// voters, or as many as there are to be, and where that is asked for, it is the
-// file's. A list that is guessed will do until a member goes, which may be the last
-// one in it. A vip-manager that does not run is not started.
+// vipEnough holds when the list that vip-manager on a host runs with is adequate: it has two
+// live voters, or one if the new list has only one. If asked is set, it must also equal the
+// file's new list. A guessed list is adequate until a member is removed, because that member
+// may be the last one in it. The condition also holds if vip-manager is not running, so that
+// it is not started.
 func vipEnough(a Refresh, asked bool) Condition {
 	return func(v View) error {
 		if !v.unitRuns(a.Host, config.VIPManagerUnit) {
@@ -147,8 +148,7 @@ func vipEnough(a Refresh, asked bool) Condition {
 	}
 }
 
-// vipOrder has the hosts of a PostgreSQL cluster with the one that bears the
-// address last.
+// vipOrder returns the hosts of a PostgreSQL cluster, with the host that holds the VIP last.
 func (v View) vipOrder(p postgresView) []string {
 	order := slices.Clone(p.hosts)
 	bears := func(h string) bool {
@@ -167,7 +167,7 @@ func (v View) vipOrder(p postgresView) []string {
 	return order
 }
 
-// vipRefreshment is about vip-manager's files, cluster by cluster.
+// vipRefreshment returns the updates of vip-manager's files, one cluster at a time.
 func (v View) vipRefreshment(c change) (r refreshment) {
 	for _, cluster := range v.postgresClusters() {
 		p := v.postgres(cluster)
@@ -197,8 +197,8 @@ func (v View) vipRefreshment(c change) (r refreshment) {
 	return r
 }
 
-// vipSuspect: an edit of ours and a start of vip-manager are not long ago, and
-// the address is not where it belongs. A run that was cut off there goes on.
+// vipSuspect reports whether etcdrill has edited the file, vip-manager has failed or started
+// recently, and vipSound does not hold. A run that was interrupted in that state is resumed.
 func (v View) vipSuspect(name, cluster string) bool {
 	if len(v.Admin.Clients.VIP[name]) == 0 || vipSound(name, cluster)(v) == nil {
 		return false
@@ -211,8 +211,8 @@ func (v View) vipSuspect(name, cluster string) bool {
 	return u.Active == "failed" || u.Sub == "auto-restart" || !u.Since.IsZero() && facts.Clock.Sub(u.Since) < lately
 }
 
-// vipRestart restarts vip-manager, and takes the edit back where the address
-// does not come up.
+// vipRestart returns the steps that restart vip-manager, and that roll the edit back if the
+// VIP does not come up.
 func vipRestart(a Refresh, p postgresView, asked bool) []Step {
 	h := a.Host
 	sound, restart := vipSound(h, p.name), On{h, host.Systemctl{Verb: host.Restart, Unit: config.VIPManagerUnit}}
@@ -226,8 +226,8 @@ func vipRestart(a Refresh, p postgresView, asked bool) []Step {
 	}
 }
 
-// vipSound holds when vip-manager on a host runs, for long enough for it to be
-// its doing, and the address is where it belongs.
+// vipSound holds when vip-manager on a host has been running for vipSettles, and the VIP is on
+// the right host.
 func vipSound(name, cluster string) Condition {
 	return func(v View) error {
 		facts, err := v.facts(name)
@@ -246,10 +246,10 @@ func vipSound(name, cluster string) Condition {
 	}
 }
 
-// vipPlace says what is wrong with an address as far as one host has to do with
-// it: on the one that leads it has to be, and there alone, if vip-manager runs
-// there for it; on any other it must not be. What is wrong between other hosts
-// does not count, since it may be that one's turn which mends it.
+// vipPlace checks the location of a VIP, as far as it concerns one host. If vip-manager runs
+// for that VIP on the leader, the VIP must be on the leader and on no other host. Problems
+// that involve only other hosts are ignored, because a later step on one of those hosts may
+// fix them.
 func (v View) vipPlace(name, cluster, ip string) error {
 	if ip == "" || isLoopback(ip) {
 		return nil
@@ -278,7 +278,8 @@ func (v View) vipPlace(name, cluster, ip string) error {
 	return nil
 }
 
-// isLoopback: Pigsty until 3.7 wrote 127.0.0.1 where there is no VIP.
+// isLoopback reports whether ip is a loopback address. Until 3.7, Pigsty wrote 127.0.0.1 for a
+// cluster without a VIP.
 func isLoopback(ip string) bool { return hostlocal.Is(ip) }
 
 func (v View) hasAddr(name, ip string) bool {
@@ -286,9 +287,9 @@ func (v View) hasAddr(name, ip string) bool {
 	return err == nil && ip != "" && slices.Contains(facts.Addrs, ip)
 }
 
-// vipNotOurs holds when no list of ours can be why the VIP is away: there is none, or
-// vip-manager has long run with it. A restore plans the restart while no member lives, and
-// has no need for it once they do.
+// vipNotOurs holds when no edit by etcdrill can be the reason why the VIP is down: there is no
+// edit, or vip-manager has run with it for a long time. A restore plans the restart while no
+// member is running, and no longer needs it once they are.
 func vipNotOurs(name string) Condition {
 	return func(v View) error {
 		facts, err := v.facts(name)
@@ -303,8 +304,9 @@ func vipNotOurs(name string) Condition {
 	}
 }
 
-// vipHopeless holds when vip-manager has ended, or has had its time. One that was not
-// started for a list of ours is waited for to the end: its age says nothing.
+// vipHopeless holds when vip-manager has exited, or has run for vipPatience. If it was not
+// started for an edit by etcdrill, its uptime means nothing, and the step waits for its full
+// timeout.
 func vipHopeless(name string) Condition {
 	return func(v View) error {
 		facts, err := v.facts(name)
@@ -325,7 +327,7 @@ func vipHopeless(name string) Condition {
 	}
 }
 
-// vipPutBack holds when the file has the list from before the last edit again.
+// vipPutBack holds when the file has been rolled back to the list from before the last edit.
 func vipPutBack(name string) Condition {
 	return func(v View) error {
 		edits := v.Admin.Clients.VIP[name]
@@ -337,7 +339,7 @@ func vipPutBack(name string) Condition {
 	}
 }
 
-// vipRunsOld holds when a process runs that has read what was put back.
+// vipRunsOld holds when the running vip-manager has read the rolled-back list.
 func vipRunsOld(name string) Condition {
 	return func(v View) error {
 		if err := vipPutBack(name)(v); err != nil {
@@ -351,7 +353,7 @@ func vipRunsOld(name string) Condition {
 	}
 }
 
-// vipKept holds when the edit was not taken back.
+// vipKept holds when the file is up to date and was not rolled back.
 func vipKept(a Refresh) Condition {
 	return func(v View) error {
 		if vipPutBack(a.Host)(v) == nil {
@@ -361,7 +363,7 @@ func vipKept(a Refresh) Condition {
 	}
 }
 
-// vipVersion: vip-manager is one that speaks to etcd as it is.
+// vipVersion checks that vip-manager is a version that supports etcd's v3 API.
 func vipVersion(name, cluster string) Safeguard {
 	return Safeguard{Name: "vip-manager-version", Show: "vip-manager --version",
 		Risk: "vip-manager 1 supports only etcd's v2 API, so it never sees a leader and the VIP stays down",
@@ -384,7 +386,7 @@ func vipVersion(name, cluster string) Safeguard {
 					"the leader key that Patroni writes with etcd3", where, reported),
 					Needed: "vip-manager 2 or newer", Hint: "install a newer vip-manager, or disable its unit: this version cannot have been working"}
 			case reported == "" && (v.hasAddr(name, ip) && v.vipPlace(name, cluster, ip) == nil):
-				return nil // it does not say, but it works
+				return nil // the version is unknown, but it works
 			case reported == "":
 				return &Refusal{Host: name, Found: "the version of vip-manager on this host cannot be determined", Needed: "vip-manager 2 or newer", Hint: "check the version yourself, then add -waive=vip-manager-version:" + name}
 			}
@@ -392,7 +394,7 @@ func vipVersion(name, cluster string) Safeguard {
 		}}
 }
 
-// vipReadable: vip-manager would take the file as it is now.
+// vipReadable checks that vip-manager would accept its current file.
 func vipReadable(name string) Safeguard {
 	return Safeguard{Name: "vip-manager-file", Show: "less " + config.VIPManagerPath,
 		Holds: func(v View) error {
@@ -408,8 +410,9 @@ func vipReadable(name string) Safeguard {
 		}}
 }
 
-// vipManagersRun: no vip-manager of a PostgreSQL cluster has failed. What has ended
-// one at its start may end the next, where there is no old file to put back.
+// vipManagersRun checks that no vip-manager of a PostgreSQL cluster has failed. The error that
+// made one exit at startup may make the next one exit too, and there may be no old file to
+// roll back to.
 func vipManagersRun(p postgresView) Safeguard {
 	return Safeguard{Name: "vip-managers-run", Show: "journalctl -u " + config.VIPManagerUnit + " -n 40",
 		Risk: "the next vip-manager may fail too, and leave the VIP up and unmanaged",
@@ -425,8 +428,8 @@ func vipManagersRun(p postgresView) Safeguard {
 		}}
 }
 
-// vipFindings tells of addresses that are not where they belong, of vip-managers that
-// have failed, and of files that have another address than the inventory.
+// vipFindings reports VIPs that are on the wrong host, vip-managers that have failed, and
+// files whose VIP differs from the inventory's.
 func (v View) vipFindings() (all []string) {
 	for _, cluster := range v.postgresClusters() {
 		seen := map[string]bool{}

@@ -7,7 +7,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/version"
 )
 
-// A release is a version of etcd: 3.6.16.
+// A release is a version of etcd, such as 3.6.16.
 type release struct{ major, minor, patch int }
 
 // parseRelease reads MAJOR.MINOR.PATCH. A pre-release such as 3.7.0-rc.1 is an error.
@@ -34,21 +34,21 @@ func olderThan36(text string) bool {
 	return ok && v.Before(3, 6, 0)
 }
 
-// String is the release as it is written.
+// String returns the release as MAJOR.MINOR.PATCH.
 func (r release) String() string { return fmt.Sprintf("%d.%d.%d", r.major, r.minor, r.patch) }
 
-// line is the minor version that the release is of: "3.6".
+// line returns the release's minor version, such as "3.6".
 func (r release) line() string { return fmt.Sprintf("%d.%d", r.major, r.minor) }
 
 func (r release) compare(o release) int {
 	return cmp.Or(cmp.Compare(r.major, o.major), cmp.Compare(r.minor, o.minor), cmp.Compare(r.patch, o.patch))
 }
 
-// steps is how many minor versions o is above r.
+// steps returns the number of minor versions from r up to o.
 func (r release) steps(o release) int { return (o.major-r.major)*1000 + o.minor - r.minor }
 
-// newest is the newest release of a minor version that etcdrill was tried with;
-// false for a minor version that it does not know.
+// newest returns the newest release of a minor version that etcdrill was tested with. It
+// returns false for an unknown minor version.
 func newest(line string) (release, bool) {
 	switch line {
 	case "3.5":
@@ -61,16 +61,15 @@ func newest(line string) (release, bool) {
 	return release{}, false
 }
 
-// cachesHashes reports whether an etcd of a version caches what its data hashes to when
-// it has compacted it.
+// cachesHashes reports whether an etcd version caches the hash of its data after a compaction.
 func cachesHashes(version string) bool {
 	r, err := parseRelease(version)
 	return err == nil && r.compare(release{3, 5, 5}) >= 0
 }
 
-// ripe is the release of a minor version that every member must have reached
-// before the first goes to the next one, by etcd's own upgrade guides: the fixes
-// of what the next one does not bear are in it.
+// ripe returns the release of a minor version that every member must run before any is
+// upgraded to the next minor version, according to etcd's upgrade guides. That release has the
+// fixes that the next minor version requires.
 func ripe(line string) release {
 	switch line {
 	case "3.5":
@@ -81,8 +80,7 @@ func ripe(line string) release {
 	return release{}
 }
 
-// next is where to go first on the way from one release to another that is of a
-// later minor version.
+// next returns the first release to upgrade to on the way from r to a later minor version.
 func (r release) next() release {
 	if r.compare(ripe(r.line())) < 0 {
 		to, _ := newest(r.line())
@@ -92,8 +90,8 @@ func (r release) next() release {
 	return to
 }
 
-// listsForRoot are the releases that tell the member list to etcd's root user
-// alone once authentication is on (etcd#21516).
+// listsForRoot reports whether a release returns the member list only to etcd's root user when
+// authentication is enabled (etcd#21516).
 func listsForRoot(r release) bool {
 	return r == release{3, 5, 28} || r == release{3, 6, 9}
 }

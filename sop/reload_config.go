@@ -14,7 +14,7 @@ import (
 type ReloadConfig struct {
 	Only    []string // hosts or kinds of file; empty for all
 	Restart bool     // restart the members afterwards, one at a time
-	VIPs    bool     // restart vip-manager wherever it still runs with another list
+	VIPs    bool     // restart every vip-manager that still runs with a different list
 	Since   time.Time
 	Soak    time.Duration
 	// Settings also applies the inventory's timing, quota and etcd_extra_config to the
@@ -48,7 +48,7 @@ func (p ReloadConfig) Awaits(v View) error {
 	return runningAnswer(v)
 }
 
-// Asks has each host try its etcd with the new settings before the first change.
+// Asks makes each host test-start its etcd with the new settings before the first change.
 func (p ReloadConfig) Asks(s *Scope) { s.Try = s.Try || p.Settings && s.AllHosts }
 
 // withSettings adds the inventory's settings to a plan. With a restart, each file is edited
@@ -115,7 +115,7 @@ func (p ReloadConfig) Plan(v View) (Plan, error) {
 		plan.Warnings = append(plan.Warnings, restartsStopWrites(v)...)
 	}
 	if plan = plan.ifOpen(v); plan.Empty() {
-		// Nothing to do is not said of files that could not be looked at or edited.
+		// An empty plan must still warn about files that could not be read or edited.
 		hosts := slices.DeleteFunc(slices.Clone(p.Only), func(o string) bool { return slices.Contains(referenceKinds(), o) })
 		for _, s := range append(membersReachable(v), refs.needs...) {
 			var why *Refusal

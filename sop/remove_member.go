@@ -24,8 +24,9 @@ import (
 // and its CORRUPT alarm is disarmed; see ReplaceMember. etcd serves no clients under that
 // alarm, so the endpoint lists are updated afterwards.
 type RemoveMember struct {
-	Host string // inventory name of the host whose member is to go
-	// Stamp names what is set aside: time.Format("20060102T150405Z").
+	Host string // inventory name of the host whose member is removed
+	// Stamp is the timestamp in the names of data that is set aside:
+	// time.Format("20060102T150405Z").
 	Stamp string
 
 	keepHost bool // leave etcd and its data on the host as they are
@@ -69,7 +70,7 @@ func (p RemoveMember) Plan(v View) (Plan, error) {
 	refs := v.refreshmentOf(change{without: []string{h}})
 	needs := p.needs(v, m, listed)
 	var outlived []Alarm
-	if !m.Learner { // giving up an add works under any alarm
+	if !m.Learner { // a learner can be removed under any alarm
 		outlived = v.outlived(h)
 		needs = v.underAlarm(h, outlived, needs)
 	}
@@ -112,7 +113,8 @@ func (p RemoveMember) Plan(v View) (Plan, error) {
 		references()
 		plan.Needs, plan.GiveUp = beforeServing(plan.Needs), ""
 	}
-	// A pending member may never have got to its host, or have founded another cluster there.
+	// A pending member may never have started on its host, or may have created another cluster
+	// there.
 	if own := ownData(h); listed && m.pends() && hv.Reachable() {
 		if why := own.unwaived(own.Holds(v), v.waived); errors.Is(why, ErrRefused) {
 			p.keepHost = true
@@ -131,9 +133,9 @@ func (p RemoveMember) Plan(v View) (Plan, error) {
 	return plan.ifOpen(v), nil
 }
 
-// giveUp takes back what was done: until the member is gone only references
-// were changed; once its data is set aside it can be added again. One that pends is
-// finished instead.
+// giveUp returns the command that rolls back an interrupted removal. Until the member is
+// removed, only the endpoint lists have changed. Once its data is set aside, the host can be
+// added again. For a pending member, the command finishes adding it.
 func (p RemoveMember) giveUp(v View, m Member, listed bool) string {
 	switch {
 	case listed && !m.pends():
@@ -144,8 +146,8 @@ func (p RemoveMember) giveUp(v View, m Member, listed bool) string {
 	return "addMember " + p.Host
 }
 
-// needs leaves out what a member that is to go cannot be asked for: it may be
-// dead, cut off or slow, or have raised the alarm itself.
+// needs returns the preflight checks. They require nothing of the member that is removed: it
+// may be dead, partitioned or slow, or may have raised the alarm itself.
 func (p RemoveMember) needs(v View, m Member, listed bool) []Safeguard {
 	common := []Safeguard{notKubeadm(), votersAdmit(p.Host), quorate(), oneCluster(p.Host), sameCluster(), sameList(p.Host), nothingBeside(m), inventoryAgrees(p.Host), votersKeepUp(p.Host)}
 	if !listed || m.pends() {
@@ -158,19 +160,19 @@ func (p RemoveMember) needs(v View, m Member, listed bool) []Safeguard {
 		return common
 	}
 	common = append(common, noAlarm())
-	if v.counts(m) { // else no upgrade could be finished before it is gone
+	if v.counts(m) { // not for a dead member: no upgrade can finish until it is removed
 		common = append(common, oneMinor())
 	}
 	return slices.Concat(common, []Safeguard{canRemove(m.ID)}, v.spares(m), []Safeguard{othersAnswer(m.ID)})
 }
 
-// inTheWay reports whether a voter that counts as dead may go under NOSPACE: as long as it
-// is listed nothing can be defragmented.
+// inTheWay reports whether m is a voter that counts as dead and may be removed under a NOSPACE
+// alarm. While it is in the member list, the cluster cannot be defragmented.
 func (v View) inTheWay(m Member, outlived []Alarm) bool {
 	return !m.Learner && !v.counts(m) && len(outlived) == 0 && onlyFull().Holds(v) == nil
 }
 
-// leave removes the member.
+// leave returns the steps that remove the member.
 func (p RemoveMember) leave(v View, m Member, outlived []Alarm) []Step {
 	if m.Learner {
 		return insteadIn([]Step{giveUp(v, m)}, nothingBeside(m), ignoringStranger(p.Host))
@@ -186,7 +188,8 @@ func (p RemoveMember) leave(v View, m Member, outlived []Alarm) []Step {
 	return steps
 }
 
-// spares is keepsSpare for one that is any help now.
+// spares returns keepsSpare, unless the member's data is proven to be corrupt and the member
+// is of no use anyway.
 func (v View) spares(m Member) []Safeguard {
 	if v.provedWrong(v.HostOf(m)) != nil {
 		return nil
@@ -194,15 +197,15 @@ func (v View) spares(m Member) []Safeguard {
 	return []Safeguard{keepsSpare(m.ID)}
 }
 
-// giveUp takes a learner off the list.
+// giveUp returns the step that removes a learner from the member list.
 func giveUp(v View, m Member) Step {
 	h := v.HostOf(m)
 	return Step{ID: StepRemoveMember, Title: "remove member " + ID(m.ID), Act: Expel{ID: m.ID, Host: h}, Until: isGone(m.ID), Etcd: true,
 		Needs: []Safeguard{quorate(), oneCluster(h), sameList(h), nothingPending(h)}}
 }
 
-// expel hands the leadership over, to a voter on one of some hosts or to anyone,
-// and removes a voter.
+// expel returns the steps that transfer the leadership away from a voter and remove it. The
+// transferee is on one of the hosts in to, or on any host if to is empty.
 func expel(v View, m Member, to []string, more ...Safeguard) []Step {
 	h := v.HostOf(m)
 	if len(v.Wanted.Postgres) > 0 {
@@ -216,14 +219,14 @@ func expel(v View, m Member, to []string, more ...Safeguard) []Step {
 	}
 }
 
-// strike takes a host out of the inventory.
+// strike returns the step that removes a host from the inventory.
 func strike(h string) Step {
 	return Step{ID: StepRemoveFromInventory, Title: "remove from the inventory", Act: EditInventory{Host: h, Remove: true}, Until: unwanted(h)}
 }
 
-// leadsAmongOthers holds when the voters but for the one on a host agree on a
-// leader that is not there. What that one itself says does not matter: it may
-// be cut off, and that may be why it is to go.
+// leadsAmongOthers holds when all voters except the one on a host agree on a leader on another
+// host. That voter need not agree: it may be partitioned, which may be the reason for removing
+// it.
 func leadsAmongOthers(id uint64, name string) Condition {
 	return func(v View) error {
 		if m, ok := v.ByID(id); ok && !v.Alive(m) {
@@ -240,8 +243,9 @@ func leadsAmongOthers(id uint64, name string) Condition {
 	}
 }
 
-// othersAnswer: each voter is there but for the one that is to go. Where that one is
-// dead, others may be: one of them has to be the first to go, and it lowers nothing.
+// othersAnswer checks that every voter responds, except the one to be removed. If that one is
+// dead, others may be dead too: one of them has to be removed first, and that does not reduce
+// the failure tolerance.
 func othersAnswer(id uint64) Safeguard {
 	s := everyVoterAnswers()
 	s.Holds = func(v View) error {
@@ -254,7 +258,7 @@ func othersAnswer(id uint64) Safeguard {
 	return s
 }
 
-// notLeading: the member to go does not lead.
+// notLeading checks that the member to be removed is not the leader.
 func notLeading(id uint64) Safeguard {
 	return Safeguard{Name: "leader-handed-over", Show: "etcdctl endpoint status --cluster -w table",
 		Holds: func(v View) error {
@@ -265,9 +269,9 @@ func notLeading(id uint64) Safeguard {
 		}}
 }
 
-// heir picks the voter that the leadership of a host goes to: of those that have
-// been up for some time the living one that is closest behind, if it is close; of
-// those on some hosts, where they are named.
+// heir picks the transferee for the leadership of the host from. It considers live voters that
+// are within MaxLag of the leader and, if among is not empty, on those hosts. It prefers a
+// voter that has been up for some time, and then the one that lags least.
 func (v View) heir(from string, among ...string) (Member, bool) {
 	var head uint64
 	for _, m := range v.LivingVoters() {
@@ -281,7 +285,7 @@ func (v View) heir(from string, among ...string) (Member, bool) {
 		if h == from || len(among) > 0 && !slices.Contains(among, h) || l.Leader == 0 || l.Applied+MaxLag < head {
 			continue
 		}
-		// One that has just started has to wait before it lets members change.
+		// A member that has just started rejects membership changes for a while.
 		up, known := v.uptime(h)
 		if up = min(up, HealthInterval+settledMargin); !known {
 			up = HealthInterval + settledMargin
@@ -293,7 +297,7 @@ func (v View) heir(from string, among ...string) (Member, bool) {
 	return best, best.ID != 0
 }
 
-// hasHeir: another voter can take the leadership over.
+// hasHeir checks that another voter can become the leader.
 func hasHeir(from string, among ...string) Safeguard {
 	return Safeguard{Name: "heir", Show: "etcdctl endpoint status --cluster -w table", Passing: Electing,
 		Holds: func(v View) error {
@@ -304,7 +308,7 @@ func hasHeir(from string, among ...string) Safeguard {
 		}}
 }
 
-// onOneOf says among whom it has to be, where it has to.
+// onOneOf formats the hosts that the transferee must be on, if there are any.
 func onOneOf(names []string) string {
 	if len(names) == 0 {
 		return ""
@@ -312,7 +316,7 @@ func onOneOf(names []string) string {
 	return " on " + strings.Join(names, " or ")
 }
 
-// fresh reports whether no reference names a host any more.
+// fresh reports whether the host without has been removed from all endpoint lists.
 func (v View) fresh(without string) bool {
 	for _, s := range v.refreshmentOf(change{without: []string{without}}).steps() {
 		if s.Until(v) != nil {
@@ -327,8 +331,8 @@ func guarded(s Step, needs ...Safeguard) Step {
 	return s
 }
 
-// noMember: no member of this cluster lives on a host. The others may know the machine
-// by another name, address or port than the inventory.
+// noMember checks that no member of this cluster is on a host. The member list may have the
+// machine under a different name, address or port than the inventory.
 func noMember(name string) Safeguard {
 	return Safeguard{Name: "no-member", Show: "etcdctl member list",
 		Holds: func(v View) error {
@@ -349,7 +353,7 @@ func noMember(name string) Safeguard {
 		}}
 }
 
-// livesOn gives the member that answers on a host, or whose data is there.
+// livesOn returns the member that responds on a host, or whose data is there.
 func (v View) livesOn(name string) (Member, bool) {
 	if l := v.LookAt(name); l.Answers() && l.ClusterID == v.ClusterID() {
 		return v.ByID(l.MemberID)
@@ -362,8 +366,8 @@ func (v View) livesOn(name string) (Member, bool) {
 	return v.ByID(who.Member)
 }
 
-// ownData: what lies or runs on a host is of this cluster. A host may have been
-// given to another one meanwhile.
+// ownData checks that the data and the running etcd on a host belong to this cluster. The host
+// may have been reassigned to another cluster.
 func ownData(name string) Safeguard {
 	const hint = "if this host belongs to another cluster, correct the inventory; if a new member started its own cluster by mistake, " +
 		"add -waive=own-data"
@@ -380,7 +384,7 @@ func ownData(name string) Safeguard {
 			}
 			head := logOf(facts, v.onDisk(name))
 			if len(head) == 0 {
-				// One of ours has a log here before systemd calls it active.
+				// A member of this cluster has a WAL here before systemd reports it as active.
 				if hidden := hiddenIn(name, facts, dataDirs(v.onDisk(name))...); hidden != nil || v.LookAt(name).Answers() || facts.Units[v.unit()].Active != "active" {
 					return hidden
 				}
@@ -394,7 +398,7 @@ func ownData(name string) Safeguard {
 		}}
 }
 
-// isStopped: nothing is moved away under a running process.
+// isStopped checks that etcd is stopped, so that no data is moved while a process uses it.
 func isStopped(name string) Safeguard {
 	return Safeguard{Name: "stopped", Show: "systemctl is-active etcd; ss -ltnp", Passing: Looking, Ports: true,
 		Holds: func(v View) error {

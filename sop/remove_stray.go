@@ -10,13 +10,13 @@ import (
 	"strings"
 )
 
-// Removal returns the procedure that removes what the user named: a host, or a member by
-// its ID, name or peer URL. A host of the inventory takes precedence over a member of the
-// same name. It asks the members only, so a word that is not a host is never contacted.
+// Removal returns the procedure that removes what the user named: a host, or a member by its
+// ID, name or peer URL. A host of the inventory takes precedence over a member of the same
+// name. It queries only the members, so a word that is not a host is never contacted.
 //
 // A member that is listed under the peer URL of a host of the inventory is removed with
 // RemoveMember. Any other member is only taken off the member list: its peer URL may be
-// mistyped and lead to somebody else's machine.
+// mistyped and lead to an unrelated machine.
 func (s *Site) Removal(ctx context.Context, word, stamp string) (Procedure, error) {
 	v, err := s.Observe(ctx, Scope{})
 	if err != nil {
@@ -174,7 +174,7 @@ type removeStray struct {
 // String implements Procedure.
 func (p removeStray) String() string { return "removeMember " + p.word }
 
-// Refuses a word that does not name exactly one member.
+// Refuses returns an error if the word does not name exactly one member.
 func (p removeStray) Refuses(v View) error {
 	if _, listed := v.ByID(p.id); listed || p.rerun || !v.Exists() {
 		return nil
@@ -242,7 +242,7 @@ func (p removeStray) Plan(v View) (Plan, error) {
 	return plan.ifOpen(v), nil
 }
 
-// stillPends: the member has not become a running voter since the plan was made.
+// stillPends checks that the member has not become a running voter since the plan was made.
 func stillPends(id uint64) Safeguard {
 	return Safeguard{Name: "nothing-pending", Show: "etcdctl member list",
 		Holds: func(v View) error {

@@ -80,13 +80,14 @@ func repairPeerURL(v View, s memberState) []Step {
 		return nil
 	}
 	needs := []Safeguard{quorate(), peerURLMoves(s.host)}
-	if s.worksAsListed(v) { // it is cut off from the update until its restart
+	if s.worksAsListed(v) { // the update disconnects it until its restart
 		needs = append(needs, keepsQuorum([]string{s.host}))
 	}
 	return []Step{{ID: StepUpdatePeerURL, Title: "update the peer URL", Act: updatePeerURL{s.member.ID, s.host}, Until: isListed(s.host), Patience: Electing, Etcd: true, Needs: needs}}
 }
 
-// peerURLMoves: the member is a voter, and the inventory fits the other members.
+// peerURLMoves checks that the member is a voter, and that the inventory matches the other
+// members.
 func peerURLMoves(name string) Safeguard {
 	return Safeguard{Name: "peer-url", Show: "etcdctl member list",
 		Holds: func(v View) error {
@@ -107,7 +108,7 @@ func repairConfig(v View, s memberState) ([]Step, error) {
 	h, l := s.host, v.layout()
 	old := v.hostView(h).Facts.Files[l.Conf]
 	var write Step
-	var files []Step // that the new settings name
+	var files []Step // files that the new settings refer to
 	if problem := v.configProblem(s); problem != "" {
 		if !v.Exists() {
 			return nil, refuse("quorum", h, "copy "+l.Conf+" from a backup or another member, and correct its name and URLs", "%s, and the settings cannot be copied because no member answers", problem)
@@ -156,8 +157,8 @@ func repairTLS(v View, s memberState) (steps []Step, restart bool) {
 	return steps, restart
 }
 
-// clusterCA: the CA in files/pki has signed the certificate of a member. Unlike sameCA, it
-// accepts members whose own files are wrong.
+// clusterCA checks that the CA in files/pki has signed the certificate of a member. Unlike
+// sameCA, it accepts members whose own files are wrong.
 func clusterCA() Safeguard {
 	s := sameCA()
 	s.Holds = func(v View) error {

@@ -17,7 +17,8 @@ import (
 // no writes until it is disarmed, so the alarm is disarmed right after the removal.
 type ReplaceMember struct {
 	Old, New string // inventory names
-	// Stamp names what is set aside: time.Format("20060102T150405Z").
+	// Stamp is the timestamp in the names of data that is set aside:
+	// time.Format("20060102T150405Z").
 	Stamp string
 }
 
@@ -93,7 +94,7 @@ func (p ReplaceMember) Plan(v View) (Plan, error) {
 	} else {
 		r = v.relocate(to, p.Stamp)
 	}
-	if wrong != nil || !listed { // one that is gone answers for a second more, with what it was removed for
+	if wrong != nil || !listed { // a removed member responds for another second, with its wrong hash
 		common = instead(common, sameHashBut(p.Old))
 	}
 	if !listed {
@@ -102,7 +103,7 @@ func (p ReplaceMember) Plan(v View) (Plan, error) {
 	r.outlived = v.outlived(p.Old)
 	common = v.underAlarm(p.Old, r.outlived, common)
 	r.rest = slices.DeleteFunc(r.rest, func(h string) bool { return h != p.Old })
-	r.drop = slices.DeleteFunc(r.drop, func(h string) bool { return h != p.Old }) // another's pends, and refuses
+	r.drop = slices.DeleteFunc(r.drop, func(h string) bool { return h != p.Old }) // a learner on another host stays pending, which refuses the run
 	if len(to) == 1 {
 		r.clients = Looking
 	}
@@ -117,7 +118,7 @@ func (p ReplaceMember) Plan(v View) (Plan, error) {
 	} else if slices.Contains(r.lost, p.Old) {
 		plan.Warnings = append(plan.Warnings, "the member on "+p.Old+" does not answer: it is removed first, "+
 			"and failure tolerance is reduced until the new member is promoted")
-	} else if why := v.compared(v.Voters()); why != nil && len(r.come) > 0 && len(r.leave) > 0 && !v.large() { // else it is refused
+	} else if why := v.compared(v.Voters()); why != nil && len(r.come) > 0 && len(r.leave) > 0 && !v.large() { // with a large database, the run is refused instead
 		plan.Warnings = append(plan.Warnings, found(why)+"; to compare the data first: compact -keep=N")
 	}
 	if _, listed := v.At(p.New); listed && len(r.leave) > 0 {
@@ -126,8 +127,9 @@ func (p ReplaceMember) Plan(v View) (Plan, error) {
 	return plan.ifOpen(v), nil
 }
 
-// provedWrong says how a member's data is proved to be wrong: most of the voters
-// came to one hash, and it, over the same span, to another. Nil is no proof.
+// provedWrong returns an error that describes the proof that a member's data is corrupt: a
+// majority of the voters have the same hash, and this member has a different one for the same
+// revisions. It returns nil if there is no such proof.
 func (v View) provedWrong(name string) error {
 	type data struct {
 		since, to int64
@@ -151,8 +153,8 @@ func (v View) provedWrong(name string) error {
 	return nil
 }
 
-// sameHashBut is sameHash among the members but for one, which is proved to be
-// wrong.
+// sameHashBut is like sameHash, but ignores the member on one host, whose data is proven to be
+// corrupt.
 func sameHashBut(name string) Safeguard {
 	s := sameHash()
 	same := s.Holds
@@ -163,7 +165,8 @@ func sameHashBut(name string) Safeguard {
 	return s
 }
 
-// noAlarmBut takes it that etcd has found out about members that go, or are gone.
+// noAlarmBut is like noAlarm, but ignores the alarms in known, which are about members that
+// are being removed or have been removed.
 func noAlarmBut(known []Alarm) Safeguard {
 	s := noAlarm()
 	quiet := s.Holds
@@ -177,8 +180,8 @@ func noAlarmBut(known []Alarm) Safeguard {
 	return s
 }
 
-// outlived are the CORRUPT alarms of members that are none any more, and of the
-// one on a host if it is no help to anybody: to be taken back once that is gone.
+// outlived returns the CORRUPT alarms of former members, and of the voter on a host if it is
+// dead or proven to be corrupt. They are disarmed once that voter is removed.
 func (v View) outlived(name string) []Alarm {
 	m, listed := v.At(name)
 	lost := listed && !m.Learner && (!v.Alive(m) || v.provedWrong(name) != nil)
@@ -188,8 +191,9 @@ func (v View) outlived(name string) []Alarm {
 	})
 }
 
-// underAlarm lets the member on a host go under alarms that are taken back once it
-// is gone, if they can be. Under another it is said why it is not let go.
+// underAlarm adjusts needs so that the member on a host can be removed under the alarms in
+// outlived, provided that they can be disarmed afterwards. Under any other alarm, the refusal
+// explains why the member is not removed.
 func (v View) underAlarm(name string, outlived []Alarm, needs []Safeguard) []Safeguard {
 	needs = instead(needs, noAlarmUnlessProved(name, outlived))
 	if len(outlived) == 0 {
@@ -199,14 +203,15 @@ func (v View) underAlarm(name string, outlived []Alarm, needs []Safeguard) []Saf
 	return append(needs, agreeWithout(m.ID, outlived))
 }
 
-// beforeServing leaves out what cannot hold while CORRUPT is raised: etcd serves
-// nobody, and PostgreSQL has no leader. Before Patroni is reloaded it is asked again.
+// beforeServing drops the safeguard that cannot hold under a CORRUPT alarm, when etcd serves
+// no clients and PostgreSQL has no leader. That safeguard is checked again before Patroni is
+// reloaded.
 func beforeServing(needs []Safeguard) []Safeguard {
 	return slices.DeleteFunc(needs, func(s Safeguard) bool { return s.Name == "postgres-sound" })
 }
 
-// noAlarmUnlessProved is noAlarmBut, and says of a member that answers what is
-// missing for the proof that its data is wrong.
+// noAlarmUnlessProved is like noAlarmBut. If the member responds, its refusal also explains
+// what is missing to prove that the member's data is corrupt.
 func noAlarmUnlessProved(name string, known []Alarm) Safeguard {
 	s := noAlarmBut(known)
 	quiet := s.Holds
@@ -225,8 +230,8 @@ func noAlarmUnlessProved(name string, known []Alarm) Safeguard {
 	return s
 }
 
-// suspicion says what the voters' data hashes to, where that does not prove that
-// the member on a host is the wrong one, and what would bring the proof.
+// suspicion describes the voters' hashes when they do not prove that the member on a host is
+// the corrupt one. The hint says how to get the proof.
 func (v View) suspicion(name string) (found, hint string) {
 	const compacted = "etcd cannot compact while this alarm is active: run etcdctl alarm disarm, immediately run compact -keep=N, " +
 		"then run the same command again"
@@ -262,8 +267,8 @@ func (v View) suspicion(name string) (found, hint string) {
 	return found + "; no majority of voters has the same hash", "restore a snapshot from before the corruption: restore FILE"
 }
 
-// agreeWithout: once a member is gone, what is left lets alarms about it be taken
-// back. A removal with no way on would leave a cluster that takes no write.
+// agreeWithout checks that the alarms about a member can be disarmed once it is removed.
+// Otherwise the removal would leave a cluster that accepts no writes.
 func agreeWithout(id uint64, alarms []Alarm) Safeguard {
 	return Safeguard{Name: "alarm-cause", Show: "alarm:list",
 		Holds: func(v View) error {
@@ -278,7 +283,7 @@ func agreeWithout(id uint64, alarms []Alarm) Safeguard {
 		}}
 }
 
-// insteadIn puts safeguards in the place of those of their names in steps.
+// insteadIn applies instead to the safeguards of each step.
 func insteadIn(steps []Step, others ...Safeguard) []Step {
 	for i := range steps {
 		steps[i].Needs = instead(steps[i].Needs, others...)
@@ -286,7 +291,8 @@ func insteadIn(steps []Step, others ...Safeguard) []Step {
 	return steps
 }
 
-// instead puts safeguards in the place of those of their names.
+// instead returns a copy of needs in which each safeguard in others replaces those with the
+// same name.
 func instead(needs []Safeguard, others ...Safeguard) []Safeguard {
 	needs = slices.Clone(needs)
 	for i, s := range needs {

@@ -15,8 +15,8 @@ import (
 // Its goal is that every process started after Since. That time is kept in the journal, so
 // that an interrupted run resumes instead of starting over.
 type Restart struct {
-	Since time.Time     // processes that began before are restarted
-	Soak  time.Duration // how long each must have run before the next is touched
+	Since time.Time     // processes that started before this are restarted
+	Soak  time.Duration // how long each must run before the next is restarted
 }
 
 // String implements Procedure.
@@ -51,7 +51,7 @@ func runningAnswer(v View) error {
 	return nil
 }
 
-// restartStages has one stage per member.
+// restartStages returns one stage for each member.
 func restartStages(v View, since time.Time, soak time.Duration) []Stage {
 	var stages []Stage
 	for _, m := range v.rollingOrder() {
@@ -61,7 +61,7 @@ func restartStages(v View, since time.Time, soak time.Duration) []Stage {
 	return stages
 }
 
-// rollingOrder has the members with the leader last, the others by host.
+// rollingOrder returns the members sorted by host, with the leader last.
 func (v View) rollingOrder() []Member {
 	leader, _ := v.Leader()
 	order := slices.Clone(v.Members)
@@ -77,14 +77,15 @@ func (v View) rollingOrder() []Member {
 	return order
 }
 
-// restartMember restarts one member. The leadership is looked at when the step
-// comes, not when the plan is made: it may have moved meanwhile.
+// restartMember returns the steps that restart one member. The leadership is checked when the
+// step runs, not when the plan is made, because it may have moved in between.
 func restartMember(v View, h string, since time.Time, soak time.Duration) []Step {
 	return restartUntil(v, h, All(startedAfter(h, since), hasReadItsConf(h)), soak)
 }
 
-// hasReadItsConf: a run that goes on with one that was cut off restarts a member anew whose
-// etcd.conf was changed in between. Both times are by the host's clock.
+// hasReadItsConf holds when etcd on a host started after the last change to its configuration.
+// So a resumed run restarts a member again if its etcd.conf was changed in between. Both times
+// are by the host's clock.
 func hasReadItsConf(name string) Condition {
 	return func(v View) error {
 		facts, err := v.facts(name)
@@ -98,8 +99,7 @@ func hasReadItsConf(name string) Condition {
 	}
 }
 
-// restartUntil is restartMember for one that is not restarted when a condition
-// holds already.
+// restartUntil is like restartMember, but skips the restart if done already holds.
 func restartUntil(v View, h string, done Condition, soak time.Duration) []Step {
 	steps := []Step{reloadBefore(h, done)}
 	if len(v.Voters()) > 1 {
@@ -110,12 +110,13 @@ func restartUntil(v View, h string, done Condition, soak time.Duration) []Step {
 	)
 }
 
-// handOver has a member give up the leadership before it is busy, where it leads by then.
+// handOver returns the step that transfers the leadership away from a member before it becomes
+// busy, if it is the leader by then.
 func handOver(h string, done Condition, needs ...Safeguard) Step {
 	return Step{ID: StepTransferLeader, Title: "transfer the leadership", Host: h, Act: MoveLeader{From: h}, Until: either(done, leadsElsewhere(h)), Sees: &Glimpse{Unit: true}, Patience: Electing, Etcd: true, Needs: needs}
 }
 
-// restartsStopWrites warns where there is no quorum without the one that restarts.
+// restartsStopWrites returns a warning if the cluster has no quorum while one member restarts.
 func restartsStopWrites(v View) []string {
 	if n := v.Votes(); n.Voters < 3 {
 		return []string{fmt.Sprintf("with %d voters, the cluster accepts no writes while a member restarts", n.Voters)}
@@ -123,7 +124,8 @@ func restartsStopWrites(v View) []string {
 	return nil
 }
 
-// restartNow restarts a member that does not lead, and waits until it serves again.
+// restartNow returns the steps that restart a follower and wait until it serves requests
+// again.
 func restartNow(v View, h string, done Condition) []Step {
 	m, _ := v.At(h)
 	return []Step{
@@ -133,15 +135,15 @@ func restartNow(v View, h string, done Condition) []Step {
 	}
 }
 
-// reloadBefore has systemd read a unit that was edited, before a restart that is
-// not done yet: it would start etcd with options that the unit has no more.
+// reloadBefore returns the step that makes systemd reread an edited unit, unless the restart
+// is already done. Otherwise systemd would start etcd with the unit's old options.
 func reloadBefore(h string, restarted Condition) Step {
 	s := daemonReload(h)
 	s.Until = either(restarted, s.Until)
 	return s
 }
 
-// keptUp holds when the member on a host is close behind the leader.
+// keptUp holds when the member on a host is within MaxLag entries of the leader.
 func keptUp(name string) Condition {
 	return func(v View) error {
 		m, _ := v.At(name)
@@ -157,7 +159,7 @@ func keptUp(name string) Condition {
 	}
 }
 
-// membersAreHosts: every member is on a host that can be acted on.
+// membersAreHosts checks that every member's host is reachable.
 func membersAreHosts() Safeguard {
 	return Safeguard{Name: "reachable", Show: "ssh HOST true",
 		Holds: func(v View) error {

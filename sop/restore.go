@@ -27,16 +27,16 @@ import (
 type Restore struct {
 	File     string // absolute path
 	Snapshot Saved  // result of the verification
-	Problem  string // why it cannot be used; empty when it can
+	Problem  string // why the snapshot cannot be used; empty if it can
 	// Denied is why our user could not log in after the restore, which brings back the
 	// snapshot's users and passwords; empty if it could.
 	Denied string
-	// Again restores a snapshot once more that was restored here before.
+	// Again repeats the restore of a snapshot that was already restored here.
 	Again bool
 	// Since is when this run began, or the interrupted run that it resumes.
 	Since time.Time
-	Token string // a fresh initial-cluster-token
-	Stamp string // names what is set aside
+	Token string // a new initial-cluster-token
+	Stamp string // timestamp in the names of data that is set aside
 }
 
 // Bump is added to the newest revision of a snapshot, several times if the cluster had
@@ -94,7 +94,7 @@ func (p Restore) Plan(v View) (Plan, error) {
 		plan.Needs = append(plan.Needs, p.nobodyOvertaken(note))
 	}
 	if plan.Consent = p.consent(v, note); plan.Consent != nil {
-		plan.GiveUp = "" // what is left of the old cluster is to stay then
+		plan.GiveUp = "" // destroyCluster would affect the old cluster's data, which must be kept
 	}
 	noted := note
 	noted.Done, noted.Ended = true, v.Taken
@@ -108,7 +108,7 @@ func (p Restore) Plan(v View) (Plan, error) {
 	return plan.ifOpen(v), nil
 }
 
-// told is a warning, if there is anything to say.
+// told returns s as a list of warnings, or nil if s is empty.
 func told(s string) []string {
 	if s == "" {
 		return nil
@@ -116,8 +116,8 @@ func told(s string) []string {
 	return []string{s}
 }
 
-// asItWas says where a quorum of the members have their data, and none answers: nothing
-// need be restored, or made anew.
+// asItWas returns a hint if no member responds but a quorum of the members still have their
+// data. The cluster then only has to be started, not restored or created again.
 func (v View) asItWas() string {
 	if v.Exists() {
 		return ""
@@ -126,7 +126,7 @@ func (v View) asItWas() string {
 	for _, h := range v.reachableHosts() {
 		hv, _ := v.Host(h.Name)
 		if _, err := v.confOn(hv); err != nil || hv.Facts.Units[v.unit()].Active == "active" {
-			continue // it cannot be started, or may serve and be out of our sight
+			continue // it cannot be started, or may be serving but unreachable from here
 		}
 		if who, err := Identify(logOf(hv.Facts, h)); err == nil {
 			at[who.Cluster] = append(at[who.Cluster], h.Name)
@@ -142,7 +142,8 @@ func (v View) asItWas() string {
 	return ""
 }
 
-// elsewhere says that the cluster may be there, where none of the inventory's hosts has it.
+// elsewhere returns a hint that the recorded cluster may be on other hosts, if none of the
+// inventory's hosts has it.
 func (v View) elsewhere() string {
 	if v.Admin.ClusterID == 0 || v.Exists() || len(v.hostsWithEtcd()) > 0 {
 		return ""
@@ -161,24 +162,24 @@ func (p Restore) Unsound() error {
 	return r
 }
 
-// note is what there is to write down of this restore: what was, where it goes on
-// with one that was begun.
+// note returns the record of this restore. If the run resumes an earlier restore, it returns
+// the existing record.
 func (p Restore) note(v View) Restoring {
 	if r := v.Admin.Restoring; r != nil && r.SHA256 == p.Snapshot.SHA256 && r.isOf(v) && !(p.Again && (r.Done || !r.Again && r.made(v)) && r.last().Before(p.Since.Truncate(time.Second))) {
 		return *r
 	}
 	own := v.ownClusters()
 	note := Restoring{SHA256: p.Snapshot.SHA256, Revision: p.Snapshot.Revision, Taken: p.Snapshot.Taken, Token: p.Token, Stamp: p.Stamp, Began: p.Since, Again: p.Again, Former: own}
-	// It is of all that is left as long as no other cluster has taken over since, and
-	// nobody has written to the data again.
+	// The snapshot contains all surviving data only if no other cluster has replaced that one
+	// since, and the data has not been written to again.
 	note.Survivor = p.Snapshot.Survivor && !p.Snapshot.Behind && v.untouchedSince(p.Snapshot.Taken) && !slices.ContainsFunc(append(v.presentClusters(), v.Admin.ClusterID), func(id uint64) bool { return id != 0 && id != p.Snapshot.ClusterID })
 	note.Newest, note.Where = v.newestRevision()
 	seen := note.Newest
-	if r := v.Admin.Restoring; r != nil { // nobody may be left to tell what was written since
+	if r := v.Admin.Restoring; r != nil { // no member may be left to report the revisions since that restore
 		raised := r.Revision + r.bump()
 		seen = max(seen, raised+Bump-1)
 		if note.Newest >= raised {
-			note.Skipped = max(0, raised-max(r.Revision, note.Revision)) + max(0, r.Revision-note.Revision)/Bump*Bump // those before it raised, too
+			note.Skipped = max(0, raised-max(r.Revision, note.Revision)) + max(0, r.Revision-note.Revision)/Bump*Bump // earlier restores bumped the revision too
 		}
 	}
 	note.Bump = Bump * (1 + max(0, seen-note.Revision)/Bump)
@@ -190,8 +191,9 @@ func (p Restore) note(v View) Restoring {
 	return note
 }
 
-// isOf reports whether nothing is here but what this restore has left, or has made:
-// an earlier one that was given up says nothing of what came after it.
+// isOf reports whether the hosts have only the clusters that this restore replaces or has
+// created. The record of an abandoned restore does not apply to a cluster that was created
+// later.
 func (r Restoring) isOf(v View) bool {
 	id := expectedCluster(v, r.Token)
 	if r.Done && !r.made(v) || !r.Done && r.outlived(v) {
@@ -200,32 +202,33 @@ func (r Restoring) isOf(v View) bool {
 	return !slices.ContainsFunc(v.presentClusters(), func(other uint64) bool { return other != id && !slices.Contains(r.Former, other) })
 }
 
-// outlived reports whether the new cluster has served, and a host is without its
-// member's data since. It is not to be made once more: the same member without what it
-// has acknowledged and voted for corrupts the cluster.
+// outlived reports whether the new cluster has served clients, and a host has lost its
+// member's data since. That data must not be restored again: a member that returns without the
+// entries that it acknowledged and the votes that it cast corrupts the cluster.
 func (r Restoring) outlived(v View) bool {
 	served := v.ClusterID() == expectedCluster(v, r.Token)
 	for _, h := range v.reachableHosts() {
 		hv, _ := v.Host(h.Name)
 		c, err := v.confOn(hv)
-		served = served || err == nil && c.Token == r.Token // written once all hosts had their data
+		served = served || err == nil && c.Token == r.Token // written only after all hosts had their data
 	}
 	return served && slices.ContainsFunc(v.reachableHosts(), func(h inventory.Host) bool {
 		hv, _ := v.Host(h.Name)
 		if who, err := Identify(logOf(hv.Facts, h)); err == nil && slices.Contains(r.Former, who.Cluster) {
-			return false // it was away until now, and never had any
+			return false // it was unreachable until now, and never got the new data
 		}
 		err := r.restoredOn(v, h)(v)
 		return err != nil && !isHidden(err)
 	})
 }
 
-// made reports whether the cluster that serves is the one of this restore.
+// made reports whether the running cluster is the one that this restore creates, and has a
+// quorum.
 func (r Restoring) made(v View) bool {
 	return v.ClusterID() == expectedCluster(v, r.Token) && v.Votes().HasQuorum()
 }
 
-// isNoted holds when this restore is written down.
+// isNoted holds when this restore is recorded.
 func isNoted(r Restoring) Condition {
 	return func(v View) error {
 		if n := v.Admin.Restoring; n == nil || n.Token != r.Token || r.Done && !n.Done {
@@ -235,9 +238,9 @@ func isNoted(r Restoring) Condition {
 	}
 }
 
-// ownClusters are the IDs that this inventory's cluster is known to have, or to
-// have had: of the members that answer, of the data on the hosts, of the one that
-// was met before, and of those that it was restored from.
+// ownClusters returns the IDs that this inventory's cluster is known to have or to have had:
+// those of the responding members and of the data on the hosts, the recorded ID, and the IDs
+// of the clusters that it was restored from.
 func (v View) ownClusters() []uint64 {
 	ids := append(v.presentClusters(), v.Admin.ClusterID)
 	if r := v.Admin.Restoring; r != nil && (slices.Contains(ids, expectedCluster(v, r.Token)) || !r.Done && r.isOf(v)) {
@@ -246,7 +249,7 @@ func (v View) ownClusters() []uint64 {
 	return sortedIDs(ids)
 }
 
-// presentClusters are the IDs of the members that answer and of the data on the
+// presentClusters returns the cluster IDs of the responding members and of the data on the
 // hosts.
 func (v View) presentClusters() []uint64 {
 	ids := []uint64{v.ClusterID()}
@@ -264,8 +267,8 @@ func sortedIDs(ids []uint64) []uint64 {
 	return slices.DeleteFunc(slices.Compact(ids), func(id uint64) bool { return id == 0 })
 }
 
-// untouchedSince reports whether there is data of members on the inventory's hosts, and
-// none of it was written after a time of ours.
+// untouchedSince reports whether the inventory's hosts have member data, none of which was
+// written after t. The time t is by the admin host's clock.
 func (v View) untouchedSince(t time.Time) bool {
 	found := false
 	for _, h := range v.Wanted.Hosts {
@@ -281,7 +284,8 @@ func (v View) untouchedSince(t time.Time) bool {
 	return found
 }
 
-// newestRevision is the newest that any member tells, with or without a quorum.
+// newestRevision returns the newest revision that any member reports, with or without a
+// quorum, and that member's host.
 func (v View) newestRevision() (newest int64, where string) {
 	for _, l := range v.Looks {
 		if l.Answers() && l.Revision > newest {
@@ -291,8 +295,8 @@ func (v View) newestRevision() (newest int64, where string) {
 	return newest, where
 }
 
-// consent tells what is at stake; nil where nothing is left to be set aside. The
-// code stays the same from the first run to the last.
+// consent returns the confirmation that describes what is lost, or nil if no data remains to
+// be set aside. The code is the same in all runs of one restore.
 func (p Restore) consent(v View, note Restoring) *Consent {
 	if !slices.ContainsFunc(v.reachableHosts(), func(h inventory.Host) bool { return v.hasEtcd(h.Name) && note.restoredOn(v, h)(v) != nil }) {
 		return nil
@@ -310,11 +314,11 @@ func (p Restore) consent(v View, note Restoring) *Consent {
 
 // --- the stages ---
 
-// fence stops the old members on every host, then sets aside all that they could
-// come back with. A host that has its new data already is done with.
+// fence returns the stages that stop the old members on every host, and then set aside
+// everything that they could restart with. They skip a host that already has its new data.
 func (p Restore) fence(v View, note Restoring) []Stage {
 	var stages []Stage
-	if v.Votes().HasQuorum() && !note.made(v) { // it was waived; what is there is saved all the same
+	if v.Votes().HasQuorum() && !note.made(v) { // living-quorum was waived; save a snapshot anyway
 		stages = saveFirst(v, time.Time{})
 	}
 	var stop, aside []Step
@@ -330,7 +334,7 @@ func (p Restore) fence(v View, note Restoring) []Stage {
 		steps := append(keepConf(v, h), removeFile(StepRemoveConfig, h, v.layout().Conf, "remove the old etcd.conf"))
 		for _, d := range dataDirs(spec) {
 			gone := dirEmpty(h, d)
-			if d == spec.WALDir { // the new log comes first, and where the data did not follow both are made anew
+			if d == spec.WALDir { // the new WAL is written first; if the data did not follow, both are created again
 				gone = either(note.logOn(v, spec), gone)
 			}
 			steps = append(steps, Step{ID: StepSetAsideData, Title: "set aside " + d, Host: h, Act: On{h, host.SetAside{Path: d, Stamp: note.Stamp}}, Until: gone, Needs: []Safeguard{isStopped(h)}})
@@ -343,7 +347,8 @@ func (p Restore) fence(v View, note Restoring) []Stage {
 	return append(stages, Stage{"stop every old member", stop}, Stage{"set the old data aside", aside})
 }
 
-// bring puts on each host what a member needs, and makes its data there.
+// bring returns the stages that put everything that a member needs on each host, and restore
+// its data there.
 func (p Restore) bring(v View, note Restoring) []Stage {
 	var install, certs, files, sent, data []Step
 	if v.layout().TLS {
@@ -388,8 +393,8 @@ func (p Restore) dataOf(v View, spec inventory.Host, note Restoring, snapshot st
 	return a
 }
 
-// start gives the members their configuration, now that each has its data, and
-// starts them together. One that was started without would found an empty one.
+// start returns the stages that configure the members, now that each has its data, and start
+// them together. A member that was started without its data would create an empty cluster.
 func (p Restore) start(v View, note Restoring) []Stage {
 	id := expectedCluster(v, note.Token)
 	hosts := v.reachableHosts()
@@ -417,7 +422,7 @@ func (p Restore) start(v View, note Restoring) []Stage {
 		existing := Refresh{Host: h, File: Conf, At: v.at(Conf)}
 		finish = append(finish, Step{ID: StepSetStateExisting, Title: "set initial-cluster-state to existing", Host: h, Act: existing, Until: All(formed, isFresh(existing))})
 	}
-	start = append(start, enables...) // or a machine that starts anew would start what was refused
+	start = append(start, enables...) // enable last, or a reboot would start a member whose start was refused
 	start = append(start, Step{ID: StepWaitCluster, Title: "wait until the cluster has formed", Until: All(formed, hasLeader, risen), Patience: Starting, Etcd: true})
 	finish = append(finish, Step{ID: StepRecordClusterID, Title: "record the cluster ID", Act: Remember{}, Until: remembers(id)})
 	return []Stage{
@@ -428,14 +433,13 @@ func (p Restore) start(v View, note Restoring) []Stage {
 	}
 }
 
-// references tells clients of the new members. What is to hold before that is
-// looked at when it comes to it: PostgreSQL is not sound while there is no etcd.
+// references returns the updates of the clients' endpoint lists. Their safeguards are checked
+// at each step rather than in advance, because PostgreSQL is unhealthy while etcd is down.
 func (p Restore) references(v View, note Restoring) refreshment {
 	return v.founded(note.Token).refreshmentOf(change{without: p.former(v)})
 }
 
-// former are the hosts of members, when the snapshot was taken, that are to have
-// none.
+// former returns the hosts that had a member when the snapshot was taken, and will have none.
 func (p Restore) former(v View) []string {
 	var names []string
 	for _, u := range p.Snapshot.PeerURLs {
@@ -446,8 +450,8 @@ func (p Restore) former(v View) []string {
 	return names
 }
 
-// founded is the View with the members that a new cluster of the inventory will
-// have, for what has to be planned before there are any.
+// founded returns v with the members that a new cluster on the inventory's hosts will have. It
+// is for planning steps before those members exist.
 func (v View) founded(token string) View {
 	v.Members = nil
 	for _, h := range v.Wanted.Hosts {
@@ -458,7 +462,7 @@ func (v View) founded(token string) View {
 	return v
 }
 
-// clearWork removes what was only needed on the way.
+// clearWork returns the steps that delete the restore's temporary files.
 func clearWork(v View, note Restoring) []Step {
 	var steps []Step
 	for _, spec := range v.reachableHosts() {
@@ -472,8 +476,7 @@ func clearWork(v View, note Restoring) []Step {
 
 // --- conditions ---
 
-// restoredOn holds when a host has the whole data of its member of the new
-// cluster.
+// restoredOn holds when a host has the complete data of its member of the new cluster.
 func (r Restoring) restoredOn(v View, spec inventory.Host) Condition {
 	return All(r.logOn(v, spec), func(v View) error {
 		if hv, _ := v.Host(spec.Name); !slices.Contains(hv.Facts.Dirs[spec.DataDir].Entries, "member") {
@@ -483,7 +486,7 @@ func (r Restoring) restoredOn(v View, spec inventory.Host) Condition {
 	})
 }
 
-// logOn holds when a host has the log of its member of the new cluster.
+// logOn holds when a host has the WAL of its member of the new cluster.
 func (r Restoring) logOn(v View, spec inventory.Host) Condition {
 	want := Identity{Member: expectedMember(v.Wanted.PeerURL(spec), r.Token), Cluster: expectedCluster(v, r.Token)}
 	return func(v View) error {
@@ -501,7 +504,8 @@ func (r Restoring) logOn(v View, spec inventory.Host) Condition {
 	}
 }
 
-// hasCopy holds when the snapshot has arrived: it gets its name when it is whole.
+// hasCopy holds when the snapshot is on a host. The file gets its final name only when it is
+// complete.
 func hasCopy(name, file string) Condition {
 	return func(v View) error {
 		facts, err := v.facts(name)
@@ -517,7 +521,7 @@ func hasCopy(name, file string) Condition {
 
 // --- safeguards ---
 
-// sameCluster: the snapshot is of the cluster that was here.
+// sameCluster checks that the snapshot belongs to the cluster that was on these hosts.
 func (p Restore) sameCluster(note Restoring) Safeguard {
 	return Safeguard{Name: "snapshot-cluster", Show: "cat " + p.File + ".json",
 		Risk: "the hosts would serve another cluster's keys to this cluster's clients",
@@ -533,7 +537,8 @@ func (p Restore) sameCluster(note Restoring) Safeguard {
 				return &Refusal{Found: fmt.Sprintf("the snapshot belongs to cluster %s, but this inventory's cluster is %s", ID(s.ClusterID), idsOf(own)), Needed: "a snapshot of this cluster", Hint: "check that this is the right file and the " +
 					"right inventory; if a restore of this snapshot was started from another admin host: -waive=snapshot-cluster"}
 			}
-			// Nothing is known of one of the two: the members in the file tell.
+			// One of the two cluster IDs is unknown, so compare the snapshot's members
+			// instead.
 			for _, h := range v.Wanted.Hosts {
 				if slices.Contains(s.PeerURLs, v.Wanted.PeerURL(h)) {
 					return nil
@@ -553,8 +558,9 @@ func idsOf(ids []uint64) string {
 	return strings.Join(names, ", ")
 }
 
-// noLivingQuorum: no cluster serves here but the one that is being restored. That may
-// be another one as well, which somebody has begun on a host that had lost its disk.
+// noLivingQuorum checks that no cluster is serving on these hosts, except the one that is
+// being restored. That includes an unrelated cluster that was started on a host that had lost
+// its disk.
 func noLivingQuorum(note Restoring) Safeguard {
 	return Safeguard{Name: "living-quorum", Show: "etcdctl endpoint status --cluster -w table",
 		Risk: "a running cluster is taken down, and the restored cluster lacks everything written after the snapshot",
@@ -594,14 +600,15 @@ func noLivingQuorum(note Restoring) Safeguard {
 		}}
 }
 
-// silent are the hosts of silent members that are none of this restore.
+// silent returns the hosts of unresponsive members that do not belong to this restore.
 func (r Restoring) silent(v View) []string {
 	return slices.DeleteFunc(v.silent(), func(h string) bool { return r.restoredOn(v, v.Spec(h))(v) == nil })
 }
 
-// noneElsewhere: every member of the old cluster lives on a host of the inventory,
-// where it is fenced. Members that answer tell who the others are; where none does,
-// the snapshot tells who they were, but for those that were removed from here.
+// noneElsewhere checks that every member of the old cluster is on a host of the inventory,
+// where the restore fences it. It uses the member lists of the responding members. If none
+// responds, it uses the snapshot's members, except those that were removed by runs from this
+// admin host.
 func (p Restore) noneElsewhere(note Restoring) Safeguard {
 	return Safeguard{Name: "unfenced", Show: "etcdctl member list",
 		Risk: "an old member that is not stopped keeps answering its clients, and a majority of old members runs as a second cluster (split brain)",
@@ -635,7 +642,7 @@ func (p Restore) noneElsewhere(note Restoring) Safeguard {
 		}}
 }
 
-// enoughHosts: the new cluster has a quorum on the hosts that can be reached.
+// enoughHosts checks that the reachable hosts form a quorum of the new cluster.
 func enoughHosts() Safeguard {
 	return Safeguard{Name: "votes", Show: "ssh HOST true",
 		Holds: func(v View) error {
@@ -648,8 +655,8 @@ func enoughHosts() Safeguard {
 		}}
 }
 
-// admits: we get into the new cluster, or nobody would see to it that all of its
-// members have come up.
+// admits checks that etcdrill can log in to the new cluster. Otherwise it could not verify
+// that all members have started.
 func (p Restore) admits() Safeguard {
 	return Safeguard{Name: "auth", Show: "etcdctl auth status",
 		Holds: func(View) error {
@@ -663,7 +670,7 @@ func (p Restore) admits() Safeguard {
 		}}
 }
 
-// versions: the etcd on the hosts is of the snapshot's minor version.
+// versions checks that the etcd on the hosts has the snapshot's minor version.
 func (p Restore) versions() Safeguard {
 	return Safeguard{Name: "versions", Show: "etcd --version",
 		Risk: "etcd can read only a database of its own minor version or the previous one",
@@ -676,7 +683,7 @@ func (p Restore) versions() Safeguard {
 			for _, h := range v.reachableHosts() {
 				hv, _ := v.Host(h.Name)
 				is, what := hv.Facts.Etcd.Version, "the host has etcd "+hv.Facts.Etcd.Version
-				if hasEtcd(h.Name)(v) != nil && v.Wanted.Version != "" { // it is installed on the way
+				if hasEtcd(h.Name)(v) != nil && v.Wanted.Version != "" { // the restore installs that version
 					is, what = v.Wanted.Version, "etcd_version asks for "+v.Wanted.Version
 				}
 				if is != "" && was != "" && minor(is) != minor(was) {
@@ -688,7 +695,8 @@ func (p Restore) versions() Safeguard {
 		}}
 }
 
-// quota: the backend fits, or NOSPACE would be raised at once.
+// quota checks that the backend fits in the quota. Otherwise etcd would raise NOSPACE
+// immediately.
 func (p Restore) quota(note Restoring) Safeguard {
 	return Safeguard{Name: "quota", Show: "grep quota INVENTORY",
 		Holds: func(v View) error {
@@ -699,7 +707,8 @@ func (p Restore) quota(note Restoring) Safeguard {
 		}}
 }
 
-// roomToRestore: the host has room for the snapshot and for what is made of it.
+// roomToRestore checks that the host has disk space for the snapshot and for the restored
+// data.
 func (p Restore) roomToRestore(name string, note Restoring) Safeguard {
 	return Safeguard{Name: "disk", Show: "df -h DATA",
 		Risk: "the host may run out of disk space during the restore",
@@ -714,7 +723,7 @@ func (p Restore) roomToRestore(name string, note Restoring) Safeguard {
 			}
 			room := map[string]int64{spec.DataDir: 2 * p.Snapshot.Bytes}
 			if hasCopy(name, path.Join(note.work(spec.DataDir), note.copyName()))(v) == nil {
-				room[spec.DataDir] -= p.Snapshot.Bytes // an earlier run has taken it
+				room[spec.DataDir] -= p.Snapshot.Bytes // an earlier run has already copied it
 			}
 			room[logHome(spec)] += walRoom
 			for _, d := range dataDirs(spec) {
@@ -731,7 +740,7 @@ func (p Restore) roomToRestore(name string, note Restoring) Safeguard {
 		}}
 }
 
-// emptyOr: nothing is where the data is to be made.
+// emptyOr checks that the data directory is empty, unless done holds.
 func emptyOr(name string, spec inventory.Host, done Condition) Safeguard {
 	return Safeguard{Name: "blank-host", Show: "ls -A DATA",
 		Holds: func(v View) error {
@@ -742,7 +751,7 @@ func emptyOr(name string, spec inventory.Host, done Condition) Safeguard {
 		}}
 }
 
-// isRestored: a member is configured and started only on its restored data.
+// isRestored checks that a member has its restored data before it is configured or started.
 func isRestored(name string, done Condition) Safeguard {
 	return Safeguard{Name: "restored", Show: "ls -A DATA",
 		Holds: func(v View) error {

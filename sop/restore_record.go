@@ -15,20 +15,20 @@ import (
 // Restoring is the record of a restore in progress. A rerun needs it, because the hosts
 // show neither the token nor what was lost.
 type Restoring struct {
-	SHA256   string    `json:"sha256"` // of the snapshot's file
+	SHA256   string    `json:"sha256"` // checksum of the snapshot file
 	Revision int64     `json:"revision"`
-	Bump     int64     `json:"bump,omitempty"` // what is added to it
+	Bump     int64     `json:"bump,omitempty"` // the amount that is added to Revision
 	Taken    time.Time `json:"taken,omitzero"` // when the snapshot was taken
 	Token    string    `json:"token"`          // initial-cluster-token of the new cluster
-	Stamp    string    `json:"stamp"`          // names what is set aside
+	Stamp    string    `json:"stamp"`          // timestamp in the names of data that is set aside
 	Began    time.Time `json:"began"`
-	Again    bool      `json:"again,omitempty"` // it was asked for with -again
-	Code     string    `json:"code"`            // of the consent, for all runs of it
-	// Former are the clusters that the new one stands for: the one that was there,
-	// the snapshot's, and those before them.
+	Again    bool      `json:"again,omitempty"` // the restore was started with -again
+	Code     string    `json:"code"`            // confirmation code, the same for all runs of the restore
+	// Former lists the clusters that the new one replaces: the one that was on the hosts, the
+	// snapshot's, and their predecessors.
 	Former []uint64 `json:"former"`
-	// Newest is the newest revision that was seen before, zero when none was; Where
-	// is the host that had it.
+	// Newest is the newest revision that was seen before the restore, or zero if none was.
+	// Where is the host that had it.
 	Newest int64  `json:"newest_seen"`
 	Where  string `json:"seen_on,omitempty"`
 	// Skipped is how many revisions between the snapshot's and the newest were never
@@ -46,7 +46,7 @@ type Restoring struct {
 	Ended time.Time `json:"ended,omitzero"`
 }
 
-// last is when this restore was last worked on, as far as it is known.
+// last returns the last known time at which a run worked on this restore.
 func (r Restoring) last() time.Time {
 	if r.Ended.IsZero() {
 		return r.Began
@@ -54,17 +54,17 @@ func (r Restoring) last() time.Time {
 	return r.Ended
 }
 
-// work is where a host keeps what is not whole yet, in a data or WAL directory.
-// It is in the place for what is set aside, so that nobody takes it for data.
+// work returns the directory for incomplete files, within a data or WAL directory. It is
+// inside the directory for data that is set aside, so that it is not mistaken for member data.
 func (r Restoring) work(dir string) string { return path.Join(host.AsidePath(dir, r.Stamp), "restore") }
 
-// copyName is what the snapshot is called on a host. It says what is in it.
+// copyName returns the snapshot's file name on a host. The name is derived from its checksum.
 func (r Restoring) copyName() string { return "snapshot-" + r.SHA256[:min(16, len(r.SHA256))] + ".db" }
 
-// bump is what is added to the revision; earlier versions did not write it down.
+// bump returns the amount that is added to the revision. Earlier versions did not record it.
 func (r Restoring) bump() int64 { return cmp.Or(r.Bump, Bump) }
 
-// lost tells which acknowledged writes are gone, as far as that can be known.
+// lost describes which acknowledged writes are lost, as far as that can be known.
 func (r Restoring) lost() string {
 	at := fmt.Sprintf("revision %d", r.Revision)
 	if !r.Taken.IsZero() {
@@ -87,7 +87,7 @@ func (r Restoring) lost() string {
 
 func (s *Site) restoringPath() string { return filepath.Join(s.State, "restore."+s.Group) }
 
-// restoring reads what is noted; nil where nothing is.
+// restoring reads the record of a restore. It returns nil if there is none.
 func (s *Site) restoring() *Restoring {
 	b, err := os.ReadFile(s.restoringPath())
 	if err != nil {

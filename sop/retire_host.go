@@ -36,7 +36,7 @@ func retire(v View, h, stamp string) []Step {
 	return slices.Concat([]Step{guarded(stopUnit(v, h), noMember(h), ownData(h))}, together(steps...), []Step{daemonReload(h)})
 }
 
-// leftovers reports whether anything of a member is left on a host.
+// leftovers reports whether a host has any remains of a member.
 func (v View) leftovers(name string) bool {
 	h, ok := v.Host(name)
 	if !ok || !h.Reachable() {

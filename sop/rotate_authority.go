@@ -38,7 +38,7 @@ type RotateAuthority struct {
 // A Stride is a phase of a CA rotation.
 type Stride string
 
-// The strides.
+// The phases of a CA rotation.
 const (
 	Trust   Stride = "trust"
 	Sign    Stride = "sign"
@@ -81,7 +81,7 @@ func (p RotateAuthority) Plan(v View) (Plan, error) {
 	plan := map[Stride]func(View) Plan{Trust: p.trust, Sign: p.sign, Retire: p.retire, Abandon: p.retire}[p.Stride](v)
 	plan.Needs = slices.Concat(caNeeds(), plan.Needs)
 	plan.Reached = append(plan.Reached, everyVoterAnswers(), membersAreHosts())
-	if p.Stride != Abandon { // which may be what lets a vip-manager start again
+	if p.Stride != Abandon { // Abandon may be the fix for a failed vip-manager
 		run := v.vipManagersOfOurs()
 		plan.Needs, plan.Reached = append(plan.Needs, run...), append(plan.Reached, run...)
 	}
@@ -95,12 +95,12 @@ func (p RotateAuthority) Plan(v View) (Plan, error) {
 	return plan, nil
 }
 
-// fits refuses a stride that it is too early or too late for.
+// fits refuses a phase that does not match the current state of the rotation.
 func (p RotateAuthority) fits(a AdminView) error {
 	r := a.Rotation
 	switch {
 	case a.CAProblem != "", a.External:
-		return nil // told by safeguards
+		return nil // safeguards report these
 	case a.RotationProblem != "":
 		return refuse("ca-rotation", "", "correct files/pki/ca/next, or move it elsewhere so that a new CA is created", "%s", a.RotationProblem)
 	case r.Next != nil && r.Old != nil && !pki.HoldsCerts(a.Signer, r.Old) && !pki.HoldsCerts(a.Signer, r.Next):
@@ -121,7 +121,7 @@ func (p RotateAuthority) fits(a AdminView) error {
 	return nil
 }
 
-// next says what comes after a stride that is done.
+// next returns a message about what to do after a completed phase.
 func (p RotateAuthority) next(v View) []string {
 	r := v.Admin.Rotation
 	switch {
@@ -134,7 +134,7 @@ func (p RotateAuthority) next(v View) []string {
 	return nil
 }
 
-// rotationFindings tell of a rotation that is under way.
+// rotationFindings reports a CA rotation that is in progress.
 func (a AdminView) rotationFindings() []string {
 	switch goes, comes := a.succession(); {
 	case a.RotationProblem != "":
@@ -149,8 +149,8 @@ func (a AdminView) rotationFindings() []string {
 	}
 }
 
-// caNeeds are the safeguards of every stride. That certificates, or the CA, are
-// about to end is no obstacle here: this is the remedy.
+// caNeeds returns the safeguards of every phase. They allow certificates or a CA that expire
+// soon, because a rotation is the remedy for that.
 func caNeeds() []Safeguard {
 	return []Safeguard{
 		inventorySound(), notKubeadm(), mayAdminister(), quorate(), oneCluster(), sameCluster(), sameList(), nothingPending(), inventoryAgrees(),
@@ -168,7 +168,7 @@ func (p RotateAuthority) trust(v View) Plan {
 			{ID: StepTrustCALocally, Title: "trust the CA on the admin host", Act: ChangeCA{Do: TrustNext}, Until: trustedHere},
 		}},
 	}, Warnings: v.strangers()}
-	if v.Admin.Rotation.Old == nil { // else it is too late for that
+	if v.Admin.Rotation.Old == nil { // once the new CA signs, it is too late to abandon
 		plan.GiveUp = RotateAuthority{Stride: Abandon}.String()
 	}
 	var write []Step
@@ -191,7 +191,7 @@ func (p RotateAuthority) trust(v View) Plan {
 	return plan
 }
 
-// hasOther holds when another CA was made.
+// hasOther holds when the new CA has been created.
 func hasOther(v View) error {
 	if v.Admin.otherCA() == nil {
 		return fmt.Errorf("the new CA has not been created yet")
@@ -199,7 +199,7 @@ func hasOther(v View) error {
 	return nil
 }
 
-// trustedHere holds when files/pki/ca/ca.crt has both.
+// trustedHere holds when files/pki/ca/ca.crt contains both CAs.
 func trustedHere(v View) error {
 	other := v.Admin.otherCA()
 	if other == nil || !pki.HoldsCerts(v.Admin.CACert, other) {
@@ -208,8 +208,8 @@ func trustedHere(v View) error {
 	return nil
 }
 
-// editTrust adds the other CA to a file, or takes away the one that is not to be
-// trusted.
+// editTrust returns the step that adds the other CA to a trust bundle or, if retire is set,
+// removes the CA that is no longer trusted.
 func editTrust(f pemFile, retire bool) Step {
 	if retire {
 		return Step{ID: StepDistrustCA, Title: "remove the CA from " + f.Path, Host: f.Host, Act: EditTrust{Host: f.Host, Path: f.Path, Retire: true}, Until: trustsNone(f)}
@@ -217,7 +217,8 @@ func editTrust(f pemFile, retire bool) Step {
 	return Step{ID: StepTrustCA, Title: "add the CA to " + f.Path, Host: f.Host, Act: EditTrust{Host: f.Host, Path: f.Path}, Until: trustsAll(f)}
 }
 
-// restarts has every member read what it trusts, where it has not.
+// restarts returns the stages that restart each member that has not read its current trust
+// bundle yet.
 func (p RotateAuthority) restarts(v View) []Stage {
 	var stages []Stage
 	for _, m := range v.rollingOrder() {
@@ -228,7 +229,7 @@ func (p RotateAuthority) restarts(v View) []Stage {
 	return stages
 }
 
-// written holds when a file of what is trusted is as the stride wants it.
+// written holds when a trust bundle has the content that this phase requires.
 func (p RotateAuthority) written(f pemFile) Condition {
 	if p.Stride == Retire || p.Stride == Abandon {
 		return trustsNone(f)
@@ -236,8 +237,9 @@ func (p RotateAuthority) written(f pemFile) Condition {
 	return trustsAll(f)
 }
 
-// vipRestarts has vip-managers read their files again, replicas first, who bears
-// the address last. Those whose certificates are signed anew read those.
+// vipRestarts returns the steps that restart vip-managers so that they reread their files:
+// replicas first, and the host that holds the VIP last. A vip-manager whose certificate is in
+// signed must also read the reissued certificate.
 func (p RotateAuthority) vipRestarts(v View, signed ...pemFile) []Step {
 	clients := v.knownClients()
 	var steps []Step
@@ -267,8 +269,9 @@ func (p RotateAuthority) vipRestarts(v View, signed ...pemFile) []Step {
 	return steps
 }
 
-// vipManagersOfOurs are the safeguards that no vip-manager has failed where they are this
-// cluster's clients. One that does not run has no step, so that nothing else misses it.
+// vipManagersOfOurs returns safeguards that check that no vip-manager of this cluster's
+// clients has failed. A vip-manager that is not running gets no step, so nothing else would
+// detect the failure.
 func (v View) vipManagersOfOurs() []Safeguard {
 	clients := v.knownClients()
 	var all []Safeguard
@@ -281,8 +284,8 @@ func (v View) vipManagersOfOurs() []Safeguard {
 	return all
 }
 
-// ranLong holds when a unit runs, and was not started lately: what it does now is no
-// doing of ours.
+// ranLong holds when a unit is running and was not started recently, so that etcdrill did not
+// cause its current behavior.
 func ranLong(name, unit string) Condition {
 	return func(v View) error {
 		facts, err := v.facts(name)
@@ -345,8 +348,8 @@ func (p RotateAuthority) sign(v View) Plan {
 	return plan
 }
 
-// tries has the clients that are known try the first member that shows a
-// certificate of the new CA, each from its own host with its own files.
+// tries returns the steps that test the known clients against the first member that presents a
+// certificate from the new CA. Each test runs on the client's host, with the client's files.
 func (p RotateAuthority) tries(v View) []Step {
 	var steps []Step
 	for _, c := range v.knownClients() {
@@ -359,7 +362,7 @@ func (p RotateAuthority) tries(v View) []Step {
 	return steps
 }
 
-// otherSigns holds when the CA that was made is the one that signs.
+// otherSigns holds when the new CA is the signing CA.
 func otherSigns(v View) error {
 	if r := v.Admin.Rotation; r.Next != nil || r.Old == nil {
 		return fmt.Errorf("the new CA is not the signing CA yet")
@@ -367,8 +370,8 @@ func otherSigns(v View) error {
 	return nil
 }
 
-// signedAnew holds when the certificate that was issued for a host is of the CA
-// that signs now.
+// signedAnew holds when the certificate that was issued for a host is signed by the current
+// signing CA.
 func signedAnew(name string) Condition {
 	return func(v View) error {
 		if !pki.SignedBy(v.Admin.Issued[v.MemberName(name)], v.Admin.Signer) {
@@ -378,7 +381,7 @@ func signedAnew(name string) Condition {
 	}
 }
 
-// notOfOld holds when a client's certificate is not of the CA that signs no more.
+// notOfOld holds when a client's certificate is not signed by the old CA.
 func notOfOld(f pemFile) Condition {
 	return func(v View) error {
 		text, err := v.pem(f)
@@ -392,8 +395,8 @@ func notOfOld(f pemFile) Condition {
 	}
 }
 
-// signedByOld reports whether a certificate is of the CA that goes. What the one
-// that comes signed too, as one that was renewed with its key would have, is not.
+// signedByOld reports whether a certificate is signed by the old CA and not by the new one. A
+// certificate can be valid under both, if the CA was renewed with the same key.
 func (a AdminView) signedByOld(certPEM []byte) bool {
 	goes, comes := a.succession()
 	return goes != nil && pki.SignedBy(certPEM, goes) && !pki.SignedBy(certPEM, comes)
@@ -401,8 +404,8 @@ func (a AdminView) signedByOld(certPEM []byte) bool {
 
 // --- retire, abandon ---
 
-// Of the two CAs the one that does not sign is to be trusted no more: before
-// anything was signed by the next one that is this, and the old one afterwards.
+// Both phases stop trusting the CA that is not the signing CA. That is the new CA before the
+// Sign phase, and the old CA after it.
 
 func (p RotateAuthority) retire(v View) Plan {
 	if v.Admin.otherCA() == nil {
