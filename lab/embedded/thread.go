@@ -11,16 +11,15 @@ import (
 
 var errThreadEnded = errors.New("the host's thread has exited")
 
-// A thread runs functions on one OS thread, which stays in the namespace that
-// setup put it in. Processes that are started on it, and sockets that are made
-// on it, belong to that namespace.
+// A thread runs functions on one OS thread, which stays in the namespace that setup moved it
+// to. Processes started and sockets created on the thread belong to that namespace.
 type thread struct {
 	work chan func()
 	quit chan struct{}
 	done chan struct{}
 }
 
-// startThread returns when setup has run on the new thread.
+// startThread starts a thread and returns after setup has run on it.
 func startThread(setup func() error) (*thread, error) {
 	t := &thread{work: make(chan func()), quit: make(chan struct{}), done: make(chan struct{})}
 	ready := make(chan error, 1)
@@ -33,16 +32,15 @@ func startThread(setup func() error) (*thread, error) {
 }
 
 func (t *thread) loop(setup func() error, ready chan<- error, locked chan<- struct{}) {
-	// The thread is never unlocked: when this function returns the runtime
-	// ends it, and with it the last hold on its namespace.
+	// The thread is never unlocked. When this function returns, the runtime terminates the
+	// thread, which drops the last reference to its namespace.
 	runtime.LockOSThread()
 	if locked != nil {
 		close(locked)
 	}
 	if unix.Gettid() == unix.Getpid() {
-		// The main thread is what /proc/PID/ns shows, so it stays in the lab's
-		// own namespace. It is held until another goroutine has locked another
-		// thread.
+		// /proc/PID/ns shows the main thread's namespaces, so the main thread must stay in the
+		// lab's own. Keep it locked until another goroutine has locked a different thread.
 		other := make(chan struct{})
 		go t.loop(setup, ready, other)
 		<-other
@@ -65,7 +63,7 @@ func (t *thread) loop(setup func() error, ready chan<- error, locked chan<- stru
 	}
 }
 
-// do runs f on the thread and waits for it.
+// do runs f on the thread and waits for it to return.
 func (t *thread) do(f func() error) error {
 	result := make(chan error, 1)
 	select {
@@ -76,8 +74,8 @@ func (t *thread) do(f func() error) error {
 	}
 }
 
-// end lets the thread finish what it does, and waits for its end. It is
-// called once.
+// end lets the thread finish its current function and waits for it to exit. It must be called
+// only once.
 func (t *thread) end() {
 	close(t.quit)
 	<-t.done

@@ -15,8 +15,8 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
-// The admin host is a machine like any other: what the operator keeps there is
-// hurt by these.
+// The admin host can fail like any other machine. These faults damage the files that etcdrill
+// keeps there.
 
 // TearJournal truncates the last line of the newest journal, as a crash of the admin host
 // would.
@@ -38,8 +38,7 @@ func TearJournal() Fault {
 	}, nil}
 }
 
-// BlockJournal makes the journal unwritable, by putting a file in the place of its
-// directory.
+// BlockJournal makes the journal unwritable by replacing its directory with a file.
 func BlockJournal() Fault {
 	return beside{"no journal", "make the journal unwritable on the admin host", "fault.BlockJournal()", func(g *Ground) error {
 		runs := filepath.Join(g.Beside, ".etcdrill", "runs")
@@ -70,12 +69,12 @@ func RememberOther(group string) Fault {
 	}, []string{".etcdrill/cluster-id." + group}}
 }
 
-// LoseCA removes the keys of the cluster from the admin host.
+// LoseCA deletes the cluster's CA and keys from the admin host.
 func LoseCA() Fault {
 	return beside{"lost CA", "delete the CA on the admin host", "fault.LoseCA()", func(g *Ground) error { return os.RemoveAll(string(g.PKI)) }, []string{"files"}}
 }
 
-// EditInventory replaces text in the inventory by hand.
+// EditInventory replaces text in the inventory, as a manual edit would.
 func EditInventory(old, replacement string) Fault {
 	return beside{"edited inventory", fmt.Sprintf("replace %q with %q in the inventory", old, replacement), fmt.Sprintf("fault.EditInventory(%q, %q)", old, replacement), func(g *Ground) error {
 		path := filepath.Join(g.Beside, "pigsty.yml")
@@ -93,8 +92,7 @@ func EditInventory(old, replacement string) Fault {
 type beside struct {
 	kind, words, source string
 	do                  func(g *Ground) error
-	// kept are files and directories, from Beside, that are in the end as they
-	// were.
+	// kept lists the files and directories, relative to Ground.Beside, that Undo restores.
 	kept []string
 }
 
@@ -142,10 +140,10 @@ func (b beside) Plan(_ context.Context, g *Ground) (Harm, error) {
 // Removing the fault disables authentication again.
 func EnableAuth() Fault { return auth{} }
 
-// The user of a lab's cluster while its authentication is on.
+// Credentials of a lab's cluster while authentication is enabled.
 const (
 	rootUser     = "root"
-	rootPassword = "lab" // of a lab that is gone in a moment
+	rootPassword = "lab" // not a secret: labs are disposable
 	rootRole     = "root"
 )
 
@@ -157,7 +155,7 @@ func (auth) Band() Band          { return Trust }
 func (auth) Roles() []Role       { return []Role{Voters} }
 func (auth) Probe(*Ground) error { return nil }
 
-// authenticated is what it takes of a client.
+// authenticated is the part of the client that enabling authentication needs.
 type authenticated interface {
 	UserAdd(ctx context.Context, name, password string) (*clientv3.AuthUserAddResponse, error)
 	RoleAdd(ctx context.Context, name string) (*clientv3.AuthRoleAddResponse, error)

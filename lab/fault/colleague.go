@@ -11,7 +11,8 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
-// What a colleague may do meanwhile, by other means than ours.
+// These faults simulate changes that another administrator makes concurrently, without
+// etcdrill.
 
 // MovePeer changes the peer port of a role's member in the member list, as etcdctl member
 // update does, without a restart. The member keeps listening on the old port, and new
@@ -29,7 +30,7 @@ func (m movePeer) Roles() []Role       { return []Role{m.who} }
 func (m movePeer) Probe(*Ground) error { return m.who.Check() }
 func (m movePeer) Source() string      { return fmt.Sprintf("fault.MovePeer(%s)", m.who.source()) }
 
-// updater is what it takes of a client.
+// updater is the part of the client that MovePeer needs.
 type updater interface {
 	MemberUpdate(ctx context.Context, id uint64, peerURLs []string) (*clientv3.MemberUpdateResponse, error)
 }
@@ -40,7 +41,7 @@ func (m movePeer) Plan(ctx context.Context, g *Ground) (Harm, error) {
 		return Harm{}, err
 	}
 	var was []string
-	// update has the member that is asked make of its own URLs what it is told.
+	// update applies change to the peer URLs of the member on hosts[0].
 	update := func(ctx context.Context, change func(now []string) []string) error {
 		ctx, stop := context.WithTimeout(ctx, patience)
 		defer stop()
@@ -125,7 +126,7 @@ func (demoted) Roles() []Role       { return []Role{Voters} }
 func (demoted) Probe(*Ground) error { return nil }
 func (d demoted) Source() string    { return fmt.Sprintf("fault.Demote(%q)", d.user) }
 
-// promoter is what it takes of a client.
+// promoter is the part of the client that Demote needs.
 type promoter interface {
 	UserGrantRole(ctx context.Context, user, role string) (*clientv3.AuthUserGrantRoleResponse, error)
 	UserRevokeRole(ctx context.Context, user, role string) (*clientv3.AuthUserRevokeRoleResponse, error)

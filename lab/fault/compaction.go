@@ -65,8 +65,8 @@ func (w waste) Plan(ctx context.Context, g *Ground) (Harm, error) {
 
 const wasteKey = "/etcdrill/waste"
 
-// leave writes, deletes and compacts through the member on a host. It returns how many
-// bytes were in use there before.
+// leave writes a large key repeatedly, deletes it and compacts, through the member on a host.
+// It returns the number of bytes that the member had in use before.
 func (w waste) leave(ctx context.Context, g *Ground, name string) (used int64, err error) {
 	c, err := g.Cast.Etcd(ctx, name)
 	if err != nil {
@@ -89,8 +89,9 @@ func (w waste) leave(ctx context.Context, g *Ground, name string) (used int64, e
 	return s.DbSizeInUse, err
 }
 
-// awaitCounted writes until the member on a host has grown, and uses little more than was
-// used before: it counts what a compaction freed only when it writes the next time.
+// awaitCounted writes until the member on a host reports a database that has grown, with
+// little more in use than before. A member accounts for the space that a compaction freed only
+// at its next write.
 func (w waste) awaitCounted(ctx context.Context, g *Ground, name string, used int64) error {
 	c, err := g.Cast.Etcd(ctx, name)
 	if err != nil {

@@ -61,8 +61,8 @@ func editKey(text, key, value string) string {
 	return strings.Join(append(lines, key+": "+value), "\n") + "\n"
 }
 
-// editFile changes a file of a host as somebody with a shell there would, and
-// keeps its owner and mode.
+// editFile edits a file on a host, as an administrator with a shell would. It preserves the
+// owner and mode.
 func editFile(ctx context.Context, g *Ground, name, path string, edit func(string) string) error {
 	f, err := fileOf(ctx, g.Lab, name, path)
 	if err != nil {

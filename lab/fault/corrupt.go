@@ -36,7 +36,8 @@ func (c corrupt) Probe(g *Ground) error {
 	return errors.Join(err, c.who.Check())
 }
 
-// What the key that is spoilt has, and has afterwards: of the same length.
+// The key to corrupt, and its text before and after the corruption. Both texts have the same
+// length.
 const (
 	spoiltKey = "/etcdrill/spoilt"
 	soundBit  = "as-it-was-written"
@@ -59,7 +60,7 @@ func (c corrupt) Plan(ctx context.Context, g *Ground) (Harm, error) {
 		}); err != nil {
 			return err
 		}
-		// A member that is told to stop commits what it has first.
+		// A graceful stop commits the pending writes to the backend.
 		if err := g.Lab.Host(name).Do(ctx, host.Systemctl{Verb: host.Stop, Unit: memberUnit}); err != nil {
 			return err
 		}
@@ -94,8 +95,8 @@ func onMember(ctx context.Context, g *Ground, name string, do func(m workload.Et
 	return do(m)
 }
 
-// spoil changes the value in a backend whose member does not run. Pages of keys
-// have no checksum.
+// spoil changes the value in the backend of a stopped member. The pages that hold keys have no
+// checksum.
 func spoil(backend string) error {
 	content, err := os.ReadFile(backend)
 	if err != nil {
@@ -107,7 +108,7 @@ func spoil(backend string) error {
 	return os.WriteFile(backend, bytes.ReplaceAll(content, []byte(soundBit), []byte(wrongBit)), 0o600)
 }
 
-// raiseCorrupt raises the alarm about the member that is asked.
+// raiseCorrupt raises the CORRUPT alarm for the member at endpoint.
 func raiseCorrupt(ctx context.Context, m workload.Etcd, endpoint string) error {
 	c, ok := m.(interface{ ActiveConnection() *grpc.ClientConn })
 	if !ok {

@@ -20,16 +20,16 @@ import (
 // to wait.
 type Point string
 
-// The points that are used here. etcd has more of them.
+// The failpoints that this package uses. etcd has more.
 const (
-	BeforeSave   Point = "raftBeforeSave"           // what raft wants kept is on its way, and nothing of it is in the log
-	AfterSave    Point = "raftAfterSave"            // it is in the log, and nothing of it was applied
-	BeforeSync   Point = "walBeforeSync"            // it was written to the log, which was not synced
-	BeforeApply  Point = "beforeApplyOneConfChange" // a change of members is committed, and about to be applied
-	BeforeSnap   Point = "raftBeforeApplySnap"      // a snapshot that was sent is on disk, and raft goes by the log of before
-	BeforeCommit Point = "beforeCommit"             // what was applied is about to go to the backend's disk
-	MidCommit    Point = "commitAfterPreCommitHook" // so is how far that is, and neither has gone
-	BeforeRename Point = "defragBeforeRename"       // a database was written anew, and has not taken the place of the old one
+	BeforeSave   Point = "raftBeforeSave"           // raft's new entries and state are not yet in the WAL
+	AfterSave    Point = "raftAfterSave"            // they are in the WAL, but not applied
+	BeforeSync   Point = "walBeforeSync"            // the WAL is written, but not synced
+	BeforeApply  Point = "beforeApplyOneConfChange" // a membership change is committed, but not applied
+	BeforeSnap   Point = "raftBeforeApplySnap"      // a received snapshot is on disk, but raft still uses the old log
+	BeforeCommit Point = "beforeCommit"             // applied entries are about to be committed to the backend
+	MidCommit    Point = "commitAfterPreCommitHook" // the applied index is in the transaction too, which is not yet committed
+	BeforeRename Point = "defragBeforeRename"       // the defragmented database is written, but has not replaced the old one
 )
 
 // Points returns all failpoints.
@@ -37,8 +37,9 @@ func Points() []Point {
 	return []Point{BeforeSave, AfterSave, BeforeSync, BeforeApply, BeforeSnap, BeforeCommit, MidCommit, BeforeRename}
 }
 
-// PointsAddress is where a member that was built with gofail points listens for
-// who arms one: on its own host alone. PointsEnvironment has it do so.
+// PointsAddress is the loopback address on which a member built with gofail accepts requests
+// to enable failpoints. PointsEnvironment is the environment variable that makes the member
+// listen there.
 const (
 	PointsAddress     = "127.0.0.1:22381"
 	PointsEnvironment = "GOFAIL_HTTP=" + PointsAddress
@@ -77,7 +78,7 @@ func (c crashAt) Plan(ctx context.Context, g *Ground) (Harm, error) {
 		return Harm{}, err
 	}
 	h := Harm{Hosts: hosts, Returns: true, Remedy: c.disarmed(hosts)}
-	said := map[string]int{} // how long the log of a host was before
+	said := map[string]int{} // length of each host's log before the fault
 	h.Do = func(ctx context.Context) error {
 		for _, name := range hosts {
 			log, err := logged(g.Lab.(Files), name)
@@ -154,7 +155,7 @@ func (w waitAt) Plan(ctx context.Context, g *Ground) (Harm, error) {
 		}}, nil
 }
 
-// logged is all that a host's unit of etcd said, and was said of it.
+// logged returns the journal of a host's etcd unit, including the service manager's messages.
 func logged(lab Files, name string) (string, error) {
 	content, err := os.ReadFile(filepath.Join(lab.Root(name), "var", "log", "journal-"+memberUnit+".log"))
 	if err != nil {
@@ -178,7 +179,7 @@ func (w *Wound) Gone() (from, to time.Time) {
 		if err != nil {
 			return from, to
 		}
-		exited := w.Struck // whoever loses its power says nothing of it
+		exited := w.Struck // a power loss logs no exit
 		if at := saidAfter(log, memberUnit+": Main process exited", w.Struck); w.Fault.Kind() == (crashAt{}).Kind() && !at.IsZero() {
 			exited = at
 		}
@@ -196,8 +197,8 @@ func (w *Wound) Gone() (from, to time.Time) {
 	return ended, started
 }
 
-// saidAfter is when a host's service manager first said something after a moment;
-// zero where it did not.
+// saidAfter returns the time of the first service manager message after the given time that
+// contains text. It returns the zero time if there is none.
 func saidAfter(log, text string, after time.Time) time.Time {
 	for line := range strings.Lines(log) {
 		when, rest, _ := strings.Cut(line, " ")
@@ -217,8 +218,8 @@ type Armed struct {
 	Point Point
 }
 
-// disarm takes an armed point back. One of a member that has crashed there, or
-// ended, is armed no more.
+// disarm disables the failpoint. It is not an error if the member has crashed or exited,
+// because that also disables it.
 func (a Armed) disarm(ctx context.Context, lab Dialer) error {
 	_, err := pointed(ctx, lab, a.Host, a.Point, http.MethodDelete, "")
 	if errors.Is(err, unix.ECONNREFUSED) || errors.Is(err, unix.ECONNRESET) || errors.Is(err, io.EOF) || errors.Is(err, errNotArmed) {
@@ -227,11 +228,11 @@ func (a Armed) disarm(ctx context.Context, lab Dialer) error {
 	return err
 }
 
-// errNotArmed is what a member says of a point that it was to forget.
+// errNotArmed is the result of disabling a failpoint that is not enabled.
 var errNotArmed = errors.New("the failpoint is not enabled")
 
-// pointed asks the member on a host for something about one of its points, and gives
-// what it said.
+// pointed sends an HTTP request for a failpoint to the member on a host and returns the
+// response body.
 func pointed(ctx context.Context, lab Dialer, name string, p Point, method, body string) (string, error) {
 	ctx, stop := context.WithTimeout(ctx, 2*time.Second)
 	defer stop()

@@ -15,18 +15,18 @@ import (
 // A DataFile is a member's WAL or its backend database.
 type DataFile string
 
-// The files of a member.
+// The data files of a member.
 const (
 	WAL     DataFile = "WAL"
 	Backend DataFile = "backend"
 )
 
-// Truncate cuts the end off a stopped member's file: a crash that the
-// filesystem did not survive. The member is crashed first and stays down.
+// Truncate truncates a member's file, as filesystem damage after a crash would. The member is
+// killed first and stays down.
 func Truncate(who Role, f DataFile) Fault { return damage{who, f, "truncate"} }
 
-// Flip inverts one byte in the middle of a stopped member's file: a bad disk.
-// The member is crashed first and stays down.
+// Flip inverts one byte in the middle of a member's file, as a bad disk would. The member is
+// killed first and stays down.
 func Flip(who Role, f DataFile) Fault { return damage{who, f, "flip"} }
 
 type damage struct {
@@ -82,11 +82,11 @@ func (d damage) Plan(ctx context.Context, g *Ground) (Harm, error) {
 			err = errors.New("the file did not change")
 		}
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil // set aside meanwhile
+			return nil // the file has since been set aside
 		}
 		return err
 	}
-	// It does not heal: a member whose files are bad is replaced.
+	// There is nothing to undo: a member with damaged files must be replaced.
 	h.Remedy = Remedy{}
 	h.Passing = true
 	return h, nil
@@ -104,8 +104,8 @@ func (d damage) pick(member string) (string, error) {
 	return segments[len(segments)-1], nil
 }
 
-// apply damages where there is something: WAL segments are made long and
-// filled later, so their end is where the zeros begin.
+// apply damages the part of the file that holds data. WAL segments are preallocated, so the
+// data ends where the trailing zeros begin.
 func (d damage) apply(at string) error {
 	content, err := os.ReadFile(at)
 	if err != nil {
@@ -122,7 +122,7 @@ func (d damage) apply(at string) error {
 		return os.Truncate(at, int64(end/2))
 	}
 	middle := end / 2
-	for content[middle] == 0 { // within something, not in a gap
+	for content[middle] == 0 { // find a byte of data, not of padding
 		middle--
 	}
 	content[middle] ^= 0xff

@@ -15,7 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// imagePaths are what of a host an image holds.
+// imagePaths returns the host paths that a disk image contains.
 func imagePaths() []string {
 	return []string{config.DefaultDataDir, config.ConfDir, "/etc/systemd/system"}
 }
@@ -78,7 +78,7 @@ func (i image) Plan(ctx context.Context, g *Ground) (Harm, error) {
 			if err := os.RemoveAll(kept); err != nil {
 				return err
 			}
-			// Off first: an image of a running machine may be of two moments.
+			// Power off first, because an image of a running machine may be inconsistent.
 			power := g.Lab.(Powered)
 			if err := power.Power(ctx, name, false); err != nil {
 				return err
@@ -119,8 +119,8 @@ func (i image) Plan(ctx context.Context, g *Ground) (Harm, error) {
 		Bit: func(context.Context) error { return started }}, nil
 }
 
-// awaitProcess waits until etcd was started on a host. One that was removed from
-// its cluster ends again by itself.
+// awaitProcess waits until etcd has been started on a host. A member that was removed from its
+// cluster then exits by itself.
 func awaitProcess(ctx context.Context, g *Ground, name string) error {
 	ctx, stop := context.WithTimeout(ctx, 20*time.Second)
 	defer stop()
@@ -132,7 +132,7 @@ func awaitProcess(ctx context.Context, g *Ground, name string) error {
 	})
 }
 
-// awaitAnswer waits until the member on a host answers.
+// awaitAnswer waits until the member on a host responds.
 func awaitAnswer(ctx context.Context, g *Ground, name string) error {
 	ctx, stop := context.WithTimeout(ctx, time.Minute)
 	defer stop()

@@ -9,8 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/lab/embedded/baddisk"
 )
 
-// DiskFull leaves no space on the disk under the data directory of a role's
-// hosts.
+// DiskFull fills the disk that holds the data directory on a role's hosts.
 func DiskFull(who Role) Fault { return ailing{who, baddisk.Fault{Full: true}} }
 
 // SlowSync delays every fsync on a role's hosts.
@@ -48,7 +47,7 @@ func (a ailing) Probe(g *Ground) error {
 	return errors.Join(err, a.who.Check())
 }
 
-// disks says whether the lab's disks can be hurt.
+// disks returns an error if the lab does not support disk faults.
 func disks(g *Ground) error {
 	_, err := needs[Disks](g, "inject disk faults")
 	if err == nil && !g.Disks {
@@ -65,7 +64,7 @@ func (a ailing) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	return ail(g, hosts, a.fault), nil
 }
 
-// ail is the harm of disks that ail.
+// ail returns the Harm that injects f into the disks of hosts.
 func ail(g *Ground, hosts []string, f baddisk.Fault) Harm {
 	harm := func(c baddisk.Counts) int64 { return c.Refused + c.Slowed }
 	var before int64
@@ -90,7 +89,7 @@ func ail(g *Ground, hosts []string, f baddisk.Fault) Harm {
 		}}
 }
 
-// counted sums up something that the disks of hosts count.
+// counted sums one disk counter over hosts.
 func counted(ctx context.Context, g *Ground, hosts []string, what func(c baddisk.Counts) int64) (sum int64, err error) {
 	for _, name := range hosts {
 		c, err := g.Lab.(Disks).DiskCounts(ctx, name)
@@ -135,7 +134,7 @@ func (p powerLoss) Plan(ctx context.Context, g *Ground) (Harm, error) {
 		if err := slow.Do(ctx); err != nil {
 			return err
 		}
-		awaitBite(ctx, slow) // at most moments there is nothing that was not synced
+		awaitBite(ctx, slow) // wait for a delayed sync: usually there is no unsynced data
 		if err := off(ctx); err != nil {
 			return err
 		}
@@ -151,7 +150,8 @@ func (p powerLoss) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	return h, nil
 }
 
-// awaitBite waits until a harm is felt. Where it never is, who judges it tells.
+// awaitBite waits until h has taken effect. It ignores a timeout, which the later call of
+// Wound.Bit reports.
 func awaitBite(ctx context.Context, h Harm) {
 	ctx, stop := context.WithTimeout(ctx, 5*time.Second)
 	defer stop()

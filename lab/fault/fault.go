@@ -17,83 +17,84 @@ import (
 
 // A Fault describes what to inject and where. Strike injects it.
 type Fault interface {
-	// String says it in words: "cut learner from leader".
+	// String describes the fault, for example "cut learner from leader".
 	String() string
-	// Kind is the short name that reports count it under: "cut", "pause".
+	// Kind returns the short name under which reports count the fault, such as "cut" or
+	// "pause".
 	Kind() string
-	// Band is the lane of the report that it is drawn in.
+	// Band returns the fault's category, which is its lane in the report.
 	Band() Band
-	// Roles are whom it strikes, for the account of what was covered.
+	// Roles returns the roles that the fault targets, for the coverage report.
 	Roles() []Role
-	// Source is the fault as Go source.
+	// Source returns the fault as Go source code.
 	Source() string
-	// Probe says why it cannot be suffered on this ground: an error that wraps
-	// errors.ErrUnsupported where the lab is not made for it.
+	// Probe returns an error if the fault cannot be injected in g. The error wraps
+	// errors.ErrUnsupported if the lab does not support the fault.
 	Probe(g *Ground) error
-	// Plan resolves the roles and gives the harm to do, with its remedy. It
-	// changes nothing.
+	// Plan resolves the roles and returns how to inject and remove the fault. It changes
+	// nothing on the hosts.
 	Plan(ctx context.Context, g *Ground) (Harm, error)
 }
 
 // A Band is the category of a fault in reports.
 type Band string
 
-// The bands.
+// The categories of faults.
 const (
 	Process  Band = "process"
 	Network  Band = "network"
 	Disk     Band = "disk"
 	Trust    Band = "trust"
 	Operator Band = "operator"
-	// Harmless is of what only sets the scene: no member is the worse for it, and
-	// whatever goes wrong has another cause.
+	// Harmless marks setup steps. They impair no member, so they are never the cause of a
+	// failure.
 	Harmless Band = "harmless"
 )
 
-// A Harm is a fault with its roles resolved.
+// A Harm is a fault whose roles are resolved to hosts, ready to be injected.
 type Harm struct {
-	Hosts  []string // whom it strikes
+	Hosts  []string // the affected hosts
 	Remedy Remedy
 	Do     func(ctx context.Context) error
-	// Bit gives nil once it is seen that the harm was felt, else what is
-	// missing. Nil where Do is its own proof.
+	// Bit returns nil once the fault has taken effect, and otherwise an error that describes
+	// what is missing. The field is nil if a successful Do is proof enough.
 	Bit func(ctx context.Context) error
-	// Undo is the rest of the remedy, for what a value cannot say and whose
-	// traces go with the lab; nil where there is none.
+	// Undo removes the parts of the fault that a Remedy cannot express and that disappear with
+	// the lab anyway. It may be nil.
 	Undo func(ctx context.Context) error
-	// Passing is set where the harm is over in a moment and needs no remedy;
-	// Returns where the members come back by themselves, after a while.
+	// Passing is set if the fault is instantaneous and need not be removed. Returns is set if
+	// the members restart by themselves after a while.
 	Passing, Returns bool
 }
 
 // A Ground is the environment that faults act on.
 type Ground struct {
 	Lab  Lab
-	Kind string // of the lab, for messages: "embedded"
-	// Here puts the lab's own addresses into a text that has those of the
-	// inventory that it was made from; nil where they are the same.
+	Kind string // kind of lab, for messages: "embedded"
+	// Here replaces the addresses of the original inventory in a text with the lab's
+	// addresses. It is nil if they are the same.
 	Here    func(text string) string
 	Cast    Cast
-	Journal *Journal   // nil keeps none
+	Journal *Journal   // nil disables the journal
 	Random  *rand.Rand // seeded by the caller
-	// Operator is the process that carries the procedure out; nil where there
-	// is none of its own.
+	// Operator is the etcdrill process that runs the procedure. It is nil if the procedure
+	// does not run in a separate process.
 	Operator Handle
-	// Target is the host that the operator's step acts on; empty between steps.
+	// Target is the host that etcdrill's current step acts on. It is empty between steps.
 	Target string
-	// Beside is the directory on the admin host that the inventory is in.
+	// Beside is the directory on the admin host that contains the inventory.
 	Beside string
-	// Disks says that the lab was made with disks that can be hurt, Points that
-	// its members were built with gofail points.
+	// Disks is set if the lab was created with support for disk faults. Points is set if its
+	// members were built with gofail failpoints.
 	Disks, Points bool
-	// PKI are the cluster's certificates, for faults of trust.
+	// PKI holds the cluster's certificates, for certificate faults.
 	PKI pki.Dir
-	// Clients are those of the load that know the endpoints of their start alone; nil
-	// where there are none.
+	// Clients are the workload clients that know only the endpoints they started with. It is
+	// nil if there are none.
 	Clients Restarted
-	// Acked is told of each write of Write that was acknowledged; nil tells nobody.
+	// Acked, if not nil, is called for each acknowledged write of the Write fault.
 	Acked func(key string, revision int64)
-	// Images is a directory for what faults set aside, on this machine.
+	// Images is a directory on this machine in which faults store copies of files.
 	Images string
 	Now    func() time.Time
 }
@@ -101,22 +102,22 @@ type Ground struct {
 // Restarted are clients that can be restarted with the current endpoints.
 type Restarted interface{ RestartStale() }
 
-// A Lab is a place with hosts.
+// A Lab provides the hosts into which faults are injected.
 type Lab interface {
 	Host(name string) host.Host
 }
 
-// Members is a lab that signals a host's etcd process.
+// Members is a lab that can send signals to a host's etcd process.
 type Members interface {
 	Member(ctx context.Context, name string, sig syscall.Signal) error
 }
 
-// Powered is a lab whose hosts can be switched off.
+// Powered is a lab whose hosts can be powered off.
 type Powered interface {
 	Power(ctx context.Context, name string, on bool) error
 }
 
-// Links is a lab that owns every directed link between its hosts.
+// Links is a lab that controls every directed link between its hosts.
 type Links interface {
 	Link(ctx context.Context, from, to string, rule netswitch.Rule) error
 	Counters(ctx context.Context) (map[netswitch.Link]netswitch.Counter, error)
@@ -126,12 +127,12 @@ type Links interface {
 // others.
 type Choosy interface {
 	BearsLink(from, to Role, rule netswitch.Rule) error
-	// BearsDisk is asked of a disk that does nothing too: one that forgets, at a
-	// loss of power, what was not synced.
+	// BearsDisk is also called with the zero Fault, which stands for a disk that loses
+	// unsynced data on power loss.
 	BearsDisk(f baddisk.Fault) error
 }
 
-// Files is a lab whose hosts' files are in directories of this machine.
+// Files is a lab that stores the files of its hosts in directories on this machine.
 type Files interface {
 	Root(name string) string
 }
@@ -147,7 +148,7 @@ type Disks interface {
 	DiskCounts(ctx context.Context, name string) (baddisk.Counts, error)
 }
 
-// Dialer is a lab that opens connections from inside a host.
+// Dialer is a lab that can open connections from inside a host.
 type Dialer interface {
 	DialContext(at string) DialFunc
 }
@@ -159,12 +160,12 @@ func (g *Ground) here(text string) string {
 	return g.Here(text)
 }
 
-// unsupported is a Probe's answer.
+// unsupported returns a Probe error that wraps errors.ErrUnsupported.
 func unsupported(g *Ground, format string, args ...any) error {
 	return fmt.Errorf("%s lab: %s: %w", g.Kind, fmt.Sprintf(format, args...), errors.ErrUnsupported)
 }
 
-// needs gives the part of a lab that a fault needs.
+// needs returns the lab as a T, or an unsupported error if the lab does not implement T.
 func needs[T any](g *Ground, what string) (T, error) {
 	t, ok := g.Lab.(T)
 	if !ok {
@@ -178,7 +179,7 @@ type Wound struct {
 	Fault  Fault
 	Hosts  []string
 	Struck time.Time
-	Mended time.Time // zero until it is; never, of damage that stays
+	Mended time.Time // when the fault was removed; zero until then, and for permanent damage
 
 	ground *Ground
 	harm   Harm
@@ -221,7 +222,7 @@ func Strike(ctx context.Context, g *Ground, f Fault) (*Wound, error) {
 		return nil, fmt.Errorf("%s: %w", f, err)
 	}
 	if err := harm.Do(ctx); err != nil {
-		// Half of it may have been done.
+		// The fault may have been partly injected.
 		healing, stop := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 		defer stop()
 		return nil, errors.Join(fmt.Errorf("%s: %w", f, err), w.Heal(healing))
@@ -262,7 +263,7 @@ func (w *Wound) Heal(ctx context.Context) error {
 	}
 	w.healed, w.Mended = true, w.ground.now()
 	if w.harm.Passing && w.harm.Remedy.Empty() && w.Fault.Band() == Disk {
-		w.Mended = time.Time{} // nothing was mended
+		w.Mended = time.Time{} // the damage is permanent
 	}
 	return w.ground.Journal.healed(w.id, w.ground.now())
 }

@@ -23,7 +23,7 @@ func sumOf(path string) (string, error) {
 	return hex.EncodeToString(h.Sum(nil)), nil
 }
 
-// keep copies a file to a new place.
+// keep copies a file, creating the parent directories of the copy.
 func keep(from, to string) error {
 	if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
 		return err
@@ -35,8 +35,8 @@ func keep(from, to string) error {
 	return os.WriteFile(to, in, 0o600)
 }
 
-// copyTree copies files, directories and symbolic links with their modes and,
-// for root, their owners.
+// copyTree copies files and directories with their permission bits, and symbolic links. It
+// does not preserve owners.
 func copyTree(from, to string) error {
 	return filepath.WalkDir(from, func(at string, e fs.DirEntry, err error) error {
 		if err != nil {
@@ -69,7 +69,7 @@ func copyTree(from, to string) error {
 				return err
 			}
 		default:
-			return nil // sockets and the like do not come back with an image
+			return nil // an image does not include sockets and other special files
 		}
 		if err := os.Chmod(there, info.Mode().Perm()); err != nil {
 			return fmt.Errorf("copy %s: %w", rel, err)

@@ -54,7 +54,7 @@ func Heal(ctx context.Context, root string) ([]string, error) {
 			lines, err = HealLab(ctx, lab, info.Name, info.Dir)
 			did = append(did, lines...)
 		}
-		if err != nil && !errors.Is(err, embedded.ErrGone) { // it may have ended meanwhile
+		if err != nil && !errors.Is(err, embedded.ErrGone) { // the lab may have exited meanwhile
 			errs = append(errs, fmt.Errorf("remove the faults of lab %s: %w", info.Name, err))
 		}
 	}

@@ -68,7 +68,7 @@ func (unseat) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	}), nil
 }
 
-// seated asks hosts until one tells who leads, and who else votes.
+// seated polls hosts until one reports a leader. It returns the leader and the other voters.
 func seated(ctx context.Context, g *Ground, hosts []string) (leader string, followers []string, err error) {
 	ctx, stop := context.WithTimeout(ctx, patience)
 	defer stop()
@@ -86,7 +86,8 @@ func seated(ctx context.Context, g *Ground, hosts []string) (leader string, foll
 	return leader, followers, nil
 }
 
-// seatedAt asks the member on one host, whose list a quorum has to confirm.
+// seatedAt queries the member on one host. The member list is a linearizable read, so it needs
+// a quorum.
 func seatedAt(ctx context.Context, g *Ground, name string) (leader string, followers []string, err error) {
 	ctx, stop := context.WithTimeout(ctx, time.Second)
 	defer stop()
@@ -116,7 +117,8 @@ func seatedAt(ctx context.Context, g *Ground, name string) (leader string, follo
 	return leader, followers, nil
 }
 
-// handOver asks whoever leads to give way, until the heir does.
+// handOver returns a Harm that requests a transfer from the current leader until the
+// transferee, heir, is the leader.
 func handOver(g *Ground, heir string, leads func(context.Context) (string, error)) Harm {
 	return Harm{Hosts: []string{heir}, Passing: true, Do: func(ctx context.Context) error {
 		ctx, stop := context.WithTimeout(ctx, 30*time.Second)
@@ -132,7 +134,7 @@ func handOver(g *Ground, heir string, leads func(context.Context) (string, error
 			select {
 			case <-ctx.Done():
 				return ctx.Err()
-			case <-time.After(100 * time.Millisecond): // it is looked at again
+			case <-time.After(100 * time.Millisecond): // check again
 			}
 		}
 	}}

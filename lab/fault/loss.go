@@ -13,10 +13,10 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// What is left of a cluster, and what was in it: Write, Rest, LoseData, Unwritten
-// and Leave are for rows in which a quorum is lost for good.
+// Write, Rest, LoseData, Unwritten and Leave set up scenarios in which the quorum is
+// permanently lost. They determine what the cluster contained and what remains of it.
 
-// KeptPrefix is where Write puts its keys.
+// KeptPrefix is the prefix of the keys that Write creates.
 const KeptPrefix = "/etcdrill/kept/"
 
 // Write writes the given number of keys, and waits for each to be acknowledged. It is
@@ -50,7 +50,7 @@ func (w write) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	})
 }
 
-// put writes one key through whichever voter takes it.
+// put writes one key, trying the voters in turn until one acknowledges it.
 func (w write) put(ctx context.Context, g *Ground, open map[string]workload.Etcd, voters []string, key string) error {
 	for {
 		var last error
@@ -62,12 +62,12 @@ func (w write) put(ctx context.Context, g *Ground, open map[string]workload.Etcd
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("write %s: %w", key, errors.Join(ctx.Err(), last))
-		case <-time.After(100 * time.Millisecond): // there may be a leader then
+		case <-time.After(100 * time.Millisecond): // wait for a leader to be elected
 		}
 	}
 }
 
-// putThrough writes a key through a voter, and keeps the connection.
+// putThrough writes a key through a voter and caches the connection in open.
 func putThrough(ctx context.Context, g *Ground, open map[string]workload.Etcd, voter, key string) error {
 	c, ok := open[voter]
 	if !ok {
@@ -127,8 +127,8 @@ func (l loss) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	})
 }
 
-// Leave puts a stray file into the data directory of a role's hosts, newer than all others
-// there.
+// Leave creates a stray file in the data directory of a role's hosts. The file is newer than
+// all others there.
 func Leave(who Role) Fault { return leave{who} }
 
 type leave struct{ who Role }
@@ -174,8 +174,8 @@ func (u unwritten) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	})
 }
 
-// restartWith restarts the member on a host with one more line in its etcd.conf, and
-// waits until it answers.
+// restartWith appends a line to a host's etcd.conf, restarts the member, and waits until it
+// responds.
 func restartWith(ctx context.Context, g *Ground, h host.Host, line string) error {
 	err := editFile(ctx, g, h.Name(), config.ConfPath, func(text string) string { return text + "\n" + line + "\n" })
 	if err != nil {
@@ -187,7 +187,7 @@ func restartWith(ctx context.Context, g *Ground, h host.Host, line string) error
 	return awaitAnswer(ctx, g, h.Name())
 }
 
-// onEach is a harm that is done on each host of a role, and stays.
+// onEach returns a Harm that calls do for each host of a role. It is not undone.
 func onEach(ctx context.Context, g *Ground, who Role, do func(ctx context.Context, h host.Host) error) (Harm, error) {
 	return onAll(ctx, g, who, time.Minute, func(ctx context.Context, hosts []string) error {
 		for _, name := range hosts {
@@ -199,7 +199,7 @@ func onEach(ctx context.Context, g *Ground, who Role, do func(ctx context.Contex
 	})
 }
 
-// throughVoter does something once through one of the voters.
+// throughVoter returns a Harm that calls do once with a client of one voter.
 func throughVoter(ctx context.Context, g *Ground, within time.Duration, do func(ctx context.Context, c workload.Etcd) error) (Harm, error) {
 	return onAll(ctx, g, Voters, within, func(ctx context.Context, voters []string) error {
 		c, err := g.Cast.Etcd(ctx, voters[0])
@@ -211,7 +211,7 @@ func throughVoter(ctx context.Context, g *Ground, within time.Duration, do func(
 	})
 }
 
-// onAll does something once that is about all of a role's hosts, within a time.
+// onAll returns a Harm that calls do once with all hosts of a role, with the timeout within.
 func onAll(ctx context.Context, g *Ground, who Role, within time.Duration, do func(ctx context.Context, hosts []string) error) (Harm, error) {
 	hosts, err := g.Cast.Hosts(ctx, g, who)
 	if err != nil {

@@ -44,7 +44,7 @@ func Firewall(who Role, port int) Fault {
 	return links{kind: "firewall", from: who, to: "", both: true, rule: netswitch.Rule{Cut: true, Ports: []int{port}}}
 }
 
-// degradation names what a rule does, without its measures.
+// degradation names the effects of a rule, without their parameters.
 func degradation(r netswitch.Rule) string {
 	var words []string
 	for _, w := range []struct {
@@ -61,7 +61,7 @@ func degradation(r netswitch.Rule) string {
 	return strings.Join(words, " and ")
 }
 
-// links is a fault of directed links. An empty to is all other members.
+// links is a fault on directed links. An empty to means all other members.
 type links struct {
 	kind     string
 	from, to Role
@@ -123,7 +123,7 @@ func (l links) Plan(ctx context.Context, g *Ground) (Harm, error) {
 		for _, b := range others {
 			within := l.from != l.to && slices.Contains(from, b) && slices.Contains(others, a)
 			if a == b || within {
-				continue // the links among those who are on both sides are healthy
+				continue // links between hosts that are in both roles stay healthy
 			}
 			pairs = append(pairs, netswitch.Link{From: a, To: b})
 			if l.both {
@@ -133,13 +133,13 @@ func (l links) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	}
 	h, err := onLinks(ctx, g, pairs, l.rule)
 	if l.to == "" {
-		h.Hosts = sorted(from) // the others are well
+		h.Hosts = sorted(from) // the other hosts are healthy
 	}
 	return h, err
 }
 
-// onLinks sets one rule on links. It bit when the counters of one of them say
-// that a frame was hurt since.
+// onLinks returns a Harm that sets one rule on the given links. The fault has taken effect
+// when the counters of one link show a newly affected frame.
 func onLinks(ctx context.Context, g *Ground, pairs []netswitch.Link, rule netswitch.Rule) (Harm, error) {
 	lab := g.Lab.(Links)
 	pairs = slices.Clone(pairs)
@@ -223,15 +223,17 @@ func (s shape) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	return onLinks(ctx, g, pairs, netswitch.Rule{Cut: true})
 }
 
-// bridged: the first voter sees all, the others their own half.
+// bridged reports whether voter i of n reaches voter j in a bridge. The first voter reaches
+// all others, and the rest reach their own half.
 func bridged(n, i, j int) bool {
 	half := (n - 1) / 2
 	return i == 0 || j == 0 || (i <= half) == (j <= half)
 }
 
-// ringed: a voter sees as many neighbours as make a majority with itself.
+// ringed reports whether voter i of n reaches voter j in a ring. A voter reaches enough
+// neighbours to form a majority with them.
 func ringed(n, i, j int) bool {
-	others := n / 2 // of a majority, without itself
+	others := n / 2 // size of a majority, excluding this voter
 	right, left := (others+1)/2, (others+1)/2
 	away := (j - i + n) % n
 	return away <= right || n-away <= left

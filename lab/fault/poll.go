@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// poll looks at once, and then after each pause, until a look finds nothing wrong. When
-// the context ends before that, it gives what the last look found.
+// poll calls look immediately, and then after each pause, until it returns nil. If ctx is done
+// first, poll returns the last error from look.
 func poll(ctx context.Context, pause time.Duration, look func() error) error {
 	for {
 		err := look()

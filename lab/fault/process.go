@@ -66,7 +66,7 @@ func (k kill) Plan(ctx context.Context, g *Ground) (Harm, error) {
 			if err := lab.Member(ctx, name, syscall.SIGKILL); err != nil {
 				return err
 			}
-			if k.down { // or systemd would start it again
+			if k.down { // otherwise systemd would restart it
 				if err := g.Lab.Host(name).Do(ctx, host.Systemctl{Verb: host.Stop, Unit: memberUnit}); err != nil {
 					return err
 				}
@@ -121,7 +121,7 @@ func (p pause) Plan(ctx context.Context, g *Ground) (Harm, error) {
 				return err
 			}
 		}
-		// A process that is stopped takes connections and says nothing.
+		// A stopped process accepts connections but does not respond.
 		err := g.Cast.Answers(ctx, hosts[0])
 		silent = err != nil
 		return nil
@@ -306,17 +306,17 @@ func (v visit) offAgain(ctx context.Context, lab Powered, hosts []string) error 
 	return errors.Join(errs...)
 }
 
-// --- the operator ---
+// --- the etcdrill process ---
 
 // A Handle is the etcdrill process that a fault acts on.
 type Handle interface {
 	Signal(sig os.Signal) error
-	// LoseReply has the operator carry out its next change of members without
-	// hearing the reply: it was applied, and it timed out. LostReply tells whether that
-	// has come to pass.
+	// LoseReply makes the etcdrill process lose the reply to its next membership change: the
+	// change is applied, but the request times out. LostReply reports whether that has
+	// happened.
 	LoseReply()
 	LostReply() bool
-	// Another runs a second operator to its end meanwhile, or until ctx ends.
+	// Another runs a second etcdrill process until it exits or ctx is done.
 	Another(ctx context.Context, args []string) (status int, said string, err error)
 }
 
@@ -404,10 +404,10 @@ type operator struct {
 	kind, detail string
 	source       string
 	do           func(ctx context.Context, h Handle) error
-	bit          func(h Handle) error // nil where do is its own proof
+	bit          func(h Handle) error // nil if a successful do is proof enough
 }
 
-// more are further arguments, as source.
+// more formats statuses as additional arguments in Go source.
 func more(statuses []int) string {
 	var b strings.Builder
 	for _, s := range statuses {
@@ -439,14 +439,15 @@ func (o operator) Kind() string {
 func (o operator) Band() Band    { return Operator }
 func (o operator) Roles() []Role { return []Role{Admin} }
 
-// Probe holds without an operator too: there is none before a procedure begins.
+// Probe succeeds even without an etcdrill process, because there is none before a procedure
+// starts.
 func (o operator) Probe(*Ground) error { return nil }
 
 func (o operator) Plan(_ context.Context, g *Ground) (Harm, error) {
 	if g.Operator == nil {
 		return Harm{}, errors.New("no etcdrill process is running at this point")
 	}
-	operator := g.Operator // of this moment
+	operator := g.Operator // capture the current process
 	h := Harm{Passing: true, Do: func(ctx context.Context) error { return o.do(ctx, operator) }}
 	if o.bit != nil {
 		h.Bit = func(context.Context) error { return o.bit(operator) }

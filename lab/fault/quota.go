@@ -15,7 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// FillQuota writes to the cluster until it raises the alarm NOSPACE.
+// FillQuota writes to the cluster until it raises the NOSPACE alarm.
 func FillQuota() Fault { return fillQuota{} }
 
 type fillQuota struct{}
@@ -83,7 +83,7 @@ func (emptyQuota) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	return onAll(ctx, g, Voters, time.Minute, func(ctx context.Context, voters []string) error { return makeRoom(ctx, g, voters) })
 }
 
-// administered is what giving space back takes of a client.
+// administered is the part of the client that reclaiming space needs.
 type administered interface {
 	Delete(ctx context.Context, key string, opts ...clientv3.OpOption) (*clientv3.DeleteResponse, error)
 	Defragment(ctx context.Context, endpoint string) (*clientv3.DefragmentResponse, error)
@@ -91,8 +91,8 @@ type administered interface {
 	AlarmDisarm(ctx context.Context, m *clientv3.AlarmMember) (*clientv3.AlarmResponse, error)
 }
 
-// makeRoom gives the space of a full quota back, as the handbook says: delete,
-// compact, defragment. Where there is nothing to delete it was given back before.
+// makeRoom reclaims the space that FillQuota used with the documented steps: delete, compact,
+// defragment. If there is nothing to delete, the space was already reclaimed.
 func makeRoom(ctx context.Context, g *Ground, voters []string) error {
 	c, err := g.Cast.Etcd(ctx, voters[0])
 	if err != nil {
@@ -133,7 +133,7 @@ func defragment(ctx context.Context, g *Ground, name string) error {
 	return err
 }
 
-// disarm takes back all alarms, by way of the member on a host.
+// disarm disarms all alarms through the member on a host.
 func disarm(ctx context.Context, g *Ground, name string) error {
 	c, err := g.Cast.Etcd(ctx, name)
 	if err != nil {
@@ -156,7 +156,7 @@ func disarm(ctx context.Context, g *Ground, name string) error {
 	return nil
 }
 
-// awaitAlarm waits until every voter knows of an alarm.
+// awaitAlarm waits until every voter reports a NOSPACE alarm.
 func awaitAlarm(ctx context.Context, g *Ground, voters []string) error {
 	for _, name := range voters {
 		err := poll(ctx, 50*time.Millisecond, func() error {
@@ -178,7 +178,7 @@ func alarmed(ctx context.Context, g *Ground, name string) (bool, error) {
 		return false, err
 	}
 	defer c.Close()
-	// Serializable: each is to know it by itself.
+	// Use a serializable read, because each member must know of the alarm locally.
 	if _, err := c.Get(ctx, "/etcdrill/fill/0", clientv3.WithSerializable()); err != nil {
 		return false, err
 	}
@@ -206,8 +206,8 @@ func (awaitedAlarm) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	})
 }
 
-// SmallQuota gives a role's hosts a quota of their own, by hand, and restarts
-// their etcd with it.
+// SmallQuota sets a different quota in etcd.conf on a role's hosts, as a manual edit would,
+// and restarts their etcd.
 func SmallQuota(who Role, bytes int64) Fault { return smallQuota{who, bytes} }
 
 type smallQuota struct {
@@ -231,7 +231,7 @@ func (s smallQuota) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	if err != nil {
 		return Harm{}, err
 	}
-	undo := func(ctx context.Context) error { // the alarm outlives its cause
+	undo := func(ctx context.Context) error { // the alarm stays raised after its cause is gone
 		voters, err := g.Cast.Hosts(ctx, g, Voters)
 		if err != nil {
 			return err

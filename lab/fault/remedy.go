@@ -26,21 +26,21 @@ const memberUnit = "etcd.service"
 // A Remedy undoes a fault. It is plain data, recorded before the fault is injected, and
 // applying it is idempotent.
 type Remedy struct {
-	Links  []netswitch.Link `json:",omitempty"` // to be healthy again
-	Resume []string         `json:",omitempty"` // hosts whose stopped process goes on
-	Power  []string         `json:",omitempty"` // hosts to switch on
-	Start  []string         `json:",omitempty"` // hosts whose etcd is to be started
-	Clocks []string         `json:",omitempty"` // hosts whose clock is to be right again
-	Disks  []string         `json:",omitempty"` // hosts whose disk is to be sound again
-	Files  []Kept           `json:",omitempty"` // files to put back
-	Points []Armed          `json:",omitempty"` // of members, at which they would crash
+	Links  []netswitch.Link `json:",omitempty"` // links to restore
+	Resume []string         `json:",omitempty"` // hosts whose paused etcd to resume
+	Power  []string         `json:",omitempty"` // hosts to power on
+	Start  []string         `json:",omitempty"` // hosts whose etcd to start
+	Clocks []string         `json:",omitempty"` // hosts whose clock to reset
+	Disks  []string         `json:",omitempty"` // hosts whose disk fault to remove
+	Files  []Kept           `json:",omitempty"` // files to restore
+	Points []Armed          `json:",omitempty"` // failpoints to disable
 }
 
 // A Kept is a file of a host with a backup copy. The copy is restored only if the file
 // still holds what the fault wrote.
 type Kept struct {
 	Host, Path string
-	Copy       string // on this machine
+	Copy       string // path of the backup on this machine
 	Wrote      string // sha256 of what the fault wrote, in hex
 }
 
@@ -62,7 +62,7 @@ func (r Remedy) Apply(ctx context.Context, lab Lab) error {
 			try("restore link "+link.String(), l.Link(ctx, link.From, link.To, netswitch.Rule{}))
 		}
 	}
-	if d, ok := lab.(Disks); ok { // before a host starts that is on one
+	if d, ok := lab.(Disks); ok { // repair disks before their hosts start
 		for _, h := range r.Disks {
 			try("repair the disk of "+h, d.Disk(ctx, h, baddisk.Fault{}))
 		}
@@ -74,7 +74,7 @@ func (r Remedy) Apply(ctx context.Context, lab Lab) error {
 	}
 	if m, ok := lab.(Members); ok {
 		for _, h := range r.Resume {
-			// It may have ended, or been restarted, meanwhile.
+			// The process may have exited or been restarted meanwhile.
 			if err := m.Member(ctx, h, syscall.SIGCONT); err != nil && running(ctx, lab, h) {
 				try("send etcd on "+h+" SIGCONT", err)
 			}
@@ -97,7 +97,7 @@ func (r Remedy) Apply(ctx context.Context, lab Lab) error {
 		u, err := unit(ctx, lab, h)
 		if err != nil || u.Load != "loaded" || u.Runs() {
 			try("check "+h, err)
-			continue // it is not to run any more, or does
+			continue // it should no longer run, or is already running
 		}
 		try("start etcd on "+h, lab.Host(h).Do(ctx, host.Systemctl{Verb: host.Start, Unit: memberUnit, NoBlock: true}))
 	}
@@ -114,8 +114,8 @@ func running(ctx context.Context, lab Lab, name string) bool {
 	return err == nil
 }
 
-// processOn is the process of the member on a host. Where none runs, nobody plays the
-// role that the host was picked for: it has gone since.
+// processOn returns the PID of the member on a host. If no member is running, it returns
+// ErrNoRole, because the host has lost the role that it was picked for.
 func processOn(ctx context.Context, lab Lab, name string) (pid int, err error) {
 	u, err := unit(ctx, lab, name)
 	if err == nil && u.PID == 0 {
@@ -133,7 +133,7 @@ func (k Kept) putBack(ctx context.Context, lab Lab) error {
 		return err
 	}
 	if sum := sha256.Sum256(f.Content); hex.EncodeToString(sum[:]) != k.Wrote {
-		return nil // it was written anew
+		return nil // it has been rewritten since
 	}
 	content, err := os.ReadFile(k.Copy)
 	if err != nil {
@@ -160,7 +160,7 @@ func fileOf(ctx context.Context, lab Lab, name, path string) (host.File, error) 
 
 // --- the journal ---
 
-// JournalName is the file of a lab's faults, in the lab's directory.
+// JournalName is the name of the fault journal in a lab's directory.
 const JournalName = "faults.jsonl"
 
 // An Entry is one line of a fault journal.
@@ -171,8 +171,8 @@ type Entry struct {
 	Band   Band     `json:",omitempty"`
 	Hosts  []string `json:",omitempty"`
 	Remedy Remedy   `json:",omitzero"`
-	Undo   bool     `json:",omitempty"` // it takes more than Remedy: whoever struck, who may be gone
-	Healed bool     `json:",omitempty"` // the fault of this ID was healed
+	Undo   bool     `json:",omitempty"` // removal also needs Harm.Undo, which only the injecting process has
+	Healed bool     `json:",omitempty"` // the fault with this ID was removed
 }
 
 // A Journal records every fault on disk before it is injected. A nil Journal records
@@ -262,7 +262,7 @@ func ReadJournal(path string) ([]Entry, error) {
 	var bad error
 	for lines.Scan() {
 		if bad != nil {
-			return all, bad // it was not the last line
+			return all, bad // the invalid line was not the last
 		}
 		var e Entry
 		if err := json.Unmarshal(lines.Bytes(), &e); err != nil {
@@ -289,7 +289,7 @@ func Open(entries []Entry) []Entry {
 	return open
 }
 
-// heal carries out what is written down of the remedies. What takes more stays open.
+// heal applies the recorded Remedy of each entry. Faults that also need Harm.Undo stay active.
 func (j *Journal) heal(ctx context.Context, lab Lab, name string, open []Entry) ([]string, error) {
 	var did []string
 	for _, e := range open {

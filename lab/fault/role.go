@@ -19,21 +19,21 @@ type Role string
 // The roles.
 const (
 	Leader    Role = "leader"
-	Follower  Role = "follower"  // one of them, by the seed
-	Followers Role = "followers" // all of them
-	Minority  Role = "minority"  // the leader, with as many followers as leave the others a quorum
-	Majority  Role = "majority"  // those others
+	Follower  Role = "follower"  // one follower, chosen by the seed
+	Followers Role = "followers" // all followers
+	Minority  Role = "minority"  // the leader and as many followers as leave the rest a quorum
+	Majority  Role = "majority"  // the voters that are not in Minority
 	Learner   Role = "learner"
-	Subject   Role = "subject"  // the host that the procedure is about
-	Target    Role = "target"   // the host that the step acts on at which it strikes
-	Others    Role = "others"   // all members but for the subject
-	Voters    Role = "voters"   // all of them
-	Client    Role = "client"   // where the load comes from
-	Admin     Role = "operator" // where the operator works
-	Everyone  Role = "everyone" // every host of the lab that is there to be struck
+	Subject   Role = "subject"  // the host that the procedure acts on
+	Target    Role = "target"   // the host that the current step acts on
+	Others    Role = "others"   // all members except the subject
+	Voters    Role = "voters"   // all voters
+	Client    Role = "client"   // the host that runs the workload
+	Admin     Role = "operator" // the admin host, where etcdrill runs
+	Everyone  Role = "everyone" // all members and the subject
 )
 
-// Roles are all roles that have a name.
+// Roles returns all named roles.
 func Roles() []Role {
 	return []Role{Leader, Follower, Followers, Minority, Majority, Learner, Subject, Target, Others, Voters, Client, Admin, Everyone}
 }
@@ -58,31 +58,32 @@ func (r Role) Check() error {
 
 // A Cast resolves roles to hosts.
 type Cast interface {
-	// Hosts are the hosts of a role, sorted but for one that is picked.
+	// Hosts returns the sorted hosts of a role. For a role that picks one host, it returns
+	// only that host.
 	Hosts(ctx context.Context, g *Ground, r Role) ([]string, error)
-	// Answers asks the member on a host for its status.
+	// Answers requests the status of the member on a host, and returns an error if that fails.
 	Answers(ctx context.Context, host string) error
-	// As speaks to the member on a host as a user.
+	// As calls f with a client of the member on a host, authenticated as user.
 	As(ctx context.Context, host, user, password string, f func(ctx context.Context, c workload.Etcd) error) error
-	// Etcd speaks to the member on a host.
+	// Etcd returns a client of the member on a host.
 	Etcd(ctx context.Context, host string) (workload.Etcd, error)
 }
 
 // A Troupe is a Cast that queries the members.
 type Troupe struct {
-	Dial workload.Dial // from where the cluster can be reached
-	// Login is Dial as a user.
+	Dial workload.Dial // dials from a host that can reach the cluster
+	// Login is like Dial, but authenticates as a user.
 	Login func(ctx context.Context, endpoint, user, password string) (workload.Etcd, error)
-	// URL is a host's client URL.
+	// URL returns a host's client URL.
 	URL func(host string) (string, error)
-	// Members are the hosts that are to be members now; Subject is who the
-	// procedure is about, empty for none.
+	// Members returns the hosts that should be members now. Subject is the host that the
+	// procedure acts on, or empty if there is none.
 	Members func() []string
 	Subject string
-	Hands   [2]string // the lab's own hosts: operator, client
+	Hands   [2]string // the lab's own hosts: admin, client
 }
 
-// patience is how long roles wait for a leader to be known.
+// patience is the timeout for finding the leader when a role is resolved.
 const patience = 10 * time.Second
 
 // Hosts implements Cast.
@@ -140,8 +141,9 @@ func (t Troupe) Hosts(ctx context.Context, g *Ground, r Role) ([]string, error) 
 	return hosts, nil
 }
 
-// sides parts the voters into the smallest quorum and the rest. The leader is with the
-// rest, where there is one: that is the partition in which two may think that they lead.
+// sides splits the voters into the smallest quorum and the rest. The leader is in the rest,
+// unless that is empty, because in this partition two members may both believe that they are
+// the leader.
 func sides(leader string, followers []string) (minority, majority []string) {
 	voters := append([]string{leader}, followers...)
 	spare := (len(voters) - 1) / 2
@@ -161,8 +163,8 @@ func sorted(names []string) []string {
 	return slices.Compact(names)
 }
 
-// led asks the members until one says that it leads. Of two that do, the leader is that
-// of the later term: the other has not heard yet that it was deposed.
+// led polls the members until one reports that it is the leader. If two do, it picks the one
+// with the higher term, because the other has not yet learned that it was replaced.
 func (t Troupe) led(ctx context.Context) (leader string, followers []string, err error) {
 	ctx, stop := context.WithTimeout(ctx, patience)
 	defer stop()
@@ -188,7 +190,7 @@ func (t Troupe) led(ctx context.Context) (leader string, followers []string, err
 	return leader, followers, err
 }
 
-// leads is the term in which the member on a host leads, 0 where it does not.
+// leads returns the raft term of the member on a host if it is the leader, and 0 otherwise.
 func (t Troupe) leads(ctx context.Context, name string) (term uint64, err error) {
 	err = t.with(ctx, name, func(ctx context.Context, c workload.Etcd, url string) error {
 		s, err := c.Status(ctx, url)
@@ -223,7 +225,7 @@ func (t Troupe) Answers(ctx context.Context, name string) error {
 	})
 }
 
-// Etcd implements Cast. The caller closes it.
+// Etcd implements Cast. The caller must close the client.
 func (t Troupe) Etcd(ctx context.Context, name string) (workload.Etcd, error) {
 	url, err := t.URL(name)
 	if err != nil {
@@ -246,8 +248,8 @@ func (t Troupe) As(ctx context.Context, name, user, password string, f func(ctx 
 	return f(ctx, c)
 }
 
-// learner finds the learner's host by its peer URL, since one that has not
-// started has no other name.
+// learner finds the learner's host by its peer URL, because a member that has not started has
+// no name.
 func (t Troupe) learner(ctx context.Context) ([]string, error) {
 	var last error
 	for _, h := range sorted(t.Members()) {
@@ -283,8 +285,8 @@ func hostOf(url string) (string, bool) {
 	return a.Addr().String(), err == nil
 }
 
-// besides gives the hosts of a role, and those of the voters that are not among them, of
-// whom there has to be one.
+// besides returns the hosts of a role, and the other voters. It fails if there is no other
+// voter.
 func besides(ctx context.Context, g *Ground, who Role) (hosts, others []string, err error) {
 	if hosts, err = g.Cast.Hosts(ctx, g, who); err != nil {
 		return nil, nil, err

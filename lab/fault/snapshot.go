@@ -10,8 +10,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// What a leader sends to a member that lags by more than the leader's own log has: a
-// raft snapshot, the whole database.
+// These faults involve raft snapshots. A leader sends one, which contains the whole database,
+// to a member that needs entries that are no longer in the leader's log.
 
 // ShortLog restarts a role's members so that they keep few raft entries in memory. After a
 // few hundred more writes, a new member receives a snapshot instead of entries. It is
@@ -29,7 +29,7 @@ func (s shortLog) Source() string      { return fmt.Sprintf("fault.ShortLog(%s)"
 
 func (s shortLog) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	return onEach(ctx, g, s.who, func(ctx context.Context, h host.Host) error {
-		// Enough for a follower that is a little behind, and fewer than etcd compacts at.
+		// Enough for a follower that lags slightly, and below etcd's compaction threshold.
 		return restartWith(ctx, g, h, "snapshot-catchup-entries: 50")
 	})
 }
@@ -67,7 +67,8 @@ func (a awaitedSnapshot) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	})
 }
 
-// receives says whether a member is being sent a snapshot, by what it said last of one.
+// receives reports whether a member is receiving a snapshot, according to the last snapshot
+// message in its log.
 func receives(log string) bool {
 	begun := strings.LastIndex(log, `"receiving database snapshot"`)
 	return begun > max(strings.LastIndex(log, `"received and saved database snapshot"`), strings.LastIndex(log, `"failed to save incoming database snapshot"`))

@@ -9,7 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/lab/embedded/netswitch"
 )
 
-// Source gives a fault as Go source, for rows that are printed.
+// The Source methods format faults as Go source, for printing scenarios.
 
 func (r Role) source() string {
 	if slices.Contains(Roles(), r) {
@@ -21,8 +21,8 @@ func (r Role) source() string {
 	return fmt.Sprintf("%q", string(r))
 }
 
-// DurationSource gives a duration as Go source, in the largest unit that it is a whole
-// number of: "1500 * time.Millisecond".
+// DurationSource formats a duration as Go source, for example "1500 * time.Millisecond". It
+// uses the largest unit, up to a second, that divides d evenly.
 func DurationSource(d time.Duration) string {
 	for _, unit := range []struct {
 		of   time.Duration
@@ -35,7 +35,7 @@ func DurationSource(d time.Duration) string {
 	return fmt.Sprintf("%d * time.Nanosecond", d)
 }
 
-// ruleSource names only what a rule does.
+// ruleSource formats a rule as Go source, omitting zero fields.
 func ruleSource(r netswitch.Rule) string {
 	var fields []string
 	for _, f := range []struct {

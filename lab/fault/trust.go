@@ -44,7 +44,7 @@ func (t trust) Probe(g *Ground) error {
 	return errors.Join(err, t.who.Check())
 }
 
-// files gives what to write where on a host.
+// files returns the contents to write on a host, by path.
 func (t trust) files(g *Ground, name string) (map[string][]byte, error) {
 	now := g.now()
 	if t.kind == "wrong CA" {
@@ -58,8 +58,8 @@ func (t trust) files(g *Ground, name string) (map[string][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Issued as if some time ago, but not before the CA was: what is issued is
-	// never for the past.
+	// Issue the certificate in the past, so that it has expired. Issue rejects a time before
+	// the start of the CA's validity.
 	pair, err := ca.Issue(rand.Reader, now.Add(-30*time.Minute), pki.Leaf{Name: "etcd-" + name, Host: name, Validity: 10 * time.Minute})
 	if err != nil {
 		return nil, err
@@ -115,8 +115,9 @@ func (t trust) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	return h, nil
 }
 
-// mistrusts gives nil where a host that connects anew, with the files of the member there,
-// refuses the certificate of another member. Who is refused may not hear why.
+// mistrusts returns nil if a new connection from the named host, using its member's TLS files,
+// rejects the other member's certificate. It checks on the rejecting side, because the
+// rejected side may not receive the reason.
 func mistrusts(ctx context.Context, lab Lab, name, other string) error {
 	f, err := lab.Host(name).Look(ctx, host.Question{TLS: []host.Handshake{
 		{Address: net.JoinHostPort(other, "2379"), CA: config.CAPath, Cert: config.ServerCertPath, Key: config.ServerKeyPath}}})

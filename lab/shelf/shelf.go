@@ -11,11 +11,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lockName is held while a lab's directory is made, judged or moved.
+// lockName is the lock file that is held while a lab's directory is created, checked or moved.
 const lockName = ".lock"
 
-// Lock makes the shelf where there is none, waits for its lock and takes it. It
-// is held for microseconds; closing the file lets go of it.
+// Lock creates the directory of labs if necessary, and blocks until it has the directory's
+// lock. The lock is held only for microseconds. Closing the file releases it.
 func Lock(root string) (*os.File, error) {
 	if err := os.MkdirAll(root, 0o700); err != nil {
 		return nil, fmt.Errorf("make directory of labs: %w", err)
@@ -30,11 +30,11 @@ func Lock(root string) (*os.File, error) {
 	return f, nil
 }
 
-// ErrHeld says that a living process holds a lock.
+// ErrHeld indicates that a running process holds a lock.
 var ErrHeld = errors.New("it is held by a running process")
 
-// Hold makes a file and holds its lock, for as long as the file, or a copy of it
-// in another process, is open.
+// Hold creates a file and locks it. The lock is held as long as the file, or a copy of its
+// descriptor in another process, is open.
 func Hold(path string) (*os.File, error) {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
@@ -46,7 +46,7 @@ func Hold(path string) (*os.File, error) {
 	return f, nil
 }
 
-// Try takes the lock of an open file, which another may hold: ErrHeld.
+// Try locks an open file without blocking. It returns ErrHeld if the lock is already held.
 func Try(f *os.File) error {
 	err := flock(f, unix.LOCK_EX|unix.LOCK_NB)
 	if errors.Is(err, unix.EWOULDBLOCK) {
@@ -55,9 +55,9 @@ func Try(f *os.File) error {
 	return err
 }
 
-// Abandoned reports whether nobody holds the lock of a file: all who did are
-// gone, or it was never made. The caller has the shelf's lock, so that a lab that
-// is just being made is not mistaken for one.
+// Abandoned reports whether a lock file is not locked: all holders have exited, or the file
+// was never created. The caller must hold the lock from Lock, so that a lab that is being
+// created is not reported as abandoned.
 func Abandoned(path string) bool {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
@@ -67,7 +67,7 @@ func Abandoned(path string) bool {
 	return Try(f) == nil
 }
 
-// Names lists the labs on a shelf, the living and the dead.
+// Names lists the labs in root, whether or not they are running.
 func Names(root string) ([]string, error) {
 	entries, err := os.ReadDir(root)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -10,29 +10,29 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// A client makes one call at a time, to one endpoint at a time. Only its own
-// goroutine touches it.
+// A client makes one call at a time, to one endpoint at a time. Only its own goroutine
+// accesses it.
 type client struct {
 	load    *Load
 	id      int
 	random  *rand.Rand
-	written int              // values made so far
-	known   map[string]int64 // the mod revision that it saw last, for its txns
+	written int              // number of values generated so far
+	known   map[string]int64 // last seen mod revision by key, for txns
 
 	connection
-	failures int // in a row, each one quick
+	failures int // consecutive quick failures
 
-	last    Standing // of a stale client; the load's mutex guards it
+	last    Standing // for a stale client; guarded by the load's mutex
 	wrote   bool
 	started chan struct{} // closed by the first acknowledged write
-	lastErr error         // of the last call that was not ok
+	lastErr error         // error of the last failed call
 }
 
 func newClient(l *Load, id int) *client {
 	return &client{load: l, id: id, random: l.random(id), known: map[string]int64{}, connection: connect(l, id), started: make(chan struct{})}
 }
 
-// run is the life of a client that works on keys.
+// run is the main loop of a client that works on keys.
 func (c *client) run(ctx context.Context) {
 	defer c.close()
 	for c.load.turn(ctx) {
@@ -43,8 +43,7 @@ func (c *client) run(ctx context.Context) {
 	}
 }
 
-// do makes a call, takes it down, and after a failure sees to it that the next
-// one goes elsewhere.
+// do makes a call and records it. After a failure it switches to the next endpoint.
 func (c *client) do(ctx context.Context, o *Op) error {
 	c.follow()
 	v, err := c.call(ctx, o)
@@ -61,8 +60,8 @@ func (c *client) do(ctx context.Context, o *Op) error {
 	}
 	c.lastErr = err
 	c.failOver(v.answered)
-	// One quick failure sends the client on at once. After more in a row
-	// the cluster is to be given a moment, and so is the machine.
+	// After one quick failure, retry at once. After several in a row, back off to reduce the
+	// load on the cluster and on this machine.
 	if o.Return-o.Call >= connectBackoffMax {
 		c.failures = 0
 		return err
@@ -74,16 +73,15 @@ func (c *client) do(ctx context.Context, o *Op) error {
 	return err
 }
 
-// next makes the next operation. The first is a put, which the load's start
-// waits for.
+// next generates the next operation. The first is always a put, because Start waits for it.
 func (c *client) next() Op {
 	p := &c.load.spec.Profile
 	kind := Put
 	if c.written > 0 {
 		kind = p.Mix.pick(c.random.Float64())
 	}
-	// Clients put keys of their own and read everybody's. Keys that all write
-	// are there only where the profile wants that.
+	// Clients write their own keys and read those of all clients. Keys that all clients write
+	// are used only if the profile sets SharedKeys.
 	whose := c.id
 	if kind == Get || kind == SerializableGet {
 		whose = c.random.IntN(p.Clients)
@@ -101,13 +99,13 @@ func (c *client) next() Op {
 	return o
 }
 
-// value makes a value that nobody writes twice.
+// value returns a value that is unique among all writes.
 func (c *client) value() string {
 	c.written++
 	return fmt.Sprintf("%d-%d-%d", c.id, c.written, c.load.spec.Seed)
 }
 
-// learn keeps what the next txn on the key will expect.
+// learn records the mod revision that the next txn on the key will expect.
 func (c *client) learn(o *Op) {
 	switch {
 	case c.load.spec.Mix.Txn == 0 || o.Kind == SerializableGet:
@@ -120,18 +118,17 @@ func (c *client) learn(o *Op) {
 	}
 }
 
-// call carries out an operation and fills in what came of it. The log has it
-// before it is sent.
+// call executes an operation and fills in its result. The call is logged before it is sent.
 func (c *client) call(ctx context.Context, o *Op) (verdict, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.load.spec.Timeout)
 	defer cancel()
 	o.Endpoint = c.endpoint
 	o.Call = c.load.Now()
 	id := c.load.log.call(o)
-	v := verdict{Fail, false} // without a connection nothing is sent
+	v := verdict{Fail, false} // nothing is sent without a connection
 	etcd, err := c.dial(ctx)
 	switch {
-	case err == nil && ctx.Err() != nil: // to log in took as long as a call may
+	case err == nil && ctx.Err() != nil: // authentication used up the call's timeout
 		err, v.answered = fmt.Errorf("dial %s: %w", c.endpoint, ctx.Err()), true
 	case err == nil:
 		err = send(ctx, etcd, o)
@@ -146,7 +143,7 @@ func (c *client) call(ctx context.Context, o *Op) (verdict, error) {
 	return v, err
 }
 
-// send makes the call that an operation stands for, and fills in the reply.
+// send sends the request for an operation and fills in the reply.
 func send(ctx context.Context, etcd Etcd, o *Op) error {
 	switch o.Kind {
 	case Put:
@@ -188,7 +185,7 @@ func send(ctx context.Context, etcd Etcd, o *Op) error {
 		return sendTxn(ctx, etcd, o)
 	case Grant:
 		r, err := etcd.Grant(once(ctx), o.TTL)
-		o.TTL = 0 // what was asked for is the profile's
+		o.TTL = 0 // the requested TTL is in the profile
 		if err != nil {
 			return err
 		}
@@ -231,17 +228,16 @@ func sendTxn(ctx context.Context, etcd Etcd, o *Op) error {
 	return nil
 }
 
-// A connection goes to one endpoint at a time, and keeps those it has had
-// open.
+// A connection uses one endpoint at a time, and keeps its clients for earlier endpoints open.
 type connection struct {
 	load       *Load
 	id         int // spreads connections over endpoints
 	endpoint   string
-	generation int // of the load's list that endpoint was chosen under
+	generation int // generation of the load's list when endpoint was chosen
 	open       map[string]Etcd
 	to         Dial
-	fixed      []string // of a stale client: all that it knows; nil for the others
-	life       int      // of a stale client: how often it was restarted
+	fixed      []string // the only endpoints that a stale client knows; nil for other clients
+	life       int      // how often a stale client was restarted
 }
 
 func connect(l *Load, id int) connection {
@@ -249,7 +245,7 @@ func connect(l *Load, id int) connection {
 	return connection{load: l, id: id, endpoint: list[id%len(list)], open: map[string]Etcd{}, to: l.spec.Dial}
 }
 
-// list is what to connect to now. It is never empty.
+// list returns the current endpoints. The result is never empty.
 func (c *connection) list() []string {
 	if c.fixed != nil {
 		return c.fixed
@@ -269,8 +265,8 @@ func (c *connection) dial(ctx context.Context) (Etcd, error) {
 	return etcd, nil
 }
 
-// follow moves the client when UseEndpoints was called, and when the load's
-// list, which is looked at now and then, has its endpoint no more.
+// follow switches the endpoint after UseEndpoints was called, or when a periodic refresh has
+// removed the current endpoint from the load's list.
 func (c *connection) follow() {
 	if c.fixed != nil {
 		return
@@ -287,9 +283,9 @@ func (c *connection) follow() {
 	c.forget(list)
 }
 
-// failOver goes on to the next endpoint of the present list. A connection on
-// which nothing was heard is given up: if its host was cut off, TCP would
-// keep it dead for seconds after the host is back.
+// failOver switches to the next endpoint in the current list. It closes the connection if the
+// call got no response, because after a partition TCP would keep the connection stalled for
+// seconds after the host is back.
 func (c *connection) failOver(answered bool) {
 	if !answered {
 		c.hangUp(c.endpoint)
@@ -303,7 +299,7 @@ func (c *connection) failOver(answered bool) {
 	c.forget(list)
 }
 
-// forget closes what is not in the list.
+// forget closes the connections to endpoints that are not in list.
 func (c *connection) forget(list []string) {
 	for endpoint := range c.open {
 		if !slices.Contains(list, endpoint) {
@@ -314,7 +310,7 @@ func (c *connection) forget(list []string) {
 
 func (c *connection) hangUp(endpoint string) {
 	if etcd, ok := c.open[endpoint]; ok {
-		// Nothing hangs on how it closes.
+		// An error from Close does not matter.
 		etcd.Close()
 		delete(c.open, endpoint)
 	}

@@ -15,8 +15,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Etcd is what loads and checkers ask of one member. A *clientv3.Client with
-// one endpoint is one.
+// Etcd is the client interface to one member that loads and checkers use. A *clientv3.Client
+// with a single endpoint implements it.
 type Etcd interface {
 	Put(ctx context.Context, key, val string, opts ...clientv3.OpOption) (*clientv3.PutResponse, error)
 	Get(ctx context.Context, key string, opts ...clientv3.OpOption) (*clientv3.GetResponse, error)
@@ -34,26 +34,25 @@ type Etcd interface {
 	Close() error
 }
 
-// A Dial connects to the member at one endpoint, and to no other.
+// A Dial connects to the member at one endpoint only.
 type Dial func(ctx context.Context, endpoint string) (Etcd, error)
 
-// Fixed gives the same endpoints each time they are asked for.
+// Fixed returns a function that always returns the same endpoints.
 func Fixed(endpoints ...string) func() []string {
 	return func() []string { return endpoints }
 }
 
 const (
-	// A refused connection is tried again after connectBackoff at first and
-	// connectBackoffMax at most; gRPC's own second would be measured as a gap
-	// of etcd's.
+	// A refused connection is retried after connectBackoff at first, and after
+	// connectBackoffMax at most. gRPC's default of one second would be measured as a write gap
+	// of etcd.
 	connectBackoff    = 10 * time.Millisecond
 	connectBackoffMax = 20 * time.Millisecond
-	// connectTimeout ends an attempt to connect to a host that is silent.
+	// connectTimeout limits an attempt to connect to a host that does not respond.
 	connectTimeout = time.Second
-	// loginTimeout ends a login. One that is given up costs etcd as much as any,
-	// a twentieth of a second of a processor and more, and the next try is one
-	// more: who is as impatient as with a call keeps a busy member from ever
-	// letting anybody in.
+	// loginTimeout limits authentication. An abandoned attempt costs etcd as much as a
+	// completed one, 50 ms of CPU time or more, and each retry adds another. With the short
+	// timeout of a call, a busy member would never authenticate any client.
 	loginTimeout = 5 * time.Second
 )
 
@@ -61,10 +60,10 @@ const (
 // refused connection, and no backoff.
 type Dialer struct {
 	TLS      *tls.Config // nil for plain http endpoints
-	User     string      // empty where the cluster has no auth
+	User     string      // empty if authentication is disabled
 	Password string
-	// Connect opens the connection where the network is not this process's
-	// own, as in a lab; nil for the usual way. It gets "host:port".
+	// Connect opens a connection to "host:port" in a network other than this process's, such
+	// as a lab's. If it is nil, the default dialer is used.
 	Connect func(ctx context.Context, address string) (net.Conn, error)
 }
 
@@ -80,16 +79,16 @@ func (d Dialer) Dial(ctx context.Context, endpoint string) (Etcd, error) {
 	if d.Connect != nil {
 		options = append(options, grpc.WithContextDialer(d.Connect))
 	}
-	// clientv3 authenticates inside New and takes no context for that alone:
-	// one in the config would end the client with it.
+	// clientv3 authenticates in New and takes no separate context for that. Canceling a
+	// context in the config would also close the client.
 	within := connectTimeout
 	if deadline, ok := ctx.Deadline(); ok {
 		within = max(time.Until(deadline), time.Millisecond)
 	}
-	tries := uint(1) // "retries" counts the first
+	tries := uint(1) // MaxUnaryRetries includes the first attempt
 	if d.User != "" {
 		within = max(within, loginTimeout)
-		tries = 2 // one to be told that the login has to be made anew
+		tries = 2 // the first may only report that a new login is needed
 	}
 	c, err := clientv3.New(clientv3.Config{
 		Endpoints:       []string{endpoint},
@@ -107,25 +106,25 @@ func (d Dialer) Dial(ctx context.Context, endpoint string) (Etcd, error) {
 	return c, nil
 }
 
-// failFast undoes the wait-for-ready that clientv3 sets on each call: a
-// refused connection is to fail the call, not to hold it to its deadline.
+// failFast disables the wait-for-ready option that clientv3 sets on each call, so that a
+// refused connection fails the call instead of blocking it until its deadline.
 func failFast(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 	return invoke(ctx, method, req, reply, cc, append(opts, grpc.WaitForReady(false))...)
 }
 
-// unanswered is the key under which a call's context keeps the error of a try that
-// found its member unavailable.
+// unanswered is the context key for the error of an attempt that failed with
+// codes.Unavailable.
 type unanswered struct{}
 
-// once marks the context of a call that is not to be sent again when its member is
-// unavailable.
+// once marks the context of a call that must not be retried when its member is unavailable.
 func once(ctx context.Context) context.Context {
 	return context.WithValue(ctx, unanswered{}, new(error))
 }
 
-// sendOnce keeps a user's second try for the login. clientv3 would spend it on a grant or
-// revoke whose reply was lost, too, and hand on only what came of that: "connection
-// refused" or "lease not found", of a revoke that was made.
+// sendOnce reserves an authenticated client's second attempt for logging in again. clientv3
+// would also use it to retry a grant or revoke whose reply was lost, and return only the
+// result of the retry. A revoke that was applied would then be reported as "connection
+// refused" or "lease not found".
 func sendOnce(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 	first, marked := ctx.Value(unanswered{}).(*error)
 	if marked && *first != nil {

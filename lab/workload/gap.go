@@ -9,24 +9,24 @@ import (
 // from the history's base.
 type Gap struct {
 	From, To time.Duration
-	// Longest is the longest time between two consecutive acknowledged writes
-	// over all clients; the window's edges count as writes. At is its start.
+	// Longest is the longest time between two consecutive acknowledged writes over all
+	// clients. The edges of the window count as writes. At is the start of that gap.
 	Longest time.Duration
 	At      time.Duration
-	// SlowestClient is the client with the longest gap of its own, lease clients
-	// aside, and SlowestLongest that gap.
+	// SlowestClient is the client with the longest individual gap, excluding lease clients and
+	// stale clients. SlowestLongest is that gap.
 	SlowestClient  int
 	SlowestLongest time.Duration
 	Acked          int // acknowledged writes, or gets, in the window
 }
 
-// WriteGap measures the window from..to of a history. An empty or reversed
-// window gives zeros.
+// WriteGap measures the write gap in the window from..to of a history. For an empty or
+// reversed window, the measurements are zero.
 func WriteGap(h *History, from, to time.Duration) Gap {
 	return gapOf(h, from, to, (*Op).Acked)
 }
 
-// ReadGap is WriteGap for linearizable gets that were answered.
+// ReadGap is like WriteGap, but for successful linearizable gets.
 func ReadGap(h *History, from, to time.Duration) Gap {
 	return gapOf(h, from, to, func(o *Op) bool { return o.Kind == Get && o.Outcome == OK })
 }
@@ -58,9 +58,10 @@ func gapOf(h *History, from, to time.Duration, counts func(*Op) bool) Gap {
 	return g
 }
 
-// longest sorts times.
+// longest returns the longest gap between times in the window from..to, and its start. It
+// sorts times in place.
 func longest(times []time.Duration, from, to time.Duration) (gap, at time.Duration) {
-	slices.Sort(times) // nearly sorted: replies are taken down as they come
+	slices.Sort(times) // nearly sorted: replies are recorded as they arrive
 	last := from
 	for _, t := range append(times, to) {
 		if t-last > gap {

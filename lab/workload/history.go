@@ -15,27 +15,26 @@ import (
 // reads.
 const Schema = 2
 
-// maxLine bounds a line of a history, so that a foreign file is refused
-// before it fills the memory.
+// maxLine is the maximum length of a history line, so that a file of another format is
+// rejected before it exhausts memory.
 const maxLine = 4 << 20
 
 var (
-	// ErrForeign says that a file is no history, or one of another schema.
+	// ErrForeign indicates that a file is not a history, or has a different schema.
 	ErrForeign = errors.New("not a history file")
-	// ErrTruncated says that a history ends before its last line, as it does
-	// when its writer was killed. What was read up to there comes back beside
-	// the error.
+	// ErrTruncated indicates that a history ends before its closing line, for example because
+	// its writer was killed. The part that was read is returned with the error.
 	ErrTruncated = errors.New("history is truncated")
-	// ErrCorrupt says that a whole line of a history, which its writer cannot
-	// have left like that, makes no sense.
+	// ErrCorrupt indicates that a complete line of a history is invalid, which an interrupted
+	// writer cannot cause.
 	ErrCorrupt = errors.New("history is corrupt")
 )
 
-// A Kind is what a client asked for.
+// A Kind is the type of an operation.
 type Kind uint8
 
-// The kinds of operation. A Txn compares the mod revision of its key with
-// Op.Expect and puts where they are equal, and gets where they are not.
+// The kinds of operation. A Txn compares the mod revision of its key with Op.Expect. It puts
+// the key if they are equal, and gets it otherwise.
 const (
 	Put Kind = iota + 1
 	Get
@@ -47,10 +46,10 @@ const (
 	Revoke
 )
 
-// An Outcome is what a client may conclude from the end of a call.
+// An Outcome is what a client can conclude from the result of a call.
 type Outcome uint8
 
-// The outcomes; the package comment says what each is worth.
+// The outcomes. The package comment explains what each one guarantees.
 const (
 	OK Outcome = iota + 1
 	Fail
@@ -79,10 +78,10 @@ func (k Kind) String() string {
 	return fmt.Sprintf("kind(%d)", uint8(k))
 }
 
-// OfLease says whether the operation is about a lease and not about a key.
+// OfLease reports whether the operation acts on a lease instead of a key.
 func (k Kind) OfLease() bool { return k == Grant || k == KeepAlive || k == Revoke }
 
-// MarshalText gives the word that String gives: "put", "get".
+// MarshalText returns the same name as String, such as "put" or "get".
 func (k Kind) MarshalText() ([]byte, error) {
 	if k < Put || k > Revoke {
 		return nil, fmt.Errorf("unknown kind of operation: %d", uint8(k))
@@ -90,7 +89,7 @@ func (k Kind) MarshalText() ([]byte, error) {
 	return []byte(k.String()), nil
 }
 
-// UnmarshalText reads what MarshalText gives.
+// UnmarshalText parses the output of MarshalText.
 func (k *Kind) UnmarshalText(b []byte) error {
 	for i := Put; i <= Revoke; i++ {
 		if i.String() == string(b) {
@@ -113,7 +112,7 @@ func (o Outcome) String() string {
 	return fmt.Sprintf("outcome(%d)", uint8(o))
 }
 
-// MarshalText gives "ok", "fail" or "unknown".
+// MarshalText returns "ok", "fail" or "unknown".
 func (o Outcome) MarshalText() ([]byte, error) {
 	if o != OK && o != Fail && o != Unknown {
 		return nil, fmt.Errorf("invalid outcome: %d", uint8(o))
@@ -121,7 +120,7 @@ func (o Outcome) MarshalText() ([]byte, error) {
 	return []byte(o.String()), nil
 }
 
-// UnmarshalText reads what MarshalText gives.
+// UnmarshalText parses the output of MarshalText.
 func (o *Outcome) UnmarshalText(b []byte) error {
 	for _, x := range []Outcome{OK, Fail, Unknown} {
 		if x.String() == string(b) {
@@ -138,25 +137,25 @@ type Op struct {
 	Call, Return time.Duration
 	Client       int
 	Kind         Kind
-	Key          string // empty for what is about a lease alone
-	// Value is what was to be written by a put or txn, or what was read by a
-	// get; empty for a key that was not there.
+	Key          string // empty for lease operations
+	// Value is the value that a put or txn tried to write, or that a get read. It is empty if
+	// the get found no key.
 	Value  string
-	Expect int64 // the mod revision that a txn compares with; 0 for no key
-	// Lease is the lease that a put attaches its key to, 0 for none, or the one
-	// that the operation is about.
+	Expect int64 // the mod revision that a txn compares with; 0 for a missing key
+	// Lease is the lease of a lease operation, or the lease that a put attaches its key to. 0
+	// means none.
 	Lease int64
-	// TTL is what a grant or keepalive was answered, in seconds.
+	// TTL is the TTL in the reply to a grant or keepalive, in seconds.
 	TTL int64
-	// Revision is the revision of the reply's header; for what has written that
-	// is the revision it made. 0 unless the outcome is ok.
+	// Revision is the revision in the reply's header. For a write, it is the revision that the
+	// write created. It is 0 unless the outcome is OK.
 	Revision int64
-	// ModRevision is the mod revision of what was found at the key, 0 for
-	// nothing: by a get, the value it read; by any other, the value that was
-	// there before, which is Prev.
+	// ModRevision is the mod revision of the value found at the key, or 0 if there was none.
+	// For a get, that is the value it read. For other operations, it is the previous value,
+	// Prev.
 	ModRevision int64
 	Prev        string
-	// Done says of a txn that the comparison held and the put was made.
+	// Done reports that a txn's comparison succeeded and its put was applied.
 	Done     bool
 	Outcome  Outcome
 	Error    string
@@ -180,11 +179,11 @@ func (o *Op) Acked() bool {
 	return false
 }
 
-// Writes says whether operations of this kind may change their key.
+// Writes reports whether operations of this kind may change their key.
 func (k Kind) Writes() bool { return k == Put || k == Delete || k == Txn }
 
-// Found is what a successful operation found at its key, and the mod revision
-// of that; 0 for nothing.
+// Found returns the value that a successful operation found at its key, and its mod revision.
+// The mod revision is 0 if the key did not exist.
 func (o *Op) Found() (value string, modRevision int64) {
 	if o.Kind == Get || o.Kind == SerializableGet {
 		return o.Value, o.ModRevision
@@ -221,7 +220,7 @@ type Event struct {
 	Key         string `json:"key"`
 	Deleted     bool   `json:"deleted,omitempty"`
 	Value       string `json:"value,omitempty"`
-	ModRevision int64  `json:"mod_revision"` // of the change
+	ModRevision int64  `json:"mod_revision"` // revision of the change
 	Lease       int64  `json:"lease,omitempty"`
 }
 
@@ -237,10 +236,10 @@ type NoticeKind string
 
 // The kinds of notice.
 const (
-	Opened   NoticeKind = "open"     // a watch was asked for, from Notice.From on
+	Opened   NoticeKind = "open"     // a watch was requested, starting at Notice.From
 	Events   NoticeKind = "events"   // one response with changes
-	Progress NoticeKind = "progress" // all up to Notice.Revision has been told
-	Ended    NoticeKind = "ended"    // the watch is over; it may be resumed
+	Progress NoticeKind = "progress" // all events up to Notice.Revision have been delivered
+	Ended    NoticeKind = "ended"    // the watch ended; it may be resumed
 )
 
 // A Notice is one thing that a watcher did or received.
@@ -248,17 +247,17 @@ type Notice struct {
 	At       time.Duration `json:"t_ns"`
 	Watcher  int           `json:"watcher"`
 	Kind     NoticeKind    `json:"notice"`
-	From     int64         `json:"from,omitempty"`     // of an opening: the first revision wanted
-	Revision int64         `json:"revision,omitempty"` // of the response's header
-	// Compacted says, of an end, that what was asked for is compacted: the
-	// oldest revision that can still be had.
+	From     int64         `json:"from,omitempty"`     // for Opened: the first revision requested
+	Revision int64         `json:"revision,omitempty"` // revision in the response's header
+	// Compacted is set for Ended if the requested revision was compacted. It is the oldest
+	// revision that is still available.
 	Compacted int64   `json:"compacted,omitempty"`
 	Events    []Event `json:"events,omitempty"`
 	Error     string  `json:"error,omitempty"`
 	Endpoint  string  `json:"endpoint,omitempty"`
 }
 
-// A Mark names a moment of a history: "step 3 begins".
+// A Mark labels a point in time in a history, for example "step 3 begins".
 type Mark struct {
 	At   time.Duration `json:"t_ns"`
 	Name string        `json:"mark"`
@@ -269,39 +268,39 @@ type Header struct {
 	Schema int       `json:"etcdrill_history"`
 	Base   time.Time `json:"base"`
 	Seed   int64     `json:"seed"`
-	// Clients are those that work on keys; the lease clients are numbered from
-	// there on, and after them those that are stale.
+	// Clients is the number of clients that work on keys. Lease clients are numbered after
+	// them, followed by stale clients.
 	Clients      int    `json:"clients"`
 	LeaseClients int    `json:"lease_clients,omitempty"`
 	Stale        int    `json:"stale_clients,omitempty"`
 	Watchers     int    `json:"watchers,omitempty"`
 	Prefix       string `json:"prefix"`
-	// StartRevision is the cluster's revision before the first operation.
-	// What a client finds at or below it was there before the load.
+	// StartRevision is the cluster's revision before the first operation. Values at or below
+	// it were written before the load.
 	StartRevision int64 `json:"start_revision"`
-	// Etcd is the server version at each endpoint that answered at the start.
+	// Etcd is the server version at each endpoint that responded at the start.
 	Etcd map[string]string `json:"etcd,omitempty"`
-	// Profile is what the load was asked to do.
+	// Profile is the configuration of the load.
 	Profile *Profile `json:"profile,omitempty"`
 }
 
-// A History is everything that the clients of a load saw, roughly in the order of the
-// replies. Calls that were never answered, because the load was killed, come last, with an
-// unknown outcome.
+// A History is everything that the clients of a load observed, roughly in the order of the
+// replies. Calls that have no reply because the load was killed come last, with an unknown
+// outcome.
 type History struct {
 	Header
 	Ops     []Op
-	Notices []Notice // of the watchers, in the order in which they came
+	Notices []Notice // from the watchers, in order of arrival
 	Marks   []Mark
-	// Complete says that the load was stopped in good order. An incomplete
-	// history may lack replies, and what watchers were told.
+	// Complete reports that the load was stopped cleanly. An incomplete history may lack
+	// replies and watch notices.
 	Complete bool
 }
 
-// Offset places a moment of the wall clock in the history.
+// Offset converts a wall clock time to an offset in the history.
 func (h *History) Offset(t time.Time) time.Duration { return t.Sub(h.Base) }
 
-// End is the moment of the last reply or mark.
+// End returns the time of the last reply or mark.
 func (h *History) End() time.Duration {
 	var end time.Duration
 	for i := range h.Ops {
@@ -324,9 +323,9 @@ func (h *History) Acked() int {
 	return n
 }
 
-// ReadHistory reads the history in a file. Errors name the file and line and
-// wrap ErrForeign, ErrCorrupt or ErrTruncated; a truncated history is returned
-// too, as far as it goes, with Complete unset.
+// ReadHistory reads a history from a file. Errors name the file and line, and wrap ErrForeign,
+// ErrCorrupt or ErrTruncated. For a truncated history, it also returns the part that was read,
+// with Complete unset.
 func ReadHistory(path string) (*History, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -400,8 +399,8 @@ func Read(r io.Reader) (*History, error) {
 	return h, nil
 }
 
-// wholeLines splits after each newline and keeps it: a last line without one
-// was being written when its writer died.
+// wholeLines splits after each newline and keeps the newline, so that the caller can detect a
+// last line that was truncated when its writer died.
 func wholeLines(data []byte, atEOF bool) (int, []byte, error) {
 	if i := bytes.IndexByte(data, '\n'); i >= 0 {
 		return i + 1, data[:i+1], nil

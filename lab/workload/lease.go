@@ -9,10 +9,9 @@ import (
 // leaseKeys is how many keys a lease client attaches to each of its leases.
 const leaseKeys = 3
 
-// runLeases is the life of a lease client: one lease after the other, each
-// kept alive for a while and then revoked, or left to run out. The keys are
-// always the same, so that they pass from one lease to the next, sometimes
-// before the old one has run out.
+// runLeases is the main loop of a lease client. It grants one lease after another, keeps each
+// alive for a while, and then revokes it or lets it expire. It always uses the same keys, so
+// they move from one lease to the next, sometimes before the old lease has expired.
 func (c *client) runLeases(ctx context.Context) {
 	defer c.close()
 	for !c.load.over(ctx) {
@@ -33,7 +32,7 @@ func (c *client) lease(ctx context.Context) {
 			return
 		}
 	}
-	// What etcd has granted counts, which may be more than was asked for.
+	// Use the granted TTL, which may be longer than the requested one.
 	third := time.Duration(grant.TTL) * time.Second / 3
 	for range 1 + c.random.IntN(3) {
 		if !c.load.pause(ctx, third) {
@@ -42,13 +41,13 @@ func (c *client) lease(ctx context.Context) {
 		alive := Op{Client: c.id, Kind: KeepAlive, Lease: grant.Lease}
 		lost := c.do(ctx, &alive) != nil
 		get := Op{Client: c.id, Kind: Get, Key: key(c.random.IntN(leaseKeys))}
-		_ = c.do(ctx, &get) // it is in the history
+		_ = c.do(ctx, &get) // the result is recorded in the history
 		if lost {
 			return
 		}
 	}
 	if c.random.IntN(2) == 0 {
-		return // it runs out, or is overtaken by the next
+		return // the lease expires, or the next one takes over its keys
 	}
 	revoke := Op{Client: c.id, Kind: Revoke, Lease: grant.Lease}
 	_ = c.do(ctx, &revoke)

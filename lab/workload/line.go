@@ -26,12 +26,13 @@ import (
 //	{"t_ns":4000,"mark":"step 1"}
 //	{"end":{"ops":1,"notices":1,"marks":1}}
 
-// The last line of a history; without it the file was cut off.
+// A trailer is the last line of a history. A file without it is truncated.
 type trailer struct {
 	Ops     int `json:"ops"`
 	Notices int `json:"notices,omitempty"`
 	Marks   int `json:"marks"`
-	// TurnedAway counts the arrivals of an open loop that found no room.
+	// TurnedAway counts the requests of an open loop that were dropped because the backlog was
+	// full.
 	TurnedAway int64 `json:"turned_away,omitempty"`
 }
 
@@ -105,7 +106,7 @@ func appendText(b []byte, name, s string) []byte {
 		if c := s[i]; c < ' ' || c > '~' || c == '"' || c == '\\' {
 			quoted, err := json.Marshal(s)
 			if err != nil {
-				panic(fmt.Sprintf("encode %q: %v", s, err)) // a string can be encoded
+				panic(fmt.Sprintf("encode %q: %v", s, err)) // unreachable: every string can be encoded
 			}
 			return append(b, quoted...)
 		}
@@ -114,8 +115,8 @@ func appendText(b []byte, name, s string) []byte {
 	return append(append(b, s...), '"')
 }
 
-// appendLine appends any other line, with its newline. What is encoded here
-// has no value that JSON could refuse.
+// appendLine appends any other line, with its newline. The values passed to it can always be
+// encoded as JSON.
 func appendLine(b []byte, v any) []byte {
 	text, err := json.Marshal(v)
 	if err != nil {
@@ -124,9 +125,8 @@ func appendLine(b []byte, v any) []byte {
 	return append(append(b, text...), '\n')
 }
 
-// WriteTo writes the history as ReadHistory reads it. Each call stands right
-// before its reply; marks and notices go where they fell, so that the file can
-// be read by eye.
+// WriteTo writes the history in the format that ReadHistory reads. To keep the file readable,
+// each call directly precedes its reply, and marks and notices are placed in time order.
 func (h *History) WriteTo(w io.Writer) (int64, error) {
 	var n int64
 	buffered := bufio.NewWriterSize(w, 256<<10)
@@ -182,7 +182,7 @@ func (h *History) WriteTo(w io.Writer) (int64, error) {
 	return n, buffered.Flush()
 }
 
-// line is any line but the first. Pointers tell which it is.
+// line holds any line except the first. The pointer fields that are set identify its type.
 type line struct {
 	Call  *uint64        `json:"call"`
 	Reply *uint64        `json:"reply"`
@@ -213,19 +213,19 @@ type line struct {
 	Mark *string  `json:"mark"`
 	End  *trailer `json:"end"`
 
-	// What the pointers of a scanned line point to.
+	// Storage that scan points Call, Reply and At to.
 	call, reply uint64
 	at          time.Duration
 }
 
-// scan reads the line of a call or a reply as appendCall and appendReply write
-// them, without the JSON decoder: a history is mostly those. It gives false for anything
-// else, which is for the decoder to read or refuse.
+// scan parses a line written by appendCall or appendReply without the JSON decoder, because
+// these lines make up most of a history. It returns false for any other line, which the JSON
+// decoder must then parse or reject.
 func (l *line) scan(b []byte) bool {
 	if len(b) < 2 || b[0] != '{' || b[len(b)-1] != '}' {
 		return false
 	}
-	for b = b[1:]; ; b = b[1:] { // past the brace, or the comma
+	for b = b[1:]; ; b = b[1:] { // skip the brace or the comma
 		name, rest, ok := scanText(b)
 		if !ok || len(rest) == 0 || rest[0] != ':' {
 			return false
@@ -242,7 +242,7 @@ func (l *line) scan(b []byte) bool {
 	}
 }
 
-// field reads the value of a field, and gives what comes after it.
+// field parses the value of a field and returns the remaining input.
 func (l *line) field(name string, b []byte) (rest []byte, ok bool) {
 	var number int64
 	var text []byte
@@ -303,7 +303,8 @@ func (l *line) field(name string, b []byte) (rest []byte, ok bool) {
 	return rest, !isText
 }
 
-// scanText reads a string of plain characters; its text is never nil.
+// scanText parses a string of printable ASCII characters without escapes. On success, text is
+// never nil.
 func scanText(b []byte) (text, rest []byte, ok bool) {
 	if len(b) == 0 || b[0] != '"' {
 		return nil, nil, false
@@ -319,10 +320,9 @@ func scanText(b []byte) (text, rest []byte, ok bool) {
 	return nil, nil, false
 }
 
-// scanNumber reads a whole number that is not negative, and small enough for
-// what is counted here.
+// scanNumber parses a non-negative integer of at most 18 digits.
 func scanNumber(b []byte) (n int64, rest []byte, ok bool) {
-	const most = 18 // digits that fit
+	const most = 18 // digits that always fit in an int64
 	i := 0
 	for ; i < len(b) && b[i] >= '0' && b[i] <= '9'; i++ {
 		n = n*10 + int64(b[i]-'0')
@@ -333,13 +333,13 @@ func scanNumber(b []byte) (n int64, rest []byte, ok bool) {
 	return n, b[i:], true
 }
 
-// reader puts a history together from its lines.
+// reader builds a history from its lines.
 type reader struct {
 	h     *History
-	open  map[uint64]*Op    // calls without a reply so far
-	free  []*Op             // memory of those that have one
-	names map[string]string // keys and endpoints, each of which is kept once
-	last  time.Duration     // the latest moment of any line
+	open  map[uint64]*Op    // calls that have no reply yet
+	free  []*Op             // Ops of answered calls, for reuse
+	names map[string]string // interned keys and endpoints
+	last  time.Duration     // the latest time of any line
 	now   line
 }
 
@@ -450,8 +450,7 @@ func (r *reader) notice(l *line) error {
 	return nil
 }
 
-// unanswered appends the calls that have no reply: nobody can tell what became
-// of them.
+// unanswered appends the calls that have no reply, with an unknown outcome.
 func (r *reader) unanswered() {
 	if len(r.open) == 0 {
 		return

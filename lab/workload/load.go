@@ -13,31 +13,31 @@ import (
 	"time"
 )
 
-// A Spec says what load to put on a cluster. Zero fields take the default
-// that their comment names.
+// A Spec configures the load on a cluster. Zero fields take the default given in their
+// comment.
 type Spec struct {
 	Profile               // what the clients do
-	Timeout time.Duration // of each request, 250 ms
+	Timeout time.Duration // per request; default 250 ms
 	Seed    int64
-	Prefix  string // of every key, with a slash at its end
-	// StartWithin is how long the clients may take to their first
-	// acknowledged writes, a minute.
+	Prefix  string // prefix of every key; must end in a slash
+	// StartWithin is the timeout for the first acknowledged write of every client. The default
+	// is one minute.
 	StartWithin time.Duration
-	// Endpoints gives the client URLs to use now. It is asked whenever a
-	// client connects anew, by one goroutine at a time.
+	// Endpoints returns the current client URLs. It is called whenever a client reconnects, by
+	// one goroutine at a time.
 	Endpoints func() []string
-	// Refresh is how often Endpoints is asked besides, for clients that leave
-	// an endpoint once it is not listed any more, and not only once it fails.
-	// With 0 it is not.
+	// Refresh is the interval at which Endpoints is also polled, so that clients leave an
+	// endpoint as soon as it is no longer listed, and not only when it fails. 0 disables
+	// polling.
 	Refresh time.Duration
 	Dial    Dial
-	// DialStale is from where stale clients are; Dial when nil.
+	// DialStale is the Dial for stale clients. The default is Dial.
 	DialStale Dial
-	// Clock is the clock of the record; time.Now when nil.
+	// Clock provides the timestamps of the history. The default is time.Now.
 	Clock func() time.Time
 }
 
-// withDefaults gives the spec to go by, or what is wrong with it.
+// withDefaults returns the spec with defaults applied, or an error if it is invalid.
 func (s Spec) withDefaults() (Spec, error) {
 	var err error
 	if s.Profile, err = s.Profile.withDefaults(); err != nil {
@@ -76,23 +76,23 @@ type Load struct {
 	acked atomic.Int64
 	// newest is the highest revision of an acknowledged write.
 	newest   atomic.Int64
-	arrivals chan struct{} // of an open loop; nil in a closed one
+	arrivals chan struct{} // requests of an open loop; nil in a closed loop
 
 	mu      sync.Mutex
-	chosen  []string // by UseEndpoints; nil leaves it to spec.Endpoints
-	last    []string // the last list that spec.Endpoints gave, never empty
-	changes int      // how often clients were to look whether to move
+	chosen  []string // set by UseEndpoints; nil means spec.Endpoints
+	last    []string // the last non-empty result of spec.Endpoints
+	changes int      // number of endpoint list changes that clients must follow
 	stale   []*client
 	reborn  int // how often RestartStale was called
 
-	stopping chan struct{} // closed: finish the call under way, then end
+	stopping chan struct{} // closed to make clients exit after their current call
 	stopOnce sync.Once
 	running  sync.WaitGroup // the clients
 	watching sync.WaitGroup // the watchers
-	drain    chan struct{}  // closed when the clients have ended
-	dry      chan struct{}  // closed when watchers have to end
-	flushed  chan struct{}  // closed when the flusher has ended
-	unflush  chan struct{}  // closed to end it
+	drain    chan struct{}  // closed when the clients have exited
+	dry      chan struct{}  // closed when the watchers must exit
+	flushed  chan struct{}  // closed when the flusher has exited
+	unflush  chan struct{}  // closed to stop the flusher
 	history  *History
 	err      error
 }
@@ -189,10 +189,11 @@ func Start(ctx context.Context, spec Spec, log *Log) (*Load, error) {
 	return l, nil
 }
 
-// A starter is a client or watcher, seen from the load's start.
+// A starter is a client or watcher that Start waits for.
 type starter interface {
 	begun() <-chan struct{}
-	// excuse says what kept it; it wants it to have ended.
+	// excuse returns the reason why it did not start. It must be called only after the client
+	// or watcher has exited.
 	excuse() error
 }
 
@@ -208,7 +209,7 @@ func (w *watcher) excuse() error {
 }
 
 var (
-	// errNone is the reason of who never got one.
+	// errNone is the reason for a client or watcher that has seen no error.
 	errNone   = errors.New("its first call was still in flight")
 	errSilent = errors.New("no response was received")
 	errClosed = errors.New("the watch was closed")
@@ -223,14 +224,13 @@ func notStarted(all []starter) error {
 			missing = append(missing, s.excuse())
 		}
 	}
-	if missing == nil { // the last one came just now
+	if missing == nil { // the last one started just after the timeout
 		return context.DeadlineExceeded
 	}
 	return errors.Join(missing...)
 }
 
-// survey asks, before the first write, where the cluster's history stands
-// and which etcd it runs.
+// survey reads the cluster's revision and etcd versions before the first write.
 func (l *Load) survey(ctx context.Context) (Header, error) {
 	h := Header{
 		Schema:  Schema,
@@ -256,7 +256,7 @@ func (l *Load) survey(ctx context.Context) (Header, error) {
 				h.Etcd[endpoint] = version
 			}
 			if err != nil {
-				if last == nil || ctx.Err() == nil { // the time that ran out is no reason
+				if last == nil || ctx.Err() == nil { // prefer an earlier error to the timeout
 					last = fmt.Errorf("%s: %w", endpoint, err)
 				}
 				continue
@@ -291,10 +291,10 @@ func (l *Load) ask(ctx context.Context, endpoint string) (version string, revisi
 	return version, r.Header.Revision, nil
 }
 
-// Now is the present moment as an offset into the history.
+// Now returns the current time as an offset in the history.
 func (l *Load) Now() time.Duration { return l.spec.Clock().Sub(l.base) }
 
-// Acked is the number of acknowledged writes so far.
+// Acked returns the number of acknowledged writes so far.
 func (l *Load) Acked() int { return int(l.acked.Load()) }
 
 // acknowledge counts an acknowledged write.
@@ -312,7 +312,7 @@ func (l *Load) acknowledge(revision int64) {
 // and the backlog was full.
 func (l *Load) TurnedAway() int64 { return l.log.turnedAway() }
 
-// Mark names the present moment in the history.
+// Mark adds a mark at the current time to the history.
 func (l *Load) Mark(name string) { l.log.mark(Mark{l.Now(), name}) }
 
 // UseEndpoints spreads the clients evenly over these endpoints, each after its call in
@@ -327,8 +327,8 @@ func (l *Load) UseEndpoints(list []string) {
 	l.changes++
 }
 
-// list is what to connect to now. It is never empty: while a file of
-// endpoints is being rewritten, the list it gave before holds.
+// list returns the current endpoints. The result is never empty: while an endpoint file is
+// being rewritten, list returns the previous endpoints.
 func (l *Load) list() []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -344,8 +344,8 @@ func (l *Load) list() []string {
 	return l.last
 }
 
-// generation counts the changes of the list that clients follow; evenly says
-// that those are to move too whose endpoint is still on it.
+// generation returns the number of changes to the endpoint list. If evenly is true, clients
+// must be redistributed even if their endpoint is still listed.
 func (l *Load) generation() (n int, evenly bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -370,7 +370,7 @@ func (l *Load) Stop() (*History, error) {
 	return l.history, l.err
 }
 
-// pause waits; false when there is nothing more to wait for.
+// pause waits for d. It returns false if the load is stopped or ctx is done first.
 func (l *Load) pause(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -384,7 +384,8 @@ func (l *Load) pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// breathe waits, also where the load is over and watchers are not.
+// breathe is like pause, but keeps waiting after the clients have stopped, until the watchers
+// must exit.
 func (l *Load) breathe(ctx context.Context, d time.Duration) {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -406,8 +407,8 @@ func (l *Load) over(ctx context.Context) bool {
 	}
 }
 
-// random is the client's own source: its choices do not depend on how the
-// clients happen to be scheduled.
+// random returns a client's own random source, so that its choices do not depend on goroutine
+// scheduling.
 func (l *Load) random(client int) *rand.Rand {
 	return rand.New(rand.NewPCG(uint64(l.spec.Seed), uint64(client)))
 }

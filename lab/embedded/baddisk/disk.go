@@ -13,24 +13,24 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 )
 
-// A Fault is what ails a disk. The zero Fault is nothing.
+// A Fault describes how a disk misbehaves. The zero value is a healthy disk.
 type Fault struct {
-	Full      bool          `json:",omitempty"` // what takes more space gives ENOSPC
-	SyncDelay time.Duration `json:",omitempty"` // of every sync
+	Full      bool          `json:",omitempty"` // operations that need space fail with ENOSPC
+	SyncDelay time.Duration `json:",omitempty"` // added to every sync
 }
 
-// Counts are how often a disk did harm since it was mounted.
+// Counts records how often a disk's faults have taken effect since it was mounted.
 type Counts struct {
-	Refused int64 // writes and allocations for want of space, and questions for space that were told there is none
-	Slowed  int64 // syncs
-	Lost    int64 // writes that were forgotten
+	Refused int64 // writes and allocations refused, and statfs calls that reported no space
+	Slowed  int64 // syncs delayed
+	Lost    int64 // unsynced writes discarded
 }
 
-// ErrNotPossible says that this machine, or this user, has no filesystems in
-// user space.
+// ErrNotPossible indicates that FUSE is not available on this machine or to this user.
 var ErrNotPossible = errors.New("disk faults need root and /dev/fuse")
 
-// Possible says why no disk can be mounted: an error that wraps ErrNotPossible.
+// Possible returns nil if a disk can be mounted. Otherwise it returns an error that wraps
+// ErrNotPossible and gives the reason.
 func Possible() error {
 	if os.Geteuid() != 0 {
 		return fmt.Errorf("%w: this user is not root", ErrNotPossible)
@@ -42,10 +42,10 @@ func Possible() error {
 	return f.Close()
 }
 
-// A Disk is a directory on a disk that can be hurt.
+// A Disk is a FUSE mount over a directory, into which faults can be injected.
 type Disk struct {
 	dir    string
-	below  *os.File // the directory beneath the mount
+	below  *os.File // the underlying directory
 	server *fuse.Server
 
 	refused, slowed, lost atomic.Int64
@@ -57,7 +57,7 @@ type Disk struct {
 
 type inode struct{ dev, ino uint64 }
 
-// Mount puts a disk over a directory: what is in it stays visible.
+// Mount mounts a Disk over dir. The contents of dir stay visible.
 func Mount(dir string) (*Disk, error) {
 	if err := Possible(); err != nil {
 		return nil, err
@@ -72,12 +72,12 @@ func Mount(dir string) (*Disk, error) {
 		return nil, errors.Join(fmt.Errorf("mount a disk on %s: %w", dir, err), below.Close())
 	}
 	data := &fs.LoopbackRoot{
-		// Through the descriptor one comes to what is beneath the mount.
+		// The descriptor gives access to the directory under the mount.
 		Path: fmt.Sprintf("/proc/self/fd/%d", below.Fd()), Dev: uint64(st.Dev),
 	}
 	root := &node{LoopbackNode: fs.LoopbackNode{RootData: data}, disk: d}
 	data.RootNode = root
-	none := time.Duration(0) // nothing is remembered of what Forget may undo
+	none := time.Duration(0) // no caching: Forget may undo changes
 	d.server, err = fs.Mount(dir, root, &fs.Options{
 		EntryTimeout: &none, AttrTimeout: &none, NullPermissions: true,
 		MountOptions: fuse.MountOptions{DirectMountStrict: true, AllowOther: true, FsName: "baddisk", Name: "baddisk", MaxBackground: 64},
@@ -88,7 +88,7 @@ func Mount(dir string) (*Disk, error) {
 	return d, nil
 }
 
-// Unmount takes the disk away; the directory is what it was on it.
+// Unmount unmounts the disk. The directory keeps the contents that the disk had.
 func (d *Disk) Unmount() error {
 	err := d.server.Unmount()
 	d.mu.Lock()
@@ -100,14 +100,14 @@ func (d *Disk) Unmount() error {
 	return errors.Join(err, d.below.Close())
 }
 
-// Set makes the disk ail from now on.
+// Set replaces the disk's active fault with f.
 func (d *Disk) Set(f Fault) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.fault = f
 }
 
-// Counts tells what harm was done so far.
+// Counts returns how often faults have taken effect so far.
 func (d *Disk) Counts() Counts {
 	return Counts{Refused: d.refused.Load(), Slowed: d.slowed.Load(), Lost: d.lost.Load()}
 }
@@ -118,7 +118,7 @@ func (d *Disk) now() Fault {
 	return d.fault
 }
 
-// full says whether there is no more space, and counts it.
+// full reports whether the disk is full. If it is, full counts a refusal.
 func (d *Disk) full() bool {
 	if !d.now().Full {
 		return false
@@ -127,8 +127,8 @@ func (d *Disk) full() bool {
 	return true
 }
 
-// An undo is what was taken away from a file since it was synced, the newest
-// last.
+// An undo holds the data that was overwritten or truncated in a file since its last sync,
+// newest last.
 type undo struct {
 	file  *os.File
 	steps []step
@@ -137,11 +137,11 @@ type undo struct {
 type step struct {
 	at   int64
 	was  []byte
-	size int64 // of the file before
+	size int64 // file size before the change
 }
 
-// remember keeps what n bytes at an offset are about to take away. A truncation
-// takes away all from there on.
+// remember saves the data that a write of n bytes at offset at will overwrite. For a
+// truncation, n covers the rest of the file.
 func (d *Disk) remember(f *os.File, at, n int64) error {
 	var st syscall.Stat_t
 	if err := syscall.Fstat(int(f.Fd()), &st); err != nil {
@@ -153,8 +153,8 @@ func (d *Disk) remember(f *os.File, at, n int64) error {
 	defer d.mu.Unlock()
 	u := d.dirty[id]
 	if u == nil {
-		// A handle of its own: the writer's may be closed, or not for reading. Not by name,
-		// which may be another file's by now.
+		// Open a separate handle, because the writer's may be closed or write-only. Do not
+		// open by name, which may now refer to another file.
 		own, err := os.OpenFile(fmt.Sprintf("/proc/self/fd/%d", f.Fd()), os.O_RDWR, 0)
 		if err != nil {
 			return err
@@ -171,7 +171,7 @@ func (d *Disk) remember(f *os.File, at, n int64) error {
 	return nil
 }
 
-// synced lets go of what was kept of a file.
+// synced discards the undo data of a file.
 func (d *Disk) synced(f *os.File) {
 	var st syscall.Stat_t
 	if err := syscall.Fstat(int(f.Fd()), &st); err != nil {
@@ -186,8 +186,8 @@ func (d *Disk) synced(f *os.File) {
 	}
 }
 
-// Forget undoes every write that was not synced, and tells how many there were.
-// Whoever used the disk is to be dead.
+// Forget undoes all unsynced writes and returns their number. Processes that used the disk
+// must have exited.
 func (d *Disk) Forget() (int, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -18,17 +18,17 @@ type node struct {
 	disk *Disk
 }
 
-// WrapChild makes what is found in a directory of the disk the disk's own.
+// WrapChild makes each directory entry a node of the same disk.
 func (n *node) WrapChild(context.Context, fs.InodeEmbedder) fs.InodeEmbedder {
 	return &node{LoopbackNode: fs.LoopbackNode{RootData: n.RootData}, disk: n.disk}
 }
 
-// at is the path of the file beneath.
+// at returns the path of the underlying file.
 func (n *node) at() string {
 	return filepath.Join(n.RootData.Path, n.Path(n.RootData.RootNode.EmbeddedInode()))
 }
 
-// Statfs tells of no space where there is none.
+// Statfs reports no free space while the disk is full.
 func (n *node) Statfs(ctx context.Context, out *fuse.StatfsOut) syscall.Errno {
 	errno := n.LoopbackNode.Statfs(ctx, out)
 	if n.disk.full() {
@@ -37,7 +37,7 @@ func (n *node) Statfs(ctx context.Context, out *fuse.StatfsOut) syscall.Errno {
 	return errno
 }
 
-// Mkdir takes space.
+// Mkdir fails with ENOSPC while the disk is full.
 func (n *node) Mkdir(ctx context.Context, name string, mode uint32, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
 	if n.disk.full() {
 		return nil, syscall.ENOSPC
@@ -45,7 +45,7 @@ func (n *node) Mkdir(ctx context.Context, name string, mode uint32, out *fuse.En
 	return n.LoopbackNode.Mkdir(ctx, name, mode, out)
 }
 
-// Create takes space.
+// Create fails with ENOSPC while the disk is full.
 func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out *fuse.EntryOut) (*fs.Inode, fs.FileHandle, uint32, syscall.Errno) {
 	if n.disk.full() {
 		return nil, nil, 0, syscall.ENOSPC
@@ -64,9 +64,9 @@ func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out 
 	return inode, &file{f, n.disk}, 0, 0
 }
 
-// Open gives a handle of the disk's own.
+// Open returns a file handle that is subject to the disk's faults.
 func (n *node) Open(_ context.Context, flags uint32) (fs.FileHandle, uint32, syscall.Errno) {
-	const exec = 0x20 // FMODE_EXEC, which no open takes
+	const exec = 0x20 // FMODE_EXEC, not a valid flag for open
 	f, err := os.OpenFile(n.at(), int(flags)&^(syscall.O_APPEND|exec), 0)
 	if err != nil {
 		return nil, 0, fs.ToErrno(err)
@@ -74,7 +74,7 @@ func (n *node) Open(_ context.Context, flags uint32) (fs.FileHandle, uint32, sys
 	return &file{f, n.disk}, 0, 0
 }
 
-// Setattr remembers what a truncation takes away.
+// Setattr saves the data that a truncation removes, so that Forget can restore it.
 func (n *node) Setattr(ctx context.Context, h fs.FileHandle, in *fuse.SetAttrIn, out *fuse.AttrOut) syscall.Errno {
 	if size, ok := in.GetSize(); ok {
 		f, err := os.OpenFile(n.at(), os.O_RDWR, 0)
@@ -124,7 +124,7 @@ func (h *file) Fsync(ctx context.Context, _ uint32) syscall.Errno {
 		defer t.Stop()
 		select {
 		case <-t.C:
-		case <-ctx.Done(): // the process was killed meanwhile: it was never told
+		case <-ctx.Done(): // the process was killed; the sync was not acknowledged
 			return syscall.EINTR
 		}
 	}
@@ -135,7 +135,7 @@ func (h *file) Fsync(ctx context.Context, _ uint32) syscall.Errno {
 	return 0
 }
 
-// Flush implements fs.FileFlusher: closing syncs nothing.
+// Flush implements fs.FileFlusher. Closing a file does not sync it.
 func (h *file) Flush(context.Context) syscall.Errno { return 0 }
 
 // Release implements fs.FileReleaser.

@@ -18,8 +18,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// Do implements host.Host. What the machine refuses is a *host.Failure with
-// the words that a real one would say.
+// Do implements host.Host. A failed action returns a *host.Failure with the message that a
+// real host would print.
 func (m *Machine) Do(ctx context.Context, a host.Act) error {
 	if err := m.reach(ctx); err != nil {
 		return err
@@ -29,7 +29,7 @@ func (m *Machine) Do(ctx context.Context, a host.Act) error {
 	}
 	m.files.Lock()
 	defer m.files.Unlock()
-	if err := m.reach(ctx); err != nil { // the power may have gone meanwhile
+	if err := m.reach(ctx); err != nil { // the machine may have been powered off meanwhile
 		return err
 	}
 	var err error
@@ -70,14 +70,14 @@ func (m *Machine) Do(ctx context.Context, a host.Act) error {
 	return m.failure(a, err)
 }
 
-// said is something that a command wrote to its standard error.
+// said is an error that holds a command's standard error output.
 type said string
 
 func (s said) Error() string { return string(s) }
 
 func saidf(format string, args ...any) error { return said(fmt.Sprintf(format, args...)) }
 
-// failure dresses an error as what the host said; nil stays nil.
+// failure converts err to a *host.Failure. It returns nil if err is nil.
 func (m *Machine) failure(a host.Act, err error) error {
 	if err == nil {
 		return nil
@@ -92,7 +92,7 @@ func (m *Machine) failure(a host.Act, err error) error {
 	return f
 }
 
-// inside takes this process's view of the root out of an error's path.
+// inside removes the machine's root directory from the paths in err.
 func (m *Machine) inside(err error) error {
 	var p *fs.PathError
 	if errors.As(err, &p) {
@@ -112,7 +112,8 @@ func (m *Machine) guest(name string) string {
 	return name
 }
 
-// wanted checks that an owner exists, as install would; none is root.
+// wanted checks that the user and group exist, as install(1) does. Empty names default to
+// root.
 func (m *Machine) wanted(user, group string) (owner, error) {
 	who := owner{"root", "root"}
 	for _, q := range []struct {
@@ -146,8 +147,7 @@ func (m *Machine) writeFile(a host.WriteFile) error {
 	if err != nil {
 		return err
 	}
-	// A masked unit is a link to /dev/null, and to replace that would be the
-	// end of a real host.
+	// A masked unit is a link to /dev/null. Replacing that file would break a real host.
 	if strings.HasPrefix(real, "/dev/") || strings.HasPrefix(real, "/proc/") {
 		return saidf("install: cannot replace '%s' (%s): not a regular file", a.Path, real)
 	}
@@ -169,16 +169,16 @@ func (m *Machine) writeFile(a host.WriteFile) error {
 	return m.owners.set(real, who)
 }
 
-// replace puts a file in place whole, or leaves what was there. It does not
-// sync: a lab's power fails by killing, which the page cache survives, and a
-// lab does not outlive the machine that it is on.
+// replace replaces a file atomically. It does not sync: a lab simulates power loss by killing
+// processes, which the page cache survives, and a lab does not outlive the machine that runs
+// it.
 func (m *Machine) replace(real string, content []byte, mode fs.FileMode) error {
 	at := m.root.path(real)
 	f, err := os.CreateTemp(path.Dir(at), "."+path.Base(at)+".new-*")
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.Remove(f.Name()) }() // gone already when all went well
+	defer func() { _ = os.Remove(f.Name()) }() // already renamed on success
 	_, err = f.Write(content)
 	err = errors.Join(err, f.Chmod(mode), f.Close())
 	if err != nil {
@@ -217,7 +217,7 @@ func (m *Machine) makeDir(a host.MakeDir) error {
 	if err != nil {
 		return err
 	}
-	// Parents that are not there are root's and open to be passed through.
+	// Missing parents are created with owner root and mode 0755.
 	var missing []string
 	for at := real; at != "/"; at = path.Dir(at) {
 		info, err := os.Lstat(m.root.path(at))
@@ -334,7 +334,8 @@ func (m *Machine) deleteIn(a host.Delete) error {
 	return nil
 }
 
-// deep refuses to delete what is too near to the root of a host.
+// deep returns an error if a path is not absolute, or is too close to the host's root to
+// delete.
 func deep(name string) error {
 	if !path.IsAbs(name) {
 		return fmt.Errorf("%s is not an absolute path", name)
@@ -345,8 +346,8 @@ func deep(name string) error {
 	return nil
 }
 
-// mountWithin gives a declared mount point that is a real path or lies below it; empty
-// for none.
+// mountWithin returns a declared mount point at or below a resolved path, or "" if there is
+// none.
 func (m *Machine) mountWithin(real string) string {
 	for mount := range m.mounts {
 		if mount == real || strings.HasPrefix(mount, real+"/") {
@@ -356,8 +357,8 @@ func (m *Machine) mountWithin(real string) string {
 	return ""
 }
 
-// isMount says whether a real path is a mount point: declared as one, or on
-// another filesystem than the directory that it is in.
+// isMount reports whether a resolved path is a mount point: it is declared as one, or it is on
+// a different filesystem than its parent.
 func (m *Machine) isMount(real string) bool {
 	if m.mounts[real] {
 		return true
@@ -372,15 +373,15 @@ func (m *Machine) isMount(real string) bool {
 	return self.Dev != parent.Dev
 }
 
-// The lock is two lines: the token, and who holds it.
+// claim takes the host's lock. The lock file has two lines: the token and the holder.
 func (m *Machine) claim(a host.Claim) error {
 	if a.Token == "" || strings.ContainsAny(a.Token, "\n") {
 		return fmt.Errorf("token %q cannot be kept in a lock", a.Token)
 	}
 	content := []byte(a.Token + "\n" + strings.ReplaceAll(a.Owner, "\n", " ") + "\n")
 	at := m.root.path(host.LockPath)
-	// A lock without words would hold for ever if the supervisor died here, so
-	// the file is made with its words and then linked, which is as exclusive.
+	// If the supervisor died here, an empty lock file would never be released. So write the
+	// content first and then link the file, which is also exclusive.
 	ready := at + ".new"
 	if err := os.WriteFile(ready, content, 0o644); err != nil {
 		return err
@@ -416,10 +417,10 @@ func (m *Machine) release(a host.Release) error {
 	return os.Remove(at)
 }
 
-// Tag is whom the lines of host.Note are by: Journal(Tag) is their file.
+// Tag is the syslog tag of the lines that host.Note writes. They go to the file Journal(Tag).
 const Tag = "etcdrill"
 
-// noteLine writes into the journal of Tag.
+// noteLine appends a line to the journal of Tag.
 func (m *Machine) noteLine(a host.Note) error {
 	m.journal.Lock()
 	defer m.journal.Unlock()

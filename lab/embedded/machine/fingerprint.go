@@ -17,12 +17,13 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// Fingerprint tells what every file, directory and link in a root is, by path
-// in the root: kind, a hash of the content or the target, permission bits, owner
-// and group. Two fingerprints are equal when not a byte, bit or owner differs.
-// Times are left out, and so are /run, which does not outlive a boot, but for the
-// lock of operators in it, and /var/log, where the journals are. It holds for an
-// idle member too: etcd writes nothing when nothing is asked of it.
+// Fingerprint describes every file, directory and link under root, keyed by its path in the
+// root. An entry has the type, a hash of the content or the link target, the permission bits,
+// the owner and the group. Two fingerprints are equal only if all of these are.
+//
+// It omits timestamps, /var/log (the journals) and /run (cleared at boot), but includes
+// etcdrill's lock file in /run. It is also stable for a running member that is idle, because
+// etcd writes nothing without requests.
 func Fingerprint(root string) (map[string]string, error) {
 	table, err := readOwners(filepath.Clean(root))
 	if err != nil {
@@ -31,7 +32,7 @@ func Fingerprint(root string) (map[string]string, error) {
 	prints := map[string]string{}
 	err = filepath.WalkDir(root, func(at string, e fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil // gone since its directory was read: not there
+			return nil // removed since its directory was read
 		}
 		if err != nil {
 			return err
@@ -78,9 +79,8 @@ func Fingerprint(root string) (map[string]string, error) {
 	return prints, nil
 }
 
-// sum hashes a file: its size, and each block that is not all zero with its
-// offset. A write-ahead log is 64 MB of space set apart, most of it never
-// written, and holes are not read.
+// sum hashes a file's size and each non-zero block with its offset. It skips holes, because a
+// WAL file preallocates 64 MB and most of that is never written.
 func sum(file string) (string, error) {
 	f, err := os.Open(file)
 	if err != nil {
@@ -98,7 +98,7 @@ func sum(file string) (string, error) {
 		data, err := unix.Seek(int(f.Fd()), at, unix.SEEK_DATA)
 		switch {
 		case errors.Is(err, unix.ENXIO):
-			at = size // nothing but a hole
+			at = size // the rest of the file is a hole
 			continue
 		case err == nil:
 			at = data - data%int64(len(block))
@@ -116,8 +116,8 @@ func sum(file string) (string, error) {
 	return fmt.Sprintf("%x", h.Sum(nil)), nil
 }
 
-// DiffFingerprints lists the paths that differ, sorted, each with what became
-// of it; nothing when both are equal.
+// DiffFingerprints returns a sorted list of the paths that differ, each with a description of
+// the change. The list is empty if a and b are equal.
 func DiffFingerprints(a, b map[string]string) []string {
 	var diff []string
 	for _, name := range slices.Sorted(maps.Keys(a)) {

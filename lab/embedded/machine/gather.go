@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// gathered makes a configuration file of variables and options, which a real
-// etcd takes as well: ETCD_NAME=n1 or --name=n1 is name: n1, and an option
-// outweighs a variable. The file is in /run of the host.
+// gathered converts environment variables and flags, which a real etcd also accepts, to a
+// configuration file in the host's /run. ETCD_NAME=n1 or --name=n1 becomes name: n1. A flag
+// overrides a variable.
 func gathered(t task) (string, error) {
 	settings := map[string]string{}
 	var order []string
@@ -66,8 +66,8 @@ func ofTLS(name string) bool {
 	return false
 }
 
-// scalarOf writes a value as YAML: numbers and booleans as they are, where text
-// is not wanted.
+// scalarOf formats a value as a YAML scalar. Integers and booleans are left unquoted unless
+// the setting is a string.
 func scalarOf(name, v string) string {
 	if _, err := strconv.ParseInt(v, 10, 64); (err == nil || v == "true" || v == "false") && name != "auto-compaction-retention" && name != "name" {
 		return v

@@ -18,7 +18,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// putProgram takes a program from the machine that the lab is on.
+// putProgram installs a program from the machine that runs the lab.
 func (m *Machine) putProgram(a host.PutProgram) error {
 	if !path.IsAbs(a.From) {
 		return fmt.Errorf("%s: not an absolute path", a.From)
@@ -42,7 +42,7 @@ func (m *Machine) copyProgram(a host.CopyProgram) error {
 	return m.installProgram(a.Path, content)
 }
 
-// installProgram is install(1), for root and everybody to run.
+// installProgram emulates install(1). The file gets owner root and mode 0755.
 func (m *Machine) installProgram(path string, content []byte) error {
 	real, err := m.root.resolve(path, true)
 	if err != nil {
@@ -60,9 +60,9 @@ func (m *Machine) installProgram(path string, content []byte) error {
 	return m.owners.set(real, owner{"root", "root"})
 }
 
-// packages are the versions of etcd that the lab has for its hosts, which is what
-// a package manager is to them. A lab that was made without any has none: there
-// is no way out to fetch anything from.
+// packages returns the etcd versions that the lab's simulated package manager offers. A lab
+// created without Versions offers none, because its hosts have no outside network to download
+// from.
 func (m *Machine) packages(name string) []string {
 	if len(m.config.Versions) == 0 || name != "etcd" && name != "etcd-server" {
 		return nil
@@ -74,8 +74,8 @@ func (m *Machine) packages(name string) []string {
 	return all
 }
 
-// installPackage does what apt-get does: a version is a pattern, and without one
-// what is there stays.
+// installPackage emulates apt-get. The version is a pattern. If no version is given, an
+// installed etcd is kept.
 func (m *Machine) installPackage(a host.InstallPackage) error {
 	offers := m.packages(a.Package)
 	if len(offers) == 0 {
@@ -95,7 +95,7 @@ func (m *Machine) installPackage(a host.InstallPackage) error {
 	return saidf("E: Version '%s' for '%s' was not found", a.Version, a.Package)
 }
 
-// addUser does what useradd --system --user-group does.
+// addUser emulates useradd --system --user-group.
 func (m *Machine) addUser(a host.AddUser) error {
 	if a.Name == "" || strings.ContainsAny(a.Name, ":\n/ ") {
 		return saidf("useradd: invalid user name '%s'", a.Name)
@@ -124,7 +124,7 @@ func (m *Machine) addUser(a host.AddUser) error {
 	return m.appendTo("/etc/passwd", fmt.Sprintf("%s:x:%d:%d::%s:/usr/sbin/nologin\n", a.Name, id, id, a.Home))
 }
 
-// freeID gives a number for a system user and group that neither table has.
+// freeID returns a system user and group ID that is unused in both /etc/passwd and /etc/group.
 func (m *Machine) freeID() (int, error) {
 	taken := map[int]bool{}
 	for _, file := range []string{"/etc/passwd", "/etc/group"} {

@@ -22,7 +22,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// askPatience is for a program that is asked something.
+// askPatience is the timeout for a program that Look runs.
 const askPatience = 5 * time.Second
 
 // Look implements host.Host.
@@ -135,7 +135,7 @@ func (m *Machine) Look(ctx context.Context, q host.Question) (host.Facts, error)
 	if err := m.lookOutside(ctx, q, &facts); err != nil {
 		return host.Facts{}, err
 	}
-	// A machine that lost its power while it was asked never answered.
+	// A machine that was powered off during the call must not return a result.
 	if err := m.reach(ctx); err != nil {
 		return host.Facts{}, err
 	}
@@ -182,8 +182,8 @@ func (m *Machine) file(name string) host.File {
 	return f
 }
 
-// walHead is how much of a WAL segment is shown: member and cluster ID stand
-// within it.
+// walHead is the number of bytes reported from the start of a WAL segment. They contain the
+// member ID and the cluster ID.
 const walHead = 512
 
 func (m *Machine) dir(name string) host.Dir {
@@ -233,12 +233,12 @@ func (m *Machine) dir(name string) host.Dir {
 		return strings.Compare(a.Path, b.Path)
 	})
 	for _, in := range []string{"member/wal", "wal", "."} {
-		segments, _ := filepath.Glob(filepath.Join(at, in, "*.wal")) // no wildcard in a lab's paths
+		segments, _ := filepath.Glob(filepath.Join(at, in, "*.wal")) // lab paths contain no wildcards
 		if len(segments) == 0 {
 			continue
 		}
 		d.WAL = true
-		d.WALHead = head(slices.Max(segments)) // names begin with the sequence number, zero-padded
+		d.WALHead = head(slices.Max(segments)) // names start with the zero-padded sequence number
 		break
 	}
 	d.UsedBytes, d.Changed = used(at), changed(at)
@@ -265,8 +265,8 @@ func head(file string) []byte {
 	return buf[:n]
 }
 
-// used adds up the blocks of everything inside, as du does. Files that go
-// away while a member works are not counted.
+// used sums the disk usage of all files under dir, as du does. Files that a running member
+// removes during the walk are not counted.
 func used(dir string) int64 {
 	var sum int64
 	_ = filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error {
@@ -285,12 +285,13 @@ func used(dir string) int64 {
 	return sum
 }
 
-// changed is when a file inside was last written, without what was set aside.
+// changed returns the latest modification time of the files under dir, ignoring data that was
+// set aside.
 func changed(dir string) (newest time.Time) {
 	_ = filepath.WalkDir(dir, func(at string, e fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
-			return nil // it went away
+			return nil // removed during the walk
 		case e.IsDir():
 			if strings.HasPrefix(e.Name(), host.AsidePrefix) && filepath.Dir(at) == dir {
 				return fs.SkipDir
@@ -346,8 +347,8 @@ func (m *Machine) binary(ctx context.Context, name string) host.Binary {
 	return b
 }
 
-// ask runs a short command on the host and gives what it wrote. The command
-// is killed when ctx ends.
+// ask runs a short command on the host and returns its output. The command is killed when ctx
+// is done.
 func (m *Machine) ask(ctx context.Context, cmd *exec.Cmd) (string, error) {
 	r, w, err := os.Pipe()
 	if err != nil {
@@ -370,7 +371,7 @@ func (m *Machine) ask(ctx context.Context, cmd *exec.Cmd) (string, error) {
 	return string(text), errors.Join(err, rerr)
 }
 
-// try runs a program for a moment.
+// try runs a program for at most askPatience and returns its exit status and output.
 func (m *Machine) try(ctx context.Context, t host.Trial) (host.Tried, error) {
 	const most, late = 4 << 10, 124
 	p, err := m.program(t.Program)
@@ -408,7 +409,7 @@ func (m *Machine) try(ctx context.Context, t host.Trial) (host.Tried, error) {
 	return tried, nil
 }
 
-// sumOf is a file's SHA-256 in hex, empty where it could not be read.
+// sumOf returns a file's SHA-256 in hex, or "" if the file could not be read.
 func sumOf(f host.File) string {
 	if f.Problem != "" {
 		return ""
@@ -417,7 +418,8 @@ func sumOf(f host.File) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// free is what an ordinary user may still write where a path is, or would be.
+// free returns the space available to an unprivileged user at a path, or at its nearest
+// existing parent.
 func free(at string) int64 {
 	var fsys syscall.Statfs_t
 	for syscall.Statfs(at, &fsys) != nil {

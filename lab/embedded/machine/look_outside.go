@@ -21,12 +21,13 @@ import (
 )
 
 const (
-	dialPatience = time.Second     // for a connection that is tried from the host; less than whoever asks will wait
-	getPatience  = 3 * time.Second // for a service that is asked over HTTP
-	maxBody      = 64 << 10        // of a reply that is kept
+	dialPatience = time.Second     // timeout for a dial from the host; shorter than the caller's
+	getPatience  = 3 * time.Second // timeout for an HTTP request
+	maxBody      = 64 << 10        // maximum bytes kept of a response
 )
 
-// lookOutside answers what is asked of the host's addresses and of services.
+// lookOutside answers the parts of q about the host's addresses, HTTP requests and TLS
+// handshakes.
 func (m *Machine) lookOutside(ctx context.Context, q host.Question, facts *host.Facts) error {
 	if l := m.config.Loopback; q.Addrs && l != nil {
 		facts.Addrs = []string{l.Address.String()}
@@ -85,8 +86,8 @@ func (m *Machine) dials(ctx context.Context, addresses []string) map[string]stri
 	return said
 }
 
-// interfaceAddrs lists the addresses of the network namespace of the calling
-// thread, one a line and sorted, loopback and link-local ones left out.
+// interfaceAddrs lists the addresses in the calling thread's network namespace, sorted, one
+// per line. It omits loopback and link-local addresses.
 func interfaceAddrs() (string, error) {
 	all, err := net.InterfaceAddrs()
 	if err != nil {
@@ -103,8 +104,8 @@ func interfaceAddrs() (string, error) {
 	return strings.Join(found, "\n"), nil
 }
 
-// dial connects from the host to an address whose host may be a name that the
-// host's own /etc/hosts knows; a lab has no other names.
+// dial connects from the host to address. A host name is resolved only through the host's own
+// /etc/hosts, because a lab has no DNS.
 func (m *Machine) dial(ctx context.Context, address string) (net.Conn, error) {
 	name, port, err := net.SplitHostPort(address)
 	if err != nil {
@@ -120,7 +121,7 @@ func (m *Machine) dial(ctx context.Context, address string) (net.Conn, error) {
 	return m.config.Dial(ctx, address)
 }
 
-// lookup finds a name in the host's /etc/hosts.
+// lookup resolves a name in the host's /etc/hosts.
 func (t tree) lookup(name string) (string, error) {
 	text, err := t.read("/etc/hosts")
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -135,7 +136,7 @@ func (t tree) lookup(name string) (string, error) {
 	return "", fmt.Errorf("lookup %s: no such host", name)
 }
 
-// get asks a service the way curl --insecure does from a shell on the host.
+// get sends an HTTP GET request from the host, like curl --insecure.
 func (m *Machine) get(ctx context.Context, url string) host.Reply {
 	return m.fetch(ctx, url, &tls.Config{InsecureSkipVerify: true})
 }
@@ -168,9 +169,9 @@ func (m *Machine) fetch(ctx context.Context, url string, config *tls.Config) hos
 	return host.Reply{Status: answer.StatusCode, Body: body}
 }
 
-// shake tries whether a server takes a client certificate and has one that the
-// client takes. A server refuses a certificate only after its part of the
-// handshake is done, so it is asked for something too.
+// shake checks that the server accepts the client's certificate and that the client accepts
+// the server's. It also sends a request, because a server reports a rejected certificate only
+// after the handshake.
 func (m *Machine) shake(ctx context.Context, h host.Handshake) error {
 	config := &tls.Config{RootCAs: x509.NewCertPool()}
 	if h.CA != "" {

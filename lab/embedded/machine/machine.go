@@ -22,30 +22,30 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// A Config says what a machine is made of.
+// A Config configures a Machine.
 type Config struct {
-	Name string // in the inventory
-	Root string // directory that is its root; made when absent, kept when there
-	// Spawn starts a command inside the host's network namespace. It may add
-	// to SysProcAttr, and the thread that forks must outlive the command,
-	// which is killed with it. Nil starts it where this process is, in a user
-	// namespace of its own when that is not root.
+	Name string // host name in the inventory
+	Root string // root directory; created if missing, otherwise reused
+	// Spawn starts a command in the host's network namespace. It may add to SysProcAttr. The
+	// thread that forks must outlive the command, because the command is killed when that
+	// thread exits. If Spawn is nil, commands start in this process's network namespace, and
+	// in their own user namespace if this process is not root.
 	Spawn func(cmd *exec.Cmd) error
-	// Dial opens a TCP connection from inside the host's network namespace.
-	// Nil dials from where this process is.
+	// Dial opens a TCP connection from the host's network namespace. If Dial is nil, this
+	// process's namespace is used.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
-	// Within runs a function on a thread that is inside the host's network
-	// namespace. Nil has a process of its own look at what is there.
+	// Within runs a function on a thread in the host's network namespace. If Within is nil, a
+	// separate process inspects the namespace.
 	Within func(f func() error) error
-	// Executable is this very binary, or another one whose main function
-	// calls MemberMain when argv[0] is MemberName.
+	// Executable is the current binary, or another one whose main function calls MemberMain
+	// when argv[0] is MemberName.
 	Executable string
-	Now        func() time.Time  // the host's own clock; nil is time.Now
+	Now        func() time.Time  // the host's clock; nil means time.Now
 	Versions   map[string]string // version -> path of a real, statically linked etcd
-	Version    string            // installed in a new root; empty is the embedded one
-	Mounts     []string          // directories that count as mount points
-	// Environment is what units have in their environment beside what systemd and
-	// their files give them, NAME=value each.
+	Version    string            // version to install in a new root; empty means the embedded one
+	Mounts     []string          // directories treated as mount points
+	// Environment lists NAME=value variables that units get in addition to those from systemd
+	// and their own files.
 	Environment []string
 	// Loopback runs the machine without chroot and without a network namespace.
 	Loopback *Loopback
@@ -56,30 +56,30 @@ type Machine struct {
 	name    string
 	root    tree
 	config  Config
-	shared  bool // the network is this process's own, other machines' with it
+	shared  bool // uses this process's network, shared with other machines
 	mounts  map[string]bool
 	owners  *owners
-	journal sync.Mutex // lines of the service manager itself
+	journal sync.Mutex // serializes the journal lines of the service manager
 
-	files sync.Mutex // one change of files at a time
+	files sync.Mutex // serializes file changes
 
-	mu        sync.Mutex // what follows
+	mu        sync.Mutex // guards the fields below
 	on        bool
 	boots     int
 	bootID    string
 	units     map[string]*unit
 	occupants map[*exec.Cmd]occupant
-	// told are versions that real programs said they are, by what marks their
-	// files: to ask one starts all of it.
+	// told caches the versions that real programs reported, keyed by file identity, because a
+	// query has to start the whole program.
 	told     map[string]string
 	children sync.WaitGroup
 }
 
 var _ host.Host = (*Machine)(nil)
 
-// New makes a machine that is switched on and runs nothing. A root that is
-// there already is kept as it is, but for /run, which is emptied; to start
-// the units that are enabled in it, switch it off and on.
+// New returns a machine that is powered on and runs no units. An existing root is kept, except
+// that /run is emptied. To start the units that are enabled in it, call PowerOff and then
+// PowerOn.
 func New(c Config) (*Machine, error) {
 	switch {
 	case c.Name == "":
@@ -142,24 +142,24 @@ func New(c Config) (*Machine, error) {
 // Name implements host.Host.
 func (m *Machine) Name() string { return m.name }
 
-// Root is the directory that is the machine's root.
+// Root returns the machine's root directory.
 func (m *Machine) Root() string { return string(m.root) }
 
-// Journal is the file that takes what a unit writes to its standard output
-// and error, and what the service manager says of it.
+// Journal returns the path of the file that receives a unit's standard output, its standard
+// error, and the service manager's messages about it.
 func (m *Machine) Journal(unit string) string {
 	return m.root.path(path.Join(logDir, "journal-"+unit+".log"))
 }
 
-// Install puts an etcd of another version at /usr/bin/etcd, and etcdutl beside
-// it, as a package manager would. A member that runs goes on running the old one.
+// Install installs a version of etcd at /usr/bin/etcd, with etcdutl next to it, as a package
+// manager would. A running member keeps running the old binary.
 func (m *Machine) Install(version string) error {
 	m.files.Lock()
 	defer m.files.Unlock()
 	return m.install(version)
 }
 
-// install is Install for who holds the files.
+// install is Install for callers that hold m.files.
 func (m *Machine) install(version string) error {
 	if version == EmbeddedVersion() && m.config.Versions[version] == "" {
 		return errors.Join(m.replace(etcdPath, []byte(markerEtcd+EmbeddedVersion()+"\n"), 0o755),
@@ -177,8 +177,8 @@ func (m *Machine) install(version string) error {
 	if err := m.replace(etcdPath, binary, 0o755); err != nil {
 		return fmt.Errorf("install etcd %s on %s: %w", version, m.name, err)
 	}
-	// A package brings etcdutl too; where it is not at hand, there is none rather
-	// than that of another version.
+	// A package includes etcdutl. If this version has none, remove the installed one instead
+	// of keeping a different version.
 	utility, err := os.ReadFile(filepath.Join(filepath.Dir(from), "etcdutl"))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -194,7 +194,7 @@ func (m *Machine) install(version string) error {
 	return nil
 }
 
-// boot begins a new boot: an empty /run, a new boot ID, no unit loaded.
+// boot starts a new boot with an empty /run, a new boot ID and no loaded units.
 func (m *Machine) boot() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -210,11 +210,10 @@ func (m *Machine) boot() error {
 	return nil
 }
 
-// PowerOff takes the power away: every process is killed at once, whatever
-// was being waited for is lost, and the machine cannot be reached. It returns
-// when all processes are gone.
+// PowerOff simulates a power loss: all processes are killed at once, pending operations are
+// lost, and the machine becomes unreachable. It returns when all processes have exited.
 func (m *Machine) PowerOff() {
-	m.files.Lock() // a change of files in flight is whole or was not begun
+	m.files.Lock() // wait for a file change in progress to complete
 	defer m.files.Unlock()
 	m.mu.Lock()
 	m.on = false
@@ -228,8 +227,8 @@ func (m *Machine) PowerOff() {
 	m.children.Wait()
 }
 
-// PowerOn boots a machine that is off and starts the units that are enabled,
-// without waiting for them. One that is on is left alone.
+// PowerOn boots a machine that is off and starts its enabled units without waiting for them.
+// It does nothing if the machine is on.
 func (m *Machine) PowerOn(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("switch on %s: %w", m.name, err)
@@ -255,11 +254,10 @@ func (m *Machine) PowerOn(ctx context.Context) error {
 	return nil
 }
 
-// Close is PowerOff for good. The root stays.
+// Close powers the machine off permanently. The root directory is kept.
 func (m *Machine) Close() { m.PowerOff() }
 
-// Signal sends a signal to the main process of a unit, behind the service
-// manager's back.
+// Signal sends a signal to the main process of a unit, bypassing the service manager.
 func (m *Machine) Signal(unit string, sig syscall.Signal) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -273,7 +271,7 @@ func (m *Machine) Signal(unit string, sig syscall.Signal) error {
 	return nil
 }
 
-// PID is the main process of a unit, 0 when there is none.
+// PID returns the ID of a unit's main process, or 0 if there is none.
 func (m *Machine) PID(unit string) int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -288,12 +286,12 @@ func dialHere(ctx context.Context, address string) (net.Conn, error) {
 	return d.DialContext(ctx, "tcp", address)
 }
 
-// unreachable is what a machine without power answers.
+// unreachable returns the error for a machine that is powered off.
 func (m *Machine) unreachable() error {
 	return fmt.Errorf("%s: %w: no route to host", m.name, host.ErrUnreachable)
 }
 
-// reach reports whether the machine can be asked at all.
+// reach returns an error if the machine is powered off or ctx is done.
 func (m *Machine) reach(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("%s: %w: %w", m.name, host.ErrUnreachable, err)

@@ -26,12 +26,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// MemberName is argv[0] of a process that is to call MemberMain first thing.
+// MemberName is the argv[0] of a process that must call MemberMain before anything else.
 const MemberName = "etcdrill-member"
 
-// MemberMain is the main function of a process on a machine: mostly a member,
-// which changes its root and runs etcd there. It takes the arguments after
-// argv[0], as Machine writes them, and does not return.
+// MemberMain is the main function of a process on a machine. The process is usually a member,
+// which calls chroot and then runs etcd. args are the arguments after argv[0], as Machine
+// passes them. MemberMain does not return.
 func MemberMain(args []string) {
 	if len(args) > 0 && args[0] == MemberName {
 		args = args[1:]
@@ -59,8 +59,8 @@ func MemberMain(args []string) {
 	if err != nil && t.Role == roleEtcd {
 		die(1, fmt.Errorf("read the file owners: %w", err))
 	}
-	// Only now, in the process itself: a binary that is not static could not
-	// be executed with its root changed already.
+	// Call chroot here and not before exec, because a dynamically linked binary cannot be
+	// executed inside the new root.
 	if t.Loopback == nil {
 		if err := syscall.Chroot(t.Root); err != nil {
 			die(1, fmt.Errorf("chroot to %s: %w", t.Root, err))
@@ -101,9 +101,10 @@ func die(status int, err error) {
 	os.Exit(status)
 }
 
-// beginsLog says why a member could not begin its log on a real host, where that is in a
-// directory of its own. etcd makes another one beside it, deletes it with all that is in
-// it, and renames the other: in here all of that is ours, and nothing is mounted.
+// beginsLog returns the error that a member on a real host would get when it creates its WAL
+// in a dedicated directory. etcd creates a sibling directory, deletes the WAL directory with
+// its contents, and renames the sibling. The failures must be simulated, because in a lab this
+// process owns all files and nothing is mounted.
 func beginsLog(t task, owners *owners, dir string) error {
 	if dir == "" || wal.Exist(dir) {
 		return nil
@@ -128,8 +129,8 @@ func beginsLog(t task, owners *owners, dir string) error {
 	return nil
 }
 
-// serve is etcd's own main function, as far as it concerns a server that is
-// configured by a file: the same order of events, the same exit statuses.
+// serve mirrors etcd's main function for a server that is configured by a file. The order of
+// events and the exit statuses are the same.
 func serve(t task, owners *owners) {
 	file := ""
 	for i, arg := range t.Args[1:] {
@@ -167,15 +168,16 @@ func serve(t task, owners *owners) {
 	if cfg.WarningUnaryRequestDuration == 0 {
 		cfg.WarningUnaryRequestDuration = embed.DefaultWarningUnaryRequestDuration
 	}
-	// A lab's passwords guard nothing, and every connection of a user costs one: with
-	// etcd's own cost of 10, a fifth of what members with users compute is that.
+	// Lab passwords protect nothing, and every authenticated connection costs one hash. At
+	// etcd's default cost of 10, hashing takes a fifth of the CPU time of members with
+	// authentication enabled.
 	cfg.BcryptCost = uint(bcrypt.MinCost)
 	e, err := embed.StartEtcd(cfg)
 	if err != nil {
 		die(1, fmt.Errorf("failed to start: %w", err))
 	}
 	go writeBehind(e.Server.Cfg.SnapDir(), e.Server.ReadyNotify())
-	// Until it is ready, SIGTERM simply ends a real etcd, and so this one.
+	// Like a real etcd, this one does not handle SIGTERM until it is ready.
 	select {
 	case <-e.Server.ReadyNotify():
 	case <-e.Server.StopNotify():
@@ -185,7 +187,7 @@ func serve(t task, owners *owners) {
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
 	go func() {
 		sig := <-signals
-		interrupted.Lock() // for good: the end is by this signal
+		interrupted.Lock() // never unlocked, so that the process exits by this signal
 		cfg.GetLogger().Info("received signal; shutting down", zap.Stringer("signal", sig))
 		e.Close()
 		fall(sig.(syscall.Signal))
@@ -198,16 +200,15 @@ func serve(t task, owners *owners) {
 		die(1, fmt.Errorf("listener failed: %w", err))
 	case <-e.Server.StopNotify():
 	}
-	// A server that was removed from its cluster stops by itself, and that is
-	// status 0.
+	// A server that was removed from its cluster stops by itself and exits with status 0.
 	interrupted.Lock()
 	os.Exit(0)
 }
 
-// writeBehind sends the database that a newcomer receives on to the disk as it comes,
-// until the member is ready. etcd syncs it once, at its end, and that is nothing to
-// voters on other hosts. Those of a lab have the same disk: their logs would wait for a
-// second behind each gibibyte.
+// writeBehind flushes the database that a new member receives to disk as it arrives, until the
+// member is ready. etcd syncs the file only once, at the end, which does not affect voters on
+// other hosts. In a lab all members share one disk, so their WAL writes would stall for one
+// second per GiB.
 func writeBehind(snapDir string, ready <-chan struct{}) {
 	for {
 		select {
@@ -215,24 +216,24 @@ func writeBehind(snapDir string, ready <-chan struct{}) {
 			return
 		case <-time.After(100 * time.Millisecond):
 		}
-		coming, _ := filepath.Glob(filepath.Join(snapDir, "tmp*")) // snap.SaveDBFrom names it
+		coming, _ := filepath.Glob(filepath.Join(snapDir, "tmp*")) // the name that snap.SaveDBFrom uses
 		for _, name := range coming {
 			if f, err := os.Open(name); err == nil {
-				_ = unix.SyncFileRange(int(f.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WRITE) // else etcd's own sync does it all
+				_ = unix.SyncFileRange(int(f.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WRITE) // on failure, etcd's own sync writes everything
 				_ = f.Close()
 			}
 		}
 	}
 }
 
-// fall ends this process by a signal.
+// fall terminates this process with the given signal.
 func fall(sig syscall.Signal) {
 	signal.Reset(sig)
 	_ = syscall.Kill(os.Getpid(), sig)
 	select {}
 }
 
-// ready tells the service manager that the service is up.
+// ready notifies the service manager that the service is ready.
 func ready(socket string) error {
 	if socket == "" {
 		return nil

@@ -11,23 +11,23 @@ import (
 	"sync"
 )
 
-// owner is who a file belongs to.
+// owner is the user and group that own a file.
 type owner struct {
 	User  string `json:"user"`
 	Group string `json:"group"`
 }
 
-// owners is the table of who owns what in a root. It stands beside the root,
-// so that it is no file of the host, and is written whole at each change.
+// owners is the table of file owners in a root. It is stored next to the root, so that it is
+// not one of the host's files, and it is rewritten in full on each change.
 type owners struct {
 	mu    sync.Mutex
 	file  string
-	table map[string]owner // by real path in the root
+	table map[string]owner // keyed by resolved path in the root
 }
 
 func ownersFile(root string) string { return root + ".owners.json" }
 
-// openOwners reads the table of a root, or begins one.
+// openOwners reads the table of a root, or creates it.
 func openOwners(root string) (*owners, error) {
 	o, err := readOwners(root)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -62,7 +62,7 @@ func (o *owners) save() error {
 	return os.Rename(temp, o.file)
 }
 
-// of says who owns a path: the nearest entry at or above it.
+// of returns the owner of a path, which is the nearest entry at or above it.
 func (o *owners) of(real string) owner {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -87,7 +87,8 @@ func (o *owners) set(real string, who owner) error {
 	return o.save()
 }
 
-// forget drops the entries below a path, and its own when self.
+// forget deletes the entries below a path. If self is true, it also deletes the path's own
+// entry.
 func (o *owners) forget(real string, self bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -99,14 +100,14 @@ func (o *owners) forget(real string, self bool) {
 		}
 	}
 	if changed {
-		// A stale entry does no harm until the same path is made again, and
-		// whoever makes it writes its owner then.
+		// A stale entry is harmless until the path is created again, and creating the path
+		// sets its owner.
 		_ = o.save()
 	}
 }
 
-// move takes the entries of a path and of all below it along, and sets down
-// whom the path itself belongs to when that was only known from above.
+// move renames the entries of a path and of everything below it. If the path inherited its
+// owner from a parent, move records that owner explicitly.
 func (o *owners) move(from, to string) error {
 	who := o.of(from)
 	o.mu.Lock()

@@ -21,54 +21,54 @@ import (
 	"syscall"
 )
 
-// Program files in a root that this binary plays itself.
+// Markers that start the program files in a root that this binary emulates.
 const (
-	markerEtcd    = "etcdrill embedded etcd "    // a version follows
-	markerEtcdutl = "etcdrill embedded etcdutl " // a version follows
-	markerIdle    = "etcdrill embedded idle"     // a version may follow
+	markerEtcd    = "etcdrill embedded etcd "    // followed by a version
+	markerEtcdutl = "etcdrill embedded etcdutl " // followed by a version
+	markerIdle    = "etcdrill embedded idle"     // optionally followed by a version
 )
 
-// IdleProgram is the content of a program file that does nothing but tell the
-// service manager that it is ready and wait to be stopped: a stand-in for
-// services that a lab host has for their unit's sake. It knows four options,
-// for services that misbehave: --status=N ends at once with that exit status,
-// --brief tells that it is ready and ends with 0, --unready never tells that it
-// is ready, --stubborn takes no notice of SIGTERM. A version behind the last
-// word is what --version tells. Each SIGHUP is told in the unit's journal as
-// IdleReloaded.
+// IdleProgram is the content of a program file that only notifies the service manager of
+// readiness and then waits to be stopped. It is a stub for services of which a lab host needs
+// only the unit.
+//
+// Four flags simulate misbehaving services: --status=N exits at once with status N, --brief
+// reports readiness and exits with status 0, --unready never reports readiness, and --stubborn
+// ignores SIGTERM. A version after the last word of the file is reported as the program's
+// version. Each SIGHUP is logged in the unit's journal as IdleReloaded.
 const IdleProgram = markerIdle + "\n"
 
-// IdleReloaded is what an IdleProgram says of a SIGHUP.
+// IdleReloaded is the line that an IdleProgram prints on SIGHUP.
 const IdleReloaded = "reloaded"
 
-// A task is what this binary is to do when it is executed as MemberName. It
-// travels as JSON in argv[1].
+// A task describes what this binary does when it is executed as MemberName. It is passed as
+// JSON in argv[1].
 type task struct {
 	Role   string
-	Root   string   // to change the root to, for the first four roles
-	Dir    string   // working directory in there
-	Notify string   // socket to tell readiness to, a path in there; may be empty
-	Args   []string // the program as the unit names it, and its arguments
-	Env    []string // NAME=value, all that the program is to have
-	User   string   // whom a member belongs to on the host; empty for root
-	Mounts []string // what counts as mount points on the host
+	Root   string   // chroot directory, for the first four roles
+	Dir    string   // working directory inside Root
+	Notify string   // path of the notify socket inside Root; may be empty
+	Args   []string // the program as named in the unit, and its arguments
+	Env    []string // the program's complete environment, as NAME=value
+	User   string   // the member's user on the host; empty for root
+	Mounts []string // directories treated as mount points on the host
 
 	Loopback *Loopback // set where the root directory cannot be changed
 }
 
 // Roles of a task.
 const (
-	roleEtcd    = "etcd"    // be a member
-	roleEtcdutl = "etcdutl" // make a member's data from a snapshot
-	roleIdle    = "idle"    // be IdleProgram
+	roleEtcd    = "etcd"    // run a member
+	roleEtcdutl = "etcdutl" // restore a member's data from a snapshot
+	roleIdle    = "idle"    // run IdleProgram
 	roleExec    = "exec"    // execute a real program in the root
 	roleListen  = "listen"  // listen on the port in Args
 	roleSockets = "sockets" // print the listening sockets of the network namespace
 	roleAddrs   = "addrs"   // print the addresses of the network namespace
-	roleTables  = "tables"  // print the kernel's tables of TCP sockets in it
+	roleTables  = "tables"  // print the TCP socket tables of the network namespace
 )
 
-// command makes the command for a task of a program in the root.
+// command returns the command that runs a program in the root with the given role.
 func (m *Machine) command(role, dir string, args ...string) *exec.Cmd {
 	return m.taskCommand(task{Role: role, Root: string(m.root), Dir: dir, Args: args, Env: baseEnv()})
 }
@@ -85,22 +85,22 @@ func (m *Machine) taskCommand(t task) *exec.Cmd {
 	}
 	spec, err := json.Marshal(t)
 	if err != nil {
-		panic(err) // strings only
+		panic(err) // unreachable: a task holds only strings
 	}
 	return &exec.Cmd{
 		Path: m.config.Executable,
 		Args: []string{MemberName, string(spec)},
 		Dir:  "/",
-		Env:  t.Env, // nothing of this process's own: ETCD_ variables would be obeyed
+		Env:  t.Env, // do not inherit ours: etcd would use ETCD_ variables
 		SysProcAttr: &syscall.SysProcAttr{
-			Pdeathsig: syscall.SIGKILL, // no member outlives its lab
-			Setpgid:   true,            // Ctrl-C is for the operator
+			Pdeathsig: syscall.SIGKILL, // kill the member when the lab exits
+			Setpgid:   true,            // Ctrl-C must reach only the etcdrill process
 		},
 	}
 }
 
-// spawnHere starts a command in this process's own network namespace. A user
-// who is not root gets a user namespace, without which there is no chroot.
+// spawnHere starts a command in this process's network namespace. For a non-root user it also
+// creates a user namespace, which chroot requires.
 func spawnHere(cmd *exec.Cmd) error {
 	if uid := os.Geteuid(); uid != 0 {
 		a := cmd.SysProcAttr
@@ -111,11 +111,11 @@ func spawnHere(cmd *exec.Cmd) error {
 	return cmd.Start()
 }
 
-// A program is what is at a path that can be executed.
+// A program describes an executable file in the root.
 type program struct {
 	role    string
-	version string // of what this binary plays itself
-	file    string // what marks the file, until somebody writes another one there
+	version string // set for programs that this binary emulates
+	file    string // identifies the file until it is replaced; see mark
 }
 
 func (m *Machine) program(name string) (program, error) {
@@ -144,7 +144,8 @@ func (m *Machine) program(name string) (program, error) {
 	return program{role: roleExec, file: mark(info)}, nil
 }
 
-// mark tells a file from any other that stood, or will stand, at its path.
+// mark returns a string that distinguishes a file from any earlier or later file at the same
+// path.
 func mark(info fs.FileInfo) string {
 	st, ok := info.Sys().(*syscall.Stat_t)
 	if !ok {
@@ -153,11 +154,11 @@ func mark(info fs.FileInfo) string {
 	return fmt.Sprint(st.Dev, st.Ino, st.Size, st.Mode, st.Mtim.Nano(), st.Ctim.Nano())
 }
 
-// noStatus says that a run could not even be tried.
+// noStatus indicates that the start failed before there was an exit status.
 const noStatus = -1
 
-// prepare makes the command of a unit's main process, or says with which exit
-// status systemd gives up before the program has begun.
+// prepare builds the command for a unit's main process. On error it returns the exit status
+// that systemd reports when it fails before executing the program.
 func (m *Machine) prepare(u *unit) (*exec.Cmd, int, error) {
 	d := u.def
 	env := append(baseEnv(), m.config.Environment...)
@@ -225,23 +226,23 @@ func (m *Machine) prepare(u *unit) (*exec.Cmd, int, error) {
 	return m.taskCommand(t), 0, nil
 }
 
-// specifiers puts in what systemd's specifiers stand for.
+// specifiers returns a function that expands systemd's specifiers.
 func (m *Machine) specifiers(unit string) func(string) string {
 	prefix := strings.TrimSuffix(unit, ".service")
 	return strings.NewReplacer("%%", "%", "%H", m.name, "%l", m.name, "%p", prefix, "%N", prefix, "%n", unit).Replace
 }
 
-// readiness is the socket on which a service tells that it is ready.
+// readiness is the socket on which a service reports that it is ready.
 type readiness struct {
 	conn *net.UnixConn
 	dir  *os.File
-	file string // of this process
+	file string // the socket's path as seen by this process
 	self *net.UnixAddr
-	done chan struct{} // closed when nothing more will be heard
+	done chan struct{} // closed when the reader has exited
 }
 
-// listenReady opens the socket in the root's /run. Its path may be longer than
-// the 107 bytes that a socket address holds, hence the way through /proc.
+// listenReady opens the notify socket in the root's /run. It binds through /proc/self/fd,
+// because the path may exceed the 107-byte limit of a socket address.
 func (m *Machine) listenReady(name string) (*readiness, error) {
 	at := m.root.path(name)
 	dir, err := os.Open(filepath.Dir(at))
@@ -260,13 +261,13 @@ func (m *Machine) listenReady(name string) (*readiness, error) {
 	return &readiness{conn: conn, dir: dir, file: at, self: self, done: make(chan struct{})}, nil
 }
 
-// over is the message that the service manager sends to itself when the
-// process has ended: what came before it is then known to have been heard.
+// over is the message that the service manager sends to itself after the process exits. When
+// it arrives, all earlier messages have been read.
 const over = "X_ETCDRILL_OVER"
 
 func (r *readiness) finish() {
 	if _, err := r.conn.WriteToUnix([]byte(over), r.self); err != nil {
-		_ = r.conn.Close() // ends the reader as well
+		_ = r.conn.Close() // also stops the reader
 	}
 	<-r.done
 }
@@ -277,7 +278,7 @@ func (r *readiness) close() {
 	_ = os.Remove(r.file)
 }
 
-// awaitReady listens to a run's notify socket until the run is over.
+// awaitReady reads a run's notify socket until the process exits.
 func (m *Machine) awaitReady(u *unit, run int, r *readiness) {
 	defer m.children.Done()
 	defer close(r.done)
@@ -298,14 +299,14 @@ func (m *Machine) awaitReady(u *unit, run int, r *readiness) {
 	}
 }
 
-// An occupant is a program outside of any unit.
+// An occupant is a program that listens on a port and belongs to no unit.
 type occupant struct {
 	port    int
 	command string
 }
 
-// Occupy makes another program listen on a port, and gives what ends it. The
-// power going away ends it too.
+// Occupy starts a program outside of any unit that listens on port, and returns a function
+// that stops it. PowerOff also stops it.
 func (m *Machine) Occupy(port int, command string) (release func(), err error) {
 	r, w, err := os.Pipe()
 	if err != nil {
@@ -333,7 +334,7 @@ func (m *Machine) Occupy(port int, command string) (release func(), err error) {
 	go func() {
 		defer m.children.Done()
 		defer close(gone)
-		_ = cmd.Wait() // killed, or said why on the pipe
+		_ = cmd.Wait() // it was killed, or wrote its error to the pipe
 		m.mu.Lock()
 		delete(m.occupants, cmd)
 		m.mu.Unlock()
@@ -353,10 +354,10 @@ func (m *Machine) Occupy(port int, command string) (release func(), err error) {
 	}, nil
 }
 
-// listening is what an occupant says when it does.
+// listening is the line that an occupant prints once it is listening.
 const listening = "listening\n"
 
-// listeners says which command listens on which port.
+// listeners maps each listening port to the command that holds it.
 func (m *Machine) listeners(ctx context.Context) (map[int]string, error) {
 	table, err := m.networkSays(ctx, listeningSockets, roleSockets)
 	if err != nil {
@@ -378,7 +379,8 @@ func (m *Machine) listeners(ctx context.Context) (map[int]string, error) {
 		case ours:
 			holders[port] = command
 		case m.shared || holders[port] != "":
-			// Some other machine's, or known from another address.
+			// The socket is another machine's, or the port is already known from another
+			// address.
 		default:
 			holders[port] = commands(port)
 		}
@@ -386,8 +388,9 @@ func (m *Machine) listeners(ctx context.Context) (map[int]string, error) {
 	return holders, nil
 }
 
-// networkSays has the host's network namespace looked at: by this process, by a
-// thread that is in there, or by a process that does what role says.
+// networkSays inspects the host's network namespace. It calls look directly if the network is
+// shared, or through Config.Within if that is set. Otherwise it starts a process with the
+// given role.
 func (m *Machine) networkSays(ctx context.Context, look func() (string, error), role string) (text string, err error) {
 	switch {
 	case m.shared:
@@ -402,9 +405,9 @@ func (m *Machine) networkSays(ctx context.Context, look func() (string, error), 
 	return m.ask(ctx, m.taskCommand(task{Role: role, Env: baseEnv()}))
 }
 
-// sockets gives the command behind each socket that a process of this machine
-// holds, and a guess for a port whose socket could not be placed: /proc may be
-// that of another PID namespace, and then tells nothing of processes.
+// sockets returns the command that holds each socket of this machine's processes, and a
+// function that guesses the command for a port whose socket was not found. The guess is needed
+// because /proc may belong to another PID namespace, where it does not show these processes.
 func (m *Machine) sockets() (byInode map[string]string, guess func(port int) string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -420,7 +423,7 @@ func (m *Machine) sockets() (byInode map[string]string, guess func(port int) str
 		dir := fmt.Sprintf("/proc/%d/fd", pid)
 		entries, err := os.ReadDir(dir)
 		if err != nil {
-			return // it has ended meanwhile
+			return // the process has exited
 		}
 		for _, e := range entries {
 			target, _ := os.Readlink(filepath.Join(dir, e.Name()))
@@ -450,14 +453,14 @@ func (m *Machine) sockets() (byInode map[string]string, guess func(port int) str
 	}
 }
 
-// socketTables gives the kernel's tables of the TCP sockets in the network
-// namespace of the calling thread.
+// socketTables returns the kernel's TCP socket tables for the network namespace of the calling
+// thread.
 func socketTables() (string, error) {
 	var out strings.Builder
 	for _, file := range []string{"/proc/thread-self/net/tcp", "/proc/thread-self/net/tcp6"} {
 		text, err := os.ReadFile(file)
 		if errors.Is(err, fs.ErrNotExist) && strings.HasSuffix(file, "6") {
-			continue // no IPv6 here
+			continue // IPv6 is not available
 		}
 		if err != nil {
 			return "", err

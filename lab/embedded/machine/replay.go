@@ -17,7 +17,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// Open opens a file for reading; whoever asked for it closes it.
+// Open opens a file of the host for reading. The caller must close it.
 func (m *Machine) Open(name string) (*os.File, error) {
 	real, err := m.root.resolve(name, true)
 	if err != nil {
@@ -53,8 +53,7 @@ func (m *Machine) Fetch(ctx context.Context, name string, w io.Writer) error {
 	return m.reach(ctx)
 }
 
-// replayLog has the host's etcd bring a copy of a member's data to the end of its
-// log.
+// replayLog runs the host's etcd on a copy of a member's data to apply the WAL to its end.
 func (m *Machine) replayLog(ctx context.Context, a host.ReplayLog) error {
 	at := map[string]string{}
 	for _, name := range []string{a.DataDir, a.WALDir, a.Work, path.Dir(a.Path)} {
@@ -72,7 +71,7 @@ func (m *Machine) replayLog(ctx context.Context, a host.ReplayLog) error {
 	}
 	to := filepath.Join(at[path.Dir(a.Path)], path.Base(a.Path))
 	if _, err := os.Lstat(to); err == nil {
-		return nil // its name says what is in it
+		return nil // already exists; the name identifies the content
 	}
 	p, err := m.program(a.Program)
 	switch {
@@ -115,7 +114,7 @@ func (m *Machine) replayLog(ctx context.Context, a host.ReplayLog) error {
 	return os.Rename(filepath.Join(member, "snap/db"), to)
 }
 
-// endWith cuts a file off and puts some bytes there.
+// endWith truncates a file at offset and writes b there.
 func endWith(file string, offset int64, b []byte) error {
 	f, err := os.OpenFile(file, os.O_WRONLY, 0)
 	if err != nil {
@@ -128,7 +127,7 @@ func endWith(file string, offset int64, b []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// copyTree copies a file, or a directory with all that is in it.
+// copyTree copies a file, or a directory recursively.
 func copyTree(to, from string) error {
 	return filepath.WalkDir(from, func(at string, e fs.DirEntry, err error) error {
 		if err != nil {
@@ -159,8 +158,8 @@ func copyTree(to, from string) error {
 	})
 }
 
-// runAlone runs an etcd with the configuration in a directory of the host until it
-// serves, and ends it then.
+// runAlone runs etcd with the etcd.yml in a directory of the host, and stops it as soon as it
+// is serving.
 func (m *Machine) runAlone(ctx context.Context, p program, name, dir string) error {
 	r, w, err := os.Pipe()
 	if err != nil {
@@ -189,10 +188,11 @@ func (m *Machine) runAlone(ctx context.Context, p program, name, dir string) err
 		}
 		return saidf("%s%v", lastLines(said, 5), err)
 	}
-	return nil // it was ended by a signal
+	return nil // the error from Wait is caused by our SIGTERM
 }
 
-// told reads what an etcd says to its end, and calls serves once it serves.
+// told reads etcd's output until EOF, and calls serves once the output shows that etcd is
+// serving.
 func told(r io.Reader, serves func()) (said string, served bool) {
 	var all strings.Builder
 	b := make([]byte, 16<<10)

@@ -25,7 +25,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// putFile takes a file from the machine that the lab is on.
+// putFile copies a file from the machine that runs the lab.
 func (m *Machine) putFile(a host.PutFile) error {
 	if !path.IsAbs(a.From) {
 		return fmt.Errorf("%s: not an absolute path", a.From)
@@ -37,7 +37,7 @@ func (m *Machine) putFile(a host.PutFile) error {
 	at := m.root.path(real)
 	switch info, err := os.Lstat(at); {
 	case err == nil && info.Mode().IsRegular():
-		return nil // its name says what is in it
+		return nil // already exists; the name identifies the content
 	case err == nil:
 		return saidf("install: cannot replace '%s' (%s): not a regular file", a.Path, real)
 	}
@@ -53,7 +53,7 @@ func (m *Machine) putFile(a host.PutFile) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.Remove(to.Name()) }() // gone already when all went well
+	defer func() { _ = os.Remove(to.Name()) }() // already renamed on success
 	sum := sha256.New()
 	_, err = io.Copy(io.MultiWriter(to, sum), from)
 	if err := errors.Join(err, to.Close()); err != nil {
@@ -68,8 +68,8 @@ func (m *Machine) putFile(a host.PutFile) error {
 	return m.owners.set(real, owner{"root", "root"})
 }
 
-// restoreData has the host's etcdutl make the data of a member, and moves it into
-// place when it is whole.
+// restoreData runs the host's etcdutl to create a member's data, and moves the data into place
+// when it is complete.
 func (m *Machine) restoreData(ctx context.Context, a host.RestoreData) error {
 	who, err := m.wanted(a.Owner, a.Group)
 	if err != nil {
@@ -84,7 +84,7 @@ func (m *Machine) restoreData(ctx context.Context, a host.RestoreData) error {
 			return err
 		}
 		if name == a.WALDir {
-			continue // it is made
+			continue // created below
 		}
 		if info, err := os.Stat(m.root.path(at[name])); err != nil || !info.IsDir() {
 			return saidf("restore: %s: No such directory", name)
@@ -94,7 +94,7 @@ func (m *Machine) restoreData(ctx context.Context, a host.RestoreData) error {
 	if _, err := os.Lstat(m.root.path(member)); err == nil {
 		return saidf("restore: cannot overwrite '%s/member': File exists", a.DataDir)
 	}
-	// One of these works in a root at a time, so there is nobody else's.
+	// Only one restore runs in a root at a time, so no other scratch directory is in use.
 	made, err := m.scratch(at[a.Work])
 	if err != nil {
 		return err
@@ -144,7 +144,7 @@ func (m *Machine) scratch(in string) (string, error) {
 	return path.Join(in, filepath.Base(dir)), nil
 }
 
-// etcdutl runs a command of the host's etcdutl, whatever that is.
+// etcdutl runs a command of the host's etcdutl, which is either embedded or a real binary.
 func (m *Machine) etcdutl(ctx context.Context, args []string) error {
 	p, err := m.program(args[0])
 	switch {
@@ -162,14 +162,14 @@ func (m *Machine) etcdutl(ctx context.Context, args []string) error {
 	return nil
 }
 
-// lastLines are the last few lines of what a program said.
+// lastLines returns the last n lines of a program's output.
 func lastLines(text string, n int) string {
 	lines := bytes.SplitAfter([]byte(text), []byte("\n"))
 	return string(bytes.Join(lines[max(0, len(lines)-n-1):], nil))
 }
 
-// utility is etcdutl's own main function, as far as procedures use it: what it is
-// asked for, or the data that it makes.
+// utility implements the etcdutl commands that procedures use: version and snapshot restore.
+// It returns the command's output.
 func utility(args []string) (said string, err error) {
 	if len(args) == 2 && args[1] == "version" {
 		return fmt.Sprintf("etcdutl version: %s\nAPI version: %s\n", version.Version, version.APIVersion), nil
@@ -203,7 +203,7 @@ func utility(args []string) (said string, err error) {
 			return "", fmt.Errorf("unknown flag: %s", name)
 		}
 	}
-	// Files of a member are for its user alone, as those of a real etcdutl are.
+	// As with a real etcdutl, only the owner may access a member's files.
 	syscall.Umask(0o077)
 	return "", snapshot.NewV3(zap.NewNop()).Restore(c)
 }

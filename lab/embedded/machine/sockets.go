@@ -14,10 +14,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// listeningSockets lists port, inode and address of every listening TCP socket in the
-// network namespace of the calling thread, one a line. The kernel is asked for
-// these alone where it can be: its tables as text cost a walk through the
-// connections of all namespaces.
+// listeningSockets lists the port, inode and address of every listening TCP socket in the
+// calling thread's network namespace, one per line. It uses netlink where possible to query
+// only these sockets, because reading the tables in /proc walks the connections of all
+// namespaces.
 func listeningSockets() (string, error) {
 	var out strings.Builder
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
@@ -28,7 +28,7 @@ func listeningSockets() (string, error) {
 	return out.String(), nil
 }
 
-// The layout of linux/inet_diag.h and linux/sock_diag.h.
+// Constants and offsets from linux/inet_diag.h and linux/sock_diag.h.
 const (
 	sockDiagByFamily = 20
 	diagRequestSize  = 56
@@ -39,7 +39,7 @@ const (
 	tcpListen        = 10
 )
 
-// askListening asks the kernel for the listening TCP sockets of a family.
+// askListening queries the kernel for the listening TCP sockets of an address family.
 func askListening(out *strings.Builder, family uint8) error {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_SOCK_DIAG)
 	if err != nil {
@@ -56,7 +56,7 @@ func askListening(out *strings.Builder, family uint8) error {
 	if err := unix.Sendto(fd, request, 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}); err != nil {
 		return os.NewSyscallError("sendto", err)
 	}
-	buf := make([]byte, 32<<10) // the most that the kernel puts into one answer
+	buf := make([]byte, 32<<10) // maximum size of one kernel response
 	for {
 		n, _, err := unix.Recvfrom(fd, buf, 0)
 		if err != nil {
@@ -82,7 +82,7 @@ func askListening(out *strings.Builder, family uint8) error {
 	}
 }
 
-// listeningInTables is listeningSockets for a kernel that cannot be asked.
+// listeningInTables is the fallback of listeningSockets for when the netlink query fails.
 func listeningInTables() (string, error) {
 	tables, err := socketTables()
 	if err != nil {

@@ -12,21 +12,21 @@ import (
 	"syscall"
 )
 
-// A tree is a directory that is a host's root.
+// A tree is the root directory of a host.
 type tree string
 
-// path gives a host's path as a path of this process, without following
-// links: what it names must come from resolve or be known to have none.
+// path converts a path on the host to a path in this process. It does not follow symbolic
+// links, so name must come from resolve or be known to contain none.
 func (t tree) path(name string) string {
 	return filepath.Join(string(t), filepath.FromSlash(path.Clean("/"+name)))
 }
 
-// maxLinks is how many symbolic links Linux follows in one path.
+// maxLinks is the maximum number of symbolic links that Linux follows in one path.
 const maxLinks = 40
 
-// resolve follows the symbolic links in a path as the host would and gives
-// the path at their end; the last component is followed only when asked. What
-// is not there is no error: a file may be about to be made.
+// resolve follows the symbolic links in a path as the host would and returns the resolved
+// path. It follows the last component only if last is true. A missing file is not an error,
+// because the caller may be about to create it.
 func (t tree) resolve(name string, last bool) (string, error) {
 	if !path.IsAbs(name) {
 		return "", fmt.Errorf("%s: not an absolute path", name)
@@ -44,7 +44,7 @@ func (t tree) resolve(name string, last bool) (string, error) {
 		}
 		next := path.Join(at, part)
 		info, err := os.Lstat(t.path(next))
-		if err != nil && !slices.Contains(rest, "..") { // there is no link below what is not there
+		if err != nil && !slices.Contains(rest, "..") { // a missing directory contains no links
 			return path.Join(next, path.Join(rest...)), nil
 		}
 		if err != nil || info.Mode()&fs.ModeSymlink == 0 || len(rest) == 0 && !last {
@@ -75,7 +75,7 @@ func (t tree) read(name string) ([]byte, error) {
 	return os.ReadFile(t.path(real))
 }
 
-// link gives the target of a symbolic link, or "" when it is none.
+// link returns the target of a symbolic link, or "" if name is not a link.
 func (t tree) link(name string) string {
 	dir, err := t.resolve(path.Dir(name), true)
 	if err != nil {
@@ -88,7 +88,7 @@ func (t tree) link(name string) string {
 	return target
 }
 
-// list names what is in a directory, sorted; nothing when it is not there.
+// list returns the sorted names in a directory, or nil if it does not exist.
 func (t tree) list(dir string) []string {
 	real, err := t.resolve(dir, true)
 	if err != nil {
@@ -105,8 +105,8 @@ func (t tree) list(dir string) []string {
 	return names
 }
 
-// glob names what matches a pattern, as a shell does: * and ? match no slash,
-// and no dot at the beginning of a name; other signs stand for themselves.
+// glob returns the paths that match a pattern. As in a shell, * and ? match neither a slash
+// nor a leading dot. All other characters are literal.
 func (t tree) glob(pattern string) []string {
 	if !path.IsAbs(pattern) {
 		return nil
@@ -139,12 +139,12 @@ func (t tree) glob(pattern string) []string {
 	return found
 }
 
-// literal escapes what means something to path.Match and nothing to a glob.
+// literal escapes the characters that are special to path.Match but literal in glob.
 func literal(part string) string {
 	return strings.NewReplacer(`\`, `\\`, `[`, `\[`).Replace(part)
 }
 
-// empty removes what is in a directory of this process.
+// empty removes the contents of a directory. dir is a path in this process, not on the host.
 func empty(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -164,8 +164,8 @@ const (
 	logDir      = "/var/log"
 )
 
-// furnish makes what a freshly installed host has, and leaves alone what is
-// there.
+// furnish creates the files and directories of a freshly installed host. It keeps those that
+// exist.
 func furnish(root, name string) error {
 	for _, d := range []struct {
 		path string
@@ -196,7 +196,7 @@ func furnish(root, name string) error {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
 			return err
 		}
-		if err := os.Chmod(dir, d.mode); err != nil { // past the umask
+		if err := os.Chmod(dir, d.mode); err != nil { // override the umask
 			return err
 		}
 	}
@@ -206,7 +206,7 @@ func furnish(root, name string) error {
 		}
 	}
 	for file, content := range map[string]string{
-		"dev/null":     "", // nothing writes to it; that it is no directory is what counts
+		"dev/null":     "", // never written; it only has to be a non-directory
 		"etc/hostname": name + "\n",
 		"etc/hosts":    "127.0.0.1 localhost\n::1 localhost\n",
 		"etc/passwd": "root:x:0:0:root:/root:/bin/bash\n" +
@@ -231,7 +231,7 @@ func furnish(root, name string) error {
 	return nil
 }
 
-// names gives the first field of every line of a file such as /etc/passwd.
+// names returns the first field of every line of a file such as /etc/passwd.
 func (t tree) names(file string) (map[string]bool, error) {
 	text, err := t.read(file)
 	if err != nil {

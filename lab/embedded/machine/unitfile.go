@@ -12,10 +12,11 @@ import (
 	"time"
 )
 
-// unitDir is where an administrator's units are, and the links of systemctl.
+// unitDir holds the administrator's units and the links that systemctl creates.
 const unitDir = "/etc/systemd/system"
 
-// unitDirs are searched in this order; the first that has a unit wins.
+// unitDirs returns the unit search path. The first directory that contains a unit takes
+// precedence.
 func unitDirs() []string {
 	return []string{unitDir, "/run/systemd/system", "/lib/systemd/system", "/usr/lib/systemd/system"}
 }
@@ -28,12 +29,12 @@ const (
 	defaultInterval     = 10 * time.Second
 )
 
-// A definition is what the unit files of one unit say.
+// A definition holds the settings from the files of one unit.
 type definition struct {
 	load    string // loaded, not-found, masked, bad-setting
-	problem string // why bad-setting
+	problem string // reason for bad-setting
 	path    string
-	dropIns []string // files that amend it
+	dropIns []string // paths of the drop-in files
 
 	kind          string // Type=
 	exec          []string
@@ -43,15 +44,15 @@ type definition struct {
 	envFiles      []string
 	restart       string
 	restartDelay  time.Duration
-	timeoutStart  time.Duration // 0 is infinity
-	timeoutStop   time.Duration // 0 is infinity
+	timeoutStart  time.Duration // 0 means no timeout
+	timeoutStop   time.Duration // 0 means no timeout
 	dir           string        // WorkingDirectory=
 	dirOptional   bool
 	user          string
 	burst         int
 	interval      time.Duration
 	wantedBy      []string
-	install       bool // has an [Install] section with something in it
+	install       bool // has a non-empty [Install] section
 }
 
 // definition reads a unit from its files, as daemon-reload does.
@@ -103,8 +104,8 @@ func (t tree) definition(name string) *definition {
 	return d
 }
 
-// dropIns are the files that amend a unit, in the order of their names; of two
-// with the same name the one in the earlier directory counts.
+// dropIns returns a unit's drop-in files, sorted by name. If two have the same name, the one
+// in the earlier directory is used.
 func (t tree) dropIns(name string) []string {
 	found := map[string]string{}
 	var names []string
@@ -125,8 +126,8 @@ func (t tree) dropIns(name string) []string {
 	return names
 }
 
-// read takes in one unit file or drop-in. Settings that mean nothing to a lab
-// host (limits, ordering, sandboxing) are passed over.
+// read parses one unit file or drop-in. It ignores settings that do not apply to a lab host
+// (limits, ordering, sandboxing).
 func (d *definition) read(text string) error {
 	section := ""
 	text = strings.ReplaceAll(text, "\\\n", " ")
@@ -141,7 +142,7 @@ func (d *definition) read(text string) error {
 		}
 		key, value, ok := strings.Cut(line, "=")
 		if !ok {
-			continue // systemd warns and goes on
+			continue // systemd warns and continues
 		}
 		if err := d.set(section, strings.TrimSpace(key), strings.TrimSpace(value)); err != nil {
 			return fmt.Errorf("%s=%s: %w", strings.TrimSpace(key), strings.TrimSpace(value), err)
@@ -218,8 +219,8 @@ func (d *definition) set(section, key, value string) error {
 	return err
 }
 
-// check says what a lab host cannot play. To refuse is better than to start
-// such a unit in another way than systemd would.
+// check returns an error for settings that a lab host cannot emulate. Refusing such a unit is
+// better than starting it differently than systemd would.
 func (d *definition) check() error {
 	if len(d.exec) == 0 {
 		return errors.New("service has no ExecStart= setting")
@@ -239,7 +240,7 @@ func (d *definition) check() error {
 
 func (d *definition) notify() bool { return strings.HasPrefix(d.kind, "notify") }
 
-// assign puts NAME=value into an environment, in place of an earlier value.
+// assign sets NAME=value in an environment, replacing any earlier value.
 func assign(env []string, assignment string) []string {
 	name, _, _ := strings.Cut(assignment, "=")
 	for i, e := range env {
@@ -251,8 +252,8 @@ func assign(env []string, assignment string) []string {
 	return append(env, assignment)
 }
 
-// words splits a command line the way systemd does: at blanks, but not within
-// quotes, and a backslash takes the next character as it is.
+// words splits a command line as systemd does: at spaces and tabs outside of quotes. A
+// backslash escapes the next character.
 func words(line string) ([]string, error) {
 	var out []string
 	var word strings.Builder
@@ -291,8 +292,8 @@ func words(line string) ([]string, error) {
 	return out, nil
 }
 
-// expand puts the environment into a command line: ${NAME} anywhere, $NAME as
-// a word of its own, which may become several words or none.
+// expand substitutes environment variables in a command line. ${NAME} is expanded anywhere.
+// $NAME is expanded only as a whole word, and may become zero or more words.
 func expand(args, env []string) []string {
 	value := func(name string) string {
 		for _, e := range env {
@@ -321,8 +322,8 @@ func expand(args, env []string) []string {
 	return out
 }
 
-// span reads a time span such as "5", "1min 30s", "500ms" or "infinity",
-// which is 0, as 0 also means for timeouts.
+// span parses a time span such as "5", "1min 30s", "500ms" or "infinity". It returns 0 for
+// "infinity", because a timeout of 0 also means no timeout.
 func span(text string) (time.Duration, error) {
 	if text == "infinity" {
 		return 0, nil
@@ -376,7 +377,8 @@ func spanUnit(name string) (time.Duration, bool) {
 	return 0, false
 }
 
-// enabledUnits names the units that some target wants, sorted.
+// enabledUnits returns the sorted names of the units that are linked in a .target.wants
+// directory.
 func (t tree) enabledUnits() []string {
 	var names []string
 	for _, entry := range t.list(unitDir) {
@@ -388,7 +390,7 @@ func (t tree) enabledUnits() []string {
 	return slices.Compact(names)
 }
 
-// enabled gives the state of a unit file as systemctl is-enabled does.
+// enabled returns the state of a unit file, as systemctl is-enabled does.
 func (t tree) enabled(name string, d *definition) string {
 	switch {
 	case d.load == "not-found":

@@ -20,35 +20,34 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// A unit is a service as the service manager knows it. All of it is guarded
-// by Machine.mu.
+// A unit is the service manager's state for one service. All fields are guarded by Machine.mu.
 type unit struct {
 	name string
 	def  *definition // as of the last load
 
 	active, sub string
 	cmd         *exec.Cmd  // main process, nil when none
-	program     string     // that the present run executes, for whoever asks who listens
+	program     string     // name of the running program, reported as the holder of its ports
 	ready       *readiness // nil for a unit that does not notify
-	notify      string     // path of its socket in the root
+	notify      string     // path of the notify socket in the root
 	since       time.Time
 	exit        int
-	run         int         // which run this is, so that what is late can be told
-	timer       *time.Timer // of the present sub state
+	run         int         // counts starts, to detect late events from an earlier run
+	timer       *time.Timer // timer of the current substate
 	begun       []time.Time // starts within the rate limit's interval
 
-	quit     bool // a stop was asked for: no automatic restart
-	again    bool // start once the process is gone
-	timedOut bool // ended by the manager because it took too long
+	quit     bool // a stop was requested: no automatic restart
+	again    bool // start again after the process exits
+	timedOut bool // stopped by the manager after a timeout
 
-	starting *job   // whoever waits for the unit to be up
-	stopping []*job // whoever waits for its process to be gone
+	starting *job   // job that waits for the unit to start
+	stopping []*job // jobs that wait for the process to exit
 }
 
-// A job is something that systemctl waits for.
+// A job is an operation that systemctl waits for.
 type job struct {
 	done chan struct{}
-	err  error // said, set before done is closed
+	err  error // the job's result, set before done is closed
 }
 
 func newJob() *job { return &job{done: make(chan struct{})} }
@@ -59,7 +58,7 @@ func (j *job) finish(err error) *job {
 	return j
 }
 
-// Exit statuses of systemd itself, for what goes wrong before the program.
+// Exit statuses that systemd reports for failures before the program is executed.
 const (
 	exitChdir = 200
 	exitExec  = 203
@@ -77,8 +76,8 @@ func (m *Machine) unit(name string) *unit {
 
 func (m *Machine) load(u *unit) { u.def = m.root.definition(u.name) }
 
-// show is what systemctl show tells. A unit that nothing was asked of yet is
-// read from the disk and not kept.
+// show emulates systemctl show. A unit that has not been used yet is read from disk and not
+// cached.
 func (m *Machine) show(name string) host.Unit {
 	u := m.units[name]
 	if u == nil {
@@ -110,7 +109,7 @@ func (m *Machine) show(name string) host.Unit {
 	return shown
 }
 
-// systemctl does what systemctl does, waiting included.
+// systemctl emulates systemctl, including the wait for the job.
 func (m *Machine) systemctl(ctx context.Context, a host.Systemctl) error {
 	m.mu.Lock()
 	if !m.on {
@@ -128,8 +127,8 @@ func (m *Machine) systemctl(ctx context.Context, a host.Systemctl) error {
 	select {
 	case <-j.done:
 	case <-ctx.Done():
-		// The job goes on in the service manager, as it would when an
-		// administrator interrupts systemctl.
+		// The job continues in the service manager, as it does when an administrator
+		// interrupts systemctl.
 		return fmt.Errorf("%s on %s: %w: %w", a, m.name, host.ErrUnknown, ctx.Err())
 	}
 	if errors.Is(j.err, host.ErrUnknown) {
@@ -138,7 +137,7 @@ func (m *Machine) systemctl(ctx context.Context, a host.Systemctl) error {
 	return m.failure(a, j.err)
 }
 
-// request takes what is asked for; the job, when there is one, is to be waited for.
+// request starts the requested operation. If it returns a job, the caller should wait for it.
 func (m *Machine) request(a host.Systemctl) (*job, error) {
 	if a.Verb == host.DaemonReload {
 		m.reload()
@@ -191,7 +190,7 @@ func (m *Machine) request(a host.Systemctl) (*job, error) {
 	case host.Enable, host.Disable, host.Mask, host.Unmask:
 		err := m.unitFile(a.Verb, a.Unit)
 		if err == nil {
-			m.reload() // systemctl asks for it by itself after these
+			m.reload() // systemctl reloads implicitly after these verbs
 		}
 		return nil, err
 	}
@@ -213,7 +212,7 @@ func loadable(a host.Systemctl, u *unit) error {
 	return saidf("Failed to %s %s: Unit %s %s.", a.Verb, a.Unit, a.Unit, why)
 }
 
-// reload reads the files of all units that were loaded before anew.
+// reload rereads the files of all loaded units.
 func (m *Machine) reload() {
 	for _, u := range m.units {
 		if u.def != nil {
@@ -222,7 +221,7 @@ func (m *Machine) reload() {
 	}
 }
 
-// unitFile makes and removes the links that the verb stands for.
+// unitFile creates or removes the links for enable, disable, mask and unmask.
 func (m *Machine) unitFile(verb host.Verb, name string) error {
 	etc, err := m.root.resolve(unitDir, true)
 	if err != nil {
@@ -282,7 +281,7 @@ func (m *Machine) unitFile(verb host.Verb, name string) error {
 	return nil
 }
 
-// start brings a unit up, or joins whoever is doing so already.
+// start starts a unit, or returns the job of a start that is already in progress.
 func (m *Machine) start(u *unit) *job {
 	if u.active == "active" {
 		return newJob().finish(nil)
@@ -295,14 +294,14 @@ func (m *Machine) start(u *unit) *job {
 	case u.active == "deactivating":
 		u.again = true
 	case u.sub == "auto-restart" || u.active == "activating":
-		// The next attempt, or the present one, will tell.
+		// The current or the next attempt finishes the job.
 	default:
 		m.launch(u)
 	}
 	return j
 }
 
-// stop takes a unit down and forbids to restart it.
+// stop stops a unit and prevents its automatic restart.
 func (m *Machine) stop(u *unit) *job {
 	j := newJob()
 	u.again = false
@@ -332,15 +331,15 @@ func (m *Machine) restart(u *unit) *job {
 		return u.starting
 	}
 	m.cancelStart(u)
-	m.quiet(u) // of an automatic restart
+	m.quiet(u) // cancel a pending automatic restart
 	u.starting = newJob()
 	j := u.starting
 	m.launch(u)
 	return j
 }
 
-// hup does what a unit's ExecReload says, as far as a lab host can: a signal to
-// the main process, by kill or because the unit is of Type=notify-reload.
+// hup emulates a unit's ExecReload. A lab host supports only a signal to the main process,
+// sent by kill or implied by Type=notify-reload.
 func (m *Machine) hup(name string) (*job, error) {
 	u := m.units[name]
 	if u == nil || u.def == nil {
@@ -369,7 +368,7 @@ func (m *Machine) hup(name string) (*job, error) {
 	return nil, nil
 }
 
-// reloadSignal reads ExecReload=/bin/kill -HUP $MAINPID in its several spellings.
+// reloadSignal parses ExecReload=/bin/kill -HUP $MAINPID and its variants.
 func (d *definition) reloadSignal() (syscall.Signal, bool) {
 	if len(d.reload) == 0 {
 		return syscall.SIGHUP, d.kind == "notify-reload"
@@ -396,7 +395,7 @@ func (d *definition) reloadSignal() (syscall.Signal, bool) {
 	return 0, false
 }
 
-// cancelStart tells whoever waits for the unit to be up that it will not.
+// cancelStart fails the unit's pending start job.
 func (m *Machine) cancelStart(u *unit) {
 	if u.starting != nil {
 		u.starting.finish(saidf("Job for %s canceled.", u.name))
@@ -404,7 +403,7 @@ func (m *Machine) cancelStart(u *unit) {
 	}
 }
 
-// closeReady does away with the notify socket of a run that is over.
+// closeReady closes and removes the notify socket of a finished run.
 func (m *Machine) closeReady(u *unit) {
 	if u.ready != nil {
 		u.ready.close()
@@ -412,7 +411,7 @@ func (m *Machine) closeReady(u *unit) {
 	}
 }
 
-// quiet ends the timer of a sub state.
+// quiet stops the timer of the current substate.
 func (m *Machine) quiet(u *unit) {
 	if u.timer != nil {
 		u.timer.Stop()
@@ -420,7 +419,7 @@ func (m *Machine) quiet(u *unit) {
 	}
 }
 
-// after does something when a sub state has lasted too long; 0 is for ever.
+// after calls do if the unit is still in its current substate after d. A d of 0 sets no timer.
 func (m *Machine) after(u *unit, d time.Duration, do func()) {
 	m.quiet(u)
 	if d <= 0 {
@@ -436,11 +435,11 @@ func (m *Machine) after(u *unit, d time.Duration, do func()) {
 	})
 }
 
-// terminate sends SIGTERM, and SIGKILL when that does not help in time.
+// terminate sends SIGTERM, and then SIGKILL if the stop timeout expires.
 func (m *Machine) terminate(u *unit) {
 	u.active, u.sub = "deactivating", "stop-sigterm"
-	_ = u.cmd.Process.Signal(syscall.SIGTERM) // it may be gone already, which exited will tell
-	_ = u.cmd.Process.Signal(syscall.SIGCONT) // a frozen process could not obey
+	_ = u.cmd.Process.Signal(syscall.SIGTERM) // it may have exited already; await handles that
+	_ = u.cmd.Process.Signal(syscall.SIGCONT) // a stopped process cannot handle SIGTERM
 	m.after(u, u.def.timeoutStop, func() {
 		u.timedOut = true
 		u.sub = "stop-sigkill"
@@ -449,7 +448,7 @@ func (m *Machine) terminate(u *unit) {
 	})
 }
 
-// launch begins a run. What goes wrong is told through the state and the job.
+// launch starts a run of the unit. Failures are reported through the unit's state and its job.
 func (m *Machine) launch(u *unit) {
 	m.quiet(u)
 	u.again, u.quit, u.timedOut = false, false, false
@@ -475,7 +474,7 @@ func (m *Machine) launch(u *unit) {
 			return
 		}
 		u.active, u.sub = "activating", "start"
-		if u.def.kind == "simple" { // started, for systemd, as soon as it has forked
+		if u.def.kind == "simple" { // systemd considers it started as soon as it has forked
 			m.up(u)
 		}
 		m.exited(u, status, false)
@@ -493,7 +492,7 @@ func (m *Machine) launch(u *unit) {
 	if err == nil {
 		cmd.Stdout, cmd.Stderr = log, log
 		err = m.config.Spawn(cmd)
-		_ = log.Close() // the process has its own
+		_ = log.Close() // the process has its own descriptor
 	}
 	if err != nil {
 		m.note(u, "Failed to spawn: "+err.Error())
@@ -532,17 +531,17 @@ func (m *Machine) up(u *unit) {
 // await reaps the main process of a run.
 func (m *Machine) await(u *unit, run int, cmd *exec.Cmd, r *readiness) {
 	defer m.children.Done()
-	_ = cmd.Wait() // the process state says it all
+	_ = cmd.Wait() // ProcessState has the result
 	if r != nil {
-		r.finish() // "ready, and now I end" is to be heard in that order
+		r.finish() // handle a pending READY=1 before the exit
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.units[u.name] != u || u.run != run || u.cmd != cmd {
-		return // the power is gone
+		return // the machine was powered off
 	}
 	u.cmd = nil
-	if cmd.ProcessState == nil { // someone else has reaped it: a lab that ends
+	if cmd.ProcessState == nil { // reaped elsewhere because the lab is shutting down
 		m.exited(u, int(syscall.SIGKILL), true)
 		return
 	}
@@ -554,8 +553,8 @@ func (m *Machine) await(u *unit, run int, cmd *exec.Cmd, r *readiness) {
 	m.exited(u, cmd.ProcessState.ExitCode(), false)
 }
 
-// exited judges how a main process ended. As in systemd, the signals that
-// administrators stop things with are a clean end.
+// exited classifies the exit of a main process. As in systemd, termination by SIGHUP, SIGINT,
+// SIGTERM or SIGPIPE is a clean exit.
 func (m *Machine) exited(u *unit, status int, signaled bool) {
 	m.quiet(u)
 	m.closeReady(u)
@@ -575,7 +574,7 @@ func (m *Machine) exited(u *unit, status int, signaled bool) {
 	case u.timedOut:
 		result = "timeout"
 	case clean && u.sub == "start":
-		result = "protocol" // it never said that it was ready
+		result = "protocol" // it never reported readiness
 	case !clean && signaled:
 		result = "signal"
 	case !clean:
@@ -584,7 +583,8 @@ func (m *Machine) exited(u *unit, status int, signaled bool) {
 	m.dead(u, result, nil)
 }
 
-// dead ends a run, with or without a process, and decides what comes next.
+// dead finishes a run, whether or not a process was started, and decides whether to restart
+// the unit.
 func (m *Machine) dead(u *unit, result string, why error) {
 	m.quiet(u)
 	for _, j := range u.stopping {
@@ -611,14 +611,14 @@ func (m *Machine) dead(u *unit, result string, why error) {
 		return
 	}
 	u.active, u.sub = "activating", "auto-restart"
-	// A zero span would be no timer at all.
+	// A zero delay would set no timer.
 	m.after(u, max(u.def.restartDelay, time.Microsecond), func() {
 		m.note(u, "Scheduled restart job.")
 		m.launch(u)
 	})
 }
 
-// restarts reads Restart=.
+// restarts reports whether Restart= requires a restart after the given result.
 func (d *definition) restarts(result string) bool {
 	if result == "start-limit-hit" || d.load != "loaded" {
 		return false
@@ -636,7 +636,7 @@ func (d *definition) restarts(result string) bool {
 	return false
 }
 
-// jobFailure is what systemctl start says of a unit that did not come up.
+// jobFailure returns the message that systemctl start prints for a unit that failed to start.
 func jobFailure(name, result string) error {
 	why := map[string]string{
 		"exit-code": "failed because the control process exited with error code.",
@@ -651,8 +651,8 @@ func jobFailure(name, result string) error {
 	return saidf("Job for %s %s\nSee \"systemctl status %s\" and \"journalctl -xeu %s\" for details.", name, why, name, name)
 }
 
-// cut is the end of the power for a unit: no state is left, and nobody hears
-// what came of what they had asked for.
+// cut applies a power loss to a unit. Its state is reset, and pending jobs fail with
+// host.ErrUnknown.
 func (m *Machine) cut(u *unit) {
 	m.quiet(u)
 	m.closeReady(u)
@@ -673,13 +673,13 @@ func (m *Machine) cut(u *unit) {
 	u.active, u.sub, u.since = "inactive", "dead", time.Time{}
 }
 
-// note writes a line of the service manager's own into the unit's journal.
+// note writes a service manager message to the unit's journal.
 func (m *Machine) note(u *unit, text string) {
 	m.journal.Lock()
 	defer m.journal.Unlock()
 	f, err := os.OpenFile(m.Journal(u.name), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o640)
 	if err != nil {
-		return // a journal that cannot be written stops no service
+		return // a journal error must not stop the service
 	}
 	defer func() { _ = f.Close() }()
 	_, _ = fmt.Fprintf(f, "%s %s systemd[1]: %s: %s\n", m.config.Now().UTC().Format(time.RFC3339Nano), m.name, u.name, text)

@@ -2,6 +2,6 @@ package machine
 
 import "go.etcd.io/etcd/api/v3/version"
 
-// EmbeddedVersion is the version of etcd that this binary can be a member of
-// without any other file.
+// EmbeddedVersion returns the version of etcd that is linked into this binary. Members of this
+// version need no other file.
 func EmbeddedVersion() string { return version.Version }

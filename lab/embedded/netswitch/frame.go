@@ -5,11 +5,10 @@ import (
 	"net/netip"
 )
 
-// A frame in this package is an Ethernet frame behind the virtio-net header
-// that Linux writes and reads on packet sockets. Its ten bytes say whether the
-// TCP or UDP checksum is still to be made, and whether the frame is a
-// superframe still to be split. All its fields are in the machine's own byte
-// order, which is why they are read with the native one.
+// In this package, a frame is an Ethernet frame prefixed with the virtio-net header that Linux
+// uses on packet sockets. The ten-byte header shows whether the TCP or UDP checksum must still
+// be computed, and whether the frame is a superframe that must still be split into segments.
+// Its fields are in native byte order.
 const (
 	offloadLen = 10 // flags, type, header length, segment size, checksum start, checksum offset
 
@@ -24,7 +23,7 @@ const (
 	typeNone = 0
 	typeTCP4 = 1
 	typeTCP6 = 4
-	typeECN  = 0x80 // a flag on top of a type
+	typeECN  = 0x80 // a flag combined with a type
 )
 
 const (
@@ -42,34 +41,33 @@ const (
 
 	flagFIN, flagPSH, flagCWR = 0x01, 0x08, 0x80
 
-	// maxFrame is the longest that a superframe can be: 64 KiB of IP.
+	// maxFrame is the maximum length of a superframe, which holds 64 KiB of IP data.
 	maxFrame = offloadLen + etherLen + 1<<16
 )
 
 type mac [6]byte
 
-// group reports a multicast or broadcast address.
+// group reports whether m is a multicast or broadcast address.
 func (m mac) group() bool { return m[0]&1 != 0 }
 
-// header is what a switch with faults has to know of a frame.
+// header holds the fields of a frame that forwarding and rules need.
 type header struct {
 	dst, src mac
-	dstIP    netip.Addr // zero where there is none; for ARP the address asked for
+	dstIP    netip.Addr // zero if there is none; for ARP, the target address
 
-	// resolves marks ARP and IPv6 neighbour discovery.
+	// resolves is true for ARP and IPv6 neighbour discovery.
 	resolves bool
 
-	// tcp says that the ports and offsets below are set. It is false for
-	// fragments: only the first one would have ports.
+	// tcp reports whether the ports and offsets below are set. It is false for fragments,
+	// because only the first fragment has ports.
 	tcp              bool
 	srcPort, dstPort uint16
 	ipAt, tcpAt      int // offsets into the Ethernet frame
 	dataAt, dataEnd  int
 }
 
-// parse reads the header of an Ethernet frame (without offload header). It
-// reports false for what is too short to be one. Anything else it does not
-// understand is a frame without IP.
+// parse parses the header of an Ethernet frame that has no offload header. It returns false if
+// the frame is too short. Any other frame that it cannot parse is treated as a non-IP frame.
 func parse(eth []byte) (header, bool) {
 	var h header
 	if len(eth) < etherLen {
@@ -106,7 +104,7 @@ func (h *header) parseIPv4(eth []byte) {
 		return
 	}
 	h.dstIP = netip.AddrFrom4([4]byte(ip[16:20]))
-	fragment := binary.BigEndian.Uint16(ip[6:])&0x3fff != 0 // more to come, or an offset
+	fragment := binary.BigEndian.Uint16(ip[6:])&0x3fff != 0 // the more-fragments flag or an offset is set
 	if ip[9] == protoTCP && !fragment {
 		h.parseTCP(eth, etherLen, etherLen+headerLen, etherLen+total)
 	}
@@ -158,8 +156,8 @@ func (h *header) parseTCP(eth []byte, ipAt, at, end int) {
 	h.ipAt, h.tcpAt, h.dataAt, h.dataEnd = ipAt, at, data, end
 }
 
-// segmentSize is how much data each segment of a TCP superframe takes, or 0
-// when the frame is not one.
+// segmentSize returns the payload size of each segment of a TCP superframe, or 0 for any other
+// frame.
 func segmentSize(frame []byte, h header) int {
 	kind := frame[offloadType] &^ typeECN
 	size := int(binary.NativeEndian.Uint16(frame[offloadSegment:]))
@@ -169,7 +167,7 @@ func segmentSize(frame []byte, h header) int {
 	return size
 }
 
-// wireFrames is how many frames a wire would carry for this one.
+// wireFrames returns the number of frames that a physical link would carry for this frame.
 func wireFrames(frame []byte, h header) int64 {
 	size := segmentSize(frame, h)
 	if size == 0 {
@@ -178,11 +176,11 @@ func wireFrames(frame []byte, h header) int64 {
 	return int64((h.dataEnd - h.dataAt + size - 1) / size)
 }
 
-// split makes of a TCP superframe the segments that a network card would have
-// made, each in memory of its own. Any other frame comes back alone, as a
-// copy. The checksum of a segment is left partial, as its offload header says:
-// only the sum over addresses and length, which the kernel completes or takes
-// on trust as it does for its own.
+// split splits a TCP superframe into segments as a network card would, each in its own buffer.
+// For any other frame it returns a single copy.
+//
+// A segment's checksum is left partial, as its offload header indicates: it covers only the
+// pseudo-header. The kernel completes it or skips the check, as it does for its own segments.
 func split(frame []byte, h header) [][]byte {
 	size := segmentSize(frame, h)
 	if size == 0 {
@@ -218,10 +216,10 @@ func split(frame []byte, h header) [][]byte {
 		}
 		binary.BigEndian.PutUint32(tcp[tcpSeq:], seq+uint32(at))
 		if at > 0 {
-			tcp[tcpFlags] &^= flagCWR // the first segment alone answers a congestion mark
+			tcp[tcpFlags] &^= flagCWR // only the first segment carries CWR
 		}
 		if at+len(piece) < len(data) {
-			tcp[tcpFlags] &^= flagFIN | flagPSH // these belong to the end of the data
+			tcp[tcpFlags] &^= flagFIN | flagPSH // only the last segment carries these
 		}
 		binary.BigEndian.PutUint16(tcp[tcpSum:], fold(pseudoSum(ip, v4, len(tcp))))
 		segments = append(segments, out)
@@ -229,8 +227,7 @@ func split(frame []byte, h header) [][]byte {
 	return segments
 }
 
-// pseudoSum is the part of the TCP checksum that covers addresses, protocol
-// and length.
+// pseudoSum returns the sum of the TCP pseudo-header: addresses, protocol and length.
 func pseudoSum(ip []byte, v4 bool, tcpLen int) uint64 {
 	addresses := ip[8:40]
 	if v4 {
@@ -239,7 +236,7 @@ func pseudoSum(ip []byte, v4 bool, tcpLen int) uint64 {
 	return sum(uint64(protoTCP)+uint64(tcpLen), addresses)
 }
 
-// sum adds the 16-bit words of b, the Internet checksum before folding.
+// sum adds the 16-bit words of b to acc. The result is the Internet checksum before folding.
 func sum(acc uint64, b []byte) uint64 {
 	for ; len(b) >= 2; b = b[2:] {
 		acc += uint64(binary.BigEndian.Uint16(b))

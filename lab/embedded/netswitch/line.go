@@ -9,38 +9,38 @@ import (
 )
 
 const (
-	// heldLimit bounds what one directed link holds, in bytes. Without it a
-	// long Delay on a fast link would be bounded by memory alone.
+	// heldLimit is the maximum number of bytes queued on one directed link. Without it, a long
+	// Delay on a fast link would use unbounded memory.
 	heldLimit = 32 << 20
 
-	// A frame picked by Reorder stays behind for this much longer.
+	// The range of the extra delay for a frame that Reorder selects.
 	minLag, maxLag = time.Millisecond, 10 * time.Millisecond
 
-	// The token bucket holds a hundredth of a second, two full frames at
-	// least; the queue before it a tenth of a second, 32 KiB at least (a TCP
-	// connection opens with ten segments).
+	// The token bucket holds 10 ms of traffic, and at least two full frames. The queue in
+	// front of it holds 100 ms of traffic, and at least 32 KiB, because TCP's initial window
+	// is ten segments.
 	minBurst = 2 * 1514
 	minQueue = 32 << 10
 )
 
-// line is the model of one directed link: frames and times go in, frames that
-// are due come out. It has no clock: now never goes back between two calls. It
-// is not safe for concurrent use.
+// line models one directed link. It takes frames with timestamps and returns the frames that
+// are due. It has no clock, and now must not decrease between calls. It is not safe for
+// concurrent use.
 type line struct {
 	rule  Rule
 	rng   *rand.Rand
 	queue queue
-	bytes int // in the queue
+	bytes int // total size of the queue
 
-	bucket time.Time // when the token bucket has paid for all that was offered
-	tail   time.Time // when the last frame that keeps its order is due
-	seq    uint64    // of the last frame that went in
-	out    uint64    // highest seq that came out
+	bucket time.Time // when the token bucket has covered all accepted frames
+	tail   time.Time // when the last in-order frame is due
+	seq    uint64    // sequence number of the last frame queued
+	out    uint64    // highest sequence number dequeued
 
 	count Counter
 }
 
-// held is a frame inside the line.
+// held is a frame in a line's queue.
 type held struct {
 	frame   []byte
 	header  header
@@ -49,11 +49,11 @@ type held struct {
 	seq     uint64
 }
 
-// size is what rates and counters count: the Ethernet frame.
+// size returns the length of the Ethernet frame, which is what rates and counters use.
 func size(frame []byte) int { return len(frame) - offloadLen }
 
-// newLine gives a directed link its own stream of random numbers, which
-// depends on nothing but the seed and the link's names.
+// newLine returns a line with its own random number generator, which depends only on the seed
+// and the link's names.
 func newLine(seed int64, link Link) *line {
 	key := binary.BigEndian.AppendUint64(nil, uint64(seed))
 	key = append(key, link.String()...)
@@ -62,9 +62,9 @@ func newLine(seed int64, link Link) *line {
 		binary.BigEndian.Uint64(digest[:]), binary.BigEndian.Uint64(digest[8:])))}
 }
 
-// offer gives a frame to the line. It reports true when the rule does not
-// touch the frame: the caller passes it on at once. Otherwise the line has
-// dropped it or holds copies, and the caller keeps the memory.
+// offer passes a frame to the line. It returns true if the rule does not affect the frame, and
+// the caller must then forward it at once. Otherwise the line has dropped the frame or queued
+// copies of it. The line does not retain frame.
 func (l *line) offer(now time.Time, frame []byte, h header) (through bool) {
 	switch {
 	case l.rule.Zero() || !l.rule.sees(h):
@@ -81,10 +81,10 @@ func (l *line) offer(now time.Time, frame []byte, h header) (through bool) {
 	return false
 }
 
-// take decides the fate of one frame that the rule hits.
+// take applies the rule to one matching frame.
 func (l *line) take(now time.Time, frame []byte, h header) {
-	// Always four draws, so that one field of the rule does not shift what
-	// another one gets.
+	// Always draw four numbers, so that one field of the rule does not change the numbers that
+	// another field gets.
 	lose, twin, lag, wobble := l.rng.Float64(), l.rng.Float64(), l.rng.Float64(), l.rng.Float64()
 
 	if lose < l.rule.Loss {
@@ -99,7 +99,7 @@ func (l *line) take(now time.Time, frame []byte, h header) {
 	due := leave.Add(l.rule.Delay + time.Duration(wobble*float64(l.rule.Jitter)))
 	due = later(due, l.tail)
 	if lag < l.rule.Reorder {
-		// The tail stays where it is: those behind overtake this frame.
+		// Leave the tail unchanged, so that later frames overtake this one.
 		due = due.Add(minLag + time.Duration(lag/l.rule.Reorder*float64(maxLag-minLag)))
 	} else {
 		l.tail = due
@@ -114,8 +114,8 @@ func (l *line) take(now time.Time, frame []byte, h header) {
 	}
 }
 
-// shape says when the token bucket lets a frame go, or false when the queue
-// before it is full.
+// shape returns the time at which the token bucket releases a frame of n bytes. It returns
+// false if the bucket's queue is full.
 func (l *line) shape(now time.Time, n int) (time.Time, bool) {
 	rate := l.rule.Rate
 	if rate == 0 {
@@ -130,17 +130,17 @@ func (l *line) shape(now time.Time, n int) (time.Time, bool) {
 	return leave, true
 }
 
-// burst is what a bucket of this rate holds, in bytes.
+// burst returns the size of the token bucket for a rate, in bytes.
 func burst(rate int64) int64 { return max(minBurst, rate/100) }
 
-// lasts is how long n bytes take at a rate.
+// lasts returns the time that it takes to send n bytes at a rate.
 func lasts(n, rate int64) time.Duration {
 	return time.Duration(float64(n) / float64(rate) * float64(time.Second))
 }
 
-// set changes the rule. What the line holds meets the new one, without new
-// draws: a cut drops it, a heal makes it due now, another Delay counts from
-// the frame's own arrival.
+// set changes the rule and applies it to the queued frames, without drawing random numbers. A
+// cut drops the frames, a heal makes them due now, and a new Delay counts from each frame's
+// arrival.
 func (l *line) set(now time.Time, r Rule) {
 	if l.rule.Equal(r) {
 		return
@@ -173,7 +173,7 @@ func (l *line) set(now time.Time, r Rule) {
 	}
 }
 
-// pop takes out the next frame that is due, or reports false.
+// pop removes and returns the next frame that is due. It returns false if none is due.
 func (l *line) pop(now time.Time) (held, bool) {
 	if len(l.queue) == 0 || l.queue[0].due.After(now) {
 		return held{}, false
@@ -187,7 +187,7 @@ func (l *line) pop(now time.Time) (held, bool) {
 	return f, true
 }
 
-// next says when pop will have a frame, or false when the line is empty.
+// next returns the time at which the next frame is due, or false if the line is empty.
 func (l *line) next() (time.Time, bool) {
 	if len(l.queue) == 0 {
 		return time.Time{}, false
@@ -195,7 +195,7 @@ func (l *line) next() (time.Time, bool) {
 	return l.queue[0].due, true
 }
 
-// drop forgets all that is held and says how many frames that was.
+// drop discards all queued frames and returns their number.
 func (l *line) drop() int64 {
 	n := len(l.queue)
 	l.queue, l.bytes, l.tail = nil, 0, time.Time{}
@@ -216,8 +216,7 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// queue is a heap of frames, the one that is due first on top; among equals
-// the one that came first.
+// queue is a min-heap of frames, ordered by due time and then by arrival.
 type queue []held
 
 func (q queue) Len() int { return len(q) }

@@ -11,42 +11,40 @@ import (
 	"time"
 )
 
-// maxHold bounds Delay and Jitter. A frame held for longer than any TCP
-// connection lives is a cut, and should be written as one.
+// maxHold is the maximum Delay and Jitter. Holding a frame for longer than any TCP timeout has
+// the effect of a cut, and should be specified as Cut.
 const maxHold = time.Hour
 
-// Rule is what a directed link does to the frames it carries. The zero Rule
-// does nothing.
+// Rule describes the faults that a directed link applies to its frames. The zero Rule has no
+// effect.
 type Rule struct {
-	// Cut drops everything; the other fields do not matter then, except Ports.
+	// Cut drops all frames. If it is set, all other fields except Ports are ignored.
 	Cut bool
 
-	// Delay holds every frame for this long, and Jitter for a random time
-	// between zero and itself more. Delay is thus the least that a frame
-	// waits. Neither changes the order of frames.
+	// Delay is the minimum time for which every frame is held. Jitter adds a random time
+	// between zero and Jitter. Neither changes the order of frames.
 	Delay, Jitter time.Duration
 
 	// Loss, Duplicate and Reorder are probabilities per frame, from 0 to 1.
 	Loss, Duplicate, Reorder float64
 
-	// Rate bounds the link, in bytes of Ethernet frames per second; 0 is
-	// unbounded. A queue of a tenth of a second, 32 KiB at least, waits before
-	// it; what finds the queue full is dropped.
+	// Rate limits the link's bandwidth, in bytes of Ethernet frames per second. 0 means
+	// unlimited. Excess frames wait in a queue that holds 100 ms of traffic, and at least 32
+	// KiB. Frames are dropped while the queue is full.
 	Rate int64
 
-	// Ports narrows the rule to TCP segments from or to one of these ports.
-	// Empty means every frame.
+	// Ports restricts the rule to TCP segments from or to one of these ports. If it is empty,
+	// the rule applies to every frame.
 	Ports []int
 }
 
-// Zero reports whether the rule does nothing.
+// Zero reports whether the rule has no effect.
 func (r Rule) Zero() bool {
 	return !r.Cut && r.Delay == 0 && r.Jitter == 0 &&
 		r.Loss == 0 && r.Duplicate == 0 && r.Reorder == 0 && r.Rate == 0
 }
 
-// Equal reports whether both rules say the same. The order of Ports does not
-// matter.
+// Equal reports whether two rules are the same, ignoring the order of Ports.
 func (r Rule) Equal(o Rule) bool {
 	a, b := r.normal(), o.normal()
 	return a.Cut == b.Cut && a.Delay == b.Delay && a.Jitter == b.Jitter &&
@@ -54,7 +52,7 @@ func (r Rule) Equal(o Rule) bool {
 		a.Rate == b.Rate && slices.Equal(a.Ports, b.Ports)
 }
 
-// Validate reports all that is wrong with the rule, joined.
+// Validate returns all errors in the rule, joined.
 func (r Rule) Validate() error {
 	var faults []error
 	for _, d := range []struct {
@@ -69,7 +67,7 @@ func (r Rule) Validate() error {
 		name  string
 		value float64
 	}{{"loss", r.Loss}, {"duplicate", r.Duplicate}, {"reorder", r.Reorder}} {
-		// Written so that NaN is refused too.
+		// The negated form also rejects NaN.
 		if !(p.value >= 0 && p.value <= 1) {
 			faults = append(faults, fmt.Errorf("%s %v is not a probability between 0 and 1", p.name, p.value))
 		}
@@ -88,8 +86,8 @@ func (r Rule) Validate() error {
 	return errors.Join(faults...)
 }
 
-// String says the rule in one line: "delay 50ms, loss 10%, ports 2379 2380".
-// The zero rule is "healthy".
+// String formats the rule on one line, for example "delay 50ms, loss 10%, ports 2379 2380". It
+// returns "healthy" for the zero Rule.
 func (r Rule) String() string {
 	if r.Zero() {
 		return "healthy"
@@ -127,7 +125,7 @@ func (r Rule) String() string {
 	return strings.Join(words, ", ")
 }
 
-// normal is the rule with sorted ports of its own, each once.
+// normal returns the rule with a sorted, deduplicated copy of Ports.
 func (r Rule) normal() Rule {
 	r.Ports = slices.Clone(r.Ports)
 	slices.Sort(r.Ports)
@@ -135,7 +133,7 @@ func (r Rule) normal() Rule {
 	return r
 }
 
-// sees reports whether the rule is about such a frame at all.
+// sees reports whether a frame matches the rule's Ports.
 func (r Rule) sees(h header) bool {
 	if len(r.Ports) == 0 {
 		return true
@@ -143,8 +141,8 @@ func (r Rule) sees(h header) bool {
 	return h.tcp && (slices.Contains(r.Ports, int(h.srcPort)) || slices.Contains(r.Ports, int(h.dstPort)))
 }
 
-// writtenRule is Rule as JSON: durations are strings such as "50ms", and what
-// is zero is left out.
+// writtenRule is the JSON form of Rule. Durations are strings such as "50ms", and zero fields
+// are omitted.
 type writtenRule struct {
 	Cut       bool    `json:"cut,omitempty"`
 	Delay     string  `json:"delay,omitempty"`
@@ -156,7 +154,7 @@ type writtenRule struct {
 	Ports     []int   `json:"ports,omitempty"`
 }
 
-// MarshalJSON writes durations as strings and leaves out what is zero.
+// MarshalJSON encodes durations as strings and omits zero fields.
 func (r Rule) MarshalJSON() ([]byte, error) {
 	w := writtenRule{
 		Cut: r.Cut, Loss: r.Loss, Duplicate: r.Duplicate, Reorder: r.Reorder,
@@ -171,8 +169,8 @@ func (r Rule) MarshalJSON() ([]byte, error) {
 	return json.Marshal(w)
 }
 
-// UnmarshalJSON reads what MarshalJSON writes. An unknown key is an error: a
-// fault with a misspelt key would be no fault. The rule is not validated.
+// UnmarshalJSON decodes the output of MarshalJSON. An unknown key is an error, because a
+// misspelt key would silently disable a fault. UnmarshalJSON does not validate the rule.
 func (r *Rule) UnmarshalJSON(data []byte) error {
 	var w writtenRule
 	dec := json.NewDecoder(bytes.NewReader(data))
@@ -202,21 +200,21 @@ func (r *Rule) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-// arrow stands between the two names of a written link.
+// arrow separates the two names in the text form of a link.
 const arrow = "->"
 
-// Link names a directed link by the names of its two ports.
+// Link identifies a directed link by the names of its two ports.
 type Link struct {
 	From, To string
 }
 
-// String is "from->to".
+// String returns "from->to".
 func (l Link) String() string { return l.From + arrow + l.To }
 
-// MarshalText makes a Link a key of a JSON object.
+// MarshalText returns the result of String, so that a Link can be a JSON object key.
 func (l Link) MarshalText() ([]byte, error) { return []byte(l.String()), nil }
 
-// UnmarshalText reads what MarshalText writes.
+// UnmarshalText parses the output of MarshalText.
 func (l *Link) UnmarshalText(text []byte) error {
 	from, to, ok := strings.Cut(string(text), arrow)
 	if !ok {
@@ -252,25 +250,26 @@ func validateName(name string) error {
 	return nil
 }
 
-// Counter is what happened on a directed link since the switch was made, in
-// frames as a wire would carry them (a 64 KiB superframe counts as its
-// segments). A duplicate that arrives counts as a frame of its own.
+// Counter holds the statistics of a directed link since the switch was created. It counts
+// frames as a physical link would carry them, so a 64 KiB superframe counts as its segments. A
+// delivered duplicate counts as a separate frame.
 type Counter struct {
 	Frames int64 `json:"frames"` // passed to the receiving port
-	Bytes  int64 `json:"bytes"`  // of these frames, Ethernet headers included
+	Bytes  int64 `json:"bytes"`  // size of those frames, including Ethernet headers
 
 	Cut     int64 `json:"cut"`     // dropped by Cut
 	Lost    int64 `json:"lost"`    // dropped by Loss
-	Limited int64 `json:"limited"` // dropped because the queue of Rate, or the 32 MiB that a link holds, was full
+	Limited int64 `json:"limited"` // dropped because the Rate queue or the link's 32 MiB buffer was full
 
-	Delayed    int64 `json:"delayed"`    // held for any time, by Delay, Jitter, Rate or Reorder
+	Delayed    int64 `json:"delayed"`    // held by Delay, Jitter, Rate or Reorder
 	Duplicated int64 `json:"duplicated"` // copies made
-	Reordered  int64 `json:"reordered"`  // came out after a frame that had gone in later
+	Reordered  int64 `json:"reordered"`  // delivered after a frame that arrived later
 
-	Refused int64 `json:"refused"` // the receiving port would not take it: removed, down, too long
+	Refused int64 `json:"refused"` // undeliverable: port removed or down, or frame too long
 }
 
-// Hits is how often a fault did something to a frame. At zero, it never bit.
+// Hits returns how many times a fault affected a frame. Zero means that the fault never took
+// effect.
 func (c Counter) Hits() int64 {
 	return c.Cut + c.Lost + c.Limited + c.Delayed + c.Duplicated + c.Reordered
 }

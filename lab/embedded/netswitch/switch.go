@@ -10,35 +10,35 @@ import (
 	"time"
 )
 
-// ErrClosed is returned when a closed switch is asked to change.
+// ErrClosed is returned by attempts to change a closed switch.
 var ErrClosed = errors.New("switch is closed")
 
-// Wire carries the frames of one port. A frame is an Ethernet frame behind a
-// ten-byte virtio-net header (see virtio 1.x, "struct virtio_net_hdr"; all
-// zero means an ordinary frame with nothing left to do). One goroutine reads,
-// several write; Close ends a read that is under way.
+// Wire carries the frames of one port. A frame is an Ethernet frame prefixed with a ten-byte
+// virtio-net header (see virtio 1.x, "struct virtio_net_hdr"). An all-zero header means an
+// ordinary frame with no pending offloads. One goroutine reads, and several may write. Close
+// interrupts a read in progress.
 type Wire interface {
-	// ReadFrame fills buf with one frame and returns its length. An error ends
-	// the port: what passes by itself is retried inside.
+	// ReadFrame reads one frame into buf and returns its length. The switch stops reading the
+	// port after an error, so ReadFrame must retry transient errors itself.
 	ReadFrame(buf []byte) (int, error)
-	// WriteFrame sends one frame and does not keep it.
+	// WriteFrame sends one frame. It must not retain frame.
 	WriteFrame(frame []byte) error
 	Close() error
 }
 
-// Port is where a host is plugged in.
+// Port connects a host to the switch.
 type Port struct {
 	Name string // the name that rules and counters use
-	Wire Wire   // the switch closes it, also when AddPort fails
+	Wire Wire   // closed by the switch, even if AddPort fails
 
-	// IP and MAC are the host's own, where known. A declared MAC need not be
-	// learned; an IP is needed where hosts share one MAC.
+	// IP and MAC are the host's addresses, if known. The switch does not have to learn a
+	// declared MAC. IP is required if hosts share a MAC.
 	IP  netip.Addr
 	MAC net.HardwareAddr
 }
 
-// Switch passes frames between ports, and on every directed link does to them
-// what the link's rule says. Its methods may be called concurrently.
+// Switch forwards frames between ports and applies the rule of each directed link to them. Its
+// methods may be called concurrently.
 type Switch struct {
 	seed int64
 
@@ -48,29 +48,29 @@ type Switch struct {
 	links    map[Link]*link
 	stations map[mac]station
 	owners   map[netip.Addr]*port
-	overruns map[string]uint64 // of ports that are gone
-	ended    []error           // of ports whose wire failed
+	overruns map[string]uint64 // overruns of removed ports
+	ended    []error           // read errors of failed wires
 
-	timers sync.WaitGroup // deliveries that are still to run
+	timers sync.WaitGroup // pending delivery timers
 }
 
-// port is a plugged-in Port.
+// port is a Port that was added to the switch.
 type port struct {
 	Port
 	mac  mac
-	done chan struct{} // closed when nothing reads the wire any more
+	done chan struct{} // closed when the wire's reader has exited
 }
 
-// station is where a MAC lives. Several ports with the same one share it, and
-// it says nothing about where to send.
+// station records the port of a MAC address. If several ports have the same address, the
+// station is marked as shared and is not used for forwarding.
 type station struct {
 	port     *port
 	declared bool
 	shared   bool
 }
 
-// New returns a switch without ports or rules. All its randomness comes from
-// the seed.
+// New returns a switch without ports or rules. The seed determines all of its random
+// decisions.
 func New(seed int64) *Switch {
 	return &Switch{
 		seed:     seed,
@@ -82,9 +82,9 @@ func New(seed int64) *Switch {
 	}
 }
 
-// AddPort plugs a host in; frames flow from here on. The wire belongs to the
-// switch, and is closed when an error is returned: a name or an IP twice, a
-// MAC that is not six bytes, ErrClosed.
+// AddPort connects a host and starts forwarding its frames. The switch takes ownership of the
+// wire, and closes it if AddPort fails. AddPort fails for a duplicate name or IP, for a MAC
+// that is not six bytes long, and with ErrClosed on a closed switch.
 func (s *Switch) AddPort(p Port) error {
 	if p.Wire == nil {
 		return fmt.Errorf("add port %s: it has no Wire", p.Name)
@@ -127,8 +127,8 @@ func (s *Switch) plug(p *port) error {
 	return nil
 }
 
-// RemovePort unplugs a host and closes its wire. Frames that the links from
-// and to it hold are dropped and counted as Refused; rules and counters stay.
+// RemovePort disconnects a host and closes its wire. Frames queued on the links from and to
+// the port are dropped and counted as Refused. Rules and counters are kept.
 func (s *Switch) RemovePort(name string) error {
 	s.mu.Lock()
 	p := s.ports[name]
@@ -156,8 +156,8 @@ func (s *Switch) RemovePort(name string) error {
 	return nil
 }
 
-// chart draws the tables of addresses anew from what the ports declare. What
-// was learned is learned again. It needs the lock.
+// chart rebuilds the address tables from the addresses that the ports declare. Learned
+// addresses are discarded and must be learned again. s.mu must be held.
 func (s *Switch) chart() {
 	clear(s.stations)
 	clear(s.owners)
@@ -172,7 +172,7 @@ func (s *Switch) chart() {
 	}
 }
 
-// link finds a directed link, or makes it. It needs the lock.
+// link returns a directed link, creating it if necessary. s.mu must be held.
 func (s *Switch) link(name Link) *link {
 	k := s.links[name]
 	if k == nil {
@@ -182,9 +182,9 @@ func (s *Switch) link(name Link) *link {
 	return k
 }
 
-// SetRule sets what the directed link does from now on; the zero Rule heals
-// it. When it returns, the new rule has met every frame the link held. The
-// ports need not exist yet.
+// SetRule sets the rule of a directed link. The zero Rule heals the link. When SetRule
+// returns, the new rule has been applied to all frames queued on the link. The ports need not
+// exist yet.
 func (s *Switch) SetRule(from, to string, r Rule) error {
 	name := Link{From: from, To: to}
 	if err := errors.Join(name.validate(), r.Validate()); err != nil {
@@ -214,8 +214,8 @@ func (s *Switch) Rules() map[Link]Rule {
 	return rules
 }
 
-// Counters returns what happened on every link that has seen a frame. It may
-// be asked after Close too.
+// Counters returns the counters of every link that has seen a frame. It may also be called
+// after Close.
 func (s *Switch) Counters() map[Link]Counter {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -228,8 +228,8 @@ func (s *Switch) Counters() map[Link]Counter {
 	return counters
 }
 
-// Overruns returns, for every port that had any, how many frames the kernel
-// dropped because the switch was too slow: losses that no rule asked for.
+// Overruns returns, by port, the number of frames that the kernel dropped because the switch
+// was too slow. No rule requested these losses. Ports without overruns are omitted.
 func (s *Switch) Overruns() map[string]uint64 {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -247,20 +247,19 @@ func (s *Switch) Overruns() map[string]uint64 {
 	return all
 }
 
-// overruns asks a wire that can tell. One that no longer can, because it is
-// closed, has told all.
+// overruns returns a wire's overrun count, or 0 if the wire does not support it. A closed wire
+// returns its last count.
 func overruns(w Wire) uint64 {
 	teller, ok := w.(interface{ Overruns() (uint64, error) })
 	if !ok {
 		return 0
 	}
-	n, _ := teller.Overruns() // the count is good beside an error
+	n, _ := teller.Overruns() // the count is valid even with an error
 	return n
 }
 
-// Close unplugs all hosts and forgets the frames that are held. When it
-// returns, no goroutine of the switch is left. Its error tells of wires that
-// failed on the way. Closing twice is no error.
+// Close removes all ports, discards the queued frames, and waits for the switch's goroutines
+// to exit. The error includes earlier failures of wires. Closing twice is not an error.
 func (s *Switch) Close() error {
 	s.mu.Lock()
 	first := !s.closed
@@ -292,7 +291,7 @@ func (s *Switch) Close() error {
 	return errors.Join(errs...)
 }
 
-// serve reads a port until its wire ends.
+// serve reads and forwards a port's frames until its wire fails or is closed.
 func (s *Switch) serve(p *port) {
 	defer close(p.done)
 	buf := make([]byte, maxFrame+1)
@@ -307,7 +306,7 @@ func (s *Switch) serve(p *port) {
 			}
 			return
 		}
-		if n < offloadLen || n == len(buf) { // no frame, or one that was cut off
+		if n < offloadLen || n == len(buf) { // too short, or truncated
 			continue
 		}
 		frame := buf[:n]
@@ -315,8 +314,8 @@ func (s *Switch) serve(p *port) {
 		if !ok {
 			continue
 		}
-		// Other flags are about what the receiver found; on the way out the
-		// only question is what is left to do.
+		// The other flags describe received frames. Only the pending checksum matters for
+		// sending.
 		frame[offloadFlags] &= needsChecksum
 
 		s.learn(p, h.src)
@@ -327,7 +326,7 @@ func (s *Switch) serve(p *port) {
 	}
 }
 
-// learn takes down where a MAC was seen.
+// learn records the port on which a MAC address was seen.
 func (s *Switch) learn(p *port, src mac) {
 	if src.group() || src == (mac{}) {
 		return
@@ -351,17 +350,17 @@ func (s *Switch) learn(p *port, src mac) {
 	s.stations[src] = station{port: p, shared: elsewhere}
 }
 
-// hop is one way that a frame takes.
+// hop is one destination of a frame, with the link to it.
 type hop struct {
 	link *link
 	to   *port
 }
 
-// route appends the ways of a frame that came in at a port.
+// route appends the destinations of a frame that arrived at port from.
 func (s *Switch) route(hops []hop, from *port, h header) []hop {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	if s.ports[from.Name] != from { // just unplugged
+	if s.ports[from.Name] != from { // the port was just removed
 		return hops
 	}
 	to := func(p *port) []hop {
@@ -378,7 +377,7 @@ func (s *Switch) route(hops []hop, from *port, h header) []hop {
 		if owner := s.owners[h.dstIP]; owner != nil {
 			return to(owner)
 		}
-		if known && !at.shared { // on the side it came from
+		if known && !at.shared { // the destination is behind the source port
 			return hops
 		}
 	}
@@ -388,7 +387,7 @@ func (s *Switch) route(hops []hop, from *port, h header) []hop {
 	return hops
 }
 
-// link is a line with what it takes to run: a lock, a clock and a way out.
+// link adds a lock, a timer and a destination port to a line.
 type link struct {
 	timers *sync.WaitGroup
 
@@ -396,11 +395,11 @@ type link struct {
 	line   *line
 	to     *port
 	timer  *time.Timer
-	wake   time.Time // when the timer fires; zero when there is none
+	wake   time.Time // when the timer fires; zero if there is no timer
 	closed bool
 }
 
-// send passes a frame on, now or later. It does not keep the memory.
+// send forwards a frame, now or later. It does not retain frame.
 func (k *link) send(to *port, frame []byte, h header) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -416,8 +415,8 @@ func (k *link) send(to *port, frame []byte, h header) {
 	k.deliver(now)
 }
 
-// set changes the rule and delivers what is due under the new one. All is done
-// under the lock: after a cut has returned, nothing more comes out.
+// set changes the rule and delivers the frames that are due under the new rule. It holds the
+// lock throughout, so no frame is delivered after a cut has returned.
 func (k *link) set(r Rule) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -429,8 +428,7 @@ func (k *link) set(r Rule) {
 	k.deliver(now)
 }
 
-// deliver writes all that is due and sets the timer for the rest. It needs the
-// lock.
+// deliver writes all frames that are due and sets the timer for the rest. k.mu must be held.
 func (k *link) deliver(now time.Time) {
 	for {
 		f, ok := k.line.pop(now)
@@ -441,7 +439,7 @@ func (k *link) deliver(now time.Time) {
 	}
 	next, ok := k.line.next()
 	if ok && !k.wake.IsZero() && !next.Before(k.wake) {
-		return // the timer that runs is early enough
+		return // the current timer fires early enough
 	}
 	k.stop()
 	if !ok {
@@ -463,8 +461,7 @@ func (k *link) deliver(now time.Time) {
 	})
 }
 
-// stop ends the timer. One that is just firing finds nothing to do. It needs
-// the lock.
+// stop stops the timer. A timer that is already firing finds nothing to do. k.mu must be held.
 func (k *link) stop() {
 	if k.timer != nil && k.timer.Stop() {
 		k.timers.Done()
@@ -472,7 +469,7 @@ func (k *link) stop() {
 	k.timer, k.wake = nil, time.Time{}
 }
 
-// write hands a frame to the port. It needs the lock.
+// write writes a frame to the destination port. k.mu must be held.
 func (k *link) write(frame []byte, h header) {
 	n := wireFrames(frame, h)
 	if err := k.to.Wire.WriteFrame(frame); err != nil {
@@ -483,7 +480,7 @@ func (k *link) write(frame []byte, h header) {
 	k.line.count.Bytes += int64(size(frame))
 }
 
-// drop forgets what is held, because a port is gone.
+// drop discards the queued frames after a port was removed.
 func (k *link) drop() {
 	k.mu.Lock()
 	defer k.mu.Unlock()

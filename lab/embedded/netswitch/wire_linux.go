@@ -10,22 +10,24 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// receiveBuffer is asked for each port, in bytes. The default of some 200 KiB
-// overflows after three superframes.
+// receiveBuffer is the socket buffer size requested for each port, in bytes. The default of
+// about 200 KiB overflows after three superframes.
 const receiveBuffer = 16 << 20
 
-// OpenPort opens a packet socket on an interface of the calling thread's
-// network namespace and returns it as a Wire. The socket stays in that
-// namespace, whichever thread uses it later. While the interface is part of a
-// bridge its frames take both ways: it should be taken off at once. It may be
-// down; it carries frames once it is up. Needs CAP_NET_RAW in the namespace.
+// OpenPort opens a packet socket on an interface in the calling thread's network namespace and
+// returns it as a Wire. The socket stays in that namespace, whichever thread uses it later.
+// OpenPort requires CAP_NET_RAW in the namespace.
+//
+// If the interface is part of a bridge, the caller should remove it from the bridge at once,
+// because both the bridge and the socket get its frames. The interface may be down; it carries
+// frames once it is up.
 func OpenPort(ifname string) (Wire, error) {
 	ifi, err := net.InterfaceByName(ifname)
 	if err != nil {
 		return nil, fmt.Errorf("find interface %s: %w", ifname, err)
 	}
-	// Protocol 0 receives nothing until bind: no frame of another interface
-	// gets in.
+	// With protocol 0 the socket receives nothing until bind, so it gets no frames from other
+	// interfaces.
 	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
 		return nil, fmt.Errorf("open packet socket for %s: %w", ifname, err)
@@ -41,8 +43,8 @@ func setUp(fd, ifindex int) error {
 		name          string
 		option, value int
 	}{
-		// What the lab's kernel or bridge sends to the host does not come from
-		// the host. (The socket's own frames never come back to it.)
+		// Ignore frames that the lab's kernel or bridge sends to the host. (The socket never
+		// receives its own frames.)
 		{"PACKET_IGNORE_OUTGOING", unix.PACKET_IGNORE_OUTGOING, 1},
 		{"PACKET_VNET_HDR", unix.PACKET_VNET_HDR, 1},
 	} {
@@ -50,8 +52,8 @@ func setUp(fd, ifindex int) error {
 			return fmt.Errorf("%s: %w", o.name, err)
 		}
 	}
-	// Older kernels allow the first to real root only; then the system's
-	// maximum has to do, and Overruns tells if it did not.
+	// Older kernels allow SO_RCVBUFFORCE only for real root. Fall back to the system's
+	// maximum; Overruns shows whether that was too small.
 	if unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, receiveBuffer) != nil {
 		if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, receiveBuffer); err != nil {
 			return fmt.Errorf("SO_RCVBUF: %w", err)
@@ -79,9 +81,9 @@ func (p *packetSocket) ReadFrame(buf []byte) (int, error) {
 		case err == nil:
 			return n, nil
 		case errors.Is(err, unix.ENETDOWN):
-			// Told once when the interface goes down; it may come up again.
+			// Reported once when the interface goes down. It may come up again.
 		case errors.Is(err, unix.EINVAL):
-			// A kind of superframe for which there is no virtio-net header.
+			// A type of superframe that a virtio-net header cannot describe.
 		default:
 			return 0, err
 		}
@@ -93,7 +95,7 @@ func (p *packetSocket) WriteFrame(frame []byte) error {
 	return err
 }
 
-// Overruns is how many frames found the socket's buffer full.
+// Overruns returns the number of frames dropped because the socket's buffer was full.
 func (p *packetSocket) Overruns() (uint64, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -111,7 +113,7 @@ func (p *packetSocket) Overruns() (uint64, error) {
 	if statsErr != nil {
 		return p.dropped, fmt.Errorf("read packet statistics: %w", statsErr)
 	}
-	p.dropped += uint64(stats.Drops) // the kernel counts from zero after each look
+	p.dropped += uint64(stats.Drops) // the kernel resets its counter on each read
 	return p.dropped, nil
 }
 

@@ -21,7 +21,7 @@ func Replace(text []byte, mapped func(netip.Addr) (netip.Addr, bool)) []byte {
 	}
 	for _, at := range ipv4.FindAllIndex(text, -1) {
 		a, err := netip.ParseAddr(string(text[at[0]:at[1]]))
-		// A full stop may end a sentence.
+		// A dot after the address may be the end of a sentence.
 		after := beside(at[1]) && (text[at[1]] != '.' || beside(at[1]+1))
 		if err != nil || beside(at[0]-1) || after {
 			continue
