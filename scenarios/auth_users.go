@@ -14,17 +14,17 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// The users of a lab whose cluster is to ask for them, before it does.
+// The users that are created in a lab before authentication is enabled.
 const (
 	rootUser     = "root"
-	rootRole     = "root"     // that may do all
-	deputyUser   = "deputy"   // has that role too
-	loadUser     = "load"     // the clients of the load
+	rootRole     = "root"     // has all permissions
+	deputyUser   = "deputy"   // also has the root role
+	loadUser     = "load"     // the workload's clients
 	postgresUser = "postgres" // Patroni and vip-manager
-	labPassword  = "lab"      // of a lab that is gone in a moment
+	labPassword  = "lab"      // used only in disposable labs
 )
 
-// keeper is what it takes of a client to make users.
+// keeper is the part of an etcd client that creates users and roles.
 type keeper interface {
 	UserAdd(ctx context.Context, name, password string) (*clientv3.AuthUserAddResponse, error)
 	RoleAdd(ctx context.Context, name string) (*clientv3.AuthRoleAddResponse, error)
@@ -32,7 +32,8 @@ type keeper interface {
 	UserGrantRole(ctx context.Context, user, role string) (*clientv3.AuthUserGrantRoleResponse, error)
 }
 
-// usersRows have all who use a cluster be able to log in, before it asks anybody.
+// usersRows returns the rows that give all clients of a cluster credentials before
+// authentication is enabled.
 func usersRows() []row {
 	return []row{
 		{name: "create users", check: func(ctx context.Context, s *stage, _ Outcome) error { return s.usersReady(ctx) }},
@@ -61,9 +62,9 @@ func (s *stage) logIn(load string) {
 	s.env["ETCDCTL_USER"], s.env["ETCDCTL_PASSWORD"] = rootUser, labPassword
 }
 
-// usersReady has all be ready for a cluster that asks for users: operators have
-// root's password, and so has etcdctl on the members, whose environment is to be
-// written anew; the clients of the load are users who may write their keys.
+// usersReady prepares all clients for authentication. It gives root's password to etcdrill and
+// to etcdctl on the members, and removes etcdctl's environment file so that it is written
+// again. It creates users for the workload and for PostgreSQL that may write their own keys.
 func (s *stage) usersReady(ctx context.Context) error {
 	s.logIn(loadUser)
 	for _, h := range s.intended {
@@ -83,7 +84,7 @@ func (s *stage) usersReady(ctx context.Context) error {
 	return nil
 }
 
-// mayWrite makes a user who may read and write the keys below a prefix.
+// mayWrite creates a user that may read and write the keys under a prefix.
 func (s *stage) mayWrite(ctx context.Context, user, prefix string) error {
 	return s.makeUser(ctx, user, user, func(k keeper) error {
 		if _, err := k.RoleAdd(ctx, user); err != nil {
@@ -94,8 +95,8 @@ func (s *stage) mayWrite(ctx context.Context, user, prefix string) error {
 	})
 }
 
-// deputise has operators log in as a user who has root's role, as where root's own
-// password is for emergencies.
+// deputise makes etcdrill log in as a second user with the root role, as at sites that reserve
+// root's password for emergencies.
 func (s *stage) deputise(ctx context.Context) error {
 	if err := s.makeUser(ctx, deputyUser, rootRole, func(keeper) error { return nil }); err != nil {
 		return fmt.Errorf("create a second admin user: %w", err)
@@ -104,7 +105,7 @@ func (s *stage) deputise(ctx context.Context) error {
 	return nil
 }
 
-// makeUser makes a user who has a role, once that is there.
+// makeUser creates a user, calls makeRole, and grants the role to the user.
 func (s *stage) makeUser(ctx context.Context, user, role string, makeRole func(k keeper) error) error {
 	etcd, err := s.rig.member(ctx, s.intended[0])
 	if err != nil {
@@ -125,8 +126,8 @@ func (s *stage) makeUser(ctx context.Context, user, role string, makeRole func(k
 	return err
 }
 
-// asksForUsers inspects that every member refuses whoever does not log in, and
-// asksNobody that every member answers him.
+// asksForUsers checks that every member rejects a request without credentials. asksNobody
+// checks that every member accepts it.
 func asksForUsers() Inspection {
 	return Inspection{"asks-for-users", func(ctx context.Context, s *stage) error { return s.withoutUser(ctx, rpctypes.ErrUserEmpty) }}
 }
@@ -135,7 +136,7 @@ func asksNobody() Inspection {
 	return Inspection{"asks-nobody", func(ctx context.Context, s *stage) error { return s.withoutUser(ctx, nil) }}
 }
 
-// withoutUser asks every member as nobody, and wants this answer.
+// withoutUser sends a request without credentials to every member and expects the error want.
 func (s *stage) withoutUser(ctx context.Context, want error) error {
 	dial, err := s.rig.dialAs(embedded.Client, "", "")
 	if err != nil {

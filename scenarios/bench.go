@@ -17,39 +17,38 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
-// A BenchSpec says what to measure.
+// A BenchSpec configures a benchmark run.
 type BenchSpec struct {
-	Executable string // the etcdrill binary: operators, lab and members
-	Root       string // directory of labs, absolute
-	Out        string // directory that runs are kept in, absolute
-	Seed       int64  // of the first round; the others count on from it
-	Count      int    // how often each is measured; 5 when 0
-	// Lab is the kind of lab, embedded when empty, or container: then Machines is
-	// the directory of labs, Cache that of etcd's binaries, and Path the PATH of
-	// the operators, who need ssh.
+	Executable string // the etcdrill binary, which runs commands, lab and members
+	Root       string // absolute path of the directory of labs
+	Out        string // absolute path of the directory that stores runs
+	Seed       int64  // seed of the first round; incremented for each round
+	Count      int    // number of rounds per benchmark; 0 means 5
+	// Lab is the kind of lab, embedded or container. If it is empty, ChooseLab decides. For a
+	// container lab, Machines is the directory of labs, Cache is the directory of etcd
+	// binaries, and Path is the PATH of the etcdrill processes, which need ssh.
 	Lab                   string
 	Machines, Cache, Path string
-	// Only names the benchmarks to run, as they are called without Benchmark;
-	// empty runs all. Those that are measured in one round come together, on
-	// machines up to the last that is named.
+	// Only lists the benchmarks to run, without the Benchmark prefix. If it is empty, all run.
+	// Benchmarks that share a round run together. On a container lab, the round ends after the
+	// last one that is listed.
 	Only []string
-	// Rate is how many calls a second the clients make all together. With 0 they
-	// call again as soon as they are answered; on machines MachineRate stands
-	// for it.
+	// Rate is the total number of calls per second of all clients. 0 means a closed loop, or
+	// MachineRate on a container lab.
 	Rate float64
-	// Latency is the round-trip time to add between the operator and the hosts of a
-	// container lab. The clients are not delayed.
+	// Latency is the round-trip time to add between etcdrill and the hosts of a container lab.
+	// The clients are not delayed.
 	Latency time.Duration
-	Report  io.Writer // progress and medians; nil for none
+	Report  io.Writer // receives progress and medians; may be nil
 }
 
-// MachineRate is the load of benchmarks on machines, in calls a second. They
-// share this machine's processors with their clients, and where those call as
-// fast as they can, nothing else is measured.
+// MachineRate is the default load of benchmarks on a container lab, in calls per second. The
+// containers share this machine's CPUs with the clients, so unthrottled clients would dominate
+// the measurement.
 const MachineRate = 200
 
-// benchmarks is what is measured, in its order. A round gives one line of each
-// of its benchmarks.
+// benchmarks returns the benchmarks in the order in which they run. A round prints one line
+// for each of its benchmarks.
 func benchmarks() []benchmark {
 	return []benchmark{
 		{[]string{"LabUp"}, labUpRound},
@@ -63,7 +62,7 @@ func benchmarks() []benchmark {
 	}
 }
 
-// A benchmark is measured in rounds.
+// A benchmark is a group of named measurements that one round produces.
 type benchmark struct {
 	names []string
 	round func(ctx context.Context, b *bench) error
@@ -140,21 +139,20 @@ func Bench(ctx context.Context, spec BenchSpec, w io.Writer) error {
 	return b.failed
 }
 
-// ErrNoBenchmark says that a kind of lab has none of the benchmarks that were
-// named.
+// ErrNoBenchmark means that the chosen kind of lab has none of the requested benchmarks.
 var ErrNoBenchmark = errors.New("this kind of lab has no such benchmark")
 
-// bench is a run of benchmarks.
+// bench holds the state of a benchmark run.
 type bench struct {
 	spec   BenchSpec
 	out    io.Writer
-	seed   int64 // of this round
+	seed   int64 // seed of the current round
 	seen   map[string][]result
 	order  []string
-	failed error // of writing
+	failed error // first error writing to out
 }
 
-// A result is one line.
+// A result is one line of benchmark output.
 type result struct {
 	ops     int
 	op      time.Duration
@@ -185,7 +183,7 @@ func (b *bench) line(name string, r result) {
 	b.printf("\n")
 }
 
-// medians prints the median of each measure, for those without benchstat.
+// medians prints the median of each metric, for users without benchstat.
 func (b *bench) medians(w io.Writer) {
 	for _, name := range b.order {
 		var ops []float64
@@ -276,8 +274,8 @@ func throughputRound(ctx context.Context, b *bench) error {
 		{where: "the lab, recorded", dial: dial, endpoints: Endpoints(hosts...), recorded: true},
 		{where: "plain loopback", dial: p.dial, endpoints: p.endpoints},
 	}
-	// In turn, and each is the first of a turn once: so a drift of the machine hits all,
-	// and so does what comes after a rest.
+	// Alternate between the loads, and start each turn with a different one. Drift in the
+	// machine's speed and the effect of an idle period then affect all loads equally.
 	for turn := range loads {
 		for i := range loads {
 			l := &loads[(turn+i)%len(loads)]
@@ -304,8 +302,9 @@ func throughputRound(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// memberRows change the membership of a cluster of three that is always past
-// its HealthInterval, with a quiet window as long as what comes after it.
+// memberRows returns rows that change the membership of a three-member cluster. Each change
+// starts after etcd's HealthInterval has passed, and follows a quiet window about as long as
+// the change.
 func memberRows(context.Context, *stage) ([]row, error) {
 	return []row{
 		{name: "CreateCluster", command: "createCluster"},
@@ -317,8 +316,8 @@ func memberRows(context.Context, *stage) ([]row, error) {
 	}, nil
 }
 
-// play plays rows on the built-in inventory, on a rig that is as given where that
-// matters, and wants a pass.
+// play runs rows on the built-in inventory, and returns an error unless the verdict is pass.
+// It sets the paths, seed and inventory of rig, and uses the other fields as given.
 func (b *bench) play(ctx context.Context, rows func(context.Context, *stage) ([]row, error), rig RigSpec) (Summary, error) {
 	rig.Root, rig.Executable, rig.Seed = b.spec.Root, b.spec.Executable, b.seed
 	rig.Inventory, rig.Spares = BuiltIn()
@@ -333,15 +332,15 @@ func memberRound(ctx context.Context, b *bench) error {
 	}
 	for _, p := range sum.Procedures {
 		if p.Name == p.Command {
-			continue // it only makes room for the next
+			continue // this row only prepares the next one
 		}
 		b.line(p.Name, measured(p))
 	}
 	return nil
 }
 
-// migrateRows move a cluster of three, that is past its HealthInterval and empty
-// but for the load, to three other hosts.
+// migrateRows returns rows that move a three-member cluster to three other hosts. The cluster
+// is past its HealthInterval and holds only the workload's keys.
 func migrateRows(context.Context, *stage) ([]row, error) {
 	return []row{
 		{command: "createCluster"},
@@ -359,15 +358,15 @@ func migrateRound(ctx context.Context, b *bench) error {
 			continue
 		}
 		r := measured(p)
-		r.op = time.Duration(p.Seconds * float64(time.Second)) // the waits are what it is about
+		r.op = time.Duration(p.Seconds * float64(time.Second)) // this benchmark includes the waits
 		r.metrics = append(r.metrics, metric{"times-etcd", p.Seconds / p.ImposedSeconds})
 		b.line(p.Name, r)
 	}
 	return nil
 }
 
-// upgradeBenchRows take the same three members up two minor versions, one by one, as
-// etcd wants it.
+// upgradeBenchRows returns rows that upgrade three members by two minor versions, one version
+// at a time, as etcd requires.
 func upgradeBenchRows(context.Context, *stage) ([]row, error) {
 	return []row{
 		{command: "createCluster"},
@@ -395,7 +394,8 @@ func upgradeRound(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// passed wants a pass: what was measured of anything else is worth nothing.
+// passed returns an error unless the verdict is pass. The measurements of any other run are
+// invalid.
 func (b *bench) passed(sum Summary, err error) error {
 	if err != nil {
 		return err
@@ -406,7 +406,7 @@ func (b *bench) passed(sum Summary, err error) error {
 	return nil
 }
 
-// measured is the line of a procedure.
+// measured returns the benchmark result of a procedure.
 func measured(p Procedure) result {
 	op := cmp.Or(p.FirstWriteSeconds, p.Seconds) - p.Health
 	r := result{ops: 1, op: time.Duration(op * float64(time.Second))}
@@ -436,7 +436,7 @@ func (b *bench) drill() DrillSpec {
 	return DrillSpec{Executable: b.spec.Executable, Root: b.spec.Root, Out: b.spec.Out, Seed: b.seed, Rate: b.spec.Rate}
 }
 
-// drilled is the line of a drill.
+// drilled returns the benchmark result of a drill.
 func drilled(sum Summary) result {
 	worst := 0.0
 	for _, p := range sum.Procedures {

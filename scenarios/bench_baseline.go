@@ -24,16 +24,16 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-// plain is a cluster without a lab: the same members, from the same binary and
-// with the same certificates and files, but on this machine's own loopback. It
-// is what a lab's links are measured against.
+// plain is a cluster without a lab. Its members use the same binary, certificates and files as
+// in a lab, but run on this machine's loopback interface. It is the baseline for measuring a
+// lab's links.
 type plain struct {
 	machines  map[string]*machine.Machine
 	endpoints []string
 	dial      workload.Dial
 }
 
-// startPlain creates a cluster of three below a directory.
+// startPlain creates a three-member cluster under dir.
 func startPlain(ctx context.Context, dir, executable string) (p *plain, err error) {
 	defer func() {
 		if err != nil {
@@ -43,7 +43,7 @@ func startPlain(ctx context.Context, dir, executable string) (p *plain, err erro
 	}()
 	p = &plain{machines: map[string]*machine.Machine{}}
 	hosts := plainHosts()
-	// A member listens for clients on 127.0.0.1 too, so the ports differ.
+	// Each member also listens for clients on 127.0.0.1, so each needs its own port.
 	ports, err := freePorts(len(hosts))
 	if err != nil {
 		return p, err
@@ -91,7 +91,8 @@ func startPlain(ctx context.Context, dir, executable string) (p *plain, err erro
 	return p, err
 }
 
-// plainHosts are three loopback addresses of this process's own, below those of labs.
+// plainHosts returns three loopback addresses that are specific to this process and lower than
+// those of labs.
 func plainHosts() []string {
 	first := net.ParseIP(loopback.Host()).To4()
 	var hosts []string
@@ -101,7 +102,7 @@ func plainHosts() []string {
 	return hosts
 }
 
-// freePorts asks the kernel for ports. All are held until the last is found.
+// freePorts returns n free ports. It keeps each open until it has found all.
 func freePorts(n int) ([]int, error) {
 	var ports []int
 	for range n {
@@ -115,7 +116,7 @@ func freePorts(n int) ([]int, error) {
 	return ports, nil
 }
 
-// close ends the members.
+// close stops the members.
 func (p *plain) close() {
 	for _, m := range p.machines {
 		m.Close()

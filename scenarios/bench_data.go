@@ -13,13 +13,13 @@ import (
 const (
 	benchData   = 1 << 30 // bytes that MigrateData moves
 	dataPrefix  = "/etcdrill/data/"
-	dataValue   = 1 << 20 // bytes; etcd takes 1.5 MiB at most
+	dataValue   = 1 << 20 // bytes; etcd accepts at most 1.5 MiB
 	dataFillers = 4
 )
 
-// migrateDataRound moves a cluster of three with a gibibyte in it, and then copies
-// that three times over the same switch, from member to client: no move to three
-// other hosts can do with less.
+// migrateDataRound migrates a three-member cluster that holds 1 GiB. It then copies the data
+// three times from a member to the client over the same switch. That time is a lower bound for
+// a migration to three other hosts.
 func migrateDataRound(ctx context.Context, b *bench) error {
 	var copying time.Duration
 	var memory *memoryMeter
@@ -53,7 +53,7 @@ func migrateDataRound(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// fillWith writes so many bytes that no two values share.
+// fillWith writes the given number of bytes as distinct random values.
 func (s *stage) fillWith(ctx context.Context, bytes int) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -80,7 +80,7 @@ func (s *stage) fillPart(ctx context.Context, part, values int) error {
 	random := rand.NewChaCha8(seed)
 	value := make([]byte, dataValue)
 	for i := part; i < values; i += dataFillers {
-		_, _ = random.Read(value) // it never fails
+		_, _ = random.Read(value) // never fails
 		if _, err := etcd.Put(ctx, fmt.Sprintf("%s%d", dataPrefix, i), string(value)); err != nil {
 			return fmt.Errorf("fill: %w", err)
 		}
@@ -88,8 +88,9 @@ func (s *stage) fillPart(ctx context.Context, part, values int) error {
 	return nil
 }
 
-// copyOut takes so many snapshots from a member to the client's host, one after the
-// other, keeps none, and tells how long that took. They hold at least so many bytes.
+// copyOut streams the given number of snapshots, one at a time, from a member to the client's
+// host and discards them. It returns the total time. A snapshot smaller than least bytes is an
+// error.
 func (s *stage) copyOut(ctx context.Context, times, least int) (time.Duration, error) {
 	etcd, err := s.rig.member(ctx, s.intended[0])
 	if err != nil {

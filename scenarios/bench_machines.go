@@ -16,7 +16,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// machineBenchmarks are those that are measured on machines, by SSH.
+// machineBenchmarks returns the benchmarks that run on a container lab, over SSH.
 func machineBenchmarks() []benchmark {
 	var names []string
 	for _, r := range machineRows() {
@@ -27,8 +27,8 @@ func machineBenchmarks() []benchmark {
 	return []benchmark{{names, machineRound}}
 }
 
-// machineRows are as memberRows. SPARE is the next spare machine. ReloadRestart is
-// what Pigsty's playbook does to refresh configuration: every member restarts.
+// machineRows is memberRows for a container lab. SPARE stands for the next spare host.
+// ReloadRestart restarts every member, as Pigsty's playbook does to refresh the configuration.
 func machineRows() []row {
 	return []row{
 		{name: "CreateCluster", command: "createCluster"},
@@ -69,7 +69,7 @@ func machineRound(ctx context.Context, b *bench) error {
 	}
 	for i, p := range own {
 		if rows[i].name == "" {
-			continue // it only makes room for the next
+			continue // this row only prepares the next one
 		}
 		r := measured(p.Procedure)
 		opened, run := sshCounts(p.stderr)
@@ -142,7 +142,7 @@ func (b *bench) onMachines(ctx context.Context, rows []row, operator benchOperat
 func machinesFor(content []byte, spares []string) []container.MachineSpec {
 	hosts, err := labHosts(RigSpec{Inventory: content, Group: machinesGroup, Spares: spares})
 	if err != nil {
-		return nil // container.Up says what is wrong with it
+		return nil // container.Up reports the error
 	}
 	var all []container.MachineSpec
 	for _, h := range hosts {
@@ -155,7 +155,7 @@ func machinesFor(content []byte, spares []string) []container.MachineSpec {
 func (m *benchLab) measure(ctx context.Context, rows []row, spares []string, operator benchOperator) ([]timed, error) {
 	s := m.stage
 	var load *workload.Load
-	var first time.Duration // from createCluster's start to a write
+	var first time.Duration // from the start of createCluster to the first write
 	for n, r := range rows {
 		if r.loaded && load == nil {
 			log, err := workload.CreateLog(s.dir.path(historyFile))
@@ -165,7 +165,7 @@ func (m *benchLab) measure(ctx context.Context, rows []row, spares []string, ope
 			if load, err = workload.Start(ctx, workload.Spec{Profile: workload.Profile{Rate: cmp.Or(m.spec.Rate, MachineRate)}, Seed: s.seed, Prefix: loadPrefix, Endpoints: workload.Fixed(Endpoints(s.intended...)...), Dial: m.dial}, log); err != nil {
 				return nil, err
 			}
-			defer func() { _, _ = load.Stop() }() // a second time it has nothing to say
+			defer func() { _, _ = load.Stop() }() // a second Stop has no effect
 		}
 		p, err := m.bench(ctx, n+1, r, &spares, operator)
 		if err != nil {
@@ -250,7 +250,7 @@ func (m *benchLab) bench(ctx context.Context, n int, r row, spares *[]string, op
 	return p, nil
 }
 
-// firstWrite tells how long after a moment a write was acknowledged.
+// firstWrite writes a key and returns the time from since to the acknowledgement.
 func (m *machines) firstWrite(ctx context.Context, since time.Time) (time.Duration, error) {
 	etcd, err := m.dial(ctx, Endpoints(m.stage.intended...)[0])
 	if err != nil {
@@ -263,7 +263,7 @@ func (m *machines) firstWrite(ctx context.Context, since time.Time) (time.Durati
 	return time.Since(since), nil
 }
 
-// lost looks for the acknowledged writes of the load.
+// lost checks that no acknowledged write of the workload was lost.
 func (m *machines) lost(ctx context.Context) error {
 	evidence, err := m.evidence(ctx)
 	if err != nil {
@@ -273,8 +273,8 @@ func (m *machines) lost(ctx context.Context) error {
 	return nil
 }
 
-// sshCounts reads what an operator says of its connections: the most that one
-// host took of each.
+// sshCounts parses the SSH statistics that etcdrill printed. It returns the highest number of
+// connections and the highest number of commands for any one host.
 func sshCounts(said string) (connections, commands int) {
 	for line := range strings.Lines(said) {
 		_, rest, ok := strings.Cut(line, ": connections opened ")

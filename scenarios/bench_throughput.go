@@ -11,8 +11,8 @@ import (
 // A throughput is a rate of acknowledged writes.
 type throughput float64 // puts per second
 
-// measureThroughput puts a load on endpoints for a while. With no reads every
-// acknowledged call is a write. The log is nil for a load in memory.
+// measureThroughput runs a write-only load on endpoints for d, and returns the rate of
+// acknowledged writes. If log is nil, the history is kept only in memory.
 func measureThroughput(ctx context.Context, dial workload.Dial, endpoints []string, prefix string, seed int64, d time.Duration, log *workload.Log) (throughput, error) {
 	load, err := workload.Start(ctx, workload.Spec{Seed: seed, Prefix: prefix, Profile: workload.Profile{Mix: workload.Mix{Put: 1}}, Endpoints: workload.Fixed(endpoints...), Dial: dial}, log)
 	if err != nil {

@@ -1,6 +1,6 @@
 package scenarios
 
-// builtIn is the inventory of the drill, and of a lab for which none was named.
+// builtIn is the inventory of the drill, and the default inventory of a lab.
 const builtIn = `all:
   children:
     etcd:

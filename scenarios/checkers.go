@@ -12,8 +12,8 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
-// judge ends the load and judges what its clients saw and what its cluster
-// holds. Without a load it does nothing.
+// judge stops the workload and runs the checkers on its history and on the cluster's data. It
+// does nothing if there is no workload.
 func (s *stage) judge(ctx context.Context) {
 	if s.load == nil {
 		return
@@ -29,7 +29,8 @@ func (s *stage) judge(ctx context.Context) {
 	}
 	asked := time.Now()
 	evidence, err := s.evidence(ctx)
-	// It asks, and waits for answers: a long log, a compaction, hashes.
+	// Collecting evidence counts as waiting for etcd: for a long event log, a compaction and
+	// hashes.
 	s.summary.Time.Etcd += seconds(time.Since(asked))
 	if err != nil {
 		s.summary.blame(s.causeOf(ctx, Unknown), "%v", err)
@@ -66,7 +67,7 @@ func (s *stage) evidence(ctx context.Context) (check.Evidence, error) {
 	return e, err
 }
 
-// findings takes down what the checkers say of the evidence.
+// findings runs the checkers on the evidence and records their results.
 func (s *stage) findings(ctx context.Context, e check.Evidence, checkers ...check.Checker) {
 	for _, f := range check.Judge(ctx, e, checkers...) {
 		found := Finding{Checker: f.Checker, Verdict: Verdict(f.Verdict)}
@@ -81,8 +82,8 @@ func (s *stage) findings(ctx context.Context, e check.Evidence, checkers ...chec
 	}
 }
 
-// listed checks that the inventory lists who is to be a member, where that is known
-// and operators see to it.
+// listed checks that the inventory lists the intended members. The check is skipped if they
+// are unknown, or if etcdrill does not maintain the inventory.
 func (s *stage) listed(e check.Evidence) {
 	if len(e.Intended) == 0 || s.apart {
 		return
@@ -95,7 +96,7 @@ func (s *stage) listed(e check.Evidence) {
 	s.summary.Checks = append(s.summary.Checks, found)
 }
 
-// operators are those that worked on the stage's cluster.
+// operators returns the etcdrill runs on the stage's cluster.
 func (s *stage) operators() []check.Operator {
 	var all []check.Operator
 	for _, p := range s.played {
@@ -104,7 +105,7 @@ func (s *stage) operators() []check.Operator {
 		}
 		wanted := p.status
 		if slices.Contains(p.statuses, p.outcome.Status) {
-			wanted = p.outcome.Status // one of several
+			wanted = p.outcome.Status // one of several accepted statuses
 		}
 		o := check.Operator{
 			Name: p.title(), Args: p.args, Began: p.outcome.Began, Ended: p.outcome.Ended, Status: p.outcome.Status, Wanted: wanted,
@@ -112,7 +113,7 @@ func (s *stage) operators() []check.Operator {
 			WholeCluster: procedureOf(p.args[0]).wholeCluster, Script: isScript(p.args),
 		}
 		all = append(all, o)
-		for _, other := range p.outcome.Others { // how he was to end is for the strike to say that had him come
+		for _, other := range p.outcome.Others { // the fault that started it checks its exit status
 			all = append(all, check.Operator{
 				Name: strings.Join(other.Args, " ") + ", during " + p.title(), Args: other.Args, Began: other.Began, Ended: other.Ended,
 				Status: other.Status, Wanted: other.Status, Killed: other.Killed, Before: p.before, After: p.before, Records: recordsOf(other.Journal),
@@ -123,18 +124,19 @@ func (s *stage) operators() []check.Operator {
 	return all
 }
 
-// outage is the time without a write, or a read, that is none of a busy machine's any
-// more. It is no measure of speed: where an operator takes the quorum, it stays away.
+// outage is the gap between writes, or between reads, that a busy machine cannot explain. It
+// is not a performance target. It detects a run that breaks the quorum, because the quorum
+// then stays lost.
 const outage = 10 * time.Second
 
-// budget is what an operator may cost the clients, who make so many calls a second, or
-// 0 for as many as they can; nil is no limit.
+// budget returns the longest gaps that the run may cause for the clients, or nil for no limit.
+// rate is the workload's calls per second, or 0 for a closed loop.
 func (p played) budget(rate float64) *check.Budget {
 	b := &check.Budget{WriteGap: outage, ReadGap: outage, QuietFrom: p.quiet.from, QuietTo: p.quiet.to}
-	if rate > 0 { // one call in ten is a read: a slow load has long gaps of its own
+	if rate > 0 { // one call in ten is a read, so a slow load has long read gaps
 		b.ReadGap += time.Duration(100 / rate * float64(time.Second))
 	}
-	if !p.available || !p.loaded || len(p.before) < 3 { // of fewer, none can be restarted without
+	if !p.available || !p.loaded || len(p.before) < 3 { // with fewer than 3, any restart loses quorum
 		return nil
 	}
 	factor := time.Duration(max(procedureOf(p.args[0]).gapFactor, 1))
@@ -142,12 +144,12 @@ func (p played) budget(rate float64) *check.Budget {
 	return b
 }
 
-// recovery is how soon clients write again once nothing keeps them from it: it takes
-// members that start, and an election, on a busy machine.
+// recovery is the time within which clients must write again after the last fault is removed.
+// It allows for member startup and an election on a busy machine.
 const recovery = 3 * outage
 
-// recovering gives faults with the time in which clients had to write again, where they
-// tried for as long and no other fault was felt then.
+// recovering sets RecoverWithin on the healed faults and returns faults. It skips a fault if
+// the workload ended during the recovery time, or if another fault was active during it.
 func recovering(faults []check.Fault, h *workload.History) []check.Fault {
 	if h == nil {
 		return faults
@@ -166,7 +168,7 @@ func recovering(faults []check.Fault, h *workload.History) []check.Fault {
 	return faults
 }
 
-// judgeOperators judges what operators did, when all have ended.
+// judgeOperators runs the checkers on the etcdrill runs, after all have exited.
 func (s *stage) judgeOperators(ctx context.Context) {
 	s.taken.Operators = s.operators()
 	if s.hurt != nil {

@@ -120,7 +120,7 @@ func (c *Cluster) run(ctx context.Context, words []string) (Outcome, error) {
 	if request.Calls[0].Target != args[0] {
 		return Outcome{}, errors.New("help cannot be run here")
 	}
-	args = request.Words // the records of procedures expect the arguments before the flags
+	args = request.Words // procedure descriptions expect arguments before flags
 	if needsPassword(args) && s.rig.Password == "" {
 		s.logIn(rootUser)
 	}

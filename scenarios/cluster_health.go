@@ -14,8 +14,8 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
-// recovered waits until every member that is to be there answers, all agree on a
-// leader, and each hears from a quorum.
+// recovered waits until every intended member responds, all agree on a leader, and each can
+// reach a quorum.
 func (s *stage) recovered(ctx context.Context) error {
 	const within = 60 * time.Second
 	ctx, stop := context.WithTimeout(ctx, within)
@@ -30,7 +30,7 @@ func (s *stage) recovered(ctx context.Context) error {
 		if err == nil {
 			return nil
 		}
-		if ctx.Err() == nil { // else it tells of whoever was being asked when time was up
+		if ctx.Err() == nil { // otherwise err only names the request that the deadline cut short
 			last = err
 		}
 		if pause(ctx, 100*time.Millisecond) != nil {
@@ -39,8 +39,8 @@ func (s *stage) recovered(ctx context.Context) error {
 	}
 }
 
-// well says which members do not answer, do not hear from a quorum, or follow
-// another leader.
+// well returns an error if a member does not respond or cannot reach a quorum, or if the
+// members disagree on the leader.
 func (s *stage) well(ctx context.Context, dial workload.Dial) error {
 	var ill []string
 	leaders := map[uint64]bool{}
@@ -63,7 +63,7 @@ func (s *stage) well(ctx context.Context, dial workload.Dial) error {
 	return nil
 }
 
-// hearsQuorum asks the member on a host for the list that a quorum confirms.
+// hearsQuorum requests a linearizable member list from the member on a host.
 func (s *stage) hearsQuorum(ctx context.Context, dial workload.Dial, name string) error {
 	url, err := s.rig.clientURL(name)
 	if err != nil {
@@ -73,8 +73,8 @@ func (s *stage) hearsQuorum(ctx context.Context, dial workload.Dial, name string
 	return err
 }
 
-// writes tries a write through the member on a host: one that follows a leader
-// may yet send what it is given to the one before.
+// writes tries a write through the member on a host. A member that reports a leader may still
+// forward proposals to the previous leader.
 func (s *stage) writes(ctx context.Context, dial workload.Dial, name, value string) error {
 	ctx, stop := context.WithTimeout(ctx, time.Second)
 	defer stop()
@@ -87,9 +87,9 @@ func (s *stage) writes(ctx context.Context, dial workload.Dial, name, value stri
 	return err
 }
 
-// answering waits until the members on hosts that were healed answer and write
-// again: those that are listed as voters, and whom no strike holds down. Where
-// they do not, what comes next tells.
+// answering waits until the members on healed hosts respond and accept writes again. It skips
+// hosts that are not listed as voters, and hosts in down, which have an active fault. It
+// returns no error on timeout, because the next step reports the problem.
 func (s *stage) answering(ctx context.Context, hosts, down []string) {
 	ctx, stop := context.WithTimeout(ctx, 30*time.Second)
 	defer stop()
@@ -114,8 +114,8 @@ func (s *stage) answering(ctx context.Context, hosts, down []string) {
 	}
 }
 
-// listedVoter asks hosts, until a quorum has confirmed one's answer, whether the
-// member on one of them is a voter.
+// listedVoter reports whether the member on the named host is a voter. It queries hosts until
+// one returns a linearizable member list.
 func (s *stage) listedVoter(ctx context.Context, dial workload.Dial, hosts []string, name string) (bool, error) {
 	peer, err := s.rig.peerURL(name)
 	if err != nil {

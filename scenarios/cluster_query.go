@@ -13,7 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
-// roles asks the members, each on its own, until one of them leads.
+// roles polls each member until one reports that it is the leader.
 func (s *stage) roles(ctx context.Context) (leader string, followers []string, cluster uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
@@ -43,7 +43,7 @@ func (s *stage) roles(ctx context.Context) (leader string, followers []string, c
 	}
 }
 
-// follows asks the member on a host whom it takes for the leader.
+// follows returns the leader ID that the member on a host reports.
 func (s *stage) follows(ctx context.Context, dial workload.Dial, name string) (leader uint64, err error) {
 	r, err := s.status(ctx, dial, name)
 	if err != nil {
@@ -55,7 +55,7 @@ func (s *stage) follows(ctx context.Context, dial workload.Dial, name string) (l
 	return r.Leader, nil
 }
 
-// raftTerm is the newest term that a member is in; 0 where none answers.
+// raftTerm returns the highest raft term of any member, or 0 if none responds.
 func (s *stage) raftTerm(ctx context.Context) (term uint64) {
 	dial, err := s.rig.Dial(embedded.Client)
 	if err != nil {
@@ -85,8 +85,9 @@ func (s *stage) status(ctx context.Context, dial workload.Dial, name string) (*c
 	return statusOf(ctx, dial, url)
 }
 
-// statusOf asks a member. One that takes a second to answer is given more, once:
-// the machine may have others to serve. One at which nobody listens is not.
+// statusOf requests a member's status. After a timeout of one second it retries once with a
+// longer timeout, because the machine may be busy. It does not retry other errors, such as a
+// refused connection.
 func statusOf(ctx context.Context, dial workload.Dial, url string) (r *clientv3.StatusResponse, err error) {
 	ask := func(within time.Duration) (slow bool) {
 		trying, stop := context.WithTimeout(ctx, within)
@@ -104,7 +105,7 @@ func statusOf(ctx context.Context, dial workload.Dial, url string) (r *clientv3.
 	return r, err
 }
 
-// member finds the entry of a host in the list that a quorum confirms.
+// member looks up a host's entry in a linearizable member list.
 func (s *stage) member(ctx context.Context, name string) (*pb.Member, bool, error) {
 	dial, err := s.rig.Dial(embedded.Client)
 	if err != nil {
@@ -144,8 +145,8 @@ func memberList(ctx context.Context, dial workload.Dial, url string) (*clientv3.
 	return etcd.MemberList(ctx)
 }
 
-// answeringMembers are the client URLs of the members that a quorum lists and
-// that answer: those who vote, and the learners.
+// answeringMembers returns the client URLs of the voters that respond, and of all learners,
+// according to a linearizable member list.
 func (s *stage) answeringMembers(ctx context.Context) (voters, learners []string, err error) {
 	dial, err := s.rig.Dial(embedded.Client)
 	if err != nil {

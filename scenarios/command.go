@@ -20,16 +20,18 @@ import (
 // A Command is an etcdrill process on the rig's admin host.
 type Command struct {
 	Args []string          // target, arguments, flags
-	Env  map[string]string // beside what every operator gets
-	Kill *Kill             // how it dies; nil lets it live
-	// Out is the path of its streams without ".out" and ".err", which stay.
+	Env  map[string]string // added to the standard environment
+	Kill *Kill             // when to kill the process; nil for never
+	// Out is the base path of the output files, to which ".out" and ".err" are appended. The
+	// files are kept.
 	Out string
-	// Moments is called at each moment of the run, while the operator waits.
+	// Moments is called at each moment of the run, while the process waits.
 	Moments func(ctx context.Context, o *Held, m Moment)
-	// Fill puts in what the words of whoever comes meanwhile stand for.
+	// Fill replaces the placeholders in the arguments of a second process that runs during
+	// this one.
 	Fill func(ctx context.Context, words []string) ([]string, error)
-	// Inventory is another copy of the rig's inventory, of another admin host;
-	// empty is the rig's own.
+	// Inventory is the path of another admin host's copy of the inventory. If it is empty, the
+	// rig's inventory is used.
 	Inventory string
 }
 
@@ -77,24 +79,24 @@ func (h *Held) Another(ctx context.Context, args []string) (status int, said str
 
 // A Kill says when to send SIGKILL to a Command.
 type Kill struct {
-	// Point is the number of the kill point at which it kills itself. With 0
-	// it is killed from outside, as soon as its journal has a record of this
-	// step in this state.
+	// Point is the number of the kill point at which the process kills itself. If it is 0, the
+	// process is killed from outside as soon as its journal has a record of the given step in
+	// the given state.
 	Point  int
-	Title  string // of the step in the first release; StepID is preferred
+	Title  string // step title of the first release; prefer StepID
 	State  sop.State
 	StepID sop.StepID
 }
 
 // An Outcome is the result of a Command.
 type Outcome struct {
-	Status         int // exit status; 128+9 for one that was killed
+	Status         int // exit status; 128+9 if the process was killed
 	Stdout, Stderr string
-	Journal        []sop.Record // empty for a target that keeps none
+	Journal        []sop.Record // empty if the target writes no journal
 	Began, Ended   time.Time
 	Killed         bool
-	CPU            time.Duration // that the processors worked for it
-	Others         []Other       // who came while it waited, in turn
+	CPU            time.Duration // CPU time used
+	Others         []Other       // processes that ran while it waited, in order
 }
 
 // An Other is a second process that ran during a Command.
@@ -103,11 +105,11 @@ type Other struct {
 	Outcome
 }
 
-// followEvery is the pause between two looks at a journal.
+// followEvery is the interval at which a journal is polled.
 const followEvery = 2 * time.Millisecond
 
-// grace is how long an operator has to stop when its caller gives up: for the
-// change that is on its way, and to say where the run stands.
+// grace returns how long the process has to exit after the caller cancels. It allows the
+// process to finish the change in flight and to report the state of the run.
 func grace() time.Duration { return sop.StandardDeadlines()[sop.Acting] + 2*time.Second }
 
 // ErrNoExecutable reports that a rig has no etcdrill binary.
@@ -184,11 +186,11 @@ func (r *Rig) Command(ctx context.Context, c Command) (Outcome, error) {
 	return o, err
 }
 
-// state is where the operator keeps its journals.
+// state returns the directory in which the process stores its journals.
 func (c Command) state() string { return filepath.Join(filepath.Dir(c.Inventory), ".etcdrill") }
 
-// environment is all that an operator gets: nothing of this process's own, so
-// that a rehearsal does not depend on who runs it.
+// environment returns the complete environment of the process. Nothing is inherited from this
+// process, so that a rehearsal does not depend on the user's environment.
 func (r *Rig) environment(c Command) []string {
 	env := map[string]string{
 		"PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LANG": "C.UTF-8",
@@ -208,8 +210,8 @@ func (r *Rig) environment(c Command) []string {
 	return list
 }
 
-// attend waits for an operator's end, and brings it about where that is asked
-// for.
+// attend waits for the process to exit. It signals the process if c.Kill requires that or ctx
+// ends.
 func (r *Rig) attend(ctx context.Context, p process, c Command, earlier []string) (int, error) {
 	var look <-chan time.Time
 	if c.Kill != nil && c.Kill.Point == 0 {
@@ -240,8 +242,8 @@ func (r *Rig) attend(ctx context.Context, p process, c Command, earlier []string
 	}
 }
 
-// reached reports whether the journal of the run under way has come to where
-// its operator is to die.
+// reached reports whether the journal of the current run has the record at which the process
+// must be killed.
 func (c Command) reached(earlier []string) bool {
 	k := c.Kill
 	step := At{Step: cmp.Or(string(k.StepID), k.Title)}
@@ -266,7 +268,7 @@ func (o *Outcome) read(out string) error {
 	return nil
 }
 
-// runsIn are the journals of the operators' runs, by time.
+// runsIn returns the paths of the journals in a state directory, oldest first.
 func runsIn(state string) []string {
 	all, err := filepath.Glob(filepath.Join(state, "runs", "*", "journal.jsonl"))
 	if err != nil {
@@ -274,12 +276,12 @@ func runsIn(state string) []string {
 	}
 	return slices.DeleteFunc(all, func(name string) bool {
 		info, err := os.Lstat(filepath.Dir(name))
-		return err != nil || !info.IsDir() // latest is a link to one of the others
+		return err != nil || !info.IsDir() // skip latest, a symlink to another run
 	})
 }
 
-// newRunIn is the first that is not among the earlier ones: another operator may
-// have come after it.
+// newRunIn returns the first journal that is not in earlier. Later ones may belong to a second
+// process.
 func newRunIn(state string, earlier []string) (string, bool) {
 	for _, run := range runsIn(state) {
 		if !slices.Contains(earlier, run) {

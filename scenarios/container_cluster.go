@@ -23,20 +23,20 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-// machines are a lab of containers as plays use it: operators who reach it by
-// SSH from this machine, and clients beside them. Its stage has no rig, and
-// keeps the account.
+// machines drives a container lab. The etcdrill processes run on this machine and connect to
+// the lab over SSH. The clients run on this machine too. The stage has no rig and only records
+// the results.
 type machines struct {
 	stage      *stage
 	lab        *container.Lab
 	dial       workload.Dial
-	executable string // the etcdrill binary that operators are
-	path       string // PATH of the operators, who need ssh; empty for the usual directories
+	executable string // the etcdrill binary to run
+	path       string // PATH for etcdrill, which needs ssh; empty for the default
 }
 
-const machinesGroup = "etcd" // group of their inventories
+const machinesGroup = "etcd" // the group in a container lab's inventory
 
-// leader asks the members, each on its own, until one of them leads.
+// leader polls each member until one reports that it is the leader.
 func (m *machines) leader(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
@@ -60,7 +60,7 @@ func (m *machines) leads(ctx context.Context, url string) (bool, error) {
 	return err == nil && r.Leader == r.Header.MemberId, err
 }
 
-// status asks one member about itself.
+// status requests the status of one member.
 func (m *machines) status(ctx context.Context, url string) (*clientv3.StatusResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -72,7 +72,7 @@ func (m *machines) status(ctx context.Context, url string) (*clientv3.StatusResp
 	return etcd.Status(ctx, url)
 }
 
-// evidence is what the checkers go by.
+// evidence collects the input of the checkers.
 func (m *machines) evidence(ctx context.Context) (check.Evidence, error) {
 	s := m.stage
 	q := check.Query{Dial: m.dial, History: s.history, Log: true, Hash: true, Endpoints: Endpoints(s.intended...)}
@@ -89,10 +89,10 @@ func (m *machines) pki() pki.Dir {
 	return pki.Dir(filepath.Join(filepath.Dir(m.lab.Info().Inventory), "files", "pki"))
 }
 
-// operate runs an operator to its end, as a process of its own that reaches the
-// machines by SSH. Once a step of the title after is done, he is interrupted, as by
-// Ctrl-C; with none he is left in peace. The error is about its surroundings; how
-// it ended is the outcome's.
+// operate runs an etcdrill process that connects to the lab over SSH, and waits for it to
+// exit. If after is not empty, the process is interrupted, as by Ctrl-C, when a step with that
+// title is done. The error is an infrastructure error. The outcome says how the process
+// exited.
 func (m *machines) operate(ctx context.Context, name string, args []string, after string) (o Outcome, err error) {
 	inventory := m.lab.Info().Inventory
 	home := filepath.Dir(inventory)
@@ -100,7 +100,7 @@ func (m *machines) operate(ctx context.Context, name string, args []string, afte
 	out := m.stage.dir.path("operators", portableName(name))
 	cmd := exec.CommandContext(ctx, m.executable, args...)
 	cmd.Dir = home
-	// All that an operator gets: nothing of this process's own.
+	// This is the complete environment. Nothing is inherited from this process.
 	cmd.Env = []string{
 		"PATH=" + cmp.Or(m.path, "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"), "LANG=C.UTF-8", "HOME=" + home,
 		"INVENTORY=" + inventory, "CLUSTER=" + machinesGroup, "ETCDRILL_CALLED=etcdrill",
@@ -121,7 +121,7 @@ func (m *machines) operate(ctx context.Context, name string, args []string, afte
 		watching.Go(func() {
 			for pause(attending, followEvery) == nil {
 				if watched.reached(earlier) {
-					_ = cmd.Process.Signal(os.Interrupt) // how it ended tells whether it was heard
+					_ = cmd.Process.Signal(os.Interrupt) // the exit status shows whether the signal arrived
 					return
 				}
 			}
@@ -149,8 +149,8 @@ func (m *machines) operate(ctx context.Context, name string, args []string, afte
 	return o, nil
 }
 
-// keepLogs keeps what the services of every machine said. A machine that does
-// not tell is named in its place.
+// keepLogs saves the service logs of every host. If a host's logs cannot be read, the error is
+// written to its log file.
 func (m *machines) keepLogs(ctx context.Context) {
 	for _, one := range m.lab.Machines() {
 		var b bytes.Buffer

@@ -10,7 +10,7 @@ import (
 // failed, was inconclusive, or was never triggered.
 type Coverage struct {
 	cells map[coverageKey]*coverageCell
-	steps map[string]map[string]bool // by procedure: those that were seen at all
+	steps map[string]map[string]bool // the steps that ran, by procedure
 }
 
 type coverageKey struct{ procedure, step, band, fault, role string }
@@ -35,7 +35,7 @@ func (c *Coverage) add(r Result) {
 			cell.red++
 		case s.Verdict == Skipped && r.Verdict != Infra:
 			cell.never++
-		default: // the lab may have failed before it could strike
+		default: // the lab may have failed before the fault was injected
 			cell.unknown++
 		}
 	}
@@ -91,7 +91,7 @@ func some(n int) string {
 	return fmt.Sprint(n)
 }
 
-// table aligns columns.
+// table formats rows with aligned columns.
 func table(rows [][]string) string {
 	var width []int
 	for _, r := range rows {

@@ -18,21 +18,21 @@ import (
 
 // A DrillSpec says how to run the drill.
 type DrillSpec struct {
-	Executable string    // the etcdrill binary: operators, lab and members
-	Root       string    // directory of labs, absolute
-	Out        string    // directory that .etcdrill/runs is made in, absolute
-	Seed       int64     // of the load and the lab
-	Rate       float64   // calls a second of all clients together; 0 is as fast as they are answered
-	Report     io.Writer // progress, and the report at the end; nil for none
+	Executable string    // the etcdrill binary, which runs commands, lab and members
+	Root       string    // absolute path of the directory of labs
+	Out        string    // absolute path of the directory for .etcdrill/runs
+	Seed       int64     // seed of the workload and the lab
+	Rate       float64   // total calls per second; 0 for a closed loop
+	Report     io.Writer // receives progress and the final report; may be nil
 	// Lab is the kind of lab, as ChooseLab takes it. A container lab also needs Machines.
 	Lab      string
 	Machines MachineSpec
 }
 
-// drill is the standard drill, as a table of contents.
+// drill returns the rows of the standard drill.
 func drill() []row {
 	const refused = 3
-	const blink = 300 * time.Millisecond // as long as it takes
+	const blink = 300 * time.Millisecond // about as long as these commands take
 	dies := &Kill{StepID: sop.StepStart, State: sop.Answered}
 	rows := []row{
 		{command: "createCluster"},
@@ -64,8 +64,8 @@ func drill() []row {
 	return rows
 }
 
-// quietBeforeEach is how long the load of a drill or rehearsal runs alone
-// before each procedure.
+// quietBeforeEach is the length of the quiet window before each procedure of a drill or
+// rehearsal, in which only the workload runs.
 const quietBeforeEach = 1500 * time.Millisecond
 
 // Drill runs the standard drill: the procedures of a cluster's life, on the built-in
@@ -94,28 +94,27 @@ func Drill(ctx context.Context, spec DrillSpec) (Summary, error) {
 	}.performOn(ctx, kind, spec.Machines)
 }
 
-// A show is what a drill, a rehearsal and a benchmark have in common.
+// A show holds the settings that drills, rehearsals and benchmarks have in common.
 type show struct {
 	name    string
 	about   string // a description for the report; may be empty
 	rerun   string // the command that reproduces it
-	seed    int64  // as -seed takes it; lab and load go by the rig's
+	seed    int64  // the value of -seed; lab and workload use rig.Seed
 	out     string
 	report  io.Writer
 	quiet   time.Duration
-	profile workload.Profile // of the load
+	profile workload.Profile // the workload's profile
 	rig     RigSpec
 	unknown []string
 	rows    func(ctx context.Context, s *stage) ([]row, error)
-	// ended is called once all rows were played and judged, while there is a
-	// lab; nil where nothing is left to do.
+	// ended, if not nil, is called after all rows have been run and checked, while the lab is
+	// still up.
 	ended func(ctx context.Context, s *stage)
-	// expect tells what to expect of production, once all is accounted for; nil
-	// where nobody asked.
+	// expect, if not nil, derives from the final results what to expect in production.
 	expect func(sum Summary) []string
 }
 
-// perform builds the rig, plays the rows, judges, and keeps what was seen.
+// perform builds the rig, runs the rows and the checkers, and saves the results.
 func perform(ctx context.Context, sh show) (Summary, error) {
 	if sh.report == nil {
 		sh.report = io.Discard
@@ -148,7 +147,7 @@ func perform(ctx context.Context, sh show) (Summary, error) {
 		sum.Expect = sh.expect(sum)
 	}
 	sum.Seconds = seconds(time.Since(began))
-	// What no operator spent is the play's own.
+	// Time that is not attributed to any etcdrill run counts as the drill's own.
 	sum.Time.Own += max(sum.Seconds-sum.Time.total(), 0)
 	if err := sum.write(); failed == nil {
 		failed = err
@@ -165,7 +164,7 @@ func perform(ctx context.Context, sh show) (Summary, error) {
 	return sum, failed
 }
 
-// onStage is perform while there is a lab.
+// onStage is the part of perform during which the lab is up.
 func (s *stage) onStage(ctx context.Context, sh show) error {
 	s.tell("starting the lab")
 	rig, err := Build(ctx, sh.rig)
@@ -193,8 +192,8 @@ func (s *stage) onStage(ctx context.Context, sh show) error {
 	return s.dir.members(context.WithoutCancel(ctx), rig)
 }
 
-// evaluates checks that a shell takes what clientEnv prints, and that it names
-// the members.
+// evaluates checks that a shell can evaluate the output of clientEnv, and that the output
+// lists the members' endpoints.
 func evaluates(ctx context.Context, s *stage, o Outcome) error {
 	env, err := config.ParseClientEnv([]byte(o.Stdout))
 	if err != nil {
@@ -221,7 +220,7 @@ func evaluates(ctx context.Context, s *stage, o Outcome) error {
 	return nil
 }
 
-// verifies checks the snapshot's file anew.
+// verifies verifies the snapshot file again, and checks that it contains keys.
 func verifies(_ context.Context, s *stage, _ Outcome) error {
 	saved, err := sop.VerifySnapshot(filepath.Join(string(s.dir), "snapshot.db"))
 	if err == nil && saved.Keys == 0 {

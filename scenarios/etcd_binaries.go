@@ -29,9 +29,8 @@ func Etcds(ctx context.Context, cache string, log io.Writer, versions ...string)
 	return all, nil
 }
 
-// withPoints puts an etcd with gofail points in the place of the one that is
-// linked in, whose code is as it was written. It is built as those of other
-// versions are.
+// withPoints returns a copy of versions in which a binary with gofail points replaces the
+// built-in etcd, which has none. The binary is built like those of other versions.
 func withPoints(ctx context.Context, cache string, versions map[string]string) (map[string]string, error) {
 	dir, err := image.EtcdWithPoints(ctx, cache, machine.EmbeddedVersion(), runtime.GOARCH, nil)
 	if err != nil {

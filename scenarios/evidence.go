@@ -19,10 +19,10 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// runSchema is the version of the form in which runs are kept.
+// runSchema is the version of the run directory format.
 const runSchema = 1
 
-// The files of a run that a judge needs; see runDir.
+// The files of a run that the checkers need. See runDir.
 const (
 	runFile      = "run.json"
 	summaryFile  = "summary.json"
@@ -32,8 +32,8 @@ const (
 	journalFile  = "journal.jsonl"
 )
 
-// A runHead is run.json, which is there from the start: it tells a run that was
-// cut off from what is none.
+// A runHead is the content of run.json. The file is written first, so it distinguishes an
+// interrupted run from a directory that is not a run.
 type runHead struct {
 	Schema int       `json:"etcdrill_run"`
 	Name   string    `json:"name"`
@@ -41,13 +41,13 @@ type runHead struct {
 	Began  time.Time `json:"began"`
 }
 
-// keptEvidence is evidence.json: what the judges of a run had before them, but
-// for what stands in files of its own.
+// keptEvidence is the content of evidence.json: the input of the checkers, except for the
+// parts that are stored in separate files.
 type keptEvidence struct {
 	Schema int `json:"etcdrill_evidence"`
-	// Files are the SHA-256 sums of the files that belong to it.
+	// Files holds the SHA-256 sums of those files, by name.
 	Files map[string]string `json:"files"`
-	// Journal is how many lines of the journal each operator has written.
+	// Journal holds the number of journal lines that each etcdrill run wrote.
 	Journal []int `json:"journal"`
 	check.Evidence
 }
@@ -62,7 +62,7 @@ func writeJSON(path string, v any) error {
 	if err != nil {
 		return fmt.Errorf("write %s: %w", filepath.Base(path), err)
 	}
-	// Whole or not at all: half a file would be taken for the end of a run.
+	// Write atomically, because a partial file would be mistaken for the end of a run.
 	if err := os.WriteFile(path+".new", append(b, '\n'), 0o644); err != nil {
 		return fmt.Errorf("write %s: %w", filepath.Base(path), err)
 	}
@@ -72,7 +72,7 @@ func writeJSON(path string, v any) error {
 	return nil
 }
 
-// keep writes evidence.json and what belongs to it, once the summary stands.
+// keep writes evidence.json and the event log. The summary must already be written.
 func (d runDir) keep(e check.Evidence) error {
 	k := keptEvidence{Schema: runSchema, Files: map[string]string{}, Evidence: e}
 	for _, o := range e.Operators {
@@ -114,10 +114,10 @@ func (d runDir) sum(name string) (string, error) {
 }
 
 var (
-	// ErrNoRun says that a directory holds no run that can be judged.
+	// ErrNoRun means that a directory does not contain a run that can be checked.
 	ErrNoRun = errors.New("not a run directory")
-	// ErrDamaged says that a run is not as it was when it ended, or ends too
-	// early: nobody can tell how it went.
+	// ErrDamaged means that a run directory was changed after the run ended, or is truncated.
+	// The result of the run cannot be determined.
 	ErrDamaged = errors.New("the run directory is damaged")
 )
 
@@ -170,7 +170,8 @@ func (d runDir) check(ctx context.Context) (_ Summary, e check.Evidence, _ error
 	return again(ctx, was, e), e, nil
 }
 
-// isRun says what else than a run is there, and where one is to be had.
+// isRun returns nil if d is a run directory. Otherwise the error says what d is and where to
+// find runs.
 func (d runDir) isRun() error {
 	const runs = "run directories are in .etcdrill/runs"
 	lacks := func(name string) bool {
@@ -190,7 +191,7 @@ func (d runDir) isRun() error {
 	return fmt.Errorf("there is no %s in it; %s", runFile, runs)
 }
 
-// read reads a file of JSON.
+// read decodes a JSON file of the run into v.
 func (d runDir) read(name string, v any) error {
 	b, err := os.ReadFile(d.path(name))
 	if err != nil {
@@ -202,7 +203,7 @@ func (d runDir) read(name string, v any) error {
 	return nil
 }
 
-// unchanged sees that all files of the run are there, and as they were.
+// unchanged checks that all files of the run exist and match their checksums.
 func (d runDir) unchanged(files map[string]string) error {
 	if files[summaryFile] == "" {
 		return fmt.Errorf("check %s: %w: %s does not list %s", d, ErrDamaged, evidenceFile, summaryFile)
@@ -222,12 +223,12 @@ func (d runDir) unchanged(files map[string]string) error {
 	return nil
 }
 
-// evidence puts the evidence together again.
+// evidence reassembles the evidence from the files of the run.
 func (d runDir) evidence(kept keptEvidence) (check.Evidence, error) {
 	e := kept.Evidence
 	has := func(name string) bool { return kept.Files[name] != "" }
 	damaged := func(err error) error {
-		if errors.Is(err, workload.ErrForeign) { // of another schema, since it is as it was
+		if errors.Is(err, workload.ErrForeign) { // the checksum matched, so the file has another schema
 			return fmt.Errorf("check %s: %w: %w", d, ErrNoRun, err)
 		}
 		return fmt.Errorf("check %s: %w: %w", d, ErrDamaged, err)
@@ -237,8 +238,8 @@ func (d runDir) evidence(kept keptEvidence) (check.Evidence, error) {
 		if e.History, err = workload.ReadHistory(d.path(historyFile)); err != nil && !errors.Is(err, workload.ErrTruncated) {
 			return e, damaged(err)
 		}
-		// One that was truncated when the run ended is evidence too: the sum is
-		// right.
+		// A truncated history is still evidence. Its checksum matched, so it was already
+		// truncated when the run ended.
 	}
 	if has(eventsFile) {
 		if e.Log, err = check.ReadLog(d.path(eventsFile)); err != nil {
@@ -261,13 +262,13 @@ func (d runDir) evidence(kept keptEvidence) (check.Evidence, error) {
 		e.Operators[i].Records = recordsOf(journal[:n])
 		journal = journal[n:]
 	}
-	if len(journal) > 0 && len(e.Operators) > 0 { // without any, it was interrupted before they were judged
+	if len(journal) > 0 && len(e.Operators) > 0 { // no operators: interrupted before the runs were checked
 		return e, damaged(fmt.Errorf("%s has %d records that belong to no run", journalFile, len(journal)))
 	}
 	return e, nil
 }
 
-// again is the summary with the checkers' findings made anew.
+// again runs the checkers again and returns the summary with their new findings.
 func again(ctx context.Context, was Summary, e check.Evidence) Summary {
 	now := was
 	now.Verdict, now.Reasons, now.Blamed, now.Checks = Pass, nil, nil, nil
@@ -280,7 +281,7 @@ func again(ctx context.Context, was Summary, e check.Evidence) Summary {
 	anew := func(name string) bool {
 		return slices.ContainsFunc(checkers, func(c check.Checker) bool { return c.Name == name })
 	}
-	// What is not for checkers to say stands as it was.
+	// Keep the findings that do not come from these checkers.
 	for _, b := range was.Blamed {
 		if !anew(b.Checker) {
 			now.blamed(b)
@@ -308,8 +309,8 @@ func again(ctx context.Context, was Summary, e check.Evidence) Summary {
 	return now
 }
 
-// checkCutOff judges what there is of a run that was cut off: a history may
-// show that a promise was broken, and cannot show that all were kept.
+// checkCutOff checks what remains of an interrupted run. Its history can show a violation, but
+// cannot establish a pass.
 func (d runDir) checkCutOff(ctx context.Context, head runHead) (_ Summary, e check.Evidence, _ error) {
 	sum := Summary{Verdict: Pass, Seed: head.Seed, Name: head.Name, Began: head.Began, Procedures: []Procedure{}, Checks: []Finding{}, Unknown: []string{}, Dir: string(d)}
 	sum.blame(Unknown, "the run was interrupted before its evidence was collected")

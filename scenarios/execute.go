@@ -17,85 +17,85 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// A row is one line of a play: an operator and what is to become of it.
+// A row is one command of a drill, rehearsal or scenario, with its expected result.
 type row struct {
-	name string // in the report; empty is the command
-	// command is what the operator types. LEADER, FOLLOWER, LEFT (the host whose
-	// member was removed last), CLUSTERID, CONSENT and DIR stand for what they are
-	// at that moment. With no command the load runs alone for as long as quiet says.
+	name string // name in the report; defaults to the command
+	// command is the etcdrill command line. The placeholders LEADER, FOLLOWER, LEFT (the host
+	// whose member was removed last), CLUSTERID, CONSENT and DIR are replaced when the row
+	// runs. If there is no command, only the workload runs, for the duration quiet.
 	command string
-	args    []string        // instead of command, where words may hold spaces
-	say     func() []string // instead of both, where it is known only then
-	loaded  bool            // the load runs, and is started where it does not
-	// status is the exit status that is wanted, says what is to be found in
-	// what the operator says.
+	args    []string        // overrides command; arguments may contain spaces
+	say     func() []string // overrides both; evaluated when the row runs
+	loaded  bool            // run under load; starts the workload if needed
+	// status is the expected exit status. says is text that the output must contain.
 	status int
 	says   string
-	// mayRefuse says that a refusal breaks no promise here: it is one that
-	// production would see too.
+	// mayRefuse means that a refusal is not a violation, because it would also happen in
+	// production.
 	mayRefuse bool
-	// untouched wants every byte on every host to be as it was.
+	// untouched requires that no file on any host changes.
 	untouched bool
-	kill      *Kill // how the operator is to die
-	// settled lets etcd's HealthInterval pass first, since its last change.
+	kill      *Kill // when to kill the process
+	// settled delays the row until etcd's HealthInterval has passed since the last change.
 	settled bool
-	quiet   time.Duration // of the load alone before it, instead of the play's
-	// moments is called at each moment of the operator, while it waits.
+	quiet   time.Duration // quiet window before the row; overrides the stage's
+	// moments is called at each moment of the run, while the process waits.
 	moments func(ctx context.Context, o *Held, m Moment)
-	// statuses are the exit statuses that are taken, instead of status.
+	// statuses lists the accepted exit statuses. It overrides status.
 	statuses []int
-	dies     bool // a strike kills the operator
-	mayDie   bool // or may
-	// begin is done before the operator sets out, once all stands ready; end
-	// when it has ended.
+	dies     bool // a fault kills the process
+	mayDie   bool // a fault may kill the process
+	// begin is called just before the process starts, after all other preparation. end is
+	// called after the process exits.
 	begin, end func(ctx context.Context, args []string) error
-	inventory  string // of another admin host
-	// audited looks at every byte before and after, and leaves it to the checkers
-	// to say what may differ.
+	inventory  string // another admin host's inventory
+	// audited compares all files before and after the row. The checkers decide which
+	// differences are allowed.
 	audited bool
-	// available says that clients are not to be without a write for long because of
-	// it, where nothing else keeps them from it; see budget.
+	// available means that the row must not cause a long write gap, unless something else
+	// prevents writes. See budget.
 	available bool
-	main      bool // the play is about it, so that the report tells its steps
-	// goals gives what has to be so if the operator ends with status 0.
+	main      bool // the command under test; the report lists its steps
+	// goals returns the conditions that must hold if the process exits with status 0.
 	goals func(args []string) []goal
-	// unless leaves the row out if it reports true when the row's turn comes.
+	// unless, if it returns true when the row is reached, causes the row to be skipped.
 	unless func() bool
-	// check looks closer at what came of it.
+	// check runs additional checks on the outcome.
 	check func(ctx context.Context, s *stage, o Outcome) error
 }
 
-// A stage is a rig that rows are played on, the load on its cluster, and what
-// was seen.
+// A stage holds a rig on which rows run, the workload on its cluster, and the results.
 type stage struct {
 	rig     *Rig
 	dir     runDir
 	summary *Summary
 	seed    int64
-	tell    func(format string, args ...any) // progress
-	// quiet is how long the load runs alone before each procedure.
+	tell    func(format string, args ...any) // prints progress
+	// quiet is the length of the quiet window before each procedure, in which only the
+	// workload runs.
 	quiet time.Duration
-	// intended are the hosts that are to be members now.
+	// intended lists the hosts that are currently expected to be members.
 	intended []string
-	// midway is set when an operator who changes members stopped before his goal, until
-	// one has come to it.
+	// midway is set when a run that changes the membership stops before its goal. It is
+	// cleared when such a run succeeds.
 	midway bool
 	// halfway is set when a scenario ends in that state on purpose.
 	halfway bool
-	// apart is set when the inventory need not list the members: it did not before
-	// anybody worked on them, or an operator was to leave it alone.
+	// apart is set when the inventory need not list the members: either it did not list them
+	// initially, or a run was not expected to edit it.
 	apart bool
 	left  []string // hosts whose member was removed
-	term  uint64   // the raft term in which the main operator began; 0 where nobody said
-	// hurt tells what faults there were; nil for none.
+	term  uint64   // raft term at the start of the main run; 0 if unknown
+	// hurt, if not nil, returns the faults that were injected.
 	hurt func() []check.Fault
-	// unreachable returns the hosts that faults kept from the admin host in a window; nil for none.
+	// unreachable, if not nil, returns the hosts that faults made unreachable from the admin
+	// host during a window.
 	unreachable func(w window) []string
-	// env is what operators get beside what every operator gets.
+	// env is added to the standard environment of each etcdrill process.
 	env     map[string]string
-	profile workload.Profile // of the load
-	// user is who the load's clients are, with the password of all; empty for
-	// nobody.
+	profile workload.Profile // the workload's profile
+	// user is the etcd user of the workload's clients, with the lab's shared password. If it
+	// is empty, they do not log in.
 	user     string
 	script   scriptSettings
 	userPath string // see PlaySpec
@@ -103,40 +103,39 @@ type stage struct {
 	load    *workload.Load
 	history *workload.History
 	lost    []workload.Op
-	taken   check.Evidence // when the load had ended
+	taken   check.Evidence // collected after the workload stopped
 	played  []played
-	changed time.Time // when a member was last changed
+	changed time.Time // time of the last change to a member
 
-	// acked are the writes of strikes that were acknowledged.
+	// acked lists the acknowledged writes that faults made.
 	acked []ackedWrite
 
-	// marked is what was written last before the cluster was taken down, and is to be
-	// found again in what was set aside; empty where nothing could be written.
+	// marked is the marker that was written last before the cluster was destroyed. It must be
+	// found in the data that was set aside. It is empty if the write failed.
 	marked string
 
-	prints  map[string]string // the last look at every byte, and when it began
+	prints  map[string]string // the last fingerprint; printed is its start time
 	printed time.Time
 }
 
-// played is a row that was played.
+// played is a row that has run, with its result.
 type played struct {
 	row
 	args    []string
 	out     string
 	outcome Outcome
-	quiet   window // before it, with the load alone
+	quiet   window // the quiet window before the row
 	verdict Verdict
 	reason  string
-	other   Spent // of the time around it
+	other   Spent // time spent before and after the process
 
-	before, after []string // who was to be a member
-	unreachable   []string // hosts that a fault kept from the operator
+	before, after []string // expected members
+	unreachable   []string // hosts that a fault made unreachable for the process
 	audit         *check.Audit
-	events        []stepWindow // of the cluster, while a script ran
+	events        []stepWindow // cluster events while a script ran
 }
 
-// play plays rows in turn. After the first that does not pass, the others are
-// skipped.
+// play runs rows in order. It skips all rows after the first that does not pass.
 func (s *stage) play(ctx context.Context, rows []row) {
 	for i, r := range rows {
 		if r.unless != nil && r.unless() {
@@ -168,8 +167,8 @@ func (s *stage) play(ctx context.Context, rows []row) {
 	}
 }
 
-// causeOf is the verdict of a failure: nobody can tell where it was the
-// interruption.
+// causeOf returns v as the verdict for a failure. If ctx has ended it returns Unknown, because
+// the interruption may be the cause.
 func (s *stage) causeOf(ctx context.Context, v Verdict) Verdict {
 	if ctx.Err() != nil {
 		return Unknown
@@ -177,12 +176,12 @@ func (s *stage) causeOf(ctx context.Context, v Verdict) Verdict {
 	return v
 }
 
-// errLab says that whoever was to look at something could not, since the lab or his own
-// tools failed him.
+// errLab means that a check could not be made, because the lab or the check's own tools
+// failed.
 var errLab = errors.New("the lab failed")
 
-// verdictOn is the verdict of what somebody came back with who looked whether all is
-// well: a promise was broken, unless he could not look.
+// verdictOn returns the verdict for the error of a check. It is a violation, unless the check
+// could not be made.
 func (s *stage) verdictOn(ctx context.Context, err error) Verdict {
 	failed := errors.Is(err, errLab) || errors.Is(err, host.ErrUnreachable) || errors.Is(err, context.DeadlineExceeded)
 	if failed && !errors.Is(err, fault.ErrBroken) || s.gone(ctx) {
@@ -191,7 +190,7 @@ func (s *stage) verdictOn(ctx context.Context, err error) Verdict {
 	return s.causeOf(ctx, Violation)
 }
 
-// gone says whether the lab itself is: none of its hosts can be looked at.
+// gone reports whether the lab is down, that is, all its hosts are unreachable.
 func (s *stage) gone(ctx context.Context) bool {
 	return !slices.ContainsFunc(s.rig.ground.Hosts(), func(name string) bool {
 		_, err := s.rig.ground.Host(name).Look(ctx, host.Question{})
@@ -209,7 +208,7 @@ func (r row) title() string {
 	return strings.Join(r.args, " ")
 }
 
-// perform plays one row.
+// perform runs one row.
 func (s *stage) perform(ctx context.Context, n int, r row) played {
 	p := played{row: r, verdict: Pass}
 	end := func(v Verdict, format string, args ...any) played {
@@ -230,7 +229,7 @@ func (s *stage) perform(ctx context.Context, n int, r row) played {
 		}
 		p.other.Quiet = seconds(time.Since(began))
 		quiet.to = time.Now()
-		p.quiet = quiet // etcd's HealthInterval included: the load ran alone then too
+		p.quiet = quiet // includes the HealthInterval, when only the workload ran too
 	}
 	words := r.args
 	if words == nil {
@@ -275,7 +274,7 @@ func (s *stage) perform(ctx context.Context, n int, r row) played {
 	default:
 		p.outcome, err = s.operator(ctx, &p)
 	}
-	// Of one who was asked several times the last counts, as in the evidence.
+	// If the command was run several times, save only the last run, as the evidence does.
 	err = errors.Join(err, s.dir.journal(p.outcome.Journal))
 	for _, o := range p.outcome.Others {
 		err = errors.Join(err, s.dir.journal(o.Journal))
@@ -293,7 +292,7 @@ func (s *stage) perform(ctx context.Context, n int, r row) played {
 	if r.end != nil {
 		if ended := r.end(ctx, args); ended != nil && err == nil {
 			v := s.causeOf(ctx, strikeVerdict(ended))
-			if p.verdict != Pass { // how the operator ended stands
+			if p.verdict != Pass { // keep the verdict on how the process exited
 				s.summary.blame(v, "%s: %v", r.title(), ended)
 				return p
 			}
@@ -319,15 +318,15 @@ func (s *stage) perform(ctx context.Context, n int, r row) played {
 	return p
 }
 
-// settledSlack covers the time from the start of a process to its connections.
+// settledSlack allows for the time that a started process needs to establish its connections.
 const settledSlack = 500 * time.Millisecond
 
-// operator runs a row's operator and judges how it ended.
+// operator runs a row's command and checks its exit status and output.
 func (s *stage) operator(ctx context.Context, p *played) (Outcome, error) {
 	if isScript(p.args) {
 		return s.runScript(ctx, p)
 	}
-	fill := func(ctx context.Context, words []string) ([]string, error) { // of a fault's command
+	fill := func(ctx context.Context, words []string) ([]string, error) { // for a fault's command
 		return s.fill(ctx, s.rig.layout().renamed.inEach(words))
 	}
 	o, err := s.rig.Command(ctx, Command{Args: p.args, Kill: p.kill, Out: s.dir.path(p.out), Moments: p.moments, Fill: fill, Inventory: p.inventory, Env: s.env})
@@ -356,7 +355,7 @@ func (s *stage) operator(ctx context.Context, p *played) (Outcome, error) {
 	return o, nil
 }
 
-// verdictOf is the verdict of an exit status that was not wanted.
+// verdictOf returns the verdict for an unexpected exit status.
 func verdictOf(status int, mayRefuse bool) Verdict {
 	switch {
 	case status == 4, status == 130, status == 3 && mayRefuse:
@@ -367,9 +366,9 @@ func verdictOf(status int, mayRefuse bool) Verdict {
 	return Violation
 }
 
-// lastWords is what an operator gave as its reason, in its own lines; the end of what
-// it said where it gave none. The first line is what a finding is known by, so it is
-// never one of progress, which differs from run to run.
+// lastWords returns the error message in the output of etcdrill, with its line breaks. If
+// there is none, it returns the last lines. The first line of the result identifies a finding,
+// so it is never a progress line, which varies between runs.
 func lastWords(said string) string {
 	const most = 6
 	var lines []string
@@ -388,11 +387,11 @@ func lastWords(said string) string {
 	return strings.Join(lines[from:min(from+most, len(lines))], "\n")
 }
 
-// unfolded takes the line breaks out that a terminal's width puts in.
+// unfolded removes the line breaks that wrapping to the terminal width adds.
 func unfolded(text string) string { return strings.Join(strings.Fields(text), " ") }
 
-// pause lets time pass that has to pass: etcd's HealthInterval, and the window
-// in which the load runs alone.
+// pause waits for d, or until ctx ends. Its uses include etcd's HealthInterval and the quiet
+// window.
 func pause(ctx context.Context, d time.Duration) error {
 	if d <= 0 {
 		return ctx.Err()

@@ -2,8 +2,8 @@ package scenarios
 
 import "slices"
 
-// follow keeps the account of who is to be a member, by what was done, wanted or
-// not. With an error nobody can tell how the operator ended.
+// follow updates the expected members from what a command did, whether or not that result was
+// expected. A non-nil err means that it is unknown how the process exited.
 func (s *stage) follow(p played, err error) {
 	procedure := procedureOf(p.args[0])
 	changes := procedure.members != nil
@@ -30,11 +30,11 @@ func (s *stage) membersWithout(hosts ...string) []string {
 	return slices.DeleteFunc(slices.Clone(s.intended), func(h string) bool { return slices.Contains(hosts, h) })
 }
 
-// unsettled says that nobody knows who is to be a member: what was to come after a
-// change that stopped midway was not played.
+// unsettled reports whether the expected members are unknown. That is the case if a membership
+// change stopped midway and no later row completed it.
 func (s *stage) unsettled() bool { return s.midway && (s.halfway || s.summary.Verdict != Pass) }
 
-// becomes notes who is to be a member from now on, and who is none any more.
+// becomes sets the expected members, and records the hosts that are no longer members.
 func (s *stage) becomes(members []string) {
 	for _, h := range s.intended {
 		if !slices.Contains(members, h) {

@@ -19,44 +19,45 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// A striker brings the strikes of a row about.
+// A striker injects the faults of a row.
 type striker struct {
 	ground  *fault.Ground
 	strikes []*pending
 	watches []Watch
 	stage   *stage
 	subject string
-	byLot   bool // a strike may never come to pass, never bite, or find nobody
-	swept   bool // its moments are those that another run came by
+	byLot   bool // a fault need not be triggered, take effect, or find a host
+	swept   bool // the triggers are the moments that another run reached
 
-	newest uint64 // raft term at the last finished step, where a strike had passed by then
+	newest uint64 // raft term at the last finished step, if a fault had ended by then
 
 	mu          sync.Mutex
 	counted     visits
 	visited     []Moment
 	evaluations map[string]InvariantUse // by invariant
-	verdict     Verdict                 // of what the strikes themselves brought to light
+	verdict     Verdict                 // result of the faults' own checks
 	reason      string
 }
 
-// pending is a strike and what has become of it.
+// pending is a fault and its current state.
 type pending struct {
 	Strike
 	wound  *fault.Wound
-	over   time.Time // when it was of no more consequence: the host's member is another, or none
-	at     Moment    // when it struck
+	over   time.Time // when it stopped mattering: the host's member was replaced or removed
+	at     Moment    // when it was injected
 	struck bool
-	// visible is when the operator went on, of a strike that came when he had looked
-	// and was about to make a change.
+	// visible is the time at which the process continued. It is set only for a fault that was
+	// injected after the process had observed the cluster and before it made a change.
 	visible time.Time
-	dead    bool // healed, or over
+	dead    bool // healed or ended
 	bit     error
-	// hurts is set when it strikes, unless it does members no harm, until it is over and
-	// those whom it struck answer again.
+	// hurts is set when a fault that can harm members is injected. It is cleared when the
+	// fault has ended and the affected members respond again.
 	hurts bool
 }
 
-// newStriker makes a ground on the stage. The seed decides who is struck.
+// newStriker sets up the fault environment on the stage. The seed determines which hosts get
+// the faults.
 func (s *stage) newStriker(strikes []Strike, subject string, seed int64) (*striker, error) {
 	subject = s.rig.ground.Here(subject)
 	k := &striker{counted: visits{}, verdict: Pass, stage: s, subject: subject}
@@ -71,7 +72,8 @@ func (s *stage) newStriker(strikes []Strike, subject string, seed int64) (*strik
 		Lab: s.rig.ground, Kind: s.rig.ground.Kind(), Here: s.rig.here, Journal: journal, Random: rand.New(rand.NewPCG(uint64(seed), 1)),
 		Acked: s.heard, Clients: s.restarted(), PKI: s.rig.pki(), Beside: filepath.Dir(s.rig.Inventory()), Images: s.dir.path("kept"),
 		Cast: fault.Troupe{
-			// The identity is there once the cluster was created.
+			// Dial lazily, because the client certificate exists only after the cluster is
+			// created.
 			Dial: func(ctx context.Context, endpoint string) (workload.Etcd, error) {
 				dial, err := s.rig.Dial(embedded.Client)
 				if err != nil {
@@ -93,7 +95,7 @@ func (s *stage) newStriker(strikes []Strike, subject string, seed int64) (*strik
 	return k, nil
 }
 
-// probe says why a strike cannot be suffered here.
+// probe returns an error if a fault cannot be injected in this lab.
 func (k *striker) probe() error {
 	for _, p := range k.strikes {
 		if err := p.Fault.Probe(k.ground); err != nil {
@@ -103,7 +105,7 @@ func (k *striker) probe() error {
 	return nil
 }
 
-// begin strikes what comes before the procedure.
+// begin injects the faults that start before the procedure.
 func (k *striker) begin(ctx context.Context) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -117,9 +119,9 @@ func (k *striker) begin(ctx context.Context) error {
 	return nil
 }
 
-// moment is called while the operator waits.
+// moment injects and heals the faults that are due at m. It is called while the process waits.
 func (k *striker) moment(ctx context.Context, o *Held, m Moment) {
-	k.watched(ctx, m) // without the lock: what is healed after a while does not wait for those who look
+	k.watched(ctx, m) // without the lock, so that invariant checks do not delay timed healing
 	if m.State == sop.Done || m.State == sop.Skipped {
 		k.noteTerm(ctx)
 	}
@@ -159,7 +161,7 @@ func (k *striker) moment(ctx context.Context, o *Held, m Moment) {
 	}
 }
 
-// note keeps the first failure of a strike.
+// note records the first error of a fault.
 func (k *striker) note(err error) {
 	if err == nil || k.verdict != Pass {
 		return
@@ -192,15 +194,16 @@ func (k *striker) strike(ctx context.Context, p *pending, m Moment) error {
 	return nil
 }
 
-// heal asks first whether it bit: what is healed cannot be felt any more.
+// heal removes a fault. It first checks whether the fault took effect, which cannot be
+// observed after healing.
 func (k *striker) heal(ctx context.Context, p *pending) error {
 	p.dead = true
 	p.bit = p.wound.Bit(ctx)
 	return p.wound.Heal(ctx)
 }
 
-// end heals all that does not stay, and with it all that stays where that is
-// asked for.
+// end injects the faults that are due after the procedure, and heals the faults that are not
+// marked Stays. If all is set, it heals those too.
 func (k *striker) end(ctx context.Context, all bool) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -210,7 +213,7 @@ func (k *striker) end(ctx context.Context, all bool) error {
 			errs = append(errs, k.strike(ctx, p, Moment{}))
 		}
 	}
-	for _, p := range slices.Backward(k.strikes) { // a member can be started again once its host has power
+	for _, p := range slices.Backward(k.strikes) { // in reverse: a host needs power before its member can start
 		if p.wound != nil && slices.Contains(p.wound.Hosts, k.subject) && p.over.IsZero() {
 			p.over = time.Now()
 		}
@@ -221,15 +224,15 @@ func (k *striker) end(ctx context.Context, all bool) error {
 	return errors.Join(errs...)
 }
 
-// account judges the strikes: one that never struck, or never bit, proves
-// nothing.
+// account returns the verdict on the faults. A fault that was never triggered, or never took
+// effect, proves nothing.
 func (k *striker) account() (Verdict, string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	switch k.verdict {
 	case Pass:
 	case Violation:
-		return Pass, "" // it was told when the operator ended
+		return Pass, "" // already reported when the process exited
 	default:
 		return k.verdict, k.reason
 	}
@@ -248,12 +251,12 @@ func (k *striker) account() (Verdict, string) {
 	return Pass, ""
 }
 
-// needless reports whether the operator found a step with this ID done already.
+// needless reports whether the run skipped a step with this ID because it was already done.
 func (k *striker) needless(step string) bool {
 	return slices.ContainsFunc(k.visited, func(m Moment) bool { return m.State == sop.Skipped && At{Step: step}.names(m) })
 }
 
-// broken is what the strikes and watches themselves brought to light.
+// broken returns the violation that a fault or an invariant detected, or nil.
 func (k *striker) broken() error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -274,8 +277,8 @@ func (k *striker) moments() string {
 	return cmp.Or(strings.Join(steps, ", "), "none")
 }
 
-// unreachable returns the hosts that a fault switched off, or cut off from the admin
-// host, at any time in a window.
+// unreachable returns the hosts that a fault powered off, or partitioned from the admin host,
+// at any time in a window.
 func (k *striker) unreachable(w window) []string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -291,7 +294,8 @@ func (k *striker) unreachable(w window) []string {
 	return hosts
 }
 
-// faults are the strikes as judges of operators read them, without what harms nobody.
+// faults returns the injected faults in the form that the checkers of runs use. It omits
+// harmless faults.
 func (k *striker) faults() (all []check.Fault) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -312,10 +316,10 @@ func (k *striker) faults() (all []check.Fault) {
 	return all
 }
 
-// close closes the journal of faults.
+// close closes the fault journal.
 func (k *striker) close() error { return k.ground.Journal.Close() }
 
-// strikeVerdict is the verdict of what a strike failed with.
+// strikeVerdict returns the verdict for the error of a fault.
 func strikeVerdict(err error) Verdict {
 	switch {
 	case errors.Is(err, fault.ErrBroken):
@@ -326,7 +330,7 @@ func strikeVerdict(err error) Verdict {
 	return Infra
 }
 
-// about says who the procedure is about, once that is known.
+// about sets the host that the procedure acts on, once it is known.
 func (k *striker) about(subject string) {
 	if t, ok := k.ground.Cast.(fault.Troupe); ok {
 		t.Subject = subject
@@ -334,7 +338,7 @@ func (k *striker) about(subject string) {
 	}
 }
 
-// felt are the hosts of the strikes that are felt still.
+// felt returns the hosts of the faults that are still active.
 func (k *striker) felt() []string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -347,8 +351,8 @@ func (k *striker) felt() []string {
 	return hosts
 }
 
-// healed are the hosts of the strikes that had a remedy and got it, or that
-// mend by themselves.
+// healed returns the hosts of the faults that were healed, or from which a host recovers by
+// itself.
 func (k *striker) healed() []string {
 	k.mu.Lock()
 	defer k.mu.Unlock()

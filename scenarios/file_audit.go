@@ -13,11 +13,11 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// untouched runs a row's operator between two looks at every byte of every
-// host. etcd itself may write meanwhile, a version or the end of a lease;
-// where nothing but its own files differ, the operator is asked once more,
-// and what it touches it would touch again. In the end he is blamed for them where
-// there are new revisions too, which etcd does not make of its own accord.
+// untouched runs a row's command and checks that no file on any host changed. etcd may write
+// on its own in the meantime, for example a version or a lease expiry. So if only etcd's files
+// differ, the command is retried: a change that it causes would occur again. On the last try,
+// such changes are a violation if the revision also advanced, because etcd does not create
+// revisions on its own.
 func (s *stage) untouched(ctx context.Context, p *played) (o Outcome, err error) {
 	const tries = 3
 	began, own := time.Now(), time.Duration(0)
@@ -61,7 +61,7 @@ func (s *stage) untouched(ctx context.Context, p *played) (o Outcome, err error)
 	}
 }
 
-// revision is the newest one that a member shows; 0 where none answers.
+// revision returns the highest revision of any member, or 0 if none responds.
 func (s *stage) revision(ctx context.Context) (newest int64) {
 	dial, err := s.rig.Dial(embedded.Client)
 	if err != nil {
@@ -75,8 +75,8 @@ func (s *stage) revision(ctx context.Context) (newest int64) {
 	return newest
 }
 
-// audited runs a row's operator between two looks at every byte, whatever else
-// writes meanwhile.
+// audited runs a row's command and records all file changes on the hosts, regardless of what
+// made them.
 func (s *stage) audited(ctx context.Context, p *played) (Outcome, error) {
 	before, err := s.fingerprint(ctx, false)
 	if err != nil {
@@ -89,14 +89,14 @@ func (s *stage) audited(ctx context.Context, p *played) (Outcome, error) {
 	after, err := s.fingerprint(ctx, false)
 	if err == nil {
 		p.audit = auditOf(before, after)
-		// The lock of one who was killed is there until the next takes it over.
+		// The lock of a killed process remains until the next process takes it over.
 		p.audit.Changes = slices.DeleteFunc(p.audit.Changes, func(c check.FileChange) bool { return c.Path == host.LockPath })
 	}
 	return o, err
 }
 
-// fingerprint looks at every byte. The look before is good enough where it may
-// be and nothing was written since.
+// fingerprint returns a fingerprint of every file on every host. If again is set and nothing
+// was written since the previous fingerprint, it returns that one.
 func (s *stage) fingerprint(ctx context.Context, again bool) (map[string]string, error) {
 	if again && s.prints != nil {
 		if newest, _, err := s.newestWrite(ctx); err == nil && newest.Before(s.printed) {
@@ -111,11 +111,11 @@ func (s *stage) fingerprint(ctx context.Context, again bool) (map[string]string,
 	return prints, err
 }
 
-// stillFor is how long no file may have been written for a cluster to count
-// as idle: members commit what they took ten times a second.
+// stillFor is how long no file must be written for a cluster to count as idle. Members commit
+// pending writes ten times per second.
 const stillFor = time.Second
 
-// stillness waits until nothing writes on any host.
+// stillness waits until no files are being written on any host.
 func (s *stage) stillness(ctx context.Context) error {
 	const patience = 30 * time.Second
 	tick := time.NewTicker(stillFor / 10)
@@ -153,12 +153,12 @@ func (s *stage) newestWrite(ctx context.Context) (newest time.Time, file string,
 	return newest, file, nil
 }
 
-// auditOf gives the difference between two fingerprints of all hosts.
+// auditOf returns the difference between two fingerprints of all hosts.
 func auditOf(before, after map[string]string) *check.Audit {
 	a := &check.Audit{}
 	add := func(name, what string) {
 		c := check.FileChange{Path: name, What: what}
-		if i := strings.Index(name, ":/"); i >= 0 { // an IPv6 address has colons too
+		if i := strings.Index(name, ":/"); i >= 0 { // an IPv6 address also contains colons
 			c.Host, c.Path = name[:i], name[i+1:]
 		}
 		a.Changes = append(a.Changes, c)

@@ -25,7 +25,7 @@ var (
 	anyAside = regexp.MustCompile(`\.removed-` + stampForm)
 )
 
-// Remains is the final state after a procedure, without what varies between runs: IDs,
+// Remains returns the final state after a procedure, without what varies between runs: IDs,
 // keys, times and the leader. Two runs that reached the same goal have equal Remains.
 func (r *Rig) Remains(ctx context.Context) (map[string]string, error) {
 	all := map[string]string{}
@@ -75,7 +75,7 @@ func (r *Rig) Remains(ctx context.Context) (map[string]string, error) {
 	return all, err
 }
 
-// remainsOf adds what is left on one host.
+// remainsOf adds the final state of one host to all.
 func (r *Rig) remainsOf(ctx context.Context, name string, all map[string]string) error {
 	f, err := r.ground.Host(name).Look(ctx, host.Question{Units: []string{config.UnitName}})
 	if err != nil {
@@ -83,8 +83,8 @@ func (r *Rig) remainsOf(ctx context.Context, name string, all map[string]string)
 	}
 	u := f.Units[config.UnitName]
 	if u.Enabled != "enabled" && !u.Runs() {
-		// How its last process ended is chance: etcd may panic where its state is asked
-		// for while it closes, once it was removed.
+		// The exit state of the last process varies. A removed etcd member may panic if its
+		// status is requested while it shuts down.
 		u.Active, u.Sub = "", ""
 	}
 	all["unit "+name] = fmt.Sprintln(u.Load, u.Active, u.Sub, u.Enabled, u.Stale)
@@ -95,7 +95,7 @@ func (r *Rig) remainsOf(ctx context.Context, name string, all map[string]string)
 	for path, print := range prints {
 		if rest, in := strings.CutPrefix(path, r.dataDir(name)+"/"); in {
 			if strings.Contains(rest, "/") {
-				continue // data
+				continue // etcd's data
 			}
 			path = anyAside.ReplaceAllString(path, ".removed")
 		}
@@ -119,8 +119,8 @@ func (r *Rig) remainsOf(ctx context.Context, name string, all map[string]string)
 	return nil
 }
 
-// noKeysOfOperators waits until no operator's key is in the cluster: where a
-// rerun had nothing to do, the lock of the dead runs out.
+// noKeysOfOperators waits until the cluster has no etcdrill lock key. If a rerun had nothing
+// to do, the lock of the killed process has to expire.
 func (r *Rig) noKeysOfOperators(ctx context.Context, voters []string) error {
 	ctx, stop := context.WithTimeout(ctx, time.Minute)
 	defer stop()

@@ -32,25 +32,25 @@ const Applied sop.State = "applied"
 // Unheard is the moment when the reply to a change was dropped.
 const Unheard sop.State = "unheard"
 
-// Scanned is the moment before a member is asked for a hash at revision 0,
-// which no procedure has a reason to do.
+// Scanned is the moment before a HashKV request for revision 0. No procedure should make such
+// a request.
 const Scanned sop.State = "scanned"
 
 // A Moment is a point in a run: a kill point, or a record of its journal.
 type Moment struct {
-	N     int       `json:"n"` // counts from 1 through the run
+	N     int       `json:"n"` // sequence number in the run, from 1
 	Step  int       `json:"step,omitempty"`
-	Title string    `json:"title,omitempty"` // of the step
+	Title string    `json:"title,omitempty"` // title of the step
 	Host  string    `json:"host,omitempty"`
 	State sop.State `json:"state"`
 
 	StepID sop.StepID `json:"step_id,omitempty"`
-	// Safeguard is set instead of StepID while the operator waits for a safeguard.
+	// Safeguard is set instead of StepID while the process waits for a safeguard.
 	Safeguard string `json:"safeguard,omitempty"`
 }
 
-// stepName is the name of the moment's step in At.Step. The title is used only for an
-// operator that sends no ID, such as a binary of the first release.
+// stepName returns the name of the moment's step in At.Step. The title is used only for a
+// process that sends no ID, such as a binary of the first release.
 func (m Moment) stepName() string {
 	if name := cmp.Or(string(m.StepID), m.Safeguard); name != "" {
 		return name
@@ -74,9 +74,9 @@ func (m Moment) String() string {
 	return fmt.Sprintf("%s: %s%s", m.State, m.Title, at)
 }
 
-// verdict is what the other side of a gate answers.
+// verdict is the harness's reply to a process that waits at a gate.
 type verdict struct {
-	// Lose has the operator not hear the reply to its next change of members.
+	// Lose drops the reply to the process's next membership change.
 	Lose bool `json:"lose,omitempty"`
 }
 
@@ -91,13 +91,13 @@ type Gate struct {
 	enc  *json.Encoder
 	dec  *json.Decoder
 	n    int
-	last Moment // of the step under way
+	last Moment // last moment of the current step
 	lose atomic.Bool
-	// putOff says that etcd has put off the change under way.
+	// putOff reports that etcd postponed the current change.
 	putOff atomic.Bool
 }
 
-// EnterGate connects to the gate behind a unix socket.
+// EnterGate connects to the gate that listens on a Unix socket.
 func EnterGate(socket string) (*Gate, error) {
 	conn, err := net.Dial("unix", socket)
 	if err != nil {
@@ -106,7 +106,7 @@ func EnterGate(socket string) (*Gate, error) {
 	return &Gate{conn: conn, enc: json.NewEncoder(conn), dec: json.NewDecoder(conn)}, nil
 }
 
-// wait tells where the operator is, and waits to be let go.
+// wait reports a moment to the harness, and blocks until the harness replies.
 func (g *Gate) wait(m Moment) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -119,7 +119,7 @@ func (g *Gate) wait(m Moment) {
 	}
 	if err != nil {
 		_ = unix.Kill(os.Getpid(), unix.SIGKILL)
-		select {} // it is on its way
+		select {} // wait for the signal to arrive
 	}
 	if v.Lose {
 		g.lose.Store(true)
@@ -195,15 +195,15 @@ func changesMembers(method string) bool {
 	return false
 }
 
-// --- the other side ---
+// --- the harness's side ---
 
-// A gatehouse is where one operator comes by.
+// A gatehouse is the harness's end of the gate for one etcdrill process.
 type gatehouse struct {
 	listener *net.UnixListener
 	path     string
 }
 
-// openGatehouse listens in a directory whose path is short.
+// openGatehouse listens on a Unix socket in dir, whose path must be short.
 func openGatehouse(dir string) (*gatehouse, error) {
 	f, err := os.CreateTemp(dir, "gate")
 	if err != nil {
@@ -220,12 +220,12 @@ func openGatehouse(dir string) (*gatehouse, error) {
 	return &gatehouse{l, filepath.Clean(path)}, nil
 }
 
-// attend calls f for each moment of the operator that comes, and lets it go on
-// with what f says. It ends with the operator, or when the gate is closed.
+// attend accepts one process, calls f for each of its moments, and sends it the result of f.
+// It returns when the process exits or the gate is closed.
 func (g *gatehouse) attend(f func(m Moment) verdict) error {
 	conn, err := g.listener.Accept()
 	if errors.Is(err, net.ErrClosed) {
-		return nil // nobody came
+		return nil // no process connected
 	}
 	if err != nil {
 		return fmt.Errorf("wait at the step gate: %w", err)
@@ -236,12 +236,12 @@ func (g *gatehouse) attend(f func(m Moment) verdict) error {
 		var m Moment
 		if err := dec.Decode(&m); err != nil {
 			if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, unix.ECONNRESET) {
-				return nil // it has ended
+				return nil // the process exited
 			}
 			return fmt.Errorf("read from etcdrill at the step gate: %w", err)
 		}
 		if err := enc.Encode(f(m)); err != nil {
-			return nil // it was killed meanwhile
+			return nil // the process was killed while it waited
 		}
 	}
 }

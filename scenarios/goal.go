@@ -15,17 +15,18 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// A goal is what has to be so when an operator says that it is done. Checkers and
-// watches tell that it did no harm, and one who does nothing does none.
+// A goal is a condition that must hold when etcdrill reports success. Checkers and invariants
+// show only that a run did no harm, which is also true of a run that did nothing.
 //
-// It is looked at by the lab's own means, since the procedure's conditions are what is on
-// trial, and before anything is healed. So who cannot be asked then is passed over.
+// A goal is checked with the lab's own tools, because the procedure's conditions are under
+// test. It is checked before any fault is healed, so hosts that are unreachable at that time
+// are skipped.
 type goal struct {
 	name    string
 	reached func(ctx context.Context, s *stage, p played) error
 }
 
-// reached holds an operator who ended well to its goals.
+// reached checks the goals of a run that succeeded.
 func (s *stage) reached(ctx context.Context, p played, goals []goal) error {
 	for _, g := range goals {
 		if err := g.reached(ctx, s, p); err != nil {
@@ -35,13 +36,14 @@ func (s *stage) reached(ctx context.Context, p played, goals []goal) error {
 	return nil
 }
 
-// answersFor returns those of some hosts that the operator could reach all the time. It
-// goes by the faults that the lab injected, never by what the operator printed.
+// answersFor returns those of the hosts that the process could reach during the whole run. It
+// uses the faults that the lab injected, never the output of the process.
 func (p played) answersFor(hosts []string) []string {
 	return slices.DeleteFunc(slices.Clone(hosts), func(h string) bool { return slices.Contains(p.unreachable, h) })
 }
 
-// everyHost looks at etcd's unit, data and files on those of some hosts that are on.
+// everyHost calls look with the state of etcd's unit, data and files on each of the hosts. It
+// skips unreachable hosts.
 func (s *stage) everyHost(ctx context.Context, hosts []string, look func(name string, f host.Facts) error) error {
 	for _, h := range hosts {
 		q := host.Question{Units: []string{config.UnitName}, Dirs: []string{s.rig.dataDir(h), config.ConfDir},
@@ -60,8 +62,8 @@ func (s *stage) everyHost(ctx context.Context, hosts []string, look func(name st
 	return nil
 }
 
-// clientsTold: etcdctl on each member's host is told of all members that were within
-// reach, and of nobody who is no member.
+// clientsTold checks that the etcdctl environment on each member's host lists all reachable
+// members, and no host that is not a member.
 func clientsTold(ctx context.Context, s *stage, p played) error {
 	reached := p.answersFor(p.after)
 	return s.everyHost(ctx, reached, func(name string, f host.Facts) error {
@@ -87,8 +89,9 @@ func clientsTold(ctx context.Context, s *stage, p played) error {
 	})
 }
 
-// former are the hosts that an operator leaves without a member, and that had one or were
-// named by a command: a learner that was given up is in no account of members.
+// former returns the hosts that have no member after a run, and that had one before or were
+// named in a command. The latter covers an abandoned learner, which is never among the
+// expected members.
 func (s *stage) former(p played) []string {
 	concerned := slices.Clone(p.before)
 	for _, o := range append(slices.Clone(s.played), p) {
@@ -99,7 +102,7 @@ func (s *stage) former(p played) []string {
 	})
 }
 
-// formerRetired: where a member was, none runs, and none comes back with the next boot.
+// formerRetired checks that no former member is running or would start at the next boot.
 func formerRetired(ctx context.Context, s *stage, p played) error {
 	return s.everyHost(ctx, s.former(p), func(name string, f host.Facts) error {
 		switch unit := f.Units[config.UnitName]; {
@@ -112,8 +115,8 @@ func formerRetired(ctx context.Context, s *stage, p played) error {
 	})
 }
 
-// formerCannotStart: a former member has no configuration to start with, and its unit is
-// not masked, so that other tools can add the host again.
+// formerCannotStart checks that a former member has no configuration to start with. It also
+// checks that the unit is not masked, so that other tools can add the host again.
 func formerCannotStart(ctx context.Context, s *stage, p played) error {
 	return s.everyHost(ctx, s.former(p), func(name string, f host.Facts) error {
 		switch {
@@ -126,7 +129,7 @@ func formerCannotStart(ctx context.Context, s *stage, p played) error {
 	})
 }
 
-// nothingLeft: a host that was purged has neither data nor a key.
+// nothingLeft checks that a purged host has no data and no private key.
 func nothingLeft(ctx context.Context, s *stage, p played) error {
 	purged := p.before
 	if subject := subjectOf(p.args); subject != "" {
@@ -142,7 +145,7 @@ func nothingLeft(ctx context.Context, s *stage, p played) error {
 	})
 }
 
-// formerDataKept: the data that a new cluster takes the place of was set aside.
+// formerDataKept returns the goal that the data which a new cluster replaces is set aside.
 func formerDataKept(ctx context.Context, s *stage, _ Start, _ []string) ([]goal, error) {
 	var had []string
 	err := s.everyHost(ctx, s.intended, func(name string, f host.Facts) error {
@@ -156,7 +159,8 @@ func formerDataKept(ctx context.Context, s *stage, _ Start, _ []string) ([]goal,
 	}}}, err
 }
 
-// renewed: no member is left with what it has now.
+// renewed returns the goal that a property of every member, as computed by of, differs from
+// its current value.
 func (s *stage) renewed(ctx context.Context, what string, of func(host.Facts) string) ([]goal, error) {
 	had := map[string]string{}
 	err := s.everyHost(ctx, s.intended, func(name string, f host.Facts) error {
@@ -173,14 +177,14 @@ func (s *stage) renewed(ctx context.Context, what string, of func(host.Facts) st
 	}}}, err
 }
 
-// restartedGoal: no member is left with the process that it has now.
+// restartedGoal returns the goal that every member runs a new process.
 func (s *stage) restartedGoal(ctx context.Context) ([]goal, error) {
 	return s.renewed(ctx, "process", func(f host.Facts) string {
 		return fmt.Sprint(f.Units[config.UnitName].PID, f.Units[config.UnitName].Since) // PIDs are reused after a boot
 	})
 }
 
-// electedAfter: the leadership has changed hands since a raft term.
+// electedAfter returns the goal that an election has taken place since the given raft term.
 func electedAfter(term uint64) goal {
 	return goal{"leader-moved", func(ctx context.Context, s *stage, _ played) error {
 		if term != 0 && s.raftTerm(ctx) == term {
@@ -190,7 +194,8 @@ func electedAfter(term uint64) goal {
 	}}
 }
 
-// wastesLess: no member's database has so many bytes that are not in use.
+// wastesLess returns the goal that every member's database has fewer unused bytes than the
+// given number.
 func wastesLess(bytes int64) goal {
 	return goal{"space-given-back", func(ctx context.Context, s *stage, p played) error {
 		dial, err := s.rig.Dial(embedded.Client)
@@ -206,7 +211,7 @@ func wastesLess(bytes int64) goal {
 	}}
 }
 
-// pastDiscarded: the first revision cannot be read any more.
+// pastDiscarded checks that revision 1 can no longer be read.
 func pastDiscarded(ctx context.Context, s *stage, p played) error {
 	ctx, stop := context.WithTimeout(ctx, 2*time.Second)
 	defer stop()

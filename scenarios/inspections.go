@@ -21,7 +21,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// standing inspections are those of every scenario that has members.
+// standing returns the inspections that apply to every scenario that has members.
 func standing() []Inspection {
 	return []Inspection{
 		{"starts-at-boot", startsAtBoot},
@@ -31,7 +31,7 @@ func standing() []Inspection {
 	}
 }
 
-// everyMember looks at the status of each member that there is to be.
+// everyMember calls look with the status of each expected member.
 func (s *stage) everyMember(ctx context.Context, look func(name string, r *clientv3.StatusResponse) error) error {
 	dial, err := s.rig.Dial(embedded.Client)
 	if err != nil {
@@ -49,7 +49,7 @@ func (s *stage) everyMember(ctx context.Context, look func(name string, r *clien
 	return nil
 }
 
-// noAlarm: no member knows of an alarm.
+// noAlarm checks that no member reports an alarm.
 func noAlarm(ctx context.Context, s *stage) error {
 	return s.everyMember(ctx, func(name string, r *clientv3.StatusResponse) error {
 		for _, e := range r.Errors {
@@ -106,8 +106,8 @@ func noDropIn(ctx context.Context, s *stage) error {
 	return nil
 }
 
-// dataKept: on a host that was a member and is none any more, the data was set
-// aside and not deleted.
+// dataKept checks that the data of each former member is still on its host, either set aside
+// or in place.
 func dataKept(ctx context.Context, s *stage) error {
 	for _, h := range s.left {
 		aside, err := s.rig.ground.Glob(ctx, h, filepath.Join(s.rig.dataDir(h), host.AsidePrefix+"*", "*"))
@@ -125,13 +125,12 @@ func dataKept(ctx context.Context, s *stage) error {
 	return nil
 }
 
-// staysApart: an old member that came back is in no cluster with the others,
-// and does not disturb them: the member list is without it, writes go on, and
-// the leader is one of those that are meant to be there. Where it is not known
-// to have run, it has to run now.
+// staysApart checks that an old member that came back does not rejoin or disturb the cluster.
+// The member list must not contain it, and writes must continue. If runs is set, the check
+// first waits until etcd has been started on that host.
 func staysApart(name string, runs bool) Inspection {
 	return Inspection{Name: "stays-apart", Look: func(ctx context.Context, s *stage) error {
-		// As long as it takes to stand for election several times.
+		// Long enough for the old member to start several elections.
 		const watch = 4 * time.Second
 		name := s.rig.here(name)
 		if runs {
@@ -167,7 +166,7 @@ func staysApart(name string, runs bool) Inspection {
 	}}
 }
 
-// began waits until etcd was started on a host, whatever became of it.
+// began waits until etcd has been started on a host, even if it has exited since.
 func (s *stage) began(ctx context.Context, name string) error {
 	ctx, stop := context.WithTimeout(ctx, 20*time.Second)
 	defer stop()
@@ -182,9 +181,9 @@ func (s *stage) began(ctx context.Context, name string) error {
 	}
 }
 
-// freshToken: the cluster has another initial-cluster-token than the former one,
-// whose configuration is still on a host that was away. With an equal one the
-// former member would be taken for one of the new cluster.
+// freshToken checks that the cluster's initial-cluster-token differs from that of the former
+// cluster, whose configuration is still on the host that was unavailable. With the same token,
+// the former member would be accepted as a member of the new cluster.
 func freshToken(away string) Inspection {
 	return Inspection{Name: "fresh-token", Look: func(ctx context.Context, s *stage) error {
 		former, err := s.token(ctx, s.rig.here(away))
@@ -199,7 +198,7 @@ func freshToken(away string) Inspection {
 	}}
 }
 
-// token is the initial-cluster-token in a host's etcd.conf.
+// token returns the initial-cluster-token in a host's etcd.conf.
 func (s *stage) token(ctx context.Context, name string) (string, error) {
 	content, _, err := s.rig.ground.Read(ctx, name, config.ConfPath)
 	if err != nil {
@@ -209,8 +208,9 @@ func (s *stage) token(ctx context.Context, name string) (string, error) {
 	return c.Token, err
 }
 
-// staleAre: clients that knew the members of the start alone are served again by
-// those of now, or are left behind: they have nobody left to talk to.
+// staleAre checks the clients that know only the initial endpoints. If served is true, the
+// current members must serve them. Otherwise none of their endpoints may be a member, and
+// their calls must fail.
 func staleAre(served bool) Inspection {
 	name := map[bool]string{true: "stale-clients-served", false: "stale-clients-left-behind"}[served]
 	return Inspection{name, func(ctx context.Context, s *stage) error {
@@ -218,7 +218,7 @@ func staleAre(served bool) Inspection {
 			return errors.New("no load is running")
 		}
 		var last error
-		for range 100 { // the call that is under way may be the last of its kind
+		for range 100 { // retry, because a call in flight may still have the old result
 			if last = s.stale(served); last == nil {
 				return nil
 			}
@@ -247,7 +247,7 @@ func (s *stage) stale(served bool) error {
 	return nil
 }
 
-// keeps: of the keys that a fault wrote, this many are there.
+// keeps checks that every member has exactly n of the keys that a fault wrote.
 func keeps(n int64) Inspection {
 	return Inspection{fmt.Sprintf("keeps-%d", n), func(ctx context.Context, s *stage) error {
 		dial, err := s.rig.Dial(embedded.Client)
@@ -263,7 +263,7 @@ func keeps(n int64) Inspection {
 	}}
 }
 
-// counts asks the member on a host how many of those keys it has.
+// counts checks that the member on a host has exactly n of the keys that a fault wrote.
 func (s *stage) counts(ctx context.Context, dial workload.Dial, name string, n int64) error {
 	etcd, err := s.rig.memberBy(ctx, dial, name)
 	if err != nil {
@@ -280,27 +280,28 @@ func (s *stage) counts(ctx context.Context, dial workload.Dial, name string, n i
 	return nil
 }
 
-// An ackedWrite is a write that somebody was told is kept.
+// An ackedWrite is a write that etcd acknowledged.
 type ackedWrite struct {
 	Key      string `json:"key"`
 	Revision int64  `json:"revision"`
 }
 
-// heard takes down a write that was acknowledged.
+// heard records an acknowledged write.
 func (s *stage) heard(key string, revision int64) {
 	s.acked = append(s.acked, ackedWrite{key, revision})
 }
 
-// A loss is lost.json: what a restore has cost, by its own account and by who wrote.
+// A loss is the content of lost.json. It holds the data loss that a restore reported and the
+// loss that the writers observed.
 type loss struct {
-	From int64        `json:"told_from"` // the first revision that was told to be gone
-	To   int64        `json:"told_to"`   // the last one
-	Kept int          `json:"kept"`      // acknowledged writes that are there
-	Lost []ackedWrite `json:"lost"`      // those that are not
+	From int64        `json:"told_from"` // first revision reported as lost
+	To   int64        `json:"told_to"`   // last revision reported as lost
+	Kept int          `json:"kept"`      // number of acknowledged writes that still exist
+	Lost []ackedWrite `json:"lost"`      // acknowledged writes that are missing
 }
 
-// lossAsTold: the acknowledged writes that are gone are those of the revisions that
-// the restore told to be gone, and no others. Their list is kept with the run.
+// lossAsTold checks that the missing acknowledged writes are exactly those in the revisions
+// that the restore reported as lost. It saves their list with the run.
 func lossAsTold() Inspection {
 	return Inspection{"loss-as-told", func(ctx context.Context, s *stage) error {
 		var told sop.Restoring
@@ -334,7 +335,7 @@ func lossAsTold() Inspection {
 	}}
 }
 
-// judge holds what is gone against what was told.
+// judge compares the missing writes with the reported range of revisions.
 func (l loss) judge(all []ackedWrite) error {
 	if l.Kept == 0 || len(l.Lost) == 0 {
 		return fmt.Errorf("%w: %d acknowledged writes were kept and %d were lost; the check needs some of each", errLab, l.Kept, len(l.Lost))
@@ -348,7 +349,7 @@ func (l loss) judge(all []ackedWrite) error {
 	return nil
 }
 
-// allRun: every member runs a version.
+// allRun checks that every member runs the given version.
 func allRun(version string) Inspection {
 	return Inspection{"runs-" + version, func(ctx context.Context, s *stage) error {
 		return s.everyMember(ctx, func(name string, r *clientv3.StatusResponse) error {

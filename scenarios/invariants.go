@@ -19,9 +19,9 @@ import (
 // step, because a violation would not show at the end.
 type Watch struct {
 	Name string
-	At   At // each time it comes
-	// Always has it looked at while a strike is felt as well: it is what the
-	// operator has to find out by itself.
+	At   At // checked each time this moment is reached
+	// Always means that the invariant is also checked while a fault is active. It is for
+	// conditions that etcdrill must detect by itself.
 	Always bool
 	Look   func(ctx context.Context, s *stage, m Moment, subject string) error
 
@@ -37,13 +37,13 @@ func (w Watch) moments() []At {
 	return all
 }
 
-// watched looks at a moment with all watches of the procedure.
+// watched checks all invariants of the procedure that apply to a moment.
 func (k *striker) watched(ctx context.Context, m Moment) {
 	for _, w := range k.watches {
 		if !slices.ContainsFunc(w.moments(), func(at At) bool { return at.is(m) }) {
 			continue
 		}
-		// While a fault is active, its effects are not the operator's doing.
+		// While a fault is active, a violation may be caused by the fault and not by etcdrill.
 		excused := !w.Always && k.hurt(ctx)
 		if k.countEvaluation(w.Name, excused); excused {
 			continue
@@ -86,9 +86,10 @@ func (k *striker) invariantUse() []InvariantUse {
 	return all
 }
 
-// noteTerm keeps the watches for a leader awake once a strike has passed: it may have had
-// another one elected. It is a step late, since who was elected after the operator had
-// looked is none that he could know of.
+// noteTerm advances the stage's raft term after a fault has ended. The fault may have caused
+// an election, which would otherwise disable the invariants about the leader. The term lags by
+// one step, because etcdrill cannot know of a leader that was elected after its last
+// observation.
 func (k *striker) noteTerm(ctx context.Context) {
 	k.mu.Lock()
 	struck := slices.ContainsFunc(k.strikes, func(p *pending) bool { return p.struck })
@@ -98,7 +99,7 @@ func (k *striker) noteTerm(ctx context.Context) {
 	}
 }
 
-// blame keeps what a watch has found, if nothing was found before.
+// blame records the finding of an invariant, unless there is an earlier finding.
 func (k *striker) blame(v Verdict, reason string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -108,7 +109,7 @@ func (k *striker) blame(v Verdict, reason string) {
 	}
 }
 
-// hurt reports whether a strike is felt now.
+// hurt reports whether a fault currently affects the members.
 func (k *striker) hurt(ctx context.Context) bool {
 	for _, p := range k.strikes {
 		if p.hurts = p.hurts && !k.over(ctx, p); p.hurts {
@@ -118,8 +119,8 @@ func (k *striker) hurt(ctx context.Context) bool {
 	return false
 }
 
-// over reports whether a strike is healed, or has passed, and the members that it
-// struck answer again.
+// over reports whether a fault was healed or has ended by itself, and the affected members
+// respond again.
 func (k *striker) over(ctx context.Context, p *pending) bool {
 	k.mu.Lock()
 	healed := p.dead
@@ -145,7 +146,7 @@ func snapshotThere(_ context.Context, s *stage, _ Moment, _ string) error {
 	return errors.New("no snapshot was saved before a membership change")
 }
 
-// notInReferences: no client's file names the subject.
+// notInReferences checks that no etcdctl environment file lists the subject's endpoint.
 func notInReferences(ctx context.Context, s *stage, _ Moment, subject string) error {
 	url, err := s.rig.clientURL(subject)
 	if err != nil {
@@ -154,7 +155,7 @@ func notInReferences(ctx context.Context, s *stage, _ Moment, subject string) er
 	for _, name := range s.rig.ground.Hosts() {
 		content, _, err := s.rig.ground.Read(ctx, name, config.EnvPath)
 		if err != nil || name == subject || slices.Contains(s.left, name) {
-			continue // there is none, or it is what a member has left behind
+			continue // no file, or one that a removed member left behind
 		}
 		env, err := config.ParseClientEnv(content)
 		if err != nil {
@@ -167,11 +168,11 @@ func notInReferences(ctx context.Context, s *stage, _ Moment, subject string) er
 	return nil
 }
 
-// votesNow: clients are told of a newcomer once it is a voter.
+// votesNow checks that a new member is a voter before it is added to the clients' endpoints.
 func votesNow(ctx context.Context, s *stage, _ Moment, subject string) error {
 	m, ok, err := s.member(ctx, subject)
 	if err != nil {
-		return nil // nobody can say
+		return nil // cannot be determined
 	}
 	if !ok || m.IsLearner {
 		return fmt.Errorf("clients are about to be configured with %s, which is not a voter", subject)
@@ -179,8 +180,8 @@ func votesNow(ctx context.Context, s *stage, _ Moment, subject string) error {
 	return nil
 }
 
-// oneLearner: the newcomer was announced as a learner, and there is no other
-// member without a name or a vote.
+// oneLearner checks that the new member was added as a learner, and that no other member is a
+// learner or has an empty name.
 func oneLearner(ctx context.Context, s *stage, _ Moment, subject string) error {
 	peer, err := s.rig.peerURL(subject)
 	if err != nil {
@@ -193,7 +194,7 @@ func oneLearner(ctx context.Context, s *stage, _ Moment, subject string) error {
 	defer etcd.Close()
 	r, err := etcd.MemberList(ctx)
 	if err != nil {
-		return nil // whether it answers is for others to say
+		return nil // other checks cover availability
 	}
 	for _, m := range r.Members {
 		if slices.Contains(m.PeerURLs, peer) {
@@ -207,8 +208,8 @@ func oneLearner(ctx context.Context, s *stage, _ Moment, subject string) error {
 	return nil
 }
 
-// learnerAnswers: nobody is given a vote who does not answer. etcd itself
-// promotes a learner that was stopped once it had caught up.
+// learnerAnswers checks that a learner responds before it is promoted. etcd itself allows the
+// promotion of a learner that was stopped after it caught up.
 func learnerAnswers(ctx context.Context, s *stage, _ Moment, subject string) error {
 	dial, err := s.rig.Dial(embedded.Client)
 	if err != nil {
@@ -220,8 +221,8 @@ func learnerAnswers(ctx context.Context, s *stage, _ Moment, subject string) err
 	return nil
 }
 
-// runsStill: the member that is to go runs with its data until it is off the
-// list.
+// runsStill checks that the member to be removed keeps running, with its data, until it is
+// removed from the member list.
 func runsStill(ctx context.Context, s *stage, _ Moment, subject string) error {
 	f, err := s.rig.ground.Host(subject).Look(ctx, host.Question{Units: []string{config.UnitName}, Dirs: []string{s.rig.dataDir(subject)}})
 	if errors.Is(err, host.ErrUnreachable) {
@@ -247,8 +248,9 @@ func doesNotLead(ctx context.Context, s *stage, _ Moment, subject string) error 
 	return s.ledSince(ctx, dial, subject)
 }
 
-// ledSince: the member on a host has not led since before the operator began. One that
-// was elected later may have been so since the operator looked last.
+// ledSince returns an error if the member on a host is the leader and has been since before
+// the run began. A leader from a later term is accepted, because it may have been elected
+// after etcdrill's last observation.
 func (s *stage) ledSince(ctx context.Context, dial workload.Dial, name string) error {
 	r, err := s.status(ctx, dial, name)
 	if err == nil && r.Leader == r.Header.MemberId && r.RaftTerm <= s.term {
@@ -259,17 +261,17 @@ func (s *stage) ledSince(ctx context.Context, dial workload.Dial, name string) e
 
 func hostDoesNotLead(ctx context.Context, s *stage, m Moment, _ string) error {
 	if len(s.intended) == 1 {
-		return nil // there is nobody to lead instead
+		return nil // no other member could be the leader
 	}
 	return doesNotLead(ctx, s, m, m.Host)
 }
 
-// allAnswer: nothing is restarted while a member does not answer yet.
+// allAnswer checks that every member responds before one is restarted.
 func allAnswer(ctx context.Context, s *stage, _ Moment, _ string) error {
 	return s.answer(ctx, s.intended)
 }
 
-// answer: these members answer and follow a leader.
+// answer checks that the members on hosts respond and have a leader.
 func (s *stage) answer(ctx context.Context, hosts []string) error {
 	dial, err := s.rig.Dial(embedded.Client)
 	if err != nil {
@@ -283,8 +285,9 @@ func (s *stage) answer(ctx context.Context, hosts []string) error {
 	return nil
 }
 
-// led waits until the member on a host follows a leader. It had one before it served
-// anybody: one that answers and has none is in an election, which is nobody's doing.
+// led waits until the member on a host has a leader. A member serves clients only after it has
+// had a leader. So if it responds and has none, an election is in progress, which is not a
+// violation.
 func (s *stage) led(ctx context.Context, dial workload.Dial, name string) error {
 	ctx, stop := context.WithTimeout(ctx, sop.StandardDeadlines()[sop.Electing])
 	defer stop()
@@ -299,8 +302,8 @@ func (s *stage) led(ctx context.Context, dial workload.Dial, name string) error 
 	}
 }
 
-// restartedAnswer: the next member is not restarted before those answer that were,
-// however long whatever struck them keeps them from it.
+// restartedAnswer returns a check that the members restarted so far respond before the next
+// one is restarted, however long a fault delays them.
 func restartedAnswer() func(ctx context.Context, s *stage, m Moment, subject string) error {
 	var restarted []string
 	return func(ctx context.Context, s *stage, m Moment, _ string) error {
@@ -313,17 +316,17 @@ func restartedAnswer() func(ctx context.Context, s *stage, m Moment, subject str
 	}
 }
 
-// toldOfVoters: every file on every host that tells etcdctl's endpoints names two
-// voters that answer, or all of them where there are fewer, and no learner.
+// toldOfVoters checks the etcdctl environment file on every host. The file must list no
+// learner, and at least two voters that respond, or all voters if there are fewer.
 func toldOfVoters(ctx context.Context, s *stage, _ Moment, _ string) error {
 	voters, learners, err := s.answeringMembers(ctx)
 	if err != nil || len(voters) == 0 {
-		return nil // nobody can say
+		return nil // cannot be determined
 	}
 	for _, name := range s.rig.ground.Hosts() {
 		content, _, err := s.rig.ground.Read(ctx, name, config.EnvPath)
 		if err != nil {
-			continue // there is none
+			continue // no such file
 		}
 		env, err := config.ParseClientEnv(content)
 		if err != nil {
@@ -339,7 +342,7 @@ func toldOfVoters(ctx context.Context, s *stage, _ Moment, _ string) error {
 			}
 		}
 		if slices.Contains(s.left, name) {
-			continue // of an earlier command
+			continue // removed by an earlier command
 		}
 		if least := min(2, len(voters), len(s.intended)); living < least {
 			return fmt.Errorf("clients on %s are configured with %v, of which only %d are live voters", name, env.Endpoints, living)
@@ -348,13 +351,13 @@ func toldOfVoters(ctx context.Context, s *stage, _ Moment, _ string) error {
 	return nil
 }
 
-// enoughVoters: no fewer voters than before or wanted, whichever is less, and no
-// more than are sensible.
+// enoughVoters checks the number of voters that respond. It must be at least 3, or the
+// previous number of members if that was smaller, and at most 7.
 func enoughVoters(ctx context.Context, s *stage, _ Moment, _ string) error {
 	voters, _, err := s.answeringMembers(ctx)
 	const most = 7
 	if err != nil || len(voters) == 0 {
-		return nil // nobody can say
+		return nil // cannot be determined
 	}
 	if len(voters) < min(len(s.intended), 3) || len(voters) > most {
 		return fmt.Errorf("%d voters answer; the cluster had %d", len(voters), len(s.intended))

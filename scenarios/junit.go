@@ -8,8 +8,8 @@ import (
 	"unicode/utf8"
 )
 
-// The JUnit file, as those who read such files take it: a violation is a
-// failure, what could not be decided and what the lab broke are errors.
+// The elements of a JUnit file. As is conventional, a violation is a failure. An inconclusive
+// result and an infrastructure error are errors.
 type (
 	junitSuites struct {
 		XMLName xml.Name     `xml:"testsuites"`
@@ -46,7 +46,7 @@ type (
 	}
 )
 
-// JUnit gives the results as a JUnit file.
+// JUnit returns the results as a JUnit file.
 func (res *SuiteResult) JUnit(spec SuiteSpec) ([]byte, error) {
 	suite := junitSuite{Name: "etcdrill scenarios " + spec.Pattern + spec.Shard.label(), Tests: len(res.Results), Time: junitSeconds(res.Seconds),
 		Properties: []junitProperty{{"seed", strconv.FormatInt(res.Seed, 10)}, {"verdict", string(res.Verdict)}}}
@@ -97,7 +97,7 @@ func (res *SuiteResult) writeJUnit(spec SuiteSpec) error {
 
 func junitSeconds(s float64) string { return strconv.FormatFloat(s, 'f', 3, 64) }
 
-// clean takes out what XML cannot hold.
+// clean removes the characters that XML does not allow.
 func clean(s string) string {
 	return strings.Map(func(r rune) rune {
 		if r == utf8.RuneError || r < ' ' && r != '\n' && r != '\t' {

@@ -42,7 +42,7 @@ func KillPoints(at, path string, tell io.Writer) (func(sop.Point), error) {
 		}
 		if p.N == n {
 			_ = unix.Kill(os.Getpid(), unix.SIGKILL)
-			select {} // it is on its way
+			select {} // wait for the signal to arrive
 		}
 	}, nil
 }

@@ -21,15 +21,14 @@ import (
 // before it is stopped. A point that is not reached for that reason is reported as
 // skipped.
 type Sweep struct {
-	Points int // how many are tried, by the seed; 0 is all
-	// Elsewhere has the command typed again on another admin host, which has
-	// no journal.
+	Points int // number of points to try, chosen by the seed; 0 for all
+	// Elsewhere reruns the command on another admin host, which has no journal.
 	Elsewhere bool
-	// Unseat has another voter lead by the time that it is typed again.
+	// Unseat moves the leadership to another voter before the command is rerun.
 	Unseat bool
 }
 
-// killed are the states of a step at which an operator is killed.
+// killed returns the states of a step at which the process is killed.
 func killed() []sop.State {
 	return []sop.State{sop.Began, sop.Recorded, Applied, sop.Sent, sop.Answered}
 }
@@ -87,8 +86,8 @@ func (s Scenario) pointName(a At) string {
 	return fmt.Sprintf("%s.%s.%s.%d", s.Name, slug(a.Step), a.State, a.Nth)
 }
 
-// points gives the scenarios of a sweep from its undisturbed playing. One that
-// is picked by name is among them if it was come by.
+// points returns the scenarios of a sweep, one for each kill point that the uninterrupted run
+// reached. If Sweep.Points is set, it returns a sample of that size.
 func (s Scenario) points(base Result, seed int64) []Scenario {
 	var all []Scenario
 	for _, a := range killPointsOf(base, Moment.stepName) {
@@ -99,7 +98,7 @@ func (s Scenario) points(base Result, seed int64) []Scenario {
 		if s.Sweep.Unseat {
 			k.Strikes = append(k.Strikes, at(afterwards(), fault.Unseat()))
 		}
-		k.Ending = Ending{MayDie: true}.then(sameAgain) // where he does not, the striker tells why
+		k.Ending = Ending{MayDie: true}.then(sameAgain) // if it is not killed, the striker reports why
 		if s.Sweep.Elsewhere {
 			k.Ending = k.Ending.then(elsewhere + sameAgain)
 		}
@@ -109,7 +108,7 @@ func (s Scenario) points(base Result, seed int64) []Scenario {
 	if n == 0 || n >= len(all) {
 		return all
 	}
-	// One of each of equal parts.
+	// Divide the points into n equal ranges and pick one from each.
 	random := rand.New(rand.NewPCG(uint64(seedOf(seed, s.Name)), 2))
 	var some []Scenario
 	for i := range n {
@@ -148,10 +147,10 @@ func slug(title string) string {
 	return strings.Trim(regexp.MustCompile("-+").ReplaceAllString(mapped, "-"), "-")
 }
 
-// retired is what a CA is called that was put aside, with the moment.
+// retired matches the name of an archived CA, which includes a timestamp.
 var retired = regexp.MustCompile(`retired-` + stampForm)
 
-// undated gives remains under names without moments.
+// undated returns remains with the timestamps removed from the names of archived CAs.
 func undated(remains map[string]string) map[string]string {
 	all := map[string]string{}
 	for name, left := range remains {
@@ -160,7 +159,7 @@ func undated(remains map[string]string) map[string]string {
 	return all
 }
 
-// differ tells what of two remains differs, one line each.
+// differ returns one line for each difference between two final states.
 func differ(want, got map[string]string) []string {
 	want, got = undated(want), undated(got)
 	var lines []string

@@ -19,50 +19,50 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// A ground is a lab as plays stand on it. What of it faults act on they find out
-// by themselves.
+// A ground is a lab as an environment for running rows. Faults detect by themselves which
+// further capabilities the lab has.
 type ground interface {
 	fault.Lab
-	Kind() string // of the lab, as -lab has it
-	Dir() string  // of the lab, on this machine
+	Kind() string // kind of lab, as in -lab
+	Dir() string  // the lab's directory on this machine
 	Inventory() string
-	// SetInventory replaces the lab's inventory by one with the addresses of the rows.
+	// SetInventory replaces the lab's inventory. The content uses the addresses of the rows.
 	SetInventory(content []byte) error
-	Hosts() []string // all that the lab has, those beside the inventory's too
-	// Here puts the lab's own addresses into a text that has those of the rows.
+	Hosts() []string // all hosts, including those not in the inventory
+	// Here replaces the addresses of the rows in a text with the lab's own addresses.
 	Here(text string) string
-	// Connect dials from one of the lab's own hosts, where clients or operators
-	// are.
+	// Connect returns a function that dials from one of the lab's own hosts: the client host
+	// or the admin host.
 	Connect(at string) func(ctx context.Context, address string) (net.Conn, error)
-	// Operate starts a process where operators work; Surroundings is what the
-	// environment of an operator has for this lab alone.
+	// Operate starts a process on the admin host. Surroundings returns the environment
+	// variables that an etcdrill process needs in this lab.
 	Operate(ctx context.Context, argv, env []string, dir string, stdout, stderr *os.File) (process, error)
 	Surroundings() map[string]string
 
-	// Read gives a file of a host, and when it was written; Glob the files that a
-	// pattern finds there.
+	// Read returns the content and modification time of a file on a host. Glob returns the
+	// files on a host that match a pattern.
 	Read(ctx context.Context, name, path string) ([]byte, time.Time, error)
 	Glob(ctx context.Context, name, pattern string) ([]string, error)
-	// Fingerprint tells what all files of a host are, but for what a member
-	// writes of its own accord while it idles; see machine.Fingerprint.
+	// Fingerprint returns a fingerprint of each file on a host, except for the files that an
+	// idle member writes on its own. See machine.Fingerprint.
 	Fingerprint(ctx context.Context, name string) (map[string]string, error)
-	// Newest is the file of a host that was written last.
+	// Newest returns the most recently written file on a host.
 	Newest(ctx context.Context, name string) (path string, written time.Time, err error)
-	// Logs writes what the services of a host said.
+	// Logs writes the service logs of a host.
 	Logs(ctx context.Context, name string, to io.Writer) error
-	// Leave ends what a play began.
+	// Leave releases the resources of a run.
 	Leave(ctx context.Context) error
 }
 
-// A process is an operator's.
+// A process is a running etcdrill process.
 type process interface {
 	Done() <-chan struct{}
 	Wait() (status int, err error)
-	CPU() time.Duration // that processors worked for it, when it has ended
+	CPU() time.Duration // CPU time used; valid after the process exits
 	Signal(sig os.Signal) error
 }
 
-// cells are an embedded lab as a ground.
+// cells implements ground for an embedded lab.
 type cells struct{ *embedded.Lab }
 
 func (c cells) Kind() string {
@@ -152,7 +152,7 @@ func (c cells) Newest(_ context.Context, name string) (newest string, written ti
 	return newest, written, err
 }
 
-// Logs puts all logs into one, each under its name.
+// Logs concatenates all log files, each preceded by its name.
 func (c cells) Logs(_ context.Context, name string, to io.Writer) error {
 	logs := filepath.Join(c.Root(name), "var", "log")
 	return filepath.WalkDir(logs, func(at string, e fs.DirEntry, err error) error {

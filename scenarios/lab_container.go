@@ -34,9 +34,9 @@ import (
 
 // MachineSpec configures the container lab for scenarios.
 type MachineSpec struct {
-	Root  string // directory of container labs, absolute
-	Cache string // directory of etcd's binaries, absolute
-	Path  string // PATH of the operators, who need ssh
+	Root  string // absolute path of the directory of container labs
+	Cache string // absolute path of the directory of etcd binaries
+	Path  string // PATH for etcdrill, which needs ssh
 
 	gate bool // see container.Spec.Gate
 }
@@ -46,14 +46,14 @@ type MachineSpec struct {
 type Stand struct {
 	lab  *container.Lab
 	path string
-	// stocked are the hosts that may have another etcd than that of their image.
+	// stocked holds the hosts whose etcd version may differ from that of their image.
 	stocked map[string]bool
 }
 
-// forMachines are the rows for a lab of machines: not those of the kill sweep,
-// which are hundreds of plays, nor the walk, most of whose strikes machines
-// cannot suffer. Smoke and pr are a few that try the kinds of faults that they can,
-// and the procedures that do most on hosts; the others are played each night.
+// forMachines returns the scenarios for a container lab. It omits the kill sweeps, which are
+// hundreds of runs, and the random walk, most of whose faults containers do not support. The
+// tiers smoke and pr get a few scenarios that cover the supported kinds of faults and the
+// procedures that do the most on hosts. All others are in tier nightly.
 func forMachines(all []Scenario) []Scenario {
 	few := map[string]Tier{
 		"add": Smoke, "destroy-safeguarded": Smoke,
@@ -76,16 +76,16 @@ func forMachines(all []Scenario) []Scenario {
 	return rows
 }
 
-// machinesSuffer reports whether a fault can be done to machines.
+// machinesSuffer reports whether a container lab supports a fault.
 func machinesSuffer(f fault.Fault) bool {
 	return f.Probe(&fault.Ground{Lab: &machineGround{}}) == nil
 }
 
-// spareDisk is how large the disk of the spare host is, which can be filled. It
-// is in memory: the host that has it cannot lose its power.
+// spareDisk is the size of the spare host's disk, which a fault can fill. The disk is in
+// memory, so that host cannot be powered off.
 const spareDisk = 512 << 20
 
-// raise makes the machines that the rows need.
+// raise creates the containers that the scenarios need.
 func raise(ctx context.Context, spec MachineSpec, rows []Scenario, progress io.Writer) (*Stand, error) {
 	var machines []container.MachineSpec
 	var from []byte // each scenario replaces it with its own
@@ -123,7 +123,7 @@ func (spec MachineSpec) up(ctx context.Context, machines []container.MachineSpec
 	return &Stand{lab: lab, path: spec.Path, stocked: map[string]bool{}}, nil
 }
 
-// clear puts a machine back to where it never had etcd, whatever was done to it. Its
+// clear is a script that removes every trace of etcd from a host, whatever its state. Its
 // arguments are the data directories of the next scenario.
 const clear = `systemctl kill --signal=KILL --kill-whom=all etcd 2>/dev/null
 systemctl unmask etcd 2>/dev/null
@@ -133,8 +133,8 @@ find /data -mindepth 1 -delete
 for dir; do [ ! -d "$dir" ] || find "$dir" -mindepth 1 -delete; done
 systemctl daemon-reload && systemctl reset-failed`
 
-// build puts the machines back to how they were, and gives the lab the inventory
-// of a scenario, and its versions of etcd as packages.
+// build resets the containers, installs the inventory of a scenario, and provides the
+// scenario's etcd versions as packages.
 func (st *Stand) build(ctx context.Context, spec RigSpec) (*Rig, error) {
 	hosts, err := labHosts(spec)
 	if err != nil {
@@ -206,28 +206,27 @@ func (st *Stand) clear(ctx context.Context, m *container.Machine, dirs []string)
 	return err
 }
 
-// down takes the machines down.
+// down removes the containers.
 func (st *Stand) down(ctx context.Context) error {
 	ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 	defer stop()
 	return st.lab.Down(ctx)
 }
 
-// machineGround is a lab of machines as a ground, for one scenario. Operators
-// are processes of this machine, and so are clients: nothing can come between
-// them and the lab.
+// machineGround implements ground for a container lab, for one scenario. etcdrill and the
+// clients are processes on this machine, so no fault can be injected between them and the lab.
 type machineGround struct {
 	*Stand
-	hands     *ssh.Client // those of whoever looks, and of faults
+	hands     *ssh.Client // used by checks and faults
 	inventory *inventory.Inventory
 	hosts     []string
 	began     time.Time
 
 	mu      sync.Mutex
 	links   map[netswitch.Link]netswitch.Rule
-	hits    map[netswitch.Link]int64 // of filters that others have taken the place of
-	refused map[string]int64         // writes, by disks that are full
-	off     map[string]bool          // hosts without power
+	hits    map[netswitch.Link]int64 // packets dropped by filters that were since replaced
+	refused map[string]int64         // writes refused by a full disk, by host
+	off     map[string]bool          // hosts that are powered off
 }
 
 func newMachineGround(st *Stand, began time.Time) *machineGround {
@@ -253,7 +252,7 @@ func (g *machineGround) Host(name string) host.Host {
 	return g.hands.Host(spec)
 }
 
-// lost is a host that cannot be reached, for a reason that is known.
+// lost is a host that is unreachable for a known reason.
 type lost struct {
 	name string
 	err  error
@@ -271,8 +270,9 @@ func (l lost) Fetch(context.Context, string, io.Writer) error {
 	return fmt.Errorf("%w: %w", host.ErrUnreachable, l.err)
 }
 
-// Connect implements ground. From a machine it goes through SSH, so that members
-// see that machine's address. So it does where machines are reached through a gate.
+// Connect implements ground. A connection from a host of the lab is tunneled through SSH, so
+// that members see that host's address. If the lab is reached through a gate, all connections
+// are tunneled.
 func (g *machineGround) Connect(at string) func(ctx context.Context, address string) (net.Conn, error) {
 	return func(ctx context.Context, address string) (net.Conn, error) {
 		name := g.Here(at)
@@ -290,14 +290,14 @@ func (g *machineGround) Connect(at string) func(ctx context.Context, address str
 	}
 }
 
-// Operate starts an operator on this machine.
+// Operate starts an etcdrill process on this machine.
 func (g *machineGround) Operate(ctx context.Context, argv, env []string, dir string, stdout, stderr *os.File) (process, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	cmd := exec.Command(argv[0], argv[1:]...) // its end is its caller's to bring about
+	cmd := exec.Command(argv[0], argv[1:]...) // no context: the caller stops the process
 	cmd.Env, cmd.Dir, cmd.Stdout, cmd.Stderr = env, dir, stdout, stderr
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C is passed on by the caller
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // the caller forwards Ctrl-C
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
@@ -311,7 +311,7 @@ func (g *machineGround) Operate(ctx context.Context, argv, env []string, dir str
 	return p, nil
 }
 
-// localProcess is a process of this machine.
+// localProcess is a process on this machine.
 type localProcess struct {
 	cmd  *exec.Cmd
 	done chan struct{}
@@ -321,7 +321,8 @@ type localProcess struct {
 func (p *localProcess) Done() <-chan struct{}      { return p.done }
 func (p *localProcess) Signal(sig os.Signal) error { return p.cmd.Process.Signal(sig) }
 
-// Wait gives the exit status, 128 and the signal for one that was killed.
+// Wait returns the exit status. For a process that a signal killed, it is 128 plus the signal
+// number.
 func (p *localProcess) Wait() (int, error) {
 	<-p.done
 	if p.err != nil {
@@ -333,7 +334,7 @@ func (p *localProcess) Wait() (int, error) {
 	return p.cmd.ProcessState.ExitCode(), nil
 }
 
-// CPU is that of its children as well, which ssh is.
+// CPU includes the CPU time of child processes, such as ssh.
 func (p *localProcess) CPU() time.Duration {
 	<-p.done
 	if p.cmd.ProcessState == nil {
@@ -349,7 +350,7 @@ func (g *machineGround) Surroundings() map[string]string {
 	return map[string]string{"PATH": g.path}
 }
 
-// sh runs a script on a machine; $1 and what follows are words.
+// sh runs a shell script on a host, with words as its positional parameters.
 func (g *machineGround) sh(ctx context.Context, name, script string, words ...string) (string, error) {
 	m, err := g.lab.Machine(name)
 	if err != nil {
@@ -372,7 +373,7 @@ func (g *machineGround) Read(ctx context.Context, name, path string) ([]byte, ti
 	return []byte(content), written, err
 }
 
-// moment1970 reads seconds since 1970 with nine decimals.
+// moment1970 parses a Unix time in seconds with up to nine decimals.
 func moment1970(text string) (time.Time, error) {
 	whole, parts, _ := strings.Cut(text, ".")
 	s, err := strconv.ParseInt(whole, 10, 64)
@@ -386,16 +387,17 @@ func moment1970(text string) (time.Time, error) {
 	return time.Unix(s, ns), nil
 }
 
-// Glob implements ground. A pattern has no blanks.
+// Glob implements ground. The pattern must not contain spaces.
 func (g *machineGround) Glob(ctx context.Context, name, pattern string) ([]string, error) {
 	out, err := g.sh(ctx, name, `for f in $1; do [ ! -e "$f" ] && [ ! -L "$f" ] || echo "$f"; done`, pattern)
 	return strings.Fields(out), err
 }
 
-// places are what a procedure may touch on a machine.
+// places lists the paths that a procedure may change on a host.
 const places = "/etc/etcd /etc/systemd/system /etc/profile.d /etc/passwd /etc/group /etc/pki /usr/bin/etcd /usr/bin/etcdctl /var/lib/etcd /data " + host.LockPath
 
-// Fingerprint leaves out what members and the fault on the disk write.
+// Fingerprint implements ground. It omits the members' data and the file that the disk-full
+// fault writes.
 func (g *machineGround) Fingerprint(ctx context.Context, name string) (map[string]string, error) {
 	if g.isOff(name) {
 		return map[string]string{"/": "switched off"}, nil
@@ -409,7 +411,7 @@ func (g *machineGround) Fingerprint(ctx context.Context, name string) (map[strin
 	for line := range strings.Lines(out) {
 		path, print, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "\t")
 		if sum, _, file := strings.Cut(print, "  "); file {
-			print = sum // sha256sum tells the path again
+			print = sum // drop the path that sha256sum repeats
 		}
 		all[path] = print
 	}
@@ -436,7 +438,7 @@ func (g *machineGround) Logs(ctx context.Context, name string, to io.Writer) err
 	}
 	err = m.Exec(ctx, nil, to, "journalctl", "--no-pager", "-o", "short-iso-precise", fmt.Sprintf("--since=@%d", g.began.Unix()),
 		"_SYSTEMD_UNIT="+config.UnitName, "+", "UNIT="+config.UnitName, "+", "SYSLOG_IDENTIFIER=etcdrill") // + means or
-	if err != nil { // switched off, say
+	if err != nil { // for example, the host is powered off
 		_, err = fmt.Fprintf(to, "the log is incomplete: %v\n", err)
 	}
 	return err
@@ -444,7 +446,7 @@ func (g *machineGround) Logs(ctx context.Context, name string, to io.Writer) err
 
 func (g *machineGround) Leave(context.Context) error { return g.hands.Close() }
 
-// --- what faults act on ---
+// --- interfaces for faults ---
 
 // Member implements fault.Members.
 func (g *machineGround) Member(ctx context.Context, name string, sig syscall.Signal) error {
@@ -473,15 +475,15 @@ func (g *machineGround) Power(ctx context.Context, name string, on bool) error {
 	return nil
 }
 
-// isOff reports whether a host has no power: nobody reads its files then, and nobody
-// writes them.
+// isOff reports whether a host is powered off. Its files are then neither read nor written.
 func (g *machineGround) isOff(name string) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.off[name]
 }
 
-// BearsLink implements fault.Choosy: packet filters cut, and do nothing else.
+// BearsLink implements fault.Choosy. A packet filter can cut a link, but supports no other
+// network fault.
 func (g *machineGround) BearsLink(from, to fault.Role, rule netswitch.Rule) error {
 	for _, r := range []fault.Role{from, to} {
 		if r == fault.Admin || r == fault.Client {
@@ -502,7 +504,7 @@ func (g *machineGround) BearsDisk(f baddisk.Fault) error {
 	return fmt.Errorf("container lab: a disk can be filled, but cannot be slow or lose unsynced data: %w", errors.ErrUnsupported)
 }
 
-// Link implements fault.Links, by the packet filter of the receiver.
+// Link implements fault.Links with the packet filter of the receiving host.
 func (g *machineGround) Link(ctx context.Context, from, to string, rule netswitch.Rule) error {
 	m, err := g.lab.Machine(to)
 	if err != nil {
@@ -528,8 +530,7 @@ func (g *machineGround) Link(ctx context.Context, from, to string, rule netswitc
 	return m.Lose(ctx, drops...)
 }
 
-// count takes down what the filter of a machine has dropped, before another takes
-// its place.
+// count records the packets that a host's filter has dropped, before the filter is replaced.
 func (g *machineGround) count(ctx context.Context, to string) error {
 	lost, err := g.lost(ctx, to)
 	for l, n := range lost {
@@ -578,7 +579,7 @@ func (g *machineGround) Counters(ctx context.Context) (map[netswitch.Link]netswi
 	return all, nil
 }
 
-// Disk implements fault.Disks. That a full disk refuses a write is seen at once.
+// Disk implements fault.Disks. After it fills a disk, it immediately tests that a write fails.
 func (g *machineGround) Disk(ctx context.Context, name string, f baddisk.Fault) error {
 	m, err := g.lab.Machine(name)
 	if err != nil {

@@ -27,7 +27,8 @@ func TwinInventory(ctx context.Context, inv *inventory.Inventory, group string, 
 	return text, append(left, missingInTwin(inv, group, text)...), nil
 }
 
-// missingInTwin lists what refuses a procedure in production and not in the twin.
+// missingInTwin lists the inventory problems that make a procedure refuse to run in production
+// but not in the twin.
 func missingInTwin(inv *inventory.Inventory, group string, text []byte) (missing []string) {
 	twin, err := inventory.Parse("twin", text)
 	if err != nil {
@@ -73,7 +74,7 @@ func ForLab(content []byte, g *inventory.Group, etcds ...string) (text []byte, l
 	return content, left
 }
 
-// setAside gives variables names that nobody reads, wherever they are set.
+// setAside renames variables, wherever they are set, so that they are ignored.
 func setAside(content []byte, names ...string) []byte {
 	key := regexp.MustCompile(`\b(` + strings.Join(names, "|") + `)(["']?[ \t]*:)`)
 	return key.ReplaceAll(content, []byte("production_$1$2"))

@@ -13,7 +13,7 @@ type window struct{ from, to time.Time }
 
 func (w window) length() time.Duration { return max(w.to.Sub(w.from), 0) }
 
-// union is the time that is in any of the windows.
+// union returns the total time that at least one of the windows covers.
 func union(windows []window) time.Duration {
 	sorted := slices.Clone(windows)
 	slices.SortFunc(sorted, func(a, b window) int { return a.from.Compare(b.from) })
@@ -31,7 +31,7 @@ func union(windows []window) time.Duration {
 	return total
 }
 
-// covered is how much of a window lies in any of others.
+// covered returns how much of w the other windows cover.
 func covered(w window, others []window) time.Duration {
 	var within []window
 	for _, o := range others {
@@ -45,22 +45,22 @@ func covered(w window, others []window) time.Duration {
 	return union(within)
 }
 
-// A stepWindow is when a step was taken.
+// A stepWindow is the time during which a step ran.
 type stepWindow struct {
 	id          sop.StepID
 	title, host string
-	state       sop.State // the last that was recorded
+	state       sop.State // the last recorded state
 	window
 }
 
-// stepsOf reads off a journal when each step was taken. What is between two
-// steps, looking and the safeguards of the later one, is the later one's. Hosts
-// take steps side by side, so that their records may be mixed. A step that was
-// cut off ends with its operator.
+// stepsOf returns the time window of each step in a journal. The time between two steps, which
+// is spent on observation and safeguards, belongs to the later step. Steps on different hosts
+// run in parallel, so their records may be interleaved. An interrupted step ends when the
+// process ends.
 func stepsOf(records []sop.Record, ended time.Time) []stepWindow {
 	var steps []stepWindow
-	var last time.Time  // the end of the step before
-	at := map[int]int{} // steps by their numbers
+	var last time.Time  // end of the previous step
+	at := map[int]int{} // index in steps, by step number
 	for _, r := range records {
 		if r.Step == 0 {
 			if last.IsZero() || r.State == sop.Began {
@@ -89,24 +89,26 @@ func stepsOf(records []sop.Record, ended time.Time) []stepWindow {
 	return slices.DeleteFunc(steps, func(s stepWindow) bool { return s.state == sop.Skipped })
 }
 
-// spent reads off a journal where an operator's time went, and what of it etcd imposes.
+// spent computes from a run's journal how its time was spent, and how many seconds of it etcd
+// imposes.
 func spent(o Outcome) (s Spent, imposed float64) {
 	total := o.Ended.Sub(o.Began)
 	if len(o.Journal) == 0 {
-		// Whoever keeps none only looks. While no processor works for it, it waits for
-		// answers, and for the second of two looks.
+		// A command without a journal only observes. When it uses no CPU, it is waiting for
+		// responses or for the second of two observations.
 		s.CPU = seconds(o.CPU)
 		s.Own = min(s.CPU, seconds(total))
 		s.Etcd = seconds(total) - s.Own
 		return s, 0
 	}
 	var health, watch, all, whole []window
-	acted := map[int]time.Time{} // when a step's act was recorded
+	acted := map[int]time.Time{} // when each step's action was recorded
 	for i, r := range o.Journal {
 		w := window{r.Time, nextOf(r, o.Journal[i+1:], o.Ended)}
 		switch {
 		case r.State == sop.Waiting && r.Etcd && r.Step == 0 && r.Title == "":
-			// Between the two looks that a run begins with. The looks are ours.
+			// This is the pause between the two observations that start a run. The
+			// observations count as etcdrill's own time.
 			watch = append(watch, window{r.Time, earlier(w.to, r.Time.Add(r.Took))})
 		case r.State == sop.Waiting && r.Etcd && r.Step == 0 && r.Safeguard == "settled":
 			health = append(health, w)
@@ -120,7 +122,7 @@ func spent(o Outcome) (s Spent, imposed float64) {
 		case r.State == sop.Answered && r.Etcd:
 			all = append(all, w)
 		case r.State == sop.Done && r.Etcd && acted[r.Step].IsZero():
-			// It only waited, perhaps without having to say for what.
+			// The step only waited, possibly without a Waiting record.
 			all = append(all, window{r.Time.Add(-r.Took), r.Time})
 		}
 	}
@@ -131,8 +133,8 @@ func spent(o Outcome) (s Spent, imposed float64) {
 	return s, seconds(union(whole) + answers(o, append(slices.Clone(whole), watch...)))
 }
 
-// answers is what the journal has no wait for: how long looks, locks and changes waited
-// for the answers of members, outside of the windows that are known.
+// answers returns the waiting time that has no Waiting record: the time that observations,
+// locks and changes waited for responses from members, outside the known windows.
 func answers(o Outcome, known []window) (sum time.Duration) {
 	last := o.Began
 	for _, r := range o.Journal {
@@ -143,9 +145,9 @@ func answers(o Outcome, known []window) (sum time.Duration) {
 	return sum
 }
 
-// nextOf is when what a record tells of went on: at the next record of its step,
-// since hosts take their steps side by side, and at the next of all for what is
-// no step.
+// nextOf returns when the activity of a record ended. For a step, that is the next record of
+// the same step or of no step, because steps on different hosts run in parallel. Otherwise it
+// is the next record.
 func nextOf(r sop.Record, after []sop.Record, ended time.Time) time.Time {
 	for _, n := range after {
 		if r.Step == 0 || n.Step == r.Step || n.Step == 0 {
@@ -162,13 +164,13 @@ func earlier(a, b time.Time) time.Time {
 	return a
 }
 
-// gapIn measures a window of a history.
+// gapIn returns the write gap within a window of a history.
 func gapIn(h *workload.History, w window) workload.Gap {
 	return workload.WriteGap(h, h.Offset(w.from), h.Offset(w.to))
 }
 
-// quietBefore is the quiet window to measure another against: as long, or all
-// the quiet that there was.
+// quietBefore returns the quiet window to compare w with. It has the length of w, or is the
+// whole quiet window if that is shorter.
 func quietBefore(w window, quiet window) window {
 	if quiet.length() > w.length() {
 		quiet.from = quiet.to.Add(-w.length())

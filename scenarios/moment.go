@@ -19,19 +19,19 @@ type At struct {
 	Nth   int
 }
 
-// visits counts the steps with one ID that came to a state. One that etcd puts off
-// is tried again, and comes there as often as it is tried: how often that is differs
-// from run to run, so it counts once.
+// visits counts the steps with a given ID that reached a state. A step that etcd postpones is
+// retried, and reaches the state on each attempt. The number of attempts varies between runs,
+// so such a step counts once.
 type visits map[At]struct {
 	steps int
 	last  Moment
 }
 
-// count notes a moment, and gives which step with its ID this is; again says that
-// it was counted before.
+// count records a moment and returns the ordinal of its step among those with the same ID. The
+// result again reports that the step was already counted.
 func (v visits) count(at At, m Moment) (nth int, again bool) {
 	c := v[at]
-	again = c.steps > 0 && m.Step == c.last.Step && m.N > c.last.N // N begins anew with each operator
+	again = c.steps > 0 && m.Step == c.last.Step && m.N > c.last.N // N restarts with each process
 	if !again {
 		c.steps++
 	}
@@ -52,12 +52,12 @@ func waiting(step sop.StepID) At { return At{Step: string(step), State: sop.Wait
 
 func after(step sop.StepID) At { return At{Step: string(step), State: sop.Done} }
 
-// afterwards is when the operator has ended, before anything is healed.
+// afterwards returns the moment after the process has exited and before any fault is healed.
 func afterwards() At { return At{State: sop.Finished} }
 
 func (a At) nth(n int) At { a.Nth = n; return a }
 
-// String is the moment in words.
+// String describes the moment in words.
 func (a At) String() string {
 	switch {
 	case a == afterwards():
@@ -81,15 +81,15 @@ func (a At) String() string {
 	return s
 }
 
-// is reports whether a moment is of this kind; which one of several is for the
-// caller to count.
+// is reports whether m matches the step and state of a. It ignores Nth, which the caller must
+// count.
 func (a At) is(m Moment) bool {
 	if a.State == sop.Began && m.onlyWaits() {
 		return a.names(m) // it has no moment Began, so its first moment counts
 	}
 	state := m.State
 	if state == sop.Skipped {
-		state = sop.Done // what was to be waited for was there already, as on a slow machine
+		state = sop.Done // the awaited condition already held, as on a slow machine
 	}
 	return a.State == state && a.names(m)
 }
@@ -117,5 +117,5 @@ func (a At) stepName() string {
 	return a.Step
 }
 
-// stampForm matches what sop.Stamp gives, another in each run.
+// stampForm matches the result of sop.Stamp, which differs in each run.
 const stampForm = `\d{8}T\d{6}Z`

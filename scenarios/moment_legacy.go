@@ -40,7 +40,7 @@ func hasDetailsOf(named, title string) bool {
 	return true
 }
 
-// trailingID is the ID that the title of a removal ends in.
+// trailingID matches the member ID at the end of a removal step's title.
 var trailingID = regexp.MustCompile(` [0-9a-f]{8,16}$`)
 
 // legacyPointStep is the part of a kill point's name that the first release made from
@@ -118,5 +118,5 @@ func rewordedTitles() map[sop.StepID][]string {
 
 var anyStamp = regexp.MustCompile(stampForm)
 
-// unstamped is a title as a scenario names it.
+// unstamped replaces the timestamps in a title with STAMP, as scenarios write them.
 func unstamped(title string) string { return anyStamp.ReplaceAllString(title, "STAMP") }

@@ -21,28 +21,28 @@ import (
 type Mutant struct {
 	Name string
 	Does string // "promotes a learner that it has not checked"
-	// Caught are the scenarios that are to find it out; the first that does
-	// is enough.
+	// Caught lists the scenarios that are expected to detect the mutant. One detection is
+	// enough.
 	Caught []string
 
-	// of limits plan and view to the commands that begin with these words. Without it
-	// they apply to the commands that set a scenario up, too.
+	// of limits plan and view to the commands that begin with these words. If it is empty,
+	// they also apply to the commands that set up a scenario.
 	of string
 
 	procedure func(p sop.Procedure) sop.Procedure
 	plan      func(p sop.Plan, v sop.View) sop.Plan
 	view      func(v sop.View) sop.View
 	host      func(ctx context.Context, h host.Host, a host.Act) error
-	conf      func(content string, h host.Host, s *sop.Site) string // what it makes of a newcomer's etcd.conf
+	conf      func(content string, h host.Host, s *sop.Site) string // rewrites a new member's etcd.conf
 	site      func(s *sop.Site)
 	request   func(ctx context.Context, method string, req any, call func() error) error
 }
 
-// Mutants are all mutants.
+// Mutants returns all mutants.
 func Mutants() []Mutant {
 	disks := &backends{}
 	return []Mutant{
-		// the learner
+		// adding a member
 		{Name: "promote-blindly", Does: "promotes a learner without checking that it has caught up",
 			Caught: []string{"learner-crashed-once-it-answered"},
 			plan:   both(skip(sop.StepWaitServing, sop.StepWaitCaughtUp), forget("learner-alive", "peers-reach"))},
@@ -159,7 +159,7 @@ func Mutants() []Mutant {
 		{Name: "ignore-certificates", Does: "does not check the members' certificates", Caught: []string{"certificate-expired"}, plan: forget("certificates", "voters-answer", "ca")},
 		{Name: "ignore-clocks", Does: "does not compare clocks", Caught: []string{"clock-off"}, plan: forget("clocks")},
 
-		// the operator
+		// the etcdrill process
 		{Name: "no-lock", Does: "takes no lock", Caught: []string{"second-operator-removes"}, plan: noLock},
 		{Name: "timeout-is-failure", Does: "assumes that a membership change that timed out was not applied", Caught: []string{"add-reply-lost", "remove-reply-lost"}, request: givingUp},
 		{Name: "believe-the-reply", Does: "continues after a failed promotion without reading the member list", Caught: []string{"leader-isolated-at-promote"},
@@ -170,7 +170,7 @@ func Mutants() []Mutant {
 	}
 }
 
-// MutantNamed finds a mutant.
+// MutantNamed returns the mutant with the given name.
 func MutantNamed(name string) (Mutant, error) {
 	var names []string
 	for _, m := range Mutants() {
@@ -220,7 +220,7 @@ func (m Mutant) Procedure(p sop.Procedure) sop.Procedure {
 	return spoilt{p, m}
 }
 
-// A spoilt procedure plans as its mutant does.
+// A spoilt procedure applies a mutant to the plans of the procedure that it wraps.
 type spoilt struct {
 	sop.Procedure
 	mutant Mutant
@@ -246,7 +246,7 @@ func (s spoilt) Plan(v sop.View) (sop.Plan, error) {
 	if s.mutant.plan != nil {
 		p = s.mutant.plan(p, v)
 		if !slices.ContainsFunc(p.Steps(), func(step sop.Step) bool { return step.Until(v) != nil }) {
-			return sop.Plan{}, nil // it misses nothing; that is for scenarios to do
+			return sop.Plan{}, nil // the mutant sees nothing to do; scenarios must detect the omission
 		}
 	}
 	return p, nil

@@ -17,15 +17,16 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// A spoiltHost is asked for what its mutant asks. Whoever writes a wrong etcd.conf
-// takes it for the right one when he reads it, or he would find himself out.
+// A spoiltHost applies a mutant to the requests to a host. After the mutant writes a wrong
+// etcd.conf, reads return the correct content. Otherwise the procedure would detect the bug
+// itself.
 type spoiltHost struct {
 	host.Host
 	mutant Mutant
 	site   *sop.Site
 
 	mu    sync.Mutex
-	meant map[string][]byte // what etcd.conf was to be, by what it is
+	meant map[string][]byte // intended etcd.conf, keyed by the content written
 }
 
 // Do implements host.Host.
@@ -44,8 +45,8 @@ func (h *spoiltHost) Do(ctx context.Context, a host.Act) error {
 	return h.mutant.host(ctx, h.Host, a)
 }
 
-// joins reports whether this is the etcd.conf of a newcomer: one that joins, where
-// there was none, and what is written there later.
+// joins reports whether w writes the etcd.conf of a new member. That is the first file for a
+// joining member on a host that had none, and every later write on that host.
 func (h *spoiltHost) joins(ctx context.Context, w host.WriteFile) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -73,7 +74,7 @@ func (h *spoiltHost) Look(ctx context.Context, q host.Question) (host.Facts, err
 	return facts, err
 }
 
-// line rewrites the value of a key of etcd.conf.
+// line rewrites the value of a key in etcd.conf.
 func line(content, key string, edit func(value string) string) string {
 	lines := strings.Split(content, "\n")
 	for i, l := range lines {
@@ -111,7 +112,8 @@ func stateNew(content string, _ host.Host, _ *sop.Site) string {
 	return line(content, "initial-cluster-state", func(string) string { return config.StateNew })
 }
 
-// forgetful has etcd drop what it would drop by itself.
+// forgetful omits the commit record from a log replay, so etcd drops the entries that are not
+// known to be committed.
 func forgetful(ctx context.Context, h host.Host, a host.Act) error {
 	if r, ok := a.(host.ReplayLog); ok {
 		r.Record = nil
@@ -159,7 +161,7 @@ func hashAtZero(_ context.Context, _ string, req any, call func() error) error {
 func givingUp(_ context.Context, method string, _ any, call func() error) error {
 	err := call()
 	if changesMembers(method) && status.Code(err) == codes.DeadlineExceeded {
-		return rpctypes.ErrGRPCMemberNotEnoughStarted // as good as any that says no
+		return rpctypes.ErrGRPCMemberNotEnoughStarted // any definite rejection would do
 	}
 	return err
 }

@@ -24,10 +24,10 @@ func both(fs ...func(sop.Plan, sop.View) sop.Plan) func(sop.Plan, sop.View) sop.
 	}
 }
 
-// idle finds nothing to do.
+// idle returns an empty plan.
 func idle(sop.Plan, sop.View) sop.Plan { return sop.Plan{} }
 
-// offTheList clears a host only in the run that removes its member.
+// offTheList cleans up a host only in the run that removes its member.
 func offTheList(p sop.Plan, v sop.View) sop.Plan {
 	if slices.ContainsFunc(p.Stages, having(sop.StepRemoveMember)) {
 		return p
@@ -47,8 +47,8 @@ func blamingTheNetwork(p sop.Plan, v sop.View) sop.Plan {
 
 func withoutRestarts(p sop.Plan, v sop.View) sop.Plan { return skip(rollingSteps()...)(p, v) }
 
-// eachNeed gives a plan with its safeguards, and those of its steps, changed or
-// left out.
+// eachNeed returns a plan in which f has changed or dropped each safeguard of the plan and of
+// its steps.
 func eachNeed(p sop.Plan, f func(sop.Safeguard) (sop.Safeguard, bool)) sop.Plan {
 	change := func(needs []sop.Safeguard) []sop.Safeguard {
 		var all []sop.Safeguard
@@ -87,14 +87,14 @@ func skip(ids ...sop.StepID) func(sop.Plan, sop.View) sop.Plan {
 	}
 }
 
-// having identifies a stage by one of its steps.
+// having returns a predicate that matches the stages that contain the given step.
 func having(id sop.StepID) func(sop.Stage) bool {
 	return func(stage sop.Stage) bool {
 		return slices.ContainsFunc(stage.Steps, func(s sop.Step) bool { return s.ID == id })
 	}
 }
 
-// withoutStage leaves out every stage that has a step.
+// withoutStage omits every stage that contains the given step.
 func withoutStage(id sop.StepID) func(sop.Plan, sop.View) sop.Plan {
 	return func(p sop.Plan, _ sop.View) sop.Plan {
 		p.Stages = slices.DeleteFunc(slices.Clone(p.Stages), having(id))
@@ -102,12 +102,13 @@ func withoutStage(id sop.StepID) func(sop.Plan, sop.View) sop.Plan {
 	}
 }
 
-// stageBefore moves the first stage with one step to before the first with another.
+// stageBefore moves the first stage that contains id before the first stage that contains
+// other.
 func stageBefore(id, other sop.StepID) func(sop.Plan, sop.View) sop.Plan {
 	return moveStage(id, func(stages []sop.Stage) int { return slices.IndexFunc(stages, having(other)) })
 }
 
-// stageAfter moves the first stage with one step to after the last with another.
+// stageAfter moves the first stage that contains id after the last stage that contains other.
 func stageAfter(id, other sop.StepID) func(sop.Plan, sop.View) sop.Plan {
 	return moveStage(id, func(stages []sop.Stage) int {
 		for i, stage := range slices.Backward(stages) {
@@ -127,7 +128,7 @@ func moveStage(id sop.StepID, place func([]sop.Stage) int) func(sop.Plan, sop.Vi
 			return p
 		}
 		moved := stages[from]
-		// What it moves away from is what its own safeguards ask for.
+		// Drop the stage's safeguards, because they enforce the original order.
 		moved.Steps = slices.Clone(moved.Steps)
 		for i := range moved.Steps {
 			moved.Steps[i].Needs = nil
@@ -152,7 +153,7 @@ func noLock(p sop.Plan, _ sop.View) sop.Plan {
 	return p
 }
 
-// expelling removes whom pick gives for the member that is to go.
+// expelling removes the member that pick returns instead of the intended one.
 func expelling(pick func(v sop.View, a sop.Expel) uint64) func(sop.Plan, sop.View) sop.Plan {
 	return func(p sop.Plan, v sop.View) sop.Plan {
 		p.Stages = slices.Clone(p.Stages)
@@ -177,7 +178,7 @@ func expelling(pick func(v sop.View, a sop.Expel) uint64) func(sop.Plan, sop.Vie
 	}
 }
 
-// another is the member that stands first in the list of those that are not to go.
+// another returns the first started member in the list that is not the one to be removed.
 func another(v sop.View, a sop.Expel) uint64 {
 	for _, m := range v.Members {
 		if m.ID != a.ID && m.Started() {
@@ -187,8 +188,8 @@ func another(v sop.View, a sop.Expel) uint64 {
 	return a.ID
 }
 
-// byName is the member that has the name of the one on the host. One that has never
-// run has none.
+// byName finds the member to remove by the host's member name. A member that has never started
+// has no name, and is not found.
 func byName(v sop.View, a sop.Expel) uint64 {
 	for _, m := range v.Members {
 		if m.Name == v.MemberName(a.Host) {
@@ -198,8 +199,8 @@ func byName(v sop.View, a sop.Expel) uint64 {
 	return 0
 }
 
-// portsOnly sees etcd where a port is open, and nowhere else: as the original
-// playbook does.
+// portsOnly detects etcd only on hosts where it is running and so has an open port, as the
+// original playbook does.
 func portsOnly(v sop.View) sop.View {
 	v.Hosts = slices.Clone(v.Hosts)
 	for i := range v.Hosts {
@@ -225,14 +226,14 @@ func portsOnly(v sop.View) sop.View {
 	return v
 }
 
-// unguarded reads the inventory as if it protected nothing.
+// unguarded ignores the inventory's settings that protect existing data.
 func unguarded(v sop.View) sop.View {
 	v.Wanted.Clean, v.Wanted.Safeguard = true, false
 	return v
 }
 
-// only leaves of the logs that were read one at its place: the others end at
-// nothing.
+// only keeps the log position of the named host, and resets the positions of all other logs in
+// the view to zero.
 func only(v sop.View, name string) sop.View {
 	v.Hosts = slices.Clone(v.Hosts)
 	for i, h := range v.Hosts {
@@ -256,7 +257,7 @@ func newestFiles(v sop.View) sop.View {
 	return only(v, newest.Host)
 }
 
-// backends are those of stopped members, as they are on disk.
+// backends reads the backend files of stopped members.
 type backends struct{ site *sop.Site }
 
 func (b *backends) of(s *sop.Site) { b.site = s }
@@ -271,7 +272,8 @@ func (b *backends) highest(v sop.View) sop.View {
 	return only(v, best)
 }
 
-// newest is the last key of a backend: it begins with its revision, high byte first.
+// newest returns the last key of a backend. The key begins with its revision in big-endian
+// order.
 func (b *backends) newest(spec inventory.Host) (key string, err error) {
 	h, err := b.site.Hosts(spec)
 	if err != nil {
@@ -306,7 +308,7 @@ func sameToken(p sop.Procedure) sop.Procedure {
 	return p
 }
 
-// believing takes a promotion for made once it was asked for.
+// believing treats a promotion as done as soon as it has been requested.
 func believing(p sop.Plan, _ sop.View) sop.Plan {
 	p.Stages = slices.Clone(p.Stages)
 	for i := range p.Stages {

@@ -14,16 +14,17 @@ import (
 // A Catch is the result for one mutant.
 type Catch struct {
 	Mutant   Mutant
-	By       string   // the scenario that found it out; empty when none did
-	Why      string   // what that scenario said
-	Results  []Result // of all that were played
-	Unproven string   // a scenario that fails without the mutant too, so that it proves nothing
-	Cut      bool     // it was interrupted before a scenario could find it out
+	By       string   // the scenario that detected it; empty if none did
+	Why      string   // the reasons that the scenario reported
+	Results  []Result // results of all scenarios that ran
+	Unproven string   // a scenario that also fails without the mutant, so proves nothing
+	Cut      bool     // interrupted before a scenario could detect it
 }
 
-// RunMutants runs the scenarios that must detect each mutant: first without it, to see
-// them pass, and then with it. The verdict is pass if every mutant caused a violation.
-// Names select the mutants; none selects all. spec.Shard selects a part of them.
+// RunMutants runs the scenarios that must detect each mutant: first without the mutant, to
+// confirm that they pass, and then with it. The verdict is pass if every mutant caused a
+// violation. names selects the mutants, or all if it is empty. spec.Shard selects a part of
+// them.
 func RunMutants(ctx context.Context, spec SuiteSpec, names []string) (Verdict, error) {
 	if spec.Report == nil {
 		spec.Report = io.Discard
@@ -91,7 +92,7 @@ func RunMutants(ctx context.Context, spec SuiteSpec, names []string) (Verdict, e
 	return tally(spec.Report, catches)
 }
 
-// controls plays the scenarios without a mutant, and gives those that pass.
+// controls runs the scenarios without a mutant, and reports for each whether it passed.
 func (spec SuiteSpec) controls(ctx context.Context, mutants []Mutant, rows map[string]Scenario, began time.Time) map[string]bool {
 	var picked []Scenario
 	seen := map[string]bool{}
@@ -110,7 +111,7 @@ func (spec SuiteSpec) controls(ctx context.Context, mutants []Mutant, rows map[s
 	return sound
 }
 
-// catch plays a mutant until a scenario finds it out.
+// catch runs the scenarios of a mutant until one detects it.
 func (spec SuiteSpec) catch(ctx context.Context, m Mutant, rows map[string]Scenario, sound map[string]bool) Catch {
 	c := Catch{Mutant: m}
 	for _, name := range m.Caught {
@@ -129,7 +130,7 @@ func (spec SuiteSpec) catch(ctx context.Context, m Mutant, rows map[string]Scena
 			c.By, c.Why = name, cmp.Or(strings.Join(r.Reasons, "; "), "violation")
 			break
 		}
-		c.Cut = ctx.Err() != nil || r.Verdict == Infra // nothing was learnt
+		c.Cut = ctx.Err() != nil || r.Verdict == Infra // inconclusive
 	}
 	return c
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// forceNewCluster is the line that a recovery by hand leaves in etcd.conf.
+// forceNewCluster is the line that a manual recovery leaves in etcd.conf.
 const forceNewCluster = "force-new-cluster: true\n"
 
 // overlookingForceNewCluster hides that line from a site. The Runner adds the safeguard

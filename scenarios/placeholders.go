@@ -12,7 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// fill puts in what the words of a command stand for.
+// fill replaces the placeholders in the words of a command.
 func (s *stage) fill(ctx context.Context, words []string) ([]string, error) {
 	if isScript(words) {
 		return s.fillScript(ctx, words)
@@ -30,15 +30,15 @@ func (s *stage) fill(ctx context.Context, words []string) ([]string, error) {
 	for i := range args {
 		args[i] = s.rig.ground.Here(args[i])
 	}
-	// It is the consent to what the other words say.
+	// CONSENT is replaced last, because the consent code depends on the other arguments.
 	if err := fillIn(args, "CONSENT", func() (string, error) { return s.consent(ctx, args) }); err != nil {
 		return nil, err
 	}
 	return slices.DeleteFunc(args, func(w string) bool { return w == "" }), nil
 }
 
-// fillIn puts a value in for a name that words end with. A word without a value is
-// left empty.
+// fillIn replaces the placeholder name at the end of each word with its value. If the value is
+// empty, the whole word becomes empty.
 func fillIn(words []string, name string, value func() (string, error)) error {
 	for i, w := range words {
 		before, found := strings.CutSuffix(w, name)
@@ -56,7 +56,7 @@ func fillIn(words []string, name string, value func() (string, error)) error {
 	return nil
 }
 
-// consent asks for the plan of a command and gives the code that it wants.
+// consent requests the plan of a command and returns the plan's consent code.
 func (s *stage) consent(ctx context.Context, words []string) (string, error) {
 	args := slices.DeleteFunc(slices.Clone(words), func(w string) bool { return w == "" || strings.HasSuffix(w, "CONSENT") })
 	o, err := s.rig.Command(ctx, Command{Args: append(args, "-plan=true", "-json=true"), Out: s.dir.path("operators", "plan")})

@@ -16,12 +16,12 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// mark writes what is to be found again once the cluster was taken down. Where it
-// takes no write any more, the mark of before stands.
+// mark writes a marker that must be found again after the cluster is destroyed. If the cluster
+// accepts no writes, the previous marker remains in effect.
 func (s *stage) mark(ctx context.Context) {
 	dial, err := s.rig.Dial(embedded.Client)
 	if err != nil {
-		return // there never was a cluster
+		return // no cluster was ever created
 	}
 	value := fmt.Sprintf("mark-%d-%d", s.seed, time.Now().UnixNano())
 	for _, h := range s.intended {
@@ -32,9 +32,8 @@ func (s *stage) mark(ctx context.Context) {
 	}
 }
 
-// keptAside checks that a cluster that was taken down has left its data on its
-// hosts: a backend and a log of each member, and in the logs of a quorum what was
-// acknowledged last.
+// keptAside checks that a destroyed cluster left its data on its hosts. Each member must have
+// a backend and a WAL, and the WALs of a quorum must contain the last acknowledged marker.
 func (s *stage) keptAside(ctx context.Context, hosts []string) error {
 	marked := 0
 	for _, name := range hosts {
@@ -56,8 +55,8 @@ func (s *stage) keptAside(ctx context.Context, hosts []string) error {
 	return nil
 }
 
-// asideHolds says whether a text is in a member's log that was set aside, and fails
-// where there is no such log, or no backend beside it.
+// asideHolds reports whether a member's set-aside WAL contains text. It returns an error if
+// the set-aside WAL or backend is missing.
 func asideHolds(ctx context.Context, h host.Host, spec inventory.Host, text string) (bool, error) {
 	aside := path.Join(cmp.Or(spec.DataDir, config.DefaultDataDir), host.AsidePrefix+"*", "member")
 	backend, log := path.Join(aside, "snap", "db"), path.Join(aside, "wal", "*.wal")
@@ -82,7 +81,7 @@ func asideHolds(ctx context.Context, h host.Host, spec inventory.Host, text stri
 	return search.found, nil
 }
 
-// A finder looks for a text in what is written to it.
+// A finder searches the data that is written to it for a text.
 type finder struct {
 	text, tail []byte
 	found      bool
@@ -91,7 +90,7 @@ type finder struct {
 // Write implements io.Writer.
 func (f *finder) Write(p []byte) (int, error) {
 	all := append(f.tail, p...)
-	f.found = f.found || bytes.Contains(all, f.text) // an empty one is everywhere
+	f.found = f.found || bytes.Contains(all, f.text) // an empty text always matches
 	f.tail = slices.Clone(all[max(0, len(all)-len(f.text)):])
 	return len(p), nil
 }

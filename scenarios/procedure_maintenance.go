@@ -9,7 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
-// maintenanceProcedures work on a cluster that keeps its members.
+// maintenanceProcedures returns the procedures that do not change the membership.
 func maintenanceProcedures() []procedureRecord {
 	staleEnv := []Strike{from(fault.Edit(secondHost, config.EnvPath, "https://"+third+":2379", "https://10.10.10.99:2379"))}
 	return []procedureRecord{{
@@ -36,7 +36,7 @@ func maintenanceProcedures() []procedureRecord {
 			always: "install", // without it there is nothing to rehearse
 			caveat: "etcdctl's existing environment on production's hosts: the twin's hosts start without one",
 			adjust: func(_ *twin, s *stage, main *row) []row {
-				main.begin = func(ctx context.Context, _ []string) error { return s.withoutEnv(ctx) } // the load knows the members by then
+				main.begin = func(ctx context.Context, _ []string) error { return s.withoutEnv(ctx) } // the workload already has the endpoints
 				return nil
 			},
 		},
@@ -92,7 +92,7 @@ func maintenanceProcedures() []procedureRecord {
 	}, {
 		name:  "alarm:disarm",
 		steps: []sop.StepID{sop.StepDisarmAlarm},
-		// A quota that was too small for a while leaves an alarm without a cause.
+		// A temporarily small quota leaves an alarm whose cause is gone.
 		sweeps: []sweepSetup{{name: "disarm", base: Scenario{Procedure: "alarm:disarm", Quiet: true, Strikes: []Strike{
 			lasts(At{}, fault.Crash(third)), lasts(At{}, fault.SmallQuota(third, 1<<10)), from(fault.Write(1)), from(fault.AwaitAlarm()),
 			lasts(At{}, fault.SmallQuota(third, 8<<30)), from(fault.AwaitAlarm()),
@@ -101,7 +101,7 @@ func maintenanceProcedures() []procedureRecord {
 	}}
 }
 
-// rollingInvariants apply to a procedure that restarts one member after another.
+// rollingInvariants returns the invariants of a procedure that restarts members one at a time.
 func rollingInvariants() []Watch {
 	return []Watch{
 		{Name: "others-answer", At: before(sop.StepRestart), Look: allAnswer},

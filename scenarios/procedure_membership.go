@@ -8,7 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// membershipProcedures add and remove members.
+// membershipProcedures returns the procedures that add and remove members.
 func membershipProcedures() []procedureRecord {
 	joinSteps := slices.Concat([]sop.StepID{sop.StepSnapshot, sop.StepAddLearner, sop.StepAddToInventory}, provisionSteps(), []sop.StepID{
 		sop.StepMakeDropInDir, sop.StepWriteDropIn, sop.StepWaitMember, sop.StepRestartLearner, sop.StepWaitServing,
@@ -29,7 +29,7 @@ func membershipProcedures() []procedureRecord {
 	leaveGoals := []goal{{"clients-told", clientsTold}, {"former-members-retired", formerRetired}, {"former-members-cannot-start", formerCannotStart}}
 	moveTwin := twinSetup{adjust: func(t *twin, _ *stage, main *row) []row {
 		if t.data != nil {
-			main.args = waivingToo(t.args, "data-compared") // its members have just been started, all from one file
+			main.args = waivingToo(t.args, "data-compared") // the twin's members were just started from one file
 		}
 		return nil
 	}}

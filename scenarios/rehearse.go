@@ -19,48 +19,47 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// A RehearseSpec says what procedure to rehearse, and for what cluster.
+// A RehearseSpec specifies the procedure to rehearse and the cluster to rehearse it for.
 type RehearseSpec struct {
-	Inventory []byte // the user's own, as one file; it is not written to
-	// Source is the user's inventory with its group_vars and host_vars. Where it is
-	// set, Inventory is not used.
+	Inventory []byte // the user's inventory as one file; never modified
+	// Source is the user's inventory with its group_vars and host_vars. If it is set,
+	// Inventory is ignored.
 	Source *inventory.Inventory
-	Group  string // empty is etcd
-	// Args is the procedure's command line. What belongs to the real cluster, as
-	// -confirm does, is left out of it or replaced.
+	Group  string // defaults to etcd
+	// Args is the procedure's command line. Flags that are specific to the real cluster, such
+	// as -confirm, are removed or replaced.
 	Args []string
-	// Members are the hosts that are members now, which the inventory need not
-	// agree with; empty takes all that it lists, but for one that is to be
-	// added.
+	// Members lists the hosts that are currently members, which may differ from the inventory.
+	// If it is empty, all hosts of the inventory are used, except one that is to be added.
 	Members []string
-	// Unlike is what is otherwise with production's members than with the twin's.
+	// Unlike lists the ways in which production's members differ from the twin's.
 	Unlike []string
-	// Version is the etcd that production runs, as far as it is known.
+	// Version is production's etcd version, if known.
 	Version string
-	Cache   string // of etcd binaries of other versions; see Etcds
-	// Snapshot is one of the real cluster, absolute, that the twin is to hold; empty
-	// for a twin without data.
+	Cache   string // directory for etcd binaries of other versions; see Etcds
+	// Snapshot is the absolute path of a snapshot of the real cluster to restore into the
+	// twin. If it is empty, the twin has no data.
 	Snapshot string
-	// Revision is production's newest, as far as it is known; Alarms are those
-	// that are raised there.
+	// Revision is production's latest revision, if known. Alarms lists production's active
+	// alarms.
 	Revision int64
 	Alarms   []sop.AlarmStatus
 	// Faults are injected into the procedure; see ParseFaults.
 	Faults []Strike
 
-	Executable string    // the etcdrill binary: operators, lab and members
-	Root       string    // directory of labs, absolute
-	Out        string    // directory that .etcdrill/runs is made in, absolute
-	Seed       int64     // of the load and the lab
-	Rate       float64   // calls a second of all clients together; 0 is as fast as they are answered
-	Report     io.Writer // progress, and the report at the end; nil for none
+	Executable string    // the etcdrill binary, which runs commands, lab and members
+	Root       string    // absolute path of the directory of labs
+	Out        string    // absolute path of the directory for .etcdrill/runs
+	Seed       int64     // seed of the workload and the lab
+	Rate       float64   // total calls per second; 0 for a closed loop
+	Report     io.Writer // receives progress and the final report; may be nil
 	// Lab is the kind of lab, as ChooseLab takes it. A container lab also needs Machines.
 	Lab      string
 	Machines MachineSpec
 }
 
-// loadAlone is how long the load of a rehearsal runs alone before the
-// procedure, and after it, when what it left behind would show.
+// loadAlone is how long only the workload runs before the procedure of a rehearsal, and again
+// after it to reveal any lasting effects.
 const loadAlone = 3 * time.Second
 
 // Rehearse runs one procedure under load on a twin of the inventory's cluster: a lab with
@@ -81,7 +80,7 @@ func Rehearse(ctx context.Context, spec RehearseSpec) (Summary, error) {
 		return Summary{Verdict: Infra, Seed: spec.Seed}, err
 	}
 	versions, err := Etcds(ctx, spec.Cache, spec.Report, t.versions...)
-	if err != nil && ctx.Err() == nil && !t.procedure.twin.changesVersion { // it says as much with another etcd
+	if err != nil && ctx.Err() == nil && !t.procedure.twin.changesVersion { // fall back to the built-in etcd
 		t.unknown = append(t.unknown, fmt.Sprintf("production's etcd %s: it could not be built here, so the lab runs %s (%v)", t.version, machine.EmbeddedVersion(), err))
 		t.version, err = "", nil
 		t.founding, t.inventory = setAside(t.founding, "etcd_version"), setAside(t.inventory, "etcd_version")
@@ -116,32 +115,32 @@ type twinSetup struct {
 	always         string // a boolean flag that the rehearsal always sets
 	subjectIsNew   bool   // the subject is not a member yet, even if the inventory lists it
 	changesVersion bool   // the first argument is an etcd version, and the twin must start from production's
-	caveat         string // what the rehearsal cannot show of production
+	caveat         string // what the rehearsal cannot show about production
 	// prepare completes the twin before its lab exists.
 	prepare func(t *twin, spec RehearseSpec) error
 	// adjust may change the procedure's command. It returns the commands that must precede it.
 	adjust func(t *twin, s *stage, main *row) []row
-	// sequence replaces all commands, for a procedure that creates or ends the cluster.
+	// sequence replaces all commands, for a procedure that creates or destroys the cluster.
 	sequence func(t *twin, main row) []row
 }
 
-// A twin is what is built of a cluster to rehearse on.
+// A twin describes the copy of a cluster on which a procedure is rehearsed.
 type twin struct {
 	procedure procedureRecord
-	args      []string // its command line
+	args      []string // the procedure's command line
 	members   []string
 	living    bool // production has a cluster
-	// inventory is the user's, see TwinInventory; founding is what createCluster is given, which
-	// lists the members and no others.
+	// inventory is the user's inventory; see TwinInventory. founding is the inventory for
+	// createCluster, which lists only the members.
 	inventory, founding []byte
-	spares              []string // hosts that only the others name
+	spares              []string // non-members that the inventory or the command names
 	unknown             []string
-	version             string     // of etcd that the twin begins with; empty for the one that is linked in
-	versions            []string   // that it can get
-	data                *sop.Saved // what the twin is to hold; nil for nothing
-	file                *sop.Saved // the snapshot that is restored there, be it for that or as the procedure; nil for none
+	version             string     // initial etcd version; empty for the built-in one
+	versions            []string   // etcd versions that the twin can install
+	data                *sop.Saved // the data to load into the twin; nil for none
+	file                *sop.Saved // the snapshot restored as data or by the procedure; nil for none
 	alarms              []sop.AlarmStatus
-	past                int // revisions that are made before a compaction, to be discarded by it
+	past                int // number of revisions to write for a compaction to discard
 }
 
 func twinOf(spec RehearseSpec) (twin, error) {
@@ -164,13 +163,13 @@ func twinOf(spec RehearseSpec) (twin, error) {
 	}
 	production := spec.Version
 	if production == "" && t.procedure.founds && labHas(g.Version) {
-		production = g.Version // what hosts without etcd are to get
+		production = g.Version // the version that hosts without etcd will get
 	}
 	t.etcds(production)
 	var named, left []string
 	for _, w := range t.args[1:] {
 		hosts := strings.Split(w, ",")
-		if _, err := netip.ParseAddr(hosts[0]); err == nil { // no option
+		if _, err := netip.ParseAddr(hosts[0]); err == nil { // a list of addresses, not a flag
 			named = append(named, hosts...)
 		}
 	}
@@ -221,7 +220,7 @@ func twinOf(spec RehearseSpec) (twin, error) {
 	return t, nil
 }
 
-// restoredFrom notes which snapshot the twin gets.
+// restoredFrom records the snapshot that is restored into the twin.
 func (t *twin) restoredFrom(saved *sop.Saved) {
 	t.file = saved
 	if saved.Auth {
@@ -229,10 +228,10 @@ func (t *twin) restoredFrom(saved *sop.Saved) {
 	}
 }
 
-// etcds gives the twin production's version, where it can be built, and for an
-// upgrade those that it goes by.
+// etcds gives the twin production's etcd version, if it can be built. For an upgrade it also
+// adds the target version.
 func (t *twin) etcds(production string) {
-	var to, near string // of an upgrade; another patch level does to begin with
+	var to, near string // an upgrade's target, and a substitute patch release to start from
 	if t.procedure.twin.changesVersion && len(t.args) > 1 {
 		to = strings.TrimPrefix(t.args[1], "v")
 		near = ofMinor(production)
@@ -253,25 +252,25 @@ func (t *twin) etcds(production string) {
 	}
 }
 
-// labHas reports whether a lab can have that etcd.
+// labHas reports whether a lab can run the given etcd version.
 func labHas(version string) bool {
 	return version == machine.EmbeddedVersion() || slices.Contains(image.Versions(), version)
 }
 
-// ofMinor is the newest etcd that can be built of the minor version of another; empty
-// where there is none.
+// ofMinor returns the newest buildable etcd version with the same minor version as the given
+// one, or "" if there is none.
 func ofMinor(version string) string {
 	at := strings.LastIndex(version, ".") + 1
 	var newest string
 	for _, v := range image.Versions() {
-		if strings.HasPrefix(v, version[:at]) && v > newest { // 3.5.16 and 3.5.35: all have two digits
+		if strings.HasPrefix(v, version[:at]) && v > newest { // all patch numbers have two digits: 3.5.16, 3.5.35
 			newest = v
 		}
 	}
 	return newest
 }
 
-// asOf tells when a snapshot was taken, as far as that is known.
+// asOf describes a snapshot's revision and, if known, the time at which it was taken.
 func asOf(s sop.Saved) string {
 	if s.Taken.IsZero() {
 		return fmt.Sprintf("revision %d", s.Revision)
@@ -285,8 +284,8 @@ func (t *twin) spare(name string) {
 	}
 }
 
-// withoutProduction leaves out the flags that are about the real cluster, and about
-// the hour at which it may be changed. It adds the flag of twinSetup.always.
+// withoutProduction removes the flags that apply only to the real cluster and to its
+// maintenance window. It adds the flag of twinSetup.always.
 func withoutProduction(args []string) []string {
 	out := []string{"rehearse", "fault", "snapshot", "plan", "json", "confirm", "expect", "notafter"}
 	always := procedureOf(strings.Join(args, " ")).twin.always
@@ -303,7 +302,7 @@ func withoutProduction(args []string) []string {
 	return args
 }
 
-// founding is the inventory with the members and no others in the group.
+// founding returns the inventory with exactly the given members in the group.
 func founding(content []byte, group string, g *inventory.Group, members []string) ([]byte, error) {
 	seq := g.NextSeq()
 	var err error
@@ -327,8 +326,8 @@ func founding(content []byte, group string, g *inventory.Group, members []string
 	return content, nil
 }
 
-// rows plays the procedure under load, where it leaves a cluster to put a load
-// on.
+// rows returns the rows of the rehearsal. The procedure runs under load, unless it leaves no
+// cluster to run the load on.
 func (t *twin) rows(_ context.Context, s *stage) ([]row, error) {
 	// With production's data, all members share one disk, so gaps have no limit.
 	main := row{args: t.args, main: true, loaded: true, quiet: loadAlone, mayRefuse: true, available: t.data == nil}
@@ -339,7 +338,7 @@ func (t *twin) rows(_ context.Context, s *stage) ([]row, error) {
 	main.settled, main.name = true, strings.Join(t.args, " ")
 	rows := []row{createTwin(t.asProduction)}
 	if t.data != nil {
-		rows[0].check = nil                                                              // not before its members are those that it is to have
+		rows[0].check = nil                                                              // deferred until the restore has created the final members
 		data := t.restores([]string{"restore", t.data.Path, "-waive=snapshot-checksum"}) // a twin has nothing to lose
 		data.name, data.check = "restore the data into the twin", t.asProduction
 		rows = append(rows, data)
@@ -350,23 +349,25 @@ func (t *twin) rows(_ context.Context, s *stage) ([]row, error) {
 	return append(rows, main, loadAloneRow()), nil
 }
 
-// createTwin creates the twin's cluster, and then calls a function unless it is nil.
+// createTwin returns the row that creates the twin's cluster and afterwards calls then, if it
+// is not nil.
 func createTwin(then func(context.Context, *stage, Outcome) error) row {
 	return row{command: "createCluster", mayRefuse: true, name: "createCluster for the twin", check: then}
 }
 
 func loadAloneRow() row { return row{name: "the load alone", loaded: true, quiet: loadAlone} }
 
-// withConsent returns the command line with the confirmation that the twin asks for.
+// withConsent returns the command line with the confirmation that the twin requires.
 func (t *twin) withConsent() []string { return append(slices.Clone(t.args), "-confirm=CONSENT") }
 
-// restores is the row of a restore on the twin, which in production would find no
-// living quorum.
+// restores returns the row for a restore on the twin. It waives safeguards such as
+// living-quorum, because the twin is healthy while production would have no live quorum.
 func (t *twin) restores(args []string) row {
 	return row{args: append(waivingToo(args, "living-quorum", "snapshot-cluster", "unfenced", "versions"), "-confirm=CONSENT"), name: strings.Join(t.args, " "), mayRefuse: true}
 }
 
-// waivingToo gives a command that passes over safeguards beside its own.
+// waivingToo returns the command with the named safeguards added to those that it already
+// waives.
 func waivingToo(args []string, names ...string) []string {
 	waive := strings.Join(names, ",")
 	args = slices.DeleteFunc(slices.Clone(args), func(w string) bool {
@@ -383,7 +384,7 @@ func waivingToo(args []string, names ...string) []string {
 	return append(args, "-waive="+waive, "-reason=rehearsal")
 }
 
-// expect tells what the twin with production's data lets one expect of production.
+// expect describes what to expect in production, based on a twin with production's data.
 func (t *twin) expect(sum Summary) []string {
 	if t.data == nil || sum.Verdict != Pass {
 		return nil
@@ -401,7 +402,7 @@ func (t *twin) expect(sum Summary) []string {
 	if !slices.Contains(t.procedure.steps, sop.StepAddLearner) {
 		return lines
 	}
-	copying, slowest := map[string]float64{}, 0.0 // by newcomer
+	copying, slowest := map[string]float64{}, 0.0 // by new member
 	for _, s := range p.Steps {
 		if s.ID == sop.StepWaitMember || s.ID == sop.StepWaitServing || s.ID == sop.StepWaitCaughtUp {
 			copying[s.Host] += s.Seconds
@@ -418,7 +419,7 @@ func (t *twin) expect(sum Summary) []string {
 	return lines
 }
 
-// rebuilds reports whether createCluster is to clear a cluster first.
+// rebuilds reports whether createCluster must first clear an existing cluster.
 func (t *twin) rebuilds() bool {
 	return t.living || slices.ContainsFunc(t.args, func(w string) bool {
 		name, value, given := strings.Cut(w, "=")
@@ -427,8 +428,8 @@ func (t *twin) rebuilds() bool {
 	})
 }
 
-// asProduction gives the lab the user's inventory, once there are the members
-// that production has: from here on the two may disagree, as they do there.
+// asProduction installs the user's inventory in the lab, after the twin has production's
+// members. From then on, inventory and members may differ, as they do in production.
 func (t *twin) asProduction(_ context.Context, s *stage, _ Outcome) error {
 	if err := s.rig.ground.SetInventory(t.inventory); err != nil {
 		return fmt.Errorf("copy production's inventory to the twin: %w", err)

@@ -15,8 +15,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// withoutUsers copies a snapshot into a directory for a twin that asks nobody for a
-// user: a lab has no password of production's. The snapshot itself is only read.
+// withoutUsers copies a snapshot into dir and disables authentication in the copy, because a
+// lab does not have production's passwords. The original is not modified.
 func withoutUsers(ctx context.Context, of sop.Saved, dir string) (path string, err error) {
 	path = filepath.Join(dir, filepath.Base(of.Path))
 	defer func() {
@@ -38,7 +38,7 @@ func withoutUsers(ctx context.Context, of sop.Saved, dir string) (path string, e
 	return path, seal(ctx, path)
 }
 
-// copyBackend copies what a backup's plain snapshot has before its checksum.
+// copyBackend copies the unpacked snapshot of a backup without its trailing checksum.
 func copyBackend(ctx context.Context, of sop.Saved, path string) error {
 	if err := sop.UnpackSnapshot(ctx, of.Path, path); err != nil {
 		return err
@@ -46,7 +46,7 @@ func copyBackend(ctx context.Context, of sop.Saved, path string) error {
 	return os.Truncate(path, of.Bytes-sha256.Size)
 }
 
-// seal puts the checksum behind a backend, by which a snapshot is proved.
+// seal appends to a backend the checksum with which a snapshot is verified.
 func seal(ctx context.Context, path string) error {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
@@ -59,7 +59,8 @@ func seal(ctx context.Context, path string) error {
 	return errors.Join(err, f.Close())
 }
 
-// whileWanted reads until its context ends: there may be gigabytes to come.
+// whileWanted is a reader that stops when its context ends, because the file may be gigabytes
+// long.
 type whileWanted struct {
 	ctx context.Context
 	io.Reader

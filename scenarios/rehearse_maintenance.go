@@ -17,15 +17,16 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// What a procedure of maintenance is about, a fresh cluster does not have: a past
-// to discard, an alarm, clients who log in, a CA on its way out. So the twin is
-// given it first, as far as that can be, and the report says what it is not.
+// A fresh cluster lacks the state that maintenance procedures act on: history to compact, an
+// alarm, clients that log in, or a CA that is being retired. The twin is given that state
+// first, as far as possible. The report lists what could not be reproduced.
 
-// pastOfTwin is how many revisions at most a twin is given to discard.
+// pastOfTwin is the maximum number of revisions that are written to a twin for compaction.
 const pastOfTwin = 1000
 
-// compacts has as many revisions made and discarded as production would discard,
-// but for a limit: numbers are others in the twin, and a restore keeps no past.
+// compacts sets the number of revisions that the twin writes and compacts: as many as
+// production would discard, up to pastOfTwin. This is necessary because the twin has different
+// revision numbers, and a restore keeps no history.
 func (t *twin) compacts(spec RehearseSpec) error {
 	revision := spec.Revision
 	discards := int64(pastOfTwin)
@@ -54,7 +55,7 @@ func counted(n int, what string) string {
 	return fmt.Sprintf("%d %ss", n, what)
 }
 
-// withHistory writes revisions first, and has the command compact exactly those.
+// withHistory first writes revisions, and makes the command compact exactly those.
 func (t *twin) withHistory(_ *stage, main *row) []row {
 	var to int64
 	main.args, main.say = nil, func() []string {
@@ -83,9 +84,9 @@ func (t *twin) withEarlierPhases(_ *stage, main *row) []row {
 	return nil
 }
 
-// withAlarms raises production's alarms just before the command, when the load runs.
+// withAlarms raises production's alarms just before the command, while the load is running.
 func (t *twin) withAlarms(s *stage, main *row) []row {
-	main.available = false // nobody can write under an alarm
+	main.available = false // an alarm blocks all writes
 	main.begin = func(ctx context.Context, _ []string) error {
 		for _, a := range t.alarms {
 			if !slices.Contains(t.members, a.Host) {
@@ -101,7 +102,7 @@ func (t *twin) withAlarms(s *stage, main *row) []row {
 	return nil
 }
 
-// strideOf is the stride of a rotation of the CA; empty for what is none.
+// strideOf returns the phase of a CA rotation, or "" if the command is not one.
 func strideOf(args []string) sop.Stride {
 	for _, w := range args[1:] {
 		if name, value, _ := strings.Cut(strings.TrimLeft(w, "-"), "="); name == "ca" {
@@ -111,7 +112,7 @@ func strideOf(args []string) sop.Stride {
 	return ""
 }
 
-// withoutEnv takes etcdctl's environment from the members' hosts.
+// withoutEnv removes etcdctl's environment file from the members' hosts.
 func (s *stage) withoutEnv(ctx context.Context) error {
 	for _, h := range s.intended {
 		if err := s.rig.ground.Host(h).Do(ctx, host.RemoveFile{Path: config.EnvPath}); err != nil {
@@ -121,7 +122,7 @@ func (s *stage) withoutEnv(ctx context.Context) error {
 	return nil
 }
 
-// makePast writes one key so many times, and gives the last revision.
+// makePast writes one key n times and returns the last revision.
 func (s *stage) makePast(ctx context.Context, n int) (revision int64, err error) {
 	etcd, err := s.rig.member(ctx, s.intended[0])
 	if err != nil {
@@ -138,7 +139,7 @@ func (s *stage) makePast(ctx context.Context, n int) (revision int64, err error)
 	return revision, nil
 }
 
-// raise raises an alarm as the member on its host would.
+// raise raises an alarm on behalf of the member on a.Host.
 func (s *stage) raise(ctx context.Context, a sop.AlarmStatus) error {
 	dial, err := s.rig.Dial(embedded.Client)
 	if err != nil {

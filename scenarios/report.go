@@ -8,10 +8,10 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// columns is how wide the report is.
+// columns is the width of the report.
 const columns = 80
 
-// Text is the summary for a terminal: 80 columns, plain ASCII.
+// Text formats the summary for a terminal, in 80 columns of plain ASCII.
 func (s *Summary) Text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%-32s %-9s %6s %7s %7s %7s %5s\n", "PROCEDURE", "VERDICT", "S", "GAP ms", "QUIET", "ACKED", "LOST")
@@ -88,7 +88,7 @@ func (s *Summary) faultLines() (lines []string) {
 	return lines
 }
 
-// text tells what became of PostgreSQL.
+// text formats the results for PostgreSQL.
 func (d *Database) text() string {
 	if d == nil {
 		return ""
@@ -103,7 +103,7 @@ func (d *Database) text() string {
 	return b.String()
 }
 
-// ending tells in one line what an operator typed, and how far it came.
+// ending returns one line with the command, its exit status and its last step.
 func (p *Procedure) ending() string {
 	how := fmt.Sprintf("status %d", p.Status)
 	if p.Killed {
@@ -116,7 +116,7 @@ func (p *Procedure) ending() string {
 	return fmt.Sprintf("%s: %s, steps taken: %d, the last %q (%s)", p.Command, how, len(p.Steps), strings.TrimSpace(last.Title+" "+last.Host), last.State)
 }
 
-// steps tells a procedure step by step.
+// steps formats the table of a procedure's steps.
 func (p *Procedure) steps() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "\n%-35s %-15s %6s %7s %7s %5s\n", clip("STEP of "+p.Name, 35), "HOST", "S", "GAP ms", "ACKED", "LOST")
@@ -131,7 +131,7 @@ func (p *Procedure) steps() string {
 	return b.String()
 }
 
-// where tells where the time went.
+// where formats the breakdown of the run's time.
 func (s *Summary) where() string {
 	t, total := s.Time, s.Time.total()
 	if total == 0 {
@@ -146,7 +146,7 @@ func (s *Summary) where() string {
 		total, t.Etcd, share(t.Etcd), t.Health, share(t.Health), t.Watch, share(t.Watch), t.Quiet, share(t.Quiet), t.Own, share(t.Own), operators.Own, operators.CPU, t.Own-operators.Own))
 }
 
-// trouble tells why it did not pass, and where to look.
+// trouble formats the reasons why the run did not pass, and the files to read.
 func (s *Summary) trouble() string {
 	var b strings.Builder
 	for _, r := range s.Reasons {
@@ -171,7 +171,7 @@ func clip(s string, n int) string {
 	return s
 }
 
-// fold breaks a text between words.
+// fold wraps a text at word boundaries.
 func fold(head, s string) string {
 	var b strings.Builder
 	for i, part := range strings.Split(strings.TrimSpace(sop.Plain(s, true)), "\n") {

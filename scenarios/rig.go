@@ -25,45 +25,45 @@ import (
 
 // A Rig is a lab with an inventory, on which procedures can run.
 type Rig struct {
-	Lab   *embedded.Lab // nil where it is of machines
+	Lab   *embedded.Lab // nil for a container lab
 	Group string
-	// Executable is the etcdrill binary that operators are; empty where they
-	// only work in this process.
+	// Executable is the etcdrill binary that Command runs. It may be empty if procedures run
+	// only in this process.
 	Executable string
-	// Password is that of etcd's root, where the cluster asks for users or will;
-	// empty where it never does.
+	// Password is the password of etcd's root user. It is empty if authentication is never
+	// enabled.
 	Password string
 
 	ground ground
 	onTwin *twinLayout // nil unless a scenario runs on a twin; a pointer keeps Rig comparable
 }
 
-// RigSpec says what rig to build.
+// RigSpec configures a rig.
 type RigSpec struct {
 	Root       string   // directory of labs
 	Executable string   // see Rig
-	Inventory  []byte   // what the lab's inventory says
-	Group      string   // its group; empty is etcd
-	Spares     []string // hosts that the lab has and the inventory does not
+	Inventory  []byte   // content of the lab's inventory
+	Group      string   // the inventory group; defaults to etcd
+	Spares     []string // lab hosts that are not in the inventory
 	Seed       int64
-	Mounts     []string // directories of every host that cannot be renamed
-	Disks      bool     // data directories are on disks that can be hurt; see embedded.Spec
-	Points     bool     // members listen for who arms one of their gofail points
-	// Crowded says that other labs share the processors. Its members are as on hosts
-	// with one each then, and spend no time on waking threads that have none to run on.
+	Mounts     []string // directories on every host that cannot be renamed
+	Disks      bool     // data directories support disk faults; see embedded.Spec
+	Points     bool     // members listen for requests to enable gofail points
+	// Crowded means that other labs share the CPUs. Members then run with GOMAXPROCS=1, so
+	// that they waste no time waking threads that have no CPU to run on.
 	Crowded bool
-	// Version is the etcd that hosts have, empty for the one that is linked in;
-	// Versions are real ones that they can get as a package.
+	// Version is the etcd version installed on the hosts, or empty for the built-in one.
+	// Versions holds the real binaries that the hosts can install as packages.
 	Version  string
 	Versions map[string]string
-	Stand    *Stand // of machines; nil makes an embedded lab
+	Stand    *Stand // a container lab to use; nil creates an embedded lab
 	// Loopback makes an embedded lab without namespaces, whose hosts have other addresses
 	// than the inventory's; see embedded.Spec.
 	Loopback bool
 }
 
-// Build brings a lab up for an inventory. It has a host for every host of the
-// group, of the infra group, and for the spares.
+// Build starts a lab for an inventory. The lab has a host for each host of the group, each of
+// the group's client hosts, and each spare.
 func Build(ctx context.Context, spec RigSpec) (*Rig, error) {
 	if spec.Group == "" {
 		spec.Group = "etcd"
@@ -114,18 +114,18 @@ func labHosts(spec RigSpec) ([]string, error) {
 	return hosts, nil
 }
 
-// Inventory is the path of the lab's inventory.
+// Inventory returns the path of the lab's inventory.
 func (r *Rig) Inventory() string { return r.ground.Inventory() }
 
-// State is the directory of journals and snapshots.
+// State returns the directory of journals and snapshots.
 func (r *Rig) State() string { return filepath.Join(filepath.Dir(r.Inventory()), ".etcdrill") }
 
 func (r *Rig) pki() pki.Dir {
 	return pki.Dir(filepath.Join(filepath.Dir(r.Inventory()), "files", "pki"))
 }
 
-// TLS is a client's identity, by the lab's own CA. There is none before a
-// cluster was created.
+// TLS returns a client TLS configuration with a certificate from the lab's CA. It fails before
+// a cluster has been created.
 func (r *Rig) TLS() (*tls.Config, error) {
 	config, err := clientTLS(r.pki())
 	if err != nil {
@@ -168,7 +168,7 @@ func (r *Rig) dialAs(at, user, password string) (workload.Dial, error) {
 type Operator struct {
 	Site   *sop.Site
 	Runner *sop.Runner
-	Told   []sop.Record // all that its journal took
+	Told   []sop.Record // all records of its journal
 }
 
 // Operator returns a new Operator. Close its Site when done.
@@ -221,7 +221,7 @@ func (r *Rig) Fingerprint(ctx context.Context) (map[string]string, error) {
 	return all, nil
 }
 
-// Hosts are the hosts that the rig's inventory lists now.
+// Hosts returns the hosts that the rig's inventory currently lists.
 func (r *Rig) Hosts() ([]string, error) { return hostsIn(r.Inventory(), r.Group) }
 
 func (r *Rig) group() (*inventory.Group, error) { return groupIn(r.Inventory(), r.Group) }
@@ -246,7 +246,8 @@ func groupIn(path, group string) (*inventory.Group, error) {
 	return inv.Group(group)
 }
 
-// spec is what the inventory says of a host, or would say.
+// spec returns the inventory entry of a host. For a host that is not listed, it returns an
+// entry with the group's ports.
 func (r *Rig) spec(name string) (*inventory.Group, inventory.Host, error) {
 	g, err := r.group()
 	if err != nil {
@@ -259,7 +260,7 @@ func (r *Rig) spec(name string) (*inventory.Group, inventory.Host, error) {
 	return g, h, nil
 }
 
-// member connects to the member on a host, as a client of the lab.
+// member connects to the member on a host, from the lab's client host.
 func (r *Rig) member(ctx context.Context, name string) (workload.Etcd, error) {
 	dial, err := r.Dial(embedded.Client)
 	if err != nil {
@@ -268,7 +269,7 @@ func (r *Rig) member(ctx context.Context, name string) (workload.Etcd, error) {
 	return r.memberBy(ctx, dial, name)
 }
 
-// memberBy is member for who has a way to dial.
+// memberBy is like member, but uses the given dial function.
 func (r *Rig) memberBy(ctx context.Context, dial workload.Dial, name string) (workload.Etcd, error) {
 	url, err := r.clientURL(name)
 	if err != nil {
@@ -293,7 +294,7 @@ func (r *Rig) peerURL(name string) (string, error) {
 	return g.PeerURL(h), nil
 }
 
-// Endpoints are the client URLs of hosts, by the standard port.
+// Endpoints returns the client URLs of hosts, with the standard port.
 func Endpoints(hosts ...string) []string {
 	urls := make([]string, len(hosts))
 	for i, h := range hosts {

@@ -30,37 +30,37 @@ type SuiteSpec struct {
 	// Inventory is the path of an inventory. Scenarios without one of their own run on a
 	// twin of it, or are skipped if they do not fit it.
 	Inventory string
-	Group     string // of inventories, unless a file names one; empty chooses as procedures do
-	// UnusedInventory is the value of INVENTORY. The run says that it does not apply.
+	Group     string // inventory group, unless a file names one; default as for procedures
+	// UnusedInventory is the value of INVENTORY. The run reports that it is ignored.
 	UnusedInventory string
 
 	Shard Shard  // the part of the selection to run; the zero value is all of it
 	Lab   string // the kind of lab, as ChooseLab takes it; not every kind supports every fault
-	// Machines says where those of -lab=container are made.
+	// Machines configures the lab for -lab=container.
 	Machines MachineSpec
-	Count    int // how often each is played, each time with the next seed; 1 when 0
-	// Same has the seed stay the same each time, to see how often something happens again.
+	Count    int // runs per scenario, each with the next seed; 0 means 1
+	// Same uses the same seed for every run, to measure how often a result is reproduced.
 	Same bool
-	// AtOnce is how many are played at once; 0 is two for each processor, since they
-	// wait for etcd most of the time.
+	// AtOnce is the number of scenarios that run in parallel. 0 means two per CPU, because
+	// they spend most of their time waiting for etcd.
 	AtOnce int
-	Mutant string        // who the operators are, to see what that looks like; empty for sane ones
-	Walk   time.Duration // how long the walk goes on; 0 is until told to stop
-	JUnit  string        // file to write; empty for none
+	Mutant string        // the mutant to run instead of etcdrill; empty for none
+	Walk   time.Duration // duration of the random walk; 0 runs until interrupted
+	JUnit  string        // JUnit file to write; empty for none
 	// Markdown is a file to write a summary to, as for a CI job; empty for none.
 	Markdown string
-	Shrink   bool // make what failed smaller, and print it
+	Shrink   bool // minimize failing scenarios and print them
 	// ShowCoverage prints the coverage table even for three runs or fewer.
 	ShowCoverage bool
-	// Prefix is what stands before the name of a target in a command to type.
+	// Prefix precedes the target name in the commands that the report suggests.
 	Prefix string
-	Report io.Writer // progress and the report; nil for none
+	Report io.Writer // receives progress and the report; may be nil
 }
 
 // A SuiteResult is the result of running scenarios.
 type SuiteResult struct {
 	Verdict  Verdict
-	Results  []Result // in the order of the rows, a scenario's counts together
+	Results  []Result // in scenario order, with repeated runs adjacent
 	Seconds  float64
 	Seed     int64
 	Coverage Coverage
@@ -116,7 +116,7 @@ func RunSuite(ctx context.Context, spec SuiteSpec) (res SuiteResult, err error) 
 			return SuiteResult{}, err
 		}
 		defer func() { err = errors.Join(err, spec.Stand.down(ctx)) }()
-		spec.AtOnce = 1 // there is one lab
+		spec.AtOnce = 1 // there is only one lab
 	}
 	if walks {
 		return walk(ctx, spec)
@@ -124,7 +124,7 @@ func RunSuite(ctx context.Context, spec SuiteSpec) (res SuiteResult, err error) 
 	return spec.run(ctx, picked)
 }
 
-// chooseLab settles the kind of lab.
+// chooseLab determines the kind of lab.
 func (spec *SuiteSpec) chooseLab(ctx context.Context) (err error) {
 	if spec.Loopback {
 		spec.Lab = cmp.Or(spec.Lab, loopbackLab)
@@ -134,8 +134,7 @@ func (spec *SuiteSpec) chooseLab(ctx context.Context) (err error) {
 	return err
 }
 
-// run plays the scenarios that were picked, then the points of those that are
-// swept.
+// run runs the selected scenarios, and then the kill points of the sweeps among them.
 func (spec SuiteSpec) run(ctx context.Context, picked []Scenario) (SuiteResult, error) {
 	began := time.Now()
 	runs, twins := spec.schedule(picked)
@@ -169,8 +168,8 @@ func (spec SuiteSpec) conclude(ctx context.Context, res *SuiteResult, began time
 	return spec.tell(ctx, res)
 }
 
-// withoutTwins leaves out scenarios that a kill sweep among them plays as well,
-// before it kills anybody, and says which.
+// withoutTwins removes the scenarios that a selected kill sweep also runs as its uninterrupted
+// run. It returns a skipped result for each.
 func (spec SuiteSpec) withoutTwins(picked []Scenario) (left []Scenario, twins []Result) {
 	for _, s := range picked {
 		i := s.twinIn(picked)
@@ -188,8 +187,8 @@ func (s Scenario) twinIn(picked []Scenario) int {
 	return slices.IndexFunc(picked, func(t Scenario) bool { return t.Sweep != nil && s.twin(t) })
 }
 
-// twin says whether a scenario, and that of a sweep without its points, are the
-// same but for their names.
+// twin reports whether s and the uninterrupted run of the sweep t are identical except for
+// their names.
 func (s Scenario) twin(t Scenario) bool {
 	if s.Sweep != nil || s.file != "" || len(s.Swarm)+len(s.Strikes)+len(t.Strikes)+len(s.Inspections)+len(t.Inspections) > 0 {
 		return false
@@ -198,8 +197,9 @@ func (s Scenario) twin(t Scenario) bool {
 		reflect.DeepEqual(s.Start, t.Start) && reflect.DeepEqual(s.Ending, t.Ending)
 }
 
-// pointsOf are the points of a sweep to play: those that the pattern names, and a
-// sample where it names the sweep itself. Missing are names that it did not come by.
+// pointsOf returns the kill points of a sweep to run: those that the pattern names, or the
+// sweep's own selection if the pattern names the sweep. The result missing lists the named
+// points that the uninterrupted run did not reach.
 func (spec SuiteSpec) pointsOf(sweep Scenario, base Result) (points []Scenario, missing []string) {
 	whole := sweep
 	whole.Sweep = &Sweep{Elsewhere: sweep.Sweep.Elsewhere, Unseat: sweep.Sweep.Unseat}
@@ -228,9 +228,8 @@ func (spec SuiteSpec) pointsOf(sweep Scenario, base Result) (points []Scenario, 
 	return points, missing
 }
 
-// playAll plays scenarios, several at once, each as often as is asked for, and the
-// points of those that are swept. The results are in the order of the scenarios,
-// and those of points come after all others.
+// playAll runs scenarios in parallel, including their repetitions and the kill points of
+// sweeps. The results are in scenario order, followed by those of the kill points.
 func (spec SuiteSpec) playAll(ctx context.Context, all []*act, began time.Time) []Result {
 	q := &queue{waiting: inTurn(all), total: len(all)}
 	q.changed.L = &q.mu
@@ -256,14 +255,14 @@ func (spec SuiteSpec) playAll(ctx context.Context, all []*act, began time.Time) 
 	return resultsOf(all)
 }
 
-// expand gives a kill sweep that has passed the runs of its points in this shard.
+// expand adds to a kill sweep that has passed the runs of its points in this shard.
 func (spec SuiteSpec) expand(a *act) {
 	points, missing := spec.pointsOf(a.sc, a.result)
 	if len(missing) > 0 {
 		a.result.Verdict, a.result.Reasons = Unknown, []string{"there is no kill point " + strings.Join(missing, ", ")}
 	}
 	for _, p := range points {
-		kill := p.Strikes[len(a.sc.Strikes)] // it follows the sweep's own strikes
+		kill := p.Strikes[len(a.sc.Strikes)] // the kill follows the sweep's own faults
 		for i := range max(spec.Count, 1) {
 			if spec.Shard.ownsPoint(a.sc, kill.At, i) {
 				a.points = append(a.points, &act{sc: p, seed: spec.seedOf(i)})
@@ -287,7 +286,8 @@ func resultsOf(all []*act) []Result {
 	return append(results, points...)
 }
 
-// play plays a scenario, unless it is too late for that, or its etcd cannot be had.
+// play runs a scenario. It skips the scenario if ctx has ended, if the scenario is unfit, or
+// if this machine lacks something that it needs.
 func (spec SuiteSpec) play(ctx context.Context, sc Scenario, seed int64) Result {
 	if ctx.Err() != nil {
 		return spec.skipped(sc, seed, "interrupted")
@@ -303,13 +303,13 @@ func (spec SuiteSpec) play(ctx context.Context, sc Scenario, seed int64) Result 
 	return Play(ctx, sc, one)
 }
 
-// skipped is the result of a scenario that is not played.
+// skipped returns the result of a scenario that is not run.
 func (spec SuiteSpec) skipped(sc Scenario, seed int64, why string) Result {
 	return Result{Scenario: sc, Seed: seed, Verdict: Skipped, Reasons: []string{why}, lab: spec.labFlag()}
 }
 
-// lacks says what a scenario needs and this machine does not have: namespaces for its
-// shell commands, or Go to build its etcd.
+// lacks returns an error if this machine lacks something that a scenario needs: namespaces for
+// its shell commands, or Go to build its etcd.
 func (spec SuiteSpec) lacks(ctx context.Context, sc Scenario) error {
 	if sc.usesShell() && (spec.Loopback || spec.Stand != nil && embedded.Namespaces(ctx, spec.Executable) != nil) {
 		return errors.New("its shell commands need Linux namespaces; lab:doctor says how to allow them")
@@ -324,18 +324,18 @@ func (spec SuiteSpec) lacks(ctx context.Context, sc Scenario) error {
 	return err
 }
 
-// An act is one playing of a scenario.
+// An act is one run of a scenario.
 type act struct {
 	sc     Scenario
 	seed   int64
-	sweeps bool // its points are to be played as well
+	sweeps bool // also run its kill points
 	// borrowed marks a kill sweep that another shard reports. This shard runs it to find its points.
 	borrowed bool
 	result   Result
 	points   []*act
 }
 
-// seedOf is the seed of the playing with a number, which counts from 0.
+// seedOf returns the seed of repetition i, counted from 0.
 func (spec SuiteSpec) seedOf(i int) int64 {
 	if spec.Same {
 		return spec.Seed
@@ -343,8 +343,8 @@ func (spec SuiteSpec) seedOf(i int) int64 {
 	return spec.Seed + int64(i)
 }
 
-// acts are all playings of scenarios. One of a walk is drawn anew for each seed, since
-// its name and that are all that it is played again by.
+// acts returns all runs of the scenarios. A scenario of a random walk is generated again for
+// each seed, because a rerun has only its name and the seed.
 func (spec SuiteSpec) acts(picked []Scenario) []*act {
 	var all []*act
 	for _, sc := range picked {
@@ -360,8 +360,8 @@ func (spec SuiteSpec) acts(picked []Scenario) []*act {
 	return all
 }
 
-// inTurn puts first what others wait for, and last what is short: refusals, which
-// even out the ends of the players.
+// inTurn orders the runs. Sweeps come first, because their kill points wait for them. Refusals
+// come last, because they are short and let the workers finish at about the same time.
 func inTurn(all []*act) []*act {
 	rank := func(a *act) int {
 		switch {
@@ -377,7 +377,7 @@ func inTurn(all []*act) []*act {
 	return sorted
 }
 
-// A queue is what is still to be played. It grows while sweeps find their points.
+// A queue holds the pending runs. It grows as sweeps find their kill points.
 type queue struct {
 	mu      sync.Mutex
 	changed sync.Cond
@@ -387,8 +387,8 @@ type queue struct {
 	total   int
 }
 
-// next gives what to play next, or nil when there is nothing more, and nobody plays
-// what could bring more.
+// next returns the next run. It returns nil when the queue is empty and no run that could add
+// more is in progress.
 func (q *queue) next() *act {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -404,7 +404,8 @@ func (q *queue) next() *act {
 	return a
 }
 
-// done notes that one was played, with what it brought, and tells.
+// done records that a run has finished, queues its kill points, and calls tell with the
+// progress.
 func (q *queue) done(a *act, tell func(ended, total int)) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -418,7 +419,7 @@ func (q *queue) done(a *act, tell func(ended, total int)) {
 
 func (spec SuiteSpec) places() int { return cmp.Or(spec.AtOnce, 2*runtime.GOMAXPROCS(0)) }
 
-// finish sums up.
+// finish computes the duration, the verdict and the coverage.
 func (res *SuiteResult) finish(began time.Time) {
 	res.Seconds = seconds(time.Since(began))
 	res.Verdict = Pass
@@ -433,11 +434,11 @@ func (res *SuiteResult) finish(began time.Time) {
 		res.Coverage.add(r)
 	}
 	if passed == 0 && res.Verdict == Pass {
-		res.Verdict = Unknown // nothing was learnt
+		res.Verdict = Unknown // no scenario passed or failed
 	}
 }
 
-// tell prints the report, writes the JUnit file, and shrinks what failed.
+// tell prints the report, writes the JUnit file, and minimizes the failing scenarios.
 func (spec SuiteSpec) tell(ctx context.Context, res *SuiteResult) (err error) {
 	if res.Index, err = res.writeIndex(spec); err != nil {
 		fmt.Fprintf(spec.Report, "warning: cannot write the index of the reports: %v\n", err)
@@ -473,7 +474,7 @@ func (spec SuiteSpec) tell(ctx context.Context, res *SuiteResult) (err error) {
 	return nil
 }
 
-// writeFile writes a file that somebody asked for by name.
+// writeFile writes a file that the user requested, and creates its directory if necessary.
 func writeFile(path string, content []byte) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err

@@ -8,7 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/command"
 )
 
-// line is a result in one line.
+// line formats a result in one line.
 func (r Result) line() string {
 	s := fmt.Sprintf("%-9s  %s", r.Verdict, r.Scenario.Name)
 	if why := r.firstReason(); why != "" {
@@ -20,7 +20,7 @@ func (r Result) line() string {
 	return s
 }
 
-// firstReason is the first line of why a result is no pass.
+// firstReason returns the first line of the reason why a result did not pass.
 func (r Result) firstReason() string {
 	if r.Verdict == Pass || len(r.Reasons) == 0 {
 		return ""
@@ -48,7 +48,7 @@ func (r Result) success() string {
 	return b.String()
 }
 
-// rerun is the command that plays a result again.
+// rerun returns the command that reproduces a result.
 func (r Result) rerun(prefix string) string {
 	what := r.Scenario.Name
 	if file := r.Scenario.file; file != "" {
@@ -61,8 +61,8 @@ func (r Result) rerun(prefix string) string {
 	return again
 }
 
-// failure tells of a result that did not pass: what was played, what was wrong, and
-// where to read on.
+// failure describes a result that did not pass: the scenario, the reasons, and the files to
+// read.
 func (r Result) failure(prefix string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "\n%s  %s\n", r.Verdict, r.Scenario.Name)
@@ -85,7 +85,7 @@ func (r Result) failure(prefix string) string {
 	return b.String()
 }
 
-// Text is the report for the terminal. Failures come last, because the coverage table has
+// Text formats the report for the terminal. Failures come last, because the coverage table has
 // hundreds of lines and readers see the end.
 func (res *SuiteResult) Text(spec SuiteSpec) string {
 	var b strings.Builder
@@ -162,8 +162,8 @@ func (res *SuiteResult) neverEvaluated() string {
 	return b.String()
 }
 
-// reproduced says how often each scenario failed that was played several times, and
-// how often that is not known.
+// reproduced reports, for each scenario that ran several times, how often it failed and how
+// often it had another verdict than pass.
 func (res *SuiteResult) reproduced(count int) string {
 	if count < 2 {
 		return ""
@@ -194,7 +194,7 @@ func (res *SuiteResult) reproduced(count int) string {
 	return b.String()
 }
 
-// sentence is a row in words.
+// sentence describes a scenario in words.
 func (s Scenario) sentence() string {
 	words := append([]string{s.Procedure}, s.faultWords()...)
 	if len(s.Swarm) > 0 {

@@ -31,8 +31,8 @@ import (
 // one begins anew each time.
 type runDir string
 
-// makeRunDir makes .etcdrill/runs/<time> below a directory, and lets latest
-// beside it be a link to it.
+// makeRunDir creates .etcdrill/runs/<time> under a directory, and points the symlink
+// runs/latest at it.
 func makeRunDir(below string, now time.Time) (runDir, error) {
 	runs := filepath.Join(below, ".etcdrill", "runs")
 	if err := os.MkdirAll(runs, 0o755); err != nil {
@@ -114,7 +114,7 @@ func (d runDir) has(name string) bool {
 	return err == nil
 }
 
-// journal appends an operator's journal.
+// journal appends the journal of one etcdrill run.
 func (d runDir) journal(records []sop.Record) error {
 	f, err := os.OpenFile(d.path(journalFile), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
@@ -129,7 +129,7 @@ func (d runDir) journal(records []sop.Record) error {
 	return f.Close()
 }
 
-// members keeps what the services of every host of the rig said.
+// members saves the service logs of every host of the rig.
 func (d runDir) members(ctx context.Context, r *Rig) error {
 	for _, name := range r.ground.Hosts() {
 		to, err := os.Create(d.path("members", portableName(name)+".log"))

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// flushEvery is how old what watchers were told may be before it is in the
-// file. Calls are there before they are sent, with all that came before.
+// flushEvery is the longest time that a watch notice stays buffered before it is written to
+// the file. A call is flushed before it is sent, together with all earlier lines.
 const flushEvery = 200 * time.Millisecond
 
 // A Log records a history as it happens, in memory and optionally in a file. The load that
@@ -19,14 +19,14 @@ type Log struct {
 	mu      sync.Mutex
 	history History
 	calls   uint64
-	turned  int64         // arrivals turned away
-	file    *os.File      // nil for a log in memory only
-	out     *bufio.Writer // nil with file
-	line    []byte        // being encoded
-	err     error         // the first failure to write; memory goes on
+	turned  int64         // arrivals dropped by a full backlog
+	file    *os.File      // nil for an in-memory log
+	out     *bufio.Writer // nil if file is nil
+	line    []byte        // buffer for encoding a line
+	err     error         // first write error; recording in memory continues
 }
 
-// NewLog is a log in memory only.
+// NewLog returns a log that is kept only in memory.
 func NewLog() *Log { return &Log{} }
 
 // CreateLog returns a log that is also written to a new file, as JSON lines. A call is
@@ -50,7 +50,7 @@ func (l *Log) header(h Header) {
 	}
 }
 
-// call takes a call down before it is sent, and numbers it.
+// call records a call before it is sent, and returns its number.
 func (l *Log) call(o *Op) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -102,7 +102,7 @@ func (l *Log) turnedAway() int64 {
 	return l.turned
 }
 
-// write wants mu held. It keeps the line's memory for the next one.
+// write writes a line and keeps its buffer for reuse. The caller must hold mu.
 func (l *Log) write(line []byte) {
 	l.line = line
 	if l.err == nil {
@@ -110,14 +110,14 @@ func (l *Log) write(line []byte) {
 	}
 }
 
-// flush wants mu held.
+// flush writes the buffered lines to the file. The caller must hold mu.
 func (l *Log) flush() {
 	if l.out != nil && l.err == nil {
 		l.err = l.out.Flush()
 	}
 }
 
-// flushUntil flushes now and then until done is closed.
+// flushUntil flushes periodically until done is closed.
 func (l *Log) flushUntil(done <-chan struct{}) {
 	if l.out == nil {
 		return
@@ -136,8 +136,8 @@ func (l *Log) flushUntil(done <-chan struct{}) {
 	}
 }
 
-// close ends the log and gives the history. An error says that the file is
-// not whole; the history is.
+// close closes the log and returns the history. An error means that the file is incomplete.
+// The returned history is not affected.
 func (l *Log) close(complete bool) (*History, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -9,16 +9,16 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// A verdict is what a client may conclude from the error of a call.
+// A verdict is what a client can conclude from the error of a call.
 type verdict struct {
 	outcome Outcome
-	// answered says that the member itself replied: its connection is good,
-	// whatever it said.
+	// answered reports that the member itself replied, so the connection works even if the
+	// reply is an error.
 	answered bool
 }
 
-// judge reads the error of a call. Only what cannot have been proposed,
-// or was refused while being applied, has failed; see the package comment.
+// judge classifies the error of a call. A call counts as failed only if it cannot have been
+// proposed, or was rejected when it was applied. See the package comment.
 func judge(err error) verdict {
 	if err == nil {
 		return verdict{OK, true}
@@ -27,10 +27,10 @@ func judge(err error) verdict {
 		rpctypes.ErrTooManyRequests,  // before the proposal
 		rpctypes.ErrRequestTooLarge,  // before the proposal
 		rpctypes.ErrInvalidAuthToken, // before the proposal
-		rpctypes.ErrUserEmpty,        // before the proposal, or instead of applying
-		rpctypes.ErrPermissionDenied, // instead of applying
-		rpctypes.ErrAuthOldRevision,  // instead of applying
-		rpctypes.ErrLeaseNotFound,    // instead of applying
+		rpctypes.ErrUserEmpty,        // before the proposal, or at apply time
+		rpctypes.ErrPermissionDenied, // at apply time
+		rpctypes.ErrAuthOldRevision,  // at apply time
+		rpctypes.ErrLeaseNotFound,    // at apply time
 	} {
 		if errors.Is(err, refused) {
 			return verdict{Fail, true}
@@ -40,7 +40,7 @@ func judge(err error) verdict {
 	switch message {
 	case rpctypes.ErrorDesc(rpctypes.ErrGRPCNotSupportedForLearner):
 		return verdict{Fail, true}
-	case "raft proposal dropped": // raft.ErrProposalDropped, which etcd passes on as text
+	case "raft proposal dropped": // raft.ErrProposalDropped, which etcd returns as text
 		return verdict{Fail, true}
 	}
 	var answer rpctypes.EtcdError
@@ -50,7 +50,7 @@ func judge(err error) verdict {
 	if s, ok := status.FromError(err); ok && s.Code() == codes.Unavailable &&
 		(strings.Contains(message, "transport: Error while dialing") ||
 			strings.Contains(message, "transport: authentication handshake failed")) {
-		// There was no connection to send it on.
+		// No connection was established, so the request was never sent.
 		return verdict{Fail, false}
 	}
 	return verdict{Unknown, false}

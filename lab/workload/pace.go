@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// paceTick is the shortest time between two looks at what has arrived; at a
-// higher rate several arrive at once.
+// paceTick is the shortest interval at which arrivals are generated. At a higher rate, one
+// tick generates several arrivals.
 const paceTick = time.Millisecond
 
-// turn waits for a client's next call; false when the load is over. In a
-// closed loop there is nothing to wait for.
+// turn waits until a client may make its next call. It returns false when the load has ended.
+// In a closed loop it does not wait.
 func (l *Load) turn(ctx context.Context) bool {
 	if l.over(ctx) {
 		return false
@@ -27,8 +27,8 @@ func (l *Load) turn(ctx context.Context) bool {
 	return false
 }
 
-// arrive lets calls arrive at the profile's rate, however long they take to be
-// answered. Those that find the backlog full are turned away and counted.
+// arrive generates arrivals at the profile's rate, regardless of how long calls take. An
+// arrival is dropped and counted if the backlog is full.
 func (l *Load) arrive(ctx context.Context) {
 	every := max(time.Duration(float64(time.Second)/l.spec.Rate), paceTick)
 	tick := time.NewTicker(every)

@@ -6,56 +6,53 @@ import (
 	"time"
 )
 
-// A Profile says what the clients of a load do, and how hard. Zero fields take
-// the default that their comment names; the zero Profile is eight clients that
-// put, and now and then get, as fast as they are answered.
+// A Profile describes the requests that the clients of a load make, and their rate. A zero
+// field takes the default given in its comment. The zero Profile has eight clients that send
+// puts and occasional gets in a closed loop.
 type Profile struct {
-	// Clients are how many work on keys, 8. Each has one call in flight.
+	// Clients is the number of key-value clients, 8 by default. Each has one call in flight.
 	Clients       int `json:"clients"`
-	KeysPerClient int `json:"keys_per_client"` // that only it writes, 8
-	// SharedKeys are keys that all clients write; none by default. Where there
-	// are any, every other call goes to one of them.
+	KeysPerClient int `json:"keys_per_client"` // keys that only this client writes; default 8
+	// SharedKeys is the number of keys that all clients write, 0 by default. If there are any,
+	// half of the calls use a shared key.
 	SharedKeys int `json:"shared_keys,omitempty"`
-	Mix        Mix `json:"mix"` // 9 puts to 1 get
+	Mix        Mix `json:"mix"` // default: 9 puts to 1 get
 
-	// Watchers watch all keys of the load, from its start on. They resume
-	// where they were cut off, and cut themselves off now and then.
+	// Watchers is the number of clients that watch all keys of the load from its start. A
+	// watcher resumes at the revision where it was disconnected. It also disconnects on
+	// purpose from time to time.
 	Watchers int `json:"watchers,omitempty"`
-	// LeaseClients grant leases, attach keys to them, keep them alive, and then
-	// revoke them or let them run out. They have a rhythm of their own, which
-	// Rate does not change.
+	// LeaseClients is the number of clients that grant leases, attach keys to them, keep them
+	// alive, and then revoke them or let them expire. Rate does not apply to these clients.
 	LeaseClients int           `json:"lease_clients,omitempty"`
-	LeaseTTL     time.Duration `json:"lease_ttl_ns,omitempty"` // whole seconds, 2 s; etcd may grant more
+	LeaseTTL     time.Duration `json:"lease_ttl_ns,omitempty"` // whole seconds, default 2 s; etcd may grant more
 
-	// Stale are clients beside the others that were started with the endpoints of
-	// then and never ask for new ones, until Load.RestartStale. They have a rhythm of
-	// their own too.
+	// Stale is the number of additional clients that keep the endpoints that they were started
+	// with, until Load.RestartStale. Rate does not apply to these clients.
 	Stale int `json:"stale,omitempty"`
-	// StaleHold has as many again hold a lease each, and as many watch: in the history
-	// those count as stale clients and as watchers.
+	// StaleHold adds, for each stale client, one that holds a lease and one that watches. The
+	// history counts the former as stale clients and the latter as watchers.
 	StaleHold bool `json:"stale_hold,omitempty"`
 
-	// Rate is how many calls a second arrive at all clients together, whether
-	// they are answered or not (an open loop). With 0 each client calls again
-	// as soon as it is answered (a closed loop).
+	// Rate is the total number of calls per second that arrive for all clients, whether or not
+	// earlier calls have returned (an open loop). If it is 0, each client sends its next call
+	// as soon as the previous one returns (a closed loop).
 	Rate float64 `json:"rate,omitempty"`
-	// Backlog bounds an open loop: as many arrivals may wait for a free client,
-	// as many as there are clients by default. What comes on top is turned
-	// away and counted (Load.TurnedAway).
+	// Backlog is the number of arrivals that may wait for a free client in an open loop. It
+	// defaults to Clients. Further arrivals are dropped and counted (Load.TurnedAway).
 	Backlog int `json:"backlog,omitempty"`
 }
 
-// A Mix is how often each kind of call is made, as weights. The zero Mix is
-// the default's.
+// A Mix holds the relative weight of each kind of call. The zero Mix selects the default.
 type Mix struct {
 	Put             float64 `json:"put,omitempty"`
 	Get             float64 `json:"get,omitempty"` // linearizable
 	SerializableGet float64 `json:"serializable_get,omitempty"`
 	Delete          float64 `json:"delete,omitempty"`
-	Txn             float64 `json:"txn,omitempty"` // if the mod revision is what the client saw last, put, else get
+	Txn             float64 `json:"txn,omitempty"` // put if the mod revision is the last one seen, else get
 }
 
-// Everything is a profile with all that a client can ask of etcd.
+// Everything returns a profile that uses every kind of call, watches and leases.
 func Everything() Profile {
 	return Profile{
 		SharedKeys: 4, Mix: Mix{Put: 5, Get: 2, SerializableGet: 1, Delete: 1, Txn: 3},
@@ -65,7 +62,7 @@ func Everything() Profile {
 
 func (m Mix) total() float64 { return m.Put + m.Get + m.SerializableGet + m.Delete + m.Txn }
 
-// pick gives the kind at a place between 0 and 1 of the mix.
+// pick returns the kind of call at a position between 0 and 1 in the mix.
 func (m Mix) pick(at float64) Kind {
 	at *= m.total()
 	for _, w := range []struct {
@@ -80,7 +77,7 @@ func (m Mix) pick(at float64) Kind {
 	return Put
 }
 
-// withDefaults gives the profile to go by, or what is wrong with it.
+// withDefaults fills in the defaults and validates the profile.
 func (p Profile) withDefaults() (Profile, error) {
 	if p.Clients == 0 {
 		p.Clients = 8

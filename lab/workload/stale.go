@@ -10,24 +10,23 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
-// stalePause is how long a stale client rests between two calls: it is there to be
+// stalePause is the pause between two calls of a stale client, which only has to stay
 // connected.
 const stalePause = 50 * time.Millisecond
 
-// newStale makes a client that knows the endpoints of now and no others, ever.
+// newStale returns a client that is fixed to the current endpoints.
 func newStale(l *Load, id int) *client {
 	c := newClient(l, id)
 	c.settle()
 	return c
 }
 
-// settle has a connection know the endpoints of now and no others, until the stale
-// clients are restarted.
+// settle fixes the connection to the current endpoints until the stale clients are restarted.
 func (c *connection) settle() {
 	c.to, c.fixed = c.load.spec.DialStale, slices.Clone(c.load.list())
 }
 
-// runStale is the life of a stale client that makes one call after the other.
+// runStale is the main loop of a stale client. It makes one call at a time.
 func (c *client) runStale(ctx context.Context, call func(ctx context.Context) error) {
 	defer c.close()
 	for !c.load.over(ctx) {
@@ -40,7 +39,7 @@ func (c *client) runStale(ctx context.Context, call func(ctx context.Context) er
 	}
 }
 
-// work calls for one of the load's keys.
+// work makes one call on a key of the load.
 func (c *client) work(ctx context.Context) error {
 	o := c.next()
 	err := c.do(ctx, &o)
@@ -50,8 +49,8 @@ func (c *client) work(ctx context.Context) error {
 	return err
 }
 
-// hold gives a call that keeps one lease alive, and a key that hangs on it, for as
-// long as there is that lease.
+// hold returns a call that keeps one lease with an attached key alive. If the lease is lost,
+// the next call grants a new one.
 func (c *client) hold() func(ctx context.Context) error {
 	var lease int64
 	return func(ctx context.Context) error {
@@ -70,14 +69,14 @@ func (c *client) hold() func(ctx context.Context) error {
 		put := Op{Client: c.id, Kind: Put, Key: fmt.Sprintf("%slease%d/held", c.load.spec.Prefix, c.id), Value: c.value(), Lease: grant.Lease}
 		err := c.do(ctx, &put)
 		if err == nil {
-			lease = grant.Lease // else it runs out
+			lease = grant.Lease // otherwise the lease expires
 		}
 		return err
 	}
 }
 
-// renew has a stale connection begin anew, with the endpoints of now, where that was
-// asked for since it began.
+// renew restarts a stale connection with the current endpoints if RestartStale was called
+// since the connection last started.
 func (c *connection) renew() {
 	lives := c.load.lives()
 	if c.fixed == nil || lives == c.life {
@@ -106,12 +105,12 @@ func (l *Load) lives() int {
 
 // A Standing is the state of a stale client.
 type Standing struct {
-	Knows    []string // endpoints
-	Endpoint string   // that it called last
-	Served   bool     // that call was answered
+	Knows    []string // the client's endpoint list
+	Endpoint string   // endpoint of the last call
+	Served   bool     // whether the last call succeeded
 }
 
-// standing takes down how the last call of a stale client went.
+// standing records the result of a stale client's last call.
 func (l *Load) standing(c *client, served bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -11,42 +11,41 @@ import (
 )
 
 const (
-	// progressEvery is how often a watcher asks how far it has been told: what
-	// it is answered is a promise that nothing up to there is missing.
+	// progressEvery is how often a watcher requests a progress notification. The notification
+	// guarantees that all events up to its revision were delivered.
 	progressEvery = 250 * time.Millisecond
-	// silence is how long a watch may say nothing, asked or not, before it is
-	// resumed at another endpoint.
+	// silence is how long a watch may go without any response, including progress
+	// notifications, before it is resumed at another endpoint.
 	silence = 4 * progressEvery
-	// A watcher cuts itself off after cutOffMin to cutOffMax, to see whether it
-	// can resume.
+	// A watcher disconnects after a time between cutOffMin and cutOffMax, to test that it can
+	// resume.
 	cutOffMin = 1 * time.Second
 	cutOffMax = 4 * time.Second
-	// drainWithin is how long watchers have, after the last write, to be told
-	// of it. A living cluster tells them at once; on a busy machine it may take
-	// several watches.
+	// drainWithin is how long watchers have to receive the event of the last write. A healthy
+	// cluster sends it immediately. On a busy machine the watch may have to be reopened
+	// several times.
 	drainWithin = 10 * time.Second
 )
 
-// A watcher watches all keys of the load from its start on.
+// A watcher watches all keys of the load from the start of the load.
 type watcher struct {
 	load   *Load
 	id     int
 	random *rand.Rand
 	connection
-	watches int           // so far
-	next    int64         // the first revision that it was not told of
-	started chan struct{} // closed by the first response
+	watches int           // number of watches opened so far
+	next    int64         // first revision not yet received
+	started chan struct{} // closed on the first response
 	lastErr error
 }
 
 func newWatcher(l *Load, id int, from int64) *watcher {
-	// Their endpoints and seeds follow those of the clients.
+	// For the choice of endpoint and seed, watchers are numbered after the clients.
 	place := l.spec.Clients + l.spec.LeaseClients + id
 	return &watcher{load: l, id: id, random: l.random(place), connection: connect(l, place), next: from, started: make(chan struct{})}
 }
 
-// run watches until the load is over and the last acknowledged write has been
-// told of.
+// run watches until the load has ended and the last acknowledged write has been received.
 func (w *watcher) run(ctx context.Context) {
 	defer w.close()
 	for ctx.Err() == nil && !w.drained() {
@@ -54,7 +53,7 @@ func (w *watcher) run(ctx context.Context) {
 		w.follow()
 		told, err := w.watch(ctx)
 		if err == nil {
-			continue // it cut itself off
+			continue // the watcher closed the watch itself
 		}
 		w.lastErr = err
 		w.failOver(told)
@@ -62,7 +61,8 @@ func (w *watcher) run(ctx context.Context) {
 	}
 }
 
-// drained says whether the load is over and there is nothing more to be told.
+// drained reports whether the load has ended and the watcher has received all events or
+// exceeded drainWithin.
 func (w *watcher) drained() bool {
 	select {
 	case <-w.load.dry:
@@ -82,8 +82,8 @@ func (w *watcher) note(n Notice) {
 	w.load.log.notice(n)
 }
 
-// watch watches at one endpoint until it is cut off; told says whether it was
-// told anything.
+// watch runs one watch on one endpoint until the watch ends. The result told reports whether
+// it received any response.
 func (w *watcher) watch(ctx context.Context) (told bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -93,9 +93,9 @@ func (w *watcher) watch(ctx context.Context) (told bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	// Each watch has a stream of its own, which clientv3 tells apart by what is
-	// sent along. On a shared one, etcd tells a new watch how far the one before
-	// it had been told, as of a request of that one's: a promise that is not kept.
+	// Give each watch its own stream. clientv3 selects the stream by the context's metadata.
+	// On a shared stream, etcd can answer the previous watch's progress request on the new
+	// watch. That notification would claim events that the new watch has not received.
 	w.watches++
 	ctx = metadata.AppendToOutgoingContext(ctx, "etcdrill-watch", fmt.Sprintf("%d-%d", w.id, w.watches))
 	w.note(Notice{Kind: Opened, From: w.next})
@@ -107,8 +107,8 @@ func (w *watcher) watch(ctx context.Context) (told bool, err error) {
 		w.note(n)
 		return told, err
 	}
-	// A member without a leader is to end the watch and not to hold it. One that
-	// is gone holds the call itself, for as long as it may.
+	// WithRequireLeader makes a member without a leader cancel the watch instead of keeping it
+	// open. If the member is unreachable, Watch itself blocks until the context ends.
 	opening := time.AfterFunc(silence, cancel)
 	responses := etcd.Watch(clientv3.WithRequireLeader(ctx), w.load.spec.Prefix, clientv3.WithPrefix(),
 		clientv3.WithRev(w.next), clientv3.WithCreatedNotify())
@@ -162,15 +162,15 @@ func (w *watcher) watch(ctx context.Context) (told bool, err error) {
 	}
 }
 
-// ask asks how far the watch has been told. Where that cannot be asked, the
-// silence will be noticed.
+// ask requests a progress notification. It ignores errors, because the silence timeout detects
+// the missing response.
 func (w *watcher) ask(ctx context.Context, etcd Etcd) {
 	ctx, cancel := context.WithTimeout(ctx, progressEvery)
 	defer cancel()
 	_ = etcd.RequestProgress(clientv3.WithRequireLeader(ctx))
 }
 
-// take takes down one response.
+// take records one response.
 func (w *watcher) take(r clientv3.WatchResponse) {
 	select {
 	case <-w.started:

@@ -1,9 +1,9 @@
-// Package loopback runs an etcd cluster inside this process, on loopback
-// addresses, without TLS. It is what loads and checkers are tried on: members
-// stop and start in a moment, and nothing outlives the process.
+// Package loopback runs an etcd cluster inside this process, on loopback addresses, without
+// TLS. It is used to test workloads and checkers. Members stop and start quickly, and nothing
+// outlives the process.
 //
-// It is no lab. It has no hosts, no files that a procedure would know and no
-// faults but a stopped member.
+// The cluster is not a lab. It has no hosts and none of the files that procedures use. The
+// only fault that it supports is a stopped member.
 package loopback
 
 import (
@@ -23,14 +23,14 @@ import (
 	"go.uber.org/zap"
 )
 
-// Raft timing in milliseconds: short enough for tests, long enough for a
-// machine with other work.
+// Raft timing in milliseconds. It is short enough for tests and long enough for a busy
+// machine.
 const (
 	tick     = 50
 	election = 500
 )
 
-// A Cluster is a cluster of members in this process.
+// A Cluster is an etcd cluster whose members run in this process.
 type Cluster struct {
 	members []*member
 }
@@ -40,11 +40,10 @@ type member struct {
 	etcd   *embed.Etcd // nil while stopped
 }
 
-// Start starts a cluster of n members with their data below dir. Member i is
-// is named m<i>. The host is a loopback address; one that no other process uses
-// (127.x.y.z by process ID, say) keeps the ports that are reserved here from
-// being taken by others before etcd listens on them. Where another cluster of
-// this process took one, the start is tried again.
+// Start starts a cluster of n members with their data under dir. Member i is named m<i>. The
+// host must be a loopback address. An address that no other process uses (such as 127.x.y.z
+// derived from the process ID) prevents other processes from taking the reserved ports before
+// etcd listens on them. If another cluster in this process takes one, Start retries.
 func Start(ctx context.Context, dir, host, token string, n int) (*Cluster, error) {
 	const tries = 3
 	for try := 1; ; try++ {
@@ -76,7 +75,7 @@ func start(ctx context.Context, dir, host, token string, n int) (*Cluster, error
 		config.InitialCluster = strings.Join(initial, ",")
 		config.InitialClusterToken = token
 		config.TickMs, config.ElectionMs = tick, election
-		config.UnsafeNoFsync = true // nothing here survives the process anyway
+		config.UnsafeNoFsync = true // the data is not needed after the process exits
 		config.ZapLoggerBuilder = embed.NewZapLoggerBuilder(zap.NewNop())
 		c.members = append(c.members, &member{config: *config})
 	}
@@ -87,7 +86,7 @@ func start(ctx context.Context, dir, host, token string, n int) (*Cluster, error
 	return c, nil
 }
 
-// startAll starts members together: none is ready before there is a quorum.
+// startAll starts the members in parallel, because none is ready before there is a quorum.
 func (c *Cluster) startAll(ctx context.Context) error {
 	failed := make(chan error, len(c.members))
 	for _, m := range c.members {
@@ -117,10 +116,10 @@ func (m *member) start(ctx context.Context) error {
 	}
 }
 
-// Endpoint is the client URL of member i.
+// Endpoint returns the client URL of member i.
 func (c *Cluster) Endpoint(i int) string { return c.members[i].config.AdvertiseClientUrls[0].String() }
 
-// Endpoints are the client URLs of all members.
+// Endpoints returns the client URLs of all members.
 func (c *Cluster) Endpoints() []string {
 	var all []string
 	for i := range c.members {
@@ -129,7 +128,7 @@ func (c *Cluster) Endpoints() []string {
 	return all
 }
 
-// PeerURLs are the peer URLs of all members.
+// PeerURLs returns the peer URLs of all members.
 func (c *Cluster) PeerURLs() []string {
 	var all []string
 	for _, m := range c.members {
@@ -138,7 +137,7 @@ func (c *Cluster) PeerURLs() []string {
 	return all
 }
 
-// Leader is the member that leads, -1 when none does.
+// Leader returns the index of the leader, or -1 if there is none.
 func (c *Cluster) Leader() int {
 	for i, m := range c.members {
 		if m.etcd != nil && m.etcd.Server.Leader() == m.etcd.Server.MemberID() {
@@ -148,7 +147,7 @@ func (c *Cluster) Leader() int {
 	return -1
 }
 
-// Stop stops member i in good order.
+// Stop stops member i gracefully.
 func (c *Cluster) Stop(i int) {
 	if e := c.members[i].etcd; e != nil {
 		e.Close()
@@ -156,12 +155,12 @@ func (c *Cluster) Stop(i int) {
 	}
 }
 
-// Restart starts a stopped member again with the data it has, and returns
-// once it has found its cluster.
+// Restart starts a stopped member with its existing data, and returns when the member has
+// rejoined the cluster.
 func (c *Cluster) Restart(ctx context.Context, i int) error { return c.members[i].start(ctx) }
 
-// Close stops all members, and not in good order: in the end a leader would
-// look for a successor in vain, for seconds.
+// Close stops all members without a graceful shutdown. In a graceful shutdown, the last leader
+// would spend seconds trying to transfer its leadership.
 func (c *Cluster) Close() {
 	var stopping sync.WaitGroup
 	for i, m := range c.members {
@@ -176,8 +175,8 @@ func (c *Cluster) Close() {
 	stopping.Wait()
 }
 
-// reserve finds free ports. All are held until the last is found, so that
-// they differ.
+// reserve finds n free ports. It keeps each open until it has found all, so that they are
+// distinct.
 func reserve(host string, n int) ([]url.URL, error) {
 	var urls []url.URL
 	for range n {
@@ -191,7 +190,7 @@ func reserve(host string, n int) ([]url.URL, error) {
 	return urls, nil
 }
 
-// Host is a loopback address of this process's own, for Start.
+// Host returns a loopback address for Start that is derived from the process ID.
 func Host() string {
 	pid := os.Getpid()
 	return fmt.Sprintf("127.%d.%d.%d", 64+pid>>16&63, pid>>8&255, max(pid&255, 1))
