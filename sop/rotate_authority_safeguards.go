@@ -9,7 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-// rotatesHere: the CA is in files/pki with its key.
+// rotatesHere requires that files/pki contains the CA and its key.
 func rotatesHere() Safeguard {
 	s := signsHere()
 	return Safeguard{Name: "ca-key", Show: s.Show, Holds: func(v View) error {
@@ -24,8 +24,9 @@ func rotatesHere() Safeguard {
 	}}
 }
 
-// filesNamed: what members are given are the files that their configuration names, towards
-// peers as well. Those of one that goes by others would not be edited.
+// filesNamed requires that each member's configuration names the files that the rotation
+// writes, for client and peer connections. The rotation would not edit any other files that a
+// member uses.
 func filesNamed() Safeguard {
 	return Safeguard{Name: "named-files", Show: "grep -A 9 transport-security /etc/etcd/etcd.conf",
 		Holds: func(v View) error {
@@ -37,7 +38,7 @@ func filesNamed() Safeguard {
 				}
 				hv := v.hostView(h)
 				if !hv.Facts.Files[l.Conf].Exists {
-					continue // the host is away, which is another safeguard's, or options tell it
+					continue // the host is unreachable (another safeguard checks that), or etcd is configured by options
 				}
 				conf, err := v.confOn(hv)
 				if err != nil {
@@ -61,8 +62,8 @@ func filesNamed() Safeguard {
 		}}
 }
 
-// othersFollow: the other clusters whose certificates are of files/pki have gone a stride
-// as well.
+// othersFollow requires that the other clusters that use the CA in files/pki have also run
+// phase s.
 func othersFollow(s Stride) Safeguard {
 	return Safeguard{Name: "other-clusters", Show: "grep -l 'rotateCerts -ca=' .etcdrill/runs/*/journal.jsonl",
 		Risk: "the members of that cluster and the admin host no longer trust each other, so etcdrill cannot manage that cluster from here",
@@ -76,13 +77,13 @@ func othersFollow(s Stride) Safeguard {
 		}}
 }
 
-// holdsCA: a file of what is trusted can be read, and has the CA that signs now,
-// so that it is what it is taken for.
+// holdsCA requires that a file of trusted CAs is readable and contains the current signing CA.
+// This confirms that the file belongs to this cluster.
 func holdsCA(f pemFile) Safeguard {
 	return Safeguard{Name: "trust-file", Show: "openssl crl2pkcs7 -nocrl -certfile FILE | openssl pkcs7 -print_certs -noout",
 		Holds: func(v View) error {
 			if h, ok := v.Host(f.Host); !ok || !h.Reachable() {
-				return nil // another safeguard's
+				return nil // another safeguard checks reachability
 			}
 			text, err := v.pem(f)
 			switch {
@@ -98,7 +99,7 @@ func holdsCA(f pemFile) Safeguard {
 		}}
 }
 
-// membersTrust: every member has read both CAs.
+// membersTrust requires that every member has loaded both CAs.
 func membersTrust() Safeguard {
 	return Safeguard{Name: "members-trust", Show: "grep -c BEGIN /etc/etcd/ca.crt; systemctl show -p ActiveEnterTimestamp etcd",
 		Holds: func(v View) error {
@@ -116,7 +117,8 @@ func membersTrust() Safeguard {
 		}}
 }
 
-// membersRenewed: no member shows a certificate of the old CA, or would.
+// membersRenewed requires that no member presents a certificate from the old CA, now or after
+// it loads the one on its disk.
 func membersRenewed() Safeguard {
 	return Safeguard{Name: "members-renewed", Passing: Looking, Show: "openssl x509 -in /etc/etcd/server.crt -noout -issuer",
 		Holds: func(v View) error {
@@ -134,7 +136,7 @@ func membersRenewed() Safeguard {
 					return lacks(err.Error())
 				case !pki.SignedBy(text, v.Admin.Signer):
 					return lacks(fmt.Sprintf("%s on this host is not signed by the CA %s", v.layout().Cert, caName(v.Admin.Signer)))
-				case l.Answers() && l.Served == "": // it restarts just now, or is slow to tell
+				case l.Answers() && l.Served == "": // it is restarting, or slow to respond
 					return fmt.Errorf("the certificate that %s presents is not known yet", h)
 				case l.Answers() && l.Served != shown:
 					return lacks("the member presents a different certificate than the one on its disk")
@@ -146,7 +148,8 @@ func membersRenewed() Safeguard {
 		}}
 }
 
-// clientsReachable: the hosts of clients can be looked at, each waived by itself.
+// clientsReachable requires that the client hosts can be observed. Each host can be waived
+// separately.
 func clientsReachable(v View) []Safeguard {
 	var all []Safeguard
 	for _, name := range v.referenceHosts() {
@@ -159,7 +162,7 @@ func clientsReachable(v View) []Safeguard {
 				if h, ok := v.Host(name); !ok || !h.Reachable() {
 					return &Refusal{Host: name, Found: name + " cannot be reached: " + h.Problem, Needed: "SSH access to every host that has clients", Hint: "bring the host back, or add -waive=clients-reachable:" + name}
 				}
-				for _, a := range clientPaths() { // of one whose file cannot be seen nothing is planned
+				for _, a := range clientPaths() { // the plan has no steps for a client whose file is unreadable
 					if why := v.hiddenOn(name, a.path()); why != nil {
 						return why
 					}
@@ -170,7 +173,7 @@ func clientsReachable(v View) []Safeguard {
 	return all
 }
 
-// clientsTrust: the clients that are known trust both CAs, and have read that.
+// clientsTrust requires that the known clients trust both CAs and have loaded their CA files.
 func clientsTrust(v View) []Safeguard {
 	var all []Safeguard
 	for _, c := range v.knownClients() {
@@ -190,8 +193,9 @@ func clientsTrust(v View) []Safeguard {
 	return all
 }
 
-// clientsRenewed: the clients that are known show no certificate of the old CA.
-// One whose file is without that CA by now was seen to before, and reads it next.
+// clientsRenewed requires that no known client presents a certificate from the old CA. A
+// client whose CA file no longer contains that CA was handled earlier, and loads the file in a
+// later step.
 func clientsRenewed(v View) []Safeguard {
 	var all []Safeguard
 	for _, c := range v.knownClients() {
@@ -216,8 +220,8 @@ func clientsRenewed(v View) []Safeguard {
 	return all
 }
 
-// noStrangers: nobody is connected of whom it is not known what he trusts and
-// shows.
+// noStrangers requires that no unknown client is connected. The trusted CAs and the
+// certificate of such a client cannot be checked.
 func noStrangers() Safeguard {
 	return Safeguard{Name: "unknown-clients", Show: "ss -tn state established sport = :2379",
 		Risk: "clients that trust only the old CA, or present a certificate from it, are locked out",
@@ -231,7 +235,8 @@ func noStrangers() Safeguard {
 		}}
 }
 
-// strangers tells of them before anything depends on it.
+// strangers returns a warning for each address of unknown clients, before any phase depends on
+// them.
 func (v View) strangers() []string {
 	var all []string
 	for _, s := range v.connectedStrangers() {
@@ -240,8 +245,8 @@ func (v View) strangers() []string {
 	return all
 }
 
-// connectedStrangers are the addresses that are connected to members and on which
-// no client is known.
+// connectedStrangers describes the addresses that are connected to members and have no known
+// client.
 func (v View) connectedStrangers() []string {
 	clients := v.knownClients()
 	known := func(address string) bool {
@@ -275,7 +280,8 @@ type OwnFiles struct {
 	Problem  string
 }
 
-// ownFiles: what we ourselves trust and show will do, where it is not of files/pki.
+// ownFiles requires that etcdrill's own CA file and certificate pass the check do, if they are
+// not from files/pki.
 func ownFiles(do func(a AdminView) string) Safeguard {
 	return Safeguard{Name: "own-files", Show: "env | grep ETCDCTL_",
 		Holds: func(v View) error {

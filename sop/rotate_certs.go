@@ -62,8 +62,8 @@ func (p RotateCerts) Plan(v View) (Plan, error) {
 	return plan.ifOpen(v), nil
 }
 
-// ended are the hosts whose certificate is over. Their members run on, and nobody who
-// connects from then on gets in.
+// ended returns the hosts whose certificate has expired. Their members keep running, but new
+// connections to them fail.
 func (v View) ended() []string {
 	return slices.DeleteFunc(v.reachableNames(), func(name string) bool {
 		text, err := v.pem(pemFile{name, v.layout().Cert})
@@ -71,8 +71,9 @@ func (v View) ended() []string {
 	})
 }
 
-// revive renews the certificates of a cluster of which some have ended, or all: at once,
-// since whoever has to be asked before the next is touched may be one who lets nobody in.
+// revive renews the certificates of a cluster in which some or all have expired. It renews all
+// at once, because a rolling renewal checks each member before the next, and a member with an
+// expired certificate accepts no connections.
 func (p RotateCerts) revive(v View) Plan {
 	names := v.reachableNames()
 	plan := Plan{NoCluster: true, Needs: []Safeguard{inventorySound(), notKubeadm(), allReachable(), clocksAgree(), caForCreate(), signsHere()},
@@ -91,8 +92,8 @@ func (p RotateCerts) revive(v View) Plan {
 	return plan
 }
 
-// renewMember renews the certificate of one, where that which was issued last is
-// not fresh.
+// renewMember returns the steps that renew one member's certificate. A new one is issued only
+// if the last one does not satisfy fresh.
 func renewMember(v View, m Member, fresh Condition, another bool, soak time.Duration, needs ...Safeguard) []Step {
 	h := v.HostOf(m)
 	cert := Install{Host: h, File: ServerCert, At: v.at(ServerCert)}
@@ -107,7 +108,7 @@ func renewMember(v View, m Member, fresh Condition, another bool, soak time.Dura
 	)
 }
 
-// clients names the certificates that are somebody else's to renew.
+// clients returns a warning for each certificate that this procedure does not renew.
 func (p RotateCerts) clients(v View) []string {
 	const not = "is not renewed by this command; renew it with its issuer"
 	var all []string
@@ -147,7 +148,7 @@ func (p RotateCerts) clients(v View) []string {
 	return slices.Compact(all)
 }
 
-// issuedSince holds when the certificate of a host was issued after a moment.
+// issuedSince holds when the certificate of a host was issued after since.
 func issuedSince(name string, since time.Time) Condition {
 	return func(v View) error {
 		at, ok := v.Admin.IssuedAt[v.MemberName(name)]
@@ -158,8 +159,8 @@ func issuedSince(name string, since time.Time) Condition {
 	}
 }
 
-// serves holds when the member on a host shows the certificate that was issued
-// for it last.
+// serves holds when the member on a host presents the certificate that was most recently
+// issued for it.
 func serves(name string) Condition {
 	return func(v View) error {
 		want, err := pki.Fingerprint(v.Admin.Issued[v.MemberName(name)])
@@ -177,7 +178,7 @@ func serves(name string) Condition {
 	}
 }
 
-// ownKey: the key on a host is the one that its certificate is issued for.
+// ownKey requires that the key on a host is the one that its certificate is issued for.
 func ownKey(name string) Safeguard {
 	return Safeguard{Name: "own-key", Show: "sha256sum /etc/etcd/server.key",
 		Holds: func(v View) error {
@@ -201,7 +202,8 @@ func ownKey(name string) Safeguard {
 		}}
 }
 
-// signsHere: the CA's key is here, so that certificates can be signed, and they last.
+// signsHere requires that the CA's key is on the admin host, so that certificates can be
+// signed, and that the CA does not expire soon.
 func signsHere() Safeguard {
 	return Safeguard{Name: "ca-key", Show: "ls files/pki/ca/ca.key",
 		Holds: func(v View) error {
@@ -228,8 +230,8 @@ func (a RenewCert) ByHand(v View) []string {
 	return []string{v.signByHand(v.MemberName(a.Host))}
 }
 
-// signByHand is what one would type to have a member's request signed. Without
-// -days openssl makes it a certificate for 30.
+// signByHand returns the manual command that signs a member's certificate request. Without
+// -days, openssl issues a certificate for 30 days.
 func (v View) signByHand(member string) string {
 	days := cmp.Or(v.Wanted.CertValidity, pki.DefaultValidity) / (24 * time.Hour)
 	return shell.Sprintf("openssl x509 -req -copy_extensions copy -days %d -CA files/pki/ca/ca.crt -CAkey files/pki/ca/ca.key -in files/pki/csr/%[2]s.csr -out files/pki/etcd/%[2]s.crt", max(days, 1), member)
@@ -255,7 +257,7 @@ func (s *Site) renewCert(a RenewCert, v View) (string, error) {
 	return fmt.Sprintf("%s, until %s", name, pki.NotAfter(p.CertPEM).Format(time.DateOnly)), s.datedNow(name)
 }
 
-// datedNow gives the file of a certificate the time that this run goes by.
+// datedNow sets the modification time of a certificate file from the run's clock.
 func (s *Site) datedNow(name string) error {
 	now := s.Now()
 	if err := os.Chtimes(s.PKI.CertPath(name), now, now); err != nil {

@@ -9,19 +9,19 @@ import (
 	"time"
 )
 
-// A Runner carries out procedures on a Site.
+// A Runner runs procedures on a Site.
 type Runner struct {
 	Site    *Site
 	Journal Journal
-	Run     string // names the run in journal and lock
+	Run     string // identifies the run in the journal and the lock
 	// Waive names the safeguards to skip.
 	Waive []string
 	// Reason is the user's reason for the run, such as a ticket. It is kept in the journal
 	// and on the hosts; empty if none was given.
 	Reason string
-	// NotAfter is when the last change may begin; zero when there is no such time.
+	// NotAfter is the latest time at which a change may start; zero if there is no limit.
 	NotAfter time.Time
-	// Expect is the digest of the plan that was reviewed; empty when none was.
+	// Expect is the digest of the reviewed plan; empty if no plan was reviewed.
 	Expect string
 	// Agree asks for confirmation; if it is nil, nothing is confirmed.
 	Agree func(Consent) error
@@ -31,8 +31,8 @@ type Runner struct {
 	Point func(p Point)
 
 	*account
-	acted  time.Time // when the last act returned
-	digest string    // of the plan that is carried out
+	acted  time.Time // when the last action returned
+	digest string    // digest of the plan that is being run
 	// stableAt is when the leader will have been known for a second; no change is made before.
 	stableAt time.Time
 }
@@ -40,7 +40,7 @@ type Runner struct {
 // A Point is a kill point: a moment at which tests can kill the process. Began is before
 // the journal entry of an action, and Recorded is after it.
 type Point struct {
-	N       int // counts from 1 through the run
+	N       int // position in the run, starting at 1
 	Step    int
 	StepID  StepID
 	ActKind ActKind
@@ -53,7 +53,7 @@ type Point struct {
 type Result struct {
 	Plan    Plan
 	View    View   // the last observation
-	Changed bool   // something was changed
+	Changed bool   // whether the run made a change
 	Patch   string // diff for the inventory, if the user applies it
 	Took    time.Duration
 }
@@ -61,7 +61,7 @@ type Result struct {
 // ErrUndecided means that a change was sent and its outcome is unknown.
 var ErrUndecided = errors.New("undecided")
 
-// ErrPlanChanged says that the plan is not the one that was reviewed.
+// ErrPlanChanged means that the current plan differs from the reviewed one.
 var ErrPlanChanged = errors.New("the plan has changed")
 
 // Explain is a dry run: it returns the plan and the View that it is based on, and takes no
@@ -75,8 +75,9 @@ func (r *Runner) Explain(ctx context.Context, p Procedure) (Plan, View, error) {
 	return plan, v, err
 }
 
-// planFirst plans, unless the procedure has a reason not to begin at all. That
-// is asked once: what it forbids may be what the procedure itself brings about.
+// planFirst returns the plan, unless the procedure's precheck refuses to start. The precheck
+// applies only before the first step, because the procedure itself may produce the state that
+// it forbids.
 func planFirst(p Procedure, v View) (Plan, error) {
 	if err := unknownValues(p, v); err != nil {
 		return Plan{}, err
@@ -90,8 +91,8 @@ func planFirst(p Procedure, v View) (Plan, error) {
 	return withInventoryNeeds(p, v, plan.guardStarts(v)), err
 }
 
-// Do runs a procedure until its goal is reached, a safeguard refuses, or
-// something fails. It may be called again after any end.
+// Do runs a procedure until its goal is reached, a safeguard refuses, or something fails. It
+// can be called again after any outcome.
 func (r *Runner) Do(ctx context.Context, p Procedure) (res Result, err error) {
 	if r.account == nil {
 		r.account = newAccount()
@@ -125,7 +126,7 @@ func (r *Runner) Do(ctx context.Context, p Procedure) (res Result, err error) {
 			}
 		}
 		r.Site.tidy(ctx, v)
-		if !plan.ReadOnly && v.Exists() { // a run that was killed may not have come to that
+		if !plan.ReadOnly && v.Exists() { // a killed run may not have done this
 			if err := r.Site.settlePending(p, v); err != nil {
 				return res, err
 			}
@@ -170,13 +171,13 @@ func (r *Runner) Do(ctx context.Context, p Procedure) (res Result, err error) {
 		defer r.Site.release(ctx)
 		if plan, v, err = r.again(ctx, p, plan, v); err != nil {
 			if errors.Is(err, ErrPlanChanged) {
-				res.Plan, res.View = plan, v // which is told
+				res.Plan, res.View = plan, v // the caller prints the new plan
 			}
 			return res, r.refused(p, err)
 		}
 	}
 	r.digest = plan.Digest(v)
-	if !plan.ReadOnly && v.Exists() { // who cannot be reached now may be back at the end, and be taken for another's then
+	if !plan.ReadOnly && v.Exists() { // a host that is unreachable now may be back at the end, and would then seem to use another cluster
 		if err := r.Site.settlePending(p, v); err != nil {
 			return res, r.refused(p, err)
 		}
@@ -209,9 +210,8 @@ func (r *Runner) Do(ctx context.Context, p Procedure) (res Result, err error) {
 	return res, r.record(end)
 }
 
-// reached reports whether the goal is: that is what a fresh plan says. A host or
-// member that does not answer just then is looked at again, for as long as an
-// election may take.
+// reached checks that the goal is reached, which means that a new plan is empty. If a host or
+// member does not respond, it retries until the Electing timeout.
 func (r *Runner) reached(ctx context.Context, p Procedure, plan Plan) (View, error) {
 	copied := slices.ContainsFunc(plan.Steps(), func(s Step) bool { return traitsOf(s.Act).membership || traitsOf(s.Act).copiesData })
 	goal := p
@@ -231,7 +231,8 @@ func (r *Runner) reached(ctx context.Context, p Procedure, plan Plan) (View, err
 	return v, err
 }
 
-// open says what of a procedure's goal is not reached.
+// open returns an error that lists the remaining steps of a procedure, or nil if its goal is
+// reached.
 func open(p Procedure, v View) error {
 	rest, err := p.Plan(v)
 	if err != nil {
@@ -249,11 +250,10 @@ func open(p Procedure, v View) error {
 	return fmt.Errorf("the goal is not reached: %s", strings.Join(steps, "; "))
 }
 
-// again looks and plans once more now that nobody else may change anything:
-// while a human thought about his consent, or while the lock was waited for,
-// another operator may have. What was agreed to must still be what it is about. A
-// host that answered before, and does not just now, is looked at once more: it could
-// have anything on it.
+// again observes and plans again while the run holds the lock. Another etcdrill process may
+// have made changes during the wait for confirmation or for the lock. The new plan must still
+// match what the user confirmed. If a host that responded before does not respond now, the
+// observation is retried, because that host's state is unknown.
 func (r *Runner) again(ctx context.Context, p Procedure, was Plan, before View) (Plan, View, error) {
 	var v View
 	var failed error
@@ -278,7 +278,7 @@ func (r *Runner) again(ctx context.Context, p Procedure, was Plan, before View) 
 	return plan, v, err
 }
 
-// stillAnswer names a host that could be looked at in v, and cannot be now.
+// stillAnswer returns an error for a host that was reachable in v and is not reachable in now.
 func (v View) stillAnswer(now View) error {
 	for _, h := range v.Hosts {
 		if _, err := now.facts(h.Name); err != nil && h.Reachable() {

@@ -10,7 +10,7 @@ import (
 
 // The audit trail of a run (-reason, lines in the hosts' journals) and its -notAfter limit.
 
-// because is what follows a record that a reason was given for.
+// because returns the suffix that adds the user's reason to a record, if one was given.
 func (r *Runner) because() string {
 	if r.Reason == "" {
 		return ""
@@ -18,10 +18,9 @@ func (r *Runner) because() string {
 	return fmt.Sprintf(", reason: %s", r.Reason)
 }
 
-// noteOn leaves a line in the journal of a host before the first change there in
-// this run, for those who ask later. It comes once nothing refuses that change
-// any more, and is none of the steps: it has no kill point, and that it cannot
-// be written is said and stops nothing.
+// noteOn writes an audit line to a host's journal before the run's first change on that host.
+// It is called after all safeguards of that change have passed. It is not a step and has no
+// kill point. A failure to write the line is only a warning.
 func (r *Runner) noteOn(ctx context.Context, p Procedure, a Act, v View) error {
 	t := traitsOf(a)
 	name := t.host
@@ -38,7 +37,7 @@ func (r *Runner) noteOn(ctx context.Context, p Procedure, a Act, v View) error {
 	return nil
 }
 
-// timely holds until the time after which no change is to begin.
+// timely returns a refusal once NotAfter has passed.
 func (r *Runner) timely() error {
 	now := r.Site.Now()
 	if r.NotAfter.IsZero() || now.Before(r.NotAfter) {
@@ -49,8 +48,8 @@ func (r *Runner) timely() error {
 		"it is %s, and -notAfter allows no change to start after %s", now.Format(format), r.NotAfter.In(now.Location()).Format(format))
 }
 
-// untilThen shortens a wait that no change of ours has caused: what follows it
-// would not be begun.
+// untilThen limits a timeout to the time left until NotAfter, because no change could start
+// after it. It is for waits that do not follow from one of this run's changes.
 func (r *Runner) untilThen(patience time.Duration) time.Duration {
 	if r.NotAfter.IsZero() {
 		return patience

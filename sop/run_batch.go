@@ -9,12 +9,13 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// Most acts on a host change one file of it, and to go there costs more than the
-// change. So steps of one host that follow each other and are Together are taken
-// with one look before and one after, and what they change goes there at once.
-// Each is written down before that, has kill points and an answer of its own, and
-// each is left out that is done already: a run that was cut off within goes on
-// from there. The first that fails leaves those after it undone.
+// together runs consecutive steps of one host that are marked Together as a batch. Most
+// actions on a host change one file, and the round trip costs more than the change. A batch
+// has one observation before it and one after it, and sends its changes at once.
+//
+// Each step is journaled before the batch is sent, and has its own kill points and its own
+// result. Steps that are already done are skipped, so a run that was interrupted in a batch
+// continues from there. After the first failure, the remaining steps are not attempted.
 func (r *Runner) together(ctx context.Context, p Procedure, plan Plan, all []numbered, v View) (View, error) {
 	scope := ScopeOf(p, Scope{Host: all[0].Host, Subjects: plan.Subjects, Still: !slices.ContainsFunc(all, func(s numbered) bool { return !traitsOf(s.Act).filesOnly })})
 	before, needs := scope, needsOf(all)
@@ -61,16 +62,16 @@ func (r *Runner) together(ctx context.Context, p Procedure, plan Plan, all []num
 	}
 	made, outcome, err := r.acts(ctx, open, v)
 	if made < len(open) && outcome == Applied {
-		return v, ctx.Err() // it was stopped before the others were sent
+		return v, ctx.Err() // interrupted before the remaining actions were sent
 	}
 	if outcome == Rejected {
-		at := min(made, len(open)-1) // all were made, and that could not be written down
+		at := min(made, len(open)-1) // all may have been applied, with only the journal write failing
 		return v, fmt.Errorf("%s: %w", open[at].Title, explained{err})
 	}
 	after := scope
 	after.Glimpse = glimpseOfAll(open, v)
 	if outcome == Unknown {
-		// They may be on their way still. Each is judged by itself below.
+		// The actions may still be in flight. Each is checked separately below.
 		if v, _ = r.wait(ctx, open[made].rec, untilsOf(open), r.Site.Deadlines[Brief], after, v); ctx.Err() != nil {
 			return v, fmt.Errorf("%s: %w (%w), and %w", open[made].Title, explained{err}, ErrUndecided, ctx.Err())
 		}
@@ -94,7 +95,7 @@ func (r *Runner) together(ctx context.Context, p Procedure, plan Plan, all []num
 	return v, nil
 }
 
-// alike gives how many of the steps that come next are taken together.
+// alike returns how many of the next steps form one batch.
 func alike(all []numbered) int {
 	n := 1
 	for n < len(all) && all[0].Together && all[n].Together && all[n].Host == all[0].Host {
@@ -118,7 +119,7 @@ func untilsOf(all []numbered) Condition {
 	return All(untils...)
 }
 
-// glimpseOfAll is what to look at after several acts; nil for the whole host.
+// glimpseOfAll returns what to observe after several actions; nil means the whole host.
 func glimpseOfAll(all []numbered, v View) *Glimpse {
 	var sum Glimpse
 	for _, s := range all {
@@ -132,9 +133,9 @@ func glimpseOfAll(all []numbered, v View) *Glimpse {
 	return &sum
 }
 
-// acts writes changes down, makes them, and writes down what came of each. It
-// tells how many were made for certain, and what became of the next. Those that
-// were not written down yet when ctx ends are not made.
+// acts journals the actions, applies them, and journals each result. It returns how many were
+// certainly applied, and the outcome of the next one. Actions that are not yet journaled when
+// ctx is canceled are not applied.
 func (r *Runner) acts(ctx context.Context, all []numbered, v View) (int, Outcome, error) {
 	var acts []Act
 	for i, s := range all {
@@ -179,8 +180,7 @@ func (r *Runner) acts(ctx context.Context, all []numbered, v View) (int, Outcome
 	return made, outcome, err
 }
 
-// doAll makes changes on one host, one after the other, and tells how many were
-// made.
+// doAll applies actions on one host in order, and returns how many were applied.
 func (s *Site) doAll(ctx context.Context, all []Act, v View) (int, error) {
 	defer s.changed()
 	var acts []host.Act
@@ -188,7 +188,7 @@ func (s *Site) doAll(ctx context.Context, all []Act, v View) (int, error) {
 	for _, a := range all {
 		w, err := s.onItsHost(a, v)
 		if err != nil {
-			bad = err // those before it are made all the same
+			bad = err // the earlier actions are still applied
 			break
 		}
 		acts = append(acts, w)

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// firstNeeds looks at the safeguards of the first change while nothing has
-// been changed yet, so that a refusal leaves everything as it was.
+// firstNeeds checks the safeguards of the first change before anything is changed, so that a
+// refusal leaves everything as it was.
 func (r *Runner) firstNeeds(ctx context.Context, p Procedure, plan Plan, v *View) error {
 	for _, s := range plan.Steps() {
 		if s.Until(*v) == nil || s.Act == nil {
@@ -17,8 +17,8 @@ func (r *Runner) firstNeeds(ctx context.Context, p Procedure, plan Plan, v *View
 		}
 		fresh, err := r.guard(ctx, p, plan, s.Needs, *v, s.Host)
 		if err != nil && ctx.Err() == nil && traitsOf(s.Act).membership && fresh.Taken.After(v.Taken) {
-			// Something was waited for, and whom the hosts reach was asked before it:
-			// a newcomer may have come up meanwhile.
+			// A safeguard waited, and reachability between the hosts was probed before that
+			// wait. A new member may have started since.
 			if fresh, err = r.Site.Observe(ctx, Scope{Host: s.Host, Also: s.Also, AllHosts: true, Reach: true, NoClients: true, Subjects: plan.Subjects}); err == nil {
 				fresh, err = r.guard(ctx, p, plan, s.Needs, fresh, s.Host)
 			}
@@ -29,8 +29,9 @@ func (r *Runner) firstNeeds(ctx context.Context, p Procedure, plan Plan, v *View
 	return nil
 }
 
-// guardAct is guard right before a change. Looks between changes of files leave the
-// members alone, but no safeguard goes by what they said before the last change.
+// guardAct is guard for use immediately before a change. Observations between file changes do
+// not query the members, so it queries them if needed: no safeguard may use their answers from
+// before the last change.
 func (r *Runner) guardAct(ctx context.Context, p Procedure, plan Plan, needs []Safeguard, v View, name string) (View, error) {
 	if len(needs) > 0 && !v.asked.After(r.acted) {
 		fresh, err := r.Site.Observe(ctx, ScopeOf(p, Scope{Subjects: plan.Subjects}))
@@ -42,9 +43,9 @@ func (r *Runner) guardAct(ctx context.Context, p Procedure, plan Plan, needs []S
 	return r.guard(ctx, p, plan, needs, v, name)
 }
 
-// guard looks at safeguards and waits for those that only need time.
+// guard checks safeguards, and waits for those that can pass with time.
 func (r *Runner) guard(ctx context.Context, p Procedure, plan Plan, needs []Safeguard, v View, name string) (View, error) {
-	const rounds = 5 // in case two safeguards take turns
+	const rounds = 5 // in case two safeguards fail alternately
 	for i, round := 0, 0; i < len(needs); i++ {
 		s := needs[i]
 		why := s.Holds(v)
@@ -63,7 +64,7 @@ func (r *Runner) guard(ctx context.Context, p Procedure, plan Plan, needs []Safe
 			fresh, err := r.wait(ctx, Record{Procedure: p.String(), Title: s.Name, Safeguard: s.Name, Host: name, Etcd: true}, s.Holds, r.untilThen(r.Site.Deadlines[s.Passing]), ScopeOf(p, Scope{Host: name, Also: s.Also, Ports: s.Ports, Subjects: plan.Subjects}), v)
 			v = fresh.after(v)
 			if round++; err == nil && round <= rounds {
-				i = -1 // the others are looked at again, in a View as fresh
+				i = -1 // check the others again in the new View
 				continue
 			}
 			if ctx.Err() != nil {
@@ -81,9 +82,10 @@ func (r *Runner) guard(ctx context.Context, p Procedure, plan Plan, needs []Safe
 	return v, nil
 }
 
-// unwaived is what is left of a safeguard's answer; nil when it is to be passed over: by
-// its name, or by its name and each host that it refuses for:
-// "references-reachable:10.10.10.9". Who waives one host has not looked at the others.
+// unwaived returns the part of a safeguard's error that is not waived, or nil if all of it is.
+// A safeguard is waived by its name, or by its name and each host that it refuses for:
+// "references-reachable:10.10.10.9". A waiver for one host does not cover the others, which
+// the user has not checked.
 func (s Safeguard) unwaived(why error, names []string) error {
 	if why == nil || s.Risk == "" {
 		return why
@@ -103,7 +105,7 @@ func (s Safeguard) unwaived(why error, names []string) error {
 	return why
 }
 
-// refusalsIn are those of a safeguard's answer; none where it is of another kind.
+// refusalsIn returns the refusals in a safeguard's error; none if it is another kind of error.
 func refusalsIn(why error) refusals {
 	var all refusals
 	var one *Refusal
@@ -113,8 +115,8 @@ func refusalsIn(why error) refusals {
 	return all
 }
 
-// found is what a safeguard found, on each host, without the word of a refusal that it
-// is not.
+// found returns what a safeguard found on each host, without the wording of a refusal, for use
+// in warnings and progress messages.
 func found(why error) string {
 	all := refusalsIn(why)
 	if len(all) == 0 {

@@ -10,16 +10,16 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// lock takes the operator lock and writes a probe through every voter: the
-// first things that a run writes anywhere.
+// lock takes the run lock and makes a probe write through every voter. These are the first
+// writes of a run.
 func (r *Runner) lock(ctx context.Context, p Procedure, plan Plan, v View) error {
 	waiting := func(why string) { _ = r.record(Record{Procedure: p.String(), State: Waiting, Detail: why}) }
 	where := lockPlace{onHosts: plan.NoCluster || !v.Exists() || !v.Votes().HasQuorum(), subjects: plan.Subjects}
 	where.inCluster = v.Exists() && v.Votes().HasQuorum() && v.Linear
 	var err error
 	if where.inCluster && len(v.Alarms()) > 0 {
-		// Under an alarm etcd takes neither leases nor puts, and what may be done
-		// then (an add given up) must not wait for that.
+		// During an alarm etcd rejects lease grants and puts. Operations that are allowed
+		// then, such as canceling an add, must not wait for the alarm to be cleared.
 		where.onHosts, where.inCluster, where.owed, err = true, false, !plan.NoCluster, r.Site.unheld(ctx)
 	}
 	if err == nil {
@@ -35,15 +35,15 @@ func (r *Runner) lock(ctx context.Context, p Procedure, plan Plan, v View) error
 		r.Site.release(ctx)
 		return err
 	}
-	if v.Admin.ClusterID != v.ClusterID() { // the first contact, or somebody has said that this is the one now
+	if v.Admin.ClusterID != v.ClusterID() { // first contact, or the user has accepted this cluster ID
 		return r.Site.remember(v.ClusterID())
 	}
 	return nil
 }
 
-// probe writes through every voter that is to stay. What a voter forwards to a
-// leader that has just gone is lost to its own timeout, so where time may mend it,
-// it is written again for as long as an election may take.
+// probe writes through every voter that will remain. A write that a voter forwards to a leader
+// that has just gone fails only when the voter's own timeout expires. So transient errors are
+// retried until the Electing timeout.
 func (r *Runner) probe(ctx context.Context, v View, parting []string, waiting func(why string)) error {
 	err := r.patiently(ctx, func() (final bool, err error) {
 		err = r.Site.probe(ctx, v, parting)
@@ -59,16 +59,16 @@ func (r *Runner) probe(ctx context.Context, v View, parting []string, waiting fu
 		Show: "etcdctl put " + LockKey + ".probe x", Hint: "find out why this voter cannot write: status"}
 }
 
-// costsVote gives the host of a voter that the others can count on, and that an act
-// takes from them. Under an alarm, which nothing else is removed under, no write would
-// say anything.
+// costsVote reports whether an action removes a voter that counts toward the quorum, and
+// returns its host. It reports false during an alarm, when a probe write would prove nothing;
+// no other removal happens during an alarm.
 func (v View) costsVote(a Act) (name string, costs bool) {
 	e, expels := a.(Expel)
 	m, listed := v.ByID(e.ID)
 	return e.Host, expels && listed && !m.Learner && v.counts(m) && len(v.Alarms()) == 0
 }
 
-// lockRefusal tells whoever cannot have the lock why, and what to do.
+// lockRefusal converts a failure to take the lock into a refusal with the cause and a remedy.
 func lockRefusal(err error) error {
 	var held *Locked
 	switch {
@@ -85,9 +85,9 @@ func lockRefusal(err error) error {
 	return err
 }
 
-// lockHeld looks at the lock right before a change. A cluster that cannot be
-// asked because of what this very run does to it cannot be changed by another
-// operator either.
+// lockHeld checks the lock immediately before a change. It skips the check if there is no
+// quorum: if this run has made the cluster unavailable, another etcdrill process cannot change
+// it either.
 func (r *Runner) lockHeld(ctx context.Context, v View) error {
 	if !v.Votes().HasQuorum() {
 		return nil

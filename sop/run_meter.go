@@ -15,8 +15,8 @@ type Meter struct {
 	now func() time.Time
 
 	mu    sync.Mutex
-	calls int       // under way
-	since time.Time // when the present wait began; zero when there is none
+	calls int       // calls in progress
+	since time.Time // start of the current wait; zero if there is none
 	total time.Duration
 }
 
@@ -47,7 +47,7 @@ func (m *Meter) change(calls int) {
 	}
 }
 
-// take gives what was measured since it was taken last.
+// take returns the time measured since the previous take.
 func (m *Meter) take() time.Duration {
 	if m == nil {
 		return 0

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// look is the first look. What a run that was cut off has restarted is on its
-// way, and is waited for; if that takes too long, what the safeguards find is
-// the answer.
+// look makes the first observation of a run. It waits for members that an interrupted run
+// restarted and that are still starting. If that wait times out, the safeguards report the
+// state that they find.
 func (r *Runner) look(ctx context.Context, p Procedure, forReal bool) (View, error) {
 	r.Site.waived = r.Waive
 	if t, ok := ProcedureAs[VersionTargeter](p); ok {

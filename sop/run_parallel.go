@@ -6,19 +6,18 @@ import (
 	"sync"
 )
 
-// Hosts have nothing to wait for in each other while files are put on them, so
-// those steps are taken side by side: each host has a lane of its own, in which
-// its steps keep their order. A lane is a Runner like any other. It shares the
-// account of the run, and that is all: what it has seen of its host is its own.
+// Steps that write files on different hosts are independent, so they run in parallel. Each
+// host has its own lane, in which its steps keep their order. A lane is an ordinary Runner. It
+// shares only the run's account, and keeps its own observations of its host.
 
-// An account is what the lanes of a run keep together.
+// An account is the state that the lanes of a run share.
 type account struct {
-	writing baton // of who writes a record, and of what follows here
+	writing baton // guards journal writes and the fields below
 	seq     int
 	changed bool
 	noted   map[string]bool
 
-	pointed baton // one kill point at a time
+	pointed baton // serializes kill points
 	points  int
 }
 
@@ -26,14 +25,14 @@ func newAccount() *account {
 	return &account{writing: make(baton, 1), pointed: make(baton, 1), noted: map[string]bool{}}
 }
 
-// A baton is held by one lane at a time. It is no mutex, since what is done
-// meanwhile may take its time.
+// A baton is a lock that one lane holds at a time. It is not a mutex, because its holder may
+// block for a long time.
 type baton chan struct{}
 
 func (b baton) take() { b <- struct{}{} }
 func (b baton) give() { <-b }
 
-// note reports whether a host has not been noted before, and notes it.
+// note marks a host as noted, and reports whether it was not marked before.
 func (a *account) note(name string) bool {
 	a.writing.take()
 	defer a.writing.give()
@@ -56,17 +55,17 @@ func (a *account) hasChanged() bool {
 	return a.changed
 }
 
-// A numbered step is one with its record.
+// A numbered is a step with its journal record.
 type numbered struct {
 	Step
 	rec Record
 }
 
-// inTurn takes steps one after the other, or together.
+// inTurn runs steps in order, singly or in batches.
 func (r *Runner) inTurn(ctx context.Context, p Procedure, plan Plan, all []numbered, v View) (View, error) {
 	for len(all) > 0 {
 		if s := all[0]; r.acted.IsZero() && s.plain() && s.Until(v) == nil {
-			// Nothing was changed since the look that v is of.
+			// Nothing has been changed since v was observed.
 			if err := r.record(s.rec.with(Skipped, "", 0)); err != nil {
 				return v, err
 			}
@@ -88,17 +87,17 @@ func (r *Runner) inTurn(ctx context.Context, p Procedure, plan Plan, all []numbe
 	return v, nil
 }
 
-// plain reports whether a step asks for nothing but what every look tells.
+// plain reports whether a step needs only what every observation contains.
 func (s Step) plain() bool {
 	return len(s.Also) == 0 && !s.Shake && !s.Hash && !s.Try && s.Rest == 0 && !traitsOf(s.Act).membership
 }
 
-// wholeRun is the key under which the context of a lane keeps that of its run.
+// wholeRun is the key under which a lane's context stores the run's context.
 type wholeRun struct{}
 
-// abreast takes the steps of several hosts side by side. The first that fails
-// lets no other begin; what is under way is done to its end. That nobody knows
-// what came of a change is told beside the first failure.
+// abreast runs the steps of several hosts in parallel. After the first failure no other step
+// starts, and changes in flight are completed. If the outcome of a change is unknown, that
+// error is returned together with the first failure.
 func (r *Runner) abreast(ctx context.Context, p Procedure, plan Plan, all []numbered, v View) (View, error) {
 	var hosts []string
 	lanes := map[string][]numbered{}
@@ -113,7 +112,7 @@ func (r *Runner) abreast(ctx context.Context, p Procedure, plan Plan, all []numb
 	var wg sync.WaitGroup
 	var first, unsure, worst sync.Once
 	var failed, undecided error
-	var panicked any // outweighs what else failed
+	var panicked any // takes precedence over any error
 	runners := make([]*Runner, len(hosts))
 	places := make(baton, hostsAtOnce)
 	for i, h := range hosts {
@@ -150,7 +149,7 @@ func (r *Runner) abreast(ctx context.Context, p Procedure, plan Plan, all []numb
 		}
 	}
 	if last := r.Site.last(); last.Taken.After(v.Taken) {
-		v = last // the last look has what every lane has seen
+		v = last // the last observation includes those of all lanes
 	}
 	return v, failed
 }

@@ -33,8 +33,8 @@ func (rec Record) with(state State, detail string, took time.Duration) Record {
 	return rec
 }
 
-// refused marks a refusal that came after a change, which is no clean one, and
-// writes the end of the run down.
+// refused journals the end of a run that failed or was refused. It marks a refusal that came
+// after a change, because such a refusal did not leave everything as it was.
 func (r *Runner) refused(p Procedure, err error) error {
 	rec := Record{Procedure: p.String(), State: Failed}
 	var ref *Refusal

@@ -40,17 +40,16 @@ func (r *Runner) steps(ctx context.Context, p Procedure, plan Plan, v View) (Vie
 	return v, nil
 }
 
-// postponements is how often a change that etcd put off is asked for again: after
-// a postponement first, then after twice as long each time, 16 s in all. What is
-// waited for is the rest of etcd's HealthInterval, which is short where the first part
-// was waited out: only etcd knows when its members were connected.
+// postponements is how often a change that etcd postponed is retried. The first pause is
+// postponement, and each later one is twice as long, 16 s in total. The retries wait for the
+// rest of etcd's HealthInterval, which is short if the run has already waited for most of it.
+// Only etcd knows when its members connected.
 const (
 	postponements = 6
 	postponement  = 250 * time.Millisecond
 )
 
-// repeats is how often a change that does no harm twice is made again where nobody
-// knows whether it was made.
+// repeats is how often an idempotent change is retried if its outcome is unknown.
 const repeats = 4
 
 func (r *Runner) step(ctx context.Context, p Procedure, plan Plan, s Step, rec Record, v View) (View, error) {
@@ -59,7 +58,7 @@ func (r *Runner) step(ctx context.Context, p Procedure, plan Plan, s Step, rec R
 	wide := scope
 	wide.Shake, wide.Try, wide.Hash = s.Shake, s.Try, wide.Hash || s.Hash
 	if traits.membership {
-		wide.AllHosts, wide.Reach, wide.NoClients = true, traits.joins, true // its safeguards ask about all members' hosts
+		wide.AllHosts, wide.Reach, wide.NoClients = true, traits.joins, true // its safeguards check the hosts of all members
 		for _, n := range s.Needs {
 			wide.Also = append(slices.Clip(wide.Also), n.Also...)
 		}
@@ -115,15 +114,16 @@ func (r *Runner) step(ctx context.Context, p Procedure, plan Plan, s Step, rec R
 			return v, err
 		}
 		if name, costs := v.costsVote(s.Act); costs {
-			// One whose disk hangs since the run began answers as ever, and is no help to
-			// those who are left.
+			// A voter whose disk has stalled since the run began still responds, but cannot
+			// help the remaining voters to commit.
 			waiting := func(why string) { _ = r.record(rec.with(Waiting, why, 0)) }
 			if err := r.probe(ctx, v, append(slices.Clone(plan.Parting), name), waiting); err != nil {
 				return v, err
 			}
 		}
 		if traits.membership {
-			// The wide look waited for hosts; what the members say must be of now.
+			// The wide observation waited for hosts, so query the members again for current
+			// answers.
 			if v, err = r.Site.Observe(ctx, Scope{Subjects: plan.Subjects}); err != nil {
 				return v, err
 			}
@@ -131,7 +131,7 @@ func (r *Runner) step(ctx context.Context, p Procedure, plan Plan, s Step, rec R
 				return v, err
 			}
 		}
-		if !plan.NoCluster && !plan.ReadOnly { // after all that may have been waited for
+		if !plan.NoCluster && !plan.ReadOnly { // after all possible waits
 			if err := r.lockHeld(ctx, v); err != nil {
 				return v, err
 			}
@@ -144,7 +144,7 @@ func (r *Runner) step(ctx context.Context, p Procedure, plan Plan, s Step, rec R
 		}
 		outcome, err := r.act(ctx, s, rec, v)
 		switch {
-		case (outcome == Rejected || outcome == Postponed) && ctx.Err() != nil: // a snapshot that was cut off, a change that was put off
+		case (outcome == Rejected || outcome == Postponed) && ctx.Err() != nil: // an interrupted snapshot, or a postponed change
 			return v, fmt.Errorf("%s: %w: %w", s.Title, ctx.Err(), err)
 		case outcome == Rejected:
 			return v, fmt.Errorf("%s: %w", s.Title, explained{err})
@@ -217,14 +217,14 @@ func (r *Runner) fresh(v View, scope Scope, partly bool) bool {
 	return true
 }
 
-// explained adds what etcd's words mean, and keeps the error.
+// explained wraps an error, and adds the meaning of etcd's message to its text.
 type explained struct{ err error }
 
 func (e explained) Error() string { return Explain(e.err) }
 func (e explained) Unwrap() error { return e.err }
 
-// act writes the change down, makes it, and writes down what came of it. A
-// change in flight is not cut off by ctx: it has a deadline of its own.
+// act journals a change, applies it, and journals the result. Canceling ctx does not interrupt
+// a change in flight, which has its own deadline.
 func (r *Runner) act(ctx context.Context, s Step, rec Record, v View) (Outcome, error) {
 	traits := traitsOf(s.Act)
 	rec = rec.withAct(s.Act)
@@ -245,7 +245,7 @@ func (r *Runner) act(ctx context.Context, s Step, rec Record, v View) (Outcome, 
 	own, done := r.inFlight(ctx, timeout)
 	if traits.readOnly {
 		done()
-		own, done = context.WithTimeout(r.withByteProgress(ctx, rec), timeout) // it changes nothing, so it may be cut off
+		own, done = context.WithTimeout(r.withByteProgress(ctx, rec), timeout) // it changes nothing, so it may be interrupted
 	}
 	answer, err := r.Site.do(own, s.Act, v)
 	done()
@@ -262,8 +262,8 @@ func (r *Runner) act(ctx context.Context, s Step, rec Record, v View) (Outcome, 
 	return outcome, err
 }
 
-// inFlight gives a change a context of its own. That a step on another host has
-// failed does not hurry it.
+// inFlight returns a separate context for a change. The failure of a step on another host does
+// not shorten its deadline.
 func (r *Runner) inFlight(ctx context.Context, patience time.Duration) (context.Context, func()) {
 	if run, ok := ctx.Value(wholeRun{}).(context.Context); ok {
 		ctx = run
@@ -271,7 +271,7 @@ func (r *Runner) inFlight(ctx context.Context, patience time.Duration) (context.
 	own, stop := context.WithTimeout(context.WithoutCancel(ctx), patience)
 	hurry := context.AfterFunc(ctx, func() {
 		if sleep(own, r.Site.Deadlines[Acting]) == nil {
-			stop() // what is let to take its time is not once we are to stop
+			stop() // once the run is canceled, even a slow action gets only the Acting timeout
 		}
 	})
 	return own, func() {

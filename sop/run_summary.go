@@ -10,21 +10,21 @@ import (
 	"time"
 )
 
-// ErrInterrupted reports that a signal, or the loss of the terminal, stopped a run
-// before its next change.
+// ErrInterrupted means that a signal, or the loss of the terminal, stopped a run before its
+// next change.
 var ErrInterrupted = errors.New("interrupted")
 
 // An Ending describes how a run ended, and what to do next.
 type Ending struct {
 	Procedure Procedure
-	Err       error // nil when the goal is reached
+	Err       error // nil if the goal is reached
 	// Result is the run's; its View is the last observation.
 	Result Result
-	// Command is the whole command as it was typed, without consent and without
-	// the hash of a reviewed plan; Prefix is what stands before the name of a
-	// target: "INVENTORY=x.yml go tool mage ".
+	// Command is the whole command as it was typed, without the confirmation code and the hash
+	// of a reviewed plan. Prefix is the text before the name of a target: "INVENTORY=x.yml go
+	// tool mage ".
 	Command, Prefix string
-	// Now is when it ended.
+	// Now is when the run ended.
 	Now time.Time
 	// Waive names the safeguards that the command skips.
 	Waive []string
@@ -45,7 +45,7 @@ func (o Ending) Text() string {
 	if o.Err != nil {
 		b.WriteString(o.reason(len(causes) > 0))
 	}
-	if errors.Is(o.Err, ErrPlanChanged) { // -plan sees less than root, and may never show this one
+	if errors.Is(o.Err, ErrPlanChanged) { // -plan runs without root, and may never show this plan
 		b.WriteString("The current plan is:\n" + o.Result.Plan.Text(o.Result.View))
 	}
 	for _, d := range causes {

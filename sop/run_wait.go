@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// patiently tries something until it is well, its error is final, or as much time
-// has passed as an election may take. Before the second try it tells why.
+// patiently calls try until it succeeds, its error is final, or the Electing timeout has
+// passed. Before the second attempt it calls tell with the error.
 func (r *Runner) patiently(ctx context.Context, try func() (final bool, err error), tell func(why error) error) error {
 	late := r.Site.Now().Add(r.Site.Deadlines[Electing])
 	for told := false; ; told = true {
@@ -28,14 +28,15 @@ func (r *Runner) patiently(ctx context.Context, try func() (final bool, err erro
 	}
 }
 
-// looksAgain tells why a look at everything is taken once more.
+// looksAgain returns a function that journals why a full observation is repeated.
 func (r *Runner) looksAgain(p Procedure) func(why error) error {
 	return func(why error) error {
 		return r.record(Record{Procedure: p.String(), State: Waiting, Took: r.Site.Deadlines[Electing], Detail: why.Error() + ": checking again"})
 	}
 }
 
-// wait looks until a condition holds. The last answer is the timeout's message.
+// wait polls until a condition holds. On a timeout, the error contains the condition's last
+// error.
 func (r *Runner) wait(ctx context.Context, rec Record, until Condition, patience time.Duration, scope Scope, v View) (View, error) {
 	began := r.Site.Now()
 	deadline := began.Add(patience)
@@ -74,9 +75,9 @@ func (r *Runner) wait(ctx context.Context, rec Record, until Condition, patience
 	}
 }
 
-// pause is how long to wait for the next look, after one that was taken so late and
-// took so long. A host that is looked at without rest has less time for what is
-// waited for; and to who has waited long, a twentieth more is nothing.
+// pause returns the delay before the next observation. The previous one started at offset late
+// in the wait, and lasted took. Continuous polling slows down the host that is being waited
+// for, and after a long wait another twentieth is negligible.
 func (r *Runner) pause(scope Scope, late, took time.Duration) time.Duration {
 	rest := max(r.Poll, min(max(took, late/20), longestRest))
 	if len(scope.Also) > 0 {
@@ -85,18 +86,19 @@ func (r *Runner) pause(scope Scope, late, took time.Duration) time.Duration {
 	return rest
 }
 
-// longestRest is short enough to see a process that ends as soon as it is started.
+// longestRest is short enough to detect a process that exits right after it starts.
 const longestRest = 200 * time.Millisecond
 
-// blip is how much longer a step waits for its host where that does not answer any
-// more, once something was changed: a network that is away for some seconds, or a
-// host that has too much to do, is no reason to leave a procedure half done.
+// blip is the extra time that a step waits for an unreachable host once the run has made a
+// change. A network outage of a few seconds, or an overloaded host, should not leave a
+// procedure half done.
 const blip = 20 * time.Second
 
-// manyHosts is the pause between two looks that ask several hosts.
+// manyHosts is the pause between two observations of several hosts.
 const manyHosts = 500 * time.Millisecond
 
-// nudging writes something small every now and then until a condition holds.
+// nudging wraps a condition so that it makes a small write periodically until the condition
+// holds.
 func (r *Runner) nudging(ctx context.Context, until Condition) Condition {
 	const every = 500 * time.Millisecond
 	last := r.Site.Now()
@@ -104,14 +106,14 @@ func (r *Runner) nudging(ctx context.Context, until Condition) Condition {
 		why := until(v)
 		if why != nil && r.Site.Now().Sub(last) >= every {
 			last = r.Site.Now()
-			_ = r.Site.nudge(ctx) // a cluster that takes no write is found out by others
+			_ = r.Site.nudge(ctx) // other checks detect a cluster that rejects writes
 		}
 		return why
 	}
 }
 
-// rested holds when the last change of this run is so long ago. A rerun that has
-// made none yet need not rest.
+// rested holds when this run's last change was at least d ago. A rerun that has made no change
+// yet does not wait.
 func (r *Runner) rested(d time.Duration) Condition {
 	return func(View) error {
 		if past := r.Site.Now().Sub(r.acted); !r.acted.IsZero() && past < d {

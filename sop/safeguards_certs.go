@@ -8,18 +8,18 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-// certificatesLast is how long the members' certificates must still be valid, where
-// they are not made for less than twice as long.
+// certificatesLast is the minimum remaining validity of the members' certificates. If they are
+// issued for less than twice that, halfLife applies instead.
 const certificatesLast = 30 * 24 * time.Hour
 
-// halfLife is half of what certificates are issued for.
+// halfLife is half the validity period of issued certificates.
 func (v View) halfLife() time.Duration { return cmp.Or(v.Wanted.CertValidity, pki.DefaultValidity) / 2 }
 
-// certificates: what the members serve is of the CA in files/pki, names their
-// host, and does not expire soon.
+// certificates requires that each voter's certificate is signed by a CA in its host's CA file,
+// names that host, and does not expire soon.
 func certificates() Safeguard { return certificatesFor(certificatesLast) }
 
-// certificatesFor is certificates for those who do with a shorter time.
+// certificatesFor is certificates with a given minimum remaining validity.
 func certificatesFor(left time.Duration) Safeguard {
 	return Safeguard{Name: "certificates", Show: "openssl x509 -in /etc/etcd/server.crt -noout -text",
 		Risk: "peers and clients may reject the member's certificate",
@@ -40,7 +40,7 @@ func certificatesFor(left time.Duration) Safeguard {
 				}
 				crt, ca := h.Facts.Files[v.layout().Cert], h.Facts.Files[v.layout().CA]
 				if !crt.Exists || crt.Problem != "" || ca.Problem != "" {
-					continue // set up otherwise, or not ours to read
+					continue // configured differently, or unreadable
 				}
 				if err := pki.CheckLeaf(pki.Pair{CertPEM: crt.Content}, ca.Content, name, v.Taken, min(left, v.halfLife())); err != nil {
 					hint := fmt.Sprintf("compare %s and %s on this host with those of the other members, "+
@@ -56,8 +56,8 @@ func certificatesFor(left time.Duration) Safeguard {
 		}}
 }
 
-// sameCA: the CA in files/pki is the one that the members use. A second CA
-// locks every new member out.
+// sameCA requires that the CA in files/pki is the one that the members use. With a second CA,
+// every new member would be rejected.
 func sameCA() Safeguard {
 	return Safeguard{Name: "ca", Show: "openssl x509 -in files/pki/ca/ca.crt -noout -fingerprint -sha256",
 		Holds: func(v View) error {
@@ -84,7 +84,7 @@ func sameCA() Safeguard {
 		}}
 }
 
-// sameCAOn compares the CA on a host, where it can be read, with files/pki.
+// sameCAOn compares the CA on a host, if it is readable, with the one in files/pki.
 func sameCAOn(v View, name string) error {
 	h, _ := v.Host(name)
 	f := h.Facts.Files[v.layout().CA]
@@ -94,15 +94,15 @@ func sameCAOn(v View, name string) error {
 	if !f.Exists || f.Problem != "" {
 		return nil
 	}
-	// It may trust others beside it, as while one takes the place of another.
+	// The host may trust other CAs too, for example during a CA rotation.
 	if !pki.HoldsCerts(f.Content, v.Admin.Signer) {
 		return &Refusal{Host: name, Found: "the member does not trust the CA in files/pki", Needed: "the same CA on all members and in files/pki", Hint: "copy files/pki from the admin host that created the cluster"}
 	}
 	return nil
 }
 
-// checkCert asks no more of a certificate than one can have that is issued now: none
-// outlives its CA.
+// checkCert checks a certificate. It requires no more remaining validity than a newly issued
+// certificate can have, because none outlives its CA.
 func checkCert(v View, name string, cert []byte) error {
 	return pki.CheckLeaf(pki.Pair{CertPEM: cert}, v.Admin.CACert, name, v.Taken, min(certificatesLast, v.halfLife(), pki.NotAfter(v.Admin.Signer).Sub(v.Taken)))
 }

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// everyVoterAnswers: each voter, asked on its own, is there. A cluster-wide
-// call hides a dead one. Members on the hosts in except may be dead.
+// everyVoterAnswers requires that each voter responds when it is queried directly. A
+// cluster-wide call hides a dead voter. Members on the hosts in except may be dead.
 func everyVoterAnswers(except ...string) Safeguard {
 	return Safeguard{Name: "voters-answer", Show: "etcdctl endpoint status --cluster -w table",
 		Risk: "a membership change while a voter is down leaves less failure tolerance than the member count suggests",
@@ -28,18 +28,18 @@ func everyVoterAnswers(except ...string) Safeguard {
 		}}
 }
 
-// mayServe reports whether a member that does not answer us may be there for others: it
-// runs, or they reach its port.
+// mayServe reports whether a member that does not respond to the admin host may still serve
+// others: its process is running, or its peers reach its port.
 func (v View) mayServe(name string) bool {
 	return slices.Contains(v.silent(), name) || v.reachedByPeers(name)
 }
 
-// outOfSight is what to do about one that may serve: not to remove it.
+// outOfSight is the hint for a member that may still be serving. It does not suggest removal.
 const outOfSight = "etcd is running on that host and may be busy, for example defragmenting: wait, then run the same command again. " +
 	"If its client port cannot be reached from here, add -tunnel. If it serves no clients, " +
 	"stop it on that host and run the same command again: systemctl stop etcd"
 
-// quorate: a quorum confirmed the member list just now.
+// quorate requires that a quorum has just confirmed the member list.
 func quorate() Safeguard {
 	return Safeguard{Name: "quorum", Show: "etcdctl endpoint health --cluster", Passing: Electing,
 		Holds: func(v View) error {
@@ -49,19 +49,19 @@ func quorate() Safeguard {
 			n := v.Votes()
 			hint := "bring the missing voters back first (status shows how)"
 			for _, m := range v.Voters() {
-				if !m.Started() { // as after a member add without --learner to a cluster of one
+				if !m.Started() { // for example after a member add without --learner to a one-member cluster
 					hint = fmt.Sprintf("the voter on %s was added but never started: start etcd there with initial-cluster-state set to existing", v.HostOf(m))
 				}
 			}
-			return &Refusal{certain: !n.HasQuorum(), // else they are about to elect a leader
+			return &Refusal{certain: !n.HasQuorum(), // otherwise a leader is about to be elected
 				Found:  fmt.Sprintf("%d of %d voters answer, and no quorum confirms the member list", n.Alive(), n.Voters),
 				Needed: fmt.Sprintf("%d available voters", Quorum(n.Voters)), Hint: hint + "; the membership cannot be changed without a quorum"}
 		}}
 }
 
-// oneCluster: all members are of one cluster, the one that this inventory met
-// before, and agree on leader and term, in two looks. Members on the hosts in
-// except may be cut off from the others.
+// oneCluster requires that all members have the same cluster ID, and that they agree on the
+// leader and the term in two observations. Members on the hosts in except may be partitioned
+// from the others.
 func oneCluster(except ...string) Safeguard {
 	return Safeguard{Name: "one-cluster", Show: "etcdctl endpoint status --cluster -w json", Passing: Electing,
 		Holds: func(v View) error {
@@ -106,13 +106,13 @@ func oneCluster(except ...string) Safeguard {
 		}}
 }
 
-// sameCluster: the cluster is the one that this inventory met before.
+// sameCluster requires that the cluster ID is the one recorded for this inventory.
 func sameCluster() Safeguard {
 	return Safeguard{Name: "remembered-cluster", Show: "etcdctl endpoint status -w json",
 		Risk: "the procedure would run on a different cluster than the one this inventory was last used with",
 		Holds: func(v View) error {
 			if r := v.Admin.Restoring; r != nil && !r.Done && v.ClusterID() == expectedCluster(v, r.Token) {
-				return nil // made by a restore from here that was cut off before it was remembered
+				return nil // created by a restore from this admin host that was interrupted before it recorded the ID
 			}
 			if was := v.Admin.ClusterID; was != 0 && v.Exists() && was != v.ClusterID() {
 				return &Refusal{Found: fmt.Sprintf("the cluster ID is %s, but the ID recorded for this inventory is %s", ID(v.ClusterID()), ID(was)),
@@ -123,14 +123,14 @@ func sameCluster() Safeguard {
 		}}
 }
 
-// sameList: every voter tells the same member list.
+// sameList requires that every voter reports the same member list.
 func sameList(except ...string) Safeguard {
 	return Safeguard{Name: "same-list", Show: "ETCDCTL_ENDPOINTS=HOST:2379 etcdctl member list -w table", Passing: Looking,
 		Holds: func(v View) error {
 			for _, m := range v.LivingVoters() {
 				h, l := v.HostOf(m), v.LookOf(m.ID)
 				if slices.Contains(except, h) {
-					continue // it may be cut off, and that may be why it is to go
+					continue // it may be partitioned, which may be the reason for its removal
 				}
 				if l.Denied != "" {
 					return &Refusal{Host: h, Found: "the member denies access to the member list: " + l.Denied, Needed: "an etcd user that is allowed to read the member list",
@@ -150,7 +150,7 @@ func equalMember(a, b Member) bool {
 	return a.ID == b.ID && a.Name == b.Name && a.Learner == b.Learner && slices.Equal(a.PeerURLs, b.PeerURLs) && slices.Equal(a.ClientURLs, b.ClientURLs)
 }
 
-// oneMinor: all members run one minor version.
+// oneMinor requires that all members run the same minor version.
 func oneMinor() Safeguard {
 	return Safeguard{Name: "versions", Show: "etcdctl endpoint status --cluster -w table",
 		Risk: "etcd supports mixed minor versions only during an upgrade",
@@ -177,7 +177,7 @@ func oneMinor() Safeguard {
 		}}
 }
 
-// mayAdminister: where the cluster asks for a user, there is one.
+// mayAdminister requires valid credentials if authentication is enabled.
 func mayAdminister() Safeguard {
 	return Safeguard{Name: "auth", Show: "etcdctl auth status",
 		Holds: func(v View) error {
@@ -192,8 +192,8 @@ func mayAdminister() Safeguard {
 		}}
 }
 
-// nobody refuses where no member tells its list: because none answers, or
-// because none does without a user.
+// nobody returns the refusal for the case that no member reports its member list, either
+// because none responds or because all require credentials.
 func (v View) nobody(hint string) error {
 	auth := mayAdminister()
 	if err := auth.Holds(v); err != nil {
@@ -202,8 +202,8 @@ func (v View) nobody(hint string) error {
 	return refuse("quorum", "", hint, "no etcd member answers%s", because(v.silence()))
 }
 
-// silence is why the first member that does not answer does not. It may be about us, as
-// where a key cannot be read.
+// silence returns the error of the first member that does not respond. The cause may be on the
+// admin host, such as an unreadable key.
 func (v View) silence() string {
 	for _, l := range v.Looks {
 		if l.Problem != "" {
@@ -213,7 +213,7 @@ func (v View) silence() string {
 	return ""
 }
 
-// clocksAgree: no host's clock is more than a second off ours.
+// clocksAgree requires that every host's clock is within a second of the admin host's.
 func clocksAgree() Safeguard {
 	const most = time.Second
 	return Safeguard{Name: "clocks", Show: "timedatectl",

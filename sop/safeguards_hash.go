@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// sameHash: the members that hashed the same span came to the same hash.
-// Only what a compaction has left behind is compared: any other revision would stop
-// writes for seconds.
+// sameHash requires that members that hashed the same revision range report the same hash.
+// Only the hashes that a compaction has cached are compared, because hashing any other
+// revision would stop writes for seconds.
 func sameHash() Safeguard {
 	return Safeguard{Name: "same-hash", Show: "etcdctl endpoint hashkv --cluster --rev=COMPACTED",
 		Holds: func(v View) error {
@@ -30,30 +30,29 @@ func sameHash() Safeguard {
 		}}
 }
 
-// dataCompared: before newcomers are made from a large database, it is known whether
-// the voters have the same; else sameHash has said nothing. One that was itself made from
-// the others' within a day, as by a run that was cut off, need not be compared.
+// dataCompared requires that the voters' hashes could be compared before new members copy a
+// large database. Otherwise sameHash proves nothing. A voter that copied its data from the
+// others within the last day, for example in an interrupted run, need not be compared.
 func dataCompared() Safeguard {
 	return Safeguard{Name: "data-compared", Show: "etcdctl endpoint hashkv --cluster --rev=COMPACTED",
 		Risk: "a voter with corrupt data goes unnoticed, and the new members may copy their data from it",
 		Holds: func(v View) error {
-			if v.compared(v.Voters()) == nil { // to find out who was added takes a hash for each second of the day
+			if v.compared(v.Voters()) == nil { // checked first, because addedWithin computes a hash for each second of the day
 				return nil
 			}
 			return v.compared(slices.DeleteFunc(v.Voters(), func(m Member) bool { return v.addedWithin(v.HostOf(m), 24*time.Hour) }))
 		}}
 }
 
-// large reports whether the database is too large for its hash to be asked for where
-// that is not cached. Smaller ones that cannot be compared are young, and their clusters
-// are not held up for it.
+// large reports whether the database is too large to request a hash that is not cached. A
+// smaller database that cannot be compared is new, and does not block a procedure.
 func (v View) large() bool {
 	size, _ := v.copying()
 	return size > hashable
 }
 
-// compared names a voter whose hash was asked for and says nothing of the others'
-// data, if there is one.
+// compared returns a refusal for the first voter whose hash was requested and cannot be
+// compared with those of the others.
 func (v View) compared(voters []Member) error {
 	var first *Look
 	for _, m := range voters {
@@ -64,7 +63,7 @@ func (v View) compared(voters []Member) error {
 			hint = "upgrade to a newer patch release first, or add -waive=data-compared"
 		case why != "":
 		case !l.Hashed:
-			continue // it was not asked in this look, or does not answer
+			continue // not queried in this observation, or not responding
 		case first == nil:
 			first = &l
 			continue

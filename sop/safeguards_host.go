@@ -8,7 +8,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// reachable: a host can be looked at. What cannot be seen cannot be changed.
+// reachable requires that the hosts can be observed. A host that cannot be observed cannot be
+// changed.
 func reachable(names ...string) Safeguard {
 	return Safeguard{Name: "reachable", Show: "ssh HOST true",
 		Holds: func(v View) error {
@@ -22,8 +23,8 @@ func reachable(names ...string) Safeguard {
 		}}
 }
 
-// blankHost: no etcd runs on a newcomer, its ports are free, and its directory
-// holds nothing but what the pending member of this very cluster wrote.
+// blankHost requires that no etcd runs on the host of a new member and that its ports are
+// free. Its data directory may contain only what the pending member of this cluster wrote.
 func blankHost(name string) Safeguard {
 	return Safeguard{Name: "blank-host", Show: "systemctl status etcd; ss -ltnp; ls -A DATA",
 		Holds: func(v View) error {
@@ -41,7 +42,7 @@ func blankHost(name string) Safeguard {
 			for _, path := range dataDirs(spec) {
 				d := facts.Dirs[path]
 				if lacksRights(d.Problem) {
-					continue // it is told as not known
+					continue // reported as unknown
 				}
 				if d.Problem != "" {
 					return &Refusal{Host: name, Found: fmt.Sprintf("%s cannot be read: %s", path, d.Problem), Needed: "a readable data directory",
@@ -50,9 +51,9 @@ func blankHost(name string) Safeguard {
 				if len(contents(d)) == 0 {
 					continue
 				}
-				// It ended before it could write its log, as on a full disk. Where systemd
-				// starts it again and again it may have done so, and be named, since the
-				// host was looked at.
+				// The member exited before it could write its WAL, for example on a full disk.
+				// If systemd keeps restarting it, it may have written the WAL and published
+				// its name since the host was observed.
 				if listed && !d.WAL && onlyBegun(contents(d)) && (!m.Started() || facts.Units[v.unit()].Runs()) {
 					continue
 				}
@@ -71,7 +72,7 @@ func blankHost(name string) Safeguard {
 					Hint: "move the contents elsewhere, or delete them if they are no longer needed: purgeHost " + name}
 			}
 			if listed {
-				return hidden // what runs there may be our own learner; its answers say which
+				return hidden // a running etcd may be this cluster's learner; its responses identify it
 			}
 			if u := facts.Units[v.unit()]; u.Runs() {
 				return &Refusal{Host: name, Found: fmt.Sprintf("%s is %s on this host (pid %d)", v.unit(), u.Active, u.PID), Needed: "no running etcd on the new host", Hint: "check whether the host belongs to another " +
@@ -90,7 +91,7 @@ func blankHost(name string) Safeguard {
 		}}
 }
 
-// logHome is the data directory whose disk takes the log.
+// logHome is the directory that holds the WAL.
 func logHome(h inventory.Host) string { return cmp.Or(h.WALDir, h.DataDir) }
 
 func dataDirs(h inventory.Host) []string {
@@ -100,8 +101,8 @@ func dataDirs(h inventory.Host) []string {
 	return []string{h.DataDir}
 }
 
-// peersReach: the newcomer reaches the voters' peer ports, so that it can
-// fetch the database; and once it runs, they reach its own.
+// peersReach requires that the new member's host reaches the peer ports of the living voters,
+// so that it can fetch the database.
 func peersReach(name string) Safeguard {
 	return Safeguard{Name: "peers-reach", Show: "nc -z HOST PEER_PORT",
 		Holds: func(v View) error {
@@ -124,7 +125,8 @@ func peersReach(name string) Safeguard {
 		}}
 }
 
-// noProxy: no HTTP proxy is in the unit's environment; peers would talk to it.
+// noProxy requires that the unit's environment sets no HTTP proxy, which peer traffic would
+// use.
 func noProxy(name string) Safeguard {
 	return Safeguard{Name: "no-proxy", Show: "systemctl show -p Environment etcd",
 		Risk: "traffic between members goes through the proxy",

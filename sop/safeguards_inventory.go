@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// inventoryAgrees: the inventory and the cluster name the same hosts, except
-// for those that the procedure is about.
+// inventoryAgrees requires that the inventory and the cluster have the same hosts, apart from
+// those that the procedure changes.
 func inventoryAgrees(except ...string) Safeguard {
 	return Safeguard{Name: "inventory-agrees", Show: "etcdctl member list",
 		Risk: "clients would be given endpoints of hosts that are not members, or would miss some members",
@@ -46,7 +46,8 @@ func (v View) drift(except ...string) (missing, extra []string) {
 	return missing, extra
 }
 
-// inventoryWritable: the file can be edited, tried before the first change.
+// inventoryWritable requires that the inventory file can be edited. This is tested before the
+// first change.
 func inventoryWritable() Safeguard {
 	return Safeguard{Name: "inventory-writable", Show: "ls -l INVENTORY",
 		Holds: func(v View) error {
@@ -57,7 +58,7 @@ func inventoryWritable() Safeguard {
 		}}
 }
 
-// inventorySound: the lint found no fault.
+// inventorySound requires that the inventory lint found no error.
 func inventorySound() Safeguard {
 	return Safeguard{Name: "inventory-sound", Show: "inventory:check",
 		Holds: func(v View) error {
@@ -156,7 +157,7 @@ func sudoWorks(names []string) Safeguard {
 
 const sudoAdvice = "give the password for sudo with -askBecomePass, or as ansible_become_password in the inventory"
 
-// validHost: the name can stand in URLs and certificates.
+// validHost checks that a name can be used in URLs and certificates.
 func validHost(name string) error {
 	if bare := strings.Trim(name, "[]"); bare != name {
 		if _, err := netip.ParseAddr(bare); err == nil {

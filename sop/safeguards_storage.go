@@ -8,7 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// noAlarm: no member reports an alarm.
+// noAlarm requires that no member reports an alarm.
 func noAlarm() Safeguard {
 	return Safeguard{Name: "no-alarm", Show: "etcdctl alarm list",
 		Holds: func(v View) error {
@@ -20,10 +20,10 @@ func noAlarm() Safeguard {
 		}}
 }
 
-// crowded reports whether a backend is above 80 % of its quota, where that is known.
+// crowded reports whether a backend is above 80% of its quota, if the quota is known.
 func crowded(size, quota int64) bool { return quota > 0 && float64(size) > 0.8*float64(quota) }
 
-// quotaHeadroom: no backend is crowded.
+// quotaHeadroom requires that no backend is above 80% of its quota.
 func quotaHeadroom() Safeguard {
 	return Safeguard{Name: "quota-headroom", Show: "etcdctl endpoint status --cluster -w table",
 		Risk: "the quota may be reached in the middle of the procedure, which stops all writes",
@@ -47,8 +47,8 @@ func quotaHeadroom() Safeguard {
 		}}
 }
 
-// hiddenOn says which of some paths on a host could not be seen for lack of
-// rights; nil when all could.
+// hiddenOn returns an error if any of the paths on a host could not be read for lack of
+// permission.
 func (v View) hiddenOn(name string, paths ...string) error {
 	h, ok := v.Host(name)
 	if !ok || !h.Reachable() {
@@ -66,11 +66,12 @@ func (v View) quotaOf(name string) int64 {
 	return quotaIn(c.Values)
 }
 
-// walRoom is what etcd takes for its log before it writes the first entry: a
-// segment, and the next one in advance (server/storage/wal, SegmentSizeBytes).
+// walRoom is the space that etcd allocates for its WAL before it writes the first entry: one
+// segment, and the next one preallocated (server/storage/wal, SegmentSizeBytes).
 const walRoom = 2 * 64 * 1000 * 1000
 
-// roomOnDisk: the newcomer has room for the database twice over, and for its log.
+// roomOnDisk requires that the new member's host has space for twice the database size, and
+// for the WAL.
 func roomOnDisk(name string) Safeguard {
 	return Safeguard{Name: "disk", Show: "df -h DATA",
 		Risk: "the new member may run out of disk space while it receives the database",
@@ -85,7 +86,7 @@ func roomOnDisk(name string) Safeguard {
 			}
 			spec := v.Spec(name)
 			room := map[string]int64{spec.DataDir: most}
-			if _, listed := v.At(name); !listed || len(logOf(facts, spec)) == 0 { // else it has begun to receive it
+			if _, listed := v.At(name); !listed || len(logOf(facts, spec)) == 0 { // otherwise it has begun to receive the database
 				room[spec.DataDir] += most
 				room[logHome(spec)] += walRoom
 			}
@@ -93,8 +94,8 @@ func roomOnDisk(name string) Safeguard {
 		}}
 }
 
-// hasRoom refuses where a data directory's disk has less free than it needs, which is
-// for what is told.
+// hasRoom refuses if a data directory's disk has less free space than room specifies. In the
+// refusal, told explains what the space is needed for.
 func (v View) hasRoom(name string, room map[string]int64, found, told string) error {
 	facts, err := v.facts(name)
 	if err != nil {
@@ -113,8 +114,8 @@ func (v View) hasRoom(name string, room map[string]int64, found, told string) er
 	return nil
 }
 
-// quotaFits: the newcomer would not have a smaller quota than the members, nor
-// than the database: that raises NOSPACE for the whole cluster.
+// quotaFits requires that the new member's quota is not smaller than the members' quotas or
+// their databases. A smaller quota raises NOSPACE for the whole cluster.
 func quotaFits(name string) Safeguard {
 	return Safeguard{Name: "quota", Show: "grep quota /etc/etcd/etcd.conf",
 		Holds: func(v View) error {
@@ -128,7 +129,7 @@ func quotaFits(name string) Safeguard {
 					quota = v.quotaOf(h)
 				}
 				if why := v.hiddenOn(h, v.layout().Conf); why != nil {
-					hidden = why // and what it would get is not known either
+					hidden = why // the new member's quota is then unknown too
 					if !said {
 						continue
 					}

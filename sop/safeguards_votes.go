@@ -10,7 +10,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/version"
 )
 
-// nothingPending: no learner and no unstarted member, but for the host's own.
+// nothingPending requires that there is no learner and no unstarted member, apart from those
+// on the hosts in except.
 func nothingPending(except ...string) Safeguard {
 	return Safeguard{Name: "nothing-pending", Show: "etcdctl member list",
 		Holds: func(v View) error {
@@ -34,7 +35,7 @@ func nothingPending(except ...string) Safeguard {
 		}}
 }
 
-// canPromote: the votes allow one more voter, the newcomer counted as dead.
+// canPromote requires that a quorum remains with one more voter, even if the new member fails.
 func canPromote(name string) Safeguard {
 	return Safeguard{Name: "votes", Show: "etcdctl endpoint status --cluster",
 		Holds: func(v View) error {
@@ -51,7 +52,7 @@ func canPromote(name string) Safeguard {
 		}}
 }
 
-// withoutTheDead is how to have fewer dead voters.
+// withoutTheDead returns a hint on how to reduce the number of dead voters.
 func (v View) withoutTheDead() string {
 	var names []string
 	for _, m := range v.Voters() {
@@ -69,7 +70,7 @@ func (v View) withoutTheDead() string {
 	return "first remove the member that is down: " + strings.Join(names, "; ")
 }
 
-// canRemove: the votes allow the removal, of a dead voter or a living one.
+// canRemove requires that a quorum remains after the removal of a voter, dead or alive.
 func canRemove(id uint64) Safeguard {
 	return Safeguard{Name: "votes", Show: "etcdctl endpoint status --cluster",
 		Holds: func(v View) error {
@@ -94,14 +95,14 @@ func canRemove(id uint64) Safeguard {
 		}}
 }
 
-// keepsSpare: after the removal something may still fail.
+// keepsSpare requires that the cluster still tolerates one failure after the removal.
 func keepsSpare(id uint64) Safeguard {
 	return Safeguard{Name: "spare", Show: "etcdctl endpoint status --cluster",
 		Risk: "the cluster will tolerate no failure: one more failed member stops all writes",
 		Holds: func(v View) error {
 			m, ok := v.ByID(id)
 			if !ok || m.Learner || !v.counts(m) {
-				return nil // a dead voter's removal lowers nothing
+				return nil // removing a dead voter does not reduce failure tolerance
 			}
 			n := v.Votes()
 			if n.RemoveLiving() != NoSpare {
@@ -112,7 +113,7 @@ func keepsSpare(id uint64) Safeguard {
 		}}
 }
 
-// canRestart: the cluster writes on without the member for a while.
+// canRestart requires that the cluster keeps its quorum while the member restarts.
 func canRestart(name string) Safeguard {
 	return Safeguard{Name: "votes", Show: "etcdctl endpoint status --cluster",
 		Holds: func(v View) error {
@@ -129,14 +130,13 @@ func canRestart(name string) Safeguard {
 		}}
 }
 
-// settledMargin covers the time from a process's start to its connections.
+// settledMargin covers the time between the start of a process and its peer connections.
 const settledMargin = 300 * time.Millisecond
 
-// settledToAdd and settledToRemove: with those counted as dead that have not been
-// up for etcd's HealthInterval, there would be a quorum of the new size, the
-// newcomer counted as dead too. That is what etcd itself asks of the connections
-// of the member that it is asked by, which is the leader. It only needs time, so
-// it is waited for.
+// settledToAdd and settledToRemove require a quorum of the new cluster size. The new member,
+// and voters that have not been up for etcd's HealthInterval, count as dead. etcd makes the
+// same check on the connections of the member that receives the request, which is the leader.
+// The condition passes with time, so the run waits for it.
 func settledToAdd() Safeguard {
 	return settled(func(v View, n int) int {
 		if v.wantsAllConnected() {
@@ -149,7 +149,7 @@ func settledToAdd() Safeguard {
 func settledToRemove(id uint64) Safeguard {
 	return settled(func(v View, n int) int {
 		if m, ok := v.ByID(id); ok && v.counts(m) {
-			return Quorum(n-1) + 1 // it is among those that are counted
+			return Quorum(n-1) + 1 // the member to remove is among those counted
 		}
 		return Quorum(n - 1)
 	})
@@ -165,8 +165,8 @@ func settled(enough func(v View, voters int) int) Safeguard {
 		}}
 }
 
-// settledVoters are those that have been up, and connected to the leader, for
-// etcd's HealthInterval, as far as that is known.
+// settledVoters returns the voters that have been up and connected to the leader for etcd's
+// HealthInterval, as far as that is known.
 func (v View) settledVoters() []Member {
 	young := func(m Member) bool {
 		up, known := v.uptime(v.HostOf(m))
@@ -178,8 +178,8 @@ func (v View) settledVoters() []Member {
 	})
 }
 
-// wantsAllConnected: before 3.5.30 and 3.6.11 etcd wanted every voter connected
-// before it let another member be announced.
+// wantsAllConnected reports whether etcd requires every voter to be connected before it adds a
+// member. Versions before 3.5.30 and 3.6.11 do.
 func (v View) wantsAllConnected() bool {
 	for _, m := range v.LivingVoters() {
 		is, ok := version.Parse(v.LookOf(m.ID).Version)
@@ -190,8 +190,8 @@ func (v View) wantsAllConnected() bool {
 	return false
 }
 
-// votersKeepUp: no living voter is far behind the leader, or stands still; a slow one
-// counts as dead in the next step. Those on the hosts in except may be.
+// votersKeepUp requires that no living voter is far behind the leader or stalled, because a
+// slow voter is as good as dead in the next step. Voters on the hosts in except are exempt.
 func votersKeepUp(except ...string) Safeguard {
 	return Safeguard{Name: "voters-keep-up", Passing: Settling, Show: "etcdctl endpoint status --cluster -w table",
 		Holds: func(v View) error {
@@ -214,9 +214,9 @@ func votersKeepUp(except ...string) Safeguard {
 		}}
 }
 
-// standsStill reports whether a member that answers has taken in nothing since the look
-// before, though there was something: where a disk hangs, all that is in memory is told
-// as ever.
+// standsStill reports whether a responding member has applied no entry since the previous
+// observation, although there were entries to apply. A member with a stalled disk still
+// reports its in-memory state normally.
 func (v View) standsStill(m Member) bool {
 	if v.Before == nil {
 		return false

@@ -15,8 +15,8 @@ import (
 type Snapshot struct {
 	File   string // absolute path
 	Since  time.Time
-	Exists bool // the file was there before; it is never overwritten
-	// Survivors takes it without a quorum, from the data that is the most advanced.
+	Exists bool // the file already existed; it is never overwritten
+	// Survivors takes the snapshot without a quorum, from the most advanced data.
 	Survivors bool
 }
 
@@ -32,7 +32,7 @@ func (p Snapshot) String() string {
 // Asks implements ScopeWidener: it needs the logs of the members that are compared.
 func (p Snapshot) Asks(s *Scope) { s.Logs = p.Survivors }
 
-// saved holds when the file was saved since the run began.
+// saved holds when the file was saved after the run began.
 func (p Snapshot) saved(v View) error {
 	if s := v.Admin.Snapshot; s == nil || s.Path != p.File || s.Taken.Before(p.Since) {
 		return errors.New(p.File + " has not been saved yet")
@@ -58,7 +58,7 @@ func (p Snapshot) Plan(v View) (Plan, error) {
 	return p.plan(v, SaveSnapshot{To: p.File, From: v.HostOf(from)}, votersAdmit(), sameCluster(), p.quorate()), nil
 }
 
-// plan saves and verifies.
+// plan returns a plan that saves and verifies the snapshot.
 func (p Snapshot) plan(v View, act SaveSnapshot, needs ...Safeguard) Plan {
 	return Plan{
 		Needs:    needs,
@@ -69,7 +69,7 @@ func (p Snapshot) plan(v View, act SaveSnapshot, needs ...Safeguard) Plan {
 	}.ifOpen(v)
 }
 
-// quorate: the snapshot is of a cluster that has a quorum.
+// quorate requires that the cluster has a quorum when the snapshot is taken.
 func (p Snapshot) quorate() Safeguard {
 	return Safeguard{Name: "quorum", Show: "etcdctl endpoint health --cluster", Passing: Electing,
 		Holds: func(v View) error {

@@ -19,7 +19,7 @@ import (
 
 // carried are the settings that a new or restored member takes over from other members.
 type carried struct {
-	from        []string // hosts
+	from        []string // hosts that the settings come from
 	values      settings.Values
 	differences []difference
 	unknown     []error // of members whose settings could not be read

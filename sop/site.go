@@ -18,9 +18,8 @@ import (
 // real or belong to a lab.
 type Site struct {
 	Inventory string // path of the inventory file or directory
-	Group     string // its group of etcd hosts
-	// Edit says what becomes of the inventory: edit, patch (only the difference
-	// is shown) or none.
+	Group     string // inventory group of the etcd hosts
+	// Edit selects how the inventory is updated: edit, patch (only show the diff) or none.
 	Edit string
 
 	// Loaded is the inventory as the caller has read it with a Loader, which then reads
@@ -34,7 +33,7 @@ type Site struct {
 	Dial  Dialer
 	// Named are the TLS files that the user specified for Dial; empty if none.
 	Named ClientFiles
-	User  string // RBAC user that Dial comes with, empty when it has none
+	User  string // RBAC user that Dial logs in as; empty if none
 	// Password is that user's password. It must never be printed.
 	Password string
 	// DialAs returns a Dialer that logs in. If it is set and Password is not, the password
@@ -48,8 +47,8 @@ type Site struct {
 	// Free returns the free space for a path on the admin host; nil to skip that check.
 	Free func(path string) int64
 
-	// Resolve gives the addresses of a host that the inventory has by name; nil
-	// where names cannot be looked up.
+	// Resolve returns the addresses of a host that the inventory lists by name; nil if names
+	// cannot be resolved.
 	Resolve func(ctx context.Context, name string) ([]string, error)
 
 	// Progress, if not nil, is called each time that an observation finishes a host.
@@ -64,15 +63,15 @@ type Site struct {
 	mu        sync.Mutex
 	conns     map[string]Etcd
 	hosts     map[string]host.Host
-	slow      map[string]miss // by endpoint, of those that let the last look wait in vain
+	slow      map[string]miss // by endpoint; those that timed out in the last observation
 	lock      *lock
 	logs      map[string]readLog // by host
-	programs  map[string]Program // what was read last of those to put on hosts, by path
+	programs  map[string]Program // last result of reading each program to install, by path
 	lastView  View
 	edited    *inventory.Inventory // as this run left it
 	lags      map[uint64][]uint64
-	seen      []View            // the looks of the last second, and one that is older
-	target    string            // version of etcd that the members are to run; empty where nothing is upgraded
+	seen      []View            // observations of the last second, and one older one
+	target    string            // etcd version to upgrade to; empty if there is no upgrade
 	waived    []string          // see View
 	badDonors map[string]string // see View; replaced, never modified
 
@@ -81,12 +80,12 @@ type Site struct {
 	passwordSought  bool   // the members' etcd.pass was read
 	passwordProblem string // why that gave no password
 
-	adminMu   sync.Mutex // held while what the admin host keeps is read
+	adminMu   sync.Mutex // held while the admin host's state is read
 	admin     AdminView
-	adminKept bool // it is still so
+	adminKept bool // admin is still current
 }
 
-// ErrInventory says that the inventory cannot be used.
+// ErrInventory means that the inventory cannot be used.
 var ErrInventory = errors.New("inventory")
 
 // ErrGround is an infrastructure error: a lab, SSH or Docker failed.
@@ -97,22 +96,22 @@ type Scope struct {
 	AllHosts  bool     // inspect every host
 	Host      string   // inspect this host
 	Also      []string // and these
-	NoClients bool     // of AllHosts, leave out those that are nothing but clients
-	Shake     bool     // let Host try TLS handshakes with the members, as its clients would
-	Hash      bool     // ask every member for its hash at the last compacted revision
-	Compacted bool     // ask every member how far it has compacted
-	Auth      bool     // ask for users and roles, and where authentication is on have known clients log in
-	Serving   bool     // ask every member for its certificate, by a handshake of its own
+	NoClients bool     // with AllHosts, skip hosts that are only clients
+	Shake     bool     // try TLS handshakes from Host to the members, as its clients would
+	Hash      bool     // get each member's hash at the last compacted revision
+	Compacted bool     // get each member's compact revision
+	Auth      bool     // list users and roles; if authentication is enabled, test the logins of known clients
+	Serving   bool     // get each member's certificate with a separate handshake
 	Trust     bool     // read the trust bundles and certificates of clients, and list the members' connections
-	Reach     bool     // let hosts try each other's peer ports
-	Who       bool     // ask who depends on the cluster
-	Disks     bool     // ask the voters how slow their disks are
-	Write     bool     // try whether the inventory can be written
-	Ports     bool     // ask Host for its listeners too
+	Reach     bool     // probe the peer ports between hosts
+	Who       bool     // find the clients that depend on the cluster
+	Disks     bool     // get the voters' disk latency
+	Write     bool     // test whether the inventory is writable
+	Ports     bool     // also list the listening ports on Host
 	Still     bool     // the members have not changed since the last observation, so only hosts are inspected
 	Fill      bool     // inspect a host that was just inspected only if more facts are needed
-	Subjects  []string // hosts that may be in neither inventory nor list
-	Try       bool     // let Host try the etcd that it is to run with the configuration that it has
+	Subjects  []string // hosts that may be in neither the inventory nor the member list
+	Try       bool     // test the etcd that Host will run against its current configuration
 	Stored    bool     // read the member list in each voter's backend
 	Logs      bool     // read the end of the WAL on each inspected host
 	// Glimpse, if not nil, limits the inspection of Host to what an action has changed.
@@ -163,7 +162,7 @@ func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
 		}
 		asked = append(asked, i)
 	}
-	wanted := v // while v itself is filled in
+	wanted := v // a copy, because v is modified concurrently
 	wg.Go(func() {
 		s.eachHost(ctx, len(asked), func(i int) {
 			looked[asked[i]] = s.lookAtHost(ctx, wanted, hosts[asked[i]], scope)
@@ -180,7 +179,7 @@ func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
 	}
 	endpoints := s.endpoints(v, hosts, last)
 	v.asked, v.Looks = v.Taken, s.askAll(ctx, endpoints, scope)
-	// Members that the inventory does not know.
+	// Query the members that are not in the inventory.
 	var more []target
 	for _, l := range v.Looks {
 		for _, m := range l.Members {
@@ -196,7 +195,7 @@ func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
 	v.Members, v.Linear = s.membership(ctx, v.Looks, v.ClusterID())
 	v.authMode = s.observeAuthMode(ctx, v, last, scope)
 	s.askMore(ctx, &v, scope)
-	for i := range v.Looks { // too dear to be asked twice; it does not change but by a change of members
+	for i := range v.Looks { // Stored is too expensive to read twice, and changes only with the membership
 		if j := slices.IndexFunc(last.Looks, func(o Look) bool { return o.Stored != nil && o.MemberID == v.Looks[i].MemberID }); j >= 0 && v.Looks[i].Stored == nil {
 			v.Looks[i].Stored = last.Looks[j].Stored
 		}
@@ -215,15 +214,15 @@ func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
 	if s.adoptPassword(ctx, &v, scope) {
 		return s.Observe(ctx, scope)
 	}
-	v.Admin.Connections = s.ownEnds() // those of this very look too
+	v.Admin.Connections = s.ownEnds() // includes the connections of this observation
 	v.Before, v.first = s.before(v)
 	v.Lags = s.sampleLags(v)
 	s.keep(&v)
 	return v, nil
 }
 
-// keep makes v the last look, with what looks that were taken beside it have
-// found on other hosts since.
+// keep stores v as the last observation. It first merges in the newer host data of concurrent
+// observations.
 func (s *Site) keep(v *View) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -235,15 +234,15 @@ func (s *Site) keep(v *View) {
 	s.lastView = *v
 }
 
-// last is the last look.
+// last returns the last observation.
 func (s *Site) last() View {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.lastView
 }
 
-// sampleLags keeps how far each learner is behind the leader, look by look. A
-// learner that does not answer begins anew.
+// sampleLags records each learner's lag behind the leader, one sample per observation. The
+// samples of a learner that does not respond are discarded.
 func (s *Site) sampleLags(v View) map[uint64][]uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -265,12 +264,13 @@ func (s *Site) sampleLags(v View) map[uint64][]uint64 {
 	return kept
 }
 
-// apart is how far two looks must lie apart to tell movement from standstill.
+// apart is the minimum interval between two observations that distinguishes progress from a
+// stall.
 const apart = time.Second
 
-// before picks the look that v is to be compared with, the youngest that is at
-// least a second older, and keeps v for those to come. If none is that old, it
-// returns the first observation instead.
+// before returns the observation to compare v with, which is the newest one that is at least a
+// second older, and stores v for later calls. If none is that old, it returns the first
+// observation instead.
 func (s *Site) before(v View) (found, first *View) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

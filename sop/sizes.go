@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Bytes writes a size with its unit.
+// Bytes formats a size with its unit.
 func Bytes(n int64) string {
 	switch {
 	case n >= 1<<30:
@@ -21,7 +21,7 @@ func Bytes(n int64) string {
 	return fmt.Sprintf("%d B", n)
 }
 
-// ParseBytes reads a size: 4096, 64MiB, 1GiB.
+// ParseBytes parses a size such as 4096, 64MiB or 1GiB.
 func ParseBytes(text string) (int64, error) {
 	digits, unit := text, int64(1)
 	for i, suffix := range []string{"KiB", "MiB", "GiB"} {

@@ -124,7 +124,7 @@ func (s *Saved) readMember(value []byte) {
 		ID       uint64   `json:"id"`
 		PeerURLs []string `json:"peerURLs"`
 	}
-	if json.Unmarshal(value, &m) == nil { // what cannot be read is not known
+	if json.Unmarshal(value, &m) == nil { // an entry that cannot be parsed is ignored
 		s.Members, s.PeerURLs = append(s.Members, m.ID), append(s.PeerURLs, m.PeerURLs...)
 	}
 }
@@ -183,7 +183,7 @@ func SnapshotAdmits(path, user, password string) error {
 	})
 }
 
-// recordedBeside is what is recorded beside a snapshot; the zero Saved with an error.
+// recordedBeside reads the JSON record next to a snapshot. On error it returns the zero Saved.
 func recordedBeside(snapshot string) (saved Saved, err error) {
 	b, err := os.ReadFile(snapshot + ".json")
 	if err == nil {
@@ -233,7 +233,7 @@ func ReadSnapshot(path string) (Saved, error) {
 	}
 	saved.Taken, saved.From, saved.ClusterID, saved.Version, saved.Survivor = beside.Taken, beside.From, beside.ClusterID, beside.Version, beside.Survivor
 	saved.Behind = beside.Behind
-	if beside.Survivor { // in the file there is but one
+	if beside.Survivor { // the snapshot file has only one member
 		saved.PeerURLs = beside.PeerURLs
 	}
 	if len(beside.Members) > 0 {

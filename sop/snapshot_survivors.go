@@ -18,21 +18,21 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// What is left of a cluster that has lost its quorum: members that still run and
-// data of those that do not. They are compared by their logs (raft_log.go).
+// After a loss of quorum, the survivors are the members that still run and the data of those
+// that are stopped. They are compared by their logs (raft_log.go).
 //
-// The one that came furthest gives the snapshot (snapshot_donor.go). Where it runs and has applied
-// all of its log, it is asked for one. Else its data is brought to the end of its
-// log first, on a copy and by its own etcd, forced to be alone: only that version
-// of etcd knows how to apply what is in there. What it does not know to be
-// committed is kept as well, see RaftLog.alone.
+// The most advanced survivor provides the snapshot (snapshot_donor.go). If it is running and
+// has applied its whole log, the snapshot is requested from it. Otherwise its log is first
+// replayed to the end, on a copy of its data, by its own etcd binary forced to be the only
+// member. Only that version of etcd can apply those entries. Entries that are not known to be
+// committed are kept too; see RaftLog.alone.
 
 // A Survivor is a member that still has its data.
 type Survivor struct {
 	Host    string
 	Log     RaftLog
-	Written time.Time // the newest of its files; it says nothing of what is in them
-	Serves  bool      // it answers, and has a vote
+	Written time.Time // time of its newest file; not evidence of their content
+	Serves  bool      // it responds and is a voter
 }
 
 // Survivors returns the members whose logs could be read, with the running ones first.
@@ -64,14 +64,13 @@ func (v View) Survivors() []Survivor {
 	return all
 }
 
-// serves reports whether the member on a host answers and has a vote.
+// serves reports whether the member on a host responds and is a voter.
 func (v View) serves(name string) bool {
 	m, listed := v.At(name)
 	return listed && !m.Learner && v.Alive(m)
 }
 
-// lostCluster is the ID of the cluster that is to be recovered; zero when nobody
-// can say which of several that is.
+// lostCluster returns the ID of the cluster to recover, or zero if it cannot be determined.
 func (v View) lostCluster() uint64 {
 	if id := v.ownID(); id != 0 {
 		return id
@@ -89,9 +88,9 @@ func (v View) lostCluster() uint64 {
 	return id
 }
 
-// lastHosts are the hosts on which there may be data: the inventory's, the
-// members' as those that answer tell them, and those in the configuration of any
-// of these, which names all members since the last change of them.
+// lastHosts returns the hosts that may have data: those in the inventory, those in the member
+// list of the responding members, and those in the configuration of any of these. A
+// configuration names all members as of the last membership change.
 func (v View) lastHosts() []string {
 	var names []string
 	add := func(name string) {
@@ -114,7 +113,7 @@ func (v View) lastHosts() []string {
 	return names
 }
 
-// lastPeers are the members' peer URLs as their configuration names them, sorted.
+// lastPeers returns the peer URLs in the members' configurations, sorted.
 func (v View) lastPeers() []string {
 	var urls []string
 	for _, h := range v.Hosts {
@@ -133,8 +132,8 @@ func (v View) lastPeers() []string {
 	return slices.Compact(urls)
 }
 
-// fromSurvivors takes the snapshot from the member that came furthest, once all
-// that is left was looked at.
+// fromSurvivors plans a snapshot from the most advanced member, after all remaining data has
+// been inspected.
 func (p Snapshot) fromSurvivors(v View) (Plan, error) {
 	needs := []Safeguard{notKubeadm(), votersAdmit(), sameCluster(), oneID(), oneLog()}
 	for _, name := range v.lastHosts() {
@@ -181,7 +180,7 @@ func logsOf(all []Survivor) []RaftLog {
 	return logs
 }
 
-// tellOf tells how far each survivor came.
+// tellOf describes where each survivor's log ends.
 func (v View) tellOf(all []Survivor, best int) []string {
 	var lines []string
 	for i, s := range all {
@@ -214,8 +213,8 @@ func (v View) tellOf(all []Survivor, best int) []string {
 	return lines
 }
 
-// replayDir is where the copy of a member's data is made: in the place for what is
-// set aside, so that nobody takes it for data.
+// replayDir is the directory for the copy of a member's data. It is among the set-aside
+// directories, so that it is not mistaken for live data.
 func replayDir(h inventory.Host) string { return host.AsidePath(h.DataDir, "replay") }
 
 // replayedFile is the backend that a replay of a survivor's log leaves on its host.
@@ -233,7 +232,8 @@ func deleteReplayDir(spec inventory.Host) Step {
 	return Step{ID: StepDeleteWorkDir, Title: "delete the copy in " + work, Host: h, Act: On{h, host.Delete{Path: work}}, Until: dirGone(h, work)}
 }
 
-// replayed brings a copy of a member's data to the end of its log, and saves that.
+// replayed returns a plan that replays a member's whole log on a copy of its data, and saves
+// the result.
 func (p Snapshot) replayed(v View, from Survivor, needs []Safeguard) Plan {
 	h, spec, log := from.Host, v.Spec(from.Host), from.Log
 	work, saved := replayDir(spec), p.saved
@@ -259,8 +259,8 @@ func (p Snapshot) replayed(v View, from Survivor, needs []Safeguard) Plan {
 	return plan.ifOpen(v)
 }
 
-// bringSnapshot makes a snapshot file of a backend on a host, with the checksum at
-// its end that etcd would have put there.
+// bringSnapshot creates a snapshot file from a backend on a host, and appends the checksum
+// that etcd would have appended.
 func (s *Site) bringSnapshot(ctx context.Context, a BringSnapshot, v View) (string, error) {
 	h, err := s.host(v.Spec(a.Host))
 	if err != nil {
@@ -296,7 +296,7 @@ func (s *Site) bringSnapshot(ctx context.Context, a BringSnapshot, v View) (stri
 		return "", fmt.Errorf("make a snapshot of the data on %s: %w", a.Host, err)
 	}
 	saved.Behind, saved.Taken = v.outrun(a.Host), s.Now().UTC()
-	// In the copy it was the only member.
+	// The copy lists only this member.
 	saved.PeerURLs, saved.Members = v.lastPeers(), v.IDs()
 	saved.From, saved.ClusterID, saved.Version, saved.Survivor = "the data on "+a.Host, hv.Log.Cluster, hv.Facts.Etcd.Version, true
 	return s.recordSnapshot(saved, a.To, true)
@@ -304,7 +304,8 @@ func (s *Site) bringSnapshot(ctx context.Context, a BringSnapshot, v View) (stri
 
 // --- safeguards ---
 
-// survivorRead: it is known how far the member on a host came, if its data is there.
+// survivorRead requires that the end of the member's log on a host is known, if the host has
+// data.
 func survivorRead(name string) Safeguard {
 	return Safeguard{Name: "survivors", Show: "systemctl status etcd; ls -A DATA",
 		Risk: "acknowledged writes that no other member has are lost",
@@ -327,12 +328,13 @@ func survivorRead(name string) Safeguard {
 				return &Refusal{Host: name, Found: fmt.Sprintf("the data on this host belongs to cluster %s, but this inventory's cluster is %s", ID(h.Log.Cluster), ID(id)), Needed: needed,
 					Hint: "if the host had a member of this cluster, find that member's data; if not: -waive=survivors:" + name}
 			}
-			return nil // it was read, or there is none: see dataGone
+			return nil // the log was read, or there is none; see dataGone
 		}}
 }
 
-// dataGone: where no data of a member is found, it is lost. After a power cut its disk may
-// just not be mounted, and could have more than all that was found.
+// dataGone refuses for hosts on which no member data is found, until the user confirms that it
+// is lost. After a power failure the disk may only be unmounted, and may have newer data than
+// all that was found.
 func dataGone() Safeguard {
 	return Safeguard{Name: "survivors", Show: "findmnt; ls -A DATA",
 		Risk: "acknowledged writes that no other member has are lost",
@@ -347,8 +349,8 @@ func dataGone() Safeguard {
 		}}
 }
 
-// movedAside is how to have data back that a procedure which was cut off has set aside on
-// one of some hosts.
+// movedAside returns a hint on how to move back data that an interrupted procedure set aside
+// on one of the hosts.
 func (v View) movedAside(names ...string) string {
 	for _, name := range names {
 		dir := v.Spec(name).DataDir
@@ -361,7 +363,8 @@ func (v View) movedAside(names ...string) string {
 	return ""
 }
 
-// oneLog: all data is of one cluster, where nothing else says which it was.
+// oneLog requires that all data belongs to one cluster, if the cluster ID is not known
+// otherwise.
 func oneLog() Safeguard {
 	return Safeguard{Name: "one-cluster", Show: "ls -A DATA",
 		Holds: func(v View) error {
@@ -382,7 +385,7 @@ func oneLog() Safeguard {
 		}}
 }
 
-// quorumIsLost: there is not enough data for the cluster to come up by itself.
+// quorumIsLost requires that too few members have data for the cluster to recover by itself.
 func quorumIsLost() Safeguard {
 	return Safeguard{Name: "data-quorum", Show: "systemctl status etcd; ls -A DATA",
 		Risk: "a cluster that would recover by itself is replaced by a new one",
@@ -406,8 +409,8 @@ func quorumIsLost() Safeguard {
 		}}
 }
 
-// hasApplied: a member that runs has applied all of its log, so that nothing is
-// missing in what it gives.
+// hasApplied requires that a running member has applied its whole log, so that its snapshot is
+// complete.
 func hasApplied(s Survivor) Safeguard {
 	return Safeguard{Name: "log-applied", Show: "ETCDCTL_ENDPOINTS=HOST:2379 etcdctl endpoint status -w json",
 		Risk: "the snapshot lacks the last entries of the member's log, which may have been acknowledged",
@@ -422,7 +425,7 @@ func hasApplied(s Survivor) Safeguard {
 		}}
 }
 
-// isIdle: nothing runs on the data that is to be copied.
+// isIdle requires that etcd is not running on the data that will be copied.
 func isIdle(name string) Safeguard {
 	return Safeguard{Name: "stopped", Show: "systemctl is-active etcd",
 		Holds: func(v View) error {
@@ -434,8 +437,8 @@ func isIdle(name string) Safeguard {
 		}}
 }
 
-// roomToReplay: the host has room for a copy of the data, unless that was replayed by
-// an earlier run.
+// roomToReplay requires that the host has space for a copy of the data, unless an earlier run
+// has already replayed it.
 func roomToReplay(name, replayed string) Safeguard {
 	return Safeguard{Name: "disk", Show: "df -h DATA",
 		Risk: "the host may run out of disk space during the copy; the original data is only read",
@@ -460,10 +463,10 @@ func roomToReplay(name, replayed string) Safeguard {
 		}}
 }
 
-// --- the look at a log ---
+// --- reading a log ---
 
-// walFiles are the patterns of the files of a host's log. Members that others have made
-// may have it directly in the directory that is for it.
+// walFiles returns the glob patterns of a host's WAL files. Members that other tools created
+// may have them directly in the WAL directory.
 func walFiles(h inventory.Host) []string {
 	if h.WALDir != "" {
 		return []string{path.Join(config.LogIn(h.WALDir), "*.wal"), path.Join(h.WALDir, "*.wal")}
@@ -471,15 +474,16 @@ func walFiles(h inventory.Host) []string {
 	return []string{path.Join(h.DataDir, "member/wal/*.wal")}
 }
 
-// A readLog is a log that was read, and of what.
+// A readLog is a cached result of reading a log. The field of identifies the state of the
+// files that were read.
 type readLog struct {
 	of      string
 	log     *RaftLog
 	problem string
 }
 
-// raftLog reads a host's log as far back as it has to be, unless it is as it was
-// when it was read last.
+// raftLog reads a host's log as far back as necessary. It returns the cached result if the
+// files have not changed since the last read.
 func (s *Site) raftLog(ctx context.Context, h host.Host, spec inventory.Host, facts host.Facts) (*RaftLog, string) {
 	var names []string
 	for _, pattern := range walFiles(spec) {
@@ -524,12 +528,12 @@ func (s *Site) raftLog(ctx context.Context, h host.Host, spec inventory.Host, fa
 	return read.log, read.problem
 }
 
-// fetchLog reads the last files of a log, which are given in order.
+// fetchLog reads the last segments of a log, which must be given in order.
 func fetchLog(ctx context.Context, h host.Host, names []string) (RaftLog, error) {
 	var r logReader
 	for i, name := range names {
 		in, out := io.Pipe()
-		go func() { _ = out.CloseWithError(h.Fetch(ctx, name, out)) }() // it reaches the reader
+		go func() { _ = out.CloseWithError(h.Fetch(ctx, name, out)) }() // the reader receives the error
 		err := r.segment(path.Base(name), in, i == len(names)-1)
 		_ = in.CloseWithError(err)
 		if err != nil {

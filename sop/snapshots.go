@@ -65,7 +65,7 @@ func (s *Site) downloadSnapshot(ctx context.Context, a SaveSnapshot, v View, own
 			return nil, fmt.Errorf("save snapshot: %w", err)
 		}
 		removeAbandonedDownloads(s.snapshotsDir())
-		if err := s.keepSnapshots(keptSnapshots - 1); err != nil { // afterwards it may be too late
+		if err := s.keepSnapshots(keptSnapshots - 1); err != nil { // first, because the disk may be full afterwards
 			return nil, err
 		}
 		path = filepath.Join(s.snapshotsDir(), RunStamp(s.Now())+".db")
@@ -108,13 +108,14 @@ func (s *Site) recordSnapshot(saved Saved, path string, elsewhere bool) (string,
 		return "", fmt.Errorf("save snapshot: %w", err)
 	}
 	if elsewhere {
-		// The collection knows of it too: it is as good as one of its own.
+		// Record it in the snapshots directory too, so that it counts like one that is stored
+		// there.
 		if err := os.MkdirAll(s.snapshotsDir(), 0o700); err == nil {
 			name := RunStamp(s.Now()) + ".elsewhere.json"
 			if abs, err := filepath.Abs(path); err == nil {
 				saved.Path = abs
 				if b, err := json.MarshalIndent(saved, "", "  "); err == nil {
-					_ = os.WriteFile(filepath.Join(s.snapshotsDir(), name), b, 0o600) // a convenience
+					_ = os.WriteFile(filepath.Join(s.snapshotsDir(), name), b, 0o600) // best effort
 				}
 			}
 		}
@@ -125,10 +126,10 @@ func (s *Site) recordSnapshot(saved Saved, path string, elsewhere bool) (string,
 	return fmt.Sprintf("revision %d, %d keys, %d bytes, sha256 %s", saved.Revision, saved.Keys, saved.Bytes, saved.SHA256[:12]), nil
 }
 
-// keptSnapshots is how many the admin host keeps of each cluster.
+// keptSnapshots is how many snapshots the admin host keeps for each cluster.
 const keptSnapshots = 10
 
-// keepSnapshots removes the old ones from the admin host's own collection.
+// keepSnapshots removes old snapshots from the admin host's snapshots directory.
 func (s *Site) keepSnapshots(last int) error {
 	for _, name := range s.oldSnapshots(last) {
 		err := os.Remove(name)
@@ -142,15 +143,15 @@ func (s *Site) keepSnapshots(last int) error {
 	return nil
 }
 
-// oldSnapshots are all but the last of each cluster that a group of the inventory has,
-// and all but the last of those that are no more; but not the one that is being
-// restored.
+// oldSnapshots returns the snapshots to remove. It keeps the newest last snapshots of each
+// cluster that is recorded for an inventory group, and as many for all former clusters
+// together. It never returns the snapshot that is being restored.
 func (s *Site) oldSnapshots(last int) []string {
 	var old []string
 	r, present := s.restoring(), s.rememberedIDs()
-	count := map[uint64]int{} // by cluster; those that are no more are 0
+	count := map[uint64]int{} // by cluster ID; former clusters count under 0
 	for _, name := range slices.Backward(inside(s.snapshotsDir(), "*.db")) {
-		saved, _ := recordedBeside(name) // without a record it is of nobody
+		saved, _ := recordedBeside(name) // without a record it belongs to no cluster
 		if r != nil && !r.Done && saved.SHA256 == r.SHA256 {
 			continue
 		}
@@ -165,9 +166,9 @@ func (s *Site) oldSnapshots(last int) []string {
 	return old
 }
 
-// givers are the voters that may give a snapshot, the best first: followers, so that
-// the leader is left to its work, then the leader. What one has that does not follow
-// it may be old. None is on the hosts in not.
+// givers returns the voters that can provide a snapshot, best first. Followers come first, to
+// avoid load on the leader, then the leader. Voters that do not follow the leader come last,
+// because their data may be stale. Hosts in not are excluded.
 func (v View) givers(not ...string) []Member {
 	leader, _ := v.Leader()
 	rank := func(m Member) int {
@@ -189,7 +190,7 @@ func (v View) givers(not ...string) []Member {
 	return all
 }
 
-// snapshotFrom gives the first of them.
+// snapshotFrom returns the first of givers.
 func (v View) snapshotFrom(not ...string) (Member, error) {
 	if all := v.givers(not...); len(all) > 0 {
 		return all[0], nil
@@ -197,10 +198,10 @@ func (v View) snapshotFrom(not ...string) (Member, error) {
 	return Member{}, errors.New("no voter answers")
 }
 
-// giver picks the voter that gives a snapshot. One that is cut off from the others,
-// or whose disk hangs, answers all the same, with what it had then: whoever can tell
-// the member list with a quorum's word has all that was committed before. Where
-// nobody can, there is no quorum, and it is the one that came furthest.
+// giver picks the voter that provides a snapshot. A voter that is partitioned, or whose disk
+// has stalled, still responds, but with stale data. A voter that serves a linearizable member
+// list has everything that was committed before. If no voter does, there is no quorum, and
+// giver picks the most advanced one.
 func (s *Site) giver(ctx context.Context, a SaveSnapshot, v View) (Member, error) {
 	if a.Only {
 		m, ok := v.At(a.From)
@@ -230,7 +231,7 @@ var ErrSnapshot = errors.New("not a valid snapshot")
 
 func (s *Site) snapshotsDir() string { return filepath.Join(s.State, "snapshots") }
 
-// room is how many bytes there are for the next snapshot of the collection.
+// room returns the bytes available for the next snapshot in the snapshots directory.
 func (s *Site) room() int64 {
 	if s.Free == nil {
 		return 0
@@ -257,10 +258,10 @@ func FreeBytes(path string) int64 {
 	return int64(disk.Bavail) * int64(disk.Bsize)
 }
 
-// newestSnapshot is the one that was proved last, of our own cluster where there is
-// one: others may be saved from here at the same time. Its name does not tell: that
-// is from when it was begun, and another cluster's may have been done before. What is
-// from a time that is yet to come was dated by a clock that was wrong.
+// newestSnapshot returns the most recently verified snapshot. It prefers those of cluster own,
+// because other clusters may be backed up from this admin host at the same time. File names do
+// not give the order: a name has the start time, and another cluster's snapshot may have
+// finished earlier. A snapshot with a future date was dated by a wrong clock, and is ignored.
 func (s *Site) newestSnapshot(own uint64) *Saved {
 	var newest *Saved
 	for _, name := range inside(s.snapshotsDir(), "*.json") {

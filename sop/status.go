@@ -17,9 +17,9 @@ type Report struct {
 	Versions  []string       `json:"versions,omitempty"`
 	Voters    int            `json:"voters"`
 	Alive     int            `json:"alive"`
-	Spare     int            `json:"spare"` // how many more may fail; negative when quorum is lost
+	Spare     int            `json:"spare"` // how many more voters may fail; negative if quorum is lost
 	Quorum    bool           `json:"quorum"`
-	Leader    string         `json:"leader,omitempty"` // its host
+	Leader    string         `json:"leader,omitempty"` // host of the leader
 	Members   []MemberStatus `json:"members"`
 	Alarms    []string       `json:"alarms,omitempty"`
 	Snapshot  *Saved         `json:"snapshot,omitempty"`
@@ -28,7 +28,7 @@ type Report struct {
 	Findings []string `json:"findings,omitempty"`
 	// Warnings are what is probably a mistake in the inventory, but blocks nothing.
 	Warnings []string `json:"warnings,omitempty"`
-	// Unknown is what could not be seen for lack of rights.
+	// Unknown lists what could not be inspected for lack of permission.
 	Unknown []string `json:"unknown,omitempty"`
 	// Diagnoses are the known failures that were found, in the order in which to repair them.
 	Diagnoses []Diagnosis `json:"diagnoses"`
@@ -127,7 +127,7 @@ func (v View) unitState(name string) string {
 	return state
 }
 
-// Versions are those that the members run, sorted, without duplicates.
+// Versions returns the versions that the members run, sorted, without duplicates.
 func (v View) Versions() []string {
 	var all []string
 	for _, l := range v.Looks {

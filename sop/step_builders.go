@@ -11,7 +11,7 @@ import (
 
 // Steps that several procedures share.
 
-// ifOpen gives the plan, or the empty one when every step holds already.
+// ifOpen returns the plan, or an empty plan if every step already holds.
 func (p Plan) ifOpen(v View) Plan {
 	for _, s := range p.Steps() {
 		if s.Until(v) != nil {
@@ -25,9 +25,8 @@ func (p Plan) ifOpen(v View) Plan {
 	return Plan{Reached: p.Reached, ReadOnly: p.ReadOnly}
 }
 
-// fixtures tells of disks that are mounted inside of directories which a plan empties.
-// Nobody can unmount them before etcd is stopped, so they keep no plan from being
-// carried out.
+// fixtures returns warnings about disks that are mounted inside directories that a plan
+// empties. They cannot be unmounted before etcd is stopped, so they do not cause a refusal.
 func (v View) fixtures(p Plan) []string {
 	var all []string
 	for _, s := range p.Steps() {
@@ -51,7 +50,7 @@ func (v View) fixtures(p Plan) []string {
 	return all
 }
 
-// either holds when one of cs does; the last one answers otherwise.
+// either holds when any of cs holds. Otherwise it returns the error of the last one.
 func either(cs ...Condition) Condition {
 	return func(v View) error {
 		var err error
@@ -64,8 +63,8 @@ func either(cs ...Condition) Condition {
 	}
 }
 
-// clusterNeeds are the safeguards of every procedure on a living cluster. The
-// subject may be missing, pending, dead or in the inventory already.
+// clusterNeeds returns the safeguards of every procedure on a running cluster. The subject may
+// be missing, pending, dead, or already in the inventory.
 func clusterNeeds(subject ...string) []Safeguard {
 	return []Safeguard{
 		inventorySound(), notKubeadm(), mayAdminister(), quorate(), oneCluster(), sameCluster(), sameList(),
@@ -74,16 +73,17 @@ func clusterNeeds(subject ...string) []Safeguard {
 	}
 }
 
-// changeNeeds are looked at again right before each change of members.
+// changeNeeds returns the safeguards that are checked again immediately before each membership
+// change.
 func changeNeeds(subject string, more ...Safeguard) []Safeguard {
 	return slices.Concat([]Safeguard{quorate(), oneCluster(subject), sameList(subject), nothingPending(subject), noAlarm()}, more)
 }
 
-// snapshotBefore saves the key space before the first change of a procedure;
-// once that is made, there is nothing to save any more. It is not taken from the
-// hosts in not, nor from a member whose data is wrong.
+// snapshotBefore returns the step that saves a snapshot before the first change of a
+// procedure. It is skipped once that change is made. The snapshot is not taken from the hosts
+// in not, or from a member with corrupt data.
 func snapshotBefore(made Condition, v View, not ...string) Step {
-	var wrong []string // endpoints, also of one that is dead and that etcd knows to be wrong
+	var wrong []string // endpoints of corrupt members, including dead ones with a CORRUPT alarm
 	for _, m := range v.Voters() {
 		if h := v.HostOf(m); v.provedWrong(h) != nil || slices.Contains(v.raised(), Alarm{m.ID, "CORRUPT"}) {
 			wrong = append(wrong, v.LookOf(m.ID).Endpoint)
@@ -105,8 +105,8 @@ func snapshotBefore(made Condition, v View, not ...string) Step {
 	return Step{ID: StepSnapshot, Title: "save a snapshot", Act: SaveSnapshot{From: from, Not: not}, Until: either(made, saved), Patience: Saving}
 }
 
-// roomToSave: the admin host has room for a snapshot. It may be a member's host, whose
-// etcd ends when it cannot write its log.
+// roomToSave requires that the admin host has space for a snapshot. It may also be a member's
+// host, and etcd exits if it cannot write its WAL.
 func roomToSave() Safeguard {
 	return Safeguard{Name: "snapshot-room", Show: "df -h .etcdrill",
 		Risk: "the admin host's disk may fill up, which would crash any etcd member on that host",
@@ -122,14 +122,15 @@ func roomToSave() Safeguard {
 		}}
 }
 
-// aliveNow: the learner answers now and is close behind. Neither etcd nor a
-// list says so: it promotes one that was stopped after it had caught up.
+// aliveNow requires that the learner responds now and is nearly in sync. Neither etcd nor the
+// member list guarantees that: etcd promotes a learner that was stopped after it had caught
+// up.
 func aliveNow(name string) Safeguard {
 	return Safeguard{Name: "learner-alive", Show: "ETCDCTL_ENDPOINTS=HOST:2379 etcdctl endpoint status", Passing: Electing, Holds: caughtUp(name)}
 }
 
-// reachesBack: the voters reach the newcomer's peer port, on which it listens
-// by now. At least one must have tried and succeeded.
+// reachesBack requires that the voters reach the new member's peer port, on which it is
+// listening by now. At least one voter's host must have tried and succeeded.
 func reachesBack(name string) Safeguard {
 	return Safeguard{Name: "peers-reach", Show: "nc -z HOST PEER_PORT",
 		Holds: func(v View) error {
@@ -137,7 +138,7 @@ func reachesBack(name string) Safeguard {
 			for _, m := range v.LivingVoters() {
 				facts, err := v.facts(v.HostOf(m))
 				if err != nil {
-					continue // it cannot be asked; another must be
+					continue // this host cannot run the test; another one must
 				}
 				problem, asked := facts.Dials[url]
 				if asked && problem != "" {
@@ -154,7 +155,7 @@ func reachesBack(name string) Safeguard {
 		}}
 }
 
-// abreast lets steps on different hosts be taken side by side.
+// abreast marks steps so that those on different hosts run in parallel.
 func abreast(steps []Step) []Step {
 	for i := range steps {
 		steps[i].Abreast = true
@@ -162,7 +163,7 @@ func abreast(steps []Step) []Step {
 	return steps
 }
 
-// together lets steps that follow each other on one host be sent there in one go.
+// together marks steps so that consecutive ones on the same host are sent as one batch.
 func together(steps ...Step) []Step {
 	for i := range steps {
 		steps[i].Together = true
@@ -170,7 +171,7 @@ func together(steps ...Step) []Step {
 	return steps
 }
 
-// certify makes a host's certificate, where it is for us to make.
+// certify returns the step that issues a host's certificate, if etcdrill is the issuer.
 func certify(v View, h string) []Step {
 	if !v.layout().TLS || v.Admin.External {
 		return nil
@@ -178,7 +179,8 @@ func certify(v View, h string) []Step {
 	return []Step{{ID: StepIssueCert, Title: "issue the certificate", Host: h, Act: IssueCert{h}, Until: issued(h), Needs: []Safeguard{sameCA()}}}
 }
 
-// prepare makes directories and unit on a host, and puts the certificate there.
+// prepare returns the steps that create the directories and the unit on a host, and install
+// its certificate.
 func prepare(v View, h string) []Step {
 	spec, l := v.Spec(h), v.layout()
 	var steps []Step
@@ -202,7 +204,7 @@ func prepare(v View, h string) []Step {
 	if l.Form != config.Env {
 		steps = append(steps, keepUnit(v, h)...)
 	}
-	// A package's unit shows once the mask is gone, and is not to be written over.
+	// A package's unit becomes visible only after unmasking, and must not be overwritten.
 	own := l.Form != config.Env
 	unit := Install{Host: h, File: UnitFile, At: v.at(UnitFile)}
 	write := Step{ID: StepWriteUnit, Title: "write the unit", Host: h, Act: unit, Until: inPlace(unit), Together: true}
@@ -219,7 +221,7 @@ func prepare(v View, h string) []Step {
 	)
 }
 
-// dirThere holds when a directory is there, whoever's it is.
+// dirThere holds when a directory exists, regardless of its owner.
 func dirThere(name, path string) Condition {
 	return func(v View) error {
 		facts, err := v.facts(name)
@@ -285,9 +287,10 @@ func enable(v View, h string) Step {
 	return Step{ID: StepEnableUnit, Title: "enable the unit", Host: h, Act: On{h, host.Systemctl{Verb: host.Enable, Unit: v.unit()}}, Until: enabled(h, "enabled")}
 }
 
-// startUnit does not wait for Type=notify, which blocks until there is quorum.
+// startUnit does not wait for the readiness notification of Type=notify, which etcd sends only
+// once it has a quorum.
 func startUnit(v View, h string, needs ...Safeguard) Step {
-	needs = append(needs, noProxy(h)) // systemd tells of no drop-in before the unit itself is there
+	needs = append(needs, noProxy(h)) // systemd reports no drop-in until the unit itself exists
 	if v.layout().Form == config.Env {
 		needs = append(needs, plainUnit(h))
 	}

@@ -11,19 +11,20 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// takingDown is a plan that takes the whole cluster down, without its stages. To save what
-// is there a user is needed where authentication is on, for whom auth looks.
+// takingDown returns a plan that takes the whole cluster down, without its stages. If
+// authentication is enabled, the backup needs credentials, which auth checks.
 func takingDown(auth Safeguard) Plan {
 	return Plan{NoCluster: true, Reached: []Safeguard{allReachable()},
 		Needs: []Safeguard{inventorySound(), notKubeadm(), auth, allReachable(), oneID(), sameCluster(), noneSilent(), noForeignMembers(), noAbsentPeers()}}
 }
 
-// forgetCluster lets another cluster take the place of this one in the inventory.
+// forgetCluster deletes the recorded cluster ID, so that another cluster can replace this one
+// in the inventory.
 func forgetCluster(title string) Stage {
 	return Stage{title, []Step{{ID: StepForgetClusterID, Title: "delete the recorded cluster ID", Act: Remember{Forget: true}, Until: remembers(0)}}}
 }
 
-// mayReplace is the safeguard table of createCluster and destroyCluster.
+// mayReplace applies etcd_safeguard and etcd_clean for createCluster and destroyCluster.
 func mayReplace(v View, clean, safeguard *bool) error {
 	mayClean, guarded := v.Wanted.Clean, v.Wanted.Safeguard
 	if clean != nil {
@@ -42,10 +43,10 @@ func mayReplace(v View, clean, safeguard *bool) error {
 	return nil
 }
 
-// saveFirst takes a snapshot of a cluster that is to be taken down, where it can give one.
-// One from before since will not do.
+// saveFirst takes a snapshot of a cluster before it is taken down, if it can provide one. A
+// snapshot from before since does not count.
 func saveFirst(v View, since time.Time) []Stage {
-	if !v.Votes().HasQuorum() { // enough also while they elect a leader: a follower gives it
+	if !v.Votes().HasQuorum() { // a quorum is enough even during an election, because a follower provides the snapshot
 		return nil
 	}
 	none := func(v View) error {
@@ -65,8 +66,8 @@ func saveFirst(v View, since time.Time) []Stage {
 	return []Stage{{"back up the old cluster", []Step{save}}}
 }
 
-// stopAll stops every member, the leader last: one that stops with the others tries
-// for seven seconds to hand over to a member that is going as well.
+// stopAll stops every member, the leader last. A leader that stops with the others spends
+// seven seconds trying to transfer leadership to a member that is also stopping.
 func stopAll(v View) []Stage {
 	leader, led := v.Leader()
 	var stop, last []Step
@@ -88,15 +89,14 @@ func stopAll(v View) []Stage {
 	return []Stage{{"stop every member", abreast(stop)}}
 }
 
-// takeDown saves what can be saved, stops every member, then sets all data
-// aside.
+// takeDown takes a backup if possible, stops every member, then sets all data aside.
 func takeDown(v View, stamp string) []Stage {
 	var aside []Step
 	for _, spec := range v.reachableHosts() {
 		h := spec.Name
-		// What the old cluster was started with must not found another one: an
-		// equal token means an equal cluster ID. It goes first, since it is the
-		// data that tells a rerun that something is left here.
+		// The old configuration must not bootstrap another cluster, because the same token
+		// gives the same cluster ID. It is removed first, because a rerun detects unfinished
+		// work on a host by its data.
 		aside = append(aside, keepConf(v, h)...)
 		aside = append(aside, removeFile(StepRemoveConfig, h, v.layout().Conf, "remove the old etcd.conf"))
 		for _, d := range dataDirs(spec) {
@@ -108,8 +108,8 @@ func takeDown(v View, stamp string) []Stage {
 	return append(stages, forgetCluster("delete the record of the old cluster"))
 }
 
-// allReachable: a host that cannot be looked at could come back with its old
-// data, and cannot be fenced.
+// allReachable requires that every host is reachable. An unreachable host cannot be fenced,
+// and could come back with its old data.
 func allReachable() Safeguard {
 	return Safeguard{Name: "unreachable", Show: "ssh HOST true", Risk: "if that host comes back, its old member can disrupt or corrupt the cluster",
 		Holds: func(v View) error {
@@ -124,8 +124,8 @@ func allReachable() Safeguard {
 		}}
 }
 
-// silent are the hosts on which a member runs that was ready to serve, and does not
-// answer us.
+// silent returns the hosts on which a member is running and has become ready, but does not
+// respond to the admin host.
 func (v View) silent() []string {
 	return slices.DeleteFunc(v.reachableNames(), func(name string) bool {
 		hv, _ := v.Host(name)
@@ -134,15 +134,15 @@ func (v View) silent() []string {
 	})
 }
 
-// tooSilent refuses for silent members.
+// tooSilent returns the refusals for members that are running but do not respond.
 func (v View) tooSilent(on []string, needed string) refusals {
 	return refuseOn(on, Refusal{Found: fmt.Sprintf("etcd is running on %s and does not answer the admin host, but it may still serve other clients: %s", strings.Join(on, ", "), short(v.LookAt(on[0]).Problem)),
 		Needed: needed, Hint: "if its client port cannot be reached from here, add -tunnel; if it serves no clients, " +
 			"stop it on that host: systemctl stop etcd"})
 }
 
-// noneSilent: what is to be taken down answers, so that it is known what it is, and
-// that a snapshot of it can be saved first. With a quorum it is known without the rest.
+// noneSilent requires that the cluster to take down responds, so that it can be identified and
+// backed up first. If a quorum responds, the other members need not.
 func noneSilent() Safeguard {
 	return Safeguard{Name: "silent-members", Show: "systemctl status etcd; etcdctl endpoint status", Risk: "a cluster that still serves other clients is " +
 		"taken down without a snapshot",
@@ -154,7 +154,8 @@ func noneSilent() Safeguard {
 		}}
 }
 
-// noForeignMembers: the members that answer live on the inventory's hosts.
+// noForeignMembers requires that all members in the reported member lists are on hosts of the
+// inventory.
 func noForeignMembers() Safeguard {
 	return Safeguard{Name: "inventory-agrees", Show: "etcdctl member list",
 		Holds: func(v View) error {
@@ -173,8 +174,9 @@ func noForeignMembers() Safeguard {
 		}}
 }
 
-// noAbsentPeers: where nobody answers, what members last knew of the others tells whether
-// the inventory has them all. Those that it lacks may serve without these.
+// noAbsentPeers applies when no member responds. It requires that the inventory has all peers
+// that the members' configurations name. Members that are missing from the inventory may be
+// serving without the others.
 func noAbsentPeers() Safeguard {
 	return Safeguard{Name: "absent-peers", Show: "grep -i initial.cluster /etc/etcd/etcd.conf",
 		Risk: "members on other hosts may be running; they would form a second cluster (split brain) or lose their quorum",
@@ -188,8 +190,9 @@ func noAbsentPeers() Safeguard {
 		}}
 }
 
-// absentPeers gives a host with a member's data whose etcd.conf names members on hosts
-// that the inventory does not have and that were not removed from here, if none answers.
+// absentPeers applies when no member responds. It returns a host with member data, and the
+// peers in its etcd.conf that are not in the inventory and were not removed from this admin
+// host.
 func (v View) absentPeers() (name string, peers []string) {
 	if v.Exists() {
 		return "", nil
@@ -214,7 +217,7 @@ func (v View) absentPeers() (name string, peers []string) {
 	return "", nil
 }
 
-// oneID: the hosts are not of two clusters at once.
+// oneID requires that all responding members belong to the same cluster.
 func oneID() Safeguard {
 	return Safeguard{Name: "one-cluster", Show: "etcdctl endpoint status --cluster -w json",
 		Holds: func(v View) error {

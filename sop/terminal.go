@@ -17,7 +17,7 @@ import (
 	"unicode/utf8"
 )
 
-// columns is how wide a line may be.
+// columns is the maximum line width.
 const columns = 80
 
 // repeatWait is how often a wait is printed again if only its numbers change.
@@ -215,7 +215,7 @@ func Plain(s string, ascii bool) string {
 	return b.String()
 }
 
-// JSONLines is the journal for programs: one record per line.
+// JSONLines returns a Journal for programs, which writes one JSON record per line.
 func JSONLines(w io.Writer) Journal {
 	enc := json.NewEncoder(w)
 	return JournalFunc(func(r Record) error {

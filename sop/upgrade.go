@@ -18,10 +18,10 @@ import (
 // version, the cluster version stays the same, and each member can roll back to its old
 // binary, which is kept next to the new one. After that, only Down can roll back.
 type Upgrade struct {
-	Version string // a release: "3.6.16"
-	// Down asks to go to an older version.
+	Version string // a release, such as "3.6.16"
+	// Down requests a downgrade.
 	Down bool
-	Soak time.Duration // how long each must have run before the next is touched
+	Soak time.Duration // how long each member must run before the next is upgraded
 }
 
 // String implements Procedure.
@@ -76,8 +76,8 @@ func (p Upgrade) Plan(v View) (Plan, error) {
 	return plan.ifOpen(v), nil
 }
 
-// deadFirst is the rolling order with those before it that do not answer: as long
-// as they do not, no other may be restarted.
+// deadFirst returns the rolling order with the unresponsive members first, because no other
+// member may be restarted while they are down.
 func (v View) deadFirst() []Member {
 	order := v.rollingOrder()
 	slices.SortStableFunc(order, func(a, b Member) int {
@@ -92,7 +92,7 @@ func (v View) deadFirst() []Member {
 	return order
 }
 
-// warnings are what is said aloud before.
+// warnings returns the warnings that are printed before the upgrade starts.
 func (p Upgrade) warnings(v View, to release) []string {
 	all := restartsStopWrites(v)
 	low, _ := v.span()
@@ -109,7 +109,7 @@ func (p Upgrade) warnings(v View, to release) []string {
 	return all
 }
 
-// back is the command that takes an upgrade back that was cut off.
+// back returns the command that rolls back an interrupted upgrade.
 func (p Upgrade) back(v View) string {
 	low, high := v.span()
 	switch {
@@ -121,13 +121,13 @@ func (p Upgrade) back(v View) string {
 	return "upgrade " + low.String() + " -downgrade"
 }
 
-// bring puts the new etcd beside the one that runs, wherever it comes from the
-// admin host.
+// bring copies the new etcd binary next to the running one on each host, if the binary comes
+// from the admin host.
 func (p Upgrade) bring(v View) Stage {
 	stage := Stage{Title: "copy etcd " + p.Version + " to the hosts"}
 	b := v.Admin.Binary
 	if b == nil || b.Version != "" && b.Version != p.Version {
-		return stage // there is none, or it is another, and what is beside is all there is
+		return stage // no binary of this version here; only those already on the hosts can be used
 	}
 	for _, m := range v.deadFirst() {
 		h := v.HostOf(m)
@@ -139,13 +139,13 @@ func (p Upgrade) bring(v View) Stage {
 	return stage
 }
 
-// packaged reports whether a host gets the version as a package: what it has is
-// used first, then a binary of the admin host.
+// packaged reports whether a host gets the version as a package. A binary that is already on
+// the host takes precedence, then a binary from the admin host.
 func (p Upgrade) packaged(v View, h string) bool {
 	return v.Wanted.BinaryFrom == "" && besideIs(h, p.Version)(v) != nil
 }
 
-// turn changes the direction that the cluster goes, where it goes the other way.
+// turn returns the stages that set the cluster's downgrade state for the requested direction.
 func (p Upgrade) turn(v View, to release) []Stage {
 	low, high := v.span()
 	switch {
@@ -156,8 +156,9 @@ func (p Upgrade) turn(v View, to release) []Stage {
 			{ID: StepWaitStorageVersion, Title: "wait for storage version " + to.line(), Until: storedAs(to.line()), Patience: Starting, Etcd: true, Nudge: true},
 		}}}
 	case !p.Down && to.line() == "3.7" && low.line() == "3.6" && downgradingTo("3.6")(v) != nil:
-		// Also where some run 3.7 already, since nobody can tell who has put it there. But a
-		// cluster that is on its way down from 3.7 has no older entries any more.
+		// This also applies if some members already run 3.7, because it is unknown how they
+		// were upgraded. But a cluster that is downgrading from 3.7 no longer has older
+		// entries.
 		return []Stage{{"write raft snapshots", rewind("3.5", "3.6")}}
 	case !p.Down && v.downgrading(), p.Down && v.downgrading() && downgradingTo(to.line())(v) != nil:
 		return []Stage{{"cancel the downgrade", []Step{cancelDowngrade()}}}
@@ -169,11 +170,13 @@ func cancelDowngrade() Step {
 	return Step{ID: StepCancelDowngrade, Title: "cancel the downgrade", Act: CancelDowngrade{}, Until: notDowngrading, Etcd: true, Needs: changeNeeds("")}
 }
 
-// rewind lets the cluster version go down and up again, for nothing but what
-// etcd 3.6 does when it goes down: each member takes a raft snapshot at once.
-// A member that starts reads the raft log from its last one, which may be from
-// before 3.6, since one is taken every 10000 entries; and 3.7.3 panics over
-// entries of 3.5. Where no 3.5 ever ran it costs some seconds.
+// rewind lowers the cluster version and raises it again. Its only purpose is a side effect in
+// etcd 3.6: when the cluster version is lowered, each member takes a raft snapshot
+// immediately.
+//
+// A starting member reads the raft log from its last raft snapshot. That may predate 3.6,
+// because one is taken every 10000 entries, and 3.7.3 panics on entries from 3.5. On a cluster
+// that never ran 3.5, this costs a few seconds.
 func rewind(down, up string) []Step {
 	return []Step{
 		{ID: StepEnableDowngrade, Title: "enable the downgrade to " + down + ", for which members write raft snapshots", Act: Downgrade{down},
@@ -184,8 +187,8 @@ func rewind(down, up string) []Step {
 	}
 }
 
-// member upgrades one member. What is there before is kept; what comes is tried
-// with the host's own configuration; only then is the old process stopped.
+// member returns the steps that upgrade one member. The old binary is backed up, and the new
+// one is tested with the host's own configuration. Only then is the old process stopped.
 func (p Upgrade) member(v View, h string) []Step {
 	l := v.layout()
 	done := runsRelease(h, p.Version)
@@ -216,7 +219,7 @@ func (p Upgrade) member(v View, h string) []Step {
 	)
 }
 
-// packageOf is the package that brings the version.
+// packageOf returns the action that installs the version's package.
 func (p Upgrade) packageOf(v View) host.InstallPackage {
 	a := host.InstallPackage{Package: v.Wanted.Package, Version: p.Version + "*"}
 	if offered(p.Version, []string{v.Wanted.PackageVersion}) {
@@ -225,9 +228,9 @@ func (p Upgrade) packageOf(v View) host.InstallPackage {
 	return a
 }
 
-// byHand is the way back of a cluster that has lost its quorum to an etcd that does not
-// come up: nothing of it can be changed but on its hosts. It is hint where there is no such
-// etcd, or the one before was not kept.
+// byHand returns the manual rollback for a cluster that lost its quorum because the new etcd
+// does not start. Such a cluster can be changed only on its hosts. It returns hint if there is
+// no such member, or if the previous binary was not kept.
 func (p Upgrade) byHand(v View, hint string) string {
 	at := besidePath(v.layout().Binary, p.Version)
 	for _, h := range v.reachableNames() {
@@ -238,8 +241,8 @@ func (p Upgrade) byHand(v View, hint string) string {
 	return hint
 }
 
-// fallen are the hosts whose member does not answer with an etcd that it is to
-// get rid of: that is why one goes down.
+// fallen returns the hosts whose member does not respond and has a version that the downgrade
+// replaces. Such a failure is the reason to downgrade.
 func (p Upgrade) fallen(v View) []string {
 	var all []string
 	for _, m := range v.Voters() {
@@ -251,14 +254,14 @@ func (p Upgrade) fallen(v View) []string {
 	return all
 }
 
-// besidePath is where a program of a version is kept beside the one in use.
+// besidePath is the path at which a version of a program is kept next to the one in use.
 func besidePath(program, version string) string {
 	return path.Join(path.Dir(program), path.Base(program)+"-"+version)
 }
 
-// --- what an upgrade waits for ---
+// --- conditions of an upgrade ---
 
-// installedIs holds when the etcd in place on a host is of a version.
+// installedIs holds when the installed etcd on a host has the given version.
 func installedIs(name, version string) Condition {
 	return func(v View) error {
 		facts, err := v.facts(name)
@@ -272,7 +275,7 @@ func installedIs(name, version string) Condition {
 	}
 }
 
-// besideIs holds when an etcd of a version lies beside the one in place.
+// besideIs holds when an etcd binary of the given version is next to the installed one.
 func besideIs(name, version string) Condition {
 	return func(v View) error {
 		facts, err := v.facts(name)
@@ -287,8 +290,8 @@ func besideIs(name, version string) Condition {
 	}
 }
 
-// runsRelease holds when the member on a host answers and is of a version. One
-// whose process ends instead is told as Falling.
+// runsRelease holds when the member on a host responds and runs the given version. A member
+// whose process exits instead is reported as Falling (a crash loop).
 func runsRelease(name, version string) Condition {
 	up := comesUp(name)
 	return func(v View) error {
@@ -298,11 +301,11 @@ func runsRelease(name, version string) Condition {
 		if l := v.LookAt(name); l.Version != version {
 			return fmt.Errorf("the member on %s runs %s", name, l.Version)
 		}
-		return installedIs(name, version)(v) // or it would be another one after the next start
+		return installedIs(name, version)(v) // otherwise the next start would run another version
 	}
 }
 
-// allRun holds when every voter runs a version.
+// allRun holds when every voter runs the given version.
 func allRun(version string) Condition {
 	return func(v View) error {
 		for _, m := range v.Voters() {
@@ -314,9 +317,9 @@ func allRun(version string) Condition {
 	}
 }
 
-// clusterIs holds when every living voter says that the cluster version is of a
-// minor version. From 3.6 on the form of the
-// backend follows it, and tells it where it is not asked.
+// clusterIs holds when every living voter reports the given minor version as the cluster
+// version. From 3.6 on the storage version follows the cluster version, and is used if the
+// cluster version was not queried.
 func clusterIs(line string) Condition {
 	return func(v View) error {
 		for _, m := range v.LivingVoters() {
@@ -336,7 +339,7 @@ func clusterIs(line string) Condition {
 	}
 }
 
-// downgrading reports whether a member says that a downgrade is under way.
+// downgrading reports whether any member reports a downgrade in progress.
 func (v View) downgrading() bool { return notDowngrading(v) != nil }
 
 func notDowngrading(v View) error {
@@ -348,7 +351,7 @@ func notDowngrading(v View) error {
 	return nil
 }
 
-// downgradingTo holds when every living voter knows that the cluster goes down.
+// downgradingTo holds when every living voter reports a downgrade to the given minor version.
 func downgradingTo(line string) Condition {
 	return func(v View) error {
 		for _, m := range v.LivingVoters() {
@@ -360,8 +363,8 @@ func downgradingTo(line string) Condition {
 	}
 }
 
-// storedAs holds when the backend of every living voter that says so is in the
-// form of a minor version: then an older etcd can read it.
+// storedAs holds when every living voter that reports a storage version reports the given
+// minor version. The older etcd can then read its backend.
 func storedAs(line string) Condition {
 	return func(v View) error {
 		for _, m := range v.LivingVoters() {
@@ -373,11 +376,10 @@ func storedAs(line string) Condition {
 	}
 }
 
-// --- what is asked of hosts ---
+// --- host queries ---
 
-// askPrograms adds to a question what an upgrade has to know of a host: which
-// versions of etcd lie there or could be installed, and what the new one makes
-// of the host's configuration.
+// askPrograms adds to a host query what an upgrade needs: which etcd versions are on the host
+// or can be installed, and whether the new one accepts the host's configuration.
 func (s *Site) askPrograms(q *host.Question, v View, scope Scope, known HostView) {
 	if s.target == "" {
 		return
@@ -401,8 +403,8 @@ func (s *Site) askPrograms(q *host.Question, v View, scope Scope, known HostView
 	}
 }
 
-// trialOf is a start of the new etcd as the unit would start it, with the host's
-// own configuration and no data directory.
+// trialOf returns a test start of the new etcd as the unit would start it, with the host's own
+// configuration and no data directory.
 func trialOf(l config.Layout, known HostView, version string) (host.Trial, bool) {
 	t := host.Trial{Program: l.Binary}
 	if at := besidePath(l.Binary, version); known.Facts.Programs[at].Version == version {
@@ -425,9 +427,9 @@ func trialOf(l config.Layout, known HostView, version string) (host.Trial, bool)
 	return t, true
 }
 
-// unitOf reads the unit that starts etcd on a host, an administrator's own, else
-// the package's, and what was changed in it by drop-ins. Its arguments are those that
-// etcd gets.
+// unitOf parses the unit that starts etcd on a host, with its drop-ins. An administrator's
+// unit takes precedence over the package's. The returned arguments are those that etcd
+// receives.
 func unitOf(l config.Layout, hv HostView) (config.UnitSpec, bool) {
 	for _, at := range []string{l.UnitPath(), l.PackagedUnitPath()} {
 		f := hv.Facts.Files[at]

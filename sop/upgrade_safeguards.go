@@ -12,10 +12,10 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
-// What an upgrade finds out before it touches anything.
+// The preflight checks of an upgrade.
 
-// span gives the lowest and the highest release that the members run or, where
-// one does not answer, that is in place on its host.
+// span returns the lowest and the highest release that the voters run. For a voter that does
+// not respond, it uses the version installed on its host.
 func (v View) span() (low, high release) {
 	for _, m := range v.Voters() {
 		r, err := parseRelease(v.releaseOf(m))
@@ -40,7 +40,8 @@ func (v View) releaseOf(m Member) string {
 	return hv.Facts.Etcd.Version
 }
 
-// path refuses a version to which no way leads from what the members run.
+// path returns the target release. It refuses if there is no supported path to it from the
+// versions that the members run.
 func (p Upgrade) path(v View) (release, error) {
 	to, err := parseRelease(p.Version)
 	if err != nil {
@@ -63,7 +64,7 @@ func (p Upgrade) path(v View) (release, error) {
 	}
 	if p.Down {
 		switch {
-		case to.compare(low) > 0 && (low.line() == high.line() || to.line() != low.line()): // else a patch release beside those that come down
+		case to.compare(low) > 0 && (low.line() == high.line() || to.line() != low.line()): // with mixed minor versions, a newer patch release of the lower one is allowed
 			return to, refuse("not-newer", "", "to upgrade: upgrade "+p.Version, "-downgrade needs an older version, and the oldest member runs %s", low)
 		case to.steps(high) > 1:
 			first, _ := newest(release{high.major, high.minor - 1, 0}.line())
@@ -90,7 +91,7 @@ func (p Upgrade) path(v View) (release, error) {
 		r, _ := parseRelease(v.LookOf(m.ID).Version)
 		if r.steps(to) == 1 && r.compare(ripe(r.line())) < 0 {
 			first := "first: upgrade " + r.next().String()
-			if high.line() != r.line() { // it goes up, those ahead of it come down
+			if high.line() != r.line() { // this member gets a newer patch release, and those on the newer minor version are downgraded
 				first += " -downgrade"
 			}
 			return to, refuse("patch-level", v.HostOf(m), first,
@@ -102,7 +103,8 @@ func (p Upgrade) path(v View) (release, error) {
 	return to, nil
 }
 
-// quorate is quorate with the way back where the new etcd has cost the quorum.
+// quorate is the safeguard quorate, with a rollback hint for the case that the new etcd caused
+// the loss of quorum.
 func (p Upgrade) quorate() Safeguard {
 	s := quorate()
 	confirmed := s.Holds
@@ -117,13 +119,13 @@ func (p Upgrade) quorate() Safeguard {
 	return s
 }
 
-// needs are what must hold before the first change.
+// needs returns the safeguards that must hold before the first change.
 func (p Upgrade) needs(v View, to release) []Safeguard {
-	// Members of two minor versions are what an upgrade is about.
+	// Mixed minor versions are expected during an upgrade.
 	all := slices.DeleteFunc(clusterNeeds(), func(s Safeguard) bool { return s.Name == oneMinor().Name })
 	all = instead(all, p.quorate())
 	all = append(all, everyVoterAnswers(p.fallen(v)...), membersAreHosts(), wantedVersion(p.Version), soundRelease(to))
-	if !p.Down { // which is the way back
+	if !p.Down { // a downgrade is the rollback, so this check must not block it
 		all = append(all, patronisLogIn(v, to, v.asksForUser())...)
 	}
 	for _, m := range v.rollingOrder() {
@@ -140,7 +142,7 @@ func (p Upgrade) needs(v View, to release) []Safeguard {
 	return all
 }
 
-// toBeHad: a host has the version, or there is something to bring it from.
+// toBeHad requires that a host has the version, or that there is a source to install it from.
 func toBeHad(version, name string) Safeguard {
 	return Safeguard{Name: "to-be-had", Show: "etcd --version; apt-cache madison etcd",
 		Holds: func(v View) error {
@@ -177,8 +179,8 @@ func toBeHad(version, name string) Safeguard {
 		}}
 }
 
-// offered reports whether one of a package's versions is of a release: the
-// packager's own number follows, and an epoch may stand before it.
+// offered reports whether one of a package's versions matches a release. A package version may
+// have an epoch before the release, and the packager's revision after it.
 func offered(version string, offers []string) bool {
 	return slices.ContainsFunc(offers, func(o string) bool {
 		if _, after, ok := strings.Cut(o, ":"); ok {
@@ -189,7 +191,7 @@ func offered(version string, offers []string) bool {
 	})
 }
 
-// wantedVersion: the inventory asks for no other version.
+// wantedVersion requires that the inventory does not specify another version.
 func wantedVersion(version string) Safeguard {
 	return Safeguard{Name: "wanted-version", Show: "grep etcd_version INVENTORY",
 		Risk: "a host that is added later gets a different version than the members run",
@@ -202,7 +204,7 @@ func wantedVersion(version string) Safeguard {
 		}}
 }
 
-// soundRelease: the version has no fault that this cluster would suffer from.
+// soundRelease requires that the version has no known bug that affects this cluster.
 func soundRelease(to release) Safeguard {
 	return Safeguard{Name: "sound-release", Show: "etcdctl auth status",
 		Risk: "clients that log in as a user other than root cannot read the member list",
@@ -216,13 +218,14 @@ func soundRelease(to release) Safeguard {
 		}}
 }
 
-// asksForUser reports whether authentication seems to be on: etcd was not asked itself.
+// asksForUser reports whether authentication appears to be enabled. This is inferred; etcd's
+// auth status is not queried.
 func (v View) asksForUser() bool {
 	return v.Admin.User != "" || slices.ContainsFunc(v.Looks, func(l Look) bool { return l.Denied != "" || l.Stored != nil && l.Stored.Auth })
 }
 
-// quotaAfterRestart: the quota that the next process would have is not below
-// what the database has. A file may have been changed since the last start.
+// quotaAfterRestart requires that the quota after a restart is not below the database size.
+// The configuration may have changed since the last start.
 func quotaAfterRestart(name string) Safeguard {
 	return Safeguard{Name: "quota-after-restart", Show: "grep quota /etc/etcd/etcd.conf; etcdctl endpoint status --cluster -w table",
 		Holds: func(v View) error {
@@ -236,15 +239,15 @@ func quotaAfterRestart(name string) Safeguard {
 		}}
 }
 
-// optionsKnown: the unit gives etcd no option that the new one does not know:
-// it would end at once.
+// optionsKnown requires that the unit passes no option that the new etcd does not support.
+// etcd would exit immediately.
 func optionsKnown(name, line string) Safeguard {
 	return Safeguard{Name: "options-known", Show: "systemctl cat etcd",
 		Holds: func(v View) error {
 			hv, ok := v.Host(name)
 			u, is := unitOf(v.layout(), hv)
 			if !ok || !hv.Reachable() || !is {
-				return nil // the new etcd itself is asked later
+				return nil // the new etcd is tested later
 			}
 			var options []string
 			for _, arg := range u.Args {
@@ -256,8 +259,8 @@ func optionsKnown(name, line string) Safeguard {
 		}}
 }
 
-// readsConfiguration: the unit starts etcd with the host's configuration. A package may
-// have brought one that does not.
+// readsConfiguration requires that the unit starts etcd with the host's configuration. A
+// package may have installed a unit that does not.
 func readsConfiguration(name string) Safeguard {
 	return Safeguard{Name: "unit-configuration", Show: "systemctl cat etcd", Risk: "etcd starts with its default settings instead of as " +
 		"this member, and may form a new cluster",
@@ -265,7 +268,7 @@ func readsConfiguration(name string) Safeguard {
 			hv, _ := v.Host(name)
 			u, l := hv.Facts.Units[v.unit()], v.layout()
 			if len(u.Args) == 0 || path.Base(u.Args[0]) != path.Base(l.Binary) {
-				return nil // what a script of somebody's starts it with is his business
+				return nil // the arguments that a custom script passes are not checked
 			}
 			words, wanted := append(slices.Clone(u.Args), u.Env...), []string{"config-file", "ETCD_CONFIG_FILE"}
 			if l.Form == config.Env {
@@ -281,8 +284,8 @@ func readsConfiguration(name string) Safeguard {
 		}}
 }
 
-// settingsKnown: the configuration has no setting that the new etcd does not
-// know. It would be passed over without a word.
+// settingsKnown requires that the configuration has no setting that the new etcd does not
+// support. etcd would silently ignore it.
 func settingsKnown(name, line string) Safeguard {
 	return Safeguard{Name: "settings-known", Show: "cat /etc/etcd/etcd.conf",
 		Risk: "etcd silently ignores these settings",
@@ -306,7 +309,7 @@ func settingsKnown(name, line string) Safeguard {
 		}}
 }
 
-// unknownTo refuses for settings that a minor version knows no more.
+// unknownTo refuses if any of the settings were removed in the given minor version.
 func unknownTo(name, line, what string, settings []string, hint string) error {
 	known := config.Gone(line)
 	var found []string
@@ -325,8 +328,8 @@ func unknownTo(name, line, what string, settings []string, hint string) error {
 	return &Refusal{Host: name, Found: fmt.Sprintf("%s that etcd %s does not know: %s", what, line, strings.Join(found, ", ")), Needed: "only settings that the new version supports", Hint: hint}
 }
 
-// accepts: the new etcd was started with the host's own configuration, and took
-// it as far as its data directory, which there was none.
+// accepts requires that a test start of the new etcd with the host's own configuration got as
+// far as the data directory, which does not exist in the test.
 func accepts(version, name string) Safeguard {
 	return Safeguard{Name: "takes-configuration", Show: "etcd-" + version + " --config-file=/etc/etcd/etcd.conf, with data-dir: " + config.Nowhere,
 		Holds: func(v View) error {
@@ -342,8 +345,8 @@ func accepts(version, name string) Safeguard {
 		}}
 }
 
-// notRefused is accepts where the new etcd is on a host already; else it is
-// asked later.
+// notRefused is accepts for a host that already has the new etcd. Other hosts are checked
+// later.
 func notRefused(version, name string) Safeguard {
 	s := accepts(version, name)
 	tried := s.Holds
@@ -360,7 +363,7 @@ func refusedBy(name, version string, status int, said string) error {
 	if strings.Contains(said, config.Nowhere) && strings.Contains(said, "data directory") {
 		return nil
 	}
-	said, _, _ = strings.Cut(said, "\nUsage:") // which etcd tells after what is wrong with its options
+	said, _, _ = strings.Cut(said, "\nUsage:") // etcd prints its usage after an option error
 	if line := lastLine(said); line != "" {
 		said = line
 	}
@@ -368,14 +371,14 @@ func refusedBy(name, version string, status int, said string) error {
 		Hint: "correct the configuration and run the same command again; the old etcd is still running"}
 }
 
-// lastLine is the last line of what a program said that is not blank.
+// lastLine returns the last non-blank line of a program's output.
 func lastLine(said string) string {
 	lines := strings.Split(strings.TrimSpace(said), "\n")
 	return strings.TrimSpace(lines[len(lines)-1])
 }
 
-// storedMembers: what a member of 3.5 has in its backend is the list that it
-// tells. From 3.6 on it goes by the backend.
+// storedMembers requires that the member list in a 3.5 member's backend matches the list that
+// it reports. From 3.6 on, etcd uses the list in the backend.
 func storedMembers(id uint64) Safeguard {
 	return Safeguard{Name: "stored-members", Show: "etcdctl snapshot save FILE; bbolt get FILE members ID",
 		Holds: func(v View) error {

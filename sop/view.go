@@ -17,12 +17,12 @@ import (
 // facts.
 type View struct {
 	Taken time.Time
-	// Wanted is the inventory's group: what ought to be.
+	// Wanted is the inventory's group, which is the desired state.
 	Wanted inventory.Group
 	// Newcomers are the inventory entries that the subjects would get if they were added,
 	// in the order in which they were given.
 	Newcomers []inventory.Host
-	// Inventory is the file itself.
+	// Inventory is the inventory file.
 	Inventory InventoryFile
 	// Members is the member list. Linear is set if a quorum confirmed it just now;
 	// otherwise it comes from the member with the highest term.
@@ -30,10 +30,10 @@ type View struct {
 	Linear  bool
 	// Looks are the reports of the individual members, by endpoint.
 	Looks []Look
-	// Hosts are the machines of the inventory's group, of the references and of
-	// the plan's subject, each with what was found.
+	// Hosts are the observations of the hosts in the inventory's group, the hosts with
+	// endpoint lists, and the plan's subjects.
 	Hosts []HostView
-	// Admin is what the admin host keeps.
+	// Admin is the state on the admin host.
 	Admin AdminView
 	// Lags are how many entries each learner was behind in the last few observations.
 	Lags map[uint64][]uint64
@@ -46,7 +46,7 @@ type View struct {
 
 	hostAt map[string]int // where each host is in Hosts; only a hint, since callers may change Hosts
 
-	asked           time.Time // when the members were: before Taken, where only hosts were looked at
+	asked           time.Time // when the members were queried; before Taken if only hosts were inspected
 	authMode        authMode  // see authEnabled
 	passwordProblem string    // why the members' etcd.pass could not be used
 	// waived are the safeguards that the run waives, for plans that depend on them.
@@ -55,7 +55,7 @@ type View struct {
 	badDonors map[string]string
 }
 
-// A Member is an entry of the membership list.
+// A Member is an entry of the member list.
 type Member struct {
 	ID         uint64
 	Name       string // empty until the member has started for the first time
@@ -68,45 +68,45 @@ type Member struct {
 // may not be running now.
 func (m Member) Started() bool { return m.Name != "" }
 
-// pends reports whether it was announced and is no voter that has run yet: it is to be
-// finished, or to be given up.
+// pends reports whether the member is a learner or has never started. Its addition must be
+// finished or canceled.
 func (m Member) pends() bool { return m.Learner || !m.Started() }
 
 // A Look is one member's report about itself and the cluster.
 type Look struct {
 	Endpoint string
-	Host     string // the inventory's name of the host it is on, empty when it is none of them
-	Problem  string // why it did not answer, etcd's own words; empty when it did
+	Host     string // inventory name of its host; empty if the host is not in the inventory
+	Problem  string // etcd's error text if it did not respond; empty otherwise
 	Denied   string // why it denies our user administrative access; empty if it does not, or was not queried
 
 	ClusterID, MemberID uint64
-	Leader              uint64 // member ID, zero when it knows none
+	Leader              uint64 // member ID; zero if it has no leader
 	Term                uint64
 	Index, Applied      uint64 // raft index and applied index
 	Version             string
-	DBSize, DBUsed      int64 // bytes of the backend, allocated and in use
-	Quota               int64 // bytes; zero when the member does not say (3.5)
+	DBSize, DBUsed      int64 // backend size in bytes, allocated and in use
+	Quota               int64 // bytes; zero if the member does not report it (3.5)
 	Learner             bool
 	Downgrading         bool     // a downgrade is in progress
-	DowngradeTo         string   // to this version
+	DowngradeTo         string   // target version of the downgrade
 	Storage             string   // storage version of the backend; empty if the member does not report it (3.5)
-	Cluster             string   // cluster version, as far as it was asked
-	Stored              *Stored  // the member list in the backend; nil when not asked
-	Alarms              []string // as Status gives them: "memberID:1 alarm:NOSPACE"
-	Members             []Member // its own list, read without quorum; nil from a learner
+	Cluster             string   // cluster version, if it was queried
+	Stored              *Stored  // the member list in the backend; nil if not queried
+	Alarms              []string // as Status returns them: "memberID:1 alarm:NOSPACE"
+	Members             []Member // its own member list, read without a quorum; nil for a learner
 	Revision            int64
-	Compacted           int64  // last compacted revision, zero when none or not asked
+	Compacted           int64  // last compacted revision; zero if there is none or it was not queried
 	Hash                uint32 // HashKV at HashTo
 	// HashSince is the compacted revision after which the hash begins: the one before
 	// HashTo if the hash was cached, or HashTo itself on a member that has received a
 	// snapshot since. Hashes of different ranges cannot be compared.
 	HashSince  int64
-	HashTo     int64 // the revision that was hashed: Compacted, or of a large database the one before
+	HashTo     int64 // the hashed revision: Compacted, or for a large database the previous compacted revision
 	Hashed     bool
 	Unhashed   string // why a requested hash is missing; empty otherwise
 	Took       time.Duration
 	Fsync      time.Duration // lower bound for the 99th percentile of its WAL fsync duration; zero if not queried
-	Dependents *Dependents   // who depends on the cluster; nil when not asked
+	Dependents *Dependents   // clients that depend on the cluster; nil if not queried
 	Auth       *AuthState    // users and roles; nil if not queried or not reported
 	Served     string        // fingerprint of the certificate that it presents; empty if not queried
 	Watches    *Watches      // open on this member; nil if not queried or not reported
@@ -120,9 +120,9 @@ type Watches struct {
 
 // Dependents describes the clients that use a cluster.
 type Dependents struct {
-	Keys     int64    // in the key space, ours left out
-	Leased   []string // keys under a lease, as leader keys are; at most the first few
-	Watchers int      // open watches on the member that was asked; -1 when it does not say
+	Keys     int64    // number of keys, without etcdrill's own
+	Leased   []string // keys with a lease, such as leader keys; only the first few
+	Watchers int      // open watches on the queried member; -1 if not reported
 }
 
 // Lines formats them for the terminal.
@@ -140,14 +140,14 @@ func (d Dependents) Lines() []string {
 // Answers reports whether the member answered.
 func (l Look) Answers() bool { return l.Problem == "" }
 
-// corrupt reports whether the member tells of a CORRUPT alarm, under which it serves
-// nobody.
+// corrupt reports whether the member reports a CORRUPT alarm, during which it serves no
+// clients.
 func (l Look) corrupt() bool {
 	return slices.ContainsFunc(l.Alarms, func(a string) bool { return parseAlarm(a).Kind == "CORRUPT" })
 }
 
-// askedOnce takes over what the same member said a moment ago, was too dear to be asked
-// again.
+// askedOnce copies from the same member's recent report o the fields that are too expensive to
+// query again.
 func (l *Look) askedOnce(o Look) {
 	l.Denied, l.Compacted, l.Fsync = cmp.Or(l.Denied, o.Denied), cmp.Or(l.Compacted, o.Compacted), cmp.Or(l.Fsync, o.Fsync)
 	l.Dependents, l.Watches = cmp.Or(l.Dependents, o.Dependents), cmp.Or(l.Watches, o.Watches)
@@ -157,8 +157,8 @@ func (l *Look) askedOnce(o Look) {
 	}
 }
 
-// askedOnce takes over what the same members said in an earlier View and were not asked
-// again.
+// askedOnce copies from an earlier View what the same members reported there and were not
+// queried for again.
 func (v View) askedOnce(earlier View) {
 	for i, l := range v.Looks {
 		if j := slices.IndexFunc(earlier.Looks, func(o Look) bool { return o.Endpoint == l.Endpoint }); j >= 0 {
@@ -167,14 +167,15 @@ func (v View) askedOnce(earlier View) {
 	}
 }
 
-// after is askedOnce on a copy, for lanes: the others read these looks as the Site's last.
+// after is askedOnce on a copy of Looks. Lanes need the copy, because other lanes read the
+// same slice as the Site's last observation.
 func (v View) after(earlier View) View {
 	v.Looks = slices.Clone(v.Looks)
 	v.askedOnce(earlier)
 	return v
 }
 
-// A HostView is what was found on one machine.
+// A HostView is the observation of one host.
 type HostView struct {
 	Name    string
 	Problem string // why it could not be inspected; empty if it could
@@ -183,13 +184,13 @@ type HostView struct {
 	// Glimpsed is the time of the last partial observation (see Glimpse); zero if there was
 	// none since Taken.
 	Glimpsed time.Time
-	// Skew is how far the host's clock is ahead of ours.
+	// Skew is how far the host's clock is ahead of the admin host's.
 	Skew time.Duration
 	// Shakes are the results of TLS handshakes from this host: "" if the member accepted
 	// the certificate, or else the error text. Missing entries were not tested.
 	Shakes map[host.Handshake]string
-	// Listen is the address that etcd is to listen on where the inventory has the
-	// host by name; empty for all of them.
+	// Listen is the address for etcd to listen on if the inventory lists the host by name;
+	// empty for all addresses.
 	Listen string
 	// Log describes the member's write-ahead log; nil if there is none or it was not read.
 	// LogProblem says why it could not be read.
@@ -197,10 +198,10 @@ type HostView struct {
 	LogProblem string
 
 	lacksSudo bool          // the Problem is that sudo has no valid password
-	asked     host.Question // what the look at Taken was about
+	asked     host.Question // the query of the observation at Taken
 }
 
-// lastSeen is when anything of the host was looked at last.
+// lastSeen returns the time of the last full or partial observation of the host.
 func (h HostView) lastSeen() time.Time {
 	if h.Glimpsed.After(h.Taken) {
 		return h.Glimpsed
@@ -211,8 +212,8 @@ func (h HostView) lastSeen() time.Time {
 // Reachable reports whether the host could be inspected.
 func (h HostView) Reachable() bool { return h.Problem == "" }
 
-// complete reports whether all that a look asked was answered. What was waited for
-// in vain may come at a second try; that nobody listens is an answer.
+// complete reports whether every query of the observation got an answer. A query that timed
+// out may succeed on a retry. A refused connection counts as an answer.
 func (h HostView) complete() bool {
 	for _, why := range h.Facts.Dials {
 		if why != "" && !strings.Contains(strings.ToLower(why), "refused") {
@@ -232,16 +233,16 @@ func (h HostView) complete() bool {
 	return h.Reachable() && !h.Taken.IsZero()
 }
 
-// An AdminView is what the admin host keeps beside the inventory.
+// An AdminView is the state that the admin host keeps next to the inventory.
 type AdminView struct {
 	// ClusterID is the ID that was recorded at the first contact; zero if there is none.
 	ClusterID uint64
-	// CA is the fingerprint of the CA in files/pki, empty when there is none;
-	// CAProblem says what is wrong with it.
+	// CA is the fingerprint of the CA in files/pki; empty if there is none. CAProblem says
+	// what is wrong with it.
 	CA, CAProblem string
 	CACert        []byte
-	// Signer is the certificate of the CA that signs, alone; CACert may have others
-	// that are trusted.
+	// Signer is only the certificate of the signing CA. CACert may also contain other trusted
+	// CAs.
 	Signer []byte
 	// Rotation is the state of a CA rotation. RotationProblem says why it is unknown.
 	Rotation        pki.Rotation
@@ -253,47 +254,49 @@ type AdminView struct {
 	Own OwnFiles
 	// External is set if files/pki has the CA's certificate but not its key.
 	External bool
-	// Issued are the certificates in files/pki/etcd, PEM, by member name.
+	// Issued are the PEM certificates in files/pki/etcd, by member name.
 	Issued map[string][]byte
-	// IssuedAt is when those were put there.
+	// IssuedAt is when each of them was written.
 	IssuedAt map[string]time.Time
 	// Unusable says what is wrong with each certificate that exists but is not in Issued.
 	Unusable map[string]string
-	// KeySums are the sha256 of their keys, hex.
+	// KeySums are the SHA-256 sums of their keys, in hex.
 	KeySums map[string]string
-	// Snapshot is the newest one that was verified; nil when there is none.
+	// Snapshot is the newest verified snapshot; nil if there is none.
 	Snapshot *Saved
-	// Room is how many bytes there are for the next snapshot, old ones that go before it
-	// included; zero where that is not known.
+	// Room is the bytes available for the next snapshot, including those of old snapshots that
+	// are deleted first; zero if unknown.
 	Room int64
-	// Removed are the hosts that this admin host has removed before, by name.
+	// Removed are the hosts that earlier runs on this admin host removed, by name.
 	Removed map[string]time.Time
-	// Added are the hosts that this admin host has begun to add before.
+	// Added are the hosts that earlier runs on this admin host began to add.
 	Added map[string]time.Time
-	// Begun are the procedures that this admin host has begun before, as they
-	// were typed.
+	// Begun are the procedures that were started earlier on this admin host, as they were
+	// typed.
 	Begun []string
-	// Connections are the ends on this machine of our own connections to members,
-	// as "address:port".
+	// Connections are the local addresses of etcdrill's own connections to members, as
+	// "address:port".
 	Connections []string
 	// Debts are the hosts with a pending update of their endpoint lists.
 	Debts []string
-	// Clients is what this admin host did to Patroni and vip-manager.
+	// Clients records this admin host's changes to Patroni and vip-manager.
 	Clients ClientRecord
-	// User is set when there are credentials for a cluster with auth on.
+	// User is set if there are credentials for a cluster with authentication enabled.
 	User string
-	// password is that user's, for telling whether a client has the same; never printed.
+	// password is that user's password, used to check whether a client has the same one. It is
+	// never printed.
 	password string
 	// lostAuth is the record of a replaced cluster's users; nil when there is none.
 	lostAuth *lostAuth
-	// Binary is the etcd to put on hosts; nil when the inventory names none. Utility
-	// is the etcdutl beside it; nil when there is none.
+	// Binary is the etcd binary to install on hosts; nil if the inventory names none. Utility
+	// is the etcdutl next to it; nil if there is none.
 	Binary, Utility *Program
-	// Restoring is the restore that was begun here last; nil when none ever was.
+	// Restoring is the last restore that was started on this admin host; nil if there was
+	// none.
 	Restoring *Restoring
 }
 
-// A Program is an executable of the admin host.
+// A Program is an executable on the admin host.
 type Program struct {
 	Path    string // absolute
 	SHA256  string // hex
@@ -304,7 +307,7 @@ type Program struct {
 	modified time.Time
 }
 
-// Saved is a snapshot that was verified.
+// Saved describes a verified snapshot.
 type Saved struct {
 	Path      string    `json:"path"`
 	Taken     time.Time `json:"taken"`
@@ -313,14 +316,14 @@ type Saved struct {
 	Revision  int64     `json:"revision"`
 	Keys      int       `json:"keys"` // live keys, without etcdrill's own; the first release counted revisions
 	Bytes     int64     `json:"bytes"`
-	SHA256    string    `json:"sha256"`                // of the backend, as the trailer has it
+	SHA256    string    `json:"sha256"`                // of the backend, as in the trailer
 	FileSHA   string    `json:"file_sha256,omitempty"` // of the whole file, as sha256sum prints it
 	Members   []uint64  `json:"members"`               // sorted IDs
 	PeerURLs  []string  `json:"peer_urls,omitempty"`
 	Version   string    `json:"etcd_version"`
 	Storage   string    `json:"storage_version,omitempty"` // of the backend; empty before 3.6
-	Auth      bool      `json:"auth,omitempty"`            // authentication is on in it
-	Index     uint64    `json:"raft_index,omitempty"`      // of the last entry that is applied in it
+	Auth      bool      `json:"auth,omitempty"`            // authentication is enabled in the snapshot
+	Index     uint64    `json:"raft_index,omitempty"`      // of the last applied entry
 	// Survivor is set if it comes from the most advanced member after the quorum was lost.
 	Survivor bool `json:"survivor,omitempty"`
 	// Behind is set if another survivor had a longer log, but was damaged or waived.
@@ -330,12 +333,12 @@ type Saved struct {
 	// UnpackSnapshot makes of it.
 	Compressed bool `json:"compressed,omitempty"`
 	NoChecksum bool `json:"no_checksum,omitempty"`
-	// Leaders are the keys in it that name a leader, as Patroni's do, and whom. The file
-	// tells, whoever saved it.
+	// Leaders maps the snapshot's leader keys, such as Patroni's, to the leaders' names. It is
+	// read from the file, so it does not depend on which tool saved the snapshot.
 	Leaders map[string]string `json:"-"`
 }
 
-// Host gives the view of one host.
+// Host returns the observation of one host.
 func (v View) Host(name string) (HostView, bool) {
 	if i, ok := v.hostAt[name]; ok && i < len(v.Hosts) && v.Hosts[i].Name == name {
 		return v.Hosts[i], true
@@ -348,8 +351,8 @@ func (v View) Host(name string) (HostView, bool) {
 	return HostView{}, false
 }
 
-// Spec gives what the inventory says of a host, or what it would say if the
-// host were added to the group.
+// Spec returns a host's inventory entry, or the entry that it would have if it were added to
+// the group.
 func (v View) Spec(name string) inventory.Host {
 	if h, ok := v.Wanted.Host(name); ok {
 		return h
@@ -360,30 +363,30 @@ func (v View) Spec(name string) inventory.Host {
 		}
 	}
 	spec := inventory.Host{Name: name, Addr: name, Become: true, Connection: "ssh"}
-	if h, ok := v.Wanted.Other(name); ok { // how it is reached is its own, what etcd would have there is the group's
+	if h, ok := v.Wanted.Other(name); ok { // connection settings come from the host, etcd settings from the group
 		spec = h
 	}
 	spec.ClientPort, spec.PeerPort, spec.DataDir, spec.WALDir = v.Wanted.ClientPort, v.Wanted.PeerPort, v.Wanted.DataDir, v.Wanted.WALDir
 	return spec
 }
 
-// comes reports whether a host is a subject of the look.
+// comes reports whether a host is a subject of the observation.
 func (v View) comes(name string) bool {
 	return slices.ContainsFunc(v.Newcomers, func(h inventory.Host) bool { return h.Name == name })
 }
 
-// knowsSubjects reports whether these are the subjects that a View was about.
+// knowsSubjects reports whether names are the subjects of the View.
 func (v View) knowsSubjects(names []string) bool {
 	return slices.EqualFunc(v.Newcomers, names, func(h inventory.Host, name string) bool { return h.Name == name })
 }
 
-// PeerURL is where peers would dial the member on a host.
+// PeerURL returns the peer URL that the member on a host has or would have.
 func (v View) PeerURL(name string) string { return v.Wanted.PeerURL(v.Spec(name)) }
 
-// ClientURL is where clients would dial the member on a host.
+// ClientURL returns the client URL that the member on a host has or would have.
 func (v View) ClientURL(name string) string { return v.Wanted.ClientURL(v.Spec(name)) }
 
-// MemberName is what the member on a host is, or would be, called.
+// MemberName returns the name that the member on a host has or would have.
 func (v View) MemberName(name string) string { return v.Wanted.MemberName(v.Spec(name)) }
 
 // At returns the member on a host, matched by peer URL and never by name.
@@ -414,7 +417,7 @@ func (v View) HostOf(m Member) string {
 	return ""
 }
 
-// ByID gives the member with an ID.
+// ByID returns the member with the given ID.
 func (v View) ByID(id uint64) (Member, bool) {
 	return find(v.Members, id)
 }
@@ -485,15 +488,16 @@ func (v View) some(keep func(Member) bool) []Member {
 	return kept
 }
 
-// isolated reports whether a voter answers us and has lost the others: most voters have
-// a leader, and it knows of none, in the look before too. Its vote is nobody's.
+// isolated reports whether a voter responds to the admin host but is partitioned from the
+// others: a quorum has a leader, and it reports none, in this observation and the previous
+// one. Its vote does not count.
 func (v View) isolated(m Member) bool {
 	leader, led := v.Leader()
 	before := cmp.Or(v.Before, v.first)
 	return led && v.Alive(m) && !m.Learner && m.ID != leader.ID && v.LookOf(m.ID).Leader == 0 && (before == nil || before.isolated(m))
 }
 
-// counts reports whether a voter is there for the others.
+// counts reports whether a voter counts toward the quorum: it is alive and not partitioned.
 func (v View) counts(m Member) bool { return v.Alive(m) && !v.isolated(m) }
 
 // Votes counts the voters and those that are down. A partitioned voter counts as down.
@@ -531,7 +535,7 @@ func (v View) ClusterID() uint64 {
 	return best
 }
 
-// ownID is the ID of the cluster that is there, or that was met before.
+// ownID returns the ID of the running cluster, or else the recorded ID.
 func (v View) ownID() uint64 {
 	if id := v.ClusterID(); id != 0 {
 		return id
@@ -562,8 +566,8 @@ func (v View) Leader() (Member, bool) {
 	return Member{}, false
 }
 
-// agreed holds when every living voter, but for those on the hosts in except,
-// names the same living leader at the same raft term.
+// agreed holds when every living voter, except those on the hosts in except, reports the same
+// living leader at the same raft term.
 func (v View) agreed(except ...string) error {
 	leader, ok := v.Leader()
 	if !ok {
@@ -582,7 +586,7 @@ func (v View) agreed(except ...string) error {
 	return nil
 }
 
-// Alarms are those that any member reports, without duplicates.
+// Alarms returns the alarms that any member reports, without duplicates.
 func (v View) Alarms() []string {
 	var all []string
 	for _, l := range v.Looks {
@@ -627,7 +631,7 @@ func (v View) IDs() []uint64 {
 	return ids
 }
 
-// ID writes a member or cluster ID as etcdctl does.
+// ID formats a member or cluster ID as etcdctl does.
 func ID(id uint64) string { return fmt.Sprintf("%x", id) }
 
 func hostPart(url string) string {
@@ -646,8 +650,8 @@ func hostPart(url string) string {
 	return rest
 }
 
-// byHost has the members by host: their IDs, and so the order of the list, are
-// others in each new cluster.
+// byHost returns the members sorted by host. The member list is ordered by ID, and IDs differ
+// in each new cluster.
 func (v View) byHost() []Member {
 	all := slices.Clone(v.Members)
 	slices.SortFunc(all, func(a, b Member) int { return strings.Compare(v.HostOf(a), v.HostOf(b)) })

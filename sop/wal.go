@@ -18,10 +18,10 @@ type Identity struct {
 // ErrNoIdentity means that a WAL segment does not begin with a member ID and a cluster ID.
 var ErrNoIdentity = errors.New("no member and cluster ID at the beginning of the log")
 
-// Identify reads member and cluster ID from the first bytes of a WAL segment:
-// every segment begins with a checksum record and a metadata record. A frame is
-// a little-endian length (its lower 56 bits; the rest tells the padding) and a
-// walpb.Record; the metadata is an etcdserverpb.Metadata.
+// Identify reads the member ID and the cluster ID from the first bytes of a WAL segment. Every
+// segment begins with a checksum record and a metadata record. A frame is a little-endian
+// length field (the lower 56 bits are the length, the rest encodes the padding) and a
+// walpb.Record. The metadata is an etcdserverpb.Metadata.
 func Identify(head []byte) (Identity, error) {
 	for len(head) >= 8 {
 		field := binary.LittleEndian.Uint64(head)
@@ -53,7 +53,7 @@ type record struct {
 	data []byte
 }
 
-// recordOf reads type (1), crc (2) and data (3).
+// recordOf parses the fields type (1), crc (2) and data (3) of a walpb.Record.
 func recordOf(b []byte) (r record, ok bool) {
 	for len(b) > 0 {
 		num, typ, n := protowire.ConsumeTag(b)
@@ -114,7 +114,7 @@ func identity(b []byte) (Identity, error) {
 	return id, nil
 }
 
-// logOf is the beginning of a host's log, wherever it is kept.
+// logOf returns the first bytes of a host's WAL, from whichever directory holds it.
 func logOf(facts host.Facts, spec inventory.Host) []byte {
 	for _, path := range dataDirs(spec) {
 		if d := facts.Dirs[path]; d.WAL {

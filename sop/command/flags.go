@@ -13,10 +13,10 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// A Flag is an option, typed -name=value.
+// A Flag is a command-line option, written -name=value.
 type Flag struct {
 	Name string
-	Type string // of the magefile's parameter: "string", "int", "bool" or "time.Duration"
+	Type string // type of the magefile's parameter: "string", "int", "bool" or "time.Duration"
 	// Check validates a value. If it is nil, any value that is not empty is valid.
 	Check func(value string) error
 	// Beside names a flag that this one requires; empty for none.
@@ -103,8 +103,8 @@ func choice(name string, of ...string) Flag {
 	}}
 }
 
-// each checks every element of a comma-separated list, none of which is empty
-// or given twice.
+// each returns a flag whose value is a comma-separated list. Every element must pass check,
+// and none may be empty or repeated.
 func each(name string, check func(element string) error) Flag {
 	return Flag{Name: name, Type: "string", Check: func(v string) error {
 		var seen []string

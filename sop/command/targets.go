@@ -2,18 +2,18 @@ package command
 
 import "slices"
 
-// A Target is one thing that can be called, with what follows its name.
+// A Target is a command, with its arguments and flags.
 type Target struct {
 	Name  string   // as it is typed: "addMember", "lab:up"
 	Args  []string // names of the positional arguments: "HOST"
 	Flags []Flag   // in the order of the magefile's parameters
-	// Alone marks a target that nothing may stand beside: one that acts on a
-	// cluster.
+	// Alone marks a target that cannot be combined with others on one command line, because it
+	// acts on a cluster.
 	Alone bool
-	// Site marks a target that reads the inventory and speaks to its hosts.
+	// Site marks a target that reads the inventory and connects to its hosts.
 	Site bool
-	// Lists marks one whose argument is a list: an empty one is a list too, and
-	// the procedure refuses it.
+	// Lists marks a target whose argument is a list. An empty list is accepted here, and
+	// refused by the procedure.
 	Lists bool
 	// Help completes a sentence that begins with the target's name.
 	Help string

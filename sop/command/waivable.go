@@ -19,8 +19,8 @@ func Waivable() []string {
 	return names
 }
 
-// waivable takes the name of a safeguard, alone or with the one host that it is
-// waived for: references-reachable:10.10.10.9.
+// waivable accepts the name of a safeguard, alone or with the one host that it is waived for:
+// references-reachable:10.10.10.9.
 func waivable(element string) error {
 	name, host, forHost := strings.Cut(element, ":")
 	if slices.Contains(Waivable(), name) {

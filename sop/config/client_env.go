@@ -19,15 +19,14 @@ type ClientEnv struct {
 	// newer one warns about on every call.
 	API3 bool
 
-	// UserFile is the file with the password of etcd's root user, for a
-	// cluster with authentication. The password itself never stands in the
-	// environment file.
+	// UserFile is the file with the password of etcd's root user, for a cluster with
+	// authentication. The password itself is never written to the environment file.
 	UserFile string
-	// Admins may use that password besides root: "dba" in Pigsty.
+	// Admins are the users other than root that may use that password: "dba" in Pigsty.
 	Admins []string
 }
 
-// The variables of etcdctl.
+// etcdctl's environment variables.
 const (
 	envEndpoints = "ETCDCTL_ENDPOINTS"
 	envCA        = "ETCDCTL_CACERT"
@@ -37,9 +36,8 @@ const (
 	envUser      = "ETCDCTL_USER"
 )
 
-// Render gives the file, which sh, bash and zsh can read, and which may be
-// given to eval. Any value is quoted so that a shell takes it literally; Check
-// says whether the values make sense.
+// Render returns the file, which sh, bash and zsh can source or eval. Every value is quoted so
+// that a shell takes it literally. Check validates the values.
 func (c ClientEnv) Render() []byte {
 	var b strings.Builder
 	b.WriteString("#!/bin/bash\nalias e=\"etcdctl\"\nalias em=\"etcdctl member\"\n")
@@ -64,7 +62,7 @@ var (
 	userName  = regexp.MustCompile(`^[a-z_][a-z0-9_-]*$`)
 )
 
-// shellWord writes a value as one word.
+// shellWord quotes a value as one shell word.
 func shellWord(v string) string {
 	if harmless.MatchString(v) {
 		return v
@@ -72,12 +70,12 @@ func shellWord(v string) string {
 	return `"` + escapeShell(v) + `"`
 }
 
-// escapeShell writes a value for use between double quotes.
+// escapeShell escapes a value for use between double quotes.
 func escapeShell(v string) string {
 	return strings.NewReplacer(`\`, `\\`, `"`, `\"`, `$`, `\$`, "`", "\\`").Replace(v)
 }
 
-// Check refuses endpoints, paths and users that no shell file should hold.
+// Check rejects endpoints, paths and user names that are invalid or unsafe in a shell file.
 func (c ClientEnv) Check() error {
 	if err := checkEndpoints(c.Endpoints); err != nil {
 		return fmt.Errorf("client environment: %w", err)
@@ -104,7 +102,7 @@ func (c ClientEnv) Check() error {
 type assignment struct {
 	name       string
 	value      string
-	start, end int  // the value's bytes, without its quotes
+	start, end int  // byte range of the value, without its quotes
 	quote      byte // '"', '\'' or 0
 	line       int
 	computed   bool // the shell computes the value, so it cannot be read here
@@ -115,8 +113,8 @@ var (
 	naming    = regexp.MustCompile(`^([A-Za-z_][A-Za-z0-9_]*)=`)
 )
 
-// assignments finds the assignments in a shell file, also those behind a test
-// in the same line. It is no shell: it passes over what it does not understand.
+// assignments returns the assignments in a shell file, including those that follow a test on
+// the same line. It is not a full shell parser, and skips syntax that it does not recognize.
 func assignments(content []byte) []assignment {
 	var found []assignment
 	at, number := 0, 0
@@ -149,8 +147,8 @@ func skipBlanks(text string, i int) int {
 	return len(text) - len(strings.TrimLeft(text[i:], " \t"))
 }
 
-// nextCommand gives where the command after the one at text[i] begins; the end
-// of text when there is none or a comment.
+// nextCommand returns the start of the command after the one at text[i]. It returns the end of
+// text if there is none, or if a comment follows.
 func nextCommand(text string, i int) int {
 	var quote byte
 	for ; i < len(text); i++ {
@@ -175,8 +173,8 @@ func nextCommand(text string, i int) int {
 	return len(text)
 }
 
-// read takes in the value that begins at text[i] and returns where it ends,
-// quotes included; start and end are places in text.
+// read parses the value that begins at text[i], and returns its end, including quotes. It sets
+// start and end as offsets in text.
 func (a *assignment) read(text string, i int) int {
 	if i < len(text) && (text[i] == '"' || text[i] == '\'') {
 		a.quote = text[i]
@@ -192,7 +190,7 @@ func (a *assignment) read(text string, i int) int {
 			i++
 			a.value = value.String()
 			if i < len(text) && !strings.ContainsRune(" \t;#&|", rune(text[i])) {
-				a.computed = true // glued to another piece
+				a.computed = true // concatenated with more text
 			}
 			return i
 		case a.quote != '\'' && (c == '$' || c == '`'):
@@ -217,14 +215,14 @@ func (a *assignment) read(text string, i int) int {
 	return i
 }
 
-// passwordFile finds the file in ETCDCTL_USER="root:$(cat FILE)".
+// passwordFile matches the file in ETCDCTL_USER="root:$(cat FILE)".
 var passwordFile = regexp.MustCompile(`\$\((?:cat[ \t]+|<[ \t]*)["']?([^ "'()]+)["']?\)`)
 
-// adminCase finds the users in the case that guards it.
+// adminCase matches the users in the case statement that guards ETCDCTL_USER.
 var adminCase = regexp.MustCompile(`(?m)^[ \t]*(?:case .* in[ \t]+)?\(?root\|([a-z0-9_|-]+)\)`)
 
-// ParseClientEnv reads an etcdctl environment file, Pigsty's of any version or
-// Render's. A file without endpoints gives ErrNoEndpoints.
+// ParseClientEnv parses an etcdctl environment file that was written by any version of Pigsty
+// or by Render. It returns ErrNoEndpoints for a file without endpoints.
 func ParseClientEnv(content []byte) (ClientEnv, error) {
 	var c ClientEnv
 	endpoints := false
@@ -264,9 +262,9 @@ func ParseClientEnv(content []byte) (ClientEnv, error) {
 	return c, nil
 }
 
-// EditClientEnv gives an environment file with ETCDCTL_ENDPOINTS replaced and
-// every other byte as it was, the quoting included. A file that names the same
-// endpoints already is returned as it is.
+// EditClientEnv returns an environment file with ETCDCTL_ENDPOINTS replaced. Every other byte
+// is preserved, including the quoting. A file that already has the same endpoints is returned
+// unchanged.
 func EditClientEnv(content []byte, endpoints []string) ([]byte, error) {
 	edited, err := editClientEnv(content, endpoints)
 	if err != nil {
@@ -299,7 +297,7 @@ func editClientEnv(content []byte, endpoints []string) ([]byte, error) {
 	}
 	text := strings.Join(endpoints, ",")
 	if at.quote == 0 && strings.ContainsAny(text, "[]") {
-		text = `"` + text + `"` // bare brackets are a pattern to a shell
+		text = `"` + text + `"` // a shell treats unquoted brackets as a glob pattern
 	}
 	edited := splice(content, at.start, at.end, text)
 	if again, err := ParseClientEnv(edited); err != nil || !slices.Equal(again.Endpoints, endpoints) {

@@ -10,17 +10,16 @@ import (
 	"strings"
 )
 
-// ErrNoEndpoints says that a file names no etcd endpoints, so that there is
-// nothing in it to compare or to edit.
+// ErrNoEndpoints means that a file has no etcd endpoints to compare or edit.
 var ErrNoEndpoints = errors.New("it has no etcd endpoints")
 
-// An endpoint taken apart. The scheme may be empty: Patroni's lists have none.
+// An endpoint is a parsed etcd endpoint. The scheme may be empty, as in Patroni's lists.
 type endpoint struct {
 	scheme, host, port string
 }
 
-// splitEndpoint never fails: what it cannot take apart becomes the host, and
-// so equals only itself.
+// splitEndpoint never fails. Text that it cannot parse becomes the host, and so equals only
+// itself.
 func splitEndpoint(s string) endpoint {
 	s = strings.TrimSuffix(strings.TrimSpace(s), "/")
 	var e endpoint
@@ -42,8 +41,8 @@ func (e endpoint) matches(o endpoint) bool {
 	return e.host == o.host && e.port == o.port && (e.scheme == o.scheme || e.scheme == "" || o.scheme == "")
 }
 
-// SameEndpoints reports whether two lists name the same endpoints, in any
-// order. An endpoint without a scheme equals the one with any.
+// SameEndpoints reports whether two lists have the same endpoints, in any order. An endpoint
+// without a scheme matches any scheme.
 func SameEndpoints(a, b []string) bool {
 	return covers(a, b) && covers(b, a)
 }
@@ -59,9 +58,8 @@ func covers(a, b []string) bool {
 	return true
 }
 
-// MeetsCluster reports whether at least one endpoint of a file is a client URL
-// of one of the members. A file for which it is false belongs to another etcd
-// and must be left alone.
+// MeetsCluster reports whether at least one endpoint of a file is a client URL of a member. If
+// not, the file belongs to another etcd cluster and must not be changed.
 func MeetsCluster(fileEndpoints, memberURLs []string) bool {
 	for _, s := range fileEndpoints {
 		e := splitEndpoint(s)
@@ -76,8 +74,8 @@ func MeetsCluster(fileEndpoints, memberURLs []string) bool {
 
 var hostName = regexp.MustCompile(`^[A-Za-z0-9_]([A-Za-z0-9_-]*[A-Za-z0-9_])?(\.[A-Za-z0-9_]([A-Za-z0-9_-]*[A-Za-z0-9_])?)*$`)
 
-// checkEndpoints refuses what is no endpoint. The lists go into shell scripts
-// and YAML files, so only addresses and names with a port are let through.
+// checkEndpoints rejects invalid endpoints. The lists are written to shell scripts and YAML
+// files, so only addresses and names with a port are accepted.
 func checkEndpoints(endpoints []string) error {
 	if len(endpoints) == 0 {
 		return errors.New("an empty list of endpoints would lock the client out")
@@ -122,7 +120,7 @@ func checkEndpoint(s string) error {
 	return nil
 }
 
-// checkURL is checkEndpoint for what needs its scheme.
+// checkURL is checkEndpoint, but also requires a scheme.
 func checkURL(s string) error {
 	if !strings.Contains(s, "://") {
 		return fmt.Errorf("%q is not a URL: https:// is missing", s)
@@ -130,7 +128,7 @@ func checkURL(s string) error {
 	return checkEndpoint(s)
 }
 
-// withoutScheme gives endpoints as host:port.
+// withoutScheme returns endpoints as host:port.
 func withoutScheme(endpoints []string) []string {
 	bare := make([]string, len(endpoints))
 	for i, s := range endpoints {

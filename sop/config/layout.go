@@ -5,7 +5,7 @@ import (
 	"path"
 )
 
-// Where Pigsty keeps etcd's files.
+// The locations of etcd's files in Pigsty.
 const (
 	ConfDir        = "/etc/etcd"
 	ConfPath       = "/etc/etcd/etcd.conf"
@@ -21,9 +21,9 @@ const (
 	HomeDir        = "/var/lib/etcd"
 	DefaultDataDir = "/data/etcd"
 	BinaryPath     = "/usr/bin/etcd"
-	User           = "etcd" // who runs etcd and owns its files; the group bears the same name
+	User           = "etcd" // runs etcd and owns its files; the group has the same name
 
-	// Infra hosts are clients with a certificate of their own.
+	// Infra hosts are clients with their own certificate.
 	InfraCAPath   = "/etc/pki/ca.crt"
 	InfraCertPath = "/etc/pki/infra.crt"
 	InfraKeyPath  = "/etc/pki/infra.key"
@@ -35,13 +35,13 @@ const (
 	VIPManagerBin  = "/usr/bin/vip-manager"
 	EtcdctlPath    = "/usr/bin/etcdctl"
 
-	// patronictl's own file on infra hosts: until Pigsty 3.7, and from 4 on.
+	// patronictl's configuration on infra hosts: up to Pigsty 3.7, and from 4 on.
 	PatronictlPath      = "/etc/pigsty/patronictl.yml"
 	PatronictlInfraPath = "/infra/conf/patronictl.yml"
 )
 
-// An OwnedFile is a file or directory with the owner and mode it is given when
-// it is made. One that is there keeps its own when only its content changes.
+// An OwnedFile is a file or directory with the owner and mode that it is created with. An
+// existing one keeps its owner and mode when only its content changes.
 type OwnedFile struct {
 	Path   string
 	Owner  string
@@ -50,8 +50,7 @@ type OwnedFile struct {
 	Secret bool        // the content is never shown
 }
 
-// The files of a member and of a client, with the owners and modes that Pigsty
-// gives them.
+// The files of a member and of a client, with the owners and modes that Pigsty sets.
 
 // ConfFile is etcd.conf.
 func ConfFile() OwnedFile { return OwnedFile{Path: ConfPath, Owner: User, Group: User, Mode: 0o644} }
@@ -74,8 +73,8 @@ func PassFile() OwnedFile {
 	return OwnedFile{Path: PassPath, Owner: "root", Group: User, Mode: 0o640, Secret: true}
 }
 
-// EnvFile is the etcdctl environment. It is read by shells, not executed:
-// 0644, as in Pigsty 4.5; earlier versions made it 0755.
+// EnvFile is the etcdctl environment. Shells source it and do not execute it, so its mode is
+// 0644, as in Pigsty 4.5. Earlier versions used 0755.
 func EnvFile() OwnedFile { return OwnedFile{Path: EnvPath, Owner: "root", Group: "root", Mode: 0o644} }
 
 // UnitFile is the systemd unit.
@@ -83,12 +82,12 @@ func UnitFile() OwnedFile {
 	return OwnedFile{Path: UnitPath, Owner: "root", Group: "root", Mode: 0o644}
 }
 
-// JoinDropInFile is the drop-in of a member that joins.
+// JoinDropInFile is the systemd drop-in of a joining member.
 func JoinDropInFile() OwnedFile {
 	return OwnedFile{Path: JoinDropInPath, Owner: "root", Group: "root", Mode: 0o644}
 }
 
-// ConfDirectory is where etcd.conf and the certificates are.
+// ConfDirectory is the directory of etcd.conf and the certificates.
 func ConfDirectory() OwnedFile {
 	return OwnedFile{Path: ConfDir, Owner: User, Group: User, Mode: 0o750}
 }
@@ -99,10 +98,10 @@ func DataDirectory(path string) OwnedFile {
 	return OwnedFile{Path: path, Owner: User, Group: User, Mode: 0o700}
 }
 
-// LogIn is the wal-dir of a member whose log is to be in a directory of its own: one in
-// there, empty where there is none. Before its first record etcd makes another beside
-// its wal-dir, deletes that with all that is in it, and puts the other in its place. A
-// mount point does not bear that, nor does what was set aside.
+// LogIn returns the wal-dir for a member whose WAL has a dedicated directory: a subdirectory
+// of it, or "" if directory is empty. Before its first record, etcd creates a temporary
+// directory next to wal-dir, deletes wal-dir with all its contents, and renames the temporary
+// directory into place. That fails on a mount point, and would delete data that was set aside.
 func LogIn(directory string) string {
 	if directory == "" {
 		return ""

@@ -17,8 +17,8 @@ import (
 
 // The two values of initial-cluster-state.
 const (
-	StateNew      = "new"      // the member founds a cluster together with the others in initial-cluster
-	StateExisting = "existing" // the member joins one that is there
+	StateNew      = "new"      // the member bootstraps a cluster with the others in initial-cluster
+	StateExisting = "existing" // the member joins an existing cluster
 )
 
 // A Peer is one entry of initial-cluster. A member with several peer URLs has
@@ -28,23 +28,23 @@ type Peer struct {
 	URL  string
 }
 
-// Member is one member's etcd.conf. A zero field stands for a key that is not
-// in the file, so that etcd's own default holds.
+// Member is one member's etcd.conf. A zero field means that the key is not in the file, so
+// etcd's default applies.
 type Member struct {
 	Name    string
 	DataDir string
-	WALDir  string // only where the log has a disk of its own
+	WALDir  string // set only if the WAL has a dedicated disk
 	Token   string // initial-cluster-token
 	State   string // StateNew or StateExisting
-	Initial []Peer // initial-cluster, which counts only while the data directory is empty
+	Initial []Peer // initial-cluster; used only while the data directory is empty
 
-	PeerURL   string // initial-advertise-peer-urls; several, with commas, in some hand-written files
+	PeerURL   string // initial-advertise-peer-urls; a comma-separated list in some hand-written files
 	ClientURL string // advertise-client-urls, likewise
 
-	// Where etcd listens, when that does not follow from the URLs above.
-	// Otherwise it listens on PeerURL, and on ClientURL and the loopback
-	// address; on all addresses where a URL names its host, as etcd listens on
-	// addresses only.
+	// ListenPeer and ListenClient are the listen URLs, if they do not follow from the URLs
+	// above. By default etcd listens for peers on PeerURL, and for clients on ClientURL and
+	// the loopback address. If a URL has a host name, it listens on all addresses, because
+	// etcd binds only to IP addresses.
 	ListenPeer   []string
 	ListenClient []string
 
@@ -55,8 +55,8 @@ type Member struct {
 	CompactionMode      string // auto-compaction-mode: periodic or revision
 	CompactionRetention string // auto-compaction-retention: "24h" or a number of revisions
 
-	// Files for TLS towards clients, and towards peers as well unless PeerTLS
-	// says otherwise. Without CertFile there is no TLS towards clients.
+	// CAFile, CertFile and KeyFile are the TLS files for client connections, and also for peer
+	// connections unless PeerTLS is set. Without CertFile, client connections do not use TLS.
 	CAFile   string
 	CertFile string
 	KeyFile  string
@@ -66,17 +66,17 @@ type Member struct {
 	Other []Setting
 }
 
-// TLSFiles are the certificates of one side of etcd where they differ from the
-// other's. The zero value means no TLS.
+// TLSFiles are the TLS files for peer or client connections, if the two differ. The zero value
+// means no TLS.
 type TLSFiles struct {
 	CAFile   string
 	CertFile string
 	KeyFile  string
 }
 
-// A Setting is a key of etcd.conf that this package has no name for.
+// A Setting is a key of etcd.conf for which Member has no field.
 type Setting struct {
-	Section string // "client-transport-security", "peer-transport-security" or "" for the top
+	Section string // "client-transport-security", "peer-transport-security" or "" for the top level
 	Key     string
 	Value   string // as YAML
 }
@@ -105,16 +105,15 @@ const (
 	keyCA             = "trusted-ca-file"
 )
 
-// keyOrder is the order in which Pigsty writes the keys. A missing one is
-// added behind those before it.
+// keyOrder is the order in which Pigsty writes the keys. A missing key is inserted after those
+// that precede it here.
 var keyOrder = []string{
 	keyName, keyDataDir, keyWALDir, keyToken, keyState, keyInitial, keyPeerURL, keyListenPeer,
 	keyListenClient, keyClientURL, keyElection, keyHeartbeat, keyQuota, keyCompactionMode, keyRetention,
 }
 
-// Render gives the file in the form Pigsty writes: its keys in its order, with
-// its quoting, initial-cluster sorted by URL. Check says whether etcd would
-// take it.
+// Render returns the file in Pigsty's format, with the same key order and quoting, and
+// initial-cluster sorted by URL. Check reports whether etcd would accept it.
 func (m Member) Render() []byte {
 	var b strings.Builder
 	b.WriteString(`# One member of an etcd cluster. Written by etcdrill, in Pigsty's form.
@@ -197,7 +196,7 @@ func (m Member) renderTLS(b *strings.Builder, section, comment string, f TLSFile
 	}
 }
 
-// lines writes a setting, every line with the given indent.
+// lines formats a setting, with the given indent on every line.
 func (s Setting) lines(indent string) string {
 	value := strings.TrimRight(s.Value, "\n")
 	key := quoted(s.Key, 0, false)
@@ -221,7 +220,7 @@ func (s Setting) lines(indent string) string {
 	return b.String()
 }
 
-// formatInitial writes initial-cluster, sorted by URL.
+// formatInitial formats initial-cluster, sorted by URL.
 func formatInitial(peers []Peer) string {
 	sorted := slices.Clone(peers)
 	slices.SortStableFunc(sorted, func(a, b Peer) int { return cmp.Or(cmp.Compare(a.URL, b.URL), cmp.Compare(a.Name, b.Name)) })
@@ -245,8 +244,7 @@ func parseInitial(s string) ([]Peer, error) {
 	return peers, nil
 }
 
-// samePeers compares two values of initial-cluster, in which order means
-// nothing.
+// samePeers compares two values of initial-cluster, ignoring order.
 func samePeers(a, b []Peer) bool { return formatInitial(a) == formatInitial(b) }
 
 func orElse(given, derived []string) []string {
@@ -264,8 +262,8 @@ func derivedListenPeer(advertised string) []string {
 	return listen
 }
 
-// derivedListenClient adds the loopback address, so that etcdctl on the host
-// itself always finds its member.
+// derivedListenClient adds the loopback address, so that etcdctl on the same host can always
+// reach the member.
 func derivedListenClient(advertised string) []string {
 	var listen []string
 	for _, u := range splitList(advertised) {
@@ -277,7 +275,7 @@ func derivedListenClient(advertised string) []string {
 			continue
 		}
 		if ip, err := netip.ParseAddr(parsed.Hostname()); err == nil && ip.IsUnspecified() && ip.Is4() {
-			continue // 0.0.0.0 has the loopback address in it
+			continue // 0.0.0.0 includes the loopback address
 		}
 		listen = appendNew(listen, parsed.Scheme+"://"+net.JoinHostPort("127.0.0.1", parsed.Port()))
 	}
@@ -291,7 +289,7 @@ func appendNew(list []string, s string) []string {
 	return append(list, s)
 }
 
-// bindable gives the URL to listen on for an advertised one.
+// bindable returns the listen URL for an advertised URL.
 func bindable(advertised string) string {
 	u, err := url.Parse(advertised)
 	if err != nil || u.Port() == "" {
@@ -303,7 +301,7 @@ func bindable(advertised string) string {
 	return u.Scheme + "://" + net.JoinHostPort("0.0.0.0", u.Port())
 }
 
-// formatBytes gives a size in the largest binary unit that divides it.
+// formatBytes formats a size in the largest binary unit that divides it.
 func formatBytes(n int64) string {
 	units := []string{"bytes", "KiB", "MiB", "GiB", "TiB"}
 	i := 0
@@ -314,12 +312,12 @@ func formatBytes(n int64) string {
 	return fmt.Sprintf("%d %s", n, units[i])
 }
 
-// envStyle matches a line of the configuration that some Linux packages keep
-// under the name etcd.conf.
+// envStyle matches a line of the environment file that some Linux packages install as
+// etcd.conf.
 var envStyle = regexp.MustCompile(`(?m)^\s*(export\s+)?ETCD_[A-Z_]+=`)
 
-// ParseMember reads an etcd.conf: Pigsty's of any version, one written by
-// hand, or Render's. Keys that Member has no field for are kept in Other.
+// ParseMember parses an etcd.conf that was written by any version of Pigsty, by hand, or by
+// Render. Keys that Member has no field for are kept in Other.
 func ParseMember(content []byte) (Member, error) {
 	m, err := parseMember(content)
 	if err != nil {
@@ -378,7 +376,7 @@ func parseMember(content []byte) (Member, error) {
 	return m, nil
 }
 
-// A reader reads values until the first that cannot be read.
+// A reader reads values from a document and keeps the first error.
 type reader struct {
 	d   *document
 	err error
@@ -408,7 +406,7 @@ func (d *document) others() ([]Setting, error) {
 			if slices.Contains(known, key.Value) {
 				continue
 			}
-			// Anchors are resolved, since the value is to stand alone.
+			// Resolve anchors, because the value is stored without the rest of the document.
 			var v any
 			if err := value.Decode(&v); err != nil {
 				return fmt.Errorf("line %d: %s: %w", key.Line, key.Value, err)
@@ -440,7 +438,7 @@ func (d *document) others() ([]Setting, error) {
 	return others, nil
 }
 
-// check refuses what initial-cluster cannot hold.
+// check rejects a peer that is not valid in initial-cluster.
 func (p Peer) check() error {
 	if !memberName.MatchString(p.Name) {
 		return fmt.Errorf("%s: the member at %s has no name, or one that is not valid in this list: %q", keyInitial, p.URL, p.Name)
@@ -453,7 +451,7 @@ func (p Peer) check() error {
 
 var memberName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
 
-// Check says, all at once, what etcd would refuse in a file to be written.
+// Check returns all errors for which etcd would reject the rendered file.
 func (m Member) Check() error {
 	var faults []error
 	fault := func(format string, args ...any) { faults = append(faults, fmt.Errorf(format, args...)) }

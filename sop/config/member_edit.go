@@ -7,8 +7,8 @@ import (
 	"strconv"
 )
 
-// MemberEdit names the values to change in an etcd.conf; nil leaves a key
-// alone.
+// MemberEdit specifies the values to change in an etcd.conf. A nil field leaves its key
+// unchanged.
 type MemberEdit struct {
 	Token               *string
 	State               *string // StateNew or StateExisting
@@ -20,10 +20,9 @@ type MemberEdit struct {
 	CompactionRetention *string
 }
 
-// EditMember gives an etcd.conf with the named values changed and every other
-// byte as it was. A key that is missing is added where Pigsty has it. Values
-// that are so already leave the file as it is; of initial-cluster the order
-// means nothing.
+// EditMember returns an etcd.conf with the specified values changed and every other byte
+// preserved. A missing key is inserted where Pigsty writes it. Values that already match leave
+// the file unchanged, and the order within initial-cluster is ignored.
 func EditMember(content []byte, e MemberEdit) ([]byte, error) {
 	edited, err := e.apply(content)
 	if err != nil {
@@ -74,7 +73,7 @@ func (e MemberEdit) apply(content []byte) ([]byte, error) {
 	return content, err
 }
 
-// check refuses values that would leave a file etcd does not start with.
+// check rejects values with which etcd would not start.
 func (e MemberEdit) check() error {
 	if e.Token != nil && *e.Token == "" {
 		return fmt.Errorf("%s must not be empty", keyToken)

@@ -10,14 +10,14 @@ import (
 	"strings"
 )
 
-// The variables of etcd are its options in capitals; certificates stand under
-// names of their own.
+// variable returns etcd's environment variable for an option: its name in upper case, with the
+// prefix ETCD_. The variables for certificates have their own names.
 func variable(key string) string {
 	return "ETCD_" + strings.ToUpper(strings.ReplaceAll(key, "-", "_"))
 }
 
-// settingOf is the option that a variable of etcd stands for; false for any other
-// variable.
+// settingOf returns the option for one of etcd's environment variables. It reports false for
+// any other variable.
 func settingOf(variable string) (key string, is bool) {
 	rest, is := strings.CutPrefix(variable, "ETCD_")
 	return strings.ToLower(strings.ReplaceAll(rest, "_", "-")), is
@@ -37,8 +37,8 @@ func ParseConf(form Form, content []byte) (Member, error) {
 	return m, nil
 }
 
-// parseEnv reads a file of variables. What it does not set is as the unit or
-// etcd itself has it.
+// parseEnv parses an environment file. Settings that the file lacks come from the unit or from
+// etcd's defaults.
 func parseEnv(content []byte) (Member, error) {
 	var m Member
 	var peer TLSFiles
@@ -95,7 +95,7 @@ func parseEnv(content []byte) (Member, error) {
 	return m, nil
 }
 
-// RenderConf gives a member's configuration in either form.
+// RenderConf returns a member's configuration in either form.
 func (m Member) RenderConf(form Form) []byte {
 	if form != Env {
 		return m.Render()
@@ -151,13 +151,13 @@ func (m Member) RenderConf(form Form) []byte {
 	return b.Bytes()
 }
 
-// envValue writes a value between double quotes as systemd reads it.
+// envValue escapes a value for use between double quotes in a systemd environment file.
 func envValue(v string) string {
 	return strings.NewReplacer(`\`, `\\`, `"`, `\"`, "`", "\\`", "$", `\$`).Replace(v)
 }
 
-// EditConf edits a member's configuration in either form; see EditMember. Of
-// variables only the members and the state are edited.
+// EditConf edits a member's configuration in either form; see EditMember. In an environment
+// file, only the member list and the cluster state can be edited.
 func EditConf(form Form, content []byte, e MemberEdit) ([]byte, error) {
 	if form != Env {
 		return EditMember(content, e)
@@ -200,7 +200,7 @@ func (e MemberEdit) applyEnv(content []byte) ([]byte, error) {
 	return content, nil
 }
 
-// setVariable replaces the value of a variable, quotes kept, or adds a line.
+// setVariable replaces the value of a variable and keeps its quotes, or appends a line.
 func setVariable(content []byte, name, value string) ([]byte, error) {
 	var at assignment
 	for _, a := range assignments(content) {
