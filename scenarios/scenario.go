@@ -18,12 +18,12 @@ import (
 // A Scenario is one test of a suite: a procedure on a cluster, the faults and their
 // triggers, the expected ending, and extra checks.
 type Scenario struct {
-	Name   string   // lower case, words joined by hyphens
+	Name   string   // lower-case words joined by hyphens
 	Suites []string // any names; Suites returns those of the built-in scenarios
 	Tier   Tier     // the smallest tier that includes it; empty for none
 	Start  Start
-	// Procedure is what the operator types. LEADER, FOLLOWER, CLUSTERID,
-	// CONSENT and DIR/ stand for what they are at that moment.
+	// Procedure is the etcdrill command line. LEADER, FOLLOWER, CLUSTERID, CONSENT and DIR/
+	// are placeholders that are resolved when the command runs.
 	//
 	// "script LINE" runs a shell command in place of a procedure, in Dir on the lab's admin
 	// host. Its faults are bound to events of the cluster or to its output; see ParseFaults.
@@ -31,30 +31,31 @@ type Scenario struct {
 	Strikes     []Strike
 	Ending      Ending
 	Inspections []Inspection
-	// Quiet has no clients write meanwhile: where every byte is watched, or
-	// where there is no cluster.
+	// Quiet runs the scenario without client load. It is for scenarios that check that no byte
+	// changes, or that have no cluster.
 	Quiet bool
-	// Patience is how long its operators wait for a leader, where a strike sees to
-	// it that there is none to come; as long as anybody's when 0.
+	// Patience is how long etcdrill waits for a leader, for scenarios in which a fault
+	// prevents an election. Zero means the default timeout.
 	Patience time.Duration
-	// Swarm are the IDs of the steps at which more strikes fall, which the seed draws.
+	// Swarm lists the IDs of the steps at which additional faults are injected. The faults are
+	// chosen at random from the seed.
 	Swarm []string
-	// Sweep plays it once for each kill point as well.
+	// Sweep also runs the scenario once for each kill point.
 	Sweep *Sweep
-	// Pending says what is missing, for a row that cannot be played yet.
+	// Pending says what is missing for a scenario that cannot run yet.
 	Pending string
-	// Mutant is the way in which the operators of this scenario are wrong on
-	// purpose; empty is not at all.
+	// Mutant names a deliberate bug that is enabled in this scenario's etcdrill processes. It
+	// is empty for none.
 	Mutant string
 
-	// Free takes it that a strike never comes to pass, or never bites: it was
-	// drawn by lot.
+	// Free allows a fault to never be triggered or to have no effect. It is set when the
+	// faults were chosen at random.
 	Free bool
 
 	// Dir is the working directory of shell commands: that of the scenario's file.
 	Dir string
 
-	like map[string]string // what has to be left
+	like map[string]string // the expected final state, for a sweep
 
 	file        string        // that it was read from; empty if it is written in Go
 	description string        // by the file's author
@@ -75,7 +76,8 @@ type Scenario struct {
 // nightly, and soak until it is stopped.
 type Tier string
 
-// The tiers, each with all of those before it.
+// The tiers. Each tier up to Nightly includes those before it. Soak selects only the random
+// walk.
 const (
 	Smoke   Tier = "smoke"
 	PR      Tier = "pr"
@@ -83,33 +85,33 @@ const (
 	Soak    Tier = "soak"
 )
 
-// theWalk is the name of the scenario that does not end by itself.
+// theWalk is the name of the random walk, the scenario that runs until it is stopped.
 const theWalk = "walk"
 
-// Tiers are all tiers, the smallest first.
+// Tiers returns all tiers, the smallest first.
 func Tiers() []Tier { return []Tier{Smoke, PR, Nightly, Soak} }
 
-// Suites are the names of all suites.
+// Suites returns the names of all built-in suites.
 func Suites() []string {
 	return []string{"safeguard", "learner", "reload", "removal", "migration", "operator", "network", "disk", "trust", "maintenance", "recovery", "diagnosis", "upgrade", "soak"}
 }
 
-// Start is the cluster that a scenario begins with.
+// Start describes the cluster that a scenario begins with.
 type Start struct {
-	Hosts  int      // of the inventory: members once it is created; 3 when 0
-	Spares int      // hosts of the lab beside them, of the addresses that follow
-	Infra  bool     // one host more in group infra
-	Stale  int      // clients there that know the members of the start alone; with Infra
-	Hold   bool     // those clients hold a lease and a watch as well
-	Vars   string   // lines of the group's vars, "key: value", one a line
-	Blank  bool     // no cluster is created
-	Disks  bool     // of disks that can be hurt, where the machine can have them
-	Points bool     // of an etcd that can be told to crash at its gofail points
-	Waste  int      // mebibytes of every database that are not in use; made before clients write, whose past it would take from those who judge
-	Etcd   string   // version that the hosts have; empty is the one that is linked in
-	Users  bool     // all who use the cluster can log in, though it asks nobody yet
-	Deputy bool     // operators log in as one who has root's role, and not as root; with Users, once enableAuth has made that role
-	Before []string // commands of operators before the procedure, none of which is hurt
+	Hosts  int      // hosts in the inventory, which become the initial members; 0 means 3
+	Spares int      // additional lab hosts, with the addresses that follow
+	Infra  bool     // add one host in group infra
+	Stale  int      // clients on the infra host that know only the initial members; needs Infra
+	Hold   bool     // those clients also hold a lease and a watch
+	Vars   string   // the group's vars, one "key: value" per line
+	Blank  bool     // do not create a cluster
+	Disks  bool     // use disks with fault injection, if the machine supports them
+	Points bool     // use an etcd that can be crashed at its gofail failpoints
+	Waste  int      // MiB of unused space in each backend; created before the load, because it compacts history that the checkers need
+	Etcd   string   // etcd version on the hosts; empty for the linked-in version
+	Users  bool     // all clients have credentials, but authentication is not enabled yet
+	Deputy bool     // etcdrill logs in as another user with the root role; needs Users, and enableAuth to create that role
+	Before []string // commands that run before the procedure, without faults
 
 	// Inventory makes the cluster a twin of a user's; see TwinInventory. Hosts, Spares,
 	// Infra and Vars then do not apply. It is nil for the built-in inventory.
@@ -121,7 +123,7 @@ type Start struct {
 	Snapshot   string // absolute path of a snapshot that the cluster is restored from
 }
 
-// versions are the versions of etcd that a scenario is about.
+// versions returns the etcd versions that a scenario uses.
 func (s Scenario) versions() []string {
 	if s.Start.Etcd == "" {
 		return nil
@@ -139,71 +141,71 @@ func (s Scenario) versions() []string {
 
 // A Strike is a fault and its trigger.
 type Strike struct {
-	At    At // zero: before the procedure begins
+	At    At // zero means before the procedure begins
 	Fault fault.Fault
-	// Until is when it is healed: zero when the operator has ended.
+	// Until is when the fault is removed. Zero means when the etcdrill process has exited.
 	Until At
-	// For heals it after a while, if nothing does before; the operator goes on
-	// meanwhile.
+	// For removes the fault after this duration, unless it is removed earlier. The procedure
+	// continues in the meantime.
 	For time.Duration
-	// Stays leaves it to the ending's commands to live with it.
+	// Stays keeps the fault active while the commands of the Ending run.
 	Stays bool
-	// Perhaps takes it that its moment never comes: it only makes an end sooner.
+	// Perhaps allows the trigger to never fire, as for a fault that only ends the run sooner.
 	Perhaps bool
 }
 
-// An Ending is how a scenario has to end.
+// An Ending is the expected outcome of a scenario.
 type Ending struct {
-	// Killed says that the operator dies of a strike.
+	// Killed means that a fault must kill the etcdrill process.
 	Killed bool
-	// MayDie says that it may.
+	// MayDie means that a fault may kill the etcdrill process.
 	MayDie bool
-	// Statuses are the exit statuses that are taken; nil is 0 alone.
+	// Statuses are the accepted exit statuses. Nil accepts only 0.
 	Statuses []int
-	Says     string // to be found in what the operator says
-	// Untouched wants every byte of every host as it was.
+	Says     string // text that etcdrill's output must contain
+	// Untouched requires that no byte changes on any host.
 	Untouched bool
-	// Then are commands that must succeed afterwards, once what does not stay
-	// is healed. AGAIN is the procedure itself, ELSEWHERE before a command has
-	// it typed on another admin host, which has no journal.
+	// Then lists commands that must succeed afterwards, once all faults without Stays are
+	// removed. AGAIN repeats the procedure. The prefix ELSEWHERE runs a command on another
+	// admin host, which has no journal.
 	Then []string
 
 	rerun     bool           // unless the command succeeds, it runs again once the faults are removed
 	diagnosis *diagnosisTest // the last command is status, and its advice is followed
 }
 
-// completes: the procedure is done, in spite of it all.
+// completes expects the procedure to succeed despite the faults.
 func completes() Ending { return Ending{} }
 
-// refuses: a safeguard refuses before anything is changed, and every byte of
-// every host is as it was.
+// refuses expects a safeguard to refuse before any change. No byte may change on any host.
 func refuses(safeguard string) Ending {
 	return Ending{Statuses: []int{3}, Says: "refused by safeguard " + safeguard, Untouched: true}
 }
 
-// refusesOnceRead: as refuses, where what was read went by way of etcd's log, as
-// who its users are does. Bytes change on members; who looks after the end says
-// what did not.
+// refusesOnceRead is like refuses, for a procedure whose reads go through the raft log, as
+// reading etcd's users does. Such reads change bytes on the members, so the scenario's
+// Inspections must check what stayed unchanged.
 func refusesOnceRead(safeguard string) Ending {
 	e := refuses(safeguard)
 	e.Untouched = false
 	return e
 }
 
-// resumes: the operator dies, and the same command, typed again, is done.
+// resumes expects the etcdrill process to be killed, and a second run of the same command to
+// succeed.
 func resumes() Ending { return Ending{Killed: true, Then: []string{sameAgain}} }
 
-// stops: the procedure stops after a change, and says so; then these commands
-// succeed.
+// stops expects the procedure to stop after a change and to print says. The given commands
+// must then succeed.
 func stops(says string, then ...string) Ending {
 	return Ending{Statuses: []int{1, 4, 130}, Says: says, Then: then}
 }
 
-// survives: the procedure is done, or stops after a change; then these commands
-// succeed. Who refuses before his first change has survived nothing.
+// survives expects the procedure to succeed or to stop after a change. The given commands must
+// then succeed. A refusal before the first change is not accepted.
 func survives(then ...string) Ending { return Ending{Statuses: []int{0, 1, 4, 130}, Then: then} }
 
-// midway says that the procedure may end before its goal, with something changed.
+// midway reports whether the procedure may end after a change but before its goal.
 func (e Ending) midway() bool {
 	return e.Killed || e.MayDie || slices.ContainsFunc(e.Statuses, func(status int) bool { return status != 0 && status != 3 })
 }
@@ -216,7 +218,7 @@ const (
 	inShell   = "SHELL " // before a shell command in Start.Before or Ending.Then
 )
 
-// String is the ending in words.
+// String describes the ending in words.
 func (e Ending) String() string {
 	var s string
 	switch {
@@ -247,7 +249,7 @@ func (e Ending) String() string {
 	return s
 }
 
-// inWords tells commands that follow a scenario's own as people read them.
+// inWords replaces the keywords in a scenario's follow-up commands with readable text.
 func inWords(then string) string {
 	return strings.NewReplacer(sameAgain, "the same command again", elsewhere, "from another admin host ", inShell, "").Replace(then)
 }
@@ -305,7 +307,7 @@ func (s Scenario) Check() error {
 			bad("%s: failpoints need Start.Points", k.Fault)
 		}
 		for _, at := range []At{k.At, k.Until} {
-			if at.Step == "" || s.like != nil { // of a sweep: it was come by
+			if at.Step == "" || s.like != nil { // a sweep's kill point is known to be reached
 				continue
 			}
 			if err := procedure.checkMoment(at); err != nil {
@@ -327,7 +329,7 @@ func commandWords(line string) []string {
 	return strings.Fields(line)
 }
 
-// typed checks a command line of a scenario as an operator's is.
+// typed validates a scenario's command line with etcdrill's own parser.
 func typed(line string) error {
 	words := commandWords(line)
 	if isScript(words) {

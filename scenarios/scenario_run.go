@@ -24,15 +24,16 @@ import (
 
 // A PlaySpec says where scenarios run.
 type PlaySpec struct {
-	Executable string // the etcdrill binary: operators, lab and members
-	Root       string // directory of labs, absolute
-	Out        string // directory that .etcdrill/runs is made in, absolute
-	Seed       int64  // of this playing; each scenario has one of its own from it
-	// Lean removes the history of a scenario that passed: there are many.
+	Executable string // the etcdrill binary, which runs the commands, the lab and the members
+	Root       string // absolute path of the directory for labs
+	Out        string // absolute path of the directory in which .etcdrill/runs is created
+	Seed       int64  // seed of the run; each scenario derives its own from it
+	// Lean removes the history of a scenario that passed, to save space.
 	Lean bool
-	// Cache keeps etcd binaries of other versions; see Etcds.
+	// Cache is the directory for etcd binaries of other versions; see Etcds.
 	Cache string
-	// Stand is the lab of machines to play on; nil is an embedded lab for each.
+	// Stand is the container lab to run on. If it is nil, each scenario gets its own embedded
+	// lab.
 	Stand *Stand
 	// Loopback makes each embedded lab one without namespaces; see embedded.Spec.
 	Loopback bool
@@ -41,7 +42,7 @@ type PlaySpec struct {
 	userPath string    // PATH of the user's shell commands; empty is the system's
 }
 
-// labFlag is what a command needs to play on the same kind of lab.
+// labFlag returns the flag that makes a command run on the same kind of lab.
 func (spec PlaySpec) labFlag() string {
 	if spec.Stand != nil {
 		return " -lab=container"
@@ -55,44 +56,43 @@ func (spec PlaySpec) labFlag() string {
 // A Result is the result of one scenario.
 type Result struct {
 	Scenario Scenario
-	Seed     int64 // of the PlaySpec
+	Seed     int64 // the seed of the PlaySpec
 	Verdict  Verdict
 	Reasons  []string
 	Strikes  []Struck
 	Seconds  float64
-	Dir      string // what was kept
+	Dir      string // directory of the saved results
 	Summary  Summary
-	Points   []Moment          // that the procedure came by
-	Remains  map[string]string // of a sweep: what was left
+	Points   []Moment          // the points that the procedure reached
+	Remains  map[string]string // the final state, for a sweep
 
-	lab string // the option that names the kind of lab, with a blank before it
+	lab string // the flag that selects the kind of lab, with a leading space
 }
 
 // Struck is the result of one Strike of a scenario.
 type Struck struct {
-	Procedure string  // its verb
-	Step      string  // that it struck at, or was to
-	Fault     string  // kind
-	Role      string  // whom
-	Verdict   Verdict // of the scenario; skipped for one that never struck
-	Detail    string  // in words, with the hosts and when it struck and was healed
+	Procedure string  // the procedure's name
+	Step      string  // the step at which the fault was to be injected
+	Fault     string  // the kind of fault
+	Role      string  // the roles that the fault targets
+	Verdict   Verdict // the scenario's verdict; Skipped if the fault never took effect
+	Detail    string  // a description, with the hosts and the times of injection and removal
 	Band      fault.Band
 }
 
-// seedOf gives each scenario of a playing a seed of its own, the same each time.
+// seedOf derives a scenario's own seed from the seed of the run. It is deterministic.
 func seedOf(base int64, name string) int64 {
 	h := fnv.New64a()
 	fmt.Fprintf(h, "%d %s", base, name)
 	return int64(h.Sum64() >> 1)
 }
 
-// quietBeforeScenario is how long the load runs alone before each command of a
-// scenario: long enough for it to run at all.
+// quietBeforeScenario is how long the load runs alone before each command of a scenario. It is
+// just long enough for the load to start.
 const quietBeforeScenario = 200 * time.Millisecond
 
-// loadOfScenario is what the clients of a scenario do: all that etcd can be
-// asked for, so that every checker has something to judge, and no faster than
-// this, since several scenarios are played at once.
+// loadOfScenario returns the workload of a scenario. It uses every kind of request, so that
+// every checker has input. Its rate is limited because several scenarios run in parallel.
 func loadOfScenario() workload.Profile {
 	p := workload.Everything()
 	p.Clients, p.SharedKeys, p.Watchers, p.LeaseClients = 3, 2, 1, 1
@@ -162,15 +162,15 @@ func Play(ctx context.Context, sc Scenario, spec PlaySpec) Result {
 	}
 	r.Strikes, r.Points, r.Remains = p.struck(r.Verdict), p.points(), p.remains
 	if r.Verdict == Pass && spec.Lean {
-		_ = os.Remove(filepath.Join(sum.Dir, historyFile)) // it costs space alone
-		_ = os.Remove(filepath.Join(sum.Dir, runFile))     // nobody can judge it again without
+		_ = os.Remove(filepath.Join(sum.Dir, historyFile)) // a failure only wastes space
+		_ = os.Remove(filepath.Join(sum.Dir, runFile))     // useless without the history
 		_ = os.RemoveAll(filepath.Join(sum.Dir, "kept"))
 	}
 	r.Seconds = seconds(time.Since(began))
 	return r
 }
 
-// unknown is what a scenario cannot tell there.
+// unknown lists what a scenario does not test on this kind of lab.
 func (spec PlaySpec) unknown(sc Scenario) []string {
 	named := strings.Join(sc.versions(), ", ")
 	if spec.Stand != nil {
@@ -179,20 +179,20 @@ func (spec PlaySpec) unknown(sc Scenario) []string {
 	return []string{"Patroni and vip-manager: the embedded lab does not run them", "etcd versions other than " + cmp.Or(named, machine.EmbeddedVersion())}
 }
 
-// A player plays one scenario.
+// A player runs one scenario.
 type player struct {
 	sc       Scenario
 	seed     int64
 	twin     *twin // the lab's inventory and data
 	striker  *striker
 	userPath string
-	skipped  bool // the lab cannot suffer a strike
+	skipped  bool // the lab does not support one of the faults
 	remains  map[string]string
 
 	handOver *handOver // takes the place of all but the set-up; nil for a scenario
 }
 
-// The hosts of scenarios.
+// The addresses of the built-in inventory.
 const (
 	infraOfScenario = "10.10.10.9"
 	firstOfScenario = 10
@@ -200,10 +200,10 @@ const (
 
 func hostOfScenario(i int) string { return fmt.Sprintf("10.10.10.%d", firstOfScenario+i) }
 
-// hosts are how many the inventory of a start has.
+// hosts returns the number of hosts in the built-in inventory.
 func (s Start) hosts() int { return cmp.Or(s.Hosts, 3) }
 
-// inventory gives the inventory of a start, and the spares beside it.
+// inventory returns the built-in inventory for s, and the spare hosts.
 func (s Start) inventory() ([]byte, []string) {
 	n := s.hosts()
 	var b strings.Builder
@@ -225,7 +225,7 @@ func (s Start) inventory() ([]byte, []string) {
 	return []byte(b.String()), spares
 }
 
-// rows are the commands of the scenario, in turn.
+// rows returns the commands of the scenario, in order.
 func (p *player) rows(ctx context.Context, s *stage) ([]row, error) {
 	sc := p.sc
 	s.profile = loadOfScenario()
@@ -248,7 +248,7 @@ func (p *player) rows(ctx context.Context, s *stage) ([]row, error) {
 	procedure := procedureOf(sc.Procedure)
 	p.striker.watches = procedure.invariants
 	loaded := !sc.Quiet && !sc.Ending.Untouched && !sc.Start.Blank
-	audited := s.rig.Lab != nil // machines take long to tell
+	audited := s.rig.Lab != nil // auditing is too slow on the container lab
 	// With a snapshot, all members copy the data on one disk, so gaps have no built-in limit.
 	available := p.twin.data == nil
 	rows := p.setupRows()
@@ -268,7 +268,7 @@ func (p *player) rows(ctx context.Context, s *stage) ([]row, error) {
 		moments: p.striker.moment, goals: goals,
 		begin: func(ctx context.Context, args []string) (err error) {
 			typedArgs = args
-			if t := subjectOf(args); t != "" { // LEADER has a name by now
+			if t := subjectOf(args); t != "" { // LEADER has been resolved by now
 				p.striker.about(t)
 			}
 			if err := p.striker.begin(ctx); err != nil {
@@ -301,7 +301,7 @@ func (p *player) rows(ctx context.Context, s *stage) ([]row, error) {
 		away := strings.HasPrefix(c, elsewhere)
 		c = strings.TrimPrefix(c, elsewhere)
 		r := row{command: c, name: name, loaded: loaded, available: available, audited: audited, goals: goals}
-		if c == sameAgain { // to the letter: the leader may be another one by now
+		if c == sameAgain { // reuse the resolved arguments: the leader may have changed
 			r.command, r.say = "", func() []string { return typedArgs }
 			r = p.watched(s, r)
 		}
@@ -386,7 +386,7 @@ func (p *player) removeFaults(ctx context.Context, s *stage) error {
 	return p.striker.broken()
 }
 
-// waste has every database hold what is not in use.
+// waste creates unused space in every member's backend.
 func (p *player) waste(ctx context.Context, s *stage, _ Outcome) error {
 	h, err := fault.Waste(p.sc.Start.Waste).Plan(ctx, p.striker.ground)
 	if err == nil {
@@ -398,8 +398,7 @@ func (p *player) waste(ctx context.Context, s *stage, _ Outcome) error {
 	return nil
 }
 
-// watched holds an operator who goes on with the procedure to the same order as the one
-// who began it.
+// watched applies the invariants of the first run to a run that resumes the procedure.
 func (p *player) watched(s *stage, r row) row {
 	r.begin = func(ctx context.Context, _ []string) error {
 		s.term = s.raftTerm(ctx)
@@ -410,8 +409,8 @@ func (p *player) watched(s *stage, r row) row {
 	return r
 }
 
-// away has a row's operator work on another admin host: with the inventory and
-// the keys as they are now, and with no journal.
+// away makes a row's command run on another admin host, which has the current inventory and
+// keys but no journal.
 func (p *player) away(s *stage, r row) row {
 	r.inventory = s.rig.elsewhere()
 	begin := r.begin
@@ -428,8 +427,8 @@ func (p *player) away(s *stage, r row) row {
 	return r
 }
 
-// rest is the end of a scenario: all is healed, the cluster comes to rest, and
-// is looked at.
+// rest ends a scenario. It removes all faults, waits for the cluster to recover, and runs the
+// checks.
 func (p *player) rest(ctx context.Context, s *stage, _ Outcome) error {
 	if err := p.striker.end(ctx, true); err != nil {
 		s.summary.blame(s.causeOf(ctx, Infra), "%v", err)
@@ -463,7 +462,7 @@ func (p *player) rest(ctx context.Context, s *stage, _ Outcome) error {
 		s.record(ctx, c.Name, c.Look(ctx, s))
 	}
 	if s.load == nil && s.history == nil && len(s.intended) > 0 {
-		// Nobody wrote; what the members say of each other is judged all the same.
+		// There was no load. Still check that the members agree on hashes and membership.
 		s.history = &workload.History{Header: workload.Header{Prefix: loadPrefix, Base: time.Now()}, Complete: true}
 		evidence, err := s.evidence(ctx)
 		if err != nil {
@@ -476,7 +475,8 @@ func (p *player) rest(ctx context.Context, s *stage, _ Outcome) error {
 	return nil
 }
 
-// ended judges the strikes, once all has been judged, while there is a lab.
+// ended evaluates the injected faults. It runs after all other checks, while the lab is still
+// up.
 func (p *player) ended(ctx context.Context, s *stage) {
 	if p.striker == nil || p.skipped {
 		return
@@ -495,7 +495,7 @@ func (p *player) ended(ctx context.Context, s *stage) {
 	_ = p.striker.close()
 }
 
-// struck tells what became of the strikes.
+// struck returns the result of each Strike.
 func (p *player) struck(v Verdict) []Struck {
 	if p.striker == nil {
 		return nil

@@ -7,13 +7,13 @@ import (
 	"path/filepath"
 )
 
-// elsewhere is the inventory of another admin host.
+// elsewhere returns the path of the inventory on the second admin host.
 func (r *Rig) elsewhere() string {
 	return filepath.Join(r.ground.Dir(), "elsewhere", filepath.Base(r.Inventory()))
 }
 
-// goElsewhere gives another admin host the inventory and the keys as they are
-// now, and nothing else.
+// goElsewhere gives the second admin host a copy of the current inventory and keys, and
+// nothing else.
 func (r *Rig) goElsewhere() error {
 	from, dir := filepath.Dir(r.Inventory()), filepath.Dir(r.elsewhere())
 	content, err := os.ReadFile(r.Inventory())
@@ -32,8 +32,8 @@ func (r *Rig) goElsewhere() error {
 	return os.CopyFS(filepath.Join(dir, "files"), os.DirFS(filepath.Join(from, "files")))
 }
 
-// comeBack brings the inventory back that another admin host edited, and the keys and
-// certificates that were made there.
+// comeBack copies the inventory back from the second admin host, along with the keys and
+// certificates that were created there.
 func (r *Rig) comeBack() error {
 	content, err := os.ReadFile(r.elsewhere())
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/command"
 )
 
-// Pick gives the scenarios that a pattern names: a tier, a suite, or a name in
-// which * stands for anything. Several are joined by commas.
+// Pick returns the scenarios that match a pattern: a tier, a suite, or a name in which * is a
+// wildcard. Several patterns are separated by commas.
 func Pick(all []Scenario, pattern string) ([]Scenario, error) {
 	var picked []Scenario
 	seen := map[string]bool{}
@@ -52,7 +52,7 @@ func unknownPattern(all []Scenario, pattern string) error {
 
 func (s Scenario) matches(p string) bool {
 	if tier := slices.Index(Tiers(), Tier(p)); tier >= 0 {
-		if Tier(p) == Soak { // the walk alone: it does not end by itself
+		if Tier(p) == Soak { // only the random walk, which runs until it is stopped
 			return s.Name == theWalk
 		}
 		return s.Tier != "" && slices.Index(Tiers(), s.Tier) <= tier
@@ -60,7 +60,7 @@ func (s Scenario) matches(p string) bool {
 	if slices.Contains(Suites(), p) || slices.Contains(s.Suites, p) {
 		return slices.Contains(s.Suites, p) && s.Tier != Soak
 	}
-	if s.Sweep != nil { // its points are known once it was played
+	if s.Sweep != nil { // its kill points are known only after it has run
 		p, _, _ = strings.Cut(p, ".")
 	}
 	ok, err := path.Match(p, s.Name)

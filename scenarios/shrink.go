@@ -11,8 +11,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// shrinkTries is how often a smaller row is played before it is taken not to
-// fail: what fails may not fail each time.
+// shrinkTries is how many times a reduced scenario runs before it counts as not failing. A
+// failure may be intermittent.
 const shrinkTries = 2
 
 // Shrink reduces a failed scenario for as long as it still fails for the same reason, by
@@ -46,9 +46,8 @@ func Shrink(ctx context.Context, r Result, spec SuiteSpec) Scenario {
 	})
 }
 
-// failsAs says whether a result has the first violation of another among its own. A
-// row that fails for another reason is another finding, and most of what is taken
-// away breaks something.
+// failsAs reports whether r contains the first violation of first. A scenario that fails for
+// another reason is a different finding, and most reductions cause some other failure.
 func (r Result) failsAs(first Result) bool {
 	for _, f := range first.Summary.Blamed {
 		if f.Verdict == Violation {
@@ -58,16 +57,16 @@ func (r Result) failsAs(first Result) bool {
 	return false
 }
 
-// kind is what of a finding is the same each time: the checker, and the first line of
-// the reason, without words that have a digit.
+// kind returns the part of a finding that is the same in every run: the checker, and the first
+// line of the reason without the words that contain a digit.
 func (f Finding) kind() string {
 	line, _, _ := strings.Cut(f.Reason, "\n")
 	words := slices.DeleteFunc(strings.Fields(line), func(w string) bool { return strings.ContainsAny(w, "0123456789") })
 	return f.Checker + ": " + strings.Join(words, " ")
 }
 
-// shrink takes away one part after another, as long as what is left fails, until
-// nothing can be taken away.
+// shrink removes one part of s at a time, as long as the remainder still fails. It returns
+// when no more parts can be removed.
 func shrink(s Scenario, fails func(Scenario) bool) Scenario {
 	for again := true; again; {
 		again = false
@@ -81,7 +80,7 @@ func shrink(s Scenario, fails func(Scenario) bool) Scenario {
 	return s
 }
 
-// smallerThan are the rows that have one part less, the largest parts first.
+// smallerThan returns the variants of s with one part removed, the largest parts first.
 func smallerThan(s Scenario) []Scenario {
 	var all []Scenario
 	without := func(f func(*Scenario)) {
@@ -104,7 +103,8 @@ func smallerThan(s Scenario) []Scenario {
 	for i := range s.Start.Before {
 		without(func(c *Scenario) { c.Start.Before = slices.Delete(c.Start.Before, i, i+1) })
 	}
-	// What an operator leaves who stopped midway is nothing to judge anybody by.
+	// Keep the last follow-up command if the procedure may stop midway. The checks are not
+	// meaningful on a half-finished state.
 	if n := len(s.Ending.Then); n > 1 || n == 1 && !s.Ending.midway() {
 		without(func(c *Scenario) { c.Ending.Then = c.Ending.Then[:n-1] })
 	}

@@ -15,8 +15,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// walk plays scenarios that are drawn from the seed, until it is told to stop, or
-// as many as were asked for were played, or for as long.
+// walk runs random scenarios generated from the seed, until it is interrupted or reaches
+// spec.Count or spec.Walk.
 func walk(ctx context.Context, spec SuiteSpec) (SuiteResult, error) {
 	began := time.Now()
 	res := SuiteResult{Seed: spec.Seed}
@@ -39,8 +39,8 @@ func walk(ctx context.Context, spec SuiteSpec) (SuiteResult, error) {
 	return res, batch.conclude(ctx, &res, began)
 }
 
-// draw makes the n-th scenario of a walk: two to four procedures one after the other on
-// one cluster, and a swarm that hurts one of them.
+// draw generates the n-th scenario of a random walk: two to four procedures in sequence on one
+// cluster, with random faults during one of them.
 func draw(seed int64, n int) Scenario {
 	random := rand.New(rand.NewPCG(uint64(seed), uint64(n)))
 	sc := Scenario{Name: fmt.Sprintf("walk-%d", n), Suites: []string{"soak"}, Tier: Soak, Start: Start{Spares: 5}}
@@ -63,15 +63,15 @@ func draw(seed int64, n int) Scenario {
 	return sc
 }
 
-// A stride is a procedure of a walk, and where it leaves the cluster.
+// A stride is one phase of a random walk: a procedure, and the state of the cluster after it.
 type stride struct {
 	command        string
-	steps          []string // at which it may be hurt
+	steps          []string // steps at which faults may be injected
 	needs          Start    // the etcd version and the waste that the walk must begin with
-	members, blank []string // hosts afterwards; those that never had etcd are blank
+	members, blank []string // hosts afterwards; blank hosts have never run etcd
 }
 
-// next are the procedures that can be done where another has left the cluster.
+// next returns the phases that can follow s.
 func (s stride) next(random *rand.Rand) []stride {
 	var all []stride
 	can := func(command string, members, blank []string, steps ...sop.StepID) {
@@ -81,7 +81,7 @@ func (s stride) next(random *rand.Rand) []stride {
 		can("addMember "+s.blank[0], append(slices.Clone(s.members), s.blank[0]), s.blank[1:], sop.StepAddLearner, sop.StepStart, sop.StepPromote, sop.StepRefreshClientEnv)
 	}
 	if len(s.members) < 3 {
-		return all // nothing may fail until there is a third
+		return all // no fault is tolerated until there is a third member
 	}
 	can("moveLeader", s.members, s.blank, sop.StepTransferLeader)
 	can("restart", s.members, s.blank, sop.StepRestart)
@@ -91,7 +91,7 @@ func (s stride) next(random *rand.Rand) []stride {
 	if len(s.blank) == 0 {
 		return all
 	}
-	// The others have an etcd that is too old then.
+	// After the upgrade, the etcd on the blank hosts is too old to use.
 	can("upgrade 3.7.3", s.members, nil, sop.StepInstallRelease, sop.StepTransferLeader, sop.StepRestart)
 	all[len(all)-1].needs.Etcd = "3.6.16"
 	if len(s.blank) > 2 {
@@ -104,7 +104,8 @@ func (s stride) next(random *rand.Rand) []stride {
 	return all
 }
 
-// drawnAs is the scenario of a walk that has a name, if it is one of a walk.
+// drawnAs returns the scenario of a random walk with the given name, and whether the name is
+// that of such a scenario.
 func drawnAs(name string, seed int64) (Scenario, bool) {
 	var n int
 	if _, err := fmt.Sscanf(name, "walk-%d", &n); err != nil {
@@ -114,18 +115,18 @@ func drawnAs(name string, seed int64) (Scenario, bool) {
 	return s, s.Name == name
 }
 
-// stepsOfMove are the steps of a migration at which a swarm strikes.
+// stepsOfMove returns the steps of a migration at which random faults are injected.
 func stepsOfMove() []string { return stepNames(moveStepsToStrike()) }
 
 func moveStepsToStrike() []sop.StepID {
 	return []sop.StepID{sop.StepAddLearner, sop.StepStart, sop.StepPromote, sop.StepRefreshClientEnv, sop.StepTransferLeader, sop.StepRemoveMember, sop.StepSetAsideData}
 }
 
-// anyFault is what an embedded lab suffers of those that swarms draw.
+// anyFault is the fault filter of the embedded lab, which supports every random fault.
 func anyFault(fault.Fault) bool { return true }
 
-// drawn is the scenario with the swarm that a seed draws for it, where it has one, of
-// the faults that its lab suffers.
+// drawn returns s with its Swarm, if it has one, replaced by random faults generated from the
+// seed. It uses only the faults that suffers accepts.
 func (s Scenario) drawn(seed int64, suffers func(fault.Fault) bool) Scenario {
 	steps := s.Swarm
 	if len(steps) == 0 {
@@ -135,8 +136,9 @@ func (s Scenario) drawn(seed int64, suffers func(fault.Fault) bool) Scenario {
 	return s.swarmed(rand.New(rand.NewPCG(uint64(seedOf(seed, s.Name)), 3)), steps, suffers)
 }
 
-// swarmed draws up to three strikes at any of these steps, with the operator among
-// the victims as often as not. Some may never strike: a step may not be needed.
+// swarmed adds up to three random faults at any of the given steps. In half of the cases it
+// also kills the etcdrill process. A fault may never be triggered, because its step may not be
+// needed.
 func (s Scenario) swarmed(random *rand.Rand, steps []string, suffers func(fault.Fault) bool) Scenario {
 	states := []func(sop.StepID) At{before, recorded, answered, after}
 	moment := func() At {
@@ -162,7 +164,7 @@ func (s Scenario) swarmed(random *rand.Rand, steps []string, suffers func(fault.
 	return s
 }
 
-// drawFault draws one of the faults that a cluster gets over by itself.
+// drawFault returns a random fault that a cluster recovers from by itself.
 func drawFault(random *rand.Rand) fault.Fault {
 	someone := []fault.Role{fault.Leader, fault.Follower}
 	who := func() fault.Role { return someone[random.IntN(len(someone))] }

@@ -10,8 +10,8 @@ import (
 	"github.com/etcdrill/etcdrill/lab/container/image"
 )
 
-// storyInventory is a small site of Pigsty's: etcd, and a PostgreSQL cluster
-// with a virtual IP that lives by it.
+// storyInventory is a small Pigsty site: etcd, and a PostgreSQL cluster with a virtual IP that
+// depends on etcd.
 const storyInventory = `all:
   children:
     etcd:
@@ -35,9 +35,8 @@ const storyInventory = `all:
 
 const (
 	storyCluster  = "pg-test"
-	storyEtcdLoad = 2 // clients of etcd beside those of PostgreSQL
-	// storyQuiet is how long the loads run alone before each procedure, and
-	// after the last.
+	storyEtcdLoad = 2 // etcd clients in addition to PostgreSQL's
+	// storyQuiet is how long the loads run alone before each procedure and after the last one.
 	storyQuiet = 2 * time.Second
 )
 
@@ -45,22 +44,21 @@ const (
 // etcd. PostgreSQL takes writes through its VIP throughout.
 type Tale struct {
 	Name string
-	// Etcd is the release that the members begin with, empty for
-	// image.DefaultEtcd.
+	// Etcd is the initial etcd version of the members. Empty means image.DefaultEtcd.
 	Etcd     string
-	Spares   []container.MachineSpec // hosts that come in later
+	Spares   []container.MachineSpec // hosts that join later
 	Chapters []Chapter
 }
 
 // A Chapter is one command of a story. SPARE, SPARES and LEADER are resolved when it runs.
 type Chapter struct {
 	Name, Command string
-	// Etcd is the release that all members run in the end. The inventory asks for
-	// it first, and names a binary of it on the operator's machine. Empty leaves
-	// both as they were.
+	// Etcd is the version that all members run after the command. Before the command, the
+	// inventory is set to this version and to a binary of it on the admin host. Empty leaves
+	// both settings unchanged.
 	Etcd string
-	// Until is the title of a step after which the operator is interrupted, as by
-	// Ctrl-C; then some members run Etcd and some do not. Empty lets him finish.
+	// Until is the title of a step after which etcdrill is interrupted, as by Ctrl-C. Only
+	// some members run Etcd then. Empty lets the command finish.
 	Until string
 }
 
@@ -73,8 +71,8 @@ func Membership() Tale {
 			{Name: "addMember", Command: "addMember SPARE"},
 			{Name: "removeMember of the leader", Command: "removeMember LEADER"},
 			{Name: "restart", Command: "restart -soak=0s"},
-			// Nothing before it restarts vip-manager, and so it still runs with the
-			// list that it began with.
+			// No earlier chapter restarts vip-manager, so it still runs with its initial
+			// endpoint list.
 			{Name: "restart of vip-manager", Command: "reloadConfig -vips=true"},
 		},
 	}
@@ -116,13 +114,13 @@ func Trust() Tale {
 // A StorySpec says how to run a story.
 type StorySpec struct {
 	Tale       Tale
-	Executable string    // the etcdrill binary: every operator is a process of it
-	Root       string    // directory of container labs, absolute
-	Cache      string    // directory of etcd's binaries, absolute
-	Out        string    // directory that .etcdrill/runs is made in, absolute
-	Path       string    // PATH of the operators, who need ssh; empty for the usual directories
-	Seed       int64     // of the load on etcd
-	Report     io.Writer // progress, and the report at the end; nil for none
+	Executable string    // the etcdrill binary, which runs every command
+	Root       string    // absolute path of the directory for container labs
+	Cache      string    // absolute path of the directory for etcd binaries
+	Out        string    // absolute path of the directory in which .etcdrill/runs is created
+	Path       string    // PATH of the etcdrill processes, which need ssh; empty for the usual directories
+	Seed       int64     // seed of the load on etcd
+	Report     io.Writer // receives progress and the final report; nil for none
 }
 
 // Story runs an end-to-end story on the container lab. PostgreSQL under Patroni and

@@ -6,13 +6,13 @@ import (
 	"github.com/etcdrill/etcdrill/lab/container/postgres"
 )
 
-// account sums up what PostgreSQL's clients saw.
+// account summarizes what PostgreSQL's clients observed.
 func account(e postgres.Evidence, chapters []played) *Database {
 	gap, _, _ := e.WriteGap(e.Began, e.Ended)
 	d := &Database{Primary: e.After.Leader, Timeline: e.After.Timeline, AckedRows: e.Acked(), LostRows: len(e.Lost(e.After.Leader)),
 		MaxWriteGapMS: millis(gap), VIPGoneTimes: len(e.Gone()), Procedures: []DatabaseImpact{}}
 	if _, known := e.Rows[e.After.Leader]; !known {
-		d.LostRows = 0 // nobody looked; a checker says so
+		d.LostRows = 0 // the rows were not read; a checker reports that
 	}
 	gone := func(w window) (total time.Duration) {
 		for _, g := range e.Gone() {

@@ -26,16 +26,16 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
-// A teller plays the story.
+// A teller runs a story.
 type teller struct {
 	*machines
 	spec StorySpec
-	runs string // the release that all members ought to run now
+	runs string // the etcd version that all members should run now
 	trio *postgres.Cluster
 }
 
-// tell builds the lab and plays on it. What the lab or the machines fail in is
-// blamed on them; what is not as promised is a violation.
+// tell starts the lab and runs the story on it. A failure of the lab or its containers is an
+// infrastructure error. A broken guarantee is a violation.
 func (t *teller) tell(ctx context.Context) error {
 	s := t.stage
 	fail := func(err error) error {
@@ -88,7 +88,7 @@ func (t *teller) tell(ctx context.Context) error {
 	return t.underLoad(ctx, fail)
 }
 
-// database puts the PostgreSQL cluster on its machines.
+// database starts the PostgreSQL cluster on the given hosts.
 func (t *teller) database(ctx context.Context, hosts []string) error {
 	const patience = 2 * time.Minute
 	ctx, cancel := context.WithTimeout(ctx, patience)
@@ -113,7 +113,7 @@ func (t *teller) database(ctx context.Context, hosts []string) error {
 	return err
 }
 
-// vipOf reads the virtual IP that a lab's inventory gives its PostgreSQL.
+// vipOf reads PostgreSQL's virtual IP from a lab's inventory.
 func vipOf(path string) (netip.Prefix, error) {
 	content, err := os.ReadFile(path)
 	if err != nil {
@@ -138,12 +138,12 @@ func vipOf(path string) (netip.Prefix, error) {
 	return vip, nil
 }
 
-// underLoad plays the chapters while clients write to etcd and to PostgreSQL,
-// and judges what is left.
+// underLoad runs the chapters while clients write to etcd and to PostgreSQL, and then checks
+// the result.
 func (t *teller) underLoad(ctx context.Context, fail func(error) error) error {
 	s := t.stage
 	t.dial = func(ctx context.Context, endpoint string) (workload.Etcd, error) {
-		config, err := clientTLS(t.pki()) // of the CA that signs now
+		config, err := clientTLS(t.pki()) // uses the current signing CA
 		if err != nil {
 			return nil, err
 		}
@@ -164,7 +164,7 @@ func (t *teller) underLoad(ctx context.Context, fail func(error) error) error {
 		return fail(err)
 	}
 	watching, cancel := context.WithCancel(ctx)
-	defer cancel() // ends a watch that nobody came to stop
+	defer cancel() // ends the watch if Stop is never called
 	watch, err := t.trio.Watch(watching)
 	if err != nil {
 		_, stopping := puts.Stop()
@@ -186,7 +186,7 @@ func (t *teller) underLoad(ctx context.Context, fail func(error) error) error {
 	if err := t.trio.Hears(ctx); err != nil && s.summary.Verdict == Pass {
 		s.summary.blame(s.causeOf(ctx, Violation), "Patroni has lost access to etcd: %v", err)
 	}
-	_ = pause(ctx, storyQuiet) // the end of it shows below
+	_ = pause(ctx, storyQuiet) // cancellation is handled below
 	writes := rows.Stop()
 	seen, err := watch.Stop(ctx)
 	if err != nil {
@@ -206,12 +206,13 @@ func (t *teller) underLoad(ctx context.Context, fail func(error) error) error {
 	return nil
 }
 
-// followEndpoints is the time between two looks at what PostgreSQL's hosts name.
+// followEndpoints is the interval at which the endpoint lists on the PostgreSQL hosts are
+// polled.
 const followEndpoints = time.Second
 
-// following lets the clients of etcd go by what Patroni's file names, as others do
-// who are told of a change: they move over when it is made, and come with another
-// identity when the CA is another. The function that it gives ends it.
+// following makes the etcd clients follow the endpoint list in Patroni's file, like other
+// clients that are notified of a change. They reconnect when the list changes, and use a new
+// certificate when the CA changes. The returned function stops it.
 func (t *teller) following(ctx context.Context, load *workload.Load) (end func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
@@ -222,7 +223,7 @@ func (t *teller) following(ctx context.Context, load *workload.Load) (end func()
 		for pause(ctx, followEndpoints) == nil {
 			all, err := t.trio.Listed(ctx)
 			if err != nil {
-				continue // it is read again in a moment
+				continue // retry at the next poll
 			}
 			var now []string
 			for _, member := range all[t.trio.Instances()[0]].Patroni {
@@ -246,8 +247,8 @@ func (t *teller) following(ctx context.Context, load *workload.Load) (end func()
 
 func (c Chapter) row() row { return row{name: c.Name, command: c.Command, loaded: true} }
 
-// chapter plays one operator and looks at what the members run and at what the
-// clients' files name then.
+// chapter runs one command. It then checks the members' etcd versions and the endpoint lists
+// in the clients' files.
 func (t *teller) chapter(ctx context.Context, n int, c Chapter) played {
 	s := t.stage
 	p := played{row: c.row(), verdict: Pass}
@@ -310,10 +311,10 @@ func (t *teller) chapter(ctx context.Context, n int, c Chapter) played {
 	return p
 }
 
-// interrupted is the exit status of an operator who was.
+// interrupted is the exit status of an interrupted etcdrill process.
 const interrupted = 130
 
-// lists: an inventory has who ought to be a member.
+// lists checks that an inventory lists exactly the intended members.
 func lists(inventory, group string, intended []string) error {
 	listed, err := hostsIn(inventory, group)
 	if err != nil {
@@ -325,8 +326,8 @@ func lists(inventory, group string, intended []string) error {
 	return nil
 }
 
-// ask has the inventory ask for a release of etcd, and name a binary of it on the
-// operator's machine.
+// ask sets an etcd version in the inventory, along with a binary of that version on the admin
+// host.
 func (t *teller) ask(ctx context.Context, version string) error {
 	dir, err := t.lab.Programs(ctx, version, t.spec.Report)
 	if err != nil {
@@ -349,8 +350,8 @@ func (t *teller) ask(ctx context.Context, version string) error {
 	return os.WriteFile(path, inventory, 0o600)
 }
 
-// asking is an inventory that asks for another etcd, as an administrator edits
-// it: every other line stays.
+// asking returns the inventory with another etcd version and binary. It keeps every other
+// line, as an administrator's edit would.
 func asking(inventory []byte, version, binary, sum string) ([]byte, error) {
 	const before = "etcd_cluster:"
 	var b bytes.Buffer
@@ -374,9 +375,9 @@ func asking(inventory []byte, version, binary, sum string) ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// runEtcd: every member is of the release that it ought to be, and so is what
-// systemd would start there. Of an upgrade that was cut off that holds for some,
-// and not for all.
+// runEtcd checks that every member runs the expected version, and that the binary that systemd
+// would start has that version too. With some, for an interrupted upgrade, this must hold for
+// some members but not for all.
 func (t *teller) runEtcd(ctx context.Context, some bool) error {
 	found := map[string]string{}
 	for _, h := range t.stage.intended {
@@ -401,8 +402,8 @@ func (t *teller) runEtcd(ctx context.Context, some bool) error {
 	return allOf(found, t.runs, some)
 }
 
-// allOf: all members are of a release, or some of them and not all. What was found
-// of a member is a release, or more words than that.
+// allOf checks that all members run a release or, with some, that some but not all do. Each
+// value of found is a version, possibly followed by more text.
 func allOf(found map[string]string, release string, some bool) error {
 	var others []string
 	for _, h := range slices.Sorted(maps.Keys(found)) {
@@ -419,8 +420,8 @@ func allOf(found map[string]string, release string, some bool) error {
 	return fmt.Errorf("%s; expected etcd %s", strings.Join(others, ", "), release)
 }
 
-// namesVoters: the files of Patroni and vip-manager on every machine name
-// exactly those who ought to be voters.
+// namesVoters checks that the Patroni and vip-manager files on every host list exactly the
+// intended voters.
 func (t *teller) namesVoters(ctx context.Context) error {
 	all, err := t.trio.Listed(ctx)
 	if err != nil {
@@ -443,7 +444,7 @@ func (t *teller) namesVoters(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// judge lets all checkers have their say, and takes the account of PostgreSQL.
+// judge runs all checkers and adds PostgreSQL's figures to the summary.
 func (t *teller) judge(ctx context.Context, seen postgres.Evidence) {
 	s := t.stage
 	s.tell("checking %d acknowledged writes of etcd and %d of PostgreSQL", s.history.Acked(), seen.Acked())

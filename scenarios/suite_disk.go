@@ -8,7 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// diskRows: disks that are full, slow, or forget.
+// diskRows returns the scenarios with disks that are full, are slow, or lose unsynced writes.
 func diskRows() []Scenario {
 	suite := []string{"disk"}
 	badDisks := Start{Spares: 1, Disks: true}

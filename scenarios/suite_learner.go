@@ -9,7 +9,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
-// learnerRows: a newcomer that is slow, hurt, or not what it seems.
+// learnerRows returns the scenarios in which a new member is slow, fails, or has unexpected
+// data or configuration.
 func learnerRows() []Scenario {
 	suite := []string{"learner"}
 	return []Scenario{
@@ -26,7 +27,7 @@ func learnerRows() []Scenario {
 			Strikes: []Strike{at(applied(sop.StepPromote), fault.Kill(fault.Leader))}, Procedure: addSpare, Ending: survives(sameAgain)},
 		{Name: "leader-killed-once-announced", Suites: suite, Tier: Nightly, Start: grows(),
 			Strikes: []Strike{at(applied(sop.StepAddLearner), fault.Kill(fault.Leader))}, Procedure: addSpare, Ending: survives(sameAgain)},
-		// Whoever starts asks the first of the others who is there.
+		// A starting member queries the first of the other members that is up.
 		{Name: "newcomer-asks-one-who-lags", Suites: suite, Tier: Nightly, Start: Start{Spares: 1, Points: true},
 			Strikes:   []Strike{from(fault.Lead(secondHost)), at(recorded(sop.StepAddLearner), fault.WaitAt(firstHost, fault.BeforeApply, 5*time.Second))},
 			Procedure: addSpare, Ending: completes()},
@@ -73,8 +74,9 @@ func learnerRows() []Scenario {
 	}
 }
 
-// snapshotRows: a member is lost, and another fails while the one in its place is sent
-// a snapshot. The link is slow, so that this takes a while.
+// snapshotRows returns the scenarios in which a member is lost, and a second failure occurs
+// while its replacement receives a raft snapshot. The link is slow, so that the transfer takes
+// a while.
 func snapshotRows() []Scenario {
 	row := func(name string, start Start, second Strike) Scenario {
 		start.Spares, start.Waste = 1, 1
@@ -91,8 +93,9 @@ func snapshotRows() []Scenario {
 	}
 }
 
-// crashRows: a member crashes in the middle of what a change of members has it
-// do. Nobody writes where it could crash with another write than with the change.
+// crashRows returns the scenarios in which a member crashes while it processes a membership
+// change. There is no load where a client's write could trigger the failpoint instead of the
+// change.
 func crashRows() []Scenario {
 	row := func(name string, tier Tier, moment At, who fault.Role, p fault.Point) Scenario {
 		s := Scenario{Name: name, Suites: []string{"learner"}, Tier: tier, Start: Start{Spares: 1, Points: true}, Procedure: addSpare,
@@ -113,7 +116,7 @@ func crashRows() []Scenario {
 		row("leader-crashes-applying-a-promotion", PR, promote, fault.Leader, fault.BeforeApply),
 		row("follower-crashes-applying-a-promotion", Nightly, promote, fault.Follower, fault.BeforeApply),
 		row("all-crash-applying-a-promotion", Nightly, promote, fault.Voters, fault.BeforeApply),
-		// Who has not applied the promotion counts the votes of one member less.
+		// A member that has not applied the promotion counts one voter fewer.
 		{Name: "leader-crashes-while-a-promotion-is-late-on-a-follower", Suites: []string{"learner"}, Tier: Nightly, Start: Start{Spares: 1, Points: true},
 			Strikes:   []Strike{from(fault.Lead(firstHost)), at(promote, fault.WaitAt(third, fault.BeforeApply, partition)), at(promote, fault.CrashAt(firstHost, fault.BeforeApply))},
 			Procedure: addSpare, Ending: survives(sameAgain)},

@@ -7,7 +7,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// maintenanceRows: what is done to a cluster that stays as it is.
+// maintenanceRows returns the scenarios for procedures that do not change the membership.
 func maintenanceRows() []Scenario {
 	suite := []string{"maintenance"}
 	const defrag, compact = "defrag -least=1MiB", "compact -revision=5"
@@ -66,7 +66,7 @@ func maintenanceRows() []Scenario {
 			Procedure: signCA, Ending: refuses("ca-rotation")},
 		{Name: "disarm-a-full-database", Suites: append([]string{"safeguard", "disk"}, suite...), Tier: PR, Start: Start{Vars: fmt.Sprintf("etcd_quota_backend_bytes: %d", 16<<20)},
 			Strikes: []Strike{from(fault.FillQuota())}, Procedure: "alarm:disarm", Ending: refuses("alarm-cause")},
-		// Clients try to write all the while: none is told that it has, and has not.
+		// Clients try to write throughout. No acknowledged write may be lost.
 		{Name: "disarm-while-clients-write", Suites: append([]string{"disk"}, suite...), Tier: Nightly, Start: Start{Vars: fmt.Sprintf("etcd_quota_backend_bytes: %d", 16<<20)},
 			Strikes:   []Strike{from(fault.FillQuota()), from(fault.EmptyQuota()), at(afterwards(), fault.Write(50))},
 			Procedure: "alarm:disarm", Ending: completes(), Inspections: []Inspection{{"no-alarm", noAlarm}, keeps(50)}},

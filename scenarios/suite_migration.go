@@ -7,10 +7,10 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// moves is a cluster of three with three hosts to move to.
+// moves returns a cluster of three members with three spare hosts to migrate to.
 func moves() Start { return Start{Spares: 3} }
 
-// migrationRows: a whole cluster moves, or one of its members.
+// migrationRows returns the scenarios that move a whole cluster or one member to other hosts.
 func migrationRows() []Scenario {
 	suite := []string{"migration"}
 	stale := Start{Spares: 3, Infra: true, Stale: 1}
@@ -50,8 +50,8 @@ func migrationRows() []Scenario {
 			Strikes: []Strike{at(before(sop.StepAddLearner), fault.SlowSync(fault.Leader, 300*time.Millisecond))}, Procedure: toSpares, Ending: survives(sameAgain)},
 		{Name: "migrate-isolated-leader", Suites: and("network"), Tier: Nightly, Start: moves(),
 			Strikes: []Strike{brief(before(sop.StepPromote).nth(3), fault.Isolate(fault.Leader), partition)}, Procedure: toSpares, Ending: survives(sameAgain)},
-		// A client on another host knows the members of the start alone: it is named
-		// before the last of those goes.
+		// A client on another host knows only the initial members. etcdrill reports it before
+		// the last of those members is removed.
 		{Name: "migrate-under-stale-clients", Suites: and("reload"), Tier: PR, Start: stale,
 			Strikes:   []Strike{at(waiting("stale-clients"), fault.RestartClients())},
 			Procedure: toSpares, Ending: says(completes(), leftBehind), Inspections: []Inspection{staleAre(true)}},
@@ -60,8 +60,8 @@ func migrationRows() []Scenario {
 			Procedure: toSpares + " -stale=refuse", Ending: stops(leftBehind, sameAgain), Inspections: []Inspection{staleAre(true)}},
 		{Name: "migrate-leaves-stale-clients-behind", Suites: and("reload"), Tier: Nightly, Start: stale,
 			Procedure: toSpares + " -stale=ignore", Ending: says(completes(), leftBehind), Inspections: []Inspection{staleAre(false)}},
-		// What it holds is there still when it is restarted, and it is told of what came
-		// while it was cut off.
+		// The client's lease and watch survive its restart, and it receives the events that
+		// occurred while it was disconnected.
 		{Name: "migrate-under-a-stale-watch-and-lease", Suites: and("reload"), Tier: Nightly, Start: holding,
 			Strikes:   []Strike{at(waiting("stale-clients"), fault.RestartClients())},
 			Procedure: toSpares, Ending: says(completes(), behind), Inspections: []Inspection{staleAre(true)}},

@@ -8,7 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// networkRows: every link may be bad.
+// networkRows returns the scenarios with network faults, on any link.
 func networkRows() []Scenario {
 	suite := []string{"network"}
 	rows := []Scenario{
@@ -17,8 +17,8 @@ func networkRows() []Scenario {
 			Procedure: addSpare, Ending: refuses("")},
 		{Name: "members-cut-from-each-other", Suites: append([]string{"safeguard"}, suite...), Patience: impatient, Tier: PR,
 			Strikes: []Strike{from(fault.Cut(fault.Voters, fault.Voters))}, Procedure: "restart", Ending: refuses("quorum")},
-		// For as long as an election may take, and that is long here, a leader who hears of
-		// nobody leads on and tells the list as ever. All that is missing is a quorum's word.
+		// A partitioned leader stays leader for an election timeout, which is long here, and
+		// still returns the member list. Only the confirmation by a quorum is missing.
 		{Name: "leader-that-has-lost-the-others", Suites: append([]string{"safeguard"}, suite...), Patience: impatient, Tier: Nightly, Start: Start{Vars: "etcd_election_timeout: 10000"},
 			Strikes: []Strike{from(fault.Cut(fault.Voters, fault.Voters))}, Procedure: "restart", Ending: refuses("quorum")},
 		{Name: "operator-cut-from-a-follower", Suites: suite, Tier: Nightly, Start: grows(),

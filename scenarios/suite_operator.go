@@ -7,7 +7,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// operatorRows: the operator is part of what gets hurt.
+// operatorRows returns the scenarios in which faults also affect the etcdrill process.
 func operatorRows() []Scenario {
 	suite := []string{"operator"}
 	return []Scenario{

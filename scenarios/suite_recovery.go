@@ -8,11 +8,11 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// recoveryRows: a cluster that has lost its quorum, and a snapshot of it.
+// recoveryRows returns the scenarios for snapshots and for recovery from quorum loss.
 func recoveryRows() []Scenario {
 	const restore = "restore DIR/s.db -confirm=CONSENT"
 	suite := []string{"recovery"}
-	// A check of clientEnv leaves revisions for a snapshot to hold.
+	// clientEnv -check creates revisions for the snapshot to contain.
 	saved := Start{Before: []string{"clientEnv -check", "snapshot DIR/s.db"}}
 	lost := lasts(At{}, fault.Crash(fault.Voters))
 	killed := func(name string, tier Tier, moment At) Scenario {
@@ -38,15 +38,15 @@ func recoveryRows() []Scenario {
 		}
 		return sc
 	}
-	// Its host was off, and comes back with nothing on it. To start the members as they
-	// are would be no way back: those without data vote for whoever asks first, and the
-	// one that was behind would lead.
+	// One host is powered off, and comes back without data. Starting the members as they are
+	// would not recover the cluster: members without data vote for the first candidate, and
+	// the lagging member would become leader.
 	unread := left("survivors-one-unread", Nightly, refuses("survivors").then(threeGone, restore), from(fault.PowerOff(third)))
 	unread.Procedure = twoGone
 	return []Scenario{
 		{Name: "restore", Suites: suite, Tier: Smoke, Quiet: true, Start: saved,
 			Strikes: []Strike{lost}, Procedure: restore, Ending: completes().then("restart")},
-		// The one that is left tells how far the cluster had come.
+		// The remaining member shows how far the cluster had advanced.
 		{Name: "restore-loses-what-it-tells", Suites: suite, Tier: Nightly, Quiet: true, Procedure: "snapshot DIR/s.db", Ending: completes().then(restore), Inspections: []Inspection{lossAsTold()},
 			Strikes: []Strike{from(fault.Write(10)), at(afterwards(), fault.Write(20)), at(afterwards(), fault.Rest(time.Second)),
 				lasts(afterwards(), fault.Crash(firstHost)), lasts(afterwards(), fault.Crash(secondHost))}},
@@ -80,9 +80,9 @@ func recoveryRows() []Scenario {
 			Strikes:   []Strike{lasts(At{}, fault.PowerOff(third)), from(fault.Crash(firstHost)), at(afterwards(), fault.Visit(third, visit))},
 			Procedure: "restore DIR/s.db -waive=unreachable -reason=scenario -confirm=CONSENT",
 			Ending:    completes().then("removeMember " + third), Inspections: []Inspection{freshToken(third)}},
-		// Three of five are lost for good, and the two that are left do not run. One of
-		// them was behind; its backend is the newer on disk, and so are its files. All
-		// that was acknowledged is in the log of the other.
+		// Three of five members are lost permanently, and the other two are stopped. One of
+		// the two was lagging, but its backend on disk is the newer one, and so are its files.
+		// All acknowledged writes are in the WAL of the other.
 		left("survivors-one-behind", PR, completes().then(restore)),
 		left("survivors-killed-while-replaying", PR, resumes().then(sameAgain, restore), at(recorded(sop.StepReplayLog), fault.KillOperator())),
 		left("survivors-killed-once-saved", Nightly, resumes().then(sameAgain, restore), at(answered(sop.StepFetchSnapshot), fault.KillOperator())),

@@ -6,7 +6,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
-// reloadRows: files and restarts, one member at a time.
+// reloadRows returns the scenarios for configuration updates and rolling restarts.
 func reloadRows() []Scenario {
 	suite := []string{"reload"}
 	return []Scenario{

@@ -5,7 +5,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// removalRows: a member that leaves, and what may come back.
+// removalRows returns the scenarios in which a member is removed, and may come back.
 func removalRows() []Scenario {
 	suite := []string{"removal"}
 	return []Scenario{
@@ -21,11 +21,12 @@ func removalRows() []Scenario {
 		{Name: "removed-member-restored", Suites: append([]string{"disk"}, suite...), Tier: PR,
 			Strikes:   []Strike{from(fault.TakeImage(fault.Subject)), at(afterwards(), fault.RestoreImage(fault.Subject))},
 			Procedure: removeThird, Ending: completes().then("reloadConfig"), Inspections: []Inspection{staysApart(third, false)}},
-		// Name and peer URL are those of the member that was added; the data is that of the one before.
+		// The host has the name and peer URL of the re-added member, but the data of the
+		// removed one.
 		{Name: "removed-member-back-once-added-again", Suites: append([]string{"disk"}, suite...), Tier: Nightly, Start: Start{Before: []string{removeThird, "addMember " + third}},
 			Strikes:   []Strike{lasts(At{}, fault.Crash(third)), from(fault.Revive(third)), from(fault.PowerCycle(third))},
 			Procedure: "removeMember " + third, Ending: completes().then("addMember " + third)},
-		// What the first has left on its host still names the second.
+		// The files that the first removed member left on its host still list the second.
 		{Name: "remove-one-after-another", Suites: suite, Tier: Nightly, Start: Start{Spares: 1, Before: []string{removeThird, addSpare}},
 			Procedure: "removeMember " + firstHost + " -waive=spare -reason=scenario", Ending: completes()},
 		{Name: "removed-member-restarts", Suites: suite, Tier: Nightly,

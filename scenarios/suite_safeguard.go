@@ -5,7 +5,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// safeguardRows: who must not be touched is not touched.
+// safeguardRows returns the scenarios that check that protected clusters and hosts are not
+// changed.
 func safeguardRows() []Scenario {
 	suite := []string{"safeguard"}
 	guarded := Start{Vars: "etcd_clean: false\netcd_safeguard: true"}
@@ -23,7 +24,7 @@ func safeguardRows() []Scenario {
 		{Name: "add-to-other-cluster", Suites: suite, Tier: PR,
 			Strikes:   []Strike{lasts(At{}, fault.RememberOther("etcd"))},
 			Procedure: "addMember " + spare, Start: grows(), Ending: refuses("remembered-cluster")},
-		// It asks for consent alone, whatever the inventory says.
+		// purgeCluster needs only -confirm, regardless of the inventory's settings.
 		{Name: "purge", Suites: suite, Tier: Nightly, Quiet: true, Start: guarded, Procedure: "purgeCluster -confirm=CLUSTERID", Ending: completes().then("createCluster")},
 		{Name: "purge-wrong-consent", Suites: suite, Tier: Nightly, Procedure: "purgeCluster -confirm=abad1dea", Ending: refuses("consent")},
 		{Name: "purge-a-member", Suites: suite, Tier: Nightly, Procedure: "purgeHost " + third + " -confirm=CLUSTERID", Ending: refuses("no-member")},

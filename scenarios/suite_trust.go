@@ -7,7 +7,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// trustRows: certificates and clocks.
+// trustRows returns the scenarios with certificate and clock faults.
 func trustRows() []Scenario {
 	suite := []string{"trust"}
 	return []Scenario{

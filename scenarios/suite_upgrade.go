@@ -6,7 +6,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
-// upgradeRows: from one version of etcd to the next, and what stands in the way.
+// upgradeRows returns the scenarios for upgrades and downgrades, and for the conditions that
+// block them.
 func upgradeRows() []Scenario {
 	suite := []string{"upgrade"}
 	const to36, to37 = "upgrade 3.6.16", "upgrade 3.7.3"
@@ -15,7 +16,8 @@ func upgradeRows() []Scenario {
 	return []Scenario{
 		{Name: "upgrade-to-3.6", Suites: suite, Tier: Nightly, Start: of35, Procedure: to36, Ending: completes(), Inspections: arrived("3.6.16")},
 		{Name: "upgrade-to-3.7", Suites: suite, Tier: Nightly, Start: of36, Procedure: to37, Ending: completes(), Inspections: arrived("3.7.3")},
-		// Without raft snapshots between 3.6 and 3.7 the first member would not start.
+		// Without raft snapshots between the upgrades to 3.6 and to 3.7, the first member
+		// would not start.
 		{Name: "upgrade-all-the-way", Suites: suite, Tier: Nightly, Start: of35, Procedure: to36, Ending: completes().then(to37), Inspections: arrived("3.7.3")},
 		{Name: "upgrade-of-one", Suites: suite, Tier: Nightly, Start: Start{Hosts: 1, Etcd: "3.6.16"}, Procedure: to37, Ending: completes(), Inspections: arrived("3.7.3")},
 		{Name: "downgrade", Suites: suite, Tier: Nightly, Start: Start{Etcd: "3.7.3"}, Procedure: "upgrade 3.6.16 -downgrade", Ending: completes(), Inspections: arrived("3.6.16")},
@@ -47,12 +49,14 @@ func upgradeRows() []Scenario {
 		{Name: "upgrade-with-a-setting-that-is-gone", Suites: append([]string{"safeguard"}, suite...), Tier: PR, Start: of36,
 			Strikes:   []Strike{from(fault.Edit(third, config.ConfPath, "data-dir:", "experimental-initial-corrupt-check: true\ndata-dir:"))},
 			Procedure: to37, Ending: refuses("settings-known")},
-		// 3.5 does not know the setting and goes on; 3.6 knows it, and no such feature.
+		// etcd 3.5 ignores the unknown setting. etcd 3.6 knows the setting and rejects the
+		// unknown feature.
 		{Name: "upgrade-with-a-bad-configuration", Suites: suite, Tier: Nightly, Start: of35,
 			Strikes:   []Strike{from(fault.Edit(third, config.ConfPath, "data-dir:", "feature-gates: NoSuchFeature=true\ndata-dir:"))},
 			Procedure: to36, Ending: stops("takes-configuration", "upgrade 3.5.35 -downgrade"), Inspections: arrived("3.5.35")},
-		// What etcd issues 19557 and 20793 are about. Naively, the members would not
-		// come up with 3.6; and that all run a 3.5 that knows the trap is not enough.
+		// These cover etcd issues 19557 and 20793. After a naive upgrade, the members would
+		// not start with 3.6. It is not enough that all members run a 3.5 release that has the
+		// fix.
 		{Name: "upgrade-from-before-the-trap", Suites: append([]string{"safeguard"}, suite...), Tier: PR, Start: Start{Etcd: "3.5.16"}, Procedure: to36, Ending: refuses("patch-level")},
 		{Name: "upgrade-after-two-promotions", Suites: append([]string{"safeguard"}, suite...), Tier: Nightly,
 			Start:     Start{Spares: 2, Etcd: "3.5.16", Before: []string{addSpare, "addMember 10.10.10.14"}},

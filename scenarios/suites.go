@@ -8,8 +8,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// The hosts of the rows below, by what they are at the start: members of a
-// cluster of three, and spares.
+// The hosts of the built-in scenarios: the initial members of a cluster of three, and the
+// spare hosts.
 const (
 	firstHost  = "10.10.10.10"
 	secondHost = "10.10.10.11"
@@ -18,7 +18,7 @@ const (
 	fifth      = "10.10.10.14"
 )
 
-// Commands that many rows have in common.
+// Commands that many scenarios share.
 const (
 	addSpare    = "addMember " + spare
 	giveUp      = "removeMember " + spare
@@ -28,37 +28,37 @@ const (
 	removeThird = "removeMember " + third + " -waive=spare -reason=scenario"
 )
 
-// grows is a cluster of three with a host to add.
+// grows returns a cluster of three members with one spare host.
 func grows() Start { return Start{Spares: 1} }
 
-// at strikes at a moment, and heals when the operator has ended.
+// at injects a fault at a moment, and removes it when the etcdrill process has exited.
 func at(moment At, f fault.Fault) Strike { return Strike{At: moment, Fault: f} }
 
-// from strikes before the procedure.
+// from injects a fault before the procedure begins.
 func from(f fault.Fault) Strike { return Strike{Fault: f} }
 
-// brief strikes at a moment and heals after a while.
+// brief injects a fault at a moment, and removes it after d.
 func brief(moment At, f fault.Fault, d time.Duration) Strike {
 	return Strike{At: moment, Fault: f, For: d}
 }
 
-// lasts strikes at a moment and is healed at the very end.
+// lasts injects a fault at a moment, and removes it at the end of the scenario.
 func lasts(moment At, f fault.Fault) Strike { return Strike{At: moment, Fault: f, Stays: true} }
 
-// cutShort interrupts an operator who waits in a step for what does not come. It
-// may have found that out by itself.
+// cutShort interrupts etcdrill while it waits in a step that cannot complete. The trigger may
+// never fire, because etcdrill may detect the failure first.
 func cutShort(step sop.StepID) Strike {
 	return Strike{At: waiting(step), Fault: fault.InterruptOperator(), Perhaps: true}
 }
 
-// partition is long enough for an election, and shorter than what a step waits.
+// partition is long enough for an election, and shorter than a step's timeout.
 const partition = 3 * time.Second
 
-// impatient is for operators who wait for a leader that does not come. It is
-// longer than etcd takes to stop.
+// impatient is the timeout for scenarios in which etcdrill waits for a leader and none is
+// elected. It is longer than etcd takes to stop.
 const impatient = 8 * time.Second
 
-// visit is long enough for a member that comes back to campaign several times.
+// visit is long enough for a returning member to campaign several times.
 const visit = 4 * time.Second
 
 // Rows returns the built-in scenarios, by suite. Those of the kill sweeps are generated

@@ -8,7 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
-// account fills in the summary. It is called when all has been played.
+// account fills in the summary. It is called after all commands have run.
 func (s *stage) account() {
 	sum := s.summary
 	sum.Faults = s.taken.Faults
@@ -17,7 +17,7 @@ func (s *stage) account() {
 		sum.EtcdVersion = versionsOf(s.history)
 	}
 	for _, p := range s.played {
-		if p.command == "" && p.row.args == nil && p.say == nil { // the load alone
+		if p.command == "" && p.row.args == nil && p.say == nil { // only the load ran
 			sum.Time = sum.Time.plus(p.other)
 			continue
 		}
@@ -37,7 +37,7 @@ func versionsOf(h *workload.History) string {
 	return strings.Join(slices.Compact(all), ", ")
 }
 
-// procedure sums up one operator.
+// procedure summarizes one command.
 func (s *stage) procedure(p played) Procedure {
 	o := p.outcome
 	w := window{o.Began, o.Ended}
@@ -70,7 +70,7 @@ func (s *stage) procedure(p played) Procedure {
 	return proc
 }
 
-// lostIn counts the writes that were acknowledged in a window and are lost.
+// lostIn counts the lost writes that were acknowledged in a window.
 func (s *stage) lostIn(w window) int {
 	n := 0
 	for _, op := range s.lost {

@@ -9,19 +9,19 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// A Verdict is how a procedure, or a whole run, ended.
+// A Verdict is the result of a procedure or of a whole run.
 type Verdict string
 
-// The verdicts. Only pass is a pass: what could not be decided has not passed.
+// The verdicts. Only Pass counts as passed; an inconclusive run does not.
 const (
 	Pass      Verdict = "pass"
-	Violation Verdict = "violation" // a promise was broken
-	Unknown   Verdict = "unknown"   // nobody can tell, or it was interrupted
-	Infra     Verdict = "infra"     // the lab failed, and nothing was learnt
-	Skipped   Verdict = "skipped"   // not played, because of what came before
+	Violation Verdict = "violation" // a guarantee was broken
+	Unknown   Verdict = "unknown"   // inconclusive or interrupted
+	Infra     Verdict = "infra"     // the lab failed, so there is no result
+	Skipped   Verdict = "skipped"   // not run, for example after an earlier failure
 )
 
-// worse gives the verdict of two taken together.
+// worse returns the more severe of two verdicts.
 func worse(a, b Verdict) Verdict {
 	for _, v := range []Verdict{Violation, Infra, Unknown, Skipped} {
 		if a == v || b == v {
@@ -44,20 +44,20 @@ type Summary struct {
 	Name    string    `json:"name"`
 	Began   time.Time `json:"began"`
 	Seconds float64   `json:"seconds"`
-	Time    Spent     `json:"time"` // of all of it
+	Time    Spent     `json:"time"` // for the whole run
 	Checks  []Finding `json:"checks"`
 	// Invariants are those of a scenario's procedure. One that was never evaluated proves nothing.
 	Invariants []InvariantUse `json:"invariants,omitempty"`
-	// Reasons say why it did not pass. Blamed are the same, each with what it did
-	// to the verdict and, where it was one, the checker that found it.
+	// Reasons say why the run did not pass. Blamed holds the same reasons, each with its
+	// verdict and, if a checker found it, that checker.
 	Reasons []string  `json:"reasons,omitempty"`
 	Blamed  []Finding `json:"blamed,omitempty"`
-	// Expect is what it lets one expect of production.
+	// Expect is what the run predicts for production.
 	Expect []string `json:"expect,omitempty"`
-	// Unknown is what this lab cannot know of production.
+	// Unknown lists the aspects of production that this lab does not test.
 	Unknown []string `json:"unknown"`
 	Dir     string   `json:"dir"`
-	// Database is what became of a PostgreSQL cluster; nil where there was none.
+	// Database holds the results of the PostgreSQL cluster. It is nil if there was none.
 	Database *Database `json:"database,omitempty"`
 
 	Description string        `json:"description,omitempty"` // what a scenario does
@@ -88,20 +88,20 @@ func (u InvariantUse) whyNotEvaluated() string {
 	return fmt.Sprintf("%s (step %s was not reached)", u.Name, u.Step)
 }
 
-// A Database is a PostgreSQL cluster whose etcd was worked on.
+// A Database holds the results of a PostgreSQL cluster while procedures ran on its etcd.
 type Database struct {
-	Primary       string           `json:"primary"` // instance, in the end
+	Primary       string           `json:"primary"` // the primary instance at the end
 	Timeline      int              `json:"timeline"`
 	AckedRows     int              `json:"acked_rows"`
-	LostRows      int              `json:"lost_rows"` // on the primary
+	LostRows      int              `json:"lost_rows"` // missing on the primary
 	MaxWriteGapMS float64          `json:"max_write_gap_ms"`
-	VIPGoneMS     float64          `json:"vip_gone_ms"` // on no machine, in all
+	VIPGoneMS     float64          `json:"vip_gone_ms"` // total time on no host
 	VIPGoneTimes  int              `json:"vip_gone_times"`
-	VIPTwiceMS    float64          `json:"vip_twice_ms"` // on two machines
+	VIPTwiceMS    float64          `json:"vip_twice_ms"` // total time on two hosts
 	Procedures    []DatabaseImpact `json:"procedures"`
 }
 
-// A DatabaseImpact is what PostgreSQL's clients saw of one procedure.
+// A DatabaseImpact is the effect of one procedure on PostgreSQL's clients.
 type DatabaseImpact struct {
 	Name          string  `json:"name"`
 	MaxWriteGapMS float64 `json:"max_write_gap_ms"`
@@ -113,27 +113,28 @@ type DatabaseImpact struct {
 // A Procedure is one command in a Summary.
 type Procedure struct {
 	Name          string  `json:"name"`
-	Main          bool    `json:"main,omitempty"` // the run is about it
+	Main          bool    `json:"main,omitempty"` // the command under test
 	Verdict       Verdict `json:"verdict"`
 	Seconds       float64 `json:"seconds"`
-	Steps         []Step  `json:"steps"` // those that were not skipped
+	Steps         []Step  `json:"steps"` // without the skipped steps
 	Command       string  `json:"command"`
 	Reason        string  `json:"reason,omitempty"`
 	Status        int     `json:"status"` // exit status
 	Killed        bool    `json:"killed,omitempty"`
-	Output        string  `json:"output,omitempty"` // what it said: Output.out, Output.err
-	UnderLoad     bool    `json:"under_load"`       // without a load there are no gaps
+	Output        string  `json:"output,omitempty"` // base name of its output files, Output.out and Output.err
+	UnderLoad     bool    `json:"under_load"`       // gaps are measured only under load
 	MaxWriteGapMS float64 `json:"max_write_gap_ms"`
-	// QuietGapMS is the same measure over a quiet window just before.
+	// QuietGapMS is the longest write gap in a quiet window just before the command.
 	QuietGapMS   float64 `json:"quiet_gap_ms"`
 	QuietSeconds float64 `json:"quiet_seconds"`
-	// SlowestClientGapMS is the longest gap of any one client.
+	// SlowestClientGapMS is the longest write gap of any single client.
 	SlowestClientGapMS float64 `json:"slowest_client_gap_ms"`
 	AckedWrites        int     `json:"acked_writes"`
 	LostWrites         int     `json:"lost_writes"`
-	FirstWriteSeconds  float64 `json:"first_write_seconds,omitempty"` // from its start to the load's first write
-	// ImposedSeconds is the least that its steps can take in their order: the waits for
-	// etcd, with each HealthInterval whole, whatever else was done in it.
+	FirstWriteSeconds  float64 `json:"first_write_seconds,omitempty"` // from the command's start to the load's first write
+	// ImposedSeconds is the minimum time that the steps can take in their order. It is the sum
+	// of the waits for etcd. Each HealthInterval counts in full, even if other work was done
+	// during it.
 	ImposedSeconds float64 `json:"imposed_seconds"`
 	Spent
 
@@ -148,29 +149,27 @@ type Step struct {
 	MaxWriteGapMS float64 `json:"max_write_gap_ms"`
 	AckedWrites   int     `json:"acked_writes"`
 	LostWrites    int     `json:"lost_writes"`
-	State         string  `json:"state"` // the last that the journal says of it
+	State         string  `json:"state"` // its last state in the journal
 
 	ID    sop.StepID `json:"step_id,omitempty"`
 	Began time.Time  `json:"began,omitzero"`
 }
 
-// Spent is where time went.
+// Spent is a breakdown of elapsed time.
 type Spent struct {
-	// Etcd is the time that was spent waiting for etcd: members that start,
-	// stop, elect or catch up.
+	// Etcd is the time spent waiting for members to start, stop, elect a leader or catch up.
 	Etcd float64 `json:"etcd_wait_seconds"`
-	// Health is the time that etcd's HealthInterval was waited out.
+	// Health is the time spent waiting for etcd's HealthInterval to pass.
 	Health float64 `json:"health_wait_seconds"`
-	// Watch is the time between looks that tell only together whether the cluster is
-	// at rest, and who its clients are.
+	// Watch is the time between the repeated observations that show whether the cluster is
+	// stable and which clients it has.
 	Watch float64 `json:"watch_seconds"`
-	// Quiet is the time in which the load ran alone, to be measured against.
+	// Quiet is the time in which the load ran alone, as a baseline.
 	Quiet float64 `json:"quiet_wait_seconds"`
-	// Own is the rest: ours.
+	// Own is the remaining time, which is attributed to etcdrill.
 	Own float64 `json:"own_seconds"`
-	// CPU is how long processors worked for the operators, most of it in Own. The
-	// rest of Own they waited, for a disk or for processors that the load and the
-	// members had.
+	// CPU is the CPU time of the etcdrill processes, most of it within Own. For the rest of
+	// Own, they waited for a disk or for CPUs that the load and the members were using.
 	CPU float64 `json:"cpu_seconds"`
 }
 
@@ -180,19 +179,19 @@ func (s Spent) plus(o Spent) Spent {
 	return Spent{s.Etcd + o.Etcd, s.Health + o.Health, s.Watch + o.Watch, s.Quiet + o.Quiet, s.Own + o.Own, s.CPU + o.CPU}
 }
 
-// A Finding is what one checker found.
+// A Finding is the result of one checker.
 type Finding struct {
 	Checker string  `json:"checker,omitempty"`
 	Verdict Verdict `json:"verdict"`
 	Reason  string  `json:"reason,omitempty"`
 }
 
-// blame makes a summary fail, and says why.
+// blame records a reason why the run did not pass, and updates the verdict.
 func (s *Summary) blame(v Verdict, format string, args ...any) {
 	s.blamed(Finding{Verdict: v, Reason: fmt.Sprintf(format, args...)})
 }
 
-// blamed is blame for what a checker found.
+// blamed is like blame, for a checker's finding.
 func (s *Summary) blamed(f Finding) {
 	if s.expected(f) {
 		return
@@ -205,7 +204,7 @@ func (s *Summary) blamed(f Finding) {
 	s.Reasons = append(s.Reasons, f.Reason)
 }
 
-// write puts the summary into its directory.
+// write saves the summary in its directory.
 func (s *Summary) write() error {
 	return writeJSON(filepath.Join(s.Dir, summaryFile), s)
 }
@@ -214,7 +213,7 @@ func seconds(d time.Duration) float64 {
 	return float64(d.Round(time.Millisecond)) / float64(time.Second)
 }
 
-// millis keeps tenths.
+// millis returns d in milliseconds, rounded to tenths.
 func millis(d time.Duration) float64 {
 	return float64(d.Round(100*time.Microsecond)) / float64(time.Millisecond)
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
-// loadAs starts or ends the load as a row wants it.
+// loadAs starts or stops the load, as the row requires.
 func (s *stage) loadAs(ctx context.Context, r row) error {
 	switch {
 	case r.loaded && s.load == nil && s.history == nil:
@@ -23,7 +23,7 @@ func (s *stage) loadAs(ctx context.Context, r row) error {
 	return nil
 }
 
-// loadPrefix is where the load's keys are.
+// loadPrefix is the prefix of the load's keys.
 const loadPrefix = "/etcdrill/load/"
 
 func (s *stage) startLoad(ctx context.Context) error {
@@ -37,7 +37,7 @@ func (s *stage) startLoad(ctx context.Context) error {
 	}
 	spec := workload.Spec{Profile: s.profile, Seed: s.seed, Prefix: loadPrefix,
 		Endpoints: func() []string { return s.endpoints(ctx) }, Refresh: s.refresh(), Dial: dial}
-	if s.profile.Stale > 0 { // they are known by their address
+	if s.profile.Stale > 0 { // stale clients are identified by their address
 		if spec.DialStale, err = s.rig.Dial(infraOfScenario); err != nil {
 			return fmt.Errorf("issue a certificate for the stale clients: %w", err)
 		}
@@ -48,10 +48,10 @@ func (s *stage) startLoad(ctx context.Context) error {
 	return nil
 }
 
-// refresh is how often the load's clients look at the references: a client that
-// is well served would else stay where it is, and a migration waits for those
-// who are connected to its last old member for a quarter of an hour. On machines a
-// look costs a connection to each.
+// refresh returns how often the load's clients reread the endpoint lists. Otherwise a client
+// with a working connection would never move, and a migration waits up to 15 minutes for the
+// clients of its last old member. On the container lab, each read costs a connection to every
+// host.
 func (s *stage) refresh() time.Duration {
 	if s.rig.Lab == nil {
 		return 5 * time.Second
@@ -59,7 +59,7 @@ func (s *stage) refresh() time.Duration {
 	return 500 * time.Millisecond
 }
 
-// restarted are the stale clients of the load, if it is to have any.
+// restarted returns the load's stale clients, or nil if the profile has none.
 func (s *stage) restarted() fault.Restarted {
 	if s.profile.Stale == 0 {
 		return nil
@@ -76,8 +76,9 @@ func (o staleOf) RestartStale() {
 	}
 }
 
-// endpoints are what a client in the lab goes by: the newest environment file
-// on any host. So the load depends on the references as real clients do.
+// endpoints returns the endpoints that a client in the lab uses: those of the newest
+// environment file on any host. The load thus depends on the endpoint lists as real clients
+// do.
 func (s *stage) endpoints(ctx context.Context) []string {
 	hosts := s.rig.ground.Hosts()
 	written, named := make([]time.Time, len(hosts)), make([][]string, len(hosts))

@@ -15,7 +15,7 @@ import (
 // never to IDs that are not known yet. The Runner resolves it against a fresh View just
 // before it executes it.
 type Act interface {
-	// String says what it does, imperative and in lower case.
+	// String describes the action, in the imperative and in lower case.
 	String() string
 	// ByHand returns the equivalent manual commands, for the admin host unless a line says
 	// otherwise.
@@ -31,7 +31,7 @@ type Promote struct{ Host string }
 // Expel removes a member from the cluster, with etcd's MemberRemove.
 type Expel struct {
 	ID   uint64
-	Host string // where it lives, for the reader; empty if it belongs to no host
+	Host string // its host, for display; empty if it has none
 }
 
 // MoveLeader transfers the leadership from the voter on a host to the voter that lags
@@ -49,7 +49,7 @@ type CancelDowngrade struct{}
 
 // SaveSnapshot saves a snapshot from a follower and verifies the file.
 type SaveSnapshot struct {
-	To   string   // file; empty for the admin host's own collection
+	To   string   // destination file; empty for the admin host's snapshot directory
 	From string   // planned source host; another follower may be used instead
 	Not  []string // hosts that must not be the source
 	Only bool     // From is the only allowed source
@@ -59,8 +59,8 @@ type SaveSnapshot struct {
 // applied all entries up to an index.
 type BringSnapshot struct {
 	Host  string
-	Path  string // of the backend, on the host
-	To    string // file
+	Path  string // path of the backend on the host
+	To    string // destination file
 	Index uint64
 }
 
@@ -87,12 +87,12 @@ type NoteRestore struct{ Restoring }
 type Install struct {
 	Host  string
 	File  File
-	State string // of File Conf: new or existing
-	Token string // of File Conf, when the cluster is new
-	At    string // path, where it is not the file's own
+	State string // for Conf: new or existing
+	Token string // for Conf, when the cluster is new
+	At    string // path, if it differs from File.Path
 }
 
-// path is where the file stands.
+// path returns the file's path on the host.
 func (a Install) path() string {
 	if a.At != "" {
 		return a.At
@@ -114,13 +114,13 @@ const (
 	EnvFile    File = "etcdctl.sh"
 )
 
-// The files of other clients, which are edited and never made, except for
+// The files of other clients. Procedures edit them but never create them, except for
 // monitoring targets.
 const (
 	PatroniConf    File = "patroni.yml"
 	VIPConf        File = "vip-manager.yml"
 	PatronictlConf File = "patronictl.yml"
-	Targets        File = "targets" // one file for each member
+	Targets        File = "targets" // one file per member
 )
 
 // Path returns the file's path on a host. It is empty for Targets, which stands for
@@ -137,7 +137,7 @@ func (f File) Path() string {
 	return f.owned().Path
 }
 
-// owned gives the file's place, owner and mode.
+// owned returns the file's path, owner and mode.
 func (f File) owned() config.OwnedFile {
 	switch f {
 	case Conf:
@@ -163,12 +163,12 @@ func (f File) owned() config.OwnedFile {
 type Refresh struct {
 	Host    string
 	File    File
-	Without []string // hosts whose members are left out
-	With    []string // hosts whose members are voters by then
-	At      string   // path, where it is not the file's own
+	Without []string // hosts whose members are omitted
+	With    []string // hosts whose members will be voters by then
+	At      string   // path, if it differs from File.Path
 }
 
-// path is where the file stands.
+// path returns the file's path on the host.
 func (a Refresh) path() string {
 	if a.At != "" {
 		return a.At
@@ -258,8 +258,8 @@ func (a SaveSnapshot) ByHand(v View) []string {
 		from = v.ClientURL(a.From)
 	}
 	return []string{
-		// Not --endpoints: where etcdctl.sh was read, etcdctl takes only one of the
-		// two ways to say it.
+		// Do not use --endpoints. If etcdctl.sh was sourced, the variable is set, and etcdctl
+		// rejects the flag together with it.
 		shell.Sprintf("ETCDCTL_ENDPOINTS=%s etcdctl snapshot save %s", from, to),
 		shell.Sprintf("etcdutl snapshot status %s", to),
 	}
@@ -344,13 +344,13 @@ func (a Install) ByHand(v View) []string {
 		line += initialCluster(v.memberConf(a).Initial, a.State) + "; initial-cluster-token: " + a.Token
 	case a.File == Conf && listed:
 		line += initialCluster(v.memberConf(a).Initial, a.State)
-	case a.File == Conf: // who is a member by then, etcd says
+	case a.File == Conf: // etcd reports the member list when the member is added
 		line += "   # initial-cluster: as printed by member add; initial-cluster-state: " + a.State
 	}
 	return []string{v.onHost(a.Host, line)}
 }
 
-// initialCluster is a comment on what an etcd.conf is to say of its cluster.
+// initialCluster returns a shell comment with the initial-cluster settings for an etcd.conf.
 func initialCluster(peers []config.Peer, state string) string {
 	var all []string
 	for _, p := range peers {
@@ -393,8 +393,8 @@ func (a Refresh) Diff(v View) string {
 	return config.Diff(a.path(), f.Content, after)
 }
 
-// endpoints are what the file is to name: the voters, dead ones too, which may
-// come back; never a learner.
+// endpoints returns the endpoints that the file must list: all voters and no learners. Dead
+// voters are included because they may come back.
 func (a Refresh) endpoints(v View) []string {
 	urls := v.VoterURLs(a.Without...)
 	for _, h := range a.With {
@@ -404,7 +404,7 @@ func (a Refresh) endpoints(v View) []string {
 	return slices.Compact(urls)
 }
 
-// peers are the members that an etcd.conf is to name.
+// peers returns the members that an etcd.conf must list.
 func (a Refresh) peers(v View) []config.Peer {
 	all := v.peers(a.With, a.Without...)
 	for _, h := range a.With {
@@ -437,8 +437,8 @@ func (v View) onHost(name, line string) string {
 	return spec.ByHand(line)
 }
 
-// peers gives the initial-cluster of a View: every member, those on joining
-// hosts under the names that they will have. Hosts in without are left out.
+// peers returns the initial-cluster of a View: every member, except those on the hosts in
+// without. Members on joining hosts get the names that they will have.
 func (v View) peers(joining []string, without ...string) []config.Peer {
 	var all []config.Peer
 	for _, m := range v.Members {

@@ -13,8 +13,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-// do makes one change. Its answer says what was learnt of it; its error what
-// went wrong, with the outcome that Judge or the host gave.
+// do executes one action. The answer describes its result. An error carries the outcome that
+// Judge or the host determined.
 func (s *Site) do(ctx context.Context, a Act, v View) (answer string, err error) {
 	defer s.changed()
 	switch a := a.(type) {
@@ -89,15 +89,15 @@ func (s *Site) do(ctx context.Context, a Act, v View) (answer string, err error)
 	return "", fmt.Errorf("unknown action type %T", a)
 }
 
-// changed forgets what was read on the admin host, which an act may have changed.
+// changed invalidates the cached state of the admin host, which an action may have changed.
 func (s *Site) changed() {
 	s.adminMu.Lock()
 	defer s.adminMu.Unlock()
 	s.adminKept = false
 }
 
-// onItsHost is what an act comes to on the host that it touches. An edit of a
-// client's file is noted here before it is made.
+// onItsHost resolves an action to the host.Act that runs on its host. It records an edit of a
+// client's file before the edit is made.
 func (s *Site) onItsHost(a Act, v View) (host.Act, error) {
 	switch a := a.(type) {
 	case Install:
@@ -141,8 +141,9 @@ func (s *Site) onHost(ctx context.Context, name string, a host.Act, v View) erro
 	return h.Do(ctx, a)
 }
 
-// voterFor picks the member to ask for a change: the leader, which need not
-// forward it, and never the member that is to go.
+// voterFor connects to the voter that a change is sent to. It prefers the leader, which does
+// not need to forward the request. It never picks the member with the ID not, which is the
+// subject of the change.
 func (s *Site) voterFor(ctx context.Context, v View, not uint64) (Etcd, error) {
 	if l, ok := v.Leader(); ok && l.ID != not && v.Alive(l) {
 		return s.conn(ctx, v.LookOf(l.ID).Endpoint)
@@ -202,7 +203,7 @@ func (s *Site) moveLeader(ctx context.Context, a MoveLeader, v View) (string, er
 	}
 	err = c.MoveLeader(ctx, to.ID)
 	s.mu.Lock()
-	s.seen = nil // the leader is not to be where it was, and that is our doing
+	s.seen = nil // this run changed the leader, so the change is expected
 	s.mu.Unlock()
 	return fmt.Sprintf("from %s to %s", ID(leader.ID), ID(to.ID)), err
 }
@@ -231,7 +232,7 @@ func (s *Site) issue(a IssueCert, v View) (string, error) {
 	return name, s.datedNow(name)
 }
 
-// render gives the file that an Install writes.
+// render returns the file that an Install writes.
 func (s *Site) render(a Install, v View) (host.WriteFile, error) {
 	content, err := v.content(a)
 	if err != nil {
@@ -252,8 +253,8 @@ func (v View) writeFile(f File, content []byte) host.WriteFile {
 	return host.WriteFile{Path: o.Path, Content: content, Owner: o.Owner, Group: o.Group, Mode: o.Mode, Secret: o.Secret}
 }
 
-// content gives what a file should hold; nothing for a key, which a View does
-// not know.
+// content returns the desired content of a file. It returns nil for a private key, which a
+// View does not hold.
 func (v View) content(a Install) ([]byte, error) {
 	switch a.File {
 	case CACert:
@@ -288,12 +289,12 @@ func (v View) content(a Install) ([]byte, error) {
 	return nil, fmt.Errorf("unknown file %q", a.File)
 }
 
-// clientEnv is etcdctl's environment on a host. An infra host that is no member
-// has a certificate of its own.
+// clientEnv returns etcdctl's environment for a host. An infra host that is not a member uses
+// its own certificate.
 func (v View) clientEnv(name string) config.ClientEnv {
 	l := v.layout()
 	env := config.ClientEnv{Endpoints: v.VoterURLs(), CAFile: l.CA, CertFile: l.Cert, KeyFile: l.Key, UserFile: v.passFile(name)}
-	if len(env.Endpoints) == 0 { // of a cluster that is only being made
+	if len(env.Endpoints) == 0 { // the cluster is still being created
 		for _, h := range v.Wanted.Hosts {
 			env.Endpoints = append(env.Endpoints, v.Wanted.ClientURL(h))
 		}
@@ -312,7 +313,8 @@ func (v View) clientEnv(name string) config.ClientEnv {
 	return env
 }
 
-// passFile is where a host keeps the password of etcd's root user, if it does.
+// passFile returns the path of the file with the password of etcd's root user on a host, or ""
+// if there is none.
 func (v View) passFile(name string) string {
 	h, _ := v.Host(name)
 	if slices.Contains(h.Facts.Dirs[config.ConfDir].Entries, "etcd.pass") {
@@ -321,9 +323,9 @@ func (v View) passFile(name string) string {
 	return ""
 }
 
-// logDir is the wal-dir of a member: where its log is already, else a directory of its
-// own in the one for it. Without its log a member comes back as one that knows nothing,
-// under the ID of one that has voted.
+// logDir returns a member's wal-dir: the configured directory if it already holds the WAL, and
+// otherwise a subdirectory of it. Without its WAL, a member would restart with no state, under
+// the ID of a member that has already voted.
 func (v View) logDir(spec inventory.Host) string {
 	hv, _ := v.Host(spec.Name)
 	isLog := func(name string) bool { return path.Ext(name) == ".wal" }
@@ -333,7 +335,7 @@ func (v View) logDir(spec inventory.Host) string {
 	return config.LogIn(spec.WALDir)
 }
 
-// quotaOr2GiB is what etcd takes for a quota that is not set.
+// quotaOr2GiB returns n, or etcd's default quota of 2 GiB if n is 0.
 func quotaOr2GiB(n int64) int64 {
 	if n == 0 {
 		return 2 << 30
@@ -341,7 +343,7 @@ func quotaOr2GiB(n int64) int64 {
 	return n
 }
 
-// refreshed gives a file with its endpoints edited, owner and mode kept.
+// refreshed returns a file with updated endpoints and the same owner and mode.
 func refreshed(a Refresh, v View) (host.WriteFile, error) {
 	facts, err := v.facts(a.Host)
 	if err != nil {

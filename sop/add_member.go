@@ -14,7 +14,7 @@ import (
 // quorum. It is promoted once it answers and is in sync with the leader. After an
 // interruption, a rerun resumes from the cluster's current state.
 type AddMember struct {
-	Host string // inventory name of the host to bring in
+	Host string // inventory name of the host to add
 }
 
 // String implements Procedure.
@@ -63,7 +63,7 @@ func (p AddMember) Plan(v View) (Plan, error) {
 		},
 	}
 	if m, in := v.At(h); in && !m.pends() {
-		// What it needed to become a voter is done, from wherever that was.
+		// The member is already a voter. It may have joined from another admin host.
 		plan.Needs = slices.Concat(clusterNeeds(h), []Safeguard{inventoryWritable()}, membersReachable(v, h), refs.needs)
 		plan.Stages = []Stage{
 			{"promote to voter", joined(v, h)},
@@ -72,7 +72,7 @@ func (p AddMember) Plan(v View) (Plan, error) {
 		}
 	}
 	_, in := v.At(h)
-	if !in { // what would keep it from being announced is said before etcd is installed
+	if !in { // refuse before etcd is installed if the member cannot be added
 		plan.Needs = append(plan.Needs, everyVoterAnswers())
 	}
 	if in && len(v.Learners()) == 0 {
@@ -86,7 +86,7 @@ func (p AddMember) Plan(v View) (Plan, error) {
 	return plan.ifOpen(v), nil
 }
 
-// newcomerNeeds are the safeguards of a host that is to be brought in.
+// newcomerNeeds returns the safeguards for the host of a new member.
 func newcomerNeeds(v View, h string) []Safeguard {
 	needs := []Safeguard{reachable(h), installable(h), versionFits(h), blankHost(h), quotaFits(h), certificatesGiven(h), namesFree(h), roomOnDisk(h), peersReach(h), noProxy(h), sameSettings(h)}
 	if v.layout().Form == config.Env {
@@ -95,18 +95,18 @@ func newcomerNeeds(v View, h string) []Safeguard {
 	return needs
 }
 
-// announce adds a host as a learner.
+// announce returns the step that adds a host as a learner.
 func announce(h string) Step {
 	return Step{ID: StepAddLearner, Title: "add as learner", Act: AddLearner{h}, Until: isListed(h),
 		Needs: changeNeeds(h, everyVoterAnswers(), installed(h), sameVersion(h), etcdUser(h), blankHost(h), canPromote(h), quotaHeadroom(), settledToAdd())}
 }
 
-// enlist writes a host into the inventory.
+// enlist returns the step that adds a host to the inventory.
 func enlist(h string) Step {
 	return Step{ID: StepAddToInventory, Title: "add to the inventory", Act: EditInventory{Host: h}, Until: wanted(h)}
 }
 
-// promote gives a learner its vote once it has caught up.
+// promote returns the steps that wait until a learner is in sync and then promote it.
 func promote(v View, h string) []Step {
 	return append([]Step{
 		{ID: StepWaitCaughtUp, Title: "wait until the learner is in sync", Host: h, Until: caughtUp(h), Patience: CatchUp, Etcd: true, Sees: &Glimpse{Unit: true}},
@@ -115,7 +115,8 @@ func promote(v View, h string) []Step {
 	}, joined(v, h)...)
 }
 
-// joined takes back what was for the time of joining alone.
+// joined returns the steps that remove the join drop-in, which is needed only while the member
+// joins.
 func joined(v View, h string) []Step {
 	path := v.layout().JoinDropInPath()
 	reload := daemonReload(h)
@@ -123,19 +124,20 @@ func joined(v View, h string) []Step {
 	return together(removeFile(StepRemoveDropIn, h, path, "remove the join drop-in"), reload)
 }
 
-// slowLink is how many times longer than expected a newcomer may take to receive
-// the database.
+// slowLink is the factor by which the transfer of the database to a new member may exceed its
+// estimated time.
 const slowLink = 10
 
-// startJoining prepares the host and starts the learner. The drop-in lifts
-// systemd's start timeout, which would kill a learner that fetches a large
+// startJoining returns the steps that prepare the host and start the learner. The drop-in
+// disables systemd's start timeout, which would kill a learner that is fetching a large
 // database.
 func startJoining(v View, h string) []Step {
 	steps := append(certify(v, h), prepare(v, h)...)
 	steps = append(steps, loginIfEnabled(v, h)...)
 	conf := Install{Host: h, File: Conf, State: "existing", At: v.at(Conf)}
-	// Once it votes its etcd.conf is one of the references. One that was added as a voter,
-	// by other means than ours, needs it to start.
+	// Once the member is a running voter, its etcd.conf is updated with the other endpoint
+	// lists. A member that was added as a voter outside etcdrill still needs the file to
+	// start.
 	voter := All(hasStarted(h), votes(h))
 	written, joining := either(voter, inPlace(conf)), v.joiningSettings(h)
 	steps = slices.Concat(steps, v.provideFiles(h, joining.values, joining.from, voter), keepReplacedConf(v, h, written))
@@ -145,17 +147,18 @@ func startJoining(v View, h string) []Step {
 			Until: either(voter, hasDir(h, config.OwnedFile{Path: v.layout().JoinDropInDir(), Owner: "root", Group: "root", Mode: 0o755}))},
 		Step{ID: StepWriteDropIn, Title: "write the join drop-in (no start timeout)", Host: h, Act: Install{Host: h, File: JoinDropIn, At: v.at(JoinDropIn)}, Until: either(voter, inPlace(Install{Host: h, File: JoinDropIn, At: v.at(JoinDropIn)}))},
 	)...)
-	// Apart from the files, since these decide whether systemd has to read any.
+	// The reload is not batched with the file writes, because they determine whether it is
+	// needed.
 	steps = append(steps, daemonReload(h))
 	steps = append(steps, together(enable(v, h), startUnit(v, h, blankHost(h), peersReach(h)))...)
 	fed := &Glimpse{Unit: true, Globs: []string{snapFiles(v.Spec(h))}}
-	// It does not serve before it has the whole database.
+	// The member does not serve requests until it has the whole database.
 	_, copying := v.copying()
 	copying *= slowLink
 	return append(steps,
-		// A learner that was fed by a snapshot takes itself for far behind, and does
-		// not begin to serve, until it has applied an entry after it: on a quiet
-		// cluster that never comes by itself.
+		// A learner that received a raft snapshot considers itself far behind. It does not
+		// serve requests until it has applied a later entry. An idle cluster produces no such
+		// entry, so the waits set Nudge.
 		Step{ID: StepWaitMember, Title: "wait until the member answers", Host: h, Until: either(waitsInVain(h), comesUp(h)), Patience: Starting, Longer: copying, Etcd: true, Nudge: true, Sees: fed},
 		Step{ID: StepRestartLearner, Title: "restart the learner if it is stuck", Host: h, Act: On{h, host.Systemctl{Verb: host.Restart, Unit: v.unit(), NoBlock: true}}, Until: publishes(h), Patience: Starting, Etcd: true},
 		Step{ID: StepWaitServing, Title: "wait until the member serves requests", Host: h, Until: comesUp(h), Patience: Starting, Longer: copying, Etcd: true, Nudge: true, Sees: fed},

@@ -11,11 +11,11 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-// What a rotation of the CA changes: in files/pki/ca, in what is trusted on hosts,
-// and in the certificates of clients.
+// This file has the actions of a CA rotation. They change files/pki/ca, the trust bundles on
+// hosts, and the clients' certificates.
 
-// otherCA is the CA beside the one that signs, or that is about to: the next one,
-// or the one before; nil when there is none.
+// otherCA returns the CA of a rotation that is neither signing nor about to sign: the next CA
+// or the previous one. It returns nil if there is none.
 func (a AdminView) otherCA() []byte {
 	if r := a.Rotation; r.Old == nil || r.Next != nil && !pki.HoldsCerts(a.Signer, r.Next) {
 		return r.Next
@@ -23,8 +23,8 @@ func (a AdminView) otherCA() []byte {
 	return a.Rotation.Old
 }
 
-// succession is the CA that goes, and the one that comes in its place; nil where no
-// other was made.
+// succession returns the outgoing CA and its replacement. Both are nil if no second CA was
+// created.
 func (a AdminView) succession() (goes, comes []byte) {
 	switch r := a.Rotation; {
 	case r.Old != nil && r.Next != nil:
@@ -37,10 +37,10 @@ func (a AdminView) succession() (goes, comes []byte) {
 	return nil, nil
 }
 
-// A CAVerb is one change in files/pki/ca.
+// A CAVerb is one kind of change in files/pki/ca.
 type CAVerb string
 
-// The changes.
+// The changes in files/pki/ca.
 const (
 	MakeNext        CAVerb = "make another CA"
 	TrustNext       CAVerb = "trust both CAs"
@@ -51,7 +51,7 @@ const (
 	PutNextAside    CAVerb = "put the new CA aside"
 )
 
-// ChangeCA changes what is in files/pki/ca.
+// ChangeCA makes one change in files/pki/ca.
 type ChangeCA struct {
 	Do    CAVerb
 	Stamp string // timestamp in the name of the archive directory
@@ -115,23 +115,24 @@ func (s *Site) changeCA(a ChangeCA) (string, error) {
 	return "", fmt.Errorf("unknown CA change %q", a.Do)
 }
 
-// behind reads from the journals which other groups of the inventory have not gone a
-// stride since the CA was changed for it. Those that were never met from here are not
-// known. Directories of rehearsals name no procedure.
+// behind returns, for each phase, the other groups of the inventory that have not completed
+// that phase since the CA was changed for it. It reads this from the journals. Groups that
+// were never contacted from this admin host are not included. Rehearsals are ignored, because
+// their directory names contain no procedure.
 func (s *Site) behind(f InventoryFile) map[Stride][]string {
 	inv, err := f.source()
 	if err != nil || len(inv.Groups()) < 2 {
 		return nil
 	}
 	changes := map[Stride]CAVerb{Trust: TrustNext, Sign: SignWithNext}
-	gone := map[Stride][]uint64{} // by which clusters
+	gone := map[Stride][]uint64{} // IDs of the clusters that completed each phase
 	for _, name := range inside(s.RunsDir(), "*-rotateCerts*/journal.jsonl") {
 		records := readRun(name)
 		for _, r := range records {
 			for stride, do := range changes {
 				switch {
 				case r.State == Recorded && r.Act == ChangeCA{Do: do}.String():
-					gone[stride] = nil // for this CA nobody has
+					gone[stride] = nil // no cluster has completed it for this CA
 				case r.State == Finished && strings.HasPrefix(r.Procedure, RotateAuthority{Stride: stride}.String()):
 					gone[stride] = append(gone[stride], clusterOfRun(records))
 				}
@@ -179,7 +180,7 @@ func (a EditTrust) ByHand(v View) []string {
 	return []string{v.onHost(a.Host, shell.Sprintf("tee -a %s", a.Path)) + " < files/pki/ca/next/ca.crt"}
 }
 
-// edited gives the file.
+// edited returns the trust bundle with the edit applied.
 func (v View) edited(a EditTrust) (host.WriteFile, error) {
 	f := v.hostView(a.Host).Facts.Files[a.Path]
 	text, err := v.pem(pemFile{a.Host, a.Path})

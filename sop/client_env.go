@@ -30,7 +30,8 @@ func (f ClientFiles) Chosen() ClientFiles {
 	return f
 }
 
-// readable says why this user cannot read the key, and what to do; nil where he can.
+// readable returns nil if the current user can read the key. Otherwise the error says why not
+// and, for a permission error, how to fix it.
 func (f ClientFiles) readable() error {
 	key, err := os.Open(f.Key)
 	switch {
@@ -79,7 +80,7 @@ func (s *Site) ReadableClient(v View, own bool) (files ClientFiles, notes []stri
 	return files, notes
 }
 
-// clientFilesOn lists where a client's files may be, best first.
+// clientFilesOn lists the possible locations of a client's TLS files, in order of preference.
 func (s *Site) clientFilesOn(v View, own bool) []ClientFiles {
 	var all []ClientFiles
 	if own {

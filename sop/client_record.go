@@ -32,7 +32,7 @@ type ClientRecord struct {
 type PatroniRecord struct {
 	Owed bool      `json:"owed,omitempty"` // its file was edited, and it has not been reloaded since
 	Told time.Time `json:"told,omitzero"`  // time of the last reload
-	Sum  string    `json:"sum,omitempty"`  // sha256 of the file that it read then, hex
+	Sum  string    `json:"sum,omitempty"`  // hex SHA-256 of the file that Patroni read then
 	// Leader and Timeline are the leader's host and the timeline of its PostgreSQL cluster
 	// at that time; empty if unknown.
 	Leader   string `json:"leader,omitempty"`
@@ -42,7 +42,7 @@ type PatroniRecord struct {
 // A VIPEdit is one edit that etcdrill made to a vip-manager file.
 type VIPEdit struct {
 	BootID string   `json:"boot_id,omitempty"`
-	PID    int      `json:"pid,omitempty"` // process at that time, 0 when none ran
+	PID    int      `json:"pid,omitempty"` // PID at that time; 0 if it was not running
 	Before []string `json:"before"`
 	After  []string `json:"after"`
 	Back   bool     `json:"back,omitempty"` // it rolled back the previous edit
@@ -51,14 +51,14 @@ type VIPEdit struct {
 	Unread bool `json:"unread,omitempty"`
 }
 
-// keptEdits is how many edits are kept for a host: a process that is older than
-// all of them is taken to run what the first of them found.
+// keptEdits is how many edits are kept per host. A process that is older than all of them is
+// assumed to use the endpoints from before the oldest one.
 const keptEdits = 32
 
 func (s *Site) clientRecordPath() string { return filepath.Join(s.State, "clients."+s.Group+".json") }
 
-// clientRecord reads the record. One that cannot be read is none: nothing is
-// then known of what processes run with, and the files' contents are believed.
+// clientRecord reads the record. An unreadable record counts as empty. The processes are then
+// assumed to use the current contents of their files.
 func (s *Site) clientRecord() ClientRecord {
 	var r ClientRecord
 	b, err := os.ReadFile(s.clientRecordPath())
@@ -79,8 +79,8 @@ func (s *Site) keepClientRecord(r ClientRecord) error {
 	return nil
 }
 
-// noteEdit writes down an edit that is about to be made; back says that it takes
-// the one before it back.
+// noteEdit records an edit that is about to be made. back means that it rolls back the
+// previous edit.
 func (s *Site) noteEdit(name string, f File, v View, after []byte, back bool) error {
 	h, _ := v.Host(name)
 	r := s.clientRecord()
@@ -120,8 +120,7 @@ func (s *Site) noteEdit(name string, f File, v View, after []byte, back bool) er
 	return s.keepClientRecord(r)
 }
 
-// tellPatroni lets Patroni read its file, and writes down that it was told and
-// what there was to read.
+// tellPatroni reloads Patroni, and records the reload and the checksum of its file.
 func (s *Site) tellPatroni(ctx context.Context, a TellPatroni, v View) error {
 	if err := s.onHost(ctx, a.Host, host.Systemctl{Verb: host.Reload, Unit: config.PatroniUnit}, v); err != nil {
 		return err

@@ -95,8 +95,8 @@ func (s *Site) InventoryClient(g *inventory.Group) ClientFiles {
 	return f
 }
 
-// told gives the files that we were told to show to members, and by what; empty
-// where nothing names any.
+// told returns the client TLS files that the user specified, and the setting that specified
+// them. Both are empty if none were specified.
 func (s *Site) told(g *inventory.Group, named ClientFiles) (files ClientFiles, by string) {
 	for _, from := range []struct {
 		by    string
@@ -112,8 +112,8 @@ func (s *Site) told(g *inventory.Group, named ClientFiles) (files ClientFiles, b
 	return ClientFiles{}, ""
 }
 
-// ownFiles reads what members are dialled with, as far as it was named. What is of
-// files/pki needs no look.
+// ownFiles reads the CA and client certificate that the user specified for connections to
+// members. Those from files/pki do not need to be checked.
 func (s *Site) ownFiles(g inventory.Group) OwnFiles {
 	files, by := s.told(&g, s.Named)
 	if by == "" {
@@ -168,13 +168,14 @@ func (s *Site) issueForADay(ca *pki.CA, trustFile string) (*tls.Config, error) {
 	return pki.TLSConfig(trust, pair.CertPEM, pair.KeyPEM)
 }
 
-// --- a CA that is kept elsewhere ---
+// --- external CA ---
 
-// certificateGiven is the name of the safeguard for which requests are written.
+// certificateGiven is the name of the safeguard whose refusal causes signing requests to be
+// written.
 const certificateGiven = "certificate-given"
 
-// certificatesGiven: where somebody else signs, the certificates of hosts are in
-// files/pki, fit their keys, and would be taken by the members.
+// certificatesGiven applies with an external CA. It requires that the hosts' certificates are
+// in files/pki, match their keys, and would be accepted by the members.
 func certificatesGiven(names ...string) Safeguard {
 	return Safeguard{Name: "certificate-given", Show: "ls files/pki/etcd; openssl x509 -in files/pki/etcd/NAME.crt -noout -text",
 		Holds: func(v View) error {
@@ -209,9 +210,9 @@ func certificatesGiven(names ...string) Safeguard {
 		}}
 }
 
-// namesFree: no certificate in files/pki is another host's under the name of a member
-// that one is to be issued for. A number that was a former member's is not to be used
-// again, and where somebody does it is found out before the member is announced.
+// namesFree requires that files/pki has no certificate of another host under the name of a new
+// member. A former member's etcd_seq must not be reused, and this detects such reuse before
+// the member is added.
 func namesFree(names ...string) Safeguard {
 	return Safeguard{Name: "certificate-name", Show: "openssl x509 -in files/pki/etcd/NAME.crt -noout -text",
 		Holds: func(v View) error {
@@ -234,8 +235,8 @@ func namesFree(names ...string) Safeguard {
 		}}
 }
 
-// request writes the requests for the certificates that a refusal misses, and
-// tells in the refusal what to do with them. Nothing but files/pki is written.
+// request writes signing requests for the certificates that a refusal reports as missing, and
+// adds instructions to the refusal. It writes only to files/pki.
 func (s *Site) request(r *Refusal) {
 	var paths []string
 	for _, leaf := range r.missing {

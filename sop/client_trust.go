@@ -10,22 +10,22 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-// Whom a client trusts, and what it shows, stands in files that its own file
-// names. Who reads them when differs. Patroni and etcdctl do so at each
-// connection; etcd reads its certificate at each handshake and the CAs that it
-// trusts when it starts; vip-manager reads all of them when it starts.
+// A client's configuration file names the files with its trusted CAs and its certificate.
+// Programs read these at different times. Patroni and etcdctl read them for each connection.
+// etcd reads its certificate at each handshake and its trusted CAs at startup. vip-manager
+// reads all of them at startup.
 
-// A clientTLS is what a client that is known connects to etcd with.
+// A clientTLS holds the TLS files with which a known client connects to etcd.
 type clientTLS struct {
 	Host string
-	From string // the file that says so
+	From string // the configuration file that names them
 	Kind File
 
-	CA, Cert, Key string // paths; empty where it does not say
+	CA, Cert, Key string // paths; empty if not configured
 }
 
-// unit is who reads the files when it starts and not again; empty for those who
-// read them at each connection.
+// unit returns the systemd unit of a client that reads the files only at startup. It returns
+// "" for a client that reads them for each connection.
 func (c clientTLS) unit() string {
 	if c.Kind == VIPConf {
 		return config.VIPManagerUnit
@@ -33,7 +33,7 @@ func (c clientTLS) unit() string {
 	return ""
 }
 
-// clientTLSIn reads it from a client's file.
+// clientTLSIn parses the TLS settings from a client's configuration file.
 func clientTLSIn(name string, kind File, from string, content []byte) (clientTLS, bool) {
 	c := clientTLS{Host: name, From: from, Kind: kind}
 	if kind == EnvFile {
@@ -49,22 +49,23 @@ func clientTLSIn(name string, kind File, from string, content []byte) (clientTLS
 	return c, c.CA != "" || c.Cert != ""
 }
 
-// clientPaths are the files that tell it, by what they are.
+// clientPaths returns the configuration files that hold clients' TLS settings, each with its
+// kind.
 func clientPaths() []Refresh {
 	return []Refresh{
 		{File: PatroniConf}, {File: VIPConf}, {File: PatronictlConf}, {File: PatronictlConf, At: config.PatronictlInfraPath}, {File: EnvFile},
 	}
 }
 
-// knownClients are those of this cluster whose files can be read: on PostgreSQL,
-// infra and admin hosts. On a member's host etcdctl goes by the member's own
-// files, which are not listed.
+// knownClients returns this cluster's clients whose files can be read, on PostgreSQL, infra
+// and admin hosts. On a member's host, etcdctl uses the member's own TLS files, and those are
+// omitted.
 func (v View) knownClients() []clientTLS {
 	var all []clientTLS
 	for _, name := range v.referenceHosts() {
 		facts, err := v.facts(name)
 		if err != nil {
-			continue // told by a safeguard
+			continue // a safeguard reports this
 		}
 		for _, a := range clientPaths() {
 			f := facts.Files[a.path()]
@@ -90,7 +91,7 @@ func (v View) knownClients() []clientTLS {
 			}
 			for _, p := range []*string{&c.CA, &c.Cert} {
 				if f, asked := facts.Files[*p]; asked && !f.Exists {
-					*p = "" // it gets in nowhere as it is
+					*p = "" // the file is missing, so the client cannot connect anyway
 				}
 			}
 			all = append(all, c)
@@ -99,8 +100,8 @@ func (v View) knownClients() []clientTLS {
 	return all
 }
 
-// askTrust asks for the files that a host's clients connect with, as far as is
-// known from the look before who is there.
+// askTrust adds the TLS files of a host's clients to q. It takes their paths from the previous
+// observation.
 func askTrust(q *host.Question, name string, known HostView) {
 	for _, a := range clientPaths() {
 		f := known.Facts.Files[a.path()]
@@ -116,16 +117,16 @@ func askTrust(q *host.Question, name string, known HostView) {
 	}
 }
 
-// A pemFile is a file of certificates on a host.
+// A pemFile is a certificate file on a host.
 type pemFile struct{ Host, Path string }
 
-// trustFiles are the files by which clients that are known trust members, each
-// once.
+// trustFiles returns the trust bundles with which known clients verify members, without
+// duplicates.
 func (v View) trustFiles() []pemFile {
 	return filesOf(v.knownClients(), func(c clientTLS) string { return c.CA })
 }
 
-// certFiles are the certificates that they show.
+// certFiles returns the certificates that known clients present.
 func (v View) certFiles() []pemFile {
 	return filesOf(v.knownClients(), func(c clientTLS) string { return c.Cert })
 }
@@ -140,7 +141,8 @@ func filesOf(clients []clientTLS, path func(clientTLS) string) []pemFile {
 	return all
 }
 
-// pem gives what is in a file of certificates on a host, or why it is not known.
+// pem returns the content of a certificate file on a host, or an error that says why it is
+// unavailable.
 func (v View) pem(f pemFile) ([]byte, error) {
 	facts, err := v.facts(f.Host)
 	if err != nil {
@@ -161,8 +163,8 @@ func (v View) pem(f pemFile) ([]byte, error) {
 	}
 }
 
-// trustsAll holds when a file has the CA that signs and the one that does not,
-// or not any more.
+// trustsAll holds when a file contains both the signing CA and the other CA, which is the next
+// or the previous one.
 func trustsAll(f pemFile) Condition {
 	return func(v View) error {
 		if v.Admin.otherCA() == nil {
@@ -181,8 +183,8 @@ func trustsAll(f pemFile) Condition {
 	}
 }
 
-// trustsNone holds when a file does not have the CA that does not sign, or when
-// there is none any more.
+// trustsNone holds when a file does not contain the non-signing CA, or when that CA no longer
+// exists.
 func trustsNone(f pemFile) Condition {
 	return func(v View) error {
 		ca := v.Admin.otherCA()
@@ -200,8 +202,8 @@ func trustsNone(f pemFile) Condition {
 	}
 }
 
-// startedSince holds when a unit on a host runs since after files of it were put
-// in place, or does not run: it has read them, or will.
+// startedSince holds when a unit on a host was started after the given files last changed, or
+// is not running. In both cases it has read the files or will read them.
 func startedSince(name, unit string, paths ...string) Condition {
 	return func(v View) error {
 		facts, err := v.facts(name)
@@ -221,13 +223,12 @@ func startedSince(name, unit string, paths ...string) Condition {
 	}
 }
 
-// readsTrust holds when the member on a host has read the CAs that are in its
-// file.
+// readsTrust holds when the member on a host has loaded its current trust bundle.
 func readsTrust(name string) Condition {
 	return func(v View) error { return startedSince(name, v.unit(), v.layout().CA)(v) }
 }
 
-// hasRead holds when a client has read what is in files of its.
+// hasRead holds when a client has loaded the current content of the given files.
 func (c clientTLS) hasRead(paths ...string) Condition {
 	if c.unit() == "" {
 		return func(View) error { return nil }

@@ -15,7 +15,7 @@ import (
 // etcd cancels watches that are behind the revision, and their clients have to read the
 // keys again. The plan warns of such watches.
 type Compact struct {
-	Revision int64 // the oldest that is left
+	Revision int64 // the oldest revision that is kept
 	Keep     int64 // number of revisions to keep, if Revision was computed from it; 0 otherwise
 }
 
@@ -50,10 +50,9 @@ func (p Compact) Plan(v View) (Plan, error) {
 	return plan.ifOpen(v), nil
 }
 
-// steps compacts twice, the second time by one revision. A member counts what a
-// compaction freed only when it writes the next time; under NOSPACE nothing is
-// written but what the second compaction does, and until then nobody could tell
-// whether to defragment pays.
+// steps compacts twice, the second time by one revision. A member counts the space that a
+// compaction freed only at its next write. Under NOSPACE, the second compaction is the only
+// write. Without it, there would be no way to know whether defragmenting is worthwhile.
 func (p Compact) steps() []Step {
 	needs := []Safeguard{quorate(), oneCluster(), onlyFull(), p.exists()}
 	var steps []Step
@@ -64,7 +63,7 @@ func (p Compact) steps() []Step {
 		Until: compactedTo(p.Revision), Patience: Starting, Etcd: true, Needs: needs})
 }
 
-// watches tells who may depend on what is to go.
+// watches returns warnings about watches that may depend on the revisions to be compacted.
 func (p Compact) watches(v View) []string {
 	var all []string
 	for _, m := range v.LivingVoters() {
@@ -79,7 +78,7 @@ func (p Compact) watches(v View) []string {
 	return all
 }
 
-// exists: the revision is one that the key space has come to.
+// exists requires that the revision is not newer than the current one.
 func (p Compact) exists() Safeguard {
 	return Safeguard{Name: "past-revision", Show: "etcdctl endpoint status --cluster -w json",
 		Holds: func(v View) error {
@@ -100,7 +99,7 @@ func (v View) Revision() int64 {
 	return newest
 }
 
-// compactedTo holds when every living voter has compacted that far.
+// compactedTo holds when every available voter has compacted up to the revision.
 func compactedTo(revision int64) Condition {
 	return func(v View) error {
 		for _, m := range v.LivingVoters() {

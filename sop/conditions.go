@@ -17,10 +17,10 @@ import (
 // thousand.
 const MaxLag = 500
 
-// lagSamples is how many looks in a row must find it so.
+// lagSamples is how many consecutive observations must find the lag within MaxLag.
 const lagSamples = 3
 
-// facts gives what was found on a host, or why nothing was.
+// facts returns the facts of a host, or an error that says why there are none.
 func (v View) facts(name string) (host.Facts, error) {
 	h, ok := v.Host(name)
 	switch {
@@ -45,7 +45,7 @@ func isListed(name string) Condition {
 	}
 }
 
-// isGone holds when no living voter lists the member any more.
+// isGone holds when no available voter lists the member.
 func isGone(id uint64) Condition {
 	return func(v View) error {
 		if !v.Linear {
@@ -103,8 +103,8 @@ func hasStarted(name string) Condition {
 	}
 }
 
-// caughtUp holds when the learner on a host answers now and was at most MaxLag
-// entries behind the leader in each of the last looks. A voter holds.
+// caughtUp holds when the learner on a host answers and was at most MaxLag entries behind the
+// leader in each of the last observations. It always holds for a voter.
 func caughtUp(name string) Condition {
 	return func(v View) error {
 		m, ok := v.At(name)
@@ -125,8 +125,8 @@ func caughtUp(name string) Condition {
 	}
 }
 
-// votes holds when every living voter lists the member on a host as a voter,
-// and the member itself says that it is none of the learners.
+// votes holds when every available voter lists the member on a host as a voter, and the member
+// itself does not report that it is a learner.
 func votes(name string) Condition {
 	return func(v View) error {
 		m, ok := v.At(name)
@@ -151,11 +151,11 @@ func votes(name string) Condition {
 	}
 }
 
-// hasLeader holds when every living voter names the same living leader.
+// hasLeader holds when all available voters report the same available leader.
 func hasLeader(v View) error { return v.agreed() }
 
-// leadsElsewhere holds when every living voter names a leader that is not on a
-// host. Until all do, a write that is forwarded to the old one hangs.
+// leadsElsewhere holds when all available voters report a leader that is not on the given
+// host. Until they all do, a write that is forwarded to the old leader hangs.
 func leadsElsewhere(name string) Condition {
 	return func(v View) error {
 		if err := v.agreed(); err != nil {
@@ -168,7 +168,7 @@ func leadsElsewhere(name string) Condition {
 	}
 }
 
-// upFor holds when the etcd process of every living voter has run that long.
+// upFor holds when the etcd process of every available voter has run for at least d.
 func upFor(d time.Duration) Condition {
 	return func(v View) error {
 		for _, m := range v.LivingVoters() {
@@ -181,7 +181,7 @@ func upFor(d time.Duration) Condition {
 	}
 }
 
-// uptime tells for how long etcd has run on a host, by the host's own clock.
+// uptime returns how long etcd has run on a host, by the host's own clock.
 func (v View) uptime(name string) (time.Duration, bool) {
 	h, ok := v.Host(name)
 	if !ok || !h.Reachable() {
@@ -194,7 +194,7 @@ func (v View) uptime(name string) (time.Duration, bool) {
 	return h.Facts.Clock.Sub(u.Since) + v.Taken.Sub(h.Taken), true
 }
 
-// ranFor holds when the process on a host has run that long: the soak.
+// ranFor holds when etcd on a host has run for at least d, the soak time.
 func ranFor(name string, d time.Duration) Condition {
 	return func(v View) error {
 		if d <= 0 {
@@ -211,7 +211,7 @@ func ranFor(name string, d time.Duration) Condition {
 	}
 }
 
-// startedAfter holds when the process on a host began after a moment.
+// startedAfter holds when etcd on a host was started after t.
 func startedAfter(name string, t time.Time) Condition {
 	return func(v View) error {
 		h, err := v.facts(name)
@@ -227,9 +227,9 @@ func startedAfter(name string, t time.Time) Condition {
 	}
 }
 
-// --- what is on a host ---
+// --- conditions on a host ---
 
-// inPlace holds when a file on a host is what Install would write.
+// inPlace holds when a file on a host matches what the Install would write.
 func inPlace(a Install) Condition {
 	return func(v View) error {
 		facts, err := v.facts(a.Host)
@@ -265,8 +265,8 @@ func inPlace(a Install) Condition {
 	}
 }
 
-// isFresh holds when a Refresh would change nothing, which is so also when the
-// file is not there.
+// isFresh holds when a Refresh would change nothing. That includes the case that the file does
+// not exist.
 func isFresh(a Refresh) Condition {
 	return func(v View) error {
 		facts, err := v.facts(a.Host)
@@ -291,7 +291,7 @@ func isFresh(a Refresh) Condition {
 	}
 }
 
-// fileGone holds when a file is not on a host.
+// fileGone holds when a file does not exist on a host.
 func fileGone(name, path string) Condition {
 	return func(v View) error {
 		facts, err := v.facts(name)
@@ -308,7 +308,7 @@ func fileGone(name, path string) Condition {
 	}
 }
 
-// hasDir holds when a directory is there with owner and mode.
+// hasDir holds when a directory exists with the given owner, group and mode.
 func hasDir(name string, d config.OwnedFile) Condition {
 	return func(v View) error {
 		facts, err := v.facts(name)
@@ -328,7 +328,7 @@ func hasDir(name string, d config.OwnedFile) Condition {
 	}
 }
 
-// dirEmpty holds when nothing but what was set aside is in a directory.
+// dirEmpty holds when a directory contains nothing except set-aside data.
 func dirEmpty(name, path string) Condition {
 	return func(v View) error {
 		facts, err := v.facts(name)
@@ -345,7 +345,7 @@ func dirEmpty(name, path string) Condition {
 	}
 }
 
-// dirGone holds when a directory is empty altogether, or not there.
+// dirGone holds when a directory does not exist, or is empty and has no set-aside data either.
 func dirGone(name, path string) Condition {
 	return func(v View) error {
 		facts, err := v.facts(name)
@@ -363,12 +363,12 @@ func dirGone(name, path string) Condition {
 	}
 }
 
-// contents are a directory's entries but for what every new filesystem has.
+// contents returns a directory's entries, except lost+found.
 func contents(d host.Dir) []string {
 	return slices.DeleteFunc(slices.Clone(d.Entries), func(e string) bool { return e == "lost+found" })
 }
 
-// runs holds when the unit has a process, or is about to.
+// runs holds when the unit is running or is about to start.
 func runs(name string) Condition {
 	return func(v View) error {
 		facts, err := v.facts(name)
@@ -403,7 +403,8 @@ func stopped(name string) Condition {
 	}
 }
 
-// enabled holds when the unit's file is enabled, or disabled, or masked.
+// enabled holds when the unit file is in one of the wanted states, such as enabled, disabled
+// or masked.
 func enabled(name string, want ...string) Condition {
 	return func(v View) error {
 		facts, err := v.facts(name)
@@ -422,7 +423,7 @@ func enabled(name string, want ...string) Condition {
 	}
 }
 
-// loaded holds when systemd has read the unit's files as they are.
+// loaded holds when systemd has loaded the current unit files.
 func loaded(name string) Condition {
 	return func(v View) error {
 		facts, err := v.facts(name)
@@ -436,9 +437,9 @@ func loaded(name string) Condition {
 	}
 }
 
-// --- what is on the admin host ---
+// --- conditions on the admin host ---
 
-// issued holds when the admin host has the certificate of a host, by its CA.
+// issued holds when the admin host has a certificate for a host, signed by its CA.
 func issued(name string) Condition {
 	return func(v View) error {
 		cert, ok := v.Admin.Issued[v.MemberName(name)]
@@ -449,7 +450,7 @@ func issued(name string) Condition {
 	}
 }
 
-// wanted holds when the inventory has a host, or when the file is not ours to edit.
+// wanted holds when the inventory lists a host, or when etcdrill does not edit the inventory.
 func wanted(name string) Condition {
 	return func(v View) error {
 		if _, ok := v.Wanted.Host(name); ok || v.Inventory.Edit != "edit" {
@@ -459,7 +460,8 @@ func wanted(name string) Condition {
 	}
 }
 
-// unwanted holds when the inventory does not have a host.
+// unwanted holds when the inventory does not list a host, or when etcdrill does not edit the
+// inventory.
 func unwanted(name string) Condition {
 	return func(v View) error {
 		if _, ok := v.Wanted.Host(name); !ok || v.Inventory.Edit != "edit" {
@@ -469,8 +471,8 @@ func unwanted(name string) Condition {
 	}
 }
 
-// snapshotFresh holds when a verified snapshot of this cluster with these
-// members is younger than ten minutes.
+// snapshotFresh holds when a verified snapshot of this cluster, with the current members, is
+// at most ten minutes old.
 func snapshotFresh(v View) error {
 	s := v.Admin.Snapshot
 	switch {

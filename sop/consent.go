@@ -9,14 +9,14 @@ import (
 	"strings"
 )
 
-// consentName is the safeguard that a human is.
+// consentName is the name of the safeguard for the user's confirmation.
 const consentName = "consent"
 
 // Agreement asks the user for confirmation.
 type Agreement struct {
-	// Given is the code that came with the command; empty when none did.
+	// Given is the confirmation code from the command line. It is empty if there was none.
 	Given string
-	// In is the terminal to ask at; nil when there is none.
+	// In is the terminal to read the code from. It is nil if there is none.
 	In io.Reader
 	// Out is where the affected data is listed.
 	Out io.Writer
@@ -43,8 +43,8 @@ func (a Agreement) Ask(ctx context.Context, c Consent) error {
 	case a.Given == c.Code:
 		return nil
 	case a.Given != "":
-		// The right code is not told to whoever came with a wrong one: that is
-		// how the wrong cluster is destroyed.
+		// Do not reveal the right code after a wrong one. The user might retry with it and
+		// destroy the wrong cluster.
 		return &Refusal{Safeguard: consentName, Found: fmt.Sprintf("-confirm=%s does not match the confirmation code for this cluster", a.Given),
 			Needed: needed, Show: shows[consentName], Hint: "check that this is the right inventory; -plan shows the code"}
 	case a.In == nil:
@@ -86,7 +86,7 @@ func (c Consent) ByHand(command string) string {
 
 // Consent is what the user has to confirm before data is set aside or deleted.
 type Consent struct {
-	Verb string // "set aside", "delete"
+	Verb string // "set aside" or "delete"
 	// Code is the confirmation code: the cluster ID in hex or, if there is none, a code
 	// that the plan shows. It is empty if only root could read it.
 	Code string
@@ -94,8 +94,8 @@ type Consent struct {
 	Shown []string
 }
 
-// consent tells a human what is at stake. The code to type is the ID of the
-// cluster that is there, from its members or from the logs on disk.
+// consent describes the affected data for the user to confirm. The confirmation code is the ID
+// of the existing cluster, read from its members or from the WALs on disk.
 func (v View) consent(verb, command string) *Consent {
 	c := &Consent{Verb: verb}
 	var ids []uint64
@@ -122,7 +122,7 @@ func (v View) consent(verb, command string) *Consent {
 			}
 		}
 		size := Bytes(used)
-		if !hv.Reachable() { // which is not to be taken for a host that has nothing
+		if !hv.Reachable() { // do not show it as a host without data
 			size = "unreachable: its data is not touched"
 		}
 		where = append(where, fmt.Sprintf("%s (%s)", h.Name, size))
@@ -146,7 +146,7 @@ func (v View) consent(verb, command string) *Consent {
 	switch {
 	case len(ids) == 1:
 		c.Code = ID(ids[0])
-	case !hidden: // else the data may tell an ID to those who can read it
+	case !hidden: // otherwise the unreadable data may contain an ID
 		c.Code = Digest(command + v.Inventory.Path + fmt.Sprint(ids, names))
 	}
 	return c

@@ -5,13 +5,13 @@ import (
 	"fmt"
 )
 
-// Falling is the error for a member in a crash loop: its process exits each time that
-// systemd starts it.
+// Falling is the error for a member in a crash loop: its process exits each time systemd
+// starts it.
 type Falling struct {
 	Host, Unit string
 	State      string // state of the unit, and exit status of its process
-	Failed     bool   // systemd has given up
-	Err        error  // what the member's endpoint says
+	Failed     bool   // systemd has stopped restarting it
+	Err        error  // the error from the member's endpoint
 }
 
 // Error includes the command that shows the log.
@@ -26,8 +26,8 @@ func (f *Falling) Error() string {
 // Unwrap returns the endpoint's error.
 func (f *Falling) Unwrap() error { return f.Err }
 
-// comesUp holds when the member on a host answers and has published its name.
-// One whose process ends instead is told as Falling.
+// comesUp holds when the member on a host answers and has published its name. If its process
+// exits instead, the error is a Falling.
 func comesUp(name string) Condition {
 	serves := All(answers(name), hasStarted(name))
 	return func(v View) error {
@@ -48,17 +48,18 @@ func comesUp(name string) Condition {
 	}
 }
 
-// falls counts how often a process has ended while it was waited for.
+// falls counts how often a process has exited during a wait.
 type falls struct {
 	n    int
-	down bool // at the last look
+	down bool // at the last observation
 }
 
-// enoughFalls is when to stop waiting: one may be chance, as of a peer that was
-// away for a moment.
+// enoughFalls is the number of exits after which a wait is abandoned. A single exit may have a
+// transient cause, such as a peer that was briefly down.
 const enoughFalls = 3
 
-// hopeless takes what a look found, and reports whether to wait on is in vain.
+// hopeless records the result of an observation, and reports whether the wait should be
+// abandoned.
 func (f *falls) hopeless(why error) bool {
 	var falling *Falling
 	down := errors.As(why, &falling)

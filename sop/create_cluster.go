@@ -15,20 +15,20 @@ import (
 
 // CreateCluster creates the cluster that the inventory describes.
 //
-// All hosts are inspected before the first change. A host has etcd if its unit is running,
-// its data directory contains a WAL, or an available peer lists it. An unreachable host
-// counts as having etcd, because it could come back. An existing etcd is replaced only if
-// etcd_clean allows it, etcd_safeguard does not forbid it, and the user confirms.
+// All hosts are inspected before the first change. A host has etcd if its unit is running, its
+// data directory is not empty, or an available peer lists it. An unreachable host counts as
+// having etcd, because it could come back. An existing etcd is replaced only if etcd_clean
+// allows it, etcd_safeguard does not forbid it, and the user confirms.
 type CreateCluster struct {
-	// Clean and Safeguard override the inventory, nil where they do not.
+	// Clean and Safeguard override the inventory's settings unless they are nil.
 	Clean, Safeguard *bool
 	// Auth enables authentication in the new cluster, with the Site's password for root.
 	Auth bool
 	// Waive names the waived safeguards, as in the Runner. The cluster counts as complete
 	// without unreachable hosts that are waived.
 	Waive []string
-	Token string // a fresh initial-cluster-token
-	Stamp string // names what is set aside
+	Token string // a new initial-cluster-token
+	Stamp string // timestamp in the names of set-aside data
 	// Since is when an interrupted run of this command began. A cluster whose token was
 	// made in that second or later is the goal of Clean, and is not cleared again.
 	// Site.ResumeCreate recognises that cluster exactly, and makes Since unnecessary.
@@ -85,7 +85,7 @@ func (p CreateCluster) Plan(v View) (Plan, error) {
 		if t, begun := v.tokenCutOff(); begun && !v.anyExisting() {
 			token = t
 		}
-	case p.Clean != nil && *p.Clean && !p.rebuilt(v) && (!v.cutOff() || v.asDescribed() && v.anyExisting()): // one that serves may be unheard of here
+	case p.Clean != nil && *p.Clean && !p.rebuilt(v) && (!v.cutOff() || v.asDescribed() && v.anyExisting()): // a serving cluster may not be recorded on this admin host
 		rebuild = true
 	case v.asDescribed() && all.unwaived(all.Holds(v), p.Waive) == nil:
 		if !v.cutOff() {
@@ -100,7 +100,7 @@ func (p CreateCluster) Plan(v View) (Plan, error) {
 	default:
 		rebuild = true
 	}
-	if token != p.Token { // or Clean would ask for the end of the cluster that was just finished
+	if token != p.Token { // otherwise Clean would ask to destroy the cluster that was just completed
 		other := p
 		other.Token = token
 		plan.Finishes = other
@@ -113,14 +113,15 @@ func (p CreateCluster) Plan(v View) (Plan, error) {
 		}
 		var r *Refusal
 		if errors.As(err, &r) {
-			// It may be one of ours that was cut off, which would be gone on with. A run
-			// has to see that, or it is refused.
+			// The existing etcd may be from an interrupted createCluster, which would be
+			// resumed. A real run must be able to read the files that show this, or it is
+			// refused.
 			plan.Warnings = append(plan.Warnings, "without root, it is unknown whether the existing etcd may be replaced: "+plain(err))
 			plan.Needs = append(plan.Needs, Safeguard{Name: r.Safeguard, Show: r.Show, Holds: View.membersHidden})
 		}
 		plan.Consent = v.consent("set aside", p.String())
 		plan.Consent.Shown = append(plan.Consent.Shown, p.authForecast(v, rebuild)...)
-		plan.GiveUp = "" // nothing that is to go yet
+		plan.GiveUp = "" // nothing is to be destroyed yet
 		plan.Stages = append(plan.Stages, takeDown(v, p.Stamp)...)
 	}
 	for _, h := range v.reachableHosts() {
@@ -134,12 +135,12 @@ func (p CreateCluster) Plan(v View) (Plan, error) {
 	return plan.ifOpen(v), nil
 }
 
-// notMovedAway: a new cluster is not founded on hosts without etcd while another is
-// remembered, which may have moved elsewhere: the inventory may be an old copy, or have
-// the next hosts already.
+// notMovedAway refuses to create a cluster on hosts without etcd while another cluster is
+// recorded. That cluster may run on other hosts: the inventory may be an old copy, or may
+// already list the next hosts.
 //
-// The exception is a cluster whose teardown ended before it was forgotten. Its hosts have
-// set-aside data and no etcd.conf, as those of removed members do, but they keep their
+// The exception is a cluster whose teardown ended before its record was deleted. Its hosts
+// have set-aside data and no etcd.conf, as those of removed members do, but they keep their
 // unit file. A package's unit stays in both cases, and then only a resumed run is exempt.
 func notMovedAway(resumed bool) Safeguard {
 	return Safeguard{Name: "moved-away", Show: "etcdctl member list, on the hosts of other copies of the inventory",
@@ -160,8 +161,8 @@ func notMovedAway(resumed bool) Safeguard {
 		}}
 }
 
-// roomForLog: a member that begins has room for its log. What is set aside before stays
-// on the same disk.
+// roomForLog requires disk space for a new member's WAL. Data that is set aside first stays on
+// the same disk, so it frees nothing.
 func roomForLog(name string) Safeguard {
 	return Safeguard{Name: "disk", Show: "df -h DATA",
 		Risk: "etcd may fail to start on that host, after the old cluster has already been stopped",
@@ -171,8 +172,8 @@ func roomForLog(name string) Safeguard {
 		}}
 }
 
-// rebuilt reports whether the cluster that is there is the one that this very
-// command made: with this token, or in a run that was cut off.
+// rebuilt reports whether the existing cluster was created by this same command, either with
+// this token or in an interrupted run.
 func (p CreateCluster) rebuilt(v View) bool {
 	if v.ClusterID() == expectedCluster(v, p.Token) {
 		return true
@@ -186,10 +187,11 @@ func (p CreateCluster) rebuilt(v View) bool {
 		!p.Since.IsZero() && !made.Before(p.Since.Truncate(time.Second))
 }
 
-// build are the stages from blank hosts to a cluster that is in use.
+// build returns the stages that turn blank hosts into a cluster that is ready for use.
 func (p CreateCluster) build(v View, token string) []Stage {
 	id := expectedCluster(v, token)
-	// Those of the plan. One that does not answer a later look is not done with.
+	// Fix the hosts at planning time. A host that is unreachable in a later observation must
+	// not count as done.
 	hosts := v.reachableHosts()
 	formed := formedAs(id, hosts)
 	var certs []Step
@@ -209,10 +211,12 @@ func (p CreateCluster) build(v View, token string) []Stage {
 		finish = append(finish, Step{ID: StepSetStateExisting, Title: "set initial-cluster-state to existing", Host: h, Act: existing, Until: All(formed, isFresh(existing)), Together: true})
 	}
 	for i, n := 0, len(start); i < n; i++ {
-		// All at once: Type=notify blocks each until there is quorum.
+		// Start all members in parallel: with Type=notify, each start blocks until there is a
+		// quorum.
 		start[i].Until = either(formed, start[i].Until)
 		h := start[i].Host
-		// Not before: who gives up until then leaves nothing that a machine starts by itself.
+		// Enable the units only after the start, so that a run abandoned earlier leaves
+		// nothing that starts at boot.
 		start = append(start, enable(v, h), Step{ID: StepWaitMember, Title: "wait until the member answers", Host: h, Until: either(formed, comesUp(h)), Patience: Starting, Etcd: true, Sees: &Glimpse{Unit: true}})
 	}
 	start = append(abreast(start), Step{ID: StepWaitCluster, Title: "wait until the cluster has formed", Until: All(formed, hasLeader), Patience: Starting, Etcd: true})
@@ -259,8 +263,8 @@ func hasCA(v View) error {
 	return nil
 }
 
-// reachableHosts are the inventory's hosts that can be worked on. One that
-// cannot was waived by name.
+// reachableHosts returns the inventory's reachable hosts. A run proceeds without an
+// unreachable host only if that was explicitly waived.
 func (v View) reachableHosts() []inventory.Host {
 	return slices.DeleteFunc(slices.Clone(v.Wanted.Hosts), func(h inventory.Host) bool {
 		hv, ok := v.Host(h.Name)
@@ -276,11 +280,11 @@ func (v View) reachableNames() []string {
 	return names
 }
 
-// formedAsWanted holds when the inventory's hosts, and no others, are voters
-// that answer. Hosts that cannot be reached are members that do not.
+// formedAsWanted holds when exactly the inventory's hosts are voters and they answer. An
+// unreachable host counts as a member and does not have to answer.
 func formedAsWanted(v View) error { return formedOn(v, v.reachableHosts()) }
 
-// formedAs holds when a cluster answers on its hosts under the ID that it is to have.
+// formedAs holds when the cluster answers on the given hosts with the expected ID.
 func formedAs(id uint64, hosts []inventory.Host) Condition {
 	return func(v View) error {
 		if v.ClusterID() != id {
@@ -305,13 +309,12 @@ func formedOn(v View, hosts []inventory.Host) error {
 	return nil
 }
 
-// asDescribed reports whether a healthy cluster is there, as the inventory has
-// it.
+// asDescribed reports whether a healthy cluster exists that matches the inventory.
 func (v View) asDescribed() bool {
 	return formedAsWanted(v) == nil && hasLeader(v) == nil && len(v.Alarms()) == 0
 }
 
-// hostsWithEtcd are the inventory's hosts that have etcd, or may.
+// hostsWithEtcd returns the inventory's hosts that have etcd or may have it.
 func (v View) hostsWithEtcd() []string {
 	var at []string
 	for _, h := range v.Wanted.Hosts {
@@ -322,8 +325,8 @@ func (v View) hostsWithEtcd() []string {
 	return at
 }
 
-// hasEtcd: a port check alone, as in the original playbook, wipes a member
-// that has crashed.
+// hasEtcd reports whether a host has etcd or may have it. Checking only the port, as the
+// original playbook does, would wipe a member that has crashed.
 func (v View) hasEtcd(name string) bool {
 	hv, ok := v.Host(name)
 	if !ok || !hv.Reachable() {
@@ -345,9 +348,9 @@ func (v View) hasEtcd(name string) bool {
 	return listed || v.lacksData(name)
 }
 
-// lacksData reports whether a member is to start on a host, and its data is not there:
-// its disk may be lost, or not be mounted. What createCluster has written for a member
-// that has not started yet does not count.
+// lacksData reports whether a host is set up to start a member but has none of its data. The
+// disk may be lost or not mounted. The files that createCluster wrote for a member that has
+// not started yet do not count.
 func (v View) lacksData(name string) bool {
 	hv, _ := v.Host(name)
 	c, err := v.confOn(hv)
@@ -358,9 +361,9 @@ func (v View) lacksData(name string) bool {
 	return own && (c.State == config.StateExisting || !config.IsToken(c.Token))
 }
 
-// cutOff reports whether all that is there is from one earlier createCluster of
-// this inventory that was cut off: the same token everywhere, the identities
-// that this token gives, and something of it unfinished.
+// cutOff reports whether everything on the hosts comes from one interrupted createCluster of
+// this inventory. All hosts must have the same token and the IDs that derive from it, and the
+// creation must be unfinished.
 func (v View) cutOff() bool {
 	token, ok := v.tokenCutOff()
 	if !ok {
@@ -374,7 +377,7 @@ func (v View) cutOff() bool {
 			return false
 		}
 		if existed && !hv.Facts.Dirs[h.DataDir].WAL && (h.WALDir == "" || !hv.Facts.Dirs[h.WALDir].WAL) {
-			return false // it was finished once, and this host has lost its data since
+			return false // the creation had completed, and this host has since lost its data
 		}
 		for _, path := range dataDirs(h) {
 			d := hv.Facts.Dirs[path]
@@ -402,8 +405,8 @@ func (v View) cutOff() bool {
 	return v.Admin.ClusterID != id
 }
 
-// membersHidden says what could not be seen of that by which cutOff tells; nil when
-// all could.
+// membersHidden returns an error if a file that cutOff depends on could not be read, and nil
+// otherwise.
 func (v View) membersHidden() error {
 	for _, h := range v.Wanted.Hosts {
 		if why := v.hiddenOn(h.Name, append(dataDirs(h), v.layout().Conf)...); why != nil {
@@ -413,14 +416,15 @@ func (v View) membersHidden() error {
 	return nil
 }
 
-// onlyBegun: etcd makes member/ and snap/ before it writes its log, and begins that
-// beside its place.
+// onlyBegun reports whether a directory holds only what etcd creates before its WAL exists.
+// etcd first creates member/ and snap/, and starts the WAL in wal.tmp next to its final
+// location.
 func onlyBegun(entries []string) bool {
 	return slices.Equal(entries, []string{"member"}) || slices.Equal(entries, []string{"wal.tmp"})
 }
 
-// tokenCutOff is the token that every etcd.conf of a createCluster that was cut
-// off has; the hosts that it had not come to have none.
+// tokenCutOff returns the token that every etcd.conf of an interrupted createCluster has.
+// Hosts that the run had not reached have no etcd.conf.
 func (v View) tokenCutOff() (string, bool) {
 	var token string
 	for _, h := range v.Wanted.Hosts {
@@ -449,8 +453,8 @@ func (v View) tokenCutOff() (string, bool) {
 	return token, token != ""
 }
 
-// anyExisting reports whether an etcd.conf on a host is of a member that has
-// joined or founded a cluster.
+// anyExisting reports whether any host has the etcd.conf of a member that has already joined
+// or bootstrapped a cluster.
 func (v View) anyExisting() bool {
 	return slices.ContainsFunc(v.Wanted.Hosts, func(h inventory.Host) bool {
 		hv, _ := v.Host(h.Name)
@@ -459,17 +463,17 @@ func (v View) anyExisting() bool {
 	})
 }
 
-// expectedMember is the ID that etcd gives to a member of a new cluster: the
-// first 8 bytes of the SHA-1 of its peer URL and the token
-// (server/etcdserver/api/membership, computeMemberID).
+// expectedMember returns the ID that etcd assigns to a member of a new cluster: the first 8
+// bytes of the SHA-1 of its peer URL and the token (server/etcdserver/api/membership,
+// computeMemberID).
 func expectedMember(peerURL, token string) uint64 {
 	sum := sha1.Sum([]byte(peerURL + token))
 	return binary.BigEndian.Uint64(sum[:8])
 }
 
-// expectedCluster is the ID of a new cluster: the same over its members' IDs
-// (RaftCluster.genID). Equal tokens on equal hosts mean equal clusters, which
-// is why every creation has a fresh one.
+// expectedCluster returns the ID of a new cluster: the same hash over its members' IDs
+// (RaftCluster.genID). The same token on the same hosts gives the same cluster ID, so every
+// creation uses a new token.
 func expectedCluster(v View, token string) uint64 {
 	var ids []uint64
 	for _, h := range v.Wanted.Hosts {
@@ -484,8 +488,8 @@ func expectedCluster(v View, token string) uint64 {
 	return binary.BigEndian.Uint64(sum[:8])
 }
 
-// likelyMistakes are the inventory's warnings, which a new cluster is made with. One
-// that is there goes on as it is, and of that status tells.
+// likelyMistakes returns the inventory's warnings, which affect a new cluster. An existing
+// cluster keeps running as it is, and status reports the warnings for it.
 func (v View) likelyMistakes() []string {
 	var all []string
 	for _, f := range v.Inventory.Warnings {
@@ -496,7 +500,8 @@ func (v View) likelyMistakes() []string {
 	return all
 }
 
-// endingCA tells of a CA that has little time left, and leaves no more to a new cluster.
+// endingCA warns if the CA expires soon, because the new cluster's certificates expire with
+// it.
 func (v View) endingCA() []string {
 	ends := pki.NotAfter(v.Admin.Signer)
 	if v.Admin.Signer == nil || !v.layout().TLS || ends.Sub(v.Taken) >= certificatesLast {
@@ -506,8 +511,8 @@ func (v View) endingCA() []string {
 		"rotate the CA: rotateCerts -ca=trust", ends.Format(time.RFC3339))}
 }
 
-// caForCreate: a CA is made only when no host has one; elsewhere the CA in
-// files/pki must be the one that the members serve.
+// caForCreate allows a CA to be created only if no host has one. Otherwise the CA in files/pki
+// must be the one that the members use.
 func caForCreate() Safeguard {
 	return Safeguard{Name: "ca", Show: "ls files/pki/ca; ls /etc/etcd /etc/pki",
 		Holds: func(v View) error {
@@ -540,8 +545,8 @@ func caForCreate() Safeguard {
 		}}
 }
 
-// noCAOn: a host trusts no CA yet, so that one can be made. Pigsty has all of its hosts
-// trust one, by which Patroni connects to etcd, whether or not etcd is on them.
+// noCAOn checks that a host has no CA certificate yet, so that a CA may be created. Pigsty
+// installs its CA on all hosts, with or without etcd, and Patroni uses it to connect to etcd.
 func noCAOn(v View, name string) error {
 	hv, _ := v.Host(name)
 	for _, path := range []string{v.layout().CA, config.InfraCAPath} {
@@ -557,7 +562,7 @@ func noCAOn(v View, name string) error {
 	return nil
 }
 
-// portsFree: nothing but the host's own etcd listens where etcd is to.
+// portsFree requires that no process other than the host's own etcd listens on etcd's ports.
 func portsFree(name string) Safeguard {
 	return Safeguard{Name: "ports-free", Show: "ss -ltnp",
 		Holds: func(v View) error {
@@ -578,8 +583,8 @@ func portsFree(name string) Safeguard {
 		}}
 }
 
-// isBlankOr: before a member of a new cluster is started, its directory is
-// empty or holds what this very cluster wrote.
+// isBlankOr requires, before a member of a new cluster starts, that its data directory is
+// empty or holds data of this same cluster.
 func isBlankOr(name string, id uint64) Safeguard {
 	return Safeguard{Name: "blank-host", Show: "ls -A DATA",
 		Holds: func(v View) error {

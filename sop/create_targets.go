@@ -7,9 +7,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// createTargets registers the members of a new cluster with Pigsty's monitoring, on each
-// infra host that has a directory for etcd's targets. A file belongs to the owner of its
-// directory.
+// createTargets registers the members of a new cluster with Pigsty's monitoring, on each infra
+// host that has a directory for etcd's targets. Each file gets the owner of its directory.
 func createTargets(v View) []Step {
 	var steps []Step
 	for _, name := range v.infraHosts() {

@@ -8,16 +8,16 @@ import (
 // Patience names a timeout in Deadlines. The zero Patience is Brief.
 type Patience int
 
-// The rows of the table of deadlines.
+// The timeouts in Deadlines.
 const (
 	Brief      Patience = iota // a change that takes effect immediately
 	Looking                    // one query to one member
 	Calling                    // one membership call
 	Acting                     // one change on one host
-	Electing                   // a leader that every voter agrees on
-	Starting                   // a process that starts and answers
+	Electing                   // the election of a leader that all voters agree on
+	Starting                   // the start of a process, until it answers
 	Settling                   // etcd's HealthInterval, after the last start or change
-	CatchUp                    // a learner that receives the whole database
+	CatchUp                    // the transfer of the whole database to a learner
 	Installing                 // the transfer and installation of a package or binary
 	Saving                     // the transfer of a snapshot to the admin host
 	Rewriting                  // a defragmentation or compaction
@@ -25,7 +25,7 @@ const (
 	Connecting                 // the first connection to a host, possibly through jump hosts
 	Following                  // clients that have to switch to the members on new hosts
 	Inspecting                 // one inspection of one host
-	patiences                  // how many there are
+	patiences                  // the number of timeouts
 )
 
 // Deadlines is the table of all timeouts.

@@ -37,7 +37,7 @@ const LeastWin = 100 << 20
 // few dozen kilobytes of unused pages.
 const LeastEver = 1 << 20
 
-// leastShare is the part of a database that has to be unused, unless it is full.
+// leastShare is the fraction of a database that must be unused, unless the database is full.
 const leastShare = 0.45
 
 // String implements Procedure.
@@ -73,17 +73,17 @@ func (p Defragment) Plan(v View) (Plan, error) {
 // interrupted run.
 func (p Defragment) Awaits(v View) error { return runningAnswer(v) }
 
-// least is how much a member has to win.
+// least returns how many bytes the defragmentation of a member must free.
 func (p Defragment) least() int64 { return max(p.Least, LeastEver) }
 
-// pays reports whether a member wins enough. Where the database is full, or as large as
-// quotaHeadroom refuses, its share does not matter.
+// pays reports whether defragmenting a member frees enough space. leastShare does not apply if
+// the database is full, or so large that quotaHeadroom refuses.
 func (p Defragment) pays(l Look, v View) bool {
 	unused := l.DBSize - l.DBUsed
 	return l.Answers() && unused >= p.least() && (float64(unused) >= leastShare*float64(l.DBSize) || len(v.Alarms()) > 0 || crowded(l.DBSize, v.quotaOfMember(l)))
 }
 
-// wins tells what a member would win.
+// wins describes how much space defragmenting a member would free.
 func (p Defragment) wins(v View, m Member) string {
 	l := v.LookOf(m.ID)
 	text := fmt.Sprintf("%s: %s of %s are in use", v.HostOf(m), Bytes(l.DBUsed), Bytes(l.DBSize))
@@ -96,7 +96,8 @@ func (p Defragment) wins(v View, m Member) string {
 	return text + fmt.Sprintf("; skipped: defragmenting would free %s, and the minimum is %s and %.0f %%", Bytes(l.DBSize-l.DBUsed), Bytes(p.least()), 100*leastShare)
 }
 
-// member defragments one, once the others have had their peace since the last.
+// member returns the steps that defragment one member. If another member came before it, they
+// begin with the soak time.
 func (p Defragment) member(v View, m Member, another bool) []Step {
 	h := v.HostOf(m)
 	before := v.LookOf(m.ID)
@@ -118,9 +119,9 @@ func (p Defragment) member(v View, m Member, another bool) []Step {
 	)
 }
 
-// defragmented holds when a member is smaller by half of what it was to win, or
-// would win too little now. Both are asked of the member itself: an answer to the
-// call may be lost, and it goes on without us.
+// defragmented holds when a member's database has shrunk by half of the expected amount, or
+// when defragmenting it would now free too little. Both are read from the member itself,
+// because the reply to the request may be lost and the member continues without the caller.
 func (p Defragment) defragmented(id uint64, before Look) Condition {
 	return func(v View) error {
 		l := v.LookOf(id)
@@ -134,7 +135,7 @@ func (p Defragment) defragmented(id uint64, before Look) Condition {
 	}
 }
 
-// onlyFull: no alarm but that of a full database, for which this is the remedy.
+// onlyFull allows no alarm other than NOSPACE, which compaction and defragmentation remedy.
 func onlyFull() Safeguard {
 	s := noAlarm()
 	s.Holds = func(v View) error {
@@ -148,8 +149,8 @@ func onlyFull() Safeguard {
 	return s
 }
 
-// soundDefrag: no member runs a version that loses count when it ends in the
-// middle of a defragmentation.
+// soundDefrag requires that no member runs a version that applies entries twice after a crash
+// during defragmentation.
 func soundDefrag() Safeguard {
 	return Safeguard{Name: "defrag-version", Show: "etcdctl endpoint status --cluster -w table",
 		Risk: "a member that crashes during defragmentation applies entries twice, and its revisions then differ from the other members'",
@@ -164,7 +165,7 @@ func soundDefrag() Safeguard {
 		}}
 }
 
-// roomToDefrag: the database can be written anew beside itself.
+// roomToDefrag requires disk space for a second copy of the database.
 func roomToDefrag(name string) Safeguard {
 	return Safeguard{Name: "disk", Show: "df -h DATA",
 		Risk: "the disk may fill up while the database is rewritten, and etcd crashes if it cannot write its WAL",

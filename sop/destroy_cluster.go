@@ -1,9 +1,9 @@
 package sop
 
-// DestroyCluster takes the whole cluster down and sets its data aside. It
-// honours etcd_clean and etcd_safeguard.
+// DestroyCluster stops the whole cluster and sets its data aside. It honours etcd_clean and
+// etcd_safeguard.
 type DestroyCluster struct {
-	Clean, Safeguard *bool // override the inventory, nil where they do not
+	Clean, Safeguard *bool // override the inventory unless nil
 	Stamp            string
 }
 

@@ -24,7 +24,7 @@ func (p DisarmAlarm) Plan(v View) (Plan, error) {
 	}
 	plan := Plan{
 		Needs: []Safeguard{inventorySound(), notKubeadm(), mayAdminister(), quorate(), oneCluster(), sameCluster(), sameList(), everyVoterAnswers(), causeGone()},
-		// A member that does not answer may know of an alarm that nobody else does.
+		// A member that does not answer may have an alarm that no other member reports.
 		Reached: []Safeguard{mayAdminister(), quorate()},
 	}
 	var steps []Step
@@ -37,7 +37,7 @@ func (p DisarmAlarm) Plan(v View) (Plan, error) {
 	return plan.ifOpen(v), nil
 }
 
-// disarm takes one alarm back.
+// disarm returns the step that disarms one alarm.
 func disarm(v View, a Alarm) Step {
 	return Step{ID: StepDisarmAlarm, Title: "disarm " + a.Kind, Host: v.hostOfID(a.Member), Act: ClearAlarm{a}, Until: isDisarmed(a), Patience: Electing, Etcd: true, Hash: true,
 		Needs: []Safeguard{quorate(), oneCluster(), everyVoterAnswers(), causeGone()}}
@@ -49,7 +49,7 @@ type Alarm struct {
 	Kind   string // NOSPACE or CORRUPT
 }
 
-// raised are the alarms that any member tells of.
+// raised returns the alarms that any member reports.
 func (v View) raised() []Alarm {
 	var all []Alarm
 	for _, text := range v.Alarms() {
@@ -60,12 +60,12 @@ func (v View) raised() []Alarm {
 	return all
 }
 
-// parseAlarm reads an alarm as Status gives it. How many blanks there are differs
-// from version to version, and a member leaves out what is zero.
+// parseAlarm parses an alarm in the format of the Status response. The number of spaces varies
+// between etcd versions, and fields that are zero are omitted.
 func parseAlarm(text string) (a Alarm) {
 	for _, word := range strings.Fields(text) {
 		if id, ok := strings.CutPrefix(word, "memberID:"); ok {
-			_, _ = fmt.Sscan(id, &a.Member) // etcd's own number
+			_, _ = fmt.Sscan(id, &a.Member) // etcd prints a valid number
 		}
 		if kind, ok := strings.CutPrefix(word, "alarm:"); ok {
 			a.Kind = kind
@@ -88,7 +88,7 @@ func isDisarmed(a Alarm) Condition {
 	}
 }
 
-// causeGone: what the alarms were raised for is over.
+// causeGone requires that the causes of all alarms are gone.
 func causeGone() Safeguard {
 	return Safeguard{Name: "alarm-cause", Show: "alarm:list",
 		Holds: func(v View) error {
@@ -101,7 +101,7 @@ func causeGone() Safeguard {
 		}}
 }
 
-// cause says why an alarm is raised; nil when there is no reason any more.
+// cause returns the cause of an alarm, or nil if the cause is gone.
 func (v View) cause(a Alarm) error {
 	switch a.Kind {
 	case "NOSPACE":
@@ -113,17 +113,17 @@ func (v View) cause(a Alarm) error {
 		"remove its cause, then run: etcdctl alarm disarm"}
 }
 
-// roomy is the part of its quota that a database may have when NOSPACE is taken
-// back: etcd counts what it holds, not what of it is in use.
+// roomy is the largest fraction of its quota that a database may take when NOSPACE is
+// disarmed. etcd counts the total size, not the size in use.
 const roomy = 0.9
 
-// full says which database has no room below its quota. Any of them would raise
-// the alarm again.
+// full returns an error for the first database that is too close to its quota. Any such
+// database would raise the alarm again.
 func (v View) full() error {
 	for _, m := range v.byHost() {
 		l, h := v.LookOf(m.ID), v.HostOf(m)
 		if !l.Answers() {
-			continue // that is another safeguard's
+			continue // another safeguard reports this
 		}
 		quota := v.quotaOfMember(l)
 		switch {
@@ -144,8 +144,8 @@ func (v View) full() error {
 	return nil
 }
 
-// quotaOfMember is what a member says, else what its file says; zero when
-// neither does.
+// quotaOfMember returns the quota that a member reports, or else the one in its configuration
+// file. It returns zero if neither is known.
 func (v View) quotaOfMember(l Look) int64 {
 	if l.Quota > 0 {
 		return l.Quota
@@ -153,9 +153,9 @@ func (v View) quotaOfMember(l Look) int64 {
 	return v.quotaOf(l.Host)
 }
 
-// differing says why CORRUPT has to stay: it is taken back only where the member
-// that it is about is none any more, and all that are left are proved to have the
-// same data.
+// differing returns the reason why a CORRUPT alarm must stay raised. The alarm is disarmed
+// only if its member has been removed, and all remaining members are verified to have the same
+// data.
 func (v View) differing(a Alarm) error {
 	const which = "remove the corrupt member first. It is the one whose hash at the last compacted revision differs from the others': " +
 		"etcdctl endpoint hashkv --cluster --rev=COMPACTED"
@@ -167,7 +167,7 @@ func (v View) differing(a Alarm) error {
 		return &Refusal{Host: h, Found: fmt.Sprintf("member %s has different data than the others and is still a member", ID(a.Member)), Needed: "a new member in its place, with a copy of the other members' data",
 			Hint: fmt.Sprintf("%s. If it is this member: replaceMember %s NEW; without a spare host: removeMember %s, then addMember %s", which, h, h, h)}
 	}
-	members := v // one that was removed answers for a second more
+	members := v // a removed member still answers for about a second
 	members.Looks = slices.DeleteFunc(slices.Clone(v.Looks), func(l Look) bool {
 		_, member := v.ByID(l.MemberID)
 		return !member
@@ -187,7 +187,7 @@ func (v View) differing(a Alarm) error {
 	return nil
 }
 
-// restartForHash is for members that hashed unlike spans.
+// restartForHash is the hint for members that hashed different ranges of revisions.
 const restartForHash = "etcd cannot compact while this alarm is active. After a restart, members hash the same range of revisions: " +
 	"restart those that have not been restarted, one at a time (systemctl restart etcd), then compare again: etcdctl endpoint hashkv --cluster"
 
@@ -217,7 +217,7 @@ type AlarmReport struct {
 	Databases []Database    `json:"databases"`
 }
 
-// An AlarmStatus is one alarm of a report.
+// An AlarmStatus is one alarm in an AlarmReport.
 type AlarmStatus struct {
 	Kind   string `json:"kind"`
 	Member string `json:"member"`
@@ -225,7 +225,7 @@ type AlarmStatus struct {
 	// Cause is why the alarm cannot be disarmed, and Remedy is what to do; both are empty
 	// if it can be.
 	Cause  string `json:"cause,omitempty"`
-	On     string `json:"on,omitempty"` // host of the cause
+	On     string `json:"on,omitempty"` // the host on which the cause was found
 	Remedy string `json:"remedy,omitempty"`
 }
 
@@ -234,7 +234,7 @@ type Database struct {
 	Host    string `json:"host"`
 	Size    int64  `json:"size"`
 	Used    int64  `json:"used"`
-	Quota   int64  `json:"quota,omitempty"` // zero when it is not known
+	Quota   int64  `json:"quota,omitempty"` // zero if unknown
 	Problem string `json:"problem,omitempty"`
 }
 

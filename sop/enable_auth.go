@@ -22,7 +22,7 @@ import (
 // they are checked first afterwards. The last check is that PostgreSQL keeps running.
 type EnableAuth struct{}
 
-// rootName is etcd's own name for the user, and the role, that may do all.
+// rootName is etcd's name for the user and the role that have all permissions.
 const rootName = "root"
 
 // String implements Procedure.
@@ -88,7 +88,8 @@ func turnAuthOn(needs []Safeguard) Step {
 	return Step{ID: StepEnableAuth, Title: "enable authentication", Act: ChangeAuth{TurnOn}, Until: View.authOn, Patience: Electing, Etcd: true, Needs: needs}
 }
 
-// dependents are the PostgreSQL clusters whose Patronis keep their keys here.
+// dependents returns the PostgreSQL clusters whose Patroni instances store their keys in this
+// cluster.
 func (v View) dependents() []postgresView {
 	var all []postgresView
 	for _, cluster := range v.postgresClusters() {
@@ -100,8 +101,8 @@ func (v View) dependents() []postgresView {
 	return all
 }
 
-// staysIn holds when PostgreSQL goes on although everybody is asked for a user. A
-// Patroni that is cut off leads on until its lease has ended, so only that tells.
+// staysIn holds when PostgreSQL keeps running with authentication enabled. A Patroni that is
+// locked out stays the leader until its lease expires, so the check waits that long.
 func staysIn(pg postgresView) Condition {
 	goes := goesOn(pg, nil)
 	return func(v View) error {
@@ -118,7 +119,7 @@ func staysIn(pg postgresView) Condition {
 	}
 }
 
-// others tells of clients that no file tells of.
+// others returns warnings about clients that appear in no known configuration file.
 func (p EnableAuth) others(v View) []string {
 	if v.authOn() == nil {
 		return nil
@@ -136,13 +137,14 @@ func (p EnableAuth) others(v View) []string {
 // An AuthState holds etcd's users and roles.
 type AuthState struct {
 	On    bool
-	Users map[string][]string             // roles, by user
-	Roles map[string][]*authpb.Permission // by role
+	Users map[string][]string             // roles by user
+	Roles map[string][]*authpb.Permission // permissions by role
 	// Logins has the result of each client login that was tested; empty means success.
 	Logins map[string]string
 }
 
-// auth is what a living voter told of users; nil when none was asked, or told.
+// auth returns the users and roles that an available voter reported. It returns nil if they
+// were not requested or no voter reported them.
 func (v View) auth() *AuthState {
 	for _, l := range v.Looks {
 		if l.Auth != nil {
@@ -152,7 +154,7 @@ func (v View) auth() *AuthState {
 	return nil
 }
 
-// authOn holds when the cluster asks everybody for a user.
+// authOn holds when authentication is enabled.
 func (v View) authOn() error {
 	switch a := v.auth(); {
 	case a == nil:
@@ -196,7 +198,7 @@ func lacksUser(name string) Condition {
 	}
 }
 
-// weGetIn holds when every voter takes us for root.
+// weGetIn holds when every voter accepts etcdrill's root credentials.
 func weGetIn(v View) error {
 	for _, l := range v.Looks {
 		if l.Denied != "" {
@@ -206,7 +208,7 @@ func weGetIn(v View) error {
 	return v.authOn()
 }
 
-// clientsGetIn holds when every known client's user and password are taken.
+// clientsGetIn holds when etcd accepts the user and password of every known client.
 func clientsGetIn(v View) error {
 	a := v.auth()
 	if a == nil {
@@ -224,17 +226,17 @@ func clientsGetIn(v View) error {
 	return nil
 }
 
-// A clientLogin is how a client would log in, by its file.
+// A clientLogin holds a client's credentials, as its configuration file has them.
 type clientLogin struct {
 	Host, Path     string
 	User, password string
-	Prefix         string // of the keys that it works with; where it does not write, its only key
+	Prefix         string // prefix of its keys; for a read-only client, its only key
 	Writes         bool
 }
 
 func (c clientLogin) key() string { return c.Host + ":" + c.Path }
 
-// clientLogins are those of every client whose file names this cluster.
+// clientLogins returns the logins of all clients whose files refer to this cluster.
 func (v View) clientLogins() []clientLogin {
 	var all []clientLogin
 	for _, pg := range v.Wanted.Postgres {
@@ -246,7 +248,7 @@ func (v View) clientLogins() []clientLogin {
 			c := clientLogin{Host: pg.Host, Path: a.path()}
 			content := v.hostView(pg.Host).Facts.Files[a.path()].Content
 			if f == PatroniConf {
-				p, _ := config.ParsePatroni(content) // what cannot be read has no user
+				p, _ := config.ParsePatroni(content) // an unparsable file has no user
 				c.User, c.password, c.Prefix, c.Writes = p.User, p.Password, p.Prefix(), true
 			} else {
 				m, _ := config.ParseVIPManager(content)
@@ -258,7 +260,7 @@ func (v View) clientLogins() []clientLogin {
 	return all
 }
 
-// clientCredentials: every client that is known will get in.
+// clientCredentials requires that every known client will be able to log in.
 func clientCredentials() Safeguard {
 	return Safeguard{Name: "client-credentials", Show: "etcdctl user list; etcdctl role list",
 		Holds: func(v View) error {
@@ -281,9 +283,9 @@ func clientCredentials() Safeguard {
 		}}
 }
 
-// clientsTold: what is in the files of clients is what their programs log in with.
-// vip-manager reads its file when it starts, Patroni when it is told to as well. By
-// whom but us it was told nobody knows.
+// clientsTold requires that clients have loaded the credentials that are in their files.
+// vip-manager reads its file at startup. Patroni also reads it on reload, but only reloads by
+// etcdrill can be detected.
 func clientsTold() Safeguard {
 	return Safeguard{Name: "clients-told", Show: "systemctl show -p ExecMainStartTimestamp patroni vip-manager",
 		Risk: "a program that has not loaded its credentials is locked out; if Patroni loses access to etcd, its PostgreSQL stops accepting writes",
@@ -313,8 +315,8 @@ func clientsTold() Safeguard {
 		}}
 }
 
-// check says why a client would not get in. The user root is made with our password,
-// whatever he had before.
+// check returns the reason why a client would be locked out, or nil. The root user is created
+// with the given password, regardless of any earlier one.
 func (c clientLogin) check(a *AuthState, root string) error {
 	wants := "read"
 	if c.Writes {
@@ -343,8 +345,8 @@ func (c clientLogin) check(a *AuthState, root string) error {
 	return nil
 }
 
-// may reports whether a user may read one key, or read and write all that begin
-// with it.
+// may reports whether a user may read the single key prefix or, with write, read and write all
+// keys with that prefix.
 func (a *AuthState) may(user, prefix string, write bool) bool {
 	var reads, writes bool
 	for _, role := range a.Users[user] {
@@ -362,8 +364,8 @@ func (a *AuthState) may(user, prefix string, write bool) bool {
 	return reads && (writes || !write)
 }
 
-// covers reports whether a permission is for a key, or for all that begin with it.
-// One that was granted without --prefix is for the key of that very name alone.
+// covers reports whether a permission applies to a key or, with all, to every key with that
+// prefix. A permission that was granted without --prefix applies only to the exact key.
 func covers(p *authpb.Permission, key string, all bool) bool {
 	from, to := string(p.Key), string(p.RangeEnd)
 	if to == "" {
@@ -372,7 +374,7 @@ func covers(p *authpb.Permission, key string, all bool) bool {
 	return from <= key && (to == "\x00" || to > key && !(all && strings.HasPrefix(to, key)))
 }
 
-// rootPassword: there is one for root, and it is here.
+// rootPassword requires that a password for root was given.
 func rootPassword() Safeguard {
 	return Safeguard{Name: "root-password", Show: "env | grep -c ETCDCTL_PASSWORD",
 		Holds: func(v View) error {
@@ -384,7 +386,8 @@ func rootPassword() Safeguard {
 		}}
 }
 
-// authVersion: no member tells its list to root alone, which Patroni has to read.
+// authVersion requires that no member runs a version that allows only root to read the member
+// list. Patroni must read that list.
 func authVersion() Safeguard {
 	return Safeguard{Name: "auth-version", Show: "etcdctl endpoint status --cluster -w table",
 		Holds: func(v View) error {
@@ -399,10 +402,11 @@ func authVersion() Safeguard {
 		}}
 }
 
-// patronisLogIn: every Patroni that has a user gets along with a release of etcd. Where
-// that asks for users, it tells its members to nobody else from 3.5.28 on; and where it
-// does not, it says so in other words from 3.6 on, and an older Patroni does not start
-// (patroni#3573, patroni#3525). There is one for each host, so that each is waived by itself.
+// patronisLogIn requires that every Patroni with a user is compatible with an etcd release.
+// With authentication enabled (asks), etcd 3.5.28 and later return the member list only to
+// authenticated clients. With authentication disabled, etcd 3.6 and later report that with a
+// different message, and an older Patroni does not start (patroni#3573, patroni#3525). There
+// is one safeguard per host, so that each can be waived separately.
 func patronisLogIn(v View, with release, asks bool) []Safeguard {
 	if with.compare(release{3, 5, 28}) < 0 || with.line() == "3.5" && !asks {
 		return nil
@@ -437,7 +441,7 @@ func patronisLogIn(v View, with release, asks bool) []Safeguard {
 // An AuthVerb is one change to etcd's users, roles or authentication.
 type AuthVerb string
 
-// The changes.
+// The changes to users, roles and authentication.
 const (
 	AddRootRole  AuthVerb = "add role root"
 	DropRootUser AuthVerb = "remove user root"
@@ -482,7 +486,7 @@ func (s *Site) changeAuth(ctx context.Context, a ChangeAuth, v View) (string, er
 			return "", err
 		}
 		_, err = auth.AuthEnable(ctx, &pb.AuthEnableRequest{})
-		_ = s.Close() // the connections came without a user; the next ones log in
+		_ = s.Close() // existing connections have no user; new ones log in
 		if err == nil {
 			s.forgetLostAuth()
 		}
@@ -490,8 +494,8 @@ func (s *Site) changeAuth(ctx context.Context, a ChangeAuth, v View) (string, er
 	return "", rpctypes.Error(err)
 }
 
-// authOf asks a voter for users and roles, and where authentication is on whether
-// the clients get in. It is nil where the voter does not tell.
+// authOf reads the users and roles from a voter. If authentication is enabled, it also tests
+// the clients' logins. It returns nil if a read fails.
 func (s *Site) authOf(ctx context.Context, c Etcd) *AuthState {
 	auth := c.Auth()
 	st, err := auth.AuthStatus(ctx, &pb.AuthStatusRequest{})

@@ -34,7 +34,7 @@ type Etcd interface {
 	AddLearner(ctx context.Context, peerURL string) (*pb.MemberAddResponse, error)
 	Promote(ctx context.Context, id uint64) error
 	Remove(ctx context.Context, id uint64) error
-	// MoveLeader must be asked of the leader.
+	// MoveLeader must be sent to the leader.
 	MoveLeader(ctx context.Context, to uint64) error
 	// ClusterVersion is the version that the members agreed on, such as "3.6.0". It is
 	// empty until they agree.
@@ -46,7 +46,7 @@ type Etcd interface {
 	// the member restarts. Any other revision blocks writes during the scan, and one below
 	// the last compacted revision is rejected.
 	HashKV(ctx context.Context, revision int64) (*pb.HashKVResponse, error)
-	// Compacted gives the last compacted revision, zero when there is none.
+	// Compacted returns the last compacted revision, or zero if there is none.
 	Compacted(ctx context.Context) (int64, error)
 	// Defragment rewrites the member's database. The member serves no requests meanwhile,
 	// and continues even if the caller exits.
@@ -58,9 +58,9 @@ type Etcd interface {
 	Disarm(ctx context.Context, id uint64, kind string) error
 	// Served is the PEM certificate that the member presents to a new connection.
 	Served(ctx context.Context) ([]byte, error)
-	// Snapshot gives the backend as a stream, with its sha256 as trailer.
+	// Snapshot returns the backend as a stream, followed by its SHA-256.
 	Snapshot(ctx context.Context) (io.ReadCloser, error)
-	// Watchers is how many watches are open on this member, by its metrics.
+	// Watchers returns the number of open watches on this member, from its metrics.
 	Watchers(ctx context.Context) (int, error)
 	// Behind is how many of those watches are lagging.
 	Behind(ctx context.Context) (int, error)
@@ -69,7 +69,7 @@ type Etcd interface {
 	Fsync(ctx context.Context) (time.Duration, error)
 	// Auth manages users and roles.
 	Auth() pb.AuthClient
-	// KV and Lease serve the lock and the probes.
+	// KV and Lease are used for the lock and the probes.
 	KV() clientv3.KV
 	Lease() clientv3.Lease
 	Close() error
@@ -78,24 +78,24 @@ type Etcd interface {
 // A Dialer connects to one member.
 type Dialer func(ctx context.Context, endpoint string) (Etcd, error)
 
-// member implements Etcd by upstream's client. Reads of state go through the
-// plain protocol, since clientv3 waits for a dead endpoint to come back.
+// member implements Etcd with the upstream client. Status reads use the gRPC API directly,
+// because clientv3 waits for a dead endpoint to come back.
 type member struct {
 	client         *clientv3.Client
 	endpoint       string
-	user, password string // where auth is on
+	user, password string // set if authentication is enabled
 	web            *http.Client
 	ends           *ends
 }
 
-// ends are the ends of connections on this machine, by which a member's host
-// tells ours from others'.
+// ends holds the local addresses of connections. They distinguish etcdrill's connections from
+// those of other clients on a member's host.
 type ends struct {
 	mu  sync.Mutex
 	all []string // "address:port"
 }
 
-// by lets a Way take down where its connections begin.
+// by wraps a Way so that it records the local address of each connection.
 func (e *ends) by(way Way) Way {
 	return func(ctx context.Context, address string) (net.Conn, error) {
 		c, err := way.connect(ctx, address)
@@ -108,7 +108,7 @@ func (e *ends) by(way Way) Way {
 	}
 }
 
-// ownEnds are where the connections of this Site to members begin.
+// ownEnds returns the local addresses of this Site's connections to members.
 func (s *Site) ownEnds() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -142,7 +142,7 @@ func (w Way) connect(ctx context.Context, address string) (net.Conn, error) {
 // password; DialMember sets the endpoints and the logger, and allows at least eight
 // seconds for a login.
 func DialMember(cfg clientv3.Config, endpoint string, way Way) (Etcd, error) {
-	web := &http.Transport{TLSClientConfig: cfg.TLS, DisableKeepAlives: true, DisableCompression: true} // members have better things to do
+	web := &http.Transport{TLSClientConfig: cfg.TLS, DisableKeepAlives: true, DisableCompression: true} // spare the members the cost of compression
 	own := &ends{}
 	dial := own.by(way)
 	cfg.DialOptions = append(slices.Clone(cfg.DialOptions), grpc.WithContextDialer(dial))
@@ -175,16 +175,15 @@ func DialMember(cfg clientv3.Config, endpoint string, way Way) (Etcd, error) {
 	return m, nil
 }
 
-// loginPatience is how long a login may take at a member that is there. A login
-// costs etcd a twentieth of a second of a processor, and all clients log in at once
-// when authentication is turned on; one that is given up is paid for all the same,
-// and has to be made again.
+// loginPatience is the timeout for a login at a reachable member. A login costs etcd 50 ms of
+// CPU time, and all clients log in at once when authentication is enabled. A login that times
+// out still costs that time, and has to be repeated.
 const loginPatience = 8 * time.Second
 
-// knock connects and hangs up. Upstream's client logs in as it is made, and waits
-// for a member that is not there until its time is up.
+// knock checks that an endpoint accepts connections. The upstream client logs in when it is
+// created, and would wait for an unreachable member until its timeout.
 func knock(patience time.Duration, endpoint string, way Way) error {
-	ctx := context.Background() // of no one call: the connection outlives it
+	ctx := context.Background() // not a request's context: the connection outlives the request
 	if patience > 0 {
 		var stop context.CancelFunc
 		ctx, stop = context.WithTimeout(ctx, patience)
@@ -197,8 +196,7 @@ func knock(patience time.Duration, endpoint string, way Way) error {
 	return c.Close()
 }
 
-// login gives a token for the user that this connection comes with. etcd keeps
-// it on every member.
+// login returns an auth token for this connection's user. The token is valid on every member.
 func (m *member) login(ctx context.Context) (string, error) {
 	r, err := pb.NewAuthClient(m.conn()).Authenticate(ctx, &pb.AuthenticateRequest{Name: m.user, Password: m.password})
 	if err != nil {
@@ -207,8 +205,8 @@ func (m *member) login(ctx context.Context) (string, error) {
 	return r.Token, nil
 }
 
-// A guestOf is a connection to a learner where auth is on: a learner takes no
-// login, but it takes the token of one that a voter took.
+// A guestOf is a connection to a learner with authentication enabled. A learner rejects
+// logins, but accepts a token that a voter issued.
 type guestOf struct {
 	*member
 	borrow func(ctx context.Context) (string, error)
@@ -281,7 +279,7 @@ func (m *member) ClusterVersion(ctx context.Context) (string, error) {
 	return v.Cluster, nil
 }
 
-// notDecided is the cluster version before there is one.
+// notDecided is what etcd reports until the members agree on a cluster version.
 const notDecided = "not_decided"
 
 func (m *member) Downgrade(ctx context.Context, version string) error {
@@ -299,9 +297,8 @@ func (m *member) HashKV(ctx context.Context, revision int64) (*pb.HashKVResponse
 	return r, authError(err)
 }
 
-// Compacted asks for a key at revision 1, which a store that was compacted
-// refuses at once; only then a watch from revision 1 is opened, which is
-// answered with the compact revision and scans nothing.
+// Compacted reads a key at revision 1, which a compacted store rejects immediately. Only then
+// does it open a watch from revision 1, which returns the compact revision without a scan.
 func (m *member) Compacted(ctx context.Context) (int64, error) {
 	_, err := m.client.Get(ctx, "\x00", clientv3.WithRev(1), clientv3.WithSerializable(), clientv3.WithKeysOnly())
 	switch {
@@ -323,15 +320,15 @@ func (m *member) Compacted(ctx context.Context) (int64, error) {
 	return 0, ctx.Err()
 }
 
-// renewToken has upstream's client log in anew where the member knows its token no more,
-// which is so five minutes after its last use: of calls for maintenance it does not notice
-// on 3.5.
+// renewToken makes the upstream client log in again if its token has expired, which happens
+// five minutes after the token's last use. With etcd 3.5, the client does not detect the
+// expiry in maintenance calls.
 func (m *member) renewToken(ctx context.Context) {
 	_, _ = m.client.Get(ctx, "\x00", clientv3.WithSerializable(), clientv3.WithKeysOnly())
 }
 
-// authError is rpctypes.Error also for what 3.5 says of users in calls for maintenance: the
-// server's own words (server/auth, Err...).
+// authError is like rpctypes.Error, but also converts the auth errors of maintenance calls in
+// etcd 3.5. Those have the server's internal messages (server/auth, Err...).
 func authError(err error) error {
 	switch status.Convert(err).Message() {
 	case "auth: permission denied":
@@ -362,7 +359,7 @@ func (m *member) Disarm(ctx context.Context, id uint64, kind string) error {
 	return rpctypes.Error(err)
 }
 
-// Served asks by a connection of its own: the others may be from before.
+// Served uses a new connection, because existing ones may predate a change of the certificate.
 func (m *member) Served(ctx context.Context) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, m.endpoint+"/health", nil)
 	if err != nil {
@@ -404,10 +401,11 @@ func (m *member) Fsync(ctx context.Context) (time.Duration, error) {
 	return h.quantile(0.99), err
 }
 
-// samples are who is told of each sample of a metric, with its labels and value.
+// samples maps a metric's name to a function that is called with the labels and value of each
+// of its samples.
 type samples map[string]func(labels string, value float64)
 
-// metrics tells of samples that were all taken at once.
+// metrics scrapes the member's metrics once, and passes the samples to the functions in of.
 func (m *member) metrics(ctx context.Context, of samples) error {
 	return m.get(ctx, "/metrics", func(body io.Reader) error {
 		lines := bufio.NewScanner(body)
@@ -429,7 +427,7 @@ func (m *member) metrics(ctx context.Context, of samples) error {
 	})
 }
 
-// get reads what a member tells over HTTP.
+// get sends an HTTP GET request to the member and passes the response body to read.
 func (m *member) get(ctx context.Context, path string, read func(body io.Reader) error) error {
 	what := strings.TrimPrefix(path, "/")
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, m.endpoint+path, nil)
@@ -450,7 +448,8 @@ func (m *member) get(ctx context.Context, path string, read func(body io.Reader)
 	return nil
 }
 
-// A histogram is Prometheus's: how many took at most so many seconds.
+// A histogram is a Prometheus histogram: counts[i] observations took at most bounds[i]
+// seconds.
 type histogram struct {
 	bounds []float64 // seconds, ascending; the last is +Inf
 	counts []float64
@@ -464,8 +463,8 @@ func (h *histogram) add(labels string, count float64) {
 	}
 }
 
-// quantile gives the lower bound of the bucket that it lies in: at least so
-// much, and no alarm for what is only coarse.
+// quantile returns the lower bound of the bucket that contains the quantile q. The true value
+// is at least that, so coarse buckets cause no false alarm.
 func (h histogram) quantile(q float64) time.Duration {
 	if len(h.counts) == 0 || h.counts[len(h.counts)-1] == 0 {
 		return 0

@@ -24,7 +24,7 @@ type Access struct {
 	TLS func() (*tls.Config, error)
 	// User and Password are used only if the cluster has authentication enabled.
 	User, Password string
-	Way            Way // nil is this machine's own network
+	Way            Way // nil uses this machine's network
 	Options        []grpc.DialOption
 }
 
@@ -33,16 +33,16 @@ func (a Access) Dialer() Dialer {
 	identity := a.identity()
 	return func(ctx context.Context, endpoint string) (Etcd, error) {
 		var config *tls.Config
-		if !strings.HasPrefix(endpoint, "http://") { // a cluster without TLS asks for no certificate
+		if !strings.HasPrefix(endpoint, "http://") { // a cluster without TLS needs no certificate
 			var err error
 			if config, err = identity(); err != nil {
 				return nil, err
 			}
 		}
 		settings := clientv3.Config{TLS: config, DialTimeout: 2 * time.Second, DialOptions: append(slices.Clone(a.Options),
-			// A member that comes back is noticed soon: what waits for it is each
-			// step that restarts one. The standard is to look away for up to two
-			// minutes. One that starts listens some time before it answers.
+			// Reconnect quickly, because every step that restarts a member waits for it.
+			// gRPC's default backoff is up to two minutes. A starting member listens for some
+			// time before it answers.
 			grpc.WithConnectParams(grpc.ConnectParams{MinConnectTimeout: 5 * time.Second,
 				Backoff: backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: 200 * time.Millisecond}}),
 		)}
@@ -63,7 +63,8 @@ func (a Access) Dialer() Dialer {
 	}
 }
 
-// identity asks for the identity until there is one, one caller at a time.
+// identity returns a function that calls a.TLS until it succeeds, and then caches the result.
+// Calls are serialized.
 func (a Access) identity() func() (*tls.Config, error) {
 	var mu sync.Mutex
 	var known *tls.Config
@@ -81,9 +82,9 @@ func (a Access) identity() func() (*tls.Config, error) {
 	}
 }
 
-// asksForUser reports whether a member serves nobody without a user.
+// asksForUser reports whether a member requires authentication.
 func asksForUser(ctx context.Context, c Etcd) (bool, error) {
-	// Upstream's client waits for a member that is not there; this call does not.
+	// The upstream client waits for an unreachable member, but Status fails fast.
 	if _, err := c.Status(ctx); unheard(err) {
 		return false, err
 	}
@@ -95,7 +96,7 @@ func asksForUser(ctx context.Context, c Etcd) (bool, error) {
 	return false, err
 }
 
-// unheard reports whether a call has not come as far as a member.
+// unheard reports whether a call failed without reaching a member.
 func unheard(err error) bool {
 	var said rpctypes.EtcdError
 	return err != nil && !errors.As(err, &said) && status.Code(err) == codes.Unavailable

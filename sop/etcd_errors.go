@@ -17,7 +17,7 @@ type Outcome int
 // The outcomes.
 const (
 	Applied   Outcome = iota // the change was made, now or earlier
-	Rejected                 // definitely not made, and asking again will not help
+	Rejected                 // definitely not made, and a retry will not help
 	Postponed                // definitely not made; it can be retried after a wait and a new observation
 	Unknown                  // may or may not have been made; the member list decides
 )
@@ -29,7 +29,8 @@ func Judge(err error) Outcome {
 	case err == nil:
 		return Applied
 	case is(err, rpctypes.ErrMemberNotFound, rpctypes.ErrPeerURLExist, rpctypes.ErrMemberExist, rpctypes.ErrMemberNotLearner):
-		// Ours or another's: only the list can say whether the goal is reached.
+		// This run or another client may have made the change. Only the member list shows
+		// whether the goal is reached.
 		return Unknown
 	case is(err, rpctypes.ErrUnhealthy, rpctypes.ErrMemberLearnerNotReady, rpctypes.ErrNotLeader):
 		return Postponed
@@ -44,8 +45,8 @@ func Judge(err error) Outcome {
 	return Unknown
 }
 
-// judgeAnswer tells what an answer to any other call means: an error that the
-// member itself gave is final.
+// judgeAnswer classifies the response to any call other than a membership call. An error from
+// the member itself is final.
 func judgeAnswer(err error) Outcome {
 	var known rpctypes.EtcdError
 	s, told := status.FromError(err)
@@ -56,7 +57,7 @@ func judgeAnswer(err error) Outcome {
 	switch {
 	case err == nil:
 		return Applied
-	case is(err, rpctypes.ErrCompacted): // as far, or further
+	case is(err, rpctypes.ErrCompacted): // already compacted to this revision or a later one
 		return Unknown
 	case code == codes.Unavailable, code == codes.DeadlineExceeded, code == codes.Canceled, !told && is(err, context.DeadlineExceeded, context.Canceled):
 		return Judge(err)
@@ -84,7 +85,7 @@ func Explain(err error) string {
 	return text
 }
 
-// meanings explains the texts that people search for at night.
+// meanings explains common etcd error messages.
 var meanings = []struct{ words, meaning string }{
 	{"unhealthy cluster", "too few voters have been connected to each other for 5 s to form a quorum of the new size"},
 	{"too many learner members in cluster", "another learner has not been promoted; promote or remove it first"},

@@ -7,14 +7,15 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// A member's data is made from a snapshot by etcd's own etcdutl, on the host: it
-// lies beside etcd in what etcd publishes and in most packages. Where it does not,
-// the one beside the binary that etcd_binary_from names is put there.
+// A member's data directory is restored from a snapshot by etcdutl, on the member's host.
+// etcdutl is next to etcd in the official releases and in most packages. If a host lacks it,
+// the etcdutl next to the etcd_binary_from binary is installed there.
 
-// utility is where etcdutl is on a host.
+// utility returns the path of etcdutl on a host.
 func (v View) utility() string { return path.Join(path.Dir(v.layout().Binary), "etcdutl") }
 
-// utilityFits holds when a host has an etcdutl of its etcd's minor version.
+// utilityFits holds when a host has an etcdutl of the same minor version as its etcd, and that
+// etcdutl can bump the revision.
 func utilityFits(name string) Condition {
 	return func(v View) error {
 		facts, err := v.facts(name)
@@ -34,8 +35,7 @@ func utilityFits(name string) Condition {
 	}
 }
 
-// bumps says why an etcdutl cannot raise the revision of what it restores; nil where
-// it can.
+// bumps returns an error if this version of etcdutl cannot bump the revision in a restore.
 func bumps(version string) error {
 	first := release{3, 5, 10} // etcd pull request 16165
 	if r, err := parseRelease(version); err == nil && r.compare(first) < 0 {
@@ -44,7 +44,8 @@ func bumps(version string) error {
 	return nil
 }
 
-// installUtility puts etcdutl on a host that has none, where there is one to put.
+// installUtility returns the step that installs etcdutl on a host that lacks it. There is no
+// step if the admin host has no etcdutl to install.
 func installUtility(v View, h string, done Condition) []Step {
 	u := v.Admin.Utility
 	if u == nil {
@@ -54,14 +55,13 @@ func installUtility(v View, h string, done Condition) []Step {
 	return []Step{{ID: StepInstallEtcdutl, Title: "install etcdutl", Host: h, Act: On{h, a}, Until: either(done, utilityFits(h)), Needs: []Safeguard{restorable(h)}}}
 }
 
-// restorable: the host has the etcdutl that makes a member's data, or there is one
-// to put there.
+// restorable requires that the host has a suitable etcdutl, or that one can be installed.
 func restorable(name string) Safeguard {
 	return Safeguard{Name: "etcdutl", Show: "etcdutl version",
 		Holds: func(v View) error {
 			h, ok := v.Host(name)
 			if !ok || !h.Reachable() {
-				return nil // told by another safeguard, and waivable there
+				return nil // another safeguard reports this, and can be waived
 			}
 			why := utilityFits(name)(v)
 			u := v.Admin.Utility
@@ -72,7 +72,7 @@ func restorable(name string) Safeguard {
 				return &Refusal{Host: name, Found: "etcdutl next to etcd_binary_from: " + u.Problem, Needed: "an etcdutl binary to install on the host",
 					Hint: "put etcdutl from the same release next to the binary that etcd_binary_from names"}
 			case hasEtcd(name)(v) != nil && v.Wanted.BinaryFrom == "":
-				return nil // the package may bring it; it is looked at again before it is used
+				return nil // the package may include it; it is checked again before use
 			}
 			return &Refusal{Host: name, Found: why.Error(), Needed: "an etcdutl of the same minor version as etcd",
 				Hint: "install the package that contains etcdutl (etcd-client on Debian), " +
@@ -80,7 +80,7 @@ func restorable(name string) Safeguard {
 		}}
 }
 
-// hasUtility: etcdutl is there, and of etcd's version.
+// hasUtility requires an installed etcdutl that matches etcd's version.
 func hasUtility(name string) Safeguard {
 	return Safeguard{Name: "etcdutl", Show: "etcdutl version", Holds: func(v View) error {
 		if err := utilityFits(name)(v); err != nil {

@@ -45,7 +45,7 @@ func (p ForgetHost) Plan(v View) (Plan, error) {
 	return plan.ifOpen(v), nil
 }
 
-// hostsLost: the cluster has no quorum, and nothing answers on these hosts.
+// hostsLost requires that the cluster has no quorum, and that nothing answers on these hosts.
 func hostsLost(names []string) Safeguard {
 	return Safeguard{Name: "host-lost", Show: "ssh HOST true",
 		Holds: func(v View) error {
