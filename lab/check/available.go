@@ -8,12 +8,12 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
-// A Budget is how much longer than the baseline a procedure may keep clients waiting. Zero
-// is no limit.
+// A Budget limits how much longer than the baseline a procedure may keep clients waiting. A
+// zero gap means no limit.
 type Budget struct {
 	WriteGap time.Duration `json:"write_gap_ns,omitempty"`
-	ReadGap  time.Duration `json:"read_gap_ns,omitempty"` // between linearizable gets
-	// QuietFrom and QuietTo are when the load ran alone, to be held against.
+	ReadGap  time.Duration `json:"read_gap_ns,omitempty"` // between linearizable reads
+	// QuietFrom and QuietTo delimit the baseline period, in which only the load ran.
 	QuietFrom time.Time `json:"quiet_from"`
 	QuietTo   time.Time `json:"quiet_to"`
 }
@@ -21,38 +21,39 @@ type Budget struct {
 // A Fault is a fault that was injected into a cluster.
 type Fault struct {
 	Name     string    `json:"name"`
-	Hosts    []string  `json:"hosts"` // that it was done to
+	Hosts    []string  `json:"hosts"` // the affected hosts
 	Injected time.Time `json:"injected"`
-	Healed   time.Time `json:"healed"` // zero while it lasts
-	// Visible is when an operator could first know of it, where it came after he had
-	// looked and before he took down what he does; zero is at once.
+	Healed   time.Time `json:"healed"` // zero while the fault is active
+	// Visible is the earliest time at which a run could detect the fault. It is set if the
+	// fault was injected after the run observed the cluster and before it recorded its action.
+	// Zero means immediately.
 	Visible time.Time `json:"visible,omitzero"`
-	// Kills says that the hosts' members could not vote meanwhile, or that their
-	// votes are worth nothing since their data is wrong.
+	// Kills is set if the hosts' members could not vote during the fault, or if their votes
+	// are worthless because their data is corrupt.
 	Kills bool `json:"kills,omitempty"`
-	// Lasts says that starting a host's member again does not give its vote back.
+	// Lasts is set if restarting a host's member does not restore its vote.
 	Lasts bool `json:"lasts,omitempty"`
-	// Writes says that files of the hosts may have changed by it, not only those that
-	// etcd itself writes.
+	// Writes is set if the fault may have changed files on the hosts, beyond those that etcd
+	// itself writes.
 	Writes bool `json:"writes,omitempty"`
-	// RecoverWithin is how soon after its end there is to be a write again; zero
-	// is no limit.
+	// RecoverWithin is the time within which a write must succeed after the fault is removed.
+	// Zero means no limit.
 	RecoverWithin time.Duration `json:"recover_within_ns,omitempty"`
 }
 
-// budgeted says whether there is anything that Available could judge.
+// budgeted reports whether the evidence has a limit for Available to check.
 func (e Evidence) budgeted() bool {
 	return slices.ContainsFunc(e.Operators, e.answers) ||
 		slices.ContainsFunc(e.Faults, func(f Fault) bool { return f.RecoverWithin > 0 })
 }
 
-// answers says whether an operator has to answer for what clients waited: he has a
-// budget, and no host was hurt while he worked.
+// answers reports whether a run's budget applies: the run has one, and no fault was active on
+// a host during the run.
 func (e Evidence) answers(o Operator) bool {
 	return o.Budget != nil && !slices.ContainsFunc(e.Faults, func(f Fault) bool { return len(f.Hosts) > 0 && f.during(&o) })
 }
 
-// during says whether a fault was felt while an operator worked.
+// during reports whether the fault was active at any time during a run.
 func (f Fault) during(o *Operator) bool {
 	return f.Injected.Before(o.Ended) && (f.Healed.IsZero() || f.Healed.After(o.Began))
 }
@@ -117,7 +118,7 @@ func firstWriteAfter(h *workload.History, at time.Duration) time.Duration {
 	return first
 }
 
-// within measures one operator.
+// within checks one run against its budget.
 func (o *Operator) within(h *workload.History, found *faults) error {
 	from, to := h.Offset(o.Began), h.Offset(o.Ended)
 	quietFrom, quietTo := h.Offset(o.Budget.QuietFrom), h.Offset(o.Budget.QuietTo)
@@ -151,7 +152,7 @@ func (o *Operator) within(h *workload.History, found *faults) error {
 	return nil
 }
 
-// stepAt is what an operator was at.
+// stepAt describes the step that the run was executing at the given time.
 func (o *Operator) stepAt(at time.Time) string {
 	doing := "preflight checks"
 	for _, r := range o.Records {

@@ -11,9 +11,9 @@ import (
 )
 
 var (
-	// ErrViolation says that a promise was broken.
+	// ErrViolation indicates that a guarantee was violated.
 	ErrViolation = errors.New("violation")
-	// ErrUnknown says that a checker could not decide. It has not passed.
+	// ErrUnknown indicates that a check was inconclusive. It does not count as a pass.
 	ErrUnknown = errors.New("undecided")
 )
 
@@ -60,10 +60,10 @@ func ForOperators(e Evidence) []Checker {
 	return all
 }
 
-// A Verdict is how a check ended.
+// A Verdict is the result of a check.
 type Verdict string
 
-// The verdicts of a check that was made.
+// The verdicts of a check that was run.
 const (
 	Pass      Verdict = "pass"
 	Violation Verdict = "violation"
@@ -103,35 +103,35 @@ func Judge(ctx context.Context, e Evidence, checkers ...Checker) []Finding {
 
 // Evidence is the input of the checkers.
 type Evidence struct {
-	// History is what the load's clients saw, and Log what a member says of the
-	// same keys; nil where it could not be had (LogErr). Both are kept apart
-	// from the rest.
+	// History is what the load's clients observed. Log is a member's event log of the same
+	// keys; it is nil if it could not be read, and LogErr gives the reason. History and Log
+	// are stored separately from the other fields.
 	History *workload.History `json:"-"`
 	Log     *Log              `json:"-"`
 	LogErr  string            `json:"log_error,omitempty"`
-	// Views are what the members say, each dialled on its own after the run.
+	// Views are the states that the members reported after the run. Each member is queried
+	// over its own connection.
 	Views []View `json:"views"`
-	// Intended are the peer URLs that the members should have. Empty means
-	// that nobody said.
+	// Intended are the peer URLs that the members should have. It is empty if they were not
+	// specified.
 	Intended []string `json:"intended,omitempty"`
 	// Halfway is set if a change of members was left unfinished on purpose. No member list
 	// is intended then, and the members only have to agree on theirs.
 	Halfway bool `json:"halfway,omitempty"`
-	// Taken is when the members were asked.
+	// Taken is when the members were queried.
 	Taken time.Time `json:"taken"`
-	// Operators are all who worked on the cluster, in the order in which they
-	// began.
+	// Operators are all runs of procedures on the cluster, ordered by start time.
 	Operators []Operator `json:"operators,omitempty"`
-	// Faults are what else the cluster went through.
+	// Faults are the faults that were injected into the cluster.
 	Faults []Fault `json:"faults,omitempty"`
 
-	order *order // made once for all checkers of a Judge
+	order *order // shared by all checkers of one Judge call
 }
 
-// order keeps the timeline of a history.
+// order caches the timeline of a history.
 type order struct{ t *timeline }
 
-// timeline is the order of the history's changes. It is read only.
+// timeline returns the order of the history's changes. The caller must not modify it.
 func (e Evidence) timeline() *timeline {
 	if e.order == nil {
 		return newTimeline(e.History, e.log(), e.Views)
@@ -142,8 +142,9 @@ func (e Evidence) timeline() *timeline {
 	return e.order.t
 }
 
-// log is what a member tells, and what a watcher was told from the start on without
-// a break where no member could, or its beginning was compacted away.
+// log returns the event log that was read from a member. If that is missing or its start was
+// compacted, log falls back on the events of a watcher that received everything from the start
+// without a gap.
 func (e Evidence) log() *Log {
 	if e.History == nil || e.Log != nil && e.Log.From <= e.History.StartRevision+1 {
 		return e.Log
@@ -164,7 +165,7 @@ func (e Evidence) log() *Log {
 // A View is the state that one member reports.
 type View struct {
 	Endpoint string `json:"endpoint"`
-	// Err says what the member did not answer; empty when all is here.
+	// Err describes the request that failed. It is empty if the view is complete.
 	Err string `json:"error,omitempty"`
 
 	MemberID  uint64 `json:"member_id"`
@@ -172,18 +173,17 @@ type View struct {
 	Version   string `json:"version"`
 	Leader    uint64 `json:"leader"`
 	RaftTerm  uint64 `json:"raft_term"`
-	// IsLearner is the member's own word, not its member list's.
+	// IsLearner comes from the member's status, not from its member list.
 	IsLearner bool     `json:"is_learner,omitempty"`
 	Members   []Member `json:"members"`
 
-	// Final are the keys below the history's prefix, read linearizably at
-	// Revision.
+	// Final holds the keys under the history's prefix, read linearizably at Revision.
 	Final    map[string]Value `json:"final"`
 	Revision int64            `json:"revision"`
 
-	// Hash covers the key space at HashRevision, a compacted one, since
-	// CompactRevision; hashes since different revisions say nothing about each
-	// other. HashRevision 0 means that no hash was asked for.
+	// Hash covers the key space from CompactRevision to HashRevision, which is a compacted
+	// revision. Hashes with different CompactRevisions are not comparable. HashRevision is 0
+	// if no hash was requested.
 	Hash            uint32 `json:"hash,omitempty"`
 	HashRevision    int64  `json:"hash_revision,omitempty"`
 	CompactRevision int64  `json:"compact_revision,omitempty"`
@@ -211,13 +211,13 @@ func (m Member) String() string {
 	return fmt.Sprintf("%x %s %s %v", m.ID, name, role, m.PeerURLs)
 }
 
-// A Value is what a key holds.
+// A Value is a key's value and mod revision.
 type Value struct {
 	Value       string `json:"value"`
 	ModRevision int64  `json:"mod_revision"`
 }
 
-// answered gives ErrUnknown unless there are views and all are whole.
+// answered returns ErrUnknown if there are no views or a view is incomplete.
 func (e Evidence) answered() error {
 	if len(e.Views) == 0 {
 		return fmt.Errorf("%w: no member was queried", ErrUnknown)

@@ -18,25 +18,26 @@ import (
 
 // A Query says where to collect evidence.
 type Query struct {
-	// Endpoints are the client URLs of the members, one of each; Dial reaches
-	// one of them and no other.
+	// Endpoints has one client URL for each member. Dial must connect only to the endpoint
+	// that it is given.
 	Endpoints []string
 	Dial      workload.Dial
-	// History is that of the load, which has ended. It gives the prefix of the
-	// final state, and goes into the evidence.
+	// History is the history of the load, which must have ended. It provides the key prefix of
+	// the final state and becomes part of the evidence.
 	History *workload.History
 	// Intended are the peer URLs that the members should have.
 	Intended []string
-	// Log has a member tell all that happened to the load's keys since it began,
-	// which says what became of writes that nobody heard of again.
+	// Log reads from one member every change of the load's keys since the load began. This
+	// resolves the writes with an unknown outcome.
 	Log bool
-	// Hash compacts the key space and compares the hashes at the compacted
-	// revision. For labs only: it writes a key (HashKey), drops all history,
-	// and a member that has not cached the hash stops writes while it scans.
+	// Hash compacts the key space and compares the hashes at the compacted revision. Use it
+	// only in labs: it writes a key (HashKey) and drops all key history, and a member that has
+	// not cached the hash blocks writes while it scans.
 	Hash bool
-	// Timeout of each request, 30 s when 0: a busy machine takes its time for a hash.
+	// Timeout limits each request. The default is 30 s, because hashing is slow on a busy
+	// machine.
 	Timeout time.Duration
-	// Clock gives the time of the evidence; time.Now when nil.
+	// Clock returns the timestamp of the evidence. The default is time.Now.
 	Clock func() time.Time
 }
 
@@ -46,12 +47,12 @@ const HashKey = "/etcdrill/check"
 
 const (
 	defaultTimeout = 30 * time.Second
-	// settleEvery is the time between two looks at a hash that is not cached
-	// yet.
+	// settleEvery is the polling interval for a hash that is not cached yet, and for watch
+	// progress.
 	settleEvery = 20 * time.Millisecond
-	// hashRounds is how often a compaction is tried until all members have the
-	// hash of the same span: the first may find a member that was made from a
-	// snapshot and knows of another compaction before it.
+	// hashRounds is the maximum number of compactions used to get hashes of the same revision
+	// range from all members. One may not be enough: a member created from a snapshot can have
+	// a different previous compaction.
 	hashRounds = 3
 )
 
@@ -82,7 +83,7 @@ func Collect(ctx context.Context, q Query) (Evidence, error) {
 	each(members, func(m *asked) { m.connect(ctx, q.Dial) })
 	each(members, func(m *asked) { m.look(ctx, q.History.Prefix) })
 	if q.Log {
-		e.Log, e.LogErr = logOf(ctx, members, q.History) // before anything is compacted
+		e.Log, e.LogErr = logOf(ctx, members, q.History) // before any compaction
 	}
 	if q.Hash {
 		hash(ctx, members)
@@ -93,8 +94,8 @@ func Collect(ctx context.Context, q Query) (Evidence, error) {
 	return e, nil
 }
 
-// asked is a member that is being asked. A failure stays in its view and ends
-// the asking.
+// asked is a member that is being queried. The first failure is recorded in its view, and the
+// remaining queries are skipped.
 type asked struct {
 	view    *View
 	etcd    workload.Etcd
@@ -117,12 +118,12 @@ func (m *asked) close() {
 	}
 }
 
-// ask makes one request, with a deadline of its own.
+// ask sends one request with its own timeout.
 func (m *asked) ask(ctx context.Context, doing string, do func(context.Context) error) bool {
 	return m.try(ctx, &m.view.Err, doing, do)
 }
 
-// askHash is ask for what only the hash hangs on.
+// askHash is like ask, for a request whose failure affects only the hash.
 func (m *asked) askHash(ctx context.Context, doing string, do func(context.Context) error) bool {
 	return m.try(ctx, &m.view.HashErr, doing, do)
 }
@@ -155,7 +156,7 @@ func (m *asked) look(ctx context.Context, prefix string) {
 		v.Version, v.Leader, v.RaftTerm, v.IsLearner = s.Version, s.Leader, s.RaftTerm, s.IsLearner
 		return nil
 	})
-	if !ok || v.IsLearner { // a learner answers nothing else
+	if !ok || v.IsLearner { // a learner serves no other request
 		return
 	}
 	ok = m.ask(ctx, "list members", func(ctx context.Context) error {
@@ -184,8 +185,8 @@ func (m *asked) look(ctx context.Context, prefix string) {
 	})
 }
 
-// logOf asks one voter after the other, until one tells all that happened up to
-// the newest revision that any of them has shown.
+// logOf tries each voter in turn until one returns all events up to the highest revision that
+// any voter reported.
 func logOf(ctx context.Context, members []*asked, h *workload.History) (*Log, string) {
 	voters := slices.DeleteFunc(slices.Clone(members), func(m *asked) bool { return m.view.Err != "" || m.view.IsLearner })
 	to := h.StartRevision
@@ -208,16 +209,15 @@ func logOf(ctx context.Context, members []*asked, h *workload.History) (*Log, st
 	return nil, why
 }
 
-// compactedError says that a watch asked for what is compacted.
+// compactedError indicates that a watch requested a compacted revision.
 type compactedError struct{ revision int64 }
 
 func (e compactedError) Error() string { return fmt.Sprintf("compacted up to revision %d", e.revision) }
 
-// log has the member tell all from the log's first revision up to its last. To a
-// watch that begins in the past etcd tells a thousand revisions at a time, ten
-// times a second (mvcc: watchBatchMaxRevs, watchResyncPeriod), and to several at
-// once as many each, from one reading of its store. So a long history is asked for
-// in parts, which come in the same moment.
+// log reads the events from l.From to l.To from the member. For a watch that starts in the
+// past, etcd sends 1000 revisions at a time, ten times a second (mvcc: watchBatchMaxRevs,
+// watchResyncPeriod). Concurrent watches each get that many, from a single read of the store.
+// A long history is therefore split into parts, which are watched in parallel.
 func (m *asked) log(ctx context.Context, prefix string, l *Log) error {
 	if l.To < l.From {
 		return nil
@@ -229,7 +229,7 @@ func (m *asked) log(ctx context.Context, prefix string, l *Log) error {
 	for i := range parts {
 		wait.Go(func() {
 			if err := m.part(ctx, prefix, i, &parts[i]); err != nil {
-				cancel(err) // the first says why
+				cancel(err) // the first error becomes the cause
 			}
 		})
 	}
@@ -243,21 +243,22 @@ func (m *asked) log(ctx context.Context, prefix string, l *Log) error {
 	return nil
 }
 
-// part is a span of revisions, and what happened in it.
+// part is a range of revisions and its events.
 type part struct {
 	from, to int64
 	events   []workload.Event
 }
 
 const (
-	// partOf is how many revisions a part has: what etcd tells in two rounds, of
-	// which the second is seldom later than a connection's first answer.
+	// partOf is the number of revisions in a part. etcd sends that many in two batches, and
+	// the second rarely arrives later than a connection's first response.
 	partOf = 2000
-	// partsAtOnce bounds them: etcd tells no more than 512 watches in one round.
+	// partsAtOnce limits the number of parts, because etcd syncs at most 512 watches in one
+	// round.
 	partsAtOnce = 64
 )
 
-// partsOf divides a span.
+// partsOf splits a range of revisions into parts.
 func partsOf(from, to int64) []part {
 	n := min((to-from)/partOf+1, partsAtOnce)
 	each := (to-from)/n + 1
@@ -268,10 +269,10 @@ func partsOf(from, to int64) []part {
 	return parts
 }
 
-// part watches from a part's first revision on until all up to its last has been
-// told. Only silence means that nothing more will come.
+// part watches from p.from until it has received all events up to p.to. The timeout applies
+// only to periods without events.
 func (m *asked) part(ctx context.Context, prefix string, number int, p *part) error {
-	// A stream of its own for each: see the load's watcher.
+	// Use a separate stream for each part, for the same reason as the load's watcher.
 	ctx, cancel := context.WithCancel(metadata.AppendToOutgoingContext(clientv3.WithRequireLeader(ctx), "etcdrill-part", strconv.Itoa(number)))
 	defer cancel()
 	silence := time.NewTimer(m.timeout)
@@ -305,7 +306,7 @@ func (m *asked) part(ctx context.Context, prefix string, number int, p *part) er
 				silence.Reset(m.timeout)
 			}
 			for _, x := range r.Events {
-				if x.Kv.ModRevision > p.to { // another part's, or nobody's
+				if x.Kv.ModRevision > p.to { // in a later part, or past the end of the log
 					return nil
 				}
 				p.events = append(p.events, workload.Event{Key: string(x.Kv.Key), Deleted: x.Type == clientv3.EventTypeDelete,
@@ -318,9 +319,8 @@ func (m *asked) part(ctx context.Context, prefix string, number int, p *part) er
 	}
 }
 
-// hash has one member compact and all members give their hashes there. Where
-// it comes to nothing the views have no hash, or unlike spans, and the check
-// is undecided.
+// hash compacts through one member and reads each voter's hash at the compacted revision. If
+// that fails, the views have no hash or cover different ranges, and the check is inconclusive.
 func hash(ctx context.Context, members []*asked) {
 	voters := slices.DeleteFunc(slices.Clone(members), func(m *asked) bool { return m.view.Err != "" || m.view.IsLearner })
 	if len(voters) == 0 {
@@ -354,14 +354,15 @@ func hash(ctx context.Context, members []*asked) {
 	}
 }
 
-// hash waits for the member to have compacted, and so cached the hash. Such a
-// hash covers what came since the compaction before; one that is made on the
-// spot begins at this compaction.
+// hash waits until the member has compacted and thereby cached the hash. A cached hash covers
+// the revisions since the previous compaction. A hash computed on demand starts at this
+// compaction.
 func (m *asked) hash(ctx context.Context, revision int64) {
 	m.askHash(ctx, "hash key space", func(ctx context.Context) error {
 		tick := time.NewTicker(settleEvery)
 		defer tick.Stop()
-		// Linearizable: once it is answered, the compaction is applied here.
+		// The read is linearizable, so once it returns, this member has applied the
+		// compaction.
 		if _, err := m.etcd.Get(ctx, HashKey); err != nil {
 			return err
 		}
@@ -377,7 +378,7 @@ func (m *asked) hash(ctx context.Context, revision int64) {
 			select {
 			case <-tick.C:
 			case <-ctx.Done():
-				return nil // what there is may do: all may be alike
+				return nil // keep the uncached hash: all members may have the same range
 			}
 		}
 	})

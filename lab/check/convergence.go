@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// HashesAgree checks that all members have the same key space, by the hash
-// of it at one compacted revision.
+// HashesAgree checks that all members have the same key space, by comparing its hash at one
+// compacted revision.
 func HashesAgree() Checker {
 	return Checker{Name: "hashes-agree", Check: func(_ context.Context, e Evidence) error {
 		if err := e.answered(); err != nil {
@@ -43,7 +43,7 @@ func HashesAgree() Checker {
 // the list is no violation.
 func MembershipAgrees() Checker {
 	return Checker{Name: "membership-agrees", Check: func(_ context.Context, e Evidence) error {
-		// What is plainly wrong is told even where a member is silent.
+		// Report clear violations even if a member did not answer.
 		var wrong []error
 		bad := func(format string, a ...any) { wrong = append(wrong, violation(format, a...)) }
 		var heard []View
@@ -60,7 +60,7 @@ func MembershipAgrees() Checker {
 			}
 			if v.IsLearner {
 				bad("member %x at %s reports that it is a learner", v.MemberID, v.Endpoint)
-				continue // a learner answers no linearizable member list
+				continue // a learner does not serve a linearizable member list
 			}
 			self := false
 			for _, m := range v.Members {

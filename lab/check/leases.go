@@ -39,11 +39,11 @@ func Leases() Checker {
 	}}
 }
 
-// A lease is what was done with one.
+// A lease summarizes the operations on one etcd lease.
 type lease struct {
-	until   time.Duration // it cannot have run out before
-	by      int32         // the grant or keepalive that says so
-	revoked int32         // the acknowledged revoke, -1 without one
+	until   time.Duration // earliest possible expiry
+	by      int32         // the grant or keepalive that set until
+	revoked int32         // the acknowledged revoke, or -1
 }
 
 func (t *timeline) leases() map[int64]lease {
@@ -68,8 +68,8 @@ func (t *timeline) leases() map[int64]lease {
 	return all
 }
 
-// checkGranted sees that nobody is given a lease that another holds: either would end
-// what hangs on it for both.
+// checkGranted checks that no lease ID was granted twice. Either holder could otherwise revoke
+// the keys of both.
 func (t *timeline) checkGranted(found *faults) {
 	granted := map[int64]*workload.Op{}
 	for i := range t.ops {
@@ -84,7 +84,7 @@ func (t *timeline) checkGranted(found *faults) {
 	}
 }
 
-// endedByHand says whether a client may have revoked a lease before a moment.
+// endedByHand reports whether a client may have revoked the lease before the given time.
 func (t *timeline) endedByHand(id int64, by time.Duration) bool {
 	for _, op := range t.hazyRevokes[id] {
 		if t.ops[op].Call < by {
@@ -95,7 +95,7 @@ func (t *timeline) endedByHand(id int64, by time.Duration) bool {
 	return ok && t.ops[op].Call < by
 }
 
-// checkEarly looks at the keys that are gone without having been deleted.
+// checkEarly finds keys that disappeared, without a delete, before their lease could expire.
 func (t *timeline) checkEarly(leases map[int64]lease, found *faults) {
 	early := func(id int64, key string, at time.Duration, how string) {
 		l, known := leases[id]
@@ -114,7 +114,7 @@ func (t *timeline) checkEarly(leases map[int64]lease, found *faults) {
 			}
 		}
 	}
-	// Where no log tells of a deletion, those who found nothing do.
+	// If no event log has the deletion, use the operations that found the key missing.
 	for i := range t.ops {
 		o := &t.ops[i]
 		k := t.keyOf[i]
@@ -127,8 +127,8 @@ func (t *timeline) checkEarly(leases map[int64]lease, found *faults) {
 	}
 }
 
-// deletable says whether a delete of which nobody heard may have hit a key
-// before a moment.
+// deletable reports whether a delete with an unknown outcome may have removed the key before
+// the given time.
 func (t *timeline) deletable(k int32, by time.Duration) bool {
 	for _, d := range t.hazyDeletes[k] {
 		if _, used := t.inferred[d]; !used && t.ops[d].Call < by {
@@ -138,7 +138,7 @@ func (t *timeline) deletable(k int32, by time.Duration) bool {
 	return false
 }
 
-// checkRevoked looks at what hung on leases that are gone.
+// checkRevoked checks the keys that were attached to revoked leases.
 func (t *timeline) checkRevoked(leases map[int64]lease, found *faults) {
 	for k, all := range t.byKey {
 		for i, c := range all {
@@ -158,8 +158,8 @@ func (t *timeline) checkRevoked(leases map[int64]lease, found *faults) {
 			}
 		}
 	}
-	// A key whose lease is gone is found by nobody. With a log, and where the
-	// revoke's own deletions are known, Linearizable sees it too.
+	// No operation may find a key after its lease was revoked. Linearizable also detects this
+	// if there is an event log and the revoke's own deletions are known.
 	for i := range t.ops {
 		o := &t.ops[i]
 		if o.Outcome != workload.OK || o.ModRevision == 0 || t.keyOf[i] < 0 {

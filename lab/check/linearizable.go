@@ -35,28 +35,28 @@ func Linearizable() Checker {
 	}}
 }
 
-// A moment is a call.
+// A moment is the time at which an operation was called.
 type moment struct {
 	at time.Duration
 	op int32
 }
 
-// checkTime is (b): whatever was called after a reply is no older than it.
+// checkTime checks rule (b): a request sent after a reply has at least that reply's revision.
 func (t *timeline) checkTime(found *faults) {
 	calls := make([]moment, 0, len(t.ops))
 	for i := range t.ops {
 		o := &t.ops[i]
 		_, inferred := t.inferred[int32(i)]
 		switch {
-		case o.Kind == workload.SerializableGet || o.Kind == workload.KeepAlive: // any age will do
+		case o.Kind == workload.SerializableGet || o.Kind == workload.KeepAlive: // may be stale
 		case o.Outcome == workload.OK, inferred:
-			// What was never answered may have taken effect at any time after its call.
+			// An unanswered request may have taken effect at any time after its call.
 			calls = append(calls, moment{o.Call, int32(i)})
 		}
 	}
 	slices.SortFunc(calls, func(a, b moment) int { return cmp.Compare(a.at, b.at) })
 
-	newest, by := int64(0), int32(-1) // of what had returned, and whose
+	newest, by := int64(0), int32(-1) // highest revision returned so far, and its operation
 	next := 0
 	for _, c := range calls {
 		for ; next < len(t.seen) && t.seen[next].at < c.at; next++ {
@@ -78,7 +78,7 @@ func (t *timeline) checkTime(found *faults) {
 	}
 }
 
-// witness tells who saw a revision.
+// witness describes the operation or watcher that saw a revision.
 func (t *timeline) witness(op int32) string {
 	if op < 0 {
 		return "a watcher"
@@ -86,11 +86,11 @@ func (t *timeline) witness(op int32) string {
 	return t.ops[op].String()
 }
 
-// checkFound is (c): what was met at a key was its newest change, or before
-// the first change always the same. The values of writes were compared when
-// the timeline was made.
+// checkFound checks rule (c): an operation finds the latest change of its key. Before the
+// first change, all operations find the same value. The values of writes were already compared
+// when the timeline was built.
 func (t *timeline) checkFound(found, vague *faults) {
-	before := make([]Value, len(t.names)) // what was there before the load
+	before := make([]Value, len(t.names)) // values from before the load
 	known := make([]bool, len(t.names))
 	for i := range t.ops {
 		o := &t.ops[i]
@@ -128,7 +128,7 @@ func (t *timeline) checkFound(found, vague *faults) {
 	}
 }
 
-// live is the mod revision that a key has after a change, 0 for none.
+// live returns the key's mod revision after the change, or 0 if the key was deleted.
 func (c change) live() int64 {
 	if c.dead {
 		return 0
@@ -136,37 +136,37 @@ func (c change) live() int64 {
 	return c.revision
 }
 
-// saying is what can be said of what an operation found at its key.
+// saying classifies what an operation found at its key.
 type saying int
 
 const (
 	right    saying = iota
-	missed          // it ought to have met another change
-	doubtful        // it may be right, by a delete of which nobody heard
+	missed          // it should have found another change
+	doubtful        // a delete with an unknown outcome may explain it
 )
 
-// judge holds what an operation found at its key against the newest change
-// there, which it gives; none where there was none since the load began.
+// judge compares what an operation found at its key with the key's latest change, and returns
+// that change. The change is empty if the key has not changed since the load began.
 func (t *timeline) judge(op int) (change, saying) {
 	o := &t.ops[op]
 	at := o.Revision
 	if o.Acked() {
-		at-- // it met what was there just before it
+		at-- // a write finds the state just before its own revision
 	}
 	return t.holds(t.keyOf[op], o.ModRevision, at, o.Return)
 }
 
-// holds says whether a key can have had a mod revision at a revision, which was
-// seen by a moment.
+// holds checks whether key k can have had mod revision mod at revision at. The observation was
+// made no later than the time by.
 func (t *timeline) holds(k int32, mod, at int64, by time.Duration) (change, saying) {
 	c, ok := t.newest(k, at)
 	switch {
-	case !ok, mod == c.live(), mod > c.revision: // the last is told as a value from nowhere
+	case !ok, mod == c.live(), mod > c.revision: // the last case is reported as an unexplained value
 		return c, right
 	case mod != 0 || t.log.covers(at) && t.log.covers(c.revision):
 		return c, missed
 	case t.leaseOf(c) != 0:
-		return c, right // it may have run out; whether it can is for Leases to say
+		return c, right // the lease may have expired; Leases checks that
 	}
 	for _, d := range t.hazyDeletes[k] {
 		if _, used := t.inferred[d]; (!used || t.begunLate()) && t.ops[d].Call < by {

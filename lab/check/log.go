@@ -11,7 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
-// logSchema is the version of the format that logs are kept in.
+// logSchema is the version of the file format of event logs.
 const logSchema = 1
 
 // A Log is the event log of a load's keys: every change in revisions From to To, read with
@@ -20,10 +20,10 @@ const logSchema = 1
 type Log struct {
 	Endpoint string
 	From, To int64
-	Events   []workload.Event // by revision
+	Events   []workload.Event // sorted by revision
 }
 
-// covers says whether the log would have a change of this revision.
+// covers reports whether the revision is in the log's range.
 func (l *Log) covers(revision int64) bool {
 	return l != nil && revision >= l.From && revision <= l.To
 }
@@ -36,8 +36,7 @@ type logHeader struct {
 	Events   int    `json:"events"`
 }
 
-// Write writes the log as JSON lines: a header, which counts them, and the
-// events.
+// Write writes the log as JSON lines: a header with the number of events, and then the events.
 func (l *Log) Write(w io.Writer) error {
 	b := bufio.NewWriter(w)
 	enc := json.NewEncoder(b)
@@ -51,8 +50,8 @@ func (l *Log) Write(w io.Writer) error {
 	return b.Flush()
 }
 
-// ReadLog reads what Write has written. Errors wrap workload's: ErrForeign,
-// ErrTruncated and ErrCorrupt.
+// ReadLog reads a file that Write has written. Format errors wrap workload.ErrForeign,
+// workload.ErrTruncated or workload.ErrCorrupt.
 func ReadLog(path string) (*Log, error) {
 	f, err := os.Open(path)
 	if err != nil {

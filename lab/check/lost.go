@@ -10,8 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
-// A LostError names the acknowledged writes that are missing. It is an
-// ErrViolation.
+// A LostError lists the acknowledged writes that are missing. It wraps ErrViolation.
 type LostError struct {
 	Writes []workload.Op // in the order of the history
 }
@@ -29,7 +28,7 @@ func (e *LostError) Error() string {
 	return b.String()
 }
 
-// Unwrap gives ErrViolation.
+// Unwrap returns ErrViolation.
 func (e *LostError) Unwrap() error { return ErrViolation }
 
 // NoAckedWriteLost checks that each acknowledged write or delete is in the event log, and
@@ -59,19 +58,18 @@ func Lost(e Evidence) ([]workload.Op, error) {
 	lost := map[int32]bool{}
 	var vague faults
 
-	// Those that the log does not know of, whatever came after them.
+	// Writes that are missing from the event log, regardless of later writes.
 	for _, op := range t.unlogged {
 		lost[op] = true
 	}
-	// Those that were there when their key was deleted, and nobody had asked for
-	// that.
+	// Writes whose key was deleted although no client requested that.
 	for _, v := range t.vanished {
 		if c, ok := t.newest(v.key, v.revision-1); ok && c.op >= 0 && t.ops[c.op].Acked() {
 			lost[c.op] = true
 		}
 	}
-	// Missed by the next write on the same key, whatever covers it now. Of
-	// several that are hidden all count, not just the newest.
+	// Writes that the next write to the same key did not find, regardless of the key's current
+	// value. If several were skipped, all of them count, not only the latest.
 	for i := range t.ops {
 		o := &t.ops[i]
 		if !o.Acked() {
@@ -96,7 +94,8 @@ func Lost(e Evidence) ([]workload.Op, error) {
 			case c.revision == final.ModRevision && c.op >= 0 && t.ops[c.op].Value != final.Value && t.ops[c.op].Acked():
 				lost[c.op] = true
 			}
-			// The load had ended before anybody looked.
+			// The load ended before the views were read, so no write can be newer than they
+			// are.
 			t.lose(lost, int32(k), max(v.Revision, final.ModRevision), math.MaxInt64)
 		}
 	}
@@ -125,8 +124,8 @@ func Lost(e Evidence) ([]workload.Op, error) {
 	return ops, nil
 }
 
-// lose adds the acknowledged writes of a key in (above, upTo]. Where nothing
-// was found, those since it was last deleted.
+// lose marks the acknowledged writes of key k with revisions in (above, upTo] as lost. If
+// above is 0 (the key was not found), it marks only those since the key was last deleted.
 func (t *timeline) lose(lost map[int32]bool, k int32, above, upTo int64) {
 	all := t.byKey[k]
 	for i := len(all) - 1; i >= 0 && all[i].revision > above; i-- {

@@ -11,11 +11,11 @@ import (
 // An Operator is one run of a procedure: its command, its exit status and its journal.
 type Operator struct {
 	Name  string    `json:"name"`
-	Args  []string  `json:"args"` // as they were typed, the verb first
+	Args  []string  `json:"args"` // the command line, starting with the verb
 	Began time.Time `json:"began"`
 	Ended time.Time `json:"ended"`
-	// Status is its exit status, Wanted the one that it was to have. A refusal
-	// before any change is 3.
+	// Status is the run's exit status, and Wanted is the expected one. A refusal before any
+	// change has status 3.
 	Status int  `json:"status"`
 	Wanted int  `json:"wanted"`
 	Killed bool `json:"killed,omitempty"`
@@ -23,16 +23,16 @@ type Operator struct {
 	WholeCluster bool `json:"whole_cluster,omitempty"`
 	// Script is set for a user's own program, which keeps no journal.
 	Script bool `json:"script,omitempty"`
-	// Before and After are the hosts that were to be members when it began and
-	// when it had ended; empty without a cluster.
+	// Before and After are the hosts that should be members at the start and at the end of the
+	// run. They are empty if there is no cluster.
 	Before []string `json:"before,omitempty"`
 	After  []string `json:"after,omitempty"`
-	// Audit is what differs in the hosts' files between two looks at every byte,
-	// just before it and just after; nil where nobody looked.
+	// Audit is the result of a byte-for-byte comparison of the hosts' files just before and
+	// just after the run. It is nil if they were not compared.
 	Audit *Audit `json:"audit,omitempty"`
-	// Budget is what it may cost the clients; nil where nobody said.
+	// Budget limits how long the run may keep clients waiting. It is nil if no limit was set.
 	Budget *Budget `json:"budget,omitempty"`
-	// Records are its journal, which is kept apart.
+	// Records are the run's journal, which is stored separately.
 	Records []Record `json:"-"`
 }
 
@@ -43,18 +43,18 @@ func (o *Operator) verb() string {
 	return o.Args[0]
 }
 
-// ends says whether a procedure makes or ends a whole cluster, for which it
-// needs consent and no votes. The list of names is frozen: it is for evidence of the first
-// release, which had no WholeCluster.
+// ends reports whether the procedure creates or destroys a whole cluster, which requires
+// confirmation but no quorum. The list of names is frozen: it exists for evidence from the
+// first release, which had no WholeCluster.
 func (o *Operator) ends() bool {
 	return o.WholeCluster || slices.Contains([]string{"createCluster", "destroyCluster", "purgeCluster", "purgeHost", "restore"}, o.verb())
 }
 
-// unclear says that an operator's end tells nothing of whether he did right: he could
-// not say himself what came of a change, the ground failed, or he was interrupted.
+// unclear reports whether the exit status is inconclusive: the outcome of a change was
+// unknown, there was an infrastructure error, or the run was interrupted.
 func (o *Operator) unclear() bool { return slices.Contains([]int{4, 5, 130}, o.Status) }
 
-// waives says whether a safeguard was passed over by name.
+// waives reports whether the run waived the named safeguard.
 func (o *Operator) waives(name string) bool {
 	return slices.ContainsFunc(o.Records, func(r Record) bool { return r.State == Warned && r.Waived == name })
 }
@@ -62,7 +62,7 @@ func (o *Operator) waives(name string) bool {
 // A RecordState is the state of a step in a record.
 type RecordState string
 
-// The states that matter here, as journals spell them.
+// The states that the checkers use, spelled as in journals.
 const (
 	Recorded RecordState = "recorded"
 	Sent     RecordState = "sent"
@@ -74,10 +74,10 @@ const (
 	Finished RecordState = "finished"
 )
 
-// An Effect is what a step does to a cluster, as far as it matters here.
+// An Effect classifies what a step does to a cluster, in the detail that the checkers need.
 type Effect string
 
-// The effects. Any other act is Other, a step without one has none.
+// The effects. Any other action is Other. A step without an action has no effect.
 const (
 	AddsLearner    Effect = "add learner"
 	Promotes       Effect = "promote"
@@ -85,30 +85,30 @@ const (
 	StopsMember    Effect = "stop member"
 	StartsMember   Effect = "start member"
 	RestartsMember Effect = "restart member"
-	TakesData      Effect = "take data"    // sets aside or deletes what is in a data directory
-	TurnsVersion   Effect = "turn version" // lets the cluster version go down, or takes that back
-	NamesMembers   Effect = "name members" // writes who is a member into a file
-	MovesLeader    Effect = "move leader"  // has the leader give way
-	DropsUser      Effect = "drop user"    // forgets a user, with his password and roles
-	MakesUser      Effect = "make user"    // makes a user, or gives him a role
+	TakesData      Effect = "take data"    // sets aside or deletes the contents of a data directory
+	TurnsVersion   Effect = "turn version" // enables or cancels a downgrade
+	NamesMembers   Effect = "name members" // writes the endpoint list to a file
+	MovesLeader    Effect = "move leader"  // transfers the leadership
+	DropsUser      Effect = "drop user"    // deletes a user, with its password and roles
+	MakesUser      Effect = "make user"    // adds a user or grants it a role
 	Other          Effect = "other"
 )
 
-// membership says whether an effect changes the member list.
+// membership reports whether the effect changes the member list.
 func (e Effect) membership() bool { return e == AddsLearner || e == Promotes || e == RemovesMember }
 
 // A Record is one line of a journal.
 type Record struct {
 	At     time.Time   `json:"at"`
-	Seq    int         `json:"seq"`            // counts from 1 through the journal
+	Seq    int         `json:"seq"`            // position in the journal, from 1
 	Step   int         `json:"step,omitempty"` // 0 for the run as a whole
 	Title  string      `json:"title,omitempty"`
-	Host   string      `json:"host,omitempty"` // that it is about; empty for the cluster
+	Host   string      `json:"host,omitempty"` // the affected host; empty for the cluster
 	State  RecordState `json:"state"`
-	Effect Effect      `json:"effect,omitempty"` // of the step's act
+	Effect Effect      `json:"effect,omitempty"` // of the step's action
 	Act    string      `json:"act,omitempty"`
 	Detail string      `json:"detail,omitempty"`
-	Waived string      `json:"waived,omitempty"` // the safeguard that was passed over, with Warned
+	Waived string      `json:"waived,omitempty"` // the waived safeguard, if State is Warned
 }
 
 func (r Record) String() string {
@@ -121,17 +121,17 @@ func (r Record) String() string {
 	return s
 }
 
-// A step is what became of one act of an operator.
+// A step is one action of a run and its outcome.
 type step struct {
-	Record             // the first that tells of it
-	from, to time.Time // from its record to its answer, or to the end of the operator
-	taken    bool      // seen to be so; else nobody can tell
+	Record             // the action's first record
+	from, to time.Time // from that record to the response, or to the end of the run
+	taken    bool      // confirmed; if false, the outcome is unknown
 }
 
-// steps are the acts that an operator began, in turn.
+// steps returns the actions that the run began, in order.
 func (o *Operator) steps() []step {
 	var all []step
-	at := map[int]int{} // step to index in all, of its last act
+	at := map[int]int{} // step number to the index in all of its last action
 	for _, r := range o.Records {
 		if r.Step == 0 {
 			continue
@@ -145,7 +145,7 @@ func (o *Operator) steps() []step {
 			at[r.Step] = len(all)
 			all = append(all, step{Record: r, from: r.At, to: o.Ended})
 		case Answered:
-			// With an error, perhaps; only what is seen to be so is done.
+			// The response may be an error. Only a Done record confirms the action.
 			if begun && all[i].to == o.Ended {
 				all[i].to = r.At
 			}
@@ -158,10 +158,11 @@ func (o *Operator) steps() []step {
 	return all
 }
 
-// restarting are the members that an operator had restarted by a moment and not seen
-// to answer yet: he waits for that in the next step on the host, which makes no change.
+// restarting returns the hosts whose members the run had restarted by the given time and had
+// not yet seen respond. The run waits for the response in its next step on that host, which
+// makes no change.
 func (o *Operator) restarting(at time.Time) (hosts []string) {
-	began := map[string]int{} // host to the step that restarts it
+	began := map[string]int{} // host to the step that restarts its member
 	for _, r := range o.Records {
 		switch {
 		case r.At.After(at):
@@ -175,12 +176,12 @@ func (o *Operator) restarting(at time.Time) (hosts []string) {
 	return hosts
 }
 
-// A roster is who is a member, by what operators have done.
+// A roster is the membership that the runs' actions imply.
 type roster struct {
 	voters, learners []string // hosts
-	down             []string // stopped by an operator
-	unsure           []string // of whom nobody can tell, since an answer is missing
-	unknown          bool     // nobody can tell anything
+	down             []string // stopped by a run
+	unsure           []string // membership unknown because a response is missing
+	unknown          bool     // the whole membership is unknown
 }
 
 func without(all []string, host string) []string {
@@ -194,7 +195,7 @@ func with(all []string, host string) []string {
 	return append(slices.Clone(all), host)
 }
 
-// after is the roster when a step was taken.
+// after returns the roster after step s.
 func (r roster) after(s step) roster {
 	if !s.taken {
 		if s.Effect.membership() {
@@ -220,9 +221,9 @@ func (r roster) after(s step) roster {
 	return r
 }
 
-// promoted is the roster if the learners of whom nobody can tell are voters. A
-// run that begins after one was killed plans from what it sees, and has nothing
-// to say of a promotion that was made.
+// promoted returns the roster on the assumption that the learners in r.unsure are voters. A
+// run that follows a killed run plans from the state that it observes, so its journal does not
+// mention a promotion that already took effect.
 func (r roster) promoted() roster {
 	for _, h := range r.unsure {
 		if slices.Contains(r.learners, h) {
@@ -232,9 +233,9 @@ func (r roster) promoted() roster {
 	return r
 }
 
-// walk goes through all acts of all operators, in turn, with the roster before
-// and after each, and gives the last one. What makes or ends a whole cluster
-// is taken by its result.
+// walk calls visit for each action of each run, in order, with the roster before and after the
+// action. It returns the final roster. For a run that creates or destroys a whole cluster,
+// only the run's result changes the roster.
 func (e Evidence) walk(visit func(o *Operator, s step, before, after roster)) roster {
 	var now roster
 	for i := range e.Operators {
@@ -261,11 +262,11 @@ func (e Evidence) walk(visit func(o *Operator, s step, before, after roster)) ro
 	return now
 }
 
-// quorum is how many of n voters it takes.
+// quorum returns the majority of n voters.
 func quorum(n int) int { return n/2 + 1 }
 
-// dead counts the voters that a fault kept from voting at a moment, as far as an
-// operator could know.
+// dead returns the voters that could not vote at the given time because of a fault that a run
+// could detect.
 func (e Evidence) dead(voters []string, at time.Time) []string {
 	var all []string
 	for _, f := range e.Faults {
@@ -281,8 +282,7 @@ func (e Evidence) dead(voters []string, at time.Time) []string {
 	return all
 }
 
-// revived says whether an operator has started the member on a host again between two
-// moments.
+// revived reports whether a run started or restarted the host's member between from and to.
 func (e Evidence) revived(host string, from, to time.Time) bool {
 	return slices.ContainsFunc(e.Operators, func(o Operator) bool {
 		return slices.ContainsFunc(o.steps(), func(s step) bool {
@@ -303,7 +303,7 @@ func VotesKept() Checker {
 			}
 			said := e.votes(o, s, before, after)
 			if len(said) > 0 && len(e.votes(o, s, before.promoted(), after.promoted())) == 0 {
-				return // all was well if a promotion without an answer was made
+				return // no violation if an unanswered promotion took effect
 			}
 			for _, f := range said {
 				found.add("%s: after %q %s", o.Name, s, f)
@@ -316,24 +316,23 @@ func VotesKept() Checker {
 	}}
 }
 
-// wasDead reports whether the member that a step is about was dead by then, or down.
+// wasDead reports whether the step's member was already dead or stopped when the step began.
 func (e Evidence) wasDead(s step, before roster) bool {
 	return slices.Contains(before.down, s.Host) || slices.Contains(e.dead(before.voters, s.from), s.Host)
 }
 
-// votes tells what a step did to the votes that it ought not to have done.
+// votes describes the ways in which a step endangered or lost the quorum.
 func (e Evidence) votes(o *Operator, s step, before, after roster) (said []string) {
 	n := len(after.voters)
-	// Who dies once the change is on its way cannot be known to whoever makes it.
+	// A run cannot know about a member that dies after the change has begun.
 	dead := e.dead(after.voters, s.from)
 	switch s.Effect {
 	case Promotes, RemovesMember:
-		// The way from one voter leads over two, and back to one where there was no
-		// more than one before; whoever was down already takes nothing away when he
-		// leaves.
+		// Growing from one voter passes through two. Returning to one is allowed if the run
+		// began with one. Removing a member that is already down loses no vote.
 		declared := o.waives("spare") || o.waives("voters-answer") || s.Effect == Promotes && n <= 2 ||
 			s.Effect == RemovesMember && (e.wasDead(s, before) || n == 1 && len(o.Before) == 1)
-		same := s.Effect == RemovesMember && n == len(before.voters) // it was a learner
+		same := s.Effect == RemovesMember && n == len(before.voters) // a learner was removed
 		if n-len(dead)-1 < quorum(n) && !declared && !same {
 			said = append(said, fmt.Sprintf("there are %d voters, %d of them dead: one more failure would lose quorum, and this was not waived", n, len(dead)))
 		}
@@ -371,16 +370,16 @@ func OneChangeAtATime() Checker {
 				return
 			}
 			changes = append(changes, change{o, s})
-			// One whose promotion has no answer may be a voter; etcd itself lets no
-			// second learner in.
+			// A learner whose promotion was not answered may be a voter. etcd itself rejects a
+			// second learner.
 			pending := slices.DeleteFunc(without(before.learners, s.Host), func(h string) bool { return slices.Contains(before.unsure, h) })
-			// No learner can be promoted before a dead member is gone.
+			// A learner cannot be promoted until a dead member has been removed.
 			if len(pending) > 0 && !o.ends() && (s.Effect != RemovesMember || !e.wasDead(s, before)) {
 				found.add("%s: %q while the learner on %s was pending", o.Name, s, pending[0])
 			}
 		})
-		// Nothing fences a change whose operator was held up once he had looked; where
-		// he lives to see that it came to nothing, it was none.
+		// A change is not fenced if its run stalls after observing the cluster. If the run
+		// survives and finds that the change had no effect, the change does not count.
 		came := func(c change) bool { return c.s.taken || c.o.Killed }
 		for i, a := range changes {
 			for _, b := range changes[i+1:] {
@@ -411,11 +410,11 @@ func Resumed() Checker {
 				again++
 			}
 			if again == len(e.Operators) {
-				continue // nobody wanted to know
+				continue // there was no rerun
 			}
 			o := &e.Operators[again]
 			if o.Killed {
-				continue // its own turn comes
+				continue // checked in its own iteration
 			}
 			if o.unclear() {
 				unsure.add("%s was killed, and its rerun was inconclusive: exit status %d", killed.Name, o.Status)
@@ -434,19 +433,20 @@ func Resumed() Checker {
 				changed = changed || s.Effect.membership()
 				dropped = dropped || s.Effect == DropsUser
 				if changed && s.Effect == NamesMembers {
-					continue // there are others to name by now
+					continue // the endpoint list has changed since
 				}
-				// That the version goes down and up again is done for the raft snapshots
-				// that come of it; who cannot tell whether they are there does it again.
+				// The cluster version is lowered and raised again to trigger raft snapshots. A
+				// rerun that cannot determine whether they exist repeats this.
 				if !had[s.String()] || s.Effect == TurnsVersion {
 					continue
 				}
-				// None but the leader can give way: who is asked to again has been elected again.
+				// Only the leader can transfer the leadership, so a repeated transfer means
+				// that the member was elected again.
 				if s.Effect == MovesLeader {
 					continue
 				}
-				// Nobody can tell what password a user has while nobody is asked for it; so
-				// one whom the killed operator may have made is made again.
+				// A password cannot be verified while authentication is disabled, so the rerun
+				// re-creates a user that the killed run may have added.
 				if dropped && s.Effect == MakesUser {
 					continue
 				}
@@ -496,7 +496,7 @@ func JournalTruthful() Checker {
 			return violation("%w", err)
 		}
 		if len(e.Views) == 0 {
-			return nil // there is no cluster to hold it against
+			return nil // there is no cluster to compare with
 		}
 		if end.unknown {
 			return undecided("the run that created or destroyed the cluster was interrupted or failed, so the membership is unknown")
@@ -531,8 +531,7 @@ func JournalTruthful() Checker {
 	}}
 }
 
-// asked is the evidence with those operators alone that had ended when the
-// members were asked.
+// asked returns the evidence with only the runs that had ended when the members were queried.
 func (e Evidence) asked() Evidence {
 	e.Operators = slices.DeleteFunc(slices.Clone(e.Operators), func(o Operator) bool { return !e.Taken.IsZero() && o.Ended.After(e.Taken) })
 	return e

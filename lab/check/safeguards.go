@@ -32,14 +32,14 @@ const (
 	Changed = "changed"
 )
 
-// members says whether a file is one that etcd itself writes, adds and clears
-// away while it runs.
+// members reports whether the change is one that a running etcd makes itself, by writing,
+// creating or deleting its own files.
 func (c FileChange) members() bool {
 	return strings.Contains(c.Path, "/member/") && !(c.What == Gone && strings.HasSuffix(c.Path, "/member/snap/db"))
 }
 
-// acted are the hosts that an operator made changes on, with an empty one for those
-// beside the hosts.
+// acted returns the hosts on which the run made changes. An empty string stands for a change
+// that is not on a host.
 func (o *Operator) acted() (hosts []string) {
 	for _, s := range o.steps() {
 		hosts = append(hosts, s.Host)
@@ -47,8 +47,8 @@ func (o *Operator) acted() (hosts []string) {
 	return hosts
 }
 
-// meanwhile are the hosts that somebody else had to do with while an operator worked:
-// another operator, or a fault that writes files.
+// meanwhile returns the hosts that may have been changed during run o by another run or by a
+// fault that writes files.
 func (e Evidence) meanwhile(o *Operator) (hosts []string) {
 	for i := range e.Operators {
 		if p := &e.Operators[i]; p != o && p.Began.Before(o.Ended) && o.Began.Before(p.Ended) {
@@ -72,7 +72,7 @@ func Safeguards() Checker {
 	return Checker{Name: "safeguards", Check: func(_ context.Context, e Evidence) error {
 		var found faults
 		out := map[string]bool{} // hosts that were removed from the membership
-		// Where the answer to a removal is missing, whoever comes next has looked.
+		// If a removal was not answered, a later run has checked the membership itself.
 		cutOff := map[string]*Operator{}
 		took := map[*Operator][]string{}
 		e.walk(func(o *Operator, s step, before, _ roster) {
@@ -101,7 +101,7 @@ func Safeguards() Checker {
 			acted, others := o.acted(), e.meanwhile(o)
 			for _, c := range o.Audit.Changes {
 				switch {
-				case slices.Contains(others, c.Host): // nobody can tell whose it is
+				case slices.Contains(others, c.Host): // the change cannot be attributed
 				case o.Status == 3:
 					if !c.members() {
 						found.add("%s refused, but %s", o.Name, c)

@@ -14,14 +14,14 @@ import (
 )
 
 const (
-	// A window is closed at the first moment of rest after windowWanted
-	// operations; porcupine is quick with those. With more than windowMost it may
-	// never end, so longer windows are cut up by their revisions.
+	// A window ends when its key is first idle after windowWanted operations, a size that
+	// porcupine checks quickly. With more than windowMost operations porcupine may never
+	// finish, so longer windows are split by revision.
 	windowWanted = 100
 	windowMost   = 400
-	// mostWindows is how many windows are looked at, spread over all.
+	// mostWindows is the maximum number of windows checked. They are sampled evenly.
 	mostWindows = 400
-	// windowPatience is how long porcupine may search in one window.
+	// windowPatience is the timeout of porcupine's search in one window.
 	windowPatience = 20 * time.Second
 )
 
@@ -65,14 +65,15 @@ func SecondOpinion() Checker {
 	}}
 }
 
-// A window is what was done with one key between two moments of rest.
+// A window holds the operations on one key between two times at which the key is idle.
 type window struct {
 	key      string
 	from, to time.Duration
 	calls    []porcupine.Operation
 }
 
-// windows cuts the history; tooLong is a key that never came to rest.
+// windows splits the history into windows. tooLong names a key that was never idle and could
+// not be split.
 func (t *timeline) windows(h *workload.History) (all []window, tooLong string) {
 	byKey := make([][]int32, len(t.names))
 	leased := make([]bool, len(t.names))
@@ -85,9 +86,9 @@ func (t *timeline) windows(h *workload.History) (all []window, tooLong string) {
 		}
 		leased[k] = leased[k] || o.Lease != 0
 		_, took := t.inferred[int32(i)]
-		// A write that nobody met has changed nothing that anybody saw. A delete
-		// leaves nothing to be met, and may have been made at any time since; only a
-		// whole log says that it was not.
+		// A write that was never observed can be ignored. A delete leaves no value to observe
+		// and may have taken effect at any time after its call. Only a complete event log can
+		// rule that out.
 		pending := !whole && o.Kind == workload.Delete && o.Outcome == workload.Unknown
 		if o.Kind != workload.SerializableGet && (took || pending || o.Outcome == workload.OK) {
 			byKey[k] = append(byKey[k], int32(i))
@@ -122,7 +123,7 @@ func (t *timeline) windows(h *workload.History) (all []window, tooLong string) {
 				returned = end
 			}
 			if revision, inferred := t.inferred[i]; inferred && !(o.Kind == workload.Delete && t.begunLate()) {
-				// It was done by the time that somebody had seen it.
+				// The write had completed by the time its revision was first seen.
 				if at, ok := t.provedAt(revision); ok {
 					returned = max(at, o.Call)
 				}
@@ -139,15 +140,15 @@ func (t *timeline) windows(h *workload.History) (all []window, tooLong string) {
 	return all, tooLong
 }
 
-// cut divides a window that is too long, by revisions; false where one of its
-// operations has none.
+// cut splits a window that is too long by revision. It returns false if an operation has no
+// revision.
 func (t *timeline) cut(w window) ([]window, bool) {
 	if len(w.calls) <= windowMost {
 		return []window{w}, true
 	}
 	type placed struct {
 		revision int64
-		after    int // a write comes before those who read it
+		after    int // a write sorts before the reads of its revision
 		call     porcupine.Operation
 	}
 	all := make([]placed, len(w.calls))
@@ -180,8 +181,8 @@ func (t *timeline) cut(w window) ([]window, bool) {
 	return parts, true
 }
 
-// valuesOf tells what value each mod revision stood for, as far as the clients
-// can know: what a txn expects is a value that its client has seen.
+// valuesOf maps each mod revision to its value, as far as the clients observed them. A txn
+// always expects a value that its client has seen.
 func (t *timeline) valuesOf(ops []int32) map[int64]string {
 	values := map[int64]string{}
 	for _, i := range ops {
@@ -199,22 +200,22 @@ func (t *timeline) valuesOf(ops []int32) map[int64]string {
 	return values
 }
 
-// A question is an operation as the register sees it. Its reply is there only
-// where the output is true.
+// A question is an operation as input to the register model. Its reply is valid only if the
+// output is true.
 type question struct {
 	op     *workload.Op
 	index  int32 // in the history
 	values map[int64]string
 }
 
-// A content is what a key holds. The zero value stands for anything: a window
-// begins where nobody knows yet.
+// A content is the state of a key. The zero value matches any state, because the state at the
+// start of a window is unknown.
 type content struct {
 	known, present bool
 	value          string
 }
 
-// register is one key, without revisions.
+// register returns the model of one key, without revisions.
 func register() porcupine.Model {
 	return porcupine.Model{
 		Init:  func() any { return content{} },
@@ -244,7 +245,7 @@ func register() porcupine.Model {
 				if o.Done {
 					return true, written
 				}
-			case o.Kind == workload.Txn: // known to have taken effect, so what it expected was there
+			case o.Kind == workload.Txn: // known to have taken effect, so its comparison succeeded
 				if expected, seen := in.expects(); seen && now.known && now != expected {
 					return false, now
 				}
@@ -257,7 +258,8 @@ func register() porcupine.Model {
 	}
 }
 
-// expects is what a txn expects to find; false where no client has seen it.
+// expects returns the content that a txn expects. It returns false if no client has seen that
+// value.
 func (a question) expects() (content, bool) {
 	if a.op.Expect == 0 {
 		return content{known: true}, true

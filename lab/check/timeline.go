@@ -10,10 +10,10 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
-// maxFaults is how many faults of one history are told; the rest are counted.
+// maxFaults is the number of errors reported for one history. The rest are only counted.
 const maxFaults = 10
 
-// faults gathers what is wrong.
+// faults collects the errors that a check finds.
 type faults struct {
 	told []error
 	more int
@@ -27,7 +27,7 @@ func (f *faults) add(format string, a ...any) {
 	f.told = append(f.told, fmt.Errorf(format, a...))
 }
 
-// and takes over those of another.
+// and adds the errors of o.
 func (f *faults) and(o faults) {
 	for _, err := range o.told {
 		f.add("%w", err)
@@ -35,7 +35,7 @@ func (f *faults) and(o faults) {
 	f.more += o.more
 }
 
-// err joins the faults; nil without any.
+// err joins the errors. It returns nil if there are none.
 func (f *faults) err() error {
 	if len(f.told) == 0 {
 		return nil
@@ -47,60 +47,59 @@ func (f *faults) err() error {
 	return errors.Join(told...)
 }
 
-// A change is one that a key is known to have gone through.
+// A change is a known write or deletion of a key.
 type change struct {
 	revision int64
 	key      int32
-	op       int32 // index in the history; -1 for what the server did, as when a lease runs out
-	event    int32 // index in the log; -1 where that does not reach
+	op       int32 // index in the history; -1 for a change by the server, such as a lease expiry
+	event    int32 // index in the log; -1 if the log does not have it
 	dead     bool  // the key was deleted
 }
 
-// A timeline is the order of a history's changes as their revisions give it.
+// A timeline orders a history's changes by revision.
 type timeline struct {
 	ops     []workload.Op
-	log     *Log             // nil without one
+	log     *Log             // nil if there is no event log
 	start   int64            // revision before the first operation
 	names   []string         // keys by number
 	keys    map[string]int32 // key to its number
-	keyOf   []int32          // key by index in the history, -1 for what has none
-	changes []change         // all, by revision and key
-	byKey   [][]change       // the same, by key, by revision
-	late    []change         // those that were found out later, until they are in changes
+	keyOf   []int32          // key by index in the history; -1 for an operation without a key
+	changes []change         // all changes, sorted by revision and key
+	byKey   [][]change       // each key's changes, sorted by revision
+	late    []change         // inferred changes, not yet merged into changes
 	// inferred has the revision of each write of unknown outcome that is known
 	// to have taken effect, by index in the history.
 	inferred map[int32]int64
-	// hazy are the writes of values that were not acknowledged, by value.
+	// hazy indexes the unacknowledged writes by value.
 	hazy map[string]int32
-	// hazyDeletes are the deletes of unknown outcome, by key; hazyRevokes the
-	// revokes, by lease.
+	// hazyDeletes indexes the deletes with an unknown outcome by key. hazyRevokes indexes such
+	// revokes by lease.
 	hazyDeletes map[int32][]int32
 	hazyRevokes map[int64][]int32
-	revokes     map[int64]int32 // acknowledged, by lease
-	unlogged    []int32         // acknowledged writes that the log ought to have
-	vanished    []change        // deletions that nobody asked for
+	revokes     map[int64]int32 // acknowledged revokes, by lease
+	unlogged    []int32         // acknowledged writes that are missing from the log
+	vanished    []change        // deletions that no client requested
 
-	seen  []sighting // by time of return
-	proof []sighting // by revision: when that was first known to have been made
+	seen  []sighting // sorted by time of return
+	proof []sighting // the first sighting of each new highest revision
 
-	// faults are what must not be in any history: two writes of one revision,
-	// a write that took effect twice or after it had failed, a value that
-	// nobody wrote.
+	// faults are violations in any history: two writes with the same revision, a write that
+	// took effect twice or despite failing, or a value that no client wrote.
 	faults faults
-	// strange are unexplained values in an incomplete history, which may be
-	// those of calls that were not taken down.
+	// strange are unexplained values in an incomplete history. They may come from calls that
+	// were not recorded.
 	strange faults
 }
 
-// A sighting says that a revision was there at a moment: every reply is one.
+// A sighting records that a revision existed at a given time. Every reply is a sighting.
 type sighting struct {
 	at       time.Duration
 	revision int64
 	op       int32
 }
 
-// newTimeline orders the changes of a history, those of unknown outcome too
-// where the history, the log or a view shows what became of them.
+// newTimeline orders the changes of a history. It includes writes with an unknown outcome if
+// the history, the log or a view shows that they took effect.
 func newTimeline(h *workload.History, log *Log, views []View) *timeline {
 	t := &timeline{
 		ops: h.Ops, log: log, start: h.StartRevision,
@@ -133,7 +132,7 @@ func newTimeline(h *workload.History, log *Log, views []View) *timeline {
 		for key, f := range v.Final {
 			k, ok := t.keys[key]
 			if !ok {
-				k = -1 // no client has touched it
+				k = -1 // no client used this key
 			}
 			if err := t.explain(k, key, f.Value, f.ModRevision); err != nil {
 				t.unexplained(h, fmt.Errorf("final state of the member at %s: %w", v.Endpoint, err))
@@ -154,7 +153,7 @@ func newTimeline(h *workload.History, log *Log, views []View) *timeline {
 	return t
 }
 
-// settle puts what was found out later in its place.
+// settle merges t.late into t.changes and rebuilds t.byKey.
 func (t *timeline) settle() {
 	slices.SortStableFunc(t.late, byRevision)
 	if late := t.late; len(late) > 0 {
@@ -170,7 +169,7 @@ func (t *timeline) settle() {
 	t.deal()
 }
 
-// index files an operation under what it may have changed.
+// index records an operation under the key or lease that it may have changed.
 func (t *timeline) index(i int32) {
 	o := &t.ops[i]
 	if o.Kind.OfLease() {
@@ -208,7 +207,7 @@ func byRevision(a, b change) int {
 	return cmp.Or(cmp.Compare(a.revision, b.revision), cmp.Compare(a.key, b.key))
 }
 
-// deal sorts the changes out by key.
+// deal groups the changes by key.
 func (t *timeline) deal() {
 	count := make([]int32, len(t.names))
 	for _, c := range t.changes {
@@ -224,7 +223,7 @@ func (t *timeline) deal() {
 	}
 }
 
-// sightings takes down which revision was seen when.
+// sightings records when each revision was seen.
 func (t *timeline) sightings(h *workload.History) {
 	t.seen = make([]sighting, 0, len(t.ops))
 	for i := range t.ops {
@@ -238,7 +237,7 @@ func (t *timeline) sightings(h *workload.History) {
 		}
 	}
 	slices.SortFunc(t.seen, func(a, b sighting) int { return cmp.Compare(a.at, b.at) })
-	// A revision is proved by whatever shows it or a later one.
+	// A sighting of a revision also proves all earlier revisions.
 	newest := int64(0)
 	for _, s := range t.seen {
 		if s.revision > newest {
@@ -248,8 +247,8 @@ func (t *timeline) sightings(h *workload.History) {
 	}
 }
 
-// provedAt is the earliest moment at which somebody had been told of a
-// revision or a later one; false where nobody was.
+// provedAt returns the earliest time at which a client saw the revision or a later one. It
+// returns false if none did.
 func (t *timeline) provedAt(revision int64) (time.Duration, bool) {
 	i, _ := slices.BinarySearchFunc(t.proof, revision, func(s sighting, r int64) int { return cmp.Compare(s.revision, r) })
 	if i == len(t.proof) {
@@ -258,8 +257,7 @@ func (t *timeline) provedAt(revision int64) (time.Duration, bool) {
 	return t.proof[i].at, true
 }
 
-// knownAt is the newest revision that anybody had been told of before a
-// moment.
+// knownAt returns the highest revision that any client had seen before the given time.
 func (t *timeline) knownAt(at time.Duration) int64 {
 	i, _ := slices.BinarySearchFunc(t.proof, at, func(s sighting, d time.Duration) int { return cmp.Compare(s.at, d) })
 	if i == 0 {
@@ -268,7 +266,7 @@ func (t *timeline) knownAt(at time.Duration) int64 {
 	return t.proof[i-1].revision
 }
 
-// readLog holds the acknowledged writes against the log, and resolves those of
+// readLog compares the acknowledged writes with the log, and resolves the writes with an
 // unknown outcome.
 func (t *timeline) readLog(h *workload.History) {
 	if t.log == nil {
@@ -276,7 +274,7 @@ func (t *timeline) readLog(h *workload.History) {
 	}
 	acked := t.changes
 	logged := make([]bool, len(acked))
-	leases := map[int32]int64{} // that keys hang on, as the log goes on
+	leases := map[int32]int64{} // each key's lease as of the current event
 	next := 0
 	for i, e := range t.log.Events {
 		for next < len(acked) && acked[next].revision < e.ModRevision {
@@ -294,7 +292,7 @@ func (t *timeline) readLog(h *workload.History) {
 		if !found {
 			t.resolve(h, int32(i), e, k, leases[k])
 		}
-		leases[k] = e.Lease // none with a delete
+		leases[k] = e.Lease // 0 for a delete
 	}
 	for j, c := range acked {
 		if !logged[j] && t.log.covers(c.revision) {
@@ -304,7 +302,7 @@ func (t *timeline) readLog(h *workload.History) {
 	}
 }
 
-// compare holds an event against the operation that made its revision.
+// compare checks an event against the operation that created its revision.
 func (t *timeline) compare(e workload.Event, op int32) {
 	o := &t.ops[op]
 	switch {
@@ -313,7 +311,7 @@ func (t *timeline) compare(e workload.Event, op int32) {
 	}
 }
 
-// resolve finds who made a change that nobody had acknowledged.
+// resolve finds the operation behind an event that matches no acknowledged write.
 func (t *timeline) resolve(h *workload.History, i int32, e workload.Event, k int32, lease int64) {
 	c := change{revision: e.ModRevision, key: k, op: -1, event: i, dead: e.Deleted}
 	if !e.Deleted {
@@ -341,7 +339,7 @@ func (t *timeline) resolve(h *workload.History, i int32, e workload.Event, k int
 		}
 	}
 	if lease != 0 {
-		return // it ran out, or was revoked; whether it might is for Leases to say
+		return // the lease expired or was revoked; Leases checks that
 	}
 	if t.begunLate() && t.everLeased(k) {
 		return
@@ -350,9 +348,9 @@ func (t *timeline) resolve(h *workload.History, i int32, e workload.Event, k int
 	t.unexplained(h, fmt.Errorf("the event log has the %s: %w", e, errStranger))
 }
 
-// begunLate says that the beginning of the log is compacted away. Which delete
-// of unknown outcome made which event is then a guess: another may have been
-// made before the log begins.
+// begunLate reports whether the start of the log was compacted. Matching deletes with an
+// unknown outcome to events is then a guess, because a delete may have taken effect before the
+// log starts.
 func (t *timeline) begunLate() bool { return t.log != nil && t.log.From > t.start+1 }
 
 func (t *timeline) everLeased(k int32) bool {
@@ -364,8 +362,8 @@ func (t *timeline) everLeased(k int32) bool {
 	return false
 }
 
-// infer adds what acknowledged revokes have deleted, where there is no log to
-// tell: whatever hung on the lease then.
+// infer adds the deletions made by acknowledged revokes: all keys that were attached to the
+// lease at the time. It is used when there is no log.
 func (t *timeline) infer() {
 	for lease, op := range t.revokes {
 		at := t.ops[op].Revision
@@ -377,7 +375,7 @@ func (t *timeline) infer() {
 	}
 }
 
-// leaseOf is the lease that a change attached its key to, 0 for none.
+// leaseOf returns the lease that a change attached its key to, or 0.
 func (t *timeline) leaseOf(c change) int64 {
 	switch {
 	case c.dead:
@@ -389,7 +387,7 @@ func (t *timeline) leaseOf(c change) int64 {
 	return 0
 }
 
-// describe tells who made a change.
+// describe describes a change and its origin.
 func (t *timeline) describe(c change) string {
 	switch {
 	case c.op >= 0:
@@ -400,8 +398,8 @@ func (t *timeline) describe(c change) string {
 	return fmt.Sprintf("change of %s at revision %d", t.names[c.key], c.revision)
 }
 
-// checkRevisions sees that one revision is one change. A lease that ends takes
-// several keys with it.
+// checkRevisions checks that each revision has one change. The exception is the end of a
+// lease, which deletes several keys.
 func (t *timeline) checkRevisions() {
 	ofLease := func(c change) bool { return c.dead && (c.op < 0 || t.ops[c.op].Kind == workload.Revoke) }
 	for i := 1; i < len(t.changes); i++ {
@@ -416,7 +414,7 @@ func (t *timeline) checkRevisions() {
 	}
 }
 
-// newest is the last change of a key at or below a revision.
+// newest returns the last change of a key at or below a revision.
 func (t *timeline) newest(k int32, revision int64) (change, bool) {
 	none := change{op: -1, event: -1}
 	if k < 0 || int(k) >= len(t.byKey) {
@@ -433,7 +431,7 @@ func (t *timeline) newest(k int32, revision int64) (change, bool) {
 	return all[i-1], true
 }
 
-// at is the acknowledged change that a key went through at a revision.
+// at returns the acknowledged change of a key at a revision.
 func (t *timeline) at(k int32, revision int64) (change, bool) {
 	i, ok := slices.BinarySearchFunc(t.changes, change{revision: revision, key: k}, byRevision)
 	if !ok {
@@ -442,11 +440,11 @@ func (t *timeline) at(k int32, revision int64) (change, bool) {
 	return t.changes[i], true
 }
 
-// explain finds the write of a value that was met at a key. What it learns of
-// a write of unknown outcome it keeps.
+// explain finds the write that produced a value observed at a key. If that write had an
+// unknown outcome, explain records its revision.
 func (t *timeline) explain(k int32, key, value string, modRevision int64) error {
 	if modRevision <= t.start {
-		return nil // there before the load, which may have had the same seed
+		return nil // written before the load, possibly with the same seed
 	}
 	if op, ok := t.hazy[value]; ok && t.ops[op].Key == key {
 		if t.ops[op].Outcome == workload.Fail {

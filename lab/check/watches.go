@@ -10,9 +10,9 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
-// longSilence is how long a watcher may watch living members and not be told of a
-// write that was acknowledged. The load gives watchers twice as long after the last
-// one (workload: drainWithin).
+// longSilence is how long a watcher may be connected to live members without receiving an
+// acknowledged write. The load waits twice as long for its watchers after the last write
+// (workload: drainWithin).
 const longSilence = 5 * time.Second
 
 // Watches checks the events that watchers received: in revision order, each once, each
@@ -52,14 +52,14 @@ func Watches() Checker {
 	}}
 }
 
-// A stream is all that one watcher was told, over all of its watches.
+// A stream is everything that one watcher received, across all of its watches.
 type stream struct {
 	watcher int
 	notices []workload.Notice
-	from    int64 // the first revision that it asked for
-	told    int64 // it was told of all up to here
-	// skips are spans of revisions, both ends included, that etcd said were
-	// compacted away before the watcher had been told of them.
+	from    int64 // the first revision that it requested
+	told    int64 // it received everything up to this revision
+	// skips are the inclusive ranges of revisions that etcd reported as compacted before the
+	// watcher had received them.
 	skips  []span
 	events []workload.Event
 }
@@ -81,7 +81,7 @@ func streamsOf(h *workload.History) []stream {
 	return streams
 }
 
-// read puts together what was told and how far.
+// read derives the stream's events and progress from its notices.
 func (s *stream) read() {
 	for _, n := range s.notices {
 		switch n.Kind {
@@ -108,10 +108,10 @@ func (s *stream) skipped(revision int64) bool {
 	return slices.ContainsFunc(s.skips, func(x span) bool { return revision >= x.from && revision <= x.to })
 }
 
-// checkOrder looks at one watcher alone.
+// checkOrder checks the order of one watcher's events, without using other evidence.
 func (s *stream) checkOrder(found *faults) {
 	asked, last, promised := int64(0), int64(0), int64(0)
-	seen := map[string]bool{} // keys of revision last
+	seen := map[string]bool{} // keys received at revision last
 	for _, n := range s.notices {
 		if n.Kind == workload.Opened {
 			if told := max(last, promised, asked-1); asked != 0 && n.From > told+1 && !s.skipped(n.From-1) {
@@ -148,7 +148,7 @@ func (s *stream) checkOrder(found *faults) {
 	}
 }
 
-// checkWhole holds what a watcher was told against all that has happened.
+// checkWhole compares the events that a watcher received with all known changes.
 func (s *stream) checkWhole(e Evidence, found *faults) {
 	t := e.timeline()
 	type telling struct {
@@ -160,7 +160,7 @@ func (s *stream) checkWhole(e Evidence, found *faults) {
 	for i, x := range s.events {
 		k, ok := t.keys[x.Key]
 		if !ok {
-			k = -1 - int32(i) // nobody else knows of it
+			k = -1 - int32(i) // a key that is not in the timeline
 		}
 		told[i] = telling{x.ModRevision, k, x}
 	}
@@ -198,8 +198,8 @@ func (s *stream) checkWhole(e Evidence, found *faults) {
 	}
 }
 
-// checkEnd looks for what was acknowledged and the watcher was never told of. Of a
-// load that was cut off it says nothing: its watchers were not waited for.
+// checkEnd checks that the watcher received every acknowledged write. It skips an interrupted
+// load, which did not wait for its watchers.
 func (s *stream) checkEnd(e Evidence, found *faults) error {
 	h := e.History
 	var first *workload.Op
@@ -219,8 +219,8 @@ func (s *stream) checkEnd(e Evidence, found *faults) error {
 	return nil
 }
 
-// watchedSince is for how long, since a moment, the watcher had a watch at a member
-// that answered when all was over.
+// watchedSince returns how long, after the given time, the watcher had a watch open on a
+// member that responded at the end of the run.
 func (s *stream) watchedSince(at time.Duration, e Evidence) (sum time.Duration) {
 	var open *workload.Notice
 	for i := range s.notices {
@@ -238,7 +238,7 @@ func (s *stream) watchedSince(at time.Duration, e Evidence) (sum time.Duration) 
 	return sum
 }
 
-// value is what a key holds after a change.
+// value returns the key's value after a change.
 func (t *timeline) value(c change) string {
 	if c.op >= 0 {
 		return t.ops[c.op].Value
@@ -249,15 +249,15 @@ func (t *timeline) value(c change) string {
 	return ""
 }
 
-// stranger says whether nobody can have written what an event tells of.
+// stranger reports whether no client can have written the event's value.
 func (t *timeline) stranger(e workload.Event) bool {
 	op, ok := t.hazy[e.Value]
 	return !ok || t.ops[op].Key != e.Key || t.ops[op].Outcome == workload.Fail
 }
 
-// watched makes a log of what a watcher was told, if one was told all from the
-// start without a break: the load's own record of what happened, for when no
-// member could be asked any more.
+// watched builds a log from a watcher that received every event from the start without a gap.
+// It returns nil if there is no such watcher. This log is the fallback if no member can be
+// queried.
 func watched(h *workload.History) *Log {
 	var best *Log
 	for _, s := range streamsOf(h) {

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// keyPair is an SSH key, as files have it.
+// keyPair is an SSH key in its file formats.
 type keyPair struct {
 	private []byte // PEM, as OpenSSH writes it
 	public  string // "ssh-ed25519 AAAA...", without comment
@@ -32,8 +32,8 @@ func newKey(comment string) (keyPair, error) {
 	return keyPair{pem.EncodeToMemory(block), strings.TrimSpace(string(ssh.MarshalAuthorizedKey(p)))}, nil
 }
 
-// commonArgs are the options of ssh for a lab, as ansible_ssh_common_args has
-// them: its own keys and known hosts, and nothing of the user's.
+// commonArgs returns the lab's ssh options in the format of ansible_ssh_common_args. They
+// select the lab's own keys and known hosts instead of the user's.
 func (i Info) commonArgs() string {
 	args := []string{
 		"-o UserKnownHostsFile=" + i.KnownHosts,
@@ -47,7 +47,7 @@ func (i Info) commonArgs() string {
 	return strings.Join(args, " ")
 }
 
-// sshConfig is a configuration of ssh for work by hand: ssh -F FILE ADDRESS.
+// sshConfig returns an ssh configuration for manual use: ssh -F FILE ADDRESS.
 func (i Info) sshConfig() string {
 	var b strings.Builder
 	if i.Gate != "" {

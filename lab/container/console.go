@@ -16,15 +16,14 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host/ssh"
 )
 
-// A console is a shell on a machine that runs one command after another, as root. An
-// engine has many times the work with a process of its own than a shell has with
-// a child.
+// A console is a root shell in a container that runs commands one at a time. Starting a
+// process through the Docker engine costs many times more than starting it from a shell.
 type console struct{ client.HijackedResponse }
 
-// errUnheard says that a console was gone before it began with a command.
+// errUnheard indicates that a console closed before it started the command.
 var errUnheard = errors.New("its console has closed")
 
-// consoles are those of a lab that nobody uses at the moment, by container.
+// consoles holds a lab's idle consoles, by container.
 type consoles struct {
 	mu   sync.Mutex
 	idle map[string][]console
@@ -51,7 +50,7 @@ func (c *consoles) put(container string, one console) {
 	c.idle[container] = append(c.idle[container], one)
 }
 
-// drop ends the consoles of a container, which is to stop or to stand still.
+// drop closes the idle consoles of a container that is about to be stopped or paused.
 func (c *consoles) drop(container string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -61,8 +60,8 @@ func (c *consoles) drop(container string) {
 	delete(c.idle, container)
 }
 
-// run runs a command on a console to its end. When ctx ends, it returns; the command
-// goes on until it finds that its streams are gone.
+// run runs a command on a console and waits for it. If ctx ends, run returns, and the command
+// continues until it notices that its streams are closed.
 func (m *Machine) run(ctx context.Context, argv []string) (string, error) {
 	for {
 		c, used := m.lab.consoles.take(m.info.Container)
@@ -85,7 +84,7 @@ func (m *Machine) run(ctx context.Context, argv []string) (string, error) {
 	}
 }
 
-// console opens a new one.
+// console opens a new console.
 func (m *Machine) console(ctx context.Context) (console, error) {
 	x, err := m.docker().ExecCreate(ctx, m.info.Container,
 		client.ExecCreateOptions{Cmd: []string{"/bin/sh"}, AttachStdin: true, AttachStdout: true, AttachStderr: true})
@@ -96,13 +95,13 @@ func (m *Machine) console(ctx context.Context) (console, error) {
 	return console{a.HijackedResponse}, err
 }
 
-// A status is the end of a command that failed.
+// A status is the exit status and output of a failed command.
 type status struct{ code, said string }
 
 func (s *status) Error() string { return fmt.Sprintf("status %s: %s", s.code, s.said) }
 
-// run has the shell run a command, between marks on both of its outputs: the engine
-// does not say which was written first.
+// run runs a command in the shell. It writes begin and end markers to both stdout and stderr,
+// because the engine does not preserve the order between the two streams.
 func (c console) run(ctx context.Context, argv []string) (string, error) {
 	quoted := make([]string, len(argv))
 	for i, word := range argv {
@@ -110,7 +109,7 @@ func (c console) run(ctx context.Context, argv []string) (string, error) {
 	}
 	line := fmt.Sprintf("printf '%[1]s'; printf '%[1]s' >&2; (exec %[2]s) </dev/null; code=$?; printf '%[3]s' $code; printf '%[3]s' $code >&2\n",
 		`\0begin\0`, strings.Join(quoted, " "), `\0end %d\0`)
-	// The connection knows nothing of ctx.
+	// The connection does not observe ctx.
 	stop := context.AfterFunc(ctx, func() { _ = c.Conn.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
 	var out, errs answer
@@ -133,17 +132,18 @@ func (c console) run(ctx context.Context, argv []string) (string, error) {
 	return "", errors.Join(errors.New("the container aborted it"), err)
 }
 
-// An answer is what comes on one output of a console.
+// An answer collects one output stream of a console.
 type answer struct {
 	all        []byte
-	text, code string // what the command wrote, and its status, once it has ended
+	text, code string // the command's output and exit status, once it has exited
 	other      *answer
 }
 
-// errAnswered ends the reading: a console says nothing more until it is asked.
+// errAnswered stops the read loop, because a console writes nothing more until the next
+// command.
 var errAnswered = errors.New("answered")
 
-// marked finds what stands between the marks.
+// marked matches the text between the markers.
 var marked = regexp.MustCompile(`(?s)\x00begin\x00(.*)\x00end (\d+)\x00$`)
 
 func (a *answer) begun() bool { return bytes.Contains(a.all, []byte("\x00begin\x00")) }

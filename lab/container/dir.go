@@ -18,23 +18,23 @@ import (
 	"github.com/etcdrill/etcdrill/lab/shelf"
 )
 
-// What is in a lab's directory.
+// The files in a lab's directory.
 const (
 	infoName      = "lab.json"
-	ownerName     = "owner" // locked by the creator while he makes the lab, and as long as he lives if it is not kept
+	ownerName     = "owner" // locked by the creator during creation, and until it exits if the lab is not kept
 	completeName  = "complete"
 	inventoryName = "pigsty.yml"
-	keyName       = "id_ed25519" // opens all machines, as root and dba
+	keyName       = "id_ed25519" // for root and dba on all machines
 	knownName     = "known_hosts"
 	sshConfigName = "ssh_config"
 )
 
-// rootIDName is in the directory that holds labs, beside labs: what labels name
-// it by.
+// rootIDName is a file in the directory of labs. It holds the ID that labels use for that
+// directory.
 const rootIDName = ".id"
 
-// lockRoot takes the lock under which labs' directories are made and judged,
-// and gives the identity of the root.
+// lockRoot takes the lock under which lab directories are created and checked. It also returns
+// the root's ID.
 func lockRoot(root string) (lock *os.File, id string, err error) {
 	if !filepath.IsAbs(root) || strings.ContainsAny(root, " \t\n'\"\\$`%~") {
 		return nil, "", fmt.Errorf("the directory of labs, %q, must be an absolute path without spaces or quotes, because it is used in ssh options", root)
@@ -61,9 +61,9 @@ func lockRoot(root string) (lock *os.File, id string, err error) {
 	return f, id, nil
 }
 
-// An ownership is the lock of a lab's creator. It is a bare descriptor: a file
-// would be closed by the garbage collector once nobody had the Lab in hand, while
-// its machines are still in use, and the next Heal would take them.
+// An ownership is the lock held by a lab's creator. It is a raw file descriptor, because the
+// garbage collector would close an os.File once the Lab is unreachable. The next Heal would
+// then remove machines that are still in use.
 type ownership struct {
 	fd   int
 	once sync.Once
@@ -82,15 +82,15 @@ func own(dir string) (*ownership, error) {
 	return &ownership{fd: fd}, nil
 }
 
-// end gives the lock up, once. No ownership, nil, has none to give up.
+// end releases the lock. It is idempotent, and does nothing on a nil ownership.
 func (o *ownership) end() {
 	if o != nil {
 		o.once.Do(func() { _ = unix.Close(o.fd) })
 	}
 }
 
-// claim makes the directory of a new lab and holds its owner's lock. An empty
-// name gets the first that is free.
+// claim creates the directory of a new lab and takes its owner's lock. If name is empty, claim
+// uses the first free generated name.
 func claim(root, name string) (dir, id string, owner *ownership, err error) {
 	lock, id, err := lockRoot(root)
 	if err != nil {
@@ -120,9 +120,8 @@ func claim(root, name string) (dir, id string, owner *ownership, err error) {
 	}
 }
 
-// orphaned reports whether nobody answers for the lab in dir: it was to end with
-// its creator, or its making was cut off, and the creator is gone. The caller
-// holds the lock of the root.
+// orphaned reports whether the lab in dir has no owner: its creator has exited, and the lab is
+// not kept or its creation was interrupted. The caller must hold the root's lock.
 func orphaned(dir string, info Info) bool {
 	if _, err := os.Stat(filepath.Join(dir, completeName)); err == nil && info.Keep {
 		return false
@@ -130,8 +129,8 @@ func orphaned(dir string, info Info) bool {
 	return shelf.Abandoned(filepath.Join(dir, ownerName))
 }
 
-// Describe reads what was written down when a lab was made. It asks no engine.
-// ErrGone says that there is no such lab.
+// Describe reads the Info that was saved when the lab was created. It does not contact the
+// Docker engine. The error wraps ErrGone if there is no such lab.
 func Describe(dir string) (Info, error) {
 	var i Info
 	data, err := os.ReadFile(filepath.Join(dir, infoName))

@@ -14,18 +14,18 @@ import (
 	"github.com/etcdrill/etcdrill/lab/container/image"
 )
 
-// A Check is one thing that a lab of containers needs, tried.
+// A Check is the result of testing one prerequisite of a container lab.
 type Check struct {
 	Name   string
 	OK     bool
-	Needed bool   // without it there is no lab
-	Detail string // what was seen, or why it failed
-	Fix    string // what to do, empty when all is well
+	Needed bool   // a lab cannot run without it
+	Detail string // what was observed, or the reason for the failure
+	Fix    string // how to fix it; empty if the check passed
 }
 
-// Doctor tries what a lab of containers is made of, and says for each whether it
-// works here and what to do when it does not. It makes no image: where there is
-// one, a whole lab is tried, else what an image would be made from is looked at.
+// Doctor tests the prerequisites of a container lab, and reports for each whether it is met
+// and how to fix it if not. It builds no image. If the image exists, Doctor starts a complete
+// lab. Otherwise it checks what is needed to build the image.
 func Doctor(ctx context.Context, root, cache string) []Check {
 	var all []Check
 	add := func(name string, fix string, detail string, err error) bool {
@@ -77,8 +77,8 @@ func Doctor(ctx context.Context, root, cache string) []Check {
 	return all
 }
 
-// tryBase says whether the image that ours begins with is there, or may be made.
-// Whether a registry has it is only known by asking for all of it.
+// tryBase checks that the base image exists or can be built. It does not check a registry,
+// which would require pulling the whole image.
 func tryBase(ctx context.Context, e engine) error {
 	_, err := e.docker.ImageInspect(ctx, image.Base)
 	if err == nil || !errdefs.IsNotFound(err) {
@@ -90,7 +90,7 @@ func tryBase(ctx context.Context, e engine) error {
 	return errors.New("it is missing and must be pulled from a registry, since this user cannot run debootstrap")
 }
 
-// tryLab makes a lab of one machine, reaches it and ends it.
+// tryLab creates a lab with one machine, connects to it over SSH, and removes the lab.
 func tryLab(ctx context.Context, root, cache string) (detail string, err error) {
 	began := time.Now()
 	lab, err := Up(ctx, Spec{

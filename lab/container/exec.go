@@ -12,14 +12,12 @@ import (
 	"github.com/moby/moby/client"
 )
 
-// Exec is Run for a command that reads, or whose output is to be had at once: stdin
-// is given to it as it comes, where there is any, and what it writes to stdout is
-// passed on as it comes. A status other than zero is an error that has what it wrote
-// to stderr.
+// Exec is like Run, but streams the command's input and output. stdin may be nil. A non-zero
+// exit status is returned as an error that includes the command's stderr.
 //
-// When ctx ends, Exec returns; the command itself goes on until it finds that
-// its streams are gone. One that would not is written so that it ends with its
-// standard input.
+// If ctx ends, Exec returns, and the command continues until it notices that its streams are
+// closed. A command that would not notice must be written to exit at the end of its standard
+// input.
 func (m *Machine) Exec(ctx context.Context, stdin io.Reader, stdout io.Writer, argv ...string) error {
 	return m.wrong(strings.Join(argv, " "), m.exec(ctx, stdin, stdout, argv))
 }
@@ -35,12 +33,13 @@ func (m *Machine) exec(ctx context.Context, stdin io.Reader, stdout io.Writer, a
 		return err
 	}
 	defer a.Close()
-	// The connection knows nothing of ctx.
+	// The connection does not observe ctx.
 	stop := context.AfterFunc(ctx, func() { _ = a.Conn.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
 	if stdin != nil {
 		go func() {
-			// A command that ends early breaks this off, and says why itself.
+			// The copy fails if the command exits early. The command then reports the reason
+			// itself.
 			_, _ = io.Copy(a.Conn, stdin)
 			_ = a.CloseWrite()
 		}()

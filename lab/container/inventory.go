@@ -14,25 +14,25 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// mark begins the first line of a lab's inventory; the lab's directory follows.
+// mark is the prefix of the first line of a lab's inventory. The lab's directory follows it.
 const mark = "# etcdrill machines: "
 
-// DirOf finds the directory of the lab that an inventory names, among the comments
-// that it begins with. It reports false for any other inventory.
+// DirOf returns the lab directory that is named in an inventory's leading comments. It returns
+// false for any other inventory.
 func DirOf(content []byte) (dir string, ok bool) {
 	dir = inventory.Marked(content, mark)
 	return dir, dir != ""
 }
 
-// reach is what an inventory says of how its hosts are reached.
+// reach holds an inventory's SSH connection settings.
 type reach struct {
 	Key        string // private key
-	CommonArgs string // options of ssh
+	CommonArgs string // ssh options
 }
 
-// translate makes the lab's inventory out of another: addresses replaced, no
-// variable that tells Ansible how to reach a host but ours, and no host that is
-// not a machine of the lab. It says which hosts it left out.
+// translate derives the lab's inventory from another inventory. It maps the addresses,
+// replaces all Ansible connection variables with the lab's, and drops the hosts that are not
+// machines of the lab. It also returns the dropped hosts.
 func translate(content []byte, mapped func(netip.Addr) (netip.Addr, bool), machine func(host string) bool, r reach) (text []byte, left []string, err error) {
 	var doc yaml.Node
 	if err := yaml.Unmarshal(address.Replace(content, mapped), &doc); err != nil {
@@ -65,8 +65,8 @@ func translate(content []byte, mapped func(netip.Addr) (netip.Addr, bool), machi
 	return b.Bytes(), slices.Compact(t.left), nil
 }
 
-// check reads a lab's inventory as a procedure will, and finds hosts that would
-// be reached outside of the lab.
+// check parses a lab's inventory as a procedure would, and reports hosts that would be reached
+// outside the lab.
 func check(text []byte, machine func(host string) bool) error {
 	inv, err := inventory.Parse("of the lab", text)
 	if err != nil {
@@ -90,10 +90,10 @@ func check(text []byte, machine func(host string) bool) error {
 type translator struct {
 	machine func(host string) bool
 	left    []string
-	seen    map[*yaml.Node]bool // aliases may lead back
+	seen    map[*yaml.Node]bool // aliases may form cycles
 }
 
-// group goes through one group and those below it.
+// group translates a group and its descendants.
 func (t *translator) group(n *yaml.Node) {
 	n = resolved(n)
 	if n == nil || n.Kind != yaml.MappingNode || t.seen[n] {
@@ -141,7 +141,7 @@ func (t *translator) hosts(n *yaml.Node) {
 	n.Content = kept
 }
 
-// vars takes out what tells how to reach a host.
+// vars removes the ansible_ variables, which control how a host is reached.
 func (t *translator) vars(n *yaml.Node) {
 	if n == nil || n.Kind != yaml.MappingNode || t.seen[n] {
 		return
@@ -161,7 +161,7 @@ func (t *translator) vars(n *yaml.Node) {
 	n.Content = kept
 }
 
-// merged goes through what a merge key brings: one mapping or several.
+// merged calls through for each mapping of a merge key, which may have one or several.
 func (t *translator) merged(n *yaml.Node, through func(*yaml.Node)) {
 	if n == nil {
 		return
@@ -175,7 +175,7 @@ func (t *translator) merged(n *yaml.Node, through func(*yaml.Node)) {
 	through(n)
 }
 
-// resolved follows aliases; nil when they lead nowhere.
+// resolved follows aliases. It returns nil if they do not resolve.
 func resolved(n *yaml.Node) *yaml.Node {
 	for range 64 {
 		if n == nil || n.Kind != yaml.AliasNode {
@@ -186,8 +186,7 @@ func resolved(n *yaml.Node) *yaml.Node {
 	return nil
 }
 
-// child gives a mapping that stands under a key, and makes it when it is not
-// there or empty.
+// child returns the mapping under a key, and creates it if it is missing or empty.
 func child(n *yaml.Node, name string, first bool) *yaml.Node {
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		if n.Content[i].Value != name {

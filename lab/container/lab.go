@@ -26,40 +26,40 @@ import (
 	"github.com/etcdrill/etcdrill/lab/internal/address"
 )
 
-// A MachineSpec says what one machine is.
+// A MachineSpec specifies one machine.
 type MachineSpec struct {
-	Host string     // its name in the inventory, an IPv4 address
-	Role image.Role // empty is image.Machine
-	Etcd string     // version that is installed; empty is Spec.Etcd
-	// Disk makes /data a file system of its own of so many bytes, which Fill can
-	// fill. It is in memory, and a reboot empties it. Zero makes /data a volume on
-	// the engine's disk.
+	Host string     // name in the inventory, an IPv4 address
+	Role image.Role // default image.Machine
+	Etcd string     // version to install; default Spec.Etcd
+	// Disk, if not zero, makes /data a separate file system of that many bytes, which Fill can
+	// fill. It is held in memory, so a reboot empties it. If Disk is zero, /data is a volume
+	// on the engine's disk.
 	Disk int64
 }
 
-// A Spec says what lab to make.
+// A Spec specifies the lab to create.
 type Spec struct {
-	Root  string // directory that holds labs, absolute and without blanks; made when absent
-	Cache string // directory that keeps etcd's binaries, absolute; made when absent
-	Name  string // of the lab, a file name; empty takes the first free of container1, container2, ...
+	Root  string // directory of labs: absolute, without spaces; created if missing
+	Cache string // cache directory for etcd binaries: absolute; created if missing
+	Name  string // a plain file name; default is the first free of container1, container2, ...
 
 	Machines  []MachineSpec
-	Etcd      string // version; empty is image.DefaultEtcd
-	Inventory []byte // the lab's own is made from it
+	Etcd      string // version; default image.DefaultEtcd
+	Inventory []byte // source of the lab's own inventory
 
-	Keep     bool      // the lab outlives its creator; else Heal takes it for dead once he is gone
-	Gate     bool      // machines are reached over the gate, even where that is not needed
-	Started  time.Time // what Info tells; zero is now
-	Progress io.Writer // hears of what takes long; nil hears nothing
+	Keep     bool      // keep the lab after its creator exits; otherwise Heal then removes it
+	Gate     bool      // use the gate (SSH jump host) even if it is not needed
+	Started  time.Time // start time reported in Info; default now
+	Progress io.Writer // receives messages about slow steps; may be nil
 }
 
 // MachineInfo describes a machine.
 type MachineInfo struct {
-	Host      string // its name in the lab's inventory, which is its address
-	For       string // the host of Spec that it stands for
+	Host      string // name in the lab's inventory, which is also its address
+	For       string // the corresponding host in Spec
 	Role      image.Role
-	Etcd      string // version, as the image has it
-	Container string // its name at the engine
+	Etcd      string // version in the image
+	Container string // Docker container name
 	Image     string
 	Disk      int64
 }
@@ -69,23 +69,23 @@ type Info struct {
 	Name       string
 	Dir        string
 	Inventory  string // path of the lab's inventory
-	SSHConfig  string // for work by hand: ssh -F FILE HOST
+	SSHConfig  string // for manual use: ssh -F FILE HOST
 	Key        string // private key of root and dba, on all machines
 	KnownHosts string
 	Hosts      []string // names of the machines, in Spec's order
 	Machines   []MachineInfo
-	Network    string // its name at the engine
+	Network    string // Docker network name
 	Subnet     netip.Prefix
-	Gateway    netip.Addr // the engine's host, as machines see it
-	Gate       string     // "host port" of the gate; empty where machines are reached directly
-	Engine     string     // its address, as it was reached then
+	Gateway    netip.Addr // the Docker host's address on the lab's network
+	Gate       string     // "host port" of the gate; empty if machines are reached directly
+	Engine     string     // the engine's address when the lab was created
 	EngineID   string
 	Cache      string
-	Root       string // identity of the directory of labs, as labels tell it
+	Root       string // ID of the directory of labs, as used in labels
 	Keep       bool
 	Started    time.Time
 
-	// State is "up", "dead", or says what is between; only List tells it.
+	// State is "up", "dead", or a description of another state. Only List sets it.
 	State string `json:"-"`
 }
 
@@ -93,7 +93,7 @@ type Info struct {
 type Lab struct {
 	engine   engine
 	info     Info
-	owner    *ownership // nil unless it is to end with us
+	owner    *ownership // nil unless the lab ends with this process
 	consoles consoles
 }
 
@@ -104,9 +104,9 @@ const (
 	labelMachine = "etcdrill.machine"
 )
 
-// Up makes a lab, images included, and returns when its machines can be reached.
-// When ctx ends first, or anything fails, nothing is left but images. Errors that
-// a caller acts on: ErrNoDocker, ErrExists, image.ErrNoBase, image.ErrVersion.
+// Up creates a lab, building images if necessary, and returns when its machines are reachable.
+// If ctx ends first or anything fails, Up removes everything except the images. Callers can
+// check for ErrNoDocker, ErrExists, image.ErrNoBase and image.ErrVersion.
 func Up(ctx context.Context, s Spec) (*Lab, error) {
 	if s.Name != filepath.Base(filepath.Clean("/"+s.Name)) && s.Name != "" || strings.HasPrefix(s.Name, ".") || strings.ContainsAny(s.Name, " \t\n'\"\\$`%~") {
 		return nil, fmt.Errorf("the lab name %q is not a plain file name", s.Name)
@@ -136,7 +136,7 @@ func Up(ctx context.Context, s Spec) (*Lab, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Images first: what takes longest, and leaves no lab behind when it fails.
+	// Build the images first. They take longest, and a failure here leaves no lab behind.
 	images := map[MachineSpec]string{}
 	maker := e.maker(s.Cache, s.Progress)
 	for _, m := range s.Machines {
@@ -173,7 +173,7 @@ func Up(ctx context.Context, s Spec) (*Lab, error) {
 	return l, nil
 }
 
-// raise makes the network, the files and the machines.
+// raise creates the network, the files and the machines.
 func (l *Lab) raise(ctx context.Context, s Spec, from []netip.Prefix, images map[MachineSpec]string) error {
 	i := &l.info
 	labels := map[string]string{labelRoot: i.Root, labelLab: i.Name}
@@ -230,8 +230,8 @@ func (l *Lab) raise(ctx context.Context, s Spec, from []netip.Prefix, images map
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		// An engine goes on with what it was asked for when nobody waits for it any
-		// more, so that a machine would come after it was looked for and removed.
+		// The engine completes a request even after the client has cancelled it. The container
+		// could then appear after the cleanup, so do not cancel the request.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Minute)
 		defer cancel()
 		if err := l.start(ctx, x, key, keys[x.Host], labels); err != nil {
@@ -274,8 +274,9 @@ func (l *Lab) raise(ctx context.Context, s Spec, from []netip.Prefix, images map
 	return nil
 }
 
-// Furnish makes the lab's inventory from another: that of Spec, or one of the same
-// hosts. It says which hosts it left out, since the lab has no machine for them.
+// Furnish writes the lab's inventory, derived from Spec's inventory or from another one with
+// the same hosts. It returns the hosts that were left out because the lab has no machine for
+// them.
 func (l *Lab) Furnish(from []byte) (left []string, err error) {
 	i := l.info
 	m, err := i.mapping()
@@ -296,7 +297,7 @@ func (l *Lab) Furnish(from []byte) (left []string, err error) {
 	return left, nil
 }
 
-// mapping is how the addresses of Spec became the lab's.
+// mapping returns the mapping from Spec's addresses to the lab's.
 func (i Info) mapping() (mapping, error) {
 	hosts := make([]string, len(i.Machines))
 	for n, m := range i.Machines {
@@ -306,22 +307,23 @@ func (i Info) mapping() (mapping, error) {
 	return mapping{from: from, to: i.Subnet}, err
 }
 
-// Here puts the lab's addresses into a text that has those of Spec's networks.
+// Here replaces the addresses of Spec's networks in text with the lab's addresses.
 func (i Info) Here(text string) string {
 	m, err := i.mapping()
 	if err != nil {
-		return text // there was no lab without one
+		return text // a lab cannot be created without a valid mapping
 	}
 	return string(address.Replace([]byte(text), m.addr))
 }
 
-// inLab maps a host's name, which networksOf has found to be an address.
+// inLab returns a host's address in the lab. networksOf must have validated the host as an
+// address.
 func inLab(m mapping, host string) string {
 	a, _ := m.addr(netip.MustParseAddr(host))
 	return a.String()
 }
 
-// each does something to all elements, a few at a time, and gives all errors.
+// each calls do for all elements, a few in parallel, and joins the errors.
 func each[T any](all []T, do func(T) error) error {
 	const atOnce = 4
 	var wait sync.WaitGroup
@@ -338,7 +340,7 @@ func each[T any](all []T, do func(T) error) error {
 	return errors.Join(errs...)
 }
 
-// start makes the container of a machine and starts it.
+// start creates and starts a machine's container.
 func (l *Lab) start(ctx context.Context, x MachineInfo, user, host keyPair, labels map[string]string) error {
 	addr := netip.MustParseAddr(x.Host)
 	labels = with(labels, labelMachine, x.Host)
@@ -355,21 +357,21 @@ func (l *Lab) start(ctx context.Context, x MachineInfo, user, host keyPair, labe
 		Started: true, Logger: silent{},
 		ContainerRequest: testcontainers.ContainerRequest{
 			Image: x.Image, Name: x.Container, Labels: labels, Networks: []string{l.info.Network}, LifecycleHooks: l.engine.furnished("/etc", files...),
-			// What systemd wants of a container that is not privileged.
+			// systemd needs these in an unprivileged container.
 			Tmpfs:          map[string]string{"/run": "exec", "/run/lock": ""},
 			ConfigModifier: func(c *container.Config) { c.Hostname = hostname(l.info.Subnet, addr) },
 			HostConfigModifier: func(h *container.HostConfig) {
 				h.NetworkMode = container.NetworkMode(l.info.Network)
 				h.CapAdd = []string{"SYS_ADMIN", "NET_ADMIN"}
 				h.SecurityOpt = []string{"seccomp=unconfined", "apparmor=unconfined"}
-				// A reboot from inside ends the container; whoever stops it from
-				// outside wants it to stay off.
+				// A reboot from inside exits the container, which must then restart. A
+				// container stopped from outside must stay off.
 				h.RestartPolicy = container.RestartPolicy{Name: container.RestartPolicyUnlessStopped}
 				if x.Disk == 0 {
-					// A volume goes with its container. It is the disk itself, while
-					// the container's own files may be behind a process that serves
-					// one request at a time, and then every fsync of etcd's log
-					// keeps all else on the machine waiting.
+					// The volume is removed with its container, and is directly on the disk.
+					// The container's own files may be served by a process that handles one
+					// request at a time. Every fsync of etcd's WAL would then block everything
+					// else on the machine.
 					h.Mounts = append(h.Mounts, mount.Mount{Type: mount.TypeVolume, Target: "/data", VolumeOptions: &mount.VolumeOptions{Labels: labels}})
 				}
 				l.engine.groups(h)
@@ -386,8 +388,9 @@ func endpoint(a netip.Addr) *network.EndpointSettings {
 	return &network.EndpointSettings{IPAMConfig: &network.EndpointIPAMConfig{IPv4Address: a}}
 }
 
-// furnished gives a container files in a directory before it is started, all at once:
-// the engine mounts its root anew for each copy.
+// furnished returns hooks that copy files into a directory of a container before it starts.
+// They are copied together, because the engine mounts the container's root again for each
+// copy.
 func (e engine) furnished(dir string, files ...entry) []testcontainers.ContainerLifecycleHooks {
 	return []testcontainers.ContainerLifecycleHooks{{PostCreates: []testcontainers.ContainerHook{
 		func(ctx context.Context, c testcontainers.Container) error {
@@ -404,7 +407,7 @@ func with(labels map[string]string, key, value string) map[string]string {
 	return all
 }
 
-// hostname tells machines apart by the end of their address.
+// hostname derives a machine's host name from the end of its address.
 func hostname(subnet netip.Prefix, a netip.Addr) string {
 	b := a.As4()
 	if subnet.Bits() == block {
@@ -413,8 +416,8 @@ func hostname(subnet netip.Prefix, a netip.Addr) string {
 	return fmt.Sprintf("host-%d-%d", b[2], b[3])
 }
 
-// openGate starts the gate of a lab whose engine runs elsewhere, and gives the
-// host and port at which it is reached from here.
+// openGate starts the gate (SSH jump host) of a lab whose engine is remote. It returns the
+// host and port at which this machine reaches the gate.
 func (l *Lab) openGate(ctx context.Context, user, host keyPair, labels map[string]string) (string, error) {
 	const port = "22/tcp"
 	c, err := testcontainers.GenericContainer(ctx, testcontainers.GenericContainerRequest{
@@ -439,7 +442,7 @@ func (l *Lab) openGate(ctx context.Context, user, host keyPair, labels map[strin
 	return l.engine.host() + " " + mapped.Port(), nil
 }
 
-// host is where the engine's published ports are reached: on its own host.
+// host returns the Docker host's address, at which published ports are reached.
 func (e engine) host() string {
 	u, err := url.Parse(e.docker.DaemonHost())
 	if err == nil && u.Hostname() != "" && u.Scheme != "unix" {
@@ -448,9 +451,9 @@ func (e engine) host() string {
 	return net.IPv4(127, 0, 0, 1).String()
 }
 
-// groups lets systemd make groups of processes. Where the hierarchies are
-// several (cgroup v1), it needs them all, as the engine's host has them. Where
-// there is one, the container has its own part of it, which boot makes writable.
+// groups allows systemd to create cgroups. With cgroup v1, the container needs all hierarchies
+// of the Docker host. With cgroup v2, the container has its own subtree, which the boot script
+// makes writable.
 func (e engine) groups(h *container.HostConfig) {
 	if e.unified {
 		h.CgroupnsMode = container.CgroupnsModePrivate
@@ -458,15 +461,14 @@ func (e engine) groups(h *container.HostConfig) {
 	}
 	h.Binds = append(h.Binds, "/sys/fs/cgroup:/sys/fs/cgroup:rw")
 	if e.cgroupfs {
-		// Else all containers together are entitled to as much of the processors as
-		// one session of anybody on the engine's host, and on a busy one machines
-		// are as good as dead.
+		// Otherwise all containers together get the CPU share of one user session on the
+		// Docker host, and are starved when that host is busy.
 		h.CgroupParent = "/"
 	}
 }
 
-// Open opens a lab by its directory. ErrGone says that there is none, or that
-// none of its machines is left; ErrElsewhere that another engine has it.
+// Open opens the lab in dir. The error wraps ErrGone if there is no such lab or none of its
+// machines remains, and ErrElsewhere if the lab belongs to another engine.
 func Open(ctx context.Context, dir string) (*Lab, error) {
 	i, err := Describe(dir)
 	if err != nil {
@@ -493,8 +495,7 @@ func Open(ctx context.Context, dir string) (*Lab, error) {
 // Info describes the lab.
 func (l *Lab) Info() Info { return l.info }
 
-// Host gives the name that a host of Spec has in the lab; empty when there is no
-// machine for it.
+// Host returns the lab's name for a host of Spec, or "" if the lab has no machine for it.
 func (i Info) Host(was string) string {
 	for _, m := range i.Machines {
 		if m.For == was {
@@ -504,8 +505,8 @@ func (i Info) Host(was string) string {
 	return ""
 }
 
-// Holds says why a host, to be reached at an address, is no machine of the lab;
-// nil for one that is.
+// Holds returns nil if the host with this name and SSH address is a machine of the lab.
+// Otherwise the error explains why it is not.
 func (i Info) Holds(name, addr string) error {
 	if slices.Contains(i.Hosts, name) && addr == name {
 		return nil
@@ -519,7 +520,7 @@ func (i Info) Holds(name, addr string) error {
 	return fmt.Errorf("%s is not a host of lab %s, which has %s", name, i.Name, strings.Join(i.Hosts, ", "))
 }
 
-// Machines are all machines, in Spec's order.
+// Machines returns all machines, in Spec's order.
 func (l *Lab) Machines() []*Machine {
 	all := make([]*Machine, len(l.info.Machines))
 	for n, m := range l.info.Machines {
@@ -528,7 +529,7 @@ func (l *Lab) Machines() []*Machine {
 	return all
 }
 
-// Machine gives a machine by its name, in the lab or in Spec.
+// Machine returns the machine that has the given name in the lab or in Spec.
 func (l *Lab) Machine(name string) (*Machine, error) {
 	for _, m := range l.Machines() {
 		if m.info.Host == name {
@@ -543,12 +544,12 @@ func (l *Lab) Machine(name string) (*Machine, error) {
 	return nil, fmt.Errorf("lab %s has no host %s; it has %s", l.info.Name, name, strings.Join(l.info.Hosts, ", "))
 }
 
-// containers are what the engine has of the lab.
+// containers lists the lab's containers.
 func (l *Lab) containers(ctx context.Context) ([]container.Summary, error) {
 	return l.engine.labelled(ctx, labelRoot+"="+l.info.Root, labelLab+"="+l.info.Name)
 }
 
-// labelled lists containers that have all of some labels, stopped ones too.
+// labelled lists the containers that have all the given labels, including stopped ones.
 func (e engine) labelled(ctx context.Context, labels ...string) ([]container.Summary, error) {
 	r, err := e.docker.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: client.Filters{}.Add("label", labels...)})
 	if err != nil {

@@ -15,8 +15,8 @@ import (
 	"github.com/moby/moby/client"
 )
 
-// List gives the labs below a directory, by name, dead ones included. It asks the
-// engine only if there is one that it could ask about.
+// List returns the labs under root, including dead ones, sorted by name. It contacts the
+// Docker engine only if there is at least one lab.
 func List(ctx context.Context, root string) ([]Info, error) {
 	dirs, err := labDirs(root)
 	if err != nil || len(dirs) == 0 {
@@ -67,15 +67,15 @@ func state(i Info, there []container.Summary) string {
 	return "up"
 }
 
-// Down ends the lab and removes all that is left of it, but for images. One that
-// is over already is no error.
+// Down stops the lab and removes everything except its images. It is not an error if the lab
+// is already gone.
 func (l *Lab) Down(ctx context.Context) error {
 	for _, m := range l.info.Machines {
 		l.consoles.drop(m.Container)
 	}
 	err := l.engine.remove(ctx, labelRoot+"="+l.info.Root, labelLab+"="+l.info.Name)
 	if err != nil {
-		// The directory stays, so that it can be tried again.
+		// Keep the directory so that the removal can be retried.
 		return fmt.Errorf("remove lab %s: %w", l.info.Name, err)
 	}
 	if err := os.RemoveAll(l.info.Dir); err != nil {
@@ -85,8 +85,8 @@ func (l *Lab) Down(ctx context.Context) error {
 	return l.engine.close()
 }
 
-// Discard removes all that is left of a lab, whatever became of it. ErrElsewhere
-// says that another engine has its machines, and that nothing was removed.
+// Discard removes what remains of a lab, in any state. If the lab belongs to another engine,
+// Discard removes nothing and the error wraps ErrElsewhere.
 func Discard(ctx context.Context, dir string) error {
 	i, err := Describe(dir)
 	broken := err != nil
@@ -110,14 +110,14 @@ func Discard(ctx context.Context, dir string) error {
 	return (&Lab{engine: e, info: i}).Down(ctx)
 }
 
-// remove removes all containers, networks and volumes that bear some labels.
+// remove removes all containers, networks and volumes that have the given labels.
 func (e engine) remove(ctx context.Context, labels ...string) error {
 	there, err := e.labelled(ctx, labels...)
 	if err != nil {
 		return err
 	}
 	err = each(there, func(c container.Summary) error {
-		// One that is paused cannot be killed everywhere.
+		// Not every engine can kill a paused container.
 		if c.State == container.StatePaused {
 			if _, err := e.docker.ContainerUnpause(ctx, c.ID, client.ContainerUnpauseOptions{}); err != nil && !errdefs.IsNotFound(err) {
 				return fmt.Errorf("unpause container %s: %w", nameOf(c), err)
@@ -139,7 +139,8 @@ func (e engine) remove(ctx context.Context, labels ...string) error {
 	if err := each(names, func(n string) error { return e.removeNetwork(ctx, n) }); err != nil {
 		return err
 	}
-	// They went with their containers, but for one that somebody else removed.
+	// Volumes are removed with their containers, but one may remain if its container was
+	// removed externally.
 	left, err := e.volumes(ctx, labels...)
 	if err != nil {
 		return err
@@ -152,7 +153,7 @@ func (e engine) remove(ctx context.Context, labels ...string) error {
 	})
 }
 
-// volumes lists volumes that have all of some labels.
+// volumes lists the volumes that have all the given labels.
 func (e engine) volumes(ctx context.Context, labels ...string) ([]volume.Volume, error) {
 	r, err := e.docker.VolumeList(ctx, client.VolumeListOptions{Filters: client.Filters{}.Add("label", labels...)})
 	if err != nil {
@@ -168,7 +169,7 @@ func nameOf(c container.Summary) string {
 	return strings.TrimPrefix(c.Names[0], "/")
 }
 
-// networks lists networks that have all of some labels.
+// networks lists the networks that have all the given labels.
 func (e engine) networks(ctx context.Context, labels ...string) ([]string, error) {
 	r, err := e.docker.NetworkList(ctx, client.NetworkListOptions{Filters: client.Filters{}.Add("label", labels...)})
 	if err != nil {
@@ -181,9 +182,9 @@ func (e engine) networks(ctx context.Context, labels ...string) ([]string, error
 	return names, nil
 }
 
-// Heal removes what dead labs below a directory left, containers and networks
-// whose lab is gone included, and ends the faults of living ones. It says what it
-// did, one line each. Without labs it needs no engine.
+// Heal removes the remains of dead labs under root, including containers and networks whose
+// lab is gone. It also removes the faults of running labs. It returns one line for each
+// action. If there are no labs, it needs no Docker engine.
 func Heal(ctx context.Context, root string) ([]string, error) {
 	if _, err := os.Lstat(root); errors.Is(err, os.ErrNotExist) {
 		return nil, nil
@@ -210,9 +211,9 @@ func Heal(ctx context.Context, root string) ([]string, error) {
 	return did, errors.Join(errs...)
 }
 
-// bury removes dead labs, and gives the living ones.
+// bury removes dead labs and returns the running ones.
 func (e engine) bury(ctx context.Context, root string) (did []string, living []*Lab, err error) {
-	// Held all the while, so that no lab is made under a name that is removed.
+	// Hold the lock throughout, so that no lab is created under a name that is being removed.
 	lock, id, err := lockRoot(root)
 	if err != nil {
 		return nil, nil, err
@@ -222,12 +223,12 @@ func (e engine) bury(ctx context.Context, root string) (did []string, living []*
 	if err != nil {
 		return nil, nil, err
 	}
-	var names []string // of labs that live
+	var names []string // labs that must not be removed
 	var errs []error
 	end := func(name, why string) {
 		if err := e.remove(ctx, labelRoot+"="+id, labelLab+"="+name); err != nil {
 			errs = append(errs, fmt.Errorf("heal lab %s: %w", name, err))
-			names = append(names, name) // its directory stays for another try
+			names = append(names, name) // keep its directory for a retry
 			return
 		}
 		if err := os.RemoveAll(filepath.Join(root, name)); err != nil {
@@ -252,7 +253,7 @@ func (e engine) bury(ctx context.Context, root string) (did []string, living []*
 		}
 		names = append(names, name)
 		if broken != nil {
-			continue // it is just being made
+			continue // it is still being created
 		}
 		if _, err := os.Stat(filepath.Join(dir, completeName)); err != nil {
 			continue
@@ -269,7 +270,7 @@ func (e engine) bury(ctx context.Context, root string) (did []string, living []*
 			living = append(living, l)
 		}
 	}
-	// What lost its directory.
+	// Find the resources whose lab directory is gone.
 	strays := map[string]bool{}
 	there, err := e.labelled(ctx, labelRoot+"="+id)
 	if err != nil {

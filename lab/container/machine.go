@@ -23,13 +23,13 @@ import (
 	"github.com/etcdrill/etcdrill/lab/container/image"
 )
 
-// A Machine is one machine of a lab, and what can be done to it from outside.
+// A Machine is one machine of a lab. Its methods control it from outside.
 type Machine struct {
 	lab  *Lab
 	info MachineInfo
 }
 
-// Host is the machine's name in the lab's inventory, which is its address.
+// Host returns the machine's name in the lab's inventory, which is also its address.
 func (m *Machine) Host() string { return m.info.Host }
 
 // Info describes the machine.
@@ -45,20 +45,19 @@ func (m *Machine) wrong(what string, err error) error {
 	return fmt.Errorf("%s on machine %s: %w", what, m.info.Host, err)
 }
 
-// Run runs a command as root, past SSH, and gives what it said on stdout. A
-// status other than zero is an error that has all that it said.
+// Run runs a command as root, without SSH, and returns its stdout. A non-zero exit status is
+// returned as an error that includes all of the command's output.
 func (m *Machine) Run(ctx context.Context, argv ...string) (string, error) {
 	out, err := m.run(ctx, argv)
 	return out, m.wrong(strings.Join(argv, " "), err)
 }
 
-// AwaitUp waits until the machine has booted and sshd listens. A unit that
-// failed is told, and is no error: who hurts machines may expect it. Nor is etcd
-// waited for longer than some seconds: without a quorum it is starting until systemd
-// gives it up.
+// AwaitUp waits until the machine has booted and sshd is listening. A failed unit is not an
+// error, because a caller that injects faults may expect it. AwaitUp waits only a few seconds
+// for etcd, because without quorum etcd stays in the starting state until systemd gives up.
 func (m *Machine) AwaitUp(ctx context.Context) error {
-	// systemd has its socket some time after it has begun; --wait waits for the
-	// rest of the boot. Its status says how the system is, which is no matter.
+	// systemd creates its socket some time after it starts. --wait then waits for the rest of
+	// the boot. The system state in its exit status is ignored.
 	const wait = `until [ -S /run/systemd/private ]; do sleep 0.05; done
 while timeout 5 systemctl is-system-running --wait >/dev/null; [ $? = 124 ]; do
 	[ "$(systemctl list-jobs --no-legend | awk '$4 == "running" { print $2 }')" != etcd.service ] || break
@@ -74,7 +73,7 @@ until ss -Hltn 'sport = :22' | grep -q .; do sleep 0.05; done`
 	return m.wrong("wait for the boot", err)
 }
 
-// said is the end of what the machine wrote on its console.
+// said returns the last lines of the container's console output.
 func (m *Machine) said(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
@@ -88,16 +87,15 @@ func (m *Machine) said(ctx context.Context) string {
 	return strings.TrimSpace(b.String())
 }
 
-// Signal sends a signal, by name, to all processes of a systemd unit: KILL is a
-// crash, STOP a hang, CONT its end.
+// Signal sends the named signal to all processes of a systemd unit. KILL simulates a crash,
+// STOP a hang, and CONT ends the hang.
 func (m *Machine) Signal(ctx context.Context, unit, signal string) error {
 	_, err := m.run(ctx, []string{"systemctl", "kill", "--signal=" + signal, "--kill-whom=all", unit})
 	return m.wrong("send "+signal+" to "+unit, err)
 }
 
-// Power takes the machine's power away, which is a crash of all of it, or gives
-// it back and waits for the boot. What was in memory is gone: /run, /tmp, and
-// /data where it is a disk of its own.
+// Power turns the machine off, which crashes all of it, or turns it on and waits for it to
+// boot. Everything in memory is lost: /run, /tmp, and /data if the machine has a Disk.
 func (m *Machine) Power(ctx context.Context, on bool) error {
 	if on {
 		if _, err := m.docker().ContainerStart(ctx, m.info.Container, client.ContainerStartOptions{}); err != nil {
@@ -111,43 +109,43 @@ func (m *Machine) Power(ctx context.Context, on bool) error {
 	return m.wrong("power off", err)
 }
 
-// Reboot shuts the machine down as an administrator would, and waits until it is
-// back. It has another boot ID afterwards.
+// Reboot shuts the machine down cleanly and waits until it has booted again. The boot ID
+// changes.
 func (m *Machine) Reboot(ctx context.Context) error {
 	m.lab.consoles.drop(m.info.Container)
-	patience := 30 // seconds, then by force
+	patience := 30 // seconds until it is killed
 	if _, err := m.docker().ContainerRestart(ctx, m.info.Container, client.ContainerRestartOptions{Timeout: &patience}); err != nil {
 		return m.wrong("reboot", err)
 	}
 	return m.AwaitUp(ctx)
 }
 
-// Pause stops all processes where they are, as a hypervisor does that moves a
-// machine; its connections stay open and nothing answers.
+// Pause freezes all processes, as a hypervisor does during a migration. Connections stay open,
+// but nothing responds.
 func (m *Machine) Pause(ctx context.Context) error {
-	m.lab.consoles.drop(m.info.Container) // the engine says that it is paused, and they would not
+	m.lab.consoles.drop(m.info.Container) // the engine reports a paused container; a console would hang
 	_, err := m.docker().ContainerPause(ctx, m.info.Container, client.ContainerPauseOptions{})
 	return m.wrong("pause", err)
 }
 
-// Unpause ends Pause.
+// Unpause undoes Pause.
 func (m *Machine) Unpause(ctx context.Context) error {
 	_, err := m.docker().ContainerUnpause(ctx, m.info.Container, client.ContainerUnpauseOptions{})
 	return m.wrong("unpause", err)
 }
 
-// Disconnect unplugs the machine's network cable.
+// Disconnect detaches the machine from the network, like unplugging its cable.
 func (m *Machine) Disconnect(ctx context.Context) error {
 	_, err := m.docker().NetworkDisconnect(ctx, m.lab.info.Network, client.NetworkDisconnectOptions{Container: m.info.Container})
 	return m.wrong("disconnect", err)
 }
 
-// Connect ends Disconnect; the address is the same.
+// Connect undoes Disconnect. The machine keeps its address.
 func (m *Machine) Connect(ctx context.Context) error {
 	_, err := m.docker().NetworkConnect(ctx, m.lab.info.Network, client.NetworkConnectOptions{
 		Container: m.info.Container, EndpointConfig: endpoint(netip.MustParseAddr(m.info.Host))})
 	if err == nil && m.running(ctx) {
-		_, err = m.run(ctx, []string{"ip", "route", "del", "default"}) // as boot does
+		_, err = m.run(ctx, []string{"ip", "route", "del", "default"}) // as the boot script does
 	}
 	return m.wrong("connect", err)
 }
@@ -157,18 +155,18 @@ func (m *Machine) running(ctx context.Context) bool {
 	return err == nil && r.Container.State != nil && r.Container.State.Running && !r.Container.State.Paused
 }
 
-// A Block is what a machine's packet filter is to stop.
+// A Block specifies traffic for a machine's packet filter to stop.
 type Block struct {
-	Port   int    // TCP port of this machine; 0 is all traffic
-	Peer   string // only from and to this machine or address; empty is everybody
-	Reject bool   // answer that it is closed; else stay silent
+	Port   int    // TCP port on this machine; 0 means all traffic
+	Peer   string // only traffic from and to this machine or address; empty means any
+	Reject bool   // reject the traffic instead of dropping it silently
 }
 
-// table is the nftables table that all blocks are in.
+// table is the nftables table that holds all blocks.
 const table = "etcdrill"
 
-// Block lets the packet filter inside the machine stop traffic, established
-// connections included. Loopback is not touched. Blocks add up until Unblock.
+// Block makes the machine's packet filter stop traffic, including that of established
+// connections. Loopback is not affected. Blocks accumulate until Unblock is called.
 func (m *Machine) Block(ctx context.Context, b Block) error {
 	verdict := "drop"
 	if b.Reject {
@@ -184,7 +182,7 @@ func (m *Machine) Block(ctx context.Context, b Block) error {
 		{"out", "output", "oifname", "daddr", "sport"},
 	} {
 		if b.Reject && side.chain == "out" {
-			break // it would stop our own answer
+			break // an output rule would block the rejection itself
 		}
 		fmt.Fprintf(&rules, "add chain inet %s %s { type filter hook %s priority 0; policy accept; }\n", table, side.chain, side.hook)
 		fmt.Fprintf(&rules, "add rule inet %s %s %s != lo", table, side.chain, side.iface)
@@ -207,23 +205,23 @@ func (m *Machine) Block(ctx context.Context, b Block) error {
 	return m.wrong("block traffic", err)
 }
 
-// Unblock ends all blocks.
+// Unblock removes all blocks.
 func (m *Machine) Unblock(ctx context.Context) error {
 	_, err := m.run(ctx, []string{"/bin/sh", "-c", fmt.Sprintf("nft add table inet %[1]s && nft delete table inet %[1]s", table)})
 	return m.wrong("unblock traffic", err)
 }
 
-// A Drop is traffic that a machine's packet filter is to lose on its way in.
+// A Drop specifies incoming traffic for a machine's packet filter to drop.
 type Drop struct {
-	From  string // machine or address that it comes from
-	Ports []int  // TCP ports, of either side; none is all traffic
+	From  string // source address
+	Ports []int  // source or destination TCP ports; empty means all traffic
 }
 
-// Lose has the packet filter inside the machine drop what comes from others, and
-// nothing else: what it stopped before goes through again, that of Block too.
+// Lose makes the machine's packet filter drop exactly the given incoming traffic. It replaces
+// all earlier rules, including those of Block.
 func (m *Machine) Lose(ctx context.Context, drops ...Drop) error {
 	var rules strings.Builder
-	// One transaction: there is no moment in between.
+	// The rules are replaced atomically, in one transaction.
 	fmt.Fprintf(&rules, "add table inet %[1]s\ndelete table inet %[1]s\n", table)
 	if len(drops) > 0 {
 		fmt.Fprintf(&rules, "add table inet %[1]s\nadd chain inet %[1]s in { type filter hook input priority 0; policy accept; }\n", table)
@@ -244,7 +242,7 @@ func (m *Machine) Lose(ctx context.Context, drops ...Drop) error {
 
 var dropped = regexp.MustCompile(`ip saddr (\S+) .*counter packets (\d+) `)
 
-// Lost counts the packets that were dropped since Lose, by where they came from.
+// Lost returns the number of packets dropped since Lose was called, by source address.
 func (m *Machine) Lost(ctx context.Context) (map[string]int64, error) {
 	out, err := m.run(ctx, []string{"/bin/sh", "-c", fmt.Sprintf("nft list table inet %s 2>/dev/null || true", table)})
 	if err != nil {
@@ -261,17 +259,17 @@ func (m *Machine) Lost(ctx context.Context) (map[string]int64, error) {
 	return lost, nil
 }
 
-// Limits bound what a machine may use.
+// Limits are the resource limits of a machine.
 type Limits struct {
-	CPUs   float64 // processors, parts of one too; 0 is no limit
-	Memory int64   // bytes; beyond it the kernel kills processes of the machine; 0 is no limit
+	CPUs   float64 // may be fractional; 0 means no limit
+	Memory int64   // in bytes, enforced by the kernel's OOM killer; 0 means no limit
 }
 
-// Limit sets the limits of the machine; zero Limits take them away.
+// Limit sets the machine's resource limits. A zero Limits removes them.
 func (m *Machine) Limit(ctx context.Context, l Limits) error {
 	const period = 100_000 // microseconds
-	// An engine does not take a limit of memory away again; all that there is, is
-	// none. Swap counts in, and has to be said, or the kernel refuses.
+	// The engine cannot remove a memory limit, so the host's total memory stands for no limit.
+	// The swap limit includes memory and must be set too, or the kernel rejects the update.
 	r := container.Resources{CPUPeriod: period, CPUQuota: -1, Memory: m.lab.engine.memory, MemorySwap: m.lab.engine.memory}
 	if l.CPUs > 0 {
 		r.CPUQuota = int64(l.CPUs * period)
@@ -283,12 +281,11 @@ func (m *Machine) Limit(ctx context.Context, l Limits) error {
 	return m.wrong("limit", err)
 }
 
-// filler takes the room that Fill leaves nobody.
+// filler is the file that Fill writes to use up space.
 const filler = "/data/.etcdrill-filler"
 
-// Fill takes all room on /data but so many bytes. The machine must have been
-// ordered with a Disk; one without gives errors.ErrUnsupported, since its room is
-// that of the engine's host.
+// Fill fills /data until only leave bytes are free. The machine's spec must have a Disk.
+// Otherwise /data is on the Docker host's disk, and the error wraps errors.ErrUnsupported.
 func (m *Machine) Fill(ctx context.Context, leave int64) error {
 	if m.info.Disk == 0 {
 		return m.wrong("fill /data", fmt.Errorf("%w: it is the Docker host's own disk; set Disk in the machine's spec", errors.ErrUnsupported))
@@ -298,14 +295,14 @@ func (m *Machine) Fill(ctx context.Context, leave int64) error {
 	return m.wrong("fill /data", err)
 }
 
-// Free ends Fill.
+// Free undoes Fill.
 func (m *Machine) Free(ctx context.Context) error {
 	_, err := m.run(ctx, []string{"rm", "-f", filler})
 	return m.wrong("free /data", err)
 }
 
-// Rekey gives the machine another SSH host key, as a host that was installed
-// anew has. The lab's known_hosts still has the old one.
+// Rekey gives the machine a new SSH host key, as a reinstallation would. The lab's known_hosts
+// keeps the old key.
 func (m *Machine) Rekey(ctx context.Context) error {
 	key, err := newKey(m.info.Host)
 	if err != nil {
@@ -315,14 +312,14 @@ func (m *Machine) Rekey(ctx context.Context) error {
 		entry{"ssh_host_ed25519_key", 0o600, key.private},
 		entry{"ssh_host_ed25519_key.pub", 0o644, []byte(key.public + "\n")})
 	if err == nil {
-		_, err = m.run(ctx, []string{"systemctl", "restart", "ssh.service"}) // which keeps its sessions
+		_, err = m.run(ctx, []string{"systemctl", "restart", "ssh.service"}) // existing sessions stay open
 	}
 	return m.wrong("change the host key", err)
 }
 
-// Programs gives a directory on this machine that has etcd, etcdctl and etcdutl of
-// a version, as the lab's machines can run them. They are built if they are not in
-// the cache, of which log hears, if there is one.
+// Programs returns a local directory with the etcd, etcdctl and etcdutl binaries of a version,
+// built for the lab's machines. If they are not cached, it builds them and reports that to
+// log, which may be nil.
 func (l *Lab) Programs(ctx context.Context, version string, log io.Writer) (string, error) {
 	arch, err := image.Arch(ctx, l.engine.docker)
 	if err != nil {
@@ -331,14 +328,13 @@ func (l *Lab) Programs(ctx context.Context, version string, log io.Writer) (stri
 	return image.Etcd(ctx, l.info.Cache, version, arch, log)
 }
 
-// Install puts another version of etcd on the machine, as its package manager
-// would: what runs goes on with the old one. It is built if it is not in the
-// cache.
+// Install installs another version of etcd on the machine. As with a package manager, running
+// processes keep the old version. The version is built if it is not cached.
 func (m *Machine) Install(ctx context.Context, version string) error {
 	return m.wrong("install etcd "+version, m.bring(ctx, version, "/usr/bin"))
 }
 
-// bring copies the programs of a version of etcd into a directory of the machine.
+// bring copies the binaries of an etcd version into a directory on the machine.
 func (m *Machine) bring(ctx context.Context, version, dir string) error {
 	bin, err := m.lab.Programs(ctx, version, nil)
 	if err != nil {
@@ -355,9 +351,9 @@ func (m *Machine) bring(ctx context.Context, version, dir string) error {
 	return m.lab.engine.put(ctx, m.info.Container, dir, entries...)
 }
 
-// entry is a file to be copied in.
+// entry is a file to copy into a container.
 type entry struct {
-	name    string // below the directory that it is copied to
+	name    string // relative to the target directory
 	mode    int64
 	content []byte
 }
@@ -381,8 +377,8 @@ func (e engine) put(ctx context.Context, container, dir string, all ...entry) er
 	return err
 }
 
-// Heal ends all faults of the machine that it finds, and says which there were.
-// A machine that is switched off stays so.
+// Heal removes all faults that it finds on the machine, and returns a line for each. A machine
+// that is powered off stays off.
 func (m *Machine) Heal(ctx context.Context) ([]string, error) {
 	r, err := m.docker().ContainerInspect(ctx, m.info.Container, client.ContainerInspectOptions{})
 	if errdefs.IsNotFound(err) {

@@ -15,20 +15,20 @@ import (
 	"github.com/moby/moby/client"
 )
 
-// pool is where labs take their networks from: addresses that RFC 2544 sets
-// apart for tests, so that they are nobody's production. Its lower half is left
-// alone, since some proxies use it for addresses that they invent.
+// pool returns the range from which labs take their networks. RFC 2544 reserves these
+// addresses for tests, so production does not use them. The lower half of the reserved range
+// is avoided, because some proxies use it for fake addresses.
 func pool() netip.Prefix { return netip.MustParsePrefix("198.19.0.0/16") }
 
-const block = 24 // bits of the networks that are mapped one by one
+const block = 24 // prefix length of the networks that are mapped individually
 
-// A mapping says which network of the lab stands for which of the inventory.
+// A mapping maps the inventory's networks to the lab's.
 type mapping struct {
-	from []netip.Prefix // in the inventory's order, each of 24 bits
-	to   netip.Prefix   // the lab's, large enough for all
+	from []netip.Prefix // /24 networks, in the inventory's order
+	to   netip.Prefix   // the lab's network, large enough for all of them
 }
 
-// networksOf finds the networks that hosts are in.
+// networksOf returns the /24 networks that the hosts are in.
 func networksOf(hosts []string) ([]netip.Prefix, error) {
 	var all []netip.Prefix
 	seen := map[netip.Addr]bool{}
@@ -59,7 +59,7 @@ func networksOf(hosts []string) ([]netip.Prefix, error) {
 	return all, nil
 }
 
-// bits is the size of a network for that many blocks.
+// bits returns the prefix length of a network that holds the given number of blocks.
 func bits(blocks int) int {
 	b := block
 	for n := 1; n < blocks; n *= 2 {
@@ -68,7 +68,7 @@ func bits(blocks int) int {
 	return b
 }
 
-// nth gives the nth network of a size in a pool.
+// nth returns the nth network with the given prefix length in pool.
 func nth(pool netip.Prefix, bits, n int) (netip.Prefix, bool) {
 	a := pool.Addr().As4()
 	v := uint32(a[0])<<24 | uint32(a[1])<<16 | uint32(a[2])<<8 | uint32(a[3])
@@ -77,7 +77,8 @@ func nth(pool netip.Prefix, bits, n int) (netip.Prefix, bool) {
 	return p, pool.Contains(p.Addr())
 }
 
-// addr maps an address into the lab; false for one of another network.
+// addr maps an address into the lab. It returns false for an address outside the mapped
+// networks.
 func (m mapping) addr(a netip.Addr) (netip.Addr, bool) {
 	for i, from := range m.from {
 		if from.Contains(a) {
@@ -90,8 +91,8 @@ func (m mapping) addr(a netip.Addr) (netip.Addr, bool) {
 	return netip.Addr{}, false
 }
 
-// usable says what is wrong with an address for a machine: a network's first and
-// last mean all of it.
+// usable returns an error if a is the network address or the broadcast address, which a
+// machine cannot have.
 func (m mapping) usable(a netip.Addr) error {
 	last := m.to.Addr().As4()
 	host := uint32(1)<<(32-m.to.Bits()) - 1
@@ -104,7 +105,7 @@ func (m mapping) usable(a netip.Addr) error {
 	return nil
 }
 
-// free picks the highest address of the lab's network that is not taken.
+// free returns the highest address of the lab's network that is not taken.
 func (m mapping) free(taken func(netip.Addr) bool) (netip.Addr, error) {
 	p, _ := nth(m.to, block, 1<<(block-m.to.Bits())-1)
 	b := p.Addr().As4()
@@ -117,14 +118,14 @@ func (m mapping) free(taken func(netip.Addr) bool) (netip.Addr, error) {
 	return netip.Addr{}, fmt.Errorf("no address is left in %s", m.to)
 }
 
-// makeNetwork makes the lab's network, at the first place that no route of this
-// machine and no network of the engine has a part of.
+// makeNetwork creates the lab's network in the first range that overlaps no route of this
+// machine and no network of the engine.
 func (e engine) makeNetwork(ctx context.Context, from []netip.Prefix, gateway func(mapping) (netip.Addr, error), labels map[string]string) (m mapping, name string, err error) {
 	taken, err := routes()
 	if err != nil {
 		return m, "", err
 	}
-	// What is left of a lab may have no network any more, and still its names.
+	// Leftover containers of a lab keep their names even if its network is gone.
 	there, err := e.labelled(ctx, labelMachine)
 	if err != nil {
 		return m, "", err
@@ -134,8 +135,7 @@ func (e engine) makeNetwork(ctx context.Context, from []netip.Prefix, gateway fu
 			taken = append(taken, netip.PrefixFrom(a, a.BitLen()))
 		}
 	}
-	// An engine that was asked for a network makes it, whether or not somebody
-	// still waits for it.
+	// The engine creates the network even if the request is cancelled, so do not cancel it.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 	defer cancel()
 	m.from = from
@@ -169,14 +169,14 @@ func (e engine) makeNetwork(ctx context.Context, from []netip.Prefix, gateway fu
 	return m, "", fmt.Errorf("no network is free in %s: this machine's routes or other labs use all of it (%w)", pool(), last)
 }
 
-// overlaps reports whether an engine refused a network since another has the
-// name or a part of the addresses.
+// overlaps reports whether the engine rejected a network because its name or some of its
+// addresses are in use.
 func overlaps(err error) bool {
 	return errdefs.IsConflict(err) || strings.Contains(err.Error(), "overlaps") || strings.Contains(err.Error(), "already exists")
 }
 
-// local reports whether this machine is on the lab's network: the engine runs
-// here, and machines are reached without a detour.
+// local reports whether this machine is on the lab's network. If so, the engine is local and
+// the machines are reached directly.
 func local(gateway netip.Addr) (bool, error) {
 	addrs, err := net.InterfaceAddrs()
 	if err != nil {
@@ -192,7 +192,7 @@ func local(gateway netip.Addr) (bool, error) {
 	}), nil
 }
 
-// removeNetwork removes a network; that it is gone already is no error.
+// removeNetwork removes a network. It is not an error if the network is already gone.
 func (e engine) removeNetwork(ctx context.Context, name string) error {
 	_, err := e.docker.NetworkRemove(ctx, name, client.NetworkRemoveOptions{})
 	if err != nil && !errdefs.IsNotFound(err) {

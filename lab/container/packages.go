@@ -6,11 +6,11 @@ import (
 	"slices"
 )
 
-// repository is where a machine keeps its packages of etcd, as VERSION.deb.
+// repository is the directory on a machine that holds its etcd packages, as VERSION.deb.
 const repository = "/srv/etcd"
 
-// pack makes package etcd of version $2 from the tree of that name in repository $1.
-// It goes nowhere, so it is not compressed.
+// pack builds the etcd package of version $2 from the directory of that name in repository $1.
+// The package stays on the machine, so it is not compressed.
 const pack = `set -e
 cd "$1"
 mkdir -p "$2/DEBIAN"
@@ -27,8 +27,9 @@ printf 'Filename: ./%s\nSize: %s\nSHA256: %.64s\n\n' "$2.deb" "$(stat -c %s "$2.
 	cat "$2/DEBIAN/control" - >"$2.entry"
 rm -r "$2"`
 
-// offer lets apt know of nothing but the versions that follow repository $1, and
-// installs the first of them, unless dpkg and the program both say that it is there.
+// offer restricts apt to repository $1 and the versions in the remaining arguments. It
+// installs the first version, unless both dpkg and the etcd binary already report that
+// version.
 const offer = `set -e
 cd "$1"
 rm -rf /etc/apt/sources.list.d/* /var/lib/apt/lists/*
@@ -39,10 +40,10 @@ apt-get -q update
 [ "$(dpkg-query -W -f '${Version}' etcd) $(etcd --version | head -n 1)" = "$1-1 etcd Version: $1" ] ||
 	dpkg --force-unsafe-io -i "$1.deb"`
 
-// Stock gives the machine its etcd as a site does that has a repository: package
-// etcd is installed in one version, and apt can have that and the others, and
-// nothing else. Versions are built if they are not in the cache; the error for one
-// that cannot be is image.ErrVersion.
+// Stock sets the machine up like a site with a package repository. It installs the etcd
+// package in version installed, and makes only that version and others available to apt.
+// Versions that are not cached are built. The error wraps image.ErrVersion if a version cannot
+// be built.
 func (m *Machine) Stock(ctx context.Context, installed string, others ...string) error {
 	versions := []string{installed}
 	for _, v := range others {
@@ -59,7 +60,7 @@ func (m *Machine) Stock(ctx context.Context, installed string, others ...string)
 	return m.wrong("install package etcd "+installed, err)
 }
 
-// pack puts the package of a version into the machine's repository, unless it is there.
+// pack adds the package of a version to the machine's repository, unless it is already there.
 func (m *Machine) pack(ctx context.Context, version string) error {
 	tree := path.Join(repository, version)
 	if _, err := m.run(ctx, []string{"test", "-s", tree + ".entry"}); err == nil {

@@ -15,25 +15,24 @@ import (
 	"github.com/etcdrill/etcdrill/lab/container/image"
 )
 
-// Environment is what testcontainers has to find in the environment of this
-// process before it is first used; it reads it once. Its reaper is switched off:
-// it would end labs whose creator has gone, which is what labs are kept for, and
-// needs an image that a machine without registry cannot have. Heal does its work.
+// Environment returns the variables that must be set in this process before testcontainers is
+// first used, because testcontainers reads them only once. They disable its reaper, which
+// would remove kept labs when their creator exits. The reaper also needs an image that is
+// unavailable without a registry. Heal does the cleanup instead.
 func Environment() map[string]string {
 	return map[string]string{"TESTCONTAINERS_RYUK_DISABLED": "true"}
 }
 
 var (
-	// ErrNoDocker says that no Docker engine answers. The text has the remedy.
+	// ErrNoDocker indicates that no Docker engine responds. Its message says how to fix that.
 	ErrNoDocker = errors.New("the Docker engine does not answer, and container labs need it; " +
 		"start it (systemctl start docker), let this user use it (usermod -aG docker USER, and log in again), " +
 		"or name one elsewhere with DOCKER_HOST=tcp://HOST:PORT; lab:up without -kind needs none")
-	// ErrExists says that a lab of this name is there already.
+	// ErrExists indicates that a lab with this name already exists.
 	ErrExists = errors.New("the lab already exists")
-	// ErrGone says that a lab's machines are gone.
+	// ErrGone indicates that a lab's machines no longer exist.
 	ErrGone = errors.New("lab is gone")
-	// ErrElsewhere says that a lab is with another engine than the one that
-	// answers.
+	// ErrElsewhere indicates that a lab belongs to a different engine from the one in use.
 	ErrElsewhere = errors.New("the lab belongs to another Docker engine")
 )
 
@@ -41,14 +40,14 @@ var (
 type engine struct {
 	provider *testcontainers.DockerProvider
 	docker   client.APIClient
-	id       string // its own, wherever it is reached from
-	unified  bool   // it has cgroup v2
-	cgroupfs bool   // it makes the groups of processes itself, and not systemd
-	memory   int64  // bytes, of its host
+	id       string // identifies the engine regardless of its address
+	unified  bool   // it uses cgroup v2
+	cgroupfs bool   // its cgroup driver is cgroupfs, not systemd
+	memory   int64  // total memory of the Docker host, in bytes
 }
 
-// connect finds the engine as testcontainers does: DOCKER_HOST, the docker
-// command's context, the usual sockets.
+// connect finds the engine as testcontainers does: from DOCKER_HOST, the docker command's
+// context, or the usual sockets.
 func connect(ctx context.Context) (engine, error) {
 	if !testcontainers.ReadConfig().Config.RyukDisabled {
 		return engine{}, errors.New("the reaper of testcontainers is on, and would end labs that are kept: set what container.Environment gives, before anything else")
@@ -68,7 +67,7 @@ func connect(ctx context.Context) (engine, error) {
 	if r.Info.OSType != "linux" {
 		return engine{}, errors.Join(fmt.Errorf("the Docker engine runs %s containers, but labs need Linux containers", r.Info.OSType), e.close())
 	}
-	// The ID alone may be that of a machine that this one was copied from.
+	// The ID alone is not unique: a cloned machine keeps the ID of the original.
 	e.id = strings.Join([]string{r.Info.ID, r.Info.Name, r.Info.DockerRootDir}, " ")
 	e.unified, e.cgroupfs, e.memory = r.Info.CgroupVersion == "2", r.Info.CgroupDriver == "cgroupfs", r.Info.MemTotal
 	return e, nil
@@ -80,21 +79,21 @@ func (e engine) maker(cache string, log io.Writer) image.Maker {
 	return image.Maker{Builder: e.provider, Docker: e.docker, Cache: cache, Log: log}
 }
 
-// init takes testcontainers' voice away, which greets on stderr, once and before
-// anybody can use it.
+// init silences testcontainers, which prints a banner to stderr. This is done once, before
+// testcontainers can be used.
 func init() {
 	tclog.SetDefault(silent{})
 	earlier.Over()
 }
 
-// silent is a logger of testcontainers that keeps its tale to itself.
+// silent is a testcontainers logger that discards all messages.
 type silent struct{}
 
 func (silent) Printf(string, ...any) {}
 
-// Answers gives the address of the Docker engine that labs are made with; it is
-// the first that answers, which need not be the one that DOCKER_HOST names. Else
-// it gives ErrNoDocker, or what is wrong with it.
+// Answers returns the address of the Docker engine that labs use. That is the first engine
+// that responds, which may not be the one in DOCKER_HOST. The error wraps ErrNoDocker if none
+// responds, or says why the engine is unusable.
 func Answers(ctx context.Context) (engine string, err error) {
 	e, err := connect(ctx)
 	if err != nil {
@@ -103,7 +102,7 @@ func Answers(ctx context.Context) (engine string, err error) {
 	return e.docker.DaemonHost(), e.close()
 }
 
-// has says why an engine cannot tell anything about a lab.
+// has returns ErrElsewhere if the lab belongs to another engine.
 func (e engine) has(i Info) error {
 	if i.EngineID == e.id {
 		return nil

@@ -5,16 +5,16 @@ import (
 	"strings"
 )
 
-// A Check is one thing that a lab needs of this machine, tried.
+// A Check is the result of testing one prerequisite of a lab on this machine.
 type Check struct {
 	Name   string
 	OK     bool
-	Needed bool   // without it there is no lab; else it is slower or poorer
-	Detail string // what was seen, or why it failed
-	Fix    string // what to do, empty when all is well
+	Needed bool   // a lab cannot run without it; otherwise a lab is only slower or limited
+	Detail string // what was observed, or the reason for the failure
+	Fix    string // how to fix it; empty if the check passed
 }
 
-// Text gives checks as lines for people.
+// Text formats checks as human-readable lines.
 func Text(checks []Check) string {
 	var b strings.Builder
 	for _, c := range checks {

@@ -23,14 +23,13 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// Open finds the running lab in a directory. ErrGone says that none runs
-// there.
+// Open opens the running lab in dir. The error wraps ErrGone if no lab runs there.
 func Open(ctx context.Context, dir string) (*Lab, error) {
 	return OpenSocket(ctx, filepath.Join(dir, socketName))
 }
 
-// OpenSocket finds the running lab behind a control socket. ErrGone says that
-// nobody listens there.
+// OpenSocket opens the running lab that has the given control socket. The error wraps ErrGone
+// if nothing listens on it.
 func OpenSocket(ctx context.Context, socket string) (*Lab, error) {
 	l := &Lab{socket: socket}
 	conn, err := l.dial(ctx)
@@ -64,10 +63,10 @@ func (l *Lab) dial(ctx context.Context) (*net.UnixConn, error) {
 	return conn.(*net.UnixConn), nil
 }
 
-// errNotHeard says that a request was sent, but no reply came.
+// errNotHeard indicates that a request was sent but not answered.
 var errNotHeard = errors.New("no reply from the lab")
 
-// over makes one request over a connection; the caller owns the files.
+// over sends one request over conn and reads the reply. The caller owns the returned files.
 func (l *Lab) over(ctx context.Context, conn *net.UnixConn, r request, fds ...int) (reply, []*os.File, error) {
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
@@ -81,7 +80,7 @@ func (l *Lab) over(ctx context.Context, conn *net.UnixConn, r request, fds ...in
 		if ctx.Err() != nil {
 			return out, nil, fmt.Errorf("%w to %s: %w", errNotHeard, r.Op, ctx.Err())
 		}
-		// It listened, and died before it answered.
+		// The supervisor accepted the connection and died before it replied.
 		return out, nil, fmt.Errorf("%w to %s: %w: %w", errNotHeard, r.Op, ErrGone, err)
 	}
 	if err := out.Error.err(); err != nil {
@@ -91,7 +90,7 @@ func (l *Lab) over(ctx context.Context, conn *net.UnixConn, r request, fds ...in
 	return out, files, nil
 }
 
-// ask makes one request over a connection of its own.
+// ask sends one request over a new connection.
 func (l *Lab) ask(ctx context.Context, r request) (reply, error) {
 	conn, err := l.dial(ctx)
 	if err != nil {
@@ -106,12 +105,12 @@ func (l *Lab) ask(ctx context.Context, r request) (reply, error) {
 // Info describes the lab as it was when it was opened.
 func (l *Lab) Info() Info { return l.info }
 
-// Root is the directory that is a host's root.
+// Root returns the directory that is a host's file system root.
 func (l *Lab) Root(name string) string { return filepath.Join(l.info.Dir, hostsName, name) }
 
-// Power switches a host off, which kills all that runs there and takes its
-// cable, or on, which starts the units that are enabled. It returns when all
-// processes are gone, or when the units are about to start.
+// Power turns a host off or on. Turning it off kills all its processes and disconnects it from
+// the network; Power returns when the processes have exited. Turning it on starts its enabled
+// units; Power returns when they are about to start.
 func (l *Lab) Power(ctx context.Context, name string, on bool) error {
 	_, err := l.ask(ctx, request{Op: opPower, At: name, On: on})
 	return err
@@ -123,22 +122,22 @@ func (l *Lab) Member(ctx context.Context, name string, sig syscall.Signal) error
 	return err
 }
 
-// Clock puts the clock of a host off, by what the host itself tells: of the
-// time, and of when units began. Its processes go by this machine's clock.
+// Clock sets a host's clock offset. The offset applies to what the host reports: the current
+// time and the start times of units. Its processes still use this machine's clock.
 func (l *Lab) Clock(ctx context.Context, name string, offset time.Duration) error {
 	_, err := l.ask(ctx, request{Op: opClock, At: name, Offset: offset})
 	return err
 }
 
-// Disk makes the disk under a host's data directory ail, the zero Fault makes it
-// sound again. A lab that was made with sound disks gives
-// errors.ErrUnsupported.
+// Disk injects a fault into the disk that holds a host's data directory. The zero Fault
+// removes it. The error wraps errors.ErrUnsupported if the lab was created without disk
+// faults.
 func (l *Lab) Disk(ctx context.Context, name string, f baddisk.Fault) error {
 	_, err := l.ask(ctx, request{Op: opDisk, At: name, Disk: &f})
 	return err
 }
 
-// DiskCounts tells what harm a host's disk did since the lab came up.
+// DiskCounts returns the effects of the faults on a host's disk since the lab started.
 func (l *Lab) DiskCounts(ctx context.Context, name string) (baddisk.Counts, error) {
 	r, err := l.ask(ctx, request{Op: opDisk, At: name})
 	if err != nil || r.Counts == nil {
@@ -147,35 +146,35 @@ func (l *Lab) DiskCounts(ctx context.Context, name string) (baddisk.Counts, erro
 	return *r.Counts, nil
 }
 
-// Install puts another etcd version on a host, as its package manager would.
+// Install installs another etcd version on a host, as its package manager would.
 func (l *Lab) Install(ctx context.Context, name, version string) error {
 	_, err := l.ask(ctx, request{Op: opInstall, At: name, Version: version})
 	return err
 }
 
-// Link sets what happens to frames from one host to another, in this direction
-// only; the zero Rule heals. While any link has a rule all hosts are served by
-// the switch.
+// Link sets the rule for frames from one host to another, in that direction only. The zero
+// Rule removes the fault. While any link has a rule, all hosts are connected through the
+// switch.
 func (l *Lab) Link(ctx context.Context, from, to string, rule netswitch.Rule) error {
 	_, err := l.ask(ctx, request{Op: opLink, At: from, To: to, Rule: &rule})
 	return err
 }
 
-// HealLinks takes all rules of links away and says which there were.
+// HealLinks removes the rules of all links and returns a description of each.
 func (l *Lab) HealLinks(ctx context.Context) ([]string, error) {
 	r, err := l.ask(ctx, request{Op: opHeal})
 	return r.Done, err
 }
 
-// Counters tells what the switch did on every link since the lab came up; a
-// fault whose counters stay at zero was not tested.
+// Counters returns the switch's counters for every link since the lab started. If a fault's
+// counters stay at zero, the fault had no effect and was not tested.
 func (l *Lab) Counters(ctx context.Context) (map[netswitch.Link]netswitch.Counter, error) {
 	r, err := l.ask(ctx, request{Op: opCounters})
 	return r.Counters, err
 }
 
-// Host is a host of the lab as procedures see it. A host that is switched off,
-// or cut off from Admin either way, answers host.ErrUnreachable.
+// Host returns a host of the lab for use by procedures. Its methods return host.ErrUnreachable
+// if it is powered off, or partitioned from Admin in either direction.
 func (l *Lab) Host(name string) host.Host { return &remote{lab: l, name: name} }
 
 type remote struct {
@@ -237,8 +236,8 @@ func (h *remote) Fetch(ctx context.Context, path string, w io.Writer) error {
 	return nil
 }
 
-// DialContext gives a dialler for connections from inside a host, such as an
-// etcd client outside the lab needs. Addresses are "address:port".
+// DialContext returns a dialer whose connections originate inside a host, for example for an
+// etcd client outside the lab. Addresses have the form "address:port".
 func (l *Lab) DialContext(at string) func(ctx context.Context, address string) (net.Conn, error) {
 	return func(ctx context.Context, address string) (net.Conn, error) {
 		to, err := netip.ParseAddrPort(address)
@@ -274,14 +273,14 @@ type Process struct {
 	err    error
 }
 
-// Exec starts a process inside a host, Admin and Client included. It has the
-// files of this machine, not the host's root, and the streams that are given;
-// nil is /dev/null. argv[0] is looked up in the PATH of env, and an empty dir
-// is this process's own. The process has no controlling terminal, though its
-// streams may be one: whoever is at the front passes Ctrl-C on.
+// Exec starts a process inside a host, which may be Admin or Client. The process sees this
+// machine's files, not the host's root. It uses the given streams; nil means /dev/null.
+// argv[0] is looked up in the PATH of env, and an empty dir means the current directory. The
+// process has no controlling terminal, even if its streams are a terminal, so the foreground
+// process must forward Ctrl-C.
 //
-// When this process dies, the lab kills the one that it started, and its
-// process group. ctx bounds the start alone.
+// If the calling process dies, the lab kills the started process and its process group. ctx
+// applies only to the start.
 func (l *Lab) Exec(ctx context.Context, at string, argv, env []string, dir string, stdin, stdout, stderr *os.File) (*Process, error) {
 	if len(argv) == 0 {
 		return nil, errors.New("exec without a command")
@@ -299,7 +298,7 @@ func (l *Lab) Exec(ctx context.Context, at string, argv, env []string, dir strin
 	return l.exec(ctx, at, path, argv, env, dir, stdin, stdout, stderr)
 }
 
-// exec is Exec for a command that was found.
+// exec is like Exec, for a command whose path is already resolved.
 func (l *Lab) exec(ctx context.Context, at, path string, argv, env []string, dir string, stdin, stdout, stderr *os.File) (*Process, error) {
 	null, err := os.OpenFile(os.DevNull, os.O_RDWR, 0)
 	if err != nil {
@@ -311,8 +310,8 @@ func (l *Lab) exec(ctx context.Context, at, path string, argv, env []string, dir
 		if f == nil {
 			f = null
 		}
-		// As os/exec does: this makes the file blocking, which is what the
-		// other program expects.
+		// As in os/exec, this puts the file into blocking mode, which the other program
+		// expects.
 		fds = append(fds, int(f.Fd()))
 	}
 	conn, err := l.dial(ctx)
@@ -353,29 +352,28 @@ func (p *Process) await() {
 	}
 }
 
-// PID is the process's number as this process counts.
+// PID returns the process ID in the caller's PID namespace.
 func (p *Process) PID() int { return p.pid }
 
-// Done is closed when Wait would return.
+// Done returns a channel that is closed when Wait would return.
 func (p *Process) Done() <-chan struct{} { return p.done }
 
-// Wait waits for the end and gives the exit status: 128 and the signal's
-// number for a process that was killed by one. ErrGone with status -1 says
-// that the lab ended first, and the process with it.
+// Wait waits for the process to exit and returns its exit status. For a process killed by a
+// signal, that is 128 plus the signal's number. If the lab ended first, taking the process
+// with it, the status is -1 and the error wraps ErrGone.
 func (p *Process) Wait() (int, error) {
 	<-p.done
 	return p.status, p.err
 }
 
-// CPU is how long processors worked for a process that has ended; zero for one
-// of which that is not known.
+// CPU waits for the process to exit and returns its CPU time, or zero if that is unknown.
 func (p *Process) CPU() time.Duration {
 	<-p.done
 	return p.cpu
 }
 
-// Signal sends a signal to the process alone, not to its group. A process that
-// has ended gives os.ErrProcessDone.
+// Signal sends a signal to the process only, not to its group. It returns os.ErrProcessDone if
+// the process has exited.
 func (p *Process) Signal(sig os.Signal) error {
 	s, ok := sig.(syscall.Signal)
 	if !ok {
@@ -417,7 +415,7 @@ func lookPath(name string, env []string, dir string) (string, error) {
 	return "", fmt.Errorf("command %s is not in the PATH %s: %w", name, path, fs.ErrNotExist)
 }
 
-// pidIn finds the PID in /proc/PID/fdinfo of a reference to a process.
+// pidIn extracts the PID from the /proc/PID/fdinfo entry of a pidfd.
 func pidIn(fdinfo []byte) int {
 	for line := range strings.Lines(string(fdinfo)) {
 		if value, ok := strings.CutPrefix(line, "Pid:"); ok {

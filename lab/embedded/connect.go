@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// connect connects a non-blocking TCP socket, whatever namespace it is of,
-// and makes a net.Conn of it. It owns the file.
+// connect connects a non-blocking TCP socket of any network namespace and returns it as a
+// net.Conn. It takes ownership of the file.
 func connect(ctx context.Context, socket *os.File, to netip.AddrPort) (net.Conn, error) {
 	defer socket.Close()
 	var sa unix.Sockaddr = &unix.SockaddrInet4{Port: int(to.Port())}

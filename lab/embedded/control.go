@@ -19,8 +19,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// The control protocol: one request per connection, each way a length of four
-// bytes and JSON. File descriptors travel with the length.
+// The control protocol has one request per connection. A message in either direction is a
+// four-byte length followed by JSON. File descriptors are sent with the length.
 
 type op string
 
@@ -45,11 +45,11 @@ const (
 
 type request struct {
 	Op       op
-	At       string          `json:",omitempty"` // the host it is about; the sender for a link
+	At       string          `json:",omitempty"` // the target host; for a link, the sender
 	To       string          `json:",omitempty"`
 	Question *host.Question  `json:",omitempty"`
 	Act      json.RawMessage `json:",omitempty"`
-	Path     string          `json:",omitempty"` // of what to execute
+	Path     string          `json:",omitempty"` // the program to execute or the file to fetch
 	Argv     []string        `json:",omitempty"`
 	Env      []string        `json:",omitempty"`
 	Dir      string          `json:",omitempty"`
@@ -60,17 +60,17 @@ type request struct {
 	Rule     *netswitch.Rule `json:",omitempty"`
 	Keep     bool            `json:",omitempty"` // down: keep the directory
 	Version  string          `json:",omitempty"`
-	Offset   time.Duration   `json:",omitempty"` // clock: how far off
-	Disk     *baddisk.Fault  `json:",omitempty"` // disk: what ails it; nil asks for the counts alone
+	Offset   time.Duration   `json:",omitempty"` // clock: the offset
+	Disk     *baddisk.Fault  `json:",omitempty"` // disk: the fault; nil requests only the counts
 }
 
 type reply struct {
 	Error *wireError    `json:",omitempty"`
 	Info  *Info         `json:",omitempty"`
 	Facts *host.Facts   `json:",omitempty"`
-	PID   int           `json:",omitempty"` // as the machine outside the lab counts
+	PID   int           `json:",omitempty"` // in the PID namespace outside the lab
 	Exit  *int          `json:",omitempty"`
-	CPU   time.Duration `json:",omitempty"` // that the process had, when it has ended
+	CPU   time.Duration `json:",omitempty"` // CPU time of a process that has exited
 	Done  []string      `json:",omitempty"`
 
 	Address netip.AddrPort `json:",omitzero"` // to connect the socket to
@@ -79,7 +79,7 @@ type reply struct {
 	Counts   *baddisk.Counts                      `json:",omitempty"`
 }
 
-// maxFrame bounds one request or reply; the largest holds a file's content.
+// maxFrame is the maximum size of a request or reply. The largest ones contain a file.
 const maxFrame = 64 << 20
 
 func send(c *net.UnixConn, v any, fds ...int) error {
@@ -165,14 +165,14 @@ func closeAll(files []*os.File) {
 	}
 }
 
-// A wireError is an error that keeps, across the socket, what a caller acts on.
+// A wireError carries an error across the socket, and preserves the parts that callers check.
 type wireError struct {
 	Text    string
 	Kind    string        `json:",omitempty"`
 	Failure *host.Failure `json:",omitempty"` // its Err is in Text and Kind
 }
 
-// errorKinds are the sentinels that survive the socket.
+// errorKinds are the sentinel errors that are preserved across the socket.
 var errorKinds = map[string]error{
 	"unreachable": host.ErrUnreachable,
 	"unknown":     host.ErrUnknown,
@@ -222,7 +222,7 @@ func (w *wireError) err() error {
 	return &f
 }
 
-// A remoteError is an error of the supervisor, in its own words.
+// A remoteError is an error from the supervisor, with its original message.
 type remoteError struct {
 	text     string
 	sentinel error
@@ -231,7 +231,7 @@ type remoteError struct {
 func (e *remoteError) Error() string { return e.text }
 func (e *remoteError) Unwrap() error { return e.sentinel }
 
-// encode is for what cannot fail.
+// encode marshals a value that is known to be valid as JSON. It panics on an error.
 func encode(v any) []byte {
 	b, err := json.MarshalIndent(v, "", "  ")
 	if err != nil {

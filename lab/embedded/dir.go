@@ -15,38 +15,37 @@ import (
 	"github.com/etcdrill/etcdrill/lab/shelf"
 )
 
-// What is in a lab's directory.
+// The files in a lab's directory.
 const (
 	socketName    = "control"
-	aliveName     = "alive"          // locked as long as any process of the lab lives
-	infoName      = "lab.json"       // who and what, also when nobody answers any more
-	logName       = "supervisor.log" // what the supervisor says, and how it dies
+	aliveName     = "alive"          // locked while any process of the lab is running
+	infoName      = "lab.json"       // the lab's Info, readable even if the lab is dead
+	logName       = "supervisor.log" // the supervisor's output, including crashes
 	inventoryName = "pigsty.yml"
 	hostsName     = "hosts" // the hosts' roots, one directory each
 )
 
-// deadPrefix is what the directory of a lab is called by that is being removed.
+// deadPrefix is the name prefix of a lab directory that is being removed.
 const deadPrefix = ".dead-"
 
-// maxSocketPath is the longest path of a unix socket, in bytes: sun_path
-// without its end.
+// maxSocketPath is the maximum length of a Unix socket path, in bytes: sun_path without its
+// terminating NUL.
 const maxSocketPath = 107
 
-// tick is how often a lock that the kernel cannot be made to announce is tried
-// again.
+// tick is the retry interval for a lock whose release the kernel cannot signal.
 const tick = 2 * time.Millisecond
 
 var (
-	// ErrSocketPath says that the lab's directory is too deep for a unix
+	// ErrSocketPath indicates that the path of the lab's directory is too long for a Unix
 	// socket in it.
 	ErrSocketPath = errors.New("path of the control socket is too long")
-	// ErrExists says that a lab of this name is running.
+	// ErrExists indicates that a lab with this name is running.
 	ErrExists = errors.New("lab is already running")
 )
 
-// claim makes the directory of a new lab and gives the lock that says it is
-// alive. An empty name gets the lowest free number; a name whose lab is dead
-// is taken over, and one whose lab is just ending is waited for.
+// claim creates the directory of a new lab and returns the lock that marks the lab as alive.
+// If name is empty, claim uses the lowest free number. It takes over the name of a dead lab,
+// and waits for a lab that is shutting down.
 func claim(ctx context.Context, root, name string) (dir string, alive *os.File, err error) {
 	for {
 		dir, alive, graves, err := tryClaim(root, name)
@@ -70,8 +69,8 @@ func claim(ctx context.Context, root, name string) (dir string, alive *os.File, 
 	}
 }
 
-// errHeld says that processes of a lab of this name live: it runs, or is just
-// starting or ending.
+// errHeld indicates that a lab with this name still has processes: it is starting, running or
+// shutting down.
 var errHeld = errors.New("processes of the lab are still running")
 
 func tryClaim(root, name string) (dir string, alive *os.File, graves []string, err error) {
@@ -112,12 +111,12 @@ func tryClaim(root, name string) (dir string, alive *os.File, graves []string, e
 	}
 }
 
-// dead reports that no process of the lab in dir lives. The caller holds the
-// lock of the root.
+// dead reports whether all processes of the lab in dir have exited. The caller must hold the
+// root's lock.
 func dead(dir string) bool { return shelf.Abandoned(filepath.Join(dir, aliveName)) }
 
-// bury moves a dead lab's directory out of the way, for the caller to remove
-// it when it no longer holds the lock of the root, as it does now.
+// bury renames a dead lab's directory and returns the new path. The caller must hold the
+// root's lock, and should remove the directory after releasing it.
 func bury(root, name string) (string, error) {
 	for n := 1; ; n++ {
 		grave := filepath.Join(root, deadPrefix+strconv.Itoa(n)+"-"+name)
@@ -131,11 +130,10 @@ func bury(root, name string) (string, error) {
 	}
 }
 
-// remove removes the directory of a lab that has ended; alive is its lock. The
-// directory is moved out of the way first: whoever comes upon one in which the
-// lock is removed already takes the name, and would lose files of the new lab to
-// the removal of the old one. Where another lab has the name by now, nothing is
-// touched.
+// remove removes the directory of a lab that has ended; alive is its lock. It renames the
+// directory first. Otherwise a new lab could take the name once the lock file is deleted, and
+// lose its own files to the rest of the removal. If another lab already has the name, remove
+// does nothing.
 func remove(dir string, alive *os.File) error {
 	grave, err := buryOwn(dir, alive)
 	if err != nil || grave == "" {
@@ -144,8 +142,8 @@ func remove(dir string, alive *os.File) error {
 	return removeAll(grave)
 }
 
-// buryOwn is bury for a lab that is known by its lock; without a grave, another
-// has its name.
+// buryOwn is like bury, for a lab that is identified by its lock. It returns an empty path if
+// the name no longer belongs to that lab.
 func buryOwn(dir string, alive *os.File) (grave string, err error) {
 	lock, err := shelf.Lock(filepath.Dir(dir))
 	if err != nil {
@@ -166,7 +164,7 @@ func buryOwn(dir string, alive *os.File) (grave string, err error) {
 	return bury(filepath.Dir(dir), filepath.Base(dir))
 }
 
-// removeRests removes what the removal of dead labs was interrupted in, and tells.
+// removeRests completes interrupted removals of dead labs, and returns a line for each.
 func removeRests(root string) (did []string, err error) {
 	entries, err := os.ReadDir(root)
 	errs := []error{err}
@@ -183,8 +181,8 @@ func removeRests(root string) (did []string, err error) {
 	return did, errors.Join(errs...)
 }
 
-// removeAll removes a tree of which some directories may have lost their
-// write permission, and into which something that just dies may still write.
+// removeAll removes a tree even if some directories are not writable, or an exiting process
+// still writes to it.
 func removeAll(dir string) error {
 	const tries = 5
 	var err error
@@ -204,8 +202,8 @@ func removeAll(dir string) error {
 	return err
 }
 
-// waitDead waits until no process of the lab lives. A lab whose directory is
-// gone is dead.
+// waitDead waits until all processes of the lab have exited. A lab whose directory is gone
+// counts as dead.
 func waitDead(ctx context.Context, alive *os.File) error {
 	for {
 		err := shelf.Try(alive)
@@ -218,7 +216,7 @@ func waitDead(ctx context.Context, alive *os.File) error {
 	}
 }
 
-// pause lets a tick pass.
+// pause waits for one tick, or until ctx ends.
 func pause(ctx context.Context) error {
 	t := time.NewTimer(tick)
 	defer t.Stop()
@@ -230,7 +228,7 @@ func pause(ctx context.Context) error {
 	}
 }
 
-// readInfo reads what was written down when the lab was made.
+// readInfo reads the Info that was saved when the lab was created.
 func readInfo(dir string) (Info, error) {
 	var i Info
 	data, err := os.ReadFile(filepath.Join(dir, infoName))

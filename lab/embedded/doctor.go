@@ -22,10 +22,9 @@ import (
 	"github.com/etcdrill/etcdrill/lab/shelf"
 )
 
-// Doctor tries everything that a lab is made of, one after the other, and says
-// for each whether it works here and what to do when it does not. It reads no
-// settings: some systems let namespaces be made and take away what they are
-// good for.
+// Doctor tests each prerequisite of a lab in turn, and reports for each whether it is met and
+// how to fix it if not. It tries the features instead of reading settings, because some
+// systems allow namespaces to be created but deny the privileges inside them.
 func Doctor(ctx context.Context, root string) []Check {
 	all := namespaceChecks(ctx, root)
 	if !slices.ContainsFunc(all, func(c Check) bool { return c.Needed && !c.OK }) || !errors.Is(Namespaces(ctx, ""), ErrNoUserNamespaces) {
@@ -122,7 +121,7 @@ func namespaceChecks(ctx context.Context, root string) []Check {
 		return all
 	}
 
-	// From here on inside, where the privileges are.
+	// The remaining checks run inside the namespaces, which grant the privileges.
 	found, err := examined(ctx)
 	all = append(all, found...)
 	if err != nil {
@@ -142,7 +141,7 @@ func namespaceChecks(ctx context.Context, root string) []Check {
 }
 
 func tryRoot(root string) error {
-	// The longest that a lab would ask for.
+	// The longest path that a lab is expected to need.
 	if socket := filepath.Join(root, "lab99", socketName); len(socket) > maxSocketPath {
 		return fmt.Errorf("%w: %s has %d bytes, and the limit is %d", ErrSocketPath, socket, len(socket), maxSocketPath)
 	}
@@ -153,7 +152,7 @@ func tryRoot(root string) error {
 	return lock.Close()
 }
 
-// tryNamespaces starts this binary in new namespaces; it ends at once.
+// tryNamespaces starts this binary in new namespaces, where it exits immediately.
 func tryNamespaces(flags uintptr) error {
 	cmd := &exec.Cmd{Path: self, Args: []string{doctorRole, "nothing"}, Dir: "/", Env: []string{}}
 	cmd.SysProcAttr = namespaces()
@@ -289,7 +288,7 @@ func (n *node) run(cmd *exec.Cmd) error {
 	return cmd.Wait()
 }
 
-// pair makes two hosts with addresses that are for documentation only.
+// pair creates two hosts with addresses from a range reserved for documentation.
 func pair(ctx context.Context) (*node, *node, error) {
 	var nodes [2]*node
 	for i := range nodes {
@@ -327,7 +326,7 @@ func exchange(ctx context.Context, from, to *node) (time.Duration, error) {
 	}
 	defer here.Close()
 	accepted, _, err := unix.Accept4(fd, unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK)
-	for errors.Is(err, unix.EAGAIN) { // the last word of the handshake is on its way
+	for errors.Is(err, unix.EAGAIN) { // the handshake's final ACK is still in flight
 		if err := pause(ctx); err != nil {
 			return 0, fmt.Errorf("accept: %w", err)
 		}
@@ -389,7 +388,7 @@ func tryChown() error {
 	return err
 }
 
-// tryLab makes a lab, runs a process in it, dials in it and ends it.
+// tryLab creates a lab, runs a process and dials a connection in it, and removes the lab.
 func tryLab(ctx context.Context, s Spec) (detail string, err error) {
 	began := time.Now()
 	s.Hosts = []string{"192.0.2.1", "192.0.2.2"}

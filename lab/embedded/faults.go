@@ -16,9 +16,8 @@ import (
 	"github.com/etcdrill/etcdrill/lab/embedded/netswitch"
 )
 
-// link sets or heals the fault of one directed link. All hosts are served by
-// the switch while any link has a fault, and are back on the bridge when none
-// has.
+// link sets or removes the fault of one directed link. While any link has a fault, all hosts
+// are connected through the switch. Otherwise they are on the bridge.
 func (s *supervisor) link(r request) error {
 	for _, name := range []string{r.At, r.To} {
 		if _, err := s.node(name); err != nil {
@@ -42,7 +41,7 @@ func (s *supervisor) link(r request) error {
 	return s.rule(netswitch.Link{From: r.At, To: r.To}, *r.Rule)
 }
 
-// rule needs the lock.
+// rule sets or removes the rule of a link. The caller must hold s.mu.
 func (s *supervisor) rule(l netswitch.Link, r netswitch.Rule) error {
 	if r.Zero() && s.rules[l].Zero() {
 		return nil
@@ -50,7 +49,7 @@ func (s *supervisor) rule(l netswitch.Link, r netswitch.Rule) error {
 	if s.fault == nil {
 		s.fault = netswitch.New(s.charter.Seed)
 	}
-	// The rule first, the ports second: no frame passes the switch unhurt.
+	// Set the rule before adding the ports, so that no frame passes the switch unaffected.
 	if err := s.fault.SetRule(l.From, l.To, r); err != nil {
 		return err
 	}
@@ -71,9 +70,9 @@ func (s *supervisor) rule(l netswitch.Link, r netswitch.Rule) error {
 	return err
 }
 
-// takeOff moves all hosts from the bridge to the switch. The switch's sockets
-// are opened first: a frame that comes at the wrong moment arrives twice and
-// not never, which TCP does not mind. Needs the lock.
+// takeOff moves all hosts from the bridge to the switch. It opens the switch's sockets first,
+// so a frame sent during the move is duplicated instead of lost, which TCP tolerates. The
+// caller must hold s.mu.
 func (s *supervisor) takeOff() error {
 	var ports []netswitch.Port
 	var messages []message
@@ -102,8 +101,8 @@ func (s *supervisor) takeOff() error {
 	return nil
 }
 
-// putBack moves all hosts to the bridge, and only then off the switch, for the
-// same reason. Needs the lock.
+// putBack moves all hosts back to the bridge. As in takeOff, it connects them before it
+// disconnects them from the switch, so that no frame is lost. The caller must hold s.mu.
 func (s *supervisor) putBack() error {
 	var messages []message
 	for _, n := range s.nodes {
@@ -124,7 +123,7 @@ func (s *supervisor) putBack() error {
 	return nil
 }
 
-// powered reports whether the host has its link.
+// powered reports whether the host is on, and thus has its network link.
 func (n *node) powered() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -133,7 +132,8 @@ func (n *node) powered() bool {
 
 func (n *node) portName() string { return "port" + strconv.Itoa(n.port-firstPort) }
 
-// switchPort opens the host's end in the lab's namespace for the switch.
+// switchPort opens the end of the host's link that is in the lab's namespace, as a port for
+// the switch.
 func (n *node) switchPort() (netswitch.Port, error) {
 	wire, err := netswitch.OpenPort(n.portName())
 	if err != nil {
@@ -142,7 +142,7 @@ func (n *node) switchPort() (netswitch.Port, error) {
 	return netswitch.Port{Name: n.name, Wire: wire, IP: n.addrs[0], MAC: n.mac}, nil
 }
 
-// heal takes all link faults away and says which there were.
+// heal removes all link faults and returns a description of each.
 func (s *supervisor) heal() ([]string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -183,9 +183,9 @@ func (s *supervisor) power(ctx context.Context, name string, on bool) error {
 	return s.powerOff(n)
 }
 
-// powerOff removes the cable first: a host that loses its power says no
-// goodbye to its connections. Its network namespace goes with it, so that
-// nothing of the old boot is heard again. Needs the lock.
+// powerOff removes the host's link first, because a host that loses power does not close its
+// connections. It also discards the network namespace, so that no packet from the previous
+// boot appears later. The caller must hold s.mu.
 func (s *supervisor) powerOff(n *node) error {
 	s.say("powering off %s", n.name)
 	if n.lab != nil {
@@ -219,7 +219,7 @@ func (s *supervisor) powerOff(n *node) error {
 	return nil
 }
 
-// powerOn makes the host anew. Needs the lock.
+// powerOn re-creates the host and boots it. The caller must hold s.mu.
 func (s *supervisor) powerOn(ctx context.Context, n *node) error {
 	s.say("powering on %s", n.name)
 	if err := n.open(s.ctx); err != nil {
@@ -256,9 +256,9 @@ func (s *supervisor) replug(n *node) error {
 	return s.route.awaitUp(s.ctx, n.port)
 }
 
-// killIn kills all processes in a network namespace, named as /proc names it.
+// killIn kills all processes in a network namespace. space is the namespace's name in /proc.
 func (s *supervisor) killIn(space string) {
-	const rounds = 100 // a process may fork between the look and the blow
+	const rounds = 100 // a process may fork between the scan and the kill
 	for range rounds {
 		found := false
 		for _, pid := range s.processes() {
@@ -299,8 +299,8 @@ func (s *supervisor) readProcLink(name string) string {
 	return string(target[:n])
 }
 
-// inner gives the PID that a process of the outer /proc has in the lab, 0 when
-// it is in no namespace of the lab.
+// inner translates a PID of the outer /proc to the PID in the lab. It returns 0 if the process
+// is not in the lab's PID namespace.
 func (s *supervisor) inner(pid string) int {
 	if s.readProcLink(pid+"/ns/pid") != s.readProcLink("self/ns/pid") {
 		return 0

@@ -17,7 +17,7 @@ import (
 // memberUnit is the unit whose main process is the member.
 const memberUnit = "etcd.service"
 
-// settle gives a host its files and services.
+// settle sets up a host's files and services.
 func (s *supervisor) settle(n *node) error {
 	i := s.nodeIndex(n)
 	if !s.charter.Nodes[i].Guest {
@@ -46,7 +46,8 @@ func (s *supervisor) settle(n *node) error {
 	}
 	n.guest = m
 	if s.charter.Disks {
-		// The machine made the directory: it counts as a mount point, and is one.
+		// machine.New has created the directory and treats it as a mount point. Here it
+		// becomes a real one.
 		if n.disk, err = baddisk.Mount(filepath.Join(s.dir, hostsName, n.name, config.DefaultDataDir)); err != nil {
 			return err
 		}
@@ -54,7 +55,8 @@ func (s *supervisor) settle(n *node) error {
 	return nil
 }
 
-// setDisk makes the disk of a host ail, and tells what harm that did so far.
+// setDisk sets the fault of a host's disk, if the request has one, and returns the counts of
+// the faults' effects so far.
 func (s *supervisor) setDisk(r request) (*baddisk.Counts, error) {
 	n, err := s.guest(r.At)
 	if err != nil {
@@ -71,11 +73,11 @@ func (s *supervisor) setDisk(r request) (*baddisk.Counts, error) {
 	return &c, nil
 }
 
-// clock is what the host takes for the time. Processes on it go by the
-// machine's own clock: no namespace has another.
+// clock returns the time that the host reports. Its processes use this machine's clock,
+// because namespaces cannot have their own wall clock.
 func (n *node) clock() time.Time { return time.Now().Add(time.Duration(n.offset.Load())) }
 
-// setClock puts a host's clock off.
+// setClock sets a host's clock offset.
 func (s *supervisor) setClock(r request) error {
 	n, err := s.guest(r.At)
 	if err != nil {

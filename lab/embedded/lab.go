@@ -33,16 +33,17 @@ const (
 	doctorRole     = "etcdrill-doctor"
 )
 
-// Main plays the role that args[0] names when a lab re-executed this binary,
-// and then does not return. In any other process it returns at once. It is
-// called with os.Args before anything else.
+// Main runs the role named by args[0] if a lab has re-executed this binary, and then does not
+// return. In any other process it returns immediately. Call it with os.Args before anything
+// else.
 func Main(args []string) {
 	if len(args) == 0 {
 		return
 	}
 	switch args[0] {
 	case supervisorRole:
-		// Host namespaces are made on other threads; this one shows the lab's.
+		// Host namespaces are created on other threads. This thread stays in the lab's
+		// namespace.
 		runtime.LockOSThread()
 		os.Exit(supervise())
 	case guardRole:
@@ -59,9 +60,9 @@ func Main(args []string) {
 	}
 }
 
-// Up makes a lab and returns when its hosts can be reached. When ctx ends
-// first, or anything fails, nothing is left. Errors that a caller acts on:
-// ErrNoUserNamespaces, ErrExists, ErrSocketPath.
+// Up creates a lab and returns when its hosts are reachable. If ctx ends first or anything
+// fails, Up removes everything. Callers can check for ErrNoUserNamespaces, ErrExists and
+// ErrSocketPath.
 func Up(ctx context.Context, s Spec) (*Lab, error) {
 	if !filepath.IsAbs(s.Root) {
 		return nil, fmt.Errorf("the lab directory %q is not an absolute path", s.Root)
@@ -77,8 +78,8 @@ func Up(ctx context.Context, s Spec) (*Lab, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A second look at its lock, which does not hold it: the name alone may mean
-	// another lab once this one has failed.
+	// Open the lock file again, without locking it, to identify this lab. After a failure, the
+	// name alone may refer to another lab.
 	own, err := os.OpenFile(alive.Name(), os.O_RDWR, 0)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("start lab %s: %w", filepath.Base(dir), err), alive.Close())
@@ -92,7 +93,7 @@ func Up(ctx context.Context, s Spec) (*Lab, error) {
 	return lab, nil
 }
 
-// discard removes what a lab left that did not come up.
+// discard removes the remains of a lab that failed to start.
 func discard(dir string, alive *os.File) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
@@ -158,8 +159,8 @@ func raise(ctx context.Context, s Spec, nodes []nodeSpec, dir string, alive *os.
 		return nil, err
 	}
 	_ = alive.Close()
-	// The supervisor is waited for as long as this process lives, and it lives
-	// as long as the tether does.
+	// Wait for the supervisor while this process runs. The goroutine also keeps the tether
+	// open, which keeps the supervisor running.
 	go func() {
 		_ = cmd.Wait()
 		_ = tether.Close()
@@ -177,8 +178,8 @@ func raise(ctx context.Context, s Spec, nodes []nodeSpec, dir string, alive *os.
 	return &Lab{socket: c.Info.Socket, info: c.Info}, nil
 }
 
-// deliver gives the supervisor its charter, hears how it came up, and tells
-// it that this was heard.
+// deliver sends the charter to the supervisor, receives the result of its startup, and
+// acknowledges that result.
 func deliver(ctx context.Context, tether *net.UnixConn, c charter) (birth, error) {
 	stop := context.AfterFunc(ctx, func() { _ = tether.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
@@ -201,7 +202,7 @@ func deliver(ctx context.Context, tether *net.UnixConn, c charter) (birth, error
 	return b, nil
 }
 
-// withLog adds the last of what the supervisor said.
+// withLog appends the end of the supervisor's log to err.
 func withLog(err error, dir string) error {
 	const most = 2 << 10
 	f, openErr := os.Open(filepath.Join(dir, logName))
@@ -247,8 +248,8 @@ func bear(executable string, argv []string, attr *syscall.SysProcAttr, log *os.F
 	return cmd, tether, nil
 }
 
-// namespaces are those of a lab. Root has no user namespace, as it needs none
-// and more is possible without.
+// namespaces returns the attributes that create a lab's namespaces. Root gets no user
+// namespace, because it needs none and can do more without one.
 func namespaces() *syscall.SysProcAttr {
 	a := &syscall.SysProcAttr{
 		Setsid:     true,
@@ -262,15 +263,15 @@ func namespaces() *syscall.SysProcAttr {
 	return a
 }
 
-// forbidden reports whether the kernel refused to make namespaces: not
-// permitted, not built in, or none left for this user.
+// forbidden reports whether the kernel refused to create namespaces: they are not permitted,
+// not built in, or at this user's limit.
 func forbidden(err error) bool {
 	return errors.Is(err, fs.ErrPermission) || errors.Is(err, unix.EINVAL) ||
 		errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EUSERS) || errors.Is(err, unix.ENOSYS)
 }
 
-// privileged reports whether this process can make namespaces without a user
-// namespace: the root of some containers cannot.
+// privileged reports whether this process can create namespaces without a user namespace. In
+// some containers even root cannot.
 func privileged() bool {
 	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
 	var data [2]unix.CapUserData
@@ -281,16 +282,16 @@ func privileged() bool {
 	return os.Geteuid() == 0 && data[0].Effective&need == need
 }
 
-// plan gives every host its place, and picks addresses for Admin and Client:
-// the highest free ones beside the first host, of each family in use. An
-// address that stands anywhere in the inventory is not free.
+// plan lays out the lab's hosts and picks addresses for Admin and Client. For each address
+// family in use, they get the highest free addresses in the network of its first host. An
+// address that appears anywhere in the inventory is not free.
 func plan(hosts []string, inventory []byte) ([]nodeSpec, error) {
 	if len(hosts) == 0 {
 		return nil, errors.New("a lab needs at least one host")
 	}
 	taken := map[netip.Addr]bool{}
 	var nodes []nodeSpec
-	var firsts []netip.Addr // of each family
+	var firsts []netip.Addr // the first address of each family
 	for _, h := range hosts {
 		a, err := netip.ParseAddr(h)
 		if err != nil {
@@ -325,8 +326,8 @@ func plan(hosts []string, inventory []byte) ([]nodeSpec, error) {
 	return nodes, nil
 }
 
-// highestFree goes down from the end of the address's /24, or of the /120 of
-// IPv6, and leaves out the first and last, which may be network and broadcast.
+// highestFree returns the highest free address in the /24 of near, or the /120 for IPv6. It
+// skips the first and the last, which may be the network and broadcast addresses.
 func highestFree(near netip.Addr, taken func(netip.Addr) bool) (netip.Addr, bool) {
 	b := near.AsSlice()
 	for last := 254; last > 0; last-- {

@@ -16,8 +16,8 @@ import (
 	"github.com/etcdrill/etcdrill/lab/shelf"
 )
 
-// List gives the labs below a directory, by name, dead ones included. A lab
-// with PID 0 does not answer: it is dead, or just coming up or going down.
+// List returns the labs under root, including dead ones, sorted by name. A lab with PID 0 does
+// not respond: it is dead, starting or shutting down.
 func List(ctx context.Context, root string) ([]Info, error) {
 	names, err := shelf.Names(root)
 	if err != nil {
@@ -41,23 +41,22 @@ func List(ctx context.Context, root string) ([]Info, error) {
 	return all, nil
 }
 
-// mute reports that a supervisor listens but does not answer: it is stopped,
-// or this machine is very busy.
+// mute reports whether err means that a supervisor listens but does not respond, because it is
+// stopped or this machine is very busy.
 func mute(err error) bool { return err != nil && !errors.Is(err, ErrGone) }
 
-// open is Open for a supervisor that may be stopped.
+// open is like Open, with a timeout in case the supervisor is stopped.
 func open(ctx context.Context, dir string) (*Lab, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	return Open(ctx, dir)
 }
 
-// Down ends the lab and removes its directory. A lab that does not answer is
-// killed. One that is over already is no error.
+// Down stops the lab and removes its directory. A lab that does not respond is killed. It is
+// not an error if the lab has already ended.
 func (l *Lab) Down(ctx context.Context) error { return l.down(ctx, false) }
 
-// DownKeep ends the lab and keeps its directory, for evidence. Heal removes
-// it.
+// DownKeep stops the lab and keeps its directory as evidence. Heal removes the directory.
 func (l *Lab) DownKeep(ctx context.Context) error { return l.down(ctx, true) }
 
 func (l *Lab) down(ctx context.Context, keep bool) error {
@@ -70,7 +69,8 @@ func (l *Lab) down(ctx context.Context, keep bool) error {
 	} else {
 		defer alive.Close()
 	}
-	// The reference is taken before asking: later the number may mean another.
+	// Get the process reference before sending the request, because the PID may be reused
+	// afterwards.
 	ref := l.reference(ctx)
 	if ref != nil {
 		defer ref.Close()
@@ -93,15 +93,15 @@ func (l *Lab) down(ctx context.Context, keep bool) error {
 		return nil
 	}
 	err = remove(dir, alive)
-	if killed { // perhaps while it removed the directory
+	if killed { // possibly while it was removing the directory
 		_, rest := removeRests(filepath.Dir(dir))
 		err = errors.Join(err, rest)
 	}
 	return err
 }
 
-// reference gives a reference to the supervisor's process, nil when it cannot
-// be had: it is gone, or this process is inside the lab.
+// reference returns a reference to the supervisor's process. It returns nil if the supervisor
+// is gone or this process is inside the lab.
 func (l *Lab) reference(ctx context.Context) *os.File {
 	conn, err := l.dial(ctx)
 	if err != nil {
@@ -116,8 +116,8 @@ func (l *Lab) reference(ctx context.Context) *os.File {
 	return ref
 }
 
-// End ends the lab in a directory, whatever became of it, and removes all that is left
-// of it. No other lab is touched.
+// End stops the lab in dir, in any state, and removes everything that remains of it. It does
+// not affect other labs.
 func End(ctx context.Context, dir string) error {
 	l, err := open(ctx, dir)
 	switch {
@@ -130,9 +130,9 @@ func End(ctx context.Context, dir string) error {
 	return l.Down(ctx)
 }
 
-// Heal removes what dead labs below a directory left, and heals the links of
-// living ones. It says what it did, one line each. Processes of a lab without
-// a supervisor are killed; by the kernel's rules there are none.
+// Heal removes the remains of dead labs under root, and the link faults of running labs. It
+// returns one line for each action. It kills the processes of a lab that has no supervisor,
+// although the kernel should already have done so.
 func Heal(ctx context.Context, root string) ([]string, error) {
 	if _, err := os.Lstat(root); errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -181,7 +181,7 @@ func heal(ctx context.Context, root, name string) ([]string, error) {
 	return []string{"removed lab " + name + ": its supervisor is gone"}, nil
 }
 
-// judge buries a lab if it is dead. errHeld says that processes of it live.
+// judge calls bury if the lab is dead. It returns errHeld if the lab still has processes.
 func judge(root, name string) (string, error) {
 	lock, err := shelf.Lock(root)
 	if err != nil {
@@ -190,7 +190,7 @@ func judge(root, name string) (string, error) {
 	defer lock.Close()
 	dir := filepath.Join(root, name)
 	if _, err := os.Lstat(dir); err != nil {
-		return "", nil // its own removal was faster
+		return "", nil // the lab has already removed itself
 	}
 	if !dead(dir) {
 		return "", errHeld
@@ -198,10 +198,9 @@ func judge(root, name string) (string, error) {
 	return bury(root, name)
 }
 
-// killHolders deals with a lab that nobody answers for although processes of
-// it live. It is coming up or going down, which takes moments; so it is
-// looked at until it is one or the other, and only what stays undecided for
-// long is killed.
+// killHolders handles a lab that still has processes but does not respond. Such a lab is
+// normally starting or shutting down, which is brief. killHolders polls until the lab is up or
+// dead, and kills its processes only after a timeout.
 func killHolders(ctx context.Context, root, name string) ([]string, error) {
 	dir := filepath.Join(root, name)
 	patience, cancel := context.WithTimeout(ctx, 10*time.Second)
@@ -233,7 +232,7 @@ func killHolders(ctx context.Context, root, name string) ([]string, error) {
 	}
 }
 
-// kill kills all processes that have a file open.
+// kill kills all other processes that have the file open.
 func kill(file string) ([]string, error) {
 	entries, err := os.ReadDir("/proc")
 	if err != nil {
@@ -249,7 +248,7 @@ func kill(file string) ([]string, error) {
 		if err != nil {
 			continue
 		}
-		// Looked at again, now that the number cannot change its meaning.
+		// Check again, now that the reference protects against PID reuse.
 		if holds(pid, file) {
 			if err := signalProcess(ref, unix.SIGKILL); err == nil {
 				did = append(did, "killed process "+strconv.Itoa(pid)+" of a lab without a supervisor")

@@ -19,9 +19,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// Interface numbers. They are asked for, so that none needs to be looked up.
-// They are high because kernels put tunnel devices of their own into every
-// new namespace.
+// Interface indexes. They are assigned explicitly, so that none needs to be looked up. They
+// are high because kernels add their own tunnel devices to every new namespace.
 const (
 	loopback   = 1
 	ethIndex   = 100 // eth0 in every host
@@ -31,7 +30,7 @@ const (
 	bridgeName = "lab"
 )
 
-// A guest is what lives on a host: its files and its service manager.
+// A guest provides a host's files and service manager.
 type guest interface {
 	host.Host
 	PowerOff()
@@ -41,29 +40,29 @@ type guest interface {
 	Open(path string) (*os.File, error)
 }
 
-// A node is a host's place in the lab: a network namespace, its link to the
-// bridge, and what runs there.
+// A node is a host in the lab: a network namespace, its link to the bridge, and what runs in
+// it.
 type node struct {
 	name  string
 	addrs []netip.Addr
 	mac   net.HardwareAddr
-	port  int // interface number of its end in the lab's namespace
+	port  int // interface index of its link's end in the lab's namespace
 	guest guest
 	lab   *Info // set in a loopback lab, where the host has no namespace
 
-	offset atomic.Int64  // of its clock, in nanoseconds
-	disk   *baddisk.Disk // under the data directory; nil is a sound one
+	offset atomic.Int64  // clock offset, in nanoseconds
+	disk   *baddisk.Disk // holds the data directory; nil in a lab without disk faults
 
 	mu     sync.Mutex
 	on     bool
-	life   context.Context // ends when the power goes
+	life   context.Context // cancelled at power off
 	end    context.CancelFunc
 	thread *thread
 	route  *rtnetlink // of the host's namespace
 	ns     *os.File   // the host's namespace
 }
 
-// open makes the host's network namespace and the thread that is in it.
+// open creates the host's network namespace and a thread inside it.
 func (n *node) open(ctx context.Context) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -92,15 +91,15 @@ func (n *node) open(ctx context.Context) error {
 	return nil
 }
 
-// plug makes the messages that join the host to the bridge (master 0: to
-// none), for the lab's own namespace.
+// plug returns the message that creates the host's link and attaches it to the bridge master,
+// or to no bridge if master is 0. It must be sent in the lab's own namespace.
 func (n *node) plug(master int) message {
 	return addVeth(n.portName(), n.port, master, ethName, ethIndex, n.mac, int(n.ns.Fd()))
 }
 
-// furnish brings the interfaces in the host's namespace up, with addresses
-// and a route to every peer. There is no other route: what is not in the lab
-// cannot be reached, and says so at once.
+// furnish brings up the interfaces in the host's namespace, and adds its addresses and a route
+// to every peer. There is no other route, so a connection to an address outside the lab fails
+// immediately.
 func (n *node) furnish(peers []*node) error {
 	messages := []message{linkUp(loopback), linkUp(ethIndex)}
 	for _, a := range n.addrs {
@@ -119,8 +118,8 @@ func (n *node) furnish(peers []*node) error {
 	return nil
 }
 
-// close lets the power go: nothing is started here any more, what is being
-// done is told so, and the thread ends. The namespace stays until release.
+// close marks the host as powered off: nothing new can start, running operations are
+// cancelled, and the thread exits. The namespace remains until release is called.
 func (n *node) close() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -129,15 +128,15 @@ func (n *node) close() {
 	n.thread.end()
 }
 
-// release lets go of the namespace, which goes with the last process and
-// socket in it.
+// release drops the references to the namespace, which is destroyed with its last process and
+// socket.
 func (n *node) release() {
 	n.route.close()
 	_ = n.ns.Close()
 }
 
-// inside gives the thread of a host that is on, and the context that ends
-// when the power goes.
+// inside returns the host's thread and a context that is cancelled at power off. It returns
+// ErrPoweredOff if the host is off.
 func (n *node) inside() (*thread, context.Context, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -159,7 +158,7 @@ func (n *node) within(f func() error) error {
 	return t.do(f)
 }
 
-// socket makes a TCP socket inside the host.
+// socket creates a TCP socket inside the host.
 func (n *node) socket(v6 bool) (int, error) {
 	t, _, err := n.inside()
 	if err != nil {
@@ -198,8 +197,8 @@ func (n *node) dial(ctx context.Context, address string) (net.Conn, error) {
 	return connect(ctx, os.NewFile(uintptr(fd), "socket"), to)
 }
 
-// hardware gives the host's MAC address: locally administered, and the same in
-// every life of the host, as its neighbours may remember it.
+// hardware returns a host's MAC address. It is locally administered, and stays the same across
+// reboots because neighbours may have cached it.
 func hardware(a netip.Addr) net.HardwareAddr {
 	if a.Is4() {
 		b := a.As4()

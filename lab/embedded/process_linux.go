@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// peerPID is the process that listens, as this one counts.
+// peerPID returns the PID of the listening process, in the caller's PID namespace.
 func peerPID(conn *net.UnixConn) int {
 	raw, err := conn.SyscallConn()
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// peek gives the PID of a child that has ended and was not waited for yet,
-// and leaves it so. 0 means that there is none.
+// peek returns the PID of a child that has exited, without reaping it. It returns 0 if there
+// is none.
 func peek() (int, error) {
 	var info unix.Siginfo
 	for {
@@ -23,8 +23,8 @@ func peek() (int, error) {
 		}
 		break
 	}
-	// struct siginfo: three ints, then a union that is aligned as a pointer and
-	// begins with the PID.
+	// struct siginfo has three ints, followed by a pointer-aligned union that begins with the
+	// PID.
 	word := unsafe.Sizeof(uintptr(0))
 	at := (3*unsafe.Sizeof(int32(0)) + word - 1) / word * word
 	return int(*(*int32)(unsafe.Add(unsafe.Pointer(&info), at))), nil

@@ -15,9 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// An rtnetlink is a route socket of one network namespace, the one of the
-// thread that opened it. It sends many messages in one call, which is what
-// makes a lab come up in milliseconds.
+// An rtnetlink is a route socket in the network namespace of the thread that opened it. It
+// sends many messages in one system call, which lets a lab start in milliseconds.
 type rtnetlink struct {
 	fd  int
 	seq uint32
@@ -37,7 +36,7 @@ func openRTNetlink() (*rtnetlink, error) {
 
 func (r *rtnetlink) close() { _ = unix.Close(r.fd) }
 
-// A message is one request to the kernel; what names it in errors.
+// A message is one request to the kernel. Its what field names it in errors.
 type message struct {
 	what  string
 	kind  uint16
@@ -45,13 +44,13 @@ type message struct {
 	body  []byte
 }
 
-// do sends the messages in order and gives the first failure.
+// do sends the messages in order and returns the first error.
 func (r *rtnetlink) do(messages ...message) error {
 	_, err := r.ask(messages...)
 	return err
 }
 
-// ask is do for questions: it gives the bodies of the answers, in order.
+// ask is like do, but also returns the bodies of the responses, in order.
 func (r *rtnetlink) ask(messages ...message) ([][]byte, error) {
 	var out []byte
 	names := make(map[uint32]string, len(messages))
@@ -88,10 +87,10 @@ func (r *rtnetlink) ask(messages ...message) ([][]byte, error) {
 			seq := binary.NativeEndian.Uint32(b[8:])
 			what, asked := names[seq]
 			switch {
-			case !asked: // of an earlier request that failed to be heard out
+			case !asked: // a leftover response to an earlier request
 			case binary.NativeEndian.Uint16(b[4:]) != unix.NLMSG_ERROR:
 				answers = append(answers, slices.Clone(b[unix.SizeofNlMsghdr:size]))
-			default: // with code 0 it says that all went well
+			default: // an error message with code 0 is an acknowledgement
 				delete(names, seq)
 				if code := int32(binary.NativeEndian.Uint32(b[16:])); code != 0 && first == nil {
 					first = fmt.Errorf("%s: %w", what, unix.Errno(-code))
@@ -103,10 +102,9 @@ func (r *rtnetlink) ask(messages ...message) ([][]byte, error) {
 	return answers, first
 }
 
-// awaitUp waits until links carry frames. A link that was brought up has a
-// carrier at once, but its queue and its bridge port are put to work a little
-// later by the kernel, and what is sent before that is lost: for TCP that is
-// one second.
+// awaitUp waits until the links can carry frames. A link has a carrier as soon as it is
+// brought up, but the kernel activates its queue and its bridge port slightly later. Frames
+// sent before then are lost, which delays TCP by one second.
 func (r *rtnetlink) awaitUp(ctx context.Context, indexes ...int) error {
 	for _, index := range indexes {
 		for {
@@ -125,7 +123,7 @@ func (r *rtnetlink) awaitUp(ctx context.Context, indexes ...int) error {
 	return nil
 }
 
-// operState finds the operational state in a description of a link.
+// operState returns the operational state from a link's description.
 func operState(link []byte) int {
 	for b := link[min(len(link), unix.SizeofIfInfomsg):]; len(b) >= 4; {
 		size := int(binary.NativeEndian.Uint16(b))
@@ -172,7 +170,7 @@ func ifinfo(index int, flags, change uint32) []byte {
 	return append([]byte(nil), unsafe.Slice((*byte)(unsafe.Pointer(&h)), unix.SizeofIfInfomsg)...)
 }
 
-// Numbers of linux/veth.h, linux/if_addr.h and linux/if.h that x/sys lacks.
+// Constants from linux/veth.h, linux/if_addr.h and linux/if.h that x/sys lacks.
 const (
 	vethInfoPeer = 1
 	ifaFlags     = 8
@@ -188,8 +186,8 @@ func addBridge(name string, index int) message {
 	}
 }
 
-// addVeth makes a pair: this end in the socket's own namespace, up and joined
-// to the master, the other end in the namespace of peerNS, still down.
+// addVeth creates a veth pair. One end is in the socket's namespace, up and attached to
+// master. The other end is in the namespace peerNS and still down.
 func addVeth(name string, index, master int, peerName string, peerIndex int, peerMAC net.HardwareAddr, peerNS int) message {
 	return message{
 		what: "make veth pair " + name, kind: unix.RTM_NEWLINK, flags: unix.NLM_F_CREATE | unix.NLM_F_EXCL,
@@ -219,7 +217,7 @@ func linkUp(index int) message {
 	return message{what: "bring link up", kind: unix.RTM_NEWLINK, body: ifinfo(index, unix.IFF_UP, unix.IFF_UP)}
 }
 
-// setMaster joins a link to a bridge, or takes it off its bridge (0).
+// setMaster attaches a link to a bridge, or detaches it if master is 0.
 func setMaster(index, master int) message {
 	return message{what: "set the link's bridge", kind: unix.RTM_NEWLINK,
 		body: join(ifinfo(index, 0, 0), attr(unix.IFLA_MASTER, number(master)))}
@@ -232,12 +230,12 @@ func addAddress(index int, a netip.Addr) message {
 		body: join(unsafe.Slice((*byte)(unsafe.Pointer(&h)), unix.SizeofIfAddrmsg),
 			attr(unix.IFA_LOCAL, a.AsSlice()),
 			attr(unix.IFA_ADDRESS, a.AsSlice()),
-			// No duplicate address detection: an address works at once.
+			// Disable duplicate address detection, so that the address works immediately.
 			attr(ifaFlags, number(unix.IFA_F_NODAD))),
 	}
 }
 
-// addRoute says that one address is found directly on a link.
+// addRoute adds a route to one address that is directly on a link.
 func addRoute(index int, to, from netip.Addr) message {
 	h := unix.RtMsg{
 		Family: family(to), Dst_len: uint8(to.BitLen()), Table: unix.RT_TABLE_MAIN,

@@ -9,11 +9,11 @@ import (
 	"time"
 )
 
-// The hosts that every lab has beside those of its inventory. They have an
-// address and can run processes, but no files or services of their own.
+// The hosts that every lab has in addition to those of its inventory. They have an address and
+// can run processes, but have no files or services of their own.
 const (
-	Admin  = "admin"  // where the operator works
-	Client = "client" // where load comes from
+	Admin  = "admin"  // where etcdrill runs
+	Client = "client" // where the load runs
 )
 
 var (
@@ -33,34 +33,32 @@ var (
 	ErrPoweredOff = errors.New("host is powered off")
 )
 
-// A Spec says what lab to make.
+// A Spec specifies the lab to create.
 type Spec struct {
-	Root      string    // directory that holds labs, absolute; made when absent
-	Name      string    // of the lab, a file name; empty takes the first free of lab1, lab2, ...
+	Root      string    // directory of labs: absolute; created if missing
+	Name      string    // a plain file name; default is the first free of lab1, lab2, ...
 	Hosts     []string  // IP addresses, as in the inventory
 	Inventory []byte    // copied into the lab, with a first line that names the lab
-	Keep      bool      // the lab outlives its creator; else it ends with it
-	Seed      int64     // of the faults of links
-	Started   time.Time // what Info tells; zero is now
+	Keep      bool      // keep the lab after its creator exits
+	Seed      int64     // random seed for link faults
+	Started   time.Time // start time reported in Info; default now
 
-	// Executable is a binary whose main function calls Main; empty is this
-	// one.
+	// Executable is a binary whose main function calls Main. The default is the running
+	// binary.
 	Executable string
 
-	// Versions are real, statically linked etcd binaries by version, beside
-	// the one that is linked into Executable; Version is the one that is
-	// installed on the hosts, empty is the linked one.
+	// Versions maps versions to real, statically linked etcd binaries, in addition to the etcd
+	// that is linked into Executable. Version is the version to install on the hosts. The
+	// default is the linked one.
 	Versions map[string]string
 	Version  string
-	// Environment is what the services of every host have in their environment
-	// besides, NAME=value each.
+	// Environment holds additional NAME=value variables for the services of every host.
 	Environment []string
-	// Mounts are directories of every host that count as mount points, so that
-	// they cannot be renamed.
+	// Mounts are directories on every host that are treated as mount points, so they cannot be
+	// renamed.
 	Mounts []string
-	// Disks puts every host's data directory on a disk that can be hurt, and
-	// that loses what was not synced when the power goes. It takes root;
-	// baddisk.Possible tells.
+	// Disks puts every host's data directory on a disk that supports fault injection and loses
+	// unsynced writes at power off. It requires root; check with baddisk.Possible.
 	Disks bool
 	// Loopback makes a lab that needs no namespaces and no privileges. Its hosts have
 	// loopback addresses in place of those in Hosts and Inventory (see Info.Here). Link
@@ -77,9 +75,9 @@ type Info struct {
 	Hosts     []string
 	Addresses map[string][]netip.Addr // of all hosts, Admin and Client included
 	Started   time.Time
-	UID       int    // user outside the lab
+	UID       int    // user ID outside the lab
 	UserSpace bool   // the lab has a user namespace of its own
-	Kernel    string // release
+	Kernel    string // kernel release
 
 	// Loopback is set for a lab without namespaces. Its addresses are in Range, which has
 	// a /24 for each of the inventory's Networks, in their order.
@@ -87,8 +85,8 @@ type Info struct {
 	Range    netip.Prefix   `json:",omitzero"`
 	Networks []netip.Prefix `json:",omitempty"`
 
-	PID   int  `json:"-"` // of the supervisor, as the reader counts; 0 when it does not answer
-	Alive bool `json:"-"` // some process of the lab lives
+	PID   int  `json:"-"` // the supervisor's PID in the reader's namespace; 0 if it does not respond
+	Alive bool `json:"-"` // at least one process of the lab is running
 }
 
 // A Lab is a running lab.
@@ -97,8 +95,8 @@ type Lab struct {
 	info   Info
 }
 
-// inventoryMark begins the first line of a lab's inventory; the control socket
-// follows.
+// inventoryMark is the prefix of the first line of a lab's inventory. The control socket's
+// path follows it.
 const inventoryMark = "# etcdrill lab: "
 
 // SetInventory replaces the lab's inventory. The content is as Spec.Inventory.
@@ -111,8 +109,8 @@ func (i Info) writeInventory(content []byte) error {
 	return nil
 }
 
-// SocketOf finds the control socket that a lab's inventory names. It reports
-// false for any other inventory.
+// SocketOf returns the control socket that a lab's inventory names. It returns false for any
+// other inventory.
 func SocketOf(inventory []byte) (socket string, ok bool) {
 	line, _, _ := strings.Cut(string(inventory), "\n")
 	socket, ok = strings.CutPrefix(line, inventoryMark)

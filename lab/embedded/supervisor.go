@@ -26,17 +26,17 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// What the supervisor is born with.
+// The supervisor's file descriptors.
 const (
-	tetherFD = 3   // to its creator
-	aliveFD  = 4   // the lock of the lab, until it moves to
-	keptFD   = 100 // where no child's own files get in its way
+	tetherFD = 3   // connection to its creator
+	aliveFD  = 4   // the lab's lock, as inherited
+	keptFD   = 100 // the lock after it is moved clear of children's descriptors
 )
 
-// self is the binary that runs, also after it was replaced or removed.
+// self is the path of the running binary. It works even after the file is replaced or removed.
 const self = "/proc/self/exe"
 
-// A charter is what the creator tells the supervisor first.
+// A charter is the lab's specification, the first message from the creator to the supervisor.
 type charter struct {
 	Info        Info
 	Nodes       []nodeSpec
@@ -55,11 +55,10 @@ type nodeSpec struct {
 	Guest bool // it has files and services, not only an address
 }
 
-// A birth is what the supervisor tells its creator when the lab is up, or
-// cannot be.
+// A birth is the supervisor's report to its creator that the lab is up or failed to start.
 type birth struct {
 	Problem   string
-	Forbidden bool // it is a question of privileges
+	Forbidden bool // the failure is due to missing privileges
 	PID       int  // of the supervisor, where the creator has started its guard
 }
 
@@ -68,29 +67,29 @@ type supervisor struct {
 	charter charter
 	dir     string
 	alive   *os.File // the lab's lock
-	proc    *os.File // /proc of the machine outside
+	proc    *os.File // /proc of the machine outside the lab
 	route   *rtnetlink
 	nodes   []*node
 	byName  map[string]*node
 	ctx     context.Context
 	log     io.Writer
-	wired   bool // namespaces and network are made
+	wired   bool // the namespaces and the network have been created
 
-	// forks is held for reading while a child is made and entered in
-	// children, so that the reaper takes no child that has an owner.
+	// forks is read-locked while a child is started and added to children, so that the reaper
+	// does not reap a child that has an owner.
 	forks    sync.RWMutex
-	children map[int]bool // have an owner who waits for them
-	owned    sync.Mutex   // children
+	children map[int]bool // PIDs that their owners wait for
+	owned    sync.Mutex   // guards children
 
-	mu    sync.Mutex // power and links
+	mu    sync.Mutex // guards power and links
 	fault *netswitch.Switch
 	rules map[netswitch.Link]netswitch.Rule
 
 	ending sync.Once
 }
 
-// supervise is the supervisor's main function. It runs as the first process
-// of the lab's PID namespace and gives its exit status.
+// supervise is the supervisor's main function, and returns its exit status. Except in a
+// loopback lab, it runs as the first process of the lab's PID namespace.
 func supervise() int {
 	tether, err := unixConn(os.NewFile(tetherFD, "tether"))
 	if err != nil {
@@ -133,8 +132,8 @@ func supervise() int {
 	if err := send(tether, born); err != nil {
 		s.down(false)
 	}
-	// The creator holds its end as long as it lives. It says that it has heard
-	// that the lab is up; only then may a lab outlive it.
+	// The creator keeps its end open until it exits. A lab may outlive its creator only after
+	// the creator has acknowledged that the lab is up.
 	var word string
 	if _, err := receive(tether, &word); err != nil || !c.Keep {
 		if err == nil {
@@ -210,11 +209,11 @@ func (s *supervisor) upInNamespaces() error {
 	if s.route, err = openRTNetlink(); err != nil {
 		return err
 	}
-	// Files take longer than the network, and need it not.
+	// Set up the files in parallel: they take longer than the network and do not depend on it.
 	settled := make(chan error, 1)
 	go func() { settled <- s.each(s.settle) }()
-	// From Linux 6.1 on each host can have a table of connections of its own. Else who
-	// lists them walks through that of the whole machine, which goes by its memory.
+	// Since Linux 6.1 each host can have its own TCP connection table. Otherwise, listing
+	// connections scans the table of the whole machine, whose size depends on its memory.
 	_ = os.WriteFile("/proc/sys/net/ipv4/tcp_child_ehash_entries", []byte("16384"), 0)
 	if err := s.each(func(n *node) error { return n.open(s.ctx) }); err != nil {
 		return err
@@ -226,7 +225,7 @@ func (s *supervisor) upInNamespaces() error {
 	if err := s.route.do(messages...); err != nil {
 		return fmt.Errorf("connect the lab's hosts: %w", err)
 	}
-	// Where the machine filters bridged frames, the lab's bridge is spared.
+	// Exempt the lab's bridge if this machine filters bridged frames.
 	for _, name := range []string{"iptables", "ip6tables", "arptables"} {
 		_ = os.WriteFile("/proc/sys/net/bridge/bridge-nf-call-"+name, []byte("0"), 0)
 	}
@@ -244,9 +243,8 @@ func (s *supervisor) upInNamespaces() error {
 	return <-settled
 }
 
-// mounts makes the mount namespace private, and gives it a /proc that counts
-// processes as the lab does. Some containers forbid the latter; then the lab
-// makes do with the outer one.
+// mounts makes the mount namespace private, and mounts a /proc for the lab's PID namespace.
+// Some containers forbid the latter. The lab then uses the outer /proc.
 func (s *supervisor) mounts() error {
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		return fmt.Errorf("make mounts private: %w", err)
@@ -257,7 +255,7 @@ func (s *supervisor) mounts() error {
 	return nil
 }
 
-// each does something for all hosts at once and gives the failures.
+// each calls do for all hosts in parallel and joins the errors.
 func (s *supervisor) each(do func(*node) error) error {
 	errs := make([]error, len(s.nodes))
 	var all sync.WaitGroup
@@ -281,12 +279,12 @@ func (s *supervisor) spawn(n *node, cmd *exec.Cmd) error {
 	return nil
 }
 
-// reap takes the exit status of orphans: as the first process of the
-// namespace, the supervisor is the parent of all whose own parent died.
+// reap reaps orphans. As the first process of the namespace, the supervisor inherits every
+// process whose parent has exited.
 func (s *supervisor) reap() {
 	died := make(chan os.Signal, 1)
 	signal.Notify(died, unix.SIGCHLD)
-	again := time.NewTicker(time.Second) // an orphan may hide behind a child that has an owner
+	again := time.NewTicker(time.Second) // an owned child may hide an orphan from peek
 	for {
 		for s.reapOne() {
 		}
@@ -314,7 +312,7 @@ func (s *supervisor) reapOne() bool {
 	return err == nil
 }
 
-// heed ends the lab in good order when the system asks for it.
+// heed shuts the lab down cleanly on SIGTERM, SIGINT or SIGHUP.
 func (s *supervisor) heed() {
 	asked := make(chan os.Signal, 1)
 	signal.Notify(asked, unix.SIGTERM, unix.SIGINT, unix.SIGHUP)
@@ -322,8 +320,8 @@ func (s *supervisor) heed() {
 	s.down(s.charter.Keep)
 }
 
-// down ends the lab: it kills all other processes, removes the directory
-// unless it is to stay, and exits.
+// down stops the lab: it kills all other processes, removes the directory unless keepFiles is
+// set, and exits.
 func (s *supervisor) down(keepFiles bool, replies ...func()) {
 	s.ending.Do(func() {
 		s.forks.Lock() // no new children
@@ -384,7 +382,7 @@ func (s *supervisor) serve(l *net.UnixListener) {
 	}
 }
 
-// answer carries out one request.
+// answer handles one request.
 func (s *supervisor) answer(conn *net.UnixConn, r request, files []*os.File) {
 	ctx, cancel := context.WithCancel(s.ctx)
 	defer cancel()
@@ -439,8 +437,8 @@ func (s *supervisor) answer(conn *net.UnixConn, r request, files []*os.File) {
 	}
 }
 
-// hangup calls f when the other side goes away. The returned function ends
-// the watch; the connection can be written to afterwards.
+// hangup calls f when the peer closes the connection. The returned function stops the
+// monitoring, after which the connection can still be written to.
 func hangup(conn *net.UnixConn, f func()) (stop func()) {
 	done := make(chan struct{})
 	go func() {
@@ -479,7 +477,8 @@ func (s *supervisor) guest(name string) (*node, error) {
 	return n, nil
 }
 
-// reachable says why the operator cannot talk to a host, if it cannot.
+// reachable returns an error if Admin cannot reach the host. Otherwise it returns a context
+// that is cancelled at power off.
 func (s *supervisor) reachable(n *node) (context.Context, error) {
 	_, life, err := n.inside()
 	if err != nil {
@@ -520,8 +519,7 @@ func (s *supervisor) look(ctx context.Context, r request) (*host.Facts, error) {
 	return &facts, nil
 }
 
-// do makes one change. It goes on when the caller goes away, as a command
-// does that was sent over SSH.
+// do makes one change. Like a command sent over SSH, it continues if the caller disconnects.
 func (s *supervisor) do(ctx context.Context, r request) error {
 	n, err := s.guest(r.At)
 	if err != nil {
@@ -552,7 +550,7 @@ func (s *supervisor) do(ctx context.Context, r request) error {
 	return fmt.Errorf("%w: lost the connection to %s during: %s", host.ErrUnknown, n.name, act)
 }
 
-// fetch opens a file of a host and hands it over.
+// fetch opens a file on a host and sends its descriptor.
 func (s *supervisor) fetch(conn *net.UnixConn, r request) {
 	n, err := s.guest(r.At)
 	if err == nil {
@@ -605,9 +603,9 @@ func (s *supervisor) socket(conn *net.UnixConn, r request) {
 	_ = send(conn, reply{Address: to}, fd)
 }
 
-// exec starts a process inside a host, tells its PID and hands over a
-// reference to it, waits for it and tells its exit status. When the other side
-// goes away first, the process and its group are killed.
+// exec starts a process inside a host, and replies with its PID and a reference to it. It then
+// waits for the process and sends its exit status. If the peer disconnects first, exec kills
+// the process and its group.
 func (s *supervisor) exec(conn *net.UnixConn, r request, files []*os.File) {
 	fail := func(err error) { _ = send(conn, reply{Error: toWire(err)}) }
 	n, err := s.node(r.At)
@@ -636,7 +634,7 @@ func (s *supervisor) exec(conn *net.UnixConn, r request, files []*os.File) {
 	}
 	closeAll(files)
 	pid := cmd.Process.Pid
-	// Until it is waited for, the number cannot mean another process.
+	// The PID cannot be reused until the process has been waited for.
 	ref, err := unix.PidfdOpen(pid, 0)
 	if err == nil {
 		err = send(conn, reply{PID: s.outer(ref)}, ref)
@@ -665,8 +663,7 @@ func (s *supervisor) exec(conn *net.UnixConn, r request, files []*os.File) {
 	_ = send(conn, reply{Exit: &status, CPU: cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()})
 }
 
-// outer gives a process's PID as the machine outside the lab counts, 0 when
-// that cannot be known.
+// outer returns a process's PID in the namespace outside the lab, or 0 if it is unknown.
 func (s *supervisor) outer(pidfd int) int {
 	data, err := s.readProc("self/fdinfo/" + strconv.Itoa(pidfd))
 	if err != nil {

@@ -1,29 +1,28 @@
-// Package earlier spares each start of a program that has testcontainers-go in it
-// a list of all processes of the machine.
+// Package earlier prevents testcontainers-go from listing all processes of the machine at
+// every program start.
 //
-// testcontainers-go makes that list before main, to name the session of tests that
-// it is in. Labs and operators are many processes of one program, and the more of
-// them there are, the longer each list takes. Ours need no such name: what belongs
-// together is told by their own labels.
+// testcontainers-go builds that list before main, to name its test session. Labs and runs
+// consist of many processes of one program, and each list takes longer as their number grows.
+// etcdrill needs no session name, because it groups resources by its own labels.
 //
-// Of the packages whose imports are initialised, the first by import path comes next
-// (Go's specification, "Program initialization"), and this one imports os alone. So
-// it is in time, whoever imports it.
+// Among the packages whose imports are initialized, Go initializes the first by import path
+// next (Go specification, "Program initialization"). This package imports only os, so it is
+// initialized in time regardless of which package imports it.
 package earlier
 
 import "os"
 
-// variable says where gopsutil, by which the list is made, looks for processes.
+// variable tells gopsutil, which builds the list, where to find processes.
 const variable = "HOST_PROC"
 
 func init() {
 	if _, set := os.LookupEnv(variable); !set {
-		_ = os.Setenv(variable, os.DevNull) // which cannot be listed
+		_ = os.Setenv(variable, os.DevNull) // not a directory, so listing fails
 	}
 }
 
-// Over puts the environment back. It is for the init of a package that imports
-// testcontainers-go: then its list would have been made.
+// Over restores the environment. Call it from the init function of a package that imports
+// testcontainers-go, which runs after the list would have been built.
 func Over() {
 	if os.Getenv(variable) == os.DevNull {
 		_ = os.Unsetenv(variable)

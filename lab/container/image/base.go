@@ -17,20 +17,20 @@ import (
 	"github.com/moby/moby/client"
 )
 
-// Base is what the Dockerfile begins with.
+// Base is the Dockerfile's base image.
 const Base = "debian:trixie"
 
 const release = "trixie"
 
-// pullTime is how long a registry may take. One that cannot be reached is often
-// known at once, and sometimes only by its silence.
+// pullTime is the timeout for pulling the base image. An unreachable registry often fails
+// immediately, but sometimes just never responds.
 const pullTime = 5 * time.Minute
 
-// ErrNoBase says that there is no Debian to begin with. The text tells what was
-// tried.
+// ErrNoBase indicates that the Debian base image is unavailable. The error that wraps it lists
+// what was tried.
 var ErrNoBase = errors.New("no " + Base + " can be had")
 
-// ensureBase sees to it that the engine has the base image.
+// ensureBase makes sure that the engine has the base image.
 func (m Maker) ensureBase(ctx context.Context) error {
 	_, err := m.Docker.ImageInspect(ctx, Base)
 	if err == nil {
@@ -62,7 +62,7 @@ func (m Maker) pull(ctx context.Context) error {
 	return reply.Wait(ctx)
 }
 
-// bootstrap makes the base image out of this machine's apt sources.
+// bootstrap builds the base image from this machine's apt sources.
 func (m Maker) bootstrap(ctx context.Context) error {
 	if os.Geteuid() != 0 {
 		return errors.New("it needs root: run this once as root, or docker load an image of that name")
@@ -105,7 +105,7 @@ func installDebootstrap(ctx context.Context) error {
 	if _, err := run(ctx, install...); err == nil {
 		return nil
 	}
-	// The lists may be missing, or old.
+	// The package lists may be missing or outdated.
 	if _, err := run(ctx, "apt-get", "-qq", "update"); err != nil {
 		return fmt.Errorf("install debootstrap: %w", err)
 	}
@@ -115,8 +115,8 @@ func installDebootstrap(ctx context.Context) error {
 	return nil
 }
 
-// mirrors are the repositories that apt here has, those of Debian proper first.
-// Whether one of them has our release is for debootstrap to find out.
+// mirrors returns the repositories that the local apt uses, Debian's own first. It leaves it
+// to debootstrap to find out whether they have the release.
 func mirrors(ctx context.Context) ([]string, error) {
 	const format = "$(REPO_URI) $(COMPONENT) $(LABEL)"
 	said, err := run(ctx, "apt-get", "indextargets", "--format", format, "Created-By: Packages")
@@ -130,7 +130,7 @@ func mirrors(ctx context.Context) ([]string, error) {
 	return all, nil
 }
 
-// mirrorsIn reads lines of a repository's address, component and label.
+// mirrorsIn parses lines that consist of a repository's address, component and label.
 func mirrorsIn(text string) []string {
 	var debian, others []string
 	for line := range strings.Lines(text) {
@@ -139,7 +139,7 @@ func mirrorsIn(text string) []string {
 		case len(f) < 2 || f[1] != "main" || strings.HasPrefix(f[0], "cdrom:"):
 		case len(f) == 3 && f[2] == "Debian":
 			debian = append(debian, f[0])
-		case len(f) == 2: // not fetched yet, so that nobody knows what it is
+		case len(f) == 2: // not fetched yet, so its label is unknown
 			others = append(others, f[0])
 		}
 	}
@@ -152,8 +152,8 @@ func mirrorsIn(text string) []string {
 	return all
 }
 
-// asHere gives a new system those settings of apt without which the mirror may
-// be of no use to it.
+// asHere copies into the new system those local apt settings that it may need to use the
+// mirror.
 func asHere(ctx context.Context, root string) error {
 	said, err := run(ctx, "apt-config", "dump")
 	if err != nil {
@@ -175,8 +175,8 @@ func asHere(ctx context.Context, root string) error {
 	return nil
 }
 
-// settings picks, of what apt-config dumps, proxies and what is checked of
-// dates. A proxy with a password in it is left out: images are passed on.
+// settings selects the proxy and date check settings from the output of apt-config dump. It
+// omits a proxy URL with a password, because images may be shared.
 func settings(dump string) string {
 	var keep strings.Builder
 	for line := range strings.Lines(dump) {
@@ -223,8 +223,8 @@ func (m Maker) importRoot(ctx context.Context, root string) (err error) {
 	return nil
 }
 
-// run runs a command and gives what it said on stdout. What it said in all is
-// in the error, its end if it is long.
+// run runs a command and returns its stdout. An error includes stdout and stderr, or their end
+// if they are long.
 func run(ctx context.Context, argv ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	cmd.Env = append(cmd.Environ(), "DEBIAN_FRONTEND=noninteractive", "LC_ALL=C")

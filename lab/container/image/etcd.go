@@ -18,22 +18,21 @@ import (
 	"strings"
 )
 
-// DefaultEtcd is the version of etcd that machines have unless another is asked
-// for: the one that etcdrill itself is made with.
+// DefaultEtcd is the etcd version that machines get by default. It is the version that
+// etcdrill itself is built with.
 const DefaultEtcd = "3.7.3"
 
 //go:embed etcd
 var modules embed.FS
 
-// ErrVersion says that there is no module for a version of etcd.
+// ErrVersion indicates that there is no module for an etcd version.
 var ErrVersion = errors.New("this version of etcd cannot be built")
 
-// Versions are the versions of etcd that can be built, in no particular order
-// but always the same.
+// Versions returns the etcd versions that can be built, in an unspecified but stable order.
 func Versions() []string {
 	entries, err := modules.ReadDir("etcd")
 	if err != nil {
-		return nil // it is linked in
+		return nil // cannot happen: the directory is embedded
 	}
 	var all []string
 	for _, e := range entries {
@@ -44,7 +43,7 @@ func Versions() []string {
 	return all
 }
 
-// programs are what is built, by the names that they have on a host.
+// programs maps the names of etcd's binaries to their Go packages.
 func programs() map[string]string {
 	return map[string]string{
 		"etcd":    "go.etcd.io/etcd/server/v3",
@@ -53,7 +52,7 @@ func programs() map[string]string {
 	}
 }
 
-// module gives the two files of a version's module.
+// module returns the go.mod and go.sum contents for a version.
 func module(version string) (mod, sum []byte, err error) {
 	if !slices.Contains(Versions(), version) {
 		return nil, nil, fmt.Errorf("%w: %s; there are %s", ErrVersion, version, strings.Join(Versions(), ", "))
@@ -65,8 +64,8 @@ func module(version string) (mod, sum []byte, err error) {
 	return mod, sum, err
 }
 
-// keyOfEtcd is what binaries are known by: what they are made from, and for
-// which processor.
+// keyOfEtcd returns the cache key of etcd's binaries: a hash of their inputs and their
+// architecture.
 func keyOfEtcd(version, arch string, more ...string) (string, error) {
 	mod, sum, err := module(version)
 	if err != nil {
@@ -80,10 +79,10 @@ func keyOfEtcd(version, arch string, more ...string) (string, error) {
 	return hex.EncodeToString(h.Sum(nil))[:16], nil
 }
 
-// Etcd gives a directory that holds etcd, etcdctl and etcdutl of a version,
-// statically linked, for Linux on a processor as Go names it. They are built
-// unless they are in cache already, which takes a minute or two and writes what
-// it does to log, if there is one. Two builds at once do not disturb each other.
+// Etcd returns a directory with statically linked etcd, etcdctl and etcdutl binaries of a
+// version, for Linux on arch (a GOARCH value). If they are not in cache, Etcd builds them,
+// which takes a minute or two, and reports that to log, which may be nil. Concurrent builds
+// are safe.
 func Etcd(ctx context.Context, cache, version, arch string, log io.Writer) (string, error) {
 	key, err := keyOfEtcd(version, arch)
 	if err != nil {
@@ -93,8 +92,8 @@ func Etcd(ctx context.Context, cache, version, arch string, log io.Writer) (stri
 		func(work string) error { return build(ctx, work, version, arch) })
 }
 
-// kept gives a directory of the cache, after it was built where it is not there:
-// what it is to hold is made in bin of the directory that build is given.
+// kept returns the named directory of the cache. If it is missing, kept calls build, which
+// must write the contents to the bin subdirectory of work.
 func kept(ctx context.Context, cache, name, what string, log io.Writer, build func(work string) error) (string, error) {
 	dir := filepath.Join(cache, name)
 	if _, err := os.Stat(dir); err == nil {
@@ -105,7 +104,7 @@ func kept(ctx context.Context, cache, name, what string, log io.Writer, build fu
 	if err := os.MkdirAll(cache, 0o755); err != nil {
 		return "", fmt.Errorf("keep %s: %w", what, err)
 	}
-	// In the same directory, so that it can be moved into place.
+	// Build inside the cache directory, so that the result can be renamed into place.
 	work, err := os.MkdirTemp(cache, ".build-")
 	if err != nil {
 		return "", fmt.Errorf("build %s: %w", what, err)
@@ -123,7 +122,7 @@ func kept(ctx context.Context, cache, name, what string, log io.Writer, build fu
 	}
 	if err := os.Rename(filepath.Join(work, "bin"), dir); err != nil {
 		if _, there := os.Stat(dir); there == nil {
-			return dir, nil // another was faster
+			return dir, nil // a concurrent build finished first
 		}
 		return "", fmt.Errorf("keep %s: %w", what, err)
 	}
@@ -146,14 +145,14 @@ func build(ctx context.Context, work, version, arch string) error {
 	return nil
 }
 
-// buildProgram builds one of the programs of the module that is in work.
+// buildProgram builds one program of the module in work.
 func buildProgram(ctx context.Context, work, arch, name string) error {
 	_, err := goCommand(ctx, work, arch, "build", "-mod=readonly", "-trimpath", "-ldflags=-s -w", "-o", filepath.Join("bin", name), programs()[name])
 	return err
 }
 
-// goCommand runs the go command. The caller's settings of where modules come from
-// hold; those of how a build is made would make another.
+// goCommand runs the go command. It keeps the user's settings for downloading modules, and
+// overrides those that would change the build.
 func goCommand(ctx context.Context, dir, arch string, args ...string) ([]byte, error) {
 	said, err := command(ctx, dir, []string{"CGO_ENABLED=0", "GOOS=linux", "GOARCH=" + arch, "GOFLAGS=", "GOWORK=off", "GOEXPERIMENT="}, "go", args...)
 	if errors.Is(err, exec.ErrNotFound) {
@@ -162,8 +161,7 @@ func goCommand(ctx context.Context, dir, arch string, args ...string) ([]byte, e
 	return said, err
 }
 
-// command runs a program and gives what it prints; what it says besides is in the
-// error.
+// command runs a program and returns its stdout. An error includes stdout and stderr.
 func command(ctx context.Context, dir string, env []string, name string, args ...string) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Dir = dir

@@ -27,28 +27,28 @@ import (
 //go:embed Dockerfile root packages
 var source embed.FS
 
-// A Role is what a machine is for, a stage of the Dockerfile.
+// A Role is a machine's purpose. Each role is a stage of the Dockerfile.
 type Role string
 
-// The roles that there are.
+// The available roles.
 const (
-	Machine  Role = "machine"  // etcd alone
-	Database Role = "database" // PostgreSQL, Patroni and vip-manager beside it
-	// Packaged has no etcd, and Debian's to install: from a repository of its own,
-	// by apt, and by dnf where apt-get is taken away.
+	Machine  Role = "machine"  // etcd only
+	Database Role = "database" // also PostgreSQL, Patroni and vip-manager
+	// Packaged has no etcd installed. Debian's etcd package can be installed from the
+	// machine's own repository, with apt, or with dnf if apt-get is removed.
 	Packaged Role = "packaged"
 )
 
-// A Maker makes images.
+// A Maker builds images.
 type Maker struct {
-	// Builder builds an image, as testcontainers' DockerProvider does, and Docker
-	// is a client of the same engine.
+	// Builder builds an image, like testcontainers' DockerProvider. Docker must be a client of
+	// the same engine.
 	Builder interface {
 		BuildImage(ctx context.Context, img testcontainers.ImageBuildInfo) (string, error)
 	}
 	Docker client.APIClient
-	Cache  string    // directory that keeps etcd's binaries; absolute, made when absent
-	Log    io.Writer // hears what takes long; nil hears nothing
+	Cache  string    // cache directory for etcd binaries: absolute; created if missing
+	Log    io.Writer // receives messages about slow steps; may be nil
 }
 
 func (m Maker) log() io.Writer {
@@ -61,7 +61,7 @@ func (m Maker) log() io.Writer {
 	return &shared{w: m.Log}
 }
 
-// shared is a writer for several at once.
+// shared is a writer that is safe for concurrent use.
 type shared struct {
 	mu sync.Mutex
 	w  io.Writer
@@ -73,7 +73,8 @@ func (s *shared) Write(b []byte) (int, error) {
 	return s.w.Write(b)
 }
 
-// Ref is the name of an image for a processor, as Go names it.
+// Ref returns the name of the image for a role, an etcd version and an architecture (a GOARCH
+// value).
 func Ref(role Role, etcd, arch string) (string, error) {
 	if role != Machine && role != Database && role != Packaged {
 		return "", fmt.Errorf("%q is not a kind of machine", role)
@@ -95,7 +96,7 @@ func Ref(role Role, etcd, arch string) (string, error) {
 	return "etcdrill/" + string(role) + ":" + etcd + "-" + hex.EncodeToString(h.Sum(nil))[:12], nil
 }
 
-// Arch asks an engine for its processor, as Go names it.
+// Arch returns the engine's architecture as a GOARCH value.
 func Arch(ctx context.Context, docker client.APIClient) (string, error) {
 	v, err := docker.ServerVersion(ctx, client.ServerVersionOptions{})
 	if err != nil {
@@ -116,9 +117,8 @@ func Have(ctx context.Context, docker client.APIClient, ref string) (bool, error
 	return true, nil
 }
 
-// Ensure gives the name of the image for a role and version of etcd, and makes
-// it if it is not there: built tells which. Errors that a caller acts on:
-// ErrVersion, ErrNoBase.
+// Ensure returns the name of the image for a role and an etcd version, and builds the image if
+// it is missing. built reports whether it did. Callers can check for ErrVersion and ErrNoBase.
 func (m Maker) Ensure(ctx context.Context, role Role, etcd string) (ref string, built bool, err error) {
 	m.Log = m.log()
 	arch, err := Arch(ctx, m.Docker)
@@ -131,7 +131,7 @@ func (m Maker) Ensure(ctx context.Context, role Role, etcd string) (ref string, 
 	if there, err := Have(ctx, m.Docker, ref); err != nil || there {
 		return ref, false, err
 	}
-	// One at a time: the second would do all of it again.
+	// Serialize builds, or a second process would repeat all the work.
 	lock, err := m.lock(ctx)
 	if err != nil {
 		return "", false, err
@@ -140,7 +140,8 @@ func (m Maker) Ensure(ctx context.Context, role Role, etcd string) (ref string, 
 	if there, err := Have(ctx, m.Docker, ref); err != nil || there {
 		return ref, false, err
 	}
-	// Both take a minute or two, and one mostly waits for disks and mirrors.
+	// Build etcd and fetch the base image in parallel. Each takes a minute or two, and the
+	// latter mostly waits for disks and mirrors.
 	both, stop := context.WithCancel(ctx)
 	defer stop()
 	var bin string
@@ -192,7 +193,7 @@ func (m Maker) Ensure(ctx context.Context, role Role, etcd string) (ref string, 
 	return ref, true, nil
 }
 
-// lock waits until nobody else on this machine makes images with this cache.
+// lock takes the lock that serializes image builds that use this cache.
 func (m Maker) lock(ctx context.Context) (*os.File, error) {
 	if !filepath.IsAbs(m.Cache) {
 		return nil, fmt.Errorf("the directory for etcd's binaries, %q, is not an absolute path", m.Cache)
@@ -221,19 +222,19 @@ func (m Maker) lock(ctx context.Context) (*os.File, error) {
 		}
 		return f, nil
 	case <-ctx.Done():
-		go func() { <-locked; _ = f.Close() }() // whoever holds it ends some time
+		go func() { <-locked; _ = f.Close() }() // the holder will release it eventually
 		return nil, fmt.Errorf("wait for another process that builds images: %w", ctx.Err())
 	}
 }
 
-// file is one of the build's context.
+// file is a file in the build context.
 type file struct {
 	name    string
 	mode    int64
 	content []byte
 }
 
-// files are what the repository contributes, by name.
+// files returns the embedded files of the build context, sorted by name.
 func files() ([]file, error) {
 	var all []file
 	err := fs.WalkDir(source, ".", func(name string, d fs.DirEntry, err error) error {
@@ -258,7 +259,7 @@ func files() ([]file, error) {
 	return all, nil
 }
 
-// buildContext packs the context of a build, with the binaries of a directory.
+// buildContext returns the build context as a tar archive, including the binaries in bin.
 func buildContext(bin string) ([]byte, error) {
 	all, err := files()
 	if err != nil {

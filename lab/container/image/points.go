@@ -14,7 +14,7 @@ import (
 	"strings"
 )
 
-// What etcd's points are made with: its own source has them as comments.
+// The modules needed to build etcd with gofail points, which are comments in etcd's source.
 const (
 	serverModule = "go.etcd.io/etcd/server/v3"
 	gofailModule = "go.etcd.io/gofail"
@@ -23,10 +23,9 @@ const (
 		gofailModule + " v0.2.0/go.mod h1:nL3ILMGfkXTekKI3clMBNazKnjUZjYLKmBHzsVAnC1o=\n"
 )
 
-// EtcdWithPoints is Etcd for an etcd that can be told to crash in the middle of
-// what it does: its gofail points are compiled in. It listens for who tells it so
-// where the environment variable GOFAIL_HTTP says. There is no etcdctl and no
-// etcdutl beside it.
+// EtcdWithPoints is like Etcd, but compiles in the gofail points, so that etcd can be made to
+// crash in the middle of an operation. That etcd listens for gofail commands at the address in
+// the environment variable GOFAIL_HTTP. The directory has no etcdctl or etcdutl.
 func EtcdWithPoints(ctx context.Context, cache, version, arch string, log io.Writer) (string, error) {
 	key, err := keyOfEtcd(version, arch, gofailMod, gofailSum)
 	if err != nil {
@@ -41,7 +40,7 @@ func buildWithPoints(ctx context.Context, work, version, arch string) error {
 	if err != nil {
 		return err
 	}
-	// The module as it is, to ask where its source is.
+	// Write the unmodified module first, to locate etcd's source.
 	if err := writeModule(work, mod, sum); err != nil {
 		return err
 	}
@@ -53,7 +52,7 @@ func buildWithPoints(ctx context.Context, work, version, arch string) error {
 	if err := json.Unmarshal(said, &m); err != nil {
 		return fmt.Errorf("find the source of %s: %w", serverModule, err)
 	}
-	if m.Dir == "" { // it is not on this machine yet
+	if m.Dir == "" { // not downloaded yet
 		if said, err = goCommand(ctx, work, arch, "mod", "download", "-json", m.Path+"@"+m.Version); err != nil {
 			return err
 		}
@@ -84,8 +83,8 @@ func buildWithPoints(ctx context.Context, work, version, arch string) error {
 	return buildProgram(ctx, work, arch, "etcd")
 }
 
-// copySource copies a module without its tests, and gives the directories that
-// have points.
+// copySource copies a module without its tests, and returns the directories that contain
+// gofail points.
 func copySource(from, to string) (with []string, err error) {
 	err = filepath.WalkDir(from, func(name string, e fs.DirEntry, err error) error {
 		if err != nil {

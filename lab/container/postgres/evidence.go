@@ -10,25 +10,25 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
-// Evidence is what was seen of a cluster between two moments.
+// Evidence is what was observed of a cluster during one period.
 type Evidence struct {
 	Instances []string
-	// Began and Ended bound the watch by the clock of the judge, From and To
-	// that of the VIP by the machines' own.
+	// Began and Ended delimit the observation by the observer's clock. From and To delimit the
+	// monitoring of the VIP by the machines' clock.
 	Began, Ended  time.Time
 	From, To      time.Time
 	Before, After Topology
-	States        []State   // by time
-	Holdings      []Holding // by their beginnings
-	// Blind says why the watch of a machine's addresses is not whole.
+	States        []State   // sorted by time
+	Holdings      []Holding // sorted by start time
+	// Blind lists the reasons why the monitoring of a machine's addresses is incomplete.
 	Blind []string
-	// Writes are the load's, Rows the numbers of those that were found in the
-	// end, by instance. The watch leaves both to its caller.
+	// Writes are the load's inserts. Rows are the IDs of the rows found at the end, by
+	// instance. The watch does not set either field; its caller must.
 	Writes []Write
 	Rows   map[string][]int64
 }
 
-// Checkers judge the evidence; they look at nothing else. The names are
+// Checkers returns the checkers for this evidence, which read nothing else. They are named
 // no-acked-row-lost, same-primary, one-vip-holder and vip-on-primary.
 func (e Evidence) Checkers() []check.Checker {
 	named := func(name string, judge func() error) check.Checker {
@@ -50,7 +50,7 @@ func undecided(format string, args ...any) error {
 	return fmt.Errorf("%w: %w", check.ErrUnknown, fmt.Errorf(format, args...))
 }
 
-// Acked is how many inserts were acknowledged.
+// Acked returns the number of acknowledged inserts.
 func (e Evidence) Acked() int {
 	n := 0
 	for _, w := range e.Writes {
@@ -61,7 +61,7 @@ func (e Evidence) Acked() int {
 	return n
 }
 
-// Lost gives the acknowledged inserts whose rows are missing on an instance.
+// Lost returns the acknowledged inserts whose rows are missing on an instance.
 func (e Evidence) Lost(instance string) []Write {
 	there := map[int64]bool{}
 	for _, id := range e.Rows[instance] {
@@ -76,8 +76,8 @@ func (e Evidence) Lost(instance string) []Write {
 	return lost
 }
 
-// noRowLost: every acknowledged insert is on the primary and on all replicas,
-// and nothing is there that nobody sent, or that was refused.
+// noRowLost checks that every acknowledged insert is on the primary and on all replicas, and
+// that there is no row that was never sent or was refused.
 func (e Evidence) noRowLost() error {
 	if e.Acked() == 0 {
 		return undecided("no row was acknowledged")
@@ -111,8 +111,8 @@ func (e Evidence) noRowLost() error {
 	return nil
 }
 
-// samePrimary: Patroni's leader and its timeline are what they were, and that
-// primary was one all the while.
+// samePrimary checks that Patroni's leader and timeline are unchanged, and that the leader was
+// the primary throughout.
 func (e Evidence) samePrimary() error {
 	before, after := e.Before, e.After
 	switch {
@@ -159,13 +159,13 @@ func (e Evidence) samePrimary() error {
 	return nil
 }
 
-// An Overlap is a time for which the VIP was on two machines.
+// An Overlap is a period during which two machines held the VIP.
 type Overlap struct {
 	Instances [2]string
 	From, To  time.Time
 }
 
-// Overlaps are the times for which the VIP was on more than one machine.
+// Overlaps returns the periods during which more than one machine held the VIP.
 func (e Evidence) Overlaps() []Overlap {
 	var all []Overlap
 	for i, a := range e.Holdings {
@@ -196,7 +196,7 @@ func (e Evidence) oneHolder() error {
 	return e.whole()
 }
 
-// whole says what is missing from the watch of the VIP.
+// whole returns ErrUnknown if the VIP was not monitored for the whole period.
 func (e Evidence) whole() error {
 	switch {
 	case len(e.Blind) > 0:
@@ -223,17 +223,17 @@ func (e Evidence) vipOnPrimary() error {
 	return nil
 }
 
-// A Span is a time, by the machines' clock.
+// A Span is a period of time, by the machines' clock.
 type Span struct{ From, To time.Time }
 
-// Length is how long it was.
+// Length returns the span's duration.
 func (s Span) Length() time.Duration { return s.To.Sub(s.From) }
 
-// Gone are the times for which no machine held the VIP, in their order.
+// Gone returns the periods during which no machine held the VIP, in order.
 func (e Evidence) Gone() []Span {
 	var all []Span
 	at := e.From
-	for _, h := range e.Holdings { // by their beginnings
+	for _, h := range e.Holdings { // sorted by start time
 		if h.From.After(at) {
 			all = append(all, Span{at, h.From})
 		}
@@ -247,13 +247,13 @@ func (e Evidence) Gone() []Span {
 	return all
 }
 
-// WriteGap is the longest time between two acknowledged inserts of any clients
-// that returned from one time to another, which count as inserts themselves,
-// and when it began; and how many there were.
+// WriteGap returns the longest time without an acknowledged insert of any client between from
+// and to, and when that gap began. The two bounds also delimit gaps. acked is the number of
+// inserts that were acknowledged in the period.
 func (e Evidence) WriteGap(from, to time.Time) (gap time.Duration, at time.Time, acked int) {
 	last := from
 	at = from
-	for _, w := range e.Writes { // by their return
+	for _, w := range e.Writes { // sorted by return time
 		if w.Outcome != workload.OK || w.Return.Before(from) || w.Return.After(to) {
 			continue
 		}

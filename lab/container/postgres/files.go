@@ -13,7 +13,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-// Where Pigsty's units look for their files. Patroni's is a link.
+// The paths at which Pigsty's units expect their configuration files. Patroni's is a symbolic
+// link.
 const (
 	PatroniPath    = "/etc/patroni/patroni.yml"
 	VIPManagerPath = "/etc/default/vip-manager.yml"
@@ -25,8 +26,8 @@ const (
 	certDir = "/pg/cert"
 )
 
-// A file is a regular file, a link where link is set, a directory where it has
-// no content.
+// A file is a symbolic link if link is set, a directory if it has no content, and otherwise a
+// regular file.
 type file struct {
 	path, owner, group string
 	mode               int64
@@ -37,7 +38,7 @@ type file struct {
 // secrets are a cluster's passwords.
 type secrets struct{ replication, superuser, rewind string }
 
-// files are all that a machine gets for its instance.
+// files returns all files to install on an instance's machine.
 func (c *Cluster) files(i instance, cert pki.Pair, s secrets) ([]file, error) {
 	values, err := c.values(i, s)
 	if err != nil {
@@ -76,7 +77,7 @@ func (c *Cluster) files(i instance, cert pki.Pair, s secrets) ([]file, error) {
 	return append(all, file{path: chain[len(chain)-1], owner: own, group: own, mode: 0o640, content: patroni}), nil
 }
 
-// values are what the templates take.
+// values is the input of the templates.
 type values struct {
 	Cluster, Instance, Address, Network string
 	VIP, Interface                      string
@@ -121,10 +122,9 @@ func render(name, text string, v values) ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// patroniYAML has the sections and the order of Pigsty's template for OLTP, and
-// its timing; memory is a lab's. The machine's own name is a setting that a
-// client can ask for: through the VIP it could not tell otherwise whom it
-// reached.
+// patroniYAML has the sections, order and timing of Pigsty's OLTP template, with memory
+// settings for a lab. It exposes the instance's name as a setting, because a client that
+// connects through the VIP could not otherwise identify the server.
 const patroniYAML = `#==============================================================#
 # patroni: {{.Instance}}
 #==============================================================#
@@ -209,8 +209,7 @@ tags:
   nosync: false
 `
 
-// vipManagerYAML has the keys of Pigsty's template, the old name of
-// manager-type among them.
+// vipManagerYAML has the keys of Pigsty's template, including the old name of manager-type.
 const vipManagerYAML = `# how often to look at the leader, in milliseconds
 interval: 1000
 

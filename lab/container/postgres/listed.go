@@ -10,14 +10,15 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Listed is what the files of one instance name, as "host:port", sorted.
+// Listed holds the etcd endpoints in one instance's configuration files, as sorted "host:port"
+// strings.
 type Listed struct {
 	Patroni    []string // etcd3.hosts
 	VIPManager []string // dcs-endpoints
 }
 
-// Listed reads, on every machine, which members of etcd the files of Patroni
-// and vip-manager name. The result is by instance.
+// Listed reads the etcd endpoints from the Patroni and vip-manager configuration files on
+// every machine. The result is keyed by instance.
 func (c *Cluster) Listed(ctx context.Context) (map[string]Listed, error) {
 	found := make([]Listed, len(c.instances))
 	err := c.each(func(n int, i instance) error {
@@ -50,8 +51,8 @@ func (i instance) read(ctx context.Context, path string) ([]byte, error) {
 	return []byte(text), nil
 }
 
-// listed reads the two files as their programs do, by a parser of YAML, and
-// not as those do that edit them.
+// listed parses the two files with a YAML parser, as Patroni and vip-manager do, and not in
+// the way of the code that edits them.
 func listed(patroni, vipManager []byte) (Listed, error) {
 	var p struct {
 		Etcd3 struct{ Hosts yaml.Node }
@@ -66,7 +67,7 @@ func listed(patroni, vipManager []byte) (Listed, error) {
 		return Listed{}, fmt.Errorf("read %s: %w", VIPManagerPath, err)
 	}
 	var l Listed
-	// Patroni takes a list, or one text with commas.
+	// Patroni accepts a list or a comma-separated string.
 	if err := p.Etcd3.Hosts.Decode(&l.Patroni); err != nil {
 		var text string
 		if err := p.Etcd3.Hosts.Decode(&text); err != nil {

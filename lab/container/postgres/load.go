@@ -16,34 +16,34 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
-// A LoadSpec says what load to put on a cluster. Zero fields take the default
-// that their comment names.
+// A LoadSpec specifies the load on a cluster. A zero field takes the default given in its
+// comment.
 type LoadSpec struct {
-	Clients int           // 4
-	Timeout time.Duration // of each insert and of each connection, 500 ms
-	// Pause is the time from an answer to the client's next insert, 10 ms: the
-	// longest gap is to be told, not what PostgreSQL can bear.
+	Clients int           // default 4
+	Timeout time.Duration // for each insert and each connection; default 500 ms
+	// Pause is the time between a response and the client's next insert. The default is 10 ms,
+	// because the load measures the longest write gap and not PostgreSQL's throughput.
 	Pause time.Duration
-	// StartWithin is how long the clients may take to their first
-	// acknowledged inserts, a minute.
+	// StartWithin is the timeout for every client's first acknowledged insert. The default is
+	// one minute.
 	StartWithin time.Duration
 }
 
-// A Write is one insert as its client saw it.
+// A Write is one insert, as observed by its client.
 type Write struct {
 	ID       int64
 	Client   int
 	Call     time.Time // when it was sent
-	Return   time.Time // when its client had heard, or given up
+	Return   time.Time // when the client got a response or gave up
 	Outcome  workload.Outcome
-	Instance string // that acknowledged it
-	Problem  string // why it was not
+	Instance string // the instance that acknowledged it
+	Problem  string // why it was not acknowledged
 }
 
-// idsPerClient keeps the numbers of clients apart.
+// idsPerClient is the size of each client's range of row IDs.
 const idsPerClient = 1_000_000_000
 
-// A Load is a load under way.
+// A Load is a running load.
 type Load struct {
 	spec     LoadSpec
 	cluster  *Cluster
@@ -53,8 +53,8 @@ type Load struct {
 	clients  []*loader
 }
 
-// A loader is one closed loop. Only its own goroutine touches it until it has
-// ended.
+// A loader is one closed-loop client. Only its own goroutine accesses it until that goroutine
+// exits.
 type loader struct {
 	load    *Load
 	id      int
@@ -63,10 +63,10 @@ type loader struct {
 	writes  []Write
 }
 
-// Load empties the load's table and has clients insert rows into it through the
-// VIP, each one at a time. It returns once each client has had one row acknowledged; when
-// that takes longer than StartWithin, or ctx ends, it says why. The load runs
-// until Stop, or until ctx ends; Stop must be called in either case.
+// Load empties the load's table and starts clients that insert rows through the VIP, each one
+// row at a time. It returns once every client has an acknowledged row. If that takes longer
+// than StartWithin, or ctx ends, it returns an error with the reason. The load runs until Stop
+// is called or ctx ends. Stop must be called in either case.
 func (c *Cluster) Load(ctx context.Context, spec LoadSpec) (*Load, error) {
 	spec.Clients = cmp.Or(spec.Clients, 4)
 	spec.Timeout = cmp.Or(spec.Timeout, 500*time.Millisecond)
@@ -94,8 +94,8 @@ func (c *Cluster) Load(ctx context.Context, spec LoadSpec) (*Load, error) {
 	return l, nil
 }
 
-// Stop lets the inserts under way end, and gives all of them by the time of
-// their return. It may be called again.
+// Stop waits for the inserts in flight and returns all inserts, sorted by return time. It is
+// idempotent.
 func (l *Load) Stop() []Write {
 	l.stopOnce.Do(func() { close(l.stopping) })
 	l.running.Wait()
@@ -129,7 +129,7 @@ func (l *Load) pause(ctx context.Context) {
 func (w *loader) notStarted() error {
 	select {
 	case <-w.started:
-		return context.DeadlineExceeded // it came just now
+		return context.DeadlineExceeded // it started just after the deadline
 	default:
 	}
 	problem := "its first insert was still under way"
@@ -167,14 +167,14 @@ func (w *loader) hangUp() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), w.load.spec.Timeout)
 	defer cancel()
-	_ = w.conn.Close(ctx) // whatever comes of it, the connection is not used again
+	_ = w.conn.Close(ctx) // the connection is discarded anyway
 	w.conn = nil
 }
 
-// errNotSent says that an insert never left: there was no connection for it.
+// errNotSent indicates that an insert was not sent because there was no connection.
 var errNotSent = errors.New("not connected")
 
-// insert sends one row and gives the instance that took it.
+// insert inserts one row and returns the instance that accepted it.
 func (w *loader) insert(ctx context.Context, id int64) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, w.load.spec.Timeout)
 	defer cancel()
@@ -195,13 +195,13 @@ func (w *loader) insert(ctx context.Context, id int64) (string, error) {
 	return string(r.Rows[0][0]), nil
 }
 
-// connect opens a connection to the VIP. All that the environment of this
-// process could say otherwise is said here.
+// connect opens a connection to the VIP. It sets the parameters explicitly, so that this
+// process's environment cannot override them.
 func (c *Cluster) connect(ctx context.Context) (*pgconn.PgConn, error) {
 	config, err := pgconn.ParseConfig(fmt.Sprintf("host=%s port=%d user=%s password=%s database=%s sslmode=disable application_name=etcdrill target_session_attrs=any",
 		c.spec.VIP.Addr(), Port, loadUser, c.password, loadDatabase))
 	if err != nil {
-		return nil, errors.New("the load's own connection string is wrong") // its text has the password
+		return nil, errors.New("the load's own connection string is wrong") // err would reveal the password
 	}
 	config.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
 		return c.spec.Dial(ctx, network, address)
@@ -209,8 +209,8 @@ func (c *Cluster) connect(ctx context.Context) (*pgconn.PgConn, error) {
 	return pgconn.ConnectConfig(ctx, config)
 }
 
-// outcome reads the error of an insert. Only what never left, or what the
-// server refused before it could commit, has failed.
+// outcome classifies the error of an insert. An insert has failed only if it was never sent,
+// or if the server rejected it before it could commit.
 func outcome(err error) workload.Outcome {
 	if err == nil {
 		return workload.OK

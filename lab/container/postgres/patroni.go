@@ -12,32 +12,33 @@ import (
 	"time"
 )
 
-// A Topology is what the instances say of the cluster, each of itself.
+// A Topology is the state of the cluster, built from what each instance reports about itself.
 type Topology struct {
-	Leader   string // instance; empty when there is none
-	Timeline int    // the leader's; 0 when it does not say
-	// Replicas are the states of the others by instance: "streaming" where the
-	// leader says so, else what they say themselves.
+	Leader   string // the primary instance; empty if there is none
+	Timeline int    // the leader's timeline; 0 if not reported
+	// Replicas are the states of the other instances, by name. The leader's report, such as
+	// "streaming", takes precedence over a replica's own.
 	Replicas map[string]string
-	// Promotions is how many there were since the cluster was made.
+	// Promotions is the number of promotions since the cluster was created.
 	Promotions int
 }
 
-// A State is what Patroni said of one instance at one time.
+// A State is what Patroni reported about one instance at one time.
 type State struct {
 	At       time.Time
 	Instance string
 	Role     string // primary, replica, ...
 	State    string // running, starting, stopped, ...
 	Timeline int
-	Started  string    // when the postmaster was started, as Patroni writes it
-	Seen     time.Time // when Patroni last heard of etcd; to the second
-	// Problem says why there is no answer; the rest is empty then.
+	Started  string    // postmaster start time, in Patroni's format
+	Seen     time.Time // Patroni's last contact with etcd, in whole seconds
+	// Problem is the reason why there was no response. If it is set, the reported fields are
+	// empty.
 	Problem string
 }
 
-// A patroniReply is what Patroni's REST API says of its own instance, as far as
-// it is needed.
+// A patroniReply holds the needed fields of what Patroni's REST API reports about its own
+// instance.
 type patroniReply struct {
 	State       string
 	Role        string
@@ -51,15 +52,15 @@ type patroniReply struct {
 }
 
 const (
-	// replyTimeout is how long Patroni may take to answer about itself.
+	// replyTimeout is the timeout of one request to Patroni.
 	replyTimeout = 2 * time.Second
-	// answersWithin is for how long it is asked again where the end of something
-	// hangs on the answer: the machine may be busy with others.
+	// answersWithin is how long requests are retried when an operation cannot finish without
+	// the response. The machine may be busy with other work.
 	answersWithin = time.Minute
 )
 
-// get asks one machine's Patroni. Some answers come with status 503: they are
-// answers all the same.
+// get sends a request to one machine's Patroni. It ignores the HTTP status, because some valid
+// responses have status 503.
 func (c *Cluster) get(ctx context.Context, i instance, path string, into any) error {
 	ctx, cancel := context.WithTimeout(ctx, replyTimeout)
 	defer cancel()
@@ -84,7 +85,7 @@ func (c *Cluster) get(ctx context.Context, i instance, path string, into any) er
 	return nil
 }
 
-// state asks for one instance.
+// state queries the state of one instance.
 func (c *Cluster) state(ctx context.Context, i instance) State {
 	var r patroniReply
 	err := c.get(ctx, i, "/patroni", &r)
@@ -100,13 +101,13 @@ func (c *Cluster) state(ctx context.Context, i instance) State {
 	return s
 }
 
-// Hears waits until every Patroni has heard from etcd since it was asked here, which
-// takes up to its loop_wait. One that has lost etcd may go on for a while and say
-// nothing; the error names it.
+// Hears waits until every Patroni has reached etcd since the call, which takes up to its
+// loop_wait. A Patroni that has lost access to etcd may keep running for a while without
+// reporting it. The error names such an instance.
 func (c *Cluster) Hears(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, answersWithin)
 	defer cancel()
-	since := c.spec.Clock().Truncate(time.Second).Add(time.Second) // it tells whole seconds
+	since := c.spec.Clock().Truncate(time.Second).Add(time.Second) // Patroni reports whole seconds
 	return c.each(func(_ int, i instance) error {
 		return await(ctx, lookEvery, func(ctx context.Context) error {
 			switch s := c.state(ctx, i); {
@@ -120,7 +121,7 @@ func (c *Cluster) Hears(ctx context.Context) error {
 	})
 }
 
-// leads says what keeps an instance from being a primary that takes writes.
+// leads returns an error if the instance is not a running primary.
 func (c *Cluster) leads(ctx context.Context, i instance) error {
 	s := c.state(ctx, i)
 	switch {
@@ -132,7 +133,7 @@ func (c *Cluster) leads(ctx context.Context, i instance) error {
 	return nil
 }
 
-// answered is topology once every instance has answered.
+// answered retries topology until every instance has responded.
 func (c *Cluster) answered(ctx context.Context) (t Topology, err error) {
 	ctx, cancel := context.WithTimeout(ctx, answersWithin)
 	defer cancel()
@@ -143,8 +144,8 @@ func (c *Cluster) answered(ctx context.Context) (t Topology, err error) {
 	return t, err
 }
 
-// topology asks each instance about itself. What Patroni says of the others
-// stands in etcd and is as old as its last loop, ten seconds at worst.
+// topology queries each instance about itself. What Patroni reports about other instances
+// comes from etcd and dates from its last loop, up to ten seconds ago.
 func (c *Cluster) topology(ctx context.Context) (Topology, error) {
 	replies := make([]patroniReply, len(c.instances))
 	err := c.each(func(n int, i instance) error { return c.get(ctx, i, "/patroni", &replies[n]) })

@@ -20,44 +20,43 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-// Where the parts of an instance listen.
+// The ports of an instance.
 const (
 	Port        = 5432 // PostgreSQL
 	PatroniPort = 8008 // Patroni's REST API
 )
 
-// A Machine is what an instance is put on: a lab's machine with systemd and the
-// packages.
+// A Machine is the host of an instance: a lab machine with systemd and the required packages.
 type Machine interface {
-	// Host is its name in the inventory, which is its address.
+	// Host returns the machine's name in the inventory, which is also its address.
 	Host() string
-	// Run runs a command on it as root, to its end, and gives what it wrote to
-	// standard output. A status other than 0 is an error that has all that it wrote.
+	// Run runs a command as root, waits for it, and returns its stdout. A non-zero exit status
+	// is returned as an error that includes all of the command's output.
 	Run(ctx context.Context, argv ...string) (string, error)
-	// Exec is Run for a command that reads, or whose output is to be had at once.
+	// Exec is like Run, but streams the command's input and output.
 	Exec(ctx context.Context, stdin io.Reader, stdout io.Writer, argv ...string) error
 }
 
-// A Spec says what cluster to make. Zero fields take the default that their
-// comment names.
+// A Spec specifies the cluster to create. A zero field takes the default given in its comment.
 type Spec struct {
-	Cluster  string    // pg_cluster; "pg-test"
+	Cluster  string    // pg_cluster; default "pg-test"
 	Machines []Machine // the first becomes the primary
-	// VIP is the virtual IP with the length of the network's prefix, Interface
-	// where it goes; "eth0".
+	// VIP is the virtual IP with the network's prefix length. Interface is the interface that
+	// it is assigned to; the default is "eth0".
 	VIP       netip.Prefix
 	Interface string
-	// Endpoints are the client URLs of etcd's voters, as the files name them.
+	// Endpoints are the client URLs of etcd's voters, to be written to the configuration
+	// files.
 	Endpoints []string
-	// CA signs the certificates by which etcd knows its clients.
+	// CA signs the client certificates for etcd.
 	CA *pki.CA
-	// Generation is the version of Pigsty whose layout the files have, 3 or 4;
-	// 4. They differ in the chain of links to Patroni's file.
+	// Generation is the Pigsty version whose file layout is used, 3 or 4. The default is 4.
+	// The layouts differ in the chain of links to Patroni's configuration file.
 	Generation int
-	Random     io.Reader        // passwords and serial numbers come from it
-	Clock      func() time.Time // of all that is taken down here
-	// Dial opens connections to machines where the network is not this
-	// process's own; nil for the usual way.
+	Random     io.Reader        // source of passwords and serial numbers
+	Clock      func() time.Time // source of all recorded times
+	// Dial connects to machines that are not on this process's network. If it is nil,
+	// net.Dialer is used.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
@@ -90,29 +89,29 @@ func (s Spec) withDefaults() (Spec, error) {
 	return s, nil
 }
 
-// A Cluster is a PostgreSQL cluster under Patroni.
+// A Cluster is a PostgreSQL cluster managed by Patroni.
 type Cluster struct {
 	spec      Spec
 	instances []instance
-	password  string // of the load
+	password  string // of the load's user
 }
 
 // An instance is PostgreSQL on one machine.
 type instance struct {
-	Name    string // pg_instance, as Patroni knows it: pg-test-1
+	Name    string // pg_instance, its name in Patroni: pg-test-1
 	Machine Machine
 }
 
 const (
 	// loadUser owns the load's table, loadTable in loadDatabase.
 	loadUser, loadDatabase, loadTable = "dbuser_load", "postgres", "load"
-	// lookEvery is the time between two looks at what is waited for.
+	// lookEvery is the polling interval.
 	lookEvery = 200 * time.Millisecond
 )
 
-// Up makes the cluster: files, units, the primary, its replicas. It returns
-// once one instance is the primary and streams to all the others, and the VIP
-// leads to it. When ctx ends first, the error says what was still missing.
+// Up creates the cluster: its files, units, primary and replicas. It returns once one instance
+// is the primary, streams to all the others, and holds the VIP. If ctx ends first, the error
+// says what was still missing.
 func Up(ctx context.Context, spec Spec) (*Cluster, error) {
 	spec, err := spec.withDefaults()
 	if err != nil {
@@ -136,7 +135,7 @@ func (c *Cluster) up(ctx context.Context) error {
 			return err
 		}
 	}
-	// A source of randomness need not be safe for use from many at once.
+	// Issue the certificates sequentially, because Random may not be safe for concurrent use.
 	var pairs []pki.Pair
 	for _, i := range c.instances {
 		p, err := c.spec.CA.Issue(c.spec.Random, c.spec.Clock(), pki.Leaf{Name: i.Name, Host: i.Machine.Host(), Validity: 24 * time.Hour})
@@ -174,7 +173,7 @@ func (c *Cluster) up(ctx context.Context) error {
 	return await(ctx, lookEvery, c.Settled)
 }
 
-// newSecret gives a password that needs no quoting anywhere.
+// newSecret returns a password that never needs quoting.
 func (c *Cluster) newSecret() (string, error) {
 	b := make([]byte, 16)
 	if _, err := io.ReadFull(c.spec.Random, b); err != nil {
@@ -183,7 +182,7 @@ func (c *Cluster) newSecret() (string, error) {
 	return hex.EncodeToString(b), nil
 }
 
-// each does something for all instances at once.
+// each calls do for all instances in parallel.
 func (c *Cluster) each(do func(n int, i instance) error) error {
 	errs := make([]error, len(c.instances))
 	var running sync.WaitGroup
@@ -198,8 +197,8 @@ func (c *Cluster) each(do func(n int, i instance) error) error {
 	return errors.Join(errs...)
 }
 
-// install puts files in place, with owners by name, in one stream. tar follows
-// the links that it has just made (-P).
+// install writes the files with one tar stream, and sets their owners by name. With -P, tar
+// follows the links that it has just created.
 func (i instance) install(ctx context.Context, made time.Time, files []file) error {
 	var b bytes.Buffer
 	w := tar.NewWriter(&b)
@@ -240,8 +239,8 @@ func (i instance) systemctl(ctx context.Context, args ...string) error {
 	return nil
 }
 
-// prepareLoad makes the table of the load and its owner. The password goes by
-// standard input.
+// prepareLoad creates the load's table and its owner. The password is passed on standard
+// input.
 func (i instance) prepareLoad(ctx context.Context, password string) error {
 	sql := fmt.Sprintf(`CREATE ROLE %s LOGIN PASSWORD '%s';
 CREATE TABLE public.%s (id bigint PRIMARY KEY, at timestamptz NOT NULL DEFAULT clock_timestamp());
@@ -251,7 +250,7 @@ ALTER TABLE public.%s OWNER TO %s;
 	return err
 }
 
-// empty takes all rows from the load's table.
+// empty truncates the load's table.
 func (c *Cluster) empty(ctx context.Context) error {
 	t, err := c.topology(ctx)
 	if err != nil {
@@ -265,8 +264,8 @@ func (c *Cluster) empty(ctx context.Context) error {
 	return err
 }
 
-// psql runs statements as the superuser, by the machine's own socket, and
-// gives their rows.
+// psql runs statements as the superuser over the machine's local socket, and returns their
+// rows.
 func (i instance) psql(ctx context.Context, sql string) ([]string, error) {
 	var out bytes.Buffer
 	err := i.Machine.Exec(ctx, strings.NewReader(sql), &out,
@@ -277,8 +276,8 @@ func (i instance) psql(ctx context.Context, sql string) ([]string, error) {
 	return strings.Fields(out.String()), nil
 }
 
-// Settled says what is missing from a cluster that is well: one primary, all
-// others streaming on its timeline, and the VIP on the primary alone.
+// Settled returns an error unless the cluster is healthy: there is one primary, all other
+// instances stream on its timeline, and only the primary holds the VIP.
 func (c *Cluster) Settled(ctx context.Context) error {
 	t, err := c.topology(ctx)
 	if err != nil {
@@ -308,9 +307,8 @@ func (c *Cluster) holds(ctx context.Context, i instance) (bool, error) {
 	return out != "", nil
 }
 
-// Rows gives the numbers of the load's rows on every instance, in order. It
-// waits until the replicas have replayed what the primary had when it was
-// called.
+// Rows returns the sorted IDs of the load's rows on every instance. It first waits until the
+// replicas have replayed everything that the primary had at the time of the call.
 func (c *Cluster) Rows(ctx context.Context) (map[string][]int64, error) {
 	t, err := c.answered(ctx)
 	if err != nil {
@@ -374,8 +372,7 @@ func (c *Cluster) instance(name string) (instance, error) {
 	return c.instances[n], nil
 }
 
-// Instances are the names of the instances, as Patroni knows them, in the order
-// of their machines.
+// Instances returns the instances' names in Patroni, in the order of their machines.
 func (c *Cluster) Instances() []string {
 	var names []string
 	for _, i := range c.instances {
@@ -384,8 +381,8 @@ func (c *Cluster) Instances() []string {
 	return names
 }
 
-// await looks until there is nothing to be said against it any more. When ctx
-// ends first, the error is the last that was said.
+// await polls look until it returns nil. If ctx ends first, the error includes look's last
+// error.
 func await(ctx context.Context, every time.Duration, look func(ctx context.Context) error) error {
 	tick := time.NewTicker(every)
 	defer tick.Stop()

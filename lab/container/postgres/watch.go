@@ -13,13 +13,13 @@ import (
 	"time"
 )
 
-// A Holding is a time for which a machine held the VIP, by the machines' clock.
+// A Holding is a period during which a machine held the VIP, by the machines' clock.
 type Holding struct {
 	Instance string
-	From, To time.Time // To is the end of the watch where it held it still
+	From, To time.Time // To is the end of the watch if the VIP was still held then
 }
 
-// An addressChange is what a machine's kernel said of one address.
+// An addressChange is a kernel event for one address of a machine.
 type addressChange struct {
 	at      time.Time
 	address netip.Addr
@@ -27,24 +27,23 @@ type addressChange struct {
 }
 
 const (
-	// stateEvery is the time between two questions to an instance's Patroni.
+	// stateEvery is the interval between requests to an instance's Patroni.
 	stateEvery = time.Second
-	// proveEvery is how long a machine has to report the watch's own address
-	// before it is put up again.
+	// proveEvery is how long to wait for a machine to report the marker address before adding
+	// it again.
 	proveEvery = time.Second
-	// hushWithin is how long the commands on the machines may take to end.
+	// hushWithin is the timeout for the monitor commands on the machines to exit.
 	hushWithin = 5 * time.Second
 )
 
-// marker is the watch's own address: of the loopback, where nothing else uses
-// it.
+// marker returns the watch's own address, a loopback address that nothing else uses.
 func marker() netip.Addr { return netip.AddrFrom4([4]byte{127, 255, 255, 1}) }
 
-// monitor runs until its standard input ends, so that nothing is left of it on
-// a machine that was watched from afar.
+// monitor runs until its standard input is closed, so that a remote watch leaves no process
+// behind on the machine.
 const monitor = `env TZ=UTC ip -ts -o monitor address & watch=$!; cat >/dev/null; kill $watch; wait $watch || true`
 
-// A Watch is a watch under way.
+// A Watch monitors a cluster's VIP and the states of its instances.
 type Watch struct {
 	cluster  *Cluster
 	evidence Evidence
@@ -52,29 +51,29 @@ type Watch struct {
 	cancel   context.CancelFunc
 	asking   sync.WaitGroup
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	states []State
 }
 
-// An ear listens to one machine's addresses.
+// An ear monitors the addresses of one machine.
 type ear struct {
 	instance instance
 	vip      netip.Addr
-	from     time.Time // since when it is known who held the VIP
-	held     bool      // whether the machine held it then
+	from     time.Time // the time from which the VIP's state is known
+	held     bool      // whether the machine held the VIP at that time
 	mute     *io.PipeWriter
-	ended    chan struct{} // closed when the command has
+	ended    chan struct{} // closed when the monitor command has exited
 	said     chan struct{}
 
-	mu      sync.Mutex // guards what follows
-	rest    []byte     // of a line that is not whole yet
+	mu      sync.Mutex // guards the fields below
+	rest    []byte     // an incomplete line
 	changes []addressChange
-	broken  error // why what it heard cannot be trusted
+	broken  error // why the monitor's output is unreliable
 }
 
-// Watch begins to watch the VIP on every machine, and each instance's Patroni.
-// It returns once all machines have proved that they report. ctx bounds the
-// whole watch; Stop must be called in any case but that of an error.
+// Watch starts monitoring the VIP on every machine, and each instance's Patroni. It returns
+// once the monitors on all machines are confirmed to work. ctx bounds the whole watch. Unless
+// Watch returns an error, the caller must call Stop.
 func (c *Cluster) Watch(ctx context.Context) (*Watch, error) {
 	watching, cancel := context.WithCancel(ctx)
 	w := &Watch{cluster: c, cancel: cancel, evidence: Evidence{Instances: c.Instances()}}
@@ -98,8 +97,8 @@ func (c *Cluster) Watch(ctx context.Context) (*Watch, error) {
 	return w, nil
 }
 
-// Stop ends the watch and gives what was seen. An error says that the end
-// could not be looked at; the evidence is then not whole, and says so too.
+// Stop ends the watch and returns the evidence. An error means that the final state could not
+// be read. The evidence is then incomplete, and shows that too.
 func (w *Watch) Stop(ctx context.Context) (Evidence, error) {
 	e := w.evidence
 	e.Ended = w.cluster.spec.Clock()
@@ -131,8 +130,8 @@ func (w *Watch) Stop(ctx context.Context) (Evidence, error) {
 	return e, nil
 }
 
-// hush ends the commands on the machines: of their own accord, and where that
-// takes long, for us at least.
+// hush stops the monitor commands by closing their input. If they do not exit in time, it
+// stops waiting for them.
 func (w *Watch) hush(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, hushWithin)
 	defer cancel()
@@ -152,7 +151,7 @@ func (w *Watch) hush(ctx context.Context) {
 	w.asking.Wait()
 }
 
-// ask asks one instance's Patroni again and again.
+// ask polls one instance's Patroni until ctx ends.
 func (w *Watch) ask(ctx context.Context, i instance) {
 	tick := time.NewTicker(stateEvery)
 	defer tick.Stop()
@@ -184,7 +183,7 @@ func listen(ctx context.Context, i instance, vip netip.Addr) *ear {
 	return x
 }
 
-// Write takes what a machine reports, in pieces of any size.
+// Write receives the monitor's output, in chunks of any size.
 func (x *ear) Write(p []byte) (int, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -224,8 +223,8 @@ func (x *ear) trouble() error {
 	return x.broken
 }
 
-// begin finds out whether the machine holds the VIP, at a time about which it
-// is known that it reports, and with no change while it was asked.
+// begin determines whether the machine holds the VIP. It checks while the monitor is known to
+// work, and retries if the VIP changed during the check.
 func (x *ear) begin(ctx context.Context, c *Cluster) error {
 	for {
 		from, err := x.prove(ctx)
@@ -254,9 +253,8 @@ func (x *ear) changed(from, until time.Time) bool {
 	})
 }
 
-// prove puts the watch's own address up and takes it away until the machine
-// has reported that it went, and gives when it did. All that the kernel said
-// before has then been heard.
+// prove adds and removes the marker address until the monitor reports the removal, and returns
+// the time of that event. All earlier kernel events have then been received.
 func (x *ear) prove(ctx context.Context) (time.Time, error) {
 	before := x.marks()
 	for {
@@ -296,7 +294,7 @@ func (x *ear) marks() []time.Time {
 	return all
 }
 
-// holdings are the times for which the machine held the VIP.
+// holdings returns the periods during which the machine held the VIP.
 func (x *ear) holdings(until time.Time) []Holding {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -319,11 +317,11 @@ func (x *ear) holdings(until time.Time) []Holding {
 	return all
 }
 
-// changePattern is a line of "ip -ts -o monitor address".
+// changePattern matches a line of "ip -ts -o monitor address".
 var changePattern = regexp.MustCompile(`^\[(\S+)\] (Deleted )?\d+: \S+ +inet6? ([0-9A-Fa-f.:]+)(?:/\d+)?(?: |$)`)
 
-// parseChange reads a line of the monitor. Lines about anything but addresses
-// are none of ours; a line about an address that cannot be read is an error.
+// parseChange parses a line of the monitor's output. It ignores lines that are not about
+// addresses, and returns an error for an address line that it cannot parse.
 func parseChange(line string) (addressChange, bool, error) {
 	m := changePattern.FindStringSubmatch(line)
 	if m == nil {
