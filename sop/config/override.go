@@ -5,17 +5,19 @@ import (
 	"strings"
 )
 
-// An Override is a list of endpoints that a client is given outside of its file,
-// and goes by instead of what is in there.
+// An Override is an endpoint list that a client receives outside its configuration file. It
+// takes precedence over the list in the file.
 type Override struct {
-	Name      string   // of the variable or the option
-	Endpoints []string // without users and passwords; none where DNS is to tell them
+	Name      string   // name of the variable or option
+	Endpoints []string // without credentials; empty with DNS discovery
 }
 
-// PatroniOverride finds it among Patroni's variables, each NAME=value; of a
-// repeated one the last counts. inFile says that Patroni's file has endpoints: they
-// win over PATRONI_ETCD3_HOST, which stands for etcd3.host, and that counts after
-// etcd3.hosts (patroni/config.py, patroni/dcs/etcd.py).
+// PatroniOverride finds the Override in Patroni's environment, given as NAME=value. If a
+// variable is repeated, the last value is used.
+//
+// inFile indicates that Patroni's file has endpoints. They take precedence over
+// PATRONI_ETCD3_HOST, because that variable sets etcd3.host, and Patroni prefers etcd3.hosts
+// (patroni/config.py, patroni/dcs/etcd.py).
 func PatroniOverride(env []string, inFile bool) (o Override, found bool) {
 	for _, key := range []string{"PROXY", "URL", "SRV", "HOSTS", "HOST"} {
 		o = Override{Name: "PATRONI_ETCD3_" + key}
@@ -34,7 +36,7 @@ func PatroniOverride(env []string, inFile bool) (o Override, found bool) {
 		case "HOSTS", "HOST":
 			var err error
 			if o.Endpoints, err = patroniList(value); err != nil && !errors.Is(err, ErrNoEndpoints) {
-				continue // as Patroni does with a list that it cannot read
+				continue // Patroni also ignores a list that it cannot parse
 			}
 		}
 		return o, true
@@ -42,8 +44,7 @@ func PatroniOverride(env []string, inFile bool) (o Override, found bool) {
 	return Override{}, false
 }
 
-// patroniList reads a list as Patroni reads that of a variable: YAML, of which the
-// brackets may be missing.
+// patroniList parses a list in a variable as Patroni does: as YAML, with optional brackets.
 func patroniList(value string) ([]string, error) {
 	if !strings.HasPrefix(strings.TrimSpace(value), "-") && !strings.Contains(value, "[") {
 		value = "[" + value + "]"
@@ -51,8 +52,8 @@ func patroniList(value string) ([]string, error) {
 	return PatroniEndpoints([]byte("etcd3:\n hosts:\n  " + value + "\n"))
 }
 
-// VIPManagerOverride finds it in vip-manager's command line, and after that among
-// its variables, where an empty one does not count (vipconfig/config.go).
+// VIPManagerOverride finds the Override in vip-manager's command line or, failing that, in its
+// environment. An empty variable is ignored (vipconfig/config.go).
 func VIPManagerOverride(args, env []string) (o Override, found bool) {
 	const option, variable = "--dcs-endpoints", "VIP_DCS_ENDPOINTS"
 	value, _ := variableIn(env, variable)
@@ -71,7 +72,7 @@ func VIPManagerOverride(args, env []string) (o Override, found bool) {
 	return o, found
 }
 
-// variableIn gives the value of a variable among many.
+// variableIn returns the last value that env assigns to name.
 func variableIn(env []string, name string) (value string, set bool) {
 	for _, e := range env {
 		if v, ok := strings.CutPrefix(e, name+"="); ok {
@@ -81,7 +82,7 @@ func variableIn(env []string, name string) (value string, set bool) {
 	return value, set
 }
 
-// withoutUser takes user and password out of a URL.
+// withoutUser removes the user and password from a URL.
 func withoutUser(url string) string {
 	if scheme, rest, ok := strings.Cut(url, "://"); ok {
 		return scheme + "://" + rest[strings.LastIndexByte(rest, '@')+1:]
@@ -89,8 +90,8 @@ func withoutUser(url string) string {
 	return url[strings.LastIndexByte(url, '@')+1:]
 }
 
-// Variables reads a file as systemd does for EnvironmentFile=, and gives what it
-// sets as NAME=value. Nothing is computed, and lines may go on in the next.
+// Variables parses a file as systemd does for EnvironmentFile= and returns its assignments as
+// NAME=value. Nothing is expanded. A value may continue on the next line.
 func Variables(content []byte) []string {
 	const blanks = " \t\r\n"
 	var all []string
@@ -108,11 +109,11 @@ func Variables(content []byte) []string {
 	return all
 }
 
-// assigned reads the value that text begins with, up to the end of its line. Quotes
-// count at the beginning, and behind others.
+// assigned parses the value at the start of text, up to the end of its line. A quote is
+// special only at the start of the value or after another quoted part.
 func assigned(text string) (value, rest string) {
 	var b strings.Builder
-	var quote byte // that is open
+	var quote byte // the open quote, if any
 	start, kept := true, 0
 	for i := 0; i < len(text); i++ {
 		c := text[i]
@@ -139,7 +140,7 @@ func assigned(text string) (value, rest string) {
 		b.WriteByte(c)
 		start = false
 		if !blank {
-			kept = b.Len() // blanks at the end are none of it
+			kept = b.Len() // trailing blanks are not part of the value
 		}
 	}
 	return b.String()[:kept], ""

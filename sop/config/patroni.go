@@ -37,7 +37,7 @@ func (d *document) patroniHosts() ([]string, error) {
 	if len(hosts) > 0 {
 		hosts = withoutScheme(hosts)
 		for i, h := range hosts {
-			if !strings.Contains(h, ":") { // Patroni puts the port to it
+			if !strings.Contains(h, ":") { // Patroni appends the port
 				hosts[i] = h + ":" + cmp.Or(port, "2379")
 			}
 		}
@@ -55,11 +55,11 @@ func (d *document) patroniHosts() ([]string, error) {
 	return nil, fmt.Errorf("read Patroni's file: %w", err)
 }
 
-// EditPatroni gives a Patroni file with the hosts in etcd3.hosts replaced by
-// endpoints, which may be client URLs, and every other byte as it was. The key
-// etcd3.host, which holds one alone, becomes etcd3.hosts. A file that names the
-// same hosts already is returned as it is. An etcd3.url or etcd3.proxy is changed only
-// if it is none of the endpoints, and then names the first.
+// EditPatroni returns a Patroni file with the hosts in etcd3.hosts replaced by endpoints,
+// which may be client URLs. All other bytes are preserved. The key etcd3.host, which holds a
+// single host, becomes etcd3.hosts. A file that already lists the same hosts is returned
+// unchanged. An etcd3.url or etcd3.proxy is changed only if it is not one of the endpoints,
+// and is then set to the first.
 func EditPatroni(content []byte, endpoints []string) ([]byte, error) {
 	if err := checkEndpoints(endpoints); err != nil {
 		return nil, fmt.Errorf("edit Patroni's file: %w", err)
@@ -94,27 +94,27 @@ func EditPatroni(content []byte, endpoints []string) ([]byte, error) {
 	return edited, nil
 }
 
-// A Patroni is what a Patroni file says that can be held against what Patroni
-// says of itself, and how it reaches etcd. Strings are empty where the file
-// does not say; it may be said in Patroni's environment then.
+// A Patroni holds the settings of a Patroni file that can be compared with what Patroni
+// reports about itself, and its settings for connecting to etcd. A string is empty if the file
+// does not set it; Patroni's environment may still set it.
 type Patroni struct {
 	Scope, Name     string
-	RESTConnect     string // host:port that others are told for the REST API
-	PostgresConnect string // host:port that others are told for PostgreSQL
-	Plain           bool   // etcd is spoken to without TLS: etcd3.protocol is not https
-	CA, Cert, Key   string // files for etcd
-	User, Password  string // for etcd
-	Namespace       string // of its keys; "/service/" where the file names none
+	RESTConnect     string // advertised host:port of the REST API
+	PostgresConnect string // advertised host:port of PostgreSQL
+	Plain           bool   // no TLS to etcd: etcd3.protocol is not https, and there is no CA
+	CA, Cert, Key   string // TLS files for etcd
+	User, Password  string // credentials for etcd
+	Namespace       string // key namespace; empty means "/service/"
 	ByURL           bool   // etcd3.url or etcd3.proxy names one endpoint
 	UseProxies      bool   // it does not discover the members
 }
 
-// Prefix is what all keys of its cluster begin with.
+// Prefix returns the prefix of all keys of the Patroni cluster.
 func (p Patroni) Prefix() string {
 	return "/" + strings.Trim(cmp.Or(p.Namespace, "service"), "/") + "/" + p.Scope + "/"
 }
 
-// ParsePatroni reads what a Patroni file says, whether or not it names etcd.
+// ParsePatroni parses a Patroni file, whether or not the file configures etcd.
 func ParsePatroni(content []byte) (Patroni, error) {
 	d, err := parseDocument(content)
 	if err != nil {

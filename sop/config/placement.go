@@ -5,54 +5,55 @@ import (
 	"strings"
 )
 
-// A Form is how the configuration of a member is written.
+// A Form is the format of a member's configuration.
 type Form string
 
-// The forms that etcd is configured in.
+// The formats of etcd's configuration.
 const (
-	YAML Form = "yaml" // a file for --config-file, as Pigsty has it
-	Env  Form = "env"  // variables (ETCD_NAME=...) that the unit reads, as Debian's package has it
+	YAML Form = "yaml" // a file for --config-file, as in Pigsty
+	Env  Form = "env"  // variables (ETCD_NAME=...) that the unit reads, as in Debian's package
 )
 
-// A Layout says where a cluster has its files and what it is run by, for one
-// that was not set up by Pigsty. All are paths on the hosts.
+// A Layout describes the files, unit and user of a cluster that was not set up by Pigsty. All
+// paths are paths on the hosts.
 type Layout struct {
-	Unit   string // of systemd: "etcd.service"
+	Unit   string // systemd unit, such as "etcd.service"
 	Binary string
-	User   string // who runs etcd; the group bears the same name
+	User   string // user that runs etcd; the group has the same name
 	Conf   string
 	Form   Form
-	// CA, Cert and Key are for TLS towards clients and peers, where there is TLS.
+	// CA, Cert and Key are the files for client and peer TLS, if TLS is enabled.
 	CA, Cert, Key string
 	TLS           bool
 }
 
-// Pigsty is where Pigsty has everything.
+// Pigsty returns Pigsty's layout.
 func Pigsty() Layout {
 	return Layout{Unit: UnitName, Binary: BinaryPath, User: User, Conf: ConfPath, Form: YAML, CA: CAPath, Cert: ServerCertPath, Key: ServerKeyPath, TLS: true}
 }
 
 const systemUnits = "/etc/systemd/system"
 
-// UnitPath is where an administrator's unit is.
+// UnitPath returns the path of a unit that an administrator installed.
 func (l Layout) UnitPath() string { return path.Join(systemUnits, l.Unit) }
 
-// PackagedUnitPath is where a package puts it.
+// PackagedUnitPath returns the path of a unit that a package installed.
 func (l Layout) PackagedUnitPath() string { return path.Join("/usr/lib/systemd/system", l.Unit) }
 
-// KeptPath is where a file that we did not write is kept when it has to go.
+// KeptPath returns the path to which a file is moved if it must be removed and etcdrill did
+// not write it.
 func KeptPath(file string) string { return file + ".etcdrill-removed" }
 
-// JoinDropInDir is where drop-ins of the unit are.
+// JoinDropInDir returns the unit's drop-in directory.
 func (l Layout) JoinDropInDir() string { return l.UnitPath() + ".d" }
 
-// JoinDropInPath is the drop-in of a member that joins.
+// JoinDropInPath returns the path of the drop-in for a joining member.
 func (l Layout) JoinDropInPath() string {
 	return path.Join(l.JoinDropInDir(), "etcdrill-join.conf")
 }
 
-// OwnDir is the directory that is etcd's alone; empty where its files lie among
-// those of others.
+// OwnDir returns the directory that only etcd uses. It returns "" if etcd's files are in a
+// shared directory.
 func (l Layout) OwnDir() string {
 	if path.Dir(l.Conf) == ConfDir {
 		return ConfDir
@@ -60,7 +61,7 @@ func (l Layout) OwnDir() string {
 	return ""
 }
 
-// Dirs are the directories that the files need, besides OwnDir.
+// Dirs returns the directories that the files need, other than OwnDir.
 func (l Layout) Dirs() []string {
 	var all []string
 	add := func(file string) {
@@ -81,7 +82,7 @@ func (l Layout) Dirs() []string {
 	return all
 }
 
-// Place gives a file of Pigsty's its place, owner and group in this layout.
+// Place maps the path, owner and group of a file from Pigsty's layout to this layout.
 func (l Layout) Place(f OwnedFile) OwnedFile {
 	switch f.Path {
 	case ConfPath:
@@ -108,8 +109,8 @@ func (l Layout) Place(f OwnedFile) OwnedFile {
 	return f
 }
 
-// FormOf guesses the form of a configuration by where it is: what lies in
-// /etc/default or /etc/sysconfig is read by systemd.
+// FormOf guesses the format of a configuration from its path. Files in /etc/default and
+// /etc/sysconfig are read by systemd as variables.
 func FormOf(conf string) Form {
 	if d := path.Dir(conf); d == "/etc/default" || d == "/etc/sysconfig" {
 		return Env
@@ -117,9 +118,9 @@ func FormOf(conf string) Form {
 	return YAML
 }
 
-// PlainUnit reports whether a unit takes all that makes one member different from
-// another out of a file, so that another host can be given the same unit. The
-// answer no says what it holds.
+// PlainUnit checks that a unit reads all member-specific settings from a file, so that the
+// same unit can be installed on another host. Otherwise it returns an error that names what
+// prevents this.
 func PlainUnit(u UnitSpec, l Layout) error {
 	for _, a := range u.Args {
 		if name, _, _ := Option(a); ownSetting(name) {
@@ -159,7 +160,7 @@ type perMember string
 
 func (p perMember) Error() string { return string(p) }
 
-// ownSetting reports whether a setting of etcd belongs to one member.
+// ownSetting reports whether an etcd setting is member-specific.
 func ownSetting(name string) bool {
 	switch name {
 	case keyName, keyDataDir, keyWALDir, keyInitial, keyState, keyPeerURL, keyListenPeer, keyListenClient, keyClientURL:

@@ -8,9 +8,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Settings are the names of all settings in a member's configuration, as etcd's
-// own options are called: "quota-backend-bytes". Those of YAML's sections are
-// left out.
+// Settings returns the names of all settings in a member's configuration, spelled like etcd's
+// flags, such as "quota-backend-bytes". Settings inside YAML sections are omitted.
 func Settings(form Form, content []byte) ([]string, error) {
 	if form == Env {
 		var names []string
@@ -28,23 +27,22 @@ func Settings(form Form, content []byte) ([]string, error) {
 	return slices.Sorted(maps.Keys(all)), nil
 }
 
-// Nowhere is a data directory that there cannot be. An etcd that is started with
-// it reads all of its configuration, and ends before it touches anything.
+// Nowhere is a data directory that cannot exist. An etcd that is started with it reads its
+// whole configuration and exits before it changes anything.
 const Nowhere = "/dev/null/etcdrill"
 
-// keyRotation is the one of etcd's options that a rehearsal leaves out which needs no
-// value.
+// keyRotation is the only option omitted from a trial start that takes no value.
 const keyRotation = "enable-log-rotation"
 
-// leftOut reports whether a setting is not a member's own in a rehearsal: it has no data
-// directory but Nowhere, and writes no log.
+// leftOut reports whether a member's setting is omitted from a trial start, which uses Nowhere
+// as its data directory and writes no log file.
 func leftOut(name string) bool {
 	return name == keyDataDir || name == "log-outputs" || name == keyRotation
 }
 
-// RehearsedOptions are a member's options on the command line for an etcd that is only
-// to say whether it takes them: without those that Rehearsed settles, for etcd ends at
-// once where it finds an option and its variable.
+// RehearsedOptions returns a member's command-line options for a trial start, which only
+// checks that etcd accepts them. The options that Rehearsed controls are removed, because etcd
+// exits immediately if both an option and its variable are set.
 func RehearsedOptions(options []string) []string {
 	var all []string
 	for i := 0; i < len(options); i++ {
@@ -53,15 +51,15 @@ func RehearsedOptions(options []string) []string {
 		case !leftOut(name):
 			all = append(all, options[i])
 		case !given && name != keyRotation:
-			i++ // its value is the next word
+			i++ // skip the option's value
 		}
 	}
 	return all
 }
 
-// Rehearsed makes a configuration of a member's own for an etcd that is only to
-// say whether it takes it: without a data directory, and without a log of its
-// own. In the form of variables they are given one by one.
+// Rehearsed converts a member's configuration for a trial start, which only checks that etcd
+// accepts it. The result has no usable data directory and no log file. A configuration in the
+// Env form is returned as separate variables in env.
 func Rehearsed(form Form, content []byte) (file []byte, env []string, err error) {
 	if form == Env {
 		for _, a := range assignments(content) {
@@ -81,10 +79,9 @@ func Rehearsed(form Form, content []byte) (file []byte, env []string, err error)
 	return file, nil, err
 }
 
-// Gone are the settings that an etcd of a minor version knows no more, of those
-// that the one before it knew, each with what takes its place; empty for
-// nothing. As an option on the command line each ends the process at once; in a
-// file or in the environment it is passed over without a word.
+// Gone returns the settings that a minor version of etcd removed since the previous one. Each
+// maps to its replacement, or to "" if there is none. On the command line, such a setting
+// makes etcd exit immediately. In a file or in the environment, it is silently ignored.
 func Gone(minor string) map[string]string {
 	switch minor {
 	case "3.6":

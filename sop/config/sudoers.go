@@ -9,15 +9,15 @@ import (
 
 // A SudoRule lets one user run one command as another, without a password.
 type SudoRule struct {
-	User    string // who logs in
-	As      string // whom the command runs as; empty is root
-	Command string // its path; it may have any arguments
+	User    string // login user
+	As      string // user that the command runs as; empty means root
+	Command string // path of the command; any arguments are allowed
 }
 
-// Sudoers gives a file for /etc/sudoers.d with just these rules, each once. A
-// shell is root's whole power, however narrow the line that allows it looks; so
-// the file says that of itself, and names no arguments, of which sudo and sudo-rs
-// understand different things.
+// Sudoers returns a file for /etc/sudoers.d with exactly these rules, without duplicates.
+// Permission to run a shell gives full root access, however narrow the rule looks, and the
+// file's header says so. The rules list no arguments, because sudo and sudo-rs interpret them
+// differently.
 func Sudoers(rules []SudoRule) ([]byte, error) {
 	rules = slices.Clone(rules)
 	for i, r := range rules {
@@ -55,6 +55,6 @@ func Sudoers(rules []SudoRule) ([]byte, error) {
 
 func sudoUser(name string) bool {
 	return name != "" && name != "ALL" && strings.IndexFunc(name, func(c rune) bool {
-		return (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && !strings.ContainsRune("_.-@", c) // user@domain is one of a directory
+		return (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && !strings.ContainsRune("_.-@", c) // user@domain comes from a directory service
 	}) < 0 && !strings.HasPrefix(name, "-") && !strings.HasPrefix(name, "@")
 }

@@ -9,16 +9,15 @@ import (
 	"strings"
 )
 
-// A Scraped is a member as monitoring knows it.
+// A Scraped identifies a member in monitoring.
 type Scraped struct {
-	Name string // of the member
+	Name string // member name
 	Host string
 }
 
-// TargetLike gives the monitoring target of one member in the form that
-// another's file has: every mention of the one's name and host is replaced,
-// and every other byte is the same. What the file is like else is the business
-// of who made it.
+// TargetLike returns a member's monitoring target, using another member's target file as a
+// template. Every occurrence of from's name and host is replaced, and all other bytes are
+// preserved. The rest of the file's format is not interpreted.
 func TargetLike(content []byte, from, to Scraped) ([]byte, error) {
 	if !TargetNames(content, from) {
 		return nil, fmt.Errorf("create a monitoring target: the existing target that it copies does not contain %s and %s", from.Name, from.Host)
@@ -29,8 +28,8 @@ func TargetLike(content []byte, from, to Scraped) ([]byte, error) {
 	case to.Host == "" || strings.ContainsAny(to.Host, "\"'\n\r{},# "):
 		return nil, fmt.Errorf("create a monitoring target: %q is not a valid host", to.Host)
 	}
-	// Between the two steps a mark stands for the name: the new host may be part
-	// of it, and the old one of the new.
+	// A placeholder stands in for the name while the host is replaced, because either name may
+	// contain a host.
 	const mark = "\x00name\x00"
 	if strings.Contains(string(content), mark) {
 		return nil, errors.New("create a monitoring target: the existing target that it copies is not text")
@@ -40,20 +39,20 @@ func TargetLike(content []byte, from, to Scraped) ([]byte, error) {
 	return []byte(strings.ReplaceAll(text, mark, to.Name)), nil
 }
 
-// TargetNames reports whether a monitoring target is that of a member: it names
-// both it and its host.
+// TargetNames reports whether a monitoring target belongs to a member, that is, whether it
+// contains both the member's name and its host.
 func TargetNames(content []byte, m Scraped) bool {
 	text := string(content)
 	return m.Name != "" && m.Host != "" && wordAt(text, m.Name, 0) >= 0 && wordAt(text, m.Host, 0) >= 0
 }
 
-// TargetHost finds the host that a monitoring target scrapes, "" when it has
-// none or several.
+// TargetHost returns the host that a monitoring target scrapes, or "" if the target has none
+// or several.
 func TargetHost(content []byte) string {
 	found := ""
 	for _, w := range strings.FieldsFunc(string(content), func(r rune) bool { return strings.ContainsRune(" \t\r\n\"',{}", r) }) {
 		host, port, err := net.SplitHostPort(w)
-		if err != nil { // it may stand in brackets, without a blank between
+		if err != nil { // the address may be directly enclosed in brackets
 			if host, port, err = net.SplitHostPort(strings.TrimSuffix(strings.TrimPrefix(w, "["), "]")); err != nil {
 				continue
 			}
@@ -74,8 +73,8 @@ func TargetHost(content []byte) string {
 	return found
 }
 
-// wordAt finds a word from a place on: the same letters inside a longer word,
-// number or address do not count.
+// wordAt returns the index of the first occurrence of word at or after from, or -1. An
+// occurrence inside a longer word, number or address is not a match.
 func wordAt(text, word string, from int) int {
 	part := func(i int) bool {
 		if i < 0 || i >= len(text) {
@@ -84,7 +83,7 @@ func wordAt(text, word string, from int) int {
 		c := text[i]
 		return c >= '0' && c <= '9' || c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c == '_' || c == '-'
 	}
-	joined := func(i, next int) bool { // a dot with more behind it, as in an address
+	joined := func(i, next int) bool { // a dot that continues the word, as in an address
 		return i >= 0 && i < len(text) && text[i] == '.' && part(next)
 	}
 	for at := from; ; at++ {

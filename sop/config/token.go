@@ -8,20 +8,20 @@ import (
 	"time"
 )
 
-// NewToken makes an initial-cluster-token that no cluster had before:
-// "etcd-20260102T150405Z-" and 16 hex digits.
+// NewToken returns a unique initial-cluster-token: "etcd-20260102T150405Z-" followed by 16 hex
+// digits.
 //
-// Cluster and member IDs are hashes of peer URLs and this token. Two clusters
-// on the same hosts with the same token have the same IDs, and a member of the
-// old one that comes back is taken into the new one, with its old data. The
-// token is read at the first start only, so a fresh one costs nothing.
+// Cluster and member IDs are hashes of the peer URLs and this token. Two clusters on the same
+// hosts with the same token have the same IDs, so a member of the old cluster that comes back
+// is accepted into the new one, with its old data. etcd reads the token only at the first
+// start, so using a new one has no drawback.
 func NewToken(now time.Time, random io.Reader) (string, error) {
 	return newToken("etcd-", now, random)
 }
 
-// NewRestoreToken makes one for a cluster that is restored. It is of another form,
-// so that nobody who goes on with a creation that was cut off starts blank members
-// beside restored ones.
+// NewRestoreToken returns a token for a restored cluster. Its format differs from NewToken's,
+// so that a run that resumes an interrupted creation does not start empty members next to
+// restored ones.
 func NewRestoreToken(now time.Time, random io.Reader) (string, error) {
 	return newToken("etcd-restore-", now, random)
 }
@@ -34,15 +34,15 @@ func newToken(prefix string, now time.Time, random io.Reader) (string, error) {
 	return prefix + now.UTC().Format("20060102T150405Z") + "-" + hex.EncodeToString(b[:]), nil
 }
 
-// IsToken reports whether a token has the form that NewToken gives. Pigsty's
-// own are the cluster's name, which may well begin alike.
+// IsToken reports whether a token has the format that NewToken returns. Pigsty uses the
+// cluster name as the token, and that name may have the same prefix.
 func IsToken(token string) bool {
 	_, ok := TokenTime(token)
 	return ok
 }
 
-// TokenTime is the second in which NewToken made a token; false for a token of
-// another form.
+// TokenTime returns the time at which NewToken created a token, to the second. It returns
+// false for a token in another format.
 func TokenTime(token string) (time.Time, bool) {
 	stamp, random, ok := strings.Cut(strings.TrimPrefix(token, "etcd-"), "-")
 	if !ok || !strings.HasPrefix(token, "etcd-") || random == "" || strings.Trim(random, "0123456789abcdef") != "" {

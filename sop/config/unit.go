@@ -10,24 +10,24 @@ import (
 	"strings"
 )
 
-// UnitSpec is what etcd's systemd unit says. For Unit, a zero field stands for
-// what Pigsty writes.
+// UnitSpec holds the settings of etcd's systemd unit. Unit uses Pigsty's value for a zero
+// field.
 type UnitSpec struct {
 	DataDir  string // WorkingDirectory
 	ConfPath string // argument of --config-file
-	Binary   string // what ExecStart runs
+	Binary   string // program that ExecStart runs
 	User     string
 
-	// What ParseUnit finds besides; Unit does not write these.
-	Type             string   // notify, as a rule; systemd's default is simple
-	Args             []string // further arguments of etcd, which stand above etcd.conf or beside it
+	// ParseUnit also sets the following fields. Unit does not write them.
+	Type             string   // usually notify; systemd's default is simple
+	Args             []string // other etcd arguments, which override or supplement etcd.conf
 	Environment      []string // NAME=value
 	EnvironmentFiles []string // with their leading "-", if any
 	TimeoutStart     string   // TimeoutStartSec, "" for systemd's default of 90 s
 	Restart          string
 }
 
-// Unit gives the systemd unit as Pigsty 4.5 writes it.
+// Unit returns the systemd unit as Pigsty 4.5 writes it.
 func Unit(u UnitSpec) []byte {
 	return fmt.Appendf(nil, `[Unit]
 Description=Etcd Server
@@ -59,9 +59,9 @@ WantedBy=multi-user.target
 		systemdWord(cmp.Or(u.ConfPath, ConfPath)))
 }
 
-// JoinDropIn gives a drop-in for the unit of a member that joins: a learner is
-// ready only when it has the whole database, and systemd must not kill and
-// restart it meanwhile. Remove it once the member has been promoted.
+// JoinDropIn returns a drop-in for the unit of a joining member. A learner is ready only when
+// it has received the whole database, and systemd must not kill and restart it before then.
+// Remove the drop-in once the member has been promoted.
 func JoinDropIn() []byte {
 	return []byte(`# Written by etcdrill while this member joins, and removed afterwards. A learner
 # is ready when it has fetched the whole database, however long that takes.
@@ -72,7 +72,7 @@ TimeoutStartSec=infinity
 
 func escapeSpecifiers(s string) string { return strings.ReplaceAll(s, "%", "%%") }
 
-// systemdWord writes one word of a command line.
+// systemdWord escapes and quotes one word of a command line.
 func systemdWord(s string) string {
 	s = strings.ReplaceAll(escapeSpecifiers(s), "$", "$$")
 	if strings.ContainsAny(s, " \t\"'\\;") {
@@ -81,7 +81,7 @@ func systemdWord(s string) string {
 	return s
 }
 
-// ParseUnit reads a systemd unit that runs etcd, drop-ins appended or not.
+// ParseUnit parses a systemd unit that runs etcd. Drop-ins may be appended to it.
 func ParseUnit(content []byte) (UnitSpec, error) {
 	var u UnitSpec
 	var command string
@@ -118,7 +118,7 @@ func ParseUnit(content []byte) (UnitSpec, error) {
 			}
 			u.EnvironmentFiles = append(u.EnvironmentFiles, s.value)
 		case "ExecStart":
-			// An empty one takes back those before it.
+			// An empty ExecStart resets the earlier ones.
 			command, commands = s.value, commands+1
 			if s.value == "" {
 				commands = 0
@@ -144,7 +144,7 @@ func ParseUnit(content []byte) (UnitSpec, error) {
 	return u, nil
 }
 
-// configured are etcd's arguments without the one that names its configuration.
+// configured splits etcd's arguments into the value of --config-file and the rest.
 func configured(words []string) (args []string, conf string) {
 	for i := 0; i < len(words); i++ {
 		name, value, given := Option(words[i])
@@ -161,8 +161,9 @@ func configured(words []string) (args []string, conf string) {
 	return args, conf
 }
 
-// InShell are etcd's further arguments where a unit starts a program by way of a shell,
-// as in sh -c "exec etcd --name=a". What only a shell can tell ends them.
+// InShell returns etcd's other arguments when a unit starts the program through a shell, as in
+// sh -c "exec etcd --name=a". It stops at the first word with syntax that only a shell can
+// evaluate.
 func InShell(args []string, program string) []string {
 	line := strings.Join(args, " ")
 	words, err := systemdWords(line)
@@ -181,8 +182,8 @@ func InShell(args []string, program string) []string {
 	return args
 }
 
-// Option takes an argument of etcd apart; given says that its value stands in it. The
-// name of a word that is no option is empty.
+// Option splits an etcd argument into name and value. given reports whether the argument
+// includes its value. The name is empty if the argument is not an option.
 func Option(arg string) (name, value string, given bool) {
 	if !strings.HasPrefix(arg, "-") {
 		return "", "", false
@@ -190,10 +191,10 @@ func Option(arg string) (name, value string, given bool) {
 	return strings.Cut(strings.TrimLeft(arg, "-"), "=")
 }
 
-// Options are etcd's further arguments as it gets them, once systemd has put in what
-// the variables in them hold: those of the unit, and over them those of a file that it
-// reads. ${NAME} stands for just that, and $NAME as a word of its own for as many words
-// as it has (systemd.service(5), "Command lines").
+// Options returns etcd's other arguments after systemd's variable expansion. The variables
+// come from the unit and from file, an environment file that overrides them. ${NAME} expands
+// to the exact value. $NAME as a separate word expands to the value split into words
+// (systemd.service(5), "Command lines").
 func (u UnitSpec) Options(file []byte) []string {
 	env := append(slices.Clone(u.Environment), Variables(file)...)
 	var all []string
@@ -215,12 +216,12 @@ func (u UnitSpec) Options(file []byte) []string {
 	return all
 }
 
-// braced finds the variables within words.
+// braced matches ${NAME} within a word.
 var braced = regexp.MustCompile(`\$\{\w+\}`)
 
 type unitSetting struct{ section, key, value string }
 
-// unitSettings reads systemd's syntax: sections, comments, continued lines.
+// unitSettings parses systemd's syntax: sections, comments and continuation lines.
 func unitSettings(content []byte) []unitSetting {
 	var settings []unitSetting
 	section, pending := "", ""
@@ -228,7 +229,7 @@ func unitSettings(content []byte) []unitSetting {
 		line = strings.TrimSpace(line)
 		comment := strings.HasPrefix(line, "#") || strings.HasPrefix(line, ";")
 		if comment {
-			continue // also between the parts of a continued line
+			continue // also between continuation lines
 		}
 		if rest, more := strings.CutSuffix(line, `\`); more {
 			pending += rest + " "
@@ -283,7 +284,7 @@ func systemdWords(s string) ([]string, error) {
 	return slices.Clip(unescape(words)), nil
 }
 
-// unescape undoes what systemdWord doubles.
+// unescape reverses the doubling of % and $ by systemdWord.
 func unescape(words []string) []string {
 	for i, w := range words {
 		words[i] = strings.NewReplacer("%%", "%", "$$", "$").Replace(w)

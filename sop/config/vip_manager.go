@@ -6,11 +6,11 @@ import (
 	"net/netip"
 )
 
-// vipManagerKey is where the endpoints stand: until version 4 vip-manager takes
-// them under the names of version 0 as well.
+// vipManagerKey returns the key that holds the endpoints. Until version 4, vip-manager also
+// accepts the key names of version 0.
 func (d *document) vipManagerKey() string { return d.oneOf("dcs-endpoints", "endpoints", "endpoint") }
 
-// oneOf gives the first of some keys that is there, else the first of all.
+// oneOf returns the first of the keys that is present, or keys[0] if none is.
 func (d *document) oneOf(keys ...string) string {
 	for _, k := range keys {
 		if _, found := d.find(k); found {
@@ -20,8 +20,8 @@ func (d *document) oneOf(keys ...string) string {
 	return keys[0]
 }
 
-// VIPManagerEndpoints gives the endpoints in a vip-manager file,
-// dcs-endpoints. A file without them gives ErrNoEndpoints.
+// VIPManagerEndpoints returns dcs-endpoints from a vip-manager file. It returns ErrNoEndpoints
+// if the file has none.
 func VIPManagerEndpoints(content []byte) ([]string, error) {
 	d, err := parseDocument(content)
 	if err != nil {
@@ -48,9 +48,9 @@ func (d *document) vipManagerEndpoints() ([]string, error) {
 	return endpoints, nil
 }
 
-// EditVIPManager gives a vip-manager file with dcs-endpoints replaced by
-// endpoints, client URLs, and every other byte as it was. A file that names
-// the same endpoints already is returned as it is.
+// EditVIPManager returns a vip-manager file with dcs-endpoints replaced by endpoints, which
+// are client URLs. All other bytes are preserved. A file that already lists the same endpoints
+// is returned unchanged.
 func EditVIPManager(content []byte, endpoints []string) ([]byte, error) {
 	if err := checkEndpoints(endpoints); err != nil {
 		return nil, fmt.Errorf("edit vip-manager's file: %w", err)
@@ -73,21 +73,20 @@ func EditVIPManager(content []byte, endpoints []string) ([]byte, error) {
 	return edited, nil
 }
 
-// A VIPManager is what a vip-manager file says, as far as it matters for etcd
-// and for the address.
+// A VIPManager holds the settings of a vip-manager file that concern etcd and the virtual IP.
 type VIPManager struct {
 	IP           string // the virtual IP
-	TriggerKey   string // etcd's key with the leader
-	TriggerValue string // the name of this host in it; empty for the hostname
+	TriggerKey   string // etcd key that holds the leader's name
+	TriggerValue string // this host's name in that key; empty means the hostname
 	Endpoints    []string
-	CA, Cert     string // files for etcd; empty without TLS
+	CA, Cert     string // TLS files for etcd; empty without TLS
 	Key          string
-	User         string // for etcd
+	User         string // etcd user
 	Password     string
 }
 
-// ParseVIPManager reads a vip-manager file and refuses one that vip-manager
-// would end on: with exit status 1, and with the address left where it is.
+// ParseVIPManager parses a vip-manager file. It rejects a file that would make vip-manager
+// exit with status 1 and leave the virtual IP where it is.
 func ParseVIPManager(content []byte) (VIPManager, error) {
 	d, err := parseDocument(content)
 	if err != nil {
@@ -97,7 +96,7 @@ func ParseVIPManager(content []byte) (VIPManager, error) {
 	var mask, device string
 	for _, f := range []struct {
 		to       *string
-		key, old string // version 2 and newer still take the old names
+		key, old string // version 2 and later still accept the old names
 		needed   bool
 	}{
 		{&m.IP, "ip", "", true}, {&mask, "netmask", "mask", true}, {&device, "interface", "iface", true},

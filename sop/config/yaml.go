@@ -14,17 +14,17 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// A document is one YAML mapping together with the bytes it was read from, so
-// that a value can be found again in the text and replaced there.
+// A document is one YAML mapping and its source bytes, so that a value can be located and
+// replaced in the text.
 type document struct {
 	src   []byte
 	lines []int      // offset of the first byte of each line
-	root  *yaml.Node // the mapping at the top
+	root  *yaml.Node // top-level mapping
 }
 
-// parseDocument reads src, which must hold exactly one mapping.
+// parseDocument parses src, which must hold exactly one mapping.
 func parseDocument(src []byte) (d *document, err error) {
-	// The YAML reader reports some malformed input by panicking.
+	// The YAML parser panics on some malformed input.
 	defer func() {
 		if r := recover(); r != nil {
 			d, err = nil, fmt.Errorf("not valid YAML: %v", r)
@@ -53,8 +53,8 @@ func parseDocument(src []byte) (d *document, err error) {
 	return &document{src: src, lines: lineStarts(src), root: top.Content[0]}, nil
 }
 
-// lineStarts gives the offset of every line, lines being what YAML takes for
-// lines, and a byte order mark being no part of the first.
+// lineStarts returns the offset of every line, using YAML's line breaks. A byte order mark is
+// not part of the first line.
 func lineStarts(src []byte) []int {
 	first := 0
 	if bytes.HasPrefix(src, []byte("\ufeff")) {
@@ -77,7 +77,7 @@ func lineStarts(src []byte) []int {
 	return starts
 }
 
-// lineEnd gives the offset where the text of a line ends, line break excluded.
+// lineEnd returns the offset of the end of a line, excluding the line break.
 func (d *document) lineEnd(line int) int {
 	if line >= len(d.lines) {
 		return len(d.src)
@@ -86,7 +86,7 @@ func (d *document) lineEnd(line int) int {
 	return d.lines[line-1] + len(bytes.TrimRight(d.src[d.lines[line-1]:end], "\r\n\u0085\u2028\u2029"))
 }
 
-// offset gives the place of a node in the text.
+// offset returns the byte offset of a node in the text.
 func (d *document) offset(n *yaml.Node) (int, error) {
 	if n.Line < 1 || n.Line > len(d.lines) {
 		return 0, fmt.Errorf("line %d: not found in the text", n.Line)
@@ -102,17 +102,17 @@ func (d *document) offset(n *yaml.Node) (int, error) {
 	return at, nil
 }
 
-// A place is where a value stands: the key, the value, and whether it is
-// inside flow brackets, where plain text may not hold a comma.
+// A place is the location of a value: its key and value nodes, and whether it is inside flow
+// brackets, where a plain scalar may not contain a comma.
 type place struct {
 	key, value *yaml.Node
 	flow       bool
-	times      int  // how often the key stands in its mapping
-	shared     bool // it is reached by an alias or a merge: others may go by it too
+	times      int  // number of occurrences of the key in its mapping
+	shared     bool // reached through an alias or merge, so other keys may use it too
 }
 
-// find follows a path of keys. Of a repeated key the last one counts, as it
-// does for etcd; found is false when there is none.
+// find follows a path of keys. If a key is repeated, the last one is used, as in etcd. found
+// is false if the path does not exist.
 func (d *document) find(path ...string) (p place, found bool) {
 	m := d.root
 	flow, shared := m.Style&yaml.FlowStyle != 0, false
@@ -134,13 +134,13 @@ func (d *document) find(path ...string) (p place, found bool) {
 	return p, true
 }
 
-// in looks for a key in a mapping, and then in those that are merged into it
-// ("<<: *name"), of which the first counts.
+// in searches a mapping for a key, and then the mappings that are merged into it ("<<:
+// *name"). The first merged mapping with the key is used.
 func (p *place) in(m *yaml.Node, name string, seen map[*yaml.Node]bool) bool {
 	if m = resolved(m); m == nil || m.Kind != yaml.MappingNode || seen[m] {
 		return false
 	}
-	seen[m] = true // one may be merged into itself
+	seen[m] = true // a mapping may be merged into itself
 	var merged []*yaml.Node
 	for k := 0; k+1 < len(m.Content); k += 2 {
 		switch key, value := m.Content[k], m.Content[k+1]; {
@@ -163,7 +163,8 @@ func (p *place) in(m *yaml.Node, name string, seen map[*yaml.Node]bool) bool {
 	return p.times > 0
 }
 
-// own says why a value that others may go by too is for a person to edit.
+// own returns an error if the value may be shared with other keys and must therefore be edited
+// by hand.
 func (p place) own(name string) error {
 	if p.shared {
 		return fmt.Errorf("line %d: %s comes from a YAML alias (*name, <<) that other keys may share; it is not edited automatically", p.key.Line, name)
@@ -171,7 +172,7 @@ func (p place) own(name string) error {
 	return nil
 }
 
-// text gives a scalar's value; "" when the key is absent or has no value.
+// text returns a scalar's value, or "" if the key is absent or has no value.
 func (d *document) text(path ...string) (string, error) {
 	p, found := d.find(path...)
 	if !found || isNull(p.value) {
@@ -184,8 +185,8 @@ func (d *document) text(path ...string) (string, error) {
 	return v.Value, nil
 }
 
-// number gives an integer; 0 when the key is absent or has no value. A number
-// given as quoted text is refused, as etcd refuses it.
+// number returns an integer, or 0 if the key is absent or has no value. Like etcd, it rejects
+// a quoted number.
 func (d *document) number(path ...string) (int64, error) {
 	p, found := d.find(path...)
 	if !found || isNull(p.value) {
@@ -198,8 +199,8 @@ func (d *document) number(path ...string) (int64, error) {
 	return n, nil
 }
 
-// list gives the items of a list that is written as a sequence or as text with
-// commas.
+// list returns the items of a list that is written as a sequence or as a comma-separated
+// string.
 func (d *document) list(path ...string) ([]string, error) {
 	p, found := d.find(path...)
 	if !found || isNull(p.value) {
@@ -243,7 +244,7 @@ func splitList(s string) []string {
 	return items
 }
 
-// span gives the bytes of a scalar in the text, quotes included.
+// span returns the byte range of a scalar in the text, including quotes.
 func (d *document) span(n *yaml.Node) (start, end int, err error) {
 	fail := func(why string) (int, int, error) {
 		return 0, 0, fmt.Errorf("line %d: %s, which is not edited automatically", n.Line, why)
@@ -292,15 +293,14 @@ func (d *document) span(n *yaml.Node) (start, end int, err error) {
 	return fail("the value could not be found in the text")
 }
 
-// plain matches text that may stand without quotes outside of brackets;
-// flowPlain the same inside.
+// plain matches text that needs no quotes outside flow brackets. flowPlain matches text that
+// needs none inside them.
 var (
 	plain     = regexp.MustCompile(`^[A-Za-z0-9/][A-Za-z0-9_./:@+=,\[\]-]*$`)
 	flowPlain = regexp.MustCompile(`^[A-Za-z0-9/][A-Za-z0-9_./:@+=-]*$`)
 )
 
-// isPlain reports whether v may stand without quotes and is still read as text,
-// by YAML 1.1 and 1.2 alike.
+// isPlain reports whether both YAML 1.1 and 1.2 parse v as a string without quotes.
 func isPlain(v string, flow bool) bool {
 	re := plain
 	if flow {
@@ -316,12 +316,12 @@ func isPlain(v string, flow bool) bool {
 	return true
 }
 
-// numeric matches what some YAML reader takes for a number or a date when it
-// stands without quotes. It is wide on purpose: quotes around text never hurt.
+// numeric matches unquoted text that some YAML parsers treat as a number or a date. It is
+// deliberately broad, because extra quotes are harmless.
 var numeric = regexp.MustCompile(`^(0[xXobOB][0-9a-fA-F_]*|[0-9][0-9_,]*(:[0-9_]+)*(\.[0-9_]*)?([eE][+-]?[0-9]+)?|[0-9]{4}-[0-9].*)$`)
 
-// quoted writes text in the style of the scalar it replaces, or with double
-// quotes where that style cannot hold it.
+// quoted formats v in the style of the scalar that it replaces, or with double quotes if that
+// style cannot represent it.
 func quoted(v string, style yaml.Style, flow bool) string {
 	switch {
 	case style&yaml.SingleQuotedStyle != 0 && !strings.ContainsFunc(v, func(r rune) bool { return !strconv.IsPrint(r) }):
@@ -337,11 +337,11 @@ func splice(src []byte, start, end int, text string) []byte {
 	return slices.Concat(src[:start], []byte(text), src[end:])
 }
 
-// A scalar is a value to write: text in any quoting, or a number.
+// A scalar is a value to write: a string in any quoting style, or a number.
 type scalar struct {
 	text   string
 	number bool
-	bare   bool // a new key gets this text without quotes, as Pigsty writes it
+	bare   bool // write a new key's value without quotes, as Pigsty does
 }
 
 func (s scalar) write(style yaml.Style, flow bool) string {
@@ -358,9 +358,8 @@ func (s scalar) is(n *yaml.Node) bool {
 	return !s.number || n.ShortTag() == "!!int"
 }
 
-// setScalar gives content with the value at path replaced. after names the
-// keys behind which a missing key is put; with none of them there it goes to
-// the end.
+// setScalar returns content with the value at path replaced. A missing key is inserted after
+// the keys listed in after, or at the end if none of them is present.
 func setScalar(content []byte, value scalar, after []string, path ...string) ([]byte, error) {
 	d, err := parseDocument(content)
 	if err != nil {
@@ -369,7 +368,7 @@ func setScalar(content []byte, value scalar, after []string, path ...string) ([]
 	name := strings.Join(path, ".")
 	p, found := d.find(path...)
 	if found && p.shared && len(path) == 1 && !value.is(p.value) {
-		found = false // a key of its own wins over one that is merged
+		found = false // an explicit key overrides a merged one
 	}
 	var edited []byte
 	switch {
@@ -380,7 +379,7 @@ func setScalar(content []byte, value scalar, after []string, path ...string) ([]
 	case found && p.shared:
 		return nil, p.own(name)
 	case found && p.value.Value == "" && isNull(p.value) && p.value.Anchor == "":
-		// "initial-cluster:" and nothing behind it, as in etcd's own sample.
+		// The key has no value, like "initial-cluster:" in etcd's sample configuration.
 		_, end, err := d.span(p.key)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
@@ -407,8 +406,8 @@ func setScalar(content []byte, value scalar, after []string, path ...string) ([]
 	return edited, d.check(edited, func(n *yaml.Node) bool { return value.is(n) }, path...)
 }
 
-// insert puts a new key into the top mapping, behind the last of the keys in
-// after that is there, with an empty line around it where the file has them.
+// insert adds a key to the top-level mapping, following the last key of after that is present.
+// If an empty line follows that key, the new key is also separated by empty lines.
 func (d *document) insert(key string, value scalar, after []string) ([]byte, error) {
 	if d.root.Style&yaml.FlowStyle != 0 {
 		return nil, errors.New("missing, and cannot be added automatically to a mapping in brackets")
@@ -443,7 +442,7 @@ func (d *document) insert(key string, value scalar, after []string) ([]byte, err
 	return splice(d.src, len(d.src), len(d.src), text), nil
 }
 
-// lastAtOrBefore gives the index of the last start that is not beyond at.
+// lastAtOrBefore returns the index of the last start that is not greater than at.
 func lastAtOrBefore(starts []int, at int) int {
 	i, found := slices.BinarySearch(starts, at)
 	if found {
@@ -452,7 +451,7 @@ func lastAtOrBefore(starts []int, at int) int {
 	return i - 1
 }
 
-// lineBreak gives the line break that the text uses.
+// lineBreak returns the line break that the text uses.
 func lineBreak(src []byte) string {
 	if i := bytes.IndexByte(src, '\n'); i > 0 && src[i-1] == '\r' {
 		return "\r\n"
@@ -460,9 +459,9 @@ func lineBreak(src []byte) string {
 	return "\n"
 }
 
-// setList gives content with the list at path replaced, in the form the list
-// has now: text with commas, brackets, or a line for each item. Items that
-// stay keep their bytes; order is that of items.
+// setList returns content with the list at path replaced. The list keeps its current form: a
+// comma-separated string, a flow sequence, or one line per item. Items that remain keep their
+// bytes. The new order is the order of items.
 func setList(content []byte, items []string, path ...string) ([]byte, error) {
 	d, err := parseDocument(content)
 	if err != nil {
@@ -545,15 +544,15 @@ func (d *document) setFlowList(list *yaml.Node, items []string) ([]byte, error) 
 	return splice(d.src, start, end, strings.Join(words, separator)), nil
 }
 
-// dash is the beginning of a list item's line.
+// dash matches the start of a list item's line.
 var dash = regexp.MustCompile(`^[ ]*-[ ]+$`)
 
 func (d *document) setBlockList(list *yaml.Node, items []string) ([]byte, error) {
 	if len(list.Content) == 0 {
 		return nil, fmt.Errorf("line %d: the list is empty", list.Line)
 	}
-	// An item's chunk is its line and what follows up to the next item, so
-	// that a comment stays with the item above it.
+	// An item's chunk is its line and everything up to the next item, so that a comment stays
+	// with the item above it.
 	chunks := make(map[string]string)
 	prefix := ""
 	first, last := 0, 0
@@ -586,9 +585,8 @@ func (d *document) setBlockList(list *yaml.Node, items []string) ([]byte, error)
 	return splice(d.src, first, last, strings.Join(lines, lineBreak(d.src))), nil
 }
 
-// check reads edited again: the value at path must be the wanted one, and
-// everything else what it was. It catches whatever the finding of places in
-// the text got wrong.
+// check parses edited and verifies that the value at path is the wanted one and that
+// everything else is unchanged. This catches errors in locating values in the text.
 func (d *document) check(edited []byte, wanted func(*yaml.Node) bool, path ...string) error {
 	name := strings.Join(path, ".")
 	now, err := parseDocument(edited)
@@ -605,7 +603,7 @@ func (d *document) check(edited []byte, wanted func(*yaml.Node) bool, path ...st
 	return nil
 }
 
-// without gives a copy of a mapping that lacks the value at path.
+// without returns a copy of a mapping without the value at path.
 func without(m *yaml.Node, path []string) *yaml.Node {
 	if m.Kind != yaml.MappingNode {
 		return m
@@ -625,7 +623,7 @@ func without(m *yaml.Node, path []string) *yaml.Node {
 	return &c
 }
 
-// same compares what two nodes say, not how they are written.
+// same reports whether two nodes have the same content, ignoring formatting.
 func same(a, b *yaml.Node) bool {
 	return a.Kind == b.Kind && a.ShortTag() == b.ShortTag() && a.Value == b.Value && a.Anchor == b.Anchor &&
 		slices.EqualFunc(a.Content, b.Content, same)

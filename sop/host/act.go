@@ -11,11 +11,11 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 )
 
-// An Act is one change on one host, as a value. The set is closed: WriteFile,
-// RemoveFile, MakeDir, Systemctl, SetAside, Delete, Claim, Release, PutProgram,
-// CopyProgram, PutFile, RestoreData, ReplayLog, InstallPackage, AddUser and Note.
+// An Act is a value that describes one change on one host. The set is closed: WriteFile,
+// RemoveFile, MakeDir, Systemctl, SetAside, Delete, Claim, Release, PutProgram, CopyProgram,
+// PutFile, RestoreData, ReplayLog, InstallPackage, AddUser and Note.
 type Act interface {
-	// String says what the act does, imperative and in lower case.
+	// String describes the act, in the imperative and in lower case.
 	String() string
 	// Commands are what an administrator would type on the host instead, as root. Values
 	// are quoted for a POSIX shell.
@@ -23,22 +23,22 @@ type Act interface {
 	act()
 }
 
-// WriteFile puts a file in place whole: a temporary file beside it, owner,
-// mode, fsync, rename. A symbolic link is followed, and the file at its end
-// replaced. The directory must be there.
+// WriteFile writes a file atomically: it creates a temporary file in the same directory, sets
+// the owner and mode, calls fsync and renames it. A symbolic link is followed, and its target
+// is replaced. The directory must exist.
 type WriteFile struct {
 	Path    string
 	Content []byte
 	Owner   string
 	Group   string
 	Mode    fs.FileMode
-	Secret  bool // the content is kept out of plans, journals and errors
+	Secret  bool // omit the content from plans, journals and errors
 }
 
 // RemoveFile removes one file that is not a directory.
 type RemoveFile struct{ Path string }
 
-// MakeDir makes a directory, with its parents, and gives it owner and mode.
+// MakeDir creates a directory and its parents, and sets the directory's owner and mode.
 type MakeDir struct {
 	Path  string
 	Owner string
@@ -46,7 +46,7 @@ type MakeDir struct {
 	Mode  fs.FileMode
 }
 
-// A Verb is what systemctl is asked to do.
+// A Verb is a systemctl command.
 type Verb string
 
 // The verbs that procedures use.
@@ -54,7 +54,7 @@ const (
 	Start        Verb = "start"
 	Stop         Verb = "stop"
 	Restart      Verb = "restart"
-	Reload       Verb = "reload" // the unit's own ExecReload, nothing of systemd
+	Reload       Verb = "reload" // runs the unit's ExecReload; does not reload systemd
 	Enable       Verb = "enable"
 	Disable      Verb = "disable"
 	Mask         Verb = "mask"
@@ -63,121 +63,119 @@ const (
 	DaemonReload Verb = "daemon-reload" // takes no unit
 )
 
-// Systemctl asks systemd for something. Without NoBlock it returns when
-// systemd has done it: for a unit of Type=notify, when the service is ready.
+// Systemctl runs a systemctl command. Without NoBlock, it returns when systemd has finished
+// the job. For a unit of Type=notify, that is when the service is ready.
 type Systemctl struct {
 	Verb    Verb
 	Unit    string
 	NoBlock bool
 }
 
-// SetAside moves the contents of a directory into Path/.removed-Stamp, on the
-// same filesystem, since a data directory may be a mount point. What was set
-// aside before stays where it is. An empty or absent directory is left alone.
+// SetAside moves the contents of a directory into Path/.removed-Stamp. That keeps them on the
+// same filesystem, since a data directory may be a mount point. Data that was set aside
+// earlier is not moved. An empty or missing directory is left unchanged.
 type SetAside struct {
 	Path  string
-	Stamp string // as time.Format("20060102T150405Z") gives it
+	Stamp string // in the time format "20060102T150405Z"
 }
 
-// Delete removes the contents of a directory for good, what was set aside
-// included; the directory itself, which may be a mount point, stays. The path
-// must be absolute and at least two levels deep.
+// Delete permanently removes the contents of a directory, including data that was set aside.
+// The directory itself, which may be a mount point, is kept. The path must be absolute and at
+// least two levels deep.
 type Delete struct{ Path string }
 
-// Claim takes the lock of a host for a run that has no cluster to keep its
-// lock in. It fails with ErrClaimed, and the holder's words, when another
-// owner holds it; the same owner may claim again. The lock lives in /run and
-// so does not outlive a boot.
+// Claim takes a host's lock, for a run that has no cluster to store its lock in. If another
+// owner holds the lock, Claim fails with ErrClaimed and the holder's description. The same
+// owner may claim it again. The lock is stored in /run, so it does not survive a reboot.
 type Claim struct {
-	Owner string // who, where and since when, in one line
-	Token string // says that two claims are by the same run
-	// Supersedes lists tokens of runs that are known to be over.
+	Owner string // user, origin and start time, in one line
+	Token string // identifies the run that makes the claim
+	// Supersedes lists the tokens of runs that are known to have ended.
 	Supersedes []string
 }
 
-// Release gives up a Claim; one that another token holds is left alone.
+// Release releases a Claim. A lock that another token holds is left unchanged.
 type Release struct{ Token string }
 
-// PutProgram puts an executable of the admin host in place on the host: owner
-// root, mode 0755, fsync, rename, and only if its sha256 is what it should be
-// when it has arrived. A program that runs keeps the old file.
+// PutProgram installs an executable from the admin host on the host: owner root, mode 0755,
+// fsync, rename. The file is installed only if its sha256 matches after the transfer. A
+// running process keeps the old file.
 type PutProgram struct {
 	From   string // path on the admin host
 	Path   string // on the host
 	SHA256 string // hex
 }
 
-// CopyProgram puts a program of the host in another place there as well: owner
-// root, mode 0755, fsync, rename. A program that runs keeps the old file.
+// CopyProgram copies a program to another path on the same host: owner root, mode 0755, fsync,
+// rename. A running process keeps the old file.
 type CopyProgram struct {
 	From string
 	Path string
 }
 
-// PutFile copies a file of the admin host, such as a snapshot, to the host: owner
-// root, for root's eyes alone, fsync, rename, and only if its sha256 is what it
-// should be when it has arrived. A file of that name is taken to be it: its name
-// has to say what is in it.
+// PutFile copies a file, such as a snapshot, from the admin host to the host: owner root,
+// readable only by root, fsync, rename. The file is installed only if its sha256 matches after
+// the transfer. An existing file at Path is assumed to be the same, so the name must identify
+// the content.
 type PutFile struct {
 	From   string // path on the admin host
 	Path   string // on the host
 	SHA256 string // hex
 }
 
-// RestoreData makes the data of a member of a new cluster from a snapshot file
-// that is on the host, with etcd's own etcdutl. It is made in a directory of its
-// own and moved into place whole: DataDir/member comes last. Data that is there
-// already is never overwritten, so of two that do this at once the first wins.
+// RestoreData runs etcdutl to create the data of a member of a new cluster from a snapshot
+// file on the host. The data is built in a separate directory and moved into place when it is
+// complete, with DataDir/member last. Existing data is never overwritten, so if two restores
+// run concurrently, the first one wins.
 type RestoreData struct {
 	Program  string // etcdutl, on the host
 	Snapshot string // on the host
-	Work     string // what is not whole yet is kept in there; it is on DataDir's filesystem
-	WALWork  string // the same for WALDir; empty without one
+	Work     string // holds incomplete data; on DataDir's filesystem
+	WALWork  string // the same for WALDir; empty if WALDir is
 	DataDir  string
-	WALDir   string // is made for it; empty where the log is in DataDir
-	Name     string // of the member
+	WALDir   string // is created; empty if the WAL is in DataDir
+	Name     string // member name
 	PeerURL  string
 	Initial  string // initial-cluster: name=URL,name=URL
 	Token    string // initial-cluster-token
-	Bump     int64  // what is added to the newest revision, which counts as compacted then
+	Bump     int64  // added to the latest revision, which is then marked compacted
 	Owner    string
 	Group    string
 }
 
-// ReplayLog has etcd bring a copy of a member's data to the end of the log, and
-// keeps the backend that comes of it. The data itself is only read. In the copy
-// etcd runs as the only member of its cluster, until it serves; it listens on
-// sockets in a directory that only root may enter, so that nobody else writes.
+// ReplayLog runs etcd on a copy of a member's data to apply the whole WAL, and keeps the
+// resulting backend. The original data is only read. On the copy, etcd runs as a single-member
+// cluster until it is ready to serve. It listens on sockets in a directory that only root can
+// access, so no other client can write.
 type ReplayLog struct {
 	Program string // etcd, on the host
 	DataDir string
-	WALDir  string // empty where the log is in DataDir
-	Work    string // where the copy is made; on DataDir's filesystem
-	Segment string // name of the log's last file
-	Offset  int64  // end of the last whole record in it
-	// Record is put there in the copy, in place of whatever follows: that all
-	// before it is committed. Empty where the log says so itself.
+	WALDir  string // empty if the WAL is in DataDir
+	Work    string // directory for the copy; on DataDir's filesystem
+	Segment string // name of the last WAL segment
+	Offset  int64  // end of the last complete record in Segment
+	// Record marks all earlier entries as committed. It is written to the copy at Offset and
+	// replaces anything that follows. It is empty if the WAL already marks them as committed.
 	Record []byte
-	Path   string // of the backend; one that is there is taken to be it
+	Path   string // resulting backend; an existing file is assumed to be the result
 }
 
-// InstallPackage installs a package with apt or dnf, whichever the host has,
-// and starts no service of it. A package that is there already is left alone
-// unless Version asks for another.
+// InstallPackage installs a package with apt or dnf, whichever the host has, without starting
+// its services. An installed package is left unchanged unless Version specifies another
+// version.
 type InstallPackage struct {
 	Package string
-	Version string // as the package manager spells it; empty for any
+	Version string // in the package manager's format; empty for any
 }
 
-// AddUser makes a system user and the group of the same name, without login.
-// One that is there is left as it is.
+// AddUser creates a system user that cannot log in, and a group with the same name. An
+// existing user is left unchanged.
 type AddUser struct {
 	Name string
 	Home string
 }
 
-// Note writes one line to the host's journal under the tag etcdrill, for those
-// who ask later who was here.
+// Note writes one line to the host's systemd journal with the tag etcdrill, as an audit trail.
 type Note struct{ Line string }
 
 func (WriteFile) act()      {}
@@ -224,7 +222,7 @@ func (a Systemctl) String() string {
 	return fmt.Sprintf("systemctl %s %s", a.Verb, a.Unit)
 }
 
-// LockPath is where Claim keeps its lock.
+// LockPath is the lock file of Claim.
 const LockPath = "/run/etcdrill.lock"
 
 // Commands implements Act.
@@ -308,8 +306,8 @@ func (a RestoreData) madeWAL() string {
 	return path.Join(a.WALWork, "made")
 }
 
-// Args are the arguments of etcdutl that make the data in a directory, and the
-// log in another where one is given.
+// Args returns the etcdutl arguments that restore the data into the directory data and, if wal
+// is not empty, the WAL into the directory wal.
 func (a RestoreData) Args(data, wal string) []string {
 	args := []string{"snapshot", "restore", a.Snapshot, "--data-dir=" + data}
 	if wal != "" {
@@ -336,15 +334,15 @@ func (a ReplayLog) Commands() []string {
 		shell.Sprintf("mv -nT %s/member/snap/db %s", data, a.Path))
 }
 
-// Config is the configuration with which etcd runs on the copy in a directory. The
-// sockets are made where it runs.
+// Config returns the configuration for running etcd on the copy in the directory data. The
+// sockets are created in etcd's working directory.
 func (a ReplayLog) Config(data string) string {
 	return "name: alone\ndata-dir: " + data + "\nforce-new-cluster: true\nquota-backend-bytes: -1\n" +
 		"listen-client-urls: unix://localhost:1\nadvertise-client-urls: unix://localhost:1\n" +
 		"listen-peer-urls: unix://localhost:2\ninitial-advertise-peer-urls: unix://localhost:2\ninitial-cluster: alone=unix://localhost:2\n"
 }
 
-// flags are the same settings, as they are typed.
+// flags returns the settings of Config as command-line flags.
 func (a ReplayLog) flags(data string) []string {
 	var flags []string
 	for _, line := range strings.Split(strings.TrimSpace(a.Config(data)), "\n") {
@@ -354,7 +352,7 @@ func (a ReplayLog) flags(data string) []string {
 	return flags
 }
 
-// Serves is what etcd says in its log once it has applied all of the log.
+// Serves is the message that etcd logs once it has applied the whole WAL.
 const Serves = "ready to serve client requests"
 
 // Commands implements Act.
@@ -373,14 +371,14 @@ func (a AddUser) Commands() []string {
 // Commands implements Act.
 func (a Note) Commands() []string { return []string{"logger -t etcdrill ..."} }
 
-// AsidePrefix begins the name of whatever was set aside.
+// AsidePrefix is the name prefix of data that was set aside.
 const AsidePrefix = ".removed-"
 
-// AsidePath is where SetAside puts the contents of a directory.
+// AsidePath returns the path to which SetAside moves the contents of a directory.
 func AsidePath(dir, stamp string) string { return path.Join(dir, AsidePrefix+stamp) }
 
-// Marshal gives an act as JSON with its kind, for journals and for hosts that
-// are asked through a socket.
+// Marshal encodes an act and its kind as JSON, for journals and for hosts that are controlled
+// through a socket.
 func Marshal(a Act) ([]byte, error) {
 	kind, ok := kindOf(a)
 	if !ok {
@@ -393,7 +391,7 @@ func Marshal(a Act) ([]byte, error) {
 	return json.Marshal(envelope{Kind: kind, Act: body})
 }
 
-// Unmarshal reads what Marshal wrote.
+// Unmarshal decodes the output of Marshal.
 func Unmarshal(data []byte) (Act, error) {
 	var e envelope
 	if err := json.Unmarshal(data, &e); err != nil {

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// CallersIn reads who is connected to some ports from the kernel's tables of
-// sockets, /proc/net/tcp and tcp6, as Facts tell it.
+// CallersIn parses the kernel's socket tables, /proc/net/tcp and tcp6. It returns the remote
+// addresses that are connected to the given ports, in the format of Facts.Callers.
 func CallersIn(tables string, ports []int) (map[int][]string, error) {
 	var found map[int][]string
 	for line := range strings.Lines(tables) {
@@ -41,8 +41,8 @@ func CallersIn(tables string, ports []int) (map[int][]string, error) {
 	return found, nil
 }
 
-// socketEnd reads an address and port as the kernel writes them: words of 32
-// bits, each as a machine with the small end first has it.
+// socketEnd parses an address and port in the kernel's format, in which the address consists
+// of little-endian 32-bit words.
 func socketEnd(text string) (netip.AddrPort, error) {
 	address, port, _ := strings.Cut(text, ":")
 	b, err := hex.DecodeString(address)

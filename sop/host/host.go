@@ -15,39 +15,38 @@ import (
 
 // A Host is a machine that can run one member.
 type Host interface {
-	// Name is the host's name in the inventory.
+	// Name returns the host's name in the inventory.
 	Name() string
-	// Look answers a question and changes nothing. An unreachable host gives
-	// an error that wraps ErrUnreachable; what could not be found out about a
-	// single file, directory or unit is told in its own facts.
+	// Look collects the facts that q requests and changes nothing. If the host is unreachable,
+	// the error wraps ErrUnreachable. A failure to inspect a single file, directory or unit is
+	// reported in that item's facts.
 	Look(ctx context.Context, q Question) (Facts, error)
-	// Do makes one change. A host that could not be reached at all gives
-	// ErrUnreachable: nothing was changed. A connection lost after the change
-	// was sent gives ErrUnknown: look again before deciding anything.
+	// Do makes one change. If the host could not be reached, it returns ErrUnreachable, and
+	// nothing was changed. If the connection was lost after the change was sent, it returns
+	// ErrUnknown, and the caller must observe the host again before deciding anything.
 	Do(ctx context.Context, a Act) error
-	// Fetch writes the whole content of a file to w, as it is while it is read, and
-	// changes nothing. An unreachable host gives an error that wraps
-	// ErrUnreachable. What came before an error is worth nothing.
+	// Fetch writes the whole content of a file to w and changes nothing. The file may change
+	// while it is read. If the host is unreachable, the error wraps ErrUnreachable. After an
+	// error, the caller must discard what was written.
 	Fetch(ctx context.Context, path string, w io.Writer) error
 }
 
-// A Connector is a Host that has to be connected to. Look and Do do it by
-// themselves, in the time that they are given; who calls Connect before them
-// gives it time of its own, once.
+// A Connector is a Host that needs a connection. Look and Do connect on demand, within their
+// own timeout. Calling Connect first gives the initial connection a separate timeout.
 type Connector interface {
-	// Connect ends when it is connected, when it cannot be, or with ctx. Which of
-	// them it was is for Look to say.
+	// Connect returns when the connection is established, when it fails, or when ctx is done.
+	// Look reports the outcome.
 	Connect(ctx context.Context)
 }
 
-// A Sequencer is a Host to which several changes cost little more than one.
+// A Sequencer is a Host that can make several changes at little more than the cost of one.
 type Sequencer interface {
-	// DoAll makes changes one after the other, until one fails. It tells how many
-	// were made; with ErrUnknown there may be more. The error is that of the next.
+	// DoAll makes changes in order until one fails. It returns the number of changes made and
+	// the error of the next one. With ErrUnknown, more changes may have been made.
 	DoAll(ctx context.Context, all []Act) (made int, err error)
 }
 
-// DoAll makes changes one after the other, as a Sequencer does, on any Host.
+// DoAll makes changes in order on any Host, as a Sequencer does.
 func DoAll(ctx context.Context, h Host, all []Act) (made int, err error) {
 	if s, ok := h.(Sequencer); ok {
 		return s.DoAll(ctx, all)
@@ -61,28 +60,28 @@ func DoAll(ctx context.Context, h Host, all []Act) (made int, err error) {
 }
 
 var (
-	// ErrUnreachable says that a host could not be asked, so that nothing is
-	// known of it and nothing was changed on it.
+	// ErrUnreachable means that a host could not be contacted. Its state is unknown, and
+	// nothing was changed on it.
 	ErrUnreachable = errors.New("host unreachable")
-	// ErrUnknown says that a change was sent and its outcome not heard.
+	// ErrUnknown means that a change was sent and no result was received.
 	ErrUnknown = errors.New("outcome unknown")
-	// ErrClaimed says that another run holds the lock that a Claim asked for.
+	// ErrClaimed means that another run holds the lock that a Claim requested.
 	ErrClaimed = errors.New("locked by another run")
 )
 
-// A Failure is an act that a host refused or could not finish. Output is all
-// that it said, kept whole.
+// A Failure is an act that a host refused or could not finish. Output is the complete output
+// of the act.
 type Failure struct {
 	Host   string
-	Act    string // what was asked, as Act.String gives it
+	Act    string // the act, as Act.String describes it
 	Output string
-	Err    error // nil when Output says it all
-	// Command is what to type on the admin host to see it for oneself; empty where
-	// there is no such thing.
+	Err    error // nil if Output explains the failure
+	// Command is a command that reproduces the failure from the admin host. It is empty if
+	// there is none.
 	Command string `json:",omitempty"`
 }
 
-// Error gives the act, the host, the output and the command.
+// Error returns the act, the host, the output and the command.
 func (f *Failure) Error() string {
 	msg := f.Output
 	if f.Err != nil {
@@ -97,36 +96,36 @@ func (f *Failure) Error() string {
 	return fmt.Sprintf("%s on %s: %s", f.Act, f.Host, msg)
 }
 
-// Unwrap gives the cause.
+// Unwrap returns the cause.
 func (f *Failure) Unwrap() error { return f.Err }
 
-// A Question is everything that one look is to find out.
+// A Question specifies everything that one observation of a host collects.
 type Question struct {
 	Units []string `json:",omitempty"` // systemd units, with suffix: "etcd.service"
-	Files []string `json:",omitempty"` // files to read whole, absolute paths; for configuration, not for data
-	Sums  []string `json:",omitempty"` // files whose sha256 to tell, for secrets; absolute paths
+	Files []string `json:",omitempty"` // absolute paths of files to read in full; for configuration, not for data
+	Sums  []string `json:",omitempty"` // absolute paths of files to hash with sha256; for secrets
 	Dirs  []string `json:",omitempty"` // directories to measure, absolute paths
-	Ports []int    `json:",omitempty"` // TCP ports of which to name the listener
-	// Callers are TCP ports of which to name who is connected.
+	Ports []int    `json:",omitempty"` // TCP ports whose listener to report
+	// Callers are TCP ports whose connected clients to report.
 	Callers []int    `json:",omitempty"`
-	Users   []string `json:",omitempty"` // users of which to say whether they exist
-	Etcd    string   `json:",omitempty"` // path of the etcd binary whose version to ask, usually /usr/bin/etcd
-	Dial    []string `json:",omitempty"` // "address:port" pairs to which to try a TCP connection from there
-	// Programs are paths of programs whose version to ask, as --version tells it.
+	Users   []string `json:",omitempty"` // users whose existence to check
+	Etcd    string   `json:",omitempty"` // path of the etcd binary whose version to report, usually /usr/bin/etcd
+	Dial    []string `json:",omitempty"` // "address:port" pairs to dial over TCP from the host
+	// Programs are paths of programs whose version to report, as --version prints it.
 	Programs []string `json:",omitempty"`
-	// Package is one of which to say which versions could be installed.
+	// Package is a package whose installable versions to report.
 	Package string `json:",omitempty"`
-	// Trials are programs to run for a moment, to see what they say.
+	// Trials are programs to run briefly for their output.
 	Trials []Trial `json:",omitempty"`
-	// Globs are patterns of files to name, absolute, with * and ? alone.
+	// Globs are absolute patterns of files to list. Only * and ? are supported.
 	Globs []string `json:",omitempty"`
-	// Addrs asks for the IP addresses of the host's interfaces.
+	// Addrs requests the IP addresses of the host's interfaces.
 	Addrs bool `json:",omitempty"`
-	// HTTP are URLs to GET from the host itself. Certificates are not verified:
-	// it is the service's own word about itself, and decides nothing that a
-	// stranger could gain by.
+	// HTTP are URLs to GET from the host itself. Certificates are not verified: the response
+	// is only the service's report about itself, and an attacker could gain nothing from the
+	// decisions that depend on it.
 	HTTP []string `json:",omitempty"`
-	// TLS are handshakes to try from there with files that lie there.
+	// TLS are handshakes to attempt from the host, with files on the host.
 	TLS []Handshake `json:",omitempty"`
 	// Journals are systemd units whose latest log lines to read.
 	Journals []string `json:",omitempty"`
@@ -135,79 +134,81 @@ type Question struct {
 // JournalBytes is how much of the end of a unit's log is read.
 const JournalBytes = 128 << 10
 
-// A Trial is a program to run for a moment, to see what it says of arguments,
-// variables and a configuration that it is not to act on. It has five seconds,
-// and no environment but Env.
+// A Trial is a brief run of a program, to see how it responds to arguments, variables and a
+// configuration that it must not act on. The timeout is five seconds, and the environment
+// contains only Env.
 type Trial struct {
 	Program string   // path on the host
 	Args    []string `json:",omitempty"`
 	Env     []string `json:",omitempty"` // NAME=value
-	// Config, where it is not empty, is put into a file for the time of the trial,
-	// and stands first among the arguments: --config-file=FILE.
+	// Config, if not empty, is written to a file for the duration of the trial and passed as
+	// the first argument: --config-file=FILE.
 	Config []byte `json:",omitempty"`
 }
 
-// Tried is what a Trial came to.
+// Tried is the result of a Trial.
 type Tried struct {
-	Status int    // exit status; 124 when its time was up
-	Said   string // the last 4 KiB of what it wrote
+	Status int    // exit status; 124 on timeout
+	Said   string // the last 4 KiB of the output
 }
 
-// A Handshake is a TLS connection with a client certificate, as a client on the
-// host would make it. Empty files are left out.
+// A Handshake is a TLS connection with a client certificate, as a client on the host would
+// make it. Files with an empty path are not used.
 type Handshake struct {
 	Address       string // "address:port"
 	CA, Cert, Key string // paths on the host
 }
 
-// Facts are what one look found on a host. Maps are keyed by what was asked.
+// Facts are the result of one observation of a host. Maps are keyed by the items of the
+// Question.
 type Facts struct {
-	Clock  time.Time // the host's own clock, when it answered
+	Clock  time.Time // the host's clock at the time of the response
 	BootID string
 	Units  map[string]Unit   `json:",omitempty"`
 	Files  map[string]File   `json:",omitempty"`
-	Sums   map[string]string `json:",omitempty"` // hex; absent when the file is not there, "" when it cannot be read
+	Sums   map[string]string `json:",omitempty"` // hex; absent if the file is missing, "" if it cannot be read
 	Dirs   map[string]Dir    `json:",omitempty"`
-	// Ports are absent when nothing listens there. They name the listener's command
-	// where it can be seen and no unit of the question runs; else "another program".
+	// Ports has an entry for each port with a listener. The value is the listener's command if
+	// that is visible and no unit in the Question is running. Otherwise it is "another
+	// program".
 	Ports map[int]string `json:",omitempty"`
-	// Callers are the other ends of the connections to a port, as "address:port",
-	// sorted; absent when there are none.
+	// Callers are the remote ends of the connections to each port, as "address:port", sorted.
+	// A port without connections is absent.
 	Callers map[int][]string  `json:",omitempty"`
 	Users   map[string]bool   `json:",omitempty"`
-	Dials   map[string]string `json:",omitempty"` // "" when it connected, else the error's text
+	Dials   map[string]string `json:",omitempty"` // "" on success, otherwise the error text
 	Etcd    Binary            `json:",omitzero"`
 
-	Programs   map[string]Binary   `json:",omitempty"` // absent when it is not there
-	Offers     []string            `json:",omitempty"` // versions of Package, as its manager spells them
-	Trials     []Tried             `json:",omitempty"` // one for each of Trials, in its order
+	Programs   map[string]Binary   `json:",omitempty"` // absent if the program is missing
+	Offers     []string            `json:",omitempty"` // versions of Package, in the package manager's format
+	Trials     []Tried             `json:",omitempty"` // one for each of Question.Trials, in order
 	Globs      map[string][]string `json:",omitempty"` // sorted; absent when nothing matches
-	Addrs      []string            `json:",omitempty"` // without prefix length, loopback left out, sorted
+	Addrs      []string            `json:",omitempty"` // sorted, without prefix lengths or loopback addresses
 	HTTP       map[string]Reply    `json:",omitempty"`
-	Handshakes []string            `json:",omitempty"` // one for each of TLS, in its order: "" when the server took the certificate, else the error's text
+	Handshakes []string            `json:",omitempty"` // one for each of Question.TLS, in order: "" if the server accepted the certificate, otherwise the error text
 	// Journals has the end of each unit's log. It is empty for a user who may not read it.
 	Journals map[string]string `json:",omitempty"`
 }
 
-// A Reply is the answer to a GET.
+// A Reply is the response to a GET.
 type Reply struct {
-	Status  int    // 0 when there was none
+	Status  int    // 0 if there was no response
 	Body    []byte // at most 64 KiB
-	Problem string // why there was none
+	Problem string // why there was no response
 }
 
-// A Binary is an installed program, etcd first of all.
+// A Binary is an installed program, usually etcd.
 type Binary struct {
 	Path    string
-	Version string // the first word that looks like one: "3.7.3"; empty when there is none
-	Problem string // why Version is empty although the file is there
+	Version string // first word that looks like a version, such as "3.7.3"; empty if none
+	Problem string // why Version is empty although the file exists
 }
 
-// aVersion is a word such as 3.7.3, 17.5 or v2.8.0-rc.1.
+// aVersion matches a word such as 3.7.3, 17.5 or v2.8.0-rc.1.
 var aVersion = regexp.MustCompile(`^v?([0-9]+\.[0-9]+(?:\.[0-9]+)*(?:[-+~][0-9A-Za-z.~+-]+)?)$`)
 
-// VersionIn gives the first word that looks like a version in what a program
-// said of itself; empty when there is none.
+// VersionIn returns the first word in a program's output that looks like a version, or "" if
+// there is none.
 func VersionIn(out string) string {
 	for _, word := range strings.FieldsFunc(out, func(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune("(),;:", r) }) {
 		if found := aVersion.FindStringSubmatch(word); found != nil {
@@ -217,9 +218,8 @@ func VersionIn(out string) string {
 	return ""
 }
 
-// AsksVersion is the argument by which a program is asked for its version: etcd's
-// utilities know a command (etcdctl/ctlv3/command/version_command.go) and no such
-// option.
+// AsksVersion returns the argument that makes a program print its version. etcd's utilities
+// have a version subcommand (etcdctl/ctlv3/command/version_command.go) and no --version flag.
 func AsksVersion(program string) string {
 	switch path.Base(program) {
 	case "etcdctl", "etcdutl":
@@ -228,22 +228,22 @@ func AsksVersion(program string) string {
 	return "--version"
 }
 
-// A Unit is a systemd unit as systemctl show gives it.
+// A Unit is a systemd unit as reported by systemctl show.
 type Unit struct {
 	Load    string    // loaded, not-found, masked
 	Active  string    // active, activating, deactivating, inactive, failed
 	Sub     string    // running, start, dead, auto-restart, ...
 	Enabled string    // enabled, disabled, masked, static; empty when there is no unit file
 	PID     int       // main process, 0 when none
-	Since   time.Time // when the present run of the main process began; zero when none
-	Exit    int       // status of the last main process, when it ended
+	Since   time.Time // start time of the current main process; zero if none
+	Exit    int       // exit status of the last main process
 	Path    string    // unit file
 	Env     []string  // Environment=, as NAME=value
-	// EnvFiles are those of EnvironmentFile=, in the order in which they are read, each
-	// over what came before it.
+	// EnvFiles are the files of EnvironmentFile=, in the order in which they are read. Each
+	// overrides the earlier ones.
 	EnvFiles []string
-	Args     []string // ExecStart=, program first; a word with blanks in it counts as several
-	DropIns  []string // files that amend the unit file
+	Args     []string // ExecStart=, program first; an argument with spaces is split
+	DropIns  []string // drop-in files of the unit
 	Stale    bool     // unit files changed since they were loaded (NeedDaemonReload)
 }
 
@@ -252,39 +252,39 @@ func (u Unit) Runs() bool {
 	return u.Active == "active" || u.Active == "activating" || u.Active == "deactivating" || u.Active == "reloading"
 }
 
-// A File is a file's content and the way it is kept.
+// A File is a file's content and metadata.
 type File struct {
 	Exists  bool
-	Real    string // the path after symbolic links
+	Real    string // the path with symbolic links resolved
 	Content []byte
 	Owner   string
 	Group   string
 	Mode    fs.FileMode // permission bits
-	// Changed is when the file, or who may do what with it, was changed last, by the
-	// host's clock: when it was put in place, where it was replaced by another.
+	// Changed is the time of the last change to the file's content or permissions, by the
+	// host's clock. If the file replaced another, it is the time of the replacement.
 	Changed time.Time
 	Problem string // why the content could not be read, though the file exists
 }
 
-// A Dir is a directory and what of etcd is in it.
+// A Dir describes a directory and the etcd data in it.
 type Dir struct {
 	Exists    bool
-	Mount     bool     // it is a mount point, so that it cannot be renamed
-	Below     []string // mount points inside, so that what is in it cannot be moved or deleted; not those in what was set aside
+	Mount     bool     // it is a mount point, so it cannot be renamed
+	Below     []string // mount points inside, which prevent moving or deleting the contents; excludes set-aside data
 	Owner     string
 	Group     string
 	Mode      fs.FileMode
-	Entries   []string  // names directly inside, sorted, without what was set aside
-	WAL       bool      // a write-ahead log is in it (member/wal, wal, or *.wal directly)
-	WALHead   []byte    // first 512 bytes of the newest WAL segment: member and cluster ID stand there
-	UsedBytes int64     // of everything inside
-	FreeBytes int64     // free to an ordinary user on the filesystem that it is on, or would be
-	Changed   time.Time // when a file in it was last written, without what was set aside; zero when there is none
-	Aside     []Aside   // what earlier runs set aside in it, oldest first
-	Problem   string    // why it could not be looked into
+	Entries   []string  // names of direct children, sorted; excludes set-aside data
+	WAL       bool      // it contains a WAL (member/wal, wal, or *.wal directly)
+	WALHead   []byte    // first 512 bytes of the newest WAL segment, which hold the member and cluster IDs
+	UsedBytes int64     // total size of the contents
+	FreeBytes int64     // space available to non-root users on the filesystem that it is, or would be, on
+	Changed   time.Time // last write to a file in it, excluding set-aside data; zero if there is no file
+	Aside     []Aside   // data that earlier runs set aside in it, oldest first
+	Problem   string    // why it could not be inspected
 }
 
-// An Aside is data that was moved away and kept.
+// An Aside is data that was set aside instead of deleted.
 type Aside struct {
 	Path  string
 	Bytes int64

@@ -14,19 +14,18 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/platform"
 )
 
-// Context gives a context that ends when someone wants us to stop, and says why it
-// does. Orphaned is closed when whoever started us is gone. The function that is
-// returned ends it without a word.
+// Context returns a context that is canceled when the process is asked to stop, and prints the
+// reason to say. The channel orphaned is closed when the parent process has exited. The
+// returned function cancels the context without printing anything.
 //
-// Whoever presses Ctrl-C a second time does not want to wait: the process ends where
-// it is.
+// A second Ctrl-C terminates the process immediately.
 func Context(parent context.Context, say io.Writer, orphaned <-chan struct{}) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(parent)
 	over, end := context.WithCancel(context.Background())
 	ours := Signals()
 	signals := make(chan os.Signal, 4)
 	signal.Notify(signals, ours...)
-	// A terminal that is gone makes writing fail; it must not kill us.
+	// Writing to a closed terminal must fail without killing the process.
 	signal.Ignore(syscall.SIGPIPE)
 	go func() {
 		why := wanted(ctx, signals, orphaned, slices.Contains(ours, os.Signal(syscall.SIGINT)))
@@ -44,7 +43,7 @@ func Context(parent context.Context, say io.Writer, orphaned <-chan struct{}) (c
 					fmt.Fprintln(say, "interrupt: exiting at once; run the same command again to resume")
 					signal.Reset(s)
 					_ = syscall.Kill(os.Getpid(), syscall.SIGINT)
-					return // a third time may have come before the end does
+					return // a third SIGINT may arrive before the process exits
 				}
 			}
 		}
@@ -52,14 +51,14 @@ func Context(parent context.Context, say io.Writer, orphaned <-chan struct{}) (c
 	return ctx, func() { signal.Stop(signals); cancel(errOver); end() }
 }
 
-// mageListens is when mage has surely asked to hear of Ctrl-C, which it does right
-// after it has called a target. From then on we alone hear of it: mage would end the
-// process five seconds later, also while a slow host has yet to answer what was sent
-// to it, and before anybody could say where the run stands. Nothing is changed so
-// early.
+// mageListens is the delay after which mage has certainly registered its SIGINT handler, which
+// it does right after it calls a target. After this delay, that handler is removed. Otherwise
+// mage would exit five seconds after Ctrl-C, even while a change is in progress on a slow
+// host, and before the run could report its state. No change is made during the delay.
 const mageListens = 500 * time.Millisecond
 
-// wanted gives why we are to stop, once we are; nothing where it is over before.
+// wanted waits for a request to stop and returns the reason. It returns "" if the run finishes
+// first.
 func wanted(ctx context.Context, signals chan os.Signal, orphaned <-chan struct{}, byKey bool) string {
 	var mage <-chan time.Time
 	if byKey {
@@ -72,7 +71,8 @@ func wanted(ctx context.Context, signals chan os.Signal, orphaned <-chan struct{
 		case <-orphaned:
 			return "the parent process has exited"
 		case <-ctx.Done():
-			// Mage may have ended its context for a signal that has yet to come here.
+			// Mage may have canceled its context for a signal that has not been delivered here
+			// yet.
 			if why := context.Cause(ctx); !errors.Is(why, errOver) {
 				return whyEnded(why)
 			}
@@ -84,10 +84,10 @@ func wanted(ctx context.Context, signals chan os.Signal, orphaned <-chan struct{
 	}
 }
 
-// errOver ends the context of what has come to its end by itself.
+// errOver is the cancellation cause of a run that finished normally.
 var errOver = errors.New("it is over")
 
-// whyEnded says for what mage ends the context it gives: a signal, or its -t.
+// whyEnded returns the reason why mage canceled its context: a signal, or its -t timeout.
 func whyEnded(err error) string {
 	if errors.Is(err, context.DeadlineExceeded) {
 		return "time is up"
@@ -95,24 +95,24 @@ func whyEnded(err error) string {
 	return syscall.SIGINT.String()
 }
 
-// Signals are those that stop a run. One that was ignored when we came, as by nohup,
-// stays ignored.
+// Signals returns the signals that stop a run. A signal that was ignored at startup, for
+// example under nohup, stays ignored.
 func Signals() []os.Signal {
 	return slices.DeleteFunc([]os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP}, signal.Ignored)
 }
 
-// Orphaned gives a channel that is closed when the process that started us is gone,
-// or mage's own parent where mage did. It never is where hanging up is ignored: we are
-// meant to go on alone then.
+// Orphaned returns a channel that is closed when the parent process exits or, if the parent is
+// mage, when mage's parent exits. The channel is never closed if SIGHUP is ignored, because
+// the process is then meant to keep running.
 //
-// Who loses its parent is given another one, and that is looked for: a parent death
-// signal would not do, it comes when a thread of the parent ends, and kernels before
-// 5.3 have no pidfd_open.
+// An orphan is reparented, so Orphaned polls the parent's ID. A parent death signal is
+// unsuitable, because it is sent when a thread of the parent exits, and kernels before 5.3
+// have no pidfd_open.
 func Orphaned() <-chan struct{} {
 	gone := make(chan struct{})
 	parent := os.Getppid()
 	if parent <= 1 || signal.Ignored(syscall.SIGHUP) {
-		return gone // in a container 1 may be how we were started
+		return gone // in a container, the original parent may be PID 1
 	}
 	above := platform.Parent(parent)
 	byMage := Program(parent) == "mage" && above > 1 && Program(above) == "go"
@@ -125,8 +125,8 @@ func Orphaned() <-chan struct{} {
 	return gone
 }
 
-// parentLooks is the pause between two looks at who our parent is.
+// parentLooks is the polling interval for the parent's ID.
 const parentLooks = 100 * time.Millisecond
 
-// Program is the name of what a process executes; empty when it may not be known.
+// Program returns the name of a process's executable, or "" if it cannot be read.
 func Program(pid int) string { return platform.Program(pid) }

@@ -36,7 +36,7 @@ func (v *Inventory) Beside(group string) []Finding {
 			x, _ := here.raw(name)
 			if y, ok := there.raw(name); ok && !isSecret(name) && !reflect.DeepEqual(v.plain(x.value), whole.plain(y.value)) {
 				level := Fault
-				if strings.HasPrefix(name, "ansible_") { // the host may be reached all the same
+				if strings.HasPrefix(name, "ansible_") { // the host may still be reachable
 					level = Warning
 				}
 				found[Finding{Level: level, Text: fmt.Sprintf("%s sets %s, but etcdrill does not read that file", y.file, name), Fix: "set it in the inventory too"}] = true

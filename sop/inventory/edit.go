@@ -16,18 +16,17 @@ import (
 )
 
 var (
-	// ErrLastHost says that a group would be left without hosts.
+	// ErrLastHost means that a group would be left without hosts.
 	ErrLastHost = errors.New("the last host of the group cannot be removed")
-	// ErrByHand says that an edit cannot be made here without touching more
-	// than the host. Nothing was changed.
+	// ErrByHand means that the edit would change more than the one host and must be made by
+	// hand. Nothing was changed.
 	ErrByHand = errors.New("edit by hand")
 )
 
-// AddHost adds a host with its etcd_seq to a group, after the last one and
-// written as that one is. A host that is commented out there is put back, with
-// the etcd_seq that is asked for. One that is there already leaves the content
-// as it is. The content is one YAML, JSON or INI file. Errors are ErrNoGroup,
-// ErrByHand, and of broken syntax.
+// AddHost adds a host with its etcd_seq to a group, after the last host and in the same style.
+// If the host is commented out in the group, it is uncommented and given the requested
+// etcd_seq. If it is already present, the content is returned unchanged. The content is one
+// YAML, JSON or INI file. The error is ErrNoGroup, ErrByHand or a syntax error.
 func AddHost(content []byte, group, host string, seq int) ([]byte, error) {
 	v, err := parseForEdit(content, group)
 	if err != nil {
@@ -39,10 +38,9 @@ func AddHost(content []byte, group, host string, seq int) ([]byte, error) {
 	return v.content, nil
 }
 
-// RemoveHost takes a host out of a group, with the comment on its own lines and
-// none other. One that is not there leaves the content as it is, and so does
-// one that is commented out. Errors are ErrNoGroup, ErrLastHost, ErrByHand, and
-// of broken YAML.
+// RemoveHost removes a host from a group. Comments on the host's own lines are removed, and
+// all others are kept. If the host is absent or commented out, the content is returned
+// unchanged. The error is ErrNoGroup, ErrLastHost, ErrByHand or a syntax error.
 func RemoveHost(content []byte, group, host string) ([]byte, error) {
 	v, err := parseForEdit(content, group)
 	if err != nil {
@@ -76,8 +74,8 @@ type editor struct {
 	group   *group
 	content []byte
 	lines   lines
-	shared  map[*yaml.Node]bool // what an alias points to
-	inOrder []*yaml.Node        // every node as it comes in the file
+	shared  map[*yaml.Node]bool // nodes that an alias points to
+	inOrder []*yaml.Node        // all nodes, in file order
 }
 
 func newEditor(content []byte, name string) (*editor, error) {
@@ -129,7 +127,7 @@ func (e *editor) add(host string, seq int) ([]byte, error) {
 	return after, nil
 }
 
-// target is the mapping of hosts to add to.
+// target returns the hosts mapping to add the host to.
 func (e *editor) target() (*yaml.Node, error) {
 	all := e.group.mappings
 	filled := slices.DeleteFunc(slices.Clone(all), func(m *yaml.Node) bool { return len(m.Content) == 0 })
@@ -144,8 +142,8 @@ func (e *editor) target() (*yaml.Node, error) {
 	return nil, byHand(e.group.at.line, "the group has no hosts: key to add the host to")
 }
 
-// keyOf finds the key whose value is m, and refuses what other parts of the
-// file refer to.
+// keyOf returns the key whose value is m. It fails if an alias elsewhere in the file refers to
+// m or to a node that contains it.
 func (e *editor) keyOf(m *yaml.Node) (*yaml.Node, error) {
 	var key *yaml.Node
 	var find func(n *yaml.Node) bool
@@ -173,7 +171,7 @@ func (e *editor) keyOf(m *yaml.Node) (*yaml.Node, error) {
 	return key, nil
 }
 
-// flowEntry writes a host in flow style.
+// flowEntry formats a host in flow style.
 func flowEntry(host string, seq int, padded bool) string {
 	pad := ""
 	if padded {
@@ -182,7 +180,7 @@ func flowEntry(host string, seq int, padded bool) string {
 	return fmt.Sprintf("%s: {%setcd_seq: %d%s}", quoteHost(host, 0), pad, seq, pad)
 }
 
-// quoteHost writes a host as a key. Plain IPv6 can be read as something else.
+// quoteHost formats a host as a key. An unquoted IPv6 address can be parsed as another type.
 func quoteHost(host string, style yaml.Style) string {
 	switch {
 	case style&yaml.SingleQuotedStyle != 0:
@@ -193,7 +191,8 @@ func quoteHost(host string, style yaml.Style) string {
 	return host
 }
 
-// entryLike writes a host in flow style as its neighbour is written.
+// entryLike formats a host in flow style, with the quoting and spacing of a neighbouring
+// entry.
 func (e *editor) entryLike(key, value *yaml.Node, host string, seq int) string {
 	padded := true
 	if value != nil && value.Kind == yaml.MappingNode && value.Style&yaml.FlowStyle != 0 {
@@ -213,7 +212,7 @@ func (e *editor) entryLike(key, value *yaml.Node, host string, seq int) string {
 	return s
 }
 
-// lastPair is the last pair that is no merge key, or nothing.
+// lastPair returns the last pair that is not a merge key, or nil if there is none.
 func lastPair(m *yaml.Node) (key, value *yaml.Node) {
 	for i := len(m.Content) - 2; i >= 0; i -= 2 {
 		if !isMerge(m.Content[i]) {
@@ -271,7 +270,8 @@ func (e *editor) addBlock(m, hosts *yaml.Node, host string, seq int) ([]byte, bo
 	return nil, false
 }
 
-// candidates is how many lines are tried for one edit, each with a full check.
+// candidates is the maximum number of lines tried for one edit. Each attempt is fully
+// verified.
 const candidates = 40
 
 func (e *editor) addFlow(m *yaml.Node, host string, seq int) ([]byte, bool) {
@@ -299,7 +299,7 @@ func (e *editor) addFlow(m *yaml.Node, host string, seq int) ([]byte, bool) {
 	if comma {
 		tail = last.comma + 1
 	}
-	// An entry on a line of its own has its successor on one too.
+	// If the last entry is on its own line, the new entry gets its own line too.
 	if e.lines.begins(last.start) && e.lines.at(last.end) == e.lines.at(tail) {
 		indent := string(e.lines.indent(e.lines.at(last.start)))
 		line := e.lines.at(tail - 1)
@@ -307,7 +307,7 @@ func (e *editor) addFlow(m *yaml.Node, host string, seq int) ([]byte, bool) {
 		_, end := e.lines.bounds(line)
 		nl := string(e.content[e.lines.end(line):end])
 		switch {
-		case nl == "" || !nothing && !comment: // more follows on the line
+		case nl == "" || !nothing && !comment: // more text follows on the line
 			if nl == "" {
 				nl = e.lines.newline()
 			}
@@ -337,13 +337,14 @@ func splice(b []byte, from, to int, s string) []byte {
 	return slices.Concat(b[:from], []byte(s), b[to:])
 }
 
-// commented matches a line that is commented out: indent, marks, space, rest.
+// commented matches a commented-out line. The groups are the indent, the # signs, the spaces
+// and the rest.
 var commented = regexp.MustCompile(`^([ \t]*)(#+)([ \t]*)(.*)$`)
 
-// heading matches the key of a group or of its parts.
+// heading matches the key of a group or of one of its sections.
 var heading = regexp.MustCompile(`^[A-Za-z_][\w-]*:\s*(#.*)?$`)
 
-// uncomment puts a commented-out host back in its place.
+// uncomment restores a commented-out host in place.
 func (e *editor) uncomment(m, hosts *yaml.Node, host string, seq int) ([]byte, bool) {
 	tried := 0
 	for line := hosts.Line + 1; line < e.nextLine(m) && tried < candidates; line++ {
@@ -352,7 +353,7 @@ func (e *editor) uncomment(m, hosts *yaml.Node, host string, seq int) ([]byte, b
 			continue
 		}
 		if heading.Match(c[4]) {
-			return nil, false // another group's, from here on
+			return nil, false // the remaining lines belong to another group
 		}
 		if key, ok := keyIn(string(c[4])); !ok || !sameHost(key, host) {
 			continue
@@ -371,7 +372,7 @@ func (e *editor) uncomment(m, hosts *yaml.Node, host string, seq int) ([]byte, b
 	return nil, false
 }
 
-// keyIn is the key that a line begins with.
+// keyIn returns the key at the start of a line.
 func keyIn(s string) (string, bool) {
 	i := strings.Index(s, ": ")
 	if i < 0 {
@@ -383,8 +384,8 @@ func keyIn(s string) (string, bool) {
 	return strings.Trim(strings.TrimSpace(s[:i]), `"'`), true
 }
 
-// uncommented gives the ways to take away the comment mark of a line, and of
-// the deeper ones that follow it, as contents that may or may not be right.
+// uncommented returns candidate contents in which a line, and the more deeply indented lines
+// that follow it, are uncommented. The caller must verify each candidate.
 func (e *editor) uncommented(m, hosts *yaml.Node, line int) [][]byte {
 	indent := string(e.lines.indent(hosts.Line)) + "  "
 	flow := m.Kind == yaml.MappingNode && m.Style&yaml.FlowStyle != 0
@@ -416,7 +417,7 @@ func (e *editor) uncommented(m, hosts *yaml.Node, line int) [][]byte {
 	if !flow {
 		return ways
 	}
-	// In flow style commas may be missing: after it, before it, or both.
+	// In flow style, a comma may be missing before the entry, after it, or both.
 	head := "{" + text[:textEnd]
 	open, ok := e.opening(m)
 	if spans, _, fine := flowSpans([]byte(head+"\n}"), 0); fine && len(spans) == 1 && ok {
@@ -440,7 +441,7 @@ func (e *editor) uncommented(m, hosts *yaml.Node, line int) [][]byte {
 	return ways
 }
 
-// withSeq gives a host that was put back the number that is asked for.
+// withSeq sets the etcd_seq of an uncommented host to the requested number.
 func (e *editor) withSeq(after []byte, value, m *yaml.Node, host string, seq int) ([]byte, bool) {
 	for i := 0; i+1 < len(value.Content); i += 2 {
 		n := value.Content[i+1]
@@ -459,8 +460,8 @@ func (e *editor) withSeq(after []byte, value, m *yaml.Node, host string, seq int
 	return nil, false
 }
 
-// remove takes out the first mention of a host. With mayEmpty it may be the only
-// host of its mapping.
+// remove removes the first entry of a host. If mayEmpty is set, the host may be the only one
+// in its mapping.
 func (e *editor) remove(host string, mayEmpty bool) ([]byte, error) {
 	i := slices.IndexFunc(e.group.entries, func(x entry) bool { return x.host == host })
 	if i < 0 {
@@ -494,7 +495,7 @@ func (e *editor) remove(host string, mayEmpty bool) ([]byte, error) {
 	return after, nil
 }
 
-// refersTo says whether an alias somewhere points into n.
+// refersTo reports whether any alias points to n or to a node inside it.
 func (e *editor) refersTo(n *yaml.Node) bool {
 	return e.shared[n] || slices.ContainsFunc(n.Content, e.refersTo)
 }
@@ -513,7 +514,7 @@ func (e *editor) removeBlock(m *yaml.Node, at int) ([]byte, bool) {
 	for line := last; line < e.nextLine(value) && line-last < candidates; line++ {
 		ways := []int{start}
 		_, end := e.lines.bounds(line)
-		if e.lines.end(line) == end && key.Line > 1 { // no last newline: it stays so, if it can
+		if e.lines.end(line) == end && key.Line > 1 { // preserve a missing final newline if possible
 			ways = []int{e.lines.end(key.Line - 1), start}
 		}
 		for _, from := range ways {
@@ -543,7 +544,7 @@ func (e *editor) removeFlow(m *yaml.Node, at int) ([]byte, bool) {
 			return nil, false
 		}
 	}
-	// What is between the comma before and this entry.
+	// Examine the text between the preceding comma and this entry.
 	before, onlySpace := s.start, false
 	if i > 0 && spans[i-1].comma >= 0 {
 		before = spans[i-1].comma + 1
@@ -566,7 +567,7 @@ func (e *editor) removeFlow(m *yaml.Node, at int) ([]byte, bool) {
 		}
 	}
 	after := splice(e.content, from, to, "")
-	if isLast && s.comma < 0 && i > 0 { // the comma before it has nothing to part
+	if isLast && s.comma < 0 && i > 0 { // remove the preceding comma, which would now be trailing
 		after = splice(after, spans[i-1].comma, spans[i-1].comma+1, "")
 	}
 	return after, e.isRemoved(after, m, at)
@@ -574,8 +575,8 @@ func (e *editor) removeFlow(m *yaml.Node, at int) ([]byte, bool) {
 
 func empty(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.Value == "" && n.Style == 0 }
 
-// opening is the offset of the brace that opens a flow collection, after its
-// anchor and tag.
+// opening returns the offset of the bracket that opens a flow collection, after its anchor and
+// tag.
 func (e *editor) opening(n *yaml.Node) (int, bool) {
 	i, ok := e.lines.offset(n)
 	if !ok {
@@ -598,8 +599,8 @@ func (e *editor) opening(n *yaml.Node) (int, bool) {
 	return 0, false
 }
 
-// lastLine is the line that a node ends on, or an earlier one where that takes
-// more than a look to know.
+// lastLine returns the line on which a node ends. If that is not easy to determine, it returns
+// an earlier line.
 func (e *editor) lastLine(n *yaml.Node) int {
 	switch {
 	case n.Kind == yaml.ScalarNode && n.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) != 0:
@@ -623,7 +624,7 @@ func (e *editor) lastLine(n *yaml.Node) int {
 	return max(n.Line, e.lastLine(last))
 }
 
-// nextLine is the first line after n that holds something else.
+// nextLine returns the line of the first node after n that is not part of n.
 func (e *editor) nextLine(n *yaml.Node) int {
 	inside := map[*yaml.Node]bool{}
 	var mark func(n *yaml.Node)
@@ -645,8 +646,8 @@ func (e *editor) nextLine(n *yaml.Node) int {
 	return e.lines.count() + 1
 }
 
-// isAdded says whether after differs from the content by that host in m alone.
-// With bare the host has etcd_seq and nothing else.
+// isAdded reports whether after differs from the content only by that host in m. If bare is
+// set, the host must have no variable other than etcd_seq.
 func (e *editor) isAdded(after []byte, m *yaml.Node, host string, seq int, bare bool) bool {
 	value, ok := e.added(after, m, host)
 	if !ok || bare && len(value.Content) != 2 {
@@ -661,8 +662,8 @@ func (e *editor) isAdded(after []byte, m *yaml.Node, host string, seq int, bare 
 	return false
 }
 
-// added says whether after differs from the content by one pair in m, with
-// host as its key, and gives its value.
+// added reports whether after differs from the content only by one pair in m with host as its
+// key. It returns the value of that pair.
 func (e *editor) added(after []byte, m *yaml.Node, host string) (*yaml.Node, bool) {
 	root, err := parseYAML(after)
 	if err != nil {
@@ -696,8 +697,8 @@ func (e *editor) added(after []byte, m *yaml.Node, host string) (*yaml.Node, boo
 	return value, ok
 }
 
-// isRemoved says whether after differs from the content by the pair at that
-// index of m alone.
+// isRemoved reports whether after differs from the content only by the pair at that index of
+// m.
 func (e *editor) isRemoved(after []byte, m *yaml.Node, at int) bool {
 	root, err := parseYAML(after)
 	if err != nil {
@@ -722,8 +723,8 @@ func (e *editor) isRemoved(after []byte, m *yaml.Node, at int) bool {
 
 func anchored(n *yaml.Node) bool { return n.Anchor != "" || slices.ContainsFunc(n.Content, anchored) }
 
-// same compares two trees as they are written, aliases by name. Where a is at,
-// it is left to differ to judge.
+// same compares two trees as they are written, and compares aliases by name. At the node at,
+// the function differ decides the result.
 func same(a, b, at *yaml.Node, differ func(a, b *yaml.Node) bool) bool {
 	if a == at {
 		return differ(a, b)

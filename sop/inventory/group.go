@@ -13,61 +13,61 @@ import (
 	"time"
 )
 
-// A Group is one etcd cluster as the inventory wants it. Values that cannot be
-// understood are at their defaults, except for Clean and Safeguard, which then
-// protect; Lint says so. A directory that is the system's is such a value.
+// A Group is the desired state of one etcd cluster in the inventory. Invalid values are
+// replaced by their defaults, except for Clean and Safeguard, which take the value that
+// protects data. A system directory counts as an invalid value. Lint reports invalid values.
 type Group struct {
-	Name    string // of the group
-	Cluster string // etcd_cluster, the first half of a member's name
-	Hosts   []Host // in the order of the file
+	Name    string // group name
+	Cluster string // etcd_cluster, the prefix of member names
+	Hosts   []Host // in file order
 
-	// Values for the cluster as a whole. Where every host agrees on a value of
-	// its own, that one; else the group's. Clean holds if it holds for every
-	// host, Safeguard if it holds for any.
+	// Cluster-wide values. If all hosts have the same value, that value is used, and otherwise
+	// the group's. Clean is true if it is true for every host. Safeguard is true if it is true
+	// for any host.
 	Clean                           bool
 	Safeguard                       bool
 	ClientPort                      int
 	PeerPort                        int
 	DataDir                         string
-	WALDir                          string // "" where the log is in the data directory
+	WALDir                          string // "" if the WAL is in the data directory
 	ElectionMs                      int
 	HeartbeatMs                     int
 	QuotaBytes                      int64
-	RootPassword                    string // "" unless set in clear; never to be printed
+	RootPassword                    string // "" unless set and resolved; must never be printed
 	Version                         string // without a leading v; "" unless set
 	CertValidity                    time.Duration
 	Package                         string
-	PackageVersion                  string // as apt or dnf spells it; "" unless set
+	PackageVersion                  string // in the format of apt or dnf; "" unless set
 	Binary                          string // path on the hosts
 	BinaryFrom                      string // path on the admin host; "" unless set
 	BinarySHA256                    string // hex, lower case; "" unless set
 	ClientCert, ClientKey, ClientCA string // paths on the admin host; "" unless set
 	Unit                            string // systemd unit
-	Conf                            string // configuration of a member
-	ConfForm                        string // yaml or env; "" leaves it to the place
+	Conf                            string // path of a member's configuration
+	ConfForm                        string // yaml or env; "" means derived from the path
 	Scheme                          string // https or http
-	CAFile, CertFile, KeyFile       string // on the hosts
-	User                            string // who runs etcd
+	CAFile, CertFile, KeyFile       string // paths on the hosts
+	User                            string // user that runs etcd
 
 	// ExtraConfig is etcd_extra_config: more settings of etcd by configuration key,
 	// with templates resolved and values as in Host.Vars. It is nil unless set.
 	ExtraConfig map[string]any
 
-	InfraHosts []string // inventory names of the hosts of group infra
+	InfraHosts []string // inventory names of the hosts in the group infra
 	AdminHost  string   // admin_ip, "" unless set
 
-	Postgres   []Postgres // hosts of PostgreSQL clusters, of any etcd
+	Postgres   []Postgres // hosts of all PostgreSQL clusters, whichever etcd they use
 	TargetDirs []string   // where infra hosts may keep etcd's monitoring targets
-	Others     []Host     // the hosts that Clients names, for reaching them
+	Others     []Host     // the hosts that Clients returns, with their connection settings
 
 	index *clientIndex
 }
 
-// A Host is one machine of the inventory with its values resolved.
+// A Host is one machine in the inventory, with its variables resolved.
 type Host struct {
-	Name   string // in the inventory; the IP that etcd uses
+	Name   string // inventory name; the IP that etcd uses
 	File   string // of its entry; "" for the file at Inventory.Path
-	Line   int    // of its entry
+	Line   int    // line of its entry
 	Seq    int
 	HasSeq bool
 
@@ -76,22 +76,22 @@ type Host struct {
 	DataDir    string
 	WALDir     string
 
-	Addr       string // for SSH only: ansible_host, else Name
-	SSHUser    string // "" leaves it to ssh
-	SSHPort    int    // 0 leaves it to ssh
-	SSHKey     string // "" leaves it to ssh
-	Become     bool   // true unless set: the playbooks that this follows say so
+	Addr       string // for SSH only: ansible_host, or Name if that is unset
+	SSHUser    string // "" means ssh's default
+	SSHPort    int    // 0 means ssh's default
+	SSHKey     string // "" means ssh's default
+	Become     bool   // defaults to true, as in the playbooks that etcdrill follows
 	BecomeUser string
-	Connection string // "ssh" or "local", or what is written there
+	Connection string // "ssh", "local", or any other value as written
 
 	BecomePassword string // for sudo; "" unless set; never to be printed
 	// Unresolved names the variables that say how to log in to the host and could
 	// not be resolved, each with the reason. Such a host must not be contacted.
 	Unresolved []string
 
-	// Vars is every variable that applies to the host: string, bool, int64,
-	// float64, nil, Vault, []any and map[string]any. Templates are resolved in the
-	// variables that etcdrill uses; the others are as they are written.
+	// Vars holds every variable that applies to the host. Values are of type string, bool,
+	// int64, float64, nil, Vault, []any or map[string]any. Templates are resolved only in the
+	// variables that etcdrill uses.
 	Vars map[string]any
 }
 
@@ -120,7 +120,7 @@ func (v *Inventory) Group(name string) (*Group, error) {
 	return g, nil
 }
 
-// withClients resolves all of a group but Others.
+// withClients resolves all fields of a group except Others.
 func (v *Inventory) withClients(name string) (*Group, error) {
 	g, err := v.members(name)
 	if err != nil {
@@ -149,14 +149,14 @@ func (v *Inventory) members(name string) (*Group, error) {
 	if len(hosts) == 0 {
 		deciding = []values{own}
 	}
-	// A file that cannot be read may hold either switch.
+	// An unreadable file may set etcd_clean or etcd_safeguard.
 	unread := slices.ContainsFunc(v.defects, func(d defect) bool { return d.Unresolved })
 	for _, x := range deciding {
 		unread := unread || slices.ContainsFunc(x.findings(), func(f Finding) bool { return f.Unresolved })
 		g.Clean = g.Clean && !unread && x.boolean("etcd_clean", true, false)
 		g.Safeguard = g.Safeguard || unread || x.boolean("etcd_safeguard", false, true)
 	}
-	// One value for all: the hosts' where they agree, else the group's.
+	// Each setting has one value: the hosts' if they all agree, and otherwise the group's.
 	g.RootPassword = agreed(hosts, own, func(x values) string { return x.text("etcd_root_password", "") })
 	g.AdminHost = agreed(hosts, own, func(x values) string { return x.text("admin_ip", "") })
 	g.TargetDirs = targetDirs(agreed(hosts, own, func(x values) string { return x.text("prometheus_sd_dir", defaultTargets) }))
@@ -201,8 +201,8 @@ func (v *Inventory) members(name string) (*Group, error) {
 	return g, nil
 }
 
-// Host resolves any host by its inventory name, of whatever group; one that the
-// inventory does not know has the variables of all.
+// Host resolves a host of any group by its inventory name. A host that is not in the inventory
+// gets the variables of the group all.
 func (v *Inventory) Host(name string) Host {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -217,7 +217,7 @@ func (v *Inventory) anyHost(name string, used []string) Host {
 	return v.host(at, v.hostVars(name), used)
 }
 
-// host resolves a host, of whose variables those that are named are used.
+// host resolves a host. used lists the variables whose templates are resolved.
 func (v *Inventory) host(at place, x values, used []string) Host {
 	h := Host{
 		Name:           x.host,
@@ -252,7 +252,7 @@ func (v *Inventory) host(at place, x values, used []string) Host {
 	return h
 }
 
-// located names the file of a place even where it is the one at Path.
+// located returns a place with its file name filled in, even for the file at Path.
 func (v *Inventory) located(at place) place { return place{cmp.Or(at.file, v.Path), at.line} }
 
 // Host finds a host by its name, or by another spelling of the same IP.
@@ -265,13 +265,13 @@ func (g *Group) Host(name string) (Host, bool) {
 	return Host{}, false
 }
 
-// MemberName is "<etcd_cluster>-<etcd_seq>".
+// MemberName returns "<etcd_cluster>-<etcd_seq>".
 func (g *Group) MemberName(h Host) string { return fmt.Sprintf("%s-%d", g.Cluster, h.Seq) }
 
-// PeerURL is where peers dial the host's member.
+// PeerURL returns the peer URL of the host's member.
 func (g *Group) PeerURL(h Host) string { return url(g.Scheme, h.Name, h.PeerPort) }
 
-// ClientURL is where clients dial the host's member.
+// ClientURL returns the client URL of the host's member.
 func (g *Group) ClientURL(h Host) string { return url(g.Scheme, h.Name, h.ClientPort) }
 
 func url(scheme, host string, port int) string {
@@ -281,12 +281,12 @@ func url(scheme, host string, port int) string {
 	return cmp.Or(scheme, "https") + "://" + net.JoinHostPort(host, strconv.Itoa(port))
 }
 
-// Login is who to log in as where the cluster asks for a user, by what etcdctl's
-// variables for them hold: root unless another is named, whose password is the
-// inventory's unless one is given. Both are "" where there is no password.
+// Login returns the user and password for a cluster with authentication enabled, given the
+// values of etcdctl's variables for them. The user defaults to root, and root's password
+// defaults to the one in the inventory. Both results are "" if there is no password.
 func (g *Group) Login(user, password string) (string, string) {
 	if name, secret, both := strings.Cut(user, ":"); both && password == "" {
-		user, password = name, secret // etcdctl takes both in one
+		user, password = name, secret // etcdctl accepts user:password
 	}
 	const root = "root"
 	if user = cmp.Or(user, root); user == root {
@@ -298,7 +298,7 @@ func (g *Group) Login(user, password string) (string, string) {
 	return user, password
 }
 
-// matching gives a value that has the right form, else otherwise.
+// matching returns s if it matches form, and the fallback otherwise.
 func matching(s string, form *regexp.Regexp, otherwise string) string {
 	if form.MatchString(s) {
 		return s
@@ -306,8 +306,8 @@ func matching(s string, form *regexp.Regexp, otherwise string) string {
 	return otherwise
 }
 
-// NextSeq is one more than the highest etcd_seq. A gap is never filled: the
-// number of a removed member is not to be used again.
+// NextSeq returns the highest etcd_seq plus one. Gaps are never filled, because the number of
+// a removed member must not be reused.
 func (g *Group) NextSeq() int {
 	next := 1
 	for _, h := range g.Hosts {
@@ -318,7 +318,7 @@ func (g *Group) NextSeq() int {
 	return next
 }
 
-// Bounds: etcd itself allows no longer election timeout.
+// Upper limits. etcd itself rejects an election timeout above maxElection.
 const (
 	maxElection = 50_000
 	maxSeq      = 1 << 30
@@ -337,8 +337,8 @@ func agreed[T any](hosts []values, group values, get func(values) T) T {
 	return first
 }
 
-// parseValidity reads a duration as Ansible's certificate modules take it:
-// numbers with w, d, h, m or s.
+// parseValidity parses a duration in the format of Ansible's certificate modules: numbers with
+// the unit w, d, h, m or s.
 func parseValidity(s string) (time.Duration, error) {
 	rest := strings.TrimPrefix(s, "+")
 	units := map[byte]time.Duration{'w': 7 * 24 * time.Hour, 'd': 24 * time.Hour, 'h': time.Hour, 'm': time.Minute, 's': time.Second}
@@ -369,7 +369,7 @@ func parseValidity(s string) (time.Duration, error) {
 	return total, nil
 }
 
-// sameHost compares names, IPs in any spelling.
+// sameHost reports whether two names are equal or are spellings of the same IP.
 func sameHost(a, b string) bool { return a == b || canonical(a) == canonical(b) }
 
 func isIP(name string) bool {
@@ -377,7 +377,7 @@ func isIP(name string) bool {
 	return err == nil
 }
 
-// canonical gives the one spelling of a host that sameHost compares.
+// canonical returns the normalized spelling of a host, which sameHost compares.
 func canonical(name string) string {
 	if strings.Contains(name, ":") {
 		if ip, err := netip.ParseAddr(name); err == nil {

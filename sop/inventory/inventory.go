@@ -13,8 +13,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// ErrNoGroup says that there is no group of that name, or that none was named
-// and there are several. The error lists the groups there are.
+// ErrNoGroup means that there is no group with the given name, or that no name was given and
+// there are several groups. The error lists the existing groups.
 var ErrNoGroup = errors.New("no such group")
 
 // Limits of an inventory. One that exceeds them is refused.
@@ -28,13 +28,12 @@ const (
 // errLimit marks the errors of an inventory that exceeds a limit.
 var errLimit = errors.New("limit exceeded")
 
-// An Inventory is what an inventory file or directory says, together with the
-// group_vars, host_vars and ansible.cfg that apply to it. It never changes, and
-// its methods may be called concurrently.
+// An Inventory is the content of an inventory file or directory, together with the group_vars,
+// host_vars and ansible.cfg that apply to it. It is immutable and safe for concurrent use.
 type Inventory struct {
 	Path string
-	// Lab is the control socket of the lab that the file belongs to, from a
-	// leading comment "# etcdrill lab: /path/control.sock"; "" for real hosts.
+	// Lab is the control socket of the lab that the file belongs to, from a leading comment "#
+	// etcdrill lab: /path/control.sock". It is "" for real hosts.
 	Lab string
 
 	origin  origin
@@ -50,7 +49,7 @@ type Inventory struct {
 
 	config   *Config
 	settings layer      // what ansible.cfg and the environment set
-	varsDirs []*varsDir // weakest first
+	varsDirs []*varsDir // lowest precedence first
 	watched  map[string]fileState
 	answers  map[question]answer
 
@@ -91,7 +90,7 @@ type group struct {
 	children []string
 	parents  []string
 	mappings []*yaml.Node // the `hosts` values, empty ones included
-	depth    int          // longest way from all, as Ansible counts
+	depth    int          // length of the longest path from all, as in Ansible
 	priority int64        // ansible_group_priority
 }
 
@@ -108,18 +107,18 @@ type entry struct {
 	group   string
 	source  *source
 	key     *yaml.Node
-	mapping *yaml.Node // where the pair stands
+	mapping *yaml.Node // the mapping that contains the entry
 	ranged  bool       // the key is a range of hosts
 	vars    []variable
 }
 
 func (e entry) at() place { return place{e.source.file, e.key.Line} }
 
-// variable is one value, and where it was set.
+// variable is a value and the place where it was set.
 type variable struct {
 	name  string
 	key   *yaml.Node
-	value *yaml.Node // no alias
+	value *yaml.Node // never an alias
 	on    string     // "all.vars", "group NAME" or "host NAME"
 	file  string
 	// unresolved is why the value is still a template or encrypted. Only
@@ -163,9 +162,9 @@ func Read(path string) (*Inventory, error) {
 	return new(Loader).Load(context.Background(), path)
 }
 
-// Parse reads one inventory file from memory; path is only a name. It reads
-// nothing beside the file and never runs Ansible. Only broken syntax, and a
-// file that is no inventory at all, are errors.
+// Parse parses one inventory file from memory. The path is used only as a name. Parse reads no
+// other files and never runs Ansible. It fails only on a syntax error or if the file is not an
+// inventory.
 func Parse(path string, content []byte) (*Inventory, error) {
 	v, err := parse(path, content)
 	if err != nil {
@@ -181,8 +180,8 @@ func parse(path string, content []byte) (*Inventory, error) {
 // Bytes is the file at Path as it was read. It is nil for a directory.
 func (v *Inventory) Bytes() []byte { return bytes.Clone(v.content) }
 
-// Groups names the groups that hold members: those with a host that has
-// etcd_seq of its own, and a group called etcd with any host at all.
+// Groups returns the names of the groups that contain members: groups with a host that has its
+// own etcd_seq, and a group named etcd that has any host.
 func (v *Inventory) Groups() []string {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -216,9 +215,8 @@ func (v *Inventory) etcdGroups() []string {
 	return v.clusters
 }
 
-// Choose gives the name of the group to work on. With an empty name it is
-// etcd, or else the only group there is; it is never guessed among several.
-// The error is ErrNoGroup.
+// Choose returns the name of the group to work on. If name is empty, it chooses etcd, or else
+// the only group with members. It never guesses among several. The error is ErrNoGroup.
 func (v *Inventory) Choose(name string) (string, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -258,8 +256,8 @@ func (v *Inventory) noGroup(name string) error {
 	return fmt.Errorf("%s%w as %s; %s", where, ErrNoGroup, name, there)
 }
 
-// Marked gives what follows a mark among the comments that begin an inventory; empty
-// where it is not there.
+// Marked returns the text after a marker in the leading comments of an inventory, or "" if the
+// marker is absent.
 func Marked(content []byte, mark string) string {
 	content = bytes.TrimPrefix(content, []byte("\ufeff"))
 	for line := range strings.Lines(string(content)) {
@@ -274,7 +272,7 @@ func Marked(content []byte, mark string) string {
 	return ""
 }
 
-// declare makes a group known.
+// declare returns the group with that name, and creates it if necessary.
 func (v *Inventory) declare(name string, at place) *group {
 	g, ok := v.groups[name]
 	if !ok {
@@ -310,8 +308,8 @@ func onGroup(name string) string {
 	return "group " + name
 }
 
-// addHosts adds the hosts that the key of e stands for to e's group. The error
-// is about the key, or errLimit.
+// addHosts adds the hosts that the key of e expands to, to e's group. It fails if the key is
+// invalid, or with errLimit.
 func (v *Inventory) addHosts(e entry) error {
 	names, port, err := expandPattern(e.key.Value)
 	if err != nil {
@@ -352,15 +350,15 @@ func (v *Inventory) addHost(e entry) error {
 	return nil
 }
 
-// setDepths gives every group its depth, and breaks the circles that groups
-// may form by naming one another as children.
+// setDepths computes the depth of every group. It breaks the cycles that groups can form by
+// listing each other as children.
 func (v *Inventory) setDepths() error {
 	const open = -1
 	done := map[string]int{"all": 0}
 	var depth func(name string) int
 	depth = func(name string) int {
 		if d, ok := done[name]; ok {
-			return d // open within a circle: counts for nothing
+			return d // open in a cycle; the caller ignores it
 		}
 		done[name] = open
 		g, d := v.groups[name], 1
@@ -388,7 +386,7 @@ func nestedTooDeep(group string) error {
 	return fmt.Errorf("%w: group %s is nested more than %d levels deep", errLimit, group, depthLimit)
 }
 
-// lineage is a group with those above or below it, itself first.
+// lineage returns a group followed by its ancestors or descendants.
 func (v *Inventory) lineage(name string, next func(*group) []string) []string {
 	names, seen := []string{name}, map[string]bool{name: true}
 	for i := 0; i < len(names); i++ {
@@ -418,7 +416,7 @@ func (v *Inventory) below(name string) []string {
 	return v.lineage(name, func(g *group) []string { return g.children })
 }
 
-// hostsOf lists the hosts of a group and of those below it, each host once.
+// hostsOf returns the hosts of a group and of its descendants, without duplicates.
 func (v *Inventory) hostsOf(name string) []entry {
 	var hosts []entry
 	seen := map[string]bool{}

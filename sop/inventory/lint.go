@@ -16,11 +16,11 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/hostlocal"
 )
 
-// Level says how much a Finding matters.
+// Level is the severity of a Finding.
 type Level int
 
-// A Fault makes the inventory unfit for making or changing a cluster. A
-// Warning is likely a mistake, a Note only worth knowing.
+// A Fault is an error: the inventory cannot be used to create or change a cluster. A Warning
+// is probably a mistake. A Note is informational.
 const (
 	Fault Level = iota
 	Warning
@@ -37,19 +37,19 @@ func (l Level) String() string {
 	return "note"
 }
 
-// A Finding is one thing to say about an inventory.
+// A Finding is one error, warning or note about an inventory.
 type Finding struct {
-	Line  int // from 1; 0 when it is about the file as a whole
+	Line  int // starts at 1; 0 for the file as a whole
 	Level Level
 	Text  string
-	Fix   string // what to do; may be empty
-	// File is what the finding is about, where that is not the file at Inventory.Path.
+	Fix   string // suggested fix; may be empty
+	// File is the file that the finding is about. It is "" for the file at Inventory.Path.
 	File string
 	// Unresolved is set where a file could not be read or a value could not be
 	// resolved, so that something is unknown.
 	Unresolved bool
-	// Clients is set on a Warning that leaves it unknown which hosts are clients
-	// of etcd or how one is reached. Changes that update clients are refused.
+	// Clients is set on a Warning if the set of etcd's clients, or the way to reach one, is
+	// unknown. Changes that update clients are then refused.
 	Clients bool
 }
 
@@ -68,7 +68,8 @@ func (f Finding) String() string {
 	return s
 }
 
-// Lint checks all that bears on one group and gives every finding, by file and line.
+// Lint checks everything that affects one group and returns all findings, sorted by file and
+// line.
 func (v *Inventory) Lint(name string) []Finding {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -108,13 +109,14 @@ func (l *linter) add(at place, level Level, text, fix string) {
 
 func (h Host) at() place { return place{h.File, h.Line} }
 
-// related are the groups whose structure decides about this one.
+// related returns the groups whose structure affects this group: itself, its ancestors and its
+// descendants.
 func (l *linter) related() []string {
 	return slices.Concat(l.v.above(l.name), l.v.below(l.name))
 }
 
-// structure passes on what reading found. What is broken in a group that has
-// nothing to do with this one is not held against it.
+// structure reports the defects found during parsing. An error in an unrelated group is
+// downgraded to a warning.
 func (l *linter) structure() {
 	related := l.related()
 	var ofMembers []string
@@ -137,7 +139,7 @@ func (l *linter) variables() {
 		scopes = append(scopes, l.v.hostVars(h.Name))
 	}
 	if len(scopes) > 1 {
-		scopes = scopes[1:] // the members have all that the group has
+		scopes = scopes[1:] // the members inherit all variables of the group
 	}
 	named := map[*yaml.Node]bool{}
 	for _, x := range scopes {
@@ -167,13 +169,13 @@ func (l *linter) variables() {
 	}
 }
 
-// becomes reports whether the user who logs in has to become another.
+// becomes reports whether the login user has to become another user.
 func (x values) becomes() bool {
 	return x.flag("ansible_become", true) && x.text("ansible_user", "") != x.text("ansible_become_user", "root")
 }
 
-// resolved reports a variable that is used and whose value is not known. With
-// ofClients only changes that update clients depend on it.
+// resolved reports a variable that is used and whose value is unknown. ofClients means that
+// only changes that update clients depend on it.
 func (l *linter) resolved(x values, name string, ofClients bool) {
 	y, _ := x.get(x.strongest(name))
 	if y.unresolved == nil {
@@ -255,9 +257,8 @@ func (l *linter) unknown(x variable) {
 	}
 }
 
-// misspelt says whether a name can be a slip of the pen for another. One that has
-// another word in the place of one, as etcd_client_port has to etcd_client_cert,
-// is somebody else's.
+// misspelt reports whether a name may be a typo of a known name. A name in which a whole word
+// differs, such as etcd_client_port and etcd_client_cert, is treated as an unrelated variable.
 func misspelt(name, known string) bool {
 	a, b := strings.Split(name, "_"), strings.Split(known, "_")
 	for i := range a {
@@ -275,7 +276,7 @@ var (
 	versionPattern = regexp.MustCompile(`^v?[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.-]+)?$`)
 )
 
-// value checks one value by what its variable must be.
+// value checks one value against the requirements of its variable.
 func (l *linter) value(x variable, k Variable) {
 	at, s := x.at(), readScalar(x.value)
 	said := func(level Level, what, fix string) {
@@ -438,13 +439,13 @@ func (l *linter) password(said func(Level, string, string), x variable, s scalar
 	}
 }
 
-// setOnAll says whether all.vars holds the same value under the same name.
+// setOnAll reports whether all.vars holds the same value under the same name.
 func (l *linter) setOnAll(x variable) bool {
 	return l.v.groupVars("all").text(x.name, "") == readScalar(x.value).text
 }
 
-// CheckDataDir says why a path cannot be a member's data directory, whose content
-// procedures move and delete; nil where it can.
+// CheckDataDir returns an error if a path cannot be a member's data directory, whose content
+// procedures move and delete.
 func CheckDataDir(dir string) error {
 	if fault := pathFault(dir); fault != "" {
 		return fmt.Errorf("%q cannot be a data directory: %s", dir, fault)
@@ -452,7 +453,8 @@ func CheckDataDir(dir string) error {
 	return nil
 }
 
-// pathFault says why a directory must not be emptied or moved, or nothing.
+// pathFault returns the reason why a directory must not be emptied or moved, or "" if it may
+// be.
 func pathFault(p string) string {
 	switch {
 	case !path.IsAbs(p):
@@ -553,14 +555,14 @@ func (l *linter) hostName(h Host, ips map[netip.Addr]Host) {
 	ips[ip.Unmap()] = h
 }
 
-// values checks what only shows once values are resolved and put together.
+// values runs the checks that need resolved values or several values together.
 func (l *linter) values() {
 	g := l.group
 	resolved := map[string]values{"": l.v.groupVars(l.name)}
 	for _, h := range g.Hosts {
 		resolved[h.Name] = l.v.hostVars(h.Name)
 	}
-	// at finds where a value comes from, so that one on a group is named once.
+	// at returns where a value is set, so that a group's value is reported only once.
 	at := func(h Host, names ...string) (at place, on string) {
 		for _, n := range names {
 			if x, ok := resolved[h.Name].raw(n); ok {
@@ -594,7 +596,7 @@ func (l *linter) values() {
 	l.alike(resolved)
 }
 
-// alike checks the variables of which a Group has one value for all members.
+// alike checks the variables for which a Group has one value for all members.
 func (l *linter) alike(resolved map[string]values) {
 	perHost := []string{"etcd_seq", "etcd_data", "etcd_wal_dir", "etcd_port", "etcd_peer_port", "etcd_clean", "etcd_safeguard"}
 	for _, name := range memberVariables() {
@@ -624,7 +626,7 @@ func (x values) at(name string) place {
 	return y.at()
 }
 
-// binary checks what is said of a binary that is put on the hosts.
+// binary checks the variables for copying an etcd binary to the hosts.
 func (l *linter) binary(resolved map[string]values) {
 	for _, h := range l.group.Hosts {
 		x := resolved[h.Name]
@@ -639,11 +641,11 @@ func (l *linter) binary(resolved map[string]values) {
 		default:
 			continue
 		}
-		return // once is enough
+		return // report only once
 	}
 }
 
-// client checks that a client certificate comes with its key.
+// client checks that a client certificate and its key are set together.
 func (l *linter) client(resolved map[string]values) {
 	x := resolved[""]
 	if len(l.group.Hosts) > 0 {
@@ -656,7 +658,7 @@ func (l *linter) client(resolved map[string]values) {
 	}
 }
 
-// ports warns of a client port that PostgreSQL hosts would not learn of.
+// ports warns about a client port that is set where PostgreSQL hosts do not see it.
 func (l *linter) ports(resolved map[string]values) {
 	for _, x := range resolved {
 		port, set := x.raw("etcd_port")

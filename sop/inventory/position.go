@@ -8,11 +8,11 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// lines maps the parser's lines and columns to bytes. It breaks lines where
-// the YAML parser does, which is in more places than at \n.
+// lines maps the parser's lines and columns to byte offsets. It splits lines as the YAML
+// parser does, which recognizes more line breaks than the line feed.
 type lines struct {
 	content []byte
-	starts  []int // of each line; one more at the end of the content
+	starts  []int // offset of each line, followed by the end of the content
 }
 
 func splitLines(content []byte) lines {
@@ -32,7 +32,7 @@ func splitLines(content []byte) lines {
 	return l
 }
 
-// breakAt is the length of the line break at i, zero when there is none.
+// breakAt returns the length of the line break at i, or 0 if there is none.
 func breakAt(b []byte, i int) int {
 	switch {
 	case b[i] == '\r' && i+1 < len(b) && b[i+1] == '\n':
@@ -47,13 +47,13 @@ func breakAt(b []byte, i int) int {
 	return 0
 }
 
-// count is the number of lines.
+// count returns the number of lines.
 func (l lines) count() int { return len(l.starts) - 1 }
 
-// bounds are the offsets of a line, from 1, its break included.
+// bounds returns the offsets of a line, including its line break. Lines are numbered from 1.
 func (l lines) bounds(line int) (start, end int) { return l.starts[line-1], l.starts[line] }
 
-// end is where a line ends, its break left out.
+// end returns the offset of the end of a line, excluding its line break.
 func (l lines) end(line int) int {
 	start, end := l.bounds(line)
 	for i := start; i < end; i++ {
@@ -64,16 +64,16 @@ func (l lines) end(line int) int {
 	return end
 }
 
-// text is a line without its break.
+// text returns a line without its line break.
 func (l lines) text(line int) []byte { return l.content[l.starts[line-1]:l.end(line)] }
 
-// at is the line that an offset is on.
+// at returns the line that contains an offset.
 func (l lines) at(offset int) int {
 	after, _ := slices.BinarySearch(l.starts, offset+1)
 	return max(1, min(after, l.count()))
 }
 
-// offset is where a node begins, or false when the line is too short for it.
+// offset returns the offset at which a node starts, or false if the line is too short.
 func (l lines) offset(n *yaml.Node) (int, bool) {
 	if n.Line < 1 || n.Line > l.count() {
 		return 0, false
@@ -92,7 +92,7 @@ func (l lines) offset(n *yaml.Node) (int, bool) {
 	return i, i <= end
 }
 
-// newline is the line break of the file.
+// newline returns the line break that the file uses.
 func (l lines) newline() string {
 	_, end := l.bounds(1)
 	if b := l.content[l.end(1):end]; len(b) > 0 {
@@ -101,8 +101,8 @@ func (l lines) newline() string {
 	return "\n"
 }
 
-// blank says whether there is nothing but space, or space and a comment, from
-// i to the end of its line.
+// blank reports whether the text from i to the end of its line is only white space, or white
+// space and a comment.
 func (l lines) blank(i int) (nothing, comment bool) {
 	rest := l.content[i:l.end(l.at(i))]
 	trimmed := bytes.TrimLeft(rest, " \t")
@@ -112,13 +112,13 @@ func (l lines) blank(i int) (nothing, comment bool) {
 	return false, trimmed[0] == '#' && (len(trimmed) < len(rest) || i == 0)
 }
 
-// indent is the white space that a line begins with.
+// indent returns the leading spaces of a line.
 func (l lines) indent(line int) []byte {
 	t := l.text(line)
 	return t[:len(t)-len(bytes.TrimLeft(t, " "))]
 }
 
-// begins says whether nothing but spaces stands before i on its line.
+// begins reports whether only spaces precede i on its line.
 func (l lines) begins(i int) bool {
 	start, _ := l.bounds(l.at(i))
 	return len(bytes.TrimLeft(l.content[start:i], " ")) == 0
@@ -126,20 +126,20 @@ func (l lines) begins(i int) bool {
 
 // span is one entry of a flow mapping.
 type span struct {
-	start, end int // of its text, without space around
+	start, end int // offsets of its text, without surrounding space
 	comma      int // offset of the comma after it, or -1
 }
 
-// flowSpans splits the flow mapping or sequence that opens at i into its
-// entries; closing is the offset of its brace. It knows YAML's tokens just well enough for that,
-// and whoever edits by it checks the result.
+// flowSpans splits the flow mapping or sequence that opens at i into its entries. closing is
+// the offset of its closing bracket. It recognizes only as much YAML as that requires, so
+// callers must verify the edits that they base on it.
 func flowSpans(b []byte, i int) (entries []span, closing int, ok bool) {
 	if i >= len(b) || b[i] != '{' && b[i] != '[' {
 		return nil, 0, false
 	}
 	const none = -1
 	depth, start, end := 0, none, none
-	token := func(from, to int) { // a token of an entry at depth 1 or below
+	token := func(from, to int) { // adds a token at depth 1 or deeper to the current entry
 		if start == none {
 			start = from
 		}
@@ -208,7 +208,7 @@ func isFlow(c byte) bool {
 	return c == ',' || c == '{' || c == '}' || c == '[' || c == ']'
 }
 
-// quoteEnd is the offset after the quoted text that begins at i.
+// quoteEnd returns the offset after the quoted scalar that starts at i.
 func quoteEnd(b []byte, i int) int {
 	quote := b[i]
 	for i++; i < len(b); i++ {
@@ -224,8 +224,8 @@ func quoteEnd(b []byte, i int) int {
 	return len(b)
 }
 
-// plainEnd gives the offset of what ends the plain text that begins at i, and
-// where its last word ends.
+// plainEnd returns the offset of the delimiter that ends the plain scalar starting at i, and
+// the offset at which its last word ends.
 func plainEnd(b []byte, i int) (next, last int) {
 	last = i
 	for i < len(b) {

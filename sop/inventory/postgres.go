@@ -6,27 +6,26 @@ import (
 	"strings"
 )
 
-// A Postgres is one host of a PostgreSQL cluster: a client of etcd, of some
-// etcd. Which one it belongs to is not in the inventory; the endpoints that its
-// files hold say so.
+// A Postgres is one host of a PostgreSQL cluster, and so a client of some etcd cluster. The
+// inventory does not record which one. The endpoints in the host's files determine that.
 type Postgres struct {
 	Host    string // inventory name
-	Cluster string // pg_cluster, else the group's name
-	Role    string // pg_role as written: what was wanted when it was made, not what is so
+	Cluster string // pg_cluster, or the group's name if that is unset
+	Role    string // pg_role as written: the initial role, not the current one
 	Port    int    // of Patroni's REST API
-	TLS     bool   // that API speaks TLS
+	TLS     bool   // whether that API uses TLS
 	VIP     string // address without its mask; "" unless pg_vip_enabled
 }
 
-// Defaults of Pigsty's.
+// Pigsty's defaults.
 const (
 	defaultPatroniPort = 8008
 	defaultTargets     = "/etc/prometheus/targets"
-	infraTargets       = "/infra/targets" // from Pigsty 4 on, no variable
+	infraTargets       = "/infra/targets" // since Pigsty 4; not configurable
 )
 
-// postgres lists the hosts of PostgreSQL clusters, in the order of the inventory.
-// That a host is in group infra or has a member as well makes no difference.
+// postgres lists the hosts of PostgreSQL clusters, in inventory order. This includes hosts
+// that are also in the group infra or run a member.
 func (v *Inventory) postgres() []Postgres {
 	type found struct {
 		Postgres
@@ -74,7 +73,8 @@ func (v *Inventory) isPostgres(x values) bool {
 	return false
 }
 
-// postgresEntry is the mention of a PostgreSQL host that says so, else the first.
+// postgresEntry returns the entry that marks a host as a PostgreSQL host, or else its first
+// entry.
 func (v *Inventory) postgresEntry(host string) entry {
 	entries := v.hosts[host].entries
 	for _, e := range entries {
@@ -85,7 +85,7 @@ func (v *Inventory) postgresEntry(host string) entry {
 	return entries[0]
 }
 
-// targetDirs are where the monitoring of infra hosts may look for etcd targets.
+// targetDirs returns the directories on infra hosts that may hold etcd's monitoring targets.
 func targetDirs(dir string) []string {
 	if !path.IsAbs(dir) {
 		dir = defaultTargets
@@ -93,8 +93,8 @@ func targetDirs(dir string) []string {
 	return slices.Compact([]string{path.Join(dir, "etcd"), path.Join(infraTargets, "etcd")})
 }
 
-// A clientIndex finds the clients of a Group in constant time. Callers may build
-// or change a Group, so an index counts only for the slices that it was made from.
+// A clientIndex finds the clients of a Group in constant time. Callers may build or change a
+// Group, so an index is valid only for the slices that it was built from.
 type clientIndex struct {
 	postgres   []Postgres
 	others     []Host
@@ -124,7 +124,7 @@ func indexClients(g *Group) *clientIndex {
 
 func sameSlice[T any](a, b []T) bool { return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0]) }
 
-// PostgresOn gives the entry of a host of a PostgreSQL cluster.
+// PostgresOn returns the entry of a host of a PostgreSQL cluster.
 func (g *Group) PostgresOn(host string) (Postgres, bool) {
 	var i int
 	var ok bool
@@ -178,8 +178,8 @@ func (g *Group) IsClient(name string) bool {
 	return slices.Contains(g.InfraHosts, name)
 }
 
-// Clients names the hosts that are no hosts of the group and have files that
-// may name its members: infra hosts, the admin host, PostgreSQL's.
+// Clients returns the hosts outside the group whose files may list its members: infra hosts,
+// the admin host and PostgreSQL hosts.
 func (g *Group) Clients() []string {
 	var names []string
 	seen := map[string]bool{"": true}

@@ -11,7 +11,7 @@ import (
 // A layer is the variables of one level of precedence.
 type layer map[string]variable
 
-// set puts a variable into a layer, over one of the same name.
+// set stores a variable in a layer, overriding one with the same name.
 func (v *Inventory) set(l layer, x variable) {
 	if under, ok := l[x.name]; ok {
 		x.value = v.override(under.value, x.value, 0)
@@ -19,8 +19,8 @@ func (v *Inventory) set(l layer, x variable) {
 	l[x.name] = x
 }
 
-// override gives the value that results where one is set over another: the
-// stronger one, unless both are maps and hash_behaviour is merge.
+// override returns the result of setting strong over weak. That is strong, unless both are
+// maps and hash_behaviour is merge.
 func (v *Inventory) override(weak, strong *yaml.Node, depth int) *yaml.Node {
 	if weak.Kind != yaml.MappingNode || strong.Kind != yaml.MappingNode || depth > depthLimit || !v.config.mergesMaps() {
 		return strong
@@ -42,7 +42,7 @@ func (v *Inventory) override(weak, strong *yaml.Node, depth int) *yaml.Node {
 type values struct {
 	v      *Inventory
 	host   string  // "" for a group
-	layers []layer // the weakest first
+	layers []layer // lowest precedence first
 	files  []*varsFiles
 }
 
@@ -69,7 +69,7 @@ func (v *Inventory) ownVars(name string) values {
 	return x
 }
 
-// groupVars resolves for a group, leaving its hosts aside.
+// groupVars returns the variables of a group, without those of its hosts.
 func (v *Inventory) groupVars(name string) values { return v.varsOfGroups(v.above(name)) }
 
 // varsOfGroups applies Ansible's precedence, the weakest first: the
@@ -94,8 +94,8 @@ func (v *Inventory) varsOfGroups(names []string) values {
 	return x
 }
 
-// hostVars resolves for a host: the variables of its groups, then its own in
-// inventory files, then those in host_vars.
+// hostVars returns the variables of a host: those of its groups, then its own in inventory
+// files, then those in host_vars.
 func (v *Inventory) hostVars(host string) values {
 	x := v.varsOfGroups(v.groupsOf(host))
 	x.host = host
@@ -141,7 +141,7 @@ func (v *Inventory) sorted(names []string) []*group {
 	return slices.Compact(groups)
 }
 
-// raw gives a variable as it is written.
+// raw returns a variable as it is written.
 func (x values) raw(name string) (found variable, ok bool) {
 	for _, l := range x.layers {
 		if y, set := l[name]; set {
@@ -154,8 +154,8 @@ func (x values) raw(name string) (found variable, ok bool) {
 	return found, ok
 }
 
-// strongest gives the name that counts among those that Ansible has for one
-// setting, or the first where none is set.
+// strongest returns the name that takes precedence among Ansible's aliases for one setting, or
+// name itself if no alias is set.
 func (x values) strongest(name string) string {
 	for _, alias := range slices.Backward(aliases[name]) {
 		if y, ok := x.raw(alias); ok && readScalar(y.value).kind != null {
@@ -170,7 +170,7 @@ func (x values) setOnHost(name string) bool {
 	return ok && strings.HasPrefix(y.on, "host ")
 }
 
-// findings are those about the files that the values come from.
+// findings returns the findings about the files that the values come from.
 func (x values) findings() []Finding {
 	var found []Finding
 	for _, files := range x.files {
@@ -179,7 +179,7 @@ func (x values) findings() []Finding {
 	return found
 }
 
-// written gives every variable as it is written, in the types of Host.Vars.
+// written returns every variable as it is written, in the types of Host.Vars.
 func (x values) written() map[string]any {
 	all := map[string]any{}
 	for _, l := range x.layers {

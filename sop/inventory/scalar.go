@@ -9,7 +9,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// kind is what a scalar is under YAML 1.1 with Ansible's own tags.
+// kind is the type of a scalar under YAML 1.1 with Ansible's tags.
 type kind int
 
 const (
@@ -19,7 +19,7 @@ const (
 	integer
 	float
 	vault // !vault: encrypted
-	other // no scalar, or a tag that means nothing here
+	other // not a scalar, or an unknown tag
 )
 
 // scalar is the value of one scalar node.
@@ -28,13 +28,13 @@ type scalar struct {
 	text   string // as written, without quotes
 	bool   bool
 	int    int64
-	quoted bool   // text by quotes or by tag, not by its looks
-	loose  bool   // text from a place that has no booleans in lower case, so true is meant as one
-	final  bool   // text that is not evaluated, whatever braces it has
-	note   string // what may surprise in how it was read, else ""
+	quoted bool   // a string because of quotes or a tag, not by its form
+	loose  bool   // a string from a source without lower-case booleans, so "true" means the boolean
+	final  bool   // a string that is never evaluated as a template
+	note   string // explains a surprising interpretation; "" if none
 }
 
-// Tags of nodes that are made here, for text.
+// Tags of the string nodes that this package creates.
 const (
 	iniTag   = "!etcdrill/ini"   // from an INI file
 	finalTag = "!etcdrill/final" // from a template or from ansible.cfg
@@ -48,16 +48,16 @@ func taggedNode(tag, value string, line int) *yaml.Node {
 	return &yaml.Node{Kind: yaml.ScalarNode, Style: yaml.TaggedStyle, Tag: tag, Value: value, Line: line}
 }
 
-// Vault stands in Host.Vars for a value that is encrypted with Ansible Vault.
+// Vault is the placeholder in Host.Vars for a value that is encrypted with Ansible Vault.
 type Vault struct{}
 
-// Patterns of YAML 1.1 as PyYAML has them, which is what Ansible reads with.
+// YAML 1.1 patterns as defined by PyYAML, the parser that Ansible uses.
 var (
 	intPattern   = regexp.MustCompile(`^(?:[-+]?0b[01_]+|[-+]?0[0-7_]+|[-+]?(?:0|[1-9][0-9_]*)|[-+]?0x[0-9a-fA-F_]+|[-+]?[1-9][0-9_]*(?::[0-5]?[0-9])+)$`)
 	floatPattern = regexp.MustCompile(`^(?:[-+]?[0-9][0-9_]*\.[0-9_]*(?:[eE][-+][0-9]+)?|\.[0-9][0-9_]*(?:[eE][-+][0-9]+)?|[-+]?[0-9][0-9_]*(?::[0-5]?[0-9])+\.[0-9_]*|[-+]?\.(?:inf|Inf|INF)|\.(?:nan|NaN|NAN))$`)
 )
 
-// readScalar reads a node that is no alias.
+// readScalar interprets a node, which must not be an alias.
 func readScalar(n *yaml.Node) scalar {
 	if n == nil {
 		return scalar{kind: null}
@@ -93,7 +93,7 @@ func readPlain(s string) scalar {
 		return scalar{kind: boolean, text: s, bool: b}
 	}
 	if c := s[0]; (c < '0' || c > '9') && c != '-' && c != '+' && c != '.' {
-		return scalar{kind: text, text: s} // as most are, and the patterns are slow
+		return scalar{kind: text, text: s} // the common case; avoids the slow patterns
 	}
 	if intPattern.MatchString(s) {
 		if i, note, ok := readInt(s); ok {
@@ -110,7 +110,7 @@ func readPlain(s string) scalar {
 	return scalar{kind: text, text: s}
 }
 
-// readBool knows the booleans of PyYAML. A single y or n is not one of them.
+// readBool parses PyYAML's booleans, which do not include a single y or n.
 func readBool(s string) (value, ok bool) {
 	switch s {
 	case "yes", "Yes", "YES", "true", "True", "TRUE", "on", "On", "ON":
@@ -121,7 +121,7 @@ func readBool(s string) (value, ok bool) {
 	return false, false
 }
 
-// looseBool reads text as Ansible does where it wants a boolean.
+// looseBool parses a string as Ansible does where it expects a boolean.
 func looseBool(s string) (value, ok bool) {
 	switch strings.ToLower(strings.TrimSpace(s)) {
 	case "y", "yes", "on", "1", "true", "t":
@@ -132,7 +132,8 @@ func looseBool(s string) (value, ok bool) {
 	return false, false
 }
 
-// readInt reads what matches intPattern; ok is false beyond 64 bits.
+// readInt parses a string that matches intPattern. ok is false if the value does not fit in 64
+// bits.
 func readInt(s string) (i int64, note string, ok bool) {
 	digits := strings.ReplaceAll(s, "_", "")
 	sign := ""
@@ -168,7 +169,7 @@ func readInt(s string) (i int64, note string, ok bool) {
 	return i, note, err == nil
 }
 
-// template says whether Ansible would evaluate the text.
+// template reports whether Ansible would evaluate the text.
 func (s scalar) template() bool { return s.kind == text && !s.final && isTemplate(s.text) }
 
 // plain turns a node into a value of Host.Vars. A node that aliases or hosts
@@ -212,7 +213,7 @@ func (v *Inventory) plain(n *yaml.Node) any {
 	return value
 }
 
-// isTemplate says whether a value is a Jinja template.
+// isTemplate reports whether a value is a Jinja template.
 func isTemplate(s string) bool {
 	return strings.Contains(s, "{{") || strings.Contains(s, "{%")
 }

@@ -6,7 +6,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// scalar is a usable value: set, in clear, and resolved.
+// scalar returns a usable value: one that is set, not encrypted, and resolved.
 func (x values) scalar(name string) (scalar, bool) {
 	y, ok := x.get(x.strongest(name))
 	if !ok || y.unresolved != nil {
@@ -16,7 +16,7 @@ func (x values) scalar(name string) (scalar, bool) {
 	return s, s.kind != null && s.kind != other
 }
 
-// value is a resolved value as in Host.Vars; nil where there is none.
+// value returns a resolved value as in Host.Vars, or nil if there is none.
 func (x values) value(name string) any {
 	if y, ok := x.get(x.strongest(name)); ok && y.unresolved == nil {
 		return x.v.plain(y.value)
@@ -31,7 +31,7 @@ func (x values) text(name, otherwise string) string {
 	return otherwise
 }
 
-// dir gives otherwise for a directory that must not be touched.
+// dir returns a directory variable, or otherwise if that directory must not be modified.
 func (x values) dir(name, otherwise string) string {
 	p := x.text(name, otherwise)
 	if pathFault(p) != "" {
@@ -40,7 +40,8 @@ func (x values) dir(name, otherwise string) string {
 	return p
 }
 
-// boolean gives unclear for a value that is set and is no boolean.
+// boolean returns a boolean variable. It returns otherwise if the variable is unset, and
+// unclear if it is set but is not a boolean.
 func (x values) boolean(name string, otherwise, unclear bool) bool {
 	if _, ok := x.raw(name); !ok {
 		return otherwise
@@ -52,7 +53,7 @@ func (x values) boolean(name string, otherwise, unclear bool) bool {
 	return unclear
 }
 
-// flag is a boolean that may be written in any way that Ansible accepts for one.
+// flag returns a boolean that may be written in any form that Ansible accepts.
 func (x values) flag(name string, otherwise bool) bool {
 	if b, ok := looseBool(x.text(name, "")); ok {
 		return b
@@ -69,8 +70,8 @@ func (x values) port(name string, otherwise int) int {
 	return int(x.positive(name, int64(otherwise), 65535))
 }
 
-// positive gives a number from 1 to most, else otherwise. Digits in quotes
-// count, since templates make no difference.
+// positive returns the variable if it is a number from 1 to most, and the fallback otherwise.
+// Quoted digits are accepted, because templates render them like a number.
 func (x values) positive(name string, otherwise, most int64) int64 {
 	if s, ok := x.scalar(name); ok {
 		if n, ok := number(s); ok && n >= 1 && n <= most {
@@ -80,7 +81,7 @@ func (x values) positive(name string, otherwise, most int64) int64 {
 	return otherwise
 }
 
-// number reads a whole number, quoted or not.
+// number parses an integer, quoted or not.
 func number(s scalar) (int64, bool) {
 	if s.kind == integer {
 		return s.int, true
@@ -92,7 +93,7 @@ func number(s scalar) (int64, bool) {
 	return 0, false
 }
 
-// seqOf reads an etcd_seq.
+// seqOf parses an etcd_seq.
 func seqOf(n *yaml.Node) (int, bool) {
 	if n == nil {
 		return 0, false

@@ -6,23 +6,23 @@ import (
 	"strings"
 )
 
-// A Variable is one key of the inventory that is known.
+// A Variable is a known inventory variable.
 type Variable struct {
 	Name    string
-	Default string // as one would write it; "" where there is none
+	Default string // as written in an inventory; "" if there is none
 	Level   string // where it is set: "host", "group", "all", or "any" of them
 	Meaning string
 
-	check check // what a value must be
+	check check // constraint on the value
 }
 
-// check says what a value must be.
+// check is a constraint on a variable's value.
 type check int
 
 const (
-	anyValue check = iota // no business of ours
+	anyValue check = iota // not checked
 	aBool
-	anotherBool // read by Pigsty alone
+	anotherBool // a boolean that only Pigsty reads
 	aSeq
 	aPort
 	aMillis
@@ -32,14 +32,14 @@ const (
 	aVersion  // 3.6.4
 	aValidity // 7300d
 	aState    // new or existing
-	aSecret   // text that is never shown
+	aSecret   // a string that is never printed
 	aText
 	anyFile // an absolute path
 	anAddress
 	anAccess // ssh or local
 	aMethod  // sudo
 	aSum     // a sha256 in hex
-	aUnit    // of systemd
+	aUnit    // a systemd unit
 	aForm    // yaml or env
 	aScheme  // https or http
 	aMap
@@ -57,7 +57,7 @@ const (
 	defaultValidity   = "7300d"
 )
 
-// Variables is every key that is known, in the order of the reference.
+// Variables lists all known variables, in the order of Reference.
 var Variables = []Variable{
 	{"etcd_seq", "", "host", "the member's number: an integer from 0, unique, and never reused; required", aSeq},
 	{"etcd_cluster", "etcd", "group", "name of the cluster; members are called `<etcd_cluster>-<etcd_seq>`", aName},
@@ -142,10 +142,10 @@ func withAliases(names []string) []string {
 }
 
 var (
-	// loginVariables say which machine ssh connects to, and as whom.
+	// loginVariables determine the machine that ssh connects to, and the login user.
 	loginVariables = []string{"ansible_host", "ansible_port", "ansible_user", "ansible_ssh_private_key_file", "ansible_connection",
 		"ansible_ssh_args", "ansible_ssh_common_args", "ansible_ssh_extra_args"}
-	// patroniVariables are what a change needs to know of a PostgreSQL host.
+	// patroniVariables are the variables of a PostgreSQL host that a change depends on.
 	patroniVariables = []string{"pg_cluster", "patroni_port", "patroni_ssl_enabled"}
 )
 
@@ -153,12 +153,12 @@ func connectionVariables() []string {
 	return slices.Concat(loginVariables, []string{"ansible_become", "ansible_become_user", "ansible_become_method"})
 }
 
-// clientVariables are all that is used of a host that is no member.
+// clientVariables returns all variables that are used for a host that is not a member.
 func clientVariables() []string {
 	return slices.Concat(connectionVariables(), patroniVariables, []string{"ansible_become_password", "pg_role", "pg_vip_enabled", "pg_vip_address"})
 }
 
-// memberVariables are all that is used of a member.
+// memberVariables returns all variables that are used for a member.
 func memberVariables() []string {
 	names := append(connectionVariables(), "ansible_become_password", "cert_validity", "admin_ip", "prometheus_sd_dir")
 	for _, k := range Variables {
@@ -175,7 +175,7 @@ func isSecret(name string) bool {
 	return k.check == aSecret
 }
 
-// Reference is the table of Variables in Markdown.
+// Reference returns Variables as a Markdown table.
 func Reference() string {
 	var b strings.Builder
 	b.WriteString("| variable | default | set on | meaning |\n|---|---|---|---|\n")
@@ -206,7 +206,7 @@ func known(name string) (Variable, bool) {
 	return Variable{}, false
 }
 
-// nearest is the known name that takes the fewest edits to reach, and how many.
+// nearest returns the known name with the smallest edit distance, and that distance.
 func nearest(name string) (string, int) {
 	best, edits := "", len(name)+1
 	for _, v := range Variables {
@@ -217,7 +217,8 @@ func nearest(name string) (string, int) {
 	return best, edits
 }
 
-// distance counts insertions, deletions, replacements and swaps of neighbours.
+// distance returns the edit distance, counting insertions, deletions, substitutions and
+// transpositions of adjacent characters.
 func distance(a, b string) int {
 	before, last := []int(nil), make([]int, len(b)+1)
 	for j := range last {

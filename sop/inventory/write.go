@@ -13,11 +13,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrChanged says that the file is not what the edit started from.
+// ErrChanged means that the file has changed since it was read for the edit.
 var ErrChanged = errors.New("the inventory was changed by someone else in the meantime")
 
-// CheckWritable tries whether Write could replace the file, with its owner and
-// mode kept, and leaves nothing behind.
+// CheckWritable checks that Write could replace the file and keep its owner and mode. It
+// leaves no files behind.
 func CheckWritable(path string) error {
 	target, err := filepath.EvalSymlinks(path)
 	if err != nil {
@@ -34,15 +34,16 @@ func CheckWritable(path string) error {
 	if err != nil {
 		return fmt.Errorf("read inventory: %w", err)
 	}
-	temp, err := stage(target, content) // as large as the real thing
+	temp, err := stage(target, content) // same size as the real file
 	if err != nil {
 		return fmt.Errorf("inventory cannot be replaced: %w", err)
 	}
 	if err := os.Remove(temp); err != nil {
 		return fmt.Errorf("remove test file: %w", err)
 	}
-	// A file that is a mount of its own, as one that a container was given, can be
-	// written and not replaced. A link to it crosses the same border.
+	// A file that is itself a mount point, such as one mounted into a container, can be
+	// written but not replaced. A hard link to it crosses the same mount boundary, so it
+	// detects this case.
 	switch err := os.Link(target, temp); {
 	case errors.Is(err, unix.EXDEV):
 		return fmt.Errorf("inventory cannot be replaced: %s is a mount point; mount its directory instead", target)
@@ -54,10 +55,10 @@ func CheckWritable(path string) error {
 	return nil
 }
 
-// Write replaces the file's content, before, by after. A symbolic link is
-// followed and stays; owner, mode and extended attributes stay. It fails with
-// ErrChanged, and writes nothing, when the file does not hold before any more;
-// a file that holds after already is done.
+// Write replaces the file's content, before, with after. A symbolic link is followed and kept.
+// The owner, mode and extended attributes are preserved. If the file already contains after,
+// Write does nothing. If it no longer contains before, Write fails with ErrChanged and writes
+// nothing.
 func Write(path string, before, after []byte) error {
 	target, err := filepath.EvalSymlinks(path)
 	if err != nil {
@@ -70,7 +71,7 @@ func Write(path string, before, after []byte) error {
 	if err != nil {
 		return fmt.Errorf("write inventory: %w", err)
 	}
-	// Looked at again, since staging waits for the disk.
+	// Check again, because staging waits for the disk.
 	if done, err := unchanged(target, before, after); err != nil || done {
 		return errors.Join(err, os.Remove(temp))
 	}
@@ -100,8 +101,8 @@ func unchanged(target string, before, after []byte) (done bool, err error) {
 	return false, nil
 }
 
-// stage writes a file beside target with everything that target has but its
-// content, and gives its path.
+// stage writes content to a temporary file next to target, with target's metadata, and returns
+// its path.
 func stage(target string, content []byte) (path string, err error) {
 	info, err := os.Stat(target)
 	if err != nil {
@@ -129,8 +130,8 @@ func stage(target string, content []byte) (path string, err error) {
 	return f.Name(), f.Sync()
 }
 
-// inherit gives f the owner, mode and extended attributes of target, access
-// lists and labels among them.
+// inherit copies the owner, mode and extended attributes of target to f, including ACLs and
+// security labels.
 func inherit(f *os.File, target string, info fs.FileInfo) error {
 	if s, ok := info.Sys().(*syscall.Stat_t); ok {
 		own, err := f.Stat()

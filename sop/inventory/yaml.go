@@ -15,7 +15,7 @@ import (
 
 var errEmpty = errors.New("the file is empty")
 
-// parseYAML reads the one document of an inventory file and gives its mapping.
+// parseYAML parses the single document of an inventory file and returns its mapping.
 func parseYAML(content []byte) (*yaml.Node, error) {
 	root, err := parseDocument(content)
 	if err == nil && root.Kind != yaml.MappingNode {
@@ -24,8 +24,8 @@ func parseYAML(content []byte) (*yaml.Node, error) {
 	return root, err
 }
 
-// parseDocument reads a YAML or JSON file. It also accepts what Ansible's
-// parser does and ours does not.
+// parseDocument parses a YAML or JSON file. It also accepts syntax that Ansible's parser
+// accepts and package yaml does not.
 func parseDocument(content []byte) (*yaml.Node, error) {
 	root, err := decode(content)
 	if err == nil || errors.Is(err, errEmpty) {
@@ -73,7 +73,7 @@ func decode(content []byte) (*yaml.Node, error) {
 	return doc.Content[0], nil
 }
 
-// checkUTF8 names the first line that is not UTF-8.
+// checkUTF8 returns an error for the first line that is not valid UTF-8.
 func checkUTF8(content []byte) error {
 	number := 0
 	for line := range bytes.Lines(content) {
@@ -97,7 +97,7 @@ func maskQuestionMarks(content []byte) (masked []byte, mask string) {
 		r++
 	}
 	mask = string(r)
-	last := byte('\n') // the last character that is no space
+	last := byte('\n') // the last character that is not a space
 	for i, c := range content {
 		begins := strings.IndexByte("\r\n{[,", last) >= 0 || (last == '-' || last == ':') && isSpace(content[i-1])
 		if c == '?' && !begins {
@@ -112,13 +112,13 @@ func maskQuestionMarks(content []byte) (masked []byte, mask string) {
 	return masked, mask
 }
 
-// reader walks the nodes of one file into an Inventory.
+// reader loads the nodes of one file into an Inventory.
 type reader struct {
 	v      *Inventory
 	source *source
 	file   string
-	// budget is how many pairs may still be read. Aliases can make a short
-	// file endless.
+	// budget is the number of pairs that may still be read. Aliases can expand a short file
+	// without bound.
 	budget int
 	// ofVars is set while variables are read, ofGroups while names of groups are.
 	ofVars, ofGroups bool
@@ -132,7 +132,7 @@ func newReader(v *Inventory, file string, size int) *reader {
 	return &reader{v: v, file: file, budget: 200_000 + max(size, min(10*size, 10_000_000))}
 }
 
-// failure is the limit that the file exceeds, if any.
+// failure returns an error if the file exceeds a limit.
 func (r *reader) failure() error {
 	if r.err == nil && r.budget <= 0 {
 		return fmt.Errorf("%w: aliases repeat too much of the file", errLimit)
@@ -144,12 +144,12 @@ func (r *reader) failure() error {
 type pair struct {
 	name    string
 	key     *yaml.Node
-	value   *yaml.Node // no alias
+	value   *yaml.Node // never an alias
 	mapping *yaml.Node
 }
 
-// pairs lists the keys of a mapping as Ansible would see them: what was merged
-// first, and of a key that stands twice the later one, at the earlier's place.
+// pairs returns the keys of a mapping as Ansible sees them. Merged keys come first. A
+// duplicate key has the later value and the earlier position.
 func (r *reader) pairs(group string, n *yaml.Node, depth int) []pair {
 	n = resolve(n)
 	if n == nil || n.Kind != yaml.MappingNode || depth > depthLimit {
@@ -173,7 +173,7 @@ func (r *reader) pairs(group string, n *yaml.Node, depth int) []pair {
 		if readScalar(key).kind != text {
 			level := Fault
 			if r.ofVars {
-				level = Warning // no variable of ours has such a name
+				level = Warning // etcdrill uses no variable with such a name
 			}
 			r.defect(group, key.Line, level, fmt.Sprintf("Ansible does not read the key %q as text", key.Value), "put it in quotes")
 		}
@@ -209,8 +209,8 @@ func (r *reader) pairs(group string, n *yaml.Node, depth int) []pair {
 	return append(all, own...)
 }
 
-// merge adds what a merge key brings. A later key wins over an earlier one, and in a list
-// the earlier mapping.
+// merge adds the pairs of a merge key. A later merge key overrides an earlier one. Within a
+// list, an earlier mapping overrides a later one.
 func (r *reader) merge(group string, merged []pair, value *yaml.Node, depth int) []pair {
 	value = resolve(value)
 	if value == nil {
@@ -243,7 +243,7 @@ func isMerge(key *yaml.Node) bool {
 	return key.Value == "<<" && key.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) == 0
 }
 
-// resolve follows aliases; nil when they lead nowhere.
+// resolve follows aliases. It returns nil if they do not end at a node.
 func resolve(n *yaml.Node) *yaml.Node {
 	for range depthLimit {
 		if n == nil || n.Kind != yaml.AliasNode {
@@ -264,7 +264,8 @@ func (r *reader) hidden(group string, line int, text, fix string) {
 	r.defects[len(r.defects)-1].hides = true
 }
 
-// readYAML reads the outermost mapping of a source: each key is a group, all among them.
+// readYAML reads the top-level mapping of a source. Each key is a group, including the group
+// all.
 func (v *Inventory) readYAML(s *source) error {
 	r := newReader(v, s.file, len(s.content))
 	r.source = s
@@ -287,7 +288,7 @@ func (r *reader) group(name string, key, n *yaml.Node, parent string, depth int)
 	if r.budget <= 0 || r.err != nil {
 		return
 	}
-	if depth > depthLimit+1 { // all counts for nothing
+	if depth > depthLimit+1 { // the group all does not count
 		r.err = fmt.Errorf("line %d: %w", key.Line, nestedTooDeep(name))
 		return
 	}
@@ -300,8 +301,8 @@ func (r *reader) group(name string, key, n *yaml.Node, parent string, depth int)
 		r.defect(name, key.Line, Fault, "group "+name+" is not a mapping", "give it hosts: and vars:")
 		return
 	}
-	// The order is the file's, as Ansible's is: of a host that stands in several
-	// groups the variables that are read last win.
+	// Keys are read in file order, as in Ansible. If a host is in several groups, the
+	// variables that are read last take precedence.
 	for _, p := range r.pairs(name, n, 0) {
 		if (p.name == "hosts" || p.name == "children") && readScalar(p.value).kind == text {
 			p.value = alone(p.value)
@@ -331,8 +332,8 @@ func (r *reader) group(name string, key, n *yaml.Node, parent string, depth int)
 	}
 }
 
-// alone reads a single name without a colon, which Ansible allows, as the mapping that it
-// stands for. The file has no such mapping, so nothing can be edited in it.
+// alone converts a single name without a colon, which Ansible allows, into the equivalent
+// mapping. That mapping is not in the file, so it cannot be edited.
 func alone(name *yaml.Node) *yaml.Node {
 	return &yaml.Node{Kind: yaml.MappingNode, Line: name.Line, Column: name.Column, Content: []*yaml.Node{name, {Kind: yaml.ScalarNode, Line: name.Line}}}
 }

@@ -11,38 +11,38 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/version"
 )
 
-// A Member is one instance's word about itself.
+// A Member is the status that one Patroni instance reports about itself.
 type Member struct {
 	State    string // running, streaming, starting, stopped, ...
 	Role     string // primary, replica, standby_leader
-	Timeline int    // 0 when it does not say
-	Written  int64  // how far its log goes, in bytes; 0 when it does not say
-	Version  string // of Patroni
+	Timeline int    // 0 if not reported
+	Written  int64  // WAL position in bytes; 0 if not reported
+	Version  string // Patroni version
 	Scope    string // the PostgreSQL cluster's name
-	Name     string // its own name; "" from old versions
-	// LastSeen is when it last heard from etcd, by its host's clock, in whole
-	// seconds; zero when it does not say.
+	Name     string // instance name; "" in old versions
+	// LastSeen is the time of the instance's last contact with etcd, by its host's clock, in
+	// whole seconds. It is zero if not reported.
 	LastSeen time.Time
 	Paused   bool // maintenance mode
-	// Unlocked: nobody holds the leader key.
+	// Unlocked means that no instance holds the leader key.
 	Unlocked bool
-	// Failsafe: etcd cannot be reached, and the instances keep each other up.
+	// Failsafe means that etcd is unreachable and the instances are running in failsafe mode.
 	Failsafe bool
-	// Pending are the parameters that wait for a restart of PostgreSQL, sorted;
-	// "unknown" where the version does not name them.
+	// Pending lists the parameters that require a restart of PostgreSQL, sorted. It holds
+	// "unknown" if this Patroni version does not name them.
 	Pending []string
 }
 
-// ErrReply says that a reply is none of Patroni's.
+// ErrReply means that a response is not a valid Patroni response.
 var ErrReply = errors.New("not a reply from Patroni")
 
-// ParseMember reads GET /patroni.
+// ParseMember parses the response to GET /patroni.
 func ParseMember(body []byte) (Member, error) {
 	var r struct {
 		State    string                     `json:"state"`
 		Role     string                     `json:"role"`
 		Timeline *int                       `json:"timeline"`
-		Log      json.RawMessage            `json:"xlog"` // in numbers, but from old versions
+		Log      json.RawMessage            `json:"xlog"` // positions are numbers, except in old versions
 		LastSeen *float64                   `json:"dcs_last_seen"`
 		Pause    bool                       `json:"pause"`
 		Unlocked bool                       `json:"cluster_unlocked"`
@@ -69,7 +69,7 @@ func ParseMember(body []byte) (Member, error) {
 		}
 	}
 	var log struct {
-		Location int64 `json:"location"` // a primary's
+		Location int64 `json:"location"` // reported by a primary
 		Received int64 `json:"received_location"`
 		Replayed int64 `json:"replayed_location"`
 	}
@@ -95,7 +95,7 @@ func ParseMember(body []byte) (Member, error) {
 	return m, nil
 }
 
-// role gives a role its present name.
+// role returns the current name of a role.
 func role(s string) string {
 	if s = strings.ToLower(s); s == "master" {
 		return "primary"
@@ -103,33 +103,33 @@ func role(s string) string {
 	return s
 }
 
-// Leads reports whether the instance takes itself for the one that leads.
+// Leads reports whether the instance considers itself the leader.
 func (m Member) Leads() bool { return m.Role == "primary" || m.Role == "standby_leader" }
 
-// Runs reports whether its PostgreSQL serves.
+// Runs reports whether the instance's PostgreSQL is running.
 func (m Member) Runs() bool { return m.State == "running" || m.State == "streaming" }
 
-// FirstToLogIn are the first versions of each line that LogsIn holds for.
+// FirstToLogIn lists the first version of each release line for which LogsIn is true.
 const FirstToLogIn = "4.1.1, 4.0.8 or 3.3.9"
 
-// LogsIn reports whether this version gets along with the authentication of etcd 3.5.28,
-// of 3.6 and of what came after them. One that is older asks for the members without a
-// login, and takes the answer that nobody has to log in for a failure.
+// LogsIn reports whether this Patroni version is compatible with authentication in etcd
+// 3.5.28, 3.6 and later. Older versions request the member list without authenticating, and
+// treat the response that authentication is not enabled as a failure.
 func (m Member) LogsIn() bool {
 	v, ok := version.Parse(m.Version)
 	return ok && (!v.Before(4, 1, 1) || v.Line() == "4.0" && v.Patch >= 8 || v.Line() == "3.3" && v.Patch >= 9)
 }
 
-// Fresh reports whether it heard from etcd in the last d, by its own clock. One
-// that does not tell is taken for fresh: it is too old to be asked.
+// Fresh reports whether the instance has been in contact with etcd within the last d, by its
+// own clock. A version that is too old to report this is assumed to be fresh.
 func (m Member) Fresh(clock time.Time, d time.Duration) bool {
 	return m.LastSeen.IsZero() || clock.Sub(m.LastSeen) <= d
 }
 
-// A Cluster is what one instance has read in etcd about all of them.
+// A Cluster is the state of all instances, as one instance read it from etcd.
 type Cluster struct {
 	Leader   string // name; "" when there is none
-	Timeline int    // the leader's; 0 when it is not told
+	Timeline int    // the leader's timeline; 0 if not reported
 	Members  []Listed
 	Paused   bool
 }
@@ -139,11 +139,11 @@ type Listed struct {
 	Name     string
 	Role     string // leader, standby_leader, replica, sync_standby, quorum_standby
 	State    string
-	Host     string // of PostgreSQL; "" when it is not told
+	Host     string // PostgreSQL host; "" if not reported
 	Timeline int
 }
 
-// ParseCluster reads GET /cluster.
+// ParseCluster parses the response to GET /cluster.
 func ParseCluster(body []byte) (Cluster, error) {
 	var r struct {
 		Members []struct {
@@ -181,13 +181,13 @@ func ParseCluster(body []byte) (Cluster, error) {
 	return c, nil
 }
 
-// Dynamic are the settings in etcd that tell when Patroni does what.
+// Dynamic holds the timing settings of Patroni's dynamic configuration in etcd.
 type Dynamic struct {
-	TTL      time.Duration // of the leader key
-	LoopWait time.Duration // between two turns
+	TTL      time.Duration // TTL of the leader key
+	LoopWait time.Duration // pause between iterations of Patroni's loop
 }
 
-// ParseDynamic reads GET /config.
+// ParseDynamic parses the response to GET /config.
 func ParseDynamic(body []byte) (Dynamic, error) {
 	var r struct {
 		TTL      *float64 `json:"ttl"`
@@ -196,7 +196,7 @@ func ParseDynamic(body []byte) (Dynamic, error) {
 	if err := json.Unmarshal(body, &r); err != nil {
 		return Dynamic{}, fmt.Errorf("%w: %w", ErrReply, err)
 	}
-	// What is not set is as patroni/config.py has it.
+	// The defaults are those of patroni/config.py.
 	d := Dynamic{TTL: 30 * time.Second, LoopWait: 10 * time.Second}
 	for _, f := range []struct {
 		seconds *float64

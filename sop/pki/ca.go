@@ -18,53 +18,53 @@ import (
 	"time"
 )
 
-// CAName is the common name of the CA that Pigsty makes.
+// CAName is the common name of the CA that Pigsty creates.
 const CAName = "pigsty-ca"
 
-// Lifetimes, as in Pigsty: cert_validity and that of its CA.
+// Pigsty's validity periods: the default of cert_validity, and that of its CA.
 const (
 	DefaultValidity = 7300 * 24 * time.Hour
 	CAValidity      = 36500 * 24 * time.Hour
 )
 
-// backdate is how far before its making a certificate begins to be valid, for
-// hosts whose clocks are behind.
+// backdate is how long before its creation a certificate becomes valid. It allows for hosts
+// whose clocks are behind.
 const backdate = time.Hour
 
-// CA can sign certificates.
+// A CA is a certificate authority that can sign certificates.
 type CA struct {
 	Cert    *x509.Certificate
-	CertPEM []byte // as it stands in ca.crt, for the hosts
+	CertPEM []byte // content of ca.crt, for the hosts
 	key     crypto.Signer
 	keyPEM  []byte
 }
 
-// String names the CA and not its key.
+// String identifies the CA without revealing its key.
 func (ca CA) String() string {
 	return fmt.Sprintf("CA %s %s", ca.Cert.Subject.CommonName, fingerprint(ca.Cert))
 }
 
-// GoString is String, so that no way of printing shows the key.
+// GoString returns String, so that printing never reveals the key.
 func (ca CA) GoString() string { return ca.String() }
 
-// Format is String for every verb.
+// Format prints String for every verb.
 func (ca CA) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, ca.String()) }
 
-// Leaf says for whom a certificate is.
+// A Leaf describes the member that a certificate is issued to.
 type Leaf struct {
-	Name     string        // member name: the common name, a DNS name, and the name of the files
-	Host     string        // address, or DNS name, at which the member is dialled
-	Validity time.Duration // DefaultValidity when zero; never beyond the CA's own
+	Name     string        // member name; used as the common name, a DNS name and the file name
+	Host     string        // IP address or DNS name at which the member is reached
+	Validity time.Duration // DefaultValidity if zero; capped at the CA's expiry
 }
 
 // Pair is a certificate and its private key, in PEM.
 type Pair struct {
 	CertPEM []byte
 	KeyPEM  []byte `json:"-"` // secret
-	CSRPEM  []byte // the request; nil when it is not there
+	CSRPEM  []byte // certificate signing request; nil if missing
 }
 
-// String tells the certificate's fingerprint and nothing of the key.
+// String returns the certificate's fingerprint without revealing the key.
 func (p Pair) String() string {
 	fp, err := Fingerprint(p.CertPEM)
 	if err != nil {
@@ -73,17 +73,17 @@ func (p Pair) String() string {
 	return "certificate " + fp
 }
 
-// GoString is String, so that no way of printing shows the key.
+// GoString returns String, so that printing never reveals the key.
 func (p Pair) GoString() string { return p.String() }
 
-// Format is String for every verb.
+// Format prints String for every verb.
 func (p Pair) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, p.String()) }
 
-// NewCA makes a CA: pigsty-ca, ECDSA P-256, 100 years. It is for a cluster
-// that does not exist yet, on hosts with no etcd.
+// NewCA creates a CA named pigsty-ca, with an ECDSA P-256 key, valid for 100 years. It is
+// meant for a cluster that does not exist yet, on hosts without etcd.
 //
-// random gives the serial number; Go takes keys from the system's own source
-// of randomness whatever it is given.
+// random provides the serial number. Go always generates keys from the system's random source,
+// whatever reader it is given.
 func NewCA(random io.Reader, now time.Time) (*CA, error) { return makeCA(random, now, CAName) }
 
 func makeCA(random io.Reader, now time.Time, name string) (*CA, error) {
@@ -116,7 +116,7 @@ func makeCA(random io.Reader, now time.Time, name string) (*CA, error) {
 	return readCA(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), keyPEM)
 }
 
-// readCA puts a CA together and looks whether its halves fit.
+// readCA builds a CA from its certificate and key, and checks that they match.
 func readCA(certPEM, keyPEM []byte) (*CA, error) {
 	key, err := parseKey(keyPEM)
 	if err != nil {
@@ -138,7 +138,7 @@ func readCA(certPEM, keyPEM []byte) (*CA, error) {
 
 var safeName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$`)
 
-// checkName refuses what cannot be a DNS name and the name of a file at once.
+// checkName rejects a name that is not valid both as a DNS name and as a file name.
 func checkName(name string) error {
 	if !safeName.MatchString(name) || len(name) > 200 {
 		return fmt.Errorf("member name %q is not valid in a certificate: use letters, digits, dots, dashes and underscores", name)
@@ -146,8 +146,9 @@ func checkName(name string) error {
 	return nil
 }
 
-// Issue makes a key and signs a certificate for a member: as server and as
-// client, valid for 127.0.0.1, localhost, its host and its name.
+// Issue generates a key and signs a certificate for a member. The certificate allows server
+// and client authentication, and is valid for 127.0.0.1, localhost, the member's host and its
+// name.
 func (ca *CA) Issue(random io.Reader, now time.Time, leaf Leaf) (Pair, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), random)
 	if err != nil {
@@ -160,10 +161,10 @@ func (ca *CA) Issue(random io.Reader, now time.Time, leaf Leaf) (Pair, error) {
 	return pair, nil
 }
 
-// Renew signs another certificate for a member, for the key that it has. The
-// file of the certificate can then take the place of the one before at once, and
-// key and certificate fit at every moment. It is valid for all that the one before
-// was: clients may dial the member by names that only somebody else knows of.
+// Renew signs a new certificate for a member's existing key. The certificate file can then be
+// replaced in one step, and the key and certificate always match. The new certificate keeps
+// all names and addresses of the old one, because clients may connect by names that etcdrill
+// does not know.
 func (ca *CA) Renew(random io.Reader, now time.Time, leaf Leaf, old Pair) (Pair, error) {
 	key, err := parseKey(old.KeyPEM)
 	if err != nil {
@@ -177,7 +178,7 @@ func (ca *CA) Renew(random io.Reader, now time.Time, leaf Leaf, old Pair) (Pair,
 	if err != nil {
 		return Pair{}, fmt.Errorf("renew certificate of %s: %w", leaf.Name, err)
 	}
-	pair.KeyPEM = bytes.Clone(old.KeyPEM) // byte by byte as it is on the host
+	pair.KeyPEM = bytes.Clone(old.KeyPEM) // byte for byte the key on the host
 	return pair, nil
 }
 
@@ -257,7 +258,7 @@ func subjectOf(leaf Leaf) pkix.Name {
 	return pkix.Name{CommonName: leaf.Name, Organization: []string{"pigsty"}, OrganizationalUnit: []string{"etcd"}}
 }
 
-// newSerial gives a positive number of 127 random bits.
+// newSerial returns a positive 127-bit number with 126 random bits.
 func newSerial(random io.Reader) (*big.Int, error) {
 	var b [16]byte
 	if _, err := io.ReadFull(random, b[:]); err != nil {
@@ -269,10 +270,10 @@ func newSerial(random io.Reader) (*big.Int, error) {
 
 var dnsName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?(\.[A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?)*$`)
 
-// isAddress matches what was meant as an address: all digits and dots.
+// isAddress matches a string that looks like an IPv4 address: only digits and dots.
 var isAddress = regexp.MustCompile(`^[0-9.]+$`)
 
-// checkHost refuses what is neither an address nor a DNS name.
+// checkHost rejects a host that is neither an IP address nor a DNS name.
 func checkHost(host string) error {
 	if ip, err := netip.ParseAddr(host); err == nil {
 		if ip.Zone() != "" || ip.IsUnspecified() {

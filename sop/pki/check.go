@@ -8,23 +8,26 @@ import (
 	"time"
 )
 
-// What can be wrong with a member's certificate. The words are those of etcd's
-// log where it has any.
+// Errors in a member's certificate. They use the wording of etcd's log where it has any.
 var (
-	// ErrUnknownAuthority: another CA signed it. Members would refuse it, and
-	// it them.
+	// ErrUnknownAuthority means that another CA signed the certificate. The member and its
+	// peers would reject each other.
 	ErrUnknownAuthority = errors.New("certificate signed by unknown authority")
-	// ErrNotValidFor: it lacks an address at which the member is dialled.
+	// ErrNotValidFor means that the certificate lacks an address at which the member is
+	// reached.
 	ErrNotValidFor = errors.New("certificate is valid for other hosts")
-	// ErrExpired: it is outside its time, or will be too soon.
+	// ErrExpired means that the certificate is outside its validity period or expires too
+	// soon.
 	ErrExpired = errors.New("certificate has expired or is not yet valid, or expires soon")
-	// ErrKeyMismatch: the private key is another one's.
+	// ErrKeyMismatch means that the private key does not belong to the certificate.
 	ErrKeyMismatch = errors.New("private key does not match public key")
-	// ErrUsage: it may not be used as server or not as client.
+	// ErrUsage means that the certificate does not allow both server and client
+	// authentication.
 	ErrUsage = errors.New("certificate specifies an incompatible key usage")
 )
 
-// A finding is one fault: a sentinel for the caller, words for a person.
+// A finding is one problem with a certificate: a sentinel error for callers and a message for
+// users.
 type finding struct {
 	kind error
 	text string
@@ -33,11 +36,11 @@ type finding struct {
 func (f finding) Error() string { return f.text }
 func (f finding) Unwrap() error { return f.kind }
 
-// CheckLeaf says everything that is wrong with a member's certificate: its key
-// is another's, caPEM did not sign it, it is not valid for host and for
-// 127.0.0.1, it expires in less than minLeft, it may not be used as server and
-// as client. The key is not looked at where pair has none, as when the
-// certificate was read off a connection. errors.Is tells the faults apart.
+// CheckLeaf returns all problems with a member's certificate. It checks that the key matches,
+// that caPEM signed the certificate, that it is valid for host and 127.0.0.1, that it remains
+// valid for at least minLeft, and that it allows server and client authentication. The key
+// check is skipped if pair has no key, for example if the certificate was read from a
+// connection. Use errors.Is to distinguish the problems.
 func CheckLeaf(pair Pair, caPEM []byte, host string, now time.Time, minLeft time.Duration) error {
 	certs, err := parseCerts(pair.CertPEM)
 	if err != nil {
@@ -76,8 +79,8 @@ func CheckLeaf(pair Pair, caPEM []byte, host string, now time.Time, minLeft time
 	return fmt.Errorf("certificate of %q: %w", leaf.Subject.CommonName, joined(faults))
 }
 
-// Matches reports whether the key of a pair is its certificate's. The answer no
-// is ErrKeyMismatch.
+// Matches checks that the pair's key belongs to its certificate. If it does not, the error is
+// ErrKeyMismatch.
 func (p Pair) Matches() error {
 	certs, err := parseCerts(p.CertPEM)
 	if err != nil {
@@ -93,8 +96,8 @@ func (p Pair) Matches() error {
 	return nil
 }
 
-// checkTrust looks at signatures and usages and leaves time aside. It gives the
-// CA that vouches for the certificate, nil when none does.
+// checkTrust checks signatures and key usages, and ignores the current time. It returns the CA
+// at the root of the certificate's chain, or nil if there is none.
 func checkTrust(leaf *x509.Certificate, between, authorities []*x509.Certificate, fault func(error, string, ...any)) (root *x509.Certificate) {
 	roots, intermediates := x509.NewCertPool(), x509.NewCertPool()
 	latest := leaf.NotBefore
@@ -145,7 +148,7 @@ func checkTime(what string, leaf *x509.Certificate, now time.Time, minLeft time.
 	}
 }
 
-// joined is errors.Join in one line.
+// joined is like errors.Join, but its message is one line.
 func joined(faults []error) error {
 	if len(faults) == 1 {
 		return faults[0]
@@ -158,16 +161,16 @@ func joined(faults []error) error {
 	return fmt.Errorf(format, args...)
 }
 
-// Verifies reports whether this CA signed a certificate, such as one that a
-// living member serves. Time and names are left aside: the question is whether
-// this is the members' CA at all. The answer no is ErrUnknownAuthority.
+// Verifies checks that this CA signed a certificate, such as one that a running member
+// presents. It ignores validity periods and names, because it only determines whether this is
+// the members' CA. If it is not, the error is ErrUnknownAuthority.
 func (ca *CA) Verifies(certPEM []byte) error {
 	certs, err := parseCerts(certPEM)
 	if err != nil {
 		return fmt.Errorf("verify certificate: %w", err)
 	}
 	leaf := certs[0]
-	// A chain that was served along may lead to the CA in several steps.
+	// The presented chain may lead to the CA through intermediate certificates.
 	chain := certs[1:]
 	for at := leaf; ; {
 		if at.Equal(ca.Cert) || at.CheckSignatureFrom(ca.Cert) == nil {
@@ -182,7 +185,7 @@ func (ca *CA) Verifies(certPEM []byte) error {
 	}
 }
 
-// NotAfter is when a certificate ends; zero where it is none.
+// NotAfter returns the expiry time of a certificate, or zero if certPEM is not a certificate.
 func NotAfter(certPEM []byte) time.Time {
 	certs, err := parseCerts(certPEM)
 	if err != nil {
@@ -191,7 +194,7 @@ func NotAfter(certPEM []byte) time.Time {
 	return certs[0].NotAfter
 }
 
-// IssuedTo reports whether a certificate names a host.
+// IssuedTo reports whether a certificate is valid for a host.
 func IssuedTo(certPEM []byte, host string) bool {
 	certs, err := parseCerts(certPEM)
 	return err == nil && certs[0].VerifyHostname(host) == nil

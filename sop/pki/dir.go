@@ -15,39 +15,37 @@ import (
 	"slices"
 )
 
-// Dir is the directory of the CA and the certificates, files/pki beside the
-// inventory.
+// Dir is the directory of the CA and the certificates: files/pki next to the inventory.
 type Dir string
 
 var (
-	// ErrNoCA says that there is no CA in the directory at all.
+	// ErrNoCA means that the directory contains no CA.
 	ErrNoCA = errors.New("no CA")
-	// ErrHalfCA says that of the CA only the key or only the certificate is
-	// there.
+	// ErrHalfCA means that only the CA's key or only its certificate exists.
 	ErrHalfCA = errors.New("half a CA")
-	// ErrExists says that a CA is there and was not written over.
+	// ErrExists means that a CA already exists and was not overwritten.
 	ErrExists = errors.New("a CA already exists")
-	// ErrTaken says that a certificate of this name is there, for another host.
+	// ErrTaken means that a certificate with this name exists for another host.
 	ErrTaken = errors.New("it is for another host")
 )
 
-// CAKeyPath is the CA's private key.
+// CAKeyPath returns the path of the CA's private key.
 func (d Dir) CAKeyPath() string { return filepath.Join(string(d), "ca", "ca.key") }
 
-// CACertPath is the CA's certificate.
+// CACertPath returns the path of the CA's certificate.
 func (d Dir) CACertPath() string { return filepath.Join(string(d), "ca", "ca.crt") }
 
-// KeyPath is a member's private key.
+// KeyPath returns the path of a member's private key.
 func (d Dir) KeyPath(name string) string { return filepath.Join(string(d), "etcd", name+".key") }
 
-// CertPath is a member's certificate.
+// CertPath returns the path of a member's certificate.
 func (d Dir) CertPath(name string) string { return filepath.Join(string(d), "etcd", name+".crt") }
 
-// CSRPath is the request for a member's certificate.
+// CSRPath returns the path of a member's certificate signing request.
 func (d Dir) CSRPath(name string) string { return filepath.Join(string(d), "csr", name+".csr") }
 
-// Load reads the CA. Without any it gives ErrNoCA, with one file of the two
-// ErrHalfCA; neither is a reason to make another where a cluster runs.
+// Load reads the CA. It returns ErrNoCA if both files are missing, and ErrHalfCA if one is.
+// Neither error justifies creating a new CA for a running cluster.
 func (d Dir) Load() (*CA, error) {
 	keyPEM, noKey, err := readFile(d.CAKeyPath())
 	if err != nil {
@@ -72,8 +70,8 @@ func (d Dir) Load() (*CA, error) {
 	return ca, nil
 }
 
-// LoadCert reads the CA's certificate where its key is not: that of a CA which
-// is kept elsewhere. Without it the error is ErrNoCA.
+// LoadCert reads only the CA's certificate, for an external CA whose key is not available. It
+// returns ErrNoCA if the certificate is missing.
 func (d Dir) LoadCert() ([]byte, error) {
 	certPEM, missing, err := readFile(d.CACertPath())
 	switch {
@@ -92,9 +90,9 @@ func (d Dir) LoadCert() ([]byte, error) {
 	return certPEM, nil
 }
 
-// Request writes the request for a member's certificate, to be signed by a CA
-// that is kept elsewhere, and gives its path. The key is made for it, mode 0600,
-// unless there is one: a request that is on its way stays good.
+// Request writes a member's certificate signing request for an external CA, and returns its
+// path. It generates a key with mode 0600 only if there is none, so that a pending request
+// stays valid.
 func (d Dir) Request(random io.Reader, leaf Leaf) (string, error) {
 	path, err := d.request(random, leaf)
 	if err != nil {
@@ -146,7 +144,7 @@ func (d Dir) request(random io.Reader, leaf Leaf) (string, error) {
 	return d.CSRPath(leaf.Name), syncDir(filepath.Dir(d.KeyPath(leaf.Name)))
 }
 
-// readFile reads a file; missing is true, and err nil, when it is not there.
+// readFile reads a file. If the file does not exist, missing is true and err is nil.
 func readFile(path string) (content []byte, missing bool, err error) {
 	content, err = os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -158,8 +156,8 @@ func readFile(path string) (content []byte, missing bool, err error) {
 	return content, false, err
 }
 
-// Save puts a new CA in place, whole or not at all, and never over another:
-// with any file of a CA there it gives ErrExists.
+// Save stores a new CA, atomically unless the directory ca has other files or is a link. It
+// never overwrites a CA: if either CA file exists, it returns ErrExists.
 func (d Dir) Save(ca *CA) error {
 	if err := d.save(ca); err != nil {
 		return fmt.Errorf("save the CA: %w", err)
@@ -179,9 +177,9 @@ func (d Dir) save(ca *CA) error {
 			return err
 		}
 	}
-	// Both files are made in a directory of their own, which then takes the
-	// place of ca: a directory can be renamed to another only if that is empty,
-	// so of two that try one wins, and a kill leaves no half.
+	// Both files are created in a temporary directory, which is then renamed to ca. A rename
+	// can replace only an empty directory, so only one of two concurrent calls succeeds, and a
+	// crash leaves no partial CA.
 	made, err := os.MkdirTemp(string(d), ".ca-*")
 	if err != nil {
 		return err
@@ -207,8 +205,8 @@ func (d Dir) save(ca *CA) error {
 	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == "ca.key" || e.Name() == "ca.crt" }) {
 		return fmt.Errorf("%w: %s", ErrExists, home)
 	}
-	// Something else is kept in ca, or it is a link. A kill between the files
-	// leaves half a CA, which Load names.
+	// The directory ca contains other files, or is a link. A crash between the two writes
+	// leaves a partial CA, which Load reports.
 	if err := os.Chmod(home, 0o700); err != nil {
 		return err
 	}
@@ -221,7 +219,7 @@ func (d Dir) save(ca *CA) error {
 	return syncDir(home)
 }
 
-// writeNew writes a file that must not be there.
+// writeNew writes a file that must not exist yet.
 func writeNew(path string, content []byte, mode fs.FileMode) (err error) {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
 	if errors.Is(err, fs.ErrExist) {
@@ -238,7 +236,7 @@ func writeNew(path string, content []byte, mode fs.FileMode) (err error) {
 			_ = os.Remove(path)
 		}
 	}()
-	if err := f.Chmod(mode); err != nil { // whatever the umask
+	if err := f.Chmod(mode); err != nil { // regardless of the umask
 		return err
 	}
 	if _, err := f.Write(content); err != nil {
@@ -247,9 +245,9 @@ func writeNew(path string, content []byte, mode fs.FileMode) (err error) {
 	return f.Sync()
 }
 
-// replaceFile puts a file in place whole, over one that may be there.
+// replaceFile atomically creates or replaces a file.
 func replaceFile(path string, content []byte, mode fs.FileMode) (err error) {
-	// A link is followed, or the rename would replace it.
+	// Follow a symbolic link, because the rename would otherwise replace it.
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		path = target
 	}
@@ -287,9 +285,9 @@ func syncDir(path string) error {
 	return f.Sync()
 }
 
-// SavePair puts a member's key, certificate and request in place, over older
-// ones of the same member. Files are kept by member name: where another host's
-// certificate has it, SavePair gives ErrTaken and writes nothing.
+// SavePair stores a member's key, certificate and signing request, replacing older ones of the
+// same member. Files are named after the member. If a certificate for another host has that
+// name, SavePair returns ErrTaken and writes nothing.
 func (d Dir) SavePair(name string, pair Pair) error {
 	if err := d.savePair(name, pair); err != nil {
 		return fmt.Errorf("save certificate of %s: %w", name, err)
@@ -329,8 +327,8 @@ func (d Dir) savePair(name string, pair Pair) error {
 			return err
 		}
 	}
-	// Cut off between the two, CheckLeaf finds a key that does not match, and
-	// a new pair is issued.
+	// If the run is interrupted between these two writes, CheckLeaf finds that the key does
+	// not match, and a new pair is issued.
 	if err := replaceFile(d.KeyPath(name), pair.KeyPEM, 0o600); err != nil {
 		return err
 	}
@@ -340,8 +338,8 @@ func (d Dir) savePair(name string, pair Pair) error {
 	return syncDir(filepath.Dir(d.CertPath(name)))
 }
 
-// LoadPair reads a member's certificate and key. With the certificate or the
-// key missing the error is fs.ErrNotExist; the request may be missing.
+// LoadPair reads a member's certificate and key. If either is missing, the error is
+// fs.ErrNotExist. The signing request is optional.
 func (d Dir) LoadPair(name string) (Pair, error) {
 	if err := checkName(name); err != nil {
 		return Pair{}, fmt.Errorf("read certificate: %w", err)
@@ -360,8 +358,8 @@ func (d Dir) LoadPair(name string) (Pair, error) {
 	return p, nil
 }
 
-// RemovePair removes the files of a member that is gone for good. Files that
-// are not there are no error.
+// RemovePair removes the files of a member that was permanently removed. Missing files are not
+// an error.
 func (d Dir) RemovePair(name string) error {
 	if err := checkName(name); err != nil {
 		return fmt.Errorf("remove certificate: %w", err)

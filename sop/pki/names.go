@@ -17,7 +17,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/hostlocal"
 )
 
-// subjectAltNames gives what a member's certificate is valid for.
+// subjectAltNames returns the addresses and DNS names that a member's certificate is valid
+// for.
 func subjectAltNames(leaf Leaf) ([]net.IP, []string, error) {
 	if err := checkHost(leaf.Host); err != nil {
 		return nil, nil, err
@@ -38,7 +39,7 @@ func subjectAltNames(leaf Leaf) ([]net.IP, []string, error) {
 	return ips, names, nil
 }
 
-// parseCerts reads all certificates of a PEM text; there is at least one.
+// parseCerts parses all certificates in a PEM text. It fails if there is none.
 func parseCerts(text []byte) ([]*x509.Certificate, error) {
 	var certs []*x509.Certificate
 	for {
@@ -61,8 +62,8 @@ func parseCerts(text []byte) ([]*x509.Certificate, error) {
 	return certs, nil
 }
 
-// parseKey reads a private key: RSA, ECDSA or Ed25519, in PKCS 8, PKCS 1 or
-// SEC 1 form. Its errors say nothing of the content.
+// parseKey parses a private key: RSA, ECDSA or Ed25519, in PKCS 8, PKCS 1 or SEC 1 form. Its
+// errors never include the content.
 func parseKey(text []byte) (crypto.Signer, error) {
 	for {
 		var block *pem.Block
@@ -95,7 +96,7 @@ func parseKey(text []byte) (crypto.Signer, error) {
 	}
 }
 
-// encodeKey writes a private key in PKCS 8 form.
+// encodeKey encodes a private key in PKCS 8 form.
 func encodeKey(key crypto.Signer) ([]byte, error) {
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
@@ -104,14 +105,14 @@ func encodeKey(key crypto.Signer) ([]byte, error) {
 	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), nil
 }
 
-// fits reports whether key is the certificate's.
+// fits reports whether key belongs to the certificate.
 func fits(cert *x509.Certificate, key crypto.Signer) bool {
 	public, ok := cert.PublicKey.(interface{ Equal(crypto.PublicKey) bool })
 	return ok && public.Equal(key.Public())
 }
 
-// Fingerprint gives the SHA-256 fingerprint of the first certificate as
-// openssl x509 -noout -fingerprint -sha256 prints it: "AB:CD:...".
+// Fingerprint returns the SHA-256 fingerprint of the first certificate, as openssl x509 -noout
+// -fingerprint -sha256 prints it: "AB:CD:...".
 func Fingerprint(certPEM []byte) (string, error) {
 	certs, err := parseCerts(certPEM)
 	if err != nil {
@@ -129,8 +130,8 @@ func fingerprint(cert *x509.Certificate) string {
 	return strings.Join(parts, ":")
 }
 
-// Taken gives ErrTaken where the certificate that is kept under a member's name is for
-// another host than the one that is to be issued, and says for which.
+// Taken returns ErrTaken if the certificate that is stored under a member's name is for a
+// different host than leaf. The error names that host.
 func Taken(certPEM []byte, leaf Leaf) error {
 	ips, names, err := subjectAltNames(leaf)
 	if err != nil {
@@ -142,22 +143,23 @@ func Taken(certPEM []byte, leaf Leaf) error {
 func taken(certPEM []byte, ips []net.IP, names []string, member string) error {
 	was, err := parseCerts(certPEM)
 	if err != nil || shareHost(was[0].IPAddresses, was[0].DNSNames, ips, names, member) {
-		return nil // what is no certificate is nobody's
+		return nil // an unparsable certificate belongs to no host
 	}
 	return fmt.Errorf("%w: %s", ErrTaken, cmp.Or(strings.Join(ownHosts(was[0].IPAddresses, was[0].DNSNames, member), ", "), "this machine alone"))
 }
 
-// shareHost reports whether two certificates of one name are for one host:
-// they have an address or a name in common besides those that all have.
+// shareHost reports whether two certificates with the same name are for the same host. They
+// are if they share an address or DNS name other than those that every member certificate has.
 func shareHost(oldIPs []net.IP, oldNames []string, newIPs []net.IP, newNames []string, name string) bool {
 	old, now := ownHosts(oldIPs, oldNames, name), ownHosts(newIPs, newNames, name)
-	if len(old)+len(now) == 0 { // both for the loopback address or for the bare name alone
+	if len(old)+len(now) == 0 { // both are only for the loopback address or the member name
 		return true
 	}
 	return slices.ContainsFunc(old, func(h string) bool { return slices.Contains(now, h) })
 }
 
-// ownHosts are the addresses and names of a certificate that not all have.
+// ownHosts returns the addresses and DNS names of a certificate, without those that every
+// member certificate has.
 func ownHosts(ips []net.IP, names []string, member string) []string {
 	var own []string
 	for _, ip := range ips {
@@ -173,8 +175,8 @@ func ownHosts(ips []net.IP, names []string, member string) []string {
 	return own
 }
 
-// Named gives the common name of the first certificate, and the beginning of its
-// fingerprint, which is what tells two of one name apart.
+// Named returns the common name of the first certificate and a prefix of its fingerprint,
+// which distinguishes certificates with the same name.
 func Named(certPEM []byte) (name, print string) {
 	certs, err := parseCerts(certPEM)
 	if err != nil {
@@ -184,7 +186,7 @@ func Named(certPEM []byte) (name, print string) {
 	return certs[0].Subject.CommonName, fingerprint(certs[0])[:enough]
 }
 
-// First gives the first certificate alone; nil where there is none.
+// First returns only the first certificate, or nil if there is none.
 func First(certsPEM []byte) []byte {
 	certs, err := parseCerts(certsPEM)
 	if err != nil {
@@ -193,15 +195,14 @@ func First(certsPEM []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certs[0].Raw})
 }
 
-// SelfIssued reports whether a certificate is its own issuer, as that of a CA is
-// which has none above it. OpenSSL takes no other for the end of a chain.
+// SelfIssued reports whether a certificate is its own issuer, like that of a root CA. OpenSSL
+// accepts only such a certificate as the end of a chain.
 func SelfIssued(certPEM []byte) bool {
 	certs, err := parseCerts(certPEM)
 	return err == nil && bytes.Equal(certs[0].RawIssuer, certs[0].RawSubject)
 }
 
-// Serves reports whether a certificate may be shown by servers as well as by
-// clients.
+// Serves reports whether a certificate's extended key usage allows a server to present it.
 func Serves(certPEM []byte) bool {
 	certs, err := parseCerts(certPEM)
 	return err == nil && (len(certs[0].ExtKeyUsage) == 0 && len(certs[0].UnknownExtKeyUsage) == 0 ||

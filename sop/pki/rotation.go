@@ -24,20 +24,20 @@ import (
 //
 // Each change is whole or not at all, and each can be made again.
 
-// ErrNoRotation says that no other CA was made.
+// ErrNoRotation means that the new or old CA of a rotation does not exist.
 var ErrNoRotation = errors.New("no CA rotation is in progress")
 
-// A Rotation is how far a CA has come in taking the place of another.
+// A Rotation is the state of a CA rotation.
 type Rotation struct {
-	Next []byte // certificate of the CA that is to sign; nil when there is none
-	Old  []byte // that of the one before; nil when there is none
+	Next []byte // certificate of the new CA; nil if there is none
+	Old  []byte // certificate of the old CA; nil if there is none
 }
 
 func (d Dir) nextDir() string { return filepath.Join(filepath.Dir(d.CAKeyPath()), "next") }
 func (d Dir) oldDir() string  { return filepath.Join(filepath.Dir(d.CAKeyPath()), "old") }
 
-// Rotation reads it. A CA that is not whole, or no CA, is an error; the one that
-// is to sign may have been put there by somebody else.
+// Rotation reads the state of the CA rotation. An incomplete or invalid CA is an error. The
+// new CA may have been provided by the user.
 func (d Dir) Rotation() (r Rotation, err error) {
 	for _, at := range []struct {
 		dir string
@@ -55,10 +55,10 @@ func (d Dir) Rotation() (r Rotation, err error) {
 	return r, nil
 }
 
-// LoadNext and LoadOld read those CAs whole; ErrNoRotation where one is not there.
+// LoadNext reads the new CA with its key. It returns ErrNoRotation if that CA is missing.
 func (d Dir) LoadNext() (*CA, error) { return loadIn(d.nextDir()) }
 
-// LoadOld is LoadNext for the CA that has signed before.
+// LoadOld is like LoadNext, for the old CA.
 func (d Dir) LoadOld() (*CA, error) { return loadIn(d.oldDir()) }
 
 func loadIn(dir string) (*CA, error) {
@@ -76,14 +76,14 @@ func loadIn(dir string) (*CA, error) {
 	return readCA(certPEM, keyPEM)
 }
 
-// NewCANamed is NewCA with a common name of its own. Two CAs of one name are told
-// apart by their keys alone, which not every program does.
+// NewCANamed is like NewCA, with a different common name. Two CAs with the same name can be
+// distinguished only by their keys, and not every program does that.
 func NewCANamed(random io.Reader, now time.Time, name string) (*CA, error) {
 	return makeCA(random, now, name)
 }
 
-// SaveNext puts the CA that is to sign beside the one that signs, whole or not at
-// all; where there is one already it gives ErrExists.
+// SaveNext atomically stores the new CA next to the current one. It returns ErrExists if a new
+// CA already exists.
 func (d Dir) SaveNext(ca *CA) error {
 	if err := d.saveBeside(d.nextDir(), ca.keyPEM, ca.CertPEM); err != nil {
 		return fmt.Errorf("save the new CA: %w", err)
@@ -115,8 +115,7 @@ func (d Dir) saveBeside(dir string, keyPEM, certPEM []byte) error {
 	return syncDir(filepath.Dir(dir))
 }
 
-// TrustNext puts the certificate of the CA that is to sign into ca.crt, behind
-// those that are there.
+// TrustNext appends the new CA's certificate to ca.crt.
 func (d Dir) TrustNext() error {
 	r, err := d.Rotation()
 	if err != nil {
@@ -128,7 +127,7 @@ func (d Dir) TrustNext() error {
 	return d.rewrite(func(now []byte) ([]byte, error) { return AddCerts(now, r.Next) })
 }
 
-// rewrite gives ca.crt another content.
+// rewrite replaces the content of ca.crt with the result of edit.
 func (d Dir) rewrite(edit func(now []byte) ([]byte, error)) error {
 	now, err := os.ReadFile(d.CACertPath())
 	if err != nil {
@@ -147,9 +146,8 @@ func (d Dir) rewrite(edit func(now []byte) ([]byte, error)) error {
 	return syncDir(filepath.Dir(d.CACertPath()))
 }
 
-// SignWithNext has the CA that was to sign do so, and keeps the one before as the
-// old one. Cut off in the middle, the CA that signs is one of the two, and ca.crt
-// has both.
+// SignWithNext makes the new CA the signing CA, and keeps the previous one as the old CA. If
+// it is interrupted, one of the two is the signing CA, and ca.crt contains both.
 func (d Dir) SignWithNext() error {
 	if err := d.signWithNext(); err != nil {
 		return fmt.Errorf("switch to the new CA: %w", err)
@@ -171,7 +169,7 @@ func (d Dir) signWithNext() error {
 			return err
 		}
 	}
-	// What other programs take from ca.crt is its first certificate.
+	// Put the new CA first, because other programs use the first certificate in ca.crt.
 	if err := d.rewrite(func(now []byte) ([]byte, error) {
 		others, err := RemoveCerts(now, next.CertPEM)
 		if err != nil {
@@ -190,7 +188,8 @@ func (d Dir) signWithNext() error {
 	return d.drop(d.nextDir())
 }
 
-// drop removes a directory, whole as others see it.
+// drop removes a directory. It renames the directory first, so that the removal appears
+// atomic.
 func (d Dir) drop(dir string) error {
 	gone := filepath.Join(filepath.Dir(dir), ".gone-"+filepath.Base(dir))
 	if err := os.RemoveAll(gone); err != nil {
@@ -205,14 +204,13 @@ func (d Dir) drop(dir string) error {
 	return syncDir(filepath.Dir(dir))
 }
 
-// TrustOldNoMore takes the certificate of the CA that has signed before out of
-// ca.crt. Others that are trusted there stay.
+// TrustOldNoMore removes the old CA's certificate from ca.crt. Other certificates in the file
+// are kept.
 func (d Dir) TrustOldNoMore() error {
 	return d.trustNoMore(func(r Rotation) []byte { return r.Old })
 }
 
-// TrustNextNoMore is TrustOldNoMore for the CA that was to sign and is not to any
-// more.
+// TrustNextNoMore is like TrustOldNoMore, for the new CA of an abandoned rotation.
 func (d Dir) TrustNextNoMore() error {
 	return d.trustNoMore(func(r Rotation) []byte { return r.Next })
 }
@@ -229,11 +227,10 @@ func (d Dir) trustNoMore(which func(Rotation) []byte) error {
 	return d.rewrite(func(now []byte) ([]byte, error) { return RemoveCerts(now, unwanted) })
 }
 
-// RetireOld puts the CA that has signed before aside, with its key, and gives the
-// directory.
+// RetireOld archives the old CA with its key, and returns the archive directory.
 func (d Dir) RetireOld(stamp string) (string, error) { return putAside(d.oldDir(), stamp) }
 
-// RetireNext is RetireOld for the CA that was to sign.
+// RetireNext is like RetireOld, for the new CA.
 func (d Dir) RetireNext(stamp string) (string, error) { return putAside(d.nextDir(), stamp) }
 
 func putAside(dir, stamp string) (string, error) {
@@ -248,9 +245,9 @@ func putAside(dir, stamp string) (string, error) {
 	return to, syncDir(filepath.Dir(to))
 }
 
-// --- files of several certificates ---
+// --- certificate bundles ---
 
-// HoldsCerts reports whether a file of certificates has all those of another.
+// HoldsCerts reports whether the bundle text contains all certificates in certs.
 func HoldsCerts(text, certs []byte) bool {
 	have, err := parseCerts(text)
 	if err != nil {
@@ -260,7 +257,7 @@ func HoldsCerts(text, certs []byte) bool {
 	return err == nil && !slices.ContainsFunc(want, func(c *x509.Certificate) bool { return !holds(have, c) })
 }
 
-// HoldsNone reports whether it has none of them.
+// HoldsNone reports whether the bundle text contains none of the certificates in certs.
 func HoldsNone(text, certs []byte) bool {
 	have, err := parseCerts(text)
 	if err != nil {
@@ -274,8 +271,8 @@ func holds(all []*x509.Certificate, c *x509.Certificate) bool {
 	return slices.ContainsFunc(all, c.Equal)
 }
 
-// AddCerts gives a file of certificates with those of another behind its own, as
-// far as it does not have them. Every byte that is there stays.
+// AddCerts returns the bundle text with the missing certificates from certs appended. All
+// existing bytes are preserved.
 func AddCerts(text, certs []byte) ([]byte, error) {
 	have, err := parseCerts(text)
 	if err != nil {
@@ -299,9 +296,8 @@ func AddCerts(text, certs []byte) ([]byte, error) {
 	return out, nil
 }
 
-// RemoveCerts gives a file of certificates without those of another. Every other
-// byte stays. One that would be left without any is an error: nobody would be
-// trusted any more.
+// RemoveCerts returns the bundle text without the certificates in certs. All other bytes are
+// preserved. It fails if no certificate would remain, because an empty bundle trusts no CA.
 func RemoveCerts(text, certs []byte) ([]byte, error) {
 	unwanted, err := parseCerts(certs)
 	if err != nil {
@@ -336,8 +332,8 @@ func RemoveCerts(text, certs []byte) ([]byte, error) {
 	return out, nil
 }
 
-// SignedBy reports whether one of some CAs signed a certificate, directly or
-// through those that stand behind it. Time and names are left aside.
+// SignedBy reports whether one of the authorities signed a certificate, directly or through
+// the intermediates that follow it in certPEM. Validity periods and names are ignored.
 func SignedBy(certPEM, authorities []byte) bool {
 	certs, err := parseCerts(certPEM)
 	if err != nil {
@@ -358,19 +354,18 @@ func SignedBy(certPEM, authorities []byte) bool {
 	return false
 }
 
-// vouches reports whether a CA is the issuer that others find for a certificate.
-// They look for it by its name and, where both tell one, by the identifier of its
-// key; that the key itself is the right one, as where a CA was made anew with the
-// key that it had, is not enough.
+// vouches reports whether other programs would find ca as the issuer of c. They look up the
+// issuer by name and, if both certificates have one, by key identifier. A valid signature
+// alone is not enough, for example if the CA was created again with the same key.
 func vouches(ca, c *x509.Certificate) bool {
 	return bytes.Equal(c.RawIssuer, ca.RawSubject) &&
 		(len(c.AuthorityKeyId) == 0 || len(ca.SubjectKeyId) == 0 || bytes.Equal(c.AuthorityKeyId, ca.SubjectKeyId)) &&
 		c.CheckSignatureFrom(ca) == nil
 }
 
-// Resign signs the certificate of somebody else anew: for the same key, which
-// stays where it is, and with the same name, addresses and uses. It is as valid as
-// the one before was made for, from now on, but not beyond the CA itself.
+// Resign reissues a certificate of another party, with the same public key, subject, addresses
+// and usages. It does not need the private key. The new certificate is valid from now for as
+// long as the old one's total lifetime, but not beyond the CA's expiry.
 func (ca *CA) Resign(random io.Reader, now time.Time, certPEM []byte) ([]byte, error) {
 	certs, err := parseCerts(certPEM)
 	if err != nil {
@@ -405,7 +400,7 @@ func (ca *CA) Resign(random io.Reader, now time.Time, certPEM []byte) ([]byte, e
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), nil
 }
 
-// SigningPEM is the certificate of the CA alone, without others that ca.crt has.
+// SigningPEM returns only the CA's own certificate, without the others in ca.crt.
 func (ca *CA) SigningPEM() []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: ca.Cert.Raw})
 }

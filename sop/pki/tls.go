@@ -6,10 +6,10 @@ import (
 	"fmt"
 )
 
-// TLSConfig gives the TLS settings of one side of an etcd connection: it shows
-// the certificate and accepts only what the CA signed. A member may use it as
-// client and as server, where it demands a certificate of the client, as etcd
-// does with a trusted-ca-file.
+// TLSConfig returns the TLS configuration for one side of an etcd connection. It presents the
+// certificate and accepts only certificates that the CA signed. A member can use it as a
+// client and as a server. As a server it requires a client certificate, as etcd does with a
+// trusted-ca-file.
 func TLSConfig(caPEM, certPEM, keyPEM []byte) (*tls.Config, error) {
 	authorities, err := parseCerts(caPEM)
 	if err != nil {

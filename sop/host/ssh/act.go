@@ -16,9 +16,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// scriptOf writes the script of an act, but for what every such script begins
-// with. What an act writes is in the script, and the script goes through standard
-// input.
+// scriptOf returns the script of an act, without the prelude that all such scripts share.
+// Content that the act writes is embedded in the script, which is sent through standard input.
 func scriptOf(a host.Act) (string, error) {
 	words, err := callOf(a)
 	if err != nil {
@@ -45,7 +44,7 @@ func scriptOf(a host.Act) (string, error) {
 	return before + quoteAll(words...), nil
 }
 
-// callOf gives the function of act.sh that makes a change, and its arguments.
+// callOf returns the function in act.sh that makes a change, and its arguments.
 func callOf(a host.Act) ([]string, error) {
 	switch a := a.(type) {
 	case host.WriteFile:
@@ -60,7 +59,7 @@ func callOf(a host.Act) ([]string, error) {
 		if a.Stamp == "" || strings.ContainsAny(a.Stamp, "/\n") {
 			return nil, fmt.Errorf("timestamp %q is not valid in a file name", a.Stamp)
 		}
-		// Without a slash at its end, as the kernel lists the mount points below it.
+		// Remove any trailing slash, to match the kernel's list of mount points.
 		return []string{"set_aside", path.Clean(a.Path), a.Stamp}, absolute(a.Path)
 	case host.Delete:
 		return []string{"delete_in", path.Clean(a.Path)}, deep(a.Path)
@@ -123,11 +122,11 @@ func callOf(a host.Act) ([]string, error) {
 	return nil, errNoAct
 }
 
-// restoredData stands for the directory that restore_data makes: its script alone
-// knows the name.
+// restoredData is a placeholder for the directory that restore_data creates. The script
+// chooses the actual name.
 const restoredData = "@DATA@"
 
-// errNoAct says that an act is not one of the set.
+// errNoAct means that an act has an unknown type.
 var errNoAct = errors.New("the action is not known")
 
 func systemctl(a host.Systemctl) ([]string, error) {
@@ -164,7 +163,7 @@ func absolute(name string) error {
 	return nil
 }
 
-// deep refuses to delete what is too near to the root of a host.
+// deep rejects a path that is too close to the root directory to be deleted.
 func deep(name string) error {
 	if err := absolute(name); err != nil {
 		return err
@@ -175,15 +174,15 @@ func deep(name string) error {
 	return nil
 }
 
-// A program is a file of the admin host on its way. It remembers whether it was
-// its own reading that failed.
+// A program is a reader for a file that is being sent from the admin host. It records whether
+// reading the local file failed.
 type program struct {
 	from io.Reader
 	left int64
 	err  error
 }
 
-// Read implements io.Reader. It gives just as many bytes as were announced.
+// Read implements io.Reader. It returns exactly the announced number of bytes.
 func (p *program) Read(b []byte) (int, error) {
 	if p.left == 0 {
 		return 0, io.EOF
@@ -200,18 +199,17 @@ func (p *program) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// putProgram sends a program, unless the host has it already.
+// putProgram sends a program, unless the host already has it.
 func (m *Machine) putProgram(ctx context.Context, a host.PutProgram) error {
 	return m.put(ctx, a, "program", a.From, a.Path, a.SHA256)
 }
 
-// putFile sends a file, unless the host has one of that name already.
+// putFile sends a file, unless the host already has a file with that name.
 func (m *Machine) putFile(ctx context.Context, a host.PutFile) error {
 	return m.put(ctx, a, "file", a.From, a.Path, a.SHA256)
 }
 
-// put sends what is there for an act, by the functions have_KIND and put_KIND of
-// act.sh.
+// put sends the file of an act, using the functions have_KIND and put_KIND in act.sh.
 func (m *Machine) put(ctx context.Context, a host.Act, kind, from, to, sha string) error {
 	want := strings.ToLower(sha)
 	if err := errors.Join(absolute(from), absolute(to)); err != nil {

@@ -20,32 +20,30 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/platform"
 )
 
-// A Config says how a Client works. The zero Config is for changes, with the
-// ssh that PATH finds.
+// A Config configures a Client. The zero Config allows changes and uses the ssh in PATH.
 type Config struct {
-	// ReadOnly is for those who only look: sudo is never called, what the user
-	// may not see is told as a problem of its own, and Do refuses.
+	// ReadOnly restricts the Client to observation. Do returns an error, and sudo is not
+	// called unless Root is set. Each item that the user cannot read is reported as a separate
+	// problem.
 	ReadOnly bool
-	// Root has those who only look call sudo all the same, for what only root may
-	// see.
+	// Root makes a read-only Client call sudo, to read what only root can read.
 	Root bool
-	// Program is the ssh program; empty is ssh.
+	// Program is the ssh program. Empty means ssh.
 	Program string
-	// Temp is where a directory for control sockets is made; empty is os.TempDir,
-	// or /tmp where that is too deep for the path of a socket.
+	// Temp is the parent of the directory for control sockets. Empty means os.TempDir, or /tmp
+	// if that path is too long for a socket.
 	Temp string
-	// Shell is the shell of hosts with Spec.Local; empty is /bin/sh.
+	// Shell is the shell for hosts with Spec.Local. Empty means /bin/sh.
 	Shell string
 }
 
-// A Client has the connections of one run. Its methods may be called from
-// several goroutines.
+// A Client holds the connections of one run. It is safe for concurrent use.
 type Client struct {
 	config Config
-	dir    string // of the control sockets
+	dir    string // directory of the control sockets
 	ctx    context.Context
 	stop   context.CancelFunc
-	starts chan func() // run on the one thread that starts processes
+	starts chan func() // functions to run on the thread that starts all processes
 
 	mu      sync.Mutex
 	links   map[string]*link
@@ -55,11 +53,11 @@ type Client struct {
 	closed  bool
 }
 
-// dirPrefix begins the name of a directory for control sockets; the process that
-// made it follows.
+// dirPrefix is the name prefix of a directory for control sockets. The ID of the process that
+// created it follows.
 const dirPrefix = "etcdrill-ssh-"
 
-// New makes a Client. Nothing is connected to yet.
+// New returns a Client. It does not connect to any host yet.
 func New(config Config) (*Client, error) {
 	if config.Program == "" {
 		config.Program = "ssh"
@@ -68,8 +66,8 @@ func New(config Config) (*Client, error) {
 		config.Shell = "/bin/sh"
 	}
 	if config.Temp == "" {
-		// The path of a socket has 107 bytes, of which ssh takes 17 for a name of
-		// its own at first.
+		// A socket path is limited to 107 bytes, of which ssh needs 17 for its initial
+		// temporary name.
 		if config.Temp = os.TempDir(); len(config.Temp) > 50 {
 			config.Temp = "/tmp"
 		}
@@ -82,8 +80,8 @@ func New(config Config) (*Client, error) {
 	c := &Client{config: config, dir: dir, limit: maxConnections, links: map[string]*link{}, starts: make(chan func())}
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	go func() {
-		// The kernel ends a child with the thread that started it, not with the
-		// process. This thread lives as long as the Client.
+		// The kernel signals a child when the thread that started it exits, not when the
+		// process does. This thread runs until the Client is closed.
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		for start := range c.starts {
@@ -95,7 +93,7 @@ func New(config Config) (*Client, error) {
 
 // sweep removes the directories of runs that were killed.
 func sweep(temp string) {
-	old, _ := filepath.Glob(filepath.Join(temp, dirPrefix+"*")) // no wildcard of ours is bad
+	old, _ := filepath.Glob(filepath.Join(temp, dirPrefix+"*")) // the pattern is valid
 	for _, dir := range old {
 		pid, _, _ := strings.Cut(strings.TrimPrefix(filepath.Base(dir), dirPrefix), "-")
 		n, err := strconv.Atoi(pid)
@@ -104,13 +102,13 @@ func sweep(temp string) {
 			continue
 		}
 		if errors.Is(unix.Kill(n, 0), unix.ESRCH) {
-			_ = os.RemoveAll(dir) // else it stays until the next run
+			_ = os.RemoveAll(dir) // on failure, the next run tries again
 		}
 	}
 }
 
-// Host gives a host to look at and to act on. Two calls with one name give the
-// same connection.
+// Host returns a host for observations and changes. Calls with the same name share one
+// connection.
 func (c *Client) Host(s Spec) *Machine {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -122,14 +120,14 @@ func (c *Client) Host(s Spec) *Machine {
 	return &Machine{link: l}
 }
 
-// A Count is what a host cost.
+// A Count is the number of connections and commands used for a host.
 type Count struct {
 	Host        string
-	Connections int // handshakes that ssh made; none with a local host
+	Connections int // ssh handshakes; 0 for a local host
 	Commands    int // scripts that were run
 }
 
-// Counts tells the counts of every host that was asked for, by name.
+// Counts returns the counts of every host that was requested, sorted by name.
 func (c *Client) Counts() []Count {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -143,7 +141,7 @@ func (c *Client) Counts() []Count {
 	return all
 }
 
-// Close ends all sessions and connections and waits for their processes.
+// Close closes all sessions and connections and waits for their processes to exit.
 func (c *Client) Close() error {
 	c.mu.Lock()
 	if c.closed {
@@ -165,15 +163,15 @@ func (c *Client) Close() error {
 	return nil
 }
 
-// A process is one that we started. It dies with us.
+// A process is a child process. It exits when etcdrill does.
 type process struct {
 	cmd    *exec.Cmd
 	stderr *tail
-	done   chan struct{} // closed when it has ended
-	err    error         // of Wait, once done
+	done   chan struct{} // closed when the process has exited
+	err    error         // result of Wait; valid once done is closed
 }
 
-// start starts a process in a session of its own, without a terminal.
+// start starts a process in its own session, without a terminal.
 func (c *Client) start(cmd *exec.Cmd, sig syscall.Signal) (*process, error) {
 	p := &process{cmd: cmd, stderr: &tail{}, done: make(chan struct{})}
 	if cmd.Stderr != nil {
@@ -208,7 +206,7 @@ func (c *Client) start(cmd *exec.Cmd, sig syscall.Signal) (*process, error) {
 	return p, nil
 }
 
-// alive reports whether the process has not ended yet.
+// alive reports whether the process is still running.
 func (p *process) alive() bool {
 	select {
 	case <-p.done:
@@ -218,17 +216,17 @@ func (p *process) alive() bool {
 	}
 }
 
-// signal reaches what the process itself has started, too.
+// signal sends sig to the process group, which includes the process's children.
 func (p *process) signal(sig syscall.Signal) {
 	if p.alive() {
-		_ = unix.Kill(-p.cmd.Process.Pid, sig) // it may have ended meanwhile
+		_ = unix.Kill(-p.cmd.Process.Pid, sig) // it may have exited in the meantime
 	}
 }
 
-// status is the exit status of a process that is done; -1 when it was killed.
+// status returns the exit status of a finished process, or -1 if it was killed.
 func (p *process) status() int { return p.cmd.ProcessState.ExitCode() }
 
-// A tail keeps the end of what is written to it.
+// A tail keeps the last bytes written to it.
 type tail struct {
 	mu   sync.Mutex
 	text []byte

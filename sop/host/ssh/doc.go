@@ -1,5 +1,5 @@
-// Package ssh implements host.Host with the user's own ssh program, so the agent,
-// keys, jump hosts, ~/.ssh/config and known_hosts work as they do for `ssh HOST`:
+// Package ssh implements host.Host with the user's own ssh program, so the agent, keys, jump
+// hosts, ~/.ssh/config and known_hosts work as they do for `ssh HOST`:
 //
 //	c, err := ssh.New(ssh.Config{})
 //	defer c.Close()
@@ -9,32 +9,31 @@
 //
 // # Connections
 //
-// A Client opens one master connection to each host, with its control socket in a
-// private directory. Concurrent callers wait for that connection and share it. A
-// lost connection is opened again by the next call. Host keys are always checked,
-// and ssh never prompts for a password. Each ssh process has its own session, so
-// Ctrl-C reaches only etcdrill, and it exits when etcdrill does, even after
-// SIGKILL. At most 100 idle connections are kept.
+// A Client opens one master connection to each host, with its control socket in a private
+// directory. Concurrent callers wait for that connection and share it. A lost connection is
+// opened again by the next call. Host keys are always checked, and ssh never prompts for a
+// password. Each ssh process has its own session, so Ctrl-C reaches only etcdrill, and it
+// exits when etcdrill does, even after SIGKILL. At most 100 idle connections are kept.
 //
 // # Sessions
 //
-// On the host, a root shell reads scripts from its standard input, each after a
-// line with its length. A script runs only if it arrived complete. Its output, exit
-// status and standard error come back between two markers. So no script or file
-// content appears on a command line, and an observation takes one round trip.
-// Any POSIX sh works; the scripts call coreutils, findutils, grep and systemctl.
+// On the host, a root shell reads scripts from its standard input, each after a line with its
+// length. A script runs only if it arrived complete. Its output, exit status and standard
+// error come back between two markers. So no script or file content appears on a command line,
+// and an observation takes one round trip. Any POSIX sh works; the scripts call coreutils,
+// findutils, grep and systemctl.
 //
 // # Errors
 //
-// If the script was not sent, nothing has changed, and the error is
-// host.ErrUnreachable with ssh's message. If it was sent and the second marker does
-// not arrive, including after a timeout, the error is host.ErrUnknown. A script that
-// exits with a non-zero status gives a *host.Failure.
+// If the script was not sent, nothing has changed, and the error is host.ErrUnreachable with
+// ssh's message. If it was sent and the second marker does not arrive, including after a
+// timeout, the error is host.ErrUnknown. A script that exits with a non-zero status gives a
+// *host.Failure.
 //
 // # Privileges
 //
-// A user other than root runs `sudo -n`, unless the inventory has ansible_become:
-// false. With Spec.Password it runs `sudo -S`, and writes the password to its
-// standard input only after the prompt. A read-only Client never calls sudo, reports
-// what its user can read, and refuses every change.
+// A user other than root runs `sudo -n`, unless the inventory has ansible_become: false. With
+// Spec.Password it runs `sudo -S`, and writes the password to its standard input only after
+// the prompt. A read-only Client refuses every change. Unless Config.Root is set, it never
+// calls sudo and reports only what its user can read.
 package ssh

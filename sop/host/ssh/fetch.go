@@ -12,8 +12,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// Fetch implements host.Host. The file comes compressed, in lines of base64: most
-// of a log that was begun lately is zeros.
+// Fetch implements host.Host. The file is transferred as lines of base64. It is compressed,
+// because a recently created WAL segment is mostly zeros.
 func (m *Machine) Fetch(ctx context.Context, path string, w io.Writer) error {
 	failed := func(err error) error { return fmt.Errorf("fetch %s from %s: %w", path, m.Name(), err) }
 	if err := absolute(path); err != nil {
@@ -27,7 +27,7 @@ func (m *Machine) Fetch(ctx context.Context, path string, w io.Writer) error {
 	unpacked := make(chan error, 1)
 	go func() {
 		err := unpack(w, in)
-		_ = in.CloseWithError(err) // it is told to whoever still writes
+		_ = in.CloseWithError(err) // a pending write fails with this error
 		unpacked <- err
 	}()
 	r, err := s.runInto(ctx, "exec </dev/null\n"+preludeScript+lookScript+quoteAll("fetch", path), nil, &packed{to: out})
@@ -40,7 +40,7 @@ func (m *Machine) Fetch(ctx context.Context, path string, w io.Writer) error {
 	case err != nil:
 		err = unreachable(m.link.spec, err.Error())
 	}
-	_ = out.CloseWithError(err) // nil is the end of the file
+	_ = out.CloseWithError(err) // nil means EOF
 	why := <-unpacked
 	switch {
 	case err == nil && why != nil:
@@ -51,14 +51,14 @@ func (m *Machine) Fetch(ctx context.Context, path string, w io.Writer) error {
 	return failed(err)
 }
 
-// packed takes the lines of fetch, and gives on what they mean.
+// packed decodes the base64 lines that fetch prints and forwards the bytes.
 type packed struct {
 	to     io.Writer
 	failed bool
 }
 
-// Write takes one line. What cannot be given on is thrown away: the reader knows
-// why, and the script goes on to its end.
+// Write decodes one line. Data that cannot be forwarded is discarded, so that the script runs
+// to its end. The reader reports the error.
 func (p *packed) Write(line []byte) (int, error) {
 	b, err := base64.StdEncoding.DecodeString(string(bytes.TrimSpace(line)))
 	if err == nil && len(b) > 0 && !p.failed {
@@ -68,7 +68,7 @@ func (p *packed) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// unpack writes what fetch has sent.
+// unpack decompresses the output of fetch into w.
 func unpack(w io.Writer, r io.Reader) error {
 	z, err := gzip.NewReader(r)
 	if err != nil {

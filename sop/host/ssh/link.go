@@ -12,27 +12,27 @@ import (
 )
 
 const (
-	// handshake bounds the making of a connection, jump hosts included.
+	// handshake is the timeout for establishing a connection, including jump hosts.
 	handshake = 20 * time.Second
-	// lingering is how long the children of a dead process may hold its streams.
+	// lingering is how long the children of an exited process may keep its streams open.
 	lingering = 200 * time.Millisecond
-	// again is for how long one waits for a connection that has failed before: a
-	// dead host costs its whole patience only once.
+	// again is how long a caller waits for a connection that has failed before. An unreachable
+	// host therefore costs the full timeout only once.
 	again = time.Second
-	// glance is how often it is looked whether a control socket is there yet.
+	// glance is the polling interval for a control socket to appear.
 	glance = 10 * time.Millisecond
-	// sessions is how many may be open to one host: sshd allows ten, and hosts
-	// that were hardened fewer.
+	// sessions is the maximum number of open sessions per host. sshd allows ten, and hardened
+	// hosts allow fewer.
 	sessions = 2
 )
 
-// A link is what there is of one host: its connection and its sessions.
+// A link holds the connection and the sessions of one host.
 type link struct {
 	client *Client
 	spec   Spec
 	socket string
 
-	places chan struct{} // one for each session that is in use
+	places chan struct{} // semaphore: one element for each session in use
 
 	opening chan struct{} // held while a session is opened with a password; it guards refused
 	refused bool          // sudo did not accept the password
@@ -40,7 +40,7 @@ type link struct {
 	mu          sync.Mutex
 	attempt     *attempt
 	tries       int
-	failed      error // why the last attempt failed; nil when it did not
+	failed      error // error of the last attempt; nil if it succeeded
 	idle        []*session
 	tunnels     bool // the connection has carried one
 	connections int
@@ -51,9 +51,9 @@ func newLink(c *Client, s Spec, socket string) *link {
 	return &link{client: c, spec: s, socket: socket, places: make(chan struct{}, sessions), opening: make(chan struct{}, 1)}
 }
 
-// An attempt is a connection that is being made, that is there, or that failed.
+// An attempt is a connection that is pending, established or failed.
 type attempt struct {
-	done   chan struct{} // closed when it is known which
+	done   chan struct{} // closed when it is no longer pending
 	err    error
 	socket string
 	master *process
@@ -68,26 +68,26 @@ func (a *attempt) over() bool {
 	}
 }
 
-// usable reports whether the connection is there, or may be soon.
+// usable reports whether the connection is established or still pending.
 func (a *attempt) usable() bool {
 	return a != nil && (!a.over() || a.err == nil && a.master.alive())
 }
 
-// tried reports whether a connection was made or has failed before.
+// tried reports whether the latest connection attempt has succeeded or failed.
 func (l *link) tried() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.attempt != nil && l.attempt.over()
 }
 
-// connect gives the connection, made by whoever asked first. Who asks does not
-// cut it off when his patience ends: the next one may have use for it.
+// connect returns the shared connection, which the first caller starts. A caller's timeout
+// does not cancel the attempt, because a later caller may use it.
 func (l *link) connect(ctx context.Context) (*attempt, error) {
 	l.mu.Lock()
 	a := l.attempt
 	if !a.usable() {
 		l.tries++
-		// A name of its own: a socket that was left behind would be in the way.
+		// Each attempt uses a new socket name, because a stale socket would block it.
 		a = &attempt{done: make(chan struct{}), socket: fmt.Sprintf("%s.%d", l.socket, l.tries)}
 		l.attempt = a
 		go l.make(a)
@@ -150,9 +150,9 @@ func (l *link) make(a *attempt) {
 	}
 }
 
-// masterArgs are the arguments of the ssh that keeps the connection. To ssh the
-// first word on a matter counts, so ours come first, then what the inventory
-// says, then what only fills in.
+// masterArgs returns the arguments of the ssh that holds the master connection. ssh uses the
+// first value of each option, so the required options come first, then the inventory's, then
+// the defaults.
 func masterArgs(s Spec, socket string) []string {
 	args := []string{"-N", "-T"}
 	for _, o := range []string{
@@ -171,16 +171,16 @@ func masterArgs(s Spec, socket string) []string {
 	return append(args, target[end:]...)
 }
 
-// clientArgs are the arguments of an ssh that uses the connection. It reads no
-// configuration, and where the connection is gone it must not make another.
+// clientArgs returns the arguments of an ssh that uses the master connection. That ssh reads
+// no configuration, and it must not open a new connection if the master is gone.
 func clientArgs(s Spec, socket string, more ...string) []string {
 	args := []string{"-F", "/dev/null", "-T", "-o", "ControlMaster=no", "-o", "ControlPath=" + strings.ReplaceAll(socket, "%", "%%"),
 		"-o", "ProxyCommand=exit 255", "-o", "BatchMode=yes", "-o", "LogLevel=ERROR"}
 	return append(append(args, more...), "--", s.Addr)
 }
 
-// acquire gives a session, an idle one or a new one, and waits where too many
-// are in use. The error is an *Unreachable: nothing was sent.
+// acquire returns an idle or a new session, and waits if too many are in use. An error is an
+// *Unreachable: nothing was sent.
 func (l *link) acquire(ctx context.Context) (*session, error) {
 	select {
 	case l.places <- struct{}{}:
@@ -219,14 +219,14 @@ func (l *link) session(ctx context.Context) (*session, error) {
 			return nil, err
 		}
 		s, err := l.open(ctx, a)
-		// A connection that turns out to be dead is made anew: nothing was sent.
+		// If the connection turns out to be dead, reconnect. Nothing was sent yet.
 		if err == nil || try > 0 || ctx.Err() != nil || a.master.alive() {
 			return s, err
 		}
 	}
 }
 
-// release gives a session back, to be used again if it can be.
+// release returns a session for reuse, or closes it if it cannot be reused.
 func (l *link) release(s *session) {
 	l.mu.Lock()
 	keep := !s.spent && s.usable() && l.client.ctx.Err() == nil
@@ -246,7 +246,7 @@ func (l *link) count() {
 	l.commands++
 }
 
-// close ends sessions, then the connection.
+// close closes the sessions and then the connection.
 func (l *link) close() {
 	l.mu.Lock()
 	idle, a := l.idle, l.attempt
@@ -259,11 +259,11 @@ func (l *link) close() {
 		return
 	}
 	if !a.over() {
-		l.client.stop() // the attempt ends itself
+		l.client.stop() // cancels the attempt
 		<-a.done
 	}
 	if a.master == nil || !a.master.alive() {
 		return
 	}
-	a.master.signal(syscall.SIGTERM) // ssh takes its leave and removes the socket
+	a.master.signal(syscall.SIGTERM) // ssh exits cleanly and removes the socket
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// question writes the script that finds everything out in one go. What waits for
-// others (programs, connections) runs side by side with what reads files.
+// question returns one script that collects all requested facts. Calls that wait on programs
+// or connections run concurrently with those that read files.
 func question(q host.Question, known programs) (string, error) {
 	var calls, waits []string
 	var errs []error
@@ -63,7 +63,7 @@ func question(q host.Question, known programs) (string, error) {
 	}
 	for i, g := range q.Globs {
 		if !path.IsAbs(g) {
-			continue // it matches nothing
+			continue // a relative pattern matches nothing
 		}
 		call(&calls, "glob", strconv.Itoa(i))
 		calls[len(calls)-1] += " " + globbed(g)
@@ -93,7 +93,7 @@ func question(q host.Question, known programs) (string, error) {
 	for i, d := range q.Dial {
 		name, port, err := net.SplitHostPort(d)
 		if err != nil {
-			continue // answer says so
+			continue // answer reports the invalid address
 		}
 		call(&waits, "dial", strconv.Itoa(i), name, port)
 	}
@@ -122,11 +122,11 @@ func question(q host.Question, known programs) (string, error) {
 			calls = append(calls, "lines")
 		}
 	}
-	calls = append(calls, "boot") // last, so that the clock is as of the answer
+	calls = append(calls, "boot") // last, so that the clock is read at the time of the response
 	return script + "{\necho \"$mark\"\n" + strings.Join(calls, "\n") + "\n} | base64 -w 3000", errors.Join(errs...)
 }
 
-// globbed quotes a pattern but for * and ?.
+// globbed quotes a pattern, except for * and ?.
 func globbed(pattern string) string {
 	var b strings.Builder
 	rest := pattern
@@ -147,23 +147,22 @@ func globbed(pattern string) string {
 	return b.String()
 }
 
-// programs are those of a host that told their version, by path. To ask etcd
-// starts all of it, so it is asked again only once the file is another.
+// programs caches the versions of a host's programs, by path. Querying etcd's version loads
+// the whole binary, so it is repeated only when the file changes.
 type programs map[string]told
 
-// told is what a program said, and what marked the file then: device, inode,
-// length, mode, and when content and inode were changed last.
+// told is a program's cached version and the file's stamp at that time: device, inode, size,
+// mode, mtime and ctime.
 type told struct {
 	stamp  string
 	binary host.Binary
 }
 
-// answer reads what the script of question found, and writes down in known what
-// programs have told.
+// answer parses the output of the script from question, and records program versions in known.
 func answer(q host.Question, out []byte, known programs) (host.Facts, error) {
 	a := reading{q: q, facts: host.Facts{}, parts: map[int]string{}, tried: map[int]string{}, known: known}
 	a.prepare()
-	text, err := base64.StdEncoding.DecodeString(string(out)) // it passes over newlines
+	text, err := base64.StdEncoding.DecodeString(string(out)) // the decoder ignores newlines
 	if err != nil {
 		return host.Facts{}, fmt.Errorf("answer %.80q: %w", out, err)
 	}
@@ -185,27 +184,27 @@ func answer(q host.Question, out []byte, known programs) (host.Facts, error) {
 	return a.facts, a.finish()
 }
 
-// errShort says that a script ended before it had told everything.
+// errShort means that a script's output is incomplete.
 var errShort = errors.New("the answer was truncated")
 
-// A reading is an answer that is being read.
+// A reading is the state of parsing a script's output.
 type reading struct {
 	q     host.Question
 	facts host.Facts
 	known programs
 
-	up      time.Duration // since the kernel began
-	began   []uint64      // of each unit's process, microseconds since then
+	up      time.Duration // uptime
+	began   []uint64      // start time of each unit's process, in microseconds since boot
 	mounts  []string
-	stats   map[string][]string // by name: mode, owner, uid, group, gid, length, type, time of the last change
-	files   []int               // those that heads has, by number
+	stats   map[string][]string // by name: mode, owner, uid, group, gid, size, type, ctime
+	files   []int               // indexes of the files in heads
 	heads   []byte
-	reals   map[string]string // of directories
-	at      map[string]string // what there is of a directory's path
+	reals   map[string]string // resolved paths of directories
+	at      map[string]string // the existing part of each directory's path
 	spaces  map[string]int64
-	inodes  map[string]int // of listening sockets, to their ports
-	parts   map[int]string // of HTTP replies, in base64
-	tried   map[int]string // what programs said that were tried, in base64
+	inodes  map[string]int // ports by inode of the listening socket
+	parts   map[int]string // HTTP responses, in base64
+	tried   map[int]string // output of trials, in base64
 	clocked bool
 }
 
@@ -279,7 +278,7 @@ func (a *reading) prepare() {
 	}
 }
 
-// asked gives what a line is about.
+// asked returns the requested item that an output line refers to by index.
 func asked[T any](all []T, i int) (T, error) {
 	if i < 0 || i >= len(all) {
 		var none T
@@ -288,7 +287,7 @@ func asked[T any](all []T, i int) (T, error) {
 	return all[i], nil
 }
 
-// line reads an answer: one line, and the bytes behind it where there may be any.
+// line parses one result: a line and the raw content that follows it, if any.
 func (a *reading) line(l string, content []byte) error {
 	if l == "" {
 		return nil
@@ -308,7 +307,7 @@ func (a *reading) line(l string, content []byte) error {
 	case "sum":
 		name, err := asked(a.q.Sums, i)
 		if err == nil {
-			a.facts.Sums[name] = "" // it is there, and cannot be read
+			a.facts.Sums[name] = "" // the file exists but cannot be read
 		}
 		return err
 	case "dir":
@@ -364,8 +363,8 @@ func (a *reading) line(l string, content []byte) error {
 		}
 		return nil
 	case "holder":
-		// What systemd starts has its parent's sockets and a name in brackets until it
-		// executes its program.
+		// Until it executes its program, a process that systemd starts has its parent's
+		// sockets and a name in parentheses.
 		if port, ok := a.inodes[word]; ok && value != "" && !strings.HasPrefix(value, "(") {
 			a.facts.Ports[port] = value
 		}
@@ -397,7 +396,7 @@ func (a *reading) line(l string, content []byte) error {
 		if err == nil && !addr.IsLoopback() && !addr.IsLinkLocalUnicast() && !slices.Contains(a.facts.Addrs, addr.String()) {
 			a.facts.Addrs = append(a.facts.Addrs, addr.String())
 		}
-		return nil // another word of ip's
+		return nil // ignore other words in the output of ip
 	case "program":
 		return a.program(i, word, value)
 	case "offer":
@@ -433,7 +432,7 @@ func (a *reading) line(l string, content []byte) error {
 	return errors.New("unknown kind of answer")
 }
 
-// unnamed is who listens where we may not look.
+// unnamed stands for a listener whose process cannot be inspected.
 const unnamed = "another program"
 
 func (a *reading) clock(value string) error {
@@ -450,7 +449,7 @@ func (a *reading) clock(value string) error {
 	return nil
 }
 
-// moment reads seconds since 1970, of which a part may follow the point.
+// moment parses seconds since 1970, with an optional fraction.
 func moment(text string) (time.Time, error) {
 	sec, frac, _ := strings.Cut(text, ".")
 	s, err := strconv.ParseInt(sec, 10, 64)
@@ -459,7 +458,7 @@ func moment(text string) (time.Time, error) {
 	}
 	ns, err := strconv.ParseInt((frac + "000000000")[:9], 10, 64)
 	if err != nil {
-		ns = 0 // it does not tell so much
+		ns = 0 // no sub-second precision available
 	}
 	return time.Unix(s, ns), nil
 }
@@ -476,7 +475,7 @@ func (a *reading) file(i int, word, value string) error {
 	case "read":
 		a.files = append(a.files, i)
 	case "problem":
-		f.Exists, f.Problem = true, value // whether it is there could not be seen
+		f.Exists, f.Problem = true, value // existence could not be checked
 	}
 	a.facts.Files[name] = f
 	return nil
@@ -505,11 +504,12 @@ func (a *reading) dir(i int, word, value string, head []byte) error {
 	return nil
 }
 
-// found reads what find told of everything in the directories: where it began,
-// the path below, type, blocks of 512 bytes, and when it was changed.
+// found parses the output of find for everything in the directories. Each record has the
+// starting directory, the relative path, the type, the number of 512-byte blocks and the
+// modification time.
 func (a *reading) found(value []byte) error {
 	asides := map[string]*host.Aside{} // by path
-	dirs := map[string]string{}        // what they are in
+	dirs := map[string]string{}        // parent directory, by path
 	err := records(value, 5, func(r []string) error {
 		dir, below, kind := r[0], r[1], r[2]
 		if below == "" {
@@ -538,7 +538,7 @@ func (a *reading) found(value []byte) error {
 			}
 			asides[at], dirs[at] = &host.Aside{Path: at, Bytes: bytes, Since: since}, dir
 		case aside:
-			if known := asides[at]; known != nil { // what it is in comes first
+			if known := asides[at]; known != nil { // find lists a directory before its contents
 				known.Bytes += bytes
 			}
 		case !deep:
@@ -564,8 +564,8 @@ func (a *reading) found(value []byte) error {
 	return err
 }
 
-// records reads values of which each ends with a NUL, so many at a time. What
-// was cut off at the end is left out.
+// records parses NUL-terminated values in groups of n. A truncated record at the end is
+// ignored.
 func records(text []byte, n int, each func([]string) error) error {
 	values := split0(text)
 	if len(text) > 0 && text[len(text)-1] != 0 {
@@ -579,7 +579,7 @@ func records(text []byte, n int, each func([]string) error) error {
 	return nil
 }
 
-// kept reads mode, owner and group as stat gives them.
+// kept parses the mode, owner and group in the output of stat.
 func kept(f []string) (owner, group string, mode fs.FileMode, err error) {
 	bits, err := strconv.ParseUint(f[0], 8, 32)
 	owner, group = f[1], f[3]
@@ -592,14 +592,13 @@ func kept(f []string) (owner, group string, mode fs.FileMode, err error) {
 	return owner, group, fs.FileMode(bits).Perm(), err
 }
 
-// maxFile is how long a file may be that is read.
+// maxFile is the maximum size of a file that is read.
 const maxFile = 8 << 20
 
-// errChanged says that a file was changed while it was read, so that it should
-// be read again.
+// errChanged means that a file changed while it was read and should be read again.
 var errChanged = errors.New("a file changed while it was read")
 
-// settle puts together what stat, head and find told of files and directories.
+// settle combines the output of stat, head and find for files and directories.
 func (a *reading) settle() error {
 	contents, err := a.contents()
 	if err != nil {
@@ -632,7 +631,7 @@ func (a *reading) settle() error {
 				return fmt.Errorf("%w: %s", errChanged, name)
 			}
 			if f.Real == "" {
-				f.Real = path.Clean(name) // it is there, and cannot be read
+				f.Real = path.Clean(name) // the file exists but cannot be read
 			}
 		}
 		a.facts.Files[name] = f
@@ -671,9 +670,9 @@ func (a *reading) settle() error {
 	return nil
 }
 
-// contents takes what head wrote apart: a line with the name before each file,
-// an empty line before each such line but the first, and as many bytes as stat
-// told.
+// contents splits the output of head into files. Each file has a header line with its name,
+// followed by as many bytes as stat reported. An empty line precedes every header but the
+// first.
 func (a *reading) contents() (map[int][]byte, error) {
 	read := map[int][]byte{}
 	rest := a.heads
@@ -709,7 +708,7 @@ func (a *reading) contents() (map[int][]byte, error) {
 	return read, nil
 }
 
-// units reads the blocks that systemctl show writes, one for each unit.
+// units parses the output of systemctl show, which has one block per unit.
 func (a *reading) units(word, text string) error {
 	if word != "are" {
 		return fmt.Errorf("systemctl show: %s", strings.TrimSpace(text))
@@ -755,9 +754,9 @@ func unitOf(block string) (u host.Unit, began uint64, err error) {
 			u.Stale = value == "yes"
 		case "Environment":
 			if u.Env, bad = Words(value); bad != nil {
-				value = "..." // there may be passwords in it
+				value = "..." // it may contain passwords
 			}
-		case "EnvironmentFiles", "EnvironmentFile": // a line for each, which an old systemd names otherwise
+		case "EnvironmentFiles", "EnvironmentFile": // one line per file; old systemd uses the singular
 			if i := strings.LastIndex(value, " (ignore_errors="); i > 0 {
 				u.EnvFiles = append(u.EnvFiles, value[:i])
 			}
@@ -835,8 +834,7 @@ func (a *reading) trial(i int, word, value string) error {
 	return err
 }
 
-// said reads the status and the words of something that was tried; empty when it
-// went well.
+// said parses the exit status and output of a connection attempt. It returns "" on success.
 func said(value string) (string, error) {
 	status, text, _ := strings.Cut(value, " ")
 	words, err := decode(text)
@@ -853,8 +851,7 @@ func said(value string) (string, error) {
 	return strings.TrimSpace(string(words)), nil
 }
 
-// refusalIn picks the reason out of what bash says of a connection, the last
-// words of several lines.
+// refusalIn extracts the reason from bash's connection error: the end of its first line.
 func refusalIn(text string) string {
 	l := strings.Split(text, "\n")
 	last := l[0]
@@ -864,7 +861,7 @@ func refusalIn(text string) string {
 	return strings.TrimSpace(last)
 }
 
-// finish fills in what takes more than one line to know.
+// finish computes the facts that depend on more than one line.
 func (a *reading) finish() error {
 	if !a.clocked {
 		return errShort
@@ -876,7 +873,7 @@ func (a *reading) finish() error {
 		name := a.q.Units[i]
 		u := a.facts.Units[name]
 		if u.PID != 0 && began > 0 {
-			// The wall clock may have been set since; this one only runs.
+			// Use the monotonic start time, because the wall clock may have been set since.
 			u.Since = a.facts.Clock.Add(time.Duration(began)*time.Microsecond - a.up)
 		}
 		a.facts.Units[name] = u
@@ -896,11 +893,11 @@ func (a *reading) finish() error {
 	return nil
 }
 
-// maxBody is how much of a reply's body is kept.
+// maxBody is the maximum number of bytes kept of a response body.
 const maxBody = 64 << 10
 
-// replyOf reads what curl -i writes: head, empty line, body; after it the exit
-// status in a line of our own, unless the body was so long that it was cut off.
+// replyOf parses the output of curl -i: header, empty line, body. The script appends a line
+// with the exit status, which is missing if the body was truncated.
 func replyOf(b []byte) host.Reply {
 	text := string(b)
 	status := "0"
@@ -918,7 +915,7 @@ func replyOf(b []byte) host.Reply {
 			break
 		}
 		if code < 200 {
-			text = body // 100 Continue comes before the answer
+			text = body // 100 Continue precedes the final response
 			continue
 		}
 		return host.Reply{Status: code, Body: []byte(body[:min(len(body), maxBody)])}
@@ -956,7 +953,7 @@ func split0(text []byte) []string {
 	return strings.Split(strings.TrimSuffix(string(text), "\x00"), "\x00")
 }
 
-// unescaped undoes the octal escapes of /proc/self/mountinfo.
+// unescaped decodes the octal escapes of /proc/self/mountinfo.
 func unescaped(name string) string {
 	var b strings.Builder
 	for i := 0; i < len(name); i++ {

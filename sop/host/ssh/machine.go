@@ -3,7 +3,7 @@ package ssh
 import (
 	"bytes"
 	"context"
-	_ "embed" // the scripts
+	_ "embed" // for the scripts
 	"errors"
 	"fmt"
 	"maps"
@@ -23,12 +23,12 @@ var lookScript string
 //go:embed act.sh
 var actScript string
 
-// A Machine is a real host. It is a host.Host and a host.Connector.
+// A Machine is a real host. It implements host.Host and host.Connector.
 type Machine struct {
 	link *link
 
 	mu       sync.Mutex
-	programs programs // that have told their version
+	programs programs // cached program versions
 }
 
 var (
@@ -40,9 +40,8 @@ var (
 // Name implements host.Host.
 func (m *Machine) Name() string { return m.link.spec.Name }
 
-// Connect implements host.Connector: it makes the connection and a session, if
-// that was never tried, with the patience of ctx. Whether it comes about is for
-// Look to say.
+// Connect implements host.Connector. If no connection was attempted yet, it opens the
+// connection and a session, bounded by ctx. Look reports any failure.
 func (m *Machine) Connect(ctx context.Context) {
 	if m.link.tried() {
 		return
@@ -73,7 +72,7 @@ func (m *Machine) Look(ctx context.Context, q host.Question) (host.Facts, error)
 		m.link.release(s)
 		switch {
 		case errors.Is(err, errCut) && try < 3 && ctx.Err() == nil:
-			continue // nothing was changed, so it may be asked once more
+			continue // nothing was changed, so a retry is safe
 		case err != nil && ctx.Err() != nil:
 			return host.Facts{}, &Unreachable{Host: m.Name(), Said: "it did not answer in time (" + ctx.Err().Error() + ")"}
 		case err != nil:
@@ -95,10 +94,10 @@ func (m *Machine) Look(ctx context.Context, q host.Question) (host.Facts, error)
 	}
 }
 
-// errReadOnly is why a read-only Client changes nothing.
+// errReadOnly is the error for a change on a read-only Client.
 var errReadOnly = errors.New("this connection is read-only")
 
-// Statuses of scripts that are no failures.
+// Script exit statuses that do not mean failure.
 const (
 	statusClaimed = 75
 	statusSend    = 3
@@ -126,8 +125,8 @@ func (m *Machine) Do(ctx context.Context, a host.Act) error {
 	return err
 }
 
-// DoAll implements host.Sequencer: acts go as one script, which tells of each
-// that it was made. Those that are more than a script go by themselves.
+// DoAll implements host.Sequencer. The acts are sent as one script, which prints a marker
+// after each completed act. Acts that need more than a script are sent separately.
 func (m *Machine) DoAll(ctx context.Context, all []host.Act) (int, error) {
 	if m.link.client.config.ReadOnly {
 		return 0, fmt.Errorf("%d changes on %s: %w", len(all), m.Name(), errReadOnly)
@@ -147,7 +146,8 @@ func (m *Machine) DoAll(ctx context.Context, all []host.Act) (int, error) {
 		}
 		r, err := s.run(ctx, "exec </dev/null\n"+whole, nil)
 		m.link.release(s)
-		// What it said was made is, also where its end was not heard.
+		// An act whose marker was received is complete, even if the script's exit status was
+		// not received.
 		if done := bytes.Count(r.out, []byte(saysMade+"\n")); done < n && (err != nil || r.status != 0) {
 			_, err = m.verdict(all[done], r, s.uid, err)
 			return done, err
@@ -163,7 +163,7 @@ func (m *Machine) DoAll(ctx context.Context, all []host.Act) (int, error) {
 	return n + 1 + more, err
 }
 
-// saysMade is what a script of several acts says after each.
+// saysMade is the marker that a script of several acts prints after each one.
 const saysMade = "@etcdrill made"
 
 // change runs the script of an act.
@@ -180,14 +180,13 @@ func (m *Machine) change(ctx context.Context, a host.Act, script string, data *p
 	}
 	m.link.release(s)
 	if data != nil && data.err != nil {
-		// It is our own file that could not be read; the host has thrown away
-		// what it had.
+		// Reading the local file failed. The host has discarded the partial data.
 		return 0, m.failure(a, reply{}, data.err, s.uid)
 	}
 	return m.verdict(a, r, s.uid, err)
 }
 
-// verdict is what came of an act whose script was run.
+// verdict converts the result of an act's script into a status and an error.
 func (m *Machine) verdict(a host.Act, r reply, uid int, err error) (int, error) {
 	switch {
 	case err != nil:
@@ -200,7 +199,7 @@ func (m *Machine) verdict(a host.Act, r reply, uid int, err error) (int, error) 
 	return r.status, m.failure(a, r, nil, uid)
 }
 
-// failure dresses up what a host said.
+// failure wraps a host's output in a *host.Failure.
 func (m *Machine) failure(a host.Act, r reply, err error, uid int) error {
 	f := &host.Failure{Host: m.Name(), Act: a.String(), Output: r.said, Err: err, Command: m.link.spec.ByHand(shell.And(a.Commands()...))}
 	switch {

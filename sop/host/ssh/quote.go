@@ -8,13 +8,13 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 )
 
-// Quote writes a word so that a POSIX shell takes it as that word, whatever is
-// in it. A shell cannot have a NUL in a word, and neither can Quote.
+// Quote quotes a word so that a POSIX shell reads it literally. The word must not contain NUL,
+// which a shell cannot represent.
 func Quote(word string) string {
 	return shell.Quote(word)
 }
 
-// quoteAll quotes words and puts spaces between them.
+// quoteAll quotes words and joins them with spaces.
 func quoteAll(words ...string) string {
 	quoted := make([]string, len(words))
 	for i, w := range words {
@@ -23,11 +23,10 @@ func quoteAll(words ...string) string {
 	return strings.Join(quoted, " ")
 }
 
-// Words splits a line into words as a shell would, and as Ansible does with its
-// ssh arguments: spaces part them, quotes and backslashes keep them together.
-// What a shell would do more (variables, patterns, several commands) means
-// nothing here: those characters stand for themselves. $'...' is understood,
-// since systemctl writes it.
+// Words splits a line into words as a shell does, and as Ansible does with its ssh arguments.
+// Spaces separate words unless they are quoted or escaped with a backslash. Other shell syntax
+// (variables, patterns, command separators) is taken literally. $'...' is supported, because
+// systemctl prints it.
 func Words(line string) ([]string, error) {
 	var words []string
 	var word strings.Builder
@@ -92,7 +91,7 @@ func Words(line string) ([]string, error) {
 	return words, nil
 }
 
-// ansiQuoted reads the rest of $'...' and gives how much of it that was.
+// ansiQuoted parses the rest of a $'...' string and returns the number of bytes consumed.
 func ansiQuoted(rest string, word *strings.Builder) (int, error) {
 	escapes := map[byte]byte{'n': '\n', 't': '\t', 'r': '\r', 'a': '\a', 'b': '\b', 'f': '\f', 'v': '\v', '\\': '\\', '\'': '\'', '"': '"'}
 	for i := 0; i < len(rest); i++ {

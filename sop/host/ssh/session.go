@@ -17,40 +17,42 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// loop is the shell that waits for scripts. It is one line without single
-// quotes, backslashes and exclamation marks, so that every login shell passes it
-// on as it is, csh and fish too; and it does not change without need, since there are
-// sudoers that name it. A script that did not arrive whole is not begun.
+// loop is the shell program that reads and runs scripts. It does not start a script that
+// arrived incomplete.
+//
+// It is one line without single quotes, backslashes or exclamation marks, so that every login
+// shell, including csh and fish, passes it on unchanged. Avoid changing it, because some
+// sudoers files contain it.
 const loop = `trap "" HUP; export LC_ALL=C; exec 3>&1; echo; echo "@etcdrill ready $(id -u)"; ` +
 	`while read -r n; do s=$(head -c "$n"); test "${#s}" = "$n" || exit 9; echo "@etcdrill begin"; ` +
 	`e=$( (eval "$s") 2>&1 >&3 3>&-); r=$?; echo "@etcdrill end $r $(printf %s "$e" | base64 -w 0)"; done`
 
-// A session is a shell on a host that takes one script after another. One caller
-// at a time has it.
+// A session is a shell on a host that runs scripts in sequence. Only one caller uses it at a
+// time.
 type session struct {
 	link    *link
-	over    *attempt // the connection; nil on this machine itself
+	over    *attempt // the connection; nil for the local host
 	process *process
 	in, out *os.File
-	lines   *bufio.Reader // of out
-	uid     int           // of the shell
+	lines   *bufio.Reader // reads from out
+	uid     int           // uid of the shell
 	sudo    *sudoAnswer
-	spent   bool // it cannot be used again
+	spent   bool // the session cannot be reused
 }
 
-// quit gives a session up. A script that runs is not ended by it: what was begun
-// on a host is better done to its end, here as over ssh.
+// quit abandons a session. It does not stop a running script, either locally or over ssh,
+// because a change that has started on a host should run to completion.
 func (s *session) quit() {
-	_, _ = s.in.Close(), s.out.Close() // they may be closed already
+	_, _ = s.in.Close(), s.out.Close() // they may already be closed
 	if !s.link.spec.Local {
 		s.process.signal(syscall.SIGKILL)
 	}
 }
 
-// usable reports whether a script would still arrive. One that is sent to a session
-// that has ended may have been done, for all we know: so this is looked at closely.
-// A process that has just died may not have been waited for yet, and the one of a
-// session lives a moment longer than its connection.
+// usable reports whether a script would still reach the shell. The check is thorough, because
+// a script that is sent to a dead session has an unknown outcome. A process that has just
+// exited may not have been reaped yet, and a session's process briefly outlives its
+// connection.
 func (s *session) usable() bool {
 	if !s.process.alive() || s.over != nil && !s.over.master.alive() {
 		return false
@@ -95,14 +97,14 @@ func (l *link) open(ctx context.Context, a *attempt) (*session, error) {
 	}
 	s.over = a
 	stop := context.AfterFunc(ctx, s.quit)
-	// What a login shell says first is not for us, unless it is its last word.
+	// Output of the login shell is ignored, unless the shell exits before it is ready.
 	var before tail
 	for {
 		line, err := s.lines.ReadString('\n')
 		if uid, ok := strings.CutPrefix(strings.TrimSpace(line), "@etcdrill ready "); ok {
 			if s.uid, err = strconv.Atoi(uid); err == nil {
 				if !stop() {
-					break // killed meanwhile
+					break // killed in the meantime
 				}
 				s.sudo.finish()
 				return s, nil
@@ -152,7 +154,7 @@ func (l *link) begin(cmd *exec.Cmd) (*session, error) {
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = theirIn, theirOut, sudo
 	signal := syscall.SIGKILL
 	if l.spec.Local {
-		signal = 0 // it ends with its input
+		signal = 0 // it exits when its input is closed
 	}
 	p, err := l.client.start(cmd, signal)
 	if err != nil {
@@ -166,18 +168,18 @@ func (l *link) begin(cmd *exec.Cmd) (*session, error) {
 	return s, nil
 }
 
-// A reply is what a script came to.
+// A reply is the result of a script.
 type reply struct {
-	out    []byte // its lines on standard output
+	out    []byte // standard output
 	said   string // standard error
 	status int
 }
 
-// errCut says that a session ended before the second mark.
+// errCut means that a session ended before the end marker.
 var errCut = errors.New("connection lost")
 
-// run runs one script, with data on its standard input. An error says that it is
-// not known what of it was done.
+// run runs one script with data on its standard input. After an error, it is unknown how much
+// of the script ran.
 func (s *session) run(ctx context.Context, script string, data io.Reader) (reply, error) {
 	var out bytes.Buffer
 	r, err := s.runInto(ctx, script, data, &out)
@@ -185,26 +187,26 @@ func (s *session) run(ctx context.Context, script string, data io.Reader) (reply
 	return r, err
 }
 
-// runInto is run with the lines of the script going elsewhere, one at a time.
+// runInto is like run, but writes the script's output to out, one line at a time.
 func (s *session) runInto(ctx context.Context, script string, data io.Reader, out io.Writer) (reply, error) {
 	stop := context.AfterFunc(ctx, s.quit)
 	s.link.count()
 	written := make(chan error, 1)
 	go func() {
-		// A shell leaves out newlines at the end, which its count would miss.
+		// The shell strips trailing newlines, which would make its length check fail.
 		script := strings.TrimRight(script, "\n")
 		_, err := fmt.Fprintf(s.in, "%d\n%s", len(script), script)
 		if err == nil && data != nil {
 			_, err = io.Copy(s.in, data)
 		}
 		if err != nil {
-			_ = s.in.Close() // the host is not to wait for the rest
+			_ = s.in.Close() // so that the host does not wait for the rest
 		}
 		written <- err
 	}()
 	r, err := s.read(out)
 	if err != nil || r.status != 0 && data != nil {
-		s.spent = true // data that was not taken would be read as the next script
+		s.spent = true // unread data would be read as the next script
 		s.quit()
 	}
 	if werr := <-written; werr != nil {

@@ -9,35 +9,35 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// A Spec is how to reach a host and whom to be there.
+// A Spec describes how to connect to a host and which user to run as.
 type Spec struct {
-	Name string // in the inventory
-	// Local is set where the host is the machine that this runs on: the same
-	// scripts, without ssh.
+	Name string // name in the inventory
+	// Local is set if the host is the admin host itself. The same scripts then run without
+	// ssh.
 	Local bool
 
-	Addr string   // what ssh is to connect to; an alias of ~/.ssh/config will do
-	User string   // empty leaves it to ssh
-	Port int      // 0 leaves it to ssh
-	Key  string   // path of a private key; empty leaves it to ssh
-	Args []string // more options of ssh, after ours, which win
+	Addr string   // ssh destination; may be an alias in ~/.ssh/config
+	User string   // empty means ssh's default
+	Port int      // 0 means ssh's default
+	Key  string   // path of a private key; empty means ssh's default
+	Args []string // extra ssh options; etcdrill's own take precedence
 
-	Become bool   // become BecomeUser by sudo where the user is not root
-	As     string // whom to become; empty is root
-	// Password is given to sudo on its standard input if it prompts for one; never to
-	// be printed.
+	Become bool   // use sudo to become As, unless already that user
+	As     string // user to become; empty means root
+	// Password is written to sudo's standard input if sudo prompts for one. It must never be
+	// printed.
 	Password string
-	// Method is a become method other than sudo. None is supported, so such a host
-	// can only be used as the user who logs in.
+	// Method is a become method other than sudo. None is supported, so such a host can only be
+	// used as the login user.
 	Method string
 }
 
-// SpecOf reads the ansible_* variables of a host. They mean what they mean to
-// Ansible, but for two: an SSH password is never used, and host keys are strict
-// whatever stands there.
+// SpecOf builds a Spec from the ansible_* variables of a host. They have the same meaning as
+// in Ansible, with two exceptions: an SSH password is never used, and host keys are always
+// checked strictly.
 func SpecOf(h inventory.Host) (Spec, error) {
 	s := Spec{Name: h.Name, Addr: h.Addr, User: h.SSHUser, Port: h.SSHPort, Key: h.SSHKey, Become: h.Become,
-		Password: strings.TrimRight(h.BecomePassword, "\r\n")} // echo adds a line break to what is encrypted
+		Password: strings.TrimRight(h.BecomePassword, "\r\n")} // a value encrypted from echo ends in a line break
 	if len(h.Unresolved) > 0 { // a default could lead to another machine
 		return Spec{}, fmt.Errorf("host %s was not contacted: %s", h.Name, strings.Join(h.Unresolved, "; "))
 	}
@@ -86,13 +86,13 @@ func SpecOf(h inventory.Host) (Spec, error) {
 	return s, nil
 }
 
-// optionsOnly refuses words that ssh would take for the host to go to or for a
-// command, and options that would turn the connection into something else.
+// optionsOnly rejects words that ssh would read as the destination or as a command, and
+// options that would change the purpose of the connection.
 func optionsOnly(words []string) error {
 	const (
-		valued = "BbcDEeFIiJLlmOoPpQRSWw" // options of ssh that a value follows
+		valued = "BbcDEeFIiJLlmOoPpQRSWw" // ssh options that take a value
 		bare   = "46AaCfGgKkMNnqsTtVvXxYy"
-		ours   = "EfGMNnOQSstVWwy" // what they say is decided here
+		ours   = "EfGMNnOQSstVWwy" // options that this package controls
 	)
 	for i := 0; i < len(words); i++ {
 		w := words[i]
@@ -119,7 +119,7 @@ func optionsOnly(words []string) error {
 	return nil
 }
 
-// target is how one would name the host to ssh, as words.
+// target returns the ssh arguments that select the host.
 func (s Spec) target() []string {
 	var words []string
 	if s.User != "" {

@@ -7,19 +7,19 @@ import (
 	"sync"
 )
 
-// SudoCommand is the program that sudo is asked to run, for those who want to allow no
-// other.
+// SudoCommand is the program that sudo runs. A sudoers rule needs to allow only this program.
 const SudoCommand = "/bin/sh"
 
 // sudoPrompt is what sudo prints on standard error when it wants the password.
 const sudoPrompt = "@etcdrill-password:"
 
-// command is what the login shell of a host is given to run.
+// command returns the command that the host's login shell runs.
 func (s Spec) command(readOnly bool) string {
 	if !s.Become || readOnly {
 		return "exec /bin/sh -c " + Quote(loop)
 	}
-	// Quoted within quotes: $0 is the loop. What sudo says is read in English.
+	// The loop is passed as $0 because of the nested quoting. LC_ALL=C keeps sudo's messages
+	// in English for parsing.
 	sudo, same := "sudo -n", `test "$(id -u)" = 0`
 	if s.Password != "" {
 		sudo = "sudo -S -p " + sudoPrompt
@@ -43,7 +43,7 @@ type sudoAnswer struct {
 	password string
 
 	mu      sync.Mutex
-	unread  string // the end of the output, in which a prompt may have begun
+	unread  string // the end of the output, which may hold a partial prompt
 	prompts int
 	done    bool // the shell is ready
 }
@@ -58,7 +58,7 @@ func (a *sudoAnswer) Write(b []byte) (int, error) {
 		}
 		a.unread = rest
 		if a.prompts++; a.prompts == 1 {
-			_, _ = fmt.Fprintln(a.in, a.password) // a session that has ended says why
+			_, _ = fmt.Fprintln(a.in, a.password) // a session that has ended reports its own error
 		} else {
 			_ = a.in.Close() // the password is wrong, and sudo gives up at the end of its input
 		}

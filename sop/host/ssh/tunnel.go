@@ -19,14 +19,14 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// Through gives a way to addresses by the connections to hosts: that of the host
-// which the address names, else, for one that is none of them or that ssh does not
-// reach, that of another. All are made at once, before the first is needed.
+// Through returns a dial function that tunnels through the connections to hosts. It uses the
+// host that the address names. If the address names none of the hosts, or ssh cannot reach
+// that host, it uses another one. Through opens all connections in parallel before it returns.
 func (c *Client) Through(ctx context.Context, hosts []inventory.Host) func(ctx context.Context, address string) (net.Conn, error) {
 	var machines []*Machine
 	var wg sync.WaitGroup
 	for _, h := range hosts {
-		if spec, err := SpecOf(h); err == nil { // else a look says what is wrong
+		if spec, err := SpecOf(h); err == nil { // otherwise an observation reports the error
 			m := c.Host(spec)
 			machines = append(machines, m)
 			wg.Go(func() { m.Connect(ctx) })
@@ -55,10 +55,9 @@ func (c *Client) Through(ctx context.Context, hosts []inventory.Host) func(ctx c
 	}
 }
 
-// DialContext connects to an address as the host sees it, through the connection
-// that there is. Whether something listens there is heard only when the first
-// byte is read: the error is then what ssh said. One that comes at once is an
-// *Unreachable.
+// DialContext connects to an address from the host, through the existing ssh connection. If
+// nothing listens there, only the first Read fails, with ssh's message. An immediate error is
+// an *Unreachable.
 func (m *Machine) DialContext(ctx context.Context, address string) (net.Conn, error) {
 	if m.link.spec.Local {
 		var d net.Dialer
@@ -95,13 +94,13 @@ func (m *Machine) DialContext(ctx context.Context, address string) (net.Conn, er
 		return nil, errors.Join(&Unreachable{Host: m.Name(), Said: err.Error()}, conn.Close())
 	}
 	t := &tunnel{Conn: conn, process: p, to: address, through: m.Name()}
-	t.mu.Lock() // the client may be closed by now, and Close be called at once
+	t.mu.Lock() // if the client is already closed, Close runs immediately
 	t.unwatch = context.AfterFunc(m.link.client.ctx, func() { _ = t.Close() })
 	t.mu.Unlock()
 	return t, nil
 }
 
-// bracketed is an address as -W wants it.
+// bracketed formats an address for ssh -W.
 func bracketed(address string) string {
 	name, port, err := net.SplitHostPort(address)
 	if err != nil {
@@ -110,7 +109,7 @@ func bracketed(address string) string {
 	return net.JoinHostPort(name, port)
 }
 
-// A tunnel is a connection through an ssh -W.
+// A tunnel is a connection through ssh -W.
 type tunnel struct {
 	net.Conn
 	process *process
@@ -122,10 +121,10 @@ type tunnel struct {
 
 	mu      sync.Mutex
 	unwatch func() bool
-	got     bool // a byte came
+	got     bool // at least one byte was received
 }
 
-// Read implements net.Conn. An end before the first byte is a failure to connect.
+// Read implements net.Conn. EOF before the first byte is reported as a failure to connect.
 func (t *tunnel) Read(b []byte) (int, error) {
 	n, err := t.Conn.Read(b)
 	t.mu.Lock()
@@ -135,11 +134,11 @@ func (t *tunnel) Read(b []byte) (int, error) {
 	if err == nil || got || !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET) {
 		return n, err
 	}
-	<-t.process.done // its end of the socket is closed
+	<-t.process.done // ssh has closed its end of the socket
 	said := t.process.stderr.String()
 	switch {
 	case strings.Contains(said, "forwarding request failed"):
-		// ssh keeps the far end's own reason to itself.
+		// ssh does not print the remote end's reason.
 		said += " (the host cannot connect to that address, or its sshd has AllowTcpForwarding no)"
 	case said == "":
 		said = "the connection was closed"
@@ -163,7 +162,7 @@ func (t *tunnel) Close() error {
 // RemoteAddr implements net.Conn.
 func (t *tunnel) RemoteAddr() net.Addr { return tunnelled(t.to) }
 
-// tunnelled is the address at the far end.
+// tunnelled is the remote address of a tunnel.
 type tunnelled string
 
 func (tunnelled) Network() string  { return "tcp" }

@@ -7,16 +7,16 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// An Unreachable is why a host could not be asked. It is a host.ErrUnreachable.
+// An Unreachable describes why a host could not be contacted. It wraps host.ErrUnreachable.
 type Unreachable struct {
 	Host string
-	Said string // ssh's or sudo's own words
-	Hint string // what to do about it; may be empty
+	Said string // message from ssh or sudo
+	Hint string // suggested fix; may be empty
 
 	password bool // the host answered, and sudo lacks a valid password
 }
 
-// Error gives the words and the hint.
+// Error returns the message and the hint.
 func (u *Unreachable) Error() string {
 	said := strings.ReplaceAll(u.Said, "\n", "; ")
 	if u.Hint != "" {
@@ -29,13 +29,15 @@ func (u *Unreachable) Error() string {
 	return fmt.Sprintf("%v: %s: %s", kind, u.Host, said)
 }
 
-// Is reports whether the target is host.ErrSudoPassword, and the cause.
+// Is reports whether target is host.ErrSudoPassword and the cause is a missing or wrong sudo
+// password.
 func (u *Unreachable) Is(target error) bool { return u.password && target == host.ErrSudoPassword }
 
-// Unwrap says what kind of error it is.
+// Unwrap returns host.ErrUnreachable.
 func (u *Unreachable) Unwrap() error { return host.ErrUnreachable }
 
-// unreachable reads from what ssh or sudo said what there is to do.
+// unreachable builds an Unreachable from a message of ssh or sudo, with a hint that matches
+// the message.
 func unreachable(s Spec, said string) *Unreachable {
 	by := "ssh " + quoteAll(s.target()...)
 	user := s.User
@@ -79,7 +81,7 @@ func unreachable(s Spec, said string) *Unreachable {
 	return &Unreachable{Host: s.Name, Said: gist(said), Hint: "by hand: " + by}
 }
 
-// known is the name that known_hosts has for the host.
+// known returns the host's name as it appears in known_hosts.
 func (s Spec) known() string {
 	if s.Port == 0 || s.Port == 22 {
 		return s.Addr
@@ -87,7 +89,7 @@ func (s Spec) known() string {
 	return fmt.Sprintf("[%s]:%d", s.Addr, s.Port)
 }
 
-// gist leaves out the frame of at signs that ssh puts around its loudest words.
+// gist removes the frame of @ signs that ssh prints around its warnings.
 func gist(said string) string {
 	var lines []string
 	for _, l := range strings.Split(said, "\n") {
