@@ -216,7 +216,7 @@ func TestRehearseWithData(t *testing.T) {
 	require.Equal(t, "restore the data into the twin", sum.Procedures[1].Name)
 	require.NotContains(t, sum.Procedures[2].Command, "-snapshot")
 	require.Len(t, sum.Expect, 3)
-	require.Regexp(t, `the learner had the (19|2\d)\.\d MiB after`, sum.Expect[2])
+	require.Regexp(t, `the learner received the (19|2\d)\.\d MiB in`, sum.Expect[2])
 	require.Contains(t, strings.Join(sum.Unknown, "\n"), "the data is production's")
 }
 
@@ -234,8 +234,8 @@ func TestRehearseWithUsers(t *testing.T) {
 		args   []string
 		expect string
 	}{
-		{[]string{"replaceMember", h12, h13}, "the learner had the"},
-		{[]string{"migrate", strings.Join([]string{h12, h13, h14}, ",")}, "the slowest of 2 learners had the"},
+		{[]string{"replaceMember", h12, h13}, "the learner received the"},
+		{[]string{"migrate", strings.Join([]string{h12, h13, h14}, ",")}, "the slowest of 2 learners received the"},
 		{[]string{"restore", file}, ""},
 	} {
 		snapshot := file
