@@ -90,6 +90,9 @@ func (l *Locked) Error() string { return "the lock is held by " + l.By.String() 
 // ErrLockLost means that the run no longer holds its lock.
 var ErrLockLost = errors.New("the lock was lost")
 
+// errLockWithoutLease means that the lock's key was copied or written by another program.
+var errLockWithoutLease = errors.New("the key " + LockKey + " has no lease, so it does not belong to a run on this cluster and never expires")
+
 // A lockPlace specifies where a lock is taken: in the cluster, on its hosts, or both. Both are
 // used, for example, when the cluster is about to be stopped.
 type lockPlace struct {
@@ -236,15 +239,15 @@ func (s *Site) acquireKey(ctx context.Context, l *lock, self Holder, waiting fun
 			}
 			l.lease = g.ID
 		}
-		holder, rev, err := s.tryKey(ctx, c, l, string(value), self)
+		holder, lease, err := s.tryKey(ctx, c, l, string(value), self)
 		if err != nil {
 			return fmt.Errorf("take the lock: %w", err)
 		}
-		if rev == 0 {
+		if lease == 0 {
 			s.keepAlive(l)
 			return nil
 		}
-		ttl, err := s.ttlOf(ctx, c, rev)
+		ttl, err := s.ttlOf(ctx, c, lease)
 		switch {
 		case err != nil:
 			return fmt.Errorf("take the lock: %w", err)
@@ -276,6 +279,9 @@ func (s *Site) tryKey(ctx context.Context, c Etcd, l *lock, value string, self H
 	kv := r.Responses[0].GetResponseRange().Kvs[0]
 	if clientv3.LeaseID(kv.Lease) == l.lease {
 		return Holder{}, 0, nil // an earlier attempt succeeded, but its response was lost
+	}
+	if kv.Lease == 0 {
+		return Holder{}, 0, errLockWithoutLease
 	}
 	var other Holder
 	if err := json.Unmarshal(kv.Value, &other); err != nil {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/etcdrill/etcdrill/sop/host"
 )
@@ -162,6 +163,21 @@ func TestLockLost(t *testing.T) {
 		_, err := op.do(AddMember{Host: hosts[3]})
 		require.ErrorIs(g.t, err, ErrLockLost)
 		require.Len(g.t, g.w.sent, n, "nothing was changed without it")
+	})
+}
+
+// etcdctl make-mirror copies the lock's key without its lease, so it never expires.
+func TestLockWithoutALease(t *testing.T) {
+	bubble(t, 3, func(g *ground) {
+		g.up()
+		c := g.etcd()
+		g.w.mu.Lock()
+		err := c.put(&pb.PutRequest{Key: []byte(LockKey), Value: []byte(`{"user":"dba"}`)})
+		g.w.mu.Unlock()
+		require.NoError(g.t, err)
+		r := g.refused(g.operator(), AddMember{Host: hosts[3]}, "lock")
+		require.False(g.t, r.Changed)
+		require.Contains(g.t, r.Hint, "etcdctl del "+LockKey)
 	})
 }
 

@@ -75,6 +75,9 @@ func lockRefusal(err error) error {
 	case errors.As(err, &held):
 		return &Refusal{Safeguard: "lock", Found: err.Error(), Needed: "one etcdrill run at a time",
 			Show: "etcdctl get " + LockKey, Hint: "wait until the other run has finished, then run the same command again"}
+	case errors.Is(err, errLockWithoutLease):
+		return &Refusal{Safeguard: "lock", Found: errLockWithoutLease.Error(), Needed: "no other key with the lock's name", Show: "etcdctl get " + LockKey,
+			Hint: "a copy of another cluster's keys can contain it; delete it (etcdctl del " + LockKey + "), then run the same command again"}
 	case errors.Is(err, host.ErrClaimed):
 		return &Refusal{Safeguard: "lock", Found: err.Error(), Needed: "one etcdrill run at a time",
 			Show: "cat " + host.LockPath, Hint: "wait until the other run has finished; if you are sure that it has ended, run rm " + host.LockPath + " on that host"}
