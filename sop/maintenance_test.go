@@ -87,6 +87,7 @@ func TestMoveLeader(t *testing.T) {
 		g.refusal(g.operator(), MoveLeadership{}, "heir")
 		g.refusal(g.operator(), MoveLeadership{To: hosts[4]}, "known-host")
 		g.refusal(g.operator(), MoveLeadership{To: "no host"}, "valid-host")
+		g.refusal(g.operator(), MoveLeadership{To: "a/b:c:d"}, "valid-host")
 		// With one dead the leader can still be moved, but not to the dead one.
 		g.lead(hosts[0])
 		g.w.machines[hosts[2]].powerOff()

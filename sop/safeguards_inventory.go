@@ -167,7 +167,7 @@ func validHost(name string) error {
 	if ip, err := netip.ParseAddr(name); err == nil && ip.Zone() == "" {
 		return nil
 	}
-	if _, err := url.Parse("https://" + name); err != nil || name == "" || strings.ContainsAny(name, "/,:* \t") && strings.Count(name, ":") < 2 {
+	if _, err := url.Parse("https://" + name); err != nil || name == "" || strings.ContainsAny(name, "/,:* \t") {
 		return fmt.Errorf("%q is not a valid host name or address", name)
 	}
 	return nil

@@ -94,6 +94,9 @@ func (i image) Plan(ctx context.Context, g *Ground) (Harm, error) {
 			return awaitAnswer(ctx, g, name)
 		}}, nil
 	}
+	if _, err := os.Stat(kept); err != nil { // a role may now be another host than at TakeImage
+		return Harm{}, fmt.Errorf("no disk image of %s was taken: %w", name, err)
+	}
 	started := errors.New("the host was not powered on again")
 	return Harm{Hosts: hosts[:1], Passing: true, Remedy: Remedy{Power: hosts[:1]},
 		Do: func(ctx context.Context) error {

@@ -229,7 +229,8 @@ func ParseClientEnv(content []byte) (ClientEnv, error) {
 	for _, a := range assignments(content) {
 		switch a.name {
 		case envUser:
-			if m := passwordFile.FindStringSubmatch(string(content[a.start:])); m != nil {
+			line, _, _ := strings.Cut(string(content[a.start:]), "\n")
+			if m := passwordFile.FindStringSubmatch(line); m != nil {
 				c.UserFile = m[1]
 			}
 			continue

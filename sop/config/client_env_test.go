@@ -73,6 +73,10 @@ func TestParseClientEnvByHand(t *testing.T) {
 	require.Equal(t, []string{"https://a:1", "https://b:2"}, c.Endpoints)
 	require.Equal(t, "/a b/ca", c.CAFile)
 
+	c, err = ParseClientEnv([]byte("ETCDCTL_ENDPOINTS=https://a:1\nETCDCTL_USER=root:secret\nTOKEN=$(cat /etc/token)\n"))
+	require.NoError(t, err)
+	require.Empty(t, c.UserFile, "that file belongs to another variable")
+
 	_, err = ParseClientEnv([]byte("alias e=etcdctl\n"))
 	require.ErrorIs(t, err, ErrNoEndpoints)
 	_, err = ParseClientEnv([]byte("export ETCDCTL_ENDPOINTS=\"$(hosts)\"\n"))

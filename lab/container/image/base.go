@@ -28,7 +28,7 @@ const pullTime = 5 * time.Minute
 
 // ErrNoBase indicates that the Debian base image is unavailable. The error that wraps it lists
 // what was tried.
-var ErrNoBase = errors.New("no " + Base + " can be had")
+var ErrNoBase = errors.New("the image " + Base + " is not available")
 
 // ensureBase makes sure that the engine has the base image.
 func (m Maker) ensureBase(ctx context.Context) error {
@@ -37,7 +37,7 @@ func (m Maker) ensureBase(ctx context.Context) error {
 		return nil
 	}
 	if !errdefs.IsNotFound(err) {
-		return fmt.Errorf("look for image %s: %w", Base, err)
+		return fmt.Errorf("find image %s: %w", Base, err)
 	}
 	fmt.Fprintf(m.log(), "pulling %s\n", Base)
 	pulled := m.pull(ctx)
@@ -46,7 +46,7 @@ func (m Maker) ensureBase(ctx context.Context) error {
 	}
 	fmt.Fprintf(m.log(), "it cannot be pulled (%v); building it with debootstrap, which takes a minute or two\n", pulled)
 	if err := m.bootstrap(ctx); err != nil {
-		return fmt.Errorf("%w: the registry says: %w; and debootstrap: %w", ErrNoBase, pulled, err)
+		return fmt.Errorf("%w: from the registry: %w; and debootstrap: %w", ErrNoBase, pulled, err)
 	}
 	return nil
 }
@@ -121,7 +121,7 @@ func mirrors(ctx context.Context) ([]string, error) {
 	const format = "$(REPO_URI) $(COMPONENT) $(LABEL)"
 	said, err := run(ctx, "apt-get", "indextargets", "--format", format, "Created-By: Packages")
 	if err != nil {
-		return nil, fmt.Errorf("ask apt for its mirrors: %w", err)
+		return nil, fmt.Errorf("list apt's mirrors: %w", err)
 	}
 	all := mirrorsIn(said)
 	if len(all) == 0 {
@@ -228,11 +228,11 @@ func (m Maker) importRoot(ctx context.Context, root string) (err error) {
 func run(ctx context.Context, argv ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	cmd.Env = append(cmd.Environ(), "DEBIAN_FRONTEND=noninteractive", "LC_ALL=C")
-	var out, all bytes.Buffer
-	cmd.Stdout, cmd.Stderr = io.MultiWriter(&out, &all), &all
+	var out, errOut bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &out, &errOut
 	if err := cmd.Run(); err != nil {
 		const most = 2 << 10
-		said := bytes.TrimSpace(all.Bytes())
+		said := bytes.TrimSpace(append(out.Bytes(), errOut.Bytes()...))
 		if len(said) > most {
 			said = said[len(said)-most:]
 		}

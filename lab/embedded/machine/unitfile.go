@@ -228,12 +228,12 @@ func (d *definition) check() error {
 	switch d.kind {
 	case "simple", "exec", "notify", "notify-reload":
 	default:
-		return saidf("Type=%s is not known to a lab host", d.kind)
+		return saidf("Type=%s is not supported on a lab host", d.kind)
 	}
 	switch d.restart {
 	case "no", "always", "on-failure", "on-success", "on-abnormal":
 	default:
-		return saidf("Restart=%s is not known to a lab host", d.restart)
+		return saidf("Restart=%s is not supported on a lab host", d.restart)
 	}
 	return nil
 }
@@ -309,15 +309,17 @@ func expand(args, env []string) []string {
 			out = append(out, strings.Fields(value(name))...)
 			continue
 		}
+		var done strings.Builder
 		for {
 			before, rest, ok := strings.Cut(arg, "${")
 			name, after, closed := strings.Cut(rest, "}")
 			if !ok || !closed {
 				break
 			}
-			arg = before + value(name) + after
+			done.WriteString(before + value(name))
+			arg = after
 		}
-		out = append(out, arg)
+		out = append(out, done.String()+arg)
 	}
 	return out
 }
