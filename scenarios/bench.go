@@ -68,30 +68,30 @@ type benchmark struct {
 	round func(ctx context.Context, b *bench) error
 }
 
-// Bench measures the lab and the procedures on it, and writes the lines of a Go
-// benchmark to w, one for each time, as benchstat reads them. What ns/op is:
+// Bench measures the lab and the procedures. It writes one line to w for each round, in the
+// format of Go benchmarks, which benchstat reads. ns/op is the time of:
 //
-//	LabUp           4 hosts, no etcd
-//	LabThroughput   one acknowledged write over the lab's healthy links; ratio is
-//	                the rate against plain loopback just afterwards
-//	LabRecording    the same with every call and reply written to a file; ratio is
-//	                the rate against plain loopback without that
-//	CreateCluster   from its start to the first acknowledged write of a client
-//	Upgrade         the same 3 members from 3.5 to 3.6 and then to 3.7: both together
-//	ReloadRestart   reloadConfig -restart, on machines alone
-//	Migrate         from three hosts to three others, all of it; times-etcd is
-//	                that against what etcd imposes, the least that this order can
-//	                take: the waits for it, and its HealthInterval in full
-//	MigrateData     the same with 1 GiB in it; copies-s is what copying that three
-//	                times over the same switch takes, and times-copies how many times
-//	                that it took beyond the median of Migrate in the same run
+//	LabUp           creating 4 hosts without etcd
+//	LabThroughput   one acknowledged write over the lab's healthy links; ratio compares
+//	                the rate with plain loopback, measured just afterwards
+//	LabRecording    the same, with every call and reply written to a file; ratio compares
+//	                the rate with plain loopback without recording
+//	CreateCluster   the procedure, up to the first acknowledged write of a client
+//	Upgrade         upgrading 3 members from 3.5 to 3.6 and then to 3.7
+//	ReloadRestart   reloadConfig -restart; only on the container lab
+//	Migrate         migrating from three hosts to three others; times-etcd compares it
+//	                with the minimum for this order of steps: the waits for etcd and
+//	                its full HealthInterval
+//	MigrateData     the same with 1 GiB of data; copies-s is the time to copy that three
+//	                times over the same switch, and times-copies is the time beyond the
+//	                median of Migrate in the same run, divided by copies-s
 //	Memory          addMember, snapshot and restore with 100 MiB and with 1 GiB;
 //	                peak-MiB is the peak resident memory of the etcdrill process
 //	others          the procedure, without the wait for etcd's HealthInterval,
 //	                which is health-wait-s
 //
-// gap-ms is the longest write gap less the quiet gap before it; ssh-connections
-// and ssh-commands are the most that one machine took. On a container lab,
+// gap-ms is the longest write gap, minus that of the quiet window. ssh-connections
+// and ssh-commands are the highest counts of any host. On a container lab,
 // manual-s and manual-gap-ms are those of a runbook of plain ssh and etcdctl, and
 // times-manual is ns/op divided by manual-s. A write that was lost, or any other
 // verdict than pass, is an error.

@@ -72,7 +72,7 @@ func (c *Coverage) Text() string {
 	slices.SortFunc(keys, func(a, b coverageKey) int {
 		return strings.Compare(a.procedure+"\x00"+a.step+"\x00"+a.band+"\x00"+a.fault+"\x00"+a.role, b.procedure+"\x00"+b.step+"\x00"+b.band+"\x00"+b.fault+"\x00"+b.role)
 	})
-	rows := [][]string{{"procedure", "step", "band", "fault", "role", "green", "red", "unknown", "not hit"}}
+	rows := [][]string{{"procedure", "step", "category", "fault", "role", "passed", "failed", "unknown", "not hit"}}
 	for _, k := range keys {
 		cell := c.cells[k]
 		if cell == nil {

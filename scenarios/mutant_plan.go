@@ -293,11 +293,12 @@ func (b *backends) newest(spec inventory.Host) (key string, err error) {
 		return "", err
 	}
 	defer db.Close()
-	return key, db.View(func(tx *bbolt.Tx) error {
+	err = db.View(func(tx *bbolt.Tx) error {
 		last, _ := tx.Bucket([]byte("key")).Cursor().Last()
 		key = string(last)
 		return nil
 	})
+	return key, err
 }
 
 func sameToken(p sop.Procedure) sop.Procedure {

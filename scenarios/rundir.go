@@ -14,21 +14,20 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// A runDir keeps what was seen in a run:
+// A runDir holds the records of a run:
 //
-//	run.json          what run it is; there from the start
-//	journal.jsonl     the journals of all operators, one after the other
-//	history.jsonl     what the load's clients saw
-//	events.jsonl      what a member says happened to the load's keys
+//	run.json          identifies the run; written at the start
+//	journal.jsonl     the journals of all etcdrill processes, concatenated
+//	history.jsonl     the requests and results of the workload's clients
+//	events.jsonl      the changes of the workload's keys, as a member reports them
 //	summary.json      see Summary
-//	evidence.json     what the members said in the end, and the rest that Check needs
-//	lost.json         which acknowledged writes a restore has cost, where a scenario asks
-//	operators/        what each operator said: <n>-<verb>.out and .err
-//	members/          what each host's services said: <host>.log
+//	evidence.json     the final state of the members, and what else Check needs
+//	lost.json         the acknowledged writes that a restore lost, if a scenario checks that
+//	operators/        the output of each etcdrill process: <n>-<verb>.out and .err
+//	members/          the logs of each host's services: <host>.log
 //
-// It lies beside the journals of real runs. Those who look there for a run that
-// was cut off go by its first record, which here is createCluster's, and that
-// one begins anew each time.
+// It is stored next to the journals of real runs. The search for an interrupted run reads
+// only the first record of a journal. Here that is createCluster's, which always starts over.
 type runDir string
 
 // makeRunDir creates .etcdrill/runs/<time> under a directory, and points the symlink

@@ -663,8 +663,8 @@ func TestCoverage(t *testing.T) {
 	c.add(Result{Verdict: Pass, Strikes: []Struck{struck}, Scenario: Scenario{Procedure: addSpare}, Points: []Moment{{Title: "write ca.crt"}}})
 	struck.Verdict = Skipped
 	c.add(Result{Verdict: Infra, Strikes: []Struck{struck}, Scenario: Scenario{Procedure: addSpare}})
-	require.Equal(t, `procedure  step           band      fault          role      green  red  unknown  not hit
-addMember  write-ca-cert  operator  operator kill  operator  1           1
+	require.Equal(t, `procedure  step           category  fault          role      passed  failed  unknown  not hit
+addMember  write-ca-cert  operator  operator kill  operator  1               1
 `, c.Text())
 }
 

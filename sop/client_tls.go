@@ -24,11 +24,11 @@ const (
 // ClientTLS finds the client certificate for connections to members. A certificate that
 // is specified but unusable is an error. It tries these sources in order:
 //
-//  1. the environment: ETCDCTL_CERT, ETCDCTL_KEY and ETCDCTL_CACERT, here as named
+//  1. the environment: ETCDCTL_CERT, ETCDCTL_KEY and ETCDCTL_CACERT, passed in named
 //  2. the inventory: etcd_client_cert, etcd_client_key and etcd_client_ca
-//  3. the CA in files/pki issues one for a day, which is kept nowhere
-//  4. where only the CA's certificate is there, that of a member in files/pki/etcd
-//  5. with own, what this very machine has as an infra host or a member, if this
+//  3. the CA in files/pki, which issues a certificate for one day; it is not stored
+//  4. a member's certificate in files/pki/etcd, if the CA's key is missing
+//  5. with own, this machine's certificate as an infra host or a member, if this
 //     user can read it
 //
 // It also returns the source of the certificate. If there is none, the error says why

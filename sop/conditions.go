@@ -119,7 +119,7 @@ func caughtUp(name string) Condition {
 			return fmt.Errorf("the learner on %s answers (check %d of %d)", name, len(lags), lagSamples)
 		}
 		if worst := slices.Max(lags); worst > MaxLag {
-			return fmt.Errorf("the learner on %s is %d entries behind the leader, at most %d are allowed", name, lags[len(lags)-1], MaxLag)
+			return fmt.Errorf("the learner on %s was up to %d entries behind the leader in the last %d checks; at most %d are allowed", name, worst, len(lags), MaxLag)
 		}
 		return nil
 	}

@@ -243,7 +243,7 @@ func AlarmsOf(v View) AlarmReport {
 	r := AlarmReport{Alarms: []AlarmStatus{}}
 	for _, a := range v.raised() {
 		s := AlarmStatus{Kind: a.Kind, Member: ID(a.Member), Host: v.hostOfID(a.Member)}
-		if why, ok := v.cause(a).(*Refusal); ok { //nolint:errorlint // cause gives it bare
+		if why, ok := v.cause(a).(*Refusal); ok { //nolint:errorlint // cause does not wrap it
 			s.Cause, s.On, s.Remedy = why.Found, why.Host, why.Hint
 		}
 		r.Alarms = append(r.Alarms, s)

@@ -66,7 +66,7 @@ func hasEtcd(name string) Condition {
 		case b.Version == "":
 			return fmt.Errorf("there is no usable etcd at %s on %s%s", v.Wanted.Binary, name, because(b.Problem))
 		case want != "" && b.Version != want:
-			return fmt.Errorf("etcd on %s is %s, and etcd_version asks for %s", name, b.Version, want)
+			return fmt.Errorf("etcd on %s is %s, and etcd_version requires %s", name, b.Version, want)
 		}
 		return nil
 	}
@@ -155,7 +155,7 @@ func versionFits(name string) Safeguard {
 			}
 			has, what := facts.Etcd.Version, "the host has etcd "+facts.Etcd.Version
 			if hasEtcd(name)(v) != nil {
-				has, what = v.Wanted.Version, "etcd_version asks for "+v.Wanted.Version
+				has, what = v.Wanted.Version, "etcd_version requires "+v.Wanted.Version
 			}
 			if has == "" {
 				return nil // the installed version is checked before the member is added

@@ -136,7 +136,7 @@ func (p Migrate) Plan(v View) (Plan, error) {
 		plan.Warnings = append(plan.Warnings, fmt.Sprintf("an even number of voters (%d) tolerates no more failures than one voter fewer", n))
 	}
 	if is, was := (Votes{Voters: len(p.Hosts)}).Spare(), v.Votes().Spare(); is < was && len(r.come) > 0 && len(r.leave) > len(r.come) {
-		plan.Warnings = append(plan.Warnings, fmt.Sprintf("a cluster of %d voters has a failure tolerance of %d; the current cluster has %d", len(p.Hosts), is, was))
+		plan.Warnings = append(plan.Warnings, fmt.Sprintf("a cluster of %s has a failure tolerance of %d; the current cluster has %d", counted(len(p.Hosts), "voter"), is, was))
 	}
 	return plan.ifOpen(v), nil
 }

@@ -376,7 +376,7 @@ func (r relocation) enough() Safeguard {
 		Risk: "the cluster will tolerate no failure: one more failed member stops all writes",
 		Holds: func(v View) error {
 			if after := (Votes{Voters: len(r.to)}); after.Spare() < 1 && after.Spare() < v.Votes().Spare() {
-				return &Refusal{Found: fmt.Sprintf("a cluster of %d voters tolerates no failure", len(r.to)), Needed: "a cluster that still tolerates one failure", Hint: "give one more host, or add -waive=spare"}
+				return &Refusal{Found: fmt.Sprintf("a cluster of %s tolerates no failure", counted(len(r.to), "voter")), Needed: "a cluster that still tolerates one failure", Hint: "give one more host, or add -waive=spare"}
 			}
 			return nil
 		}}

@@ -1,4 +1,4 @@
-//lint:file-ignore ST1005 Patroni is a name, and is written like one
+//lint:file-ignore ST1005 Patroni is a proper name
 
 package sop
 

@@ -236,7 +236,7 @@ const (
 func (v View) standingOf(a Refresh) (standing, error) {
 	facts, err := v.facts(a.Host)
 	if err != nil {
-		return absent, nil //nolint:nilerr // that it cannot be reached is another safeguard's
+		return absent, nil //nolint:nilerr // another safeguard reports an unreachable host
 	}
 	if why := hiddenIn(a.Host, facts, append(slices.Clone(facts.Units[clientUnit(a.File)].EnvFiles), a.path())...); why != nil {
 		return stubborn, why

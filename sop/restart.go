@@ -119,7 +119,7 @@ func handOver(h string, done Condition, needs ...Safeguard) Step {
 // restartsStopWrites returns a warning if the cluster has no quorum while one member restarts.
 func restartsStopWrites(v View) []string {
 	if n := v.Votes(); n.Voters < 3 {
-		return []string{fmt.Sprintf("with %d voters, the cluster accepts no writes while a member restarts", n.Voters)}
+		return []string{fmt.Sprintf("with %s, the cluster accepts no writes while a member restarts", counted(n.Voters, "voter"))}
 	}
 	return nil
 }

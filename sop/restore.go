@@ -684,7 +684,7 @@ func (p Restore) versions() Safeguard {
 				hv, _ := v.Host(h.Name)
 				is, what := hv.Facts.Etcd.Version, "the host has etcd "+hv.Facts.Etcd.Version
 				if hasEtcd(h.Name)(v) != nil && v.Wanted.Version != "" { // the restore installs that version
-					is, what = v.Wanted.Version, "etcd_version asks for "+v.Wanted.Version
+					is, what = v.Wanted.Version, "etcd_version requires "+v.Wanted.Version
 				}
 				if is != "" && was != "" && minor(is) != minor(was) {
 					all = append(all, &Refusal{Host: h.Name, Found: fmt.Sprintf("%s, but the snapshot is from etcd %s", what, was), Needed: "the snapshot's minor version on every host",

@@ -497,7 +497,7 @@ func TestRestoreWithTheEtcdThatComes(t *testing.T) {
 		p := g.restore(time.Now())
 		p.Snapshot.Version = "3.6.16"
 		r := g.refusal(g.operator(), p, "versions")
-		require.Contains(t, r.Found, "etcd_version asks for 3.7.3")
+		require.Contains(t, r.Found, "etcd_version requires 3.7.3")
 	})
 	bubble(t, 3, func(g *ground) {
 		g.up()

@@ -227,7 +227,7 @@ func noStrangers() Safeguard {
 		Risk: "clients that trust only the old CA, or present a certificate from it, are locked out",
 		Holds: func(v View) error {
 			if all := v.connectedStrangers(); len(all) > 0 {
-				return &Refusal{Found: strings.Join(all, "; ") + ", and etcdrill knows no client there", Needed: "a manual check of those clients",
+				return &Refusal{Found: strings.Join(all, "; ") + ", and etcdrill has no record of a client there", Needed: "a manual check of those clients",
 					Hint: "give those clients files/pki/ca/ca.crt and, before the old CA is retired, " +
 						"certificates from the first CA in that file; then add -waive=unknown-clients"}
 			}

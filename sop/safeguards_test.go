@@ -179,7 +179,7 @@ func TestRefusals(t *testing.T) {
 		{"purge a host of kubeadm", 3, "", kubeadm(4), func(*ground) Procedure { return PurgeHost{Host: hosts[4]} }, "no-kubeadm", "kubeadm"},
 		{"two minors", 3, "", func(g *ground) { m(g, 1).is("3.6.16") }, add, "versions", "3.6.16"},
 		{"a newcomer of another minor", 3, "", func(g *ground) { m(g, 3).version = "3.6.16" }, add, "newcomer-version", "3.6.16"},
-		{"a newcomer that is to have another minor", 3, "        etcd_version: 3.6.16\n", nil, add, "newcomer-version", "etcd_version asks for 3.6.16, but the members run 3.7.3"},
+		{"a newcomer that is to have another minor", 3, "        etcd_version: 3.6.16\n", nil, add, "newcomer-version", "etcd_version requires 3.6.16, but the members run 3.7.3"},
 		{"a newcomer without etcd, and no binary for it", 3, "        etcd_binary_from: none\n        etcd_binary_sha256: " + strings.Repeat("0", 64) + "\n",
 			func(g *ground) { m(g, 3).version = "" }, add, "installed", "no such file"},
 		{"a newcomer without etcd, and another binary", 3, "        etcd_binary_from: pigsty.yml\n        etcd_binary_sha256: " + strings.Repeat("0", 64) + "\n",

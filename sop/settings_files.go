@@ -104,7 +104,7 @@ func (v View) provideFiles(name string, values settings.Values, from []string, d
 			return err
 		}
 		user := v.layout().User
-		steps = append(steps, Step{ID: StepMakeDir, Title: "make " + dir, Host: name, Act: On{name, host.MakeDir{Path: dir, Owner: user, Group: user, Mode: 0o750}}, Until: either(done, there)})
+		steps = append(steps, Step{ID: StepMakeDir, Title: "create " + dir, Host: name, Act: On{name, host.MakeDir{Path: dir, Owner: user, Group: user, Mode: 0o750}}, Until: either(done, there)})
 	}
 	return steps
 }

@@ -323,7 +323,7 @@ func survivorRead(name string) Safeguard {
 			switch id := v.lostCluster(); {
 			case h.LogProblem != "":
 				return &Refusal{Host: name, Found: "the member's WAL cannot be read: " + h.LogProblem, Needed: needed,
-					Hint: "if you are sure that the other members have all of its data: -waive=survivors:" + name}
+					Hint: "if the connection failed, run the same command again; if you are sure that the other members have all of its data: -waive=survivors:" + name}
 			case h.Log != nil && id != 0 && h.Log.Cluster != id:
 				return &Refusal{Host: name, Found: fmt.Sprintf("the data on this host belongs to cluster %s, but this inventory's cluster is %s", ID(h.Log.Cluster), ID(id)), Needed: needed,
 					Hint: "if the host had a member of this cluster, find that member's data; if not: -waive=survivors:" + name}

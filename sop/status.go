@@ -176,7 +176,7 @@ func (v View) statusSafeguards() []Safeguard {
 // turnedAway explains why the members reject our requests. It is empty if they accept
 // them, or if no member answers.
 func (v View) turnedAway() string {
-	if r, ok := mayAdminister().Holds(v).(*Refusal); ok && !v.Exists() { //nolint:errorlint // Holds gives it bare
+	if r, ok := mayAdminister().Holds(v).(*Refusal); ok && !v.Exists() { //nolint:errorlint // Holds does not wrap it
 		return fmt.Sprintf("authentication is enabled and no valid credentials were given: %s; %s", r.Found, r.Hint)
 	}
 	return ""

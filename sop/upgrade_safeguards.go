@@ -197,7 +197,7 @@ func wantedVersion(version string) Safeguard {
 		Risk: "a host that is added later gets a different version than the members run",
 		Holds: func(v View) error {
 			if w := v.Wanted.Version; w != "" && w != version {
-				return &Refusal{Found: fmt.Sprintf("the inventory asks for etcd_version %s", w), Needed: "etcd_version " + version + ", or no etcd_version",
+				return &Refusal{Found: fmt.Sprintf("the inventory sets etcd_version %s", w), Needed: "etcd_version " + version + ", or no etcd_version",
 					Hint: fmt.Sprintf("set etcd_version: %s in %s", version, v.Inventory.Path)}
 			}
 			return nil
@@ -325,7 +325,7 @@ func unknownTo(name, line, what string, settings []string, hint string) error {
 	if len(found) == 0 {
 		return nil
 	}
-	return &Refusal{Host: name, Found: fmt.Sprintf("%s that etcd %s does not know: %s", what, line, strings.Join(found, ", ")), Needed: "only settings that the new version supports", Hint: hint}
+	return &Refusal{Host: name, Found: fmt.Sprintf("%s that etcd %s does not support: %s", what, line, strings.Join(found, ", ")), Needed: "only settings that the new version supports", Hint: hint}
 }
 
 // accepts requires that a test start of the new etcd with the host's own configuration got as

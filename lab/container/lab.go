@@ -437,7 +437,7 @@ func (l *Lab) openGate(ctx context.Context, user, host keyPair, labels map[strin
 	}
 	mapped, err := c.MappedPort(ctx, port)
 	if err != nil {
-		return "", fmt.Errorf("ask for its port: %w", err)
+		return "", fmt.Errorf("get its port: %w", err)
 	}
 	return l.engine.host() + " " + mapped.Port(), nil
 }

@@ -273,7 +273,7 @@ func faults(t *testing.T, l *container.Lab) {
 		require.NoError(t, spare.Limit(ctx, container.Limits{CPUs: 0.5, Memory: 96 << 20}))
 		_, err := spare.Run(ctx, "/bin/sh", "-c", "head -c 200M /dev/zero | tail >/dev/null")
 		require.Error(t, err, "more than the limit")
-		healed(t, spare, "limits taken away")
+		healed(t, spare, "limits removed")
 		script(t, spare, "head -c 200M /dev/zero | tail >/dev/null")
 	})
 	t.Run("reboot", func(t *testing.T) {

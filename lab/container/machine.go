@@ -68,7 +68,7 @@ until ss -Hltn 'sport = :22' | grep -q .; do sleep 0.05; done`
 		return nil
 	}
 	if said := m.said(ctx); said != "" {
-		err = fmt.Errorf("%w; its console says: %s", err, said)
+		err = fmt.Errorf("%w; console output: %s", err, said)
 	}
 	return m.wrong("wait for the boot", err)
 }
@@ -407,7 +407,7 @@ func (m *Machine) Heal(ctx context.Context) ([]string, error) {
 		}
 	}
 	if h := c.HostConfig; h != nil && (h.CPUQuota > 0 || h.Memory > 0 && h.Memory < m.lab.engine.memory) {
-		if err := mend("limits taken away", func(ctx context.Context) error { return m.Limit(ctx, Limits{}) }); err != nil {
+		if err := mend("limits removed", func(ctx context.Context) error { return m.Limit(ctx, Limits{}) }); err != nil {
 			return did, err
 		}
 	}

@@ -50,7 +50,7 @@ type engine struct {
 // context, or the usual sockets.
 func connect(ctx context.Context) (engine, error) {
 	if !testcontainers.ReadConfig().Config.RyukDisabled {
-		return engine{}, errors.New("the reaper of testcontainers is on, and would end labs that are kept: set what container.Environment gives, before anything else")
+		return engine{}, errors.New("the reaper of testcontainers is enabled and would remove labs that are kept: first set the variables of container.Environment")
 	}
 	p, err := testcontainers.NewDockerProvider(testcontainers.WithLogger(silent{}))
 	if err != nil {
@@ -62,7 +62,7 @@ func connect(ctx context.Context) (engine, error) {
 	}
 	r, err := e.docker.Info(ctx, client.InfoOptions{})
 	if err != nil {
-		return engine{}, errors.Join(fmt.Errorf("ask the Docker engine about itself: %w", err), e.close())
+		return engine{}, errors.Join(fmt.Errorf("get information about the Docker engine: %w", err), e.close())
 	}
 	if r.Info.OSType != "linux" {
 		return engine{}, errors.Join(fmt.Errorf("the Docker engine runs %s containers, but labs need Linux containers", r.Info.OSType), e.close())

@@ -228,7 +228,7 @@ func (h *remote) Fetch(ctx context.Context, path string, w io.Writer) error {
 	}
 	defer closeAll(files)
 	if len(files) != 1 {
-		return fmt.Errorf("fetch %s from %s: the lab gave %d files", path, h.name, len(files))
+		return fmt.Errorf("fetch %s from %s: the lab returned %d files", path, h.name, len(files))
 	}
 	if _, err := io.Copy(w, files[0]); err != nil {
 		return fmt.Errorf("fetch %s from %s: %w", path, h.name, err)
@@ -255,7 +255,7 @@ func (l *Lab) DialContext(at string) func(ctx context.Context, address string) (
 		}
 		if len(files) != 1 {
 			closeAll(files)
-			return nil, fmt.Errorf("dial %s from %s: the lab gave %d sockets", address, at, len(files))
+			return nil, fmt.Errorf("dial %s from %s: the lab returned %d sockets", address, at, len(files))
 		}
 		return connect(ctx, files[0], cmp.Or(r.Address, to))
 	}

@@ -77,7 +77,7 @@ func (r *rtnetlink) ask(messages ...message) ([][]byte, error) {
 			continue
 		}
 		if err != nil {
-			return nil, fmt.Errorf("hear from kernel: %w", err)
+			return nil, fmt.Errorf("receive from kernel: %w", err)
 		}
 		for b := in[:n]; len(b) >= unix.SizeofNlMsghdr+4; {
 			size := int(binary.NativeEndian.Uint32(b))
@@ -210,7 +210,7 @@ func delLink(index int) message {
 }
 
 func getLink(index int) message {
-	return message{what: "look at link", kind: unix.RTM_GETLINK, body: ifinfo(index, 0, 0)}
+	return message{what: "get link", kind: unix.RTM_GETLINK, body: ifinfo(index, 0, 0)}
 }
 
 func linkUp(index int) message {

@@ -15,10 +15,9 @@ import (
 	"time"
 )
 
-// A history is one JSON object per line: a header; then, as they happen, calls,
-// replies, notices of watchers and marks; a count last. A call is in the file
-// before it is sent, so that the death of the load leaves none out that etcd
-// may have taken.
+// A history has one JSON object per line: a header; then calls, replies, notices of watchers
+// and marks, in the order in which they happen; and a count at the end. A call is written
+// before it is sent, so even after a crash the file has every call that etcd may have applied.
 //
 //	{"call":7,"t_ns":1200,"client":0,"op":"put","key":"/load/k","value":"a","endpoint":"..."}
 //	{"reply":7,"t_ns":2900,"outcome":"ok","revision":4}

@@ -124,7 +124,7 @@ func TestPlainUnit(t *testing.T) {
 		"EnvironmentFile=/etc/default/etcd\nExecStart=/usr/bin/etcd --name=a":                            "command line has --name=a",
 		"EnvironmentFile=/etc/default/etcd\nExecStart=/usr/bin/etcd -listen-peer-urls http://10.0.0.1:1": "-listen-peer-urls",
 		"EnvironmentFile=/etc/default/etcd\nEnvironment=ETCD_NAME=a\nExecStart=/usr/bin/etcd":            "environment has ETCD_NAME",
-		"EnvironmentFile=/etc/etcd/env\nExecStart=/usr/bin/etcd":                                         "it reads /etc/etcd/env, and not /etc/default/etcd",
+		"EnvironmentFile=/etc/etcd/env\nExecStart=/usr/bin/etcd":                                         "it reads /etc/etcd/env instead of /etc/default/etcd",
 		"ExecStart=/usr/bin/etcd --config-file /etc/etcd.yml":                                            "it reads no file",
 	} {
 		require.ErrorContains(t, unit(service), want, service)

@@ -136,7 +136,7 @@ func PlainUnit(u UnitSpec, l Layout) error {
 	}
 	if l.Form == YAML {
 		if u.ConfPath != l.Conf {
-			return perMember("it reads " + orNothing(u.ConfPath) + ", and not " + l.Conf)
+			return perMember("it reads " + orNothing(u.ConfPath) + " instead of " + l.Conf)
 		}
 		return nil
 	}
@@ -146,7 +146,7 @@ func PlainUnit(u UnitSpec, l Layout) error {
 			return nil
 		}
 	}
-	return perMember("it reads " + orNothing(strings.Join(u.EnvironmentFiles, ", ")) + ", and not " + l.Conf)
+	return perMember("it reads " + orNothing(strings.Join(u.EnvironmentFiles, ", ")) + " instead of " + l.Conf)
 }
 
 func orNothing(s string) string {

@@ -36,16 +36,16 @@ func Sudoers(rules []SudoRule) ([]byte, error) {
 	})
 	rules = slices.Compact(rules)
 	var b strings.Builder
-	b.WriteString(`# What etcdrill runs by sudo, and nothing else. For /etc/sudoers.d/etcdrill, to be
-# checked by: visudo -c -f FILE
+	b.WriteString(`# The commands that etcdrill runs with sudo. Install this file as
+# /etc/sudoers.d/etcdrill, and check it with: visudo -c -f FILE
 #
-# THIS MEANS ROOT. The one command is a shell: a user who may run it can do
-# anything as the user behind ALL=. No narrower list would be honest, since who
-# may write units and files of root is root. What the line does give: nobody
-# else, no password on any command line, and a name in sudo's log for each use.
+# THIS MEANS ROOT. The command is a shell, so the user can do anything as the
+# user after ALL=. A narrower list would not be safer: a user who can write
+# units and root's files can become root. The rule does name the user, keeps
+# passwords off command lines, and has sudo log each use.
 #
-# status and -plan need none of it: they never call sudo.
-# Where sudo wants a terminal, this is needed too: Defaults:USER !requiretty
+# status and -plan do not need this rule: by default they do not call sudo.
+# If sudo requires a terminal, add: Defaults:USER !requiretty
 `)
 	for _, r := range rules {
 		fmt.Fprintf(&b, "%s ALL=(%s) NOPASSWD: %s\n", r.User, r.As, r.Command)

@@ -85,12 +85,12 @@ func wanted(ctx context.Context, signals chan os.Signal, orphaned <-chan struct{
 }
 
 // errOver is the cancellation cause of a run that finished normally.
-var errOver = errors.New("it is over")
+var errOver = errors.New("the run has ended")
 
 // whyEnded returns the reason why mage canceled its context: a signal, or its -t timeout.
 func whyEnded(err error) string {
 	if errors.Is(err, context.DeadlineExceeded) {
-		return "time is up"
+		return "timed out"
 	}
 	return syscall.SIGINT.String()
 }

@@ -122,7 +122,7 @@ func TestContextThatIsLate(t *testing.T) {
 	ctx, stop := Context(parent, io.Discard, nil)
 	defer stop()
 	<-ctx.Done()
-	require.Equal(t, "time is up", whyEnded(parent.Err()))
+	require.Equal(t, "timed out", whyEnded(parent.Err()))
 }
 
 func TestProgram(t *testing.T) {

@@ -251,9 +251,9 @@ func (v *Inventory) noGroup(name string) error {
 		where = "inventory " + v.Path + ": "
 	}
 	if name == "" {
-		return fmt.Errorf("%s%w as %s, and none was named; %s", where, ErrNoGroup, defaultCluster, there)
+		return fmt.Errorf("%s%w: %s, the default; %s", where, ErrNoGroup, defaultCluster, there)
 	}
-	return fmt.Errorf("%s%w as %s; %s", where, ErrNoGroup, name, there)
+	return fmt.Errorf("%s%w: %s; %s", where, ErrNoGroup, name, there)
 }
 
 // Marked returns the text after a marker in the leading comments of an inventory, or "" if the

@@ -15,10 +15,10 @@ func TestChoose(t *testing.T) {
 	const one, two, three = "a: { hosts: { 10.0.0.1: { etcd_seq: 1 } } }\n", "b: { hosts: { 10.0.0.2: { etcd_seq: 1 } } }\n", "etcd: { hosts: { 10.0.0.3: } }\n"
 	for _, c := range []struct{ content, name, want, err string }{
 		{one, "", "a", ""},
-		{one + two, "", "", "no such group as etcd, and none was named; groups with members: a, b"},
+		{one + two, "", "", "no such group: etcd, the default; groups with members: a, b"},
 		{one + two, "b", "b", ""},
 		{one + two + three, "", "etcd", ""},
-		{one + two, "etcd", "", "no such group as etcd; groups with members: a, b"},
+		{one + two, "etcd", "", "no such group: etcd; groups with members: a, b"},
 		{"c: { hosts: { 10.0.0.1: } }", "", "", "it has no group whose hosts have etcd_seq"},
 	} {
 		v, err := Parse("x.yml", []byte(c.content))

@@ -653,7 +653,7 @@ func (l *linter) client(resolved map[string]values) {
 	}
 	for _, pair := range [][2]string{{"etcd_client_cert", "etcd_client_key"}, {"etcd_client_key", "etcd_client_cert"}} {
 		if x.text(pair[0], "") != "" && x.text(pair[1], "") == "" {
-			l.add(x.at(pair[0]), Fault, pair[0]+" has no "+pair[1]+" beside it", "name both")
+			l.add(x.at(pair[0]), Fault, pair[0]+" is set without "+pair[1], "set both")
 		}
 	}
 }
@@ -681,9 +681,9 @@ func (l *linter) cluster() {
 	case n == 0:
 		l.add(where, Fault, fmt.Sprintf("group %s has no hosts", l.name), "list at least one")
 	case n == 1:
-		l.add(where, Warning, "1 member: it tolerates no failure, so it is not suitable for production", "have three")
+		l.add(where, Warning, "1 member: it tolerates no failure, so it is not suitable for production", "use three members")
 	case n == 2:
-		l.add(where, Warning, "2 members: they tolerate no failure, so this is not suitable for production", "have three")
+		l.add(where, Warning, "2 members: they tolerate no failure, so this is not suitable for production", "use three members")
 	case n%2 == 0:
 		l.add(where, Warning, fmt.Sprintf("%d members: an even number tolerates no more failures than %d", n, n-1), fmt.Sprintf("use %d or %d", n-1, n+1))
 	}

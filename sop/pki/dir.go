@@ -22,7 +22,7 @@ var (
 	// ErrNoCA means that the directory contains no CA.
 	ErrNoCA = errors.New("no CA")
 	// ErrHalfCA means that only the CA's key or only its certificate exists.
-	ErrHalfCA = errors.New("half a CA")
+	ErrHalfCA = errors.New("incomplete CA")
 	// ErrExists means that a CA already exists and was not overwritten.
 	ErrExists = errors.New("a CA already exists")
 	// ErrTaken means that a certificate with this name exists for another host.

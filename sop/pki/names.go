@@ -145,7 +145,7 @@ func taken(certPEM []byte, ips []net.IP, names []string, member string) error {
 	if err != nil || shareHost(was[0].IPAddresses, was[0].DNSNames, ips, names, member) {
 		return nil // an unparsable certificate belongs to no host
 	}
-	return fmt.Errorf("%w: %s", ErrTaken, cmp.Or(strings.Join(ownHosts(was[0].IPAddresses, was[0].DNSNames, member), ", "), "this machine alone"))
+	return fmt.Errorf("%w: %s", ErrTaken, cmp.Or(strings.Join(ownHosts(was[0].IPAddresses, was[0].DNSNames, member), ", "), "localhost only"))
 }
 
 // shareHost reports whether two certificates with the same name are for the same host. They

@@ -14,15 +14,14 @@ import (
 	"time"
 )
 
-// A CA takes the place of another in three strides: trust, sign, retire.
-// What is under way stands in the directory of the CA:
+// A CA is replaced in three phases: trust, sign and retire. The CA's directory holds the state:
 //
-//	ca/next/ca.key, ca.crt      the CA that is to sign, until it does
-//	ca/old/ca.key, ca.crt       the one that has signed before, while it is trusted
-//	ca/retired-STAMP/...        the same, once it is trusted no more
-//	ca/ca.crt                   all that are trusted, the one that signs first
+//	ca/next/ca.key, ca.crt      the new CA, until it becomes the signing CA
+//	ca/old/ca.key, ca.crt       the previous signing CA, while it is still trusted
+//	ca/retired-STAMP/...        the same, once it is no longer trusted
+//	ca/ca.crt                   all trusted CAs, the signing CA first
 //
-// Each change is whole or not at all, and each can be made again.
+// Each change is atomic and idempotent.
 
 // ErrNoRotation means that the new or old CA of a rotation does not exist.
 var ErrNoRotation = errors.New("no CA rotation is in progress")

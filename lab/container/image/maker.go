@@ -100,7 +100,7 @@ func Ref(role Role, etcd, arch string) (string, error) {
 func Arch(ctx context.Context, docker client.APIClient) (string, error) {
 	v, err := docker.ServerVersion(ctx, client.ServerVersionOptions{})
 	if err != nil {
-		return "", fmt.Errorf("ask the engine for its architecture: %w", err)
+		return "", fmt.Errorf("get the architecture of the Docker engine: %w", err)
 	}
 	return v.Arch, nil
 }
@@ -112,7 +112,7 @@ func Have(ctx context.Context, docker client.APIClient, ref string) (bool, error
 		return false, nil
 	}
 	if err != nil {
-		return false, fmt.Errorf("look for image %s: %w", ref, err)
+		return false, fmt.Errorf("find image %s: %w", ref, err)
 	}
 	return true, nil
 }
@@ -188,7 +188,7 @@ func (m Maker) Ensure(ctx context.Context, role Role, etcd string) (ref string, 
 		if len(tail) > most {
 			tail = tail[len(tail)-most:]
 		}
-		return "", false, fmt.Errorf("build image %s: %w; the build said:\n%s", ref, err, tail)
+		return "", false, fmt.Errorf("build image %s: %w; output of the build:\n%s", ref, err, tail)
 	}
 	return ref, true, nil
 }
@@ -253,7 +253,7 @@ func files() ([]file, error) {
 		return nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("read what an image is made of: %w", err)
+		return nil, fmt.Errorf("read the source files of an image: %w", err)
 	}
 	slices.SortFunc(all, func(a, b file) int { return strings.Compare(a.name, b.name) })
 	return all, nil

@@ -61,7 +61,7 @@ func buildWithPoints(ctx context.Context, work, version, arch string) error {
 		}
 	}
 	if m.Dir == "" {
-		return fmt.Errorf("find the source of %s: the go command does not say where it is", serverModule)
+		return fmt.Errorf("find the source of %s: the go command reports no directory", serverModule)
 	}
 	with, err := copySource(m.Dir, filepath.Join(work, "server"))
 	if err != nil {

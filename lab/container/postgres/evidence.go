@@ -102,7 +102,7 @@ func (e Evidence) noRowLost() error {
 		for _, id := range rows {
 			switch outcome, ok := sent[id]; {
 			case !ok:
-				return violation("%s has row %d, which nobody sent", name, id)
+				return violation("%s has row %d, which no client sent", name, id)
 			case outcome == workload.Fail:
 				return undecided("%s has row %d, which the load recorded as refused: the load's own record is wrong", name, id)
 			}

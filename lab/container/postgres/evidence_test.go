@@ -74,7 +74,7 @@ func TestCheckersComplain(t *testing.T) {
 		"row that nobody sent": {
 			spoil: func(e *Evidence) { e.Rows["pg-1"] = append(e.Rows["pg-1"], 77) },
 			want:  map[string]check.Verdict{"no-acked-row-lost": check.Violation},
-			says:  "row 77, which nobody sent",
+			says:  "row 77, which no client sent",
 		},
 		"refused row is there": {
 			spoil: func(e *Evidence) { e.Rows["pg-1"] = append(e.Rows["pg-1"], 6) },

@@ -150,7 +150,7 @@ etcd3:
 
 bootstrap:
   dcs:
-    loop_wait: 10               # between two looks at etcd, in seconds
+    loop_wait: 10               # interval between checks of etcd, in seconds
     ttl: 30                     # of the leader key
     retry_timeout: 10           # for etcd and PostgreSQL
     primary_start_timeout: 10
@@ -169,7 +169,7 @@ bootstrap:
         max_wal_senders: 10
         max_replication_slots: 10
         wal_keep_size: 256MB
-        wal_retrieve_retry_interval: 500ms # a lab's: a replica is there before its slot
+        wal_retrieve_retry_interval: 500ms # short, because in a lab a replica starts before its slot exists
   initdb:
     - data-checksums
     - encoding: UTF-8

@@ -34,7 +34,7 @@ func (c *Cluster) Listed(ctx context.Context) (map[string]Listed, error) {
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("read which members are named: %w", err)
+		return nil, fmt.Errorf("read the configured members: %w", err)
 	}
 	all := map[string]Listed{}
 	for n, i := range c.instances {

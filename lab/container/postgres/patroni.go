@@ -67,12 +67,12 @@ func (c *Cluster) get(ctx context.Context, i instance, path string, into any) er
 	url := "http://" + net.JoinHostPort(i.Machine.Host(), strconv.Itoa(PatroniPort)) + path
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
-		return fmt.Errorf("ask Patroni: %w", err)
+		return fmt.Errorf("query Patroni: %w", err)
 	}
 	client := &http.Client{Transport: &http.Transport{DialContext: c.spec.Dial, DisableKeepAlives: true}}
 	reply, err := client.Do(req)
 	if err != nil {
-		return fmt.Errorf("ask Patroni: %w", err)
+		return fmt.Errorf("query Patroni: %w", err)
 	}
 	defer reply.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(reply.Body, 1<<20))
@@ -162,7 +162,7 @@ func (c *Cluster) topology(ctx context.Context) (Topology, error) {
 			continue
 		}
 		if t.Leader != "" {
-			return t, fmt.Errorf("%s and %s both say that they are the primary", t.Leader, name)
+			return t, fmt.Errorf("%s and %s both report that they are the primary", t.Leader, name)
 		}
 		t.Leader, t.Timeline = name, r.Timeline
 		for _, replica := range r.Replication {

@@ -177,7 +177,7 @@ func listen(ctx context.Context, i instance, vip netip.Addr) *ear {
 	go func() {
 		err := i.Machine.Exec(ctx, in, x, "sh", "-c", monitor)
 		in.Close()
-		x.fail(fmt.Errorf("the monitor of addresses ended: %w", errors.Join(err, io.EOF)))
+		x.fail(fmt.Errorf("the address monitor exited: %w", errors.Join(err, io.EOF)))
 		close(x.ended)
 	}()
 	return x
@@ -263,7 +263,7 @@ func (x *ear) prove(ctx context.Context) (time.Time, error) {
 		}
 		const script = `ip address add "$1" dev lo; ip address del "$1" dev lo`
 		if _, err := x.instance.Machine.Run(ctx, "sh", "-ec", script, "sh", marker().String()+"/32"); err != nil {
-			return time.Time{}, fmt.Errorf("put up an address of the watch's own: %w", err)
+			return time.Time{}, fmt.Errorf("add the monitor's test address: %w", err)
 		}
 		t := time.NewTimer(proveEvery)
 		for heard := true; heard; {
@@ -276,7 +276,7 @@ func (x *ear) prove(ctx context.Context) (time.Time, error) {
 			case <-t.C:
 				heard = false
 			case <-ctx.Done():
-				return time.Time{}, fmt.Errorf("the monitor of addresses says nothing: %w", ctx.Err())
+				return time.Time{}, fmt.Errorf("the address monitor reports nothing: %w", ctx.Err())
 			}
 		}
 	}
@@ -329,11 +329,11 @@ func parseChange(line string) (addressChange, bool, error) {
 	}
 	at, err := time.ParseInLocation("2006-01-02T15:04:05.999999", m[1], time.UTC)
 	if err != nil {
-		return addressChange{}, false, fmt.Errorf("read %q of the monitor of addresses: %w", line, err)
+		return addressChange{}, false, fmt.Errorf("read %q from the address monitor: %w", line, err)
 	}
 	address, err := netip.ParseAddr(m[3])
 	if err != nil {
-		return addressChange{}, false, fmt.Errorf("read %q of the monitor of addresses: %w", line, err)
+		return addressChange{}, false, fmt.Errorf("read %q from the address monitor: %w", line, err)
 	}
 	return addressChange{at, address, m[2] != ""}, true, nil
 }

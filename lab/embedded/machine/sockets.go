@@ -64,14 +64,14 @@ func askListening(out *strings.Builder, family uint8) error {
 		}
 		messages, err := syscall.ParseNetlinkMessage(buf[:n])
 		if err != nil {
-			return fmt.Errorf("read answer about sockets: %w", err)
+			return fmt.Errorf("read the list of sockets: %w", err)
 		}
 		for _, m := range messages {
 			switch {
 			case m.Header.Type == unix.NLMSG_DONE:
 				return nil
 			case m.Header.Type != sockDiagByFamily || len(m.Data) < diagInodeAt+4:
-				return fmt.Errorf("read answer about sockets: message of type %d", m.Header.Type)
+				return fmt.Errorf("read the list of sockets: message of type %d", m.Header.Type)
 			}
 			address := netip.AddrFrom16([16]byte(m.Data[diagAddressAt:])).Unmap()
 			if family == unix.AF_INET {

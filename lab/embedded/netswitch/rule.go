@@ -81,7 +81,7 @@ func (r Rule) Validate() error {
 		}
 	}
 	if len(r.Ports) > 0 && r.Zero() {
-		faults = append(faults, errors.New("ports are given but nothing to do to them"))
+		faults = append(faults, errors.New("ports are given without a fault to apply to them"))
 	}
 	return errors.Join(faults...)
 }
@@ -235,7 +235,7 @@ func (l Link) validate() error {
 		}
 	}
 	if l.From == l.To {
-		return fmt.Errorf("link from %s leads to itself", l.From)
+		return fmt.Errorf("link from %s has the same host at both ends", l.From)
 	}
 	return nil
 }

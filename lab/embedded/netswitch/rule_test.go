@@ -56,7 +56,7 @@ reorder -0.1 is not a probability between 0 and 1
 rate -1 is negative
 port 0 is not between 1 and 65535
 port 65536 is not between 1 and 65535`)
-	require.EqualError(t, Rule{Ports: []int{2380}}.Validate(), "ports are given but nothing to do to them")
+	require.EqualError(t, Rule{Ports: []int{2380}}.Validate(), "ports are given without a fault to apply to them")
 }
 
 func TestRuleEqual(t *testing.T) {
