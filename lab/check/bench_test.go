@@ -15,9 +15,9 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
-// million are the histories that the benchmarks judge: a million operations of
-// the load that drills run, and of one with all kinds of calls, leases,
-// watchers and a log.
+// million returns a simulation of one million operations for the benchmarks. "puts" is the
+// workload that drills run. Any other name gives a workload with all kinds of calls, leases,
+// watchers and an event log.
 func million(name string) simulation {
 	if name == "puts" {
 		return simulation{seed: 1, clients: 8, keys: 8, ops: 1_000_000, reads: 0.1, doubt: 0.01}
@@ -26,10 +26,10 @@ func million(name string) simulation {
 		rich: true, leaseClients: 2, watchers: 1, step: 2 * time.Millisecond}
 }
 
-// BenchmarkVerdict is the verdict on a whole history: the order of all
-// revisions, whether all fits it, and whether anything is lost. peak-MB is the
-// most that this process ever held, history and making it up included; cpu-s/op
-// is processor time, which other work on the machine changes less.
+// BenchmarkVerdict measures the verdict on a whole history: ordering all revisions, checking
+// the operations against that order, and checking for lost writes. peak-MB is the peak memory
+// of the process, including the history and its generation. cpu-s/op is CPU time, which
+// depends less on other load on the machine.
 func BenchmarkVerdict(b *testing.B) {
 	for _, name := range []string{"puts", "everything"} {
 		b.Run(name, func(b *testing.B) {
@@ -48,7 +48,7 @@ func BenchmarkVerdict(b *testing.B) {
 	}
 }
 
-// BenchmarkCheckers are the others, each with an order of its own.
+// BenchmarkCheckers measures the other checkers. Each one computes its own order.
 func BenchmarkCheckers(b *testing.B) {
 	_, e := million("everything").run()
 	for _, c := range []check.Checker{check.Watches(), check.Leases(), check.SecondOpinion()} {
@@ -60,7 +60,7 @@ func BenchmarkCheckers(b *testing.B) {
 	}
 }
 
-// BenchmarkRead is how long it takes to read a history of a million operations.
+// BenchmarkRead measures reading a history of one million operations.
 func BenchmarkRead(b *testing.B) {
 	h, _ := million("puts").run()
 	var text bytes.Buffer
@@ -73,7 +73,7 @@ func BenchmarkRead(b *testing.B) {
 	b.SetBytes(int64(text.Len()))
 }
 
-// cpu is the processor time that this process has used.
+// cpu returns the CPU time that this process has used.
 func cpu(b *testing.B) time.Duration {
 	b.Helper()
 	var u syscall.Rusage
@@ -81,7 +81,7 @@ func cpu(b *testing.B) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// peak is the high-water mark of this process's memory.
+// peak returns the peak resident memory of this process, in MB.
 func peak(b *testing.B) float64 {
 	b.Helper()
 	status, err := os.ReadFile("/proc/self/status")

@@ -19,11 +19,11 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload/loopback"
 )
 
-// patience is how long a test waits for what is bound to come.
+// patience is the timeout for events that a test expects to happen.
 const patience = 60 * time.Second
 
-// TestMain sees that nothing is left of any load, query or member. Peers'
-// idle HTTP connections are etcd's own and time out; gRPC does not use them.
+// TestMain checks that no workload, query or member leaks a goroutine. It ignores the idle
+// HTTP connections between peers, which belong to etcd and time out. gRPC does not use them.
 func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m,
 		goleak.IgnoreAnyFunction("net/http.(*persistConn).readLoop"),
@@ -82,7 +82,7 @@ func requireAllPass(t *testing.T, e check.Evidence) {
 	}
 }
 
-// The leader is stopped and comes back; nothing is lost.
+// No write is lost when the leader is stopped and restarted.
 func TestLeaderStopped(t *testing.T) {
 	c := startCluster(t, 3)
 	l := startLoad(t, c)
@@ -124,13 +124,13 @@ func TestLossIsSeenOnRealMembers(t *testing.T) {
 
 	requireAllPass(t, collect(t, c, h))
 
-	// Somebody overwrites a key behind the load's back.
+	// Overwrite a key from outside the workload.
 	client := dial(t, c.Endpoint(0))
 	_, err = client.Put(t.Context(), prefix+"c0/k0", "from elsewhere")
 	require.NoError(t, err)
 	require.ErrorIs(t, check.NoAckedWriteLost().Check(t.Context(), collect(t, c, h)), check.ErrViolation)
 
-	// Somebody deletes one.
+	// Delete the key from outside the workload.
 	_, err = client.Delete(t.Context(), prefix+"c0/k0")
 	require.NoError(t, err)
 	err = check.NoAckedWriteLost().Check(t.Context(), collect(t, c, h))
@@ -192,8 +192,8 @@ func TestCollectIsChecked(t *testing.T) {
 	require.ErrorIs(t, err, context.Canceled)
 }
 
-// A long history is told in parts: all of it, once and in order, and what a
-// compaction left of it.
+// Collect reads a long event log in parts. The result has every event once and in order. After
+// a compaction it has the remaining events.
 func TestLogIsWholeAcrossItsParts(t *testing.T) {
 	c := startCluster(t, 1)
 	client := dial(t, c.Endpoint(0))
@@ -202,7 +202,7 @@ func TestLogIsWholeAcrossItsParts(t *testing.T) {
 	h := &workload.History{}
 	h.Prefix, h.StartRevision = prefix, first.Header.Revision
 
-	const writers, each, partOf = 50, 90, 2000 // some parts, and not one
+	const writers, each, partOf = 50, 90, 2000 // enough events for several parts
 	var writing sync.WaitGroup
 	for w := range writers {
 		writing.Go(func() {

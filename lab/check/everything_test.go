@@ -10,8 +10,8 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
-// Everything that clients can do, while the leader is stopped twice and comes
-// back: all checkers find it right, and each of them had something to judge.
+// All checkers pass, and none is inconclusive, on a workload with all kinds of calls during
+// which the leader is stopped and restarted twice.
 func TestEverythingOnRealMembers(t *testing.T) {
 	c := startCluster(t, 3)
 	profile := workload.Everything()
@@ -28,7 +28,7 @@ func TestEverythingOnRealMembers(t *testing.T) {
 		c.Stop(leader)
 		awaitAcked(t, l, 300)
 		require.NoError(t, c.Restart(t.Context(), leader))
-		require.NoError(t, wait(t, 2*time.Second)) // leases end in their own time
+		require.NoError(t, wait(t, 2*time.Second)) // let leases expire
 	}
 	h, err := l.Stop()
 	require.NoError(t, err)
@@ -56,7 +56,7 @@ func TestEverythingOnRealMembers(t *testing.T) {
 	}
 	t.Logf("%d operations, %d of unknown outcome, %d notices, %d events, %d keys whose lease ran out", len(h.Ops), unknown, len(h.Notices), len(e.Log.Events), gone)
 
-	// The load's own record is as good as a log, as far as it goes.
+	// Without the event log, the workload's own history is enough for these checkers.
 	e.Log = nil
 	for _, f := range check.Judge(t.Context(), e, check.Linearizable(), check.Leases(), check.Watches(), check.SecondOpinion()) {
 		require.NoError(t, f.Err, f.Checker)

@@ -19,7 +19,7 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
-// rewrite has the test write testdata/history anew.
+// rewrite reports whether the test should regenerate testdata/history.
 func rewrite() bool {
 	f := flag.Lookup("rewrite")
 	return f != nil && f.Value.String() == "true"
@@ -41,7 +41,8 @@ func lastAcked(h *workload.History, ok func(workload.Op) bool) int {
 	return at
 }
 
-// covered is an acknowledged write that was replaced by another, and that.
+// covered returns the indexes of an acknowledged write that was never read and of the write
+// that overwrote it.
 func covered(h *workload.History) (first, next int) {
 	for next, o := range h.Ops {
 		for first, p := range h.Ops {
@@ -57,8 +58,8 @@ func readBy(h *workload.History, w workload.Op) bool {
 	return slices.ContainsFunc(h.Ops, func(o workload.Op) bool { return o.Kind == workload.Get && o.ModRevision == w.Revision })
 }
 
-// settledRead is a get of a write that was acknowledged before it was called,
-// and that write.
+// settledRead returns the indexes of a get and of the write that it read. The write was
+// acknowledged before the get was called.
 func settledRead(h *workload.History) (get, put int) {
 	for get, o := range h.Ops {
 		for put, w := range h.Ops {
@@ -70,7 +71,8 @@ func settledRead(h *workload.History) (get, put int) {
 	panic("no write was read later")
 }
 
-// met is a write of unknown outcome that another operation met.
+// met returns the indexes of a write with an unknown outcome and of an operation that observed
+// its value.
 func met(h *workload.History) (write, by int) {
 	for write, w := range h.Ops {
 		for by, o := range h.Ops {
@@ -82,8 +84,8 @@ func met(h *workload.History) (write, by int) {
 	panic("no write of unknown outcome was met")
 }
 
-// store writes a history and its evidence, and, where there are any, the log
-// and the operators' journals.
+// store writes a history and its evidence to testdata, along with the event log and the runs'
+// journals if there are any.
 func store(t *testing.T, name string, h *workload.History, e check.Evidence) {
 	t.Helper()
 	write := func(kind string, to func(w io.Writer) error) {
@@ -142,7 +144,7 @@ func load(t *testing.T, name string) check.Evidence {
 	return e
 }
 
-// suites are the good histories, and what is made from each by spoiling it.
+// suites returns the valid histories, each with the invalid ones that are derived from it.
 func suites() []suite {
 	return []suite{
 		{"plain", small.run, spoilt},
@@ -157,7 +159,7 @@ type suite struct {
 	bad  []spoiltRow
 }
 
-// Each checker is seen to pass, and seen to fail.
+// Each checker passes on a valid history and fails on an invalid one.
 func TestHistories(t *testing.T) {
 	if rewrite() {
 		require.NoError(t, os.RemoveAll(filepath.Join("testdata", "history")))
@@ -213,7 +215,7 @@ func TestHistories(t *testing.T) {
 	require.Len(t, on, files, "files without a test")
 }
 
-// What cannot be decided has not passed.
+// A check that cannot be decided is inconclusive and does not pass.
 func TestUndecided(t *testing.T) {
 	for _, row := range []struct {
 		name    string
@@ -270,7 +272,7 @@ func TestUndecided(t *testing.T) {
 
 func TestLostNamesTheWrites(t *testing.T) {
 	h, e := small.run()
-	// Everything from the tenth acknowledged write on is gone, everywhere.
+	// All members lose every acknowledged write after the first ten.
 	var acked []workload.Op
 	for _, o := range h.Ops {
 		if o.Acked() {

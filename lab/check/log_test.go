@@ -62,7 +62,7 @@ func TestReadLogTellsWhatIsWrong(t *testing.T) {
 	require.ErrorContains(t, err, "read events")
 }
 
-// Whatever is read is written and read again as the same.
+// Any log that can be read is unchanged after it is written and read again.
 func FuzzReadLog(f *testing.F) {
 	f.Add([]byte(logText))
 	f.Add([]byte(logText[:len(logText)-10]))

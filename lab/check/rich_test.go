@@ -12,15 +12,15 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
-// everything is a history with all kinds of calls.
+// everything returns a simulation with all kinds of calls.
 func everything(seed uint64) simulation {
 	return simulation{seed: seed, clients: 4, keys: 2, ops: 150, reads: 0.4, doubt: 0.15,
 		rich: true, leaseClients: 2, watchers: 2, step: 50 * time.Millisecond}
 }
 
-// What is right by construction passes, with the log, with the watchers' word
-// for it or for the half that was compacted away, and with neither; the last may
-// leave doubts, as half a log alone may, and finds nothing wrong.
+// A history that is correct by construction passes with the event log. It also passes if watch
+// events replace the whole log or the half that was compacted. Without watchers, and with half
+// a log or none, a check may be inconclusive but finds no violation.
 func TestGoodHistoriesPass(t *testing.T) {
 	doubts := 0
 	for seed := range uint64(150) {
@@ -28,7 +28,7 @@ func TestGoodHistoriesPass(t *testing.T) {
 		for _, f := range check.Judge(t.Context(), e, check.For(e)...) {
 			require.NoError(t, f.Err, "seed %d: %s", seed, f.Checker)
 		}
-		// Its first half is compacted away.
+		// Compact away the first half of the log.
 		late := *e.Log
 		late.From = (late.From + late.To) / 2
 		late.Events = slices.DeleteFunc(slices.Clone(late.Events), func(x workload.Event) bool { return x.ModRevision < late.From })
@@ -53,8 +53,8 @@ func TestGoodHistoriesPass(t *testing.T) {
 	t.Logf("%d checks left undecided without a log", doubts)
 }
 
-// A key that never comes to rest is looked at all the same, and what is wrong
-// with it is seen.
+// SecondOpinion checks a key that always has operations in flight, and detects wrong reads of
+// it.
 func TestSecondOpinionOnABusyKey(t *testing.T) {
 	s := simulation{seed: 3, clients: 12, keys: 1, ops: 3000, reads: 0.3, doubt: 0.02, rich: true, step: time.Millisecond}
 	h, e := s.run()
@@ -76,8 +76,8 @@ func TestSecondOpinionOnABusyKey(t *testing.T) {
 	require.Equal(t, 5, seen)
 }
 
-// logTwin decides whether a history fits its log with no wit at all: all
-// operations against all events, and all pairs.
+// logTwin is a brute-force reference check of a history against its event log. It compares
+// every operation with every event and with every other operation.
 func logTwin(h *workload.History, log *check.Log) bool {
 	ops := h.Ops
 	found := func(key string, revision int64) (string, int64) {
@@ -100,7 +100,7 @@ func logTwin(h *workload.History, log *check.Log) bool {
 		}
 		return 0
 	}
-	took := map[int]int64{} // when each operation took effect
+	took := map[int]int64{} // the revision at which each operation took effect
 	for _, e := range log.Events {
 		explained := false
 		for i, o := range ops {
@@ -115,7 +115,7 @@ func logTwin(h *workload.History, log *check.Log) bool {
 				explained, took[i] = true, e.ModRevision
 			}
 		}
-		if e.Deleted && !explained { // a lease that ran out
+		if e.Deleted && !explained { // an expired lease
 			explained = hungOn(e) != 0
 		}
 		if !explained {
@@ -166,7 +166,7 @@ func logTwin(h *workload.History, log *check.Log) bool {
 	return true
 }
 
-// Linearizable is as good as its twin, on good histories and on spoilt ones.
+// Linearizable agrees with logTwin on valid and on corrupted histories.
 func TestLinearizableIsTheLogTwin(t *testing.T) {
 	random := rand.New(rand.NewPCG(5, 8))
 	good, bad, seconded := 0, 0, 0
@@ -175,7 +175,7 @@ func TestLinearizableIsTheLogTwin(t *testing.T) {
 		s.ops = 20 + random.IntN(40)
 		h, e := s.run()
 		if slices.ContainsFunc(h.Ops, func(o workload.Op) bool { return o.Kind == workload.Delete && o.Outcome == workload.Unknown }) {
-			continue // which of several deletes it was is a choice
+			continue // it is ambiguous which of several deletes took effect
 		}
 		for range random.IntN(3) {
 			o := &h.Ops[random.IntN(len(h.Ops))]
@@ -231,7 +231,8 @@ func TestLinearizableIsTheLogTwin(t *testing.T) {
 			bad++
 		}
 		require.Equal(t, want, err == nil, "round %d: %v", round, err)
-		// Porcupine knows less, so it never sees more.
+		// Porcupine has less information, so it never finds a violation that Linearizable
+		// misses.
 		if second := check.SecondOpinion().Check(t.Context(), e); second != nil {
 			require.Error(t, err, "round %d: %v", round, second)
 			seconded++

@@ -14,21 +14,21 @@ import (
 
 const prefix = "/etcdrill/load/"
 
-// A simulation says what history to make up.
+// A simulation specifies a history to generate.
 type simulation struct {
 	seed    uint64
 	clients int
 	keys    int // per client
 	ops     int
 	reads   float64
-	doubt   float64 // share of writes whose reply is lost, half of them before they take effect
+	doubt   float64 // share of writes whose reply is lost; half of them take effect later
 
-	// With rich, clients also delete, transact, read what is stale and share
-	// keys, and there are leases, watchers and a log.
+	// If rich is set, clients also make deletes, transactions and serializable reads, and
+	// share keys. Rich simulations have leases, watchers and an event log.
 	rich         bool
 	leaseClients int
 	watchers     int
-	step         time.Duration // the longest time between two moments, 100 us
+	step         time.Duration // the maximum time between two steps; at least 100 us
 }
 
 type kv struct {
@@ -37,16 +37,16 @@ type kv struct {
 	lease int64
 }
 
-// A world is a key space that is right by construction.
+// A world is a model of the key space that is correct by construction.
 type world struct {
 	random   *rand.Rand
 	now      time.Duration
 	revision int64
 	store    map[string]kv
-	leases   map[int64]time.Duration // to when it runs out
-	granted  int64                   // so far
+	leases   map[int64]time.Duration // expiry time by lease ID
+	granted  int64                   // number of leases granted so far
 	events   []workload.Event
-	at       []time.Duration // when each event was
+	at       []time.Duration // the time of each event
 	ofKey    map[string][]int32
 }
 
@@ -60,7 +60,7 @@ func (w *world) change(e workload.Event) {
 	}
 }
 
-// end ends a lease, with all keys that hang on it.
+// end removes a lease and deletes all keys that are attached to it.
 func (w *world) end(lease int64) {
 	delete(w.leases, lease)
 	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(w.store)), func(k string) bool { return w.store[k].lease != lease })
@@ -73,7 +73,7 @@ func (w *world) end(lease int64) {
 	}
 }
 
-// expire ends the leases that have run out, not all of them at once.
+// expire removes expired leases, each after a random delay.
 func (w *world) expire() {
 	for _, id := range slices.Sorted(maps.Keys(w.leases)) {
 		if w.leases[id] < w.now && w.random.Float64() < 0.3 {
@@ -82,8 +82,7 @@ func (w *world) expire() {
 	}
 }
 
-// apply carries out an operation, all at one moment. It gives false where etcd
-// refuses.
+// apply executes an operation atomically. It returns false if etcd would reject the operation.
 func (w *world) apply(o *workload.Op) bool {
 	old, there := w.store[o.Key]
 	o.Prev, o.ModRevision = old.value, old.mod
@@ -97,7 +96,7 @@ func (w *world) apply(o *workload.Op) bool {
 	case workload.Get:
 		o.Value, o.Prev = old.value, ""
 	case workload.SerializableGet:
-		// What some member knew a few changes ago.
+		// Read the state of a member that may be a few revisions behind.
 		o.Value, o.Prev, o.ModRevision = "", "", 0
 		o.Revision = max(9, w.revision-int64(w.random.IntN(4)))
 		for _, i := range slices.Backward(w.ofKey[o.Key]) {
@@ -145,19 +144,19 @@ const (
 	applied
 )
 
-// player is a closed-loop client.
+// A player is a closed-loop client.
 type player struct {
 	id, state, written int
 	op                 workload.Op
 	refused            bool
 	known              map[string]int64
-	lease              int64 // that it holds
+	lease              int64 // the lease that the client holds
 	todo               []workload.Kind
 }
 
-// run plays closed-loop clients against a key space that is right by
-// construction: an operation takes effect at one moment between its call and
-// its return, or, where the reply was lost, at any later one.
+// run simulates closed-loop clients against a key space that is correct by construction. An
+// operation takes effect atomically between its call and its return. If the reply was lost, it
+// may take effect at any later time.
 func (s simulation) run() (*workload.History, check.Evidence) {
 	random := rand.New(rand.NewPCG(s.seed, 0))
 	h := &workload.History{Header: workload.Header{
@@ -172,7 +171,7 @@ func (s simulation) run() (*workload.History, check.Evidence) {
 	for i := range players {
 		players[i] = player{id: i, known: map[string]int64{}}
 	}
-	var late []workload.Op // unanswered, to take effect some time
+	var late []workload.Op // operations without a reply that will take effect later
 	for len(h.Ops) < s.ops {
 		w.now += time.Duration(1+random.IntN(step)) * time.Microsecond
 		w.expire()
@@ -205,7 +204,7 @@ func (s simulation) run() (*workload.History, check.Evidence) {
 			h.Ops = append(h.Ops, p.answered(w.now))
 		}
 	}
-	// Those under way when the load ended are heard of too.
+	// Complete and record the operations that were in flight when the workload ended.
 	for i := range players {
 		if p := &players[i]; p.state != idle {
 			if p.state == called {
@@ -219,7 +218,7 @@ func (s simulation) run() (*workload.History, check.Evidence) {
 	return h, s.evidence(h, w)
 }
 
-// answered is what a client makes of its reply.
+// answered updates the client's state from the reply and returns the completed operation.
 func (p *player) answered(now time.Duration) workload.Op {
 	o := &p.op
 	o.Return, o.Outcome, p.state = now, workload.OK, idle
@@ -273,7 +272,8 @@ func (s simulation) next(p *player, random *rand.Rand) workload.Op {
 	return o
 }
 
-// nextOfLease grants, attaches, keeps alive, and revokes or forgets.
+// nextOfLease returns the next operation of a lease client. The client grants a lease,
+// attaches keys, keeps the lease alive, and then revokes it or lets it expire.
 func (s simulation) nextOfLease(p *player, random *rand.Rand) workload.Op {
 	if len(p.todo) == 0 {
 		p.todo = []workload.Kind{workload.Grant, workload.Put, workload.Put}
@@ -302,8 +302,8 @@ func (s simulation) nextOfLease(p *player, random *rand.Rand) workload.Op {
 	return o
 }
 
-// watch has watchers told of all that happened, in several parts and over
-// several watches.
+// watch delivers all events to each watcher, spread over several responses and several
+// watches.
 func (s simulation) watch(h *workload.History, w *world) {
 	for id := range s.watchers {
 		next, at := int64(10), time.Duration(0)
@@ -313,7 +313,7 @@ func (s simulation) watch(h *workload.History, w *world) {
 		}
 		add(workload.Notice{Kind: workload.Opened, From: next})
 		for i := 0; i < len(w.events); {
-			// One or more whole revisions in one response.
+			// Each response has one or more complete revisions.
 			j := i
 			for n := 1 + w.random.IntN(3); n > 0 && j < len(w.events); n-- {
 				for r := w.events[j].ModRevision; j < len(w.events) && w.events[j].ModRevision == r; j++ {

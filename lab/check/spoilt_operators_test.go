@@ -13,20 +13,21 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
-// clerk writes the journals of made-up operators, in the time of a history.
+// A clerk generates the journals of simulated runs, with timestamps in the time range of a
+// history.
 type clerk struct {
 	now time.Time
 	all []check.Operator
 }
 
-// act is one act of an operator: its effect, and the host.
+// An act is one action of a run: its effect and its host.
 type act struct {
 	effect check.Effect
 	host   string
 }
 
-// run appends an operator that makes these acts. The last is not answered where
-// it is killed.
+// run appends a run that performs acts. If the run is killed, the last action gets no
+// response.
 func (c *clerk) run(args []string, before, after []string, killed bool, acts ...act) *check.Operator {
 	tick := func() time.Time { c.now = c.now.Add(50 * time.Microsecond); return c.now }
 	o := check.Operator{Name: fmt.Sprintf("%d: %v", len(c.all)+1, args), Args: args, Began: tick(), Before: before, After: after, Killed: killed}
@@ -51,7 +52,7 @@ func (c *clerk) run(args []string, before, after []string, killed bool, acts ...
 	return &c.all[len(c.all)-1]
 }
 
-// refuse appends an operator that refuses.
+// refuse appends a run that a safeguard refuses.
 func (c *clerk) refuse(args []string, members []string) *check.Operator {
 	o := c.run(args, members, members, false)
 	o.Status, o.Wanted = 3, 3
@@ -60,9 +61,8 @@ func (c *clerk) refuse(args []string, members []string) *check.Operator {
 	return o
 }
 
-// operated is a plain history during which m2 was added by an operator that was
-// killed and called again, m9 was removed, a member was restarted, and the
-// cluster was not destroyed.
+// operated returns a plain history with five runs: an addMember of m2 that is killed, its
+// rerun, the removal of m9, a restart, and a destroyCluster that is refused.
 func operated() (*workload.History, check.Evidence) {
 	s := small
 	s.step = time.Millisecond
@@ -89,7 +89,7 @@ func operated() (*workload.History, check.Evidence) {
 	return h, e
 }
 
-// renumber numbers the records anew.
+// renumber reassigns the sequence numbers of the records.
 func renumber(e *check.Evidence) {
 	for i := range e.Operators {
 		for j := range e.Operators[i].Records {
@@ -98,7 +98,7 @@ func renumber(e *check.Evidence) {
 	}
 }
 
-// insert puts records into an operator's journal before the n-th.
+// insert inserts records into a run's journal before index n.
 func insert(o *check.Operator, n int, records ...check.Record) {
 	for i := range records {
 		records[i].At = o.Records[n].At
@@ -106,7 +106,7 @@ func insert(o *check.Operator, n int, records ...check.Record) {
 	o.Records = slices.Insert(o.Records, n, records...)
 }
 
-// whole are the records of an act that was made, as step n.
+// whole returns the records of a completed action, as step n.
 func whole(n int, a act) []check.Record {
 	var all []check.Record
 	for _, s := range []check.RecordState{check.Recorded, check.Answered, check.Done} {
@@ -115,7 +115,7 @@ func whole(n int, a act) []check.Record {
 	return all
 }
 
-// The operators of operated, by number.
+// Indexes of the runs that operated returns.
 const (
 	adding = iota
 	addingAgain
@@ -124,10 +124,11 @@ const (
 	refusing
 )
 
-// spoiltOperators are those made from operated.
+// spoiltOperators are the invalid histories that are derived from operated.
 var spoiltOperators = []spoiltRow{
 	{"removed-to-two", func(t *testing.T, h *workload.History, e *check.Evidence) {
-		// The old one was removed before the new one was there, and nobody waived.
+		// The old member was removed before the new one was added, and no safeguard was
+		// waived.
 		slices.Reverse(e.Operators[:3])
 		slices.Reverse(e.Operators[1:3])
 		e.Operators[0].Before = []string{"m0", "m1", "m9"}
@@ -136,7 +137,7 @@ var spoiltOperators = []spoiltRow{
 		insert(&e.Operators[restarting], 0, append(whole(8, act{check.StopsMember, "m1"}), whole(9, act{check.StopsMember, "m2"})...)...)
 	}, map[string]string{"votes-kept": "2 of 3 voters are down"}},
 	{"restarted-two", func(t *testing.T, h *workload.History, e *check.Evidence) {
-		// The second member was restarted before the first was seen to answer.
+		// The second member was restarted before the first was confirmed to respond.
 		o := &e.Operators[restarting]
 		o.Records = slices.Delete(o.Records, 3, 6)
 	}, map[string]string{"votes-kept": "after \"restart member on m0\" 2 of 3 voters are down"}},
@@ -200,13 +201,13 @@ var spoiltOperators = []spoiltRow{
 	{"made-users-again-for-nothing", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		for _, host := range []string{"m0", "m1"} {
 			insert(&e.Operators[adding], 0, whole(8, act{check.MakesUser, host})...)
-			insert(&e.Operators[addingAgain], 0, whole(9, act{check.MakesUser, host})...) // before it has dropped anybody
+			insert(&e.Operators[addingAgain], 0, whole(9, act{check.MakesUser, host})...) // before the rerun has deleted any user
 		}
 	}, map[string]string{"resumed": "repeated finished steps"}},
 	{"named-them-again-for-nothing", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		for _, host := range []string{"m0", "m1"} {
 			insert(&e.Operators[adding], 0, whole(8, act{check.NamesMembers, host})...)
-			insert(&e.Operators[addingAgain], 0, whole(9, act{check.NamesMembers, host})...) // before it has promoted anybody
+			insert(&e.Operators[addingAgain], 0, whole(9, act{check.NamesMembers, host})...) // before the rerun has promoted any member
 		}
 	}, map[string]string{"resumed": "repeated finished steps"}},
 	{"never-got-there", func(t *testing.T, h *workload.History, e *check.Evidence) {
@@ -215,7 +216,7 @@ var spoiltOperators = []spoiltRow{
 		o.Records = o.Records[:len(o.Records)-1]
 	}, map[string]string{"resumed": "status 1 without reaching the goal"}},
 	{"journal-lies", func(t *testing.T, h *workload.History, e *check.Evidence) {
-		// It says that m2 was promoted, and did not promote it.
+		// The journal says that m2 was promoted, but it is still a learner.
 		e.Views[0].Members[2].IsLearner = true
 	}, map[string]string{"journal-truthful": "the journals imply voters", "membership-agrees": "is a learner in the member list of"}},
 	{"made-before-taken-down", func(t *testing.T, h *workload.History, e *check.Evidence) {
@@ -231,7 +232,7 @@ var spoiltOperators = []spoiltRow{
 		e.Operators[restarting].Budget.WriteGap = time.Nanosecond
 		for i := range h.Ops {
 			if at := h.Base.Add(h.Ops[i].Return); at.After(e.Operators[restarting].Began) && h.Ops[i].Kind == workload.Put {
-				h.Ops[i].Return = h.End() // all come at once, after a long silence
+				h.Ops[i].Return = h.End() // all return at once, after a long gap
 			}
 		}
 	}, map[string]string{"available": "no write succeeded"}},
@@ -252,8 +253,8 @@ var spoiltOperators = []spoiltRow{
 	}, map[string]string{"available": "pause m1 was never removed"}},
 }
 
-// A member that dies once a change is on its way is nobody's doing: it was looked
-// at right before.
+// A run is not at fault if a member dies while a change is in flight, because it checked the
+// member just before.
 func TestDeathOnTheWay(t *testing.T) {
 	h, e := operated()
 	e.History = h
@@ -265,12 +266,14 @@ func TestDeathOnTheWay(t *testing.T) {
 	require.NoError(t, check.VotesKept().Check(t.Context(), e))
 	e.Faults[len(e.Faults)-1].Injected = o.Records[i].At.Add(-time.Microsecond)
 	require.ErrorIs(t, check.VotesKept().Check(t.Context(), e), check.ErrViolation)
-	// Between his look and his record nobody sees it.
+	// The run cannot detect a fault that is injected after its check and before its journal
+	// record.
 	e.Faults[len(e.Faults)-1].Visible = o.Records[i].At.Add(time.Microsecond)
 	require.NoError(t, check.VotesKept().Check(t.Context(), e))
 }
 
-// The leadership may be back where it was by the time that the command is typed again.
+// A rerun may repeat a leadership transfer, because the former leader may have been elected
+// again.
 func TestHandedOverAgain(t *testing.T) {
 	for effect, want := range map[check.Effect]error{check.MovesLeader: nil, check.Other: check.ErrViolation} {
 		_, e := operated()
@@ -281,8 +284,8 @@ func TestHandedOverAgain(t *testing.T) {
 	}
 }
 
-// Where another operator, or a fault, had to do with a host at the same time, nobody
-// can tell who touched it.
+// A file change is not attributed to a run if another run or a fault may have written to the
+// host at the same time.
 func TestTouchedMeanwhile(t *testing.T) {
 	three, at := []string{"m0", "m1", "m2"}, time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	c := &clerk{now: at}
@@ -307,8 +310,8 @@ func TestTouchedMeanwhile(t *testing.T) {
 	}
 }
 
-// Who was down and was started again by an operator is there for the next, however long
-// what had struck him is not healed.
+// A crashed member that one run has started again counts as up for the next run, even if the
+// fault is not healed.
 func TestStartedAgain(t *testing.T) {
 	three := []string{"m0", "m1", "m2"}
 	c := &clerk{now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
@@ -324,8 +327,8 @@ func TestStartedAgain(t *testing.T) {
 	require.ErrorIs(t, check.VotesKept().Check(t.Context(), e), check.ErrViolation)
 }
 
-// Of an operator who could not say what came of it, or whom the ground failed, nobody
-// can tell whether he did right; what he did is judged all the same.
+// A run that ends with an unknown outcome, an infrastructure error or an interrupt is
+// inconclusive. The actions that it recorded are still checked.
 func TestUnclearEnds(t *testing.T) {
 	for _, status := range []int{4, 5, 130} {
 		_, e := operated()
@@ -344,8 +347,9 @@ func TestUnclearEnds(t *testing.T) {
 	}
 }
 
-// A cluster of one that moves to another host has two voters meanwhile and is as
-// it was; whoever leaves one of two alone has to have it waived.
+// A migration of a single-member cluster temporarily has two voters and needs no waiver,
+// because it ends with as many voters as before. Removing one of two voters otherwise requires
+// a waiver.
 func TestMovesFromOneToOne(t *testing.T) {
 	h, e := operated()
 	c := &clerk{now: h.Base}
@@ -360,8 +364,8 @@ func TestMovesFromOneToOne(t *testing.T) {
 	require.ErrorIs(t, check.VotesKept().Check(t.Context(), e), check.ErrViolation)
 }
 
-// An operator who was held up, and overtaken, makes a change that comes to nothing:
-// there was one change. Where it does not, there were two at once.
+// A stalled run is overtaken by another one. If its late change has no effect, only one change
+// was made. If it takes effect, two changes were concurrent.
 func TestOvertaken(t *testing.T) {
 	three := []string{"m0", "m1", "m2"}
 	c := &clerk{now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
@@ -371,7 +375,7 @@ func TestOvertaken(t *testing.T) {
 	promoted := held.Records[len(held.Records)-2]
 	require.Equal(t, check.Done, promoted.State)
 	held.Ended = other.Ended.Add(time.Second)
-	held.Records[len(held.Records)-3].At = other.Ended // it was answered then
+	held.Records[len(held.Records)-3].At = other.Ended // the time of the response
 	e := check.Evidence{Operators: c.all}
 	require.ErrorIs(t, check.OneChangeAtATime().Check(t.Context(), e), check.ErrViolation)
 	held.Records = slices.Delete(held.Records, len(held.Records)-2, len(held.Records))
@@ -380,7 +384,8 @@ func TestOvertaken(t *testing.T) {
 	require.ErrorIs(t, check.OneChangeAtATime().Check(t.Context(), e), check.ErrViolation, "nobody looked what came of it")
 }
 
-// A dead member goes beside a learner, which cannot be promoted before; no living one does.
+// A dead member may be removed while a learner is pending, because the learner cannot be
+// promoted before that. A live member may not.
 func TestDeadGoesBesideLearner(t *testing.T) {
 	three := []string{"m0", "m1", "m2"}
 	c := &clerk{now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}

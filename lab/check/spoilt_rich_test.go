@@ -12,11 +12,11 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
-// rich is the history with all kinds of calls that those below are made from.
+// rich is the simulation with all kinds of calls from which the histories below are derived.
 var rich = simulation{seed: 16, clients: 3, keys: 2, ops: 70, reads: 0.3, doubt: 0.1,
 	rich: true, leaseClients: 1, watchers: 2, step: 50 * time.Millisecond}
 
-// eventful is the place of the n-th notice of watcher 0 with events.
+// eventful returns the index of the n-th notice of watcher 0 that has events.
 func eventful(h *workload.History, n int) int {
 	for i, x := range h.Notices {
 		if x.Watcher == 0 && len(x.Events) > 0 {
@@ -29,9 +29,8 @@ func eventful(h *workload.History, n int) int {
 	panic("not so many notices")
 }
 
-// more appends calls of a client to the end of a history, one after the other,
-// each with the revision that it says. Watchers are told of those that were
-// acknowledged.
+// more appends sequential client calls to a history, each with the revision that it specifies.
+// Watchers are notified of the acknowledged writes.
 func more(h *workload.History, e *check.Evidence, ops ...workload.Op) {
 	at := h.End()
 	for _, o := range ops {
@@ -58,7 +57,7 @@ func more(h *workload.History, e *check.Evidence, ops ...workload.Op) {
 	}
 }
 
-// happens appends a change to the log and the final states.
+// happens appends a change to the event log and applies it to the members' final states.
 func happens(e *check.Evidence, x workload.Event) {
 	e.Log.Events, e.Log.To = append(e.Log.Events, x), max(e.Log.To, x.ModRevision)
 	for v := range e.Views {
@@ -71,7 +70,7 @@ func happens(e *check.Evidence, x workload.Event) {
 	}
 }
 
-// unhappen takes a revision out of the log and out of what watchers were told.
+// unhappen removes a revision from the event log and from the watchers' notices.
 func unhappen(h *workload.History, e *check.Evidence, revision int64) {
 	is := func(x workload.Event) bool { return x.ModRevision == revision }
 	e.Log.Events = slices.DeleteFunc(e.Log.Events, is)
@@ -81,8 +80,8 @@ func unhappen(h *workload.History, e *check.Evidence, revision int64) {
 	h.Notices = slices.DeleteFunc(h.Notices, func(n workload.Notice) bool { return n.Kind == workload.Events && len(n.Events) == 0 })
 }
 
-// fallSilent has watcher 0 hear nothing more after a few changes, at three members in
-// turn, until it was given up.
+// fallSilent makes watcher 0 receive nothing after its first few events. The watcher tries
+// three members in turn and is then stopped.
 func fallSilent(h *workload.History) {
 	last := eventful(h, 5)
 	at := h.Notices[last].At
@@ -99,8 +98,8 @@ func fallSilent(h *workload.History) {
 	notice(workload.Ended, 0, 0)
 }
 
-// A watcher who had nobody that could tell him proves nothing, and one of a load that
-// was cut off was not waited for.
+// A silent watcher is inconclusive if it had no live member to receive events from. It is no
+// violation if the workload was interrupted, because the workload did not wait for it.
 func TestSilentWatchers(t *testing.T) {
 	h, e := rich.run()
 	fallSilent(h)
@@ -116,8 +115,8 @@ func TestSilentWatchers(t *testing.T) {
 	require.NoError(t, check.Watches().Check(t.Context(), e))
 }
 
-// A watcher whose first watch ends before it was told anything asks again from where it
-// began.
+// If the first watch ends before it delivers anything, the watcher reopens it at the same
+// start revision.
 func TestWatchThatBeginsTwice(t *testing.T) {
 	h, e := rich.run()
 	first := slices.IndexFunc(h.Notices, func(n workload.Notice) bool { return n.Watcher == 0 && n.Kind == workload.Opened })
@@ -127,7 +126,7 @@ func TestWatchThatBeginsTwice(t *testing.T) {
 	require.NoError(t, check.Watches().Check(t.Context(), e))
 }
 
-// spoiltRich are those made from rich.
+// spoiltRich are the invalid histories that are derived from rich.
 var spoiltRich = []spoiltRow{
 	{"watch-event-lost", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		i := eventful(h, 3)
@@ -148,7 +147,7 @@ var spoiltRich = []spoiltRow{
 		slices.Reverse(h.Notices[i].Events)
 	}, map[string]string{"watches": "and then the"}},
 	{"watch-lost-between-resumes", func(t *testing.T, h *workload.History, e *check.Evidence) {
-		// The watch was cut off and taken up again one change too late.
+		// The watch was interrupted and resumed one change too late.
 		i := eventful(h, 3)
 		n := h.Notices[i]
 		ended, opened := n, n
@@ -164,7 +163,8 @@ var spoiltRich = []spoiltRow{
 		h.Notices = slices.Insert(h.Notices, i, promise)
 	}, map[string]string{"watches": "received a progress notification for revision"}},
 	{"watch-revision-in-parts", func(t *testing.T, h *workload.History, e *check.Evidence) {
-		// The keys of one lease went together, and were told of apart.
+		// The keys of one lease were deleted in one revision, but delivered in separate
+		// responses.
 		i := slices.IndexFunc(h.Notices, func(n workload.Notice) bool {
 			k := len(n.Events)
 			return k > 1 && n.Events[k-1].ModRevision == n.Events[k-2].ModRevision
@@ -197,7 +197,7 @@ var spoiltRich = []spoiltRow{
 	}, map[string]string{"watches": "started at revision 12"}},
 
 	{"lease-ran-out-early", func(t *testing.T, h *workload.History, e *check.Evidence) {
-		// Its keys went with it although it had been kept alive for an hour.
+		// The lease expired and its keys were deleted, although its TTL was one hour.
 		gone := slices.IndexFunc(e.Log.Events, func(x workload.Event) bool {
 			return x.Deleted && !slices.ContainsFunc(h.Ops, func(o workload.Op) bool {
 				return o.Revision == x.ModRevision && o.Outcome == workload.OK && (o.Acked() || o.Kind == workload.Revoke)
@@ -243,12 +243,12 @@ var spoiltRich = []spoiltRow{
 	}, map[string]string{"leases": "was attached to lease 4d after the lease was revoked"}},
 
 	{"txn-lied", func(t *testing.T, h *workload.History, e *check.Evidence) {
-		// A put was made although the key had changed since its client looked.
+		// A transaction wrote the key although the key had changed since the client read it.
 		i := slices.IndexFunc(h.Ops, func(o workload.Op) bool { return o.Kind == workload.Txn && o.Done && o.ModRevision > 0 })
 		h.Ops[i].Expect = 0
 	}, map[string]string{"linearizable": "the comparison with mod revision 0 had the wrong result", "second-opinion": "no valid order exists"}},
 	{"delete-undone", func(t *testing.T, h *workload.History, e *check.Evidence) {
-		// A delete was acknowledged, and the key is there all the same.
+		// A delete was acknowledged, but the key still exists.
 		r, key := e.Log.To, prefix+"c0/k9"
 		more(h, e, workload.Op{Kind: workload.Put, Key: key, Value: "0-900-16", Revision: r + 1},
 			workload.Op{Kind: workload.Delete, Key: key, Prev: "0-900-16", ModRevision: r + 1, Revision: r + 2})
@@ -259,15 +259,15 @@ var spoiltRich = []spoiltRow{
 		happens(e, workload.Event{Key: key, Deleted: true, ModRevision: r + 2})
 	}, map[string]string{"no-acked-write-lost": "1 acknowledged writes are missing", "linearizable": "no client made this change"}},
 	{"covered-and-gone", func(t *testing.T, h *workload.History, e *check.Evidence) {
-		// A write was acknowledged that never happened; its key was written again
-		// by a client whose reply says nothing of what it replaced.
+		// A write was acknowledged but is missing from the event log. A later write overwrote
+		// its key.
 		r, key := e.Log.To, prefix+"c0/k9"
 		more(h, e, workload.Op{Kind: workload.Put, Key: key, Value: "0-900-16", Revision: r + 1},
 			workload.Op{Kind: workload.Put, Key: key, Value: "0-901-16", Revision: r + 2, Prev: "0-900-16", ModRevision: r + 1})
 		unhappen(h, e, r+1)
 	}, map[string]string{"no-acked-write-lost": "1 acknowledged writes are missing", "linearizable": "the event log lacks this change", "watches": "but missed: "}},
 	{"from-the-future", func(t *testing.T, h *workload.History, e *check.Evidence) {
-		// A stale read may be old. It may not be early.
+		// A serializable read may be stale, but it may not return a write from the future.
 		i := lastAcked(h, func(o workload.Op) bool { return o.Kind == workload.Put && o.Lease == 0 })
 		o := h.Ops[i]
 		h.Ops = slices.Insert(h.Ops, 0, workload.Op{Call: 0, Return: 1, Client: 1, Kind: workload.SerializableGet, Key: o.Key, Value: o.Value,

@@ -13,8 +13,8 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
-// twin decides the same as Linearizable with no wit at all: it plays the
-// operations in the order of their revisions, and compares all pairs.
+// twin is a brute-force reference implementation of Linearizable. It replays the operations in
+// revision order and compares all pairs.
 func twin(h *workload.History) bool {
 	type event struct {
 		o   workload.Op
@@ -29,7 +29,7 @@ func twin(h *workload.History) bool {
 		}
 		revs := map[int64]bool{}
 		for _, by := range h.Ops {
-			if by.Outcome != workload.OK || by.ModRevision <= h.StartRevision { // an earlier load may have had the same seed
+			if by.Outcome != workload.OK || by.ModRevision <= h.StartRevision { // an earlier workload may have had the same seed
 				continue
 			}
 			if by.Kind == workload.Get && by.Value == o.Value || by.Kind == workload.Put && by.Prev == o.Value {
@@ -43,7 +43,7 @@ func twin(h *workload.History) bool {
 			return false
 		}
 		for r := range revs {
-			o.ModRevision = -1 // nobody knows
+			o.ModRevision = -1 // unknown
 			events = append(events, event{o, r, math.MaxInt64})
 		}
 	}
@@ -51,7 +51,7 @@ func twin(h *workload.History) bool {
 		if a.rev != b.rev {
 			return int(a.rev - b.rev)
 		}
-		return int(a.o.Kind) - int(b.o.Kind) // the write of a revision before its reads
+		return int(a.o.Kind) - int(b.o.Kind) // the write of a revision sorts before its reads
 	})
 	now, last := map[string]kv{}, int64(0)
 	for _, e := range events {
@@ -67,7 +67,7 @@ func twin(h *workload.History) bool {
 		}
 		old, known := now[e.o.Key]
 		if !known && e.o.ModRevision >= 0 && e.o.ModRevision <= h.StartRevision {
-			old = kv{value: value, mod: e.o.ModRevision} // there before the load
+			old = kv{value: value, mod: e.o.ModRevision} // existed before the workload started
 			now[e.o.Key] = old
 		}
 		if e.o.ModRevision >= 0 && (old.mod != e.o.ModRevision || old.value != value) {
@@ -87,7 +87,7 @@ func twin(h *workload.History) bool {
 	return true
 }
 
-// The scan and its twin agree, on good histories and on spoilt ones.
+// The scan in Linearizable agrees with twin on valid and on corrupted histories.
 func TestScanAgreesWithItsTwin(t *testing.T) {
 	random := rand.New(rand.NewPCG(11, 13))
 	good, bad := 0, 0
@@ -128,7 +128,7 @@ func TestScanAgreesWithItsTwin(t *testing.T) {
 		} else {
 			bad++
 		}
-		e.Views = nil // the twin knows of no final state
+		e.Views = nil // twin does not check the final state
 		err := check.Linearizable().Check(t.Context(), e)
 		if h.Acked() == 0 {
 			require.ErrorIs(t, err, check.ErrUnknown)

@@ -10,7 +10,8 @@ import (
 	"github.com/etcdrill/etcdrill/lab/shelf"
 )
 
-// A lab may be ended twice; the second time the descriptor is somebody else's.
+// Ending the ownership of a lab twice is safe, although the file descriptor has been reused by
+// then.
 func TestOwnershipEndsOnce(t *testing.T) {
 	dir := t.TempDir()
 	o, err := own(dir)

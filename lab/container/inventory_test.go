@@ -23,7 +23,7 @@ func TestReaddress(t *testing.T) {
 		{"'10.10.10.10:2379,10.10.10.11:2379'", "'198.19.4.10:2379,198.19.4.11:2379'"},
 		{"https://10.10.10.10/ ends with 10.10.10.11.", "https://198.19.4.10/ ends with 198.19.4.11."},
 		{"10.10.10.1[0:5]", "198.19.4.1[0:5]"},
-		// None of the networks, or no addresses at all.
+		// Addresses outside the mapped networks, and text that is not an address.
 		{"192.168.0.1 8.8.8.8", "192.168.0.1 8.8.8.8"},
 		{"1.10.10.10.10 10.10.10.10.5 110.10.10.10 10.10.10.999 10.10.10.", "1.10.10.10.10 10.10.10.10.5 110.10.10.10 10.10.10.999 10.10.10."},
 	} {
@@ -31,8 +31,8 @@ func TestReaddress(t *testing.T) {
 	}
 }
 
-// What leads to production does not get into a lab's inventory, wherever it
-// stands.
+// translate removes everything that could connect to production from a lab's inventory, at any
+// level of the file.
 func TestTranslate(t *testing.T) {
 	const was = `all:
   children:
@@ -92,7 +92,7 @@ func TestTranslateShortForm(t *testing.T) {
 	require.Equal(t, "dba", inv.Host("198.19.4.10").SSHUser)
 }
 
-// check is the last to look, so it has to find what translate let through.
+// check is the last line of defense, so it must detect anything that translate misses.
 func TestCheckFinds(t *testing.T) {
 	machine := func(h string) bool { return h == "198.19.4.10" }
 	for name, text := range map[string]string{
@@ -106,7 +106,7 @@ func TestCheckFinds(t *testing.T) {
 	require.NoError(t, check([]byte("etcd: { hosts: { 198.19.4.10: { etcd_seq: 1 } } }"), machine))
 }
 
-// Whatever the inventory is, no connection out of the lab is in the lab's.
+// For any input, the lab's inventory has no connection that leads outside the lab.
 func FuzzTranslate(f *testing.F) {
 	f.Add([]byte("all: { children: { etcd: { hosts: { 10.10.10.10: { ansible_host: x } } } }, vars: { ansible_user: y } }"))
 	f.Add([]byte("etcd: &a { hosts: { 10.10.10.10: &b { <<: [ *b ], etcd_seq: 1 } }, children: { x: *a } }"))
@@ -116,7 +116,7 @@ func FuzzTranslate(f *testing.F) {
 		machine := func(h string) bool { return h == "198.19.4.10" }
 		text, _, err := translate(content, example().addr, machine, reach{"key", "args"})
 		if err != nil || check(text, machine) != nil {
-			return // no lab is made of it
+			return // no lab is created from this input
 		}
 		inv, err := inventory.Parse("", text)
 		require.NoError(t, err)

@@ -22,7 +22,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// docker runs the docker command, which is not what the lab itself uses.
+// docker runs the docker CLI, which the lab itself does not use.
 func docker(t testing.TB, args ...string) string {
 	t.Helper()
 	out, err := exec.Command("docker", args...).CombinedOutput()
@@ -30,8 +30,7 @@ func docker(t testing.TB, args ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// ssh runs a command on a machine as a person would, with the lab's own
-// configuration.
+// ssh runs a command on a machine as a user would, with the lab's SSH configuration.
 func ssh(t testing.TB, i container.Info, args ...string) (string, error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -54,7 +53,7 @@ func machine(t testing.TB, l *container.Lab, name string) *container.Machine {
 	return m
 }
 
-// One lab, looked at from all sides.
+// The subtests share one lab and cover its features.
 func TestMachines(t *testing.T) {
 	t.Parallel()
 	l := up(t, container.Spec{Machines: []container.MachineSpec{
@@ -143,12 +142,12 @@ func TestMachines(t *testing.T) {
 
 	t.Run("no way out", func(t *testing.T) {
 		require.Empty(t, script(t, m, "ip route show default"))
-		// Not even for one who looks for it: a machine that has the route, as the
-		// engine would have given it. The address is one for documentation.
+		// The request also fails with the default route that the engine would have set. The
+		// address is reserved for documentation.
 		_, err := m.Run(t.Context(), "/bin/sh", "-c", "ip route add default via "+i.Gateway.String()+
 			" && curl -sS --max-time 3 http://198.51.100.1/; status=$?; ip route del default; exit $status")
 		require.Error(t, err)
-		// While the machines see each other.
+		// The machines can still reach each other.
 		script(t, m, "ping -c 1 -W 2 "+i.Host("10.10.10.11"))
 	})
 
@@ -214,8 +213,8 @@ func faults(t *testing.T, l *container.Lab) {
 	})
 	t.Run("paused", func(t *testing.T) {
 		require.NoError(t, a.Pause(ctx))
-		// Its kernel, which is ours, still answers: connections are made, and stay
-		// silent.
+		// The machine shares the host's kernel, which still accepts connections. No data
+		// arrives on them.
 		const greet = "exec 3<>/dev/tcp/$0/22 && timeout 1 head -c 4 <&3"
 		_, err := b.Run(ctx, "/bin/bash", "-c", greet, a.Host())
 		require.ErrorContains(t, err, "status 124")
@@ -237,7 +236,7 @@ func faults(t *testing.T, l *container.Lab) {
 		require.NoError(t, ping())
 	})
 	t.Run("one way", func(t *testing.T) {
-		require.NoError(t, a.Block(ctx, container.Block{Port: 22})) // it makes way
+		require.NoError(t, a.Block(ctx, container.Block{Port: 22})) // Lose replaces this block
 		require.NoError(t, a.Lose(ctx, container.Drop{From: b.Host()}))
 		require.Error(t, ping())
 		lost, err := a.Lost(ctx)
@@ -297,7 +296,7 @@ func faults(t *testing.T, l *container.Lab) {
 	t.Run("power", func(t *testing.T) {
 		require.NoError(t, a.Power(ctx, false))
 		require.Error(t, ping())
-		healed(t, a) // off is off
+		healed(t, a) // Heal does not power a machine on
 		require.NoError(t, a.Power(ctx, true))
 		require.NoError(t, ping())
 	})
@@ -323,7 +322,7 @@ func faults(t *testing.T, l *container.Lab) {
 	})
 }
 
-// Two labs for the same hosts, and the second one makes no image.
+// Two labs can exist for the same hosts, and the second one builds no image.
 func TestTwoLabs(t *testing.T) {
 	t.Parallel()
 	one := up(t, container.Spec{Machines: machines("10.10.10.10")})
@@ -339,7 +338,7 @@ func TestTwoLabs(t *testing.T) {
 	require.Error(t, err, "a lab's key opens its own machines alone")
 }
 
-// A creator that is killed leaves machines; Heal leaves nothing.
+// If the process that created a lab is killed, its machines remain. Heal removes everything.
 func TestKilledCreator(t *testing.T) {
 	t.Parallel()
 	ctx := needsDocker(t)
@@ -378,8 +377,7 @@ func TestKilledCreator(t *testing.T) {
 	require.NoDirExists(t, info.Dir)
 }
 
-// A lab that is kept outlives its creator, until somebody removes it behind the
-// lab's back.
+// Heal leaves a kept lab alone until its containers are removed externally.
 func TestKept(t *testing.T) {
 	t.Parallel()
 	ctx := needsDocker(t)
@@ -406,7 +404,7 @@ func TestKept(t *testing.T) {
 	require.Empty(t, labs)
 }
 
-// Over the gate, as when the engine runs elsewhere.
+// SSH works through the gate, which is used when the engine runs on another host.
 func TestGate(t *testing.T) {
 	t.Parallel()
 	l := up(t, container.Spec{Machines: machines("10.10.10.10"), Gate: true})
@@ -424,7 +422,7 @@ func TestGate(t *testing.T) {
 	require.Equal(t, "host-10\n", string(said))
 }
 
-// Whoever gives up while a lab is made leaves nothing.
+// Canceling Up leaves nothing behind.
 func TestGivenUp(t *testing.T) {
 	t.Parallel()
 	needsDocker(t)
@@ -452,10 +450,10 @@ func TestGivenUp(t *testing.T) {
 	require.Empty(t, labs)
 }
 
-// The doctor tries a whole lab, and says so where there is no engine.
+// Doctor creates a complete lab as one of its checks, and all checks pass.
 func TestDoctor(t *testing.T) {
 	t.Parallel()
-	l := up(t, container.Spec{Machines: machines("10.10.10.10")}) // so that the image is there
+	l := up(t, container.Spec{Machines: machines("10.10.10.10")}) // builds the image
 	_, cache := dirs(t)
 	for _, c := range container.Doctor(t.Context(), filepath.Join(t.TempDir(), "labs"), cache) {
 		require.True(t, c.OK, "%s: %s", c.Name, c.Detail)
@@ -468,7 +466,7 @@ func TestDoctor(t *testing.T) {
 	require.Nil(t, l, "a lab was tried")
 }
 
-// What is left of a lab whose directory was damaged can be taken away.
+// Discard removes the remains of a lab whose directory is damaged.
 func TestDiscard(t *testing.T) {
 	t.Parallel()
 	ctx := needsDocker(t)

@@ -25,7 +25,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// own is what this binary does as a creator that is to be killed.
+// own runs in a child process. It creates a lab and waits to be killed.
 func own(root, cache string) int {
 	l, err := container.Up(context.Background(), container.Spec{Root: root, Cache: cache, Machines: machines("10.10.10.10"), Inventory: sample})
 	if err != nil {
@@ -33,7 +33,7 @@ func own(root, cache string) int {
 		return 1
 	}
 	dir := l.Info().Dir
-	runtime.GC() // nobody has the lab in hand any more; it is still his
+	runtime.GC() // the process must still own the lab after the Lab is collected
 	runtime.GC()
 	fmt.Println(dir)
 	for { // not an empty select, which is a fatal deadlock without cgo
@@ -59,8 +59,8 @@ func machines(hosts ...string) []container.MachineSpec {
 	return all
 }
 
-// dirs are those of the user, so that he finds with lab:list what a killed test
-// left, and lab:heal removes it.
+// dirs returns the user's own directories, so that lab:list shows what a killed test left
+// behind and lab:heal removes it.
 func dirs(t testing.TB) (root, cache string) {
 	base, err := os.UserCacheDir()
 	require.NoError(t, err)
@@ -72,7 +72,7 @@ func needsDocker(t testing.TB) context.Context {
 	if testing.Short() {
 		t.Skip("NOT TESTED: machines, which take minutes; go test without -short has them")
 	}
-	// Images may have to be made first.
+	// Images may have to be built first.
 	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Minute)
 	t.Cleanup(cancel)
 	_, err := container.Answers(ctx)

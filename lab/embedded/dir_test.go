@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A lab takes the name of one that is just ending, and keeps all of its files
-// while those of the other are removed.
+// A new lab can take the name of a lab that is shutting down. Removing the files of the old
+// lab leaves those of the new one intact.
 func TestTakesTheNameOfAnEndingLab(t *testing.T) {
 	dir := root(t)
 	const rounds, files = 50, 300
@@ -44,8 +44,8 @@ func TestTakesTheNameOfAnEndingLab(t *testing.T) {
 	nothingLeft(t, dir)
 }
 
-// What a lab left that did not come up is removed, and nothing of another that has
-// its name by now.
+// Discarding a lab that failed to start does not remove another lab that has taken its name
+// since.
 func TestDiscardsNoOtherLab(t *testing.T) {
 	dir := root(t)
 	at, failed, err := claim(deadline(t), dir, "x")

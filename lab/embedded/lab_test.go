@@ -71,8 +71,8 @@ func TestIPv6(t *testing.T) {
 	require.NoError(t, conn.Close())
 }
 
-// The supervisor's main thread has to be the one in the lab's own namespace,
-// as that is the one that /proc shows.
+// The supervisor's main thread must stay in the lab's own namespace, because /proc shows the
+// namespace of that thread.
 func TestMainThreadStaysInTheLabsNamespace(t *testing.T) {
 	lab := up(t, Spec{})
 	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/dev", lab.Info().PID))
@@ -104,7 +104,7 @@ func TestNoWayOut(t *testing.T) {
 			_, err := lab.DialContext(from)(deadline(t), to)
 			require.ErrorIs(t, err, unix.ENETUNREACH)
 		}
-		// Loopback is the host's own.
+		// Each lab host has its own loopback interface.
 		status, said := output(t, lab, from, "dial", listener.Addr().String())
 		require.NotZero(t, status, said)
 		require.Contains(t, said, "refused")
@@ -163,8 +163,8 @@ func TestExecSignals(t *testing.T) {
 	require.Equal(t, 128+9, status)
 }
 
-// The front process is another instance of this binary, which starts a process
-// in the lab and is killed.
+// A process in the lab exits when the front process that started it is killed. The front
+// process is another instance of this binary.
 func TestExecDiesWithItsFront(t *testing.T) {
 	lab := up(t, Spec{})
 	front := exec.Command(executable(t), "inside", "front", lab.Info().Socket, executable(t), "inside", "deaf")
@@ -200,7 +200,7 @@ func TestExecEndsWithTheLab(t *testing.T) {
 	p, _ := run(t, lab, Admin, "deaf")
 	require.NoError(t, lab.Down(deadline(t)))
 	status, err := p.Wait()
-	if err != nil { // else its end was the last thing that the lab told
+	if err != nil { // otherwise the lab reported the exit before it shut down
 		require.ErrorIs(t, err, ErrGone)
 		require.Equal(t, -1, status)
 	} else {
@@ -211,7 +211,7 @@ func TestExecEndsWithTheLab(t *testing.T) {
 func TestOrphansAreReaped(t *testing.T) {
 	lab := up(t, Spec{})
 	for range 5 {
-		// The inner shell's parent is gone before it ends.
+		// The inner shell outlives its parent.
 		p, err := lab.Exec(deadline(t), Admin, []string{"sh", "-c", "sh -c 'sleep 0.05; exit 3' & exit 0"}, nil, "/", nil, nil, nil)
 		require.NoError(t, err)
 		status, err := p.Wait()
@@ -266,8 +266,8 @@ func TestDial(t *testing.T) {
 	require.ErrorIs(t, err, ErrNoHost)
 }
 
-// A connection lives through the way to the switch and back, and a cut holds
-// exactly the one direction.
+// A connection survives being rerouted through the switch and back. A cut affects only one
+// direction.
 func TestLinks(t *testing.T) {
 	lab := up(t, Spec{})
 	ctx := deadline(t)
@@ -345,7 +345,7 @@ func TestPower(t *testing.T) {
 	status, err := p.Wait()
 	require.NoError(t, err)
 	require.Equal(t, 128+9, status)
-	// No goodbye: the connection is silent, not closed.
+	// A power loss does not close the connection, so the read times out.
 	_ = conn.SetReadDeadline(time.Now().Add(100 * time.Millisecond))
 	_, err = conn.Read(make([]byte, 1))
 	require.ErrorIs(t, err, os.ErrDeadlineExceeded)
@@ -431,7 +431,7 @@ func TestKeptLabOutlivesItsCreator(t *testing.T) {
 		if keep == "end" {
 			require.NoError(t, cmd.Process.Kill())
 		}
-		// End of file: the supervisor has nothing of the creator's streams.
+		// EOF shows that the supervisor does not hold the creator's stdout open.
 		_, err = io.ReadAll(r)
 		require.NoError(t, err)
 		_ = cmd.Wait()
@@ -466,7 +466,8 @@ func TestDownOfAStoppedSupervisor(t *testing.T) {
 	require.NoError(t, lab.Down(deadline(t)), "twice")
 }
 
-// A lab is ended whatever became of it, and its neighbour is left as it is, faults too.
+// End removes a lab in any state. It leaves another lab unchanged, including that lab's
+// faults.
 func TestEnd(t *testing.T) {
 	dir := root(t)
 	neighbour := up(t, Spec{Root: dir, Name: "neighbour"})
@@ -564,8 +565,8 @@ func TestDoctor(t *testing.T) {
 	require.NotEqual(t, "test lab", last.Name)
 }
 
-// A user namespace with a limit of its own stands for a system that allows no
-// labs.
+// A user namespace that limits network namespaces to zero simulates a system that does not
+// allow labs.
 func TestWhereNamespacesAreForbidden(t *testing.T) {
 	needNamespaces(t)
 	dir := root(t)
@@ -604,7 +605,7 @@ func TestManyLabsAtOnce(t *testing.T) {
 		lab := <-made
 		require.NotNil(t, lab)
 		names = append(names, lab.Info().Name)
-		// The same addresses in every lab, and no lab in another's way.
+		// All labs use the same addresses without conflict.
 		_, line := run(t, lab, hosts4[0], "echo", hosts4[0]+":7")
 		require.Equal(t, "listening\n", line)
 		defer func() { require.NoError(t, lab.Down(deadline(t))) }()
@@ -639,7 +640,7 @@ func BenchmarkExec(b *testing.B) {
 	require.NoError(b, lab.Down(deadline(b)))
 }
 
-// A lab that just dies takes the connection, and gives no answer.
+// Heal removes a dying lab that accepts the connection but does not respond.
 func TestHealMeetsADyingLab(t *testing.T) {
 	needNamespaces(t)
 	dir := root(t)

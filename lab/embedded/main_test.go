@@ -29,8 +29,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// inside is what this binary does as a process in a lab, or as a creator that
-// is to be killed.
+// inside runs a helper role in a child process: either a process in a lab, or a process that
+// creates a lab and is then killed.
 func inside(what string, args []string) int {
 	ctx := context.Background()
 	fail := func(err error) int {
@@ -38,7 +38,7 @@ func inside(what string, args []string) int {
 		return 1
 	}
 	switch what {
-	case "echo": // serves the address, one line that says so, sends back what comes
+	case "echo": // listens on the address, prints one line, and echoes its input
 		l, err := net.Listen("tcp", args[0])
 		if err != nil {
 			return fail(err)
@@ -51,7 +51,7 @@ func inside(what string, args []string) int {
 			}
 			go func() { _, _ = io.Copy(c, c); _ = c.Close() }()
 		}
-	case "talk": // keeps a connection open and never ends
+	case "talk": // sends data on one connection until it fails
 		c, err := net.Dial("tcp", args[0])
 		if err != nil {
 			return fail(err)
@@ -65,7 +65,7 @@ func inside(what string, args []string) int {
 				return fail(err)
 			}
 		}
-	case "dial": // prints how a connection fails
+	case "dial": // connects and prints the result
 		d := net.Dialer{Timeout: 5 * time.Second}
 		network := "tcp"
 		if len(args) > 1 {
@@ -78,7 +78,7 @@ func inside(what string, args []string) int {
 		_ = c.Close()
 		fmt.Println("connected")
 		return 0
-	case "deaf": // ignores what can be ignored
+	case "deaf": // ignores SIGINT, SIGTERM and SIGHUP
 		signal.Ignore(syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 		fmt.Println("deaf")
 		return untilKilled()
@@ -89,7 +89,7 @@ func inside(what string, args []string) int {
 		}
 		fmt.Println(cmd.Process.Pid)
 		return 0
-	case "forbidden": // tries where no network namespaces are to be had
+	case "forbidden": // tries to create a lab with network namespaces disabled
 		if err := os.WriteFile("/proc/sys/user/max_net_namespaces", []byte("0"), 0); err != nil {
 			return fail(err)
 		}
@@ -103,7 +103,7 @@ func inside(what string, args []string) int {
 		fmt.Println(err)
 		fmt.Print(Text(Doctor(ctx, args[0])))
 		return 0
-	case "front": // starts a process in a lab, and tells its PID when it has said something
+	case "front": // starts a process in a lab, and prints its first line and its PID
 		lab, err := OpenSocket(ctx, args[0])
 		if err != nil {
 			return fail(err)
@@ -124,7 +124,7 @@ func inside(what string, args []string) int {
 		fmt.Println(p.PID())
 		_, _ = p.Wait()
 		return 0
-	case "up": // makes a lab, says where, and stays
+	case "up": // creates a lab, prints its PID and directory, and blocks unless the lab is kept
 		keep := args[2] == "keep"
 		lab, err := Up(ctx, Spec{Root: args[0], Name: args[1], Hosts: args[3:], Keep: keep, Loopback: args[2] == "loopback"})
 		if err != nil {
@@ -147,7 +147,7 @@ func deadline(t testing.TB) context.Context {
 	return ctx
 }
 
-// root gives a directory for labs that is short enough for a socket.
+// root returns a directory for labs whose path is short enough for a Unix socket.
 func root(t testing.TB) string {
 	dir, err := os.MkdirTemp("", "lab")
 	require.NoError(t, err)
@@ -195,8 +195,8 @@ func executable(t testing.TB) string {
 	return path
 }
 
-// run starts a role of this binary inside a lab and returns when it has said
-// its first line, which it gives.
+// run starts a role of this binary inside a lab. It waits for the first line of output and
+// returns the process and that line.
 func run(t testing.TB, lab *Lab, at, what string, args ...string) (*Process, string) {
 	t.Helper()
 	r, w, err := os.Pipe()
@@ -209,7 +209,7 @@ func run(t testing.TB, lab *Lab, at, what string, args ...string) (*Process, str
 	return p, line
 }
 
-// output runs a role to its end.
+// output runs a role to completion and returns its exit status and output.
 func output(t testing.TB, lab *Lab, at, what string, args ...string) (int, string) {
 	t.Helper()
 	file, err := os.Create(filepath.Join(t.TempDir(), "out"))
@@ -224,8 +224,8 @@ func output(t testing.TB, lab *Lab, at, what string, args ...string) (int, strin
 	return status, string(said)
 }
 
-// untilKilled blocks for ever. An empty select would not: without cgo, the runtime ends
-// the process with "all goroutines are asleep".
+// untilKilled blocks forever. An empty select would not: without cgo, the runtime aborts the
+// process with "all goroutines are asleep".
 func untilKilled() int {
 	for {
 		_ = syscall.Pause()

@@ -28,7 +28,7 @@ TimeoutStartSec=60
 WantedBy=multi-user.target
 `
 
-// do makes changes on a host, one after the other.
+// do performs actions on a host in order.
 func do(t testing.TB, h host.Host, acts ...host.Act) {
 	t.Helper()
 	for _, a := range acts {
@@ -36,8 +36,8 @@ func do(t testing.TB, h host.Host, acts ...host.Act) {
 	}
 }
 
-// cluster starts a member on each host and gives a client that dials in the
-// lab's network.
+// cluster starts a member on each host and returns a client that connects through the lab's
+// network.
 func cluster(t testing.TB, lab *Lab, hosts []string) *clientv3.Client {
 	t.Helper()
 	var initial, endpoints []string
@@ -110,7 +110,8 @@ func TestMembers(t *testing.T) {
 	}
 	require.NotZero(t, pid(hosts4[0]).PID)
 
-	// One killed, stopped, cut off or without power: the others go on.
+	// The cluster accepts writes while one member is paused, killed, partitioned or powered
+	// off.
 	require.NoError(t, lab.Member(ctx, hosts4[0], syscall.SIGSTOP))
 	put(t, client, "b")
 	require.NoError(t, lab.Member(ctx, hosts4[0], syscall.SIGCONT))
@@ -139,7 +140,7 @@ func TestMembers(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, got.Kvs, 6)
 
-	// All lost at once, and back.
+	// The cluster recovers after all hosts lose power.
 	for _, h := range hosts4[:3] {
 		require.NoError(t, lab.Power(ctx, h, false))
 	}
@@ -152,8 +153,8 @@ func TestMembers(t *testing.T) {
 	require.Len(t, got.Kvs, 7)
 }
 
-// BenchmarkFirstWrite is the time from nothing to a lab whose cluster of three
-// has taken a write.
+// BenchmarkFirstWrite measures the time to create a lab, start three members and complete the
+// first write.
 func BenchmarkFirstWrite(b *testing.B) {
 	dir := root(b)
 	for b.Loop() {

@@ -31,12 +31,11 @@ var (
 	seed   = flag.Uint64("seed", 0, "of the moments at which labs are killed; 0 takes one from the clock")
 )
 
-// plainUser is a user that exists nowhere, so that nothing else is his.
+// plainUser is an unassigned UID, so it owns no other files or processes.
 const plainUser = 64087
 
-// TestSurvivesKills kills labs at random moments, while they come up, run and
-// are at work, and demands that the next one comes up at once and that nothing
-// stays behind.
+// TestSurvivesKills kills labs at random times: during startup, while idle and while busy. The
+// next lab must start immediately, and nothing may be left behind.
 func TestSurvivesKills(t *testing.T) {
 	needNamespaces(t)
 	s := *seed
@@ -78,7 +77,7 @@ func TestSurvivesKills(t *testing.T) {
 	require.Equal(t, before, ground(t), "interfaces and mounts of this machine")
 }
 
-// TestSurvivesKillsAsPlainUser is the same without privileges.
+// TestSurvivesKillsAsPlainUser runs TestSurvivesKills as an unprivileged user.
 func TestSurvivesKillsAsPlainUser(t *testing.T) {
 	needNamespaces(t)
 	if os.Getuid() != 0 {
@@ -124,14 +123,14 @@ func copyFile(t *testing.T, from, to string) {
 	require.NoError(t, out.Close())
 }
 
-// moment lets a random time pass. It is no wait for anything: it picks where
-// the blow falls.
+// moment sleeps for a random duration below most. It randomizes the time of a kill and does
+// not wait for any condition.
 func moment(random *rand.Rand, most time.Duration) {
 	<-time.After(time.Duration(random.Int64N(int64(most))))
 }
 
-// killAtWork kills the supervisor of a lab in which connections are open, links
-// are hurt and processes do not listen to signals.
+// killAtWork kills the supervisor of a lab that has open connections, link faults and
+// processes that ignore signals.
 func killAtWork(t *testing.T, random *rand.Rand, dir string) {
 	lab, err := Up(deadline(t), Spec{Root: dir, Name: "x", Hosts: hosts4})
 	require.NoError(t, err)
@@ -171,12 +170,12 @@ func killAtWork(t *testing.T, random *rand.Rand, dir string) {
 	cancel()
 }
 
-// killComingUp kills the supervisor before its lab is up.
+// killComingUp kills the supervisor while its lab is starting.
 func killComingUp(t *testing.T, random *rand.Rand, dir string) {
 	result := make(chan error, 1)
 	go func() {
 		lab, err := Up(context.Background(), Spec{Root: dir, Name: "x", Hosts: hosts4})
-		if err == nil { // the blow came too late for that
+		if err == nil { // the lab was up before the kill
 			err = lab.Down(context.Background())
 		}
 		result <- err
@@ -199,13 +198,13 @@ func killComingUp(t *testing.T, random *rand.Rand, dir string) {
 		_ = syscall.Kill(pid, syscall.SIGKILL)
 	}
 	select {
-	case <-result: // an error or not: both are right
+	case <-result: // both success and failure are valid
 	case <-ctx.Done():
 		require.NoError(t, ctx.Err())
 	}
 }
 
-// killCreator kills the process that makes a lab, before or after it is up.
+// killCreator kills the process that creates a lab, before or after the lab is up.
 func killCreator(t *testing.T, random *rand.Rand, dir string) {
 	keep := "end"
 	if random.IntN(2) == 0 {
@@ -216,7 +215,7 @@ func killCreator(t *testing.T, random *rand.Rand, dir string) {
 	moment(random, 120*time.Millisecond)
 	require.NoError(t, ignoreDone(cmd.Process.Kill()))
 	_ = cmd.Wait()
-	// One that was told to stay stays, if it was up; else it ends by itself.
+	// A kept lab keeps running if it was already up. Any other lab shuts down by itself.
 	ctx := deadline(t)
 	for ctx.Err() == nil {
 		lab, err := Open(ctx, filepath.Join(dir, "x"))
@@ -240,7 +239,7 @@ func ignoreDone(err error) error {
 	return err
 }
 
-// again brings a lab of the same name up and looks whether it works.
+// again starts a lab with the same name and checks that it works.
 func again(t *testing.T, dir string) {
 	lab, err := Up(deadline(t), Spec{Root: dir, Name: "x", Hosts: hosts4})
 	require.NoError(t, err)
@@ -258,9 +257,8 @@ func again(t *testing.T, dir string) {
 	require.NoError(t, lab.Down(deadline(t)))
 }
 
-// nothingLeft demands that there is neither file nor process below a
-// directory. Processes that were killed may need a moment to be gone, and so may
-// the files of a lab that ended by itself.
+// nothingLeft requires that no file or process remains under dir. It waits for killed
+// processes to exit, and for the files of a lab that shut down by itself to be removed.
 func nothingLeft(t *testing.T, dir string) {
 	t.Helper()
 	ctx := deadline(t)
@@ -288,8 +286,8 @@ type process struct {
 	command string
 }
 
-// processes finds the processes, zombies apart, that name a directory on their
-// command line, or work in it, or have anything in it open.
+// processes returns the processes, except zombies, that have dir on their command line, as
+// their working directory or root, or in an open file.
 func processes(t *testing.T, dir string) []process {
 	t.Helper()
 	entries, err := os.ReadDir("/proc")
@@ -324,8 +322,8 @@ func processes(t *testing.T, dir string) []process {
 	return found
 }
 
-// ground is what a lab must not change on this machine: interfaces that look
-// like a lab's, and mounts.
+// ground returns the state of this machine that a lab must not change: the interfaces that are
+// named like a lab's, and the proc mounts.
 func ground(t *testing.T) []string {
 	t.Helper()
 	var all []string

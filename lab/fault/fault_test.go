@@ -28,7 +28,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// Every fault, for what all of them promise.
+// all returns every fault, for tests of the properties that they share.
 func all() []Fault {
 	return []Fault{
 		Kill(Leader), Crash(Follower), CrashAt(Learner, BeforeApply), WaitAt(Learner, BeforeApply, time.Second), Pause(Leader), PowerOff("10.10.10.12"), PowerCycle(Voters), Visit(Subject, time.Second),
@@ -76,7 +76,7 @@ func TestDurationSource(t *testing.T) {
 	}
 }
 
-// Whoever adds a field to a rule has it printed as well.
+// ruleSource prints every field of a Rule, so a new field must be added to it.
 func TestRuleSource(t *testing.T) {
 	require.Equal(t, "netswitch.Rule{Loss: 0.05}", ruleSource(netswitch.Rule{Loss: 0.05}))
 	whole := ruleSource(netswitch.Rule{Cut: true, Delay: time.Second, Jitter: time.Millisecond, Loss: 0.1, Duplicate: 0.2, Reorder: 0.3, Rate: 4, Ports: []int{2380}})
@@ -93,7 +93,7 @@ func TestUnknownRole(t *testing.T) {
 	require.NoError(t, Role("fd00::1").Check())
 }
 
-// A lab that has hosts and nothing else cannot suffer what takes more.
+// bare is a lab that has only hosts. It supports no fault that needs anything more.
 type bare struct{}
 
 func (bare) Host(string) host.Host { return nil }
@@ -109,8 +109,8 @@ func TestProbe(t *testing.T) {
 	}
 }
 
-// troupe is a cast without members that answer: its first host leads, its second
-// follows.
+// fixed is a Cast without real members. Its first host is the leader and its second is the
+// follower.
 type fixed struct{ Troupe }
 
 func troupe(hosts ...string) Cast {
@@ -129,7 +129,7 @@ func (f fixed) Hosts(ctx context.Context, g *Ground, r Role) ([]string, error) {
 func (fixed) Answers(context.Context, string) error               { return nil }
 func (fixed) Etcd(context.Context, string) (workload.Etcd, error) { return nil, errors.New("none") }
 
-// member is an etcd of which nothing is known but its status.
+// member is a fake etcd that reports only its status.
 type member struct {
 	workload.Etcd
 	id, leader, term uint64
@@ -140,7 +140,8 @@ func (m member) Status(context.Context, string) (*clientv3.StatusResponse, error
 	return &clientv3.StatusResponse{Header: &pb.ResponseHeader{MemberId: m.id}, Leader: m.leader, RaftTerm: m.term}, nil
 }
 
-// A leader that was cut off goes on saying that it leads until it finds out.
+// A partitioned leader keeps reporting itself as the leader until it notices. The leader with
+// the higher term is chosen.
 func TestTheLeaderIsThatOfTheLaterTerm(t *testing.T) {
 	for _, c := range []struct {
 		leads     string
@@ -169,13 +170,13 @@ func TestTheLeaderIsThatOfTheLaterTerm(t *testing.T) {
 	}
 }
 
-// An election costs a write or two. What a visitor must not do is to keep the cluster
-// from writing, or to take a write away.
+// Visit tolerates the one or two failed writes that an election causes. It fails if the
+// cluster stops accepting writes or loses an acknowledged write.
 func TestVisitBearsAnElection(t *testing.T) {
 	changed := errors.New("etcdserver: leader changed")
 	for _, c := range []struct {
 		name   string
-		does   func(n int) (lost bool, err error) // of the nth write
+		does   func(n int) (lost bool, err error) // result of the n-th write
 		broken string
 	}{
 		{"election", func(n int) (bool, error) { return false, map[bool]error{true: changed}[n == 5 || n == 6] }, ""},
@@ -198,7 +199,7 @@ func TestVisitBearsAnElection(t *testing.T) {
 	}
 }
 
-// switches is a lab whose hosts have a power switch and run etcd.
+// switches is a fake lab whose hosts run etcd and can be powered on and off.
 type switches struct{}
 
 func (switches) Power(context.Context, string, bool) error { return nil }
@@ -217,7 +218,7 @@ type visited struct {
 
 func (v visited) Etcd(context.Context, string) (workload.Etcd, error) { return v.etcd, nil }
 
-// store is an etcd that keeps when a key was written last.
+// store is a fake etcd that records the revision of the last write.
 type store struct {
 	workload.Etcd
 	does func(n int) (lost bool, err error)
@@ -240,8 +241,8 @@ func (s *store) Get(context.Context, string, ...clientv3.OpOption) (*clientv3.Ge
 	return &clientv3.GetResponse{Kvs: []*mvccpb.KeyValue{{ModRevision: s.kept}}}, nil
 }
 
-// forgetful is a lab of one disk that forgets what was not synced when the power goes.
-// Nothing is there to be synced but what is written while syncs take long.
+// forgetful is a fake lab with one disk that loses unsynced data on power loss. It has
+// unsynced data only if it is written to while syncs are slow.
 type forgetful struct {
 	busy   bool
 	ails   baddisk.Fault
@@ -278,7 +279,7 @@ func (away) Look(context.Context, host.Question) (host.Facts, error) {
 	return host.Facts{}, host.ErrUnreachable
 }
 
-// A loss of power that takes nothing away but the power is none.
+// PowerLoss takes effect only if it loses unsynced data.
 func TestPowerLossTakesSomethingAway(t *testing.T) {
 	for _, busy := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
@@ -293,7 +294,7 @@ func TestPowerLossTakesSomethingAway(t *testing.T) {
 	}
 }
 
-// deaf is an operator who may lose a reply.
+// deaf is a fake etcdrill process that can lose a reply.
 type deaf struct {
 	Handle
 	lost bool
@@ -307,13 +308,13 @@ func TestALostReplyWasLost(t *testing.T) {
 	g := &Ground{Lab: bare{}, Operator: d}
 	w, err := Strike(t.Context(), g, LoseReply())
 	require.NoError(t, err)
-	g.Operator = nil // between two moments there is none
+	g.Operator = nil // nil between two fault injection points
 	require.ErrorContains(t, w.Bit(t.Context()), "no reply was dropped")
 	d.lost = true
 	require.NoError(t, w.Bit(t.Context()))
 }
 
-// shy is a host that tells how a handshake with its files went.
+// shy is a fake host that reports a fixed result for every TLS handshake.
 type shy struct {
 	host.Host
 	said string
@@ -331,12 +332,13 @@ func (s shy) Look(_ context.Context, q host.Question) (f host.Facts, err error) 
 }
 func (shy) Do(context.Context, host.Act) error { return nil }
 
-// village is a lab whose hosts are all alike.
+// village is a fake lab in which every name refers to the same host.
 type village struct{ all host.Host }
 
 func (v village) Host(string) host.Host { return v.all }
 
-// Connections that there are live on: it takes a new one to feel a certificate.
+// Existing connections survive a certificate fault, so it takes effect only when a new
+// handshake fails on the certificate.
 func TestMistrustIsFelt(t *testing.T) {
 	for said, bit := range map[string]bool{
 		"tls: failed to verify certificate: x509: certificate signed by unknown authority": true,
@@ -348,7 +350,7 @@ func TestMistrustIsFelt(t *testing.T) {
 	}
 }
 
-// wires is a lab of links.
+// wires is a fake lab that records link rules.
 type wires struct {
 	bare
 	rules map[netswitch.Link]netswitch.Rule
@@ -408,8 +410,8 @@ func TestLinksOfFaults(t *testing.T) {
 	}
 }
 
-// In a ring each voter sees a majority, no two the same one; over a bridge only
-// one sees all.
+// In a ring, each voter reaches a majority and no two voters reach the same one. With a
+// bridge, only one voter reaches all the others.
 func TestShapes(t *testing.T) {
 	for n := 4; n <= 7; n++ {
 		views := map[[7]bool]bool{}
@@ -448,8 +450,8 @@ func TestShapes(t *testing.T) {
 	require.ErrorIs(t, err, ErrNoRole)
 }
 
-// What was not healed is known from the journal alone, also where its last line
-// was cut off.
+// The journal alone identifies the faults that are not healed, even if its last line is
+// truncated.
 func TestJournal(t *testing.T) {
 	path := filepath.Join(t.TempDir(), JournalName)
 	g, w := wired("a", "b")
@@ -483,7 +485,7 @@ func TestJournal(t *testing.T) {
 	require.ErrorContains(t, err, "read fault journal")
 }
 
-// Whoever goes on with a journal that was cut off begins a line of his own.
+// After a truncated last line, the next journal entry starts on a new line.
 func TestJournalGoesOnAfterHalfALine(t *testing.T) {
 	path := filepath.Join(t.TempDir(), JournalName)
 	require.NoError(t, os.WriteFile(path, []byte(`{"ID":1,"Fault":"first"}`+"\n"+`{"ID":2,"Fau`), 0o600))
@@ -502,7 +504,8 @@ func TestJournalGoesOnAfterHalfALine(t *testing.T) {
 	require.Equal(t, 3, entries[2].ID)
 }
 
-// A remedy that is code ends with whoever struck: nobody else says that he healed it.
+// A remedy that is code is lost when the injecting process exits. Another process must not
+// report that fault as healed.
 func TestHealedIsSaidOfWhatWasHealed(t *testing.T) {
 	path := filepath.Join(t.TempDir(), JournalName)
 	g, w := wired("a", "b")
@@ -526,7 +529,7 @@ func TestHealedIsSaidOfWhatWasHealed(t *testing.T) {
 	require.Len(t, Open(entries), 1, "it is told again")
 }
 
-// The remedy is on disk before the harm is done.
+// The remedy is written to disk before the fault is injected.
 func TestJournalComesFirst(t *testing.T) {
 	path := filepath.Join(t.TempDir(), JournalName)
 	g, _ := wired("a", "b")
@@ -539,7 +542,7 @@ func TestJournalComesFirst(t *testing.T) {
 	require.Empty(t, g.Lab.(*wires).rules, "nothing was hurt that nobody would know of")
 }
 
-// rooted is a lab of which nothing is known but the files of its hosts.
+// rooted is a fake lab that provides only the files of its hosts.
 type rooted struct {
 	bare
 	dir string
@@ -547,8 +550,8 @@ type rooted struct {
 
 func (r rooted) Root(name string) string { return filepath.Join(r.dir, name) }
 
-// A member that systemd starts again is gone for as long as its host says, and
-// not until the wound is looked at.
+// If systemd restarts a member, its downtime comes from the host's log, not from the time at
+// which the fault is checked.
 func TestGoneUntilItStartsAgain(t *testing.T) {
 	lab := rooted{dir: t.TempDir()}
 	struck := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
@@ -588,7 +591,7 @@ func TestGoneUntilItStartsAgain(t *testing.T) {
 	require.Equal(t, []time.Time{w.Struck, w.Mended}, []time.Time{from, to})
 }
 
-// pointy is a lab whose members have points.
+// pointy is a fake lab whose members have failpoints.
 type pointy struct {
 	rooted
 	members http.Handler
@@ -602,7 +605,7 @@ func (p pointy) DialContext(string) DialFunc {
 	}
 }
 
-// one is a listener for one connection.
+// one is a listener that accepts a single connection.
 type one struct{ conn net.Conn }
 
 func (l *one) Accept() (net.Conn, error) {
@@ -615,7 +618,7 @@ func (l *one) Accept() (net.Conn, error) {
 func (*one) Close() error   { return nil }
 func (*one) Addr() net.Addr { return &net.UnixAddr{} }
 
-// A member that waits at a point counts how often it did.
+// WaitAt takes effect when the member's hit count for the failpoint is above zero.
 func TestWaitAt(t *testing.T) {
 	armed, count := "", "0"
 	g := &Ground{Kind: "pointy", Cast: troupe("a"), Points: true, Lab: pointy{members: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -640,7 +643,7 @@ func TestWaitAt(t *testing.T) {
 	require.Empty(t, armed)
 }
 
-// A member tells of each snapshot that it is sent, and how that ended.
+// A member logs the start and the result of each raft snapshot that it receives.
 func TestASnapshotIsOnItsWay(t *testing.T) {
 	begun, saved, failed := `{"msg":"receiving database snapshot"}`, `{"msg":"received and saved database snapshot"}`, `{"msg":"failed to save incoming database snapshot"}`
 	for _, c := range []struct {

@@ -22,7 +22,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// literal is a cast in which everybody is who he is named.
+// literal is a Cast that treats each role as a host name.
 type literal struct{}
 
 func (literal) Hosts(_ context.Context, _ *fault.Ground, r fault.Role) ([]string, error) {
@@ -36,7 +36,7 @@ func (literal) As(context.Context, string, string, string, func(context.Context,
 	return os.ErrNotExist
 }
 
-// Whoever did the harm died: what it wrote down is enough to undo it.
+// If the process that injected faults has died, its journal is enough to remove them.
 func TestHeal(t *testing.T) {
 	const a, b = "10.10.10.10", "10.10.10.11"
 	root := t.TempDir()
@@ -56,7 +56,7 @@ func TestHeal(t *testing.T) {
 	for _, f := range []fault.Fault{fault.Cut(a, b), fault.ClockOff(a, time.Hour), fault.PowerOff(b)} {
 		wound, err := fault.Strike(t.Context(), g, f)
 		require.NoError(t, err, "%s", f)
-		if f.Kind() != "cut" { // nobody has sent anything
+		if f.Kind() != "cut" { // a cut has no effect without traffic
 			require.NoError(t, wound.Bit(t.Context()), "%s", f)
 		}
 	}
@@ -85,7 +85,7 @@ func TestHeal(t *testing.T) {
 	require.Empty(t, did, "healed once is healed")
 }
 
-// Disks that were made sound cannot ail, and say so.
+// A lab that was created without disk faults rejects them with an explanation.
 func TestSoundDisks(t *testing.T) {
 	lab, err := embedded.Up(t.Context(), embedded.Spec{Root: t.TempDir(), Hosts: []string{"10.10.10.10"}, Loopback: true})
 	require.NoError(t, err)

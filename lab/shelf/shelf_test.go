@@ -37,7 +37,7 @@ func TestAbandoned(t *testing.T) {
 	_, err = Hold(path)
 	require.ErrorIs(t, err, ErrHeld)
 
-	// A process that inherits the file holds the lock as well, until it dies.
+	// A process that inherits the file also holds the lock, until it exits.
 	heir := exec.Command("sleep", "60")
 	heir.ExtraFiles = []*os.File{f}
 	require.NoError(t, heir.Start())

@@ -18,7 +18,7 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
-// All that a client can do is done, and taken down as it was.
+// The workload makes every kind of call and records each one accurately.
 func TestEverything(t *testing.T) {
 	c := startCluster(t, 3)
 	path := filepath.Join(t.TempDir(), "history.jsonl")
@@ -27,10 +27,10 @@ func TestEverything(t *testing.T) {
 	s := spec(c.Endpoints()...)
 	s.Profile = workload.Everything()
 	s.LeaseTTL = time.Second
-	s.Timeout = patience // no call may fail for being slow, on however busy a machine
+	s.Timeout = patience // no call may time out, even on a busy machine
 	l, err := workload.Start(t.Context(), s, log)
 	require.NoError(t, err)
-	// Until a lease client has seen its second lease, all has happened.
+	// Every kind of call has been made by the time a lease client gets its second lease.
 	awaitAcked(t, l, 500)
 	require.NoError(t, wait(t, 6*time.Second))
 	h, err := l.Stop()
@@ -41,7 +41,7 @@ func TestEverything(t *testing.T) {
 	done, values := [2]int{}, map[string]bool{}
 	for _, o := range h.Ops {
 		if o.Outcome == workload.Fail {
-			continue // a lease may have run out on a slow machine
+			continue // a lease may have expired on a slow machine
 		}
 		require.Equal(t, workload.OK, o.Outcome, o.String()+o.Error)
 		seen[o.Kind]++
@@ -110,8 +110,8 @@ func wait(t *testing.T, d time.Duration) error {
 	}
 }
 
-// An open loop calls as often as it is told to, and what finds no room is
-// turned away and not made up for later.
+// An open-loop workload makes calls at the configured rate. Calls that do not fit in the
+// backlog are dropped and not made later.
 func TestRate(t *testing.T) {
 	c := startCluster(t, 1)
 	s := spec(c.Endpoints()...)
@@ -142,8 +142,7 @@ const (
 	envEndpoints = "ETCDRILL_TEST_VICTIM_ENDPOINTS"
 )
 
-// TestVictim is not a test but the process that TestHistoryOutlivesSIGKILL
-// kills.
+// TestVictim is not a test. It is the child process that TestHistoryOutlivesSIGKILL kills.
 func TestVictim(t *testing.T) {
 	path := os.Getenv(envVictim)
 	if path == "" {
@@ -158,9 +157,8 @@ func TestVictim(t *testing.T) {
 	<-t.Context().Done()
 }
 
-// What was written when the load was killed is readable, a last line that was
-// cut off is told apart from corruption, and no write is in the cluster whose
-// call is not in the file.
+// The history of a killed workload is readable, and a truncated last line is distinguished
+// from corruption. Every write in the cluster has its call in the history.
 func TestHistoryOutlivesSIGKILL(t *testing.T) {
 	c := startCluster(t, 1)
 	path := filepath.Join(t.TempDir(), "history.jsonl")
@@ -190,7 +188,8 @@ func TestHistoryOutlivesSIGKILL(t *testing.T) {
 		require.True(t, sent[value], "%s = %s was written, and no call is in the history", key, value)
 	}
 
-	// The same file, cut anywhere: never taken for whole, never for corrupt.
+	// At any truncation point, the file is reported as truncated, never as complete or
+	// corrupt.
 	b, err := os.ReadFile(path)
 	require.NoError(t, err)
 	head := bytes.IndexByte(b, '\n') + 1
@@ -201,7 +200,7 @@ func TestHistoryOutlivesSIGKILL(t *testing.T) {
 	}
 }
 
-// BenchmarkLog is what it costs to take down one call and its reply.
+// BenchmarkLog measures the cost of recording one call and its reply.
 func BenchmarkLog(b *testing.B) {
 	log, err := workload.CreateLog(filepath.Join(b.TempDir(), "history.jsonl"))
 	require.NoError(b, err)
@@ -209,7 +208,7 @@ func BenchmarkLog(b *testing.B) {
 	workload.FillLog(log, b.N)
 }
 
-// keys are the keys and values below a prefix.
+// keys returns the keys and values under a prefix.
 func keys(t *testing.T, endpoint, prefix string) map[string]string {
 	t.Helper()
 	etcd, err := workload.Dialer{}.Dial(t.Context(), endpoint)
@@ -225,7 +224,7 @@ func keys(t *testing.T, endpoint, prefix string) map[string]string {
 	return all
 }
 
-// deafened opens no watch once it is deaf: it holds the call.
+// deafened is a client whose Watch blocks, without opening a watch, once deaf is set.
 type deafened struct {
 	workload.Etcd
 	deaf *atomic.Bool
@@ -246,8 +245,8 @@ func (d deafened) Watch(ctx context.Context, key string, opts ...clientv3.OpOpti
 	return closed
 }
 
-// A member that is gone may hold the call that opens a watch for ever; the load
-// ends all the same.
+// The workload stops even if the call that opens a watch blocks forever, as it can with a dead
+// member.
 func TestWatchThatIsNeverOpened(t *testing.T) {
 	c := startCluster(t, 1)
 	s := spec(c.Endpoints()...)
@@ -266,7 +265,7 @@ func TestWatchThatIsNeverOpened(t *testing.T) {
 	require.NoError(t, err)
 	deaf.Store(true)
 	select {
-	case <-held: // it cut itself off, and would resume
+	case <-held: // the watcher closed its watch and is trying to resume
 	case <-time.After(patience):
 		t.Fatal("no watch was resumed")
 	}

@@ -2,7 +2,7 @@ package workload
 
 import "fmt"
 
-// FillLog takes down n puts and their replies.
+// FillLog records n puts and their replies.
 func FillLog(l *Log, n int) {
 	l.header(Header{Schema: Schema, Clients: 8, Prefix: "/etcdrill/load/"})
 	for i := range n {

@@ -11,8 +11,8 @@ import (
 
 const ms = time.Millisecond
 
-// acks makes a history of acknowledged writes: for each client the moments,
-// in milliseconds, at which it was answered.
+// acks returns a history of acknowledged writes. Each argument lists one client's reply times
+// in milliseconds.
 func acks(clients ...[]int) *workload.History {
 	h := &workload.History{Header: workload.Header{Clients: len(clients)}}
 	for c, times := range clients {

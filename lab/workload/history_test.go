@@ -53,7 +53,7 @@ func TestReadTellsWhatIsWrong(t *testing.T) {
 		name, text string
 		sentinel   error
 		want       string
-		ops        int // that come back beside a truncation
+		ops        int // operations returned with a truncation error
 	}{
 		{"empty", "", workload.ErrTruncated, "the file is empty", -1},
 		{"cut in the header", header[:len(header)-1], workload.ErrTruncated, "line 1 is truncated", 0},
@@ -122,7 +122,7 @@ func TestReadTellsWhatIsWrong(t *testing.T) {
 	require.ErrorContains(t, err, "read history "+path)
 }
 
-// A call that was sent and never answered is in the history all the same.
+// A call that never got a reply is still in the history.
 func TestUnansweredCalls(t *testing.T) {
 	h, err := workload.Read(strings.NewReader(header + put + late[:strings.Index(late, "\n")+1] + mark))
 	require.ErrorIs(t, err, workload.ErrTruncated)
@@ -134,7 +134,7 @@ func TestUnansweredCalls(t *testing.T) {
 	}
 }
 
-// Every kind is written and read again as the same.
+// Every kind of operation and notice is unchanged after it is written and read again.
 func TestEveryKindIsWritten(t *testing.T) {
 	op := func(o workload.Op) workload.Op {
 		o.Call, o.Return, o.Endpoint = 1, 2, "e"
@@ -180,7 +180,7 @@ func TestEveryKindIsWritten(t *testing.T) {
 	require.Equal(t, 3, acked, "put, delete of something, txn that was done")
 }
 
-// Whatever is read without an error is written and read again as the same.
+// Any history that is read without an error is unchanged after it is written and read again.
 func FuzzRead(f *testing.F) {
 	f.Add([]byte(whole))
 	f.Add([]byte(header + put + putOK))

@@ -17,11 +17,11 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload/loopback"
 )
 
-// patience is how long a test waits for what is bound to come.
+// patience is the timeout for events that a test expects to happen.
 const patience = 60 * time.Second
 
-// TestMain sees that nothing is left of any load, client or member. Peers'
-// idle HTTP connections are etcd's own and time out; gRPC does not use them.
+// TestMain checks that no workload, client or member leaks a goroutine. It ignores the idle
+// HTTP connections between peers, which belong to etcd and time out. gRPC does not use them.
 func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m,
 		goleak.IgnoreAnyFunction("net/http.(*persistConn).readLoop"),
@@ -30,9 +30,9 @@ func TestMain(m *testing.M) {
 		goleak.IgnoreAnyFunction("net/http.(*connReader).backgroundRead"))
 }
 
-// requireNothingRuns looks for the load's own goroutines only: the members run
-// in this process too, and their goroutines come and go. Connections that a
-// load left open would show in TestMain.
+// requireNothingRuns checks only for the workload's own goroutines, because the members run in
+// this process too and start and stop their own. TestMain detects connections that a workload
+// left open.
 func requireNothingRuns(t *testing.T) {
 	t.Helper()
 	stacks := make([]byte, 4<<20)
@@ -74,7 +74,7 @@ func TestLoadIsRecordedAndLeavesNothingRunning(t *testing.T) {
 	log, err := workload.CreateLog(path)
 	require.NoError(t, err)
 	s := spec(c.Endpoints()...)
-	s.Timeout = patience // no call may fail here, on however busy a machine
+	s.Timeout = patience // no call may time out, even on a busy machine
 	l, err := workload.Start(t.Context(), s, log)
 	require.NoError(t, err)
 	l.Mark("first")
@@ -138,7 +138,7 @@ func TestClientsOutliveTheLeader(t *testing.T) {
 	require.GreaterOrEqual(t, g.SlowestLongest, g.Longest)
 	require.GreaterOrEqual(t, g.Acked, 500)
 	for _, o := range h.Ops {
-		// The stopped member was left, by all of its clients.
+		// No call to the stopped member succeeded.
 		if o.Call > stopped && o.Endpoint == c.Endpoint(leader) {
 			require.NotEqual(t, workload.OK, o.Outcome, o.String())
 		}
@@ -151,7 +151,7 @@ func TestUseEndpointsMovesAllClients(t *testing.T) {
 	l, err := workload.Start(t.Context(), spec(c.Endpoint(0)), nil)
 	require.NoError(t, err)
 	awaitAcked(t, l, 100)
-	l.UseEndpoints(nil) // says nothing, changes nothing
+	l.UseEndpoints(nil) // an empty list is ignored
 	l.UseEndpoints([]string{c.Endpoint(1), c.Endpoint(2)})
 	moved := l.Now()
 	awaitAcked(t, l, 200)
@@ -162,7 +162,7 @@ func TestUseEndpointsMovesAllClients(t *testing.T) {
 		if o.Call < moved {
 			continue
 		}
-		// A client may have been about to call when it was told to move.
+		// A client may have been about to make a call when the endpoints changed.
 		if o.Endpoint == c.Endpoint(0) {
 			require.False(t, late[o.Client], o.String())
 			late[o.Client] = true
@@ -189,7 +189,7 @@ func TestClientsLeaveWhatIsNotListedAnyMore(t *testing.T) {
 	h, err := l.Stop()
 	require.NoError(t, err)
 
-	// Nothing failed, and yet all have gone: those to whom it mattered.
+	// All clients have left the unlisted endpoint, although no call failed.
 	later, stayed := map[string]bool{}, 0
 	for _, o := range h.Ops {
 		if o.Call < moved+500*time.Millisecond {
@@ -204,8 +204,8 @@ func TestClientsLeaveWhatIsNotListedAnyMore(t *testing.T) {
 	require.Positive(t, stayed, "whose endpoint is still listed stays there")
 }
 
-// Who knows old endpoints alone and is restarted with others has its one lease still,
-// and is told of all that was written.
+// A stale client that knows only old endpoints keeps its lease when it is restarted with new
+// ones. Its watch receives every write.
 func TestStaleClientsHoldOn(t *testing.T) {
 	c := startCluster(t, 3)
 	var listed atomic.Value
@@ -223,7 +223,8 @@ func TestStaleClientsHoldOn(t *testing.T) {
 	}
 	l.RestartStale()
 	restarted := l.Now()
-	// A watch ends by itself before long; what is under way is not broken off.
+	// The restart does not interrupt calls in flight, so wait for the current watch to end by
+	// itself.
 	require.Eventually(t, func() bool { return l.Now() > restarted+5*time.Second }, patience, 10*time.Millisecond)
 	for _, stale := range l.Stale() {
 		require.Equal(t, c.Endpoints()[1:], stale.Knows)
@@ -304,7 +305,7 @@ func TestEndedContextEndsTheLoad(t *testing.T) {
 	for _, o := range h.Ops {
 		switch o.Outcome {
 		case workload.OK:
-		case workload.Fail: // the end came before it was sent
+		case workload.Fail: // canceled before the call was sent
 			require.Contains(t, o.Error, "dial ", o.String())
 			require.Contains(t, o.Error, context.Canceled.Error(), o.String())
 		default:
@@ -321,8 +322,8 @@ func deadEndpoint(t *testing.T) string {
 	return "http://" + l.Addr().String()
 }
 
-// Clients that find nobody at one endpoint do not wait there: a load over
-// one dead and one living endpoint is soon under way.
+// Clients do not wait at a dead endpoint, so a workload with one dead and one live endpoint
+// starts quickly.
 func TestDeadEndpointIsPassedOver(t *testing.T) {
 	c := startCluster(t, 1)
 	s := spec(deadEndpoint(t), c.Endpoint(0))

@@ -37,7 +37,7 @@ Acquire::Check-Valid-Until "false";
 `, settings(said))
 }
 
-// An image is another as soon as anything that goes into it is.
+// Each combination of role, version and architecture has a different image reference.
 func TestRef(t *testing.T) {
 	seen := map[string]bool{}
 	for _, role := range []Role{Machine, Database, Packaged} {
@@ -58,7 +58,7 @@ func TestRef(t *testing.T) {
 	require.Error(t, err)
 }
 
-// The modules name one version of etcd's programs, that which they are named for.
+// Each module requires all of etcd's programs at the version that it is named after.
 func TestModules(t *testing.T) {
 	require.Len(t, Versions(), 4)
 	for _, v := range Versions() {
@@ -98,7 +98,7 @@ func TestContext(t *testing.T) {
 	}
 }
 
-// What fails to build says what the go command said, and leaves nothing behind.
+// A failed build reports the output of the go command and leaves nothing in the cache.
 func TestEtcdThatCannotBeBuilt(t *testing.T) {
 	t.Setenv("GOPROXY", "off")
 	t.Setenv("GOMODCACHE", t.TempDir())

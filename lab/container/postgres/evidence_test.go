@@ -11,12 +11,12 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
-// at is a time in the middle of a night, in milliseconds.
+// at returns the time ms milliseconds after a fixed base time.
 func at(ms int) time.Time {
 	return time.Date(2026, 3, 1, 2, 0, 0, 0, time.UTC).Add(time.Duration(ms) * time.Millisecond)
 }
 
-// uneventful is evidence of which nobody can complain.
+// uneventful returns evidence that passes all checks.
 func uneventful() Evidence {
 	topology := Topology{Leader: "pg-1", Timeline: 3, Promotions: 2, Replicas: map[string]string{"pg-2": "streaming", "pg-3": "streaming"}}
 	e := Evidence{
@@ -39,7 +39,7 @@ func uneventful() Evidence {
 	return e
 }
 
-// verdicts are those that differ from a pass, by name.
+// verdicts returns the verdicts other than pass, by checker name.
 func verdicts(e Evidence) map[string]check.Verdict {
 	bad := map[string]check.Verdict{}
 	for _, f := range check.Judge(context.Background(), check.Evidence{}, e.Checkers()...) {
@@ -54,7 +54,7 @@ func TestUneventfulPasses(t *testing.T) {
 	require.Empty(t, verdicts(uneventful()))
 }
 
-// Each check is seen to fail, on evidence that is bad in one way.
+// Each check fails on evidence that has one defect.
 func TestCheckersComplain(t *testing.T) {
 	for name, row := range map[string]struct {
 		spoil func(e *Evidence)

@@ -20,7 +20,7 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
 
-// nowhere is a machine that cannot be reached.
+// nowhere is an unreachable machine.
 type nowhere string
 
 func (n nowhere) Host() string { return string(n) }
@@ -104,7 +104,7 @@ func TestListed(t *testing.T) {
 	}
 }
 
-// What cannot be set up says what it was about.
+// If Up fails, its error names the cause and contains no private key.
 func TestUpRefuses(t *testing.T) {
 	good := sketch(t, 4).spec
 	for says, spoil := range map[string]func(s *Spec){

@@ -23,8 +23,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// machinesOf brings up machines for databases, and gives an address that none of
-// them has. It is skipped aloud where no Docker engine answers.
+// machinesOf starts n database machines and returns them with an unused address for the VIP.
+// It skips the test, with a message, if no Docker engine responds.
 func machinesOf(ctx context.Context, t *testing.T, n int) ([]Machine, netip.Prefix) {
 	t.Helper()
 	if testing.Short() {

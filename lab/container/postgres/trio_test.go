@@ -14,10 +14,10 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-// A real cluster, on a single etcd: what nobody touches passes every check, and
-// what really goes wrong is seen.
+// TestTrio runs a real PostgreSQL cluster on a single-member etcd. All checks pass without
+// faults, and they detect real failures.
 func TestTrio(t *testing.T) {
-	machines, vip := machinesOf(t.Context(), t, 3) // images take as long as they take
+	machines, vip := machinesOf(t.Context(), t, 3) // no timeout, because images may have to be built
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	ca, err := pki.NewCA(rand.Reader, time.Now())
@@ -30,7 +30,7 @@ func TestTrio(t *testing.T) {
 	t.Logf("up in %s", time.Since(began))
 	leader := trio.instances[0]
 
-	// watched plays something while the load runs, and gives what was seen.
+	// watched calls play while the workload runs and returns the evidence.
 	watched := func(t *testing.T, play func()) Evidence {
 		t.Helper()
 		load, err := trio.Load(ctx, LoadSpec{})
@@ -111,7 +111,7 @@ func wait(ctx context.Context, t *testing.T, d time.Duration) {
 	}
 }
 
-// etcdOn starts an etcd of one member on a machine, and gives its client URL.
+// etcdOn starts a single-member etcd on a machine and returns its client URL.
 func etcdOn(ctx context.Context, t *testing.T, m Machine, ca *pki.CA) string {
 	t.Helper()
 	pair, err := ca.Issue(rand.Reader, time.Now(), pki.Leaf{Name: "etcd-1", Host: m.Host(), Validity: time.Hour})

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// As iproute2 6.15 on Debian 13 prints them.
+// Sample output of iproute2 6.15 on Debian 13.
 const (
 	added   = `[2026-11-26T11:18:09.904516] 9: eth0    inet 172.29.77.100/24 scope global secondary eth0\       valid_lft forever preferred_lft forever`
 	deleted = `[2026-11-26T11:18:09.777454] Deleted 13: eth0    inet 172.29.77.100/24 scope global secondary eth0\       valid_lft forever preferred_lft forever`
@@ -51,7 +51,7 @@ func FuzzParseChange(f *testing.F) {
 	})
 }
 
-// What a machine reports comes in pieces of any size.
+// The output of the address monitor may arrive in chunks of any size.
 func TestHoldings(t *testing.T) {
 	vip := netip.MustParseAddr("172.29.77.100")
 	from := time.Date(2026, 11, 26, 11, 18, 0, 0, time.UTC)

@@ -29,7 +29,7 @@ func mount(t *testing.T) (*baddisk.Disk, string) {
 	return d, dir
 }
 
-// What was synced stays, what was not is as before.
+// Forget keeps synced data and reverts unsynced changes.
 func TestForget(t *testing.T) {
 	d, dir := mount(t)
 	path := filepath.Join(dir, "log")
@@ -57,8 +57,8 @@ func TestForget(t *testing.T) {
 	require.EqualValues(t, 3, d.Counts().Lost)
 }
 
-// Whoever has a file open writes to it still when another has taken its place, as etcd
-// does to its old database while it opens the one that it was sent.
+// Writes to an open file still go to that file after a rename has replaced it. etcd writes to
+// its old database in this way while it opens the one that it received.
 func TestReplaced(t *testing.T) {
 	d, dir := mount(t)
 	path := filepath.Join(dir, "db")
@@ -105,9 +105,9 @@ func TestSlow(t *testing.T) {
 	require.EqualValues(t, 1, d.Counts().Slowed)
 }
 
-// etcd's own storage works on it: a map of the file in memory, sparse files, a
-// lock. It runs in a process of its own: one that waits for a page of the disk
-// that it serves itself would wait for ever.
+// etcd's storage engine, bbolt, works on the disk, including mmap, sparse files and file
+// locks. It runs in a separate process, because a page fault on a disk that the same process
+// serves would deadlock.
 func TestBackend(t *testing.T) {
 	d, dir := mount(t)
 	path := filepath.Join(dir, "db")
@@ -117,7 +117,7 @@ func TestBackend(t *testing.T) {
 	backend(t, "check", path)
 }
 
-// backend runs this test binary as the user of a backend.
+// backend runs this test binary as a child process that uses a bbolt database.
 func backend(t *testing.T, do, path string) {
 	t.Helper()
 	exe, err := os.Executable()

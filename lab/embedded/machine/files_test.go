@@ -58,7 +58,8 @@ func TestWriteFile(t *testing.T) {
 	require.False(t, file(t, m, a.Path).Exists)
 	require.ErrorContains(t, m.Do(t.Context(), host.RemoveFile{Path: "/etc/etcd"}), "Is a directory")
 
-	// What a process makes is its directory's owner's, whatever was there.
+	// A file that a process creates gets the owner of its directory, not that of an earlier
+	// file at the same path.
 	a.Owner = "dba"
 	do(t, m, a, host.RemoveFile{Path: a.Path})
 	require.NoError(t, os.WriteFile(filepath.Join(m.Root(), a.Path), nil, 0o644))
@@ -89,7 +90,7 @@ func TestSymbolicLinks(t *testing.T) {
 		host.MakeDir{Path: "/etc/patroni", Mode: 0o755}, write("/pg/conf/pg-1.yml", "old"))
 	link("/pg/bin/patroni.yml", "etc/patroni/patroni.yml")
 	link("../conf/pg-1.yml", "pg/bin/patroni.yml")
-	link("../../../../../../pg/conf", "pg/up") // above the root there is only the root
+	link("../../../../../../pg/conf", "pg/up") // ".." at the root resolves to the root
 	link("loop", "pg/loop")
 	link("/pg/conf/new.yml", "pg/dangling")
 

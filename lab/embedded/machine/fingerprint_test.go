@@ -13,8 +13,8 @@ import (
 	"github.com/etcdrill/etcdrill/lab/embedded/machine"
 )
 
-// Space that was set apart and never written is not read; every byte that was
-// written counts, wherever it is.
+// Holes and preallocated space have the same fingerprint as zeros. A nonzero byte at any
+// offset changes the fingerprint.
 func TestFingerprintOfHoles(t *testing.T) {
 	root := newMachine(t).Root()
 	file := filepath.Join(root, "wal")

@@ -48,7 +48,7 @@ func TestCopyProgram(t *testing.T) {
 	require.ErrorContains(t, m.Do(t.Context(), host.CopyProgram{From: "/usr/bin/none", Path: "/usr/bin/etcd"}), "cannot stat")
 }
 
-// A lab that was made with versions of etcd has them as packages.
+// The etcd versions that a machine is configured with are available as packages.
 func TestPackages(t *testing.T) {
 	other := filepath.Join(t.TempDir(), "etcd")
 	require.NoError(t, os.WriteFile(other, []byte("#!/bin/sh"), 0o755))

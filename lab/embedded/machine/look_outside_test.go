@@ -64,7 +64,7 @@ func TestHTTP(t *testing.T) {
 	defer s.Close()
 	_, port, err := net.SplitHostPort(s.Listener.Addr().String())
 	require.NoError(t, err)
-	base := "https://localhost:" + port // a name that the host's own /etc/hosts has
+	base := "https://localhost:" + port // a name from the machine's own /etc/hosts
 	refused := fmt.Sprintf("http://127.0.0.1:%d/", freePort(t))
 	q := host.Question{HTTP: []string{base + "/patroni", base + "/long", base + "/moved", refused, "http://unknown.example:1/", "::"}}
 	got := look(t, m, q).HTTP

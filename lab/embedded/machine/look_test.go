@@ -36,8 +36,8 @@ func TestPrograms(t *testing.T) {
 	require.Equal(t, "active/running", state(t, m, "patroni.service"))
 }
 
-// To ask a real program for its version starts all of it, so it is asked again only
-// once there is another file.
+// Getting the version of a real program means running it, so the version is cached until the
+// file is replaced.
 func TestVersionIsToldOnce(t *testing.T) {
 	source := filepath.Join(t.TempDir(), "main.go")
 	require.NoError(t, os.WriteFile(source, []byte(`package main
@@ -52,7 +52,7 @@ func main() {
 }
 `), 0o644))
 	build := exec.CommandContext(t.Context(), "go", "build", "-o", source+".out", source)
-	build.Env = append(os.Environ(), "CGO_ENABLED=0") // there is no loader in the root
+	build.Env = append(os.Environ(), "CGO_ENABLED=0") // the machine's root has no dynamic loader
 	said, err := build.CombinedOutput()
 	require.NoError(t, err, "%s", said)
 	content, err := os.ReadFile(source + ".out")
@@ -72,7 +72,7 @@ func main() {
 	}
 }
 
-// An etcd says what it makes of a configuration, and goes no further.
+// In a trial, etcd validates a configuration and exits without starting.
 func TestTrials(t *testing.T) {
 	m := newMachine(t)
 	got := look(t, m, host.Question{Trials: []host.Trial{

@@ -42,7 +42,7 @@ var canChroot = sync.OnceValue(func() bool {
 
 const etcdUnit = "etcd.service"
 
-// patience bounds a wait that only a defect could make long.
+// patience is a timeout that is reached only if there is a bug.
 const patience = 60 * time.Second
 
 func newMachine(t *testing.T, with ...func(*machine.Config)) *machine.Machine {
@@ -100,7 +100,7 @@ func state(t *testing.T, m *machine.Machine, unit string) string {
 	return u.Active + "/" + u.Sub
 }
 
-// await waits until a unit is in a state.
+// await waits until a unit is in the wanted state.
 func await(t *testing.T, m *machine.Machine, unit, want string) {
 	t.Helper()
 	require.EventuallyWithT(t, func(c *assertT) {
@@ -208,7 +208,7 @@ func TestPortsAndDials(t *testing.T) {
 	require.Empty(t, look(t, m, host.Question{Ports: []int{port}}).Ports)
 }
 
-// freePort finds a port that nobody listens on, at any address.
+// freePort returns a port that is free on all addresses.
 func freePort(t *testing.T) int {
 	t.Helper()
 	l, err := net.Listen("tcp", ":0")

@@ -51,7 +51,7 @@ TimeoutStopSec=60
 WantedBy=multi-user.target
 `
 
-// A place is where a machine's member listens.
+// A place is a machine and the addresses that its member listens on.
 type place struct {
 	*machine.Machine
 	name, ip     string
@@ -62,7 +62,7 @@ type place struct {
 func (p place) clientURL() string { return fmt.Sprintf("%s://%s:%d", p.scheme, p.ip, p.client) }
 func (p place) peerURL() string   { return fmt.Sprintf("%s://%s:%d", p.scheme, p.ip, p.peer) }
 
-// places makes n machines on addresses of the loopback network.
+// places creates n machines on loopback addresses.
 func places(t *testing.T, n int, scheme string) []place {
 	t.Helper()
 	var all []place
@@ -75,7 +75,7 @@ func places(t *testing.T, n int, scheme string) []place {
 	return all
 }
 
-// install renders what a playbook would put on the host of a member.
+// install writes the files that a playbook would put on a member's host.
 func (p place) install(t *testing.T, members []place, state, startTimeout string) {
 	t.Helper()
 	var initial []string
@@ -145,8 +145,8 @@ func put(t *testing.T, c *clientv3.Client, key, value string) {
 	}, patience, 10*time.Millisecond)
 }
 
-// A log in a directory of its own begins where etcd's user may delete and make that, as
-// on a real host.
+// As on a real host, a member with a separate wal-dir starts only if the etcd user can delete
+// and create that directory.
 func TestLogInADirectoryOfItsOwn(t *testing.T) {
 	p := places(t, 1, "http")[0]
 	p.Machine = newMachine(t, func(c *machine.Config) { c.Mounts = []string{"/wal/etcd", "/data/etcd/disk"} })
@@ -183,7 +183,8 @@ func TestCluster(t *testing.T) {
 		p.install(t, all, "new", "60")
 	}
 
-	// One alone has no quorum, so its start blocks: states as of systemd.
+	// A single member has no quorum, so its start blocks. The unit reports the same state as
+	// under systemd.
 	require.NoError(t, all[0].Do(t.Context(), host.Systemctl{Verb: host.Start, Unit: etcdUnit, NoBlock: true}))
 	require.Equal(t, "activating/start", state(t, all[0].Machine, etcdUnit))
 	startAll(t, all)
@@ -205,8 +206,8 @@ func TestCluster(t *testing.T) {
 
 	t.Run("idle members write nothing", func(t *testing.T) {
 		for _, p := range all {
-			// Each writes its version down some seconds after the cluster has agreed on
-			// one; until then it takes its storage for one of 3.5, or of none.
+			// A member records its storage version a few seconds after the cluster version is
+			// agreed. Until then it reports 3.5 or no storage version.
 			require.EventuallyWithT(t, func(ct *assertT) {
 				st, err := c.Status(t.Context(), p.clientURL())
 				require.NoError(ct, err)
@@ -218,7 +219,7 @@ func TestCluster(t *testing.T) {
 				require.NoError(t, err)
 				return prints
 			}
-			// The last writes are committed a moment later; on a busy disk it is a long one.
+			// The last writes are committed with a delay, which can be long on a busy disk.
 			before := print()
 			require.EventuallyWithT(t, func(ct *assertT) {
 				now := print()
@@ -262,7 +263,7 @@ func TestCluster(t *testing.T) {
 			if m.Name != p.name {
 				continue
 			}
-			require.EventuallyWithT(t, func(ct *assertT) { // refused while a member is fresh
+			require.EventuallyWithT(t, func(ct *assertT) { // rejected while a member has only recently connected
 				ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 				defer cancel()
 				_, err := connectOnce(ctx, all[1], m.ID)
@@ -297,7 +298,7 @@ func TestStartWithoutQuorumTimesOut(t *testing.T) {
 func TestStartThatEtcdRefuses(t *testing.T) {
 	all := places(t, 1, "http")
 	p := all[0]
-	p.install(t, nil, "new", "60") // itself is not in its initial cluster
+	p.install(t, nil, "new", "60") // the member is missing from its own initial-cluster
 	require.ErrorContains(t, p.Do(t.Context(), systemctl(host.Start, etcdUnit)), "exited with error code")
 	require.Equal(t, 1, look(t, p.Machine, host.Question{Units: []string{etcdUnit}}).Units[etcdUnit].Exit)
 	do(t, p.Machine, systemctl(host.Stop, etcdUnit))
@@ -343,7 +344,8 @@ func TestClusterWithCertificates(t *testing.T) {
 	require.Error(t, err, "a client without a certificate is sent away")
 }
 
-// A real etcd is no part of the sources: go test ./lab/embedded/machine -args -etcd=FILE
+// realEtcd is the path of a real etcd binary, which the repository does not include. Usage: go
+// test ./lab/embedded/machine -args -etcd=FILE
 var realEtcd = flag.String("etcd", "", "statically linked etcd to test with, absolute path")
 
 func TestRealBinary(t *testing.T) {
@@ -407,7 +409,7 @@ func (a authority) issue(t *testing.T, serial int64, name, ip string) (cert, key
 		pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: raw})
 }
 
-// replaceListen makes a configuration listen on 127.0.0.1 once only.
+// replaceListen removes the duplicate 127.0.0.1 listen URL from a configuration.
 func replaceListen(conf string) string {
 	return strings.Replace(conf, "http://127.0.0.1:2379,http://127.0.0.1:2379", "http://127.0.0.1:2379", 1)
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// namespace runs functions on a thread that is in a network namespace of its
-// own, with nothing but a loopback device in it.
+// namespace returns a function that runs its argument on a thread in a new network namespace.
+// The namespace has only a loopback device.
 func namespace(t *testing.T) func(do func() error) error {
 	t.Helper()
 	type call struct {
@@ -29,7 +29,7 @@ func namespace(t *testing.T) func(do func() error) error {
 	begun, ended := make(chan error), make(chan struct{})
 	go func() {
 		defer close(ended)
-		runtime.LockOSThread() // never unlocked: the thread ends with the goroutine
+		runtime.LockOSThread() // never unlocked, so the thread exits with the goroutine
 		err := unix.Unshare(unix.CLONE_NEWNET)
 		if err == nil {
 			var lo netlink.Link
@@ -55,7 +55,7 @@ func namespace(t *testing.T) func(do func() error) error {
 
 func TestNamespace(t *testing.T) {
 	port := freePort(t)
-	outside, err := net.Listen("tcp", ":"+strconv.Itoa(port)) // must not be seen from inside
+	outside, err := net.Listen("tcp", ":"+strconv.Itoa(port)) // must not be visible inside the namespace
 	require.NoError(t, err)
 	defer func() { require.NoError(t, outside.Close()) }()
 
@@ -68,7 +68,7 @@ func TestNamespace(t *testing.T) {
 	p.install(t, []place{p}, "new", "60")
 	text := string(file(t, m, "/etc/etcd/etcd.conf").Content)
 	require.Contains(t, text, "2379")
-	// One address only: 127.0.0.1 twice would be in use.
+	// Listening on 127.0.0.1 twice would fail with "address already in use".
 	do(t, m, write("/etc/etcd/etcd.conf", replaceListen(text)), systemctl(host.Start, etcdUnit))
 	release, err := m.Occupy(port, "nginx")
 	require.NoError(t, err)

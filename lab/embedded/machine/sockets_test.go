@@ -12,7 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// What the kernel answers is what its tables say.
+// Querying the kernel for listening sockets gives the same result as reading its socket
+// tables.
 func TestListeningSockets(t *testing.T) {
 	if err := askListening(new(strings.Builder), unix.AF_INET6); err != nil {
 		t.Skip("this kernel cannot be asked for sockets:", err)
@@ -24,7 +25,7 @@ func TestListeningSockets(t *testing.T) {
 			continue
 		}
 		defer l.Close()
-		c, err := net.Dial("tcp", l.Addr().String()) // neither end of which is listed
+		c, err := net.Dial("tcp", l.Addr().String()) // neither end of this connection may be listed
 		require.NoError(t, err)
 		defer c.Close()
 		_, port, err := net.SplitHostPort(l.Addr().String())
@@ -33,7 +34,7 @@ func TestListeningSockets(t *testing.T) {
 			require.NoError(t, err)
 			var lines []string
 			for line := range strings.Lines(list) {
-				if strings.HasPrefix(line, port+" ") { // others come and go meanwhile
+				if strings.HasPrefix(line, port+" ") { // other sockets may open and close concurrently
 					lines = append(lines, line)
 				}
 			}

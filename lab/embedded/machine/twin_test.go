@@ -16,9 +16,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host/ssh"
 )
 
-// A lab machine and a real one, on the same files in two places, must agree:
-// what is done, what is refused, and what is found afterwards. The real one is
-// this machine, asked by the scripts that real hosts are asked by.
+// A lab machine and a real host, given separate copies of the same files, must agree on which
+// actions succeed and on the resulting facts. The real host is this machine, accessed with the
+// same scripts as any real host.
 func TestTwinOfRealHost(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("NOT TESTED: only root can give files away")
@@ -41,7 +41,7 @@ func TestTwinOfRealHost(t *testing.T) {
 	both(func(root string) error { return os.Symlink("loop", filepath.Join(root, "t/etc/loop")) })
 	both(func(root string) error { return os.Mkdir(filepath.Join(root, "t/it's odd"), 0o750) })
 
-	// at gives a path of the test on the real machine.
+	// at maps a test path to its location on the real host.
 	at := func(path string) string { return filepath.Join(real, path) }
 	file := func(path, content, owner string, mode uint32) func(func(string) string) host.Act {
 		return func(at func(string) string) host.Act {
@@ -123,8 +123,7 @@ func TestTwinOfRealHost(t *testing.T) {
 	}
 }
 
-// comparable leaves out what differs between any two places, and brings paths
-// to one form.
+// comparable normalizes paths and removes the facts that differ between any two hosts.
 func comparable(f host.Facts, path func(string) string) host.Facts {
 	c := host.Facts{Files: map[string]host.File{}, Sums: map[string]string{}, Dirs: map[string]host.Dir{}, Globs: map[string][]string{}}
 	for name, file := range f.Files {
@@ -140,7 +139,7 @@ func comparable(f host.Facts, path func(string) string) host.Facts {
 	for name, dir := range f.Dirs {
 		dir.FreeBytes = min(dir.FreeBytes, 1)
 		if !dir.Changed.IsZero() {
-			dir.Changed = time.Unix(1, 0) // there is a file
+			dir.Changed = time.Unix(1, 0) // records only that a file exists
 		}
 		for i := range dir.Aside {
 			dir.Aside[i].Path = path(dir.Aside[i].Path)

@@ -22,7 +22,7 @@ import (
 
 type assertT = assert.CollectT
 
-// idle puts a unit in place whose program waits, or misbehaves as told.
+// idle installs a unit whose program waits, or misbehaves according to options.
 func idle(t *testing.T, m *machine.Machine, unit, service string, options ...string) {
 	t.Helper()
 	do(t, m, host.WriteFile{Path: "/usr/bin/idle", Content: []byte(machine.IdleProgram), Mode: 0o755})
@@ -56,7 +56,7 @@ func TestStartAndStop(t *testing.T) {
 			require.Equal(t, []string{"A=1", "B=2 3"}, u.Env)
 
 			pid := m.PID("x.service")
-			var env []byte // empty for as long as the kernel is at its exec: a simple unit does not wait for that
+			var env []byte // empty until the exec completes, which a simple unit does not wait for
 			var err error
 			require.Eventually(t, func() bool {
 				env, err = os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
@@ -192,8 +192,8 @@ func TestExitBeforeReadyIsAProtocolFailure(t *testing.T) {
 }
 
 func TestReadyAndGoneAtOnce(t *testing.T) {
-	// What a removed member does that is started again. It was ready, so its
-	// end is no failure, however close the two are.
+	// A removed member behaves like this when it is started again. It reported readiness, so
+	// its exit is not a failure, however soon it follows.
 	m := newMachine(t)
 	idle(t, m, "x.service", "Type=notify\nRestart=on-failure\nStartLimitBurst=0", "--brief")
 	for range 20 {
@@ -234,7 +234,7 @@ func TestUnlimitedStart(t *testing.T) {
 	do(t, m, host.Systemctl{Verb: host.Start, Unit: "x.service", NoBlock: true})
 	require.Equal(t, "activating/start", state(t, m, "x.service"))
 
-	// Who waits and is interrupted leaves the job running.
+	// Canceling a blocked start leaves the job running.
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- m.Do(ctx, systemctl(host.Start, "x.service")) }()
@@ -246,7 +246,7 @@ func TestUnlimitedStart(t *testing.T) {
 	do(t, m, systemctl(host.Stop, "x.service"))
 	require.Equal(t, "inactive/dead", state(t, m, "x.service"))
 
-	// Who waits and is overtaken by a stop hears so.
+	// A blocked start returns an error if a stop cancels its job.
 	go func() { done <- m.Do(context.Background(), systemctl(host.Start, "x.service")) }()
 	await(t, m, "x.service", "activating/start")
 	do(t, m, systemctl(host.Stop, "x.service"))
@@ -288,7 +288,7 @@ func TestMask(t *testing.T) {
 	err := m.Do(t.Context(), systemctl(host.Mask, "x.service"))
 	require.ErrorContains(t, err, "Failed to mask unit: File '/etc/systemd/system/x.service' already exists.")
 
-	// With the unit where a package puts it, there is room for the link.
+	// With the unit file in the package directory, mask can create its symlink.
 	require.NoError(t, os.Rename(
 		filepath.Join(m.Root(), "etc/systemd/system/x.service"),
 		filepath.Join(m.Root(), "usr/lib/systemd/system/x.service")))

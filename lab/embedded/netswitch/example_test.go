@@ -9,7 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/lab/embedded/netswitch"
 )
 
-// A rule is a value: it can be printed, kept in a journal, and read back.
+// A Rule is a plain value that can be printed, stored in a journal and read back.
 func ExampleRule() {
 	r := netswitch.Rule{Delay: 50 * time.Millisecond, Jitter: 10 * time.Millisecond, Loss: 0.1, Ports: []int{2380}}
 	fmt.Println(r)
@@ -22,8 +22,7 @@ func ExampleRule() {
 	// loss 10 is not a probability between 0 and 1
 }
 
-// cable is a Wire without a network: what is put in at one end, the switch
-// reads, and what the switch writes comes out.
+// cable is an in-memory Wire. The switch reads frames from in and writes frames to out.
 type cable struct {
 	in, out chan []byte
 	closed  chan struct{}
@@ -52,25 +51,25 @@ func (c *cable) Close() error {
 	return nil
 }
 
-// A one-way cut: etcd-1 is heard no more by etcd-2, but hears it still.
+// A one-way cut: etcd-1 cannot send to etcd-2, but still receives from it.
 func ExampleSwitch() {
 	sw := netswitch.New(42)
 	cut := netswitch.Rule{Cut: true}
 	fmt.Println("set:", sw.SetRule("etcd-1", "etcd-2", cut))
 
-	one, two := newCable(), newCable() // in a lab, from OpenPort
+	one, two := newCable(), newCable() // a lab gets these from OpenPort
 	macs := []net.HardwareAddr{{2, 0, 0, 0, 0, 1}, {2, 0, 0, 0, 0, 2}}
 	fmt.Println("plug:",
 		sw.AddPort(netswitch.Port{Name: "etcd-1", Wire: one, MAC: macs[0]}),
 		sw.AddPort(netswitch.Port{Name: "etcd-2", Wire: two, MAC: macs[1]}))
 
-	// Ten bytes of offload header, two addresses, a type that is not IP.
+	// A frame has a 10-byte offload header, two MAC addresses and a non-IP EtherType.
 	frame := func(to, from net.HardwareAddr) []byte {
 		f := append(make([]byte, 10), to...)
 		return append(append(f, from...), 0x88, 0xb5)
 	}
 	one.in <- frame(macs[1], macs[0])
-	one.in <- nil // no frame; it is taken only when the one before is dealt with
+	one.in <- nil // not a frame; blocks until the previous one is processed
 	two.in <- frame(macs[0], macs[1])
 	fmt.Println("etcd-1 hears", len(<-one.out)-10, "bytes")
 

@@ -18,7 +18,7 @@ type tcpSpec struct {
 	id               uint16
 	options          int // bytes of TCP options, a multiple of four
 	data             []byte
-	segment          int // split into pieces of this size; 0 is an ordinary frame
+	segment          int // segment size in bytes; 0 means an ordinary frame
 	extensionHeaders int // IPv6 only
 }
 
@@ -78,7 +78,7 @@ func (s tcpSpec) frame() []byte {
 
 func addrPort(s string) netip.AddrPort { return netip.MustParseAddrPort(s) }
 
-// counted returns n bytes that differ from each other as far as bytes can.
+// counted returns n bytes in a pattern that varies with the offset.
 func counted(n int) []byte {
 	b := make([]byte, n)
 	for i := range b {
@@ -87,9 +87,8 @@ func counted(n int) []byte {
 	return b
 }
 
-// checksumHolds finishes a partial TCP checksum as the kernel would and
-// verifies it as a receiver would: all words of pseudo-header and segment add
-// up to ones.
+// checksumHolds completes a partial TCP checksum as the kernel would, and verifies it as a
+// receiver would: the words of the pseudo-header and the segment must sum to all ones.
 func checksumHolds(t *testing.T, frame []byte) {
 	t.Helper()
 	eth := append([]byte(nil), frame[offloadLen:]...)
@@ -202,7 +201,7 @@ func TestParse(t *testing.T) {
 		_, ok = parse(eth[:n])
 		require.False(t, ok)
 	}
-	for n := 14; n < len(eth); n++ { // cut anywhere: a frame, no ports
+	for n := 14; n < len(eth); n++ { // a truncated frame parses, but has no ports
 		h, ok = parse(eth[:n])
 		require.True(t, ok)
 		require.False(t, h.tcp)
@@ -226,12 +225,12 @@ func TestParse(t *testing.T) {
 	h, _ = parse(solicit)
 	require.True(t, h.resolves)
 	require.False(t, h.tcp)
-	solicit[etherLen+ipv6Len] = 128 // an echo request is no neighbour discovery
+	solicit[etherLen+ipv6Len] = 128 // an echo request is not neighbor discovery
 	h, _ = parse(solicit)
 	require.False(t, h.resolves)
 }
 
-// arpFrame is a broadcast ARP request.
+// arpFrame returns a broadcast ARP request.
 func arpFrame(src mac, wanted netip.Addr) []byte {
 	f := make([]byte, offloadLen+etherLen+28)
 	eth := f[offloadLen:]
@@ -243,7 +242,7 @@ func arpFrame(src mac, wanted netip.Addr) []byte {
 	return f
 }
 
-// FuzzFrame feeds arbitrary bytes to everything that looks into frames.
+// FuzzFrame passes arbitrary bytes to every function that inspects frames.
 func FuzzFrame(f *testing.F) {
 	spec := tcpSpec{from: addrPort("10.0.0.1:1"), to: addrPort("10.0.0.2:2"), data: counted(40), segment: 16}
 	f.Add(spec.frame())

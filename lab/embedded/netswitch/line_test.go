@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// epoch is when every test of the model begins. The model has no clock of its
-// own, so any moment does.
+// epoch returns the start time of every test of the line model. The model has no clock, so the
+// value is arbitrary.
 func epoch() time.Time { return time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC) }
 
 func at(d time.Duration) time.Time { return epoch().Add(d) }
@@ -24,7 +24,7 @@ func testLine(seed int64, r Rule) *line {
 	return l
 }
 
-// numbered is a UDP-like frame of n Ethernet bytes that carries a number.
+// numbered returns a UDP-like frame of n Ethernet bytes that carries the number i.
 func numbered(i, n int) []byte {
 	f := make([]byte, offloadLen+n)
 	binary.BigEndian.PutUint32(f[offloadLen+etherLen:], uint32(i))
@@ -35,13 +35,13 @@ func numberOf(frame []byte) int {
 	return int(binary.BigEndian.Uint32(frame[offloadLen+etherLen:]))
 }
 
-// arrival is a frame that came out of a line.
+// An arrival is a frame that a line delivered.
 type arrival struct {
 	n  int
 	at time.Duration // since epoch
 }
 
-// drain takes out all that comes until the line is empty, each at its time.
+// drain pops each frame at its due time until the line is empty.
 func drain(l *line) []arrival {
 	var out []arrival
 	for {
@@ -59,7 +59,7 @@ func drain(l *line) []arrival {
 	}
 }
 
-// feed offers n frames of some bytes each, one per interval.
+// feed offers n frames of the given size, one per interval.
 func feed(t testing.TB, l *line, n, bytes int, every time.Duration) {
 	t.Helper()
 	for i := range n {
@@ -95,8 +95,8 @@ func TestLineDelayIsExactAndKeepsOrder(t *testing.T) {
 	require.EqualValues(t, 100, l.count.Delayed)
 }
 
-// Whatever Delay, Jitter, Rate, Loss and Duplicate are, order is kept and no
-// frame is early.
+// For any Delay, Jitter, Rate, Loss and Duplicate, frames stay in order and none arrives
+// early.
 func TestLineKeepsOrderWithoutReorder(t *testing.T) {
 	t.Parallel()
 	for seed := range int64(200) {
@@ -122,7 +122,7 @@ func TestLineKeepsOrderWithoutReorder(t *testing.T) {
 func TestLineJitterSpreads(t *testing.T) {
 	t.Parallel()
 	l := testLine(7, Rule{Delay: 10 * time.Millisecond, Jitter: 10 * time.Millisecond})
-	feed(t, l, 1000, 100, time.Second) // far apart, so that order binds nothing
+	feed(t, l, 1000, 100, time.Second) // far apart, so that no frame waits for an earlier one
 	var least, most, total time.Duration = time.Hour, 0, 0
 	for _, a := range drain(l) {
 		wait := a.at - time.Duration(a.n)*time.Second
@@ -140,7 +140,7 @@ func TestLineProbabilities(t *testing.T) {
 	const n = 20_000
 	for _, p := range []float64{0, 0.01, 0.3, 0.5, 0.99, 1} {
 		near := func(got int64, name string) {
-			// Five standard deviations; with p at 0 or 1 nothing is left to chance.
+			// The tolerance is five standard deviations, which is zero if p is 0 or 1.
 			require.InDelta(t, p*n, got, 5*math.Sqrt(n*p*(1-p)), "%s %v", name, p)
 		}
 		l := testLine(3, Rule{Loss: p, Delay: 1})
@@ -168,8 +168,7 @@ func TestLineProbabilities(t *testing.T) {
 	}
 }
 
-// The counter of reordering is proof: it counts frames that came out behind a
-// later one, nothing else.
+// Reordered counts exactly the frames that were delivered after a later frame.
 func TestLineReorder(t *testing.T) {
 	t.Parallel()
 	l := testLine(5, Rule{Reorder: 0.1, Delay: 5 * time.Millisecond})
@@ -192,8 +191,8 @@ func TestLineReorder(t *testing.T) {
 	}
 }
 
-// No window of time passes more than the bucket plus what the rate pays for,
-// and a line with work to do does not idle.
+// In any time window, a line delivers at most the burst size plus what the rate allows. It
+// does not idle while frames are queued.
 func TestLineRate(t *testing.T) {
 	t.Parallel()
 	for seed := range int64(30) {
@@ -221,8 +220,8 @@ func TestLineRate(t *testing.T) {
 		}
 	}
 
-	// 100 full frames at once: some find the queue full, the rest take the time
-	// that the rate says.
+	// Of 100 full-size frames sent at once, some are dropped because the queue is full. The
+	// rest are delivered at the configured rate.
 	const rate = 100_000
 	l := testLine(1, Rule{Rate: rate})
 	feed(t, l, 100, 1500, 0)
@@ -288,7 +287,7 @@ func TestLineNewDelayCountsFromArrival(t *testing.T) {
 	l.set(at(4*time.Second), Rule{Delay: 3 * time.Second})
 	require.Equal(t, []arrival{{0, 4 * time.Second}, {1, 4 * time.Second}, {2, 5 * time.Second}}, drain(l))
 
-	// The same rule again changes nothing, not even when frames are due.
+	// Setting the same rule again changes nothing, including the due times of queued frames.
 	l = testLine(1, Rule{Delay: time.Minute, Jitter: time.Minute})
 	feed(t, l, 1, 100, 0)
 	before, _ := l.next()
@@ -308,7 +307,7 @@ func TestLinePorts(t *testing.T) {
 	require.True(t, l.offer(epoch(), numbered(0, 100), header{resolves: true}))
 	require.Equal(t, Counter{Cut: 2}, l.count)
 
-	// A narrower rule lets go of what it does not see.
+	// A narrower rule releases the queued frames that it does not match.
 	l = testLine(1, Rule{Delay: time.Minute})
 	l.offer(epoch(), numbered(0, 100), hit(1, 2379))
 	l.offer(epoch(), numbered(1, 100), hit(1, 2380))
@@ -337,7 +336,7 @@ func TestLineLosesSegmentsNotSuperframes(t *testing.T) {
 	require.Less(t, came, 45)
 }
 
-// fates tells what became of each of n frames: how often it came out.
+// fates offers n frames and returns how many times each was delivered.
 func fates(l *line, n int) []int {
 	got := make([]int, n)
 	for i := range n {
@@ -362,13 +361,14 @@ func TestLineIsSeeded(t *testing.T) {
 	require.NotEqual(t, run(1, "a", "b"), run(2, "a", "b"))
 	require.NotEqual(t, run(1, "a", "b"), run(1, "b", "a"))
 
-	// Pinned: a printed seed must mean the same next year.
+	// The result is pinned, because a printed seed must give the same result in later
+	// versions.
 	l := newLine(42, Link{From: "etcd-1", To: "etcd-2"})
 	l.set(epoch(), Rule{Loss: 0.3, Duplicate: 0.2})
 	require.Equal(t, "[0 1 1 0 0 2 1 1 1 0 0 1 0 0 0 1 0 1 1 1 2 0 1 2]", fmt.Sprint(fates(l, 24)))
 }
 
-// What one field of the rule does does not depend on the others.
+// The random decisions for each field of a rule are independent of the other fields.
 func TestLineFieldsDrawApart(t *testing.T) {
 	t.Parallel()
 	duplicated := fates(testLine(9, Rule{Duplicate: 0.5}), 500)
@@ -383,8 +383,8 @@ func TestLineFieldsDrawApart(t *testing.T) {
 	}
 }
 
-// Every frame is accounted for, under any rules changed at any time: what went
-// in came out, or a counter says where it went.
+// Every frame is either delivered or counted as dropped, whenever and however the rule
+// changes.
 func TestLineConserves(t *testing.T) {
 	t.Parallel()
 	for seed := range int64(300) {

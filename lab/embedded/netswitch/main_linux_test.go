@@ -11,9 +11,9 @@ import (
 	"go.uber.org/goleak"
 )
 
-// TestMain gives a plain user what root has, in a user namespace of its own:
-// network namespaces and packet sockets. Where that cannot be had, the tests
-// that need it say so and are skipped.
+// TestMain runs the tests of an unprivileged user in a new user namespace, where they can
+// create network namespaces and packet sockets. If that is not possible, the tests that need
+// these are skipped with a message.
 func TestMain(m *testing.M) {
 	flag.Parse()
 	if os.Geteuid() != 0 && !fuzzing() {
@@ -24,14 +24,14 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// fuzzing reports a run that talks to its parent over inherited files, which
-// another process in between would cut.
+// fuzzing reports whether this is a fuzzing run. Such a run communicates with its parent over
+// inherited files, which an intermediate process would not pass on.
 func fuzzing() bool {
 	worker, fuzz := flag.Lookup("test.fuzzworker"), flag.Lookup("test.fuzz")
 	return worker.Value.String() == "true" || fuzz.Value.String() != ""
 }
 
-// inUserNamespace runs this very test binary as root of a new user namespace.
+// inUserNamespace reruns this test binary as root in a new user namespace.
 func inUserNamespace() (code int, entered bool) {
 	cmd := exec.Command("/proc/self/exe", os.Args[1:]...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr

@@ -20,16 +20,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// patience ends a test that hangs. Nothing is asserted about it.
+// patience is the timeout that ends a hung test. No assertion depends on its value.
 const patience = 60 * time.Second
 
-// silence is how long nothing may come on a link that is cut. A cut link is
-// silent for good, so that this can only miss a fault, never invent one.
+// silence is how long a test checks that nothing arrives on a cut link. A cut link never
+// delivers, so this limit can miss a bug but cannot cause a false failure.
 const silence = 150 * time.Millisecond
 
-// ground is the network of a test: a namespace for the lab, one for each
-// host, and a veth pair between the lab and each host. It lives as long as its
-// file handles, so that nothing is left even after a SIGKILL.
+// ground is the network of a test: one namespace for the lab, one for each host, and a veth
+// pair between the lab and each host. It exists only while its file handles are open, so
+// nothing is left behind even after a SIGKILL.
 type ground struct {
 	t     testing.TB
 	lab   netns.NsHandle
@@ -41,7 +41,7 @@ type groundHost struct {
 	ns    netns.NsHandle
 	ip    netip.Addr
 	mac   net.HardwareAddr
-	outer string // the lab's end
+	outer string // the lab's end of the veth pair
 }
 
 func newGround(t testing.TB, names ...string) *ground {
@@ -59,8 +59,8 @@ func newGround(t testing.TB, names ...string) *ground {
 	return g
 }
 
-// newNamespace makes a network namespace. The thread that made it is thrown
-// away with its goroutine, so that no other one lands in it.
+// newNamespace creates a network namespace. The creating thread exits with its goroutine, so
+// that no other goroutine runs in the namespace.
 func newNamespace() (netns.NsHandle, error) {
 	var ns netns.NsHandle
 	err := onThread(func() (err error) {
@@ -70,17 +70,17 @@ func newNamespace() (netns.NsHandle, error) {
 	return ns, err
 }
 
-// onThread runs f on a thread that ends afterwards.
+// onThread runs f on a thread that exits afterwards.
 func onThread(f func() error) error {
 	done := make(chan error, 1)
 	go func() {
-		runtime.LockOSThread() // and never unlocked: the thread dies
+		runtime.LockOSThread() // never unlocked, so the thread exits
 		done <- f()
 	}()
 	return <-done
 }
 
-// in runs f in a namespace. Sockets that f opens stay there.
+// in runs f in a namespace. Sockets that f opens stay in that namespace.
 func in(t testing.TB, ns netns.NsHandle, f func() error) {
 	t.Helper()
 	require.NoError(t, onThread(func() error {
@@ -121,7 +121,7 @@ func (g *ground) handle(ns netns.NsHandle) *netlink.Handle {
 	return h
 }
 
-// connect plugs hosts into a switch, with what the lab knows of them.
+// connect attaches hosts to a new switch, with their known IP and MAC addresses.
 func (g *ground) connect(names ...string) *Switch {
 	sw := New(1)
 	g.t.Cleanup(func() {
@@ -144,7 +144,7 @@ func (g *ground) open(ifname string) Wire {
 	return w
 }
 
-// listen opens a TCP listener in a host.
+// listen opens a TCP listener on a host.
 func (g *ground) listen(host string, port int) net.Listener {
 	h := g.hosts[host]
 	var l net.Listener
@@ -156,7 +156,7 @@ func (g *ground) listen(host string, port int) net.Listener {
 	return l
 }
 
-// dial connects from a host.
+// dial opens a TCP connection from a host.
 func (g *ground) dial(host, to string, limit time.Duration) (*net.TCPConn, error) {
 	var c net.Conn
 	var dialErr error
@@ -171,7 +171,7 @@ func (g *ground) dial(host, to string, limit time.Duration) (*net.TCPConn, error
 	return c.(*net.TCPConn), nil
 }
 
-// pair is an open connection between two hosts.
+// pair returns both ends of a new TCP connection between two hosts.
 func (g *ground) pair(from, to string, port int) (client, server *net.TCPConn) {
 	l := g.listen(to, port)
 	client, err := g.dial(from, l.Addr().String(), patience)
@@ -185,7 +185,7 @@ func (g *ground) pair(from, to string, port int) (client, server *net.TCPConn) {
 	return client, s.(*net.TCPConn)
 }
 
-// udp opens a datagram socket in a host.
+// udp opens a UDP socket on a host.
 func (g *ground) udp(host string, port int) *net.UDPConn {
 	h := g.hosts[host]
 	var c *net.UDPConn
@@ -212,7 +212,7 @@ func transfer(t testing.TB, from, to *net.TCPConn, data []byte) {
 	require.True(t, bytes.Equal(data, got), "data arrived changed")
 }
 
-// silent requires that nothing comes.
+// silent requires that no data arrives on c for the duration of silence.
 func silent(t testing.TB, c *net.TCPConn) {
 	t.Helper()
 	require.NoError(t, c.SetReadDeadline(time.Now().Add(silence)))
@@ -221,7 +221,7 @@ func silent(t testing.TB, c *net.TCPConn) {
 	require.NoError(t, c.SetReadDeadline(time.Now().Add(patience)))
 }
 
-// eventually waits for a counter.
+// eventually waits until a condition on a counter is true.
 func eventually(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	require.Eventually(t, ok, patience, time.Millisecond, what)
@@ -252,8 +252,8 @@ func TestNetHealthy(t *testing.T) {
 	}
 }
 
-// With a rule that changes nothing but makes the switch split superframes, the
-// same data has to arrive: segments, checksums and order are right.
+// Data arrives intact under a rule whose only effect is that the switch splits superframes.
+// This checks the segments, their checksums and their order.
 func TestNetSegments(t *testing.T) {
 	g := newGround(t, "a", "b")
 	sw := g.connect("a", "b")
@@ -283,7 +283,7 @@ func TestNetCutBothWaysAndHeal(t *testing.T) {
 	silent(t, server)
 	_, err = g.dial("a", server.LocalAddr().String(), silence)
 	require.Error(t, err, "no new connection either")
-	// Not with the third host: its links are healthy.
+	// The links to the third host are not affected.
 	other, third := g.pair("a", "c", 2380)
 	transfer(t, other, third, noise(1<<20))
 	require.Positive(t, sw.Counters()[Link{"a", "b"}].Cut)
@@ -331,12 +331,12 @@ func TestNetCutOneWay(t *testing.T) {
 	require.Zero(t, sw.Counters()[Link{"b", "a"}].Cut)
 }
 
-// A broadcast goes round once.
+// Each host receives a broadcast exactly once.
 func TestNetBroadcastArrivesOnce(t *testing.T) {
 	g := newGround(t, "a", "b", "c")
 	g.connect("a", "b", "c")
-	// Linux drops what is sent before it has noticed that a link is up; nobody
-	// sends a broadcast again.
+	// Connect first: Linux drops frames that are sent before it notices that a link is up, and
+	// a broadcast is not retransmitted.
 	g.pair("a", "b", 2380)
 	g.pair("a", "c", 2380)
 	a := g.udp("a", 5000)
@@ -360,8 +360,8 @@ func TestNetBroadcastArrivesOnce(t *testing.T) {
 	}
 }
 
-// A cut takes ARP with it, so that a host without cache entry cannot even
-// learn an address; healed, it can.
+// A cut also drops ARP, so a host without a cache entry cannot resolve the address until the
+// link is healed.
 func TestNetCutFromTheStart(t *testing.T) {
 	g := newGround(t, "a", "b")
 	sw := g.connect("a", "b")
@@ -391,7 +391,7 @@ func TestNetDelay(t *testing.T) {
 	}
 	require.Positive(t, sw.Counters()[Link{"a", "b"}].Delayed)
 
-	// Much data on a slow link is in order still: TCP sees nothing to repair.
+	// A large transfer on a delayed link stays in order, so TCP has nothing to repair.
 	transfer(t, client, server, noise(1<<20))
 	require.Zero(t, sw.Counters()[Link{"a", "b"}].Reordered)
 }
@@ -447,8 +447,8 @@ func TestNetReorder(t *testing.T) {
 	require.Positive(t, sw.Counters()[Link{"a", "b"}].Reordered)
 }
 
-// No more bytes pass than the rate pays for, whatever the sender tries. The
-// bound holds on any machine, however slow.
+// The bytes that pass never exceed what the rate allows, however fast the sender is. The bound
+// holds on a machine of any speed.
 func TestNetRate(t *testing.T) {
 	g := newGround(t, "a", "b")
 	sw := g.connect("a", "b")
@@ -484,7 +484,7 @@ func TestNetPorts(t *testing.T) {
 	require.Equal(t, "held", string(got))
 }
 
-// bridge makes a kernel bridge in the lab's namespace.
+// bridge creates a kernel bridge in the lab's namespace.
 func (g *ground) bridge() (*netlink.Handle, netlink.Link) {
 	h := g.handle(g.lab)
 	attrs := netlink.NewLinkAttrs()
@@ -496,8 +496,8 @@ func (g *ground) bridge() (*netlink.Handle, netlink.Link) {
 	return h, br
 }
 
-// A connection lives through the way from the bridge to the switch, a fault
-// there, and the way back: MACs do not change, so ARP caches stay true.
+// A connection survives a move from the bridge to the switch, a fault there, and the move
+// back. The MAC addresses do not change, so the ARP caches stay valid.
 func TestNetFromBridgeAndBack(t *testing.T) {
 	g := newGround(t, "a", "b")
 	lab, br := g.bridge()
@@ -534,8 +534,7 @@ func TestNetFromBridgeAndBack(t *testing.T) {
 	}
 }
 
-// Hosts on the switch reach hosts that stayed on the bridge over a veth pair
-// between the two.
+// Hosts on the switch can reach hosts on the bridge through a veth pair that connects the two.
 func TestNetUplink(t *testing.T) {
 	g := newGround(t, "a", "b", "c", "d")
 	lab, br := g.bridge()
@@ -565,7 +564,7 @@ func TestNetUplink(t *testing.T) {
 	require.Positive(t, sw.Counters()[Link{"a", "b"}].Cut)
 }
 
-// Two hosts, one MAC, no ARP at all: the switch goes by IP.
+// If hosts share one MAC address and ARP is off, the switch forwards by IP address.
 func TestNetSharedMACWithoutARP(t *testing.T) {
 	g := newGround(t, "a", "b", "c")
 	same := net.HardwareAddr{2, 0, 0, 0, 0, 0x77}
@@ -579,7 +578,7 @@ func TestNetSharedMACWithoutARP(t *testing.T) {
 		require.NoError(t, inner.LinkSetUp(eth0))
 		h.mac = same
 	}
-	// Without ARP the kernel puts the zero MAC where it knows none.
+	// Without ARP, the kernel uses the zero MAC address for unknown neighbors.
 	for _, h := range g.hosts {
 		inner := g.handle(h.ns)
 		eth0, err := inner.LinkByName("eth0")
@@ -616,7 +615,7 @@ func TestNetPortSurvivesItsInterfaceGoingDown(t *testing.T) {
 	_, err = io.ReadFull(server, make([]byte, 1))
 	require.NoError(t, err)
 
-	// One that is gone for good ends neither the switch nor the other ports.
+	// Deleting the interface does not break the switch, and the port can still be removed.
 	require.NoError(t, lab.LinkDel(outer))
 	_, err = client.Write([]byte("x"))
 	require.NoError(t, err)
@@ -632,7 +631,8 @@ func TestOpenPortSaysWhatIsMissing(t *testing.T) {
 	})
 }
 
-// A port hears its host, not what others in the lab send to the host.
+// A port receives the frames that its host sends, but not those that others in the lab send to
+// the host.
 func TestOpenPortHearsItsHostOnly(t *testing.T) {
 	g := newGround(t, "a")
 	port, other := g.open(g.hosts["a"].outer), g.open(g.hosts["a"].outer)
@@ -652,7 +652,7 @@ func TestOpenPortHearsItsHostOnly(t *testing.T) {
 	require.NoError(t, other.WriteFrame(marked('x')))
 	require.NoError(t, host.WriteFrame(marked('y')))
 	buf := make([]byte, maxFrame)
-	for { // past whatever the host's kernel says by itself
+	for { // skip frames that the host's kernel generates
 		n, err := port.ReadFrame(buf)
 		require.NoError(t, err)
 		require.GreaterOrEqual(t, n, offloadLen+etherLen)
@@ -663,14 +663,14 @@ func TestOpenPortHearsItsHostOnly(t *testing.T) {
 	}
 }
 
-// BenchmarkSwitchTCP is what one TCP connection gets through the switch.
+// BenchmarkSwitchTCP measures the throughput of one TCP connection through the switch.
 func BenchmarkSwitchTCP(b *testing.B) {
 	for _, c := range []struct {
 		name string
 		rule Rule
 	}{
 		{"healthy", Rule{}},
-		{"ruled", Rule{Rate: 1 << 40}}, // split into segments, otherwise unharmed
+		{"ruled", Rule{Rate: 1 << 40}}, // splits into segments, with no other effect
 		{"delay=1ms", Rule{Delay: time.Millisecond}},
 	} {
 		b.Run(c.name, func(b *testing.B) {

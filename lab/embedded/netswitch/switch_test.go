@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// memoryWire is a Wire whose other end is the test.
+// memoryWire is an in-memory Wire. The test controls its other end.
 type memoryWire struct {
 	in     chan []byte
 	fail   chan error
@@ -68,7 +68,7 @@ func (w *memoryWire) isClosed() bool {
 	}
 }
 
-// take returns what came since the last look.
+// take returns the frames that were delivered since the last call.
 func (w *memoryWire) take() []delivery {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -77,7 +77,7 @@ func (w *memoryWire) take() []delivery {
 	return came
 }
 
-// bench is a switch with three hosts a, b and c, at 10.0.0.1 to 3.
+// bench is a switch with three hosts, a, b and c, at 10.0.0.1 to 10.0.0.3.
 type bench struct {
 	t     *testing.T
 	sw    *Switch
@@ -108,7 +108,7 @@ func macOf(host string) mac { return mac{2, 0, 0, 0, 0, host[0] - 'a' + 1} }
 
 func ipOf(host string) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, 0, host[0] - 'a' + 1}) }
 
-// tcp is a frame between hosts, to port 2380 unless said otherwise.
+// tcp returns a TCP frame from one host to the given port of another.
 func tcp(from, to string, port uint16, data string) []byte {
 	return tcpSpec{
 		src: macOf(from), dst: macOf(to),
@@ -117,7 +117,7 @@ func tcp(from, to string, port uint16, data string) []byte {
 	}.frame()
 }
 
-// send puts frames in at a host and waits until the switch has dealt with them.
+// send sends frames from a host and waits until the switch has processed them.
 func (b *bench) send(from string, frames ...[]byte) {
 	for _, f := range frames {
 		b.wires[from].in <- f
@@ -125,7 +125,7 @@ func (b *bench) send(from string, frames ...[]byte) {
 	synctest.Wait()
 }
 
-// came says which data each host got since the last look, in order.
+// came returns the data that each host received since the last call, in order.
 func (b *bench) came() map[string][]string {
 	got := make(map[string][]string)
 	for name, w := range b.wires {
@@ -196,7 +196,8 @@ func TestSwitchLearns(t *testing.T) {
 		b.send("a", tcp("a", "b", 2380, "known"))
 		require.Equal(t, traffic{"b": {"known"}}, b.came())
 
-		// The host moves: what was learned of its old port is forgotten with it.
+		// The host moves to another port. Removing its old port also removes the addresses
+		// learned there.
 		require.NoError(t, b.sw.RemovePort("b"))
 		b.plug("d", mac{}, netip.Addr{})
 		b.send("d", tcp("b", "a", 2380, "from elsewhere"))
@@ -206,7 +207,7 @@ func TestSwitchLearns(t *testing.T) {
 	})
 }
 
-// All hosts have one MAC and ask nobody for it: the IP decides.
+// If all hosts share one MAC address and do not use ARP, the switch forwards by IP address.
 func TestSwitchSharedMAC(t *testing.T) {
 	for _, declared := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
@@ -238,7 +239,8 @@ func TestSwitchSharedMAC(t *testing.T) {
 	}
 }
 
-// Of two hosts with one MAC, a third one reaches the one it means.
+// If two hosts share a learned MAC address, frames from a third host reach the one with the
+// destination IP address.
 func TestSwitchSharedMACLearned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &bench{t: t, sw: New(1), wires: make(map[string]*memoryWire)}
@@ -262,7 +264,7 @@ func TestSwitchSharedMACLearned(t *testing.T) {
 	})
 }
 
-// A port without IP or MAC stands for a bridge with many hosts behind it.
+// A port without an IP or MAC address represents a bridge with many hosts behind it.
 func TestSwitchUplink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t)
@@ -275,16 +277,16 @@ func TestSwitchUplink(t *testing.T) {
 		b.send("bridge", tcp("x", "y", 2380, "the bridge's own"))
 		require.Empty(t, b.came(), "both are on the side it came from")
 
-		// x leaves the bridge for a port of its own, which says so.
+		// x moves from the bridge to its own port, which declares its MAC address.
 		b.plug("x", macOf("x"), netip.Addr{})
 		b.send("a", tcp("a", "x", 2380, "moved"))
 		require.Equal(t, traffic{"x": {"moved"}}, b.came())
-		// A declared MAC is not unlearned by a stray frame from elsewhere.
+		// A stray frame from another port does not override a declared MAC address.
 		b.send("bridge", tcp("x", "a", 2380, "stray"))
 		b.came()
 		b.send("a", tcp("a", "x", 2380, "still"))
 		require.Equal(t, traffic{"x": {"still"}}, b.came())
-		// And back.
+		// x moves back to the bridge.
 		require.NoError(t, b.sw.RemovePort("x"))
 		delete(b.wires, "x")
 		b.send("bridge", tcp("x", "a", 2380, "home"))
@@ -344,7 +346,7 @@ func TestSwitchRate(t *testing.T) {
 		b.rule("a", "b", Rule{Rate: rate})
 		start := time.Now()
 		body := string(counted(1000))
-		for range 2000 { // ten times what the link carries
+		for range 2000 { // ten times the link's capacity
 			b.send("a", tcp("a", "b", 2380, body))
 			time.Sleep(time.Millisecond)
 		}
@@ -355,8 +357,8 @@ func TestSwitchRate(t *testing.T) {
 	})
 }
 
-// Once SetRule has returned, a cut link is silent and a healed one has given
-// back what it held.
+// By the time SetRule returns, a cut link delivers nothing more and a healed link has
+// delivered its queued frames.
 func TestSwitchSetRuleIsAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t)
@@ -375,7 +377,7 @@ func TestSwitchSetRuleIsAtOnce(t *testing.T) {
 
 		b.rule("a", "b", Rule{Delay: time.Minute})
 		b.send("a", tcp("a", "b", 2380, "4"))
-		b.rule("a", "b", Rule{Delay: time.Second}) // the timer has to wake earlier
+		b.rule("a", "b", Rule{Delay: time.Second}) // the timer must fire earlier
 		time.Sleep(time.Second)
 		synctest.Wait()
 		require.Equal(t, traffic{"b": {"4"}}, b.came())
@@ -443,7 +445,7 @@ func TestSwitchAddPortRefuses(t *testing.T) {
 			{Name: "x->y"},
 			{Name: "a"},
 			{Name: "x", IP: ipOf("a")},
-			{Name: "x", IP: netip.AddrFrom16(ipOf("a").As16())}, // the same, written as IPv6
+			{Name: "x", IP: netip.AddrFrom16(ipOf("a").As16())}, // the same address, IPv4-mapped
 			{Name: "x", MAC: net.HardwareAddr{1, 2, 3}},
 		} {
 			w := newWire()
@@ -466,7 +468,7 @@ func TestSwitchClose(t *testing.T) {
 		b.send("a", tcp("a", "b", 2380, "x"))
 		b.wires["c"].fail <- errors.New("cable melted")
 		require.EqualError(t, b.sw.Close(), "read port c: cable melted")
-		// synctest fails the test if a goroutine is left.
+		// synctest fails the test if a goroutine leaks.
 		require.NoError(t, b.sw.Close())
 		for _, w := range b.wires {
 			require.True(t, w.isClosed())
@@ -482,7 +484,7 @@ func TestSwitchClose(t *testing.T) {
 	})
 }
 
-// Everything at once, for the race detector and for leaks.
+// TestSwitchStorm runs all operations concurrently to expose data races and goroutine leaks.
 func TestSwitchStorm(t *testing.T) {
 	b := &bench{t: t, sw: New(1), wires: make(map[string]*memoryWire)}
 	b.plug("a", macOf("a"), ipOf("a"))
