@@ -14,7 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
-// lose deletes what a host has, as the loss of its disk does.
+// lose simulates a lost disk on each named host: it kills etcd and deletes the data directory.
 func (g *ground) lose(names ...string) {
 	for _, name := range names {
 		m := g.w.machines[name]
@@ -25,10 +25,10 @@ func (g *ground) lose(names ...string) {
 	}
 }
 
-// walPath is where a member of the fake world has its log.
+// walPath is the path of a member's WAL file in the fake world.
 const walPath = config.DefaultDataDir + "/member/wal/0000000000000000-0000000000000000.wal"
 
-// stands gives the cluster and the member whose data is on a host.
+// stands returns the cluster and the member ID that the data on a host belongs to.
 func (g *ground) stands(name string) (*cluster, uint64) {
 	g.t.Helper()
 	who, err := Identify(g.w.machines[name].file(walPath).Content)
@@ -36,20 +36,20 @@ func (g *ground) stands(name string) (*cluster, uint64) {
 	return g.w.clusters[who.Cluster], who.Member
 }
 
-// fallBehind makes a stopped member's log end so many entries before the last.
+// fallBehind makes a stopped member's log end n entries before the last one.
 func (g *ground) fallBehind(name string, n uint64) {
 	c, id := g.stands(name)
 	c.applied[id] -= n
 }
 
-// knowsLess makes a member not know of the last entries that they are committed.
+// knowsLess leaves the last n entries in a member's log but marks them as not committed.
 func (g *ground) knowsLess(name string, n uint64) {
 	c, id := g.stands(name)
 	c.applied[id] -= n
 	c.beyond[id] += n
 }
 
-// comesBack gives a host the log of its member back.
+// comesBack restores the WAL of a host's member.
 func (g *ground) comesBack(name string) {
 	c, _ := g.stands(hosts[4])
 	for _, e := range c.members {
@@ -59,7 +59,7 @@ func (g *ground) comesBack(name string) {
 	}
 }
 
-// holds puts a log on a host.
+// holds writes a WAL file with the given content on a host.
 func (g *ground) holds(name string, content []byte) {
 	m := g.w.machines[name]
 	m.mkdir(path.Dir(walPath), "etcd", "etcd", 0o700)
@@ -71,7 +71,7 @@ func (g *ground) survivors(since time.Time) Snapshot {
 	return Snapshot{File: g.file(), Since: since, Survivors: true, Exists: err == nil}
 }
 
-// mourned says of hosts that their data is gone for good.
+// mourned returns the waivers that declare the data on the named hosts permanently lost.
 func mourned(names ...string) (waive []string) {
 	for _, name := range names {
 		waive = append(waive, "survivors:"+name)
@@ -79,8 +79,8 @@ func mourned(names ...string) (waive []string) {
 	return waive
 }
 
-// mournThree takes three of five members away for good, of which everybody knows; the
-// other two are stopped.
+// mournThree destroys three of five members, waives the survivors safeguard for their hosts,
+// and stops the other two members.
 func (g *ground) mournThree() {
 	g.up()
 	g.etcd().revision = 9
@@ -91,9 +91,9 @@ func (g *ground) mournThree() {
 	time.Sleep(2 * time.Second)
 }
 
-// A log may be on a disk of its own. Members begin there, also beside what was set aside,
-// and what is left of them is found: also where others have made the log in the mount
-// point itself.
+// The WAL may be on a separate disk. New members start there, even next to data that was set
+// aside. A survivor's WAL is found there, even if another tool created it directly in the
+// mount point.
 func TestLogOnADiskOfItsOwn(t *testing.T) {
 	const disk = "/wal/etcd"
 	for _, of := range []string{disk + "/wal", disk} {
@@ -136,8 +136,8 @@ func TestLogOnADiskOfItsOwn(t *testing.T) {
 	}
 }
 
-// A snapshot of what was left says nothing of what its members have written since, when
-// those that were away came back.
+// A snapshot of survivors does not cover what they wrote after the missing members returned,
+// so the restore warns that the number of lost writes is unknown.
 func TestRestoreOfSurvivorsThatServedAgain(t *testing.T) {
 	for _, left := range []int{1, 0} {
 		bubble(t, 3, func(g *ground) {
@@ -164,8 +164,8 @@ func TestRestoreOfSurvivorsThatServedAgain(t *testing.T) {
 	}
 }
 
-// The data that came furthest gives the snapshot, whatever else speaks for another,
-// and a restore of it brings the cluster back.
+// The snapshot is taken from the member with the most advanced log, regardless of other
+// criteria. Restoring it brings the cluster back.
 func TestSnapshotOfSurvivors(t *testing.T) {
 	bubble(t, 5, func(g *ground) {
 		g.mournThree()
@@ -193,7 +193,7 @@ func TestSnapshotOfSurvivors(t *testing.T) {
 		require.Contains(t, res.Plan.Warnings[0], "no data is lost from any readable member")
 		require.Len(t, res.View.LivingVoters(), 5)
 
-		// It says nothing of what that cluster has written since.
+		// The snapshot does not cover what the restored cluster has written since.
 		for _, h := range hosts[:5] {
 			g.w.machines[h].kill()
 		}
@@ -204,14 +204,14 @@ func TestSnapshotOfSurvivors(t *testing.T) {
 	})
 }
 
-// What may have more than the others and cannot be looked at is waived by name, or
-// it is refused.
+// A host that cannot be inspected may have newer data than the others. The snapshot is refused
+// unless that host is waived by name.
 func TestSurvivorsRefused(t *testing.T) {
 	for name, c := range map[string]struct {
 		prepare          func(g *ground)
 		safeguard, found string
 		host             string
-		waive            string // lets it go on; empty where nothing does
+		waive            string // the waiver that lets the run continue, if any
 	}{
 		"a disk is away":   {func(g *ground) {}, "survivors", "there is no member data on " + strings.Join(hosts[:3], ", ") + "; the data disk may not be mounted", hosts[1], "survivors:" + hosts[1]},
 		"a host is off":    {func(g *ground) { g.w.machines[hosts[2]].powerOff() }, "survivors", "cannot be inspected", hosts[2], "survivors:" + hosts[2]},
@@ -251,8 +251,8 @@ func TestSurvivorsRefused(t *testing.T) {
 	}
 }
 
-// A member that runs gives the snapshot itself, unless its log has more than it has
-// applied: then it is to be stopped first.
+// A running member serves the snapshot itself. If its log has entries that it has not applied,
+// it must be stopped first.
 func TestSurvivorThatRuns(t *testing.T) {
 	bubble(t, 5, func(g *ground) {
 		g.up()
@@ -290,7 +290,7 @@ func TestSurvivorThatRuns(t *testing.T) {
 	})
 }
 
-// The room that a replayed log has taken is not asked for again.
+// A resumed run does not again require the disk space that the log replay has already used.
 func TestSurvivorsGoOnWithTheRoomThatIsLeft(t *testing.T) {
 	bubble(t, 5, func(g *ground) {
 		g.mournThree()
@@ -301,7 +301,8 @@ func TestSurvivorsGoOnWithTheRoomThatIsLeft(t *testing.T) {
 	})
 }
 
-// A cluster of one grows, and its disk dies before the newcomer votes.
+// A one-member cluster loses its disk while a second member is being added, before that
+// learner is promoted.
 func TestSurvivorIsALearner(t *testing.T) {
 	bubble(t, 1, func(g *ground) {
 		g.up()

@@ -11,8 +11,9 @@ var (
 	sweepSeed  = flag.Uint64("sweep.seed", 0, "seed of the samples of sweeps; 0 takes a new one")
 )
 
-// swept gives the points of a sweep from 1 to n: one at random from each of
-// equal parts, or all of them. Every point has its turn in some run.
+// swept returns the points to test in a sweep from 1 to n. It divides the range into equal
+// parts and picks one random point from each, so repeated runs eventually cover every point.
+// With -exhaustive it returns all points.
 func swept(g *ground, n int) []int {
 	g.t.Helper()
 	parts := most

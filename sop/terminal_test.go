@@ -16,7 +16,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// told gives what a terminal shows of some records, a second apart.
+// told returns the terminal output for the records, which it timestamps one second apart.
 func told(t *testing.T, tty bool, records ...sop.Record) string {
 	t.Helper()
 	var b strings.Builder
@@ -140,8 +140,8 @@ func TestTerminalLinesFit(t *testing.T) {
 	}
 }
 
-// What a host says cannot move the cursor, and is ASCII where nobody asked for
-// more.
+// Output from a host cannot move the cursor, and is escaped to ASCII unless the caller allows
+// other characters.
 func TestPlain(t *testing.T) {
 	require.Equal(t, `\x1b[2J\ufffdx\u00fc`, sop.Plain("\x1b[2J\ufffdx\u00fc", true))
 	require.Equal(t, `\x1b[2Jxü`, sop.Plain("\x1b[2Jxü", false))
@@ -168,7 +168,7 @@ type brokenPipe struct{}
 
 func (brokenPipe) Write([]byte) (int, error) { return 0, io.ErrClosedPipe }
 
-// A terminal that is gone stops the run.
+// A closed terminal interrupts the run.
 func TestTerminalGone(t *testing.T) {
 	for _, j := range []sop.Journal{sop.NewTerminal(brokenPipe{}, false, time.UTC), sop.JSONLines(brokenPipe{})} {
 		err := j.Append(sop.Record{State: sop.Began})
@@ -191,8 +191,8 @@ func TestJSONLines(t *testing.T) {
 	require.Equal(t, steps()[3], r)
 }
 
-// cluster is a view of a cluster with so many voters, of which some are dead,
-// and learners.
+// cluster returns a view of a cluster with the given numbers of voters and learners. The first
+// dead voters do not respond.
 func cluster(voters, dead, learners int) sop.View {
 	v := sop.View{Wanted: inventory.Group{Name: "etcd", Cluster: "etcd", ClientPort: 2379, PeerPort: 2380}, Inventory: sop.InventoryFile{Path: "pigsty.yml"}, Linear: true}
 	for i := range voters + learners {

@@ -8,16 +8,16 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// Members that ail: they answer, and are no help to anybody.
+// These tests cover unhealthy members that still respond but do not contribute to the quorum.
 
-// cutOff takes a member's peers away from it. Its clients still get there.
+// cutOff partitions a member from its peers. Clients can still reach it.
 func (g *ground) cutOff(name string) {
 	g.w.machines[name].apart = true
 	time.Sleep(5 * time.Second)
 }
 
-// hang has a member's disk hang: it says what it knew, names the leader, and what
-// needs a quorum's word never comes back.
+// hang simulates a hung disk. The member reports its last known status, including the leader,
+// but requests that need a quorum never return.
 func (g *ground) hang(name string) {
 	leader := g.etcd().leader
 	g.w.machines[name].apart = true
@@ -29,8 +29,8 @@ func (g *ground) stall(name string) {
 	time.Sleep(5 * time.Second)
 }
 
-// What a member has that is cut off, or whose disk hangs, is of then. Neither the
-// snapshot that was asked for nor the one before a change is taken from it.
+// A member that is partitioned, or whose disk hangs, has stale data. Neither a requested
+// snapshot nor the automatic one before a change is taken from it.
 func TestSnapshotIsOfNow(t *testing.T) {
 	for _, ail := range []func(g *ground, name string){(*ground).cutOff, (*ground).stall} {
 		for i := range 3 {
@@ -45,7 +45,7 @@ func TestSnapshotIsOfNow(t *testing.T) {
 	}
 }
 
-// Two that answer are no quorum when one of them is cut off.
+// Two responding voters are not a quorum if one of them is partitioned.
 func TestSnapshotWithoutQuorum(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -56,8 +56,8 @@ func TestSnapshotWithoutQuorum(t *testing.T) {
 	})
 }
 
-// A member that is cut off, or whose disk hangs, can be taken out: that it takes no
-// write, and is far behind, is why it is to go.
+// A member that is partitioned, or whose disk hangs, can be removed. It accepts no writes and
+// is far behind, but that is the reason for the removal and must not block it.
 func TestRemoveWhatAils(t *testing.T) {
 	for _, ail := range []func(g *ground, name string){(*ground).cutOff, (*ground).stall} {
 		bubble(t, 4, func(g *ground) {
@@ -73,7 +73,8 @@ func TestRemoveWhatAils(t *testing.T) {
 	}
 }
 
-// Of five voters two are dead. Neither waits for the other to answer, or to go.
+// Two of five voters are dead. Removing one does not require the other to respond or to be
+// removed first.
 func TestRemoveOneOfTwoDead(t *testing.T) {
 	bubble(t, 5, func(g *ground) {
 		g.up()
@@ -86,8 +87,8 @@ func TestRemoveOneOfTwoDead(t *testing.T) {
 	})
 }
 
-// That another voter is dead is found before the references of a living one are
-// changed, and not after.
+// The removal of a live voter detects another, dead voter before it changes the endpoint
+// lists.
 func TestRemoveLivingBesideADead(t *testing.T) {
 	bubble(t, 7, func(g *ground) {
 		g.up()
@@ -97,8 +98,8 @@ func TestRemoveLivingBesideADead(t *testing.T) {
 	})
 }
 
-// A member that is cut off is as good as dead: it is told, nobody joins beside it, and
-// its removal lowers nothing.
+// A partitioned member is treated as dead: the status reports it, adding a member is refused,
+// and removing it does not lower the fault tolerance.
 func TestCutOffIsAsGoodAsDead(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -116,11 +117,11 @@ func TestCutOffIsAsGoodAsDead(t *testing.T) {
 	})
 }
 
-// A voter whose disk hangs in the middle of a run answers as ever. Neither is another
-// restarted beside it, nor a newcomer promoted, nor does one go that still helps.
+// A voter whose disk hangs during a run still responds. The run must not go on to restart
+// another voter, promote a new member or remove a healthy voter.
 func TestDiskHangsMeanwhile(t *testing.T) {
 	for _, c := range []struct {
-		title, host string // of the step after which it hangs
+		title, host string // the step after which the disk hangs
 		procedure   func() Procedure
 		never       string
 		safeguard   string
@@ -133,14 +134,14 @@ func TestDiskHangsMeanwhile(t *testing.T) {
 			g.up()
 			g.lead(hosts[0])
 			time.Sleep(time.Second)
-			g.w.transfer = 3 * time.Second // for the newcomer to have the database
+			g.w.transfer = 3 * time.Second // time to send the database to the new member
 			cluster := g.etcd()
-			g.w.peril = func(string, string) fault { // others write all the time
+			g.w.peril = func(string, string) fault { // other clients write continuously
 				cluster.head++
 				return fault{}
 			}
 			op := g.operator()
-			op.Runner.Waive = []string{"spare"} // of three one goes
+			op.Runner.Waive = []string{"spare"} // one of three voters is removed
 			op.on = func(r Record) {
 				if r.State == Done && r.Title == c.title && r.Host == c.host {
 					g.hang(hosts[1])
@@ -158,8 +159,8 @@ func TestDiskHangsMeanwhile(t *testing.T) {
 	}
 }
 
-// A member that let a look wait in vain once, and since then answers late, is not
-// taken for dead: neither by who looks at everything nor, after a while, by a poll.
+// A member that timed out once and then responds slowly is not considered dead. A full
+// observation sees it at once, and a poll sees it after a while.
 func TestSlowIsNotDead(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()

@@ -23,7 +23,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// A member whose log is in the directory for it itself keeps it there.
+// A member whose WAL files are directly in the configured WAL directory keeps them there.
 func TestLogDir(t *testing.T) {
 	for _, c := range []struct {
 		asked   string
@@ -47,7 +47,7 @@ func TestIdentify(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, Identity{member, cluster}, who)
 
-	// The metadata may be the first frame, and other records before it do no harm.
+	// The metadata may be the first frame; records before it are optional.
 	who, err = Identify(head[len(walFrame(4, nil)):])
 	require.NoError(t, err)
 	require.Equal(t, Identity{member, cluster}, who)
@@ -80,7 +80,7 @@ func FuzzIdentify(f *testing.F) {
 			}
 			return
 		}
-		// What was read survives a round trip, whatever came after it.
+		// The identity survives a round trip, regardless of the bytes that follow it.
 		again, err := Identify(append(walHead(who.Member, who.Cluster), head...))
 		if err != nil || again != who {
 			t.Fatalf("%v became %v (%v)", who, again, err)
@@ -142,7 +142,7 @@ func TestJudge(t *testing.T) {
 			require.Equal(t, c.want, Judge(fmt.Errorf("promote: %w", c.err)), "wrapped: %v", c.err)
 		}
 	}
-	// As it comes over the wire: the server gives this one no code of its own.
+	// The errors as they arrive over the wire, without a specific gRPC code.
 	for text, want := range map[string]Outcome{
 		"etcdserver: re-configuration failed due to not enough started members": Rejected,
 		"etcdserver: unhealthy cluster":                                         Postponed,
@@ -153,7 +153,7 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-// A change of direction that was not answered may have been made, too.
+// A downgrade request or cancellation that timed out may still have been applied.
 func TestJudgeDowngrade(t *testing.T) {
 	late := status.Error(codes.DeadlineExceeded, "context deadline exceeded")
 	for _, a := range []Act{Downgrade{"3.6"}, CancelDowngrade{}} {
@@ -162,7 +162,7 @@ func TestJudgeDowngrade(t *testing.T) {
 	}
 }
 
-// etcd's own words stay, and something is said of each.
+// Explain keeps etcd's own message and appends an explanation.
 func TestExplain(t *testing.T) {
 	for _, m := range meanings {
 		words, meaning := m.words, m.meaning
@@ -173,7 +173,7 @@ func TestExplain(t *testing.T) {
 	require.Equal(t, "unheard of", Explain(errors.New("unheard of")))
 	err := explained{rpctypes.ErrUnhealthy}
 	require.ErrorIs(t, err, rpctypes.ErrUnhealthy)
-	// Each of the words that people search for at night is explained.
+	// Every message that users commonly search for during an incident has an explanation.
 	for _, words := range []string{"unhealthy cluster", "too many learner members in cluster", "in sync with leader", "not enough started members",
 		"member count is unequal", "cluster ID mismatch", "permanently removed", "tocommit(9) is out of range", "database space exceeded", "request timed out",
 		"certificate signed by unknown authority", "certificate is valid for", "permission denied", "address already in use"} {
@@ -213,19 +213,19 @@ func TestReadJournal(t *testing.T) {
 	got, err := ReadJournal(bytes.NewReader(content))
 	require.NoError(t, err)
 	require.Equal(t, want, got)
-	// A last line that was cut off, wherever, tells of what was never done.
+	// A truncated last line is ignored, wherever it is cut: its action was never performed.
 	last := bytes.LastIndexByte(content[:len(content)-1], '\n') + 1
 	for cut := last; cut < len(content)-1; cut++ {
 		got, err := ReadJournal(bytes.NewReader(content[:cut]))
 		require.NoError(t, err, "cut off at %d", cut)
 		require.Equal(t, want[:2], got, "cut off at %d", cut)
 	}
-	// A broken line in the middle is an error, and what was before it is kept.
+	// A corrupt line in the middle is an error, and the records before it are returned.
 	broken := bytes.Replace(content, []byte(`"seq":2`), []byte(`"seq":"x"`), 1)
 	got, err = ReadJournal(bytes.NewReader(broken))
 	require.Error(t, err)
 	require.Equal(t, want[:1], got)
-	// It is appended to, never begun anew.
+	// Reopening the journal appends to it and never truncates it.
 	j, err = OpenJournal(path)
 	require.NoError(t, err)
 	require.NoError(t, j.Append(want[0]))
@@ -233,11 +233,11 @@ func TestReadJournal(t *testing.T) {
 	longer, err := os.ReadFile(path)
 	require.NoError(t, err)
 	require.True(t, bytes.HasPrefix(longer, content))
-	// After the file is closed nothing is recorded, and that is an error.
+	// Appending to a closed journal is an error.
 	require.Error(t, j.Append(want[0]))
 }
 
-// The first journal is the one that counts.
+// The first journal is authoritative: the others get a record only if the first accepted it.
 func TestTee(t *testing.T) {
 	full := errors.New("no space left on device")
 	var second []Record
@@ -284,7 +284,7 @@ func TestVerifySnapshot(t *testing.T) {
 		_, err := VerifySnapshot(put(bad))
 		require.ErrorIs(t, err, ErrSnapshot, name)
 	}
-	// A checksum that fits proves nothing of what is inside.
+	// A matching checksum does not prove that the content is valid.
 	for name, body := range map[string][]byte{"zeros": make([]byte, 8192), "text": bytes.Repeat([]byte("no backend at all. "), 2048)[:8192]} {
 		_, err := VerifySnapshot(put(withSum(body)))
 		require.ErrorIs(t, err, ErrSnapshot, name)
@@ -293,8 +293,8 @@ func TestVerifySnapshot(t *testing.T) {
 	require.ErrorIs(t, err, os.ErrNotExist)
 }
 
-// A large backend is damaged at its beginning: that is told, and what is still being
-// looked through is not taken away meanwhile.
+// Damage at the start of a large backend, here a duplicate revision key, is reported on every
+// attempt.
 func TestVerifySnapshotOfADamagedBackend(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "db")
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{NoSync: true})
@@ -319,7 +319,7 @@ func TestVerifySnapshotOfADamagedBackend(t *testing.T) {
 	}
 }
 
-// A snapshot that arrives broken is not put in place.
+// A snapshot that arrives corrupted is not saved.
 func TestBrokenSnapshotIsNotSaved(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -337,8 +337,8 @@ func TestBrokenSnapshotIsNotSaved(t *testing.T) {
 	})
 }
 
-// The digest of a plan is the same from run to run, and marks what would be
-// done otherwise.
+// A plan's digest is the same from run to run, and changes if the plan would do something
+// different.
 func TestDigest(t *testing.T) {
 	require.Equal(t, "2cf24dba5fb0", Digest("hello"))
 	bubble(t, 3, func(g *ground) {
@@ -373,7 +373,7 @@ func TestDigest(t *testing.T) {
 	require.Equal(t, plan(wait), reworded.Digest(View{}))
 }
 
-// A plan that was reviewed is still the same when it is to be carried out.
+// The digest of a reviewed plan is unchanged when the plan is computed again later.
 func TestDigestLater(t *testing.T) {
 	yes := true
 	for name, p := range map[string]func(g *ground) Procedure{
@@ -463,30 +463,31 @@ func TestViewHelpers(t *testing.T) {
 	}
 }
 
-// A cluster ID that only a zombie tells is not taken for the cluster's.
+// A cluster ID that only a zombie member reports is not taken as the cluster's ID.
 func TestClusterIDOfMost(t *testing.T) {
 	v := View{Looks: []Look{{ClusterID: 9}, {ClusterID: 7}, {ClusterID: 7}, {ClusterID: 9, Problem: "dead"}, {ClusterID: 9, Problem: "dead"}}}
 	require.Equal(t, uint64(7), v.ClusterID())
 	even := View{Looks: []Look{{ClusterID: 9}, {ClusterID: 7}}, Admin: AdminView{ClusterID: 9}}
-	for range 50 { // whatever the order of a map
+	for range 50 { // map iteration order must not matter
 		require.Equal(t, uint64(9), even.ClusterID(), "the one that was met before")
 	}
 }
 
-// IDs are computed as etcd does.
+// Member IDs are computed in the same way as in etcd.
 func TestExpectedIDs(t *testing.T) {
 	require.NotEqual(t, expectedMember("https://10.10.10.11:2380", "a"), expectedMember("https://10.10.10.11:2380", "b"), "the token counts")
-	// The one that everybody has seen: etcd's own default.
+	// The well-known member ID of etcd's default configuration.
 	require.Equal(t, uint64(0x8e9e05c52164694d), expectedMember("http://localhost:2380", "etcd-cluster"))
 }
 
-// When a member was added is read off its ID; this one was given by etcd 3.7.3.
+// The time at which a member was added is derived from its ID. This ID was assigned by etcd
+// 3.7.3.
 func TestAddedWithin(t *testing.T) {
 	const h, second = "10.10.10.14", 1797824602
 	v := View{Wanted: inventory.Group{Scheme: "https", Hosts: []inventory.Host{{Name: h, PeerPort: 2380}}},
 		Members: []Member{{ID: 0x5c742fe5f4c252ad, PeerURLs: []string{"https://etcd-4.example:2380", "https://10.10.10.14:2380"}}}}
 	for after, want := range map[time.Duration]bool{
-		-2 * time.Minute: false, // no clock is that wrong
+		-2 * time.Minute: false, // more than any plausible clock skew
 		-time.Second:     true,
 		0:                true,
 		9 * time.Minute:  true,
@@ -503,7 +504,7 @@ func TestAddedWithin(t *testing.T) {
 	require.False(t, v.came(h), "a founder was there from the start")
 }
 
-// A refusal reads as one sentence, and is one for errors.Is.
+// A refusal prints as one sentence and matches ErrRefused with errors.Is.
 func TestRefusalText(t *testing.T) {
 	var err error = &Refusal{Safeguard: "votes", Host: "10.10.10.13", Found: "it is the last voter"}
 	require.EqualError(t, err, "refused by safeguard votes on 10.10.10.13: it is the last voter")
@@ -513,11 +514,11 @@ func TestRefusalText(t *testing.T) {
 	require.Contains(t, string(b), "votes")
 }
 
-// A syncedFile keeps how much it held at each sync.
+// A syncedFile records its size at each sync.
 type syncedFile struct {
 	size  int
 	syncs []int
-	err   error // of a sync
+	err   error // returned by Sync
 }
 
 func (f *syncedFile) Write(b []byte) (int, error) { f.size += len(b); return len(b), nil }

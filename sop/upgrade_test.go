@@ -16,7 +16,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// runs gives all hosts an etcd, and their package managers several.
+// runs installs the given etcd version on all hosts and makes their package managers offer
+// several versions.
 func (g *ground) runs(version string) {
 	g.w.mu.Lock()
 	defer g.w.mu.Unlock()
@@ -26,7 +27,7 @@ func (g *ground) runs(version string) {
 	}
 }
 
-// running tells what the members run, by host.
+// running returns the version that each host's member runs, followed by the cluster version.
 func (g *ground) running() string {
 	c := g.etcd()
 	var all []string
@@ -45,7 +46,7 @@ func runningText(version string, n int) string {
 	return strings.Join(all, ", ") + "; " + minor(version)
 }
 
-// member gives the one on a host.
+// member returns the member on a host.
 func (g *ground) member(name string) *entry {
 	for _, e := range g.etcd().members {
 		if hostPart(e.peerURL) == name {
@@ -56,12 +57,12 @@ func (g *ground) member(name string) *entry {
 	return nil
 }
 
-// From one minor version to the next, whichever way the new etcd comes.
+// An upgrade to the next minor or patch version works for every source of the new binary.
 func TestUpgrade(t *testing.T) {
 	for _, c := range []struct {
 		name, from, to string
 		prepare        func(g *ground)
-		brought        string // the act that brings it, "" for none
+		brought        string // the action that installs it, "" for none
 	}{
 		{"a package", "3.5.35", "3.6.16", nil, "install package etcd 3.6.16*"},
 		{"a package as its manager spells it", "3.6.16", "3.7.3", func(g *ground) { g.write(inventoryText(3, "", "        etcd_package_version: 3.7.3-1\n")) }, "install package etcd 3.7.3-1"},
@@ -121,7 +122,7 @@ func TestUpgrade(t *testing.T) {
 	}
 }
 
-// A trap is found before anything is touched, by a safeguard of its own.
+// Each known upgrade hazard is detected by a specific safeguard before anything is changed.
 func TestUpgradeRefuses(t *testing.T) {
 	edit := func(h, old, fresh string) func(g *ground) {
 		return func(g *ground) {
@@ -175,7 +176,7 @@ func TestUpgradeRefuses(t *testing.T) {
 			n.content = []byte(strings.Replace(string(n.content), "/usr/bin/etcd ", "/usr/bin/etcd --experimental-corrupt-check-time=1m ", 1))
 			g.w.machines[hosts[1]].reload()
 		}, "options-known", "experimental-corrupt-check-time (now corrupt-check-time)"},
-		{"an option that is gone, in a drop-in", "3.5.35", "3.6.16", false, func(g *ground) { // as systemctl edit writes it
+		{"an option that is gone, in a drop-in", "3.5.35", "3.6.16", false, func(g *ground) { // as written by systemctl edit
 			m := g.w.machines[hosts[2]]
 			m.mkdir(config.JoinDropInDir, "root", "root", 0o755)
 			m.files[config.JoinDropInDir+"/override.conf"] = &node{content: []byte("[Service]\nExecStart=\nExecStart=/usr/bin/etcd --config-file /etc/etcd/etcd.conf --enable-v2=true\n"), owner: "root", group: "root", mode: 0o644}
@@ -230,9 +231,9 @@ func TestUpgradeRefuses(t *testing.T) {
 	}
 }
 
-// What was never promoted in the backends: naively, the members do not come up
-// with 3.6. A newer 3.5 brings them in order, once every member has started again
-// while all others run it.
+// If promotions were not stored in the backends, members fail to start after a direct upgrade
+// to 3.6. A newer 3.5 repairs the backends once every member has restarted while all the
+// others run that version.
 func TestUpgradeAfterPromotions(t *testing.T) {
 	trap := func(g *ground) {
 		g.runs("3.5.16")
@@ -257,7 +258,8 @@ func TestUpgradeAfterPromotions(t *testing.T) {
 		r := g.refusal(g.operator(), Upgrade{Version: "3.6.16"}, "patch-level")
 		require.Equal(g.t, "first: upgrade 3.5.35", r.Hint)
 		g.must(Upgrade{Version: "3.5.35"})
-		// Those that were restarted last have not heard of those before.
+		// The members that were restarted last missed the updates from those restarted
+		// earlier.
 		r = g.refusal(g.operator(), Upgrade{Version: "3.6.16"}, "stored-members")
 		require.Contains(g.t, r.Hint, "restart")
 		g.must(Restart{Since: time.Now()})
@@ -268,8 +270,9 @@ func TestUpgradeAfterPromotions(t *testing.T) {
 	})
 }
 
-// To read the member lists in their backends whole databases are fetched. They go where
-// there is room, and whoever is killed meanwhile leaves nothing of them behind.
+// Reading the member lists from the backends downloads whole databases. They go to the state
+// directory, after a check of its free space, and a run that is killed meanwhile leaves no
+// files behind.
 func TestUpgradeReadsBackendsBesideItsState(t *testing.T) {
 	temp := t.TempDir()
 	t.Setenv("TMPDIR", temp)
@@ -298,8 +301,8 @@ func TestUpgradeReadsBackendsBesideItsState(t *testing.T) {
 	})
 }
 
-// A new etcd that a package brought and that does not take the configuration:
-// the old process is not stopped, and the way back is open.
+// If the etcd from a new package rejects the configuration, the old process is not stopped and
+// a rollback is still possible.
 func TestUpgradeTriesBeforeItStops(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.runs("3.6.16")
@@ -329,10 +332,10 @@ func TestUpgradeTriesBeforeItStops(t *testing.T) {
 	})
 }
 
-// A member that does not come up with the new etcd: the run says so soon, and
-// giving up brings it back, before another is restarted.
+// If a member does not start with the new etcd, the run fails quickly. The rollback brings
+// that member back before it restarts any other.
 func TestUpgradeOfOneThatDoesNotComeUp(t *testing.T) {
-	for n, h := range []string{hosts[1], hosts[2]} { // in the order in which they are taken
+	for n, h := range []string{hosts[1], hosts[2]} { // in upgrade order
 		t.Run(fmt.Sprintf("number %d", n+1), func(t *testing.T) {
 			bubble(t, 3, func(g *ground) {
 				g.runs("3.6.16")
@@ -356,8 +359,8 @@ func TestUpgradeOfOneThatDoesNotComeUp(t *testing.T) {
 	}
 }
 
-// An option that the new etcd does not know was taken out of the unit, and nobody
-// has told systemd: it would go on starting etcd with it.
+// An option that the new etcd does not support was removed from the unit file without a
+// daemon-reload, so systemd would still pass it to etcd. The upgrade succeeds anyway.
 func TestUpgradeOfAnEditedUnit(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.runs("3.5.35")
@@ -374,7 +377,7 @@ func TestUpgradeOfAnEditedUnit(t *testing.T) {
 	})
 }
 
-// A unit that starts etcd by way of a shell: the shell's options are not etcd's.
+// If the unit starts etcd through a shell, the shell's options are not treated as etcd's.
 func TestUpgradeOfAUnitWithAShell(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.runs("3.6.16")
@@ -397,8 +400,8 @@ func TestUpgradeOfAUnitWithAShell(t *testing.T) {
 	})
 }
 
-// A package may bring a unit that starts etcd without its configuration: the member is
-// not restarted under it.
+// A package may install a unit that starts etcd without its configuration file. The member is
+// not restarted with such a unit.
 func TestUpgradeOfAUnitThatThePackageBrings(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.runs("3.6.16")
@@ -421,8 +424,8 @@ func TestUpgradeOfAUnitThatThePackageBrings(t *testing.T) {
 	})
 }
 
-// Somebody has put the first member on 3.7 by hand, and no member has a raft snapshot
-// for that: the others may have entries of 3.5 in their logs, which 3.7 panics over.
+// The first member was upgraded to 3.7 manually, and no member has the raft snapshot that this
+// upgrade requires. The others may still have 3.5 entries in their logs, which make 3.7 panic.
 func TestUpgradeBegunByHand(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.runs("3.6.16")
@@ -441,7 +444,7 @@ func TestUpgradeBegunByHand(t *testing.T) {
 	})
 }
 
-// Down and up again: a downgrade that is under way is carried on, or taken back.
+// An interrupted downgrade can be resumed, or cancelled by upgrading again.
 func TestDowngrade(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.runs("3.7.3")
@@ -461,8 +464,8 @@ func TestDowngrade(t *testing.T) {
 	})
 }
 
-// Where the new etcd has cost the quorum no procedure leads back, and the refusal has the
-// commands that do.
+// If the cluster loses quorum because of the new etcd, no procedure can roll back. The refusal
+// prints the commands for a manual rollback.
 func TestUpgradeThatCostsTheQuorum(t *testing.T) {
 	for n := 1; n <= 2; n++ {
 		bubble(t, n, func(g *ground) {
@@ -477,8 +480,8 @@ func TestUpgradeThatCostsTheQuorum(t *testing.T) {
 	}
 }
 
-// A member that is dead for good goes in the middle of an upgrade, which could not be
-// finished with it.
+// A permanently dead member can be removed during an upgrade, which cannot finish while it is
+// a member.
 func TestRemoveDuringAnUpgrade(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.runs("3.6.16")

@@ -150,7 +150,7 @@ func TestRefused(t *testing.T) {
 		require.ErrorIs(t, err, ErrUsage, line)
 		require.ErrorContains(t, err, want, line)
 	}
-	// An unset variable is how a whole cluster was removed once.
+	// An unset variable once caused the removal of a whole cluster.
 	require.ErrorContains(t, Check([]string{"removeMember", ""}, Targets()), "HOST is empty")
 	require.NoError(t, Check([]string{"migrate", "", "-plan"}, Targets()), "a list without hosts is for the procedure to refuse, with status 3")
 	require.ErrorContains(t, Check([]string{"removeMember", "a\nb"}, Targets()), "control character")
@@ -243,8 +243,7 @@ func TestEverythingHasHelp(t *testing.T) {
 	}
 }
 
-// TestWaivable holds the list against the safeguards: those that say what
-// waiving them would risk.
+// TestWaivable checks that Waivable lists exactly the safeguards that have a Risk.
 func TestWaivable(t *testing.T) {
 	paths, err := filepath.Glob("../*.go")
 	require.NoError(t, err)
@@ -269,7 +268,7 @@ func TestWaivable(t *testing.T) {
 				}
 				switch kv.Key.(*ast.Ident).Name {
 				case "Name":
-					if l, ok := kv.Value.(*ast.BasicLit); ok { // else it is another's name
+					if l, ok := kv.Value.(*ast.BasicLit); ok { // otherwise it reuses another safeguard's name
 						name, _ = strconv.Unquote(l.Value)
 					}
 				case "Risk":
@@ -300,8 +299,8 @@ func typeName(e ast.Expr) string {
 	return ""
 }
 
-// asMage reads a command line as mage's generated program does, and gives the
-// calls that it would make; false when it would stop, at whatever point.
+// asMage parses a command line as Mage's generated program does and returns the calls that it
+// would make. ok is false if Mage would stop at any point.
 func asMage(args []string, targets []Target) (calls []Call, ok bool) {
 	for x := 0; x < len(args); {
 		i := slices.IndexFunc(targets, func(t Target) bool { return strings.EqualFold(t.Name, args[x]) })
@@ -351,8 +350,8 @@ func asMage(args []string, targets []Target) (calls []Call, ok bool) {
 	return calls, true
 }
 
-// FuzzCheck: Mage reads the canonical form of an accepted line to its end and makes the same
-// calls, and reading that form again changes nothing.
+// FuzzCheck checks that Mage parses the whole canonical form of an accepted line and makes the
+// same calls, and that parsing that form again changes nothing.
 func FuzzCheck(f *testing.F) {
 	for _, line := range []string{"add-member --dry-run h", "createCluster -clean false", "-t 5m status", "lint test", "restart --soak 1s -json", "-h x", "purgeHost  -plan", "scenario:list pr lab:list", "lab up --help"} {
 		f.Add(line)

@@ -18,7 +18,7 @@ func stockEnv() ClientEnv {
 	}
 }
 
-// envs are environment files as Pigsty's versions have them.
+// envs returns the environment files that different Pigsty versions write.
 func envs() map[string]string {
 	const aliases = "#!/bin/bash\nalias e=\"etcdctl\"\nalias em=\"etcdctl member\"\n"
 	const endpoints = "export ETCDCTL_ENDPOINTS=\"https://10.10.10.10:2379,https://10.10.10.11:2379,https://10.10.10.12:2379\"\n"
@@ -110,8 +110,8 @@ func TestClientEnvCheckRefuses(t *testing.T) {
 	require.ErrorContains(t, c.Check(), "not a valid user name")
 }
 
-// sh has a shell read a file and print what etcdctl would see, one value to a
-// line.
+// sh writes content to a file, runs script in the shell with FILE replaced by that file's
+// path, and returns the output.
 func sh(t testing.TB, shell string, content []byte, script string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "etcdctl.sh")
@@ -123,7 +123,7 @@ func sh(t testing.TB, shell string, content []byte, script string) string {
 	return string(out)
 }
 
-// shells are those of sh, bash and zsh that this machine has; sh always.
+// shells returns sh, plus bash and zsh if they are installed.
 func shells(t testing.TB) []string {
 	t.Helper()
 	found := []string{"sh"}
@@ -220,8 +220,8 @@ func TestEditClientEnv(t *testing.T) {
 	}
 }
 
-// FuzzEditClientEnv: no panic, the new endpoints are read back, and the way
-// back leads to the same bytes.
+// FuzzEditClientEnv checks that an edit does not panic, that the new endpoints are read back,
+// and that reverting the edit restores the original bytes.
 func FuzzEditClientEnv(f *testing.F) {
 	for _, content := range envs() {
 		f.Add([]byte(content))
@@ -247,7 +247,8 @@ func FuzzEditClientEnv(f *testing.F) {
 		if !SameEndpoints(before.Endpoints, two) {
 			require.Equal(t, string(first), string(again))
 		}
-		// All the way back, when the list was one that an edit writes.
+		// Check the full round trip only if the original list is in the form that an edit
+		// writes.
 		if checkEndpoints(before.Endpoints) != nil || rawEndpoints(content) != strings.Join(before.Endpoints, ",") {
 			return
 		}
@@ -261,7 +262,7 @@ func FuzzEditClientEnv(f *testing.F) {
 	})
 }
 
-// rawEndpoints gives the bytes between the quotes around the endpoints.
+// rawEndpoints returns the bytes between the quotes around the endpoints.
 func rawEndpoints(content []byte) string {
 	for _, a := range assignments(content) {
 		if a.name == envEndpoints {

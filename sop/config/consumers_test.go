@@ -61,7 +61,7 @@ func TestEditPatroni(t *testing.T) {
 	require.Equal(t, crlf, string(back))
 }
 
-// Patroni takes one endpoint under another key, and one without a port.
+// Patroni also accepts a single endpoint under the key host, and endpoints without a port.
 func TestEditPatroniShortForms(t *testing.T) {
 	const next = "10.10.10.10:2379,10.10.10.12:2379"
 	for before, want := range map[string]string{
@@ -102,8 +102,8 @@ func TestEditPatroniRefuses(t *testing.T) {
 	}
 }
 
-// What others are given by name is read, and is for a person to edit: who else goes by
-// it is not to be told. Nothing is asked of a person where it names the members already.
+// Endpoints that come from a YAML alias are read, but must be edited manually because other
+// keys may share the alias. No manual edit is required if they already match the members.
 func TestConsumersWithAliases(t *testing.T) {
 	const shared = "comes from a YAML alias (*name, <<) that other keys may share; it is not edited automatically"
 	for content, want := range map[string][]string{
@@ -192,7 +192,8 @@ func TestEditVIPManager(t *testing.T) {
 	require.Error(t, err)
 }
 
-// FuzzEditConsumers: no panic; what was edited names the endpoints asked for.
+// FuzzEditConsumers checks that an edit does not panic and that the result lists the requested
+// endpoints.
 func FuzzEditConsumers(f *testing.F) {
 	f.Add([]byte(vipManager + patroni))
 	f.Add([]byte("etcd3: {hosts: [a:1, 'b:1']}\ndcs-endpoints: https://a:1,https://b:2\n"))
@@ -301,8 +302,8 @@ func TestTargetLike(t *testing.T) {
 	}
 }
 
-// FuzzTargetLike: there and back again is where it was, or it is refused; what
-// was made names the newcomer.
+// FuzzTargetLike checks that TargetLike either fails or returns a target that names the new
+// member and not the old one. The reverse conversion must then succeed.
 func FuzzTargetLike(f *testing.F) {
 	f.Add([]byte(target))
 	f.Add([]byte("etcd-1 10.10.10.1 etcd-1.10.10.10.1 .etcd-1. 10.10.10.1."))
@@ -317,14 +318,15 @@ func FuzzTargetLike(f *testing.F) {
 			t.Fatalf("%q gave %q", content, made)
 		}
 		if TargetNames(content, two) {
-			return // both are named, so that the way back is another
+			return // the input names both, so the reverse conversion differs
 		}
 		_, err = TargetLike(made, two, one)
 		require.NoError(t, err)
 	})
 }
 
-// FuzzParseConsumers: no panic, and what vip-manager would take has endpoints.
+// FuzzParseConsumers checks that parsing does not panic and that an accepted vip-manager
+// configuration has endpoints and an IP address.
 func FuzzParseConsumers(f *testing.F) {
 	f.Add([]byte(wholeVIPManager))
 	f.Add([]byte(patroni))

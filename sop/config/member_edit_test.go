@@ -134,8 +134,8 @@ func TestEditMemberRefuses(t *testing.T) {
 	}
 }
 
-// The last look at an edit stands behind all others: it is given texts here
-// that a bug in the finding of places might make.
+// The final check of an edit is the last line of defense. This test gives it output that a bug
+// in locating values could produce.
 func TestCheckCatchesABadEdit(t *testing.T) {
 	d, err := parseDocument([]byte("name: a\ninitial-cluster-state: new\nlog-outputs: [x]\n"))
 	require.NoError(t, err)
@@ -160,9 +160,8 @@ func TestCheckCatchesABadEdit(t *testing.T) {
 	}
 }
 
-// FuzzEditMember edits what the fuzzer invents: nothing may panic, what is
-// edited must say what was asked for, and the way back must lead to the bytes
-// that were there.
+// FuzzEditMember checks that an edit does not panic, that the result has the requested values,
+// and that reverting the edit restores the original bytes.
 func FuzzEditMember(f *testing.F) {
 	for _, name := range []string{"pigsty-2.0.conf", "pigsty-4.5.conf", "by-hand.conf"} {
 		f.Add(fixture(f, name))
@@ -196,8 +195,8 @@ func FuzzEditMember(f *testing.F) {
 			require.Equal(t, string(first), string(back))
 		}
 
-		// All the way back, unless a key was added, the value was written in a
-		// way that only a person would, or it was one that an edit refuses.
+		// Check the full round trip, unless a key was added, a value was formatted differently
+		// from how an edit writes it, or an edit rejects the original value.
 		if m.State == "" || m.QuotaBytes == 0 || !plainly(content, m) {
 			return
 		}
@@ -209,7 +208,7 @@ func FuzzEditMember(f *testing.F) {
 	})
 }
 
-// plainly reports whether the values stand in content as an edit writes them.
+// plainly reports whether the values in content are formatted as an edit writes them.
 func plainly(content []byte, m Member) bool {
 	d, err := parseDocument(content)
 	if err != nil {
@@ -231,12 +230,12 @@ func plainly(content []byte, m Member) bool {
 			return false
 		}
 	}
-	// A decimal number without signs or underscores.
+	// The quota must be a decimal number without signs or underscores.
 	p, _ := d.find(keyQuota)
 	return !strings.ContainsAny(p.value.Value, "_+xXoObBeE.") && !strings.HasPrefix(p.value.Value, "0")
 }
 
-// What is merged into an etcd.conf gives way to a key of its own.
+// A value that comes from a YAML merge is overridden by adding an explicit key to etcd.conf.
 func TestEditMemberWithMerge(t *testing.T) {
 	const content = "x: &x {initial-cluster-state: new, name: a}\n<<: *x\ninitial-cluster-token: t\n"
 	state := "existing"

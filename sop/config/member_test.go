@@ -26,9 +26,9 @@ func stock() Member {
 	}
 }
 
-// read asks etcd itself what it makes of a file.
-// read has etcd itself read a configuration, for which it opens its log at once:
-// not this machine's, but one that is the same for all that a test reads.
+// read parses a configuration with etcd's own parser. The parser opens the log file
+// immediately, so paths in /var/log are redirected to a temporary directory that all calls in
+// one test share.
 func read(t testing.TB, content []byte) (*embed.Config, error) {
 	t.Helper()
 	dir := t.TempDir()

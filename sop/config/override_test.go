@@ -51,7 +51,7 @@ func TestVIPManagerOverride(t *testing.T) {
 	require.False(t, found)
 }
 
-// As systemd reads such a file (src/basic/env-file.c).
+// Variables parses an environment file as systemd does (src/basic/env-file.c).
 func TestVariables(t *testing.T) {
 	for content, want := range map[string][]string{
 		"A=1\n B = 2 3 \t\n#C=4\n;D=5\nE\nF=\n": {"A=1", "B=2 3", "F="},
@@ -66,7 +66,8 @@ func TestVariables(t *testing.T) {
 	}
 }
 
-// FuzzOverride: no panic, and no password in what is shown.
+// FuzzOverride checks that parsing does not panic and that the reported endpoints contain no
+// password.
 func FuzzOverride(f *testing.F) {
 	f.Add([]byte("PATRONI_ETCD3_URL=https://u:hush@a:1\nVIP_DCS_ENDPOINTS=\"https://a:1\",b"))
 	f.Add([]byte("PATRONI_ETCD3_HOSTS='a:1','b:1'\nPATRONI_ETCD3_HOST=[*x"))

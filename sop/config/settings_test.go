@@ -17,7 +17,7 @@ func TestSettings(t *testing.T) {
 	require.Error(t, err)
 }
 
-// All is as in the file, but for the data and the log.
+// Rehearsed keeps all settings of the file, except for the data directory and the log.
 func TestRehearsed(t *testing.T) {
 	file, env, err := Rehearsed(YAML, []byte("name: a\ndata-dir: '/data/etcd'\nlog-outputs: [/var/log/etcd.log]\nenable-log-rotation: true\nelection-timeout: 1000\n"))
 	require.NoError(t, err)

@@ -106,7 +106,7 @@ func TestDiffMasksPasswords(t *testing.T) {
 	}
 }
 
-// patch itself must agree with what a diff says.
+// The patch program must be able to apply the output of Diff.
 func TestDiffIsWhatPatchTakes(t *testing.T) {
 	if _, err := exec.LookPath("patch"); err != nil {
 		t.Skip("patch is not installed; try: apt-get install patch")

@@ -30,8 +30,7 @@ func TestSudoers(t *testing.T) {
 	}
 }
 
-// visudo takes the file, and sudo takes it as it is meant: this command, with whatever
-// arguments, and no other.
+// visudo accepts the file, and sudo allows exactly the given command, with any arguments.
 func TestSudoersForReal(t *testing.T) {
 	for _, tool := range []string{"visudo", "sudo", "unshare", "setpriv"} {
 		if _, err := exec.LookPath(tool); err != nil {
@@ -48,7 +47,7 @@ func TestSudoersForReal(t *testing.T) {
 		t.Skip("NOT TESTED: only root can try sudo with a file of its own")
 	}
 	run := func(words ...string) (string, error) {
-		// In a mount namespace of its own, so that nobody else sees it.
+		// Use a private mount namespace, so that no other process sees the file.
 		c := exec.Command("unshare", append([]string{"-m", "sh", "-ec",
 			`mount --bind "$0" /etc/sudoers; exec setpriv --reuid=nobody --regid=nogroup --clear-groups sudo -n "$@"`, file}, words...)...)
 		c.Stdin = strings.NewReader("id -un\n")

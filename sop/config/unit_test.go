@@ -39,7 +39,7 @@ func TestOptions(t *testing.T) {
 	require.Equal(t, []string{"--a=1x", "--b", "3", "--name", "a b", "--c", ""}, u.Options([]byte("B=3\nMORE=\"--name 'a b' --c\"\n")), "a file stands above the unit")
 }
 
-// As the packages of RHEL 7 start it, and as people do.
+// The cases cover the unit of the RHEL 7 packages and handwritten units.
 func TestInShell(t *testing.T) {
 	for line, options := range map[string][]string{
 		`/bin/bash -c "GOMAXPROCS=$(nproc) /usr/bin/etcd --name=\"${ETCD_NAME}\" --data-dir /d"`: {"--name=${ETCD_NAME}", "--data-dir", "/d"},

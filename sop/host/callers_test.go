@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The lines are of a kernel's own table: a listener, two callers, one of them by
-// way of IPv6, one that is leaving, and a connection of the host's own.
+// socketTable is a kernel socket table. It has a listener, three clients (IPv4, IPv4-mapped
+// IPv6 and IPv6), a connection that is closing, and an outgoing connection.
 const socketTable = `  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode
    0: 0A0A0A0A:094B 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 4012 1 0000000000000000 100 0 0 10 0
    1: 0A0A0A0A:094B 0D0A0A0A:C350 01 00000000:00000000 00:00000000 00000000     0        0 4013 1 0000000000000000 20 4 30 10 -1

@@ -21,7 +21,7 @@ import (
 
 const patience, tick = 10 * time.Second, 5 * time.Millisecond
 
-// said is a buffer that a context writes to.
+// said is a concurrency-safe buffer for the messages of Context.
 type said struct {
 	mu  sync.Mutex
 	buf bytes.Buffer
@@ -39,8 +39,8 @@ func (s *said) String() string {
 	return s.buf.String()
 }
 
-// heeded has the processes that a test starts heed a signal, even under nohup or in the
-// background of a script: what is ignored is passed on to them, what is caught is not.
+// heeded makes the test's child processes receive a signal, even under nohup or in the
+// background of a script. A child inherits an ignored signal, but not a caught one.
 func heeded(t *testing.T, s os.Signal) {
 	caught := make(chan os.Signal, 1)
 	signal.Notify(caught, s)
@@ -73,7 +73,7 @@ func TestContext(t *testing.T) {
 	}
 }
 
-// What ends by itself says nothing.
+// A context that is stopped normally prints nothing.
 func TestContextThatIsOver(t *testing.T) {
 	var tell said
 	ctx, stop := Context(t.Context(), &tell, nil)
@@ -82,8 +82,8 @@ func TestContextThatIsOver(t *testing.T) {
 	require.Never(t, func() bool { return tell.String() != "" }, 10*tick, tick)
 }
 
-// Mage, which ends the process five seconds after Ctrl-C, hears of none; and who
-// presses it twice does not want to wait.
+// Mage exits five seconds after Ctrl-C, so it must not receive the signal. A second Ctrl-C
+// exits immediately.
 func TestAskedTwice(t *testing.T) {
 	if os.Getenv("ETCDRILL_ASKED") != "" {
 		ctx, stop := Context(t.Context(), os.Stdout, nil)
@@ -93,7 +93,7 @@ func TestAskedTwice(t *testing.T) {
 		<-time.After(2 * mageListens)
 		os.Stdout.WriteString("ready\n")
 		<-ctx.Done()
-		<-mage // in vain
+		<-mage // never delivered
 		os.Stdout.WriteString("mage heard of it\n")
 		return
 	}
@@ -134,7 +134,8 @@ func TestProgram(t *testing.T) {
 	require.Zero(t, platform.Parent(-1))
 }
 
-// TestOrphaned has a process started by one that ends then, and one by one that stays.
+// TestOrphaned checks Orphaned in a process whose parent keeps running and in one whose parent
+// is killed.
 func TestOrphaned(t *testing.T) {
 	if os.Getenv("ETCDRILL_ORPHAN") != "" {
 		gone := Orphaned()

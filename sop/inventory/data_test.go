@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestData plays the transcripts in testdata. `go test -rewrite` writes them.
+// TestData runs the transcripts in testdata. `go test -rewrite` regenerates them.
 func TestData(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	require.NoError(t, err)
@@ -101,7 +101,8 @@ func show(v *Inventory, g *Group) string {
 	return b.String()
 }
 
-// What all members have is theirs, wherever it is written.
+// A variable that all hosts set to the same value applies to the cluster, wherever it is
+// defined.
 func TestClusterOfTheHosts(t *testing.T) {
 	inv, err := Parse("x", []byte("etcd: {hosts: {10.0.0.1: {etcd_seq: 1, etcd_cluster: dcs}, 10.0.0.2: {etcd_seq: 2, etcd_cluster: dcs}}}\n"))
 	require.NoError(t, err)

@@ -6,8 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestOnlyThatHost: a result in which more differs than the host is refused,
-// however it came about.
+// An edit is rejected if its result differs in anything but the one host, whatever the cause.
 func TestOnlyThatHost(t *testing.T) {
 	const before = "etcd:\n  hosts:\n    10.0.0.1: { etcd_seq: 1 }\n    10.0.0.2: { etcd_seq: 2 } # two\n  vars: { etcd_cluster: etcd }\n"
 	e, err := newEditor([]byte(before), "etcd")
@@ -46,7 +45,7 @@ func TestOnlyThatHost(t *testing.T) {
 	}
 }
 
-// TestNotText: what is no UTF-8 is read, but not edited.
+// A file that is not UTF-8 is read but not edited.
 func TestNotText(t *testing.T) {
 	utf16 := []byte{0xff, 0xfe}
 	for _, c := range "etcd: { hosts: { 10.0.0.1: { etcd_seq: 1 } } }\n" {

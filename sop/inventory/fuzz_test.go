@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// seeds are the inventories in testdata, transcripts included.
+// seeds returns the inventories in testdata, including those in transcripts.
 func seeds(f *testing.F) [][]byte {
 	f.Helper()
 	var all [][]byte
@@ -40,8 +40,7 @@ func seeds(f *testing.F) [][]byte {
 	return all
 }
 
-// FuzzParse: whatever is read, reading and checking it never panics and always
-// says the same.
+// FuzzParse checks that parsing and linting never panic and are deterministic.
 func FuzzParse(f *testing.F) {
 	for _, s := range seeds(f) {
 		f.Add(s)
@@ -71,8 +70,8 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// FuzzEdit: adding a host and removing it again gives the same bytes, and
-// neither an addition nor a removal touches another host or a variable.
+// FuzzEdit checks that adding a host and removing it again restores the original bytes, and
+// that neither edit changes another host or a variable.
 func FuzzEdit(f *testing.F) {
 	for i, s := range seeds(f) {
 		f.Add(s, []string{"10.9.9.9", "fd00::99", "10.10.10.13"}[i%3], 40+i)
@@ -129,12 +128,12 @@ func checkAdd(t *testing.T, v *Inventory, content []byte, name, host string, seq
 	}
 	back, err := RemoveHost(after, name, host)
 	require.NoError(t, err)
-	if bytes.Count(after, []byte("#")) >= bytes.Count(content, []byte("#")) { // else it was put back from a comment
+	if bytes.Count(after, []byte("#")) >= bytes.Count(content, []byte("#")) { // otherwise a commented-out entry was restored
 		require.Equal(t, string(content), string(back))
 	}
 }
 
-// requireSameBut compares all that two inventories say, but for one host.
+// requireSameBut requires that two inventories are equal except for one host.
 func requireSameBut(t *testing.T, a, b *Inventory, host string) {
 	t.Helper()
 	require.Equal(t, a.order, b.order)

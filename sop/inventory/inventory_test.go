@@ -65,7 +65,7 @@ func TestHosts(t *testing.T) {
 	_, ok = g.Host("fd00::13")
 	require.False(t, ok)
 
-	// Any host can be resolved, for the sake of its SSH variables.
+	// Any host can be resolved, so that its SSH variables are available.
 	v, err = Read("testdata/three.yml")
 	require.NoError(t, err)
 	meta := v.Host("10.10.10.10")
@@ -86,7 +86,7 @@ func TestNoFile(t *testing.T) {
 	require.ErrorIs(t, err, os.ErrNotExist)
 }
 
-// TestAliasesThatMultiply: a short file that would be endless is refused.
+// A short file whose aliases expand exponentially is rejected.
 func TestAliasesThatMultiply(t *testing.T) {
 	var b strings.Builder
 	b.WriteString("a0: &a0 { x: 1 }\n")
@@ -128,7 +128,7 @@ func TestReference(t *testing.T) {
 	}
 }
 
-// TestDefaults: what the table says is what a Group has.
+// The defaults in the Variables table are the ones that a Group gets.
 func TestDefaults(t *testing.T) {
 	v, err := Parse("x.yml", []byte("etcd: { hosts: { 10.0.0.1: { etcd_seq: 1 } } }"))
 	require.NoError(t, err)
@@ -169,8 +169,7 @@ func TestDistance(t *testing.T) {
 	}
 }
 
-// TestLogin: a password that is given goes before the inventory's, which is root's
-// and nobody else's.
+// An explicit password takes precedence over the inventory's, which is used only for root.
 func TestLogin(t *testing.T) {
 	type login struct{ user, password string }
 	for _, c := range []struct {
@@ -195,14 +194,14 @@ func TestLogin(t *testing.T) {
 	}
 }
 
-// TestSecretsStaySecret: no finding shows a password, and no patch.
+// Neither a finding nor a patch contains a password.
 func TestSecretsStaySecret(t *testing.T) {
 	v, err := Parse("x.yml", []byte("etcd: { hosts: { 10.0.0.1: { etcd_seq: 1, etcd_root_password: s3cret } }, vars: { etcd_root_password: '{{ s3cret }}', pg_etcd_password: 's3cret' } }"))
 	require.NoError(t, err)
 	for _, f := range v.Lint("etcd") {
 		require.NotContains(t, f.String(), "s3cret")
 	}
-	const digits = "12345678901234567890" // more than 64 bits hold
+	const digits = "12345678901234567890" // does not fit in 64 bits
 	v, err = Parse("x.yml", []byte("etcd: { hosts: { 10.0.0.1: { etcd_seq: 1 } }, vars: { etcd_root_password: "+digits+" } }"))
 	require.NoError(t, err)
 	require.Contains(t, fmt.Sprint(v.Lint("etcd")), "etcd_root_password on group etcd is too large a number (put it in quotes)")
@@ -212,7 +211,7 @@ func TestSecretsStaySecret(t *testing.T) {
 	for vars, shown := range map[string]bool{
 		"  vars:\n    etcd_cluster: etcd\n    etcd_root_password: s3cret\n": true,
 		"  vars: { etcd_cluster: etcd, etcd_root_password: s3cret }\n":      true,
-		"    10.0.0.3: { etcd_seq: 3, ansible_ssh_pass: s3cret }\n":         false, // a line that is taken out
+		"    10.0.0.3: { etcd_seq: 3, ansible_ssh_pass: s3cret }\n":         false, // the secret is on the removed line
 	} {
 		before := []byte(hosts + vars)
 		after, err := AddHost(before, "etcd", "10.0.0.2", 2)

@@ -47,7 +47,7 @@ func TestPostgresHosts(t *testing.T) {
 	require.Equal(t, "pg-test", p.Cluster)
 }
 
-// pg_cluster for all makes no PostgreSQL host of every machine.
+// Setting pg_cluster on the group all does not make every host a PostgreSQL host.
 func TestPostgresOfAll(t *testing.T) {
 	v, err := Parse("x.yml", []byte("all: { vars: { pg_cluster: x, prometheus_sd_dir: '{{ y }}' }, children: { etcd: { hosts: { 10.0.0.1: { etcd_seq: 1 } } }, redis: { hosts: { 10.0.0.2: } } } }"))
 	require.NoError(t, err)

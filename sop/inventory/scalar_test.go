@@ -7,12 +7,12 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// TestScalars has what PyYAML 6, which Ansible reads with, makes of each.
+// The expected values are those of PyYAML 6, the parser that Ansible uses.
 func TestScalars(t *testing.T) {
 	for _, c := range []struct {
 		in    string
 		kind  kind
-		value int64 // of integers, and 1 for true
+		value int64 // an integer's value, or 1 for true
 	}{
 		{"yes", boolean, 1},
 		{"no", boolean, 0},

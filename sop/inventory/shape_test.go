@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// FuzzShape makes inventories in all the ways that people write them, which
-// bytes changed at random seldom are, and edits those.
+// FuzzShape generates inventories in the styles that people use, and edits them. Random byte
+// mutations rarely produce such files.
 func FuzzShape(f *testing.F) {
 	for i := range uint64(200) {
 		f.Add(i)
@@ -23,12 +23,12 @@ func FuzzShape(f *testing.F) {
 		g, err := v.Group("etcd")
 		require.NoError(t, err)
 
-		// An inventory of ordinary shape is never one to edit by hand.
+		// An inventory in a common style never requires a manual edit.
 		_, err = AddHost(content, "etcd", "10.0.0.99", 99)
 		require.NoError(t, err, "%s", content)
 		checkAdd(t, v, content, "etcd", "10.0.0.99", 99)
 		checkAdd(t, v, content, "etcd", "fd00::99", 98)
-		checkAdd(t, v, content, "etcd", "10.0.0.50", 97) // where one is commented out
+		checkAdd(t, v, content, "etcd", "10.0.0.50", 97) // this host may be commented out
 		for _, h := range g.Hosts {
 			after, err := RemoveHost(content, "etcd", h.Name)
 			if len(g.Hosts) == 1 {
@@ -52,7 +52,7 @@ func mustGroup(t *testing.T, v *Inventory) *Group {
 	return g
 }
 
-// requireComments: every comment but the removed host's own is still there.
+// requireComments requires that all comments remain, except for the removed host's own.
 func requireComments(t *testing.T, before, after []byte, host string) {
 	t.Helper()
 	for word := range strings.FieldsSeq(string(before)) {
@@ -62,7 +62,7 @@ func requireComments(t *testing.T, before, after []byte, host string) {
 	}
 }
 
-// writer writes an inventory as chance has it. Comments about a host are C:HOST.
+// A writer generates a random inventory. Comments about a host have the form C:HOST.
 type writer struct{ *rand.Rand }
 
 func (w writer) pick(s ...string) string { return s[w.IntN(len(s))] }
@@ -78,7 +78,7 @@ func (w writer) inventory() string {
 	vars := w.pick("", "vars: { etcd_cluster: etcd }", "vars:\n"+step+"etcd_cluster: etcd # C:cluster")
 	var s string
 	switch w.IntN(3) {
-	case 0: // everything on a line
+	case 0: // everything on one line
 		inner := "{ hosts: " + w.flowLine(hosts) + " }"
 		s = "etcd: " + inner + w.pick("", " # C:etcd") + "\n" + other
 	case 1:
@@ -86,7 +86,7 @@ func (w writer) inventory() string {
 	default:
 		s = "etcd:\n" + indent(step, "hosts: "+w.flowLines(hosts)+w.pick("", " # C:hosts")+"\n"+vars) + "\n" + other
 	}
-	if w.IntN(2) == 0 { // our group last
+	if w.IntN(2) == 0 { // put the etcd group last
 		i := strings.Index(s, "pg:\n")
 		s = other + s[:i]
 	}
@@ -94,7 +94,7 @@ func (w writer) inventory() string {
 		s = "all:\n  children:\n" + indent("    ", s)
 	}
 	s = w.pick("", "---\n", "# C:head\n", "\ufeff") + s
-	// Without a last newline a block of text would have another value.
+	// Removing the final newline would change the value of a block scalar.
 	if short := strings.TrimRight(s, "\n"); w.IntN(3) == 0 && !strings.HasSuffix(short, "# no comment") {
 		s = short
 	}
@@ -104,7 +104,7 @@ func (w writer) inventory() string {
 	return s
 }
 
-// indent moves every line but empty ones to the right.
+// indent adds a prefix to every non-blank line.
 func indent(by, s string) string {
 	var b strings.Builder
 	for l := range strings.Lines(s) {

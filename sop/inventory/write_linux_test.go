@@ -11,14 +11,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestMounted: a file that is a mount point cannot be replaced, which is told
-// before anything has changed.
+// A file that is a mount point cannot be replaced. CheckWritable reports this before anything
+// is changed.
 func TestMounted(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "pigsty.yml")
 	require.NoError(t, os.WriteFile(path, []byte("etcd:\n"), 0o600))
 	said := make(chan [3]error)
 	go func() {
-		runtime.LockOSThread() // and never unlocked: the thread ends with its mounts
+		runtime.LockOSThread() // never unlocked, so the thread and its mounts are discarded
 		err := unix.Unshare(unix.CLONE_NEWNS)
 		if err == nil {
 			err = errors.Join(unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""), unix.Mount(path, path, "", unix.MS_BIND, ""))

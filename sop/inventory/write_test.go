@@ -92,7 +92,7 @@ func names(t *testing.T, dir string) []string {
 	return all
 }
 
-// TestDiff: the patch that is shown is one that patch takes.
+// The patch program can apply the output of Diff.
 func TestDiff(t *testing.T) {
 	patch, err := exec.LookPath("patch")
 	if err != nil {
@@ -106,7 +106,7 @@ func TestDiff(t *testing.T) {
 		{"a\nb\n", "b\n"},
 		{"a\r\nb\r\n", "a\r\nc\r\nb\r\n"},
 		{"a\na\na\na\na\n", "a\na\na\na\n"},
-		// Beside secrets, with fewer lines around.
+		// Next to secrets, the diff has fewer context lines.
 		{"a\nb\nc\nd\npassword: s3cret\ne\nf\n", "a\nb\nc\nd\nnew\npassword: s3cret\ne\nf\n"},
 		{"a\nb\nc\nd\ne\nmy_secret_key: |\n  s3cret\n\nf\n", "a\nb\nc\nd\nnew\ne\nmy_secret_key: |\n  s3cret\n\nf\n"},
 		{"a\n{ pass: s3cret }\nb\nc\nd\ne\n", "a\n{ pass: s3cret }\nb\nnew\nc\nd\ne\n"},

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// In the form of 4.0.
+// primary is a response in the format of Patroni 4.0.
 const primary = `{"state": "running", "postmaster_start_time": "2026-01-02 15:04:05.678901+00:00", "role": "primary", "server_version": 170005,
  "xlog": {"location": 50331648}, "timeline": 3, "replication": [{"usename": "replicator", "application_name": "pg-test-2", "client_addr": "10.10.10.22",
  "state": "streaming", "sync_state": "async", "sync_priority": 0}], "dcs_last_seen": 1767366245, "tags": {"clonefrom": true},
@@ -15,7 +15,7 @@ const primary = `{"state": "running", "postmaster_start_time": "2026-01-02 15:04
  "pending_restart_reason": {"shared_buffers": {"old_value": "128MB", "new_value": "1GB"}, "max_connections": {"old_value": "100", "new_value": "200"}},
  "patroni": {"version": "4.0.7", "scope": "pg-test", "name": "pg-test-1"}}`
 
-// In that of 3.0.
+// oldReplica is a response in the format of Patroni 3.0.
 const oldReplica = `{"state": "running", "role": "replica", "server_version": 150004, "xlog": {"received_location": 1, "replayed_location": 1,
  "replayed_timestamp": null, "paused": false}, "timeline": 3, "cluster_unlocked": true, "pause": true, "dcs_last_seen": 1767366240.5, "pending_restart": true,
  "patroni": {"version": "3.0.2", "scope": "pg-test"}}`
@@ -93,8 +93,8 @@ func TestParseDynamic(t *testing.T) {
 	}
 }
 
-// FuzzParse: no panic, and no member without scope, no cluster whose leader is
-// not among its members.
+// FuzzParse checks that parsing does not panic, that every member has a scope and a state, and
+// that a cluster's leader is one of its members.
 func FuzzParse(f *testing.F) {
 	for _, s := range []string{primary, oldReplica, cluster, `{"members": [{"name": "a", "role": "master", "timeline": null}]}`} {
 		f.Add([]byte(s))

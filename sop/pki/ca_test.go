@@ -94,7 +94,7 @@ func TestIssue(t *testing.T) {
 	}
 }
 
-// TestRenew: the same key, and all names and addresses that the certificate had.
+// Renew keeps the key and all names and addresses of the certificate.
 func TestRenew(t *testing.T) {
 	ca := newCA(t)
 	old := issue(t, ca, Leaf{Name: "etcd-1", Host: "10.0.0.1"})
@@ -137,7 +137,7 @@ func TestIssueRefuses(t *testing.T) {
 	}
 }
 
-// OpenSSL is the judge that an administrator would ask.
+// OpenSSL, which an administrator would use to check them, accepts the generated files.
 func TestOpenSSLAgrees(t *testing.T) {
 	if _, err := exec.LookPath("openssl"); err != nil {
 		t.Skip("openssl is not installed; try: apt-get install openssl")
@@ -164,8 +164,8 @@ func TestOpenSSLAgrees(t *testing.T) {
 	require.Contains(t, run("x509", "-noout", "-fingerprint", "-sha256", "-in", d.CertPath("etcd-1")), fp)
 	require.Contains(t, run("x509", "-noout", "-ext", "subjectAltName", "-in", d.CertPath("etcd-1")), "IP Address:127.0.0.1, IP Address:10.10.10.10")
 
-	// And the other way: a CA as openssl makes it, in the forms its key has
-	// had over the years.
+	// In the other direction, load CAs that openssl created, in each key format that it has
+	// used.
 	for _, kind := range [][]string{
 		{"genrsa", "-out"}, {"genrsa", "-traditional", "-out"}, {"ecparam", "-genkey", "-name", "prime256v1", "-out"}, {"genpkey", "-algorithm", "ed25519", "-out"},
 	} {

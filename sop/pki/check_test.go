@@ -73,7 +73,7 @@ func TestCheckLeaf(t *testing.T) {
 	require.ErrorContains(t, CheckLeaf(good, nil, "h", start(), 0), "CA: it contains no certificate")
 }
 
-// sign makes a certificate that Issue would not.
+// sign creates a certificate from a template, for cases that Issue does not produce.
 func sign(t *testing.T, ca *CA, template x509.Certificate) (Pair, *ecdsa.PrivateKey) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -121,7 +121,7 @@ func TestCheckLeafLooksAtTheCAsTime(t *testing.T) {
 	require.ErrorIs(t, err, ErrExpired)
 	require.ErrorContains(t, err, "the CA's certificate expires at")
 
-	// The same as an intermediate, served along with the leaf.
+	// Use the same CA as an intermediate that is sent with the leaf.
 	chain := append(append([]byte{}, pair.CertPEM...), between.CertPEM...)
 	require.NoError(t, CheckLeaf(Pair{CertPEM: chain}, root.CertPEM, "10.0.0.1", start(), 0))
 	require.NoError(t, root.Verifies(chain))

@@ -65,7 +65,7 @@ func TestSaveBesideOtherFiles(t *testing.T) {
 	_, err := d.Load()
 	require.NoError(t, err)
 
-	// Also when the other came between the look and the writing.
+	// The write also fails if another process created the file after the check.
 	require.ErrorIs(t, writeNew(d.CAKeyPath(), []byte("x"), 0o600), ErrExists)
 	_, err = d.Load()
 	require.NoError(t, err)
@@ -153,7 +153,7 @@ func TestPairs(t *testing.T) {
 	require.Equal(t, []string{"etcd-1.crt", "etcd-1.key"}, names(t, filepath.Join(string(d), "etcd")))
 	require.Equal(t, []string{"etcd-1.csr"}, names(t, filepath.Join(string(d), "csr")))
 
-	// A new one for the same host takes its place, one for another does not.
+	// A new pair for the same host replaces the old one. A pair for another host is rejected.
 	renewed := issue(t, ca, Leaf{Name: "etcd-1", Host: "10.10.10.10"})
 	require.NoError(t, d.SavePair("etcd-1", renewed))
 	err = d.SavePair("etcd-1", issue(t, ca, Leaf{Name: "etcd-1", Host: "10.10.10.11"}))
@@ -163,7 +163,8 @@ func TestPairs(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, renewed.CertPEM, got.CertPEM)
 
-	// A cut between key and certificate is found and can be mended.
+	// An interruption between writing the key and the certificate is detected and can be
+	// repaired.
 	require.NoError(t, os.WriteFile(d.KeyPath("etcd-1"), pair.KeyPEM, 0o600))
 	got, err = d.LoadPair("etcd-1")
 	require.NoError(t, err)

@@ -14,7 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// rotating is a directory with a CA and another that is to follow it.
+// rotating returns a directory with a saved CA, that CA, and a successor that is not saved
+// yet.
 func rotating(t testing.TB) (Dir, *CA, *CA) {
 	t.Helper()
 	d := Dir(t.TempDir())
@@ -27,8 +28,8 @@ func rotating(t testing.TB) (Dir, *CA, *CA) {
 	return d, now, next
 }
 
-// TestRotation goes all the way. Each change is made twice: what was cut off is
-// made again.
+// TestRotation runs a complete rotation. It repeats steps, as the retry of an interrupted run
+// would.
 func TestRotation(t *testing.T) {
 	d, was, next := rotating(t)
 	r, err := d.Rotation()
@@ -78,7 +79,7 @@ func TestRotation(t *testing.T) {
 	require.Empty(t, left)
 }
 
-// TestRotationGivenUp: a CA that is not to sign after all goes as it came.
+// A rotation can be rolled back before the new CA signs, which restores the original ca.crt.
 func TestRotationGivenUp(t *testing.T) {
 	d, was, next := rotating(t)
 	require.ErrorIs(t, d.TrustNextNoMore(), ErrNoRotation)
@@ -97,7 +98,7 @@ func TestRotationGivenUp(t *testing.T) {
 	require.ErrorIs(t, err, ErrNoRotation)
 }
 
-// TestRotationRefuses: what was put there by hand is looked at before it is used.
+// CA files that were placed manually are validated before use.
 func TestRotationRefuses(t *testing.T) {
 	pair := issue(t, newCA(t), Leaf{Name: "etcd-1", Host: "10.0.0.1"})
 	for _, c := range []struct {
@@ -123,7 +124,7 @@ func TestRotationRefuses(t *testing.T) {
 	}
 }
 
-// TestServes: what is for clients alone is told from what servers show too.
+// Serves distinguishes client-only certificates from those that a server can also present.
 func TestServes(t *testing.T) {
 	ca := newCA(t)
 	pair := issue(t, ca, Leaf{Name: "etcd-1", Host: "10.0.0.1"})
@@ -142,8 +143,8 @@ func TestServes(t *testing.T) {
 	require.Len(t, print, len("AB:CD:EF:01"))
 }
 
-// TestSignWithNextCutOff: whatever of it was done, one of the two CAs signs, the
-// old one is kept, and a second time ends where the first would have.
+// Wherever SignWithNext is interrupted, one of the two CAs can sign and the old one is kept. A
+// retry has the same result as an uninterrupted call.
 func TestSignWithNextCutOff(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -181,8 +182,7 @@ func TestSignWithNextCutOff(t *testing.T) {
 	}
 }
 
-// TestCertFiles: certificates are put into a file and taken out of it, and every
-// other byte stays.
+// Adding certificates to a file and removing them leaves all other bytes unchanged.
 func TestCertFiles(t *testing.T) {
 	a, b, c := newCA(t), newCA(t), newCA(t)
 	text := []byte("# ours\n" + string(a.CertPEM) + "# theirs\n" + string(b.CertPEM) + "# the end")
@@ -218,8 +218,8 @@ func TestSignedBy(t *testing.T) {
 	require.False(t, SignedBy([]byte("x"), a.CertPEM))
 	require.False(t, SignedBy(leaf.CertPEM, nil))
 
-	// A CA that is made anew with the key that it had stands in for the one before
-	// only where it is found by the same name and identifier.
+	// A CA that is recreated with the same key can replace the original only if it has the
+	// same subject and key identifier.
 	for _, c := range []struct {
 		what string
 		edit func(ca *x509.Certificate)
@@ -237,8 +237,8 @@ func TestSignedBy(t *testing.T) {
 	}
 }
 
-// TestResign: a certificate for the key and the names of the one before, which
-// nobody needs the key for.
+// Resign issues a certificate with the public key and the names of the old one, without
+// needing its private key.
 func TestResign(t *testing.T) {
 	a, b := newCA(t), newCA(t)
 	pair := issue(t, a, Leaf{Name: "pg-test-1", Host: "10.0.0.7", Validity: 100 * 24 * time.Hour})
@@ -255,7 +255,7 @@ func TestResign(t *testing.T) {
 	_, err = b.Resign(rand.Reader, start(), []byte("x"))
 	require.Error(t, err)
 
-	// OpenSSL, by which Patroni judges, finds the right one of two CAs of one name.
+	// OpenSSL, which Patroni uses, picks the right one of two CAs with the same name.
 	if _, err := exec.LookPath("openssl"); err != nil {
 		t.Skip("openssl is not installed; try: apt-get install openssl")
 	}
@@ -282,7 +282,7 @@ func TestResign(t *testing.T) {
 	_, err = exec.Command("openssl", "verify", "-CAfile", one, filepath.Join(dir, "old.crt")).CombinedOutput()
 	require.Error(t, err)
 
-	// What is typed by hand, with the key, does the same.
+	// The manual openssl commands, which need the private key, give an equivalent certificate.
 	run := func(args ...string) {
 		t.Helper()
 		out, err := exec.Command("openssl", args...).CombinedOutput()

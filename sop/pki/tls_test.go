@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// handshake connects two sides over a real loopback connection, has the
-// server greet the client, and gives the error of either.
+// handshake connects a client to a server over loopback, sends a greeting to the client, and
+// returns the error of each side.
 func handshake(t *testing.T, server, client *tls.Config) (serverErr, clientErr error) {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -81,7 +81,7 @@ func TestHandshake(t *testing.T) {
 		require.ErrorContains(t, clientErr, "certificate is valid for")
 	})
 	t.Run("another CA", func(t *testing.T) {
-		// It has the same name, as a second run of a playbook makes it.
+		// The other CA has the same name, as if a second playbook run had created it.
 		other, err := NewCA(rand.Reader, now)
 		require.NoError(t, err)
 		stranger := make(other, now, Leaf{Name: "etcd-2", Host: "10.10.10.11"})
@@ -89,7 +89,8 @@ func TestHandshake(t *testing.T) {
 		require.ErrorContains(t, clientErr, "certificate signed by unknown authority")
 		trusting := config(t, ca, one, "10.10.10.10")
 		trusting.Certificates = config(t, other, stranger, "").Certificates
-		// The stranger is told by name only that it is not known.
+		// The client trusts the server but presents a certificate from the other CA, which the
+		// server rejects.
 		serverErr, clientErr := handshake(t, config(t, ca, one, ""), trusting)
 		require.ErrorContains(t, serverErr, "certificate signed by unknown authority")
 		require.Error(t, clientErr)

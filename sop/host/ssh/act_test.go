@@ -20,7 +20,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host/ssh"
 )
 
-// kept tells how a file is kept, ACL included.
+// kept returns the owner, group and mode of a file.
 func (r *rig) kept(path string) string {
 	r.t.Helper()
 	return r.shell("stat -c '%U:%G %a' " + path)
@@ -51,7 +51,8 @@ func TestWriteFile(t *testing.T) {
 		require.Equal(t, "etcd:etcd 600", r.kept("'/data/it'\\''s etcd/server.key'"))
 		require.Equal(t, "server.key", r.shell("ls -A '/data/it'\\''s etcd'"), "no temporary file is left")
 
-		// What a run that was cut off has left is swept: it may be a key.
+		// A temporary file left by an interrupted run is removed, because it may contain a
+		// key.
 		r.write("/data/it's etcd/.server.key.new-abcdef", "half of a key", 0o600)
 		a.Content = nil
 		do(t, m, a)
@@ -89,8 +90,8 @@ func TestWriteThroughLinks(t *testing.T) {
 	require.Equal(t, "new", r.read("/pg/conf/pg-1.yml"), "removing a link leaves its target")
 }
 
-// What an administrator gave a file stays with it: access lists, and attributes
-// such as an SELinux label.
+// Rewriting a file keeps what an administrator set on it: ACLs, and attributes such as an
+// SELinux label. Only the ACL is checked here.
 func TestWriteKeepsAccess(t *testing.T) {
 	r := newRig(t)
 	m := r.machine()
@@ -157,8 +158,8 @@ func TestSetAside(t *testing.T) {
 		require.ElementsMatch(t, []string{"-n", "..odd", ".hidden", "a b", "link", "member"}, strings.Split(r.shell("ls -A /data/etcd/.removed-20260202T000000Z"), "\n"))
 		require.Contains(t, failure(t, m.Do(t.Context(), host.SetAside{Path: "/data", Stamp: "20260404T000000Z"})).Output, "Device or resource busy")
 
-		// It would go along, and at the next boot its old log would be mounted over the
-		// one of the next member.
+		// A nested mount point is refused. It would move with its parent, and at the next boot
+		// its old WAL would be mounted over the WAL of the next member.
 		r.shell("mkdir -p /data/deep/member/wal && mount -t tmpfs x /data/deep/member/wal")
 		for _, p := range []string{"/data/deep", "/data/deep/"} {
 			require.Contains(t, failure(t, m.Do(t.Context(), host.SetAside{Path: p, Stamp: "20260404T000000Z"})).Output, "cannot move '/data/deep/member/wal'")
@@ -217,8 +218,8 @@ func TestClaim(t *testing.T) {
 	})
 }
 
-// Of those who come at once, one has the lock; also of those who take over from
-// one that is known to be over.
+// Exactly one of several concurrent claims gets the lock. This also holds when they supersede
+// a run that is known to have ended.
 func TestClaimAtOnce(t *testing.T) {
 	r := newRig(t)
 	const many = 6
@@ -270,7 +271,7 @@ func TestSystemctl(t *testing.T) {
 	}
 }
 
-// The command that a failure gives can be pasted, whatever is in it.
+// The command in a Failure can be pasted into a shell, whatever characters it contains.
 func TestCommandCanBePasted(t *testing.T) {
 	r := newRig(t)
 	m := newClient(t).Host(r.spec("dba"))
@@ -353,7 +354,7 @@ func TestAddUserAndNote(t *testing.T) {
 		require.Error(t, m.Do(t.Context(), host.AddUser{Name: name}))
 	}
 
-	// There is no journal here; what is asked of logger is what counts.
+	// The rig has no system journal, so the test checks how logger is called.
 	r.write("/usr/bin/logger", "#!/bin/sh\n{ echo \"$*\"; cat; } >>/tmp/journal\n", 0o755)
 	do(t, m, host.Note{Line: "addMember 10.10.10.13 by ann,\n-t ticket 'no 7'"})
 	require.Equal(t, "-t etcdrill\naddMember 10.10.10.13 by ann, -t ticket 'no 7'\n", r.read("/tmp/journal"))
@@ -363,7 +364,7 @@ func TestAddUserAndNote(t *testing.T) {
 	require.Equal(t, "-t etcdrill\nagain\n", r.read("/tmp/cat"))
 }
 
-// A package of our own, from a repository that is a directory, by the real apt.
+// The real apt installs a test package from a repository in a local directory.
 func TestInstallPackage(t *testing.T) {
 	r := newRig(t)
 	if _, err := os.Stat(r.path("/usr/bin/apt-get")); err != nil {
@@ -413,14 +414,14 @@ END
 	_, err := os.Lstat(r.path("/usr/sbin/policy-rc.d"))
 	require.ErrorIs(t, err, fs.ErrNotExist)
 
-	// A policy of the host's own is asked afterwards as it was before.
+	// The host's own policy-rc.d is restored after the installation.
 	r.write("/usr/sbin/policy-rc.d", "#!/bin/sh\nexit 42\n", 0o755)
 	f := failure(t, m.Do(t.Context(), host.InstallPackage{Package: "nosuchpackage"}))
 	require.Contains(t, f.Output, "Unable to locate package nosuchpackage")
 	require.Equal(t, "#!/bin/sh\nexit 42\n", r.read("/usr/sbin/policy-rc.d"))
 
-	// One that was left behind by a run that was cut off forbids nothing, and
-	// asks the one before.
+	// A policy-rc.d left by an interrupted run forbids nothing and delegates to the original
+	// one.
 	r.shell("mv /usr/sbin/policy-rc.d /usr/sbin/policy-rc.d.etcdrill")
 	r.write("/usr/sbin/policy-rc.d", "#!/bin/sh\n# written by etcdrill\n[ \"$(cut -d ' ' -f 22 /proc/1/stat)\" = 0 ] && exit 101\n[ ! -x /usr/sbin/policy-rc.d.etcdrill ] || exec /usr/sbin/policy-rc.d.etcdrill\n", 0o755)
 	r.shell("dpkg -r drilled >/dev/null")
@@ -434,8 +435,8 @@ END
 	require.Equal(t, "cannot install etcd-server: neither apt-get nor dnf is on this host", failure(t, m.Do(t.Context(), host.InstallPackage{Package: "etcd-server"})).Output)
 }
 
-// With dnf there is no Debian package to try it on here: what is asked of it is
-// what counts.
+// dnf cannot be run with a real package on this Debian system, so the test checks how it is
+// called.
 func TestInstallPackageByDnf(t *testing.T) {
 	r := newRig(t)
 	m := r.machine()
@@ -449,10 +450,10 @@ func TestInstallPackageByDnf(t *testing.T) {
 	require.Equal(t, "1: -y install there-3.6\n1: -y install there-3.6.1-*\n1: -y install etcd\n", r.read("/tmp/dnf"), "and no scriptlet of a package reaches systemd")
 }
 
-// No secret is on a command line, on either side, nor in an error.
+// No secret appears on a local or remote command line, or in an error.
 func TestSecretsStayOffCommandLines(t *testing.T) {
 	r := newRig(t, "SetEnv PATH=/recorded:/usr/sbin:/usr/bin:/sbin:/bin")
-	// Every program of the host writes down how it is called, then is itself.
+	// Wrap the host's programs so that each records its arguments before it runs.
 	r.shell(`mkdir /recorded && cat >/usr/local/lib/record <<'END'
 #!/bin/dash
 printf '%s\0' "$0" "$@" >>/tmp/recorded
@@ -494,7 +495,7 @@ func TestActThatIsNone(t *testing.T) {
 	require.ErrorIs(t, m.Do(ctx, write("/x", "")), host.ErrUnreachable)
 }
 
-// Several acts are one command, and the first that fails is the last that was tried.
+// DoAll runs several actions in one command and stops at the first failure.
 func TestDoAll(t *testing.T) {
 	eachShell(t, func(t *testing.T, r *rig) {
 		c := newClient(t)
@@ -518,7 +519,8 @@ func TestDoAll(t *testing.T) {
 		require.Contains(t, f.Output, "No such file or directory")
 		require.Equal(t, "a b", r.shell("echo $(ls -A /data/all)"))
 
-		// One that is more than a script, one that cannot be made, and none at all.
+		// The cases below are an action that needs more than a script, an invalid action, and
+		// an empty list.
 		p := putProgram(t, []byte("#!/bin/sh\n"), "/data/all/p")
 		made, err = m.DoAll(t.Context(), []host.Act{host.RemoveFile{Path: b.Path}, p, host.RemoveFile{Path: a.Path}, write("x", ""), b})
 		require.Equal(t, 3, made)
@@ -532,8 +534,8 @@ func TestDoAll(t *testing.T) {
 	})
 }
 
-// When the connection is lost, the act that is under way is done to its end, and
-// those after it are not begun.
+// If the connection is lost, the current action runs to completion and the remaining actions
+// are not started.
 func TestDoAllCut(t *testing.T) {
 	r := newRig(t)
 	m := r.machine()
@@ -554,8 +556,8 @@ func TestDoAllCut(t *testing.T) {
 	require.NoFileExists(t, r.path("/data/b"))
 }
 
-// What a host has told to be made is made, also when the connection is lost before
-// it could say that this was all.
+// An action that the host has reported as done counts as done, even if the connection is lost
+// before the host reports the end of the batch.
 func TestDoAllCutAtTheEnd(t *testing.T) {
 	shell := filepath.Join(t.TempDir(), "sh")
 	require.NoError(t, os.WriteFile(shell, []byte("#!/bin/sh\necho '@etcdrill ready 0'\nread -r n\nhead -c \"$n\" >/dev/null\necho '@etcdrill begin'\necho '@etcdrill made'\necho '@etcdrill made'\n"), 0o755))

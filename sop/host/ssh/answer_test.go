@@ -24,10 +24,10 @@ func b64(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) 
 
 const mark = "7c9e"
 
-// raw is an answer that may hold any byte.
+// raw formats a section of an answer that may contain any byte.
 func raw(what, content string) string { return "+" + what + "\n" + content + "\n" + mark }
 
-// anAnswer is a whole one, before it is encoded.
+// anAnswer returns a complete answer before base64 encoding.
 func anAnswer() string {
 	stat := func(name, kind string, length int) string {
 		return fmt.Sprintf("%s\x00640\x00root\x000\x00UNKNOWN\x0077\x00%d\x00%s\x00990.500000000\x00", name, length, kind)
@@ -48,7 +48,7 @@ func anAnswer() string {
 	}, "\n")
 }
 
-// answered gives what is read out of an answer to asked1.
+// answered parses text as an answer to asked1.
 func answered(text string) (host.Facts, error) {
 	return answer(asked1(), []byte(b64(text)), nil)
 }
@@ -73,8 +73,8 @@ func TestAnswer(t *testing.T) {
 	require.Equal(t, host.Reply{Status: 200, Body: []byte("body")}, f.HTTP["http://h/"])
 	require.Equal(t, []string{""}, f.Handshakes)
 
-	// A file that changes between stat and head is read again, never taken for
-	// what it is not.
+	// A file that changes between stat and head yields errChanged, so that it is read again
+	// instead of being misparsed.
 	for was, is := range map[string]string{"==> /a <==\n==>": "==> /a <==\n==>x", "==> /a <==\n": "==> /a <==\nx", "\n==> /b <==\n": "\n==> /b <==\nx"} {
 		changed := strings.Replace("==> /a <==\n==>\n==> /b <==\n", was, is, 1)
 		_, err = answered(strings.Replace(anAnswer(), "==> /a <==\n==>\n==> /b <==\n", changed, 1))
@@ -94,8 +94,8 @@ func TestAnswer(t *testing.T) {
 	require.ErrorIs(t, err, errShort)
 }
 
-// What runs side by side writes into one pipe, which takes no more than 4 KiB at
-// once: in a longer line could stand what others say.
+// Parallel commands write to one pipe, which is atomic only up to 4 KiB. A longer line could
+// be interleaved with other output.
 func TestTrialWritesShortLines(t *testing.T) {
 	q := host.Question{Trials: []host.Trial{{Program: "/bin/sh", Args: []string{"-c", "head -c 9000 /dev/zero | tr '\\0' x; exit 3"}}}}
 	script, err := question(q, nil)
@@ -112,7 +112,7 @@ func TestTrialWritesShortLines(t *testing.T) {
 	require.Equal(t, []host.Tried{{Status: 3, Said: strings.Repeat("x", 4096)}}, f.Trials)
 }
 
-// FuzzAnswer: whatever a host says, it is read or refused.
+// FuzzAnswer checks that any output from a host is parsed or rejected without a panic.
 func FuzzAnswer(f *testing.F) {
 	f.Add(anAnswer())
 	for _, line := range strings.Split(anAnswer(), "\n") {

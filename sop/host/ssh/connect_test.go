@@ -27,7 +27,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// logins counts the handshakes that sshd saw through to the end.
+// logins returns the number of successful logins in sshd's log.
 func (r *rig) logins() int {
 	r.t.Helper()
 	text, err := os.ReadFile(r.log)
@@ -50,13 +50,13 @@ func await(t *testing.T, what string, holds func() bool) {
 	}
 }
 
-// A proc is a process of ours.
+// A proc is a local process.
 type proc struct {
 	pid, session int
 	args         string
 }
 
-// processesWith gives the living processes whose command line has some words.
+// processesWith returns the live processes whose command line contains all the words.
 func processesWith(t *testing.T, words ...string) []proc {
 	t.Helper()
 	paths, err := filepath.Glob("/proc/[0-9]*")
@@ -65,7 +65,7 @@ func processesWith(t *testing.T, words ...string) []proc {
 next:
 	for _, p := range paths {
 		b, err := os.ReadFile(p + "/cmdline")
-		if err != nil || len(b) == 0 { // gone, or a zombie
+		if err != nil || len(b) == 0 { // exited, or a zombie
 			continue
 		}
 		args := strings.ReplaceAll(string(b), "\x00", " ")
@@ -84,7 +84,7 @@ next:
 	return found
 }
 
-// masters are the processes that keep a connection to this host.
+// masters returns the ssh control master processes for this host.
 func (r *rig) masters() []proc {
 	return processesWith(r.t, "ControlMaster=yes", fmt.Sprintf("-p %d ", r.port))
 }
@@ -124,7 +124,7 @@ func TestOneHandshake(t *testing.T) {
 	require.ErrorIs(t, err, host.ErrUnreachable)
 }
 
-// socketDir is the one directory for control sockets that this process has now.
+// socketDir returns this process's directory for control sockets. There must be exactly one.
 func socketDir(t *testing.T) string {
 	t.Helper()
 	dirs, err := filepath.Glob(filepath.Join(os.TempDir(), fmt.Sprintf("etcdrill-ssh-%d-*", os.Getpid())))
@@ -143,12 +143,12 @@ func TestConnect(t *testing.T) {
 	require.Equal(t, "10.10.10.11", m.Name())
 	require.NoError(t, r.cmd.Process.Kill())
 	await(t, "the connection is gone", func() bool { return len(r.masters()) == 0 })
-	m.Connect(t.Context()) // it was tried before, and is not again
+	m.Connect(t.Context()) // does not retry after an earlier attempt
 	require.Equal(t, 1, c.Counts()[0].Connections)
 }
 
-// Whatever keeps a host from being reached is told in the words of ssh or sudo,
-// with what to do; and nothing is changed.
+// The error for an unreachable host has the message from ssh or sudo and a hint. Nothing is
+// changed on the host.
 func TestUnreachable(t *testing.T) {
 	r := newRig(t)
 	other := filepath.Join(t.TempDir(), "other")
@@ -223,7 +223,7 @@ func TestNoSSHProgram(t *testing.T) {
 	require.ErrorContains(t, err, "ssh must be installed on this machine")
 }
 
-// One who answers to nobody costs the patience of whoever asks, and no more.
+// A server that never responds blocks the caller only until the caller's timeout.
 func TestSilence(t *testing.T) {
 	if _, err := exec.LookPath("ssh"); err != nil {
 		missing(t, err.Error())
@@ -240,8 +240,8 @@ func TestSilence(t *testing.T) {
 	require.ErrorContains(t, err, "has not connected yet")
 }
 
-// Who connects as an ordinary user acts as root where that is wanted, and is
-// told why it fails where it is not.
+// An ordinary user acts as root if ansible_become is set. If it is not set, the error explains
+// why the action failed.
 func TestBecome(t *testing.T) {
 	r := newRig(t)
 	m := newClient(t).Host(r.spec("dba"))
@@ -258,22 +258,22 @@ func TestBecome(t *testing.T) {
 	require.ErrorContains(t, err, "set ansible_become: true")
 	require.NotContains(t, err.Error(), "sudo")
 
-	// All that sudo has to allow.
+	// This is the only rule that sudo needs.
 	r.shell("rm /etc/sudoers.d/rig")
 	r.write("/etc/sudoers.d/etcdrill", "dba ALL=(root) NOPASSWD: "+ssh.SudoCommand+"\n", 0o440)
 	do(t, newClient(t).Host(r.spec("dba")), write("/data/allowed", "x"))
 	require.ErrorContains(t, newClient(t).Host(r.spec("dba", func(h *inventory.Host) { h.BecomeUser = "etcd" })).Do(t.Context(), write("/data/y", "")), "password is required")
 }
 
-// sudo speaks the language of the user there, and what to do about it is read off
-// its words.
+// sudo prints messages in the remote user's locale, but the hint is derived from their text,
+// so sudo must run in the C locale.
 func TestSudoSpeaksOtherLanguages(t *testing.T) {
 	r := newRig(t, "SetEnv LANG=de_DE.UTF-8 LC_ALL=de_DE.UTF-8")
 	r.write("/usr/bin/sudo", "#!/bin/sh\ncase $LC_ALL in C) echo 'sudo: a password is required' ;; *) echo 'sudo: Ein Passwort ist notwendig' ;; esac >&2\nexit 1\n", 0o755)
 	require.ErrorContains(t, newClient(t).Host(r.spec("plain")).Do(t.Context(), write("/data/x", "x")), "NOPASSWD")
 }
 
-// Ubuntu's sudo, which is sudo-rs, has words of its own.
+// Ubuntu's sudo is sudo-rs, which prints different messages.
 func TestOtherSudo(t *testing.T) {
 	r := newRig(t)
 	for _, said := range []string{"interactive authentication is required", "I'm sorry plain. I'm afraid I can't do that"} {
@@ -284,7 +284,7 @@ func TestOtherSudo(t *testing.T) {
 	}
 }
 
-// What a login shell says, and does to its standard input, is not ours.
+// A login shell's output, and its use of standard input, do not affect the session.
 func TestNoisyLogin(t *testing.T) {
 	r := newRig(t)
 	r.write("/home/dba/.bashrc", "echo Welcome; echo '@etcdrill end 0'; echo noise >&2; printf 'no newline'; cd /tmp\n", 0o644)
@@ -303,7 +303,7 @@ func (r *rig) holds() bool {
 	return err == nil
 }
 
-// start asks for a start that does not end before its hold is gone.
+// start begins a systemctl start that blocks until the hold file is removed.
 func (r *rig) start(ctx context.Context, m *ssh.Machine) <-chan error {
 	done := make(chan error, 1)
 	go func() { done <- m.Do(ctx, host.Systemctl{Verb: host.Start, Unit: etcdUnit}) }()
@@ -311,8 +311,8 @@ func (r *rig) start(ctx context.Context, m *ssh.Machine) <-chan error {
 	return done
 }
 
-// The connection is cut while a change is under way: nobody knows what became
-// of it, and whoever looks again has a connection again.
+// If the connection is lost during a change, the outcome is unknown. The next Look has a
+// working connection again.
 func TestCutInTheMiddle(t *testing.T) {
 	for name, cut := range map[string]func(r *rig){
 		"our ssh is killed":     func(r *rig) { require.NoError(r.t, unix.Kill(r.masters()[0].pid, unix.SIGKILL)) },
@@ -340,14 +340,14 @@ func TestCutInTheMiddle(t *testing.T) {
 			}
 			require.Equal(t, want, c.Counts()[0].Connections)
 
-			// What was begun on the host goes on there.
+			// The action that was started continues on the host.
 			r.shell("rm /run/units/.hold")
 			await(t, "it was started", func() bool { _, err := os.Stat(r.path("/run/units/.started")); return err == nil })
 		})
 	}
 }
 
-// session is the process that speaks with the shell on the host.
+// session returns the ssh process that communicates with the shell on the host.
 func (r *rig) session() proc {
 	r.t.Helper()
 	for _, p := range processesWith(r.t, "ControlMaster=no", "@etcdrill", fmt.Sprintf("etcdrill-ssh-%d-", os.Getpid())) {
@@ -359,14 +359,14 @@ func (r *rig) session() proc {
 	return proc{}
 }
 
-// socketOf is the path of the control socket to a host.
+// socketOf returns the path of the control socket for a host.
 func socketOf(r *rig) string {
 	_, rest, _ := strings.Cut(r.masters()[0].args, "ControlPath=")
 	path, _, _ := strings.Cut(rest, " ")
 	return path + " "
 }
 
-// Our patience ends before the change does.
+// The context is cancelled before the change finishes.
 func TestDeadlineInTheMiddle(t *testing.T) {
 	r := newRig(t)
 	c := newClient(t)
@@ -385,8 +385,8 @@ func TestDeadlineInTheMiddle(t *testing.T) {
 	require.Equal(t, 1, c.Counts()[0].Connections)
 }
 
-// A connection that was lost while nobody used it is made anew, and the change
-// is made: nothing was sent into the void.
+// A connection that was lost while idle is reestablished, and the change succeeds. Nothing is
+// sent on the dead connection.
 func TestCutBetween(t *testing.T) {
 	r := newRig(t)
 	c := newClient(t)
@@ -395,7 +395,7 @@ func TestCutBetween(t *testing.T) {
 	ours := append(r.masters(), processesWith(t, "ControlMaster=no", fmt.Sprintf("etcdrill-ssh-%d-", os.Getpid()))...)
 	require.Len(t, ours, 2)
 	require.NoError(t, unix.Kill(ours[0].pid, unix.SIGKILL))
-	await(t, "all of it is gone", func() bool { // one that is ending has its pipes a moment longer than its name
+	await(t, "all of it is gone", func() bool { // an exiting process loses its command line before it closes its pipes
 		return !slices.ContainsFunc(ours, func(p proc) bool { return !errors.Is(unix.Kill(p.pid, 0), unix.ESRCH) })
 	})
 	do(t, m, write("/data/x", "x"))
@@ -403,7 +403,7 @@ func TestCutBetween(t *testing.T) {
 	require.Equal(t, 2, r.logins())
 }
 
-// A host that hangs does not answer, and the outcome of a change is unknown.
+// A hung host does not respond, and the outcome of a change is unknown.
 func TestHang(t *testing.T) {
 	r := newRig(t)
 	m := newClient(t).Host(r.spec("root"))
@@ -417,18 +417,18 @@ func TestHang(t *testing.T) {
 	defer stop()
 	_, err = m.Look(ctx, host.Question{})
 	require.ErrorIs(t, err, host.ErrUnreachable)
-	// In time ssh itself finds that nobody is there, and a connection is made anew.
+	// ssh eventually detects the dead peer, and a new connection is made.
 	await(t, "the connection is given up", func() bool { return len(r.masters()) == 0 })
 	look(t, m, host.Question{})
 }
 
-// A program that is cut off on its way leaves nothing.
+// An interrupted upload of a program leaves no partial file.
 func TestCutWhileSending(t *testing.T) {
 	r := newRig(t)
 	m := newClient(t).Host(r.spec("root"))
 	look(t, m, host.Question{})
 	r.write("/usr/local/bin/etcd", "old", 0o755)
-	// It arrives slowly.
+	// Slow down the upload.
 	r.shell("mv /usr/bin/head /usr/bin/head.real")
 	r.write("/usr/bin/head", "#!/bin/sh\ncase $2 in ????????*) head.real -c 1000000; touch /tmp/half; while [ -e /tmp/half ]; do sleep 0.05; done ;; esac\nexec head.real \"$@\"\n", 0o755)
 	a := putProgram(t, bytes.Repeat([]byte("x"), 16<<20), "/usr/local/bin/etcd")
@@ -444,10 +444,10 @@ func TestCutWhileSending(t *testing.T) {
 	do(t, m, a)
 }
 
-// A script of which only a part arrives is not begun.
+// A script that arrives only in part is not run.
 func TestCutWhileAsking(t *testing.T) {
 	r := newRig(t)
-	// What stands between us and the host passes on a part of the first script.
+	// This ssh wrapper forwards only part of the first script.
 	cut := filepath.Join(t.TempDir(), "ssh")
 	require.NoError(t, os.WriteFile(cut, []byte("#!/bin/sh\ncase $* in *ControlMaster=no*) head -c 7000 | ssh \"$@\"; exit ;; esac\nexec ssh \"$@\"\n"), 0o755))
 	m := newClient(t, func(c *ssh.Config) { c.Program = cut }).Host(r.spec("root"))
@@ -456,7 +456,7 @@ func TestCutWhileAsking(t *testing.T) {
 	require.NoFileExists(t, r.path("/data/x"))
 }
 
-// Nothing outlives a run that is killed, and the next one sweeps up.
+// No process outlives a killed run, and the next run removes its socket directory.
 func TestKilled(t *testing.T) {
 	if spec := os.Getenv("ETCDRILL_TEST_SPEC"); spec != "" {
 		helper(spec)
@@ -489,7 +489,7 @@ func TestKilled(t *testing.T) {
 	r.shell("rm /run/units/.hold")
 }
 
-// helper connects, says so, and hangs in a change.
+// helper connects, prints "connected", and blocks in a change.
 func helper(spec string) {
 	var port int
 	var key, keys string
@@ -509,7 +509,7 @@ func helper(spec string) {
 	os.Exit(1)
 }
 
-// ansible_connection: local is the same scripts without ssh.
+// With ansible_connection: local, the same scripts run without ssh.
 func TestLocal(t *testing.T) {
 	dir := t.TempDir()
 	c := newClient(t)
@@ -527,7 +527,7 @@ func TestLocal(t *testing.T) {
 	require.ErrorAs(t, err, &failed)
 	require.Equal(t, "rm -f "+dir, failed.Command)
 
-	// A change that outlasts our patience goes on, and its outcome is unknown.
+	// A Look that exceeds its timeout fails with ErrUnreachable, and the next Look succeeds.
 	slow := filepath.Join(dir, "slow")
 	require.NoError(t, unix.Mkfifo(slow, 0o600))
 	ctx, stop := context.WithTimeout(t.Context(), 200*time.Millisecond)
@@ -543,7 +543,7 @@ func TestLocal(t *testing.T) {
 	require.NoError(t, conn.Close())
 }
 
-// hanging makes a program that does not tell its version for long.
+// hanging creates a program that sleeps instead of printing its version.
 func hanging(t *testing.T, dir string) string {
 	t.Helper()
 	path := filepath.Join(dir, "hanging")
@@ -551,7 +551,8 @@ func hanging(t *testing.T, dir string) string {
 	return path
 }
 
-// listen answers every connection with a text and closes it.
+// listen starts a server that writes text to every connection and closes it, and returns the
+// server's address.
 func listen(t *testing.T, text string) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -599,7 +600,7 @@ func TestTunnel(t *testing.T) {
 	require.ErrorContains(t, err, "the host cannot connect to that address")
 	require.NoError(t, closed.Close())
 
-	// Deadlines are kept, and Close ends a Read.
+	// Deadlines are honored, and Close unblocks a Read.
 	quiet, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer quiet.Close()
@@ -618,7 +619,7 @@ func TestTunnel(t *testing.T) {
 	require.ErrorIs(t, err, host.ErrUnreachable)
 }
 
-// assert is for goroutines, which may not end a test.
+// assert is for goroutines, which must not call FailNow.
 func assert(t *testing.T, holds bool, args ...any) bool {
 	t.Helper()
 	if !holds {
@@ -636,7 +637,7 @@ func TestTunnelForbidden(t *testing.T) {
 	require.ErrorContains(t, err, "AllowTcpForwarding")
 }
 
-// Hosts that were hardened allow one session at a time.
+// Hardened hosts may allow only one session at a time.
 func TestFewSessions(t *testing.T) {
 	r := newRig(t, "MaxSessions 1")
 	m := newClient(t).Host(r.spec("root"))
@@ -652,7 +653,7 @@ func TestFewSessions(t *testing.T) {
 	require.Equal(t, 1, r.logins(), "and no other connection is made instead")
 }
 
-// A directory whose maker lives, or that is another's, is not swept.
+// A socket directory is not removed if its process is alive or if it belongs to another user.
 func TestSweep(t *testing.T) {
 	temp := t.TempDir()
 	dead := exec.Command("true")
@@ -663,7 +664,7 @@ func TestSweep(t *testing.T) {
 	theirs := filepath.Join(temp, fmt.Sprint("etcdrill-ssh-", dead.Process.Pid, "-5"))
 	require.NoError(t, os.Mkdir(theirs, 0o700))
 	stay := []string{fmt.Sprint("etcdrill-ssh-", os.Getpid(), "-2"), "etcdrill-ssh-x-3", "etcdrill-ssh-1-4"}
-	if os.Getuid() == 0 { // nobody else can give away what he made
+	if os.Getuid() == 0 { // only root can change a file's owner
 		require.NoError(t, syscall.Chown(theirs, 12345, 12345))
 		stay = append(stay, filepath.Base(theirs))
 	}

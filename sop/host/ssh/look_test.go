@@ -33,7 +33,7 @@ import (
 
 const etcdUnit = "etcd.service"
 
-// eachShell runs a test with each shell that hosts have as sh.
+// eachShell runs a test once for each shell that a host may have as sh.
 func eachShell(t *testing.T, test func(t *testing.T, r *rig)) {
 	shells := []string{"dash", "bash"}
 	if testing.Short() {
@@ -154,15 +154,15 @@ func TestUnits(t *testing.T) {
 	require.Equal(t, host.Unit{Load: "masked", Active: "failed", Sub: "failed", Enabled: "masked", Exit: 2}, facts.Units["vip.service"])
 	require.Equal(t, host.Unit{Load: "not-found", Active: "inactive", Sub: "dead"}, facts.Units["none.service"])
 
-	// Units that nothing is known of must not look like units that do not run.
+	// Units whose state cannot be read must not be reported as stopped.
 	r.write("/usr/bin/systemctl", "#!/bin/sh\necho 'Failed to connect to bus: Host is down' >&2\nexit 1\n", 0o755)
 	_, err = m.Look(t.Context(), host.Question{Units: []string{etcdUnit}})
 	require.ErrorContains(t, err, "Failed to connect to bus")
 	require.NotErrorIs(t, err, host.ErrUnreachable)
 }
 
-// In a container of LXC /proc/uptime is the container's own, and systemd goes by the
-// clock of the machine below: no process may look as if it were yet to be started.
+// In an LXC container, /proc/uptime is the container's own, but systemd uses the clock of the
+// underlying machine. A unit's start time must not appear to be in the future.
 func TestUnitsInContainer(t *testing.T) {
 	r := newRig(t)
 	began := time.Now()
@@ -214,8 +214,8 @@ func TestPortsUsersProgramsNames(t *testing.T) {
 	})
 }
 
-// A program is tried with arguments, variables and a configuration that are its
-// own, and leaves nothing behind.
+// Each trial runs a program with its own arguments, environment and configuration, and leaves
+// no files behind.
 func TestTrials(t *testing.T) {
 	eachShell(t, func(t *testing.T, r *rig) {
 		r.write("/usr/bin/etcd", "#!/bin/sh\necho \"args: $*\"; echo \"name: $ETCD_NAME\"; env | grep -c ^SECRET=; [ \"$1\" ] && cat \"${1#--config-file=}\"; exit 2\n", 0o755)
@@ -235,7 +235,7 @@ func TestTrials(t *testing.T) {
 	})
 }
 
-// When a file was changed last is told by its inode: its own time can be set.
+// A file's change time is its inode's ctime, because its mtime can be set to any value.
 func TestFileChanged(t *testing.T) {
 	eachShell(t, func(t *testing.T, r *rig) {
 		m := r.machine()
@@ -256,8 +256,8 @@ func TestFileChanged(t *testing.T) {
 	})
 }
 
-// A program is asked for its version once, and again when the file is another:
-// to ask etcd starts all of it.
+// A program's version is cached until the file changes, because querying it starts the whole
+// etcd binary.
 func TestVersionIsAskedOnce(t *testing.T) {
 	eachShell(t, func(t *testing.T, r *rig) {
 		etcd := func(version string) string {
@@ -272,7 +272,7 @@ func TestVersionIsAskedOnce(t *testing.T) {
 		}
 		ask("3.6.16", 1)
 		ask("3.6.16", 1)
-		r.write("/usr/bin/etcd", etcd("3.7.30"), 0o755) // as long as before
+		r.write("/usr/bin/etcd", etcd("3.7.30"), 0o755) // same length as before
 		ask("3.7.30", 2)
 		r.shell("cp -p /usr/bin/etcd /usr/bin/other && mv /usr/bin/other /usr/bin/etcd")
 		ask("3.7.30", 3)
@@ -287,7 +287,7 @@ func TestVersionIsAskedOnce(t *testing.T) {
 	})
 }
 
-// What a package manager could install.
+// Look reports the versions that the package manager can install.
 func TestOffers(t *testing.T) {
 	eachShell(t, func(t *testing.T, r *rig) {
 		r.write("/usr/bin/apt-cache", "#!/bin/sh\n[ \"$*\" = 'madison -- etcd-server' ] && printf ' etcd-server | 3.6.16-1 | http://mirror.example trixie/main amd64 Packages\\n etcd-server | 3.5.16-4+b1 | http://mirror.example trixie/main amd64 Packages\\n'\n", 0o755)
@@ -311,13 +311,13 @@ func TestAddresses(t *testing.T) {
 	require.ElementsMatch(t, want, look(t, r.machine(), host.Question{Addrs: true}).Addrs, "by hostname -I")
 }
 
-// Connections are tried from the host, with whatever it has for it.
+// Connections are tested from the host, with whichever tools it has.
 func TestConnections(t *testing.T) {
 	for _, with := range []string{"bash and curl", "curl", "wget and openssl"} {
 		t.Run(with, func(t *testing.T) {
 			t.Parallel()
 			r := newRig(t)
-			// In its place, what every shell says of a program that is not there.
+			// Remove the tools that this case must not use.
 			if !strings.Contains(with, "curl") {
 				r.shell("rm -f /usr/bin/curl")
 			}
@@ -373,7 +373,7 @@ func connections(t *testing.T, r *rig, with string) {
 	}
 	facts := look(t, r.machine(), q)
 	require.Equal(t, "", facts.Dials[plain.Listener.Addr().String()])
-	require.Contains(t, facts.Dials[free], "onnect") // refused, in the words of what tried it
+	require.Contains(t, facts.Dials[free], "onnect") // the wording of the refusal depends on the tool
 	require.Contains(t, facts.Dials["nonsense"], "missing port")
 	require.Equal(t, host.Reply{Status: 503, Body: []byte(`{"state":"starting"}`)}, facts.HTTP[plain.URL+"/patroni"])
 	require.Equal(t, 200, facts.HTTP[plain.URL+"/long"].Status)
@@ -401,7 +401,8 @@ func connections(t *testing.T, r *rig, with string) {
 	require.Contains(t, h[5], "missing port")
 }
 
-// newTLSServer serves with a certificate for 127.0.0.1 and wants one of clients.
+// newTLSServer starts a server with a certificate for 127.0.0.1. It requires client
+// certificates.
 func newTLSServer(t *testing.T, handler http.Handler) (*httptest.Server, map[string][]byte) {
 	t.Helper()
 	ca, caPEM, _ := certificate(t, nil, nil)
@@ -420,8 +421,7 @@ func newTLSServer(t *testing.T, handler http.Handler) (*httptest.Server, map[str
 	return s, files
 }
 
-// certificate makes one for 127.0.0.1, signed by its own key where there is no
-// parent.
+// certificate creates a certificate for 127.0.0.1. It is self-signed if parent is nil.
 func certificate(t *testing.T, parent *x509.Certificate, signer any) (pair tls.Certificate, certPEM, keyPEM []byte) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -446,8 +446,8 @@ func certificate(t *testing.T, parent *x509.Certificate, signer any) (pair tls.C
 		pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: keyDER})
 }
 
-// Without root's rights all is answered that may be seen, and what may not is
-// told as such.
+// Without root privileges, Look returns everything that is readable and reports the rest as
+// inaccessible.
 func TestReadOnly(t *testing.T) {
 	r := newRig(t)
 	r.write("/usr/bin/sudo", "#!/bin/sh\necho called >>/tmp/sudo\nexit 1\n", 0o755)
@@ -476,8 +476,8 @@ func TestReadOnly(t *testing.T) {
 	require.ErrorIs(t, err, fs.ErrNotExist, "sudo is never called")
 }
 
-// A directory that others may look into, as a disk of its own is when it is mounted,
-// with data in it that only etcd may read: it is not known what is there.
+// A directory may be world-readable, as a mounted disk is, but hold data that only etcd can
+// read. Its contents are then reported as unknown.
 func TestHiddenData(t *testing.T) {
 	r := newRig(t)
 	r.shell("mkdir -p /data/etcd/member/wal /data/wal /data/blank; echo x >/data/wal/0.wal; chmod 0600 /data/wal/0.wal; chmod 0700 /data/etcd/member")
@@ -491,7 +491,7 @@ func TestHiddenData(t *testing.T) {
 	}
 }
 
-// A look leaves everything as it is.
+// Look changes nothing on the host.
 func TestLookChangesNothing(t *testing.T) {
 	r := newRig(t)
 	m := r.machine()
@@ -500,7 +500,7 @@ func TestLookChangesNothing(t *testing.T) {
 	look(t, m, q)
 	upper := filepath.Join(filepath.Dir(r.keys), "mount", "upper")
 	list := func() string {
-		// All that the host ever wrote on its disk is in the upper layer.
+		// The overlay's upper layer has everything that the host wrote to its disk.
 		out, err := exec.Command("nsenter", "-t", strconv.Itoa(r.pid), "-m", "find", upper, "-printf", "%p %y %s %C@\n").Output()
 		require.NoError(t, err)
 		require.Contains(t, string(out), "sshd_config")

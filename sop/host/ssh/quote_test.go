@@ -10,7 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host/ssh"
 )
 
-// shells are those of this machine that Quote is held against.
+// shells returns the shells on this machine that Quote is tested against.
 func shells(t testing.TB) []string {
 	t.Helper()
 	var found []string
@@ -23,7 +23,7 @@ func shells(t testing.TB) []string {
 	return found
 }
 
-// echoed gives what a shell makes of a word: its bytes, with a mark behind.
+// echoed returns the value of a quoted word as a shell parses it, followed by a period.
 func echoed(t testing.TB, shell, quoted string) string {
 	t.Helper()
 	args := []string{"-c", "printf '%s.' " + quoted}
@@ -96,8 +96,8 @@ func TestWords(t *testing.T) {
 	}
 }
 
-// FuzzWords: where no variable and no pattern is in a line, a shell makes the
-// same words of it.
+// FuzzWords checks that Words splits a line as a shell does, if the line has no variables or
+// patterns.
 func FuzzWords(f *testing.F) {
 	for _, line := range []string{"a b", `'a b' "c d"`, `a\ b`, "a\\\nb", `"a\"b"`, `''`, `"" x`, `$'a'`} {
 		f.Add(line)

@@ -32,7 +32,7 @@ func TestFetch(t *testing.T) {
 		require.ErrorContains(t, m.Fetch(t.Context(), "/data", &b), "Is a directory")
 		require.ErrorContains(t, m.Fetch(t.Context(), "data", &b), "not an absolute path")
 		require.Empty(t, b.Bytes())
-		// A reader that has enough ends it, and the connection is as good as before.
+		// An error from the writer stops the fetch, and the connection remains usable.
 		enough := errors.New("enough")
 		require.ErrorIs(t, m.Fetch(t.Context(), "/data/noise", refusing{enough}), enough)
 		require.NoError(t, m.Fetch(t.Context(), "/data/noise", &b))
@@ -40,7 +40,7 @@ func TestFetch(t *testing.T) {
 	})
 }
 
-// Who only looks may see what root sees, where that was asked for.
+// A read-only client can read as root if Config.Root is set.
 func TestFetchAsRoot(t *testing.T) {
 	r := newRig(t)
 	r.write("/data/secret", "log", 0o600)
@@ -61,7 +61,8 @@ type refusing struct{ err error }
 
 func (r refusing) Write([]byte) (int, error) { return 0, r.err }
 
-// etcd is one that writes down what it finds, serves, and waits to be ended.
+// etcd is a fake etcd that copies its WAL into its database, reports that it is ready, and
+// waits for SIGTERM.
 const etcd = `#!/bin/sh
 conf=${1#--config-file=}
 grep -q '^force-new-cluster: true$' "$conf" || exit 9
@@ -91,7 +92,7 @@ func TestReplayLog(t *testing.T) {
 		require.Contains(t, failure(t, m.Do(t.Context(), broken)).Output, "panic: the log is bad")
 		require.Empty(t, r.shell("ls -A "+a.Work))
 
-		// With a log in a directory of its own.
+		// The WAL is in a separate directory.
 		r.shell("mkdir '/wal etcd' && mv /data/etcd/member/wal/*.wal '/wal etcd/' && rmdir /data/etcd/member/wal")
 		a.WALDir, a.Record = "/wal etcd", nil
 		do(t, m, a)
@@ -109,8 +110,8 @@ func TestReplayLog(t *testing.T) {
 	})
 }
 
-// Where the log or the whole of the data lies on another disk behind a symbolic link,
-// it is that which is copied, and not the link.
+// If the WAL or the whole member directory is a symbolic link to another disk, the link's
+// target is copied, not the link.
 func TestReplayLogBehindLinks(t *testing.T) {
 	eachShell(t, func(t *testing.T, r *rig) {
 		m := r.machine()

@@ -12,7 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// utility is an etcdutl that writes down what it was asked for.
+// utility is a fake etcdutl that records its arguments.
 const utility = `#!/bin/sh
 [ "$1" = version ] && { echo "etcdutl version: 3.7.3"; exit; }
 for a; do
@@ -47,8 +47,8 @@ func TestPutFile(t *testing.T) {
 	})
 }
 
-// Ubuntu's own sync waits for all disks of a host, whatever it is given, and its stat
-// ends errors in a way of its own. GNU's are there by other names.
+// Ubuntu's own sync flushes all disks regardless of its arguments, and its stat adds a suffix
+// to error messages. The GNU versions are installed under other names.
 func TestUbuntusOwnTools(t *testing.T) {
 	r := newRig(t)
 	m := r.machine()

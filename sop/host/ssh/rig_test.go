@@ -24,25 +24,24 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience bounds a wait that only a defect could make long.
+// patience is the timeout for waits that take long only if there is a bug.
 const patience = 60 * time.Second
 
-// A rig is a host with a real sshd, on loopback: this machine's own files, as
-// copies that are thrown away, in namespaces of their own, so that packages,
-// users and locks there are nobody else's.
+// A rig is a host with a real sshd on loopback. It runs in its own namespaces on a disposable
+// overlay of this machine's files, so its packages, users and locks are isolated.
 type rig struct {
 	t    *testing.T
-	pid  int    // of its sshd, out here
-	root string // its files, out here
+	pid  int    // of sshd, as seen from outside the rig
+	root string // the rig's root directory, as seen from outside
 	port int
-	key  string // private key of whoever may log in
-	keys string // known_hosts
+	key  string // private key for logging in
+	keys string // path of known_hosts
 	cmd  *exec.Cmd
-	log  string // of sshd
+	log  string // path of sshd's log
 }
 
-// rigScript builds the root in a mount namespace of its own and becomes sshd. A
-// fake systemctl stands in for systemd, which cannot run here.
+// rigScript builds the root filesystem in its own mount namespace and execs sshd. A fake
+// systemctl replaces systemd, which cannot run here.
 const rigScript = `set -eu
 mount --make-rprivate /
 mount -t tmpfs -o mode=0755 rig "$1"
@@ -143,7 +142,8 @@ func newRig(t *testing.T, options ...string) *rig {
 	}
 }
 
-// missing skips where a machine cannot have an sshd, aloud; on CI it fails.
+// missing skips the test with a NOT TESTED message if this machine cannot run the rig. On CI
+// it fails the test.
 func missing(t *testing.T, why string) {
 	t.Helper()
 	if os.Getenv("CI") == "true" {
@@ -159,8 +159,8 @@ func keygen(t *testing.T, path string) {
 	require.NoError(t, err, "%s", out)
 }
 
-// freePort gives a port that nobody listens on, from below those that
-// connections are given: one of them would have it before sshd does.
+// freePort returns an unused port below the ephemeral range. An outgoing connection could take
+// an ephemeral port before sshd binds it.
 func freePort(t *testing.T) int {
 	t.Helper()
 	for range 100 {
@@ -184,7 +184,7 @@ func (r *rig) trust(public string) {
 	require.NoError(r.t, os.WriteFile(r.keys, []byte(fmt.Sprintf("[127.0.0.1]:%d %s", r.port, key)), 0o600))
 }
 
-// spec is what an inventory would say.
+// spec returns the Spec that an inventory entry for this host would produce.
 func (r *rig) spec(user string, with ...func(*inventory.Host)) ssh.Spec {
 	r.t.Helper()
 	h := inventory.Host{
@@ -214,7 +214,7 @@ func newClient(t *testing.T, with ...func(*ssh.Config)) *ssh.Client {
 func readOnly(c *ssh.Config) { c.ReadOnly = true }
 func asRoot(c *ssh.Config)   { c.Root = true }
 
-// machine is the host as root.
+// machine returns the host with root as the login user.
 func (r *rig) machine() *ssh.Machine { return newClient(r.t).Host(r.spec("root")) }
 
 func (r *rig) path(name string) string { return filepath.Join(r.root, name) }
@@ -251,7 +251,7 @@ func look(t *testing.T, h host.Host, q host.Question) host.Facts {
 	t.Helper()
 	facts, err := h.Look(t.Context(), q)
 	require.NoError(t, err)
-	for p, f := range facts.Files { // when each was changed is told apart, below
+	for p, f := range facts.Files { // change times are tested in TestFileChanged
 		f.Changed = time.Time{}
 		facts.Files[p] = f
 	}
@@ -262,8 +262,8 @@ func write(path, content string) host.WriteFile {
 	return host.WriteFile{Path: path, Content: []byte(content), Mode: 0o644}
 }
 
-// fakeSystemctl keeps what a unit is in files, writes down how it is called, and
-// waits where a test wants it to.
+// fakeSystemctl keeps unit state in files, records its calls, and blocks a start while the
+// hold file exists.
 const fakeSystemctl = `#!/bin/sh
 mkdir -p /run/units
 case $* in show*) ;; *) printf '%s\n' "$*" >>/run/units/.calls ;; esac
@@ -304,9 +304,9 @@ status) echo "x$unit - loaded, and its last words" ;;
 esac
 `
 
-// paste types a command on the admin host.
+// paste runs a command in a shell on the admin host and returns its output.
 func (r *rig) paste(command string) string {
 	r.t.Helper()
-	out, _ := exec.Command("sh", "-c", command).CombinedOutput() // that it fails is what is asked
+	out, _ := exec.Command("sh", "-c", command).CombinedOutput() // the command is expected to fail
 	return string(out)
 }

@@ -9,7 +9,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// hostOf reads one host of an inventory.
+// hostOf parses an inventory with one host that has the given variables, and returns that
+// host.
 func hostOf(t *testing.T, vars string) inventory.Host {
 	t.Helper()
 	inv, err := inventory.Parse("pigsty.yml", []byte("etcd:\n  hosts:\n    10.10.10.11: "+vars+"\n"))
