@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// What others hold against older numbers keeps its name, and its measures.
+// Benchmarks keep their names and metrics, because their results are compared with older ones.
 func TestBenchmarksKeepTheirNames(t *testing.T) {
 	var names []string
 	for _, m := range benchmarks() {

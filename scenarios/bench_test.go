@@ -18,7 +18,7 @@ var (
 	benchCount = flag.Int("benchcount", 1, "how often TestBench runs each")
 )
 
-// TestBench looks at the form of the lines, and at no number.
+// TestBench checks the format of the output lines, not the measured values.
 func TestBench(t *testing.T) {
 	slow(t)
 	t.Parallel()

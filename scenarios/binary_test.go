@@ -13,11 +13,11 @@ import (
 
 var binary = flag.String("etcdrill", "", "the etcdrill binary for operators; compiled when empty")
 
-// compiledIn is the directory of the compiled binary; empty when there is none.
+// compiledIn is the directory of the compiled binary, or empty if none was compiled.
 var compiledIn string
 
-// compiled is the etcdrill binary that users have, as the README says: one that
-// needs nothing of the machine that it runs on. It is compiled once for all tests.
+// compiled returns the path of the etcdrill binary, built as the README describes for users:
+// statically linked. It is compiled once for all tests.
 var compiled = sync.OnceValues(func() (string, error) {
 	if *binary != "" {
 		return filepath.Abs(*binary)
@@ -41,10 +41,10 @@ func testBinary(t *testing.T) string {
 	return path
 }
 
-// Executable gives the binary to the tests outside of the package.
+// Executable returns the path of the binary, for the external test package.
 func Executable(t *testing.T) string { return testBinary(t) }
 
-// RemoveExecutable removes what was compiled; TestMain calls it.
+// RemoveExecutable removes the compiled binary. TestMain calls it.
 func RemoveExecutable() error {
 	if compiledIn == "" {
 		return nil
@@ -52,7 +52,7 @@ func RemoveExecutable() error {
 	return os.RemoveAll(compiledIn)
 }
 
-// SkipIfShort marks a test that `go tool mage test` has no time for.
+// SkipIfShort skips a test that is too slow for `go tool mage test`.
 func SkipIfShort(t *testing.T) {
 	t.Helper()
 	if testing.Short() {

@@ -41,7 +41,7 @@ func TestDrill(t *testing.T) {
 	}
 	content, err := os.ReadFile(filepath.Join(run, "summary.json"))
 	require.NoError(t, err)
-	// The names that others read.
+	// Other programs depend on these JSON keys.
 	var fields struct {
 		Verdict       *string  `json:"verdict"`
 		Seed          *int64   `json:"seed"`

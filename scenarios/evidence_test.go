@@ -91,7 +91,7 @@ func TestAudit(t *testing.T) {
 	require.Equal(t, &check.Audit{}, auditOf(before, before))
 }
 
-// What an operator does while another is at work is judged as well.
+// The actions of a second etcdrill process that runs during the first are also checked.
 func TestOtherOperatorsAreJudged(t *testing.T) {
 	three := []string{"10.10.10.10", "10.10.10.11", "10.10.10.12"}
 	at := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -116,14 +116,14 @@ func TestOtherOperatorsAreJudged(t *testing.T) {
 	require.Contains(t, strings.Join(sum.Reasons, "\n"), "removeMember 10.10.10.12, during restart: after \"remove member abc on 10.10.10.12\" there are 2 voters, 0 of them dead")
 }
 
-// An operator answers for an outage, where nothing else can have been its cause.
+// An outage is attributed to the run if it can have no other cause.
 func TestOutageIsBlamed(t *testing.T) {
 	base := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	at := func(s int) time.Time { return base.Add(time.Duration(s) * time.Second) }
 	h := &workload.History{Header: workload.Header{Base: base, Clients: 1, Prefix: loadPrefix}, Complete: true}
 	for s := range 40 {
 		if s > 10 && s < 25 {
-			continue // nobody could write
+			continue // no write succeeds
 		}
 		h.Ops = append(h.Ops, workload.Op{Call: time.Duration(s) * time.Second, Return: time.Duration(s)*time.Second + 1, Kind: workload.Put, Outcome: workload.OK, Revision: int64(s + 2)})
 	}
@@ -160,8 +160,8 @@ func TestOutageIsBlamed(t *testing.T) {
 	}
 }
 
-// Clients that cannot read are not served, and once nothing keeps them from it they write
-// again.
+// Linearizable reads must stay available too, and writes must resume after the last fault is
+// removed.
 func TestReadsAndRecoveryAreJudged(t *testing.T) {
 	base := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	at := func(s int) time.Time { return base.Add(time.Duration(s) * time.Second) }
@@ -170,7 +170,7 @@ func TestReadsAndRecoveryAreJudged(t *testing.T) {
 		return check.Fault{Name: name, Hosts: hosts[:1], Injected: at(from), Healed: at(to)}
 	}
 	for name, c := range map[string]struct {
-		kind     workload.Kind // that is answered until 10 s and from 45 s on; the other always is
+		kind     workload.Kind // has no replies between 10 s and 45 s; the other kind always does
 		faults   []check.Fault
 		end      int
 		verdicts string
@@ -204,8 +204,8 @@ func TestReadsAndRecoveryAreJudged(t *testing.T) {
 	}
 }
 
-// saveRun keeps a run as a play does: of a load on real members, and of one
-// operator who added the third of them.
+// saveRun saves a run as a scenario does, and returns its directory. The run has a workload on
+// three real members, and the journal of one etcdrill process that added the third member.
 func saveRun(t *testing.T, spoil func(t *testing.T, s *stage)) string {
 	t.Helper()
 	c, err := loopback.Start(t.Context(), t.TempDir(), loopback.Host(), t.Name(), 3)
@@ -219,7 +219,7 @@ func saveRun(t *testing.T, spoil func(t *testing.T, s *stage)) string {
 	require.NoError(t, err)
 	dial := workload.Dialer{}.Dial
 	profile := workload.Everything()
-	profile.LeaseTTL, profile.Rate = time.Second, 200 // flat out, others are starved
+	profile.LeaseTTL, profile.Rate = time.Second, 200 // an unlimited rate starves other tests
 	load, err := workload.Start(t.Context(), workload.Spec{Profile: profile, Seed: 4, Prefix: loadPrefix, Endpoints: workload.Fixed(c.Endpoints()...), Dial: dial}, log)
 	require.NoError(t, err)
 	require.Eventually(t, func() bool { return load.Acked() >= 100 }, time.Minute, 10*time.Millisecond, "there is something to judge")
@@ -230,7 +230,7 @@ func saveRun(t *testing.T, spoil func(t *testing.T, s *stage)) string {
 	require.NoError(t, err)
 
 	began := time.Now()
-	host := loopback.Host() // where all three are
+	host := loopback.Host() // the host of all three members
 	journal := []sop.Record{
 		{Time: began, Seq: 1, State: sop.Began},
 		{Time: began, Seq: 2, Step: 1, State: sop.Recorded, Act: sop.Promote{Host: host}.String(), ActKind: sop.ActPromote, ActHost: host},
@@ -254,7 +254,7 @@ func saveRun(t *testing.T, spoil func(t *testing.T, s *stage)) string {
 	return string(dir)
 }
 
-// What is judged again comes to what was found.
+// Checking a saved run gives the same result as the live run.
 func TestCheckComesToTheSame(t *testing.T) {
 	SkipIfShort(t)
 	t.Parallel()
@@ -315,8 +315,8 @@ func rewriteJournal(t *testing.T, s *stage) {
 	require.NoError(t, s.dir.journal(s.played[0].outcome.Journal))
 }
 
-// What is no run, of another schema, truncated, corrupt or changed is a clear
-// error, and never a pass.
+// A directory that is not a run, has another schema, or is truncated, corrupt or modified
+// gives a clear error and never passes.
 func TestCheckNeverPassesWhatIsNoRun(t *testing.T) {
 	t.Parallel()
 	good := saveRun(t, nil)
@@ -337,7 +337,7 @@ func TestCheckNeverPassesWhatIsNoRun(t *testing.T) {
 	remove := func(name string) func(t *testing.T, dir string) {
 		return func(t *testing.T, dir string) { require.NoError(t, os.Remove(filepath.Join(dir, name))) }
 	}
-	// resum has evidence.json agree with what was done to another file.
+	// resum changes a file and updates its checksum in evidence.json.
 	resum := func(name string, change func([]byte) []byte) func(t *testing.T, dir string) {
 		return func(t *testing.T, dir string) {
 			was, err := runDir(dir).sum(name)
@@ -350,7 +350,7 @@ func TestCheckNeverPassesWhatIsNoRun(t *testing.T) {
 	}
 	for name, row := range map[string]struct {
 		spoil    func(t *testing.T, dir string)
-		sentinel error // nil where there is a verdict
+		sentinel error // nil if Check returns a verdict
 		want     string
 	}{
 		"no run.json":                {remove(runFile), ErrNoRun, "there is no run.json in it"},
@@ -405,7 +405,7 @@ func TestCheckNeverPassesWhatIsNoRun(t *testing.T) {
 	require.ErrorContains(t, err, "it is a file")
 }
 
-// A violation shows in what is left of a run, too.
+// A violation is also detected in the files of an interrupted run.
 func TestCutOffRunCanBeAViolation(t *testing.T) {
 	t.Parallel()
 	dir := saveRun(t, nil)

@@ -21,7 +21,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-// debianUnit is the unit of Debian's etcd-server, but for its comments.
+// debianUnit is the unit file of Debian's etcd-server package, without its comments.
 const debianUnit = `[Unit]
 Description=etcd - highly-available key value store
 After=network.target
@@ -42,7 +42,7 @@ LimitNOFILE=65536
 WantedBy=multi-user.target
 `
 
-// handmade is what its inventory has to say of such a cluster.
+// handmade is the inventory of a cluster that was set up by hand with debianUnit.
 const handmade = `all:
   children:
     etcd:
@@ -57,17 +57,17 @@ const handmade = `all:
         etcd_scheme: http
 `
 
-// handmadeAlone is a cluster of the first of them only.
+// handmadeAlone returns the handmade inventory with only its first host.
 func handmadeAlone() string {
 	return strings.NewReplacer("        10.10.10.11: { etcd_seq: 2 }\n", "", "        10.10.10.12: { etcd_seq: 3 }\n", "").Replace(handmade)
 }
 
-// rootFile writes a file that is root's, for all to read.
+// rootFile returns an action that writes a world-readable file owned by root.
 func rootFile(path, content string) host.Act {
 	return host.WriteFile{Path: path, Content: []byte(content), Owner: "root", Group: "root", Mode: 0o644}
 }
 
-// environment is a file of variables as an administrator writes it.
+// environment returns an environment file as an administrator would write it.
 func environment(name, address, initial string) string {
 	return fmt.Sprintf(`## etcd(1) daemon options, for %[1]s
 ETCD_NAME="%[1]s"
@@ -82,7 +82,7 @@ ETCD_QUOTA_BACKEND_BYTES=4294967296
 `, name, address, initial)
 }
 
-// plainly dials members without TLS.
+// plainly returns an option that dials members without TLS.
 func plainly(rig *scenarios.Rig) with {
 	dial := rig.Lab.DialContext(embedded.Admin)
 	return func(o *scenarios.Operator) {
@@ -92,8 +92,8 @@ func plainly(rig *scenarios.Rig) with {
 	}
 }
 
-// A cluster that was set up by hand, with Debian's unit, variables, places and
-// names of its own, and without TLS, is looked at, grown and shrunk.
+// A cluster that was set up by hand can be observed, and members can be added and removed. It
+// uses Debian's unit, an environment file, its own paths and names, and no TLS.
 func TestHandmadeCluster(t *testing.T) {
 	t.Parallel()
 	rig := build(t, handmade, h13)
@@ -121,7 +121,7 @@ func TestHandmadeCluster(t *testing.T) {
 		require.Equal(t, names[m.Host], m.Name)
 		require.Equal(t, "active, enabled", m.Unit)
 	}
-	for _, f := range report.Findings { // they still say that they found a cluster
+	for _, f := range report.Findings { // the files still have the cluster state "new"
 		require.Contains(t, f, "drift: /etc/default/etcd on ")
 	}
 
@@ -150,12 +150,12 @@ func TestHandmadeCluster(t *testing.T) {
 	require.NotContains(t, env, "CERT")
 	require.Contains(t, string(at["/etc/profile.d/etcdctl.sh"].Content), `ETCDCTL_ENDPOINTS="http://10.10.10.10:2379,`)
 	require.NotContains(t, string(at["/etc/profile.d/etcdctl.sh"].Content), "CACERT")
-	// Of the others' files only the members and the state have changed.
+	// On the existing members, only the member list and the cluster state have changed.
 	want := strings.Replace(environment("beta", h11, initial+",prod-4=http://10.10.10.13:2380"), `STATE="new"`, `STATE="existing"`, 1)
 	require.Equal(t, want, string(files(h11, "/etc/default/etcd")["/etc/default/etcd"].Content))
 	require.Empty(t, sop.ReportOf(look()).Findings[1:], "but for the even number of voters")
 
-	// One that Debian's package set up, and the one that we did.
+	// Remove one member that Debian's package set up, and the one that etcdrill set up.
 	for _, name := range []string{h10, h13} {
 		res, err := run(t, rig, remove(name), plainly(rig))
 		require.NoError(t, err)
@@ -183,7 +183,7 @@ func TestHandmadeCluster(t *testing.T) {
 	}
 }
 
-// What is one member's own in a unit cannot be given to another host.
+// A unit with options specific to one member cannot be copied to another host.
 func TestHandmadeUnitThatIsOneMembers(t *testing.T) {
 	t.Parallel()
 	rig := build(t, handmadeAlone(), h13)
@@ -199,9 +199,9 @@ func TestHandmadeUnitThatIsOneMembers(t *testing.T) {
 	require.False(t, r.Changed)
 }
 
-// Debian's unit gives etcd what stands in DAEMON_ARGS. An upgrade tries that too, but
-// for the data directory: an etcd that finds one as an option and one as a variable
-// ends at once.
+// Debian's unit passes DAEMON_ARGS to etcd. An upgrade also tests these options, except for
+// the data directory: etcd exits at once if that is set by both a flag and an environment
+// variable.
 func TestHandmadeOptions(t *testing.T) {
 	t.Parallel()
 	spec := withEtcds(t, "3.5.35", "3.6.16")
@@ -228,8 +228,8 @@ func TestHandmadeOptions(t *testing.T) {
 	require.Equal(t, "3.6.16", res.View.Looks[0].Version)
 }
 
-// handmadeYAML is what an inventory says of a cluster with a unit, a file and
-// places that are nobody's but its administrator's, and with TLS.
+// handmadeYAML is the inventory of a cluster with TLS and a custom unit, configuration file
+// and paths.
 const handmadeYAML = `all:
   children:
     etcd:
@@ -281,7 +281,7 @@ peer-transport-security:
 `, name, address, initial)
 }
 
-// The same with a file in YAML and TLS.
+// Like TestHandmadeCluster, with a YAML configuration file and TLS.
 func TestHandmadeYAMLWithTLS(t *testing.T) {
 	slow(t)
 	t.Parallel()
@@ -356,7 +356,7 @@ func TestHandmadeYAMLWithTLS(t *testing.T) {
 	require.Len(t, f.Dirs["/srv/etcd"].Aside, 1)
 }
 
-// awaitThree waits until three voters live and one of them leads.
+// awaitThree waits until three voters are alive and one of them is the leader.
 func awaitThree(t *testing.T, look func() sop.View) {
 	t.Helper()
 	require.EventuallyWithT(t, func(c *assert.CollectT) {

@@ -39,7 +39,7 @@ const three = `all:
         etcd_cluster: etcd
 `
 
-// walDir is where the log is in some of the labs.
+// walDir is the WAL directory in some of the labs.
 const walDir = "/wal/etcd"
 
 const one = `all:
@@ -62,8 +62,8 @@ const (
 	h17 = "10.10.10.17"
 )
 
-// testRate is how many calls a second the load of a test makes. Flat out, each
-// would take the processors away from the tests beside it.
+// testRate is the request rate of a test's workload, per second. An unlimited workload would
+// starve parallel tests of CPU.
 const testRate = 20
 
 func build(t *testing.T, inventory string, spares ...string) *scenarios.Rig {
@@ -86,29 +86,28 @@ func buildSpec(t *testing.T, spec scenarios.RigSpec) *scenarios.Rig {
 	return rig
 }
 
-// lastWords logs the end of what every member said.
+// lastWords logs the end of each member's log.
 func lastWords(t *testing.T, rig *scenarios.Rig) {
 	t.Helper()
 	const most = 40
 	for _, name := range rig.Lab.Info().Hosts {
 		content, err := os.ReadFile(filepath.Join(rig.Lab.Root(name), "var", "log", "journal-"+config.UnitName+".log"))
 		if err != nil {
-			continue // it has said nothing
+			continue // no log
 		}
 		all := strings.Split(string(content), "\n")
 		t.Logf("etcd on %s:\n%s", name, strings.Join(all[max(0, len(all)-most):], "\n"))
 	}
 }
 
-// With changes an operator before it sets out.
+// A with is an option that modifies an Operator before its run starts.
 type with func(o *scenarios.Operator)
 
 func waiving(names ...string) with {
 	return func(o *scenarios.Operator) { o.Runner.Waive = names }
 }
 
-// stoppedAt ends a run when the step of this title comes, as a lost terminal
-// would.
+// stoppedAt interrupts a run at the step with this title, as a lost terminal would.
 func stoppedAt(title string) with {
 	return func(o *scenarios.Operator) {
 		inner := o.Runner.Journal
@@ -121,7 +120,7 @@ func stoppedAt(title string) with {
 	}
 }
 
-// run carries a procedure out as an operator who agrees to everything.
+// run runs a procedure and accepts every confirmation prompt.
 func run(t *testing.T, rig *scenarios.Rig, p sop.Procedure, opts ...with) (sop.Result, error) {
 	t.Helper()
 	o := rig.Operator("run")
@@ -150,8 +149,7 @@ func run(t *testing.T, rig *scenarios.Rig, p sop.Procedure, opts ...with) (sop.R
 	return res, err
 }
 
-// journal opens the file that a run is written down in, from which later runs
-// know of it.
+// journal opens the journal file of a run. Later runs read it to learn about this run.
 func journal(o *scenarios.Operator, p sop.Procedure) (*sop.FileJournal, error) {
 	name, _, _ := strings.Cut(p.String(), " ")
 	dir := filepath.Join(o.Site.RunsDir(), time.Now().UTC().Format("20060102T150405.000000000Z-")+name)
@@ -161,7 +159,7 @@ func journal(o *scenarios.Operator, p sop.Procedure) (*sop.FileJournal, error) {
 	return sop.OpenJournal(filepath.Join(dir, "journal.jsonl"))
 }
 
-// done carries out a procedure that has to succeed.
+// done runs a procedure that must succeed.
 func done(t *testing.T, rig *scenarios.Rig, p sop.Procedure, opts ...with) sop.Result {
 	t.Helper()
 	res, err := run(t, rig, p, opts...)
@@ -181,30 +179,29 @@ func destroy() sop.DestroyCluster { return sop.DestroyCluster{Stamp: sop.Stamp(t
 
 func ptr(b bool) *bool { return &b }
 
-// --- that nothing was touched ---
+// --- checking that nothing changed ---
 
-// A ground is a rig of which it is known how it stands.
+// A ground is a rig with its last known state.
 type ground struct {
 	*scenarios.Rig
 	known *standing
-	creds [2]string // user and password, where the cluster has auth on
-	// logins says that operators log in, which etcd itself writes to its log;
-	// its data and revision still stay as they were.
+	creds [2]string // user and password, if authentication is enabled
+	// logins is set if etcdrill authenticates. etcd writes each login to its raft log, but its
+	// data and revision do not change.
 	logins bool
 }
 
-// A standing is all that a refusal must leave as it was.
+// A standing is the state that a refused procedure must leave unchanged.
 type standing struct {
-	files   map[string]string // of every host, and what the admin host keeps
+	files   map[string]string // of every host, including the admin host
 	members map[string]string // by host: cluster, member, revision, applied index, unit
 	terms   map[string]uint64
 }
 
 func on(rig *scenarios.Rig) *ground { return &ground{Rig: rig} }
 
-// look takes the standing once it stands still: a member commits its backend
-// some time after the last write, and notes the version of its storage up to
-// 10 s after it started.
+// look returns the state once it is stable. A member commits its backend some time after the
+// last write, and records its storage version up to 10 s after it starts.
 func (g *ground) look(t *testing.T) *standing {
 	t.Helper()
 	var last *standing
@@ -238,7 +235,7 @@ func (g *ground) once(t *testing.T) *standing {
 			}
 			sum := e.Type().String()
 			if e.IsDir() && e.Name() == "runs" {
-				return fs.SkipDir // journals tell of refusals too
+				return fs.SkipDir // refusals are journaled too
 			}
 			if path == sub {
 				return nil
@@ -270,7 +267,7 @@ func (g *ground) once(t *testing.T) *standing {
 			if g.logins {
 				st.RaftAppliedIndex = 0
 			}
-			slices.Sort(st.Errors) // alarms come in any order
+			slices.Sort(st.Errors) // etcd returns alarms in any order
 			s.members[name] = fmt.Sprintln(u.Load, u.Active, u.Enabled, u.PID, st.Header.ClusterId, st.Header.MemberId, st.Header.Revision, st.RaftAppliedIndex, st.IsLearner, st.Errors)
 			s.terms[name] = st.RaftTerm
 		}
@@ -278,8 +275,8 @@ func (g *ground) once(t *testing.T) *standing {
 	return s
 }
 
-// status asks the member on a host. There is none where the process does not
-// run, speaks no TLS, or hangs.
+// status returns the unit and the member status of a host. The status is nil if the process is
+// not running, does not use TLS, or hangs.
 func (g *ground) status(t *testing.T, name string) (u host.Unit, st *clientv3.StatusResponse, err error) {
 	t.Helper()
 	facts, err := g.Lab.Host(name).Look(t.Context(), host.Question{Units: []string{config.UnitName}})
@@ -304,7 +301,7 @@ func (g *ground) status(t *testing.T, name string) (u host.Unit, st *clientv3.St
 	return u, st, nil
 }
 
-// restless are the hosts whose etcd will yet write something of its own accord.
+// restless returns the hosts whose etcd may still write in the background.
 func (g *ground) restless(t *testing.T) []string {
 	t.Helper()
 	var names []string
@@ -314,7 +311,7 @@ func (g *ground) restless(t *testing.T) []string {
 		case err != nil || u.PID == 0:
 		case st == nil && time.Since(u.Since) < 12*time.Second,
 			st != nil && (st.StorageVersion == "" || time.Since(u.Since) < 6*time.Second),
-			// 3.5 is also what etcd takes a storage for that bears no version yet.
+			// etcd also reports 3.5 for storage that has no version yet.
 			st != nil && strings.HasPrefix(st.StorageVersion, "3.5.") && time.Since(u.Since) < 12*time.Second:
 			names = append(names, name)
 		}
@@ -322,13 +319,13 @@ func (g *ground) restless(t *testing.T) []string {
 	return names
 }
 
-// diff tells what differs, but for terms.
+// diff returns the differences from before, ignoring raft terms.
 func (s *standing) diff(before *standing) []string {
 	return append(machine.DiffFingerprints(before.files, s.files), machine.DiffFingerprints(before.members, s.members)...)
 }
 
-// elected reports whether the members held an election of their own, which
-// writes to their logs.
+// elected reports whether the members have held an election since before. An election writes
+// to their raft logs.
 func (s *standing) elected(before *standing) bool {
 	for name, term := range s.terms {
 		if was, ok := before.terms[name]; ok && was != term {
@@ -338,7 +335,7 @@ func (s *standing) elected(before *standing) bool {
 	return false
 }
 
-// chain is t.Run for tests that stand on those before them.
+// chain is t.Run for subtests that depend on earlier ones. A failure stops the parent test.
 func chain(t *testing.T, name string, f func(t *testing.T)) {
 	t.Helper()
 	if !t.Run(name, f) {
@@ -346,15 +343,16 @@ func chain(t *testing.T, name string, f func(t *testing.T)) {
 	}
 }
 
-// change makes one that refusals are not to blame for.
+// change runs f and discards the known state, so that f's changes are not attributed to a
+// refused procedure.
 func (g *ground) change(f func()) {
 	g.known = nil
 	f()
 	g.known = nil
 }
 
-// refused carries out a procedure that has to be refused, by this safeguard,
-// with nothing touched anywhere.
+// refused runs a procedure and requires that the given safeguard refuses it and that nothing
+// changes.
 func (g *ground) refused(t *testing.T, p sop.Procedure, safeguard string, opts ...with) *sop.Refusal {
 	t.Helper()
 	for try := 1; ; try++ {
@@ -385,7 +383,7 @@ func (g *ground) refused(t *testing.T, p sop.Procedure, safeguard string, opts .
 	}
 }
 
-// unchanged carries out a procedure that finds nothing to do.
+// unchanged runs a procedure that must find nothing to do.
 func (g *ground) unchanged(t *testing.T, p sop.Procedure, opts ...with) {
 	t.Helper()
 	for try := 1; ; try++ {
@@ -415,8 +413,8 @@ func pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// eventually looks until a condition holds. Its patience is long since it is
-// no measure of anything.
+// eventually polls until a condition holds. The timeout is long because it only guards against
+// a hang.
 func eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); !holds(); {
@@ -425,9 +423,9 @@ func eventually(t *testing.T, what string, holds func() bool) {
 	}
 }
 
-// --- the hands of the tests ---
+// --- helpers that act on the lab ---
 
-// client speaks to the members on hosts, from the lab's client host.
+// client returns a client that connects from the lab's client host to the members on hosts.
 func (g *ground) client(hosts ...string) (*clientv3.Client, error) {
 	config, err := g.TLS()
 	if err != nil {
@@ -438,7 +436,7 @@ func (g *ground) client(hosts ...string) (*clientv3.Client, error) {
 		DialOptions: []grpc.DialOption{grpc.WithContextDialer(g.Lab.DialContext("client"))}})
 }
 
-// ask lets a test speak to the cluster behind everybody's back.
+// ask calls f with a client, so that a test can access the cluster directly.
 func (g *ground) ask(t *testing.T, hosts []string, f func(ctx context.Context, c *clientv3.Client)) {
 	t.Helper()
 	g.change(func() {
@@ -451,7 +449,7 @@ func (g *ground) ask(t *testing.T, hosts []string, f func(ctx context.Context, c
 	})
 }
 
-// act makes changes on a host, as someone with a shell there would.
+// act changes a host directly, as an administrator with a shell would.
 func act(t *testing.T, rig *scenarios.Rig, name string, acts ...host.Act) {
 	t.Helper()
 	for _, a := range acts {
@@ -472,8 +470,7 @@ func unitOf(t *testing.T, rig *scenarios.Rig, name string) host.Unit {
 	return facts(t, rig, name).Units[config.UnitName]
 }
 
-// crash kills a member and sees to it that nothing starts it again: the unit is
-// stopped, the data stays.
+// crash kills a member and stops its unit so that it is not restarted. The data is kept.
 func crash(t *testing.T, rig *scenarios.Rig, name string) {
 	t.Helper()
 	require.NoError(t, rig.Lab.Member(t.Context(), name, syscall.SIGKILL))
@@ -481,8 +478,7 @@ func crash(t *testing.T, rig *scenarios.Rig, name string) {
 	require.False(t, unitOf(t, rig, name).Runs())
 }
 
-// foreign starts an etcd of its own on a host, a cluster of one that knows no
-// TLS.
+// foreign starts an unrelated single-member cluster without TLS on a host.
 func foreign(t *testing.T, rig *scenarios.Rig, name, token string) {
 	t.Helper()
 	conf := strings.NewReplacer("HOST", name, "TOKEN", token).Replace(`name: other
@@ -504,7 +500,7 @@ initial-cluster-token: TOKEN
 		host.Systemctl{Verb: host.Start, Unit: config.UnitName})
 }
 
-// leader is the host whose member leads.
+// leader returns the host of the leader.
 func leader(t *testing.T, v sop.View) string {
 	t.Helper()
 	m, ok := v.Leader()
@@ -512,7 +508,7 @@ func leader(t *testing.T, v sop.View) string {
 	return v.HostOf(m)
 }
 
-// observe takes one look as an operator would.
+// observe takes one view of the cluster, as etcdrill does.
 func observe(t *testing.T, rig *scenarios.Rig, opts ...with) sop.View {
 	t.Helper()
 	o := rig.Operator("look")
@@ -525,7 +521,7 @@ func observe(t *testing.T, rig *scenarios.Rig, opts ...with) sop.View {
 	return v
 }
 
-// voters are the hosts of the members with a vote, sorted.
+// voters returns the hosts of the voters, sorted.
 func voters(v sop.View) []string {
 	var names []string
 	for _, m := range v.Voters() {

@@ -29,18 +29,18 @@ import (
 
 const (
 	module = "github.com/etcdrill/etcdrill"
-	house  = ".." // the root of the repository
+	house  = ".." // the repository root
 )
 
-// --- imports go one way ---
+// --- imports go in one direction ---
 
-// A border keeps packages below one path from importing others.
+// A border forbids the packages under one path to import certain other packages.
 type border struct {
-	from  string   // these packages and those below them, as paths in the module
-	never []string // import paths; those below them too
-	but   []string // ... except for these
+	from  string   // a path in the module, including its subpackages
+	never []string // forbidden import paths, including their subpackages
+	but   []string // exceptions to never
 	why   string
-	tests bool // tests may: they hold what we do against the real thing
+	tests bool // tests are exempt: they compare our code with the real thing
 }
 
 func borders() []border {
@@ -87,7 +87,7 @@ func TestImportsGoOneWay(t *testing.T) {
 			}
 			for _, imp := range f.ast.Imports {
 				p := unquote(imp.Path)
-				if p == module+"/"+f.dir { // the tests of a package
+				if p == module+"/"+f.dir { // an external test imports its own package
 					continue
 				}
 				if b.forbids(p) {
@@ -99,7 +99,7 @@ func TestImportsGoOneWay(t *testing.T) {
 	v.report(t)
 }
 
-// What others import counts as well.
+// The import rules also apply to transitive dependencies.
 func TestDependenciesGoOneWay(t *testing.T) {
 	const besides = "its own helpers for tests are in the package that makes containers; nothing of ours can reach them"
 	excused := exceptions{
@@ -125,8 +125,8 @@ func TestDependenciesGoOneWay(t *testing.T) {
 	excused.allUsed(t)
 }
 
-// dependencies are all packages that some packages depend on, and who of them
-// imports each.
+// dependencies maps each direct or indirect dependency of the packages that match pattern to
+// its importers.
 func dependencies(t *testing.T, pattern string) map[string][]string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", "{{.ImportPath}} {{join .Imports \" \"}}", pattern)
@@ -163,7 +163,7 @@ func TestOnlyFrontEndsReadArgumentsAndEnvironment(t *testing.T) {
 	}
 	v := violations{}
 	for _, f := range sources(t) {
-		if f.test || f.path == "magefile.go" || within(f.dir, []string{"cmd"}) { // a test is a program of its own
+		if f.test || f.path == "magefile.go" || within(f.dir, []string{"cmd"}) { // a test is a separate program
 			continue
 		}
 		for _, imp := range f.ast.Imports {
@@ -220,7 +220,7 @@ func TestNothingSleeps(t *testing.T) {
 		})
 		for _, f := range files {
 			if f.test && fake {
-				continue // the clock is synctest's: nobody waits
+				continue // synctest's fake clock does not really wait
 			}
 			f.uses(func(n ast.Node, name string) {
 				if name == "time.Sleep" && !excused.use(f.path) {
@@ -260,7 +260,7 @@ func TestEveryPackageTeaches(t *testing.T) {
 		for _, f := range files {
 			switch {
 			case f.ast.Doc == nil:
-			case path.Base(f.path) == "doc.go", len(files) == 1: // one file needs no second to explain it
+			case path.Base(f.path) == "doc.go", len(files) == 1: // a single-file package needs no doc.go
 				taught = len(strings.Split(strings.TrimSpace(f.ast.Doc.Text()), "\n"))
 			default:
 				v.add(f, f.ast.Name, "a package comment outside of doc.go: there is one place where a package is explained")
@@ -274,10 +274,10 @@ func TestEveryPackageTeaches(t *testing.T) {
 }
 
 func TestExportedIdentifiersAreDocumented(t *testing.T) {
-	plain := []string{"String", "Error", "Is", "Unwrap"} // the interface documents them
+	plain := []string{"String", "Error", "Is", "Unwrap"} // documented by their interfaces
 	v := violations{}
 	for _, f := range sources(t) {
-		if f.test || f.dir == "." { // mage reads the magefile's own
+		if f.test || f.dir == "." { // mage reads the magefile's doc comments
 			continue
 		}
 		for _, d := range f.ast.Decls {
@@ -310,7 +310,7 @@ func exportedReceiver(d *ast.FuncDecl) bool {
 	return name == "" || ast.IsExported(name)
 }
 
-// receiver is the name of a method's type; empty for a function.
+// receiver returns the name of a method's receiver type, or "" for a function.
 func receiver(d *ast.FuncDecl) string {
 	if d.Recv == nil {
 		return ""
@@ -332,7 +332,7 @@ func receiver(d *ast.FuncDecl) string {
 	}
 }
 
-// --- no state outside of values ---
+// --- no package-level state ---
 
 func TestNoPackageVariables(t *testing.T) {
 	excused := exceptions{}
@@ -369,8 +369,8 @@ func embeds(doc *ast.CommentGroup) bool {
 	return doc != nil && slices.ContainsFunc(doc.List, func(c *ast.Comment) bool { return strings.HasPrefix(c.Text, "//go:embed ") })
 }
 
-// constantLike holds for sentinel errors, compiled patterns and tables, which Go
-// cannot write as constants.
+// constantLike reports whether a variable is a sentinel error, a compiled regular expression
+// or a table. Go cannot declare these as constants.
 func constantLike(name string, value ast.Expr) bool {
 	if table, ok := value.(*ast.CompositeLit); ok {
 		return len(table.Elts) > 0
@@ -439,7 +439,7 @@ func snake(name string) string {
 
 // --- the repository names no registry ---
 
-// The names are put together from pieces, or this file would break its own rule.
+// The names are concatenated from pieces so that this file does not break its own rule.
 func TestNoRegistryHostIsNamed(t *testing.T) {
 	const why = "the machine that builds decides where modules, packages and images come from"
 	banned := append(ownMirrors(t),
@@ -460,7 +460,7 @@ func TestNoRegistryHostIsNamed(t *testing.T) {
 	v.report(t)
 }
 
-// ownMirrors are the hosts that this machine fetches modules and packages from.
+// ownMirrors returns the hosts that this machine downloads modules and packages from.
 func ownMirrors(t *testing.T) []string {
 	t.Helper()
 	out, err := exec.CommandContext(t.Context(), "go", "env", "GOPROXY", "GOSUMDB").Output()
@@ -470,7 +470,7 @@ func ownMirrors(t *testing.T) []string {
 		names, err := filepath.Glob(pattern)
 		require.NoError(t, err)
 		for _, name := range names {
-			if b, err := os.ReadFile(name); err == nil { // not every machine has apt, or lets one look
+			if b, err := os.ReadFile(name); err == nil { // apt's files may be missing or unreadable
 				text += " " + string(b)
 			}
 		}
@@ -495,13 +495,14 @@ func TestTopLevel(t *testing.T) {
 	}
 }
 
-// --- the pages for readers keep up ---
+// --- the documentation is up to date ---
 
 func pages(t *testing.T) []string {
 	return slices.DeleteFunc(tracked(t), func(name string) bool { return path.Ext(name) != ".md" || strings.Contains(name, "testdata/") })
 }
 
-// A link within the repository leads to a page that there is, and to a heading on it.
+// Every link within the repository points to an existing file and, if it has an anchor, to an
+// existing heading.
 func TestLinksLeadSomewhere(t *testing.T) {
 	heading := regexp.MustCompile("(?m)^#+ (.+)$")
 	punctuation := regexp.MustCompile(`[^\pL\d _-]`) // GitHub drops it from anchors
@@ -536,8 +537,8 @@ func TestEverySafeguardIsDescribed(t *testing.T) {
 	require.ElementsMatch(t, safeguards(t), described, "list A is what package sop refuses with, list B is sop/command/safeguards.go")
 }
 
-// safeguards are the names that a refusal can bear: those of Safeguards and
-// Refusals, and the first arguments of refuse.
+// safeguards returns the names that a refusal can have: those in Safeguard and Refusal
+// literals, the first arguments of refuse, and consentName.
 func safeguards(t *testing.T) []string {
 	t.Helper()
 	names := map[string]bool{}
@@ -633,18 +634,18 @@ func readFile(t *testing.T, name string) string {
 	return string(b)
 }
 
-// --- what the rules look at ---
+// --- helpers for the rules ---
 
 // A source is one Go file of the module.
 type source struct {
-	path string // from the root, with slashes
+	path string // slash-separated, relative to the root
 	dir  string
 	test bool
 	ast  *ast.File
 	fset *token.FileSet
 }
 
-// sources parses every Go file of the module, whatever its build tags.
+// sources parses every Go file of the module, regardless of build tags.
 func sources(t *testing.T) []source {
 	t.Helper()
 	var all []source
@@ -671,8 +672,8 @@ func packages(t *testing.T) map[string][]source {
 	return dirs
 }
 
-// tracked are the files that are in git, or would be after `git add .`; outside
-// of a clone, all files.
+// tracked returns the files that are in git, or would be after `git add .`. Outside a clone,
+// it returns all files.
 func tracked(t *testing.T) []string {
 	t.Helper()
 	var names []string
@@ -698,12 +699,12 @@ func tracked(t *testing.T) []string {
 	}
 	return slices.DeleteFunc(names, func(name string) bool {
 		fi, err := os.Lstat(filepath.Join(house, name))
-		return err != nil || !fi.Mode().IsRegular() // deleted, and not yet in git
+		return err != nil || !fi.Mode().IsRegular() // deleted, but still in git's index
 	})
 }
 
-// uses calls found for every name of another package that f mentions, as
-// "os.Exit" or "math/rand/v2.IntN", by import path.
+// uses calls found for every identifier of another package that f refers to. The name is
+// qualified by import path, as in "os.Exit" or "math/rand/v2.IntN".
 func (f source) uses(found func(n ast.Node, name string)) {
 	imported := map[string]string{}
 	for _, imp := range f.ast.Imports {
@@ -744,7 +745,8 @@ func unquote(l *ast.BasicLit) string {
 	return s
 }
 
-// violations are lines that tell where a rule is broken, how, and why it is one.
+// violations are messages that report where a rule is broken, how, and the reason for the
+// rule.
 type violations []string
 
 func (v *violations) add(f source, n ast.Node, format string, args ...any) {
@@ -759,10 +761,10 @@ func (v violations) report(t *testing.T) {
 	}
 }
 
-// exceptions name what is excused, and why.
+// exceptions maps each exception to its reason.
 type exceptions map[string]string
 
-// use reports whether something is excused, and notes that the excuse is needed.
+// use reports whether there is an exception for what, and marks it as used.
 func (e exceptions) use(what string) bool {
 	if _, ok := e[what]; !ok {
 		return false

@@ -17,7 +17,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// posed is a fault that does nothing but what its harm says.
+// posed is a fake fault that has no effect other than what its harm declares.
 type posed struct {
 	fault.Fault
 	harm fault.Harm
@@ -30,7 +30,7 @@ func (p posed) Plan(context.Context, *fault.Ground) (fault.Harm, error) {
 	return p.harm, nil
 }
 
-// cast answers for all members.
+// cast is a fake fault.Cast that gives the same answer for every member.
 type cast struct {
 	fault.Cast
 	says error
@@ -38,8 +38,9 @@ type cast struct {
 
 func (c cast) Answers(context.Context, string) error { return c.says }
 
-// What a strike brought about is not the operator's doing, and what harms nobody, or was
-// over before he looked, is no excuse.
+// Invariants are not checked while a fault is in effect, because etcdrill did not cause that
+// state. They are checked if the fault is harmless or ended before etcdrill observed the
+// cluster.
 func TestWatchesLookWhereNoStrikeIsFelt(t *testing.T) {
 	gone := errors.New("it does not answer")
 	still := func(context.Context) error { return errors.New("it runs still") }
@@ -75,7 +76,7 @@ func TestWatchesLookWhereNoStrikeIsFelt(t *testing.T) {
 	}
 }
 
-// What is to be healed after a while is, whoever is being asked just then.
+// A fault with a time limit is removed on time, even while an invariant is being checked.
 func TestHealingDoesNotWaitForWatches(t *testing.T) {
 	healed := make(chan struct{})
 	mends := fault.Harm{Undo: func(context.Context) error { close(healed); return nil }}
@@ -93,7 +94,7 @@ func TestHealingDoesNotWaitForWatches(t *testing.T) {
 	require.NoError(t, k.broken())
 }
 
-// says is a member that says these things of itself, one after the other.
+// says is a fake member that returns the given statuses in order.
 type says struct {
 	workload.Etcd
 	all *[]look
@@ -112,7 +113,7 @@ func (s says) Status(context.Context, string) (*clientv3.StatusResponse, error) 
 	return &clientv3.StatusResponse{Header: &pb.ResponseHeader{MemberId: 1}, Leader: now.leader, RaftTerm: now.term}, nil
 }
 
-// An election between the operator's look and ours is nobody's doing.
+// An election between etcdrill's observation and the invariant check is not a violation.
 func TestElectionsAreNobodysDoing(t *testing.T) {
 	inventory := filepath.Join(t.TempDir(), "pigsty.yml")
 	three, _ := BuiltIn()

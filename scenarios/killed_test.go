@@ -30,16 +30,16 @@ var (
 	killPoints = flag.Int("kill.points", 1, "how many kill points of each procedure are tried; scenarios try others")
 )
 
-// A victim is a procedure whose operators are killed.
+// A victim is a procedure whose etcdrill process is killed during the test.
 type victim struct {
 	args   func(t *testing.T, g *ground) []string
 	spares []string
-	// prepare brings the lab to where the procedure begins, from the lab as it
-	// was made and from where the procedure ended alike.
+	// prepare puts the lab into the procedure's starting state. It works both on a new lab and
+	// after the procedure has run.
 	prepare func(t *testing.T, g *ground)
-	loaded  bool // there is a cluster all the while, so clients write to it
-	// after asks for more than the end state; began is when the operator set
-	// out for the first time.
+	loaded  bool // the cluster exists throughout, so a workload runs
+	// after makes checks in addition to the end state. began is the start time of the first
+	// run.
 	after func(t *testing.T, g *ground, began time.Time)
 }
 
@@ -47,7 +47,7 @@ func words(w ...string) func(*testing.T, *ground) []string {
 	return func(*testing.T, *ground) []string { return w }
 }
 
-// reset puts a host back to where it had never been a member.
+// reset returns a host to its state before it was ever a member.
 func reset(t *testing.T, g *ground, name string) {
 	t.Helper()
 	v := observe(t, g.Rig)
@@ -64,7 +64,7 @@ func reset(t *testing.T, g *ground, name string) {
 	}
 }
 
-// formed makes the cluster where there is none.
+// formed creates the cluster if it does not exist.
 func formed(t *testing.T, g *ground) {
 	t.Helper()
 	if !observe(t, g.Rig).Exists() {
@@ -88,12 +88,12 @@ func victims() map[string]victim {
 				if _, in := observe(t, g.Rig).At(h10); !in {
 					content, err := os.ReadFile(g.Inventory())
 					require.NoError(t, err)
-					// With the etcd_seq that it had, so that all runs are alike.
+					// Reuse the old etcd_seq so that all runs are comparable.
 					content = bytes.Replace(content, []byte("      hosts:\n"), []byte("      hosts:\n        "+h10+": { etcd_seq: 1 }\n"), 1)
 					require.NoError(t, os.WriteFile(g.Inventory(), content, 0o644))
 					done(t, g.Rig, sop.PurgeHost{Host: h10})
 					done(t, g.Rig, sop.AddMember{Host: h10})
-					// An add leaves this empty directory, a creation does not.
+					// addMember leaves this empty directory, and createCluster does not.
 					require.NoError(t, os.Remove(filepath.Join(g.Lab.Root(h10), config.JoinDropInDir)))
 				}
 				lead(t, g, h10)
@@ -165,9 +165,9 @@ func victims() map[string]victim {
 	}
 }
 
-// An operator is killed by SIGKILL, at any point, and the same command is run
-// again by another. What they leave is what one who was not disturbed leaves,
-// and no write that etcd acknowledged is missing.
+// The etcdrill process is killed with SIGKILL at any point, and the same command is run again.
+// The end state must equal that of an uninterrupted run, and no acknowledged write may be
+// lost.
 func TestKilled(t *testing.T) {
 	slow(t)
 	t.Parallel()
@@ -195,7 +195,7 @@ func TestKilled(t *testing.T) {
 					got := operator(t, g, v, func(args []string) {
 						o := send(t, g, scenarios.Command{Args: args, Kill: &scenarios.Kill{Point: at}})
 						if !o.Killed {
-							// The members' own doings may make a step more or less.
+							// The number of steps can vary with what the members do.
 							require.Zero(t, o.Status, "%s", o.Stderr)
 							t.Logf("it was done before point %d", at)
 						}
@@ -204,15 +204,15 @@ func TestKilled(t *testing.T) {
 					require.Equal(t, undisturbed, got)
 				})
 				if !ok {
-					return // where it stands now nothing can begin
+					return // the lab's state is unusable for the next point
 				}
 			}
 		})
 	}
 }
 
-// operator lets f play operators, under load where there is a cluster, and
-// gives what is left.
+// operator calls f to run etcdrill, under a workload if there is a cluster, and returns the
+// end state.
 func operator(t *testing.T, g *ground, v victim, f func(args []string)) map[string]string {
 	t.Helper()
 	args, began := v.args(t, g), time.Now()
@@ -255,7 +255,8 @@ func finish(t *testing.T, g *ground, c scenarios.Command) {
 	require.Zero(t, o.Status, "%v:\n%s", c.Args, o.Stderr)
 }
 
-// sample picks points from 1 to n, one from each of equal parts; or all.
+// sample divides the points 1 to n into equal parts and picks one from each. With -exhaustive,
+// it returns all points.
 func sample(n int, seed uint64, parts int) []int {
 	var all []int
 	random := rand.New(rand.NewPCG(seed, 0))
@@ -281,7 +282,7 @@ func lines(t *testing.T, path string) int {
 	return n
 }
 
-// lead hands the leadership to a host's member, whoever has it.
+// lead transfers the leadership to the member on a host.
 func lead(t *testing.T, g *ground, name string) {
 	t.Helper()
 	eventually(t, name+" leads", func() bool {
@@ -300,12 +301,12 @@ func lead(t *testing.T, g *ground, name string) {
 		defer c.Close()
 		ctx, stop := context.WithTimeout(t.Context(), 5*time.Second)
 		defer stop()
-		_, _ = c.MoveLeader(ctx, m.ID) // it is looked at again
+		_, _ = c.MoveLeader(ctx, m.ID) // the next poll checks the result
 		return false
 	})
 }
 
-// left is what is left of a procedure.
+// left returns the end state after a procedure.
 func left(t *testing.T, g *ground) map[string]string {
 	t.Helper()
 	all, err := g.Remains(t.Context())

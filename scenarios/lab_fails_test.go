@@ -13,11 +13,11 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// A hollow ground has a directory and one host, which has nothing to tell.
+// A hollow is a fake lab with a directory and one host, which reports no facts.
 type hollow struct {
 	ground
 	dir  string
-	gone bool // nobody answers there any more
+	gone bool // the host is unreachable
 }
 
 func (h hollow) Kind() string            { return "hollow" }
@@ -45,7 +45,7 @@ func hollowStage(t *testing.T, gone bool) *stage {
 	return &stage{dir: runDir(dir), summary: &Summary{Verdict: Pass}, rig: &Rig{ground: hollow{dir: dir, gone: gone}}}
 }
 
-// That the lab failed whoever looked is no broken promise.
+// A failure of the lab during a check is an infrastructure error, not a violation.
 func TestLabFails(t *testing.T) {
 	late := fmt.Errorf("ask the member: %w", context.DeadlineExceeded)
 	for name, row := range map[string]struct {
@@ -74,7 +74,7 @@ func TestLabFails(t *testing.T) {
 	})
 }
 
-// A scenario that a lab cannot suffer is kept as skipped.
+// A scenario whose faults the lab does not support is recorded as skipped.
 func TestSkippedIsKept(t *testing.T) {
 	s := hollowStage(t, false)
 	p := &player{sc: Scenario{Procedure: "restart", Strikes: []Strike{from(fault.DiskFull(fault.Leader))}}}

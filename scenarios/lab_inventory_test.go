@@ -9,7 +9,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// The lab's copy has nothing of what only production has, and all else to the letter.
+// The lab's copy of an inventory disables the production-only settings and keeps everything
+// else verbatim.
 func TestForLab(t *testing.T) {
 	const user = `all:
   children:
@@ -45,7 +46,7 @@ func TestForLab(t *testing.T) {
 	require.Contains(t, left[0], "3.6.4")
 	want := read([]byte("all: { children: { etcd: { hosts: { 10.10.10.10: { etcd_seq: 1 }, 10.10.10.11: { etcd_seq: 2 } }, vars: { etcd_data: /srv/etcd } } } }"))
 	got := read(text)
-	got.Hosts, want.Hosts = nil, nil // their lines differ
+	got.Hosts, want.Hosts = nil, nil // their line numbers differ
 	require.Equal(t, want, got)
 
 	text, left = ForLab([]byte(user), read([]byte(user)), "3.6.4")
@@ -57,7 +58,8 @@ func TestForLab(t *testing.T) {
 	require.Empty(t, left)
 }
 
-// A twin follows its copy, and its report says what that lacks.
+// A twin uses the lab's copy of the inventory, and its report lists the settings that the copy
+// omits.
 func TestTwinOfWhatOnlyProductionHas(t *testing.T) {
 	text := builtIn + "        etcd_version: 3.6.4\n        etcd_client_key: /keys/production.key\n        etcd_client_cert: /keys/production.crt\n"
 	twin, err := twinOf(RehearseSpec{Inventory: []byte(text), Group: "etcd", Args: []string{"restart"}, Version: "3.6.4"})

@@ -23,8 +23,7 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios"
 )
 
-// needsNoLoader looks at the binary that users have: it needs nothing of the
-// machine that it runs on.
+// needsNoLoader checks that the binary built for users is statically linked.
 func needsNoLoader(t *testing.T, binary string) {
 	t.Helper()
 	if runtime.GOOS != "linux" {
@@ -38,30 +37,29 @@ func needsNoLoader(t *testing.T, binary string) {
 	}
 }
 
-// TestMage plays the scripts in testdata/mage with the compiled magefile: what
-// a user types, sees, and gets as exit status.
+// TestMage runs the scripts in testdata/mage with the compiled binary. They check commands,
+// output and exit statuses as a user sees them.
 //
-// A script's own commands are
+// The custom script commands are
 //
 //	ends STATUS etcdrill ARGUMENT...
 //	interrupted STATUS TEXT etcdrill ARGUMENT...
 //	orphaned TEXT etcdrill ARGUMENT...
 //	from-file VARIABLE FILE
 //
-// The first runs a command and demands its exit status; the second sends it
-// SIGTERM once it has said TEXT, and demands its status too; the third kills the
-// shell that it was started from instead; and the last sets a variable of the
-// environment to what is in a file.
+// ends runs a command and checks its exit status. interrupted also sends it SIGTERM once it
+// has printed TEXT. orphaned instead kills the shell that started the command. from-file sets
+// an environment variable to the content of a file.
 func TestMage(t *testing.T) {
 	t.Parallel()
 	binary := executable(t)
 	needsNoLoader(t, binary)
-	// Scripts play terminals that hang up; under nohup, what this process starts
-	// would be meant to outlive them.
+	// Scripts simulate terminals that hang up. Handle SIGHUP here, because under nohup the
+	// child processes would otherwise ignore it.
 	hangUps := make(chan os.Signal, 1)
 	signal.Notify(hangUps, syscall.SIGHUP)
 	t.Cleanup(func() { signal.Stop(hangUps) })
-	// Paths of sockets are short.
+	// Unix socket paths have a length limit.
 	root, err := os.MkdirTemp("", "mage")
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, os.RemoveAll(root)) })
@@ -83,7 +81,7 @@ func TestMage(t *testing.T) {
 			e.Setenv("HOME", e.WorkDir)
 			e.Setenv("ETCDRILL", binary)
 			e.Setenv("PATH", filepath.Dir(binary)+string(os.PathListSeparator)+e.Getenv("PATH"))
-			// A script that failed leaves its lab.
+			// A failed script leaves its lab running.
 			e.Defer(func() {
 				down := exec.Command(binary, "lab:down")
 				down.Env = append(os.Environ(), "HOME="+e.WorkDir, "XDG_CACHE_HOME=", "TMPDIR="+e.Getenv("TMPDIR"))
@@ -159,8 +157,8 @@ func commandOf(ts *testscript.TestScript, args []string) *exec.Cmd {
 	return c
 }
 
-// hurt sends a signal to a command once it has said something, and waits until
-// nobody is left who could say more. What was said is left as if by exec.
+// hurt sends a signal to a command once it has printed text, and waits until every process has
+// closed its stderr. The script can then check that output as it does after exec.
 func hurt(ts *testscript.TestScript, c *exec.Cmd, text string, sig os.Signal) {
 	said, err := c.StderrPipe()
 	ts.Check(err)
@@ -177,7 +175,7 @@ func hurt(ts *testscript.TestScript, c *exec.Cmd, text string, sig os.Signal) {
 			ts.Check(c.Process.Signal(sig))
 		}
 	}
-	_ = c.Wait() // how it ended is for the caller to look at
+	_ = c.Wait() // the caller checks the exit status
 	ts.Check(os.WriteFile(ts.MkAbs("said"), []byte(all.String()), 0o600))
 	ts.Check(ts.Exec("sh", "-c", "cat said >&2"))
 }

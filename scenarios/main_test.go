@@ -30,10 +30,9 @@ func TestMain(m *testing.M) {
 	os.Exit(status)
 }
 
-// manyLabs lets more tests run at once than there are processors, unless the
-// command line says how many: they spend their time waiting for etcd. Go begins
-// with the last of them; so those that take longest stand in files whose names
-// come last.
+// manyLabs lets more tests run in parallel than there are CPUs, unless -parallel is given,
+// because the tests mostly wait for etcd. Go starts with the last parallel test, so the
+// slowest tests are in the files whose names sort last.
 func manyLabs() error {
 	said := false
 	flag.Visit(func(f *flag.Flag) { said = said || f.Name == "test.parallel" })

@@ -18,7 +18,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// fillQuota writes values of a mebibyte until etcd takes no more.
+// fillQuota writes 1 MiB values until etcd rejects them.
 func (g *ground) fillQuota(t *testing.T, key string) (written int) {
 	t.Helper()
 	g.ask(t, []string{h10}, func(ctx context.Context, c *clientv3.Client) {
@@ -32,10 +32,9 @@ func (g *ground) fillQuota(t *testing.T, key string) (written int) {
 	return written
 }
 
-// What is done with a full database, in the order in which it has to be done:
-// an alarm is not taken back before its cause is gone, only a compaction makes
-// room in the database, and only a defragmentation gives it back. The leadership
-// is moved about beside.
+// A full database is recovered in the required order. The alarm is not disarmed until its
+// cause is gone, only compaction frees space inside the database, and only defragmentation
+// returns that space to the filesystem. The test also covers leadership transfers.
 func TestFullDatabase(t *testing.T) {
 	slow(t)
 	t.Parallel()
@@ -115,9 +114,9 @@ func TestFullDatabase(t *testing.T) {
 	})
 }
 
-// Below the last compacted revision etcd tells a hash where a compaction has left it
-// behind, which is lost when the member starts anew, and else refuses: it never reads the
-// whole database for it, which would stop the writes of a large one.
+// For a revision below the compact revision, etcd returns a hash only if a compaction stored
+// it, and otherwise returns an error. A restart loses the stored hash. etcd never reads the
+// whole database for such a request, which would block writes to a large database.
 func TestHashIsKept(t *testing.T) {
 	t.Parallel()
 	for _, version := range []string{"3.5.35", "3.6.16", "3.7.3"} {
@@ -147,8 +146,8 @@ func TestHashIsKept(t *testing.T) {
 	}
 }
 
-// A large database is copied to a newcomer only once the members' are compared, for
-// which each has to have compacted something.
+// A large database is copied to a new member only after the members' data has been compared.
+// The comparison requires a compaction on each member.
 func TestLargeDataIsCompared(t *testing.T) {
 	slow(t)
 	t.Parallel()
@@ -170,7 +169,7 @@ func TestLargeDataIsCompared(t *testing.T) {
 	requireConsistent(t, rig)
 }
 
-// A member that is dead is not passed over, and none is defragmented meanwhile.
+// A dead member is not skipped: no member is defragmented while one is down.
 func TestDefragmentWithOneDown(t *testing.T) {
 	slow(t)
 	t.Parallel()
@@ -183,7 +182,7 @@ func TestDefragmentWithOneDown(t *testing.T) {
 	g.refused(t, sop.MoveLeadership{To: h12}, "heir")
 }
 
-// waste makes a database hold some mebibytes that are not in use.
+// waste leaves the given number of MiB unused in the database.
 func waste(t *testing.T, g *ground, mebibytes int) {
 	t.Helper()
 	g.ask(t, []string{h10}, func(ctx context.Context, c *clientv3.Client) {
@@ -200,8 +199,8 @@ func waste(t *testing.T, g *ground, mebibytes int) {
 	})
 }
 
-// Every certificate is another one afterwards, nothing was restarted, and a
-// connection that was there before is still the same.
+// Rotation replaces every certificate without restarting a member or closing an existing
+// connection.
 func TestRotateCertificates(t *testing.T) {
 	slow(t)
 	t.Parallel()
@@ -243,7 +242,7 @@ func TestRotateCertificates(t *testing.T) {
 		require.Equal(t, pids[h], unitOf(t, rig, h).PID, "etcd on %s was not restarted", h)
 	}
 	g.unchanged(t, sop.RotateCerts{Since: since})
-	// Peers take them too: after a restart all connections are new.
+	// Peers also accept the new certificates: a restart reopens all connections.
 	done(t, rig, sop.Restart{Since: time.Now()})
 	requireConsistent(t, rig)
 }

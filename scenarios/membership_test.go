@@ -36,7 +36,7 @@ func TestGrowAndShrink(t *testing.T) {
 	chain(t, "shrink from 5 to 3", func(t *testing.T) {
 		v := observe(t, rig)
 		first := leader(t, v)
-		for _, name := range []string{first, follower(t, v, first)} { // the second may lead by then
+		for _, name := range []string{first, follower(t, v, first)} { // the second may be the leader by then
 			res := done(t, rig, remove(name))
 			require.NotContains(t, voters(res.View), name)
 			requireRetired(t, rig, name)
@@ -74,8 +74,8 @@ func TestGrowAndShrink(t *testing.T) {
 	})
 }
 
-// Members that are dead when they are removed: without process, without power,
-// and before they ever started.
+// Dead members can be removed: one whose process is gone or hangs, one whose host is powered
+// off, and one that never started.
 func TestRemoveTheDead(t *testing.T) {
 	slow(t)
 	t.Parallel()
@@ -102,7 +102,8 @@ func TestRemoveTheDead(t *testing.T) {
 		res := done(t, rig, remove(h13))
 		require.Equal(t, []string{h10, h11}, voters(res.View))
 		require.Contains(t, res.Plan.Warnings[len(res.Plan.Warnings)-1], "purgeHost "+h13)
-		// It comes back with its data and finds that it is none of them any more.
+		// The host comes back with its data, and its etcd finds that it was removed from the
+		// cluster.
 		require.NoError(t, rig.Lab.Power(t.Context(), h13, true))
 		eventually(t, "its etcd stops for good", func() bool { return !unitOf(t, rig, h13).Runs() })
 		require.Equal(t, []string{h10, h11}, voters(observe(t, rig)))
@@ -144,14 +145,14 @@ func TestRemoveTheDead(t *testing.T) {
 	})
 }
 
-// A newcomer that gets the database as a snapshot of more than 5000 entries
-// answers nobody until it has applied an entry after it. Where nobody writes,
-// the operator has to.
+// A new member that receives the database as a raft snapshot of more than 5000 entries serves
+// no requests until it has applied a later entry. In an idle cluster, etcdrill must write that
+// entry.
 func TestAddToAQuietCluster(t *testing.T) {
 	t.Parallel()
 	rig := build(t, one, h11)
 	done(t, rig, create("quiet"))
-	const entries, writers = 11_000, 50 // etcd drops the log behind 10 000
+	const entries, writers = 11_000, 50 // etcd compacts its raft log after 10 000 entries
 	on(rig).ask(t, []string{h10}, func(ctx context.Context, c *clientv3.Client) {
 		failed := make(chan error, writers)
 		for w := range writers {
@@ -172,7 +173,8 @@ func TestAddToAQuietCluster(t *testing.T) {
 	requireConsistent(t, rig)
 }
 
-// requireRetired: etcd on a host is stopped for good, and its data set aside.
+// requireRetired checks that etcd on a host is permanently stopped and that its data is set
+// aside.
 func requireRetired(t *testing.T, rig *scenarios.Rig, name string) {
 	t.Helper()
 	f := facts(t, rig, name)
@@ -187,8 +189,8 @@ func requireRetired(t *testing.T, rig *scenarios.Rig, name string) {
 	require.Positive(t, d.Aside[len(d.Aside)-1].Bytes)
 }
 
-// requireConsistent: inventory, member lists and files tell the same, and every
-// member takes a write.
+// requireConsistent checks that the inventory, the member lists and the files agree, and that
+// every member accepts a write.
 func requireConsistent(t *testing.T, rig *scenarios.Rig) {
 	t.Helper()
 	v := observe(t, rig)
@@ -218,7 +220,7 @@ func requireConsistent(t *testing.T, rig *scenarios.Rig) {
 	}
 }
 
-// follower is a voter that does not lead.
+// follower returns the host of a voter other than the leader and the excluded host.
 func follower(t *testing.T, v sop.View, not string) string {
 	t.Helper()
 	for _, name := range voters(v) {

@@ -32,7 +32,7 @@ func releasedTitles() map[string][]string {
 		"addMember":     joins,
 		"removeMember":  slices.Concat(leaves, []string{"disarm"}),
 		"replaceMember": slices.Concat(joins, leaves, []string{"disarm"}),
-		"migrate":       slices.Concat(joins, leaves, []string{"stale-clients"}), // it is waited for
+		"migrate":       slices.Concat(joins, leaves, []string{"stale-clients"}), // a safeguard that the run waits for
 		"restart":       roll,
 		"upgrade": slices.Concat([]string{"bring etcd", "save a snapshot", "enable the downgrade to", "wait until the data is in the form of", "cancel the downgrade",
 			"keep etcd", "put etcd", "install etcd"}, roll, []string{"wait for cluster version"}),

@@ -13,7 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// drawer is a host that has files alone.
+// drawer is a fake host that has only files.
 type drawer map[string][]byte
 
 func (drawer) Name() string                                   { return spare }
@@ -34,8 +34,9 @@ func (p drawer) Do(_ context.Context, a host.Act) error {
 	return nil
 }
 
-// A newcomer gets the wrong etcd.conf, and its operator does not see that when he reads
-// it: what comes of it is for others to find out. A member's own is left alone.
+// The mutant writes a wrong etcd.conf for a new member, but etcdrill reads back the correct
+// content, so the error must be detected in another way. An existing member's file is written
+// correctly.
 func TestWhoWritesAWrongConf(t *testing.T) {
 	m, err := MutantNamed("state-new")
 	require.NoError(t, err)

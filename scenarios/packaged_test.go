@@ -15,8 +15,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-// packaged is what the inventory has to say of a cluster from Debian's package,
-// with TLS and places of its own.
+// packaged is the inventory of a cluster installed from Debian's package, with TLS and custom
+// paths.
 const packaged = `all:
   children:
     etcd:
@@ -35,10 +35,10 @@ const packaged = `all:
         etcd_key_file: /etc/ssl/etcd/server.key
 `
 
-// A cluster that was made by hand from Debian's own package, with its unit, its
-// variables, places and names of its own, on real machines: it is looked at, it
-// grows by a machine that gets etcd by apt and by one that gets it by dnf, and it
-// shrinks again.
+// TestPackaged runs in the container lab. The cluster is set up by hand from Debian's package,
+// with the package's unit, an environment file, and custom paths and names. The test checks
+// its status, adds one host that installs etcd with apt and one that uses dnf, and then
+// removes two members.
 func TestPackaged(t *testing.T) {
 	t.Parallel()
 	var machines []container.MachineSpec
@@ -54,7 +54,7 @@ func TestPackaged(t *testing.T) {
 	})
 }
 
-// variables is what an administrator writes into /etc/default/etcd.
+// variables returns /etc/default/etcd as an administrator would write it.
 func variables(name, address, initial string) string {
 	return fmt.Sprintf(`## etcd(1) daemon options
 ETCD_NAME="%[1]s"
@@ -82,7 +82,8 @@ func (s *site) put(t *testing.T, was, path, owner, mode, content string) {
 	s.sh(t, was, fmt.Sprintf("cat >%[1]s <<'END'\n%[4]sEND\nchown %[2]s %[1]s && chmod %[3]s %[1]s", path, owner, mode, content))
 }
 
-// handctl is etcdctl as somebody has to call it who has no environment for it.
+// handctl runs etcdctl with explicit endpoint and TLS settings, for a host without an etcdctl
+// environment.
 func (s *site) handctl(t *testing.T, was, args string) string {
 	t.Helper()
 	const tls = "ETCDCTL_CACERT=/etc/ssl/etcd/ca.crt ETCDCTL_CERT=/etc/ssl/etcd/server.crt ETCDCTL_KEY=/etc/ssl/etcd/server.key"
@@ -127,8 +128,9 @@ func lookedAt(t *testing.T, s *site) {
 	require.Contains(t, said, "etcd 3.5.16, 3 of 3 voters alive, 1 more may fail")
 }
 
-// grownByApt: the package starts nothing, its unit is used, and what the
-// members' variables say of quota, places and TLS holds for the newcomer.
+// grownByApt adds a host that uses apt. Installing the package must not start etcd. The new
+// member uses the package's unit, and the quota, paths and TLS settings of the existing
+// members.
 func grownByApt(t *testing.T, s *site) {
 	s.succeeds(t, "addMember", s.host(h13))
 	require.Equal(t, "ii  3.5.16", s.sh(t, h13, "dpkg-query -W -f '${db:Status-Abbrev} ${Version}' etcd-server | cut -c 1-10"))
@@ -150,8 +152,8 @@ func (s *site) likeTheOthers(t *testing.T, was, name string) {
 	}
 }
 
-// grownByDnf: a machine without apt-get. The rpm brings the program and no unit,
-// so the newcomer gets the members'.
+// grownByDnf adds a host without apt-get. The rpm contains the binary but no unit, so the new
+// member gets the unit of the existing members.
 func grownByDnf(t *testing.T, s *site) {
 	s.sh(t, h14, "mv /usr/bin/apt-get /usr/bin/apt-get.away")
 	s.succeeds(t, "addMember", s.host(h14))
@@ -162,7 +164,7 @@ func grownByDnf(t *testing.T, s *site) {
 }
 
 func shrunk(t *testing.T, s *site) {
-	for _, h := range []string{h10, h14} { // of those that were there, and of ours
+	for _, h := range []string{h10, h14} { // one original member, and one that etcdrill added
 		s.succeeds(t, "removeMember", s.host(h))
 	}
 	list := s.handctl(t, h11, "member list")

@@ -16,8 +16,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// Data counts as set aside where a backend and a log are there, with what was written
-// to them.
+// Data counts as set aside only if both the backend and the WAL are there, and they contain
+// what was written.
 func TestAsideHolds(t *testing.T) {
 	for name, spec := range map[string]inventory.Host{"one directory": {DataDir: "/data/etcd"}, "a log elsewhere": {DataDir: "/data/etcd", WALDir: "/wal/etcd"}} {
 		t.Run(name, func(t *testing.T) {

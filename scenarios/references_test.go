@@ -11,8 +11,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// PostgreSQL's and monitoring's hosts beside one member. There is no Patroni in
-// this lab: what it and vip-manager do with their files is told elsewhere.
+// withClients is an inventory with one member, plus PostgreSQL and monitoring hosts. This lab
+// does not run Patroni. Other tests cover how Patroni and vip-manager use their files.
 const withClients = one + `    infra: { hosts: { 10.10.10.30: { infra_seq: 1 } } }
     pg-test:
       hosts: { 10.10.10.31: { pg_seq: 1, pg_role: primary }, 10.10.10.32: { pg_seq: 2, pg_role: replica } }
@@ -37,8 +37,8 @@ func targetFile(name, address string) string {
 	return "# " + name + " @ " + address + "\n- labels: { ip: " + address + " , ins: " + name + " , cls: etcd }\n  targets: [ " + address + ":2379 ]\n"
 }
 
-// The files of real clients follow the members; another etcd's client is left
-// alone, byte for byte.
+// The endpoint lists of this cluster's clients follow membership changes. The files of another
+// cluster's client stay unchanged, byte for byte.
 func TestClientsFollow(t *testing.T) {
 	t.Parallel()
 	rig := build(t, withClients, h11)
@@ -77,7 +77,8 @@ func TestClientsFollow(t *testing.T) {
 	require.Equal(t, patroniFile(foreign), string(fileOn(t, rig, h32, config.PatroniPath).Content))
 }
 
-// Monitoring's targets are like their siblings, and come and go with the members.
+// Monitoring targets are added and removed with the members. A new target file has the same
+// format as the existing ones.
 func TestTargetsFollow(t *testing.T) {
 	t.Parallel()
 	rig := build(t, withClients, h11)

@@ -27,8 +27,7 @@ import (
 
 const infraHost = "10.10.10.9"
 
-// threeAndInfra has a host of its own in group infra, and one host that asks
-// for less quota than the members have.
+// threeAndInfra is an inventory with three members and a separate host in the infra group.
 const threeAndInfra = `all:
   children:
     etcd:
@@ -43,9 +42,9 @@ const threeAndInfra = `all:
         10.10.10.9: { infra_seq: 1 }
 `
 
-// A bad state of a newcomer, of the cluster, or of what the operator brings
-// along. All of these are played on one lab: each leaves it as it was, and the
-// next begins with the proof of that.
+// Procedures are refused if the host that they name, or the cluster, is in an unsuitable
+// state. All cases share one lab, and each is verified to leave it unchanged before the next
+// begins.
 func TestRefusedNewcomers(t *testing.T) {
 	slow(t)
 	t.Parallel()
@@ -60,7 +59,7 @@ func TestRefusedNewcomers(t *testing.T) {
 	require.NoError(t, rig.Lab.Power(t.Context(), h15, false))
 	release := occupy(t, rig, h17, "2380")
 
-	// The newcomer.
+	// Adding a member.
 	for _, c := range []struct {
 		name, host, safeguard, found string
 	}{
@@ -94,7 +93,7 @@ func TestRefusedNewcomers(t *testing.T) {
 		g.refused(t, sop.AddMember{Host: "a,b"}, "valid-host")
 	})
 
-	// Removal.
+	// Removing a member.
 	chain(t, "remove a host that nobody knows", func(t *testing.T) {
 		r := g.refused(t, remove(h13), "known-host")
 		require.Contains(t, r.Found, "not in the inventory and is not a member")
@@ -108,7 +107,7 @@ func TestRefusedNewcomers(t *testing.T) {
 
 }
 
-// What the operator brings along is not what it should be.
+// Procedures are refused if the inventory or the state on the admin host is wrong.
 func TestRefusedInventories(t *testing.T) {
 	slow(t)
 	t.Parallel()
@@ -168,7 +167,7 @@ func TestRefusedInventories(t *testing.T) {
 			r := g.refused(t, sop.AddMember{Host: h13}, "inventory-writable", same)
 			require.Contains(t, r.Hint, "-inventory=patch")
 			g.refused(t, remove(h12), "inventory-writable", same, waiving("spare"))
-			// Who does not want it edited need not be able to.
+			// The inventory need not be writable if editing is turned off.
 			o.Site.Edit = "none"
 			plan, v, err := o.Runner.Explain(t.Context(), sop.AddMember{Host: h13})
 			require.NoError(t, err)
@@ -176,7 +175,7 @@ func TestRefusedInventories(t *testing.T) {
 		})
 	})
 
-	// What the admin host keeps.
+	// The state on the admin host.
 	chain(t, "another cluster ID is remembered", func(t *testing.T) {
 		state := t.TempDir()
 		require.NoError(t, os.WriteFile(filepath.Join(state, "cluster-id.etcd"), []byte("abcdef\n"), 0o600))
@@ -202,7 +201,7 @@ func TestRefusedInventories(t *testing.T) {
 		g.refused(t, sop.CreateCluster{Clean: ptr(true), Token: "etcd-20260101T000000Z-ca", Stamp: "20260101T000000Z"}, "ca", other)
 	})
 
-	// Who else is there.
+	// Concurrent runs.
 	chain(t, "another operator", func(t *testing.T) {
 		first := rig.Operator("first")
 		defer first.Site.Close()
@@ -238,7 +237,8 @@ func TestRefusedInventories(t *testing.T) {
 
 }
 
-// Hosts that could come back, and the votes that are left without them.
+// Procedures are refused while a host that they must change is powered off, because it could
+// come back.
 func TestRefusedWithoutHosts(t *testing.T) {
 	slow(t)
 	t.Parallel()
@@ -267,12 +267,12 @@ func TestRefusedWithoutHosts(t *testing.T) {
 	})
 }
 
-// The vote rule, three with one dead: nobody is added and no living one is
-// removed, until the dead one is.
+// With one of three voters dead, the votes safeguard refuses to add a member or remove a live
+// one until the dead one is removed.
 func TestRefusedVotes(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	// The log on a disk of its own is set aside as well.
+	// A WAL on a separate disk is also set aside.
 	rig := buildSpec(t, scenarios.RigSpec{Inventory: []byte(strings.Replace(three, "etcd_cluster: etcd", "etcd_cluster: etcd\n        etcd_wal_dir: "+walDir, 1)),
 		Spares: []string{h13}, Mounts: []string{config.DefaultDataDir, walDir}})
 	g := on(rig)
@@ -295,7 +295,7 @@ func TestRefusedVotes(t *testing.T) {
 	require.Len(t, wal.Aside, 1)
 	require.Positive(t, wal.Aside[0].Bytes)
 	g.known = nil
-	g.unchanged(t, remove(h12)) // again: done, as the journal and its data say
+	g.unchanged(t, remove(h12)) // a rerun sees from the journal and the data that it is done
 	g.refused(t, remove(h11), "spare")
 	done(t, rig, remove(leader(t, res.View)), waiving("spare"))
 	g.known = nil
@@ -306,7 +306,7 @@ func TestRefusedVotes(t *testing.T) {
 	require.Contains(t, r.Hint, "destroyCluster")
 }
 
-// occupy lets another program listen on a host's port.
+// occupy starts another process that listens on a port of a host.
 func occupy(t *testing.T, rig *scenarios.Rig, name, port string) (release func()) {
 	t.Helper()
 	exe, err := os.Executable()
@@ -317,7 +317,7 @@ func occupy(t *testing.T, rig *scenarios.Rig, name, port string) (release func()
 	require.NoError(t, err)
 	require.NoError(t, w.Close())
 	ready := make([]byte, 1)
-	_, err = r.Read(ready) // it says so when it listens
+	_, err = r.Read(ready) // it writes a byte once it is listening
 	require.NoError(t, err)
 	require.NoError(t, r.Close())
 	return func() {
@@ -327,10 +327,10 @@ func occupy(t *testing.T, rig *scenarios.Rig, name, port string) (release func()
 	}
 }
 
-// unwritable runs f where a directory cannot be written: by its mode for
-// ordinary users; for root, who passes over modes, in a mount namespace in
-// which it is mounted read-only. That namespace is the calling thread's alone,
-// as an operator reads and tries the inventory on the goroutine that runs it.
+// unwritable runs f while a directory is not writable. For an ordinary user, it changes the
+// directory's mode. Root ignores modes, so for root it mounts the directory read-only in a new
+// mount namespace. That namespace applies only to the thread that runs f, which is enough
+// because a run reads and probes the inventory on the calling goroutine.
 func unwritable(t *testing.T, dir string, f func()) {
 	t.Helper()
 	if os.Getuid() != 0 {
@@ -343,7 +343,7 @@ func unwritable(t *testing.T, dir string, f func()) {
 	}
 	ended := make(chan error, 1)
 	go func() {
-		runtime.LockOSThread() // and never unlocked: the thread ends with this goroutine
+		runtime.LockOSThread() // never unlocked, so the thread exits with this goroutine
 		finished := false
 		defer func() {
 			if !finished {
@@ -360,8 +360,8 @@ func unwritable(t *testing.T, dir string, f func()) {
 	require.NoError(t, <-ended)
 }
 
-// One change of members at a time: while one is pending, only that host's goes
-// on or is given up.
+// Only one membership change runs at a time. While one is pending, the only options are to
+// resume or abandon it.
 func TestPending(t *testing.T) {
 	slow(t)
 	t.Parallel()
@@ -421,7 +421,7 @@ func TestPending(t *testing.T) {
 	})
 }
 
-// An alarm stops everything but the removal of the learner that raised it.
+// An alarm blocks every procedure except the removal of the learner that raised it.
 func TestAlarms(t *testing.T) {
 	slow(t)
 	t.Parallel()
@@ -463,7 +463,7 @@ func TestAlarms(t *testing.T) {
 		g.ask(t, []string{h10, h11, h12}, func(ctx context.Context, c *clientv3.Client) { require.NoError(t, put(ctx, c, 4)) })
 		_, err := run(t, rig, sop.AddMember{Host: h13}, stoppedAt("promote to voter"))
 		require.ErrorIs(t, err, sop.ErrInterrupted)
-		// Its quota was written by hand, which no procedure would do.
+		// Lower the learner's quota by hand. No procedure would do this.
 		conf := string(facts(t, rig, h13).Files[config.ConfPath].Content)
 		small := strings.Replace(conf, fmt.Sprint(quota), fmt.Sprint(1<<20), 1)
 		require.NotEqual(t, conf, small)
@@ -476,7 +476,7 @@ func TestAlarms(t *testing.T) {
 			})
 		})
 		alarmed(t)
-		g.refused(t, sop.AddMember{Host: h13}, "no-alarm") // not even the same host goes on
+		g.refused(t, sop.AddMember{Host: h13}, "no-alarm") // even resuming the add is refused
 		res := done(t, rig, remove(h13))
 		require.Equal(t, []string{h10, h11, h12}, voters(res.View))
 		require.Empty(t, res.View.Learners())
@@ -506,7 +506,7 @@ func TestAlarms(t *testing.T) {
 	})
 }
 
-// One host was rebuilt alone: two clusters answer on the endpoints of one.
+// One host was rebuilt as its own cluster, so two clusters answer on the endpoints of one.
 func TestTwoClusters(t *testing.T) {
 	slow(t)
 	t.Parallel()

@@ -15,8 +15,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// TestRehearseMaintenance: a twin is given what such a procedure is about, so that
-// it has something to do there, and production's data where a snapshot of it is given.
+// A twin is prepared so that a maintenance procedure has work to do on it. If a snapshot is
+// given, the twin also has production's data.
 func TestRehearseMaintenance(t *testing.T) {
 	slow(t)
 	t.Parallel()
@@ -32,7 +32,7 @@ func TestRehearseMaintenance(t *testing.T) {
 	})
 	for name, c := range map[string]struct {
 		args   []string
-		does   string // a step of it; empty where there is nothing to do
+		does   string // an expected step; empty if there is nothing to do
 		alarms []sop.AlarmStatus
 		holds  bool // the twin has production's data
 	}{
@@ -73,8 +73,8 @@ func TestRehearseMaintenance(t *testing.T) {
 	}
 }
 
-// TestRehearseDefragWithData: what a defragmentation takes is measured with the
-// user's own data, of which the free part is kept too.
+// The duration of a defragmentation is measured with the user's own data, including its free
+// space.
 func TestRehearseDefragWithData(t *testing.T) {
 	slow(t)
 	t.Parallel()

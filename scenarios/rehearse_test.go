@@ -70,8 +70,8 @@ func titles(steps []scenarios.Step) []string {
 	return all
 }
 
-// TestRehearseInterrupted ends a rehearsal in the middle: what was seen is
-// kept, no verdict is made up, and no lab stays.
+// TestRehearseInterrupted interrupts a rehearsal midway. The results so far are saved, the
+// verdict is unknown, and no lab is left.
 func TestRehearseInterrupted(t *testing.T) {
 	slow(t)
 	t.Parallel()
@@ -99,8 +99,8 @@ type writerFunc func([]byte)
 
 func (f writerFunc) Write(b []byte) (int, error) { f(b); return len(b), nil }
 
-// TestRehearseRefused: what production would refuse has not been rehearsed, and
-// the user is told why.
+// A command that production would refuse does not count as rehearsed, and the report gives the
+// reason.
 func TestRehearseRefused(t *testing.T) {
 	slow(t)
 	t.Parallel()
@@ -113,8 +113,8 @@ func TestRehearseRefused(t *testing.T) {
 	require.Contains(t, strings.Join(sum.Reasons, "\n"), "known-host")
 }
 
-// TestRehearseTwin: the twin has the members that production has, whatever the
-// inventory says, and then gets production's inventory.
+// The twin is created with production's members, regardless of the inventory, and then gets
+// production's inventory.
 func TestRehearseTwin(t *testing.T) {
 	slow(t)
 	t.Parallel()
@@ -129,8 +129,8 @@ func TestRehearseTwin(t *testing.T) {
 	require.NotContains(t, titles(sum.Procedures[1].Steps), "add to the inventory", "it was listed already")
 }
 
-// TestRehearseOfWhatOnlyProductionHas: a twin does without binaries, packages, versions
-// and keys that no lab has, and says so.
+// A twin omits the binaries, packages, versions and keys that exist only in production, and
+// the report lists them.
 func TestRehearseOfWhatOnlyProductionHas(t *testing.T) {
 	slow(t)
 	t.Parallel()
@@ -154,8 +154,8 @@ func TestRehearseOfWhatOnlyProductionHas(t *testing.T) {
 	}
 }
 
-// TestRehearseApart: an inventory that does not list the members is no fault of an
-// operator who has to leave it alone.
+// An inventory that differs from the member list is not a violation if the run must not edit
+// it.
 func TestRehearseApart(t *testing.T) {
 	slow(t)
 	t.Parallel()
@@ -180,8 +180,8 @@ func TestRehearseApart(t *testing.T) {
 	}
 }
 
-// TestRehearseWithData: the twin holds what a snapshot of the real cluster has, and
-// the report says what that lets one expect.
+// The twin has the data from a snapshot of the real cluster, and the report says what to
+// expect in production.
 func TestRehearseWithData(t *testing.T) {
 	slow(t)
 	t.Parallel()
@@ -220,8 +220,8 @@ func TestRehearseWithData(t *testing.T) {
 	require.Contains(t, strings.Join(sum.Unknown, "\n"), "the data is production's")
 }
 
-// TestRehearseWithUsers: production asks for a user, as Pigsty has it by default. Its
-// snapshot is as good as any other, and is left as it was.
+// Production has authentication enabled, which is Pigsty's default. Its snapshot can be used
+// like any other, and is not modified.
 func TestRehearseWithUsers(t *testing.T) {
 	slow(t)
 	t.Parallel()

@@ -13,7 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// An upgrade is rehearsed from the minor version that production runs, or not at all.
+// An upgrade can only be rehearsed from the minor version that production runs.
 func TestTwinOfAnUpgrade(t *testing.T) {
 	three, _ := BuiltIn()
 	for _, c := range []struct{ production, to, begins string }{
@@ -38,7 +38,8 @@ func TestTwinOfAnUpgrade(t *testing.T) {
 	require.Empty(t, twin.version)
 }
 
-// What is about the real cluster stays there, and what is left does something.
+// Flags that refer to the real cluster are not passed to the twin, and the remaining command
+// still has an effect.
 func TestTwinIsToldNothingOfProduction(t *testing.T) {
 	three, _ := BuiltIn()
 	for typed, want := range map[string]string{
@@ -53,7 +54,8 @@ func TestTwinIsToldNothingOfProduction(t *testing.T) {
 	}
 }
 
-// Whatever is rehearsed is told step by step, and nothing else that a twin takes.
+// The report lists the steps of the rehearsed command, and not those of the commands that
+// prepare the twin.
 func TestTheReportTellsWhatIsRehearsed(t *testing.T) {
 	three, _ := BuiltIn()
 	for _, typed := range []string{
@@ -75,7 +77,7 @@ func TestTheReportTellsWhatIsRehearsed(t *testing.T) {
 	}
 }
 
-// paper is a lab of which there is the inventory alone.
+// paper is a fake lab that has only an inventory.
 type paper struct {
 	ground
 	inventory string
@@ -83,8 +85,8 @@ type paper struct {
 
 func (p paper) Inventory() string { return p.inventory }
 
-// An operator answers for the inventory where it listed the members before him, and
-// where he was to write into it.
+// The inventory is checked after a run only if it listed the members before the run and the
+// run was allowed to edit it.
 func TestWhoAnswersForTheInventory(t *testing.T) {
 	three, _ := BuiltIn()
 	four, err := inventory.AddHost(three, "etcd", "10.10.10.13", 4)

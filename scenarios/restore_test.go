@@ -18,7 +18,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// restore is the procedure as it is called: with a token that nobody had.
+// restore returns the procedure as the command builds it, with a new token.
 func restore(t *testing.T, file string) sop.Restore {
 	t.Helper()
 	token, err := config.NewRestoreToken(time.Now(), rand.Reader)
@@ -30,7 +30,7 @@ func restore(t *testing.T, file string) sop.Restore {
 	return p
 }
 
-// puts writes keys PREFIX/1 to PREFIX/N and gives the revision of the last.
+// puts writes the keys PREFIX/1 to PREFIX/N and returns the revision of the last write.
 func (g *ground) puts(t *testing.T, at, prefix string, n int) (revision int64) {
 	t.Helper()
 	g.ask(t, []string{at}, func(ctx context.Context, c *clientv3.Client) {
@@ -43,7 +43,7 @@ func (g *ground) puts(t *testing.T, at, prefix string, n int) (revision int64) {
 	return revision
 }
 
-// count gives the number of keys below a prefix, as a member has them.
+// count returns the number of keys under a prefix in one member's local data.
 func (g *ground) count(t *testing.T, at, prefix string) (n int64) {
 	t.Helper()
 	g.ask(t, []string{at}, func(ctx context.Context, c *clientv3.Client) {
@@ -54,7 +54,7 @@ func (g *ground) count(t *testing.T, at, prefix string) (n int64) {
 	return n
 }
 
-// wipe takes the data of a host away, as the loss of a disk does.
+// wipe deletes the data of a host, to simulate a lost disk.
 func wipe(t *testing.T, rig *scenarios.Rig, name string) {
 	t.Helper()
 	require.NoError(t, rig.Lab.Host(name).Do(t.Context(), host.Delete{Path: config.DefaultDataDir}))
@@ -133,7 +133,7 @@ func TestRestore(t *testing.T) {
 	})
 }
 
-// What is no snapshot of this cluster is refused, and nothing touched.
+// A file that is not a valid snapshot of this cluster is refused, and nothing changes.
 func TestRestoreRefusals(t *testing.T) {
 	slow(t)
 	t.Parallel()
@@ -178,7 +178,7 @@ func TestRestoreRefusals(t *testing.T) {
 				c.found = ".json records 00"
 			}
 			safeguard := "snapshot-sound"
-			if name == "without trailer" { // that is a copied db, which a waiver admits
+			if name == "without trailer" { // it looks like a copied db file, which a waiver allows
 				safeguard = "snapshot-checksum"
 			}
 			r := g.refused(t, restore(t, c.file), safeguard)

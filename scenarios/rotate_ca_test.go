@@ -19,18 +19,19 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-// A caller connects to each member in turn, anew each time, with what it has.
+// A caller is a client with a fixed CA and certificate. It connects to each member in turn,
+// with a new connection each time.
 type caller struct {
 	name     string
 	rig      *scenarios.Rig
 	ca, cert []byte
 	key      []byte
 	mu       sync.Mutex
-	got      map[string]int // calls that were answered, by host
-	cut      []string       // for what a side said of the other's certificate
+	got      map[string]int // successful calls, by host
+	cut      []string       // errors from a rejected certificate, on either side
 }
 
-// call writes once through the member on a host.
+// call makes one write through the member on a host.
 func (c *caller) call(ctx context.Context, name string) error {
 	config, err := pki.TLSConfig(c.ca, c.cert, c.key)
 	if err != nil {
@@ -43,15 +44,15 @@ func (c *caller) call(ctx context.Context, name string) error {
 		return err
 	}
 	defer m.Close()
-	if _, err = m.Status(ctx); err != nil { // which fails fast, and tells why
+	if _, err = m.Status(ctx); err != nil { // Status fails fast and reports the cause
 		return err
 	}
 	_, err = m.KV().Put(ctx, "/callers/"+c.name, name)
 	return err
 }
 
-// listen connects and says nothing, and gives what the member says to that. Whoever
-// talks to a member that hangs up may lose its reason.
+// listen connects, sends nothing, and returns the error of the first read. A client that
+// writes to a member that closes the connection may not receive the TLS alert.
 func (c *caller) listen(ctx context.Context, name string) error {
 	config, err := pki.TLSConfig(c.ca, c.cert, c.key)
 	if err != nil {
@@ -70,8 +71,8 @@ func (c *caller) listen(ctx context.Context, name string) error {
 	return err
 }
 
-// goOn calls until it is stopped, not so often that members have little time for
-// anything else: each call is a connection of its own.
+// goOn makes calls until ctx is done. It limits the rate so as not to overload the members,
+// because each call opens a new connection.
 func (c *caller) goOn(ctx context.Context, hosts ...string) {
 	pace := time.NewTicker(100 * time.Millisecond)
 	defer pace.Stop()
@@ -95,13 +96,13 @@ func (c *caller) goOn(ctx context.Context, hosts ...string) {
 	}
 }
 
-// distrusts reports whether one side did not take the other's certificate.
+// distrusts reports whether err means that one side rejected the other's certificate.
 func distrusts(err error) bool {
 	return strings.Contains(err.Error(), "x509") || strings.Contains(err.Error(), "tls: ") || strings.Contains(err.Error(), "certificate")
 }
 
-// during has callers call while something is done, and sees that each of them got
-// in everywhere, all along.
+// during runs the callers while do runs. It checks that each caller reached every member and
+// never got a certificate error.
 func during(t *testing.T, do func(), callers ...*caller) {
 	t.Helper()
 	hosts := []string{h10, h11, h12}
@@ -124,9 +125,9 @@ func during(t *testing.T, do func(), callers ...*caller) {
 	}
 }
 
-// Another CA takes the place of the cluster's under clients that know nothing of
-// it, that know it, and that have a certificate of it, each as long as that does.
-// Operators are cut off on the way.
+// The cluster's CA is replaced while three kinds of client are active: one that trusts only
+// the old CA, one that trusts both, and one with a certificate from the new CA. Each runs
+// during the phase in which it should still work. Every phase is interrupted once.
 func TestRotateCA(t *testing.T) {
 	slow(t)
 	t.Parallel()
@@ -167,7 +168,7 @@ func TestRotateCA(t *testing.T) {
 	told := with("told", was, now().CertPEM)
 	during(t, func() {
 		on(rig).ask(t, []string{h10, h11, h12}, func(ctx context.Context, c *clientv3.Client) {
-			_, err := c.Put(ctx, "/strangers", "connected") // and stays so
+			_, err := c.Put(ctx, "/strangers", "connected") // the client stays connected
 			require.NoError(t, err)
 			refused(sign, "unknown-clients")
 		})

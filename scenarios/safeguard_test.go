@@ -20,10 +20,10 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
-// guarded protects its cluster in both ways.
+// guarded is an inventory that protects its cluster with both etcd_clean and etcd_safeguard.
 var guarded = strings.Replace(three, "etcd_cluster: etcd", "etcd_cluster: etcd\n        etcd_clean: false\n        etcd_safeguard: true", 1)
 
-// fresh is createCluster as it is called: with a token that nobody had.
+// fresh returns createCluster as the command builds it, with a new token.
 func fresh(t *testing.T, clean, safeguard *bool) sop.CreateCluster {
 	t.Helper()
 	token, err := config.NewToken(time.Now(), rand.Reader)
@@ -31,7 +31,7 @@ func fresh(t *testing.T, clean, safeguard *bool) sop.CreateCluster {
 	return sop.CreateCluster{Clean: clean, Safeguard: safeguard, Token: token, Stamp: sop.Stamp(time.Now())}
 }
 
-// tokens are the initial-cluster-tokens in the hosts' files.
+// tokens returns the distinct initial-cluster-token values in the hosts' configuration files.
 func tokens(t *testing.T, rig *scenarios.Rig, names ...string) []string {
 	t.Helper()
 	var all []string
@@ -46,7 +46,7 @@ func tokens(t *testing.T, rig *scenarios.Rig, names ...string) []string {
 	return slices.Compact(all)
 }
 
-// disagreeing is an operator who does not consent; what was asked is kept.
+// disagreeing returns an option that withholds consent and stores the request in asked.
 func disagreeing(asked *sop.Consent) with {
 	return func(o *scenarios.Operator) {
 		o.Runner.Agree = func(c sop.Consent) error {
@@ -56,8 +56,8 @@ func disagreeing(asked *sop.Consent) with {
 	}
 }
 
-// The whole table of createCluster, destroyCluster and purgeCluster, on data
-// directories that are mount points.
+// TestSafeguardTable covers the whole decision table of createCluster, destroyCluster and
+// purgeCluster, with data directories that are mount points.
 func TestSafeguardTable(t *testing.T) {
 	slow(t)
 	t.Parallel()
@@ -87,7 +87,7 @@ func TestSafeguardTable(t *testing.T) {
 	}
 
 	chain(t, "create: etcd nowhere, cut off twice, gone on", func(t *testing.T) {
-		g.unchanged(t, sop.DestroyCluster{Stamp: stamp}) // gone everywhere: done
+		g.unchanged(t, sop.DestroyCluster{Stamp: stamp}) // no host has etcd, so there is nothing to do
 		g.unchanged(t, sop.PurgeCluster{})
 		first := fresh(t, nil, nil)
 		token = first.Token
@@ -185,7 +185,7 @@ func TestSafeguardTable(t *testing.T) {
 			require.Len(t, d.Aside, 2)
 		}
 		g.known = nil
-		g.unchanged(t, sop.DestroyCluster{Stamp: stamp}) // gone everywhere: done
+		g.unchanged(t, sop.DestroyCluster{Stamp: stamp}) // no host has etcd, so there is nothing to do
 	})
 	chain(t, "create: after a destroy", func(t *testing.T) {
 		res := done(t, rig, fresh(t, nil, nil))
@@ -224,8 +224,8 @@ func snapshots(t *testing.T, rig *scenarios.Rig) []string {
 	return all
 }
 
-// A host that was without power while the others were rebuilt comes back with
-// the old member, and must not disturb the new ones.
+// A host is powered off while the cluster is rebuilt. It comes back with its old member, which
+// must not disturb the new cluster.
 func TestOldMemberComesBack(t *testing.T) {
 	slow(t)
 	t.Parallel()
@@ -255,7 +255,7 @@ func TestOldMemberComesBack(t *testing.T) {
 	require.NoError(t, rig.Lab.Power(t.Context(), h12, true))
 	eventually(t, "the old member runs", func() bool { return unitOf(t, rig, h12).PID != 0 })
 	g.ask(t, []string{h10, h11}, func(ctx context.Context, c *clientv3.Client) {
-		// Long enough for it to stand for election, had it a voice.
+		// Write long enough for the old member to start an election, if it could.
 		for began := time.Now(); time.Since(began) < 4*time.Second; {
 			_, err := c.Put(ctx, "/new/d", "after")
 			require.NoError(t, err)

@@ -28,8 +28,8 @@ func named(t *testing.T, name string) Scenario {
 	return all[i]
 }
 
-// A scenario passes, leaves no fault behind, and tells what it did; and by an
-// operator who is wrong it does not pass.
+// A scenario passes, leaves no lab behind, and reports what it did. With a mutant, the same
+// scenario fails.
 func TestPlay(t *testing.T) {
 	t.Parallel()
 	spec := playSpec(t)
@@ -62,8 +62,8 @@ func TestPlay(t *testing.T) {
 	require.Contains(t, strings.Join(r.Reasons, "\n"), "exit status 1")
 }
 
-// A meddler writes a file on a host that the procedure has nothing to do with, and does
-// not say so: it looks as if the operator had.
+// A meddler is a fault that writes a file on a host unrelated to the procedure. It does not
+// declare the change, so etcdrill appears to have made it.
 type meddler struct{ fault.Fault }
 
 func (meddler) Plan(_ context.Context, g *fault.Ground) (fault.Harm, error) {
@@ -72,7 +72,7 @@ func (meddler) Plan(_ context.Context, g *fault.Ground) (fault.Harm, error) {
 	}}, nil
 }
 
-// What a procedure touches on a host that it has nothing to do with is found out.
+// A change on a host that is unrelated to the procedure is detected.
 func TestPlayTouchedElsewhere(t *testing.T) {
 	SkipIfShort(t)
 	t.Parallel()
@@ -83,7 +83,7 @@ func TestPlayTouchedElsewhere(t *testing.T) {
 	require.Contains(t, strings.Join(r.Reasons, "\n"), "recorded no action on that host, but /etc/motd on "+spare+" is new")
 }
 
-// A strike at a step that does not come proves nothing, and is no pass.
+// A fault at a step that is never reached proves nothing, so the scenario does not pass.
 func TestPlayNeverStruck(t *testing.T) {
 	t.Parallel()
 	spec := playSpec(t)
@@ -94,7 +94,7 @@ func TestPlayNeverStruck(t *testing.T) {
 	require.Contains(t, strings.Join(r.Reasons, "\n"), "never triggered")
 	require.Equal(t, Skipped, r.Strikes[0].Verdict)
 
-	// A lab that cannot suffer a fault skips it, aloud.
+	// If the lab does not support a fault, the scenario is reported as skipped.
 	sc.Strikes = []Strike{from(fault.DiskFull(fault.Leader))}
 	r = Play(t.Context(), sc, spec)
 	require.Equal(t, Skipped, r.Verdict)

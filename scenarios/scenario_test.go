@@ -46,8 +46,9 @@ func TestRowsMakeSense(t *testing.T) {
 	require.Contains(t, ListText([]Scenario{{Name: "x", Pending: "there is no such procedure"}}), "PENDING: there is no such procedure")
 }
 
-// Where a strike is healed before the commands that follow, a row that lets an operator
-// go on and refuse passes whoever always refuses.
+// A scenario that accepts exit status 0 must not also accept a refusal (status 3). Faults are
+// removed before the follow-up commands, so it would pass an implementation that always
+// refuses.
 func TestNobodySurvivesByRefusing(t *testing.T) {
 	all, err := All("walk-7", 3)
 	require.NoError(t, err)
@@ -58,7 +59,7 @@ func TestNobodySurvivesByRefusing(t *testing.T) {
 	}
 }
 
-// A second operator has all that it takes but the lock.
+// In scenarios with a second etcdrill process, the lock must be what refuses that process.
 func TestTheLockIsWhatRefusesASecondOperator(t *testing.T) {
 	for _, s := range Rows() {
 		for _, k := range s.Strikes {
@@ -106,7 +107,7 @@ func TestWhatMakesNoSense(t *testing.T) {
 		s := good
 		c.change(&s)
 		require.ErrorContains(t, s.Check(), c.says, what)
-		// It is an error, never a pass.
+		// An invalid scenario is an error, never a pass.
 		r := Play(t.Context(), s, PlaySpec{})
 		require.Equal(t, Infra, r.Verdict, what)
 	}
@@ -144,9 +145,8 @@ func TestPick(t *testing.T) {
 	require.ErrorIs(t, err, ErrLab)
 }
 
-// On a pull request every procedure meets each of the faults that it is to bear,
-// if only once: what is moved to the nights must have somebody else to stand for
-// it.
+// The pr tier runs every procedure at least once with each fault that it must tolerate. A
+// scenario may move to the nightly tier only if another one covers its faults.
 func TestPullRequestsMeetEveryFault(t *testing.T) {
 	want := map[string][]string{
 		"addMember":      {"alarm", "bridge", "compaction", "crash", "cut", "delay", "disk full", "edited inventory", "expired certificate", "firewall", "foreign cluster", "former data", "isolation", "kill", "loss", "no journal", "operator interrupt", "operator kill", "operator second", "other cluster remembered", "pause", "power cycle", "power loss", "quota alarm", "reply lost", "slow sync", "small quota", "stale data", "torn journal", "wrong CA"},
@@ -189,7 +189,7 @@ func TestPullRequestsMeetEveryFault(t *testing.T) {
 	}
 }
 
-// What a kill sweep plays first is not played twice.
+// A scenario that a kill sweep runs as its baseline is not run twice.
 func TestTwinsArePlayedOnce(t *testing.T) {
 	all, err := All("", 0)
 	require.NoError(t, err)
@@ -206,8 +206,8 @@ func TestTwinsArePlayedOnce(t *testing.T) {
 	require.Equal(t, picked, left)
 }
 
-// On machines there are a few rows for each push, and all but sweeps and walks
-// each night.
+// The container lab runs a few scenarios on each push. Each night it runs all except kill
+// sweeps and random walks.
 func TestRowsForMachines(t *testing.T) {
 	all, err := All("", 0)
 	require.NoError(t, err)
@@ -251,7 +251,7 @@ func TestMutantsAreToBeCaught(t *testing.T) {
 	require.ErrorIs(t, err, ErrScenario)
 }
 
-// Safeguards that a mutant forgets by name are there to be forgotten.
+// Every safeguard that a mutant disables by name still exists.
 func TestMutantsForgetWhatThereIs(t *testing.T) {
 	var source strings.Builder
 	for _, pattern := range []string{"../sop/*.go"} {
@@ -305,7 +305,7 @@ func TestShrink(t *testing.T) {
 	}
 }
 
-// A smaller row has to fail for the reason that the row failed for.
+// A shrunk scenario must fail for the same reason as the original.
 func TestFailsAs(t *testing.T) {
 	of := func(all ...Finding) Result {
 		r := Result{}
@@ -334,7 +334,7 @@ func TestFailsAs(t *testing.T) {
 	require.False(t, of(members("member 5a3fb1c2d4e5f607 is a learner in the list of https://10.10.10.10:2379")).failsAs(two), "one checker finds many things")
 }
 
-// A row that is printed is Go source that says the same.
+// A scenario is printed as equivalent Go source.
 func TestSource(t *testing.T) {
 	all, err := All("walk-1", 5)
 	require.NoError(t, err)
@@ -355,7 +355,7 @@ func TestSource(t *testing.T) {
 `, all[i].Source())
 }
 
-// Whoever adds a field to a row has it printed as well.
+// Source prints every field of a scenario, including fields that are added later.
 func TestSourceLeavesNothingOut(t *testing.T) {
 	row := Scenario{Strikes: []Strike{{At: before("start etcd"), Fault: fault.Bridge(), Until: after("start etcd")}}, Inspections: make([]Inspection, 1), Sweep: &Sweep{}, like: map[string]string{}, Ending: Ending{diagnosis: &diagnosisTest{}},
 		Start: Start{Inventory: &inventory.Inventory{}}}
@@ -385,15 +385,15 @@ func TestSourceLeavesNothingOut(t *testing.T) {
 	require.NoError(t, err, source)
 	for _, part := range parts {
 		for i := range part.NumField() {
-			if !part.Field(i).IsZero() || part.Field(i).CanSet() { // the others come from files alone
+			if !part.Field(i).IsZero() || part.Field(i).CanSet() { // the other fields are set only from files
 				require.Regexp(t, `\b`+part.Type().Field(i).Name+":", source, part.Type().String())
 			}
 		}
 	}
 }
 
-// A kill point that does not come is never a pass. It is skipped where a sweep has it
-// from a run that took a step which this one had no need of.
+// A kill point that is never reached is never a pass. It is skipped if a sweep took it from a
+// step of the baseline run that this run did not need.
 func TestPointThatDoesNotCome(t *testing.T) {
 	for _, c := range []struct {
 		swept bool
@@ -411,7 +411,8 @@ func TestPointThatDoesNotCome(t *testing.T) {
 	}
 }
 
-// What a restore sets aside is named by its time, and so are steps of it.
+// A restore names its set-aside directory with a timestamp, which appears in step titles. A
+// kill point must still match in a later run.
 func TestPointComesInALaterRun(t *testing.T) {
 	makes := func(stamp string) Moment {
 		return Moment{Step: 1, Title: "make /data/etcd/.removed-" + stamp + "/restore", State: sop.Began}
@@ -433,7 +434,7 @@ func TestPointsOfASweep(t *testing.T) {
 	}
 	for i, title := range []string{"write ca.crt", "remove member 5a3fb1c2d4e5f607", "write ca.crt"} {
 		come(i+1, title, sop.Began, sop.Recorded, Applied, sop.Sent, sop.Answered)
-		if i == 1 { // etcd puts it off, which it does not do each time
+		if i == 1 { // etcd postpones the change, which does not happen in every run
 			come(i+1, title, sop.Waiting, sop.Recorded, Applied, sop.Sent, sop.Answered)
 		}
 		come(i+1, title, sop.Waiting, sop.Done)
@@ -461,7 +462,7 @@ func TestPointsOfASweep(t *testing.T) {
 		require.Len(t, all, want, pattern)
 		require.Empty(t, missing, pattern)
 	}
-	for seed := range int64(9) { // whatever was drawn by it
+	for seed := range int64(9) { // regardless of which points the seed samples
 		one := "sweep-add.write-ca-cert.sent.2"
 		all, missing := SuiteSpec{PlaySpec: PlaySpec{Seed: seed}, Pattern: one}.pointsOf(row, base)
 		require.Len(t, all, 1)
@@ -486,7 +487,7 @@ func TestDiffer(t *testing.T) {
 	require.Equal(t, []string{`a is "9"; an uninterrupted run leaves "1"`, `b is missing; an uninterrupted run leaves "2"`, `d was left over: "4"`}, differ(want, map[string]string{"a": "9", "c": "3", "d": "4"}))
 }
 
-// A walk is the same each time from the same seed.
+// The same seed gives the same random walk.
 func TestDraw(t *testing.T) {
 	for n := range 50 {
 		s := draw(7, n)
@@ -520,7 +521,7 @@ func TestDraw(t *testing.T) {
 				leaves, joins = slices.Clone(members), strings.Split(words[1], ",")
 			case "upgrade":
 				require.Equal(t, "3.6.16", s.Start.Etcd)
-				blank = nil // their etcd is too old by now
+				blank = nil // the spare hosts' etcd is now too old
 			}
 			require.Subset(t, members, leaves, commands)
 			require.Subset(t, blank, joins, commands)
@@ -540,14 +541,15 @@ func TestDraw(t *testing.T) {
 		require.NotEmpty(t, s.Strikes)
 		require.Equal(t, s.Source(), row.drawn(7, anyFault).Source())
 		require.NotEqual(t, s.Source(), row.drawn(8, anyFault).Source())
-		// What was drawn for a play is shrunk as it is.
+		// Faults that were already drawn are not drawn again, so shrinking uses the same ones.
 		require.Equal(t, s.Source(), s.drawn(8, anyFault).Source())
 	}
 	require.Positive(t, swarms)
 	require.Equal(t, draw(7, 1).Source(), draw(7, 1).drawn(8, anyFault).Source(), "a walk's own are drawn by number")
 }
 
-// One strike that machines cannot suffer would have the whole row skipped.
+// A swarm draws only faults that the container lab supports. One unsupported fault would skip
+// the whole scenario.
 func TestSwarmsOnMachines(t *testing.T) {
 	row := Scenario{Name: "swarm", Procedure: toSpares, Swarm: stepsOfMove()}
 	kinds := map[string]bool{}
@@ -559,9 +561,9 @@ func TestSwarmsOnMachines(t *testing.T) {
 	require.ElementsMatch(t, []string{"kill", "pause", "isolation", "bridge", "reply lost", "operator kill"}, slices.Collect(maps.Keys(kinds)))
 }
 
-// A walk that was asked of a mutant is not played by sane operators, to pass.
+// A random walk uses the requested mutant. Otherwise it would run the correct code and pass.
 func TestWalkOfAMutant(t *testing.T) {
-	t.Setenv("PATH", "") // so that the one that is drawn is skipped, for want of its etcd
+	t.Setenv("PATH", "") // the drawn scenario is skipped because its etcd cannot be built
 	spec := SuiteSpec{PlaySpec: PlaySpec{Cache: t.TempDir()}, Pattern: "soak", Count: 1, Mutant: "no-lock"}
 	for draw(spec.Seed, 0).Start.Etcd == "" {
 		spec.Seed++
@@ -572,8 +574,8 @@ func TestWalkOfAMutant(t *testing.T) {
 	require.Contains(t, res.Results[0].rerun(""), "-mutant=no-lock")
 }
 
-// The command that plays a result again names a scenario and a seed: they are enough,
-// for the later ones of several playings too.
+// The scenario name and the seed in a rerun command are enough to reproduce a run, including
+// the later runs of a repeated scenario.
 func TestPlayedAgainItIsTheSame(t *testing.T) {
 	drawn := func(seed int64) []Scenario {
 		all, err := All("walk-7", seed)
@@ -593,7 +595,7 @@ func TestPlayedAgainItIsTheSame(t *testing.T) {
 	}
 	require.NotEqual(t, acts[0].sc.Source(), acts[1].sc.Source())
 
-	// With a seed that was given, that is what they are all played for.
+	// If a seed was given, every repetition uses it.
 	for _, a := range (SuiteSpec{PlaySpec: PlaySpec{Seed: 3}, Count: 5, Same: true}).acts(drawn(3)[:1]) {
 		require.Equal(t, int64(3), a.seed)
 		require.Equal(t, acts[0].sc.Source(), a.sc.Source())
@@ -640,7 +642,7 @@ func TestVerdicts(t *testing.T) {
 	}{
 		{[]Verdict{Pass, Pass}, Pass},
 		{[]Verdict{Pass, Skipped}, Pass},
-		{[]Verdict{Skipped}, Unknown}, // nothing was learnt
+		{[]Verdict{Skipped}, Unknown}, // nothing was tested
 		{nil, Unknown},
 		{[]Verdict{Pass, Unknown}, Unknown},
 		{[]Verdict{Unknown, Infra}, Infra},
@@ -655,8 +657,7 @@ func TestVerdicts(t *testing.T) {
 	}
 }
 
-// A strike that fell in a lab that
-// failed has hit nothing, and missed nothing.
+// A fault in a run with an infrastructure error counts as neither hit nor missed.
 func TestCoverage(t *testing.T) {
 	var c Coverage
 	struck := Struck{Procedure: "addMember", Step: "write-ca-cert", Band: fault.Operator, Fault: "operator kill", Role: "operator", Verdict: Pass}
@@ -668,7 +669,7 @@ addMember  write-ca-cert  operator  operator kill  operator  1               1
 `, c.Text())
 }
 
-// What was drawn by lot and never bit was not borne.
+// A randomly drawn fault that never took effect does not count as passed.
 func TestNeverBit(t *testing.T) {
 	lost := &pending{Strike: at(recorded("set aside"), fault.LoseReply()), struck: true, wound: &fault.Wound{Fault: fault.LoseReply()}}
 	p := player{sc: Scenario{Procedure: removeThird}, striker: &striker{strikes: []*pending{lost}}}
@@ -715,7 +716,8 @@ func TestFailureLeadsToTheOperators(t *testing.T) {
 `)
 }
 
-// Hosts that are worked on side by side end in any order. Shrinking would stop at that.
+// Steps on hosts that run in parallel finish in any order. That order must not change the kind
+// of a failure, or shrinking would stop.
 func TestMissingRefusalFailsAlikeEachTime(t *testing.T) {
 	one := Finding{Reason: lastWords("refresh etcd.conf\nrefresh etcdctl.sh\ndone")}
 	other := Finding{Reason: lastWords("refresh etcdctl.sh\nrefresh etcd.conf\ndone")}
@@ -732,7 +734,8 @@ func TestReproduced(t *testing.T) {
 	require.Empty(t, res.reproduced(1))
 }
 
-// An etcd that has to be built is missing where there is no Go, which is no failure.
+// If Go is not installed, a scenario that needs an etcd built from source is skipped, not
+// failed.
 func TestWithoutGo(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	spec := SuiteSpec{PlaySpec: PlaySpec{Cache: t.TempDir()}}
@@ -746,7 +749,7 @@ func TestWithoutGo(t *testing.T) {
 	require.Equal(t, "scenario:run x -seed=7 -lab=container", spec.skipped(Scenario{Name: "x"}, 7, "interrupted").rerun(""))
 }
 
-// What is gone is what was told to be, to the write.
+// The lost writes must be exactly those that were reported as lost.
 func TestLossIsHeldAgainstWhatWasTold(t *testing.T) {
 	all := []ackedWrite{{"a", 7}, {"b", 8}, {"c", 9}}
 	require.NoError(t, loss{From: 8, To: 9, Kept: 1, Lost: all[1:]}.judge(all))
@@ -755,7 +758,7 @@ func TestLossIsHeldAgainstWhatWasTold(t *testing.T) {
 	require.ErrorIs(t, loss{From: 8, To: 9, Kept: 3}.judge(all), errLab, "nothing was tried")
 }
 
-// An operator waits at each moment, and goes on as it is told.
+// The etcdrill process pauses at each moment, and continues as the gate instructs.
 func TestGate(t *testing.T) {
 	dir := t.TempDir()
 	house, err := openGatehouse(dir)
@@ -800,7 +803,7 @@ func TestGate(t *testing.T) {
 	house.close()
 	require.Equal(t, []string{
 		"began: add as learner", "recorded: add as learner",
-		"sent: add as learner", "answered: add as learner", // of the refusal, and not of what was put off
+		"sent: add as learner", "answered: add as learner", // for the rejected attempt, not the postponed one
 		"applied: add as learner", "applied: add as learner", "unheard: add as learner",
 		"applied: add as learner", "applied: add as learner", "done: add as learner",
 	}, met)
@@ -831,8 +834,7 @@ func TestMoments(t *testing.T) {
 	require.Equal(t, "after the procedure", afterwards().String())
 }
 
-// What a strike could not do is told apart: the lab's failure, and a promise
-// that was broken.
+// The verdict of a fault that failed distinguishes an infrastructure error from a violation.
 func TestVerdictsOfStrikes(t *testing.T) {
 	require.Equal(t, Violation, strikeVerdict(fmt.Errorf("x: %w", fault.ErrBroken)))
 	require.Equal(t, Skipped, strikeVerdict(fmt.Errorf("x: %w", errors.ErrUnsupported)))
@@ -850,7 +852,7 @@ func TestVerdictsOfStrikes(t *testing.T) {
 	require.Equal(t, Unknown, v)
 }
 
-// told is a fault that does nothing.
+// told is a fake fault that has no effect.
 type told struct{ fault.Fault }
 
 func (told) Probe(*fault.Ground) error { return nil }
@@ -859,8 +861,8 @@ func (told) Plan(context.Context, *fault.Ground) (fault.Harm, error) {
 	return fault.Harm{Hosts: []string{third}, Do: func(context.Context) error { return nil }}, nil
 }
 
-// Who is about to make a change looked before the strike came, and cannot know of it
-// until he has taken the change down.
+// A fault injected at the start of a step comes after etcdrill's observation. It is not
+// visible to etcdrill until the change has been recorded.
 func TestStrikeAfterTheLook(t *testing.T) {
 	k := &striker{ground: &fault.Ground{}, counted: visits{}, strikes: []*pending{
 		{Strike: at(before("promote to voter"), told{fault.Kill(fault.Follower)})},
@@ -877,8 +879,8 @@ func TestStrikeAfterTheLook(t *testing.T) {
 	require.Zero(t, all[1].Visible, "he looks again before the next step")
 }
 
-// What others wait for is played first and what is short last, and a player that
-// finds nothing to play waits for the points of a sweep that another plays.
+// The queue returns sweeps first, because other runs depend on them, and short scenarios last.
+// An idle worker waits for the kill points of a sweep that another worker is running.
 func TestQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		refusal := &act{sc: Scenario{Name: "refusal", Ending: refuses("votes")}}

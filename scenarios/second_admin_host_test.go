@@ -8,7 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// What is left is looked at on the first admin host, whoever has issued a certificate.
+// Keys issued on the second admin host are copied back, because the end state is checked on
+// the first.
 func TestKeysComeBackFromElsewhere(t *testing.T) {
 	r := &Rig{ground: hollow{dir: t.TempDir()}}
 	keep := func(inventory, name string) string {

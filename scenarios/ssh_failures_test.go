@@ -22,9 +22,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// Whatever is wrong with hosts, connections and operators, on real machines and
-// by SSH: it is told in words that help, nothing is lost, and once it is mended
-// the same command goes on to its end.
+// TestFailures injects failures of hosts, connections and the etcdrill process in the
+// container lab, over SSH. Each failure must give a helpful message and lose no data. Once its
+// cause is fixed, the same command must complete.
 func TestFailures(t *testing.T) {
 	t.Parallel()
 	s := upSite(t, three, container.MachineSpec{Host: h10}, container.MachineSpec{Host: h11}, container.MachineSpec{Host: h12}, container.MachineSpec{Host: h13}, container.MachineSpec{Host: h14, Disk: 320 << 20})
@@ -45,21 +45,20 @@ func TestFailures(t *testing.T) {
 	})
 }
 
-// A site is a lab of machines with operators on this one.
+// A site is a container lab, with etcdrill running on the local machine.
 type site struct {
 	ctx        context.Context
 	lab        *container.Lab
 	executable string
-	written    []string // keys that etcd has acknowledged
+	written    []string // keys whose writes etcd acknowledged
 }
 
-// siteTurn is held by the test that has a site. Machines are whole systems, and two
-// sites at once leave each other too little of the processors to answer in time.
+// siteTurn is held by the test that has a site. Each container runs a full system, so two
+// sites at once would have too little CPU to respond in time.
 var siteTurn sync.Mutex
 
-// upSite brings up machines, with an inventory that they stand for. They are taken
-// down when the test has ended. Where there is no Docker the test is skipped,
-// aloud.
+// upSite starts a container lab for an inventory, and removes it when the test ends. Without
+// Docker, it skips the test with a message.
 func upSite(t *testing.T, inventory string, machines ...container.MachineSpec) *site {
 	t.Helper()
 	if testing.Short() {
@@ -67,7 +66,7 @@ func upSite(t *testing.T, inventory string, machines ...container.MachineSpec) *
 	}
 	siteTurn.Lock()
 	t.Cleanup(siteTurn.Unlock)
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Minute) // images may have to be made first
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Minute) // images may have to be built first
 	t.Cleanup(cancel)
 	root, cache := places(t)
 	lab, err := container.Up(ctx, container.Spec{Root: root, Cache: cache, Inventory: []byte(inventory), Progress: t.Output(), Machines: machines})
@@ -79,8 +78,8 @@ func upSite(t *testing.T, inventory string, machines ...container.MachineSpec) *
 	return &site{ctx: ctx, lab: lab, executable: scenarios.Executable(t)}
 }
 
-// places are where labs of machines are, and what is kept for them: programs and
-// images are made once for all tests.
+// places returns the root directory of container labs and their cache directory. Binaries and
+// images are built once for all tests.
 func places(t *testing.T) (root, cache string) {
 	t.Helper()
 	base, err := os.UserCacheDir()
@@ -88,15 +87,14 @@ func places(t *testing.T) (root, cache string) {
 	return filepath.Join(base, "etcdrill", "containers"), filepath.Join(base, "etcdrill", "images")
 }
 
-// A part is some of what is done on a site. What comes after it begins where it
-// ended.
+// A part is one subtest on a site. It starts from the state that the previous part left.
 type part struct {
 	name string
 	play func(t *testing.T, s *site)
 }
 
-// play plays parts in turn, up to the first that fails: where it stands then
-// nothing can begin.
+// play runs parts in order. It stops at the first failure, because the state is then unusable
+// for later parts.
 func (s *site) play(t *testing.T, parts []part) {
 	t.Helper()
 	for _, p := range parts {
@@ -115,7 +113,7 @@ func (s *site) machine(t *testing.T, was string) *container.Machine {
 	return m
 }
 
-// sh runs a script on a machine as root, past SSH.
+// sh runs a script as root in a container, without using SSH.
 func (s *site) sh(t *testing.T, was, script string) string {
 	t.Helper()
 	out, err := s.machine(t, was).Run(s.ctx, "/bin/sh", "-c", script)
@@ -123,13 +121,13 @@ func (s *site) sh(t *testing.T, was, script string) string {
 	return strings.TrimSpace(out)
 }
 
-// etcdctl runs on a machine with the environment of a login there.
+// etcdctl runs etcdctl in a login shell in a container.
 func (s *site) etcdctl(t *testing.T, was, args string) string {
 	t.Helper()
 	return s.sh(t, was, `bash -lc "etcdctl `+args+`"`)
 }
 
-// write puts a key that must be there in the end.
+// write puts a key that must still exist at the end of the test.
 func (s *site) write(t *testing.T) {
 	t.Helper()
 	key := fmt.Sprintf("/kept/%d", len(s.written))
@@ -137,7 +135,8 @@ func (s *site) write(t *testing.T) {
 	s.written = append(s.written, key)
 }
 
-// members gives the hosts of voters, and of others with their lack, sorted.
+// members returns the hosts of all members, sorted. Learners and unstarted members have the
+// suffix " pending".
 func (s *site) members(t *testing.T) []string {
 	t.Helper()
 	var all []string
@@ -162,7 +161,7 @@ func (s *site) of(hosts ...string) []string {
 	return all
 }
 
-// An operation is an operator at work, as a process of its own.
+// An operation is a running etcdrill process.
 type operation struct {
 	cmd     *exec.Cmd
 	said    bytes.Buffer
@@ -184,8 +183,8 @@ func (s *site) begin(t *testing.T, args ...string) *operation {
 	return o
 }
 
-// end waits for an operator's end. What it said is given as one line: its own
-// are as wide as a terminal.
+// end waits for the process to exit. It returns the output as one line, because etcdrill wraps
+// lines to the width of a terminal.
 func (o *operation) end(t *testing.T) (status int, said string) {
 	t.Helper()
 	err := o.cmd.Wait()
@@ -204,7 +203,7 @@ func (o *operation) runs(t *testing.T) []string {
 	return all
 }
 
-// records are what the operator has written down so far.
+// records returns the journal records that the process has written so far.
 func (o *operation) records(t *testing.T) []sop.Record {
 	t.Helper()
 	for _, path := range o.runs(t) {
@@ -214,13 +213,13 @@ func (o *operation) records(t *testing.T) []sop.Record {
 		f, err := os.Open(path)
 		require.NoError(t, err)
 		defer f.Close()
-		records, _ := sop.ReadJournal(f) // its last line may be half there
+		records, _ := sop.ReadJournal(f) // the last line may be incomplete
 		return records
 	}
 	return nil
 }
 
-// await waits until the operator has come to a step.
+// await waits until the process has recorded a step in the given state.
 func (o *operation) await(t *testing.T, state sop.State, title string) {
 	t.Helper()
 	require.Eventually(t, func() bool {
@@ -228,7 +227,7 @@ func (o *operation) await(t *testing.T, state sop.State, title string) {
 	}, 3*time.Minute, 10*time.Millisecond, "%s of %q", state, title)
 }
 
-// fails runs an operator who must end with a status and words.
+// fails runs etcdrill and requires the given exit status and phrases in its output.
 func (s *site) fails(t *testing.T, status int, words []string, args ...string) {
 	t.Helper()
 	got, said := s.begin(t, args...).end(t)
@@ -239,8 +238,8 @@ func (s *site) fails(t *testing.T, status int, words []string, args ...string) {
 	require.Regexp(t, ` (Go on|Later): .*etcdrill `, said)
 }
 
-// refuses is fails, with nothing changed on any host, in the cluster, or beside
-// the inventory.
+// refuses is like fails, but requires a refusal that changes nothing on any host, in the
+// cluster, or in the inventory's directory.
 func (s *site) refuses(t *testing.T, words []string, args ...string) {
 	t.Helper()
 	before := s.standing(t)
@@ -255,7 +254,7 @@ func (s *site) succeeds(t *testing.T, args ...string) {
 	require.Contains(t, said, "Safe to walk away: the goal is reached.")
 }
 
-// standing is all that a refusal must leave as it was.
+// standing returns the state that a refused procedure must leave unchanged.
 func (s *site) standing(t *testing.T) map[string]string {
 	t.Helper()
 	const look = `find /etc/etcd /etc/systemd/system /etc/profile.d /data /etc/passwd -xdev ! -path '*/member/*' ! -name '.etcdrill-filler' -printf '%p %u:%g %m\n' 2>/dev/null | sort
@@ -280,7 +279,8 @@ ls /run/etcdrill.lock 2>&1; true`
 	return all
 }
 
-// program puts a program on a machine in front of the system's own.
+// program installs a script in a container, ahead of the system's program of that name in
+// PATH.
 func (s *site) program(t *testing.T, was, name, script string) (remove func()) {
 	t.Helper()
 	path := "/usr/local/bin/" + name
@@ -288,9 +288,10 @@ func (s *site) program(t *testing.T, was, name, script string) (remove func()) {
 	return func() { s.sh(t, was, "rm "+path) }
 }
 
-// --- what goes wrong ---
+// --- the failures ---
 
-// One host of three does not let its admin become root: nothing is begun.
+// noSudo checks that nothing is started if the admin user cannot become root on one of three
+// hosts.
 func noSudo(t *testing.T, s *site) {
 	s.sh(t, h12, "mv /etc/sudoers.d/dba /var/tmp/dba")
 	s.refuses(t, []string{"refused by safeguard sudo on " + s.host(h12), "-askBecomePass", "NOPASSWD"}, "createCluster")
@@ -300,8 +301,8 @@ func noSudo(t *testing.T, s *site) {
 	require.Equal(t, s.of(h10, h11, h12), s.members(t))
 }
 
-// What a user of Pigsty finds on a member: paths, owners, modes, and the aliases
-// in a login shell, by ssh.
+// asPigsty checks that a member has what a Pigsty user expects: the paths, owners and modes,
+// and the aliases of a login shell over SSH.
 func asPigsty(t *testing.T, s *site) {
 	require.Equal(t, strings.TrimSpace(`
 /data/etcd etcd:etcd 700
@@ -326,7 +327,7 @@ func asPigsty(t *testing.T, s *site) {
 	}
 }
 
-// The inventory names a user that no host knows.
+// wrongUser uses an inventory with an SSH user that exists on no host.
 func wrongUser(t *testing.T, s *site) {
 	path := s.lab.Info().Inventory
 	was, err := os.ReadFile(path)
@@ -339,7 +340,7 @@ func wrongUser(t *testing.T, s *site) {
 func hostKeyChanged(t *testing.T, s *site) {
 	require.NoError(t, s.machine(t, h13).Rekey(s.ctx))
 	s.refuses(t, []string{"refused by safeguard reachable on " + s.host(h13), "REMOTE HOST IDENTIFICATION HAS CHANGED", "find out why first", "ssh-keygen -R " + s.host(h13)}, "addMember", s.host(h13))
-	// Its administrator tells the new key.
+	// Get the new key from the host, as its administrator would, and trust it.
 	key := s.sh(t, h13, "cut -d ' ' -f 1,2 /etc/ssh/ssh_host_ed25519_key.pub")
 	known := s.lab.Info().KnownHosts
 	out, err := exec.CommandContext(s.ctx, "ssh-keygen", "-f", known, "-R", s.host(h13)).CombinedOutput()
@@ -350,8 +351,8 @@ func hostKeyChanged(t *testing.T, s *site) {
 	require.NoError(t, errors.Join(err, f.Close()))
 }
 
-// Containers share the kernel's clock, so a machine only tells another time here
-// than it has.
+// clockOff makes a host's date command report the wrong time. The real clock cannot be
+// changed, because containers share it with the kernel.
 func clockOff(t *testing.T, s *site) {
 	t.Log("NOT TESTED: a member that itself lives by a clock that is off; containers share the kernel's, time namespaces leave the wall clock alone, and etcd reads it past any preloaded library; so here a host only tells another time")
 	remove := s.program(t, h13, "date", `exec /usr/bin/date -d "@$(($(/usr/bin/date +%s) + 3600))" "$@"`)
@@ -365,7 +366,8 @@ func portTaken(t *testing.T, s *site) {
 	s.sh(t, h13, "systemctl stop other")
 }
 
-// A member got the CA of another site; it still runs with the one it began with.
+// wrongCA gives a member the CA file of another site. The member still runs with the CA that
+// it started with.
 func wrongCA(t *testing.T, s *site) {
 	s.sh(t, h11, `cp -a /etc/etcd/ca.crt /var/tmp/ca.crt
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout /dev/null -out /etc/etcd/ca.crt -subj /CN=pigsty-ca -days 30 2>/dev/null`)
@@ -373,8 +375,8 @@ openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout /de
 	s.sh(t, h11, "cp -a /var/tmp/ca.crt /etc/etcd/ca.crt")
 }
 
-// Something on the newcomer puts another site's CA in the place of ours, each time
-// that etcd starts. It is found out at once, and only the newcomer is stopped.
+// wrongCAOnNewcomer replaces the new member's CA with another site's each time etcd starts.
+// The failure is detected at once, and affects only the new member.
 func wrongCAOnNewcomer(t *testing.T, s *site) {
 	s.sh(t, h13, `openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout /dev/null -out /var/tmp/ca.crt -subj /CN=pigsty-ca -days 30 2>/dev/null
 mkdir -p /etc/systemd/system/etcd.service.d
@@ -388,7 +390,7 @@ printf '[Service]\nExecStartPre=+/bin/cp /var/tmp/ca.crt /etc/etcd/ca.crt\n' >/e
 	require.Equal(t, s.of(h10, h11, h12, h13), s.members(t))
 }
 
-// The connection is lost while a file is on its way to its place.
+// cutInAWrite drops the SSH connection while a file is being written.
 func cutInAWrite(t *testing.T, s *site) {
 	const conf = "sha256sum /etc/etcd/etcd.conf"
 	before := s.sh(t, h10, conf)
@@ -420,13 +422,13 @@ exec /usr/bin/sync "$@"`)
 	require.Empty(t, s.sh(t, h10, "find /etc -name '.*.new-*'"), "what was cut off is swept")
 }
 
-// A full disk is seen before anything is changed. One that fills up later stops
-// the newcomer alone, and it goes on when there is room.
+// diskFull checks that a full disk is detected before anything is changed. A disk that fills
+// up later stops only the new member, and a rerun continues once there is space.
 func diskFull(t *testing.T, s *site) {
 	spare := s.machine(t, h14)
 	require.NoError(t, spare.Fill(s.ctx, 1<<20))
 	s.refuses(t, []string{"refused by safeguard disk on " + s.host(h14), "1.0 MiB are free for /data/etcd", "two WAL segments", "free disk space on the host", "df -h"}, "addMember", s.host(h14))
-	// As if it had filled up right after that look.
+	// Waive the check to simulate a disk that fills up right after it.
 	s.fails(t, 1, []string{"wait until the member answers", "etcd.service on " + s.host(h14) + " is in a crash loop", "exit status", "journalctl -u etcd.service",
 		"Safe to walk away: 3 of 3 voters answer; a learner is pending", "Give up: ", "etcdrill removeMember " + s.host(h14)}, "addMember", s.host(h14), "-waive=disk", "-reason=trial")
 	require.Contains(t, s.sh(t, h14, "journalctl -u etcd.service -n 40 --no-pager"), "no space left on device", "the hint leads to the cause")
@@ -436,7 +438,7 @@ func diskFull(t *testing.T, s *site) {
 	require.Equal(t, s.of(h10, h11, h12, h14), s.members(t))
 }
 
-// Ctrl-C once the newcomer is a learner. What comes next goes on with it.
+// ctrlC sends SIGINT once the new member is a learner. The next part resumes this addMember.
 func ctrlC(t *testing.T, s *site) {
 	o := s.begin(t, "addMember", s.host(h13))
 	o.await(t, sop.Recorded, "write server.key")
@@ -454,9 +456,9 @@ func ctrlC(t *testing.T, s *site) {
 	s.write(t)
 }
 
-// The same command again, and now the newcomer reboots after its etcd was started
-// and before it is a voter. The operator may see it through, or stop with words;
-// then the next one does.
+// rebootBeforePromotion reruns addMember, and reboots the new host after its etcd has started
+// but before its promotion. The run may complete or stop with a hint. If it stops, the next
+// run completes.
 func rebootBeforePromotion(t *testing.T, s *site) {
 	o := s.begin(t, "addMember", s.host(h13))
 	o.await(t, sop.Done, "start etcd")
@@ -476,7 +478,7 @@ func rebootBeforePromotion(t *testing.T, s *site) {
 	s.write(t)
 }
 
-// Every write that was acknowledged on the way is there, on every member.
+// nothingLost checks that every member has every acknowledged write.
 func nothingLost(t *testing.T, s *site) {
 	for _, h := range []string{h10, h11, h12, h13, h14} {
 		got := s.sh(t, h, `bash -lc "ETCDCTL_ENDPOINTS=https://`+s.host(h)+`:2379 etcdctl get /kept/ --prefix --print-value-only"`)

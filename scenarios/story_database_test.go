@@ -14,8 +14,8 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
-// What the report says of PostgreSQL: an address that was away for 30 ms, half
-// of it in a procedure, and on two machines for 2 ms.
+// TestDatabaseAccount checks the PostgreSQL section of the report. The VIP was absent for 30
+// ms, half of that during a procedure, and on two hosts for 2 ms.
 func TestDatabaseAccount(t *testing.T) {
 	at := func(ms int) time.Time {
 		return time.Date(2026, 3, 1, 2, 0, 0, 0, time.UTC).Add(time.Duration(ms) * time.Millisecond)
@@ -31,11 +31,11 @@ func TestDatabaseAccount(t *testing.T) {
 	}
 	for n := range 31 {
 		if n == 12 || n == 13 {
-			continue // nothing from 1100 to 1400
+			continue // no writes between 1100 and 1400 ms
 		}
 		w := postgres.Write{ID: int64(n), Return: at(100 * n), Outcome: workload.OK, Instance: "pg-test-1"}
 		e.Writes = append(e.Writes, w)
-		if n != 30 { // the last was lost
+		if n != 30 { // the last write was lost
 			e.Rows["pg-test-1"] = append(e.Rows["pg-test-1"], w.ID)
 		}
 	}

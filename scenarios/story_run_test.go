@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Of an inventory that asks for another etcd, nothing else is another.
+// Setting another etcd version in an inventory changes nothing else in it.
 func TestAsking(t *testing.T) {
 	in := func(lines string) string {
 		return `all:

@@ -14,8 +14,8 @@ import (
 
 var stories = flag.Bool("stories", false, "tell the end-to-end stories too, which take minutes each")
 
-// The end-to-end stories, on real machines with real PostgreSQL: one after the
-// other, since two of their sites are more than a small machine bears at once.
+// TestStory runs the end-to-end stories in the container lab, with real PostgreSQL. They run
+// one at a time, because a small machine cannot run two of their labs at once.
 func TestStory(t *testing.T) {
 	if !*stories {
 		t.Skip("NOT TESTED: the stories under PostgreSQL are told with -stories")
@@ -26,7 +26,7 @@ func TestStory(t *testing.T) {
 	}
 }
 
-// tell plays a story, in which nothing may happen to anybody.
+// tell runs a story and checks that it does no harm to etcd or PostgreSQL.
 func tell(t *testing.T, tale scenarios.Tale) {
 	t.Helper()
 	_, cache := places(t)

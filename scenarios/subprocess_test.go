@@ -7,11 +7,12 @@ import (
 	"os/signal"
 )
 
-// playOccupy makes this test binary, run anew in a lab, a program that listens
-// on the address that follows, until it is killed.
+// playOccupy is the argument that makes this test binary, when it is run again in a lab,
+// listen on the address in the next argument until it is killed.
 const playOccupy = "etcdrill-test-occupy"
 
-// play plays a role and does not return, if the arguments name one.
+// play runs the helper program that the arguments name, and then does not return. If they name
+// none, it does nothing.
 func play(args []string) {
 	if len(args) < 3 || args[1] != playOccupy {
 		return
@@ -22,7 +23,7 @@ func play(args []string) {
 		os.Exit(1)
 	}
 	defer l.Close()
-	fmt.Print(".") // whoever started it waits for this
+	fmt.Print(".") // the parent process waits for this
 	never := make(chan os.Signal, 1)
 	signal.Notify(never, os.Interrupt)
 	<-never

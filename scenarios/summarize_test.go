@@ -15,8 +15,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// TestFindings shows that what must not pass does not: the same evidence of
-// real members, spoilt in one place at a time.
+// TestFindings checks that bad evidence does not pass. Each case corrupts one part of the same
+// evidence from real members.
 func TestFindings(t *testing.T) {
 	t.Parallel()
 	c, err := loopback.Start(t.Context(), t.TempDir(), loopback.Host(), "findings", 3)
@@ -75,8 +75,7 @@ func TestFindings(t *testing.T) {
 	}
 }
 
-// replaced reports whether another acknowledged write names this one as what
-// it replaced.
+// replaced reports whether another acknowledged write has o as its previous value.
 func replaced(ops []workload.Op, o workload.Op) bool {
 	return slices.ContainsFunc(ops, func(next workload.Op) bool {
 		return next.Acked() && next.Key == o.Key && next.ModRevision == o.Revision
@@ -116,8 +115,8 @@ func TestStepsAndTime(t *testing.T) {
 	require.InDelta(t, 1.4, got.plus(got).CPU, 1e-9, "it is a part of the others")
 }
 
-// Two hosts stop their etcd side by side: each is waited for from its own record
-// to its own next one, and both at once count once.
+// Two hosts stop etcd in parallel. Each wait lasts from one record of a host to the next
+// record of that host, and overlapping time counts once.
 func TestStepsAndTimeSideBySide(t *testing.T) {
 	base := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	at := func(ms int) time.Time { return base.Add(time.Duration(ms) * time.Millisecond) }
@@ -159,7 +158,7 @@ func TestWorse(t *testing.T) {
 	}
 }
 
-// A lost write is told of the step in which it was acknowledged.
+// A lost write is reported for the step during which it was acknowledged.
 func TestLostInAStep(t *testing.T) {
 	base := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	at := func(s int) time.Time { return base.Add(time.Duration(s) * time.Second) }
@@ -179,7 +178,7 @@ func TestLostInAStep(t *testing.T) {
 	require.Equal(t, []int{0, 1, 1}, []int{p.Steps[0].LostWrites, p.Steps[1].LostWrites, p.Steps[2].LostWrites})
 }
 
-// TestReport looks at the form: 80 columns, but for a path, and ASCII.
+// TestReport checks the format of the report: ASCII, and at most 80 columns except for paths.
 func TestReport(t *testing.T) {
 	s := Summary{Verdict: Violation, Seed: 1, EtcdVersion: "3.7.3", AckedWrites: 123456, LostWrites: 3, MaxWriteGapMS: 12345.6, Dir: "/d",
 		Checks: []Finding{{Checker: "no-acked-write-lost", Verdict: Violation}}, Unknown: []string{strings.Repeat("word ", 40)},
@@ -204,7 +203,7 @@ func TestReport(t *testing.T) {
 	require.NotContains(t, text, "STEP of never played")
 }
 
-// TestRowsThatMustFail plays rows on a real cluster that are to see red.
+// TestRowsThatMustFail runs rows on a real cluster that must not pass.
 func TestRowsThatMustFail(t *testing.T) {
 	SkipIfShort(t)
 	t.Parallel()
@@ -246,7 +245,7 @@ func TestRowsThatMustFail(t *testing.T) {
 		t.Parallel()
 		red(t, Unknown, "before it could be killed", row{command: "restart -plan=true", kill: &Kill{Title: "no such step", State: sop.Done}})
 	})
-	// That nobody can tell stays so where members were changed before.
+	// The verdict is also unknown if the membership was changed before.
 	never := &Kill{Title: "no such step", State: sop.Done}
 	t.Run("an operator that could not be killed and came to its goal", func(t *testing.T) {
 		t.Parallel()
@@ -273,7 +272,7 @@ func TestRowsThatMustFail(t *testing.T) {
 	})
 }
 
-// Where an operator keeps no journal, the time is its own while a processor works for it.
+// For a run without a journal, CPU time counts as etcdrill's own time.
 func TestSpentWithoutAJournal(t *testing.T) {
 	began := time.Now()
 	took, imposed := spent(Outcome{Began: began, Ended: began.Add(time.Second), CPU: 200 * time.Millisecond})

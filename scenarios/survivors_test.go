@@ -22,14 +22,14 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// five is three with two hosts more.
+// five returns the inventory three with two more hosts.
 func five() string {
 	const last = "        10.10.10.12: { etcd_seq: 3 }\n"
 	return strings.Replace(three, last, last+"        10.10.10.13: { etcd_seq: 4 }\n        10.10.10.14: { etcd_seq: 5 }\n", 1)
 }
 
-// lazy has the member on a host write its backend out only when it must, and so
-// fall far behind its own log on disk.
+// lazy makes the member on a host commit its backend only when it must, so that the backend on
+// disk falls far behind the WAL.
 func lazy(t *testing.T, rig *scenarios.Rig, name string) {
 	t.Helper()
 	f := facts(t, rig, name).Files[config.ConfPath]
@@ -38,7 +38,7 @@ func lazy(t *testing.T, rig *scenarios.Rig, name string) {
 		host.Systemctl{Verb: host.Restart, Unit: config.UnitName})
 }
 
-// leads waits until all members answer, and gives one of them the leadership.
+// leads waits until all members respond, and makes the member on the named host the leader.
 func leads(t *testing.T, rig *scenarios.Rig, name string) {
 	t.Helper()
 	eventually(t, "all answer, and "+name+" leads", func() bool {
@@ -48,15 +48,15 @@ func leads(t *testing.T, rig *scenarios.Rig, name string) {
 			return false
 		}
 		if v.HostOf(l) != name {
-			_, _ = run(t, rig, sop.MoveLeadership{To: name}) // it is looked at again
+			_, _ = run(t, rig, sop.MoveLeadership{To: name}) // the next poll checks the result
 			return false
 		}
 		return true
 	})
 }
 
-// onDisk is the newest revision in the backend of a member that does not run, or is
-// hardly written to: what a commit leaves behind is whole until the next but one.
+// onDisk returns the newest revision in a member's backend file. The member must be stopped or
+// nearly idle, because the pages of a commit are only intact until the second commit after it.
 func onDisk(t *testing.T, rig *scenarios.Rig, name string) (revision int64) {
 	t.Helper()
 	content, err := os.ReadFile(filepath.Join(rig.Lab.Root(name), config.DefaultDataDir, "member/snap/db"))
@@ -75,7 +75,7 @@ func onDisk(t *testing.T, rig *scenarios.Rig, name string) (revision int64) {
 	return revision
 }
 
-// touch makes all files of a member as new as they can be.
+// touch sets the modification time of all of a member's files to just after now.
 func touch(t *testing.T, rig *scenarios.Rig, name string) {
 	t.Helper()
 	at := time.Now().Add(time.Second)
@@ -87,9 +87,9 @@ func touch(t *testing.T, rig *scenarios.Rig, name string) {
 	}))
 }
 
-// The quorum is lost for good and there is no snapshot. Of two that are left, both
-// of them stopped, one was behind; its backend is the newer on disk, and its files
-// are. All that was acknowledged is in the other's log, and comes back.
+// The quorum is permanently lost and there is no snapshot. Two stopped members survive. One of
+// them was behind, but has the newer backend on disk and the newer file times. Every
+// acknowledged write is in the other member's WAL, and is restored.
 func TestRestoreFromSurvivors(t *testing.T) {
 	t.Parallel()
 	for _, version := range []string{"", "3.6.16", "3.5.35"} {
@@ -100,7 +100,7 @@ func TestRestoreFromSurvivors(t *testing.T) {
 			rig := buildSpec(t, spec)
 			g := on(rig)
 			done(t, rig, create("survivors"))
-			leads(t, rig, h10) // so that nobody whom a write is sent to is lost before it is
+			leads(t, rig, h10) // so that no write goes to a member that is stopped first
 			g.puts(t, h10, "/early", 20)
 			lazy(t, rig, h13)
 			leads(t, rig, h10)
@@ -117,7 +117,7 @@ func TestRestoreFromSurvivors(t *testing.T) {
 			eventually(t, "who is to be left has written it out", func() bool { return onDisk(t, rig, h14) == early })
 			crash(t, rig, h14)
 			crash(t, rig, h12)
-			late := g.puts(t, h10, "/late", 30) // three of five: each of these is in the log of h13
+			late := g.puts(t, h10, "/late", 30) // with three of five voters, each write is in h13's WAL
 			for _, name := range []string{h13, h10, h11} {
 				crash(t, rig, name)
 			}
@@ -143,7 +143,7 @@ func TestRestoreFromSurvivors(t *testing.T) {
 			require.NoError(t, err)
 			require.EqualValues(t, late, saved.Revision)
 
-			res = done(t, rig, restore(t, file), waiving("same-settings")) // lazy changed those of one member
+			res = done(t, rig, restore(t, file), waiving("same-settings")) // lazy changed one member's settings
 			require.Equal(t, []string{h10, h11, h12, h13, h14}, voters(res.View))
 			requireConsistent(t, rig)
 			for _, name := range []string{h10, h14} {
@@ -155,8 +155,8 @@ func TestRestoreFromSurvivors(t *testing.T) {
 	}
 }
 
-// A cluster of one grows, and its disk dies before the newcomer votes: all that is left is
-// a learner's data, and etcd forces no learner to be alone.
+// A single-member cluster is growing, and its disk fails before the new member is promoted.
+// Only the learner's data is left, and etcd cannot force a new cluster from a learner.
 func TestRestoreFromALearner(t *testing.T) {
 	slow(t)
 	t.Parallel()
@@ -186,8 +186,8 @@ func TestRestoreFromALearner(t *testing.T) {
 	}
 }
 
-// What we read of a log is what etcd's own reader does, of a real log with elections
-// and a raft snapshot in it, at every place where a crash may have cut it off.
+// Our WAL reader gives the same result as etcd's on a real WAL that contains elections. It
+// also does so when the WAL is truncated at various offsets, as by a crash.
 func TestLogsAsEtcdReadsThem(t *testing.T) {
 	t.Parallel()
 	rig := build(t, three)
@@ -218,7 +218,7 @@ func TestLogsAsEtcdReadsThem(t *testing.T) {
 		require.NoError(t, os.WriteFile(at, append(bytes.Clone(content[:n]), make([]byte, 4096)...), 0o600))
 		hv, _ := look(t, rig, sop.Scope{AllHosts: true, Logs: true}).Host(h11)
 		state, entries, err := tryWAL(filepath.Dir(at))
-		if err != nil { // a piece of a sector is missing, which no crash leaves
+		if err != nil { // part of a sector is missing, which a crash cannot cause
 			require.Contains(t, hv.LogProblem, "checksum is wrong", "%v", err)
 			damaged++
 			continue
@@ -240,7 +240,7 @@ func look(t *testing.T, rig *scenarios.Rig, scope sop.Scope) sop.View {
 	return v
 }
 
-// readWAL reads a log with etcd's own reader.
+// readWAL reads a WAL with etcd's own reader.
 func readWAL(t *testing.T, dir string) (*raftpb.HardState, []*raftpb.Entry) {
 	t.Helper()
 	state, entries, err := tryWAL(dir)

@@ -19,9 +19,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// Real members of other versions than the one that is linked in. Their binaries
-// are built the first time, and kept in the user's cache. The version that is linked
-// in is "".
+// withEtcds returns a spec for real members of the given etcd version. The empty string means
+// the version that is linked in. Other versions are built on first use and kept in the user's
+// cache.
 func withEtcds(t *testing.T, version string, more ...string) scenarios.RigSpec {
 	t.Helper()
 	if version == "" {
@@ -62,8 +62,8 @@ func refusedBy(t *testing.T, rig *scenarios.Rig, p sop.Procedure, safeguard stri
 	return r
 }
 
-// A host with an etcd of another version has the etcdutl of that version beside it,
-// which tells its version otherwise than the rest does.
+// A host with another etcd version also has etcdutl of that version. etcdutl reports its
+// version differently from the other programs.
 func TestEtcdutlOfAnotherVersion(t *testing.T) {
 	t.Parallel()
 	rig := buildSpec(t, withEtcds(t, "3.5.35"))
@@ -73,8 +73,9 @@ func TestEtcdutlOfAnotherVersion(t *testing.T) {
 	require.Equal(t, host.Binary{Path: path, Version: "3.5.35"}, f.Programs[path])
 }
 
-// etcd issues 19557 and 20793, on real members: learners that were promoted by
-// 3.5.16 are promoted in its v2 store and not in the backend, by which 3.6 goes.
+// TestPromotionsThatWereNotStored reproduces etcd issues 19557 and 20793 on real members. etcd
+// 3.5.16 stores the promotion of a learner in the v2 store but not in the backend, and 3.6
+// uses the backend.
 func TestPromotionsThatWereNotStored(t *testing.T) {
 	t.Parallel()
 	spec := withEtcds(t, "3.5.16", "3.5.35", "3.6.16")
@@ -111,8 +112,9 @@ func TestPromotionsThatWereNotStored(t *testing.T) {
 		done(t, rig, upgrade("3.5.35"))
 		runAll(t, rig, "3.5.35")
 
-		// All run what etcd's own guide asks for, and that is not enough: a member
-		// mends what it hears of others after its own start.
+		// All members run the version that etcd's upgrade guide requires, but that is not
+		// enough. A member only repairs the entries of members that it receives an update from
+		// after its own start.
 		r = refusedBy(t, rig, upgrade("3.6.16"), "stored-members")
 		require.Contains(t, r.Found, "as a learner, although it was promoted")
 		require.Contains(t, r.Hint, "restart")
@@ -124,8 +126,8 @@ func TestPromotionsThatWereNotStored(t *testing.T) {
 	})
 }
 
-// The first member was put on 3.7 by hand, which went well since it had a raft snapshot.
-// The others have entries of 3.5 in their logs, over which 3.7 panics.
+// The first member was upgraded to 3.7 by hand, which worked because it had a raft snapshot.
+// The other members still have entries from 3.5 in their logs, which make 3.7 panic.
 func TestUpgradeBegunByHand(t *testing.T) {
 	t.Parallel()
 	rig := buildSpec(t, withEtcds(t, "3.5.35", "3.6.16", "3.7.3"))
@@ -146,7 +148,8 @@ func TestUpgradeBegunByHand(t *testing.T) {
 	requireConsistent(t, rig)
 }
 
-// A binary of the admin host, and one that does not take the configuration.
+// An upgrade can install a binary from the admin host. Each host keeps the binaries of both
+// versions.
 func TestUpgradeFromABinary(t *testing.T) {
 	t.Parallel()
 	spec := withEtcds(t, "3.5.35", "3.6.16")
@@ -170,7 +173,7 @@ func TestUpgradeFromABinary(t *testing.T) {
 	requireConsistent(t, rig)
 }
 
-// A twin begins with the etcd that production runs.
+// A twin starts with the etcd version that production runs.
 func TestRehearseUpgrade(t *testing.T) {
 	t.Parallel()
 	spec := withEtcds(t, "3.6.16")
@@ -184,7 +187,8 @@ func TestRehearseUpgrade(t *testing.T) {
 	require.NotContains(t, strings.Join(sum.Unknown, "\n"), "production's etcd ")
 }
 
-// Where production's etcd cannot be built, most is to be learned with another.
+// If production's etcd version cannot be built, a rehearsal with another version is still
+// useful. That does not apply to an upgrade.
 func TestRehearseWithoutProductionsEtcd(t *testing.T) {
 	slow(t)
 	t.Parallel()

@@ -18,8 +18,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
-// as lets an operator work under a user of etcd's own. A member takes its time
-// to check a password.
+// as returns an option that logs in as an etcd user. It raises the timeouts, because checking
+// a password is slow.
 func as(rig *scenarios.Rig, user, password string) with {
 	return func(o *scenarios.Operator) {
 		dial := rig.Lab.DialContext(embedded.Admin)
@@ -38,7 +38,7 @@ func as(rig *scenarios.Rig, user, password string) with {
 
 const etcdPassword = "not-for-the-journal"
 
-// turnAuthOn makes etcd's root user, and has the cluster ask everybody for one.
+// turnAuthOn creates etcd's root user and enables authentication.
 func turnAuthOn(ctx context.Context, t *testing.T, c *clientv3.Client) {
 	t.Helper()
 	_, err := c.RoleAdd(ctx, "root")
@@ -51,8 +51,7 @@ func turnAuthOn(ctx context.Context, t *testing.T, c *clientv3.Client) {
 	require.NoError(t, err)
 }
 
-// withUsers gives a cluster where auth is on, with etcd's root and one who may
-// only read.
+// withUsers returns a cluster with authentication enabled, a root user and a read-only user.
 func withUsers(t *testing.T, token string) (*scenarios.Rig, *ground) {
 	t.Helper()
 	rig := build(t, three, h13)
@@ -75,7 +74,7 @@ func withUsers(t *testing.T, token string) (*scenarios.Rig, *ground) {
 	return rig, g
 }
 
-// Where auth is on, procedures are refused for everybody but etcd's root user.
+// With authentication enabled, procedures are refused for every user except etcd's root.
 func TestAuthRefuses(t *testing.T) {
 	slow(t)
 	t.Parallel()
@@ -101,7 +100,7 @@ func TestAuthRefuses(t *testing.T) {
 	}
 }
 
-// They work as etcd's root.
+// With authentication enabled, procedures work as etcd's root user.
 func TestAuthWorks(t *testing.T) {
 	slow(t)
 	t.Parallel()
@@ -118,8 +117,8 @@ func TestAuthWorks(t *testing.T) {
 	require.False(t, res.View.Exists())
 }
 
-// A snapshot has its users in it. Who restores it has to be its root, which is
-// looked at before anything is touched; and gets in as soon as it serves.
+// A snapshot contains its users. A restore requires the snapshot's root credentials and checks
+// them before it changes anything. They work as soon as the restored cluster serves requests.
 func TestRestoreWithUsers(t *testing.T) {
 	slow(t)
 	t.Parallel()
@@ -167,8 +166,7 @@ func TestRestoreWithUsers(t *testing.T) {
 	}
 }
 
-// Authentication is turned on by the procedure, and everything else works as root
-// afterwards.
+// enableAuth enables authentication, and other procedures work as root afterwards.
 func TestEnableAuth(t *testing.T) {
 	t.Parallel()
 	rig := build(t, three, h13)
@@ -179,7 +177,7 @@ func TestEnableAuth(t *testing.T) {
 		as(rig, "root", password)(o)
 		o.Site.Password = password
 	}
-	g.logins = true // to ask for users is written to the log as well
+	g.logins = true // etcd also writes a query for its users to the raft log
 	g.refused(t, sop.EnableAuth{}, "root-password")
 	done(t, rig, sop.EnableAuth{}, root)
 	for _, h := range []string{h10, h11, h12} {
@@ -200,8 +198,8 @@ func TestEnableAuth(t *testing.T) {
 	done(t, rig, sop.MoveLeadership{To: h13}, root)
 }
 
-// Authentication is turned on while an operator is at work. His connections came
-// without a user, since nobody was asked for one; he logs in once he is.
+// Authentication is enabled while etcdrill is running. Its connections were opened without
+// logging in, and it logs in once that is required.
 func TestAuthIsTurnedOnMeanwhile(t *testing.T) {
 	t.Parallel()
 	rig := build(t, three)

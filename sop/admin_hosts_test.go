@@ -13,8 +13,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
-// Who added a member is gone, and his inventory with him. From another admin host the
-// same command goes on, also when the member votes already, and gives it its own number.
+// The admin host that began adding a member is lost, along with its inventory. The same
+// command continues from another admin host, even if the member is already a voter, and
+// records the member's own etcd_seq.
 func TestAddGoesOnFromAnotherAdminHost(t *testing.T) {
 	for _, at := range []string{"add to the inventory", "write etcd.conf", "promote to voter", "remove the join drop-in", "update etcdctl.sh"} {
 		t.Run(at, func(t *testing.T) {
@@ -41,8 +42,8 @@ func TestAddGoesOnFromAnotherAdminHost(t *testing.T) {
 	}
 }
 
-// Whatever a run had come to when it was cut off: from another admin host, with the
-// inventory as it was before, the same command comes to the same end.
+// Wherever a run was interrupted, the same command reaches the same end state from another
+// admin host that has the original inventory.
 func TestGoesOnFromAnotherAdminHost(t *testing.T) {
 	for _, c := range sweeps() {
 		if !slices.Contains([]string{"add to 3", "remove follower", "migrate 3 to 3", "replace", "replace dead"}, c.name) {
@@ -74,8 +75,8 @@ func TestGoesOnFromAnotherAdminHost(t *testing.T) {
 	}
 }
 
-// Admin hosts that share their inventory: the newcomer votes and is written there, and
-// nothing but its ID tells that references may be left to refresh.
+// Two admin hosts share an inventory. The new member is a voter and is in the inventory, so
+// only its ID shows that endpoint lists may still need an update.
 func TestGoesOnFromAnotherAdminHostWithTheSameInventory(t *testing.T) {
 	for safeguard, p := range map[string]Procedure{"no-member-yet": AddMember{Host: hosts[3]}, "new-hosts": to(1, 2, 3, 4)} {
 		t.Run(p.String(), func(t *testing.T) {
@@ -96,7 +97,7 @@ func TestGoesOnFromAnotherAdminHostWithTheSameInventory(t *testing.T) {
 	}
 }
 
-// unaware is an operator on another admin host, which has no journal of what was done.
+// unaware returns an operator on another admin host, which has no journals of earlier runs.
 func (g *ground) unaware() *operator {
 	g.t.Helper()
 	op := g.other()
@@ -104,8 +105,8 @@ func (g *ground) unaware() *operator {
 	return op
 }
 
-// That members came a short time ago is known on any admin host: Patroni, which has not
-// asked for them yet, is not cut off from etcd by one that did not bring them in.
+// Any admin host can detect that members joined recently. So even one that did not add them
+// does not lock Patroni out of etcd before Patroni has reloaded the member list.
 func TestPatroniKeepsEtcdFromAnotherAdminHost(t *testing.T) {
 	for _, at := range []string{"transfer the leadership", "restart etcd, so that Patroni reloads the member list"} {
 		t.Run("migrate, cut off at "+at, func(t *testing.T) {
@@ -149,8 +150,8 @@ func TestPatroniKeepsEtcdFromAnotherAdminHost(t *testing.T) {
 	})
 }
 
-// Somebody saves the inventory in an editor, which takes it away for a moment and then
-// writes it bit by bit. The run that is under way goes on, and his words stay.
+// A user saves the inventory in an editor, which removes the file briefly and then writes it
+// in parts. The current run continues, and the user's edit is kept.
 func TestInventoryIsSavedMeanwhile(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -174,7 +175,7 @@ func TestInventoryIsSavedMeanwhile(t *testing.T) {
 	})
 }
 
-// An inventory that only a person can edit is found out before a learner is announced.
+// An inventory that can only be edited by hand is detected before a learner is added.
 func TestInventoryToBeEditedByHand(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()

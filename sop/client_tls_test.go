@@ -20,14 +20,14 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-// An elsewhere is a CA whose key is not on the admin host.
+// An elsewhere is an external CA: its key is not on the admin host.
 type elsewhere struct {
 	g    *ground
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
 }
 
-// takeKey takes the key of the CA away from the admin host.
+// takeKey removes the CA's key from the admin host.
 func (g *ground) takeKey() elsewhere {
 	g.t.Helper()
 	dir := pki.Dir(g.dir + "/files/pki")
@@ -52,7 +52,7 @@ func (g *ground) takeKey() elsewhere {
 	return e
 }
 
-// sign does what somebody else does with a request.
+// sign signs a certificate request, as an external CA would.
 func (e elsewhere) sign(name string, validity time.Duration, usages ...x509.ExtKeyUsage) {
 	e.g.t.Helper()
 	dir := pki.Dir(e.g.dir + "/files/pki")
@@ -76,9 +76,8 @@ func both() []x509.ExtKeyUsage {
 	return []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
 }
 
-// Where the key of the CA is not on the admin host, somebody else signs: a
-// missing certificate is asked for before anything is changed, and one that was
-// given is used.
+// If the CA's key is not on the admin host, certificates are signed externally. A missing
+// certificate is requested before anything is changed, and a supplied one is used.
 func TestCertificatesFromElsewhere(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -120,7 +119,7 @@ func TestCertificatesFromElsewhere(t *testing.T) {
 		require.NoError(g.t, err)
 		require.Equal(g.t, key, again, "the request that is on its way stays good")
 
-		// What is given has to do.
+		// A supplied certificate must be usable.
 		e.sign("etcd-4", 24*time.Hour, both()...)
 		refused("at least 30 are needed")
 		e.sign("etcd-4", year, x509.ExtKeyUsageServerAuth)
@@ -162,8 +161,8 @@ func TestCreateWithCertificatesFromElsewhere(t *testing.T) {
 	})
 }
 
-// A certificate without its key, as a run leaves that was cut off between the
-// two, is issued anew.
+// A certificate that does not match its key is issued again. A run that is interrupted between
+// writing the two files leaves this state.
 func TestKeyOfAnotherCertificate(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -216,7 +215,7 @@ func TestClientCertificateOrder(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, s.PKI.SavePair(n, p))
 	}
-	// A CA kept elsewhere: a member's own certificate does.
+	// With an external CA, a member's certificate is used.
 	keep, err := os.ReadFile(s.PKI.CAKeyPath())
 	require.NoError(t, err)
 	require.NoError(t, os.Remove(s.PKI.CAKeyPath()))
@@ -227,7 +226,7 @@ func TestClientCertificateOrder(t *testing.T) {
 	require.Equal(t, s.PKI.CertPath("etcd-1"), from)
 	require.NoError(t, os.WriteFile(s.PKI.CAKeyPath(), keep, 0o600))
 
-	// Whoever names one means it.
+	// An explicitly configured certificate takes precedence, with no fallback.
 	group.ClientCert, group.ClientKey = "ops.crt", "files/pki/etcd/ops.key"
 	name, from = subject(ClientFiles{})
 	require.Equal(t, "ops", name)
@@ -242,7 +241,8 @@ func TestClientCertificateOrder(t *testing.T) {
 	require.ErrorContains(t, err, "none.key")
 }
 
-// What a profile names for every shell is nobody's choice where it cannot be read.
+// Files that a shell profile sets for all users do not count as the user's choice if they
+// cannot be read.
 func TestChosenFiles(t *testing.T) {
 	own := ClientFiles{CA: "/my/ca.crt", Cert: "/my/me.crt", Key: "/my/me.key"}
 	require.Equal(t, own, own.Chosen())
@@ -251,7 +251,8 @@ func TestChosenFiles(t *testing.T) {
 	}
 }
 
-// Whoever names a key that he cannot read is told so, and not that no member answers.
+// If the configured key is unreadable, the error says so, instead of only reporting that no
+// member answers.
 func TestUnreadableKey(t *testing.T) {
 	key := filepath.Join(t.TempDir(), "me.key")
 	require.NoError(t, os.WriteFile(key, nil, 0))

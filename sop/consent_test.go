@@ -34,7 +34,7 @@ func TestAgreement(t *testing.T) {
 		require.ErrorIs(t, err, sop.ErrRefused, name)
 		require.Equal(t, 3, sop.ExitStatus(err, false), name)
 	}
-	// An empty code agrees to nothing.
+	// An empty code never gives consent.
 	require.ErrorIs(t, sop.Agreement{Out: io.Discard}.Ask(t.Context(), sop.Consent{}), sop.ErrRefused)
 	require.ErrorIs(t, sop.Agreement{In: strings.NewReader("\n"), Out: io.Discard}.Ask(t.Context(), sop.Consent{}), sop.ErrRefused)
 

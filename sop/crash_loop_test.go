@@ -12,8 +12,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// A member whose process ends each time is told as that, and not waited for to
-// the end; one that only takes its time is waited for.
+// A member in a crash loop is reported as such before the timeout. A member that only starts
+// slowly is waited for.
 func TestFalling(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -56,8 +56,8 @@ func TestFalling(t *testing.T) {
 	})
 }
 
-// The same where a cluster is made and where members are restarted: nobody waits
-// for two minutes, and a rerun goes on once the cause is gone.
+// A crash loop is also detected while a cluster is created or its members are restarted. The
+// run does not wait for two minutes, and a rerun continues once the cause is fixed.
 func TestFallingWhileCreated(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.w.machines[hosts[2]].broken = 1
@@ -93,15 +93,15 @@ func TestFallingWhileRestarted(t *testing.T) {
 	})
 }
 
-// A learner that ended before it wrote its log, as on a full disk, has left what
-// etcd makes first. That is no foreign data.
+// A learner that exits before it writes its WAL, as on a full disk, leaves the directories
+// that etcd creates first. They do not count as foreign data.
 func TestAddAfterFullDisk(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.write(inventoryText(3, "", "        etcd_wal_dir: /wal/etcd\n"))
 		g.up()
 		op := g.operator()
 		op.on = func(r Record) {
-			if r.Title == "reload systemd's unit files" && r.State == Done { // and it would be started next
+			if r.Title == "reload systemd's unit files" && r.State == Done { // the next step would start etcd
 				op.Runner.Journal = JournalFunc(func(Record) error { return ErrInterrupted })
 			}
 		}
@@ -115,8 +115,8 @@ func TestAddAfterFullDisk(t *testing.T) {
 	})
 }
 
-// The host was looked at before systemd had etcd start once more, the members
-// after it: then a member is named whose log was not there yet.
+// The host is observed before systemd restarts etcd, and the members after that. The view then
+// has a started member whose WAL did not exist yet.
 func TestBegunWhileLookedAt(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -134,8 +134,8 @@ func TestBegunWhileLookedAt(t *testing.T) {
 	})
 }
 
-// A learner that comes up while the rerun looks is not taken for one behind a
-// firewall.
+// A learner that starts while the rerun is observing the cluster is not mistaken for one
+// behind a firewall.
 func TestLearnerComesUpMeanwhile(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -155,7 +155,7 @@ func TestLearnerComesUpMeanwhile(t *testing.T) {
 		}
 		deaf(true)
 		g.refusal(g.operator(), AddMember{Host: hosts[3]}, "peers-reach")
-		g.w.mu.Lock() // its process was started a moment ago
+		g.w.mu.Lock() // simulate a process that has just started
 		p := g.w.machines[hosts[3]].proc
 		p.ready, p.joined = false, time.Now().Add(8*time.Second)
 		g.w.mu.Unlock()

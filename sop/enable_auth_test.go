@@ -16,14 +16,14 @@ import (
 
 const secret = "never-to-be-seen"
 
-// asRoot is an operator who has root's password.
+// asRoot returns an operator that has the password of etcd's root user.
 func (g *ground) asRoot() *operator {
 	op := g.operator()
 	op.user, op.Site.User, op.Site.Password = "root", "root", secret
 	return op
 }
 
-// envUsers gives etcdctl on hosts its user.
+// envUsers configures etcdctl on the hosts to log in, with the password file.
 func (g *ground) envUsers(names ...string) {
 	g.t.Helper()
 	for _, name := range names {
@@ -35,7 +35,7 @@ func (g *ground) envUsers(names ...string) {
 	g.must(InstallClientEnv{})
 }
 
-// clientUsers gives Patroni and vip-manager a user in their files.
+// clientUsers writes a user and password into the files of Patroni and vip-manager.
 func (g *ground) clientUsers(user, password string) {
 	g.t.Helper()
 	for _, h := range pgHosts {
@@ -51,7 +51,7 @@ func (g *ground) clientUsers(user, password string) {
 	}
 }
 
-// grants makes a user of etcd who may do something below a prefix.
+// grants creates an etcd user with a permission on a key prefix.
 func (g *ground) grants(user, password, prefix string, may authpb.Permission_Type) {
 	c := g.etcd()
 	c.users[user] = &fakeUser{password, []string{user}}
@@ -79,8 +79,8 @@ func TestEnableAuth(t *testing.T) {
 	})
 }
 
-// A user root who was there before may have any password, and nobody could get
-// in: he is made anew. Nothing depends on him while authentication is off.
+// An existing root user is recreated, because its password may be unknown and would lock
+// everyone out. Nothing depends on that user while authentication is disabled.
 func TestEnableAuthWithAnotherRoot(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -93,7 +93,7 @@ func TestEnableAuthWithAnotherRoot(t *testing.T) {
 	})
 }
 
-// No client is cut off that anybody knows of.
+// No known client is locked out.
 func TestEnableAuthWithClients(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
@@ -126,8 +126,8 @@ func TestEnableAuthWithClients(t *testing.T) {
 	})
 }
 
-// A Patroni that cannot log in is found before it is cut off, and whoever passes that
-// over is told what came of it.
+// A Patroni version that cannot log in is detected before it is locked out. If that safeguard
+// is waived, the run reports the consequence.
 func TestEnableAuthWithAnOldPatroni(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
@@ -146,7 +146,7 @@ func TestEnableAuthWithAnOldPatroni(t *testing.T) {
 	})
 }
 
-// A user in a file is of no use to a program that has not read it.
+// Credentials in a file do not count until the program has read them.
 func TestEnableAuthWithClientsNotTold(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
@@ -172,7 +172,7 @@ func TestEnableAuthWithClientsNotTold(t *testing.T) {
 	})
 }
 
-// A file that only root may read is not taken for one without a user.
+// A file that only root can read is not treated as a file without credentials.
 func TestPlanEnableAuthWithoutRoot(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
@@ -188,8 +188,7 @@ func TestPlanEnableAuthWithoutRoot(t *testing.T) {
 	})
 }
 
-// An election is waited for, and what was asked about users before it is asked
-// again afterwards.
+// The run waits for an election to finish, and then repeats its queries about users.
 func TestEnableAuthAfterAnElection(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
@@ -207,8 +206,8 @@ func TestEnableAuthAfterAnElection(t *testing.T) {
 	})
 }
 
-// A password that etcd has otherwise shows only afterwards: the run says which
-// and how to go back, and does not call it done.
+// A client password that differs from etcd's is only detected after authentication is enabled.
+// The run fails, names the user, and says how to roll back.
 func TestEnableAuthWithAWrongPassword(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
@@ -227,8 +226,8 @@ func TestEnableAuthWithAWrongPassword(t *testing.T) {
 	})
 }
 
-// An operator dies at every point, and the same command leaves what one that
-// nobody disturbed leaves.
+// The etcdrill process is killed at every point. A rerun reaches the same end state as an
+// uninterrupted run.
 func TestEnableAuthKilled(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -256,7 +255,7 @@ func TestEnableAuthKilled(t *testing.T) {
 func TestCovers(t *testing.T) {
 	for _, c := range []struct {
 		key, end string
-		all, one bool // it is for all keys that begin with /pg/pg-test/, and for the one of that name
+		all, one bool // it covers the prefix /pg/pg-test/; it covers that single key
 	}{
 		{"/pg/", "/pg0", true, true},
 		{"/pg/pg-test/", "/pg/pg-test0", true, true},
@@ -273,7 +272,7 @@ func TestCovers(t *testing.T) {
 	}
 }
 
-// A client that logs in as root is cut off when root gets another password.
+// A client that logs in as root would be locked out if root got a different password.
 func TestEnableAuthWithAClientThatIsRoot(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
@@ -297,7 +296,8 @@ func TestEnableAuthWithAClientThatIsRoot(t *testing.T) {
 	})
 }
 
-// Patroni would not be told the members any more.
+// On some etcd versions only root may list the members, so Patroni could no longer get the
+// member list.
 func TestEnableAuthWhereTheListIsRootsAlone(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)

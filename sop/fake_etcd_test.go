@@ -30,8 +30,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
-// A cluster is what its members agree on. Living members have applied all of
-// it; learners lag behind, and dead ones stay where they were.
+// A cluster is the replicated state of a fake etcd cluster. Live members have applied all of
+// it, learners lag behind, and dead members stay at their last index.
 type cluster struct {
 	w       *world
 	id      uint64
@@ -39,50 +39,51 @@ type cluster struct {
 	removed map[uint64]time.Time
 	procs   map[uint64]*proc
 	applied map[uint64]uint64
-	beyond  map[uint64]uint64 // entries that a member's log has after those: it does not know them to be committed
-	runs    []run             // of the entries, by term
+	beyond  map[uint64]uint64 // number of log entries after applied, not known to be committed
+	runs    []run             // the log entries, by term
 
 	head, term uint64
 	leader     uint64
-	since      time.Time // of the leader, or of there being none
+	since      time.Time // when the leader was elected or lost
 
 	revision, compacted int64
-	before              int64 // the revision that was compacted to before the last
+	before              int64 // the previous compact revision
 	keys                map[string]*mvccpb.KeyValue
 	leases              map[int64]*lease
-	alarms              map[uint64]string // by member
+	alarms              map[uint64]string // by member ID
 	auth                bool
 	users               map[string]*fakeUser
 	roles               map[string][]*authpb.Permission
 	dbSize              int64
-	unused              map[uint64]int64     // bytes of a member's database that are not in use
-	busy                map[uint64]time.Time // members that are defragmented until then, and answer nobody
+	unused              map[uint64]int64     // unused bytes in each member's database
+	busy                map[uint64]time.Time // members that are defragmenting, and unresponsive until then
 	watchers, behind    int
-	stuck               map[uint64][]byte // members that go on showing this certificate
+	stuck               map[uint64][]byte // members that keep presenting this certificate
 
-	version  string    // cluster version, a minor; "" before there is one
-	settledV time.Time // since when all members could have another
-	storage  string    // form of the backends: follows the cluster version
-	down     string    // minor that it is to go down to; "" for none
-	// stale are the members whose promotion a backend does not know of, by the
-	// member whose backend it is; ghosts are those that it still has.
+	version  string    // cluster version (major.minor); "" until it is set
+	settledV time.Time // since when the cluster version could change
+	storage  string    // storage version; follows the cluster version
+	down     string    // downgrade target (major.minor); "" for none
+	// stale lists the members whose promotion is missing from a backend, and ghosts the
+	// removed members that are still in it. The key is the ID of the member that owns the
+	// backend.
 	stale, ghosts map[uint64][]uint64
 
-	// Lies that single members tell, by ID.
+	// Overrides for the responses of single members, by ID.
 	lists  map[uint64][]Member
 	hashes map[uint64]uint32
-	forgot map[uint64]int // compactions to come until a member that was restarted has a hash at the last but one
+	forgot map[uint64]int // compactions until a restarted member has the hash of the previous one
 	fsync  map[uint64]time.Duration
 	says   map[uint64]func(*pb.StatusResponse)
 }
 
-// An entry is one line of the member list.
+// An entry is one member in the member list.
 type entry struct {
 	id                 uint64
 	name               string
 	peerURL, clientURL string
 	learner            bool
-	advertised         []string // in place of clientURL
+	advertised         []string // overrides clientURL
 }
 
 type lease struct {
@@ -90,29 +91,30 @@ type lease struct {
 	due time.Time
 }
 
-// A proc is one running etcd.
+// A proc is one running etcd process.
 type proc struct {
 	m       *machine
 	pid     int
 	since   time.Time
-	version string // of its binary, which may have been replaced since
+	version string // of its binary, which may have been replaced since it started
 	conf    config.Member
-	trust   []byte // the CAs that it read when it started
-	booted  bool   // it has read or founded its data
-	ready   bool   // it has published itself, and serves
+	trust   []byte // the CAs that it read at startup
+	booted  bool   // it has read or created its data
+	ready   bool   // it has published its attributes and serves clients
 	joined  time.Time
 	c       *cluster
 	id      uint64
 	exitAt  time.Time
 	code    int
-	// swallowed: it is fed with the entry that published it, and so waits for it
+	// swallowed is set if its raft snapshot already contained its publish entry, so that it
+	// keeps waiting for that entry.
 	swallowed bool
 }
 
 const (
 	electionTime = 1200 * time.Millisecond
 	publishTime  = 60 * time.Millisecond
-	rumourTime   = 20 * time.Millisecond // in which followers hear of a new leader
+	rumourTime   = 20 * time.Millisecond // until followers learn of a new leader
 )
 
 func (w *world) cluster(id uint64) *cluster {
@@ -142,7 +144,7 @@ func (p *proc) listens(port int) bool {
 	return urlPort(p.conf.PeerURL) == port || p.ready && urlPort(p.conf.ClientURL) == port
 }
 
-// end is the end of the process. A leader that is asked to stop hands over.
+// end terminates the process. A leader that is stopped gracefully transfers its leadership.
 func (p *proc) end(politely bool) {
 	p.m.proc = nil
 	if p.c == nil || p.c.procs[p.id] != p {
@@ -169,8 +171,9 @@ func (p *proc) walDir() string {
 	return path.Join(p.conf.DataDir, "member/wal")
 }
 
-// beginsLog reports whether it can begin a log in a directory of its own: it makes another
-// one beside it, deletes it with all that is in it, and renames the other.
+// beginsLog reports whether the process can create a WAL in a separate WAL directory. etcd
+// creates a temporary directory next to it, deletes the WAL directory with its contents, and
+// renames the temporary one.
 func (p *proc) beginsLog() bool {
 	m, dir := p.m, p.conf.WALDir
 	in := m.files[path.Dir(dir)]
@@ -178,12 +181,12 @@ func (p *proc) beginsLog() bool {
 		!slices.ContainsFunc(m.under(dir), func(name string) bool { return m.files[name].owner != "etcd" })
 }
 
-// logPath is the one file of its log.
+// logPath returns the path of the process's only WAL file.
 func (p *proc) logPath() string {
 	return path.Join(p.walDir(), "0000000000000000-0000000000000000.wal")
 }
 
-// wrote dates what it has written to its log.
+// wrote updates the modification time of the WAL file.
 func (p *proc) wrote(now time.Time) {
 	if log := p.m.files[p.logPath()]; log != nil {
 		later := *log
@@ -192,7 +195,7 @@ func (p *proc) wrote(now time.Time) {
 	}
 }
 
-// bootUp is what etcd does between its start and its readiness.
+// bootUp simulates what etcd does between starting and becoming ready.
 func (p *proc) bootUp(now time.Time) {
 	m := p.m
 	conf, err := config.ParseMember(m.file(config.ConfPath).Content)
@@ -251,10 +254,10 @@ func (p *proc) bootUp(now time.Time) {
 	p.c.procs[p.id] = p
 }
 
-// mends reports whether this is a 3.5 that brings backends in order.
+// mends reports whether this is a 3.5 release that repairs the membership data in its backend.
 func (p *proc) mends() bool { return minor(p.version) == "3.5" && p.version >= "3.5.32" }
 
-// bears reports whether the data is such as this version of etcd can start on.
+// bears reports whether this version of etcd can start with the member's data.
 func (p *proc) bears() bool {
 	line := minor(p.version)
 	switch {
@@ -268,8 +271,8 @@ func (p *proc) bears() bool {
 	return true
 }
 
-// monitor raises or lowers the cluster version when all members could have
-// another, after a while.
+// monitor raises or lowers the cluster version, after a delay, once all members allow another
+// version.
 func (c *cluster) monitor(now time.Time) (moved bool) {
 	const takes = 4 * time.Second
 	low, all := "", true
@@ -298,7 +301,7 @@ func (c *cluster) monitor(now time.Time) (moved bool) {
 		return false
 	}
 	c.settledV = time.Time{}
-	if c.down != "" && c.down == low { // all have arrived
+	if c.down != "" && c.down == low { // all members run the target version
 		c.down = ""
 	}
 	c.version, c.storage = want, want
@@ -306,7 +309,7 @@ func (c *cluster) monitor(now time.Time) (moved bool) {
 	return true
 }
 
-// found makes the data of a member of a new cluster.
+// found creates the data of a member of a new cluster.
 func (p *proc) found(now time.Time) bool {
 	var ids []uint64
 	self := false
@@ -340,7 +343,7 @@ func (p *proc) found(now time.Time) bool {
 	return true
 }
 
-// join makes the data of a member that was added to a cluster.
+// join creates the data of a member that was added to an existing cluster.
 func (p *proc) join() bool {
 	for _, peer := range p.conf.Initial {
 		other, ok := p.m.w.machines[hostPart(peer.URL)]
@@ -380,8 +383,8 @@ func (p *proc) writeData() {
 	m.files[path.Join(p.conf.DataDir, "member/snap/db")] = &node{content: []byte("database"), owner: "etcd", group: "etcd", mode: 0o600, since: now}
 }
 
-// walHead is how a segment of etcd's log begins: a checksum record and a
-// metadata record, each in its frame.
+// walHead returns the start of a WAL segment: a CRC record and a metadata record, each in its
+// own frame.
 func walHead(member, cluster uint64) []byte {
 	var meta []byte
 	meta = protowire.AppendVarint(protowire.AppendTag(meta, 1, protowire.VarintType), member)
@@ -389,12 +392,13 @@ func walHead(member, cluster uint64) []byte {
 	return slices.Concat(walFrame(4, nil), walFrame(1, meta), make([]byte, 512))
 }
 
-// walFrame frames the first walpb.Record of a log that has data.
+// walFrame frames a walpb.Record. Its CRC is only correct up to the first record of a WAL that
+// has data.
 func walFrame(kind uint64, data []byte) []byte {
 	return frame(kind, data, crc32.Update(0, castagnoli(), data))
 }
 
-// logOf is the whole log of a member, as it is on its disk.
+// logOf returns the whole WAL of a member, as it is on disk.
 func (c *cluster) logOf(id uint64) []byte {
 	var crc uint32
 	var b []byte
@@ -425,7 +429,7 @@ func (c *cluster) termAt(index uint64) (term uint64) {
 	return term
 }
 
-// voters are the IDs of those with a vote, sorted.
+// voters returns the IDs of the voters, sorted.
 func (c *cluster) voters() []uint64 {
 	var ids []uint64
 	for id, e := range c.members {
@@ -437,7 +441,7 @@ func (c *cluster) voters() []uint64 {
 	return ids
 }
 
-// connected reports whether a member takes part.
+// connected reports whether a member is running and can reach its peers.
 func (c *cluster) connected(id uint64) bool {
 	p := c.procs[id]
 	return p != nil && p.booted && !p.m.apart && p.exitAt.IsZero()
@@ -466,7 +470,7 @@ func (c *cluster) elect(now time.Time) {
 	c.since = now
 }
 
-// nextTerm begins a term with an entry.
+// nextTerm starts a new term and appends an entry.
 func (c *cluster) nextTerm() {
 	c.term++
 	c.head++
@@ -502,7 +506,7 @@ func (c *cluster) tick(now time.Time) (moved bool) {
 				continue
 			}
 			e.name, e.clientURL = p.conf.Name, p.conf.ClientURL
-			for _, other := range c.procs { // whoever hears of it keeps the whole entry
+			for _, other := range c.procs { // members that apply the publish entry store the whole member entry
 				if other.mends() {
 					c.stale[other.id] = slices.DeleteFunc(slices.Clone(c.stale[other.id]), func(stale uint64) bool { return stale == id })
 				}
@@ -540,7 +544,7 @@ func (c *cluster) tick(now time.Time) (moved bool) {
 	return moved
 }
 
-// lag is by how many entries a learner is behind, less and less.
+// lag returns how many entries a learner is behind. The number decreases over time.
 func (c *cluster) lag(p *proc, now time.Time) uint64 {
 	if e := c.members[p.id]; e == nil || !e.learner || c.w.lag == 0 {
 		return 0
@@ -563,8 +567,8 @@ func (c *cluster) revoke(id int64) {
 	c.head++
 }
 
-// connectedFor reports whether a voter has been connected to the one that is
-// asked for etcd's HealthInterval.
+// connectedFor reports whether a voter's connection to the queried member has lasted for
+// etcd's HealthInterval.
 func (c *cluster) connectedFor(id, asked uint64, now time.Time) bool {
 	if !c.connected(id) {
 		return false
@@ -589,7 +593,7 @@ func (c *cluster) addLearner(asked uint64, url string, now time.Time) (*entry, e
 	if n := len(c.voters()); n > 1 && c.active(asked, now) < Quorum(n+1) {
 		return nil, rpctypes.ErrUnhealthy
 	}
-	c.head++ // even one that is rejected when it is applied
+	c.head++ // even if the entry is rejected when it is applied
 	salt := now.Unix()
 	if c.w.timelessIDs {
 		salt = int64(len(c.removed))
@@ -625,8 +629,8 @@ func (c *cluster) promote(id uint64) error {
 	if !e.learner {
 		return rpctypes.ErrMemberNotLearner
 	}
-	// What the leader knows of it may be old: a learner that was stopped after
-	// it had caught up is promoted all the same.
+	// The leader's information may be stale: a learner that was stopped after it caught up is
+	// still promoted.
 	if float64(c.applied[id]) < 0.9*float64(c.head) {
 		return rpctypes.ErrMemberLearnerNotReady
 	}
@@ -671,18 +675,18 @@ func (c *cluster) remove(asked, id uint64, now time.Time) error {
 
 // --- Etcd ---
 
-// A fakeEtcd is a member as one operator reaches it.
+// A fakeEtcd is one operator's connection to a member.
 type fakeEtcd struct {
 	w        *world
 	op       *operator
 	endpoint string
 }
 
-// What a call needs.
+// What a call requires.
 const (
 	local  = iota // only the member itself
-	voter         // a voter, without quorum
-	linear        // quorum
+	voter         // a voter, but no quorum
+	linear        // a quorum
 )
 
 func gone(ctx context.Context) error {
@@ -693,8 +697,7 @@ func gone(ctx context.Context) error {
 	return status.Error(codes.DeadlineExceeded, "context deadline exceeded")
 }
 
-// call waits for the member, and for quorum where that is needed, and then
-// does what is asked.
+// call waits for the member, and for a quorum if that is required, and then runs f.
 func (e *fakeEtcd) call(ctx context.Context, what string, needs int, f func(c *cluster, p *proc, now time.Time) error) error {
 	if e.op.dead.Load() {
 		return errKilled
@@ -956,15 +959,15 @@ func (e *fakeEtcd) Snapshot(ctx context.Context) (r io.ReadCloser, err error) {
 	return r, err
 }
 
-// defragTime is what a defragmentation takes, and leftUnused what even a database that
-// was just written has and does not use.
+// defragTime is the duration of a defragmentation. leftUnused is the unused space that remains
+// even in a freshly written database.
 const (
 	defragTime = 3 * time.Second
 	leftUnused = 24 << 10
 )
 
-// Defragment goes on when its caller is gone. The fake has rules of its own here:
-// never the leader of others, and never two at once.
+// Defragment continues even if its caller is gone. Unlike etcd, the fake rejects defragmenting
+// two members at once, or the leader of a cluster with other voters.
 func (e *fakeEtcd) Defragment(ctx context.Context) error {
 	err := e.call(ctx, "defrag", local, func(c *cluster, p *proc, now time.Time) error {
 		switch {
@@ -1021,7 +1024,7 @@ func (e *fakeEtcd) Behind(ctx context.Context) (n int, err error) {
 
 func (e *fakeEtcd) Served(ctx context.Context) (cert []byte, err error) {
 	err = e.call(ctx, "served", local, func(_ *cluster, p *proc, _ time.Time) error {
-		cert = p.m.file(p.conf.CertFile).Content // read anew at each handshake
+		cert = p.m.file(p.conf.CertFile).Content // read again at each handshake
 		if old := p.c.stuck[p.id]; old != nil {
 			cert = old
 		}
@@ -1051,13 +1054,13 @@ func (e *fakeEtcd) KV() clientv3.KV       { return clientv3.NewKVFromKVClient(fa
 func (e *fakeEtcd) Lease() clientv3.Lease { return fakeLease{e: e} }
 func (e *fakeEtcd) Close() error          { return nil }
 
-// A fakeUser is one of etcd's own.
+// A fakeUser is an etcd user.
 type fakeUser struct {
 	password string
 	roles    []string
 }
 
-// fakeAuth is the server's side of users and roles.
+// fakeAuth implements the server side of users and roles.
 type fakeAuth struct {
 	pb.AuthClient
 	e *fakeEtcd
@@ -1160,7 +1163,7 @@ func (a fakeAuth) Authenticate(ctx context.Context, in *pb.AuthenticateRequest, 
 	})
 }
 
-// fakeKV is the server's side of what the lock and the probes use.
+// fakeKV implements the server side of the KV calls that the lock and the probes use.
 type fakeKV struct {
 	pb.KVClient
 	e *fakeEtcd
@@ -1286,7 +1289,7 @@ func (k fakeKV) Txn(ctx context.Context, in *pb.TxnRequest, _ ...grpc.CallOption
 	return r, err
 }
 
-// fakeLease is what the lock uses of leases.
+// fakeLease implements the lease calls that the lock uses.
 type fakeLease struct {
 	clientv3.Lease
 	e *fakeEtcd

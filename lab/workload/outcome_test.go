@@ -24,8 +24,8 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload/loopback"
 )
 
-// A certificate of another authority: nothing was sent, and the words are
-// gRPC's own.
+// If the server's certificate is from an unknown CA, no request is sent. The test uses the
+// real error from gRPC.
 func TestHandshakeThatFails(t *testing.T) {
 	server := httptest.NewUnstartedServer(http.NotFoundHandler())
 	server.EnableHTTP2 = true
@@ -42,8 +42,8 @@ func TestHandshakeThatFails(t *testing.T) {
 	require.Equal(t, verdict{Fail, false}, judge(err))
 }
 
-// A member ends between a revoke and its reply. Whoever has logged in has a second try,
-// and what comes of that says nothing of the first.
+// A member crashes between applying a revoke and replying. An authenticated client has a
+// second attempt, and the result of that attempt says nothing about the first.
 func TestRevokeWhoseReplyIsLost(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -79,7 +79,7 @@ func TestRevokeWhoseReplyIsLost(t *testing.T) {
 	require.Equal(t, Unknown, judge(err).outcome, "%v", err)
 }
 
-// An endingConn hands on nothing that comes once something is so.
+// An endingConn discards what it reads and returns io.EOF once over reports true.
 type endingConn struct {
 	net.Conn
 	over func() bool
@@ -94,7 +94,7 @@ func (c endingConn) Read(b []byte) (int, error) {
 }
 
 func TestJudge(t *testing.T) {
-	// as the client library hands it on
+	// from converts an error as the client library does.
 	from := func(err error) error { return rpctypes.Error(err) }
 	for _, row := range []struct {
 		err  error
@@ -112,8 +112,8 @@ func TestJudge(t *testing.T) {
 		{status.Error(codes.Unavailable, `connection error: desc = "transport: Error while dialing: dial tcp 127.0.0.1:1: connect: connection refused"`), verdict{Fail, false}},
 		{status.Error(codes.Unavailable, `last connection error: connection error: desc = "transport: authentication handshake failed: EOF"`), verdict{Fail, false}},
 
-		// etcd answered, and that says nothing of the write
-		{from(rpctypes.ErrGRPCNoSpace), verdict{Unknown, true}}, // applied by one and refused by another
+		// etcd replied, but the write may or may not have been applied.
+		{from(rpctypes.ErrGRPCNoSpace), verdict{Unknown, true}}, // one member may apply it while another rejects it
 		{from(rpctypes.ErrGRPCTimeout), verdict{Unknown, true}},
 		{from(rpctypes.ErrGRPCTimeoutDueToLeaderFail), verdict{Unknown, true}},
 		{from(rpctypes.ErrGRPCTimeoutDueToConnectionLost), verdict{Unknown, true}},
@@ -121,13 +121,13 @@ func TestJudge(t *testing.T) {
 		{from(rpctypes.ErrGRPCStopped), verdict{Unknown, true}},
 		{from(rpctypes.ErrGRPCNoLeader), verdict{Unknown, true}},
 
-		// nothing was heard
+		// No reply was received.
 		{context.DeadlineExceeded, verdict{Unknown, false}},
 		{context.Canceled, verdict{Unknown, false}},
 		{status.Error(codes.Unavailable, "error reading from server: EOF"), verdict{Unknown, false}},
 		{status.Error(codes.Unavailable, "transport is closing"), verdict{Unknown, false}},
 		{status.Error(codes.Internal, "stream terminated by RST_STREAM"), verdict{Unknown, false}},
-		{errors.New("transport: Error while dialing"), verdict{Unknown, false}}, // by whom, one cannot tell
+		{errors.New("transport: Error while dialing"), verdict{Unknown, false}}, // its origin is unknown
 	} {
 		require.Equal(t, row.want, judge(row.err), "%v", row.err)
 	}

@@ -9,7 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// lines are calls and replies as they are written, and some that only look so.
+// lines returns call and reply lines as the log writes them, and other lines that resemble
+// them.
 func lines() [][]byte {
 	var all [][]byte
 	for _, o := range []Op{
@@ -36,8 +37,8 @@ func lines() [][]byte {
 	return all
 }
 
-// FuzzScan holds the quick way of reading a line against the decoder: what it
-// takes it reads as the same.
+// FuzzScan compares the fast line scanner with the JSON decoder. Both must give the same
+// result for every line that the scanner accepts.
 func FuzzScan(f *testing.F) {
 	for _, b := range lines() {
 		f.Add(b)
@@ -58,7 +59,7 @@ func FuzzScan(f *testing.F) {
 	})
 }
 
-// Most lines go the quick way.
+// Most lines take the fast path.
 func TestScanTakesWhatIsWritten(t *testing.T) {
 	taken := 0
 	for _, b := range lines() {
