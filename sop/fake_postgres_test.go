@@ -23,21 +23,20 @@ import (
 	"github.com/etcdrill/etcdrill/sop/patroni"
 )
 
-// Stand-ins for Patroni and vip-manager that behave as the real ones were
-// measured to.
+// Fakes of Patroni and vip-manager. They reproduce behaviour measured on the real programs.
 
-// A fakePG is a PostgreSQL cluster: who leads it does not depend on its hosts'
-// files, since a Patroni that runs finds the members by itself.
+// A fakePG is a PostgreSQL cluster. Its leader does not depend on the hosts' configuration
+// files, because a running Patroni discovers the etcd members itself.
 type fakePG struct {
 	name     string
-	leader   string // host
+	leader   string // host name
 	timeline int
 	vip      string
-	// upset is what a host's Patroni does when it reads its file.
+	// upset, if set, is called when a host's Patroni reloads its configuration file.
 	upset func(p *fakePG, m *machine)
 }
 
-// A fakePatroni is the daemon on one host.
+// A fakePatroni is the Patroni daemon on one host.
 type fakePatroni struct {
 	pg       *fakePG
 	name     string
@@ -45,23 +44,24 @@ type fakePatroni struct {
 	restarts int
 	since    time.Time
 	on       bool
-	silent   bool      // its REST API does not answer
-	read     string    // the file, as it was read
-	hup      bool      // it has been told to read it again, and will at its next turn
-	phase    time.Time // of its turns, every loopWait
-	seen     time.Time // when it last asked etcd
-	pending  []string  // parameters that wait for a restart
-	behind   int       // timelines that it has not followed
-	lacks    int       // bytes that it has not received
-	knows    []string  // endpoints of the members, as they were when it asked
-	asked    time.Time // when that was
-	at       string    // the endpoint that it is connected to
-	with     int       // process that listens there
+	silent   bool      // its REST API does not respond
+	read     string    // the configuration file as last read
+	hup      bool      // a reload is pending for the next loop
+	phase    time.Time // start of the last loop; loops run every loopWait
+	seen     time.Time // last successful contact with etcd
+	pending  []string  // parameters that need a restart
+	behind   int       // number of timelines it is behind
+	lacks    int       // WAL bytes not yet received
+	knows    []string  // member endpoints from the last discovery
+	asked    time.Time // time of the last discovery
+	at       string    // the endpoint it is connected to
+	with     int       // PID of the etcd on that endpoint
 }
 
-// follow keeps Patroni connected, as its watch does at once when its member ends: to
-// another that it knows, which it asks for the members then; otherwise it asks once in
-// ten times its ttl. What its file names is no help once it has started.
+// follow keeps Patroni connected. When its member exits, Patroni's watch immediately moves to
+// another known endpoint and refreshes the member list. Otherwise Patroni refreshes the list
+// once every 10 times its ttl. After startup it does not use the endpoints in its
+// configuration file.
 func (p *fakePatroni) follow(w *world, now time.Time) {
 	if pid := w.listener(p.at); pid != 0 && pid == p.with && now.Sub(p.asked) < 10*leaderTTL {
 		return
@@ -72,12 +72,12 @@ func (p *fakePatroni) follow(w *world, now time.Time) {
 	case i >= 0:
 		p.at = p.knows[i]
 	default:
-		return // it has lost etcd, until one of those is back
+		return // etcd is unreachable until a known endpoint is back
 	}
 	p.with, p.asked, p.knows = w.listener(p.at), now, w.endpoints()
 }
 
-// listener is the process of etcd behind an endpoint; 0 when there is none.
+// listener returns the PID of the etcd process on an endpoint, or 0 if there is none.
 func (w *world) listener(endpoint string) int {
 	if !w.answersOneOf([]string{endpoint}) {
 		return 0
@@ -86,7 +86,7 @@ func (w *world) listener(endpoint string) int {
 	return w.machines[u.Hostname()].proc.pid
 }
 
-// endpoints are those of the members that have started.
+// endpoints returns the client URLs of the members that have started.
 func (w *world) endpoints() (all []string) {
 	for _, c := range w.clusters {
 		for _, e := range c.members {
@@ -107,23 +107,23 @@ type fakeVIP struct {
 	code    int
 	pid     int
 	since   time.Time
-	list    []string // what it read when it started
-	party            // and whom it trusted, and what it showed, then
-	rejects string   // with this endpoint in its list, it hears nothing
+	list    []string // endpoints read at startup
+	party            // CA bundle and certificate read at startup
+	rejects string   // if list has this endpoint, it gets no response
 	ip      string
-	dropped bool   // the address was taken down since its start
-	dies    string // with this one, it ends at its start
+	dropped bool   // the address was removed since startup
+	dies    string // if list has this endpoint, it exits at startup
 	answers time.Time
 }
 
 const (
 	loopWait  = 10 * time.Second
 	leaderTTL = 30 * time.Second
-	vipDrop   = 20 * time.Millisecond // from its start until it takes the address down
+	vipDrop   = 20 * time.Millisecond // from startup until it removes the address
 	vipAnswer = vipDrop + 5*time.Millisecond
 )
 
-// tickClients makes up for what Patroni and vip-manager have done meanwhile.
+// tickClients advances Patroni and vip-manager to the time now.
 func (m *machine) tickClients(now time.Time) {
 	if p := m.patroni; p != nil && p.on {
 		p.follow(m.w, now)
@@ -145,7 +145,8 @@ func (m *machine) tickClients(now time.Time) {
 		m.addrs[v.ip], v.dropped = false, true
 	}
 	if v := m.vip; v != nil && v.on && !now.Before(v.since.Add(vipAnswer)) {
-		// It asks once a second; a list whose members are all dead changes nothing.
+		// vip-manager polls once a second. If all members in its list are down, it changes
+		// nothing.
 		if m.w.answersOneOf(v.list) && (v.rejects == "" || !slices.Contains(v.list, v.rejects)) {
 			m.addrs[m.patroni.pg.vip] = m.patroni.pg.leader == m.name
 			v.answers = now
@@ -153,7 +154,7 @@ func (m *machine) tickClients(now time.Time) {
 	}
 }
 
-// serves reports whether a cluster has quorum, and answers reads.
+// serves reports whether a cluster has quorum and serves reads.
 func (w *world) serves() bool {
 	for _, c := range w.clusters {
 		if len(c.procs) > 0 && c.quorum() && !errors.Is(c.full(), rpctypes.ErrCorrupt) {
@@ -163,7 +164,8 @@ func (w *world) serves() bool {
 	return false
 }
 
-// turnsAway reports whether a cluster asks for users, and Patroni is too old to log in.
+// turnsAway reports whether a cluster has authentication enabled and Patroni is too old to log
+// in.
 func (w *world) turnsAway(p *fakePatroni) bool {
 	for _, c := range w.clusters {
 		if c.auth && !(patroni.Member{Version: p.version}).LogsIn() {
@@ -173,7 +175,7 @@ func (w *world) turnsAway(p *fakePatroni) bool {
 	return false
 }
 
-// answersOneOf reports whether a member lives behind one of the endpoints.
+// answersOneOf reports whether a member is serving on one of the endpoints.
 func (w *world) answersOneOf(endpoints []string) bool {
 	for _, e := range endpoints {
 		u, err := url.Parse(e)
@@ -194,8 +196,8 @@ func (m *machine) text(p string) string {
 	return ""
 }
 
-// startVIP is the start of vip-manager: it ends on a file that it cannot read,
-// and takes the address down until etcd has answered.
+// startVIP starts vip-manager. It exits if its configuration file is invalid. Otherwise it
+// removes the address until etcd has responded.
 func (m *machine) startVIP(now time.Time) {
 	v := m.vip
 	c, err := config.ParseVIPManager([]byte(m.text(config.VIPManagerPath)))
@@ -215,7 +217,7 @@ func (m *machine) startVIP(now time.Time) {
 	v.party = party{trust: m.file(c.CA).Content, cert: m.file(c.Cert).Content}
 }
 
-// clientFacts are the units of both, and every file.
+// clientFacts returns the units of Patroni and vip-manager, and all files.
 func (m *machine) clientFacts() host.Facts {
 	f := host.Facts{Units: map[string]host.Unit{}, Files: map[string]host.File{}}
 	for _, u := range []string{config.PatroniUnit, config.VIPManagerUnit} {
@@ -227,7 +229,7 @@ func (m *machine) clientFacts() host.Facts {
 	return f
 }
 
-// clientUnit gives Patroni's or vip-manager's unit.
+// clientUnit returns the unit of Patroni or vip-manager.
 func (m *machine) clientUnit(name string) host.Unit {
 	u := m.told[name]
 	u.Load, u.Active, u.Sub = "not-found", "inactive", "dead"
@@ -252,7 +254,7 @@ func (m *machine) clientUnit(name string) host.Unit {
 	return u
 }
 
-// clientSystemctl does what systemctl does for them.
+// clientSystemctl simulates systemctl for Patroni and vip-manager.
 func (m *machine) clientSystemctl(a host.Systemctl) error {
 	switch {
 	case a.Unit == config.PatroniUnit && m.patroni != nil && a.Verb == host.Reload:
@@ -262,13 +264,13 @@ func (m *machine) clientSystemctl(a host.Systemctl) error {
 		m.patroni.hup = true
 		return nil
 	case a.Unit == config.VIPManagerUnit && m.vip != nil && a.Verb == host.Restart:
-		m.startVIP(time.Now()) // SIGTERM leaves the address up; the start takes it down
+		m.startVIP(time.Now()) // SIGTERM keeps the address; startup removes it
 		return nil
 	}
 	return fmt.Errorf("Failed to %s %s: Unit %s not found.", a.Verb, a.Unit, a.Unit)
 }
 
-// get answers for Patroni's REST API.
+// get simulates Patroni's REST API.
 func (m *machine) get(address string) host.Reply {
 	u, err := url.Parse(address)
 	if err != nil || m.patroni == nil || !m.patroni.on || m.patroni.silent || u.Scheme != "http" || u.Port() != "8008" || u.Hostname() != m.name {
@@ -321,8 +323,8 @@ func (m *machine) get(address string) host.Reply {
 	return host.Reply{Status: 200, Body: body}
 }
 
-// shake tries a handshake: a client's files are good unless it is said that they
-// are not.
+// shake simulates a TLS handshake and returns the error text, if any. A test can force a
+// failure with m.distrust.
 func (m *machine) shake(s host.Handshake) string {
 	if problem := m.distrust[s.Address]; problem != "" {
 		return problem
@@ -334,7 +336,7 @@ func (m *machine) shake(s host.Handshake) string {
 	return m.w.handshake(party{trust: m.file(s.CA).Content, cert: m.file(s.Cert).Content}, m.w.machines[name].proc)
 }
 
-// lookAtClients answers what is asked about clients.
+// lookAtClients fills in the facts about clients that q requests.
 func (m *machine) lookAtClients(q host.Question, f *host.Facts) {
 	for _, u := range q.HTTP {
 		if f.HTTP == nil {
@@ -378,7 +380,7 @@ func (m *machine) lookAtClients(q host.Question, f *host.Facts) {
 	}
 }
 
-// dumpClients tells what they run with.
+// dumpClients describes the running state of Patroni and vip-manager.
 func (m *machine) dumpClients() string {
 	var b strings.Builder
 	if p := m.patroni; p != nil {
@@ -395,7 +397,7 @@ func hostsLine(text string) string {
 	return fmt.Sprint(hosts, err)
 }
 
-// cloneClients copies them into another world.
+// cloneClients copies the state of the clients to a machine of another world.
 func (m *machine) cloneClients(to *machine, pgs map[*fakePG]*fakePG) {
 	to.addrs, to.programs, to.distrust, to.told = maps.Clone(m.addrs), maps.Clone(m.programs), maps.Clone(m.distrust), maps.Clone(m.told)
 	if m.patroni != nil {
@@ -413,8 +415,8 @@ func (m *machine) cloneClients(to *machine, pgs map[*fakePG]*fakePG) {
 	}
 }
 
-// postgres makes a PostgreSQL cluster on these hosts, the first of which leads,
-// whose files name the members as they are now.
+// postgres creates a PostgreSQL cluster on the given hosts, with the first host as leader. Its
+// configuration files list the current voters.
 func (g *ground) postgres(name, vip string, on ...string) *fakePG {
 	g.t.Helper()
 	c := g.etcd()
@@ -492,7 +494,8 @@ etcd-password: "hush"
 `, scope, name, vip, strings.Join(urls, "\n  - "))
 }
 
-// withPostgres is an inventory of the first n hosts, with PostgreSQL's.
+// withPostgres returns an inventory with the first n hosts as etcd hosts, plus the given infra
+// hosts and PostgreSQL clusters.
 func withPostgres(n int, infra []string, clusters map[string][]string) string {
 	var b strings.Builder
 	b.WriteString(inventoryText(n, "", ""))
@@ -513,7 +516,7 @@ func withPostgres(n int, infra []string, clusters map[string][]string) string {
 	return b.String()
 }
 
-// infra lays on a host what an infra host of this cluster has.
+// infra writes the files of an infra host for this cluster to a host.
 func (g *ground) infra(name string) {
 	g.t.Helper()
 	c := g.etcd()
@@ -534,7 +537,7 @@ func (g *ground) infra(name string) {
 	m.lay(config.PatronictlInfraPath, "root", "admin", 0o640, strings.ReplaceAll(patroniText("", "", name, bare), "/pg/cert/server", "/etc/pki/infra"))
 }
 
-// client changes what is on a PostgreSQL host.
+// client changes the state of a PostgreSQL host as the directive specifies.
 func (g *ground) client(d *datadriven.TestData) string {
 	g.t.Helper()
 	var name string

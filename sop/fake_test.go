@@ -23,56 +23,56 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// The fake world: machines with a small file system and systemd, and a model
-// of etcd on them that answers as the real one does. It lives in the fake time
-// of a synctest bubble. Nothing runs in the background: whatever is due is
-// made up for at the beginning of each call.
+// The fake world consists of machines with a small file system and systemd, and a model of
+// etcd that responds like the real one. It runs in the fake time of a synctest bubble. Nothing
+// runs in the background: each call first processes the events that are due.
 
-// A world is all that an operator can reach.
+// A world holds all machines and clusters that a run can reach.
 type world struct {
 	// timelessIDs keeps the time out of new members' IDs, by which members are ordered.
 	timelessIDs bool
 
 	mu       sync.Mutex
-	machines map[string]*machine // by address, which is the inventory's name
-	clusters map[uint64]*cluster // all that ever were
+	machines map[string]*machine // by address, which is also the inventory name
+	clusters map[uint64]*cluster // including clusters that no longer run
 	pids     int
 
-	// peril is asked before each call of a member and each act on a host takes
-	// effect: "add", "promote", "put", "write /etc/etcd/etcd.conf".
+	// peril injects faults. It is called before each request to a member and each action on a
+	// host takes effect. Examples of what: "add", "promote", "put", "write
+	// /etc/etcd/etcd.conf".
 	peril func(where, what string) fault
-	// spoil breaks every snapshot on its way.
+	// spoil corrupts every snapshot in transit.
 	spoil bool
-	// sent lists what changed anything, in order.
+	// sent lists the requests and actions that changed something, in order.
 	sent []string
 
-	packaged string   // version of etcd that a package brings, "" for none
-	offers   []string // versions that can be asked for; nil where whatever is asked for is that one
+	packaged string   // etcd version of the package, "" for none
+	offers   []string // installable versions; if nil, every request installs packaged
 
-	// starts reports whether the etcd of a machine comes up; nil where all do.
+	// starts reports whether etcd starts on a machine. If it is nil, etcd starts on all.
 	starts func(m *machine) bool
-	// picky says what etcd of a version says of a configuration that it does not take.
+	// picky returns the error that an etcd version prints for a configuration that it rejects.
 	picky func(version string, t host.Trial) string
 
-	// strict has connections fail where one side does not trust the other; clients
-	// are those that have to get in at every moment, and cutOff who did not.
+	// strict makes a connection fail if one side does not trust the other. clients must be
+	// able to connect at all times. cutOff records who was locked out.
 	strict  bool
 	clients map[string]party
 	cutOff  []string
-	signed  map[[2]string]bool // certificates by CAs
+	signed  map[[2]string]bool // cache of signedBy, by certificate and CAs
 
-	transfer time.Duration // a learner's first copy of the database
-	swallows bool          // that copy comes with the learner's own name in it
-	lag      uint64        // entries that it is behind after that
-	lagTime  time.Duration // in which it makes up for them
+	transfer time.Duration // time for a learner's initial database copy
+	swallows bool          // that copy already contains the learner's name
+	lag      uint64        // entries the learner is behind after the copy
+	lagTime  time.Duration // time it needs to catch up
 }
 
-// A fault is what befalls a call.
+// A fault is a failure injected into a call.
 type fault struct {
-	err  error         // it answers this, and nothing is done
-	lost bool          // it is done, and the answer never comes
-	drop bool          // it is not done, and no answer ever comes
-	late time.Duration // it is done, and the answer of a member takes so long
+	err  error         // the call returns this error and has no effect
+	lost bool          // the call takes effect but never responds
+	drop bool          // the call has no effect and never responds
+	late time.Duration // the call takes effect; a member responds after this delay
 }
 
 func newWorld(addresses ...string) *world {
@@ -83,7 +83,7 @@ func newWorld(addresses ...string) *world {
 	return w
 }
 
-// machine gives a host, a blank one if it is new.
+// machine returns the host with this address, and creates a blank one if there is none.
 func (w *world) machine(address string) *machine {
 	if m, ok := w.machines[address]; ok {
 		return m
@@ -101,7 +101,7 @@ func (w *world) machine(address string) *machine {
 	return m
 }
 
-// clone copies a world. The lock is held.
+// clone copies a world. The caller must hold w.mu.
 func (w *world) clone() *world {
 	c := &world{machines: map[string]*machine{}, clusters: map[uint64]*cluster{}, pids: w.pids, packaged: w.packaged, offers: w.offers, picky: w.picky, starts: w.starts, strict: w.strict, clients: maps.Clone(w.clients), transfer: w.transfer, swallows: w.swallows, lag: w.lag, lagTime: w.lagTime}
 	pgs := map[*fakePG]*fakePG{}
@@ -150,7 +150,7 @@ func (w *world) clone() *world {
 	return c
 }
 
-// tick makes up for what has fallen due. The lock is held.
+// tick processes all events that are due. The caller must hold w.mu.
 func (w *world) tick() {
 	for range 20 {
 		if !w.tickOnce(time.Now()) {
@@ -190,41 +190,41 @@ func (w *world) befall(where, what string) fault {
 type machine struct {
 	w       *world
 	name    string
-	on      bool // it has power
-	reach   bool // SSH gets there
-	apart   bool // its peers do not get there
+	on      bool // powered on
+	reach   bool // reachable over SSH
+	apart   bool // partitioned from its peers
 	skew    time.Duration
 	boot    int
-	version string // of its etcd, "" when none is installed
+	version string // installed etcd version, "" for none
 	free    int64
 	files   map[string]*node
 	users   map[string]bool
 	mounts  map[string]bool
 	env     []string        // the unit's Environment=
-	deaf    map[string]bool // host:port pairs that it cannot dial
+	deaf    map[string]bool // host:port pairs that it cannot connect to
 	claim   host.Claim
-	notes   []string // in its journal
+	notes   []string // lines written to its system journal
 
-	listeners map[int]string    // of other programs
+	listeners map[int]string    // other programs, by port
 	programs  map[string]string // versions by path
-	addrs     map[string]bool   // besides its own
-	callers   []string          // who is connected to its etcd, as a client
-	distrust  map[string]string // host:port pairs whose handshake fails, and why
+	addrs     map[string]bool   // additional IP addresses
+	callers   []string          // clients connected to its etcd
+	distrust  map[string]string // handshake errors by host:port
 
 	patroni *fakePatroni
 	vip     *fakeVIP
-	told    map[string]host.Unit // what their units give them, by unit: Env, EnvFiles, Args
+	told    map[string]host.Unit // Env, EnvFiles and Args, by unit
 
 	// systemd
-	known    string // the unit's files as systemd has read them
-	patient  bool   // TimeoutStartSec=infinity is in force
-	broken   int    // exit status with which each process ends at once, 0 when it does not
+	known    string // the unit's files as systemd last loaded them
+	patient  bool   // TimeoutStartSec=infinity is in effect
+	broken   int    // if not 0, each process exits at once with this status
 	proc     *proc
 	failed   bool
 	exit     int
-	again    time.Time // when it is started again after a failure
-	stopping time.Time // when the process will be gone
-	restarts bool      // it is started again once it is gone
+	again    time.Time // time of the automatic restart after a failure
+	stopping time.Time // time at which the stopping process exits
+	restarts bool      // start again after the process exits
 }
 
 // A node is a file, a directory or a symbolic link.
@@ -248,7 +248,7 @@ func (m *machine) mkdir(dir, owner, group string, mode fs.FileMode) {
 	m.files[dir] = &node{dir: true, owner: owner, group: group, mode: mode}
 }
 
-// under lists what is in a directory, all the way down.
+// under lists the contents of a directory recursively.
 func (m *machine) under(dir string) []string {
 	var all []string
 	for p := range m.files {
@@ -260,7 +260,7 @@ func (m *machine) under(dir string) []string {
 	return all
 }
 
-// entries are the names directly in a directory.
+// entries returns the names of a directory's direct children.
 func (m *machine) entries(dir string) []string {
 	var names []string
 	for _, p := range m.under(dir) {
@@ -276,7 +276,7 @@ func (m *machine) masked() bool {
 	return n != nil && n.link == "/dev/null"
 }
 
-// unitFiles is what systemd would read now.
+// unitFiles returns what systemd would load now.
 func (m *machine) unitFiles() string {
 	n := m.files[config.UnitPath]
 	switch {
@@ -292,8 +292,7 @@ func (m *machine) unitFiles() string {
 	return text
 }
 
-// load reads the unit as systemd does when it is asked about one that it has
-// not read yet.
+// load loads the unit if it is not loaded yet, as systemd does when a unit is queried.
 func (m *machine) load() {
 	if m.known == "" || m.known == "not-found" && m.proc == nil {
 		m.reload()
@@ -305,7 +304,7 @@ func (m *machine) reload() {
 	m.patient = strings.Contains(m.known, "TimeoutStartSec=infinity")
 }
 
-// The real values of the unit that package config writes.
+// These values match the unit that package config writes.
 const (
 	startTimeout = 60 * time.Second
 	restartDelay = 5 * time.Second
@@ -343,7 +342,7 @@ func (m *machine) tick(now time.Time) (moved bool) {
 	return false
 }
 
-// exited is Restart=on-failure.
+// exited records the exit of a process and simulates Restart=on-failure.
 func (m *machine) exited(p *proc, code int, now time.Time) {
 	p.end(false)
 	m.exit, m.failed = code, code != 0
@@ -353,7 +352,7 @@ func (m *machine) exited(p *proc, code int, now time.Time) {
 	}
 }
 
-// is gives it an etcd of another version, the one that runs included.
+// is sets the version of the installed etcd and of the running process.
 func (m *machine) is(version string) {
 	m.version = version
 	if m.proc != nil {
@@ -370,7 +369,7 @@ func (m *machine) start(now time.Time) {
 	}
 }
 
-// powerOff is a pulled plug.
+// powerOff simulates a power loss.
 func (m *machine) powerOff() {
 	m.w.mu.Lock()
 	defer m.w.mu.Unlock()
@@ -381,7 +380,7 @@ func (m *machine) powerOff() {
 	m.on, m.again, m.stopping, m.restarts = false, time.Time{}, time.Time{}, false
 }
 
-// powerOn boots it: what is enabled is started.
+// powerOn boots the machine, and starts etcd if its unit is enabled.
 func (m *machine) powerOn() {
 	m.w.mu.Lock()
 	defer m.w.mu.Unlock()
@@ -394,7 +393,7 @@ func (m *machine) powerOn() {
 	}
 }
 
-// kill is SIGKILL to etcd on a host whose unit is not restarted.
+// kill simulates SIGKILL to etcd, without an automatic restart.
 func (m *machine) kill() {
 	m.w.mu.Lock()
 	defer m.w.mu.Unlock()
@@ -446,7 +445,7 @@ func (m *machine) unit() host.Unit {
 
 // --- host.Host ---
 
-// A fakeHost is a machine as one operator reaches it.
+// A fakeHost is one run's connection to a machine.
 type fakeHost struct {
 	m  *machine
 	op *operator
@@ -456,7 +455,8 @@ func (h *fakeHost) Name() string { return h.m.name }
 
 const latency = time.Millisecond
 
-// errKilled is what a killed operator's connections say: nothing gets out.
+// errKilled is returned by every connection of a killed run, so that the run has no further
+// effect.
 var errKilled = errors.New("the operator is dead")
 
 func (h *fakeHost) enter(ctx context.Context) error {
@@ -497,7 +497,7 @@ func (h *fakeHost) Look(ctx context.Context, q host.Question) (host.Facts, error
 	}
 	for _, p := range q.Sums {
 		if h.op.plain && m.files[path.Dir(p)] != nil && m.files[path.Dir(p)].mode&0o001 == 0 {
-			f.Sums[p] = "" // whether it is there cannot be seen
+			f.Sums[p] = "" // cannot determine whether the file exists
 		}
 		if file := m.file(p); file.Exists {
 			sum := sha256.Sum256(file.Content)
@@ -557,7 +557,8 @@ func (h *fakeHost) Fetch(ctx context.Context, p string, w io.Writer) error {
 	return err
 }
 
-// content is what is in a file; a log has more in it than the file of the fake.
+// content returns the content of a file. For a WAL it returns the member's full log, which the
+// fake file does not hold.
 func (m *machine) content(p string) ([]byte, error) {
 	f := m.file(p)
 	switch {
@@ -572,7 +573,7 @@ func (m *machine) content(p string) ([]byte, error) {
 	return f.Content, nil
 }
 
-// replayLog is what etcd makes of a copy of its data.
+// replayLog simulates etcd replaying its WAL on a copy of its data.
 func (m *machine) replayLog(a host.ReplayLog) error {
 	var who Identity
 	for _, p := range append(m.under(a.DataDir), m.under(cmp.Or(a.WALDir, a.DataDir))...) {
@@ -599,7 +600,7 @@ func (m *machine) replayLog(a host.ReplayLog) error {
 	}
 }
 
-// try is a start of etcd that is to go no further than its data directory.
+// try simulates a trial start of etcd, which must stop at the data directory.
 func (m *machine) try(t host.Trial) host.Tried {
 	version := m.programs[t.Program]
 	if t.Program == config.BinaryPath {
@@ -616,7 +617,7 @@ func (m *machine) try(t host.Trial) host.Tried {
 	return host.Tried{Status: 1, Said: `failed to list data directory","dir":"` + config.Nowhere}
 }
 
-// hide takes out of facts what only root may see.
+// hide removes the facts that only root can read.
 func (m *machine) hide(f *host.Facts) {
 	shut := func(p string, need fs.FileMode) bool {
 		for d := path.Dir(p); d != "/"; d = path.Dir(d) {
@@ -700,7 +701,7 @@ func (m *machine) dirFacts(p string) host.Dir {
 	return d
 }
 
-// dial tries a TCP connection.
+// dial simulates a TCP connection and returns the error text, if any.
 func (m *machine) dial(to string) string {
 	address, port, err := net.SplitHostPort(to)
 	if err != nil {
@@ -733,7 +734,7 @@ func (h *fakeHost) Do(ctx context.Context, a host.Act) error {
 	}
 	var err error
 	if !f.drop {
-		if _, note := a.(host.Note); !note { // it changes nothing
+		if _, note := a.(host.Note); !note { // a note is not a change
 			m.w.sent = append(m.w.sent, a.String()+" on "+m.name)
 		}
 		err = m.do(a)
@@ -752,7 +753,7 @@ func (h *fakeHost) Do(ctx context.Context, a host.Act) error {
 	return nil
 }
 
-// settle waits as systemctl does: for Type=notify, until etcd is ready.
+// settle blocks as systemctl does. For Type=notify, a start blocks until etcd is ready.
 func (h *fakeHost) settle(ctx context.Context, verb host.Verb) error {
 	for {
 		h.m.w.mu.Lock()
@@ -883,10 +884,10 @@ func (m *machine) do(a host.Act) error {
 	return fmt.Errorf("unknown act %T", a)
 }
 
-// utilityPath is where etcdutl is.
+// utilityPath is the path of etcdutl.
 const utilityPath = "/usr/bin/etcdutl"
 
-// restoreData is what etcdutl does, and the move into place.
+// restoreData simulates the restore by etcdutl and the move into the data directory.
 func (m *machine) restoreData(a host.RestoreData) error {
 	snapshot, work := m.files[a.Snapshot], m.files[a.Work]
 	switch {
@@ -923,7 +924,7 @@ func (m *machine) write(a host.WriteFile) error {
 		return fmt.Errorf("install: invalid user: %q", a.Owner)
 	}
 	if n := m.files[a.Path]; n != nil && n.link != "" {
-		return nil // written through the link, to /dev/null
+		return nil // the write follows the link to /dev/null
 	}
 	m.files[a.Path] = &node{content: bytes.Clone(a.Content), owner: a.Owner, group: a.Group, mode: a.Mode.Perm(), since: time.Now()}
 	return nil
@@ -957,8 +958,7 @@ func (m *machine) setAside(a host.SetAside) error {
 	return nil
 }
 
-// stopTime and bootTime are what etcd takes to stop and until it has read its
-// data.
+// stopTime is how long etcd takes to stop. bootTime is how long it takes to read its data.
 const (
 	stopTime = 80 * time.Millisecond
 	bootTime = 100 * time.Millisecond
@@ -1030,7 +1030,7 @@ func (m *machine) systemctl(a host.Systemctl) error {
 	return nil
 }
 
-// claimed gives the holder of the host's lock, if it is another.
+// claimed returns an error that names the holder if another run holds the host's lock.
 func (m *machine) claimed(a host.Claim) error {
 	if m.claim.Token != "" && m.claim.Token != a.Token && !slices.Contains(a.Supersedes, m.claim.Token) {
 		return fmt.Errorf("%w: %s", host.ErrClaimed, m.claim.Owner)
@@ -1038,8 +1038,8 @@ func (m *machine) claimed(a host.Claim) error {
 	return nil
 }
 
-// dump tells a machine's state in words that do not depend on times, tokens,
-// keys and IDs, so that two runs can be compared.
+// dump describes a machine's state without times, tokens, keys or IDs, so that two runs can be
+// compared.
 func (m *machine) dump(normal func(m *machine, path string, n *node) string) string {
 	var b strings.Builder
 	u := m.unit()

@@ -16,14 +16,14 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-// Who trusts whom. A member shows the certificate that is in its file, and trusts
-// what was in its other one when it started.
+// The TLS model. A member presents the certificate that is currently in its certificate file.
+// It trusts the CAs that were in its CA file when it started.
 
 // A party is one side of a connection.
 type party struct{ trust, cert []byte }
 
-// handshake tries a connection to a member. A party of which nothing is known is
-// taken.
+// handshake simulates a connection to a member and returns the error text, if any. A nil field
+// of the party is not checked.
 func (w *world) handshake(c party, p *proc) string {
 	if !w.strict {
 		return ""
@@ -37,7 +37,8 @@ func (w *world) handshake(c party, p *proc) string {
 	return ""
 }
 
-// signedBy is pki.SignedBy, which takes its time and is asked the same ever again.
+// signedBy caches pki.SignedBy, which is slow and is called repeatedly with the same
+// arguments.
 func (w *world) signedBy(cert, authorities []byte) bool {
 	key := [2]string{string(cert), string(authorities)}
 	is, known := w.signed[key]
@@ -51,8 +52,8 @@ func (w *world) signedBy(cert, authorities []byte) bool {
 	return is
 }
 
-// stranger says why a member does not talk to an operator. What he comes with is
-// what there was when he called for the first time.
+// stranger returns the reason why the run's handshake with a member fails, or "". The run
+// keeps the CA bundle and the certificate from its first call.
 func (op *operator) stranger(p *proc) string {
 	w := op.g.w
 	if !w.strict {
@@ -72,8 +73,8 @@ func (op *operator) stranger(p *proc) string {
 	return w.handshake(*op.shows, p)
 }
 
-// watchTrust takes down who is cut off just now: of those who have to get in, of
-// the members from each other, of the clients that run. The lock is held.
+// watchTrust records who is locked out of a member now. It checks w.clients, the members
+// themselves, Patroni and the running vip-managers. The caller must hold w.mu.
 func (w *world) watchTrust() {
 	if !w.strict || len(w.cutOff) > 3 {
 		return
@@ -106,23 +107,23 @@ func (w *world) watchTrust() {
 	}
 }
 
-// What Patroni and vip-manager have.
+// The TLS files of Patroni and vip-manager.
 const (
 	clientCA   = "/pg/cert/ca.crt"
 	clientCert = "/pg/cert/server.crt"
 )
 
-// withCerts brings up n members and clients of them, all of which have
-// certificates of one CA and are strict about it.
+// withCerts starts n members and their clients. All have certificates from one CA and verify
+// the other side.
 func (g *ground) withCerts(n int) *fakePG {
 	g.t.Helper()
 	pg := g.withClients(n)
 	g.certs()
-	time.Sleep(15 * time.Second) // vip-managers were started anew
+	time.Sleep(15 * time.Second) // certs restarted the vip-managers
 	return pg
 }
 
-// certs gives clients their certificates, and has everybody be strict.
+// certs issues the clients' certificates and enables verification everywhere.
 func (g *ground) certs() {
 	g.t.Helper()
 	ca, err := pki.Dir(filepath.Join(g.dir, "files/pki")).Load()
@@ -142,7 +143,7 @@ func (g *ground) certs() {
 		}
 		if m.files[config.PatronictlInfraPath] != nil {
 			m.lay(config.InfraCAPath, "root", "root", 0o644, string(ca.CertPEM))
-			m.lay(clientCA, "root", "root", 0o644, string(ca.CertPEM)) // patronictl's
+			m.lay(clientCA, "root", "root", 0o644, string(ca.CertPEM)) // for patronictl
 			m.lay(config.InfraCertPath, "root", "root", 0o644, string(issue("infra", name)))
 		}
 	}
@@ -150,15 +151,15 @@ func (g *ground) certs() {
 	g.w.clients = map[string]party{"one who was never told": {trust: ca.CertPEM, cert: issue("client", "127.0.0.1")}}
 }
 
-// stride goes one stride of a rotation.
+// stride runs one phase of a CA rotation.
 func (g *ground) stride(s Stride) {
 	g.t.Helper()
 	g.must(RotateAuthority{Stride: s, Clients: s == Sign, Stamp: stampNow()})
 	time.Sleep(15 * time.Second)
 }
 
-// trusting goes the first stride. Who was never told has to get in all along it,
-// and is told then.
+// trusting runs the first phase and checks that no one was locked out, including the client
+// that still has the old CA bundle. Then it gives that client the new bundle.
 func (g *ground) trusting() {
 	g.t.Helper()
 	g.stride(Trust)
@@ -166,7 +167,7 @@ func (g *ground) trusting() {
 	g.told()
 }
 
-// told has the client that nobody knows take the CAs that are trusted here.
+// told gives the admin host's CA bundle to the client that is not in the inventory.
 func (g *ground) told() {
 	g.t.Helper()
 	bundle, err := os.ReadFile(filepath.Join(g.dir, "files/pki/ca/ca.crt"))
@@ -176,7 +177,7 @@ func (g *ground) told() {
 	}
 }
 
-// signing goes the second. The client has a certificate of the new CA then.
+// signing runs the second phase, then gives the client a certificate from the new CA.
 func (g *ground) signing() {
 	g.t.Helper()
 	g.stride(Sign)
@@ -195,7 +196,7 @@ func (g *ground) allGotIn() {
 	require.Empty(g.t, g.w.cutOff)
 }
 
-// dumpCAs tells what is in files/pki/ca, and how many CAs are trusted where.
+// dumpCAs lists files/pki/ca and the number of CAs that each file and process trusts.
 func (g *ground) dumpCAs() string {
 	var b strings.Builder
 	count := func(text []byte) int { return strings.Count(string(text), "BEGIN CERTIFICATE") }
@@ -227,7 +228,7 @@ func (g *ground) dumpCAs() string {
 	return b.String()
 }
 
-// newCA makes one.
+// newCA creates a CA with the given name.
 func newCA(g *ground, name string) *pki.CA {
 	g.t.Helper()
 	ca, err := pki.NewCANamed(rand.NewChaCha8([32]byte{5}), time.Now(), name)
@@ -235,7 +236,7 @@ func newCA(g *ground, name string) *pki.CA {
 	return ca
 }
 
-// oldCert is a certificate of a CA; of nil, of the one that has signed before.
+// oldCert returns a certificate issued by ca. If ca is nil, it uses the previous CA.
 func (g *ground) oldCert(ca *pki.CA) []byte {
 	g.t.Helper()
 	if ca == nil {

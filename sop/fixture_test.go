@@ -34,21 +34,21 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-// The addresses of the tests: hosts[0] to hosts[6].
+// hosts are the seven addresses that the tests use.
 var hosts = []string{"10.10.10.11", "10.10.10.12", "10.10.10.13", "10.10.10.14", "10.10.10.15", "10.10.10.16", "10.10.10.17"}
 
-// A ground is a fake world with an admin host: an inventory and what is kept
-// beside it.
+// A ground is a test environment: a fake world and an admin host with an inventory and the
+// files next to it.
 type ground struct {
 	t     testing.TB
 	w     *world
 	dir   string
 	ops   int
-	waive []string // what operators pass over
+	waive []string // safeguards that every run waives
 }
 
-// bubble runs a test in fake time on a ground whose inventory has the first n
-// hosts. Two more machines are there, blank.
+// bubble runs f in fake time, in an environment whose inventory has the first n hosts. The
+// remaining hosts exist as blank machines.
 func bubble(t *testing.T, n int, f func(g *ground)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -57,8 +57,8 @@ func bubble(t *testing.T, n int, f func(g *ground)) {
 	})
 }
 
-// scratch is a directory for a test's files, in memory where there is one:
-// what is written is synced to disk each time, which is what takes the time.
+// scratch returns a temporary directory, in memory if possible. Every write is synced, and on
+// a disk the syncs dominate the test time.
 func scratch(t testing.TB) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("/dev/shm", "sop-test-")
@@ -76,7 +76,7 @@ func newGround(t testing.TB, dir string, n int) *ground {
 	return g
 }
 
-// clone copies the whole ground, processes and all, to a directory of its own.
+// clone copies the whole environment, including its processes, to dir.
 func (g *ground) clone(dir string) *ground {
 	g.t.Helper()
 	require.NoError(g.t, os.CopyFS(dir, os.DirFS(g.dir)))
@@ -85,7 +85,7 @@ func (g *ground) clone(dir string) *ground {
 	return &ground{t: g.t, w: g.w.clone(), dir: dir, ops: g.ops}
 }
 
-// inventoryText is an inventory of the first n hosts.
+// inventoryText returns an inventory of the first n hosts.
 func inventoryText(n int, hostVars, vars string) string {
 	var b strings.Builder
 	b.WriteString("# the test's own inventory\nall:\n  children:\n    etcd:\n      hosts:\n")
@@ -110,26 +110,25 @@ func (g *ground) read() string {
 	return string(b)
 }
 
-// An operator is one run of the program: nothing of it survives but what it
-// wrote.
+// An operator is one run of the etcdrill process. Only what it wrote outlives it.
 type operator struct {
 	g       *ground
 	Site    *Site
 	Runner  *Runner
 	user    string
-	shows   *party // what it connects to members with; nil as long as there is no CA
+	shows   *party // its TLS credentials for members; nil until there is a CA
 	dead    atomic.Bool
-	plain   bool // it is no root on the hosts, and only looks
+	plain   bool // not root on the hosts; only observes
 	mu      sync.Mutex
 	records []Record
 	consent []Consent
-	on      func(Record) // what happens when something is recorded
+	on      func(Record) // called for each journal record
 }
 
-// operator starts one. It agrees to everything it is asked.
+// operator creates a run that confirms every prompt.
 func (g *ground) operator() *operator { return g.operatorAt(g.dir, "admin") }
 
-// operatorAt starts one on another admin host, with a directory of its own.
+// operatorAt creates a run on the admin host name, with dir as its directory.
 func (g *ground) operatorAt(dir, name string) *operator {
 	g.t.Helper()
 	g.ops++
@@ -165,8 +164,8 @@ func (g *ground) operatorAt(dir, name string) *operator {
 	return op
 }
 
-// journal keeps the records in memory and in a file where the next operator
-// finds them, without waiting for the disk.
+// journal keeps the records in memory and in a file that the next run reads. It does not sync
+// the file.
 func (op *operator) journal(p Procedure) Journal {
 	verb, _, _ := strings.Cut(p.String(), " ")
 	dir := filepath.Join(op.Site.RunsDir(), op.Runner.Run+"-"+verb)
@@ -210,12 +209,12 @@ func (op *operator) doCtx(ctx context.Context, p Procedure) (Result, error) {
 	return res, err
 }
 
-// killedAt is what a killed operator panics with.
+// killedAt is the panic value of a killed run.
 type killedAt struct{ Point }
 
-// dieAt runs a procedure and kills the operator at its nth kill point: not a
-// word of it reaches anybody afterwards, and the kernel closes its files.
-// It reports whether the run got that far.
+// dieAt runs a procedure and kills the run at its nth kill point. The run sends nothing after
+// that, and its files are closed as the kernel would close them. dieAt reports whether the run
+// reached that point.
 func (op *operator) dieAt(n int, p Procedure) (died bool, at Point, err error) {
 	op.Runner.Point = func(pt Point) {
 		if pt.N == n {
@@ -237,8 +236,8 @@ func (op *operator) dieAt(n int, p Procedure) (died bool, at Point, err error) {
 	return false, Point{}, err
 }
 
-// abandon is what the kernel does for a process that was killed: it ends its
-// goroutines and closes its files, nothing else.
+// abandon does what the kernel does for a killed process: it stops the goroutines and closes
+// the files, and nothing else.
 func (s *Site) abandon() {
 	s.mu.Lock()
 	l := s.lock
@@ -254,7 +253,7 @@ func (s *Site) abandon() {
 	l.file.Close()
 }
 
-// must runs a procedure to its end with a fresh operator.
+// must runs a procedure in a new run and requires it to succeed.
 func (g *ground) must(p Procedure) Result {
 	g.t.Helper()
 	op := g.operator()
@@ -263,7 +262,7 @@ func (g *ground) must(p Procedure) Result {
 	return res
 }
 
-// story tells what an operator did.
+// story formats the run's journal records.
 func (op *operator) story() string {
 	var b strings.Builder
 	for _, r := range op.records {
@@ -272,10 +271,10 @@ func (op *operator) story() string {
 	return b.String()
 }
 
-// now is a stamp for procedures that carry one.
+// stampNow returns the current time as a procedure's Stamp.
 func stampNow() string { return Stamp(time.Now()) }
 
-// create gives CreateCluster with a fresh token.
+// create returns a CreateCluster with a new token.
 func (g *ground) create() CreateCluster {
 	g.t.Helper()
 	var seed [32]byte
@@ -292,7 +291,7 @@ func (g *ground) up() {
 	time.Sleep(6 * time.Second)
 }
 
-// etcd is the one cluster that lives.
+// etcd returns the only running cluster.
 func (g *ground) etcd() *cluster {
 	g.t.Helper()
 	g.w.mu.Lock()
@@ -308,7 +307,7 @@ func (g *ground) etcd() *cluster {
 	return all[0]
 }
 
-// roles tells the members by host: voter, learner, unstarted.
+// roles lists the host, name and role of each member. The role is voter, learner or unstarted.
 func (g *ground) roles() string {
 	c := g.etcd()
 	var all []string
@@ -326,7 +325,7 @@ func (g *ground) roles() string {
 	return strings.Join(all, ", ")
 }
 
-// voters makes the text that roles gives when these hosts vote.
+// votersText returns the text that roles returns when these hosts are the voters.
 func votersText(seqs ...int) string {
 	var all []string
 	for _, s := range seqs {
@@ -353,8 +352,8 @@ var (
 	tokenPattern = regexp.MustCompile(`etcd-(?:restore-)?\d{8}T\d{6}Z-[0-9a-f]{16}`)
 )
 
-// dump tells the end state: members, files, units and the inventory, without
-// what differs from run to run.
+// dump describes the final state: members, files, units and the inventory. It omits what
+// differs between runs.
 func (g *ground) dump() string {
 	g.t.Helper()
 	var b strings.Builder
@@ -410,7 +409,7 @@ func (g *ground) normal(ca []byte, m *machine, p string, n *node) string {
 			}
 		}
 	case slices.Contains([]string{clientCA, clientCert, config.InfraCAPath, config.InfraCertPath}, p):
-		content = "certificates" // of which more is told elsewhere
+		content = "certificates" // dumpCAs reports the details
 	case strings.HasSuffix(p, ".wal"):
 		content = "of a former member"
 		if who, err := Identify(n.content); err == nil {
@@ -424,8 +423,8 @@ func (g *ground) normal(ca []byte, m *machine, p string, n *node) string {
 	return fmt.Sprintf("%s %s %s", name, what, strings.ReplaceAll(strings.TrimSpace(content), "\n", "\n    | "))
 }
 
-// fingerprint hashes all that a refusal must leave alone: the files and units
-// of every host, member list, revision, and the admin host's files but for its
+// fingerprint hashes everything that a refusal must leave unchanged: the files and units of
+// every host, the member list, the revision, and the admin host's files except for the
 // journals.
 func (g *ground) fingerprint() string {
 	g.t.Helper()
@@ -460,7 +459,8 @@ func (g *ground) fingerprint() string {
 	return hex.EncodeToString(h.Sum(nil))
 }
 
-// refused runs a procedure that must be refused by this safeguard, be it midway.
+// refused runs a procedure and requires this safeguard to refuse it, possibly after some
+// changes.
 func (g *ground) refused(op *operator, p Procedure, safeguard string) *Refusal {
 	g.t.Helper()
 	_, err := op.do(p)
@@ -471,8 +471,7 @@ func (g *ground) refused(op *operator, p Procedure, safeguard string) *Refusal {
 	return r
 }
 
-// refusal runs a procedure that must be refused, by this safeguard, with
-// nothing changed.
+// refusal runs a procedure and requires this safeguard to refuse it before any change.
 func (g *ground) refusal(op *operator, p Procedure, safeguard string) *Refusal {
 	g.t.Helper()
 	before := g.fingerprint()
@@ -484,7 +483,7 @@ func (g *ground) refusal(op *operator, p Procedure, safeguard string) *Refusal {
 	return r
 }
 
-// snapshotBytes is a small backend with its checksum, as etcd sends it.
+// snapshotBytes returns a small backend with its checksum, as etcd sends it.
 var snapshotBytes = sync.OnceValue(func() []byte {
 	dir, err := os.MkdirTemp("", "snapshot")
 	if err != nil {
@@ -498,7 +497,7 @@ var snapshotBytes = sync.OnceValue(func() []byte {
 	return b
 })
 
-// backendOf is the backend of a member, with the member list that it has.
+// backendOf returns a member's backend, with the member list that this member has stored.
 func backendOf(c *cluster, id uint64) ([]byte, error) {
 	dir, err := os.MkdirTemp("", "backend")
 	if err != nil {
@@ -515,7 +514,7 @@ func backendOf(c *cluster, id uint64) ([]byte, error) {
 	return backendBytes(filepath.Join(dir, "db"), min(int(c.revision)-1, 200), members, c.applied[id]+c.beyond[id], c.leaders()...)
 }
 
-// leaders are Patroni's leader keys.
+// leaders returns Patroni's leader keys.
 func (c *cluster) leaders() (all []*mvccpb.KeyValue) {
 	for _, k := range slices.Sorted(maps.Keys(c.keys)) {
 		if strings.HasSuffix(k, "/leader") {
@@ -525,9 +524,9 @@ func (c *cluster) leaders() (all []*mvccpb.KeyValue) {
 	return all
 }
 
-// backendBytes makes a backend with revisions 2 to n+1, members by ID, and a log
-// that is applied up to an index. The first revisions are of the keys that are given,
-// one without a value is deleted.
+// backendBytes creates a backend with revisions 2 to n+1, the given members by ID, and the
+// given consistent index. The first revisions hold the keys in first. A key without a value is
+// stored as a deletion.
 func backendBytes(path string, n int, members map[string]string, index uint64, first ...*mvccpb.KeyValue) ([]byte, error) {
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{NoSync: true})
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-// inventoryOf is an inventory of a group with these hosts.
+// inventoryOf returns the inventory text of a group with these hosts.
 func inventoryOf(group, cluster string, names ...string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "    %s:\n      hosts:\n", group)
@@ -24,11 +24,11 @@ func inventoryOf(group, cluster string, names ...string) string {
 	return b.String()
 }
 
-// members tells the members by host, in the order of their hosts.
+// members returns the entries of roles, sorted by host.
 func (g *ground) members() []string { return strings.Split(g.roles(), ", ") }
 
-// Hosts by name: what is advertised and certified is the name, what is listened
-// on is an address.
+// If hosts are given by name, the advertised URLs and the certificates use the name, and the
+// listen URLs use an IP address.
 func TestHostsByName(t *testing.T) {
 	names := []string{"db-1.example", "db-2.example", "db-3.example", "db-4.example"}
 	bubble(t, 3, func(g *ground) {
@@ -36,7 +36,7 @@ func TestHostsByName(t *testing.T) {
 			m := g.w.machine(n)
 			m.addrs = map[string]bool{fmt.Sprintf("10.10.10.%d", 11+i): true, fmt.Sprintf("192.0.2.%d", 11+i): true}
 		}
-		g.w.machine(names[2]).addrs = map[string]bool{"192.0.2.99": true, "198.51.100.7": true} // none is the name's
+		g.w.machine(names[2]).addrs = map[string]bool{"192.0.2.99": true, "198.51.100.7": true} // the name resolves to neither
 		g.write("all:\n  children:\n" + inventoryOf("etcd", "etcd", names[:3]...))
 		resolve := func(op *operator) *operator {
 			op.Site.Resolve = func(_ context.Context, name string) ([]string, error) {
@@ -84,7 +84,7 @@ func TestHostsByName(t *testing.T) {
 	})
 }
 
-// IPv6 addresses, in whatever spelling.
+// Hosts can be IPv6 addresses in any spelling.
 func TestHostsByIPv6(t *testing.T) {
 	names := []string{"fd00:0::11", "fd00::12", "fd00::13"}
 	bubble(t, 3, func(g *ground) {
@@ -113,7 +113,8 @@ func TestHostsByIPv6(t *testing.T) {
 	})
 }
 
-// The newest snapshot may be another group's, or of the cluster that was there before.
+// The newest snapshot may belong to another group or to an earlier cluster, so status prints
+// its cluster ID if it differs.
 func TestStatusNamesTheSnapshotsCluster(t *testing.T) {
 	r := Report{ClusterID: "1f", Snapshot: &Saved{ClusterID: 0x1f}}
 	require.Contains(t, r.Text(), "\nsnapshot: ")
@@ -121,7 +122,7 @@ func TestStatusNamesTheSnapshotsCluster(t *testing.T) {
 	require.Contains(t, r.Text(), "\nsnapshot of cluster 2a: ")
 }
 
-// Two clusters of one inventory leave each other alone.
+// Two clusters in one inventory do not affect each other.
 func TestSeveralGroups(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.write("all:\n  children:\n" + inventoryOf("etcd", "etcd", hosts[0]) + inventoryOf("etcd-b", "etcd-b", hosts[1], hosts[2], hosts[3]))
@@ -156,12 +157,12 @@ func TestSeveralGroups(t *testing.T) {
 		require.NoError(g.t, err)
 		require.Equal(g.t, before, after)
 
-		// A host of the other cluster is not taken.
+		// A host of the other cluster is refused.
 		op := in("etcd")
-		_, err = op.do(AddMember{Host: hosts[3]}) // whose etcd_seq is free here
+		_, err = op.do(AddMember{Host: hosts[3]}) // its etcd_seq is unused in this group
 		require.ErrorIs(g.t, err, ErrRefused)
 		require.ErrorContains(g.t, err, "cluster ID mismatch")
-		// What was removed from one was not removed from the other.
+		// A removal from one cluster is not recorded for the other.
 		v, err = in("etcd").Site.Observe(context.Background(), Scope{AllHosts: true})
 		require.NoError(g.t, err)
 		require.Empty(g.t, v.Admin.Removed)

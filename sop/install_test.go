@@ -19,7 +19,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// bare takes etcd and its user off hosts.
+// bare removes etcd and the etcd user from hosts.
 func (g *ground) bare(names ...string) {
 	g.w.mu.Lock()
 	defer g.w.mu.Unlock()
@@ -30,7 +30,8 @@ func (g *ground) bare(names ...string) {
 	}
 }
 
-// binary puts an etcd of a version on the admin host and into the inventory.
+// binary writes a fake etcd binary of this version on the admin host, and returns the
+// inventory variables that refer to it.
 func (g *ground) binary(version string) string {
 	g.t.Helper()
 	require.NoError(g.t, os.MkdirAll(filepath.Join(g.dir, "bin"), 0o755))
@@ -51,13 +52,13 @@ func (g *ground) sentTo(name string) []string {
 	return all
 }
 
-// What a host has is used; what it has not is installed, from a package or from
-// a binary of the admin host.
+// A suitable etcd on the new member's host is used. Otherwise etcd is installed from a package
+// or from a binary on the admin host.
 func TestInstallOnNewcomer(t *testing.T) {
 	for _, c := range []struct {
 		name, has string
 		vars      func(g *ground) string
-		want      string // the act, "" for none
+		want      string // the install action, "" for none
 	}{
 		{"a package", "", nil, "install package etcd 3.7*"},
 		{"a package of a version", "", func(*ground) string { return "        etcd_version: v3.7.3\n        etcd_package: etcd-server\n" }, "install package etcd-server 3.7.3*"},
@@ -101,8 +102,8 @@ func TestInstallOnNewcomer(t *testing.T) {
 	}
 }
 
-// A package may bring another version than the members run. That is found out
-// before the cluster hears of the newcomer.
+// A package may install a different version than the members run. This is detected before the
+// new member is added to the cluster.
 func TestInstalledVersionIsLookedAtBeforeItIsAnnounced(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -118,7 +119,8 @@ func TestInstalledVersionIsLookedAtBeforeItIsAnnounced(t *testing.T) {
 		require.Equal(g.t, votersText(1, 2, 3), g.roles())
 		require.Equal(g.t, inventoryText(3, "", ""), g.read())
 
-		// There is nothing to take back, and the mended command goes on.
+		// There is nothing to roll back, and the command succeeds once the inventory is
+		// corrected.
 		res := g.must(RemoveMember{Host: hosts[3], Stamp: stampNow()})
 		require.True(g.t, res.Plan.Empty())
 		g.write(inventoryText(3, "", "        etcd_version: 3.7.3\n"+g.binary("3.7.3")))
@@ -141,7 +143,7 @@ func TestInstallFails(t *testing.T) {
 	})
 }
 
-// The connection may break while a package is installed: it is looked at again.
+// If the connection breaks during a package installation, the run checks the host again.
 func TestInstallOutcomeUnknown(t *testing.T) {
 	for _, lost := range []bool{true, false} {
 		t.Run(fmt.Sprint(lost), func(t *testing.T) {
@@ -171,7 +173,8 @@ func TestInstallOutcomeUnknown(t *testing.T) {
 	}
 }
 
-// The hosts of a new cluster have one minor version, whatever each had before.
+// All hosts of a new cluster must have the same minor version, whatever they had installed
+// before.
 func TestCreateWithTwoMinors(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.w.machines[hosts[1]].version = "3.6.16"
@@ -190,7 +193,7 @@ func TestCreateWithTwoMinors(t *testing.T) {
 	})
 }
 
-// A slow host takes its time for what it installs, unless it is told to stop.
+// A slowHost delays each package installation, unless the context is canceled.
 type slowHost struct {
 	host.Host
 	takes time.Duration
@@ -205,8 +208,8 @@ func (h slowHost) Do(ctx context.Context, a host.Act) error {
 	return h.Host.Do(ctx, a)
 }
 
-// One host fails while another installs: what is under way there comes to its end,
-// and where nobody knows what came of it, that is said beside the failure.
+// If one host fails while another is installing, the installation is allowed to finish. If its
+// outcome is unknown, the error reports that in addition to the failure.
 func TestInstallBesideAFailure(t *testing.T) {
 	locked := errors.New("dpkg was interrupted")
 	for name, c := range map[string]struct {

@@ -11,7 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// TestCutOff: a rerun goes on with the event of the first run that was cut off.
+// A rerun continues from the start time of the first interrupted run.
 func TestCutOff(t *testing.T) {
 	s := &sop.Site{State: t.TempDir()}
 	base := time.Date(2026, 1, 1, 10, 0, 0, 0, time.UTC)
@@ -51,12 +51,13 @@ func TestCutOff(t *testing.T) {
 	none(9 + 60)
 	run(10, "restart", sop.Began, sop.Recorded, sop.Finished)
 	none(11)
-	// A drill beside it.
+	// A drill's journal in the same directory is ignored.
 	dir := filepath.Join(s.RunsDir(), "20260101T101100.000Z")
 	require.NoError(t, os.Mkdir(dir, 0o700))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "journal.jsonl"), []byte(`{"time":"2026-01-01T10:11:00Z","procedure":"restart","state":"recorded"}`), 0o600))
 	none(12)
-	// One that a clock has dated which was ahead: no process can have started since.
+	// A run dated in the future by a fast clock is ignored, because no process can have
+	// started since then.
 	run(40, "restart", sop.Began, sop.Recorded)
 	none(13)
 }

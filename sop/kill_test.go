@@ -13,8 +13,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
-// An operator dies at every point of every procedure, and the same command is
-// run again: the end is that of a run that nobody disturbed.
+// Each procedure is killed at a sample of its kill points (all of them with -exhaustive) and
+// then run again. The final state must equal that of an uninterrupted run.
 func TestKillSweep(t *testing.T) {
 	for _, c := range sweeps() {
 		t.Run(c.name, func(t *testing.T) {
@@ -49,7 +49,7 @@ func TestKillSweep(t *testing.T) {
 	}
 }
 
-// count runs a procedure to its end and counts the kill points.
+// count runs a procedure to completion and returns the number of kill points.
 func (g *ground) count(p Procedure, waive ...string) (n int) {
 	g.t.Helper()
 	op := g.operator()
@@ -60,8 +60,7 @@ func (g *ground) count(p Procedure, waive ...string) (n int) {
 	return n
 }
 
-// settle lets what the operator left to itself come to an end: removed members
-// stop, leases run out.
+// settle waits for the delayed effects of a run: removed members stop and leases expire.
 func (g *ground) settle() { time.Sleep(15 * time.Second) }
 
 type sweep struct {
@@ -69,18 +68,18 @@ type sweep struct {
 	hosts   int
 	waive   []string
 	prepare func(g *ground)
-	// procedure gives what is run each time, its moments fresh where a fresh
-	// command would have fresh ones.
+	// procedure returns a function that builds the procedure for each run. Timestamps are new
+	// where a new command would have new ones.
 	procedure func(g *ground) func() Procedure
 }
 
-// killAt runs a procedure and kills the operator right before a step.
+// killAt runs a procedure and kills the run just before the step with this title.
 func (g *ground) killAt(p Procedure, title string) {
 	g.t.Helper()
 	g.killAtNth(p, title, 1)
 }
 
-// killAtNth is killAt for a step that comes several times.
+// killAtNth is like killAt, but kills the run before the nth step with this title.
 func (g *ground) killAtNth(p Procedure, title string, n int) {
 	g.t.Helper()
 	op := g.operator()
@@ -105,7 +104,8 @@ func (g *ground) killAtNth(p Procedure, title string, n int) {
 	g.settle()
 }
 
-// restoring is a restore as it is typed each time: with a token of its own.
+// restoring returns a function that builds a restore with a new token for each run, as the
+// command does.
 func restoring(g *ground) func() Procedure {
 	began := time.Now()
 	return func() Procedure { return g.restore(began) }
@@ -259,7 +259,7 @@ func sweeps() []sweep {
 		}},
 		{name: "purge", hosts: 3, prepare: up, procedure: always(PurgeCluster{})},
 		{name: "create over 3", hosts: 3, prepare: up, procedure: func(g *ground) func() Procedure {
-			began := time.Now() // each run has a token of its own
+			began := time.Now() // each run has its own token
 			return func() Procedure {
 				p := g.create()
 				p.Clean, p.Since = &yes, began
@@ -267,7 +267,7 @@ func sweeps() []sweep {
 			}
 		}},
 		{name: "create again", hosts: 1, prepare: up, procedure: func(g *ground) func() Procedure {
-			p := g.create() // that it was built is an event, and the token its name
+			p := g.create() // the token identifies this creation, so reruns share it
 			p.Clean = &yes
 			return always(p)(g)
 		}},

@@ -10,9 +10,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// A learner that got its own name with its snapshot is started again, once, and
-// does not serve seven seconds later only. One that may still be busy with a
-// large database is left alone.
+// A learner whose snapshot already contained its own name is restarted once, because it would
+// otherwise take seven seconds to start serving. A learner that may still be applying a large
+// database is not restarted.
 func TestPublishedWithinASnapshot(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
@@ -53,7 +53,7 @@ func TestPublishedWithinASnapshot(t *testing.T) {
 	}
 }
 
-// A learner has its time before anything is made of its silence.
+// A learner that does not respond gets a grace period before it is considered stuck.
 func TestWaitsInVain(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -93,10 +93,10 @@ func TestWaitsInVain(t *testing.T) {
 				require.ErrorContains(g.t, waitsInVain(h)(larger), "only just started")
 				require.NoError(g.t, waitsInVain(h)(with(func(f *host.Facts, u *host.Unit) {
 					young(f, u)
-					u.Active = "deactivating" // while it is started again
+					u.Active = "deactivating" // during the restart
 				})))
 				require.ErrorContains(g.t, waitsInVain(h)(with(func(_ *host.Facts, u *host.Unit) {
-					u.Active, u.PID = "failed", 0 // it crashed: nothing to be mended by a start
+					u.Active, u.PID = "failed", 0 // it crashed, and a restart would not help
 				})), "has failed")
 				op.Runner.Point = nil
 			}

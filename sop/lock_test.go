@@ -15,9 +15,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// hold starts a run that stops at its first change and stays there, as an
-// operator does who has been suspended. It gives the operator, what kills it,
-// and what lets it go on.
+// hold starts a run and pauses it at its first change, like a suspended process. kill kills
+// the run. wait resumes it and returns its error.
 func (g *ground) hold(op *operator, p Procedure) (kill func(), wait func() error) {
 	g.t.Helper()
 	reached, goOn, ended := make(chan struct{}), make(chan bool), make(chan error, 1)
@@ -44,7 +43,7 @@ func (g *ground) hold(op *operator, p Procedure) (kill func(), wait func() error
 	return func() { goOn <- true; <-ended }, func() error { goOn <- false; return <-ended }
 }
 
-// other is a second admin host with a copy of everything.
+// other returns a run on a second admin host that has a copy of the first one's files.
 func (g *ground) other() *operator {
 	g.t.Helper()
 	dir := filepath.Join(scratch(g.t), "other")
@@ -53,7 +52,7 @@ func (g *ground) other() *operator {
 	return g.operatorAt(dir, "admin2")
 }
 
-// A second operator is told who the first one is, from where, and since when.
+// A second run is refused with the user, the host and the start time of the first.
 func TestSecondOperatorIsRefused(t *testing.T) {
 	for name, second := range map[string]func(g *ground) *operator{
 		"same host":  (*ground).operator,
@@ -79,7 +78,7 @@ func TestSecondOperatorIsRefused(t *testing.T) {
 				require.Less(g.t, waited, 20*time.Second)
 				require.NoError(g.t, finish())
 				require.Equal(g.t, votersText(1, 2, 3, 4), g.roles())
-				if name == "same host" { // the other has an old copy of the inventory now
+				if name == "same host" { // the other host's inventory is now out of date
 					g.must(AddMember{Host: hosts[4]})
 				}
 			})
@@ -87,8 +86,8 @@ func TestSecondOperatorIsRefused(t *testing.T) {
 	}
 }
 
-// A holder that was killed on this host is gone: its lock is taken over at
-// once. On another host one waits until it runs out.
+// The lock of a run that was killed on this admin host is taken over immediately. A run on
+// another admin host waits until the lock expires.
 func TestTakeover(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -124,7 +123,8 @@ func TestTakeover(t *testing.T) {
 	})
 }
 
-// The lock of a host that has booted since is taken over from its file.
+// After the admin host has rebooted, a run takes over the earlier run's lock using the lock
+// file.
 func TestTakeoverAfterBoot(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		kill, _ := g.hold(g.operator(), g.create())
@@ -144,7 +144,7 @@ func TestTakeoverAfterBoot(t *testing.T) {
 	})
 }
 
-// A lock that was lost stops the run before its next change.
+// A run that loses its lock stops before its next change.
 func TestLockLost(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -181,7 +181,7 @@ func TestLockWithoutALease(t *testing.T) {
 	})
 }
 
-// A single is a procedure of one step.
+// A single is a procedure with one step.
 type single Step
 
 func (p single) String() string { return p.Title }
@@ -190,15 +190,15 @@ func (p single) Plan(v View) (Plan, error) {
 	return Plan{Stages: []Stage{{p.Title, []Step{Step(p)}}}}.ifOpen(v), nil
 }
 
-// What has to be waited for right before a change of members may take longer than
-// the lock lives: it is looked at after that.
+// The wait just before a membership change can outlast the lock, so the lock is checked after
+// the wait.
 func TestLockLostWhileWaiting(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		op := g.operator()
 		asked, waited := 0, false
 		slow := Safeguard{Name: "slow", Passing: Electing, Holds: func(View) error {
-			if asked++; asked != 3 { // before the first change, before the step, before its change
+			if asked++; asked != 3 { // calls: before the first change, before the step, before its change
 				return nil
 			}
 			waited = true
@@ -216,8 +216,8 @@ func TestLockLostWhileWaiting(t *testing.T) {
 	})
 }
 
-// Under an alarm etcd takes no lock. A run that began under one takes it as soon as
-// the alarm is gone, so that the next operator finds it.
+// The lock cannot be acquired while an alarm is active. A run that started during an alarm
+// acquires the lock as soon as the alarm is cleared, so that it excludes the next run.
 func TestLockAfterAnAlarm(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -253,7 +253,7 @@ func (g *ground) onlyID() uint64 {
 	return 0
 }
 
-// The lock is renewed for as long as the run takes, also when its leader goes.
+// The lock is renewed for as long as the run takes.
 func TestLockIsKept(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -277,8 +277,7 @@ func TestLockIsKept(t *testing.T) {
 	})
 }
 
-// A voter that answers and cannot write is found out by the probe, before any
-// change.
+// The write probe detects, before any change, a voter that responds but cannot write.
 func TestProbe(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -299,8 +298,8 @@ func TestProbe(t *testing.T) {
 	})
 }
 
-// What a voter forwards to a leader that is just gone is lost; it is written
-// again, and the run goes on.
+// A write that a voter forwards to a leader that has just failed is lost. The probe retries
+// the write, and the run continues.
 func TestProbeWaits(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -317,7 +316,7 @@ func TestProbeWaits(t *testing.T) {
 	})
 }
 
-// leaderLocked is leader for those who hold the world's lock.
+// leaderLocked is like leader, but the caller must hold g.w.mu.
 func (g *ground) leaderLocked() string {
 	c := g.w.clusters[g.onlyID()]
 	if e := c.members[c.leader]; e != nil {
@@ -326,7 +325,7 @@ func (g *ground) leaderLocked() string {
 	return ""
 }
 
-// Neither an explanation nor a refusal takes the lock.
+// Neither a dry run nor a refused run takes the lock.
 func TestRefusalTakesNoLock(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -337,7 +336,7 @@ func TestRefusalTakesNoLock(t *testing.T) {
 	})
 }
 
-// The answer to a claim is lost: the host is given back all the same.
+// If the response to a claim is lost, the host is still released.
 func TestClaimUnheard(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.w.peril = func(where, what string) fault {
@@ -351,8 +350,8 @@ func TestClaimUnheard(t *testing.T) {
 	})
 }
 
-// Who presses Ctrl-C waits for the change in flight, and hardly longer for the lock to
-// be given up; nor does one dead host keep the others'.
+// After Ctrl-C, the run waits for the change in flight and only briefly for the lock to be
+// released. One unresponsive host does not prevent the release of the other hosts.
 func TestReleaseInAHurry(t *testing.T) {
 	for name, c := range map[string]struct {
 		p    func(g *ground) Procedure

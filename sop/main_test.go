@@ -7,9 +7,9 @@ import (
 	"go.uber.org/goleak"
 )
 
-// No goroutine outlives the tests. Those in fake time are held to it by
-// synctest already.
+// TestMain checks that no goroutine outlives the tests. synctest already checks this for
+// goroutines in fake time.
 func TestMain(m *testing.M) {
-	debug.SetGCPercent(400) // thousands of small clusters come and go: an eighth of the time went into it
+	debug.SetGCPercent(400) // with thousands of small clusters, GC took an eighth of the time
 	goleak.VerifyTestMain(m)
 }

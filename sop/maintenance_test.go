@@ -22,7 +22,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-// look takes one look as an operator who does nothing else.
+// look observes the cluster once in a new run.
 func (g *ground) look() View {
 	g.t.Helper()
 	v, err := g.operator().Site.Observe(context.Background(), Scope{})
@@ -30,7 +30,7 @@ func (g *ground) look() View {
 	return v
 }
 
-// idOn is the ID of the member on a host.
+// idOn returns the ID of the member on a host.
 func (g *ground) idOn(name string) uint64 {
 	g.t.Helper()
 	c := g.etcd()
@@ -43,7 +43,7 @@ func (g *ground) idOn(name string) uint64 {
 	return 0
 }
 
-// waste has the databases of hosts hold bytes that are not in use.
+// waste sets the number of unused bytes in the backends on these hosts.
 func (g *ground) waste(bytes int64, names ...string) {
 	g.t.Helper()
 	for _, name := range names {
@@ -51,14 +51,14 @@ func (g *ground) waste(bytes int64, names ...string) {
 	}
 }
 
-// revisions has the key space come to one, with watches open.
+// revisions sets the current revision to n, and opens 7 watches of which one lags.
 func (g *ground) revisions(n int64) {
 	g.t.Helper()
 	c := g.etcd()
 	c.revision, c.watchers, c.behind = n, 7, 1
 }
 
-// did lists what was done to members, in order.
+// did lists, in order, the hosts whose members received the request verb.
 func (g *ground) did(verb string) []string {
 	var hosts []string
 	for _, s := range g.w.sent {
@@ -83,12 +83,14 @@ func TestMoveLeader(t *testing.T) {
 		require.NotEqual(g.t, g.idOn(hosts[2]), g.etcd().leader)
 		g.nothingToDo(away)
 
-		// Asked for while nobody led: whoever leads by now may be the one to go.
+		// From is empty if there was no leader when the command was issued. This is refused,
+		// because the current leader may be the one that should step down.
 		g.refusal(g.operator(), MoveLeadership{}, "heir")
 		g.refusal(g.operator(), MoveLeadership{To: hosts[4]}, "known-host")
 		g.refusal(g.operator(), MoveLeadership{To: "no host"}, "valid-host")
 		g.refusal(g.operator(), MoveLeadership{To: "a/b:c:d"}, "valid-host")
-		// With one dead the leader can still be moved, but not to the dead one.
+		// With one member dead, the leadership can still be transferred, but not to the dead
+		// member.
 		g.lead(hosts[0])
 		g.w.machines[hosts[2]].powerOff()
 		time.Sleep(6 * time.Second)
@@ -99,8 +101,8 @@ func TestMoveLeader(t *testing.T) {
 	})
 }
 
-// A hand-over to whoever is closest is not made twice: what was cut off after
-// its change is gone on with.
+// A transfer to the most up-to-date follower is not done twice. A run that was interrupted
+// after its change is resumed.
 func TestMoveLeaderCutOff(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -138,7 +140,7 @@ func TestDefragment(t *testing.T) {
 		require.True(g.t, res.Plan.Empty(), "nothing is unused")
 		require.Len(g.t, res.Plan.Warnings, 3, "and it is said how much there is")
 
-		// The fake refuses to defragment a leader, and two at once.
+		// The fake refuses to defragment the leader, or two members at once.
 		g.waste(500<<20, hosts[0], hosts[1])
 		g.waste(50<<20, hosts[2])
 		began := time.Now()
@@ -157,8 +159,8 @@ func TestDefragment(t *testing.T) {
 	})
 }
 
-// The leader ends while a follower is defragmented: the next is not begun before
-// there is another and all answer.
+// If the leader crashes while a follower is being defragmented, the next member is not
+// defragmented until there is a new leader and all voters respond.
 func TestDefragmentLosesTheLeader(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -187,8 +189,8 @@ func TestDefragmentLosesTheLeader(t *testing.T) {
 	})
 }
 
-// A member that the plan said not to pay is not silenced on the way, nor is the run called
-// done: the next one does it.
+// A member that the plan skipped may become worth defragmenting during the run. The run does
+// not defragment it and does not report success. The next run defragments it.
 func TestDefragmentBeginsToPay(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -209,8 +211,8 @@ func TestDefragmentBeginsToPay(t *testing.T) {
 	})
 }
 
-// An answer that is lost is no reason to do it again: the member says whether it
-// was done. And a rerun waits for a member that is still at it.
+// A defragmentation is not repeated when its response is lost, because the member reports
+// whether it was done. A rerun waits for a member that is still defragmenting.
 func TestDefragmentUnheard(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -250,7 +252,7 @@ func TestDefragmentRefusals(t *testing.T) {
 			}
 		}},
 		{"hashes that differ", "same-hash", func(g *ground) {
-			g.waste(110<<20, hosts[:3]...) // not too large to be hashed
+			g.waste(110<<20, hosts[:3]...) // small enough to be hashed
 			g.etcd().compacted = 1
 			g.etcd().hashes[g.idOn(hosts[1])] = 1
 		}},
@@ -269,13 +271,13 @@ func TestDefragmentRefusals(t *testing.T) {
 		bubble(t, 3, func(g *ground) {
 			g.up()
 			g.waste(200<<20, hosts[:3]...)
-			g.etcd().dbSize = 1 << 30 // the part that is unused is small
+			g.etcd().dbSize = 1 << 30 // the unused part is small
 			g.etcd().alarms[g.idOn(hosts[0])] = "NOSPACE"
 			g.must(p)
 			require.Len(g.t, slices.Compact(slices.Sorted(slices.Values(g.did("defrag")))), 3)
 
 			g.waste(2<<20, hosts[:3]...)
-			all := Defragment{} // as the hint of alarm:disarm has it
+			all := Defragment{} // as the hint of alarm:disarm suggests
 			g.must(all)
 			g.nothingToDo(all)
 		})
@@ -308,7 +310,8 @@ func TestCompact(t *testing.T) {
 		require.True(g.t, res.Plan.Empty())
 		require.Contains(g.t, res.Plan.Warnings[0], "no older history")
 		require.Equal(g.t, int64(90), g.etcd().compacted)
-		// It works under NOSPACE, for which it is the remedy, and not under CORRUPT.
+		// Compaction works under a NOSPACE alarm, for which it is the remedy, but not under
+		// CORRUPT.
 		g.etcd().alarms[g.idOn(hosts[0])] = "NOSPACE"
 		g.must(Compact{Revision: 95})
 		g.etcd().alarms[g.idOn(hosts[0])] = "CORRUPT"
@@ -316,7 +319,7 @@ func TestCompact(t *testing.T) {
 	})
 }
 
-// An answer that is lost leaves it to the members to tell.
+// If the response to a compaction is lost, the run gets the outcome from the members.
 func TestCompactUnheard(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -357,7 +360,7 @@ func TestDisarmAlarm(t *testing.T) {
 		r = g.refusal(g.operator(), p, "alarm-cause")
 		require.Contains(g.t, r.Hint, "defrag")
 		require.Equal(g.t, "! NOSPACE", strings.SplitN(AlarmsOf(g.look()).Text(), ",", 2)[0])
-		// Whose database it is does not matter: any that is full raises it again.
+		// Any full backend would raise the alarm again, whichever member raised it first.
 		full(1<<30, 0)
 		g.waste(7<<30, hosts[2])
 		r = g.refusal(g.operator(), p, "alarm-cause")
@@ -367,7 +370,7 @@ func TestDisarmAlarm(t *testing.T) {
 		require.Empty(g.t, c.alarms)
 		require.Len(g.t, g.did("disarm"), 1)
 		g.nothingToDo(p)
-		// One that outlived the member that raised it.
+		// An alarm raised by a member that no longer exists.
 		c.alarms[4711] = "NOSPACE"
 		g.must(p)
 		require.Empty(g.t, c.alarms)
@@ -378,7 +381,7 @@ func TestDisarmAlarm(t *testing.T) {
 	})
 }
 
-// CORRUPT is taken back only with proof that all members left have the same data.
+// A CORRUPT alarm is disarmed only if all remaining members are proven to have the same data.
 func TestDisarmCorrupt(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -414,7 +417,7 @@ func (g *ground) certOn(name string) []byte {
 	return g.w.machines[name].file(config.ServerCertPath).Content
 }
 
-// Who types it by hand gets a certificate that lasts as long as ours.
+// The manual commands issue a certificate with the same validity as etcdrill does.
 func TestSignByHand(t *testing.T) {
 	v := View{}
 	for _, a := range []Act{RenewCert{hosts[0]}, IssueCert{hosts[0]}} {
@@ -462,7 +465,7 @@ func TestRotateCerts(t *testing.T) {
 	})
 }
 
-// A voter that dies between two changes of files is missed before the second.
+// A voter that dies between two file changes is detected before the second change.
 func TestRotateCertsMissesAVoter(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -479,7 +482,7 @@ func TestRotateCertsMissesAVoter(t *testing.T) {
 	})
 }
 
-// Certificates that are about to end stop other procedures, and not this one.
+// Certificates that are about to expire block other procedures, but not the rotation.
 func TestRotateCertsThatEnd(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.write(inventoryText(3, "", "        cert_validity: 40d\n"))
@@ -491,8 +494,8 @@ func TestRotateCertsThatEnd(t *testing.T) {
 	})
 }
 
-// A certificate that has ended keeps everybody out of a member that is well. That is no
-// reason to remove it, nor to leave all of them so.
+// An expired certificate locks all clients out of an otherwise healthy member. The rotation
+// renews it without removing the member, even if the certificates of all members have expired.
 func TestRotateCertsThatHaveEnded(t *testing.T) {
 	for name, ended := range map[string][]string{"one": hosts[:1], "two": hosts[:2], "all": hosts[:3]} {
 		t.Run(name, func(t *testing.T) {
@@ -556,7 +559,8 @@ func TestRotateCertsRefusals(t *testing.T) {
 	}
 }
 
-// endingCA gives everybody a certificate of the CA that ends in ten days.
+// endingCA installs, on the admin host and the members, a CA certificate that expires in ten
+// days.
 func endingCA(g *ground) {
 	g.t.Helper()
 	dir := pki.Dir(filepath.Join(g.dir, "files/pki"))
@@ -578,7 +582,7 @@ func endingCA(g *ground) {
 	}
 }
 
-// One that still shows its old certificate stops the rotation before the next.
+// If a member still presents its old certificate, the rotation stops before the next member.
 func TestRotateCertsThatAreNotTaken(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -593,7 +597,7 @@ func TestRotateCertsThatAreNotTaken(t *testing.T) {
 	})
 }
 
-// What a member says is final; what nobody heard is not.
+// A member's response determines the outcome. Without a response, the outcome is unknown.
 func TestJudgeAnswer(t *testing.T) {
 	for _, c := range []struct {
 		err  error
@@ -613,8 +617,8 @@ func TestJudgeAnswer(t *testing.T) {
 	}
 }
 
-// A full database and a voter that is dead for good do not stand in each other's way: the
-// dead one goes under the alarm, then the others are defragmented.
+// A full backend and a permanently dead voter do not block each other's repair. The dead voter
+// is removed while the alarm is active, and then the others are defragmented.
 func TestFullWithOneDead(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()

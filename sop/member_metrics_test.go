@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// A member's own words about its disk, as etcd 3.7 writes them.
+// The fsync latency is parsed from a member's metrics, in the format of etcd 3.7.
 func TestFsyncFromMetrics(t *testing.T) {
 	const page = `# HELP etcd_disk_wal_fsync_duration_seconds The latency distributions of fsync called by WAL.
 # TYPE etcd_disk_wal_fsync_duration_seconds histogram
@@ -58,7 +58,7 @@ etcd_debugging_mvcc_watcher_total 7
 	require.ErrorContains(t, err, "403")
 }
 
-// Corruption that is copied to a newcomer is found when all is done.
+// Corrupt data on a new member is detected at the end of the run.
 func TestHashesAreComparedAfterwards(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -80,7 +80,7 @@ func TestHashesAreComparedAfterwards(t *testing.T) {
 	})
 }
 
-// A disk that is too slow for etcd is said aloud and stops nothing.
+// A disk that is too slow for etcd is reported but does not stop the run.
 func TestSlowDisksAreTold(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -98,7 +98,8 @@ func TestSlowDisksAreTold(t *testing.T) {
 	})
 }
 
-// What 3.5 says of users in calls for maintenance is in its server's own words.
+// In maintenance calls, etcd 3.5 returns authentication errors with the server's internal
+// text. authError maps them to rpctypes errors.
 func TestAuthError(t *testing.T) {
 	for text, want := range map[string]error{"auth: permission denied": rpctypes.ErrPermissionDenied, "auth: invalid auth token": rpctypes.ErrInvalidAuthToken,
 		"auth: user not found": rpctypes.ErrUserNotFound, "etcdserver: user name is empty": rpctypes.ErrUserEmpty} {

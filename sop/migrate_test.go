@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// to is a migration to some of the test's hosts.
+// to returns a migration to the test hosts with these sequence numbers.
 func to(seqs ...int) Migrate {
 	p := Migrate{Stamp: stampNow(), Patient: true}
 	for _, s := range seqs {
@@ -21,8 +21,8 @@ func to(seqs ...int) Migrate {
 	return p
 }
 
-// moved checks that a cluster is where it was to go, and that nobody else is
-// told of, runs or keeps anything of it.
+// moved checks that the cluster is on the target hosts. No other host may be in the endpoint
+// lists or the inventory, run etcd, or have member data.
 func (g *ground) moved(seqs ...int) {
 	g.t.Helper()
 	require.Equal(g.t, votersText(seqs...), g.roles())
@@ -40,8 +40,8 @@ func (g *ground) moved(seqs ...int) {
 	}
 }
 
-// watchOver keeps an eye on each act: how many voters may fail, how many there
-// are, how many learners, and what clients are told.
+// watchOver checks after each action how many voters may fail, the numbers of voters and
+// learners, and the clients' endpoint lists.
 func (g *ground) watchOver(op *operator, least int) {
 	op.on = func(r Record) {
 		if r.State != Answered {
@@ -85,7 +85,7 @@ func (g *ground) watchOver(op *operator, least int) {
 func TestMigrate(t *testing.T) {
 	for _, c := range []struct {
 		from, to []int
-		spare    int // at every moment
+		spare    int // minimum throughout the run
 	}{
 		{[]int{1, 2, 3}, []int{4, 5, 6}, 1},
 		{[]int{1, 2, 3}, []int{3, 4, 5}, 1},
@@ -122,8 +122,8 @@ func TestMigrate(t *testing.T) {
 	}
 }
 
-// movedAs is moved where the hosts were not brought in in the order of their
-// addresses: a newcomer's number is the next one when its turn comes.
+// movedAs is like moved for hosts that were not added in address order. Each new member gets
+// the next sequence number when it is added.
 func (g *ground) movedAs(order []int, before int, seqs []int) {
 	g.t.Helper()
 	next := before
@@ -155,8 +155,8 @@ func (g *ground) movedAs(order []int, before int, seqs []int) {
 	}
 }
 
-// One of the old members is dead: it goes first, since nobody could be promoted
-// before, and then nothing may fail for a while.
+// A dead old member is removed first, because no learner can be promoted until then. After
+// that the cluster temporarily tolerates no failure.
 func TestMigrateWithOneDead(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -171,7 +171,7 @@ func TestMigrateWithOneDead(t *testing.T) {
 		g.moved(4, 5, 6)
 		g.nothingToDo(p)
 	})
-	bubble(t, 5, func(g *ground) { // two of five: neither waits for the other to answer
+	bubble(t, 5, func(g *ground) { // two of five are dead; neither blocks the other's removal
 		g.up()
 		g.w.machines[hosts[1]].kill()
 		g.w.machines[hosts[2]].kill()
@@ -185,7 +185,7 @@ func TestMigrateWithOneDead(t *testing.T) {
 		g.moved(1, 4, 5, 6, 7)
 		g.nothingToDo(p)
 	})
-	bubble(t, 3, func(g *ground) { // one that is to stay has to come back first
+	bubble(t, 3, func(g *ground) { // a dead member that stays must be back first
 		g.up()
 		g.w.machines[hosts[1]].kill()
 		time.Sleep(6 * time.Second)
@@ -193,8 +193,8 @@ func TestMigrateWithOneDead(t *testing.T) {
 	})
 }
 
-// Who keeps the inventory elsewhere is given one difference for all hosts that come and
-// go, before anything is done and afterwards; the file stays as it is.
+// If the inventory is maintained elsewhere, the plan and the result have the same single patch
+// for all added and removed hosts. The inventory file is not changed.
 func TestMigrateGivesThePatch(t *testing.T) {
 	for _, n := range []int{1, 3} {
 		bubble(t, n, func(g *ground) {
@@ -226,8 +226,8 @@ func TestMigrateGivesThePatch(t *testing.T) {
 	}
 }
 
-// A run that was cut off is given other hosts: what it had begun there is given
-// up.
+// If an interrupted migration is rerun with other target hosts, the work begun on the earlier
+// targets is rolled back.
 func TestMigrateElsewhereMidway(t *testing.T) {
 	for _, title := range []string{"write etcd.conf", "promote to voter", "remove the join drop-in", "update etcdctl.sh"} {
 		t.Run(title, func(t *testing.T) {
@@ -247,8 +247,8 @@ func TestMigrateElsewhereMidway(t *testing.T) {
 	}
 }
 
-// Whoever goes on with a migration days later does not take members out with nothing but
-// the snapshot of then.
+// A migration that is resumed days later takes a new snapshot before it promotes or removes a
+// member.
 func TestMigrateGoesOnLater(t *testing.T) {
 	for _, title := range []string{"start etcd", "promote to voter", "update etcdctl.sh"} {
 		t.Run(title, func(t *testing.T) {
@@ -299,8 +299,8 @@ func TestMigrateRefused(t *testing.T) {
 	})
 }
 
-// Members whose peer URLs are others than the inventory says are members all the same:
-// none is taken for a former one, and stopped first.
+// A member whose peer URL differs from the inventory's is still a member. It must not be
+// mistaken for a former member and stopped first.
 func TestMigrateFromOtherPeerURLs(t *testing.T) {
 	for _, dead := range []bool{false, true} {
 		bubble(t, 3, func(g *ground) {
@@ -320,7 +320,8 @@ func TestMigrateFromOtherPeerURLs(t *testing.T) {
 	}
 }
 
-// Clients that know old members alone are named before the last of those goes.
+// Clients that are connected only to old members are reported before the last old member is
+// removed.
 func TestMigrateClientsLeftBehind(t *testing.T) {
 	const stale, both = "10.10.10.50:4711", "10.10.10.51:4711"
 	connect := func(g *ground) {
@@ -342,9 +343,9 @@ func TestMigrateClientsLeftBehind(t *testing.T) {
 		require.True(g.t, r.Changed)
 		require.Len(g.t, g.voterHosts(), 4, "the last old one is still there")
 
-		g.refused(g.unaware(), p, "stale-clients") // from another admin host it goes no further
+		g.refused(g.unaware(), p, "stale-clients") // also refused from another admin host
 
-		op := g.operator() // they are left behind
+		op := g.operator() // a waiver leaves the clients behind
 		op.Runner.Waive = []string{"stale-clients"}
 		_, err := op.do(p)
 		require.NoError(g.t, err, op.story())
@@ -357,7 +358,7 @@ func TestMigrateClientsLeftBehind(t *testing.T) {
 		connect(g)
 		op := g.operator()
 		op.on = func(r Record) {
-			if r.State == Waiting && r.Title == "stale-clients" { // restarted with the new endpoints
+			if r.State == Waiting && r.Title == "stale-clients" { // the clients restart with the new endpoints
 				g.w.mu.Lock()
 				defer g.w.mu.Unlock()
 				for _, h := range hosts[:3] {
@@ -371,8 +372,8 @@ func TestMigrateClientsLeftBehind(t *testing.T) {
 		g.settle()
 		g.moved(4, 5, 6)
 	})
-	// Who knows only some of the old members is named before the last of these goes, also
-	// where another stays.
+	// A client that is connected to only some old members is reported before the last of those
+	// is removed, even if another old member stays.
 	for _, c := range []struct{ to, knows []int }{
 		{[]int{4, 5, 6}, []int{1}},
 		{[]int{4, 5, 6}, []int{2}},
@@ -399,7 +400,7 @@ func TestMigrateClientsLeftBehind(t *testing.T) {
 	}
 }
 
-// That a host does not answer us for a while says nothing of who is connected to it.
+// A host that is temporarily unreachable is not assumed to have no connected clients.
 func TestMigrateStaleClientsOutOfSight(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -418,7 +419,7 @@ func TestMigrateStaleClientsOutOfSight(t *testing.T) {
 			for _, h := range hosts[:3] {
 				m := g.w.machines[h]
 				m.reach = len(told) != 1
-				if len(told) == 3 { // restarted with the new endpoints
+				if len(told) == 3 { // the clients restart with the new endpoints
 					m.callers = nil
 				}
 			}
@@ -432,8 +433,8 @@ func TestMigrateStaleClientsOutOfSight(t *testing.T) {
 	})
 }
 
-// One that does not answer us alone serves the others: it is not taken from them as a dead
-// one.
+// A member that only the admin host cannot reach still serves other clients, so it is not
+// removed as a dead member.
 func TestMigrateOneThatIsOutOfReach(t *testing.T) {
 	for _, ssh := range []bool{true, false} {
 		bubble(t, 3, func(g *ground) {
@@ -450,8 +451,8 @@ func TestMigrateOneThatIsOutOfReach(t *testing.T) {
 	}
 }
 
-// Where a host cannot be looked at, nobody sees who is connected to its member: that is
-// said before anything is changed, and may be accepted for that host.
+// If a host cannot be inspected, the clients of its member are unknown. The run refuses before
+// any change, and the safeguard can be waived for that host.
 func TestMigrateFromOneThatCannotBeLookedAt(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -469,8 +470,8 @@ func TestMigrateFromOneThatCannotBeLookedAt(t *testing.T) {
 	})
 }
 
-// A member that the inventory does not have is not looked at on its host: it may live, and
-// serve somebody.
+// The host of a member that is not in the inventory is not inspected. The run refuses, because
+// the member may be running and serving clients.
 func TestMigrateFromOneThatIsNotInTheInventory(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -486,8 +487,8 @@ func TestMigrateFromOneThatIsNotInTheInventory(t *testing.T) {
 	})
 }
 
-// One that was removed, and whose data is still there since the run was cut off, is among
-// the hosts that are wanted now: it begins anew, and its data is set aside.
+// A target host may be a removed member that still has its data because the run was
+// interrupted. Its data is set aside, and it joins as a new member.
 func TestMigrateBackToOneThatWasRemoved(t *testing.T) {
 	for _, elsewhere := range []bool{false, true} {
 		bubble(t, 3, func(g *ground) {
@@ -514,15 +515,15 @@ func TestMigrateBackToOneThatWasRemoved(t *testing.T) {
 	}
 }
 
-// How many hosts are enough goes by the members that were there before: neither by those
-// alone that go, nor by those that came in a run that was cut off.
+// The minimum number of target hosts depends on all members before the migration. It is not
+// based only on the members that leave, and it ignores members added by an interrupted run.
 func TestMigrateToEnough(t *testing.T) {
 	bubble(t, 5, func(g *ground) {
 		g.up()
 		r := g.refusal(g.operator(), to(1, 2), "enough-hosts")
 		require.Contains(g.t, r.Hint, "at least 3 hosts")
 	})
-	bubble(t, 1, func(g *ground) { // grown today, which is no run that was cut off
+	bubble(t, 1, func(g *ground) { // members added today, but by completed runs
 		g.up()
 		g.must(AddMember{Host: hosts[1]})
 		g.must(AddMember{Host: hosts[2]})
@@ -547,8 +548,9 @@ func TestMigrateToEnough(t *testing.T) {
 	}
 }
 
-// What a learner costs is not in the size of the turns, so they are looked at by
-// themselves: never too many voters, never fewer than before or wanted.
+// The size of a turn does not account for the cost of a learner, so turns is tested on its
+// own. The number of voters must stay within the maximum, and must not drop below both the
+// initial and the target number.
 func TestTurns(t *testing.T) {
 	list := func(n int, prefix string) (all []string) {
 		for i := range n {
@@ -584,8 +586,9 @@ func TestTurns(t *testing.T) {
 	}
 }
 
-// Patroni finds the new members only while one lives that it knows: at no time is it
-// cut off, wherever it is connected, and however fast the old ones go.
+// Patroni discovers new members only through a running member that it knows. It must never be
+// locked out, whichever member it is connected to and however fast the old members are
+// removed.
 func TestMigrateWithPatroni(t *testing.T) {
 	for _, n := range []int{3, 1} {
 		t.Run(fmt.Sprintf("from %d", n), func(t *testing.T) {
@@ -600,7 +603,7 @@ func TestMigrateWithPatroni(t *testing.T) {
 	}
 }
 
-// One by one, by hand, it is the same.
+// Patroni also stays connected if each member is replaced by a separate command.
 func TestReplaceAllWithPatroni(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
@@ -611,11 +614,11 @@ func TestReplaceAllWithPatroni(t *testing.T) {
 	})
 }
 
-// patronisSeeEtcd requires that every Patroni still hears from etcd at its next turn.
+// patronisSeeEtcd requires that every Patroni still reaches etcd in its next loop.
 func (g *ground) patronisSeeEtcd() {
 	g.t.Helper()
 	since := time.Now()
-	time.Sleep(2 * loopWait) // two turns of each, by the clock of the bubble
+	time.Sleep(2 * loopWait) // two loops of each Patroni, in fake time
 	g.w.mu.Lock()
 	defer g.w.mu.Unlock()
 	g.w.tick()
@@ -625,7 +628,7 @@ func (g *ground) patronisSeeEtcd() {
 	}
 }
 
-// An inventory that has the next hosts alone leads to no second cluster.
+// An inventory that lists only the target hosts does not lead to a second cluster.
 func TestMigrateByAnInventoryOfTheNextHosts(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -635,8 +638,8 @@ func TestMigrateByAnInventoryOfTheNextHosts(t *testing.T) {
 	})
 }
 
-// A learner that nobody wants any more goes, whether its host is dead or not, and not
-// unless it is known where it is.
+// A learner that is not on a target host is removed, even if its host is dead. Its host must
+// be in the inventory.
 func TestMigrateWithoutALearner(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -654,8 +657,8 @@ func TestMigrateWithoutALearner(t *testing.T) {
 	})
 }
 
-// A member that cannot be looked at is not restarted to have Patroni ask for the others:
-// Patroni's own time is waited for.
+// A member whose host cannot be inspected is not restarted to make Patroni refresh its member
+// list. The run waits for Patroni's periodic refresh instead.
 func TestMigrateWithPatroniFromOneThatCannotBeLookedAt(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
@@ -670,7 +673,7 @@ func TestMigrateWithPatroniFromOneThatCannotBeLookedAt(t *testing.T) {
 	})
 }
 
-// One whose machine dies midway is not waited for.
+// The run does not keep waiting for a member whose host dies during the migration.
 func TestMigrateFromOneThatDiesMidway(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -693,7 +696,7 @@ func TestMigrateFromOneThatDiesMidway(t *testing.T) {
 	})
 }
 
-// A newcomer that has the database already needs no room for it again.
+// A new member that already has the database does not need free space for a second copy.
 func TestAddGoesOnWhereTheDataIs(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()

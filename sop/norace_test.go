@@ -2,5 +2,5 @@
 
 package sop
 
-// most is how many points of a sweep are tried unless all are asked for.
+// most is the number of points that a sweep tries unless it is exhaustive.
 const most = 3

@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Two clusters may be in one inventory, whose journals lie in one directory: what was
-// cut off, removed or begun on one of them was not on the other. Journals of earlier
-// versions, which name no group, count for both.
+// Two clusters in one inventory share a journal directory. A run that was interrupted, removed
+// a member or started on one cluster does not count for the other. Journals of earlier
+// versions have no group and count for both.
 func TestJournalsOfAnotherGroup(t *testing.T) {
 	dir := t.TempDir()
 	now := time.Now()
@@ -43,11 +43,11 @@ func TestJournalsOfAnotherGroup(t *testing.T) {
 	require.True(t, moved)
 }
 
-// What cannot be written whole leaves what was there.
+// A failed write leaves the previous content intact.
 func TestWhatIsNotedIsWhole(t *testing.T) {
 	s := &Site{State: t.TempDir()}
 	require.NoError(t, s.remember(0xa1))
-	require.NoError(t, os.Mkdir(s.idPath()+".part", 0o700)) // in the way, as a disk that is full
+	require.NoError(t, os.Mkdir(s.idPath()+".part", 0o700)) // fails the write, like a full disk
 	require.Error(t, s.remember(0xb2))
 	require.EqualValues(t, 0xa1, s.rememberedID())
 }

@@ -10,8 +10,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// A glimpse tells what an act was about, and leaves what else is known of the
-// host as it was seen last. After a reboot nothing is known, so all is looked at.
+// A Glimpse is a partial observation. It refreshes what an action affected and keeps the
+// host's other facts. After a reboot the old facts are invalid, so the host is observed in
+// full.
 func TestGlimpse(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		t := g.t
@@ -58,7 +59,8 @@ func TestGlimpse(t *testing.T) {
 	})
 }
 
-// Whatever has more to it than the bytes of one file is looked at whole.
+// An action that affects more than a single file, directory or unit requires a full
+// observation.
 func TestGlimpseOf(t *testing.T) {
 	l := config.Layout{Unit: config.UnitName}
 	file := func(p string, unit bool) *Glimpse { return &Glimpse{Files: []string{p}, Unit: unit} }
@@ -89,8 +91,8 @@ func TestGlimpseOf(t *testing.T) {
 	}
 }
 
-// A look that fills in asks a host again only where there is more to ask it, or
-// where it did not answer, be it for another host.
+// An observation with Fill queries a host again only if the scope requests more facts, if the
+// host did not respond, or if it could not connect to another host.
 func TestFill(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		t := g.t
@@ -111,7 +113,7 @@ func TestFill(t *testing.T) {
 			}
 			return all
 		}
-		taken(whole) // what there is to ask shows only now
+		taken(whole) // the first observation determines what to query
 		first := taken(whole)
 		g.w.machine(hosts[1]).reach = true
 		fill := whole

@@ -19,8 +19,8 @@ func (g *ground) plain() *operator {
 	return op
 }
 
-// Without root, status and -plan refuse nothing and claim nothing of what they
-// could not see.
+// Without root, status and -plan neither refuse nor assert anything based on facts that they
+// could not read.
 func TestPlanWithoutRoot(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -37,12 +37,12 @@ func TestPlanWithoutRoot(t *testing.T) {
 		require.Contains(g.t, text, "   ? 10.10.10.11     update etcd.conf [refresh-config]\n")
 		require.Contains(g.t, text, "   = 10.10.10.14     install etcd [install-etcd]\n", "what can be seen is told")
 
-		// The plan is the one that root sees.
+		// The plan is the same as with root.
 		full, rv, err := g.operator().Runner.Explain(context.Background(), AddMember{Host: hosts[3]})
 		require.NoError(g.t, err)
 		require.Equal(g.t, full.Digest(rv), plan.Digest(v))
 
-		// What can be seen still refuses.
+		// Safeguards still refuse based on readable facts.
 		g.w.machines[hosts[3]].listeners[2379] = "consul"
 		plan, v, err = g.plain().Runner.Explain(context.Background(), AddMember{Host: hosts[3]})
 		require.NoError(g.t, err)
@@ -54,7 +54,7 @@ func TestPlanWithoutRoot(t *testing.T) {
 			plan, v, err := g.plain().Runner.Explain(context.Background(), p)
 			require.NoError(g.t, err, "%s", p)
 			for _, o := range plan.Objections(v) {
-				require.Equal(g.t, "spare", o.Safeguard, "%s", p) // from three to two, whoever asks
+				require.Equal(g.t, "spare", o.Safeguard, "%s", p) // three voters to two is refused for any user
 			}
 		}
 	})
@@ -64,7 +64,7 @@ func TestStatusWithoutRoot(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		m := g.w.machines[hosts[1]]
-		m.files[config.ServerCertPath].content = []byte("broken") // which cannot be seen
+		m.files[config.ServerCertPath].content = []byte("broken") // not readable without root
 		v, err := g.plain().Site.Observe(context.Background(), Scope{AllHosts: true})
 		require.NoError(g.t, err)
 		r := ReportOf(v)
@@ -80,7 +80,7 @@ func TestStatusWithoutRoot(t *testing.T) {
 	})
 }
 
-// Members that want a user are not taken for dead.
+// Members that require authentication are not reported as dead.
 func TestStatusWithoutUser(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -94,8 +94,7 @@ func TestStatusWithoutUser(t *testing.T) {
 	})
 }
 
-// TestStatusWarns: what is likely a mistake in the inventory stops nothing, and
-// is told all the same.
+// A likely mistake in the inventory is reported as a warning and stops nothing.
 func TestStatusWarns(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -105,7 +104,7 @@ func TestStatusWarns(t *testing.T) {
 	})
 }
 
-// A run is not content with not knowing.
+// Unlike a dry run, a real run refuses if it cannot read what it must check.
 func TestRunWithoutRoot(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -116,8 +115,8 @@ func TestRunWithoutRoot(t *testing.T) {
 	})
 }
 
-// What may not be read on the host of a client does not lift the protection of a
-// cluster.
+// An unreadable file on a client's host does not disable the cluster's protection by
+// etcd_safeguard.
 func TestProtectedWhereAClientHidesItsFiles(t *testing.T) {
 	yes := true
 	bubble(t, 3, func(g *ground) {
@@ -140,7 +139,7 @@ func TestProtectedWhereAClientHidesItsFiles(t *testing.T) {
 	})
 }
 
-// A code for consent that a run would not take is not told.
+// A plan without root does not print a confirmation code that a real run would reject.
 func TestCodeThatOnlyRootSees(t *testing.T) {
 	bubble(t, 4, func(g *ground) {
 		g.up()

@@ -16,28 +16,30 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// The plans as people read them, written down: testdata/plan. A file sets up a
-// cluster and asks for plans; -rewrite writes the answers anew.
+// TestPlans compares the printed plans with the golden files in testdata/plan. Each file sets
+// up a cluster and requests plans. The -rewrite flag regenerates the expected output.
 //
 //	cluster voters=3 [saved] [certs] [etcd=V] [leader=H] [dead=(H,H)] [off=(H)] [pending=H] [vars=TEXT]
 //	        [lost=(H,H)] [behind=(H)] [unheard=(H)]
-//	cut addMember H before=promote_to_voter   killed there
-//	done removeMember H                         run to its end
-//	plan addMember H [waive=(NAME,NAME)]        its plan, or its refusal
-//	references addMember H                      of its plan, that stage alone
+//	cut addMember H before=promote_to_voter     kill the run before that step
+//	done removeMember H                         run it to completion
+//	plan addMember H [waive=(NAME,NAME)]        print its plan or its refusal
+//	references addMember H                      print only the endpoint list stage of its plan
 //	client host=H [patroni=LIST] [vip=LIST] [runs=LIST] [version=V] [off] [leads]
-//	                                            what is otherwise on a PostgreSQL host
+//	                                            change the state of a PostgreSQL host
 //
-// With postgres=(H,H) in the first line these hosts are PostgreSQL's, the first
-// of them leads; with infra=H there is an infra host.
+// In the cluster directive, postgres=(H,H) names the PostgreSQL hosts, of which the first is
+// the leader. infra=H adds an infra host.
 //
-// With certs clients have certificates of the cluster's CA, and members and clients
-// do not talk to each other where one does not trust the other.
+// With certs, clients have certificates from the cluster's CA, and a connection between a
+// member and a client fails if one does not trust the other. With saved, a snapshot was taken
+// and more was written afterwards.
 //
-// A dead host is one whose etcd was killed, a lost one has no data any more, one
-// that is behind has fewer entries, one that is unheard does not know of its last
-// that they are committed, one that is off has no power, and a pending one is on the list and has never started. With saved a snapshot was
-// taken, and more was written since. IDs are told by host.
+// On a dead host, etcd was killed. A lost host has no data. A host that is behind has fewer
+// log entries. An unheard host does not know that its last entries are committed. A host that
+// is off has no power. A pending host is in the member list and has never started.
+//
+// Member IDs are printed as ID-OF-HOST.
 func TestPlans(t *testing.T) {
 	datadriven.Walk(t, "testdata/plan", func(t *testing.T, path string) {
 		synctest.Test(t, func(t *testing.T) {
@@ -126,7 +128,7 @@ func clusterOf(t *testing.T, d *datadriven.TestData) *ground {
 				g.etcd().dbSize = int64(atoi(v)) << 20
 			case "unused":
 				g.waste(500<<20, v)
-			case "corrupt": // and etcd has found out
+			case "corrupt": // and etcd has raised the alarm
 				g.corrupt(v)
 				g.alarm(v)
 			case "alarm":
@@ -143,7 +145,7 @@ func clusterOf(t *testing.T, d *datadriven.TestData) *ground {
 	return g
 }
 
-// roles0 is roles where there may be no cluster.
+// roles0 is like roles, but also works if no cluster is running.
 func (g *ground) roles0() string {
 	if g.onlyID() == 0 {
 		return "no member runs\n"
@@ -257,7 +259,7 @@ func (g *ground) command(d *datadriven.TestData) string {
 		plan, v, err := op.Runner.Explain(context.Background(), p)
 		if err == nil {
 			checkPlanIdentified(g.t, plan)
-			// As a run would, before it changes anything.
+			// Run the preflight checks, as a real run does before its first change.
 			op.Runner.Journal, op.Runner.account = JournalFunc(func(Record) error { return nil }), newAccount()
 			if v, err = op.Runner.guard(context.Background(), p, plan, plan.Needs, v, ""); err == nil {
 				err = op.Runner.firstNeeds(context.Background(), p, plan, &v)
@@ -270,7 +272,7 @@ func (g *ground) command(d *datadriven.TestData) string {
 		case err != nil:
 			return err.Error() + "\n"
 		}
-		if d.Cmd == "references" { // that stage alone, and what is said aloud
+		if d.Cmd == "references" { // keep only that stage and the warnings
 			for _, s := range plan.Stages {
 				if slices.ContainsFunc(s.Steps, func(s Step) bool { return s.ID == StepRefreshClientEnv || s.ID == StepRefreshPatroni }) {
 					plan.Stages = []Stage{s}
@@ -279,7 +281,7 @@ func (g *ground) command(d *datadriven.TestData) string {
 			plan.Needs = nil
 		}
 		text := plan.Text(v)
-		if _, ok := p.(RotateAuthority); ok { // who is closest to the leader by then is chance
+		if _, ok := p.(RotateAuthority); ok { // the transferee depends on timing
 			text = heirPattern.ReplaceAllString(text, "move-leader HEIR")
 		}
 		if plan.Consent != nil {
@@ -314,7 +316,7 @@ func (g *ground) command(d *datadriven.TestData) string {
 		time.Sleep(6 * time.Second)
 		where := " " + at.Host
 		if plan, err := p.Plan(op.Site.last()); err == nil && slices.ContainsFunc(plan.Steps(), func(s Step) bool { return s.Title == title && s.Abreast }) {
-			where = "" // of the hosts that are worked on side by side, any may be the first
+			where = "" // the hosts are handled in parallel, so any may be first
 		}
 		return fmt.Sprintf("killed before %s%s\n", at.Title, where) + g.roles0()
 	case "done":
@@ -338,8 +340,8 @@ func refusalText(r *Refusal) string {
 	return b.String()
 }
 
-// text tells IDs by their hosts, paths without the test's directory, and no
-// fingerprints.
+// text normalizes output. It replaces member IDs with their hosts, removes the test's
+// directory from paths, and masks fingerprints.
 func (g *ground) text(s string) string {
 	g.w.mu.Lock()
 	defer g.w.mu.Unlock()
@@ -354,13 +356,13 @@ func (g *ground) text(s string) string {
 	return codePattern.ReplaceAllString(strings.ReplaceAll(s, g.dir+"/", ""), "code CODE")
 }
 
-// printPattern is what tells two CAs apart: keys are others each time.
+// printPattern matches a CA fingerprint, which differs in each test run because the keys do.
 var printPattern = regexp.MustCompile(`\((?:[0-9A-F]{2}:){3}[0-9A-F]{2}\)`)
 
 var timePattern = regexp.MustCompile(`2000-\d\d-\d\d \d\d:\d\d:\d\d UTC|2000\d{4}T\d{6}Z`)
 
 var heirPattern = regexp.MustCompile(`move-leader [0-9a-f]+`)
 
-// codePattern is a code that stands for a cluster ID where there is none: it
-// depends on the inventory's path.
+// codePattern matches the confirmation code that is used when there is no cluster ID. That
+// code depends on the inventory's path.
 var codePattern = regexp.MustCompile(`(?m)code [0-9a-f]{12}$`)

@@ -21,7 +21,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// nothingToDo runs a procedure again, which must find its goal reached.
+// nothingToDo runs a procedure again and requires an empty plan and no change.
 func (g *ground) nothingToDo(p Procedure) {
 	g.t.Helper()
 	before := g.fingerprint()
@@ -53,8 +53,8 @@ func clientURLs(seqs ...int) []string {
 	return urls
 }
 
-// referencesName checks that every member's files name these hosts, no others,
-// and that a wiped host could not found a second cluster.
+// referencesName checks that every member's files list exactly these hosts, and that a wiped
+// host could not bootstrap a second cluster.
 func (g *ground) referencesName(seqs ...int) {
 	g.t.Helper()
 	for _, s := range seqs {
@@ -108,8 +108,7 @@ func TestGrowOneByOne(t *testing.T) {
 	})
 }
 
-// withComments puts the test inventory's comments to the lines that an edit
-// has added.
+// withComments appends the test inventory's comments to the host lines that an edit added.
 func withComments(text string, n int) string {
 	lines := strings.Split(text, "\n")
 	for i, l := range lines {
@@ -147,7 +146,7 @@ func TestShrink(t *testing.T) {
 	})
 }
 
-// gone checks what must be left of a member that was taken out.
+// gone checks the state of a host whose member was removed.
 func (g *ground) gone(name string) {
 	g.t.Helper()
 	time.Sleep(2 * time.Second)
@@ -187,8 +186,8 @@ func TestRemoveMember(t *testing.T) {
 	}
 }
 
-// The references go first, then the leadership, then the member, and its etcd
-// is stopped when the others have agreed on that.
+// The endpoint lists are updated first, then the leadership is transferred, then the member is
+// removed. Its etcd is stopped after the removal is committed.
 func TestRemoveMemberOrder(t *testing.T) {
 	bubble(t, 4, func(g *ground) {
 		g.up()
@@ -216,7 +215,8 @@ func TestRemoveDeadMember(t *testing.T) {
 		require.Equal(g.t, votersText(1, 3), g.roles())
 		g.referencesName(1, 3)
 		g.nothingToDo(p)
-		// Back again, it is stopped by its peers and can be retired.
+		// When the host is back, its peers make the member stop, and the host can be cleaned
+		// up.
 		g.w.machines[hosts[1]].powerOn()
 		time.Sleep(5 * time.Second)
 		g.must(p)
@@ -225,7 +225,7 @@ func TestRemoveDeadMember(t *testing.T) {
 	})
 }
 
-// An add is given up at each of its stages, also with the newcomer dead.
+// An addMember can be rolled back at each of its stages, even if the new member is dead.
 func TestGiveUpAnAdd(t *testing.T) {
 	for _, at := range []string{"add to the inventory", "write etcd.conf", "start etcd", "promote to voter"} {
 		for _, dead := range []bool{false, true} {
@@ -259,8 +259,8 @@ func TestGiveUpAnAdd(t *testing.T) {
 	}
 }
 
-// A newcomer that raised NOSPACE itself can be given up: under that alarm the
-// cluster takes no leases and no puts.
+// A new member that raised NOSPACE itself can be removed, although the cluster accepts no
+// leases or puts under that alarm.
 func TestGiveUpUnderTheNewcomersAlarm(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -358,7 +358,7 @@ func TestReloadConfig(t *testing.T) {
 	})
 }
 
-// A file of another etcd's clients is left alone.
+// A client file that points to another etcd cluster is not changed.
 func TestReloadLeavesOthersAlone(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -394,10 +394,9 @@ func TestSnapshot(t *testing.T) {
 	})
 }
 
-// The snapshot that a run has just saved is the newest, whatever lies beside it
-// under a name that sorts after it: one that was dated by a clock that was ahead,
-// or one that another cluster's operator began later and had done before, or just
-// after.
+// A run treats the snapshot that it just saved as the newest, even if another snapshot's name
+// sorts later. The other snapshot may have been dated by a fast clock. It may also come from a
+// run on another cluster that started later and finished just before or after this one.
 func TestSnapshotAmongOthers(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -423,7 +422,7 @@ func TestSnapshotAmongOthers(t *testing.T) {
 	})
 }
 
-// An admin host that has never met the cluster rebuilds it too, when it is told to.
+// With -clean=true, an admin host that has never seen the cluster also rebuilds it.
 func TestCreateCleanFromAnotherAdminHost(t *testing.T) {
 	yes := true
 	bubble(t, 3, func(g *ground) {
@@ -440,8 +439,8 @@ func TestCreateCleanFromAnotherAdminHost(t *testing.T) {
 	})
 }
 
-// Who finds a creation cut off may well add -clean=true the second time. The cluster
-// that is finished then is the goal, though its token is not this run's.
+// A user may add -clean=true when rerunning an interrupted createCluster. The rerun finishes
+// that cluster, although its token is from the earlier run.
 func TestCreateCleanFinishesACreationThatWasCutOff(t *testing.T) {
 	yes := true
 	for _, title := range []string{"start etcd", "set initial-cluster-state to existing"} {
@@ -461,8 +460,8 @@ func TestCreateCleanFinishesACreationThatWasCutOff(t *testing.T) {
 	}
 }
 
-// Destroy keeps the data, purge deletes it, and afterwards a cluster can be
-// created again, with an ID of its own.
+// destroyCluster keeps the data and purgeCluster deletes it. After either, a cluster with a
+// new ID can be created.
 func TestDestroyAndPurgeAndCreateAgain(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -513,14 +512,14 @@ func TestPurgeHost(t *testing.T) {
 		require.Empty(g.t, g.w.machines[hosts[3]].under("/data/etcd"))
 		g.nothingToDo(PurgeHost{Host: hosts[3]})
 		require.Equal(g.t, votersText(1, 2, 3), g.roles())
-		// And back in, with an etcd_seq that nobody had.
+		// Add the host again. It gets an etcd_seq that was never used.
 		g.must(AddMember{Host: hosts[3]})
 		require.Contains(g.t, g.roles(), hosts[3]+" etcd-5 voter")
 	})
 }
 
-// A member's host is no other one because it is called by another name, also when
-// nobody answers who knows the members.
+// A member's host is recognized under an alias, even if no member responds with the member
+// list.
 func TestPurgeHostByAnotherName(t *testing.T) {
 	for _, c := range []struct {
 		killed []string
@@ -541,7 +540,8 @@ func TestPurgeHostByAnotherName(t *testing.T) {
 	}
 }
 
-// Nor is it a former member's, though data was set aside there before.
+// A member's host under an alias is not mistaken for a former member's host, even if it has
+// data that was set aside earlier.
 func TestRemoveByAnotherName(t *testing.T) {
 	for _, runs := range []bool{true, false} {
 		bubble(t, 5, func(g *ground) {
@@ -561,7 +561,7 @@ func TestRemoveByAnotherName(t *testing.T) {
 	}
 }
 
-// operatorKnowing starts an operator whose SSH knows a host by another name too.
+// operatorKnowing creates a run for which alias is another SSH name of the host name.
 func (g *ground) operatorKnowing(alias, name string) *operator {
 	op := g.operator()
 	all := op.Site.Hosts
@@ -574,8 +574,8 @@ func (g *ground) operatorKnowing(alias, name string) *operator {
 	return op
 }
 
-// A disk that is mounted inside of the data directory is told of before anything is
-// done. It can be unmounted only once etcd is stopped; then the same command ends.
+// A disk that is mounted inside the data directory is reported before any change. It can be
+// unmounted only after etcd has stopped. Rerunning the command then completes the removal.
 func TestRemoveWithADiskInTheData(t *testing.T) {
 	bubble(t, 4, func(g *ground) {
 		g.up()
@@ -592,8 +592,7 @@ func TestRemoveWithADiskInTheData(t *testing.T) {
 	})
 }
 
-// A host that was removed can be added again as it is, with its old
-// data set aside.
+// A removed host can be added again without cleanup. Its old data stays set aside.
 func TestAddAgain(t *testing.T) {
 	bubble(t, 4, func(g *ground) {
 		g.up()
@@ -604,7 +603,7 @@ func TestAddAgain(t *testing.T) {
 	})
 }
 
-// Nobody agreed, nothing happens.
+// Without confirmation nothing is changed.
 func TestConsentIsNeeded(t *testing.T) {
 	for _, p := range []Procedure{DestroyCluster{Stamp: "20260101T000000Z"}, PurgeCluster{}} {
 		bubble(t, 3, func(g *ground) {
@@ -624,7 +623,7 @@ func TestConsentIsNeeded(t *testing.T) {
 	}
 }
 
-// The journal says what will be done before it is done, all of it.
+// The journal records every change before the change is made.
 func TestJournalIsTruthful(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -647,7 +646,7 @@ func TestJournalIsTruthful(t *testing.T) {
 			case "add", "promote", "remove", "move":
 			default:
 				if !strings.Contains(what, " ") || what == "auth status" || what == (host.Note{}).String() {
-					return fault{} // a question, the lock, or the line that says who is here
+					return fault{} // a read, the lock, or the note in the host's log
 				}
 			}
 			if acts++; told() < acts {
@@ -671,7 +670,7 @@ func TestJournalIsTruthful(t *testing.T) {
 				require.Equal(g.t, Answered, nextOf(records[i:]).State)
 			}
 		}
-		// A journal that cannot be written stops the run before the change.
+		// If the journal cannot be written, the run stops before the change.
 		op = g.operator()
 		full := errors.New("no space left on device")
 		op.Runner.Journal = JournalFunc(func(r Record) error {
@@ -689,7 +688,7 @@ func TestJournalIsTruthful(t *testing.T) {
 	})
 }
 
-// etcd puts a change off: it is waited for, not hammered.
+// If etcd temporarily rejects a change, the run retries with backoff.
 func TestPostponed(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -711,7 +710,7 @@ func TestPostponed(t *testing.T) {
 			require.GreaterOrEqual(g.t, times[i+1].Sub(times[i]), postponement<<i, "each time longer")
 		}
 		require.Contains(g.t, op.story(), "unhealthy cluster")
-		// And if it never ends, it is given up with etcd's own words.
+		// If etcd keeps rejecting the change, the run fails with etcd's error.
 		times = nil
 		g.w.peril = func(_, what string) fault {
 			if what == "add" {
@@ -727,7 +726,8 @@ func TestPostponed(t *testing.T) {
 	})
 }
 
-// Who interrupts a run just when etcd puts a change off has interrupted it: nothing failed.
+// A run that is interrupted just as etcd temporarily rejects a change exits as interrupted,
+// not as failed.
 func TestInterruptedWhilePostponed(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -745,7 +745,7 @@ func TestInterruptedWhilePostponed(t *testing.T) {
 	})
 }
 
-// A change that etcd rejects is not asked for again.
+// A change that etcd rejects permanently is not retried.
 func TestRejected(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -764,8 +764,8 @@ func TestRejected(t *testing.T) {
 	})
 }
 
-// An answer that never comes is unknown: the list says whether it was done,
-// and it is never sent twice.
+// If a response is lost, the outcome is unknown. The run determines it from the member list
+// and never sends the request twice.
 func TestAnswersLost(t *testing.T) {
 	add := func(*ground) Procedure { return AddMember{Host: hosts[4]} }
 	remove := func(*ground) Procedure { return RemoveMember{Host: hosts[1], Stamp: stampNow()} }
@@ -791,8 +791,8 @@ func TestAnswersLost(t *testing.T) {
 				require.Equal(g.t, whole.dump(), g.dump())
 				require.Equal(g.t, 1, n, "it was sent once")
 			})
-			// Not done and not answered: the run says that it does not know,
-			// and the same command decides it.
+			// If the request has no effect and gets no response, the run reports an unknown
+			// outcome. Rerunning the command resolves it.
 			bubble(t, 4, func(g *ground) {
 				g.up()
 				g.lead(hosts[1])
@@ -820,7 +820,7 @@ func TestAnswersLost(t *testing.T) {
 	}
 }
 
-// The same for every change on a host.
+// A run also recovers from a lost response to any change on a host.
 func TestHostAnswersLost(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -858,8 +858,7 @@ func TestHostAnswersLost(t *testing.T) {
 	})
 }
 
-// A run that is interrupted lets the change in flight come to its end and
-// makes no other.
+// An interrupted run completes the change in flight and starts no other.
 func TestInterrupted(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -869,7 +868,7 @@ func TestInterrupted(t *testing.T) {
 			ctx, stop := context.WithCancel(context.Background())
 			op := cut.operator()
 			var at Point
-			inFlight := 0 // or done, when it was stopped
+			inFlight := 0 // changes in flight or done at the interrupt
 			op.Runner.Point = func(p Point) {
 				if p.N == n {
 					at = p
@@ -884,8 +883,8 @@ func TestInterrupted(t *testing.T) {
 				}
 			}
 			_, err := op.doCtx(ctx, AddMember{Host: hosts[3]})
-			const lanes, acts = 4, 2      // hosts that are worked on side by side in the end, and what is done on each
-			if n <= points-4*lanes*acts { // within the last acts there is nothing to stop
+			const lanes, acts = 4, 2      // parallel hosts in the last stage; actions on each
+			if n <= points-4*lanes*acts { // a later interrupt has nothing left to stop
 				require.ErrorIs(g.t, err, context.Canceled, "%+v", at)
 			}
 			recorded := 0
@@ -903,7 +902,7 @@ func TestInterrupted(t *testing.T) {
 	})
 }
 
-// nextOf is the record that follows the first on the same step.
+// nextOf returns the next record that belongs to the same step as records[0].
 func nextOf(records []Record) Record {
 	for _, r := range records[1:] {
 		if r.Step == records[0].Step {
@@ -913,7 +912,7 @@ func nextOf(records []Record) Record {
 	return Record{}
 }
 
-// etcd would promote a learner that has died after it had caught up; we do not.
+// etcd would promote a learner that died after catching up. etcdrill refuses to.
 func TestDeadLearnerIsNotPromoted(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -935,7 +934,7 @@ func TestDeadLearnerIsNotPromoted(t *testing.T) {
 		require.True(g.t, r.Changed)
 		require.Contains(g.t, g.roles(), hosts[3]+" etcd-4 learner")
 		require.NotContains(g.t, strings.Join(g.w.sent, "\n"), "promote")
-		// Nor when it dies right before the promotion.
+		// Check that the model, like etcd, would have promoted the dead learner.
 		c := g.etcd()
 		for id, e := range c.members {
 			if e.learner {
@@ -945,7 +944,8 @@ func TestDeadLearnerIsNotPromoted(t *testing.T) {
 	})
 }
 
-// A learner that 90 % of a long log would do for etcd is not promoted.
+// etcd promotes a learner that has 90% of a long log. etcdrill waits until the lag is at most
+// MaxLag entries.
 func TestLagIsAbsolute(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -973,7 +973,7 @@ func TestLagIsAbsolute(t *testing.T) {
 	})
 }
 
-// A learner that needs longer than the unit's start timeout is not killed.
+// A learner that takes longer to join than the unit's start timeout is not killed.
 func TestLongJoin(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -982,7 +982,7 @@ func TestLongJoin(t *testing.T) {
 		require.Equal(g.t, votersText(1, 2, 3, 4), g.roles())
 		require.Zero(g.t, g.w.machines[hosts[3]].exit)
 	})
-	// One that has a large database to receive is waited for as long as that takes.
+	// The run waits as long as the transfer of a large database takes.
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		g.etcd().dbSize = 4 << 30
@@ -990,7 +990,7 @@ func TestLongJoin(t *testing.T) {
 		g.must(AddMember{Host: hosts[3]})
 		require.Equal(g.t, votersText(1, 2, 3, 4), g.roles())
 	})
-	// The same without the drop-in, to see that the model would have killed it.
+	// Control case: without the drop-in, the model kills the learner.
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		g.w.transfer = 110 * time.Second
@@ -1007,10 +1007,11 @@ func TestLongJoin(t *testing.T) {
 	})
 }
 
-// Uptime is waited for, knowingly and once.
+// The run waits until the voters have been up for etcd's health interval, reports the wait,
+// and sends the request only once.
 func TestWaitsForHealthInterval(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
-		g.must(g.create()) // not settled
+		g.must(g.create()) // without waiting for it to settle
 		n := 0
 		g.w.peril = func(_, what string) fault {
 			if what == "add" {
@@ -1026,7 +1027,7 @@ func TestWaitsForHealthInterval(t *testing.T) {
 	})
 }
 
-// The hash of a plan that was reviewed binds the run.
+// With -expect, a run proceeds only if its plan has the digest of the reviewed plan.
 func TestExpect(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -1049,8 +1050,8 @@ func TestExpect(t *testing.T) {
 	})
 }
 
-// A rebuild that is interrupted tells what is left to do for the new cluster, and
-// nothing that would take it down.
+// An interrupted rebuild prints the remaining steps for the new cluster, and no command that
+// would stop that cluster.
 func TestEndingOfARebuild(t *testing.T) {
 	yes := true
 	for title, stops := range map[string]bool{"disable the unit": true, "set initial-cluster-state to existing": false} {
@@ -1080,7 +1081,7 @@ func TestEndingOfARebuild(t *testing.T) {
 	}
 }
 
-// A plan is read off, nothing is written or taken.
+// A dry run writes nothing and takes no lock.
 func TestExplainChangesNothing(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -1098,15 +1099,14 @@ func TestExplainChangesNothing(t *testing.T) {
 
 var _ host.Host = (*fakeHost)(nil)
 
-// A host that does not answer one look is not taken for a member that is not
-// wanted: what is to be done on it is not skipped, and the run says whom it
-// could not look at.
+// A host that is unreachable during one observation is still a wanted member. Its steps are
+// not skipped, and the error names the host.
 func TestCreateDoesNotPassOverASilentHost(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		op := g.operator()
 		g.w.peril = func(where, what string) fault {
 			if where == hosts[2] && strings.HasPrefix(what, "systemctl start") {
-				g.w.machines[hosts[2]].reach = false // while two of three elect a leader
+				g.w.machines[hosts[2]].reach = false // while the other two elect a leader
 				return fault{drop: true}
 			}
 			return fault{}
@@ -1122,7 +1122,7 @@ func TestCreateDoesNotPassOverASilentHost(t *testing.T) {
 	})
 }
 
-// A directory may have any name, one that would be a pattern too.
+// The directory's name may contain glob metacharacters.
 func TestDirectoryLikeAPattern(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := filepath.Join(scratch(t), "pigsty [prod]")
@@ -1135,8 +1135,8 @@ func TestDirectoryLikeAPattern(t *testing.T) {
 	})
 }
 
-// Many changes of one cluster leave the snapshots of the others alone; those of
-// clusters that are no more count together.
+// Snapshots are retained per cluster, so many changes to one cluster do not delete the
+// snapshots of another. Clusters that no longer exist share one limit.
 func TestKeepSnapshots(t *testing.T) {
 	s := &Site{State: t.TempDir(), Group: "a"}
 	require.NoError(t, os.MkdirAll(s.snapshotsDir(), 0o700))
@@ -1159,8 +1159,9 @@ func TestKeepSnapshots(t *testing.T) {
 	require.Equal(t, []string{"0.db", "2.db", "3.db", "6.db", "7.db"}, left)
 }
 
-// A snapshot that the admin host has no room for is not begun: etcd may live there too.
-// What old ones take counts as free, and is before the next is saved.
+// A snapshot is not started if the admin host lacks space for it, because etcd may run on that
+// host too. Snapshots that are due for deletion count as free space, and are deleted before
+// the new one is saved.
 func TestRoomForASnapshot(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -1191,8 +1192,8 @@ func TestRoomForASnapshot(t *testing.T) {
 	})
 }
 
-// A cluster whose disks are not mounted, as after a power cut, is there all the same: it
-// is neither passed over, nor replaced without a word.
+// A cluster whose disks are not mounted, for example after a power loss, still exists. It is
+// neither ignored nor replaced without confirmation.
 func TestCreateWhereTheDisksAreNotMounted(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -1210,7 +1211,7 @@ func TestCreateWhereTheDisksAreNotMounted(t *testing.T) {
 	})
 }
 
-// Whoever agrees is not told that a host has no data, where nobody could look at it.
+// The confirmation prompt does not claim that an unreachable host has no data.
 func TestConsentWithAHostThatIsOff(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -1224,7 +1225,8 @@ func TestConsentWithAHostThatIsOff(t *testing.T) {
 	})
 }
 
-// Where certificates are short-lived, half of their time is enough.
+// A short-lived certificate passes the preflight check as long as half of its validity
+// remains.
 func TestShortLivedCertificates(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.write(inventoryText(3, "", "        cert_validity: 30d\n"))
@@ -1237,7 +1239,7 @@ func TestShortLivedCertificates(t *testing.T) {
 	})
 }
 
-// A host that is away for some seconds in the middle of a run does not end it.
+// A host that is unreachable for a few seconds during a run does not fail the run.
 func TestHostAwayForAMoment(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -1258,7 +1260,7 @@ func TestHostAwayForAMoment(t *testing.T) {
 	})
 }
 
-// awayFor lets nobody reach a host for some time. The world is locked.
+// awayFor makes a host unreachable for d. The caller must hold m.w.mu.
 func (m *machine) awayFor(d time.Duration) {
 	m.reach = false
 	time.AfterFunc(d, func() {
@@ -1268,8 +1270,8 @@ func (m *machine) awayFor(d time.Duration) {
 	})
 }
 
-// Nor is one taken for a host with a cluster on it that is away while the lock is
-// taken: there is nobody to agree to its end.
+// A host that is unreachable while the lock is acquired is not assumed to hold a cluster. That
+// would require a confirmation, which this run cannot give.
 func TestHostAwayBeforeTheFirstStep(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		op := g.operator()
@@ -1288,8 +1290,8 @@ func TestHostAwayBeforeTheFirstStep(t *testing.T) {
 	})
 }
 
-// By an old copy of the inventory no cluster is founded where the members have been: it
-// serves elsewhere, and is remembered.
+// An outdated inventory does not create a cluster on the former members' hosts. The admin host
+// remembers the cluster, which now runs on other hosts.
 func TestCreateWhereTheClusterHasMovedAway(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -1305,8 +1307,8 @@ func TestCreateWhereTheClusterHasMovedAway(t *testing.T) {
 	})
 }
 
-// An inventory that has one member alone, and that one is down, says nothing of those who
-// serve: what the member last knew of does.
+// If the inventory lists only one member and that member is down, the other members are found
+// in the member list that it last knew.
 func TestInventoryWithoutThoseWhoServe(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -1325,8 +1327,8 @@ func TestInventoryWithoutThoseWhoServe(t *testing.T) {
 	})
 }
 
-// A former member whose peers are all gone has nobody to tell it that it was removed, and
-// goes on answering with the list that it knew.
+// A former member whose peers are all gone never learns that it was removed. It keeps
+// responding with its old member list.
 func TestPurgeAFormerMemberThatAnswers(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -1346,8 +1348,8 @@ func TestPurgeAFormerMemberThatAnswers(t *testing.T) {
 	})
 }
 
-// A run that goes on with one that was cut off restarts a member once more whose file was
-// corrected in between.
+// When an interrupted restart is resumed, a member whose configuration file changed in the
+// meantime is restarted again.
 func TestRestartAgainWhereTheFileWasChanged(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -1369,7 +1371,7 @@ func TestRestartAgainWhereTheFileWasChanged(t *testing.T) {
 	})
 }
 
-// pids are the processes of the first three members.
+// pids returns the PIDs of the first three members.
 func (g *ground) pids() (all []int) {
 	for _, h := range hosts[:3] {
 		all = append(all, g.w.machines[h].unit().PID)
@@ -1377,8 +1379,8 @@ func (g *ground) pids() (all []int) {
 	return all
 }
 
-// A host that is a member and has the monitoring on it keeps its etcdctl when the member
-// goes.
+// A member's host that is also an infra host keeps its etcdctl environment when the member is
+// removed.
 func TestRemoveFromAnInfraHost(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.write(strings.Replace(inventoryText(3, "", ""), "  children:\n", "  children:\n    infra: { hosts: { "+hosts[0]+": { infra_seq: 1 } } }\n", 1))
@@ -1393,7 +1395,7 @@ func TestRemoveFromAnInfraHost(t *testing.T) {
 	})
 }
 
-// Whoever cannot be reached, and was waived, keeps the others from nothing.
+// An unreachable host that was waived does not block the other hosts.
 func TestClientEnvWithOneOutOfReach(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()

@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// canCommit is the twin of the arithmetic: it looks for a set of living voters
-// that every other majority meets, by trying all sets. Voter i is bit i; the
-// dead are the highest bits.
+// canCommit is a brute-force reference for the quorum arithmetic. It tries all sets to find a
+// set of live voters that intersects every majority. Voter i is bit i, and the dead voters are
+// the highest bits.
 func canCommit(voters, dead int) bool {
 	alive := uint(1)<<(voters-dead) - 1
 	var majorities []uint
@@ -42,9 +42,9 @@ func ones(set uint) (n int) {
 	return n
 }
 
-// verdictOf judges by trying: the change must be committed by the old voters,
-// the cluster must be able to commit afterwards, and with one more voter dead
-// as well, or nothing may fail.
+// verdictOf computes a Verdict with canCommit. The old voters must be able to commit the
+// change, and the cluster must be able to commit afterwards. If it could not commit with one
+// more dead voter, the verdict is NoSpare.
 func verdictOf(voters, dead, votersAfter, deadAfter, deadAtWorst int) Verdict {
 	switch {
 	case votersAfter < 1 || !canCommit(voters, dead) || !canCommit(votersAfter, deadAtWorst):
@@ -70,11 +70,11 @@ func TestVotesAgainstTwin(t *testing.T) {
 			} else {
 				require.Negative(t, v.Spare(), name)
 			}
-			// The newcomer is counted as dead for the quorum and as alive, as it
-			// was just seen, for what may fail afterwards.
+			// The new member counts as dead for the quorum. It counts as alive for the spare,
+			// because it was just observed.
 			promote := verdictOf(n, d, n+1, d, d+1)
 			if n == 1 && d == 0 {
-				promote = NoSpare // the only way out of a cluster of one
+				promote = NoSpare // the only way to grow a single-member cluster
 			}
 			require.Equal(t, promote, v.Promote(), "promote, %s", name)
 			if d > 0 {
@@ -97,7 +97,7 @@ func TestVotesAgainstTwin(t *testing.T) {
 	}
 }
 
-// The whole table, for people to read.
+// The full table of verdicts is kept in readable form in testdata/votes.txt.
 func TestVotesTable(t *testing.T) {
 	datadriven.RunTest(t, "testdata/votes.txt", func(t *testing.T, d *datadriven.TestData) string {
 		var most int
@@ -121,7 +121,7 @@ func TestVotesTable(t *testing.T) {
 	})
 }
 
-// The rules of the votes, by hand.
+// Selected verdicts, written out explicitly.
 func TestVotesByHand(t *testing.T) {
 	require.Equal(t, NoSpare, Votes{1, 0}.Promote(), "1 to 2 is the exception")
 	require.Equal(t, Allowed, Votes{2, 0}.Promote())

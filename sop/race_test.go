@@ -2,6 +2,6 @@
 
 package sop
 
-// most is how many points of a sweep are tried unless all are asked for. The
-// race detector makes each ten times as slow.
+// most is the number of points that a sweep tries unless it is exhaustive. The race detector
+// makes each point ten times slower.
 const most = 1

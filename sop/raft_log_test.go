@@ -14,14 +14,14 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// A segment is a file of a log that is being written.
+// A segment is a WAL file under construction.
 type segment struct {
 	name string
 	b    []byte
 	crc  uint32
 }
 
-// openSegment begins a file as etcd does, after what is in the one before it.
+// openSegment starts a WAL file as etcd does, continuing the CRC of the previous file.
 func openSegment(number, first uint64, crc uint32) *segment {
 	s := &segment{name: fmt.Sprintf("%016x-%016x.wal", number, first), crc: crc}
 	s.b = frame(crcRecord, nil, crc)
@@ -38,7 +38,7 @@ func (s *segment) add(kind uint64, fields ...uint64) *segment {
 	return s
 }
 
-// entries adds entries of a term, from one index to another.
+// entries adds the entries of a term with indexes from through to.
 func (s *segment) entries(term, from, to uint64) *segment {
 	for i := from; i <= to; i++ {
 		s.add(entryRecord, 0, term, i)
@@ -48,7 +48,7 @@ func (s *segment) entries(term, from, to uint64) *segment {
 
 func (s *segment) state(term, commit uint64) *segment { return s.add(stateRecord, term, 0, commit) }
 
-// readSegments reads the files of a log.
+// readSegments reads the files of a WAL.
 func readSegments(all ...*segment) (RaftLog, error) {
 	var r logReader
 	for i, s := range all {
@@ -84,7 +84,7 @@ func TestRaftLog(t *testing.T) {
 		"an empty last file":       {[]*segment{openSegment(3, 501, 77).state(2, 480)}, Position{}, 480, false},
 		"an old snapshot in it":    {[]*segment{openSegment(3, 501, 77).state(2, 480).add(snapshotRecord, 470, 2)}, Position{}, 480, false},
 	} {
-		for _, tail := range []int{0, 5, 4096} { // what is allotted in advance is zeros
+		for _, tail := range []int{0, 5, 4096} { // preallocated space is zero-filled
 			c.segments[len(c.segments)-1].b = append(c.segments[len(c.segments)-1].b, make([]byte, tail)...)
 			l, err := readSegments(c.segments...)
 			require.NoError(t, err, name)
@@ -92,13 +92,13 @@ func TestRaftLog(t *testing.T) {
 			require.Equal(t, c.last, l.Last, name)
 			require.Equal(t, c.commit, l.Commit, name)
 			require.Equal(t, c.reaches, l.reaches(), name)
-			if tail == 5 { // etcd takes that for half a length, and repairs it
+			if tail == 5 { // etcd treats this as a torn length field and repairs it
 				break
 			}
 		}
 	}
 
-	// Files in a row, and one that is missing between them.
+	// Consecutive files, and then the same files with the middle one missing.
 	one := first().entries(1, 1, 9).state(1, 8)
 	two := openSegment(1, 10, one.crc).state(1, 8).entries(1, 10, 12)
 	three := openSegment(2, 13, two.crc).state(1, 8).entries(2, 13, 13).state(2, 12)
@@ -116,8 +116,8 @@ func TestRaftLog(t *testing.T) {
 	require.ErrorIs(t, err, ErrLog)
 }
 
-// A log is cut off wherever a crash may cut it: what was whole is read, and nothing
-// else. In its middle a flipped bit is told.
+// For every point at which a crash can truncate a WAL, exactly the complete records are read.
+// A flipped bit in the middle of the WAL is reported.
 func TestRaftLogDamaged(t *testing.T) {
 	whole := openSegment(0, 0, 0).add(snapshotRecord, 0, 0)
 	ends := map[int]uint64{}
@@ -131,7 +131,7 @@ func TestRaftLogDamaged(t *testing.T) {
 		require.NoError(t, err, n)
 		var last uint64
 		for end, i := range ends {
-			// The entry stands before the state, in whole frames.
+			// The entry's frame ends before the state's frame begins.
 			if n >= end-len(frame(stateRecord, bytes.Repeat([]byte{1}, 6), 1<<31)) {
 				last = max(last, i)
 			}
@@ -163,11 +163,12 @@ func TestRaftLogDamaged(t *testing.T) {
 	require.ErrorIs(t, err, ErrLog)
 }
 
-// The records that end a copy's log make all of it committed, and fit in.
+// The records that alone appends to a copy of a WAL are valid there, and commit all of its
+// entries.
 func TestAlone(t *testing.T) {
 	s := openSegment(0, 0, 0).add(snapshotRecord, 0, 0).entries(1, 1, 5).add(stateRecord, 1, 7, 3).entries(2, 6, 8)
 	whole := len(s.b)
-	s.b = append(s.b, 0x10, 0, 0) // half a length
+	s.b = append(s.b, 0x10, 0, 0) // a torn length field
 	l, err := readSegments(s)
 	require.NoError(t, err)
 	require.EqualValues(t, whole, l.offset)
@@ -180,8 +181,8 @@ func TestAlone(t *testing.T) {
 	require.Equal(t, Position{2, 9}, l.Last, "one entry more: its promotion")
 }
 
-// logText reads "1 1 2 2|3": terms of the entries from index 1, and how many the
-// member knows to be committed.
+// logText parses a log such as "1 1 2 2|3": the terms of the entries from index 1, then the
+// member's commit index.
 func logText(text string) RaftLog {
 	terms, commit, _ := strings.Cut(text, "|")
 	l := RaftLog{Commit: uint64(atoi(commit))}
@@ -207,9 +208,9 @@ func TestFurthest(t *testing.T) {
 		{"the later term, though it is shorter", []string{"1 1 1 1|1", "1 2|1"}, 1},
 		{"the same end: who knows more of it", []string{"1 1|1", "1 1|2", "1 1|0"}, 1},
 		{"the same in all: the first", []string{"1 1|2", "1 1|2"}, 0},
-		// Figure 8 of the raft paper. Entries 2 of term 2 and 3 of term 4 were committed
-		// in term 4, on members of which one is left, without entry 3; the other has an
-		// entry of term 3 that was never committed.
+		// Figure 8 of the raft paper. Entry 2 (term 2) and entry 3 (term 4) were committed in
+		// term 4. One of the members that committed them survives, without entry 3. The other
+		// survivor has an entry of term 3 that was never committed.
 		{"a later term that is known not to be committed", []string{"1 2|2", "1 3|1"}, 0},
 		{"and not, where nobody knows", []string{"1 2|1", "1 3|1"}, 1},
 		{"the end of it is of a later term still", []string{"1 2|2", "1 3 3 3|1", "1 2 2|1"}, 2},
@@ -222,21 +223,21 @@ func TestFurthest(t *testing.T) {
 	}
 }
 
-// A simNode is a member of a simulated cluster, in which there is nothing of raft
-// but what the order of logs follows from.
+// A simNode is a member of a simulated cluster. The simulation has only the parts of raft that
+// determine the order of logs.
 type simNode struct {
-	terms  []uint64 // of its entries
+	terms  []uint64 // the term of each entry
 	term   uint64
 	commit int
 }
 
-// A sim plays elections, replication and commits at random. Entries that are
-// committed are kept, with the term at which each index was.
+// A sim runs random elections, replication and commits. It records the term of each committed
+// entry in sure.
 type sim struct {
 	random *rand.Rand
 	nodes  []*simNode
 	leader int
-	apart  []bool // who is cut off for a while
+	apart  []bool // nodes that are currently partitioned
 	sure   []uint64
 }
 
@@ -262,7 +263,7 @@ func (s *sim) play() {
 		return
 	}
 	switch s.random.IntN(8) {
-	case 0: // i stands for election; some hear of it
+	case 0: // i starts an election; some nodes receive the request
 		c := s.nodes[i]
 		c.term++
 		votes := 1
@@ -277,10 +278,10 @@ func (s *sim) play() {
 			c.terms = append(slices.Clip(c.terms), c.term)
 		}
 	case 1, 2: // a write
-		if l := s.nodes[s.leader]; s.leads() { // cut off or not
+		if l := s.nodes[s.leader]; s.leads() { // even if it is partitioned
 			l.terms = append(slices.Clip(l.terms), l.term)
 		}
-	default: // the leader reaches i, up to some entry
+	default: // the leader replicates some entries to i
 		l, o := s.nodes[s.leader], s.nodes[i]
 		if i == s.leader || s.apart[s.leader] || !s.leads() || o.term > l.term {
 			return
@@ -299,13 +300,14 @@ func (s *sim) play() {
 	}
 }
 
-// leads reports whether the leader has not heard of a later term yet.
+// leads reports whether the leader has not yet seen a later term.
 func (s *sim) leads() bool {
 	l := s.nodes[s.leader]
 	return len(l.terms) > 0 && l.last().Term == l.term
 }
 
-// commit is the leader's: an entry of its own term that a majority has.
+// commit advances the leader's commit index to the last entry of its own term that a majority
+// has.
 func (s *sim) commit(l *simNode) {
 	for n := len(l.terms); n > l.commit; n-- {
 		have := 0
@@ -334,8 +336,8 @@ func (n *simNode) log() RaftLog {
 	return l
 }
 
-// Whatever happened, no survivor has a committed entry that the one which is picked
-// has not, but for those of which no survivor can know that they are committed.
+// In any history, the chosen survivor has every committed entry that another survivor has. The
+// exception is entries that no survivor can know to be committed.
 func TestFurthestOfAnyHistory(t *testing.T) {
 	contradicted := 0
 	for seed := range uint64(300) {
@@ -345,7 +347,7 @@ func TestFurthestOfAnyHistory(t *testing.T) {
 		}
 		s.apart = make([]bool, len(s.nodes))
 		s.nodes[0].term, s.nodes[0].terms = 1, []uint64{1}
-		if len(s.nodes) == 5 && seed%2 == 0 { // as figure 8 of the raft paper has it at b
+		if len(s.nodes) == 5 && seed%2 == 0 { // state (b) of figure 8 in the raft paper
 			for i, terms := range [][]uint64{{1, 2}, {1, 2}, {1}, {1}, {1, 3}} {
 				*s.nodes[i] = simNode{terms: terms, term: []uint64{2, 2, 3, 3, 3}[i], commit: 1}
 			}
@@ -354,7 +356,7 @@ func TestFurthestOfAnyHistory(t *testing.T) {
 		for range 150 {
 			s.play()
 			s.judge(t, s.random.Perm(len(s.nodes))[:1+s.random.IntN(len(s.nodes)-1)])
-			for i := range s.nodes { // of two it is most often so
+			for i := range s.nodes { // a contradiction is most likely with two survivors
 				for j := range i {
 					if s.judge(t, []int{i, j}) {
 						contradicted++
@@ -366,17 +368,17 @@ func TestFurthestOfAnyHistory(t *testing.T) {
 	require.NotZero(t, contradicted, "histories in which the highest position was not the one to take")
 }
 
-// judge looks at what would be picked of those that are left, and reports whether
-// that is another than the one at the highest position.
+// judge checks the log that furthest picks among the survivors, and reports whether it is not
+// the log with the highest position.
 func (s *sim) judge(t *testing.T, left []int) bool {
 	var logs []RaftLog
-	known := 0 // committed, as any of them knows
+	known := 0 // the highest commit index of any survivor
 	for _, i := range left {
 		logs = append(logs, s.nodes[i].log())
 		known = max(known, s.nodes[i].commit)
 	}
 	if len(left) >= Quorum(len(s.nodes)) {
-		known = len(s.sure) // whoever wins an election among them has it all
+		known = len(s.sure) // the winner of an election among them has all committed entries
 	}
 	n := furthest(logs)
 	require.GreaterOrEqual(t, n, 0)

@@ -13,7 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// lookedAt is what status says of a cluster, at its first look.
+// lookedAt returns the findings of status after a single observation.
 func (g *ground) lookedAt() string {
 	g.t.Helper()
 	v, err := g.operator().Site.Observe(context.Background(), Scope{AllHosts: true})
@@ -21,10 +21,9 @@ func (g *ground) lookedAt() string {
 	return strings.Join(ReportOf(v).Findings, "\n")
 }
 
-// Patroni and vip-manager go by variables of their units before they go by their
-// files. A change that would leave them with no living endpoint is refused before it
-// begins, with the variable, its place, and what to write there; and none of the
-// secrets beside it is told.
+// For Patroni and vip-manager, variables in the unit override the configuration file. A change
+// that would leave them without a live endpoint is refused before it starts. The refusal names
+// the variable, its location and the value to set, and prints none of the secrets next to it.
 func TestOverriddenClients(t *testing.T) {
 	const envFile, dropIn = "/etc/patroni_env.conf", "/etc/systemd/system/vip-manager.service.d/dcs.conf"
 	bare := strings.ReplaceAll(strings.Join(clientURLs(1, 2, 3), ","), "https://", "")
@@ -34,7 +33,7 @@ func TestOverriddenClients(t *testing.T) {
 		unit   string
 		told   host.Unit
 		at     string
-		says   string // the file at that place
+		says   string // content of the file at that location
 		advice string
 	}{
 		"patroni": {config.PatroniPath, config.PatroniUnit, host.Unit{EnvFiles: []string{envFile, "/etc/none"}}, envFile,
@@ -63,7 +62,7 @@ func TestOverriddenClients(t *testing.T) {
 				require.Contains(g.t, r.Hint, c.advice)
 				require.NotContains(g.t, r.Found+r.Hint, "hush")
 
-				// One of three may go, since two that live are left.
+				// One of the three members can be removed, because two live endpoints remain.
 				op := g.operator()
 				op.Runner.Waive = []string{"spare"}
 				_, err := op.do(RemoveMember{Host: hosts[0], Stamp: stampNow()})
@@ -73,7 +72,7 @@ func TestOverriddenClients(t *testing.T) {
 				variable, _, _ := strings.Cut(strings.TrimPrefix(c.advice, "set "), "=")
 				require.Contains(g.t, g.lookedAt(), "remove "+variable+" from "+c.at)
 
-				// Without the variable the file counts, and is what it should be after a run.
+				// Without the variable the file is in effect, and reloadConfig updates it.
 				m.told = nil
 				require.Contains(g.t, g.lookedAt(), "drift: "+c.file)
 				g.must(ReloadConfig{})
@@ -83,7 +82,8 @@ func TestOverriddenClients(t *testing.T) {
 	}
 }
 
-// Who passes over that is reminded: the variable names members that are gone.
+// If the refusal is waived, status reports a pending update, because the variable lists
+// removed members.
 func TestOverrideIsADebt(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
@@ -104,8 +104,8 @@ func TestOverrideIsADebt(t *testing.T) {
 	})
 }
 
-// vip-manager runs with the list that it was started with, whatever a person has
-// written since.
+// vip-manager uses the endpoint list that it was started with, regardless of later manual
+// edits.
 func TestOverriddenVIPManagerIsRestartedByHand(t *testing.T) {
 	const envFile = "/etc/default/vip-manager"
 	bubble(t, 3, func(g *ground) {
@@ -135,8 +135,9 @@ func TestOverriddenVIPManagerIsRestartedByHand(t *testing.T) {
 	})
 }
 
-// A variable that names another etcd makes the client another's, and one that
-// contradicts a file of ours is for a person to see.
+// A variable that points to another etcd cluster makes the client a client of that cluster. If
+// the configuration file still points to this cluster, the run refuses so that a person can
+// check.
 func TestOverrideByAnotherEtcd(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
@@ -155,8 +156,9 @@ func TestOverrideByAnotherEtcd(t *testing.T) {
 	})
 }
 
-// Also where one run takes all away that the client knew, and where a host is back before
-// that run ends. A debt of a host that is nobody's any more is forgotten.
+// A pending update is also recorded if one run removes all members that the client knew, or if
+// an unreachable host is back before the run ends. A pending update for a host that is no
+// longer in use is dropped.
 func TestDebtsOfAMigration(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)

@@ -17,13 +17,12 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// The hosts of PostgreSQL and monitoring in these tests. The first of pgHosts
-// leads.
+// The PostgreSQL hosts and the monitoring host of these tests. pgHosts[0] is the leader.
 var pgHosts, infraHost = hosts[4:6], hosts[6]
 
 const vip = "10.10.10.2"
 
-// withClients brings up n members, PostgreSQL on two hosts, and an infra host.
+// withClients starts n members, PostgreSQL on two hosts, and an infra host.
 func (g *ground) withClients(n int) *fakePG {
 	g.t.Helper()
 	g.up()
@@ -41,8 +40,7 @@ func (g *ground) content(name, path string) string {
 	return string(f.Content)
 }
 
-// clientsName checks that every client's file names these members and nothing
-// else about it has changed.
+// clientsName checks that every client's file lists these members and is otherwise unchanged.
 func (g *ground) clientsName(before map[string]string, seqs ...int) {
 	g.t.Helper()
 	for _, h := range pgHosts {
@@ -79,7 +77,7 @@ func (g *ground) clientFiles() map[string]string {
 	return files
 }
 
-// bearers are the hosts that have the VIP now.
+// bearers returns the hosts that currently hold the VIP.
 func (g *ground) bearers() []string {
 	g.w.mu.Lock()
 	defer g.w.mu.Unlock()
@@ -98,8 +96,8 @@ func (g *ground) acts(from int) []string {
 	return slices.DeleteFunc(slices.Clone(g.w.sent[from:]), func(s string) bool { return !strings.Contains(s, " on ") })
 }
 
-// A member joins: clients follow after it votes, PostgreSQL's replica first, and
-// nothing of theirs is restarted.
+// Clients are updated after the new member has become a voter, the PostgreSQL replica first.
+// No client is restarted.
 func TestAddMemberWithClients(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		pg := g.withClients(3)
@@ -135,7 +133,7 @@ func TestAddMemberWithClients(t *testing.T) {
 	})
 }
 
-// A member goes: clients know before it does.
+// Clients are updated before a member is removed.
 func TestRemoveMemberWithClients(t *testing.T) {
 	bubble(t, 4, func(g *ground) {
 		g.withClients(4)
@@ -151,8 +149,8 @@ func TestRemoveMemberWithClients(t *testing.T) {
 		}
 		require.NotContains(g.t, strings.Join(g.w.sent[from:], "\n"), "restart vip-manager", "two of its list live")
 		g.nothingToDo(p)
-		// Two more of those that vip-manager runs with: now it has to. A host of
-		// PostgreSQL's may have a member of its own, too.
+		// Remove two more members of vip-manager's running list, so that it must be restarted.
+		// A PostgreSQL host can also run a member.
 		g.must(AddMember{Host: pgHosts[0]})
 		g.must(RemoveMember{Host: hosts[0], Stamp: stampNow()})
 		from = len(g.w.sent)
@@ -165,7 +163,7 @@ func TestRemoveMemberWithClients(t *testing.T) {
 	})
 }
 
-// A vip-manager whose list is spent is restarted, the VIP's holder last.
+// A vip-manager with too few live endpoints is restarted. The host that holds the VIP is last.
 func TestSpentListIsRestarted(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
@@ -203,8 +201,8 @@ func TestSpentListIsRestarted(t *testing.T) {
 	})
 }
 
-// What vip-manager runs with, and what is in its file, are two things: it is
-// told only where that is asked for.
+// vip-manager's running list can differ from its file. It is restarted for that difference
+// only on request.
 func TestRunningListIsRemembered(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
@@ -220,8 +218,8 @@ func TestRunningListIsRemembered(t *testing.T) {
 	})
 }
 
-// Another admin host has no record of the edits made from here. A file that is
-// younger than the process does not tell what that runs with.
+// Another admin host has no record of the edits made from this one. If the file is newer than
+// the process, the running list is unknown.
 func TestUnknownRunningListIsReplaced(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
@@ -261,8 +259,8 @@ func TestVIPRuns(t *testing.T) {
 	require.Equal(t, []string{b, c}, view(8, file(b, c), first, other).vipRuns("h"), "the same number after a reboot is another process")
 }
 
-// A VIP that does not come back with the new list comes back with the old one,
-// and the run says so; so does one whose vip-manager ends.
+// If the VIP does not come back with the new list, or vip-manager exits, the run rolls back to
+// the old list and reports that.
 func TestVIPIsPutBack(t *testing.T) {
 	for name, ail := range map[string]func(v *fakeVIP, endpoint string){
 		"hears nothing": func(v *fakeVIP, endpoint string) { v.rejects = endpoint },
@@ -291,8 +289,8 @@ func TestVIPIsPutBack(t *testing.T) {
 	}
 }
 
-// What is spoiled once vip-manager's file is written keeps it from being restarted: as
-// it runs, it still minds the VIP.
+// If a check fails after vip-manager's file was written, vip-manager is not restarted. The
+// running process still manages the VIP.
 func TestVIPManagerIsLeftRunning(t *testing.T) {
 	for safeguard, spoil := range map[string]func(g *ground, m *machine){
 		"vip-manager-file": func(_ *ground, m *machine) {
@@ -320,8 +318,8 @@ func TestVIPManagerIsLeftRunning(t *testing.T) {
 	}
 }
 
-// Who bears the VIP comes last, whatever the inventory says of roles, and also
-// where no Patroni tells who leads.
+// The host that holds the VIP is restarted last, regardless of the roles in the inventory, and
+// even if no Patroni reports the leader.
 func TestBearerComesLast(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.spentList()
@@ -339,7 +337,8 @@ func TestBearerComesLast(t *testing.T) {
 	})
 }
 
-// spentList leaves both vip-managers with one living member in their list.
+// spentList starts a cluster with clients, and leaves only one live member in the list of each
+// vip-manager.
 func (g *ground) spentList() {
 	g.withClients(3)
 	old := []string{clientURLs(1)[0], "https://10.10.10.18:2379"}
@@ -352,8 +351,8 @@ func (g *ground) spentList() {
 	}
 }
 
-// Killed anywhere on the way to putting it back, and run again: the VIP is where
-// it belongs in the end, whether the cause is gone or not.
+// A run that is killed before or during the rollback is run again. The VIP must end up on the
+// leader, whether or not the cause was fixed.
 func TestKilledWhilePuttingBack(t *testing.T) {
 	for _, c := range []struct{ mended, ends bool }{{false, false}, {true, false}, {false, true}, {true, true}} {
 		mended := c.mended
@@ -383,7 +382,7 @@ func TestKilledWhilePuttingBack(t *testing.T) {
 					}
 					_, err = again.do(ReloadConfig{})
 					if mended && err != nil {
-						// It was found ended: not to be started is put back first.
+						// The rerun found that vip-manager had exited, and rolled it back first.
 						require.True(g.t, c.ends)
 						require.ErrorContains(g.t, err, "rolled back to its old endpoints")
 						require.Equal(g.t, []string{pgHosts[0]}, cut.bearers())
@@ -406,7 +405,7 @@ func TestKilledWhilePuttingBack(t *testing.T) {
 	}
 }
 
-// Whose file names another etcd is another's client, whatever the inventory says.
+// A client whose file lists another etcd cluster is not changed, regardless of the inventory.
 func TestForeignClientsAreLeftAlone(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
@@ -429,8 +428,8 @@ func TestForeignClientsAreLeftAlone(t *testing.T) {
 	})
 }
 
-// Nobody has tried to reach a member's host that the inventory does not list, so nobody
-// is sent to bring it back.
+// The run never contacts a member's host that is not in the inventory, so it does not report
+// that host as down.
 func TestUnlistedHostIsNotCalledDown(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -445,8 +444,9 @@ func TestUnlistedHostIsNotCalledDown(t *testing.T) {
 	})
 }
 
-// A client that cannot be reached is named, waived by host, remembered, shown,
-// and followed up, also when all that it knew is gone.
+// An unreachable client is named in the refusal and can be waived by host. It is then recorded
+// as a pending update and shown by status. It is updated later, even if all members that it
+// knew are gone.
 func TestUnreachableClientIsADebt(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
@@ -484,9 +484,8 @@ func TestUnreachableClientIsADebt(t *testing.T) {
 	})
 }
 
-// What is owed is written down, and paid, also by a run that finds nothing to do:
-// the one before it may have been killed at its very end, and a person may have
-// edited the file.
+// Even a run with an empty plan records and clears pending updates. The previous run may have
+// been killed at its very end, or a person may have edited the file.
 func TestDebtsWithNothingToDo(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
@@ -499,7 +498,7 @@ func TestDebtsWithNothingToDo(t *testing.T) {
 			_, err := op.do(AddMember{Host: hosts[3]})
 			require.NoError(g.t, err, op.story())
 			require.Equal(g.t, []string{pgHosts[1]}, debts())
-			require.NoError(g.t, os.Remove(op.Site.debtsPath())) // as if it had not come to that
+			require.NoError(g.t, os.Remove(op.Site.debtsPath())) // as if the run had been killed before recording it
 		}
 		m.reach = true
 		g.must(ReloadConfig{})
@@ -509,8 +508,8 @@ func TestDebtsWithNothingToDo(t *testing.T) {
 	})
 }
 
-// A client that a member does not take is refused before anything is changed;
-// and one whose file is no longer editable is a person's.
+// If a member rejects a client's handshake, the run refuses before any change. A file that
+// cannot be edited automatically is left for manual editing.
 func TestClientsThatCannotFollow(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
@@ -543,8 +542,8 @@ func TestClientsThatCannotFollow(t *testing.T) {
 	})
 }
 
-// A client that knows the member on its own host by the loopback address alone is
-// cut off when that member goes, and by no other change.
+// A client that reaches its local member only through the loopback address is locked out when
+// that member is removed. Other changes do not affect it.
 func TestClientOfTheMemberOnItsHost(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
@@ -575,7 +574,7 @@ func TestClientOfTheMemberOnItsHost(t *testing.T) {
 	})
 }
 
-// A reload that PostgreSQL does not stand ends the run before the primary's turn.
+// If a reload disturbs PostgreSQL, the run stops before it changes the primary.
 func TestUpsetPostgres(t *testing.T) {
 	for name, upset := range map[string]func(p *fakePG, m *machine){
 		"now the leader": func(p *fakePG, m *machine) { p.leader = m.name; p.timeline++ },
@@ -596,7 +595,7 @@ func TestUpsetPostgres(t *testing.T) {
 	}
 }
 
-// A failover while a member joins is no doing of the reload that comes after it.
+// A failover while a member joins is not attributed to the later reload.
 func TestFailoverBeforeTheReload(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		pg := g.withClients(3)
@@ -614,8 +613,7 @@ func TestFailoverBeforeTheReload(t *testing.T) {
 	})
 }
 
-// A file that only a person can edit is not passed over in silence where there is
-// nothing else to do.
+// A file that needs manual editing is reported even if the plan is empty.
 func TestReloadTellsOfWhatItCannotEdit(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
@@ -636,7 +634,7 @@ func TestReloadTellsOfWhatItCannotEdit(t *testing.T) {
 	})
 }
 
-// A replica that did not follow the last failover was so before.
+// A replica that was already on an old timeline before the reload does not stop the run.
 func TestReplicaOnAnOldTimeline(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3).timeline = 2
@@ -645,7 +643,7 @@ func TestReplicaOnAnOldTimeline(t *testing.T) {
 	})
 }
 
-// An etcdctl that asks the member on its own host by default has no list to edit.
+// An etcdctl environment that uses the local member by default has no endpoint list to edit.
 func TestEnvironmentWithoutEndpoints(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -656,7 +654,8 @@ func TestEnvironmentWithoutEndpoints(t *testing.T) {
 	})
 }
 
-// Nobody leads: nobody could tell whether a reload did harm.
+// Without a PostgreSQL leader the run refuses, because it could not check whether a reload did
+// harm.
 func TestLeaderlessPostgres(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3).leader = ""
@@ -666,8 +665,8 @@ func TestLeaderlessPostgres(t *testing.T) {
 	})
 }
 
-// vip-manager 1 is refused by name where it would have to be restarted, and one
-// that does not tell is believed where the VIP is.
+// If a restart is needed, vip-manager version 1 is refused, and the refusal names the version.
+// A vip-manager that reports no version is accepted only on the host that holds the VIP.
 func TestVIPManagerVersions(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.spentList()
@@ -684,7 +683,7 @@ func TestVIPManagerVersions(t *testing.T) {
 		g.must(ReloadConfig{})
 		require.Equal(g.t, []string{pgHosts[0]}, g.bearers())
 	})
-	// It is not started where it does not run, and its version is nobody's concern.
+	// A vip-manager that is not running is not started, and its version is not checked.
 	bubble(t, 3, func(g *ground) {
 		g.spentList()
 		m := g.w.machines[pgHosts[1]]
@@ -697,7 +696,8 @@ func TestVIPManagerVersions(t *testing.T) {
 	})
 }
 
-// A vip-manager that lost the VIP with its list gets it back.
+// reloadConfig restores the VIP of a vip-manager that lost it because all its endpoints are
+// dead.
 func TestBlindVIPManagerIsMended(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
@@ -739,8 +739,8 @@ func TestReloadOnlyKinds(t *testing.T) {
 	})
 }
 
-// The same for every change on a client's host: an answer that is lost is looked
-// for, and asked for again where nothing would ever tell.
+// A run recovers from a lost response to any change on a client's host. It checks whether the
+// change took effect, and repeats the change if that cannot be observed.
 func TestClientAnswersLost(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.spentList()
@@ -778,7 +778,7 @@ func TestClientAnswersLost(t *testing.T) {
 	})
 }
 
-// ETCDCTL_API=3 is for an etcdctl that needs it.
+// ETCDCTL_API=3 is set only for an etcdctl that needs it.
 func TestOldEtcdctl(t *testing.T) {
 	for version, want := range map[string]bool{"3.4.3": true, "3.5.16": true, "3.6.0": false, "3.7.3": false, "4.0.0": false, "": false, "2.3.8": true} {
 		require.Equal(t, want, olderThan36(version), version)
@@ -795,8 +795,7 @@ func TestOldEtcdctl(t *testing.T) {
 	})
 }
 
-// Without root a plan tells of clients' files what can be told: that they are
-// not known.
+// Without root, a plan reports the clients' files as unknown.
 func TestClientsWithoutRoot(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A member whose data is proved to be wrong goes like a dead one, etcd's alarm
-// about it is taken back, and its host can have a member again.
+// A member whose data is proven corrupt is removed like a dead member, and its CORRUPT alarm
+// is cleared. Its host can then be added again.
 func TestRemoveWrong(t *testing.T) {
 	for _, c := range []struct {
 		name    string
@@ -36,7 +36,7 @@ func TestRemoveWrong(t *testing.T) {
 				from, err := g.look().snapshotFrom("")
 				require.NoError(g.t, err)
 				g.must(g.snapshot())
-				wrong := hostPart(from.PeerURLs[0]) // the one that was asked for it, and would be again
+				wrong := hostPart(from.PeerURLs[0]) // the source of the last snapshot, and by default of the next
 				g.corrupt(wrong)
 				c.prepare(g, wrong)
 				time.Sleep(6 * time.Second)
@@ -63,8 +63,8 @@ func TestRemoveWrong(t *testing.T) {
 	}
 }
 
-// Without proof a member is not let go under the alarm, and what is told is what was
-// measured, and what would bring the proof.
+// Without proof of corruption, a member is not removed while the alarm is active. The refusal
+// reports what was measured and how to get the proof.
 func TestRemoveWrongNeedsProof(t *testing.T) {
 	for _, c := range []struct {
 		name        string
@@ -97,8 +97,8 @@ func TestRemoveWrongNeedsProof(t *testing.T) {
 	}
 }
 
-// A member that was restarted hashes another span than the others: no hash says
-// anything of another then.
+// A restarted member hashes a different revision range than the others, so the hashes cannot
+// be compared.
 func TestRestartedMembersProveNothing(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -118,8 +118,8 @@ func TestRestartedMembersProveNothing(t *testing.T) {
 	})
 }
 
-// A voter that dies while another host joins goes first, since nobody can be promoted
-// before; what the learner has received is not thrown away for it.
+// A voter that dies while another host joins is removed first, because no learner can be
+// promoted until then. The learner keeps the data that it has received.
 func TestRemoveDeadBesideALearner(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()

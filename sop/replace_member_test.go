@@ -16,7 +16,7 @@ func replace(old, fresh int) ReplaceMember {
 	return ReplaceMember{Old: hosts[old-1], New: hosts[fresh-1], Stamp: stampNow()}
 }
 
-// order tells in which order members came and went.
+// order returns the run's membership changes and alarm disarms, in order.
 func (op *operator) order() string {
 	var all []string
 	for _, r := range op.records {
@@ -28,7 +28,7 @@ func (op *operator) order() string {
 	return strings.Join(all, " ")
 }
 
-// corrupt makes the data of the member on a host another than the others'.
+// corrupt gives the member on a host a different hash than the other members.
 func (g *ground) corrupt(name string) {
 	c := g.etcd()
 	c.revision += 2
@@ -40,7 +40,7 @@ func (g *ground) corrupt(name string) {
 	}
 }
 
-// alarm has etcd find out that the data of the member on a host is wrong.
+// alarm raises a CORRUPT alarm for the member on a host.
 func (g *ground) alarm(name string) { g.etcd().alarms[g.idOn(name)] = "CORRUPT" }
 
 func TestReplaceMember(t *testing.T) {
@@ -89,8 +89,8 @@ func TestReplaceMember(t *testing.T) {
 	}
 }
 
-// Under CORRUPT etcd serves nobody, so PostgreSQL has no leader, and whoever is told
-// of other members can show that it goes on only once the alarm is taken back.
+// Under a CORRUPT alarm etcd serves no client, so PostgreSQL has no leader. A client that gets
+// a new endpoint list can be verified only after the alarm is disarmed.
 func TestWrongUnderClients(t *testing.T) {
 	for _, p := range []Procedure{replace(2, 4), RemoveMember{Host: hosts[1], Stamp: stampNow()}} {
 		t.Run(p.String(), func(t *testing.T) {
@@ -111,8 +111,8 @@ func TestWrongUnderClients(t *testing.T) {
 	}
 }
 
-// One that was dead when the run began and answers again before its turn is a
-// voter like any other: it is not taken from the two that are left.
+// A member that was dead at the start of the run and responds again before its removal is
+// treated like any other voter. It is not removed, because only two voters would remain.
 func TestReplaceOneThatComesBack(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -143,8 +143,8 @@ func TestReplaceOneThatComesBack(t *testing.T) {
 	})
 }
 
-// One that dies while its successor is a learner has to go before that one can be
-// promoted; what the learner has received is not thrown away for it.
+// If the old member dies while its replacement is a learner, it is removed before the learner
+// is promoted. The learner keeps the data that it has received.
 func TestReplaceOneThatDiesMeanwhile(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -161,8 +161,8 @@ func TestReplaceOneThatDiesMeanwhile(t *testing.T) {
 	})
 }
 
-// Nothing is copied from a large database as long as nobody knows whether it is the
-// right one; a small one is young, and that is said aloud.
+// A large database is not copied until the voters' hashes have been compared. A small database
+// is assumed to be new, and the plan only warns.
 func TestReplaceUncompared(t *testing.T) {
 	const unknown = "it is unknown whether the voters have the same data"
 	bubble(t, 3, func(g *ground) {
@@ -197,7 +197,7 @@ func TestReplaceUncompared(t *testing.T) {
 	})
 }
 
-// What was asked before something was waited for is known after it, too.
+// Facts that were requested before a wait are still available after it.
 func TestReplaceUncomparedAfterAWait(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -215,8 +215,8 @@ func TestReplaceUncomparedAfterAWait(t *testing.T) {
 	})
 }
 
-// etcd's alarm about one that goes is no obstacle; about any other it is, and so
-// is one that could not be taken back afterwards.
+// A CORRUPT alarm for the replaced member does not block the run. An alarm for any other
+// member does, and so does an alarm that could not be disarmed afterwards.
 func TestReplaceUnderAnAlarm(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -228,7 +228,7 @@ func TestReplaceUnderAnAlarm(t *testing.T) {
 		g.refusal(g.operator(), replace(2, 4), "no-alarm")
 		g.etcd().alarms = map[uint64]string{}
 		g.alarm(hosts[1])
-		g.etcd().compacted = 0 // so that nobody has a hash
+		g.etcd().compacted = 0 // so that no member has a hash
 		g.w.machines[hosts[1]].kill()
 		time.Sleep(6 * time.Second)
 		r := g.refusal(g.operator(), replace(2, 4), "alarm-cause")
@@ -236,10 +236,10 @@ func TestReplaceUnderAnAlarm(t *testing.T) {
 	})
 }
 
-// Nothing is removed on suspicion: where no majority says who is wrong, nobody
-// goes, and neither does one of the majority.
+// No member is removed as corrupt without proof. The run refuses if no majority agrees on a
+// hash, or if the member belongs to the majority.
 func TestReplaceCorruptNeedsProof(t *testing.T) {
-	bubble(t, 3, func(g *ground) { // the other one is the one that is wrong
+	bubble(t, 3, func(g *ground) { // a different member is corrupt
 		g.up()
 		g.corrupt(hosts[2])
 		g.refusal(g.operator(), replace(2, 4), "same-hash")
@@ -287,13 +287,13 @@ func TestReplaceRefused(t *testing.T) {
 		time.Sleep(6 * time.Second)
 		g.refusal(g.operator(), replace(2, 4), "quorum")
 	})
-	bubble(t, 5, func(g *ground) { // another one is dead
+	bubble(t, 5, func(g *ground) { // a different member is dead
 		g.up()
 		g.w.machines[hosts[2]].kill()
 		time.Sleep(6 * time.Second)
 		g.refusal(g.operator(), replace(2, 6), "voters-answer")
 	})
-	bubble(t, 3, func(g *ground) { // it answers as another cluster's
+	bubble(t, 3, func(g *ground) { // it reports another cluster's ID
 		g.up()
 		g.lie(hosts[1], func(r *pb.StatusResponse) { r.Header.ClusterId = 0xbad })
 		g.refusal(g.operator(), replace(2, 4), "one-cluster")

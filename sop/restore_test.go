@@ -19,12 +19,13 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
-// file is the snapshot of a ground, whichever clone it is.
+// file returns the snapshot path in this environment's directory, which differs for each
+// clone.
 func (g *ground) file() string { return filepath.Join(g.dir, "s.db") }
 
 func (g *ground) snapshot() Snapshot { return Snapshot{File: g.file(), Since: time.Now()} }
 
-// loseQuorum saves a snapshot, writes on, and takes two of three members away.
+// loseQuorum saves a snapshot, advances the revision, and kills two of the three members.
 func (g *ground) loseQuorum() {
 	g.t.Helper()
 	g.must(g.snapshot())
@@ -34,8 +35,8 @@ func (g *ground) loseQuorum() {
 	time.Sleep(2 * time.Second)
 }
 
-// atRest lets members that were started come up: what falls due in the fake world
-// comes about when somebody looks.
+// atRest lets started members come up. It calls tick repeatedly, because the fake world
+// advances only when it is accessed.
 func (g *ground) atRest() {
 	for range 20 {
 		time.Sleep(time.Second)
@@ -45,7 +46,8 @@ func (g *ground) atRest() {
 	}
 }
 
-// beginAnother has somebody begin a cluster of one on a host that has lost its member.
+// beginAnother deletes the member's data on a host and starts an unrelated single-member
+// cluster there.
 func (g *ground) beginAnother(name string) {
 	g.t.Helper()
 	g.lose(name)
@@ -95,7 +97,7 @@ func TestRestore(t *testing.T) {
 	})
 }
 
-// A host that was away when the others were restored is restored by the next run.
+// A host that was unreachable when the others were restored is restored by the next run.
 func TestRestoreOfAHostThatWasAway(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -106,7 +108,7 @@ func TestRestoreOfAHostThatWasAway(t *testing.T) {
 		op.Runner.Waive = []string{"unreachable"}
 		op.Runner.Point = func(pt Point) {
 			if pt.Title == "record the cluster ID" {
-				op.dead.Store(true) // nothing can be written down any more
+				op.dead.Store(true) // journal writes fail from here on
 			}
 		}
 		_, err := op.do(g.restore(began))
@@ -119,8 +121,8 @@ func TestRestoreOfAHostThatWasAway(t *testing.T) {
 	})
 }
 
-// The oldest snapshot of the collection is there as long as it is being restored, also
-// when what the cluster has now is saved to the collection first.
+// Retention does not delete the oldest snapshot while it is being restored, even if a backup
+// of the current data is saved to the same directory first.
 func TestRestoreOfTheOldestSnapshot(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -146,8 +148,8 @@ func TestRestoreOfTheOldestSnapshot(t *testing.T) {
 	})
 }
 
-// A creation that finds what a restore has left does not go on with it: blank
-// members beside restored ones would have the same IDs.
+// createCluster must not treat an interrupted restore as an interrupted creation. Blank
+// members next to restored ones would have the same IDs.
 func TestCreateAfterRestoreWasCutOff(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -159,8 +161,7 @@ func TestCreateAfterRestoreWasCutOff(t *testing.T) {
 	})
 }
 
-// An earlier restore that was given up says nothing of the cluster that came
-// after it.
+// An earlier, abandoned restore has no effect on the cluster that was created after it.
 func TestRestoreGivenUp(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -182,8 +183,8 @@ func TestRestoreGivenUp(t *testing.T) {
 	})
 }
 
-// A restore that was never ended, though its cluster serves, does not make the data of
-// one of its members once more when that is lost.
+// If a restore was never completed but its cluster has served clients, a rerun does not
+// recreate the data of a single member that lost it.
 func TestRestoreGoesOnAfterItsClusterHasServed(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -207,7 +208,7 @@ func TestRestoreGoesOnAfterItsClusterHasServed(t *testing.T) {
 	})
 }
 
-// It is given up with destroyCluster, also when the new cluster serves already.
+// destroyCluster abandons a restore even if the new cluster is already serving.
 func TestRestoreGivenUpLate(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -218,8 +219,8 @@ func TestRestoreGivenUpLate(t *testing.T) {
 	})
 }
 
-// A host that loses power when the new log is in its place and the data is not goes on
-// too: the log has the name of the old one, which is set aside.
+// A restore resumes on a host that lost power after the new WAL was in place but before the
+// data was. The new WAL has the same name as the old one, which was set aside.
 func TestRestoreAfterALogWithoutItsData(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.write(inventoryText(3, "", "        etcd_wal_dir: /wal/etcd\n"))
@@ -241,8 +242,8 @@ func TestRestoreAfterALogWithoutItsData(t *testing.T) {
 	})
 }
 
-// A cluster that is restored once more begins above what clients saw of the one before,
-// whose revision was raised already.
+// A second restore starts above the revision that clients saw after the first, which had
+// already bumped the revision.
 func TestRestoreRisesEachTime(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -272,8 +273,8 @@ func TestRestoreRisesEachTime(t *testing.T) {
 	})
 }
 
-// A snapshot that is newer than the one that was restored before is still older than
-// what clients saw since.
+// A snapshot that is newer than the previously restored one is still older than what clients
+// have seen since. The revision must start above that.
 func TestRestoreRisesAboveAnEarlierOne(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		die := func() {
@@ -304,7 +305,7 @@ func TestRestoreRisesAboveAnEarlierOne(t *testing.T) {
 	})
 }
 
-// Who gives up another cluster, on one host, has said nothing of the one that serves.
+// A waiver for another cluster on one host does not apply to the cluster that is serving.
 func TestRestoreWaivesForOneCluster(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -369,8 +370,7 @@ func TestRestoreRefusals(t *testing.T) {
 	}
 }
 
-// reaching is an operator behind a firewall, who can talk to the etcd of some hosts
-// alone.
+// reaching returns a run behind a firewall, which can connect to etcd only on the given hosts.
 func (g *ground) reaching(names ...string) *operator {
 	op := g.operator()
 	dial := op.Site.Dial
@@ -383,8 +383,8 @@ func (g *ground) reaching(names ...string) *operator {
 	return op
 }
 
-// A cluster that the admin host cannot talk to, or only to one member of, is not taken
-// for one that has lost its quorum: neither restored over, nor rebuilt or taken down.
+// If the admin host reaches no member or only one, the cluster is not assumed to have lost
+// quorum. It is not restored over, rebuilt or destroyed.
 func TestRestoreOverAClusterThatIsOutOfReach(t *testing.T) {
 	for name, reached := range map[string][]string{"no member answers": nil, "one answers": hosts[:1]} {
 		t.Run(name, func(t *testing.T) {
@@ -403,8 +403,8 @@ func TestRestoreOverAClusterThatIsOutOfReach(t *testing.T) {
 	}
 }
 
-// restoreElsewhere is a cluster with PostgreSQL on it that has lost its quorum, and
-// of which one host is lost for good: another is in its place in the inventory.
+// restoreElsewhere sets up a cluster with PostgreSQL clients that has lost quorum. One host is
+// permanently lost, and another host replaces it in the inventory.
 func (g *ground) restoreElsewhere() {
 	g.t.Helper()
 	g.withClients(3)
@@ -414,8 +414,8 @@ func (g *ground) restoreElsewhere() {
 	g.w.machines[hosts[0]].powerOff()
 }
 
-// Clients know the members that were: of those that are restored they are told, and
-// PostgreSQL has the same leader and timeline as before.
+// After a restore, the clients' endpoint lists name the restored members. PostgreSQL keeps its
+// leader and timeline.
 func TestRestoreWithClients(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		pg := g.withClients(3)
@@ -452,8 +452,8 @@ func TestRestoreWithClients(t *testing.T) {
 	})
 }
 
-// A restore is given up by destroying what it has made, also when it was cut off
-// before that was remembered.
+// destroyCluster abandons a restore, even one that was interrupted before it recorded the
+// cluster ID.
 func TestGiveUpARestore(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -463,8 +463,8 @@ func TestGiveUpARestore(t *testing.T) {
 	})
 }
 
-// A CA that ends soon is no reason to leave hosts without a cluster, and one that has
-// ended is found before the old members are taken away.
+// A CA that expires soon does not block a restore. An expired CA is detected before the old
+// members are taken down.
 func TestRestoreWithACAThatEnds(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -483,8 +483,8 @@ func TestRestoreWithACAThatEnds(t *testing.T) {
 	})
 }
 
-// The etcd that a host is to get has to be the snapshot's, too, and not only the one
-// that it has.
+// The etcd version that will be installed on a host must match the snapshot too, not only the
+// current version.
 func TestRestoreWithTheEtcdThatComes(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -515,7 +515,8 @@ func TestRestoreWithTheEtcdThatComes(t *testing.T) {
 	})
 }
 
-// The room that the snapshot has taken on a host is not asked for again.
+// A resumed restore does not need free space for the snapshot that it already copied to a
+// host.
 func TestRestoreGoesOnWithTheRoomThatIsLeft(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -529,8 +530,8 @@ func TestRestoreGoesOnWithTheRoomThatIsLeft(t *testing.T) {
 	})
 }
 
-// A restore whose cluster was taken down is over, also when it was never ended: the
-// next one has a token of its own, and begins above what clients saw.
+// Destroying the cluster of an incomplete restore ends that restore. The next restore has a
+// new token and starts above the revision that clients saw.
 func TestRestoreAfterItsClusterWasTakenDown(t *testing.T) {
 	for _, met := range []bool{true, false} {
 		bubble(t, 3, func(g *ground) {
@@ -552,17 +553,18 @@ func TestRestoreAfterItsClusterWasTakenDown(t *testing.T) {
 	}
 }
 
-// leaderKey has an instance hold the leader key of its cluster.
+// leaderKey sets Patroni's leader key of pg-test to the named instance.
 func (g *ground) leaderKey(name string) {
 	require.NoError(g.t, g.etcd().put(&pb.PutRequest{Key: []byte("/pg/pg-test/leader"), Value: []byte(name)}))
 }
 
-// Patroni promotes whom the snapshot names as leader. Where another has led since, that
-// is found before anything is changed, and the Patroni that is named is to be stopped.
+// Patroni promotes the instance that the snapshot names as leader. If another instance has
+// been the leader since, the run refuses before any change, until the named Patroni is
+// stopped.
 func TestRestoreAfterAFailover(t *testing.T) {
 	for name, c := range map[string]struct {
 		since func(pg *fakePG, old, other *machine)
-		found string // "" where nobody is to lose anything
+		found string // "" if no PostgreSQL data would be lost
 	}{
 		"another leads":                  {func(pg *fakePG, _, other *machine) { pg.leader, pg.timeline = other.name, 2 }, "pg-test-2 is the primary"},
 		"nobody leads, another has more": {func(pg *fakePG, old, _ *machine) { pg.leader, old.patroni.lacks = "", 10 }, "pg-test-2 has newer data"},
@@ -597,8 +599,8 @@ func TestRestoreAfterAFailover(t *testing.T) {
 	}
 }
 
-// A failover while the data is restored is found before the members start, and once that
-// Patroni is stopped the same command goes on.
+// A failover during the data restore is detected before the members start. After the old
+// leader's Patroni is stopped, the same command continues.
 func TestRestoreDuringAFailover(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		pg := g.withClients(3)
@@ -624,7 +626,7 @@ func TestRestoreDuringAFailover(t *testing.T) {
 	})
 }
 
-// Who knows better waives it for that host.
+// The postgres-leader safeguard can be waived for the old leader's host.
 func TestRestoreWithTheOldLeader(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		pg := g.withClients(3)
@@ -638,7 +640,7 @@ func TestRestoreWithTheOldLeader(t *testing.T) {
 	})
 }
 
-// Leaders of PostgreSQL clusters that the inventory does not have are told of.
+// The plan warns about leader keys of PostgreSQL clusters that are not in the inventory.
 func TestRestoreWithLeadersThatNobodyCanAsk(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -648,7 +650,7 @@ func TestRestoreWithLeadersThatNobodyCanAsk(t *testing.T) {
 	})
 }
 
-// The last word on each leader key counts, whatever Patroni's namespace is.
+// The last revision of each leader key counts, in any Patroni namespace.
 func TestLeadersOfASnapshot(t *testing.T) {
 	kv := func(key, value string) *mvccpb.KeyValue {
 		return &mvccpb.KeyValue{Key: []byte(key), Value: []byte(value)}
@@ -666,8 +668,8 @@ func TestLeadersOfASnapshot(t *testing.T) {
 	require.Empty(t, leadersOf(saved.Leaders, "service"))
 }
 
-// vip-manager takes some time to find the members again. It is waited for, and no other
-// list is put into its file: what it has run with all the time is not why the VIP is away.
+// vip-manager needs some time to reconnect to the members. The run waits and does not change
+// its file, because the list that it has used all along is not why the VIP is missing.
 func TestRestoreWaitsForTheVIP(t *testing.T) {
 	for name, edited := range map[string]bool{"a file of others": false, "a file that was edited long ago": true} {
 		t.Run(name, func(t *testing.T) {
@@ -703,8 +705,8 @@ func TestRestoreWaitsForTheVIP(t *testing.T) {
 	}
 }
 
-// Members that were restored may have served as soon as they were started, whatever their
-// files say: none of them is made once more.
+// Restored members may have served clients as soon as they started, whatever their
+// configuration files say. A rerun does not recreate the data of a single member.
 func TestRestoreGoesOnBeforeItsFilesSaySo(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -722,8 +724,8 @@ func TestRestoreGoesOnBeforeItsFilesSaySo(t *testing.T) {
 	})
 }
 
-// A restore that serves and was never ended is only ended by the same command, which says
-// so; -again begins anew.
+// If a restore is serving but was never completed, the same command only completes it and says
+// so. With -again, it starts a new restore.
 func TestRestoreThatWasNeverEnded(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -746,7 +748,7 @@ func TestRestoreThatWasNeverEnded(t *testing.T) {
 	})
 }
 
-// Members that all have their data and do not run are no reason to restore.
+// If all members are stopped but have their data, the plan warns that no restore is needed.
 func TestRestoreWhereAllHaveTheirData(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -761,8 +763,8 @@ func TestRestoreWhereAllHaveTheirData(t *testing.T) {
 	})
 }
 
-// Who is stopped before the members are started leaves nothing that a machine starts by
-// itself when it comes back: they may have been refused.
+// A run that is interrupted before it starts the members leaves no unit enabled. Otherwise a
+// reboot would start members whose start a safeguard may have refused.
 func TestNothingStartsByItselfBeforeItWasStarted(t *testing.T) {
 	for name, restores := range map[string]bool{"restore": true, "create": false} {
 		t.Run(name, func(t *testing.T) {
@@ -782,7 +784,7 @@ func TestNothingStartsByItselfBeforeItWasStarted(t *testing.T) {
 	}
 }
 
-// What a restore that was given up has set aside is not lost, and is not taken for lost.
+// Data that an abandoned restore set aside is not lost, and is not reported as lost.
 func TestSurvivorsThatWereSetAside(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -797,8 +799,8 @@ func TestSurvivorsThatWereSetAside(t *testing.T) {
 	})
 }
 
-// A restore with -again that was cut off late is ended by the same command, however much
-// later that comes.
+// If a restore with -again is interrupted near its end, the same command completes it, however
+// much later it is run.
 func TestRestoreAgainIsEnded(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()

@@ -20,8 +20,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-// All the way, with nobody cut off: members, clients that are known, and one that
-// nobody knows and that is told between the strides.
+// A full CA rotation locks no one out: neither members, nor known clients, nor an unknown
+// client that is updated between the phases.
 func TestRotateCA(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		pg := g.withCerts(3)
@@ -67,7 +67,7 @@ func TestRotateCA(t *testing.T) {
 		require.NoError(g.t, err)
 		require.Len(g.t, kept, 1)
 
-		// What is of the old CA gets in nowhere, and everything else goes on.
+		// A certificate from the old CA is rejected, and other procedures still work.
 		require.NotEmpty(g.t, g.w.handshake(party{trust: now.CertPEM, cert: g.oldCert(was)}, g.w.machines[hosts[0]].proc))
 		g.must(AddMember{Host: hosts[3]})
 		g.must(Restart{Since: time.Now()})
@@ -75,7 +75,7 @@ func TestRotateCA(t *testing.T) {
 	})
 }
 
-// Between strides members come and go as ever.
+// Members can be added and removed between the phases.
 func TestRotateCAWithChanges(t *testing.T) {
 	for _, s := range []Stride{Trust, Sign} {
 		t.Run(string(s), func(t *testing.T) {
@@ -99,7 +99,7 @@ func TestRotateCAWithChanges(t *testing.T) {
 	}
 }
 
-// A CA of one's own is put beside the one that signs, and taken from there.
+// If the user puts a CA next to the signing CA, the rotation uses it.
 func TestRotateCAToAGivenOne(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.withCerts(3)
@@ -114,7 +114,7 @@ func TestRotateCAToAGivenOne(t *testing.T) {
 	})
 }
 
-// One that is not to go on is given up, and leaves no trace in what is trusted.
+// An abandoned rotation leaves the trusted CA bundle as it was before.
 func TestAbandonCA(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.withCerts(3)
@@ -130,8 +130,8 @@ func TestAbandonCA(t *testing.T) {
 	})
 }
 
-// A vip-manager that does not survive its restart stops the run, and the next one too:
-// the one that bears the VIP would go the same way, and leave it up without an owner.
+// A vip-manager that fails after its restart stops this run and the next. The vip-manager on
+// the VIP's host would fail in the same way and leave the VIP up but unmanaged.
 func TestRotateCAWhereVIPManagerEnds(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.withCerts(3)
@@ -151,8 +151,8 @@ func TestRotateCAWhereVIPManagerEnds(t *testing.T) {
 	})
 }
 
-// The last to be restarted is the one that bears the VIP. Where that one ends, no step
-// is left, and yet nobody may be told that all is well.
+// The vip-manager on the VIP's host is restarted last. If it fails, no step remains, but
+// neither the run nor status may report success.
 func TestRotateCAWhereTheLastVIPManagerEnds(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.withCerts(3)
@@ -203,7 +203,7 @@ func TestRotateCARefusals(t *testing.T) {
 		}},
 		{"somebody else signs", "ca-key", Trust, plain, func(g *ground) { require.NoError(g.t, os.Remove(filepath.Join(g.dir, "files/pki/ca/ca.key"))) }},
 		{"a voter is dead", "voters-answer", Trust, plain, func(g *ground) { g.w.machines[hosts[2]].kill(); time.Sleep(6 * time.Second) }},
-		{"members trust by another file", "named-files", Trust, plain, func(g *ground) { // as Pigsty 2.0 has it
+		{"members trust by another file", "named-files", Trust, plain, func(g *ground) { // as in Pigsty 2.0
 			write(hosts[1], config.ConfPath, strings.ReplaceAll(g.content(hosts[1], config.ConfPath), config.CAPath, "/etc/pki/ca.crt"))(g)
 		}},
 		{"a certificate for peers alone", "named-files", Retire, signed, func(g *ground) {
@@ -245,8 +245,8 @@ func TestRotateCARefusals(t *testing.T) {
 	}
 }
 
-// Another cluster of the same CA has to go each stride as well, before the next is gone
-// by any: we come to it with a certificate of that CA, too.
+// Another cluster with the same CA must complete each phase before any cluster starts the next
+// one, because etcdrill connects to it with a certificate from that CA too.
 func TestRotateCAOfTwoClusters(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.withCerts(3)
@@ -254,7 +254,7 @@ func TestRotateCAOfTwoClusters(t *testing.T) {
 			"    etcd-b: { hosts: { 10.10.20.10: { etcd_seq: 1 } }, vars: { etcd_cluster: etcd-b } }\n" +
 			"    etcd-c: { hosts: { 10.10.30.10: { etcd_seq: 1 } }, vars: { etcd_cluster: etcd-c } } # never met\n")
 		require.NoError(g.t, os.WriteFile(filepath.Join(g.dir, ".etcdrill/cluster-id.etcd-b"), []byte("b0b\n"), 0o600))
-		other := func(s Stride) { // goes a stride, from this machine
+		other := func(s Stride) { // records a phase of etcd-b on this admin host
 			op := g.operator()
 			j := op.journal(RotateAuthority{Stride: s})
 			for _, r := range []Record{{State: Began, Detail: "cluster b0b, plan 0"}, {State: Finished}} {
@@ -262,7 +262,7 @@ func TestRotateCAOfTwoClusters(t *testing.T) {
 				require.NoError(g.t, j.Append(r))
 			}
 		}
-		other(Trust) // another CA, long ago
+		other(Trust) // from an earlier rotation to another CA
 		g.trusting()
 		r := g.refusal(g.operator(), RotateAuthority{Stride: Sign, Clients: true}, "other-clusters")
 		require.Equal(g.t, "first: CLUSTER=etcd-b etcdrill rotateCerts -ca=trust", r.Hint)
@@ -276,7 +276,7 @@ func TestRotateCAOfTwoClusters(t *testing.T) {
 	})
 }
 
-// caBelow puts a CA beside the one that signs which another vouches for.
+// caBelow installs an intermediate CA as the next CA.
 func caBelow(g *ground) {
 	g.t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -292,7 +292,7 @@ func caBelow(g *ground) {
 	require.NoError(g.t, os.WriteFile(filepath.Join(next, "ca.key"), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}), 0o600))
 }
 
-// Clients whose files only root may read are not passed over in silence.
+// Without root, the plan reports the clients whose files it cannot read.
 func TestPlanRotateCAWithoutRoot(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.withCerts(3)
@@ -305,7 +305,8 @@ func TestPlanRotateCAWithoutRoot(t *testing.T) {
 	})
 }
 
-// Files that an operator is told to come with have to be as far as everybody's.
+// TLS files that were explicitly given to etcdrill must be at the same phase of the rotation
+// as all other files.
 func TestRotateCAWithOwnFiles(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.withCerts(3)
@@ -329,7 +330,7 @@ func TestRotateCAWithOwnFiles(t *testing.T) {
 	})
 }
 
-// A certificate that is for servers too is signed anew only when that is asked for.
+// A client certificate that is also a server certificate is re-signed only on request.
 func TestRotateCALeavesServersAlone(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.withCerts(3)

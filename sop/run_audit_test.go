@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Every host that a run changes something on has one line of it, and no other.
+// A run writes one audit line on each host that it changes, and none on other hosts.
 func TestNotes(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -34,18 +34,18 @@ func TestNotes(t *testing.T) {
 		require.Len(g.t, op.Runner.digest, 12)
 		require.False(g.t, res.Plan.Empty())
 
-		// A refusal leaves none.
+		// A refused run writes no line.
 		g.w.machines[hosts[4]].listeners[2379] = "consul"
 		g.refusal(g.operator(), AddMember{Host: hosts[4]}, "blank-host")
 		require.Empty(g.t, g.w.machines[hosts[4]].notes)
-		// Nor does a run that has nothing to do.
+		// A run with an empty plan writes no line.
 		before := len(g.w.machines[hosts[0]].notes)
 		g.must(AddMember{Host: hosts[3]})
 		require.Len(g.t, g.w.machines[hosts[0]].notes, before)
 	})
 }
 
-// A line that cannot be left is told, and stops nothing.
+// If the audit line cannot be written, the run warns and continues.
 func TestNoteThatCannotBeWritten(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -68,7 +68,7 @@ func TestNoteThatCannotBeWritten(t *testing.T) {
 	})
 }
 
-// A waiver is kept with its reason.
+// The journal records a waiver with its reason.
 func TestWaiverKeepsItsReason(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -87,8 +87,8 @@ func TestWaiverKeepsItsReason(t *testing.T) {
 	})
 }
 
-// After its time nothing begins, whatever the moment; what was sent is waited
-// for, and the same command goes on later.
+// No change starts after the NotAfter deadline, whenever in the run it falls. The run waits
+// for changes that were already sent, and the same command continues later.
 func TestNotAfter(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()

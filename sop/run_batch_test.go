@@ -15,10 +15,10 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// A wire is a host that takes several changes at once, and loses one answer.
+// A wire is a host that accepts a batch of changes and can lose the response.
 type wire struct {
 	host.Host
-	cut  func(n int) (made int, lost bool) // of n changes
+	cut  func(n int) (made int, lost bool) // decides the fate of a batch of n changes
 	sent func(n int)
 }
 
@@ -39,7 +39,7 @@ func (w wire) DoAll(ctx context.Context, all []host.Act) (int, error) {
 	return made, nil
 }
 
-// wired puts the hosts of an operator behind wires.
+// wired wraps each host of a run in a wire, and returns the sizes of the batches sent.
 func (op *operator) wired(cut func(n int) (int, bool)) (sent *[]int) {
 	sent = &[]int{}
 	hosts := op.Site.Hosts
@@ -54,8 +54,8 @@ func (op *operator) wired(cut func(n int) (int, bool)) (sent *[]int) {
 	return sent
 }
 
-// A newcomer's files go to it in one go, and so does all else that needs no look
-// in between. What is there already is left out.
+// A new member's files are sent in one batch, as are all other changes that need no check in
+// between. Changes that are already in place are omitted.
 func TestTogether(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -65,8 +65,8 @@ func TestTogether(t *testing.T) {
 			_, err := op.do(AddMember{Host: hosts[n]})
 			require.NoError(g.t, err, op.story())
 			slices.Sort(*sent)
-			// The newcomer's own reference, its start, its drop-in, two references of
-			// each of the others, its files.
+			// The batches are the new member's own endpoint list, its start, its drop-in, the
+			// two endpoint lists of each other member, and the new member's files.
 			want := []int{1, 2, 2, 2, 2, 2, 10}
 			if n == 4 {
 				want = slices.Insert(want, 1, 2)
@@ -77,12 +77,12 @@ func TestTogether(t *testing.T) {
 	})
 }
 
-// The connection is lost while several changes are made, after each of them: the
-// run looks how far they came and goes on.
+// The connection is lost after each change of a batch in turn. The run checks how many changes
+// were made and continues.
 func TestTogetherCut(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
-		const most = 10 // changes at once
+		const most = 10 // changes in the largest batch
 		for made := range most + 1 {
 			cut := g.clone(filepath.Join(scratch(g.t), fmt.Sprint(made)))
 			op := cut.operator()
@@ -97,7 +97,7 @@ func TestTogetherCut(t *testing.T) {
 			_, err := op.do(AddMember{Host: hosts[3]})
 			require.True(g.t, once)
 			if made == 0 {
-				// Nothing came of it in time, so nobody knows whether it will.
+				// No change took effect before the timeout, so the outcome is unknown.
 				require.ErrorIs(g.t, err, ErrUndecided)
 				require.ErrorContains(g.t, err, "create /etc/etcd")
 				cut.must(AddMember{Host: hosts[3]})
@@ -114,8 +114,8 @@ func TestTogetherCut(t *testing.T) {
 	})
 }
 
-// A change that fails is named, with its own words; those after it are not made,
-// and the journal says so.
+// The error names the failed change and includes its message. The later changes in the batch
+// are not made, and the journal records that.
 func TestTogetherFails(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -146,7 +146,7 @@ func TestTogetherFails(t *testing.T) {
 	})
 }
 
-// When all were made, and the journal takes no word of it, the run ends.
+// The run fails if all changes of a batch were made but the journal cannot record them.
 func TestTogetherUntold(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -162,7 +162,7 @@ func TestTogetherUntold(t *testing.T) {
 	})
 }
 
-// Whoever stops the run while nobody knows what came of changes is told so.
+// If a run is interrupted while the outcome of a batch is unknown, the error reports both.
 func TestTogetherInterrupted(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc"
 )
 
-// Two calls at once count once.
+// The time in which two calls overlap is counted once.
 func TestMeter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMeter(time.Now)

@@ -63,7 +63,7 @@ func add(h string) sop.Plan {
 	}}}}
 }
 
-// planned is a procedure whose plan is always the same.
+// planned is a procedure with a fixed plan.
 type planned struct{ plan sop.Plan }
 
 func (planned) String() string                    { return "addMember 10.10.10.13" }
@@ -86,7 +86,7 @@ func TestEnding(t *testing.T) {
 	require.Contains(t, text, "Later:   go tool mage addMember 10.10.10.13   # refused by no-alarm until that is repaired\n")
 	require.NotContains(t, text, "Give up")
 
-	pends := sop.Result{Plan: add(h), View: cluster(3, 0, 1)} // since an earlier run
+	pends := sop.Result{Plan: add(h), View: cluster(3, 0, 1)} // a learner from an earlier run
 	pends.Plan.Subjects = []string{h}
 	text = ending(&sop.Refusal{Safeguard: "no-alarm", Found: "an alarm"}, pends)
 	require.Contains(t, text, "Safe to walk away: nothing was changed")

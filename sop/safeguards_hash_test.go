@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A member that was made from a snapshot after a compaction hashes from there
-// on, the others have the hash of what lies before it.
+// A member that was created from a snapshot after a compaction hashes from that revision on.
+// The other members have the hash of the range before it, so the hashes cannot be compared.
 func TestHashesOfUnlikeSpans(t *testing.T) {
 	v := View{Looks: []Look{
 		{Host: "10.10.10.10", MemberID: 1, HashTo: 96, HashSince: 12, Hash: 1, Hashed: true},

@@ -16,8 +16,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-// Every refusal, by the state that causes it. Each is told by name with what
-// was found, and leaves every byte as it was.
+// Each case sets up a state that causes a refusal. The refusal must name the safeguard and the
+// finding, and must change nothing.
 func TestRefusals(t *testing.T) {
 	add := func(*ground) Procedure { return AddMember{Host: hosts[3]} }
 	removeOf := func(i int) func(*ground) Procedure {
@@ -55,11 +55,11 @@ func TestRefusals(t *testing.T) {
 	for _, c := range []struct {
 		name      string
 		hosts     int
-		vars      string // of the inventory's group, after the cluster is up
+		vars      string // group variables, set after the cluster is up
 		prepare   func(g *ground)
 		procedure func(g *ground) Procedure
 		safeguard string
-		found     string // words that it must say
+		found     string // expected substring of Found
 	}{
 		{"add a member", 3, "", nil, func(*ground) Procedure { return AddMember{Host: hosts[1]} }, "no-member-yet", "the host is already a voter"},
 		{"add data of another cluster", 3, "", func(g *ground) {
@@ -257,7 +257,7 @@ func TestRefusals(t *testing.T) {
 				}
 				if c.prepare != nil {
 					c.prepare(g)
-					time.Sleep(3 * time.Second) // for an election, where one is due
+					time.Sleep(3 * time.Second) // time for an election, if one is due
 				}
 				r := g.refusal(g.operator(), c.procedure(g), c.safeguard)
 				require.Contains(g.t, r.Found, c.found)
@@ -268,8 +268,8 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// What goes wrong in the middle of a run stops it before the change that it
-// would spoil, and the refusal says that something was changed.
+// A problem that arises during a run stops the run before the change that it would affect. The
+// refusal reports that changes were made.
 func TestRefusalsInTheMiddle(t *testing.T) {
 	m := func(g *ground, i int) *machine { return g.w.machines[hosts[i]] }
 	after := func(title, host string, do func(g *ground)) func(g *ground, r Record) {
@@ -292,7 +292,7 @@ func TestRefusalsInTheMiddle(t *testing.T) {
 		event     func(g *ground, r Record)
 		procedure func(g *ground) Procedure
 		safeguard string
-		never     string // what must not have been sent
+		never     string // a change that must not be sent
 	}{
 		{"a voter dies while another is about to restart", 3, false, 0, nil, after("restart etcd", hosts[1], func(g *ground) { go m(g, 0).kill() }),
 			func(*ground) Procedure { return Restart{Since: time.Now(), Soak: 5 * time.Second} }, "votes", "systemctl restart etcd.service on " + hosts[2]},
@@ -308,7 +308,7 @@ func TestRefusalsInTheMiddle(t *testing.T) {
 			for _, i := range []int{0, 2, 3} {
 				g.lie(hosts[i], func(r *pb.StatusResponse) { r.RaftAppliedIndex -= 1000 })
 			}
-			g.w.peril = func(string, string) fault { // they follow, and never come closer
+			g.w.peril = func(string, string) fault { // the followers never catch up
 				c.head++
 				return fault{}
 			}
@@ -318,7 +318,7 @@ func TestRefusalsInTheMiddle(t *testing.T) {
 		{"the host runs another cluster's etcd, on other data", 4, false, 0, func(g *ground) {
 			m(g, 1).kill()
 			require.NoError(g.t, m(g, 1).do(host.Delete{Path: "/data/etcd"}))
-			m(g, 1).proc = &proc{m: m(g, 1), pid: 4711, since: time.Now(), version: "3.7.3", booted: true, ready: true} // it takes nobody with our CA
+			m(g, 1).proc = &proc{m: m(g, 1), pid: 4711, since: time.Now(), version: "3.7.3", booted: true, ready: true} // it rejects certificates from our CA
 		}, nil, func(*ground) Procedure { return RemoveMember{Host: hosts[1], Stamp: stampNow()} }, "own-data", "etcd.service on " + hosts[1]},
 		{"another etcd runs on the data", 4, false, 0, func(g *ground) { m(g, 1).listeners[2379] = "etcd" }, nil,
 			func(*ground) Procedure { return RemoveMember{Host: hosts[1], Stamp: stampNow()} }, "stopped", "set aside /data/etcd on " + hosts[1]},
@@ -376,7 +376,7 @@ func TestRefusalsInTheMiddle(t *testing.T) {
 	}
 }
 
-// lie makes a member tell something else than what is so.
+// lie makes f alter the status responses of the member on a host.
 func (g *ground) lie(name string, f func(*pb.StatusResponse)) {
 	c := g.etcd()
 	for id, e := range c.members {
@@ -386,7 +386,7 @@ func (g *ground) lie(name string, f func(*pb.StatusResponse)) {
 	}
 }
 
-// lockInventory makes the file one that nobody can write, root included.
+// lockInventory makes the inventory file unwritable, even for root.
 func (g *ground) lockInventory() {
 	g.t.Helper()
 	if os.Geteuid() != 0 {
@@ -396,7 +396,7 @@ func (g *ground) lockInventory() {
 	makeImmutable(g.t, g.inventory())
 }
 
-// The pending host itself goes on.
+// addMember continues for a host that is already a pending learner.
 func TestPendingHostGoesOn(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -408,7 +408,8 @@ func TestPendingHostGoesOn(t *testing.T) {
 	})
 }
 
-// So does one that was added as a voter by other means and has never started.
+// addMember continues for a host that was added as a voter by other means and has never
+// started.
 func TestPendingVoterGoesOn(t *testing.T) {
 	for _, inFile := range []int{3, 4} {
 		bubble(t, 3, func(g *ground) {
@@ -428,7 +429,7 @@ func TestPendingVoterGoesOn(t *testing.T) {
 	}
 }
 
-// A waiver passes over the safeguard that it names and over no other.
+// A waiver skips only the safeguard that it names.
 func TestWaivers(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -439,12 +440,12 @@ func TestWaivers(t *testing.T) {
 		g.refusal(op, AddMember{Host: hosts[3]}, "versions")
 		op = g.operator()
 		op.Runner.Waive = []string{"clocks", "versions", "newcomer-version"}
-		// The newcomer's version has no risk to waive: it is no matter of taste.
+		// The newcomer-version safeguard has no Risk, so it cannot be waived.
 		g.refusal(op, AddMember{Host: hosts[3]}, "newcomer-version")
 	})
 }
 
-// A waiver for one host passes over no other, whichever of them is looked at first.
+// A waiver for one host does not apply to another, whichever host is checked first.
 func TestWaiverOfOneHost(t *testing.T) {
 	for name, c := range map[string]struct {
 		ail func(m *machine)
@@ -475,8 +476,8 @@ func TestWaiverOfOneHost(t *testing.T) {
 	}
 }
 
-// A cluster that was created without a host that is waived is there: it is not taken
-// for another one, to be set aside.
+// A cluster that was created without a waived host counts as the wanted cluster. A rerun does
+// not set its data aside.
 func TestCreateWithoutAHostThatIsWaived(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.w.machines[hosts[2]].powerOff()
@@ -493,14 +494,15 @@ func TestCreateWithoutAHostThatIsWaived(t *testing.T) {
 	})
 }
 
-// The table of etcd_clean and etcd_safeguard in README.md.
+// The cases cover the tables of etcd_clean and etcd_safeguard in docs/tasks/create.md and
+// docs/tasks/destroy.md.
 func TestSafeguardTable(t *testing.T) {
 	yes, no := true, false
 	const (
 		nowhere   = "nowhere"
 		healthy   = "healthy"
-		crashed   = "crashed"   // one member's process is gone, its data is there
-		dataOnly  = "data only" // all is stopped
+		crashed   = "crashed"   // one member's process has exited; its data remains
+		dataOnly  = "data only" // all members are stopped
 		peersOnly = "listed"    // a wiped host that its peers still list
 	)
 	create := func(clean, safeguard *bool) func(g *ground) Procedure {
@@ -525,7 +527,7 @@ func TestSafeguardTable(t *testing.T) {
 		make      func(g *ground) Procedure
 		state     string
 		vars      string
-		outcome   string // created, nothing, rebuilt, down, or the safeguard that refuses
+		outcome   string // created, nothing, rebuilt, down, or the refusing safeguard
 	}{
 		{"create", create(nil, nil), nowhere, "", "created"},
 		{"create", create(nil, nil), nowhere, keep, "created"},
@@ -628,7 +630,7 @@ func TestSafeguardTable(t *testing.T) {
 	}
 }
 
-// A host that cannot be looked at stops everything, unless that is waived.
+// An unreachable host blocks create, destroy and purge, unless it is waived.
 func TestUnreachableHostStopsAll(t *testing.T) {
 	for name, p := range map[string]func(g *ground) Procedure{
 		"create":  func(g *ground) Procedure { return g.create() },
@@ -643,7 +645,7 @@ func TestUnreachableHostStopsAll(t *testing.T) {
 				r := g.refusal(g.operator(), p(g), "unreachable")
 				require.NotEmpty(g.t, r.Risk)
 				if name == "create" {
-					return // there is no cluster of three on two hosts
+					return // two hosts cannot run all three members
 				}
 				op := g.operator()
 				op.Runner.Waive = []string{"unreachable"}
@@ -656,11 +658,11 @@ func TestUnreachableHostStopsAll(t *testing.T) {
 	}
 }
 
-// Certificates that end soon are found before a member is locked out.
+// Certificates that expire soon are detected before a member is locked out.
 func TestCertificatesThatEnd(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
-		time.Sleep(19*365*24*time.Hour + 350*24*time.Hour) // of 20 years
+		time.Sleep(19*365*24*time.Hour + 350*24*time.Hour) // the validity is 20 years
 		op := g.operator()
 		_, err := op.do(AddMember{Host: hosts[3]})
 		var r *Refusal
@@ -670,14 +672,15 @@ func TestCertificatesThatEnd(t *testing.T) {
 	})
 }
 
-// unitOn is the file of a unit, written by other means.
+// unitOn returns an action that writes a unit file, as another tool would.
 func unitOn(dataDir string) (f host.WriteFile) {
 	f.Path, f.Owner, f.Group, f.Mode = config.UnitPath, "root", "root", 0o644
 	f.Content = config.Unit(config.UnitSpec{DataDir: dataDir})
 	return f
 }
 
-// Whoever says once that another cluster is the inventory's now need not say it again.
+// After remembered-cluster is waived once, the new cluster ID is recorded and needs no further
+// waiver.
 func TestAnotherClusterFromNowOn(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -692,7 +695,7 @@ func TestAnotherClusterFromNowOn(t *testing.T) {
 	})
 }
 
-// TestSecondCA: where hosts trust Pigsty's CA, no other is made for want of it here.
+// If hosts trust Pigsty's CA and the admin host lacks it, no second CA is created.
 func TestSecondCA(t *testing.T) {
 	bubble(t, 1, func(g *ground) {
 		g.up()
@@ -709,8 +712,8 @@ func TestSecondCA(t *testing.T) {
 	})
 }
 
-// TestLikelyMistakes: what is likely a mistake in the inventory is said before a cluster
-// is made by it, and where nothing is made not each time.
+// Likely mistakes in the inventory are reported before a cluster is created from it. They are
+// not repeated by procedures that create nothing.
 func TestLikelyMistakes(t *testing.T) {
 	bubble(t, 2, func(g *ground) {
 		g.write(inventoryText(2, "", "        etcd_port: 12379\n"))
@@ -721,7 +724,7 @@ func TestLikelyMistakes(t *testing.T) {
 	})
 }
 
-// What refuses names a way on that is one, and none that harms.
+// A refusal's hint must name a next step that works and does no harm.
 func TestHints(t *testing.T) {
 	t.Run("one that is out of sight is not to be removed", func(t *testing.T) {
 		bubble(t, 3, func(g *ground) {
