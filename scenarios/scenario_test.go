@@ -254,10 +254,10 @@ func TestMutantsAreToBeCaught(t *testing.T) {
 // Every safeguard that a mutant disables by name still exists.
 func TestMutantsForgetWhatThereIs(t *testing.T) {
 	var source strings.Builder
-	for _, pattern := range []string{"../sop/*.go"} {
-		files, err := filepath.Glob(pattern)
-		require.NoError(t, err)
-		for _, name := range files {
+	files, err := filepath.Glob("../sop/*.go")
+	require.NoError(t, err)
+	for _, name := range files {
+		if !strings.HasSuffix(name, "_test.go") {
 			b, err := os.ReadFile(name)
 			require.NoError(t, err)
 			source.Write(b)

@@ -33,7 +33,7 @@ func TestAddGoesOnFromAnotherAdminHost(t *testing.T) {
 				g.referencesName(1, 2, 3, 4)
 				require.Contains(g.t, g.read(), hosts[3]+": { etcd_seq: 4 }")
 				require.NotContains(g.t, g.w.machines[hosts[3]].files, config.JoinDropInPath)
-				if strings.HasPrefix(at, "re") {
+				if at == "remove the join drop-in" || at == "update etcdctl.sh" {
 					require.Equal(g.t, want, g.w.machines[hosts[3]].file(config.ServerCertPath).Content, "a voter keeps its certificate")
 				}
 				g.nothingToDo(AddMember{Host: hosts[3]})

@@ -84,17 +84,17 @@ func TestRaftLog(t *testing.T) {
 		"an empty last file":       {[]*segment{openSegment(3, 501, 77).state(2, 480)}, Position{}, 480, false},
 		"an old snapshot in it":    {[]*segment{openSegment(3, 501, 77).state(2, 480).add(snapshotRecord, 470, 2)}, Position{}, 480, false},
 	} {
-		for _, tail := range []int{0, 5, 4096} { // preallocated space is zero-filled
-			c.segments[len(c.segments)-1].b = append(c.segments[len(c.segments)-1].b, make([]byte, tail)...)
+		last := c.segments[len(c.segments)-1]
+		written := len(last.b)
+		// Preallocated space is zero-filled. etcd treats 5 bytes as a torn length field and repairs it.
+		for _, tail := range []int{0, 5, 4096} {
+			last.b = append(last.b[:written], make([]byte, tail)...)
 			l, err := readSegments(c.segments...)
 			require.NoError(t, err, name)
 			require.Equal(t, Identity{0xa, 0xc}, l.Identity, name)
 			require.Equal(t, c.last, l.Last, name)
 			require.Equal(t, c.commit, l.Commit, name)
 			require.Equal(t, c.reaches, l.reaches(), name)
-			if tail == 5 { // etcd treats this as a torn length field and repairs it
-				break
-			}
 		}
 	}
 

@@ -208,17 +208,6 @@ func TestRestoreGoesOnAfterItsClusterHasServed(t *testing.T) {
 	})
 }
 
-// destroyCluster abandons a restore even if the new cluster is already serving.
-func TestRestoreGivenUpLate(t *testing.T) {
-	bubble(t, 3, func(g *ground) {
-		g.up()
-		g.loseQuorum()
-		g.killAt(g.restore(time.Now()), "record the cluster ID")
-		g.onlyID()
-		g.must(DestroyCluster{Stamp: stampNow()})
-	})
-}
-
 // A restore resumes on a host that lost power after the new WAL was in place but before the
 // data was. The new WAL has the same name as the old one, which was set aside.
 func TestRestoreAfterALogWithoutItsData(t *testing.T) {

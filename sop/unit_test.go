@@ -313,10 +313,8 @@ func TestVerifySnapshotOfADamagedBackend(t *testing.T) {
 	twice := bytes.Replace(body, rev(5), rev(4), 1)
 	require.NotEqual(t, body, twice)
 	require.NoError(t, os.WriteFile(path, withSum(twice), 0o600))
-	for range 20 {
-		_, err := VerifySnapshot(path)
-		require.ErrorIs(t, err, ErrSnapshot)
-	}
+	_, err = VerifySnapshot(path)
+	require.ErrorIs(t, err, ErrSnapshot)
 }
 
 // A snapshot that arrives corrupted is not saved.

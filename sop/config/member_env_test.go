@@ -65,7 +65,6 @@ func TestRenderEnvironment(t *testing.T) {
 	require.NoError(t, m.Check())
 	text := m.RenderConf(Env)
 	golden(t, "member.golden.env", text)
-	m.Token = "plain" // the dollar sign is only for the golden file
 	again, err := ParseConf(Env, m.RenderConf(Env))
 	require.NoError(t, err)
 	require.Equal(t, m, again)

@@ -528,8 +528,6 @@ func TestLocal(t *testing.T) {
 	require.Equal(t, "rm -f "+dir, failed.Command)
 
 	// A Look that exceeds its timeout fails with ErrUnreachable, and the next Look succeeds.
-	slow := filepath.Join(dir, "slow")
-	require.NoError(t, unix.Mkfifo(slow, 0o600))
 	ctx, stop := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer stop()
 	_, err = m.Look(ctx, host.Question{Etcd: hanging(t, dir)})
