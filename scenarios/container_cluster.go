@@ -131,6 +131,9 @@ func (m *machines) operate(ctx context.Context, name string, args []string, afte
 	left()
 	watching.Wait()
 	o.Ended, o.Stdout, o.Stderr = time.Now(), stdout.String(), stderr.String()
+	if p := cmd.ProcessState; p != nil {
+		o.CPU = p.UserTime() + p.SystemTime()
+	}
 	for suffix, said := range map[string][]byte{".out": stdout.Bytes(), ".err": stderr.Bytes()} {
 		if err := os.WriteFile(out+suffix, said, 0o644); err != nil {
 			return o, fmt.Errorf("save the output of etcdrill: %w", err)

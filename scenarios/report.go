@@ -98,8 +98,8 @@ func (d *Database) text() string {
 	for _, p := range d.Procedures {
 		fmt.Fprintf(&b, "%-32s %7.0f %7.0f %7d %9.1f\n", clip(p.Name, 32), p.MaxWriteGapMS, p.QuietGapMS, p.AckedRows, p.VIPGoneMS)
 	}
-	b.WriteString(fold("", fmt.Sprintf("primary %s on timeline %d: %d acknowledged rows, %d lost, longest gap %.0f ms; the VIP was absent %d times, for %.1f ms in total, and on two hosts at once for %.1f ms",
-		d.Primary, d.Timeline, d.AckedRows, d.LostRows, d.MaxWriteGapMS, d.VIPGoneTimes, d.VIPGoneMS, d.VIPTwiceMS)))
+	b.WriteString(fold("", fmt.Sprintf("primary %s on timeline %d: %d acknowledged rows, %d lost, longest gap %.0f ms; the VIP was absent %s, for %.1f ms in total, and on two hosts at once for %.1f ms",
+		d.Primary, d.Timeline, d.AckedRows, d.LostRows, d.MaxWriteGapMS, counted(d.VIPGoneTimes, "time"), d.VIPGoneMS, d.VIPTwiceMS)))
 	return b.String()
 }
 

@@ -89,7 +89,7 @@ func Renewal() Tale {
 		Chapters: []Chapter{
 			{Name: "upgrade to 3.6", Command: "upgrade 3.6.16 -soak=0s", Etcd: "3.6.16"},
 			{Name: "part of an upgrade to 3.7", Command: "upgrade 3.7.3 -soak=0s", Etcd: "3.7.3", Until: "restart etcd"},
-			{Name: "the way back", Command: "upgrade 3.6.16 -downgrade=true -soak=0s", Etcd: "3.6.16"},
+			{Name: "rollback to 3.6", Command: "upgrade 3.6.16 -downgrade=true -soak=0s", Etcd: "3.6.16"},
 			{Name: "upgrade to 3.7", Command: "upgrade 3.7.3 -soak=0s", Etcd: "3.7.3"},
 			{Name: "migrate", Command: "migrate SPARES"},
 		},
@@ -104,9 +104,9 @@ func Trust() Tale {
 	return Tale{
 		Name: "trust",
 		Chapters: []Chapter{
-			{Name: "trust another CA", Command: "rotateCerts -ca=trust -soak=0s"},
-			{Name: "sign with it", Command: "rotateCerts -ca=sign -clients=true -soak=0s" + waived},
-			{Name: "retire the former CA", Command: "rotateCerts -ca=retire -soak=0s" + waived},
+			{Name: "trust the new CA", Command: "rotateCerts -ca=trust -soak=0s"},
+			{Name: "sign with the new CA", Command: "rotateCerts -ca=sign -clients=true -soak=0s" + waived},
+			{Name: "retire the old CA", Command: "rotateCerts -ca=retire -soak=0s" + waived},
 		},
 	}
 }

@@ -54,7 +54,7 @@ func TestDatabaseAccount(t *testing.T) {
 	}
 	require.Contains(t, sum.Text(), "addMember                            300     100       9      15.0")
 	require.Contains(t, strings.Join(strings.Fields(sum.Text()), " "),
-		"primary pg-test-1 on timeline 4: 29 acknowledged rows, 1 lost, longest gap 300 ms; the VIP was absent 1 times, for 30.0 ms in total, and on two hosts at once for 2.0 ms")
+		"primary pg-test-1 on timeline 4: 29 acknowledged rows, 1 lost, longest gap 300 ms; the VIP was absent 1 time, for 30.0 ms in total, and on two hosts at once for 2.0 ms")
 	require.NotContains(t, (&Summary{}).Text(), "POSTGRESQL", "where there was none")
 
 	delete(e.Rows, "pg-test-1")

@@ -18,7 +18,7 @@ var stories = flag.Bool("stories", false, "tell the end-to-end stories too, whic
 // one at a time, because a small machine cannot run two of their labs at once.
 func TestStory(t *testing.T) {
 	if !*stories {
-		t.Skip("NOT TESTED: the stories under PostgreSQL are told with -stories")
+		t.Skip("NOT TESTED: the stories under PostgreSQL run only with -stories")
 	}
 	t.Parallel()
 	for _, tale := range []scenarios.Tale{scenarios.Membership(), scenarios.Trust(), scenarios.Renewal()} {
@@ -49,6 +49,7 @@ func tell(t *testing.T, tale scenarios.Tale) {
 	require.Equal(t, 1, d.Timeline, "nobody was ever promoted but the first primary")
 	require.Positive(t, d.VIPGoneTimes, "vip-manager was restarted on the primary, and takes the address away for that")
 	require.Len(t, sum.Procedures, len(tale.Chapters))
+	require.Positive(t, sum.Time.CPU)
 	require.Len(t, d.Procedures, len(tale.Chapters))
 	for _, p := range d.Procedures {
 		require.Positive(t, p.AckedRows, p.Name)
