@@ -62,7 +62,7 @@ var siteTurn sync.Mutex
 func upSite(t *testing.T, inventory string, machines ...container.MachineSpec) *site {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("NOT TESTED: machines, which take minutes; go test without -short has them")
+		t.Skip("NOT TESTED: container labs, which take minutes; go test without -short runs them")
 	}
 	siteTurn.Lock()
 	t.Cleanup(siteTurn.Unlock)
@@ -354,7 +354,7 @@ func hostKeyChanged(t *testing.T, s *site) {
 // clockOff makes a host's date command report the wrong time. The real clock cannot be
 // changed, because containers share it with the kernel.
 func clockOff(t *testing.T, s *site) {
-	t.Log("NOT TESTED: a member that itself lives by a clock that is off; containers share the kernel's, time namespaces leave the wall clock alone, and etcd reads it past any preloaded library; so here a host only tells another time")
+	t.Log("NOT TESTED: an etcd whose own clock is wrong. Containers share the kernel's clock, time namespaces do not change the wall clock, and etcd bypasses preloaded libraries; so here the host only reports another time")
 	remove := s.program(t, h13, "date", `exec /usr/bin/date -d "@$(($(/usr/bin/date +%s) + 3600))" "$@"`)
 	s.refuses(t, []string{"refused by safeguard clocks on " + s.host(h13), "its clock differs from the admin host's by 59m5", "set up time synchronization", "timedatectl"}, "addMember", s.host(h13))
 	remove()

@@ -70,7 +70,7 @@ func dirs(t testing.TB) (root, cache string) {
 func needsDocker(t testing.TB) context.Context {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("NOT TESTED: machines, which take minutes; go test without -short has them")
+		t.Skip("NOT TESTED: container labs, which take minutes; go test without -short runs them")
 	}
 	// Images may have to be built first.
 	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Minute)

@@ -28,7 +28,7 @@ func TestMain(m *testing.M) {
 func machinesOf(ctx context.Context, t *testing.T, n int) ([]Machine, netip.Prefix) {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("NOT TESTED: machines, which take minutes; go test without -short has them")
+		t.Skip("NOT TESTED: container labs, which take minutes; go test without -short runs them")
 	}
 	cache, err := os.UserCacheDir()
 	require.NoError(t, err)

@@ -21,7 +21,7 @@ import (
 // same scripts as any real host.
 func TestTwinOfRealHost(t *testing.T) {
 	if os.Getuid() != 0 {
-		t.Skip("NOT TESTED: only root can give files away")
+		t.Skip("NOT TESTED: only root can change the owner of a file")
 	}
 	m := newMachine(t)
 	real := t.TempDir()

@@ -516,7 +516,7 @@ func TestLocal(t *testing.T) {
 	m := c.Host(ssh.Spec{Name: "10.10.10.10", Local: true, Become: os.Getuid() != 0})
 	a := host.WriteFile{Path: filepath.Join(dir, "x"), Content: []byte("x\x00"), Owner: "root", Group: "root", Mode: 0o640}
 	if os.Getuid() != 0 {
-		t.Skip("NOT TESTED: root is wanted, to give files away")
+		t.Skip("NOT TESTED: only root can change the owner of a file")
 	}
 	do(t, m, a)
 	f := look(t, m, host.Question{Files: []string{a.Path}}).Files[a.Path]
