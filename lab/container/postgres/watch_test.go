@@ -35,7 +35,7 @@ func TestParseChange(t *testing.T) {
 		`[2026-11-26T11:18:09.904516] 9: eth0    inet 172.29.77/24 scope global`,
 	} {
 		_, _, err := parseChange(broken)
-		require.ErrorContains(t, err, "monitor of addresses", broken)
+		require.ErrorContains(t, err, "address monitor", broken)
 	}
 }
 
