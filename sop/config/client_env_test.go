@@ -162,17 +162,19 @@ func TestShellsReadThePassword(t *testing.T) {
 	dir := t.TempDir()
 	c := stockEnv()
 	c.UserFile = filepath.Join(dir, "etcd.pass")
-	me := strings.TrimSpace(sh(t, "sh", nil, "id -un"))
-	if me != "root" {
-		c.Admins = []string{me}
-	}
+	c.Admins = []string{"dba"}
+	// The user who runs the test may have no name, as in a container.
+	as := func(user string) string { return "id() { echo " + user + "; }; . FILE; " }
+	const printUser = `sh -c 'printf %s "${ETCDCTL_USER-none}"'`
 	require.NoError(t, c.Check())
 	for _, shell := range shells(t) {
-		require.Equal(t, "none", sh(t, shell, c.Render(), `. FILE; printf %s "${ETCDCTL_USER-none}"`), "%s: without the file there is no user, and no failure", shell)
+		require.Equal(t, "none", sh(t, shell, c.Render(), as("dba")+printUser), "%s: without the file there is no user, and no failure", shell)
 	}
 	require.NoError(t, os.WriteFile(c.UserFile, []byte(password+"\n"), 0o600))
 	for _, shell := range shells(t) {
-		require.Equal(t, "root:"+password, sh(t, shell, c.Render(), `. FILE; sh -c 'printf %s "$ETCDCTL_USER"'`), shell)
+		for user, want := range map[string]string{"root": "root:" + password, "dba": "root:" + password, "guest": "none"} {
+			require.Equal(t, want, sh(t, shell, c.Render(), as(user)+printUser), "%s as %s", shell, user)
+		}
 	}
 	require.NotContains(t, string(c.Render()), password)
 }
