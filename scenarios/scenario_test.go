@@ -631,7 +631,7 @@ func TestVerdicts(t *testing.T) {
 	text := res.Text(SuiteSpec{Prefix: "etcdrill "})
 	for _, want := range []string{
 		"again: etcdrill scenario:run b -seed=7", "SKIPPED e: the lab cannot", "1 passed, 1 failed, 1 inconclusive, 1 infrastructure errors, 1 skipped",
-		"addMember  promote        process  kill   leader  1      1    1        1", "addMember  write-ca-cert  -        -      -                            by any fault",
+		"addMember  promote        process   kill   leader  1       1       1        1", "addMember  write-ca-cert  -         -      -                                by any fault",
 	} {
 		require.Contains(t, text, want)
 	}
