@@ -61,7 +61,7 @@ func (r *Runner) wait(ctx context.Context, rec Record, until Condition, patience
 			last = last.Add(blip)
 		}
 		if !r.Site.Now().Before(last) {
-			return v, fmt.Errorf("%s: timed out after %v: %w", strings.TrimSpace(rec.Title+" "+rec.Host), patience, why)
+			return v, fmt.Errorf("%s: timed out after %v: %w", strings.TrimSpace(rec.Title+" "+rec.Host), patience.Round(100*time.Millisecond), why)
 		}
 		if text := found(why); text != told {
 			told = text
