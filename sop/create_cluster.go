@@ -78,7 +78,7 @@ func (p CreateCluster) Plan(v View) (Plan, error) {
 	}
 	plan.Needs = append(plan.Needs, certificatesGiven(v.reachableNames()...), namesFree(v.reachableNames()...))
 	plan.Needs = append(plan.Needs, foundingNeeds(v)...)
-	plan.Warnings = append(v.endingCA(), v.likelyMistakes()...)
+	plan.Warnings = slices.Concat(v.endingCA(), v.likelyMistakes(), v.dataLeftBehind())
 	token, rebuild, all := p.Token, false, allReachable()
 	switch at := v.hostsWithEtcd(); {
 	case len(at) == 0:

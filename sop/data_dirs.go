@@ -89,3 +89,15 @@ func (v View) dataWarnings(name string) []string {
 	}
 	return nil
 }
+
+// dataLeftBehind are the warnings for procedures that take a whole cluster down. They empty
+// only the inventory's data directories.
+func (v View) dataLeftBehind() []string {
+	var all []string
+	for _, name := range v.reachableNames() {
+		if differs := v.misplacedData(name); differs != "" {
+			all = append(all, differs+"; that data stays where it is, unless you correct etcd_data and etcd_wal_dir first")
+		}
+	}
+	return all
+}

@@ -15,7 +15,7 @@ func (p DestroyCluster) Lossy() {}
 
 // Plan implements Procedure.
 func (p DestroyCluster) Plan(v View) (Plan, error) {
-	plan := takingDown(mayAdminister())
+	plan := takingDown(v, mayAdminister())
 	if len(v.hostsWithEtcd()) == 0 {
 		plan.Stages = []Stage{forgetCluster("delete the record of the cluster")}
 		return plan.ifOpen(v), nil

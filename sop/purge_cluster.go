@@ -25,7 +25,7 @@ func (p PurgeCluster) Lossy() {}
 
 // Plan implements Procedure.
 func (p PurgeCluster) Plan(v View) (Plan, error) {
-	plan := takingDown(mayBeSaved())
+	plan := takingDown(v, mayBeSaved())
 	var wipe []Step
 	for _, spec := range v.reachableHosts() {
 		wipe = append(wipe, purge(v, spec.Name)...)

@@ -80,7 +80,7 @@ func (p Restore) Plan(v View) (Plan, error) {
 		Stamp:     note.Stamp,
 		Needs: []Safeguard{inventorySound(), notKubeadm(), p.sameCluster(note), allReachable(), enoughHosts(), noLivingQuorum(note), p.noneElsewhere(note), mayAdminister(), p.admits(), clocksAgree(),
 			caForCreate(), p.versions(), p.quota(note)},
-		Warnings: slices.Concat([]string{note.lost()}, told(goesOn), p.unpacking(), told(v.asItWas()), v.endingCA(), p.unknownLeaders(v), p.references(v, note).warnings()),
+		Warnings: slices.Concat([]string{note.lost()}, told(goesOn), p.unpacking(), told(v.asItWas()), v.dataLeftBehind(), v.endingCA(), p.unknownLeaders(v), p.references(v, note).warnings()),
 	}
 	for _, h := range v.reachableHosts() {
 		plan.Needs = append(plan.Needs, installable(h.Name), restorable(h.Name), p.roomToRestore(h.Name, note), portsFree(h.Name), noProxy(h.Name))

@@ -13,8 +13,8 @@ import (
 
 // takingDown returns a plan that takes the whole cluster down, without its stages. If
 // authentication is enabled, the backup needs credentials, which auth checks.
-func takingDown(auth Safeguard) Plan {
-	return Plan{NoCluster: true, Reached: []Safeguard{allReachable()},
+func takingDown(v View, auth Safeguard) Plan {
+	return Plan{NoCluster: true, Warnings: v.dataLeftBehind(), Reached: []Safeguard{allReachable()},
 		Needs: []Safeguard{inventorySound(), notKubeadm(), auth, allReachable(), oneID(), sameCluster(), noneSilent(), noForeignMembers(), noAbsentPeers()}}
 }
 
