@@ -32,7 +32,7 @@ func (p AddMember) Refuses(v View) error {
 	if _, inFile := v.Wanted.Host(p.Host); !ok || m.pends() || !inFile || v.came(p.Host) {
 		return nil
 	}
-	return refuse("no-member-yet", p.Host, "to replace the member, run removeMember first; to update the endpoint lists: reloadConfig",
+	return refuse("no-member-yet", p.Host, "to replace the member, remove it first: removeMember "+p.Host+"; to update the endpoint lists: reloadConfig",
 		"the host is already a voter, member %s", ID(m.ID))
 }
 

@@ -36,39 +36,60 @@ func (r *Refusal) Text() string {
 	}
 	row("instead", r.Hint)
 	if r.Risk != "" {
-		row("waiving", fmt.Sprintf("-waive=%s skips this check. Risk: %s", r.Safeguard, r.Risk))
+		row("waiving", fmt.Sprintf("-waive=%s -reason=TEXT skips this check. Risk: %s", r.Safeguard, r.Risk))
 	}
-	return b.String()
+	return strings.ReplaceAll(b.String(), unbrokenSpace, " ")
 }
 
-// typeable returns a refusal whose commands can be typed as they are. Safeguards write them
-// for Pigsty's layout, with placeholders such as DATA, and name targets without the program.
+// unbrokenSpace stands for a space at which a line must not be wrapped.
+const unbrokenSpace = "\x00"
+
+// typeable returns a refusal for Text, without raw gRPC errors and with commands that can be
+// typed as they are. Safeguards write commands for Pigsty's layout, with placeholders such as
+// DATA, and name targets without the program.
 func (r Refusal) typeable(v View, c Caller) *Refusal {
+	r.Found = brief(r.Found)
 	if v.Wanted.Name != "" {
-		r.Show = fillIn(r.Show, v.placeholders(r.Host))
+		host := r.Host
+		if c.Embedded { // from the user's shell, that address is production's
+			host = ""
+		}
+		r.Show = fillIn(r.Show, v.placeholders(host))
 		if unit := v.unit(); unit != config.Pigsty().Unit {
 			for _, text := range []*string{&r.Show, &r.Hint} {
-				*text = defaultUnit.ReplaceAllString(*text, "${1}"+literal(shell.Quote(unit))+"${2}")
+				*text = defaultUnit.ReplaceAllString(*text, "${1}"+strings.ReplaceAll(shell.Quote(unit), "$", "$$")+"${2}")
 			}
 		}
 	}
-	program := literal(cmp.Or(c.Prefix, "etcdrill "))
-	r.Show = targetCall.ReplaceAllString(r.Show, "${1}"+program+"${2}")
-	r.Hint = targetCall.ReplaceAllString(r.Hint, "${1}"+program+"${2}")
+	program := cmp.Or(c.Prefix, "etcdrill ")
+	r.Show, r.Hint = withProgram(r.Show, program), withProgram(r.Hint, program)
 	return &r
 }
 
-// literal escapes a text for the replacement of a regular expression.
-func literal(s string) string { return strings.ReplaceAll(s, "$", "$$") }
+// withProgram puts the program before each call of a target, and keeps the call on one line.
+func withProgram(text, program string) string {
+	var b strings.Builder
+	for {
+		at := targetCall.FindStringSubmatchIndex(text)
+		if at == nil {
+			return b.String() + text
+		}
+		call := targetAndArguments.FindString(text[at[2]:])
+		b.WriteString(text[:at[2]] + strings.ReplaceAll(program+call, " ", unbrokenSpace))
+		text = text[at[2]+len(call):]
+	}
+}
 
 var (
 	// defaultUnit matches Pigsty's unit in a command of systemd.
 	defaultUnit = regexp.MustCompile(`(\b(?:systemctl|journalctl)(?: [\w-]+){1,3}? )etcd($|[ ;,)])`)
 	// targetCall matches a target where a command begins. A target that is also an English
 	// word must be followed by an argument, or by the end of the clause.
-	targetCall = regexp.MustCompile(`(^|: |; |\brun |\bthen |\bwith |\()(` +
+	targetCall = regexp.MustCompile(`(?:^|: |; |\brun |\bthen |\bwith |\()(` +
 		`(?:[a-z]+(?:Member|Cluster|Host|Config|Certs|Leader|Auth|Env)|alarm:\w+|inventory:check)\b|` +
 		`(?:status|snapshot|restore|restart|migrate|upgrade|compact|defrag)(?:$|[;,.)]| -| \d| FILE| VERSION| HOST| shows))`)
+	// targetAndArguments matches a call up to the end of its clause.
+	targetAndArguments = regexp.MustCompile(`^(?:[^;,.)]|[,.]\S)*`)
 )
 
 // placeholders gives the quoted values for the words of a Safeguard's Show. For a refusal that is

@@ -54,3 +54,22 @@ func TestRefusalNamesTheProgram(t *testing.T) {
 		require.Equal(t, "instead "+strings.ReplaceAll(want, "@", prefix), printed(sop.Refusal{Hint: strings.ReplaceAll(want, "@", "")}, v, prefix))
 	}
 }
+
+func TestRefusalKeepsACommandOnOneLine(t *testing.T) {
+	const prefix = "INVENTORY=/home/dba/clusters/production/pigsty.yml etcdrill "
+	r := &sop.Refusal{Safeguard: "valid-host", Hint: "to move all three members: migrate 10.0.0.1,10.0.0.2,10.0.0.3 -plan; then check"}
+	text := sop.Ending{Procedure: planned{}, Err: r, Prefix: prefix}.Text()
+	require.Contains(t, text, prefix+"migrate 10.0.0.1,10.0.0.2,10.0.0.3 -plan;\n")
+}
+
+func TestRefusalHasNoRawGRPCError(t *testing.T) {
+	r := sop.Refusal{Found: `no answer: rpc error: code = Unavailable desc = connection error: desc = "dial tcp 10.10.10.12:2379: connect: connection refused"`}
+	require.Equal(t, "found no answer: connection refused", printed(r, cluster(3, 0, 0), ""))
+}
+
+// The hosts of an embedded lab have the addresses of production.
+func TestRefusalInALabHasNoCommandForProduction(t *testing.T) {
+	r := &sop.Refusal{Safeguard: "valid-host", Host: "10.10.10.11", Show: "ssh HOST true"}
+	text := sop.Ending{Procedure: planned{}, Err: r, Result: sop.Result{View: cluster(3, 0, 0)}, Caller: sop.Caller{Embedded: true}}.Text()
+	require.Contains(t, text, "ssh HOST true")
+}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
@@ -158,6 +159,7 @@ func (p Restore) Unsound() error {
 		return nil
 	}
 	r := refuse("snapshot-sound", "", "use another snapshot, or another copy of this one", "%s", p.Problem)
+	r.Show = shell.Sprintf("ls -l %s; etcdutl snapshot status %s", p.File, p.File)
 	r.Needed = "a complete snapshot saved by etcdrill or etcdctl, or a copy of member/snap/db; either may be compressed with gzip"
 	return r
 }
@@ -523,7 +525,7 @@ func hasCopy(name, file string) Condition {
 
 // sameCluster checks that the snapshot belongs to the cluster that was on these hosts.
 func (p Restore) sameCluster(note Restoring) Safeguard {
-	return Safeguard{Name: "snapshot-cluster", Show: "cat " + p.File + ".json",
+	return Safeguard{Name: "snapshot-cluster", Show: shell.Join("cat", p.File+".json"),
 		Risk: "the hosts would serve another cluster's keys to this cluster's clients",
 		Holds: func(v View) error {
 			own, s := note.Former, p.Snapshot

@@ -56,7 +56,7 @@ func (o Ending) causes(obstacle *Refusal) []diagnosed {
 // lasting are the safeguards that refuse a command for its own arguments. No repair makes
 // the same command work.
 var lasting = []string{"valid-host", "valid-hosts", "valid-version", "known-host", "known-reference", "known-version", "no-member-yet", "no-overwriting",
-	"not-newer", "not-older", "one-minor", "etcd_clean", "etcd_safeguard", "host-lost", "snapshot-sound"}
+	"not-newer", "not-older", "one-minor", "etcd_clean", "etcd_safeguard", "host-lost", "snapshot-sound", "past-revision", "new-hosts"}
 
 // goOn returns the lines that say how to go on.
 func (o Ending) goOn(obstacle *Refusal, causes []diagnosed, open []Step) string {

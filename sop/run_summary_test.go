@@ -47,7 +47,7 @@ func TestRefusalText(t *testing.T) {
   needed   one that may fail
   see      etcdctl endpoint status --cluster
   instead  add a member first
-  waiving  -waive=spare skips this check. Risk: nothing may fail
+  waiving  -waive=spare -reason=TEXT skips this check. Risk: nothing may fail
 `, r.Text())
 	require.NotContains(t, (&sop.Refusal{Safeguard: "quorum", Found: "x"}).Text(), "waive")
 }

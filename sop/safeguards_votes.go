@@ -48,7 +48,7 @@ func canPromote(name string) Safeguard {
 			}
 			return &Refusal{Found: fmt.Sprintf("%d of %d voters are down; if the new member failed too, "+
 				"a cluster of %d voters would have %d available and need %d", n.Dead, n.Voters, n.Voters+1, n.Alive(), Quorum(n.Voters+1)),
-				Needed: "enough available voters for a quorum of the larger cluster", Hint: v.withoutTheDead()}
+				Needed: "enough available voters for a quorum of the larger cluster", Hint: "bring back the members that are down; otherwise, " + v.withoutTheDead()}
 		}}
 }
 

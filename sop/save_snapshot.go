@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
 )
 
 // Snapshot saves a backup to a file and verifies it. Its goal is a file that was saved
@@ -43,7 +45,9 @@ func (p Snapshot) saved(v View) error {
 // Plan implements Procedure.
 func (p Snapshot) Plan(v View) (Plan, error) {
 	if p.Exists && p.saved(v) != nil {
-		return Plan{}, refuse("no-overwriting", "", "give another file name", "%s already exists", p.File)
+		r := refuse("no-overwriting", "", "give another file name", "%s already exists", p.File)
+		r.Show = shell.Join("ls", "-l", p.File)
+		return Plan{}, r
 	}
 	if p.Survivors && !(v.Linear && v.Votes().HasQuorum()) {
 		return p.fromSurvivors(v)
