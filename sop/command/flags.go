@@ -103,6 +103,19 @@ func choice(name string, of ...string) Flag {
 	}}
 }
 
+// inventoryUpdate is the -inventory of procedures, which is easily mistaken for Ansible's.
+func inventoryUpdate() Flag {
+	f := choice("inventory", "edit", "patch", "none")
+	check := f.Check
+	f.Check = func(v string) error {
+		if err := check(v); err != nil {
+			return fmt.Errorf("%w; %s", err, inventoryAdvice)
+		}
+		return nil
+	}
+	return f
+}
+
 // each returns a flag whose value is a comma-separated list. Every element must pass check,
 // and none may be empty or repeated.
 func each(name string, check func(element string) error) Flag {

@@ -7,23 +7,12 @@ import (
 
 // Find returns the target with a name, in any spelling that Read accepts.
 func Find(name string, targets []Target) (Target, error) {
-	var names, inNamespace []string
 	for _, t := range targets {
 		if fold(t.Name) == fold(name) && !strings.HasPrefix(name, "-") {
 			return t, nil
 		}
-		names = append(names, t.Name)
-		if namespace, _, ok := strings.Cut(t.Name, ":"); ok && strings.EqualFold(namespace, name) {
-			inNamespace = append(inNamespace, t.Name)
-		}
 	}
-	if len(inNamespace) > 0 {
-		return Target{}, wrong("unknown target %q: use one of %s", name, strings.Join(inNamespace, ", "))
-	}
-	if near, ok := Nearest(name, names); ok {
-		return Target{}, wrong("unknown target %q: did you mean %s?", name, near)
-	}
-	return Target{}, wrong("unknown target %q: the target \"help\" lists all targets", name)
+	return Target{}, unknownTarget(name, targets)
 }
 
 // Flag returns the flag that a word such as --not-after or -notAfter=17:00 names.

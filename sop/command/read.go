@@ -84,10 +84,11 @@ func (p *reader) line() error {
 	}
 	var previous Target
 	for len(p.rest) > 0 {
+		words := p.rest
 		t, err := p.target()
 		switch {
 		case err != nil:
-			return err
+			return orForeignCommand(words, err)
 		case asksForHelp(p.rest):
 			p.Request = Request{Calls: []Call{helpCall(t.Name)}, Words: []string{"help", "-topic=" + t.Name}}
 			return nil
@@ -95,7 +96,7 @@ func (p *reader) line() error {
 			return wrong("%s and %s cannot be on one command line: run them one after the other", previous.Name, t.Name)
 		}
 		if err := p.call(t); err != nil {
-			return usageError(fmt.Sprintf("%s: %v\n%s", t.Name, err, t.usage()))
+			return orForeignCommand(words, wrong("%s: %v\n%s", t.Name, err, t.usage()))
 		}
 		previous = t
 	}
@@ -145,7 +146,7 @@ func (p *reader) leadingOptions() (map[string]bool, error) {
 				return nil, wrong("-t needs a duration, such as 5m")
 			}
 		default:
-			return nil, wrong("unknown option %q before the target: write the target first, then its options", word)
+			return nil, misplacedFlag(word, p.rest, p.targets)
 		}
 	}
 	p.Verbose = given["v"]
@@ -244,7 +245,7 @@ func (p *reader) flag(t Target, set func(f Flag, value string, hasValue bool) er
 	word := p.next()
 	f, ok := t.Flag(word)
 	if !ok {
-		return t.unknownFlag(word)
+		return t.unknownFlag(word, p.targets)
 	}
 	_, value, hasValue := cutFlag(word)
 	switch {
@@ -315,19 +316,6 @@ func (t Target) unexpected(word string) error {
 		return fmt.Errorf("unexpected argument %q: separate %s with commas, without spaces", word, t.Args[len(t.Args)-1])
 	}
 	return fmt.Errorf("unexpected argument %q", word)
-}
-
-func (t Target) unknownFlag(word string) error {
-	var names []string
-	for _, f := range t.Flags {
-		names = append(names, f.Name)
-	}
-	typed, _, _ := strings.Cut(word, "=")
-	name, _, _ := cutFlag(word)
-	if near, ok := Nearest(name, names); ok && len(name) > 2 {
-		return fmt.Errorf("unknown option %q: did you mean -%s?", typed, near)
-	}
-	return fmt.Errorf("unknown option %q", typed)
 }
 
 // usage is the synopsis that follows an error.

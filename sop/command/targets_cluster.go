@@ -8,7 +8,7 @@ func clusterTargets() []Target {
 		confirm   = text("confirm").about("consent without a terminal: the cluster ID, or the code that -plan shows")
 		data      = beside(text("snapshot"), "rehearse").about("with -rehearse: a snapshot of the real cluster to load into the twin")
 		soak      = duration("soak").about("how long to wait after each member before the next (10s; 0s in a lab)")
-		edit      = choice("inventory", "edit", "patch", "none").about("how to update the inventory: edit, patch (print a diff) or none")
+		edit      = inventoryUpdate().about("how to update the inventory: edit, patch (print a diff) or none")
 		clean     = boolean("clean").about("whether an existing cluster may be cleared; overrides etcd_clean")
 		safeguard = boolean("safeguard").about("whether an existing cluster is protected; overrides etcd_safeguard")
 	)

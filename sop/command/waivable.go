@@ -32,6 +32,9 @@ func waivable(element string) error {
 	if name == "all" {
 		return errors.New("you cannot waive all safeguards; name each one")
 	}
+	if slices.ContainsFunc(Safeguards(), func(s Safeguard) bool { return s.Name == name }) {
+		return fmt.Errorf("safeguard %s cannot be waived; run the command without it to see what to do instead", name)
+	}
 	hint := ""
 	if near, ok := Nearest(name, Waivable()); ok {
 		hint = fmt.Sprintf("; did you mean %s?", near)

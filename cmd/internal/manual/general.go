@@ -15,7 +15,8 @@ var spellings = []row{
 
 const ambiguities = "The whole line is checked before anything runs, and an error in it gives exit status 2. " +
 	"A boolean option takes a value only with `=`: `-clean false` is refused, and `-clean=false` turns it off. " +
-	"An option cannot be given twice, and one command line runs only one procedure."
+	"An option cannot be given twice, and one command line runs only one procedure. " +
+	"For common commands and options of etcdctl and Ansible, such as `member remove` or `-i FILE`, the error names the equivalent."
 
 var leadingOptions = []row{
 	{"-h [TARGET], -l", "print help"},

@@ -1,0 +1,138 @@
+package command
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Users bring habits from etcdctl and Ansible. Those command lines are refused, because their
+// meaning is not exactly ours, and the error says what to type instead.
+
+// foreignCommands maps the first words of such a line to our command.
+var foreignCommands = map[string]string{
+	"member add":       "addMember HOST",
+	"member promote":   "addMember HOST",
+	"member remove":    "removeMember HOST",
+	"member update":    "repairMember HOSTS",
+	"member list":      "status",
+	"endpoint status":  "status",
+	"endpoint health":  "status -check",
+	"snapshot save":    "snapshot FILE",
+	"snapshot restore": "restore FILE",
+	"auth enable":      "enableAuth",
+	"backup":           "snapshot FILE",
+	"compaction":       "compact",
+	"downgrade":        "upgrade VERSION -downgrade",
+}
+
+// orForeignCommand returns err, or a better error if the words begin with a foreign command.
+func orForeignCommand(words []string, err error) error {
+	for n := range min(2, len(words)) {
+		typed := strings.Join(words[:n+1], " ")
+		if ours, ok := foreignCommands[typed]; ok {
+			return wrong("etcdrill has no command %q: use %s", typed, ours)
+		}
+	}
+	return err
+}
+
+const inventoryAdvice = "to choose the inventory, set INVENTORY=FILE in the environment"
+
+// foreignOption returns the advice for an option of another tool, or "" if t has no equivalent.
+func (t Target) foreignOption(name string) string {
+	is := func(names ...string) bool { return slices.Contains(names, name) }
+	switch {
+	case is("i", "inventory", "inventory-file") && (t.Site || !t.has("inventory")):
+		return inventoryAdvice
+	case is("i", "inventory-file"):
+		return "use -inventory"
+	case is("endpoints") && t.Site:
+		return "the endpoints come from the inventory; " + inventoryAdvice
+	case is("user", "password") && t.Site:
+		return "set ETCDCTL_USER and ETCDCTL_PASSWORD in the environment"
+	case is("cacert", "cert", "key") && t.Site:
+		return "set ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY in the environment"
+	case is("check", "C", "diff", "n") && t.has("plan"):
+		return "for a dry run, use -plan"
+	case is("o", "output", "w", "write-out") && t.has("json"):
+		return "for JSON output, use -json"
+	case is("y", "yes") && t.has("confirm"):
+		return "use -confirm=CODE, with the code that -plan prints"
+	case is("f", "force") && t.has("waive"):
+		return "skip a safeguard by its name, with -waive=NAME -reason=TEXT"
+	case is("K") && t.has("askBecomePass"):
+		return "use -askBecomePass"
+	case is("v", "vv", "vvv", "debug") && t.has("verbose"):
+		return "use -verbose"
+	case is("t", "timeout", "command-timeout"):
+		return "for a timeout, write -t DURATION before the target"
+	}
+	return ""
+}
+
+func (t Target) has(flag string) bool {
+	_, ok := t.Flag(flag)
+	return ok
+}
+
+// unknownFlag is the error for a word that names no flag of t. It leaves out the value, which
+// may be a password.
+func (t Target) unknownFlag(word string, targets []Target) error {
+	typed, _, _ := strings.Cut(word, "=")
+	name, _, _ := cutFlag(word)
+	if advice := t.foreignOption(name); advice != "" {
+		return fmt.Errorf("unknown option %q: %s", typed, advice)
+	}
+	if slices.ContainsFunc(targets, func(other Target) bool { return other.has(word) }) {
+		return fmt.Errorf("unknown option %q: only other targets have it", typed)
+	}
+	var names []string
+	for _, f := range t.Flags {
+		names = append(names, f.Name)
+	}
+	if near, ok := Nearest(name, names); ok && len(name) > 2 {
+		return fmt.Errorf("unknown option %q: did you mean -%s?", typed, near)
+	}
+	return fmt.Errorf("unknown option %q", typed)
+}
+
+// misplacedFlag is the error for an option before the target, which is somewhere in rest.
+func misplacedFlag(word string, rest []string, targets []Target) error {
+	for _, name := range rest {
+		if t, err := Find(name, targets); err == nil {
+			if !t.has(word) {
+				return wrong("%v", t.unknownFlag(word, targets))
+			}
+			break
+		}
+	}
+	typed, _, _ := strings.Cut(word, "=")
+	return wrong("option %q is before the target: write the target first, then its options", typed)
+}
+
+// nameWord matches each word of a target's name: add and Member, lab and up.
+var nameWord = regexp.MustCompile(`[A-Z]?[a-z]+`)
+
+// unknownTarget is the error for a name that no target has. A word that several names contain
+// gets all of them, because the nearest one could do the opposite of what the user wants.
+func unknownTarget(name string, targets []Target) error {
+	var all, likely []string
+	for _, t := range targets {
+		all = append(all, t.Name)
+		if slices.ContainsFunc(nameWord.FindAllString(t.Name, -1), func(w string) bool { return strings.EqualFold(w, name) }) {
+			likely = append(likely, t.Name)
+		}
+	}
+	if near, ok := Nearest(name, all); ok && len(likely) == 0 {
+		likely = []string{near}
+	}
+	switch len(likely) {
+	case 0:
+		return wrong("unknown target %q: the target \"help\" lists all targets", name)
+	case 1:
+		return wrong("unknown target %q: did you mean %s?", name, likely[0])
+	}
+	return wrong("unknown target %q: use one of %s", name, strings.Join(likely, ", "))
+}

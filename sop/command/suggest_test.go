@@ -1,0 +1,46 @@
+package command
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestErrorsSayWhatToType(t *testing.T) {
+	for line, want := range map[string]string{
+		"member remove h":                   `etcdrill has no command "member remove": use removeMember HOST`,
+		"member list -w table":              `etcdrill has no command "member list": use status`,
+		"snapshot restore x.db":             `etcdrill has no command "snapshot restore": use restore FILE`,
+		"backup x.db":                       `etcdrill has no command "backup": use snapshot FILE`,
+		"member":                            `unknown target "member": use one of addMember, removeMember, replaceMember, startMember, stopMember, repairMember`,
+		"remove h":                          `unknown target "remove": did you mean removeMember?`,
+		"-i x.yml status":                   `unknown option "-i": ` + inventoryAdvice,
+		"-i x.yml lab:up":                   `unknown option "-i": use -inventory`,
+		"--dry-run addMember h":             `option "--dry-run" is before the target: write the target first, then its options`,
+		"status --inventory=x.yml":          `status: unknown option "--inventory": ` + inventoryAdvice,
+		"addMember h -i x.yml":              `addMember: unknown option "-i": ` + inventoryAdvice,
+		"addMember h --inventory x.yml":     `addMember: -inventory=x.yml: use one of edit, patch, none; ` + inventoryAdvice,
+		"lab:up -i x.yml":                   `lab:up: unknown option "-i": use -inventory`,
+		"addMember h --check":               `addMember: unknown option "--check": for a dry run, use -plan`,
+		"status -w json":                    `status: unknown option "-w": for JSON output, use -json`,
+		"destroyCluster -y":                 `destroyCluster: unknown option "-y": use -confirm=CODE, with the code that -plan prints`,
+		"lab:down -y":                       `lab:down: unknown option "-y"`,
+		"status --password=secret":          `status: unknown option "--password": set ETCDCTL_USER and ETCDCTL_PASSWORD in the environment`,
+		"--password=secret status":          `unknown option "--password": set ETCDCTL_USER and ETCDCTL_PASSWORD in the environment`,
+		"removeMember h -clean":             `removeMember: unknown option "-clean": only other targets have it`,
+		"addMember h -waive=lock -reason=x": `addMember: -waive=lock: safeguard lock cannot be waived; run the command without it to see what to do instead`,
+	} {
+		err := Check(strings.Fields(line), Targets())
+		require.ErrorIs(t, err, ErrUsage, line)
+		first, _, _ := strings.Cut(err.Error(), "\n")
+		require.Equal(t, want, first, line)
+	}
+	require.NoError(t, Check([]string{"snapshot", "save"}, Targets()), "save is the name of a file")
+}
+
+func TestSuggestedCommandsExist(t *testing.T) {
+	for typed, ours := range foreignCommands {
+		require.NoError(t, Check(strings.Fields(ours), Targets()), typed)
+	}
+}
