@@ -30,6 +30,9 @@ func Overview(targets []command.Target, called string) string {
 	return h.text()
 }
 
+// manualURL is where the pages are for a user who has only the program.
+const manualURL = "https://github.com/etcdrill/etcdrill/blob/main/docs/"
+
 // Topic describes a target or a safeguard. Its error is command.ErrUsage.
 func Topic(name string, targets []command.Target, called string) (string, error) {
 	t, err := command.Find(name, targets)
@@ -57,7 +60,7 @@ func targetHelp(t command.Target, called string) string {
 	h.table("Options", own)
 	h.table("Common options", common)
 	if see := pages[t.Name].see; see != "" {
-		h.paragraph("Manual: docs/" + see)
+		h.paragraph("Manual: " + manualURL + see)
 	}
 	return h.text()
 }
@@ -70,7 +73,7 @@ func safeguardHelp(s command.Safeguard) string {
 	} else {
 		h.paragraph(fmt.Sprintf("To skip it, add -waive=%s -reason=TEXT. The risk: %s.", s.Name, s.Risk))
 	}
-	h.paragraph("Manual: docs/safeguards.md")
+	h.paragraph("Manual: " + manualURL + "safeguards.md")
 	return h.text()
 }
 
