@@ -179,6 +179,15 @@ func TestNotSafeWhileNobodyServes(t *testing.T) {
 	})
 }
 
+func TestUnsafeEndingNamesTheRepair(t *testing.T) {
+	bubble(t, 3, func(g *ground) {
+		g.up()
+		end := g.ending(StopMember{Hosts: hosts[2:3]})
+		require.Contains(g.t, end, "NOT safe to walk away: the goal is reached, but only 2 of 3")
+		require.Contains(g.t, end, "Go on:   x startMember "+hosts[2]+"\n")
+	})
+}
+
 func TestEndingOffersNoRefusedCommand(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()

@@ -34,19 +34,26 @@ func (o Ending) obstacle() *Refusal {
 	return v.firstRefusal(plan.Needs, o.Waive)
 }
 
-// causes returns the diagnoses that explain an obstacle, or why the cluster does not serve.
+// causes returns the diagnoses that explain an obstacle, or why it is not safe to walk away
+// although the goal is reached.
 func (o Ending) causes(obstacle *Refusal) []diagnosed {
 	v := o.Result.View
-	down := o.Err == nil && v.notServing() != "" && !o.meantToBeGone()
-	if !o.observed() || obstacle == nil && !down {
+	var relevant func(d diagnosed) bool
+	switch n := v.Votes(); {
+	case !o.observed():
+		return nil
+	case obstacle != nil:
+		relevant = func(d diagnosed) bool { return d.explains(obstacle.Safeguard) }
+	case o.Err != nil || o.meantToBeGone():
+		return nil
+	case v.notServing() != "":
+		relevant = func(d diagnosed) bool { return d.severity == SeverityCritical }
+	case n.Dead > 0 && n.Spare() < 1:
+		relevant = func(d diagnosed) bool { return d.explains("voters-answer") }
+	default:
 		return nil
 	}
-	all := slices.DeleteFunc(v.diagnose(), func(d diagnosed) bool {
-		if down {
-			return d.severity != SeverityCritical
-		}
-		return !d.explains(obstacle.Safeguard)
-	})
+	all := slices.DeleteFunc(v.diagnose(), func(d diagnosed) bool { return !relevant(d) })
 	if !v.Linear && len(all) > 1 { // the first says what to do about them all
 		return all[:1]
 	}
