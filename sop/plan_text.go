@@ -32,7 +32,7 @@ func (p Plan) Summary(v View, waived ...string) string {
 	if p.Empty() {
 		return ""
 	}
-	var hosts, refusing []string
+	var hosts, refusing, skipped []string
 	marks := map[string]int{}
 	for _, s := range p.Steps() {
 		mark := markOf(s, v)
@@ -43,6 +43,11 @@ func (p Plan) Summary(v View, waived ...string) string {
 	}
 	for _, r := range p.Objections(v, waived...) {
 		refusing = append(refusing, r.Safeguard)
+	}
+	for _, r := range p.Objections(v) {
+		if !slices.Contains(refusing, r.Safeguard) {
+			skipped = append(skipped, r.Safeguard)
+		}
 	}
 	var b strings.Builder
 	row := func(name, text string) {
@@ -69,6 +74,9 @@ func (p Plan) Summary(v View, waived ...string) string {
 		row("checks", "no safeguard refuses it so far; some need root and are left to the run")
 	default:
 		row("checks", "no safeguard refuses it now")
+	}
+	if len(skipped) > 0 {
+		row("waived", "failing, but skipped by -waive: "+strings.Join(slices.Compact(skipped), ", "))
 	}
 	if p.Consent != nil {
 		row("confirm", "required: the run asks for a code, or takes it from -confirm")
@@ -104,7 +112,7 @@ func (p Plan) Text(v View) string {
 		if err := need.Holds(v); isHidden(err) {
 			fmt.Fprintf(&b, "   ? %s: %v; a run checks it before the first change\n", need.Name, err)
 		} else if err != nil {
-			fmt.Fprintf(&b, "   ! %s would refuse now: %v\n", need.Name, plain(err))
+			fmt.Fprintf(&b, "   ! %s would refuse now: %v\n", need.Name, brief(plain(err)))
 		}
 	}
 	for _, w := range p.Warnings {

@@ -53,10 +53,8 @@ func (p Program) perform(ctx context.Context, c command.Call, proc procedure) er
 func (s *session) showPlan(ctx context.Context, p sop.Procedure) error {
 	r := sop.Runner{Site: s.site, Waive: waived(s.call)}
 	plan, v, err := r.Explain(ctx, p)
-	fail := func(err error) error {
-		s.command += " -plan" // the advice must not turn a dry run into a real one
-		return s.finish(p, sop.Result{Plan: plan, View: v}, err)
-	}
+	res := sop.Result{Plan: plan, View: v}
+	fail := func(err error) error { return s.finish(p, res, err) }
 	if v.Wanted.Name != "" {
 		s.printHeader(v)
 	}
@@ -81,6 +79,9 @@ func (s *session) showPlan(ctx context.Context, p sop.Procedure) error {
 		}
 		if !plan.Empty() {
 			fmt.Fprintf(s.Stdout, "reviewed: %s -expect=%s\n", s.command, hash)
+			if refusals := plan.Objections(v, waived(s.call)...); len(refusals) > 0 {
+				fmt.Fprint(s.Stderr, "\nA run would be "+s.ending(p, res, refusals[0]))
+			}
 		}
 	}
 	if e := s.call.Text("expect"); e != "" && e != hash {
@@ -140,9 +141,18 @@ func (s *session) run(ctx context.Context, p sop.Procedure) error {
 	return s.finish(p, res, err)
 }
 
+// ending returns the last lines of a run or a dry run.
+func (s *session) ending(p sop.Procedure, res sop.Result, err error) string {
+	again := s.command
+	if s.call.Bool("plan") {
+		again += " -plan" // the advice must not turn a dry run into a real one
+	}
+	return sop.Ending{Procedure: p, Err: err, Result: res, Command: again, Prefix: s.prefix(), Now: time.Now(), Waive: waived(s.call), Caller: s.caller()}.Text()
+}
+
 // finish reports how a run ended and picks the exit status.
 func (s *session) finish(p sop.Procedure, res sop.Result, err error) error {
-	text := sop.Ending{Procedure: p, Err: err, Result: res, Command: s.command, Prefix: s.prefix(), Now: time.Now(), Waive: waived(s.call), Caller: s.caller()}.Text()
+	text := s.ending(p, res, err)
 	if status := sop.ExitStatus(err, res.Changed); status != sop.ExitOK {
 		return exitText(status, text)
 	}
