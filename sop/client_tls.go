@@ -76,7 +76,7 @@ func (s *Site) ClientTLS(g *inventory.Group, named ClientFiles, own bool) (*tls.
 	for _, err := range tried {
 		why = append(why, err.Error())
 	}
-	return nil, "", fmt.Errorf(noClientCertificate+": %s; specify one with ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY, or in the inventory with etcd_client_cert and etcd_client_key", strings.Join(why, "; "))
+	return nil, "", fmt.Errorf(noClientCertificate+": %s; or specify a client certificate with ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY, or in the inventory with etcd_client_cert and etcd_client_key", strings.Join(why, "; "))
 }
 
 // InventoryClient returns the client TLS files that the inventory specifies, as absolute

@@ -92,7 +92,7 @@ func (p Migrate) enough(v View) error {
 		})
 	}
 	if len(p.Hosts) < need() {
-		return refuse("enough-hosts", "", fmt.Sprintf("give at least %d hosts; to shrink the cluster, remove one member at a time: removeMember", need()),
+		return refuse("enough-hosts", "", fmt.Sprintf("give at least %d hosts; to shrink the cluster, remove one member at a time: removeMember HOST", need()),
 			"%s given for a cluster of %d members", counted(len(p.Hosts), "host"), len(old))
 	}
 	return nil

@@ -1,12 +1,16 @@
 package sop_test
 
 import (
+	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/command"
 )
 
 // printed returns a refusal as the end of a run prints it, on one line.
@@ -53,6 +57,28 @@ func TestRefusalNamesTheProgram(t *testing.T) {
 		const prefix = "INVENTORY='$1.yml' mage etcd:"
 		require.Equal(t, "instead "+strings.ReplaceAll(want, "@", prefix), printed(sop.Refusal{Hint: strings.ReplaceAll(want, "@", "")}, v, prefix))
 	}
+}
+
+// The parser accepts every command that a refusal of the golden plans recommends.
+func TestRecommendedCommandsAreComplete(t *testing.T) {
+	files, err := filepath.Glob("testdata/plan/*.txt")
+	require.NoError(t, err)
+	hints, calls := regexp.MustCompile(`(?m)^  hint +(.*)`), regexp.MustCompile(`@((?:[^;,.:)]|[,.:]\S)*)`)
+	checked := 0
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		require.NoError(t, err)
+		for _, hint := range hints.FindAllStringSubmatch(string(text), -1) {
+			for _, call := range calls.FindAllStringSubmatch(printed(sop.Refusal{Hint: hint[1]}, cluster(3, 0, 0), "@"), -1) {
+				line, _, _ := strings.Cut(strings.ReplaceAll(call[1], "=N", "=1"), " shows ")
+				if err := command.Check(strings.Fields(line), command.Targets()); err != nil {
+					t.Errorf("%s: %s\n%v", file, hint[1], err)
+				}
+				checked++
+			}
+		}
+	}
+	require.NotZero(t, checked)
 }
 
 func TestRefusalKeepsACommandOnOneLine(t *testing.T) {

@@ -120,7 +120,7 @@ func (p RemoveMember) Plan(v View) (Plan, error) {
 			p.keepHost = true
 			plan.Finishes = p
 			plan.Warnings = append(plan.Warnings, fmt.Sprintf("%s is left unchanged: %s; to stop etcd there and set that data aside "+
-				"afterwards: removeMember %s -waive=own-data", h, plain(why), h))
+				"afterwards: removeMember %s -waive=own-data -reason=TEXT", h, plain(why), h))
 		}
 	}
 	if hv.Reachable() && !p.keepHost && (listed && v.addressable(m) || v.leftovers(h)) {

@@ -178,7 +178,7 @@ func TestBrokenLearnerBlocksNeitherSnapshotNorRemoval(t *testing.T) {
 				require.Len(t, c.members, 3)
 				if strings.Contains(name, "founded") { // its data is not ours
 					require.True(t, g.w.machines[hosts[3]].unit().Runs())
-					require.Contains(t, strings.Join(res.Plan.Warnings, "\n"), "removeMember "+hosts[3]+" -waive=own-data")
+					require.Contains(t, strings.Join(res.Plan.Warnings, "\n"), "removeMember "+hosts[3]+" -waive=own-data -reason=")
 					g.waive = []string{"own-data"}
 					time.Sleep(time.Second)
 					g.must(g.removal(hosts[3]))

@@ -11,7 +11,7 @@ import (
 // cluster-wide call hides a dead voter. Members on the hosts in except may be dead.
 func everyVoterAnswers(except ...string) Safeguard {
 	return Safeguard{Name: "voters-answer", Show: "etcdctl endpoint status --cluster -w table",
-		Risk: "a membership change while a voter is down leaves less failure tolerance than the member count suggests",
+		Risk: "the cluster tolerates fewer failures during the change than its size suggests",
 		Holds: func(v View) error {
 			var all refusals
 			for _, m := range v.Voters() {
