@@ -77,6 +77,10 @@ func (t Target) has(flag string) bool {
 	return ok
 }
 
+func anyHas(targets []Target, flag string) bool {
+	return slices.ContainsFunc(targets, func(t Target) bool { return t.has(flag) })
+}
+
 // unknownFlag is the error for a word that names no flag of t. It leaves out the value, which
 // may be a password.
 func (t Target) unknownFlag(word string, targets []Target) error {
@@ -85,7 +89,7 @@ func (t Target) unknownFlag(word string, targets []Target) error {
 	if advice := t.foreignOption(name); advice != "" {
 		return fmt.Errorf("unknown option %q: %s", typed, advice)
 	}
-	if slices.ContainsFunc(targets, func(other Target) bool { return other.has(word) }) {
+	if anyHas(targets, word) {
 		return fmt.Errorf("unknown option %q: only other targets have it", typed)
 	}
 	var names []string
@@ -98,18 +102,17 @@ func (t Target) unknownFlag(word string, targets []Target) error {
 	return fmt.Errorf("unknown option %q", typed)
 }
 
-// misplacedFlag is the error for an option before the target, which is somewhere in rest.
+// misplacedFlag is the error for an option before the target, which may be anywhere in rest.
 func misplacedFlag(word string, rest []string, targets []Target) error {
-	for _, name := range rest {
-		if t, err := Find(name, targets); err == nil {
-			if !t.has(word) {
-				return wrong("%v", t.unknownFlag(word, targets))
-			}
-			break
-		}
+	var t Target
+	for i := 0; i < len(rest) && t.Name == ""; i++ {
+		t, _ = (&reader{rest: rest[i:], targets: targets}).target() // other words are values of options
 	}
-	typed, _, _ := strings.Cut(word, "=")
-	return wrong("option %q is before the target: write the target first, then its options", typed)
+	if t.has(word) || t.Name == "" && anyHas(targets, word) {
+		typed, _, _ := strings.Cut(word, "=")
+		return wrong("option %q is before the target: write the target first, then its options", typed)
+	}
+	return wrong("%v", t.unknownFlag(word, targets))
 }
 
 // nameWord matches each word of a target's name: add and Member, lab and up.

@@ -16,7 +16,7 @@ func TestErrorsSayWhatToType(t *testing.T) {
 		"member":                            `unknown target "member": use one of addMember, removeMember, replaceMember, startMember, stopMember, repairMember`,
 		"remove h":                          `unknown target "remove": did you mean removeMember?`,
 		"-i x.yml status":                   `unknown option "-i": ` + inventoryAdvice,
-		"-i x.yml lab:up":                   `unknown option "-i": use -inventory`,
+		"-i x.yml lab up":                   `unknown option "-i": use -inventory`,
 		"--dry-run addMember h":             `option "--dry-run" is before the target: write the target first, then its options`,
 		"status --inventory=x.yml":          `status: unknown option "--inventory": ` + inventoryAdvice,
 		"addMember h -i x.yml":              `addMember: unknown option "-i": ` + inventoryAdvice,
