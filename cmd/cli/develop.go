@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
 )
@@ -26,6 +27,9 @@ func (p Program) test(ctx context.Context, c command.Call) error {
 		return err
 	}
 	fmt.Fprintln(p.Stderr, "NOT TESTED here: container labs, PostgreSQL under Patroni, other etcd versions and the slow tests; go tool mage check runs them")
+	if embedded.Namespaces(ctx, "") != nil {
+		fmt.Fprintln(p.Stderr, "NOT TESTED here: everything that needs a lab with namespaces; go tool mage lab:doctor says how to allow them")
+	}
 	return nil
 }
 
