@@ -306,7 +306,7 @@ func (t Target) checkArgument(i int, value string) error {
 func (t Target) takesPatterns() bool { return len(t.Args) > 0 && t.Args[len(t.Args)-1] == "PATTERN" }
 
 func (t Target) unexpected(word string) error {
-	if _, ok := t.Flag(word); ok {
+	if t.has(word) {
 		return fmt.Errorf("unexpected argument %q: did you mean -%s?", word, word)
 	}
 	if slices.Contains(t.Args, "COMMAND") {

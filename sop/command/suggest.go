@@ -44,6 +44,8 @@ const inventoryAdvice = "to choose the inventory, set INVENTORY=FILE in the envi
 func (t Target) foreignOption(name string) string {
 	is := func(names ...string) bool { return slices.Contains(names, name) }
 	switch {
+	case is("i", "inventory", "inventory-file") && t.has("name") && !t.has("inventory"):
+		return "to choose the lab, use -name"
 	case is("i", "inventory", "inventory-file") && (t.Site || !t.has("inventory")):
 		return inventoryAdvice
 	case is("i", "inventory-file"):
@@ -89,14 +91,15 @@ func (t Target) unknownFlag(word string, targets []Target) error {
 	if advice := t.foreignOption(name); advice != "" {
 		return fmt.Errorf("unknown option %q: %s", typed, advice)
 	}
-	if anyHas(targets, word) {
-		return fmt.Errorf("unknown option %q: only other targets have it", typed)
-	}
 	var names []string
 	for _, f := range t.Flags {
 		names = append(names, f.Name)
 	}
-	if near, ok := Nearest(name, names); ok && len(name) > 2 {
+	near, ok := Nearest(name, names)
+	if anyHas(targets, word) && (!ok || distance(name, near) > 1) { // -host may mean -hosts, but -clean does not mean -plan
+		return fmt.Errorf("unknown option %q: only other targets have it", typed)
+	}
+	if ok && len(name) > 2 {
 		return fmt.Errorf("unknown option %q: did you mean -%s?", typed, near)
 	}
 	return fmt.Errorf("unknown option %q", typed)

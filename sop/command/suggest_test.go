@@ -25,6 +25,8 @@ func TestErrorsSayWhatToType(t *testing.T) {
 		"addMember h --check":               `addMember: unknown option "--check": for a dry run, use -plan`,
 		"status -w json":                    `status: unknown option "-w": for JSON output, use -json`,
 		"destroyCluster -y":                 `destroyCluster: unknown option "-y": use -confirm=CODE, with the code that -plan prints`,
+		"lab:up -host=h":                    `lab:up: unknown option "-host": did you mean -hosts?`,
+		"lab:down -i x.yml":                 `lab:down: unknown option "-i": to choose the lab, use -name`,
 		"lab:down -y":                       `lab:down: unknown option "-y"`,
 		"status --password=secret":          `status: unknown option "--password": set ETCDCTL_USER and ETCDCTL_PASSWORD in the environment`,
 		"--password=secret status":          `unknown option "--password": set ETCDCTL_USER and ETCDCTL_PASSWORD in the environment`,
