@@ -44,9 +44,11 @@ func (p Plan) Summary(v View, waived ...string) string {
 	for _, r := range p.Objections(v, waived...) {
 		refusing = append(refusing, r.Safeguard)
 	}
-	for _, r := range p.Objections(v) {
-		if !slices.Contains(refusing, r.Safeguard) {
-			skipped = append(skipped, r.Safeguard)
+	if len(waived) > 0 {
+		for _, r := range p.Objections(v) {
+			if !slices.Contains(refusing, r.Safeguard) {
+				skipped = append(skipped, r.Safeguard)
+			}
 		}
 	}
 	var b strings.Builder
