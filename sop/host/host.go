@@ -129,6 +129,11 @@ type Question struct {
 	TLS []Handshake `json:",omitempty"`
 	// Journals are systemd units whose latest log lines to read.
 	Journals []string `json:",omitempty"`
+	// Processes are programs whose running processes to report, by base name: "etcd",
+	// "patroni". A script counts under its own name, not its interpreter's.
+	Processes []string `json:",omitempty"`
+	// System requests Facts.System.
+	System bool `json:",omitempty"`
 }
 
 // JournalBytes is how much of the end of a unit's log is read.
@@ -188,6 +193,31 @@ type Facts struct {
 	Handshakes []string            `json:",omitempty"` // one for each of Question.TLS, in order: "" if the server accepted the certificate, otherwise the error text
 	// Journals has the end of each unit's log. It is empty for a user who may not read it.
 	Journals map[string]string `json:",omitempty"`
+	// Processes has the processes of each program, by ascending PID; absent if none runs.
+	Processes map[string][]Process `json:",omitempty"`
+	System    System               `json:",omitzero"`
+}
+
+// A System describes a host as a whole.
+type System struct {
+	Hostname string   // as the kernel has it, with or without a domain
+	Platform string   // as uname -sm prints it: "Linux x86_64"
+	Env      []string // systemd's manager environment, which every service inherits, as NAME=value
+	Problem  string   // why Env is unknown
+}
+
+// A Process is a running program. Its arguments and variables may hold secrets.
+type Process struct {
+	PID  int
+	Unit string   // the systemd service that it belongs to; empty if none
+	User string   // name, or else number
+	Args []string // program first
+
+	// These need root, or the process's own user.
+	Exe     string   // path of the executable, even if the file was replaced since
+	Dir     string   // working directory
+	Env     []string // NAME=value
+	Problem string   // why they are unknown, such as "Permission denied"
 }
 
 // A Reply is the response to a GET.
@@ -245,6 +275,8 @@ type Unit struct {
 	Args     []string // ExecStart=, program first; an argument with spaces is split
 	DropIns  []string // drop-in files of the unit
 	Stale    bool     // unit files changed since they were loaded (NeedDaemonReload)
+	// User, Group and Dir are User=, Group= and WorkingDirectory=; empty if not set.
+	User, Group, Dir string `json:",omitempty"`
 }
 
 // Runs reports whether the unit has, or is about to have, a process.

@@ -76,6 +76,10 @@ type Host struct {
 	DataDir    string
 	WALDir     string
 
+	IP                        string // the address that the inventory gives an alias for etcd; "" unless set
+	MemberName                string // etcd_member_name; "" unless set
+	CAFile, CertFile, KeyFile string // paths on this host; "" unless set
+
 	Addr       string // for SSH only: ansible_host, or Name if that is unset
 	SSHUser    string // "" means ssh's default
 	SSHPort    int    // 0 means ssh's default
