@@ -9,6 +9,6 @@
 // comment, the targets have no prefix. Mage reads such a command line itself, so it must be in
 // Mage's form: the target, its arguments, then options as -name=value.
 //
-// The functions get a parameter for each new option, so do not call them from Go. Call Run,
-// whose signature does not change.
+// The signatures of the functions do not change, so they lack the options that are newer than
+// their target. Run takes every option.
 package targets

@@ -16,20 +16,25 @@ type Call struct {
 }
 
 // Bind makes a Call from the parameters of a Mage target: its arguments as strings,
-// then a pointer for each of its flags, nil for one that is absent.
+// then a pointer for each of its flags, nil for one that is absent. Flags after
+// Target.OriginalFlags may be left out.
 func Bind(name string, params ...any) (Call, error) {
 	t, err := Find(name, Targets())
 	if err != nil {
 		return Call{}, err
 	}
-	if want := len(t.Args) + len(t.Flags); len(params) != want {
-		return Call{}, fmt.Errorf("%s takes %d parameters and was given %d: run go generate ./cmd/... to update the magefile", name, want, len(params))
+	return t.bind(params)
+}
+
+func (t Target) bind(params []any) (Call, error) {
+	if want := len(t.Args) + len(t.Flags); len(params) > want || len(params) < len(t.Args)+len(t.OriginalFlags()) {
+		return Call{}, fmt.Errorf("%s takes %d parameters and was given %d: run go generate ./cmd/... to update the magefile", t.Name, want, len(params))
 	}
 	c := Call{Target: t.Name, Flags: map[string]string{}}
 	for _, p := range params[:len(t.Args)] {
 		c.Args = append(c.Args, fmt.Sprint(p))
 	}
-	for i, f := range t.Flags {
+	for i, f := range t.Flags[:len(params)-len(t.Args)] {
 		switch p := params[len(t.Args)+i].(type) {
 		case *string:
 			bind(c, f, p)
@@ -40,7 +45,7 @@ func Bind(name string, params ...any) (Call, error) {
 		case *time.Duration:
 			bind(c, f, p)
 		default:
-			return Call{}, fmt.Errorf("%s: -%s was given as %T, not as *%s", name, f.Name, p, f.Type)
+			return Call{}, fmt.Errorf("%s: -%s was given as %T, not as *%s", t.Name, f.Name, p, f.Type)
 		}
 	}
 	return c, nil

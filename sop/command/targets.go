@@ -96,7 +96,21 @@ func repair(name, help string) Target {
 // Targets are all targets. They and their flags are declared only in the files
 // targets_*.go: `go generate ./cmd/...` writes magefile.go from them.
 func Targets() []Target {
-	return slices.Concat(clusterTargets(), labTargets(), scenarioTargets(), programTargets(), developmentTargets())
+	all := slices.Concat(clusterTargets(), labTargets(), scenarioTargets(), programTargets(), developmentTargets())
+	for _, t := range all {
+		t.sortFlags()
+	}
+	return all
+}
+
+func (t Target) sortFlags() {
+	slices.SortStableFunc(t.Flags, func(a, b Flag) int { return a.added - b.added })
+}
+
+// OriginalFlags are the first of Flags: those that the target's function in cmd/targets has as
+// parameters. They never change.
+func (t Target) OriginalFlags() []Flag {
+	return slices.DeleteFunc(slices.Clone(t.Flags), func(f Flag) bool { return f.added != 0 })
 }
 
 func seed() Flag {

@@ -18,13 +18,14 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
 var record = flag.String("record", "", "write the current interface to this file, for a new release")
 
 // Everything in the interface of a release is still there. Additions are allowed.
 func TestInterfaceOfReleases(t *testing.T) {
-	current := slices.Concat(commandLines(), jsonOutputs(), safeguardNames())
+	current := slices.Concat(commandLines(), parameters(), jsonOutputs(), safeguardNames())
 	if *record != "" {
 		require.NoError(t, os.WriteFile(*record, []byte(strings.Join(current, "\n")+"\n"), 0o644))
 	}
@@ -45,7 +46,7 @@ func TestInterfaceOfReleases(t *testing.T) {
 // commandLines describes the targets, and the flag values that they accept.
 func commandLines() (lines []string) {
 	// Every value that some flag has taken from a fixed list.
-	choices := strings.Fields("embedded container edit patch none wait refuse ignore trust sign retire abandon")
+	choices := strings.Fields("embedded loopback container edit patch none wait refuse ignore trust sign retire abandon")
 	for _, t := range command.Targets() {
 		lines = append(lines, fmt.Sprintf("target %s takes %d arguments", t.Name, len(t.Args)))
 		for _, f := range t.Flags {
@@ -70,6 +71,23 @@ func commandLines() (lines []string) {
 	return lines
 }
 
+// parameters describes what cli.Mage and the functions of cmd/targets take by position.
+// apidiff cannot see that two parameters of one type have changed places.
+func parameters() (lines []string) {
+	for _, t := range command.Targets() {
+		names := slices.Clone(t.Args)
+		for i, f := range t.Flags {
+			if i < len(t.OriginalFlags()) {
+				names = append(names, f.Name)
+			} else {
+				lines = append(lines, fmt.Sprintf("parameter %d of %s is %s", len(t.Args)+i+1, t.Name, f.Name))
+			}
+		}
+		lines = append(lines, fmt.Sprintf("function %s(%s)", t.Name, strings.Join(names, ", ")))
+	}
+	return lines
+}
+
 // jsonOutputs describes the JSON that commands print or store.
 func jsonOutputs() []string {
 	return slices.Concat(
@@ -80,6 +98,7 @@ func jsonOutputs() []string {
 		jsonKeys("snapshot", reflect.TypeFor[sop.Saved]()),
 		jsonKeys("restore", reflect.TypeFor[sop.Restoring]()),
 		jsonKeys("clients", reflect.TypeFor[sop.ClientRecord]()),
+		jsonKeys("inventory", reflect.TypeFor[inventory.Report]()),
 		jsonKeys("summary", reflect.TypeFor[scenarios.Summary]()),
 		jsonKeys("evidence", reflect.TypeFor[check.Evidence]()),
 	)

@@ -89,6 +89,9 @@ func generate() (map[string][]byte, error) {
 	all := command.Targets()
 	magefile, err1 := functions(magefileHeader, "Mage", all)
 	some := slices.DeleteFunc(slices.Clone(all), func(t command.Target) bool { return slices.Contains(notImportable, t.Name) })
+	for i, t := range some {
+		some[i].Flags = t.OriginalFlags() // exported signatures do not change
+	}
 	importable, err2 := functions(importableHeader, "MageImported", some)
 	return map[string][]byte{
 		"magefile.go":            magefile,

@@ -1,0 +1,24 @@
+package command
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestCallsOfEveryReleaseBind(t *testing.T) {
+	x := target("x", "", text("newest").addedIn(4), text("newer").addedIn(3), text("old")).arg("HOST", "")
+	x.sortFlags()
+	params := []any{"h", new("a"), new("b"), new("c"), new("d")}
+	for n, want := range map[int]map[string]string{
+		1: nil,
+		2: {"old": "a"},
+		3: {"old": "a", "newer": "b"},
+		4: {"old": "a", "newer": "b", "newest": "c"},
+		5: nil,
+	} {
+		c, err := x.bind(params[:n])
+		require.Equal(t, want == nil, err != nil, "%d parameters: %v", n, err)
+		require.Equal(t, want, c.Flags)
+	}
+}
