@@ -375,6 +375,9 @@ func constantLike(name string, value ast.Expr) bool {
 	if table, ok := value.(*ast.CompositeLit); ok {
 		return len(table.Elts) > 0
 	}
+	if other, ok := value.(*ast.SelectorExpr); ok { // the sentinel of an internal package
+		return strings.HasPrefix(name, "Err") && other.Sel.Name == name
+	}
 	call, ok := value.(*ast.CallExpr)
 	if !ok {
 		return false

@@ -28,6 +28,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 )
 
 // A cluster is the replicated state of a fake etcd cluster. Live members have applied all of
@@ -395,7 +396,7 @@ func walHead(member, cluster uint64) []byte {
 // walFrame frames a walpb.Record. Its CRC is only correct up to the first record of a WAL that
 // has data.
 func walFrame(kind uint64, data []byte) []byte {
-	return frame(kind, data, crc32.Update(0, castagnoli(), data))
+	return datadir.Frame(kind, data, crc32.Update(0, castagnoli(), data))
 }
 
 // logOf returns the whole WAL of a member, as it is on disk.
@@ -408,7 +409,7 @@ func (c *cluster) logOf(id uint64) []byte {
 			data = protowire.AppendVarint(protowire.AppendTag(data, protowire.Number(i+1), protowire.VarintType), n)
 		}
 		crc = crc32.Update(crc, castagnoli(), data)
-		b = append(b, frame(kind, data, crc)...)
+		b = append(b, datadir.Frame(kind, data, crc)...)
 	}
 	add(crcRecord)
 	add(metadataRecord, id, c.id)

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"go.etcd.io/bbolt"
+
+	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 )
 
 // Stored is the member list in a member's backend. Up to 3.5, a member uses the list in
@@ -56,11 +58,11 @@ func (s *Site) readStored(ctx context.Context, c Etcd, size int64) (*Stored, err
 		return nil, err
 	}
 	defer r.Close()
-	sum := newTrailerCheck()
+	sum := datadir.NewTrailerCheck()
 	if _, err := io.Copy(io.MultiWriter(f, sum), r); err != nil {
 		return nil, fmt.Errorf("read the backend: %w", err)
 	}
-	if _, err := sum.result(); err != nil {
+	if _, err := sum.Result(); err != nil {
 		return nil, err
 	}
 	return storedIn(f)

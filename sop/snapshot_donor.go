@@ -7,6 +7,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 )
 
 // The donor is the survivor that gives the snapshot. A damaged backend only shows when it
@@ -59,7 +61,7 @@ func (v View) donor() (Survivor, bool) {
 		}
 	}
 	all := append(ready, blocked...)
-	best := furthest(logsOf(all))
+	best := datadir.Furthest(logsOf(all))
 	if best < 0 {
 		return Survivor{}, false
 	}
@@ -68,7 +70,7 @@ func (v View) donor() (Survivor, bool) {
 
 // isAhead reports whether a's log may hold committed entries that b's does not.
 func isAhead(a, b Survivor) bool {
-	return a.Log.Last != b.Log.Last && furthest([]RaftLog{b.Log, a.Log}) == 1
+	return a.Log.Last != b.Log.Last && datadir.Furthest([]RaftLog{b.Log, a.Log}) == 1
 }
 
 // outrun reports whether another survivor is ahead of the one on a host.

@@ -1,13 +1,9 @@
 package sop
 
 import (
-	"bytes"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
-	"hash"
 	"io"
 	"os"
 	"path/filepath"
@@ -15,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 )
 
 // A download receives a snapshot in the background and verifies it. The file gets its
@@ -52,17 +50,14 @@ func startDownload(ctx context.Context, path string, expected int64, send func(c
 // receive checks the checksum while the bytes arrive. The page tree can only be followed in
 // the complete file, so that is read once, while the last bytes are synced.
 func (d *download) receive(ctx context.Context, send func(context.Context, io.Writer) error) (Saved, error) {
-	file, sum := &backgroundSync{File: d.part}, newTrailerCheck()
+	file, sum := &backgroundSync{File: d.part}, datadir.NewTrailerCheck()
 	err := send(ctx, io.MultiWriter(&trickle{to: file}, sum, byteCounter{&d.received}))
 	if err == nil {
 		err = file.Sync()
 	}
 	var saved Saved
 	if err == nil {
-		saved, err = sum.result()
-	}
-	if err == nil {
-		err = saved.readBackend(d.part, false)
+		saved, err = savedFrom(d.part, sum, false)
 	}
 	if err = errors.Join(err, file.wait()); err != nil {
 		return Saved{}, err
@@ -201,36 +196,4 @@ func (f *backgroundSync) wait() (err error) {
 		err, f.pending = <-f.pending, nil
 	}
 	return err
-}
-
-// A trailerCheck verifies the SHA-256 that etcd appends to a snapshot, as the snapshot is
-// written to it. Neither etcdctl nor etcdutl checks it on saving.
-type trailerCheck struct {
-	sum  hash.Hash
-	last []byte // not hashed yet, because they may be the trailer
-	size int64
-}
-
-func newTrailerCheck() *trailerCheck { return &trailerCheck{sum: sha256.New()} }
-
-func (c *trailerCheck) Write(b []byte) (int, error) {
-	c.size += int64(len(b))
-	c.last = append(c.last, b...)
-	if n := len(c.last) - sha256.Size; n > 0 {
-		c.sum.Write(c.last[:n])
-		c.last = append(c.last[:0], c.last[n:]...)
-	}
-	return len(b), nil
-}
-
-// result returns the size and the checksums, after the last write.
-func (c *trailerCheck) result() (Saved, error) {
-	if body := c.size - sha256.Size; body <= 0 || body%sectorSize != 0 {
-		return Saved{}, fmt.Errorf("%w: its %d bytes are not whole pages followed by a checksum", ErrSnapshot, c.size)
-	}
-	if got := c.sum.Sum(nil); !bytes.Equal(got, c.last) {
-		return Saved{}, fmt.Errorf("%w: its sha256 is %x, but the checksum at its end is %x", ErrSnapshot, got, c.last)
-	}
-	c.sum.Write(c.last)
-	return Saved{Bytes: c.size, SHA256: hex.EncodeToString(c.last), FileSHA: hex.EncodeToString(c.sum.Sum(nil))}, nil
 }

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 )
 
 // A slowDonor sends a snapshot in four parts, after a pause of a little over a second each.
@@ -150,13 +152,13 @@ func TestOnlyAbandonedDownloadsAreRemoved(t *testing.T) {
 func TestTrailerCheckTakesWritesOfAnySize(t *testing.T) {
 	snapshot := snapshotBytes()
 	for _, size := range []int{1, 31, 32, 33, 4096, len(snapshot)} {
-		sum := newTrailerCheck()
+		sum := datadir.NewTrailerCheck()
 		for part := range slices.Chunk(snapshot, size) {
 			_, _ = sum.Write(part)
 		}
-		saved, err := sum.result()
+		saved, err := sum.Result()
 		require.NoError(t, err, size)
-		require.Equal(t, Digest(string(snapshot)), saved.FileSHA[:12], size)
+		require.Equal(t, Digest(string(snapshot)), saved.File[:12], size)
 	}
 }
 

@@ -1,10 +1,8 @@
 package sop
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,18 +10,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
-	"time"
 
-	"go.etcd.io/bbolt"
-	"go.etcd.io/etcd/api/v3/authpb"
-	"go.etcd.io/etcd/api/v3/mvccpb"
-	"golang.org/x/crypto/bcrypt"
-	"google.golang.org/protobuf/proto"
-
-	"github.com/etcdrill/etcdrill/sop/internal/boltfile"
-	"github.com/etcdrill/etcdrill/sop/internal/keyset"
+	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 )
 
 // VerifySnapshot checks a snapshot file as etcd writes it: its SHA-256 trailer, and that
@@ -40,109 +29,29 @@ func verifySnapshot(path string, ownChecksum bool) (Saved, error) {
 		return Saved{}, err
 	}
 	defer f.Close()
-	sum := newTrailerCheck()
+	sum := datadir.NewTrailerCheck()
 	if _, err := io.Copy(sum, f); err != nil {
 		return Saved{}, err
 	}
-	saved, err := sum.result()
+	saved, err := savedFrom(f, sum, ownChecksum)
 	if err == nil {
 		saved.Path = path
-		err = saved.readBackend(f, ownChecksum)
 	}
+	return saved, err
+}
+
+// savedFrom describes a snapshot file, all of which was written to sum.
+func savedFrom(f io.ReaderAt, sum *datadir.TrailerCheck, strict bool) (Saved, error) {
+	sums, err := sum.Result()
 	if err != nil {
 		return Saved{}, err
 	}
-	return saved, nil
-}
-
-// readBackend checks the backend of a snapshot of s.Bytes bytes, and fills in what it has.
-// It reads each page once. bbolt is not used, because it would map the whole file into memory.
-func (s *Saved) readBackend(f io.ReaderAt, strict bool) error {
-	live, hasKeys := keyset.New(), false
-	defer live.Close()
-	err := boltfile.Walk(f, s.Bytes-sha256.Size, func(bucket, key, value []byte) error {
-		switch string(bucket) {
-		case "":
-			hasKeys = hasKeys || string(key) == "key"
-		case "key":
-			return s.readRevision(key, value, live, strict)
-		case "members":
-			s.readMember(value)
-		case "auth":
-			s.Auth = s.Auth || string(key) == "authEnabled" && slices.Equal(value, []byte{1})
-		case "meta":
-			switch {
-			case string(key) == "storageVersion": // since 3.6
-				s.Storage = string(value)
-			case string(key) == "consistent_index" && len(value) == 8:
-				s.Index = binary.BigEndian.Uint64(value)
-			}
-		}
-		return nil
-	})
-	if err == nil && !hasKeys {
-		err = errors.New("it has no key bucket, so it is not an etcd database")
-	}
+	b, err := datadir.ReadBackend(f, sums.Bytes-sha256.Size, LockKey, strict) // probes have the lock's prefix
 	if err != nil {
-		return fmt.Errorf("%w: %w", ErrSnapshot, err)
+		return Saved{}, err
 	}
-	slices.Sort(s.Members)
-	slices.Sort(s.PeerURLs)
-	s.Keys, err = live.Len()
-	return err
-}
-
-// readRevision is called for all revisions, oldest first. It finds the newest one, the live
-// keys and Patroni's leaders.
-func (s *Saved) readRevision(k, value []byte, live *keyset.Set, strict bool) error {
-	const revisionBytes = 17 // a revision that deletes its key has one more
-	if len(k) < 8 {
-		return fmt.Errorf("a key of %d bytes is not a valid revision", len(k))
-	}
-	revision, deleted := int64(binary.BigEndian.Uint64(k)), len(k) > revisionBytes
-	s.Revision = max(s.Revision, revision)
-	var kv mvccpb.KeyValue
-	err := proto.Unmarshal(value, &kv)
-	switch {
-	case strict && (err != nil || len(kv.Key) == 0 || !deleted && kv.ModRevision != revision):
-		return fmt.Errorf("revision %d is damaged", revision)
-	case err != nil: // etcd vouches for it, so it is the revision of some key
-		live.Put(k)
-		return nil
-	case deleted:
-		live.Delete(kv.Key)
-	case !bytes.HasPrefix(kv.Key, []byte(LockKey)): // probes have the same prefix
-		live.Put(kv.Key)
-	}
-	s.keepLeader(&kv, deleted)
-	return nil
-}
-
-// readMember adds an entry of the member list. The cluster's ID is not in a snapshot.
-func (s *Saved) readMember(value []byte) {
-	var m struct {
-		ID       uint64   `json:"id"`
-		PeerURLs []string `json:"peerURLs"`
-	}
-	if json.Unmarshal(value, &m) == nil { // an entry that cannot be parsed is ignored
-		s.Members, s.PeerURLs = append(s.Members, m.ID), append(s.PeerURLs, m.PeerURLs...)
-	}
-}
-
-// keepLeader keeps what a revision says if its key names a leader.
-func (s *Saved) keepLeader(kv *mvccpb.KeyValue, deleted bool) {
-	const longest = 256 // the names of Patroni's instances are short
-	if !bytes.HasSuffix(kv.Key, []byte("/leader")) {
-		return
-	}
-	if deleted || len(kv.Value) == 0 || len(kv.Value) > longest {
-		delete(s.Leaders, string(kv.Key))
-		return
-	}
-	if s.Leaders == nil {
-		s.Leaders = map[string]string{}
-	}
-	s.Leaders[string(kv.Key)] = string(kv.Value)
+	return Saved{Bytes: sums.Bytes, SHA256: sums.Backend, FileSHA: sums.File, Revision: b.Revision, Index: b.Index, Keys: b.Keys,
+		Members: b.Members, PeerURLs: b.PeerURLs, Storage: b.Storage, Auth: b.Auth, Leaders: b.Leaders}, nil
 }
 
 // SnapshotAdmits returns an error if a user could not log in, or would lack the root role,
@@ -154,33 +63,7 @@ func SnapshotAdmits(path, user, password string) error {
 		return err
 	}
 	defer remove()
-	db, err := bbolt.Open(plain, 0o600, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
-	if err != nil {
-		return fmt.Errorf("%w: %w", ErrSnapshot, err)
-	}
-	defer db.Close()
-	return db.View(func(tx *bbolt.Tx) error {
-		auth, users := tx.Bucket([]byte("auth")), tx.Bucket([]byte("authUsers"))
-		switch {
-		case auth == nil || !slices.Equal(auth.Get([]byte("authEnabled")), []byte{1}):
-			return nil
-		case user == "":
-			return errors.New("authentication is enabled in the snapshot, and no user is given")
-		case users == nil || users.Get([]byte(user)) == nil:
-			return fmt.Errorf("authentication is enabled in the snapshot, and it has no user %s", user)
-		}
-		var u authpb.User
-		if err := proto.Unmarshal(users.Get([]byte(user)), &u); err != nil {
-			return fmt.Errorf("user %s in the snapshot: %w", user, err)
-		}
-		if bcrypt.CompareHashAndPassword(u.Password, []byte(password)) != nil {
-			return fmt.Errorf("authentication is enabled in the snapshot, and %s has a different password there", user)
-		}
-		if !slices.Contains(u.Roles, "root") {
-			return fmt.Errorf("authentication is enabled in the snapshot, and %s does not have the root role there", user)
-		}
-		return nil
-	})
+	return datadir.Admits(plain, user, password)
 }
 
 // recordedBeside reads the JSON record next to a snapshot. On error it returns the zero Saved.

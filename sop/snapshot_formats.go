@@ -1,21 +1,16 @@
 package sop
 
 import (
-	"bufio"
-	"bytes"
-	"compress/gzip"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"sync"
 
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/boltfile"
+	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 )
 
@@ -25,68 +20,6 @@ import (
 
 // A backupForm is how a backup differs from a plain snapshot.
 type backupForm struct{ compressed, noChecksum bool }
-
-// sectorSize divides the size of every backend. A snapshot has a checksum after that.
-const sectorSize = 512
-
-// otherFormats are containers that people keep backups in, by their magic bytes.
-var otherFormats = []struct {
-	offset      int
-	magic, name string
-}{
-	{0, "\x28\xb5\x2f\xfd", "compressed with zstd"},
-	{0, "\xfd7zXZ\x00", "compressed with xz"},
-	{0, "BZh", "compressed with bzip2"},
-	{0, gzipped, "compressed with gzip twice"},
-	{0, "PK\x03\x04", "a zip archive"},
-	{257, "ustar", "a tar archive"},
-}
-
-// openBackup returns the decompressed contents of a backup, if they begin like a backend.
-func openBackup(f io.Reader) (r *bufio.Reader, compressed bool, err error) {
-	r = bufio.NewReader(f)
-	head, err := r.Peek(sectorSize)
-	if compressed = bytes.HasPrefix(head, []byte(gzipped)); compressed {
-		z, zerr := gzip.NewReader(r)
-		if zerr != nil {
-			return nil, true, gzipError(zerr)
-		}
-		r = bufio.NewReader(gunzipped{z})
-		head, err = r.Peek(sectorSize)
-	}
-	switch {
-	case err != nil && !errors.Is(err, io.EOF):
-		return nil, compressed, err
-	case len(head) == 0:
-		return nil, compressed, fmt.Errorf("%w: it is empty", ErrSnapshot)
-	case boltfile.HasMagic(head):
-		return r, compressed, nil
-	}
-	for _, o := range otherFormats {
-		if bytes.HasPrefix(head[min(o.offset, len(head)):], []byte(o.magic)) {
-			return nil, compressed, fmt.Errorf("%w: it is %s; unpack it first", ErrSnapshot, o.name)
-		}
-	}
-	return nil, compressed, fmt.Errorf("%w: it is not an etcd database, or its first page is damaged", ErrSnapshot)
-}
-
-// gunzipped reports what is wrong with a gzip stream as ErrSnapshot.
-type gunzipped struct{ *gzip.Reader }
-
-func (z gunzipped) Read(b []byte) (int, error) {
-	n, err := z.Reader.Read(b)
-	if err != nil && !errors.Is(err, io.EOF) {
-		err = gzipError(err)
-	}
-	return n, err
-}
-
-func gzipError(err error) error {
-	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("%w: the gzip file is truncated", ErrSnapshot)
-	}
-	return fmt.Errorf("%w: the gzip file is damaged: %w", ErrSnapshot, err)
-}
 
 // UnpackSnapshot writes the plain snapshot of a backup to a file that only its owner can
 // read: decompressed, and with a checksum if the backup has none. It does not verify the
@@ -103,7 +36,7 @@ func unpack(ctx context.Context, backup, to string) (form backupForm, err error)
 	}
 	defer in.Close()
 	defer context.AfterFunc(ctx, func() { _ = in.Close() })() // ends the copy
-	r, compressed, err := openBackup(in)
+	r, compressed, err := datadir.OpenBackup(in)
 	if err != nil {
 		return form, err
 	}
@@ -111,16 +44,8 @@ func unpack(ctx context.Context, backup, to string) (form backupForm, err error)
 	if err != nil {
 		return form, err
 	}
-	sum := sha256.New()
-	n, err := io.Copy(io.MultiWriter(&trickle{to: out}, sum), r)
-	form = backupForm{compressed: compressed, noChecksum: n%sectorSize == 0}
-	switch {
-	case err != nil:
-	case form.noChecksum:
-		_, err = out.Write(sum.Sum(nil))
-	case n%sectorSize != sha256.Size:
-		err = errTruncated(n)
-	}
+	form.compressed = compressed
+	form.noChecksum, err = datadir.WriteSnapshot(&trickle{to: out}, r)
 	if err = errors.Join(err, out.Close()); err != nil {
 		_ = os.Remove(to) // the first error matters more
 		return form, errors.Join(ctx.Err(), err)
@@ -128,33 +53,10 @@ func unpack(ctx context.Context, backup, to string) (form backupForm, err error)
 	return form, nil
 }
 
-func errTruncated(size int64) error {
-	return fmt.Errorf("%w: it is truncated: its %d bytes end in the middle of a page or of the checksum", ErrSnapshot, size)
-}
-
-// isPlain reports whether a backup is a snapshot as etcd writes it.
-func isPlain(backup string) (bool, error) {
-	f, err := os.Open(backup)
-	if err != nil {
-		return false, err
-	}
-	defer f.Close()
-	st, err := f.Stat()
-	if err != nil {
-		return false, err
-	}
-	_, compressed, err := openBackup(f)
-	rest := st.Size() % sectorSize
-	if err == nil && !compressed && rest != 0 && rest != sha256.Size {
-		err = errTruncated(st.Size())
-	}
-	return err == nil && !compressed && rest == sha256.Size, err
-}
-
 // plainSnapshot returns the path of a backup's plain snapshot: the backup itself, or a
 // temporary file that remove deletes.
 func plainSnapshot(ctx context.Context, backup string) (path string, form backupForm, remove func(), err error) {
-	if plain, err := isPlain(backup); plain || err != nil {
+	if plain, err := datadir.IsPlain(backup); plain || err != nil {
 		return backup, form, func() {}, err
 	}
 	dir, err := os.MkdirTemp("", "etcdrill-snapshot-")
@@ -211,7 +113,7 @@ func (s *Site) plainSource(ctx context.Context, put host.PutFile) (host.PutFile,
 	u := &s.unpacked
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if plain, err := isPlain(put.From); plain || err != nil {
+	if plain, err := datadir.IsPlain(put.From); plain || err != nil {
 		return put, nil //nolint:nilerr // not a backup: it is sent as it is, and its hash is checked
 	}
 	if u.backup != put.From {

@@ -14,18 +14,19 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
 // After a loss of quorum, the survivors are the members that still run and the data of those
-// that are stopped. They are compared by their logs (raft_log.go).
+// that are stopped. They are compared by their logs (datadir.Furthest).
 //
 // The most advanced survivor provides the snapshot (snapshot_donor.go). If it is running and
 // has applied its whole log, the snapshot is requested from it. Otherwise its log is first
 // replayed to the end, on a copy of its data, by its own etcd binary forced to be the only
 // member. Only that version of etcd can apply those entries. Entries that are not known to be
-// committed are kept too; see RaftLog.alone.
+// committed are kept too; see datadir.Tail.
 
 // A Survivor is a member that still has its data.
 type Survivor struct {
@@ -238,9 +239,10 @@ func (p Snapshot) replayed(v View, from Survivor, needs []Safeguard) Plan {
 	h, spec, log := from.Host, v.Spec(from.Host), from.Log
 	work, saved := replayDir(spec), p.saved
 	file := replayedFile(v, from)
-	replay := host.ReplayLog{Program: v.layout().Binary, DataDir: spec.DataDir, Work: work, Segment: log.segment, Offset: log.offset, Record: log.alone(), Path: file}
+	tail := datadir.TailOf(log)
+	replay := host.ReplayLog{Program: v.layout().Binary, DataDir: spec.DataDir, Work: work, Segment: tail.Segment, Offset: tail.Offset, Record: tail.Records, Path: file}
 	if spec.WALDir != "" {
-		replay.WALDir = log.dir
+		replay.WALDir = tail.Dir
 	}
 	still := replayNeeds(v, from)
 	plan := Plan{
@@ -507,17 +509,10 @@ func (s *Site) raftLog(ctx context.Context, h host.Host, spec inventory.Host, fa
 	ctx, stop := context.WithTimeout(ctx, s.Deadlines[Installing])
 	defer stop()
 	read := readLog{of: of}
-	for n := 1; ; n++ {
-		log, err := fetchLog(ctx, h, names[len(names)-n:])
-		if err != nil {
-			read.problem = err.Error()
-			break
-		}
-		if log.reaches() || n == len(names) {
-			log.dir = path.Dir(names[0])
-			read.log = &log
-			break
-		}
+	if log, err := datadir.ReadLog(ctx, h.Fetch, names); err != nil {
+		read.problem = err.Error()
+	} else {
+		read.log = &log
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -526,19 +521,4 @@ func (s *Site) raftLog(ctx context.Context, h host.Host, spec inventory.Host, fa
 	}
 	s.logs[spec.Name] = read
 	return read.log, read.problem
-}
-
-// fetchLog reads the last segments of a log, which must be given in order.
-func fetchLog(ctx context.Context, h host.Host, names []string) (RaftLog, error) {
-	var r logReader
-	for i, name := range names {
-		in, out := io.Pipe()
-		go func() { _ = out.CloseWithError(h.Fetch(ctx, name, out)) }() // the reader receives the error
-		err := r.segment(path.Base(name), in, i == len(names)-1)
-		_ = in.CloseWithError(err)
-		if err != nil {
-			return RaftLog{}, err
-		}
-	}
-	return r.end()
 }

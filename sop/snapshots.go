@@ -16,6 +16,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"golang.org/x/sys/unix"
+
+	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 )
 
 // saveSnapshot streams the key space of a follower to a file, verifies it, and writes a
@@ -227,7 +229,7 @@ func (s *Site) giver(ctx context.Context, a SaveSnapshot, v View) (Member, error
 }
 
 // ErrSnapshot means that a file is not a valid snapshot.
-var ErrSnapshot = errors.New("not a valid snapshot")
+var ErrSnapshot = datadir.ErrSnapshot
 
 func (s *Site) snapshotsDir() string { return filepath.Join(s.State, "snapshots") }
 

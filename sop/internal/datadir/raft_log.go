@@ -1,4 +1,4 @@
-package sop
+package datadir
 
 import (
 	"bufio"
@@ -87,12 +87,12 @@ func (l RaftLog) holds(p Position) bool {
 	return known && term == p.Term
 }
 
-// furthest returns the index of the log that loses no entry known to be committed in any of
+// Furthest returns the index of the log that loses no entry known to be committed in any of
 // the logs, or -1 if there is none. It considers only the logs that contain the latest entry
 // that any member knew to be committed, and picks the one that ends at the highest position.
 // That restriction rarely matters (figure 8 of the raft paper): the end of a log may have a
 // later term although it was never committed.
-func furthest(logs []RaftLog) int {
+func Furthest(logs []RaftLog) int {
 	var sure Position
 	for _, l := range logs {
 		if term, ok := l.termAt(l.Commit); ok && l.Commit > sure.Index {
@@ -131,7 +131,7 @@ func (l RaftLog) alone() []byte {
 	entry := protowire.AppendBytes(protowire.AppendTag(fields(changesMembers, term, index), 4, protowire.BytesType), change)
 	state := fields(term, vote, index)
 	crc := crc32.Update(l.crc, castagnoli(), entry)
-	return append(frame(entryRecord, entry, crc), frame(stateRecord, state, crc32.Update(crc, castagnoli(), state))...)
+	return append(Frame(entryRecord, entry, crc), Frame(stateRecord, state, crc32.Update(crc, castagnoli(), state))...)
 }
 
 // fields encodes a protobuf message with these numbers as its first fields.
@@ -154,9 +154,9 @@ const (
 	snapshotRecord = 5
 )
 
-// frame encodes a walpb.Record as it is stored in a WAL: prefixed with its length, and padded
+// Frame encodes a walpb.Record as it is stored in a WAL: prefixed with its length, and padded
 // with zeros to a multiple of 8 bytes.
-func frame(kind uint64, data []byte, crc uint32) []byte {
+func Frame(kind uint64, data []byte, crc uint32) []byte {
 	var rec []byte
 	rec = protowire.AppendVarint(protowire.AppendTag(rec, 1, protowire.VarintType), kind)
 	rec = protowire.AppendVarint(protowire.AppendTag(rec, 2, protowire.VarintType), uint64(crc))

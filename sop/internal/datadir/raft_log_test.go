@@ -1,4 +1,4 @@
-package sop
+package datadir
 
 import (
 	"bytes"
@@ -24,7 +24,7 @@ type segment struct {
 // openSegment starts a WAL file as etcd does, continuing the CRC of the previous file.
 func openSegment(number, first uint64, crc uint32) *segment {
 	s := &segment{name: fmt.Sprintf("%016x-%016x.wal", number, first), crc: crc}
-	s.b = frame(crcRecord, nil, crc)
+	s.b = Frame(crcRecord, nil, crc)
 	return s.add(metadataRecord, 0xa, 0xc)
 }
 
@@ -34,7 +34,7 @@ func (s *segment) add(kind uint64, fields ...uint64) *segment {
 		data = protowire.AppendVarint(protowire.AppendTag(data, protowire.Number(i+1), protowire.VarintType), n)
 	}
 	s.crc = crc32.Update(s.crc, castagnoli(), data)
-	s.b = append(s.b, frame(kind, data, s.crc)...)
+	s.b = append(s.b, Frame(kind, data, s.crc)...)
 	return s
 }
 
@@ -132,7 +132,7 @@ func TestRaftLogDamaged(t *testing.T) {
 		var last uint64
 		for end, i := range ends {
 			// The entry's frame ends before the state's frame begins.
-			if n >= end-len(frame(stateRecord, bytes.Repeat([]byte{1}, 6), 1<<31)) {
+			if n >= end-len(Frame(stateRecord, bytes.Repeat([]byte{1}, 6), 1<<31)) {
 				last = max(last, i)
 			}
 		}
@@ -219,7 +219,7 @@ func TestFurthest(t *testing.T) {
 		for _, text := range c.logs {
 			logs = append(logs, logText(text))
 		}
-		require.Equal(t, c.best, furthest(logs), c.why)
+		require.Equal(t, c.best, Furthest(logs), c.why)
 	}
 }
 
@@ -273,7 +273,7 @@ func (s *sim) play() {
 				votes++
 			}
 		}
-		if votes >= Quorum(len(s.nodes)) {
+		if votes >= quorum(len(s.nodes)) {
 			s.leader = i
 			c.terms = append(slices.Clip(c.terms), c.term)
 		}
@@ -316,7 +316,7 @@ func (s *sim) commit(l *simNode) {
 				have++
 			}
 		}
-		if have >= Quorum(len(s.nodes)) && l.terms[n-1] == l.term {
+		if have >= quorum(len(s.nodes)) && l.terms[n-1] == l.term {
 			l.commit = n
 			break
 		}
@@ -377,10 +377,10 @@ func (s *sim) judge(t *testing.T, left []int) bool {
 		logs = append(logs, s.nodes[i].log())
 		known = max(known, s.nodes[i].commit)
 	}
-	if len(left) >= Quorum(len(s.nodes)) {
+	if len(left) >= quorum(len(s.nodes)) {
 		known = len(s.sure) // the winner of an election among them has all committed entries
 	}
-	n := furthest(logs)
+	n := Furthest(logs)
 	require.GreaterOrEqual(t, n, 0)
 	best := s.nodes[left[n]]
 	for _, i := range left {
@@ -409,7 +409,14 @@ func FuzzRaftLog(f *testing.F) {
 			t.Fatalf("it ends at %d of %d bytes", l.offset, len(b))
 		default:
 			_ = l.alone()
-			_ = furthest([]RaftLog{l, l})
+			_ = Furthest([]RaftLog{l, l})
 		}
 	})
+}
+
+func quorum(voters int) int { return voters/2 + 1 }
+
+func atoi(s string) (n int) {
+	_, _ = fmt.Sscan(s, &n)
+	return n
 }

@@ -1,0 +1,17 @@
+package sop
+
+import "hash/crc32"
+
+// A run is a sequence of raft entries with the same term.
+type run struct{ from, term uint64 }
+
+// The types of a walpb.Record.
+const (
+	metadataRecord = iota + 1
+	entryRecord
+	stateRecord
+	crcRecord
+	snapshotRecord
+)
+
+func castagnoli() *crc32.Table { return crc32.MakeTable(crc32.Castagnoli) }

@@ -1,0 +1,157 @@
+package datadir
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"go.etcd.io/bbolt"
+	"go.etcd.io/etcd/api/v3/authpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"golang.org/x/crypto/bcrypt"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/etcdrill/etcdrill/sop/internal/boltfile"
+	"github.com/etcdrill/etcdrill/sop/internal/keyset"
+)
+
+// A Backend describes the content of a member's database.
+type Backend struct {
+	Revision int64             // of the newest key; zero if it has none
+	Index    uint64            // of the last applied raft entry
+	Keys     int               // live keys
+	Members  []uint64          // sorted IDs
+	PeerURLs []string          // sorted
+	Storage  string            // storage version; empty before 3.6
+	Auth     bool              // authentication is enabled
+	Leaders  map[string]string // values of leader keys, such as Patroni's
+}
+
+// ReadBackend checks the database in the first size bytes of f, and reads each page once. Keys
+// with the prefix uncounted are not counted. If strict is set, each revision is checked against
+// its place in the database. Damage gives ErrSnapshot.
+func ReadBackend(f io.ReaderAt, size int64, uncounted string, strict bool) (Backend, error) {
+	var b Backend
+	live, hasKeys := keyset.New(), false
+	defer live.Close()
+	err := boltfile.Walk(f, size, func(bucket, key, value []byte) error {
+		switch string(bucket) {
+		case "":
+			hasKeys = hasKeys || string(key) == "key"
+		case "key":
+			return b.readRevision(key, value, live, []byte(uncounted), strict)
+		case "members":
+			b.readMember(value)
+		case "auth":
+			b.Auth = b.Auth || string(key) == "authEnabled" && slices.Equal(value, []byte{1})
+		case "meta":
+			switch {
+			case string(key) == "storageVersion": // since 3.6
+				b.Storage = string(value)
+			case string(key) == "consistent_index" && len(value) == 8:
+				b.Index = binary.BigEndian.Uint64(value)
+			}
+		}
+		return nil
+	})
+	if err == nil && !hasKeys {
+		err = errors.New("it has no key bucket, so it is not an etcd database")
+	}
+	if err != nil {
+		return Backend{}, fmt.Errorf("%w: %w", ErrSnapshot, err)
+	}
+	slices.Sort(b.Members)
+	slices.Sort(b.PeerURLs)
+	b.Keys, err = live.Len()
+	return b, err
+}
+
+// readRevision is called for all revisions, oldest first. It finds the newest one, the live
+// keys and Patroni's leaders.
+func (b *Backend) readRevision(k, value []byte, live *keyset.Set, uncounted []byte, strict bool) error {
+	const revisionBytes = 17 // a revision that deletes its key has one more
+	if len(k) < 8 {
+		return fmt.Errorf("a key of %d bytes is not a valid revision", len(k))
+	}
+	revision, deleted := int64(binary.BigEndian.Uint64(k)), len(k) > revisionBytes
+	b.Revision = max(b.Revision, revision)
+	var kv mvccpb.KeyValue
+	err := proto.Unmarshal(value, &kv)
+	switch {
+	case strict && (err != nil || len(kv.Key) == 0 || !deleted && kv.ModRevision != revision):
+		return fmt.Errorf("revision %d is damaged", revision)
+	case err != nil: // etcd vouches for it, so it is the revision of some key
+		live.Put(k)
+		return nil
+	case deleted:
+		live.Delete(kv.Key)
+	case !bytes.HasPrefix(kv.Key, uncounted):
+		live.Put(kv.Key)
+	}
+	b.keepLeader(&kv, deleted)
+	return nil
+}
+
+// readMember adds an entry of the member list. The cluster's ID is not in a snapshot.
+func (b *Backend) readMember(value []byte) {
+	var m struct {
+		ID       uint64   `json:"id"`
+		PeerURLs []string `json:"peerURLs"`
+	}
+	if json.Unmarshal(value, &m) == nil { // an entry that cannot be parsed is ignored
+		b.Members, b.PeerURLs = append(b.Members, m.ID), append(b.PeerURLs, m.PeerURLs...)
+	}
+}
+
+// keepLeader keeps what a revision says if its key names a leader.
+func (b *Backend) keepLeader(kv *mvccpb.KeyValue, deleted bool) {
+	const longest = 256 // the names of Patroni's instances are short
+	if !bytes.HasSuffix(kv.Key, []byte("/leader")) {
+		return
+	}
+	if deleted || len(kv.Value) == 0 || len(kv.Value) > longest {
+		delete(b.Leaders, string(kv.Key))
+		return
+	}
+	if b.Leaders == nil {
+		b.Leaders = map[string]string{}
+	}
+	b.Leaders[string(kv.Key)] = string(kv.Value)
+}
+
+// Admits returns an error if authentication is enabled in a verified database, and a user could
+// not log in or would lack the root role.
+func Admits(file, user, password string) error {
+	db, err := bbolt.Open(file, 0o600, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrSnapshot, err)
+	}
+	defer db.Close()
+	return db.View(func(tx *bbolt.Tx) error {
+		auth, users := tx.Bucket([]byte("auth")), tx.Bucket([]byte("authUsers"))
+		switch {
+		case auth == nil || !slices.Equal(auth.Get([]byte("authEnabled")), []byte{1}):
+			return nil
+		case user == "":
+			return errors.New("authentication is enabled in the snapshot, and no user is given")
+		case users == nil || users.Get([]byte(user)) == nil:
+			return fmt.Errorf("authentication is enabled in the snapshot, and it has no user %s", user)
+		}
+		var u authpb.User
+		if err := proto.Unmarshal(users.Get([]byte(user)), &u); err != nil {
+			return fmt.Errorf("user %s in the snapshot: %w", user, err)
+		}
+		if bcrypt.CompareHashAndPassword(u.Password, []byte(password)) != nil {
+			return fmt.Errorf("authentication is enabled in the snapshot, and %s has a different password there", user)
+		}
+		if !slices.Contains(u.Roles, "root") {
+			return fmt.Errorf("authentication is enabled in the snapshot, and %s does not have the root role there", user)
+		}
+		return nil
+	})
+}

@@ -1,0 +1,47 @@
+package datadir
+
+import (
+	"context"
+	"io"
+	"path"
+)
+
+// A Fetch writes the content of a file to w.
+type Fetch func(ctx context.Context, path string, w io.Writer) error
+
+// ReadLog reads the last of a WAL's segments, back to its commit index. The paths must be in
+// order, and there must be at least one.
+func ReadLog(ctx context.Context, fetch Fetch, segments []string) (RaftLog, error) {
+	for n := 1; ; n++ {
+		log, err := fetchSegments(ctx, fetch, segments[len(segments)-n:])
+		if err != nil || log.reaches() || n == len(segments) {
+			log.dir = path.Dir(segments[0])
+			return log, err
+		}
+	}
+}
+
+func fetchSegments(ctx context.Context, fetch Fetch, names []string) (RaftLog, error) {
+	var r logReader
+	for i, name := range names {
+		in, out := io.Pipe()
+		go func() { _ = out.CloseWithError(fetch(ctx, name, out)) }() // the reader receives the error
+		err := r.segment(path.Base(name), in, i == len(names)-1)
+		_ = in.CloseWithError(err)
+		if err != nil {
+			return RaftLog{}, err
+		}
+	}
+	return r.end()
+}
+
+// A Tail is what to write at the end of a copy of a WAL, so that etcd applies all of its
+// entries when it is forced to be the only member.
+type Tail struct {
+	Dir, Segment string
+	Offset       int64
+	Records      []byte
+}
+
+// TailOf returns the Tail for a log that ReadLog has read.
+func TailOf(l RaftLog) Tail { return Tail{l.dir, l.segment, l.offset, l.alone()} }
