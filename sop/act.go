@@ -336,7 +336,7 @@ func (a Install) String() string { return fmt.Sprintf("write %s on %s", a.path()
 
 // ByHand implements Act.
 func (a Install) ByHand(v View) []string {
-	o := v.owned(a.File)
+	o := v.owned(a.Host, a.File)
 	line := shell.Sprintf("install -o %s -g %s -m %04o NEW %s", o.Owner, o.Group, o.Mode, o.Path)
 	_, listed := v.At(a.Host)
 	switch {

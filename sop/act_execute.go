@@ -245,11 +245,11 @@ func (s *Site) render(a Install, v View) (host.WriteFile, error) {
 		}
 		content = p.KeyPEM
 	}
-	return v.writeFile(a.File, content), nil
+	return v.writeFile(a.Host, a.File, content), nil
 }
 
-func (v View) writeFile(f File, content []byte) host.WriteFile {
-	o := v.owned(f)
+func (v View) writeFile(name string, f File, content []byte) host.WriteFile {
+	o := v.owned(name, f)
 	return host.WriteFile{Path: o.Path, Content: content, Owner: o.Owner, Group: o.Group, Mode: o.Mode, Secret: o.Secret}
 }
 
@@ -270,7 +270,7 @@ func (v View) content(a Install) ([]byte, error) {
 	case ServerKey:
 		return nil, nil
 	case UnitFile:
-		return config.Unit(config.UnitSpec{DataDir: v.Spec(a.Host).DataDir, Binary: v.layout().Binary, ConfPath: v.layout().Conf, User: v.layout().User}), nil
+		return config.Unit(config.UnitSpec{DataDir: v.Spec(a.Host).DataDir, Binary: v.layout(a.Host).Binary, ConfPath: v.layout(a.Host).Conf, User: v.layout(a.Host).User}), nil
 	case JoinDropIn:
 		return config.JoinDropIn(), nil
 	case EnvFile:
@@ -284,7 +284,7 @@ func (v View) content(a Install) ([]byte, error) {
 		if err := m.Check(); err != nil {
 			return nil, fmt.Errorf("etcd.conf of %s: %w", a.Host, err)
 		}
-		return m.RenderConf(v.layout().Form), nil
+		return m.RenderConf(v.layout(a.Host).Form), nil
 	}
 	return nil, fmt.Errorf("unknown file %q", a.File)
 }
@@ -292,11 +292,11 @@ func (v View) content(a Install) ([]byte, error) {
 // clientEnv returns etcdctl's environment for a host. An infra host that is not a member uses
 // its own certificate.
 func (v View) clientEnv(name string) config.ClientEnv {
-	l := v.layout()
+	l := v.layout(name)
 	env := config.ClientEnv{Endpoints: v.VoterURLs(), CAFile: l.CA, CertFile: l.Cert, KeyFile: l.Key, UserFile: v.passFile(name)}
 	if len(env.Endpoints) == 0 { // the cluster is still being created
 		for _, h := range v.Wanted.Hosts {
-			env.Endpoints = append(env.Endpoints, v.Wanted.ClientURL(h))
+			env.Endpoints = append(env.Endpoints, v.ClientURL(h.Name))
 		}
 		slices.Sort(env.Endpoints)
 	}
@@ -367,5 +367,5 @@ func (v View) refresh(content []byte, a Refresh) ([]byte, error) {
 		return config.EditVIPManager(content, a.endpoints(v))
 	}
 	peers, state := a.peers(v), "existing"
-	return config.EditConf(v.layout().Form, content, config.MemberEdit{Initial: &peers, State: &state})
+	return config.EditConf(v.layout(a.Host).Form, content, config.MemberEdit{Initial: &peers, State: &state})
 }

@@ -28,7 +28,7 @@ type peerURLUpdater interface {
 	updatePeerURL(ctx context.Context, id uint64, url string) error
 }
 
-func (m *member) updatePeerURL(ctx context.Context, id uint64, url string) error {
+func (m *etcdConn) updatePeerURL(ctx context.Context, id uint64, url string) error {
 	_, err := pb.NewClusterClient(m.conn()).MemberUpdate(ctx, &pb.MemberUpdateRequest{ID: id, PeerURLs: []string{url}})
 	return rpctypes.Error(err)
 }

@@ -89,7 +89,7 @@ func (p AddMember) Plan(v View) (Plan, error) {
 // newcomerNeeds returns the safeguards for the host of a new member.
 func newcomerNeeds(v View, h string) []Safeguard {
 	needs := []Safeguard{reachable(h), installable(h), versionFits(h), blankHost(h), quotaFits(h), certificatesGiven(h), namesFree(h), roomOnDisk(h), peersReach(h), noProxy(h), sameSettings(h)}
-	if v.layout().Form == config.Env {
+	if v.layout(h).Form == config.Env {
 		needs = append(needs, plainUnit(h))
 	}
 	return needs
@@ -118,7 +118,7 @@ func promote(v View, h string) []Step {
 // joined returns the steps that remove the join drop-in, which is needed only while the member
 // joins.
 func joined(v View, h string) []Step {
-	path := v.layout().JoinDropInPath()
+	path := v.layout(h).JoinDropInPath()
 	reload := daemonReload(h)
 	reload.Until = All(fileGone(h, path), reload.Until)
 	return together(removeFile(StepRemoveDropIn, h, path, "remove the join drop-in"), reload)
@@ -134,7 +134,7 @@ const slowLink = 10
 func startJoining(v View, h string) []Step {
 	steps := append(certify(v, h), prepare(v, h)...)
 	steps = append(steps, loginIfEnabled(v, h)...)
-	conf := Install{Host: h, File: Conf, State: "existing", At: v.at(Conf)}
+	conf := Install{Host: h, File: Conf, State: "existing", At: v.at(h, Conf)}
 	// Once the member is a running voter, its etcd.conf is updated with the other endpoint
 	// lists. A member that was added as a voter outside etcdrill still needs the file to
 	// start.
@@ -143,9 +143,9 @@ func startJoining(v View, h string) []Step {
 	steps = slices.Concat(steps, v.provideFiles(h, joining.values, joining.from, voter), keepReplacedConf(v, h, written))
 	steps = append(steps, together(
 		Step{ID: StepWriteConfig, Title: "write etcd.conf", Host: h, Act: conf, Until: written},
-		Step{ID: StepMakeDropInDir, Title: "create the join drop-in's directory", Host: h, Act: On{h, host.MakeDir{Path: v.layout().JoinDropInDir(), Owner: "root", Group: "root", Mode: 0o755}},
-			Until: either(voter, hasDir(h, config.OwnedFile{Path: v.layout().JoinDropInDir(), Owner: "root", Group: "root", Mode: 0o755}))},
-		Step{ID: StepWriteDropIn, Title: "write the join drop-in (no start timeout)", Host: h, Act: Install{Host: h, File: JoinDropIn, At: v.at(JoinDropIn)}, Until: either(voter, inPlace(Install{Host: h, File: JoinDropIn, At: v.at(JoinDropIn)}))},
+		Step{ID: StepMakeDropInDir, Title: "create the join drop-in's directory", Host: h, Act: On{h, host.MakeDir{Path: v.layout(h).JoinDropInDir(), Owner: "root", Group: "root", Mode: 0o755}},
+			Until: either(voter, hasDir(h, config.OwnedFile{Path: v.layout(h).JoinDropInDir(), Owner: "root", Group: "root", Mode: 0o755}))},
+		Step{ID: StepWriteDropIn, Title: "write the join drop-in (no start timeout)", Host: h, Act: Install{Host: h, File: JoinDropIn, At: v.at(h, JoinDropIn)}, Until: either(voter, inPlace(Install{Host: h, File: JoinDropIn, At: v.at(h, JoinDropIn)}))},
 	)...)
 	// The reload is not batched with the file writes, because they determine whether it is
 	// needed.
@@ -160,7 +160,7 @@ func startJoining(v View, h string) []Step {
 		// serve requests until it has applied a later entry. An idle cluster produces no such
 		// entry, so the waits set Nudge.
 		Step{ID: StepWaitMember, Title: "wait until the member answers", Host: h, Until: either(waitsInVain(h), comesUp(h)), Patience: Starting, Longer: copying, Etcd: true, Nudge: true, Sees: fed},
-		Step{ID: StepRestartLearner, Title: "restart the learner if it is stuck", Host: h, Act: On{h, host.Systemctl{Verb: host.Restart, Unit: v.unit(), NoBlock: true}}, Until: publishes(h), Patience: Starting, Etcd: true},
+		Step{ID: StepRestartLearner, Title: "restart the learner if it is stuck", Host: h, Act: On{h, host.Systemctl{Verb: host.Restart, Unit: v.unit(h), NoBlock: true}}, Until: publishes(h), Patience: Starting, Etcd: true},
 		Step{ID: StepWaitServing, Title: "wait until the member serves requests", Host: h, Until: comesUp(h), Patience: Starting, Longer: copying, Etcd: true, Nudge: true, Sees: fed},
 	)
 }

@@ -59,7 +59,7 @@ func (v View) rootSecret() string {
 // passFileOn gives etcd.pass its owner and mode. A host without a member may have no
 // group for etcd.
 func (v View) passFileOn(name string) config.OwnedFile {
-	o := v.layout().Place(config.PassFile())
+	o := v.layout(name).Place(config.PassFile())
 	if _, wanted := v.Wanted.Host(name); !wanted && !v.isMemberHost(name) && !v.comes(name) {
 		o.Group, o.Mode = "root", 0o600
 	}

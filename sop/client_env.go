@@ -49,7 +49,7 @@ func (f ClientFiles) readable() error {
 // never there. The notes report files that exist or were specified but cannot be read. If
 // none can be read, the first is returned.
 func (s *Site) ReadableClient(v View, own bool) (files ClientFiles, notes []string) {
-	if !v.layout().TLS {
+	if !v.layout(anyHost).TLS {
 		return files, nil
 	}
 	for _, f := range []ClientFiles{s.Named, s.InventoryClient(&v.Wanted)} {
@@ -93,7 +93,7 @@ func (s *Site) clientFilesOn(v View, own bool) []ClientFiles {
 		all = append(all, ClientFiles{s.PKI.CACertPath(), s.PKI.CertPath(m.Name), s.PKI.KeyPath(m.Name)})
 	}
 	for _, h := range v.Wanted.Hosts {
-		n := v.Wanted.MemberName(h)
+		n := v.MemberName(h.Name)
 		all = append(all, ClientFiles{s.PKI.CACertPath(), s.PKI.CertPath(n), s.PKI.KeyPath(n)})
 	}
 	return all
@@ -108,7 +108,7 @@ func ClientEnv(v View, f ClientFiles) (env config.ClientEnv, warning string) {
 		return env, ""
 	}
 	for _, h := range v.Wanted.Hosts {
-		env.Endpoints = append(env.Endpoints, v.Wanted.ClientURL(h))
+		env.Endpoints = append(env.Endpoints, v.ClientURL(h.Name))
 	}
 	slices.Sort(env.Endpoints)
 	return env, cmp.Or(v.turnedAway(), "no voter answers") + "; these endpoints come from the inventory and are not verified"

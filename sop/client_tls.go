@@ -179,7 +179,7 @@ const certificateGiven = "certificate-given"
 func certificatesGiven(names ...string) Safeguard {
 	return Safeguard{Name: "certificate-given", Show: "ls files/pki/etcd; openssl x509 -in files/pki/etcd/NAME.crt -noout -text",
 		Holds: func(v View) error {
-			if !v.Admin.External || !v.layout().TLS {
+			if !v.Admin.External || !v.layout(anyHost).TLS {
 				return nil
 			}
 			var r Refusal
@@ -216,7 +216,7 @@ func certificatesGiven(names ...string) Safeguard {
 func namesFree(names ...string) Safeguard {
 	return Safeguard{Name: "certificate-name", Show: "openssl x509 -in files/pki/etcd/NAME.crt -noout -text",
 		Holds: func(v View) error {
-			if v.Admin.External || !v.layout().TLS {
+			if v.Admin.External || !v.layout(anyHost).TLS {
 				return nil
 			}
 			for _, name := range names {

@@ -82,10 +82,10 @@ func (v View) knownClients() []clientTLS {
 				continue
 			}
 			if v.isMemberHost(name) {
-				if c.CA == v.layout().CA {
+				if c.CA == v.layout(c.Host).CA {
 					c.CA = ""
 				}
-				if c.Cert == v.layout().Cert {
+				if c.Cert == v.layout(c.Host).Cert {
 					c.Cert = ""
 				}
 			}
@@ -225,7 +225,7 @@ func startedSince(name, unit string, paths ...string) Condition {
 
 // readsTrust holds when the member on a host has loaded its current trust bundle.
 func readsTrust(name string) Condition {
-	return func(v View) error { return startedSince(name, v.unit(), v.layout().CA)(v) }
+	return func(v View) error { return startedSince(name, v.unit(name), v.layout(name).CA)(v) }
 }
 
 // hasRead holds when a client has loaded the current content of the given files.

@@ -187,7 +187,7 @@ func (v View) uptime(name string) (time.Duration, bool) {
 	if !ok || !h.Reachable() {
 		return 0, false
 	}
-	u := h.Facts.Units[v.unit()]
+	u := h.Facts.Units[v.unit(name)]
 	if u.Since.IsZero() || u.PID == 0 {
 		return 0, false
 	}
@@ -218,7 +218,7 @@ func startedAfter(name string, t time.Time) Condition {
 		if err != nil {
 			return err
 		}
-		u := h.Units[v.unit()]
+		u := h.Units[v.unit(name)]
 		hv, _ := v.Host(name)
 		if u.PID == 0 || !u.Since.Add(-hv.Skew).After(t) {
 			return fmt.Errorf("etcd on %s has not been restarted since %s", name, t.Format(time.TimeOnly))
@@ -257,7 +257,7 @@ func inPlace(a Install) Condition {
 		if !bytes.Equal(f.Content, want) {
 			return fmt.Errorf("%s on %s does not have the expected contents", a.path(), a.Host)
 		}
-		o := v.owned(a.File)
+		o := v.owned(a.Host, a.File)
 		if f.Owner != o.Owner || f.Group != o.Group || f.Mode.Perm() != o.Mode.Perm() {
 			return fmt.Errorf("%s on %s is %s:%s %04o, not %s:%s %04o", o.Path, a.Host, f.Owner, f.Group, f.Mode.Perm(), o.Owner, o.Group, o.Mode.Perm())
 		}
@@ -375,8 +375,8 @@ func runs(name string) Condition {
 		if err != nil {
 			return err
 		}
-		if u := facts.Units[v.unit()]; !u.Runs() {
-			return fmt.Errorf("%s on %s is %s (%s)%s", v.unit(), name, u.Active, u.Sub, exitOf(u))
+		if u := facts.Units[v.unit(name)]; !u.Runs() {
+			return fmt.Errorf("%s on %s is %s (%s)%s", v.unit(name), name, u.Active, u.Sub, exitOf(u))
 		}
 		return nil
 	}
@@ -396,8 +396,8 @@ func stopped(name string) Condition {
 		if err != nil {
 			return err
 		}
-		if u := facts.Units[v.unit()]; u.Runs() {
-			return fmt.Errorf("%s on %s is %s", v.unit(), name, u.Active)
+		if u := facts.Units[v.unit(name)]; u.Runs() {
+			return fmt.Errorf("%s on %s is %s", v.unit(name), name, u.Active)
 		}
 		return nil
 	}
@@ -411,13 +411,13 @@ func enabled(name string, want ...string) Condition {
 		if err != nil {
 			return err
 		}
-		u := facts.Units[v.unit()]
+		u := facts.Units[v.unit(name)]
 		got := u.Enabled
 		if u.Load == "masked" {
 			got = "masked"
 		}
 		if !slices.Contains(want, got) {
-			return fmt.Errorf("%s on %s is %q, not %s", v.unit(), name, got, strings.Join(want, " or "))
+			return fmt.Errorf("%s on %s is %q, not %s", v.unit(name), name, got, strings.Join(want, " or "))
 		}
 		return nil
 	}
@@ -430,7 +430,7 @@ func loaded(name string) Condition {
 		if err != nil {
 			return err
 		}
-		if facts.Units[v.unit()].Stale {
+		if facts.Units[v.unit(name)].Stale {
 			return fmt.Errorf("systemd on %s has not reloaded the changed unit", name)
 		}
 		return nil

@@ -39,12 +39,12 @@ func comesUp(name string) Condition {
 		if ferr != nil {
 			return err
 		}
-		u := facts.Units[v.unit()]
+		u := facts.Units[v.unit(name)]
 		failed := u.Active == "failed"
 		if !failed && u.Sub != "auto-restart" {
 			return err
 		}
-		return &Falling{Host: name, Unit: v.unit(), State: u.Active + ", " + u.Sub + exitOf(u), Failed: failed, Err: err}
+		return &Falling{Host: name, Unit: v.unit(name), State: u.Active + ", " + u.Sub + exitOf(u), Failed: failed, Err: err}
 	}
 }
 

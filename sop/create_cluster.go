@@ -148,7 +148,7 @@ func notMovedAway(resumed bool) Safeguard {
 		Holds: func(v View) error {
 			takenDown := !v.anyExisting() && slices.ContainsFunc(v.Wanted.Hosts, func(h inventory.Host) bool {
 				facts := v.hostView(h.Name).Facts
-				ownUnit := facts.Files[v.layout().UnitPath()].Exists && facts.Units[v.unit()].Load != "masked"
+				ownUnit := facts.Files[v.layout(h.Name).UnitPath()].Exists && facts.Units[v.unit(h.Name)].Load != "masked"
 				return len(facts.Dirs[h.DataDir].Aside) > 0 && (ownUnit || resumed)
 			})
 			if v.Admin.ClusterID == 0 || len(v.hostsWithEtcd()) > 0 || takenDown {
@@ -195,19 +195,19 @@ func (p CreateCluster) build(v View, token string) []Stage {
 	hosts := v.reachableHosts()
 	formed := formedAs(id, hosts)
 	var certs []Step
-	if v.layout().TLS {
+	if v.layout(anyHost).TLS {
 		certs = append(certs, Step{ID: StepMakeCA, Title: "create the CA", Act: MakeCA{}, Until: hasCA, Needs: []Safeguard{caForCreate()}})
 	}
 	var install, files, start, finish []Step
 	for _, spec := range hosts {
 		h := spec.Name
-		conf := Install{Host: h, File: Conf, State: "new", Token: token, At: v.at(Conf)}
+		conf := Install{Host: h, File: Conf, State: "new", Token: token, At: v.at(h, Conf)}
 		certs = append(certs, certify(v, h)...)
 		install = append(install, installEtcd(v, h)...)
 		files = slices.Concat(files, prepare(v, h), v.provideFiles(h, v.foundingSettings(h), nil, formed), keepReplacedConf(v, h, either(formed, inPlace(conf))))
 		files = append(files, Step{ID: StepWriteConfig, Title: "write etcd.conf", Host: h, Act: conf, Until: either(formed, inPlace(conf)), Together: true}, daemonReload(h))
 		start = append(start, startUnit(v, h, installed(h), isBlankOr(h, id)))
-		existing := Refresh{Host: h, File: Conf, At: v.at(Conf)}
+		existing := Refresh{Host: h, File: Conf, At: v.at(h, Conf)}
 		finish = append(finish, Step{ID: StepSetStateExisting, Title: "set initial-cluster-state to existing", Host: h, Act: existing, Until: All(formed, isFresh(existing)), Together: true})
 	}
 	for i, n := 0, len(start); i < n; i++ {
@@ -332,7 +332,7 @@ func (v View) hasEtcd(name string) bool {
 	if !ok || !hv.Reachable() {
 		return true
 	}
-	if hv.Facts.Units[v.unit()].Runs() {
+	if hv.Facts.Units[v.unit(name)].Runs() {
 		return true
 	}
 	for _, d := range dataDirs(v.Spec(name)) {
@@ -353,8 +353,8 @@ func (v View) hasEtcd(name string) bool {
 // not started yet do not count.
 func (v View) lacksData(name string) bool {
 	hv, _ := v.Host(name)
-	c, err := v.confOn(hv)
-	if err != nil || hv.Facts.Units[v.unit()].Enabled != "enabled" || len(logOf(hv.Facts, v.Spec(name))) > 0 {
+	c, err := v.installation(hv.Name).Configured()
+	if err != nil || hv.Facts.Units[v.unit(name)].Enabled != "enabled" || len(logOf(hv.Facts, v.Spec(name))) > 0 {
 		return false
 	}
 	own := slices.ContainsFunc(c.Initial, func(p config.Peer) bool { return v.HostOf(Member{PeerURLs: []string{p.URL}}) == name })
@@ -394,7 +394,7 @@ func (v View) cutOff() bool {
 				return false
 			}
 			who, err := Identify(d.WALHead)
-			if err != nil || who.Cluster != id || who.Member != expectedMember(v.Wanted.PeerURL(h), token) {
+			if err != nil || who.Cluster != id || who.Member != expectedMember(v.PeerURL(h.Name), token) {
 				return false
 			}
 		}
@@ -409,7 +409,7 @@ func (v View) cutOff() bool {
 // otherwise.
 func (v View) membersHidden() error {
 	for _, h := range v.Wanted.Hosts {
-		if why := v.hiddenOn(h.Name, append(dataDirs(h), v.layout().Conf)...); why != nil {
+		if why := v.hiddenOn(h.Name, append(dataDirs(h), v.layout(h.Name).Conf)...); why != nil {
 			return why
 		}
 	}
@@ -432,16 +432,16 @@ func (v View) tokenCutOff() (string, bool) {
 		if !ok || !hv.Reachable() {
 			return "", false
 		}
-		f := hv.Facts.Files[v.layout().Conf]
+		f := hv.Facts.Files[v.layout(h.Name).Conf]
 		if !f.Exists {
 			continue
 		}
-		c, err := v.confOn(hv)
+		c, err := v.installation(hv.Name).Configured()
 		if err != nil || !config.IsToken(c.Token) || len(c.Initial) != len(v.Wanted.Hosts) {
 			return "", false
 		}
 		for _, p := range c.Initial {
-			if !slices.ContainsFunc(v.Wanted.Hosts, func(other inventory.Host) bool { return v.Wanted.PeerURL(other) == p.URL }) {
+			if !slices.ContainsFunc(v.Wanted.Hosts, func(other inventory.Host) bool { return v.PeerURL(other.Name) == p.URL }) {
 				return "", false
 			}
 		}
@@ -458,7 +458,7 @@ func (v View) tokenCutOff() (string, bool) {
 func (v View) anyExisting() bool {
 	return slices.ContainsFunc(v.Wanted.Hosts, func(h inventory.Host) bool {
 		hv, _ := v.Host(h.Name)
-		c, err := v.confOn(hv)
+		c, err := v.installation(hv.Name).Configured()
 		return err == nil && c.State == "existing"
 	})
 }
@@ -477,7 +477,7 @@ func expectedMember(peerURL, token string) uint64 {
 func expectedCluster(v View, token string) uint64 {
 	var ids []uint64
 	for _, h := range v.Wanted.Hosts {
-		ids = append(ids, expectedMember(v.Wanted.PeerURL(h), token))
+		ids = append(ids, expectedMember(v.PeerURL(h.Name), token))
 	}
 	slices.Sort(ids)
 	b := make([]byte, 0, 8*len(ids))
@@ -504,7 +504,7 @@ func (v View) likelyMistakes() []string {
 // it.
 func (v View) endingCA() []string {
 	ends := pki.NotAfter(v.Admin.Signer)
-	if v.Admin.Signer == nil || !v.layout().TLS || ends.Sub(v.Taken) >= certificatesLast {
+	if v.Admin.Signer == nil || !v.layout(anyHost).TLS || ends.Sub(v.Taken) >= certificatesLast {
 		return nil
 	}
 	return []string{fmt.Sprintf("the CA expires at %s, and the new certificates expire with it; once the cluster is running, "+
@@ -516,7 +516,7 @@ func (v View) endingCA() []string {
 func caForCreate() Safeguard {
 	return Safeguard{Name: "ca", Show: "ls files/pki/ca; ls /etc/etcd /etc/pki",
 		Holds: func(v View) error {
-			if !v.layout().TLS {
+			if !v.layout(anyHost).TLS {
 				return nil
 			}
 			if v.Admin.CAProblem != "" {
@@ -549,7 +549,7 @@ func caForCreate() Safeguard {
 // installs its CA on all hosts, with or without etcd, and Patroni uses it to connect to etcd.
 func noCAOn(v View, name string) error {
 	hv, _ := v.Host(name)
-	for _, path := range []string{v.layout().CA, config.InfraCAPath} {
+	for _, path := range []string{v.layout(name).CA, config.InfraCAPath} {
 		if err := v.hiddenOn(name, path); err != nil {
 			return err
 		}
@@ -570,13 +570,13 @@ func portsFree(name string) Safeguard {
 			if err != nil {
 				return err
 			}
-			if facts.Units[v.unit()].Runs() {
+			if facts.Units[v.unit(name)].Runs() {
 				return nil
 			}
 			spec := v.Spec(name)
 			for _, port := range []int{spec.ClientPort, spec.PeerPort} {
 				if by, taken := facts.Ports[port]; taken {
-					return &Refusal{Host: name, Found: fmt.Sprintf("port %d is in use by %s (address already in use), and %s is not running", port, by, v.unit()), Needed: "free client and peer ports", Hint: "stop the process that listens on the port"}
+					return &Refusal{Host: name, Found: fmt.Sprintf("port %d is in use by %s (address already in use), and %s is not running", port, by, v.unit(name)), Needed: "free client and peer ports", Hint: "stop the process that listens on the port"}
 				}
 			}
 			return nil

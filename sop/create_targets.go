@@ -18,8 +18,8 @@ func createTargets(v View) []Step {
 				continue
 			}
 			for _, h := range v.Wanted.Hosts {
-				m := config.Scraped{Name: v.Wanted.MemberName(h), Host: h.Name}
-				a := host.WriteFile{Path: v.targetPath(dir, m), Content: config.Target(m, v.Wanted.Cluster, dialable(v.Wanted.ClientURL(h))), Owner: d.Owner, Group: d.Group, Mode: 0o644}
+				m := config.Scraped{Name: v.MemberName(h.Name), Host: h.Name}
+				a := host.WriteFile{Path: v.targetPath(dir, m), Content: config.Target(m, v.Wanted.Cluster, dialable(v.ClientURL(h.Name))), Owner: d.Owner, Group: d.Group, Mode: 0o644}
 				steps = append(steps, Step{ID: StepWriteTarget, Title: "write the monitoring target of " + m.Name, Host: name, Act: On{name, a}, Until: targetNames(name, a.Path, m)})
 			}
 		}

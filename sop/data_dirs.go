@@ -55,7 +55,7 @@ func unaskedDirs(l config.Layout, facts host.Facts, spec inventory.Host) []strin
 // data, or had it until it was set aside. They win over the inventory's.
 func (v View) onDisk(name string) inventory.Host {
 	spec, facts := v.Spec(name), v.hostView(name).Facts
-	own, ok := configuredDirs(v.layout(), facts, spec)
+	own, ok := configuredDirs(v.layout(name), facts, spec)
 	if ok && slices.ContainsFunc(dataDirs(own), func(d string) bool {
 		return len(contents(facts.Dirs[d])) > 0 || len(facts.Dirs[d].Aside) > 0 && len(logOf(facts, spec)) == 0
 	}) {
@@ -80,7 +80,7 @@ func (v View) dataWarnings(name string) []string {
 	hv, own := v.hostView(name), v.onDisk(name)
 	m, listed := v.At(name)
 	switch {
-	case !hv.Reachable() || hiddenIn(name, hv.Facts, append(dataDirs(own), v.layout().Conf)...) != nil:
+	case !hv.Reachable() || hiddenIn(name, hv.Facts, append(dataDirs(own), v.layout(name).Conf)...) != nil:
 		return nil
 	case v.misplacedData(name) != "":
 		return []string{v.misplacedData(name) + "; the directory that the member uses is set aside"}

@@ -104,7 +104,7 @@ func inventoryURLsWrong(v View) []finding {
 	running := v.statesWhere(func(s memberState) bool { return s.unit.Active == "active" || s.alive })
 	for _, s := range running {
 		switch changes := v.urlChanges(s.host); {
-		case s.wrongPeerURL(v) && (s.worksAsListed(v) || len(running) > 1 && v.allServe() && v.hiddenOn(s.host, v.layout().Conf) != nil):
+		case s.wrongPeerURL(v) && (s.worksAsListed(v) || len(running) > 1 && v.allServe() && v.hiddenOn(s.host, v.layout(s.host).Conf) != nil):
 			example = fmt.Sprintf("the member on %s has the peer URL %s, and the inventory says %s", s.host, strings.Join(s.member.PeerURLs, ","), v.PeerURL(s.host))
 		case !v.Exists() && len(changes) > 0:
 			example = fmt.Sprintf("the member on %s has %s %s, and the inventory says %s", s.host, changes[0].Key, changes[0].Old, changes[0].New)

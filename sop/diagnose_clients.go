@@ -85,7 +85,7 @@ func (v View) outdatedFiles() (all []outdatedFile) {
 			if !v.stateOf(f.host).alive {
 				continue
 			}
-			conf, _ := v.confOn(v.hostView(f.host))
+			conf, _ := v.installation(f.host).Configured()
 			want := a.peers(v)
 			if len(conf.Initial) == len(want) && !slices.ContainsFunc(want, func(p config.Peer) bool { return !slices.Contains(conf.Initial, p) }) {
 				f.why = a.path() + " on " + f.host + " does not have initial-cluster-state existing"

@@ -75,7 +75,7 @@ func urlFinding(v View, s memberState, peer bool) *finding {
 		return nil
 	}
 	c := changes[i]
-	return &finding{message: fmt.Sprintf("%s on %s has %s %s, and the inventory says %s", v.layout().Conf, s.host, c.Key, c.Old, c.New), remedy: repairing(s)}
+	return &finding{message: fmt.Sprintf("%s on %s has %s %s, and the inventory says %s", v.layout(s.host).Conf, s.host, c.Key, c.Old, c.New), remedy: repairing(s)}
 }
 
 func peerURLWrong(v View, s memberState) *finding {
@@ -96,7 +96,7 @@ func peerURLWrong(v View, s memberState) *finding {
 }
 
 func clientURLWrong(v View, s memberState) *finding {
-	if s.staleClientURL(v) || s.alive && v.hiddenOn(s.host, v.layout().Conf) != nil && s.member.Started() && !slices.ContainsFunc(s.member.ClientURLs, func(u string) bool { return !localOnly(u) || localOnly(v.ClientURL(s.host)) }) {
+	if s.staleClientURL(v) || s.alive && v.hiddenOn(s.host, v.layout(s.host).Conf) != nil && s.member.Started() && !slices.ContainsFunc(s.member.ClientURLs, func(u string) bool { return !localOnly(u) || localOnly(v.ClientURL(s.host)) }) {
 		return &finding{message: fmt.Sprintf("the member on %s advertises %s, and the inventory says %s", s.host, strings.Join(s.member.ClientURLs, ","), v.ClientURL(s.host)), remedy: repairing(s)}
 	}
 	return urlFinding(v, s, false)
@@ -104,7 +104,7 @@ func clientURLWrong(v View, s memberState) *finding {
 
 func configUnusable(v View, s memberState) *finding {
 	problem := v.configProblem(s)
-	if problem == "" || s.look.Answers() && !v.hostView(s.host).Facts.Files[v.layout().Conf].Exists { // it is configured by other means
+	if problem == "" || s.look.Answers() && !v.hostView(s.host).Facts.Files[v.layout(s.host).Conf].Exists { // it is configured by other means
 		return nil
 	}
 	return &finding{message: fmt.Sprintf("etcd on %s cannot start: %s", s.host, problem), remedy: repairing(s)}
@@ -131,7 +131,7 @@ func certificate(kind error, texts ...string) func(View, memberState) *finding {
 func (v View) tlsFinding(s memberState, problem string) *finding {
 	f := &finding{message: "TLS fails on " + s.host + ": " + problem, remedy: repairing(s)}
 	switch {
-	case v.layout().TLS && len(v.Admin.Signer) > 0 && !v.Taken.Before(pki.NotAfter(v.Admin.Signer)):
+	case v.layout(anyHost).TLS && len(v.Admin.Signer) > 0 && !v.Taken.Before(pki.NotAfter(v.Admin.Signer)):
 		f.manual, f.remedy = "The CA itself has expired. Renew files/pki/ca/ca.crt with its own key, and run status again.", nil
 	case v.Admin.External && issued(s.host)(v) != nil:
 		f.manual = fmt.Sprintf("The CA's key is not in files/pki. Have a certificate signed and put it in files/pki/etcd/%s.crt.", v.MemberName(s.host))
@@ -181,7 +181,7 @@ func permissionDenied(v View, s memberState) *finding {
 		return nil
 	}
 	f := &finding{message: s.exits(), remedy: starting(s)}
-	user, dirs := v.layout().User, dataDirs(v.Spec(s.host))
+	user, dirs := v.layout(s.host).User, dataDirs(v.Spec(s.host))
 	if mentions(s.crash.line, dirs...) && mentions(s.crash.line, "permission denied") {
 		f.remedy = append([]advice{runOnHost(s.host, quoteWords(append([]string{"chown", "-R", user + ":"}, dirs...)))}, f.remedy...)
 	} else {
@@ -195,12 +195,12 @@ func crashLoop(v View, s memberState) *finding {
 	if s.crash.kind == crashNone || s.crash.line == "" && s.unit.Active == "failed" && (s.unit.Exit == killed || s.data != dataUnknown) {
 		return nil
 	}
-	f := &finding{message: s.exits(), manual: fmt.Sprintf("Remove the cause; journalctl -u %s on %s has the whole log.", v.unit(), s.host), remedy: starting(s)}
+	f := &finding{message: s.exits(), manual: fmt.Sprintf("Remove the cause; journalctl -u %s on %s has the whole log.", v.unit(s.host), s.host), remedy: starting(s)}
 	switch {
 	case s.data == dataUnknown && s.crash.line == "":
 		f.manual, f.remedy = "Only root can read its log and its data directory.", []advice{checkAgain("-sudo")}
 	case v.Linear && v.crashesUnexplained(s):
-		f.manual = fmt.Sprintf("If you can remove the cause, do that and run startMember %s; journalctl -u %s there has the whole log. Otherwise the commands rebuild the member.", s.host, v.unit())
+		f.manual = fmt.Sprintf("If you can remove the cause, do that and run startMember %s; journalctl -u %s there has the whole log. Otherwise the commands rebuild the member.", s.host, v.unit(s.host))
 		f.remedy = v.rebuilding()
 	}
 	return f
@@ -214,7 +214,7 @@ func memberStopped(v View, s memberState) *finding {
 	if s.unit.Load != "loaded" {
 		state = s.unit.Load
 	}
-	f := &finding{message: fmt.Sprintf("the member on %s is down: %s is %s", s.host, v.unit(), state), remedy: starting(s)}
+	f := &finding{message: fmt.Sprintf("the member on %s is down: %s is %s", s.host, v.unit(s.host), state), remedy: starting(s)}
 	if s.unit.Load == "not-found" {
 		f.manual = "Install the unit again, or correct etcd_unit in the inventory."
 	}

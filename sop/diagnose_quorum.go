@@ -243,7 +243,7 @@ func (v View) strayHosts() (names []string) {
 		}
 	}
 	for _, h := range v.Hosts {
-		conf, _ := v.confOn(h)
+		conf, _ := v.installation(h.Name).Configured()
 		for _, p := range conf.Initial {
 			add(p.URL)
 		}
@@ -256,6 +256,6 @@ func (v View) strayHosts() (names []string) {
 func (v View) splitFinding() finding {
 	old := v.statesWhere(func(s memberState) bool { return s.owner.Cluster == v.Admin.ClusterID })
 	return finding{message: fmt.Sprintf("cluster %s answers, but %s has data of cluster %s, which this inventory was last used with", ID(v.ClusterID()), hostList(old), ID(v.Admin.ClusterID)),
-		manual: "Decide which data you need. For the old data, run systemctl stop " + v.unit() + " on the hosts of the new cluster, and status again. " +
+		manual: "Decide which data you need. For the old data, run systemctl stop " + v.unit(anyHost) + " on the hosts of the new cluster, and status again. " +
 			"For the new data, delete .etcdrill/cluster-id." + v.Wanted.Name + " beside the inventory, and run status again."}
 }

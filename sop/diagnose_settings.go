@@ -129,12 +129,12 @@ func differingSettings(v View) []finding {
 // pendingRestarts compares a configuration with the copy that was kept of it after the
 // member started. The file's own time says nothing: each membership change edits it.
 func pendingRestarts(v View) []finding {
-	conf := v.layout().Conf
+	conf := v.layout(anyHost).Conf
 	members := v.configuredMembers()
 	var hosts []string
 	for _, m := range members {
 		facts := v.hostView(m.host).Facts
-		kept, since := facts.Files[config.KeptPath(conf)], facts.Units[v.unit()].Since
+		kept, since := facts.Files[config.KeptPath(conf)], facts.Units[v.unit(anyHost)].Since
 		if since.IsZero() || !kept.Changed.After(since) {
 			continue
 		}

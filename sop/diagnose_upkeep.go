@@ -33,8 +33,8 @@ func upkeepRules() []rule {
 
 func certificatesExpiring(v View) (all []finding) {
 	for _, s := range v.statesWhere(func(s memberState) bool { return s.alive }) {
-		cert, err := v.pem(pemFile{s.host, v.layout().Cert})
-		if err != nil || !v.layout().TLS || v.certProblem(s.host) != nil {
+		cert, err := v.pem(pemFile{s.host, v.layout(s.host).Cert})
+		if err != nil || !v.layout(anyHost).TLS || v.certProblem(s.host) != nil {
 			continue
 		}
 		left := min(certificatesLast, v.halfLife())
@@ -86,7 +86,7 @@ func clockSkew(v View) (all []finding) {
 
 func unitsDisabled(v View) (all []finding) {
 	for _, s := range v.statesWhere(func(s memberState) bool { return s.alive && s.unit.Enabled == "disabled" }) {
-		all = append(all, finding{host: s.host, message: v.unit() + " on " + s.host + " is disabled", remedy: starting(s)})
+		all = append(all, finding{host: s.host, message: v.unit(s.host) + " on " + s.host + " is disabled", remedy: starting(s)})
 	}
 	return all
 }

@@ -80,7 +80,7 @@ type Dialer func(ctx context.Context, endpoint string) (Etcd, error)
 
 // member implements Etcd with the upstream client. Status reads use the gRPC API directly,
 // because clientv3 waits for a dead endpoint to come back.
-type member struct {
+type etcdConn struct {
 	client         *clientv3.Client
 	endpoint       string
 	user, password string // set if authentication is enabled
@@ -114,9 +114,9 @@ func (s *Site) ownEnds() []string {
 	defer s.mu.Unlock()
 	var all []string
 	for _, c := range s.conns {
-		m, ok := c.(*member)
+		m, ok := c.(*etcdConn)
 		if g, guest := c.(*guestOf); guest {
-			m, ok = g.member, true
+			m, ok = g.etcdConn, true
 		}
 		if !ok {
 			continue
@@ -168,9 +168,9 @@ func DialMember(cfg clientv3.Config, endpoint string, way Way) (Etcd, error) {
 	if err != nil {
 		return nil, fmt.Errorf("dial %s: %w", endpoint, err)
 	}
-	m := &member{client: c, endpoint: endpoint, user: user, password: password, web: &http.Client{Transport: web}, ends: own}
+	m := &etcdConn{client: c, endpoint: endpoint, user: user, password: password, web: &http.Client{Transport: web}, ends: own}
 	if guest {
-		return &guestOf{member: m}, nil
+		return &guestOf{etcdConn: m}, nil
 	}
 	return m, nil
 }
@@ -197,7 +197,7 @@ func knock(patience time.Duration, endpoint string, way Way) error {
 }
 
 // login returns an auth token for this connection's user. The token is valid on every member.
-func (m *member) login(ctx context.Context) (string, error) {
+func (m *etcdConn) login(ctx context.Context) (string, error) {
 	r, err := pb.NewAuthClient(m.conn()).Authenticate(ctx, &pb.AuthenticateRequest{Name: m.user, Password: m.password})
 	if err != nil {
 		return "", rpctypes.Error(err)
@@ -208,7 +208,7 @@ func (m *member) login(ctx context.Context) (string, error) {
 // A guestOf is a connection to a learner with authentication enabled. A learner rejects
 // logins, but accepts a token that a voter issued.
 type guestOf struct {
-	*member
+	*etcdConn
 	borrow func(ctx context.Context) (string, error)
 
 	mu    sync.Mutex
@@ -226,7 +226,7 @@ func (g *guestOf) Status(ctx context.Context) (*pb.StatusResponse, error) {
 			}
 			g.token = token
 		}
-		r, err := g.member.Status(metadata.AppendToOutgoingContext(ctx, rpctypes.TokenFieldNameGRPC, g.token))
+		r, err := g.etcdConn.Status(metadata.AppendToOutgoingContext(ctx, rpctypes.TokenFieldNameGRPC, g.token))
 		if !is(err, rpctypes.ErrInvalidAuthToken, rpctypes.ErrAuthOldRevision) {
 			return r, err
 		}
@@ -236,39 +236,39 @@ func (g *guestOf) Status(ctx context.Context) (*pb.StatusResponse, error) {
 	}
 }
 
-func (m *member) conn() grpc.ClientConnInterface { return m.client.ActiveConnection() }
+func (m *etcdConn) conn() grpc.ClientConnInterface { return m.client.ActiveConnection() }
 
-func (m *member) Status(ctx context.Context) (*pb.StatusResponse, error) {
+func (m *etcdConn) Status(ctx context.Context) (*pb.StatusResponse, error) {
 	r, err := pb.NewMaintenanceClient(m.conn()).Status(ctx, &pb.StatusRequest{})
 	return r, rpctypes.Error(err)
 }
 
-func (m *member) Members(ctx context.Context, linearizable bool) (*pb.MemberListResponse, error) {
+func (m *etcdConn) Members(ctx context.Context, linearizable bool) (*pb.MemberListResponse, error) {
 	r, err := pb.NewClusterClient(m.conn()).MemberList(ctx, &pb.MemberListRequest{Linearizable: linearizable})
 	return r, rpctypes.Error(err)
 }
 
-func (m *member) AddLearner(ctx context.Context, peerURL string) (*pb.MemberAddResponse, error) {
+func (m *etcdConn) AddLearner(ctx context.Context, peerURL string) (*pb.MemberAddResponse, error) {
 	r, err := pb.NewClusterClient(m.conn()).MemberAdd(ctx, &pb.MemberAddRequest{PeerURLs: []string{peerURL}, IsLearner: true})
 	return r, rpctypes.Error(err)
 }
 
-func (m *member) Promote(ctx context.Context, id uint64) error {
+func (m *etcdConn) Promote(ctx context.Context, id uint64) error {
 	_, err := pb.NewClusterClient(m.conn()).MemberPromote(ctx, &pb.MemberPromoteRequest{ID: id})
 	return rpctypes.Error(err)
 }
 
-func (m *member) Remove(ctx context.Context, id uint64) error {
+func (m *etcdConn) Remove(ctx context.Context, id uint64) error {
 	_, err := pb.NewClusterClient(m.conn()).MemberRemove(ctx, &pb.MemberRemoveRequest{ID: id})
 	return rpctypes.Error(err)
 }
 
-func (m *member) MoveLeader(ctx context.Context, to uint64) error {
+func (m *etcdConn) MoveLeader(ctx context.Context, to uint64) error {
 	_, err := pb.NewMaintenanceClient(m.conn()).MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: to})
 	return rpctypes.Error(err)
 }
 
-func (m *member) ClusterVersion(ctx context.Context) (string, error) {
+func (m *etcdConn) ClusterVersion(ctx context.Context) (string, error) {
 	var v struct {
 		Cluster string `json:"etcdcluster"`
 	}
@@ -282,7 +282,7 @@ func (m *member) ClusterVersion(ctx context.Context) (string, error) {
 // notDecided is what etcd reports until the members agree on a cluster version.
 const notDecided = "not_decided"
 
-func (m *member) Downgrade(ctx context.Context, version string) error {
+func (m *etcdConn) Downgrade(ctx context.Context, version string) error {
 	r := &pb.DowngradeRequest{Action: pb.DowngradeRequest_ENABLE, Version: version}
 	if version == "" {
 		r.Action = pb.DowngradeRequest_CANCEL
@@ -291,7 +291,7 @@ func (m *member) Downgrade(ctx context.Context, version string) error {
 	return rpctypes.Error(err)
 }
 
-func (m *member) HashKV(ctx context.Context, revision int64) (*pb.HashKVResponse, error) {
+func (m *etcdConn) HashKV(ctx context.Context, revision int64) (*pb.HashKVResponse, error) {
 	m.renewToken(ctx)
 	r, err := pb.NewMaintenanceClient(m.conn()).HashKV(ctx, &pb.HashKVRequest{Revision: revision})
 	return r, authError(err)
@@ -299,7 +299,7 @@ func (m *member) HashKV(ctx context.Context, revision int64) (*pb.HashKVResponse
 
 // Compacted reads a key at revision 1, which a compacted store rejects immediately. Only then
 // does it open a watch from revision 1, which returns the compact revision without a scan.
-func (m *member) Compacted(ctx context.Context) (int64, error) {
+func (m *etcdConn) Compacted(ctx context.Context) (int64, error) {
 	_, err := m.client.Get(ctx, "\x00", clientv3.WithRev(1), clientv3.WithSerializable(), clientv3.WithKeysOnly())
 	switch {
 	case err == nil, errors.Is(err, rpctypes.ErrFutureRev):
@@ -323,7 +323,7 @@ func (m *member) Compacted(ctx context.Context) (int64, error) {
 // renewToken makes the upstream client log in again if its token has expired, which happens
 // five minutes after the token's last use. With etcd 3.5, the client does not detect the
 // expiry in maintenance calls.
-func (m *member) renewToken(ctx context.Context) {
+func (m *etcdConn) renewToken(ctx context.Context) {
 	_, _ = m.client.Get(ctx, "\x00", clientv3.WithSerializable(), clientv3.WithKeysOnly())
 }
 
@@ -343,24 +343,24 @@ func authError(err error) error {
 	return rpctypes.Error(err)
 }
 
-func (m *member) Defragment(ctx context.Context) error {
+func (m *etcdConn) Defragment(ctx context.Context) error {
 	m.renewToken(ctx)
 	_, err := pb.NewMaintenanceClient(m.conn()).Defragment(ctx, &pb.DefragmentRequest{})
 	return authError(err)
 }
 
-func (m *member) Compact(ctx context.Context, revision int64) error {
+func (m *etcdConn) Compact(ctx context.Context, revision int64) error {
 	_, err := pb.NewKVClient(m.conn()).Compact(ctx, &pb.CompactionRequest{Revision: revision, Physical: true})
 	return rpctypes.Error(err)
 }
 
-func (m *member) Disarm(ctx context.Context, id uint64, kind string) error {
+func (m *etcdConn) Disarm(ctx context.Context, id uint64, kind string) error {
 	_, err := pb.NewMaintenanceClient(m.conn()).Alarm(ctx, &pb.AlarmRequest{Action: pb.AlarmRequest_DEACTIVATE, MemberID: id, Alarm: pb.AlarmType(pb.AlarmType_value[kind])})
 	return rpctypes.Error(err)
 }
 
 // Served uses a new connection, because existing ones may predate a change of the certificate.
-func (m *member) Served(ctx context.Context) ([]byte, error) {
+func (m *etcdConn) Served(ctx context.Context) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, m.endpoint+"/health", nil)
 	if err != nil {
 		return nil, fmt.Errorf("read the certificate of %s: %w", m.endpoint, err)
@@ -376,17 +376,19 @@ func (m *member) Served(ctx context.Context) ([]byte, error) {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: r.TLS.PeerCertificates[0].Raw}), nil
 }
 
-func (m *member) Snapshot(ctx context.Context) (io.ReadCloser, error) { return m.client.Snapshot(ctx) }
+func (m *etcdConn) Snapshot(ctx context.Context) (io.ReadCloser, error) {
+	return m.client.Snapshot(ctx)
+}
 
-func (m *member) Watchers(ctx context.Context) (int, error) {
+func (m *etcdConn) Watchers(ctx context.Context) (int, error) {
 	return m.watchers(ctx, "etcd_debugging_mvcc_watcher_total")
 }
 
-func (m *member) Behind(ctx context.Context) (int, error) {
+func (m *etcdConn) Behind(ctx context.Context) (int, error) {
 	return m.watchers(ctx, "etcd_debugging_mvcc_slow_watcher_total")
 }
 
-func (m *member) watchers(ctx context.Context, metric string) (int, error) {
+func (m *etcdConn) watchers(ctx context.Context, metric string) (int, error) {
 	watchers := -1
 	err := m.metrics(ctx, samples{metric: func(_ string, value float64) { watchers = int(value) }})
 	if err == nil && watchers < 0 {
@@ -395,7 +397,7 @@ func (m *member) watchers(ctx context.Context, metric string) (int, error) {
 	return watchers, err
 }
 
-func (m *member) Fsync(ctx context.Context) (time.Duration, error) {
+func (m *etcdConn) Fsync(ctx context.Context) (time.Duration, error) {
 	var h histogram
 	err := m.metrics(ctx, samples{"etcd_disk_wal_fsync_duration_seconds_bucket": h.add})
 	return h.quantile(0.99), err
@@ -406,7 +408,7 @@ func (m *member) Fsync(ctx context.Context) (time.Duration, error) {
 type samples map[string]func(labels string, value float64)
 
 // metrics scrapes the member's metrics once, and passes the samples to the functions in of.
-func (m *member) metrics(ctx context.Context, of samples) error {
+func (m *etcdConn) metrics(ctx context.Context, of samples) error {
 	return m.get(ctx, "/metrics", func(body io.Reader) error {
 		lines := bufio.NewScanner(body)
 		for lines.Scan() {
@@ -428,7 +430,7 @@ func (m *member) metrics(ctx context.Context, of samples) error {
 }
 
 // get sends an HTTP GET request to the member and passes the response body to read.
-func (m *member) get(ctx context.Context, path string, read func(body io.Reader) error) error {
+func (m *etcdConn) get(ctx context.Context, path string, read func(body io.Reader) error) error {
 	what := strings.TrimPrefix(path, "/")
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, m.endpoint+path, nil)
 	if err != nil {
@@ -480,7 +482,7 @@ func (h histogram) quantile(q float64) time.Duration {
 	return 0
 }
 
-func (m *member) Auth() pb.AuthClient   { return pb.NewAuthClient(m.conn()) }
-func (m *member) KV() clientv3.KV       { return m.client }
-func (m *member) Lease() clientv3.Lease { return m.client }
-func (m *member) Close() error          { return m.client.Close() }
+func (m *etcdConn) Auth() pb.AuthClient   { return pb.NewAuthClient(m.conn()) }
+func (m *etcdConn) KV() clientv3.KV       { return m.client }
+func (m *etcdConn) Lease() clientv3.Lease { return m.client }
+func (m *etcdConn) Close() error          { return m.client.Close() }

@@ -12,7 +12,7 @@ import (
 // the etcdutl next to the etcd_binary_from binary is installed there.
 
 // utility returns the path of etcdutl on a host.
-func (v View) utility() string { return path.Join(path.Dir(v.layout().Binary), "etcdutl") }
+func (v View) utility() string { return path.Join(path.Dir(v.layout(anyHost).Binary), "etcdutl") }
 
 // utilityFits holds when a host has an etcdutl of the same minor version as its etcd, and that
 // etcdutl can bump the revision.

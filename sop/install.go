@@ -30,7 +30,7 @@ func installEtcd(v View, h string) []Step {
 	ran := func(v View) error { return hasStarted(h)(v) }
 	return []Step{
 		{ID: StepInstallEtcd, Title: "install etcd", Host: h, Act: On{h, v.etcdFor()}, Until: either(ran, hasEtcd(h)), Needs: []Safeguard{installable(h)}},
-		{ID: StepAddSystemUser, Title: "add the user " + v.layout().User, Host: h, Act: On{h, host.AddUser{Name: v.layout().User, Home: config.HomeDir}}, Until: either(ran, hasUser(h))},
+		{ID: StepAddSystemUser, Title: "add the user " + v.layout(h).User, Host: h, Act: On{h, host.AddUser{Name: v.layout(h).User, Home: config.HomeDir}}, Until: either(ran, hasUser(h))},
 	}
 }
 
@@ -86,7 +86,7 @@ func hasUser(name string) Condition {
 		if err != nil {
 			return err
 		}
-		if user := v.layout().User; !facts.Users[user] {
+		if user := v.layout(name).User; !facts.Users[user] {
 			return fmt.Errorf("there is no user %s on %s", user, name)
 		}
 		return nil
@@ -197,7 +197,7 @@ func etcdUser(name string) Safeguard {
 	return Safeguard{Name: "etcd-user", Show: "id etcd",
 		Holds: func(v View) error {
 			if err := hasUser(name)(v); err != nil {
-				return &Refusal{Host: name, Found: err.Error(), Needed: "the user that runs etcd", Hint: "install the etcd package, or: useradd --system " + v.layout().User}
+				return &Refusal{Host: name, Found: err.Error(), Needed: "the user that runs etcd", Hint: "install the etcd package, or: useradd --system " + v.layout(name).User}
 			}
 			return nil
 		}}

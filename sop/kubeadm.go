@@ -28,14 +28,14 @@ func notKubeadm() Safeguard {
 					continue
 				}
 				spec := v.Spec(h.Name)
-				dir, unit := h.Facts.Dirs[spec.DataDir], h.Facts.Units[v.unit()]
+				dir, unit := h.Facts.Dirs[spec.DataDir], h.Facts.Units[v.unit(h.Name)]
 				switch kubelet := h.Facts.Units[kubeletUnit]; {
 				case v.hiddenOn(h.Name, kubeadmManifest) != nil:
 					hidden = v.hiddenOn(h.Name, kubeadmManifest)
 				case h.Facts.Files[kubeadmManifest].Exists:
 					return refuse(h.Name, kubeadmManifest+" exists")
 				case spec.DataDir == kubeadmDataDir && kubelet.Load == "loaded" && dir.WAL && !unit.Runs():
-					return refuse(h.Name, fmt.Sprintf("%s exists, %s is not running, and %s contains member data", kubeletUnit, v.unit(), spec.DataDir))
+					return refuse(h.Name, fmt.Sprintf("%s exists, %s is not running, and %s contains member data", kubeletUnit, v.unit(h.Name), spec.DataDir))
 				}
 			}
 			return hidden

@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
@@ -28,32 +29,37 @@ func layoutOf(g inventory.Group) config.Layout {
 	return l
 }
 
-func (v View) layout() config.Layout { return layoutOf(v.Wanted) }
+// anyHost stands for a host where the question is about the cluster as a whole.
+const anyHost = ""
+
+// installation returns how etcd is installed on a host, or would be.
+func (v View) installation(name string) member.Installation {
+	spec := v.onDisk(name)
+	in := member.Installation{Layout: v.layout(name), Name: v.MemberName(name), DataDir: spec.DataDir, WALDir: spec.WALDir, PeerURL: v.PeerURL(name), ClientURL: v.ClientURL(name)}
+	in.Next, in.Problem = v.settingsOn(name)
+	return in
+}
+
+func (v View) layout(name string) config.Layout { return layoutOf(v.Wanted) }
 
 // unit returns the name of the systemd unit that runs etcd.
-func (v View) unit() string { return v.layout().Unit }
+func (v View) unit(name string) string { return v.layout(name).Unit }
 
 // owned returns a file's path, owner and mode in this cluster's layout.
-func (v View) owned(f File) config.OwnedFile { return v.layout().Place(f.owned()) }
+func (v View) owned(name string, f File) config.OwnedFile { return v.layout(name).Place(f.owned()) }
 
 // at returns a file's path if it differs from the path in Pigsty's layout, and "" otherwise.
-func (v View) at(f File) string {
-	if p := v.owned(f).Path; p != f.Path() {
+func (v View) at(name string, f File) string {
+	if p := v.owned(name, f).Path; p != f.Path() {
 		return p
 	}
 	return ""
 }
 
-// confOn reads the configuration of the member on a host.
-func (v View) confOn(h HostView) (config.Member, error) {
-	l := v.layout()
-	return config.ParseConf(l.Form, h.Facts.Files[l.Conf].Content)
-}
-
 // memberUnit returns the unit file that the members run, for a new member whose package did
 // not install one. It prefers a unit written by an administrator to a packaged one.
 func (v View) memberUnit() (path string, content []byte) {
-	l := v.layout()
+	l := v.layout(anyHost)
 	for _, p := range []string{l.UnitPath(), l.PackagedUnitPath()} {
 		for _, m := range v.Voters() {
 			h, ok := v.Host(v.HostOf(m))
@@ -69,7 +75,7 @@ func (v View) memberUnit() (path string, content []byte) {
 // not use etcdrill's own unit.
 func foreignUnit(v View, h string) Step {
 	_, content := v.memberUnit()
-	a := host.WriteFile{Path: v.layout().UnitPath(), Content: content, Owner: "root", Group: "root", Mode: 0o644}
+	a := host.WriteFile{Path: v.layout(h).UnitPath(), Content: content, Owner: "root", Group: "root", Mode: 0o644}
 	return Step{ID: StepWriteUnit, Title: "write the unit", Host: h, Act: On{h, a}, Until: hasUnit(h), Needs: []Safeguard{plainUnit(h)}}
 }
 
@@ -80,8 +86,8 @@ func hasUnit(name string) Condition {
 		if err != nil {
 			return err
 		}
-		if u := facts.Units[v.unit()]; u.Load != "loaded" {
-			return fmt.Errorf("%s on %s is %s", v.unit(), name, orNone(u.Load))
+		if u := facts.Units[v.unit(name)]; u.Load != "loaded" {
+			return fmt.Errorf("%s on %s is %s", v.unit(name), name, orNone(u.Load))
 		}
 		return nil
 	}
@@ -92,7 +98,7 @@ func hasUnit(name string) Condition {
 func plainUnit(name string) Safeguard {
 	return Safeguard{Name: "plain-unit", Show: "systemctl cat etcd",
 		Holds: func(v View) error {
-			l := v.layout()
+			l := v.layout(name)
 			if l.Form == config.YAML {
 				return nil // etcdrill writes the unit
 			}
@@ -122,7 +128,7 @@ func plainUnit(name string) Safeguard {
 
 // keepUnit keeps a copy of a unit that is not ours before its file is removed.
 func keepUnit(v View, h string) []Step {
-	l := v.layout()
+	l := v.layout(h)
 	hv, _ := v.Host(h)
 	ours, err := v.content(Install{Host: h, File: UnitFile})
 	if err != nil || sameUnit(hv.Facts.Files[l.UnitPath()].Content, ours) {
@@ -133,14 +139,14 @@ func keepUnit(v View, h string) []Step {
 
 // keepConf keeps a copy of a configuration before it is removed, replaced or edited.
 func keepConf(v View, h string, or ...Condition) []Step {
-	return keep(StepBackUpConfig, v, h, v.layout().Conf, "back up the configuration", or...)
+	return keep(StepBackUpConfig, v, h, v.layout(h).Conf, "back up the configuration", or...)
 }
 
 // keepReplacedConf is keepConf before an Install. A file that an interrupted run has
 // written, with nothing added to it, needs no copy.
 func keepReplacedConf(v View, h string, written Condition) []Step {
-	l, hv := v.layout(), v.hostView(h)
-	if m, err := v.confOn(hv); err == nil && len(m.Other) == 0 && bytes.Equal(m.RenderConf(l.Form), hv.Facts.Files[l.Conf].Content) {
+	l, hv := v.layout(h), v.hostView(h)
+	if m, err := config.ParseConf(l.Form, hv.Facts.Files[l.Conf].Content); err == nil && len(m.Other) == 0 && bytes.Equal(m.RenderConf(l.Form), hv.Facts.Files[l.Conf].Content) {
 		return nil
 	}
 	return keepConf(v, h, written)
@@ -166,7 +172,7 @@ func keep(id StepID, v View, h, path, title string, or ...Condition) []Step {
 		return nil
 	}
 	step := Step{ID: id, Title: title, Host: h, Act: On{h, a}, Until: either(append(or, fileGone(h, path), kept)...)}
-	if earlier := hv.Facts.Files[a.Path]; path == v.layout().Conf && len(earlier.Content) > 0 && kept(v) != nil {
+	if earlier := hv.Facts.Files[a.Path]; path == v.layout(h).Conf && len(earlier.Content) > 0 && kept(v) != nil {
 		return []Step{keepEarlier(step, a.Path, earlier), step}
 	}
 	return []Step{step}

@@ -67,7 +67,7 @@ func waitsInVain(name string) Condition {
 			return fmt.Errorf("the learner on %s is applying its snapshot", name)
 		}
 		up, runs := v.uptime(name)
-		switch active := facts.Units[v.unit()].Active; {
+		switch active := facts.Units[v.unit(name)].Active; {
 		case active == "failed":
 			return fmt.Errorf("etcd on %s has failed", name)
 		case active != "deactivating" && (!runs || up < publishing+time.Duration(size)*time.Second/intakeRate):

@@ -70,9 +70,9 @@ func TestWaitsInVain(t *testing.T) {
 					other := v
 					other.Hosts = slices.Clone(v.Hosts)
 					f := &other.Hosts[i].Facts
-					u := f.Units[v.unit()]
+					u := f.Units[v.unit(anyHost)]
 					edit(f, &u)
-					f.Units = map[string]host.Unit{v.unit(): u}
+					f.Units = map[string]host.Unit{v.unit(anyHost): u}
 					return other
 				}
 				young := func(_ *host.Facts, u *host.Unit) {

@@ -33,7 +33,7 @@ etcd_debugging_mvcc_watcher_total 7
 		_, _ = w.Write([]byte(body))
 	}))
 	defer web.Close()
-	m := &member{endpoint: web.URL, web: &http.Client{Transport: &http.Transport{DisableKeepAlives: true,
+	m := &etcdConn{endpoint: web.URL, web: &http.Client{Transport: &http.Transport{DisableKeepAlives: true,
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}} //nolint:gosec // a test's own server
 
 	d, err := m.Fsync(t.Context())

@@ -50,14 +50,14 @@ func (v View) memberStates() []memberState {
 
 func (v View) stateOf(name string) memberState {
 	hv, seen := v.Host(name)
-	s := memberState{host: name, reachable: seen && hv.Reachable(), unit: hv.Facts.Units[v.unit()], look: v.LookAt(name)}
+	s := memberState{host: name, reachable: seen && hv.Reachable(), unit: hv.Facts.Units[v.unit(name)], look: v.LookAt(name)}
 	s.member, s.listed = v.memberOn(name)
 	if s.alive = s.listed && v.Alive(s.member); s.alive {
 		s.look = v.LookOf(s.member.ID)
 	}
 	s.data, s.owner = v.dataOn(s)
 	if !s.look.Answers() && s.reachable {
-		s.crash = crashOf(s.unit, hv.Facts.Journals[v.unit()])
+		s.crash = crashOf(s.unit, hv.Facts.Journals[v.unit(name)])
 	}
 	return s
 }
@@ -124,7 +124,7 @@ func (s memberState) wrongPeerURL(v View) bool {
 // urlChanges lists the URL settings on a host that do not fit the inventory. A member that
 // works may advertise a second address of its host.
 func (v View) urlChanges(name string) []config.URLChange {
-	conf, err := v.confOn(v.hostView(name))
+	conf, err := v.installation(name).Configured()
 	if err != nil {
 		return nil
 	}
@@ -151,7 +151,7 @@ func localOnly(url string) bool {
 // staleClientURL reports whether a running member has not published the client URL that
 // its configuration has now.
 func (s memberState) staleClientURL(v View) bool {
-	conf, err := v.confOn(v.hostView(s.host))
+	conf, err := v.installation(s.host).Configured()
 	want := v.ClientURL(s.host)
 	return s.alive && s.member.Started() && err == nil && conf.ClientURL == want && !slices.Contains(s.member.ClientURLs, want)
 }
@@ -159,13 +159,13 @@ func (s memberState) staleClientURL(v View) bool {
 // configProblem says why etcd cannot use the configuration file of a host; empty if it
 // can, or if the file cannot be read from here.
 func (v View) configProblem(s memberState) string {
-	hv, path := v.hostView(s.host), v.layout().Conf
+	hv, path := v.hostView(s.host), v.layout(s.host).Conf
 	f, asked := hv.Facts.Files[path]
-	switch _, err := v.confOn(hv); {
+	switch _, err := v.installation(hv.Name).Configured(); {
 	case !asked || f.Problem != "":
 	case !f.Exists:
 		return path + " does not exist"
-	case err != nil && v.layout().Form == config.YAML:
+	case err != nil && v.layout(s.host).Form == config.YAML:
 		return short(err.Error())
 	case s.crash.kind == crashConfig:
 		return s.crash.line
@@ -181,7 +181,7 @@ var (
 // certProblem says why peers or clients reject the certificate on a host. It returns nil
 // if they accept it, or if the file cannot be read from here.
 func (v View) certProblem(name string) error {
-	l, facts := v.layout(), v.hostView(name).Facts
+	l, facts := v.layout(name), v.hostView(name).Facts
 	cert, asked := facts.Files[l.Cert]
 	if !v.usesTLSFile(name, l.Cert) || !asked || cert.Problem != "" {
 		return nil
@@ -211,7 +211,7 @@ func (v View) certProblem(name string) error {
 
 // trustProblem says why the member on a host rejects the certificates of the others.
 func (v View) trustProblem(name string) error {
-	path := v.layout().CA
+	path := v.layout(name).CA
 	ca, asked := v.hostView(name).Facts.Files[path]
 	if !v.usesTLSFile(name, path) || !asked || ca.Problem != "" || !v.ownCAInUse() || pki.HoldsCerts(ca.Content, v.Admin.Signer) {
 		return nil
@@ -224,15 +224,15 @@ func (v View) trustProblem(name string) error {
 
 // usesTLSFile reports whether the configuration on a host names a file.
 func (v View) usesTLSFile(name, path string) bool {
-	conf, err := v.confOn(v.hostView(name))
-	return v.layout().TLS && err == nil && slices.Contains([]string{conf.CAFile, conf.CertFile, conf.KeyFile}, path)
+	conf, err := v.installation(name).Configured()
+	return v.layout(anyHost).TLS && err == nil && slices.Contains([]string{conf.CAFile, conf.CertFile, conf.KeyFile}, path)
 }
 
 // ownCAInUse reports whether the CA in files/pki is the cluster's: it has signed the
 // certificate of at least one member. Otherwise the admin host is wrong, not the members.
 func (v View) ownCAInUse() bool {
 	return len(v.Admin.CACert) > 0 && slices.ContainsFunc(v.Hosts, func(h HostView) bool {
-		cert := h.Facts.Files[v.layout().Cert].Content
+		cert := h.Facts.Files[v.layout(h.Name).Cert].Content
 		return len(cert) > 0 && pki.SignedBy(cert, v.Admin.CACert)
 	})
 }
@@ -260,7 +260,7 @@ func (s memberState) waitsForQuorum() bool {
 // worksAsListed reports whether the member answers, and is configured for the peer URL
 // that the member list has.
 func (s memberState) worksAsListed(v View) bool {
-	conf, err := v.confOn(v.hostView(s.host))
+	conf, err := v.installation(s.host).Configured()
 	return s.alive && err == nil && slices.Contains(s.member.PeerURLs, conf.PeerURL)
 }
 

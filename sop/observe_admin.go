@@ -54,7 +54,7 @@ func (s *Site) readAdmin(ctx context.Context, v *View, scope Scope) {
 	a.Issued, a.KeySums, a.Unusable = map[string][]byte{}, map[string]string{}, map[string]string{}
 	a.IssuedAt = map[string]time.Time{}
 	for _, h := range v.Wanted.Hosts {
-		s.readIssued(a, v.Wanted.MemberName(h))
+		s.readIssued(a, v.MemberName(h.Name))
 	}
 	for _, h := range scope.Subjects {
 		s.readIssued(a, v.MemberName(h))

@@ -53,7 +53,7 @@ func (s *Site) observeAuthMode(ctx context.Context, v, last View, scope Scope) a
 		return was
 	}
 	// A connection has a user only if it was asked for one, but it can outlive its cluster.
-	if m, ok := c.(*member); ok && m.user != "" && (last.Taken.IsZero() || was.on) {
+	if m, ok := c.(*etcdConn); ok && m.user != "" && (last.Taken.IsZero() || was.on) {
 		return enabled
 	}
 	// Unlike AuthStatus, a login without a name needs no user and adds nothing to the raft log.

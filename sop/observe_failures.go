@@ -74,9 +74,9 @@ func (s *Site) Investigate(ctx context.Context, v View) View {
 func (v View) evidenceFrom(name string) (q host.Question) {
 	if l := v.LookAt(name); !l.Answers() {
 		if l.Denied == "" {
-			q.Journals = []string{v.unit()}
+			q.Journals = []string{v.unit(name)}
 		}
-		if l.Denied == "" && v.hostView(name).Facts.Units[v.unit()].Active == "active" {
+		if l.Denied == "" && v.hostView(name).Facts.Units[v.unit(name)].Active == "active" {
 			q.HTTP = []string{v.versionURL(name)}
 		}
 		return q

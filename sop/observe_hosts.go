@@ -70,7 +70,7 @@ func (s *Site) lookAtHost(ctx context.Context, v View, spec inventory.Host, scop
 		hv.Problem = err.Error()
 		return hv
 	}
-	l := v.layout()
+	l := v.layout(spec.Name)
 	q := host.Question{
 		Units: []string{l.Unit},
 		Files: []string{kubeadmManifest, l.Conf, config.EnvPath, l.UnitPath(), l.JoinDropInPath(), config.KeptPath(l.UnitPath()), config.KeptPath(l.Conf)},
@@ -132,7 +132,7 @@ func (s *Site) lookAtHost(ctx context.Context, v View, spec inventory.Host, scop
 	if scope.Reach && !client {
 		for _, other := range v.Wanted.Hosts {
 			if other.Name != spec.Name {
-				q.Dial = append(q.Dial, dialable(v.Wanted.PeerURL(other)))
+				q.Dial = append(q.Dial, dialable(v.PeerURL(other.Name)))
 			}
 		}
 		for _, h := range scope.Subjects {

@@ -109,7 +109,7 @@ func TestRemoveSaysThatItFoundNoData(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		g.beside("group_vars/etcd.yml", "etcd_data: /srv/etcd\n")
-		delete(g.w.machines[hosts[2]].files, g.look().layout().Conf)
+		delete(g.w.machines[hosts[2]].files, g.look().layout(anyHost).Conf)
 		plan, _, err := g.operator().Runner.Explain(g.t.Context(), RemoveMember{Host: hosts[2], Stamp: stampNow()})
 		require.NoError(g.t, err)
 		require.Contains(g.t, strings.Join(plan.Warnings, "\n"), "was found in /srv/etcd; if it is elsewhere, it is not set aside")

@@ -27,7 +27,7 @@ func (s *Site) endpoints(v View, hosts []inventory.Host, last View) []target {
 	var all []target
 	for _, h := range hosts {
 		if !v.Wanted.IsClient(h.Name) || v.comes(h.Name) {
-			all = append(all, target{v.Wanted.ClientURL(h), h.Name})
+			all = append(all, target{v.ClientURL(h.Name), h.Name})
 		}
 	}
 	for _, m := range last.Members {
@@ -366,7 +366,7 @@ func (s *Site) login(ctx context.Context) (string, error) {
 		if c, err = s.conn(ctx, endpoint); err != nil {
 			continue
 		}
-		m, ok := c.(*member)
+		m, ok := c.(*etcdConn)
 		if !ok {
 			continue
 		}

@@ -25,7 +25,7 @@ type Glimpse struct {
 
 // glimpse is the part of its host that a step has to observe to see that it is done; nil for
 // the whole host.
-func (s Step) glimpse(v View) *Glimpse { return cmp.Or(s.Sees, glimpseOf(s.Act, v.layout())) }
+func (s Step) glimpse(v View) *Glimpse { return cmp.Or(s.Sees, glimpseOf(s.Act, v.layout(s.Host))) }
 
 // glimpseOf returns what to observe after an action that changes only a known part of a host.
 // It returns nil for all other actions.
@@ -54,7 +54,7 @@ func (s *Site) glimpseAt(ctx context.Context, v View, spec inventory.Host, g Gli
 	}
 	q := host.Question{Files: g.Files, Sums: g.Sums, Dirs: g.Dirs, Globs: g.Globs}
 	if g.Unit {
-		q.Units = []string{v.layout().Unit}
+		q.Units = []string{v.layout(spec.Name).Unit}
 	}
 	ctx, stop := context.WithTimeout(ctx, s.Deadlines[Looking])
 	defer stop()

@@ -21,7 +21,7 @@ func (v View) settingsQuestion(name string, facts host.Facts) host.Question {
 	if facts.Clock.IsZero() {
 		return host.Question{}
 	}
-	r := &settingsReader{host: name, layout: v.layout(), facts: facts}
+	r := &settingsReader{host: name, layout: v.layout(name), facts: facts}
 	if conf := r.layout.Conf; !facts.Files[conf].Exists { // a restore takes the settings from the copy
 		r.assuming(conf, facts.Files[config.KeptPath(conf)].Content)
 	}

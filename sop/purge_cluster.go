@@ -61,7 +61,7 @@ func purge(v View, h string) []Step {
 	for _, d := range dataDirs(v.Spec(h)) {
 		steps = append(steps, Step{ID: StepDeleteData, Title: "delete the contents of " + d, Host: h, Act: On{h, host.Delete{Path: d}}, Until: dirGone(h, d), Needs: []Safeguard{isStopped(h)}})
 	}
-	l := v.layout()
+	l := v.layout(h)
 	if d := l.OwnDir(); d != "" {
 		steps = append(steps, Step{ID: StepDeleteConfigDir, Title: "delete configuration and key", Host: h, Act: On{h, host.Delete{Path: d}}, Until: dirGone(h, d), Needs: []Safeguard{isStopped(h)}})
 	} else {

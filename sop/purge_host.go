@@ -83,7 +83,7 @@ func nothingForeign(name string) Safeguard {
 			spec := v.Spec(name)
 			who, _ := Identify(logOf(facts, spec))
 			_, runs := facts.Ports[spec.PeerPort]
-			if !runs && !facts.Units[v.unit()].Runs() {
+			if !runs && !facts.Units[v.unit(name)].Runs() {
 				return nil
 			}
 			if id := v.ownID(); id != 0 && who.Cluster == id && v.Linear {

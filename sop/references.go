@@ -94,7 +94,7 @@ func (v View) refreshmentOf(c change) refreshment {
 			if f == Conf && goes || f == Conf && !slices.Contains(c.with, name) && !v.isMemberHost(name) {
 				continue
 			}
-			a := Refresh{Host: name, File: f, Without: c.without, With: c.with, At: v.at(f)}
+			a := Refresh{Host: name, File: f, Without: c.without, With: c.with, At: v.at(name, f)}
 			r.add(f, []string{name}, Step{ID: refreshSteps[f], Title: "update " + string(f), Host: name, Act: a, Until: owed(v, name, isFresh(a)), Abreast: true, Together: true})
 			r.needs = append(r.needs, ownEditable(a))
 		}
@@ -210,7 +210,7 @@ func (v View) knownURLs(name string) []string {
 		urls = append(urls, v.urlsNaming(m, name)...)
 	}
 	for _, h := range v.Wanted.Hosts {
-		urls = append(urls, v.Wanted.ClientURL(h))
+		urls = append(urls, v.ClientURL(h.Name))
 	}
 	if slices.Contains(v.Admin.Debts, name) {
 		for removed := range v.Admin.Removed {

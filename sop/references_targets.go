@@ -154,7 +154,7 @@ func targetGlob(dir string) string { return path.Join(dir, "*.yml") }
 func askTargets(q *host.Question, v View, scope Scope, known HostView, last View) {
 	var names []string
 	for _, h := range v.Wanted.Hosts {
-		names = append(names, v.Wanted.MemberName(h))
+		names = append(names, v.MemberName(h.Name))
 	}
 	for _, m := range last.Members {
 		names = append(names, m.Name)

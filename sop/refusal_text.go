@@ -55,7 +55,7 @@ func (r Refusal) typeable(v View, c Caller) *Refusal {
 			host = ""
 		}
 		r.Show = fillIn(r.Show, v.placeholders(host))
-		if unit := v.unit(); unit != config.Pigsty().Unit {
+		if unit := v.unit(r.Host); unit != config.Pigsty().Unit {
 			for _, text := range []*string{&r.Show, &r.Hint} {
 				*text = defaultUnit.ReplaceAllString(*text, "${1}"+strings.ReplaceAll(shell.Quote(unit), "$", "$$")+"${2}")
 			}
@@ -95,7 +95,7 @@ var (
 // placeholders gives the quoted values for the words of a Safeguard's Show. For a refusal that is
 // about the whole cluster, host is empty, and the group's values apply.
 func (v View) placeholders(host string) map[string]string {
-	spec, l, p := v.Spec(host), v.layout(), config.Pigsty()
+	spec, l, p := v.Spec(host), v.layout(host), config.Pigsty()
 	values := map[string]string{
 		"INVENTORY": v.Inventory.Path, "DATA": cmp.Or(spec.DataDir, config.DefaultDataDir),
 		p.Conf: l.Conf, p.CA: l.CA, p.Cert: l.Cert, p.Key: l.Key,

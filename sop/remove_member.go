@@ -385,7 +385,7 @@ func ownData(name string) Safeguard {
 			head := logOf(facts, v.onDisk(name))
 			if len(head) == 0 {
 				// A member of this cluster has a WAL here before systemd reports it as active.
-				if hidden := hiddenIn(name, facts, dataDirs(v.onDisk(name))...); hidden != nil || v.LookAt(name).Answers() || facts.Units[v.unit()].Active != "active" {
+				if hidden := hiddenIn(name, facts, dataDirs(v.onDisk(name))...); hidden != nil || v.LookAt(name).Answers() || facts.Units[v.unit(name)].Active != "active" {
 					return hidden
 				}
 				return &Refusal{Host: name, Found: fmt.Sprintf("etcd is running on this host, but it does not answer and has no data in %s", strings.Join(dataDirs(v.onDisk(name)), " or ")), Needed: "a member of this cluster on the host, or no etcd at all",

@@ -54,7 +54,7 @@ func (v View) removal(word, stamp string) Procedure {
 		return removeStray{word: word}
 	}
 	for _, h := range v.Wanted.Hosts { // a member has no name in the list until it has started
-		if m, _ := v.At(h.Name); !m.Started() && v.Wanted.MemberName(h) == word && !isMemberHost {
+		if m, _ := v.At(h.Name); !m.Started() && v.MemberName(h.Name) == word && !isMemberHost {
 			return RemoveMember{Host: h.Name, Stamp: stamp}
 		}
 	}

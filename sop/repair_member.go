@@ -59,8 +59,8 @@ func (p RepairMember) Plan(v View) (Plan, error) {
 func (p RepairMember) restart(v View, s memberState) []Step {
 	h := s.host
 	hasReadCA := func(v View) error {
-		if f := v.hostView(h).Facts; f.Files[v.layout().CA].Changed.After(f.Units[v.unit()].Since) {
-			return fmt.Errorf("%s on %s was changed since etcd started", v.layout().CA, h)
+		if f := v.hostView(h).Facts; f.Files[v.layout(s.host).CA].Changed.After(f.Units[v.unit(s.host)].Since) {
+			return fmt.Errorf("%s on %s was changed since etcd started", v.layout(s.host).CA, h)
 		}
 		return nil
 	}
@@ -70,7 +70,7 @@ func (p RepairMember) restart(v View, s memberState) []Step {
 	if v.Linear && s.alive && v.counts(s.member) && len(v.Voters()) > 1 {
 		steps, needs = append(steps, handOver(h, done, quorate(), hasHeir(h))), append(needs, canRestart(h))
 	}
-	return append(steps, Step{ID: StepRestart, Title: "restart etcd", Host: h, Act: On{h, host.Systemctl{Verb: host.Restart, Unit: v.unit(), NoBlock: true}},
+	return append(steps, Step{ID: StepRestart, Title: "restart etcd", Host: h, Act: On{h, host.Systemctl{Verb: host.Restart, Unit: v.unit(s.host), NoBlock: true}},
 		Until: done, Patience: Starting, Etcd: true, Needs: needs})
 }
 
@@ -105,7 +105,7 @@ func peerURLMoves(name string) Safeguard {
 // repairConfig corrects the URLs in a member's configuration, or writes a new file if the
 // present one is missing or etcd rejects it. The old file is kept as a copy.
 func repairConfig(v View, s memberState) ([]Step, error) {
-	h, l := s.host, v.layout()
+	h, l := s.host, v.layout(s.host)
 	old := v.hostView(h).Facts.Files[l.Conf]
 	var write Step
 	var files []Step // files that the new settings refer to
@@ -113,7 +113,7 @@ func repairConfig(v View, s memberState) ([]Step, error) {
 		if !v.Exists() {
 			return nil, refuse("quorum", h, "copy "+l.Conf+" from a backup or another member, and correct its name and URLs", "%s, and the settings cannot be copied because no member answers", problem)
 		}
-		a := Install{Host: h, File: Conf, State: config.StateExisting, At: v.at(Conf)}
+		a := Install{Host: h, File: Conf, State: config.StateExisting, At: v.at(s.host, Conf)}
 		joining := v.joiningSettings(h)
 		write, files = Step{Act: a, Until: inPlace(a)}, v.provideFiles(h, joining.values, joining.from, inPlace(a))
 		write.Needs = []Safeguard{sameSettings(h)}
@@ -151,7 +151,7 @@ func repairTLS(v View, s memberState) (steps []Step, restart bool) {
 		}
 	}
 	for _, f := range files {
-		a := Install{Host: h, File: f, At: v.at(f)}
+		a := Install{Host: h, File: f, At: v.at(s.host, f)}
 		steps = append(steps, Step{ID: writeSteps[f], Title: "write " + string(f), Host: h, Act: a, Until: inPlace(a), Needs: []Safeguard{clusterCA(), certificatesGiven(h)}})
 	}
 	return steps, restart

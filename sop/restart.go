@@ -44,7 +44,7 @@ func runningAnswer(v View) error {
 	for _, spec := range v.Wanted.Hosts {
 		h, ok := v.Host(spec.Name)
 		l := v.LookAt(spec.Name)
-		if ok && h.Reachable() && h.Facts.Units[v.unit()].Runs() && !l.Answers() && l.Denied == "" {
+		if ok && h.Reachable() && h.Facts.Units[v.unit(h.Name)].Runs() && !l.Answers() && l.Denied == "" {
 			return fmt.Errorf("etcd on %s is running but does not answer yet", spec.Name)
 		}
 	}
@@ -92,7 +92,7 @@ func hasReadItsConf(name string) Condition {
 		if err != nil {
 			return err
 		}
-		if conf := v.layout().Conf; facts.Files[conf].Changed.After(facts.Units[v.unit()].Since) {
+		if conf := v.layout(name).Conf; facts.Files[conf].Changed.After(facts.Units[v.unit(name)].Since) {
 			return fmt.Errorf("%s on %s was changed since etcd started", conf, name)
 		}
 		return nil
@@ -129,7 +129,7 @@ func restartsStopWrites(v View) []string {
 func restartNow(v View, h string, done Condition) []Step {
 	m, _ := v.At(h)
 	return []Step{
-		{ID: StepRestart, Title: "restart etcd", Host: h, Act: On{h, host.Systemctl{Verb: host.Restart, Unit: v.unit(), NoBlock: true}}, Until: done, Patience: Starting, Etcd: true, Sees: &Glimpse{Unit: true},
+		{ID: StepRestart, Title: "restart etcd", Host: h, Act: On{h, host.Systemctl{Verb: host.Restart, Unit: v.unit(h), NoBlock: true}}, Until: done, Patience: Starting, Etcd: true, Sees: &Glimpse{Unit: true},
 			Needs: changeNeeds("", canRestart(h), everyVoterAnswers(h), votersKeepUp(), notLeading(m.ID))},
 		{ID: StepWaitMember, Title: "wait until the member answers", Host: h, Until: All(comesUp(h), hasLeader, keptUp(h)), Patience: Starting, Etcd: true, Sees: &Glimpse{Unit: true}},
 	}

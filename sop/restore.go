@@ -126,7 +126,7 @@ func (v View) asItWas() string {
 	at := map[uint64][]string{}
 	for _, h := range v.reachableHosts() {
 		hv, _ := v.Host(h.Name)
-		if _, err := v.confOn(hv); err != nil || hv.Facts.Units[v.unit()].Active == "active" {
+		if _, err := v.installation(hv.Name).Configured(); err != nil || hv.Facts.Units[v.unit(anyHost)].Active == "active" {
 			continue // it cannot be started, or may be serving but unreachable from here
 		}
 		if who, err := Identify(logOf(hv.Facts, h)); err == nil {
@@ -137,7 +137,7 @@ func (v View) asItWas() string {
 		if len(hosts) >= Quorum(len(v.Wanted.Hosts)) {
 			return fmt.Sprintf("the members on %s have their data and form a quorum, so starting them brings the cluster back: "+
 				"systemctl enable --now --no-block %s; if one does not start, see: journalctl -u %s",
-				strings.Join(hosts, ", "), v.unit(), v.unit())
+				strings.Join(hosts, ", "), v.unit(anyHost), v.unit(anyHost))
 		}
 	}
 	return ""
@@ -211,7 +211,7 @@ func (r Restoring) outlived(v View) bool {
 	served := v.ClusterID() == expectedCluster(v, r.Token)
 	for _, h := range v.reachableHosts() {
 		hv, _ := v.Host(h.Name)
-		c, err := v.confOn(hv)
+		c, err := v.installation(hv.Name).Configured()
 		served = served || err == nil && c.Token == r.Token // written only after all hosts had their data
 	}
 	return served && slices.ContainsFunc(v.reachableHosts(), func(h inventory.Host) bool {
@@ -333,7 +333,7 @@ func (p Restore) fence(v View, note Restoring) []Stage {
 			s.Until = either(done, s.Until)
 			stop = append(stop, s)
 		}
-		steps := append(keepConf(v, h), removeFile(StepRemoveConfig, h, v.layout().Conf, "remove the old etcd.conf"))
+		steps := append(keepConf(v, h), removeFile(StepRemoveConfig, h, v.layout(h).Conf, "remove the old etcd.conf"))
 		for _, d := range dataDirs(spec) {
 			gone := dirEmpty(h, d)
 			if d == spec.WALDir { // the new WAL is written first; if the data did not follow, both are created again
@@ -353,7 +353,7 @@ func (p Restore) fence(v View, note Restoring) []Stage {
 // its data there.
 func (p Restore) bring(v View, note Restoring) []Stage {
 	var install, certs, files, sent, data []Step
-	if v.layout().TLS {
+	if v.layout(anyHost).TLS {
 		certs = append(certs, Step{ID: StepMakeCA, Title: "create the CA", Act: MakeCA{}, Until: hasCA, Needs: []Safeguard{caForCreate()}})
 	}
 	for _, spec := range v.reachableHosts() {
@@ -378,7 +378,7 @@ func (p Restore) bring(v View, note Restoring) []Stage {
 }
 
 func (p Restore) dataOf(v View, spec inventory.Host, note Restoring, snapshot string) host.RestoreData {
-	kept := v.layout().Place(config.DataDirectory(spec.DataDir))
+	kept := v.layout(spec.Name).Place(config.DataDirectory(spec.DataDir))
 	a := host.RestoreData{
 		Program: v.utility(), Snapshot: snapshot, Work: note.work(spec.DataDir), DataDir: spec.DataDir, WALDir: config.LogIn(spec.WALDir),
 		Name: v.MemberName(spec.Name), PeerURL: v.PeerURL(spec.Name), Token: note.Token, Bump: note.bump(),
@@ -389,7 +389,7 @@ func (p Restore) dataOf(v View, spec inventory.Host, note Restoring, snapshot st
 	}
 	var initial []string
 	for _, h := range v.Wanted.Hosts {
-		initial = append(initial, v.Wanted.MemberName(h)+"="+v.Wanted.PeerURL(h))
+		initial = append(initial, v.MemberName(h.Name)+"="+v.PeerURL(h.Name))
 	}
 	a.Initial = strings.Join(initial, ",")
 	return a
@@ -412,7 +412,7 @@ func (p Restore) start(v View, note Restoring) []Stage {
 	var files, start, enables, finish []Step
 	for _, spec := range hosts {
 		h, done := spec.Name, note.restoredOn(v, spec)
-		conf := Install{Host: h, File: Conf, State: "new", Token: note.Token, At: v.at(Conf)}
+		conf := Install{Host: h, File: Conf, State: "new", Token: note.Token, At: v.at(h, Conf)}
 		files = append(files, Step{ID: StepWriteConfig, Title: "write etcd.conf", Host: h, Act: conf, Until: either(formed, inPlace(conf)), Needs: []Safeguard{isRestored(h, done)}}, daemonReload(h))
 		enables = append(enables, enable(v, h))
 		s := startUnit(v, h, installed(h), isRestored(h, done))
@@ -421,7 +421,7 @@ func (p Restore) start(v View, note Restoring) []Stage {
 			s.Needs, s.Also = append(s.Needs, p.nobodyOvertaken(note)), v.postgresHosts()
 		}
 		start = append(start, s)
-		existing := Refresh{Host: h, File: Conf, At: v.at(Conf)}
+		existing := Refresh{Host: h, File: Conf, At: v.at(h, Conf)}
 		finish = append(finish, Step{ID: StepSetStateExisting, Title: "set initial-cluster-state to existing", Host: h, Act: existing, Until: All(formed, isFresh(existing))})
 	}
 	start = append(start, enables...) // enable last, or a reboot would start a member whose start was refused
@@ -457,8 +457,8 @@ func (p Restore) former(v View) []string {
 func (v View) founded(token string) View {
 	v.Members = nil
 	for _, h := range v.Wanted.Hosts {
-		v.Members = append(v.Members, Member{ID: expectedMember(v.Wanted.PeerURL(h), token), Name: v.Wanted.MemberName(h),
-			PeerURLs: []string{v.Wanted.PeerURL(h)}, ClientURLs: []string{v.Wanted.ClientURL(h)}})
+		v.Members = append(v.Members, Member{ID: expectedMember(v.PeerURL(h.Name), token), Name: v.MemberName(h.Name),
+			PeerURLs: []string{v.PeerURL(h.Name)}, ClientURLs: []string{v.ClientURL(h.Name)}})
 	}
 	slices.SortFunc(v.Members, byID)
 	return v
@@ -490,7 +490,7 @@ func (r Restoring) restoredOn(v View, spec inventory.Host) Condition {
 
 // logOn holds when a host has the WAL of its member of the new cluster.
 func (r Restoring) logOn(v View, spec inventory.Host) Condition {
-	want := Identity{Member: expectedMember(v.Wanted.PeerURL(spec), r.Token), Cluster: expectedCluster(v, r.Token)}
+	want := Identity{Member: expectedMember(v.PeerURL(spec.Name), r.Token), Cluster: expectedCluster(v, r.Token)}
 	return func(v View) error {
 		facts, err := v.facts(spec.Name)
 		if err != nil {
@@ -542,7 +542,7 @@ func (p Restore) sameCluster(note Restoring) Safeguard {
 			// One of the two cluster IDs is unknown, so compare the snapshot's members
 			// instead.
 			for _, h := range v.Wanted.Hosts {
-				if slices.Contains(s.PeerURLs, v.Wanted.PeerURL(h)) {
+				if slices.Contains(s.PeerURLs, v.PeerURL(h.Name)) {
 					return nil
 				}
 			}

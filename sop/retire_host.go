@@ -17,7 +17,7 @@ import (
 // unit. The unit file in /etc goes, because it would override the one that such a
 // Pigsty writes to /usr/lib.
 func retire(v View, h, stamp string) []Step {
-	l := v.layout()
+	l := v.layout(h)
 	steps := []Step{disableUnit(v, h)}
 	if v.maskedByFirstRelease(h) {
 		steps = append(steps, unmaskUnit(v, h))
@@ -42,7 +42,7 @@ func (v View) leftovers(name string) bool {
 	if !ok || !h.Reachable() {
 		return false
 	}
-	l, u := v.layout(), h.Facts.Units[v.unit()]
+	l, u := v.layout(name), h.Facts.Units[v.unit(name)]
 	if u.Runs() || u.Enabled == "enabled" {
 		return true
 	}
@@ -66,11 +66,11 @@ func (v View) holdsData(name string) bool {
 func (v View) maskedByFirstRelease(name string) bool {
 	facts := v.hostView(name).Facts
 	_, removed := v.Admin.Removed[name]
-	return removed && !v.isMemberHost(name) && facts.Units[v.unit()].Load == "masked" && facts.Files[v.layout().Conf].Exists && !v.holdsData(name)
+	return removed && !v.isMemberHost(name) && facts.Units[v.unit(name)].Load == "masked" && facts.Files[v.layout(name).Conf].Exists && !v.holdsData(name)
 }
 
 func unmaskUnit(v View, h string) Step {
-	return Step{ID: StepUnmaskUnit, Title: "unmask the unit", Host: h, Act: On{h, host.Systemctl{Verb: host.Unmask, Unit: v.unit()}}, Until: notMasked(h)}
+	return Step{ID: StepUnmaskUnit, Title: "unmask the unit", Host: h, Act: On{h, host.Systemctl{Verb: host.Unmask, Unit: v.unit(h)}}, Until: notMasked(h)}
 }
 
 // startBlockPath is the drop-in that blockStart writes.
@@ -81,7 +81,7 @@ func startBlockPath(l config.Layout) string {
 // blockStart makes a unit require its environment file. Packaged units treat the file
 // as optional, and would start an empty cluster with etcd's defaults without it.
 func blockStart(v View, h string) []Step {
-	l := v.layout()
+	l := v.layout(h)
 	if l.Form != config.Env {
 		return nil // etcd exits if its --config-file is missing
 	}
@@ -102,10 +102,10 @@ func blockStart(v View, h string) []Step {
 
 // unblockStart undoes blockStart.
 func unblockStart(v View, h string) []Step {
-	if v.layout().Form != config.Env {
+	if v.layout(h).Form != config.Env {
 		return nil
 	}
-	return []Step{removeFile(StepUnblockStart, h, startBlockPath(v.layout()), "remove the drop-in of a removed member")}
+	return []Step{removeFile(StepUnblockStart, h, startBlockPath(v.layout(h)), "remove the drop-in of a removed member")}
 }
 
 // setAsideNotes says where a plan's steps have put data, as far as v shows it.

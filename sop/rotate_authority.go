@@ -72,7 +72,7 @@ func (p RotateAuthority) Plan(v View) (Plan, error) {
 	if !v.Exists() {
 		return Plan{}, v.nobody("to diagnose the cluster: status")
 	}
-	if !v.layout().TLS {
+	if !v.layout(anyHost).TLS {
 		return Plan{Warnings: []string{"this cluster has no TLS, so there is no CA"}}, nil
 	}
 	if err := p.fits(v.Admin); err != nil {
@@ -173,8 +173,8 @@ func (p RotateAuthority) trust(v View) Plan {
 	}
 	var write []Step
 	for _, m := range v.byHost() {
-		write = append(write, editTrust(pemFile{v.HostOf(m), v.layout().CA}, false))
-		plan.Needs = append(plan.Needs, holdsCA(pemFile{v.HostOf(m), v.layout().CA}))
+		write = append(write, editTrust(pemFile{v.HostOf(m), v.layout(v.HostOf(m)).CA}, false))
+		plan.Needs = append(plan.Needs, holdsCA(pemFile{v.HostOf(m), v.layout(v.HostOf(m)).CA}))
 	}
 	plan.Stages = append(plan.Stages, Stage{"add the new CA on the members", write})
 	plan.Stages = append(plan.Stages, p.restarts(v)...)
@@ -223,7 +223,7 @@ func (p RotateAuthority) restarts(v View) []Stage {
 	var stages []Stage
 	for _, m := range v.rollingOrder() {
 		h := v.HostOf(m)
-		written := p.written(pemFile{h, v.layout().CA})
+		written := p.written(pemFile{h, v.layout(h).CA})
 		stages = append(stages, Stage{"restart " + v.MemberName(h), restartUntil(v, h, All(written, readsTrust(h)), p.Soak)})
 	}
 	return stages
@@ -436,7 +436,7 @@ func (p RotateAuthority) retire(v View) Plan {
 	}
 	steps = nil
 	for _, m := range v.byHost() {
-		s := editTrust(pemFile{v.HostOf(m), v.layout().CA}, true)
+		s := editTrust(pemFile{v.HostOf(m), v.layout(v.HostOf(m)).CA}, true)
 		if p.Stride == Retire {
 			s.Needs = []Safeguard{membersRenewed()}
 		}

@@ -30,7 +30,7 @@ func rotatesHere() Safeguard {
 func filesNamed() Safeguard {
 	return Safeguard{Name: "named-files", Show: "grep -A 9 transport-security /etc/etcd/etcd.conf",
 		Holds: func(v View) error {
-			l := v.layout()
+			l := v.layout(anyHost)
 			for _, m := range v.byHost() {
 				h := v.HostOf(m)
 				if err := v.hiddenOn(h, l.Conf); err != nil {
@@ -40,7 +40,7 @@ func filesNamed() Safeguard {
 				if !hv.Facts.Files[l.Conf].Exists {
 					continue // the host is unreachable (another safeguard checks that), or etcd is configured by options
 				}
-				conf, err := v.confOn(hv)
+				conf, err := v.installation(hv.Name).Configured()
 				if err != nil {
 					return &Refusal{Host: h, Found: err.Error(), Needed: "a configuration that can be read", Hint: "correct " + l.Conf + " on this host"}
 				}
@@ -105,7 +105,7 @@ func membersTrust() Safeguard {
 		Holds: func(v View) error {
 			for _, m := range v.Members {
 				h := v.HostOf(m)
-				err := All(trustsAll(pemFile{h, v.layout().CA}), readsTrust(h))(v)
+				err := All(trustsAll(pemFile{h, v.layout(h).CA}), readsTrust(h))(v)
 				switch {
 				case isHidden(err):
 					return err
@@ -127,7 +127,7 @@ func membersRenewed() Safeguard {
 				lacks := func(found string) error {
 					return &Refusal{certain: true, Host: h, Found: found, Needed: "certificates from the new CA on every member", Hint: "first: rotateCerts -ca=sign"}
 				}
-				text, err := v.pem(pemFile{h, v.layout().Cert})
+				text, err := v.pem(pemFile{h, v.layout(h).Cert})
 				shown, _ := pki.Fingerprint(text)
 				switch l := v.LookOf(m.ID); {
 				case isHidden(err):
@@ -135,7 +135,7 @@ func membersRenewed() Safeguard {
 				case err != nil:
 					return lacks(err.Error())
 				case !pki.SignedBy(text, v.Admin.Signer):
-					return lacks(fmt.Sprintf("%s on this host is not signed by the CA %s", v.layout().Cert, caName(v.Admin.Signer)))
+					return lacks(fmt.Sprintf("%s on this host is not signed by the CA %s", v.layout(h).Cert, caName(v.Admin.Signer)))
 				case l.Answers() && l.Served == "": // it is restarting, or slow to respond
 					return fmt.Errorf("the certificate that %s presents is not known yet", h)
 				case l.Answers() && l.Served != shown:

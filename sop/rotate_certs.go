@@ -35,14 +35,14 @@ func (p RotateCerts) Asks(s *Scope) { s.Serving = true }
 // Plan implements Procedure. It does not refuse for certificates that expire soon, because
 // it is the remedy for them.
 func (p RotateCerts) Plan(v View) (Plan, error) {
-	if v.layout().TLS && len(v.ended()) > 0 {
+	if v.layout(anyHost).TLS && len(v.ended()) > 0 {
 		return p.revive(v), nil
 	}
 	if !v.Exists() {
 		return Plan{}, v.nobody("to diagnose the cluster: status; only root can check whether the certificates have expired, " +
 			"so run the command without -plan for that")
 	}
-	if !v.layout().TLS {
+	if !v.layout(anyHost).TLS {
 		return Plan{Warnings: []string{"this cluster has no TLS, so there is nothing to renew"}}, nil
 	}
 	plan := Plan{
@@ -66,7 +66,7 @@ func (p RotateCerts) Plan(v View) (Plan, error) {
 // connections to them fail.
 func (v View) ended() []string {
 	return slices.DeleteFunc(v.reachableNames(), func(name string) bool {
-		text, err := v.pem(pemFile{name, v.layout().Cert})
+		text, err := v.pem(pemFile{name, v.layout(name).Cert})
 		return err != nil || v.Taken.Before(pki.NotAfter(text))
 	})
 }
@@ -82,7 +82,7 @@ func (p RotateCerts) revive(v View) Plan {
 	var steps []Step
 	for _, h := range names {
 		plan.Needs = append(plan.Needs, ownKey(h))
-		fresh, cert := All(issued(h), issuedSince(h, p.Since)), Install{Host: h, File: ServerCert, At: v.at(ServerCert)}
+		fresh, cert := All(issued(h), issuedSince(h, p.Since)), Install{Host: h, File: ServerCert, At: v.at(h, ServerCert)}
 		steps = append(steps,
 			Step{ID: StepIssueCert, Title: "issue the certificate", Host: h, Act: RenewCert{h}, Until: fresh, Needs: []Safeguard{signsHere(), ownKey(h)}},
 			Step{ID: StepWriteCert, Title: "write " + string(ServerCert), Host: h, Act: cert, Until: All(fresh, inPlace(cert)), Needs: []Safeguard{ownKey(h)}})
@@ -96,7 +96,7 @@ func (p RotateCerts) revive(v View) Plan {
 // if the last one does not satisfy fresh.
 func renewMember(v View, m Member, fresh Condition, another bool, soak time.Duration, needs ...Safeguard) []Step {
 	h := v.HostOf(m)
-	cert := Install{Host: h, File: ServerCert, At: v.at(ServerCert)}
+	cert := Install{Host: h, File: ServerCert, At: v.at(h, ServerCert)}
 	steps := []Step{{ID: StepIssueCert, Title: "issue the certificate", Host: h, Act: RenewCert{h}, Until: fresh, Needs: append([]Safeguard{sameCA(), signsHere(), ownKey(h)}, needs...)}}
 	if another && soak > 0 {
 		steps = append(steps, Step{ID: StepSoak, Title: "soak", Host: h, Until: All(fresh, inPlace(cert)), Rest: soak, Patience: Settling, Longer: soak})
@@ -113,7 +113,7 @@ func (p RotateCerts) clients(v View) []string {
 	const not = "is not renewed by this command; renew it with its issuer"
 	var all []string
 	name := func(host, cert string) {
-		if cert != "" && cert != v.layout().Cert {
+		if cert != "" && cert != v.layout(anyHost).Cert {
 			all = append(all, fmt.Sprintf("%s on %s %s", cert, host, not))
 		}
 	}
@@ -132,7 +132,7 @@ func (p RotateCerts) clients(v View) []string {
 		}
 	}
 	for _, m := range v.Members {
-		if conf, err := v.confOn(v.hostView(v.HostOf(m))); err == nil && conf.PeerTLS != nil {
+		if conf, err := v.installation(v.HostOf(m)).Configured(); err == nil && conf.PeerTLS != nil {
 			name(v.HostOf(m), conf.PeerTLS.CertFile)
 		}
 	}
@@ -186,7 +186,7 @@ func ownKey(name string) Safeguard {
 			if err != nil {
 				return err
 			}
-			path := v.at(ServerKey)
+			path := v.at(name, ServerKey)
 			if path == "" {
 				path = ServerKey.Path()
 			}

@@ -77,7 +77,7 @@ func (r *Runner) survey(ctx context.Context, p Procedure, forReal bool) (View, e
 func (v View) steadySince(first View) bool {
 	v.Before = &first
 	inTransition := func(h HostView) bool {
-		state := h.Facts.Units[v.unit()].Active
+		state := h.Facts.Units[v.unit(h.Name)].Active
 		return state == "activating" || state == "deactivating"
 	}
 	return v.Linear && v.term() != 0 && v.term() == first.term() && runningAnswer(v) == nil &&

@@ -71,9 +71,9 @@ func TestTermOfAnEarlierClusterProvesNothing(t *testing.T) {
 		_, ok := site.termRecorded(v)
 		require.True(g.t, ok)
 		for _, h := range v.Hosts {
-			u := h.Facts.Units[v.unit()]
+			u := h.Facts.Units[v.unit(anyHost)]
 			u.Since = h.Facts.Clock
-			h.Facts.Units[v.unit()] = u
+			h.Facts.Units[v.unit(anyHost)] = u
 		}
 		_, ok = site.termRecorded(v)
 		require.False(g.t, ok)

@@ -26,7 +26,7 @@ func certificatesFor(left time.Duration) Safeguard {
 		Holds: func(v View) error {
 			var all refusals
 			var hidden error
-			if !v.layout().TLS {
+			if !v.layout(anyHost).TLS {
 				return nil
 			}
 			for _, m := range v.Voters() {
@@ -35,16 +35,16 @@ func certificatesFor(left time.Duration) Safeguard {
 				if !ok || !h.Reachable() {
 					continue
 				}
-				if why := hiddenIn(name, h.Facts, v.layout().Cert, v.layout().CA); why != nil {
+				if why := hiddenIn(name, h.Facts, v.layout(name).Cert, v.layout(name).CA); why != nil {
 					hidden = why
 				}
-				crt, ca := h.Facts.Files[v.layout().Cert], h.Facts.Files[v.layout().CA]
+				crt, ca := h.Facts.Files[v.layout(name).Cert], h.Facts.Files[v.layout(name).CA]
 				if !crt.Exists || crt.Problem != "" || ca.Problem != "" {
 					continue // configured differently, or unreadable
 				}
 				if err := pki.CheckLeaf(pki.Pair{CertPEM: crt.Content}, ca.Content, name, v.Taken, min(left, v.halfLife())); err != nil {
 					hint := fmt.Sprintf("compare %s and %s on this host with those of the other members, "+
-						"and correct them before etcd restarts: with the wrong files the member may not rejoin", v.layout().CA, v.layout().Cert)
+						"and correct them before etcd restarts: with the wrong files the member may not rejoin", v.layout(name).CA, v.layout(name).Cert)
 					if pki.CheckLeaf(pki.Pair{CertPEM: crt.Content}, ca.Content, name, v.Taken, 0) == nil {
 						hint = "renew the certificate: rotateCerts"
 					}
@@ -62,7 +62,7 @@ func sameCA() Safeguard {
 	return Safeguard{Name: "ca", Show: "openssl x509 -in files/pki/ca/ca.crt -noout -fingerprint -sha256",
 		Holds: func(v View) error {
 			switch {
-			case !v.layout().TLS:
+			case !v.layout(anyHost).TLS:
 				return nil
 			case v.Admin.CAProblem != "":
 				return &Refusal{Found: v.Admin.CAProblem, Needed: "the cluster's CA in files/pki",
@@ -87,8 +87,8 @@ func sameCA() Safeguard {
 // sameCAOn compares the CA on a host, if it is readable, with the one in files/pki.
 func sameCAOn(v View, name string) error {
 	h, _ := v.Host(name)
-	f := h.Facts.Files[v.layout().CA]
-	if err := v.hiddenOn(name, v.layout().CA); err != nil {
+	f := h.Facts.Files[v.layout(name).CA]
+	if err := v.hiddenOn(name, v.layout(name).CA); err != nil {
 		return err
 	}
 	if !f.Exists || f.Problem != "" {

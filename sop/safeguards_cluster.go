@@ -81,12 +81,12 @@ func oneCluster(except ...string) Safeguard {
 				if h := v.HostOf(m); !slices.Contains(except, h) && v.isolated(m) {
 					return &Refusal{Host: h, Found: fmt.Sprintf("the voter on %s answers but has no leader, while the others have one: "+
 						"it is partitioned from them", h), Needed: "the same leader on all voters",
-						Hint: "check its peer port and its log: journalctl -u " + v.unit() + "; or remove it first: removeMember " + h}
+						Hint: "check its peer port and its log: journalctl -u " + v.unit(h) + "; or remove it first: removeMember " + h}
 				}
 			}
 			if l, ok := v.Leader(); ok && !v.Alive(l) {
 				return &Refusal{Host: v.HostOf(l), Found: "the other members report this member as their leader, but it does not answer the admin host", Needed: "a leader that answers",
-					Hint: "if its client port cannot be reached from here, add -tunnel; if it serves no clients, stop it on that host: systemctl stop " + v.unit()}
+					Hint: "if its client port cannot be reached from here, add -tunnel; if it serves no clients, stop it on that host: systemctl stop " + v.unit(anyHost)}
 			}
 			if err := v.agreed(except...); err != nil {
 				return err

@@ -35,7 +35,7 @@ func blankHost(name string) Safeguard {
 			m, listed := v.At(name)
 			spec := v.Spec(name)
 			hidden := hiddenIn(name, facts, dataDirs(spec)...)
-			if listed && hidden == nil && m.Started() && len(logOf(facts, spec)) == 0 && !facts.Units[v.unit()].Runs() {
+			if listed && hidden == nil && m.Started() && len(logOf(facts, spec)) == 0 && !facts.Units[v.unit(name)].Runs() {
 				return &Refusal{Host: name, Found: fmt.Sprintf("member %s has run on this host before, and its data is missing", ID(m.ID)), Needed: "the member's own data, or a new member in its place",
 					Hint: fmt.Sprintf("removeMember %s, then addMember %s: a member that restarts without its raft log corrupts the cluster", name, name)}
 			}
@@ -54,7 +54,7 @@ func blankHost(name string) Safeguard {
 				// The member exited before it could write its WAL, for example on a full disk.
 				// If systemd keeps restarting it, it may have written the WAL and published
 				// its name since the host was observed.
-				if listed && !d.WAL && onlyBegun(contents(d)) && (!m.Started() || facts.Units[v.unit()].Runs()) {
+				if listed && !d.WAL && onlyBegun(contents(d)) && (!m.Started() || facts.Units[v.unit(name)].Runs()) {
 					continue
 				}
 				own, err := Identify(d.WALHead)
@@ -74,8 +74,8 @@ func blankHost(name string) Safeguard {
 			if listed {
 				return hidden // a running etcd may be this cluster's learner; its responses identify it
 			}
-			if u := facts.Units[v.unit()]; u.Runs() {
-				return &Refusal{Host: name, Found: fmt.Sprintf("%s is %s on this host (pid %d)", v.unit(), u.Active, u.PID), Needed: "no running etcd on the new host", Hint: "check whether the host belongs to another " +
+			if u := facts.Units[v.unit(name)]; u.Runs() {
+				return &Refusal{Host: name, Found: fmt.Sprintf("%s is %s on this host (pid %d)", v.unit(name), u.Active, u.PID), Needed: "no running etcd on the new host", Hint: "check whether the host belongs to another " +
 					"cluster; if its etcd is not needed, stop it and run the same command again"}
 			}
 			for _, port := range []int{spec.ClientPort, spec.PeerPort} {
@@ -135,11 +135,11 @@ func noProxy(name string) Safeguard {
 			if err != nil {
 				return err
 			}
-			for _, e := range facts.Units[v.unit()].Env {
+			for _, e := range facts.Units[v.unit(name)].Env {
 				key, _, _ := strings.Cut(e, "=")
 				if k := strings.ToUpper(key); k == "HTTP_PROXY" || k == "HTTPS_PROXY" || k == "ALL_PROXY" {
 					return &Refusal{Host: name, Found: "the systemd unit sets " + key, Needed: "no proxy between members", Hint: "remove the variable from the unit or its " +
-						"drop-in; to find it: systemctl cat " + v.unit()}
+						"drop-in; to find it: systemctl cat " + v.unit(name)}
 				}
 			}
 			return nil

@@ -54,7 +54,7 @@ func (p Plan) guardStarts(v View) Plan {
 // procedure may restart any other service.
 func (v View) isEtcdUnit(a host.Act) bool {
 	s, ok := a.(host.Systemctl)
-	return ok && strings.TrimSuffix(s.Unit, ".service") == strings.TrimSuffix(v.unit(), ".service")
+	return ok && strings.TrimSuffix(s.Unit, ".service") == strings.TrimSuffix(v.unit(anyHost), ".service")
 }
 
 // writtenSettings returns the file that an action writes, if settings may be in it.
@@ -103,7 +103,7 @@ func startNeeds(name string, reader func(View) *settingsReader) []Safeguard {
 				return nil
 			}
 			hint := fmt.Sprintf("remove it from %s on %s, then run the same command again", c.Sources[key], name)
-			if m, ok := v.At(name); ok && v.Alive(m) && key == "force-new-cluster" && c.Sources[key] == v.layout().Conf {
+			if m, ok := v.At(name); ok && v.Alive(m) && key == "force-new-cluster" && c.Sources[key] == v.layout(name).Conf {
 				hint += "; this removes it and applies the inventory's settings there: reloadConfig -settings -only=" + name
 			}
 			return &Refusal{Host: name, Found: danger(name, key, c), Needed: "a configuration without " + key, Hint: hint}

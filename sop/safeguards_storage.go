@@ -34,7 +34,7 @@ func quotaHeadroom() Safeguard {
 				quota := l.Quota
 				if quota == 0 && l.Answers() {
 					quota = v.quotaOf(l.Host)
-					if why := v.hiddenOn(l.Host, v.layout().Conf); why != nil {
+					if why := v.hiddenOn(l.Host, v.layout(l.Host).Conf); why != nil {
 						hidden = why
 					}
 				}
@@ -128,7 +128,7 @@ func quotaFits(name string) Safeguard {
 				if quota == 0 {
 					quota = v.quotaOf(h)
 				}
-				if why := v.hiddenOn(h, v.layout().Conf); why != nil {
+				if why := v.hiddenOn(h, v.layout(h).Conf); why != nil {
 					hidden = why // the new member's quota is then unknown too
 					if !said {
 						continue

@@ -54,7 +54,7 @@ func (a editSettings) String() string { return "apply the inventory's settings o
 
 // ByHand implements Act.
 func (a editSettings) ByHand(v View) []string {
-	return []string{v.onHost(a.Host, shell.Sprintf("vi %s", v.layout().Conf))}
+	return []string{v.onHost(a.Host, shell.Sprintf("vi %s", v.layout(a.Host).Conf))}
 }
 
 // Diff lists the settings that change. It quotes no other line, as the file may hold secrets.
@@ -75,7 +75,7 @@ func (a editSettings) Diff(v View) string {
 // edited returns the new file, after checking that it gives the wanted settings and
 // changes no other.
 func (a editSettings) edited(v View) (host.WriteFile, settings.Values, error) {
-	l := v.layout()
+	l := v.layout(a.Host)
 	f := v.hostView(a.Host).Facts.Files[l.Conf]
 	w := host.WriteFile{Path: l.Conf, Content: f.Content, Owner: f.Owner, Group: f.Group, Mode: f.Mode, Secret: true}
 	fail := func(format string, args ...any) (host.WriteFile, settings.Values, error) {
@@ -188,7 +188,7 @@ func (v View) settingsTrial(name string) (host.Trial, bool) {
 	}
 	h := v.hostView(name)
 	h.Facts = v.settingsReader(name).assuming(w.Path, w.Content).facts
-	return trialOf(v.layout(), h, h.Facts.Etcd.Version)
+	return trialOf(v.layout(name), h, h.Facts.Etcd.Version)
 }
 
 // settingsNotes says what a plan changes, so that a run prints and records it.

@@ -82,7 +82,7 @@ func (v View) carry(name string, members []memberConfig) carried {
 	// Another member's key is never copied. These count if the host has its own already.
 	sums := v.hostView(name).Facts.Sums
 	for _, pair := range identityFiles {
-		if cert, key := own[pair[0]], own[pair[1]]; cert != v.layout().Cert && sums[cert] != "" && sums[key] != "" {
+		if cert, key := own[pair[0]], own[pair[1]]; cert != v.layout(name).Cert && sums[cert] != "" && sums[key] != "" {
 			c.values[pair[0]], c.values[pair[1]] = cert, key
 		}
 	}
@@ -163,12 +163,12 @@ func (v View) canHave(name string, c carried) error {
 			problem(onMembers, "%s has %s, which is not the member's own address", k, v.foreignAddress(name, want))
 		case err != nil || k.Equal(want, got.Values[k.Name]): // settings-readable reports the error
 		case got.Values[k.Name] == "":
-			problem("name the members' configuration in etcd_conf and etcd_conf_form", "%s would have no effect in %s", k, v.layout().Conf)
+			problem("name the members' configuration in etcd_conf and etcd_conf_form", "%s would have no effect in %s", k, v.layout(name).Conf)
 		default:
 			problem("remove the setting there", "%s is set to %s in %s", k, got.Values[k.Name], got.Sources[k.Name])
 		}
 	}
-	if c.values["peer-cert-file"] == "" && v.layout().TLS {
+	if c.values["peer-cert-file"] == "" && v.layout(anyHost).TLS {
 		if err := v.peersAccept(name, c); err != nil {
 			problem("allow the new certificate on the members first, or put a certificate and key for "+name+" where the members have their peer-cert-file and peer-key-file", "%v", err)
 		}
@@ -182,14 +182,14 @@ func (v View) canHave(name string, c carried) error {
 // plannedSettings is the effective configuration of a host once it has its unit and a
 // configuration with some settings.
 func (v View) plannedSettings(name string, values settings.Values) (settings.Config, error) {
-	l := v.layout()
+	l := v.layout(name)
 	m := v.confWith(Install{Host: name}, values)
 	return v.withPlannedUnit(name).assuming(l.Conf, m.RenderConf(l.Form)).resolve()
 }
 
 // withPlannedUnit reads a host's settings with the unit that prepare gives it.
 func (v View) withPlannedUnit(name string) *settingsReader {
-	l, r := v.layout(), v.settingsReader(name)
+	l, r := v.layout(name), v.settingsReader(name)
 	if l.Form != config.Env {
 		unit, _ := v.content(Install{Host: name, File: UnitFile}) // rendering a unit cannot fail
 		return r.assuming(l.UnitPath(), unit)
@@ -219,7 +219,7 @@ func (v View) peersAccept(name string, c carried) error {
 	}
 	for _, from := range c.from {
 		ca := c.values[peerCASetting]
-		if held := v.hostView(from).Facts.Files[ca].Content; ca != v.layout().CA && len(held) > 0 && v.Admin.Signer != nil && !pki.HoldsCerts(held, v.Admin.Signer) {
+		if held := v.hostView(from).Facts.Files[ca].Content; ca != v.layout(name).CA && len(held) > 0 && v.Admin.Signer != nil && !pki.HoldsCerts(held, v.Admin.Signer) {
 			return errors.New(peerCASetting + " names " + ca + ", which lacks the CA in files/pki that signs its certificate")
 		}
 	}
@@ -241,14 +241,14 @@ func (v View) memberConf(a Install) config.Member {
 	}
 	m := v.confWith(a, values)
 	for _, h := range v.Wanted.Hosts {
-		m.Initial = append(m.Initial, config.Peer{Name: v.Wanted.MemberName(h), URL: v.Wanted.PeerURL(h)})
+		m.Initial = append(m.Initial, config.Peer{Name: v.MemberName(h.Name), URL: v.PeerURL(h.Name)})
 	}
 	return m
 }
 
 // confWith is a host's configuration with some settings, and without initial-cluster.
 func (v View) confWith(a Install, values settings.Values) config.Member {
-	l, spec := v.layout(), v.Spec(a.Host)
+	l, spec := v.layout(a.Host), v.Spec(a.Host)
 	values = maps.Clone(values)
 	if l.Form == config.Env { // etcd exits if a setting is both a flag and a variable
 		for flag := range settings.Flags(v.withPlannedUnit(a.Host).assuming(l.Conf, nil).process().Args) {

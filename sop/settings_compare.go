@@ -118,7 +118,7 @@ func (v View) plainValue(m memberConfig, name string) string {
 	text := m.Values[name]
 	if name == clientCASetting || name == peerCASetting {
 		if f := v.hostView(m.host).Facts.Files[text]; len(f.Content) > 0 && bytes.Equal(f.Content, v.Admin.CACert) {
-			return v.layout().CA
+			return v.layout(m.host).CA
 		}
 	}
 	return text
@@ -183,7 +183,7 @@ func (v View) differingFiles(members []memberConfig, common settings.Values) []d
 	for _, f := range v.sharedFiles(common) {
 		compare(f.key, f.path, func(h HostView) (string, bool) { return h.Facts.Sums[f.path], h.Facts.Sums[f.path] != "" })
 	}
-	if ca, r := v.layout().CA, v.Admin.Rotation; common[clientCASetting] == ca && r.Next == nil && r.Old == nil {
+	if ca, r := v.layout(anyHost).CA, v.Admin.Rotation; common[clientCASetting] == ca && r.Next == nil && r.Old == nil {
 		compare(clientCASetting, ca, func(h HostView) (string, bool) {
 			held := h.Facts.Files[ca].Content
 			return string(bytes.Join(v.otherCAs(held), nil)), pki.HoldsCerts(held, v.Admin.Signer)

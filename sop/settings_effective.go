@@ -29,7 +29,7 @@ type settingsReader struct {
 }
 
 func (v View) settingsReader(name string) *settingsReader {
-	r := &settingsReader{host: name, layout: v.layout()}
+	r := &settingsReader{host: name, layout: v.layout(name)}
 	r.facts, r.problem = v.facts(name)
 	return r
 }

@@ -23,7 +23,7 @@ type namedFile struct{ key, path string }
 
 // namedFiles returns the files in some settings, without those that etcdrill issues.
 func (v View) namedFiles(values settings.Values) []namedFile {
-	l := v.layout()
+	l := v.layout(anyHost)
 	var all []namedFile
 	for _, name := range values.Names() {
 		k := settings.Lookup(name)
@@ -103,7 +103,7 @@ func (v View) provideFiles(name string, values settings.Values, from []string, d
 			}
 			return err
 		}
-		user := v.layout().User
+		user := v.layout(name).User
 		steps = append(steps, Step{ID: StepMakeDir, Title: "create " + dir, Host: name, Act: On{name, host.MakeDir{Path: dir, Owner: user, Group: user, Mode: 0o750}}, Until: either(done, there)})
 	}
 	return steps
@@ -150,13 +150,13 @@ func (s *Site) copyFile(ctx context.Context, a copyFile, v View) error {
 		if owner == "root" {
 			return owner
 		}
-		return v.layout().User
+		return v.layout(a.To).User
 	}
 	var acts []host.Act
 	if old := target.Files[a.Path]; old.Exists {
 		acts = append(acts, host.WriteFile{Path: config.KeptPath(a.Path), Content: old.Content, Owner: old.Owner, Group: old.Group, Mode: old.Mode, Secret: true})
 	} else if len(target.Globs[dir]) == 0 { // the file may have relied on its directory for protection
-		acts = append(acts, host.MakeDir{Path: dir, Owner: "root", Group: v.layout().User, Mode: 0o750})
+		acts = append(acts, host.MakeDir{Path: dir, Owner: "root", Group: v.layout(a.To).User, Mode: 0o750})
 	}
 	_, err = host.DoAll(ctx, to, append(acts, host.WriteFile{Path: a.Path, Content: f.Content, Owner: local(f.Owner), Group: local(f.Group), Mode: f.Mode, Secret: true}))
 	return err
@@ -188,7 +188,7 @@ func (v View) caFile(name string) []byte {
 	var others [][]byte
 	first := true
 	for _, h := range from {
-		switch held := v.hostView(h).Facts.Files[v.layout().CA].Content; {
+		switch held := v.hostView(h).Facts.Files[v.layout(name).CA].Content; {
 		case !pki.HoldsCerts(held, v.Admin.Signer):
 		case first:
 			others, first = v.otherCAs(held), false

@@ -56,7 +56,7 @@ func (v View) foundingSettings(name string) settings.Values {
 	for _, s := range v.inventoryVariables() {
 		values[s.key] = strconv.FormatInt(s.value, 10)
 	}
-	if l := v.layout(); l.TLS {
+	if l := v.layout(name); l.TLS {
 		values[clientCASetting], values[peerCASetting] = l.CA, l.CA
 	}
 	wanted, _ := v.wantedSettings(name) // inventory-settings reports the error

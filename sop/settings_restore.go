@@ -13,7 +13,7 @@ import (
 // formerMembers returns the configurations that the old members have left on the
 // inventory's hosts: those in use, or else the copies kept when they were removed.
 func (v View) formerMembers() (known []memberConfig, unknown []error) {
-	conf := v.layout().Conf
+	conf := v.layout(anyHost).Conf
 	var copies []memberConfig
 	for _, spec := range v.reachableHosts() {
 		name, facts := spec.Name, v.hostView(spec.Name).Facts

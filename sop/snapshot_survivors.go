@@ -121,7 +121,7 @@ func (v View) lastPeers() []string {
 		if h.Log == nil {
 			continue
 		}
-		conf, err := v.confOn(h)
+		conf, err := v.installation(h.Name).Configured()
 		if err != nil {
 			continue
 		}
@@ -240,7 +240,7 @@ func (p Snapshot) replayed(v View, from Survivor, needs []Safeguard) Plan {
 	work, saved := replayDir(spec), p.saved
 	file := replayedFile(v, from)
 	tail := datadir.TailOf(log)
-	replay := host.ReplayLog{Program: v.layout().Binary, DataDir: spec.DataDir, Work: work, Segment: tail.Segment, Offset: tail.Offset, Record: tail.Records, Path: file}
+	replay := host.ReplayLog{Program: v.layout(spec.Name).Binary, DataDir: spec.DataDir, Work: work, Segment: tail.Segment, Offset: tail.Offset, Record: tail.Records, Path: file}
 	if spec.WALDir != "" {
 		replay.WALDir = tail.Dir
 	}

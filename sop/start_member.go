@@ -82,18 +82,18 @@ func revival(v View, names []string) (Plan, error) {
 func readyUnit(v View, h string) []Step {
 	notFailed := func(v View) error {
 		facts, err := v.facts(h)
-		if err == nil && facts.Units[v.unit()].Active == "failed" {
-			return fmt.Errorf("%s on %s has failed", v.unit(), h)
+		if err == nil && facts.Units[v.unit(h)].Active == "failed" {
+			return fmt.Errorf("%s on %s has failed", v.unit(h), h)
 		}
 		return err
 	}
 	boots := enable(v, h)
 	boots.Until = enabled(h, "enabled", "static", "enabled-runtime", "alias", "indirect", "generated")
 	return []Step{
-		{ID: StepUnmaskUnit, Title: "unmask the unit", Host: h, Act: On{h, host.Systemctl{Verb: host.Unmask, Unit: v.unit()}}, Until: notMasked(h)},
+		{ID: StepUnmaskUnit, Title: "unmask the unit", Host: h, Act: On{h, host.Systemctl{Verb: host.Unmask, Unit: v.unit(h)}}, Until: notMasked(h)},
 		daemonReload(h),
 		boots,
-		{ID: StepResetFailed, Title: "reset the failed unit", Host: h, Act: On{h, host.Systemctl{Verb: host.ResetFailed, Unit: v.unit()}}, Until: notFailed},
+		{ID: StepResetFailed, Title: "reset the failed unit", Host: h, Act: On{h, host.Systemctl{Verb: host.ResetFailed, Unit: v.unit(h)}}, Until: notFailed},
 	}
 }
 

@@ -117,7 +117,7 @@ func (v View) unitState(name string) string {
 	case !h.Reachable():
 		return "unreachable"
 	}
-	u := h.Facts.Units[v.unit()]
+	u := h.Facts.Units[v.unit(name)]
 	state := u.Active
 	if u.Load == "masked" {
 		state = "masked"

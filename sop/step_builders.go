@@ -173,7 +173,7 @@ func together(steps ...Step) []Step {
 
 // certify returns the step that issues a host's certificate, if etcdrill is the issuer.
 func certify(v View, h string) []Step {
-	if !v.layout().TLS || v.Admin.External {
+	if !v.layout(anyHost).TLS || v.Admin.External {
 		return nil
 	}
 	return []Step{{ID: StepIssueCert, Title: "issue the certificate", Host: h, Act: IssueCert{h}, Until: issued(h), Needs: []Safeguard{sameCA()}}}
@@ -182,7 +182,7 @@ func certify(v View, h string) []Step {
 // prepare returns the steps that create the directories and the unit on a host, and install
 // its certificate.
 func prepare(v View, h string) []Step {
-	spec, l := v.Spec(h), v.layout()
+	spec, l := v.Spec(h), v.layout(h)
 	var steps []Step
 	if l.OwnDir() != "" {
 		steps = append(steps, guarded(makeDir(h, l.Place(config.ConfDirectory())), etcdUser(h)))
@@ -197,7 +197,7 @@ func prepare(v View, h string) []Step {
 	}
 	if l.TLS {
 		for _, f := range []File{CACert, ServerKey, ServerCert} {
-			a := Install{Host: h, File: f, At: v.at(f)}
+			a := Install{Host: h, File: f, At: v.at(h, f)}
 			steps = append(steps, Step{ID: writeSteps[f], Title: "write " + string(f), Host: h, Act: a, Until: inPlace(a)})
 		}
 	}
@@ -206,7 +206,7 @@ func prepare(v View, h string) []Step {
 	}
 	// A package's unit becomes visible only after unmasking, and must not be overwritten.
 	own := l.Form != config.Env
-	unit := Install{Host: h, File: UnitFile, At: v.at(UnitFile)}
+	unit := Install{Host: h, File: UnitFile, At: v.at(h, UnitFile)}
 	write := Step{ID: StepWriteUnit, Title: "write the unit", Host: h, Act: unit, Until: inPlace(unit), Together: true}
 	if !own {
 		write = foreignUnit(v, h)
@@ -257,8 +257,8 @@ func notMasked(name string) Condition {
 		if err != nil {
 			return err
 		}
-		if facts.Units[v.unit()].Load == "masked" {
-			return fmt.Errorf("%s on %s is masked", v.unit(), name)
+		if facts.Units[v.unit(name)].Load == "masked" {
+			return fmt.Errorf("%s on %s is masked", v.unit(name), name)
 		}
 		return nil
 	}
@@ -278,25 +278,25 @@ func daemonReload(h string) Step {
 
 func disableUnit(v View, h string) Step {
 	// Until the next daemon-reload, systemd calls a loaded unit whose file was removed "bad".
-	removed := All(enabled(h, "bad", "not-found"), fileGone(h, v.layout().UnitPath()))
-	return Step{ID: StepDisableUnit, Title: "disable the unit", Host: h, Act: On{h, host.Systemctl{Verb: host.Disable, Unit: v.unit()}},
+	removed := All(enabled(h, "bad", "not-found"), fileGone(h, v.layout(h).UnitPath()))
+	return Step{ID: StepDisableUnit, Title: "disable the unit", Host: h, Act: On{h, host.Systemctl{Verb: host.Disable, Unit: v.unit(h)}},
 		Until: either(removed, enabled(h, "disabled", "masked", ""))}
 }
 
 func enable(v View, h string) Step {
-	return Step{ID: StepEnableUnit, Title: "enable the unit", Host: h, Act: On{h, host.Systemctl{Verb: host.Enable, Unit: v.unit()}}, Until: enabled(h, "enabled")}
+	return Step{ID: StepEnableUnit, Title: "enable the unit", Host: h, Act: On{h, host.Systemctl{Verb: host.Enable, Unit: v.unit(h)}}, Until: enabled(h, "enabled")}
 }
 
 // startUnit does not wait for the readiness notification of Type=notify, which etcd sends only
 // once it has a quorum.
 func startUnit(v View, h string, needs ...Safeguard) Step {
 	needs = append(needs, noProxy(h)) // systemd reports no drop-in until the unit itself exists
-	if v.layout().Form == config.Env {
+	if v.layout(h).Form == config.Env {
 		needs = append(needs, plainUnit(h))
 	}
-	return Step{ID: StepStart, Title: "start etcd", Host: h, Act: On{h, host.Systemctl{Verb: host.Start, Unit: v.unit(), NoBlock: true}}, Until: runs(h), Sees: &Glimpse{Unit: true}, Needs: needs}
+	return Step{ID: StepStart, Title: "start etcd", Host: h, Act: On{h, host.Systemctl{Verb: host.Start, Unit: v.unit(h), NoBlock: true}}, Until: runs(h), Sees: &Glimpse{Unit: true}, Needs: needs}
 }
 
 func stopUnit(v View, h string) Step {
-	return Step{ID: StepStop, Title: "stop etcd", Host: h, Act: On{h, host.Systemctl{Verb: host.Stop, Unit: v.unit(), NoBlock: true}}, Until: stopped(h), Sees: &Glimpse{Unit: true}, Patience: Electing, Etcd: true}
+	return Step{ID: StepStop, Title: "stop etcd", Host: h, Act: On{h, host.Systemctl{Verb: host.Stop, Unit: v.unit(h), NoBlock: true}}, Until: stopped(h), Sees: &Glimpse{Unit: true}, Patience: Electing, Etcd: true}
 }

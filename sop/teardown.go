@@ -98,7 +98,7 @@ func takeDown(v View, stamp string) []Stage {
 		// gives the same cluster ID. It is removed first, because a rerun detects unfinished
 		// work on a host by its data.
 		aside = append(aside, keepConf(v, h)...)
-		aside = append(aside, removeFile(StepRemoveConfig, h, v.layout().Conf, "remove the old etcd.conf"))
+		aside = append(aside, removeFile(StepRemoveConfig, h, v.layout(h).Conf, "remove the old etcd.conf"))
 		for _, d := range dataDirs(spec) {
 			aside = append(aside, Step{ID: StepSetAsideData, Title: "set aside " + d, Host: h, Act: On{h, host.SetAside{Path: d, Stamp: stamp}}, Until: dirEmpty(h, d), Needs: []Safeguard{isStopped(h)}})
 		}
@@ -130,7 +130,7 @@ func (v View) silent() []string {
 	return slices.DeleteFunc(v.reachableNames(), func(name string) bool {
 		hv, _ := v.Host(name)
 		l := v.LookAt(name)
-		return hv.Facts.Units[v.unit()].Active != "active" || l.Answers() || l.Denied != ""
+		return hv.Facts.Units[v.unit(name)].Active != "active" || l.Answers() || l.Denied != ""
 	})
 }
 
@@ -199,7 +199,7 @@ func (v View) absentPeers() (name string, peers []string) {
 	}
 	for _, spec := range v.Wanted.Hosts {
 		hv, _ := v.Host(spec.Name)
-		c, err := v.confOn(hv)
+		c, err := v.installation(hv.Name).Configured()
 		if err != nil || c.State != config.StateExisting || len(logOf(hv.Facts, spec)) == 0 {
 			continue
 		}

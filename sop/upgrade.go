@@ -132,7 +132,7 @@ func (p Upgrade) bring(v View) Stage {
 	for _, m := range v.deadFirst() {
 		h := v.HostOf(m)
 		put, _ := v.etcdFor().(host.PutProgram)
-		put.Path = besidePath(v.layout().Binary, p.Version)
+		put.Path = besidePath(v.layout(h).Binary, p.Version)
 		stage.Steps = append(stage.Steps, Step{ID: StepSendRelease, Title: "copy etcd " + p.Version, Host: h, Act: On{h, put}, Until: either(installedIs(h, p.Version), besideIs(h, p.Version)),
 			Needs: []Safeguard{toBeHad(p.Version, h)}})
 	}
@@ -190,7 +190,7 @@ func rewind(down, up string) []Step {
 // member returns the steps that upgrade one member. The old binary is backed up, and the new
 // one is tested with the host's own configuration. Only then is the old process stopped.
 func (p Upgrade) member(v View, h string) []Step {
-	l := v.layout()
+	l := v.layout(h)
 	done := runsRelease(h, p.Version)
 	var steps []Step
 	hv, _ := v.Host(h)
@@ -212,7 +212,7 @@ func (p Upgrade) member(v View, h string) []Step {
 	}
 	m, _ := v.At(h)
 	return append(steps,
-		Step{ID: StepRestart, Title: "restart etcd", Host: h, Act: On{h, host.Systemctl{Verb: host.Restart, Unit: v.unit(), NoBlock: true}}, Until: done, Patience: Starting, Etcd: true, Try: true,
+		Step{ID: StepRestart, Title: "restart etcd", Host: h, Act: On{h, host.Systemctl{Verb: host.Restart, Unit: v.unit(h), NoBlock: true}}, Until: done, Patience: Starting, Etcd: true, Try: true,
 			Needs: changeNeeds("", everyVoterAnswers(p.fallen(v)...), canRestart(h), readsConfiguration(h), votersKeepUp(), notLeading(m.ID), accepts(p.Version, h))},
 		Step{ID: StepWaitMember, Title: "wait until the member answers", Host: h, Until: All(answers(h), hasLeader, keptUp(h)), Patience: Starting, Etcd: true},
 		Step{ID: StepSoak, Title: "soak", Host: h, Until: ranFor(h, p.Soak), Patience: Settling, Longer: p.Soak},
@@ -232,10 +232,10 @@ func (p Upgrade) packageOf(v View) host.InstallPackage {
 // does not start. Such a cluster can be changed only on its hosts. It returns hint if there is
 // no such member, or if the previous binary was not kept.
 func (p Upgrade) byHand(v View, hint string) string {
-	at := besidePath(v.layout().Binary, p.Version)
+	at := besidePath(v.layout(anyHost).Binary, p.Version)
 	for _, h := range v.reachableNames() {
 		if p.Down && !v.LookAt(h).Answers() && besideIs(h, p.Version)(v) == nil {
-			return fmt.Sprintf("on %s: install -m 0755 %s %s && systemctl restart %s", h, at, v.layout().Binary, v.unit())
+			return fmt.Sprintf("on %s: install -m 0755 %s %s && systemctl restart %s", h, at, v.layout(h).Binary, v.unit(h))
 		}
 	}
 	return hint
@@ -269,7 +269,7 @@ func installedIs(name, version string) Condition {
 			return err
 		}
 		if b := facts.Etcd; b.Version != version {
-			return fmt.Errorf("the version of %s on %s is %s%s", v.layout().Binary, name, orNone(b.Version), because(b.Problem))
+			return fmt.Errorf("the version of %s on %s is %s%s", v.layout(name).Binary, name, orNone(b.Version), because(b.Problem))
 		}
 		return nil
 	}
@@ -282,7 +282,7 @@ func besideIs(name, version string) Condition {
 		if err != nil {
 			return err
 		}
-		at := besidePath(v.layout().Binary, version)
+		at := besidePath(v.layout(name).Binary, version)
 		if b := facts.Programs[at]; b.Version != version {
 			return fmt.Errorf("the version of %s on %s is %s%s", at, name, orNone(b.Version), because(b.Problem))
 		}
@@ -384,7 +384,7 @@ func (s *Site) askPrograms(q *host.Question, v View, scope Scope, known HostView
 	if s.target == "" {
 		return
 	}
-	l := v.layout()
+	l := v.layout(known.Name)
 	q.Files = append(q.Files, dropIns(l, known)...)
 	if q.Etcd != "" {
 		for _, version := range []string{s.target, known.Facts.Etcd.Version} {

@@ -156,7 +156,7 @@ func toBeHad(version, name string) Safeguard {
 			g, b := v.Wanted, v.Admin.Binary
 			const ways = "set etcd_binary_from and etcd_binary_sha256 to a binary of that version, or etcd_package to a package of it; " +
 				"or copy the binary to the hosts as "
-			hint := ways + besidePath(v.layout().Binary, version)
+			hint := ways + besidePath(v.layout(name).Binary, version)
 			switch {
 			case b != nil && b.Problem != "":
 				return &Refusal{Host: name, Found: "etcd_binary_from: " + b.Problem, Needed: "etcd " + version, Hint: hint}
@@ -232,10 +232,10 @@ func quotaAfterRestart(name string) Safeguard {
 			quota, size := v.quotaOf(name), v.LookAt(name).DBSize
 			if quota > 0 && size > quota {
 				return &Refusal{Host: name, Found: fmt.Sprintf("the member's configuration sets a quota of %s, but its database size is %s", Bytes(quota), Bytes(size)), Needed: "a quota above the size of the database",
-					Hint: "raise the quota in " + v.layout().Conf + ", or compact and defragment first; " +
+					Hint: "raise the quota in " + v.layout(name).Conf + ", or compact and defragment first; " +
 						"otherwise the member raises NOSPACE for the whole cluster when it restarts"}
 			}
-			return v.hiddenOn(name, v.layout().Conf)
+			return v.hiddenOn(name, v.layout(name).Conf)
 		}}
 }
 
@@ -245,7 +245,7 @@ func optionsKnown(name, line string) Safeguard {
 	return Safeguard{Name: "options-known", Show: "systemctl cat etcd",
 		Holds: func(v View) error {
 			hv, ok := v.Host(name)
-			u, is := unitOf(v.layout(), hv)
+			u, is := unitOf(v.layout(name), hv)
 			if !ok || !hv.Reachable() || !is {
 				return nil // the new etcd is tested later
 			}
@@ -266,7 +266,7 @@ func readsConfiguration(name string) Safeguard {
 		"this member, and may form a new cluster",
 		Holds: func(v View) error {
 			hv, _ := v.Host(name)
-			u, l := hv.Facts.Units[v.unit()], v.layout()
+			u, l := hv.Facts.Units[v.unit(name)], v.layout(name)
 			if len(u.Args) == 0 || path.Base(u.Args[0]) != path.Base(l.Binary) {
 				return nil // the arguments that a custom script passes are not checked
 			}
@@ -290,7 +290,7 @@ func settingsKnown(name, line string) Safeguard {
 	return Safeguard{Name: "settings-known", Show: "cat /etc/etcd/etcd.conf",
 		Risk: "etcd silently ignores these settings",
 		Holds: func(v View) error {
-			l := v.layout()
+			l := v.layout(name)
 			if err := v.hiddenOn(name, l.Conf); err != nil {
 				return err
 			}
@@ -339,7 +339,7 @@ func accepts(version, name string) Safeguard {
 				return err
 			case len(facts.Trials) == 0:
 				return &Refusal{Host: name, Found: fmt.Sprintf("etcd %s could not be tested with the host's configuration", version), Needed: "a test start before the old etcd is stopped",
-					Hint: "check that " + v.layout().Conf + " can be read"}
+					Hint: "check that " + v.layout(name).Conf + " can be read"}
 			}
 			return refusedBy(name, version, facts.Trials[0].Status, facts.Trials[0].Said)
 		}}
