@@ -288,7 +288,11 @@ func (a EditInventory) ByHand(v View) []string {
 	if a.Remove {
 		return []string{shell.Comment(shell.Sprintf("vi %s", v.Inventory.Path), fmt.Sprintf("group %s: remove %s", v.Wanted.Name, a.Host))}
 	}
-	return []string{shell.Comment(shell.Sprintf("vi %s", v.Inventory.Path), fmt.Sprintf("group %s: %s: { etcd_seq: %d }", v.Wanted.Name, a.Host, v.Spec(a.Host).Seq))}
+	entry := "add " + a.Host
+	if h := v.Spec(a.Host); h.HasSeq {
+		entry = fmt.Sprintf("%s: { etcd_seq: %d }", a.Host, h.Seq)
+	}
+	return []string{shell.Comment(shell.Sprintf("vi %s", v.Inventory.Path), "group "+v.Wanted.Name+": "+entry)}
 }
 
 func (a MakeCA) String() string { return "create the CA" }

@@ -464,7 +464,7 @@ func wanted(name string) Condition {
 // inventory.
 func unwanted(name string) Condition {
 	return func(v View) error {
-		if _, ok := v.Wanted.Host(name); !ok || v.Inventory.Edit != "edit" {
+		if _, ok := v.Wanted.Host(name); !ok || v.Inventory.Edit != "edit" || manualRemoval(v, name) != "" {
 			return nil
 		}
 		return fmt.Errorf("%s is in group %s of %s", name, v.Wanted.Name, v.Inventory.Path)

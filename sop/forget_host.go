@@ -31,6 +31,11 @@ func (p ForgetHost) Refuses(v View) error {
 
 // Plan implements Procedure.
 func (p ForgetHost) Plan(v View) (Plan, error) {
+	for _, h := range p.Hosts {
+		if advice := manualRemoval(v, h); advice != "" {
+			return Plan{}, refuse("inventory-writable", h, "edit the inventory yourself; forgetHost changes nothing else", "%s", advice)
+		}
+	}
 	names := p.listed(v)
 	if len(names) >= len(v.Wanted.Hosts) {
 		return Plan{}, refuse("enough-hosts", "", "add the hosts of the new cluster to "+v.Inventory.Path+" first", "no host would be left in group %s", v.Wanted.Name)

@@ -34,10 +34,10 @@ func (s *Site) editInventory(a EditInventory, v View) (string, error) {
 func (p Plan) Patch(v View) (string, error) {
 	var come, leave []EditInventory // additions first, because the last host of a group cannot be removed
 	for _, s := range p.Steps() {
-		if a, ok := s.Act.(EditInventory); ok && a.Remove {
-			leave = append(leave, a)
-		} else if ok {
+		if a, ok := s.Act.(EditInventory); ok && !a.Remove {
 			come = append(come, a)
+		} else if ok && manualRemoval(v, a.Host) == "" {
+			leave = append(leave, a)
 		}
 	}
 	if v.Inventory.Edit == "none" || len(come)+len(leave) == 0 {
@@ -72,5 +72,27 @@ func editedInventory(inv *inventory.Inventory, a EditInventory, v View) (*invent
 	if a.Remove {
 		return inv.Remove(context.Background(), v.Wanted.Name, a.Host)
 	}
-	return inv.Add(context.Background(), v.Wanted.Name, a.Host, v.Spec(a.Host).Seq)
+	return inv.AddNamed(context.Background(), v.Wanted.Name, a.Host, v.Spec(a.Host).Seq, v.MemberName(a.Host))
+}
+
+// manualRemoval says what the user has to do to take a host out of the group, or "" if etcdrill
+// can do it. Such an edit does not hold up the removal of the member.
+func manualRemoval(v View, host string) string {
+	inv, err := v.Inventory.source()
+	if err != nil {
+		return ""
+	}
+	return inv.ManualRemoval(v.Wanted.Name, host)
+}
+
+// manualEdits describes the edits of the inventory that a plan leaves to the user.
+func manualEdits(plan Plan, v View) (notes []string) {
+	for _, s := range plan.Steps() {
+		if a, ok := s.Act.(EditInventory); ok && a.Remove {
+			if advice := manualRemoval(v, a.Host); advice != "" {
+				notes = append(notes, "Once its member is removed, edit the inventory yourself: "+advice+".")
+			}
+		}
+	}
+	return notes
 }

@@ -168,7 +168,7 @@ func (s *Site) settledInventory(ctx context.Context, known *inventory.Inventory)
 // member, a certificate, or an earlier host of the same command.
 func (s *Site) newcomer(ctx context.Context, loaded *loadedInventory, name string, seq int) (newMember, error) {
 	g := loaded.group
-	if h, ok := g.Host(name); ok && h.HasSeq {
+	if h, ok := g.Host(name); ok && (h.HasSeq || !g.IsSet("etcd_seq")) {
 		return newMember{Host: h}, nil
 	}
 	numbered := func(member string) (int, bool) {
@@ -221,7 +221,7 @@ func (l *loadedInventory) plan(ctx context.Context, name string, seq int) (newMe
 		inv = l.inv
 	}
 	m := newMember{Host: inv.Host(name)}
-	if !m.HasSeq {
+	if !m.HasSeq && l.group.IsSet("etcd_seq") {
 		m.Seq, m.HasSeq = seq, true
 	}
 	for _, f := range inv.Lint(l.group.Name) {

@@ -87,6 +87,7 @@ func withInventoryNeeds(p Procedure, v View, plan Plan) Plan {
 		}
 		return plan
 	}
+	plan.Warnings = append(slices.Clip(plan.Warnings), manualEdits(plan, v)...)
 	if s := clientsKnown(); involvesClients(p) && s.Holds(v) != nil {
 		plan = plan.needing(s)
 	}

@@ -251,7 +251,7 @@ func TestAskingAnsible(t *testing.T) {
 	require.Equal(t, "/srv/A14", added.Host("10.0.0.4").DataDir)
 	_, err = v.Add(t.Context(), "dcs", "10.0.1.2", 2)
 	require.ErrorIs(t, err, ErrByHand)
-	require.ErrorContains(t, err, "inv/pg.sh is a dynamic inventory; add to the hosts of group dcs: 10.0.1.2: { etcd_seq: 2 }")
+	require.ErrorContains(t, err, "inv/pg.sh is a dynamic inventory; add to the hosts of group dcs: 10.0.1.2: {}")
 	require.Equal(t, 1, asked)
 	require.NotContains(t, read(t, "ansible.log"), "@etcdrill")
 

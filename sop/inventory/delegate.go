@@ -203,7 +203,7 @@ func (l *loading) resolveTemplates() {
 		}
 		for _, name := range l.etcdGroups() {
 			for _, e := range l.hostsOf(name) {
-				collect(e.host, memberVariables())
+				collect(e.host, append(memberVariables(), l.hostVars(e.host).addressSources()...))
 				collect(l.hostVars(e.host).text("admin_ip", ""), clientVariables())
 			}
 		}

@@ -24,6 +24,7 @@ var (
 )
 
 // AddHost adds a host with its etcd_seq to a group, after the last host and in the same style.
+// In a group whose hosts have no etcd_seq, it gets none.
 // If the host is commented out in the group, it is uncommented and given the requested
 // etcd_seq. If it is already present, the content is returned unchanged. The content is one
 // YAML, JSON or INI file. The error is ErrNoGroup, ErrByHand or a syntax error.
@@ -102,29 +103,45 @@ func byHand(line int, format string, args ...any) error {
 	return fmt.Errorf("line %d: %w: %s", line, ErrByHand, fmt.Sprintf(format, args...))
 }
 
-func (e *editor) add(host string, seq int) ([]byte, error) {
+func (e *editor) add(a addition) ([]byte, error) {
 	m, err := e.target()
 	var hosts *yaml.Node
 	if err == nil {
 		hosts, err = e.keyOf(m)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w; add %s", err, flowEntry(host, seq, true))
+		return nil, fmt.Errorf("%w; add %s", err, a.flow(true))
 	}
-	if after, ok := e.uncomment(m, hosts, host, seq); ok {
+	if after, ok := e.uncomment(m, hosts, a); ok && a.numbered {
 		return after, nil
 	}
 	var after []byte
 	var ok bool
 	if m.Kind == yaml.MappingNode && m.Style&yaml.FlowStyle != 0 {
-		after, ok = e.addFlow(m, host, seq)
+		after, ok = e.addFlow(m, a)
 	} else {
-		after, ok = e.addBlock(m, hosts, host, seq)
+		after, ok = e.addBlock(m, hosts, a)
 	}
 	if !ok || e.json && !json.Valid(after) {
-		return nil, byHand(hosts.Line, "etcdrill cannot edit the way the hosts are written; add %s", flowEntry(host, seq, true))
+		return nil, byHand(hosts.Line, "etcdrill cannot edit the way the hosts are written; add %s", a.flow(true))
 	}
 	return after, nil
+}
+
+// withHostsKey returns the content with an empty hosts: before the children: of a group that
+// has none. It returns the content unchanged if the group is not written in block style.
+func (e *editor) withHostsKey() []byte {
+	for i, n := range e.inOrder[1:] {
+		if len(e.group.mappings) > 0 || e.inOrder[i].Value != e.group.name || n.Kind != yaml.MappingNode || n.Style&yaml.FlowStyle != 0 {
+			continue
+		}
+		for pair := range slices.Chunk(n.Content, 2) {
+			if at, ok := e.lines.offset(pair[0]); ok && pair[0].Value == "children" && e.lines.begins(at) {
+				return splice(e.content, at, at, "hosts:"+e.lines.newline()+string(e.lines.indent(pair[0].Line)))
+			}
+		}
+	}
+	return e.content
 }
 
 // target returns the hosts mapping to add the host to.
@@ -171,15 +188,6 @@ func (e *editor) keyOf(m *yaml.Node) (*yaml.Node, error) {
 	return key, nil
 }
 
-// flowEntry formats a host in flow style.
-func flowEntry(host string, seq int, padded bool) string {
-	pad := ""
-	if padded {
-		pad = " "
-	}
-	return fmt.Sprintf("%s: {%setcd_seq: %d%s}", quoteHost(host, 0), pad, seq, pad)
-}
-
 // quoteHost formats a host as a key. An unquoted IPv6 address can be parsed as another type.
 func quoteHost(host string, style yaml.Style) string {
 	switch {
@@ -193,7 +201,7 @@ func quoteHost(host string, style yaml.Style) string {
 
 // entryLike formats a host in flow style, with the quoting and spacing of a neighbouring
 // entry.
-func (e *editor) entryLike(key, value *yaml.Node, host string, seq int) string {
+func (e *editor) entryLike(key, value *yaml.Node, a addition) string {
 	padded := true
 	if value != nil && value.Kind == yaml.MappingNode && value.Style&yaml.FlowStyle != 0 {
 		if i, ok := e.opening(value); ok && i+1 < len(e.content) {
@@ -201,12 +209,12 @@ func (e *editor) entryLike(key, value *yaml.Node, host string, seq int) string {
 		}
 	}
 	if e.json {
-		return fmt.Sprintf(`%q: {"etcd_seq": %d}`, host, seq)
+		return a.json()
 	}
-	s := flowEntry(host, seq, padded)
+	s := a.flow(padded)
 	if key != nil {
-		if plain := quoteHost(host, 0); plain == host {
-			s = quoteHost(host, key.Style) + strings.TrimPrefix(s, plain)
+		if plain := quoteHost(a.host, 0); plain == a.host {
+			s = quoteHost(a.host, key.Style) + strings.TrimPrefix(s, plain)
 		}
 	}
 	return s
@@ -222,7 +230,7 @@ func lastPair(m *yaml.Node) (key, value *yaml.Node) {
 	return nil, nil
 }
 
-func (e *editor) addBlock(m, hosts *yaml.Node, host string, seq int) ([]byte, bool) {
+func (e *editor) addBlock(m, hosts *yaml.Node, a addition) ([]byte, bool) {
 	var indent string
 	var entry []string
 	last := hosts.Line
@@ -232,7 +240,7 @@ func (e *editor) addBlock(m, hosts *yaml.Node, host string, seq int) ([]byte, bo
 			return nil, false
 		}
 		indent = string(e.lines.indent(hosts.Line)) + "  "
-		entry = []string{flowEntry(host, seq, true)}
+		entry = []string{a.flow(true)}
 	} else {
 		at, ok := e.lines.offset(m.Content[0])
 		if !ok || !e.lines.begins(at) {
@@ -240,16 +248,17 @@ func (e *editor) addBlock(m, hosts *yaml.Node, host string, seq int) ([]byte, bo
 		}
 		indent = string(e.lines.indent(m.Content[0].Line))
 		key, value := lastPair(m)
-		entry = []string{e.entryLike(key, value, host, seq)}
+		entry = []string{e.entryLike(key, value, a)}
 		if value != nil && value.Kind == yaml.MappingNode && value.Style&yaml.FlowStyle == 0 && len(value.Content) > 0 {
 			step, ok := strings.CutPrefix(string(e.lines.indent(value.Content[0].Line)), indent)
-			if ok && step != "" {
+			if variable, text := a.variable(); ok && step != "" && variable != "" {
 				name, _, _ := strings.Cut(entry[0], ": {")
-				entry = []string{name + ":", fmt.Sprintf("%setcd_seq: %d", step, seq)}
+				entry = []string{name + ":", step + variable + ": " + text}
 			}
 		}
 		last = e.lastLine(m)
 	}
+	entry[0] = strings.TrimSuffix(entry[0], " {}")
 	for line := last; line < e.nextLine(m) && line-last < candidates; line++ {
 		_, end := e.lines.bounds(line)
 		nl := string(e.content[e.lines.end(line):end])
@@ -263,7 +272,7 @@ func (e *editor) addBlock(m, hosts *yaml.Node, host string, seq int) ([]byte, bo
 			}
 		}
 		after := splice(e.content, end, end, b.String())
-		if e.isAdded(after, m, host, seq, true) {
+		if e.isAdded(after, m, a, true) {
 			return after, true
 		}
 	}
@@ -274,7 +283,7 @@ func (e *editor) addBlock(m, hosts *yaml.Node, host string, seq int) ([]byte, bo
 // verified.
 const candidates = 40
 
-func (e *editor) addFlow(m *yaml.Node, host string, seq int) ([]byte, bool) {
+func (e *editor) addFlow(m *yaml.Node, a addition) ([]byte, bool) {
 	open, ok := e.opening(m)
 	if !ok {
 		return nil, false
@@ -283,16 +292,16 @@ func (e *editor) addFlow(m *yaml.Node, host string, seq int) ([]byte, bool) {
 	if !ok || len(spans) != len(m.Content)/2 {
 		return nil, false
 	}
-	entry := e.entryLike(nil, nil, host, seq)
+	entry := e.entryLike(nil, nil, a)
 	if len(spans) == 0 {
 		s := " " + entry
 		if e.content[open+1] == '}' {
 			s += " "
 		}
 		after := splice(e.content, open+1, open+1, s)
-		return after, e.isAdded(after, m, host, seq, true)
+		return after, e.isAdded(after, m, a, true)
 	}
-	entry = e.entryLike(m.Content[len(m.Content)-2], m.Content[len(m.Content)-1], host, seq)
+	entry = e.entryLike(m.Content[len(m.Content)-2], m.Content[len(m.Content)-1], a)
 	last := spans[len(spans)-1]
 	var after []byte
 	tail, comma := last.end, last.comma >= 0
@@ -329,7 +338,7 @@ func (e *editor) addFlow(m *yaml.Node, host string, seq int) ([]byte, bool) {
 	} else {
 		after = splice(e.content, tail, tail, ", "+entry)
 	}
-	return after, e.isAdded(after, m, host, seq, true)
+	return after, e.isAdded(after, m, a, true)
 }
 
 // splice replaces b[from:to].
@@ -345,7 +354,7 @@ var commented = regexp.MustCompile(`^([ \t]*)(#+)([ \t]*)(.*)$`)
 var heading = regexp.MustCompile(`^[A-Za-z_][\w-]*:\s*(#.*)?$`)
 
 // uncomment restores a commented-out host in place.
-func (e *editor) uncomment(m, hosts *yaml.Node, host string, seq int) ([]byte, bool) {
+func (e *editor) uncomment(m, hosts *yaml.Node, a addition) ([]byte, bool) {
 	tried := 0
 	for line := hosts.Line + 1; line < e.nextLine(m) && tried < candidates; line++ {
 		c := commented.FindSubmatch(e.lines.text(line))
@@ -355,16 +364,16 @@ func (e *editor) uncomment(m, hosts *yaml.Node, host string, seq int) ([]byte, b
 		if heading.Match(c[4]) {
 			return nil, false // the remaining lines belong to another group
 		}
-		if key, ok := keyIn(string(c[4])); !ok || !sameHost(key, host) {
+		if key, ok := keyIn(string(c[4])); !ok || !sameHost(key, a.host) {
 			continue
 		}
 		tried++
 		for _, after := range e.uncommented(m, hosts, line) {
-			value, ok := e.added(after, m, host)
+			value, ok := e.added(after, m, a.host)
 			if !ok {
 				continue
 			}
-			if after, ok := e.withSeq(after, value, m, host, seq); ok {
+			if after, ok := e.withSeq(after, value, m, a); ok {
 				return after, true
 			}
 		}
@@ -442,20 +451,20 @@ func (e *editor) uncommented(m, hosts *yaml.Node, line int) [][]byte {
 }
 
 // withSeq sets the etcd_seq of an uncommented host to the requested number.
-func (e *editor) withSeq(after []byte, value, m *yaml.Node, host string, seq int) ([]byte, bool) {
+func (e *editor) withSeq(after []byte, value, m *yaml.Node, a addition) ([]byte, bool) {
 	for i := 0; i+1 < len(value.Content); i += 2 {
 		n := value.Content[i+1]
 		if value.Content[i].Value != "etcd_seq" || n.Kind != yaml.ScalarNode {
 			continue
 		}
-		if now, ok := seqOf(n); !ok || now != seq {
+		if now, ok := seqOf(n); !ok || now != a.seq {
 			at, ok := splitLines(after).offset(n)
 			if !ok || !bytes.HasPrefix(after[at:], []byte(n.Value)) || n.Value == "" {
 				return nil, false
 			}
-			after = splice(after, at, at+len(n.Value), strconv.Itoa(seq))
+			after = splice(after, at, at+len(n.Value), strconv.Itoa(a.seq))
 		}
-		return after, e.isAdded(after, m, host, seq, false)
+		return after, e.isAdded(after, m, a, false)
 	}
 	return nil, false
 }
@@ -647,19 +656,10 @@ func (e *editor) nextLine(n *yaml.Node) int {
 }
 
 // isAdded reports whether after differs from the content only by that host in m. If bare is
-// set, the host must have no variable other than etcd_seq.
-func (e *editor) isAdded(after []byte, m *yaml.Node, host string, seq int, bare bool) bool {
-	value, ok := e.added(after, m, host)
-	if !ok || bare && len(value.Content) != 2 {
-		return false
-	}
-	for i := 0; i+1 < len(value.Content); i += 2 {
-		if value.Content[i].Value == "etcd_seq" {
-			n, ok := seqOf(value.Content[i+1])
-			return ok && n == seq
-		}
-	}
-	return false
+// set, the host must have no further variable.
+func (e *editor) isAdded(after []byte, m *yaml.Node, a addition, bare bool) bool {
+	value, ok := e.added(after, m, a.host)
+	return ok && a.isIn(value, bare)
 }
 
 // added reports whether after differs from the content only by one pair in m with host as its
@@ -692,7 +692,7 @@ func (e *editor) added(after []byte, m *yaml.Node, host string) (*yaml.Node, boo
 		key := b.Content[i]
 		value = b.Content[i+1]
 		return key.Kind == yaml.ScalarNode && readScalar(key).kind == text && sameHost(key.Value, host) &&
-			value.Kind == yaml.MappingNode && !anchored(key) && !anchored(value)
+			(value.Kind == yaml.MappingNode || empty(value)) && !anchored(key) && !anchored(value)
 	})
 	return value, ok
 }

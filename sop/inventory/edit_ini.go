@@ -1,24 +1,23 @@
 package inventory
 
 import (
-	"fmt"
+	"cmp"
 	"slices"
 )
 
-func iniEntry(host string, seq int) string { return fmt.Sprintf("%s etcd_seq=%d", host, seq) }
-
-// addToINI adds a line after the last host of a group, indented as that one is.
-func addToINI(content []byte, group, host string, seq int) ([]byte, error) {
+// addToINI adds a line after the last host of a group, indented as that one is. If the group has
+// no section for hosts and create is set, it gets one.
+func addToINI(content []byte, group, entry string, create bool) ([]byte, error) {
 	sections, err := parseINI(content)
 	if err != nil {
 		return nil, err
 	}
-	heading, last, mention := 0, 0, 1
+	heading, last, mention := 0, 0, 0
 	for _, s := range sections {
 		if s.group != group {
 			continue
 		}
-		if mention = s.line; s.kind == "hosts" {
+		if mention = cmp.Or(mention, s.line); s.kind == "hosts" {
 			if heading = s.line; len(s.items) > 0 {
 				last = s.items[len(s.items)-1].line
 			}
@@ -27,12 +26,17 @@ func addToINI(content []byte, group, host string, seq int) ([]byte, error) {
 	if last == 0 {
 		last = heading
 	}
-	if last == 0 {
-		return nil, byHand(mention, "there is no section [%s]; add this to it or to a child group: %s", group, iniEntry(host, seq))
-	}
 	l := splitLines(content)
+	if last == 0 && create && len(sections) > 1 {
+		at, _ := l.bounds(cmp.Or(mention, sections[1].line))
+		nl := l.newline()
+		return splice(content, at, at, "["+group+"]"+nl+entry+nl+nl), nil
+	}
+	if last == 0 {
+		return nil, byHand(max(mention, 1), "there is no section [%s]; add this to it or to a child group: %s", group, entry)
+	}
 	_, end := l.bounds(last)
-	line, newline := string(l.indent(last))+iniEntry(host, seq), string(content[l.end(last):end])
+	line, newline := string(l.indent(last))+entry, string(content[l.end(last):end])
 	if newline == "" { // a file without a last newline stays so
 		return splice(content, end, end, l.newline()+line), nil
 	}

@@ -28,7 +28,7 @@ func TestOnlyThatHost(t *testing.T) {
 		"with more than seq": {"etcd:\n  hosts:\n    10.0.0.1: { etcd_seq: 1 }\n    10.0.0.2: { etcd_seq: 2 }\n    10.0.0.3: { etcd_seq: 3, a: b }\n  vars: { etcd_cluster: etcd }\n", false},
 		"broken":             {"etcd:\n  hosts: {\n", false},
 	} {
-		require.Equal(t, c.want, e.isAdded([]byte(c.after), m, "10.0.0.3", 3, true), name)
+		require.Equal(t, c.want, e.isAdded([]byte(c.after), m, addition{host: "10.0.0.3", numbered: true, seq: 3}, true), name)
 	}
 	for name, c := range map[string]struct {
 		after string

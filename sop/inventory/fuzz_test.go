@@ -114,7 +114,9 @@ func checkAdd(t *testing.T, v *Inventory, content []byte, name, host string, seq
 	require.NoError(t, err)
 	h, ok := g.Host(host)
 	require.True(t, ok)
-	require.Equal(t, seq, h.Seq)
+	if v.numbered(name) {
+		require.Equal(t, seq, h.Seq)
+	}
 	requireSameBut(t, v, now, host)
 
 	same, err := AddHost(after, name, host, seq)
@@ -129,7 +131,9 @@ func checkAdd(t *testing.T, v *Inventory, content []byte, name, host string, seq
 	back, err := RemoveHost(after, name, host)
 	require.NoError(t, err)
 	if bytes.Count(after, []byte("#")) >= bytes.Count(content, []byte("#")) { // otherwise a commented-out entry was restored
-		require.Equal(t, string(content), string(back))
+		if len(v.groups[name].entries) > 0 { // otherwise a list of hosts may have been created, and it stays
+			require.Equal(t, string(content), string(back))
+		}
 	}
 }
 

@@ -44,7 +44,7 @@ type Group struct {
 	ClientCert, ClientKey, ClientCA string // paths on the admin host; "" unless set
 	Unit                            string // systemd unit
 	Conf                            string // path of a member's configuration
-	ConfForm                        string // yaml or env; "" means derived from the path
+	ConfForm                        string // yaml, env or flags; "" means derived from the path
 	Scheme                          string // https or http
 	CAFile, CertFile, KeyFile       string // paths on the hosts
 	User                            string // user that runs etcd
@@ -65,7 +65,7 @@ type Group struct {
 
 // A Host is one machine in the inventory, with its variables resolved.
 type Host struct {
-	Name   string // inventory name; the IP that etcd uses
+	Name   string // inventory name; etcd uses it in URLs unless IP is set
 	File   string // of its entry; "" for the file at Inventory.Path
 	Line   int    // line of its entry
 	Seq    int
@@ -101,7 +101,9 @@ type Host struct {
 
 // IsSet reports whether the user has given a variable a value for the host, so
 // that it is not merely at its default.
-func (h Host) IsSet(name string) bool { return h.Vars[name] != nil }
+func (h Host) IsSet(name string) bool {
+	return h.Vars[name] != nil || slices.ContainsFunc(aliases[name], func(alias string) bool { return h.Vars[alias] != nil })
+}
 
 // IsSet reports whether the user has given a variable a value for any member, so
 // that it is not merely at its default.
@@ -231,6 +233,11 @@ func (v *Inventory) host(at place, x values, used []string) Host {
 		PeerPort:       x.port("etcd_peer_port", defaultPeerPort),
 		DataDir:        x.dir("etcd_data", defaultDataDir),
 		WALDir:         x.dir("etcd_wal_dir", ""),
+		IP:             x.address(),
+		MemberName:     matching(x.text("etcd_member_name", ""), namePattern, ""),
+		CAFile:         x.text("etcd_ca_file", ""),
+		CertFile:       x.text("etcd_cert_file", ""),
+		KeyFile:        x.text("etcd_key_file", ""),
 		Addr:           x.text("ansible_host", x.host),
 		SSHUser:        x.text("ansible_user", ""),
 		SSHPort:        x.port("ansible_port", 0),
@@ -269,14 +276,23 @@ func (g *Group) Host(name string) (Host, bool) {
 	return Host{}, false
 }
 
-// MemberName returns "<etcd_cluster>-<etcd_seq>".
-func (g *Group) MemberName(h Host) string { return fmt.Sprintf("%s-%d", g.Cluster, h.Seq) }
+// MemberName returns the name of the host's member in a new cluster: etcd_member_name, or else
+// "<etcd_cluster>-<etcd_seq>". In a group without etcd_seq, the member is named after its host.
+func (g *Group) MemberName(h Host) string {
+	switch {
+	case h.MemberName != "":
+		return h.MemberName
+	case h.HasSeq || h.Seq != 0 || h.Name == "" || g.IsSet("etcd_seq"):
+		return fmt.Sprintf("%s-%d", g.Cluster, h.Seq)
+	}
+	return g.unnumberedName(h)
+}
 
 // PeerURL returns the peer URL of the host's member.
-func (g *Group) PeerURL(h Host) string { return url(g.Scheme, h.Name, h.PeerPort) }
+func (g *Group) PeerURL(h Host) string { return url(g.Scheme, cmp.Or(h.IP, h.Name), h.PeerPort) }
 
 // ClientURL returns the client URL of the host's member.
-func (g *Group) ClientURL(h Host) string { return url(g.Scheme, h.Name, h.ClientPort) }
+func (g *Group) ClientURL(h Host) string { return url(g.Scheme, cmp.Or(h.IP, h.Name), h.ClientPort) }
 
 func url(scheme, host string, port int) string {
 	if ip, err := netip.ParseAddr(host); err == nil {

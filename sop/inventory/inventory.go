@@ -53,11 +53,12 @@ type Inventory struct {
 	watched  map[string]fileState
 	answers  map[question]answer
 
-	mu        sync.Mutex // guards the caches below
-	ancestors map[string][]string
-	plains    map[*yaml.Node]any
-	expansion int // how many more pairs of values may be read
-	clusters  []string
+	mu          sync.Mutex // guards the caches below
+	ancestors   map[string][]string
+	plains      map[*yaml.Node]any
+	expansion   int // how many more pairs of values may be read
+	clusters    []string
+	allNumbered *bool // whether there are etcd groups, and all are numbered
 }
 
 // A source is one inventory file.
@@ -181,7 +182,8 @@ func parse(path string, content []byte) (*Inventory, error) {
 func (v *Inventory) Bytes() []byte { return bytes.Clone(v.content) }
 
 // Groups returns the names of the groups that contain members: groups with a host that has its
-// own etcd_seq, and a group named etcd that has any host.
+// own etcd_seq, and a group named etcd that has any host. Without those, it is the group
+// etcd_cluster.
 func (v *Inventory) Groups() []string {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -212,6 +214,9 @@ func (v *Inventory) etcdGroups() []string {
 		entries := v.groups[name].entries
 		return !holds[name] && (len(entries) == 0 || slices.ContainsFunc(entries, func(e entry) bool { return members[e.host] || !numbered(e) }))
 	})
+	if len(v.clusters) == 0 && len(v.hostsOf(autobaseGroup)) > 0 {
+		v.clusters = []string{autobaseGroup}
+	}
 	return v.clusters
 }
 
@@ -237,7 +242,7 @@ func (v *Inventory) Choose(name string) (string, error) {
 }
 
 func (v *Inventory) noGroup(name string) error {
-	there := "it has no group whose hosts have etcd_seq"
+	there := "it has no hosts in a group etcd or etcd_cluster, and none with etcd_seq; name the group with CLUSTER=GROUP"
 	if names := v.etcdGroups(); len(names) > 0 {
 		there = "groups with members: " + strings.Join(names, ", ")
 	}

@@ -19,7 +19,7 @@ func TestChoose(t *testing.T) {
 		{one + two, "b", "b", ""},
 		{one + two + three, "", "etcd", ""},
 		{one + two, "etcd", "", "no such group: etcd; groups with members: a, b"},
-		{"c: { hosts: { 10.0.0.1: } }", "", "", "it has no group whose hosts have etcd_seq"},
+		{"c: { hosts: { 10.0.0.1: } }", "", "", "none with etcd_seq"},
 	} {
 		v, err := Parse("x.yml", []byte(c.content))
 		require.NoError(t, err)
@@ -119,7 +119,7 @@ func TestValidity(t *testing.T) {
 func TestReference(t *testing.T) {
 	ref := Reference()
 	require.Equal(t, len(Variables)+2, strings.Count(ref, "\n"))
-	require.Contains(t, ref, "| `etcd_data` | `/data/etcd` | group | data directory; absolute and at least two levels deep |\n")
+	require.Contains(t, ref, "| `etcd_data` | `/data/etcd` | group | data directory; absolute and at least two levels deep;")
 	seen := map[string]bool{}
 	for _, v := range Variables {
 		require.False(t, seen[v.Name], v.Name)
@@ -147,7 +147,8 @@ func TestDefaults(t *testing.T) {
 	require.NoError(t, err)
 	for _, g := range []*Group{bare, written} {
 		for i := range g.Hosts {
-			g.Hosts[i].Vars = nil
+			h := &g.Hosts[i]
+			h.Vars, h.CAFile, h.CertFile, h.KeyFile = nil, "", "", "" // these have no defaults
 		}
 	}
 	require.Equal(t, bare, written)

@@ -78,7 +78,7 @@ func (v *Inventory) Lint(name string) []Finding {
 	if err != nil {
 		l.add(place{}, Fault, "there is no group "+name, v.there())
 	} else {
-		l.group = g
+		l.group, l.numbered = g, v.numbered(name)
 		l.structure()
 		l.variables()
 		l.hosts()
@@ -101,6 +101,8 @@ type linter struct {
 	name  string
 	group *Group
 	found map[Finding]bool
+
+	numbered bool // otherwise the inventory is not Pigsty's, and has the variables and defaults of another tool
 }
 
 func (l *linter) add(at place, level Level, text, fix string) {
@@ -246,6 +248,9 @@ func (l *linter) unknown(x variable) {
 	name, edits := nearest(x.name)
 	near := edits <= 2 && strings.HasPrefix(name, "etcd_") && misspelt(x.name, name)
 	switch {
+	case !l.numbered && !near:
+	case !l.numbered && !slices.Contains([]string{"etcd_safeguard", "etcd_clean", "etcd_seq"}, name):
+		l.add(x.at(), Warning, fmt.Sprintf("%s on %s is not used by etcdrill", x.name, x.on), "did you mean "+name+"?")
 	case near && (strings.HasPrefix(x.name, "etcd_") || x.on != "all.vars"):
 		l.add(x.at(), Fault, fmt.Sprintf("%s on %s is not known", x.name, x.on), "did you mean "+name+"?")
 	case strings.HasPrefix(x.name, "etcd_"):
@@ -293,7 +298,7 @@ func (l *linter) value(x variable, k Variable) {
 			said(Fault, "is not a map", "write one `key: value` for each setting")
 		}
 		return
-	case k.Name == "pg_etcd_password":
+	case k.Name == "pg_etcd_password", k.Name == "etcd_member_name" && s.kind == text && s.text == "":
 		return
 	case s.kind == other && s.note != "" && k.check == aSecret:
 		said(Fault, "is too large a number", "put it in quotes")
@@ -382,8 +387,8 @@ func (l *linter) value(x variable, k Variable) {
 			said(Fault, fmt.Sprintf("is %q, not the name of a service", s.text), "write a name such as etcd.service")
 		}
 	case aForm:
-		if s.text != "yaml" && s.text != "env" {
-			said(Fault, fmt.Sprintf("is %q", s.text), "write yaml or env")
+		if s.text != "yaml" && s.text != "env" && s.text != "flags" {
+			said(Fault, fmt.Sprintf("is %q", s.text), "write yaml, env or flags")
 		}
 	case aScheme:
 		switch s.text {
@@ -490,10 +495,17 @@ func (l *linter) hosts() {
 	related := l.related()
 	seqs := map[int]Host{}
 	ips := map[netip.Addr]Host{}
+	names := map[string]Host{}
 	for _, h := range g.Hosts {
 		l.hostName(h, ips)
+		l.addresses(h)
+		name := g.MemberName(h)
+		if first, taken := names[name]; taken && cmp.Or(h.MemberName, first.MemberName) != "" {
+			l.add(h.at(), Fault, fmt.Sprintf("host %s has the member name %s, the same as %s on %s", h.Name, name, first.Name, first.at()), "give it another etcd_member_name")
+		}
+		names[name] = h
 		if !h.HasSeq {
-			if _, set := h.Vars["etcd_seq"]; !set {
+			if _, set := h.Vars["etcd_seq"]; !set && l.numbered {
 				l.add(h.at(), Fault, fmt.Sprintf("host %s has no etcd_seq", h.Name), advice())
 			}
 			continue
@@ -527,15 +539,18 @@ func (l *linter) hostName(h Host, ips map[netip.Addr]Host) {
 		l.add(h.at(), Fault, fmt.Sprintf("host %s is a Jinja template", h.Name), "write the IP")
 		return
 	}
-	ip, err := netip.ParseAddr(h.Name)
+	ip, err := netip.ParseAddr(cmp.Or(h.IP, h.Name))
 	switch {
-	case err != nil:
+	case err != nil || !isIP(h.Name) && !namePattern.MatchString(h.Name):
 		if strings.Trim(h.Name, "0123456789.") == "" {
 			l.add(h.at(), Fault, fmt.Sprintf("host %s is not a valid IP address", h.Name), "write four numbers from 0 to 255 without leading zeros")
 			return
 		}
 		if !namePattern.MatchString(h.Name) {
 			l.add(h.at(), Fault, fmt.Sprintf("host %q is neither an IP nor a host name", h.Name), "write the IP")
+			return
+		}
+		if !l.numbered {
 			return
 		}
 		l.add(h.at(), Note, fmt.Sprintf("host %s is a name that is used in URLs and certificates, so all hosts must resolve it to the same address", h.Name),
@@ -545,7 +560,7 @@ func (l *linter) hostName(h Host, ips map[netip.Addr]Host) {
 		l.add(h.at(), Fault, fmt.Sprintf("host %s has an IPv6 zone, which other hosts cannot use", h.Name), "use an address with a wider scope")
 	case ip.IsUnspecified() || ip.IsMulticast():
 		l.add(h.at(), Fault, fmt.Sprintf("host %s is not a unicast address", h.Name), "write the host's own IP")
-	case hostlocal.Is(h.Name):
+	case hostlocal.Is(cmp.Or(h.IP, h.Name)):
 		l.add(h.at(), Warning, fmt.Sprintf("host %s is a loopback address, which other hosts cannot reach", h.Name), "write the host's own IP")
 	}
 	if first, taken := ips[ip.Unmap()]; taken {
@@ -584,7 +599,7 @@ func (l *linter) values() {
 		x := resolved[h.Name]
 		election := x.positive("etcd_election_timeout", defaultElection, maxElection)
 		heartbeat := x.positive("etcd_heartbeat_interval", defaultHeartbeat, maxElection)
-		if election < 5*heartbeat {
+		if election < 5*heartbeat && (l.numbered || x.has("etcd_election_timeout")) {
 			where, on := at(h, "etcd_election_timeout", "etcd_heartbeat_interval")
 			l.add(where, Fault, fmt.Sprintf("the election timeout of %d ms on %s is less than 5 heartbeats of %d ms; etcd would not start", election, on, heartbeat),
 				fmt.Sprintf("set this: etcd_election_timeout: %d", min(10*heartbeat, maxElection)))
@@ -592,13 +607,16 @@ func (l *linter) values() {
 	}
 	l.binary(resolved)
 	l.client(resolved)
-	l.ports(resolved)
+	if l.numbered {
+		l.ports(resolved)
+	}
 	l.alike(resolved)
 }
 
 // alike checks the variables for which a Group has one value for all members.
 func (l *linter) alike(resolved map[string]values) {
-	perHost := []string{"etcd_seq", "etcd_data", "etcd_wal_dir", "etcd_port", "etcd_peer_port", "etcd_clean", "etcd_safeguard"}
+	perHost := []string{"etcd_seq", "etcd_data", "etcd_wal_dir", "etcd_port", "etcd_peer_port", "etcd_clean", "etcd_safeguard",
+		"etcd_member_name", "etcd_ca_file", "etcd_cert_file", "etcd_key_file"}
 	for _, name := range memberVariables() {
 		if !strings.HasPrefix(name, "etcd_") || slices.Contains(perHost, name) {
 			continue

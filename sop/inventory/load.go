@@ -58,12 +58,7 @@ type origin struct {
 	// files are the contents of sources. Those that are missing are read from disk.
 	files map[string][]byte
 	// planned are hosts that no file on disk lists yet.
-	planned []plannedHost
-}
-
-type plannedHost struct {
-	group, host string
-	seq         int
+	planned []addition
 }
 
 // A loading is one run of origin.load.
@@ -230,7 +225,9 @@ func (l *loading) readSources() error {
 			continue // an edited file lists it
 		}
 		e := entry{group: p.group, source: &source{path: l.Path, index: len(files), format: formatPlanned}, key: plainNode(p.host, 0)}
-		e.vars = []variable{{name: "etcd_seq", key: e.key, value: plainNode(fmt.Sprint(p.seq), 0)}}
+		if name, value := p.variable(); name != "" {
+			e.vars = []variable{{name: name, key: e.key, value: plainNode(value, 0)}}
+		}
 		l.declare(p.group, place{})
 		if err := l.addHosts(e); err != nil {
 			return err

@@ -154,9 +154,9 @@ ansible_become_password: !unsafe "{{ braces"
 }
 
 func TestValueThatDiffersByHostIsRefused(t *testing.T) {
-	v, err := Parse("x.yml", []byte(trio+"  vars: { etcd_cert_file: '/etc/etcd/{{ inventory_hostname }}.crt' }\n"))
+	v, err := Parse("x.yml", []byte(trio+"  vars: { etcd_conf: '/etc/etcd/{{ inventory_hostname }}.yml' }\n"))
 	require.NoError(t, err)
-	require.Contains(t, lintText(v), "line 8: error: etcd_cert_file on all.vars gives the members different values")
+	require.Contains(t, lintText(v), "line 8: error: etcd_conf on all.vars gives the members different values")
 }
 
 func TestConfig(t *testing.T) {

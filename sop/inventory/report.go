@@ -100,8 +100,8 @@ func (v *Inventory) Report(group string) (Report, error) {
 		return h
 	}
 	for _, m := range g.Hosts {
-		h := describe(m.Name, m.at(), memberVariables())
-		if h.Name, h.Roles = "", append([]string{"member"}, h.Roles...); m.HasSeq {
+		h := describe(m.Name, m.at(), append(memberVariables(), v.hostVars(m.Name).addressSources()...))
+		if h.Name, h.Roles = "", append([]string{"member"}, h.Roles...); m.HasSeq || m.MemberName != "" {
 			h.Name = g.MemberName(m)
 		}
 		r.Members = append(r.Members, h)

@@ -289,7 +289,7 @@ func (e *evaluation) reference(name string) (*yaml.Node, *unresolved) {
 	if strings.HasPrefix(name, "ansible_") { // a fact, or something else that Ansible sets
 		return nil, needsJinja()
 	}
-	if k, ok := known(name); ok && k.Default != "" { // as in Pigsty's role
+	if k, ok := known(name); ok && k.Name == name && k.Default != "" { // as in Pigsty's role
 		return plainNode(k.Default, 0), nil
 	}
 	return nil, undefined(name)

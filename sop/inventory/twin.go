@@ -84,9 +84,9 @@ var secretKey = regexp.MustCompile(`(?i)pass|pwd|secret|://[^/@\s]*:[^/@\s]*@`)
 func (x values) forTwin() map[string]any {
 	vars := map[string]any{}
 	for _, k := range Variables {
-		y, ok := x.get(k.Name)
+		y, ok := x.get(x.strongest(k.Name))
 		switch {
-		case !ok || strings.HasPrefix(k.Name, "ansible_"):
+		case !ok || strings.HasPrefix(k.Name, "ansible_") || slices.Contains(addressVariables, k.Name):
 		case k.Name == "etcd_root_password" && readScalar(y.value).kind != null:
 			vars[k.Name] = twinPassword
 		case k.check == aSecret:
@@ -100,6 +100,9 @@ func (x values) forTwin() map[string]any {
 				vars[k.Name] = n
 			}
 		}
+	}
+	if ip := x.address(); ip != "" {
+		vars["ip"] = ip
 	}
 	if x.host != "" && !x.v.isPostgres(x) {
 		for _, name := range postgresMarks {
@@ -192,7 +195,7 @@ func newTwin(v *Inventory) *twin {
 		}
 		resolved, own := v.groupVars(name).forTwin(), v.ownVars(name)
 		for _, k := range Variables {
-			if _, set := own.raw(k.Name); set {
+			if _, set := own.raw(own.strongest(k.Name)); set {
 				if value, ok := resolved[k.Name]; ok {
 					put(part(n, "vars"), k.Name, nodeOf(value))
 				}
@@ -242,6 +245,9 @@ func (t *twin) setHostVars(host string, wanted, inherited map[string]any, group 
 		if in == "" {
 			in = t.v.postgresEntry(host).group
 			for _, e := range t.v.hosts[host].entries {
+				if !strings.HasPrefix(k.Name, "etcd_") && slices.Contains(t.v.etcdGroups(), in) && !t.v.numbered(in) {
+					in = e.group
+				}
 				if strings.HasPrefix(k.Name, "etcd_") && slices.ContainsFunc(t.v.above(e.group), func(name string) bool { return slices.Contains(t.v.etcdGroups(), name) }) {
 					in = e.group
 				}

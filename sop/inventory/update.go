@@ -19,21 +19,29 @@ type Change struct {
 // group, as AddHost puts it there, and has its host_vars. Errors are ErrNoGroup,
 // and ErrByHand with what to add where the source cannot be edited.
 func (v *Inventory) Add(ctx context.Context, group, host string, seq int) (*Inventory, error) {
-	files, err := v.filesWith(group, host, seq)
+	return v.AddNamed(ctx, group, host, seq, "")
+}
+
+// AddNamed is Add for a host whose member name is known. If the group's hosts have
+// etcd_member_name instead of etcd_seq, the new host gets that variable too.
+func (v *Inventory) AddNamed(ctx context.Context, group, host string, seq int, member string) (*Inventory, error) {
+	a := v.addition(group, host, seq, member)
+	files, err := v.filesWith(a)
 	if err != nil {
 		return nil, fmt.Errorf("add host %s to group %s: %w", host, group, err)
 	}
 	if files == nil {
 		return v, nil
 	}
-	return v.with(ctx, files, append(slices.Clip(v.origin.planned), plannedHost{group, host, seq}))
+	return v.with(ctx, files, append(slices.Clip(v.origin.planned), a))
 }
 
 // Plan is Add for finding out what applies to a host that is about to be added:
 // it also works where no file can be edited.
 func (v *Inventory) Plan(ctx context.Context, group, host string, seq int) (*Inventory, error) {
-	files, _ := v.filesWith(group, host, seq) // Add reports what is wrong
-	return v.with(ctx, files, append(slices.Clip(v.origin.planned), plannedHost{group, host, seq}))
+	a := v.addition(group, host, seq, "")
+	files, _ := v.filesWith(a) // Add reports what is wrong
+	return v.with(ctx, files, append(slices.Clip(v.origin.planned), a))
 }
 
 // Remove gives the inventory as it is without a host in a group, in whichever
@@ -48,7 +56,7 @@ func (v *Inventory) Remove(ctx context.Context, group, host string) (*Inventory,
 		if len(files) == 0 {
 			return v, nil
 		}
-		planned := slices.DeleteFunc(slices.Clone(v.origin.planned), func(p plannedHost) bool { return p.host == host })
+		planned := slices.DeleteFunc(slices.Clone(v.origin.planned), func(p addition) bool { return p.host == host })
 		if v, err = v.with(ctx, files, planned); err != nil {
 			return nil, err
 		}
@@ -76,7 +84,7 @@ func (v *Inventory) FilesOf(group string) []string {
 	return slices.Compact(paths)
 }
 
-func (v *Inventory) with(ctx context.Context, files map[string][]byte, planned []plannedHost) (*Inventory, error) {
+func (v *Inventory) with(ctx context.Context, files map[string][]byte, planned []addition) (*Inventory, error) {
 	o := v.origin
 	o.files, o.planned = maps.Clone(o.files), planned
 	maps.Copy(o.files, files)
@@ -85,14 +93,15 @@ func (v *Inventory) with(ctx context.Context, files map[string][]byte, planned [
 
 // filesWith gives the file that changes when a host is added; nil where the group
 // has it already.
-func (v *Inventory) filesWith(name, host string, seq int) (map[string][]byte, error) {
+func (v *Inventory) filesWith(a addition) (map[string][]byte, error) {
+	name := a.group
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	g, ok := v.groups[name]
 	if !ok {
 		return nil, v.noGroup(name)
 	}
-	if there, err := v.checkAdd(name, host, seq); there || err != nil {
+	if there, err := v.checkAdd(a); there || err != nil {
 		return nil, err
 	}
 	// The file with the group's last host, else one that declares the group.
@@ -111,13 +120,13 @@ func (v *Inventory) filesWith(name, host string, seq int) (map[string][]byte, er
 		s = v.sources[0]
 	}
 	if why := s.readOnly(); why != "" {
-		line := flowEntry(host, seq, true)
+		line := a.flow(true)
 		if s.format == formatINI {
-			line = iniEntry(host, seq)
+			line = a.ini()
 		}
 		return nil, fmt.Errorf("%w: %s %s; add to the hosts of group %s: %s", ErrByHand, s.path, why, name, line)
 	}
-	after, err := s.add(name, host, seq)
+	after, err := s.add(a)
 	if err != nil {
 		return nil, s.named(err)
 	}
@@ -130,7 +139,8 @@ func (v *Inventory) hostsIn(g *group, s *source) []entry {
 }
 
 // checkAdd reports whether the group has the host already, or why it cannot get it.
-func (v *Inventory) checkAdd(group, host string, seq int) (there bool, err error) {
+func (v *Inventory) checkAdd(a addition) (there bool, err error) {
+	group, host, seq := a.group, a.host, a.seq
 	if !isIP(host) && !namePattern.MatchString(host) {
 		return false, fmt.Errorf("%q is neither an IP nor a host name", host)
 	}
@@ -140,7 +150,7 @@ func (v *Inventory) checkAdd(group, host string, seq int) (there bool, err error
 	for _, e := range v.hostsOf(group) {
 		n, has := v.hostVars(e.host).seq()
 		switch same := sameHost(e.host, host); {
-		case same && has:
+		case same && (has || !a.numbered):
 			return true, nil
 		case same:
 			return false, e.source.named(byHand(e.key.Line, "it is in the inventory without a valid etcd_seq; set its etcd_seq: %d", seq))
@@ -172,6 +182,9 @@ func (v *Inventory) filesWithout(name, host string) (map[string][]byte, error) {
 	if len(found) > 0 && !others {
 		return nil, fmt.Errorf("%s: %w", found[0].at(), ErrLastHost)
 	}
+	if advice := v.manualRemoval(name, host); advice != "" {
+		return nil, fmt.Errorf("%w: %s", ErrByHand, advice)
+	}
 	files := map[string][]byte{}
 	for _, e := range found {
 		s := *e.source
@@ -185,7 +198,10 @@ func (v *Inventory) filesWithout(name, host string) (map[string][]byte, error) {
 			s.content = edited
 		}
 		g := v.groups[e.group]
-		after, err := s.remove(e.group, e.host, len(v.hostsIn(g, e.source)) < len(g.entries))
+		after, err := s.remove(e.group, e.host, len(v.hostsIn(g, e.source)) < len(g.entries) || !v.numbered(name))
+		if needed, _ := v.neededElsewhere(name, e); needed && err == nil {
+			after, err = addToINI(after, "all", string(bytes.TrimSpace(splitLines(e.source.content).text(e.key.Line))), true)
+		}
 		if err != nil {
 			return nil, s.named(err)
 		}
@@ -218,19 +234,22 @@ func (s *source) named(err error) error {
 	return fmt.Errorf("%s: %w", s.file, err)
 }
 
-func (s *source) add(group, host string, seq int) ([]byte, error) {
+func (s *source) add(a addition) ([]byte, error) {
 	if s.format == formatINI {
-		return addToINI(s.content, group, host, seq)
+		return addToINI(s.content, a.group, a.ini(), !a.numbered)
 	}
-	e, err := newEditor(s.content, group)
+	e, err := newEditor(s.content, a.group)
+	if err == nil && !a.numbered {
+		e, err = newEditor(e.withHostsKey(), a.group)
+	}
 	if err != nil {
 		return nil, err
 	}
-	return e.add(host, seq)
+	return e.add(a)
 }
 
-// remove takes out one mention of a host. With elsewhere, another file lists
-// hosts of the group too, so this one may be left without any.
+// remove takes out one mention of a host. With elsewhere, the group has
+// hosts in other places too, so this one may be left without any.
 func (s *source) remove(group, host string, elsewhere bool) ([]byte, error) {
 	if s.format == formatINI {
 		return removeFromINI(s.content, group, host)

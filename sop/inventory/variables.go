@@ -40,7 +40,7 @@ const (
 	aMethod  // sudo
 	aSum     // a sha256 in hex
 	aUnit    // a systemd unit
-	aForm    // yaml or env
+	aForm    // yaml, env or flags
 	aScheme  // https or http
 	aMap
 )
@@ -59,11 +59,17 @@ const (
 
 // Variables lists all known variables, in the order of Reference.
 var Variables = []Variable{
-	{"etcd_seq", "", "host", "the member's number: an integer from 0, unique, and never reused; required", aSeq},
+	{"etcd_seq", "", "host", "the member's number: an integer from 0, unique, and never reused; on every member or on none", aSeq},
+	{"etcd_member_name", "", "host", "name of a new member; overrides the name that etcdrill would choose", aName},
+	{"etcd_access_address", "", "host", "kubespray: IP address in a new member's URLs; only in a group without `etcd_seq`", anyValue},
+	{"access_ip", "", "host", "kubespray: the same, as the second choice", anyValue},
+	{"ip", "", "host", "kubespray: the same, as the third choice", anyValue},
+	{"bind_address", "", "host", "autobase: the same, as the fourth choice", anyValue},
+	{"hostname", "", "host", "autobase: the host's name, which names its member in a new cluster without `etcd_seq`", anyValue},
 	{"etcd_cluster", "etcd", "group", "name of the cluster; members are called `<etcd_cluster>-<etcd_seq>`", aName},
 	{"etcd_clean", "true", "group", "whether `createCluster` and `destroyCluster` may clear an existing cluster", aBool},
 	{"etcd_safeguard", "false", "group", "protects an existing cluster, regardless of `etcd_clean`", aBool},
-	{"etcd_data", "/data/etcd", "group", "data directory; absolute and at least two levels deep", aPath},
+	{"etcd_data", "/data/etcd", "group", "data directory; absolute and at least two levels deep; `etcd_data_dir` is used if this is not set", aPath},
 	{"etcd_wal_dir", "", "group", "separate directory for the write-ahead log, such as a dedicated disk; the log is in its subdirectory `wal`; not a Pigsty variable", aPath},
 	{"etcd_port", "2379", "all", "client port; PostgreSQL hosts read it too, so it belongs in `all.vars`", aPort},
 	{"etcd_peer_port", "2380", "group", "peer port", aPort},
@@ -83,11 +89,11 @@ var Variables = []Variable{
 	{"etcd_client_ca", "", "group", "CA certificate to verify the members with; by default `files/pki/ca/ca.crt`; not a Pigsty variable", aText},
 	{"etcd_systemd_unit", "etcd.service", "group", "systemd unit that runs etcd; not a Pigsty variable", aUnit},
 	{"etcd_conf", "/etc/etcd/etcd.conf", "group", "path of a member's configuration file; not a Pigsty variable", anyFile},
-	{"etcd_conf_form", "", "group", "`yaml`, or `env` for variables that the unit reads; the default is `env` for files in `/etc/default` and `/etc/sysconfig`; not a Pigsty variable", aForm},
+	{"etcd_conf_form", "", "group", "`yaml`, `env` for variables that the unit reads, or `flags` for options in the unit; the default is `env` for files in `/etc/default` and `/etc/sysconfig`; not a Pigsty variable", aForm},
 	{"etcd_scheme", "https", "group", "`https`, or `http` for a cluster without TLS; not a Pigsty variable", aScheme},
-	{"etcd_ca_file", "/etc/etcd/ca.crt", "group", "certificate of the CA on the hosts; not a Pigsty variable", anyFile},
-	{"etcd_cert_file", "/etc/etcd/server.crt", "group", "certificate of a member, for clients and peers; not a Pigsty variable", anyFile},
-	{"etcd_key_file", "/etc/etcd/server.key", "group", "its key; not a Pigsty variable", anyFile},
+	{"etcd_ca_file", "/etc/etcd/ca.crt", "any", "certificate of the CA on the hosts; not a Pigsty variable", anyFile},
+	{"etcd_cert_file", "/etc/etcd/server.crt", "any", "certificate of a member, for clients and peers; not a Pigsty variable", anyFile},
+	{"etcd_key_file", "/etc/etcd/server.key", "any", "its key; not a Pigsty variable", anyFile},
 	{"etcd_user", "etcd", "group", "user that runs etcd; not a Pigsty variable", aName},
 	{"etcd_init", "new", "group", "Pigsty: initial-cluster-state, new or existing; etcdrill decides from the cluster's state", aState},
 	{"etcd_learner", "false", "group", "Pigsty: join as learner; etcdrill always does", anotherBool},
@@ -109,7 +115,7 @@ var Variables = []Variable{
 	{"prometheus_sd_dir", "/etc/prometheus/targets", "any", "Pigsty until 3.7: directory of monitoring targets on infra hosts", anyValue},
 	{"node_admin_enabled", "true", "any", "Pigsty: whether there is an admin user; not read", anyValue},
 	{"node_admin_username", "dba", "any", "Pigsty: name of the admin user; not read", anyValue},
-	{"ansible_host", "", "host", "address for SSH; never used in etcd's URLs", aText},
+	{"ansible_host", "", "host", "address for SSH; also the last choice for an alias's URLs in a group without `etcd_seq`", aText},
 	{"ansible_port", "", "any", "SSH port", aPort},
 	{"ansible_user", "", "any", "SSH user", aText},
 	{"ansible_ssh_private_key_file", "", "any", "SSH key", aText},
@@ -121,9 +127,10 @@ var Variables = []Variable{
 	{"ansible_become_method", "sudo", "any", "only sudo is supported", aMethod},
 }
 
-// aliases are Ansible's other names for a variable. Of those that are set, the
+// aliases are other names for a variable. Of those that are set, the
 // last wins over the others and over the variable, wherever each is set.
 var aliases = map[string][]string{
+	"etcd_data":                    {"etcd_data_dir", "etcd_data"},
 	"ansible_host":                 {"ansible_ssh_host"},
 	"ansible_user":                 {"ansible_ssh_user"},
 	"ansible_port":                 {"ansible_ssh_port"},
@@ -162,7 +169,7 @@ func clientVariables() []string {
 func memberVariables() []string {
 	names := append(connectionVariables(), "ansible_become_password", "cert_validity", "admin_ip", "prometheus_sd_dir")
 	for _, k := range Variables {
-		if strings.HasPrefix(k.Name, "etcd_") && k.check != anotherBool && k.check != aState {
+		if strings.HasPrefix(k.Name, "etcd_") && k.check != anotherBool && k.check != aState && k.check != anyValue {
 			names = append(names, k.Name)
 		}
 	}
@@ -191,7 +198,7 @@ func Reference() string {
 
 // known finds a variable by its name or an alias.
 func known(name string) (Variable, bool) {
-	if strings.HasPrefix(name, "ansible_") {
+	if strings.HasPrefix(name, "ansible_") || strings.HasPrefix(name, "etcd_") {
 		for main, others := range aliases {
 			if slices.Contains(others, name) {
 				name = main
