@@ -2,6 +2,7 @@ package pki
 
 import (
 	"bytes"
+	"cmp"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -16,6 +17,8 @@ import (
 	"regexp"
 	"slices"
 	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/certs"
 )
 
 // CAName is the common name of the CA that Pigsty creates.
@@ -109,7 +112,7 @@ func makeCA(random io.Reader, now time.Time, name string) (*CA, error) {
 	if err != nil {
 		return nil, fmt.Errorf("sign the CA's certificate: %w", err)
 	}
-	keyPEM, err := encodeKey(key)
+	keyPEM, err := certs.EncodeKey(key)
 	if err != nil {
 		return nil, fmt.Errorf("write the CA's key: %w", err)
 	}
@@ -118,22 +121,22 @@ func makeCA(random io.Reader, now time.Time, name string) (*CA, error) {
 
 // readCA builds a CA from its certificate and key, and checks that they match.
 func readCA(certPEM, keyPEM []byte) (*CA, error) {
-	key, err := parseKey(keyPEM)
+	key, err := certs.ParseKey(keyPEM)
 	if err != nil {
 		return nil, fmt.Errorf("ca.key: %w", err)
 	}
-	certs, err := parseCerts(certPEM)
+	parsed, err := parseCerts(certPEM)
 	if err != nil {
 		return nil, fmt.Errorf("ca.crt: %w", err)
 	}
-	i := slices.IndexFunc(certs, func(c *x509.Certificate) bool { return fits(c, key) })
+	i := slices.IndexFunc(parsed, func(c *x509.Certificate) bool { return fits(c, key) })
 	if i < 0 {
 		return nil, errors.New("ca.key is not the key of ca.crt; one of them was replaced, so restore the one that belongs to the members' certificates")
 	}
-	if !certs[i].IsCA || certs[i].KeyUsage != 0 && certs[i].KeyUsage&x509.KeyUsageCertSign == 0 {
-		return nil, fmt.Errorf("ca.crt: %q is not a CA, so it cannot sign certificates", certs[i].Subject.CommonName)
+	if !parsed[i].IsCA || parsed[i].KeyUsage != 0 && parsed[i].KeyUsage&x509.KeyUsageCertSign == 0 {
+		return nil, fmt.Errorf("ca.crt: %q is not a CA, so it cannot sign certificates", parsed[i].Subject.CommonName)
 	}
-	return &CA{Cert: certs[i], CertPEM: bytes.Clone(certPEM), key: key, keyPEM: bytes.Clone(keyPEM)}, nil
+	return &CA{Cert: parsed[i], CertPEM: bytes.Clone(certPEM), key: key, keyPEM: bytes.Clone(keyPEM)}, nil
 }
 
 var safeName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$`)
@@ -166,7 +169,7 @@ func (ca *CA) Issue(random io.Reader, now time.Time, leaf Leaf) (Pair, error) {
 // all names and addresses of the old one, because clients may connect by names that etcdrill
 // does not know.
 func (ca *CA) Renew(random io.Reader, now time.Time, leaf Leaf, old Pair) (Pair, error) {
-	key, err := parseKey(old.KeyPEM)
+	key, err := certs.ParseKey(old.KeyPEM)
 	if err != nil {
 		return Pair{}, fmt.Errorf("renew certificate of %s: %w", leaf.Name, err)
 	}
@@ -182,80 +185,51 @@ func (ca *CA) Renew(random io.Reader, now time.Time, leaf Leaf, old Pair) (Pair,
 	return pair, nil
 }
 
-func (ca *CA) issue(random io.Reader, now time.Time, leaf Leaf, key crypto.Signer, was *x509.Certificate) (Pair, error) {
-	if err := checkName(leaf.Name); err != nil {
+func (ca *CA) issue(random io.Reader, now time.Time, leaf Leaf, key crypto.Signer, was *x509.Certificate) (pair Pair, err error) {
+	t, err := leaf.template()
+	if err = cmp.Or(checkName(leaf.Name), err); err != nil {
 		return Pair{}, err
 	}
-	if leaf.Validity < 0 {
-		return Pair{}, fmt.Errorf("validity of %s is negative", leaf.Validity)
-	}
-	if !now.Before(ca.Cert.NotAfter) {
-		return Pair{}, fmt.Errorf("the CA expired at %s and cannot sign any more", ca.Cert.NotAfter.UTC().Format(time.RFC3339))
-	}
-	if now.Before(ca.Cert.NotBefore) {
-		return Pair{}, fmt.Errorf("the CA is valid only from %s, so this machine's clock (%s) is probably wrong", ca.Cert.NotBefore.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
-	}
-	ips, names, err := subjectAltNames(leaf)
-	if err != nil {
+	t = certs.Completed(t, certs.Names(was), nil)
+	t.PublicKey = key.Public()
+	if pair.CertPEM, err = ca.Sign(random, now, t, leaf.Validity); err != nil {
 		return Pair{}, err
 	}
-	for _, ip := range was.IPAddresses {
-		if !slices.ContainsFunc(ips, ip.Equal) {
-			ips = append(ips, ip)
-		}
-	}
-	for _, name := range was.DNSNames {
-		if !slices.Contains(names, name) {
-			names = append(names, name)
-		}
-	}
-	validity := leaf.Validity
-	if validity == 0 {
-		validity = DefaultValidity
-	}
-	notBefore, notAfter := now.Add(-backdate), now.Add(validity)
-	if notBefore.Before(ca.Cert.NotBefore) {
-		notBefore = ca.Cert.NotBefore
-	}
-	if notAfter.After(ca.Cert.NotAfter) {
-		notAfter = ca.Cert.NotAfter
-	}
-	serial, err := newSerial(random)
-	if err != nil {
+	if pair.CSRPEM, err = certs.Request(random, t, key); err != nil {
 		return Pair{}, err
 	}
-	subject := subjectOf(leaf)
-	csr, err := x509.CreateCertificateRequest(random, &x509.CertificateRequest{Subject: subject, IPAddresses: ips, DNSNames: names}, key)
-	if err != nil {
-		return Pair{}, fmt.Errorf("make request: %w", err)
-	}
-	der, err := x509.CreateCertificate(random, &x509.Certificate{
-		SerialNumber:          serial,
-		Subject:               subject,
-		IPAddresses:           ips,
-		DNSNames:              names,
-		NotBefore:             notBefore.UTC(),
-		NotAfter:              notAfter.UTC(),
-		KeyUsage:              x509.KeyUsageDigitalSignature,
-		ExtKeyUsage:           []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-		BasicConstraintsValid: true,
-	}, ca.Cert, key.Public(), ca.key)
-	if err != nil {
-		return Pair{}, fmt.Errorf("sign: %w", err)
-	}
-	keyPEM, err := encodeKey(key)
-	if err != nil {
-		return Pair{}, fmt.Errorf("write key: %w", err)
-	}
-	return Pair{
-		CertPEM: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}),
-		KeyPEM:  keyPEM,
-		CSRPEM:  pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: csr}),
-	}, nil
+	pair.KeyPEM, err = certs.EncodeKey(key)
+	return pair, err
 }
 
-func subjectOf(leaf Leaf) pkix.Name {
-	return pkix.Name{CommonName: leaf.Name, Organization: []string{"pigsty"}, OrganizationalUnit: []string{"etcd"}}
+// Sign returns a certificate, in PEM, with the subject, names, usages and public key of like.
+// A validity of zero means DefaultValidity. The certificate does not outlive the CA.
+func (ca *CA) Sign(random io.Reader, now time.Time, like *x509.Certificate, validity time.Duration) (_ []byte, err error) {
+	if validity < 0 {
+		return nil, fmt.Errorf("validity of %s is negative", validity)
+	}
+	if !now.Before(ca.Cert.NotAfter) {
+		return nil, fmt.Errorf("the CA expired at %s and cannot sign any more", ca.Cert.NotAfter.UTC().Format(time.RFC3339))
+	}
+	if now.Before(ca.Cert.NotBefore) {
+		return nil, fmt.Errorf("the CA is valid only from %s, so this machine's clock (%s) is probably wrong", ca.Cert.NotBefore.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
+	}
+	t := certs.Like(like)
+	t.NotBefore, t.NotAfter = now.Add(-backdate), now.Add(cmp.Or(validity, DefaultValidity))
+	if t.NotBefore.Before(ca.Cert.NotBefore) {
+		t.NotBefore = ca.Cert.NotBefore
+	}
+	if t.NotAfter.After(ca.Cert.NotAfter) {
+		t.NotAfter = ca.Cert.NotAfter
+	}
+	if t.SerialNumber, err = newSerial(random); err != nil {
+		return nil, err
+	}
+	der, err := x509.CreateCertificate(random, t, ca.Cert, t.PublicKey, ca.key)
+	if err != nil {
+		return nil, fmt.Errorf("sign: %w", err)
+	}
+	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), nil
 }
 
 // newSerial returns a positive 127-bit number with 126 random bits.

@@ -22,6 +22,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/sop/internal/certs"
 )
 
 func start() time.Time { return time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC) }
@@ -42,9 +44,9 @@ func issue(t testing.TB, ca *CA, leaf Leaf) Pair {
 
 func first(t testing.TB, certPEM []byte) *x509.Certificate {
 	t.Helper()
-	certs, err := parseCerts(certPEM)
+	parsed, err := parseCerts(certPEM)
 	require.NoError(t, err)
-	return certs[0]
+	return parsed[0]
 }
 
 func TestNewCA(t *testing.T) {
@@ -217,13 +219,13 @@ func TestKeyForms(t *testing.T) {
 	require.NoError(t, err)
 	_, ed, err := ed25519.GenerateKey(rand.Reader)
 	require.NoError(t, err)
-	got, err := parseKey(pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)}))
+	got, err := certs.ParseKey(pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)}))
 	require.NoError(t, err)
 	require.True(t, key.Equal(got))
 	for _, k := range []crypto.Signer{key, ed} {
-		text, err := encodeKey(k)
+		text, err := certs.EncodeKey(k)
 		require.NoError(t, err)
-		got, err := parseKey(append([]byte("some words\n"), text...))
+		got, err := certs.ParseKey(append([]byte("some words\n"), text...))
 		require.NoError(t, err)
 		require.Equal(t, k.Public(), got.Public())
 	}

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/certs"
 )
 
 // Errors in a member's certificate. They use the wording of etcd's log where it has any.
@@ -42,7 +44,7 @@ func (f finding) Unwrap() error { return f.kind }
 // check is skipped if pair has no key, for example if the certificate was read from a
 // connection. Use errors.Is to distinguish the problems.
 func CheckLeaf(pair Pair, caPEM []byte, host string, now time.Time, minLeft time.Duration) error {
-	certs, err := parseCerts(pair.CertPEM)
+	parsed, err := parseCerts(pair.CertPEM)
 	if err != nil {
 		return fmt.Errorf("check certificate: %w", err)
 	}
@@ -50,20 +52,20 @@ func CheckLeaf(pair Pair, caPEM []byte, host string, now time.Time, minLeft time
 	if err != nil {
 		return fmt.Errorf("check certificate: CA: %w", err)
 	}
-	leaf := certs[0]
+	leaf := parsed[0]
 	var faults []error
 	fault := func(kind error, format string, args ...any) {
 		faults = append(faults, finding{kind, fmt.Sprintf(format, args...)})
 	}
 	if pair.KeyPEM != nil {
-		switch key, err := parseKey(pair.KeyPEM); {
+		switch key, err := certs.ParseKey(pair.KeyPEM); {
 		case err != nil:
 			fault(ErrKeyMismatch, "%v", err)
 		case !fits(leaf, key):
 			fault(ErrKeyMismatch, "private key does not match public key of the certificate")
 		}
 	}
-	root := checkTrust(leaf, certs[1:], authorities, fault)
+	root := checkTrust(leaf, parsed[1:], authorities, fault)
 	for _, at := range []string{host, "127.0.0.1"} {
 		if err := leaf.VerifyHostname(at); err != nil {
 			fault(ErrNotValidFor, "%s", strings.TrimPrefix(err.Error(), "x509: "))
@@ -82,15 +84,15 @@ func CheckLeaf(pair Pair, caPEM []byte, host string, now time.Time, minLeft time
 // Matches checks that the pair's key belongs to its certificate. If it does not, the error is
 // ErrKeyMismatch.
 func (p Pair) Matches() error {
-	certs, err := parseCerts(p.CertPEM)
+	parsed, err := parseCerts(p.CertPEM)
 	if err != nil {
 		return err
 	}
-	key, err := parseKey(p.KeyPEM)
+	key, err := certs.ParseKey(p.KeyPEM)
 	if err != nil {
 		return err
 	}
-	if !fits(certs[0], key) {
+	if !fits(parsed[0], key) {
 		return ErrKeyMismatch
 	}
 	return nil
@@ -165,13 +167,13 @@ func joined(faults []error) error {
 // presents. It ignores validity periods and names, because it only determines whether this is
 // the members' CA. If it is not, the error is ErrUnknownAuthority.
 func (ca *CA) Verifies(certPEM []byte) error {
-	certs, err := parseCerts(certPEM)
+	parsed, err := parseCerts(certPEM)
 	if err != nil {
 		return fmt.Errorf("verify certificate: %w", err)
 	}
-	leaf := certs[0]
+	leaf := parsed[0]
 	// The presented chain may lead to the CA through intermediate certificates.
-	chain := certs[1:]
+	chain := parsed[1:]
 	for at := leaf; ; {
 		if at.Equal(ca.Cert) || at.CheckSignatureFrom(ca.Cert) == nil {
 			return nil
@@ -187,15 +189,15 @@ func (ca *CA) Verifies(certPEM []byte) error {
 
 // NotAfter returns the expiry time of a certificate, or zero if certPEM is not a certificate.
 func NotAfter(certPEM []byte) time.Time {
-	certs, err := parseCerts(certPEM)
+	parsed, err := parseCerts(certPEM)
 	if err != nil {
 		return time.Time{}
 	}
-	return certs[0].NotAfter
+	return parsed[0].NotAfter
 }
 
 // IssuedTo reports whether a certificate is valid for a host.
 func IssuedTo(certPEM []byte, host string) bool {
-	certs, err := parseCerts(certPEM)
-	return err == nil && certs[0].VerifyHostname(host) == nil
+	parsed, err := parseCerts(certPEM)
+	return err == nil && parsed[0].VerifyHostname(host) == nil
 }

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/sop/internal/certs"
 )
 
 const day = 24 * time.Hour
@@ -83,7 +85,7 @@ func sign(t *testing.T, ca *CA, template x509.Certificate) (Pair, *ecdsa.Private
 	template.Subject = pkix.Name{CommonName: "odd"}
 	der, err := x509.CreateCertificate(rand.Reader, &template, ca.Cert, key.Public(), ca.key)
 	require.NoError(t, err)
-	keyPEM, err := encodeKey(key)
+	keyPEM, err := certs.EncodeKey(key)
 	require.NoError(t, err)
 	return Pair{CertPEM: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), KeyPEM: keyPEM}, key
 }
@@ -111,7 +113,7 @@ func TestCheckLeafUsage(t *testing.T) {
 func TestCheckLeafLooksAtTheCAsTime(t *testing.T) {
 	root := newCA(t)
 	between, key := sign(t, root, x509.Certificate{IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign})
-	keyPEM, err := encodeKey(key)
+	keyPEM, err := certs.EncodeKey(key)
 	require.NoError(t, err)
 	ca, err := readCA(between.CertPEM, keyPEM)
 	require.NoError(t, err)

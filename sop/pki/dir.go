@@ -2,10 +2,7 @@ package pki
 
 import (
 	"crypto"
-	"crypto/ecdsa"
-	"crypto/elliptic"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/internal/certs"
 )
 
 // Dir is the directory of the CA and the certificates: files/pki next to the inventory.
@@ -80,12 +79,12 @@ func (d Dir) LoadCert() ([]byte, error) {
 	case missing:
 		return nil, fmt.Errorf("%w: %s does not exist", ErrNoCA, d.CACertPath())
 	}
-	certs, err := parseCerts(certPEM)
+	parsed, err := parseCerts(certPEM)
 	if err != nil {
 		return nil, fmt.Errorf("read the CA's certificate: %s: %w", d.CACertPath(), err)
 	}
-	if !certs[0].IsCA {
-		return nil, fmt.Errorf("read the CA's certificate: %s: %q is not a CA", d.CACertPath(), certs[0].Subject.CommonName)
+	if !parsed[0].IsCA {
+		return nil, fmt.Errorf("read the CA's certificate: %s: %q is not a CA", d.CACertPath(), parsed[0].Subject.CommonName)
 	}
 	return certPEM, nil
 }
@@ -94,19 +93,24 @@ func (d Dir) LoadCert() ([]byte, error) {
 // path. It generates a key with mode 0600 only if there is none, so that a pending request
 // stays valid.
 func (d Dir) Request(random io.Reader, leaf Leaf) (string, error) {
-	path, err := d.request(random, leaf)
+	t, err := leaf.template()
 	if err != nil {
 		return "", fmt.Errorf("request a certificate for %s: %w", leaf.Name, err)
+	}
+	return d.RequestLike(random, leaf.Name, t)
+}
+
+// RequestLike is like Request, with the subject, names and key type of a certificate.
+func (d Dir) RequestLike(random io.Reader, name string, like *x509.Certificate) (string, error) {
+	path, err := d.request(random, name, like)
+	if err != nil {
+		return "", fmt.Errorf("request a certificate for %s: %w", name, err)
 	}
 	return path, nil
 }
 
-func (d Dir) request(random io.Reader, leaf Leaf) (string, error) {
-	if err := checkName(leaf.Name); err != nil {
-		return "", err
-	}
-	ips, names, err := subjectAltNames(leaf)
-	if err != nil {
+func (d Dir) request(random io.Reader, name string, like *x509.Certificate) (string, error) {
+	if err := checkName(name); err != nil {
 		return "", err
 	}
 	for _, dir := range []string{"etcd", "csr"} {
@@ -114,34 +118,34 @@ func (d Dir) request(random io.Reader, leaf Leaf) (string, error) {
 			return "", err
 		}
 	}
-	keyPEM, missing, err := readFile(d.KeyPath(leaf.Name))
+	keyPEM, missing, err := readFile(d.KeyPath(name))
 	if err != nil {
 		return "", err
 	}
 	var key crypto.Signer
 	if missing {
-		fresh, err := ecdsa.GenerateKey(elliptic.P256(), random)
+		fresh, err := certs.NewKey(random, like.PublicKey)
 		if err != nil {
 			return "", err
 		}
-		if keyPEM, err = encodeKey(fresh); err != nil {
+		if keyPEM, err = certs.EncodeKey(fresh); err != nil {
 			return "", err
 		}
-		if err := writeNew(d.KeyPath(leaf.Name), keyPEM, 0o600); err != nil {
+		if err := writeNew(d.KeyPath(name), keyPEM, 0o600); err != nil {
 			return "", err
 		}
 		key = fresh
-	} else if key, err = parseKey(keyPEM); err != nil {
-		return "", fmt.Errorf("%s: %w", d.KeyPath(leaf.Name), err)
+	} else if key, err = certs.ParseKey(keyPEM); err != nil {
+		return "", fmt.Errorf("%s: %w", d.KeyPath(name), err)
 	}
-	der, err := x509.CreateCertificateRequest(random, &x509.CertificateRequest{Subject: subjectOf(leaf), IPAddresses: ips, DNSNames: names}, key)
+	csr, err := certs.Request(random, like, key)
 	if err != nil {
 		return "", err
 	}
-	if err := replaceFile(d.CSRPath(leaf.Name), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: der}), 0o644); err != nil {
+	if err := replaceFile(d.CSRPath(name), csr, 0o644); err != nil {
 		return "", err
 	}
-	return d.CSRPath(leaf.Name), syncDir(filepath.Dir(d.KeyPath(leaf.Name)))
+	return d.CSRPath(name), syncDir(filepath.Dir(d.KeyPath(name)))
 }
 
 // readFile reads a file. If the file does not exist, missing is true and err is nil.
@@ -299,21 +303,21 @@ func (d Dir) savePair(name string, pair Pair) error {
 	if err := checkName(name); err != nil {
 		return err
 	}
-	certs, err := parseCerts(pair.CertPEM)
+	parsed, err := parseCerts(pair.CertPEM)
 	if err != nil {
 		return err
 	}
-	key, err := parseKey(pair.KeyPEM)
+	key, err := certs.ParseKey(pair.KeyPEM)
 	if err != nil {
 		return err
 	}
-	if !fits(certs[0], key) {
+	if !fits(parsed[0], key) {
 		return ErrKeyMismatch
 	}
 	if old, missing, err := readFile(d.CertPath(name)); err != nil {
 		return err
 	} else if !missing {
-		if err := taken(old, certs[0].IPAddresses, certs[0].DNSNames, name); err != nil {
+		if err := taken(old, parsed[0].IPAddresses, parsed[0].DNSNames, name); err != nil {
 			return fmt.Errorf("%s: %w; an etcd_seq must not be reused: give the new member another, or move the old files away", d.CertPath(name), err)
 		}
 	}

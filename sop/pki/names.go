@@ -10,38 +10,21 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/certs"
 	"github.com/etcdrill/etcdrill/sop/internal/hostlocal"
 )
 
-// subjectAltNames returns the addresses and DNS names that a member's certificate is valid
-// for.
-func subjectAltNames(leaf Leaf) ([]net.IP, []string, error) {
-	if err := checkHost(leaf.Host); err != nil {
-		return nil, nil, err
-	}
-	loopback := netip.AddrFrom4([4]byte{127, 0, 0, 1})
-	ips := []net.IP{loopback.AsSlice()}
-	names := []string{"localhost"}
-	if ip, err := netip.ParseAddr(leaf.Host); err == nil {
-		if ip.Unmap() != loopback {
-			ips = append(ips, ip.Unmap().AsSlice())
-		}
-	} else if !slices.Contains(names, leaf.Host) {
-		names = append(names, leaf.Host)
-	}
-	if !slices.Contains(names, leaf.Name) {
-		names = append(names, leaf.Name)
-	}
-	return ips, names, nil
+// template returns Pigsty's template for a member's certificate.
+func (leaf Leaf) template() (*x509.Certificate, error) {
+	return certs.Default(leaf.Name, leaf.Host), checkHost(leaf.Host)
 }
 
 // parseCerts parses all certificates in a PEM text. It fails if there is none.
 func parseCerts(text []byte) ([]*x509.Certificate, error) {
-	var certs []*x509.Certificate
+	var parsed []*x509.Certificate
 	for {
 		var block *pem.Block
 		if block, text = pem.Decode(text); block == nil {
@@ -54,71 +37,25 @@ func parseCerts(text []byte) ([]*x509.Certificate, error) {
 		if err != nil {
 			return nil, fmt.Errorf("not a readable certificate: %w", err)
 		}
-		certs = append(certs, cert)
+		parsed = append(parsed, cert)
 	}
-	if len(certs) == 0 {
+	if len(parsed) == 0 {
 		return nil, errors.New("it contains no certificate (-----BEGIN CERTIFICATE-----)")
 	}
-	return certs, nil
-}
-
-// parseKey parses a private key: RSA, ECDSA or Ed25519, in PKCS 8, PKCS 1 or SEC 1 form. Its
-// errors never include the content.
-func parseKey(text []byte) (crypto.Signer, error) {
-	for {
-		var block *pem.Block
-		if block, text = pem.Decode(text); block == nil {
-			return nil, errors.New("it contains no private key (-----BEGIN PRIVATE KEY-----)")
-		}
-		if block.Type == "ENCRYPTED PRIVATE KEY" || strings.Contains(block.Headers["Proc-Type"], "ENCRYPTED") {
-			return nil, errors.New("the key is encrypted, and etcdrill does not ask for a passphrase; decrypt it for this run: openssl pkey -in KEY -out PLAIN")
-		}
-		var key any
-		var err error
-		switch block.Type {
-		case "PRIVATE KEY":
-			key, err = x509.ParsePKCS8PrivateKey(block.Bytes)
-		case "RSA PRIVATE KEY":
-			key, err = x509.ParsePKCS1PrivateKey(block.Bytes)
-		case "EC PRIVATE KEY":
-			key, err = x509.ParseECPrivateKey(block.Bytes)
-		default:
-			continue // such as EC PARAMETERS
-		}
-		if err != nil {
-			return nil, errors.New("the key is damaged or of an unknown type; check it with: openssl pkey -noout -check -in KEY")
-		}
-		signer, ok := key.(crypto.Signer)
-		if !ok {
-			return nil, errors.New("the key cannot sign: RSA, ECDSA or Ed25519 is expected")
-		}
-		return signer, nil
-	}
-}
-
-// encodeKey encodes a private key in PKCS 8 form.
-func encodeKey(key crypto.Signer) ([]byte, error) {
-	der, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		return nil, err
-	}
-	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), nil
+	return parsed, nil
 }
 
 // fits reports whether key belongs to the certificate.
-func fits(cert *x509.Certificate, key crypto.Signer) bool {
-	public, ok := cert.PublicKey.(interface{ Equal(crypto.PublicKey) bool })
-	return ok && public.Equal(key.Public())
-}
+func fits(cert *x509.Certificate, key crypto.Signer) bool { return certs.HasKey(cert, key.Public()) }
 
 // Fingerprint returns the SHA-256 fingerprint of the first certificate, as openssl x509 -noout
 // -fingerprint -sha256 prints it: "AB:CD:...".
 func Fingerprint(certPEM []byte) (string, error) {
-	certs, err := parseCerts(certPEM)
+	parsed, err := parseCerts(certPEM)
 	if err != nil {
 		return "", fmt.Errorf("take fingerprint: %w", err)
 	}
-	return fingerprint(certs[0]), nil
+	return fingerprint(parsed[0]), nil
 }
 
 func fingerprint(cert *x509.Certificate) string {
@@ -133,11 +70,11 @@ func fingerprint(cert *x509.Certificate) string {
 // Taken returns ErrTaken if the certificate that is stored under a member's name is for a
 // different host than leaf. The error names that host.
 func Taken(certPEM []byte, leaf Leaf) error {
-	ips, names, err := subjectAltNames(leaf)
+	t, err := leaf.template()
 	if err != nil {
 		return err
 	}
-	return taken(certPEM, ips, names, leaf.Name)
+	return taken(certPEM, t.IPAddresses, t.DNSNames, leaf.Name)
 }
 
 func taken(certPEM []byte, ips []net.IP, names []string, member string) error {
@@ -178,35 +115,35 @@ func ownHosts(ips []net.IP, names []string, member string) []string {
 // Named returns the common name of the first certificate and a prefix of its fingerprint,
 // which distinguishes certificates with the same name.
 func Named(certPEM []byte) (name, print string) {
-	certs, err := parseCerts(certPEM)
+	parsed, err := parseCerts(certPEM)
 	if err != nil {
 		return "", ""
 	}
 	const enough = len("AB:CD:EF:01")
-	return certs[0].Subject.CommonName, fingerprint(certs[0])[:enough]
+	return parsed[0].Subject.CommonName, fingerprint(parsed[0])[:enough]
 }
 
 // First returns only the first certificate, or nil if there is none.
 func First(certsPEM []byte) []byte {
-	certs, err := parseCerts(certsPEM)
+	parsed, err := parseCerts(certsPEM)
 	if err != nil {
 		return nil
 	}
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certs[0].Raw})
+	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: parsed[0].Raw})
 }
 
 // SelfIssued reports whether a certificate is its own issuer, like that of a root CA. OpenSSL
 // accepts only such a certificate as the end of a chain.
 func SelfIssued(certPEM []byte) bool {
-	certs, err := parseCerts(certPEM)
-	return err == nil && bytes.Equal(certs[0].RawIssuer, certs[0].RawSubject)
+	parsed, err := parseCerts(certPEM)
+	return err == nil && bytes.Equal(parsed[0].RawIssuer, parsed[0].RawSubject)
 }
 
 // Serves reports whether a certificate's extended key usage allows a server to present it.
 func Serves(certPEM []byte) bool {
-	certs, err := parseCerts(certPEM)
-	return err == nil && (len(certs[0].ExtKeyUsage) == 0 && len(certs[0].UnknownExtKeyUsage) == 0 ||
-		slices.ContainsFunc(certs[0].ExtKeyUsage, func(u x509.ExtKeyUsage) bool {
+	parsed, err := parseCerts(certPEM)
+	return err == nil && (len(parsed[0].ExtKeyUsage) == 0 && len(parsed[0].UnknownExtKeyUsage) == 0 ||
+		slices.ContainsFunc(parsed[0].ExtKeyUsage, func(u x509.ExtKeyUsage) bool {
 			return u == x509.ExtKeyUsageServerAuth || u == x509.ExtKeyUsageAny
 		}))
 }

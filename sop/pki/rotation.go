@@ -374,29 +374,11 @@ func (ca *CA) Resign(random io.Reader, now time.Time, certPEM []byte) ([]byte, e
 	if was.IsCA {
 		return nil, fmt.Errorf("reissue a certificate: %q is a CA", was.Subject.CommonName)
 	}
-	serial, err := newSerial(random)
-	if err != nil {
-		return nil, fmt.Errorf("reissue a certificate: %w", err)
-	}
-	end := now.Add(was.NotAfter.Sub(was.NotBefore))
-	if end.After(ca.Cert.NotAfter) {
-		end = ca.Cert.NotAfter
-	}
-	begin := now.Add(-backdate)
-	if begin.Before(ca.Cert.NotBefore) {
-		begin = ca.Cert.NotBefore
-	}
-	der, err := x509.CreateCertificate(random, &x509.Certificate{
-		SerialNumber: serial, RawSubject: was.RawSubject,
-		DNSNames: was.DNSNames, IPAddresses: was.IPAddresses, EmailAddresses: was.EmailAddresses, URIs: was.URIs,
-		NotBefore: begin.UTC(), NotAfter: end.UTC(),
-		KeyUsage: was.KeyUsage, ExtKeyUsage: was.ExtKeyUsage, UnknownExtKeyUsage: was.UnknownExtKeyUsage,
-		BasicConstraintsValid: was.BasicConstraintsValid,
-	}, ca.Cert, was.PublicKey, ca.key)
+	signed, err := ca.Sign(random, now, was, was.NotAfter.Sub(was.NotBefore))
 	if err != nil {
 		return nil, fmt.Errorf("reissue the certificate of %q: %w", was.Subject.CommonName, err)
 	}
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), nil
+	return signed, nil
 }
 
 // SigningPEM returns only the CA's own certificate, without the others in ca.crt.

@@ -4,6 +4,8 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+
+	"github.com/etcdrill/etcdrill/sop/internal/certs"
 )
 
 // TLSConfig returns the TLS configuration for one side of an etcd connection. It presents the
@@ -15,23 +17,23 @@ func TLSConfig(caPEM, certPEM, keyPEM []byte) (*tls.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("TLS settings: CA: %w", err)
 	}
-	certs, err := parseCerts(certPEM)
+	parsed, err := parseCerts(certPEM)
 	if err != nil {
 		return nil, fmt.Errorf("TLS settings: certificate: %w", err)
 	}
-	key, err := parseKey(keyPEM)
+	key, err := certs.ParseKey(keyPEM)
 	if err != nil {
 		return nil, fmt.Errorf("TLS settings: private key: %w", err)
 	}
-	if !fits(certs[0], key) {
-		return nil, fmt.Errorf("TLS settings: certificate of %q: %w", certs[0].Subject.CommonName, ErrKeyMismatch)
+	if !fits(parsed[0], key) {
+		return nil, fmt.Errorf("TLS settings: certificate of %q: %w", parsed[0].Subject.CommonName, ErrKeyMismatch)
 	}
 	pool := x509.NewCertPool()
 	for _, c := range authorities {
 		pool.AddCert(c)
 	}
-	shown := tls.Certificate{PrivateKey: key, Leaf: certs[0]}
-	for _, c := range certs {
+	shown := tls.Certificate{PrivateKey: key, Leaf: parsed[0]}
+	for _, c := range parsed {
 		shown.Certificate = append(shown.Certificate, c.Raw)
 	}
 	return &tls.Config{
