@@ -194,6 +194,8 @@ type Facts struct {
 	// Journals has the end of each unit's log. It is empty for a user who may not read it.
 	Journals map[string]string `json:",omitempty"`
 	// Processes has the processes of each program, by ascending PID; absent if none runs.
+	// Processes of containers are left out. So are those that /proc hides from a user
+	// other than root (hidepid).
 	Processes map[string][]Process `json:",omitempty"`
 	System    System               `json:",omitzero"`
 }
@@ -211,13 +213,13 @@ type Process struct {
 	PID  int
 	Unit string   // the systemd service that it belongs to; empty if none
 	User string   // name, or else number
-	Args []string // program first
+	Args []string // program or interpreter first; only the title, if the process has set one
 
 	// These need root, or the process's own user.
 	Exe     string   // path of the executable, even if the file was replaced since
 	Dir     string   // working directory
 	Env     []string // NAME=value
-	Problem string   // why they are unknown, such as "Permission denied"
+	Problem string   // why some are unknown, such as "Permission denied"
 }
 
 // A Reply is the response to a GET.

@@ -12,7 +12,8 @@
 //
 //   - The service manager reads real unit files and drop-ins, and follows systemd's
 //     states, blocking starts, timeouts, automatic restarts and start rate limit. It
-//     supports Type=simple, exec and notify.
+//     supports Type=simple, exec and notify, DefaultEnvironment= in system.conf, and
+//     bash -c with one simple command. The host name is the content of /etc/hostname.
 //   - Members are separate processes. /usr/bin/etcd is a line of text with the etcd
 //     version that is linked into this binary. To start it, the service manager executes
 //     this binary with MemberName as argv[0]; its main function calls MemberMain, which

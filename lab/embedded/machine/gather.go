@@ -22,7 +22,7 @@ func gathered(t task) (string, error) {
 	}
 	for _, e := range t.Env {
 		name, value, _ := strings.Cut(e, "=")
-		if strings.HasPrefix(name, "ETCD_") {
+		if strings.HasPrefix(name, "ETCD_") && value != "" { // etcd ignores an empty variable
 			set(settingName(name), value)
 		}
 	}

@@ -20,12 +20,12 @@ func TestPutProgram(t *testing.T) {
 	from := filepath.Join(t.TempDir(), "etcd")
 	content := []byte("etcdrill embedded etcd " + machine.EmbeddedVersion() + "\n")
 	require.NoError(t, os.WriteFile(from, content, 0o600))
-	a := host.PutProgram{From: from, Path: "/usr/local/bin/etcd", SHA256: fmt.Sprintf("%X", sha256.Sum256(content))}
+	a := host.PutProgram{From: from, Path: "/opt/bin/etcd", SHA256: fmt.Sprintf("%X", sha256.Sum256(content))}
 	err := m.Do(t.Context(), a)
 	var failure *host.Failure
 	require.ErrorAs(t, err, &failure)
 	require.Contains(t, failure.Output, "No such file or directory")
-	do(t, m, host.MakeDir{Path: "/usr/local/bin", Mode: 0o755}, a, a)
+	do(t, m, host.MakeDir{Path: "/opt/bin", Mode: 0o755}, a, a)
 	f := file(t, m, a.Path)
 	require.Equal(t, content, f.Content)
 	require.Equal(t, "root:root 755", fmt.Sprintf("%s:%s %o", f.Owner, f.Group, f.Mode))

@@ -38,6 +38,12 @@ func (m *Machine) Look(ctx context.Context, q host.Question) (host.Facts, error)
 			facts.Units[name] = m.show(name)
 		}
 	}
+	if len(q.Processes) > 0 {
+		facts.Processes = m.processes(q.Processes)
+	}
+	if q.System {
+		facts.System = m.system()
+	}
 	m.mu.Unlock()
 
 	if len(q.Files) > 0 {

@@ -69,6 +69,8 @@ type Machine struct {
 	bootID    string
 	units     map[string]*unit
 	occupants map[*exec.Cmd]occupant
+	// managerEnv is the environment that every service inherits.
+	managerEnv []string
 	// told caches the versions that real programs reported, keyed by file identity, because a
 	// query has to start the whole program.
 	told     map[string]string
@@ -100,7 +102,7 @@ func New(c Config) (*Machine, error) {
 	if c.Dial == nil {
 		c.Dial = dialHere
 	}
-	if err := furnish(c.Root, c.Name); err != nil {
+	if err := furnish(c.Root, firstHostname(c.Name)); err != nil {
 		return nil, fmt.Errorf("make root of %s: %w", c.Name, err)
 	}
 	table, err := openOwners(c.Root)
@@ -206,6 +208,7 @@ func (m *Machine) boot() error {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s %d %d", m.root, m.config.Now().UnixNano(), m.boots))
 	m.bootID = fmt.Sprintf("%x-%x-%x-%x-%x", sum[0:4], sum[4:6], sum[6:8], sum[8:10], sum[10:16])
 	m.units = map[string]*unit{}
+	m.loadManagerEnv()
 	m.on = true
 	return nil
 }

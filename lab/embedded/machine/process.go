@@ -4,6 +4,7 @@ package machine
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -19,6 +20,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"github.com/etcdrill/etcdrill/sop/host"
 )
 
 // Markers that start the program files in a root that this binary emulates.
@@ -161,8 +164,7 @@ const noStatus = -1
 // that systemd reports when it fails before executing the program.
 func (m *Machine) prepare(u *unit) (*exec.Cmd, int, error) {
 	d := u.def
-	env := append(baseEnv(), m.config.Environment...)
-	env = append(env, "INVOCATION_ID="+fmt.Sprintf("%s-%d", m.bootID, u.run))
+	env := append(slices.Clone(m.managerEnv), "INVOCATION_ID="+fmt.Sprintf("%s-%d", m.bootID, u.run))
 	if d.user != "" {
 		known, err := m.root.names("/etc/passwd")
 		if err != nil || !known[d.user] {
@@ -206,30 +208,36 @@ func (m *Machine) prepare(u *unit) (*exec.Cmd, int, error) {
 			return nil, exitChdir, saidf("Changing to the requested working directory failed: No such file or directory")
 		}
 	}
-	p, err := m.program(d.exec[0])
-	if err == nil && p.role == roleEtcd && p.version != EmbeddedVersion() {
-		err = fmt.Errorf("etcd %s is not the embedded one, which is %s", p.version, EmbeddedVersion())
-	}
-	if err != nil {
-		return nil, exitExec, saidf("Failed to execute %s: %s", d.exec[0], m.inside(err))
-	}
 	words := make([]string, len(d.exec))
 	for i, w := range d.exec {
 		words[i] = specify(w)
 	}
-	t := task{Role: p.role, Root: string(m.root), Dir: dir, Args: expand(words, env), Env: env, User: d.user, Mounts: m.config.Mounts}
+	args, env, err := m.throughShell(append(words[:1:1], expand(words[1:], env)...), env)
+	if err != nil {
+		return nil, exitExec, saidf("Failed to execute %s: %s", words[0], err)
+	}
+	p, err := m.program(args[0])
+	if err == nil && p.role == roleEtcd && p.version != EmbeddedVersion() {
+		err = fmt.Errorf("etcd %s is not the embedded one, which is %s", p.version, EmbeddedVersion())
+	}
+	if err != nil {
+		return nil, exitExec, saidf("Failed to execute %s: %s", args[0], m.inside(err))
+	}
+	t := task{Role: p.role, Root: string(m.root), Dir: dir, Args: args, Env: env, User: d.user, Mounts: m.config.Mounts}
 	if d.notify() {
 		t.Notify = fmt.Sprintf("/run/notify-%s-%d", u.name, u.run)
 		t.Env = append(t.Env, "NOTIFY_SOCKET="+t.Notify)
 		u.notify = t.Notify
 	}
+	exe, _ := m.root.resolve(args[0], true) // program has resolved it
+	u.process = host.Process{Unit: u.name, User: cmp.Or(d.user, "root"), Args: args, Exe: exe, Dir: dir, Env: slices.Clone(t.Env)}
 	return m.taskCommand(t), 0, nil
 }
 
 // specifiers returns a function that expands systemd's specifiers.
 func (m *Machine) specifiers(unit string) func(string) string {
 	prefix := strings.TrimSuffix(unit, ".service")
-	return strings.NewReplacer("%%", "%", "%H", m.name, "%l", m.name, "%p", prefix, "%N", prefix, "%n", unit).Replace
+	return strings.NewReplacer("%%", "%", "%H", m.hostname(), "%l", m.shortHostname(), "%p", prefix, "%N", prefix, "%n", unit).Replace
 }
 
 // readiness is the socket on which a service reports that it is ready.
@@ -434,8 +442,9 @@ func (m *Machine) sockets() (byInode map[string]string, guess func(port int) str
 	}
 	for _, u := range m.units {
 		if u.cmd != nil {
-			running = append(running, u.program)
-			note(u.cmd.Process.Pid, u.program)
+			name := filepath.Base(u.process.Args[0])
+			running = append(running, name)
+			note(u.cmd.Process.Pid, name)
 		}
 	}
 	for cmd, o := range m.occupants {

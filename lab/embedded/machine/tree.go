@@ -184,6 +184,7 @@ func furnish(root, name string) error {
 		{"tmp", 0o777 | fs.ModeSticky},
 		{"usr/bin", 0o755},
 		{"usr/lib/systemd/system", 0o755},
+		{"usr/local/bin", 0o755},
 		{"usr/sbin", 0o755},
 		{"var/lib", 0o755},
 		{"var/log", 0o755},

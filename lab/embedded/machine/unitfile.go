@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -48,7 +49,7 @@ type definition struct {
 	timeoutStop   time.Duration // 0 means no timeout
 	dir           string        // WorkingDirectory=
 	dirOptional   bool
-	user          string
+	user, group   string
 	burst         int
 	interval      time.Duration
 	wantedBy      []string
@@ -215,6 +216,8 @@ func (d *definition) set(section, key, value string) error {
 		d.dir, d.dirOptional = strings.CutPrefix(value, "-")
 	case "[Service]User":
 		d.user = value
+	case "[Service]Group":
+		d.group = value
 	}
 	return err
 }
@@ -292,34 +295,33 @@ func words(line string) ([]string, error) {
 	return out, nil
 }
 
-// expand substitutes environment variables in a command line. ${NAME} is expanded anywhere.
-// $NAME is expanded only as a whole word, and may become zero or more words.
-func expand(args, env []string) []string {
-	value := func(name string) string {
-		for _, e := range env {
-			if v, ok := strings.CutPrefix(e, name+"="); ok {
-				return v
-			}
+// valueOf returns the value of a variable, or "".
+func valueOf(env []string, name string) string {
+	for _, e := range env {
+		if v, ok := strings.CutPrefix(e, name+"="); ok {
+			return v
 		}
-		return ""
 	}
+	return ""
+}
+
+var aVariable = regexp.MustCompile(`\$\$|\$\{[^}]*\}`)
+
+// expand substitutes environment variables in a command line. ${NAME} is expanded anywhere.
+// $NAME is expanded only as a whole word, and may become zero or more words. $$ is a dollar sign.
+func expand(args, env []string) []string {
 	var out []string
 	for _, arg := range args {
 		if name, ok := strings.CutPrefix(arg, "$"); ok && name != "" && !strings.ContainsAny(name, "{}$") {
-			out = append(out, strings.Fields(value(name))...)
+			out = append(out, strings.Fields(valueOf(env, name))...)
 			continue
 		}
-		var done strings.Builder
-		for {
-			before, rest, ok := strings.Cut(arg, "${")
-			name, after, closed := strings.Cut(rest, "}")
-			if !ok || !closed {
-				break
+		out = append(out, aVariable.ReplaceAllStringFunc(arg, func(v string) string {
+			if v == "$$" {
+				return "$"
 			}
-			done.WriteString(before + value(name))
-			arg = after
-		}
-		out = append(out, done.String()+arg)
+			return valueOf(env, strings.Trim(v, "${}"))
+		}))
 	}
 	return out
 }

@@ -26,10 +26,10 @@ type unit struct {
 	def  *definition // as of the last load
 
 	active, sub string
-	cmd         *exec.Cmd  // main process, nil when none
-	program     string     // name of the running program, reported as the holder of its ports
-	ready       *readiness // nil for a unit that does not notify
-	notify      string     // path of the notify socket in the root
+	cmd         *exec.Cmd    // main process, nil when none
+	process     host.Process // how cmd was started, as the host sees it; without the PID
+	ready       *readiness   // nil for a unit that does not notify
+	notify      string       // path of the notify socket in the root
 	since       time.Time
 	exit        int
 	run         int         // counts starts, to detect late events from an earlier run
@@ -87,6 +87,7 @@ func (m *Machine) show(name string) host.Unit {
 	if def == nil {
 		def = disk
 	}
+	specify := m.specifiers(name)
 	shown := host.Unit{
 		Load:    def.load,
 		Active:  u.active,
@@ -95,13 +96,20 @@ func (m *Machine) show(name string) host.Unit {
 		Since:   u.since,
 		Exit:    u.exit,
 		Path:    def.path,
-		Env:     slices.Clone(def.env),
-		Args:    slices.Clone(def.exec),
+		User:    def.user,
+		Group:   def.group,
+		Dir:     specify(def.dir),
 		DropIns: slices.Clone(def.dropIns),
 		Stale:   u.def != nil && !reflect.DeepEqual(u.def, disk),
 	}
+	for _, e := range def.env {
+		shown.Env = append(shown.Env, specify(e))
+	}
+	for _, arg := range def.exec { // systemctl prints them without quotes
+		shown.Args = append(shown.Args, strings.Fields(specify(arg))...)
+	}
 	for _, file := range def.envFiles {
-		shown.EnvFiles = append(shown.EnvFiles, strings.TrimPrefix(m.specifiers(name)(file), "-"))
+		shown.EnvFiles = append(shown.EnvFiles, strings.TrimPrefix(specify(file), "-"))
 	}
 	if u.cmd != nil {
 		shown.PID = u.cmd.Process.Pid
@@ -212,8 +220,9 @@ func loadable(a host.Systemctl, u *unit) error {
 	return saidf("Failed to %s %s: Unit %s %s.", a.Verb, a.Unit, a.Unit, why)
 }
 
-// reload rereads the files of all loaded units.
+// reload rereads the manager's configuration and the files of all loaded units.
 func (m *Machine) reload() {
+	m.loadManagerEnv()
 	for _, u := range m.units {
 		if u.def != nil {
 			m.load(u)
@@ -500,7 +509,7 @@ func (m *Machine) launch(u *unit) {
 		m.dead(u, "resources", nil)
 		return
 	}
-	u.cmd, u.program, u.since = cmd, path.Base(u.def.exec[0]), now
+	u.cmd, u.since = cmd, now
 	if u.def.notify() {
 		u.active, u.sub = "activating", "start"
 		m.after(u, u.def.timeoutStart, func() {

@@ -34,6 +34,13 @@ func question(q host.Question, known programs) (string, error) {
 	if len(q.Units) > 0 {
 		call(&calls, append([]string{"units"}, q.Units...)...)
 	}
+	if len(q.Processes) > 0 {
+		comm, argument := processPatterns(q.Processes)
+		call(&calls, "processes", comm, argument)
+	}
+	if q.System {
+		call(&calls, "system")
+	}
 	all := func(name string, values ...string) {
 		if len(values) > 0 {
 			call(&calls, append([]string{name}, values...)...)
@@ -205,6 +212,7 @@ type reading struct {
 	inodes  map[string]int // ports by inode of the listening socket
 	parts   map[int]string // HTTP responses, in base64
 	tried   map[int]string // output of trials, in base64
+	proc    procTree
 	clocked bool
 }
 
@@ -302,6 +310,14 @@ func (a *reading) line(l string, content []byte) error {
 	switch kind {
 	case "units":
 		return a.units(word, string(content))
+	case "proclinks":
+		return a.proc.readLinks(content)
+	case "procfiles":
+		a.proc.readFiles(content)
+		return nil
+	case "system":
+		a.system(word, value, string(content))
+		return nil
 	case "file":
 		return a.file(i, word, value)
 	case "sum":
@@ -708,6 +724,29 @@ func (a *reading) contents() (map[int][]byte, error) {
 	return read, nil
 }
 
+func (a *reading) system(word, value, content string) {
+	s := &a.facts.System
+	switch word {
+	case "name":
+		s.Hostname = value
+	case "platform":
+		s.Platform = value
+	case "problem":
+		s.Problem = "systemctl show-environment: " + cmp.Or(strings.TrimSpace(content), "failed")
+	case "env":
+		for l := range strings.SplitSeq(content, "\n") {
+			_, text, ok := strings.Cut(l, "=")
+			// systemd quotes special characters as $'...'. Old versions quote nothing.
+			if w, _ := Words(l); strings.HasPrefix(text, "$'") && len(w) == 1 {
+				l = w[0]
+			}
+			if ok {
+				s.Env = append(s.Env, l)
+			}
+		}
+	}
+}
+
 // units parses the output of systemctl show, which has one block per unit.
 func (a *reading) units(word, text string) error {
 	if word != "are" {
@@ -750,6 +789,12 @@ func unitOf(block string) (u host.Unit, began uint64, err error) {
 			u.Exit, bad = strconv.Atoi(value)
 		case "FragmentPath":
 			u.Path = value
+		case "User":
+			u.User = value
+		case "Group":
+			u.Group = value
+		case "WorkingDirectory":
+			u.Dir = strings.TrimLeft(value, "!-") // marks a directory that may be missing
 		case "NeedDaemonReload":
 			u.Stale = value == "yes"
 		case "Environment":
@@ -877,6 +922,9 @@ func (a *reading) finish() error {
 			u.Since = a.facts.Clock.Add(time.Duration(began)*time.Microsecond - a.up)
 		}
 		a.facts.Units[name] = u
+	}
+	if len(a.q.Processes) > 0 {
+		a.facts.Processes = a.proc.processes(a.q.Processes)
 	}
 	slices.Sort(a.facts.Addrs)
 	for i, text := range a.parts {

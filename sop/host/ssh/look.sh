@@ -172,7 +172,7 @@ spaces() { # PATH...: bytes free where they are, or would be
 
 runs=
 units() { # UNIT...: the answers stand in the order of the questions
-	if s=$(systemctl show --no-pager -p Id,LoadState,ActiveState,SubState,UnitFileState,MainPID,ExecMainStartTimestampMonotonic,ExecMainStatus,FragmentPath,DropInPaths,Environment,EnvironmentFiles,ExecStart,NeedDaemonReload -- "$@" 2>&1); then
+	if s=$(systemctl show --no-pager -p Id,LoadState,ActiveState,SubState,UnitFileState,MainPID,ExecMainStartTimestampMonotonic,ExecMainStatus,FragmentPath,DropInPaths,Environment,EnvironmentFiles,ExecStart,NeedDaemonReload,User,Group,WorkingDirectory -- "$@" 2>&1); then
 		case $s in *MainPID=[1-9]*) runs=1 ;; esac
 		begin units 0 are
 		printf %s "$s"
@@ -183,6 +183,38 @@ units() { # UNIT...: the answers stand in the order of the questions
 		end
 	fi
 }
+
+system() {
+	read -r name </proc/sys/kernel/hostname
+	printf 'system 0 name %s\nsystem 0 platform ' "$name"
+	uname -sm || echo
+	if s=$(systemctl show-environment 2>&1); then begin system 0 env; else begin system 0 problem; fi
+	printf %s "$s"
+	end
+}
+
+# processes starts four programs, however many processes the host has. It selects by name
+# first, because reading the arguments of a process that is stuck in the kernel can block.
+# shellcheck disable=SC2013,SC2086 # the paths have no spaces
+processes() ( # NAME-PATTERN ARGUMENT-PATTERN
+	cd /proc || exit
+	named='' links='' contents=''
+	for f in $(grep -slE -e "$1" [0-9]*/comm); do named="$named ${f%/*}/cmdline"; done
+	[ "$named" ] || exit 0
+	for f in $(grep -slzE -e "$2" $named); do
+		p=${f%/*}
+		links="$links $p $p/exe $p/cwd $p/ns/pid"
+		# cmdline is last: if it is not empty, the process was alive while the rest was read.
+		contents="$contents $p/status $p/cgroup $p/environ $p/cmdline"
+	done
+	[ "$links" ] || exit 0
+	begin proclinks 0 are
+	find self/ns/pid $links -maxdepth 0 -printf '%p\0%u\0%l\0' 2>/dev/null
+	end
+	begin procfiles 0 are
+	grep -sazH '' $contents
+	end
+)
 
 user() { # NUMBER NAME
 	id -u -- "$2" >/dev/null 2>&1 && printf 'user %s there\n' "$1"

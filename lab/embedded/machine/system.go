@@ -1,0 +1,89 @@
+//go:build linux
+
+package machine
+
+import (
+	"cmp"
+	"net/netip"
+	"path"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+)
+
+// firstHostname returns the host name of a new machine: host-10-10-10-11 for an address.
+func firstHostname(name string) string {
+	if _, err := netip.ParseAddr(name); err != nil {
+		return name
+	}
+	return "host-" + strings.NewReplacer(".", "-", ":", "-").Replace(name)
+}
+
+// hostname returns the content of /etc/hostname. A change of that file takes effect at once.
+func (m *Machine) hostname() string {
+	text, _ := m.root.read("/etc/hostname") // systemd has the same fallback
+	return cmp.Or(strings.TrimSpace(string(text)), "localhost")
+}
+
+func (m *Machine) shortHostname() string {
+	short, _, _ := strings.Cut(m.hostname(), ".")
+	return short
+}
+
+// loadManagerEnv reads DefaultEnvironment=, as systemd does at boot and on daemon-reload. The
+// caller holds m.mu.
+func (m *Machine) loadManagerEnv() {
+	const conf = "/etc/systemd/system.conf"
+	var defaults []string
+	for _, file := range append([]string{conf}, m.root.glob(conf+".d/*.conf")...) {
+		text, _ := m.root.read(file) // the files are optional
+		for line := range strings.Lines(strings.ReplaceAll(string(text), "\\\n", " ")) {
+			key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+			if strings.TrimSpace(key) != "DefaultEnvironment" {
+				continue
+			}
+			if value == "" {
+				defaults = nil
+			}
+			more, _ := words(value) // systemd ignores a line that it cannot parse
+			defaults = append(defaults, more...)
+		}
+	}
+	m.managerEnv = append(baseEnv(), m.config.Environment...)
+	for _, e := range defaults {
+		m.managerEnv = assign(m.managerEnv, e)
+	}
+}
+
+// system describes the host. The caller holds m.mu.
+func (m *Machine) system() host.System {
+	var u unix.Utsname
+	_ = unix.Uname(&u) // fails only for a bad pointer
+	return host.System{Hostname: m.hostname(), Platform: "Linux " + unix.ByteSliceToString(u.Machine[:]), Env: slices.Clone(m.managerEnv)}
+}
+
+// processes returns the running processes of the programs. The caller holds m.mu.
+func (m *Machine) processes(programs []string) map[string][]host.Process {
+	var all []host.Process
+	for _, u := range m.units {
+		if u.cmd != nil {
+			p := u.process
+			p.PID, p.Args, p.Env = u.cmd.Process.Pid, slices.Clone(p.Args), slices.Clone(p.Env)
+			all = append(all, p)
+		}
+	}
+	for cmd, o := range m.occupants {
+		all = append(all, host.Process{PID: cmd.Process.Pid, User: "root", Args: []string{o.command}, Exe: path.Join("/usr/bin", o.command), Dir: "/", Env: baseEnv()})
+	}
+	slices.SortFunc(all, func(a, b host.Process) int { return cmp.Compare(a.PID, b.PID) })
+	found := map[string][]host.Process{}
+	for _, p := range all {
+		if name := path.Base(p.Args[0]); slices.Contains(programs, name) {
+			found[name] = append(found[name], p)
+		}
+	}
+	return found
+}

@@ -1,0 +1,140 @@
+package ssh
+
+import (
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+)
+
+// interpreters matches the start of the names of programs that run scripts.
+const interpreters = `python|platform-python|pypy`
+
+var anInterpreter = regexp.MustCompile(`^(` + interpreters + `|(ba|da)?sh$)`)
+
+// processPatterns returns the regular expressions with which the script narrows down a host's
+// processes: one for the kernel's name of a process, and one for its arguments.
+func processPatterns(programs []string) (comm, argument string) {
+	const commLength = 15
+	var short, whole []string
+	for _, name := range programs {
+		short = append(short, regexp.QuoteMeta(name[:min(len(name), commLength)]))
+		whole = append(whole, regexp.QuoteMeta(name))
+	}
+	return `^(` + strings.Join(short, "|") + `|` + interpreters + `)`, `(^|/)(` + strings.Join(whole, "|") + `)(\.py)?($|[ :])`
+}
+
+// A procTree holds what the script read below /proc. Keys are relative paths: "812/exe".
+type procTree struct {
+	owners map[int]string // by PID
+	links  map[string]string
+	files  map[string][]string // the NUL-separated parts of each file
+}
+
+// readLinks parses records of a path, its owner and, for a readable link, its target.
+func (t *procTree) readLinks(content []byte) error {
+	t.owners, t.links = map[int]string{}, map[string]string{}
+	return records(content, 3, func(r []string) error {
+		if pid, err := strconv.Atoi(r[0]); err == nil {
+			t.owners[pid] = r[1]
+		}
+		t.links[r[0]] = strings.TrimSuffix(r[2], " (deleted)")
+		return nil
+	})
+}
+
+// readFiles parses the output of grep -zH.
+func (t *procTree) readFiles(content []byte) {
+	t.files = map[string][]string{}
+	for _, record := range split0(content) {
+		name, part, _ := strings.Cut(record, ":")
+		t.files[name] = append(t.files[name], part)
+	}
+}
+
+// processes returns the processes of the programs.
+func (t *procTree) processes(programs []string) map[string][]host.Process {
+	found := map[string][]host.Process{}
+	for _, pid := range slices.Sorted(maps.Keys(t.owners)) {
+		dir := strconv.Itoa(pid) + "/"
+		name := programOf(t.files[dir+"cmdline"])
+		if !slices.Contains(programs, name) || t.inContainer(dir) {
+			continue
+		}
+		p := host.Process{
+			PID: pid, Unit: serviceOf(strings.Join(t.files[dir+"cgroup"], "")), User: t.owners[pid],
+			Args: t.files[dir+"cmdline"], Exe: t.links[dir+"exe"], Dir: t.links[dir+"cwd"], Env: t.files[dir+"environ"],
+		}
+		if strings.Join(p.Args[1:], "") == "" { // a title is padded with NULs
+			p.Args = p.Args[:1]
+		}
+		switch {
+		case p.Exe == "":
+			p.Problem = "Permission denied"
+		case len(p.Env) > 0 && !strings.Contains(p.Env[0], "="):
+			p.Env, p.Problem = nil, "the process has overwritten its environment with its title"
+		}
+		found[name] = append(found[name], p)
+	}
+	return found
+}
+
+// inContainer reports whether a process is in another PID namespace. The link needs root,
+// and the line NSpid needs Linux 4.1.
+func (t *procTree) inContainer(dir string) bool {
+	if its, ours := t.links[dir+"ns/pid"], t.links["self/ns/pid"]; its != "" && ours != "" {
+		return its != ours
+	}
+	_, rest, _ := strings.Cut(strings.Join(t.files[dir+"status"], ""), "\nNSpid:")
+	pids, _, _ := strings.Cut(rest, "\n")
+	return len(strings.Fields(pids)) > 1
+}
+
+// programOf returns the base name of the program or script that a command line runs.
+func programOf(args []string) string {
+	if len(args) > 0 && strings.Join(args[1:], "") == "" {
+		args = strings.Fields(args[0]) // it may be a title, such as "patroni: main"
+	}
+	if len(args) == 0 {
+		return ""
+	}
+	program := path.Base(args[0])
+	if !anInterpreter.MatchString(program) {
+		return strings.TrimSuffix(program, ":")
+	}
+	for i := 1; i < len(args) && args[i] != "-c"; i++ {
+		switch {
+		case args[i] == "-W" || args[i] == "-X": // Python's options with a value
+			i++
+		case !strings.HasPrefix(args[i], "-"): // a script, or the module after -m
+			return strings.TrimSuffix(path.Base(args[i]), ".py")
+		}
+	}
+	return program
+}
+
+// serviceOf returns the system service that the text of /proc/PID/cgroup names, or "".
+func serviceOf(cgroups string) string {
+	_, rest, legacy := strings.Cut(cgroups, ":name=systemd:")
+	if !legacy {
+		_, rest, _ = strings.Cut(cgroups, "0::")
+	}
+	group, _, _ := strings.Cut(rest, "\n")
+	if strings.Contains(group, "/user@") { // a user's own service manager
+		return ""
+	}
+	// Search from the end: a host that is itself a container has an outer unit first.
+	for _, part := range slices.Backward(strings.Split(group, "/")) {
+		switch path.Ext(part) {
+		case ".service":
+			return part
+		case ".scope":
+			return ""
+		}
+	}
+	return ""
+}
