@@ -73,7 +73,7 @@ type EditInventory struct {
 // MakeCA creates the CA of a new cluster.
 type MakeCA struct{}
 
-// IssueCert issues the certificate of the member on a host.
+// IssueCert issues the certificates that the member on a host lacks.
 type IssueCert struct{ Host string }
 
 // Remember records the cluster ID next to the inventory, or deletes that record.
@@ -304,18 +304,6 @@ func (a MakeCA) ByHand(View) []string {
 
 func (a IssueCert) String() string { return "issue the certificate of " + a.Host }
 
-// ByHand implements Act.
-func (a IssueCert) ByHand(v View) []string {
-	n, kind := v.MemberName(a.Host), "IP"
-	if isName(a.Host) {
-		kind = "DNS"
-	}
-	return []string{
-		shell.Sprintf("openssl req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /O=pigsty/OU=etcd/CN=%s -addext subjectAltName=IP:127.0.0.1,DNS:localhost,%s:%s,DNS:%s -keyout files/pki/etcd/%s.key -out files/pki/csr/%s.csr", n, kind, a.Host, n, n, n),
-		v.signByHand(n),
-	}
-}
-
 func (a Remember) String() string {
 	if a.Forget {
 		return "delete the recorded cluster ID"
@@ -340,6 +328,9 @@ func (a Install) String() string { return fmt.Sprintf("write %s on %s", a.path()
 
 // ByHand implements Act.
 func (a Install) ByHand(v View) []string {
+	if a.File.isTLS() {
+		return installTLSByHand(v, a)
+	}
 	o := v.owned(a.Host, a.File)
 	line := shell.Sprintf("install -o %s -g %s -m %04o NEW %s", o.Owner, o.Group, o.Mode, o.Path)
 	_, listed := v.At(a.Host)

@@ -73,7 +73,7 @@ func (s *Site) do(ctx context.Context, a Act, v View) (answer string, err error)
 		return "", s.tellPatroni(ctx, a, v)
 	}
 	if traitsOf(a).onHost {
-		w, err := s.onItsHost(a, v)
+		w, err := s.hostAct(ctx, a, v)
 		if put, sends := w.(host.PutFile); sends {
 			w, err = s.plainSource(ctx, put)
 		}
@@ -101,7 +101,12 @@ func (s *Site) changed() {
 func (s *Site) onItsHost(a Act, v View) (host.Act, error) {
 	switch a := a.(type) {
 	case Install:
+		if a.File.isTLS() {
+			return s.renderTLS(a, v)
+		}
 		return s.render(a, v)
+	case installRenewed:
+		return a.file(v)
 	case Refresh:
 		w, err := refreshed(a, v)
 		if err != nil {
@@ -216,34 +221,11 @@ func (s *Site) downgrade(ctx context.Context, to string, v View) error {
 	return c.Downgrade(ctx, to)
 }
 
-func (s *Site) issue(a IssueCert, v View) (string, error) {
-	ca, err := s.PKI.Load()
-	if err != nil {
-		return "", err
-	}
-	name := v.MemberName(a.Host)
-	p, err := ca.Issue(s.Random, s.Now(), pki.Leaf{Name: name, Host: a.Host, Validity: v.Wanted.CertValidity})
-	if err != nil {
-		return "", err
-	}
-	if err := s.PKI.SavePair(name, p); err != nil {
-		return "", err
-	}
-	return name, s.datedNow(name)
-}
-
 // render returns the file that an Install writes.
 func (s *Site) render(a Install, v View) (host.WriteFile, error) {
 	content, err := v.content(a)
 	if err != nil {
 		return host.WriteFile{}, err
-	}
-	if a.File == ServerKey {
-		p, err := s.PKI.LoadPair(v.MemberName(a.Host))
-		if err != nil {
-			return host.WriteFile{}, err
-		}
-		content = p.KeyPEM
 	}
 	return v.writeFile(a.Host, a.File, content), nil
 }
@@ -253,22 +235,9 @@ func (v View) writeFile(name string, f File, content []byte) host.WriteFile {
 	return host.WriteFile{Path: o.Path, Content: content, Owner: o.Owner, Group: o.Group, Mode: o.Mode, Secret: o.Secret}
 }
 
-// content returns the desired content of a file. It returns nil for a private key, which a
-// View does not hold.
+// content returns the desired content of a file other than a TLS file.
 func (v View) content(a Install) ([]byte, error) {
 	switch a.File {
-	case CACert:
-		if len(v.Admin.CACert) == 0 {
-			return nil, pki.ErrNoCA
-		}
-		return v.caFile(a.Host), nil
-	case ServerCert:
-		if c, ok := v.Admin.Issued[v.MemberName(a.Host)]; ok {
-			return c, nil
-		}
-		return nil, fmt.Errorf("no certificate was issued for %s yet", a.Host)
-	case ServerKey:
-		return nil, nil
 	case UnitFile:
 		return config.Unit(config.UnitSpec{DataDir: v.Spec(a.Host).DataDir, Binary: v.layout(a.Host).Binary, ConfPath: v.layout(a.Host).Conf, User: v.layout(a.Host).User}), nil
 	case JoinDropIn:

@@ -119,6 +119,8 @@ func declaredTraits(a Act) actTraits {
 		return actTraits{kind: ActReloadPatroni, host: a.Host, filesOnly: true, idempotent: true}
 	case Install:
 		return fileEdit(ActWriteFile, a.Host, a.changed())
+	case installRenewed:
+		return declaredTraits(a.Install)
 	case Refresh:
 		return fileEdit(ActRefreshEndpoints, a.Host, a.changed())
 	case editSettings:

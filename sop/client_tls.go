@@ -2,6 +2,7 @@ package sop
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"os"
@@ -184,12 +185,15 @@ func certificatesGiven(names ...string) Safeguard {
 			}
 			var r Refusal
 			var found []string
+			var missing []keyPair
 			for _, name := range names {
-				why := issued(name)(v)
-				if why == nil {
-					continue
+				if err := issued(name)(v); isHidden(err) {
+					return err
 				}
-				member, text := v.MemberName(name), why.Error()
+				missing = append(missing, pairsToIssue(v, name)...)
+			}
+			for _, p := range missing {
+				name, member, text := p.host, p.name(v), p.issued(v).Error()
 				if problem := v.Admin.Unusable[member]; problem != "" {
 					text = fmt.Sprintf("files/pki/etcd/%s.crt and .key: %s", member, problem)
 				}
@@ -197,7 +201,7 @@ func certificatesGiven(names ...string) Safeguard {
 					r.Host = name
 				}
 				found = append(found, text)
-				r.missing = append(r.missing, pki.Leaf{Name: member, Host: name})
+				r.missing = append(r.missing, signingRequest{member, p.template(v)})
 			}
 			if len(found) == 0 {
 				return nil
@@ -225,7 +229,7 @@ func namesFree(names ...string) Safeguard {
 				if !kept || issued(name)(v) == nil {
 					continue
 				}
-				if err := pki.Taken(old, pki.Leaf{Name: member, Host: name}); err != nil {
+				if err := pki.Taken(old, pki.Leaf{Name: member, Host: hostPart(v.ClientURL(name))}); err != nil {
 					return &Refusal{Host: name, Found: fmt.Sprintf("the new member would be named %s, but files/pki/etcd/%s.crt already exists: %v", member, member, err), Needed: "a member name that has not been used before",
 						Hint: fmt.Sprintf("give the host a different etcd_seq; or, if the former member is permanently gone, "+
 							"move files/pki/etcd/%s.* elsewhere", member)}
@@ -235,12 +239,18 @@ func namesFree(names ...string) Safeguard {
 		}}
 }
 
+// A signingRequest describes a certificate that an external CA has to sign.
+type signingRequest struct {
+	name     string
+	template *x509.Certificate
+}
+
 // request writes signing requests for the certificates that a refusal reports as missing, and
 // adds instructions to the refusal. It writes only to files/pki.
 func (s *Site) request(r *Refusal) {
 	var paths []string
-	for _, leaf := range r.missing {
-		path, err := s.PKI.Request(s.Random, leaf)
+	for _, m := range r.missing {
+		path, err := s.PKI.RequestLike(s.Random, m.name, m.template)
 		if err != nil {
 			r.Hint += fmt.Sprintf("; the signing request could not be written: %v", err)
 			return

@@ -239,12 +239,8 @@ func inPlace(a Install) Condition {
 		if err := hiddenIn(a.Host, facts, a.path()); err != nil {
 			return err
 		}
-		if a.File == ServerKey {
-			want := v.Admin.KeySums[v.MemberName(a.Host)]
-			if want == "" || facts.Sums[a.path()] != want {
-				return fmt.Errorf("%s on %s is not the key that was issued", a.path(), a.Host)
-			}
-			return nil
+		if a.File.isTLS() {
+			return tlsInPlace(v, a, facts)
 		}
 		f := facts.Files[a.path()]
 		if !f.Exists {
@@ -438,17 +434,6 @@ func loaded(name string) Condition {
 }
 
 // --- conditions on the admin host ---
-
-// issued holds when the admin host has a certificate for a host, signed by its CA.
-func issued(name string) Condition {
-	return func(v View) error {
-		cert, ok := v.Admin.Issued[v.MemberName(name)]
-		if !ok {
-			return fmt.Errorf("no certificate was issued for %s", v.MemberName(name))
-		}
-		return checkCert(v, name, cert)
-	}
-}
 
 // wanted holds when the inventory lists a host, or when etcdrill does not edit the inventory.
 func wanted(name string) Condition {

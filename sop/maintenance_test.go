@@ -424,9 +424,9 @@ func TestSignByHand(t *testing.T) {
 		require.Contains(t, strings.Join(a.ByHand(v), "\n"), "-days 7300 -CA ")
 	}
 	v.Wanted.CertValidity = 365 * 24 * time.Hour
-	require.Contains(t, RenewCert{hosts[0]}.ByHand(v)[0], "-days 365 -CA ")
+	require.Contains(t, RenewCert{hosts[0]}.ByHand(v)[1], "-days 365 -CA ")
 	require.Contains(t, IssueCert{hosts[0]}.ByHand(v)[0], ",IP:"+hosts[0]+",")
-	require.Contains(t, IssueCert{"node-1"}.ByHand(v)[0], ",DNS:node-1,")
+	require.Contains(t, IssueCert{"node-1"}.ByHand(v)[0], ",DNS:node-1")
 }
 
 func TestRotateCerts(t *testing.T) {

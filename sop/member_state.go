@@ -178,37 +178,6 @@ var (
 	errCANotTrusted   = errors.New("does not contain the CA in files/pki")
 )
 
-// certProblem says why peers or clients reject the certificate on a host. It returns nil
-// if they accept it, or if the file cannot be read from here.
-func (v View) certProblem(name string) error {
-	l, facts := v.layout(name), v.hostView(name).Facts
-	cert, asked := facts.Files[l.Cert]
-	if !v.usesTLSFile(name, l.Cert) || !asked || cert.Problem != "" {
-		return nil
-	}
-	if pki.NotAfter(cert.Content).IsZero() {
-		return fmt.Errorf("%s: %w", l.Cert, errTLSFileMissing)
-	}
-	sum, hasKey := facts.Sums[l.Key]
-	member := v.MemberName(name)
-	switch want := v.Admin.KeySums[member]; {
-	case !hasKey && v.usesTLSFile(name, l.Key):
-		return fmt.Errorf("%s: %w", l.Key, errTLSFileMissing)
-	case sum != "" && want != "" && sum != want && string(cert.Content) == string(v.Admin.Issued[member]):
-		return fmt.Errorf("%s: %w", l.Key, pki.ErrKeyMismatch)
-	case !v.ownCAInUse():
-		return nil
-	}
-	err := pki.CheckLeaf(pki.Pair{CertPEM: cert.Content}, v.Admin.CACert, name, v.Taken, 0)
-	if errors.Is(err, pki.ErrNotValidFor) && pki.IssuedTo(cert.Content, name) && !slices.ContainsFunc([]error{pki.ErrExpired, pki.ErrUnknownAuthority, pki.ErrUsage}, func(kind error) bool { return errors.Is(err, kind) }) {
-		return nil // it only lacks 127.0.0.1
-	}
-	if err != nil {
-		return fmt.Errorf("%s: %w", l.Cert, err)
-	}
-	return nil
-}
-
 // trustProblem says why the member on a host rejects the certificates of the others.
 func (v View) trustProblem(name string) error {
 	path := v.layout(name).CA

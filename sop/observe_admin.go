@@ -50,7 +50,7 @@ func (s *Site) readAdmin(ctx context.Context, v *View, scope Scope) {
 	case !errors.Is(err, pki.ErrNoCA):
 		a.CAProblem = err.Error()
 	}
-	a.Own = s.ownFiles(v.Wanted)
+	a.Own, a.certs = s.ownFiles(v.Wanted), s.certRecord()
 	a.Issued, a.KeySums, a.Unusable = map[string][]byte{}, map[string]string{}, map[string]string{}
 	a.IssuedAt = map[string]time.Time{}
 	for _, h := range v.Wanted.Hosts {

@@ -143,6 +143,7 @@ func (s *Site) lookAtHost(ctx context.Context, v View, spec inventory.Host, scop
 	}
 	if !client {
 		v.askSettings(&q, spec.Name, scope, last)
+		askCerts(&q, spec.Name, last)
 	}
 	if scope.Fill && known.complete() && reflect.DeepEqual(q, known.asked) {
 		return known

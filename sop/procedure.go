@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
 // A Procedure is a standard operating procedure together with its parameters, such as
@@ -171,8 +169,8 @@ type Refusal struct {
 	Hint      string // what to do instead
 	Changed   bool   // the run had already made changes before it was refused
 
-	certain bool       // waiting will not fix it
-	missing []pki.Leaf // certificates that an external CA has to sign
+	certain bool             // waiting will not fix it
+	missing []signingRequest // certificates that an external CA has to sign
 }
 
 // ErrRefused matches every Refusal in errors.Is.

@@ -136,27 +136,6 @@ func repairConfig(v View, s memberState) ([]Step, error) {
 	return slices.Concat(files, keep(StepBackUpConfig, v, h, l.Conf, "back up the configuration"), []Step{write}), nil
 }
 
-// repairTLS replaces the TLS files that are wrong. etcd reads its certificate and key at
-// each handshake, but its CA only at its start: restart says that the CA is replaced.
-func repairTLS(v View, s memberState) (steps []Step, restart bool) {
-	h := s.host
-	var files []File
-	if restart = v.trustProblem(h) != nil; restart {
-		files = append(files, CACert)
-	}
-	if v.certProblem(h) != nil || s.crash.kind == crashKey {
-		files = append(files, ServerKey, ServerCert)
-		if !v.Admin.External {
-			steps = append(steps, Step{ID: StepIssueCert, Title: "issue the certificate", Host: h, Act: IssueCert{h}, Until: issued(h), Needs: []Safeguard{namesFree(h)}})
-		}
-	}
-	for _, f := range files {
-		a := Install{Host: h, File: f, At: v.at(s.host, f)}
-		steps = append(steps, Step{ID: writeSteps[f], Title: "write " + string(f), Host: h, Act: a, Until: inPlace(a), Needs: []Safeguard{clusterCA(), certificatesGiven(h)}})
-	}
-	return steps, restart
-}
-
 // clusterCA checks that the CA in files/pki has signed the certificate of a member. Unlike
 // sameCA, it accepts members whose own files are wrong.
 func clusterCA() Safeguard {

@@ -315,8 +315,7 @@ func (p RotateAuthority) sign(v View) Plan {
 	for i, m := range v.rollingOrder() {
 		h := v.HostOf(m)
 		plan.Needs = append(plan.Needs, ownKey(h))
-		fresh := All(otherSigns, issued(h), signedAnew(h))
-		steps := renewMember(v, m, fresh, i > 0, p.Soak, membersTrust())
+		steps := renewMember(v, m, renewedByNewCA, i > 0, p.Soak, membersTrust())
 		if i == 0 {
 			steps = append(steps, p.tries(v)...)
 		}
@@ -368,17 +367,6 @@ func otherSigns(v View) error {
 		return fmt.Errorf("the new CA is not the signing CA yet")
 	}
 	return nil
-}
-
-// signedAnew holds when the certificate that was issued for a host is signed by the current
-// signing CA.
-func signedAnew(name string) Condition {
-	return func(v View) error {
-		if !pki.SignedBy(v.Admin.Issued[v.MemberName(name)], v.Admin.Signer) {
-			return fmt.Errorf("the certificate of %s is not signed by the CA %s", name, caName(v.Admin.Signer))
-		}
-		return nil
-	}
 }
 
 // notOfOld holds when a client's certificate is not signed by the old CA.

@@ -51,7 +51,7 @@ func filesNamed() Safeguard {
 				for _, f := range []struct{ named, given, variable string }{
 					{conf.CAFile, l.CA, "etcd_ca_file"}, {peer.CAFile, l.CA, "etcd_ca_file"}, {conf.CertFile, l.Cert, "etcd_cert_file"}, {peer.CertFile, l.Cert, "etcd_cert_file"},
 				} {
-					if f.named != "" && f.named != f.given {
+					if f.named != "" && f.named != f.given && !isManagedCert(v, h, f.named) {
 						return &Refusal{Host: h, Found: fmt.Sprintf("%s uses %s, but the rotation would change %s", l.Conf, f.named, f.given), Needed: "the same CA file and certificate for client and peer connections",
 							Hint: fmt.Sprintf("if all members use that file for both, set %s: %s in the inventory; "+
 								"otherwise configure them to use %s, and run restart", f.variable, f.named, f.given)}
@@ -134,14 +134,18 @@ func membersRenewed() Safeguard {
 					return err
 				case err != nil:
 					return lacks(err.Error())
-				case !pki.SignedBy(text, v.Admin.Signer):
-					return lacks(fmt.Sprintf("%s on this host is not signed by the CA %s", v.layout(h).Cert, caName(v.Admin.Signer)))
 				case l.Answers() && l.Served == "": // it is restarting, or slow to respond
 					return fmt.Errorf("the certificate that %s presents is not known yet", h)
 				case l.Answers() && l.Served != shown:
 					return lacks("the member presents a different certificate than the one on its disk")
-				case signedAnew(h)(v) != nil:
-					return lacks(fmt.Sprintf("the certificate of %s in files/pki/etcd is not signed by the CA %s", v.MemberName(h), caName(v.Admin.Signer)))
+				}
+				for _, p := range managedPairs(v, h) {
+					switch {
+					case !pki.SignedBy(p.onHost(v), v.Admin.Signer):
+						return lacks(fmt.Sprintf("%s on this host is not signed by the CA %s", p.cert, caName(v.Admin.Signer)))
+					case p.hasCopy(v) && !pki.SignedBy(p.stored(v), v.Admin.Signer):
+						return lacks(fmt.Sprintf("the certificate of %s in files/pki/etcd is not signed by the CA %s", p.name(v), caName(v.Admin.Signer)))
+					}
 				}
 			}
 			return nil

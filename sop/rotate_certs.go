@@ -3,7 +3,6 @@ package sop
 import (
 	"cmp"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -56,7 +55,7 @@ func (p RotateCerts) Plan(v View) (Plan, error) {
 	for _, m := range v.rollingOrder() {
 		h := v.HostOf(m)
 		plan.Needs = append(plan.Needs, ownKey(h))
-		fresh := All(issued(h), issuedSince(h, p.Since))
+		fresh := renewedSince(p.Since)
 		plan.Stages = append(plan.Stages, Stage{"renew the certificate of " + v.MemberName(h), renewMember(v, m, fresh, len(plan.Stages) > 0, p.Soak)})
 	}
 	return plan.ifOpen(v), nil
@@ -66,8 +65,10 @@ func (p RotateCerts) Plan(v View) (Plan, error) {
 // connections to them fail.
 func (v View) ended() []string {
 	return slices.DeleteFunc(v.reachableNames(), func(name string) bool {
-		text, err := v.pem(pemFile{name, v.layout(name).Cert})
-		return err != nil || v.Taken.Before(pki.NotAfter(text))
+		return !slices.ContainsFunc(managedPairs(v, name), func(p keyPair) bool {
+			text, err := v.pem(pemFile{name, p.cert})
+			return err == nil && !v.Taken.Before(pki.NotAfter(text))
+		})
 	})
 }
 
@@ -82,30 +83,29 @@ func (p RotateCerts) revive(v View) Plan {
 	var steps []Step
 	for _, h := range names {
 		plan.Needs = append(plan.Needs, ownKey(h))
-		fresh, cert := All(issued(h), issuedSince(h, p.Since)), Install{Host: h, File: ServerCert, At: v.at(h, ServerCert)}
-		steps = append(steps,
-			Step{ID: StepIssueCert, Title: "issue the certificate", Host: h, Act: RenewCert{h}, Until: fresh, Needs: []Safeguard{signsHere(), ownKey(h)}},
-			Step{ID: StepWriteCert, Title: "write " + string(ServerCert), Host: h, Act: cert, Until: All(fresh, inPlace(cert)), Needs: []Safeguard{ownKey(h)}})
+		issue, writes := renewSteps(v, h, renewedSince(p.Since))
+		steps = append(append(steps, issue), writes...)
 	}
 	steps = append(steps, Step{ID: StepWaitCluster, Title: "wait until the members answer", Until: All(quorate().Holds, hasLeader), Patience: Starting, Etcd: true})
 	plan.Stages = []Stage{{"renew all certificates", steps}}
 	return plan
 }
 
-// renewMember returns the steps that renew one member's certificate. A new one is issued only
-// if the last one does not satisfy fresh.
-func renewMember(v View, m Member, fresh Condition, another bool, soak time.Duration, needs ...Safeguard) []Step {
+// renewMember returns the steps that renew one member's certificates. New ones are issued only
+// if the last ones do not satisfy fresh.
+func renewMember(v View, m Member, fresh func(keyPair) Condition, another bool, soak time.Duration, needs ...Safeguard) []Step {
 	h := v.HostOf(m)
-	cert := Install{Host: h, File: ServerCert, At: v.at(h, ServerCert)}
-	steps := []Step{{ID: StepIssueCert, Title: "issue the certificate", Host: h, Act: RenewCert{h}, Until: fresh, Needs: append([]Safeguard{sameCA(), signsHere(), ownKey(h)}, needs...)}}
-	if another && soak > 0 {
-		steps = append(steps, Step{ID: StepSoak, Title: "soak", Host: h, Until: All(fresh, inPlace(cert)), Rest: soak, Patience: Settling, Longer: soak})
+	issue, writes := renewSteps(v, h, fresh)
+	issue.Needs = slices.Concat([]Safeguard{sameCA()}, issue.Needs, needs)
+	steps := []Step{issue}
+	for i, write := range writes {
+		if i == 0 && another && soak > 0 {
+			steps = append(steps, Step{ID: StepSoak, Title: "soak", Host: h, Until: write.Until, Rest: soak, Patience: Settling, Longer: soak})
+		}
+		write.Needs = slices.Concat([]Safeguard{quorate(), oneCluster(), sameList(), everyVoterAnswers()}, write.Needs, needs)
+		steps = append(steps, write)
 	}
-	return append(steps,
-		Step{ID: StepWriteCert, Title: "write " + string(ServerCert), Host: h, Act: cert, Until: All(fresh, inPlace(cert)),
-			Needs: append([]Safeguard{quorate(), oneCluster(), sameList(), everyVoterAnswers(), ownKey(h)}, needs...)},
-		Step{ID: StepWaitCertServed, Title: "wait until the member presents it", Host: h, Until: All(fresh, serves(h), answers(h), hasLeader), Patience: Starting, Etcd: true},
-	)
+	return append(steps, Step{ID: StepWaitCertServed, Title: "wait until the member presents it", Host: h, Until: All(issue.Until, serves(h), answers(h), hasLeader), Patience: Starting, Etcd: true})
 }
 
 // clients returns a warning for each certificate that this procedure does not renew.
@@ -113,7 +113,7 @@ func (p RotateCerts) clients(v View) []string {
 	const not = "is not renewed by this command; renew it with its issuer"
 	var all []string
 	name := func(host, cert string) {
-		if cert != "" && cert != v.layout(anyHost).Cert {
+		if cert != "" && !(v.isMemberHost(host) && isManagedCert(v, host, cert)) {
 			all = append(all, fmt.Sprintf("%s on %s %s", cert, host, not))
 		}
 	}
@@ -132,8 +132,8 @@ func (p RotateCerts) clients(v View) []string {
 		}
 	}
 	for _, m := range v.Members {
-		if conf, err := v.installation(v.HostOf(m)).Configured(); err == nil && conf.PeerTLS != nil {
-			name(v.HostOf(m), conf.PeerTLS.CertFile)
+		for _, pair := range configuredPairs(v, v.HostOf(m)) {
+			name(pair.host, pair.cert)
 		}
 	}
 	for _, h := range v.infraHosts() {
@@ -148,22 +148,11 @@ func (p RotateCerts) clients(v View) []string {
 	return slices.Compact(all)
 }
 
-// issuedSince holds when the certificate of a host was issued after since.
-func issuedSince(name string, since time.Time) Condition {
-	return func(v View) error {
-		at, ok := v.Admin.IssuedAt[v.MemberName(name)]
-		if !ok || at.Before(since.Truncate(time.Second)) {
-			return fmt.Errorf("the certificate of %s was issued before %s", name, since.Format(time.TimeOnly))
-		}
-		return nil
-	}
-}
-
 // serves holds when the member on a host presents the certificate that was most recently
 // issued for it.
 func serves(name string) Condition {
 	return func(v View) error {
-		want, err := pki.Fingerprint(v.Admin.Issued[v.MemberName(name)])
+		want, err := pki.Fingerprint(serverPair(v, name).renewal(v).Cert)
 		if err != nil {
 			return fmt.Errorf("certificate of %s: %w", name, err)
 		}
@@ -176,30 +165,6 @@ func serves(name string) Condition {
 		}
 		return nil
 	}
-}
-
-// ownKey requires that the key on a host is the one that its certificate is issued for.
-func ownKey(name string) Safeguard {
-	return Safeguard{Name: "own-key", Show: "sha256sum /etc/etcd/server.key",
-		Holds: func(v View) error {
-			facts, err := v.facts(name)
-			if err != nil {
-				return err
-			}
-			path := v.at(name, ServerKey)
-			if path == "" {
-				path = ServerKey.Path()
-			}
-			if err := hiddenIn(name, facts, path); err != nil {
-				return err
-			}
-			member := v.MemberName(name)
-			if want := v.Admin.KeySums[member]; want == "" || facts.Sums[path] != want {
-				return &Refusal{Host: name, Found: fmt.Sprintf("%s on this host is not the key of %s in files/pki%s", path, member, because(v.Admin.Unusable[member])),
-					Needed: "a copy of the member's current key in files/pki", Hint: "copy files/pki from the admin host that created the cluster"}
-			}
-			return nil
-		}}
 }
 
 // signsHere requires that the CA's key is on the admin host, so that certificates can be
@@ -220,48 +185,9 @@ func signsHere() Safeguard {
 		}}
 }
 
-// RenewCert issues a new certificate for the existing key of the member on a host.
-type RenewCert struct{ Host string }
-
-func (a RenewCert) String() string { return "issue a new certificate for " + a.Host }
-
-// ByHand implements Act.
-func (a RenewCert) ByHand(v View) []string {
-	return []string{v.signByHand(v.MemberName(a.Host))}
-}
-
 // signByHand returns the manual command that signs a member's certificate request. Without
 // -days, openssl issues a certificate for 30 days.
 func (v View) signByHand(member string) string {
 	days := cmp.Or(v.Wanted.CertValidity, pki.DefaultValidity) / (24 * time.Hour)
 	return shell.Sprintf("openssl x509 -req -copy_extensions copy -days %d -CA files/pki/ca/ca.crt -CAkey files/pki/ca/ca.key -in files/pki/csr/%[2]s.csr -out files/pki/etcd/%[2]s.crt", max(days, 1), member)
-}
-
-func (s *Site) renewCert(a RenewCert, v View) (string, error) {
-	ca, err := s.PKI.Load()
-	if err != nil {
-		return "", err
-	}
-	name := v.MemberName(a.Host)
-	old, err := s.PKI.LoadPair(name)
-	if err != nil {
-		return "", err
-	}
-	p, err := ca.Renew(s.Random, s.Now(), pki.Leaf{Name: name, Host: a.Host, Validity: v.Wanted.CertValidity}, old)
-	if err != nil {
-		return "", err
-	}
-	if err := s.PKI.SavePair(name, p); err != nil {
-		return "", err
-	}
-	return fmt.Sprintf("%s, until %s", name, pki.NotAfter(p.CertPEM).Format(time.DateOnly)), s.datedNow(name)
-}
-
-// datedNow sets the modification time of a certificate file from the run's clock.
-func (s *Site) datedNow(name string) error {
-	now := s.Now()
-	if err := os.Chtimes(s.PKI.CertPath(name), now, now); err != nil {
-		return fmt.Errorf("set the modification time of the certificate of %s: %w", name, err)
-	}
-	return nil
 }

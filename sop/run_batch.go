@@ -186,7 +186,7 @@ func (s *Site) doAll(ctx context.Context, all []Act, v View) (int, error) {
 	var acts []host.Act
 	var bad error
 	for _, a := range all {
-		w, err := s.onItsHost(a, v)
+		w, err := s.hostAct(ctx, a, v)
 		if err != nil {
 			bad = err // the earlier actions are still applied
 			break

@@ -10,7 +10,7 @@ import (
 // restarted and that are still starting. If that wait times out, the safeguards report the
 // state that they find.
 func (r *Runner) look(ctx context.Context, p Procedure, forReal bool) (View, error) {
-	r.Site.waived = r.Waive
+	r.Site.waived, r.Site.recovering = r.Waive, recovers(p)
 	if t, ok := ProcedureAs[VersionTargeter](p); ok {
 		r.Site.target = t.Target()
 	}

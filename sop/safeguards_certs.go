@@ -35,21 +35,22 @@ func certificatesFor(left time.Duration) Safeguard {
 				if !ok || !h.Reachable() {
 					continue
 				}
-				if why := hiddenIn(name, h.Facts, v.layout(name).Cert, v.layout(name).CA); why != nil {
-					hidden = why
-				}
-				crt, ca := h.Facts.Files[v.layout(name).Cert], h.Facts.Files[v.layout(name).CA]
-				if !crt.Exists || crt.Problem != "" || ca.Problem != "" {
-					continue // configured differently, or unreadable
-				}
-				if err := pki.CheckLeaf(pki.Pair{CertPEM: crt.Content}, ca.Content, name, v.Taken, min(left, v.halfLife())); err != nil {
-					hint := fmt.Sprintf("compare %s and %s on this host with those of the other members, "+
-						"and correct them before etcd restarts: with the wrong files the member may not rejoin", v.layout(name).CA, v.layout(name).Cert)
-					if pki.CheckLeaf(pki.Pair{CertPEM: crt.Content}, ca.Content, name, v.Taken, 0) == nil {
-						hint = "renew the certificate: rotateCerts"
+				caFile := v.layout(name).CA
+				for _, p := range managedPairs(v, name) {
+					hidden = cmp.Or(hiddenIn(name, h.Facts, p.cert, caFile), hidden)
+					crt, ca := h.Facts.Files[p.cert], h.Facts.Files[caFile]
+					if !crt.Exists || crt.Problem != "" || ca.Problem != "" {
+						continue // configured differently, or unreadable
 					}
-					all = append(all, &Refusal{Host: name, Found: err.Error(), Needed: "a certificate that is signed by the cluster's " +
-						"CA and does not expire soon", Hint: hint})
+					if err := p.check(v, crt.Content, ca.Content, min(left, v.halfLife())); err != nil {
+						hint := fmt.Sprintf("compare %s and %s on this host with those of the other members, "+
+							"and correct them before etcd restarts: with the wrong files the member may not rejoin", caFile, p.cert)
+						if p.check(v, crt.Content, ca.Content, 0) == nil {
+							hint = "renew the certificate: rotateCerts"
+						}
+						all = append(all, &Refusal{Host: name, Found: err.Error(), Needed: "a certificate that is signed by the cluster's " +
+							"CA and does not expire soon", Hint: hint})
+					}
 				}
 			}
 			return all.or(hidden)
@@ -99,10 +100,4 @@ func sameCAOn(v View, name string) error {
 		return &Refusal{Host: name, Found: "the member does not trust the CA in files/pki", Needed: "the same CA on all members and in files/pki", Hint: "copy files/pki from the admin host that created the cluster"}
 	}
 	return nil
-}
-
-// checkCert checks a certificate. It requires no more remaining validity than a newly issued
-// certificate can have, because none outlives its CA.
-func checkCert(v View, name string, cert []byte) error {
-	return pki.CheckLeaf(pki.Pair{CertPEM: cert}, v.Admin.CACert, name, v.Taken, min(certificatesLast, v.halfLife(), pki.NotAfter(v.Admin.Signer).Sub(v.Taken)))
 }

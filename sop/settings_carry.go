@@ -2,8 +2,6 @@ package sop
 
 import (
 	"cmp"
-	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"maps"
@@ -44,9 +42,6 @@ func (v View) joiningSettings(name string) carried {
 	return c
 }
 
-// identityFiles are pairs of settings that name a member's own certificate and key.
-var identityFiles = [][2]string{{"peer-cert-file", "peer-key-file"}, {"client-cert-file", "client-key-file"}, {"peer-client-cert-file", "peer-client-key-file"}}
-
 // carry translates the members' settings for a host.
 func (v View) carry(name string, members []memberConfig) carried {
 	common, differences := v.commonSettings(members)
@@ -79,13 +74,7 @@ func (v View) carry(name string, members []memberConfig) carried {
 	if id := own["distributed-tracing-instance-id"]; id != "" {
 		c.values["distributed-tracing-instance-id"] = id
 	}
-	// Another member's key is never copied. These count if the host has its own already.
-	sums := v.hostView(name).Facts.Sums
-	for _, pair := range identityFiles {
-		if cert, key := own[pair[0]], own[pair[1]]; cert != v.layout(name).Cert && sums[cert] != "" && sums[key] != "" {
-			c.values[pair[0]], c.values[pair[1]] = cert, key
-		}
-	}
+	maps.Copy(c.values, separatePairSettings(v, name, own))
 	return c
 }
 
@@ -168,7 +157,7 @@ func (v View) canHave(name string, c carried) error {
 			problem("remove the setting there", "%s is set to %s in %s", k, got.Values[k.Name], got.Sources[k.Name])
 		}
 	}
-	if c.values["peer-cert-file"] == "" && v.layout(anyHost).TLS {
+	if v.hostView(name).Facts.Sums[c.values["peer-key-file"]] == "" && v.layout(anyHost).TLS {
 		if err := v.peersAccept(name, c); err != nil {
 			problem("allow the new certificate on the members first, or put a certificate and key for "+name+" where the members have their peer-cert-file and peer-key-file", "%v", err)
 		}
@@ -203,14 +192,8 @@ func (v View) withPlannedUnit(name string) *settingsReader {
 // peersAccept checks the certificate that is issued for a host against what the members
 // demand of their peers.
 func (v View) peersAccept(name string, c carried) error {
-	cert := &x509.Certificate{DNSNames: []string{"localhost", "127.0.0.1", name, v.MemberName(name)}}
-	cert.Subject.CommonName = v.MemberName(name)
-	accepts := func(hostname string) bool { return slices.Contains(cert.DNSNames, hostname) }
-	if block, _ := pem.Decode(v.Admin.Issued[v.MemberName(name)]); block != nil {
-		if issued, err := x509.ParseCertificate(block.Bytes); err == nil {
-			cert, accepts = issued, func(hostname string) bool { return issued.VerifyHostname(hostname) == nil }
-		}
-	}
+	cert := peerCertificate(v, name)
+	accepts := func(hostname string) bool { return cert.VerifyHostname(hostname) == nil }
 	if allowed := c.values["peer-cert-allowed-cn"]; allowed != "" && !slices.Contains(settings.Items(allowed), cert.Subject.CommonName) {
 		return fmt.Errorf("%s allows %s, and its certificate has the common name %s", settings.Lookup("peer-cert-allowed-cn"), allowed, cert.Subject.CommonName)
 	}

@@ -8,7 +8,6 @@ import (
 	"path"
 	"slices"
 
-	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
@@ -154,7 +153,7 @@ func (s *Site) copyFile(ctx context.Context, a copyFile, v View) error {
 	}
 	var acts []host.Act
 	if old := target.Files[a.Path]; old.Exists {
-		acts = append(acts, host.WriteFile{Path: config.KeptPath(a.Path), Content: old.Content, Owner: old.Owner, Group: old.Group, Mode: old.Mode, Secret: true})
+		acts = append(acts, backupOf(a.Path, old))
 	} else if len(target.Globs[dir]) == 0 { // the file may have relied on its directory for protection
 		acts = append(acts, host.MakeDir{Path: dir, Owner: "root", Group: v.layout(a.To).User, Mode: 0o750})
 	}

@@ -75,7 +75,8 @@ type Site struct {
 	waived    []string          // see View
 	badDonors map[string]string // see View; replaced, never modified
 
-	unpacked unpackedBackup
+	recovering bool // see View
+	unpacked   unpackedBackup
 
 	passwordSought  bool   // the members' etcd.pass was read
 	passwordProblem string // why that gave no password
@@ -138,7 +139,7 @@ func (s *Site) Close() error {
 
 // Observe observes the cluster once. It changes nothing.
 func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
-	v := View{Taken: s.Now(), waived: s.waived, badDonors: s.badDonors}
+	v := View{Taken: s.Now(), waived: s.waived, recovering: s.recovering, badDonors: s.badDonors}
 	if err := s.readInventory(ctx, &v, scope); err != nil {
 		return View{}, err
 	}
@@ -174,6 +175,7 @@ func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
 		v.Looks, v.Members, v.Linear, v.Before, v.Lags = last.Looks, last.Members, last.Linear, last.Before, last.Lags
 		v.asked, v.authMode, v.first = last.asked, last.authMode, last.first
 		wg.Wait()
+		s.observeCerts(ctx, &v, scope, last)
 		s.keep(&v)
 		return v, ctx.Err()
 	}
@@ -214,6 +216,7 @@ func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
 	if s.adoptPassword(ctx, &v, scope) {
 		return s.Observe(ctx, scope)
 	}
+	s.observeCerts(ctx, &v, scope, last)
 	v.Admin.Connections = s.ownEnds() // includes the connections of this observation
 	v.Before, v.first = s.before(v)
 	v.Lags = s.sampleLags(v)

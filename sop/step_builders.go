@@ -171,14 +171,6 @@ func together(steps ...Step) []Step {
 	return steps
 }
 
-// certify returns the step that issues a host's certificate, if etcdrill is the issuer.
-func certify(v View, h string) []Step {
-	if !v.layout(anyHost).TLS || v.Admin.External {
-		return nil
-	}
-	return []Step{{ID: StepIssueCert, Title: "issue the certificate", Host: h, Act: IssueCert{h}, Until: issued(h), Needs: []Safeguard{sameCA()}}}
-}
-
 // prepare returns the steps that create the directories and the unit on a host, and install
 // its certificate.
 func prepare(v View, h string) []Step {
@@ -195,12 +187,7 @@ func prepare(v View, h string) []Step {
 	if spec.WALDir != "" {
 		steps = append(steps, makeDir(h, l.Place(config.DataDirectory(spec.WALDir))))
 	}
-	if l.TLS {
-		for _, f := range []File{CACert, ServerKey, ServerCert} {
-			a := Install{Host: h, File: f, At: v.at(h, f)}
-			steps = append(steps, Step{ID: writeSteps[f], Title: "write " + string(f), Host: h, Act: a, Until: inPlace(a)})
-		}
-	}
+	steps = append(steps, installTLS(v, h)...)
 	if l.Form != config.Env {
 		steps = append(steps, keepUnit(v, h)...)
 	}

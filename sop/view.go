@@ -2,6 +2,7 @@ package sop
 
 import (
 	"cmp"
+	"crypto"
 	"errors"
 	"fmt"
 	"slices"
@@ -51,6 +52,10 @@ type View struct {
 	passwordProblem string    // why the members' etcd.pass could not be used
 	// waived are the safeguards that the run waives, for plans that depend on them.
 	waived []string
+	// recovering is set during a restore or a repair; see recovers.
+	recovering bool
+	// publicKeys belong to the key files that were read on hosts, by their SHA-256 sums.
+	publicKeys map[string]crypto.PublicKey
 	// badDonors says, by host, why this run could not make a snapshot of the data there.
 	badDonors map[string]string
 }
@@ -262,6 +267,7 @@ type AdminView struct {
 	Unusable map[string]string
 	// KeySums are the SHA-256 sums of their keys, in hex.
 	KeySums map[string]string
+	certs   certRecord
 	// Snapshot is the newest verified snapshot; nil if there is none.
 	Snapshot *Saved
 	// Room is the bytes available for the next snapshot, including those of old snapshots that

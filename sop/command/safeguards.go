@@ -187,7 +187,7 @@ var safeguardTopics = []struct {
 			"peers and clients lock the member out"},
 		{"ca", "the CA in `files/pki` is the one that the members use, and has not expired when a cluster is created or restored. A new CA is created only if no host trusts one yet, including `/etc/pki/ca.crt`", ""},
 		{"ca-key", "the CA's key is in `files/pki`, so certificates can be signed. For a renewal, the CA is valid for 30 more days", ""},
-		{"own-key", "before a certificate is renewed: the key on the member's host is the one in `files/pki`", ""},
+		{"own-key", "before a certificate is renewed: the member's host has its own certificate and the matching key", ""},
 		{"certificate-given", "if the CA's key is not in `files/pki`, suitable certificates for the hosts are there. Signing requests are written for missing ones", ""},
 		{"certificate-name", "no certificate in `files/pki` has a new member's name but another host's address, as happens when an `etcd_seq` is reused", ""},
 		{"ca-rotation", "the phases of a CA rotation run in order: a CA exists before it signs, and no longer signs when it is retired. `files/pki/ca/next` holds a complete CA", ""},

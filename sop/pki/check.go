@@ -44,6 +44,15 @@ func (f finding) Unwrap() error { return f.kind }
 // check is skipped if pair has no key, for example if the certificate was read from a
 // connection. Use errors.Is to distinguish the problems.
 func CheckLeaf(pair Pair, caPEM []byte, host string, now time.Time, minLeft time.Duration) error {
+	return CheckLeafFor(pair, caPEM, []string{host, "127.0.0.1"}, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}, now, minLeft)
+}
+
+// CheckLeafFor is like CheckLeaf, for the given hosts, and for server authentication, client
+// authentication or both. Without usages it accepts any.
+func CheckLeafFor(pair Pair, caPEM []byte, hosts []string, usages []x509.ExtKeyUsage, now time.Time, minLeft time.Duration) error {
+	if len(usages) == 0 {
+		usages = []x509.ExtKeyUsage{x509.ExtKeyUsageAny}
+	}
 	parsed, err := parseCerts(pair.CertPEM)
 	if err != nil {
 		return fmt.Errorf("check certificate: %w", err)
@@ -65,8 +74,8 @@ func CheckLeaf(pair Pair, caPEM []byte, host string, now time.Time, minLeft time
 			fault(ErrKeyMismatch, "private key does not match public key of the certificate")
 		}
 	}
-	root := checkTrust(leaf, parsed[1:], authorities, fault)
-	for _, at := range []string{host, "127.0.0.1"} {
+	root := checkTrust(leaf, parsed[1:], authorities, usages, fault)
+	for _, at := range hosts {
 		if err := leaf.VerifyHostname(at); err != nil {
 			fault(ErrNotValidFor, "%s", strings.TrimPrefix(err.Error(), "x509: "))
 		}
@@ -100,7 +109,7 @@ func (p Pair) Matches() error {
 
 // checkTrust checks signatures and key usages, and ignores the current time. It returns the CA
 // at the root of the certificate's chain, or nil if there is none.
-func checkTrust(leaf *x509.Certificate, between, authorities []*x509.Certificate, fault func(error, string, ...any)) (root *x509.Certificate) {
+func checkTrust(leaf *x509.Certificate, between, authorities []*x509.Certificate, usages []x509.ExtKeyUsage, fault func(error, string, ...any)) (root *x509.Certificate) {
 	roots, intermediates := x509.NewCertPool(), x509.NewCertPool()
 	latest := leaf.NotBefore
 	for _, c := range authorities {
@@ -112,12 +121,10 @@ func checkTrust(leaf *x509.Certificate, between, authorities []*x509.Certificate
 	for _, c := range between {
 		intermediates.AddCert(c)
 	}
-	for _, usage := range []struct {
-		name string
-		ext  x509.ExtKeyUsage
-	}{{"server", x509.ExtKeyUsageServerAuth}, {"client", x509.ExtKeyUsageClientAuth}} {
+	names := map[x509.ExtKeyUsage]string{x509.ExtKeyUsageServerAuth: "server", x509.ExtKeyUsageClientAuth: "client"}
+	for _, usage := range usages {
 		chains, err := leaf.Verify(x509.VerifyOptions{
-			Roots: roots, Intermediates: intermediates, CurrentTime: latest, KeyUsages: []x509.ExtKeyUsage{usage.ext},
+			Roots: roots, Intermediates: intermediates, CurrentTime: latest, KeyUsages: []x509.ExtKeyUsage{usage},
 		})
 		var invalid x509.CertificateInvalidError
 		var unknown x509.UnknownAuthorityError
@@ -125,7 +132,7 @@ func checkTrust(leaf *x509.Certificate, between, authorities []*x509.Certificate
 		case err == nil:
 			root = chains[0][len(chains[0])-1]
 		case errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage:
-			fault(ErrUsage, "certificate specifies an incompatible key usage: it may not be used as %s, and a member is both server and client", usage.name)
+			fault(ErrUsage, "certificate specifies an incompatible key usage: it may not be used as %s, and a member is both server and client", names[usage])
 		case !errors.As(err, &unknown):
 			fault(ErrUnknownAuthority, "%s", strings.TrimPrefix(err.Error(), "x509: "))
 			return nil
