@@ -537,7 +537,7 @@ func TestEverySafeguardIsDescribed(t *testing.T) {
 	for _, s := range command.Safeguards() {
 		described = append(described, s.Name)
 	}
-	require.ElementsMatch(t, safeguards(t), described, "list A is what package sop refuses with, list B is sop/command/safeguards.go")
+	require.ElementsMatch(t, safeguards(t), described, "list A is what package sop refuses with, list B is sop/internal/safeguard/table.go")
 }
 
 // safeguards returns the names that a refusal can have: those in Safeguard and Refusal

@@ -110,7 +110,7 @@ func (v View) replacedPasswords(names []string) (warnings []string) {
 // hosts in repaired.
 func envCredentials(repaired ...string) Safeguard {
 	return Safeguard{Name: "env-credentials", Show: "grep -c ETCDCTL_USER " + config.EnvPath,
-		Risk: "etcdctl on that host needs --user from then on, and scripts that call it fail",
+		Risk: riskOf("env-credentials"),
 		Holds: func(v View) error {
 			var all refusals
 			for _, name := range v.envHosts() {

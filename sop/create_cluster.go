@@ -144,7 +144,7 @@ func (p CreateCluster) Plan(v View) (Plan, error) {
 // unit file. A package's unit stays in both cases, and then only a resumed run is exempt.
 func notMovedAway(resumed bool) Safeguard {
 	return Safeguard{Name: "moved-away", Show: "etcdctl member list, on the hosts of other copies of the inventory",
-		Risk: "an empty cluster replaces one that is still running on other hosts",
+		Risk: riskOf("moved-away"),
 		Holds: func(v View) error {
 			takenDown := !v.anyExisting() && slices.ContainsFunc(v.Wanted.Hosts, func(h inventory.Host) bool {
 				facts := v.hostView(h.Name).Facts
@@ -165,7 +165,7 @@ func notMovedAway(resumed bool) Safeguard {
 // the same disk, so it frees nothing.
 func roomForLog(name string) Safeguard {
 	return Safeguard{Name: "disk", Show: "df -h DATA",
-		Risk: "etcd may fail to start on that host, after the old cluster has already been stopped",
+		Risk: riskOf("disk"),
 		Holds: func(v View) error {
 			spec := v.Spec(name)
 			return v.hasRoom(name, map[string]int64{logHome(spec): walRoom}, "", "two WAL segments")

@@ -153,7 +153,7 @@ func onlyFull() Safeguard {
 // during defragmentation.
 func soundDefrag() Safeguard {
 	return Safeguard{Name: "defrag-version", Show: "etcdctl endpoint status --cluster -w table",
-		Risk: "a member that crashes during defragmentation applies entries twice, and its revisions then differ from the other members'",
+		Risk: riskOf("defrag-version"),
 		Holds: func(v View) error {
 			var all refusals
 			for _, l := range v.Looks {
@@ -168,7 +168,7 @@ func soundDefrag() Safeguard {
 // roomToDefrag requires disk space for a second copy of the database.
 func roomToDefrag(name string) Safeguard {
 	return Safeguard{Name: "disk", Show: "df -h DATA",
-		Risk: "the disk may fill up while the database is rewritten, and etcd crashes if it cannot write its WAL",
+		Risk: riskOf("disk"),
 		Holds: func(v View) error {
 			facts, err := v.facts(name)
 			if err != nil {

@@ -288,7 +288,7 @@ func clientCredentials() Safeguard {
 // etcdrill can be detected.
 func clientsTold() Safeguard {
 	return Safeguard{Name: "clients-told", Show: "systemctl show -p ExecMainStartTimestamp patroni vip-manager",
-		Risk: "a program that has not loaded its credentials is locked out; if Patroni loses access to etcd, its PostgreSQL stops accepting writes",
+		Risk: riskOf("clients-told"),
 		Holds: func(v View) error {
 			var all refusals
 			for _, c := range v.clientLogins() {
@@ -417,7 +417,7 @@ func patronisLogIn(v View, with release, asks bool) []Safeguard {
 			continue
 		}
 		all = append(all, Safeguard{Name: "patroni-version", Show: "patroni --version",
-			Risk: "Patroni on that host loses access to etcd, immediately or at its next start, and its PostgreSQL stops accepting writes",
+			Risk: riskOf("patroni-version"),
 			Holds: func(v View) error {
 				m, err := v.patroniOn(c.Host)
 				if err == nil && m.LogsIn() {

@@ -373,7 +373,7 @@ func (r relocation) needs(v View, common []Safeguard) []Safeguard {
 // now.
 func (r relocation) enough() Safeguard {
 	return Safeguard{Name: "spare", Show: "etcdctl endpoint status --cluster",
-		Risk: "the cluster will tolerate no failure: one more failed member stops all writes",
+		Risk: riskOf("spare"),
 		Holds: func(v View) error {
 			if after := (Votes{Voters: len(r.to)}); after.Spare() < 1 && after.Spare() < v.Votes().Spare() {
 				return &Refusal{Found: fmt.Sprintf("a cluster of %s tolerates no failure", counted(len(r.to), "voter")), Needed: "a cluster that still tolerates one failure", Hint: "give one more host, or add -waive=spare"}
@@ -418,8 +418,7 @@ func (r relocation) stillLost(id uint64) Safeguard {
 // etcdrill, is also unreachable for the other members. It may be alive behind a firewall. The
 // check uses the member's own host or, if that is unreachable too, the other members' hosts.
 func lostToAll(name string) Safeguard {
-	return Safeguard{Name: "silent-members", Show: "systemctl status etcd; nc -z HOST PEER_PORT", Risk: "a member that still serves other clients is " +
-		"removed, and the cluster tolerates one failure fewer",
+	return Safeguard{Name: "silent-members", Show: "systemctl status etcd; nc -z HOST PEER_PORT", Risk: riskOf("silent-members"),
 		Holds: func(v View) error {
 			m, listed := v.At(name)
 			h, _ := v.Host(name)
@@ -513,7 +512,7 @@ func counted(n int, what string) string {
 // remain.
 func (r relocation) noneLeftBehind(m Member, name string, last bool) Safeguard {
 	return Safeguard{Name: "stale-clients", Show: "ss -tn state established sport = :2379", Passing: r.clients, Also: slices.Concat(r.leave, r.to),
-		Risk: "these clients have no working endpoint until they are restarted with the new endpoints",
+		Risk: riskOf("stale-clients"),
 		Holds: func(v View) error {
 			if isGone(m.ID)(v) == nil {
 				return nil

@@ -29,7 +29,7 @@ func (p Restore) namesLeaders(v View) bool {
 // data that another instance has.
 func (p Restore) nobodyOvertaken(note Restoring) Safeguard {
 	return Safeguard{Name: "postgres-leader", Show: "curl http://HOST:8008/patroni",
-		Risk:    "Patroni promotes the instance that the snapshot names as leader, and transactions that only the other instances have are lost",
+		Risk:    riskOf("postgres-leader"),
 		Passing: Settling, // without etcd, the primaries are about to be demoted
 		Holds: func(v View) error {
 			if note.made(v) {

@@ -94,7 +94,7 @@ func (v View) known(at string, was []uint64, going ...string) (left time.Duratio
 // was lists the original members.
 func knowsAnother(id uint64, was []uint64) Safeguard {
 	return Safeguard{Name: "patroni-knows", Show: "journalctl -u etcd | grep 'ready to serve'", Passing: Following,
-		Risk: "Patroni knows no remaining member until it is restarted: the primary is demoted, or runs on without etcd",
+		Risk: riskOf("patroni-knows"),
 		Holds: func(v View) error {
 			m, listed := v.ByID(id)
 			if !listed || !v.Alive(m) {

@@ -99,8 +99,7 @@ func nothingForeign(name string) Safeguard {
 // refuses a host that is in the inventory. It also refuses a host that has this cluster's
 // data, which may be a member's host under another name.
 func certainlyAlone(name string) Safeguard {
-	return Safeguard{Name: "no-member", Show: "etcdctl member list", Risk: "the host may hold a member of a cluster that is unreachable " +
-		"now, and that member's data would be deleted",
+	return Safeguard{Name: "no-member", Show: "etcdctl member list", Risk: riskOf("no-member"),
 		Holds: func(v View) error {
 			if v.Exists() {
 				return nil

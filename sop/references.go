@@ -339,7 +339,7 @@ func hostsReachable(names []string) []Safeguard {
 	var all []Safeguard
 	for _, name := range names {
 		all = append(all, Safeguard{Name: "references-reachable", Show: "ssh HOST true",
-			Risk: "files on that host keep the old endpoints; this is recorded as a pending update, so run reloadConfig when the host is back",
+			Risk: riskOf("references-reachable"),
 			Holds: func(v View) error {
 				h, ok := v.Host(name)
 				if ok && h.Reachable() {
@@ -368,7 +368,7 @@ func (v View) outOfReach(name string) (found, remedy string) {
 // edited automatically.
 func referenceEditable(a Refresh) Safeguard {
 	return Safeguard{Name: "references-editable", Show: "less " + a.path(),
-		Risk: "that file keeps the old endpoints until you edit it; this is recorded as a pending update",
+		Risk: riskOf("references-editable"),
 		Holds: func(v View) error {
 			s, why := v.standingOf(a)
 			switch {
@@ -431,7 +431,7 @@ func (v View) livingIn(endpoints, without []string) (n int) {
 // the client's host. If strict is set, a connection that could not be tested fails the check.
 func clientReaches(a Refresh, strict bool) Safeguard {
 	return Safeguard{Name: "client-reaches", Show: "openssl s_client -connect HOST:2379 -CAfile CA -cert CERT -key KEY",
-		Risk: "the client may lose access to etcd at its next start",
+		Risk: riskOf("client-reaches"),
 		Holds: func(v View) error {
 			h, ok := v.Host(a.Host)
 			f := h.Facts.Files[a.path()]

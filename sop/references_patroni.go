@@ -295,7 +295,7 @@ func (v View) hostView(name string) HostView {
 // can a later check show whether a reload or restart did harm.
 func postgresSound(p postgresView) Safeguard {
 	return Safeguard{Name: "postgres-sound", Show: "patronictl list", Passing: Settling, Also: p.hosts,
-		Risk: "it cannot be verified that PostgreSQL is unaffected by the change",
+		Risk: riskOf("postgres-sound"),
 		Holds: func(v View) error {
 			now := v.postgres(p.name)
 			if now.problem == "" {

@@ -366,7 +366,7 @@ func vipKept(a Refresh) Condition {
 // vipVersion checks that vip-manager is a version that supports etcd's v3 API.
 func vipVersion(name, cluster string) Safeguard {
 	return Safeguard{Name: "vip-manager-version", Show: "vip-manager --version",
-		Risk: "vip-manager 1 supports only etcd's v2 API, so it never sees a leader and the VIP stays down",
+		Risk: riskOf("vip-manager-version"),
 		Holds: func(v View) error {
 			facts, err := v.facts(name)
 			if err != nil {
@@ -415,7 +415,7 @@ func vipReadable(name string) Safeguard {
 // roll back to.
 func vipManagersRun(p postgresView) Safeguard {
 	return Safeguard{Name: "vip-managers-run", Show: "journalctl -u " + config.VIPManagerUnit + " -n 40",
-		Risk: "the next vip-manager may fail too, and leave the VIP up and unmanaged",
+		Risk: riskOf("vip-managers-run"),
 		Holds: func(v View) error {
 			var all refusals
 			for _, h := range p.hosts {

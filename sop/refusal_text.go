@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 )
 
@@ -128,3 +129,6 @@ func showPort(address string) string {
 	host, port, _ := net.SplitHostPort(address)
 	return shell.Sprintf("nc -z %s %s", host, port)
 }
+
+// riskOf returns the Risk for a use of a safeguard that may be waived. Not every use may be.
+func riskOf(name string) string { return safeguard.Risk(name) }

@@ -372,7 +372,7 @@ func ownData(name string) Safeguard {
 	const hint = "if this host belongs to another cluster, correct the inventory; if a new member started its own cluster by mistake, " +
 		"add -waive=own-data"
 	return Safeguard{Name: "own-data", Show: "ETCDCTL_ENDPOINTS=HOST:2379 etcdctl endpoint status -w json",
-		Risk: "a member of another cluster is stopped, and its data is set aside",
+		Risk: riskOf("own-data"),
 		Holds: func(v View) error {
 			facts, err := v.facts(name)
 			if err != nil {

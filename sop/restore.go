@@ -526,7 +526,7 @@ func hasCopy(name, file string) Condition {
 // sameCluster checks that the snapshot belongs to the cluster that was on these hosts.
 func (p Restore) sameCluster(note Restoring) Safeguard {
 	return Safeguard{Name: "snapshot-cluster", Show: shell.Join("cat", p.File+".json"),
-		Risk: "the hosts would serve another cluster's keys to this cluster's clients",
+		Risk: riskOf("snapshot-cluster"),
 		Holds: func(v View) error {
 			own, s := note.Former, p.Snapshot
 			if begun := v.Admin.Restoring; begun == nil || begun.Token != note.Token {
@@ -565,7 +565,7 @@ func idsOf(ids []uint64) string {
 // its disk.
 func noLivingQuorum(note Restoring) Safeguard {
 	return Safeguard{Name: "living-quorum", Show: "etcdctl endpoint status --cluster -w table",
-		Risk: "a running cluster is taken down, and the restored cluster lacks everything written after the snapshot",
+		Risk: riskOf("living-quorum"),
 		Holds: func(v View) error {
 			var all refusals
 			own, made := v.ClusterID(), expectedCluster(v, note.Token)
@@ -613,7 +613,7 @@ func (r Restoring) silent(v View) []string {
 // admin host.
 func (p Restore) noneElsewhere(note Restoring) Safeguard {
 	return Safeguard{Name: "unfenced", Show: "etcdctl member list",
-		Risk: "an old member that is not stopped keeps answering its clients, and a majority of old members runs as a second cluster (split brain)",
+		Risk: riskOf("unfenced"),
 		Holds: func(v View) error {
 			if v.ClusterID() == expectedCluster(v, note.Token) {
 				return nil
@@ -675,7 +675,7 @@ func (p Restore) admits() Safeguard {
 // versions checks that the etcd on the hosts has the snapshot's minor version.
 func (p Restore) versions() Safeguard {
 	return Safeguard{Name: "versions", Show: "etcd --version",
-		Risk: "etcd can read only a database of its own minor version or the previous one",
+		Risk: riskOf("versions"),
 		Holds: func(v View) error {
 			var all refusals
 			was := p.Snapshot.Version
@@ -713,7 +713,7 @@ func (p Restore) quota(note Restoring) Safeguard {
 // data.
 func (p Restore) roomToRestore(name string, note Restoring) Safeguard {
 	return Safeguard{Name: "disk", Show: "df -h DATA",
-		Risk: "the host may run out of disk space during the restore",
+		Risk: riskOf("disk"),
 		Holds: func(v View) error {
 			facts, err := v.facts(name)
 			if err != nil {

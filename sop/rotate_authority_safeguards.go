@@ -66,7 +66,7 @@ func filesNamed() Safeguard {
 // phase s.
 func othersFollow(s Stride) Safeguard {
 	return Safeguard{Name: "other-clusters", Show: "grep -l 'rotateCerts -ca=' .etcdrill/runs/*/journal.jsonl",
-		Risk: "the members of that cluster and the admin host no longer trust each other, so etcdrill cannot manage that cluster from here",
+		Risk: riskOf("other-clusters"),
 		Holds: func(v View) error {
 			late := v.Admin.Behind[s]
 			if len(late) == 0 {
@@ -161,7 +161,7 @@ func clientsReachable(v View) []Safeguard {
 			continue
 		}
 		all = append(all, Safeguard{Name: "clients-reachable", Show: "ssh HOST true",
-			Risk: "clients on that host are locked out if they trust only the old CA or present a certificate from it",
+			Risk: riskOf("clients-reachable"),
 			Holds: func(v View) error {
 				if h, ok := v.Host(name); !ok || !h.Reachable() {
 					return &Refusal{Host: name, Found: name + " cannot be reached: " + h.Problem, Needed: "SSH access to every host that has clients", Hint: "bring the host back, or add -waive=clients-reachable:" + name}
@@ -185,7 +185,7 @@ func clientsTrust(v View) []Safeguard {
 			continue
 		}
 		all = append(all, Safeguard{Name: "clients-trust", Show: "openssl crl2pkcs7 -nocrl -certfile FILE | openssl pkcs7 -print_certs -noout",
-			Risk: "that client cannot connect to members that present a certificate from the new CA",
+			Risk: riskOf("clients-trust"),
 			Holds: func(v View) error {
 				err := All(trustsAll(pemFile{c.Host, c.CA}), c.hasRead(c.CA))(v)
 				if err == nil || isHidden(err) {
@@ -207,7 +207,7 @@ func clientsRenewed(v View) []Safeguard {
 			continue
 		}
 		all = append(all, Safeguard{Name: "clients-renewed", Show: "openssl x509 -in FILE -noout -issuer",
-			Risk: "that client is locked out once the members stop trusting the old CA",
+			Risk: riskOf("clients-renewed"),
 			Holds: func(v View) error {
 				read := c.hasRead(c.CA, c.Cert)
 				if c.CA != "" {
@@ -228,7 +228,7 @@ func clientsRenewed(v View) []Safeguard {
 // certificate of such a client cannot be checked.
 func noStrangers() Safeguard {
 	return Safeguard{Name: "unknown-clients", Show: "ss -tn state established sport = :2379",
-		Risk: "clients that trust only the old CA, or present a certificate from it, are locked out",
+		Risk: riskOf("unknown-clients"),
 		Holds: func(v View) error {
 			if all := v.connectedStrangers(); len(all) > 0 {
 				return &Refusal{Found: strings.Join(all, "; ") + ", and etcdrill has no record of a client there", Needed: "a manual check of those clients",

@@ -22,7 +22,7 @@ func certificates() Safeguard { return certificatesFor(certificatesLast) }
 // certificatesFor is certificates with a given minimum remaining validity.
 func certificatesFor(left time.Duration) Safeguard {
 	return Safeguard{Name: "certificates", Show: "openssl x509 -in /etc/etcd/server.crt -noout -text",
-		Risk: "peers and clients may reject the member's certificate",
+		Risk: riskOf("certificates"),
 		Holds: func(v View) error {
 			var all refusals
 			var hidden error

@@ -11,7 +11,7 @@ import (
 // cluster-wide call hides a dead voter. Members on the hosts in except may be dead.
 func everyVoterAnswers(except ...string) Safeguard {
 	return Safeguard{Name: "voters-answer", Show: "etcdctl endpoint status --cluster -w table",
-		Risk: "the cluster tolerates fewer failures during the change than its size suggests",
+		Risk: riskOf("voters-answer"),
 		Holds: func(v View) error {
 			var all refusals
 			for _, m := range v.Voters() {
@@ -109,7 +109,7 @@ func oneCluster(except ...string) Safeguard {
 // sameCluster requires that the cluster ID is the one recorded for this inventory.
 func sameCluster() Safeguard {
 	return Safeguard{Name: "remembered-cluster", Show: "etcdctl endpoint status -w json",
-		Risk: "the procedure would run on a different cluster than the one this inventory was last used with",
+		Risk: riskOf("remembered-cluster"),
 		Holds: func(v View) error {
 			if r := v.Admin.Restoring; r != nil && !r.Done && v.ClusterID() == expectedCluster(v, r.Token) {
 				return nil // created by a restore from this admin host that was interrupted before it recorded the ID
@@ -153,7 +153,7 @@ func equalMember(a, b Member) bool {
 // oneMinor requires that all members run the same minor version.
 func oneMinor() Safeguard {
 	return Safeguard{Name: "versions", Show: "etcdctl endpoint status --cluster -w table",
-		Risk: "etcd supports mixed minor versions only during an upgrade",
+		Risk: riskOf("versions"),
 		Holds: func(v View) error {
 			var all refusals
 			var first Look
@@ -217,7 +217,7 @@ func (v View) silence() string {
 func clocksAgree() Safeguard {
 	const most = time.Second
 	return Safeguard{Name: "clocks", Show: "timedatectl",
-		Risk: "certificate validity and lease expiry depend on the clocks",
+		Risk: riskOf("clocks"),
 		Holds: func(v View) error {
 			var all refusals
 			for _, h := range v.Hosts {

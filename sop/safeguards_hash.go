@@ -35,7 +35,7 @@ func sameHash() Safeguard {
 // others within the last day, for example in an interrupted run, need not be compared.
 func dataCompared() Safeguard {
 	return Safeguard{Name: "data-compared", Show: "etcdctl endpoint hashkv --cluster --rev=COMPACTED",
-		Risk: "a voter with corrupt data goes unnoticed, and the new members may copy their data from it",
+		Risk: riskOf("data-compared"),
 		Holds: func(v View) error {
 			if v.compared(v.Voters()) == nil { // checked first, because addedWithin computes a hash for each second of the day
 				return nil

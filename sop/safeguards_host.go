@@ -129,7 +129,7 @@ func peersReach(name string) Safeguard {
 // use.
 func noProxy(name string) Safeguard {
 	return Safeguard{Name: "no-proxy", Show: "systemctl show -p Environment etcd",
-		Risk: "traffic between members goes through the proxy",
+		Risk: riskOf("no-proxy"),
 		Holds: func(v View) error {
 			facts, err := v.facts(name)
 			if err != nil {

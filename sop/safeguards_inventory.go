@@ -12,7 +12,7 @@ import (
 // those that the procedure changes.
 func inventoryAgrees(except ...string) Safeguard {
 	return Safeguard{Name: "inventory-agrees", Show: "etcdctl member list",
-		Risk: "clients would be given endpoints of hosts that are not members, or would miss some members",
+		Risk: riskOf("inventory-agrees"),
 		Holds: func(v View) error {
 			missing, extra := v.drift(except...)
 			var parts []string
@@ -127,7 +127,7 @@ func involvesClients(p Procedure) bool {
 // clientsKnown: the inventory says which hosts are clients, and how they are reached.
 func clientsKnown() Safeguard {
 	return Safeguard{Name: "inventory-clients", Show: "inventory:check",
-		Risk: "clients that the inventory does not show are neither checked nor updated, and may lose access to etcd",
+		Risk: riskOf("inventory-clients"),
 		Holds: func(v View) error {
 			var found []string
 			for _, f := range v.Inventory.Warnings {
@@ -144,7 +144,7 @@ func clientsKnown() Safeguard {
 
 // sudoWorks: no host that answers lacks a valid password for sudo.
 func sudoWorks(names []string) Safeguard {
-	return Safeguard{Name: "sudo", Show: "ssh HOST sudo -n true", Risk: "the host is treated as one that is down, although its etcd may be running",
+	return Safeguard{Name: "sudo", Show: "ssh HOST sudo -n true", Risk: riskOf("sudo"),
 		Holds: func(v View) error {
 			var all refusals
 			for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {

@@ -110,8 +110,8 @@ func startNeeds(name string, reader func(View) *settingsReader) []Safeguard {
 		}
 	}
 	safe := Safeguard{Name: "safe-settings", Show: show, Holds: off("force-new-cluster")}
-	fsync := Safeguard{Name: "fsync", Show: show, Risk: "the member loses acknowledged writes or corrupts its data if its host crashes", Holds: off("unsafe-no-fsync")}
-	readable := Safeguard{Name: "settings-readable", Show: show, Risk: "etcd may start with a setting that loses data, such as force-new-cluster",
+	fsync := Safeguard{Name: "fsync", Show: show, Risk: riskOf("fsync"), Holds: off("unsafe-no-fsync")}
+	readable := Safeguard{Name: "settings-readable", Show: show, Risk: riskOf("settings-readable"),
 		Holds: func(v View) error {
 			_, err := reader(v).resolve()
 			if err == nil || isHidden(err) {

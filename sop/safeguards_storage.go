@@ -26,7 +26,7 @@ func crowded(size, quota int64) bool { return quota > 0 && float64(size) > 0.8*f
 // quotaHeadroom requires that no backend is above 80% of its quota.
 func quotaHeadroom() Safeguard {
 	return Safeguard{Name: "quota-headroom", Show: "etcdctl endpoint status --cluster -w table",
-		Risk: "the quota may be reached in the middle of the procedure, which stops all writes",
+		Risk: riskOf("quota-headroom"),
 		Holds: func(v View) error {
 			var all refusals
 			var hidden error
@@ -74,7 +74,7 @@ const walRoom = 2 * 64 * 1000 * 1000
 // for the WAL.
 func roomOnDisk(name string) Safeguard {
 	return Safeguard{Name: "disk", Show: "df -h DATA",
-		Risk: "the new member may run out of disk space while it receives the database",
+		Risk: riskOf("disk"),
 		Holds: func(v View) error {
 			facts, err := v.facts(name)
 			if err != nil {

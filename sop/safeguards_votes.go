@@ -98,7 +98,7 @@ func canRemove(id uint64) Safeguard {
 // keepsSpare requires that the cluster still tolerates one failure after the removal.
 func keepsSpare(id uint64) Safeguard {
 	return Safeguard{Name: "spare", Show: "etcdctl endpoint status --cluster",
-		Risk: "the cluster will tolerate no failure: one more failed member stops all writes",
+		Risk: riskOf("spare"),
 		Holds: func(v View) error {
 			m, ok := v.ByID(id)
 			if !ok || m.Learner || !v.counts(m) {

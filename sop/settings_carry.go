@@ -101,7 +101,7 @@ func sameSettings(name string) Safeguard {
 
 func carriesSettings(name string, of func(View) carried) Safeguard {
 	return Safeguard{Name: "same-settings", Show: "status",
-		Risk: "the member gets the most frequent value of each setting that can be read and written, and may treat clients or peers differently from the others",
+		Risk: riskOf("same-settings"),
 		Holds: func(v View) error {
 			c := of(v)
 			if len(c.unknown) > 0 {

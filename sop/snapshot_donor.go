@@ -83,7 +83,7 @@ func (v View) outrun(name string) bool {
 // noneAhead: no survivor that failed as a donor has more than the one that takes its place.
 func noneAhead(from Survivor) Safeguard {
 	return Safeguard{Name: "survivors", Show: "etcdutl snapshot status DATA/member/snap/db",
-		Risk: "acknowledged writes that no other member has are lost",
+		Risk: riskOf("survivors"),
 		Holds: func(v View) error {
 			var all refusals
 			for _, s := range v.Survivors() {

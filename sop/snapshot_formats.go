@@ -130,7 +130,7 @@ func (s *Site) plainSource(ctx context.Context, put host.PutFile) (host.PutFile,
 // hasChecksum: the backup is a snapshot, and not a copy of member/snap/db.
 func (p Restore) hasChecksum() Safeguard {
 	return Safeguard{Name: "snapshot-checksum", Show: shell.Sprintf("etcdutl snapshot status %s", p.File),
-		Risk: "a damaged value cannot be detected, and the last writes, which were only in the member's WAL, are lost",
+		Risk: riskOf("snapshot-checksum"),
 		Holds: func(View) error {
 			return &Refusal{Found: fmt.Sprintf("%s is a copy of member/snap/db: it has no checksum. Its structure is intact, with %d keys at revision %d", p.File, p.Snapshot.Keys, p.Snapshot.Revision),
 				Needed: "a snapshot with its checksum",

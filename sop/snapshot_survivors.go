@@ -310,7 +310,7 @@ func (s *Site) bringSnapshot(ctx context.Context, a BringSnapshot, v View) (stri
 // data.
 func survivorRead(name string) Safeguard {
 	return Safeguard{Name: "survivors", Show: "systemctl status etcd; ls -A DATA",
-		Risk: "acknowledged writes that no other member has are lost",
+		Risk: riskOf("survivors"),
 		Holds: func(v View) error {
 			const needed = "access to the data of every member that may be ahead of the others"
 			h, ok := v.Host(name)
@@ -339,7 +339,7 @@ func survivorRead(name string) Safeguard {
 // all that was found.
 func dataGone() Safeguard {
 	return Safeguard{Name: "survivors", Show: "findmnt; ls -A DATA",
-		Risk: "acknowledged writes that no other member has are lost",
+		Risk: riskOf("survivors"),
 		Holds: func(v View) error {
 			names := slices.DeleteFunc(v.lastHosts(), func(name string) bool {
 				h, ok := v.Host(name)
@@ -390,7 +390,7 @@ func oneLog() Safeguard {
 // quorumIsLost requires that too few members have data for the cluster to recover by itself.
 func quorumIsLost() Safeguard {
 	return Safeguard{Name: "data-quorum", Show: "systemctl status etcd; ls -A DATA",
-		Risk: "a cluster that would recover by itself is replaced by a new one",
+		Risk: riskOf("data-quorum"),
 		Holds: func(v View) error {
 			n := len(v.lastHosts())
 			if v.Exists() {
@@ -415,7 +415,7 @@ func quorumIsLost() Safeguard {
 // complete.
 func hasApplied(s Survivor) Safeguard {
 	return Safeguard{Name: "log-applied", Show: "ETCDCTL_ENDPOINTS=HOST:2379 etcdctl endpoint status -w json",
-		Risk: "the snapshot lacks the last entries of the member's log, which may have been acknowledged",
+		Risk: riskOf("log-applied"),
 		Holds: func(v View) error {
 			applied := v.LookAt(s.Host).Applied
 			if hv, _ := v.Host(s.Host); hv.Log == nil || hv.Log.Last.Index <= applied {
@@ -443,7 +443,7 @@ func isIdle(name string) Safeguard {
 // has already replayed it.
 func roomToReplay(name, replayed string) Safeguard {
 	return Safeguard{Name: "disk", Show: "df -h DATA",
-		Risk: "the host may run out of disk space during the copy; the original data is only read",
+		Risk: riskOf("disk"),
 		Holds: func(v View) error {
 			facts, err := v.facts(name)
 			if err != nil || hasCopy(name, replayed)(v) == nil {

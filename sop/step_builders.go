@@ -109,7 +109,7 @@ func snapshotBefore(made Condition, v View, not ...string) Step {
 // host, and etcd exits if it cannot write its WAL.
 func roomToSave() Safeguard {
 	return Safeguard{Name: "snapshot-room", Show: "df -h .etcdrill",
-		Risk: "the admin host's disk may fill up, which would crash any etcd member on that host",
+		Risk: riskOf("snapshot-room"),
 		Holds: func(v View) error {
 			size, _ := v.copying()
 			need := size + walRoom

@@ -111,7 +111,7 @@ func takeDown(v View, stamp string) []Stage {
 // allReachable requires that every host is reachable. An unreachable host cannot be fenced,
 // and could come back with its old data.
 func allReachable() Safeguard {
-	return Safeguard{Name: "unreachable", Show: "ssh HOST true", Risk: "if that host comes back, its old member can disrupt or corrupt the cluster",
+	return Safeguard{Name: "unreachable", Show: "ssh HOST true", Risk: riskOf("unreachable"),
 		Holds: func(v View) error {
 			var all refusals
 			for _, h := range v.Wanted.Hosts {
@@ -144,8 +144,7 @@ func (v View) tooSilent(on []string, needed string) refusals {
 // noneSilent requires that the cluster to take down responds, so that it can be identified and
 // backed up first. If a quorum responds, the other members need not.
 func noneSilent() Safeguard {
-	return Safeguard{Name: "silent-members", Show: "systemctl status etcd; etcdctl endpoint status", Risk: "a cluster that still serves other clients is " +
-		"taken down without a snapshot",
+	return Safeguard{Name: "silent-members", Show: "systemctl status etcd; etcdctl endpoint status", Risk: riskOf("silent-members"),
 		Holds: func(v View) error {
 			if silent := v.silent(); len(silent) > 0 && !v.Votes().HasQuorum() {
 				return v.tooSilent(silent, "an answer from the cluster that would be taken down").or(nil)
@@ -179,7 +178,7 @@ func noForeignMembers() Safeguard {
 // serving without the others.
 func noAbsentPeers() Safeguard {
 	return Safeguard{Name: "absent-peers", Show: "grep -i initial.cluster /etc/etcd/etcd.conf",
-		Risk: "members on other hosts may be running; they would form a second cluster (split brain) or lose their quorum",
+		Risk: riskOf("absent-peers"),
 		Holds: func(v View) error {
 			if name, peers := v.absentPeers(); len(peers) > 0 {
 				return &Refusal{Host: name, Found: fmt.Sprintf("no member answers, and the configuration on %s lists members that are "+

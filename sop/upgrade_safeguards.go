@@ -194,7 +194,7 @@ func offered(version string, offers []string) bool {
 // wantedVersion requires that the inventory does not specify another version.
 func wantedVersion(version string) Safeguard {
 	return Safeguard{Name: "wanted-version", Show: "grep etcd_version INVENTORY",
-		Risk: "a host that is added later gets a different version than the members run",
+		Risk: riskOf("wanted-version"),
 		Holds: func(v View) error {
 			if w := v.Wanted.Version; w != "" && w != version {
 				return &Refusal{Found: fmt.Sprintf("the inventory sets etcd_version %s", w), Needed: "etcd_version " + version + ", or no etcd_version",
@@ -207,7 +207,7 @@ func wantedVersion(version string) Safeguard {
 // soundRelease requires that the version has no known bug that affects this cluster.
 func soundRelease(to release) Safeguard {
 	return Safeguard{Name: "sound-release", Show: "etcdctl auth status",
-		Risk: "clients that log in as a user other than root cannot read the member list",
+		Risk: riskOf("sound-release"),
 		Holds: func(v View) error {
 			if !listsForRoot(to) || !v.asksForUser() {
 				return nil
@@ -262,8 +262,7 @@ func optionsKnown(name, line string) Safeguard {
 // readsConfiguration requires that the unit starts etcd with the host's configuration. A
 // package may have installed a unit that does not.
 func readsConfiguration(name string) Safeguard {
-	return Safeguard{Name: "unit-configuration", Show: "systemctl cat etcd", Risk: "etcd starts with its default settings instead of as " +
-		"this member, and may form a new cluster",
+	return Safeguard{Name: "unit-configuration", Show: "systemctl cat etcd", Risk: riskOf("unit-configuration"),
 		Holds: func(v View) error {
 			hv, _ := v.Host(name)
 			u, l := hv.Facts.Units[v.unit(name)], v.layout(name)
@@ -288,7 +287,7 @@ func readsConfiguration(name string) Safeguard {
 // support. etcd would silently ignore it.
 func settingsKnown(name, line string) Safeguard {
 	return Safeguard{Name: "settings-known", Show: "cat /etc/etcd/etcd.conf",
-		Risk: "etcd silently ignores these settings",
+		Risk: riskOf("settings-known"),
 		Holds: func(v View) error {
 			l := v.layout(name)
 			if err := v.hiddenOn(name, l.Conf); err != nil {

@@ -5,6 +5,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -273,6 +274,7 @@ func TestWaivable(t *testing.T) {
 					}
 				case "Risk":
 					risk = true
+					require.Equal(t, "riskOf("+strconv.Quote(name)+")", types.ExprString(kv.Value), "%s: the text belongs in sop/internal/safeguard", path)
 				}
 			}
 			if risk {

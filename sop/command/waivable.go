@@ -5,7 +5,26 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 )
+
+// A Safeguard describes a check that can refuse a procedure.
+type Safeguard struct {
+	Name   string // as refusals and -waive spell it
+	Topic  string // the group that the manual lists it in
+	Checks string // what must be true, in Markdown
+	Risk   string // what waiving it risks; empty if it cannot be waived
+}
+
+// Safeguards lists every safeguard, by topic. docs/safeguards.md is generated from it.
+func Safeguards() []Safeguard {
+	var all []Safeguard
+	for _, s := range safeguard.All() {
+		all = append(all, Safeguard(s))
+	}
+	return all
+}
 
 // Waivable returns the sorted names of the safeguards that -waive can skip.
 func Waivable() []string {
