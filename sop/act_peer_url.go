@@ -3,9 +3,6 @@ package sop
 import (
 	"context"
 	"errors"
-
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
 // updatePeerURL gives a member the peer URL that the inventory has for its host.
@@ -25,12 +22,7 @@ func (a updatePeerURL) ByHand(v View) []string {
 
 // A peerURLUpdater is an Etcd that can change a member's peer URL.
 type peerURLUpdater interface {
-	updatePeerURL(ctx context.Context, id uint64, url string) error
-}
-
-func (m *etcdConn) updatePeerURL(ctx context.Context, id uint64, url string) error {
-	_, err := pb.NewClusterClient(m.conn()).MemberUpdate(ctx, &pb.MemberUpdateRequest{ID: id, PeerURLs: []string{url}})
-	return rpctypes.Error(err)
+	UpdatePeerURL(ctx context.Context, id uint64, url string) error
 }
 
 func (s *Site) updatePeerURL(ctx context.Context, a updatePeerURL, v View) error {
@@ -44,5 +36,5 @@ func (s *Site) updatePeerURL(ctx context.Context, a updatePeerURL, v View) error
 	if !ok {
 		return errors.New("this connection to etcd cannot update members")
 	}
-	return u.updatePeerURL(ctx, a.id, v.PeerURL(a.host))
+	return u.UpdatePeerURL(ctx, a.id, v.PeerURL(a.host))
 }

@@ -66,7 +66,7 @@ func (s *Site) readAdmin(ctx context.Context, v *View, scope Scope) {
 	if a.Removed, a.Added, a.Begun = last.Removed, last.Added, last.Begun; a.Removed == nil {
 		a.Removed, a.Added, a.Begun = s.past() // read once: the history before this run
 	}
-	a.Connections = s.ownEnds()
+	a.Connections = s.localAddrs()
 	a.Debts, a.Clients = s.debts(), s.clientRecord()
 	if a.Behind = last.Behind; scope.AllHosts && scope.Trust {
 		a.Behind = s.behind(v.Inventory)

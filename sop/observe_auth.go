@@ -14,6 +14,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/etcdclient"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
@@ -53,7 +54,7 @@ func (s *Site) observeAuthMode(ctx context.Context, v, last View, scope Scope) a
 		return was
 	}
 	// A connection has a user only if it was asked for one, but it can outlive its cluster.
-	if m, ok := c.(*etcdConn); ok && m.user != "" && (last.Taken.IsZero() || was.on) {
+	if m, ok := c.(*etcdclient.Conn); ok && m.LoggedIn() && (last.Taken.IsZero() || was.on) {
 		return enabled
 	}
 	// Unlike AuthStatus, a login without a name needs no user and adds nothing to the raft log.
@@ -163,7 +164,7 @@ func (s *Site) tryRoot(ctx context.Context, v View, password string) error {
 		if c, err = s.conn(ctx, l.Endpoint); err != nil {
 			continue
 		}
-		ctx, stop := context.WithTimeout(ctx, loginPatience)
+		ctx, stop := context.WithTimeout(ctx, etcdclient.LoginTimeout)
 		err = tryLogin(ctx, c, rootName, password)
 		if stop(); !is(err, rpctypes.ErrGRPCNotSupportedForLearner) {
 			break

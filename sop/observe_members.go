@@ -15,6 +15,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"github.com/etcdrill/etcdrill/sop/internal/etcdclient"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
@@ -183,7 +184,7 @@ func (s *Site) ask(ctx context.Context, t target, scope Scope) Look {
 		return fail(err)
 	}
 	members := func() (*pb.MemberListResponse, error) { return c.Members(ctx, false) }
-	if _, guest := c.(*guestOf); !guest && !slices.ContainsFunc(last.Looks, func(o Look) bool { return o.Endpoint == t.endpoint && (o.Learner || !o.Answers()) }) {
+	if !borrowsToken(c) && !slices.ContainsFunc(last.Looks, func(o Look) bool { return o.Endpoint == t.endpoint && (o.Learner || !o.Answers()) }) {
 		members = sync.OnceValues(members) // it is probably a voter: both calls share one round trip
 		var early sync.WaitGroup
 		early.Go(func() { _, _ = members() })
@@ -194,7 +195,7 @@ func (s *Site) ask(ctx context.Context, t target, scope Scope) Look {
 		s.loginNext(t.endpoint, c, err)
 		return fail(err)
 	}
-	if _, guest := c.(*guestOf); guest && !st.IsLearner {
+	if borrowsToken(c) && !st.IsLearner {
 		if c, err = s.admitted(ctx, t.endpoint, c); err != nil {
 			return fail(err)
 		}
@@ -350,8 +351,8 @@ func (s *Site) conn(ctx context.Context, endpoint string) (Etcd, error) {
 	if s.conns == nil {
 		s.conns = map[string]Etcd{}
 	}
-	if g, ok := c.(*guestOf); ok {
-		g.borrow = s.login
+	if m, ok := c.(*etcdclient.Conn); ok {
+		m.BorrowFrom(s.login)
 	}
 	s.conns[endpoint] = c
 	return c, nil
@@ -366,12 +367,12 @@ func (s *Site) login(ctx context.Context) (string, error) {
 		if c, err = s.conn(ctx, endpoint); err != nil {
 			continue
 		}
-		m, ok := c.(*etcdConn)
-		if !ok {
+		m, ok := c.(*etcdclient.Conn)
+		if !ok || m.BorrowsToken() {
 			continue
 		}
 		var token string
-		if token, err = m.login(ctx); err == nil {
+		if token, err = m.Login(ctx); err == nil {
 			return token, nil
 		}
 	}

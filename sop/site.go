@@ -217,7 +217,7 @@ func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
 		return s.Observe(ctx, scope)
 	}
 	s.observeCerts(ctx, &v, scope, last)
-	v.Admin.Connections = s.ownEnds() // includes the connections of this observation
+	v.Admin.Connections = s.localAddrs() // includes the connections of this observation
 	v.Before, v.first = s.before(v)
 	v.Lags = s.sampleLags(v)
 	s.keep(&v)

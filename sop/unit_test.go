@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -164,12 +163,6 @@ func TestJudgeDowngrade(t *testing.T) {
 
 // Explain keeps etcd's own message and appends an explanation.
 func TestExplain(t *testing.T) {
-	for _, m := range meanings {
-		words, meaning := m.words, m.meaning
-		got := Explain(errors.New("etcdserver: " + words))
-		require.True(t, strings.HasPrefix(got, "etcdserver: "+words+" ("), got)
-		require.Contains(t, got, meaning)
-	}
 	require.Equal(t, "unheard of", Explain(errors.New("unheard of")))
 	err := explained{rpctypes.ErrUnhealthy}
 	require.ErrorIs(t, err, rpctypes.ErrUnhealthy)

@@ -1,4 +1,4 @@
-package sop
+package etcdclient
 
 import (
 	"context"
@@ -28,13 +28,13 @@ func Judge(err error) Outcome {
 	switch {
 	case err == nil:
 		return Applied
-	case is(err, rpctypes.ErrMemberNotFound, rpctypes.ErrPeerURLExist, rpctypes.ErrMemberExist, rpctypes.ErrMemberNotLearner):
+	case Is(err, rpctypes.ErrMemberNotFound, rpctypes.ErrPeerURLExist, rpctypes.ErrMemberExist, rpctypes.ErrMemberNotLearner):
 		// This run or another client may have made the change. Only the member list shows
 		// whether the goal is reached.
 		return Unknown
-	case is(err, rpctypes.ErrUnhealthy, rpctypes.ErrMemberLearnerNotReady, rpctypes.ErrNotLeader):
+	case Is(err, rpctypes.ErrUnhealthy, rpctypes.ErrMemberLearnerNotReady, rpctypes.ErrNotLeader):
 		return Postponed
-	case is(err, rpctypes.ErrMemberNotEnoughStarted, rpctypes.ErrTooManyLearners, rpctypes.ErrMemberBadURLs,
+	case Is(err, rpctypes.ErrMemberNotEnoughStarted, rpctypes.ErrTooManyLearners, rpctypes.ErrMemberBadURLs,
 		rpctypes.ErrPermissionDenied, rpctypes.ErrUserEmpty, rpctypes.ErrAuthFailed, rpctypes.ErrInvalidAuthToken,
 		rpctypes.ErrNoSpace, rpctypes.ErrCorrupt, rpctypes.ErrBadLeaderTransferee):
 		return Rejected
@@ -45,27 +45,28 @@ func Judge(err error) Outcome {
 	return Unknown
 }
 
-// judgeAnswer classifies the response to any call other than a membership call. An error from
+// JudgeAnswer classifies the response to any call other than a membership call. An error from
 // the member itself is final.
-func judgeAnswer(err error) Outcome {
+func JudgeAnswer(err error) Outcome {
 	var known rpctypes.EtcdError
-	s, told := status.FromError(err)
+	s, fromServer := status.FromError(err)
 	code := s.Code()
 	if errors.As(err, &known) {
-		code, told = known.Code(), true
+		code, fromServer = known.Code(), true
 	}
 	switch {
 	case err == nil:
 		return Applied
-	case is(err, rpctypes.ErrCompacted): // already compacted to this revision or a later one
+	case Is(err, rpctypes.ErrCompacted): // already compacted to this revision or a later one
 		return Unknown
-	case code == codes.Unavailable, code == codes.DeadlineExceeded, code == codes.Canceled, !told && is(err, context.DeadlineExceeded, context.Canceled):
+	case code == codes.Unavailable, code == codes.DeadlineExceeded, code == codes.Canceled, !fromServer && Is(err, context.DeadlineExceeded, context.Canceled):
 		return Judge(err)
 	}
 	return Rejected
 }
 
-func is(err error, targets ...error) bool {
+// Is reports whether err is any of the targets.
+func Is(err error, targets ...error) bool {
 	for _, t := range targets {
 		if errors.Is(err, t) {
 			return true

@@ -1,0 +1,184 @@
+// Package etcdclient connects to single etcd members and classifies their errors.
+package etcdclient
+
+import (
+	"context"
+	"encoding/json"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/status"
+)
+
+// A Conn is a connection to one member. It implements sop.Etcd, which documents the requests.
+// Most use the gRPC API directly, because clientv3 waits for a dead endpoint to come back.
+type Conn struct {
+	client         *clientv3.Client
+	endpoint       string
+	user, password string // set if authentication is enabled
+	web            *http.Client
+	local          *localAddrs
+	borrowed       *borrowedToken // nil unless the member rejected the login because it is a learner
+}
+
+func (m *Conn) conn() grpc.ClientConnInterface { return m.client.ActiveConnection() }
+
+func (m *Conn) status(ctx context.Context) (*pb.StatusResponse, error) {
+	r, err := pb.NewMaintenanceClient(m.conn()).Status(ctx, &pb.StatusRequest{})
+	return r, rpctypes.Error(err)
+}
+
+func (m *Conn) Members(ctx context.Context, linearizable bool) (*pb.MemberListResponse, error) {
+	r, err := pb.NewClusterClient(m.conn()).MemberList(ctx, &pb.MemberListRequest{Linearizable: linearizable})
+	return r, rpctypes.Error(err)
+}
+
+func (m *Conn) AddLearner(ctx context.Context, peerURL string) (*pb.MemberAddResponse, error) {
+	r, err := pb.NewClusterClient(m.conn()).MemberAdd(ctx, &pb.MemberAddRequest{PeerURLs: []string{peerURL}, IsLearner: true})
+	return r, rpctypes.Error(err)
+}
+
+func (m *Conn) Promote(ctx context.Context, id uint64) error {
+	_, err := pb.NewClusterClient(m.conn()).MemberPromote(ctx, &pb.MemberPromoteRequest{ID: id})
+	return rpctypes.Error(err)
+}
+
+func (m *Conn) Remove(ctx context.Context, id uint64) error {
+	_, err := pb.NewClusterClient(m.conn()).MemberRemove(ctx, &pb.MemberRemoveRequest{ID: id})
+	return rpctypes.Error(err)
+}
+
+func (m *Conn) MoveLeader(ctx context.Context, to uint64) error {
+	_, err := pb.NewMaintenanceClient(m.conn()).MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: to})
+	return rpctypes.Error(err)
+}
+
+func (m *Conn) ClusterVersion(ctx context.Context) (string, error) {
+	var v struct {
+		Cluster string `json:"etcdcluster"`
+	}
+	err := m.get(ctx, "/version", func(body io.Reader) error { return json.NewDecoder(body).Decode(&v) })
+	if err != nil || v.Cluster == notDecided {
+		return "", err
+	}
+	return v.Cluster, nil
+}
+
+// notDecided is what etcd reports until the members agree on a cluster version.
+const notDecided = "not_decided"
+
+func (m *Conn) Downgrade(ctx context.Context, version string) error {
+	r := &pb.DowngradeRequest{Action: pb.DowngradeRequest_ENABLE, Version: version}
+	if version == "" {
+		r.Action = pb.DowngradeRequest_CANCEL
+	}
+	_, err := pb.NewMaintenanceClient(m.conn()).Downgrade(ctx, r)
+	return rpctypes.Error(err)
+}
+
+func (m *Conn) HashKV(ctx context.Context, revision int64) (*pb.HashKVResponse, error) {
+	m.renewToken(ctx)
+	r, err := pb.NewMaintenanceClient(m.conn()).HashKV(ctx, &pb.HashKVRequest{Revision: revision})
+	return r, authError(err)
+}
+
+// Compacted reads a key at revision 1, which a compacted store rejects immediately. Only then
+// does it open a watch from revision 1, which returns the compact revision without a scan.
+func (m *Conn) Compacted(ctx context.Context) (int64, error) {
+	_, err := m.client.Get(ctx, "\x00", clientv3.WithRev(1), clientv3.WithSerializable(), clientv3.WithKeysOnly())
+	switch {
+	case err == nil, errors.Is(err, rpctypes.ErrFutureRev):
+		return 0, nil
+	case !errors.Is(err, rpctypes.ErrCompacted):
+		return 0, err
+	}
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	for r := range m.client.Watch(ctx, "\x00", clientv3.WithRev(1)) {
+		if r.CompactRevision > 0 {
+			return r.CompactRevision, nil
+		}
+		if err := r.Err(); err != nil {
+			return 0, err
+		}
+	}
+	return 0, ctx.Err()
+}
+
+// renewToken makes the upstream client log in again if its token has expired, which happens
+// five minutes after the token's last use. With etcd 3.5, the client does not detect the
+// expiry in maintenance calls.
+func (m *Conn) renewToken(ctx context.Context) {
+	_, _ = m.client.Get(ctx, "\x00", clientv3.WithSerializable(), clientv3.WithKeysOnly())
+}
+
+// authError is like rpctypes.Error, but also converts the auth errors of maintenance calls in
+// etcd 3.5. Those have the server's internal messages (server/auth, Err...).
+func authError(err error) error {
+	switch status.Convert(err).Message() {
+	case "auth: permission denied":
+		return rpctypes.ErrPermissionDenied
+	case "auth: user not found":
+		return rpctypes.ErrUserNotFound
+	case "auth: user name is empty":
+		return rpctypes.ErrUserEmpty
+	case "auth: invalid auth token":
+		return rpctypes.ErrInvalidAuthToken
+	}
+	return rpctypes.Error(err)
+}
+
+func (m *Conn) Defragment(ctx context.Context) error {
+	m.renewToken(ctx)
+	_, err := pb.NewMaintenanceClient(m.conn()).Defragment(ctx, &pb.DefragmentRequest{})
+	return authError(err)
+}
+
+func (m *Conn) Compact(ctx context.Context, revision int64) error {
+	_, err := pb.NewKVClient(m.conn()).Compact(ctx, &pb.CompactionRequest{Revision: revision, Physical: true})
+	return rpctypes.Error(err)
+}
+
+func (m *Conn) Disarm(ctx context.Context, id uint64, kind string) error {
+	_, err := pb.NewMaintenanceClient(m.conn()).Alarm(ctx, &pb.AlarmRequest{Action: pb.AlarmRequest_DEACTIVATE, MemberID: id, Alarm: pb.AlarmType(pb.AlarmType_value[kind])})
+	return rpctypes.Error(err)
+}
+
+// Served uses a new connection, because existing ones may predate a change of the certificate.
+func (m *Conn) Served(ctx context.Context) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, m.endpoint+"/health", nil)
+	if err != nil {
+		return nil, fmt.Errorf("read the certificate of %s: %w", m.endpoint, err)
+	}
+	r, err := m.web.Do(req)
+	if err != nil {
+		return nil, fmt.Errorf("read the certificate of %s: %w", m.endpoint, err)
+	}
+	defer r.Body.Close()
+	if r.TLS == nil || len(r.TLS.PeerCertificates) == 0 {
+		return nil, fmt.Errorf("read the certificate of %s: the member presents none", m.endpoint)
+	}
+	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: r.TLS.PeerCertificates[0].Raw}), nil
+}
+
+func (m *Conn) Snapshot(ctx context.Context) (io.ReadCloser, error) {
+	return m.client.Snapshot(ctx)
+}
+
+func (m *Conn) Auth() pb.AuthClient   { return pb.NewAuthClient(m.conn()) }
+func (m *Conn) KV() clientv3.KV       { return m.client }
+func (m *Conn) Lease() clientv3.Lease { return m.client }
+func (m *Conn) Close() error          { return m.client.Close() }
+
+// UpdatePeerURL changes the peer URL of a member.
+func (m *Conn) UpdatePeerURL(ctx context.Context, id uint64, url string) error {
+	_, err := pb.NewClusterClient(m.conn()).MemberUpdate(ctx, &pb.MemberUpdateRequest{ID: id, PeerURLs: []string{url}})
+	return rpctypes.Error(err)
+}
