@@ -63,7 +63,7 @@ func (s *stage) evidence(ctx context.Context) (check.Evidence, error) {
 		q.Intended = nil
 	}
 	e, err := check.Collect(ctx, q)
-	e.Halfway = s.halfway
+	e.Halfway, e.Addresses = s.halfway, s.rig.layout.Addresses()
 	return e, err
 }
 
@@ -89,7 +89,7 @@ func (s *stage) listed(e check.Evidence) {
 		return
 	}
 	found := Finding{Checker: inventoryCheck, Verdict: Pass}
-	if err := lists(s.rig.Inventory(), s.rig.Group, s.intended); err != nil {
+	if err := lists(s.rig.Inventory(), s.rig.Group, mapped(s.intended, s.rig.listedAs)); err != nil {
 		found.Verdict, found.Reason = Violation, err.Error()
 		s.summary.blamed(found)
 	}

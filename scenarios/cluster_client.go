@@ -23,7 +23,7 @@ func (c *Cluster) Endpoints() []string {
 	var urls []string
 	for _, h := range c.stage.intended {
 		if f := c.forwarders[h]; f != nil {
-			urls = append(urls, f.url())
+			urls = append(urls, c.endpoint(f))
 		}
 	}
 	return urls
@@ -41,7 +41,7 @@ func (c *Cluster) ClientConfig(hosts ...string) (clientv3.Config, error) {
 		if f == nil {
 			return config, fmt.Errorf("the lab has no host %s; it has %v", h, rig.ground.Hosts())
 		}
-		config.Endpoints = append(config.Endpoints, f.url())
+		config.Endpoints = append(config.Endpoints, c.endpoint(f))
 	}
 	if len(hosts) == 0 {
 		config.Endpoints = c.Endpoints()
@@ -66,7 +66,7 @@ func (c *Cluster) ClientConfig(hosts ...string) (clientv3.Config, error) {
 func (c *Cluster) dial(ctx context.Context, address string) (net.Conn, error) {
 	host, _, _ := net.SplitHostPort(address)
 	for name, f := range c.forwarders {
-		if address == f.listener.Addr().String() || host == name {
+		if address == f.listener.Addr().String() || c.stage.rig.address(host) == name {
 			return f.dial(ctx)
 		}
 	}
@@ -119,8 +119,13 @@ func (r *Rig) forwardClientPort(host string) (*forwarder, error) {
 		if err != nil {
 			return nil, err
 		}
-		return r.ground.Connect(embedded.Client)(ctx, u.Host)
+		return r.connect(embedded.Client)(ctx, u.Host)
 	}, plainCopy), nil
 }
 
-func (f *forwarder) url() string { return "https://" + f.listener.Addr().String() }
+func (c *Cluster) endpoint(f *forwarder) string {
+	if c.stage.rig.plainHTTP() {
+		return "http://" + f.listener.Addr().String()
+	}
+	return "https://" + f.listener.Addr().String()
+}

@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net/url"
@@ -45,6 +46,7 @@ type memberReport struct {
 type clusterHistory struct {
 	members      map[uint64]*memberHistory
 	term, leader uint64
+	addresses    map[string]string // of the host names in peer URLs
 }
 
 type memberHistory struct {
@@ -73,7 +75,7 @@ func (h *clusterHistory) add(r memberReport) (events []clusterEvent) {
 	for _, now := range r.members {
 		m := h.members[now.ID]
 		if m == nil {
-			m = &memberHistory{host: peerHost(now), learner: now.IsLearner, listedBy: map[string]bool{}}
+			m = &memberHistory{host: cmp.Or(h.addresses[peerHost(now)], peerHost(now)), learner: now.IsLearner, listedBy: map[string]bool{}}
 			h.members[now.ID] = m
 			note(true, memberAdded, m)
 			note(m.learner, learnerAdded, m)
@@ -141,6 +143,7 @@ func (r *Rig) watchCluster(ctx context.Context) (*clusterWatcher, error) {
 	}
 	hosts := r.ground.Hosts()
 	w := &clusterWatcher{dial: dial, peers: map[string]*watchedHost{}, answers: make(chan hostAnswer, len(hosts))}
+	w.addresses = r.layout.Addresses()
 	for _, h := range hosts {
 		w.peers[h] = &watchedHost{}
 		if w.peers[h].url, err = r.clientURL(h); err != nil {

@@ -148,7 +148,7 @@ func (r *Rig) Command(ctx context.Context, c Command) (Outcome, error) {
 	}
 	earlier := runsIn(c.state())
 	o := Outcome{Began: time.Now()}
-	p, err := r.ground.Operate(ctx, append([]string{r.Executable}, c.Args...), r.environment(c), filepath.Dir(c.Inventory), stdout, stderr)
+	p, err := r.ground.Operate(ctx, append([]string{r.Executable}, withHosts(c.Args, r.listedAs)...), r.environment(c), filepath.Dir(c.Inventory), stdout, stderr)
 	if err != nil {
 		return o, fmt.Errorf("start etcdrill %v: %w", c.Args, err)
 	}
@@ -157,7 +157,7 @@ func (r *Rig) Command(ctx context.Context, c Command) (Outcome, error) {
 	if gate != nil {
 		go func() {
 			attended <- gate.attend(func(m Moment) verdict {
-				held.lose = false
+				held.lose, m.Host = false, r.address(m.Host)
 				if m.State == Unheard {
 					held.lost.Store(true)
 				}
@@ -182,6 +182,9 @@ func (r *Rig) Command(ctx context.Context, c Command) (Outcome, error) {
 	}
 	if run, ok := newRunIn(c.state(), earlier); ok {
 		o.Journal, err = readJournal(run)
+	}
+	for i, rec := range o.Journal {
+		o.Journal[i].Host, o.Journal[i].ActHost = r.address(rec.Host), r.address(rec.ActHost)
 	}
 	return o, err
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/lab/workload"
+	"github.com/etcdrill/etcdrill/scenarios/internal/layout"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
@@ -106,6 +107,9 @@ type stage struct {
 	taken   check.Evidence // collected after the workload stopped
 	played  []played
 	changed time.Time // time of the last change to a member
+
+	// model is the installation of the first member of a layout, at the start.
+	model layout.Description
 
 	// acked lists the acknowledged writes that faults made.
 	acked []ackedWrite
@@ -327,7 +331,7 @@ func (s *stage) operator(ctx context.Context, p *played) (Outcome, error) {
 		return s.runScript(ctx, p)
 	}
 	fill := func(ctx context.Context, words []string) ([]string, error) { // for a fault's command
-		return s.fill(ctx, s.rig.layout().renamed.inEach(words))
+		return s.fill(ctx, s.rig.twinned().renamed.inEach(words))
 	}
 	o, err := s.rig.Command(ctx, Command{Args: p.args, Kill: p.kill, Out: s.dir.path(p.out), Moments: p.moments, Fill: fill, Inventory: p.inventory, Env: s.env})
 	if err != nil {

@@ -86,11 +86,17 @@ func (s *stage) newStriker(strikes []Strike, subject string, seed int64) (*strik
 				if err != nil {
 					return nil, err
 				}
-				return workload.Dialer{TLS: config, User: user, Password: password, Connect: s.rig.ground.Connect(embedded.Client)}.Dial(ctx, endpoint)
+				return workload.Dialer{TLS: config, User: user, Password: password, Connect: s.rig.connect(embedded.Client)}.Dial(ctx, endpoint)
 			},
 			URL: s.rig.clientURL, Members: func() []string { return s.intended }, Subject: subject,
 			Hands: [2]string{embedded.Admin, embedded.Client},
 		},
+	}
+	if s.rig.layout != nil {
+		k.ground.Layout, k.ground.Addresses = s.rig.paths, s.rig.layout.Addresses()
+	}
+	if s.rig.plainHTTP() {
+		k.ground.PKI = ""
 	}
 	return k, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strings"
 	"time"
@@ -46,8 +47,10 @@ func (p played) answersFor(hosts []string) []string {
 // skips unreachable hosts.
 func (s *stage) everyHost(ctx context.Context, hosts []string, look func(name string, f host.Facts) error) error {
 	for _, h := range hosts {
-		q := host.Question{Units: []string{config.UnitName}, Dirs: []string{s.rig.dataDir(h), config.ConfDir},
-			Files: []string{config.ConfPath, config.EnvPath, config.CAPath, config.ServerCertPath}}
+		q := host.Question{Units: []string{config.UnitName}, Dirs: append(s.rig.keyDirs(h), s.rig.dataDir(h)), Files: []string{s.rig.confPath()}}
+		if !s.rig.plainHTTP() {
+			q.Files = append(q.Files, s.rig.paths(h).CA, s.rig.paths(h).Cert)
+		}
 		f, err := s.rig.ground.Host(h).Look(ctx, q)
 		if errors.Is(err, host.ErrUnreachable) {
 			continue
@@ -62,28 +65,36 @@ func (s *stage) everyHost(ctx context.Context, hosts []string, look func(name st
 	return nil
 }
 
-// clientsTold checks that the etcdctl environment on each member's host lists all reachable
+// clientsTold checks that the endpoint lists on each member's host have all reachable
 // members, and no host that is not a member.
 func clientsTold(ctx context.Context, s *stage, p played) error {
-	reached := p.answersFor(p.after)
-	return s.everyHost(ctx, reached, func(name string, f host.Facts) error {
-		env, err := config.ParseClientEnv(f.Files[config.EnvPath].Content)
+	hosts := p.after
+	if s.rig.layout != nil { // Patroni stays on the host of a former member
+		hosts = slices.Concat(p.after, s.former(p))
+	}
+	return s.everyHost(ctx, p.answersFor(hosts), func(name string, _ host.Facts) error {
+		lists, err := s.rig.endpointLists(ctx, name)
+		if err == nil && len(lists) == 0 && s.rig.layout == nil {
+			err = fs.ErrNotExist
+		}
 		if err != nil {
 			return fmt.Errorf("%s on %s: %w", config.EnvPath, name, err)
 		}
-		named := 0
-		for _, h := range p.after {
-			switch url, err := s.rig.clientURL(h); {
-			case err != nil:
-				return err
-			case slices.Contains(env.Endpoints, url):
-				named++
-			case slices.Contains(reached, h):
-				return fmt.Errorf("%s on %s lists %v, which lacks the member on %s", config.EnvPath, name, env.Endpoints, h)
+		for _, list := range lists {
+			named := 0
+			for _, h := range p.after {
+				switch url, err := s.rig.clientURL(h); {
+				case err != nil:
+					return err
+				case slices.Contains(list.urls, url):
+					named++
+				case !list.single && !slices.Contains(p.unreachable, h):
+					return fmt.Errorf("%s on %s lists %v, which lacks the member on %s", list.path, name, list.urls, h)
+				}
 			}
-		}
-		if named != len(env.Endpoints) {
-			return fmt.Errorf("%s on %s lists %v, but the members are on %v", config.EnvPath, name, env.Endpoints, p.after)
+			if named == 0 || named != len(list.urls) {
+				return fmt.Errorf("%s on %s lists %v, but the members are on %v", list.path, name, list.urls, p.after)
+			}
 		}
 		return nil
 	})
@@ -120,8 +131,8 @@ func formerRetired(ctx context.Context, s *stage, p played) error {
 func formerCannotStart(ctx context.Context, s *stage, p played) error {
 	return s.everyHost(ctx, s.former(p), func(name string, f host.Facts) error {
 		switch {
-		case f.Files[config.ConfPath].Exists:
-			return fmt.Errorf("the former member on %s still has %s", name, config.ConfPath)
+		case f.Files[s.rig.confPath()].Exists:
+			return fmt.Errorf("the former member on %s still has %s", name, s.rig.confPath())
 		case f.Units[config.UnitName].Load == "masked":
 			return fmt.Errorf("%s of the former member on %s is masked", config.UnitName, name)
 		}
@@ -136,7 +147,7 @@ func nothingLeft(ctx context.Context, s *stage, p played) error {
 		purged = []string{subject}
 	}
 	return s.everyHost(ctx, p.answersFor(purged), func(name string, f host.Facts) error {
-		for _, path := range []string{s.rig.dataDir(name), config.ConfDir} {
+		for _, path := range append(s.rig.keyDirs(name), s.rig.dataDir(name)) {
 			if d := f.Dirs[path]; len(d.Entries)+len(d.Aside) > 0 {
 				return fmt.Errorf("%s on %s still contains %v, and %d set-aside directories", path, name, d.Entries, len(d.Aside))
 			}
@@ -161,15 +172,15 @@ func formerDataKept(ctx context.Context, s *stage, _ Start, _ []string) ([]goal,
 
 // renewed returns the goal that a property of every member, as computed by of, differs from
 // its current value.
-func (s *stage) renewed(ctx context.Context, what string, of func(host.Facts) string) ([]goal, error) {
+func (s *stage) renewed(ctx context.Context, what string, of func(name string, f host.Facts) string) ([]goal, error) {
 	had := map[string]string{}
 	err := s.everyHost(ctx, s.intended, func(name string, f host.Facts) error {
-		had[name] = of(f)
+		had[name] = of(name, f)
 		return nil
 	})
 	return []goal{{"new-" + what, func(ctx context.Context, s *stage, p played) error {
 		return s.everyHost(ctx, p.after, func(name string, f host.Facts) error {
-			if of(f) == had[name] {
+			if of(name, f) == had[name] {
 				return fmt.Errorf("the member on %s still has its previous %s", name, what)
 			}
 			return nil
@@ -179,7 +190,7 @@ func (s *stage) renewed(ctx context.Context, what string, of func(host.Facts) st
 
 // restartedGoal returns the goal that every member runs a new process.
 func (s *stage) restartedGoal(ctx context.Context) ([]goal, error) {
-	return s.renewed(ctx, "process", func(f host.Facts) string {
+	return s.renewed(ctx, "process", func(_ string, f host.Facts) string {
 		return fmt.Sprint(f.Units[config.UnitName].PID, f.Units[config.UnitName].Since) // PIDs are reused after a boot
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -74,18 +75,21 @@ func startsAtBoot(ctx context.Context, s *stage) error {
 	return nil
 }
 
+// aQuota matches the setting in YAML, as a variable and as a flag.
+var aQuota = regexp.MustCompile(`(?im)^[^#\n]*quota[-_]backend[-_]bytes[:= "']+([1-9]\d*)`)
+
 func sameQuota(ctx context.Context, s *stage) error {
-	quotas := map[int64][]string{}
+	quotas := map[string][]string{}
 	for _, h := range s.intended {
-		content, _, err := s.rig.ground.Read(ctx, h, config.ConfPath)
+		content, _, err := s.rig.ground.Read(ctx, h, s.rig.confPath())
 		if err != nil {
 			return err
 		}
-		c, err := config.ParseMember(content)
-		if err != nil {
-			return err
+		quota := "default"
+		if set := aQuota.FindSubmatch(content); set != nil {
+			quota = string(set[1])
 		}
-		quotas[c.QuotaBytes] = append(quotas[c.QuotaBytes], h)
+		quotas[quota] = append(quotas[quota], h)
 	}
 	if len(quotas) > 1 {
 		return fmt.Errorf("the members' quotas differ, in bytes: %v", quotas)

@@ -146,22 +146,21 @@ func snapshotThere(_ context.Context, s *stage, _ Moment, _ string) error {
 	return errors.New("no snapshot was saved before a membership change")
 }
 
-// notInReferences checks that no etcdctl environment file lists the subject's endpoint.
+// notInReferences checks that no client's file lists the subject's endpoint.
 func notInReferences(ctx context.Context, s *stage, _ Moment, subject string) error {
 	url, err := s.rig.clientURL(subject)
 	if err != nil {
 		return err
 	}
 	for _, name := range s.rig.ground.Hosts() {
-		content, _, err := s.rig.ground.Read(ctx, name, config.EnvPath)
-		if err != nil || name == subject || slices.Contains(s.left, name) {
-			continue // no file, or one that a removed member left behind
+		if name == subject && s.rig.layout == nil || slices.Contains(s.left, name) {
+			continue // a removed member leaves its file behind
 		}
-		env, err := config.ParseClientEnv(content)
+		lists, err := s.rig.endpointLists(ctx, name)
 		if err != nil {
 			return err
 		}
-		if slices.Contains(env.Endpoints, url) {
+		if slices.ContainsFunc(lists, func(l endpointList) bool { return slices.Contains(l.urls, url) }) {
 			return fmt.Errorf("clients on %s are configured with %s", name, url)
 		}
 	}
@@ -316,7 +315,7 @@ func restartedAnswer() func(ctx context.Context, s *stage, m Moment, subject str
 	}
 }
 
-// toldOfVoters checks the etcdctl environment file on every host. The file must list no
+// toldOfVoters checks the clients' files on every host. Each must list no
 // learner, and at least two voters that respond, or all voters if there are fewer.
 func toldOfVoters(ctx context.Context, s *stage, _ Moment, _ string) error {
 	voters, learners, err := s.answeringMembers(ctx)
@@ -324,28 +323,26 @@ func toldOfVoters(ctx context.Context, s *stage, _ Moment, _ string) error {
 		return nil // cannot be determined
 	}
 	for _, name := range s.rig.ground.Hosts() {
-		content, _, err := s.rig.ground.Read(ctx, name, config.EnvPath)
-		if err != nil {
-			continue // no such file
-		}
-		env, err := config.ParseClientEnv(content)
+		lists, err := s.rig.endpointLists(ctx, name)
 		if err != nil {
 			return err
 		}
-		living := 0
-		for _, u := range env.Endpoints {
-			if slices.Contains(learners, u) {
-				return fmt.Errorf("clients on %s are configured with %s, which is not a voter", name, u)
+		for _, list := range lists {
+			living := 0
+			for _, u := range list.urls {
+				if slices.Contains(learners, u) {
+					return fmt.Errorf("clients on %s are configured with %s, which is not a voter", name, u)
+				}
+				if slices.Contains(voters, u) {
+					living++
+				}
 			}
-			if slices.Contains(voters, u) {
-				living++
+			if slices.Contains(s.left, name) {
+				continue // removed by an earlier command
 			}
-		}
-		if slices.Contains(s.left, name) {
-			continue // removed by an earlier command
-		}
-		if least := min(2, len(voters), len(s.intended)); living < least {
-			return fmt.Errorf("clients on %s are configured with %v, of which only %d are live voters", name, env.Endpoints, living)
+			if least := min(2, len(voters), len(s.intended)); living < least && (living == 0 || !list.single) {
+				return fmt.Errorf("clients on %s are configured with %v, of which only %d are live voters", name, list.urls, living)
+			}
 		}
 	}
 	return nil

@@ -16,6 +16,7 @@ import (
 	"github.com/etcdrill/etcdrill/lab/embedded/machine"
 	"github.com/etcdrill/etcdrill/lab/embedded/netswitch"
 	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/scenarios/internal/layout"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
@@ -50,6 +51,8 @@ type ground interface {
 	Newest(ctx context.Context, name string) (path string, written time.Time, err error)
 	// Logs writes the service logs of a host.
 	Logs(ctx context.Context, name string, to io.Writer) error
+	// PrepareForLayout gives a host its name, its /etc/hosts and what else a layout starts from.
+	PrepareForLayout(ctx context.Context, h layout.Host, hosts string) error
 	// Leave releases the resources of a run.
 	Leave(ctx context.Context) error
 }

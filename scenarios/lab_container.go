@@ -48,6 +48,8 @@ type Stand struct {
 	path string
 	// stocked holds the hosts whose etcd version may differ from that of their image.
 	stocked map[string]bool
+	// withLayout lists the hosts on which the last scenario installed a layout.
+	withLayout []string
 }
 
 // forMachines returns the scenarios for a container lab. It omits the kill sweeps, which are
@@ -94,7 +96,7 @@ func raise(ctx context.Context, spec MachineSpec, rows []Scenario, progress io.W
 		if err != nil {
 			return nil, err
 		}
-		hosts, err := labHosts(RigSpec{Inventory: t.founding, Group: s.Start.group(), Spares: t.spares})
+		hosts, err := labHosts(RigSpec{Inventory: t.founding, Group: s.Start.group(), Spares: t.spares, layout: s.Start.layout()})
 		if err != nil {
 			return nil, err
 		}
@@ -170,8 +172,9 @@ func (st *Stand) build(ctx context.Context, spec RigSpec) (*Rig, error) {
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
+	st.withLayout = nil
 	beside := filepath.Dir(info.Inventory)
-	for _, name := range []string{"files", ".etcdrill", "elsewhere", fault.JournalName} {
+	for _, name := range []string{"files", ".etcdrill", "elsewhere", layoutFile, fault.JournalName} {
 		if err := os.RemoveAll(filepath.Join(beside, name)); err != nil {
 			return nil, err
 		}
@@ -203,7 +206,13 @@ func (st *Stand) clear(ctx context.Context, m *container.Machine, dirs []string)
 		return err
 	}
 	_, err := m.Run(ctx, append([]string{"/bin/sh", "-c", clear, "sh"}, dirs...)...)
-	return err
+	if err != nil || !slices.Contains(st.withLayout, m.Host()) {
+		return err
+	}
+	if _, err := m.Run(ctx, "/bin/sh", "-c", clearLayout); err != nil {
+		return err
+	}
+	return m.Install(ctx, m.Info().Etcd)
 }
 
 // down removes the containers.
@@ -394,7 +403,7 @@ func (g *machineGround) Glob(ctx context.Context, name, pattern string) ([]strin
 }
 
 // places lists the paths that a procedure may change on a host.
-const places = "/etc/etcd /etc/systemd/system /etc/profile.d /etc/passwd /etc/group /etc/pki /usr/bin/etcd /usr/bin/etcdctl /var/lib/etcd /data " + host.LockPath
+const places = "/etc/etcd /etc/systemd/system /etc/profile.d /etc/passwd /etc/group /etc/pki /usr/bin/etcd /usr/bin/etcdctl /var/lib/etcd /data " + layoutPlaces + " " + host.LockPath
 
 // Fingerprint implements ground. It omits the members' data and the file that the disk-full
 // fault writes.

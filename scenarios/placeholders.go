@@ -30,6 +30,7 @@ func (s *stage) fill(ctx context.Context, words []string) ([]string, error) {
 	for i := range args {
 		args[i] = s.rig.ground.Here(args[i])
 	}
+	args = withHosts(args, s.rig.address)
 	// CONSENT is replaced last, because the consent code depends on the other arguments.
 	if err := fillIn(args, "CONSENT", func() (string, error) { return s.consent(ctx, args) }); err != nil {
 		return nil, err

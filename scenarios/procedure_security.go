@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop"
-	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
@@ -68,9 +67,9 @@ func rotationGoals(ctx context.Context, s *stage, _ Start, args []string) ([]goa
 		return nil, err
 	}
 	if phase := strideOf(args); phase == "" || phase == sop.Sign {
-		return s.renewed(ctx, "certificates", func(f host.Facts) string { return string(f.Files[config.ServerCertPath].Content) })
+		return s.renewed(ctx, "certificates", func(name string, f host.Facts) string { return string(f.Files[s.rig.paths(name).Cert].Content) })
 	}
-	trusted, err := s.renewed(ctx, "certificates", func(f host.Facts) string { return string(f.Files[config.CAPath].Content) })
+	trusted, err := s.renewed(ctx, "certificates", func(name string, f host.Facts) string { return string(f.Files[s.rig.paths(name).CA].Content) })
 	if err != nil {
 		return nil, err
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/lab/workload"
+	"github.com/etcdrill/etcdrill/scenarios/internal/layout"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -35,7 +36,8 @@ type Rig struct {
 	Password string
 
 	ground ground
-	onTwin *twinLayout // nil unless a scenario runs on a twin; a pointer keeps Rig comparable
+	onTwin *twinLayout     // nil unless a scenario runs on a twin; a pointer keeps Rig comparable
+	layout *layout.Cluster // nil if members are installed as Pigsty does it
 }
 
 // RigSpec configures a rig.
@@ -60,6 +62,8 @@ type RigSpec struct {
 	// Loopback makes an embedded lab without namespaces, whose hosts have other addresses
 	// than the inventory's; see embedded.Spec.
 	Loopback bool
+
+	layout layout.Layout // zero for none
 }
 
 // Build starts a lab for an inventory. The lab has a host for each host of the group, each of
@@ -84,7 +88,7 @@ func Build(ctx context.Context, spec RigSpec) (*Rig, error) {
 	}
 	lab, err := embedded.Up(ctx, embedded.Spec{
 		Root: spec.Root, Hosts: hosts, Inventory: spec.Inventory, Seed: spec.Seed,
-		Executable: spec.Executable, Mounts: spec.Mounts, Disks: spec.Disks,
+		Executable: spec.Executable, Mounts: spec.Mounts, Disks: spec.Disks, DataDir: spec.layout.DataDir,
 		Version: spec.Version, Versions: spec.Versions, Environment: environment, Loopback: spec.Loopback,
 	})
 	if err != nil {
@@ -104,6 +108,9 @@ func labHosts(spec RigSpec) ([]string, error) {
 	}
 	var hosts []string
 	for _, h := range g.Hosts {
+		if spec.layout.Aliases {
+			h.Name = h.Addr
+		}
 		hosts = append(hosts, h.Name)
 	}
 	for _, h := range slices.Concat(g.Clients(), spec.Spares) {
@@ -125,8 +132,11 @@ func (r *Rig) pki() pki.Dir {
 }
 
 // TLS returns a client TLS configuration with a certificate from the lab's CA. It fails before
-// a cluster has been created.
+// a cluster has been created. It is nil for a layout without TLS.
 func (r *Rig) TLS() (*tls.Config, error) {
+	if r.plainHTTP() {
+		return nil, nil
+	}
 	config, err := clientTLS(r.pki())
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errLab, err)
@@ -160,7 +170,7 @@ func (r *Rig) dialAs(at, user, password string) (workload.Dial, error) {
 	if err != nil {
 		return nil, err
 	}
-	return workload.Dialer{TLS: config, Connect: r.ground.Connect(at), User: user, Password: password}.Dial, nil
+	return workload.Dialer{TLS: config, Connect: r.connect(at), User: user, Password: password}.Dial, nil
 }
 
 // An Operator runs procedures on a rig within this process, using the network of the lab's
@@ -174,11 +184,11 @@ type Operator struct {
 // Operator returns a new Operator. Close its Site when done.
 func (r *Rig) Operator(run string) *Operator {
 	o := &Operator{}
-	dial := r.ground.Connect(embedded.Admin)
+	dial := r.connect(embedded.Admin)
 	o.Site = &sop.Site{
 		Inventory: r.Inventory(), Group: r.Group, Edit: "edit",
 		State: r.State(), PKI: r.pki(),
-		Hosts: func(spec inventory.Host) (host.Host, error) { return r.ground.Host(spec.Name), nil },
+		Hosts: func(spec inventory.Host) (host.Host, error) { return r.ground.Host(r.address(spec.Name)), nil },
 		Dial: func(_ context.Context, endpoint string) (sop.Etcd, error) {
 			config, err := r.TLS()
 			if err != nil {
@@ -222,7 +232,10 @@ func (r *Rig) Fingerprint(ctx context.Context) (map[string]string, error) {
 }
 
 // Hosts returns the hosts that the rig's inventory currently lists.
-func (r *Rig) Hosts() ([]string, error) { return hostsIn(r.Inventory(), r.Group) }
+func (r *Rig) Hosts() ([]string, error) {
+	hosts, err := hostsIn(r.Inventory(), r.Group)
+	return mapped(hosts, r.address), err
+}
 
 func (r *Rig) group() (*inventory.Group, error) { return groupIn(r.Inventory(), r.Group) }
 
@@ -257,6 +270,9 @@ func (r *Rig) spec(name string) (*inventory.Group, inventory.Host, error) {
 	if !ok {
 		h = inventory.Host{Name: name, ClientPort: g.ClientPort, PeerPort: g.PeerPort}
 	}
+	if r.layout != nil {
+		h.DataDir = r.layout.DataDir
+	}
 	return g, h, nil
 }
 
@@ -279,6 +295,9 @@ func (r *Rig) memberBy(ctx context.Context, dial workload.Dial, name string) (wo
 }
 
 func (r *Rig) clientURL(name string) (string, error) {
+	if h, ok := r.layout.Host(name); ok {
+		return h.ClientURL, nil
+	}
 	g, h, err := r.spec(name)
 	if err != nil {
 		return "", err
@@ -287,6 +306,9 @@ func (r *Rig) clientURL(name string) (string, error) {
 }
 
 func (r *Rig) peerURL(name string) (string, error) {
+	if h, ok := r.layout.Host(name); ok {
+		return h.PeerURL, nil
+	}
 	g, h, err := r.spec(name)
 	if err != nil {
 		return "", err

@@ -80,10 +80,13 @@ func openMachines(ctx context.Context, dir string) (*machineGround, error) {
 	return g, err
 }
 
-// readInventory chooses the group and the login.
+// readInventory finds the layout, the group and the login.
 func (l *RunningLab) readInventory(spec RunningLabSpec) error {
 	inv, err := inventory.Read(l.rig.Inventory())
 	if err != nil {
+		return err
+	}
+	if l.rig.layout, err = layoutIn(l.rig.ground.Dir()); err != nil {
 		return err
 	}
 	if l.rig.Group, err = inv.Choose(spec.Group); err != nil {
@@ -111,11 +114,11 @@ func (l *RunningLab) Close() error {
 	return nil
 }
 
-// host returns the lab's name for a host, which may be given by its address in the
-// inventory that the lab was made from.
+// host returns the lab's name for a host, which may be given by its host name or by its address
+// in the inventory that the lab was made from.
 func (l *RunningLab) host(name string) (string, error) {
 	hosts := l.rig.ground.Hosts()
-	for _, h := range []string{name, l.rig.ground.Here(name)} {
+	for _, h := range []string{l.rig.address(name), l.rig.ground.Here(name)} {
 		if slices.Contains(hosts, h) {
 			return h, nil
 		}

@@ -93,7 +93,7 @@ func Tiers() []Tier { return []Tier{Smoke, PR, Nightly, Soak} }
 
 // Suites returns the names of all built-in suites.
 func Suites() []string {
-	return []string{"safeguard", "learner", "reload", "removal", "migration", "operator", "network", "disk", "trust", "maintenance", "recovery", "diagnosis", "upgrade", "soak"}
+	return []string{"safeguard", "learner", "reload", "removal", "migration", "operator", "network", "disk", "trust", "maintenance", "recovery", "diagnosis", "upgrade", "layouts", "soak"}
 }
 
 // Start describes the cluster that a scenario begins with.
@@ -121,6 +121,11 @@ type Start struct {
 	// inventory lists them.
 	SpareHosts []string
 	Snapshot   string // absolute path of a snapshot that the cluster is restored from
+
+	// Layout installs the cluster as another tool would, with that tool's kind of inventory:
+	// autobase, kubespray, debian, percona or hard-way. It excludes Inventory, Vars, Infra,
+	// Blank and Users. If it is empty, createCluster installs the cluster.
+	Layout string
 }
 
 // versions returns the etcd versions that a scenario uses.

@@ -18,6 +18,7 @@ import (
 	"github.com/etcdrill/etcdrill/lab/container/image"
 	"github.com/etcdrill/etcdrill/lab/embedded/machine"
 	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/scenarios/internal/layout"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
 )
@@ -40,6 +41,7 @@ func (f *scenarioFile) keys() yamlKeys {
 		"name":        func(n *yaml.Node) { f.sc.Name = f.text(n) },
 		"description": func(n *yaml.Node) { f.sc.description = f.text(n) },
 		"inventory":   nil,
+		"layout":      nil,
 		"group":       nil,
 		"hosts":       func(n *yaml.Node) { f.sc.Start.SpareHosts = f.hosts(n) },
 		"etcd":        f.version,
@@ -141,7 +143,7 @@ func (f *scenarioFile) read(ctx context.Context, root *yaml.Node, inventories *i
 		return
 	}
 	if _, err := f.sc.Start.twin(ctx); err != nil {
-		f.fail(cmp.Or(f.at["inventory"], root), "%v", err)
+		f.fail(cmp.Or(f.at["inventory"], f.at["layout"], root), "%v", err)
 	}
 }
 
@@ -180,6 +182,9 @@ func (f *scenarioFile) absolute(n *yaml.Node, path string) string {
 
 // inventory loads the scenario's inventory, and reports whether that succeeded.
 func (f *scenarioFile) inventory(ctx context.Context, root *yaml.Node, all *inventories) bool {
+	if n := f.at["layout"]; n != nil {
+		return f.layout(n)
+	}
 	path, group := all.fallback, ""
 	if n := f.at["group"]; n != nil {
 		group = f.text(n)
@@ -205,6 +210,26 @@ func (f *scenarioFile) inventory(ctx context.Context, root *yaml.Node, all *inve
 		return false
 	}
 	return true
+}
+
+// layout reads the key that takes the place of an inventory, and reports whether it is valid.
+func (f *scenarioFile) layout(n *yaml.Node) bool {
+	for _, key := range []string{"inventory", "group"} {
+		if f.at[key] != nil {
+			f.fail(f.at[key], "a layout has its own inventory; remove %s or layout", key)
+		}
+	}
+	start := &f.sc.Start
+	if start.Layout = f.text(n); start.Layout == "" {
+		return false
+	}
+	_, spares := BuiltIn()
+	start.SpareHosts = append(spares, start.SpareHosts...)
+	_, err := layout.Named(start.Layout)
+	if err != nil {
+		f.fail(n, "%v", err)
+	}
+	return err == nil
 }
 
 var hostName = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9._-]*$`)

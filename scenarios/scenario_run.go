@@ -151,7 +151,7 @@ func Play(ctx context.Context, sc Scenario, spec PlaySpec) Result {
 	sum, err := perform(ctx, show{
 		name: "scenario " + sc.Name, seed: spec.Seed, out: spec.Out, report: io.Discard, quiet: quiet,
 		about: sc.about(), rerun: r.rerun("etcdrill "),
-		rig: RigSpec{Root: spec.Root, Executable: spec.Executable, Inventory: t.founding, Group: sc.Start.Group, Spares: t.spares, Seed: seed, Crowded: true,
+		rig: RigSpec{Root: spec.Root, Executable: spec.Executable, Inventory: t.founding, Group: sc.Start.group(), layout: sc.Start.layout(), Spares: t.spares, Seed: seed, Crowded: true,
 			Disks: sc.Start.Disks && baddisk.Possible() == nil, Points: sc.Start.Points, Stand: spec.Stand, Loopback: spec.Loopback, Version: sc.Start.Etcd, Versions: versions},
 		unknown: append(spec.unknown(sc), t.unknown...),
 		rows:    p.rows, ended: p.ended,
@@ -236,6 +236,14 @@ func (p *player) rows(ctx context.Context, s *stage) ([]row, error) {
 	}
 	if sc.Patience > 0 {
 		s.env["ETCDRILL_ELECTING"] = sc.Patience.String()
+	}
+	if sc.Start.Layout != "" {
+		if err := s.rig.useLayout(sc.Start.layoutRecord()); errors.Is(err, errors.ErrUnsupported) {
+			s.summary.blame(Skipped, "%v", err)
+			return nil, nil
+		} else if err != nil {
+			return nil, err
+		}
 	}
 	if err := p.arm(s); err != nil || p.skipped {
 		return nil, err
@@ -322,7 +330,9 @@ func (p *player) setupRows() (rows []row) {
 	if start.Blank && p.sc.file != "" {
 		rows = rootRows(commandWords(p.sc.Procedure))
 	}
-	if !start.Blank {
+	if start.Layout != "" {
+		rows = append(rows, row{name: "install the layout " + start.Layout, check: installLayout})
+	} else if !start.Blank {
 		// A user's inventory may be refused, and then nothing was tested.
 		rows = append(rows, row{command: "createCluster", mayRefuse: start.Inventory != nil})
 	}

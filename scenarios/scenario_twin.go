@@ -12,12 +12,19 @@ import (
 
 	"github.com/etcdrill/etcdrill/lab/embedded/machine"
 	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/scenarios/internal/layout"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-func (s Start) group() string { return cmp.Or(s.Group, "etcd") }
+func (s Start) group() string { return cmp.Or(s.layout().Group, s.Group, "etcd") }
+
+// layout is zero if the start has none.
+func (s Start) layout() layout.Layout {
+	l, _ := layout.Named(s.Layout) // twin reports an unknown name
+	return l
+}
 
 // listed returns the hosts of the inventory's etcd group.
 func (s Start) listed() (hosts []string) {
@@ -40,6 +47,9 @@ func (s Start) members() []string {
 
 // twin describes the lab and the cluster of a start.
 func (s Start) twin(ctx context.Context) (*twin, error) {
+	if s.Layout != "" {
+		return s.layoutTwin()
+	}
 	t := &twin{members: s.members()}
 	if len(t.members) == 0 {
 		return nil, fmt.Errorf("group %s has no host to create the cluster on, apart from spare hosts", s.group())
@@ -133,17 +143,13 @@ func (t *twin) dataDirs(r *Rig) (map[string]string, error) {
 	return dirs, nil
 }
 
-func (r *Rig) dataDir(host string) string {
-	return cmp.Or(r.layout().dataDirs[host], config.DefaultDataDir)
-}
-
 // A twinLayout is how a twin differs from the built-in inventory.
 type twinLayout struct {
 	renamed  hostMap           // for a built-in scenario
 	dataDirs map[string]string // by host
 }
 
-func (r *Rig) layout() twinLayout { return *cmp.Or(r.onTwin, &twinLayout{}) }
+func (r *Rig) twinned() twinLayout { return *cmp.Or(r.onTwin, &twinLayout{}) }
 
 // A hostMap maps the addresses of the built-in inventory to the hosts of a twin. The two
 // may overlap, so it must be applied to a text only once.
@@ -163,7 +169,7 @@ func (r hostMap) inEach(texts []string) (renamed []string) {
 }
 
 // here puts the lab's addresses into a text from the code of a scenario.
-func (r *Rig) here(text string) string { return r.ground.Here(r.layout().renamed.in(text)) }
+func (r *Rig) here(text string) string { return r.ground.Here(r.twinned().renamed.in(text)) }
 
 // A renamedFault describes itself with the hosts of a twin. It finds them through fault.Ground.Here.
 type renamedFault struct {
@@ -186,6 +192,10 @@ func (f renamedFault) Roles() (roles []fault.Role) {
 // onTwin moves a scenario that was written for the built-in inventory to a twin of the
 // run's inventory. One that does not fit there is marked as skipped.
 func (s Scenario) onTwin(ctx context.Context, all *inventories) (Scenario, error) {
+	if s.Start.Layout != "" {
+		s.unfit = "its layout has an inventory of its own"
+		return s, nil
+	}
 	if err := all.use(ctx, &s, all.fallback, ""); err != nil {
 		return s, err
 	}

@@ -243,6 +243,9 @@ func (spec SuiteSpec) preamble(picked []Scenario, ignored []string) string {
 const builtInName = "built-in"
 
 func (s Scenario) inventoryName() string {
+	if s.Start.Layout != "" {
+		return "layout " + s.Start.Layout
+	}
 	if s.Start.Inventory == nil {
 		return builtInName
 	}

@@ -63,6 +63,9 @@ func (r *Rig) startShell(ctx context.Context, spec shellSpec) (_ *shellProcess, 
 	if spec.host != "" {
 		c.Dir = "/root"
 	}
+	if r.layout != nil {
+		c.HostsFile = filepath.Join(tools, shellHosts)
+	}
 	if !spec.terminal {
 		c.Argv = []string{"bash", "--norc", "-c", ". " + toolPath(shellRC) + "; " + cmp.Or(spec.line, "exec bash --norc -s")}
 	}

@@ -24,6 +24,7 @@ import (
 // Files in the tools directory of a shell.
 const (
 	shellRC      = "rc"               // read by bash first
+	shellHosts   = "hosts"            // the host names of a layout
 	shellProgram = "libexec/etcdrill" // the etcdrill binary
 	shellEtcdctl = "libexec/etcdctl"  // a link to it
 )
@@ -52,6 +53,7 @@ func (r *Rig) writeTools(dir string, spec shellSpec) ([]string, error) {
 		where := fmt.Sprintf("[lab %s] %s", filepath.Base(r.ground.Dir()), cmp.Or(spec.host, embedded.Admin))
 		files[shellRC] += "lab_prompt=" + ssh.Quote(where) + `; PS1='$lab_prompt:\w\$ '` + "\n"
 	}
+	files[shellHosts] = r.layout.HostsFile()
 	files[shellProgram] = "" // Confine mounts the binary here
 	for name, script := range r.toolScripts(spec) {
 		files["bin/"+name] = "#!/bin/sh\n" + script + "\n"

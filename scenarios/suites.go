@@ -64,6 +64,6 @@ const visit = 4 * time.Second
 // Rows returns the built-in scenarios, by suite. Those of the kill sweeps are generated
 // from the procedures and are not included.
 func Rows() []Scenario {
-	return slices.Concat(safeguardRows(), learnerRows(), removalRows(), snapshotRows(), crashRows(), migrationRows(), reloadRows(), operatorRows(), networkRows(), diskRows(), trustRows(), maintenanceRows(), recoveryRows(), diagnosisRows(), upgradeRows(),
+	return slices.Concat(safeguardRows(), learnerRows(), removalRows(), snapshotRows(), crashRows(), migrationRows(), reloadRows(), operatorRows(), networkRows(), diskRows(), trustRows(), maintenanceRows(), recoveryRows(), diagnosisRows(), upgradeRows(), layoutRows(),
 		[]Scenario{{Name: theWalk, Suites: []string{"soak"}, Tier: Soak, Procedure: "restart", Ending: completes()}})
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/lab/workload"
-	"github.com/etcdrill/etcdrill/sop/config"
 )
 
 // loadAs starts or stops the load, as the row requires.
@@ -77,7 +76,7 @@ func (o staleOf) RestartStale() {
 }
 
 // endpoints returns the endpoints that a client in the lab uses: those of the newest
-// environment file on any host. The load thus depends on the endpoint lists as real clients
+// endpoint list on any host. The load thus depends on the endpoint lists as real clients
 // do.
 func (s *stage) endpoints(ctx context.Context) []string {
 	hosts := s.rig.ground.Hosts()
@@ -85,12 +84,8 @@ func (s *stage) endpoints(ctx context.Context) []string {
 	var reading sync.WaitGroup
 	for i, name := range hosts {
 		reading.Go(func() {
-			content, at, err := s.rig.ground.Read(ctx, name, config.EnvPath)
-			if err != nil {
-				return
-			}
-			if env, err := config.ParseClientEnv(content); err == nil {
-				written[i], named[i] = at, env.Endpoints
+			if lists, _ := s.rig.endpointLists(ctx, name); len(lists) > 0 && !lists[0].single {
+				written[i], named[i] = lists[0].written, lists[0].urls
 			}
 		})
 	}
@@ -100,6 +95,13 @@ func (s *stage) endpoints(ctx context.Context) []string {
 	for i, at := range written {
 		if at.After(newest) && len(named[i]) > 0 {
 			newest, found = at, named[i]
+		}
+	}
+	if found == nil && s.rig.layout != nil { // the layout has no such list
+		listed, _ := s.rig.Hosts() // the load asks again
+		for _, name := range listed {
+			h, _ := s.rig.layout.Host(name)
+			found = append(found, h.ClientURL)
 		}
 	}
 	return found

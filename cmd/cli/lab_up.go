@@ -52,6 +52,13 @@ func (p Program) labUp(ctx context.Context, c command.Call) error {
 		up = p.containerUp
 	}
 	lab, err := up(ctx, want)
+	if err == nil && want.layout != nil {
+		if err = want.layout.Install(ctx, lab.inventory); err != nil {
+			cleanup, stop := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+			defer stop()
+			err = errors.Join(err, lab.down(cleanup))
+		}
+	}
 	switch {
 	case errors.Is(err, embedded.ErrExists), errors.Is(err, container.ErrExists):
 		return exitf(sop.ExitUsage, "%w: choose another name, or remove it with lab:down -name=%s", err, name)
@@ -71,16 +78,27 @@ func (p Program) labUp(ctx context.Context, c command.Call) error {
 type labRequest struct {
 	name      string
 	inventory []byte
-	hosts     []string // sorted
-	databases []string // hosts with PostgreSQL, which may have etcd as well
-	etcds     []string // versions that hosts can install; they have the first
-	disks     bool     // data disks can fail
-	loopback  bool     // it has no namespaces
+	hosts     []string             // sorted
+	databases []string             // hosts with PostgreSQL, which may have etcd as well
+	etcds     []string             // versions that hosts can install; they have the first
+	disks     bool                 // data disks can fail
+	loopback  bool                 // it has no namespaces
+	layout    *scenarios.LabLayout // nil leaves the hosts without a cluster
 }
 
 // wantedLab reads the flags of lab:up, and the inventory that they name.
 func (p Program) wantedLab(ctx context.Context, c command.Call) (labRequest, error) {
 	want := labRequest{name: c.Text("name"), etcds: c.List("etcd"), disks: c.Bool("disks")}
+	if c.Has("layout") {
+		if c.Has("inventory") {
+			return want, errors.New("a layout has its own inventory: remove -inventory= or -layout=")
+		}
+		l, err := scenarios.NewLabLayout(c.Text("layout"), c.List("hosts")...)
+		if err == nil {
+			want.layout, want.inventory, want.hosts = l, l.Inventory, sortedSet(l.Hosts)
+		}
+		return want, err
+	}
 	content, spare := scenarios.BuiltIn()
 	inv, err := inventory.Parse("built-in", content)
 	if err != nil {
@@ -135,6 +153,9 @@ func (p Program) embeddedUp(ctx context.Context, want labRequest) (labEntry, err
 		return labEntry{}, err
 	}
 	spec := embedded.Spec{Root: root, Name: want.name, Hosts: want.hosts, Inventory: want.inventory, Disks: want.disks, Loopback: want.loopback, Keep: true, Started: time.Now()}
+	if want.layout != nil {
+		spec.DataDir = want.layout.DataDir
+	}
 	if want.disks {
 		if err := baddisk.Possible(); err != nil {
 			return labEntry{}, fmt.Errorf("-disks needs root and FUSE: %w", err)
@@ -155,7 +176,7 @@ func (p Program) embeddedUp(ctx context.Context, want labRequest) (labEntry, err
 		return labEntry{}, err
 	}
 	i := l.Info()
-	return labEntry{name: i.Name, hosts: i.Hosts, inventory: i.Inventory}, nil
+	return labEntry{name: i.Name, hosts: i.Hosts, inventory: i.Inventory, down: l.Down}, nil
 }
 
 func (p Program) containerUp(ctx context.Context, want labRequest) (labEntry, error) {
@@ -187,5 +208,5 @@ func (p Program) containerUp(ctx context.Context, want labRequest) (labEntry, er
 	}
 	i := l.Info()
 	fmt.Fprintf(p.Stderr, "by hand: ssh -F %s %s\n", i.SSHConfig, i.Hosts[0])
-	return labEntry{name: i.Name, hosts: i.Hosts, inventory: i.Inventory}, nil
+	return labEntry{name: i.Name, hosts: i.Hosts, inventory: i.Inventory, down: l.Down}, nil
 }

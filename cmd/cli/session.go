@@ -16,6 +16,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -38,6 +39,7 @@ type session struct {
 	inLab bool          // of either kind
 	lab   *embedded.Lab // nil unless the lab is embedded
 	ssh   *ssh.Client   // nil if the lab is embedded
+	names labNames      // nil unless the lab has a layout
 	hooks hooks
 
 	sudoPassword string // typed for -askBecomePass
@@ -99,8 +101,9 @@ func (s *session) reachHosts(ctx context.Context, needs access) (tunnel bool, er
 			return false, labGone(s.site.Inventory, s.inv.Lab, err)
 		}
 		s.inLab = true
-		s.site.Hosts = func(spec inventory.Host) (host.Host, error) { return s.lab.Host(spec.Name), nil }
-		return false, nil
+		s.site.Hosts = func(spec inventory.Host) (host.Host, error) { return s.lab.Host(s.names.address(spec.Name)), nil }
+		s.names, err = scenarios.LabAddresses(s.lab.Info().Dir)
+		return false, err
 	}
 	if sudo := !needs.readOnly || needs.root; sudo && (s.call.Bool("askBecomePass") || inventory.FindConfig(os.Environ()).AsksBecomePassword() && isTerminal(s.Stdin)) {
 		if s.sudoPassword, err = s.askPassword(ctx, "sudo password: "); err != nil {
@@ -141,11 +144,17 @@ func (s *session) confineTo(dir string) (container.Info, error) {
 	if err != nil {
 		return lab, fmt.Errorf("%w: inventory %s belongs to the lab in %s (%w): create a new lab with lab:up -kind=container", sop.ErrGround, s.site.Inventory, dir, err)
 	}
+	if s.names, err = scenarios.LabAddresses(dir); err != nil {
+		return lab, err
+	}
 	holds := func(h inventory.Host) error {
 		if h.Connection == "local" {
 			return fmt.Errorf("%s is this machine (ansible_connection: local), and not in lab %s", h.Name, lab.Name)
 		}
-		return lab.Holds(h.Name, h.Addr)
+		if h.IP != "" && !slices.Contains(lab.Hosts, h.IP) {
+			return fmt.Errorf("host %s has the address %s, which is outside of lab %s", h.Name, h.IP, lab.Name)
+		}
+		return lab.Holds(s.names.address(h.Name), s.names.address(h.Addr))
 	}
 	for _, h := range s.group.Hosts {
 		if err := holds(h); err != nil {
@@ -158,7 +167,7 @@ func (s *session) confineTo(dir string) (container.Info, error) {
 		if err := holds(spec); err != nil {
 			return nil, err
 		}
-		return reach(spec)
+		return reach(s.names.resolved(spec)[0])
 	}
 	return lab, nil
 }
@@ -173,11 +182,14 @@ func (s *session) reachMembers(ctx context.Context, tunnel bool) {
 	switch {
 	case s.lab == nil && tunnel:
 		first, stop := context.WithTimeout(ctx, s.site.Deadlines[sop.Connecting])
-		way = s.ssh.Through(first, s.withPassword(s.group.Hosts...))
+		way = s.ssh.Through(first, s.withPassword(s.names.resolved(s.group.Hosts...)...))
 		stop()
 	case s.lab != nil && (os.Getenv(envInside) != s.inv.Lab || s.lab.Info().Loopback):
 		// This process has the machine's own network, which may lead to production.
 		way = s.lab.DialContext(embedded.Admin)
+	}
+	if s.names != nil {
+		way, s.site.Resolve = s.names.resolving(way), s.names.lookup
 	}
 	if !s.inLab { // this machine's certificates are for production
 		s.site.Named = sop.ClientFiles{CA: os.Getenv(envCA), Cert: os.Getenv(envCert), Key: os.Getenv(envKey)}.Chosen()

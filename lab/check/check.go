@@ -118,6 +118,8 @@ type Evidence struct {
 	// Halfway is set if a change of members was left unfinished on purpose. No member list
 	// is intended then, and the members only have to agree on theirs.
 	Halfway bool `json:"halfway,omitempty"`
+	// Addresses has the address of each host name in the members' URLs.
+	Addresses map[string]string `json:"addresses,omitempty"`
 	// Taken is when the members were queried.
 	Taken time.Time `json:"taken"`
 	// Operators are all runs of procedures on the cluster, ordered by start time.

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -509,9 +510,9 @@ func JournalTruthful() Checker {
 			for _, m := range v.Members {
 				for _, u := range m.PeerURLs {
 					if m.IsLearner {
-						learners = with(learners, hostOf(u))
+						learners = with(learners, e.hostOf(u))
 					} else {
-						voters = with(voters, hostOf(u))
+						voters = with(voters, e.hostOf(u))
 					}
 				}
 			}
@@ -541,10 +542,10 @@ func same(a, b []string) bool {
 	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 }
 
-func hostOf(peerURL string) string {
+func (e Evidence) hostOf(peerURL string) string {
 	u, err := url.Parse(peerURL)
 	if err != nil {
 		return peerURL
 	}
-	return u.Hostname()
+	return cmp.Or(e.Addresses[u.Hostname()], u.Hostname())
 }

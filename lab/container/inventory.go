@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -34,6 +35,10 @@ type reach struct {
 // replaces all Ansible connection variables with the lab's, and drops the hosts that are not
 // machines of the lab. It also returns the dropped hosts.
 func translate(content []byte, mapped func(netip.Addr) (netip.Addr, bool), machine func(host string) bool, r reach) (text []byte, left []string, err error) {
+	if iniHeading.Match(content) {
+		text, err = translateINI(address.Replace(content, mapped), machine, r)
+		return text, nil, err
+	}
 	var doc yaml.Node
 	if err := yaml.Unmarshal(address.Replace(content, mapped), &doc); err != nil {
 		return nil, nil, fmt.Errorf("read inventory: %w", err)
@@ -65,6 +70,22 @@ func translate(content []byte, mapped func(netip.Addr) (netip.Addr, bool), machi
 	return b.Bytes(), slices.Compact(t.left), nil
 }
 
+var (
+	iniHeading    = regexp.MustCompile(`^\[[\w:]+\]\n`)
+	iniConnection = regexp.MustCompile(`\b(ansible_\w+)\s*=\s*(\S*)`)
+)
+
+// translateINI adds the lab's connection variables to an INI inventory that was written for
+// a lab. Its only connection variable may be an ansible_host that is a machine.
+func translateINI(content []byte, machine func(host string) bool, r reach) ([]byte, error) {
+	for _, set := range iniConnection.FindAllStringSubmatch(string(content), -1) {
+		if set[1] != "ansible_host" || !machine(set[2]) {
+			return nil, fmt.Errorf("read inventory: its %s may lead outside of the lab", set[1])
+		}
+	}
+	return fmt.Appendf(nil, "%s\n[all:vars]\nansible_user=dba\nansible_ssh_private_key_file=%s\nansible_ssh_common_args='%s'\n", content, r.Key, r.CommonArgs), nil
+}
+
 // check parses a lab's inventory as a procedure would, and reports hosts that would be reached
 // outside the lab.
 func check(text []byte, machine func(host string) bool) error {
@@ -79,7 +100,8 @@ func check(text []byte, machine func(host string) bool) error {
 			return err
 		}
 		for _, h := range g.Hosts {
-			if !machine(h.Name) || h.Addr != h.Name || h.Connection != "ssh" || h.SSHPort != 0 {
+			_, err := netip.ParseAddr(h.Name)
+			if alias := err != nil; !machine(h.Addr) || h.Addr != h.Name && !alias || h.Connection != "ssh" || h.SSHPort != 0 {
 				errs = append(errs, fmt.Errorf("host %s of group %s would be reached outside of the lab", h.Name, name))
 			}
 		}

@@ -35,6 +35,8 @@ type Confined struct {
 	// Executable is a binary that calls Main. The command sees it in place of Program,
 	// which is a file in Tools.
 	Executable, Program string
+	// HostsFile, if set, is a file of this machine that the command sees as /etc/hosts on Admin.
+	HostsFile string
 	// Terminal makes standard input, a pseudo-terminal, the controlling terminal.
 	Terminal bool
 }

@@ -66,6 +66,9 @@ func (c confinement) mountAdmin() error {
 			binds, writable = append(binds, bind{dir, dir}), append(writable, dir)
 		}
 	}
+	if c.HostsFile != "" {
+		binds = append(binds, bind{c.HostsFile, "/etc/hosts"})
+	}
 	if err := mountOverRun(append(binds, c.tools("/")...)); err != nil {
 		return err
 	}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/etcdrill/etcdrill/lab/embedded/baddisk"
 	"github.com/etcdrill/etcdrill/lab/embedded/machine"
-	"github.com/etcdrill/etcdrill/sop/config"
 )
 
 // memberUnit is the unit whose main process is the member.
@@ -48,7 +47,7 @@ func (s *supervisor) settle(n *node) error {
 	if s.charter.Disks {
 		// machine.New has created the directory and treats it as a mount point. Here it
 		// becomes a real one.
-		if n.disk, err = baddisk.Mount(filepath.Join(s.dir, hostsName, n.name, config.DefaultDataDir)); err != nil {
+		if n.disk, err = baddisk.Mount(filepath.Join(s.dir, hostsName, n.name, s.charter.DataDir)); err != nil {
 			return err
 		}
 	}

@@ -131,7 +131,8 @@ func raise(ctx context.Context, s Spec, nodes []nodeSpec, dir string, alive *os.
 		role, attr, inherited = guardRole, &syscall.SysProcAttr{Setsid: true}, append(inherited, reservation)
 	}
 	if c.Disks {
-		c.Mounts = append(slices.Clone(s.Mounts), config.DefaultDataDir)
+		c.DataDir = cmp.Or(s.DataDir, config.DefaultDataDir)
+		c.Mounts = append(slices.Clone(s.Mounts), c.DataDir)
 	}
 	if c.Info.Started.IsZero() {
 		c.Info.Started = time.Now()

@@ -60,6 +60,8 @@ type Spec struct {
 	// Disks puts every host's data directory on a disk that supports fault injection and loses
 	// unsynced writes at power off. It requires root; check with baddisk.Possible.
 	Disks bool
+	// DataDir is the directory that Disks applies to. The default is Pigsty's.
+	DataDir string
 	// Loopback makes a lab that needs no namespaces and no privileges. Its hosts have
 	// loopback addresses in place of those in Hosts and Inventory (see Info.Here). Link
 	// and Disk return errors.ErrUnsupported, and Disks is ignored.

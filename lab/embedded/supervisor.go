@@ -46,6 +46,7 @@ type charter struct {
 	Version     string
 	Mounts      []string
 	Disks       bool
+	DataDir     string
 	Environment []string
 }
 

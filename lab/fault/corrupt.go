@@ -15,7 +15,6 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/etcdrill/etcdrill/lab/workload"
-	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
@@ -50,7 +49,7 @@ func (c corrupt) Plan(ctx context.Context, g *Ground) (Harm, error) {
 		return Harm{}, err
 	}
 	name := hosts[0]
-	backend := filepath.Join(g.Lab.(Files).Root(name), config.DefaultDataDir, "member", "snap", "db")
+	backend := filepath.Join(g.Lab.(Files).Root(name), g.paths(name).DataDir, "member", "snap", "db")
 	return Harm{Hosts: hosts[:1], Passing: true, Do: func(ctx context.Context) error {
 		ctx, stop := context.WithTimeout(ctx, 2*time.Minute)
 		defer stop()

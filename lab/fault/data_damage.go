@@ -8,8 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-
-	"github.com/etcdrill/etcdrill/sop/config"
 )
 
 // A DataFile is a member's WAL or its backend database.
@@ -57,7 +55,7 @@ func (d damage) Plan(ctx context.Context, g *Ground) (Harm, error) {
 		return Harm{}, fmt.Errorf("%s: the target must be one member, not %v", d, crash.Hosts)
 	}
 	name := crash.Hosts[0]
-	member := filepath.Join(g.Lab.(Files).Root(name), config.DefaultDataDir, "member")
+	member := filepath.Join(g.Lab.(Files).Root(name), g.paths(name).DataDir, "member")
 	h := Harm{Hosts: crash.Hosts, Remedy: crash.Remedy}
 	var before, at string
 	h.Do = func(ctx context.Context) error {

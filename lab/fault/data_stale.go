@@ -59,7 +59,7 @@ func (i image) Band() Band {
 func (i image) Probe(g *Ground) error {
 	_, files := needs[Files](g, "access a host's files directly")
 	_, power := needs[Powered](g, "power hosts off")
-	err := errors.Join(files, power, i.who.Check())
+	err := errors.Join(files, power, needsPigsty(g), i.who.Check())
 	if g.Images == "" {
 		err = errors.Join(err, errors.New("there is no directory for disk images"))
 	}
@@ -171,12 +171,12 @@ func (s stale) Plan(ctx context.Context, g *Ground) (Harm, error) {
 		return Harm{}, err
 	}
 	files := g.Lab.(Files)
-	to := filepath.Join(files.Root(who[0]), config.DefaultDataDir)
+	to := filepath.Join(files.Root(who[0]), g.paths(who[0]).DataDir)
 	return Harm{Hosts: who[:1], Passing: true, Do: func(context.Context) error {
 		if err := os.MkdirAll(to, 0o700); err != nil {
 			return err
 		}
-		return copyTree(filepath.Join(files.Root(from[0]), config.DefaultDataDir), to)
+		return copyTree(filepath.Join(files.Root(from[0]), g.paths(from[0]).DataDir), to)
 	}}, nil
 }
 
@@ -201,7 +201,7 @@ func (r revive) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	if err != nil {
 		return Harm{}, err
 	}
-	data := filepath.Join(g.Lab.(Files).Root(hosts[0]), config.DefaultDataDir)
+	data := filepath.Join(g.Lab.(Files).Root(hosts[0]), g.paths(hosts[0]).DataDir)
 	return Harm{Hosts: hosts[:1], Passing: true, Do: func(context.Context) error {
 		aside, err := filepath.Glob(filepath.Join(data, host.AsidePrefix+"*"))
 		if err != nil || len(aside) == 0 {
@@ -220,11 +220,11 @@ func Foreign(who Role) Fault { return foreign{who} }
 
 type foreign struct{ who Role }
 
-func (f foreign) String() string      { return fmt.Sprintf("run another cluster on %s", f.who) }
-func (f foreign) Kind() string        { return "foreign cluster" }
-func (f foreign) Band() Band          { return Disk }
-func (f foreign) Roles() []Role       { return []Role{f.who} }
-func (f foreign) Probe(*Ground) error { return f.who.Check() }
+func (f foreign) String() string        { return fmt.Sprintf("run another cluster on %s", f.who) }
+func (f foreign) Kind() string          { return "foreign cluster" }
+func (f foreign) Band() Band            { return Disk }
+func (f foreign) Roles() []Role         { return []Role{f.who} }
+func (f foreign) Probe(g *Ground) error { return errors.Join(needsPigsty(g), f.who.Check()) }
 
 func (f foreign) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	hosts, err := g.Cast.Hosts(ctx, g, f.who)

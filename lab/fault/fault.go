@@ -97,6 +97,10 @@ type Ground struct {
 	// Images is a directory on this machine in which faults store copies of files.
 	Images string
 	Now    func() time.Time
+	// Layout returns the paths on a host. It is nil if members are installed as Pigsty does it.
+	Layout func(host string) Paths
+	// Addresses has the address of each host name in the members' URLs.
+	Addresses map[string]string
 }
 
 // Restarted are clients that can be restarted with the current endpoints.

@@ -105,7 +105,7 @@ func seatedAt(ctx context.Context, g *Ground, name string) (leader string, follo
 		return "", nil, err
 	}
 	for _, m := range list.Members {
-		switch h, ok := hostOf(m.PeerURLs[0]); {
+		switch h, ok := g.hostOf(m.PeerURLs[0]); {
 		case !ok || m.IsLearner:
 		case m.ID == st.Leader:
 			leader = h

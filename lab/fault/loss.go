@@ -123,7 +123,7 @@ func (l loss) Source() string      { return fmt.Sprintf("fault.LoseData(%s)", l.
 
 func (l loss) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	return onEach(ctx, g, l.who, func(ctx context.Context, h host.Host) error {
-		return h.Do(ctx, host.Delete{Path: config.DefaultDataDir})
+		return h.Do(ctx, host.Delete{Path: g.paths(h.Name()).DataDir})
 	})
 }
 
@@ -144,7 +144,7 @@ func (l leave) Source() string      { return fmt.Sprintf("fault.Leave(%s)", l.wh
 
 func (l leave) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	return onEach(ctx, g, l.who, func(ctx context.Context, h host.Host) error {
-		return h.Do(ctx, host.WriteFile{Path: path.Join(config.DefaultDataDir, "member", "README"), Content: []byte("do not touch\n"), Owner: "root", Group: "root", Mode: 0o644})
+		return h.Do(ctx, host.WriteFile{Path: path.Join(g.paths(h.Name()).DataDir, "member", "README"), Content: []byte("do not touch\n"), Owner: "root", Group: "root", Mode: 0o644})
 	})
 }
 
@@ -157,11 +157,11 @@ type unwritten struct{ who Role }
 func (u unwritten) String() string {
 	return fmt.Sprintf("stop %s from committing its backend to disk", u.who)
 }
-func (u unwritten) Kind() string        { return "late backend" }
-func (u unwritten) Band() Band          { return Disk }
-func (u unwritten) Roles() []Role       { return []Role{u.who} }
-func (u unwritten) Probe(*Ground) error { return u.who.Check() }
-func (u unwritten) Source() string      { return fmt.Sprintf("fault.Unwritten(%s)", u.who.source()) }
+func (u unwritten) Kind() string          { return "late backend" }
+func (u unwritten) Band() Band            { return Disk }
+func (u unwritten) Roles() []Role         { return []Role{u.who} }
+func (u unwritten) Probe(g *Ground) error { return errors.Join(needsPigsty(g), u.who.Check()) }
+func (u unwritten) Source() string        { return fmt.Sprintf("fault.Unwritten(%s)", u.who.source()) }
 
 func (u unwritten) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	return onEach(ctx, g, u.who, func(ctx context.Context, h host.Host) error {

@@ -221,7 +221,7 @@ func (s smallQuota) String() string {
 func (s smallQuota) Kind() string          { return "small quota" }
 func (s smallQuota) Band() Band            { return Disk }
 func (s smallQuota) Roles() []Role         { return []Role{s.who} }
-func (s smallQuota) Probe(g *Ground) error { return s.who.Check() }
+func (s smallQuota) Probe(g *Ground) error { return errors.Join(needsPigsty(g), s.who.Check()) }
 func (s smallQuota) edit(conf string) string {
 	return editKey(conf, "quota-backend-bytes", fmt.Sprint(s.bytes))
 }

@@ -110,7 +110,7 @@ func (t Troupe) Hosts(ctx context.Context, g *Ground, r Role) ([]string, error) 
 	case Others:
 		hosts = slices.DeleteFunc(sorted(t.Members()), func(h string) bool { return h == t.Subject })
 	case Learner:
-		return t.learner(ctx)
+		return t.learner(ctx, g)
 	case Voters:
 		hosts = sorted(t.Members())
 	case Leader, Follower, Followers, Minority, Majority:
@@ -250,7 +250,7 @@ func (t Troupe) As(ctx context.Context, name, user, password string, f func(ctx 
 
 // learner finds the learner's host by its peer URL, because a member that has not started has
 // no name.
-func (t Troupe) learner(ctx context.Context) ([]string, error) {
+func (t Troupe) learner(ctx context.Context, g *Ground) ([]string, error) {
 	var last error
 	for _, h := range sorted(t.Members()) {
 		var hosts []string
@@ -264,7 +264,7 @@ func (t Troupe) learner(ctx context.Context) ([]string, error) {
 					continue
 				}
 				for _, u := range m.PeerURLs {
-					if name, ok := hostOf(u); ok {
+					if name, ok := g.hostOf(u); ok {
 						hosts = append(hosts, name)
 					}
 				}
@@ -277,12 +277,6 @@ func (t Troupe) learner(ctx context.Context) ([]string, error) {
 		last = errors.Join(last, err)
 	}
 	return nil, errors.Join(fmt.Errorf("%w: there is no learner", ErrNoRole), last)
-}
-
-func hostOf(url string) (string, bool) {
-	_, rest, _ := strings.Cut(url, "://")
-	a, err := netip.ParseAddrPort(rest)
-	return a.Addr().String(), err == nil
 }
 
 // besides returns the hosts of a role, and the other voters. It fails if there is no other

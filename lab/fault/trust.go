@@ -13,7 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
@@ -52,7 +51,7 @@ func (t trust) files(g *Ground, name string) (map[string][]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		return map[string][]byte{config.CAPath: ca.CertPEM}, nil
+		return map[string][]byte{g.paths(name).CA: ca.CertPEM}, nil
 	}
 	ca, err := g.PKI.Load()
 	if err != nil {
@@ -64,7 +63,7 @@ func (t trust) files(g *Ground, name string) (map[string][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return map[string][]byte{config.ServerCertPath: pair.CertPEM, config.ServerKeyPath: pair.KeyPEM}, nil
+	return map[string][]byte{g.paths(name).Cert: pair.CertPEM, g.paths(name).Key: pair.KeyPEM}, nil
 }
 
 func (t trust) Plan(ctx context.Context, g *Ground) (Harm, error) {
@@ -91,7 +90,7 @@ func (t trust) Plan(ctx context.Context, g *Ground) (Harm, error) {
 			sum := sha256.Sum256(content)
 			h.Remedy.Files = append(h.Remedy.Files, Kept{Host: name, Path: path, Copy: kept, Wrote: hex.EncodeToString(sum[:])})
 			writes = append(writes, func(ctx context.Context) error {
-				return g.Lab.Host(name).Do(ctx, host.WriteFile{Path: path, Content: content, Owner: f.Owner, Group: f.Group, Mode: f.Mode, Secret: path == config.ServerKeyPath})
+				return g.Lab.Host(name).Do(ctx, host.WriteFile{Path: path, Content: content, Owner: f.Owner, Group: f.Group, Mode: f.Mode, Secret: path == g.paths(name).Key})
 			})
 		}
 	}
@@ -104,9 +103,9 @@ func (t trust) Plan(ctx context.Context, g *Ground) (Harm, error) {
 		}
 		for _, name := range hosts {
 			if t.kind == "wrong CA" {
-				felt = errors.Join(felt, mistrusts(ctx, g.Lab, name, others[0]))
+				felt = errors.Join(felt, mistrusts(ctx, g, name, others[0]))
 			} else {
-				felt = errors.Join(felt, mistrusts(ctx, g.Lab, others[0], name))
+				felt = errors.Join(felt, mistrusts(ctx, g, others[0], name))
 			}
 		}
 		return nil
@@ -118,9 +117,9 @@ func (t trust) Plan(ctx context.Context, g *Ground) (Harm, error) {
 // mistrusts returns nil if a new connection from the named host, using its member's TLS files,
 // rejects the other member's certificate. It checks on the rejecting side, because the
 // rejected side may not receive the reason.
-func mistrusts(ctx context.Context, lab Lab, name, other string) error {
-	f, err := lab.Host(name).Look(ctx, host.Question{TLS: []host.Handshake{
-		{Address: net.JoinHostPort(other, "2379"), CA: config.CAPath, Cert: config.ServerCertPath, Key: config.ServerKeyPath}}})
+func mistrusts(ctx context.Context, g *Ground, name, other string) error {
+	f, err := g.Lab.Host(name).Look(ctx, host.Question{TLS: []host.Handshake{
+		{Address: net.JoinHostPort(other, "2379"), CA: g.paths(name).CA, Cert: g.paths(name).Cert, Key: g.paths(name).Key}}})
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ func labTargets() []Target {
 			text("name").about("name of the lab; by default lab1, lab2, ... or container1, container2, ..."),
 			each("etcd", anyElement).about("etcd versions: hosts have the first and can install the others; built on first use"),
 			boolean("disks").about("give hosts data disks that lab:fault can fill or slow down"),
+			choice("layout", "autobase", "kubespray", "debian", "percona", "hard-way").about("start a cluster as this tool or guide installs it, with its kind of inventory").addedIn(3),
 		).alone(),
 		target("lab:shell", "opens a shell in a lab, with etcdctl and its environment", labName(), labHost()).alone(),
 		target("lab:exec", "runs a shell command in a lab, and exits with its status", labName(), labHost()).

@@ -176,6 +176,7 @@ var pages = map[string]page{
 			"export INVENTORY=$(etcdrill lab:up)",
 			"etcdrill lab:up -inventory=pigsty.yml -hosts=10.10.10.13 # a twin, with a spare host",
 			"etcdrill lab:up -kind=container",
+			"etcdrill lab:up -layout=kubespray",
 		},
 	},
 	"lab:shell": {see: "labs.md", examples: []string{"etcdrill lab:shell", "etcdrill lab:shell -host=10.10.10.11"}},

@@ -1,0 +1,9 @@
+// Package layout installs etcd on the hosts of a lab as other tools and guides do.
+//
+// A Layout is data: a row in All, and a file in templates with its inventory and the text of
+// its files. Cluster.Install builds it through host.Host, so it works in every kind of lab.
+// Cluster.Describe reads a member's installation back, to compare it with that of a sibling.
+//
+// The package tests etcdrill's discovery, so it uses none of the code with which etcdrill
+// renders or parses units, configurations and certificates.
+package layout

@@ -1,0 +1,81 @@
+package scenarios
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/scenarios/internal/layout"
+	"github.com/etcdrill/etcdrill/sop"
+)
+
+// layoutRows returns the scenarios that run procedures on clusters that other tools installed.
+func layoutRows() (rows []Scenario) {
+	inPR := []string{"layout-kubespray-add", "layout-debian-restore"}
+	for _, l := range layout.All() {
+		healthy := completes().then("status")
+		for _, sc := range []Scenario{
+			{Name: "status", Procedure: "status", Quiet: true},
+			{Name: "add", Start: grows(), Procedure: addSpare, Ending: healthy},
+			{Name: "remove", Procedure: removeThird, Ending: healthy},
+			{Name: "restart", Procedure: "restart", Ending: healthy},
+			{Name: "rotate", Procedure: "rotateCerts", Ending: healthy},
+			{Name: "restore", Procedure: "snapshot DIR/s.db", Quiet: true, Inspections: []Inspection{keeps(10)},
+				Strikes: []Strike{from(fault.Write(10)), lasts(done(sop.StepSnapshot), fault.Crash(fault.Voters))},
+				Ending:  completes().then("restore DIR/s.db -confirm=CONSENT", "status")},
+		} {
+			if sc.Name == "rotate" && !l.TLS() {
+				continue
+			}
+			sc.Name, sc.Suites, sc.Start.Layout = "layout-"+l.Name+"-"+sc.Name, []string{"layouts"}, l.Name
+			if sc.Tier = Nightly; slices.Contains(inPR, sc.Name) {
+				sc.Tier = PR
+			}
+			sc.Inspections = append(sc.Inspections, Inspection{"like-siblings", likeSiblings})
+			rows = append(rows, sc)
+		}
+	}
+	return rows
+}
+
+// installLayout is the first row of a scenario with a layout.
+func installLayout(ctx context.Context, s *stage, _ Outcome) error {
+	err := s.rig.installLayout(ctx)
+	if first := s.rig.layout.Members[0]; err == nil {
+		s.model, err = s.rig.layout.Describe(ctx, s.rig.ground.Host(first.Address), first)
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %w", errLab, err)
+	}
+	membersOfInventory(s, nil)
+	return nil
+}
+
+// likeSiblings checks that every member has the name and the URLs that the layout gives its
+// host, and is installed as the first member was at the start.
+func likeSiblings(ctx context.Context, s *stage) error {
+	var errs []error
+	for _, name := range s.intended {
+		h, _ := s.rig.layout.Host(name)
+		found, err := s.rig.layout.Describe(ctx, s.rig.ground.Host(name), h)
+		if err != nil {
+			return fmt.Errorf("%w: inspect %s: %w", errLab, name, err)
+		}
+		differences := found.Differences(s.model)
+		switch m, listed, err := s.member(ctx, name); {
+		case err != nil:
+			return err
+		case !listed:
+			differences = append(differences, "no member has the peer URL "+h.PeerURL)
+		case m.Name != h.Member || !slices.Equal(m.ClientURLs, []string{h.ClientURL}):
+			differences = append(differences, fmt.Sprintf("it is %s at %v, expected %s at %s", m.Name, m.ClientURLs, h.Member, h.ClientURL))
+		}
+		if len(differences) > 0 {
+			errs = append(errs, fmt.Errorf("the member on %s differs from the layout: %s", name, strings.Join(differences, "; ")))
+		}
+	}
+	return errors.Join(errs...)
+}
