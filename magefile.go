@@ -586,8 +586,9 @@ func (Lab) Up(
 	name *string, // name of the lab; by default lab1, lab2, ... or container1, container2, ...
 	etcd *string, // etcd versions: hosts have the first and can install the others; built on first use
 	disks *bool, // give hosts data disks that lab:fault can fill or slow down
+	layout *string, // start a cluster as this tool or guide installs it, with its kind of inventory
 ) error {
-	return cli.Mage(ctx, "lab:up", kind, inventory, hosts, name, etcd, disks)
+	return cli.Mage(ctx, "lab:up", kind, inventory, hosts, name, etcd, disks, layout)
 }
 
 // Shell opens a shell in a lab, with etcdctl and its environment.

@@ -19,6 +19,9 @@ func (s *stage) follow(p played, err error) {
 	}
 	if changes {
 		procedure.members(s, p.args)
+		if err := s.rig.unlistByHand(s.left); err != nil {
+			s.summary.blame(Infra, "edit the inventory: %v", err)
+		}
 	}
 	if changes || procedure.restarts {
 		s.changed = p.outcome.Ended

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"net"
+	"os"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,6 +25,28 @@ func (r *Rig) address(name string) string {
 func (r *Rig) listedAs(name string) string {
 	h, _ := r.layout.Host(name)
 	return cmp.Or(h.Listed, name)
+}
+
+// unlistByHand takes former members out of the inventory's group, in a layout where
+// etcdrill asks the user to do that.
+func (r *Rig) unlistByHand(former []string) error {
+	if r.layout == nil || r.layout.Workers == "" || len(former) == 0 {
+		return nil
+	}
+	content, err := os.ReadFile(r.Inventory())
+	if err != nil {
+		return err
+	}
+	kept, moved := "", ""
+	for line := range strings.Lines(string(content)) {
+		if name, _, _ := strings.Cut(line, " "); slices.Contains(former, r.address(name)) {
+			moved += line
+		} else {
+			kept += line
+		}
+	}
+	heading := "[" + r.layout.Workers + "]\n"
+	return os.WriteFile(r.Inventory(), []byte(strings.Replace(kept, heading, heading+moved, 1)), 0o600)
 }
 
 func mapped(words []string, convert func(string) string) (converted []string) {

@@ -15,6 +15,7 @@ import (
 // layoutRows returns the scenarios that run procedures on clusters that other tools installed.
 func layoutRows() (rows []Scenario) {
 	inPR := []string{"layout-kubespray-add", "layout-debian-restore"}
+	formerKept := Inspection{"former-data-kept", func(ctx context.Context, s *stage) error { return s.keptAside(ctx, s.intended) }}
 	for _, l := range layout.All() {
 		healthy := completes().then("status")
 		for _, sc := range []Scenario{
@@ -23,8 +24,8 @@ func layoutRows() (rows []Scenario) {
 			{Name: "remove", Procedure: removeThird, Ending: healthy},
 			{Name: "restart", Procedure: "restart", Ending: healthy},
 			{Name: "rotate", Procedure: "rotateCerts", Ending: healthy},
-			{Name: "restore", Procedure: "snapshot DIR/s.db", Quiet: true, Inspections: []Inspection{keeps(10)},
-				Strikes: []Strike{from(fault.Write(10)), lasts(done(sop.StepSnapshot), fault.Crash(fault.Voters))},
+			{Name: "restore", Procedure: "snapshot DIR/s.db", Quiet: true, Inspections: []Inspection{keeps(10), formerKept},
+				Strikes: []Strike{from(fault.Write(10)), lasts(after(sop.StepSnapshot), fault.Crash(fault.Voters))},
 				Ending:  completes().then("restore DIR/s.db -confirm=CONSENT", "status")},
 		} {
 			if sc.Name == "rotate" && !l.TLS() {

@@ -219,6 +219,7 @@ type Process struct {
 	Exe     string   // path of the executable, even if the file was replaced since
 	Dir     string   // working directory
 	Env     []string // NAME=value
+	Open    []string // its open etcd backends (member/snap/db) and WAL segments, sorted; without deleted ones
 	Problem string   // why some are unknown, such as "Permission denied"
 }
 

@@ -4,8 +4,11 @@ package machine
 
 import (
 	"cmp"
+	"fmt"
 	"net/netip"
+	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -65,6 +68,20 @@ func (m *Machine) system() host.System {
 	return host.System{Hostname: m.hostname(), Platform: "Linux " + unix.ByteSliceToString(u.Machine[:]), Env: slices.Clone(m.managerEnv)}
 }
 
+// openData returns the backends and WAL segments that a process has open, as the host names them.
+func (m *Machine) openData(pid int) (open []string) {
+	root, _ := filepath.EvalSymlinks(string(m.root))
+	links, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid)) // none if it has exited
+	for _, link := range links {
+		target, _ := os.Readlink(link)
+		if name, ours := strings.CutPrefix(target, root+"/"); ours && (strings.HasSuffix(target, "/member/snap/db") || path.Ext(name) == ".wal") {
+			open = append(open, "/"+name)
+		}
+	}
+	slices.Sort(open)
+	return slices.Compact(open)
+}
+
 // processes returns the running processes of the programs. The caller holds m.mu.
 func (m *Machine) processes(programs []string) map[string][]host.Process {
 	var all []host.Process
@@ -82,6 +99,7 @@ func (m *Machine) processes(programs []string) map[string][]host.Process {
 	found := map[string][]host.Process{}
 	for _, p := range all {
 		if name := path.Base(p.Args[0]); slices.Contains(programs, name) {
+			p.Open = m.openData(p.PID)
 			found[name] = append(found[name], p)
 		}
 	}

@@ -34,6 +34,9 @@ func (c *Cluster) Describe(ctx context.Context, on host.Host, h Host) (Descripti
 	state("the unit is %s", unit.Enabled)
 	for _, p := range facts.Processes["etcd"] {
 		state("%s runs %s as %s in %s", p.Unit, p.Exe, p.User, p.Dir)
+		for _, file := range p.Open {
+			state("etcd uses %s", path.Dir(file))
+		}
 	}
 	for name, program := range facts.Programs {
 		state("%s has version %s", name, program.Version)

@@ -12,6 +12,9 @@ const Unit = "etcd.service"
 type Layout struct {
 	Name  string
 	Group string // the inventory's group of members
+	// Workers is set if the members are listed in a group that has another purpose too, so that
+	// etcdrill leaves a removal to the user. It is the group to which the user moves the host.
+	Workers string
 
 	// Hostname and MemberName are formats for the number of a host. The first host has the
 	// number First.
@@ -54,7 +57,7 @@ func All() []Layout {
 		Pairs:   []Pair{{"etcd", "/etc/etcd/tls/server.crt", "/etc/etcd/tls/server.key"}},
 		Clients: []Client{{Path: "/etc/patroni/patroni.yml"}, {Path: "/etc/patroni/vip-manager.yml"}},
 	}, {
-		Name: "kubespray", Group: "etcd", Hostname: "node%d", MemberName: "etcd%d", First: 1, Aliases: true,
+		Name: "kubespray", Group: "etcd", Workers: "kube_node", Hostname: "node%d", MemberName: "etcd%d", First: 1, Aliases: true,
 		BinDir: "/usr/local/bin", Programs: allPrograms, User: "root", DataDir: "/var/lib/etcd", Conf: "/etc/etcd.env",
 		CA: ssl + "ca.pem", CAKey: ssl + "ca-key.pem", CAKeyEverywhere: true,
 		Pairs: []Pair{

@@ -193,23 +193,24 @@ system() {
 	end
 }
 
-# processes starts four programs, however many processes the host has. It selects by name
+# processes starts five programs, however many processes the host has. It selects by name
 # first, because reading the arguments of a process that is stuck in the kernel can block.
 # shellcheck disable=SC2013,SC2086 # the paths have no spaces
 processes() ( # NAME-PATTERN ARGUMENT-PATTERN
 	cd /proc || exit
-	named='' links='' contents=''
+	named='' links='' open='' contents=''
 	for f in $(grep -slE -e "$1" [0-9]*/comm); do named="$named ${f%/*}/cmdline"; done
 	[ "$named" ] || exit 0
 	for f in $(grep -slzE -e "$2" $named); do
 		p=${f%/*}
-		links="$links $p $p/exe $p/cwd $p/ns/pid"
+		links="$links $p $p/exe $p/cwd $p/ns/pid" open="$open $p/fd"
 		# cmdline is last: if it is not empty, the process was alive while the rest was read.
 		contents="$contents $p/status $p/cgroup $p/environ $p/cmdline"
 	done
 	[ "$links" ] || exit 0
 	begin proclinks 0 are
 	find self/ns/pid $links -maxdepth 0 -printf '%p\0%u\0%l\0' 2>/dev/null
+	find $open \( -lname '*/member/snap/db' -o -lname '*.wal' \) -printf '%p\0\0%l\0' 2>/dev/null
 	end
 	begin procfiles 0 are
 	grep -sazH '' $contents

@@ -72,6 +72,12 @@ func (t *procTree) processes(programs []string) map[string][]host.Process {
 		if strings.Join(p.Args[1:], "") == "" { // a title is padded with NULs
 			p.Args = p.Args[:1]
 		}
+		for link, target := range t.links {
+			if strings.HasPrefix(link, dir+"fd/") && target != "" && !slices.Contains(p.Open, target) {
+				p.Open = append(p.Open, target)
+			}
+		}
+		slices.Sort(p.Open)
 		switch {
 		case p.Exe == "":
 			p.Problem = "Permission denied"

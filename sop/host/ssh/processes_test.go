@@ -17,7 +17,7 @@ func TestProcesses(t *testing.T) {
 		r.paste(r.spec("root").ByHand(`cd /data; mkfifo never; exec >/dev/null 2>&1 </dev/null
 			cp /bin/sleep etcd; cp /bin/sleep etcdctl; cp /bin/dash python3
 			setpriv --reuid etcd env -i 'A=two
-lines' B= /data/etcd 601 &
+lines' B= /data/etcd 601 3>0.wal 4>other &
 			unshare -pf /data/etcd 602 &
 			/data/etcdctl 603 &
 			/data/python3 -u /data/patroni '' 'a b.yml' &`))
@@ -31,11 +31,11 @@ lines' B= /data/etcd 601 &
 		require.Len(t, found, 2)
 		require.Len(t, found["etcd"], 1, "neither the one in a container nor etcdctl")
 		want := host.Process{PID: found["etcd"][0].PID, Unit: found["etcd"][0].Unit, User: "etcd", Args: []string{"/data/etcd", "601"},
-			Exe: "/data/etcd", Dir: "/data", Env: []string{"A=two\nlines", "B="}}
+			Exe: "/data/etcd", Dir: "/data", Open: []string{"/data/0.wal"}, Env: []string{"A=two\nlines", "B="}}
 		require.Equal(t, want, found["etcd"][0])
 		require.Equal(t, []string{"/data/python3", "-u", "/data/patroni", "", "a b.yml"}, found["patroni"][0].Args)
 
-		want.Exe, want.Dir, want.Env, want.Problem = "", "", nil, "Permission denied"
+		want.Exe, want.Dir, want.Env, want.Open, want.Problem = "", "", nil, nil, "Permission denied"
 		require.Equal(t, []host.Process{want}, look(t, newClient(t, readOnly).Host(r.spec("plain")), q).Processes["etcd"])
 		require.Empty(t, look(t, r.machine(), host.Question{Processes: []string{"confd"}}).Processes)
 	})
