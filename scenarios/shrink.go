@@ -255,6 +255,9 @@ func (s Start) source() string {
 	if len(s.SpareHosts) > 0 {
 		parts = append(parts, fmt.Sprintf("SpareHosts: %#v", s.SpareHosts))
 	}
+	if s.Layout != "" {
+		parts = append(parts, fmt.Sprintf("Layout: %q", s.Layout))
+	}
 	if s.Snapshot != "" {
 		parts = append(parts, fmt.Sprintf("Snapshot: %q", s.Snapshot))
 	}

@@ -1,0 +1,66 @@
+package scenarios
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/layout"
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+)
+
+func TestLayoutInventories(t *testing.T) {
+	for _, l := range layout.All() {
+		require.NoError(t, typed("lab:up -layout="+l.Name))
+		lab, err := NewLabLayout(l.Name)
+		require.NoError(t, err)
+		hosts, err := labHosts(RigSpec{Inventory: lab.Inventory, Group: l.Group, layout: l})
+		require.NoError(t, err)
+		require.Equal(t, []string{firstHost, secondHost, third}, hosts, l.Name)
+	}
+	_, err := NewLabLayout("debian", "fd00::1")
+	require.ErrorContains(t, err, "needs IPv4 addresses")
+}
+
+func TestCommandsNameHostsAsTheInventoryDoes(t *testing.T) {
+	c, err := Start{Layout: "kubespray", Spares: 1}.layoutRecord().cluster()
+	require.NoError(t, err)
+	r := &Rig{layout: c}
+	byAddress := []string{"migrate", third + "," + spare + ",10.10.10.100", "-waive=survivors:" + firstHost}
+	byName := []string{"migrate", "node3,node4,10.10.10.100", "-waive=survivors:node1"}
+	require.Equal(t, byName, withHosts(byAddress, r.listedAs))
+	require.Equal(t, byAddress, withHosts(byName, r.address))
+}
+
+func TestLikeSiblingsFindsDifferences(t *testing.T) {
+	SkipIfShort(t)
+	t.Parallel()
+	ctx := t.Context()
+	c, err := StartCluster(ctx, SuiteSpec{PlaySpec: playSpec(t), Report: t.Output()}, Start{Layout: "hard-way"})
+	require.NoError(t, err)
+	defer func() { require.NoError(t, c.Close(context.WithoutCancel(ctx))) }()
+	require.NoError(t, likeSiblings(ctx, c.stage))
+
+	rig, name := c.stage.rig, c.Members()[1]
+	h := rig.ground.Host(name)
+	require.NoError(t, rewrite(ctx, h, config.UnitPath, func(unit []byte) ([]byte, error) {
+		return []byte(strings.Replace(string(unit), ",https://127.0.0.1:2379", "", 1)), nil
+	}))
+	require.NoError(t, rewrite(ctx, h, rig.paths(name).Cert, func([]byte) ([]byte, error) { return rig.pki().LoadCert() }))
+	require.NoError(t, h.Do(ctx, host.RemoveFile{Path: "/usr/local/bin/etcdctl"}))
+	require.NoError(t, h.Do(ctx, host.MakeDir{Path: rig.dataDir(name), Mode: 0o755}))
+	err = likeSiblings(ctx, c.stage)
+	for _, want := range []string{
+		"unexpected: /etc/systemd/system/etcd.service has --listen-client-urls=https://ADDRESS:2379;",
+		"missing: the certificate names kubernetes.default",
+		"unexpected: the certificate names fewer members than before",
+		"missing: /usr/local/bin/etcdctl has version",
+		"unexpected: /var/lib/etcd is root:root 755",
+	} {
+		require.ErrorContains(t, err, want)
+	}
+	require.Contains(t, c.stage.model, "etcd uses /var/lib/etcd/member/wal")
+}
