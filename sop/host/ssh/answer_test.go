@@ -41,8 +41,8 @@ func anAnswer() string {
 		raw("dir 0 wal", "w"), raw("found 0 are", "/d\x00\x00d\x000\x001.5\x00/d\x00.removed-x\x00d\x000\x007.5\x00/d\x00.removed-x/y\x00f\x002\x001\x00/d\x00z\x00f\x003\x001\x00/d\x00cut"),
 		raw("mounts 0 are", "1 2 0:1 / /d rw - ext4 x rw\n"), "dir 0 at /", raw("spaces 0 are", "/\x0010\x004096\x00"),
 		"user 0 there", "port 0 0016 77", "holder 0 77 sshd", "holder 0 77 (activate)", raw("callers 0 are", "   1: 0A0A0A0A:0016 0D0A0A0A:C350 01 00000000:00000000\n"), raw("glob 0 are", "/b\x00/a\x00"), "addr 0 is 10.10.10.11/24",
-		"program 0 said 0 1:2:3 " + b64("etcd Version: 3.7.3\n"), "program 1 problem Permission denied",
-		"dial 0 said 1 " + b64("bash: connect: Connection refused\nbash: line 1: /dev/tcp/h/1: Connection refused"), "shake 0 said 0 ",
+		"program 0 exited 0 1:2:3 " + b64("etcd Version: 3.7.3\n"), "program 1 problem Permission denied",
+		"dial 0 exited 1 " + b64("bash: connect: Connection refused\nbash: line 1: /dev/tcp/h/1: Connection refused"), "handshake 0 exited 0 ",
 		"http 0 part " + b64("HTTP/1.1 100 Continue\r\n\r\nHTTP/2 200 \r\nA: b\r\n\r\nbody\netcdrill:0\n"),
 		"boot 0 is abc", "clock 0 is 1000.5 1000", "",
 	}, "\n")
@@ -86,7 +86,7 @@ func TestAnswer(t *testing.T) {
 			require.ErrorContains(t, err, "truncated")
 		}
 	}
-	for _, bad := range []string{"nonsense", "file x read", "file 9 real /x", raw("dir 9 wal", "x"), "clock 0 is soon 1", "program 9 said 0 ", "program 0 same", raw("units 0 are", "MainPID=x"), raw("units 0 problem", "no bus")} {
+	for _, bad := range []string{"nonsense", "file x read", "file 9 real /x", raw("dir 9 wal", "x"), "clock 0 is soon 1", "program 9 exited 0 ", "program 0 same", raw("units 0 are", "MainPID=x"), raw("units 0 problem", "no bus")} {
 		_, err := answered(strings.Replace(anAnswer(), mark, mark+"\n"+bad, 1))
 		require.Error(t, err, bad)
 	}

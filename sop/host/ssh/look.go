@@ -50,7 +50,7 @@ func question(q host.Question, known programs) (string, error) {
 	all("files", q.Files...)
 	all("sums", q.Sums...)
 	all("dirs", q.Dirs...)
-	all("spaces", q.Dirs...)
+	all("free_space", q.Dirs...)
 	for i, u := range q.Users {
 		call(&calls, "user", strconv.Itoa(i), u)
 	}
@@ -62,7 +62,7 @@ func question(q host.Question, known programs) (string, error) {
 		call(&calls, words...)
 	}
 	if len(q.Callers) > 0 {
-		words := []string{"callers"}
+		words := []string{"connections"}
 		for _, p := range q.Callers {
 			words = append(words, fmt.Sprintf("%04X", p))
 		}
@@ -88,7 +88,7 @@ func question(q host.Question, known programs) (string, error) {
 		call(&waits, "program", strconv.Itoa(i+1), p, host.AsksVersion(p), known[p].stamp)
 	}
 	if q.Package != "" {
-		call(&waits, "offers", q.Package)
+		call(&waits, "package_versions", q.Package)
 	}
 	for i, t := range q.Trials {
 		words := slices.Concat([]string{"trial", strconv.Itoa(i), base64.StdEncoding.EncodeToString(t.Config)}, t.Env, []string{t.Program})
@@ -118,7 +118,7 @@ func question(q host.Question, known programs) (string, error) {
 		if _, err := netip.ParseAddr(name); err == nil {
 			kind = "ip"
 		}
-		call(&waits, "shake", strconv.Itoa(i), name, port, kind, h.CA, h.Cert, h.Key)
+		call(&waits, "handshake", strconv.Itoa(i), name, port, kind, h.CA, h.Cert, h.Key)
 	}
 	script := "exec </dev/null\n" + preludeScript + lookScript
 	if len(waits) > 0 {
@@ -156,11 +156,11 @@ func globbed(pattern string) string {
 
 // programs caches the versions of a host's programs, by path. Querying etcd's version loads
 // the whole binary, so it is repeated only when the file changes.
-type programs map[string]told
+type programs map[string]cachedVersion
 
-// told is a program's cached version and the file's stamp at that time: device, inode, size,
+// cachedVersion is a program's cached version and the file's stamp at that time: device, inode, size,
 // mode, mtime and ctime.
-type told struct {
+type cachedVersion struct {
 	stamp  string
 	binary host.Binary
 }
@@ -425,16 +425,16 @@ func (a *reading) line(l string, content []byte) error {
 		if err != nil {
 			return err
 		}
-		a.facts.Dials[address], err = said(value)
+		a.facts.Dials[address], err = connectionError(value)
 		if s := a.facts.Dials[address]; s != "" {
 			a.facts.Dials[address] = refusalIn(s)
 		}
 		return err
-	case "shake":
+	case "handshake":
 		if _, err := asked(a.q.TLS, i); err != nil {
 			return err
 		}
-		a.facts.Handshakes[i], err = said(value)
+		a.facts.Handshakes[i], err = connectionError(value)
 		return err
 	case "http":
 		a.parts[i] += value
@@ -454,7 +454,7 @@ const unnamed = "another program"
 func (a *reading) clock(value string) error {
 	now, up, _ := strings.Cut(value, " ")
 	var err error
-	if a.facts.Clock, err = moment(now); err != nil {
+	if a.facts.Clock, err = unixTime(now); err != nil {
 		return err
 	}
 	ticks, err := strconv.ParseInt(up, 10, 64)
@@ -465,8 +465,8 @@ func (a *reading) clock(value string) error {
 	return nil
 }
 
-// moment parses seconds since 1970, with an optional fraction.
-func moment(text string) (time.Time, error) {
+// unixTime parses seconds since 1970, with an optional fraction.
+func unixTime(text string) (time.Time, error) {
 	sec, frac, _ := strings.Cut(text, ".")
 	s, err := strconv.ParseInt(sec, 10, 64)
 	if err != nil {
@@ -547,7 +547,7 @@ func (a *reading) found(value []byte) error {
 		case aside && !deep:
 			since, err := time.Parse("20060102T150405Z", stamp)
 			if err != nil {
-				if since, err = moment(r[4]); err != nil {
+				if since, err = unixTime(r[4]); err != nil {
 					return err
 				}
 				since = since.Truncate(time.Second)
@@ -561,7 +561,7 @@ func (a *reading) found(value []byte) error {
 			d.Entries = append(d.Entries, top)
 		}
 		if !aside && kind != "d" {
-			written, err := moment(r[4])
+			written, err := unixTime(r[4])
 			if err != nil {
 				return err
 			}
@@ -595,8 +595,8 @@ func records(text []byte, n int, each func([]string) error) error {
 	return nil
 }
 
-// kept parses the mode, owner and group in the output of stat.
-func kept(f []string) (owner, group string, mode fs.FileMode, err error) {
+// ownerAndMode parses the mode, owner and group in the output of stat.
+func ownerAndMode(f []string) (owner, group string, mode fs.FileMode, err error) {
 	bits, err := strconv.ParseUint(f[0], 8, 32)
 	owner, group = f[1], f[3]
 	if owner == "UNKNOWN" {
@@ -614,8 +614,8 @@ const maxFile = 8 << 20
 // errChanged means that a file changed while it was read and should be read again.
 var errChanged = errors.New("a file changed while it was read")
 
-// settle combines the output of stat, head and find for files and directories.
-func (a *reading) settle() error {
+// combine combines the output of stat, head and find for files and directories.
+func (a *reading) combine() error {
 	contents, err := a.contents()
 	if err != nil {
 		return err
@@ -627,10 +627,10 @@ func (a *reading) settle() error {
 		}
 		if st, ok := a.stats[name]; ok {
 			f.Exists = true
-			if f.Owner, f.Group, f.Mode, err = kept(st); err != nil {
+			if f.Owner, f.Group, f.Mode, err = ownerAndMode(st); err != nil {
 				return fmt.Errorf("stat of %s: %w", name, err)
 			}
-			if f.Changed, err = moment(st[7]); err != nil {
+			if f.Changed, err = unixTime(st[7]); err != nil {
 				return fmt.Errorf("stat of %s: %w", name, err)
 			}
 			switch content, read := contents[i]; {
@@ -656,7 +656,7 @@ func (a *reading) settle() error {
 		d := a.facts.Dirs[name]
 		if st, ok := a.stats[name]; ok {
 			d.Exists = true
-			if d.Owner, d.Group, d.Mode, err = kept(st); err != nil {
+			if d.Owner, d.Group, d.Mode, err = ownerAndMode(st); err != nil {
 				return fmt.Errorf("stat of %s: %w", name, err)
 			}
 			if st[6] != "directory" {
@@ -838,7 +838,7 @@ func (a *reading) program(i int, word, value string) error {
 			return fmt.Errorf("%s is reported as unchanged, but was never read", name)
 		}
 		b = was.binary
-	case "said":
+	case "exited":
 		status, rest, _ := strings.Cut(value, " ")
 		stamp, text, _ := strings.Cut(rest, " ")
 		out, err := decode(text)
@@ -851,7 +851,7 @@ func (a *reading) program(i int, word, value string) error {
 				b.Problem += ": exit status " + status
 			}
 		} else if a.known != nil {
-			a.known[name] = told{stamp, b}
+			a.known[name] = cachedVersion{stamp, b}
 		}
 	}
 	if i == 0 {
@@ -879,8 +879,8 @@ func (a *reading) trial(i int, word, value string) error {
 	return err
 }
 
-// said parses the exit status and output of a connection attempt. It returns "" on success.
-func said(value string) (string, error) {
+// connectionError parses the exit status and output of a connection attempt. It returns "" on success.
+func connectionError(value string) (string, error) {
 	status, text, _ := strings.Cut(value, " ")
 	words, err := decode(text)
 	switch {
@@ -911,7 +911,7 @@ func (a *reading) finish() error {
 	if !a.clocked {
 		return errShort
 	}
-	if err := a.settle(); err != nil {
+	if err := a.combine(); err != nil {
 		return err
 	}
 	for i, began := range a.began {

@@ -1,32 +1,31 @@
-# Answers are lines: what was asked, its number, a word, and what belongs to it.
-# What may hold any byte stands behind a line that begins with a plus, up to a line
-# with $mark, which nobody can foresee. All of it is encoded once, at the end.
+# Functions that read facts from a host. Each result is a line: its kind, the index of the
+# request, a keyword and a value. Binary content follows a line that begins with a plus, and
+# ends at a line with the random $mark. The whole output is base64-encoded at the end.
 
 read -r mark </proc/sys/kernel/random/uuid
 
 begin() { printf '+%s %s %s\n' "$@"; } # KIND NUMBER WORD
 end() { printf '\n%s\n' "$mark"; }
 
-# Short answers of what runs side by side are encoded by themselves.
+# b64 encodes the short output of a function that runs in parallel with others.
 b64() { [ -z "$1" ] || printf %.2000s "$1" | base64 -w 0; }
 
 # lines copies its input as cat does. It is faster for a few short lines only.
 lines() { while IFS= read -r l; do printf '%s\n' "$l"; done; }
 
-# A look is taken often, and each program that is started costs milliseconds of
-# the host's. So one program is asked about all files, and what the shell can see
-# by itself is left to it.
+# Hosts are polled often, and each new process costs milliseconds. So one program handles
+# all files, and shell builtins are used where possible.
 
-# absent TEXT: whether an error says that something is not there
-absent() {
+# is_not_found TEXT: whether an error message says that a file does not exist
+is_not_found() {
 	case $1 in
 	*': No such file or directory'* | *': Not a directory'*) ;;
 	*) return 1 ;;
 	esac
 }
 
-# nearest PATH: gives $at, what there is of the path
-nearest() {
+# existing_parent PATH: sets $at to the longest part of the path that exists
+existing_parent() {
 	at=$1
 	until [ -e "$at" ]; do
 		case $at in
@@ -36,19 +35,19 @@ nearest() {
 	done
 }
 
-# see KIND NUMBER PATH: whether it is there; where that is not plain, stat tells.
-see() {
+# exists KIND NUMBER PATH: whether it exists. If that is unknown, it reports stat's error.
+exists() {
 	[ -e "$3" ] && return
-	nearest "$3"
+	existing_parent "$3"
 	if [ -L "$3" ] || { [ -d "$at" ] && ! [ -x "$at" ]; }; then
 		s=$(stat -L -c %F -- "$3" 2>&1)
-		absent "$s" || printf '%s %s problem %s\n' "$1" "$2" "${s##*: }"
+		is_not_found "$s" || printf '%s %s problem %s\n' "$1" "$2" "${s##*: }"
 	fi
 	return 1
 }
 
-# linked PATH: whether a symbolic link is in it
-linked() {
+# has_symlink PATH: whether any component of the path is a symbolic link
+has_symlink() {
 	at=$1
 	while [ "$at" ]; do
 		[ -L "$at" ] && return
@@ -57,8 +56,8 @@ linked() {
 	return 1
 }
 
-real() { # KIND NUMBER PATH
-	linked "$3" || return 0
+real_path() { # KIND NUMBER PATH
+	has_symlink "$3" || return 0
 	r=$(readlink -f -- "$3" 2>/dev/null) && case $r in
 	*'
 '*) ;;
@@ -73,14 +72,14 @@ stats() { # PATH...
 	end
 }
 
-# Files are read by one head, which writes their names between them; how long
-# each is stat has told.
+# One head reads all files and prints their names between them. The parser takes their
+# lengths from stats.
 files() { # PATH...
 	n=0
 	for f; do
 		shift
-		real file "$n" "$f"
-		if see file "$n" "$f"; then
+		real_path file "$n" "$f"
+		if exists file "$n" "$f"; then
 			if ! [ -f "$f" ]; then
 				:
 			elif [ -r "$f" ]; then
@@ -102,7 +101,7 @@ sums() { # PATH...
 	n=0
 	for f; do
 		shift
-		if see sum "$n" "$f"; then
+		if exists sum "$n" "$f"; then
 			if [ -f "$f" ] && [ -r "$f" ]; then
 				set -- "$@" "$f"
 			else
@@ -117,8 +116,8 @@ sums() { # PATH...
 	end
 }
 
-# sees DIR: whether we may look into it, if it is there
-sees() {
+# can_list DIR: false if it is a directory that this user may not read
+can_list() {
 	! [ -d "$1" ] || { [ -r "$1" ] && [ -x "$1" ]; }
 }
 
@@ -126,9 +125,9 @@ dirs() { # PATH...
 	n=0
 	for d; do
 		shift
-		real dir "$n" "$d"
-		if see dir "$n" "$d" && [ -d "$d" ]; then
-			if sees "$d" && sees "$d/member" && sees "$d/member/wal" && sees "$d/wal"; then
+		real_path dir "$n" "$d"
+		if exists dir "$n" "$d" && [ -d "$d" ]; then
+			if can_list "$d" && can_list "$d/member" && can_list "$d/member/wal" && can_list "$d/wal"; then
 				set -- "$@" "$d"
 			else
 				printf 'dir %s problem Permission denied\n' "$n"
@@ -156,11 +155,11 @@ dirs() { # PATH...
 	end
 }
 
-spaces() { # PATH...: bytes free where they are, or would be
+free_space() { # PATH...: free bytes on the file system that has, or would have, each path
 	n=0
 	for d; do
 		shift
-		nearest "$d"
+		existing_parent "$d"
 		printf 'dir %s at %s\n' "$n" "$at"
 		set -- "$@" "$at"
 		n=$((n + 1))
@@ -170,10 +169,10 @@ spaces() { # PATH...: bytes free where they are, or would be
 	end
 }
 
-runs=
-units() { # UNIT...: the answers stand in the order of the questions
+unit_runs=
+units() { # UNIT...: the output is in the order of the arguments
 	if s=$(systemctl show --no-pager -p Id,LoadState,ActiveState,SubState,UnitFileState,MainPID,ExecMainStartTimestampMonotonic,ExecMainStatus,FragmentPath,DropInPaths,Environment,EnvironmentFiles,ExecStart,NeedDaemonReload,User,Group,WorkingDirectory -- "$@" 2>&1); then
-		case $s in *MainPID=[1-9]*) runs=1 ;; esac
+		case $s in *MainPID=[1-9]*) unit_runs=1 ;; esac
 		begin units 0 are
 		printf %s "$s"
 		end
@@ -229,13 +228,13 @@ listeners() { # ports as in /proc/net/tcp: ":094B"...
 	done)
 	[ "$found" ] || return 0
 	printf '%s\n' "$found"
-	# To go through all processes of a host is a quarter of a look, and nobody asks for
-	# the name where a unit runs.
-	[ "$runs" ] && return
+	# Scanning all processes takes a quarter of an observation, and the listener's name
+	# is not needed if a unit is running.
+	[ "$unit_runs" ] && return
 	inodes=$(printf '%s\n' "$found" | cut -d ' ' -f 4)
 	set -- -e '^/proc/'
 	for i in $inodes; do set -- "$@" -e "socket:.$i]"; done
-	# One process for all that /proc tells about who has which socket.
+	# One ls lists the sockets of all processes.
 	ls -ln /proc/[0-9]*/fd 2>/dev/null | grep "$@" | {
 		pid=
 		while read -r l; do
@@ -250,14 +249,14 @@ listeners() { # ports as in /proc/net/tcp: ":094B"...
 	}
 }
 
-fetch() { # PATH: compressed, so that it proves itself whole
+fetch() { # PATH: compressed, so that gzip's checksum detects truncation
 	[ -f "$1" ] && [ -r "$1" ] || exec cat -- "$1"
 	command -v gzip >/dev/null 2>&1 || die 'gzip is not on the host'
 	gzip -1c <"$1" | base64 -w 3000
 	echo
 }
 
-callers() { # ports as in /proc/net/tcp, "094B"...: who is connected to them
+connections() { # ports as in /proc/net/tcp, "094B"...: their established connections
 	ports=$(printf '|%s' "$@")
 	begin callers 0 are
 	grep -h -E ": [0-9A-F]+:(${ports#|}) [0-9A-F:]+ 01 " /proc/net/tcp /proc/net/tcp6 2>/dev/null
@@ -286,8 +285,8 @@ addrs() {
 	fi
 }
 
-# started prints when this process began: field 22, the 20th after its name.
-started() {
+# start_ticks prints the start time of this process: field 22, the 20th after its name.
+start_ticks() {
 	read -r s </proc/self/stat
 	# shellcheck disable=SC2086 # the fields are numbers
 	set -- ${s##*) }
@@ -297,17 +296,17 @@ started() {
 boot() {
 	read -r b </proc/sys/kernel/random/boot_id
 	printf 'boot 0 is %s\n' "$b"
-	# A container of LXC has a /proc/uptime of its own, which systemd does not go by;
-	# when a process began is told in hundredths of a second of the machine's.
-	up=$(started &)
+	# An LXC container has its own /proc/uptime, which systemd does not use. The start time
+	# of a new process gives the kernel's uptime, in hundredths of a second.
+	up=$(start_ticks &)
 	printf 'clock 0 is %s %s\n' "$(date +%s.%N)" "$up"
 }
 
-# Those below run side by side, so they write short lines, each with one call.
+# The functions below run in parallel, so they print short lines, each with one write.
 
-program() { # NUMBER PATH ASK STAMP: one that is still as it was then is not run again
+program() { # NUMBER PATH ASK STAMP: it is not run again if its STAMP is unchanged
 	if ! s=$(stat -L --printf '%d:%i:%s:%a:%.9Y:%.9Z %F' -- "$2" 2>&1); then
-		absent "$s" || printf 'program %s problem %s\n' "$1" "${s##*: }"
+		is_not_found "$s" || printf 'program %s problem %s\n' "$1" "${s##*: }"
 		return
 	fi
 	stamp=${s%% *}
@@ -319,11 +318,11 @@ program() { # NUMBER PATH ASK STAMP: one that is still as it was then is not run
 		printf 'program %s same\n' "$1"
 	else
 		s=$(timeout 5 "$2" "$3" 2>&1 </dev/null)
-		printf 'program %s said %s %s %s\n' "$1" "$?" "$stamp" "$(b64 "$s")"
+		printf 'program %s exited %s %s %s\n' "$1" "$?" "$stamp" "$(b64 "$s")"
 	fi
 }
 
-offers() { # PACKAGE
+package_versions() { # PACKAGE
 	if command -v apt-cache >/dev/null 2>&1; then
 		apt-cache madison -- "$1" 2>/dev/null | while IFS='| ' read -r _ v _; do printf 'offer 0 is %s\n' "$v"; done
 	elif command -v dnf >/dev/null 2>&1; then
@@ -336,18 +335,18 @@ offers() { # PACKAGE
 trial() { # NUMBER CONFIG NAME=VALUE... PROGRAM ARGUMENT...: CONFIG in base64, on standard input
 	number=$1 config=$2
 	shift 2
-	s=$(printf %s "$config" | base64 -d | env -i "PATH=$PATH" timeout 5 env "$@" 2>&1)
+	s=$(printf %s "$config" | base64 -d | env -i "PATH=$PATH" ETCDRILL_TRIAL=1 timeout 5 env "$@" 2>&1)
 	status=$?
 	printf %s "$s" | tail -c 4096 | base64 -w 3000 | while read -r l || [ "$l" ]; do printf 'trial %s part %s\n' "$number" "$l"; done
-	printf 'trial %s said %s\n' "$number" "$status"
+	printf 'trial %s exited %s\n' "$number" "$status"
 }
 
-# A first packet that was lost is sent again after a second: that is no firewall.
+# The timeout allows for retransmission, so that one lost packet is not taken for a firewall.
 dial() { # NUMBER HOST PORT
 	if command -v bash >/dev/null 2>&1; then
 		s=$(timeout 3 bash -c 'exec 3<>"/dev/tcp/$0/$1"' "$2" "$3" 2>&1)
 	elif command -v curl >/dev/null 2>&1; then
-		# It goes on until its time is up; when it connected, it tells when.
+		# curl runs until its timeout. time_connect is not zero if it connected.
 		at=$2
 		case $2 in *:*) at="[$2]" ;; esac
 		s=$(curl -q -sS -g --noproxy '*' --max-time 3 -w 'connected:%{time_connect}' "telnet://$at:$3" 2>&1 </dev/null)
@@ -362,7 +361,7 @@ dial() { # NUMBER HOST PORT
 	else
 		s='neither bash nor curl is on the host to try it with' && false
 	fi
-	printf 'dial %s said %s %s\n' "$1" "$?" "$(b64 "$s")"
+	printf 'dial %s exited %s %s\n' "$1" "$?" "$(b64 "$s")"
 }
 
 http() { # NUMBER URL
@@ -379,11 +378,11 @@ http() { # NUMBER URL
 	} | head -c 81920 | base64 -w 3000 | while read -r l || [ "$l" ]; do printf 'http %s part %s\n' "$1" "$l"; done
 }
 
-shake() { # NUMBER HOST PORT KIND CA CERT KEY, where KIND is ip or hostname
+handshake() { # NUMBER HOST PORT KIND CA CERT KEY, where KIND is ip or hostname
 	n=$1 h=$2 p=$3 kind=$4 ca=$5 cert=$6 key=$7
 	for f in "$ca" "$cert" "$key"; do
 		if [ "$f" ] && ! s=$(head -c 1 -- "$f" 2>&1); then
-			printf 'shake %s said 1 %s\n' "$n" "$(b64 "$f: ${s##*: }")"
+			printf 'handshake %s exited 1 %s\n' "$n" "$(b64 "$f: ${s##*: }")"
 			return
 		fi
 	done
@@ -404,5 +403,5 @@ shake() { # NUMBER HOST PORT KIND CA CERT KEY, where KIND is ip or hostname
 	else
 		s='neither curl nor openssl is on the host to try it with' && false
 	fi
-	printf 'shake %s said %s %s\n' "$n" "$?" "$(b64 "$s")"
+	printf 'handshake %s exited %s %s\n' "$n" "$?" "$(b64 "$s")"
 }

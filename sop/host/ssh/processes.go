@@ -62,7 +62,7 @@ func (t *procTree) processes(programs []string) map[string][]host.Process {
 	for _, pid := range slices.Sorted(maps.Keys(t.owners)) {
 		dir := strconv.Itoa(pid) + "/"
 		name := programOf(t.files[dir+"cmdline"])
-		if !slices.Contains(programs, name) || t.inContainer(dir) {
+		if !slices.Contains(programs, name) || t.inContainer(dir) || t.isProbe(dir) {
 			continue
 		}
 		p := host.Process{
@@ -87,6 +87,12 @@ func (t *procTree) processes(programs []string) map[string][]host.Process {
 		found[name] = append(found[name], p)
 	}
 	return found
+}
+
+// isProbe reports whether a process is a version query or a host.Trial. Observations start
+// those themselves, in parallel with listing the processes.
+func (t *procTree) isProbe(dir string) bool {
+	return slices.Contains(t.files[dir+"cmdline"], "--version") || slices.Contains(t.files[dir+"environ"], "ETCDRILL_TRIAL=1")
 }
 
 // inContainer reports whether a process is in another PID namespace. The link needs root,
@@ -123,6 +129,10 @@ func programOf(args []string) string {
 	return program
 }
 
+// aSession matches the units of programs that a person or a job started. Without
+// pam_systemd, those stay in the service of the login.
+var aSession = regexp.MustCompile(`\.scope$|^(sshd?|crond?|atd|(serial-)?getty)(@.*)?\.service$`)
+
 // serviceOf returns the system service that the text of /proc/PID/cgroup names, or "".
 func serviceOf(cgroups string) string {
 	_, rest, legacy := strings.Cut(cgroups, ":name=systemd:")
@@ -135,11 +145,11 @@ func serviceOf(cgroups string) string {
 	}
 	// Search from the end: a host that is itself a container has an outer unit first.
 	for _, part := range slices.Backward(strings.Split(group, "/")) {
-		switch path.Ext(part) {
-		case ".service":
-			return part
-		case ".scope":
+		switch {
+		case aSession.MatchString(part):
 			return ""
+		case path.Ext(part) == ".service":
+			return part
 		}
 	}
 	return ""

@@ -37,6 +37,8 @@ lines' B= /data/etcd 601 3>0.wal 4>other &
 
 		want.Exe, want.Dir, want.Env, want.Open, want.Problem = "", "", nil, nil, "Permission denied"
 		require.Equal(t, []host.Process{want}, look(t, newClient(t, readOnly).Host(r.spec("plain")), q).Processes["etcd"])
+		q = host.Question{Processes: []string{"sleep"}, Trials: []host.Trial{{Program: "/bin/sleep", Args: []string{"0.3"}}}}
+		require.Empty(t, look(t, r.machine(), q).Processes, "the observation's own process")
 		require.Empty(t, look(t, r.machine(), host.Question{Processes: []string{"confd"}}).Processes)
 	})
 }
@@ -59,6 +61,7 @@ func TestServiceOfAProcess(t *testing.T) {
 	for cgroups, want := range map[string]string{
 		"0::/system.slice/system-patroni.slice/patroni@17.service\n":                "patroni@17.service",
 		"1:name=systemd:/docker/1f/system.slice/etcd.service\n0::/outer.service\n":  "etcd.service",
+		"0::/system.slice/ssh.service\n":                                            "",
 		"0::/outer.service/user.slice/session-3.scope\n":                            "",
 		"0::/user.slice/user-1000.slice/user@1000.service/app.slice/etcd.service\n": "",
 	} {
