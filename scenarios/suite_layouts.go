@@ -17,16 +17,16 @@ func layoutRows() (rows []Scenario) {
 	inPR := []string{"layout-kubespray-add", "layout-debian-restore"}
 	formerKept := Inspection{"former-data-kept", func(ctx context.Context, s *stage) error { return s.keptAside(ctx, s.intended) }}
 	for _, l := range layout.All() {
-		healthy := completes().then("status")
+		healthy := completes().then("status -check")
 		for _, sc := range []Scenario{
-			{Name: "status", Procedure: "status", Quiet: true},
+			{Name: "status", Procedure: "status -check", Quiet: true},
 			{Name: "add", Start: grows(), Procedure: addSpare, Ending: healthy},
 			{Name: "remove", Procedure: removeThird, Ending: healthy},
 			{Name: "restart", Procedure: "restart", Ending: healthy},
 			{Name: "rotate", Procedure: "rotateCerts", Ending: healthy},
 			{Name: "restore", Procedure: "snapshot DIR/s.db", Quiet: true, Inspections: []Inspection{keeps(10), formerKept},
 				Strikes: []Strike{from(fault.Write(10)), lasts(after(sop.StepSnapshot), fault.Crash(fault.Voters))},
-				Ending:  completes().then("restore DIR/s.db -confirm=CONSENT", "status")},
+				Ending:  completes().then("restore DIR/s.db -confirm=CONSENT", "status -check")},
 		} {
 			if sc.Name == "rotate" && !l.TLS() {
 				continue
