@@ -6,7 +6,8 @@
 //
 //	interface.txt  its targets, arguments, flags, waivers and JSON keys
 //	stored.zip     what it stored: admin/ (inventory, .etcdrill, files/pki), host/ (a
-//	               member's /etc) and run/ (the directory of a scenario run)
+//	               member's /etc) and run/ (the directory of a scenario run); since cdc751e
+//	               also removed/ (a removed member's /etc) and scenarios/
 //
-// The keys in stored.zip belong to a lab that no longer exists.
+// The keys and passwords in stored.zip belong to a lab that no longer exists.
 package compat

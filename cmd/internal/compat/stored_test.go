@@ -30,10 +30,10 @@ import (
 // Then 10.10.10.13 was added while the client 10.10.10.9 was down, and a restart was
 // killed just before its first change.
 
-// stored unpacks them.
-func stored(t *testing.T) string {
+// stored unpacks the files of a release.
+func stored(t *testing.T, release string) string {
 	t.Helper()
-	archive, err := zip.OpenReader("testdata/0486b30/stored.zip")
+	archive, err := zip.OpenReader(filepath.Join("testdata", release, "stored.zip"))
 	require.NoError(t, err)
 	defer archive.Close()
 	dir := t.TempDir()
@@ -88,7 +88,8 @@ func requireWhole(t *testing.T, storedJSON []byte, value any) {
 }
 
 func TestJournalsOpen(t *testing.T) {
-	for _, path := range find(t, stored(t), "admin/.etcdrill/runs/*/journal.jsonl") {
+	const journals = "admin/.etcdrill/runs/*/journal.jsonl"
+	for _, path := range append(find(t, stored(t, "0486b30"), journals), find(t, stored(t, "cdc751e"), journals)...) {
 		content := read(t, path)
 		records, err := sop.ReadJournal(bytes.NewReader(content))
 		require.NoError(t, err)
@@ -106,22 +107,26 @@ func TestJournalsOpen(t *testing.T) {
 	}
 }
 
-func TestAdminStateOpens(t *testing.T) {
-	dir := filepath.Join(stored(t), "admin")
-	// The record names its snapshot by an absolute path.
-	snapshot := find(t, dir, ".etcdrill/snapshots/*.db")[0]
-	record := bytes.ReplaceAll(read(t, snapshot+".json"), []byte("/tmp/lab/etcdrill/labs/fixture"), []byte(dir))
-	require.NoError(t, os.WriteFile(snapshot+".json", record, 0o600))
-
-	now := time.Date(2026, 12, 26, 16, 5, 0, 0, time.UTC)
+func offlineSite(dir string, now time.Time) *sop.Site {
 	offline := errors.New("this test has no hosts")
-	site := &sop.Site{
+	return &sop.Site{
 		Inventory: filepath.Join(dir, "pigsty.yml"), Group: "etcd",
 		State: filepath.Join(dir, ".etcdrill"), PKI: pki.Dir(filepath.Join(dir, "files", "pki")),
 		Now: func() time.Time { return now }, Deadlines: sop.StandardDeadlines(),
 		Hosts: func(inventory.Host) (host.Host, error) { return nil, offline },
 		Dial:  func(context.Context, string) (sop.Etcd, error) { return nil, offline },
 	}
+}
+
+func TestAdminStateOpens(t *testing.T) {
+	dir := filepath.Join(stored(t, "0486b30"), "admin")
+	// The record names its snapshot by an absolute path.
+	snapshot := find(t, dir, ".etcdrill/snapshots/*.db")[0]
+	record := bytes.ReplaceAll(read(t, snapshot+".json"), []byte("/tmp/lab/etcdrill/labs/fixture"), []byte(dir))
+	require.NoError(t, os.WriteFile(snapshot+".json", record, 0o600))
+
+	now := time.Date(2026, 12, 26, 16, 5, 0, 0, time.UTC)
+	site := offlineSite(dir, now)
 	v, err := site.Observe(t.Context(), sop.Scope{})
 	require.NoError(t, err)
 	a := v.Admin
@@ -149,7 +154,7 @@ func TestAdminStateOpens(t *testing.T) {
 }
 
 func TestFilesOnHostsOpen(t *testing.T) {
-	etc := filepath.Join(stored(t), "host", "etc")
+	etc := filepath.Join(stored(t, "0486b30"), "host", "etc")
 	member, err := config.ParseMember(read(t, filepath.Join(etc, "etcd/etcd.conf")))
 	require.NoError(t, err)
 	require.Equal(t, "etcd-4", member.Name)
@@ -163,7 +168,12 @@ func TestFilesOnHostsOpen(t *testing.T) {
 }
 
 func TestRunDirectoryOpens(t *testing.T) {
-	dir := filepath.Join(stored(t), "run")
+	for release, command := range map[string]string{"0486b30": `title="addMember 10.10.10.13: killed, from`, "cdc751e": `moveLeader`} {
+		t.Run(release, func(t *testing.T) { requireRunOpens(t, filepath.Join(stored(t, release), "run"), command) })
+	}
+}
+
+func requireRunOpens(t *testing.T, dir, command string) {
 	summary, err := scenarios.Check(t.Context(), dir)
 	require.NoError(t, err)
 	require.Equal(t, scenarios.Pass, summary.Verdict)
@@ -171,7 +181,7 @@ func TestRunDirectoryOpens(t *testing.T) {
 
 	report, err := scenarios.WriteReport(t.Context(), dir)
 	require.NoError(t, err)
-	require.Contains(t, string(read(t, report)), `title="addMember 10.10.10.13: killed, from`, "its commands are on the timeline")
+	require.Contains(t, string(read(t, report)), command, "its commands are on the timeline")
 
 	content := read(t, filepath.Join(dir, "summary.json"))
 	var decoded scenarios.Summary
