@@ -53,6 +53,8 @@ type SaveSnapshot struct {
 	From string   // planned source host; another follower may be used instead
 	Not  []string // hosts that must not be the source
 	Only bool     // From is the only allowed source
+
+	chosen bool // the user has named From
 }
 
 // BringSnapshot fetches a backend file from a host as a snapshot, and verifies that it has
@@ -62,6 +64,8 @@ type BringSnapshot struct {
 	Path  string // path of the backend on the host
 	To    string // destination file
 	Index uint64
+
+	chosen bool // the user has named the copy
 }
 
 // EditInventory adds a host to the inventory's group, or removes it.

@@ -28,6 +28,13 @@ type actTraits struct {
 	// startsEtcd is set if the action starts or restarts etcd, so that the member's
 	// settings are checked first (Plan.guardStarts).
 	startsEtcd bool
+	// discards is the path that the action deletes or sets aside.
+	discards string
+	// founds is set if the action prepares a member of a new cluster.
+	founds bool
+	// spreads is set if the action makes a member's data the source of a backup or of other
+	// members. See run_data_rules.go for these three.
+	spreads bool
 	// installs is set if the action adds programs or users to a host, so that both have
 	// to be observed again.
 	installs bool
@@ -66,15 +73,15 @@ func traitsOf(a Act) actTraits {
 func declaredTraits(a Act) actTraits {
 	switch a := a.(type) {
 	case AddLearner:
-		return actTraits{kind: ActAddLearner, host: a.Host, membership: true, joins: true, timeout: Calling, judge: Judge}
+		return actTraits{kind: ActAddLearner, host: a.Host, membership: true, joins: true, spreads: true, timeout: Calling, judge: Judge}
 	case Promote:
-		return actTraits{kind: ActPromote, host: a.Host, membership: true, joins: true, timeout: Calling, judge: Judge}
+		return actTraits{kind: ActPromote, host: a.Host, membership: true, joins: true, spreads: true, timeout: Calling, judge: Judge}
 	case Expel:
 		return actTraits{kind: ActRemoveMember, host: a.Host, membership: true, timeout: Calling, judge: Judge}
 	case updatePeerURL:
 		return actTraits{kind: ActUpdatePeerURL, host: a.host, idempotent: true, timeout: Calling, judge: judgeAnswer}
 	case MoveLeader:
-		return actTraits{kind: ActTransferLeader, host: a.From, membership: true, timeout: Calling, judge: Judge}
+		return actTraits{kind: ActTransferLeader, host: a.From, membership: true, spreads: true, timeout: Calling, judge: Judge}
 	case Downgrade:
 		return actTraits{kind: ActEnableDowngrade, judge: judgeAnswer}
 	case CancelDowngrade:
@@ -89,7 +96,7 @@ func declaredTraits(a Act) actTraits {
 		return actTraits{kind: authKinds[a.Verb], judge: judgeAnswer}
 
 	case SaveSnapshot:
-		return actTraits{kind: ActSaveSnapshot, readOnly: true, timeout: Saving}
+		return actTraits{kind: ActSaveSnapshot, spreads: true, readOnly: true, timeout: Saving}
 	case BringSnapshot:
 		return actTraits{kind: ActFetchSnapshot, host: a.Host, readOnly: true, filesOnly: true, timeout: Saving}
 	case EditInventory:
@@ -118,7 +125,9 @@ func declaredTraits(a Act) actTraits {
 	case TellPatroni:
 		return actTraits{kind: ActReloadPatroni, host: a.Host, filesOnly: true, idempotent: true}
 	case Install:
-		return fileEdit(ActWriteFile, a.Host, a.changed())
+		t := fileEdit(ActWriteFile, a.Host, a.changed())
+		t.founds = a.State == config.StateNew
+		return t
 	case installRenewed:
 		return declaredTraits(a.Install)
 	case Refresh:
@@ -177,16 +186,16 @@ func hostActTraits(a host.Act) actTraits {
 	case host.WriteFile:
 		return actTraits{kind: ActWriteFile}
 	case host.RemoveFile:
-		return actTraits{kind: ActRemoveFile, filesOnly: true, changed: &Glimpse{Files: []string{a.Path}}}
+		return actTraits{kind: ActRemoveFile, discards: a.Path, filesOnly: true, changed: &Glimpse{Files: []string{a.Path}}}
 	case host.MakeDir:
 		return actTraits{kind: ActMakeDir, filesOnly: true, changed: &Glimpse{Dirs: []string{a.Path}}}
 	case host.SetAside:
-		return actTraits{kind: ActSetAside, filesOnly: true}
+		return actTraits{kind: ActSetAside, discards: a.Path, filesOnly: true}
 	case host.Delete:
 		if strings.Contains(a.Path, "/"+host.AsidePrefix) { // temporary copies are made below such a directory
 			return actTraits{kind: ActDeleteWorkDir, filesOnly: true}
 		}
-		return actTraits{kind: ActDelete, filesOnly: true}
+		return actTraits{kind: ActDelete, discards: a.Path, filesOnly: true}
 	case host.PutProgram, host.CopyProgram, host.InstallPackage:
 		return actTraits{kind: ActInstallProgram, installs: true, filesOnly: true, timeout: Installing}
 	case host.AddUser:
@@ -194,7 +203,7 @@ func hostActTraits(a host.Act) actTraits {
 	case host.PutFile:
 		return actTraits{kind: ActSendFile, copiesData: true, filesOnly: true, timeout: Saving}
 	case host.RestoreData:
-		return actTraits{kind: ActRestoreData, copiesData: true, filesOnly: true, timeout: Saving}
+		return actTraits{kind: ActRestoreData, founds: true, copiesData: true, filesOnly: true, timeout: Saving}
 	case host.ReplayLog:
 		return actTraits{kind: ActReplayLog, copiesData: true, filesOnly: true, timeout: Saving}
 	case host.Systemctl:

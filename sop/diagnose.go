@@ -37,6 +37,16 @@ type Diagnosis struct {
 	// Remedy is a list of shell commands for the admin host, to be run in order. It is
 	// just "status" if only a person can act, or if an earlier Diagnosis comes first.
 	Remedy []string `json:"remedy"`
+	// Choices are set if the administrator has to decide which data to keep. Run the
+	// commands of only one of them.
+	Choices []Choice `json:"choices,omitempty"`
+}
+
+// A Choice is one of the ways to resolve a Diagnosis.
+type Choice struct {
+	Keeps    string   `json:"keeps"`
+	Loses    string   `json:"loses"`
+	Commands []string `json:"commands"`
 }
 
 // A rule describes one known failure. It has either detect or member. Both read nothing but
@@ -59,12 +69,13 @@ type finding struct {
 	host, message string
 	manual, loses string
 	remedy        []advice
+	choices       []choice
 	severity      Severity // overrides the rule's, if set
 }
 
 // rules is the table of known failures, in the order in which they have to be repaired.
 func rules() []rule {
-	return slices.Concat(inventoryRules(), accessRules(), settingsRules(), quorumRules(), memberRules(), membershipRules(),
+	return slices.Concat(inventoryRules(), accessRules(), settingsRules(), quorumRules(), copyRules(), memberRules(), membershipRules(),
 		storageRules(), clientRules(), authRules(), upkeepRules(), []rule{blockedRule()})
 }
 
@@ -149,8 +160,12 @@ func (d diagnosed) export(v View, caller Caller) Diagnosis {
 	if len(remedy) == 0 && d.severity != SeverityInfo {
 		remedy = []advice{checkAgain()}
 	}
+	var choices []Choice
+	for _, c := range d.choices {
+		choices = append(choices, Choice{c.keeps, c.loses, caller.commands(v, c.commands)})
+	}
 	return Diagnosis{ID: d.rule.id, Severity: d.severity, Host: d.host, Message: d.message, Cause: d.rule.cause,
-		Manual: d.manual, Loses: d.loses, Remedy: caller.commands(v, remedy)}
+		Manual: d.manual, Loses: d.loses, Remedy: caller.commands(v, remedy), Choices: choices}
 }
 
 // Diagnose returns the known failures that a View shows, in the order in which to repair
@@ -170,6 +185,16 @@ func (d Diagnosis) NeedsAction() bool { return d.Severity != SeverityInfo }
 func (d Diagnosis) Text() string {
 	var b strings.Builder
 	b.WriteString(d.explanation())
+	for i, c := range d.Choices {
+		b.WriteString(wrap(fmt.Sprintf("  choice %d: ", i+1), "    ", Plain("keep "+c.Keeps, false)))
+		b.WriteString(wrap("    loses  ", strings.Repeat(" ", 11), Plain(c.Loses, false)))
+		for _, line := range c.Commands {
+			b.WriteString(wrapCommand("    run    ", Plain(line, false)))
+		}
+	}
+	if len(d.Choices) > 0 {
+		return b.String()
+	}
 	for _, c := range d.Remedy {
 		b.WriteString(wrapCommand("  run    ", Plain(c, false)))
 	}

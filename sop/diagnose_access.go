@@ -123,7 +123,7 @@ func inventoryURLsWrong(v View) []finding {
 
 func clusterChanged(v View) []finding {
 	r := v.firstRefusal([]Safeguard{sameCluster()}, nil)
-	if r == nil || v.usurped() {
+	if r == nil || v.usurped() || wentBack(v) != "" {
 		return nil
 	}
 	record := filepath.Join(filepath.Dir(v.Inventory.Path), ".etcdrill", "cluster-id."+v.Wanted.Name)
@@ -133,9 +133,10 @@ func clusterChanged(v View) []finding {
 }
 
 // usurped reports whether the cluster that answers is not the recorded one, while a host
-// still has data of the recorded one.
+// still has data of the recorded one, or whether any other copy is a rival.
 func (v View) usurped() bool {
-	return v.Admin.ClusterID != 0 && v.Exists() && v.ClusterID() != v.Admin.ClusterID && slices.Contains(v.presentClusters(), v.Admin.ClusterID)
+	return v.Admin.ClusterID != 0 && v.Exists() && v.ClusterID() != v.Admin.ClusterID && slices.Contains(v.presentClusters(), v.Admin.ClusterID) ||
+		len(rivals(v)) > 0
 }
 
 // unreachableBecause is the reason why a host cannot be reached over SSH.

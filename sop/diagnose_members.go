@@ -215,6 +215,9 @@ func memberStopped(v View, s memberState) *finding {
 		state = s.unit.Load
 	}
 	f := &finding{message: fmt.Sprintf("the member on %s is down: %s is %s", s.host, v.unit(s.host), state), remedy: starting(s)}
+	if s.data == dataUnknown && unpublished(s.member) {
+		f.manual, f.remedy = "Do not start it yet. It has never served in this cluster, so its data may be of an earlier one, which only root can check.", []advice{checkAgain("-sudo")}
+	}
 	if s.unit.Load == "not-found" {
 		f.manual = "Install the unit again, or correct etcd_unit in the inventory."
 	}

@@ -97,15 +97,21 @@ func (v View) rebuilding() (remedy []advice) {
 	for _, s := range broken {
 		remedy, names = append(remedy, v.clearing(s, names...)...), append(names, s.host)
 	}
-	slices.SortStableFunc(remedy, func(a, b advice) int { // a foreign member that answers blocks every removal
-		return slices.Index([]bool{true, false}, a.calls("stopMember")) - slices.Index([]bool{true, false}, b.calls("stopMember"))
-	})
+	remedy = stopsFirst(remedy)
 	if !v.without(broken).acceptsMembers() {
 		return remedy // the next status offers the rest
 	}
 	for i, h := range names {
 		remedy = append(remedy, v.adding(h, names[i+1:]...))
 	}
+	return remedy
+}
+
+// stopsFirst moves stopMember to the front: a foreign member that answers blocks every removal.
+func stopsFirst(remedy []advice) []advice {
+	slices.SortStableFunc(remedy, func(a, b advice) int {
+		return slices.Index([]bool{true, false}, a.calls("stopMember")) - slices.Index([]bool{true, false}, b.calls("stopMember"))
+	})
 	return remedy
 }
 

@@ -1,6 +1,7 @@
 package sop
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -127,6 +128,9 @@ func (v View) withholdRefused(all []diagnosed) []diagnosed {
 	for i := range all {
 		d := &all[i]
 		at := slices.IndexFunc(d.remedy, func(a advice) bool { return len(a.args) > 0 && !a.calls("status") })
+		if len(d.choices) > 0 {
+			first = cmp.Or(first, d.rule.id)
+		}
 		if at < 0 {
 			continue
 		}

@@ -2,15 +2,16 @@ package sop
 
 import (
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/copies"
 )
 
 // quorumRules are about a cluster that does not serve. At most one of them applies.
 func quorumRules() []rule {
-	explains := []string{"quorum", "votes", "voters-answer", "one-cluster", "member-data", "data-quorum"}
+	explains := []string{"quorum", "votes", "voters-answer", "one-cluster", "member-data", "data-quorum", "last-copy", "second-cluster"}
 	critical := func(id, cause string) rule {
 		return rule{id: id, severity: SeverityCritical, explains: explains, cause: cause, detect: func(v View) []finding {
 			if found, f := v.outage(); found == id {
@@ -23,7 +24,7 @@ func quorumRules() []rule {
 		critical(procedureInterrupted, "A procedure that builds the cluster was interrupted."),
 		critical(noCluster, "No cluster was created on these hosts, or it was destroyed."),
 		critical(clusterUnreachable, "The members may be serving, but the admin host cannot connect to them."),
-		critical(splitCluster, "Members that lost their data have formed a new cluster next to the old one (split brain)."),
+		critical(splitCluster, "Members that lost their data, or were recovered one by one, have formed another cluster (split brain)."),
 		critical(quorumLost, "Fewer than a majority of the voters are connected, but a majority still has its data."),
 		critical(majorityLost, "A majority of the voters has lost its host or its data, so the quorum cannot come back by itself."),
 	}
@@ -48,7 +49,7 @@ func (v View) outage() (id string, f finding) {
 		}
 	}
 	if v.usurped() {
-		return splitCluster, v.splitFinding()
+		return splitCluster, splitFinding(v)
 	}
 	if v.Linear || v.lockedOut() {
 		return "", finding{}
@@ -61,6 +62,7 @@ func (v View) outage() (id string, f finding) {
 	silent := count(func(s memberState) bool { return s.unit.Active == "active" && !s.dataLost() })
 	intact := count(func(s memberState) bool { return s.reachable && !s.dataLost() })
 	need := Quorum(v.size())
+	unseen, mayRun := runningUnseen(v)
 	switch {
 	case v.Admin.ClusterID == 0 && v.cutOff():
 		return procedureInterrupted, finding{message: "createCluster was not finished", remedy: []advice{runTarget("createCluster")}}
@@ -74,6 +76,9 @@ func (v View) outage() (id string, f finding) {
 		return clusterUnreachable, f
 	case len(v.LivingVoters())+intact >= need:
 		return quorumLost, v.revive(voters)
+	case mayRun > 0 && (len(v.LivingVoters())+intact+mayRun >= need || away > 0):
+		return clusterUnreachable, finding{message: unseen, remedy: v.revive(voters).remedy,
+			manual: "Repair the network between the admin host and those hosts. Do not restore a snapshot: the cluster may be serving."}
 	}
 	return majorityLost, v.rebuildCluster()
 }
@@ -131,11 +136,16 @@ func (v View) repairable(s memberState) bool {
 func (v View) rebuildCluster() finding {
 	var gone, lost []string // hosts; hosts whose data cannot be used
 	var survivors int
+	var candidates []copies.Copy
 	for _, s := range v.memberStates() {
+		c, exists := copyOn(v, s.host)
+		if exists && s.data != dataForeign {
+			candidates = append(candidates, c)
+		}
 		switch {
 		case !s.reachable && !s.alive:
 			gone, lost = append(gone, s.host), append(lost, s.host)
-		case s.data == dataMissing || s.data == dataForeign || s.crash.kind == crashDamaged && mentions(strings.ToLower(s.crash.line), "wal", "crc", "proto:"):
+		case s.data == dataMissing || s.data == dataForeign || c.Kind == copies.Database || exists && c.Kind != copies.Running && !c.Usable():
 			lost = append(lost, s.host)
 		default:
 			survivors++
@@ -152,20 +162,30 @@ func (v View) rebuildCluster() finding {
 	}
 	saved := v.Admin.Snapshot
 	ours := saved != nil && saved.ClusterID == v.ownID()
+	best, usable := copies.Best(append(candidates, ownBackups(v)...))
+	unread := survivors > 0 && !slices.ContainsFunc(candidates, copies.Copy.Usable)
 	switch {
 	case survivors > 0 && ours && saved.Survivor && v.untouchedSince(saved.Taken):
 		f.remedy = v.restoring(saved.Path)
-	case survivors > 0:
-		file := filepath.Join(filepath.Dir(v.Inventory.Path), ".etcdrill", "survivors-"+Stamp(v.Taken)+".db")
+	case usable && !unread && (best.Kind == copies.Database || best.Kind == copies.SetAside || best.Kind == copies.Running && lostAtRestart(v, best.Host) != ""):
+		f.message += "; the best copy is " + best.String()
+		f.loses, f.remedy = "writes that are not in that database, such as the last ones in a damaged WAL", restoringFrom(v, best, majorityLost)
+		if ours && !best.Verified {
+			f.manual += " If that database turns out to be damaged, restore " + saved.Path + "."
+		}
+		return f
+	case survivors > 0 && (unread || best.Kind != copies.Snapshot):
+		file := rescueFile(v, "survivors")
 		waivers := perHost("survivors", append(lost, v.strayHosts()...))
-		if survivors >= Quorum(len(v.Wanted.Hosts)) {
+		if withLog := slices.DeleteFunc(candidates, func(c copies.Copy) bool { return c.Kind == copies.Database }); max(survivors, len(withLog)) >= Quorum(len(v.Wanted.Hosts)) {
 			waivers = append(waivers, "data-quorum")
 		}
 		// A member that runs does not apply the end of its log, which may have been acknowledged.
 		f.remedy = slices.Concat(v.stopping(), []advice{runTarget("snapshot", file, "-survivors").waiving(majorityLost, waivers...)}, v.restoring(file))
-	case ours:
+	case best.Kind == copies.Snapshot:
 		f.loses = fmt.Sprintf("every write after revision %d, which was saved at %s", saved.Revision, saved.Taken.UTC().Format(time.RFC3339))
 		f.remedy = slices.Concat(v.stopping(), v.restoring(saved.Path))
+		return f
 	default:
 		f.manual += " No snapshot is known here. If you have a backup, run restore with that file instead. If the cluster was moved, correct the inventory."
 		f.loses = "all data: the new cluster is empty"
@@ -249,13 +269,4 @@ func (v View) strayHosts() (names []string) {
 		}
 	}
 	return names
-}
-
-// splitFinding is about a new cluster that answers while the recorded one has data left.
-// Only a person can say which of them is wanted.
-func (v View) splitFinding() finding {
-	old := v.statesWhere(func(s memberState) bool { return s.owner.Cluster == v.Admin.ClusterID })
-	return finding{message: fmt.Sprintf("cluster %s answers, but %s has data of cluster %s, which this inventory was last used with", ID(v.ClusterID()), hostList(old), ID(v.Admin.ClusterID)),
-		manual: "Decide which data you need. For the old data, run systemctl stop " + v.unit(anyHost) + " on the hosts of the new cluster, and status again. " +
-			"For the new data, delete .etcdrill/cluster-id." + v.Wanted.Name + " beside the inventory, and run status again."}
 }

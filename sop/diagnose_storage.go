@@ -25,6 +25,9 @@ func (v View) alarmsOf(kind string) []Alarm {
 }
 
 func corruptData(v View) (all []finding) {
+	if v.usurped() {
+		return nil
+	}
 	for _, h := range v.Wanted.Hosts {
 		if wrong := v.provedWrong(h.Name); wrong != nil {
 			all = append(all, finding{host: h.Name, message: wrong.Error(), loses: "what only this member has; the majority's data is kept", remedy: v.rebuilding()})
@@ -33,12 +36,26 @@ func corruptData(v View) (all []finding) {
 	if len(all) > 0 {
 		return all
 	}
+	if r := v.firstRefusal([]Safeguard{sameHash()}, nil); r != nil {
+		f := finding{host: r.Host, message: r.Found, manual: "No majority shows which data is right. Bring every voter back, or restore a snapshot from before the corruption."}
+		switch {
+		case ignoring(sameHash(), func(_ View, l Look) bool { return l.Learner }).Holds(v) == nil:
+			f.manual = "The voters agree, so remove the learner."
+		case len(v.statesWhere(func(s memberState) bool { return s.listed && s.reachable && !s.alive && !s.dataLost() })) == 0:
+			f.manual, f.choices = "No majority shows which data is right. "+chooseData, choicesOfData(v, "data-corrupt")
+		}
+		return []finding{f}
+	}
 	for _, a := range v.alarmsOf("CORRUPT") {
 		f := finding{host: v.hostOfID(a.Member), message: "alarm CORRUPT is raised for member " + ID(a.Member) + " (corrupt cluster)"}
 		r, stays := errors.AsType[*Refusal](v.cause(a))
 		switch m, listed := v.ByID(a.Member); {
 		case !stays:
 			f.message, f.remedy = f.message+", and its cause is gone", []advice{runTarget("alarm:disarm")}
+		case provedEqual(v) && len(v.Voters()) > 2: // the difference may be in data that the hash does not cover
+			s := v.stateOf(f.host)
+			f.message += ", although its keys have the same hash as the others'"
+			f.remedy = slices.Concat([]advice{runTarget("stopMember", s.host)}, v.clearing(s), []advice{v.adding(s.host)})
 		case listed && v.Alive(m):
 			found, hint := v.suspicion(f.host)
 			f.message, f.manual = f.message+"; "+found, hint
@@ -46,9 +63,6 @@ func corruptData(v View) (all []finding) {
 			f.message, f.manual = f.message+": "+r.Found, r.Hint
 		}
 		all = append(all, f)
-	}
-	if r := v.firstRefusal([]Safeguard{sameHash()}, nil); r != nil && len(all) == 0 {
-		return []finding{{host: r.Host, message: r.Found, manual: "No majority shows which data is right. Bring every voter back, or restore a snapshot from before the corruption."}}
 	}
 	return all
 }

@@ -159,6 +159,9 @@ func (v View) quotaOfMember(l Look) int64 {
 func (v View) differing(a Alarm) error {
 	const which = "remove the corrupt member first. It is the one whose hash at the last compacted revision differs from the others': " +
 		"etcdctl endpoint hashkv --cluster --rev=COMPACTED"
+	if _, listed := v.ByID(a.Member); !listed && provedEqual(v) {
+		return nil
+	}
 	if a.Member == 0 {
 		return &Refusal{Found: "the members have different data, and no majority has the same hash", Needed: "proof of which member is corrupt", Hint: which}
 	}

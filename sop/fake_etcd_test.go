@@ -921,7 +921,7 @@ func (e *fakeEtcd) HashKV(ctx context.Context, revision int64) (r *pb.HashKVResp
 		case revision == c.before && c.before > 0 && c.forgot[p.id] == 0:
 		case revision < c.compacted:
 			return rpctypes.ErrCompacted
-		case revision > c.compacted:
+		case revision > c.revision, revision > c.compacted && c.dbSize > quickToHash && !errors.Is(c.full(), rpctypes.ErrCorrupt):
 			return fmt.Errorf("the fake's own rule: revision %d is hashed, %d is the compacted one", revision, c.compacted)
 		case c.dbSize > hashable && !errors.Is(c.full(), rpctypes.ErrCorrupt):
 			return errors.New("the fake's own rule: a large database may be read for its hash while writes wait")

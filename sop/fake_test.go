@@ -564,7 +564,9 @@ func (m *machine) content(p string) ([]byte, error) {
 	switch {
 	case !f.Exists:
 		return nil, fmt.Errorf("cat: %s: No such file or directory", p)
-	case strings.HasSuffix(p, ".wal"):
+	case string(f.Content) == "database":
+		return nil, errors.New("the fake does not keep the content of a database")
+	case strings.HasSuffix(p, ".wal") && len(f.Content) < 1024:
 		who, err := Identify(f.Content)
 		if c := m.w.clusters[who.Cluster]; c != nil && err == nil {
 			return c.logOf(who.Member), nil

@@ -58,6 +58,9 @@ func (v View) stateOf(name string) memberState {
 	s.data, s.owner = v.dataOn(s)
 	if !s.look.Answers() && s.reachable {
 		s.crash = crashOf(s.unit, hv.Facts.Journals[v.unit(name)])
+		if c, _ := copyOn(v, name); s.crash.line == "" && c.Cluster != 0 && c.WALDamage != "" && !s.unit.Runs() {
+			s.crash = crash{crashDamaged, c.WALDamage}
+		}
 	}
 	return s
 }

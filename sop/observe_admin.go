@@ -60,6 +60,12 @@ func (s *Site) readAdmin(ctx context.Context, v *View, scope Scope) {
 		s.readIssued(a, v.MemberName(h))
 	}
 	a.Snapshot = s.newestSnapshot(cmp.Or(s.last().ClusterID(), a.ClusterID))
+	a.seen = s.lastSeen(a.Snapshot)
+	if scope.snapshot != "" {
+		if saved, err := recordedBeside(scope.snapshot); err == nil {
+			a.Snapshot = &saved
+		}
+	}
 	a.Room = s.room()
 	a.Binary, a.Utility = s.localBinaries(ctx, v.Wanted)
 	a.Restoring, a.lostAuth = s.restoring(), s.readLostAuth()
@@ -175,8 +181,10 @@ func (s *Site) forget() error {
 			return err
 		}
 	}
-	if err := os.Remove(s.idPath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("delete the recorded cluster ID: %w", err)
+	for _, record := range []string{s.seenPath(), s.idPath()} {
+		if err := os.Remove(record); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("delete the recorded cluster ID: %w", err)
+		}
 	}
 	return nil
 }

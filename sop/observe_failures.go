@@ -13,7 +13,7 @@ import (
 // collects the evidence of Investigate. It changes nothing.
 func (s *Site) Examine(ctx context.Context) (View, error) {
 	v, err := s.Observe(ctx, Scope{AllHosts: true, Hash: true, Disks: true})
-	if err != nil || v.allServe() {
+	if err != nil {
 		return v, err
 	}
 	if v.Exists() && (!v.Linear || v.agreed() != nil) {
@@ -36,8 +36,13 @@ func (v View) allServe() bool {
 
 // Investigate returns v with what is too expensive to collect from a healthy cluster: the
 // logs of members that do not answer, whether they answer on their own hosts, and which
-// peer ports each host can reach. What a host does not report in time is left out.
+// peer ports each host can reach. What a host does not report in time is left out. It also
+// compares the copies of the data.
 func (s *Site) Investigate(ctx context.Context, v View) View {
+	return s.surveyCopies(ctx, s.investigateHosts(ctx, v))
+}
+
+func (s *Site) investigateHosts(ctx context.Context, v View) View {
 	if v.allServe() {
 		return v
 	}

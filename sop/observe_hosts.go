@@ -116,6 +116,10 @@ func (s *Site) lookAtHost(ctx context.Context, v View, spec inventory.Host, scop
 	if u := known.Facts.Units[l.Unit]; scope.AllHosts && !client && (u.Active == "failed" || u.Active == "activating") {
 		q.Journals = []string{l.Unit} // the log shows why etcd exits
 	}
+	if !client {
+		q.Globs = append(q.Globs, databaseIn(spec.DataDir))
+	}
+	scope.Logs = scope.Logs || scope.logOn == spec.Name && !answerOn(last, spec.Name).Answers()
 	if scope.Logs && !client {
 		q.Globs, q.Dirs = append(q.Globs, walFiles(spec)...), append(q.Dirs, replayDir(spec))
 	}

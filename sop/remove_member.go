@@ -282,7 +282,7 @@ func (v View) heir(from string, among ...string) (Member, bool) {
 	var longest time.Duration
 	for _, m := range v.LivingVoters() {
 		h, l := v.HostOf(m), v.LookOf(m.ID)
-		if h == from || len(among) > 0 && !slices.Contains(among, h) || l.Leader == 0 || l.Applied+MaxLag < head {
+		if h == from || len(among) > 0 && !slices.Contains(among, h) || l.Leader == 0 || l.Applied+MaxLag < head || distrusted(v, h) {
 			continue
 		}
 		// A member that has just started rejects membership changes for a while.

@@ -66,7 +66,7 @@ func (p RepairMember) restart(v View, s memberState) []Step {
 	}
 	done := All(startedAfter(h, p.Since), hasReadItsConf(h), hasReadCA)
 	steps := readyUnit(v, h)
-	needs := []Safeguard{hasItsData(h)}
+	var needs []Safeguard
 	if v.Linear && s.alive && v.counts(s.member) && len(v.Voters()) > 1 {
 		steps, needs = append(steps, handOver(h, done, quorate(), hasHeir(h))), append(needs, canRestart(h))
 	}

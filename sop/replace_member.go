@@ -127,32 +127,6 @@ func (p ReplaceMember) Plan(v View) (Plan, error) {
 	return plan.ifOpen(v), nil
 }
 
-// provedWrong returns an error that describes the proof that a member's data is corrupt: a
-// majority of the voters have the same hash, and this member has a different one for the same
-// revisions. It returns nil if there is no such proof.
-func (v View) provedWrong(name string) error {
-	type data struct {
-		since, to int64
-		hash      uint32
-	}
-	count := map[data]int{}
-	for _, m := range v.Voters() {
-		if l := v.LookOf(m.ID); l.Hashed && l.MemberID == m.ID {
-			count[data{l.HashSince, l.HashTo, l.Hash}]++
-		}
-	}
-	own := v.LookAt(name)
-	if m, ok := v.At(name); !ok || m.Learner || !own.Hashed {
-		return nil
-	}
-	for d, n := range count {
-		if n >= Quorum(len(v.Voters())) && d.since == own.HashSince && d.to == own.HashTo && d.hash != own.Hash {
-			return fmt.Errorf("the data of the member on %s is corrupt: at revision %d, %d of %d voters have hash %d and this member has %d", name, d.to, n, len(v.Voters()), d.hash, own.Hash)
-		}
-	}
-	return nil
-}
-
 // sameHashBut is like sameHash, but ignores the member on one host, whose data is proven to be
 // corrupt.
 func sameHashBut(name string) Safeguard {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/copies"
 )
 
 // A Runner runs procedures on a Site.
@@ -88,7 +90,7 @@ func planFirst(p Procedure, v View) (Plan, error) {
 		}
 	}
 	plan, err := p.Plan(v)
-	return withInventoryNeeds(p, v, plan.guardStarts(v)), err
+	return withInventoryNeeds(p, v, plan.guardStarts(v).guardData(v)), err
 }
 
 // Do runs a procedure until its goal is reached, a safeguard refuses, or something fails. It
@@ -192,7 +194,7 @@ func (r *Runner) Do(ctx context.Context, p Procedure) (res Result, err error) {
 		}
 		return res, r.refused(p, err)
 	}
-	if v, err = r.reached(ctx, p, plan); !v.Taken.IsZero() {
+	if v, err = r.reached(ctx, p, plan, v); !v.Taken.IsZero() {
 		res.View = v
 	}
 	if err != nil {
@@ -200,6 +202,11 @@ func (r *Runner) Do(ctx context.Context, p Procedure) (res Result, err error) {
 	}
 	if !plan.ReadOnly {
 		if err := r.Site.settlePending(p, v); err != nil {
+			return res, err
+		}
+	}
+	if err := r.Site.recordSeen(v); err != nil {
+		if err := record(Warned, "the cluster's revision was not recorded: "+err.Error()); err != nil {
 			return res, err
 		}
 	}
@@ -212,8 +219,14 @@ func (r *Runner) Do(ctx context.Context, p Procedure) (res Result, err error) {
 
 // reached checks that the goal is reached, which means that a new plan is empty. If a host or
 // member does not respond, it retries until the Electing timeout.
-func (r *Runner) reached(ctx context.Context, p Procedure, plan Plan) (View, error) {
+func (r *Runner) reached(ctx context.Context, p Procedure, plan Plan, before View) (View, error) {
 	copied := slices.ContainsFunc(plan.Steps(), func(s Step) bool { return traitsOf(s.Act).membership || traitsOf(s.Act).copiesData })
+	members := runningCopies(before)
+	agree := ignoring(sameHash(), func(_ View, l Look) bool { // the run did not cause an earlier difference
+		return slices.ContainsFunc(members, func(c copies.Copy) bool {
+			return c.Member == l.MemberID && 2*len(copies.Conflicting(c, members)) >= len(members)
+		})
+	})
 	goal := p
 	if plan.Finishes != nil {
 		goal = plan.Finishes
@@ -223,8 +236,8 @@ func (r *Runner) reached(ctx context.Context, p Procedure, plan Plan) (View, err
 		if v, err = r.Site.Observe(ctx, ScopeOf(p, Scope{AllHosts: true, Hash: copied, Subjects: SubjectsOf(p)})); err != nil {
 			return true, err
 		}
-		if err := sameHash().Holds(v); err != nil {
-			return true, refusalOf(sameHash(), err)
+		if err := agree.Holds(v); err != nil {
+			return true, refusalOf(agree, err)
 		}
 		return false, open(goal, v)
 	}, r.looksAgain(p))

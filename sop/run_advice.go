@@ -84,7 +84,9 @@ func (o Ending) goOn(obstacle *Refusal, causes []diagnosed, open []Step) string 
 	var b strings.Builder
 	var remedy []advice
 	for _, d := range causes {
-		remedy = append(remedy, d.remedy...)
+		if remedy = append(remedy, d.remedy...); len(d.choices) > 0 {
+			remedy = append(remedy, checkAgain("-sudo"))
+		}
 	}
 	label := "Go on:  "
 	for _, c := range o.Caller.commands(v, remedy) {

@@ -49,6 +49,11 @@ func (r *Runner) together(ctx context.Context, p Procedure, plan Plan, all []num
 	if err != nil {
 		return v, err
 	}
+	for _, s := range open {
+		if err := r.guardData(ctx, p, plan, v, s.Act); err != nil {
+			return v, err
+		}
+	}
 	if !plan.NoCluster && !plan.ReadOnly {
 		if err := r.lockHeld(ctx, v); err != nil {
 			return v, err

@@ -9,12 +9,18 @@ import (
 // look makes the first observation of a run. It waits for members that an interrupted run
 // restarted and that are still starting. If that wait times out, the safeguards report the
 // state that they find.
-func (r *Runner) look(ctx context.Context, p Procedure, forReal bool) (View, error) {
+func (r *Runner) look(ctx context.Context, p Procedure, forReal bool) (v View, err error) {
+	r.Site.survey.Store(nil)
+	defer func() {
+		if err == nil {
+			v, err = r.Site.surveyCopies(ctx, v), ctx.Err()
+		}
+	}()
 	r.Site.waived, r.Site.recovering = r.Waive, recovers(p)
 	if t, ok := ProcedureAs[VersionTargeter](p); ok {
 		r.Site.target = t.Target()
 	}
-	v, err := r.survey(ctx, p, forReal)
+	v, err = r.survey(ctx, p, forReal)
 	a, ok := ProcedureAs[Awaiter](p)
 	if !ok || !forReal || err != nil || a.Awaits(v) == nil {
 		return v, err

@@ -131,6 +131,9 @@ func (r *Runner) step(ctx context.Context, p Procedure, plan Plan, s Step, rec R
 				return v, err
 			}
 		}
+		if err := r.guardData(ctx, p, plan, v, s.Act); err != nil {
+			return v, err
+		}
 		if !plan.NoCluster && !plan.ReadOnly { // after all possible waits
 			if err := r.lockHeld(ctx, v); err != nil {
 				return v, err

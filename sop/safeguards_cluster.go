@@ -119,6 +119,9 @@ func sameCluster() Safeguard {
 					Needed: "the same cluster as before", Hint: "check that this is the right inventory. " +
 						"Inventories in the same directory share the recorded cluster ID, so give each its own directory"}
 			}
+			if why := wentBack(v); why != "" {
+				return &Refusal{Found: "the cluster has the recorded ID, but has lost writes: " + why, Needed: "the same cluster as before", Hint: "to compare the copies of the data: status -sudo"}
+			}
 			return nil
 		}}
 }

@@ -1,33 +1,35 @@
 package sop
 
 import (
-	"fmt"
 	"slices"
 	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/copies"
 )
 
-// sameHash requires that members that hashed the same revision range report the same hash.
-// Only the hashes that a compaction has cached are compared, because hashing any other
-// revision would stop writes for seconds.
+// sameHash requires that no two members contradict each other in their hashes, revisions or logs.
 func sameHash() Safeguard {
 	return Safeguard{Name: "same-hash", Show: "etcdctl endpoint hashkv --cluster --rev=COMPACTED",
 		Holds: func(v View) error {
-			type span struct{ since, to int64 }
-			seen := map[span]Look{}
-			for _, l := range v.Looks {
-				if !l.Hashed {
-					continue
-				}
-				hashed := span{l.HashSince, l.HashTo}
-				if other, ok := seen[hashed]; ok && other.Hash != l.Hash {
-					return &Refusal{Host: l.Host, Found: fmt.Sprintf("at revision %d, %s has hash %d and %s has hash %d: "+
-						"the data is corrupt on at least one of them", l.HashTo, l.Host, l.Hash, other.Host, other.Hash),
+			members := runningCopies(v)
+			for i, c := range members {
+				if others := copies.Conflicting(c, members[:i]); len(others) > 0 {
+					return &Refusal{Host: c.Host, Found: copies.Compare(c, others[0]).Why + ": the data is corrupt on at least one of them",
 						Needed: "the same data on all members", Hint: "find the corrupt member before any data is copied from it: status"}
 				}
-				seen[hashed] = l
 			}
 			return nil
 		}}
+}
+
+// provedEqual reports whether all voters have the same hash at their newest revision.
+func provedEqual(v View) bool {
+	voters := slices.DeleteFunc(runningCopies(v), func(c copies.Copy) bool { return !c.Voter })
+	for i := range voters {
+		voters[i].Log = nil // equal logs do not prove equal databases
+	}
+	return len(voters) > 0 && len(voters) == len(v.Voters()) &&
+		!slices.ContainsFunc(voters[1:], func(c copies.Copy) bool { return copies.Compare(c, voters[0]).Relation != copies.Same })
 }
 
 // dataCompared requires that the voters' hashes could be compared before new members copy a

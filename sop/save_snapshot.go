@@ -20,6 +20,9 @@ type Snapshot struct {
 	Exists bool // the file already existed; it is never overwritten
 	// Survivors takes the snapshot without a quorum, from the most advanced data.
 	Survivors bool
+	// From names the one copy to save: HOST for the member on a host, running or stopped, or
+	// HOST:PATH for a database file there.
+	From string
 }
 
 // String implements Procedure.
@@ -28,11 +31,18 @@ func (p Snapshot) String() string {
 	if p.Survivors {
 		s += " -survivors"
 	}
+	if p.From != "" {
+		s += " -from=" + p.From
+	}
 	return s
 }
 
 // Asks implements ScopeWidener: it needs the logs of the members that are compared.
-func (p Snapshot) Asks(s *Scope) { s.Logs = p.Survivors }
+func (p Snapshot) Asks(s *Scope) {
+	if s.Logs = p.Survivors; p.From != "" {
+		s.logOn, s.snapshot = p.From, p.File
+	}
+}
 
 // saved holds when the file was saved after the run began.
 func (p Snapshot) saved(v View) error {
@@ -48,6 +58,9 @@ func (p Snapshot) Plan(v View) (Plan, error) {
 		r := refuse("no-overwriting", "", "give another file name", "%s already exists", p.File)
 		r.Show = shell.Join("ls", "-l", p.File)
 		return Plan{}, r
+	}
+	if p.From != "" {
+		return p.fromChosen(v)
 	}
 	if p.Survivors && !(v.Linear && v.Votes().HasQuorum()) {
 		return p.fromSurvivors(v)

@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -78,6 +79,9 @@ type Site struct {
 	recovering bool // see View
 	unpacked   unpackedBackup
 
+	survey   atomic.Pointer[copySurvey]
+	rulesOff dataRules // set only by tests
+
 	passwordSought  bool   // the members' etcd.pass was read
 	passwordProblem string // why that gave no password
 
@@ -123,6 +127,8 @@ type Scope struct {
 	// subjectTools limits to the Subjects the hosts on which etcdctl and etcdutl are run to
 	// learn their versions.
 	subjectTools bool
+	logOn        string // like Logs, for one host
+	snapshot     string // a file that counts as the newest snapshot, whichever cluster it is of
 }
 
 // Close closes the connections and removes temporary files.
@@ -139,7 +145,7 @@ func (s *Site) Close() error {
 
 // Observe observes the cluster once. It changes nothing.
 func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
-	v := View{Taken: s.Now(), waived: s.waived, recovering: s.recovering, badDonors: s.badDonors}
+	v := View{Taken: s.Now(), waived: s.waived, recovering: s.recovering, badDonors: s.badDonors, survey: s.survey.Load(), rulesOff: s.rulesOff}
 	if err := s.readInventory(ctx, &v, scope); err != nil {
 		return View{}, err
 	}

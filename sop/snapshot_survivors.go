@@ -253,7 +253,7 @@ func (p Snapshot) replayed(v View, from Survivor, needs []Safeguard) Plan {
 				{ID: StepReplayLog, Title: "replay the WAL", Host: h, Act: On{h, replay}, Until: either(saved, hasCopy(h, file)), Patience: Saving, Needs: still},
 			}},
 			{"save the snapshot", []Step{
-				{ID: StepFetchSnapshot, Title: "fetch and verify", Host: h, Act: BringSnapshot{Host: h, Path: file, To: p.File, Index: log.Last.Index}, Until: saved, Patience: Saving},
+				{ID: StepFetchSnapshot, Title: "fetch and verify", Host: h, Act: BringSnapshot{Host: h, Path: file, To: p.File, Index: log.Last.Index, chosen: p.From != ""}, Until: saved, Patience: Saving},
 			}},
 			{"clean up", []Step{deleteReplayDir(spec)}},
 		},
@@ -269,7 +269,7 @@ func (s *Site) bringSnapshot(ctx context.Context, a BringSnapshot, v View) (stri
 		return "", err
 	}
 	hv, _ := v.Host(a.Host)
-	if hv.Log == nil {
+	if hv.Log == nil && !a.chosen {
 		return "", fmt.Errorf("make a snapshot: the WAL on %s has not been read", a.Host)
 	}
 	d, err := startDownload(ctx, a.To, 0, func(ctx context.Context, w io.Writer) error {
@@ -285,22 +285,28 @@ func (s *Site) bringSnapshot(ctx context.Context, a BringSnapshot, v View) (stri
 		defer d.discard()
 		saved, err = d.wait(ctx)
 	}
+	if err == nil && a.Index == 0 { // no etcd has read this file
+		_, err = datadir.ReadBackend(d.part, saved.Bytes-sha256.Size, LockKey, true)
+	}
 	if err == nil && saved.Index < a.Index {
 		err = fmt.Errorf("%w: its applied index is %d instead of %d", ErrSnapshot, saved.Index, a.Index)
 	}
 	if err == nil {
 		saved, err = d.keep()
 	}
-	if errors.Is(err, ErrSnapshot) {
+	if errors.Is(err, ErrSnapshot) && !a.chosen {
 		err = donorError{a.Host, err}
 	}
 	if err != nil {
 		return "", fmt.Errorf("make a snapshot of the data on %s: %w", a.Host, err)
 	}
-	saved.Behind, saved.Taken = v.outrun(a.Host), s.Now().UTC()
-	// The copy lists only this member.
-	saved.PeerURLs, saved.Members = v.lastPeers(), v.IDs()
-	saved.From, saved.ClusterID, saved.Version, saved.Survivor = "the data on "+a.Host, hv.Log.Cluster, hv.Facts.Etcd.Version, true
+	saved.From, saved.Version, saved.Taken, saved.Members = "the data on "+a.Host, hv.Facts.Etcd.Version, s.Now().UTC(), nil
+	if own, _ := copyOn(v, a.Host); a.Index != 0 || a.Path == own.Path {
+		saved.ClusterID = own.Cluster
+	}
+	if !a.chosen { // the replayed copy lists only this member
+		saved.PeerURLs, saved.Members, saved.Survivor, saved.Behind = v.lastPeers(), v.IDs(), true, v.outrun(a.Host)
+	}
 	return s.recordSnapshot(saved, a.To, true)
 }
 
@@ -371,6 +377,9 @@ func oneLog() Safeguard {
 	return Safeguard{Name: "one-cluster", Show: "ls -A DATA",
 		Holds: func(v View) error {
 			if v.lostCluster() != 0 {
+				if found := slices.DeleteFunc(rivals(v), func(r rival) bool { return v.excluded(r.host) != "" }); len(found) > 1 {
+					return &Refusal{Found: found[0].why, Needed: "data with one history", Hint: "to compare the copies: status -sudo; to save one of them: snapshot FILE -from=HOST"}
+				}
 				return nil
 			}
 			var found []string

@@ -35,13 +35,16 @@ func (s *Site) saveSnapshot(ctx context.Context, a SaveSnapshot, v View) (answer
 		saved, err = d.keep()
 	}
 	if err != nil {
-		if a.Only && errors.Is(err, ErrSnapshot) {
+		if a.Only && !a.chosen && errors.Is(err, ErrSnapshot) {
 			err = donorError{a.From, err}
 		}
 		return "", fmt.Errorf("save snapshot from %s: %w", d.from.Endpoint, err)
 	}
 	saved.From, saved.ClusterID, saved.Members, saved.Version = d.from.Endpoint, d.cluster, d.members, d.from.Version
 	saved.Survivor, saved.Behind, saved.Taken = a.Only, a.Only && v.outrun(a.From), d.ended.UTC()
+	if a.chosen { // it need not be the data of the cluster
+		saved.Survivor, saved.Members = false, nil
+	}
 	return s.recordSnapshot(saved, d.path, a.To != "")
 }
 
@@ -72,7 +75,7 @@ func (s *Site) downloadSnapshot(ctx context.Context, a SaveSnapshot, v View, own
 		}
 		path = filepath.Join(s.snapshotsDir(), RunStamp(s.Now())+".db")
 	}
-	d := &memberDownload{from: v.LookOf(from.ID), cluster: v.ClusterID(), members: v.IDs()}
+	d := &memberDownload{from: from, cluster: from.ClusterID, members: v.IDs()}
 	dial := s.conn
 	if ownConnection {
 		dial = s.Dial
@@ -182,7 +185,7 @@ func (v View) givers(not ...string) []Member {
 		}
 		return 0
 	}
-	all := slices.DeleteFunc(v.LivingVoters(), func(m Member) bool { return slices.Contains(not, v.HostOf(m)) })
+	all := slices.DeleteFunc(v.LivingVoters(), func(m Member) bool { return slices.Contains(not, v.HostOf(m)) || distrusted(v, v.HostOf(m)) })
 	slices.SortStableFunc(all, func(a, b Member) int {
 		if ra, rb := rank(a), rank(b); ra != rb || ra < 2 {
 			return ra - rb
@@ -204,17 +207,17 @@ func (v View) snapshotFrom(not ...string) (Member, error) {
 // has stalled, still responds, but with stale data. A voter that serves a linearizable member
 // list has everything that was committed before. If no voter does, there is no quorum, and
 // giver picks the most advanced one.
-func (s *Site) giver(ctx context.Context, a SaveSnapshot, v View) (Member, error) {
+func (s *Site) giver(ctx context.Context, a SaveSnapshot, v View) (Look, error) {
 	if a.Only {
-		m, ok := v.At(a.From)
-		if !ok || m.Learner || !v.Alive(m) {
-			return Member{}, fmt.Errorf("save snapshot: the member on %s no longer answers", a.From)
+		l := answerOn(v, a.From)
+		if !l.Answers() || !a.chosen && !v.serves(a.From) {
+			return Look{}, fmt.Errorf("save snapshot: the member on %s no longer answers", a.From)
 		}
-		return m, nil
+		return l, nil
 	}
 	all := v.givers(a.Not...)
 	if len(all) == 0 {
-		return Member{}, errors.New("no voter answers")
+		return Look{}, errors.New("no voter answers")
 	}
 	for _, m := range all {
 		c, err := s.conn(ctx, v.LookOf(m.ID).Endpoint)
@@ -222,10 +225,10 @@ func (s *Site) giver(ctx context.Context, a SaveSnapshot, v View) (Member, error
 			_, err = within(ctx, s.Deadlines[Looking], func(ctx context.Context) (*pb.MemberListResponse, error) { return c.Members(ctx, true) })
 		}
 		if err == nil {
-			return m, nil
+			return v.LookOf(m.ID), nil
 		}
 	}
-	return slices.MaxFunc(all, func(a, b Member) int { return cmp.Compare(v.LookOf(a.ID).Applied, v.LookOf(b.ID).Applied) }), nil
+	return v.LookOf(slices.MaxFunc(all, func(a, b Member) int { return cmp.Compare(v.LookOf(a.ID).Applied, v.LookOf(b.ID).Applied) }).ID), nil
 }
 
 // ErrSnapshot means that a file is not a valid snapshot.

@@ -27,7 +27,7 @@ func (p StartMember) Plan(v View) (Plan, error) {
 	var start []Step
 	for _, h := range p.Hosts {
 		start = append(start, readyUnit(v, h)...)
-		start = append(start, startUnit(v, h, hasItsData(h)))
+		start = append(start, startUnit(v, h))
 	}
 	plan.Stages = append(plan.Stages, Stage{"start etcd", start}, awaitMembers(v, p.Hosts))
 	return plan.ifOpen(v), nil

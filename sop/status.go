@@ -23,12 +23,14 @@ type Report struct {
 	Members   []MemberStatus `json:"members"`
 	Alarms    []string       `json:"alarms,omitempty"`
 	Snapshot  *Saved         `json:"snapshot,omitempty"`
+	// Copies are listed if they disagree, or if the cluster has to be rebuilt from one.
+	Copies []CopyStatus `json:"copies,omitempty"`
 	// Findings are the raw results of the checks: drift between inventory, cluster
 	// and files, pending updates, alarms, lag, clocks. Diagnoses explain them.
 	Findings []string `json:"findings,omitempty"`
 	// Warnings are what is probably a mistake in the inventory, but blocks nothing.
 	Warnings []string `json:"warnings,omitempty"`
-	// Unknown lists what could not be inspected for lack of permission.
+	// Unknown lists what could not be checked, for example for lack of permission.
 	Unknown []string `json:"unknown,omitempty"`
 	// Diagnoses are the known failures that were found, in the order in which to repair them.
 	Diagnoses []Diagnosis `json:"diagnoses"`
@@ -85,6 +87,8 @@ func ReportFor(v View, caller Caller) Report {
 		s.Warnings = append(s.Warnings, f.String())
 	}
 	s.Findings, s.Unknown, s.Diagnoses = v.findings(), v.unknown(), Diagnose(v, caller)
+	s.Copies, s.Unknown = copyStatuses(v), append(s.Unknown, uncheckedData(v)...)
+	s.Spare = min(s.Spare, max(0, len(durableVoters(v))-Quorum(n.Voters)))
 	return s
 }
 

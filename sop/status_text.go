@@ -32,6 +32,9 @@ func (s Report) Text() string {
 	if len(s.Members) > 0 {
 		b.WriteString("\n" + memberTable(s.Members))
 	}
+	if len(s.Copies) > 0 {
+		b.WriteString("\n" + copyTable(s.Copies))
+	}
 	if s.Snapshot != nil {
 		of := "" // all groups of an inventory share one snapshot directory
 		if id := ID(s.Snapshot.ClusterID); id != s.ClusterID {
@@ -63,7 +66,7 @@ func (s Report) Text() string {
 	return b.String()
 }
 
-// A column of the member table has its heading as the first cell.
+// A column of a table has its heading as the first cell.
 type column []string
 
 func (c column) width() (n int) {
@@ -73,16 +76,23 @@ func (c column) width() (n int) {
 	return n
 }
 
-// memberTable formats one row for each member. Columns that do not fit move to a line
-// under the row.
+// memberTable formats one row for each member.
 func memberTable(members []MemberStatus) string {
 	table := []column{{"HOST"}, {"ID"}, {"NAME"}, {"ROLE"}, {"VERSION"}, {"LAG"}, {"DB"}, {"UNIT"}}
+	var notes []string
 	for _, m := range members {
+		notes = append(notes, Plain(brief(m.Problem), false))
 		unit := strings.TrimSuffix(m.Unit, ", enabled") // only the unusual is worth the room
 		for i, cell := range []string{m.Host, m.ID, m.Name, m.Role, m.Version, strconv.FormatUint(m.Lag, 10), Bytes(m.DBSize), unit} {
 			table[i] = append(table[i], Plain(orDash(cell), false))
 		}
 	}
+	return formatTable(table, []string{"UNIT", "ID", "NAME", "VERSION", "DB", "LAG", "ROLE"}, notes)
+}
+
+// formatTable formats rows with a note under each. Columns that do not fit move to a line under
+// the row, in the order of movable.
+func formatTable(table []column, movable, notes []string) string {
 	fits := func(gap int) bool {
 		total := -gap
 		for _, c := range table {
@@ -91,7 +101,7 @@ func memberTable(members []MemberStatus) string {
 		return total <= columns
 	}
 	var moved []column
-	for _, heading := range []string{"UNIT", "ID", "NAME", "VERSION", "DB", "LAG", "ROLE"} {
+	for _, heading := range movable {
 		if fits(1) {
 			break
 		}
@@ -104,11 +114,11 @@ func memberTable(members []MemberStatus) string {
 		gap = "  "
 	}
 	var b strings.Builder
-	for row := range len(members) + 1 {
+	for row := range len(notes) + 1 {
 		var cells []string
 		for _, c := range table {
 			width := -c.width()
-			if c[0] == "LAG" || c[0] == "DB" {
+			if slices.Contains([]string{"LAG", "DB", "TERM", "INDEX", "REVISION"}, c[0]) {
 				width = -width // numbers are aligned right
 			}
 			cells = append(cells, fmt.Sprintf("%*s", width, c[row]))
@@ -123,7 +133,7 @@ func memberTable(members []MemberStatus) string {
 				more = append(more, strings.ToLower(c[0])+": "+c[row])
 			}
 		}
-		for _, note := range []string{strings.Join(more, "; "), Plain(brief(members[row-1].Problem), false)} {
+		for _, note := range []string{strings.Join(more, "; "), notes[row-1]} {
 			if note != "" {
 				b.WriteString(wrap("  ", "  ", note))
 			}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/copies"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
@@ -58,6 +59,8 @@ type View struct {
 	publicKeys map[string]crypto.PublicKey
 	// badDonors says, by host, why this run could not make a snapshot of the data there.
 	badDonors map[string]string
+	survey    *copySurvey // nil if the copies were not surveyed
+	rulesOff  dataRules
 }
 
 // A Member is an entry of the member list.
@@ -270,6 +273,8 @@ type AdminView struct {
 	certs   certRecord
 	// Snapshot is the newest verified snapshot; nil if there is none.
 	Snapshot *Saved
+	// seen is how far the cluster was at the end of the last run.
+	seen copies.Copy
 	// Room is the bytes available for the next snapshot, including those of old snapshots that
 	// are deleted first; zero if unknown.
 	Room int64

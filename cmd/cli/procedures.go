@@ -154,7 +154,7 @@ func rotateCerts(_ context.Context, s *session) (sop.Procedure, error) {
 }
 
 func snapshotAccess(c command.Call) access {
-	if c.Bool("survivors") { // reads data directories, even for a plan
+	if c.Bool("survivors") || c.Text("from") != "" { // reads data directories, even for a plan
 		return access{root: true}
 	}
 	return readHosts()
@@ -166,7 +166,7 @@ func snapshot(_ context.Context, s *session) (sop.Procedure, error) {
 		return nil, err
 	}
 	_, err = os.Lstat(path)
-	p := sop.Snapshot{File: path, Exists: err == nil, Survivors: s.call.Bool("survivors")}
+	p := sop.Snapshot{File: path, Exists: err == nil, Survivors: s.call.Bool("survivors"), From: s.call.Text("from")}
 	p.Since = s.since(p) // an interrupted run may have completed the file
 	return p, nil
 }

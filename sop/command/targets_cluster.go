@@ -59,6 +59,7 @@ func clusterTargets() []Target {
 		procedure("enableAuth", "enables authentication").with(data),
 		procedure("snapshot", "saves a backup of the key space to a file and verifies it",
 			boolean("survivors").about("without a quorum: copy the data of the most advanced member"),
+			text("from").about("save one copy: HOST for its member, running or stopped, or HOST:PATH for a database file").addedIn(3),
 		).arg("FILE", "file to write; it must not exist"),
 		procedure("restore", "builds a new cluster on the inventory's hosts from a snapshot",
 			boolean("again").about("restore a snapshot that was restored here before"),

@@ -22,14 +22,15 @@ import (
 
 // A Backend describes the content of a member's database.
 type Backend struct {
-	Revision int64             // of the newest key; zero if it has none
-	Index    uint64            // of the last applied raft entry
-	Keys     int               // live keys
-	Members  []uint64          // sorted IDs
-	PeerURLs []string          // sorted
-	Storage  string            // storage version; empty before 3.6
-	Auth     bool              // authentication is enabled
-	Leaders  map[string]string // values of leader keys, such as Patroni's
+	Revision  int64             // of the newest key; zero if it has none
+	Compacted int64             // revision of the last compaction
+	Index     uint64            // of the last applied raft entry
+	Keys      int               // live keys
+	Members   []uint64          // sorted IDs
+	PeerURLs  []string          // sorted
+	Storage   string            // storage version; empty before 3.6
+	Auth      bool              // authentication is enabled
+	Leaders   map[string]string // values of leader keys, such as Patroni's
 }
 
 // ReadBackend checks the database in the first size bytes of f, and reads each page once. Keys
@@ -53,6 +54,8 @@ func ReadBackend(f io.ReaderAt, size int64, uncounted string, strict bool) (Back
 			switch {
 			case string(key) == "storageVersion": // since 3.6
 				b.Storage = string(value)
+			case string(key) == "scheduledCompactRev" && len(value) >= 8:
+				b.Compacted = int64(binary.BigEndian.Uint64(value))
 			case string(key) == "consistent_index" && len(value) == 8:
 				b.Index = binary.BigEndian.Uint64(value)
 			}

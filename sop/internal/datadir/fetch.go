@@ -1,7 +1,9 @@
 package datadir
 
 import (
+	"bytes"
 	"context"
+	"fmt"
 	"io"
 	"path"
 )
@@ -45,3 +47,23 @@ type Tail struct {
 
 // TailOf returns the Tail for a log that ReadLog has read.
 func TailOf(l RaftLog) Tail { return Tail{l.dir, l.segment, l.offset, l.alone()} }
+
+// largestFetched is the size of the largest database that FetchBackend holds in memory.
+const largestFetched = 128 << 20
+
+// FetchBackend is a strict ReadBackend of a small database on a host. It writes no file.
+func FetchBackend(ctx context.Context, fetch Fetch, file, uncounted string) (Backend, error) {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	in, out := io.Pipe()
+	defer in.Close()
+	go func() { _ = out.CloseWithError(fetch(ctx, file, out)) }() // the reader receives the error
+	content, err := io.ReadAll(io.LimitReader(in, largestFetched+1))
+	if err != nil {
+		return Backend{}, err
+	}
+	if len(content) > largestFetched {
+		return Backend{}, fmt.Errorf("it is larger than %d MiB", largestFetched>>20)
+	}
+	return ReadBackend(bytes.NewReader(content), int64(len(content)), uncounted, true)
+}

@@ -48,11 +48,13 @@ type RaftLog struct {
 	Commit uint64 // commit index as the member knew it; later entries may be committed too
 	Torn   bool   // the last record is incomplete, as after a crash
 
-	runs    []run  // terms of the entries that were read, in order
-	dir     string // directory of the segments
-	segment string // name of the last segment
-	offset  int64  // end of the last complete record in that segment
-	crc     uint32 // checksum of the records up to offset
+	runs     []run   // terms of the entries that were read, in order
+	entries  Entries // those that were read
+	restored bool    // it begins at a snapshot
+	dir      string  // directory of the segments
+	segment  string  // name of the last segment
+	offset   int64   // end of the last complete record in that segment
+	crc      uint32  // checksum of the records up to offset
 }
 
 // A run is a sequence of entries with the same term.
@@ -60,6 +62,9 @@ type run struct{ from, term uint64 }
 
 // ErrLog means that a write-ahead log cannot be read.
 var ErrLog = errors.New("write-ahead log")
+
+// ErrChecksum means that a WAL is damaged in a way that etcd does not repair.
+var ErrChecksum = errors.New("a record's checksum is wrong")
 
 // termAt returns the term of the entry at an index. The term is unknown for entries that were
 // not read, and for indexes beyond the end of the log.
@@ -187,9 +192,9 @@ const maxRecord = 1 << 30
 
 // segment reads one segment file. Only the last segment may end in an incomplete record.
 func (r *logReader) segment(name string, in io.Reader, last bool) error {
-	var number, first uint64 // the segment's sequence number and first index
-	if n, err := fmt.Sscanf(name, "%16x-%16x.wal", &number, &first); n != 2 {
-		return fmt.Errorf("%w: %s is not a valid segment name: %w", ErrLog, name, err)
+	first, err := firstIndex(name)
+	if err != nil {
+		return err
 	}
 	if !r.begun {
 		r.floor = max(first, 1) - 1
@@ -257,7 +262,7 @@ func (r *logReader) next(b *bufio.Reader, last bool) (bool, error) {
 		if halfWritten(body.Bytes(), r.log.offset+8) {
 			return torn(errors.New("a record is incomplete"))
 		}
-		return false, errors.New("a record's checksum is wrong")
+		return false, ErrChecksum
 	case rec.kind == crcRecord && r.begun && rec.crc != r.log.crc:
 		return false, errors.New("the checksum does not match the previous segment")
 	case rec.kind != crcRecord && !r.begun:
@@ -308,10 +313,12 @@ func (r *logReader) take(rec record) error {
 		if err != nil {
 			return err
 		}
+		l.entries.put(n[3], n[2], rec.data)
 		return r.entry(Position{Term: n[2], Index: n[3]})
 	case snapshotRecord: // a walpb.Snapshot
 		n, err := numbers(rec.data)
 		if err == nil && n[1] > max(l.Last.Index, r.floor) { // received from a leader; a local snapshot covers only existing entries
+			l.restored = true
 			before := *l
 			r.before = &before
 			l.Last, l.runs = Position{Term: n[2], Index: n[1]}, []run{{n[1], n[2]}}

@@ -1,0 +1,177 @@
+package sop
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/copies"
+	"github.com/etcdrill/etcdrill/sop/internal/datadir"
+)
+
+// Files are read only where a copy is in doubt, and each read has the Inspecting timeout, so that
+// a member whose disk hangs can still be replaced.
+
+// databaseIn returns the path of the backend in a data directory.
+func databaseIn(dataDir string) string { return path.Join(dataDir, "member/snap/db") }
+
+// walSegments lists the WAL files on a host, in order.
+func (s *Site) walSegments(ctx context.Context, v View, name string) (host.Host, []string, error) {
+	h, err := s.host(v.Spec(name))
+	if err != nil {
+		return nil, nil, err
+	}
+	patterns := walFiles(v.onDisk(name))
+	facts, err := h.Look(ctx, host.Question{Globs: patterns})
+	for _, p := range patterns {
+		if names := facts.Globs[p]; len(names) > 0 {
+			return h, names, nil
+		}
+	}
+	return nil, nil, cmp.Or(err, errors.New("no WAL file can be read"))
+}
+
+// readLogs reads the end of the WAL of each member that is down or disagrees with another.
+func (s *Site) readLogs(ctx context.Context, v View, found *copySurvey) {
+	ctx, stop := context.WithTimeout(ctx, s.Deadlines[Inspecting])
+	defer stop()
+	members, read := runningCopies(v), slices.Clone(found.onHosts)
+	problems := make([]string, len(read))
+	anyDown := slices.ContainsFunc(read, func(c copies.Copy) bool { return c.Kind == copies.Directory })
+	var wg sync.WaitGroup
+	for i := range read {
+		c, hv := &read[i], v.hostView(read[i].Host)
+		doubted := hv.Facts.Units[v.unit(c.Host)].Active != "active" && c.Cluster != 0
+		if c.Kind == copies.Running {
+			doubted = c.Cluster == v.ClusterID() && (len(copies.Conflicting(*c, members)) > 0 || anyDown && !v.Linear)
+		}
+		if doubted && hv.Reachable() {
+			wg.Go(func() {
+				if err := s.readLogOf(ctx, v, c); err != nil {
+					problems[i] = fmt.Sprintf("the WAL on %s was not compared: %s", c.Host, short(err.Error()))
+				}
+			})
+		}
+	}
+	wg.Wait()
+	found.onHosts, found.unchecked = read, slices.DeleteFunc(problems, func(p string) bool { return p == "" })
+}
+
+func (s *Site) readLogOf(ctx context.Context, v View, c *copies.Copy) error {
+	c.Inspected = true
+	h, segments, err := s.walSegments(ctx, v, c.Host)
+	if err != nil {
+		return err
+	}
+	log, err := datadir.ReadLog(ctx, h.Fetch, segments)
+	if errors.Is(err, datadir.ErrChecksum) && c.Kind != copies.Running {
+		c.Kind, c.WALDamage = copies.Database, err.Error()
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if c.Log = []datadir.Entries{datadir.Committed(log)}; c.Kind == copies.Directory {
+		c.Term, c.Last, c.Commit, c.Empty = log.Last.Term, log.Last.Index, log.Commit, datadir.Unused(log)
+	}
+	return nil
+}
+
+// readCurrent reads what the other copies are compared with: the position of the serving cluster,
+// and its entries where their logs end.
+func (s *Site) readCurrent(ctx context.Context, v View, found *copySurvey) {
+	serving, ok := servingCopy(v)
+	var ends []uint64
+	for _, c := range found.onHosts {
+		if c.Cluster == serving.Cluster && len(c.Log) > 0 && !c.Empty {
+			ends = append(ends, c.Commit)
+		}
+	}
+	serving.Current = true // only a suspicion until it is read again
+	if !ok || len(ends) == 0 && copies.Compare(found.seen, serving).Relation != copies.Diverged {
+		return
+	}
+	if s.refreshCurrent(ctx, v, found); len(ends) == 0 || !v.hostView(serving.Host).Reachable() {
+		return
+	}
+	ctx, stop := context.WithTimeout(ctx, s.Deadlines[Inspecting])
+	defer stop()
+	h, segments, err := s.walSegments(ctx, v, serving.Host)
+	if err == nil {
+		found.current.Log, err = datadir.ReadAround(ctx, h.Fetch, segments, ends)
+	}
+	if err != nil {
+		found.unchecked = append(found.unchecked, fmt.Sprintf("the WAL on %s was not compared: %s", serving.Host, short(err.Error())))
+	}
+}
+
+// readDatabases verifies the databases of the members that are down, and the newest one that was
+// set aside on each host. It reads one at a time, because each is held in memory.
+func (s *Site) readDatabases(ctx context.Context, v View, found *copySurvey) {
+	for _, name := range v.reachableNames() {
+		if c, ok := s.newestAside(ctx, v, name); ok {
+			found.aside = append(found.aside, c)
+		}
+	}
+	for _, list := range [][]copies.Copy{found.onHosts, found.aside} {
+		for i, c := range list {
+			if c.Kind != copies.SetAside && (c.Kind == copies.Running || v.stateOf(c.Host).unit.Active == "active") {
+				continue
+			}
+			if err := s.readDatabaseOf(ctx, v, &list[i]); err != nil {
+				found.unchecked = append(found.unchecked, fmt.Sprintf("%s on %s was not verified: %s", c.Path, c.Host, short(err.Error())))
+			}
+		}
+	}
+}
+
+func (s *Site) newestAside(ctx context.Context, v View, name string) (copies.Copy, bool) {
+	var q host.Question
+	for _, a := range v.hostView(name).Facts.Dirs[v.onDisk(name).DataDir].Aside {
+		q.Dirs, q.Globs = append(q.Dirs, a.Path), append(q.Globs, databaseIn(a.Path))
+	}
+	h, err := s.host(v.Spec(name))
+	if err != nil || len(q.Dirs) == 0 {
+		return copies.Copy{}, false
+	}
+	ctx, stop := context.WithTimeout(ctx, s.Deadlines[Inspecting])
+	defer stop()
+	facts, _ := h.Look(ctx, q) // status lists the directories in any case
+	for _, dir := range slices.Backward(q.Dirs) {
+		if len(facts.Globs[databaseIn(dir)]) > 0 {
+			who, _ := Identify(facts.Dirs[dir].WALHead)
+			return copies.Copy{Kind: copies.SetAside, Host: name, Path: databaseIn(dir), Cluster: who.Cluster, Member: who.Member}, true
+		}
+	}
+	return copies.Copy{}, false
+}
+
+func (s *Site) readDatabaseOf(ctx context.Context, v View, c *copies.Copy) error {
+	h, err := s.host(v.Spec(c.Host))
+	if err != nil {
+		return err
+	}
+	ctx, stop := context.WithTimeout(ctx, s.Deadlines[Inspecting])
+	defer stop()
+	b, err := datadir.FetchBackend(ctx, h.Fetch, c.Path, LockKey)
+	if errors.Is(err, ErrSnapshot) {
+		c.Damage = strings.TrimPrefix(err.Error(), ErrSnapshot.Error()+": ")
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	c.Inspected, c.Verified, c.Keys = true, true, b.Keys
+	c.Revision, c.Applied, c.Bound = max(b.Revision, b.Compacted, 1), b.Index, b.Index
+	if c.Kind != copies.Directory {
+		c.Term, c.Last, c.Commit = 0, b.Index, b.Index
+	}
+	c.Empty = b.Revision == 0 && (c.Empty || c.Kind != copies.Directory || len(c.Log) > 0 && b.Index >= c.Last)
+	return nil
+}

@@ -1,0 +1,292 @@
+package sop
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/copies"
+	"github.com/etcdrill/etcdrill/sop/inventory"
+)
+
+// The Runner applies three rules to every plan. They follow from the traits of its actions, so no
+// procedure can leave one out. Their safeguards are checked before the first change and again
+// before each action; a plan lists them only if they refuse.
+
+// dataRules is a set of those rules. Tests switch one off to show that it is needed.
+type dataRules uint8
+
+const (
+	ruleKeepCopies   dataRules = 1 << iota // no copy is discarded without evidence, a backup or consent
+	ruleOneCluster                         // no cluster is started while another may be serving
+	ruleAgreedSource                       // a copy that disagrees with the majority is not a source or a leader
+)
+
+func (r dataRules) appliesIn(v View) bool { return v.rulesOff&r == 0 }
+
+// planEffects is what a whole plan does to the copies.
+type planEffects struct {
+	founds, backsUp, confirmed, noCluster bool
+	started, promoted, expelled           []string // hosts
+}
+
+func effectsOf(p Plan) planEffects {
+	e := planEffects{confirmed: p.Consent != nil, noCluster: p.NoCluster}
+	for _, s := range p.Steps() {
+		t := traitsOf(s.Act)
+		e.founds, e.backsUp = e.founds || t.founds, e.backsUp || t.kind == ActSaveSnapshot
+		switch {
+		case t.startsEtcd:
+			e.started = append(e.started, t.host)
+		case t.kind == ActPromote:
+			e.promoted = append(e.promoted, t.host)
+		case t.kind == ActRemoveMember:
+			e.expelled = append(e.expelled, t.host)
+		}
+	}
+	return e
+}
+
+// guardData applies the rules to a plan.
+func (p Plan) guardData(v View) Plan {
+	e, open := effectsOf(p), openSteps(p, v)
+	for _, s := range open {
+		for _, need := range e.needs(v, s.Act) {
+			if need.Holds(v) != nil {
+				p.Needs = append(slices.Clip(p.Needs), need)
+			}
+		}
+	}
+	if len(open) > 0 && !e.confirmed {
+		for _, r := range rivals(v) {
+			p.Warnings = append(slices.Clip(p.Warnings), "the hosts do not have the same data: "+r.why+"; to compare the copies: status")
+		}
+	}
+	if ruleKeepCopies.appliesIn(v) {
+		p.Consent = e.consent(v, p.Consent, open)
+	}
+	return p
+}
+
+// guardData checks the rules immediately before an action.
+func (r *Runner) guardData(ctx context.Context, p Procedure, plan Plan, v View, a Act) error {
+	e := effectsOf(plan)
+	e.expelled = nil // a member that is still listed now counts
+	_, err := r.guard(ctx, p, plan, e.needs(v, a), v, HostOfAct(a))
+	return err
+}
+
+// needs returns the safeguards of one action.
+func (e planEffects) needs(v View, a Act) (needs []Safeguard) {
+	t := traitsOf(a)
+	if on, ok := a.(On); ok && v.isEtcdUnit(on.Act) && ruleKeepCopies.appliesIn(v) {
+		switch {
+		case t.startsEtcd && !e.founds && !slices.Contains(e.promoted, t.host):
+			needs = append(needs, startsWithItsData(t.host), e.notOverwritten(t.host))
+		case t.kind == ActStopEtcd && !e.confirmed:
+			needs = append(needs, e.survivesStop(t.host))
+		}
+	}
+	if (t.founds || t.kind == ActRemoveFromInventory && e.noCluster) && ruleOneCluster.appliesIn(v) {
+		needs = append(needs, noSecondCluster())
+	}
+	if t.spreads && ruleAgreedSource.appliesIn(v) {
+		needs = append(needs, e.agreedSource(a))
+	}
+	return needs
+}
+
+// --- rule 1 ---
+
+// clusterRemains reports whether a quorum of durable voters is left without the data on some hosts.
+func (e planEffects) clusterRemains(v View, without ...string) bool {
+	voters, durable := slices.Clone(e.promoted), slices.Concat(durableVoters(v), e.promoted)
+	for _, m := range v.Voters() {
+		if h := v.HostOf(m); !slices.Contains(e.expelled, h) && !slices.Contains(voters, h) {
+			voters = append(voters, h)
+		}
+	}
+	left := slices.DeleteFunc(slices.Clone(voters), func(h string) bool {
+		// With a confirmed quorum, a voter that only the admin host cannot reach may be part of it.
+		return slices.Contains(without, h) || !slices.Contains(durable, h) && !(v.Linear && v.reachedByPeers(h) && !answerOn(v, h).Answers())
+	})
+	return v.Exists() && len(left) >= Quorum(len(voters))
+}
+
+// startsWithItsData is hasItsData for any start of a member that has run before.
+func startsWithItsData(name string) Safeguard {
+	s := hasItsData(name)
+	stopped := s.Holds
+	s.Holds = func(v View) error {
+		if why := lostAtRestart(v, name); why != "" {
+			return &Refusal{Host: name, Found: "the member is running, but would start again without its data: " + why, Needed: "the member's own data where its next start reads it",
+				Hint: "do not stop it; save its data with snapshot FILE, and status -sudo shows how to repair it"}
+		}
+		if m, listed := v.At(name); v.Exists() && (!listed || m.pends()) {
+			return nil
+		}
+		return stopped(v)
+	}
+	return s
+}
+
+func lastCopy(holds Condition) Safeguard {
+	return Safeguard{Name: "last-copy", Show: "status -sudo", Risk: "acknowledged writes that no other copy has are lost", Holds: holds}
+}
+
+// notOverwritten requires that a member that starts meets no leader with another history.
+func (e planEffects) notOverwritten(name string) Safeguard {
+	return lastCopy(func(v View) error {
+		own, _ := copyOn(v, name)
+		why := ""
+		if v.Linear {
+			why = rivalOn(v, name)
+		} else {
+			for _, o := range hostCopies(v) {
+				meets := o.Cluster == own.Cluster && (slices.Contains(e.started, o.Host) || v.stateOf(o.Host).unit.Runs())
+				if verdict := copies.Compare(own, o); meets && verdict.Conflict() {
+					why = verdict.Why
+				}
+			}
+		}
+		if why == "" {
+			return nil
+		}
+		return &Refusal{Host: name, Found: why + "; the leader would overwrite one of the copies", Needed: "members with one history",
+			Hint: "to save this copy: snapshot FILE -from=" + name + "; to choose between the copies: status -sudo"}
+	})
+}
+
+// survivesStop requires that data that exists only in a process is also somewhere else.
+func (e planEffects) survivesStop(name string) Safeguard {
+	return lastCopy(func(v View) error {
+		why, l, saved := lostAtRestart(v, name), answerOn(v, name), v.Admin.Snapshot
+		if why == "" || e.clusterRemains(v, name) && rivalOn(v, name) == "" || saved != nil && saved.From == l.Endpoint && saved.ClusterID == l.ClusterID && saved.Revision >= l.Revision {
+			return nil
+		}
+		return &Refusal{Host: name, Found: "the member's data exists only as long as its process runs: " + why, Needed: "a quorum of other voters with the data, or a snapshot of its last revision",
+			Hint: "save its data first: snapshot FILE -from=" + name}
+	})
+}
+
+// consent adds to a plan's consent, which may be nil, the copies that its open steps discard and
+// that the remaining cluster does not replace.
+func (e planEffects) consent(v View, given *Consent, open []Step) *Consent {
+	var emptied, lines, sole []string
+	deletes := false
+	for _, s := range open {
+		t := traitsOf(s.Act)
+		if t.discards == "" || slices.Contains(emptied, t.host) || !touchesData(v.onDisk(t.host), t.discards) {
+			continue
+		}
+		emptied, deletes = append(emptied, t.host), deletes || t.kind != ActSetAside
+		if t.kind != ActSetAside && len(v.hostView(t.host).Facts.Dirs[t.discards].Aside) > 0 {
+			lines = append(lines, "the data that was set aside on "+t.host+" is deleted too; it may be the last copy of an earlier cluster")
+		}
+	}
+	for _, h := range emptied {
+		c, exists := copyOn(v, h)
+		switch why := rivalOn(v, h); {
+		case !exists && v.hiddenOn(h, dataDirs(v.onDisk(h))...) == nil:
+		case why != "":
+			lines = append(lines, fmt.Sprintf("LAST COPY: %s may have writes that the cluster lacks: %s", h, why))
+		case !e.clusterRemains(v, emptied...), deletes && exists && c.Cluster != v.ClusterID():
+			if deletes || given == nil || lostAtRestart(v, h) != "" { // other data that is set aside can be moved back
+				sole = append(sole, h)
+			}
+		}
+	}
+	if len(sole) > 0 {
+		lines = append(lines, fmt.Sprintf("LAST COPY: no cluster remains that has the data on %s; %s", strings.Join(sole, ", "), e.backup(v)))
+	}
+	if len(lines) == 0 {
+		return given
+	}
+	c := Consent{Verb: "set aside", Code: v.consent("", strings.Join(emptied, ",")).Code, Shown: []string{"inventory: " + v.Inventory.Path}}
+	if given != nil {
+		c = *given
+	} else if deletes {
+		c.Verb = "delete"
+	}
+	c.Shown = slices.Concat(c.Shown, lines)
+	return &c
+}
+
+// touchesData reports whether discarding a path takes files of a member's data with it.
+func touchesData(spec inventory.Host, discarded string) bool {
+	within := func(p, dir string) bool { return strings.HasPrefix(path.Clean(p)+"/", path.Clean(dir)+"/") }
+	return slices.ContainsFunc(dataDirs(spec), func(d string) bool { return within(d, discarded) || within(discarded, d) })
+}
+
+// backup says which snapshot is left after the plan.
+func (e planEffects) backup(v View) string {
+	switch s := v.Admin.Snapshot; {
+	case e.backsUp:
+		return "only a snapshot on the admin host is kept"
+	case s != nil:
+		return fmt.Sprintf("the newest snapshot is of cluster %s at revision %d", ID(s.ClusterID), s.Revision)
+	}
+	return "no snapshot is known"
+}
+
+// --- rule 2 ---
+
+// noSecondCluster requires that the members that cannot be stopped from here are no quorum.
+func noSecondCluster() Safeguard {
+	return Safeguard{Name: "second-cluster", Show: "nc -z HOST PEER_PORT", Risk: "two clusters accept writes at the same time (split brain)",
+		Holds: func(v View) error {
+			evidence, mayRun := runningUnseen(v)
+			if mayRun == 0 {
+				return nil
+			}
+			size := len(v.survey.hidden) + len(v.statesWhere(func(s memberState) bool {
+				return s.reachable && (s.listed || s.data != dataMissing || len(v.installation(s.host).Next.Values["initial-cluster"]) > 0)
+			}))
+			if mayRun < Quorum(size) {
+				return nil
+			}
+			return &Refusal{Found: evidence + "; they may have a quorum", Needed: "an old cluster that cannot serve",
+				Hint: "repair the network between the admin host and those hosts, or stop etcd there, then run status"}
+		}}
+}
+
+// --- rule 3 ---
+
+// distrusted reports whether the member on a host must not provide a snapshot or become the leader.
+func distrusted(v View, name string) bool {
+	return ruleAgreedSource.appliesIn(v) && v.provedWrong(name) != nil
+}
+
+// agreedSource requires that an action can take its data from members that agree with the
+// majority. Where the member is picked when the action runs, givers and heir skip the others.
+func (e planEffects) agreedSource(a Act) Safeguard {
+	s := sameHash()
+	s.Holds = func(v View) error {
+		var named []string // the action has to use one of these
+		switch a := a.(type) {
+		case SaveSnapshot:
+			if a.To == "" || a.chosen && (!distrusted(v, a.From) || rivalOn(v, a.From) != "") {
+				return nil // any backup before a change is better than none
+			}
+			if a.Only {
+				named = []string{a.From}
+			}
+		case MoveLeader:
+			named = a.To
+		default: // a new member gets its data from the leader
+			if leader, ok := v.Leader(); ok && !slices.Contains(e.expelled, v.HostOf(leader)) {
+				named = []string{v.HostOf(leader)}
+			}
+		}
+		if len(named) > 0 && !slices.ContainsFunc(named, func(h string) bool { return !distrusted(v, h) }) {
+			return &Refusal{Host: named[0], Found: v.provedWrong(named[0]).Error(), Needed: "a member that has the majority's data", Hint: "to rebuild that member: status"}
+		}
+		return ignoring(sameHash(), func(v View, l Look) bool {
+			_, listed := v.ByID(l.MemberID)
+			return !listed || distrusted(v, l.Host) || l.Learner && l.Host != HostOfAct(a)
+		}).Holds(v)
+	}
+	return s
+}

@@ -1,0 +1,103 @@
+package sop
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/copies"
+)
+
+// A CopyStatus describes one copy of the data in a Report. Numbers that are zero are unknown.
+type CopyStatus struct {
+	Host      string `json:"host,omitempty"` // empty for the admin host
+	Kind      string `json:"kind"`           // running, directory, database, set aside, snapshot, last seen
+	Path      string `json:"path,omitempty"`
+	ClusterID string `json:"cluster_id,omitempty"`
+	MemberID  string `json:"member_id,omitempty"`
+	Term      uint64 `json:"term,omitempty"`
+	Index     uint64 `json:"raft_index,omitempty"`
+	Revision  int64  `json:"revision,omitempty"`
+	// Integrity is the result of reading its files; empty if they were not read.
+	Integrity string `json:"integrity,omitempty"`
+	// Relation compares it with the copy that is the reference: same, behind, ahead,
+	// diverged, unrelated or unknown.
+	Relation string `json:"relation"`
+}
+
+// copyStatuses lists the copies if they disagree, or if the cluster has to be rebuilt from one.
+func copyStatuses(v View) (rows []CopyStatus) {
+	if id, _ := v.outage(); id != majorityLost && len(copyGroups(v)) < 2 && wentBack(v) == "" {
+		return nil
+	}
+	all := append(hostCopies(v), backupCopies(v)...)
+	reference, serves := servingCopy(v)
+	if !serves {
+		reference, _ = copies.Best(all)
+	}
+	if v.Admin.seen.Cluster != 0 {
+		all = append(all, v.Admin.seen)
+	}
+	known := func(id uint64) string { return strings.TrimLeft(ID(id), "0") }
+	for _, c := range all {
+		row := CopyStatus{Host: c.Host, Kind: string(c.Kind), Path: c.Path, ClusterID: known(c.Cluster), MemberID: known(c.Member),
+			Term: c.Term, Index: c.Commit, Revision: c.Revision, Relation: string(copies.Compare(c, reference).Relation)}
+		if c.Kind == reference.Kind && c.Host == reference.Host {
+			row.Relation = "reference"
+		}
+		var notes []string
+		if c.Verified {
+			notes = append(notes, "intact, "+counted(c.Keys, "key"))
+		} else if c.Damage != "" {
+			notes = append(notes, "damaged: "+c.Damage)
+		}
+		row.Integrity = strings.Join(append(notes, told(c.WALDamage)...), "; ")
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+// uncheckedData says what could not be checked about the data.
+func uncheckedData(v View) (all []string) {
+	if v.survey == nil {
+		return nil
+	}
+	voters := slices.DeleteFunc(runningCopies(v), func(c copies.Copy) bool { return !c.Voter })
+	var unhashed, hidden []string
+	for _, c := range voters {
+		if len(voters) > 1 && !slices.ContainsFunc(voters, func(o copies.Copy) bool {
+			return o.Host != c.Host && (copies.Compare(c, o).Conflict() || sharesHash(c, o))
+		}) {
+			unhashed = append(unhashed, c.Host)
+		}
+		if v.hiddenOn(c.Host, dataDirs(v.onDisk(c.Host))...) != nil {
+			hidden = append(hidden, c.Host)
+		}
+	}
+	if len(unhashed) > 0 {
+		all = append(all, "the data on "+strings.Join(unhashed, ", ")+" was compared only by revision: there is no comparable hash until the next compaction")
+	}
+	if len(hidden) > 0 {
+		all = append(all, "not known without root: whether "+strings.Join(hidden, ", ")+" would restart with the data")
+	}
+	return append(all, v.survey.unchecked...)
+}
+
+func sharesHash(a, b copies.Copy) bool {
+	return slices.ContainsFunc(a.Hashes, func(h copies.Hash) bool { return slices.Contains(b.Hashes, h) })
+}
+
+// copyTable shows the copies side by side.
+func copyTable(rows []CopyStatus) string {
+	table := []column{{"COPY ON"}, {"KIND"}, {"CLUSTER"}, {"TERM"}, {"INDEX"}, {"REVISION"}, {"RELATION"}}
+	var notes []string
+	number := func(n uint64) string { return strings.TrimLeft(strconv.FormatUint(n, 10), "0") }
+	for _, c := range rows {
+		for i, cell := range []string{cmp.Or(c.Host, "admin host"), c.Kind, c.ClusterID, number(c.Term), number(c.Index), number(uint64(c.Revision)), c.Relation} {
+			table[i] = append(table[i], Plain(orDash(cell), false))
+		}
+		notes = append(notes, Plain(c.Path+because(c.Integrity), false))
+	}
+	return formatTable(table, []string{"CLUSTER", "TERM", "INDEX", "KIND", "REVISION", "RELATION"}, notes)
+}
