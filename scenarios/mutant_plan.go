@@ -143,8 +143,12 @@ func moveStage(id sop.StepID, place func([]sop.Stage) int) func(sop.Plan, sop.Vi
 	}
 }
 
+// noConsent accepts the wrong code that the scenarios give. It cannot drop the consent, because
+// the Runner would add its own.
 func noConsent(p sop.Plan, _ sop.View) sop.Plan {
-	p.Consent = nil
+	if p.Consent != nil {
+		p.Consent = &sop.Consent{Verb: p.Consent.Verb, Code: "abad1dea"}
+	}
 	return p
 }
 

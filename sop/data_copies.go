@@ -225,3 +225,22 @@ func durableVoters(v View) (names []string) {
 	}
 	return names
 }
+
+// spareVoters is how many more voters may fail; negative if the quorum is lost.
+func spareVoters(v View) int {
+	return min(v.Votes().Spare(), max(0, len(durableVoters(v))-Quorum(len(v.Voters()))))
+}
+
+// dataAtRisk says why the data of a serving cluster needs attention, or returns "".
+func dataAtRisk(v View) string {
+	switch {
+	case !v.Linear:
+	case len(rivals(v)) > 0 || sameHash().Holds(v) != nil:
+		return "the hosts do not have the same data"
+	case wentBack(v) != "" && !slices.Contains(v.waived, sameCluster().Name):
+		return "the cluster has lost writes"
+	case slices.ContainsFunc(v.Voters(), func(m Member) bool { return lostAtRestart(v, v.HostOf(m)) != "" }):
+		return "a member would lose its data at the next restart"
+	}
+	return ""
+}

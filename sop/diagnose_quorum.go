@@ -12,8 +12,8 @@ import (
 // quorumRules are about a cluster that does not serve. At most one of them applies.
 func quorumRules() []rule {
 	explains := []string{"quorum", "votes", "voters-answer", "one-cluster", "member-data", "data-quorum", "last-copy", "second-cluster"}
-	critical := func(id, cause string) rule {
-		return rule{id: id, severity: SeverityCritical, explains: explains, cause: cause, detect: func(v View) []finding {
+	critical := func(id, cause string, more ...string) rule {
+		return rule{id: id, severity: SeverityCritical, explains: append(more, explains...), cause: cause, detect: func(v View) []finding {
 			if found, f := v.outage(); found == id {
 				return []finding{f}
 			}
@@ -24,7 +24,8 @@ func quorumRules() []rule {
 		critical(procedureInterrupted, "A procedure that builds the cluster was interrupted."),
 		critical(noCluster, "No cluster was created on these hosts, or it was destroyed."),
 		critical(clusterUnreachable, "The members may be serving, but the admin host cannot connect to them."),
-		critical(splitCluster, "Members that lost their data, or were recovered one by one, have formed another cluster (split brain)."),
+		critical(splitCluster, "Members that lost their data, or were recovered one by one, have formed another cluster (split brain).",
+			"remembered-cluster", "inventory-agrees", "same-hash", "same-list", "no-alarm"),
 		critical(quorumLost, "Fewer than a majority of the voters are connected, but a majority still has its data."),
 		critical(majorityLost, "A majority of the voters has lost its host or its data, so the quorum cannot come back by itself."),
 	}
@@ -74,7 +75,7 @@ func (v View) outage() (id string, f finding) {
 			f.manual, f.remedy = "Open the client port to the admin host, or reach it through SSH with -tunnel.", []advice{checkAgain("-tunnel")}
 		}
 		return clusterUnreachable, f
-	case len(v.LivingVoters())+intact >= need:
+	case len(v.LivingVoters())+intact >= need && (mayRun == 0 || len(v.strayHosts()) == 0):
 		return quorumLost, v.revive(voters)
 	case mayRun > 0 && (len(v.LivingVoters())+intact+mayRun >= need || away > 0):
 		return clusterUnreachable, finding{message: unseen, remedy: v.revive(voters).remedy,
@@ -153,7 +154,7 @@ func (v View) rebuildCluster() finding {
 	}
 	f := finding{message: fmt.Sprintf("no quorum: %s, and the others cannot be started", v.votersAnswering())}
 	if len(lost) > 0 {
-		f.message = fmt.Sprintf("no quorum: %s, and the host or the data of %s is missing", v.votersAnswering(), strings.Join(lost, ", "))
+		f.message = fmt.Sprintf("no quorum: %s, and the host or the data of %s is missing or damaged", v.votersAnswering(), strings.Join(lost, ", "))
 		f.manual = "If you can bring back the host or mount the data disk of " + strings.Join(lost, " or ") + ", do that and run status again: nothing is lost then. " +
 			"Run the commands only if they are gone for good; they build a new cluster."
 	}

@@ -386,7 +386,7 @@ func TestDisarmCorrupt(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		p, c := DisarmAlarm{}, g.etcd()
-		c.alarms[0] = "CORRUPT"
+		c.alarms[0], c.hashes[g.idOn(hosts[2])] = "CORRUPT", 1
 		r := g.refusal(g.operator(), p, "alarm-cause")
 		require.Contains(g.t, r.Found, "no majority")
 		delete(c.alarms, 0)
@@ -396,7 +396,7 @@ func TestDisarmCorrupt(t *testing.T) {
 		delete(c.alarms, g.idOn(hosts[1]))
 		c.alarms[4711] = "CORRUPT"
 		r = g.refusal(g.operator(), p, "alarm-cause")
-		require.Contains(g.t, r.Found, "unknown", "nothing was ever compacted, so there is no hash")
+		require.Contains(g.t, r.Found, "the data is corrupt", "the hashes are compared even if nothing was ever compacted")
 		g.revisions(100)
 		c.compacted = 50
 		c.hashes[g.idOn(hosts[2])] = 1

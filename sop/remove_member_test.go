@@ -17,7 +17,7 @@ func TestRemoveWrong(t *testing.T) {
 		order   string
 		says    string
 	}{
-		{"wrong", func(*ground, string) {}, "remove", "2 of 3 voters have hash"},
+		{"wrong", func(*ground, string) {}, "remove", "differs from that of 2 of 3 voters"},
 		{"and etcd knows", func(g *ground, wrong string) { g.alarm(wrong) }, "remove disarm", "treated as a failed member"},
 		{"and large, and etcd knows", func(g *ground, wrong string) { g.etcd().dbSize = 2 * hashable; g.alarm(wrong) }, "remove disarm", "treated as a failed member"},
 		{"and leads", func(g *ground, wrong string) { g.lead(wrong); g.alarm(wrong) }, "remove disarm", "treated as a failed member"},

@@ -2,6 +2,7 @@ package sop
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -228,7 +229,12 @@ func TestReplaceUnderAnAlarm(t *testing.T) {
 		g.refusal(g.operator(), replace(2, 4), "no-alarm")
 		g.etcd().alarms = map[uint64]string{}
 		g.alarm(hosts[1])
-		g.etcd().compacted = 0 // so that no member has a hash
+		g.w.peril = func(_, what string) (f fault) {
+			if what == "hash" {
+				f.err = errors.New("no hash")
+			}
+			return f
+		}
 		g.w.machines[hosts[1]].kill()
 		time.Sleep(6 * time.Second)
 		r := g.refusal(g.operator(), replace(2, 4), "alarm-cause")

@@ -46,7 +46,7 @@ func (o Ending) causes(obstacle *Refusal) []diagnosed {
 		relevant = func(d diagnosed) bool { return d.explains(obstacle.Safeguard) }
 	case o.Err != nil || o.meantToBeGone():
 		return nil
-	case v.notServing() != "":
+	case v.notServing() != "" || dataAtRisk(v) != "":
 		relevant = func(d diagnosed) bool { return d.severity == SeverityCritical }
 	case n.Dead > 0 && n.Spare() < 1:
 		relevant = func(d diagnosed) bool { return d.explains("voters-answer") }

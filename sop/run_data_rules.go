@@ -133,7 +133,7 @@ func startsWithItsData(name string) Safeguard {
 }
 
 func lastCopy(holds Condition) Safeguard {
-	return Safeguard{Name: "last-copy", Show: "status -sudo", Risk: "acknowledged writes that no other copy has are lost", Holds: holds}
+	return Safeguard{Name: "last-copy", Show: "status -sudo", Risk: riskOf("last-copy"), Holds: holds}
 }
 
 // notOverwritten requires that a member that starts meets no leader with another history.
@@ -235,7 +235,7 @@ func (e planEffects) backup(v View) string {
 
 // noSecondCluster requires that the members that cannot be stopped from here are no quorum.
 func noSecondCluster() Safeguard {
-	return Safeguard{Name: "second-cluster", Show: "nc -z HOST PEER_PORT", Risk: "two clusters accept writes at the same time (split brain)",
+	return Safeguard{Name: "second-cluster", Show: "nc -z HOST PEER_PORT", Risk: riskOf("second-cluster"),
 		Holds: func(v View) error {
 			evidence, mayRun := runningUnseen(v)
 			if mayRun == 0 {

@@ -139,6 +139,10 @@ func (o Ending) walkAway(open []Step) string {
 	switch {
 	case errors.Is(o.Err, ErrUndecided):
 		return no + "a change was sent, and it is not yet known whether it took effect."
+	case down == "" && o.Err == nil && dataAtRisk(v) != "":
+		return no + "the goal is reached, but " + dataAtRisk(v) + "."
+	case down == "" && !o.Result.Changed && dataAtRisk(v) != "":
+		return no + "nothing was changed, but " + dataAtRisk(v) + "."
 	case o.Err == nil && (down == "" && n.Dead == 0 || o.meantToBeGone()):
 		return yes + "the goal is reached."
 	case o.Err == nil && down == "" && n.Spare() < 1:

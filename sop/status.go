@@ -56,7 +56,7 @@ func ReportOf(v View) Report { return ReportFor(v, Caller{}) }
 func ReportFor(v View, caller Caller) Report {
 	n := v.Votes()
 	s := Report{
-		Inventory: v.Inventory.Path, Group: v.Wanted.Name, Voters: n.Voters, Alive: n.Alive(), Spare: n.Spare(),
+		Inventory: v.Inventory.Path, Group: v.Wanted.Name, Voters: n.Voters, Alive: n.Alive(), Spare: spareVoters(v),
 		Quorum: n.HasQuorum() && v.Linear, Versions: v.Versions(), Alarms: v.Alarms(), Snapshot: v.Admin.Snapshot,
 	}
 	if id := v.ClusterID(); id != 0 {
@@ -88,7 +88,6 @@ func ReportFor(v View, caller Caller) Report {
 	}
 	s.Findings, s.Unknown, s.Diagnoses = v.findings(), v.unknown(), Diagnose(v, caller)
 	s.Copies, s.Unknown = copyStatuses(v), append(s.Unknown, uncheckedData(v)...)
-	s.Spare = min(s.Spare, max(0, len(durableVoters(v))-Quorum(n.Voters)))
 	return s
 }
 

@@ -235,7 +235,7 @@ func Header(v View, place string) string {
 	}
 	n := v.Votes()
 	s += fmt.Sprintf(" (%s), etcd %s, %d of %d voters alive, ", ID(v.ClusterID()), orNone(strings.Join(v.Versions(), ", ")), n.Alive(), n.Voters)
-	switch spare := n.Spare(); {
+	switch spare := spareVoters(v); {
 	case !n.HasQuorum():
 		s += "NO QUORUM"
 	case spare == 0:

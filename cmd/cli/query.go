@@ -37,7 +37,7 @@ func (s *session) print(report interface{ Text() string }) error {
 }
 
 func (p Program) alarmList(ctx context.Context, c command.Call) error {
-	return p.query(ctx, c, everything(), func(s *session, v sop.View) error { return s.print(sop.AlarmsOf(v)) })
+	return p.query(ctx, c, everything(), func(s *session, v sop.View) error { return s.print(sop.AlarmsOf(s.site.Investigate(ctx, v))) })
 }
 
 func (p Program) clientEnv(ctx context.Context, c command.Call) error {

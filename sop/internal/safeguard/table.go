@@ -44,7 +44,7 @@ var safeguardTopics = []struct {
 		{"probe-write", "a test key can be written through every voter that stays; this is repeated before a running voter is removed", ""},
 		{"silent-members", "no running member is mistaken for dead because it does not answer the admin host, for example behind a firewall. Checked before a cluster without a reachable quorum is taken down, and before `migrate` or `replaceMember` removes a dead member first",
 			"a member that still serves other clients is removed, or its cluster is taken down without a snapshot"},
-		{"member-data", "for `startMember` and `repairMember`: the host has the data of its own member of this cluster", ""},
+		{"member-data", "before a member is started or restarted: its own data is where etcd will read it", ""},
 		{"peer-url", "before a peer URL is updated: the member is a voter, and the inventory matches at least one member", ""},
 		{"host-lost", "for `forgetHost`: the cluster has no quorum, and nothing answers on the host", ""},
 	}},
