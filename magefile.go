@@ -431,8 +431,9 @@ func Snapshot(
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	from *string, // save one copy: HOST for its member, running or stopped, or HOST:PATH for a database file
 ) error {
-	return cli.Mage(ctx, "snapshot", file, survivors, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
+	return cli.Mage(ctx, "snapshot", file, survivors, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, from)
 }
 
 // Restore builds a new cluster on the inventory's hosts from a snapshot.
