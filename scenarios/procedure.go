@@ -146,7 +146,7 @@ func hostInArgument(n int) func(args []string) string {
 
 func provisionSteps() []sop.StepID {
 	return []sop.StepID{
-		sop.StepInstallEtcd, sop.StepAddSystemUser, sop.StepIssueCert, sop.StepMakeDir, sop.StepWriteCACert, sop.StepWriteKey, sop.StepWriteCert,
+		sop.StepInstallEtcd, sop.StepInstallEtcdctl, sop.StepInstallEtcdutl, sop.StepAddSystemUser, sop.StepIssueCert, sop.StepMakeDir, sop.StepWriteCACert, sop.StepWriteKey, sop.StepWriteCert,
 		sop.StepUnblockStart, sop.StepUnmaskUnit, sop.StepWriteUnit, sop.StepWriteClientEnv, sop.StepWritePassword, sop.StepAddLogin,
 		sop.StepCopyNamedFile, sop.StepBackUpUnit, sop.StepBackUpConfig, sop.StepWriteConfig, sop.StepDaemonReload, sop.StepEnableUnit, sop.StepStart,
 	}

@@ -22,7 +22,7 @@ func recoveryProcedures() []procedureRecord {
 		}},
 	}, {
 		name: "restore",
-		steps: slices.Concat([]sop.StepID{sop.StepBeginRestore}, takeDownSteps(), []sop.StepID{sop.StepInstallEtcdutl, sop.StepSendSnapshot, sop.StepRestoreData},
+		steps: slices.Concat([]sop.StepID{sop.StepBeginRestore}, takeDownSteps(), []sop.StepID{sop.StepSendSnapshot, sop.StepRestoreData},
 			bootstrapSteps(), referenceSteps(), []sop.StepID{sop.StepDeleteWorkDir, sop.StepFinishRestore}),
 		goals:          []goal{{"clients-told", clientsTold}},
 		goalsFromStart: formerDataKept,

@@ -15,6 +15,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/lab/etcdutl"
 	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/lab/workload"
 	"github.com/etcdrill/etcdrill/scenarios/internal/layout"
@@ -186,6 +187,7 @@ func (r *Rig) Operator(run string) *Operator {
 	o := &Operator{}
 	dial := r.connect(embedded.Admin)
 	o.Site = &sop.Site{
+		Etcdutl:   etcdutl.Run,
 		Inventory: r.Inventory(), Group: r.Group, Edit: "edit",
 		State: r.State(), PKI: r.pki(),
 		Hosts: func(spec inventory.Host) (host.Host, error) { return r.ground.Host(r.address(spec.Name)), nil },

@@ -67,6 +67,10 @@ func (s *Site) do(ctx context.Context, a Act, v View) (answer string, err error)
 		return a.lost(), s.noteRestoring(a.Restoring)
 	case recordUsers:
 		return "", s.recordUsers(a)
+	case copyProgram:
+		return "", a.run(ctx, s, v)
+	case buildData:
+		return "", a.run(ctx, s, v)
 	case copyFile:
 		return "", s.copyFile(ctx, a, v)
 	case TellPatroni:

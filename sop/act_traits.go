@@ -134,6 +134,10 @@ func declaredTraits(a Act) actTraits {
 		return fileEdit(ActRefreshEndpoints, a.Host, a.changed())
 	case editSettings:
 		return fileEdit(ActWriteFile, a.Host, nil)
+	case copyProgram:
+		return declaredTraits(On{a.to, host.PutProgram{Path: a.path}})
+	case buildData:
+		return declaredTraits(On{a.host, a.data})
 	case copyFile:
 		return actTraits{kind: ActWriteFile, host: a.To, onHost: true, filesOnly: true}
 	case PutBack:

@@ -365,7 +365,7 @@ func (m *machine) lookAtClients(q host.Question, f *host.Facts) {
 		}
 	}
 	for _, g := range q.Globs {
-		for p := range m.files {
+		for _, p := range slices.AppendSeq(slices.Collect(maps.Keys(m.files)), maps.Keys(m.programs)) {
 			if ok, _ := path.Match(g, p); ok {
 				if f.Globs == nil {
 					f.Globs = map[string][]string{}

@@ -188,6 +188,8 @@ func (w *world) befall(where, what string) fault {
 
 // A machine is one host.
 type machine struct {
+	platform string // empty for the usual one
+
 	w       *world
 	name    string
 	on      bool // powered on
@@ -531,6 +533,9 @@ func (h *fakeHost) Look(ctx context.Context, q host.Question) (host.Facts, error
 	if q.Etcd != "" {
 		f.Etcd = host.Binary{Path: q.Etcd, Version: m.version}
 	}
+	if q.System {
+		f.System.Platform = cmp.Or(m.platform, "Linux x86_64")
+	}
 	if q.Package != "" && m.w.packaged != "" {
 		if f.Offers = m.w.offers; f.Offers == nil {
 			f.Offers = []string{m.w.packaged}
@@ -650,6 +655,10 @@ func (m *machine) hide(f *host.Facts) {
 func (m *machine) file(p string) host.File {
 	n := m.files[p]
 	switch {
+	case n == nil && p == config.BinaryPath && m.version != "": // a program's content is its version
+		return host.File{Exists: true, Content: []byte(m.version)}
+	case n == nil && m.programs[p] != "":
+		return host.File{Exists: true, Content: []byte(m.programs[p])}
 	case n == nil || n.dir:
 		return host.File{}
 	case n.link == "/dev/null":
@@ -851,7 +860,7 @@ func (m *machine) do(a host.Act) error {
 			return fmt.Errorf("sha256 of %s is not %s: %w", a.From, a.SHA256, err)
 		}
 		m.files[a.Path] = &node{content: content, owner: "root", group: "root", mode: 0o755}
-		if _, beside := strings.CutPrefix(a.Path, config.BinaryPath+"-"); beside || a.Path == utilityPath {
+		if _, beside := strings.CutPrefix(a.Path, config.BinaryPath+"-"); beside || strings.HasSuffix(a.Path, "tl") {
 			m.programs = maps.Clone(m.programs)
 			m.programs[a.Path] = strings.TrimSpace(string(content))
 			return nil

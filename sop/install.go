@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/config"
@@ -19,38 +20,68 @@ import (
 )
 
 // This file installs etcd on a host. An existing etcd is used if it matches etcd_version, or
-// if no version is requested. Otherwise the binary in etcd_binary_from is copied to the host,
-// or the package in etcd_package is installed. The result is checked before any step relies on
-// it.
+// if no version is requested. Otherwise etcdSource selects where it comes from. The result is
+// checked before any step relies on it.
 
-// installEtcd returns the steps that install etcd and add its user on a host. The package
+// installEtcd returns the steps that install etcd, its user and its tools. The package
 // comes first, because it may create the user. The steps skip a host whose member has already
 // run: only an upgrade changes that member's version.
 func installEtcd(v View, h string) []Step {
 	ran := func(v View) error { return hasStarted(h)(v) }
-	return []Step{
-		{ID: StepInstallEtcd, Title: "install etcd", Host: h, Act: On{h, v.etcdFor()}, Until: either(ran, hasEtcd(h)), Needs: []Safeguard{installable(h)}},
+	source, _ := etcdSource(v, h) // installable reports the error
+	return append([]Step{
+		{ID: StepInstallEtcd, Title: "install etcd", Host: h, Act: source, Until: either(ran, hasEtcd(h)), Needs: []Safeguard{installable(h)}},
 		{ID: StepAddSystemUser, Title: "add the user " + v.layout(h).User, Host: h, Act: On{h, host.AddUser{Name: v.layout(h).User, Home: config.HomeDir}}, Until: either(ran, hasUser(h))},
-	}
+	}, installTools(v, h, ran)...)
 }
 
-// etcdFor returns the action that installs etcd on a host. If no package version is requested
-// and the cluster has members, it uses their minor version.
-func (v View) etcdFor() host.Act {
+// sourceIsSet reports whether the inventory says where etcd comes from.
+func sourceIsSet(v View) bool {
+	return v.Wanted.BinaryFrom != "" || v.Wanted.PackageSet || v.Wanted.PackageVersion != ""
+}
+
+// etcdSource returns the action that installs etcd on a host. It uses the first of:
+// etcd_binary_from; the package that the inventory names; the default package, if the host
+// offers the right version and the members have etcd where a package puts it; a sibling's
+// binary. If there is none, it returns the default package and a Refusal.
+func etcdSource(v View, h string) (Act, error) {
 	g := v.Wanted
 	if g.BinaryFrom != "" {
-		a := host.PutProgram{From: g.BinaryFrom, Path: g.Binary, SHA256: g.BinarySHA256}
-		if v.Admin.Binary != nil {
-			a.From = v.Admin.Binary.Path
-		}
-		return a
+		return On{h, adminBinary(v, h)}, nil
 	}
-	a := host.InstallPackage{Package: g.Package, Version: g.PackageVersion}
-	if a.Version == "" && g.Version != "" {
-		a.Version = g.Version + "*" // matches the package's release suffix
+	siblings, version := siblingsWithEtcd(v, h), g.Version
+	if low, _ := v.span(); version == "" && low != (release{}) {
+		version = low.line()
+	} else if version == "" && len(siblings) > 0 {
+		version = minor(siblings[0].Facts.Etcd.Version)
 	}
-	if low, _ := v.span(); a.Version == "" && low != (release{}) {
-		a.Version = low.line() + "*"
+	pkg := host.InstallPackage{Package: g.Package, Version: g.PackageVersion}
+	if pkg.Version == "" && version != "" {
+		pkg.Version = version + "*" // matches the package's release suffix
+	}
+	facts, binary := v.hostView(h).Facts, v.layout(h).Binary
+	packagePath := slices.Contains([]string{config.BinaryPath, "/bin/etcd"}, binary)
+	// An etcd that is already there belongs to the package manager.
+	if sourceIsSet(v) || len(siblings) == 0 || packagePath && (facts.Etcd.Version != "" || offered(version, facts.Offers)) {
+		return On{h, pkg}, nil
+	}
+	if sources := programSources(v, h); len(sources) > 0 {
+		return copyProgram{from: sources[0].Name, source: v.layout(sources[0].Name).Binary, to: h, path: binary}, nil
+	}
+	noPackage := fmt.Sprintf("the host's package lists have no %s %s", g.Package, version)
+	if !packagePath {
+		noPackage = "a package would not install " + binary
+	}
+	return On{h, pkg}, &Refusal{Host: h, Needed: "a source of etcd " + version,
+		Found: fmt.Sprintf("%s, and no member on the same platform (%s) has the right version to copy", noPackage, orNone(facts.System.Platform)),
+		Hint:  "install etcd at " + binary + " on the host, or set etcd_package, or etcd_binary_from and etcd_binary_sha256"}
+}
+
+// adminBinary returns the action that installs the binary in etcd_binary_from.
+func adminBinary(v View, h string) host.PutProgram {
+	a := host.PutProgram{From: v.Wanted.BinaryFrom, Path: v.layout(h).Binary, SHA256: v.Wanted.BinarySHA256}
+	if v.Admin.Binary != nil {
+		a.From = v.Admin.Binary.Path
 	}
 	return a
 }
@@ -64,7 +95,7 @@ func hasEtcd(name string) Condition {
 		}
 		switch b, want := facts.Etcd, v.Wanted.Version; {
 		case b.Version == "":
-			return fmt.Errorf("there is no usable etcd at %s on %s%s", v.Wanted.Binary, name, because(b.Problem))
+			return fmt.Errorf("there is no usable etcd at %s on %s%s", v.layout(name).Binary, name, because(b.Problem))
 		case want != "" && b.Version != want:
 			return fmt.Errorf("etcd on %s is %s, and etcd_version requires %s", name, b.Version, want)
 		}
@@ -108,7 +139,8 @@ func installable(name string) Safeguard {
 			g, b := v.Wanted, v.Admin.Binary
 			switch {
 			case b == nil:
-				return nil // only the host can find out whether the package is available
+				_, err := etcdSource(v, name)
+				return err
 			case b.Problem != "":
 				return &Refusal{Host: name, Found: "etcd_binary_from: " + b.Problem, Needed: "an etcd binary to install on the host", Hint: "correct etcd_binary_from"}
 			case b.SHA256 != g.BinarySHA256:
@@ -174,7 +206,7 @@ func sameVersion(name string) Safeguard {
 			}
 			b := facts.Etcd
 			if b.Version == "" {
-				return &Refusal{Host: name, Found: fmt.Sprintf("there is no usable etcd at %s%s", v.Wanted.Binary, because(b.Problem)), Needed: "an installed etcd",
+				return &Refusal{Host: name, Found: fmt.Sprintf("there is no usable etcd at %s%s", v.layout(name).Binary, because(b.Problem)), Needed: "an installed etcd",
 					Hint: "install the version that the members run"}
 			}
 			return v.ofTheMembersMinor(name, b.Version, "the host has etcd "+b.Version)

@@ -102,6 +102,52 @@ func TestInstallOnNewcomer(t *testing.T) {
 	}
 }
 
+const namedPackage = "        etcd_package: etcd\n"
+
+func TestInstallFromSibling(t *testing.T) {
+	bubble(t, 3, func(g *ground) {
+		g.up()
+		g.bare(hosts[3])
+		g.w.packaged = "3.4.23"
+		added := g.w.machines[hosts[3]]
+		added.programs, added.platform = map[string]string{}, "Linux aarch64"
+		r := g.refusal(g.operator(), AddMember{Host: hosts[3]}, "installed")
+		require.Contains(g.t, r.Found, "no etcd 3.7, and no member on the same platform (Linux aarch64)")
+
+		// The first host has another platform, and the second a binary that no member runs.
+		g.w.machines[hosts[1]].platform, g.w.machines[hosts[2]].platform = added.platform, added.platform
+		g.w.machines[hosts[1]].version = "3.7.1"
+		delete(g.w.machines[hosts[2]].programs, utilityPath)
+		res := g.must(AddMember{Host: hosts[3]})
+		require.Equal(g.t, "copy program /usr/bin/etcd from "+hosts[2]+" to "+hosts[3], res.Plan.Steps()[0].Act.String())
+		require.Equal(g.t, map[string]string{"/usr/bin/etcdctl": "3.7.3"}, added.programs)
+		require.Equal(g.t, votersText(1, 2, 3, 4), g.roles())
+	})
+}
+
+func TestRestoreInstallsFromSibling(t *testing.T) {
+	bubble(t, 3, func(g *ground) {
+		g.up()
+		g.loseQuorum()
+		g.w.machines[hosts[0]].version = ""
+		g.w.packaged = ""
+		g.must(g.restore(time.Now()))
+		require.Contains(g.t, g.sentTo(hosts[0]), "install program /usr/bin/etcd")
+	})
+}
+
+func TestRestoreOnAdminHostNeedsSpace(t *testing.T) {
+	bubble(t, 3, func(g *ground) {
+		g.up()
+		g.loseQuorum()
+		delete(g.w.machines[hosts[1]].programs, utilityPath)
+		op := g.operator()
+		op.Site.Etcdutl = func([]string) error { return errors.New("must not run") }
+		op.Site.Free = func(string) int64 { return walRoom }
+		require.Contains(g.t, g.refusal(op, g.restore(time.Now()), "etcdutl").Hint, "free disk space on the admin host")
+	})
+}
+
 // A package may install a different version than the members run. This is detected before the
 // new member is added to the cluster.
 func TestInstalledVersionIsLookedAtBeforeItIsAnnounced(t *testing.T) {
@@ -109,6 +155,7 @@ func TestInstalledVersionIsLookedAtBeforeItIsAnnounced(t *testing.T) {
 		g.up()
 		g.bare(hosts[3])
 		g.w.packaged = "3.6.16"
+		g.write(inventoryText(3, "", namedPackage))
 		op := g.operator()
 		_, err := op.do(AddMember{Host: hosts[3]})
 		var r *Refusal
@@ -117,7 +164,7 @@ func TestInstalledVersionIsLookedAtBeforeItIsAnnounced(t *testing.T) {
 		require.True(g.t, r.Changed, "the package is there now")
 		require.Equal(g.t, "the host has etcd 3.6.16, but the members run 3.7.3", r.Found)
 		require.Equal(g.t, votersText(1, 2, 3), g.roles())
-		require.Equal(g.t, inventoryText(3, "", ""), g.read())
+		require.Equal(g.t, inventoryText(3, "", namedPackage), g.read())
 
 		// There is nothing to roll back, and the command succeeds once the inventory is
 		// corrected.
@@ -134,6 +181,7 @@ func TestInstallFails(t *testing.T) {
 		g.up()
 		g.bare(hosts[3])
 		g.w.packaged = ""
+		g.write(inventoryText(3, "", namedPackage))
 		op := g.operator()
 		_, err := op.do(AddMember{Host: hosts[3]})
 		var f *host.Failure

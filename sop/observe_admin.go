@@ -68,6 +68,10 @@ func (s *Site) readAdmin(ctx context.Context, v *View, scope Scope) {
 	}
 	a.Room = s.room()
 	a.Binary, a.Utility = s.localBinaries(ctx, v.Wanted)
+	a.restores = s.Etcdutl != nil
+	if s.Free != nil {
+		a.stateFree = s.Free(s.State)
+	}
 	a.Restoring, a.lostAuth = s.restoring(), s.readLostAuth()
 	if a.Removed, a.Added, a.Begun = last.Removed, last.Added, last.Begun; a.Removed == nil {
 		a.Removed, a.Added, a.Begun = s.past() // read once: the history before this run

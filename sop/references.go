@@ -520,7 +520,7 @@ func askClients(q *host.Question, v View, spec inventory.Host, scope Scope, know
 			q.Programs = append(q.Programs, config.EtcdctlPath)
 		}
 		if wanted && (full || scope.Ports) {
-			q.Programs = append(q.Programs, v.utility())
+			q.Programs = append(q.Programs, toolPath(v, spec.Name, "etcdutl"))
 		}
 	}
 	clients := map[File][]string{}

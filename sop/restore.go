@@ -84,7 +84,7 @@ func (p Restore) Plan(v View) (Plan, error) {
 		Warnings: slices.Concat([]string{note.lost()}, told(goesOn), p.unpacking(), told(v.asItWas()), v.dataLeftBehind(), v.endingCA(), p.unknownLeaders(v), p.references(v, note).warnings()),
 	}
 	for _, h := range v.reachableHosts() {
-		plan.Needs = append(plan.Needs, installable(h.Name), restorable(h.Name), p.roomToRestore(h.Name, note), portsFree(h.Name), noProxy(h.Name))
+		plan.Needs = append(plan.Needs, installable(h.Name), p.restorable(h.Name), p.roomToRestore(h.Name, note), portsFree(h.Name), noProxy(h.Name))
 	}
 	plan.Needs = append(plan.Needs, certificatesGiven(v.reachableNames()...), namesFree(v.reachableNames()...))
 	plan.Needs = append(plan.Needs, note.settingsNeeds(v)...)
@@ -359,7 +359,7 @@ func (p Restore) bring(v View, note Restoring) []Stage {
 	for _, spec := range v.reachableHosts() {
 		h, done := spec.Name, note.restoredOn(v, spec)
 		install = append(install, installEtcd(v, h)...)
-		install = append(install, installUtility(v, h, done)...)
+		install = append(install, p.installUtility(v, h, done)...)
 		files = append(files, append(certify(v, h), prepare(v, h)...)...)
 		files = append(files, v.provideFiles(h, note.settingsOf(v, h), note.SettingsFrom, done)...)
 		if p.Snapshot.Auth && v.rootSecret() != "" {
@@ -370,9 +370,16 @@ func (p Restore) bring(v View, note Restoring) []Stage {
 			sent = append(sent, work)
 		}
 		put := host.PutFile{From: p.File, Path: path.Join(note.work(spec.DataDir), note.copyName()), SHA256: p.Snapshot.FileSHA}
-		sent = append(sent, Step{ID: StepSendSnapshot, Title: "send the snapshot", Host: h, Act: On{h, put}, Until: either(done, hasCopy(h, put.Path)), Patience: Saving})
-		data = append(data, Step{ID: StepRestoreData, Title: "restore the data", Host: h, Act: On{h, p.dataOf(v, spec, note, put.Path)}, Until: done, Patience: Saving,
-			Needs: []Safeguard{isStopped(h), p.versions(), hasUtility(h), emptyOr(h, spec, done)}})
+		member := p.dataOf(v, spec, note, put.Path)
+		restore := Step{ID: StepRestoreData, Title: "restore the data", Host: h, Act: On{h, member}, Until: done, Patience: Saving,
+			Needs: []Safeguard{isStopped(h), p.versions(), emptyOr(h, spec, done)}}
+		if restoredOnAdmin(v, h) {
+			restore.Act = buildData{h, put, member}
+		} else {
+			sent = append(sent, Step{ID: StepSendSnapshot, Title: "send the snapshot", Host: h, Act: On{h, put}, Until: either(done, hasCopy(h, put.Path)), Patience: Saving})
+			restore.Needs = slices.Insert(restore.Needs, 2, hasUtility(h))
+		}
+		data = append(data, restore)
 	}
 	return []Stage{{"install etcd", install}, {"issue certificates", certs}, {"prepare the hosts", files}, {"copy the snapshot to the hosts", sent}, {"restore the data", data}}
 }
@@ -380,7 +387,7 @@ func (p Restore) bring(v View, note Restoring) []Stage {
 func (p Restore) dataOf(v View, spec inventory.Host, note Restoring, snapshot string) host.RestoreData {
 	kept := v.layout(spec.Name).Place(config.DataDirectory(spec.DataDir))
 	a := host.RestoreData{
-		Program: v.utility(), Snapshot: snapshot, Work: note.work(spec.DataDir), DataDir: spec.DataDir, WALDir: config.LogIn(spec.WALDir),
+		Program: toolPath(v, spec.Name, "etcdutl"), Snapshot: snapshot, Work: note.work(spec.DataDir), DataDir: spec.DataDir, WALDir: config.LogIn(spec.WALDir),
 		Name: v.MemberName(spec.Name), PeerURL: v.PeerURL(spec.Name), Token: note.Token, Bump: note.bump(),
 		Owner: kept.Owner, Group: kept.Group,
 	}

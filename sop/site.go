@@ -45,6 +45,10 @@ type Site struct {
 	// run here.
 	Ask func(ctx context.Context, program string) (string, error)
 
+	// Etcdutl runs etcdutl with these arguments on the admin host, to restore the data for
+	// hosts that have none. Package lab/etcdutl provides it. If it is nil, every host needs one.
+	Etcdutl func(args []string) error
+
 	// Free returns the free space for a path on the admin host; nil to skip that check.
 	Free func(path string) int64
 
@@ -76,7 +80,8 @@ type Site struct {
 	waived    []string          // see View
 	badDonors map[string]string // see View; replaced, never modified
 
-	recovering bool // see View
+	recovering bool       // see View
+	building   sync.Mutex // held by buildData
 	unpacked   unpackedBackup
 
 	survey   atomic.Pointer[copySurvey]

@@ -44,6 +44,7 @@ const (
 // Programs and files of a member.
 const (
 	StepInstallEtcd      StepID = "install-etcd"
+	StepInstallEtcdctl   StepID = "install-etcdctl"
 	StepInstallEtcdutl   StepID = "install-etcdutl"
 	StepAddSystemUser    StepID = "add-system-user"
 	StepMakeDir          StepID = "make-dir"
@@ -183,6 +184,7 @@ var stepTable = []stepEntry{
 	{StepDaemonReload, "make systemd reload its unit files"},
 
 	{StepInstallEtcd, "install etcd on a new host"},
+	{StepInstallEtcdctl, "install etcdctl"},
 	{StepInstallEtcdutl, "install etcdutl"},
 	{StepAddSystemUser, "create the system user that runs etcd"},
 	{StepMakeDir, "create a directory"},

@@ -131,7 +131,7 @@ func (p Upgrade) bring(v View) Stage {
 	}
 	for _, m := range v.deadFirst() {
 		h := v.HostOf(m)
-		put, _ := v.etcdFor().(host.PutProgram)
+		put := adminBinary(v, h)
 		put.Path = besidePath(v.layout(h).Binary, p.Version)
 		stage.Steps = append(stage.Steps, Step{ID: StepSendRelease, Title: "copy etcd " + p.Version, Host: h, Act: On{h, put}, Until: either(installedIs(h, p.Version), besideIs(h, p.Version)),
 			Needs: []Safeguard{toBeHad(p.Version, h)}})

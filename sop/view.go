@@ -302,6 +302,10 @@ type AdminView struct {
 	// Binary is the etcd binary to install on hosts; nil if the inventory names none. Utility
 	// is the etcdutl next to it; nil if there is none.
 	Binary, Utility *Program
+	// restores is set if a member's data can be restored here: see Site.Etcdutl.
+	restores bool
+	// stateFree is the free space for Site.State, in bytes; zero if it is unknown.
+	stateFree int64
 	// Restoring is the last restore that was started on this admin host; nil if there was
 	// none.
 	Restoring *Restoring

@@ -16,6 +16,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/lab/etcdutl"
 	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
@@ -83,7 +84,7 @@ func (s *session) readInventory(ctx context.Context) error {
 	s.site = &sop.Site{
 		Inventory: inv.Path, Loaded: inv, Progress: s.progress(), Group: name, Edit: "edit",
 		State: state, PKI: pki.Dir(keys),
-		Resolve: net.DefaultResolver.LookupHost, Ask: sop.AskVersion, Free: sop.FreeBytes,
+		Resolve: net.DefaultResolver.LookupHost, Ask: sop.AskVersion, Etcdutl: etcdutl.Run, Free: sop.FreeBytes,
 		Now: time.Now, Random: rand.Reader, Deadlines: sop.StandardDeadlines(), Self: sop.Self(),
 		Meter: sop.NewMeter(time.Now),
 	}

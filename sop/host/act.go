@@ -141,6 +141,9 @@ type RestoreData struct {
 	Bump     int64  // added to the latest revision, which is then marked compacted
 	Owner    string
 	Group    string
+	// Built, if not empty, is a data directory in Work that was restored elsewhere. It is
+	// moved into place, and Program is not run.
+	Built string `json:",omitempty"`
 }
 
 // ReplayLog runs etcd on a copy of a member's data to apply the whole WAL, and keeps the
@@ -291,6 +294,12 @@ func (a RestoreData) Commands() []string {
 	restore := shell.Join(append([]string{a.Program}, a.Args(made, a.madeWAL())...)...)
 	chown := shell.Sprintf("chown -R %s:%s %s", a.Owner, a.Group, made)
 	lines := []string{restore}
+	if a.Built != "" {
+		lines = []string{shell.Sprintf("mv -T %s %s", a.Built, made)}
+		if a.WALDir != "" {
+			lines = append(lines, shell.Sprintf("mv -T %s/member/wal %s", made, a.madeWAL()))
+		}
+	}
 	if a.WALDir == "" {
 		lines = append(lines, chown)
 	} else {

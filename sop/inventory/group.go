@@ -37,6 +37,7 @@ type Group struct {
 	Version                         string // without a leading v; "" unless set
 	CertValidity                    time.Duration
 	Package                         string
+	PackageSet                      bool   // the inventory sets etcd_package
 	PackageVersion                  string // in the format of apt or dnf; "" unless set
 	Binary                          string // path on the hosts
 	BinaryFrom                      string // path on the admin host; "" unless set
@@ -177,6 +178,7 @@ func (v *Inventory) members(name string) (*Group, error) {
 	g.QuotaBytes = agreed(hosts, own, func(x values) int64 { return x.positive("etcd_quota_backend_bytes", defaultQuota, 1<<62) })
 	g.Version = agreed(hosts, own, func(x values) string { return strings.TrimPrefix(x.text("etcd_version", ""), "v") })
 	g.Package = agreed(hosts, own, func(x values) string { return x.text("etcd_package", "etcd") })
+	g.PackageSet = slices.ContainsFunc(hosts, func(x values) bool { return x.text("etcd_package", "") != "" })
 	g.PackageVersion = agreed(hosts, own, func(x values) string { return x.text("etcd_package_version", "") })
 	g.BinaryFrom = agreed(hosts, own, func(x values) string { return x.text("etcd_binary_from", "") })
 	g.BinarySHA256 = agreed(hosts, own, func(x values) string { return strings.ToLower(x.text("etcd_binary_sha256", "")) })

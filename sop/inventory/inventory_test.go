@@ -151,6 +151,7 @@ func TestDefaults(t *testing.T) {
 			h.Vars, h.CAFile, h.CertFile, h.KeyFile = nil, "", "", "" // these have no defaults
 		}
 	}
+	written.PackageSet = false
 	require.Equal(t, bare, written)
 	for _, f := range v.Lint("etcd") {
 		require.Contains(t, f.Text, "1 member", "a default has a finding: %s", f)

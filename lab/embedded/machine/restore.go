@@ -14,14 +14,12 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"syscall"
 
 	"go.etcd.io/etcd/api/v3/version"
-	"go.etcd.io/etcd/etcdutl/v3/snapshot"
-	"go.uber.org/zap"
 
+	"github.com/etcdrill/etcdrill/lab/etcdutl"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
@@ -109,7 +107,12 @@ func (m *Machine) restoreData(ctx context.Context, a host.RestoreData) error {
 		defer func() { _ = os.RemoveAll(m.root.path(logs)) }()
 		log = path.Join(logs, "wal")
 	}
-	if err := m.etcdutl(ctx, append([]string{a.Program}, a.Args(data, log)...)); err != nil {
+	if a.Built != "" {
+		err = m.takeBuilt(a.Built, data, log)
+	} else {
+		err = m.etcdutl(ctx, append([]string{a.Program}, a.Args(data, log)...))
+	}
+	if err != nil {
 		return err
 	}
 	if log != "" {
@@ -134,6 +137,22 @@ func (m *Machine) restoreData(ctx context.Context, a host.RestoreData) error {
 		return err
 	}
 	return m.owners.set(member, who)
+}
+
+// takeBuilt moves data that was restored elsewhere to where etcdutl would have written it.
+func (m *Machine) takeBuilt(built, data, log string) error {
+	built, err := m.root.resolve(built, true)
+	if err != nil {
+		return err
+	}
+	if err := os.Rename(m.root.path(built), m.root.path(data)); err != nil || log == "" {
+		return err
+	}
+	wal := m.root.path(path.Join(data, "member/wal"))
+	if err := os.CopyFS(m.root.path(log), os.DirFS(wal)); err != nil { // it may be another filesystem
+		return err
+	}
+	return os.RemoveAll(wal)
 }
 
 func (m *Machine) scratch(in string) (string, error) {
@@ -174,36 +193,7 @@ func utility(args []string) (said string, err error) {
 	if len(args) == 2 && args[1] == "version" {
 		return fmt.Sprintf("etcdutl version: %s\nAPI version: %s\n", version.Version, version.APIVersion), nil
 	}
-	if len(args) < 4 || args[1] != "snapshot" || args[2] != "restore" {
-		return "", fmt.Errorf("the lab's etcdutl supports only version and snapshot restore FILE, not %s", strings.Join(args[1:], " "))
-	}
-	c := snapshot.RestoreConfig{SnapshotPath: args[3]}
-	for _, arg := range args[4:] {
-		name, value, _ := strings.Cut(arg, "=")
-		switch name {
-		case "--data-dir":
-			c.OutputDataDir = value
-		case "--wal-dir":
-			c.OutputWALDir = value
-		case "--name":
-			c.Name = value
-		case "--initial-cluster":
-			c.InitialCluster = value
-		case "--initial-cluster-token":
-			c.InitialClusterToken = value
-		case "--initial-advertise-peer-urls":
-			c.PeerURLs = strings.Split(value, ",")
-		case "--bump-revision":
-			if c.RevisionBump, err = strconv.ParseUint(value, 10, 64); err != nil {
-				return "", err
-			}
-		case "--mark-compacted":
-			c.MarkCompacted = true
-		default:
-			return "", fmt.Errorf("unknown flag: %s", name)
-		}
-	}
 	// As with a real etcdutl, only the owner may access a member's files.
 	syscall.Umask(0o077)
-	return "", snapshot.NewV3(zap.NewNop()).Restore(c)
+	return "", etcdutl.Run(args[1:])
 }

@@ -97,6 +97,9 @@ func callOf(a host.Act) ([]string, error) {
 		for _, p := range paths {
 			bad = append(bad, absolute(p))
 		}
+		if a.Built != "" {
+			return []string{"restore_data", "", a.Work, a.WALWork, a.DataDir, a.WALDir, a.Owner, a.Group, a.Built}, errors.Join(append(bad, absolute(a.Built))...)
+		}
 		return append([]string{"restore_data", a.Program, a.Work, a.WALWork, a.DataDir, a.WALDir, a.Owner, a.Group}, a.Args(restoredData, "")...), errors.Join(bad...)
 	case host.ReplayLog:
 		if a.Segment == "" || strings.ContainsAny(a.Segment, "/\n") || a.Offset < 0 {

@@ -138,7 +138,12 @@ restore_data() {
 		set -- "$@" "$a"
 		n=$((n - 1))
 	done
-	said=$("$program" "$@" 2>&1 </dev/null) || die "$(printf '%s\n' "$said" | tail -n 5)"
+	if [ "$program" ]; then
+		said=$("$program" "$@" 2>&1 </dev/null) || die "$(printf '%s\n' "$said" | tail -n 5)"
+	else # the argument is a data directory that was restored elsewhere
+		mv -T -- "$1" "$made/data" || exit 1
+		[ -z "$log" ] || mv -T -- "$made/data/member/wal" "$log/wal" || exit 1
+	fi
 	chown -R -- "$owner:$group" "$made/data" ${log:+"$log/wal"} || exit 1
 	find "$made" ${log:+"$log"} -type f -exec "${gnu}sync" -- {} + || exit 1
 	if [ "$log" ]; then

@@ -101,6 +101,14 @@ func TestRestoreData(t *testing.T) {
 		require.Equal(t, "asked\nsnap", r.shell("ls -A /data/etcd/member"))
 		require.Empty(t, r.shell("ls -A '/wal etcd/.removed-x/restore'"))
 
+		built := a
+		built.Program, built.Built = "/usr/bin/missing", a.Work+"/built"
+		r.shell("rm -r /data/etcd/member '/wal etcd/wal'; cd " + a.Work + " && mkdir -p built/member/snap built/member/wal && echo sent | tee built/member/snap/db >built/member/wal/0.wal")
+		do(t, m, built)
+		require.Equal(t, "sent\nsent\n", r.read("/data/etcd/member/snap/db")+r.read("/wal etcd/wal/0.wal"))
+		require.Equal(t, "etcd:etcd", r.shell("stat -c %U:%G /data/etcd/member/snap/db '/wal etcd/wal/0.wal' | uniq"))
+		require.Equal(t, "snap", r.shell("ls -A /data/etcd/member"))
+
 		for _, bad := range []func(a *host.RestoreData){
 			func(a *host.RestoreData) { a.Name = "-x" },
 			func(a *host.RestoreData) { a.Token = "" },

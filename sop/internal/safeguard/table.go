@@ -202,7 +202,7 @@ var safeguardTopics = []struct {
 			"an old member that is not stopped keeps answering its clients, and a majority of old members runs as a second cluster (split brain)"},
 		{"postgres-leader", "before a restore, and again before its members start: the host that the snapshot names as a PostgreSQL leader is the leader now, has all data of the others, or runs no Patroni",
 			"Patroni promotes the instance that the snapshot names as leader, and transactions that only the other instances have are lost"},
-		{"etcdutl", "the host has an etcdutl of its etcd's minor version, or there is one beside `etcd_binary_from`", ""},
+		{"etcdutl", "the host has an etcdutl of its etcd's minor version, there is one beside `etcd_binary_from`, or the admin host has the space to restore the data", ""},
 		{"restored", "a member of a restored cluster is configured and started only on its restored data", ""},
 		{"last-copy", "a member is not started beside members with another history, and a process whose data is no longer on disk is not stopped unless a quorum or a snapshot has that data",
 			"acknowledged writes that no other copy has are lost"},
