@@ -243,7 +243,7 @@ func (v View) writeFile(name string, f File, content []byte) host.WriteFile {
 func (v View) content(a Install) ([]byte, error) {
 	switch a.File {
 	case UnitFile:
-		return config.Unit(config.UnitSpec{DataDir: v.Spec(a.Host).DataDir, Binary: v.layout(a.Host).Binary, ConfPath: v.layout(a.Host).Conf, User: v.layout(a.Host).User}), nil
+		return unitContent(v.installation(a.Host)), nil
 	case JoinDropIn:
 		return config.JoinDropIn(), nil
 	case EnvFile:
@@ -257,7 +257,7 @@ func (v View) content(a Install) ([]byte, error) {
 		if err := m.Check(); err != nil {
 			return nil, fmt.Errorf("etcd.conf of %s: %w", a.Host, err)
 		}
-		return m.RenderConf(v.layout(a.Host).Form), nil
+		return renderConf(v, a.Host, m)
 	}
 	return nil, fmt.Errorf("unknown file %q", a.File)
 }
@@ -305,6 +305,9 @@ func (v View) logDir(spec inventory.Host) string {
 	if spec.WALDir != "" && slices.ContainsFunc(hv.Facts.Dirs[spec.WALDir].Entries, isLog) {
 		return spec.WALDir
 	}
+	if spec.WALDir == "" && slices.Contains(hv.Facts.Dirs[spec.DataDir].Entries, "wal") {
+		return config.LogIn(spec.DataDir)
+	}
 	return config.LogIn(spec.WALDir)
 }
 
@@ -339,6 +342,5 @@ func (v View) refresh(content []byte, a Refresh) ([]byte, error) {
 	case VIPConf:
 		return config.EditVIPManager(content, a.endpoints(v))
 	}
-	peers, state := a.peers(v), "existing"
-	return config.EditConf(v.layout(a.Host).Form, content, config.MemberEdit{Initial: &peers, State: &state})
+	return editPeers(v.installation(a.Host), content, a.peers(v))
 }

@@ -51,7 +51,7 @@ func (p AddMember) Plan(v View) (Plan, error) {
 	refs := v.refreshmentOf(change{with: []string{h}})
 	plan := Plan{
 		Needs:    slices.Concat(clusterNeeds(h), []Safeguard{inventoryWritable()}, newcomerNeeds(v, h), []Safeguard{canPromote(h)}, membersReachable(v, h), refs.needs),
-		Warnings: append(refs.warnings(), v.loginWarnings()...),
+		Warnings: slices.Concat(refs.warnings(), v.loginWarnings(), layoutWarnings(v)),
 		Subjects: []string{h},
 		GiveUp:   "removeMember " + h,
 		Stages: []Stage{
@@ -89,10 +89,7 @@ func (p AddMember) Plan(v View) (Plan, error) {
 // newcomerNeeds returns the safeguards for the host of a new member.
 func newcomerNeeds(v View, h string) []Safeguard {
 	needs := []Safeguard{reachable(h), installable(h), versionFits(h), blankHost(h), quotaFits(h), certificatesGiven(h), namesFree(h), roomOnDisk(h), peersReach(h), noProxy(h), sameSettings(h)}
-	if v.layout(h).Form == config.Env {
-		needs = append(needs, plainUnit(h))
-	}
-	return needs
+	return append(needs, plainUnit(v, Install{Host: h, State: config.StateExisting})...)
 }
 
 // announce returns the step that adds a host as a learner.

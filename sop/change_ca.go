@@ -142,7 +142,7 @@ func (s *Site) behind(f InventoryFile) map[Stride][]string {
 	behind := map[Stride][]string{}
 	for _, name := range inv.Groups() {
 		id := idIn(s.idPathOf(name))
-		if g, err := inv.Group(name); err != nil || name == s.Group || id == 0 || !layoutOf(*g).TLS {
+		if g, err := inv.Group(name); err != nil || name == s.Group || id == 0 || g.Scheme == "http" {
 			continue
 		}
 		for stride := range changes {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
@@ -78,7 +79,7 @@ func (p CreateCluster) Plan(v View) (Plan, error) {
 	}
 	plan.Needs = append(plan.Needs, certificatesGiven(v.reachableNames()...), namesFree(v.reachableNames()...))
 	plan.Needs = append(plan.Needs, foundingNeeds(v)...)
-	plan.Warnings = slices.Concat(v.endingCA(), v.likelyMistakes(), v.dataLeftBehind())
+	plan.Warnings = slices.Concat(v.endingCA(), v.likelyMistakes(), layoutWarnings(v))
 	token, rebuild, all := p.Token, false, allReachable()
 	switch at := v.hostsWithEtcd(); {
 	case len(at) == 0:
@@ -123,8 +124,13 @@ func (p CreateCluster) Plan(v View) (Plan, error) {
 		plan.Consent.Shown = append(plan.Consent.Shown, p.authForecast(v, rebuild)...)
 		plan.GiveUp = "" // nothing is to be destroyed yet
 		plan.Stages = append(plan.Stages, takeDown(v, p.Stamp)...)
+		v = withInstallations(v, member.Cluster{Vacate: true})
 	}
 	for _, h := range v.reachableHosts() {
+		plan.Needs = append(plan.Needs, plainUnit(v, Install{Host: h.Name, State: config.StateNew, Token: token})...)
+		for _, d := range dataDirs(h) {
+			plan.Needs = append(plan.Needs, etcdDirectory(h.Name, d))
+		}
 		if hv, _ := v.Host(h.Name); rebuild || len(logOf(hv.Facts, h)) == 0 {
 			plan.Needs = append(plan.Needs, roomForLog(h.Name))
 		}
@@ -209,6 +215,7 @@ func (p CreateCluster) build(v View, token string) []Stage {
 		start = append(start, startUnit(v, h, installed(h), isBlankOr(h, id)))
 		existing := Refresh{Host: h, File: Conf, At: v.at(h, Conf)}
 		finish = append(finish, Step{ID: StepSetStateExisting, Title: "set initial-cluster-state to existing", Host: h, Act: existing, Until: All(formed, isFresh(existing)), Together: true})
+		finish = append(finish, reloadEdited(v, h)...)
 	}
 	for i, n := 0, len(start); i < n; i++ {
 		// Start all members in parallel: with Type=notify, each start blocks until there is a
@@ -335,7 +342,7 @@ func (v View) hasEtcd(name string) bool {
 	if hv.Facts.Units[v.unit(name)].Runs() {
 		return true
 	}
-	for _, d := range dataDirs(v.Spec(name)) {
+	for _, d := range etcdDirs(v, name) {
 		dir := hv.Facts.Dirs[d]
 		if dir.WAL || dir.Problem != "" || len(contents(dir)) > 0 {
 			return true

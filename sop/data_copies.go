@@ -63,7 +63,7 @@ func copyOn(v View, name string) (copies.Copy, bool) {
 	if l := answerOn(v, name); l.Answers() {
 		return surveyed(v, runningCopy(v, l)), true
 	}
-	facts, spec := v.hostView(name).Facts, v.onDisk(name)
+	facts, spec := v.hostView(name).Facts, v.Spec(name)
 	who, err := Identify(logOf(facts, spec))
 	c := copies.Copy{Kind: copies.Directory, Host: name, Path: databaseIn(spec.DataDir), Cluster: who.Cluster, Member: who.Member}
 	exits := crashOf(facts.Units[v.unit(name)], facts.Journals[v.unit(name)])

@@ -2,102 +2,116 @@ package sop
 
 import (
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// configuredDirs gives a host's spec with the directories that the member's own
-// configuration names. Once that is removed, its kept copy says the same. It
-// reports false where neither names a directory that is safe to move.
-func configuredDirs(l config.Layout, facts host.Facts, spec inventory.Host) (inventory.Host, bool) {
-	f := facts.Files[l.Conf]
-	if !f.Exists {
-		f = facts.Files[config.KeptPath(l.Conf)]
-	}
-	if len(f.Content) == 0 {
-		return spec, false
-	}
-	c, err := config.ParseConf(l.Form, f.Content)
-	own := spec
-	own.DataDir, own.WALDir = path.Clean(c.DataDir), ""
-	switch wal := path.Clean(c.WALDir); {
-	case c.WALDir == "" || strings.HasPrefix(wal, own.DataDir+"/"):
-	case wal == path.Clean(spec.WALDir) || wal == config.LogIn(spec.WALDir):
-		own.WALDir = spec.WALDir
-	default:
-		own.WALDir = wal
-	}
-	if own.DataDir == path.Clean(spec.DataDir) {
-		own.DataDir = spec.DataDir
-	}
-	if err != nil || slices.ContainsFunc(dataDirs(own), func(d string) bool { return inventory.CheckDataDir(d) != nil }) {
-		return spec, false
-	}
-	return own, true
+// unrelated reports whether a directory holds other files and no etcd data.
+func unrelated(d host.Dir) bool { return !member.HoldsData(d) && len(member.OtherFiles(d)) > 0 }
+
+// etcdDirs returns a host's data directories, without those that are somebody else's.
+func etcdDirs(v View, name string) []string {
+	return slices.DeleteFunc(v.installation(name).DataDirs(), func(d string) bool { return unrelated(v.hostView(name).Facts.Dirs[d]) })
 }
 
-// unaskedDirs are the directories of a member's own configuration that facts say
-// nothing about, because the inventory names others.
-func unaskedDirs(l config.Layout, facts host.Facts, spec inventory.Host) []string {
-	own, ok := configuredDirs(l, facts, spec)
-	if !ok {
-		return nil
+// unrelatedWarnings name the directories that etcdDirs leaves out.
+func unrelatedWarnings(v View, names ...string) (all []string) {
+	for _, name := range names {
+		for _, dir := range v.installation(name).DataDirs() {
+			if d := v.hostView(name).Facts.Dirs[dir]; unrelated(d) {
+				all = append(all, fmt.Sprintf("%s on %s has no etcd data, but other files (%s); it is not emptied", dir, name, otherFiles(d)))
+			}
+		}
 	}
-	return slices.DeleteFunc(dataDirs(own), func(d string) bool { return slices.Contains(dataDirs(spec), d) })
+	return all
 }
 
-// onDisk is Spec with the directories in which the host's member really has its
-// data, or had it until it was set aside. They win over the inventory's.
-func (v View) onDisk(name string) inventory.Host {
-	spec, facts := v.Spec(name), v.hostView(name).Facts
-	own, ok := configuredDirs(v.layout(name), facts, spec)
-	if ok && slices.ContainsFunc(dataDirs(own), func(d string) bool {
-		return len(contents(facts.Dirs[d])) > 0 || len(facts.Dirs[d].Aside) > 0 && len(logOf(facts, spec)) == 0
-	}) {
-		return own
+func otherFiles(d host.Dir) string {
+	const most = 5
+	all := member.OtherFiles(d)
+	if len(all) > most {
+		all = append(all[:most], "...")
 	}
-	return spec
+	return strings.Join(all, ", ")
 }
 
-// misplacedData says how a member's data directories differ from the inventory's;
-// "" where they do not.
-func (v View) misplacedData(name string) string {
-	own, wanted := dataDirs(v.onDisk(name)), dataDirs(v.Spec(name))
-	if slices.Equal(own, wanted) {
-		return ""
+// guardDirs adds a safeguard to every step that empties a directory. The Runner applies it
+// to each plan, so that no procedure can leave it out.
+func (p Plan) guardDirs(v View) Plan {
+	p.Stages = slices.Clone(p.Stages)
+	for i := range p.Stages {
+		p.Stages[i].Steps = slices.Clone(p.Stages[i].Steps)
+		for j, s := range p.Stages[i].Steps {
+			on, _ := s.Act.(On)
+			var needs []Safeguard
+			switch a := on.Act.(type) {
+			case host.SetAside:
+				needs = []Safeguard{etcdDirectory(on.Host, a.Path), onlyEtcdData(on.Host, a.Path)}
+			case host.Delete:
+				if traitsOf(on).kind == ActDelete && s.ID != StepDeleteConfigDir {
+					needs = []Safeguard{etcdDirectory(on.Host, a.Path), onlyEtcdData(on.Host, a.Path)}
+				}
+			}
+			if len(needs) > 0 && s.Until(v) != nil {
+				p.Needs = slices.Concat(p.Needs, needs)
+			}
+			p.Stages[i].Steps[j].Needs = slices.Concat(s.Needs, needs)
+		}
 	}
-	return fmt.Sprintf("the member on %s has its data in %s, and the inventory says %s", name, strings.Join(own, " and "), strings.Join(wanted, " and "))
+	return p
+}
+
+// etcdDirectory requires that a directory is etcd's, before it is emptied or given to etcd's user.
+func etcdDirectory(name, dir string) Safeguard {
+	return Safeguard{Name: "etcd-directory", Show: shell.Join("ls", "-A", dir),
+		Holds: func(v View) error {
+			d := v.hostView(name).Facts.Dirs[dir]
+			r := &Refusal{Host: name, Needed: "a directory that only etcd uses"}
+			switch {
+			case unrelated(d):
+				r.Found = fmt.Sprintf("%s has no etcd data, but other files: %s", dir, otherFiles(d))
+				r.Hint = "set etcd_data and etcd_wal_dir to other directories, or move these files elsewhere"
+			case len(contents(d)) > 0 && inventory.CheckDataDir(dir) != nil:
+				r.Found = inventory.CheckDataDir(dir).Error()
+				r.Hint = "stop etcd on this host, move its data to a directory of its own, set that as its data-dir, and start it again"
+			default:
+				return nil
+			}
+			return r
+		}}
+}
+
+// onlyEtcdData requires that a data directory is not shared with other files.
+func onlyEtcdData(name, dir string) Safeguard {
+	return Safeguard{Name: "shared-directory", Show: shell.Join("ls", "-A", dir), Risk: riskOf("shared-directory"),
+		Holds: func(v View) error {
+			d := v.hostView(name).Facts.Dirs[dir]
+			if !member.HoldsData(d) || len(member.OtherFiles(d)) == 0 {
+				return nil
+			}
+			return &Refusal{Host: name, Found: fmt.Sprintf("%s would be emptied, and has other files beside etcd's data: %s", dir, otherFiles(d)),
+				Needed: "a directory that only etcd uses", Hint: "move these files elsewhere, then run the same command again"}
+		}}
 }
 
 // dataWarnings are for a member that is to be removed: its data is not where the
 // inventory says, or cannot be found.
-func (v View) dataWarnings(name string) []string {
-	hv, own := v.hostView(name), v.onDisk(name)
-	m, listed := v.At(name)
-	switch {
-	case !hv.Reachable() || hiddenIn(name, hv.Facts, append(dataDirs(own), v.layout(name).Conf)...) != nil:
-		return nil
-	case v.misplacedData(name) != "":
-		return []string{v.misplacedData(name) + "; the directory that the member uses is set aside"}
-	case listed && m.Started() && len(logOf(hv.Facts, own)) == 0:
-		return []string{fmt.Sprintf("no data of the member on %s was found in %s; if it is elsewhere, it is not set aside", name, strings.Join(dataDirs(own), " or "))}
-	}
-	return nil
-}
-
-// dataLeftBehind are the warnings for procedures that take a whole cluster down. They empty
-// only the inventory's data directories.
-func (v View) dataLeftBehind() []string {
-	var all []string
-	for _, name := range v.reachableNames() {
-		if differs := v.misplacedData(name); differs != "" {
-			all = append(all, differs+"; that data stays where it is, unless you correct etcd_data and etcd_wal_dir first")
+func dataWarnings(v View, name string) []string {
+	hv, spec := v.hostView(name), v.Spec(name)
+	all := unrelatedWarnings(v, name)
+	for _, c := range contradictions(v) {
+		if c.host == name && c.aboutData() {
+			all = append(all, c.String()+"; the directory that the member uses is set aside")
 		}
+	}
+	m, listed := v.At(name)
+	if listed && m.Started() && hv.Reachable() && v.hiddenOn(name, append(dataDirs(spec), v.layout(name).Conf)...) == nil && len(logOf(hv.Facts, spec)) == 0 {
+		all = append(all, fmt.Sprintf("no data of the member on %s was found in %s; if it is elsewhere, it is not set aside", name, strings.Join(dataDirs(spec), " or ")))
 	}
 	return all
 }

@@ -1,5 +1,10 @@
 package sop
 
+import (
+	"fmt"
+	"strings"
+)
+
 // inventoryRules are about the inventory file itself.
 func inventoryRules() []rule {
 	return []rule{
@@ -9,6 +14,8 @@ func inventoryRules() []rule {
 			cause: "The inventory leaves clients of etcd unknown, and procedures that involve clients refuse to run."},
 		{id: "data-dir-differs", severity: SeverityWarning, detect: dataDirDiffers,
 			cause: "A member keeps its data in a different directory than the inventory says."},
+		{id: "layout-differs", severity: SeverityWarning, detect: layoutDiffers,
+			cause: "A member has another unit, user, name or path than the inventory says."},
 	}
 }
 
@@ -21,11 +28,24 @@ func unknownClients(v View) (all []finding) {
 	return all
 }
 
-func dataDirDiffers(v View) (all []finding) {
+func dataDirDiffers(v View) []finding { return contradictionFindings(v, true) }
+
+func layoutDiffers(v View) []finding {
+	all := contradictionFindings(v, false)
 	for _, h := range v.Wanted.Hosts {
-		if text := v.misplacedData(h.Name); text != "" && v.holdsData(h.Name) {
-			all = append(all, finding{host: h.Name, message: text, manual: "Set etcd_data and etcd_wal_dir for this host to the " +
-				"directories that the member uses.", remedy: []advice{runTarget("inventory:check")}})
+		if found := v.hostView(h.Name).found; found != nil && !found.Own() && !found.Opaque && len(found.Others) > 0 {
+			all = append(all, finding{host: h.Name, message: fmt.Sprintf("%s on %s has no member, but there is one in %s", found.Unit, h.Name, strings.Join(found.Others, " and in ")),
+				manual: "If that is this cluster's member, set etcd_systemd_unit to its unit in " + v.Inventory.Path + ".", remedy: []advice{runTarget("inventory:check")}})
+		}
+	}
+	return all
+}
+
+func contradictionFindings(v View, aboutData bool) (all []finding) {
+	for _, c := range contradictions(v) {
+		if c.aboutData() == aboutData {
+			all = append(all, finding{host: c.host, message: c.String(), remedy: []advice{runTarget("inventory:check")},
+				manual: "Correct or remove " + c.variable + " in " + v.Inventory.Path + ". Procedures follow the host, but a new member gets the inventory's value."})
 		}
 	}
 	return all

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
 )
 
@@ -126,24 +125,16 @@ func differingSettings(v View) []finding {
 		remedy: []advice{runTarget("reloadConfig", "-settings", "-restart")}}}
 }
 
-// pendingRestarts compares a configuration with the copy that was kept of it after the
-// member started. The file's own time says nothing: each membership change edits it.
+// pendingRestarts compares the settings of each running member with those of its next start.
 func pendingRestarts(v View) []finding {
-	conf := v.layout(anyHost).Conf
-	members := v.configuredMembers()
 	var hosts []string
-	for _, m := range members {
-		facts := v.hostView(m.host).Facts
-		kept, since := facts.Files[config.KeptPath(conf)], facts.Units[v.unit(anyHost)].Since
-		if since.IsZero() || !kept.Changed.After(since) {
-			continue
-		}
-		running, err := v.settingsReader(m.host).assuming(conf, kept.Content).resolve()
+	for _, m := range v.configuredMembers() {
+		running := v.installation(m.host).Running
 		differs := func(name string) bool {
 			k := settings.Lookup(name)
 			return k.Class == settings.ClusterWide && !k.Equal(running.Values[name], m.Values[name])
 		}
-		if err == nil && slices.ContainsFunc(slices.Concat(running.Values.Names(), m.Values.Names()), differs) {
+		if running != nil && slices.ContainsFunc(slices.Concat(running.Values.Names(), m.Values.Names()), differs) {
 			hosts = append(hosts, m.host)
 		}
 	}

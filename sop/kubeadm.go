@@ -34,7 +34,7 @@ func notKubeadm() Safeguard {
 					hidden = v.hiddenOn(h.Name, kubeadmManifest)
 				case h.Facts.Files[kubeadmManifest].Exists:
 					return refuse(h.Name, kubeadmManifest+" exists")
-				case spec.DataDir == kubeadmDataDir && kubelet.Load == "loaded" && dir.WAL && !unit.Runs():
+				case spec.DataDir == kubeadmDataDir && kubelet.Load == "loaded" && dir.WAL && !unit.Runs() && !v.installation(h.Name).Own():
 					return refuse(h.Name, fmt.Sprintf("%s exists, %s is not running, and %s contains member data", kubeletUnit, v.unit(h.Name), spec.DataDir))
 				}
 			}

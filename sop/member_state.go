@@ -165,10 +165,10 @@ func (v View) configProblem(s memberState) string {
 	hv, path := v.hostView(s.host), v.layout(s.host).Conf
 	f, asked := hv.Facts.Files[path]
 	switch _, err := v.installation(hv.Name).Configured(); {
-	case !asked || f.Problem != "":
+	case !asked || f.Problem != "" || hv.found != nil && hv.found.Opaque:
 	case !f.Exists:
 		return path + " does not exist"
-	case err != nil && v.layout(s.host).Form == config.YAML:
+	case err != nil:
 		return short(err.Error())
 	case s.crash.kind == crashConfig:
 		return s.crash.line

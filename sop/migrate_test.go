@@ -306,7 +306,7 @@ func TestMigrateFromOtherPeerURLs(t *testing.T) {
 		bubble(t, 3, func(g *ground) {
 			g.write(inventoryText(3, "", "        etcd_peer_port: 12380\n"))
 			g.up()
-			g.write(inventoryText(3, "", ""))
+			g.write(inventoryText(3, "", "        etcd_peer_port: 2380\n"))
 			if dead {
 				g.w.machines[hosts[0]].kill()
 				time.Sleep(6 * time.Second)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/certs"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
 )
 
 // observeCerts completes an observation with the members' pairs. Their names and paths are
@@ -36,7 +37,7 @@ func (s *Site) observeCerts(ctx context.Context, v *View, scope Scope, last View
 		if !h.Reachable() || !scope.looksAt(h.Name, false) {
 			continue
 		}
-		q = extend(&h.asked, q)
+		q = member.Extend(&h.asked, q)
 		certFiles := q.Files
 		var keys []string
 		for _, p := range pairs {
@@ -45,7 +46,7 @@ func (s *Site) observeCerts(ctx context.Context, v *View, scope Scope, last View
 				keys = append(keys, p.key)
 			}
 		}
-		if extend(&q, host.Question{Files: keys}); len(q.Files)+len(q.Sums) == 0 {
+		if member.Extend(&q, host.Question{Files: keys}); len(q.Files)+len(q.Sums) == 0 {
 			continue
 		}
 		facts, err := s.askHost(ctx, *v, h.Name, q)
@@ -74,7 +75,7 @@ func askCerts(q *host.Question, name string, last View) {
 		return
 	}
 	for _, p := range plannedPairs(last, name) {
-		extend(q, host.Question{Files: []string{p.cert}, Sums: []string{p.key}})
+		member.Extend(q, host.Question{Files: []string{p.cert}, Sums: []string{p.key}})
 	}
 }
 

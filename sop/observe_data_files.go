@@ -27,7 +27,7 @@ func (s *Site) walSegments(ctx context.Context, v View, name string) (host.Host,
 	if err != nil {
 		return nil, nil, err
 	}
-	patterns := walFiles(v.onDisk(name))
+	patterns := walFiles(v.Spec(name))
 	facts, err := h.Look(ctx, host.Question{Globs: patterns})
 	for _, p := range patterns {
 		if names := facts.Globs[p]; len(names) > 0 {
@@ -133,7 +133,7 @@ func (s *Site) readDatabases(ctx context.Context, v View, found *copySurvey) {
 
 func (s *Site) newestAside(ctx context.Context, v View, name string) (copies.Copy, bool) {
 	var q host.Question
-	for _, a := range v.hostView(name).Facts.Dirs[v.onDisk(name).DataDir].Aside {
+	for _, a := range v.hostView(name).Facts.Dirs[v.Spec(name).DataDir].Aside {
 		q.Dirs, q.Globs = append(q.Dirs, a.Path), append(q.Globs, databaseIn(a.Path))
 	}
 	h, err := s.host(v.Spec(name))

@@ -1,14 +1,15 @@
 package sop
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"reflect"
 	"slices"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
@@ -55,55 +56,46 @@ func (s *Site) host(spec inventory.Host) (host.Host, error) {
 }
 
 func (s *Site) lookAtHost(ctx context.Context, v View, spec inventory.Host, scope Scope) HostView {
+	last := s.last()
+	known, _ := last.Host(spec.Name)
 	part := scope.ofOthers
 	if spec.Name == scope.Host {
 		part = scope.Glimpse
 	}
-	if part != nil {
+	if part != nil && !misasked(v, known) {
 		if hv, ok := s.glimpseAt(ctx, v, spec, *part); ok {
 			return hv
 		}
 	}
-	hv := HostView{Name: spec.Name, Taken: s.Now()}
+	hv := HostView{Name: spec.Name, Taken: s.Now(), found: known.found}
 	h, err := s.host(spec)
 	if err != nil {
 		hv.Problem = err.Error()
 		return hv
 	}
 	l := v.layout(spec.Name)
-	q := host.Question{
-		Units: []string{l.Unit},
-		Files: []string{kubeadmManifest, l.Conf, config.EnvPath, l.UnitPath(), l.JoinDropInPath(), config.KeptPath(l.UnitPath()), config.KeptPath(l.Conf)},
-		Dirs:  append([]string{spec.DataDir, config.ConfDir, l.JoinDropInDir()}, l.Dirs()...),
+	q := host.Question{Files: []string{kubeadmManifest, config.EnvPath}, Processes: []string{member.Program}}
+	member.Extend(&q, installationQuestion(v.installation(spec.Name)))
+	if known.found != nil {
+		member.Extend(&q, known.found.paths)
 	}
-	if l.TLS {
-		q.Files, q.Sums = append(q.Files, l.CA, l.Cert), []string{l.Key}
-		if v.Admin.CA == "" { // only needed before a CA is created
-			q.Files = append(q.Files, config.InfraCAPath)
-		}
-	}
-	if l.Form == config.Env {
-		q.Files = append(q.Files, l.PackagedUnitPath(), startBlockPath(l))
+	if l.TLS && v.Admin.CA == "" { // only needed before a CA is created
+		q.Files = append(q.Files, config.InfraCAPath)
 	}
 	// Facts that are expensive to collect, and that no step changes, are usually reused from
 	// the last observation.
-	last := s.last()
-	known, _ := last.Host(spec.Name)
 	client := onlyClient(v, spec.Name, scope, last)
 	if client {
 		q = host.Question{}
-	} else if scope.AllHosts || scope.Ports || known.Facts.Clock.IsZero() {
+	} else if scope.AllHosts || scope.Ports || known.Facts.Clock.IsZero() || misasked(v, known) {
 		q.Ports, q.Users, q.Etcd = []int{spec.ClientPort, spec.PeerPort}, []string{l.User}, l.Binary
-		q.Addrs = isName(spec.Name)
+		q.Addrs, q.System = true, true
 	}
 	if !client && (scope.Trust || slices.Contains(scope.Also, spec.Name)) { // expensive: the kernel scans a table whose size grows with its memory
 		q.Callers = []int{spec.ClientPort}
 	}
 	if spec.DataDir == kubeadmDataDir && !client {
 		q.Units = append(q.Units, kubeletUnit)
-	}
-	if spec.WALDir != "" && !client {
-		q.Dirs = append(q.Dirs, spec.WALDir)
 	}
 	if r := v.Admin.Restoring; r != nil && !r.Done && !client {
 		for _, d := range dataDirs(spec) {
@@ -148,10 +140,10 @@ func (s *Site) lookAtHost(ctx context.Context, v View, spec inventory.Host, scop
 		}
 	}
 	if !client {
-		v.askSettings(&q, spec.Name, scope, last)
+		askSettings(&q, v, spec.Name, scope, last)
 		askCerts(&q, spec.Name, last)
 	}
-	if scope.Fill && known.complete() && reflect.DeepEqual(q, known.asked) {
+	if scope.Fill && known.complete() && !misasked(v, known) && sameQuestion(q, known.asked) {
 		return known
 	}
 	hv.asked = q
@@ -174,29 +166,28 @@ func (s *Site) lookAtHost(ctx context.Context, v View, spec inventory.Host, scop
 		return hv
 	}
 	answered := s.Now()
-	if err := v.readNamedFiles(ctx, h, spec.Name, client, &facts, &hv.asked); err != nil {
+	if !q.Addrs {
+		facts.Addrs = known.Facts.Addrs
+	}
+	if !q.System {
+		facts.System = known.Facts.System
+	}
+	found, err := readNamedFiles(ctx, v, h, spec, client, known.found, &facts, &hv.asked)
+	if err != nil {
 		hv.Problem = err.Error()
 		return hv
 	}
-	if dirs := unaskedDirs(l, facts, spec); len(dirs) > 0 {
-		rest, err := h.Look(ctx, host.Question{Dirs: dirs})
-		if err != nil {
-			hv.Problem = err.Error()
-			return hv
-		}
-		facts.Dirs = kept(facts.Dirs, rest.Dirs)
-	}
+	hv.found = found
 	if q.Etcd == "" {
 		facts.Ports, facts.Users, facts.Etcd = known.Facts.Ports, known.Facts.Users, known.Facts.Etcd
 	}
 	if len(q.Callers) == 0 {
 		facts.Callers = known.Facts.Callers
 	}
-	if !q.Addrs {
-		facts.Addrs = known.Facts.Addrs
-	}
-	if hv.Listen = known.Listen; q.Etcd != "" && isName(spec.Name) {
-		hv.Listen = s.listenOn(ctx, spec.Name, facts.Addrs)
+	if hv.Listen = known.Listen; q.Etcd != "" && isName(hostPart(v.PeerURL(spec.Name))) {
+		if hv.Listen = cmp.Or(spec.IP, spec.Name); !slices.Contains(facts.Addrs, hv.Listen) {
+			hv.Listen = s.listenOn(ctx, hostPart(v.PeerURL(spec.Name)), facts.Addrs)
+		}
 	}
 	if !scope.Reach {
 		facts.Dials = kept(known.Facts.Dials, facts.Dials)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
@@ -35,14 +36,14 @@ func glimpseOf(a Act, l config.Layout) *Glimpse {
 		return nil
 	}
 	for _, f := range g.Files { // systemd reports whether a unit's files have changed since it read them
-		g.Unit = g.Unit || f == l.UnitPath() || path.Dir(f) == l.JoinDropInDir()
+		g.Unit = g.Unit || path.Base(f) == l.Unit || path.Dir(f) == l.JoinDropInDir()
 	}
 	return g
 }
 
 // glimpseAt observes a part of a host that was observed before. It returns false if a full
 // observation is needed: the host has not been observed yet or was unreachable, g includes
-// something that was not queried before, or the host has rebooted.
+// something that was not queried before, the host has rebooted, or a changed file names others.
 func (s *Site) glimpseAt(ctx context.Context, v View, spec inventory.Host, g Glimpse) (HostView, bool) {
 	known, ok := s.last().Host(spec.Name)
 	if !ok || !known.Reachable() || known.Taken.IsZero() || !knows(known.Facts, g) {
@@ -70,7 +71,15 @@ func (s *Site) glimpseAt(ctx context.Context, v View, spec inventory.Host, g Gli
 	// Missing files are absent from the response, so drop their old entries.
 	hv.Facts.Sums = kept(without(known.Facts.Sums, g.Sums), facts.Sums)
 	hv.Facts.Globs = kept(without(known.Facts.Globs, g.Globs), facts.Globs)
-	return hv, true
+	if known.found == nil {
+		return hv, true
+	}
+	if unit := v.unit(spec.Name); hv.Facts.Units[unit].PID != known.Facts.Units[unit].PID {
+		hv.Facts.Processes = without(known.Facts.Processes, []string{member.Program})
+	}
+	hv.found = discover(v, spec, hv.Facts, known.found)
+	asked := known.asked
+	return hv, asksNothing(member.Extend(&asked, hv.found.paths))
 }
 
 // knows reports whether everything in a Glimpse was queried before. It does not check sums and

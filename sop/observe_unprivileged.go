@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
 )
 
 // status and -plan work without root, but some facts that conditions need are visible only to
@@ -15,15 +16,8 @@ import (
 // checks it before it changes anything.
 
 // Hidden is the error for a fact that could not be observed without root privileges.
-type Hidden struct {
-	Host string
-	Path string // the path that could not be read
-}
-
-// Error names the path and the host.
-func (h *Hidden) Error() string {
-	return fmt.Sprintf("%s on %s is not known without root", h.Path, h.Host)
-}
+// It has the Host, and the Path that could not be read.
+type Hidden = member.Hidden
 
 func isHidden(err error) bool {
 	var h *Hidden
@@ -32,9 +26,7 @@ func isHidden(err error) bool {
 
 // lacksRights reports whether the problem that a host reported for a file or directory is a
 // permission error.
-func lacksRights(problem string) bool {
-	return strings.Contains(strings.ToLower(problem), "permission denied")
-}
+func lacksRights(problem string) bool { return member.Denied(problem) }
 
 // hiddenIn returns a Hidden error for the first path that could not be read without root. It
 // returns nil if all paths were read, or were not queried.

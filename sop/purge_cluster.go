@@ -4,10 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
 )
 
 // PurgeCluster stops the whole cluster and deletes its data, including data that was set
@@ -25,6 +28,7 @@ func (p PurgeCluster) Lossy() {}
 
 // Plan implements Procedure.
 func (p PurgeCluster) Plan(v View) (Plan, error) {
+	v = withInstallations(v, member.Cluster{Recall: true})
 	plan := takingDown(v, mayBeSaved())
 	var wipe []Step
 	for _, spec := range v.reachableHosts() {
@@ -58,11 +62,16 @@ func mayBeSaved() Safeguard {
 // environment.
 func purge(v View, h string) []Step {
 	var steps []Step
-	for _, d := range dataDirs(v.Spec(h)) {
+	for _, d := range etcdDirs(v, h) {
 		steps = append(steps, Step{ID: StepDeleteData, Title: "delete the contents of " + d, Host: h, Act: On{h, host.Delete{Path: d}}, Until: dirGone(h, d), Needs: []Safeguard{isStopped(h)}})
 	}
 	l := v.layout(h)
-	if d := l.OwnDir(); d != "" {
+	whole := ownsConfDir(v, h)
+	// The key goes before the configuration that names it.
+	if l.TLS && v.installation(h).Own() && !(whole && path.Dir(l.Key) == l.OwnDir()) {
+		steps = append(steps, guarded(Step{ID: StepRemoveKey, Title: "remove the key", Host: h, Act: On{h, host.RemoveFile{Path: l.Key}}, Until: noSum(h, l.Key)}, isStopped(h)))
+	}
+	if d := l.OwnDir(); whole {
 		steps = append(steps, Step{ID: StepDeleteConfigDir, Title: "delete configuration and key", Host: h, Act: On{h, host.Delete{Path: d}}, Until: dirGone(h, d), Needs: []Safeguard{isStopped(h)}})
 	} else {
 		steps = append(steps, keepConf(v, h)...)
@@ -76,9 +85,6 @@ func purge(v View, h string) []Step {
 			}
 			steps = append(steps, Step{ID: StepRemoveKey, Title: "remove etcd.pass", Host: h, Act: On{h, host.RemoveFile{Path: config.PassPath}}, Until: gone})
 		}
-	}
-	if l.TLS && path.Dir(l.Key) != l.OwnDir() {
-		steps = append(steps, guarded(Step{ID: StepRemoveKey, Title: "remove the key", Host: h, Act: On{h, host.RemoveFile{Path: l.Key}}, Until: noSum(h, l.Key)}, isStopped(h)))
 	}
 	steps = append(steps, keepUnit(v, h)...)
 	steps = append(steps, unblockStart(v, h)...)
@@ -103,4 +109,15 @@ func noSum(name, path string) Condition {
 		}
 		return nil
 	}
+}
+
+// ownsConfDir reports whether the directory of the configuration has only the member's files
+// and their copies. Other tools keep more there, such as the only key of the CA.
+func ownsConfDir(v View, h string) bool {
+	l := v.layout(h)
+	return l.OwnDir() != "" && !slices.ContainsFunc(v.hostView(h).Facts.Dirs[l.OwnDir()].Entries, func(entry string) bool {
+		return !strings.Contains(entry, "etcdrill") && !slices.ContainsFunc([]string{l.Conf, l.CA, l.Cert, l.Key, config.PassPath}, func(own string) bool {
+			return strings.HasPrefix(path.Join(l.OwnDir(), entry), own)
+		})
+	})
 }

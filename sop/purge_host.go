@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/member"
 )
 
 // PurgeHost deletes the remaining etcd files on a host that belongs to no cluster.
@@ -33,7 +35,8 @@ func (p PurgeHost) Plan(v View) (Plan, error) {
 			return Plan{}, refuse("no-member", h, "remove the member from its own cluster first", "member %s of cluster %s answers on this host", ID(l.MemberID), ID(l.ClusterID))
 		}
 	}
-	plan := Plan{NoCluster: true, Subjects: []string{h}, Needs: []Safeguard{reachable(h), notKubeadm(), certainlyAlone(h), nothingForeign(h)}}
+	v = withInstallations(v, member.Cluster{Recall: true})
+	plan := Plan{NoCluster: true, Warnings: unrelatedWarnings(v, h), Subjects: []string{h}, Needs: []Safeguard{reachable(h), notKubeadm(), certainlyAlone(h), nothingForeign(h)}}
 	steps := slices.Concat([]Step{
 		disableUnit(v, h),
 		stopUnit(v, h),
@@ -51,7 +54,7 @@ func (p PurgeHost) consent(v View) *Consent {
 	hv, _ := v.Host(p.Host)
 	c := &Consent{Verb: "delete", Shown: []string{"inventory: " + v.Inventory.Path, "host: " + p.Host}}
 	left := []string{p.String(), v.Inventory.Path}
-	for _, path := range dataDirs(v.Spec(p.Host)) {
+	for _, path := range etcdDirs(v, p.Host) {
 		d := hv.Facts.Dirs[path]
 		line := fmt.Sprintf("%s: %s", path, Bytes(d.UsedBytes))
 		if who, err := Identify(d.WALHead); err == nil {

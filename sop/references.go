@@ -97,6 +97,9 @@ func (v View) refreshmentOf(c change) refreshment {
 			a := Refresh{Host: name, File: f, Without: c.without, With: c.with, At: v.at(name, f)}
 			r.add(f, []string{name}, Step{ID: refreshSteps[f], Title: "update " + string(f), Host: name, Act: a, Until: owed(v, name, isFresh(a)), Abreast: true, Together: true})
 			r.needs = append(r.needs, ownEditable(a))
+			if f == Conf {
+				r.add(f, []string{name}, reloadEdited(v, name)...)
+			}
 		}
 	}
 	r.join(v.patronictlRefreshment(c))

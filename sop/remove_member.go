@@ -124,7 +124,7 @@ func (p RemoveMember) Plan(v View) (Plan, error) {
 		}
 	}
 	if hv.Reachable() && !p.keepHost && (listed && v.addressable(m) || v.leftovers(h)) {
-		plan.Warnings = append(plan.Warnings, v.dataWarnings(h)...)
+		plan.Warnings = append(plan.Warnings, dataWarnings(v, h)...)
 		plan.Stages = append(plan.Stages, Stage{"stop etcd and set its data aside", retire(v, h, p.Stamp)})
 	}
 	if inFile {
@@ -359,7 +359,7 @@ func (v View) livesOn(name string) (Member, bool) {
 		return v.ByID(l.MemberID)
 	}
 	h, _ := v.Host(name)
-	who, err := Identify(logOf(h.Facts, v.onDisk(name)))
+	who, err := Identify(logOf(h.Facts, v.Spec(name)))
 	if err != nil || who.Cluster != v.ClusterID() {
 		return Member{}, false
 	}
@@ -382,13 +382,13 @@ func ownData(name string) Safeguard {
 			if l := v.LookAt(name); l.Answers() && l.ClusterID != own {
 				return &Refusal{Host: name, Found: fmt.Sprintf("a member of cluster %s answers on this host, but this is cluster %s", ID(l.ClusterID), ID(own)), Needed: "a host of this cluster", Hint: hint}
 			}
-			head := logOf(facts, v.onDisk(name))
+			head := logOf(facts, v.Spec(name))
 			if len(head) == 0 {
 				// A member of this cluster has a WAL here before systemd reports it as active.
-				if hidden := hiddenIn(name, facts, dataDirs(v.onDisk(name))...); hidden != nil || v.LookAt(name).Answers() || facts.Units[v.unit(name)].Active != "active" {
+				if hidden := hiddenIn(name, facts, dataDirs(v.Spec(name))...); hidden != nil || v.LookAt(name).Answers() || facts.Units[v.unit(name)].Active != "active" {
 					return hidden
 				}
-				return &Refusal{Host: name, Found: fmt.Sprintf("etcd is running on this host, but it does not answer and has no data in %s", strings.Join(dataDirs(v.onDisk(name)), " or ")), Needed: "a member of this cluster on the host, or no etcd at all",
+				return &Refusal{Host: name, Found: fmt.Sprintf("etcd is running on this host, but it does not answer and has no data in %s", strings.Join(dataDirs(v.Spec(name)), " or ")), Needed: "a member of this cluster on the host, or no etcd at all",
 					Hint: hint, Show: "systemctl status etcd; ss -ltnp"}
 			}
 			if who, err := Identify(head); err != nil || who.Cluster != own {

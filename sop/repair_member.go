@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/settings"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
@@ -116,11 +117,15 @@ func repairConfig(v View, s memberState) ([]Step, error) {
 		a := Install{Host: h, File: Conf, State: config.StateExisting, At: v.at(s.host, Conf)}
 		joining := v.joiningSettings(h)
 		write, files = Step{Act: a, Until: inPlace(a)}, v.provideFiles(h, joining.values, joining.from, inPlace(a))
-		write.Needs = []Safeguard{sameSettings(h)}
+		write.Needs = append([]Safeguard{sameSettings(h)}, plainUnit(v, a)...)
 	} else if changes := v.urlChanges(h); len(changes) > 0 {
-		content, err := config.EditURLs(l.Form, old.Content, changes)
+		urls := settings.Values{}
+		for _, c := range changes {
+			urls[c.Key] = c.New
+		}
+		content, err := v.installation(h).Edit(old.Content, urls)
 		if err != nil {
-			return nil, refuse("own-references", h, "correct the URLs by hand", "%s: %v", l.Conf, err)
+			return nil, refuse("own-references", h, "correct the URLs by hand", "%v", err)
 		}
 		a := host.WriteFile{Path: l.Conf, Content: content, Owner: old.Owner, Group: old.Group, Mode: old.Mode, Secret: true}
 		write = Step{Act: On{h, a}, Until: func(v View) error {

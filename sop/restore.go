@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
@@ -65,6 +66,7 @@ func (p Restore) Plan(v View) (Plan, error) {
 	if len(v.Wanted.Hosts) == 0 {
 		return Plan{}, refuse("inventory-sound", "", "add hosts to that group in the inventory", "group %s has no hosts", v.Wanted.Name)
 	}
+	v = withInstallations(v, member.Cluster{Recall: true})
 	note := p.note(v)
 	if note.Done && note.made(v) {
 		return Plan{Warnings: []string{fmt.Sprintf("this snapshot has already been restored (started %s); "+
@@ -81,7 +83,7 @@ func (p Restore) Plan(v View) (Plan, error) {
 		Stamp:     note.Stamp,
 		Needs: []Safeguard{inventorySound(), notKubeadm(), p.sameCluster(note), allReachable(), enoughHosts(), noLivingQuorum(note), p.noneElsewhere(note), mayAdminister(), p.admits(), clocksAgree(),
 			caForCreate(), p.versions(), p.quota(note)},
-		Warnings: slices.Concat([]string{note.lost()}, told(goesOn), p.unpacking(), told(v.asItWas()), v.dataLeftBehind(), v.endingCA(), p.unknownLeaders(v), p.references(v, note).warnings()),
+		Warnings: slices.Concat([]string{note.lost()}, told(goesOn), p.unpacking(), told(v.asItWas()), layoutWarnings(v), v.endingCA(), p.unknownLeaders(v), p.references(v, note).warnings()),
 	}
 	for _, h := range v.reachableHosts() {
 		plan.Needs = append(plan.Needs, installable(h.Name), p.restorable(h.Name), p.roomToRestore(h.Name, note), portsFree(h.Name), noProxy(h.Name))
@@ -126,7 +128,7 @@ func (v View) asItWas() string {
 	at := map[uint64][]string{}
 	for _, h := range v.reachableHosts() {
 		hv, _ := v.Host(h.Name)
-		if _, err := v.installation(hv.Name).Configured(); err != nil || hv.Facts.Units[v.unit(anyHost)].Active == "active" {
+		if _, err := v.installation(hv.Name).Configured(); err != nil || hv.Facts.Units[v.unit(h.Name)].Active == "active" {
 			continue // it cannot be started, or may be serving but unreachable from here
 		}
 		if who, err := Identify(logOf(hv.Facts, h)); err == nil {
@@ -430,6 +432,7 @@ func (p Restore) start(v View, note Restoring) []Stage {
 		start = append(start, s)
 		existing := Refresh{Host: h, File: Conf, At: v.at(h, Conf)}
 		finish = append(finish, Step{ID: StepSetStateExisting, Title: "set initial-cluster-state to existing", Host: h, Act: existing, Until: All(formed, isFresh(existing))})
+		finish = append(finish, reloadEdited(v, h)...)
 	}
 	start = append(start, enables...) // enable last, or a reboot would start a member whose start was refused
 	start = append(start, Step{ID: StepWaitCluster, Title: "wait until the cluster has formed", Until: All(formed, hasLeader, risen), Patience: Starting, Etcd: true})
@@ -638,8 +641,9 @@ func (p Restore) noneElsewhere(note Restoring) Safeguard {
 			}
 			if !v.Exists() {
 				for _, u := range p.Snapshot.PeerURLs {
-					if _, removed := v.Admin.Removed[hostPart(u)]; !removed {
-						add(hostPart(u))
+					name := v.HostOf(Member{PeerURLs: []string{u}})
+					if _, removed := v.Admin.Removed[name]; !removed {
+						add(name)
 					}
 				}
 			}

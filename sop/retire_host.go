@@ -1,7 +1,6 @@
 package sop
 
 import (
-	"bytes"
 	"fmt"
 	"path"
 	"slices"
@@ -22,15 +21,16 @@ func retire(v View, h, stamp string) []Step {
 	if v.maskedByFirstRelease(h) {
 		steps = append(steps, unmaskUnit(v, h))
 	}
-	steps = slices.Concat(steps, keepUnit(v, h),
-		[]Step{
-			{ID: StepRemoveUnit, Title: "remove the unit file", Host: h, Act: On{h, host.RemoveFile{Path: l.UnitPath()}}, Until: either(enabled(h, "masked"), fileGone(h, l.UnitPath()))},
-			removeFile(StepRemoveDropIn, h, l.JoinDropInPath(), "remove the join drop-in"),
-		},
+	if l.Conf != l.UnitPath() {
+		steps = append(append(steps, keepUnit(v, h)...),
+			Step{ID: StepRemoveUnit, Title: "remove the unit file", Host: h, Act: On{h, host.RemoveFile{Path: l.UnitPath()}}, Until: either(enabled(h, "masked"), fileGone(h, l.UnitPath()))})
+	}
+	steps = slices.Concat(steps,
+		[]Step{removeFile(StepRemoveDropIn, h, l.JoinDropInPath(), "remove the join drop-in")},
 		blockStart(v, h),
 		keep(StepBackUpConfig, v, h, l.Conf, "back up the configuration"),
 		[]Step{guarded(removeFile(StepRemoveConfig, h, l.Conf, "remove the configuration, so that etcd cannot start"), noMember(h), ownData(h))})
-	for _, d := range dataDirs(v.onDisk(h)) {
+	for _, d := range etcdDirs(v, h) {
 		steps = append(steps, Step{ID: StepSetAsideData, Title: "set aside " + d, Host: h, Act: On{h, host.SetAside{Path: d, Stamp: stamp}}, Until: dirEmpty(h, d), Needs: []Safeguard{isStopped(h), noMember(h), ownData(h)}})
 	}
 	return slices.Concat([]Step{guarded(stopUnit(v, h), noMember(h), ownData(h))}, together(steps...), []Step{daemonReload(h)})
@@ -57,7 +57,7 @@ func (v View) leftovers(name string) bool {
 }
 
 func (v View) holdsData(name string) bool {
-	return slices.ContainsFunc(dataDirs(v.onDisk(name)), func(d string) bool { return len(contents(v.hostView(name).Facts.Dirs[d])) > 0 })
+	return slices.ContainsFunc(etcdDirs(v, name), func(d string) bool { return len(contents(v.hostView(name).Facts.Dirs[d])) > 0 })
 }
 
 // maskedByFirstRelease recognises how the first release left a removed member's host:
@@ -78,31 +78,28 @@ func startBlockPath(l config.Layout) string {
 	return path.Join(l.JoinDropInDir(), "etcdrill-removed.conf")
 }
 
-// blockStart makes a unit require its environment file. Packaged units treat the file
+// blockStart makes a unit require its configuration. Packaged units treat the file
 // as optional, and would start an empty cluster with etcd's defaults without it.
 func blockStart(v View, h string) []Step {
 	l := v.layout(h)
-	if l.Form != config.Env {
+	if l.Form == config.YAML {
 		return nil // etcd exits if its --config-file is missing
 	}
-	a := host.WriteFile{Path: startBlockPath(l), Owner: "root", Group: "root", Mode: 0o644, Content: fmt.Appendf(nil,
-		"# Written by etcdrill when it removed this host's member. The unit can start again\n# as soon as its configuration is back.\n[Service]\nEnvironmentFile=%s\n", l.Conf)}
-	written := func(v View) error {
-		facts, err := v.facts(h)
-		if err == nil && !bytes.Equal(facts.Files[a.Path].Content, a.Content) {
-			err = fmt.Errorf("%s does not exist on %s", a.Path, h)
-		}
-		return err
+	requirement := "[Service]\nEnvironmentFile"
+	if l.Form == config.Flags {
+		requirement = "[Unit]\nAssertPathExists"
 	}
+	a := host.WriteFile{Path: startBlockPath(l), Owner: "root", Group: "root", Mode: 0o644, Content: fmt.Appendf(nil,
+		"# Written by etcdrill when it removed this host's member. The unit can start again\n# as soon as its configuration is back.\n%s=%s\n", requirement, l.Conf)}
 	return []Step{
 		{ID: StepMakeDropInDir, Title: "create " + l.JoinDropInDir(), Host: h, Act: On{h, host.MakeDir{Path: l.JoinDropInDir(), Owner: "root", Group: "root", Mode: 0o755}}, Until: dirThere(h, l.JoinDropInDir())},
-		{ID: StepBlockStart, Title: "make the unit require its configuration", Host: h, Act: On{h, a}, Until: written},
+		{ID: StepBlockStart, Title: "make the unit require its configuration", Host: h, Act: On{h, a}, Until: hasContent(h, a.Path, a.Content)},
 	}
 }
 
 // unblockStart undoes blockStart.
 func unblockStart(v View, h string) []Step {
-	if v.layout(h).Form != config.Env {
+	if v.layout(h).Form == config.YAML {
 		return nil
 	}
 	return []Step{removeFile(StepUnblockStart, h, startBlockPath(v.layout(h)), "remove the drop-in of a removed member")}

@@ -203,8 +203,8 @@ func TestRotateCARefusals(t *testing.T) {
 		}},
 		{"somebody else signs", "ca-key", Trust, plain, func(g *ground) { require.NoError(g.t, os.Remove(filepath.Join(g.dir, "files/pki/ca/ca.key"))) }},
 		{"a voter is dead", "voters-answer", Trust, plain, func(g *ground) { g.w.machines[hosts[2]].kill(); time.Sleep(6 * time.Second) }},
-		{"members trust by another file", "named-files", Trust, plain, func(g *ground) { // as in Pigsty 2.0
-			write(hosts[1], config.ConfPath, strings.ReplaceAll(g.content(hosts[1], config.ConfPath), config.CAPath, "/etc/pki/ca.crt"))(g)
+		{"a CA file for clients alone", "named-files", Trust, plain, func(g *ground) {
+			write(hosts[1], config.ConfPath, strings.Replace(g.content(hosts[1], config.ConfPath), config.CAPath, "/etc/pki/ca.crt", 1))(g)
 		}},
 		{"a certificate for peers alone", "named-files", Retire, signed, func(g *ground) {
 			clients, peers, _ := strings.Cut(g.content(hosts[2], config.ConfPath), "peer-transport-security")

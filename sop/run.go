@@ -90,7 +90,7 @@ func planFirst(p Procedure, v View) (Plan, error) {
 		}
 	}
 	plan, err := p.Plan(v)
-	return withInventoryNeeds(p, v, plan.guardStarts(v).guardData(v)), err
+	return withInventoryNeeds(p, v, plan.guardStarts(v).guardDirs(v).guardData(v)), err
 }
 
 // Do runs a procedure until its goal is reached, a safeguard refuses, or something fails. It

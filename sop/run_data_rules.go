@@ -81,7 +81,7 @@ func (r *Runner) guardData(ctx context.Context, p Procedure, plan Plan, v View, 
 // needs returns the safeguards of one action.
 func (e planEffects) needs(v View, a Act) (needs []Safeguard) {
 	t := traitsOf(a)
-	if on, ok := a.(On); ok && v.isEtcdUnit(on.Act) && ruleKeepCopies.appliesIn(v) {
+	if on, ok := a.(On); ok && isEtcdUnit(v, on) && ruleKeepCopies.appliesIn(v) {
 		switch {
 		case t.startsEtcd && !e.founds && !slices.Contains(e.promoted, t.host):
 			needs = append(needs, startsWithItsData(t.host), e.notOverwritten(t.host))
@@ -178,7 +178,7 @@ func (e planEffects) consent(v View, given *Consent, open []Step) *Consent {
 	deletes := false
 	for _, s := range open {
 		t := traitsOf(s.Act)
-		if t.discards == "" || slices.Contains(emptied, t.host) || !touchesData(v.onDisk(t.host), t.discards) {
+		if t.discards == "" || slices.Contains(emptied, t.host) || !touchesData(v.Spec(t.host), t.discards) {
 			continue
 		}
 		emptied, deletes = append(emptied, t.host), deletes || t.kind != ActSetAside
@@ -189,7 +189,7 @@ func (e planEffects) consent(v View, given *Consent, open []Step) *Consent {
 	for _, h := range emptied {
 		c, exists := copyOn(v, h)
 		switch why := rivalOn(v, h); {
-		case !exists && v.hiddenOn(h, dataDirs(v.onDisk(h))...) == nil:
+		case !exists && v.hiddenOn(h, dataDirs(v.Spec(h))...) == nil:
 		case why != "":
 			lines = append(lines, fmt.Sprintf("LAST COPY: %s may have writes that the cluster lacks: %s", h, why))
 		case !e.clusterRemains(v, emptied...), deletes && exists && c.Cluster != v.ClusterID():

@@ -68,8 +68,12 @@ func blankHost(name string) Safeguard {
 					}
 					return &Refusal{Host: name, Found: fmt.Sprintf("%s contains the data of member %s of cluster %s", path, ID(own.Member), ID(own.Cluster)), Needed: "an empty data directory", Hint: hint}
 				}
+				hint := "move the contents elsewhere, or delete them if they are no longer needed: purgeHost " + name
+				if unrelated(d) {
+					hint = "move these files elsewhere, or set etcd_data for this host to another directory"
+				}
 				return &Refusal{Host: name, Found: fmt.Sprintf("%s is not empty: %s", path, strings.Join(contents(d), ", ")), Needed: "an empty data directory",
-					Hint: "move the contents elsewhere, or delete them if they are no longer needed: purgeHost " + name}
+					Hint: hint}
 			}
 			if listed {
 				return hidden // a running etcd may be this cluster's learner; its responses identify it

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
 )
 
@@ -26,12 +27,12 @@ func (p Plan) guardStarts(v View) Plan {
 			if t.kind == ActStopEtcd && s.Until(v) != nil {
 				stopped = append(stopped, t.host)
 			}
-			if on, ok := s.Act.(On); !ok || !t.startsEtcd || !v.isEtcdUnit(on.Act) {
+			if on, ok := s.Act.(On); !ok || !t.startsEtcd || !isEtcdUnit(v, on) {
 				continue
 			}
-			now := func(v View) *settingsReader {
-				r := v.settingsReader(t.host)
-				r.asLoaded = true
+			now := func(v View) *member.Reader {
+				r := settingsReader(v, t.host)
+				r.AsLoaded = true
 				return r
 			}
 			p.Stages[i].Steps[j].Needs = slices.Concat(s.Needs, startNeeds(t.host, now))
@@ -40,9 +41,9 @@ func (p Plan) guardStarts(v View) Plan {
 			}
 			started = append(started, t.host)
 			before := slices.Clone(writes)
-			planned := func(v View) *settingsReader { return v.afterWrites(t.host, before) }
+			planned := func(v View) *member.Reader { return v.afterWrites(t.host, before) }
 			p.Needs = slices.Concat(p.Needs, startNeeds(t.host, planned))
-			if c, err := planned(v).resolve(); err == nil {
+			if c, err := planned(v).Resolve(); err == nil {
 				p.Warnings = slices.Concat(p.Warnings, ignoredDangers(t.host, c))
 			}
 		}
@@ -52,17 +53,18 @@ func (p Plan) guardStarts(v View) Plan {
 
 // isEtcdUnit reports whether a systemctl action is about this cluster's unit. A user's own
 // procedure may restart any other service.
-func (v View) isEtcdUnit(a host.Act) bool {
-	s, ok := a.(host.Systemctl)
-	return ok && strings.TrimSuffix(s.Unit, ".service") == strings.TrimSuffix(v.unit(anyHost), ".service")
+func isEtcdUnit(v View, on On) bool {
+	s, ok := on.Act.(host.Systemctl)
+	return ok && strings.TrimSuffix(s.Unit, ".service") == strings.TrimSuffix(v.unit(on.Host), ".service")
 }
 
 // writtenSettings returns the file that an action writes, if settings may be in it.
 func (v View) writtenSettings(a Act) (file string, content []byte, ok bool) {
 	switch a := a.(type) {
 	case Install:
-		if a.File == Conf { // it has no dangerous setting, and its content may not be known yet
-			return a.path(), nil, true
+		if a.File == Conf { // its member list may not be known yet
+			content, _ := renderConf(v, a.Host, v.confWith(a, nil)) // plain-unit reports the error
+			return a.path(), content, true
 		}
 		if a.File == UnitFile {
 			content, _ := v.content(a) // rendering a unit cannot fail
@@ -80,25 +82,25 @@ func (v View) writtenSettings(a Act) (file string, content []byte, ok bool) {
 }
 
 // afterWrites reads a host's settings as some steps will leave them.
-func (v View) afterWrites(name string, steps []Step) *settingsReader {
-	r := v.settingsReader(name)
+func (v View) afterWrites(name string, steps []Step) *member.Reader {
+	r := settingsReader(v, name)
 	for _, s := range steps {
 		if HostOfAct(s.Act) != name {
 			continue
 		}
 		if file, content, ok := v.writtenSettings(s.Act); ok {
-			r.assuming(file, content)
+			r.Assuming(file, content)
 		}
 	}
 	return r
 }
 
 // startNeeds are the safeguards of one start of etcd.
-func startNeeds(name string, reader func(View) *settingsReader) []Safeguard {
+func startNeeds(name string, reader func(View) *member.Reader) []Safeguard {
 	const show = "systemctl cat etcd; cat /etc/etcd/etcd.conf"
 	off := func(key string) Condition {
 		return func(v View) error {
-			c, _ := reader(v).resolve() // settings-readable reports the error
+			c, _ := reader(v).Resolve() // settings-readable reports the error
 			if c.Values[key] != "true" {
 				return nil
 			}
@@ -113,7 +115,7 @@ func startNeeds(name string, reader func(View) *settingsReader) []Safeguard {
 	fsync := Safeguard{Name: "fsync", Show: show, Risk: riskOf("fsync"), Holds: off("unsafe-no-fsync")}
 	readable := Safeguard{Name: "settings-readable", Show: show, Risk: riskOf("settings-readable"),
 		Holds: func(v View) error {
-			_, err := reader(v).resolve()
+			_, err := reader(v).Resolve()
 			if err == nil || isHidden(err) {
 				return err
 			}

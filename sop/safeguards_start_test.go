@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
 )
 
@@ -156,7 +157,7 @@ func TestSettingsOfALoadedUnit(t *testing.T) {
 	}
 	read := func(f host.File) (settings.Config, error) {
 		facts.Files = map[string]host.File{"/etc/etcd.d/a.env": f}
-		return (&settingsReader{host: "h", layout: config.Pigsty(), facts: facts}).resolve()
+		return (&member.Reader{Host: "h", Layout: config.Pigsty(), Facts: facts}).Resolve()
 	}
 	c, err := read(host.File{Exists: true, Content: []byte("DAEMON_ARGS=\"--force-new-cluster --max-wals 2\"\n")})
 	require.NoError(t, err)
@@ -173,8 +174,8 @@ func TestEveryDangerousSettingIsGuarded(t *testing.T) {
 			continue
 		}
 		require.Contains(t, dangers, k.Name)
-		reader := func(View) *settingsReader {
-			return (&settingsReader{layout: config.Pigsty()}).assuming(config.UnitPath, nil).assuming(config.ConfPath, []byte(k.Name+": true"))
+		reader := func(View) *member.Reader {
+			return (&member.Reader{Layout: config.Pigsty()}).Assuming(config.UnitPath, nil).Assuming(config.ConfPath, []byte(k.Name+": true"))
 		}
 		require.True(t, slices.ContainsFunc(startNeeds("h", reader), func(s Safeguard) bool { return s.Holds(View{}) != nil }), k.Name)
 	}

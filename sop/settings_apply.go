@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
@@ -88,24 +87,15 @@ func (a editSettings) edited(v View) (host.WriteFile, settings.Values, error) {
 	}
 	overrides := settings.Values{}
 	for _, c := range changes {
-		switch overrides[c.key.Name] = c.to; {
-		case !f.Exists:
-			return fail("%s cannot be changed: %s does not exist", c.key, l.Conf)
-		case l.Form == config.Env && c.key.Variable() != "":
-			w.Content = config.SetVariable(w.Content, c.key.Variable(), c.to)
-		case l.Form == config.Env || c.key.Path() == nil:
-			return fail("%s cannot be set in a file of this form", c.key)
-		default:
-			value := c.to
-			if value != "" {
-				value = c.key.YAML(value)
-			}
-			if w.Content, err = config.SetKey(w.Content, c.key.Path(), value); err != nil {
-				return fail("%s: %v", l.Conf, err)
-			}
-		}
+		overrides[c.key.Name] = c.to
 	}
-	after, err := v.settingsReader(a.Host).assuming(l.Conf, w.Content).resolve()
+	if !f.Exists {
+		return fail("%s does not exist", l.Conf)
+	}
+	if w.Content, err = v.installation(a.Host).Edit(f.Content, overrides); err != nil {
+		return fail("%v", err)
+	}
+	after, err := settingsReader(v, a.Host).Assuming(l.Conf, w.Content).Resolve()
 	if err != nil {
 		return fail("the edited configuration would be invalid: %v", err)
 	}
@@ -133,10 +123,10 @@ func settingsApplied(name string) Condition {
 func applySettings(v View, name string) []Step {
 	applied := settingsApplied(name)
 	if applied(v) == nil {
-		return nil
+		return reloadEdited(v, name)
 	}
 	edit := Step{ID: StepEditSettings, Title: "apply the inventory's settings", Host: name, Act: editSettings{name}, Until: applied}
-	return append(keepConf(v, name, applied), edit)
+	return slices.Concat(keepConf(v, name, applied), []Step{edit}, reloadEdited(v, name))
 }
 
 // settingsEditable: the inventory's settings can be written on a host, and its etcd
@@ -186,9 +176,8 @@ func (v View) settingsTrial(name string) (host.Trial, bool) {
 	if err != nil {
 		return host.Trial{}, false
 	}
-	h := v.hostView(name)
-	h.Facts = v.settingsReader(name).assuming(w.Path, w.Content).facts
-	return trialOf(v.layout(name), h, h.Facts.Etcd.Version)
+	r := settingsReader(v, name).Assuming(w.Path, w.Content)
+	return trialOf(r, r.Facts.Etcd.Version)
 }
 
 // settingsNotes says what a plan changes, so that a run prints and records it.

@@ -67,9 +67,15 @@ func (v View) carry(name string, members []memberConfig) carried {
 	c.differences = slices.DeleteFunc(differences, func(d difference) bool { return d.key == quotaSetting })
 
 	for key, advertised := range map[string]string{"listen-peer-urls": v.PeerURL(name), "listen-client-urls": v.ClientURL(name)} {
-		if !isName(name) && v.foreignAddress(name, own[key]) == "" && listensFor(own[key], advertised) {
-			c.values[key] = own[key]
+		if isName(hostPart(advertised)) {
+			advertised = strings.Join(listenURLs(advertised, v.hostView(name).Listen), "")
 		}
+		if v.foreignAddress(name, own[key]) == "" && listensFor(own[key], advertised) {
+			c.values[key] = withoutRepeats(own[key])
+		}
+	}
+	if urls := own["advertise-client-urls"]; slices.Contains(settings.Items(urls), v.ClientURL(name)) && v.foreignAddress(name, urls) == "" && (len(members) > 1 || c.from[0] == name) {
+		c.values["advertise-client-urls"] = withoutRepeats(urls)
 	}
 	if id := own["distributed-tracing-instance-id"]; id != "" {
 		c.values["distributed-tracing-instance-id"] = id
@@ -78,10 +84,21 @@ func (v View) carry(name string, members []memberConfig) carried {
 	return c
 }
 
+// withoutRepeats is for a list in which a sibling's several addresses have become one.
+func withoutRepeats(list string) string {
+	var all []string
+	for _, item := range settings.Items(list) {
+		if !slices.Contains(all, item) {
+			all = append(all, item)
+		}
+	}
+	return strings.Join(all, ",")
+}
+
 // listensFor reports whether URLs to listen on include an advertised one.
 func listensFor(urls, advertised string) bool {
 	scheme, _, _ := strings.Cut(advertised, "://")
-	port := advertised[strings.LastIndex(advertised, ":"):]
+	port := advertised[max(0, strings.LastIndex(advertised, ":")):]
 	return slices.ContainsFunc(settings.Items(urls), func(u string) bool {
 		return u == advertised || u == scheme+"://0.0.0.0"+port || u == scheme+"://[::]"+port
 	})
@@ -131,7 +148,7 @@ func (v View) canHave(name string, c carried) error {
 		}
 	}
 	const onMembers = "change the setting on the members"
-	for _, f := range v.sharedFiles(c.values) {
+	for _, f := range sharedFiles(v.layout(name), c.values) {
 		switch _, err := v.holderOf(f.path, append(slices.Clone(c.from), name)); {
 		case !path.IsAbs(f.path):
 			problem(onMembers, "%s names a file by a relative path, %s", f.key, f.path)
@@ -141,7 +158,7 @@ func (v View) canHave(name string, c carried) error {
 			problem("put the file on "+name, "%s: %v", f.key, err)
 		}
 	}
-	got, err := v.plannedSettings(name, c.values)
+	got, err := plannedSettings(v, name, v.confWith(Install{Host: name}, c.values))
 	if isHidden(err) {
 		return err
 	}
@@ -166,27 +183,6 @@ func (v View) canHave(name string, c carried) error {
 		return nil
 	}
 	return &Refusal{Host: name, Found: name + " cannot get the members' settings: " + strings.Join(found, "; "), Needed: "the same settings on every member", Hint: strings.Join(hints, "; ")}
-}
-
-// plannedSettings is the effective configuration of a host once it has its unit and a
-// configuration with some settings.
-func (v View) plannedSettings(name string, values settings.Values) (settings.Config, error) {
-	l := v.layout(name)
-	m := v.confWith(Install{Host: name}, values)
-	return v.withPlannedUnit(name).assuming(l.Conf, m.RenderConf(l.Form)).resolve()
-}
-
-// withPlannedUnit reads a host's settings with the unit that prepare gives it.
-func (v View) withPlannedUnit(name string) *settingsReader {
-	l, r := v.layout(name), v.settingsReader(name)
-	if l.Form != config.Env {
-		unit, _ := v.content(Install{Host: name, File: UnitFile}) // rendering a unit cannot fail
-		return r.assuming(l.UnitPath(), unit)
-	}
-	if _, unit := v.memberUnit(); r.facts.Units[l.Unit].Load != "loaded" && unit != nil {
-		r.assuming(l.UnitPath(), unit)
-	}
-	return r
 }
 
 // peersAccept checks the certificate that is issued for a host against what the members
@@ -233,11 +229,6 @@ func (v View) memberConf(a Install) config.Member {
 func (v View) confWith(a Install, values settings.Values) config.Member {
 	l, spec := v.layout(a.Host), v.Spec(a.Host)
 	values = maps.Clone(values)
-	if l.Form == config.Env { // etcd exits if a setting is both a flag and a variable
-		for flag := range settings.Flags(v.withPlannedUnit(a.Host).assuming(l.Conf, nil).process().Args) {
-			delete(values, flag)
-		}
-	}
 	take := func(key string) string {
 		defer delete(values, key)
 		return values[key]
@@ -253,14 +244,18 @@ func (v View) confWith(a Install, values settings.Values) config.Member {
 		ElectionMs: int(number(electionSetting)), HeartbeatMs: int(number(heartbeatSetting)), QuotaBytes: number(quotaSetting),
 		CompactionMode: take("auto-compaction-mode"), CompactionRetention: take("auto-compaction-retention"), CAFile: take(clientCASetting),
 	}
-	if l.TLS {
+	m.PeerTLS = &config.TLSFiles{CAFile: take(peerCASetting), CertFile: take("peer-cert-file"), KeyFile: take("peer-key-file")}
+	if l.TLS && strings.HasPrefix(m.ClientURL, "https:") && values["auto-tls"] != "true" {
 		m.CertFile, m.KeyFile = l.Cert, l.Key
 	}
-	m.PeerTLS = &config.TLSFiles{CAFile: take(peerCASetting), CertFile: cmp.Or(take("peer-cert-file"), m.CertFile), KeyFile: cmp.Or(take("peer-key-file"), m.KeyFile)}
-	if isName(a.Host) { // etcd wants addresses here, and names only in what it advertises
-		listen := v.hostView(a.Host).Listen
+	if l.TLS && strings.HasPrefix(m.PeerURL, "https:") && values["peer-auto-tls"] != "true" && m.PeerTLS.CertFile == "" {
+		m.PeerTLS.CertFile, m.PeerTLS.KeyFile = l.Cert, l.Key
+	}
+	// etcd wants addresses here, and names only in what it advertises.
+	if listen := v.hostView(a.Host).Listen; isName(hostPart(m.PeerURL)) && (m.ListenPeer == nil || m.ListenClient == nil) {
 		m.ListenPeer, m.ListenClient = listenURLs(m.PeerURL, listen), listenURLs(m.ClientURL, listen, "127.0.0.1")
 	}
+	m.ClientURL = cmp.Or(take("advertise-client-urls"), m.ClientURL)
 	take("initial-cluster-token")
 	m.Other = otherSettings(l.Form, values)
 	return m
@@ -273,7 +268,7 @@ func otherSettings(form config.Form, values settings.Values) []config.Setting {
 	for _, name := range values.Names() {
 		k, text := settings.Lookup(name), values[name]
 		switch keys := k.Path(); {
-		case form == config.Env:
+		case form != config.YAML:
 			if k.Variable() != "" {
 				all = append(all, config.Setting{Key: k.Variable(), Value: text})
 			}

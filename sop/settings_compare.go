@@ -7,9 +7,9 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"unicode"
 
 	"github.com/etcdrill/etcdrill/sop/internal/hostlocal"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
@@ -25,8 +25,10 @@ const (
 
 // Placeholders in a value that holds a member's own address or name.
 const (
-	ownAddress = "<address>"
-	ownName    = "<name>"
+	ownAddress       = "<address>"
+	ownName          = "<name>"
+	ownHostname      = "<hostname>"
+	ownClientAddress = "<client-address>" // if clients have a network of their own
 )
 
 // A memberConfig is the effective configuration of the member on a host.
@@ -85,14 +87,15 @@ func (v View) commonSettings(members []memberConfig) (settings.Values, []differe
 		if k.Class == settings.FirstStart || k.Class == settings.Dangerous {
 			continue
 		}
-		var literal, byAddress, byName []string
+		var literal, byAddress, byName, byHostname []string
 		for _, m := range members {
 			text := v.plainValue(m, name)
 			literal = append(literal, text)
 			byAddress = append(byAddress, v.withoutAddress(m.host, text))
-			byName = append(byName, replaceWord(byAddress[len(byAddress)-1], m.Values["name"], ownName))
+			byName = append(byName, member.ReplaceWord(byAddress[len(byAddress)-1], m.Values["name"], ownName))
+			byHostname = append(byHostname, member.ReplaceWord(byAddress[len(byAddress)-1], shortHostname(v, m.host), ownHostname))
 		}
-		forms := [][]string{literal, byAddress, byName}
+		forms := [][]string{literal, byAddress, byName, byHostname}
 		if len(members) == 1 { // nothing shows whether its address is meant as its own
 			forms = forms[1:]
 		}
@@ -180,7 +183,7 @@ func (v View) differingFiles(members []memberConfig, common settings.Values) []d
 			all = append(all, difference{key: name, inFile: true, text: fmt.Sprintf("%s names %s, which has %s", settings.Lookup(name), file, valuesByHost(holders, labels))})
 		}
 	}
-	for _, f := range v.sharedFiles(common) {
+	for _, f := range sharedFiles(v.layout(anyHost), common) {
 		compare(f.key, f.path, func(h HostView) (string, bool) { return h.Facts.Sums[f.path], h.Facts.Sums[f.path] != "" })
 	}
 	if ca, r := v.layout(anyHost).CA, v.Admin.Rotation; common[clientCASetting] == ca && r.Next == nil && r.Old == nil {
@@ -197,40 +200,32 @@ func (v View) withoutAddress(name, text string) string {
 		return ""
 	}
 	h := v.hostView(name)
-	for _, address := range slices.Concat([]string{name, h.Listen}, h.Facts.Addrs) {
-		text = replaceWord(strings.ReplaceAll(text, "["+address+"]", ownAddress), address, ownAddress)
+	if client := hostPart(v.ClientURL(name)); !isName(client) && client != hostPart(v.PeerURL(name)) {
+		text = member.ReplaceWord(text, client, ownClientAddress)
+	}
+	for _, address := range slices.Concat([]string{hostPart(v.PeerURL(name)), h.Listen}, h.Facts.Addrs) {
+		text = member.ReplaceWord(strings.ReplaceAll(text, "["+address+"]", ownAddress), address, ownAddress)
 	}
 	return text
 }
 
-// replaceWord replaces a word wherever no letter or digit is next to it.
-func replaceWord(text, word, with string) string {
-	alnum := func(c byte) bool { return unicode.IsLetter(rune(c)) || unicode.IsDigit(rune(c)) }
-	var b strings.Builder
-	for i := 0; i < len(text); {
-		end := i + len(word)
-		if word != "" && strings.HasPrefix(text[i:], word) && (i == 0 || !alnum(text[i-1])) && (end == len(text) || !alnum(text[end])) {
-			b.WriteString(with)
-			i = end
-			continue
-		}
-		b.WriteByte(text[i])
-		i++
-	}
-	return b.String()
-}
-
 // forHost fills in the placeholders of a value.
 func (v View) forHost(name string, k settings.Key, text string) string {
-	address := name
-	if k.Type == settings.URLs && isName(name) { // etcd listens on addresses only
+	address := hostPart(v.PeerURL(name))
+	if k.Type == settings.URLs && k.Name != "advertise-client-urls" && isName(address) { // etcd listens on addresses only
 		address = cmp.Or(v.hostView(name).Listen, "0.0.0.0")
 	}
 	inURL := address
 	if strings.Contains(address, ":") {
 		inURL = "[" + address + "]"
 	}
-	return strings.NewReplacer(ownAddress+":", inURL+":", ownAddress, address, ownName, v.MemberName(name)).Replace(text)
+	return strings.NewReplacer(ownAddress+":", inURL+":", ownAddress, address, ownName, v.MemberName(name), ownHostname, shortHostname(v, name),
+		ownClientAddress, hostPart(v.ClientURL(name))).Replace(text)
+}
+
+func shortHostname(v View, name string) string {
+	short, _, _ := strings.Cut(v.hostView(name).Facts.System.Hostname, ".")
+	return short
 }
 
 // foreignAddress returns an address in URLs to listen on that a host is not known to have.

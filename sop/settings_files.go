@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
@@ -21,8 +22,7 @@ import (
 type namedFile struct{ key, path string }
 
 // namedFiles returns the files in some settings, without those that etcdrill issues.
-func (v View) namedFiles(values settings.Values) []namedFile {
-	l := v.layout(anyHost)
+func namedFiles(l config.Layout, values settings.Values) []namedFile {
 	var all []namedFile
 	for _, name := range values.Names() {
 		k := settings.Lookup(name)
@@ -37,9 +37,9 @@ func (v View) namedFiles(values settings.Values) []namedFile {
 }
 
 // sharedFiles are the named files that all members have to have alike, each once.
-func (v View) sharedFiles(values settings.Values) []namedFile {
+func sharedFiles(l config.Layout, values settings.Values) []namedFile {
 	var all []namedFile
-	for _, f := range v.namedFiles(values) {
+	for _, f := range namedFiles(l, values) {
 		if settings.Lookup(f.key).Class == settings.ClusterWide && !slices.ContainsFunc(all, func(o namedFile) bool { return o.path == f.path }) {
 			all = append(all, f)
 		}
@@ -79,7 +79,7 @@ func (v View) holderOf(file string, hosts []string) (string, error) {
 // settings name. A step is skipped once done holds.
 func (v View) provideFiles(name string, values settings.Values, from []string, done Condition) []Step {
 	var steps []Step
-	for _, f := range v.sharedFiles(values) {
+	for _, f := range sharedFiles(v.layout(name), values) {
 		holder, err := v.holderOf(f.path, from)
 		if err != nil || holder == name { // same-settings reports the error
 			continue
@@ -95,15 +95,8 @@ func (v View) provideFiles(name string, values settings.Values, from []string, d
 		steps = append(steps, Step{ID: StepCopyNamedFile, Title: "copy " + f.path + " for " + f.key, Host: name, Act: copyFile{From: holder, To: name, Path: f.path}, Until: either(done, same)})
 	}
 	for _, dir := range logDirs(values) {
-		there := func(v View) error {
-			facts, err := v.facts(name)
-			if err == nil && len(facts.Globs[dir]) == 0 {
-				err = fmt.Errorf("%s does not exist on %s", dir, name)
-			}
-			return err
-		}
 		user := v.layout(name).User
-		steps = append(steps, Step{ID: StepMakeDir, Title: "create " + dir, Host: name, Act: On{name, host.MakeDir{Path: dir, Owner: user, Group: user, Mode: 0o750}}, Until: either(done, there)})
+		steps = append(steps, Step{ID: StepMakeDir, Title: "create " + dir, Host: name, Act: On{name, host.MakeDir{Path: dir, Owner: user, Group: user, Mode: 0o750}}, Until: either(done, matched(name, dir, dir))})
 	}
 	return steps
 }
@@ -187,7 +180,7 @@ func (v View) caFile(name string) []byte {
 	var others [][]byte
 	first := true
 	for _, h := range from {
-		switch held := v.hostView(h).Facts.Files[v.layout(name).CA].Content; {
+		switch held := v.hostView(h).Facts.Files[v.layout(h).CA].Content; {
 		case !pki.HoldsCerts(held, v.Admin.Signer):
 		case first:
 			others, first = v.otherCAs(held), false

@@ -116,7 +116,7 @@ func (v View) usable(name string, values settings.Values) error {
 		}
 	}
 	h := v.hostView(name)
-	for _, f := range v.namedFiles(wanted) {
+	for _, f := range namedFiles(v.layout(name), wanted) {
 		if h.Facts.Sums[f.path] == "" {
 			return cmp.Or(v.hiddenOn(name, f.path), error(&Refusal{Host: name, Found: fmt.Sprintf("%s names %s, which is not on %s", f.key, f.path, name),
 				Needed: "the files that settings name", Hint: "put it on every member's host first"}))

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
 )
 
@@ -13,22 +14,16 @@ import (
 // formerMembers returns the configurations that the old members have left on the
 // inventory's hosts: those in use, or else the copies kept when they were removed.
 func (v View) formerMembers() (known []memberConfig, unknown []error) {
-	conf := v.layout(anyHost).Conf
 	var copies []memberConfig
-	for _, spec := range v.reachableHosts() {
-		name, facts := spec.Name, v.hostView(spec.Name).Facts
-		ofMember := func(c settings.Config) bool { // and not what a package brings
-			return slices.Contains(settings.Items(c.Values["initial-advertise-peer-urls"]), v.PeerURL(name))
-		}
-		switch c, err := v.settingsOn(name); {
-		case err == nil && ofMember(c):
-			known = append(known, memberConfig{name, c})
-		case err != nil && facts.Files[conf].Exists:
-			unknown = append(unknown, unknownSettings(name, err))
-		default:
-			if c, err := v.withPlannedUnit(name).assuming(conf, facts.Files[config.KeptPath(conf)].Content).resolve(); err == nil && ofMember(c) {
-				copies = append(copies, memberConfig{name, c})
-			}
+	for _, name := range v.reachableNames() {
+		in, hv := v.installation(name), v.hostView(name)
+		switch {
+		case in.Problem != nil && hv.Facts.Files[in.Conf].Exists:
+			unknown = append(unknown, unknownSettings(name, in.Problem))
+		case in.Origin == member.FromHost:
+			known = append(known, memberConfig{name, settings.Config{Values: hv.found.Values}})
+		case in.Origin == member.FromCopies:
+			copies = append(copies, memberConfig{name, settings.Config{Values: hv.found.Values}})
 		}
 	}
 	if len(known) == 0 {
@@ -43,7 +38,7 @@ func (v View) restoredSettings(name string, members []memberConfig) carried {
 		return carried{values: v.foundingSettings(name)}
 	}
 	c := v.carry(name, members)
-	if c.values[quotaSetting] == "" {
+	if c.values[quotaSetting] == "" && v.Wanted.IsSet("etcd_seq") { // as the current Pigsty would
 		c.values[quotaSetting] = v.foundingSettings(name)[quotaSetting]
 	}
 	wanted, _ := v.wantedSettings(name) // inventory-settings reports the error
@@ -82,7 +77,9 @@ func (r Restoring) settingsNeeds(v View) []Safeguard {
 	if begun := v.Admin.Restoring; begun != nil && begun.Token == r.Token {
 		return needs // they were checked when they were recorded
 	}
+	v.Admin.Restoring = &r
 	for _, name := range v.reachableNames() {
+		needs = append(needs, plainUnit(v, Install{Host: name, State: config.StateNew, Token: r.Token})...)
 		needs = append(needs, carriesSettings(name, func(v View) carried {
 			members, unknown := v.formerMembers()
 			c := v.restoredSettings(name, members)

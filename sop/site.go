@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
@@ -134,6 +135,7 @@ type Scope struct {
 	subjectTools bool
 	logOn        string // like Logs, for one host
 	snapshot     string // a file that counts as the newest snapshot, whichever cluster it is of
+	repeats      int    // see corrected
 }
 
 // Close closes the connections and removes temporary files.
@@ -156,6 +158,16 @@ func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
 	}
 	last := s.last()
 	s.readAdmin(ctx, &v, scope)
+
+	v.installations, v.addresses = last.installations, last.addresses
+	if v.Inventory.loaded == last.Inventory.loaded && last.knowsSubjects(scope.Subjects) {
+		v.Wanted = last.Wanted
+	} else {
+		expected := v
+		expected.Hosts, expected.Members, expected.Looks = last.Hosts, last.Members, last.Looks
+		expected = withInstallations(expected, member.Cluster{})
+		v.Wanted, v.installations = expected.Wanted, expected.installations
+	}
 
 	hosts := hostsOf(v, scope, last)
 	var wg sync.WaitGroup
@@ -186,9 +198,10 @@ func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
 		v.Looks, v.Members, v.Linear, v.Before, v.Lags = last.Looks, last.Members, last.Linear, last.Before, last.Lags
 		v.asked, v.authMode, v.first = last.asked, last.authMode, last.first
 		wg.Wait()
+		v = withInstallations(v, member.Cluster{})
 		s.observeCerts(ctx, &v, scope, last)
 		s.keep(&v)
-		return v, ctx.Err()
+		return s.corrected(ctx, v, scope)
 	}
 	endpoints := s.endpoints(v, hosts, last)
 	v.asked, v.Looks = v.Taken, s.askAll(ctx, endpoints, scope)
@@ -224,6 +237,8 @@ func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
 	if err := ctx.Err(); err != nil {
 		return View{}, err
 	}
+	v.addresses = s.memberAddresses(ctx, v)
+	v = withInstallations(v, member.Cluster{})
 	if s.adoptPassword(ctx, &v, scope) {
 		return s.Observe(ctx, scope)
 	}
@@ -232,7 +247,7 @@ func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
 	v.Before, v.first = s.before(v)
 	v.Lags = s.sampleLags(v)
 	s.keep(&v)
-	return v, nil
+	return s.corrected(ctx, v, scope)
 }
 
 // keep stores v as the last observation. It first merges in the newer host data of concurrent
@@ -240,10 +255,14 @@ func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
 func (s *Site) keep(v *View) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	merged := false
 	for i, h := range v.Hosts {
 		if o, ok := s.lastView.Host(h.Name); ok && o.lastSeen().After(h.lastSeen()) {
-			v.Hosts[i] = o
+			v.Hosts[i], merged = o, true
 		}
+	}
+	if merged {
+		*v = withInstallations(*v, member.Cluster{})
 	}
 	s.lastView = *v
 }

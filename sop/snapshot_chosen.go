@@ -24,7 +24,7 @@ func (p Snapshot) fromChosen(v View) (Plan, error) {
 	if err := v.checkHosts([]string{name}); err != nil {
 		return Plan{}, err
 	}
-	l, hv, own := answerOn(v, name), v.hostView(name), databaseIn(v.onDisk(name).DataDir)
+	l, hv, own := answerOn(v, name), v.hostView(name), databaseIn(v.Spec(name).DataDir)
 	if file == "" && l.Answers() && !l.Learner {
 		return p.plan(v, SaveSnapshot{To: p.File, From: name, Only: true, chosen: true}), nil
 	}

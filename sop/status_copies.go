@@ -71,7 +71,7 @@ func uncheckedData(v View) (all []string) {
 		}) {
 			unhashed = append(unhashed, c.Host)
 		}
-		if v.hiddenOn(c.Host, dataDirs(v.onDisk(c.Host))...) != nil {
+		if v.hiddenOn(c.Host, dataDirs(v.Spec(c.Host))...) != nil {
 			hidden = append(hidden, c.Host)
 		}
 	}

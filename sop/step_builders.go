@@ -174,38 +174,9 @@ func together(steps ...Step) []Step {
 // prepare returns the steps that create the directories and the unit on a host, and install
 // its certificate.
 func prepare(v View, h string) []Step {
-	spec, l := v.Spec(h), v.layout(h)
-	var steps []Step
-	if l.OwnDir() != "" {
-		steps = append(steps, guarded(makeDir(h, l.Place(config.ConfDirectory())), etcdUser(h)))
-	}
-	for _, d := range l.Dirs() {
-		at := config.OwnedFile{Path: d, Owner: "root", Group: "root", Mode: 0o755}
-		steps = append(steps, Step{ID: StepMakeDir, Title: "create " + d, Host: h, Act: On{h, host.MakeDir{Path: d, Owner: at.Owner, Group: at.Group, Mode: at.Mode}}, Until: dirThere(h, d)})
-	}
-	steps = append(steps, guarded(makeDir(h, l.Place(config.DataDirectory(spec.DataDir))), etcdUser(h)))
-	if spec.WALDir != "" {
-		steps = append(steps, makeDir(h, l.Place(config.DataDirectory(spec.WALDir))))
-	}
-	steps = append(steps, installTLS(v, h)...)
-	if l.Form != config.Env {
-		steps = append(steps, keepUnit(v, h)...)
-	}
-	// A package's unit becomes visible only after unmasking, and must not be overwritten.
-	own := l.Form != config.Env
-	unit := Install{Host: h, File: UnitFile, At: v.at(h, UnitFile)}
-	write := Step{ID: StepWriteUnit, Title: "write the unit", Host: h, Act: unit, Until: inPlace(unit), Together: true}
-	if !own {
-		write = foreignUnit(v, h)
-	}
 	env := Install{Host: h, File: EnvFile}
-	unmask := unmaskUnit(v, h)
-	unmask.Together = own
-	return append(together(append(steps, unblockStart(v, h)...)...),
-		unmask,
-		write,
-		Step{ID: StepWriteClientEnv, Title: "write etcdctl's environment", Host: h, Act: env, Until: either(fileThere(h, config.EnvPath), inPlace(env)), Together: true},
-	)
+	return slices.Concat(together(append(makeDirs(v, h), installTLS(v, h)...)...), writeUnit(v, h),
+		together(Step{ID: StepWriteClientEnv, Title: "write etcdctl's environment", Host: h, Act: env, Until: either(fileThere(h, config.EnvPath), inPlace(env))}))
 }
 
 // dirThere holds when a directory exists, regardless of its owner.
@@ -278,9 +249,6 @@ func enable(v View, h string) Step {
 // once it has a quorum.
 func startUnit(v View, h string, needs ...Safeguard) Step {
 	needs = append(needs, noProxy(h)) // systemd reports no drop-in until the unit itself exists
-	if v.layout(h).Form == config.Env {
-		needs = append(needs, plainUnit(h))
-	}
 	return Step{ID: StepStart, Title: "start etcd", Host: h, Act: On{h, host.Systemctl{Verb: host.Start, Unit: v.unit(h), NoBlock: true}}, Until: runs(h), Sees: &Glimpse{Unit: true}, Needs: needs}
 }
 

@@ -14,7 +14,7 @@ import (
 // takingDown returns a plan that takes the whole cluster down, without its stages. If
 // authentication is enabled, the backup needs credentials, which auth checks.
 func takingDown(v View, auth Safeguard) Plan {
-	return Plan{NoCluster: true, Warnings: v.dataLeftBehind(), Reached: []Safeguard{allReachable()},
+	return Plan{NoCluster: true, Warnings: append(layoutWarnings(v), unrelatedWarnings(v, v.reachableNames()...)...), Reached: []Safeguard{allReachable()},
 		Needs: []Safeguard{inventorySound(), notKubeadm(), auth, allReachable(), oneID(), sameCluster(), noneSilent(), noForeignMembers(), noAbsentPeers()}}
 }
 
@@ -99,7 +99,7 @@ func takeDown(v View, stamp string) []Stage {
 		// work on a host by its data.
 		aside = append(aside, keepConf(v, h)...)
 		aside = append(aside, removeFile(StepRemoveConfig, h, v.layout(h).Conf, "remove the old etcd.conf"))
-		for _, d := range dataDirs(spec) {
+		for _, d := range etcdDirs(v, h) {
 			aside = append(aside, Step{ID: StepSetAsideData, Title: "set aside " + d, Host: h, Act: On{h, host.SetAside{Path: d, Stamp: stamp}}, Until: dirEmpty(h, d), Needs: []Safeguard{isStopped(h)}})
 		}
 	}

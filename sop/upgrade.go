@@ -2,13 +2,15 @@ package sop
 
 import (
 	"fmt"
+	"maps"
 	"path"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/settings"
 )
 
 // Upgrade is a rolling upgrade: one member at a time, followers first, and the leader
@@ -385,7 +387,6 @@ func (s *Site) askPrograms(q *host.Question, v View, scope Scope, known HostView
 		return
 	}
 	l := v.layout(known.Name)
-	q.Files = append(q.Files, dropIns(l, known)...)
 	if q.Etcd != "" {
 		for _, version := range []string{s.target, known.Facts.Etcd.Version} {
 			if at := besidePath(l.Binary, version); version != "" && !slices.Contains(q.Programs, at) {
@@ -397,70 +398,45 @@ func (s *Site) askPrograms(q *host.Question, v View, scope Scope, known HostView
 		q.Package = v.Wanted.Package
 	}
 	if q.Etcd != "" || scope.Try && scope.Host == known.Name {
-		if t, ok := trialOf(l, known, s.target); ok {
+		if t, ok := trialOf(&member.Reader{Host: known.Name, Layout: l, Facts: known.Facts}, s.target); ok {
 			q.Trials = append(q.Trials, t)
 		}
 	}
 }
 
-// trialOf returns a test start of the new etcd as the unit would start it, with the host's own
-// configuration and no data directory.
-func trialOf(l config.Layout, known HostView, version string) (host.Trial, bool) {
+// trialOf returns a test start of an etcd version as the unit would start it, with the host's
+// own settings and no data directory. It has no other variables, which may be secrets.
+func trialOf(r *member.Reader, version string) (host.Trial, bool) {
+	l := r.Layout
 	t := host.Trial{Program: l.Binary}
-	if at := besidePath(l.Binary, version); known.Facts.Programs[at].Version == version {
+	if at := besidePath(l.Binary, version); r.Facts.Programs[at].Version == version {
 		t.Program = at
-	} else if known.Facts.Etcd.Version != version {
+	} else if r.Facts.Etcd.Version != version {
 		return t, false
 	}
-	conf := known.Facts.Files[l.Conf]
+	conf := r.Facts.Files[l.Conf]
 	if !conf.Exists || conf.Problem != "" {
 		return t, false
 	}
+	start := r.Start()
+	var variables []byte
+	for _, e := range start.Env {
+		if key, ok := settings.OfVariable(e.Name); ok && key != "config-file" && key != "discovery-password" || e.Name == "ETCD_UNSUPPORTED_ARCH" {
+			variables = config.SetVariable(variables, e.Name, e.Value)
+		}
+	}
+	if flags := settings.Flags(start.Args); start.Binary != "" {
+		delete(flags, "config-file")
+		for _, name := range slices.Sorted(maps.Keys(flags)) {
+			t.Args = append(t.Args, config.RehearsedOptions([]string{"--" + name + "=" + flags[name]})...)
+		}
+	}
 	var err error
-	if t.Config, t.Env, err = config.Rehearsed(l.Form, conf.Content); err != nil {
-		return t, false
+	if l.Form == config.YAML {
+		t.Env = config.Variables(variables)
+		t.Config, _, err = config.Rehearsed(config.YAML, conf.Content)
+	} else {
+		_, t.Env, err = config.Rehearsed(config.Env, variables)
 	}
-	if u, ok := unitOf(l, known); ok {
-		t.Args = config.RehearsedOptions(u.Args)
-		t.Env = append(slices.Clone(u.Environment), t.Env...)
-	}
-	return t, true
-}
-
-// unitOf parses the unit that starts etcd on a host, with its drop-ins. An administrator's
-// unit takes precedence over the package's. The returned arguments are those that etcd
-// receives.
-func unitOf(l config.Layout, hv HostView) (config.UnitSpec, bool) {
-	for _, at := range []string{l.UnitPath(), l.PackagedUnitPath()} {
-		f := hv.Facts.Files[at]
-		if !f.Exists || f.Problem != "" || len(f.Content) == 0 {
-			continue
-		}
-		content := slices.Clone(f.Content)
-		for _, more := range dropIns(l, hv) {
-			content = append(append(content, '\n'), hv.Facts.Files[more].Content...)
-		}
-		u, err := config.ParseUnit(content)
-		if path.Base(u.Binary) != path.Base(l.Binary) {
-			u.Args = config.InShell(u.Args, l.Binary)
-		}
-		var variables []byte
-		if l.Form == config.Env {
-			variables = hv.Facts.Files[l.Conf].Content
-		}
-		u.Args = u.Options(variables)
-		return u, err == nil
-	}
-	return config.UnitSpec{}, false
-}
-
-// dropIns are the drop-ins of the unit, in the order in which systemd reads them.
-func dropIns(l config.Layout, hv HostView) []string {
-	var all []string
-	for _, name := range hv.Facts.Dirs[l.JoinDropInDir()].Entries {
-		if strings.HasSuffix(name, ".conf") {
-			all = append(all, path.Join(l.JoinDropInDir(), name))
-		}
-	}
-	return all
+	return t, err == nil
 }

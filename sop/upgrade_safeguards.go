@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/settings"
 )
 
 // The preflight checks of an upgrade.
@@ -244,17 +244,7 @@ func quotaAfterRestart(name string) Safeguard {
 func optionsKnown(name, line string) Safeguard {
 	return Safeguard{Name: "options-known", Show: "systemctl cat etcd",
 		Holds: func(v View) error {
-			hv, ok := v.Host(name)
-			u, is := unitOf(v.layout(name), hv)
-			if !ok || !hv.Reachable() || !is {
-				return nil // the new etcd is tested later
-			}
-			var options []string
-			for _, arg := range u.Args {
-				if option, _, _ := config.Option(arg); option != "" {
-					options = append(options, option)
-				}
-			}
+			options := slices.Sorted(maps.Keys(settings.Flags(settingsReader(v, name).Start().Args)))
 			return unknownTo(name, line, "the unit has options", options, "remove these options from the unit; etcd does not start with them")
 		}}
 }
@@ -264,21 +254,12 @@ func optionsKnown(name, line string) Safeguard {
 func readsConfiguration(name string) Safeguard {
 	return Safeguard{Name: "unit-configuration", Show: "systemctl cat etcd", Risk: riskOf("unit-configuration"),
 		Holds: func(v View) error {
-			hv, _ := v.Host(name)
-			u, l := hv.Facts.Units[v.unit(name)], v.layout(name)
-			if len(u.Args) == 0 || path.Base(u.Args[0]) != path.Base(l.Binary) {
-				return nil // the arguments that a custom script passes are not checked
+			l := v.installation(name)
+			if _, err := l.Configured(); err == nil || l.Problem != nil { // settings-readable reports a Problem
+				return nil
 			}
-			words, wanted := append(slices.Clone(u.Args), u.Env...), []string{"config-file", "ETCD_CONFIG_FILE"}
-			if l.Form == config.Env {
-				words, wanted = u.EnvFiles, []string{l.Conf}
-			}
-			for _, w := range words {
-				if slices.ContainsFunc(wanted, func(part string) bool { return strings.Contains(w, part) }) {
-					return nil
-				}
-			}
-			return &Refusal{Host: name, Found: fmt.Sprintf("%s, which comes from the package, starts etcd without %s", u.Path, l.Conf), Needed: "a unit that starts etcd with its configuration",
+			u := v.hostView(name).Facts.Units[l.Unit]
+			return &Refusal{Host: name, Found: fmt.Sprintf("%s, which comes from the package, starts etcd without the member's configuration", u.Path), Needed: "a unit that starts etcd with its configuration",
 				Hint: "install such a unit as " + l.UnitPath() + ", then run the same command again; the old etcd keeps running meanwhile"}
 		}}
 }
@@ -293,18 +274,17 @@ func settingsKnown(name, line string) Safeguard {
 			if err := v.hiddenOn(name, l.Conf); err != nil {
 				return err
 			}
-			hv, _ := v.Host(name)
-			f := hv.Facts.Files[l.Conf]
-			if !f.Exists || f.Problem != "" {
-				return nil
-			}
-			settings, err := config.Settings(l.Form, f.Content)
-			if err != nil {
-				return &Refusal{Host: name, Found: err.Error(), Needed: "a configuration that can be read", Hint: "correct " + l.Conf + " on this host"}
-			}
 			const hint = "remove the settings or use their replacements, which the running etcd also supports, then run: restart"
 			effective, _ := v.settingsOn(name) // settings-readable reports the error
-			return cmp.Or(unknownTo(name, line, l.Conf+" has settings", settings, hint), unknownTo(name, line, "the unit has settings", effective.Values.Names(), hint))
+			var inFile, inUnit []string
+			for _, key := range effective.Values.Names() {
+				if effective.Sources[key] == l.Conf {
+					inFile = append(inFile, key)
+				} else {
+					inUnit = append(inUnit, key)
+				}
+			}
+			return cmp.Or(unknownTo(name, line, l.Conf+" has settings", inFile, hint), unknownTo(name, line, "the unit has settings", inUnit, hint))
 		}}
 }
 

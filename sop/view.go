@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/copies"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
@@ -19,7 +20,8 @@ import (
 // facts.
 type View struct {
 	Taken time.Time
-	// Wanted is the inventory's group, which is the desired state.
+	// Wanted is the inventory's group, which is the desired state. Directories, ports and
+	// the scheme are those found on the hosts, as far as these were inspected.
 	Wanted inventory.Group
 	// Newcomers are the inventory entries that the subjects would get if they were added,
 	// in the order in which they were given.
@@ -47,6 +49,9 @@ type View struct {
 	first *View
 
 	hostAt map[string]int // where each host is in Hosts; only a hint, since callers may change Hosts
+
+	installations map[string]*member.Installation // by host
+	addresses     map[string][]string             // of the host names in the member list
 
 	asked           time.Time // when the members were queried; before Taken if only hosts were inspected
 	authMode        authMode  // see authEnabled
@@ -205,6 +210,7 @@ type HostView struct {
 	Log        *RaftLog
 	LogProblem string
 
+	found     *discovery    // the last one, also if the host is unreachable now; nil for a client
 	lacksSudo bool          // the Problem is that sudo has no valid password
 	asked     host.Question // the query of the observation at Taken
 }
@@ -374,7 +380,7 @@ func (v View) Spec(name string) inventory.Host {
 	}
 	for _, h := range v.Newcomers {
 		if h.Name == name {
-			return h
+			return placed(h, v.installations[name])
 		}
 	}
 	spec := inventory.Host{Name: name, Addr: name, Become: true, Connection: "ssh"}
@@ -382,7 +388,7 @@ func (v View) Spec(name string) inventory.Host {
 		spec = h
 	}
 	spec.ClientPort, spec.PeerPort, spec.DataDir, spec.WALDir = v.Wanted.ClientPort, v.Wanted.PeerPort, v.Wanted.DataDir, v.Wanted.WALDir
-	return spec
+	return placed(spec, v.installations[name])
 }
 
 // comes reports whether a host is a subject of the observation.
@@ -396,13 +402,13 @@ func (v View) knowsSubjects(names []string) bool {
 }
 
 // PeerURL returns the peer URL that the member on a host has or would have.
-func (v View) PeerURL(name string) string { return v.Wanted.PeerURL(v.Spec(name)) }
+func (v View) PeerURL(name string) string { return v.installation(name).PeerURL }
 
 // ClientURL returns the client URL that the member on a host has or would have.
-func (v View) ClientURL(name string) string { return v.Wanted.ClientURL(v.Spec(name)) }
+func (v View) ClientURL(name string) string { return v.installation(name).ClientURL }
 
 // MemberName returns the name that the member on a host has or would have.
-func (v View) MemberName(name string) string { return v.Wanted.MemberName(v.Spec(name)) }
+func (v View) MemberName(name string) string { return v.installation(name).Name }
 
 // At returns the member on a host, matched by peer URL and never by name.
 func (v View) At(name string) (Member, bool) {
@@ -421,9 +427,11 @@ func memberAt(members []Member, peerURL string) (Member, bool) {
 // HostOf returns the name of a member's host: the name in the inventory if the peer URL
 // matches one of its hosts, or else the host part of the URL.
 func (v View) HostOf(m Member) string {
-	for _, h := range v.Wanted.Hosts {
-		if slices.Contains(m.PeerURLs, v.Wanted.PeerURL(h)) {
-			return h.Name
+	for _, hosts := range [][]inventory.Host{v.Wanted.Hosts, v.Newcomers} {
+		for i := range hosts {
+			if name := hosts[i].Name; slices.Contains(m.PeerURLs, v.PeerURL(name)) {
+				return name
+			}
 		}
 	}
 	for _, u := range m.PeerURLs {

@@ -2,7 +2,6 @@ package config
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -51,12 +50,9 @@ func parseEnv(content []byte) (Member, error) {
 		variable(keyCA): &m.CAFile, variable(keyCert): &m.CertFile, variable(keyKey): &m.KeyFile,
 		peerPrefix + "TRUSTED_CA_FILE": &peer.CAFile, peerPrefix + "CERT_FILE": &peer.CertFile, peerPrefix + "KEY_FILE": &peer.KeyFile,
 	}
-	for _, a := range assignments(content) {
+	for _, a := range envEntries(content) {
 		if !strings.HasPrefix(a.name, "ETCD_") {
 			continue
-		}
-		if a.computed {
-			return Member{}, fmt.Errorf("line %d: %s is computed, or quoted in a way that etcdrill cannot read", a.line, a.name)
 		}
 		var err error
 		switch a.name {
@@ -181,14 +177,10 @@ func (e MemberEdit) applyEnv(content []byte) ([]byte, error) {
 		return nil, errors.New("in an environment file, only the member list and the cluster state can be edited")
 	}
 	if e.State != nil && *e.State != present.State {
-		if content, err = setVariable(content, variable(keyState), *e.State); err != nil {
-			return nil, err
-		}
+		content = SetVariable(content, variable(keyState), *e.State)
 	}
 	if e.Initial != nil && !samePeers(present.Initial, *e.Initial) {
-		if content, err = setVariable(content, variable(keyInitial), formatInitial(*e.Initial)); err != nil {
-			return nil, err
-		}
+		content = SetVariable(content, variable(keyInitial), formatInitial(*e.Initial))
 	}
 	again, err := parseEnv(content)
 	switch {
@@ -198,28 +190,4 @@ func (e MemberEdit) applyEnv(content []byte) ([]byte, error) {
 		return nil, errors.New("the edit would not give the intended values; edit the file by hand")
 	}
 	return content, nil
-}
-
-// setVariable replaces the value of a variable and keeps its quotes, or appends a line.
-func setVariable(content []byte, name, value string) ([]byte, error) {
-	var at assignment
-	for _, a := range assignments(content) {
-		if a.name != name {
-			continue
-		}
-		if at.name != "" {
-			return nil, fmt.Errorf("line %d: %s is set a second time, first in line %d; remove one of them", a.line, name, at.line)
-		}
-		at = a
-	}
-	if at.name == "" {
-		if len(content) > 0 && !bytes.HasSuffix(content, []byte("\n")) {
-			content = append(slices.Clip(content), '\n')
-		}
-		return append(slices.Clip(content), fmt.Sprintf("%s=\"%s\"\n", name, envValue(value))...), nil
-	}
-	if at.quote == '"' {
-		value = envValue(value)
-	}
-	return splice(content, at.start, at.end, cmp.Or(value, `""`)), nil
 }

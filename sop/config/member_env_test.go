@@ -43,10 +43,8 @@ func TestEnvironmentFile(t *testing.T) {
 	require.Equal(t, "ETCD_NAME=a\nETCD_INITIAL_CLUSTER_STATE=\"existing\"\nETCD_INITIAL_CLUSTER=\"alpha=http://10.0.0.1:2380,beta=http://10.0.0.2:2380,gamma=http://10.0.0.3:2380\"\n", string(bare))
 
 	for text, want := range map[string]string{
-		"ETCD_NAME=$(hostname)\n": "line 1: ETCD_NAME is computed",
-		"ETCD_INITIAL_CLUSTER_STATE=new\nETCD_INITIAL_CLUSTER_STATE=new\n": "set a second time, first in line 1",
-		"ETCD_INITIAL_CLUSTER=alpha\n":                                     `"alpha" is not NAME=URL`,
-		"ETCD_QUOTA_BACKEND_BYTES=8G\n":                                    "line 1: ETCD_QUOTA_BACKEND_BYTES",
+		"ETCD_INITIAL_CLUSTER=alpha\n":  `"alpha" is not NAME=URL`,
+		"ETCD_QUOTA_BACKEND_BYTES=8G\n": "line 1: ETCD_QUOTA_BACKEND_BYTES",
 	} {
 		_, err := EditConf(Env, []byte(text), MemberEdit{Initial: &peers, State: &state})
 		require.ErrorContains(t, err, want, text)
@@ -131,4 +129,13 @@ func TestPlainUnit(t *testing.T) {
 	l = Layout{Unit: "etcd.service", Conf: "/etc/etcd.yml", Form: YAML}
 	require.NoError(t, unit("ExecStart=/usr/bin/etcd --config-file /etc/etcd.yml"))
 	require.ErrorContains(t, unit("ExecStart=/usr/bin/etcd --config-file /etc/other.yml"), "it reads /etc/other.yml")
+}
+
+func TestEnvironmentFileIsNotAShellScript(t *testing.T) {
+	text := ";ETCD_DATA_DIR=/other\r\nETCD_NAME=$(hostname)\r\nETCD_INITIAL_CLUSTER=a=http://a:1,\\\nb=http://b:1\r\nX='1'\r\nX=2\r\n"
+	m, err := ParseConf(Env, []byte(text))
+	require.NoError(t, err)
+	require.Equal(t, Member{Name: "$(hostname)", Initial: []Peer{{"a", "http://a:1"}, {"b", "http://b:1"}}}, m)
+	edited := SetVariable(SetVariable(SetVariable([]byte(text), "ETCD_INITIAL_CLUSTER", "c=http://c:1"), "X", "3"), "ETCD_NAME", "")
+	require.Equal(t, ";ETCD_DATA_DIR=/other\r\nETCD_INITIAL_CLUSTER=c=http://c:1\r\nX='3'\r\n", string(edited))
 }

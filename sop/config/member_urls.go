@@ -82,7 +82,7 @@ func listensFor(listen, want string) bool {
 func EditURLs(form Form, content []byte, changes []URLChange) (_ []byte, err error) {
 	for _, c := range changes {
 		if form == Env {
-			content, err = setVariable(content, variable(c.Key), c.New)
+			content = SetVariable(content, variable(c.Key), c.New)
 		} else {
 			content, err = setScalar(content, scalar{text: c.New}, keyOrder[:max(0, slices.Index(keyOrder, c.Key))], c.Key)
 		}

@@ -12,6 +12,9 @@ type Form string
 const (
 	YAML Form = "yaml" // a file for --config-file, as in Pigsty
 	Env  Form = "env"  // variables (ETCD_NAME=...) that the unit reads, as in Debian's package
+	// Flags are flags or variables in the unit or one of its drop-ins. This package does not
+	// read or edit them.
+	Flags Form = "flags"
 )
 
 // A Layout describes the files, unit and user of a cluster that was not set up by Pigsty. All

@@ -1,9 +1,7 @@
 package config
 
 import (
-	"bytes"
 	"fmt"
-	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -83,25 +81,4 @@ func (d *document) appendKey(path []string, value string) ([]byte, error) {
 		text = eol + text
 	}
 	return splice(d.src, at, at, text), nil
-}
-
-// SetVariable returns an environment file with one assignment of a variable in the place
-// of those that it had. An empty value removes them. The caller has to read the result
-// back, since a value can run over several lines.
-func SetVariable(content []byte, name, value string) []byte {
-	var entry []byte
-	if value != "" {
-		entry = fmt.Appendf(nil, "%s=\"%s\"%s", name, envValue(value), lineBreak(content))
-	}
-	var edited []byte
-	for line := range bytes.Lines(content) {
-		if assigned, _, ok := bytes.Cut(line, []byte("=")); ok && string(bytes.TrimSpace(assigned)) == name {
-			line, entry = entry, nil
-		}
-		edited = append(edited, line...)
-	}
-	if len(entry) > 0 && len(edited) > 0 && !bytes.HasSuffix(edited, []byte("\n")) {
-		edited = append(edited, '\n')
-	}
-	return slices.Concat(edited, entry)
 }

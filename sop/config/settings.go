@@ -13,7 +13,7 @@ import (
 func Settings(form Form, content []byte) ([]string, error) {
 	if form == Env {
 		var names []string
-		for _, a := range assignments(content) {
+		for _, a := range envEntries(content) {
 			if name, is := settingOf(a.name); is {
 				names = append(names, name)
 			}
@@ -62,7 +62,7 @@ func RehearsedOptions(options []string) []string {
 // Env form is returned as separate variables in env.
 func Rehearsed(form Form, content []byte) (file []byte, env []string, err error) {
 	if form == Env {
-		for _, a := range assignments(content) {
+		for _, a := range envEntries(content) {
 			if name, is := settingOf(a.name); !is || !leftOut(name) {
 				env = append(env, a.name+"="+a.value)
 			}

@@ -2,18 +2,35 @@ package member
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
 )
 
-// An Installation is how etcd is installed on one host, or would be.
+// An Origin says where an Installation comes from.
+type Origin int
+
+// The origins.
+const (
+	FromInventory Origin = iota // its variables and Pigsty's defaults
+	FromSibling                 // another member
+	FromCopies                  // the copies that were kept when the host's files were removed
+	FromHost                    // the host's files or its running process
+)
+
+// An Installation is how etcd is installed on one host, or would be. The tools are beside
+// the binary. In the form config.Flags, Conf is the unit or one of its drop-ins.
 type Installation struct {
 	config.Layout
+	Origin Origin
 
-	Name               string
-	DataDir, WALDir    string // where the data is; WALDir is empty if the WAL is in DataDir
+	Name            string
+	DataDir, WALDir string // where the data is; WALDir is empty if the WAL is in DataDir
+	// PeerURL and ClientURL are where the member is expected. A damaged configuration may
+	// have others.
 	PeerURL, ClientURL string
 
 	// Next has the settings of the next start, after a daemon-reload. If Problem is set,
@@ -22,6 +39,45 @@ type Installation struct {
 	Problem error
 	// Running has the settings of the running process; nil if none runs or they are unknown.
 	Running *settings.Config
+
+	// Template has the files that the host should have.
+	Template Template
+}
+
+// A Template is a member's own files, or a sibling's with the names and addresses of
+// another host. It is empty if there is no member to learn from. It may hold secrets.
+type Template struct {
+	From  string // inventory name of the host that has the originals
+	Unit  File
+	Files []File // drop-ins, environment files and the configuration file
+	// Optional are the environment files that the unit names and that do not exist.
+	Optional []string
+}
+
+// A File is a file of an installation.
+type File struct {
+	Path string
+	host.File
+}
+
+// File returns the unit or another file by its path.
+func (t Template) File(path string) (File, bool) {
+	for _, f := range append([]File{t.Unit}, t.Files...) {
+		if f.Path == path && f.Exists {
+			return f, true
+		}
+	}
+	return File{}, false
+}
+
+// Own reports whether the installation was read from its host.
+func (in Installation) Own() bool { return in.Origin >= FromCopies }
+
+// DataDirs returns the data directory, and that of the WAL if there is one.
+func (in Installation) DataDirs() []string { return nonEmpty(in.DataDir, in.WALDir) }
+
+func nonEmpty(all ...string) []string {
+	return slices.DeleteFunc(all, func(s string) bool { return s == "" })
 }
 
 var errNotConfigured = errors.New("no member is configured")
@@ -32,7 +88,7 @@ func (in Installation) Configured() (config.Member, error) {
 	if in.Problem != nil {
 		return config.Member{}, in.Problem
 	}
-	if len(v) == 0 {
+	if !describesMember(v) {
 		return config.Member{}, errNotConfigured
 	}
 	m := config.Member{
@@ -51,3 +107,13 @@ func (in Installation) Configured() (config.Member, error) {
 	}
 	return m, nil
 }
+
+// describesMember distinguishes a member's settings from those that a package brings.
+func describesMember(v settings.Values) bool {
+	return v[peerURLs] != "" || v["initial-cluster"] != "" || slices.ContainsFunc(settings.Items(v[clientURLs]), func(u string) bool { return !parseEndpoint(u).local() })
+}
+
+const (
+	peerURLs   = "initial-advertise-peer-urls"
+	clientURLs = "advertise-client-urls"
+)

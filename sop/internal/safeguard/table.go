@@ -54,6 +54,8 @@ var safeguardTopics = []struct {
 			"the host is treated as one that is down, although its etcd may be running"},
 		{"clocks", "no host's clock is off by more than a second",
 			"certificate validity and lease expiry depend on the clocks"},
+		{"etcd-directory", "a directory that is emptied or given to a new cluster is not a system directory, and has etcd data or no other files", ""},
+		{"shared-directory", "a data directory that is emptied has no other files beside etcd's data", "the other files are moved or deleted with etcd's data"},
 		{"blank-host", "no etcd runs on the new host, its ports are free, and its data directory is empty or belongs to this member", ""},
 		{"ports-free", "only the host's own etcd listens on the ports of a new cluster", ""},
 		{"installed", "etcd is installed, in `etcd_version` if that is set, or there is a source to install it from. All hosts of a new cluster have the same minor version before they start", ""},
@@ -65,7 +67,7 @@ var safeguardTopics = []struct {
 		{"no-proxy", "the unit's environment has no HTTP proxy",
 			"traffic between members goes through the proxy"},
 		{"no-kubeadm", "etcd on these hosts is not a static pod of kubeadm, which manages its members itself", ""},
-		{"plain-unit", "with `etcd_conf_form: env`: the unit that a new member gets contains nothing specific to another member", ""},
+		{"plain-unit", "no unit, drop-in or further environment file would give a new or restored member the name, addresses or member list of another", ""},
 		{"stopped", "etcd has stopped and its ports are closed before its data is moved or deleted", ""},
 	}},
 	{"Creating and destroying", []safeguardText{

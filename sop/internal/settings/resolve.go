@@ -59,9 +59,8 @@ func (c Config) set(name, text, source string) {
 func Resolve(p Process, read func(file string) ([]byte, error)) (Config, error) {
 	given := newConfig()
 	for _, v := range p.Env {
-		// ETCD_VERSION is common in container images, and etcd unsets it.
-		if rest, ok := strings.CutPrefix(v.Name, "ETCD_"); ok && rest != "VERSION" && rest == strings.ToUpper(rest) {
-			given.set(strings.ToLower(strings.ReplaceAll(rest, "_", "-")), v.Value, v.Source)
+		if name, ok := OfVariable(v.Name); ok {
+			given.set(name, v.Value, v.Source)
 		}
 	}
 	for name, value := range Flags(p.Args) {
@@ -90,6 +89,27 @@ func Resolve(p Process, read func(file string) ([]byte, error)) (Config, error) 
 		return c, fmt.Errorf("%s: %w", file, err)
 	}
 	return c, nil
+}
+
+// OfVariable returns the setting that a variable stands for. A variable that etcd does not
+// know is no setting, and may be a secret. ETCD_VERSION is common in container images, and
+// etcd unsets it.
+func OfVariable(variable string) (name string, ok bool) {
+	rest, ok := strings.CutPrefix(variable, "ETCD_")
+	name = strings.ToLower(strings.ReplaceAll(rest, "_", "-"))
+	return name, ok && rest != "VERSION" && rest == strings.ToUpper(rest) && Lookup(name).Class != Unknown
+}
+
+// FromVariables returns the settings among assignments of the form NAME=value, unchecked.
+func FromVariables(assignments []string) Values {
+	values := Values{}
+	for _, a := range assignments {
+		variable, value, _ := strings.Cut(a, "=")
+		if name, ok := OfVariable(variable); ok {
+			values[name] = value
+		}
+	}
+	return values
 }
 
 // Flags returns the flags of a command line by name, unchecked.

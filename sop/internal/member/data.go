@@ -1,0 +1,83 @@
+package member
+
+import (
+	"cmp"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/settings"
+)
+
+// findData sets the directories. If the process and the configuration disagree, those
+// that hold the data count.
+func (in *Reading) findData(facts host.Facts, expected Installation, s Start, p host.Process) {
+	var candidates []Installation
+	add := func(data, wal string) {
+		switch {
+		case strings.HasPrefix(wal, data+"/"):
+			wal = ""
+		case wal != "" && wal == config.LogIn(expected.WALDir):
+			wal = expected.WALDir
+		}
+		candidates = append(candidates, Installation{DataDir: data, WALDir: wal})
+		in.Needed.Dirs = append(in.Needed.Dirs, nonEmpty(data, wal)...)
+	}
+	configured := func(dir string, v settings.Values) {
+		add(absolute(dir, cmp.Or(v["data-dir"], cmp.Or(v["name"], "default")+".etcd")), absolute(dir, v["wal-dir"]))
+	}
+	if in.Values != nil {
+		configured(s.Dir, in.Values)
+	}
+	if in.Running != nil && in.Values != nil {
+		configured(cmp.Or(p.Dir, s.Dir), in.Running.Values)
+		slices.Reverse(candidates)
+	}
+	// Open files have their links resolved, so they come after the names that the member uses.
+	if data, wal := openDirs(p); data != "" {
+		add(data, wal)
+	}
+	if len(candidates) == 0 {
+		return
+	}
+	if expected.Own() { // its process may have stopped since
+		add(expected.DataDir, expected.WALDir)
+	}
+	at := slices.IndexFunc(candidates, func(c Installation) bool { return c.HasData(facts) })
+	if at < 0 && expected.Own() && in.Origin == FromCopies {
+		at = len(candidates) - 1
+	}
+	in.DataDir, in.WALDir = candidates[max(at, 0)].DataDir, candidates[max(at, 0)].WALDir
+}
+
+func openDirs(p host.Process) (data, wal string) {
+	for _, file := range p.Open {
+		if dir, ok := strings.CutSuffix(file, "/member/snap/db"); ok {
+			data = dir
+		} else if path.Ext(file) == ".wal" {
+			wal = path.Dir(file)
+		}
+	}
+	return data, wal
+}
+
+// HasData reports whether the directories hold etcd data, or cannot be read.
+func (in Installation) HasData(facts host.Facts) bool {
+	return slices.ContainsFunc(in.DataDirs(), func(dir string) bool { return HoldsData(facts.Dirs[dir]) || facts.Dirs[dir].Problem != "" })
+}
+
+// HoldsData reports whether a directory has a member's data, whole or in part.
+func HoldsData(d host.Dir) bool { return d.WAL || slices.Contains(d.Entries, "member") }
+
+// ownEntries match what etcd, a filesystem, useradd or an administrator's backup of the
+// data leaves in a data directory.
+var ownEntries = []string{"member", "member[._-]*", "wal", "wal.*", "*.wal", "*.wal.broken", "[01].tmp", ".touch", "fixtures", "lost+found", ".bash*", ".profile"}
+
+// OtherFiles returns the entries of a data directory that are not etcd's.
+func OtherFiles(d host.Dir) []string {
+	return slices.DeleteFunc(slices.Clone(d.Entries), func(entry string) bool {
+		return slices.ContainsFunc(ownEntries, func(pattern string) bool { ok, _ := path.Match(pattern, entry); return ok })
+	})
+}

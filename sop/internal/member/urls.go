@@ -1,0 +1,179 @@
+package member
+
+import (
+	"cmp"
+	"net"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/hostlocal"
+	"github.com/etcdrill/etcdrill/sop/internal/settings"
+)
+
+// An endpoint is a parsed URL. It is zero for one that is not valid.
+type endpoint struct{ scheme, host, port string }
+
+func parseEndpoint(text string) endpoint {
+	u, err := url.Parse(text)
+	if err != nil || !strings.HasPrefix(u.Scheme, "http") || u.Port() == "" {
+		return endpoint{}
+	}
+	return endpoint{u.Scheme, u.Hostname(), u.Port()}
+}
+
+func (e endpoint) String() string { return e.scheme + "://" + net.JoinHostPort(e.host, e.port) }
+
+// local reports whether other hosts cannot use the endpoint.
+func (e endpoint) local() bool {
+	return e.host == "" || shortName(e.host) == "localhost" || hostlocal.Is(e.host) || net.ParseIP(e.host).IsUnspecified()
+}
+
+func isIP(host string) bool {
+	_, err := netip.ParseAddr(host)
+	return err == nil
+}
+
+// firstRemote returns the first URL of a list that other hosts can use, or else the first.
+func firstRemote(list string) string {
+	all := append(settings.Items(list), "")
+	return all[max(0, slices.IndexFunc(all, func(u string) bool { return !parseEndpoint(u).local() }))]
+}
+
+// has reports whether an address or a name is known to be the host's.
+func (c Cluster) has(n *node, address string) bool {
+	own := nonEmpty(slices.Concat([]string{n.Spec.Name, n.Spec.IP, n.Spec.Addr}, n.Facts.Addrs)...)
+	return !(endpoint{host: address}).local() && slices.ContainsFunc(append([]string{address}, c.Addresses[address]...), func(a string) bool { return slices.Contains(own, a) })
+}
+
+// match finds each host's entry in the member list. Stronger evidence comes first, so that
+// a host with a copy of another's configuration does not get that member.
+func (c Cluster) match(nodes []*node) {
+	matched := map[*Listed]bool{}
+	for _, fits := range []func(*node, *Listed, endpoint) bool{
+		func(n *node, _ *Listed, e endpoint) bool { return e == parseEndpoint(n.Declared.PeerURL) },
+		func(n *node, _ *Listed, e endpoint) bool { return e.host == parseEndpoint(n.Declared.PeerURL).host },
+		func(n *node, _ *Listed, e endpoint) bool { return e == parseEndpoint(n.Previous.PeerURL) },
+		func(n *node, m *Listed, e endpoint) bool {
+			return !n.Outside && (m.AnswersOn == n.Spec.Name || c.has(n, e.host))
+		},
+		func(n *node, _ *Listed, e endpoint) bool {
+			return !n.Outside && !isIP(e.host) && (e == parseEndpoint(n.Reading.PeerURL) || shortName(e.host) == shortName(n.hostname()))
+		},
+		func(n *node, _ *Listed, e endpoint) bool { return !isIP(e.host) && c.has(n, e.host) },
+	} {
+		for _, n := range nodes {
+			for i := range c.Members {
+				m := &c.Members[i]
+				if n.listed == nil && n.Spec.Name != "" && !matched[m] && slices.ContainsFunc(m.PeerURLs, func(u string) bool { e := parseEndpoint(u); return e.host != "" && fits(n, m, e) }) {
+					n.listed, matched[m] = m, true
+				}
+			}
+		}
+	}
+}
+
+// setURLs sets where each member is expected. Scheme and ports are those of most members,
+// so that one damaged configuration stands out, unless the inventory sets them.
+func (c Cluster) setURLs(nodes, siblings []*node) {
+	for _, side := range []struct {
+		portVariable, listen string
+		url                  func(*Installation) *string
+		listed               func(*Listed) []string
+	}{
+		{"etcd_peer_port", "listen-peer-urls", func(in *Installation) *string { return &in.PeerURL }, func(m *Listed) []string { return m.PeerURLs }},
+		{"etcd_port", "listen-client-urls", func(in *Installation) *string { return &in.ClientURL }, func(m *Listed) []string { return m.ClientURLs }},
+	} {
+		var schemes, ports []string
+		addresses := map[*node]string{}
+		for _, n := range nodes {
+			declared := parseEndpoint(*side.url(&n.Declared))
+			var urls []string
+			if n.listed != nil && (!c.Vacate || c.Recall) {
+				urls = side.listed(n.listed)
+			}
+			if len(urls) == 0 && slices.Contains(siblings, n) {
+				urls = []string{*side.url(&n.Reading.Installation)}
+			}
+			e := parseEndpoint(firstRemote(strings.Join(urls, ",")))
+			if slices.Contains(urls, declared.String()) {
+				e = declared
+			}
+			if listen := n.Reading.Values[side.listen]; e.port != "" && (listen == "" || strings.Contains(listen, ":"+e.port)) {
+				if schemes = append(schemes, e.scheme); !n.Spec.IsSet(side.portVariable) {
+					ports = append(ports, e.port)
+				}
+			}
+			twice := slices.ContainsFunc(siblings, func(o *node) bool { return o != n && *side.url(&o.Reading.Installation) == e.String() })
+			if !e.local() && (c.has(n, e.host) || !isIP(e.host) && (n.listed != nil || !twice)) {
+				addresses[n] = e.host
+			} else if e.host != "" {
+				addresses[n] = declared.host // it has moved, or is damaged
+			}
+		}
+		for _, n := range nodes {
+			e := parseEndpoint(*side.url(&n.Declared))
+			if e.port == "" {
+				continue // not a valid host; procedures refuse it
+			}
+			if !n.Spec.IsSet("etcd_scheme") {
+				e.scheme = majority(schemes, e.scheme)
+			}
+			if !n.Spec.IsSet(side.portVariable) {
+				e.port = majority(ports, e.port)
+			}
+			if address, known := addresses[n]; known {
+				e.host = address
+			} else if !n.present || n.listed == nil && len(c.Members) == 0 {
+				var votes []string
+				for _, s := range nodes {
+					if addresses[s] != "" && (s.hostname() != "" || len(s.Facts.Addrs) > 0) {
+						votes = append(votes, cmp.Or(n.addressLike(s, addresses[s]), e.host))
+					}
+				}
+				if address := majority(votes, e.host); !slices.ContainsFunc(nodes, func(s *node) bool { return addresses[s] == address }) {
+					e.host = address
+				}
+			}
+			*side.url(&n.in) = e.String()
+		}
+	}
+	autoTLS := len(siblings) > 0 && !slices.ContainsFunc(siblings, func(s *node) bool { return s.Reading.TLS })
+	for _, n := range nodes {
+		n.in.TLS = (!autoTLS || n.Spec.IsSet("etcd_scheme")) && (strings.HasPrefix(n.in.PeerURL, "https:") || strings.HasPrefix(n.in.ClientURL, "https:"))
+	}
+}
+
+// majority is mostFrequent with a value that wins a tie, or if there is no other.
+func majority(all []string, preferred string) string {
+	if at := slices.Index(all, preferred); at > 0 {
+		all = slices.Concat(all[at:], all[:at])
+	}
+	return cmp.Or(mostFrequent(all), preferred)
+}
+
+// addressLike returns what a host has in the place of a sibling's address: its host name,
+// or its address in the same network. It returns "" for the inventory's address.
+func (n *node) addressLike(sibling *node, address string) string {
+	ip, err := netip.ParseAddr(address)
+	switch {
+	case address == parseEndpoint(sibling.Declared.PeerURL).host:
+		return ""
+	case address == sibling.Spec.Name && !isIP(n.Spec.Name):
+		return n.Spec.Name
+	case err != nil:
+		if name := ReplaceWord(address, shortName(sibling.hostname()), shortName(n.hostname())); name != address && !(endpoint{host: name}).local() {
+			return name
+		}
+		return ""
+	}
+	for bits := ip.BitLen(); bits >= ip.BitLen()/2; bits-- {
+		for _, own := range n.Facts.Addrs {
+			if a, err := netip.ParseAddr(own); err == nil && netip.PrefixFrom(ip, bits).Contains(a) {
+				return own
+			}
+		}
+	}
+	return ""
+}
