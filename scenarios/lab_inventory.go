@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -24,7 +25,29 @@ func TwinInventory(ctx context.Context, inv *inventory.Inventory, group string, 
 		return nil, nil, err
 	}
 	text, left = ForLab(text, g, etcds...)
-	return text, append(left, missingInTwin(inv, group, text)...), nil
+	left = append(left, missingInTwin(inv, group, text)...)
+	byAddress := aKey.ReplaceAllFunc(text, func(line []byte) []byte {
+		name := bytes.Trim(line, " :")
+		return bytes.Replace(line, name, []byte(addressIn(inv)(string(name))), 1)
+	})
+	if !bytes.Equal(byAddress, text) {
+		left = append(left, "the inventory's aliases: the lab lists those hosts by their addresses")
+	}
+	return byAddress, left, nil
+}
+
+// aKey matches a key of a twin's YAML that may be a host.
+var aKey = regexp.MustCompile(`(?m)^ +[A-Za-z][\w.-]*:`)
+
+// addressIn returns a function that replaces an inventory's alias with its address, and
+// leaves any other word as it is.
+func addressIn(inv *inventory.Inventory) func(string) string {
+	return func(word string) string {
+		if inv == nil || !hostName.MatchString(word) {
+			return word
+		}
+		return cmp.Or(inv.Host(word).IP, word)
+	}
 }
 
 // missingInTwin lists the inventory problems that make a procedure refuse to run in production

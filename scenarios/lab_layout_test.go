@@ -35,6 +35,17 @@ func TestCommandsNameHostsAsTheInventoryDoes(t *testing.T) {
 	require.Equal(t, byAddress, withHosts(byName, r.address))
 }
 
+func TestTwinListsAliasesByAddress(t *testing.T) {
+	lab, err := NewLabLayout("kubespray")
+	require.NoError(t, err)
+	twin, err := twinOf(RehearseSpec{Inventory: lab.Inventory, Group: "etcd", Members: []string{"node1", "node2", "node3"}, Args: []string{"addMember", "node4"}})
+	require.NoError(t, err)
+	require.Equal(t, []string{"addMember", spare}, twin.args)
+	hosts, err := labHosts(RigSpec{Inventory: twin.founding, Group: "etcd", Spares: twin.spares})
+	require.NoError(t, err)
+	require.Equal(t, []string{firstHost, secondHost, third, spare}, hosts)
+}
+
 func TestLikeSiblingsFindsDifferences(t *testing.T) {
 	SkipIfShort(t)
 	t.Parallel()

@@ -169,7 +169,7 @@ func twinOf(spec RehearseSpec) (twin, error) {
 	var named, left []string
 	for _, w := range t.args[1:] {
 		hosts := strings.Split(w, ",")
-		if _, err := netip.ParseAddr(hosts[0]); err == nil { // a list of addresses, not a flag
+		if _, err := netip.ParseAddr(addressIn(inv)(hosts[0])); err == nil { // a list of hosts, not a flag
 			named = append(named, hosts...)
 		}
 	}
@@ -177,6 +177,11 @@ func twinOf(spec RehearseSpec) (twin, error) {
 		return t, err
 	}
 	t.unknown = append(t.unknown, left...)
+	if g, err = groupOf(t.inventory, spec.Group); err != nil {
+		return t, err
+	}
+	t.args, t.members = append(t.args[:1], withHosts(t.args[1:], addressIn(inv))...), mapped(t.members, addressIn(inv))
+	named = mapped(named, addressIn(inv))
 	if len(t.members) == 0 {
 		for _, h := range g.Hosts {
 			if !setup.subjectIsNew || h.Name != subjectOf(t.args) {

@@ -155,6 +155,7 @@ func (f *scenarioFile) command(n *yaml.Node, consent bool) []string {
 	if consent && !has("-confirm") && slices.ContainsFunc(targets[i].Flags, func(f command.Flag) bool { return f.Name == "confirm" }) {
 		words = append(words, "-confirm=CONSENT")
 	}
+	copy(words[1:], withHosts(words[1:], addressIn(f.sc.Start.Inventory)))
 	f.prepare(n, words)
 	return words
 }

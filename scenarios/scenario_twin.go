@@ -34,7 +34,7 @@ func (s Start) listed() (hosts []string) {
 		}
 	} else if g, err := s.Inventory.Group(s.group()); err == nil { // else twin reports it
 		for _, h := range g.Hosts {
-			hosts = append(hosts, h.Name)
+			hosts = append(hosts, addressIn(s.Inventory)(h.Name))
 		}
 	}
 	return hosts

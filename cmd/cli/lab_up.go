@@ -124,14 +124,6 @@ func (p Program) wantedLab(ctx context.Context, c command.Call) (labRequest, err
 	if err != nil {
 		return want, err
 	}
-	hosts := slices.Concat(g.Clients(), spare, c.List("hosts"))
-	for _, h := range g.Hosts {
-		hosts = append(hosts, h.Name)
-	}
-	want.hosts = sortedSet(hosts)
-	for _, pg := range g.Postgres {
-		want.databases = append(want.databases, pg.Host)
-	}
 	var left []string
 	etcds := append(slices.Clone(want.etcds), machine.EmbeddedVersion())
 	if file == "" {
@@ -141,6 +133,20 @@ func (p Program) wantedLab(ctx context.Context, c command.Call) (labRequest, err
 	}
 	for _, l := range left {
 		fmt.Fprintln(p.Stderr, "left out: "+l)
+	}
+	if inv, err = inventory.Parse("of the lab", want.inventory); err != nil { // it has no aliases
+		return want, err
+	}
+	if g, err = inv.Group(name); err != nil {
+		return want, err
+	}
+	hosts := slices.Concat(g.Clients(), spare, c.List("hosts"))
+	for _, h := range g.Hosts {
+		hosts = append(hosts, h.Name)
+	}
+	want.hosts = sortedSet(hosts)
+	for _, pg := range g.Postgres {
+		want.databases = append(want.databases, pg.Host)
 	}
 	return want, nil
 }
