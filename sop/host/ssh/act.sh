@@ -1,7 +1,7 @@
-# Each of these makes one change, and may be asked for again. What it says goes
-# to standard error.
+# Functions that change a host. Each makes one change and is safe to retry. Messages go to
+# standard error.
 
-# resolve PATH: follows symbolic links, the last one too, and gives $real
+# resolve PATH: sets $real to the path with all symbolic links resolved
 resolve() {
 	at=$1 real=$1
 	while [ "$at" ]; do
@@ -13,15 +13,15 @@ resolve() {
 	done
 }
 
-# known OWNER GROUP: that they exist, as install asks
-known() {
+# check_owner OWNER GROUP: fails as install does if either does not exist
+check_owner() {
 	id -u -- "$1" >/dev/null 2>&1 || die "install: invalid user '$1'"
 	getent group -- "$2" >/dev/null 2>&1 || die "install: invalid group '$2'"
 }
 
-# stage PATH: an empty file $tmp beside $real, with what is kept of the file that
-# it is to replace: owner, mode, ACL, label. Those that a run which was cut off
-# has left are swept, since they may hold a key.
+# stage PATH: creates an empty file $tmp beside $real, with the owner, mode, ACL and label of
+# the file that it will replace. It removes the staged files of interrupted runs, because
+# they may hold a key.
 stage() {
 	resolve "$1"
 	case $real in
@@ -37,38 +37,38 @@ stage() {
 		[ -d "$at" ] || die "install: failed to access '$1': Not a directory"
 		die "install: cannot create regular file '$1': No such file or directory"
 	fi
-	fresh=y
+	is_new=y
 	for old in "$dir/.${real##*/}".new-??????; do
 		[ -e "$old" ] && rm -f -- "$old"
 	done
 	tmp=$(umask 077 && mktemp -- "$dir/.${real##*/}.new-XXXXXX") || exit 1
 	if [ -e "$real" ]; then
-		fresh=
-		cp --attributes-only --preserve=all -- "$real" "$tmp" || undo
+		is_new=
+		cp --attributes-only --preserve=all -- "$real" "$tmp" || discard
 	fi
 }
 
-undo() { # [WHY]
+discard() { # [MESSAGE]: removes the staged file and fails
 	rm -f -- "$tmp"
 	[ $# = 0 ] || printf '%s\n' "$*" >&2
 	exit 1
 }
 
-# settle OWNER GROUP MODE: what is not so yet
-settle() {
+# set_owner_and_mode OWNER GROUP MODE: applies them to the staged file
+set_owner_and_mode() {
 	if ! chown -- "$1:$2" "$tmp"; then
 		rm -f -- "$tmp"
-		known "$1" "$2"
+		check_owner "$1" "$2"
 		exit 1
 	fi
-	chmod -- "$3" "$tmp" || undo
+	chmod -- "$3" "$tmp" || discard
 }
 
-# place: the new file takes the old one's place, whole and on the disk
-place() {
-	sync -- "$tmp" || undo
-	mv -fT -- "$tmp" "$real" || undo
-	if [ "$fresh" ] && command -v restorecon >/dev/null 2>&1; then
+# commit_file: replaces the target with the staged file, atomically and durably
+commit_file() {
+	sync -- "$tmp" || discard
+	mv -fT -- "$tmp" "$real" || discard
+	if [ "$is_new" ] && command -v restorecon >/dev/null 2>&1; then
 		restorecon -- "$real" >/dev/null 2>&1 # only where SELinux is on
 	fi
 	sync -- "$dir" || exit 1
@@ -76,56 +76,56 @@ place() {
 
 write_file() { # PATH OWNER GROUP MODE, and $content in base64
 	stage "$1"
-	settle "$2" "$3" "$4"
-	printf %s "$content" | base64 -d >"$tmp" || undo
-	place
+	set_owner_and_mode "$2" "$3" "$4"
+	printf %s "$content" | base64 -d >"$tmp" || discard
+	commit_file
 }
 
 put_program() { # PATH LENGTH SHA256, and the program on standard input
 	receive "$@"
-	settle root root 0755
-	place
+	set_owner_and_mode root root 0755
+	commit_file
 }
 
 receive() { # PATH LENGTH SHA256
 	stage "$1"
-	head -c "$2" >"$tmp" || undo
-	got=$(sha256sum <"$tmp") || undo
-	[ "${got%% *}" = "$3" ] || undo "$1: its sha256 is ${got%% *} on arrival, and not $3"
+	head -c "$2" >"$tmp" || discard
+	got=$(sha256sum <"$tmp") || discard
+	[ "${got%% *}" = "$3" ] || discard "$1: its sha256 is ${got%% *} on arrival, and not $3"
 }
 
 put_file() { # PATH LENGTH SHA256, and the file on standard input
 	receive "$@"
-	settle root root 0600
-	place
+	set_owner_and_mode root root 0600
+	commit_file
 }
 
 copy_program() { # FROM PATH
 	[ -f "$1" ] || die "install: cannot stat '$1': No such file or directory"
 	stage "$2"
-	cat -- "$1" >"$tmp" || undo
-	settle root root 0755
-	place
+	cat -- "$1" >"$tmp" || discard
+	set_owner_and_mode root root 0755
+	commit_file
 }
 
 have_file() { # PATH SHA256: status 3 when it has to be sent
 	[ -f "$1" ] || exit 3
 }
 
-# restore_data PROGRAM WORK WALWORK DATA WAL OWNER GROUP ARGUMENTS: what etcdutl
-# makes is moved into place when it is whole, and never over other data. One of
-# these that was left behind may still run: each works in a directory of its own.
+# restore_data PROGRAM WORK WALWORK DATA WAL OWNER GROUP ARGUMENTS: moves the output of
+# etcdutl into place once it is complete, and never over other data. Each call has its own
+# scratch directory, because an interrupted one may still be running.
 restore_data() {
 	program=$1 work=$2 walwork=$3 data=$4 wal=$5 owner=$6 group=$7
 	shift 7
-	known "$owner" "$group"
+	check_owner "$owner" "$group"
 	[ -d "$data" ] || die "restore: $data: No such directory"
 	if [ -e "$data/member" ]; then
 		die "restore: cannot overwrite '$data/member': File exists"
 	fi
-	made=$(umask 077 && mktemp -d -- "$work/made-XXXXXX") || exit 1
+	scratch=$(umask 077 && mktemp -d -- "$work/made-XXXXXX") || exit 1
 	log=
-	trap 'rm -rf -- "$made" ${log:+"$log"}' EXIT
+	trap 'rm -rf -- "$scratch" ${log:+"$log"}' EXIT
 	if [ "$wal" ]; then
 		log=$(umask 077 && mktemp -d -- "$walwork/made-XXXXXX") || exit 1
 		set -- "$@" "--wal-dir=$log/wal"
@@ -134,20 +134,20 @@ restore_data() {
 	while [ "$n" -gt 0 ]; do
 		a=$1
 		shift
-		case $a in --data-dir=@DATA@) a=--data-dir=$made/data ;; esac
+		case $a in --data-dir=@DATA@) a=--data-dir=$scratch/data ;; esac
 		set -- "$@" "$a"
 		n=$((n - 1))
 	done
 	if [ "$program" ]; then
-		said=$("$program" "$@" 2>&1 </dev/null) || die "$(printf '%s\n' "$said" | tail -n 5)"
+		output=$("$program" "$@" 2>&1 </dev/null) || die "$(printf '%s\n' "$output" | tail -n 5)"
 	else # the argument is a data directory that was restored elsewhere
-		mv -T -- "$1" "$made/data" || exit 1
-		[ -z "$log" ] || mv -T -- "$made/data/member/wal" "$log/wal" || exit 1
+		mv -T -- "$1" "$scratch/data" || exit 1
+		[ -z "$log" ] || mv -T -- "$scratch/data/member/wal" "$log/wal" || exit 1
 	fi
-	chown -R -- "$owner:$group" "$made/data" ${log:+"$log/wal"} || exit 1
-	find "$made" ${log:+"$log"} -type f -exec "${gnu}sync" -- {} + || exit 1
+	chown -R -- "$owner:$group" "$scratch/data" ${log:+"$log/wal"} || exit 1
+	find "$scratch" ${log:+"$log"} -type f -exec "${gnu}sync" -- {} + || exit 1
 	if [ "$log" ]; then
-		if [ -e "$wal" ]; then # of one of these that was cut off
+		if [ -e "$wal" ]; then # left by an interrupted restore
 			for f in "$log/wal"/*; do
 				mv -fT -- "$f" "$wal/${f##*/}" || exit 1
 			done
@@ -156,7 +156,7 @@ restore_data() {
 		fi
 		sync -- "$wal" "${wal%/*}/" || exit 1
 	fi
-	if ! mv -nT -- "$made/data/member" "$data/member" || [ -e "$made/data/member" ]; then
+	if ! mv -nT -- "$scratch/data/member" "$data/member" || [ -e "$scratch/data/member" ]; then
 		die "mv: cannot overwrite '$data/member': File exists"
 	fi
 	if command -v restorecon >/dev/null 2>&1; then
@@ -165,25 +165,25 @@ restore_data() {
 	sync -- "$data" || exit 1
 }
 
-# replay_log PROGRAM DATA WAL WORK SEGMENT OFFSET PATH, and $record and $conf in
-# base64: etcd runs on a copy until it serves. One that was left behind runs in a
-# directory of its own, and not for ever.
+# replay_log PROGRAM DATA WAL WORK SEGMENT OFFSET PATH, and $record and $conf in base64:
+# runs etcd on a copy of the data until it is ready. The etcd of an interrupted call is
+# harmless: it has its own directory and a timeout.
 replay_log() {
 	program=$1 data=$2 wal=$3 work=$4 segment=$5 offset=$6 to=$7
 	[ -e "$to" ] && return
 	[ -x "$program" ] || die "$program: not found"
-	made=$(umask 077 && mktemp -d -- "$work/made-XXXXXX") || exit 1
-	trap 'rm -rf -- "$made"' EXIT
-	# With -L: behind a link to another disk etcd would work on the data itself.
-	mkdir -- "$made/data" && cp -aL -- "$data/member" "$made/data/member" || exit 1
+	scratch=$(umask 077 && mktemp -d -- "$work/made-XXXXXX") || exit 1
+	trap 'rm -rf -- "$scratch"' EXIT
+	# Without -L, etcd would follow a symbolic link and change the original data.
+	mkdir -- "$scratch/data" && cp -aL -- "$data/member" "$scratch/data/member" || exit 1
 	if [ "$wal" ]; then
-		mkdir -p -- "$made/data/member/wal" && cp -aL -- "$wal"/*.wal "$made/data/member/wal/" || exit 1
+		mkdir -p -- "$scratch/data/member/wal" && cp -aL -- "$wal"/*.wal "$scratch/data/member/wal/" || exit 1
 	fi
 	if [ "$record" ]; then
-		last=$made/data/member/wal/$segment
+		last=$scratch/data/member/wal/$segment
 		truncate -s "$offset" -- "$last" && printf %s "$record" | base64 -d >>"$last" || exit 1
 	fi
-	cd -- "$made" && printf %s "$conf" | base64 -d >etcd.yml || exit 1
+	cd -- "$scratch" && printf %s "$conf" | base64 -d >etcd.yml || exit 1
 	timeout -k 5 1500 "$program" --config-file=etcd.yml >log 2>&1 </dev/null &
 	pid=$!
 	until grep -q "$serves" log; do
@@ -242,18 +242,18 @@ unit() { # VERB UNIT [--no-block]
 	exit "$status"
 }
 
-# mounted PATH: whether something is mounted there; within PATH: the first mount
-# point below it. Blanks stand as \040 in that list.
+# mounted PATH: whether it is a mount point. mount_below PATH: prints the first mount point
+# below it. mountinfo escapes a space as \040.
 mounted() {
-	cut -d ' ' -f 5 /proc/self/mountinfo | grep -qxF -- "$(coded "$1")"
+	cut -d ' ' -f 5 /proc/self/mountinfo | grep -qxF -- "$(mountinfo_escape "$1")"
 }
-within() {
-	want=$(coded "$1")
+mount_below() {
+	want=$(mountinfo_escape "$1")
 	cut -d ' ' -f 5 /proc/self/mountinfo | while read -r m; do
 		case $m in "$want"/*) printf '%s\n' "$m" && break ;; esac
 	done | sed -e 's/\\040/ /g' -e 's/\\011/	/g' -e 's/\\134/\\/g'
 }
-coded() {
+mountinfo_escape() {
 	printf %s "$1" | sed -e 's/\\/\\134/g' -e 's/ /\\040/g' -e 's/	/\\011/g'
 }
 
@@ -268,8 +268,8 @@ set_aside() { # PATH STAMP
 	for f in * .[!.]* ..?*; do
 		[ -e "$f" ] || [ -L "$f" ] || continue
 		case $f in .removed-*) continue ;; esac
-		mount=$(within "$real/$f")
-		if [ "$mount" ] || mounted "$real/$f"; then # one below would go along, until the next boot
+		mount=$(mount_below "$real/$f")
+		if [ "$mount" ] || mounted "$real/$f"; then # a nested mount would move too, until the next boot
 			die "mv: cannot move '${mount:-$real/$f}' to '$to': Device or resource busy"
 		fi
 		if [ -e "$to/$f" ] || [ -L "$to/$f" ]; then
@@ -293,17 +293,16 @@ delete_in() { # PATH
 	*) die "delete what is in $1: $real is less than two levels deep" ;;
 	esac
 	[ -d "$real" ] || die "delete what is in $1: Not a directory"
-	mount=$(within "$real")
+	mount=$(mount_below "$real")
 	[ -z "$mount" ] || die "find: cannot delete '$mount': Device or resource busy"
 	find "$real" -xdev -mindepth 1 -delete || exit 1
 	sync -- "$real" || exit 1
 }
 
-# The lock is two lines: the token, and who holds it. A lock without words would
-# hold for ever if the host died here, so the file is made with its words and
-# then linked, which is as exclusive. Those who take one over do it one by one,
-# where there is flock.
-guard() {
+# The lock file has two lines: the token and the holder. An empty lock file could never be
+# released, so the file is written first and then hard-linked, which is also exclusive.
+# Takeovers are serialized if the host has flock.
+serialize() {
 	if command -v flock >/dev/null 2>&1; then
 		exec 9</run
 		flock -w 2 9 || die "another process holds /run for more than 2 s"
@@ -313,7 +312,7 @@ guard() {
 claim() { # LOCK TOKEN OWNER SUPERSEDED...
 	lock=$1 token=$2 owner=$3
 	shift 3
-	guard
+	serialize
 	new=$(mktemp -- "$lock.new-XXXXXX") || exit 1
 	chmod 0644 -- "$new"
 	printf '%s\n%s\n' "$token" "$owner" >"$new" || { rm -f -- "$new"; exit 1; }
@@ -336,7 +335,7 @@ claim() { # LOCK TOKEN OWNER SUPERSEDED...
 
 release() { # LOCK TOKEN
 	[ -e "$1" ] || return 0
-	guard
+	serialize
 	held=
 	read -r held <"$1" || [ -e "$1" ] || return 0
 	[ "$held" = "$2" ] || return 0
@@ -356,19 +355,19 @@ note() { # $line
 	fi
 }
 
-# Debian starts what it installs, unless policy-rc.d says no. Ours says no only
-# while this very process lives, so that one that is left behind does nothing;
-# and asks the one that was there before.
+# Debian starts the services that it installs, unless policy-rc.d forbids it. Our policy
+# forbids it only while this process runs, so a leftover file is harmless. Otherwise it
+# calls the previous policy.
 policy=/usr/sbin/policy-rc.d
 forbid_starts() {
 	if [ -e "$policy" ] && ! grep -q 'written by etcdrill' "$policy"; then
 		mv -fT -- "$policy" "$policy.etcdrill" || exit 1
 	fi
-	born=$(cut -d ' ' -f 22 "/proc/$$/stat")
+	start_time=$(cut -d ' ' -f 22 "/proc/$$/stat")
 	cat >"$policy.new" <<END || exit 1
 #!/bin/sh
 # written by etcdrill while it installs a package; means nothing afterwards
-[ "\$(cut -d ' ' -f 22 /proc/$$/stat 2>/dev/null)" = $born ] && exit 101
+[ "\$(cut -d ' ' -f 22 /proc/$$/stat 2>/dev/null)" = $start_time ] && exit 101
 [ ! -x $policy.etcdrill ] || exec $policy.etcdrill "\$@"
 END
 	chmod 0755 "$policy.new" && mv -fT -- "$policy.new" "$policy" || exit 1
@@ -381,32 +380,32 @@ allow_starts() {
 	fi
 }
 
-# meant PACKAGE VERSION: what a version with a * at its end means: to apt 3.6.13 is one
-# of 3.6.1*, too.
-meant() {
+# apt_version PACKAGE VERSION: resolves a version that ends in *. apt's own matching would
+# accept 3.6.13 for 3.6.1*.
+apt_version() {
 	case $2 in
 	*[0-9]\*) ;;
 	*) printf %s "$2" && return ;;
 	esac
-	whole=${2%?}
+	prefix=${2%?}
 	found=$(apt-cache madison -- "$1" | while IFS='| ' read -r _ v _; do
-		case $v in "$whole" | "$whole"[!0-9]* | *:"$whole" | *:"$whole"[!0-9]*) printf '%s\n' "$v" ;; esac
+		case $v in "$prefix" | "$prefix"[!0-9]* | *:"$prefix" | *:"$prefix"[!0-9]*) printf '%s\n' "$v" ;; esac
 	done)
-	printf '%s\n' "${found:-$whole}" | head -n 1
+	printf '%s\n' "${found:-$prefix}" | head -n 1
 }
 
-# A package may restart what it brings by systemctl itself, which asks no policy: so
-# systemctl leaves alone what runs. needrestart comes after apt: on Ubuntu it restarts
-# all that runs on an older library or program, etcd, Patroni and PostgreSQL too. MODE
-# is for one that does not know SUSPEND.
-apt_install() { # PACKAGE VERSION, which may be older than what is there
-	what=$1 older=
+# A package's scripts may call systemctl directly, which ignores policy-rc.d. SYSTEMD_OFFLINE
+# prevents those restarts. On Ubuntu, needrestart runs after apt and restarts every service
+# with an outdated library or program, including etcd, Patroni and PostgreSQL.
+# NEEDRESTART_MODE is for versions without NEEDRESTART_SUSPEND.
+apt_install() { # PACKAGE VERSION, which may be older than the installed one
+	package=$1 downgrade=
 	if [ "$2" ]; then
-		what=$1=$(meant "$1" "$2") older=--allow-downgrades
+		package=$1=$(apt_version "$1" "$2") downgrade=--allow-downgrades
 	fi
 	SYSTEMD_OFFLINE=1 DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 NEEDRESTART_MODE=l \
-		apt-get -q -y $older --no-install-recommends -o DPkg::Lock::Timeout=60 \
-		-o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold install -- "$what" </dev/null >&2
+		apt-get -q -y $downgrade --no-install-recommends -o DPkg::Lock::Timeout=60 \
+		-o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold install -- "$package" </dev/null >&2
 }
 
 install_package() { # PACKAGE VERSION
@@ -416,7 +415,7 @@ install_package() { # PACKAGE VERSION
 		'installed '*) [ "$2" ] || return 0 ;;
 		esac
 		forbid_starts
-		# Lists that are old or not there are the usual reason for a failure.
+		# Outdated or missing package lists are the usual cause of a failure.
 		apt_install "$1" "$2" || { apt-get -q update </dev/null >&2 && apt_install "$1" "$2"; }
 		status=$?
 		allow_starts
@@ -429,10 +428,10 @@ install_package() { # PACKAGE VERSION
 		version=$2
 		case $version in
 		*-*) ;;
-		*.*.*[0-9]\*) version=${version%?}-* ;; # to dnf, too, 3.6.13 is one of 3.6.1*
+		*.*.*[0-9]\*) version=${version%?}-* ;; # in dnf too, 3.6.1* matches 3.6.13
 		esac
-		# A package may restart what it brings when another version comes: Fedora's etcd
-		# does. So systemctl leaves alone what runs; it enables and disables all the same.
+		# A package may restart its service on an upgrade, as Fedora's etcd does.
+		# SYSTEMD_OFFLINE prevents that, and still lets it enable and disable units.
 		SYSTEMD_OFFLINE=1 dnf -y install "$1${version:+-$version}" </dev/null >&2
 		return
 	fi
