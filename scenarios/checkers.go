@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/lab/workload"
+	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
 // judge stops the workload and runs the checkers on its history and on the cluster's data. It
@@ -89,7 +90,15 @@ func (s *stage) listed(e check.Evidence) {
 		return
 	}
 	found := Finding{Checker: inventoryCheck, Verdict: Pass}
-	if err := lists(s.rig.Inventory(), s.rig.Group, mapped(s.intended, s.rig.listedAs)); err != nil {
+	want := mapped(s.intended, s.rig.listedAs)
+	if inv, err := inventory.Read(s.rig.Inventory()); err == nil { // else lists reports it
+		for _, h := range s.left {
+			if inv.ManualRemoval(s.rig.Group, h) != "" { // etcdrill leaves this edit to the user
+				want = append(want, h)
+			}
+		}
+	}
+	if err := lists(s.rig.Inventory(), s.rig.Group, want); err != nil {
 		found.Verdict, found.Reason = Violation, err.Error()
 		s.summary.blamed(found)
 	}
