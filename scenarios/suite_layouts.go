@@ -9,7 +9,6 @@ import (
 
 	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/scenarios/internal/layout"
-	"github.com/etcdrill/etcdrill/sop"
 )
 
 // layoutRows returns the scenarios that run procedures on clusters that other tools installed.
@@ -25,7 +24,7 @@ func layoutRows() (rows []Scenario) {
 			{Name: "restart", Procedure: "restart", Ending: healthy},
 			{Name: "rotate", Procedure: "rotateCerts", Ending: healthy},
 			{Name: "restore", Procedure: "snapshot DIR/s.db", Quiet: true, Inspections: []Inspection{keeps(10), formerKept},
-				Strikes: []Strike{from(fault.Write(10)), lasts(after(sop.StepSnapshot), fault.Crash(fault.Voters))},
+				Strikes: []Strike{from(fault.Write(10)), lasts(afterwards(), fault.Crash(fault.Voters))},
 				Ending:  completes().then("restore DIR/s.db -confirm=CONSENT", "status -check")},
 		} {
 			if sc.Name == "rotate" && !l.TLS() {
