@@ -80,3 +80,10 @@ func (v View) votersIn(endpoints []string) int {
 	}
 	return n
 }
+
+// directURL is a member's client URL with the inventory's address. The admin host may be
+// unable to resolve or reach the address that the member advertises.
+func directURL(v View, h inventory.Host) string {
+	g := inventory.Group{Scheme: strings.Split(v.ClientURL(h.Name), ":")[0]}
+	return g.ClientURL(h)
+}

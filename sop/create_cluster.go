@@ -124,7 +124,13 @@ func (p CreateCluster) Plan(v View) (Plan, error) {
 		plan.Consent.Shown = append(plan.Consent.Shown, p.authForecast(v, rebuild)...)
 		plan.GiveUp = "" // nothing is to be destroyed yet
 		plan.Stages = append(plan.Stages, takeDown(v, p.Stamp)...)
+		old := v
 		v = withInstallations(v, member.Cluster{Vacate: true})
+		for _, h := range v.reachableHosts() {
+			if h.DataDir != old.Spec(h.Name).DataDir { // it is not set aside
+				plan.Needs = append(plan.Needs, emptyOr(h.Name, h, dirEmpty(h.Name, h.DataDir)))
+			}
+		}
 	}
 	for _, h := range v.reachableHosts() {
 		plan.Needs = append(plan.Needs, plainUnit(v, Install{Host: h.Name, State: config.StateNew, Token: token})...)

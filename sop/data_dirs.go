@@ -79,11 +79,29 @@ func etcdDirectory(name, dir string) Safeguard {
 			case len(contents(d)) > 0 && inventory.CheckDataDir(dir) != nil:
 				r.Found = inventory.CheckDataDir(dir).Error()
 				r.Hint = "stop etcd on this host, move its data to a directory of its own, set that as its data-dir, and start it again"
+			case otherUser(v, name, dir) != 0:
+				r.Found = fmt.Sprintf("%s is in use by an etcd that %s does not run (pid %d)", dir, v.unit(name), otherUser(v, name, dir))
+				r.Hint = "if it belongs to another cluster, correct etcd_data; otherwise stop it, or set etcd_systemd_unit to its unit"
 			default:
 				return nil
 			}
 			return r
 		}}
+}
+
+// otherUser returns the PID of an etcd outside the member's unit that has files open in a
+// directory, or zero.
+func otherUser(v View, name, dir string) int {
+	facts := v.hostView(name).Facts
+	for _, p := range facts.Processes[member.Program] {
+		inside := func(file string) bool {
+			return strings.HasPrefix(file, dir+"/") && !strings.Contains(file, host.AsidePrefix)
+		}
+		if p.Unit != v.unit(name) && p.PID != facts.Units[v.unit(name)].PID && slices.ContainsFunc(p.Open, inside) {
+			return p.PID
+		}
+	}
+	return 0
 }
 
 // onlyEtcdData requires that a data directory is not shared with other files.

@@ -1,11 +1,15 @@
 package sop
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
 )
 
 func TestTakingDownWarnsOfDataInAnotherDirectory(t *testing.T) {
@@ -20,5 +24,64 @@ func TestTakingDownWarnsOfDataInAnotherDirectory(t *testing.T) {
 				require.Equal(g.t, warned, strings.Contains(strings.Join(plan.Warnings, "\n"), "has its data in /data/etcd, and the inventory says"), "%s with %s", p, data)
 			}
 		}
+	})
+}
+
+const otherFile = "/data/postgres/PG_VERSION"
+
+func TestOnlyTheMembersOwnDirectoryIsEmptied(t *testing.T) {
+	bubble(t, 3, func(g *ground) {
+		g.up()
+		g.putFile(hosts[0], otherFile, "17")
+		g.putFile(hosts[0], "/etc/etcd/ca.key", "the only copy")
+		g.beside("group_vars/etcd.yml", "etcd_data: /data/postgres\n")
+		rebuild := g.create()
+		rebuild.Clean = new(true)
+		g.refusal(g.operator(), rebuild, "blank-host")
+
+		g.putFile(hosts[1], "/data/etcd/backups/monday", "keep")
+		purge := PurgeCluster{Since: time.Now()}
+		require.Contains(g.t, g.refusal(g.operator(), purge, "shared-directory").Found, "backups")
+		g.waive = []string{"shared-directory"}
+		g.must(purge)
+		require.Empty(g.t, g.w.machines[hosts[0]].entries("/data/etcd"))
+		require.Equal(g.t, "the only copy", g.fileOn(hosts[0], "/etc/etcd/ca.key"))
+
+		g.refusal(g.operator(), g.create(), "etcd-directory")
+		g.must(DestroyCluster{Stamp: stampNow()})
+		require.Equal(g.t, "17", g.fileOn(hosts[0], otherFile))
+	})
+}
+
+func TestDirectoryOfAnotherEtcdIsNotEmptied(t *testing.T) {
+	other := host.Process{PID: 9, Unit: "events.service", Open: []string{"/data/etcd/member/snap/db"}}
+	v := View{Hosts: []HostView{{Name: "h", Facts: host.Facts{Processes: map[string][]host.Process{member.Program: {other}}}}}}
+	require.ErrorContains(t, etcdDirectory("h", "/data/etcd").Holds(v), "pid 9")
+	require.NoError(t, etcdDirectory("h", "/data/et").Holds(v))
+}
+
+func TestStoppedMembersAreFoundInSpiteOfTheInventory(t *testing.T) {
+	bubble(t, 3, func(g *ground) {
+		g.up()
+		g.beside("group_vars/etcd.yml", "etcd_data: /srv/etcd\netcd_conf: /etc/default/etcd\n")
+		for _, h := range hosts[:3] {
+			g.w.machines[h].kill()
+		}
+		v := g.lookAtHosts()
+		require.Contains(g.t, fmt.Sprint(layoutDiffers(v)), "uses /etc/etcd/etcd.conf, and the inventory says etcd_conf: /etc/default/etcd")
+		require.NotContains(g.t, ReportOf(v).Text(), "createCluster")
+		g.must(StartMember{Hosts: hosts[:3]})
+	})
+}
+
+func TestNewClusterFollowsTheInventory(t *testing.T) {
+	bubble(t, 3, func(g *ground) {
+		g.up()
+		g.beside("group_vars/etcd.yml", "etcd_data: /srv/etcd\netcd_peer_port: 2380\n")
+		p := g.create()
+		p.Clean = new(true)
+		g.must(p)
+		require.Equal(g.t, []string{host.AsidePrefix + p.Stamp}, g.w.machines[hosts[0]].entries("/data/etcd"))
+		require.Equal(g.t, []string{"member"}, g.w.machines[hosts[0]].entries("/srv/etcd"))
 	})
 }

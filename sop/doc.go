@@ -50,6 +50,7 @@
 //	run*.go           the Runner: lock, safeguards, steps, waits and the final summary
 //	journal*.go       the journal, and what is read from earlier runs
 //	site.go, view.go  the Site that is observed and the View that results
+//	installation*.go  each member's unit, paths, name and URLs, and the files of a new one
 //	observe_*.go      how the admin host, inventory, hosts and members are observed
 //	etcd*.go          connections to etcd, the meaning of its errors, and etcdutl
 //	references*.go    endpoint lists of etcdctl, Patroni, vip-manager and monitoring

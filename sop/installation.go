@@ -90,7 +90,7 @@ func (v View) at(name string, f File) string {
 }
 
 // withInstallations returns v with the installations that its hosts and its member list
-// show. Of c, the caller may set Recall and Vacate.
+// show. Of c, the caller may set Recall, Relocate or Vacate.
 func withInstallations(v View, c member.Cluster) View {
 	if v.Inventory.loaded == nil {
 		return v
@@ -139,10 +139,10 @@ func withInstallations(v View, c member.Cluster) View {
 		}
 		c.Members = append(c.Members, listed)
 	}
+	c.Relocate = c.Relocate || !c.Vacate && !c.Recall && (v.recovering || v.Admin.Restoring != nil && !v.Admin.Restoring.Done)
 	// Only Pigsty's inventories describe a whole cluster. With others, a new cluster is laid
 	// out as the last one was.
-	c.Recall = c.Recall || !g.IsSet("etcd_seq") && (c.Vacate || !v.Exists()) ||
-		!c.Vacate && (v.recovering || v.Admin.Restoring != nil && !v.Admin.Restoring.Done)
+	c.Recall = c.Recall || !g.IsSet("etcd_seq") && (c.Vacate || !v.Exists()) || c.Relocate
 	c.Addresses = v.addresses
 	c.Reserved = func(name, address string) bool {
 		cert, issued := v.Admin.Issued[name]

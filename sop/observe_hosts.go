@@ -125,7 +125,6 @@ func (s *Site) lookAtHost(ctx context.Context, v View, spec inventory.Host, scop
 	if !client {
 		s.askPrograms(&q, v, scope, known)
 		q.Globs = append(q.Globs, toolsGlob(v, spec.Name))
-		q.System = known.Facts.System.Platform == "" || scope.Fill && known.asked.System
 	}
 	if scope.Reach && !client {
 		for _, other := range v.Wanted.Hosts {
@@ -198,9 +197,6 @@ func (s *Site) lookAtHost(ctx context.Context, v View, spec inventory.Host, scop
 	}
 	if q.Package == "" {
 		facts.Offers = known.Facts.Offers
-	}
-	if !q.System {
-		facts.System = known.Facts.System
 	}
 	if scope.Reach && !client {
 		readOffers(ctx, v, h, &facts)

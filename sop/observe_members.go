@@ -29,6 +29,9 @@ func (s *Site) endpoints(v View, hosts []inventory.Host, last View) []target {
 	for _, h := range hosts {
 		if !v.Wanted.IsClient(h.Name) || v.comes(h.Name) {
 			all = append(all, target{v.ClientURL(h.Name), h.Name})
+			if direct := directURL(v, h); direct != v.ClientURL(h.Name) {
+				all = append(all, target{direct, h.Name})
+			}
 		}
 	}
 	for _, m := range last.Members {

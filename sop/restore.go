@@ -66,7 +66,7 @@ func (p Restore) Plan(v View) (Plan, error) {
 	if len(v.Wanted.Hosts) == 0 {
 		return Plan{}, refuse("inventory-sound", "", "add hosts to that group in the inventory", "group %s has no hosts", v.Wanted.Name)
 	}
-	v = withInstallations(v, member.Cluster{Recall: true})
+	v = withInstallations(v, member.Cluster{Relocate: true})
 	note := p.note(v)
 	if note.Done && note.made(v) {
 		return Plan{Warnings: []string{fmt.Sprintf("this snapshot has already been restored (started %s); "+

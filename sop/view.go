@@ -470,9 +470,15 @@ func (v View) LookOf(id uint64) Look {
 func (v View) LookAt(name string) Look {
 	url := v.ClientURL(name)
 	for _, l := range v.Looks {
-		if l.Endpoint == url {
-			return l
+		if l.Endpoint != url {
+			continue
 		}
+		if !l.Answers() {
+			if direct := v.answerAt(directURL(v, v.Spec(name))); direct.Endpoint != "" {
+				return direct
+			}
+		}
+		return l
 	}
 	if m, ok := v.At(name); ok {
 		return v.LookOf(m.ID)

@@ -15,8 +15,10 @@ type Cluster struct {
 	Members []Listed // empty if no member answers
 	// Addresses are those of the host names in the member list.
 	Addresses map[string][]string
-	// Recall lets configurations without data and kept copies count, as a restore needs.
+	// Recall lets configurations without data and kept copies count, for a restore or a purge.
 	Recall bool
+	// Relocate lets etcd_data replace a directory whose data is lost, as with its disk.
+	Relocate bool
 	// Vacate treats all members as taken down, for a plan that creates a cluster in their place.
 	Vacate bool
 	// Reserved reports whether a member name belongs to a host with another address.
@@ -134,8 +136,7 @@ func (c Cluster) present(n *node) bool {
 // adopt takes over all that a host shows.
 func (c Cluster) adopt(n *node) {
 	r := n.Reading.Installation
-	// A lost disk is the reason to choose other directories for a restore.
-	if lost := !r.HasData(n.Facts) && len(n.Facts.Dirs[r.DataDir].Aside) == 0; (c.Recall && lost || c.Vacate) && n.Spec.IsSet("etcd_data") {
+	if lost := !r.HasData(n.Facts) && len(n.Facts.Dirs[r.DataDir].Aside) == 0; (c.Relocate && lost || c.Vacate) && n.Spec.IsSet("etcd_data") {
 		r.Template = r.Template.rewritten(nil, nil, substitution{{r.DataDir, n.Declared.DataDir}})
 		r.DataDir = n.Declared.DataDir
 	}

@@ -54,7 +54,7 @@ var safeguardTopics = []struct {
 			"the host is treated as one that is down, although its etcd may be running"},
 		{"clocks", "no host's clock is off by more than a second",
 			"certificate validity and lease expiry depend on the clocks"},
-		{"etcd-directory", "a directory that is emptied or given to a new cluster is not a system directory, and has etcd data or no other files", ""},
+		{"etcd-directory", "a directory that is emptied or given to a new cluster is not a system directory, is not in use by another etcd, and has etcd data or no other files", ""},
 		{"shared-directory", "a data directory that is emptied has no other files beside etcd's data", "the other files are moved or deleted with etcd's data"},
 		{"blank-host", "no etcd runs on the new host, its ports are free, and its data directory is empty or belongs to this member", ""},
 		{"ports-free", "only the host's own etcd listens on the ports of a new cluster", ""},
