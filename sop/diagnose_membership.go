@@ -120,6 +120,7 @@ func (v View) without(removed []memberState) View {
 	gone := func(id uint64) bool {
 		return slices.ContainsFunc(removed, func(s memberState) bool { return s.member.ID == id })
 	}
+	corrupt := slices.ContainsFunc(removed, func(s memberState) bool { return v.provedWrong(s.host) != nil })
 	remaining := func(all []Member) []Member {
 		return slices.DeleteFunc(slices.Clone(all), func(m Member) bool { return gone(m.ID) })
 	}
@@ -131,7 +132,7 @@ func (v View) without(removed []memberState) View {
 		v.Looks[i].Members = remaining(l.Members)
 		v.Looks[i].Alarms = slices.DeleteFunc(slices.Clone(l.Alarms), func(text string) bool {
 			a := parseAlarm(text)
-			return a.Kind == "CORRUPT" && gone(a.Member)
+			return a.Kind == "CORRUPT" && (gone(a.Member) || corrupt)
 		})
 	}
 	return v

@@ -163,7 +163,11 @@ func (v View) rebuildCluster() finding {
 	}
 	saved := v.Admin.Snapshot
 	ours := saved != nil && saved.ClusterID == v.ownID()
-	best, usable := copies.Best(append(candidates, ownBackups(v)...))
+	backups := ownBackups(v)
+	if slices.ContainsFunc(candidates, copies.Copy.Usable) { // what was set aside may have a history that was given up
+		backups = slices.DeleteFunc(backups, func(c copies.Copy) bool { return c.Kind == copies.SetAside })
+	}
+	best, usable := copies.Best(slices.Concat(candidates, backups))
 	unread := survivors > 0 && !slices.ContainsFunc(candidates, copies.Copy.Usable)
 	switch {
 	case survivors > 0 && ours && saved.Survivor && v.untouchedSince(saved.Taken):

@@ -52,10 +52,6 @@ func corruptData(v View) (all []finding) {
 		switch m, listed := v.ByID(a.Member); {
 		case !stays:
 			f.message, f.remedy = f.message+", and its cause is gone", []advice{runTarget("alarm:disarm")}
-		case provedEqual(v) && len(v.Voters()) > 2: // the difference may be in data that the hash does not cover
-			s := v.stateOf(f.host)
-			f.message += ", although its keys have the same hash as the others'"
-			f.remedy = slices.Concat([]advice{runTarget("stopMember", s.host)}, v.clearing(s), []advice{v.adding(s.host)})
 		case listed && v.Alive(m):
 			found, hint := v.suspicion(f.host)
 			f.message, f.manual = f.message+"; "+found, hint

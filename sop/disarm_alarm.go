@@ -154,12 +154,12 @@ func (v View) quotaOfMember(l Look) int64 {
 }
 
 // differing returns the reason why a CORRUPT alarm must stay raised. The alarm is disarmed
-// only if its member has been removed, and all remaining members are verified to have the same
-// data.
+// if all voters have the same hash at their newest revision, or if its member has been removed
+// and the others have the same hash at the last compacted revision.
 func (v View) differing(a Alarm) error {
 	const which = "remove the corrupt member first. It is the one whose hash at the last compacted revision differs from the others': " +
 		"etcdctl endpoint hashkv --cluster --rev=COMPACTED"
-	if _, listed := v.ByID(a.Member); !listed && provedEqual(v) {
+	if _, listed := v.ByID(a.Member); provedEqual(v) && (!listed || len(v.Voters()) > 1) {
 		return nil
 	}
 	if a.Member == 0 {

@@ -21,6 +21,8 @@ func TestRemoveWrong(t *testing.T) {
 		{"and etcd knows", func(g *ground, wrong string) { g.alarm(wrong) }, "remove disarm", "treated as a failed member"},
 		{"and large, and etcd knows", func(g *ground, wrong string) { g.etcd().dbSize = 2 * hashable; g.alarm(wrong) }, "remove disarm", "treated as a failed member"},
 		{"and leads", func(g *ground, wrong string) { g.lead(wrong); g.alarm(wrong) }, "remove disarm", "treated as a failed member"},
+		{"and etcd blames another", func(g *ground, _ string) { g.alarm(hosts[0]) }, "remove disarm", ""},
+		{"and etcd blames nobody", func(g *ground, _ string) { g.etcd().alarms[0] = "CORRUPT" }, "remove disarm", ""},
 		{"and is dead", func(g *ground, wrong string) { g.alarm(wrong); g.w.machines[wrong].kill() }, "remove disarm", ""},
 		{"and is off", func(g *ground, wrong string) { g.alarm(wrong); g.w.machines[wrong].powerOff() }, "remove disarm", "purgeHost"},
 		{"and is gone, and its alarm not", func(g *ground, wrong string) {
@@ -75,11 +77,6 @@ func TestRemoveWrongNeedsProof(t *testing.T) {
 		{"equal hashes", func(g *ground) { g.etcd().compacted = g.etcd().revision }, "written after that revision", "compact -keep=N"},
 		{"three hashes", func(g *ground) { g.corrupt(hosts[1]); g.etcd().hashes[g.idOn(hosts[2])] = 8 }, "no majority", "restore FILE"},
 		{"another is wrong", func(g *ground) { g.corrupt(hosts[2]) }, "the data of the member on " + hosts[2] + " is corrupt", "removeMember " + hosts[2]},
-		{"the alarm is about another", func(g *ground) {
-			g.corrupt(hosts[1])
-			g.etcd().alarms = map[uint64]string{}
-			g.alarm(hosts[2])
-		}, "the data of the member on " + hosts[1] + " is corrupt", "etcdctl alarm disarm"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()

@@ -155,13 +155,14 @@ func noAlarmBut(known []Alarm) Safeguard {
 }
 
 // outlived returns the CORRUPT alarms of former members, and of the voter on a host if it is
-// dead or proven to be corrupt. They are disarmed once that voter is removed.
+// dead. If it is proven to be corrupt it returns all, because a corrupt leader blames the others.
+// They are disarmed once that voter is removed.
 func (v View) outlived(name string) []Alarm {
 	m, listed := v.At(name)
 	lost := listed && !m.Learner && (!v.Alive(m) || v.provedWrong(name) != nil)
 	return slices.DeleteFunc(v.raised(), func(a Alarm) bool {
 		_, member := v.ByID(a.Member)
-		return a.Kind != "CORRUPT" || a.Member == 0 || member && !(lost && a.Member == m.ID)
+		return a.Kind != "CORRUPT" || v.provedWrong(name) == nil && (a.Member == 0 || member && !(lost && a.Member == m.ID))
 	})
 }
 
@@ -218,8 +219,7 @@ func (v View) suspicion(name string) (found, hint string) {
 		switch {
 		case m.Learner:
 		case wrong != nil && h == name:
-			return wrong.Error(), "an alarm names another member (see alarm:list). If that member has the same hash as the majority, " +
-				"run etcdctl alarm disarm, then run the same command again"
+			return wrong.Error(), "another alarm is raised too: alarm:list"
 		case wrong != nil:
 			return wrong.Error(), "remove that member instead: removeMember " + h
 		case !l.Hashed:

@@ -221,7 +221,6 @@ func TestReplaceUncomparedAfterAWait(t *testing.T) {
 func TestReplaceUnderAnAlarm(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
-		g.corrupt(hosts[1])
 		g.etcd().alarms[0] = "CORRUPT"
 		g.refusal(g.operator(), replace(2, 4), "no-alarm")
 		g.etcd().alarms = map[uint64]string{}

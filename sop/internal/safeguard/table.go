@@ -86,7 +86,7 @@ var safeguardTopics = []struct {
 	}},
 	{"Storage and data", []safeguardText{
 		{"no-alarm", "no member reports a NOSPACE or CORRUPT alarm. `defrag` and `compact` run despite NOSPACE. `removeMember` and `replaceMember` run despite CORRUPT if the alarm is about a dead member or one whose hash differs from the majority's", ""},
-		{"alarm-cause", "the cause of an alarm is gone. NOSPACE: every database is below 90 % of its quota. CORRUPT: the affected member has been removed, and all voters have the same hash at the same compacted revision", ""},
+		{"alarm-cause", "the cause of an alarm is gone. NOSPACE: every database is below 90 % of its quota. CORRUPT: all voters have the same hash at their newest revision, or the affected member has been removed and all voters have the same hash at the same compacted revision", ""},
 		{"past-revision", "the revision to compact to exists", ""},
 		{"defrag-version", "no member runs 3.5.0 to 3.5.5, where a crash during defragmentation makes revisions diverge (etcd#14685)",
 			"a member that crashes during defragmentation applies entries twice, and its revisions then differ from the other members'"},

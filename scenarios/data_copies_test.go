@@ -1,0 +1,284 @@
+package scenarios_test
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.etcd.io/bbolt"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdrill/etcdrill/scenarios"
+	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/host/ssh"
+)
+
+// An incident is a lab whose data is damaged by hand, and then repaired as status advises.
+type incident struct {
+	t *testing.T
+	*ground
+}
+
+func newIncident(t *testing.T, inventory string) incident {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("slow")
+	}
+	in := incident{t, on(buildSpec(t, scenarios.RigSpec{Inventory: []byte(inventory), Executable: scenarios.Executable(t)}))}
+	formed(t, in.ground)
+	return in
+}
+
+func (in incident) file(name, below string) string {
+	return filepath.Join(in.Lab.Root(name), config.DefaultDataDir, below)
+}
+
+func (in incident) put(name, key string) {
+	in.ask(in.t, []string{name}, func(ctx context.Context, c *clientv3.Client) {
+		eventually(in.t, "a write on "+name, func() bool { _, err := c.Put(ctx, "/data/"+key, "value of "+key); return err == nil })
+	})
+}
+
+func (in incident) keys(name string) (keys []string) {
+	in.ask(in.t, []string{name}, func(ctx context.Context, c *clientv3.Client) {
+		r, err := c.Get(ctx, "/data/", clientv3.WithPrefix())
+		require.NoError(in.t, err)
+		for _, kv := range r.Kvs {
+			keys = append(keys, strings.TrimPrefix(string(kv.Value), "value of "))
+		}
+	})
+	return keys
+}
+
+func (in incident) stop(names ...string) {
+	for _, name := range names {
+		act(in.t, in.Rig, name, host.Systemctl{Verb: host.Stop, Unit: config.UnitName})
+	}
+}
+
+func (in incident) start(names ...string) {
+	for _, name := range names {
+		act(in.t, in.Rig, name, host.Systemctl{Verb: host.Start, Unit: config.UnitName, NoBlock: true})
+	}
+	for _, name := range names {
+		eventually(in.t, name+" serves", func() bool { return unitOf(in.t, in.Rig, name).Active == "active" })
+	}
+}
+
+func (in incident) replace(file, pattern, with string) {
+	content, err := os.ReadFile(file)
+	require.NoError(in.t, err)
+	changed := regexp.MustCompile(pattern).ReplaceAll(content, []byte(with))
+	require.False(in.t, bytes.Equal(content, changed), "%s has no %s", file, pattern)
+	require.NoError(in.t, os.WriteFile(file, changed, 0o600))
+}
+
+func (in incident) configure(name, pattern, with string) {
+	in.replace(filepath.Join(in.Lab.Root(name), config.ConfPath), pattern, with)
+}
+
+func (in incident) remove(name, below string) {
+	require.NoError(in.t, os.RemoveAll(in.file(name, below)))
+}
+
+// bootstrap starts stopped members as a new cluster.
+func (in incident) bootstrap(names ...string) {
+	for _, name := range names {
+		in.remove(name, "member")
+		in.configure(name, `"existing"`, `"new"`)
+	}
+	in.start(names...)
+}
+
+func (in incident) report() (r sop.Report) {
+	o := send(in.t, in.ground, scenarios.Command{Args: []string{"status", "-sudo", "-json"}})
+	require.NoError(in.t, json.Unmarshal([]byte(o.Stdout), &r), o.Stderr)
+	return r
+}
+
+// paste runs commands, confirms what they ask, and returns their prompts.
+func (in incident) paste(lines []string) (asked string) {
+	for _, line := range lines {
+		words, err := ssh.Words(line)
+		require.NoError(in.t, err)
+		args := words[slices.IndexFunc(words, func(w string) bool { return filepath.Base(w) == "etcdrill" })+1:]
+		o := send(in.t, in.ground, scenarios.Command{Args: args})
+		if code := regexp.MustCompile(`-confirm=[0-9a-f]+`).FindString(o.Stdout + o.Stderr); code != "" {
+			asked += o.Stderr
+			o = send(in.t, in.ground, scenarios.Command{Args: append(args, code)})
+		}
+		require.Zero(in.t, o.Status, "%s\n%s%s", line, o.Stdout, o.Stderr)
+	}
+	return asked
+}
+
+func TestAdviceKeepsTheData(t *testing.T) {
+	two := strings.Replace(three, "        "+h12+": { etcd_seq: 3 }\n", "", 1)
+	wipedMajority := func(in incident) {
+		in.stop(h10, h11, h12)
+		in.bootstrap(h11, h12)
+		for range 20 { // it overtakes the old cluster
+			in.put(h11, "new")
+		}
+	}
+	rolledBack := func(in incident) {
+		done(in.t, in.Rig, sop.Snapshot{File: filepath.Join(in.t.TempDir(), "backup.db"), Since: time.Now()})
+		in.stop(h10)
+		in.bootstrap(h10)
+	}
+	corrupted := func(in incident) {
+		in.stop(h11)
+		in.replace(in.file(h11, "member/snap/db"), "value of old", "value of odd")
+		in.start(h11)
+		in.ask(in.t, []string{h10}, func(ctx context.Context, c *clientv3.Client) { // etcd names no member without a majority
+			_, err := pb.NewMaintenanceClient(c.ActiveConnection()).Alarm(ctx, &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType_CORRUPT})
+			require.NoError(in.t, err)
+		})
+	}
+	for _, tc := range []struct {
+		name, inventory string
+		diagnosis       string
+		choose          string // is in the choice to take; empty if there must be none
+		asks            string // is in a prompt
+		keys            string // at the end, on every member
+		damage          func(in incident)
+	}{
+		{"wiped majority, old data", three, "split-cluster", h10, "", "old", wipedMajority},
+		{"wiped majority, new data", three, "split-cluster", h11, "LAST COPY", "new", wipedMajority},
+		{"two histories, all stopped", three, "split-cluster", h10, "", "old", func(in incident) {
+			wipedMajority(in)
+			in.stop(h11, h12)
+			_, err := run(in.t, in.Rig, sop.StartMember{Hosts: []string{h10, h11, h12}})
+			require.ErrorContains(in.t, err, "last-copy")
+		}},
+		{"another ID and no record", three, "split-cluster", h10, "", "old", func(in incident) {
+			require.NoError(in.t, os.RemoveAll(in.State()))
+			in.configure(h11, "token:.*", "token: other")
+			in.configure(h12, "token:.*", "token: other")
+			wipedMajority(in)
+		}},
+		{"three clusters", three, "split-cluster", h11, "", h11, func(in incident) {
+			in.stop(h10, h11, h12)
+			for i, h := range []string{h10, h11, h12} {
+				in.configure(h, "initial-cluster:.*", fmt.Sprintf("initial-cluster: etcd-%d=https://%s:2380", i+1, h))
+				in.bootstrap(h)
+				in.put(h, h)
+			}
+		}},
+		{"one member was forced", three, "split-cluster", h11, "", "new old", func(in incident) {
+			in.stop(h10)
+			in.configure(h10, "data-dir:", "force-new-cluster: true\ndata-dir:")
+			in.start(h10)
+			in.configure(h10, "force-new-cluster: true\n", "")
+			in.put(h11, "new")
+		}},
+		{"rolled back, restored", one, "data-rolled-back", "backup.db", "", "old", rolledBack},
+		{"rolled back, accepted", one, "data-rolled-back", "as it is", "", "", rolledBack},
+		{"deleted under the only member", one, "data-not-on-disk", "", "", "old", func(in incident) { in.remove(h10, "member/snap/db") }},
+		{"deleted under one of three", three, "data-not-on-disk", "", "", "old", func(in incident) { in.remove(h10, "member/snap/db") }},
+		{"damaged WAL", one, "majority-lost", "", "", "old", func(in incident) {
+			in.stop(h10)
+			in.replace(in.file(h10, "member/wal/0000000000000000-0000000000000000.wal"), "value of old", "value of odd")
+		}},
+		{"missing WAL", one, "majority-lost", "", "", "old", func(in incident) { in.stop(h10); in.remove(h10, "member/wal") }},
+		{"only data that was set aside", one, "majority-lost", "", "", "old", func(in incident) {
+			in.stop(h10)
+			act(in.t, in.Rig, h10, host.SetAside{Path: config.DefaultDataDir, Stamp: "20260101T000000Z"})
+		}},
+		{"a member has lost a write", three, "data-corrupt", "", "", "old", func(in incident) {
+			in.stop(h11)
+			db, err := bbolt.Open(in.file(h11, "member/snap/db"), 0o600, nil)
+			require.NoError(in.t, err)
+			require.NoError(in.t, db.Update(func(tx *bbolt.Tx) error {
+				c := tx.Bucket([]byte("key")).Cursor()
+				c.Last()
+				return c.Delete()
+			}))
+			require.NoError(in.t, db.Close())
+			in.start(h11)
+		}},
+		{"CORRUPT without a majority", two, "data-corrupt", h10, "", "old", corrupted},
+		{"CORRUPT for no member", three, "data-corrupt", "", "", "old", corrupted},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			in := newIncident(t, tc.inventory)
+			names := voters(observe(t, in.Rig))
+			everyMemberHas := func(keys string) {
+				for _, name := range names {
+					require.Equal(t, keys, strings.Join(in.keys(name), " "), name)
+				}
+			}
+			in.put(h10, "old")
+			everyMemberHas("old")
+			tc.damage(in)
+
+			r := in.report()
+			require.True(t, r.NeedsAction(), r.Text())
+			d := r.Diagnoses[0]
+			require.Equal(t, tc.diagnosis, d.ID, r.Text())
+			require.Equal(t, tc.choose != "", len(d.Choices) > 1, r.Text())
+			if tc.choose != "" {
+				require.Greater(t, len(r.Copies), 1)
+				require.Len(t, d.Remedy, 1)
+				require.Contains(t, d.Remedy[0], " status")
+				i := slices.IndexFunc(d.Choices, func(c sop.Choice) bool { return strings.Contains(c.Keeps, tc.choose) })
+				require.NotEqual(t, -1, i, r.Text())
+				require.Contains(t, in.paste(d.Choices[i].Commands), tc.asks)
+				r = in.report()
+			}
+			for round := 0; r.NeedsAction(); round++ {
+				require.Less(t, round, 3, r.Text())
+				in.paste(r.Diagnoses[0].Remedy)
+				r = in.report()
+			}
+			everyMemberHas(tc.keys)
+		})
+	}
+}
+
+func TestWritesAndCompactionCauseNoFalseAlarm(t *testing.T) {
+	in := newIncident(t, three)
+	c, err := in.client(h10, h11)
+	require.NoError(t, err)
+	defer c.Close()
+	var load sync.WaitGroup
+	defer load.Wait()
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	for range 8 {
+		load.Go(func() {
+			for i := 0; i < 100_000 && ctx.Err() == nil; i++ {
+				key := fmt.Sprint("/load/", i%7)
+				if r, err := c.Put(ctx, key, key); err == nil && i%50 == 0 {
+					_, _ = c.Delete(ctx, "/load/", clientv3.WithPrefix())
+					_, _ = c.Compact(ctx, r.Header.Revision+1)
+				}
+			}
+		})
+	}
+	o := in.Operator("status")
+	defer o.Site.Close()
+	for i := range 200 {
+		if i == 195 {
+			crash(t, in.Rig, h12)
+		}
+		v, err := o.Site.Examine(t.Context())
+		require.NoError(t, err)
+		r := sop.ReportOf(v)
+		require.Empty(t, r.Copies, r.Text())
+	}
+}
