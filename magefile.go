@@ -191,8 +191,9 @@ func RemoveMember(
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
+	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
 ) error {
-	return cli.Mage(ctx, "removeMember", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot)
+	return cli.Mage(ctx, "removeMember", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm)
 }
 
 // ReplaceMember replaces a running, dead or corrupt member with a new host.
@@ -213,8 +214,9 @@ func ReplaceMember(
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
+	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
 ) error {
-	return cli.Mage(ctx, "replaceMember", old, new, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot)
+	return cli.Mage(ctx, "replaceMember", old, new, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm)
 }
 
 // Migrate moves the cluster to other hosts and updates its clients.
@@ -235,8 +237,9 @@ func Migrate(
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
+	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
 ) error {
-	return cli.Mage(ctx, "migrate", hosts, stale, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot)
+	return cli.Mage(ctx, "migrate", hosts, stale, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm)
 }
 
 // Restart restarts the members one at a time, the leader last.

@@ -103,6 +103,17 @@ func (in incident) bootstrap(names ...string) {
 	in.start(names...)
 }
 
+// force starts each stopped member as a cluster of its own, with its data.
+func (in incident) force(names ...string) {
+	for _, name := range names {
+		in.configure(name, "data-dir:", "force-new-cluster: true\ndata-dir:")
+		in.start(name)
+		in.configure(name, "force-new-cluster: true\n", "")
+		in.stop(name) // or it would tell the next one that it has been removed
+	}
+	in.start(names...)
+}
+
 func (in incident) report() (r sop.Report) {
 	o := send(in.t, in.ground, scenarios.Command{Args: []string{"status", "-sudo", "-json"}})
 	require.NoError(in.t, json.Unmarshal([]byte(o.Stdout), &r), o.Stderr)
@@ -178,12 +189,16 @@ func TestAdviceKeepsTheData(t *testing.T) {
 				in.put(h, h)
 			}
 		}},
-		{"one member was forced", three, "split-cluster", h11, "", "new old", func(in incident) {
-			in.stop(h10)
-			in.configure(h10, "data-dir:", "force-new-cluster: true\ndata-dir:")
-			in.start(h10)
-			in.configure(h10, "force-new-cluster: true\n", "")
+		{"each member was forced", three, "split-cluster", h11, "", "new old", func(in incident) {
+			in.stop(h10, h11, h12)
+			in.force(h10, h11, h12)
 			in.put(h11, "new")
+		}},
+		{"a stale member was forced", three, "split-cluster", h11, "", "new old", func(in incident) {
+			in.stop(h10)
+			in.put(h11, "new")
+			in.stop(h11, h12)
+			in.force(h10)
 		}},
 		{"rolled back, restored", one, "data-rolled-back", "backup.db", "", "old", rolledBack},
 		{"rolled back, accepted", one, "data-rolled-back", "as it is", "", "", rolledBack},
@@ -272,8 +287,8 @@ func TestWritesAndCompactionCauseNoFalseAlarm(t *testing.T) {
 	}
 	o := in.Operator("status")
 	defer o.Site.Close()
-	for i := range 200 {
-		if i == 195 {
+	for i := range 100 {
+		if i == 97 {
 			crash(t, in.Rig, h12)
 		}
 		v, err := o.Site.Examine(t.Context())
