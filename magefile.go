@@ -132,7 +132,7 @@ func ClientEnv(
 // ReloadConfig updates every file that lists the endpoints.
 func ReloadConfig(
 	ctx context.Context,
-	only *string, // only these hosts or kinds of file, comma separated: 10.10.10.10, etcd.conf, etcdctl.sh, patroni.yml, vip-manager.yml, patronictl.yml, targets
+	only *string, // only these hosts or kinds of file, comma separated: 10.10.10.10, etcd.conf, etcdctl.sh, patroni.yml, vip-manager.yml, patronictl.yml, targets, client-files
 	settings *bool, // also apply the inventory's timing, quota and etcd_extra_config to the members
 	restart *bool, // restart the members afterwards, one at a time
 	vips *bool, // restart each vip-manager that still runs with an old list

@@ -372,6 +372,8 @@ func (a Refresh) ByHand(v View) []string {
 		line += "   # etcd3.hosts"
 	case VIPConf:
 		line += "   # dcs-endpoints"
+	case otherClientConf:
+		line += "   # " + strings.Join(a.endpoints(v), ",")
 	default:
 		line += initialCluster(a.peers(v), "existing")
 	}

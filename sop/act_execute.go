@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
@@ -116,13 +117,13 @@ func (s *Site) onItsHost(a Act, v View) (host.Act, error) {
 		if err != nil {
 			return nil, err
 		}
-		return w, s.noteEdit(a.Host, a.File, v, w.Content, false)
+		return w, s.noteEdit(a.Host, w.Path, v, w.Content, false)
 	case PutBack:
 		w, err := putBack(a, v)
 		if err != nil {
 			return nil, err
 		}
-		return w, s.noteEdit(a.Host, VIPConf, v, w.Content, true)
+		return w, s.noteEdit(a.Host, w.Path, v, w.Content, true)
 	case writePassword:
 		return a.file(v)
 	case addLogin:
@@ -136,6 +137,8 @@ func (s *Site) onItsHost(a Act, v View) (host.Act, error) {
 		return v.edited(a)
 	case Resign:
 		return s.resigned(a, v)
+	case restartClient:
+		return a.Act, nil
 	case On:
 		return a.Act, nil
 	}
@@ -330,7 +333,7 @@ func refreshed(a Refresh, v View) (host.WriteFile, error) {
 	if err != nil {
 		return host.WriteFile{}, err
 	}
-	return host.WriteFile{Path: a.path(), Content: content, Owner: f.Owner, Group: f.Group, Mode: f.Mode, Secret: a.File.isClients()}, nil
+	return host.WriteFile{Path: a.path(), Content: content, Owner: f.Owner, Group: f.Group, Mode: f.Mode, Secret: a.File.isClients() || a.File == otherClientConf}, nil
 }
 
 func (v View) refresh(content []byte, a Refresh) ([]byte, error) {
@@ -339,6 +342,8 @@ func (v View) refresh(content []byte, a Refresh) ([]byte, error) {
 		return config.EditClientEnv(content, a.endpoints(v))
 	case PatroniConf, PatronictlConf:
 		return v.editPatroni(content, a)
+	case otherClientConf:
+		return clients.EditLists(content, v.knownURLs(a.Host), a.endpoints(v))
 	case VIPConf:
 		return config.EditVIPManager(content, a.endpoints(v))
 	}

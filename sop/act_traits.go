@@ -140,6 +140,8 @@ func declaredTraits(a Act) actTraits {
 		return declaredTraits(On{a.host, a.data})
 	case copyFile:
 		return actTraits{kind: ActWriteFile, host: a.To, onHost: true, filesOnly: true}
+	case restartClient:
+		return actTraits{kind: ActSystemctl, host: a.Host, onHost: true, filesOnly: true}
 	case PutBack:
 		return fileEdit(ActRollBackEndpoints, a.Host, nil)
 	case writePassword:

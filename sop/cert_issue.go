@@ -178,7 +178,7 @@ func (a IssueCert) ByHand(v View) (lines []string) {
 			subject += "/" + strings.ReplaceAll(pkix.RDNSequence{attribute}.String(), "/", `\/`)
 		}
 		lines = append(lines, shell.Sprintf("openssl req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj %s -addext subjectAltName=%s -keyout files/pki/etcd/%[3]s.key -out files/pki/csr/%[3]s.csr",
-			subject, strings.Join(names, ","), p.name(v)), v.signByHand(p.name(v)))
+			subject, strings.Join(names, ","), p.name(v)), v.signByHand("files/pki/csr/"+p.name(v)+".csr", p.name(v)))
 	}
 	return lines
 }

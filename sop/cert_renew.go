@@ -108,7 +108,7 @@ func (a RenewCert) String() string { return "issue a new certificate for " + a.H
 func (a RenewCert) ByHand(v View) (lines []string) {
 	for _, p := range managedPairs(v, a.Host) {
 		request := v.onHost(a.Host, shell.Sprintf("openssl x509 -x509toreq -copy_extensions copy -in %s -signkey %s", p.cert, p.key))
-		lines = append(lines, request+shell.Sprintf(" > files/pki/csr/%s.csr", p.name(v)), v.signByHand(p.name(v)))
+		lines = append(lines, request+" > member.csr", v.signByHand("member.csr", p.name(v)))
 	}
 	return lines
 }

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/config"
@@ -81,12 +82,12 @@ func (s *Site) keepClientRecord(r ClientRecord) error {
 
 // noteEdit records an edit that is about to be made. back means that it rolls back the
 // previous edit.
-func (s *Site) noteEdit(name string, f File, v View, after []byte, back bool) error {
+func (s *Site) noteEdit(name, file string, v View, after []byte, back bool) error {
 	h, _ := v.Host(name)
 	r := s.clientRecord()
-	switch f {
-	case PatroniConf:
-		if bytes.Equal(h.Facts.Files[config.PatroniPath].Content, after) {
+	switch file {
+	case h.patroni().Path:
+		if bytes.Equal(h.Facts.Files[h.patroni().Path].Content, after) {
 			return nil
 		}
 		if r.Patroni == nil {
@@ -98,8 +99,8 @@ func (s *Site) noteEdit(name string, f File, v View, after []byte, back bool) er
 		if start := v.patroniStartOn(name); start.UseProxies && start.PID != 0 {
 			r.Started = kept(r.Started, map[string]PatroniStart{name: start})
 		}
-	case VIPConf:
-		old, err := config.VIPManagerEndpoints(h.Facts.Files[config.VIPManagerPath].Content)
+	case h.vipManager().Path:
+		old, err := config.VIPManagerEndpoints(h.Facts.Files[h.vipManager().Path].Content)
 		if err != nil {
 			return err
 		}
@@ -107,8 +108,8 @@ func (s *Site) noteEdit(name string, f File, v View, after []byte, back bool) er
 		if err != nil {
 			return err
 		}
-		e := VIPEdit{BootID: h.Facts.BootID, PID: h.Facts.Units[config.VIPManagerUnit].PID, Before: old, After: next, Back: back,
-			Unread: len(r.VIP[name]) == 0 && changedUnder(h.Facts)}
+		e := VIPEdit{BootID: h.Facts.BootID, PID: h.Facts.Units[h.vipManager().Unit].PID, Before: old, After: next, Back: back,
+			Unread: len(r.VIP[name]) == 0 && changedUnder(h)}
 		if r.VIP == nil {
 			r.VIP = map[string][]VIPEdit{}
 		}
@@ -122,11 +123,12 @@ func (s *Site) noteEdit(name string, f File, v View, after []byte, back bool) er
 
 // tellPatroni reloads Patroni, and records the reload and the checksum of its file.
 func (s *Site) tellPatroni(ctx context.Context, a TellPatroni, v View) error {
-	if err := s.onHost(ctx, a.Host, host.Systemctl{Verb: host.Reload, Unit: config.PatroniUnit}, v); err != nil {
+	h := v.hostView(a.Host)
+	// A unit without ExecReload cannot be reloaded. The new list counts only at a start anyway.
+	if err := s.onHost(ctx, a.Host, host.Systemctl{Verb: host.Reload, Unit: h.patroni().Unit}, v); err != nil && !strings.Contains(err.Error(), "reload is not applicable") {
 		return err
 	}
-	h, _ := v.Host(a.Host)
-	sum := sha256.Sum256(h.Facts.Files[config.PatroniPath].Content)
+	sum := sha256.Sum256(h.Facts.Files[h.patroni().Path].Content)
 	r := s.clientRecord()
 	if r.Patroni == nil {
 		r.Patroni = map[string]PatroniRecord{}

@@ -24,15 +24,6 @@ type clientTLS struct {
 	CA, Cert, Key string // paths; empty if not configured
 }
 
-// unit returns the systemd unit of a client that reads the files only at startup. It returns
-// "" for a client that reads them for each connection.
-func (c clientTLS) unit() string {
-	if c.Kind == VIPConf {
-		return config.VIPManagerUnit
-	}
-	return ""
-}
-
 // clientTLSIn parses the TLS settings from a client's configuration file.
 func clientTLSIn(name string, kind File, from string, content []byte) (clientTLS, bool) {
 	c := clientTLS{Host: name, From: from, Kind: kind}
@@ -51,10 +42,8 @@ func clientTLSIn(name string, kind File, from string, content []byte) (clientTLS
 
 // clientPaths returns the configuration files that hold clients' TLS settings, each with its
 // kind.
-func clientPaths() []Refresh {
-	return []Refresh{
-		{File: PatroniConf}, {File: VIPConf}, {File: PatronictlConf}, {File: PatronictlConf, At: config.PatronictlInfraPath}, {File: EnvFile},
-	}
+func clientPaths(h HostView) []Refresh {
+	return slices.Concat(foundFiles(h), patronictlFiles(h.Name), []Refresh{{Host: h.Name, File: EnvFile}})
 }
 
 // knownClients returns this cluster's clients whose files can be read, on PostgreSQL, infra
@@ -67,7 +56,7 @@ func (v View) knownClients() []clientTLS {
 		if err != nil {
 			continue // a safeguard reports this
 		}
-		for _, a := range clientPaths() {
+		for _, a := range clientPaths(v.hostView(name)) {
 			f := facts.Files[a.path()]
 			if !f.Exists || f.Problem != "" {
 				continue
@@ -103,7 +92,7 @@ func (v View) knownClients() []clientTLS {
 // askTrust adds the TLS files of a host's clients to q. It takes their paths from the previous
 // observation.
 func askTrust(q *host.Question, name string, known HostView) {
-	for _, a := range clientPaths() {
+	for _, a := range clientPaths(known) {
 		f := known.Facts.Files[a.path()]
 		if !f.Exists || f.Problem != "" {
 			continue
@@ -230,10 +219,12 @@ func readsTrust(name string) Condition {
 
 // hasRead holds when a client has loaded the current content of the given files.
 func (c clientTLS) hasRead(paths ...string) Condition {
-	if c.unit() == "" {
-		return func(View) error { return nil }
+	return func(v View) error {
+		if c.Kind != VIPConf {
+			return nil // it reads them for each connection
+		}
+		return startedSince(c.Host, v.hostView(c.Host).clientAt(c.From).Unit, paths...)(v)
 	}
-	return startedSince(c.Host, c.unit(), paths...)
 }
 
 func caName(certPEM []byte) string {

@@ -62,6 +62,14 @@ func isWildcard(endpoint string) bool {
 // proxy. A wildcard counts everywhere, so that a list that has one is repaired.
 func (v View) urlsNaming(m Member, on string) []string {
 	urls := v.clientURLsOf(m)
+	if h, ok := v.Host(v.HostOf(m)); ok && len(urls) > 0 { // a client may use the host's name instead of its address
+		port := urls[0][strings.LastIndexByte(urls[0], ':')+1:]
+		for _, name := range []string{h.Name, h.Facts.System.Hostname} {
+			if name != "" && isName(name) && !strings.HasPrefix(name, "localhost") {
+				urls = append(slices.Clip(urls), name+":"+port)
+			}
+		}
+	}
 	for _, u := range m.ClientURLs {
 		if isHostLocal(u) && (isWildcard(u) || v.HostOf(m) == on) {
 			urls = append(urls, u)

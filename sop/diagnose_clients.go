@@ -14,6 +14,10 @@ func clientRules() []rule {
 			cause: "The members were changed while this host could not be updated, so its files list the old ones."},
 		{id: "endpoints-outdated", severity: SeverityWarning, detect: endpointsOutdated,
 			cause: "A file lists endpoints that differ from the cluster's voters."},
+		{id: "endpoints-without-member", severity: SeverityWarning, detect: listsWithoutMember,
+			cause: "A client's file lists no current member. Unless it uses another cluster or a proxy, the client cannot reach etcd after its next start."},
+		{id: "former-host-unreachable", severity: SeverityInfo, detect: messages(formerHostsUnreachable, ""),
+			cause: "The host of a removed member had Patroni or another client, and its files cannot be checked."},
 		{id: "host-unreachable", severity: SeverityWarning, explains: []string{"references-reachable", "reachable"}, detect: hostsUnreachable,
 			cause: "SSH to the host fails, so its files cannot be checked or updated."},
 		{id: "vip-misplaced", severity: SeverityWarning, detect: messages(View.vipFindings, "Check vip-manager on the PostgreSQL hosts: systemctl status vip-manager."),
@@ -126,7 +130,7 @@ func endpointsOutdated(v View) (all []finding) {
 func hostsUnreachable(v View) (all []finding) {
 	for _, h := range v.Hosts {
 		_, wanted := v.Wanted.Host(h.Name)
-		if !h.Reachable() && (!wanted || !v.Exists() || v.stateOf(h.Name).alive) && !slices.Contains(v.pendingUpdates(), h.Name) {
+		if !h.Reachable() && !isFormerHost(v, h.Name) && (!wanted || !v.Exists() || v.stateOf(h.Name).alive) && !slices.Contains(v.pendingUpdates(), h.Name) {
 			all = append(all, finding{host: h.Name, message: h.Name + " cannot be reached: " + short(h.Problem), manual: "Repair SSH access to the host. " +
 				"If it is permanently gone, remove it from " + v.Inventory.Path + "."})
 		}

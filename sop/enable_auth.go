@@ -239,23 +239,20 @@ func (c clientLogin) key() string { return c.Host + ":" + c.Path }
 // clientLogins returns the logins of all clients whose files refer to this cluster.
 func (v View) clientLogins() []clientLogin {
 	var all []clientLogin
-	for _, pg := range v.Wanted.Postgres {
-		for _, f := range []File{PatroniConf, VIPConf} {
-			a := Refresh{Host: pg.Host, File: f}
-			if s, _ := v.standingOf(a); s == absent || s == foreign {
-				continue
-			}
-			c := clientLogin{Host: pg.Host, Path: a.path()}
-			content := v.hostView(pg.Host).Facts.Files[a.path()].Content
-			if f == PatroniConf {
-				p, _ := config.ParsePatroni(content) // an unparsable file has no user
-				c.User, c.password, c.Prefix, c.Writes = p.User, p.Password, p.Prefix(), true
-			} else {
-				m, _ := config.ParseVIPManager(content)
-				c.User, c.password, c.Prefix = m.User, m.Password, m.TriggerKey
-			}
-			all = append(all, c)
+	for _, a := range foundFiles(v.Hosts...) {
+		if a.File == otherClientConf || !usesCluster(v, a) {
+			continue
 		}
+		c := clientLogin{Host: a.Host, Path: a.path()}
+		content := v.hostView(a.Host).Facts.Files[a.path()].Content
+		if a.File == PatroniConf {
+			p, _ := config.ParsePatroni(content) // an unparsable file has no user
+			c.User, c.password, c.Prefix, c.Writes = p.User, p.Password, p.Prefix(), true
+		} else {
+			m, _ := config.ParseVIPManager(content)
+			c.User, c.password, c.Prefix = m.User, m.Password, m.TriggerKey
+		}
+		all = append(all, c)
 	}
 	return all
 }
@@ -292,9 +289,8 @@ func clientsTold() Safeguard {
 		Holds: func(v View) error {
 			var all refusals
 			for _, c := range v.clientLogins() {
-				unit := config.VIPManagerUnit
-				if c.Path == config.PatroniPath {
-					unit = config.PatroniUnit
+				unit := v.hostView(c.Host).clientAt(c.Path).Unit
+				if c.Path == v.hostView(c.Host).patroni().Path {
 					h := v.hostView(c.Host)
 					if told := v.Admin.Clients.Patroni[c.Host].Told; told.Add(h.Skew).After(h.Facts.Files[c.Path].Changed) {
 						continue
@@ -413,7 +409,7 @@ func patronisLogIn(v View, with release, asks bool) []Safeguard {
 	}
 	var all []Safeguard
 	for _, c := range v.clientLogins() {
-		if c.Path != config.PatroniPath || c.User == "" && v.hiddenOn(c.Host, c.Path) == nil {
+		if c.Path != v.hostView(c.Host).patroni().Path || c.User == "" && v.hiddenOn(c.Host, c.Path) == nil {
 			continue
 		}
 		all = append(all, Safeguard{Name: "patroni-version", Show: "patroni --version",

@@ -20,6 +20,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/patroni"
 )
 
@@ -210,7 +211,7 @@ func (m *machine) startVIP(now time.Time) {
 		v.pid, v.code = 0, 1
 		return
 	}
-	if o, found := overrideOf(m.name, m.clientFacts(), VIPConf); found {
+	if o, found := clients.Usual(clients.VIPManager).Override(m.clientFacts()); found {
 		c.Endpoints = o.Endpoints
 	}
 	v.list, v.ip, v.dropped = c.Endpoints, c.IP, false

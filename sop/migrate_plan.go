@@ -7,8 +7,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/etcdrill/etcdrill/sop/config"
 )
 
 // A relocation is the work that remains until the voters are on the target hosts. It is
@@ -569,15 +567,7 @@ func (v View) callersOf(name string) map[string]int {
 // lookedAfter reports whether address belongs to a PostgreSQL host that runs Patroni on this
 // cluster, and whose endpoint lists etcdrill updates.
 func (v View) lookedAfter(address string) bool {
-	for _, p := range v.Wanted.Postgres {
-		facts, err := v.facts(p.Host)
-		if err != nil || p.Host != address && !slices.Contains(facts.Addrs, address) {
-			continue
-		}
-		f := facts.Files[PatroniConf.Path()]
-		return f.Exists && v.meets(p.Host, PatroniConf, f.Content) && v.unitRuns(p.Host, config.PatroniUnit)
-	}
-	return false
+	return slices.ContainsFunc(v.patronis(), func(h string) bool { return h == address || v.hasAddr(h, address) })
 }
 
 // targets validates a list of target hosts.

@@ -77,7 +77,7 @@ func (s *Site) readAdmin(ctx context.Context, v *View, scope Scope) {
 		a.Removed, a.Added, a.Begun = s.past() // read once: the history before this run
 	}
 	a.Connections = s.localAddrs()
-	a.Debts, a.Clients = s.debts(), s.clientRecord()
+	a.Debts, a.Clients, a.clientHosts = s.debts(), s.clientRecord(), s.clientHosts()
 	if a.Behind = last.Behind; scope.AllHosts && scope.Trust {
 		a.Behind = s.behind(v.Inventory)
 	}

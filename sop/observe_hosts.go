@@ -214,7 +214,7 @@ func (s *Site) lookAtHost(ctx context.Context, v View, spec inventory.Host, scop
 			hv.Skew = facts.Clock.Sub(answered)
 		}
 	}
-	return hv
+	return findClients(ctx, h, hv, v, scope, last)
 }
 
 func dialable(url string) string {

@@ -2,7 +2,6 @@ package sop
 
 import (
 	"context"
-	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -94,7 +93,6 @@ func readNamedFiles(ctx context.Context, v View, h host.Host, spec inventory.Hos
 			found = discover(v, spec, *facts, found)
 			more = member.Extend(asked, found.paths)
 		}
-		more.Files = append(more.Files, overriding(*facts, slices.Collect(maps.Keys(facts.Files)))...)
 		if asksNothing(more) {
 			break
 		}
@@ -126,7 +124,7 @@ func asksNothing(q host.Question) bool {
 // sameQuestion compares two questions, apart from the order of their paths.
 func sameQuestion(a, b host.Question) bool {
 	for _, q := range []*host.Question{&a, &b} {
-		for _, list := range []*[]string{&q.Units, &q.Files, &q.Sums, &q.Dirs, &q.Globs} {
+		for _, list := range []*[]string{&q.Units, &q.Files, &q.Sums, &q.Dirs, &q.Globs, &q.Programs} {
 			*list = slices.Compact(slices.Sorted(slices.Values(*list)))
 		}
 	}

@@ -85,7 +85,7 @@ func (v View) overtaken(now postgresView, keys map[string]string) refusals {
 func (v View) outdoes(now postgresView, h string) (why string, certain bool) {
 	is, says := now.says[h]
 	switch {
-	case !says && !v.unitRuns(h, config.PatroniUnit), now.leader == h:
+	case !says && !v.unitRuns(h, v.hostView(h).patroni().Unit), now.leader == h:
 		return "", true
 	case now.leader != "":
 		return v.instance(now.leader) + " is the primary", true
@@ -94,7 +94,7 @@ func (v View) outdoes(now postgresView, h string) (why string, certain bool) {
 		o, answers := now.says[other]
 		_, err := v.facts(other)
 		switch {
-		case other == h, !answers && err == nil && !v.unitRuns(other, config.PatroniUnit):
+		case other == h, !answers && err == nil && !v.unitRuns(other, v.hostView(other).patroni().Unit):
 			continue // it takes no part in a leader race
 		case !answers:
 			return fmt.Sprintf("the latest primary is unknown: %v", now.silent[other]), false
@@ -160,7 +160,7 @@ func (v View) scopeOf(p postgresView) string {
 // response or, if there is none, its configuration file.
 func (v View) instanceOn(h string) (scope, name string) {
 	m, _ := v.patroniOn(h)
-	f, _ := config.ParsePatroni(v.hostView(h).Facts.Files[config.PatroniPath].Content)
+	f, _ := config.ParsePatroni(v.hostView(h).Facts.Files[v.hostView(h).patroni().Path].Content)
 	return cmp.Or(m.Scope, f.Scope), cmp.Or(m.Name, f.Name)
 }
 

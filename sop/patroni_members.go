@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/patroni"
 )
 
@@ -32,13 +33,10 @@ const PatroniAsks = 10*30*time.Second + 10*time.Second
 // patronis returns the hosts on which Patroni runs and stores its keys in this cluster.
 func (v View) patronis() (names []string) {
 	for _, p := range v.Wanted.Postgres {
-		facts, err := v.facts(p.Host)
-		if err != nil || !v.unitRuns(p.Host, config.PatroniUnit) {
-			continue
-		}
-		o, overridden := overrideOf(p.Host, facts, PatroniConf)
-		f := facts.Files[PatroniConf.Path()]
-		if f.Exists && v.meets(p.Host, PatroniConf, f.Content) || overridden && config.MeetsCluster(o.Endpoints, v.knownURLs(p.Host)) {
+		h := v.hostView(p.Host)
+		if slices.ContainsFunc(h.clients, func(c clients.Client) bool {
+			return c.Kind == clients.Patroni && h.runs(c) && (v.meets(h.Name, PatroniConf, h.Facts.Files[c.Path].Content) || config.MeetsCluster(h.endpointsOf(c), v.knownURLs(h.Name)))
+		}) {
 			names = append(names, p.Host)
 		}
 	}
@@ -50,9 +48,8 @@ func (v View) patronis() (names []string) {
 func (v View) patroniAsks() time.Duration {
 	longest := time.Duration(0)
 	for _, name := range v.patronis() {
-		p, _ := v.Wanted.PostgresOn(name)
 		asks := PatroniAsks
-		if d, err := patroni.ParseDynamic(v.hostView(name).Facts.HTTP[restURL(p, "config")].Body); err == nil {
+		if d, err := patroni.ParseDynamic(v.hostView(name).Facts.HTTP[restURL(v, v.hostView(name), "config")].Body); err == nil {
 			asks = 10*d.TTL + d.LoopWait
 		}
 		longest = max(longest, asks)

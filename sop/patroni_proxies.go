@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/config"
-	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
 )
 
 // With etcd3.use_proxies, Patroni never asks for the member list, and a reload does not
@@ -26,11 +26,11 @@ type PatroniStart struct {
 // patroniStartOn returns what is known about the start of the Patroni on a host. Its
 // endpoints are unknown if somebody else has changed their source since.
 func (v View) patroniStartOn(name string) PatroniStart {
-	facts := v.hostView(name).Facts
-	u, f := facts.Units[config.PatroniUnit], facts.Files[config.PatroniPath]
+	facts, c := v.hostView(name).Facts, v.hostView(name).patroni()
+	u, f := facts.Units[c.Unit], facts.Files[c.Path]
 	conf, _ := config.ParsePatroni(f.Content) // a file that cannot be parsed sets nothing
-	start := PatroniStart{BootID: facts.BootID, PID: u.PID, UseProxies: config.PatroniUsesProxies(conf, unitEnv(facts, u))}
-	if o, found := overrideOf(name, facts, PatroniConf); found {
+	start := PatroniStart{BootID: facts.BootID, PID: u.PID, UseProxies: config.PatroniUsesProxies(conf, c.Env(facts))}
+	if o, found := overrideOf(v.hostView(name), c.Path); found {
 		if !o.changed.After(u.Since) {
 			start.Endpoints = o.Endpoints
 		}
@@ -45,20 +45,11 @@ func (v View) patroniStartOn(name string) PatroniStart {
 	return start
 }
 
-// unitEnv returns a unit's variables as NAME=value. Later ones override earlier ones.
-func unitEnv(facts host.Facts, u host.Unit) []string {
-	env := slices.Clone(u.Env)
-	for _, p := range u.EnvFiles {
-		env = append(env, config.Variables(facts.Files[p].Content)...)
-	}
-	return env
-}
-
 // fixedPatronis are the hosts whose running Patroni uses this cluster and does not
 // discover its members.
 func (v View) fixedPatronis() (names []string) {
 	for _, p := range v.Wanted.Postgres {
-		if !v.unitRuns(p.Host, config.PatroniUnit) {
+		if !v.unitRuns(p.Host, v.hostView(p.Host).patroni().Unit) {
 			continue
 		}
 		start := v.patroniStartOn(p.Host)
@@ -93,9 +84,11 @@ func (v View) fixedPatronisKeepOne(leaving Member) error {
 		default:
 			found += fmt.Sprintf("It was started with %s, and %s is the last running member among them", strings.Join(endpoints, ", "), v.HostOf(leaving))
 		}
+		c := v.hostView(name).patroni()
+		unit := strings.TrimSuffix(c.Unit, ".service")
 		all = append(all, &Refusal{Host: name, Found: found, Needed: "a Patroni that was started with the endpoint of a remaining member", certain: true,
-			Show: "systemctl show -p ExecMainStartTimestamp patroni; stat -L " + config.PatroniPath,
-			Hint: "restart Patroni on this host (systemctl restart patroni; on a primary, switch over first), then run the same command again"})
+			Show: shell.Sprintf("systemctl show -p ExecMainStartTimestamp %s; stat -L %s", unit, c.Path),
+			Hint: "restart Patroni on this host (systemctl restart " + unit + "; on a primary, switch over first), then run the same command again"})
 	}
 	return all.or(nil)
 }

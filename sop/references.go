@@ -3,11 +3,13 @@ package sop
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
@@ -105,6 +107,7 @@ func (v View) refreshmentOf(c change) refreshment {
 	r.join(v.patronictlRefreshment(c))
 	r.join(v.patroniRefreshment(c))
 	r.join(v.vipRefreshment(c))
+	r.join(furtherRefreshment(v, c))
 	r.join(v.targetRefreshment(c))
 	return r
 }
@@ -162,9 +165,9 @@ func (v View) referenceHosts() []string {
 	for _, name := range names {
 		listed[name] = true
 	}
-	for _, p := range v.Wanted.Postgres {
-		if !listed[p.Host] {
-			names = append(names, p.Host)
+	for _, name := range append(v.postgresHosts(), slices.Sorted(maps.Keys(v.Wanted.ClientFiles))...) {
+		if !listed[name] && (v.hostView(name).Reachable() || !isFormerHost(v, name)) {
+			names, listed[name] = append(names, name), true
 		}
 	}
 	return names
@@ -173,7 +176,7 @@ func (v View) referenceHosts() []string {
 // referenceKinds returns the kinds of files that -only accepts.
 func referenceKinds() []string {
 	var names []string
-	for _, f := range []File{Conf, EnvFile, PatroniConf, VIPConf, PatronictlConf, Targets} {
+	for _, f := range []File{Conf, EnvFile, PatroniConf, VIPConf, PatronictlConf, Targets, otherClientConf} {
 		names = append(names, string(f))
 	}
 	return names
@@ -190,6 +193,8 @@ func endpointsIn(f File, content []byte) ([]string, error) {
 		return config.PatroniEndpoints(content)
 	case VIPConf:
 		return config.VIPManagerEndpoints(content)
+	case otherClientConf:
+		return clients.Endpoints(content), nil
 	}
 	env, err := config.ParseClientEnv(content)
 	return env.Endpoints, err
@@ -215,7 +220,7 @@ func (v View) knownURLs(name string) []string {
 	for _, h := range v.Wanted.Hosts {
 		urls = append(urls, v.ClientURL(h.Name))
 	}
-	if slices.Contains(v.Admin.Debts, name) {
+	if slices.Contains(v.Admin.Debts, name) || isFormerHost(v, name) {
 		for removed := range v.Admin.Removed {
 			urls = append(urls, v.ClientURL(removed))
 		}
@@ -241,11 +246,11 @@ func (v View) standingOf(a Refresh) (standing, error) {
 	if err != nil {
 		return absent, nil //nolint:nilerr // another safeguard reports an unreachable host
 	}
-	if why := hiddenIn(a.Host, facts, append(slices.Clone(facts.Units[clientUnit(a.File)].EnvFiles), a.path())...); why != nil {
+	if why := hiddenIn(a.Host, facts, append(slices.Clone(facts.Units[clientUnit(v, a)].EnvFiles), a.path())...); why != nil {
 		return stubborn, why
 	}
 	f := facts.Files[a.path()]
-	if o, found := overrideOf(a.Host, facts, a.File); found {
+	if o, found := overrideOf(v.hostView(a.Host), a.path()); found {
 		own, _ := endpointsIn(a.File, f.Content)
 		return v.overruled(a, o, own)
 	}
@@ -261,7 +266,9 @@ func (v View) standingOf(a Refresh) (standing, error) {
 		return foreign, fmt.Errorf("%s: %w", a.path(), err)
 	case err != nil:
 		return stubborn, fmt.Errorf("%s: %w", a.path(), err)
-	case v.byLoopback(a.Host, endpoints) && v.isMemberHost(a.Host) && !slices.Contains(a.Without, a.Host):
+	case a.File == otherClientConf && !config.MeetsCluster(endpoints, v.knownURLs(a.Host)):
+		return foreign, fmt.Errorf("%s lists no member of this cluster", a.path())
+	case (v.byLoopback(a.Host, endpoints) || usesOwnMember(v, a, f.Content, endpoints)) && v.isMemberHost(a.Host) && !slices.Contains(a.Without, a.Host):
 		return neighbour, nil
 	case v.byLoopback(a.Host, endpoints) && v.hadMember(a):
 		return stubborn, fmt.Errorf("%s lists %s, the member on the same host, which is being removed or has been removed", a.path(), strings.Join(endpoints, ", "))
@@ -282,6 +289,17 @@ func (v View) byLoopback(name string, endpoints []string) bool {
 	return len(endpoints) > 0 && !slices.ContainsFunc(endpoints, func(e string) bool {
 		return !isHostLocal(e) || isWildcard(e) || !strings.HasSuffix(e, port)
 	})
+}
+
+// usesOwnMember reports whether etcd3.host names the member on Patroni's own host, as in
+// Percona's guide. Patroni discovers the others from it.
+func usesOwnMember(v View, a Refresh, content []byte, endpoints []string) bool {
+	m, _ := v.At(a.Host)
+	if a.File != PatroniConf || len(endpoints) != 1 || !v.listNames(endpoints, a.Host, m) {
+		return false
+	}
+	p, err := config.ParsePatroni(content)
+	return err == nil && p.OneHost
 }
 
 // hadMember reports whether the member on a's host is being removed, or was removed by a run
@@ -315,12 +333,16 @@ func refreshStep(a Refresh) Step {
 		Needs: []Safeguard{livingEndpoints(a), clientReaches(a, false)}}
 }
 
+func patronictlFiles(name string) []Refresh {
+	return []Refresh{{Host: name, File: PatronictlConf, At: config.PatronictlPath}, {Host: name, File: PatronictlConf, At: config.PatronictlInfraPath}}
+}
+
 // patronictlRefreshment returns the updates of patronictl's own file on infra hosts. No reload
 // is needed, because each command reads the file.
 func (v View) patronictlRefreshment(c change) (r refreshment) {
 	for _, name := range v.infraHosts() {
-		for _, path := range []string{config.PatronictlPath, config.PatronictlInfraPath} {
-			a := Refresh{Host: name, File: PatronictlConf, Without: c.without, With: c.with, At: path}
+		for _, a := range patronictlFiles(name) {
+			a.Without, a.With = c.without, c.with
 			if r.take(v, a) {
 				r.add(PatronictlConf, []string{name}, refreshStep(a))
 			}
@@ -381,8 +403,8 @@ func referenceEditable(a Refresh) Safeguard {
 				return why
 			}
 			r := &Refusal{Host: a.Host, Found: why.Error(), Needed: "a list of endpoints that can be edited in place", Hint: "edit the endpoints by hand"}
-			if o, found := overrideOf(a.Host, v.hostView(a.Host).Facts, a.File); found {
-				r.Needed, r.Hint, r.Show = "an endpoint list that still has available voters after the change", o.advice(v, a), "systemctl cat "+clientUnit(a.File)
+			if o, found := overrideOf(v.hostView(a.Host), a.path()); found {
+				r.Needed, r.Hint, r.Show = "an endpoint list that still has available voters after the change", o.advice(v, a), "systemctl cat "+clientUnit(v, a)
 			}
 			r.Hint += ", or add -waive=references-editable:" + a.Host
 			return r
@@ -526,44 +548,30 @@ func askClients(q *host.Question, v View, spec inventory.Host, scope Scope, know
 			q.Programs = append(q.Programs, toolPath(v, spec.Name, "etcdutl"))
 		}
 	}
-	clients := map[File][]string{}
+	known.Name = spec.Name
+	files := foundFiles(known)
 	if infra {
 		if !slices.Contains(q.Files, config.EnvPath) {
 			q.Files, q.Dirs = append(q.Files, config.EnvPath), append(q.Dirs, config.ConfDir)
 		}
-		clients[PatronictlConf] = []string{config.PatronictlPath, config.PatronictlInfraPath}
-		q.Files = append(q.Files, clients[PatronictlConf]...)
+		files = append(patronictlFiles(spec.Name), files...)
+		q.Files = append(q.Files, config.PatronictlPath, config.PatronictlInfraPath)
 		askTargets(q, v, scope, known, last)
 	}
-	if p, ok := v.Wanted.PostgresOn(spec.Name); ok {
-		clients[PatroniConf], clients[VIPConf] = []string{config.PatroniPath}, []string{config.VIPManagerPath}
-		q.Units = append(q.Units, config.PatroniUnit, config.VIPManagerUnit)
-		q.Files = append(q.Files, config.PatroniPath, config.VIPManagerPath)
-		q.Files = append(q.Files, overriding(known.Facts, q.Files)...)
-		q.HTTP = append(q.HTTP, restURL(p, "patroni"), restURL(p, "cluster"))
-		if full {
-			q.HTTP = append(q.HTTP, restURL(p, "config"))
-		}
-		q.Addrs = true
-		if full || scope.Ports { // query all programs: those left out would be dropped from the facts
-			q.Programs = append(q.Programs, vipManagers()...)
-		}
-	}
+	askForClients(q, v, known, searchesClients(scope, known))
 	if scope.Reach || scope.Shake && scope.Host == spec.Name {
-		for _, f := range []File{PatronictlConf, PatroniConf, VIPConf} {
-			for _, path := range clients[f] {
-				content := known.Facts.Files[path]
-				if !content.Exists || !v.meets(spec.Name, f, content.Content) && !last.meets(spec.Name, f, content.Content) {
-					continue
-				}
-				for _, u := range memberURLs(v, scope, last) {
-					s := handshake(f, content.Content, u)
-					switch {
-					case s.CA == "" && !slices.Contains(q.Dial, s.Address):
-						q.Dial = append(q.Dial, s.Address)
-					case s.CA != "" && !slices.Contains(shakes, s):
-						shakes = append(shakes, s)
-					}
+		for _, a := range files {
+			f, content := a.File, known.Facts.Files[a.path()]
+			if !content.Exists || !last.meets(spec.Name, f, content.Content) {
+				continue
+			}
+			for _, u := range memberURLs(v, scope, last) {
+				s := handshake(f, content.Content, u)
+				switch {
+				case s.CA == "" && !slices.Contains(q.Dial, s.Address):
+					q.Dial = append(q.Dial, s.Address)
+				case s.CA != "" && !slices.Contains(shakes, s):
+					shakes = append(shakes, s)
 				}
 			}
 		}

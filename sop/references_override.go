@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/config"
-	"github.com/etcdrill/etcdrill/sop/host"
 )
 
 // Environment variables override Patroni's file. Environment variables and options override
@@ -30,33 +29,17 @@ func (o override) String() string {
 	return fmt.Sprintf("%s in %s on %s lists %s", o.Name, o.at, o.on, names)
 }
 
-// clientUnit returns the unit of the program that reads a client's file, or "" for a program
-// that is run by hand.
-func clientUnit(f File) string {
-	switch f {
-	case PatroniConf:
-		return config.PatroniUnit
-	case VIPConf:
-		return config.VIPManagerUnit
-	}
-	return ""
-}
+// clientUnit returns the unit of the program that reads a client's file, or "" if there is none.
+func clientUnit(v View, a Refresh) string { return v.hostView(a.Host).clientAt(a.path()).Unit }
 
 // overrideOf finds the endpoint list that a client uses instead of the one in its file.
-func overrideOf(name string, facts host.Facts, f File) (o override, found bool) {
-	u := facts.Units[clientUnit(f)]
-	env := unitEnv(facts, u)
-	switch f {
-	case PatroniConf:
-		_, err := config.PatroniEndpoints(facts.Files[f.Path()].Content)
-		o.Override, found = config.PatroniOverride(env, err == nil)
-	case VIPConf:
-		o.Override, found = config.VIPManagerOverride(u.Args, env)
-	}
-	if !found {
+func overrideOf(h HostView, file string) (o override, found bool) {
+	c, facts := h.clientAt(file), h.Facts
+	u := facts.Units[c.Unit]
+	if o.Override, found = c.Override(facts); !found {
 		return override{}, false
 	}
-	o.on, o.at = name, "the unit "+clientUnit(f)
+	o.on, o.at = h.Name, "the unit "+c.Unit
 	for i, p := range slices.Concat([]string{u.Path}, u.DropIns, u.EnvFiles) { // the last file that sets it wins
 		file := facts.Files[p]
 		has := strings.Contains(string(file.Content), o.Name)
@@ -68,22 +51,6 @@ func overrideOf(name string, facts host.Facts, f File) (o override, found bool) 
 		}
 	}
 	return o, true
-}
-
-// overriding returns the files that are needed to locate overrides, except those in asked.
-// These are the environment files of the clients' units and, if there is an override, the unit
-// file and its drop-ins, one of which may set it.
-func overriding(facts host.Facts, asked []string) []string {
-	var all []string
-	for _, f := range []File{PatroniConf, VIPConf} {
-		u := facts.Units[clientUnit(f)]
-		all = append(all, u.EnvFiles...)
-		if _, found := overrideOf("", facts, f); found {
-			all = append(append(all, u.Path), u.DropIns...)
-		}
-	}
-	slices.Sort(all)
-	return slices.DeleteFunc(slices.Compact(all), func(p string) bool { return p == "" || slices.Contains(asked, p) })
 }
 
 // overruled returns the standing of a client that has an override. own lists the endpoints in
@@ -119,7 +86,7 @@ func (v View) outlives(a Refresh, o override) error {
 	if after == 0 || after < least && after < v.livingIn(o.Endpoints, nil) {
 		return fmt.Errorf("%s, which overrides %s: only %d of them would be available voters after the change", o, a.path(), after)
 	}
-	if u := v.hostView(a.Host).Facts.Units[clientUnit(a.File)]; a.File == VIPConf && len(a.Without) > 0 && u.PID != 0 && o.changed.After(u.Since) {
+	if u := v.hostView(a.Host).Facts.Units[clientUnit(v, a)]; a.File == VIPConf && len(a.Without) > 0 && u.PID != 0 && o.changed.After(u.Since) {
 		return fmt.Errorf("%s, and vip-manager was started before that file was changed, so its current endpoints are unknown", o)
 	}
 	return nil
@@ -151,16 +118,13 @@ func (o override) advice(v View, a Refresh) string {
 // overrides describes every client of this cluster that uses an override instead of the file
 // that etcdrill updates.
 func (v View) overrides() (all []string) {
-	for _, pg := range v.Wanted.Postgres {
-		for _, f := range []File{PatroniConf, VIPConf} {
-			a := Refresh{Host: pg.Host, File: f}
-			if s, why := v.standingOf(a); s == overridden {
-				text := fmt.Sprintf("endpoint list: %s is not changed: %v", a.path(), why)
-				if o, _ := overrideOf(pg.Host, v.hostView(pg.Host).Facts, f); !config.SameEndpoints(o.Endpoints, a.endpoints(v)) {
-					text += "; " + o.advice(v, a)
-				}
-				all = append(all, text)
+	for _, a := range foundFiles(v.Hosts...) {
+		if s, why := v.standingOf(a); s == overridden {
+			text := fmt.Sprintf("endpoint list: %s is not changed: %v", a.path(), why)
+			if o, _ := overrideOf(v.hostView(a.Host), a.path()); !config.SameEndpoints(o.Endpoints, a.endpoints(v)) {
+				text += "; " + o.advice(v, a)
 			}
+			all = append(all, text)
 		}
 	}
 	return all

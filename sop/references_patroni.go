@@ -8,12 +8,11 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/config"
-	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/patroni"
 )
 
@@ -32,7 +31,7 @@ func (a TellPatroni) String() string { return "reload Patroni on " + a.Host }
 
 // ByHand implements Act.
 func (a TellPatroni) ByHand(v View) []string {
-	return []string{v.onHost(a.Host, "systemctl reload "+config.PatroniUnit)}
+	return []string{v.onHost(a.Host, shell.Sprintf("systemctl reload %s", v.hostView(a.Host).patroni().Unit))}
 }
 
 // heardWithin is how recently Patroni must have reached etcd. By default, its loop_wait is 10
@@ -42,26 +41,13 @@ const heardWithin = 60 * time.Second
 // lately is how long after an action on a client a rerun still checks the result.
 const lately = 5 * time.Minute
 
-// restURL returns the URL of a page of Patroni's REST API, at the host's own address.
-func restURL(p inventory.Postgres, page string) string {
-	scheme := "http"
-	if p.TLS {
-		scheme = "https"
-	}
-	return scheme + "://" + net.JoinHostPort(p.Host, strconv.Itoa(p.Port)) + "/" + page
-}
-
 // patroniOn returns the status that Patroni on a host reports.
 func (v View) patroniOn(name string) (patroni.Member, error) {
 	facts, err := v.facts(name)
 	if err != nil {
 		return patroni.Member{}, err
 	}
-	p, ok := v.Wanted.PostgresOn(name)
-	if !ok {
-		return patroni.Member{}, fmt.Errorf("%s is not a PostgreSQL host in the inventory", name)
-	}
-	r, asked := facts.HTTP[restURL(p, "patroni")]
+	r, asked := facts.HTTP[restURL(v, v.hostView(name), "patroni")]
 	switch {
 	case !asked:
 		return patroni.Member{}, fmt.Errorf("Patroni on %s was not queried", name)
@@ -141,11 +127,10 @@ func (v View) postgres(cluster string) postgresView {
 func (v View) listedLeader(p postgresView) string {
 	for _, h := range p.hosts {
 		facts, err := v.facts(h)
-		pg, ok := v.Wanted.PostgresOn(h)
-		if err != nil || !ok {
+		if err != nil {
 			continue
 		}
-		c, err := patroni.ParseCluster(facts.HTTP[restURL(pg, "cluster")].Body)
+		c, err := patroni.ParseCluster(facts.HTTP[restURL(v, v.hostView(h), "cluster")].Body)
 		if err != nil || c.Leader == "" {
 			continue
 		}
@@ -158,9 +143,28 @@ func (v View) listedLeader(p postgresView) string {
 					return other
 				}
 			}
+			if !describedByInventory(v, h) {
+				return l.Host // the inventory need not list every database host
+			}
 		}
 	}
 	return ""
+}
+
+// unlistedInstances warns about the instances of a PostgreSQL cluster that Patroni reports on
+// hosts that etcdrill does not know.
+func unlistedInstances(v View, p postgresView) (warnings []string) {
+	h := v.hostView(p.hosts[0])
+	if describedByInventory(v, h.Name) || !usesCluster(v, change{}.of(h.Name, h.patroni())) {
+		return nil
+	}
+	c, _ := patroni.ParseCluster(h.Facts.HTTP[restURL(v, h, "cluster")].Body) // no answer lists no instance
+	for _, m := range c.Members {
+		if !slices.ContainsFunc(p.hosts, func(name string) bool { return name == m.Host || v.instance(name) == m.Name }) {
+			warnings = append(warnings, fmt.Sprintf("Patroni of %s also runs on %s, where its endpoint list is not updated; add that host to the group patroni in the inventory", p.name, m.Host))
+		}
+	}
+	return warnings
 }
 
 // postgresClusters returns the names of the PostgreSQL clusters in the inventory.
@@ -177,10 +181,11 @@ func (v View) postgresClusters() []string {
 func (v View) patroniRefreshment(c change) (r refreshment) {
 	for _, cluster := range v.postgresClusters() {
 		p := v.postgres(cluster)
+		r.warn(PatroniConf, "", unlistedInstances(v, p)...)
 		var told []string
 		seen := 0
 		for _, h := range p.hosts {
-			a := Refresh{Host: h, File: PatroniConf, Without: c.without, With: c.with}
+			a := c.of(h, v.hostView(h).patroni())
 			if !r.take(v, a) {
 				continue
 			}
@@ -191,7 +196,7 @@ func (v View) patroniRefreshment(c change) (r refreshment) {
 			r.add(PatroniConf, []string{h}, refreshStep(a))
 			was, stale := v.Admin.Clients.Patroni[h], isFresh(a)(v) != nil
 			switch {
-			case !v.unitRuns(h, config.PatroniUnit):
+			case !v.unitRuns(h, v.hostView(h).patroni().Unit):
 				continue // it reads its file when it starts
 			case stale || was.Owed:
 				r.add(PatroniConf, []string{h}, Step{ID: StepReloadPatroni, Title: "reload Patroni", Host: h, Also: p.hosts, Act: TellPatroni{h}, Until: wasTold(h, a),
@@ -222,7 +227,7 @@ func wasTold(name string, a Refresh) Condition {
 		if err := isFresh(a)(v); err != nil {
 			return err
 		}
-		if v.Admin.Clients.Patroni[name].Owed && v.unitRuns(name, config.PatroniUnit) {
+		if v.Admin.Clients.Patroni[name].Owed && v.unitRuns(name, v.hostView(name).patroni().Unit) {
 			return fmt.Errorf("Patroni on %s has not been reloaded yet", name)
 		}
 		return nil
@@ -310,7 +315,7 @@ func postgresSound(p postgresView) Safeguard {
 // changed since etcdrill last reloaded Patroni.
 func (v View) pending(name string) []string {
 	h := v.hostView(name)
-	content := h.Facts.Files[config.PatroniPath].Content
+	content := h.Facts.Files[h.patroni().Path].Content
 	sum := sha256.Sum256(content)
 	was := v.Admin.Clients.Patroni[name]
 	if was.Owed || was.Sum == hex.EncodeToString(sum[:]) {
@@ -320,8 +325,7 @@ func (v View) pending(name string) []string {
 	m, err := v.patroniOn(name)
 	f, ferr := config.ParsePatroni(content)
 	if err == nil && ferr == nil {
-		pg, _ := v.Wanted.PostgresOn(name)
-		c, _ := patroni.ParseCluster(h.Facts.HTTP[restURL(pg, "cluster")].Body)
+		c, _ := patroni.ParseCluster(h.Facts.HTTP[restURL(v, h, "cluster")].Body)
 		differs := func(what, file, runs string) {
 			if file != "" && runs != "" && file != runs {
 				seen = append(seen, fmt.Sprintf("%s is %s in the file and %s in the running Patroni", what, file, runs))
@@ -340,7 +344,7 @@ func (v View) pending(name string) []string {
 		}
 	}
 	text := fmt.Sprintf("reloading Patroni on %s also activates any other change made to %s since Patroni last read it; "+
-		"Patroni does not report which configuration it has loaded", name, config.PatroniPath)
+		"Patroni does not report which configuration it has loaded", name, h.patroni().Path)
 	if len(seen) > 0 {
 		text += ". Known differences: " + strings.Join(seen, "; ")
 	}

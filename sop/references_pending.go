@@ -5,8 +5,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-
-	"github.com/etcdrill/etcdrill/sop/config"
 )
 
 // A pending update (AdminView.Debts) is a host whose endpoint lists could not be updated
@@ -19,6 +17,9 @@ func (s *Site) settlePending(p Procedure, v View) error {
 		return nil // without members there is no list to compare with
 	}
 	v.Admin.Removed, _, _ = s.past() // include this run's removals: a file may list no other members
+	if err := s.recordClientHosts(v); err != nil {
+		return fmt.Errorf("record the hosts that have clients: %w", err)
+	}
 	pending := v.pendingUpdates()
 	changes := v.changesVoters(p)
 	_, removes := ProcedureAs[RemoveMember](p) // a list can turn out to be useless only once the member is gone
@@ -79,16 +80,8 @@ func (v View) pendingUpdates() []string {
 // from this admin host.
 func (v View) stubbornOn(name string) bool {
 	v.Admin.Debts = append(slices.Clone(v.Admin.Debts), name)
-	for _, f := range []File{PatroniConf, VIPConf, PatronictlConf} {
-		paths := []string{f.Path()}
-		if f == PatronictlConf {
-			paths = []string{config.PatronictlPath, config.PatronictlInfraPath}
-		}
-		for _, path := range paths {
-			if s, _ := v.standingOf(Refresh{Host: name, File: f, At: path}); s == stubborn {
-				return true
-			}
-		}
-	}
-	return false
+	return slices.ContainsFunc(append(patronictlFiles(name), foundFiles(v.hostView(name))...), func(a Refresh) bool {
+		s, _ := v.standingOf(a)
+		return s == stubborn
+	})
 }

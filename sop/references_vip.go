@@ -2,6 +2,7 @@ package sop
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/hostlocal"
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/version"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
@@ -26,23 +28,23 @@ import (
 type PutBack struct{ Host string }
 
 func (a PutBack) String() string {
-	return "restore the old endpoints in " + config.VIPManagerPath + " on " + a.Host
+	return "restore the old endpoints of vip-manager on " + a.Host
 }
 
 // ByHand implements Act.
 func (a PutBack) ByHand(v View) []string {
-	return []string{v.onHost(a.Host, "vi "+config.VIPManagerPath+"   # only if the VIP does not come up: dcs-endpoints as before")}
+	return []string{v.onHost(a.Host, shell.Sprintf("vi %s", v.hostView(a.Host).vipManager().Path)+"   # only if the VIP does not come up: dcs-endpoints as before")}
 }
 
 // putBack returns the action that writes the file with its old endpoints.
 func putBack(a PutBack, v View) (host.WriteFile, error) {
 	edits := v.Admin.Clients.VIP[a.Host]
 	if len(edits) == 0 {
-		return host.WriteFile{}, fmt.Errorf("no edit of %s on %s is recorded", config.VIPManagerPath, a.Host)
+		return host.WriteFile{}, fmt.Errorf("no edit of %s on %s is recorded", v.hostView(a.Host).vipManager().Path, a.Host)
 	}
-	f := v.hostView(a.Host).Facts.Files[config.VIPManagerPath]
+	f := v.hostView(a.Host).Facts.Files[v.hostView(a.Host).vipManager().Path]
 	content, err := config.EditVIPManager(f.Content, edits[len(edits)-1].Before)
-	return host.WriteFile{Path: config.VIPManagerPath, Content: content, Owner: f.Owner, Group: f.Group, Mode: f.Mode, Secret: true}, err
+	return host.WriteFile{Path: v.hostView(a.Host).vipManager().Path, Content: content, Owner: f.Owner, Group: f.Group, Mode: f.Mode, Secret: true}, err
 }
 
 const (
@@ -53,9 +55,16 @@ const (
 	vipPatience = 12 * time.Second
 )
 
-// vipManagers returns the possible paths of the program. The second is from Debian's package
+// vipManagers returns the possible paths of the program. vip-manager2 is from Debian's package
 // of version 2 and newer.
-func vipManagers() []string { return []string{config.VIPManagerBin, config.VIPManagerBin + "2"} }
+func vipManagers(h HostView) []string {
+	usual := []string{config.VIPManagerBin, config.VIPManagerBin + "2"}
+	// The program is run as root, so only the unit may name it, and not a process.
+	if args := h.Facts.Units[h.vipManager().Unit].Args; len(args) > 0 && path.IsAbs(args[0]) && strings.HasPrefix(path.Base(args[0]), "vip-manager") {
+		return append([]string{args[0]}, usual...)
+	}
+	return usual
+}
 
 // vipOf returns the VIP and the endpoints in a host's vip-manager file. It returns the
 // endpoints even if vip-manager would reject the file.
@@ -64,7 +73,7 @@ func (v View) vipOf(name string) (ip string, endpoints []string) {
 	if err != nil {
 		return "", nil
 	}
-	content := facts.Files[config.VIPManagerPath].Content
+	content := facts.Files[v.hostView(name).vipManager().Path].Content
 	endpoints, _ = config.VIPManagerEndpoints(content)
 	m, err := config.ParseVIPManager(content)
 	if err != nil {
@@ -83,7 +92,7 @@ func (v View) vipRuns(name string) []string {
 	if err != nil {
 		return nil
 	}
-	u := facts.Units[config.VIPManagerUnit]
+	u := facts.Units[v.hostView(name).vipManager().Unit]
 	edits := v.Admin.Clients.VIP[name]
 	k := slices.IndexFunc(edits, func(e VIPEdit) bool { return e.PID != 0 && e.PID == u.PID && e.BootID == facts.BootID })
 	_, now := v.vipOf(name)
@@ -107,16 +116,16 @@ func (v View) vipGuessed(name string) bool {
 	}
 	edits := v.Admin.Clients.VIP[name]
 	if len(edits) == 0 {
-		return changedUnder(facts)
+		return changedUnder(v.hostView(name))
 	}
-	return edits[0].Unread && edits[0].PID == facts.Units[config.VIPManagerUnit].PID && edits[0].BootID == facts.BootID
+	return edits[0].Unread && edits[0].PID == facts.Units[v.hostView(name).vipManager().Unit].PID && edits[0].BootID == facts.BootID
 }
 
 // changedUnder reports whether vip-manager's file was changed while it was running: by hand,
 // by a playbook, or by etcdrill on another admin host.
-func changedUnder(facts host.Facts) bool {
-	u := facts.Units[config.VIPManagerUnit]
-	return u.PID != 0 && !u.Since.IsZero() && facts.Files[config.VIPManagerPath].Changed.After(u.Since)
+func changedUnder(h HostView) bool {
+	u := h.Facts.Units[h.vipManager().Unit]
+	return u.PID != 0 && !u.Since.IsZero() && h.Facts.Files[h.vipManager().Path].Changed.After(u.Since)
 }
 
 // common returns the endpoints that are in both lists.
@@ -131,12 +140,12 @@ func common(a, b []string) []string {
 // it is not started.
 func vipEnough(a Refresh, asked bool) Condition {
 	return func(v View) error {
-		if !v.unitRuns(a.Host, config.VIPManagerUnit) {
+		if !v.unitRuns(a.Host, v.hostView(a.Host).vipManager().Unit) {
 			return nil
 		}
 		runs, want := v.vipRuns(a.Host), a.endpoints(v)
 		if (asked || len(a.Without) > 0) && v.vipGuessed(a.Host) {
-			return fmt.Errorf("the endpoints that vip-manager on %s uses are unknown: %s was changed outside etcdrill after it started", a.Host, config.VIPManagerPath)
+			return fmt.Errorf("the endpoints that vip-manager on %s uses are unknown: %s was changed outside etcdrill after it started", a.Host, v.hostView(a.Host).vipManager().Path)
 		}
 		if n, least := v.livingIn(runs, a.Without), min(2, len(want)); n < least {
 			return fmt.Errorf("vip-manager on %s runs with %s, %d of which are available", a.Host, orNone(strings.Join(runs, ", ")), n)
@@ -172,19 +181,19 @@ func (v View) vipRefreshment(c change) (r refreshment) {
 	for _, cluster := range v.postgresClusters() {
 		p := v.postgres(cluster)
 		for _, h := range v.vipOrder(p) {
-			a := Refresh{Host: h, File: VIPConf, Without: c.without, With: c.with}
+			a := c.of(h, v.hostView(h).vipManager())
 			if !r.take(v, a) {
 				continue
 			}
 			r.add(VIPConf, []string{h}, refreshStep(a))
-			if !v.unitRuns(h, config.VIPManagerUnit) && !v.vipSuspect(h, cluster) {
+			if !v.unitRuns(h, v.hostView(h).vipManager().Unit) && !v.vipSuspect(h, cluster) {
 				continue
 			}
 			if err := vipEnough(a, c.vips)(v); err == nil && !v.vipSuspect(h, cluster) || v.hiddenOn(h, a.path()) != nil {
 				continue
 			}
 			r.needs = append(r.needs, vipVersion(h, cluster), postgresSound(p))
-			r.add(VIPConf, []string{h}, vipRestart(a, p, c.vips)...)
+			r.add(VIPConf, []string{h}, vipRestart(v, a, p, c.vips)...)
 			if ip, _ := v.vipOf(h); v.hasAddr(h, ip) {
 				r.warn(VIPConf, h, fmt.Sprintf("vip-manager on %s is restarted: the VIP %s is down until vip-manager has reconnected to etcd", h, ip))
 			}
@@ -207,15 +216,28 @@ func (v View) vipSuspect(name, cluster string) bool {
 	if err != nil {
 		return false
 	}
-	u := facts.Units[config.VIPManagerUnit]
+	u := facts.Units[v.hostView(name).vipManager().Unit]
 	return u.Active == "failed" || u.Sub == "auto-restart" || !u.Since.IsZero() && facts.Clock.Sub(u.Since) < lately
+}
+
+// restartClient restarts a client's unit. The engine takes an On for any unit but the usual
+// ones as an action on etcd.
+type restartClient struct{ On }
+
+func restartVIPManager(v View, h string) Act {
+	unit := v.hostView(h).vipManager().Unit
+	a := On{h, host.Systemctl{Verb: host.Restart, Unit: unit}}
+	if unit != config.VIPManagerUnit {
+		return restartClient{a}
+	}
+	return a
 }
 
 // vipRestart returns the steps that restart vip-manager, and that roll the edit back if the
 // VIP does not come up.
-func vipRestart(a Refresh, p postgresView, asked bool) []Step {
+func vipRestart(v View, a Refresh, p postgresView, asked bool) []Step {
 	h := a.Host
-	sound, restart := vipSound(h, p.name), On{h, host.Systemctl{Verb: host.Restart, Unit: config.VIPManagerUnit}}
+	sound, restart := vipSound(h, p.name), restartVIPManager(v, h)
 	return []Step{
 		{ID: StepRestartVIPManager, Title: "restart vip-manager", Host: h, Also: p.hosts, Act: restart, Until: All(isFresh(a), vipEnough(a, asked)), Shake: true,
 			Needs: []Safeguard{vipVersion(h, p.name), vipReadable(h), livingEndpoints(a), clientReaches(a, true), postgresSound(p)}},
@@ -234,7 +256,7 @@ func vipSound(name, cluster string) Condition {
 		if err != nil {
 			return err
 		}
-		u := facts.Units[config.VIPManagerUnit]
+		u := facts.Units[v.hostView(name).vipManager().Unit]
 		if u.Active != "active" || u.PID == 0 {
 			return fmt.Errorf("vip-manager on %s is %s (%s)%s", name, orNone(u.Active), orNone(u.Sub), exitOf(u))
 		}
@@ -263,7 +285,7 @@ func (v View) vipPlace(name, cluster, ip string) error {
 	}
 	slices.Sort(bear)
 	expected := ""
-	if its, _ := v.vipOf(p.leader); p.leader != "" && its == ip && v.unitRuns(p.leader, config.VIPManagerUnit) {
+	if its, _ := v.vipOf(p.leader); p.leader != "" && its == ip && v.unitRuns(p.leader, v.hostView(p.leader).vipManager().Unit) {
 		expected = p.leader
 	}
 	here := slices.Contains(bear, name)
@@ -296,7 +318,7 @@ func vipNotOurs(name string) Condition {
 		if err != nil {
 			return err
 		}
-		u := facts.Units[config.VIPManagerUnit]
+		u := facts.Units[v.hostView(name).vipManager().Unit]
 		if len(v.Admin.Clients.VIP[name]) > 0 && (!u.Runs() || facts.Clock.Sub(u.Since) < lately) {
 			return fmt.Errorf("vip-manager on %s has not run with the updated endpoints for long enough", name)
 		}
@@ -313,7 +335,7 @@ func vipHopeless(name string) Condition {
 		if err != nil {
 			return err
 		}
-		u := facts.Units[config.VIPManagerUnit]
+		u := facts.Units[v.hostView(name).vipManager().Unit]
 		if u.PID == 0 || u.Active != "active" {
 			return nil
 		}
@@ -333,7 +355,7 @@ func vipPutBack(name string) Condition {
 		edits := v.Admin.Clients.VIP[name]
 		_, now := v.vipOf(name)
 		if n := len(edits); n == 0 || !edits[n-1].Back || !config.SameEndpoints(now, edits[n-1].After) {
-			return fmt.Errorf("%s on %s has the new endpoints", config.VIPManagerPath, name)
+			return fmt.Errorf("%s on %s has the new endpoints", v.hostView(name).vipManager().Path, name)
 		}
 		return nil
 	}
@@ -346,7 +368,7 @@ func vipRunsOld(name string) Condition {
 			return err
 		}
 		_, now := v.vipOf(name)
-		if !v.unitRuns(name, config.VIPManagerUnit) || !config.SameEndpoints(v.vipRuns(name), now) {
+		if !v.unitRuns(name, v.hostView(name).vipManager().Unit) || !config.SameEndpoints(v.vipRuns(name), now) {
 			return fmt.Errorf("vip-manager on %s is not running with the old endpoints", name)
 		}
 		return nil
@@ -373,7 +395,7 @@ func vipVersion(name, cluster string) Safeguard {
 				return err
 			}
 			reported, where := "", ""
-			for _, path := range vipManagers() {
+			for _, path := range vipManagers(v.hostView(name)) {
 				if b, ok := facts.Programs[path]; ok && reported == "" {
 					reported, where = b.Version, path
 				}
@@ -402,7 +424,7 @@ func vipReadable(name string) Safeguard {
 			if err != nil {
 				return err
 			}
-			if _, err := config.ParseVIPManager(facts.Files[config.VIPManagerPath].Content); err != nil {
+			if _, err := config.ParseVIPManager(facts.Files[v.hostView(name).vipManager().Path].Content); err != nil {
 				return &Refusal{Host: name, Found: err.Error(), Needed: "a valid vip-manager configuration", Hint: "correct the file; otherwise vip-manager " +
 					"exits and leaves the VIP up and unmanaged"}
 			}
@@ -419,7 +441,7 @@ func vipManagersRun(p postgresView) Safeguard {
 		Holds: func(v View) error {
 			var all refusals
 			for _, h := range p.hosts {
-				if u := v.hostView(h).Facts.Units[config.VIPManagerUnit]; u.Active == "failed" {
+				if u := v.hostView(h).Facts.Units[v.hostView(h).vipManager().Unit]; u.Active == "failed" {
 					all = append(all, &Refusal{Host: h, Found: "vip-manager has failed" + exitOf(u), Needed: "a running vip-manager before the rotation continues",
 						Hint: "correct the error in its log, start it, and run the same command again"})
 				}
@@ -442,11 +464,11 @@ func (v View) vipFindings() (all []string) {
 				all = append(all, "vip: "+err.Error())
 				seen[err.Error()] = true
 			}
-			if u := v.hostView(pg.Host).Facts.Units[config.VIPManagerUnit]; u.Active == "failed" && !isLoopback(ip) {
+			if u := v.hostView(pg.Host).Facts.Units[v.hostView(pg.Host).vipManager().Unit]; u.Active == "failed" && !isLoopback(ip) {
 				all = append(all, fmt.Sprintf("vip: vip-manager on %s has failed%s: the VIP %s does not follow a failover from or to that host", pg.Host, exitOf(u), ip))
 			}
 			if differs(pg, ip) {
-				all = append(all, fmt.Sprintf("vip: %s on %s has %s, the inventory has %s", config.VIPManagerPath, pg.Host, ip, pg.VIP))
+				all = append(all, fmt.Sprintf("vip: %s on %s has %s, the inventory has %s", v.hostView(pg.Host).vipManager().Path, pg.Host, ip, pg.VIP))
 			}
 		}
 	}

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdrill/etcdrill/sop/config"
-	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
@@ -246,9 +244,9 @@ func (p RotateAuthority) vipRestarts(v View, signed ...pemFile) []Step {
 	for _, cluster := range v.postgresClusters() {
 		pg := v.postgres(cluster)
 		for _, h := range v.vipOrder(pg) {
-			a := Refresh{Host: h, File: VIPConf}
-			i := slices.IndexFunc(clients, func(c clientTLS) bool { return c.Host == h && c.Kind == VIPConf })
-			if i < 0 || !v.unitRuns(h, config.VIPManagerUnit) {
+			a := change{}.of(h, v.hostView(h).vipManager())
+			i := slices.IndexFunc(clients, func(c clientTLS) bool { return c.Host == h && c.From == a.path() })
+			if i < 0 || !v.unitRuns(h, clientUnit(v, a)) {
 				continue
 			}
 			c := clients[i]
@@ -260,9 +258,9 @@ func (p RotateAuthority) vipRestarts(v View, signed ...pemFile) []Step {
 				read = All(otherSigns, notOfOld(pemFile{h, c.Cert}), read)
 			}
 			steps = append(steps,
-				Step{ID: StepRestartVIPManager, Title: "restart vip-manager", Host: h, Also: pg.hosts, Act: On{h, host.Systemctl{Verb: host.Restart, Unit: config.VIPManagerUnit}}, Until: read, Shake: true,
+				Step{ID: StepRestartVIPManager, Title: "restart vip-manager", Host: h, Also: pg.hosts, Act: restartVIPManager(v, h), Until: read, Shake: true,
 					Needs: []Safeguard{vipVersion(h, cluster), vipReadable(h), vipManagersRun(pg), clientReaches(a, true), postgresSound(pg)}},
-				Step{ID: StepWaitVIP, Title: "wait for the VIP", Host: h, Also: pg.hosts, Until: All(read, either(ranLong(h, config.VIPManagerUnit), vipSound(h, cluster))), Patience: Settling, Longer: vipPatience},
+				Step{ID: StepWaitVIP, Title: "wait for the VIP", Host: h, Also: pg.hosts, Until: All(read, either(ranLong(h, clientUnit(v, a)), vipSound(h, cluster))), Patience: Settling, Longer: vipPatience},
 			)
 		}
 	}

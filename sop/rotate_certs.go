@@ -117,18 +117,9 @@ func (p RotateCerts) clients(v View) []string {
 			all = append(all, fmt.Sprintf("%s on %s %s", cert, host, not))
 		}
 	}
-	for _, r := range []struct {
-		f    File
-		cert func([]byte) string
-	}{
-		{PatroniConf, func(b []byte) string { c, _ := config.ParsePatroni(b); return c.Cert }},
-		{VIPConf, func(b []byte) string { c, _ := config.ParseVIPManager(b); return c.Cert }},
-	} {
-		for _, pg := range v.Wanted.Postgres {
-			a := Refresh{Host: pg.Host, File: r.f}
-			if s, _ := v.standingOf(a); s == editable || s == neighbour || s == overridden {
-				name(pg.Host, r.cert(v.hostView(pg.Host).Facts.Files[a.path()].Content))
-			}
+	for _, a := range foundFiles(v.Hosts...) {
+		if c, ok := clientTLSIn(a.Host, a.File, a.path(), v.hostView(a.Host).Facts.Files[a.path()].Content); ok && usesCluster(v, a) {
+			name(a.Host, c.Cert)
 		}
 	}
 	for _, m := range v.Members {
@@ -187,7 +178,7 @@ func signsHere() Safeguard {
 
 // signByHand returns the manual command that signs a member's certificate request. Without
 // -days, openssl issues a certificate for 30 days.
-func (v View) signByHand(member string) string {
+func (v View) signByHand(request, member string) string {
 	days := cmp.Or(v.Wanted.CertValidity, pki.DefaultValidity) / (24 * time.Hour)
-	return shell.Sprintf("openssl x509 -req -copy_extensions copy -days %d -CA files/pki/ca/ca.crt -CAkey files/pki/ca/ca.key -in files/pki/csr/%[2]s.csr -out files/pki/etcd/%[2]s.crt", max(days, 1), member)
+	return shell.Sprintf("openssl x509 -req -copy_extensions copy -days %d -CA files/pki/ca/ca.crt -CAkey files/pki/ca/ca.key -in %s -out files/pki/etcd/%s.crt", max(days, 1), request, member)
 }

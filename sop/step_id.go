@@ -274,7 +274,7 @@ var stepTable = []stepEntry{
 var (
 	writeSteps   = map[File]StepID{CACert: StepWriteCACert, ServerCert: StepWriteCert, ServerKey: StepWriteKey}
 	refreshSteps = map[File]StepID{
-		Conf: StepRefreshConfig, EnvFile: StepRefreshClientEnv,
+		Conf: StepRefreshConfig, EnvFile: StepRefreshClientEnv, otherClientConf: StepRefreshClientEnv,
 		PatroniConf: StepRefreshPatroni, PatronictlConf: StepRefreshPatronictl, VIPConf: StepRefreshVIPManager,
 	}
 )

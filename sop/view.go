@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/copies"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -20,8 +21,8 @@ import (
 // facts.
 type View struct {
 	Taken time.Time
-	// Wanted is the inventory's group, which is the desired state. Directories, ports and
-	// the scheme are those found on the hosts, as far as these were inspected.
+	// Wanted is the inventory's group, which is the desired state. Directories, ports, the
+	// scheme and further clients are those found on the hosts, as far as these were inspected.
 	Wanted inventory.Group
 	// Newcomers are the inventory entries that the subjects would get if they were added,
 	// in the order in which they were given.
@@ -210,9 +211,10 @@ type HostView struct {
 	Log        *RaftLog
 	LogProblem string
 
-	found     *discovery    // the last one, also if the host is unreachable now; nil for a client
-	lacksSudo bool          // the Problem is that sudo has no valid password
-	asked     host.Question // the query of the observation at Taken
+	found     *discovery       // the last one, also if the host is unreachable now; nil for a client
+	clients   []clients.Client // see findClients
+	lacksSudo bool             // the Problem is that sudo has no valid password
+	asked     host.Question    // the query of the observation at Taken
 }
 
 // lastSeen returns the time of the last full or partial observation of the host.
@@ -297,7 +299,8 @@ type AdminView struct {
 	// Debts are the hosts with a pending update of their endpoint lists.
 	Debts []string
 	// Clients records this admin host's changes to Patroni and vip-manager.
-	Clients ClientRecord
+	Clients     ClientRecord
+	clientHosts []clientHost
 	// User is set if there are credentials for a cluster with authentication enabled.
 	User string
 	// password is that user's password, used to check whether a client has the same one. It is

@@ -24,7 +24,7 @@ func clusterTargets() []Target {
 			boolean("check").about("put, get and delete a test key through every voter"),
 		),
 		procedure("reloadConfig", "updates every file that lists the endpoints",
-			each("only", anyElement).about("only these hosts or kinds of file, comma separated: 10.10.10.10, etcd.conf, etcdctl.sh, patroni.yml, vip-manager.yml, patronictl.yml, targets"),
+			each("only", anyElement).about("only these hosts or kinds of file, comma separated: 10.10.10.10, etcd.conf, etcdctl.sh, patroni.yml, vip-manager.yml, patronictl.yml, targets, client-files"),
 			boolean("settings").about("also apply the inventory's timing, quota and etcd_extra_config to the members"),
 			boolean("restart").about("restart the members afterwards, one at a time"),
 			boolean("vips").about("restart each vip-manager that still runs with an old list"),

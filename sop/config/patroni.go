@@ -107,6 +107,9 @@ type Patroni struct {
 	Namespace       string // key namespace; empty means "/service/"
 	ByURL           bool   // etcd3.url or etcd3.proxy names one endpoint
 	UseProxies      bool   // it does not discover the members
+	OneHost         bool   // etcd3.host names one endpoint, and there is no etcd3.hosts
+	RESTListen      string // host:port on which the REST API listens
+	RESTCert        string // certificate of the REST API; empty without TLS
 }
 
 // Prefix returns the prefix of all keys of the Patroni cluster.
@@ -128,6 +131,7 @@ func ParsePatroni(content []byte) (Patroni, error) {
 	}{
 		{&p.Scope, []string{"scope"}}, {&p.Name, []string{"name"}},
 		{&p.RESTConnect, []string{"restapi", "connect_address"}}, {&p.PostgresConnect, []string{"postgresql", "connect_address"}},
+		{&p.RESTListen, []string{"restapi", "listen"}}, {&p.RESTCert, []string{"restapi", "certfile"}},
 		{&protocol, []string{"etcd3", "protocol"}}, {&proxies, []string{"etcd3", "use_proxies"}},
 		{&p.CA, []string{"etcd3", "cacert"}}, {&p.Cert, []string{"etcd3", "cert"}}, {&p.Key, []string{"etcd3", "key"}},
 		{&p.User, []string{"etcd3", "username"}}, {&p.Password, []string{"etcd3", "password"}}, {&p.Namespace, []string{"namespace"}},
@@ -145,6 +149,9 @@ func ParsePatroni(content []byte) (Patroni, error) {
 		p.ByURL, p.Plain = true, u.Scheme != "https"
 		p.User, p.Password = d.patroniCredentials(key)
 	}
+	_, one := d.find("etcd3", "host")
+	_, several := d.find("etcd3", "hosts")
+	p.OneHost = one && !several && u == nil
 	p.UseProxies = key == "proxy" || patroniTrue(proxies)
 	return p, nil
 }

@@ -61,6 +61,8 @@ type Group struct {
 	TargetDirs []string   // where infra hosts may keep etcd's monitoring targets
 	Others     []Host     // the hosts that Clients returns, with their connection settings
 
+	ClientFiles map[string][]string // etcd_client_files, for each host that has it
+
 	index *clientIndex
 }
 
@@ -136,7 +138,7 @@ func (v *Inventory) withClients(name string) (*Group, error) {
 	for _, e := range v.hostsOf("infra") {
 		g.InfraHosts = append(g.InfraHosts, e.host)
 	}
-	g.Postgres = v.postgres()
+	g.Postgres, g.ClientFiles = v.postgres(), v.clientFiles()
 	return g, nil
 }
 

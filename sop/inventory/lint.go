@@ -211,6 +211,15 @@ func (l *linter) clients() {
 			}
 		}
 	}
+	files, _ := known("etcd_client_files")
+	for _, name := range l.v.names {
+		x := l.v.hostVars(name)
+		if y, ok := x.get(files.Name); ok && y.unresolved != nil {
+			l.resolved(x, files.Name, true)
+		} else if ok {
+			l.value(y, files)
+		}
+	}
 	for _, p := range l.group.Postgres {
 		x := l.v.hostVars(p.Host)
 		for _, name := range patroniVariables {
@@ -291,6 +300,11 @@ func (l *linter) value(x variable, k Variable) {
 	case k.check == anotherBool:
 		if b, ok := readBool(s.text); s.kind == text && ok && !s.loose {
 			said(Warning, fmt.Sprintf("is text, %q", s.text), fmt.Sprintf("remove the quotes: %t", b))
+		}
+		return
+	case k.check == aFileList:
+		if _, ok := pathList(l.v.plain(x.value)); !ok && s.kind != null {
+			said(Fault, "is not a list of absolute paths", "write it like [/etc/confd/confd.toml]")
 		}
 		return
 	case k.check == aMap:

@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -10,7 +11,7 @@ import (
 // inventory does not record which one. The endpoints in the host's files determine that.
 type Postgres struct {
 	Host    string // inventory name
-	Cluster string // pg_cluster, or the group's name if that is unset
+	Cluster string // pg_cluster, patroni_cluster_name or the group's name
 	Role    string // pg_role as written: the initial role, not the current one
 	Port    int    // of Patroni's REST API
 	TLS     bool   // whether that API uses TLS
@@ -34,15 +35,19 @@ func (v *Inventory) postgres() []Postgres {
 	var hosts []found
 	for _, name := range v.names {
 		x := v.hostVars(name)
-		if !v.isPostgres(x) {
+		groups := v.groupsOf(name)
+		if !v.isPostgres(x) && !slices.ContainsFunc(groups, func(g string) bool { return slices.Contains(postgresGroups, g) }) {
 			continue
 		}
 		e := v.postgresEntry(name)
+		if slices.Contains(groups, autobasePostgres) {
+			e.group = autobasePostgres // not master or replica
+		}
 		p := Postgres{
 			Host:    name,
-			Cluster: x.text("pg_cluster", e.group),
+			Cluster: x.text("pg_cluster", x.text("patroni_cluster_name", e.group)),
 			Role:    x.text("pg_role", ""),
-			Port:    x.port("patroni_port", defaultPatroniPort),
+			Port:    x.port("patroni_port", x.port("patroni_restapi_port", defaultPatroniPort)),
 			TLS:     x.flag("patroni_ssl_enabled", false),
 		}
 		if vip, _, _ := strings.Cut(x.text("pg_vip_address", ""), "/"); x.flag("pg_vip_enabled", false) && isIP(vip) {
@@ -58,9 +63,48 @@ func (v *Inventory) postgres() []Postgres {
 	return all
 }
 
-var postgresMarks = []string{"pg_cluster", "pg_seq", "pg_role"}
+const autobasePostgres = "postgres_cluster"
 
-// isPostgres reports whether pg_cluster, pg_seq or pg_role is set on a host, or
+// The variables and the group names that mark a database host.
+var (
+	postgresMarks  = []string{"pg_cluster", "pg_seq", "pg_role", "patroni_cluster_name"}
+	postgresGroups = []string{autobasePostgres, "patroni", "patroni_cluster", "postgres", "postgresql"}
+)
+
+// clientFiles returns etcd_client_files for each host that has it.
+func (v *Inventory) clientFiles() (all map[string][]string) {
+	for _, name := range v.names {
+		if files, ok := pathList(v.hostVars(name).value("etcd_client_files")); ok {
+			if all == nil {
+				all = map[string][]string{}
+			}
+			all[name] = files
+		}
+	}
+	return all
+}
+
+// pathList parses a list of absolute paths, or a text with commas between them.
+func pathList(value any) (paths []string, ok bool) {
+	switch value := value.(type) {
+	case string:
+		for p := range strings.SplitSeq(value, ",") {
+			paths = append(paths, strings.TrimSpace(p))
+		}
+	case []any:
+		for _, item := range value {
+			p, _ := item.(string)
+			paths = append(paths, p)
+		}
+	default:
+		return nil, false
+	}
+	return paths, !slices.ContainsFunc(paths, func(p string) bool {
+		return !path.IsAbs(p) || path.Clean(p) != p || strings.ContainsAny(p, "\x00\n\r*?")
+	})
+}
+
+// isPostgres reports whether one of postgresMarks is set on a host, or
 // on one of its groups other than all.
 func (v *Inventory) isPostgres(x values) bool {
 	for _, l := range x.layers {
@@ -169,7 +213,8 @@ func (g *Group) IsClient(name string) bool {
 	if _, member := g.Host(name); member || name == "" {
 		return false
 	}
-	if _, ok := g.PostgresOn(name); ok || name == g.AdminHost {
+	_, hasFiles := g.ClientFiles[name]
+	if _, ok := g.PostgresOn(name); ok || hasFiles || name == g.AdminHost {
 		return true
 	}
 	if g.index != nil && sameSlice(g.index.infra, g.InfraHosts) {
@@ -179,7 +224,7 @@ func (g *Group) IsClient(name string) bool {
 }
 
 // Clients returns the hosts outside the group whose files may list its members: infra hosts,
-// the admin host and PostgreSQL hosts.
+// the admin host, PostgreSQL hosts and hosts with etcd_client_files.
 func (g *Group) Clients() []string {
 	var names []string
 	seen := map[string]bool{"": true}
@@ -197,6 +242,9 @@ func (g *Group) Clients() []string {
 	add(g.AdminHost)
 	for _, p := range g.Postgres {
 		add(p.Host)
+	}
+	for _, h := range slices.Sorted(maps.Keys(g.ClientFiles)) {
+		add(h)
 	}
 	return names
 }

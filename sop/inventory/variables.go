@@ -43,6 +43,7 @@ const (
 	aForm    // yaml, env or flags
 	aScheme  // https or http
 	aMap
+	aFileList
 )
 
 // Defaults of the values that a Group holds.
@@ -86,6 +87,7 @@ var Variables = []Variable{
 	{"etcd_binary_sha256", "", "group", "sha256 of that binary; required with it; not a Pigsty variable", aSum},
 	{"etcd_client_cert", "", "group", "client certificate for this admin host if the CA's key is not in `files/pki`; relative to the inventory; not a Pigsty variable", aText},
 	{"etcd_client_key", "", "group", "its key; not a Pigsty variable", aText},
+	{"etcd_client_files", "", "any", "further files on a host that list the members, as a list of paths; the host is searched for clients even if the list is empty; not a Pigsty variable", aFileList},
 	{"etcd_client_ca", "", "group", "CA certificate to verify the members with; by default `files/pki/ca/ca.crt`; not a Pigsty variable", aText},
 	{"etcd_systemd_unit", "etcd.service", "group", "systemd unit that runs etcd; not a Pigsty variable", aUnit},
 	{"etcd_conf", "/etc/etcd/etcd.conf", "group", "path of a member's configuration file; not a Pigsty variable", anyFile},
@@ -105,6 +107,8 @@ var Variables = []Variable{
 	{"pg_cluster", "", "group", "Pigsty: name of a PostgreSQL cluster; its hosts are clients of an etcd", anyValue},
 	{"pg_seq", "", "host", "Pigsty: number of a PostgreSQL instance; marks the host as having one", anyValue},
 	{"pg_role", "", "host", "Pigsty: initial role of a PostgreSQL instance; etcdrill asks Patroni for the current one", anyValue},
+	{"patroni_cluster_name", "", "any", "autobase: name of a PostgreSQL cluster; the scope in Patroni's file takes precedence", anyValue},
+	{"patroni_restapi_port", "8008", "any", "autobase: port of Patroni's REST API; Patroni's file takes precedence", anyValue},
 	{"patroni_port", "8008", "any", "Pigsty: port of Patroni's REST API", anyValue},
 	{"patroni_ssl_enabled", "false", "any", "Pigsty: whether that API uses TLS", anotherBool},
 	{"pg_vip_enabled", "false", "any", "Pigsty: the PostgreSQL cluster has a virtual IP", anotherBool},
@@ -162,7 +166,7 @@ func connectionVariables() []string {
 
 // clientVariables returns all variables that are used for a host that is not a member.
 func clientVariables() []string {
-	return slices.Concat(connectionVariables(), patroniVariables, []string{"ansible_become_password", "pg_role", "pg_vip_enabled", "pg_vip_address"})
+	return slices.Concat(connectionVariables(), patroniVariables, []string{"ansible_become_password", "etcd_client_files", "pg_role", "pg_vip_enabled", "pg_vip_address"})
 }
 
 // memberVariables returns all variables that are used for a member.

@@ -1,0 +1,235 @@
+package clients
+
+import (
+	"cmp"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+)
+
+// A Kind is the program that reads a file.
+type Kind string
+
+// The kinds of clients.
+const (
+	Patroni    Kind = "patroni"
+	VIPManager Kind = "vip-manager"
+	Other      Kind = "other"
+)
+
+// A Client is a configuration file, and what is known about the program that reads it.
+type Client struct {
+	Kind Kind
+	Path string
+	Unit string // empty if no unit is known to read the file
+	PID  int    // of a process that has no unit of its own
+}
+
+// Usual returns where Pigsty has Patroni or vip-manager.
+func Usual(k Kind) Client {
+	if k == VIPManager {
+		return Client{Kind: k, Path: config.VIPManagerPath, Unit: config.VIPManagerUnit}
+	}
+	return Client{Kind: k, Path: config.PatroniPath, Unit: config.PatroniUnit}
+}
+
+// programs are the base names of each kind's executable.
+var programs = map[Kind][]string{Patroni: {"patroni", "patroni.py"}, VIPManager: {"vip-manager", "vip-manager2"}}
+
+var usualFiles = []string{"/etc/patroni/*.yml", "/etc/patroni/*.yaml", "/etc/patroni.y*ml", "/etc/vip-manager/*.y*ml", "/etc/vip-manager.y*ml"}
+
+func unitFiles(k Kind) []string {
+	return []string{"/etc/systemd/system/*" + string(k) + "*.service", "/etc/systemd/system/*.wants/*" + string(k) + "*.service"}
+}
+
+// Question returns what Find needs, as far as the facts so far show. named are further files.
+func Question(facts host.Facts, named []string) host.Question {
+	q := host.Question{Files: slices.Clone(named), Globs: slices.Clone(usualFiles)}
+	for _, k := range []Kind{Patroni, VIPManager} {
+		q.Processes, q.Globs, q.Files = append(q.Processes, programs[k]...), append(q.Globs, unitFiles(k)...), append(q.Files, Usual(k).Path)
+		q.Units = append(q.Units, units(facts, k)...)
+		for _, c := range started(facts, k) {
+			q.Files = slices.Concat(q.Files, filesAt(facts, c.Path), facts.Units[c.Unit].EnvFiles)
+			if facts.Files[c.Path].Problem != "" || len(facts.Globs[inDirectory(c.Path)]) > 0 {
+				q.Globs = append(q.Globs, inDirectory(c.Path))
+			}
+		}
+	}
+	q.Files = append(q.Files, matches(facts, usualFiles)...)
+	return q
+}
+
+// Find returns the clients on a host, those with a unit or process first. A file that has
+// several names is returned once.
+func Find(facts host.Facts, named []string) (all []Client) {
+	resolved := func(file string) string { return cmp.Or(facts.Files[file].Real, file) }
+	add := func(c Client) {
+		if usual := Usual(c.Kind).Path; resolved(usual) == resolved(c.Path) {
+			c.Path = usual
+		}
+		if !slices.ContainsFunc(all, func(o Client) bool { return resolved(o.Path) == resolved(c.Path) }) {
+			all = append(all, c)
+		}
+	}
+	exists := func(file string) bool { return facts.Files[file].Exists || facts.Files[file].Problem != "" }
+	for _, k := range []Kind{Patroni, VIPManager} {
+		for _, c := range started(facts, k) {
+			files, u := filesAt(facts, c.Path), facts.Units[c.Unit]
+			c.Path = files[0]
+			for _, file := range files { // the last file of a directory wins
+				if kindOf(facts.Files[file].Content) == k {
+					c.Path = file
+				}
+			}
+			if _, overridden := c.Override(facts); exists(c.Path) || u.Runs() || c.PID != 0 || overridden {
+				add(c)
+			}
+		}
+		if exists(Usual(k).Path) {
+			add(Client{Kind: k, Path: Usual(k).Path})
+		}
+	}
+	for _, file := range slices.Concat(named, matches(facts, usualFiles)) {
+		if k := kindOf(facts.Files[file].Content); k != Other || slices.Contains(named, file) {
+			add(Client{Kind: k, Path: file})
+		}
+	}
+	return all
+}
+
+// Env returns the variables of the client's unit as NAME=value. Later ones override earlier ones.
+func (c Client) Env(facts host.Facts) []string {
+	env := slices.Clone(facts.Units[c.Unit].Env)
+	for _, file := range facts.Units[c.Unit].EnvFiles {
+		env = append(env, config.Variables(facts.Files[file].Content)...)
+	}
+	return env
+}
+
+// Override returns the endpoint list that the client's unit sets instead of the file's.
+func (c Client) Override(facts host.Facts) (o config.Override, found bool) {
+	switch {
+	case c.Unit == "":
+		return o, false
+	case c.Kind == VIPManager:
+		return config.VIPManagerOverride(facts.Units[c.Unit].Args, c.Env(facts))
+	}
+	_, err := config.PatroniEndpoints(facts.Files[c.Path].Content)
+	return config.PatroniOverride(c.Env(facts), err == nil)
+}
+
+func kindOf(content []byte) Kind {
+	if _, err := config.PatroniEndpoints(content); err == nil {
+		return Patroni
+	}
+	if _, err := config.ParseVIPManager(content); err == nil {
+		return VIPManager
+	}
+	return Other
+}
+
+func matches(facts host.Facts, patterns []string) (files []string) {
+	for _, p := range patterns {
+		files = append(files, facts.Globs[p]...)
+	}
+	return files
+}
+
+func inDirectory(dir string) string { return path.Join(dir, "*.y*ml") }
+
+// filesAt returns a file, or the files in it if it is a directory, which Patroni accepts too.
+func filesAt(facts host.Facts, file string) []string {
+	if inside := facts.Globs[inDirectory(file)]; len(inside) > 0 {
+		return inside
+	}
+	return []string{file}
+}
+
+func processes(facts host.Facts, k Kind) (all []host.Process) {
+	for _, name := range programs[k] {
+		all = append(all, facts.Processes[name]...)
+	}
+	return all
+}
+
+// units returns the units that may run a program.
+func units(facts host.Facts, k Kind) []string {
+	names := []string{Usual(k).Unit}
+	for _, p := range processes(facts, k) {
+		names = append(names, p.Unit)
+	}
+	for _, file := range matches(facts, unitFiles(k)) {
+		names = append(names, path.Base(file))
+	}
+	for name, u := range facts.Units { // a unit that was found by its process may have stopped since
+		if binary, _ := commandLine(k, u.Args, nil, ""); binary != "" {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return name == "" || strings.HasSuffix(name, "@.service") })
+}
+
+// started returns the clients that processes and units name. A Path may be a directory.
+func started(facts host.Facts, k Kind) (all []Client) {
+	for _, p := range processes(facts, k) {
+		c, u := Client{Kind: k, PID: p.PID}, facts.Units[p.Unit]
+		// A unit such as cron's or a supervisor's must not be reloaded or restarted.
+		if binary, _ := commandLine(k, u.Args, nil, ""); binary != "" || u.PID == p.PID || strings.Contains(p.Unit, string(k)) {
+			c.Unit, c.PID = p.Unit, 0
+		}
+		if _, c.Path = commandLine(k, p.Args, p.Env, p.Dir); c.Path != "" {
+			all = append(all, c)
+		}
+	}
+	for _, name := range units(facts, k) {
+		c, u := Client{Kind: k, Unit: name}, facts.Units[name]
+		var binary string
+		binary, c.Path = commandLine(k, u.Args, c.Env(facts), cmp.Or(u.Dir, "/"))
+		if c.Path == "" && !slices.ContainsFunc(all, func(o Client) bool { return o.Unit == name }) {
+			c.Path = Usual(k).Path
+		}
+		if u.Load == "loaded" && c.Path != "" && (binary != "" || name == Usual(k).Unit) {
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
+// commandLine returns the program in a command line, which may follow an interpreter or a
+// shell, and the absolute path of its configuration. Each is empty if it is not found.
+func commandLine(k Kind, args, env []string, dir string) (binary, file string) {
+	variable := func(name string) (value string) {
+		for _, e := range env {
+			if v, ok := strings.CutPrefix(e, name+"="); ok {
+				value = v
+			}
+		}
+		return value
+	}
+	if k == VIPManager {
+		file = variable("VIP_CONFIG")
+	}
+	for i, arg := range args {
+		arg = strings.Trim(os.Expand(arg, variable), `"';`)
+		switch value, isOption := strings.CutPrefix(arg, "--config="); {
+		case binary == "":
+			if slices.Contains(programs[k], path.Base(arg)) {
+				binary = arg
+			}
+		case k == Patroni && file == "" && !strings.HasPrefix(arg, "-"), k == VIPManager && (isOption || args[i-1] == "--config"):
+			file = value
+		}
+	}
+	if file != "" && !path.IsAbs(file) {
+		file = path.Join(dir, file)
+	}
+	if !path.IsAbs(file) {
+		return binary, ""
+	}
+	return binary, path.Clean(file)
+}
