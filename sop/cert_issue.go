@@ -174,8 +174,9 @@ func (a IssueCert) ByHand(v View) (lines []string) {
 			names = append(names, "DNS:"+name)
 		}
 		subject := ""
-		for _, attribute := range t.Subject.ToRDNSequence() {
-			subject += "/" + strings.ReplaceAll(pkix.RDNSequence{attribute}.String(), "/", `\/`)
+		for _, attribute := range slices.Concat(t.Subject.ToRDNSequence()...) {
+			kind, _, _ := strings.Cut(pkix.RDNSequence{{attribute}}.String(), "=")
+			subject += "/" + kind + "=" + strings.ReplaceAll(fmt.Sprint(attribute.Value), "/", `\/`)
 		}
 		lines = append(lines, shell.Sprintf("openssl req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj %s -addext subjectAltName=%s -keyout files/pki/etcd/%[3]s.key -out files/pki/csr/%[3]s.csr",
 			subject, strings.Join(names, ","), p.name(v)), v.signByHand("files/pki/csr/"+p.name(v)+".csr", p.name(v)))

@@ -93,9 +93,6 @@ func isFormerHost(v View, name string) bool {
 func withFormerHosts(v View) inventory.Group {
 	g := v.Wanted
 	for _, c := range formerHosts(v) {
-		if _, added := g.Other(c.Name); added {
-			continue
-		}
 		spec := v.Inventory.loaded.inv.Host(c.Name)
 		if spec.Line == 0 { // it is in no other group either
 			spec.Addr, spec.SSHUser, spec.SSHPort, spec.SSHKey = c.Addr, c.User, c.Port, c.Key

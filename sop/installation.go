@@ -158,6 +158,8 @@ func withInstallations(v View, c member.Cluster) View {
 	for _, h := range g.Hosts {
 		v.Wanted.Hosts = append(v.Wanted.Hosts, placed(h, v.installations[h.Name]))
 	}
+	v.Wanted = withFormerHosts(v)
+	v.Wanted.Postgres = observedPostgres(v)
 	return v
 }
 

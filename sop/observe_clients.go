@@ -177,7 +177,7 @@ func inventoryEntry(v View, name string) inventory.Host {
 // observedPostgres returns the inventory's PostgreSQL hosts and those that were found. Without
 // Pigsty's variables, the scope in Patroni's file says which cluster a host belongs to.
 func observedPostgres(v View) []inventory.Postgres {
-	listed := v.Inventory.loaded.group
+	listed := v.Wanted
 	all := slices.Clone(listed.Postgres)
 	for _, h := range v.Hosts {
 		if _, ok := listed.PostgresOn(h.Name); !ok && hasPostgres(h) {

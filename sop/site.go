@@ -158,7 +158,6 @@ func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
 	}
 	last := s.last()
 	s.readAdmin(ctx, &v, scope)
-	v.Wanted = withFormerHosts(v)
 
 	v.installations, v.addresses = last.installations, last.addresses
 	if v.Inventory.loaded == last.Inventory.loaded && last.knowsSubjects(scope.Subjects) {
@@ -201,7 +200,6 @@ func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
 		wg.Wait()
 		v = withInstallations(v, member.Cluster{})
 		s.observeCerts(ctx, &v, scope, last)
-		v.Wanted.Postgres = observedPostgres(v)
 		s.keep(&v)
 		return s.corrected(ctx, v, scope)
 	}
@@ -245,7 +243,6 @@ func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
 		return s.Observe(ctx, scope)
 	}
 	s.observeCerts(ctx, &v, scope, last)
-	v.Wanted.Postgres = observedPostgres(v)
 	v.Admin.Connections = s.localAddrs() // includes the connections of this observation
 	v.Before, v.first = s.before(v)
 	v.Lags = s.sampleLags(v)
