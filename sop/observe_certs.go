@@ -51,7 +51,7 @@ func (s *Site) observeCerts(ctx context.Context, v *View, scope Scope, last View
 		}
 		facts, err := s.askHost(ctx, *v, h.Name, q)
 		if err != nil {
-			v.Hosts[i] = HostView{Name: h.Name, Taken: h.Taken, Problem: err.Error()}
+			v.Hosts[i] = HostView{Name: h.Name, Taken: h.Taken, Problem: err.Error(), found: h.found}
 			continue
 		}
 		for _, file := range certFiles {
