@@ -142,7 +142,7 @@ func TestHandmadeCluster(t *testing.T) {
 	require.False(t, at["/etc/etcd/etcd.conf"].Exists)
 	env := string(at["/etc/default/etcd"].Content)
 	for _, line := range []string{
-		`ETCD_NAME="prod-4"`, `ETCD_INITIAL_CLUSTER_STATE="existing"`, `ETCD_QUOTA_BACKEND_BYTES="4294967296"`, `ETCD_DATA_DIR="/var/lib/etcd/default"`,
+		`ETCD_NAME="prod-4"`, `ETCD_INITIAL_CLUSTER_STATE="existing"`, `ETCD_QUOTA_BACKEND_BYTES=4294967296`, `# ETCD_DATA_DIR="/var/lib/etcd/default"`,
 		`ETCD_INITIAL_CLUSTER="` + initial + `,prod-4=http://10.10.10.13:2380"`,
 	} {
 		require.Contains(t, env, line+"\n")
@@ -183,19 +183,20 @@ func TestHandmadeCluster(t *testing.T) {
 	}
 }
 
-// A unit with options specific to one member cannot be copied to another host.
+// A flag in the unit must not make a new member start a cluster of its own.
 func TestHandmadeUnitThatIsOneMembers(t *testing.T) {
 	t.Parallel()
 	rig := build(t, handmadeAlone(), h13)
-	unit := strings.Replace(debianUnit, "$DAEMON_ARGS\n", "--name alpha --initial-cluster alpha=http://10.10.10.10:2380\n", 1)
-	act(t, rig, h10, rootFile("/etc/systemd/system/etcd.service", unit), rootFile("/etc/default/etcd", environment("alpha", h10, "alpha=http://10.10.10.10:2380")),
+	unit := strings.Replace(debianUnit, "$DAEMON_ARGS\n", "--initial-cluster-state new\n", 1)
+env := strings.Replace(environment("alpha", h10, "alpha=http://10.10.10.10:2380"), "ETCD_INITIAL_CLUSTER_STATE", "#", 1)
+	act(t, rig, h10, rootFile("/etc/systemd/system/etcd.service", unit), rootFile("/etc/default/etcd", env),
 		host.MakeDir{Path: "/var/lib/etcd/default", Owner: "etcd", Group: "etcd", Mode: 0o700},
 		host.Systemctl{Verb: host.Start, Unit: "etcd.service"})
 	_, err := run(t, rig, sop.AddMember{Host: h13}, plainly(rig))
 	var r *sop.Refusal
 	require.ErrorAs(t, err, &r)
 	require.Equal(t, "plain-unit", r.Safeguard)
-	require.Contains(t, r.Found, "its command line has --name")
+	require.Contains(t, r.Found, "initial-cluster-state would be new instead of existing")
 	require.False(t, r.Changed)
 }
 

@@ -158,7 +158,7 @@ func bootstrapSteps() []sop.StepID {
 }
 
 func takeDownSteps() []sop.StepID {
-	return []sop.StepID{sop.StepSnapshot, sop.StepDisableUnit, sop.StepStop, sop.StepBackUpConfig, sop.StepRemoveConfig, sop.StepSetAsideData}
+	return []sop.StepID{sop.StepSnapshot, sop.StepDisableUnit, sop.StepStop, sop.StepMakeDropInDir, sop.StepBlockStart, sop.StepBackUpConfig, sop.StepRemoveConfig, sop.StepDaemonReload, sop.StepSetAsideData}
 }
 
 // refreshSteps rewrite a list of endpoints.

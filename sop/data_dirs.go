@@ -40,7 +40,8 @@ func otherFiles(d host.Dir) string {
 	return strings.Join(all, ", ")
 }
 
-// guardDirs adds a safeguard to every step that empties a directory. The Runner applies it
+// guardDirs adds a safeguard to every step that empties a directory, and foundAgain to a
+// teardown. The Runner applies it
 // to each plan, so that no procedure can leave it out.
 func (p Plan) guardDirs(v View) Plan {
 	p.Stages = slices.Clone(p.Stages)
@@ -48,6 +49,9 @@ func (p Plan) guardDirs(v View) Plan {
 		p.Stages[i].Steps = slices.Clone(p.Stages[i].Steps)
 		for j, s := range p.Stages[i].Steps {
 			on, _ := s.Act.(On)
+			if s.ID == StepRemoveConfig && p.NoCluster {
+				p.Needs = slices.Concat(p.Needs, foundAgain(v, s.Host))
+			}
 			var needs []Safeguard
 			switch a := on.Act.(type) {
 			case host.SetAside:
@@ -79,6 +83,9 @@ func etcdDirectory(name, dir string) Safeguard {
 			case len(contents(d)) > 0 && inventory.CheckDataDir(dir) != nil:
 				r.Found = inventory.CheckDataDir(dir).Error()
 				r.Hint = "stop etcd on this host, move its data to a directory of its own, set that as its data-dir, and start it again"
+			case ofOtherCluster(v, name):
+				r.Found = fmt.Sprintf("%s is for a member of another cluster, with the peer URL %s", v.unit(name), v.hostView(name).found.PeerURL)
+				r.Hint = "correct etcd_peer_port, or give this cluster its own etcd_systemd_unit, etcd_conf and etcd_data"
 			case otherUser(v, name, dir) != 0:
 				r.Found = fmt.Sprintf("%s is in use by an etcd that %s does not run (pid %d)", dir, v.unit(name), otherUser(v, name, dir))
 				r.Hint = "if it belongs to another cluster, correct etcd_data; otherwise stop it, or set etcd_systemd_unit to its unit"
@@ -87,6 +94,13 @@ func etcdDirectory(name, dir string) Safeguard {
 			}
 			return r
 		}}
+}
+
+// ofOtherCluster reports whether a host's unit has neither this cluster's peer port nor its data.
+func ofOtherCluster(v View, name string) bool {
+	hv, spec := v.hostView(name), v.Spec(name)
+	who, err := Identify(logOf(hv.Facts, spec))
+	return err == nil && who.Cluster != v.ownID() && hv.found != nil && hv.found.PeerURL != "" && !strings.HasSuffix(hv.found.PeerURL, fmt.Sprint(":", spec.PeerPort))
 }
 
 // otherUser returns the PID of an etcd outside the member's unit that has files open in a

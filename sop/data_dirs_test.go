@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 )
@@ -83,5 +84,28 @@ func TestNewClusterFollowsTheInventory(t *testing.T) {
 		g.must(p)
 		require.Equal(g.t, []string{host.AsidePrefix + p.Stamp}, g.w.machines[hosts[0]].entries("/data/etcd"))
 		require.Equal(g.t, []string{"member"}, g.w.machines[hosts[0]].entries("/srv/etcd"))
+	})
+}
+
+func TestUnitOfAnotherClusterIsLeftAlone(t *testing.T) {
+	bubble(t, 3, func(g *ground) {
+		g.up()
+		for _, h := range hosts[:3] {
+			g.w.machines[h].kill()
+		}
+		require.NoError(g.t, g.operator().Site.forget())
+		g.beside("group_vars/etcd.yml", "etcd_peer_port: 2480\netcd_data: /data/second\n")
+		g.waive = []string{"absent-peers"}
+		require.Contains(g.t, g.refusal(g.operator(), PurgeCluster{Since: time.Now()}, "etcd-directory").Found, "another cluster")
+	})
+}
+
+func TestTeardownNeedsOneFileThatDescribesTheMember(t *testing.T) {
+	bubble(t, 1, func(g *ground) {
+		g.up()
+		start := "[Service]\nExecStart=\nExecStart=/usr/bin/etcd --data-dir=/data/etcd --initial-cluster=etcd-1=https://" + hosts[0] + ":2380\n"
+		g.putFile(hosts[0], config.UnitPath, start)
+		g.putFile(hosts[0], testDropIn, start)
+		require.Contains(g.t, g.refusal(g.operator(), DestroyCluster{Stamp: stampNow()}, "known-layout").Found, "both "+testDropIn)
 	})
 }

@@ -139,7 +139,7 @@ func withInstallations(v View, c member.Cluster) View {
 		}
 		c.Members = append(c.Members, listed)
 	}
-	c.Relocate = c.Relocate || !c.Vacate && !c.Recall && (v.recovering || v.Admin.Restoring != nil && !v.Admin.Restoring.Done)
+	c.Relocate = c.Relocate || !c.Vacate && !c.Recall && (v.restores || v.Admin.Restoring != nil && !v.Admin.Restoring.Done)
 	// Only Pigsty's inventories describe a whole cluster. With others, a new cluster is laid
 	// out as the last one was.
 	c.Recall = c.Recall || !g.IsSet("etcd_seq") && (c.Vacate || !v.Exists()) || c.Relocate

@@ -58,7 +58,7 @@ func makeDirs(v View, h string) []Step {
 		steps = append(steps, step)
 	}
 	for _, d := range in.DataDirs() {
-		steps = append(steps, guarded(makeDir(h, in.Place(config.DataDirectory(d))), etcdUser(h)))
+		steps = append(steps, guarded(makeDir(h, dataDirectory(v, h, d)), etcdUser(h)))
 	}
 	if d := workingDir(in); d != "" {
 		step := makeDir(h, config.OwnedFile{Path: d, Owner: in.User, Group: in.User, Mode: 0o755})
@@ -66,6 +66,17 @@ func makeDirs(v View, h string) []Step {
 		steps = append(steps, step)
 	}
 	return steps
+}
+
+// dataDirectory returns the owner and mode of a data directory. The user that runs an existing
+// member may have no group of its own name.
+func dataDirectory(v View, h, dir string) config.OwnedFile {
+	in := v.installation(h)
+	o := in.Place(config.DataDirectory(dir))
+	if d := v.hostView(h).Facts.Dirs[in.DataDir]; in.Own() && d.Owner == in.User && d.Group != "" {
+		o.Group = d.Group
+	}
+	return o
 }
 
 // matched holds when a file is among the matches of a pattern.
@@ -119,7 +130,7 @@ func writeUnit(v View, h string) []Step {
 	// A package's unit becomes visible only after unmasking, and may be the right one.
 	unmask := unmaskUnit(v, h)
 	unmask.Together = v.hostView(h).Facts.Units[in.Unit].Load != "masked"
-	steps := append(together(unblockStart(v, h)...), unmask)
+	steps := []Step{unmask}
 	if !configuredInUnit(in.Layout) {
 		write := Step{ID: StepWriteUnit, Title: "write the unit", Host: h, Act: Install{Host: h, File: UnitFile, At: v.at(h, UnitFile)}, Until: hasUnit(h)}
 		steps = append(steps, together(append(keepUnit(v, h, write.Until), write)...)...)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -67,8 +68,10 @@ func purge(v View, h string) []Step {
 	}
 	l := v.layout(h)
 	whole := ownsConfDir(v, h)
-	// The key goes before the configuration that names it.
-	if l.TLS && v.installation(h).Own() && !(whole && path.Dir(l.Key) == l.OwnDir()) {
+	// The key goes before the configuration that names it. One that is not named for etcd may be
+	// the whole host's.
+	ownKey := v.installation(h).Own() && (strings.Contains(l.Key, "etcd") || l.Key == v.Spec(h).KeyFile)
+	if l.TLS && ownKey && !(whole && path.Dir(l.Key) == l.OwnDir()) {
 		steps = append(steps, guarded(Step{ID: StepRemoveKey, Title: "remove the key", Host: h, Act: On{h, host.RemoveFile{Path: l.Key}}, Until: noSum(h, l.Key)}, isStopped(h)))
 	}
 	if d := l.OwnDir(); whole {
@@ -116,8 +119,10 @@ func noSum(name, path string) Condition {
 func ownsConfDir(v View, h string) bool {
 	l := v.layout(h)
 	return l.OwnDir() != "" && !slices.ContainsFunc(v.hostView(h).Facts.Dirs[l.OwnDir()].Entries, func(entry string) bool {
-		return !strings.Contains(entry, "etcdrill") && !slices.ContainsFunc([]string{l.Conf, l.CA, l.Cert, l.Key, config.PassPath}, func(own string) bool {
-			return strings.HasPrefix(path.Join(l.OwnDir(), entry), own)
-		})
+		file := path.Join(l.OwnDir(), backupSuffix.ReplaceAllString(entry, ""))
+		return !slices.Contains([]string{l.Conf, l.CA, l.Cert, l.Key, config.PassPath}, file)
 	})
 }
+
+// backupSuffix matches what etcdrill, Ansible, package managers and people append to a copy.
+var backupSuffix = regexp.MustCompile(`(\.etcdrill.*|(\.[0-9][0-9.@:-]*)?~|\.(bak|old|orig|rpmnew|rpmsave|dpkg-\w+))$`)

@@ -335,7 +335,7 @@ func (p Restore) fence(v View, note Restoring) []Stage {
 			s.Until = either(done, s.Until)
 			stop = append(stop, s)
 		}
-		steps := append(keepConf(v, h), removeFile(StepRemoveConfig, h, v.layout(h).Conf, "remove the old etcd.conf"))
+		steps := removeOldConf(v, h)
 		for _, d := range dataDirs(spec) {
 			gone := dirEmpty(h, d)
 			if d == spec.WALDir { // the new WAL is written first; if the data did not follow, both are created again
@@ -387,7 +387,7 @@ func (p Restore) bring(v View, note Restoring) []Stage {
 }
 
 func (p Restore) dataOf(v View, spec inventory.Host, note Restoring, snapshot string) host.RestoreData {
-	kept := v.layout(spec.Name).Place(config.DataDirectory(spec.DataDir))
+	kept := dataDirectory(v, spec.Name, spec.DataDir)
 	a := host.RestoreData{
 		Program: toolPath(v, spec.Name, "etcdutl"), Snapshot: snapshot, Work: note.work(spec.DataDir), DataDir: spec.DataDir, WALDir: config.LogIn(spec.WALDir),
 		Name: v.MemberName(spec.Name), PeerURL: v.PeerURL(spec.Name), Token: note.Token, Bump: note.bump(),
@@ -420,9 +420,11 @@ func (p Restore) start(v View, note Restoring) []Stage {
 	}
 	var files, start, enables, finish []Step
 	for _, spec := range hosts {
-		h, done := spec.Name, note.restoredOn(v, spec)
+		h := spec.Name
+		done := func(now View) error { return note.restoredOn(v, now.Spec(h))(now) } // where the configuration will say
 		conf := Install{Host: h, File: Conf, State: "new", Token: note.Token, At: v.at(h, Conf)}
-		files = append(files, Step{ID: StepWriteConfig, Title: "write etcd.conf", Host: h, Act: conf, Until: either(formed, inPlace(conf)), Needs: []Safeguard{isRestored(h, done)}}, daemonReload(h))
+		files = append(files, Step{ID: StepWriteConfig, Title: "write etcd.conf", Host: h, Act: conf, Until: either(formed, inPlace(conf)), Needs: []Safeguard{isRestored(h, done)}})
+		files = append(append(files, unblockStart(v, h)...), daemonReload(h))
 		enables = append(enables, enable(v, h))
 		s := startUnit(v, h, installed(h), isRestored(h, done))
 		s.Until = either(formed, s.Until)

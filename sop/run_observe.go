@@ -17,6 +17,7 @@ func (r *Runner) look(ctx context.Context, p Procedure, forReal bool) (v View, e
 		}
 	}()
 	r.Site.waived, r.Site.recovering = r.Waive, recovers(p)
+	_, r.Site.restores = ProcedureAs[Restore](p)
 	if t, ok := ProcedureAs[VersionTargeter](p); ok {
 		r.Site.target = t.Target()
 	}

@@ -82,6 +82,7 @@ type Site struct {
 	badDonors map[string]string // see View; replaced, never modified
 
 	recovering bool       // see View
+	restores   bool       // see View
 	building   sync.Mutex // held by buildData
 	unpacked   unpackedBackup
 
@@ -152,7 +153,7 @@ func (s *Site) Close() error {
 
 // Observe observes the cluster once. It changes nothing.
 func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
-	v := View{Taken: s.Now(), waived: s.waived, recovering: s.recovering, badDonors: s.badDonors, survey: s.survey.Load(), rulesOff: s.rulesOff}
+	v := View{Taken: s.Now(), waived: s.waived, recovering: s.recovering, restores: s.restores, badDonors: s.badDonors, survey: s.survey.Load(), rulesOff: s.rulesOff}
 	if err := s.readInventory(ctx, &v, scope); err != nil {
 		return View{}, err
 	}

@@ -1,6 +1,7 @@
 package sop
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
 )
 
 // takingDown returns a plan that takes the whole cluster down, without its stages. If
@@ -89,6 +91,16 @@ func stopAll(v View) []Stage {
 	return []Stage{{"stop every member", abreast(stop)}}
 }
 
+// removeOldConf returns the steps after which a stopped member cannot start.
+func removeOldConf(v View, h string) []Step {
+	block := blockStart(v, h)
+	steps := slices.Concat(block, keepConf(v, h), []Step{removeFile(StepRemoveConfig, h, v.layout(h).Conf, "remove the old etcd.conf")})
+	if len(block) > 0 {
+		steps = append(steps, daemonReload(h))
+	}
+	return steps
+}
+
 // takeDown takes a backup if possible, stops every member, then sets all data aside.
 func takeDown(v View, stamp string) []Stage {
 	var aside []Step
@@ -97,8 +109,7 @@ func takeDown(v View, stamp string) []Stage {
 		// The old configuration must not bootstrap another cluster, because the same token
 		// gives the same cluster ID. It is removed first, because a rerun detects unfinished
 		// work on a host by its data.
-		aside = append(aside, keepConf(v, h)...)
-		aside = append(aside, removeFile(StepRemoveConfig, h, v.layout(h).Conf, "remove the old etcd.conf"))
+		aside = append(aside, removeOldConf(v, h)...)
 		for _, d := range etcdDirs(v, h) {
 			aside = append(aside, Step{ID: StepSetAsideData, Title: "set aside " + d, Host: h, Act: On{h, host.SetAside{Path: d, Stamp: stamp}}, Until: dirEmpty(h, d), Needs: []Safeguard{isStopped(h)}})
 		}
@@ -229,4 +240,35 @@ func oneID() Safeguard {
 			}
 			return nil
 		}}
+}
+
+// foundAgain requires that an installation can still be found when its unit is stopped and its
+// configuration is removed. The rest of the run depends on that, and so does a rerun.
+func foundAgain(v View, name string) []Safeguard {
+	in, hv := v.installation(name), v.hostView(name)
+	if in.Origin != member.FromHost || isHidden(in.Problem) || in.Template.From != name && in.Template.From != "" { // siblings show the layout
+		return nil
+	}
+	g := v.Inventory.loaded.group
+	spec, _ := g.Host(name)
+	declared := member.Declared(g, spec)
+	after := member.ReadStopped(name, hv.Facts, *in, declared, spec.IsSet("etcd_systemd_unit"))
+	r := &Refusal{Host: name, Needed: "an installation that can be found again after an interruption"}
+	var lost []string
+	for _, f := range member.Fields() {
+		if now := *f.Of(in); now != cmp.Or(*f.Of(&after.Installation), *f.Of(&declared)) && (after.Unit == in.Unit && !after.Own() || f.Variable == "etcd_systemd_unit") {
+			lost = append(lost, f.Variable+": "+now)
+		}
+	}
+	switch {
+	case spec.Name == "":
+		return nil
+	case len(lost) > 0:
+		r.Found, r.Hint = "once etcd is stopped and disabled, this host no longer shows how it is installed", "add to the inventory: "+strings.Join(lost, ", ")
+	case after.Origin == member.FromHost && after.Conf != in.Conf:
+		r.Found, r.Hint = fmt.Sprintf("both %s and %s describe the member", in.Conf, after.Conf), "move the member's name and URLs to one of the two files, and run systemctl daemon-reload"
+	default:
+		return nil
+	}
+	return []Safeguard{{Name: "known-layout", Show: "systemctl cat etcd", Holds: func(View) error { return r }}}
 }

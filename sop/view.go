@@ -61,6 +61,7 @@ type View struct {
 	waived []string
 	// recovering is set during a restore or a repair; see recovers.
 	recovering bool
+	restores   bool // the procedure is a restore
 	// publicKeys belong to the key files that were read on hosts, by their SHA-256 sums.
 	publicKeys map[string]crypto.PublicKey
 	// badDonors says, by host, why this run could not make a snapshot of the data there.

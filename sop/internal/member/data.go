@@ -9,6 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
+	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
 // findData sets the directories. If the process and the configuration disagree, those
@@ -21,6 +22,15 @@ func (in *Reading) findData(facts host.Facts, expected Installation, s Start, p 
 			wal = ""
 		case wal != "" && wal == config.LogIn(expected.WALDir):
 			wal = expected.WALDir
+		case path.Base(wal) == "wal" && inventory.CheckDataDir(path.Dir(wal)) == nil && wal != expected.WALDir: // see config.LogIn
+			beside := path.Dir(wal) + "/*"
+			in.Needed.Globs = append(in.Needed.Globs, beside)
+			other := func(file string) bool {
+				return file != wal && path.Base(file) != "lost+found" && !strings.Contains(file, host.AsidePrefix)
+			}
+			if slices.Contains(facts.Globs[beside], wal) && !slices.ContainsFunc(facts.Globs[beside], other) {
+				wal = path.Dir(wal)
+			}
 		}
 		candidates = append(candidates, Installation{DataDir: data, WALDir: wal})
 		in.Needed.Dirs = append(in.Needed.Dirs, nonEmpty(data, wal)...)

@@ -108,9 +108,12 @@ func (in Installation) Configured() (config.Member, error) {
 	return m, nil
 }
 
-// describesMember distinguishes a member's settings from those that a package brings.
+// describesMember distinguishes a member's settings from those that a package brings, which
+// have no URL that another host could use.
 func describesMember(v settings.Values) bool {
-	return v[peerURLs] != "" || v["initial-cluster"] != "" || slices.ContainsFunc(settings.Items(v[clientURLs]), func(u string) bool { return !parseEndpoint(u).local() })
+	return slices.ContainsFunc(settings.Items(v[peerURLs]+","+v[clientURLs]+","+v["initial-cluster"]), func(item string) bool {
+		return !parseEndpoint(item[strings.Index(item, "=")+1:]).local()
+	})
 }
 
 const (

@@ -70,8 +70,12 @@ func TestRead(t *testing.T) {
 			"etcd.service root /usr/bin/etcd env /etc/default/etcd default /d/x"},
 		"another unit beside the package's": {files{config.Pigsty().PackagedUnitPath(): envUnit, "/etc/systemd/system/etcd3.service": start + " --data-dir=/d/x" + peerFlag},
 			"etcd3.service root /opt/etcd flags /etc/systemd/system/etcd3.service default /d/x"},
-		"another cluster's unit": {files{"/etc/systemd/system/etcd-events.service": start + " --data-dir=/d/x --initial-advertise-peer-urls=http://10.0.0.1:2382"}, "etcd.service"},
-		"a container":            {files{config.UnitPath: "[Service]\nExecStart=/usr/bin/docker run image /opt/etcd --data-dir=/d/x" + peerFlag}, "etcd.service root yaml /etc/etcd/etcd.conf"},
+		"a stopped unit with Pigsty's file": {files{"/etc/systemd/system/etcd3.service": start + " --config-file=" + config.ConfPath, config.ConfPath: "initial-cluster: a=http://a:1"},
+			"etcd3.service root /opt/etcd yaml /etc/etcd/etcd.conf default /default.etcd"},
+		"a lost environment file": {files{config.UnitPath: "[Service]\nEnvironmentFile=/etc/environment\n" + envUnit, "/etc/environment": "A=1"}, "etcd.service root /usr/bin/etcd env /etc/default/etcd"},
+		"a package's sample":      {files{config.ConfPath: "initial-advertise-peer-urls: http://localhost:2380"}, "etcd.service"},
+		"another cluster's unit":  {files{"/etc/systemd/system/etcd-events.service": start + " --data-dir=/d/x --initial-advertise-peer-urls=http://10.0.0.1:2382"}, "etcd.service"},
+		"a container":             {files{config.UnitPath: "[Service]\nExecStart=/usr/bin/docker run image /opt/etcd --data-dir=/d/x" + peerFlag}, "etcd.service root yaml /etc/etcd/etcd.conf"},
 	} {
 		r := observe(1, c.files, host.Facts{System: host.System{Hostname: "n1.test"}}, nil).Reading
 		require.Equal(t, c.want, strings.Join(nonEmpty(r.Unit, r.User, r.Binary, string(r.Form), r.Conf, r.Name, r.DataDir), " "), name)

@@ -3,6 +3,7 @@ package member
 import (
 	"cmp"
 	"errors"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -24,10 +25,14 @@ type Reading struct {
 	Others []string
 	// Needed asks for all facts that the reading depends on.
 	Needed host.Question
+
+	assumed bool // the host has no such unit
 }
 
 // unitPatterns find units with other names, also after their files were removed.
-var unitPatterns = []string{"/etc/systemd/system/*etcd*.service*", "/etc/systemd/system/*.wants/*etcd*.service", "/usr/lib/systemd/system/*etcd*.service"}
+var unitPatterns = []string{"/etc/systemd/system/*etcd*.service*", enabledUnits, "/usr/lib/systemd/system/*etcd*.service*"}
+
+const enabledUnits = "/etc/systemd/system/*.wants/*etcd*.service"
 
 // UnitPatterns returns the patterns whose matches Read needs.
 func UnitPatterns() []string { return slices.Clone(unitPatterns) }
@@ -70,7 +75,7 @@ func Read(name string, facts host.Facts, expected Installation, fixedUnit bool) 
 			if r.Origin == FromHost {
 				members = append(members, unit)
 			}
-			if fits(r) && (!fits(chosen) || runs(r) || r.Origin > chosen.Origin) {
+			if fits(r) && (!fits(chosen) || runs(r) || r.Origin > chosen.Origin || chosen.assumed) {
 				fitting = append(fitting, r)
 			}
 		}
@@ -142,7 +147,7 @@ func readUnit(name string, facts host.Facts, expected Installation) Reading {
 			in.Origin, in.Values, in.Template = FromCopies, c.Values, former.template(start, c)
 		}
 	}
-	if !start.assumed {
+	if in.assumed = start.assumed; !in.assumed {
 		in.User = start.User
 		if in.Binary = start.Binary; !path.IsAbs(in.Binary) {
 			in.Binary = process.Exe
@@ -242,20 +247,39 @@ func (r *Reader) configuration(s Start, c settings.Config) (string, config.Form)
 			if slices.Contains(s.envFiles, file) {
 				form = config.Env
 			}
-			if len(findSetting(form, r.file(file).Content, settings.Lookup(key))) > 0 {
+			if !sharedByInstances(file) && len(findSetting(form, r.file(file).Content, settings.Lookup(key))) > 0 {
 				return file, form
 			}
 		}
 	}
+	missing := slices.DeleteFunc(slices.Clone(s.envFiles), func(file string) bool { return r.file(file).Exists })
 	switch {
 	case slices.Contains(s.envFiles, r.Layout.Conf):
 		return r.Layout.Conf, config.Env
-	case len(s.envFiles) > 0:
+	case len(missing) == 1:
+		return missing[0], config.Env
+	case len(s.envFiles) == 1 && strings.Contains(s.envFiles[0], Program): // and not a file such as /etc/environment
 		return s.envFiles[0], config.Env
-	case describesMember(c.Values) && s.Binary != "":
+	case describesMember(c.Values) && s.Binary != "" && !sharedByInstances(s.unitFile):
 		return s.unitFile, config.Flags
 	}
 	return "", ""
+}
+
+// sharedByInstances reports whether a file belongs to a template unit, such as etcd@.service.
+func sharedByInstances(file string) bool { return strings.Contains(file, "@.service") }
+
+// ReadStopped is Read for a later run, after an installation's unit was stopped and disabled
+// and its configuration was replaced by a kept copy.
+func ReadStopped(name string, facts host.Facts, in, declared Installation, fixedUnit bool) Reading {
+	u := facts.Units[in.Unit]
+	facts.Processes, facts.Globs = nil, maps.Clone(facts.Globs)
+	delete(facts.Globs, enabledUnits)
+	facts.Units = with(facts.Units, in.Unit, host.Unit{Load: u.Load, Path: u.Path, DropIns: u.DropIns, Stale: true})
+	if conf := facts.Files[in.Conf]; conf.Exists {
+		facts.Files = with(with(facts.Files, config.KeptPath(in.Conf), conf), in.Conf, host.File{})
+	}
+	return Read(name, facts, declared, fixedUnit)
 }
 
 // template returns the files of a start, without etcdrill's own drop-ins and those for all

@@ -34,6 +34,9 @@ func (n *node) derive(siblings []*node) {
 			*f.Of(&n.in) = mostFrequent(values)
 		}
 	}
+	if n.Spec.IsSet("etcd_conf") && !slices.ContainsFunc(siblings, func(s *node) bool { return s.in.Conf == n.in.Conf }) {
+		n.in.Form = n.Declared.Form
+	}
 	if n.in.Form == config.Flags && path.Ext(n.in.Conf) == ".service" {
 		n.in.Conf = n.in.UnitPath()
 	}

@@ -31,7 +31,7 @@ var table = []Key{
 	// Bootstrapping.
 	{Name: "initial-cluster", Class: FirstStart},
 	{Name: "initial-cluster-state", Class: FirstStart},
-	{Name: "initial-cluster-token", Class: FirstStart},
+	{Name: "initial-cluster-token", Class: FirstStart, Default: "etcd-cluster"},
 	{Name: "discovery", Class: FirstStart},
 	{Name: "discovery-fallback", Class: FirstStart},
 	{Name: "discovery-proxy", Class: FirstStart},
