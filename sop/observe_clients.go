@@ -134,7 +134,7 @@ func findClients(ctx context.Context, on host.Host, h HostView, v View, scope Sc
 		}
 		rest, err := on.Look(ctx, more)
 		if err != nil {
-			return HostView{Name: h.Name, Taken: h.Taken, Problem: err.Error()}
+			return HostView{Name: h.Name, Taken: h.Taken, Problem: err.Error(), found: h.found}
 		}
 		f := &h.Facts
 		f.Files, f.Units, f.Globs = kept(f.Files, rest.Files), kept(f.Units, rest.Units), kept(f.Globs, rest.Globs)
