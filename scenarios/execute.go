@@ -110,6 +110,9 @@ type stage struct {
 
 	// model is the installation of the first member of a layout, at the start.
 	model layout.Description
+	// installedID is the cluster ID of a layout. With no member running and no record on the
+	// admin host, a dry run cannot show that confirmation code, because it does not use sudo.
+	installedID string
 
 	// acked lists the acknowledged writes that faults made.
 	acked []ackedWrite

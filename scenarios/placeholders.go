@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -70,7 +71,7 @@ func (s *stage) consent(ctx context.Context, words []string) (string, error) {
 	if err := json.Unmarshal([]byte(o.Stdout), &plan); err != nil {
 		return "", fmt.Errorf("%w: exit status %d: %s", err, o.Status, lastWords(o.Stderr))
 	}
-	return plan.Consent, nil
+	return cmp.Or(plan.Consent, s.installedID), nil
 }
 
 func (s *stage) leader(ctx context.Context) (string, error) {

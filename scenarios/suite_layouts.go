@@ -51,7 +51,8 @@ func installLayout(ctx context.Context, s *stage, _ Outcome) error {
 		return fmt.Errorf("%w: %w", errLab, err)
 	}
 	membersOfInventory(s, nil)
-	return nil
+	s.installedID, err = s.clusterID(ctx)
+	return err
 }
 
 // likeSiblings checks that every member has the name and the URLs that the layout gives its

@@ -20,12 +20,12 @@ func ShortLog(who Role) Fault { return shortLog{who} }
 
 type shortLog struct{ who Role }
 
-func (s shortLog) String() string      { return fmt.Sprintf("keep the raft log of %s short", s.who) }
-func (shortLog) Kind() string          { return "short log" }
-func (shortLog) Band() Band            { return Harmless }
-func (s shortLog) Roles() []Role       { return []Role{s.who} }
-func (s shortLog) Probe(*Ground) error { return s.who.Check() }
-func (s shortLog) Source() string      { return fmt.Sprintf("fault.ShortLog(%s)", s.who.source()) }
+func (s shortLog) String() string        { return fmt.Sprintf("keep the raft log of %s short", s.who) }
+func (shortLog) Kind() string            { return "short log" }
+func (shortLog) Band() Band              { return Harmless }
+func (s shortLog) Roles() []Role         { return []Role{s.who} }
+func (s shortLog) Probe(g *Ground) error { return errors.Join(needsPigsty(g), s.who.Check()) }
+func (s shortLog) Source() string        { return fmt.Sprintf("fault.ShortLog(%s)", s.who.source()) }
 
 func (s shortLog) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	return onEach(ctx, g, s.who, func(ctx context.Context, h host.Host) error {
