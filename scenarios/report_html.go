@@ -43,7 +43,7 @@ func (d runDir) writeReport(sum Summary, e check.Evidence) error {
 		r.Faults = append(r.Faults, report.Fault{Span: report.Span{From: f.Injected, To: f.Healed}, Name: f.Name, Hosts: f.Hosts})
 	}
 	if sum.Verdict == Violation {
-		r.Incident = incident(sum, e, r.Commands)
+		r.Incident = incidentOf(sum, e, r.Commands)
 	}
 	var err error
 	if r.Logs, err = d.memberLogs(); err != nil {
@@ -110,9 +110,9 @@ func reportedChecks(sum Summary) (all []report.Check) {
 // quotedOp finds the end of an operation that a checker quotes; see workload.Op.String.
 var quotedOp = regexp.MustCompile(` at [0-9][^ ]*\.\.([0-9][^ :]*):`)
 
-// incident is the best known time of a violation: when an invariant was broken, else the
+// incidentOf is the best known time of a violation: when an invariant was broken, else the
 // end of the first operation that a checker quotes, else the end of the command at fault.
-func incident(sum Summary, e check.Evidence, commands []report.Command) time.Time {
+func incidentOf(sum Summary, e check.Evidence, commands []report.Command) time.Time {
 	if !sum.ViolatedAt.IsZero() {
 		return sum.ViolatedAt
 	}

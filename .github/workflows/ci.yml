@@ -68,7 +68,7 @@ jobs:
           go-version: "1.26.x"
       - uses: ./.github/actions/scenarios
         with:
-          scenarios: pr,migration,upgrade,recovery,diagnosis
+          scenarios: pr,migration,upgrade,recovery,diagnosis,layouts
           lab: ${{ matrix.lab }}
           shard: ${{ matrix.shard }}/4
           artifact: scenarios

@@ -1,0 +1,228 @@
+package scenarios
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/testdata/incident"
+)
+
+var (
+	simFirst    = flag.Uint64("sim.seed", 1, "first seed of TestSimulation")
+	simSeeds    = flag.Uint64("sim.seeds", 2, "how many seeds TestSimulation runs")
+	simIncident = flag.String("sim.incident", "", "run this incident in place of seeds")
+	simShrink   = flag.Bool("sim.shrink", false, "shrink an incident that fails, which takes a new lab for each attempt")
+)
+
+// TestSimulation runs the incidents of package sop's simulation on real etcd, and follows status.
+func TestSimulation(t *testing.T) {
+	SkipIfShort(t)
+	if !HasNamespaces(t) {
+		t.Skip("NOT TESTED: the simulation needs namespaces")
+	}
+	run := func(t *testing.T, in incident.Incident) {
+		t.Parallel()
+		t.Log(in)
+		if err := simulate(t, in); err != nil {
+			if *simShrink {
+				in = incident.Shrink(in, func(in incident.Incident) bool { return simulate(t, in) != nil })
+			}
+			t.Fatalf("%v\nagain: go test ./scenarios -run TestSimulation -sim.incident='%s'", err, in)
+		}
+	}
+	if *simIncident != "" {
+		in, err := incident.Parse(*simIncident)
+		require.NoError(t, err)
+		run(t, in)
+		return
+	}
+	for seed := *simFirst; seed < *simFirst+*simSeeds; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { run(t, incident.Draw(seed)) })
+	}
+}
+
+// A simulation is one incident in an embedded lab. A failure of the lab ends the test at
+// once. Errors are etcdrill's.
+type simulation struct {
+	*stage
+	t     *testing.T
+	hosts []string // by number; the last is the spare
+	sudo  bool
+
+	gone      map[string]bool // hosts that are powered off
+	cut       bool            // there is a network fault
+	written   int
+	confirmed keySet // acknowledged writes
+	announced bool   // etcdrill has said that the advice loses data
+}
+
+func simulate(t *testing.T, in incident.Incident) error {
+	ctx := t.Context()
+	layouts := map[incident.Layout]string{incident.YAML: "percona", incident.Env: "debian", incident.Flags: "hard-way"}
+	start := Start{Hosts: in.Members, Spares: 1, Layout: layouts[in.Layout]}
+	twin, err := start.twin(ctx)
+	require.NoError(t, err)
+	rig, err := Build(ctx, RigSpec{Root: t.TempDir(), Executable: testBinary(t), Inventory: twin.founding, Spares: twin.spares, Crowded: true, layout: start.layout()})
+	require.NoError(t, err)
+	defer func() { require.NoError(t, rig.Lab.Down(ctx)) }()
+	s := &simulation{stage: &stage{rig: rig, dir: runDir(t.TempDir())}, t: t, hosts: rig.ground.Hosts(), sudo: in.Root, gone: map[string]bool{}, confirmed: keySet{}}
+	s.create(start, in.Cluster)
+	for _, e := range in.Events {
+		s.write()
+		if !e.Kind.IsProcedure() {
+			s.damage(e)
+		} else if err := s.procedure(e); err != nil {
+			return err
+		}
+	}
+	s.write()
+	return s.followStatus()
+}
+
+var clusterState = regexp.MustCompile(`(?i)(initial.cluster.state\W+)(new|existing)`)
+
+func (s *simulation) create(start Start, c incident.Cluster) {
+	first := "createCluster"
+	if start.Layout != "" {
+		require.NoError(s.t, s.rig.useLayout(start.layoutRecord()))
+		require.NoError(s.t, s.rig.installLayout(s.t.Context()))
+		first = "reloadConfig" // it leaves records
+	}
+	require.Zero(s.t, s.etcdrill(nil, first).Status)
+	if !c.Records {
+		require.NoError(s.t, os.RemoveAll(s.rig.State()))
+	}
+	state := map[bool]string{true: "new", false: "existing"}[c.New]
+	for _, h := range start.members() {
+		s.editConfig(h, func(text string) string { return clusterState.ReplaceAllString(text, "${1}"+state) })
+	}
+}
+
+func (s *simulation) etcdrill(kill *Kill, args ...string) Outcome {
+	o, err := s.rig.Command(s.t.Context(), Command{Args: args, Kill: kill, Out: s.dir.path("command")})
+	require.NoError(s.t, err)
+	s.t.Logf("%s: status %d", strings.Join(args, " "), o.Status)
+	return o
+}
+
+// procedure runs an event without consent, so no write may disappear.
+func (s *simulation) procedure(e incident.Event) error {
+	args := []string{string(e.Kind)}
+	if len(e.Hosts) > 0 {
+		args = append(args, s.hosts[e.Hosts[0]])
+	}
+	switch e.Kind {
+	case incident.AddMember, incident.ReplaceMember:
+		args = append(args, s.hosts[len(s.hosts)-1])
+	case incident.MoveLeader:
+		args[1] = "-to=" + args[1]
+	case incident.Snapshot:
+		args = append(args, s.dir.path(fmt.Sprint(s.written, ".db")))
+	}
+	var kill *Kill
+	if e.Kill > 0 {
+		kill = &Kill{Point: e.Kill}
+	}
+	before := s.existing(s.hosts)
+	s.etcdrill(kill, args...)
+	s.settle()
+	if lost := before.without(s.existing(s.hosts)).without(s.backedUp()); len(lost) > 0 {
+		return fmt.Errorf("%s destroyed the last copy of %d acknowledged writes", e, len(lost))
+	}
+	return nil
+}
+
+// followStatus runs the remedies that status prints until it finds nothing more.
+func (s *simulation) followStatus() error {
+	const rounds = 6
+	owed := s.existing(s.inventoryHosts())
+	for range rounds {
+		s.settle()
+		before := s.unsound()
+		o := s.etcdrill(nil, "status", "-json", "-check", fmt.Sprint("-sudo=", s.sudo))
+		due, err := needingAction(o)
+		if err != nil {
+			return err
+		}
+		for _, d := range due {
+			s.t.Logf("  %s: %s | %s", d.ID, d.Message, d.Manual)
+		}
+		switch after, kept := s.unsound(), s.existing(s.inventoryHosts()); {
+		case o.Status == sop.ExitOK && before != nil && after != nil:
+			return fmt.Errorf("status -check passes, but %w", after)
+		case o.Status == sop.ExitOK && !s.announced && len(owed.without(kept)) > 0:
+			return fmt.Errorf("the advice lost %d acknowledged writes unannounced", len(owed.without(kept)))
+		case o.Status == sop.ExitOK:
+			return nil
+		case before == nil && after == nil && !s.cut && len(s.confirmed.without(kept)) == 0 && due[0].Severity == sop.SeverityCritical:
+			return fmt.Errorf("the cluster is healthy, but status reports %s", due[0].ID)
+		}
+		acted, err := s.apply(due)
+		switch {
+		case err != nil:
+			return err
+		case acted:
+		case s.cut:
+			s.healNetwork()
+		case due[0].Manual != "" && len(s.existing(s.inventoryHosts())) == 0:
+			s.t.Log("no host has any data, so the administrator has to find a backup")
+			return nil
+		}
+	}
+	return fmt.Errorf("status still needs action after %d rounds", rounds)
+}
+
+// apply runs the remedies of a report, and of alternatives the first. It reports whether any
+// command was more than status.
+func (s *simulation) apply(due []sop.Diagnosis) (acted bool, err error) {
+	before := len(s.clusters())
+	for _, d := range due {
+		if s.cut && d.Manual != "" { // the administrator looks at the hosts, and finds the network fault
+			break
+		}
+		if len(d.Choices) > 0 {
+			d.Remedy, d.Loses = d.Choices[0].Commands, d.Choices[0].Loses
+		}
+		for _, line := range d.Remedy {
+			words := commandWords(line)
+			i := slices.Index(words, "etcdrill")
+			if i >= 0 && words[i+1] == "status" {
+				s.sudo = s.sudo || strings.Contains(line, "-sudo")
+				continue
+			}
+			acted, s.announced = true, s.announced || d.Loses != ""
+			var o Outcome
+			if i >= 0 {
+				o = s.withConsent(words[i+1:])
+			} else {
+				o, err = s.attendShell(s.t.Context(), s.dir.path("shell"), shellSpec{line: line}, nil)
+				require.NoError(s.t, err)
+			}
+			if o.Status != sop.ExitOK {
+				return true, fmt.Errorf("the remedy of %s fails: %s: %s", d.ID, strings.Join(words[i+1:], " "), lastWords(o.Stderr))
+			}
+		}
+	}
+	if now := s.clusters(); acted && len(now) > max(before, 1) {
+		return true, fmt.Errorf("after the remedy of %s, separate clusters serve on %v", due[0].ID, now)
+	}
+	return acted, nil
+}
+
+var confirmation = regexp.MustCompile(`-confirm=\w+`)
+
+func (s *simulation) withConsent(args []string) Outcome {
+	o := s.etcdrill(nil, args...)
+	if code := confirmation.FindString(o.Stderr); o.Status == sop.ExitRefused && code != "" {
+		return s.etcdrill(nil, append(args, code)...)
+	}
+	return o
+}
