@@ -333,7 +333,7 @@ func refreshed(a Refresh, v View) (host.WriteFile, error) {
 	if err != nil {
 		return host.WriteFile{}, err
 	}
-	return host.WriteFile{Path: a.path(), Content: content, Owner: f.Owner, Group: f.Group, Mode: f.Mode, Secret: a.File.isClients() || a.File == otherClientConf}, nil
+	return host.WriteFile{Path: a.path(), Content: content, Owner: f.Owner, Group: f.Group, Mode: f.Mode, Secret: a.File != EnvFile}, nil
 }
 
 func (v View) refresh(content []byte, a Refresh) ([]byte, error) {
