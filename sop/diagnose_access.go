@@ -77,8 +77,8 @@ func clientCertificateUnusable(v View) []finding {
 		slices.ContainsFunc(v.reachableNames(), func(h string) bool { return v.trustProblem(h) != nil }) {
 		return nil
 	}
-	return []finding{{message: "no member can be queried: " + problem,
-		manual: "Copy files/pki from the admin host that created the cluster, or name a valid client certificate with ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY."}}
+	return withCredentialSources(v, finding{message: "no member can be queried: " + problem,
+		manual: "Copy files/pki from the admin host that created the cluster, or name a valid client certificate with ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY."})
 }
 
 func caMismatch(v View) []finding {
@@ -89,8 +89,8 @@ func caMismatch(v View) []finding {
 	if problem == "" || v.ownCAInUse() {
 		return nil
 	}
-	return []finding{{message: "the cluster's CA is not in files/pki: " + problem,
-		manual: "Copy files/pki from the admin host that created the cluster to " + filepath.Dir(v.Inventory.Path) + ". Do not create a new CA: the members would reject its certificates."}}
+	return withCredentialSources(v, finding{message: "the cluster's CA is not in files/pki: " + problem,
+		manual: "Copy files/pki from the admin host that created the cluster to " + filepath.Dir(v.Inventory.Path) + ". Do not create a new CA: the members would reject its certificates."})
 }
 
 // lockedOut reports whether members may serve others while they turn the admin host away.

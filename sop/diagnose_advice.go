@@ -14,6 +14,7 @@ import (
 type advice struct {
 	args        []string // target, arguments and flags
 	host, shell string
+	copy        *remoteFile // instead of those: a file to fetch
 }
 
 // runTarget advises a call of etcdrill. The words are quoted when they are printed.
@@ -85,6 +86,8 @@ type Caller struct {
 	// Embedded is set in an embedded lab. Commands for its hosts are printed as comments: they
 	// have no shell, and ssh to their addresses would reach production.
 	Embedded bool
+	// LabHosts is the directory that has the files of that lab's hosts.
+	LabHosts string
 }
 
 // commands writes advice as command lines. The result is never nil.
@@ -98,6 +101,8 @@ func (c Caller) commands(v View, all []advice) []string {
 
 func (c Caller) command(v View, a advice) string {
 	switch {
+	case a.copy != nil:
+		return a.copy.command(v, c)
 	case a.shell != "" && a.host == "":
 		return a.shell
 	case a.shell != "" && !c.Embedded:

@@ -32,6 +32,7 @@ func (s *Site) readAdmin(ctx context.Context, v *View, scope Scope) {
 	a := &v.Admin
 	a.ClusterID = s.rememberedID()
 	a.User, a.password = s.User, s.Password
+	a.pkiDir = s.PKI
 	ca, err := s.PKI.Load()
 	switch {
 	case err == nil:

@@ -171,6 +171,8 @@ type Refusal struct {
 
 	certain bool             // waiting will not fix it
 	missing []signingRequest // certificates that an external CA has to sign
+
+	commands []string // for Text: they carry out the Hint
 }
 
 // ErrRefused matches every Refusal in errors.Is.

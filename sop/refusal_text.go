@@ -36,6 +36,9 @@ func (r *Refusal) Text() string {
 		fmt.Fprintf(&b, "  %-8s %s\n", "see", r.Show)
 	}
 	row("instead", r.Hint)
+	for _, line := range r.commands {
+		b.WriteString(wrapCommand("  run      ", Plain(line, false)))
+	}
 	if r.Risk != "" {
 		row("waiving", fmt.Sprintf("-waive=%s -reason=TEXT skips this check. Risk: %s", r.Safeguard, r.Risk))
 	}

@@ -44,7 +44,7 @@ func runningAnswer(v View) error {
 	for _, spec := range v.Wanted.Hosts {
 		h, ok := v.Host(spec.Name)
 		l := v.LookAt(spec.Name)
-		if ok && h.Reachable() && h.Facts.Units[v.unit(h.Name)].Runs() && !l.Answers() && l.Denied == "" {
+		if ok && h.Reachable() && h.Facts.Units[v.unit(h.Name)].Runs() && !l.Answers() && l.Denied == "" && !mentions(l.Problem, lacksOurCertificate...) {
 			return fmt.Errorf("etcd on %s is running but does not answer yet", spec.Name)
 		}
 	}

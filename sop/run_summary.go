@@ -111,6 +111,9 @@ func (o Ending) reason(diagnosed bool) string {
 	if diagnosed && slices.Contains([]string{"quorum", "voters-answer", "nothing-pending", "no-alarm", "member-data"}, r.Safeguard) {
 		shown.Hint = ""
 	}
+	if !diagnosed {
+		shown.addCredentialSources(o.Result.View, o.Caller)
+	}
 	return shown.typeable(o.Result.View, o.Caller).Text()
 }
 

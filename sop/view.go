@@ -257,6 +257,7 @@ type AdminView struct {
 	// CA is the fingerprint of the CA in files/pki; empty if there is none. CAProblem says
 	// what is wrong with it.
 	CA, CAProblem string
+	pkiDir        pki.Dir
 	CACert        []byte
 	// Signer is only the certificate of the signing CA. CACert may also contain other trusted
 	// CAs.

@@ -16,7 +16,7 @@
 //	procedures.go   the table from target to sop.Procedure
 //	perform.go      running a procedure, or showing its plan
 //	rehearse.go     -rehearse, and the drill
-//	inventory.go    finding and reading the inventory, and inventory:check
+//	inventory*.go   finding and reading the inventory, inventory:check and inventory:init
 //	session.go      the connections of one call
 //	progress.go     the live list, plain lines or JSON during a run
 //	prompt.go       passwords and progress on the terminal

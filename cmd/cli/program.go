@@ -82,6 +82,7 @@ var handlers = map[string]func(Program, context.Context, command.Call) error{
 	"alarm:list":       Program.alarmList,
 	"clientEnv":        Program.clientEnv,
 	"inventory:check":  Program.inventoryCheck,
+	"inventory:init":   Program.inventoryInit,
 	"sudoers":          Program.sudoers,
 	"rehearse":         Program.drill,
 	"fault:list":       Program.faultList,

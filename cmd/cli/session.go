@@ -60,15 +60,19 @@ func (p Program) open(ctx context.Context, c command.Call, needs access) (*sessi
 	if err := s.readInventory(ctx); err != nil {
 		return nil, err
 	}
+	return s, s.connect(ctx, needs)
+}
+
+func (s *session) connect(ctx context.Context, needs access) error {
 	tunnel, err := s.reachHosts(ctx, needs)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if s.hooks, err = s.openHooks(); err != nil {
-		return nil, err
+		return err
 	}
-	s.reachMembers(ctx, tunnel || c.Bool("tunnel"))
-	return s, nil
+	s.reachMembers(ctx, tunnel || s.call.Bool("tunnel"))
+	return nil
 }
 
 func (s *session) readInventory(ctx context.Context) error {
@@ -76,6 +80,10 @@ func (s *session) readInventory(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	return s.useInventory(inv, name)
+}
+
+func (s *session) useInventory(inv *inventory.Inventory, name string) (err error) {
 	if s.group, err = inv.Group(name); err != nil {
 		return fmt.Errorf("%w: %w", sop.ErrInventory, err)
 	}

@@ -34,5 +34,9 @@ func (p Program) status(ctx context.Context, c command.Call) error {
 
 // caller describes how this call reached the cluster, so that advice does the same.
 func (s *session) caller() sop.Caller {
-	return sop.Caller{Prefix: s.prefix(), Tunnel: s.call.Bool("tunnel"), Sudo: s.call.Bool("sudo"), Embedded: s.lab != nil}
+	c := sop.Caller{Prefix: s.prefix(), Tunnel: s.call.Bool("tunnel"), Sudo: s.call.Bool("sudo"), Embedded: s.lab != nil}
+	if c.Embedded {
+		c.LabHosts = s.lab.Root("")
+	}
+	return c
 }

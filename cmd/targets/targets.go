@@ -533,6 +533,18 @@ func (Inventory) Check(
 	return cli.MageImported(ctx, "inventory:check", json)
 }
 
+// Init prints an inventory for the cluster that a host belongs to.
+func (Inventory) Init(
+	ctx context.Context,
+	host string, // SSH destination of one member, as HOST or USER@HOST
+	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
+	unit *string, // systemd unit of the member, if the host has members of several clusters
+	sudo *bool, // read the hosts as root; true by default
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+) error {
+	return cli.MageImported(ctx, "inventory:init", host, tunnel, unit, sudo, askBecomePass)
+}
+
 // Sudoers prints the sudo rules that hosts need, for /etc/sudoers.d.
 func Sudoers(
 	ctx context.Context,

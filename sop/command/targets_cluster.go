@@ -76,6 +76,11 @@ func clusterTargets() []Target {
 		target("inventory:check", "prints the members, clients and variables of the inventory with their origin, and contacts no host",
 			boolean("json").about("print one line of JSON on stdout"),
 		).alone(),
+		onCluster("inventory:init", "prints an inventory for the cluster that a host belongs to", connecting()...).with(
+			text("unit").about("systemd unit of the member, if the host has members of several clusters"),
+			boolean("sudo").about("read the hosts as root; true by default"),
+			askBecomePass(),
+		).arg("HOST", "SSH destination of one member, as HOST or USER@HOST"),
 		target("sudoers", "prints the sudo rules that hosts need, for /etc/sudoers.d",
 			text("user").about("login for hosts that have none in the inventory; by default your own"),
 		).alone(),

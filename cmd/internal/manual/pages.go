@@ -21,6 +21,11 @@ var pages = map[string]page{
 		about:    "It gives the file and line of each value, and lists all errors and warnings.",
 		examples: []string{"INVENTORY=~/pigsty/pigsty.yml etcdrill inventory:check"},
 	},
+	"inventory:init": {
+		group: inspect, see: "inventory.md",
+		about:    "It needs no inventory and changes nothing. If the cluster uses TLS, it also says where the CA and a client certificate are, and how to fetch them.",
+		examples: []string{"etcdrill inventory:init dba@10.10.10.10"},
+	},
 	"clientEnv": {
 		group: inspect, see: "tasks/reload-clients.md",
 		about:   "The environment includes the login, if authentication is enabled.",

@@ -1,4 +1,3 @@
-// Package etcdclient connects to single etcd members and classifies their errors.
 package etcdclient
 
 import (

@@ -1,5 +1,3 @@
-// Package safeguard describes each safeguard once, for refusals, -waive, help and the manual.
-// The checks themselves are in package sop.
 package safeguard
 
 // A Description says what a safeguard checks, and what waiving it risks.

@@ -1,0 +1,102 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"github.com/etcdrill/etcdrill/lab/container"
+	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/inventory"
+)
+
+// inventoryInit prints an inventory for the cluster of a host.
+func (p Program) inventoryInit(ctx context.Context, c command.Call) error {
+	user, name := "", c.Args[0]
+	if at := strings.LastIndex(name, "@"); at >= 0 {
+		user, name = name[:at], name[at+1:]
+	}
+	inv, err := inventoryOfOne(name, user)
+	if err != nil {
+		return exitf(sop.ExitUsage, "%q is not a host name or an IP address; put a port or other SSH options in ~/.ssh/config", name)
+	}
+	mark, err := labMark()
+	if err != nil {
+		return failed(err)
+	}
+	s := &session{Program: p, call: c}
+	if mark != "" {
+		err = s.readInventory(ctx)
+	} else {
+		err = s.useInventory(inv, "etcd")
+	}
+	if err == nil {
+		err = s.connect(ctx, access{readOnly: true, root: !c.Has("sudo") || c.Bool("sudo")})
+	}
+	if err != nil {
+		return failed(err)
+	}
+	defer s.close()
+	unit := c.Text("unit")
+	if unit != "" {
+		unit = strings.TrimSuffix(unit, ".service") + ".service"
+	}
+	text, notes, err := s.site.DraftInventory(ctx, s.inv.Host(name), unit, s.caller())
+	switch {
+	case errors.Is(err, host.ErrSudoPassword):
+		return infrastructure(fmt.Errorf("%w; add -askBecomePass, or -sudo=false to read only what your login can", err))
+	case errors.Is(err, host.ErrUnreachable):
+		return infrastructure(err)
+	case err != nil:
+		return failed(err)
+	}
+	if _, err := fmt.Fprint(p.Stdout, mark, text); err != nil {
+		return failed(err)
+	}
+	dir := "this directory"
+	if mark != "" {
+		dir = filepath.Dir(s.inv.Path)
+	}
+	fmt.Fprintf(p.Stderr, "%sSave the inventory in %s.\nList Patroni hosts that are not members in a group postgres_cluster.\nThen run: INVENTORY=FILE %sstatus\n", notes, dir, p.called())
+	return nil
+}
+
+// inventoryOfOne returns an inventory of one host, as if it were in the working directory.
+func inventoryOfOne(name, user string) (*inventory.Inventory, error) {
+	content, err := inventory.AddHost([]byte("etcd:\n  hosts:\n"), "etcd", name, 1)
+	if err != nil {
+		return nil, err
+	}
+	if user != "" {
+		quoted, _ := json.Marshal(user) // a string can always be encoded
+		content = fmt.Appendf(content, "  vars: { ansible_user: !unsafe %s }\n", quoted)
+	}
+	return inventory.Parse("inventory.yml", content)
+}
+
+// labMark returns the line that ties the user's inventory to a lab, or "" if there is no such
+// inventory. A user who wanted a lab must not get production, so an INVENTORY that cannot be
+// read is an error.
+func labMark() (string, error) {
+	path, _ := inventoryPath() // none is needed
+	content, err := os.ReadFile(path)
+	if _, set := os.LookupEnv(envInventory); set && len(content) == 0 && !errors.Is(err, syscall.EISDIR) {
+		return "", fmt.Errorf("%w: INVENTORY names no file, or an empty one: unset it, or set it to the inventory of a lab", sop.ErrInventory)
+	}
+	for line := range bytes.Lines(content) {
+		_, isEmbedded := embedded.SocketOf(line)
+		if _, isContainer := container.DirOf(line); isEmbedded || isContainer {
+			return string(line), nil
+		}
+	}
+	return "", nil
+}

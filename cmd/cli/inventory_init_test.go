@@ -1,0 +1,30 @@
+package cli
+
+import (
+	"os"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/sop"
+)
+
+func TestInventoryOfOne(t *testing.T) {
+	for _, name := range []string{"db1", "fd00::1", "no"} {
+		inv, err := inventoryOfOne(name, "a{{b}}@corp")
+		require.NoError(t, err)
+		require.Equal(t, "a{{b}}@corp", inv.Host(name).SSHUser)
+	}
+	_, err := inventoryOfOne("db1:22", "")
+	require.Error(t, err)
+}
+
+// The shell empties the file of "inventory:init HOST > $INVENTORY", which may have been a lab's.
+func TestEmptiedInventoryIsNotTakenForProduction(t *testing.T) {
+	programFor(t, "status")
+	_, err := labMark()
+	require.NoError(t, err)
+	require.NoError(t, os.Truncate(os.Getenv(envInventory), 0))
+	_, err = labMark()
+	require.ErrorIs(t, err, sop.ErrInventory)
+}

@@ -1,0 +1,5 @@
+// Package etcdclient connects to single etcd members and classifies their errors.
+//
+// A load-balancing client would hide a member that is down, so each Conn has one endpoint, and
+// its requests fail fast. Package sop exports it as Etcd.
+package etcdclient

@@ -1,0 +1,95 @@
+package sop
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/survey"
+	"github.com/etcdrill/etcdrill/sop/inventory"
+)
+
+// DraftInventory returns a YAML inventory for the cluster that has a member on the host from,
+// and notes for the user. All hosts are reached with the connection settings of that one. unit
+// is the member's systemd unit, or "" to find it. It changes nothing, and does not read the
+// Site's inventory.
+func (s *Site) DraftInventory(ctx context.Context, from inventory.Host, unit string, caller Caller) (text, notes string, err error) {
+	at := func(addr string) inventory.Host {
+		h := from
+		h.Name, h.Addr, h.IP = addr, addr, ""
+		return h
+	}
+	look := func(ctx context.Context, addr string, q host.Question) (host.Facts, error) {
+		h, err := s.host(at(addr))
+		if err != nil {
+			return host.Facts{}, err
+		}
+		ctx, stop := context.WithTimeout(ctx, s.Deadlines[Connecting]+s.Deadlines[Inspecting])
+		defer stop()
+		return h.Look(ctx, q)
+	}
+	c, err := survey.Survey{Look: look, List: s.memberListAt, Locate: s.sshDestination, Unit: unit}.From(ctx, from.Addr)
+	if err != nil {
+		return "", "", fmt.Errorf("find the cluster of %s: %w", from.Name, err)
+	}
+	for _, w := range c.Warnings {
+		notes += wrap("warning: ", "  ", Plain(w, false))
+	}
+	var sources []credentialSource
+	var v View // only for the connection settings in commands
+	for _, h := range c.Hosts {
+		sources = append(sources, credentialSource{h.Addr, &h.Reading.Installation, h.Facts})
+		v.Newcomers = append(v.Newcomers, at(h.Addr))
+	}
+	if _, err := s.PKI.Load(); err != nil || !c.Listed {
+		if where, commands := fetchCredentials(sources, s.PKI, !c.Listed); where != "" {
+			if len(commands) > 0 {
+				where += " Nothing was copied. To fetch the files:"
+			}
+			notes += wrap("", "", Plain("The cluster uses TLS. "+where, false))
+			for _, line := range caller.commands(v, commands) {
+				notes += "  " + Plain(line, false) + "\n"
+			}
+		}
+	}
+	connection := map[string]string{}
+	for _, name := range []string{"ansible_user", "ansible_ssh_private_key_file", "ansible_ssh_common_args"} {
+		if value, ok := from.Vars[name].(string); ok {
+			connection[name] = value
+		}
+	}
+	return c.Inventory(connection), notes, nil
+}
+
+// memberListAt reads one member's list, which needs no quorum.
+func (s *Site) memberListAt(ctx context.Context, endpoint string) (all []member.Listed, err error) {
+	ctx, stop := context.WithTimeout(ctx, s.Deadlines[Connecting])
+	defer stop()
+	c, err := s.conn(ctx, endpoint)
+	if err != nil && strings.Contains(err.Error(), noClientCertificate) {
+		return nil, errors.New(noClientCertificate)
+	} else if err != nil {
+		return nil, err
+	}
+	r, err := c.Members(ctx, false)
+	if err != nil {
+		return nil, errors.New(brief(Explain(err)))
+	}
+	for _, m := range r.Members {
+		all = append(all, member.Listed{Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs})
+	}
+	return all, nil
+}
+
+// sshDestination returns a host's name, or its address if only the members can resolve the name.
+func (s *Site) sshDestination(ctx context.Context, name string, hostsFile []byte) string {
+	if known := addressesIn(hostsFile, name); len(known) > 0 && s.Resolve != nil {
+		if _, err := s.Resolve(ctx, name); err != nil {
+			return known[0]
+		}
+	}
+	return name
+}
