@@ -34,31 +34,37 @@ func (m *Conn) status(ctx context.Context) (*pb.StatusResponse, error) {
 	return r, rpctypes.Error(err)
 }
 
+// Members implements sop.Etcd.
 func (m *Conn) Members(ctx context.Context, linearizable bool) (*pb.MemberListResponse, error) {
 	r, err := pb.NewClusterClient(m.conn()).MemberList(ctx, &pb.MemberListRequest{Linearizable: linearizable})
 	return r, rpctypes.Error(err)
 }
 
+// AddLearner implements sop.Etcd.
 func (m *Conn) AddLearner(ctx context.Context, peerURL string) (*pb.MemberAddResponse, error) {
 	r, err := pb.NewClusterClient(m.conn()).MemberAdd(ctx, &pb.MemberAddRequest{PeerURLs: []string{peerURL}, IsLearner: true})
 	return r, rpctypes.Error(err)
 }
 
+// Promote implements sop.Etcd.
 func (m *Conn) Promote(ctx context.Context, id uint64) error {
 	_, err := pb.NewClusterClient(m.conn()).MemberPromote(ctx, &pb.MemberPromoteRequest{ID: id})
 	return rpctypes.Error(err)
 }
 
+// Remove implements sop.Etcd.
 func (m *Conn) Remove(ctx context.Context, id uint64) error {
 	_, err := pb.NewClusterClient(m.conn()).MemberRemove(ctx, &pb.MemberRemoveRequest{ID: id})
 	return rpctypes.Error(err)
 }
 
+// MoveLeader implements sop.Etcd.
 func (m *Conn) MoveLeader(ctx context.Context, to uint64) error {
 	_, err := pb.NewMaintenanceClient(m.conn()).MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: to})
 	return rpctypes.Error(err)
 }
 
+// ClusterVersion implements sop.Etcd.
 func (m *Conn) ClusterVersion(ctx context.Context) (string, error) {
 	var v struct {
 		Cluster string `json:"etcdcluster"`
@@ -73,6 +79,7 @@ func (m *Conn) ClusterVersion(ctx context.Context) (string, error) {
 // notDecided is what etcd reports until the members agree on a cluster version.
 const notDecided = "not_decided"
 
+// Downgrade implements sop.Etcd.
 func (m *Conn) Downgrade(ctx context.Context, version string) error {
 	r := &pb.DowngradeRequest{Action: pb.DowngradeRequest_ENABLE, Version: version}
 	if version == "" {
@@ -82,6 +89,7 @@ func (m *Conn) Downgrade(ctx context.Context, version string) error {
 	return rpctypes.Error(err)
 }
 
+// HashKV implements sop.Etcd.
 func (m *Conn) HashKV(ctx context.Context, revision int64) (*pb.HashKVResponse, error) {
 	m.renewToken(ctx)
 	r, err := pb.NewMaintenanceClient(m.conn()).HashKV(ctx, &pb.HashKVRequest{Revision: revision})
@@ -134,17 +142,20 @@ func authError(err error) error {
 	return rpctypes.Error(err)
 }
 
+// Defragment implements sop.Etcd.
 func (m *Conn) Defragment(ctx context.Context) error {
 	m.renewToken(ctx)
 	_, err := pb.NewMaintenanceClient(m.conn()).Defragment(ctx, &pb.DefragmentRequest{})
 	return authError(err)
 }
 
+// Compact implements sop.Etcd.
 func (m *Conn) Compact(ctx context.Context, revision int64) error {
 	_, err := pb.NewKVClient(m.conn()).Compact(ctx, &pb.CompactionRequest{Revision: revision, Physical: true})
 	return rpctypes.Error(err)
 }
 
+// Disarm implements sop.Etcd.
 func (m *Conn) Disarm(ctx context.Context, id uint64, kind string) error {
 	_, err := pb.NewMaintenanceClient(m.conn()).Alarm(ctx, &pb.AlarmRequest{Action: pb.AlarmRequest_DEACTIVATE, MemberID: id, Alarm: pb.AlarmType(pb.AlarmType_value[kind])})
 	return rpctypes.Error(err)
@@ -167,14 +178,22 @@ func (m *Conn) Served(ctx context.Context) ([]byte, error) {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: r.TLS.PeerCertificates[0].Raw}), nil
 }
 
+// Snapshot implements sop.Etcd.
 func (m *Conn) Snapshot(ctx context.Context) (io.ReadCloser, error) {
 	return m.client.Snapshot(ctx)
 }
 
-func (m *Conn) Auth() pb.AuthClient   { return pb.NewAuthClient(m.conn()) }
-func (m *Conn) KV() clientv3.KV       { return m.client }
+// Auth implements sop.Etcd.
+func (m *Conn) Auth() pb.AuthClient { return pb.NewAuthClient(m.conn()) }
+
+// KV implements sop.Etcd.
+func (m *Conn) KV() clientv3.KV { return m.client }
+
+// Lease implements sop.Etcd.
 func (m *Conn) Lease() clientv3.Lease { return m.client }
-func (m *Conn) Close() error          { return m.client.Close() }
+
+// Close implements sop.Etcd.
+func (m *Conn) Close() error { return m.client.Close() }
 
 // UpdatePeerURL changes the peer URL of a member.
 func (m *Conn) UpdatePeerURL(ctx context.Context, id uint64, url string) error {

@@ -12,10 +12,12 @@ import (
 	"time"
 )
 
+// Watchers implements sop.Etcd.
 func (m *Conn) Watchers(ctx context.Context) (int, error) {
 	return m.watchers(ctx, "etcd_debugging_mvcc_watcher_total")
 }
 
+// Behind implements sop.Etcd.
 func (m *Conn) Behind(ctx context.Context) (int, error) {
 	return m.watchers(ctx, "etcd_debugging_mvcc_slow_watcher_total")
 }
@@ -29,6 +31,7 @@ func (m *Conn) watchers(ctx context.Context, metric string) (int, error) {
 	return watchers, err
 }
 
+// Fsync implements sop.Etcd.
 func (m *Conn) Fsync(ctx context.Context) (time.Duration, error) {
 	var h histogram
 	err := m.metrics(ctx, samples{"etcd_disk_wal_fsync_duration_seconds_bucket": h.add})
