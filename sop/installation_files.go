@@ -214,7 +214,8 @@ func plainUnit(v View, a Install) []Safeguard {
 		err = &Refusal{Host: name, Found: err.Error(), Needed: "a unit that takes a member's own settings from " + conf,
 			Hint: "move that setting to " + conf + " on the members, or correct etcd_conf in the inventory"}
 	}
-	return []Safeguard{{Name: "plain-unit", Show: "systemctl cat etcd", Holds: func(View) error { return err }}}
+	s := Safeguard{Name: "plain-unit", Show: "systemctl cat etcd", Holds: func(View) error { return err }}
+	return []Safeguard{s}
 }
 
 // editPeers sets the member list and the state "existing" in a configuration.

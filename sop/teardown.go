@@ -270,5 +270,6 @@ func foundAgain(v View, name string) []Safeguard {
 	default:
 		return nil
 	}
-	return []Safeguard{{Name: "known-layout", Show: "systemctl cat etcd", Holds: func(View) error { return r }}}
+	s := Safeguard{Name: "known-layout", Show: "systemctl cat etcd", Holds: func(View) error { return r }}
+	return []Safeguard{s}
 }
