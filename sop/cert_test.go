@@ -1,6 +1,7 @@
 package sop
 
 import (
+	"bytes"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -161,5 +162,20 @@ func TestRotateCertsIgnoresFileTimes(t *testing.T) {
 		require.NoError(t, os.Chtimes(g.pki().CertPath("etcd-1"), later, later))
 		g.must(RotateCerts{Since: time.Now()})
 		require.NotEqual(t, was, g.certOn(hosts[0]))
+	})
+}
+
+func TestRotateCARestartsVIPManagerWithMemberCerts(t *testing.T) {
+	bubble(t, 3, func(g *ground) {
+		g.up()
+		g.postgres("main", "10.10.10.99", hosts[0])
+		file := g.w.machines[hosts[0]].files[config.VIPManagerPath]
+		file.content = bytes.ReplaceAll(file.content, []byte("/pg/cert"), []byte(config.ConfDir))
+		g.certs()
+		g.settle()
+		g.trusting()
+		g.signing()
+		g.stride(Retire)
+		g.allGotIn()
 	})
 }

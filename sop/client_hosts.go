@@ -1,6 +1,7 @@
 package sop
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -27,7 +28,7 @@ type clientHost struct {
 	Connection string            `json:"connection"`
 	Become     bool              `json:"become"`
 	BecomeUser string            `json:"become_user,omitempty"`
-	SSHArgs    map[string]string `json:"ssh_args,omitempty"` // by variable
+	SSHArgs    map[string]string `json:"ssh_args,omitempty"` // by variable; "" stands for a member's value
 	Files      []string          `json:"files,omitempty"`
 
 	file string // where the record is
@@ -65,7 +66,10 @@ func (s *Site) recordClientHosts(v View) error {
 		c := clientHost{Name: h.Name, Addr: spec.Addr, User: spec.SSHUser, Port: spec.SSHPort, Key: spec.SSHKey, Connection: spec.Connection,
 			Become: spec.Become, BecomeUser: spec.BecomeUser, SSHArgs: map[string]string{}, Files: v.Wanted.ClientFiles[h.Name]}
 		for _, name := range []string{"ansible_ssh_args", "ansible_ssh_common_args", "ansible_ssh_extra_args"} {
-			if args, ok := spec.Vars[name].(string); ok {
+			if args, ok := spec.Vars[name].(string); ok && args != "" {
+				if !bytes.Contains(v.Inventory.Content, []byte(args)) {
+					args = "" // it may come from a vault
+				}
 				c.SSHArgs[name] = args
 			}
 		}
@@ -98,6 +102,9 @@ func withFormerHosts(v View) inventory.Group {
 			spec.Addr, spec.SSHUser, spec.SSHPort, spec.SSHKey = c.Addr, c.User, c.Port, c.Key
 			spec.Connection, spec.Become, spec.BecomeUser = c.Connection, c.Become, c.BecomeUser
 			for name, args := range c.SSHArgs {
+				if args == "" && len(g.Hosts) > 0 {
+					args, _ = g.Hosts[0].Vars[name].(string)
+				}
 				spec.Vars = kept(spec.Vars, map[string]any{name: args})
 			}
 		}

@@ -47,8 +47,8 @@ func clientPaths(h HostView) []Refresh {
 }
 
 // knownClients returns this cluster's clients whose files can be read, on PostgreSQL, infra
-// and admin hosts. On a member's host, etcdctl uses the member's own TLS files, and those are
-// omitted.
+// and admin hosts. A member's own TLS files are omitted, except for vip-manager, which has to
+// be restarted when they change.
 func (v View) knownClients() []clientTLS {
 	var all []clientTLS
 	for _, name := range v.referenceHosts() {
@@ -70,17 +70,9 @@ func (v View) knownClients() []clientTLS {
 			if !ok {
 				continue
 			}
-			if v.isMemberHost(name) {
-				if c.CA == v.layout(c.Host).CA {
-					c.CA = ""
-				}
-				if c.Cert == v.layout(c.Host).Cert {
-					c.Cert = ""
-				}
-			}
 			for _, p := range []*string{&c.CA, &c.Cert} {
-				if f, asked := facts.Files[*p]; asked && !f.Exists {
-					*p = "" // the file is missing, so the client cannot connect anyway
+				if f, asked := facts.Files[*p]; asked && !f.Exists || c.Kind != VIPConf && isMemberFile(v, pemFile{name, *p}) {
+					*p = "" // it is missing, or is rotated with the member
 				}
 			}
 			all = append(all, c)
@@ -112,18 +104,22 @@ type pemFile struct{ Host, Path string }
 // trustFiles returns the trust bundles with which known clients verify members, without
 // duplicates.
 func (v View) trustFiles() []pemFile {
-	return filesOf(v.knownClients(), func(c clientTLS) string { return c.CA })
+	return filesOf(v, func(c clientTLS) string { return c.CA })
 }
 
 // certFiles returns the certificates that known clients present.
 func (v View) certFiles() []pemFile {
-	return filesOf(v.knownClients(), func(c clientTLS) string { return c.Cert })
+	return filesOf(v, func(c clientTLS) string { return c.Cert })
 }
 
-func filesOf(clients []clientTLS, path func(clientTLS) string) []pemFile {
+func isMemberFile(v View, f pemFile) bool {
+	return v.isMemberHost(f.Host) && (f.Path == v.layout(f.Host).CA || isManagedCert(v, f.Host, f.Path))
+}
+
+func filesOf(v View, path func(clientTLS) string) []pemFile {
 	var all []pemFile
-	for _, c := range clients {
-		if f := (pemFile{c.Host, path(c)}); f.Path != "" && !slices.Contains(all, f) {
+	for _, c := range v.knownClients() {
+		if f := (pemFile{c.Host, path(c)}); f.Path != "" && !isMemberFile(v, f) && !slices.Contains(all, f) {
 			all = append(all, f)
 		}
 	}

@@ -172,3 +172,13 @@ func TestClientsFoundByHostName(t *testing.T) {
 	require.True(t, v.listNames([]string{"db1:2379"}, "app", m))
 	require.False(t, v.listNames([]string{"db1:2479", "db2:2379"}, "app", m))
 }
+
+func TestClientsFoundAreRecordedWithoutResolvedSSHArguments(t *testing.T) {
+	bubble(t, 1, func(g *ground) {
+		g.write(inventoryText(1, `, jump: bastion, ansible_ssh_common_args: "-J {{ jump }}", ansible_ssh_extra_args: "-o Compression=yes"`, ""))
+		g.up()
+		g.w.machines[hosts[0]].lay(config.PatroniPath, "root", "root", 0o600, "etcd3:\n  host: "+hosts[0]+":2379\n")
+		g.must(ReloadConfig{})
+		require.Equal(t, map[string]string{"ansible_ssh_common_args": "", "ansible_ssh_extra_args": "-o Compression=yes"}, g.operator().Site.clientHosts()[0].SSHArgs)
+	})
+}

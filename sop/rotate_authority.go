@@ -254,7 +254,7 @@ func (p RotateAuthority) vipRestarts(v View, signed ...pemFile) []Step {
 			switch {
 			case p.Stride != Sign && c.CA != "":
 				read = All(p.written(pemFile{h, c.CA}), read)
-			case p.Stride == Sign && slices.Contains(signed, pemFile{h, c.Cert}):
+			case p.Stride == Sign && (slices.Contains(signed, pemFile{h, c.Cert}) || isMemberFile(v, pemFile{h, c.Cert})):
 				read = All(otherSigns, notOfOld(pemFile{h, c.Cert}), read)
 			}
 			steps = append(steps,
@@ -416,7 +416,11 @@ func (p RotateAuthority) retire(v View) Plan {
 				"as in Pigsty): after its next reload, it rejects client certificates from the old CA", f.Path, f.Host))
 		}
 	}
-	steps = append(steps, p.vipRestarts(v)...)
+	// A vip-manager that uses a member's CA file is restarted once that file is edited.
+	shared := slices.ContainsFunc(v.knownClients(), func(c clientTLS) bool { return isMemberFile(v, pemFile{c.Host, c.CA}) })
+	if !shared {
+		steps = append(steps, p.vipRestarts(v)...)
+	}
 	if len(steps) > 0 {
 		plan.Stages = append(plan.Stages, Stage{"remove the CA from the clients", steps})
 	}
@@ -427,6 +431,9 @@ func (p RotateAuthority) retire(v View) Plan {
 			s.Needs = []Safeguard{membersRenewed()}
 		}
 		steps = append(steps, s)
+	}
+	if shared {
+		steps = append(steps, p.vipRestarts(v)...)
 	}
 	plan.Stages = append(plan.Stages, Stage{"remove the CA from the members", steps})
 	plan.Stages = append(plan.Stages, p.restarts(v)...)

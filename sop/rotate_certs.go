@@ -120,6 +120,9 @@ func (p RotateCerts) clients(v View) []string {
 	for _, a := range foundFiles(v.Hosts...) {
 		if c, ok := clientTLSIn(a.Host, a.File, a.path(), v.hostView(a.Host).Facts.Files[a.path()].Content); ok && usesCluster(v, a) {
 			name(a.Host, c.Cert)
+			if a.File == VIPConf && isMemberFile(v, pemFile{a.Host, c.Cert}) {
+				all = append(all, fmt.Sprintf("vip-manager on %s uses %s and reads it only at its start; restart it before the old certificate expires", a.Host, c.Cert))
+			}
 		}
 	}
 	for _, m := range v.Members {
