@@ -17,7 +17,13 @@ import (
 
 // Hidden is the error for a fact that could not be observed without root privileges.
 // It has the Host, and the Path that could not be read.
-type Hidden = member.Hidden
+type Hidden struct {
+	Host string
+	Path string // the path that could not be read
+}
+
+// Error names the path and the host.
+func (h *Hidden) Error() string { return (*member.Hidden)(h).Error() }
 
 func isHidden(err error) bool {
 	var h *Hidden

@@ -70,7 +70,7 @@ func (v View) donor() (Survivor, bool) {
 
 // isAhead reports whether a's log may hold committed entries that b's does not.
 func isAhead(a, b Survivor) bool {
-	return a.Log.Last != b.Log.Last && datadir.Furthest([]RaftLog{b.Log, a.Log}) == 1
+	return a.Log.Last != b.Log.Last && datadir.Furthest(logsOf([]Survivor{b, a})) == 1
 }
 
 // outrun reports whether another survivor is ahead of the one on a host.

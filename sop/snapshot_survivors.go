@@ -173,10 +173,10 @@ func (p Snapshot) fromSurvivors(v View) (Plan, error) {
 	return plan, nil
 }
 
-func logsOf(all []Survivor) []RaftLog {
-	var logs []RaftLog
+func logsOf(all []Survivor) []datadir.RaftLog {
+	var logs []datadir.RaftLog
 	for _, s := range all {
-		logs = append(logs, s.Log)
+		logs = append(logs, s.Log.internal())
 	}
 	return logs
 }
@@ -239,7 +239,7 @@ func (p Snapshot) replayed(v View, from Survivor, needs []Safeguard) Plan {
 	h, spec, log := from.Host, v.Spec(from.Host), from.Log
 	work, saved := replayDir(spec), p.saved
 	file := replayedFile(v, from)
-	tail := datadir.TailOf(log)
+	tail := datadir.TailOf(log.internal())
 	replay := host.ReplayLog{Program: v.layout(spec.Name).Binary, DataDir: spec.DataDir, Work: work, Segment: tail.Segment, Offset: tail.Offset, Record: tail.Records, Path: file}
 	if spec.WALDir != "" {
 		replay.WALDir = tail.Dir
@@ -521,7 +521,7 @@ func (s *Site) raftLog(ctx context.Context, h host.Host, spec inventory.Host, fa
 	if log, err := datadir.ReadLog(ctx, h.Fetch, names); err != nil {
 		read.problem = err.Error()
 	} else {
-		read.log = &log
+		read.log = raftLogOf(log)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
