@@ -56,6 +56,7 @@ func diagnosisRows() []Scenario {
 		broken("invalid-setting", diagnosed("config-unusable", "loud"), crash(third), edit(third, "data-dir:", "log-level: loud\ndata-dir:"), from(exitsAtStart(third))),
 		broken("crash-loop", diagnosed("member-crash-loop", "is a directory"), crash(third), from(onHost(third, "the database is replaced by a directory",
 			host.RemoveFile{Path: backend}, host.MakeDir{Path: backend, Owner: config.User, Group: config.User, Mode: 0o700})), from(exitsAtStart(third))),
+		broken("binary-missing", diagnosed("member-binary-unusable", third), crash(third), from(onHost(third, "the binary is deleted", host.RemoveFile{Path: config.BinaryPath}))),
 		broken("suspended", diagnosed("member-unresponsive", third), from(fault.Lead(firstHost)), stays(fault.Pause(third))),
 		broken("host-gone", diagnosed("member-host-unreachable", third), stays(fault.PowerOff(third))),
 		broken("foreign", diagnosed("member-foreign", "cluster ID mismatch"), append(wipe(third), from(foundsOwnCluster(third)))...),
@@ -77,6 +78,7 @@ func diagnosisRows() []Scenario {
 		broken("loopback-client-url", diagnosed("client-url-wrong", "127.0.0.1"), crash(third),
 			edit(third, `advertise-client-urls: "https://`+third, `advertise-client-urls: "https://127.0.0.1`), from(serving(third))),
 		broken("peer-port-closed", diagnosed("member-partitioned", ":2380"), from(fault.Lead(firstHost)), from(fault.Firewall(third, 2380)), from(fault.Rest(partition))),
+		broken("followers-disconnected", diagnosed("peer-link-down", ":2380"), from(fault.Lead(firstHost)), from(fault.Cut(secondHost, third))),
 		broken("client-port-closed", diagnosed("client-url-unreachable", third), from(fault.Lead(firstHost)), from(closedToAdmin(third, 2379))),
 
 		// TLS and credentials.

@@ -76,6 +76,9 @@ func (a ChangeCA) ByHand(View) []string {
 	case MakeNext:
 		return []string{"mkdir -m 0700 files/pki/ca/next",
 			"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 36500 -subj /CN=pigsty-ca-$(date -u +%Y%m%dT%H%M%SZ) -keyout files/pki/ca/next/ca.key -out files/pki/ca/next/ca.crt"}
+	case renewCA:
+		old := "files/pki/ca/ca.crt.expired-" + a.Stamp
+		return []string{"cp files/pki/ca/ca.crt " + old, "openssl x509 -in " + old + " -signkey files/pki/ca/ca.key -days 36500 -out files/pki/ca/ca.crt"}
 	case TrustNext:
 		return []string{"cat files/pki/ca/next/ca.crt >> files/pki/ca/ca.crt"}
 	case SignWithNext:
@@ -99,6 +102,8 @@ func (s *Site) changeCA(a ChangeCA) (string, error) {
 			return "", err
 		}
 		return ca.String(), s.PKI.SaveNext(ca)
+	case renewCA:
+		return "", s.PKI.RenewCA(s.Random, s.Now(), a.Stamp)
 	case TrustNext:
 		return "", s.PKI.TrustNext()
 	case SignWithNext:

@@ -539,9 +539,7 @@ func caForCreate() Safeguard {
 			}
 			if ends := pki.NotAfter(v.Admin.Signer); v.Admin.Signer != nil && !v.Taken.Before(ends) {
 				return &Refusal{Found: "the CA in files/pki expired at " + ends.Format(time.RFC3339) + ", and all certificates expired with it", Needed: "a CA that has not expired",
-					Hint: "renew the CA certificate with its existing key: openssl x509 -in files/pki/ca/ca.crt -signkey " +
-						"files/pki/ca/ca.key -days 36500. Install the result in files/pki, on every host and on every client. " +
-						"Then restart etcd on every host, because it reads its CA only at startup: systemctl restart --no-block etcd"}
+					Hint: "renew it with its existing key: rotateCerts -ca=renew; status then shows how to install it on existing members"}
 			}
 			onHost := sameCAOn
 			if v.Admin.CA == "" {

@@ -228,7 +228,8 @@ func durableVoters(v View) (names []string) {
 
 // spareVoters is how many more voters may fail; negative if the quorum is lost.
 func spareVoters(v View) int {
-	return min(v.Votes().Spare(), max(0, len(durableVoters(v))-Quorum(len(v.Voters()))))
+	voters := slices.DeleteFunc(durableVoters(v), func(h string) bool { return binaryProblem(v, h) != "" })
+	return min(v.Votes().Spare(), max(0, tolerance(voters, brokenLinks(v), Quorum(len(v.Voters())))))
 }
 
 // dataAtRisk says why the data of a serving cluster needs attention, or returns "".

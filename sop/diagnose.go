@@ -76,7 +76,7 @@ type finding struct {
 // rules is the table of known failures, in the order in which they have to be repaired.
 func rules() []rule {
 	return slices.Concat(inventoryRules(), accessRules(), settingsRules(), quorumRules(), copyRules(), memberRules(), membershipRules(),
-		storageRules(), clientRules(), authRules(), upkeepRules(), []rule{blockedRule()})
+		healthRules(), storageRules(), clientRules(), authRules(), upkeepRules(), []rule{blockedRule()})
 }
 
 // DiagnosisIDs returns the IDs that a Diagnosis can have.

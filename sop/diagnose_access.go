@@ -16,6 +16,8 @@ func accessRules() []rule {
 			cause: "Authentication is enabled, and no password was given."},
 		{id: "credentials-rejected", severity: SeverityError, explains: access, detect: credentialsRejected,
 			cause: "Authentication is enabled, and the password is wrong or the user lacks the root role."},
+		{id: "ca-expired", severity: SeverityCritical, explains: append(access, "certificates", "ca-key"), detect: expiredCA,
+			cause: "No certificate is valid without its CA. Existing connections go on, and new ones fail."},
 		{id: "client-certificate-unusable", severity: SeverityError, explains: access, detect: clientCertificateUnusable,
 			cause: "The admin host has no client certificate that the members accept."},
 		{id: "ca-mismatch", severity: SeverityError, explains: append(access, "certificates"), detect: caMismatch,
@@ -33,7 +35,7 @@ func credentialsMissing(v View) []finding {
 		return nil
 	}
 	return []finding{{message: "the members answer, but authentication is enabled and no credentials were given: " + short(l.Denied),
-		manual: "Set ETCDCTL_USER=root and ETCDCTL_PASSWORD, or etcd_root_password in the inventory. If the members have /etc/etcd/etcd.pass, -sudo reads the password from there.",
+		manual: "Set ETCDCTL_USER=root and ETCDCTL_PASSWORD, or etcd_root_password in the inventory. If the members have /etc/etcd/etcd.pass, -sudo reads the password from there. If it is lost, set the one that you want: status then shows how to reset it.",
 		remedy: []advice{checkAgain("-sudo")}}}
 }
 
@@ -43,7 +45,7 @@ func credentialsRejected(v View) []finding {
 		return nil
 	}
 	return []finding{{message: fmt.Sprintf("the member on %s does not accept user %s as an administrator: %s", l.Host, v.Admin.User, short(l.Denied)),
-		manual: "Correct ETCDCTL_USER and ETCDCTL_PASSWORD, or etcd_root_password in the inventory."}}
+		manual: "Correct ETCDCTL_USER and ETCDCTL_PASSWORD, or etcd_root_password in the inventory.", choices: resettingPassword(v)}}
 }
 
 // Texts of TLS errors, as Go's client reports them.
@@ -95,7 +97,7 @@ func caMismatch(v View) []finding {
 
 // lockedOut reports whether members may serve others while they turn the admin host away.
 func (v View) lockedOut() bool {
-	return !v.Exists() && len(slices.Concat(credentialsMissing(v), credentialsRejected(v), clientCertificateUnusable(v), caMismatch(v), inventoryURLsWrong(v))) > 0
+	return !v.Exists() && len(slices.Concat(credentialsMissing(v), credentialsRejected(v), expiredCA(v), clientCertificateUnusable(v), caMismatch(v), inventoryURLsWrong(v))) > 0
 }
 
 // inventoryURLsWrong blames the inventory if every member that runs differs from it.

@@ -15,6 +15,7 @@ type advice struct {
 	args        []string // target, arguments and flags
 	host, shell string
 	copy        *remoteFile // instead of those: a file to fetch
+	connects    bool        // the command on the admin host connects to a member
 }
 
 // runTarget advises a call of etcdrill. The words are quoted when they are printed.
@@ -103,6 +104,8 @@ func (c Caller) command(v View, a advice) string {
 	switch {
 	case a.copy != nil:
 		return a.copy.command(v, c)
+	case a.connects && c.Embedded:
+		return "# with lab:exec: " + a.shell
 	case a.shell != "" && a.host == "":
 		return a.shell
 	case a.shell != "" && !c.Embedded:

@@ -37,6 +37,7 @@ func memberRules() []rule {
 	}
 	tls := []string{"certificates", "ca"}
 	return []rule{
+		failure("member-binary-unusable", binaryUnusable, "The etcd binary is missing or too old for the data, for example after a package rollback.", "installed"),
 		failure("peer-url-wrong", intact(peerURLWrong), "The member list, the member's configuration and the inventory do not agree on its peer URL, so the others cannot connect to it.", "inventory-agrees", "no-member", "nothing-pending"),
 		failure("client-url-wrong", intact(clientURLWrong), "The member listens on or advertises a different client URL than the "+
 			"inventory says, so clients cannot find it."),
@@ -53,6 +54,7 @@ func memberRules() []rule {
 		failure("member-permission-denied", intact(permissionDenied), "The user that runs etcd may not open one of the member's files."),
 		failure("member-crash-loop", intact(crashLoop), "etcd exits each time that systemd starts it."),
 		failure("member-stopped", intact(memberStopped), "etcd is not running on the member's host."),
+		failure("member-slow", memberSlow, "etcd waits for its disk, or is overloaded. The network to the admin host works."),
 		failure("client-url-unreachable", intact(clientURLUnreachable), "The member answers on its own host, "+
 			"but a firewall or a route blocks the admin host."),
 		failure("member-unresponsive", intact(unresponsive), "etcd runs but does not answer: it is suspended, its disk hangs, or it cannot reach its peers."),
@@ -131,8 +133,8 @@ func certificate(kind error, texts ...string) func(View, memberState) *finding {
 func (v View) tlsFinding(s memberState, problem string) *finding {
 	f := &finding{message: "TLS fails on " + s.host + ": " + problem, remedy: repairing(s)}
 	switch {
-	case v.layout(anyHost).TLS && len(v.Admin.Signer) > 0 && !v.Taken.Before(pki.NotAfter(v.Admin.Signer)):
-		f.manual, f.remedy = "The CA itself has expired. Renew files/pki/ca/ca.crt with its own key, and run status again.", nil
+	case caExpired(v):
+		f.manual, f.remedy = "The CA in files/pki has expired too. Renew it first: rotateCerts -ca=renew.", nil
 	case v.Admin.External && issued(s.host)(v) != nil:
 		f.manual = fmt.Sprintf("The CA's key is not in files/pki. Have a certificate signed and put it in files/pki/etcd/%s.crt.", v.MemberName(s.host))
 	}
@@ -250,13 +252,7 @@ func unresponsive(v View, s memberState) *finding {
 func (v View) blockedPeers(name string) string {
 	var all []string
 	for _, other := range v.LivingVoters() {
-		h := v.HostOf(other)
-		for _, link := range [][2]string{{h, name}, {name, h}} {
-			to := dialable(v.PeerURL(link[1]))
-			if v.hostView(link[0]).Facts.Dials[to] != "" {
-				all = append(all, link[0]+" cannot connect to "+to)
-			}
-		}
+		all = append(all, link{v.HostOf(other), name}.blocked(v)...)
 	}
 	return strings.Join(all, ", ")
 }

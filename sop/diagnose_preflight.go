@@ -69,7 +69,7 @@ func (v View) wouldRefuse(a advice) *Refusal {
 	if !ok {
 		return nil
 	}
-	if _, looksFurther := ProcedureAs[VersionTargeter](p); looksFurther || a.calls("rotateCerts") && len(a.args) > 1 {
+	if _, looksFurther := ProcedureAs[VersionTargeter](p); looksFurther || a.calls("rotateCerts") && len(a.args) > 1 && !caExpired(v) {
 		return v.firstRefusal([]Safeguard{mayAdminister(), quorate(), everyVoterAnswers()}, a.waived())
 	}
 	return v.refusalFor(p, a.waived())
@@ -158,7 +158,7 @@ func (v View) withholdRefused(all []diagnosed) []diagnosed {
 		case d.severity != SeverityInfo && (!v.Linear || slices.ContainsFunc(d.remedy, func(a advice) bool { return a.calls("addMember", "removeMember", "restore", "createCluster") })):
 			first = d.rule.id
 		default:
-			offered = append(offered, fmt.Sprint(d.remedy))
+			offered = append(offered, fmt.Sprint(d.remedy), fmt.Sprint(d.remedy[:1]))
 		}
 	}
 	return all

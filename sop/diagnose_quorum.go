@@ -69,6 +69,9 @@ func (v View) outage() (id string, f finding) {
 		return procedureInterrupted, finding{message: "createCluster was not finished", remedy: []advice{runTarget("createCluster")}}
 	case v.neverCreated():
 		return noCluster, finding{message: "no host of the inventory runs etcd or has its data", remedy: []advice{runTarget("createCluster")}}
+	case slowQuorum(v):
+		return quorumLost, finding{message: "no quorum was confirmed in time: a majority of the voters can be reached, but some are too slow",
+			manual: "Repair member-slow. Do not restore a snapshot: the cluster may still accept writes, and recovers by itself.", remedy: startingStopped(v)}
 	case !v.Exists() && (away == len(voters) || silent > 0 && silent+away >= need) && !slices.ContainsFunc(voters, v.repairable):
 		f := finding{message: "no member answers the admin host" + because(v.silence()), manual: "Check the network and the firewall between the admin host and the members, and SSH."}
 		if silent > 0 {

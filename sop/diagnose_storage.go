@@ -88,8 +88,6 @@ func (v View) shrinking(keep int64, share float64) (remedy []advice, loses strin
 	return []advice{compact, defrag}, loses
 }
 
-const liveKeysTooLarge = "The live keys alone fill the quota. Delete keys, or raise quota-backend-bytes on each member and restart the members one at a time."
-
 func noSpace(v View) []finding {
 	alarms := v.alarmsOf("NOSPACE")
 	if len(alarms) == 0 {
@@ -107,10 +105,16 @@ func noSpace(v View) []finding {
 		f.manual, f.remedy = "Only root can read its quota.", []advice{checkAgain("-sudo")}
 		return []finding{f}
 	}
+	if inventoryQuotaFits(v) && v.wouldRefuse(rollingOutQuota()) == nil {
+		f.remedy = []advice{rollingOutQuota(), disarm}
+		return []finding{f}
+	}
 	f.remedy, f.loses = v.shrinking(0, roomy)
 	switch n := len(f.remedy); {
+	case n == 0 && inventoryQuotaFits(v):
+		f.remedy = []advice{rollingOutQuota(), disarm} // status says why it would be refused
 	case n == 0:
-		f.manual = liveKeysTooLarge
+		f.manual = liveKeysTooLarge(v, v.LookAt(r.Host))
 	case f.remedy[n-1].calls("defrag"):
 		f.remedy = append(f.remedy, disarm)
 	}
@@ -124,9 +128,13 @@ func nearlyFull(v View) []finding {
 	}
 	l := v.LookAt(r.Host)
 	f := finding{host: r.Host, message: fmt.Sprintf("the database on %s takes %s of its quota of %s", r.Host, Bytes(l.DBSize), Bytes(v.quotaOfMember(l)))}
+	if inventoryQuotaFits(v) {
+		f.remedy = []advice{rollingOutQuota()}
+		return []finding{f}
+	}
 	// Watchers that are a little behind survive this.
 	if f.remedy, f.loses = v.shrinking(min(1000, (v.Revision()-cmp.Or(l.Compacted, 1))/10), 0.8); len(f.remedy) == 0 {
-		f.manual = liveKeysTooLarge
+		f.manual = liveKeysTooLarge(v, l)
 	}
 	return []finding{f}
 }

@@ -138,8 +138,7 @@ func (v View) full() error {
 		}
 		return &Refusal{Host: h, Found: fmt.Sprintf("%s of the quota of %s is in use", Bytes(l.DBUsed), Bytes(quota)),
 			Needed: fmt.Sprintf("at most %.0f %% of the quota", 100*roomy), Hint: "run compact -keep=N, then defrag -least=0. If that is not enough, " +
-				"delete keys, or raise quota-backend-bytes on every member and restart the members by hand, one at a time, " +
-				"the leader last: systemctl restart etcd"}
+				"delete keys, or raise etcd_quota_backend_bytes in the inventory and run reloadConfig -settings -restart"}
 	}
 	return nil
 }

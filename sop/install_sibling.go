@@ -89,6 +89,7 @@ func installTools(v View, h string, skip Condition) []Step {
 type copyProgram struct {
 	from, source string // host and path
 	to, path     string
+	backup       host.Act // keeps the program that is replaced; may be nil
 }
 
 func (a copyProgram) String() string {
@@ -96,8 +97,11 @@ func (a copyProgram) String() string {
 }
 
 // ByHand implements Act.
-func (a copyProgram) ByHand(v View) []string {
-	return []string{v.onHost(a.from, shell.Sprintf("cat %s", a.source)) + " | " + v.onHost(a.to, shell.Sprintf("install -D -m 0755 /dev/stdin %s", a.path))}
+func (a copyProgram) ByHand(v View) (lines []string) {
+	if a.backup != nil {
+		lines = On{a.to, a.backup}.ByHand(v)
+	}
+	return append(lines, v.onHost(a.from, shell.Sprintf("cat %s", a.source))+" | "+v.onHost(a.to, shell.Sprintf("install -D -m 0755 /dev/stdin %s", a.path)))
 }
 
 // run installs the program only if it arrives with the checksum that its source computed.
@@ -119,6 +123,9 @@ func (a copyProgram) run(ctx context.Context, s *Site, v View) error {
 	target, err := to.Look(ctx, host.Question{Globs: []string{dir}})
 	if err == nil && len(target.Globs[dir]) == 0 {
 		err = to.Do(ctx, host.MakeDir{Path: dir, Owner: "root", Group: "root", Mode: 0o755})
+	}
+	if err == nil && a.backup != nil {
+		err = to.Do(ctx, a.backup)
 	}
 	if err != nil {
 		return err

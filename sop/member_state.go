@@ -240,7 +240,7 @@ func (s memberState) worksAsListed(v View) bool {
 // its files show a cause that can be repaired in place.
 func (v View) crashesUnexplained(s memberState) bool {
 	return s.crash.kind == crashOther && s.crash.line != "" && s.data == dataOwn && !s.wrongPeerURL(v) &&
-		v.configProblem(s) == "" && len(v.urlChanges(s.host)) == 0 && v.certProblem(s.host) == nil && v.trustProblem(s.host) == nil
+		binaryProblem(v, s.host) == "" && v.configProblem(s) == "" && len(v.urlChanges(s.host)) == 0 && v.certProblem(s.host) == nil && v.trustProblem(s.host) == nil
 }
 
 // denied returns the answer of the first member that rejects our user, or nil.

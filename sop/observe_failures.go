@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
 )
@@ -12,19 +13,27 @@ import (
 // observes again a second later, so that an election is not taken for a failure, and then
 // collects the evidence of Investigate. It changes nothing.
 func (s *Site) Examine(ctx context.Context) (View, error) {
-	v, err := s.Observe(ctx, Scope{AllHosts: true, Hash: true, Disks: true})
+	v, err := s.Observe(ctx, Scope{AllHosts: true, Hash: true, Disks: true, links: true})
 	if err != nil {
 		return v, err
 	}
-	if v.Exists() && (!v.Linear || v.agreed() != nil) {
+	v.examined = true
+	slow := s.slowHosts(ctx, v)
+	if len(slow) > 0 || v.Exists() && (!v.Linear || v.agreed() != nil || len(suspectLinks(v)) > 0) {
 		if err := sleep(ctx, apart); err != nil {
 			return v, err
 		}
-		again, err := s.Observe(ctx, Scope{})
+		again, err := s.Observe(ctx, Scope{Disks: true, slowMembers: len(slow) > 0})
 		if err != nil {
 			return v, err
 		}
 		v = again.after(v)
+		v.examined = true
+		if v.slow = slow; !v.allServe() {
+			v.slow = append(slow, s.slowHosts(ctx, v)...)
+		} else if s.Now().Sub(again.Taken) < s.Deadlines[Looking] { // one late answer is not a failure
+			v.slow = slices.DeleteFunc(slow, func(h string) bool { return v.LookAt(h).Fsync < time.Second })
+		}
 	}
 	return s.Investigate(ctx, v), ctx.Err()
 }
@@ -43,7 +52,7 @@ func (s *Site) Investigate(ctx context.Context, v View) View {
 }
 
 func (s *Site) investigateHosts(ctx context.Context, v View) View {
-	if v.allServe() {
+	if v.allServe() && len(suspectLinks(v)) == 0 {
 		return v
 	}
 	ctx, stop := context.WithTimeout(ctx, s.Deadlines[Inspecting])
@@ -87,7 +96,7 @@ func (v View) evidenceFrom(name string) (q host.Question) {
 		return q
 	}
 	for _, h := range v.Wanted.Hosts {
-		if _, listed := v.At(h.Name); listed && h.Name != name && (v.LookAt(h.Name).Leader == 0 || v.LookAt(name).Leader == 0) {
+		if _, listed := v.At(h.Name); listed && h.Name != name && (v.LookAt(h.Name).Leader == 0 || v.LookAt(name).Leader == 0 || len(suspectLinks(v)) > 0) {
 			q.Dial = append(q.Dial, dialable(v.PeerURL(h.Name)))
 		}
 	}

@@ -126,7 +126,7 @@ func (s *Site) lookAtHost(ctx context.Context, v View, spec inventory.Host, scop
 		s.askPrograms(&q, v, scope, known)
 		q.Globs = append(q.Globs, toolsGlob(v, spec.Name))
 	}
-	if scope.Reach && !client {
+	if (scope.Reach || scope.links) && !client {
 		for _, other := range v.Wanted.Hosts {
 			if other.Name != spec.Name {
 				q.Dial = append(q.Dial, dialable(v.PeerURL(other.Name)))

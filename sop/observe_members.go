@@ -136,7 +136,7 @@ func (s *Site) askMoreOf(ctx context.Context, l *Look, scope Scope, user, large 
 		l.Denied = cmp.Or(l.Denied, s.denied(ctx, l.Endpoint, c))
 	}
 	if scope.Disks {
-		l.Fsync, _ = c.Fsync(ctx) // optional: reported only if available
+		readHealth(ctx, c, l)
 	}
 	if scope.Compacted && !l.Hashed {
 		l.Compacted, _ = c.Compacted(ctx) // zero on error
@@ -154,12 +154,12 @@ func (s *Site) askMoreOf(ctx context.Context, l *Look, scope Scope, user, large 
 // ask queries one member for its status and member list. Neither needs a quorum.
 func (s *Site) ask(ctx context.Context, t target, scope Scope) Look {
 	l := Look{Endpoint: t.endpoint, Host: t.host}
-	patience := s.Deadlines[Looking]
+	patience := s.queryTimeout(scope)
 	s.mu.Lock()
 	missed, slow := s.slow[t.endpoint]
 	last := s.lastView
 	s.mu.Unlock()
-	if slow && !scope.AllHosts { // do not wait the full timeout at every poll
+	if slow && !scope.AllHosts && !scope.slowMembers { // do not wait the full timeout at every poll
 		patience = missed.next(patience)
 		const again = 2 * time.Second
 		i := slices.IndexFunc(last.Looks, func(o Look) bool { return o.Endpoint == t.endpoint })
@@ -404,9 +404,9 @@ func (s *Site) hangUp(endpoint string, c Etcd) error {
 // membership requests a linearizable member list from a voter, and falls back to the list of
 // the member with the highest term. The leader is queried first. A follower with a hung disk
 // still reports a leader, and querying it would use up the whole timeout.
-func (s *Site) membership(ctx context.Context, looks []Look, cluster uint64) ([]Member, bool) {
+func (s *Site) membership(ctx context.Context, looks []Look, cluster uint64, scope Scope) ([]Member, bool) {
 	var best *Look
-	ctx, stop := context.WithTimeout(ctx, s.Deadlines[Looking])
+	ctx, stop := context.WithTimeout(ctx, s.queryTimeout(scope))
 	defer stop()
 	order := slices.Clone(looks)
 	slices.SortStableFunc(order, func(a, b Look) int {

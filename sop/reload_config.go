@@ -114,6 +114,9 @@ func (p ReloadConfig) Plan(v View) (Plan, error) {
 		plan.Stages = append(plan.Stages, restarts...)
 		plan.Warnings = append(plan.Warnings, restartsStopWrites(v)...)
 	}
+	if p.Settings && inventoryQuotaFits(v) {
+		despiteNoSpace(plan)
+	}
 	if plan = plan.ifOpen(v); plan.Empty() {
 		// An empty plan must still warn about files that could not be read or edited.
 		hosts := slices.DeleteFunc(slices.Clone(p.Only), func(o string) bool { return slices.Contains(referenceKinds(), o) })

@@ -15,7 +15,7 @@ import (
 
 // RepairMember repairs members in place and keeps their data. It corrects what differs
 // from the inventory and from files/pki: the peer URL in the member list, the URLs in the
-// configuration, a missing or invalid configuration, and the TLS files. It then restarts
+// configuration, a missing or invalid configuration or binary, and the TLS files. It then restarts
 // each member that needs it or does not serve. A member without a fault is left alone.
 type RepairMember struct {
 	Hosts []string  // inventory names
@@ -38,8 +38,12 @@ func (p RepairMember) Plan(v View) (Plan, error) {
 		if err != nil {
 			return Plan{}, err
 		}
+		binary, err := repairBinary(v, h)
+		if err != nil {
+			return Plan{}, err
+		}
 		tls, rereads := repairTLS(v, s)
-		steps := slices.Concat(repairPeerURL(v, s), conf, tls)
+		steps := slices.Concat(binary, repairPeerURL(v, s), conf, tls)
 		// A member whose only fault is its certificate reads the new one without a restart.
 		works := s.alive && s.look.Leader != 0 || len(tls) > 0 && s.unit.Active == "active"
 		if len(conf) > 0 || rereads || s.staleClientURL(v) || !works && (v.Linear || !s.alive && !s.waitsForQuorum()) || !s.unit.Runs() {

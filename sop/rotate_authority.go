@@ -46,7 +46,7 @@ const (
 
 // Strides returns all phases.
 func Strides() []string {
-	return []string{string(Trust), string(Sign), string(Retire), string(Abandon)}
+	return []string{string(Trust), string(Sign), string(Retire), string(Abandon), string(renewPhase)}
 }
 
 // String implements Procedure.
@@ -63,10 +63,18 @@ func (p RotateAuthority) String() string {
 func (p RotateAuthority) Asks(s *Scope) { s.Serving, s.Trust = true, true }
 
 // Awaits implements Awaiter, like Restart.Awaits.
-func (p RotateAuthority) Awaits(v View) error { return runningAnswer(v) }
+func (p RotateAuthority) Awaits(v View) error {
+	if p.Stride == renewPhase {
+		return nil
+	}
+	return runningAnswer(v)
+}
 
 // Plan implements Procedure.
 func (p RotateAuthority) Plan(v View) (Plan, error) {
+	if p.Stride == renewPhase {
+		return renewalOfCA(v, p.Stamp)
+	}
 	if !v.Exists() {
 		return Plan{}, v.nobody("to diagnose the cluster: status")
 	}

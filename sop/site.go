@@ -137,6 +137,9 @@ type Scope struct {
 	logOn        string // like Logs, for one host
 	snapshot     string // a file that counts as the newest snapshot, whichever cluster it is of
 	repeats      int    // see corrected
+	links        bool   // like Reach, but only between the members
+	// slowMembers gives the members more time to answer.
+	slowMembers bool
 }
 
 // Close closes the connections and removes temporary files.
@@ -219,7 +222,7 @@ func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
 		}
 	}
 	v.Looks = append(v.Looks, s.askAll(ctx, more, scope)...)
-	v.Members, v.Linear = s.membership(ctx, v.Looks, v.ClusterID())
+	v.Members, v.Linear = s.membership(ctx, v.Looks, v.ClusterID(), scope)
 	v.authMode = s.observeAuthMode(ctx, v, last, scope)
 	s.askMore(ctx, &v, scope)
 	for i := range v.Looks { // Stored is too expensive to read twice, and changes only with the membership

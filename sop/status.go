@@ -87,7 +87,7 @@ func ReportFor(v View, caller Caller) Report {
 		s.Warnings = append(s.Warnings, f.String())
 	}
 	s.Findings, s.Unknown, s.Diagnoses = v.findings(), v.unknown(), Diagnose(v, caller)
-	s.Copies, s.Unknown = copyStatuses(v), append(s.Unknown, uncheckedData(v)...)
+	s.Copies, s.Unknown = copyStatuses(v), slices.Concat(s.Unknown, uncheckedData(v), uncheckedHealth(v))
 	return s
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/copies"
+	"github.com/etcdrill/etcdrill/sop/internal/etcdclient"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/pki"
@@ -67,6 +68,8 @@ type View struct {
 	// badDonors says, by host, why this run could not make a snapshot of the data there.
 	badDonors map[string]string
 	survey    *copySurvey // nil if the copies were not surveyed
+	slow      []string    // see Site.slowHosts; only Examine sets it
+	examined  bool        // by Examine, so the facts about links are current
 	rulesOff  dataRules
 }
 
@@ -125,6 +128,8 @@ type Look struct {
 	Auth       *AuthState    // users and roles; nil if not queried or not reported
 	Served     string        // fingerprint of the certificate that it presents; empty if not queried
 	Watches    *Watches      // open on this member; nil if not queried or not reported
+
+	health *etcdclient.Health // nil if not queried or not reported
 }
 
 // Watches counts the open watches of a member.

@@ -363,7 +363,7 @@ func (Alarm) Disarm(
 // RotateCerts renews the members' certificates without a restart; with -ca it replaces the CA.
 func RotateCerts(
 	ctx context.Context,
-	ca *string, // phase of replacing the CA: trust, then sign, then retire; abandon rolls back before sign
+	ca *string, // phase of replacing the CA: trust, then sign, then retire; abandon rolls back before sign; renew extends a CA that has expired
 	clients *bool, // with -ca=sign: also reissue client certificates that servers use too
 	plan *bool, // dry run: show the steps and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab

@@ -51,6 +51,15 @@ etcd_debugging_mvcc_watcher_total 7
 	_, err = m.Watchers(t.Context())
 	require.ErrorContains(t, err, "number of watchers")
 
+	body = `etcd_disk_wal_fsync_duration_seconds_bucket{le="1.024"} 997
+etcd_disk_wal_fsync_duration_seconds_bucket{le="+Inf"} 1000
+etcd_network_active_peers{Local="a1",Remote="b2"} 1
+etcd_network_active_peers{Local="a1",Remote="c3"} 0
+`
+	health, err := m.Health(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, Health{Stalls: 3, Peers: []uint64{0xb2}}, health)
+
 	body = "etcd_debugging_mvcc_watcher_total many\n"
 	_, err = m.Watchers(t.Context())
 	require.ErrorContains(t, err, "read metrics")

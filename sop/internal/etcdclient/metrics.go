@@ -33,9 +33,47 @@ func (m *Conn) watchers(ctx context.Context, metric string) (int, error) {
 
 // Fsync implements sop.Etcd.
 func (m *Conn) Fsync(ctx context.Context) (time.Duration, error) {
-	var h histogram
-	err := m.metrics(ctx, samples{"etcd_disk_wal_fsync_duration_seconds_bucket": h.add})
-	return h.quantile(0.99), err
+	h, err := m.Health(ctx)
+	return h.Fsync, err
+}
+
+// Health is what a member's metrics say about its disk and its links.
+type Health struct {
+	Fsync  time.Duration // lower bound for the 99th percentile of its WAL fsyncs
+	Stalls int           // WAL fsyncs since its start that took more than a second
+	Peers  []uint64      // members that it is connected to now
+}
+
+// Health scrapes the member's metrics once.
+func (m *Conn) Health(ctx context.Context) (Health, error) {
+	var h Health
+	var fsyncs histogram
+	err := m.metrics(ctx, samples{
+		"etcd_disk_wal_fsync_duration_seconds_bucket": fsyncs.add,
+		"etcd_network_active_peers": func(labels string, active float64) {
+			_, remote, _ := strings.Cut(labels, `Remote="`)
+			remote, _, _ = strings.Cut(remote, `"`)
+			if id, err := strconv.ParseUint(remote, 16, 64); err == nil && active > 0 {
+				h.Peers = append(h.Peers, id)
+			}
+		},
+	})
+	h.Fsync, h.Stalls = fsyncs.quantile(0.99), fsyncs.above(1)
+	return h, err
+}
+
+// Ping checks that the member's HTTP server responds. It requests a path that does not exist,
+// because even /version waits for the disk.
+func (m *Conn) Ping(ctx context.Context) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, m.endpoint+"/", nil)
+	if err != nil {
+		return err
+	}
+	r, err := m.web.Do(req)
+	if err != nil {
+		return err
+	}
+	return r.Body.Close()
 }
 
 // samples maps a metric's name to a function that is called with the labels and value of each
@@ -98,6 +136,16 @@ func (h *histogram) add(labels string, count float64) {
 	if bound, err := strconv.ParseFloat(le, 64); err == nil {
 		h.bounds, h.counts = append(h.bounds, bound), append(h.counts, count)
 	}
+}
+
+// above returns how many observations certainly took longer than some seconds.
+func (h histogram) above(seconds float64) int {
+	for i, bound := range h.bounds {
+		if bound >= seconds {
+			return int(h.counts[len(h.counts)-1] - h.counts[i])
+		}
+	}
+	return 0
 }
 
 // quantile returns the lower bound of the bucket that contains the quantile q. The true value
