@@ -85,7 +85,7 @@ func TestInstallOnNewcomer(t *testing.T) {
 				require.Contains(g.t, sent, "add user etcd")
 				var installs []string
 				for _, s := range sent {
-					if strings.HasPrefix(s, "install package") || strings.HasPrefix(s, "install program") {
+					if strings.HasPrefix(s, "install package") || strings.HasPrefix(s, "install program") && strings.HasSuffix(s, "/etcd") {
 						installs = append(installs, s)
 					}
 				}

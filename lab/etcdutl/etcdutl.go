@@ -1,6 +1,3 @@
-// Package etcdutl runs etcd's own restore code in this process. It is the etcdutl of the
-// embedded lab, and the value for sop.Site.Etcdutl: package sop cannot import it, because it
-// links etcd's server.
 package etcdutl
 
 import (
