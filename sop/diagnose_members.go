@@ -106,7 +106,7 @@ func clientURLWrong(v View, s memberState) *finding {
 
 func configUnusable(v View, s memberState) *finding {
 	problem := v.configProblem(s)
-	if problem == "" || s.look.Answers() && !v.hostView(s.host).Facts.Files[v.layout(s.host).Conf].Exists { // it is configured by other means
+	if problem == "" || s.look.Answers() && !s.unit.Runs() { // something else than the unit runs it
 		return nil
 	}
 	return &finding{message: fmt.Sprintf("etcd on %s cannot start: %s", s.host, problem), remedy: repairing(s)}

@@ -110,12 +110,15 @@ func readNamedFiles(ctx context.Context, v View, h host.Host, spec inventory.Hos
 	// member has no data.
 	if guess := facts.Dirs[spec.DataDir]; found.Opaque && found.DataDir == "" && !guess.Exists && !spec.IsSet("etcd_data") && facts.Units[found.Unit].Enabled == "enabled" {
 		if guess.Problem = "the unit hides where the data is; set etcd_data"; isHidden(found.Problem) {
-			guess.Problem = "Permission denied"
+			guess.Problem = guessedDir
 		}
 		facts.Dirs = kept(facts.Dirs, map[string]host.Dir{spec.DataDir: guess})
 	}
 	return found, nil
 }
+
+// guessedDir is the problem of a data directory whose path only root could confirm.
+const guessedDir = "permission denied for the configuration that names it"
 
 func asksNothing(q host.Question) bool {
 	return len(q.Units)+len(q.Files)+len(q.Sums)+len(q.Dirs)+len(q.Globs) == 0

@@ -56,7 +56,7 @@ func (h HostView) hidden() []string {
 		}
 	}
 	for p, d := range h.Facts.Dirs {
-		if lacksRights(d.Problem) {
+		if lacksRights(d.Problem) && d.Problem != guessedDir {
 			all = append(all, p)
 		}
 	}

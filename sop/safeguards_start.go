@@ -115,8 +115,8 @@ func startNeeds(name string, reader func(View) *member.Reader) []Safeguard {
 	fsync := Safeguard{Name: "fsync", Show: show, Risk: riskOf("fsync"), Holds: off("unsafe-no-fsync")}
 	readable := Safeguard{Name: "settings-readable", Show: show, Risk: riskOf("settings-readable"),
 		Holds: func(v View) error {
-			_, err := reader(v).Resolve()
-			if err == nil || isHidden(err) {
+			c, err := reader(v).Resolve()
+			if _, err = (member.Installation{Next: c, Problem: err}).Configured(); err == nil || isHidden(err) {
 				return err
 			}
 			return &Refusal{Host: name, Found: unreadableSettings(name, err), Needed: "a configuration that can be checked before etcd starts with it",

@@ -105,7 +105,7 @@ func moveLeader(ctx context.Context, s *session) (sop.Procedure, error) {
 		fmt.Fprintf(s.Stderr, "resuming an interrupted run: %s\n", p)
 		return p, nil
 	}
-	v, err := s.site.Observe(ctx, sop.Scope{})
+	v, err := s.locate(ctx, sop.Scope{})
 	if err != nil {
 		return nil, err
 	}
@@ -133,7 +133,7 @@ func compact(ctx context.Context, s *session) (sop.Procedure, error) {
 		return sop.Compact{Revision: int64(s.call.Int("revision"))}, nil
 	}
 	keep := int64(s.call.Int("keep"))
-	v, err := s.site.Observe(ctx, sop.Scope{})
+	v, err := s.locate(ctx, sop.Scope{})
 	return sop.Compact{Revision: v.Revision() - keep, Keep: keep}, err
 }
 

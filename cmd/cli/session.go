@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
@@ -223,7 +224,7 @@ func (s *session) reachMembers(ctx context.Context, tunnel bool) {
 
 // observe reads the state of the cluster and prints the header.
 func (s *session) observe(ctx context.Context, scope sop.Scope) (sop.View, error) {
-	v, err := s.site.Observe(ctx, scope)
+	v, err := s.locate(ctx, scope)
 	if err == nil {
 		s.printHeader(v)
 	}
@@ -257,4 +258,16 @@ func (s *session) close() {
 	if err != nil {
 		fmt.Fprintf(s.Stderr, "warning: close the connections: %v\n", err)
 	}
+}
+
+// locate observes the cluster. If no member answers and there is no sign of Pigsty's URLs, it
+// asks the hosts for the members' scheme and ports.
+func (s *session) locate(ctx context.Context, scope sop.Scope) (sop.View, error) {
+	v, err := s.site.Observe(ctx, scope)
+	plainHTTP := slices.ContainsFunc(v.Looks, func(l sop.Look) bool { return strings.Contains(l.Problem, "handshake") })
+	if err != nil || v.Exists() || scope.AllHosts || v.Wanted.IsSet("etcd_seq") && v.Admin.CA != "" && !plainHTTP {
+		return v, err
+	}
+	scope.AllHosts, scope.NoClients = true, true
+	return s.site.Observe(ctx, scope)
 }

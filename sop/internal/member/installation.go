@@ -80,7 +80,7 @@ func nonEmpty(all ...string) []string {
 	return slices.DeleteFunc(all, func(s string) bool { return s == "" })
 }
 
-var errNotConfigured = errors.New("no member is configured")
+var errNotConfigured = errors.New("the unit would start etcd without the member's URLs")
 
 // Configured returns the identity, addresses and TLS files that the next start would use.
 func (in Installation) Configured() (config.Member, error) {

@@ -6,7 +6,7 @@
 //
 //   - If --config-file or ETCD_CONFIG_FILE names a file, only that file counts.
 //     etcd ignores all other flags and variables.
-//   - Otherwise a flag wins over its ETCD_* variable.
+//   - Otherwise flags and ETCD_* variables count, and a setting must not be both.
 //
 // A setting has one name, that of its flag, and one textual value, in the syntax
 // of its flag, wherever it was found. Configurations in different forms can

@@ -63,10 +63,14 @@ func Resolve(p Process, read func(file string) ([]byte, error)) (Config, error) 
 			given.set(name, v.Value, v.Source)
 		}
 	}
-	for name, value := range Flags(p.Args) {
-		given.set(name, value, CommandLine)
-	}
 	var errs []error
+	flags := Values(Flags(p.Args))
+	for _, name := range flags.Names() {
+		if given.Values[name] != "" {
+			errs = append(errs, fmt.Errorf("etcd exits because %s is both a flag and a variable in %s", name, given.Sources[name]))
+		}
+		given.set(name, flags[name], CommandLine)
+	}
 	for _, name := range given.Values.Names() {
 		text, err := Lookup(name).Parse(given.Values[name])
 		if err != nil {

@@ -149,7 +149,7 @@ func TestResolve(t *testing.T) {
 		"bare flag":           {args: "-force-new-cluster --name a", want: settings.Values{"force-new-cluster": "true", "name": "a"}},
 		"variable":            {env: "ETCD_FORCE_NEW_CLUSTER=1 GOGC=50 ETCD_VERSION=3.5", want: forced},
 		"emptied variable":    {env: "ETCD_FORCE_NEW_CLUSTER=true ETCD_FORCE_NEW_CLUSTER=", want: settings.Values{}},
-		"flag over variable":  {args: "--max-wals=2", env: "ETCD_MAX_WALS=3", want: settings.Values{"max-wals": "2"}},
+		"flag and variable":   {args: "--max-wals=2", env: "ETCD_MAX_WALS=3", err: "both a flag and a variable"},
 		"file over both":      {args: "--config-file f --force-new-cluster", env: "ETCD_MAX_WALS=x", file: "name: a", want: settings.Values{"name": "a"}},
 		"file by variable":    {env: "ETCD_CONFIG_FILE=f", file: "force-new-cluster: true", want: forced},
 		"YAML 1.1 and case":   {args: "--config-file=f", file: "Force-New-Cluster: yes", want: forced},
