@@ -283,6 +283,10 @@ func hostGone(v View, s memberState) *finding {
 		f.manual = "The other members reach it, so it may be serving. Repair the network between the admin host and " + s.host + "."
 	case v.Linear:
 		f.manual = "If " + s.host + " can be brought back, do that: its member rejoins by itself. Run the commands only if the host is gone for good, and then add another one with addMember."
+		if unpublished(s.member) {
+			f.manual = "Its member has never served in this cluster, so " + s.host + " may have the only copy of an earlier one. If you bring the host back, keep etcd from " +
+				"starting there and run status -sudo. Run the commands only if the host is gone for good."
+		}
 		for _, gone := range v.goneHosts() {
 			if gone.listed && !v.reachedByPeers(gone.host) {
 				f.remedy = append(f.remedy, v.removing(gone.member))

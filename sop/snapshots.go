@@ -173,11 +173,14 @@ func (s *Site) oldSnapshots(last int) []string {
 
 // givers returns the voters that can provide a snapshot, best first. Followers come first, to
 // avoid load on the leader, then the leader. Voters that do not follow the leader come last,
-// because their data may be stale. Hosts in not are excluded.
+// because their data may be stale. After them come those that a CORRUPT alarm names. Hosts in not,
+// and members that disagree with the majority, are excluded.
 func (v View) givers(not ...string) []Member {
 	leader, _ := v.Leader()
 	rank := func(m Member) int {
 		switch l := v.LookOf(m.ID); {
+		case slices.Contains(v.raised(), Alarm{m.ID, "CORRUPT"}):
+			return 3
 		case leader.ID == 0 || l.Leader != leader.ID:
 			return 2
 		case m.ID == leader.ID:

@@ -85,11 +85,8 @@ func changeNeeds(subject string, more ...Safeguard) []Safeguard {
 func snapshotBefore(made Condition, v View, not ...string) Step {
 	var wrong []string // endpoints of corrupt members, including dead ones with a CORRUPT alarm
 	for _, m := range v.Voters() {
-		if h := v.HostOf(m); v.provedWrong(h) != nil || slices.Contains(v.raised(), Alarm{m.ID, "CORRUPT"}) {
+		if distrusted(v, v.HostOf(m)) || !v.Alive(m) && slices.Contains(v.raised(), Alarm{m.ID, "CORRUPT"}) {
 			wrong = append(wrong, v.LookOf(m.ID).Endpoint)
-			if !slices.Contains(not, h) {
-				not = append(slices.Clone(not), h)
-			}
 		}
 	}
 	from := ""
