@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/copies"
 )
 
@@ -194,18 +193,16 @@ func lostAtRestart(v View, name string) string {
 		return ""
 	}
 	in := v.installation(name)
-	dataDir := path.Clean(in.Next.Values["data-dir"])
-	logDir := path.Clean(cmp.Or(in.Next.Values["wal-dir"], dataDir))
-	if _, asked := hv.Facts.Dirs[logDir]; !asked && logDir == config.LogIn(path.Dir(logDir)) {
-		logDir = path.Dir(logDir)
-	}
+	dataDir, logDir := in.NextDataDir, cmp.Or(in.NextWALDir, in.NextDataDir)
+	// Below the data directory, a host reports a WAL only in the usual places.
+	usual := in.NextWALDir != "" || slices.Contains([]string{".", dataDir + "/member/wal", dataDir + "/wal"}, path.Clean(in.Next.Values["wal-dir"]))
 	dir, asked := hv.Facts.Dirs[logDir]
 	if in.Problem != nil || !asked || dir.Problem != "" || hv.Facts.Dirs[dataDir].Problem != "" {
 		return ""
 	}
 	db := databaseIn(dataDir)
 	switch who, err := Identify(dir.WALHead); {
-	case !dir.WAL:
+	case !dir.WAL && usual:
 		return "there is no WAL in " + logDir
 	case err == nil && who != Identity{Member: l.MemberID, Cluster: l.ClusterID}:
 		return fmt.Sprintf("%s has the data of member %s of cluster %s", logDir, ID(who.Member), ID(who.Cluster))

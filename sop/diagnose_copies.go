@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -182,7 +181,7 @@ func notOnDisk(v View) (all []finding) {
 		own, _ := copyOn(v, s.host)
 		switch dir := dirWithLogOf(v, s); {
 		case dir != "":
-			f.manual = fmt.Sprintf("Do not restart it. Its WAL is in %s: correct data-dir and wal-dir in %s.", dir, v.installation(s.host).Next.Sources["data-dir"])
+			f.manual = fmt.Sprintf("Do not restart it. Its WAL is in %s: correct data-dir and wal-dir in %s.", dir, cmp.Or(v.installation(s.host).Next.Sources["data-dir"], "its configuration"))
 		case v.usurped() || len(v.statesWhere(func(o memberState) bool { return o.listed && o.reachable && !o.alive && !o.dataLost() })) > 0:
 			f.manual += " Repair the other members first."
 		case v.Linear && planEffects{}.clusterRemains(v, s.host):
@@ -201,8 +200,8 @@ func notOnDisk(v View) (all []finding) {
 // dirWithLogOf returns a directory that has a running member's WAL, and that its next start would
 // not use.
 func dirWithLogOf(v View, s memberState) string {
-	next, dirs := v.installation(s.host).Next.Values, v.hostView(s.host).Facts.Dirs
-	used := path.Clean(cmp.Or(next["wal-dir"], next["data-dir"]))
+	in, dirs := v.installation(s.host), v.hostView(s.host).Facts.Dirs
+	used := cmp.Or(in.NextWALDir, in.NextDataDir)
 	for _, dir := range slices.Sorted(maps.Keys(dirs)) {
 		if who, err := Identify(dirs[dir].WALHead); err == nil && who == s.owner && dir != used && config.LogIn(dir) != used {
 			return dir

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -169,6 +170,14 @@ func remedyCases() map[string]func(c *remedyCase) {
 		},
 
 		"host-unreachable": func(c *remedyCase) { c.m.reach, c.byHand = false, func() { c.m.reach = true } },
+		"endpoints-without-member": func(c *remedyCase) {
+			c.withClients(3)
+			c.waive = []string{"spare"}
+			c.must(RemoveMember{Host: c.m.name, Stamp: stampNow()})
+			list := c.fileOn(pgHosts[1], config.VIPManagerPath)
+			c.putFile(pgHosts[1], config.VIPManagerPath, strings.NewReplacer(hosts[0], c.m.name, hosts[1], c.m.name).Replace(list))
+			c.byHand = func() { c.putFile(pgHosts[1], config.VIPManagerPath, list); c.must(ReloadConfig{}) }
+		},
 		"vip-misplaced": func(c *remedyCase) {
 			c.withClients(3)
 			replica := c.w.machines[pgHosts[1]]
@@ -253,7 +262,7 @@ func TestEveryDiagnosisHasATestOfItsRemedy(t *testing.T) {
 			tested = append(tested, string(m[1]))
 		}
 	}
-	notes := []string{"voter-count", "slow-disk", "data-set-aside", "endpoints-overridden"} // they have no remedy
+	notes := []string{"voter-count", "slow-disk", "data-set-aside", "endpoints-overridden", "former-host-unreachable"} // they have no remedy
 	untested := slices.DeleteFunc(DiagnosisIDs(), func(id string) bool { return slices.Contains(tested, id) || slices.Contains(notes, id) })
 	require.Empty(t, untested, "add a case to remedyCases, or a scenario to suite diagnosis")
 }

@@ -52,9 +52,12 @@ func effectsOf(p Plan) planEffects {
 // guardData applies the rules to a plan.
 func (p Plan) guardData(v View) Plan {
 	e, open := effectsOf(p), openSteps(p, v)
+	reconfigured := map[string]bool{} // where these hosts look for their data is checked at the start itself
 	for _, s := range open {
+		name := HostOfAct(s.Act)
+		reconfigured[name] = reconfigured[name] || s.ID == StepWriteConfig && dirWithLogOf(v, v.stateOf(name)) != ""
 		for _, need := range e.needs(v, s.Act) {
-			if need.Holds(v) != nil {
+			if need.Holds(v) != nil && !(reconfigured[name] && need.Name == hasItsData(name).Name) {
 				p.Needs = append(slices.Clip(p.Needs), need)
 			}
 		}
@@ -237,6 +240,11 @@ func (e planEffects) backup(v View) string {
 func noSecondCluster() Safeguard {
 	return Safeguard{Name: "second-cluster", Show: "nc -z HOST PEER_PORT", Risk: riskOf("second-cluster"),
 		Holds: func(v View) error {
+			const needed = "an old cluster that cannot serve"
+			if names := quorumOutOfReach(v); names != nil {
+				return &Refusal{Found: "the members on " + strings.Join(names, ", ") + " are a quorum, and cannot be stopped from here", Needed: needed,
+					Hint: "add those hosts to the inventory and make them reachable over SSH, or stop etcd there"}
+			}
 			evidence, mayRun := runningUnseen(v)
 			if mayRun == 0 {
 				return nil
@@ -247,9 +255,26 @@ func noSecondCluster() Safeguard {
 			if mayRun < Quorum(size) {
 				return nil
 			}
-			return &Refusal{Found: evidence + "; they may have a quorum", Needed: "an old cluster that cannot serve",
+			return &Refusal{Found: evidence + "; they may have a quorum", Needed: needed,
 				Hint: "repair the network between the admin host and those hosts, or stop etcd there, then run status"}
 		}}
+}
+
+// quorumOutOfReach returns the hosts of a quorum that answers, and on which no procedure can act.
+func quorumOutOfReach(v View) []string {
+	for _, l := range v.Looks {
+		voters := slices.DeleteFunc(slices.Clone(l.Members), func(m Member) bool { return m.Learner })
+		var names []string
+		for _, m := range voters {
+			if h := v.HostOf(m); v.LookOf(m.ID).MemberID == m.ID && !slices.Contains(v.reachableNames(), h) {
+				names = append(names, h)
+			}
+		}
+		if len(names) >= Quorum(len(voters)) {
+			return names
+		}
+	}
+	return nil
 }
 
 // --- rule 3 ---

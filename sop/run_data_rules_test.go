@@ -78,6 +78,16 @@ func TestEachDataRuleRefusesUnlessSwitchedOff(t *testing.T) {
 			g.waive, p.Clean = []string{"absent-peers"}, new(true)
 			return p
 		}},
+		{"restore beside a majority that answers", 3, ruleOneCluster, "second-cluster", "member-not-in-inventory", func(g *ground) Procedure {
+			g.must(g.snapshot())
+			g.write(inventoryText(1, "", ""))
+			g.waive = []string{"living-quorum", "unfenced"}
+			return g.restore(time.Now())
+		}},
+		{"restart with the default directory", 1, ruleKeepCopies, "member-data", "data-not-on-disk", func(g *ground) Procedure {
+			g.editConf(a, "data-dir:", "# data-dir:")
+			return Restart{Since: time.Now()}
+		}},
 		{"a leader that has lost writes", 3, ruleAgreedSource, "same-hash", "data-corrupt", func(g *ground) Procedure {
 			g.lead(a)
 			g.losesWrites(b)
@@ -94,7 +104,7 @@ func TestEachDataRuleRefusesUnlessSwitchedOff(t *testing.T) {
 				p := tc.prepare(g)
 				report := ReportOf(g.examine())
 				require.True(g.t, slices.ContainsFunc(report.Diagnoses, func(d Diagnosis) bool { return d.ID == tc.diagnosis }), report.Text())
-				require.LessOrEqual(g.t, report.Spare, 0)
+				require.True(g.t, report.Spare <= 0 || tc.rule == ruleOneCluster, report.Text())
 				op := g.operator()
 				op.Runner.Agree = nil
 				g.refusal(op, p, tc.safeguard)

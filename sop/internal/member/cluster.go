@@ -114,6 +114,7 @@ func (c Cluster) Installations() map[string]*Installation {
 			}
 		}
 		n.in.Next, n.in.Problem, n.in.Running = n.Reading.Next, n.Reading.Problem, n.Reading.Running
+		n.in.NextDataDir, n.in.NextWALDir = n.Reading.NextDataDir, n.Reading.NextWALDir
 		all[n.Spec.Name] = &n.in
 	}
 	return all

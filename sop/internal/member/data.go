@@ -38,6 +38,10 @@ func (in *Reading) findData(facts host.Facts, expected Installation, s Start, p 
 	configured := func(dir string, v settings.Values) {
 		add(absolute(dir, cmp.Or(v["data-dir"], cmp.Or(v["name"], "default")+".etcd")), absolute(dir, v["wal-dir"]))
 	}
+	if in.Origin == FromHost && in.Problem == nil {
+		configured(s.Dir, in.Next.Values)
+		in.NextDataDir, in.NextWALDir, candidates = candidates[0].DataDir, candidates[0].WALDir, nil
+	}
 	if in.Values != nil {
 		configured(s.Dir, in.Values)
 	}

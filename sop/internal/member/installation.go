@@ -37,6 +37,8 @@ type Installation struct {
 	// it has those that could be determined.
 	Next    settings.Config
 	Problem error
+	// NextDataDir and NextWALDir are where the next start looks for the data; empty if unknown.
+	NextDataDir, NextWALDir string
 	// Running has the settings of the running process; nil if none runs or they are unknown.
 	Running *settings.Config
 
