@@ -51,7 +51,7 @@ func (p AddMember) Plan(v View) (Plan, error) {
 	refs := v.refreshmentOf(change{with: []string{h}})
 	plan := Plan{
 		Needs:    slices.Concat(clusterNeeds(h), []Safeguard{inventoryWritable()}, newcomerNeeds(v, h), []Safeguard{canPromote(h)}, membersReachable(v, h), refs.needs),
-		Warnings: slices.Concat(refs.warnings(), v.loginWarnings(), layoutWarnings(v)),
+		Warnings: slices.Concat(refs.warnings(), v.loginWarnings(), layoutWarnings(v), uncreatedFiles(v, h)),
 		Subjects: []string{h},
 		GiveUp:   "removeMember " + h,
 		Stages: []Stage{

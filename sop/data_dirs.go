@@ -40,8 +40,8 @@ func otherFiles(d host.Dir) string {
 	return strings.Join(all, ", ")
 }
 
-// guardDirs adds a safeguard to every step that empties a directory, and foundAgain to a
-// teardown. The Runner applies it
+// guardDirs adds a safeguard to every step that empties a directory or replaces a
+// configuration. The Runner applies it
 // to each plan, so that no procedure can leave it out.
 func (p Plan) guardDirs(v View) Plan {
 	p.Stages = slices.Clone(p.Stages)
@@ -51,6 +51,9 @@ func (p Plan) guardDirs(v View) Plan {
 			on, _ := s.Act.(On)
 			if s.ID == StepRemoveConfig && p.NoCluster {
 				p.Needs = slices.Concat(p.Needs, foundAgain(v, s.Host))
+			}
+			if s.ID == StepRemoveConfig || s.ID == StepWriteConfig {
+				p.Needs = slices.Concat(p.Needs, etcdsOwnFile(v, s.Host))
 			}
 			var needs []Safeguard
 			switch a := on.Act.(type) {

@@ -2,6 +2,7 @@ package sop
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -100,12 +101,28 @@ func TestUnitOfAnotherClusterIsLeftAlone(t *testing.T) {
 	})
 }
 
-func TestTeardownNeedsOneFileThatDescribesTheMember(t *testing.T) {
-	bubble(t, 1, func(g *ground) {
+func TestFilesOfOtherProgramsAreKept(t *testing.T) {
+	bubble(t, 3, func(g *ground) {
 		g.up()
-		start := "[Service]\nExecStart=\nExecStart=/usr/bin/etcd --data-dir=/data/etcd --initial-cluster=etcd-1=https://" + hosts[0] + ":2380\n"
-		g.putFile(hosts[0], config.UnitPath, start)
-		g.putFile(hosts[0], testDropIn, start)
-		require.Contains(g.t, g.refusal(g.operator(), DestroyCluster{Stamp: stampNow()}, "known-layout").Found, "both "+testDropIn)
+		g.putFile(hosts[3], "/etc/app/app.yml", "name: app\n")
+		g.beside("group_vars/etcd.yml", "etcd_conf: /etc/app/app.yml\n")
+		g.refusal(g.operator(), AddMember{Host: hosts[3]}, "known-layout")
+
+		g.putFile(hosts[0], config.PatroniPath, "etcd3:\n  hosts: "+hosts[0]+":2379\n  key: "+config.ServerKeyPath+"\n")
+		g.must(PurgeCluster{Since: time.Now()})
+		require.NotEmpty(g.t, g.fileOn(hosts[0], config.ServerKeyPath))
+		require.Empty(g.t, g.fileOn(hosts[1], config.ServerKeyPath))
+	})
+}
+
+func TestRestoreAfterDestroyTakesEtcdFromASibling(t *testing.T) {
+	bubble(t, 3, func(g *ground) {
+		g.up()
+		g.must(g.snapshot())
+		g.must(DestroyCluster{Stamp: stampNow()})
+		g.w.packaged, g.w.machines[hosts[2]].version = "", ""
+		plan, _, err := g.operator().Runner.Explain(g.t.Context(), g.restore(time.Now()))
+		require.NoError(g.t, err)
+		require.True(g.t, slices.ContainsFunc(plan.Steps(), func(s Step) bool { a, _ := s.Act.(copyProgram); return a.to == hosts[2] && a.path == config.BinaryPath }))
 	})
 }

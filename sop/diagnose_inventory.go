@@ -45,7 +45,7 @@ func contradictionFindings(v View, aboutData bool) (all []finding) {
 	for _, c := range contradictions(v) {
 		if c.aboutData() == aboutData {
 			all = append(all, finding{host: c.host, message: c.String(), remedy: []advice{runTarget("inventory:check")},
-				manual: "Correct or remove " + c.variable + " in " + v.Inventory.Path + ". Procedures follow the host, but a new member gets the inventory's value."})
+				manual: "Correct or remove " + c.variable + " in the inventory or its group_vars and host_vars. Procedures follow the host, but a new member gets the inventory's value."})
 		}
 	}
 	return all

@@ -45,7 +45,7 @@ func readOffers(ctx context.Context, v View, h host.Host, facts *host.Facts) {
 func siblingsWithEtcd(v View, h string) []HostView {
 	restoring := v.Admin.Restoring != nil && !v.Admin.Restoring.Done
 	return slices.DeleteFunc(slices.Clone(v.Hosts), func(o HostView) bool {
-		return o.Name == h || !o.Reachable() || o.Facts.Etcd.Version == "" || !restoring && !v.hasEtcd(o.Name)
+		return o.Name == h || !o.Reachable() || o.Facts.Etcd.Version == "" || !restoring && !v.hasEtcd(o.Name) && !v.installation(o.Name).Own()
 	})
 }
 

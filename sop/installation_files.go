@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -249,4 +250,23 @@ func reloadEdited(v View, h string) []Step {
 		return nil
 	}
 	return []Step{daemonReload(h)}
+}
+
+var absolutePath = regexp.MustCompile(`[=\s"'](/[\w./-]+)`)
+
+// uncreatedFiles warns of the per-host files that a new member's template names for other
+// programs than etcd.
+func uncreatedFiles(v View, h string) (warnings []string) {
+	in := v.installation(h)
+	for _, f := range in.Template.Files {
+		original, _ := v.installation(in.Template.From).Template.File(f.Path)
+		for _, assignment := range config.Variables(f.Content) {
+			m := absolutePath.FindStringSubmatch(assignment)
+			if m != nil && original.Exists && !strings.HasPrefix(assignment, "ETCD_") && !bytes.Contains(original.Content, []byte(m[1])) &&
+				!slices.Contains([]string{in.Cert, in.Key, in.DataDir}, m[1]) {
+				warnings = append(warnings, fmt.Sprintf("%s on %s will name %s, which etcdrill does not create", f.Path, h, m[1]))
+			}
+		}
+	}
+	return warnings
 }

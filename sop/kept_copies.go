@@ -3,11 +3,13 @@ package sop
 import (
 	"bytes"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
 )
 
 // keepUnit keeps a copy of a unit before its file is removed or replaced, unless it is the
@@ -66,4 +68,20 @@ func hasContent(name, file string, content []byte) Condition {
 		}
 		return nil
 	})
+}
+
+// etcdSetting matches a configuration of etcd in any form, even if it has only comments.
+var etcdSetting = regexp.MustCompile(`ETCD_|data-dir|-urls`)
+
+// etcdsOwnFile requires that a file that only etcd_conf names is a configuration of etcd, before
+// it is replaced or removed.
+func etcdsOwnFile(v View, name string) []Safeguard {
+	hv, file := v.hostView(name), v.layout(name).Conf
+	content := bytes.TrimSpace(hv.Facts.Files[file].Content)
+	if !v.Spec(name).IsSet("etcd_conf") || len(content) == 0 || etcdSetting.Match(content) || hv.found != nil && hv.found.Conf == file {
+		return nil
+	}
+	r := &Refusal{Host: name, Found: "etcd_conf names " + file + ", which has no setting of etcd", Needed: "a configuration of etcd at that path, or no file", Hint: "correct or remove etcd_conf in the inventory"}
+	s := Safeguard{Name: "known-layout", Show: shell.Join("less", file), Holds: func(View) error { return r }}
+	return []Safeguard{s}
 }

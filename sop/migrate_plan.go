@@ -275,6 +275,7 @@ func (r relocation) plan(v View) Plan {
 		for _, h := range t.come {
 			stage("add as learner", h, append(save(votes(h)), announce(h))...)
 			stage("add to the inventory", h, enlist(h))
+			plan.Warnings = append(plan.Warnings, uncreatedFiles(v, h)...)
 			stage("start the new member", h, startJoining(v, h)...)
 			stage("promote to voter", h, promote(v, h)...)
 		}

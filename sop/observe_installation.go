@@ -59,7 +59,7 @@ func installationQuestion(in *member.Installation) host.Question {
 		q.Files, q.Sums = append(q.Files, in.CA, in.Cert), []string{in.Key}
 	}
 	if in.Form == config.Env || in.Form == config.Flags {
-		q.Files = append(q.Files, startBlockPath(in.Layout))
+		q.Files = append(q.Files, member.StartBlock(in.Layout))
 	}
 	if dir := workingDir(in); dir != "" {
 		q.Globs = append(q.Globs, dir)

@@ -101,5 +101,14 @@ func (v View) editPatroni(content []byte, a Refresh) ([]byte, error) {
 		running := slices.DeleteFunc(slices.Clone(endpoints), func(e string) bool { return v.livingIn([]string{e}, nil) == 0 })
 		endpoints = append(running, slices.DeleteFunc(endpoints, func(e string) bool { return slices.Contains(running, e) })...)
 	}
+	have, _ := config.PatroniEndpoints(content) // EditPatroni reports the error
+	for _, m := range v.Members {               // a member that is listed by its host's name stays so
+		at := slices.IndexFunc(endpoints, func(e string) bool { return slices.Contains(v.clientURLsOf(m), e) })
+		for _, name := range v.urlsNaming(m, a.Host) {
+			if at >= 0 && slices.Contains(have, name) && !config.MeetsCluster(have, v.clientURLsOf(m)) {
+				endpoints[at] = strings.TrimSuffix(endpoints[at], dialable(endpoints[at])) + name
+			}
+		}
+	}
 	return config.EditPatroni(content, endpoints)
 }

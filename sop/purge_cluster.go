@@ -1,6 +1,7 @@
 package sop
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"path"
@@ -34,6 +35,7 @@ func (p PurgeCluster) Plan(v View) (Plan, error) {
 	var wipe []Step
 	for _, spec := range v.reachableHosts() {
 		wipe = append(wipe, purge(v, spec.Name)...)
+		plan.Warnings = append(plan.Warnings, keptKey(v, spec.Name)...)
 	}
 	plan.Stages = append(saveFirst(v, p.Since), stopAll(v)...)
 	plan.Stages = append(plan.Stages, Stage{"delete the remaining files", abreast(wipe)}, forgetCluster("delete the record of the cluster"))
@@ -67,10 +69,10 @@ func purge(v View, h string) []Step {
 		steps = append(steps, Step{ID: StepDeleteData, Title: "delete the contents of " + d, Host: h, Act: On{h, host.Delete{Path: d}}, Until: dirGone(h, d), Needs: []Safeguard{isStopped(h)}})
 	}
 	l := v.layout(h)
-	whole := ownsConfDir(v, h)
+	whole := ownsConfDir(v, h) && clientUsing(v, h, l.OwnDir()+"/") == ""
 	// The key goes before the configuration that names it. One that is not named for etcd may be
 	// the whole host's.
-	ownKey := v.installation(h).Own() && (strings.Contains(l.Key, "etcd") || l.Key == v.Spec(h).KeyFile)
+	ownKey := v.installation(h).Own() && clientUsing(v, h, l.Key) == "" && (strings.Contains(l.Key, "etcd") || l.Key == v.Spec(h).KeyFile)
 	if l.TLS && ownKey && !(whole && path.Dir(l.Key) == l.OwnDir()) {
 		steps = append(steps, guarded(Step{ID: StepRemoveKey, Title: "remove the key", Host: h, Act: On{h, host.RemoveFile{Path: l.Key}}, Until: noSum(h, l.Key)}, isStopped(h)))
 	}
@@ -126,3 +128,22 @@ func ownsConfDir(v View, h string) bool {
 
 // backupSuffix matches what etcdrill, Ansible, package managers and people append to a copy.
 var backupSuffix = regexp.MustCompile(`(\.etcdrill.*|(\.[0-9][0-9.@:-]*)?~|\.(bak|old|orig|rpmnew|rpmsave|dpkg-\w+))$`)
+
+// clientUsing returns a client's configuration on a host that names a path, or "".
+func clientUsing(v View, h, file string) string {
+	hv := v.hostView(h)
+	for _, c := range hv.clients {
+		if bytes.Contains(hv.Facts.Files[c.Path].Content, []byte(file)) {
+			return c.Path
+		}
+	}
+	return ""
+}
+
+func keptKey(v View, h string) []string {
+	key := v.layout(h).Key
+	if client := clientUsing(v, h, key); client != "" {
+		return []string{fmt.Sprintf("%s on %s is not deleted, because %s uses it", key, h, client)}
+	}
+	return nil
+}

@@ -36,7 +36,7 @@ func (p PurgeHost) Plan(v View) (Plan, error) {
 		}
 	}
 	v = withInstallations(v, member.Cluster{Recall: true})
-	plan := Plan{NoCluster: true, Warnings: unrelatedWarnings(v, h), Subjects: []string{h}, Needs: []Safeguard{reachable(h), notKubeadm(), certainlyAlone(h), nothingForeign(h)}}
+	plan := Plan{NoCluster: true, Warnings: append(unrelatedWarnings(v, h), keptKey(v, h)...), Subjects: []string{h}, Needs: []Safeguard{reachable(h), notKubeadm(), certainlyAlone(h), nothingForeign(h)}}
 	steps := slices.Concat([]Step{
 		disableUnit(v, h),
 		stopUnit(v, h),

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -315,7 +316,7 @@ func (v View) hadMember(a Refresh) bool {
 func (r *refreshment) take(v View, a Refresh) bool {
 	switch s, why := v.standingOf(a); s {
 	case foreign, overridden:
-		r.warn(a.File, a.Host, fmt.Sprintf("%s on %s is not changed: %v", a.File, a.Host, why))
+		r.warn(a.File, a.Host, fmt.Sprintf("%s on %s is not changed: %v", path.Base(a.path()), a.Host, why))
 	case stubborn:
 		r.needs = append(r.needs, referenceEditable(a))
 		return isHidden(why)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
 )
 
 // retire stops etcd on a host for good, and sets its configuration and data aside.
@@ -73,11 +74,6 @@ func unmaskUnit(v View, h string) Step {
 	return Step{ID: StepUnmaskUnit, Title: "unmask the unit", Host: h, Act: On{h, host.Systemctl{Verb: host.Unmask, Unit: v.unit(h)}}, Until: notMasked(h)}
 }
 
-// startBlockPath is the drop-in that blockStart writes.
-func startBlockPath(l config.Layout) string {
-	return path.Join(l.JoinDropInDir(), "etcdrill-removed.conf")
-}
-
 // blockStart makes a unit require its configuration. Packaged units treat the file
 // as optional, and would start an empty cluster with etcd's defaults without it.
 func blockStart(v View, h string) []Step {
@@ -89,7 +85,7 @@ func blockStart(v View, h string) []Step {
 	if l.Form == config.Flags {
 		requirement = "[Unit]\nAssertPathExists"
 	}
-	a := host.WriteFile{Path: startBlockPath(l), Owner: "root", Group: "root", Mode: 0o644, Content: fmt.Appendf(nil,
+	a := host.WriteFile{Path: member.StartBlock(l), Owner: "root", Group: "root", Mode: 0o644, Content: fmt.Appendf(nil,
 		"# Written by etcdrill when it removed this host's member. The unit can start again\n# as soon as its configuration is back.\n%s=%s\n", requirement, l.Conf)}
 	return []Step{
 		{ID: StepMakeDropInDir, Title: "create " + l.JoinDropInDir(), Host: h, Act: On{h, host.MakeDir{Path: l.JoinDropInDir(), Owner: "root", Group: "root", Mode: 0o755}}, Until: dirThere(h, l.JoinDropInDir())},
@@ -102,7 +98,7 @@ func unblockStart(v View, h string) []Step {
 	if v.layout(h).Form == config.YAML {
 		return nil
 	}
-	return []Step{removeFile(StepUnblockStart, h, startBlockPath(v.layout(h)), "remove the drop-in of a removed member")}
+	return []Step{removeFile(StepUnblockStart, h, member.StartBlock(v.layout(h)), "remove the drop-in of a removed member")}
 }
 
 // setAsideNotes says where a plan's steps have put data, as far as v shows it.

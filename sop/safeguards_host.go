@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
@@ -73,7 +74,7 @@ func blankHost(name string) Safeguard {
 					hint = "move these files elsewhere, or set etcd_data for this host to another directory"
 				}
 				return &Refusal{Host: name, Found: fmt.Sprintf("%s is not empty: %s", path, strings.Join(contents(d), ", ")), Needed: "an empty data directory",
-					Hint: hint}
+					Hint: hint, Show: shell.Join("ls", "-A", path)}
 			}
 			if listed {
 				return hidden // a running etcd may be this cluster's learner; its responses identify it

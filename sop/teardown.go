@@ -253,23 +253,17 @@ func foundAgain(v View, name string) []Safeguard {
 	spec, _ := g.Host(name)
 	declared := member.Declared(g, spec)
 	after := member.ReadStopped(name, hv.Facts, *in, declared, spec.IsSet("etcd_systemd_unit"))
-	r := &Refusal{Host: name, Needed: "an installation that can be found again after an interruption"}
 	var lost []string
 	for _, f := range member.Fields() {
 		if now := *f.Of(in); now != cmp.Or(*f.Of(&after.Installation), *f.Of(&declared)) && (after.Unit == in.Unit && !after.Own() || f.Variable == "etcd_systemd_unit") {
 			lost = append(lost, f.Variable+": "+now)
 		}
 	}
-	switch {
-	case spec.Name == "":
-		return nil
-	case len(lost) > 0:
-		r.Found, r.Hint = "once etcd is stopped and disabled, this host no longer shows how it is installed", "add to the inventory: "+strings.Join(lost, ", ")
-	case after.Origin == member.FromHost && after.Conf != in.Conf:
-		r.Found, r.Hint = fmt.Sprintf("both %s and %s describe the member", in.Conf, after.Conf), "move the member's name and URLs to one of the two files, and run systemctl daemon-reload"
-	default:
+	if spec.Name == "" || len(lost) == 0 {
 		return nil
 	}
+	r := &Refusal{Host: name, Found: "once etcd is stopped and disabled, this host no longer shows how it is installed",
+		Needed: "an installation that can be found again after an interruption", Hint: "add to the inventory: " + strings.Join(lost, ", ")}
 	s := Safeguard{Name: "known-layout", Show: "systemctl cat etcd", Holds: func(View) error { return r }}
 	return []Safeguard{s}
 }

@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"bytes"
 	"cmp"
 	"os"
 	"path"
@@ -94,8 +95,11 @@ func Find(facts host.Facts, named []string) (all []Client) {
 		}
 	}
 	for _, file := range slices.Concat(named, matches(facts, usualFiles)) {
-		if k := kindOf(facts.Files[file].Content); k != Other || slices.Contains(named, file) {
+		content := facts.Files[file].Content
+		if k := kindOf(content); k != Other || slices.Contains(named, file) {
 			add(Client{Kind: k, Path: file})
+		} else if bytes.Contains(content, []byte("\netcd:")) { // Patroni's v2 section is reported, but not edited
+			add(Client{Kind: Patroni, Path: file})
 		}
 	}
 	return all

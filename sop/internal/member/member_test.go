@@ -74,8 +74,11 @@ func TestRead(t *testing.T) {
 			"etcd3.service root /opt/etcd yaml /etc/etcd/etcd.conf default /default.etcd"},
 		"a lost environment file": {files{config.UnitPath: "[Service]\nEnvironmentFile=/etc/environment\n" + envUnit, "/etc/environment": "A=1"}, "etcd.service root /usr/bin/etcd env /etc/default/etcd"},
 		"a package's sample":      {files{config.ConfPath: "initial-advertise-peer-urls: http://localhost:2380"}, "etcd.service"},
-		"another cluster's unit":  {files{"/etc/systemd/system/etcd-events.service": start + " --data-dir=/d/x --initial-advertise-peer-urls=http://10.0.0.1:2382"}, "etcd.service"},
-		"a container":             {files{config.UnitPath: "[Service]\nExecStart=/usr/bin/docker run image /opt/etcd --data-dir=/d/x" + peerFlag}, "etcd.service root yaml /etc/etcd/etcd.conf"},
+		"a removed override": {files{config.UnitPath: start + " --name old" + peerFlag, StartBlock(config.Pigsty()): "[Unit]\nAssertPathExists=" + config.JoinDropInDir + "/o.conf\n",
+			config.KeptPath(config.JoinDropInDir + "/o.conf"): "[Service]\nExecStart=\n" + start + " --name new" + peerFlag},
+			"etcd.service root /opt/etcd flags /etc/systemd/system/etcd.service.d/o.conf new /new.etcd"},
+		"another cluster's unit": {files{"/etc/systemd/system/etcd-events.service": start + " --data-dir=/d/x --initial-advertise-peer-urls=http://10.0.0.1:2382"}, "etcd.service"},
+		"a container":            {files{config.UnitPath: "[Service]\nExecStart=/usr/bin/docker run image /opt/etcd --data-dir=/d/x" + peerFlag}, "etcd.service root yaml /etc/etcd/etcd.conf"},
 	} {
 		r := observe(1, c.files, host.Facts{System: host.System{Hostname: "n1.test"}}, nil).Reading
 		require.Equal(t, c.want, strings.Join(nonEmpty(r.Unit, r.User, r.Binary, string(r.Form), r.Conf, r.Name, r.DataDir), " "), name)
@@ -166,4 +169,13 @@ func TestEditAddsNoVariableBesideAFlag(t *testing.T) {
 	r := observe(1, files{config.UnitPath: strings.Replace(envUnit, "$ARGS", "--max-wals=2", 1), "/etc/default/etcd": peerVariable}, host.Facts{}, nil).Reading
 	_, err := r.Edit([]byte(peerVariable), settings.Values{"max-wals": "9"})
 	require.ErrorContains(t, err, "it comes from the unit's command line")
+}
+
+func TestUnitThatOnlyItsProcessShowsIsLostWhenStopped(t *testing.T) {
+	h := observe(1, files{"/etc/systemd/system/dcs.service": "[Service]\nExecStart=/opt/etcd" + peerFlag},
+		host.Facts{Processes: map[string][]host.Process{Program: {{PID: 7, Unit: "dcs.service"}}}}, nil)
+	require.Equal(t, "dcs.service", h.Reading.Unit)
+	require.False(t, ReadStopped("h", h.Facts, h.Reading.Installation, h.Declared, false).Own())
+	h.Declared.Unit = "dcs.service"
+	require.Equal(t, FromCopies, ReadStopped("h", h.Facts, h.Reading.Installation, h.Declared, true).Origin)
 }

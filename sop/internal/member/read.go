@@ -3,6 +3,7 @@ package member
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"maps"
 	"path"
 	"slices"
@@ -129,6 +130,9 @@ func readUnit(name string, facts host.Facts, expected Installation) Reading {
 	in.Running = running.settingsOf(process, in.Next)
 
 	r, c := next, in.Next
+	if file := next.removedConf(start); file != "" { // what is left may describe an earlier state
+		c, in.Problem = settings.Config{}, fmt.Errorf("%s does not exist", file)
+	}
 	in.Opaque = !start.assumed && (start.Binary == "" || next.Problem != nil)
 	if in.Problem == nil && describesMember(c.Values) {
 		in.Origin, in.Values = FromHost, c.Values
@@ -160,6 +164,22 @@ func readUnit(name string, facts host.Facts, expected Installation) Reading {
 		Extend(&in.Needed, r.needed)
 	}
 	return in
+}
+
+// StartBlock returns the drop-in that keeps a unit from starting without its configuration.
+// It ends with that file's path.
+func StartBlock(l config.Layout) string { return path.Join(l.JoinDropInDir(), "etcdrill-removed.conf") }
+
+// removedConf returns the file that the StartBlock requires, if it is missing.
+func (r *Reader) removedConf(s Start) string {
+	if !slices.Contains(s.dropIns, StartBlock(r.Layout)) {
+		return ""
+	}
+	_, file, _ := strings.Cut(strings.TrimSpace(string(r.file(StartBlock(r.Layout)).Content)), "=")
+	if !path.IsAbs(file) || r.file(file).Exists {
+		return ""
+	}
+	return file
 }
 
 // describe fills in the fields that come from the settings.

@@ -55,7 +55,7 @@ var safeguardTopics = []struct {
 		{"clocks", "no host's clock is off by more than a second",
 			"certificate validity and lease expiry depend on the clocks"},
 		{"etcd-directory", "a directory that is emptied or given to a new cluster is not a system directory, does not belong to another etcd, and has etcd data or no other files", ""},
-		{"known-layout", "before a cluster is taken down: each member's unit and paths can still be found when it is stopped and its configuration is removed", ""},
+		{"known-layout", "`etcd_conf` does not name another program's file. Before a cluster is taken down: each member's unit and paths can still be found when it is stopped and its configuration is removed", ""},
 		{"shared-directory", "a data directory that is emptied has no other files beside etcd's data", "the other files are moved or deleted with etcd's data"},
 		{"blank-host", "no etcd runs on the new host, its ports are free, and its data directory is empty or belongs to this member", ""},
 		{"ports-free", "only the host's own etcd listens on the ports of a new cluster", ""},
