@@ -56,16 +56,16 @@ func TestReplaceMember(t *testing.T) {
 		{"leading", func(g *ground) { g.lead(hosts[1]) }, "add promote remove", 1, ""},
 		{"dead", func(g *ground) { g.w.machines[hosts[1]].kill() }, "remove add promote", 0, "does not answer: it is removed first"},
 		{"off", func(g *ground) { g.w.machines[hosts[1]].powerOff() }, "remove add promote", 0, "purgeHost " + hosts[1]},
-		{"corrupt", func(g *ground) { g.corrupt(hosts[1]) }, "remove add promote", 0, "2 of 3 voters have hash"},
-		{"corrupt, large and leading", func(g *ground) { g.lead(hosts[1]); g.corrupt(hosts[1]); g.etcd().dbSize = 2 * hashable }, "remove add promote", 0, "2 of 3 voters have hash"},
-		{"corrupt, and etcd knows", func(g *ground) { g.corrupt(hosts[1]); g.alarm(hosts[1]) }, "remove disarm add promote", 0, "2 of 3 voters have hash"},
+		{"corrupt", func(g *ground) { g.corrupt(hosts[1]) }, "remove add promote", 0, "differs from that of 2 of 3 voters"},
+		{"corrupt, large and leading", func(g *ground) { g.lead(hosts[1]); g.corrupt(hosts[1]); g.etcd().dbSize = 2 * hashable }, "remove add promote", 0, "differs from that of 2 of 3 voters"},
+		{"corrupt, and etcd knows", func(g *ground) { g.corrupt(hosts[1]); g.alarm(hosts[1]) }, "remove disarm add promote", 0, "differs from that of 2 of 3 voters"},
 		{"dead, and known to be corrupt", func(g *ground) { g.corrupt(hosts[1]); g.alarm(hosts[1]); g.w.machines[hosts[1]].kill() }, "remove disarm add promote", 0, "does not answer: it is removed first"},
 		{"gone, and its alarm not", func(g *ground) {
 			g.corrupt(hosts[1])
 			g.alarm(hosts[1])
 			g.killAt(replace(2, 4), "disarm CORRUPT")
 		}, "disarm add promote", 0, ""},
-		{"corrupt and leading", func(g *ground) { g.lead(hosts[1]); g.corrupt(hosts[1]) }, "remove add promote", 0, "2 of 3 voters have hash"},
+		{"corrupt and leading", func(g *ground) { g.lead(hosts[1]); g.corrupt(hosts[1]) }, "remove add promote", 0, "differs from that of 2 of 3 voters"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
