@@ -83,7 +83,7 @@ func (p CreateCluster) Plan(v View) (Plan, error) {
 	token, rebuild, all := p.Token, false, allReachable()
 	switch at := v.hostsWithEtcd(); {
 	case len(at) == 0:
-		if t, begun := v.tokenCutOff(); begun && !v.anyExisting() {
+		if t, begun := v.tokenCutOff(); begun && !v.anyExisting() && !slices.Contains([]uint64{v.Admin.ClusterID, v.Admin.seen.Cluster}, expectedCluster(v, t)) {
 			token = t
 		}
 	case p.Clean != nil && *p.Clean && !p.rebuilt(v) && (!v.cutOff() || v.asDescribed() && v.anyExisting()): // a serving cluster may not be recorded on this admin host

@@ -127,6 +127,21 @@ func servingCopy(v View) (copies.Copy, bool) {
 	return c, true
 }
 
+// storedVoters returns the peer URLs of the voters in the best database, if no member answers and
+// that database was read. The inventory may be ahead of the member list, or behind it.
+func storedVoters(v View) []string {
+	if v.survey == nil || v.Exists() {
+		return nil
+	}
+	best, _ := copies.Best(slices.DeleteFunc(slices.Clone(v.survey.onHosts), func(c copies.Copy) bool {
+		return v.Admin.ClusterID != 0 && c.Cluster != v.Admin.ClusterID
+	}))
+	if !slices.Contains(best.Voters, v.PeerURL(best.Host)) { // it is a learner's, or has other addresses
+		return nil
+	}
+	return best.Voters
+}
+
 // unpublished reports whether m is a founding member that has never served. Such a member has
 // its name from initial-cluster, and no client URL.
 func unpublished(m Member) bool { return m.Started() && len(m.ClientURLs) == 0 }

@@ -41,7 +41,7 @@ func restoringFrom(v View, c copies.Copy, reason string) (remedy []advice) {
 		if c.Kind == copies.Database || c.Kind == copies.SetAside {
 			from += ":" + c.Path
 		}
-		if s := v.stateOf(c.Host); c.Kind != copies.Running && c.Kind != copies.SetAside && s.unit.Runs() {
+		if s := v.stateOf(c.Host); (c.Kind != copies.Running || s.look.Learner) && c.Kind != copies.SetAside && s.unit.Runs() {
 			stop := runTarget("stopMember", c.Host)
 			if s.data == dataForeign {
 				stop = stop.waiving(reason, "own-data:"+c.Host)
@@ -124,7 +124,11 @@ func evicting(v View, others []copies.Copy, reason string) (remedy []advice) {
 	if running := slices.DeleteFunc(slices.Clone(others), func(c copies.Copy) bool { return c.Kind != copies.Running }); len(running) > 0 && len(v.LivingVoters()) < Quorum(len(v.Wanted.Hosts)) {
 		return nil
 	}
-	return append(stopsFirst(remedy), checkAgain())
+	remedy = append(stopsFirst(remedy), checkAgain())
+	if _, later := laterRefusal(v, remedy); later != nil || v.wouldRefuse(remedy[0]) != nil {
+		return nil
+	}
+	return remedy
 }
 
 const chooseData = "Stop the clients, decide which data you need, and run the commands of that choice. Do not start or restart a member before."
@@ -164,6 +168,8 @@ func ownBackups(v View) []copies.Copy {
 	own := v.ownClusters()
 	if id := v.ownID(); id != 0 {
 		own = []uint64{id}
+	} else if seen := v.Admin.seen.Cluster; len(own) == 0 && seen != 0 {
+		own = []uint64{seen}
 	}
 	return slices.DeleteFunc(backupCopies(v), func(c copies.Copy) bool {
 		return !slices.Contains(own, c.Cluster) && (c.Kind == copies.Snapshot || c.Cluster != 0 && len(own) > 0)

@@ -242,6 +242,9 @@ func unresponsive(v View, s memberState) *finding {
 	}
 	f := &finding{message: fmt.Sprintf("etcd on %s is %s but does not answer: %s", s.host, s.unit.Active, short(s.look.Problem)),
 		manual: "If the member is starting or defragmenting, wait. Otherwise, the command restarts it.", remedy: repairing(s)}
+	if s.unit.Active != "active" && dataHidden(v, s.host) && !disconnected(v, s.host) { // it may be between two crashes
+		return new(askRoot(f.message))
+	}
 	if blocked := v.blockedPeers(s.host); blocked != "" && s.unit.Active != "active" {
 		f.message, f.manual, f.remedy = f.message+"; "+blocked, "Open the peer ports between the members, in both directions.", nil
 	}

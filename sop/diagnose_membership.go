@@ -28,8 +28,7 @@ func membershipRules() []rule {
 func (v View) skippingClients(a advice, subject string) advice {
 	away := slices.DeleteFunc(v.referenceHosts(), func(h string) bool {
 		hv, observed := v.Host(h)
-		m, listed := v.At(h)
-		return h == subject || observed && hv.Reachable() || !observed && listed && v.Alive(m)
+		return h == subject || observed && hv.Reachable()
 	})
 	return a.waiving("status", perHost("references-reachable", away)...)
 }
@@ -92,15 +91,14 @@ func (v View) rebuilding() (remedy []advice) {
 	if !v.Linear {
 		return nil
 	}
-	broken := v.statesWhere(v.mustRebuild)
+	broken := slices.Concat( // a member that answers cannot be removed while another is down
+		v.statesWhere(func(s memberState) bool { return !s.alive && v.mustRebuild(s) }),
+		v.statesWhere(func(s memberState) bool { return s.alive && v.mustRebuild(s) }))
 	var names []string
 	for _, s := range broken {
 		remedy, names = append(remedy, v.clearing(s, names...)...), append(names, s.host)
 	}
 	remedy = stopsFirst(remedy)
-	if !v.without(broken).acceptsMembers() {
-		return remedy // the next status offers the rest
-	}
 	for i, h := range names {
 		remedy = append(remedy, v.adding(h, names[i+1:]...))
 	}
@@ -136,11 +134,6 @@ func (v View) without(removed []memberState) View {
 		})
 	}
 	return v
-}
-
-// acceptsMembers reports whether the state of the cluster allows addMember.
-func (v View) acceptsMembers() bool {
-	return v.firstRefusal(append(clusterNeeds(), everyVoterAnswers()), []string{"inventory-agrees"}) == nil
 }
 
 func foreignData(v View, s memberState) *finding {
@@ -268,7 +261,7 @@ func hostsNotMembers(v View) (all []finding) {
 	var later []string
 	for _, s := range slices.Backward(outside) {
 		switch {
-		case !s.reachable:
+		case !s.reachable, v.Admin.departing[s.host] != "":
 			clear = append(clear, v.besideOthers(v.skippingClients(runTarget("removeMember", s.host), s.host), s.host))
 			continue
 		case v.servesOthers(s):
@@ -286,14 +279,23 @@ func hostsNotMembers(v View) (all []finding) {
 		f := finding{host: s.host, message: s.host + " is in the inventory but is not a member", remedy: slices.Concat(clear, add),
 			manual: "If the host is not meant to be a member, remove it from " + v.Inventory.Path + " instead."}
 		switch {
+		case v.Admin.departing[s.host] != "":
+			f.message, f.manual = f.message+": "+v.Admin.departing[s.host]+" was interrupted after it had removed the member", "If that command has further work, run it again instead."
 		case !s.reachable:
 			f.message, f.manual = f.message+", and cannot be reached", "If the host is meant to be a member, bring it back and run status again."
 		case v.servesOthers(s):
 			f.message, f.manual, f.remedy = f.message+": it serves cluster "+ID(s.owner.Cluster), "Remove it from "+v.Inventory.Path+".", nil
 		case s.data == dataRemoved:
 			f.message += fmt.Sprintf(": its member %s has been permanently removed", ID(s.owner.Member))
+			if len(v.Voters()) == 1 { // as after force-new-cluster
+				f.loses = "any writes that the only voter has lost, since no other voter confirms its data; the data on " + hostList(outside) + " is set aside"
+			}
 		case s.data == dataForeign:
 			f.message, f.loses = f.message+": it has data of cluster "+ID(s.owner.Cluster), "nothing of this cluster; the other cluster's data on "+s.host+" is set aside"
+		}
+		if len(f.remedy) > 0 && slices.ContainsFunc(outside, func(o memberState) bool { return o.reachable && dataHidden(v, o.host) }) {
+			f = askRoot(f.message) // that data may have to be set aside, and may be a last copy
+			f.host = s.host
 		}
 		all = append(all, f)
 	}

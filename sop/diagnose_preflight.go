@@ -1,7 +1,6 @@
 package sop
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -67,7 +66,12 @@ func (a advice) procedure(v View) (Procedure, bool) {
 func (v View) wouldRefuse(a advice) *Refusal {
 	p, ok := a.procedure(v)
 	if !ok {
-		return nil
+		return v.firstRefusal(lastingNeeds(v, a), a.waived())
+	}
+	if a.calls("startMember", "repairMember", "addMember") {
+		if r := v.firstRefusal([]Safeguard{linked(strings.Split(a.args[1], ",")...)}, nil); r != nil {
+			return r
+		}
 	}
 	if _, looksFurther := ProcedureAs[VersionTargeter](p); looksFurther || a.calls("rotateCerts") && len(a.args) > 1 && !caExpired(v) {
 		return v.firstRefusal([]Safeguard{mayAdminister(), quorate(), everyVoterAnswers()}, a.waived())
@@ -97,6 +101,12 @@ func (v View) firstRefusal(needs []Safeguard, waived []string) *Refusal {
 	for _, s := range needs {
 		why := s.unwaived(s.Holds(v), waived)
 		r, refused := errors.AsType[*Refusal](why)
+		if why != nil && v.examined && s.Passing == Electing { // Examine has already waited for an election
+			if _, led := v.Leader(); refused && r.Host != "" || v.Linear && !led {
+				r, _ = errors.AsType[*Refusal](refusalOf(s, why))
+				return r
+			}
+		}
 		if !refused || s.Passing != Brief && !certain(why) {
 			continue
 		}
@@ -128,8 +138,12 @@ func (v View) withholdRefused(all []diagnosed) []diagnosed {
 	for i := range all {
 		d := &all[i]
 		at := slices.IndexFunc(d.remedy, func(a advice) bool { return len(a.args) > 0 && !a.calls("status") })
+		if len(d.choices) > 0 && first != "" {
+			d.choices, d.manual = nil, "Repair "+first+" first; status then says whether you have to choose between the copies."
+		}
 		if len(d.choices) > 0 {
-			first = cmp.Or(first, d.rule.id)
+			d.checkChoices(v)
+			first = d.rule.id
 		}
 		if at < 0 {
 			continue
@@ -148,13 +162,16 @@ func (v View) withholdRefused(all []diagnosed) []diagnosed {
 		if r != nil && at > 0 && !aboutCluster(r) {
 			r = nil // what comes before the call removes this obstacle
 		}
+		if first == "" && r == nil {
+			r = d.shorten(v)
+		}
 		switch {
 		case first != "":
 			d.withhold("Repair " + first + " first; status then says whether this still needs " + named + ".")
 		case slices.Contains(offered, fmt.Sprint(d.remedy)):
 			d.withhold("The commands above repair this too.")
 		case r != nil:
-			d.withhold(fmt.Sprintf("The remedy is %s, but safeguard %s would refuse it now: %s.", named, r.Safeguard, strings.TrimSpace(r.Found+because(r.Hint))))
+			d.withhold("The remedy is " + named + ", but " + obstacleText(r))
 		case d.severity != SeverityInfo && (!v.Linear || slices.ContainsFunc(d.remedy, func(a advice) bool { return a.calls("addMember", "removeMember", "restore", "createCluster") })):
 			first = d.rule.id
 		default:
@@ -162,6 +179,35 @@ func (v View) withholdRefused(all []diagnosed) []diagnosed {
 		}
 	}
 	return all
+}
+
+func obstacleText(r *Refusal) string {
+	return fmt.Sprintf("safeguard %s would refuse it now: %s.", r.Safeguard, strings.TrimSpace(r.Found+because(r.Hint)))
+}
+
+// shorten ends a remedy before a later call that would be refused, if a removal has made progress
+// by then. Otherwise it returns that refusal.
+func (f *finding) shorten(v View) *Refusal {
+	at, r := laterRefusal(v, f.remedy)
+	if r == nil || !f.remedy[at-1].calls("removeMember", "addMember") {
+		return r
+	}
+	f.manual, f.remedy = strings.TrimSpace(f.manual+" Afterwards, status says how to go on."), f.remedy[:at]
+	return nil
+}
+
+// checkChoices withholds all choices if one would be refused: the rest would make the decision.
+func (f *finding) checkChoices(v View) {
+	for _, c := range f.choices {
+		r := v.wouldRefuse(c.commands[0])
+		if r == nil {
+			_, r = laterRefusal(v, c.commands)
+		}
+		if r != nil {
+			f.choices, f.manual = nil, "Do not start or restart a member. One choice is to keep "+c.keeps+", but "+obstacleText(r)
+			return
+		}
+	}
 }
 
 // aboutCluster reports whether a refusal is about the state of the whole cluster, which a

@@ -55,7 +55,11 @@ func (v View) outage() (id string, f finding) {
 	if v.Linear || v.lockedOut() {
 		return "", finding{}
 	}
-	voters := v.statesWhere(func(s memberState) bool { return !s.alive && !s.member.Learner && s.expected(v) })
+	stored := storedVoters(v)
+	voters := v.statesWhere(func(s memberState) bool {
+		return !s.alive && !s.member.Learner && s.expected(v) && (stored == nil || slices.Contains(stored, v.PeerURL(s.host)))
+	})
+	unlocated := v.statesWhere(func(s memberState) bool { return dataUnlocated(v, s) })
 	count := func(is func(memberState) bool) int {
 		return len(slices.DeleteFunc(slices.Clone(voters), func(s memberState) bool { return !is(s) }))
 	}
@@ -65,9 +69,9 @@ func (v View) outage() (id string, f finding) {
 	need := Quorum(v.size())
 	unseen, mayRun := runningUnseen(v)
 	switch {
-	case v.Admin.ClusterID == 0 && v.cutOff():
+	case creationInterrupted(v):
 		return procedureInterrupted, finding{message: "createCluster was not finished", remedy: []advice{runTarget("createCluster")}}
-	case v.neverCreated():
+	case v.neverCreated() && len(unlocated) == 0:
 		return noCluster, finding{message: "no host of the inventory runs etcd or has its data", remedy: []advice{runTarget("createCluster")}}
 	case slowQuorum(v):
 		return quorumLost, finding{message: "no quorum was confirmed in time: a majority of the voters can be reached, but some are too slow",
@@ -82,9 +86,44 @@ func (v View) outage() (id string, f finding) {
 		return quorumLost, v.revive(voters)
 	case mayRun > 0 && (len(v.LivingVoters())+intact+mayRun >= need || away > 0):
 		return clusterUnreachable, finding{message: unseen, remedy: v.revive(voters).remedy,
-			manual: "Repair the network between the admin host and those hosts. Do not restore a snapshot: the cluster may be serving."}
+			manual: "To go on, " + reachUnseen(v) + ". Do not restore a snapshot: the cluster may be serving."}
+	case len(unlocated) > 0:
+		h := unlocated[0].host
+		return quorumLost, finding{host: h, message: "no quorum: the configuration on " + h + " is missing, so its data directory is unknown",
+			manual: "Do not restore a snapshot: the data may be intact. Set etcd_data in the inventory, or copy " + v.hostView(h).found.Conf + " from a backup."}
+	case slices.ContainsFunc(v.reachableNames(), func(h string) bool { return dataHidden(v, h) && !v.stateOf(h).alive }):
+		return majorityLost, askRoot("no quorum: " + v.votersAnswering())
 	}
 	return majorityLost, v.rebuildCluster()
+}
+
+// dataHidden reports whether only root could read the data directories of a host.
+func dataHidden(v View, name string) bool { return v.hiddenOn(name, dataDirs(v.Spec(name))...) != nil }
+
+// askRoot is a finding whose remedy depends on data that is hidden.
+func askRoot(message string) finding {
+	return finding{message: message, manual: "The remedy depends on the members' data, which only root can read.", remedy: []advice{checkAgain("-sudo")}}
+}
+
+// dataUnlocated reports whether a host seems to have no data only because the file that named its
+// directory is gone.
+func dataUnlocated(v View, s memberState) bool {
+	hv, spec := v.hostView(s.host), v.Spec(s.host)
+	return s.data == dataMissing && s.unit.Enabled == "enabled" && hv.found != nil && !hv.found.Own() && hv.found.Conf != "" && !hv.Facts.Files[hv.found.Conf].Exists &&
+		!hv.Facts.Dirs[spec.DataDir].Exists && !spec.IsSet("etcd_data") && !spec.IsSet("etcd_seq")
+}
+
+// creationInterrupted reports whether createCluster has to be finished. The configuration alone
+// does not show that: a cluster that was in use may have state new too.
+func creationInterrupted(v View) bool {
+	if v.Admin.ClusterID != 0 || !v.cutOff() {
+		return false
+	}
+	used := v.Admin.Snapshot != nil || slices.ContainsFunc(v.reachableNames(), func(h string) bool {
+		c, exists := copyOn(v, h)
+		return exists && !c.Empty || dataHidden(v, h)
+	})
+	return !used || slices.ContainsFunc(v.Admin.Begun, func(typed string) bool { return strings.HasPrefix(typed, "createCluster") })
 }
 
 // neverCreated reports whether there is no cluster, and none is missing.
@@ -107,10 +146,17 @@ func (v View) revive(down []memberState) finding {
 		f.message = fmt.Sprintf("no quorum: %s, but they have no leader", v.votersAnswering())
 	}
 	start := slices.DeleteFunc(slices.Clone(down), func(s memberState) bool {
-		return !s.reachable || s.dataLost() || s.unit.Runs() && s.crash.kind == crashNone
+		return !s.reachable || s.dataLost() || s.unit.Runs() && s.crash.kind == crashNone || disconnected(v, s.host)
 	})
-	repair := v.statesWhere(v.repairable)
+	repair := v.statesWhere(func(s memberState) bool { return v.repairable(s) && !disconnected(v, s.host) })
+	cutOff := v.statesWhere(func(s memberState) bool { return disconnected(v, s.host) })
+	usable := v.statesWhere(func(s memberState) bool {
+		return (s.alive || s.reachable && s.expected(v) && !s.dataLost()) && !s.member.Learner && !disconnected(v, s.host)
+	})
+	const reconnect = "Restore the connections between the members' peer ports. Do not restore a snapshot: the cluster comes back by itself."
 	switch {
+	case len(cutOff) > 0 && len(usable) < Quorum(v.size()):
+		f.message, f.manual = f.message+"; "+hostList(cutOff)+" cannot connect to the other hosts", reconnect
 	case len(v.ended()) == len(v.Wanted.Hosts) && v.wouldRefuse(runTarget("rotateCerts")) == nil && len(start) == 0:
 		f.message, f.remedy = f.message+": their certificates have expired", []advice{runTarget("rotateCerts")}
 	case len(repair) > 0:
@@ -120,8 +166,10 @@ func (v View) revive(down []memberState) finding {
 		f.remedy = []advice{runTarget("repairMember", hostList(both))}
 	case len(start) > 0:
 		f.remedy = []advice{runTarget("startMember", hostList(start))}
+	case len(cutOff) == 0 && slices.ContainsFunc(down, func(s memberState) bool { return s.reachable && dataHidden(v, s.host) }):
+		return askRoot(f.message)
 	default:
-		f.manual = "Restore the connections between the members' peer ports. Do not restore a snapshot: the cluster comes back by itself."
+		f.manual = reconnect
 	}
 	return f
 }
@@ -184,20 +232,31 @@ func (v View) rebuildCluster() finding {
 		return f
 	case survivors > 0 && (unread || best.Kind != copies.Snapshot):
 		file := rescueFile(v, "survivors")
-		waivers := perHost("survivors", append(lost, v.strayHosts()...))
-		if withLog := slices.DeleteFunc(candidates, func(c copies.Copy) bool { return c.Kind == copies.Database }); max(survivors, len(withLog)) >= Quorum(len(v.Wanted.Hosts)) {
+		waivers := perHost("survivors", slices.Concat(lost, v.strayHosts(), onlyInMemory(v)))
+		if withLog := slices.DeleteFunc(candidates, func(c copies.Copy) bool { return c.Kind == copies.Database }); max(survivors, len(withLog)) >= Quorum(min(v.size(), len(v.Wanted.Hosts))) {
 			waivers = append(waivers, "data-quorum")
 		}
 		// A member that runs does not apply the end of its log, which may have been acknowledged.
 		f.remedy = slices.Concat(v.stopping(), []advice{runTarget("snapshot", file, "-survivors").waiving(majorityLost, waivers...)}, v.restoring(file))
 	case best.Kind == copies.Snapshot:
 		f.loses = fmt.Sprintf("every write after revision %d, which was saved at %s", saved.Revision, saved.Taken.UTC().Format(time.RFC3339))
+		if left := slices.DeleteFunc(candidates, func(c copies.Copy) bool { return !c.Usable() }); len(left) > 0 {
+			f.loses += "; the data on " + strings.Join(hostsOfCopies(left), ", ") + " has a lower raft index and is set aside, with any writes of a later cluster that had the same ID"
+		}
 		f.remedy = slices.Concat(v.stopping(), v.restoring(saved.Path))
 		return f
 	default:
 		f.manual += " No snapshot is known here. If you have a backup, run restore with that file instead. If the cluster was moved, correct the inventory."
 		f.loses = "all data: the new cluster is empty"
-		f.remedy = append(v.forgetting(), runTarget("createCluster", "-clean=true"))
+		create := runTarget("createCluster", "-clean=true")
+		// A cluster that was moved away leaves no enabled unit behind.
+		if v.Admin.ClusterID != 0 && !slices.ContainsFunc(v.reachableNames(), v.hasEtcd) && len(v.statesWhere(func(s memberState) bool { return s.unit.Enabled == "enabled" })) > 0 {
+			create = create.waiving(majorityLost, "moved-away")
+		}
+		if len(gone)+len(v.strayHosts()) > 0 && len(candidates) > 0 {
+			create = create.waiving(majorityLost, "absent-peers")
+		}
+		f.remedy = append(v.forgetting(), create)
 	}
 	if survivors > 0 {
 		f.loses = "nothing that the remaining members have"
@@ -208,11 +267,23 @@ func (v View) rebuildCluster() finding {
 	return f
 }
 
-// stopping stops every member that runs on a host that can be reached.
-func (v View) stopping() []advice {
-	running := v.statesWhere(func(s memberState) bool { return s.unit.Runs() })
+// onlyInMemory returns the hosts whose members lose their data when they stop.
+func onlyInMemory(v View) []string {
+	return slices.DeleteFunc(v.reachableNames(), func(h string) bool { return lostAtRestart(v, h) == "" })
+}
+
+// stopping stops every member that runs on a host that can be reached. It first saves the data
+// that would not outlast that.
+func (v View) stopping() (remedy []advice) {
+	volatile := onlyInMemory(v)
+	for _, h := range volatile {
+		remedy = append(remedy, runTarget("snapshot", rescueFile(v, "copy-"+h), "-from="+h), runTarget("stopMember", h))
+	}
+	running := slices.Concat( // those without data could found a cluster once the others are silent
+		v.statesWhere(func(s memberState) bool { return s.unit.Runs() && s.dataLost() }),
+		v.statesWhere(func(s memberState) bool { return s.unit.Runs() && !s.dataLost() && !slices.Contains(volatile, s.host) }))
 	if len(running) == 0 {
-		return nil
+		return remedy
 	}
 	var foreign []string
 	for _, s := range running {
@@ -220,7 +291,7 @@ func (v View) stopping() []advice {
 			foreign = append(foreign, s.host)
 		}
 	}
-	return []advice{runTarget("stopMember", hostList(running)).waiving(majorityLost, perHost("own-data", foreign)...)}
+	return append(remedy, runTarget("stopMember", hostList(running)).waiving(majorityLost, perHost("own-data", foreign)...))
 }
 
 // goneHosts are the hosts of the inventory that answer neither SSH nor as a member.
@@ -250,7 +321,7 @@ func (v View) restoring(file string) []advice {
 	}
 	restore := runTarget("restore", file)
 	if v.Linear { // it has come as far as the start of the new cluster
-		return []advice{restore.waiving(majorityLost, perHost("unreachable", unfenced)...)}
+		return []advice{restore.waiving(majorityLost, append(perHost("unreachable", unfenced), perHost("unfenced", v.strayHosts())...)...)}
 	}
 	return append(v.forgetting(), restore.waiving(majorityLost, perHost("unfenced", unfenced)...))
 }
@@ -269,6 +340,9 @@ func (v View) strayHosts() (names []string) {
 		for _, u := range m.PeerURLs {
 			add(u)
 		}
+	}
+	for _, u := range storedVoters(v) {
+		add(u)
 	}
 	for _, h := range v.Hosts {
 		conf, _ := v.installation(h.Name).Configured()

@@ -246,7 +246,7 @@ func editPeers(in *member.Installation, content []byte, peers []config.Peer) ([]
 
 // reloadEdited returns the step that makes systemd read a configuration that is in a unit.
 func reloadEdited(v View, h string) []Step {
-	if v.layout(h).Form != config.Flags || !v.hostView(h).Reachable() {
+	if hv, inspected := v.Host(h); v.layout(h).Form != config.Flags || !inspected || !hv.Reachable() {
 		return nil
 	}
 	return []Step{daemonReload(h)}

@@ -1,6 +1,7 @@
 package sop
 
 import (
+	"maps"
 	"os"
 	"slices"
 	"strconv"
@@ -74,6 +75,25 @@ func (s *Site) pastRemoval(word string) (last pastRemoval, found bool) {
 		}
 	}
 	return last, found
+}
+
+// departing returns the hosts whose members an unfinished procedure has moved elsewhere, with that
+// procedure. removeMember does not count, because it is also the first half of a rebuild.
+func (s *Site) departing() map[string]string {
+	all := map[string]string{}
+	for _, name := range inside(s.RunsDir(), "*/journal.jsonl") {
+		for _, r := range s.ownRun(name) {
+			switch {
+			case r.State == Finished:
+				maps.DeleteFunc(all, func(h, by string) bool { return r.Procedure == by || r.Procedure == RemoveMember{Host: h}.String() })
+			case r.ActKind == ActAddLearner:
+				delete(all, r.ActHost)
+			case r.ActKind == ActRemoveMember && !strings.HasPrefix(r.Procedure, "removeMember "):
+				all[r.ActHost] = r.Procedure
+			}
+		}
+	}
+	return all
 }
 
 // ownRun reads the journal of a run. It returns nil for a run of another inventory group,

@@ -42,8 +42,12 @@ func (s *Site) surveyCopies(ctx context.Context, v View) View {
 	s.readLogs(ctx, v, found)
 	s.readCurrent(ctx, v, found)
 	if id, _ := v.outage(); id == splitCluster || id == majorityLost || wentBack(v) != "" ||
+		!v.Exists() && len(v.statesWhere(memberState.waitsForQuorum)) > 0 ||
 		slices.ContainsFunc(found.onHosts, func(c copies.Copy) bool { return c.Cluster == 0 }) {
-		s.readDatabases(ctx, v, found)
+		known := v.strayHosts()
+		if s.readDatabases(ctx, v, found); !slices.Equal(known, v.strayHosts()) {
+			found.hidden = s.probeHiddenPeers(ctx, v)
+		}
 		s.refreshCurrent(ctx, v, found)
 	}
 	s.survey.Store(found)

@@ -37,19 +37,20 @@ func (s *Site) walSegments(ctx context.Context, v View, name string) (host.Host,
 	return nil, nil, cmp.Or(err, errors.New("no WAL file can be read"))
 }
 
-// readLogs reads the end of the WAL of each member that is down or disagrees with another.
+// readLogs reads the end of the WAL of each member that is down, unlisted or disagrees with another.
 func (s *Site) readLogs(ctx context.Context, v View, found *copySurvey) {
 	ctx, stop := context.WithTimeout(ctx, s.Deadlines[Inspecting])
 	defer stop()
 	members, read := runningCopies(v), slices.Clone(found.onHosts)
 	problems := make([]string, len(read))
-	anyDown := slices.ContainsFunc(read, func(c copies.Copy) bool { return c.Kind == copies.Directory })
+	outside := func(c copies.Copy) bool { _, listed := v.ByID(c.Member); return !listed || c.Kind != copies.Running }
+	anyDown := slices.ContainsFunc(read, outside)
 	var wg sync.WaitGroup
 	for i := range read {
 		c, hv := &read[i], v.hostView(read[i].Host)
 		doubted := hv.Facts.Units[v.unit(c.Host)].Active != "active" && c.Cluster != 0
 		if c.Kind == copies.Running {
-			doubted = c.Cluster == v.ClusterID() && (len(copies.Conflicting(*c, members)) > 0 || anyDown && !v.Linear)
+			doubted = c.Cluster == v.ClusterID() && (outside(*c) || len(copies.Conflicting(*c, members)) > 0 || anyDown && !v.Linear)
 		}
 		if doubted && hv.Reachable() {
 			wg.Go(func() {
@@ -72,6 +73,8 @@ func (s *Site) readLogOf(ctx context.Context, v View, c *copies.Copy) error {
 	log, err := datadir.ReadLog(ctx, h.Fetch, segments)
 	if errors.Is(err, datadir.ErrChecksum) && c.Kind != copies.Running {
 		c.Kind, c.WALDamage = copies.Database, err.Error()
+		c.Log = []datadir.Entries{datadir.Committed(log)}
+		c.Commit = min(log.Commit, log.Last.Index)
 		return nil
 	}
 	if err != nil {
@@ -167,7 +170,7 @@ func (s *Site) readDatabaseOf(ctx context.Context, v View, c *copies.Copy) error
 	if err != nil {
 		return err
 	}
-	c.Inspected, c.Verified, c.Keys = true, true, b.Keys
+	c.Inspected, c.Verified, c.Keys, c.Voters = true, true, b.Keys, b.Voters
 	c.Revision, c.Applied, c.Bound = max(b.Revision, b.Compacted, 1), b.Index, b.Index
 	if c.Kind != copies.Directory {
 		c.Term, c.Last, c.Commit = 0, b.Index, b.Index

@@ -48,6 +48,9 @@ func (v View) allServe() bool {
 // peer ports each host can reach. What a host does not report in time is left out. It also
 // compares the copies of the data.
 func (s *Site) Investigate(ctx context.Context, v View) View {
+	if missing, _ := v.drift(); len(missing) > 0 {
+		v.Admin.departing = s.departing()
+	}
 	return s.surveyCopies(ctx, s.investigateHosts(ctx, v))
 }
 

@@ -62,6 +62,17 @@ func (s *Site) probeHiddenPeers(ctx context.Context, v View) []hiddenPeer {
 	return peers
 }
 
+// reachUnseen says how to bring the running members that are out of reach under control.
+func reachUnseen(v View) string {
+	running := slices.DeleteFunc(v.strayHosts(), func(h string) bool {
+		return !answerOn(v, h).Answers() && (v.survey == nil || !slices.ContainsFunc(v.survey.hidden, func(p hiddenPeer) bool { return p.host == h && p.from != "" }))
+	})
+	if len(running) > 0 {
+		return "add " + strings.Join(running, ", ") + " to the inventory"
+	}
+	return "repair the network between the admin host and those hosts"
+}
+
 // runningUnseen describes the hidden peers that are running. If there is one, mayRun counts those
 // that are not known to be stopped.
 func runningUnseen(v View) (evidence string, mayRun int) {

@@ -117,7 +117,7 @@ func (v View) refreshmentOf(c change) refreshment {
 // was made. That host's endpoint lists become a pending update, which status shows and a rerun
 // applies.
 func owed(v View, name string, c Condition) Condition {
-	if h, ok := v.Host(name); ok && !h.Reachable() {
+	if h, ok := v.Host(name); !ok || !h.Reachable() {
 		return func(View) error { return nil }
 	}
 	return c

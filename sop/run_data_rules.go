@@ -256,7 +256,7 @@ func noSecondCluster() Safeguard {
 				return nil
 			}
 			return &Refusal{Found: evidence + "; they may have a quorum", Needed: needed,
-				Hint: "repair the network between the admin host and those hosts, or stop etcd there, then run status"}
+				Hint: reachUnseen(v) + ", or stop etcd there, then run status"}
 		}}
 }
 

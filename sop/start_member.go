@@ -1,6 +1,7 @@
 package sop
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -119,12 +120,12 @@ func awaitMembers(v View, names []string) Stage {
 	return stage
 }
 
-// size is the number of voters. Without a member list it is that of the inventory.
+// size is the number of voters. Without any member list it is that of the inventory.
 func (v View) size() int {
 	if v.Exists() {
 		return len(v.Voters())
 	}
-	return len(v.Wanted.Hosts)
+	return cmp.Or(len(storedVoters(v)), len(v.Wanted.Hosts))
 }
 
 // hasItsData: the host has the data of a current member of this cluster.

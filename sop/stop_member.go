@@ -53,7 +53,7 @@ func keepsQuorum(names []string) Safeguard {
 				if v.Linear {
 					return s.alive && !s.member.Learner && v.counts(s.member)
 				}
-				return !s.member.Learner && !s.dataLost() && (s.alive || s.unit.Active == "active")
+				return (s.listed || !v.Exists()) && !s.member.Learner && !s.dataLost() && (s.alive || s.unit.Active == "active")
 			})
 			left := slices.DeleteFunc(slices.Clone(now), func(s memberState) bool { return slices.Contains(names, s.host) })
 			if need := Quorum(v.size()); (v.Linear || len(now) >= need) && len(left) < need && len(left) < len(now) {

@@ -300,6 +300,8 @@ type AdminView struct {
 	// Begun are the procedures that were started earlier on this admin host, as they were
 	// typed.
 	Begun []string
+	// departing is set by Investigate; see Site.departing.
+	departing map[string]string
 	// Connections are the local addresses of etcdrill's own connections to members, as
 	// "address:port".
 	Connections []string

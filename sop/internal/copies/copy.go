@@ -32,11 +32,12 @@ type Copy struct {
 	Hashes         []Hash
 	Log            []datadir.Entries
 
-	Empty     bool   // no client has written to it
-	Inspected bool   // there was an attempt to read its files
-	Verified  bool   // its database was read from end to end, and is intact
-	Keys      int    // live keys, if it is Verified
-	Damage    string // what is wrong with its database
+	Empty     bool     // no client has written to it
+	Inspected bool     // there was an attempt to read its files
+	Verified  bool     // its database was read from end to end, and is intact
+	Keys      int      // live keys, if it is Verified
+	Voters    []string // their peer URLs, if it is Verified
+	Damage    string   // what is wrong with its database
 	WALDamage string
 
 	// Leader is set only if there are several leaders at once, each confirmed by a quorum.

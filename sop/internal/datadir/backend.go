@@ -28,6 +28,7 @@ type Backend struct {
 	Keys      int               // live keys
 	Members   []uint64          // sorted IDs
 	PeerURLs  []string          // sorted
+	Voters    []string          // the first peer URL of each
 	Storage   string            // storage version; empty before 3.6
 	Auth      bool              // authentication is enabled
 	Leaders   map[string]string // values of leader keys, such as Patroni's
@@ -105,9 +106,13 @@ func (b *Backend) readMember(value []byte) {
 	var m struct {
 		ID       uint64   `json:"id"`
 		PeerURLs []string `json:"peerURLs"`
+		Learner  bool     `json:"isLearner"`
 	}
 	if json.Unmarshal(value, &m) == nil { // an entry that cannot be parsed is ignored
 		b.Members, b.PeerURLs = append(b.Members, m.ID), append(b.PeerURLs, m.PeerURLs...)
+		if !m.Learner && len(m.PeerURLs) > 0 {
+			b.Voters = append(b.Voters, m.PeerURLs[0])
+		}
 	}
 }
 

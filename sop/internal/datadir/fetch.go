@@ -12,7 +12,7 @@ import (
 type Fetch func(ctx context.Context, path string, w io.Writer) error
 
 // ReadLog reads the last of a WAL's segments, back to its commit index. The paths must be in
-// order, and there must be at least one.
+// order, and there must be at least one. With ErrChecksum, it returns the log up to the damage.
 func ReadLog(ctx context.Context, fetch Fetch, segments []string) (RaftLog, error) {
 	for n := 1; ; n++ {
 		log, err := fetchSegments(ctx, fetch, segments[len(segments)-n:])
@@ -31,7 +31,8 @@ func fetchSegments(ctx context.Context, fetch Fetch, names []string) (RaftLog, e
 		err := r.segment(path.Base(name), in, i == len(names)-1)
 		_ = in.CloseWithError(err)
 		if err != nil {
-			return RaftLog{}, err
+			before, _ := r.end() // err is the first problem
+			return before, err
 		}
 	}
 	return r.end()
