@@ -34,8 +34,14 @@ import (
 // A cluster is the replicated state of a fake etcd cluster. Live members have applied all of
 // it, learners lag behind, and dead members stay at their last index.
 type cluster struct {
-	w       *world
-	id      uint64
+	w  *world
+	id uint64
+	// history tells apart the clusters with one ID. That of the first equals the ID.
+	history  uint64
+	restored bool
+	writes   []clientWrite     // in its log
+	matched  map[uint64]uint64 // the last term in which each member acknowledged entries
+
 	members map[uint64]*entry
 	removed map[uint64]time.Time
 	procs   map[uint64]*proc
@@ -105,6 +111,7 @@ type proc struct {
 	joined  time.Time
 	c       *cluster
 	id      uint64
+	data    store
 	exitAt  time.Time
 	code    int
 	// swallowed is set if its raft snapshot already contained its publish entry, so that it
@@ -122,8 +129,8 @@ func (w *world) cluster(id uint64) *cluster {
 	c, ok := w.clusters[id]
 	if !ok {
 		c = &cluster{
-			w: w, id: id, members: map[uint64]*entry{}, removed: map[uint64]time.Time{}, procs: map[uint64]*proc{}, applied: map[uint64]uint64{}, beyond: map[uint64]uint64{},
-			head: 10, term: 1, runs: []run{{from: 1, term: 1}}, revision: 1, keys: map[string]*mvccpb.KeyValue{}, leases: map[int64]*lease{}, alarms: map[uint64]string{}, dbSize: 20 << 10,
+			w: w, id: id, history: id, matched: map[uint64]uint64{}, members: map[uint64]*entry{}, removed: map[uint64]time.Time{}, procs: map[uint64]*proc{}, applied: map[uint64]uint64{}, beyond: map[uint64]uint64{},
+			head: foundingIndex, term: 1, runs: []run{{from: 1, term: 1}}, revision: 1, keys: map[string]*mvccpb.KeyValue{}, leases: map[int64]*lease{}, alarms: map[uint64]string{}, dbSize: 20 << 10,
 			stale: map[uint64][]uint64{}, ghosts: map[uint64][]uint64{},
 			users: map[string]*fakeUser{}, roles: map[string][]*authpb.Permission{},
 			unused: map[uint64]int64{}, busy: map[uint64]time.Time{},
@@ -187,26 +194,30 @@ func (p *proc) logPath() string {
 	return path.Join(p.walDir(), "0000000000000000-0000000000000000.wal")
 }
 
-// wrote updates the modification time of the WAL file.
+// wrote updates the WAL and the database, unless they were deleted.
 func (p *proc) wrote(now time.Time) {
-	if log := p.m.files[p.logPath()]; log != nil {
-		later := *log
-		later.since = now
-		p.m.files[p.logPath()] = &later
+	for _, name := range []string{p.logPath(), databaseIn(p.conf.DataDir)} {
+		if file := p.m.files[name]; file != nil {
+			later := *file
+			if later.since = now; p.m.w.tracksData {
+				later.data = new(p.data)
+			}
+			p.m.files[name] = &later
+		}
 	}
 }
 
 // bootUp simulates what etcd does between starting and becoming ready.
 func (p *proc) bootUp(now time.Time) {
 	m := p.m
-	conf, err := config.ParseMember(m.file(config.ConfPath).Content)
-	p.conf = conf
+	conf, err := m.configured()
+	p.conf, m.log = conf, ""
 	if d := m.files[conf.DataDir]; err != nil || d == nil || d.owner != "etcd" || m.version == "" || conf.Check() != nil {
 		p.die(now, 0, 1)
 		return
 	}
 	for _, f := range []string{conf.CAFile, conf.CertFile, conf.KeyFile} {
-		if !m.file(f).Exists {
+		if !m.file(f).Exists && strings.HasPrefix(conf.PeerURL, "https:") {
 			p.die(now, 0, 1)
 			return
 		}
@@ -221,6 +232,10 @@ func (p *proc) bootUp(now time.Time) {
 		d = m.dirFacts(conf.WALDir)
 	}
 	switch {
+	case d.WAL && m.w.tracksData:
+		if !p.openData(now) {
+			return
+		}
 	case d.WAL:
 		who, err := Identify(d.WALHead)
 		if err != nil {
@@ -238,12 +253,12 @@ func (p *proc) bootUp(now time.Time) {
 		return
 	case conf.State == config.StateNew:
 		if !p.found(now) {
-			p.die(now, 0, 1)
+			p.fatal(now, "member "+ID(p.id)+" has already been bootstrapped")
 			return
 		}
 	default:
 		if !p.join() {
-			p.die(now, 0, 1)
+			p.fatal(now, "cannot fetch cluster info from peer urls")
 			return
 		}
 	}
@@ -329,8 +344,12 @@ func (p *proc) found(now time.Time) bool {
 	sum := sha1.Sum(b)
 	c := p.m.w.cluster(binary.BigEndian.Uint64(sum[:8]))
 	p.id = expectedMember(p.conf.PeerURL, p.conf.Token)
-	if c.applied[p.id] > 0 && len(c.procs) > 0 {
-		return false // "has already been bootstrapped"
+	if p.m.w.tracksData {
+		if c = p.foundingHistory(c); c == nil {
+			return false
+		}
+	} else if c.applied[p.id] > 0 && len(c.procs) > 0 {
+		return false
 	}
 	if len(c.members) == 0 {
 		c.since = now
@@ -348,7 +367,7 @@ func (p *proc) found(now time.Time) bool {
 func (p *proc) join() bool {
 	for _, peer := range p.conf.Initial {
 		other, ok := p.m.w.machines[hostPart(peer.URL)]
-		if !ok || peer.URL == p.conf.PeerURL || other.proc == nil || !other.proc.ready || p.m.deaf[dialable(peer.URL)] {
+		if !ok || peer.URL == p.conf.PeerURL || other.proc == nil || !other.proc.booted || p.m.dial(dialable(peer.URL)) != "" {
 			continue
 		}
 		c := other.proc.c
@@ -382,6 +401,10 @@ func (p *proc) writeData() {
 	now := time.Now()
 	m.files[p.logPath()] = &node{content: walHead(p.id, p.c.id), owner: "etcd", group: "etcd", mode: 0o600, since: now}
 	m.files[path.Join(p.conf.DataDir, "member/snap/db")] = &node{content: []byte("database"), owner: "etcd", group: "etcd", mode: 0o600, since: now}
+	if m.w.tracksData {
+		p.data = store{member: p.id, revision: 1, members: p.c.list()}
+		p.enter(p.c)
+	}
 }
 
 // walHead returns the start of a WAL segment: a CRC record and a metadata record, each in its
@@ -400,7 +423,7 @@ func walFrame(kind uint64, data []byte) []byte {
 }
 
 // logOf returns the whole WAL of a member, as it is on disk.
-func (c *cluster) logOf(id uint64) []byte {
+func (c *cluster) logOf(id, commit uint64) []byte {
 	var crc uint32
 	var b []byte
 	add := func(kind uint64, fields ...uint64) {
@@ -408,26 +431,34 @@ func (c *cluster) logOf(id uint64) []byte {
 		for i, n := range fields {
 			data = protowire.AppendVarint(protowire.AppendTag(data, protowire.Number(i+1), protowire.VarintType), n)
 		}
+		if kind == entryRecord && c.w.tracksData {
+			data = protowire.AppendString(protowire.AppendTag(data, 4, protowire.BytesType), ID(c.runAt(fields[2]).history))
+		}
 		crc = crc32.Update(crc, castagnoli(), data)
 		b = append(b, datadir.Frame(kind, data, crc)...)
 	}
 	add(crcRecord)
 	add(metadataRecord, id, c.id)
 	add(snapshotRecord, 0, 0)
-	for i := uint64(1); i <= c.applied[id]+c.beyond[id]; i++ {
-		add(entryRecord, 0, c.termAt(i), i)
+	for i := uint64(1); i <= commit+c.beyond[id]; i++ {
+		add(entryRecord, 0, c.runAt(i).term, i)
+		if c.restored && i == foundingIndex {
+			add(snapshotRecord, i, 1)
+		}
 	}
-	add(stateRecord, c.termAt(c.applied[id]), 0, c.applied[id])
+	if commit > 0 {
+		add(stateRecord, c.runAt(commit).term, 0, commit)
+	}
 	return append(b, make([]byte, 4096)...)
 }
 
-func (c *cluster) termAt(index uint64) (term uint64) {
+func (c *cluster) runAt(index uint64) (found run) {
 	for _, r := range c.runs {
 		if r.from <= index {
-			term = r.term
+			found = r
 		}
 	}
-	return term
+	return found
 }
 
 // voters returns the IDs of the voters, sorted.
@@ -445,7 +476,7 @@ func (c *cluster) voters() []uint64 {
 // connected reports whether a member is running and can reach its peers.
 func (c *cluster) connected(id uint64) bool {
 	p := c.procs[id]
-	return p != nil && p.booted && !p.m.apart && p.exitAt.IsZero()
+	return p != nil && p.booted && (!p.m.apart || len(c.members) == 1) && p.exitAt.IsZero()
 }
 
 func (c *cluster) quorum() bool {
@@ -467,6 +498,9 @@ func (c *cluster) elect(now time.Time) {
 			c.leader = id
 		}
 	}
+	if c.w.tracksData && c.electedWithoutWrites() {
+		return
+	}
 	c.nextTerm()
 	c.since = now
 }
@@ -475,7 +509,7 @@ func (c *cluster) elect(now time.Time) {
 func (c *cluster) nextTerm() {
 	c.term++
 	c.head++
-	c.runs = append(slices.Clip(c.runs), run{from: c.head, term: c.term})
+	c.runs = append(slices.Clip(c.runs), run{from: c.head, term: c.term, history: c.history})
 }
 
 func (c *cluster) tick(now time.Time) (moved bool) {
@@ -493,11 +527,11 @@ func (c *cluster) tick(now time.Time) (moved bool) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(c.procs)) {
 		p := c.procs[id]
-		if at, gone := c.removed[id]; gone && p.exitAt.IsZero() {
+		if at, gone := c.removed[id]; gone && p.exitAt.IsZero() && !c.w.tracksData {
 			p.exitAt, p.code = at.Add(time.Second), 0
 			return true
 		}
-		if e := c.members[id]; e != nil && p.booted && !p.ready && c.leader != 0 && now.Sub(p.joined) >= publishTime && (c.applied[id] > 0 || !e.learner || now.Sub(p.joined) >= c.w.transfer) {
+		if e := c.members[id]; e != nil && c.connected(id) && !p.ready && c.leader != 0 && now.Sub(p.joined) >= publishTime && (c.applied[id] > 0 || !e.learner || now.Sub(p.joined) >= c.w.transfer) {
 			if e.learner && e.name == "" && c.w.swallows {
 				p.swallowed = true
 				p.m.files[path.Join(p.conf.DataDir, "member/snap/0000000000000002-0000000000000009.snap")] = &node{owner: "etcd", group: "etcd", mode: 0o600}
@@ -506,7 +540,7 @@ func (c *cluster) tick(now time.Time) (moved bool) {
 			if !p.ready && e.name != "" {
 				continue
 			}
-			e.name, e.clientURL = p.conf.Name, p.conf.ClientURL
+			e.name, e.clientURL, p.m.log = p.conf.Name, p.conf.ClientURL, "ready to serve client requests"
 			for _, other := range c.procs { // members that apply the publish entry store the whole member entry
 				if other.mends() {
 					c.stale[other.id] = slices.DeleteFunc(slices.Clone(c.stale[other.id]), func(stale uint64) bool { return stale == id })
@@ -523,7 +557,9 @@ func (c *cluster) tick(now time.Time) (moved bool) {
 	for _, id := range slices.Sorted(maps.Keys(c.procs)) {
 		if p := c.procs[id]; c.connected(id) && c.leader != 0 && p.ready {
 			if has := c.head - c.lag(p, now); has != c.applied[id] {
-				c.applied[id] = has
+				if c.applied[id] = has; c.w.tracksData {
+					p.replicate()
+				}
 				p.wrote(now)
 			}
 		}
@@ -732,7 +768,7 @@ func (e *fakeEtcd) try(ctx context.Context, what string, needs int, f func(c *cl
 	}
 	w.tick()
 	m, ok := w.machines[hostPart(e.endpoint)]
-	if !ok || !m.on {
+	if !ok || !m.on || m.hidden {
 		return hang()
 	}
 	p := m.proc
@@ -789,6 +825,9 @@ func (e *fakeEtcd) try(ctx context.Context, what string, needs int, f func(c *cl
 }
 
 func (c *cluster) header(p *proc) *pb.ResponseHeader {
+	if c.w.tracksData {
+		return &pb.ResponseHeader{ClusterId: c.id, MemberId: p.id, Revision: p.data.revision, RaftTerm: c.runAt(p.data.index).term}
+	}
 	return &pb.ResponseHeader{ClusterId: c.id, MemberId: p.id, Revision: c.revision, RaftTerm: c.term}
 }
 
@@ -798,11 +837,14 @@ func (e *fakeEtcd) Status(ctx context.Context) (r *pb.StatusResponse, err error)
 			Header: c.header(p), Version: p.version, DbSize: c.dbSize + c.unused[p.id], DbSizeInUse: c.dbSize, DbSizeQuota: p.conf.QuotaBytes,
 			Leader: c.leader, RaftTerm: c.term, RaftIndex: c.head, RaftAppliedIndex: c.applied[p.id],
 		}
+		if c.w.tracksData {
+			r.RaftTerm, r.RaftIndex = r.Header.RaftTerm, p.data.index
+		}
 		if minor(p.version) > "3.5" {
 			r.StorageVersion = c.storage + ".0"
 			r.DowngradeInfo = &pb.DowngradeInfo{Enabled: c.down != "", TargetVersion: c.down + ".0"}
 		}
-		if p.id != c.leader && now.Sub(c.since) < rumourTime || p.m.apart {
+		if p.id != c.leader && now.Sub(c.since) < rumourTime || p.m.apart && !c.connected(p.id) {
 			r.Leader = 0
 		}
 		if en := c.members[p.id]; en != nil && en.learner {
@@ -842,6 +884,9 @@ func (e *fakeEtcd) Members(ctx context.Context, linearizable bool) (r *pb.Member
 	}
 	err = e.call(ctx, "members", needs, func(c *cluster, p *proc, _ time.Time) error {
 		r = &pb.MemberListResponse{Header: c.header(p), Members: c.list()}
+		if c.w.tracksData {
+			r.Members = p.data.members
+		}
 		if lie, ok := c.lists[p.id]; ok && !linearizable {
 			r.Members = nil
 			for _, m := range lie {
@@ -928,6 +973,9 @@ func (e *fakeEtcd) HashKV(ctx context.Context, revision int64) (r *pb.HashKVResp
 		}
 		h := fnv.New32()
 		fmt.Fprint(h, revision)
+		for _, w := range p.data.upTo(revision) {
+			fmt.Fprint(h, w)
+		}
 		r = &pb.HashKVResponse{Header: c.header(p), Hash: h.Sum32() + c.hashes[p.id], CompactRevision: c.compacted}
 		return nil
 	})
@@ -950,6 +998,13 @@ func (e *fakeEtcd) Snapshot(ctx context.Context) (r io.ReadCloser, err error) {
 			if b, err = backendOf(c, p.id); err != nil {
 				return err
 			}
+		}
+		if c.w.tracksData {
+			db, err := p.data.database()
+			if err != nil {
+				return err
+			}
+			b = withSum(db)
 		}
 		if e.w.spoil {
 			b[len(b)/2] ^= 1

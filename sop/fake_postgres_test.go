@@ -365,8 +365,13 @@ func (m *machine) lookAtClients(q host.Question, f *host.Facts) {
 			f.Programs[p] = host.Binary{Path: p, Version: version}
 		}
 	}
+	paths := slices.AppendSeq(slices.Collect(maps.Keys(m.files)), maps.Keys(m.programs))
 	for _, g := range q.Globs {
-		for _, p := range slices.AppendSeq(slices.Collect(maps.Keys(m.files)), maps.Keys(m.programs)) {
+		fixed := g[:strings.IndexAny(g+"*", `*?[\`)]
+		for _, p := range paths {
+			if !strings.HasPrefix(p, fixed) { // much cheaper than Match
+				continue
+			}
 			if ok, _ := path.Match(g, p); ok {
 				if f.Globs == nil {
 					f.Globs = map[string][]string{}

@@ -31,10 +31,14 @@ import (
 type world struct {
 	// timelessIDs keeps the time out of new members' IDs, by which members are ordered.
 	timelessIDs bool
+	// tracksData gives each member its own data (fake_data_test.go). Without it, all members
+	// answer from the cluster's state, which a test may set as it likes.
+	tracksData bool
+	confPath   string // of every member; its name gives the form
 
 	mu       sync.Mutex
 	machines map[string]*machine // by address, which is also the inventory name
-	clusters map[uint64]*cluster // including clusters that no longer run
+	clusters map[uint64]*cluster // by history, including those that no longer run
 	pids     int
 
 	// peril injects faults. It is called before each request to a member and each action on a
@@ -76,7 +80,7 @@ type fault struct {
 }
 
 func newWorld(addresses ...string) *world {
-	w := &world{machines: map[string]*machine{}, clusters: map[uint64]*cluster{}, transfer: 300 * time.Millisecond, packaged: "3.7.3"}
+	w := &world{machines: map[string]*machine{}, clusters: map[uint64]*cluster{}, transfer: 300 * time.Millisecond, packaged: "3.7.3", confPath: config.ConfPath}
 	for _, a := range addresses {
 		w.machine(a)
 	}
@@ -103,7 +107,7 @@ func (w *world) machine(address string) *machine {
 
 // clone copies a world. The caller must hold w.mu.
 func (w *world) clone() *world {
-	c := &world{machines: map[string]*machine{}, clusters: map[uint64]*cluster{}, pids: w.pids, packaged: w.packaged, offers: w.offers, picky: w.picky, starts: w.starts, strict: w.strict, clients: maps.Clone(w.clients), transfer: w.transfer, swallows: w.swallows, lag: w.lag, lagTime: w.lagTime}
+	c := &world{machines: map[string]*machine{}, clusters: map[uint64]*cluster{}, pids: w.pids, confPath: w.confPath, packaged: w.packaged, offers: w.offers, picky: w.picky, starts: w.starts, strict: w.strict, clients: maps.Clone(w.clients), transfer: w.transfer, swallows: w.swallows, lag: w.lag, lagTime: w.lagTime}
 	pgs := map[*fakePG]*fakePG{}
 	for name, m := range w.machines {
 		n := *m
@@ -140,7 +144,7 @@ func (w *world) clone() *world {
 			p.m = c.machines[name]
 			p.m.proc = &p
 			if p.c != nil {
-				p.c = c.clusters[p.c.id]
+				p.c = c.clusters[p.c.history]
 				if m.proc.c.procs[p.id] == m.proc {
 					p.c.procs[p.id] = &p
 				}
@@ -194,6 +198,7 @@ type machine struct {
 	name    string
 	on      bool // powered on
 	reach   bool // reachable over SSH
+	hidden  bool // the admin host cannot reach its etcd
 	apart   bool // partitioned from its peers
 	skew    time.Duration
 	boot    int
@@ -222,6 +227,8 @@ type machine struct {
 	patient  bool   // TimeoutStartSec=infinity is in effect
 	broken   int    // if not 0, each process exits at once with this status
 	proc     *proc
+	log      string // the last line that etcd has logged
+	forceNew bool   // the next start has force-new-cluster
 	failed   bool
 	exit     int
 	again    time.Time // time of the automatic restart after a failure
@@ -237,6 +244,8 @@ type node struct {
 	owner, group string
 	mode         fs.FileMode
 	since        time.Time
+	data         *store // of a WAL or a database
+	damaged      bool
 }
 
 const wantsPath = "/etc/systemd/system/multi-user.target.wants/etcd.service"
@@ -341,7 +350,7 @@ func (m *machine) tick(now time.Time) (moved bool) {
 		p.bootUp(now)
 		return true
 	}
-	return false
+	return m.w.tracksData && m.linked() && p.meetPeers(now)
 }
 
 // exited records the exit of a process and simulates Restart=on-failure.
@@ -527,8 +536,8 @@ func (h *fakeHost) Look(ctx context.Context, q host.Question) (host.Facts, error
 	for _, d := range q.Dial {
 		f.Dials[d] = m.dial(d)
 	}
-	if h.op.plain {
-		m.hide(&f)
+	if slices.Contains(q.Journals, config.UnitName) && m.w.tracksData && !h.op.plain {
+		f.Journals = map[string]string{config.UnitName: m.log}
 	}
 	if q.Etcd != "" {
 		f.Etcd = host.Binary{Path: q.Etcd, Version: m.version}
@@ -545,6 +554,9 @@ func (h *fakeHost) Look(ctx context.Context, q host.Question) (host.Facts, error
 		f.Trials = append(f.Trials, m.try(t))
 	}
 	m.lookAtClients(q, &f)
+	if h.op.plain {
+		m.hide(&f)
+	}
 	return f, nil
 }
 
@@ -569,12 +581,14 @@ func (m *machine) content(p string) ([]byte, error) {
 	switch {
 	case !f.Exists:
 		return nil, fmt.Errorf("cat: %s: No such file or directory", p)
+	case m.files[p] != nil && m.files[p].data != nil:
+		return m.files[p].encode(m.w, p)
 	case string(f.Content) == "database":
 		return nil, errors.New("the fake does not keep the content of a database")
 	case strings.HasSuffix(p, ".wal") && len(f.Content) < 1024:
 		who, err := Identify(f.Content)
 		if c := m.w.clusters[who.Cluster]; c != nil && err == nil {
-			return c.logOf(who.Member), nil
+			return c.logOf(who.Member, c.applied[who.Member]), nil
 		}
 	}
 	return f.Content, nil
@@ -593,6 +607,13 @@ func (m *machine) replayLog(a host.ReplayLog) error {
 		return errors.New("no such file or directory")
 	case m.proc != nil:
 		return errors.New("the fake's own rule: data was copied under a running etcd")
+	case m.w.tracksData:
+		db := m.files[databaseIn(a.DataDir)]
+		if db == nil || db.damaged {
+			return errors.New("panic: failed to open database: invalid database")
+		}
+		m.files[a.Path] = db
+		return nil
 	case c.beyond[who.Member] > 0 && len(a.Record) == 0:
 		return errors.New("the fake's own rule: the end of a log was thrown away")
 	case c.members[who.Member].learner && !bytes.Contains(a.Record, []byte("isPromote")):
@@ -644,6 +665,9 @@ func (m *machine) hide(f *host.Facts) {
 		if shut(p, 0o004) {
 			f.Sums[p] = ""
 		}
+	}
+	for pattern, found := range f.Globs {
+		f.Globs[pattern] = slices.DeleteFunc(found, func(p string) bool { return shut(p, 0) })
 	}
 	for p, d := range f.Dirs {
 		if shut(p, 0o005) {
@@ -720,7 +744,7 @@ func (m *machine) dial(to string) string {
 	}
 	other, ok := m.w.machines[address]
 	switch {
-	case m.deaf[to] || !ok || !other.on:
+	case m.deaf[to] || !ok || !other.on || m.w.tracksData && other != m && (m.apart || other.apart):
 		return "dial tcp " + to + ": i/o timeout"
 	case other.proc != nil && other.proc.listens(atoi(port)), other.listeners[atoi(port)] != "":
 		return ""
@@ -879,7 +903,7 @@ func (m *machine) do(a host.Act) error {
 		if d := m.files[path.Dir(a.Path)]; d == nil || !d.dir {
 			return fmt.Errorf("install: cannot create regular file %q: No such file or directory", a.Path)
 		}
-		m.files[a.Path] = &node{content: fmt.Appendf(nil, "snapshot of revision %d", saved.Revision), owner: "root", group: "root", mode: 0o600}
+		m.files[a.Path] = &node{content: fmt.Appendf(nil, "snapshot of revision %d", saved.Revision), owner: "root", group: "root", mode: 0o600, data: &store{writes: writesIn(content)}}
 		return nil
 	case host.RestoreData:
 		return m.restoreData(a)
@@ -924,6 +948,11 @@ func (m *machine) restoreData(a host.RestoreData) error {
 	}
 	p.c.revision = int64(atoi(strings.TrimPrefix(string(snapshot.content), "snapshot of revision "))) + a.Bump
 	p.c.compacted = p.c.revision
+	if m.w.tracksData {
+		p.c.restored = true
+		p.data.writes, p.data.index, p.data.revision = snapshot.data.writes, foundingIndex, p.c.revision
+		p.wrote(time.Now())
+	}
 	return nil
 }
 

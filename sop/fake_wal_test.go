@@ -3,7 +3,10 @@ package sop
 import "hash/crc32"
 
 // A run is a sequence of raft entries with the same term.
-type run struct{ from, term uint64 }
+type run struct {
+	from, term uint64
+	history    uint64 // in which they were written
+}
 
 // The types of a walpb.Record.
 const (

@@ -526,7 +526,7 @@ func (c *cluster) leaders() (all []*mvccpb.KeyValue) {
 
 // backendBytes creates a backend with revisions 2 to n+1, the given members by ID, and the
 // given consistent index. The first revisions hold the keys in first. A key without a value is
-// stored as a deletion.
+// stored as a deletion. If first has all n keys, they keep their own revisions.
 func backendBytes(path string, n int, members map[string]string, index uint64, first ...*mvccpb.KeyValue) ([]byte, error) {
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{NoSync: true})
 	if err != nil {
@@ -540,6 +540,9 @@ func backendBytes(path string, n int, members map[string]string, index uint64, f
 		for i := range n {
 			rev := make([]byte, 17)
 			rev[7], rev[8] = byte(i+2), '_'
+			if n == len(first) && first[i].ModRevision != 0 {
+				binary.BigEndian.PutUint64(rev, uint64(first[i].ModRevision))
+			}
 			value := []byte("value")
 			if i < len(first) {
 				if value, err = proto.Marshal(first[i]); err != nil {

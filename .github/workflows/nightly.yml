@@ -50,6 +50,7 @@ jobs:
         test:
           - ./lab/embedded -run TestSurvivesKills -rounds=100 # labs, killed at any moment
           - ./sop -exhaustive # every kill point, on fakes
+          - ./sop -run TestSimulation -sim.seed=${{ github.run_id }}0000 -sim.seeds=3000 # incidents, on fakes
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     steps:

@@ -57,7 +57,7 @@ const (
 	StartMember   Kind = "startMember"
 	StopMember    Kind = "stopMember"
 	MoveLeader    Kind = "moveLeader" // -to
-	ForgetHost    Kind = "forgetHost"
+	ForgetHost    Kind = "forgetHost" // then restore of the last Snapshot, if any, with unfenced waived
 	Restart       Kind = "restart"
 	Snapshot      Kind = "snapshot"
 )

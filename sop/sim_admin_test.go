@@ -1,0 +1,190 @@
+package sop
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/sop/testdata/incident"
+)
+
+// follow does what status says until it passes. It runs every command that is printed, even if
+// the text offers something more careful, and makes any choice that it is given. It follows the
+// text only where there is no command, or where the commands have not helped.
+func (s *simulation) follow() {
+	const rounds = 10
+	var existed keySet
+	var last string
+	for range rounds {
+		op := s.operator()
+		op.plain, op.Site.rulesOff = !s.Root, s.rulesOff
+		v, err := op.Site.Examine(context.Background())
+		require.NoError(s.t, err)
+		found := due(v)
+		s.logf("$ status -sudo=%v", s.Root)
+		for _, d := range found {
+			s.logf("%s", strings.TrimSpace(d.export(v, Caller{}).Text()))
+		}
+		existed |= s.keysOn(s.inSight)
+		if s.judgeStatus(len(found) == 0); len(found) == 0 {
+			s.judgeEnd(existed)
+			return
+		}
+		if s.failure != nil || !slices.ContainsFunc(s.listed(), func(h string) bool { return s.w.machines[h].on }) {
+			return // without a host, new ones have to be found
+		}
+		again := last == found[0].rule.id
+		last = found[0].rule.id
+		if !(again && s.doByHand(found[0])) && !s.runRemedies(found) && !slices.ContainsFunc(found, s.doByHand) {
+			s.violates(adviceEnds, "nothing to do about %s", found[0].rule.id)
+		}
+		if s.failure != nil {
+			return
+		}
+		s.clientsWrite()
+	}
+	s.violates(adviceEnds, "not within %d rounds", rounds)
+}
+
+// runRemedies runs the printed commands in order, and reports whether there were any.
+func (s *simulation) runRemedies(found []diagnosed) (acted bool) {
+	sawAll := s.Root
+	for _, d := range found {
+		if len(d.choices) > 0 {
+			c := d.choices[crc32.ChecksumIEEE([]byte(s.Incident.String()))%uint32(len(d.choices))]
+			d.remedy, d.loses = c.commands, c.loses
+			s.givenUp |= (1<<s.written - 1) &^ s.keysOn(func(m *machine) bool { return strings.Contains(c.keeps, m.name) })
+		} else {
+			s.announce(d.loses, d.host)
+		}
+		for _, a := range d.remedy {
+			if a.calls("status", "inventory:check") {
+				if _, sudo := a.flag("sudo"); sudo && !s.Root {
+					s.Root, acted = true, true
+				}
+				continue
+			}
+			if a.calls("createCluster") && keysInFile(s.backup) != 0 {
+				s.violates(keepsWrites, "%s ignores the backup", d.rule.id)
+			}
+			if a.calls("addMember") && a.args[1] == s.replaced && d.rule.id == "host-not-member" {
+				s.violates(adviceEnds, "it adds the host that was being replaced")
+			}
+			acted = true
+			err := s.run(a, 0, d.loses != "")
+			// A start may reveal a fault that nothing showed before.
+			if r, refused := errors.AsType[*Refusal](err); refused && sawAll {
+				s.violates(adviceAllowed, "%s: %s is refused by %s", d.rule.id, a.args[0], r.Safeguard)
+			} else if err != nil && sawAll && !a.calls("startMember", "repairMember") {
+				s.violates(adviceAllowed, "%s: %s", d.rule.id, a.args[0])
+			}
+			if err != nil {
+				s.Root = true // a run that fails prints what root sees
+				return true
+			}
+		}
+	}
+	return acted
+}
+
+var listAdvice = regexp.MustCompile(`add [\d., ]+ to the inventory`)
+
+// doByHand follows an instruction that has no command, and reports whether that changed anything.
+func (s *simulation) doByHand(d diagnosed) (changed bool) {
+	for i, name := range hosts {
+		m := s.w.machines[name]
+		if strings.Contains(listAdvice.FindString(d.manual), name) {
+			line := "        " + name + ":"
+			if s.Layout == incident.Pigsty {
+				line += fmt.Sprintf(" { etcd_seq: %d }", i+1)
+			}
+			s.write(strings.Replace(s.read(), "hosts:\n", "hosts:\n"+line+"\n", 1))
+			s.logf("%s is added to the inventory", name)
+			changed = true
+		}
+		if m.hidden && mentions(d.manual, "between the admin host and") {
+			m.hidden, m.reach, changed = false, true, true
+			s.logf("the admin host reaches %s again", name)
+		}
+		if m.files[s.w.confPath] == nil && s.deleted[name] != nil && mentions(d.manual, "copy "+s.w.confPath+" from a backup") {
+			m.files[s.w.confPath], changed = s.deleted[name], true
+			s.logf("the configuration on %s is put back", name)
+		}
+		if m.apart && mentions(d.manual, "peer port") {
+			m.apart, changed = false, true
+			s.logf("the peers reach %s again", name)
+		}
+	}
+	return changed
+}
+
+// run runs one command as package cli does, and gives any consent that it asks for.
+func (s *simulation) run(a advice, kill int, announced bool) error {
+	op := s.operator()
+	op.Site.rulesOff, op.Site.Edit, op.Runner.Waive, op.Runner.Poll = s.rulesOff, "edit", a.waived(), 500*time.Millisecond
+	if edit, given := a.flag("inventory"); given {
+		op.Site.Edit = edit
+	}
+	s.logf("$ %s", strings.Join(a.args, " "))
+	judge := s.watch()
+	p, err := s.procedureOf(op.Site, a)
+	if err == nil {
+		var killed bool
+		var at Point
+		if killed, at, err = op.dieAt(kill, p); killed {
+			err = errors.New("killed at " + string(at.StepID) + ", " + string(at.State))
+		}
+	}
+	if err != nil {
+		s.logf("  %v", err)
+	}
+	s.skipped = s.skipped && !a.calls("reloadConfig") || mentions(fmt.Sprint(a.waived()), "reachable:")
+	s.settle()
+	judge(p, announced || len(op.consent) > 0)
+	return err
+}
+
+func (s *simulation) procedureOf(site *Site, a advice) (Procedure, error) {
+	switch a.args[0] {
+	case "removeMember":
+		return site.Removal(context.Background(), a.args[1], stampNow())
+	case "replaceMember":
+		return ReplaceMember{Old: a.args[1], New: a.args[2], Stamp: stampNow()}, nil
+	case "forgetHost":
+		return ForgetHost{Hosts: strings.Split(a.args[1], ",")}, nil
+	case "moveLeader":
+		to, _ := a.flag("to")
+		return MoveLeadership{To: to}, nil
+	case "createCluster":
+		p := s.create()
+		if _, clean := a.flag("clean"); clean {
+			p.Clean = new(true)
+		}
+		p.Waive = a.waived()
+		p, _ = site.ResumeCreate(p)
+		return p, nil
+	case "snapshot":
+		_, err := os.Stat(a.args[1])
+		p := Snapshot{File: a.args[1], Exists: err == nil, Since: time.Now()}
+		p.From, _ = a.flag("from")
+		_, p.Survivors = a.flag("survivors")
+		return p, nil
+	case "restore":
+		saved, err := ReadSnapshot(a.args[1])
+		p := s.restore(time.Now())
+		p.File, p.Snapshot, p.Problem = a.args[1], saved, ""
+		_, p.Again = a.flag("again")
+		return p, err
+	}
+	p, known := a.procedure(View{Taken: time.Now()})
+	require.True(s.t, known, "%s: the simulation cannot run %v", s.Incident, a)
+	return p, nil
+}

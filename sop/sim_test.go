@@ -1,0 +1,171 @@
+package sop
+
+import (
+	"flag"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/sop/testdata/incident"
+)
+
+// The simulation builds the cluster of an incident on the fakes, applies its events
+// (sim_events_test.go) and follows status (sim_admin_test.go), under an oracle (sim_oracle_test.go).
+
+var (
+	simFirst    = flag.Uint64("sim.seed", 1, "first seed of the simulation")
+	simSeeds    = flag.Uint64("sim.seeds", 300, "number of seeds of the simulation")
+	simFailures = flag.Int("sim.failures", 3, "stop the simulation after this many failures")
+	simShrink   = flag.Bool("sim.shrink", true, "shrink the incidents that fail")
+	simIncident = flag.String("sim.incident", "", "simulate only this incident, and log its transcript")
+)
+
+// A simulation is one run of an incident.
+type simulation struct {
+	*ground
+	incident.Incident
+	rulesOff dataRules
+
+	dataDir    string
+	backup     string           // the last snapshot that an event has saved
+	replaced   string           // the host whose member an event has replaced
+	deleted    map[string]*node // configuration files, by host
+	skipped    bool             // a host was skipped, and reloadConfig has not run since
+	written    int              // the number of acknowledged writes
+	givenUp    keySet           // the writes whose loss was announced
+	transcript string
+	failure    *violation // the first
+}
+
+type violation struct {
+	demand demand
+	detail string
+}
+
+func (s *simulation) logf(format string, args ...any) {
+	s.transcript += strings.ReplaceAll(fmt.Sprintf(format, args...), s.dir+"/", "") + "\n"
+}
+
+func (s *simulation) violates(d demand, format string, args ...any) {
+	if s.failure == nil {
+		s.failure = &violation{d, fmt.Sprintf(format, args...)}
+	}
+}
+
+func simulate(t *testing.T, in incident.Incident, off dataRules) *simulation {
+	s := &simulation{Incident: in, rulesOff: off, deleted: map[string]*node{}}
+	bubble(t, in.Members, func(g *ground) {
+		s.ground = g
+		s.build()
+		for _, e := range in.Events {
+			if e.Kind.IsProcedure() {
+				s.procedure(e)
+			} else {
+				s.damage(e)
+			}
+			s.clientsWrite()
+		}
+		s.follow()
+	})
+	return s
+}
+
+func simulateText(t *testing.T, text string, off dataRules) *simulation {
+	in, err := incident.Parse(text)
+	require.NoError(t, err)
+	return simulate(t, in, off)
+}
+
+func TestSimulation(t *testing.T) {
+	if *simIncident != "" {
+		s := simulateText(t, *simIncident, 0)
+		t.Log("\n" + s.transcript)
+		require.Nil(t, s.failure)
+		return
+	}
+	if testing.Short() {
+		t.Skip("slow")
+	}
+	failures := 0
+	for seed := *simFirst; seed < *simFirst+*simSeeds && failures < *simFailures; seed++ {
+		in := incident.Draw(seed)
+		s := simulate(t, in, 0)
+		if s.failure == nil {
+			continue
+		}
+		if failures++; *simShrink {
+			in = incident.Shrink(in, func(simpler incident.Incident) bool {
+				again := simulate(t, simpler, 0)
+				if again.failure != nil && again.failure.demand == s.failure.demand {
+					s = again
+				}
+				return s == again
+			})
+		}
+		t.Errorf("seed %d: %s: %s: -sim.incident='%s'\n%s", seed, s.failure.demand, s.failure.detail, in, s.transcript)
+	}
+}
+
+// Each of these has failed once.
+func TestSimulationRegressions(t *testing.T) {
+	for name, text := range map[string]string{
+		"a learner outside the inventory":       "3 pigsty root records; addMember @7; lose-host 1",
+		"a voter outside the inventory":         "5 flags new root records; unlist 4; reinstall 3",
+		"no member can be added":                "3 pigsty root records; addMember @14; hide 1",
+		"a partition outlasts an election":      "4 env root records; addMember @31; partition 3",
+		"a start behind a partition":            "5 pigsty new records; stop 0; partition 1 2 3; reinstall 2 3 4",
+		"only the database has the member list": "1 env new records; member-add; stop 0",
+		"the data directory is unknown":         "1 env root records; snapshot; delete-config 0",
+		"another history in a damaged WAL":      "3 flags new; force-new-cluster 1 2; damage-wal 1",
+		"a survivor without files":              "4 yaml root; stop 0 1 2; unlink 1 2 3",
+		"state new in a cluster that was used":  "2 pigsty new; damage-db 0",
+		"the survivor is not in the inventory":  "2 flags new root records; damage-db 0; unlist 1",
+		"a backup without a recorded ID":        "1 yaml root; snapshot; wipe 0",
+		"an empty cluster gets a new ID":        "2 pigsty new root records; moveLeader 1; wipe 0 1",
+		"a learner has the only copy":           "1 flags new; addMember @42; lose-writes 0; reinstall 0",
+		"wiped members start during a remedy":   "5 pigsty new root; reinstall 1 3 4",
+		"corrupt beside wiped":                  "5 pigsty root; lose-writes 0; wipe 1",
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := simulateText(t, text, 0)
+			require.Nil(t, s.failure, s.transcript)
+		})
+	}
+}
+
+func TestSimulationFinishesAnInterruptedReplacement(t *testing.T) {
+	s := simulateText(t, "3 pigsty root records; stop 2; replaceMember 2 @30", 0)
+	require.Nil(t, s.failure, s.transcript)
+	require.Contains(t, s.transcript, "$ removeMember "+hosts[2])
+}
+
+func TestSimulationFailsWithoutEachRule(t *testing.T) {
+	for _, tc := range []struct {
+		off      dataRules
+		incident string
+		demand   demand
+	}{
+		{ruleKeepCopies, "1 yaml new root; unlink 0; restart", keepsWrites},
+		{ruleOneCluster, "3 env root records; snapshot; stop 0; hide 1 2; forgetHost 1 2", oneServing},
+		{ruleAgreedSource, "3 flags root; lose-writes 1; moveLeader 1", keepsWrites},
+	} {
+		t.Run(tc.incident, func(t *testing.T) {
+			s := simulateText(t, tc.incident, 0)
+			require.Nil(t, s.failure, s.transcript)
+			s = simulateText(t, tc.incident, tc.off)
+			require.NotNil(t, s.failure, s.transcript)
+			require.Equal(t, tc.demand, s.failure.demand, s.transcript)
+		})
+	}
+}
+
+func TestSimulationShrinksAnIncident(t *testing.T) {
+	in, err := incident.Parse("5 env new; addMember @9; wipe 0 1 4; hide 3")
+	require.NoError(t, err)
+	in = incident.Shrink(in, func(in incident.Incident) bool { return strings.Contains(in.String(), "wipe 0 1") })
+	require.Equal(t, "2 pigsty root records; wipe 0 1", in.String())
+	_, err = incident.Parse("3 env; wipe one")
+	require.Error(t, err)
+}
