@@ -84,7 +84,10 @@ func simulate(t *testing.T, in incident.Incident) error {
 		}
 	}
 	s.write()
-	return s.followStatus()
+	if err = s.followStatus(); err != nil {
+		require.NoError(t, (&RunningLab{rig: rig}).Logs(ctx, "", 4, t.Output()))
+	}
+	return err
 }
 
 var clusterState = regexp.MustCompile(`(?i)(initial.cluster.state\W+)(new|existing)`)
