@@ -148,7 +148,7 @@ func provisionSteps() []sop.StepID {
 	return []sop.StepID{
 		sop.StepInstallEtcd, sop.StepInstallEtcdctl, sop.StepInstallEtcdutl, sop.StepAddSystemUser, sop.StepIssueCert, sop.StepMakeDir, sop.StepWriteCACert, sop.StepWriteKey, sop.StepWriteCert,
 		sop.StepUnblockStart, sop.StepUnmaskUnit, sop.StepWriteUnit, sop.StepWriteClientEnv, sop.StepWritePassword, sop.StepAddLogin,
-		sop.StepCopyNamedFile, sop.StepBackUpUnit, sop.StepBackUpConfig, sop.StepWriteConfig, sop.StepDaemonReload, sop.StepEnableUnit, sop.StepStart,
+		sop.StepCopyNamedFile, sop.StepBackUpUnit, sop.StepBackUpConfig, sop.StepWriteConfig, sop.StepDaemonReload, sop.StepResetFailed, sop.StepEnableUnit, sop.StepStart,
 	}
 }
 

@@ -44,6 +44,11 @@ func TestSimulation(t *testing.T) {
 		run(t, in)
 		return
 	}
+	t.Run("start-limit", func(t *testing.T) { // systemd refused to start the rebuilt member
+		in, err := incident.Parse("3 yaml root; damage-db 2")
+		require.NoError(t, err)
+		run(t, in)
+	})
 	for seed := *simFirst; seed < *simFirst+*simSeeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { run(t, incident.Draw(seed)) })
 	}

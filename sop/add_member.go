@@ -146,7 +146,7 @@ func startJoining(v View, h string) []Step {
 	)...)
 	// The reload is not batched with the file writes, because they determine whether it is
 	// needed.
-	steps = append(append(steps, together(unblockStart(v, h)...)...), daemonReload(h))
+	steps = append(append(steps, together(unblockStart(v, h)...)...), reloadForStart(v, h)...)
 	steps = append(steps, together(enable(v, h), startUnit(v, h, blankHost(h), peersReach(h)))...)
 	fed := &Glimpse{Unit: true, Globs: []string{snapFiles(v.Spec(h))}}
 	// The member does not serve requests until it has the whole database.

@@ -218,7 +218,7 @@ func (p CreateCluster) build(v View, token string) []Stage {
 		install = append(install, installEtcd(v, h)...)
 		files = slices.Concat(files, prepare(v, h), v.provideFiles(h, v.foundingSettings(h), nil, formed), keepReplacedConf(v, h, either(formed, inPlace(conf))))
 		files = append(files, Step{ID: StepWriteConfig, Title: "write etcd.conf", Host: h, Act: conf, Until: either(formed, inPlace(conf)), Together: true})
-		files = append(append(files, unblockStart(v, h)...), daemonReload(h))
+		files = append(append(files, unblockStart(v, h)...), reloadForStart(v, h)...)
 		start = append(start, startUnit(v, h, installed(h), isBlankOr(h, id)))
 		existing := Refresh{Host: h, File: Conf, At: v.at(h, Conf)}
 		finish = append(finish, Step{ID: StepSetStateExisting, Title: "set initial-cluster-state to existing", Host: h, Act: existing, Until: All(formed, isFresh(existing)), Together: true})

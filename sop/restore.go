@@ -424,7 +424,7 @@ func (p Restore) start(v View, note Restoring) []Stage {
 		done := func(now View) error { return note.restoredOn(v, now.Spec(h))(now) } // where the configuration will say
 		conf := Install{Host: h, File: Conf, State: "new", Token: note.Token, At: v.at(h, Conf)}
 		files = append(files, Step{ID: StepWriteConfig, Title: "write etcd.conf", Host: h, Act: conf, Until: either(formed, inPlace(conf)), Needs: []Safeguard{isRestored(h, done)}})
-		files = append(append(files, unblockStart(v, h)...), daemonReload(h))
+		files = append(append(files, unblockStart(v, h)...), reloadForStart(v, h)...)
 		enables = append(enables, enable(v, h))
 		s := startUnit(v, h, installed(h), isRestored(h, done))
 		s.Until = either(formed, s.Until)

@@ -81,6 +81,18 @@ func revival(v View, names []string) (Plan, error) {
 
 // readyUnit lets systemd start the unit, now and at boot.
 func readyUnit(v View, h string) []Step {
+	boots := enable(v, h)
+	boots.Until = enabled(h, "enabled", "static", "enabled-runtime", "alias", "indirect", "generated")
+	return []Step{
+		{ID: StepUnmaskUnit, Title: "unmask the unit", Host: h, Act: On{h, host.Systemctl{Verb: host.Unmask, Unit: v.unit(h)}}, Until: notMasked(h)},
+		daemonReload(h),
+		boots,
+		resetFailed(v, h),
+	}
+}
+
+// resetFailed also clears systemd's start limit, which refuses a start after a crash loop.
+func resetFailed(v View, h string) Step {
 	notFailed := func(v View) error {
 		facts, err := v.facts(h)
 		if err == nil && facts.Units[v.unit(h)].Active == "failed" {
@@ -88,14 +100,17 @@ func readyUnit(v View, h string) []Step {
 		}
 		return err
 	}
-	boots := enable(v, h)
-	boots.Until = enabled(h, "enabled", "static", "enabled-runtime", "alias", "indirect", "generated")
-	return []Step{
-		{ID: StepUnmaskUnit, Title: "unmask the unit", Host: h, Act: On{h, host.Systemctl{Verb: host.Unmask, Unit: v.unit(h)}}, Until: notMasked(h)},
-		daemonReload(h),
-		boots,
-		{ID: StepResetFailed, Title: "reset the failed unit", Host: h, Act: On{h, host.Systemctl{Verb: host.ResetFailed, Unit: v.unit(h)}}, Until: notFailed},
+	return Step{ID: StepResetFailed, Title: "reset the failed unit", Host: h, Act: On{h, host.Systemctl{Verb: host.ResetFailed, Unit: v.unit(h)}}, Until: notFailed}
+}
+
+// reloadForStart loads a member's new unit files. It resets the unit if an earlier member
+// on the host has crashed.
+func reloadForStart(v View, h string) []Step {
+	facts, _ := v.facts(h) // daemonReload reports a host that was not inspected
+	if u := facts.Units[v.unit(h)]; u.Active == "failed" || u.Sub == "auto-restart" {
+		return []Step{daemonReload(h), resetFailed(v, h)}
 	}
+	return []Step{daemonReload(h)}
 }
 
 // awaitMembers waits until the members on some hosts serve. etcd serves nobody before it
