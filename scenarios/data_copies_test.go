@@ -208,6 +208,19 @@ func TestAdviceKeepsTheData(t *testing.T) {
 			in.stop(h10)
 			in.replace(in.file(h10, "member/wal/0000000000000000-0000000000000000.wal"), "value of old", "value of odd")
 		}},
+		{"the only member with a WAL is corrupt", three, "majority-lost", "", "", "old", func(in incident) {
+			in.stop(h11, h12, h10)
+			in.replace(in.file(h10, "member/snap/db"), "value of old", "value of odd")
+			in.remove(h11, "member/wal")
+			in.remove(h12, "member/wal")
+		}},
+		{"renamed data is given up", three, "majority-lost", "other copies", "", "old", func(in incident) {
+			in.stop(h10, h11, h12)
+			for _, h := range []string{h10, h11} {
+				require.NoError(in.t, os.Rename(in.file(h, "member"), in.file(h, "member.bak")))
+			}
+			require.Contains(in.t, in.report().Diagnoses[0].Choices[0].Commands[0], "-T /data/etcd/member.bak /data/etcd/member")
+		}},
 		{"missing WAL", one, "majority-lost", "", "", "old", func(in incident) { in.stop(h10); in.remove(h10, "member/wal") }},
 		{"only data that was set aside", one, "majority-lost", "", "", "old", func(in incident) {
 			in.stop(h10)

@@ -188,7 +188,7 @@ func TestHandmadeUnitThatIsOneMembers(t *testing.T) {
 	t.Parallel()
 	rig := build(t, handmadeAlone(), h13)
 	unit := strings.Replace(debianUnit, "$DAEMON_ARGS\n", "--initial-cluster-state new\n", 1)
-env := strings.Replace(environment("alpha", h10, "alpha=http://10.10.10.10:2380"), "ETCD_INITIAL_CLUSTER_STATE", "#", 1)
+	env := strings.Replace(environment("alpha", h10, "alpha=http://10.10.10.10:2380"), "ETCD_INITIAL_CLUSTER_STATE", "#", 1)
 	act(t, rig, h10, rootFile("/etc/systemd/system/etcd.service", unit), rootFile("/etc/default/etcd", env),
 		host.MakeDir{Path: "/var/lib/etcd/default", Owner: "etcd", Group: "etcd", Mode: 0o700},
 		host.Systemctl{Verb: host.Start, Unit: "etcd.service"})

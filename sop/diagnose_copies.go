@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/copies"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
 )
 
 // copyRules are about a cluster that serves, but has lost data or would at the next restart.
@@ -214,4 +217,30 @@ func dirWithLogOf(v View, s memberState) string {
 		}
 	}
 	return ""
+}
+
+// withRenamedData makes the remedy of a finding one of two choices, if members lack their data
+// only because it has another name. Only the administrator knows why it was renamed.
+func withRenamedData(v View, f finding) finding {
+	var places []string
+	var moves []advice
+	for _, s := range v.statesWhere(func(s memberState) bool { return s.data == dataMissing }) {
+		dir := v.Spec(s.host).DataDir
+		d := v.hostView(s.host).Facts.Dirs[dir]
+		renamed := member.RenamedData(d)
+		if len(renamed) == 0 {
+			continue
+		}
+		from, to := path.Join(dir, renamed[len(renamed)-1]), path.Join(dir, "member")
+		if places = append(places, from+" on "+s.host); s.unit.Runs() {
+			moves = append(moves, runTarget("stopMember", s.host))
+		}
+		moves = append(moves, runOnHost(s.host, shell.Join("mv", "--backup=numbered", "-T", from, to)))
+	}
+	if len(places) > 0 {
+		f.message += "; there is renamed data in " + strings.Join(places, ", ")
+		f.choices = []choice{{"the renamed data", "nothing, if those are the members' last directories and not older backups", append(moves, checkAgain("-sudo"))}, {"only the other copies", f.loses, f.remedy}}
+		f.loses, f.remedy = "", nil
+	}
+	return f
 }

@@ -94,7 +94,7 @@ func (v View) outage() (id string, f finding) {
 	case slices.ContainsFunc(v.reachableNames(), func(h string) bool { return dataHidden(v, h) && !v.stateOf(h).alive }):
 		return majorityLost, askRoot("no quorum: " + v.votersAnswering())
 	}
-	return majorityLost, v.rebuildCluster()
+	return majorityLost, withRenamedData(v, v.rebuildCluster())
 }
 
 // dataHidden reports whether only root could read the data directories of a host.

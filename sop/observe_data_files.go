@@ -122,14 +122,34 @@ func (s *Site) readDatabases(ctx context.Context, v View, found *copySurvey) {
 			found.aside = append(found.aside, c)
 		}
 	}
+	databases := map[*copies.Copy]datadir.Backend{}
 	for _, list := range [][]copies.Copy{found.onHosts, found.aside} {
 		for i, c := range list {
 			if c.Kind != copies.SetAside && (c.Kind == copies.Running || v.stateOf(c.Host).unit.Active == "active") {
 				continue
 			}
-			if err := s.readDatabaseOf(ctx, v, &list[i]); err != nil {
+			if err := s.readDatabaseOf(ctx, v, &list[i], databases); err != nil {
 				found.unchecked = append(found.unchecked, fmt.Sprintf("%s on %s was not verified: %s", c.Path, c.Host, short(err.Error())))
 			}
+		}
+	}
+	if !v.usurped() { // different histories differ anyway
+		markOutvoted(databases, Quorum(v.size()))
+	}
+}
+
+// markOutvoted marks a database as damaged if a quorum of others, which are as advanced and agree
+// with each other, have other content for one of its revisions.
+func markOutvoted(databases map[*copies.Copy]datadir.Backend, quorum int) {
+	for c, own := range databases {
+		var majority []datadir.Backend
+		for _, other := range databases {
+			if other.Revision >= own.Revision && own.Contradicts(other) {
+				majority = append(majority, other)
+			}
+		}
+		if len(majority) >= quorum && !slices.ContainsFunc(majority, majority[0].Contradicts) {
+			c.Verified, c.Damage = false, fmt.Sprintf("its values differ from those of %d other members", len(majority))
 		}
 	}
 }
@@ -155,7 +175,7 @@ func (s *Site) newestAside(ctx context.Context, v View, name string) (copies.Cop
 	return copies.Copy{}, false
 }
 
-func (s *Site) readDatabaseOf(ctx context.Context, v View, c *copies.Copy) error {
+func (s *Site) readDatabaseOf(ctx context.Context, v View, c *copies.Copy, databases map[*copies.Copy]datadir.Backend) error {
 	h, err := s.host(v.Spec(c.Host))
 	if err != nil {
 		return err
@@ -169,6 +189,9 @@ func (s *Site) readDatabaseOf(ctx context.Context, v View, c *copies.Copy) error
 	}
 	if err != nil {
 		return err
+	}
+	if c.Kind != copies.SetAside {
+		databases[c] = b
 	}
 	c.Inspected, c.Verified, c.Keys, c.Voters = true, true, b.Keys, b.Voters
 	c.Revision, c.Applied, c.Bound = max(b.Revision, b.Compacted, 1), b.Index, b.Index

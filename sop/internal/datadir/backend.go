@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"slices"
 	"time"
@@ -32,13 +33,28 @@ type Backend struct {
 	Storage   string            // storage version; empty before 3.6
 	Auth      bool              // authentication is enabled
 	Leaders   map[string]string // values of leader keys, such as Patroni's
+
+	sums map[[2]uint64]uint32 // of each revision; only from FetchBackend
 }
 
 // ReadBackend checks the database in the first size bytes of f, and reads each page once. Keys
 // with the prefix uncounted are not counted. If strict is set, each revision is checked against
 // its place in the database. Damage gives ErrSnapshot.
 func ReadBackend(f io.ReaderAt, size int64, uncounted string, strict bool) (Backend, error) {
-	var b Backend
+	return Backend{}.read(f, size, uncounted, strict)
+}
+
+// Contradicts reports whether two fetched databases have different content for one revision.
+func (b Backend) Contradicts(o Backend) bool {
+	for revision, sum := range b.sums {
+		if other, has := o.sums[revision]; has && other != sum {
+			return true
+		}
+	}
+	return false
+}
+
+func (b Backend) read(f io.ReaderAt, size int64, uncounted string, strict bool) (Backend, error) {
 	live, hasKeys := keyset.New(), false
 	defer live.Close()
 	err := boltfile.Walk(f, size, func(bucket, key, value []byte) error {
@@ -84,6 +100,9 @@ func (b *Backend) readRevision(k, value []byte, live *keyset.Set, uncounted []by
 	}
 	revision, deleted := int64(binary.BigEndian.Uint64(k)), len(k) > revisionBytes
 	b.Revision = max(b.Revision, revision)
+	if b.sums != nil && len(k) >= revisionBytes {
+		b.sums[[2]uint64{uint64(revision), binary.BigEndian.Uint64(k[9:])}] = crc32.ChecksumIEEE(value)
+	}
 	var kv mvccpb.KeyValue
 	err := proto.Unmarshal(value, &kv)
 	switch {

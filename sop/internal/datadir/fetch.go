@@ -66,5 +66,5 @@ func FetchBackend(ctx context.Context, fetch Fetch, file, uncounted string) (Bac
 	if len(content) > largestFetched {
 		return Backend{}, fmt.Errorf("it is larger than %d MiB", largestFetched>>20)
 	}
-	return ReadBackend(bytes.NewReader(content), int64(len(content)), uncounted, true)
+	return Backend{sums: map[[2]uint64]uint32{}}.read(bytes.NewReader(content), int64(len(content)), uncounted, true)
 }

@@ -87,7 +87,15 @@ func HoldsData(d host.Dir) bool { return d.WAL || slices.Contains(d.Entries, "me
 
 // ownEntries match what etcd, a filesystem, useradd or an administrator's backup of the
 // data leaves in a data directory.
-var ownEntries = []string{"member", "member[._-]*", "wal", "wal.*", "*.wal", "*.wal.broken", "[01].tmp", ".touch", "fixtures", "lost+found", ".bash*", ".profile"}
+var ownEntries = []string{"member", renamedData, "wal", "wal.*", "*.wal", "*.wal.broken", "[01].tmp", ".touch", "fixtures", "lost+found", ".bash*", ".profile"}
+
+// renamedData matches the names that people give etcd's directory to get it out of the way.
+const renamedData = `member[._\-]*`
+
+// RenamedData returns such entries of a data directory.
+func RenamedData(d host.Dir) []string {
+	return slices.DeleteFunc(slices.Clone(d.Entries), func(entry string) bool { ok, _ := path.Match(renamedData, entry); return !ok })
+}
 
 // OtherFiles returns the entries of a data directory that are not etcd's.
 func OtherFiles(d host.Dir) []string {

@@ -179,3 +179,9 @@ func TestUnitThatOnlyItsProcessShowsIsLostWhenStopped(t *testing.T) {
 	h.Declared.Unit = "dcs.service"
 	require.Equal(t, FromCopies, ReadStopped("h", h.Facts, h.Reading.Installation, h.Declared, true).Origin)
 }
+
+func TestOtherFiles(t *testing.T) {
+	d := host.Dir{Entries: []string{".bashrc", "0.tmp", "member-old", "member.bak", "members.csv", "wal.tmp"}}
+	require.Equal(t, []string{"members.csv"}, OtherFiles(d))
+	require.Equal(t, []string{"member-old", "member.bak"}, RenamedData(d))
+}
