@@ -35,6 +35,13 @@ func TestCommandsNameHostsAsTheInventoryDoes(t *testing.T) {
 	require.Equal(t, byAddress, withHosts(byName, r.address))
 }
 
+// The stories have a stage without a rig.
+func TestMembersAreFollowedWithoutARig(t *testing.T) {
+	s := &stage{intended: []string{firstHost, third}}
+	s.follow(played{args: []string{"removeMember", third}}, nil)
+	require.Equal(t, []string{firstHost}, s.intended)
+}
+
 func TestTwinListsAliasesByAddress(t *testing.T) {
 	lab, err := NewLabLayout("kubespray")
 	require.NoError(t, err)

@@ -30,7 +30,7 @@ func (r *Rig) listedAs(name string) string {
 // unlistByHand takes former members out of the inventory's group, in a layout where
 // etcdrill asks the user to do that.
 func (r *Rig) unlistByHand(former []string) error {
-	if r.layout == nil || r.layout.Workers == "" || len(former) == 0 {
+	if r == nil || r.layout == nil || r.layout.Workers == "" || len(former) == 0 { // a story has no rig
 		return nil
 	}
 	content, err := os.ReadFile(r.Inventory())

@@ -153,7 +153,8 @@ func (s *simulation) forceNew(h string, start func(string)) {
 }
 
 func (s *simulation) deleteConfig(h string) {
-	if s.rig.confPath() != config.UnitPath {
+	if text, err := os.ReadFile(s.configFile(h)); err == nil && s.rig.confPath() != config.UnitPath {
+		s.undo[s.configFile(h)] = func() { require.NoError(s.t, os.WriteFile(s.configFile(h), text, 0o644)) }
 		require.NoError(s.t, os.RemoveAll(s.configFile(h)))
 	}
 }
@@ -187,5 +188,13 @@ func (s *simulation) unlist(h string) {
 		require.NoError(s.t, err)
 		entry := regexp.MustCompile(`(?m)^ *` + regexp.QuoteMeta(s.rig.listedAs(h)) + `\b.*\n`)
 		require.NoError(s.t, os.WriteFile(s.rig.Inventory(), entry.ReplaceAll(text, nil), 0o600))
+		if line := entry.Find(text); line != nil {
+			s.undo[h] = func() {
+				now, err := os.ReadFile(s.rig.Inventory())
+				require.NoError(s.t, err)
+				now = regexp.MustCompile(`(hosts:|\[etcd\])\n`).ReplaceAll(now, append([]byte("${0}"), line...))
+				require.NoError(s.t, os.WriteFile(s.rig.Inventory(), now, 0o600))
+			}
+		}
 	}
 }

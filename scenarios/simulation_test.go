@@ -62,8 +62,9 @@ type simulation struct {
 	hosts []string // by number; the last is the spare
 	sudo  bool
 
-	gone      map[string]bool // hosts that are powered off
-	cut       bool            // there is a network fault
+	gone      map[string]bool   // hosts that are powered off
+	cut       bool              // there is a network fault
+	undo      map[string]func() // repairs by hand, by host for the inventory and by file for a configuration
 	written   int
 	confirmed keySet // acknowledged writes
 	announced bool   // etcdrill has said that the advice loses data
@@ -78,7 +79,7 @@ func simulate(t *testing.T, in incident.Incident) error {
 	rig, err := Build(ctx, RigSpec{Root: t.TempDir(), Executable: testBinary(t), Inventory: twin.founding, Spares: twin.spares, Crowded: true, layout: start.layout()})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, rig.Lab.Down(ctx)) }()
-	s := &simulation{stage: &stage{rig: rig, dir: runDir(t.TempDir())}, t: t, hosts: rig.ground.Hosts(), sudo: in.Root, gone: map[string]bool{}, confirmed: keySet{}}
+	s := &simulation{stage: &stage{rig: rig, dir: runDir(t.TempDir())}, t: t, hosts: rig.ground.Hosts(), sudo: in.Root, gone: map[string]bool{}, undo: map[string]func(){}, confirmed: keySet{}}
 	s.create(start, in.Cluster)
 	for _, e := range in.Events {
 		s.write()
@@ -196,6 +197,7 @@ func (s *simulation) apply(due []sop.Diagnosis) (acted bool, err error) {
 		if s.cut && d.Manual != "" { // the administrator looks at the hosts, and finds the network fault
 			break
 		}
+		s.doByHand(d.Manual)
 		if len(d.Choices) > 0 {
 			d.Remedy, d.Loses = d.Choices[0].Commands, d.Choices[0].Loses
 		}
@@ -223,6 +225,23 @@ func (s *simulation) apply(due []sop.Diagnosis) (acted bool, err error) {
 		return true, fmt.Errorf("after the remedy of %s, separate clusters serve on %v", due[0].ID, now)
 	}
 	return acted, nil
+}
+
+var listAdvice = regexp.MustCompile(`add [\d., ]+ to the inventory`)
+
+// doByHand puts back the inventory entries and the files that status asks for.
+func (s *simulation) doByHand(advice string) {
+	for _, h := range s.hosts {
+		for what, asked := range map[string]bool{
+			h:               strings.Contains(listAdvice.FindString(advice), s.rig.listedAs(h)),
+			s.configFile(h): strings.Contains(advice, s.rig.confPath()+" from a backup"),
+		} {
+			if undo := s.undo[what]; asked && undo != nil {
+				undo()
+				delete(s.undo, what)
+			}
+		}
+	}
 }
 
 var confirmation = regexp.MustCompile(`-confirm=\w+`)
