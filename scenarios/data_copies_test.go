@@ -221,6 +221,16 @@ func TestAdviceKeepsTheData(t *testing.T) {
 			}
 			require.Contains(in.t, in.report().Diagnoses[0].Choices[0].Commands[0], "-T /data/etcd/member.bak /data/etcd/member")
 		}},
+		{"replaced under the only member", one, "data-not-on-disk", "", "", "old", func(in incident) {
+			in.remove(h10, "member/snap/db")
+			require.NoError(in.t, os.WriteFile(in.file(h10, "member/snap/db"), nil, 0o600))
+		}},
+		{"a copy of another member's data", three, "member-wiped", "", "", "old", func(in incident) {
+			in.stop(h12, h11)
+			in.remove(h12, "member")
+			require.NoError(in.t, os.CopyFS(in.file(h12, "member"), os.DirFS(in.file(h11, "member"))))
+			in.start(h11)
+		}},
 		{"missing WAL", one, "majority-lost", "", "", "old", func(in incident) { in.stop(h10); in.remove(h10, "member/wal") }},
 		{"only data that was set aside", one, "majority-lost", "", "", "old", func(in incident) {
 			in.stop(h10)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/copies"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
 )
 
 // The functions in this file describe a View to package copies. Safeguards and diagnoses both
@@ -223,6 +224,12 @@ func lostAtRestart(v View, name string) string {
 		return fmt.Sprintf("%s has the data of member %s of cluster %s", logDir, ID(who.Member), ID(who.Cluster))
 	case slices.Contains(hv.asked.Globs, db) && len(hv.Facts.Globs[db]) == 0:
 		return db + " does not exist"
+	}
+	for _, p := range hv.Facts.Processes[member.Program] {
+		// After a raft snapshot, etcd has the old and the new file open for a moment.
+		if (p.PID == unit.PID || p.Unit == in.Unit) && len(p.Deleted) > 0 && !slices.Contains(p.Open, p.Deleted[0]) {
+			return p.Deleted[0] + " was replaced by another file"
+		}
 	}
 	return ""
 }

@@ -337,7 +337,7 @@ func noMember(name string) Safeguard {
 	return Safeguard{Name: "no-member", Show: "etcdctl member list",
 		Holds: func(v View) error {
 			m, lives := v.livesOn(name)
-			if !lives {
+			if !lives || servesElsewhere(v, m, name) {
 				return nil
 			}
 			hint := "to remove the member, give its host as the member list has it: removeMember " + v.HostOf(m)
@@ -351,6 +351,16 @@ func noMember(name string) Safeguard {
 			return &Refusal{Host: name, Found: fmt.Sprintf("member %s of cluster %s runs on this host, but its peer URL is %s, not %s", ID(m.ID), ID(v.ClusterID()), strings.Join(m.PeerURLs, ","), v.PeerURL(name)),
 				Needed: "a host without a member", Hint: hint}
 		}}
+}
+
+// servesElsewhere reports whether a member serves from its own data on another machine, so that
+// a host has only a copy of that data.
+func servesElsewhere(v View, m Member, name string) bool {
+	home := v.HostOf(m)
+	here, there := v.hostView(name).Facts, v.hostView(home).Facts
+	who, _ := Identify(logOf(there, v.Spec(home)))
+	return v.hostView(name).Reachable() && v.counts(m) && who.Member == m.ID && there.Units[v.unit(home)].Active == "active" &&
+		(here.BootID != there.BootID || here.System.Hostname != there.System.Hostname)
 }
 
 // livesOn returns the member that responds on a host, or whose data is there.

@@ -220,6 +220,7 @@ type Process struct {
 	Dir     string   // working directory
 	Env     []string // NAME=value
 	Open    []string // its open etcd backends (member/snap/db) and WAL segments, sorted; without deleted ones
+	Deleted []string // its open backends that were deleted or replaced since
 	Problem string   // why some are unknown, such as "Permission denied"
 }
 

@@ -69,17 +69,19 @@ func (m *Machine) system() host.System {
 }
 
 // openData returns the backends and WAL segments that a process has open, as the host names them.
-func (m *Machine) openData(pid int) (open []string) {
+func (m *Machine) openData(pid int) (open, deleted []string) {
 	root, _ := filepath.EvalSymlinks(string(m.root))
 	links, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid)) // none if it has exited
 	for _, link := range links {
 		target, _ := os.Readlink(link)
 		if name, ours := strings.CutPrefix(target, root+"/"); ours && (strings.HasSuffix(target, "/member/snap/db") || path.Ext(name) == ".wal") {
 			open = append(open, "/"+name)
+		} else if ours && strings.HasSuffix(name, "/member/snap/db (deleted)") {
+			deleted = append(deleted, "/"+strings.TrimSuffix(name, " (deleted)"))
 		}
 	}
 	slices.Sort(open)
-	return slices.Compact(open)
+	return slices.Compact(open), deleted
 }
 
 // processes returns the running processes of the programs. The caller holds m.mu.
@@ -99,7 +101,7 @@ func (m *Machine) processes(programs []string) map[string][]host.Process {
 	found := map[string][]host.Process{}
 	for _, p := range all {
 		if name := path.Base(p.Args[0]); slices.Contains(programs, name) {
-			p.Open = m.openData(p.PID)
+			p.Open, p.Deleted = m.openData(p.PID)
 			found[name] = append(found[name], p)
 		}
 	}

@@ -209,7 +209,7 @@ processes() ( # NAME-PATTERN ARGUMENT-PATTERN
 	[ "$links" ] || exit 0
 	begin proclinks 0 are
 	find self/ns/pid $links -maxdepth 0 -printf '%p\0%u\0%l\0' 2>/dev/null
-	find $open \( -lname '*/member/snap/db' -o -lname '*.wal' \) -printf '%p\0\0%l\0' 2>/dev/null
+	find $open \( -lname '*/member/snap/db' -o -lname '*/member/snap/db (deleted)' -o -lname '*.wal' \) -printf '%p\0\0%l\0' 2>/dev/null
 	end
 	begin procfiles 0 are
 	grep -sazH '' $contents

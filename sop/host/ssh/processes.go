@@ -42,7 +42,7 @@ func (t *procTree) readLinks(content []byte) error {
 		if pid, err := strconv.Atoi(r[0]); err == nil {
 			t.owners[pid] = r[1]
 		}
-		t.links[r[0]] = strings.TrimSuffix(r[2], " (deleted)")
+		t.links[r[0]] = r[2]
 		return nil
 	})
 }
@@ -67,13 +67,18 @@ func (t *procTree) processes(programs []string) map[string][]host.Process {
 		}
 		p := host.Process{
 			PID: pid, Unit: serviceOf(strings.Join(t.files[dir+"cgroup"], "")), User: t.owners[pid],
-			Args: t.files[dir+"cmdline"], Exe: t.links[dir+"exe"], Dir: t.links[dir+"cwd"], Env: t.files[dir+"environ"],
+			Args: t.files[dir+"cmdline"], Env: t.files[dir+"environ"],
+			Exe: strings.TrimSuffix(t.links[dir+"exe"], deletedSuffix), Dir: strings.TrimSuffix(t.links[dir+"cwd"], deletedSuffix),
 		}
 		if strings.Join(p.Args[1:], "") == "" { // a title is padded with NULs
 			p.Args = p.Args[:1]
 		}
 		for link, target := range t.links {
-			if strings.HasPrefix(link, dir+"fd/") && target != "" && !slices.Contains(p.Open, target) {
+			switch file, deleted := strings.CutSuffix(target, deletedSuffix); {
+			case !strings.HasPrefix(link, dir+"fd/") || target == "":
+			case deleted:
+				p.Deleted = append(p.Deleted, file)
+			case !slices.Contains(p.Open, target):
 				p.Open = append(p.Open, target)
 			}
 		}
@@ -88,6 +93,9 @@ func (t *procTree) processes(programs []string) map[string][]host.Process {
 	}
 	return found
 }
+
+// deletedSuffix ends a link in /proc to a file that no longer has that name.
+const deletedSuffix = " (deleted)"
 
 // isProbe reports whether a process is a version query or a host.Trial. Observations start
 // those themselves, in parallel with listing the processes.

@@ -122,8 +122,25 @@ func (k Key) String() string {
 	return k.Name
 }
 
+// enumerations has the settings with which etcd exits unless they have one of a few values.
+var enumerations = map[string][]string{
+	"auto-compaction-mode":  {"periodic", "revision"},
+	"initial-cluster-state": {"new", "existing"},
+	"tls-min-version":       {"TLS1.2", "TLS1.3"},
+	"tls-max-version":       {"TLS1.2", "TLS1.3"},
+}
+
 // Parse checks a value in flag syntax and returns its canonical spelling.
 func (k Key) Parse(text string) (string, error) {
+	if k.Name == "auto-compaction-retention" && text != "" {
+		_, notNumber := strconv.Atoi(text)
+		if _, err := time.ParseDuration(text); err != nil && notNumber != nil {
+			return "", fmt.Errorf("%s must be a number or a duration such as 24h, not %q", k, text)
+		}
+	}
+	if allowed := enumerations[k.Name]; allowed != nil && text != "" && !slices.Contains(allowed, text) {
+		return "", fmt.Errorf("%s must be one of %s, not %q", k, strings.Join(allowed, ", "), text)
+	}
 	switch k.Type {
 	case Bool:
 		b, err := strconv.ParseBool(text)

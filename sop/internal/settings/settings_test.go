@@ -102,7 +102,7 @@ func TestEtcdReadsWhatWeWrite(t *testing.T) {
 	require.Equal(t, plain, fields(load("")))
 	samples := map[string]string{
 		"election-timeout": "2000", "log-level": "warn", "log-format": "console", "log-outputs": "stderr", "tls-min-version": "TLS1.3", "tls-max-version": "TLS1.3",
-		"auto-compaction-mode": "revision", "cors": "https://example.org:443", "enable-grpc-gateway": "false",
+		"auto-compaction-mode": "revision", "auto-compaction-retention": "10", "initial-cluster-state": "new", "cors": "https://example.org:443", "enable-grpc-gateway": "false",
 	}
 	untried := []string{"logger", "feature-gates", "enable-log-rotation"} // no second value, not comparable, not valid alone
 	byType := map[settings.Type]string{settings.Text: "x", settings.Int: "7", settings.Duration: "7s", settings.List: "a,b", settings.URLs: "http://127.0.0.1:7", settings.File: "/x"}
@@ -158,6 +158,8 @@ func TestResolve(t *testing.T) {
 		"flag name in a file": {args: "--config-file=f", file: "client-cert-auth: true", want: settings.Values{".client-cert-auth": "true"}},
 		"missing file":        {args: "--config-file=g", err: "not exist"},
 		"broken file":         {args: "--config-file=f", file: "name: [", err: "f: not valid YAML"},
+		"wrong unit":          {args: "--auto-compaction-retention=1d", err: "a duration such as 24h"},
+		"wrong word":          {args: "--tls-min-version=1.3", err: "one of TLS1.2"},
 		"wrong type":          {env: "ETCD_FORCE_NEW_CLUSTER=maybe", err: "env: force-new-cluster must be true or false"},
 	} {
 		t.Run(name, func(t *testing.T) {
