@@ -227,7 +227,7 @@ func (s *simulation) apply(due []sop.Diagnosis) (acted bool, err error) {
 	return acted, nil
 }
 
-var listAdvice = regexp.MustCompile(`add [\d., ]+ to the inventory`)
+var listAdvice = regexp.MustCompile(`add [\w., ]+ to the inventory`)
 
 // doByHand puts back the inventory entries and the files that status asks for.
 func (s *simulation) doByHand(advice string) {
