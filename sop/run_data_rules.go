@@ -249,8 +249,10 @@ func noSecondCluster() Safeguard {
 			if mayRun == 0 {
 				return nil
 			}
+			restoring := v.Admin.Restoring != nil && !v.Admin.Restoring.Done // it has set data and configurations aside
 			size := len(v.survey.hidden) + len(v.statesWhere(func(s memberState) bool {
-				return s.reachable && (s.listed || s.data != dataMissing || len(v.installation(s.host).Next.Values["initial-cluster"]) > 0)
+				return s.reachable && (s.listed || s.data != dataMissing || restoring && v.installation(s.host).Own() ||
+					len(v.installation(s.host).Next.Values["initial-cluster"]) > 0)
 			}))
 			if mayRun < Quorum(size) {
 				return nil

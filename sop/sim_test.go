@@ -126,6 +126,8 @@ func TestSimulationRegressions(t *testing.T) {
 		"an empty cluster gets a new ID":        "2 pigsty new root records; moveLeader 1; wipe 0 1",
 		"a learner has the only copy":           "1 flags new; addMember @42; lose-writes 0; reinstall 0",
 		"wiped members start during a remedy":   "5 pigsty new root; reinstall 1 3 4",
+		"a restore beside a hidden minority":    "3 flags new root; hide 0; reinstall 0 2",
+		"a start beside a partitioned voter":    "5 env; partition 0; stop 1",
 		"corrupt beside wiped":                  "5 pigsty root; lose-writes 0; wipe 1",
 	} {
 		t.Run(name, func(t *testing.T) {

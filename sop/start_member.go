@@ -63,6 +63,11 @@ func revival(v View, names []string) (Plan, error) {
 	}
 	plan := Plan{Needs: needs, Reached: needs, NoCluster: !v.Linear, Parting: names}
 	if v.Linear {
+		for _, m := range v.LivingVoters() { // a partitioned voter cannot write, and the others are needed all the more
+			if v.LookOf(m.ID).Leader == 0 {
+				plan.Parting = append(slices.Clip(plan.Parting), v.HostOf(m))
+			}
+		}
 		return plan, nil
 	}
 	// In the election that follows, a member without its log votes for anyone, even for a
