@@ -25,7 +25,7 @@ func lastingNeeds(v View, a advice) []Safeguard {
 	switch {
 	case a.calls("addMember"):
 		h := a.args[1]
-		return slices.Concat(clusterNeeds(h), membersReachable(v, h), []Safeguard{everyVoterAnswers(), canPromote(h), certificatesGiven(h), linked(h)})
+		return slices.Concat(clusterNeeds(h), membersReachable(v, h), []Safeguard{everyVoterAnswers(), canPromote(h), certificatesGiven(h), peersReach(h)})
 	case a.calls("removeMember"):
 		m, listed := removedBy(v, a)
 		if _, known := v.Wanted.Host(a.args[1]); known && len(v.Alarms()) == 0 { // a removal may disarm one

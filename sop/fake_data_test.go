@@ -9,6 +9,7 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -94,6 +95,9 @@ func (n *node) encode(w *world, name string) ([]byte, error) {
 
 // configured returns the configuration of a machine's next start.
 func (m *machine) configured() (config.Member, error) {
+	if !m.w.tracksData || strings.Contains(m.known, config.ConfPath) { // a host without a sibling gets Pigsty's layout
+		return config.ParseMember(m.file(config.ConfPath).Content)
+	}
 	if m.w.confPath != config.UnitPath {
 		return config.ParseConf(config.FormOf(m.w.confPath), m.file(m.w.confPath).Content)
 	}

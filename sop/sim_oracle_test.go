@@ -43,7 +43,7 @@ func (s *simulation) keysOn(where func(*machine) bool) (set keySet) {
 		if m.proc != nil {
 			set |= keysOf(m.proc.data.writes)
 		}
-		if db := m.files[databaseIn(s.dataDir)]; db != nil && !db.damaged {
+		if db := cmp.Or(m.files[databaseIn(s.dataDir)], m.files[databaseIn(config.DefaultDataDir)]); db != nil && !db.damaged {
 			set |= keysOf(db.data.writes)
 		}
 	}
@@ -122,7 +122,7 @@ func (s *simulation) faults() (visible, other string) {
 			return m.name + " is not a working voter", ""
 		case keysOf(m.proc.data.writes) != keys:
 			return m.name + " has other data than the leader", ""
-		case err != nil || m.files[databaseIn(s.dataDir)] == nil:
+		case err != nil || m.files[databaseIn(conf.DataDir)] == nil:
 			if other = m.name + " would not come back from a restart"; s.Root {
 				return other, ""
 			}
