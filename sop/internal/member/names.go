@@ -47,6 +47,9 @@ func (c Cluster) setNames(nodes []*node) {
 		// A host that is lost is still named in the configurations of the others.
 		if name := peerName(named, n.in.PeerURL); name != "" && len(c.Members) == 0 && !slices.Contains(taken, name) && n.Spec.MemberName == "" {
 			n.in.Name = name
+		} else if n.Spec.MemberName == "" && n.listed != nil { // other hosts must not take the name of one that is joining
+			unnamed = slices.Insert(unnamed, 0, n)
+			continue
 		} else if n.Spec.MemberName == "" {
 			unnamed = append(unnamed, n)
 			continue
