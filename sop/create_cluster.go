@@ -86,7 +86,7 @@ func (p CreateCluster) Plan(v View) (Plan, error) {
 		if t, begun := v.tokenCutOff(); begun && !v.anyExisting() && !slices.Contains([]uint64{v.Admin.ClusterID, v.Admin.seen.Cluster}, expectedCluster(v, t)) {
 			token = t
 		}
-	case p.Clean != nil && *p.Clean && !p.rebuilt(v) && (!v.cutOff() || v.asDescribed() && v.anyExisting()): // a serving cluster may not be recorded on this admin host
+	case p.Clean != nil && *p.Clean && !p.rebuilt(v) && (!v.cutOff() || !v.Exists() && wasInUse(v) || v.asDescribed() && v.anyExisting()): // a serving cluster may not be recorded on this admin host
 		rebuild = true
 	case v.asDescribed() && all.unwaived(all.Holds(v), p.Waive) == nil:
 		if !v.cutOff() {

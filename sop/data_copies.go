@@ -128,6 +128,21 @@ func servingCopy(v View) (copies.Copy, bool) {
 	return c, true
 }
 
+// storedPeers returns the peer URLs in the databases that were read, if no member answers. If no
+// host has data, it returns those in the cluster's newest snapshot.
+func storedPeers(v View) (urls []string) {
+	if v.survey == nil || v.Exists() {
+		return nil
+	}
+	for _, c := range v.survey.onHosts {
+		urls = append(urls, c.Peers...)
+	}
+	if s := v.Admin.Snapshot; s != nil && len(v.survey.onHosts) == 0 && s.ClusterID == cmp.Or(v.Admin.ClusterID, v.Admin.seen.Cluster) {
+		return s.PeerURLs
+	}
+	return urls
+}
+
 // storedVoters returns the peer URLs of the voters in the best database, if no member answers and
 // that database was read. The inventory may be ahead of the member list, or behind it.
 func storedVoters(v View) []string {

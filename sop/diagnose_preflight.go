@@ -69,7 +69,11 @@ func (v View) wouldRefuse(a advice) *Refusal {
 		return v.firstRefusal(lastingNeeds(v, a), a.waived())
 	}
 	if a.calls("startMember", "repairMember", "addMember") {
-		if r := v.firstRefusal([]Safeguard{linked(strings.Split(a.args[1], ",")...)}, nil); r != nil {
+		needs := []Safeguard{linked(strings.Split(a.args[1], ",")...)}
+		if m, _ := v.At(a.args[1]); m.Learner && a.calls("addMember") { // for its promotion
+			needs = append(needs, everyVoterAnswers())
+		}
+		if r := v.firstRefusal(needs, a.waived()); r != nil {
 			return r
 		}
 	}

@@ -69,7 +69,7 @@ func (v View) outage() (id string, f finding) {
 	need := Quorum(v.size())
 	unseen, mayRun := runningUnseen(v)
 	switch {
-	case creationInterrupted(v):
+	case v.Admin.ClusterID == 0 && v.cutOff() && !wasInUse(v):
 		return procedureInterrupted, finding{message: "createCluster was not finished", remedy: []advice{runTarget("createCluster")}}
 	case v.neverCreated() && len(unlocated) == 0:
 		return noCluster, finding{message: "no host of the inventory runs etcd or has its data", remedy: []advice{runTarget("createCluster")}}
@@ -113,17 +113,14 @@ func dataUnlocated(v View, s memberState) bool {
 		!hv.Facts.Dirs[spec.DataDir].Exists && !spec.IsSet("etcd_data") && !spec.IsSet("etcd_seq")
 }
 
-// creationInterrupted reports whether createCluster has to be finished. The configuration alone
-// does not show that: a cluster that was in use may have state new too.
-func creationInterrupted(v View) bool {
-	if v.Admin.ClusterID != 0 || !v.cutOff() {
-		return false
-	}
+// wasInUse reports whether a cluster that is configured like an unfinished createCluster may have
+// served, and was not created from this admin host.
+func wasInUse(v View) bool {
 	used := v.Admin.Snapshot != nil || slices.ContainsFunc(v.reachableNames(), func(h string) bool {
 		c, exists := copyOn(v, h)
 		return exists && !c.Empty || dataHidden(v, h)
 	})
-	return !used || slices.ContainsFunc(v.Admin.Begun, func(typed string) bool { return strings.HasPrefix(typed, "createCluster") })
+	return used && !slices.ContainsFunc(v.Admin.Begun, func(typed string) bool { return strings.HasPrefix(typed, "createCluster") })
 }
 
 // neverCreated reports whether there is no cluster, and none is missing.
@@ -341,7 +338,7 @@ func (v View) strayHosts() (names []string) {
 			add(u)
 		}
 	}
-	for _, u := range storedVoters(v) {
+	for _, u := range storedPeers(v) {
 		add(u)
 	}
 	for _, h := range v.Hosts {

@@ -193,7 +193,7 @@ func (s *Site) readDatabaseOf(ctx context.Context, v View, c *copies.Copy, datab
 	if c.Kind != copies.SetAside {
 		databases[c] = b
 	}
-	c.Inspected, c.Verified, c.Keys, c.Voters = true, true, b.Keys, b.Voters
+	c.Inspected, c.Verified, c.Keys, c.Peers, c.Voters = true, true, b.Keys, b.PeerURLs, b.Voters
 	c.Revision, c.Applied, c.Bound = max(b.Revision, b.Compacted, 1), b.Index, b.Index
 	if c.Kind != copies.Directory {
 		c.Term, c.Last, c.Commit = 0, b.Index, b.Index

@@ -41,9 +41,9 @@ func (s *simulation) follow() {
 		if s.failure != nil || !slices.ContainsFunc(s.listed(), func(h string) bool { return s.w.machines[h].on }) {
 			return // without a host, new ones have to be found
 		}
-		again := last == found[0].rule.id
-		last = found[0].rule.id
-		if !(again && s.doByHand(found[0])) && !s.runRemedies(found) && !slices.ContainsFunc(found, s.doByHand) {
+		now := fmt.Sprint(found[0].rule.id, found[0].remedy, s.Root)
+		byHand := now == last && slices.ContainsFunc(found, s.doByHand)
+		if last = now; !byHand && !s.runRemedies(found) && !slices.ContainsFunc(found, s.doByHand) {
 			s.violates(adviceEnds, "nothing to do about %s", found[0].rule.id)
 		}
 		if s.failure != nil {
@@ -110,7 +110,7 @@ func (s *simulation) doByHand(d diagnosed) (changed bool) {
 			s.logf("%s is added to the inventory", name)
 			changed = true
 		}
-		if m.hidden && mentions(d.manual, "between the admin host and") {
+		if m.hidden && mentions(d.manual, "between the admin host and", "Repair SSH access") {
 			m.hidden, m.reach, changed = false, true, true
 			s.logf("the admin host reaches %s again", name)
 		}

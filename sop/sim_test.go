@@ -129,6 +129,7 @@ func TestSimulationRegressions(t *testing.T) {
 		"a restore beside a hidden minority":    "3 flags new root; hide 0; reinstall 0 2",
 		"a start beside a partitioned voter":    "5 env; partition 0; stop 1",
 		"a joining member keeps its name":       "3 env new root; addMember @26; damage-db 0",
+		"only a snapshot names the cluster":     "1 pigsty records; addMember @23; unlist 0",
 		"corrupt beside wiped":                  "5 pigsty root; lose-writes 0; wipe 1",
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -36,7 +36,8 @@ type Copy struct {
 	Inspected bool     // there was an attempt to read its files
 	Verified  bool     // its database was read from end to end, and is intact
 	Keys      int      // live keys, if it is Verified
-	Voters    []string // their peer URLs, if it is Verified
+	Peers     []string // the peer URLs of all members, if it is Verified
+	Voters    []string // those of the voters
 	Damage    string   // what is wrong with its database
 	WALDamage string
 
