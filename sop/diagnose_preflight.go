@@ -106,7 +106,7 @@ func (v View) firstRefusal(needs []Safeguard, waived []string) *Refusal {
 		why := s.unwaived(s.Holds(v), waived)
 		r, refused := errors.AsType[*Refusal](why)
 		if why != nil && v.examined && s.Passing == Electing { // Examine has already waited for an election
-			if _, led := v.Leader(); refused && r.Host != "" || v.Linear && !led {
+			if _, led := v.Leader(); refused && r.Host != "" || !led && (v.Linear || s.Name == "quorum") {
 				r, _ = errors.AsType[*Refusal](refusalOf(s, why))
 				return r
 			}

@@ -84,7 +84,7 @@ func (v View) outage() (id string, f finding) {
 		return clusterUnreachable, f
 	case len(v.LivingVoters())+intact >= need && (mayRun == 0 || len(v.strayHosts()) == 0):
 		return quorumLost, v.revive(voters)
-	case mayRun > 0 && (len(v.LivingVoters())+intact+mayRun >= need || away > 0):
+	case mayRun > 0 && (len(v.LivingVoters())+intact+mayRun >= need || away > 0 || len(v.strayHosts()) > 0):
 		return clusterUnreachable, finding{message: unseen, remedy: v.revive(voters).remedy,
 			manual: "To go on, " + reachUnseen(v) + ". Do not restore a snapshot: the cluster may be serving."}
 	case len(unlocated) > 0:

@@ -130,6 +130,8 @@ func TestSimulationRegressions(t *testing.T) {
 		"a start beside a partitioned voter":    "5 env; partition 0; stop 1",
 		"a joining member keeps its name":       "3 env new root; addMember @26; damage-db 0",
 		"only a snapshot names the cluster":     "1 pigsty records; addMember @23; unlist 0",
+		"no leader for addMember":               "2 pigsty root; partition 0; unlist 1",
+		"the only data is not in the inventory": "4 yaml new root; reinstall 0 2 3; unlist 1",
 		"corrupt beside wiped":                  "5 pigsty root; lose-writes 0; wipe 1",
 	} {
 		t.Run(name, func(t *testing.T) {
