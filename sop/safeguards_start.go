@@ -45,6 +45,9 @@ func (p Plan) guardStarts(v View) Plan {
 			p.Needs = slices.Concat(p.Needs, startNeeds(t.host, planned))
 			if c, err := planned(v).Resolve(); err == nil {
 				p.Warnings = slices.Concat(p.Warnings, ignoredDangers(t.host, c))
+				if _, err := (member.Installation{Next: c}).Configured(); err != nil { // as when an optional environment file is missing
+					p.Needs = append(p.Needs, readsConfiguration(t.host))
+				}
 			}
 		}
 	}
@@ -115,8 +118,8 @@ func startNeeds(name string, reader func(View) *member.Reader) []Safeguard {
 	fsync := Safeguard{Name: "fsync", Show: show, Risk: riskOf("fsync"), Holds: off("unsafe-no-fsync")}
 	readable := Safeguard{Name: "settings-readable", Show: show, Risk: riskOf("settings-readable"),
 		Holds: func(v View) error {
-			c, err := reader(v).Resolve()
-			if _, err = (member.Installation{Next: c, Problem: err}).Configured(); err == nil || isHidden(err) {
+			_, err := reader(v).Resolve()
+			if err == nil || isHidden(err) {
 				return err
 			}
 			return &Refusal{Host: name, Found: unreadableSettings(name, err), Needed: "a configuration that can be checked before etcd starts with it",

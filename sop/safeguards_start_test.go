@@ -196,7 +196,7 @@ func TestMemberIsNotRestartedWithoutItsOptionalEnvironmentFile(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		g.putFile(hosts[1], testDropIn, withoutFile+"\nEnvironment=ETCD_DATA_DIR=/data/etcd\nEnvironmentFile=-/etc/default/etcd")
-		require.Contains(g.t, g.refusal(g.operator(), Restart{Since: time.Now()}, "settings-readable").Found, "without the member's URLs")
+		require.Contains(g.t, g.refusal(g.operator(), Restart{Since: time.Now()}, "unit-configuration").Found, "without the member's configuration")
 		require.Contains(g.t, ReportOf(g.lookAtHosts()).Text(), "/etc/default/etcd does not exist")
 	})
 }

@@ -259,8 +259,8 @@ func readsConfiguration(name string) Safeguard {
 				return nil
 			}
 			u := v.hostView(name).Facts.Units[l.Unit]
-			return &Refusal{Host: name, Found: fmt.Sprintf("%s, which comes from the package, starts etcd without the member's configuration", u.Path), Needed: "a unit that starts etcd with its configuration",
-				Hint: "install such a unit as " + l.UnitPath() + ", then run the same command again; the old etcd keeps running meanwhile"}
+			return &Refusal{Host: name, Found: fmt.Sprintf("%s starts etcd without the member's configuration", u.Path), Needed: "a unit that starts etcd with its configuration",
+				Hint: "if " + l.Conf + " is missing: repairMember " + name + "; if a package has replaced the unit, install yours as " + l.UnitPath() + ", then run the same command again; the old etcd keeps running meanwhile"}
 		}}
 }
 

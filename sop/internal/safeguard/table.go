@@ -126,7 +126,7 @@ var safeguardTopics = []struct {
 		{"sound-release", "with authentication enabled, VERSION is not 3.5.28 or 3.6.9, which return the member list only to root",
 			"clients that log in as a user other than root cannot read the member list"},
 		{"options-known", "the unit passes no option that VERSION has removed, since etcd would not start", ""},
-		{"unit-configuration", "the unit starts the new etcd with the host's configuration; a package may have installed one that does not",
+		{"unit-configuration", "the unit starts etcd with the member's configuration; a package may have replaced the unit, or an optional environment file may be missing",
 			"etcd starts with its default settings instead of as this member, and may form a new cluster"},
 		{"settings-known", "the configuration has no setting that VERSION has removed",
 			"etcd silently ignores these settings"},
