@@ -33,16 +33,17 @@ func filesNamed() Safeguard {
 			l := v.layout(anyHost)
 			for _, m := range v.byHost() {
 				h := v.HostOf(m)
-				if err := v.hiddenOn(h, l.Conf); err != nil {
+				file := v.layout(h).Conf
+				if err := v.hiddenOn(h, file); err != nil {
 					return err
 				}
 				hv := v.hostView(h)
-				if !hv.Facts.Files[l.Conf].Exists {
+				if !hv.Facts.Files[file].Exists {
 					continue // the host is unreachable (another safeguard checks that), or etcd is configured by options
 				}
 				conf, err := v.installation(hv.Name).Configured()
 				if err != nil {
-					return &Refusal{Host: h, Found: err.Error(), Needed: "a configuration that can be read", Hint: "correct " + l.Conf + " on this host"}
+					return &Refusal{Host: h, Found: err.Error(), Needed: "a configuration that can be read", Hint: "correct " + file + " on this host"}
 				}
 				peer := config.TLSFiles{CAFile: conf.CAFile, CertFile: conf.CertFile}
 				if conf.PeerTLS != nil {
@@ -52,7 +53,7 @@ func filesNamed() Safeguard {
 					{conf.CAFile, l.CA, "etcd_ca_file"}, {peer.CAFile, l.CA, "etcd_ca_file"}, {conf.CertFile, l.Cert, "etcd_cert_file"}, {peer.CertFile, l.Cert, "etcd_cert_file"},
 				} {
 					if f.named != "" && f.named != f.given && !isManagedCert(v, h, f.named) {
-						return &Refusal{Host: h, Found: fmt.Sprintf("%s uses %s, but the rotation would change %s", l.Conf, f.named, f.given), Needed: "the same CA file and certificate for client and peer connections",
+						return &Refusal{Host: h, Found: fmt.Sprintf("%s uses %s, but the rotation would change %s", file, f.named, f.given), Needed: "the same CA file and certificate for client and peer connections",
 							Hint: fmt.Sprintf("if all members use that file for both, set %s: %s in the inventory; "+
 								"otherwise configure them to use %s, and run restart", f.variable, f.named, f.given)}
 					}

@@ -210,6 +210,14 @@ func TestRotateCARefusals(t *testing.T) {
 			clients, peers, _ := strings.Cut(g.content(hosts[2], config.ConfPath), "peer-transport-security")
 			write(hosts[2], config.ConfPath, clients+"peer-transport-security"+strings.Replace(peers, config.ServerCertPath, "/etc/etcd/peer.crt", 1))(g)
 		}},
+		{"a separate peer CA file on a member with its own configuration path", "named-files", Trust, plain, func(g *ground) {
+			const moved = "/etc/etcd/member.yml"
+			clients, peers, _ := strings.Cut(g.content(hosts[2], config.ConfPath), "peer-transport-security")
+			g.putFile(hosts[2], moved, clients+"peer-transport-security"+strings.Replace(peers, config.CAPath, "/etc/etcd/peer-ca.crt", 1))
+			g.putFile(hosts[2], "/etc/etcd/peer-ca.crt", g.content(hosts[2], config.CAPath))
+			write(hosts[2], config.UnitPath, strings.ReplaceAll(g.content(hosts[2], config.UnitPath), config.ConfPath, moved))(g)
+			delete(g.w.machines[hosts[2]].files, config.ConfPath)
+		}},
 		{"a client's host is away", "clients-reachable", Trust, plain, func(g *ground) { g.w.machines[pgHosts[1]].reach = false }},
 		{"a client's CA is not to be read", "trust-file", Trust, plain, write(pgHosts[1], clientCA, "none")},
 		{"a client has another CA", "trust-file", Trust, plain, func(g *ground) { write(pgHosts[1], clientCA, string(newCA(g, "other").CertPEM))(g) }},
