@@ -109,7 +109,7 @@ func (in incident) force(names ...string) {
 		in.configure(name, "data-dir:", "force-new-cluster: true\ndata-dir:")
 		in.start(name)
 		in.configure(name, "force-new-cluster: true\n", "")
-		in.stop(name) // or it would tell the next one that it has been removed
+		in.stop(name) // otherwise it would notify the next member of its removal
 	}
 	in.start(names...)
 }

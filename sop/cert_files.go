@@ -152,12 +152,6 @@ func (s *Site) prepareTLSWrite(ctx context.Context, a Act, w host.WriteFile, v V
 	})
 }
 
-// backupOf copies a file to a name that is made from its content, so that it replaces no
-// other copy.
-func backupOf(file string, f host.File) host.WriteFile {
-	return host.WriteFile{Path: config.KeptPath(file) + "." + Digest(string(f.Content)), Content: f.Content, Owner: f.Owner, Group: f.Group, Mode: f.Mode, Secret: true}
-}
-
 // tlsFile returns a file from the View, or from its host if it is a key.
 func (s *Site) tlsFile(ctx context.Context, v View, name, file string) (host.File, error) {
 	h := v.hostView(name)

@@ -37,11 +37,7 @@ func (s *Site) updateCertRecord(update func(*certRecord)) error {
 	defer s.adminMu.Unlock()
 	r := s.certRecord()
 	update(&r)
-	b, err := json.MarshalIndent(r, "", "  ")
-	if err == nil {
-		err = s.noteIn(s.certRecordPath(), b)
-	}
-	if err != nil {
+	if err := writeRecord(s, s.certRecordPath(), r); err != nil {
 		return fmt.Errorf("record the certificates: %w", err)
 	}
 	return nil

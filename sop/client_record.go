@@ -70,11 +70,7 @@ func (s *Site) clientRecord() ClientRecord {
 }
 
 func (s *Site) keepClientRecord(r ClientRecord) error {
-	b, err := json.MarshalIndent(r, "", "  ")
-	if err == nil {
-		err = s.noteIn(s.clientRecordPath(), b)
-	}
-	if err != nil {
+	if err := writeRecord(s, s.clientRecordPath(), r); err != nil {
 		return fmt.Errorf("record the clients' endpoints: %w", err)
 	}
 	return nil

@@ -106,7 +106,7 @@ func clientURLWrong(v View, s memberState) *finding {
 
 func configUnusable(v View, s memberState) *finding {
 	problem := v.configProblem(s)
-	if problem == "" || s.look.Answers() && !s.unit.Runs() { // something else than the unit runs it
+	if problem == "" || s.look.Answers() && !s.unit.Runs() { // etcd runs outside the unit
 		return nil
 	}
 	return &finding{message: fmt.Sprintf("etcd on %s cannot start: %s", s.host, problem), remedy: repairing(s)}

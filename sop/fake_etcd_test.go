@@ -36,7 +36,7 @@ import (
 type cluster struct {
 	w  *world
 	id uint64
-	// history tells apart the clusters with one ID. That of the first equals the ID.
+	// history distinguishes clusters that share an ID. For the first one, it equals the ID.
 	history  uint64
 	restored bool
 	writes   []clientWrite     // in its log

@@ -175,7 +175,7 @@ func placed(h inventory.Host, in *member.Installation) inventory.Host {
 	return h
 }
 
-// A contradiction is a layout variable that says something else than its host.
+// A contradiction is a layout variable that disagrees with its host.
 type contradiction struct{ host, variable, declared, found string }
 
 func (c contradiction) aboutData() bool {

@@ -174,7 +174,7 @@ func renderConf(v View, name string, m config.Member) ([]byte, error) {
 		content = unitContent(&in)
 	}
 	in.Next, _ = withPlannedUnit(v, name).Assuming(in.Conf, content).Resolve() // settings-readable reports the error
-	have, want := in.Next.Values, settings.FromVariables(config.Variables(m.RenderConf(config.Env)))
+	have, want := in.Next.Values, renderedSettings(m)
 	changes := settings.Values{}
 	for _, key := range slices.Concat(have.Names(), want.Names()) {
 		if k := settings.Lookup(key); k.Class != settings.Unknown && !k.Equal(have[key], want[key]) && in.Editable(content, key) {
@@ -182,6 +182,11 @@ func renderConf(v View, name string, m config.Member) ([]byte, error) {
 		}
 	}
 	return in.Edit(content, changes)
+}
+
+// renderedSettings returns the settings that a member's configuration sets.
+func renderedSettings(m config.Member) settings.Values {
+	return settings.FromVariables(config.Variables(m.RenderConf(config.Env)))
 }
 
 // plannedSettings is the effective configuration of a host once it has its unit and the
@@ -203,7 +208,7 @@ func plainUnit(v View, a Install) []Safeguard {
 	}
 	m := v.memberConf(a)
 	got, err := plannedSettings(v, name, m)
-	want, conf := settings.FromVariables(config.Variables(m.RenderConf(config.Env))), v.layout(name).Conf
+	want, conf := renderedSettings(m), v.layout(name).Conf
 	for _, key := range want.Names() {
 		k := settings.Lookup(key)
 		matters := k.Class == settings.PerMember || key == "initial-cluster" || key == "initial-cluster-state" || key == "initial-cluster-token" && a.State == config.StateNew
@@ -235,7 +240,7 @@ func editPeers(in *member.Installation, content []byte, peers []config.Peer) ([]
 	}
 	changes := settings.Values{}
 	if sortPeers(now.Initial); !slices.Equal(now.Initial, peers) {
-		changes = settings.FromVariables(config.Variables(config.Member{Initial: peers}.RenderConf(config.Env)))
+		changes = renderedSettings(config.Member{Initial: peers})
 	}
 	if now.State != state {
 		changes["initial-cluster-state"] = state

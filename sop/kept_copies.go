@@ -45,16 +45,13 @@ func keep(id StepID, v View, h, file, title string, or ...Condition) []Step {
 	if !f.Exists || f.Problem != "" || f.Real == "/dev/null" || len(f.Content) == 0 {
 		return nil
 	}
-	copyOf := func(f host.File, to string) On {
-		return On{h, host.WriteFile{Path: to, Content: f.Content, Owner: f.Owner, Group: f.Group, Mode: f.Mode, Secret: true}}
-	}
-	step := Step{ID: id, Title: title, Host: h, Act: copyOf(f, to), Until: either(append(or, fileGone(h, file), hasContent(h, to, f.Content))...)}
+	step := Step{ID: id, Title: title, Host: h, Act: On{h, writeCopy(f, to)}, Until: either(append(or, fileGone(h, file), hasContent(h, to, f.Content))...)}
 	earlier := files[to]
 	if len(earlier.Content) == 0 || bytes.Equal(earlier.Content, f.Content) {
 		return []Step{step}
 	}
-	to += "." + Digest(string(earlier.Content))
-	return []Step{{ID: id, Title: strings.Replace(title, "back up", "back up the previous backup of", 1), Host: h, Act: copyOf(earlier, to), Until: either(step.Until, matched(h, earlierCopies(file), to))}, step}
+	backup := backupOf(file, earlier)
+	return []Step{{ID: id, Title: strings.Replace(title, "back up", "back up the previous backup of", 1), Host: h, Act: On{h, backup}, Until: either(step.Until, matched(h, earlierCopies(file), backup.Path))}, step}
 }
 
 // earlierCopies is the pattern of the copies that later ones have displaced.
@@ -84,4 +81,14 @@ func etcdsOwnFile(v View, name string) []Safeguard {
 	r := &Refusal{Host: name, Found: "etcd_conf names " + file + ", which has no setting of etcd", Needed: "a configuration of etcd at that path, or no file", Hint: "correct or remove etcd_conf in the inventory"}
 	s := Safeguard{Name: "known-layout", Show: shell.Join("less", file), Holds: func(View) error { return r }}
 	return []Safeguard{s}
+}
+
+// backupOf copies a file to a name that is made from its content, so that it replaces no
+// other copy.
+func backupOf(file string, f host.File) host.WriteFile {
+	return writeCopy(f, config.KeptPath(file)+"."+Digest(string(f.Content)))
+}
+
+func writeCopy(f host.File, to string) host.WriteFile {
+	return host.WriteFile{Path: to, Content: f.Content, Owner: f.Owner, Group: f.Group, Mode: f.Mode, Secret: true}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -161,6 +162,15 @@ func (s *Site) remember(id uint64) error {
 		return fmt.Errorf("record the cluster ID: %w", err)
 	}
 	return nil
+}
+
+// writeRecord stores a record as JSON in a state file.
+func writeRecord[R certRecord | ClientRecord | Restoring](s *Site, path string, r R) error {
+	b, err := json.MarshalIndent(r, "", "  ")
+	if err != nil {
+		return err
+	}
+	return s.noteIn(path, b)
 }
 
 // noteIn atomically writes content and a newline to a state file for later runs. If the disk

@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
@@ -76,7 +77,7 @@ func searchesClients(scope Scope, known HostView) bool {
 }
 
 // askForClients adds what is needed about the clients on a host to q, and returns what is new.
-func askForClients(q *host.Question, v View, h HostView, search bool) (more host.Question) {
+func askForClients(q *host.Question, v View, h HostView, search bool) host.Question {
 	var need host.Question
 	if search {
 		need = clients.Question(h.Facts, v.Wanted.ClientFiles[h.Name])
@@ -99,18 +100,12 @@ func askForClients(q *host.Question, v View, h HostView, search bool) (more host
 		if search || len(q.Programs) > 0 { // programs that are left out would be dropped from the facts
 			need.Programs = vipManagers(h)
 		}
-		more.Addrs, q.Addrs = !q.Addrs, true
+		need.Addrs = true
 	}
-	add := func(to *[]string, names []string) (added []string) {
-		for _, name := range names {
-			if name != "" && !slices.Contains(*to, name) {
-				*to, added = append(slices.Clip(*to), name), append(added, name)
-			}
-		}
-		return added
+	more := member.Extend(q, need)
+	if need.Addrs && !q.Addrs {
+		more.Addrs, q.Addrs = true, true
 	}
-	more.Files, more.Units, more.Globs = add(&q.Files, need.Files), add(&q.Units, need.Units), add(&q.Globs, need.Globs)
-	more.HTTP, more.Programs, more.Processes = add(&q.HTTP, need.HTTP), add(&q.Programs, need.Programs), add(&q.Processes, need.Processes)
 	return more
 }
 
@@ -129,7 +124,7 @@ func findClients(ctx context.Context, on host.Host, h HostView, v View, scope Sc
 			h.clients = rankedClients(h, v.Wanted.ClientFiles[h.Name], last)
 		}
 		more := askForClients(&h.asked, v, h, search)
-		if len(more.Files)+len(more.Units)+len(more.Globs)+len(more.HTTP)+len(more.Programs) == 0 {
+		if member.AsksNothing(more) {
 			break
 		}
 		rest, err := on.Look(ctx, more)

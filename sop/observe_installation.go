@@ -93,7 +93,7 @@ func readNamedFiles(ctx context.Context, v View, h host.Host, spec inventory.Hos
 			found = discover(v, spec, *facts, found)
 			more = member.Extend(asked, found.paths)
 		}
-		if asksNothing(more) {
+		if member.AsksNothing(more) {
 			break
 		}
 		rest, err := h.Look(ctx, more)
@@ -120,10 +120,6 @@ func readNamedFiles(ctx context.Context, v View, h host.Host, spec inventory.Hos
 // guessedDir is the problem of a data directory whose path only root could confirm.
 const guessedDir = "permission denied for the configuration that names it"
 
-func asksNothing(q host.Question) bool {
-	return len(q.Units)+len(q.Files)+len(q.Sums)+len(q.Dirs)+len(q.Globs) == 0
-}
-
 // sameQuestion compares two questions, apart from the order of their paths.
 func sameQuestion(a, b host.Question) bool {
 	for _, q := range []*host.Question{&a, &b} {
@@ -141,7 +137,7 @@ func misasked(v View, h HostView) bool {
 		return false
 	}
 	in, paths := v.installation(h.Name), h.found.paths
-	return h.found.assumed != placementOf(in) || !asksNothing(member.Extend(&paths, installationQuestion(in)))
+	return h.found.assumed != placementOf(in) || !member.AsksNothing(member.Extend(&paths, installationQuestion(in)))
 }
 
 // corrected repeats an observation that has looked in the wrong places. That happens once in

@@ -79,7 +79,7 @@ func (s *Site) glimpseAt(ctx context.Context, v View, spec inventory.Host, g Gli
 	}
 	hv.found = discover(v, spec, hv.Facts, known.found)
 	asked := known.asked
-	return hv, asksNothing(member.Extend(&asked, hv.found.paths))
+	return hv, member.AsksNothing(member.Extend(&asked, hv.found.paths))
 }
 
 // knows reports whether everything in a Glimpse was queried before. It does not check sums and

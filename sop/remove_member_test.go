@@ -22,7 +22,7 @@ func TestRemoveWrong(t *testing.T) {
 		{"and large, and etcd knows", func(g *ground, wrong string) { g.etcd().dbSize = 2 * hashable; g.alarm(wrong) }, "remove disarm", "treated as a failed member"},
 		{"and leads", func(g *ground, wrong string) { g.lead(wrong); g.alarm(wrong) }, "remove disarm", "treated as a failed member"},
 		{"and etcd blames all", func(g *ground, _ string) { g.alarm(hosts[0]); g.alarm(hosts[1]); g.alarm(hosts[2]) }, "remove disarm disarm disarm", ""},
-		{"and etcd blames nobody", func(g *ground, _ string) { g.etcd().alarms[0] = "CORRUPT" }, "remove disarm", ""},
+		{"and the alarm names no member", func(g *ground, _ string) { g.etcd().alarms[0] = "CORRUPT" }, "remove disarm", ""},
 		{"and is dead", func(g *ground, wrong string) { g.alarm(wrong); g.w.machines[wrong].kill() }, "remove disarm", ""},
 		{"and is off", func(g *ground, wrong string) { g.alarm(wrong); g.w.machines[wrong].powerOff() }, "remove disarm", "purgeHost"},
 		{"and is gone, and its alarm not", func(g *ground, wrong string) {

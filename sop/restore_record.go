@@ -101,11 +101,7 @@ func (s *Site) restoring() *Restoring {
 }
 
 func (s *Site) noteRestoring(r Restoring) error {
-	b, err := json.MarshalIndent(r, "", "  ")
-	if err == nil {
-		err = s.noteIn(s.restoringPath(), b)
-	}
-	if err != nil {
+	if err := writeRecord(s, s.restoringPath(), r); err != nil {
 		return fmt.Errorf("record the restore: %w", err)
 	}
 	return nil

@@ -138,14 +138,14 @@ func openSteps(p Plan, v View) []Step {
 func (o Ending) walkAway(open []Step) string {
 	v, n := o.Result.View, o.Result.View.Votes()
 	const yes, no = "Safe to walk away: ", "NOT safe to walk away: "
-	down := v.notServing()
+	down, risk := v.notServing(), dataAtRisk(v)
 	switch {
 	case errors.Is(o.Err, ErrUndecided):
 		return no + "a change was sent, and it is not yet known whether it took effect."
-	case down == "" && o.Err == nil && dataAtRisk(v) != "":
-		return no + "the goal is reached, but " + dataAtRisk(v) + "."
-	case down == "" && !o.Result.Changed && dataAtRisk(v) != "":
-		return no + "nothing was changed, but " + dataAtRisk(v) + "."
+	case down == "" && o.Err == nil && risk != "":
+		return no + "the goal is reached, but " + risk + "."
+	case down == "" && !o.Result.Changed && risk != "":
+		return no + "nothing was changed, but " + risk + "."
 	case o.Err == nil && (down == "" && n.Dead == 0 || o.meantToBeGone()):
 		return yes + "the goal is reached."
 	case o.Err == nil && down == "" && n.Spare() < 1:

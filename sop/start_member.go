@@ -89,7 +89,7 @@ func readyUnit(v View, h string) []Step {
 	boots := enable(v, h)
 	boots.Until = enabled(h, "enabled", "static", "enabled-runtime", "alias", "indirect", "generated")
 	return []Step{
-		{ID: StepUnmaskUnit, Title: "unmask the unit", Host: h, Act: On{h, host.Systemctl{Verb: host.Unmask, Unit: v.unit(h)}}, Until: notMasked(h)},
+		unmaskUnit(v, h),
 		daemonReload(h),
 		boots,
 		resetFailed(v, h),

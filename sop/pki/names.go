@@ -142,8 +142,5 @@ func SelfIssued(certPEM []byte) bool {
 // Serves reports whether a certificate's extended key usage allows a server to present it.
 func Serves(certPEM []byte) bool {
 	parsed, err := parseCerts(certPEM)
-	return err == nil && (len(parsed[0].ExtKeyUsage) == 0 && len(parsed[0].UnknownExtKeyUsage) == 0 ||
-		slices.ContainsFunc(parsed[0].ExtKeyUsage, func(u x509.ExtKeyUsage) bool {
-			return u == x509.ExtKeyUsageServerAuth || u == x509.ExtKeyUsageAny
-		}))
+	return err == nil && certs.Allows(parsed[0], x509.ExtKeyUsageServerAuth)
 }

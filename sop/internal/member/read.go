@@ -323,8 +323,8 @@ func (r *Reader) template(s Start, c settings.Config) Template {
 	return t
 }
 
-// Extend adds units, files, sums, directories and patterns to a question, and returns
-// those that are new.
+// Extend adds the units, paths, URLs, programs and processes of more to a question, and
+// returns those that are new.
 func Extend(q *host.Question, more host.Question) host.Question {
 	add := func(to *[]string, names []string) (added []string) {
 		for _, name := range names {
@@ -335,5 +335,14 @@ func Extend(q *host.Question, more host.Question) host.Question {
 		*to = append(slices.Clip(*to), added...)
 		return added
 	}
-	return host.Question{Units: add(&q.Units, more.Units), Files: add(&q.Files, more.Files), Sums: add(&q.Sums, more.Sums), Dirs: add(&q.Dirs, more.Dirs), Globs: add(&q.Globs, more.Globs)}
+	return host.Question{
+		Units: add(&q.Units, more.Units), Files: add(&q.Files, more.Files), Sums: add(&q.Sums, more.Sums), Dirs: add(&q.Dirs, more.Dirs), Globs: add(&q.Globs, more.Globs),
+		HTTP: add(&q.HTTP, more.HTTP), Programs: add(&q.Programs, more.Programs), Processes: add(&q.Processes, more.Processes),
+	}
+}
+
+// AsksNothing reports whether a result of Extend needs no further inspection. Processes do not
+// count: only the first inspection lists them.
+func AsksNothing(q host.Question) bool {
+	return len(q.Units)+len(q.Files)+len(q.Sums)+len(q.Dirs)+len(q.Globs)+len(q.HTTP)+len(q.Programs) == 0
 }

@@ -117,7 +117,7 @@ func (s Survey) read(ctx context.Context, h *Host) error {
 		if port, err := strconv.Atoi(parse(r.PeerURL).Port()); err == nil {
 			asked.Callers = []int{port}
 		}
-		if more := member.Extend(&asked, r.Needed); len(slices.Concat(more.Units, more.Files, more.Sums, more.Dirs, more.Globs)) == 0 {
+		if member.AsksNothing(member.Extend(&asked, r.Needed)) {
 			break
 		}
 	}
