@@ -32,29 +32,29 @@ type keeper interface {
 	UserGrantRole(ctx context.Context, user, role string) (*clientv3.AuthUserGrantRoleResponse, error)
 }
 
-// usersRows returns the rows that give all clients of a cluster credentials before
+// usersInvocations returns the invocations that give all clients of a cluster credentials before
 // authentication is enabled.
-func usersRows() []row {
-	return []row{
-		{name: "create users", check: func(ctx context.Context, s *stage, _ Outcome) error { return s.usersReady(ctx) }},
+func usersInvocations() []invocation {
+	return []invocation{
+		{name: "create users", check: func(ctx context.Context, s *executor, _ Outcome) error { return s.usersReady(ctx) }},
 		{command: "clientEnv -install=true", name: "clientEnv, with a user for etcdctl"},
 	}
 }
 
-// rootRows give the twin of createCluster -auth a password of its own. The load logs in as
+// rootInvocations give the twin of createCluster -auth a password of its own. The load logs in as
 // root, the only user of a new cluster.
-func rootRows(args []string) []row {
+func rootInvocations(args []string) []invocation {
 	if !slices.Contains(args, "-auth") && !slices.Contains(args, "-auth=true") {
 		return nil
 	}
-	return []row{{name: "a password for root", check: func(_ context.Context, s *stage, _ Outcome) error {
+	return []invocation{{name: "a password for root", check: func(_ context.Context, s *executor, _ Outcome) error {
 		s.logIn(rootUser)
 		return nil
 	}}}
 }
 
 // logIn gives etcdrill root's password, and makes the load log in as a user.
-func (s *stage) logIn(load string) {
+func (s *executor) logIn(load string) {
 	s.rig.Password, s.user = labPassword, load
 	if s.env == nil {
 		s.env = map[string]string{}
@@ -65,7 +65,7 @@ func (s *stage) logIn(load string) {
 // usersReady prepares all clients for authentication. It gives root's password to etcdrill and
 // to etcdctl on the members, and removes etcdctl's environment file so that it is written
 // again. It creates users for the workload and for PostgreSQL that may write their own keys.
-func (s *stage) usersReady(ctx context.Context) error {
+func (s *executor) usersReady(ctx context.Context) error {
 	s.logIn(loadUser)
 	for _, h := range s.intended {
 		f := config.PassFile()
@@ -73,7 +73,7 @@ func (s *stage) usersReady(ctx context.Context) error {
 			host.WriteFile{Path: f.Path, Content: []byte(labPassword), Owner: f.Owner, Group: f.Group, Mode: f.Mode, Secret: true},
 			host.RemoveFile{Path: config.EnvPath},
 		} {
-			if err := s.rig.ground.Host(h).Do(ctx, a); err != nil {
+			if err := s.rig.backend.Host(h).Do(ctx, a); err != nil {
 				return fmt.Errorf("configure a user for etcdctl on %s: %w", h, err)
 			}
 		}
@@ -85,7 +85,7 @@ func (s *stage) usersReady(ctx context.Context) error {
 }
 
 // mayWrite creates a user that may read and write the keys under a prefix.
-func (s *stage) mayWrite(ctx context.Context, user, prefix string) error {
+func (s *executor) mayWrite(ctx context.Context, user, prefix string) error {
 	return s.makeUser(ctx, user, user, func(k keeper) error {
 		if _, err := k.RoleAdd(ctx, user); err != nil {
 			return err
@@ -97,7 +97,7 @@ func (s *stage) mayWrite(ctx context.Context, user, prefix string) error {
 
 // deputise makes etcdrill log in as a second user with the root role, as at sites that reserve
 // root's password for emergencies.
-func (s *stage) deputise(ctx context.Context) error {
+func (s *executor) deputise(ctx context.Context) error {
 	if err := s.makeUser(ctx, deputyUser, rootRole, func(keeper) error { return nil }); err != nil {
 		return fmt.Errorf("create a second admin user: %w", err)
 	}
@@ -106,7 +106,7 @@ func (s *stage) deputise(ctx context.Context) error {
 }
 
 // makeUser creates a user, calls makeRole, and grants the role to the user.
-func (s *stage) makeUser(ctx context.Context, user, role string, makeRole func(k keeper) error) error {
+func (s *executor) makeUser(ctx context.Context, user, role string, makeRole func(k keeper) error) error {
 	etcd, err := s.rig.member(ctx, s.intended[0])
 	if err != nil {
 		return err
@@ -129,15 +129,15 @@ func (s *stage) makeUser(ctx context.Context, user, role string, makeRole func(k
 // asksForUsers checks that every member rejects a request without credentials. asksNobody
 // checks that every member accepts it.
 func asksForUsers() Inspection {
-	return Inspection{"asks-for-users", func(ctx context.Context, s *stage) error { return s.withoutUser(ctx, rpctypes.ErrUserEmpty) }}
+	return Inspection{"asks-for-users", func(ctx context.Context, s *executor) error { return s.withoutUser(ctx, rpctypes.ErrUserEmpty) }}
 }
 
 func asksNobody() Inspection {
-	return Inspection{"asks-nobody", func(ctx context.Context, s *stage) error { return s.withoutUser(ctx, nil) }}
+	return Inspection{"asks-nobody", func(ctx context.Context, s *executor) error { return s.withoutUser(ctx, nil) }}
 }
 
 // withoutUser sends a request without credentials to every member and expects the error want.
-func (s *stage) withoutUser(ctx context.Context, want error) error {
+func (s *executor) withoutUser(ctx context.Context, want error) error {
 	dial, err := s.rig.dialAs(embedded.Client, "", "")
 	if err != nil {
 		return err

@@ -302,11 +302,11 @@ func throughputRound(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// memberRows returns rows that change the membership of a three-member cluster. Each change
+// memberInvocations returns invocations that change the membership of a three-member cluster. Each change
 // starts after etcd's HealthInterval has passed, and follows a quiet window about as long as
 // the change.
-func memberRows(context.Context, *stage) ([]row, error) {
-	return []row{
+func memberInvocations(context.Context, *executor) ([]invocation, error) {
+	return []invocation{
 		{name: "CreateCluster", command: "createCluster"},
 		{name: "AddMember", command: "addMember 10.10.10.13", loaded: true, settled: true},
 		{name: "RemoveFollower", command: "removeMember FOLLOWER", loaded: true, settled: true},
@@ -316,40 +316,40 @@ func memberRows(context.Context, *stage) ([]row, error) {
 	}, nil
 }
 
-// play runs rows on the built-in inventory, and returns an error unless the verdict is pass.
+// play runs invocations on the built-in inventory, and returns an error unless the verdict is pass.
 // It sets the paths, seed and inventory of rig, and uses the other fields as given.
-func (b *bench) play(ctx context.Context, rows func(context.Context, *stage) ([]row, error), rig RigSpec) (Summary, error) {
+func (b *bench) play(ctx context.Context, invocations func(context.Context, *executor) ([]invocation, error), rig RigSpec) (Summary, error) {
 	rig.Root, rig.Executable, rig.Seed = b.spec.Root, b.spec.Executable, b.seed
 	rig.Inventory, rig.Spares = BuiltIn()
-	sum, err := perform(ctx, show{name: "benchmark", seed: b.seed, out: b.spec.Out, report: io.Discard, rows: rows, profile: workload.Profile{Rate: b.spec.Rate}, rig: rig})
+	sum, err := perform(ctx, runSpec{name: "benchmark", seed: b.seed, out: b.spec.Out, report: io.Discard, invocations: invocations, profile: workload.Profile{Rate: b.spec.Rate}, rig: rig})
 	return sum, b.passed(sum, err)
 }
 
 func memberRound(ctx context.Context, b *bench) error {
-	sum, err := b.play(ctx, memberRows, RigSpec{})
+	sum, err := b.play(ctx, memberInvocations, RigSpec{})
 	if err != nil {
 		return err
 	}
 	for _, p := range sum.Procedures {
 		if p.Name == p.Command {
-			continue // this row only prepares the next one
+			continue // this invocation only prepares the next one
 		}
 		b.line(p.Name, measured(p))
 	}
 	return nil
 }
 
-// migrateRows returns rows that move a three-member cluster to three other hosts. The cluster
+// migrateInvocations returns invocations that move a three-member cluster to three other hosts. The cluster
 // is past its HealthInterval and holds only the workload's keys.
-func migrateRows(context.Context, *stage) ([]row, error) {
-	return []row{
+func migrateInvocations(context.Context, *executor) ([]invocation, error) {
+	return []invocation{
 		{command: "createCluster"},
 		{name: "Migrate", command: toSpares, loaded: true, settled: true, quiet: 10 * time.Second},
 	}, nil
 }
 
 func migrateRound(ctx context.Context, b *bench) error {
-	sum, err := b.play(ctx, migrateRows, RigSpec{})
+	sum, err := b.play(ctx, migrateInvocations, RigSpec{})
 	if err != nil {
 		return err
 	}
@@ -365,10 +365,10 @@ func migrateRound(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// upgradeBenchRows returns rows that upgrade three members by two minor versions, one version
+// upgradeBenchInvocations returns invocations that upgrade three members by two minor versions, one version
 // at a time, as etcd requires.
-func upgradeBenchRows(context.Context, *stage) ([]row, error) {
-	return []row{
+func upgradeBenchInvocations(context.Context, *executor) ([]invocation, error) {
+	return []invocation{
 		{command: "createCluster"},
 		{name: "to 3.6", command: "upgrade 3.6.16 -soak=0s", loaded: true, settled: true, quiet: 10 * time.Second},
 		{name: "to 3.7", command: "upgrade 3.7.3 -soak=0s", loaded: true, settled: true, quiet: 10 * time.Second},
@@ -380,7 +380,7 @@ func upgradeRound(ctx context.Context, b *bench) error {
 	if err != nil {
 		return err
 	}
-	sum, err := b.play(ctx, upgradeBenchRows, RigSpec{Version: "3.5.35", Versions: versions})
+	sum, err := b.play(ctx, upgradeBenchInvocations, RigSpec{Version: "3.5.35", Versions: versions})
 	if err != nil {
 		return err
 	}

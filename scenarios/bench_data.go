@@ -23,18 +23,18 @@ const (
 func migrateDataRound(ctx context.Context, b *bench) error {
 	var copying time.Duration
 	var memory *memoryMeter
-	rows := func(_ context.Context, s *stage) ([]row, error) {
+	invocations := func(_ context.Context, s *executor) ([]invocation, error) {
 		memory = s.meterMemory()
-		return []row{
-			{command: "createCluster", check: func(ctx context.Context, s *stage, _ Outcome) error { return s.fillWith(ctx, benchData) }},
+		return []invocation{
+			{command: "createCluster", check: func(ctx context.Context, s *executor, _ Outcome) error { return s.fillWith(ctx, benchData) }},
 			{name: "MigrateData", command: toSpares + " -waive=data-compared -reason=bench", loaded: true, settled: true, quiet: 10 * time.Second,
-				check: func(ctx context.Context, s *stage, _ Outcome) (err error) {
+				check: func(ctx context.Context, s *executor, _ Outcome) (err error) {
 					copying, err = s.copyOut(ctx, 3, benchData)
 					return err
 				}},
 		}, nil
 	}
-	sum, err := b.play(ctx, rows, RigSpec{})
+	sum, err := b.play(ctx, invocations, RigSpec{})
 	if err != nil {
 		return err
 	}
@@ -54,7 +54,7 @@ func migrateDataRound(ctx context.Context, b *bench) error {
 }
 
 // fillWith writes the given number of bytes as distinct random values.
-func (s *stage) fillWith(ctx context.Context, bytes int) error {
+func (s *executor) fillWith(ctx context.Context, bytes int) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	var fillers sync.WaitGroup
@@ -70,7 +70,7 @@ func (s *stage) fillWith(ctx context.Context, bytes int) error {
 	return errors.Join(errs...)
 }
 
-func (s *stage) fillPart(ctx context.Context, part, values int) error {
+func (s *executor) fillPart(ctx context.Context, part, values int) error {
 	etcd, err := s.rig.member(ctx, s.intended[part%len(s.intended)])
 	if err != nil {
 		return fmt.Errorf("fill: %w", err)
@@ -91,7 +91,7 @@ func (s *stage) fillPart(ctx context.Context, part, values int) error {
 // copyOut streams the given number of snapshots, one at a time, from a member to the client's
 // host and discards them. It returns the total time. A snapshot smaller than least bytes is an
 // error.
-func (s *stage) copyOut(ctx context.Context, times, least int) (time.Duration, error) {
+func (s *executor) copyOut(ctx context.Context, times, least int) (time.Duration, error) {
 	etcd, err := s.rig.member(ctx, s.intended[0])
 	if err != nil {
 		return 0, err

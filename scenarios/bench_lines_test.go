@@ -15,10 +15,10 @@ func TestBenchmarksKeepTheirNames(t *testing.T) {
 		names = append(names, m.names...)
 	}
 	require.Subset(t, names, []string{"LabUp", "CreateCluster", "AddMember", "RemoveLeader", "RollingRestart", "Drill"})
-	rows, err := memberRows(t.Context(), nil)
+	invocations, err := memberInvocations(t.Context(), nil)
 	require.NoError(t, err)
 	for _, name := range []string{"CreateCluster", "AddMember", "RemoveLeader", "RollingRestart"} {
-		require.True(t, slices.ContainsFunc(rows, func(r row) bool { return r.name == name }), name)
+		require.True(t, slices.ContainsFunc(invocations, func(r invocation) bool { return r.name == name }), name)
 	}
 
 	var out bytes.Buffer

@@ -19,7 +19,7 @@ import (
 // machineBenchmarks returns the benchmarks that run on a container lab, over SSH.
 func machineBenchmarks() []benchmark {
 	var names []string
-	for _, r := range machineRows() {
+	for _, r := range machineInvocations() {
 		if r.name != "" {
 			names = append(names, r.name)
 		}
@@ -27,10 +27,10 @@ func machineBenchmarks() []benchmark {
 	return []benchmark{{names, machineRound}}
 }
 
-// machineRows is memberRows for a container lab. SPARE stands for the next spare host.
+// machineInvocations is memberInvocations for a container lab. SPARE stands for the next spare host.
 // ReloadRestart restarts every member, as Pigsty's playbook does to refresh the configuration.
-func machineRows() []row {
-	return []row{
+func machineInvocations() []invocation {
+	return []invocation{
 		{name: "CreateCluster", command: "createCluster"},
 		{name: "ReloadRestart", command: "reloadConfig -restart=true -soak=0s", loaded: true},
 		{name: "AddMember", command: "addMember SPARE", loaded: true},
@@ -41,35 +41,35 @@ func machineRows() []row {
 	}
 }
 
-// upTo returns the rows up to the last one that is named, because each leaves the cluster
+// upTo returns the invocations up to the last one that is named, because each leaves the cluster
 // as the next needs it. Without names it returns all.
-func upTo(rows []row, names []string) []row {
-	for n := len(rows); n > 0 && len(names) > 0; n-- {
-		if slices.Contains(names, rows[n-1].name) {
-			return rows[:n]
+func upTo(invocations []invocation, names []string) []invocation {
+	for n := len(invocations); n > 0 && len(names) > 0; n-- {
+		if slices.Contains(names, invocations[n-1].name) {
+			return invocations[:n]
 		}
 	}
-	return rows
+	return invocations
 }
 
 // machineRound measures the manual runbook and then etcdrill, each on a fresh lab.
 func machineRound(ctx context.Context, b *bench) error {
-	rows := upTo(machineRows(), b.spec.Only)
+	invocations := upTo(machineInvocations(), b.spec.Only)
 	var names []string
-	for _, r := range rows {
+	for _, r := range invocations {
 		names = append(names, r.name)
 	}
-	manual, err := b.onMachines(ctx, upTo(manualRows(), names), (*benchLab).byHand)
+	manual, err := b.onMachines(ctx, upTo(manualInvocations(), names), (*benchLab).byHand)
 	if err != nil {
 		return fmt.Errorf("manual runbook: %w", err)
 	}
-	own, err := b.onMachines(ctx, rows, (*benchLab).byEtcdrill)
+	own, err := b.onMachines(ctx, invocations, (*benchLab).byEtcdrill)
 	if err != nil {
 		return err
 	}
 	for i, p := range own {
-		if rows[i].name == "" {
-			continue // this row only prepares the next one
+		if invocations[i].name == "" {
+			continue // this invocation only prepares the next one
 		}
 		r := measured(p.Procedure)
 		opened, run := sshCounts(p.stderr)
@@ -108,14 +108,14 @@ func (m *benchLab) byEtcdrill(ctx context.Context, name string, args []string) (
 	return m.operate(ctx, name, args, "")
 }
 
-// onMachines times rows on a fresh lab of six machines, with a client load from this machine.
-func (b *bench) onMachines(ctx context.Context, rows []row, operator benchOperator) (all []timed, err error) {
+// onMachines times invocations on a fresh lab of six machines, with a client load from this machine.
+func (b *bench) onMachines(ctx context.Context, invocations []invocation, operator benchOperator) (all []timed, err error) {
 	dir, err := makeRunDir(b.spec.Out, time.Now())
 	if err != nil {
 		return nil, err
 	}
 	sum := Summary{Verdict: Pass, Seed: b.seed, Name: "benchmark", Began: time.Now(), Dir: string(dir)}
-	m := &benchLab{spec: b.spec, machines: &machines{executable: b.spec.Executable, path: b.spec.Path, stage: &stage{dir: dir, summary: &sum, seed: b.seed}}}
+	m := &benchLab{spec: b.spec, machines: &machines{executable: b.spec.Executable, path: b.spec.Path, executor: &executor{dir: dir, summary: &sum, seed: b.seed}}}
 	inventory, spares := BuiltIn()
 	m.lab, err = container.Up(ctx, container.Spec{Root: b.spec.Machines, Cache: b.spec.Cache, Machines: machinesFor(inventory, spares), Inventory: inventory, Progress: b.spec.Report})
 	if err != nil {
@@ -126,7 +126,7 @@ func (b *bench) onMachines(ctx context.Context, rows []row, operator benchOperat
 		defer cancel()
 		err = errors.Join(err, m.lab.Down(down))
 	}()
-	if m.stage.intended, err = hostsIn(m.lab.Info().Inventory, machinesGroup); err != nil {
+	if m.executor.intended, err = hostsIn(m.lab.Info().Inventory, machinesGroup); err != nil {
 		return nil, err
 	}
 	if m.sshConfig = m.lab.Info().SSHConfig; b.spec.Latency > 0 {
@@ -135,7 +135,7 @@ func (b *bench) onMachines(ctx context.Context, rows []row, operator benchOperat
 			return nil, err
 		}
 	}
-	all, err = m.measure(ctx, rows, spares, operator)
+	all, err = m.measure(ctx, invocations, spares, operator)
 	return all, b.passed(sum, err)
 }
 
@@ -151,12 +151,12 @@ func machinesFor(content []byte, spares []string) []container.MachineSpec {
 	return all
 }
 
-// measure runs the rows, and checks that no acknowledged write was lost.
-func (m *benchLab) measure(ctx context.Context, rows []row, spares []string, operator benchOperator) ([]timed, error) {
-	s := m.stage
+// measure runs the invocations, and checks that no acknowledged write was lost.
+func (m *benchLab) measure(ctx context.Context, invocations []invocation, spares []string, operator benchOperator) ([]timed, error) {
+	s := m.executor
 	var load *workload.Load
 	var first time.Duration // from the start of createCluster to the first write
-	for n, r := range rows {
+	for n, r := range invocations {
 		if r.loaded && load == nil {
 			log, err := workload.CreateLog(s.dir.path(historyFile))
 			if err != nil {
@@ -171,7 +171,7 @@ func (m *benchLab) measure(ctx context.Context, rows []row, spares []string, ope
 		if err != nil {
 			return nil, err
 		}
-		s.played = append(s.played, p)
+		s.results = append(s.results, p)
 		switch {
 		case !r.loaded:
 			if first, err = m.firstWrite(ctx, p.outcome.Began); err != nil {
@@ -191,7 +191,7 @@ func (m *benchLab) measure(ctx context.Context, rows []row, spares []string, ope
 		}
 	}
 	var all []timed
-	for _, p := range s.played {
+	for _, p := range s.results {
 		proc := s.procedure(p)
 		if !p.loaded {
 			proc.FirstWriteSeconds = seconds(first)
@@ -201,10 +201,10 @@ func (m *benchLab) measure(ctx context.Context, rows []row, spares []string, ope
 	return all, nil
 }
 
-// bench runs one row, after etcd's HealthInterval.
-func (m *benchLab) bench(ctx context.Context, n int, r row, spares *[]string, operator benchOperator) (played, error) {
-	s := m.stage
-	p := played{row: r, verdict: Pass, quiet: window{from: time.Now()}}
+// bench runs one invocation, after etcd's HealthInterval.
+func (m *benchLab) bench(ctx context.Context, n int, r invocation, spares *[]string, operator benchOperator) (invocationResult, error) {
+	s := m.executor
+	p := invocationResult{invocation: r, verdict: Pass, quiet: window{from: time.Now()}}
 	if r.loaded {
 		// It is also the quiet window that the write gap is compared with.
 		if err := pause(ctx, sop.HealthInterval+settledSlack); err != nil {
@@ -252,7 +252,7 @@ func (m *benchLab) bench(ctx context.Context, n int, r row, spares *[]string, op
 
 // firstWrite writes a key and returns the time from since to the acknowledgement.
 func (m *machines) firstWrite(ctx context.Context, since time.Time) (time.Duration, error) {
-	etcd, err := m.dial(ctx, Endpoints(m.stage.intended...)[0])
+	etcd, err := m.dial(ctx, Endpoints(m.executor.intended...)[0])
 	if err != nil {
 		return 0, err
 	}
@@ -269,7 +269,7 @@ func (m *machines) lost(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	m.stage.findings(ctx, evidence, check.ForLoad(evidence)...)
+	m.executor.findings(ctx, evidence, check.ForLoad(evidence)...)
 	return nil
 }
 

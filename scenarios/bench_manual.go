@@ -16,10 +16,10 @@ import (
 //go:embed bench_manual.sh
 var manualRunbook string
 
-// manualRows are the procedures of the manual runbook. Each finds as many members as the
-// row of the same name in machineRows.
-func manualRows() []row {
-	return []row{
+// manualInvocations are the procedures of the manual runbook. Each finds as many members as the
+// invocation of the same name in machineInvocations.
+func manualInvocations() []invocation {
+	return []invocation{
 		{name: "CreateCluster", command: "createCluster"},
 		{name: "AddMember", command: "addMember SPARE", loaded: true},
 		{name: "RemoveLeader", command: "removeMember LEADER", loaded: true},
@@ -31,7 +31,7 @@ func manualRows() []row {
 func (m *benchLab) byHand(ctx context.Context, name string, args []string) (o Outcome, err error) {
 	cmd := exec.CommandContext(ctx, "sh", append([]string{"-c", manualRunbook, "runbook"}, args...)...)
 	cmd.Dir, cmd.WaitDelay = m.lab.Info().Dir, grace()
-	cmd.Env = []string{"PATH=" + cmp.Or(m.path, "/usr/local/bin:/usr/bin:/bin"), "SSH_CONFIG=" + m.sshConfig, "MEMBERS=" + strings.Join(m.stage.intended, " ")}
+	cmd.Env = []string{"PATH=" + cmp.Or(m.path, "/usr/local/bin:/usr/bin:/bin"), "SSH_CONFIG=" + m.sshConfig, "MEMBERS=" + strings.Join(m.executor.intended, " ")}
 	var output bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &output, &output
 	o.Began = time.Now()
@@ -41,7 +41,7 @@ func (m *benchLab) byHand(ctx context.Context, name string, args []string) (o Ou
 		return o, fmt.Errorf("manual runbook %v: %w", args, err)
 	}
 	o.Status = cmd.ProcessState.ExitCode()
-	return o, os.WriteFile(m.stage.dir.path("operators", portableName(name))+".err", output.Bytes(), 0o644)
+	return o, os.WriteFile(m.executor.dir.path("operators", portableName(name))+".err", output.Bytes(), 0o644)
 }
 
 // against adds to a result how it compares with the manual runbook's.

@@ -15,19 +15,19 @@ import (
 func memoryRound(ctx context.Context, b *bench) error {
 	for _, size := range []int{100 << 20, benchData} {
 		var memory *memoryMeter
-		rows := func(_ context.Context, s *stage) ([]row, error) {
+		invocations := func(_ context.Context, s *executor) ([]invocation, error) {
 			memory = s.meterMemory()
-			return []row{
-				{command: "createCluster", check: func(ctx context.Context, s *stage, _ Outcome) error { return s.fillWith(ctx, size) }},
+			return []invocation{
+				{command: "createCluster", check: func(ctx context.Context, s *executor, _ Outcome) error { return s.fillWith(ctx, size) }},
 				{command: "addMember " + secondHost},
 				{command: "snapshot DIR/s.db"},
 				{command: "restore DIR/s.db -waive=living-quorum -reason=bench -confirm=CONSENT"},
 			}, nil
 		}
 		inventory, spares := Start{Hosts: 1, Spares: 1}.inventory()
-		sum, err := perform(ctx, show{name: "benchmark", seed: b.seed, out: b.spec.Out, report: io.Discard, rows: rows,
+		sum, err := perform(ctx, runSpec{name: "benchmark", seed: b.seed, out: b.spec.Out, report: io.Discard, invocations: invocations,
 			rig:   RigSpec{Root: b.spec.Root, Executable: b.spec.Executable, Seed: b.seed, Inventory: inventory, Spares: spares},
-			ended: func(_ context.Context, s *stage) { _ = os.Remove(s.dir.path("s.db")) }, // it only takes space
+			ended: func(_ context.Context, s *executor) { _ = os.Remove(s.dir.path("s.db")) }, // it only takes space
 		})
 		if err := b.passed(sum, err); err != nil {
 			return err
@@ -44,22 +44,22 @@ func memoryRound(ctx context.Context, b *bench) error {
 // A memoryMeter is a lab that notes the peak resident memory of etcdrill's processes, mapped
 // files included. It polls /proc, because the peak in a child's rusage is at least its parent's.
 type memoryMeter struct {
-	ground
+	labBackend
 	polling sync.WaitGroup
 	mu      sync.Mutex
 	peaks   map[string]int // KiB, by target
 }
 
-// meterMemory measures the commands of a stage from now on. The stage cannot inject faults then.
-func (s *stage) meterMemory() *memoryMeter {
-	m := &memoryMeter{ground: s.rig.ground, peaks: map[string]int{}}
-	s.rig.ground = m
+// meterMemory measures the commands of an executor from now on. The executor cannot inject faults then.
+func (s *executor) meterMemory() *memoryMeter {
+	m := &memoryMeter{labBackend: s.rig.backend, peaks: map[string]int{}}
+	s.rig.backend = m
 	return m
 }
 
-// Operate implements ground.
+// Operate implements labBackend.
 func (m *memoryMeter) Operate(ctx context.Context, argv, env []string, dir string, stdout, stderr *os.File) (process, error) {
-	p, err := m.ground.Operate(ctx, argv, env, dir, stdout, stderr)
+	p, err := m.labBackend.Operate(ctx, argv, env, dir, stdout, stderr)
 	if known, ok := p.(interface{ PID() int }); ok && err == nil {
 		m.polling.Go(func() { m.poll(argv[1], known.PID(), p.Done()) })
 	}

@@ -15,7 +15,7 @@ import (
 
 // judge stops the workload and runs the checkers on its history and on the cluster's data. It
 // does nothing if there is no workload.
-func (s *stage) judge(ctx context.Context) {
+func (s *executor) judge(ctx context.Context) {
 	if s.load == nil {
 		return
 	}
@@ -42,8 +42,8 @@ func (s *stage) judge(ctx context.Context) {
 	s.listed(evidence)
 }
 
-func (s *stage) evidence(ctx context.Context) (check.Evidence, error) {
-	s.tell("checking %d acknowledged writes", s.history.Acked())
+func (s *executor) evidence(ctx context.Context) (check.Evidence, error) {
+	s.progress("checking %d acknowledged writes", s.history.Acked())
 	dial, err := s.rig.Dial(embedded.Client)
 	if err != nil {
 		return check.Evidence{}, err
@@ -69,7 +69,7 @@ func (s *stage) evidence(ctx context.Context) (check.Evidence, error) {
 }
 
 // findings runs the checkers on the evidence and records their results.
-func (s *stage) findings(ctx context.Context, e check.Evidence, checkers ...check.Checker) {
+func (s *executor) findings(ctx context.Context, e check.Evidence, checkers ...check.Checker) {
 	for _, f := range check.Judge(ctx, e, checkers...) {
 		found := Finding{Checker: f.Checker, Verdict: Verdict(f.Verdict)}
 		if f.Err != nil {
@@ -85,7 +85,7 @@ func (s *stage) findings(ctx context.Context, e check.Evidence, checkers ...chec
 
 // listed checks that the inventory lists the intended members. The check is skipped if they
 // are unknown, or if etcdrill does not maintain the inventory.
-func (s *stage) listed(e check.Evidence) {
+func (s *executor) listed(e check.Evidence) {
 	if len(e.Intended) == 0 || s.apart {
 		return
 	}
@@ -105,10 +105,10 @@ func (s *stage) listed(e check.Evidence) {
 	s.summary.Checks = append(s.summary.Checks, found)
 }
 
-// operators returns the etcdrill runs on the stage's cluster.
-func (s *stage) operators() []check.Operator {
+// operators returns the etcdrill runs on the executor's cluster.
+func (s *executor) operators() []check.Operator {
 	var all []check.Operator
-	for _, p := range s.played {
+	for _, p := range s.results {
 		if p.args == nil || p.outcome.Began.IsZero() {
 			continue
 		}
@@ -140,7 +140,7 @@ const outage = 10 * time.Second
 
 // budget returns the longest gaps that the run may cause for the clients, or nil for no limit.
 // rate is the workload's calls per second, or 0 for a closed loop.
-func (p played) budget(rate float64) *check.Budget {
+func (p invocationResult) budget(rate float64) *check.Budget {
 	b := &check.Budget{WriteGap: outage, ReadGap: outage, QuietFrom: p.quiet.from, QuietTo: p.quiet.to}
 	if rate > 0 { // one call in ten is a read, so a slow load has long read gaps
 		b.ReadGap += time.Duration(100 / rate * float64(time.Second))
@@ -178,7 +178,7 @@ func recovering(faults []check.Fault, h *workload.History) []check.Fault {
 }
 
 // judgeOperators runs the checkers on the etcdrill runs, after all have exited.
-func (s *stage) judgeOperators(ctx context.Context) {
+func (s *executor) judgeOperators(ctx context.Context) {
 	s.taken.Operators = s.operators()
 	if s.hurt != nil {
 		s.taken.Faults = recovering(s.hurt(), s.taken.History)

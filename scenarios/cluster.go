@@ -20,10 +20,10 @@ import (
 // Call its methods from one goroutine at a time. Its clients are safe for concurrent use,
 // also while Run is in progress.
 type Cluster struct {
-	stage      *stage
+	executor   *executor
 	forwarders map[string]*forwarder       // by host
 	client     *clientv3.Client            // nil until there are members
-	injected   []*striker                  // one for each call of Inject since the last Heal
+	injected   []*injector                 // one for each call of Inject since the last Heal
 	runs       int                         // names the output files and varies the seed
 	disks      bool                        // the lab supports disk faults
 	down       func(context.Context) error // the end of Close; nil once it is closed
@@ -33,7 +33,7 @@ type Cluster struct {
 // commands, when all faults are removed and the cluster has recovered. An error is a
 // violation. The cluster is valid until check returns.
 func NewInspection(name string, check func(ctx context.Context, c *Cluster) error) Inspection {
-	return Inspection{Name: name, Look: func(ctx context.Context, s *stage) error {
+	return Inspection{Name: name, Look: func(ctx context.Context, s *executor) error {
 		c, err := s.cluster()
 		if err != nil {
 			return err
@@ -42,10 +42,10 @@ func NewInspection(name string, check func(ctx context.Context, c *Cluster) erro
 	}}
 }
 
-// cluster connects to the cluster of a stage.
-func (s *stage) cluster() (*Cluster, error) {
-	c := &Cluster{stage: s, forwarders: map[string]*forwarder{}}
-	for _, name := range s.rig.ground.Hosts() {
+// cluster connects to the cluster of an executor.
+func (s *executor) cluster() (*Cluster, error) {
+	c := &Cluster{executor: s, forwarders: map[string]*forwarder{}}
+	for _, name := range s.rig.backend.Hosts() {
 		f, err := s.rig.forwardClientPort(name)
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("%w: %w", errLab, err), c.disconnect())
@@ -71,20 +71,20 @@ func (c *Cluster) Close(ctx context.Context) error {
 }
 
 // Members returns the hosts that are members according to the procedures that have succeeded.
-func (c *Cluster) Members() []string { return slices.Clone(c.stage.intended) }
+func (c *Cluster) Members() []string { return slices.Clone(c.executor.intended) }
 
 // Spares returns the lab's other hosts, which can be added. Hosts that are clients in the
 // inventory are not among them.
 func (c *Cluster) Spares() []string {
 	taken := c.Members()
-	if g, err := c.stage.rig.group(); err == nil {
+	if g, err := c.executor.rig.group(); err == nil {
 		taken = append(taken, g.Clients()...)
 	}
-	return slices.DeleteFunc(slices.Clone(c.stage.rig.ground.Hosts()), func(h string) bool { return slices.Contains(taken, h) })
+	return slices.DeleteFunc(slices.Clone(c.executor.rig.backend.Hosts()), func(h string) bool { return slices.Contains(taken, h) })
 }
 
 // Leader returns the host of the leader. It waits up to 10 s for an election.
-func (c *Cluster) Leader(ctx context.Context) (string, error) { return c.stage.leader(ctx) }
+func (c *Cluster) Leader(ctx context.Context) (string, error) { return c.executor.leader(ctx) }
 
 // Run runs etcdrill on the lab's admin host and waits for it, as in
 //
@@ -105,7 +105,7 @@ func (c *Cluster) Run(ctx context.Context, args ...string) (Outcome, error) {
 }
 
 func (c *Cluster) run(ctx context.Context, words []string) (Outcome, error) {
-	s := c.stage
+	s := c.executor
 	args, strikes, err := splitFaults(words)
 	if err != nil {
 		return Outcome{}, err
@@ -124,7 +124,7 @@ func (c *Cluster) run(ctx context.Context, words []string) (Outcome, error) {
 	if needsPassword(args) && s.rig.Password == "" {
 		s.logIn(rootUser)
 	}
-	k, err := c.newStriker(strikes, subjectOf(args))
+	k, err := c.newInjector(strikes, subjectOf(args))
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -137,7 +137,7 @@ func (c *Cluster) run(ctx context.Context, words []string) (Outcome, error) {
 	if err = k.begin(ctx); err == nil {
 		o, err = s.rig.Command(ctx, cmd)
 		if !command.Set(args, "plan") {
-			s.follow(played{args: args, outcome: o}, err)
+			s.follow(invocationResult{args: args, outcome: o}, err)
 		}
 		err = errors.Join(err, s.dir.journal(o.Journal))
 	}

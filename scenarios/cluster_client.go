@@ -21,7 +21,7 @@ import (
 // keeps its port for the life of the cluster.
 func (c *Cluster) Endpoints() []string {
 	var urls []string
-	for _, h := range c.stage.intended {
+	for _, h := range c.executor.intended {
 		if f := c.forwarders[h]; f != nil {
 			urls = append(urls, c.endpoint(f))
 		}
@@ -34,12 +34,12 @@ func (c *Cluster) Endpoints() []string {
 // it connects to those only. Such a client never leaves the lab, even if it follows the
 // URLs of the member list.
 func (c *Cluster) ClientConfig(hosts ...string) (clientv3.Config, error) {
-	rig := c.stage.rig
+	rig := c.executor.rig
 	config := clientv3.Config{DialTimeout: 5 * time.Second, Logger: zap.NewNop()}
 	for _, h := range hosts {
 		f := c.forwarders[h]
 		if f == nil {
-			return config, fmt.Errorf("the lab has no host %s; it has %v", h, rig.ground.Hosts())
+			return config, fmt.Errorf("the lab has no host %s; it has %v", h, rig.backend.Hosts())
 		}
 		config.Endpoints = append(config.Endpoints, c.endpoint(f))
 	}
@@ -66,7 +66,7 @@ func (c *Cluster) ClientConfig(hosts ...string) (clientv3.Config, error) {
 func (c *Cluster) dial(ctx context.Context, address string) (net.Conn, error) {
 	host, _, _ := net.SplitHostPort(address)
 	for name, f := range c.forwarders {
-		if address == f.listener.Addr().String() || c.stage.rig.address(host) == name {
+		if address == f.listener.Addr().String() || c.executor.rig.address(host) == name {
 			return f.dial(ctx)
 		}
 	}
@@ -81,7 +81,7 @@ func (c *Cluster) Client() *clientv3.Client { return c.client }
 // connect makes the client, unless there is one or there is no member.
 func (c *Cluster) connect() error {
 	switch {
-	case len(c.stage.intended) == 0:
+	case len(c.executor.intended) == 0:
 		return nil
 	case c.client != nil:
 		c.client.SetEndpoints(c.Endpoints()...)
@@ -124,7 +124,7 @@ func (r *Rig) forwardClientPort(host string) (*forwarder, error) {
 }
 
 func (c *Cluster) endpoint(f *forwarder) string {
-	if c.stage.rig.plainHTTP() {
+	if c.executor.rig.plainHTTP() {
 		return "http://" + f.listener.Addr().String()
 	}
 	return "https://" + f.listener.Addr().String()

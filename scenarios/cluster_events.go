@@ -141,7 +141,7 @@ func (r *Rig) watchCluster(ctx context.Context) (*clusterWatcher, error) {
 	if err != nil {
 		return nil, err
 	}
-	hosts := r.ground.Hosts()
+	hosts := r.backend.Hosts()
 	w := &clusterWatcher{dial: dial, peers: map[string]*watchedHost{}, answers: make(chan hostAnswer, len(hosts))}
 	w.addresses = r.layout.Addresses()
 	for _, h := range hosts {

@@ -21,7 +21,7 @@ func (c *Cluster) Inject(ctx context.Context, specs string) error {
 	if err != nil {
 		return err
 	}
-	k, err := c.newStriker(strikes, "")
+	k, err := c.newInjector(strikes, "")
 	if err != nil {
 		return err
 	}
@@ -42,7 +42,7 @@ func (c *Cluster) Heal(ctx context.Context) error {
 }
 
 // heal removes the faults of some strikers, the newest first, and waits for their members.
-func (c *Cluster) heal(ctx context.Context, strikers ...*striker) (err error) {
+func (c *Cluster) heal(ctx context.Context, strikers ...*injector) (err error) {
 	var healed, down []string
 	for _, k := range slices.Backward(strikers) {
 		err = errors.Join(err, k.end(context.WithoutCancel(ctx), true))
@@ -51,28 +51,28 @@ func (c *Cluster) heal(ctx context.Context, strikers ...*striker) (err error) {
 	for _, k := range c.injected {
 		down = append(down, k.felt()...)
 	}
-	if len(healed) > 0 && len(c.stage.intended) > 0 {
-		c.stage.answering(ctx, append(healed, c.stage.intended...), down)
+	if len(healed) > 0 && len(c.executor.intended) > 0 {
+		c.executor.answering(ctx, append(healed, c.executor.intended...), down)
 	}
 	return err
 }
 
-// newStriker prepares faults, and returns an error if the lab cannot inject one of them.
-func (c *Cluster) newStriker(strikes []Strike, subject string) (*striker, error) {
-	s := c.stage
+// newInjector prepares faults, and returns an error if the lab cannot inject one of them.
+func (c *Cluster) newInjector(strikes []Strike, subject string) (*injector, error) {
+	s := c.executor
 	for _, k := range strikes {
 		for _, r := range k.Fault.Roles() {
-			if hosts := s.rig.ground.Hosts(); !slices.Contains(fault.Roles(), r) && !slices.Contains(hosts, s.rig.ground.Here(string(r))) {
+			if hosts := s.rig.backend.Hosts(); !slices.Contains(fault.Roles(), r) && !slices.Contains(hosts, s.rig.backend.Here(string(r))) {
 				return nil, usageError{fmt.Errorf("fault %q: the lab has no host %s; it has %s", k.Fault, r, strings.Join(hosts, ", "))}
 			}
 		}
 	}
 	c.runs++
-	k, err := s.newStriker(strikes, subject, s.seed+int64(c.runs))
+	k, err := s.newInjector(strikes, subject, s.seed+int64(c.runs))
 	if err != nil {
 		return nil, err
 	}
-	k.ground.Disks, k.ground.Here = c.disks, s.rig.ground.Here // the hosts are the lab's own, also on a twin
+	k.env.Disks, k.env.Here = c.disks, s.rig.backend.Here // the hosts are the lab's own, also on a twin
 	if err := k.probe(); err != nil {
 		return nil, errors.Join(err, k.close())
 	}

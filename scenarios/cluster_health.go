@@ -16,7 +16,7 @@ import (
 
 // recovered waits until every intended member responds, all agree on a leader, and each can
 // reach a quorum.
-func (s *stage) recovered(ctx context.Context) error {
+func (s *executor) recovered(ctx context.Context) error {
 	const within = 60 * time.Second
 	ctx, stop := context.WithTimeout(ctx, within)
 	defer stop()
@@ -41,7 +41,7 @@ func (s *stage) recovered(ctx context.Context) error {
 
 // well returns an error if a member does not respond or cannot reach a quorum, or if the
 // members disagree on the leader.
-func (s *stage) well(ctx context.Context, dial workload.Dial) error {
+func (s *executor) well(ctx context.Context, dial workload.Dial) error {
 	var ill []string
 	leaders := map[uint64]bool{}
 	for _, h := range s.intended {
@@ -64,7 +64,7 @@ func (s *stage) well(ctx context.Context, dial workload.Dial) error {
 }
 
 // hearsQuorum requests a linearizable member list from the member on a host.
-func (s *stage) hearsQuorum(ctx context.Context, dial workload.Dial, name string) error {
+func (s *executor) hearsQuorum(ctx context.Context, dial workload.Dial, name string) error {
 	url, err := s.rig.clientURL(name)
 	if err != nil {
 		return err
@@ -75,7 +75,7 @@ func (s *stage) hearsQuorum(ctx context.Context, dial workload.Dial, name string
 
 // writes tries a write through the member on a host. A member that reports a leader may still
 // forward proposals to the previous leader.
-func (s *stage) writes(ctx context.Context, dial workload.Dial, name, value string) error {
+func (s *executor) writes(ctx context.Context, dial workload.Dial, name, value string) error {
 	ctx, stop := context.WithTimeout(ctx, time.Second)
 	defer stop()
 	etcd, err := s.rig.memberBy(ctx, dial, name)
@@ -90,7 +90,7 @@ func (s *stage) writes(ctx context.Context, dial workload.Dial, name, value stri
 // answering waits until the members on healed hosts respond and accept writes again. It skips
 // hosts that are not listed as voters, and hosts in down, which have an active fault. It
 // returns no error on timeout, because the next step reports the problem.
-func (s *stage) answering(ctx context.Context, hosts, down []string) {
+func (s *executor) answering(ctx context.Context, hosts, down []string) {
 	ctx, stop := context.WithTimeout(ctx, 30*time.Second)
 	defer stop()
 	dial, err := s.rig.Dial(embedded.Client)
@@ -116,7 +116,7 @@ func (s *stage) answering(ctx context.Context, hosts, down []string) {
 
 // listedVoter reports whether the member on the named host is a voter. It queries hosts until
 // one returns a linearizable member list.
-func (s *stage) listedVoter(ctx context.Context, dial workload.Dial, hosts []string, name string) (bool, error) {
+func (s *executor) listedVoter(ctx context.Context, dial workload.Dial, hosts []string, name string) (bool, error) {
 	peer, err := s.rig.peerURL(name)
 	if err != nil {
 		return false, err

@@ -14,7 +14,7 @@ import (
 )
 
 // roles polls each member until one reports that it is the leader.
-func (s *stage) roles(ctx context.Context) (leader string, followers []string, cluster uint64, err error) {
+func (s *executor) roles(ctx context.Context) (leader string, followers []string, cluster uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	dial, err := s.rig.Dial(embedded.Client)
@@ -44,7 +44,7 @@ func (s *stage) roles(ctx context.Context) (leader string, followers []string, c
 }
 
 // follows returns the leader ID that the member on a host reports.
-func (s *stage) follows(ctx context.Context, dial workload.Dial, name string) (leader uint64, err error) {
+func (s *executor) follows(ctx context.Context, dial workload.Dial, name string) (leader uint64, err error) {
 	r, err := s.status(ctx, dial, name)
 	if err != nil {
 		return 0, err
@@ -56,7 +56,7 @@ func (s *stage) follows(ctx context.Context, dial workload.Dial, name string) (l
 }
 
 // raftTerm returns the highest raft term of any member, or 0 if none responds.
-func (s *stage) raftTerm(ctx context.Context) (term uint64) {
+func (s *executor) raftTerm(ctx context.Context) (term uint64) {
 	dial, err := s.rig.Dial(embedded.Client)
 	if err != nil {
 		return 0 // there is no cluster yet
@@ -69,7 +69,7 @@ func (s *stage) raftTerm(ctx context.Context) (term uint64) {
 	return term
 }
 
-func (s *stage) role(ctx context.Context, dial workload.Dial, name string) (leads bool, cluster uint64, err error) {
+func (s *executor) role(ctx context.Context, dial workload.Dial, name string) (leads bool, cluster uint64, err error) {
 	r, err := s.status(ctx, dial, name)
 	if err != nil {
 		return false, 0, err
@@ -77,7 +77,7 @@ func (s *stage) role(ctx context.Context, dial workload.Dial, name string) (lead
 	return r.Leader == r.Header.MemberId, r.Header.ClusterId, nil
 }
 
-func (s *stage) status(ctx context.Context, dial workload.Dial, name string) (*clientv3.StatusResponse, error) {
+func (s *executor) status(ctx context.Context, dial workload.Dial, name string) (*clientv3.StatusResponse, error) {
 	url, err := s.rig.clientURL(name)
 	if err != nil {
 		return nil, err
@@ -106,7 +106,7 @@ func statusOf(ctx context.Context, dial workload.Dial, url string) (r *clientv3.
 }
 
 // member looks up a host's entry in a linearizable member list.
-func (s *stage) member(ctx context.Context, name string) (*pb.Member, bool, error) {
+func (s *executor) member(ctx context.Context, name string) (*pb.Member, bool, error) {
 	dial, err := s.rig.Dial(embedded.Client)
 	if err != nil {
 		return nil, false, err
@@ -147,12 +147,12 @@ func memberList(ctx context.Context, dial workload.Dial, url string) (*clientv3.
 
 // answeringMembers returns the client URLs of the voters that respond, and of all learners,
 // according to a linearizable member list.
-func (s *stage) answeringMembers(ctx context.Context) (voters, learners []string, err error) {
+func (s *executor) answeringMembers(ctx context.Context) (voters, learners []string, err error) {
 	dial, err := s.rig.Dial(embedded.Client)
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, name := range s.rig.ground.Hosts() {
+	for _, name := range s.rig.backend.Hosts() {
 		url, uerr := s.rig.clientURL(name)
 		if uerr != nil {
 			return nil, nil, uerr

@@ -61,8 +61,8 @@ type handOver struct {
 	closed <-chan struct{}
 }
 
-func (h *handOver) row(disks bool) row {
-	return row{name: "in use by the caller", check: func(_ context.Context, s *stage, _ Outcome) error {
+func (h *handOver) invocation(disks bool) invocation {
+	return invocation{name: "in use by the caller", check: func(_ context.Context, s *executor, _ Outcome) error {
 		c, err := s.cluster()
 		if err != nil {
 			return err

@@ -135,7 +135,7 @@ func (r *Rig) Command(ctx context.Context, c Command) (Outcome, error) {
 
 	var gate *gatehouse
 	if c.Moments != nil {
-		if gate, err = openGatehouse(r.ground.Dir()); err != nil {
+		if gate, err = openGatehouse(r.backend.Dir()); err != nil {
 			return Outcome{}, err
 		}
 		defer gate.close()
@@ -148,7 +148,7 @@ func (r *Rig) Command(ctx context.Context, c Command) (Outcome, error) {
 	}
 	earlier := runsIn(c.state())
 	o := Outcome{Began: time.Now()}
-	p, err := r.ground.Operate(ctx, append([]string{r.Executable}, withHosts(c.Args, r.listedAs)...), r.environment(c), filepath.Dir(c.Inventory), stdout, stderr)
+	p, err := r.backend.Operate(ctx, append([]string{r.Executable}, withHosts(c.Args, r.listedAs)...), r.environment(c), filepath.Dir(c.Inventory), stdout, stderr)
 	if err != nil {
 		return o, fmt.Errorf("start etcdrill %v: %w", c.Args, err)
 	}
@@ -201,7 +201,7 @@ func (r *Rig) environment(c Command) []string {
 		"INVENTORY": c.Inventory, "CLUSTER": r.Group,
 		"ETCDRILL_CALLED": "etcdrill",
 	}
-	maps.Copy(env, r.ground.Surroundings())
+	maps.Copy(env, r.backend.Surroundings())
 	maps.Copy(env, c.Env)
 	if c.Kill != nil && c.Kill.Point > 0 {
 		env["ETCDRILL_KILL"] = fmt.Sprint(c.Kill.Point)

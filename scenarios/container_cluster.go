@@ -24,10 +24,10 @@ import (
 )
 
 // machines drives a container lab. The etcdrill processes run on this machine and connect to
-// the lab over SSH. The clients run on this machine too. The stage has no rig and only records
+// the lab over SSH. The clients run on this machine too. The executor has no rig and only records
 // the results.
 type machines struct {
-	stage      *stage
+	executor   *executor
 	lab        *container.Lab
 	dial       workload.Dial
 	executable string // the etcdrill binary to run
@@ -42,7 +42,7 @@ func (m *machines) leader(ctx context.Context) (string, error) {
 	defer cancel()
 	for {
 		var last error
-		for _, h := range m.stage.intended {
+		for _, h := range m.executor.intended {
 			leads, err := m.leads(ctx, Endpoints(h)[0])
 			if leads {
 				return h, nil
@@ -74,7 +74,7 @@ func (m *machines) status(ctx context.Context, url string) (*clientv3.StatusResp
 
 // evidence collects the input of the checkers.
 func (m *machines) evidence(ctx context.Context) (check.Evidence, error) {
-	s := m.stage
+	s := m.executor
 	q := check.Query{Dial: m.dial, History: s.history, Log: true, Hash: true, Endpoints: Endpoints(s.intended...)}
 	for _, h := range s.intended {
 		q.Intended = append(q.Intended, "https://"+net.JoinHostPort(h, "2380"))
@@ -97,7 +97,7 @@ func (m *machines) operate(ctx context.Context, name string, args []string, afte
 	inventory := m.lab.Info().Inventory
 	home := filepath.Dir(inventory)
 	state := filepath.Join(home, ".etcdrill")
-	out := m.stage.dir.path("operators", portableName(name))
+	out := m.executor.dir.path("operators", portableName(name))
 	cmd := exec.CommandContext(ctx, m.executable, args...)
 	cmd.Dir = home
 	// This is the complete environment. Nothing is inherited from this process.
@@ -161,8 +161,8 @@ func (m *machines) keepLogs(ctx context.Context) {
 		if err != nil {
 			fmt.Fprintf(&b, "\nthe log is incomplete: %v\n", err)
 		}
-		if err := os.WriteFile(m.stage.dir.path("members", portableName(one.Host())+".log"), b.Bytes(), 0o644); err != nil {
-			m.stage.summary.blame(Infra, "save the logs of %s: %v", one.Host(), err)
+		if err := os.WriteFile(m.executor.dir.path("members", portableName(one.Host())+".log"), b.Bytes(), 0o644); err != nil {
+			m.executor.summary.blame(Infra, "save the logs of %s: %v", one.Host(), err)
 		}
 	}
 }

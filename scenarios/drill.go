@@ -29,12 +29,12 @@ type DrillSpec struct {
 	Machines MachineSpec
 }
 
-// drill returns the rows of the standard drill.
-func drill() []row {
+// drill returns the invocations of the standard drill.
+func drill() []invocation {
 	const refused = 3
 	const blink = 300 * time.Millisecond // about as long as these commands take
 	dies := &Kill{StepID: sop.StepStart, State: sop.Answered}
-	rows := []row{
+	invocations := []invocation{
 		{command: "createCluster"},
 		{command: "createCluster", name: "createCluster again", says: "nothing to do", untouched: true},
 		{command: "createCluster -clean=true -safeguard=true", name: "createCluster over it, safeguarded", status: refused, says: "safeguard", untouched: true},
@@ -58,10 +58,10 @@ func drill() []row {
 		{command: "destroyCluster -confirm=CLUSTERID", name: "destroyCluster"},
 		{command: "purgeCluster -confirm=CONSENT", name: "purgeCluster"},
 	}
-	for i := range rows {
-		rows[i].available = true
+	for i := range invocations {
+		invocations[i].available = true
 	}
-	return rows
+	return invocations
 }
 
 // quietBeforeEach is the length of the quiet window before each procedure of a drill or
@@ -82,7 +82,7 @@ func Drill(ctx context.Context, spec DrillSpec) (Summary, error) {
 		rerun += " -lab=" + kind
 	}
 	inventory, spares := BuiltIn()
-	return show{
+	return runSpec{
 		name: "drill", rerun: rerun, seed: spec.Seed, out: spec.Out, report: spec.Report, quiet: quietBeforeEach,
 		profile: workload.Profile{Rate: spec.Rate},
 		rig:     RigSpec{Root: spec.Root, Executable: spec.Executable, Inventory: inventory, Group: "etcd", Spares: spares, Seed: spec.Seed},
@@ -90,32 +90,32 @@ func Drill(ctx context.Context, spec DrillSpec) (Summary, error) {
 			"etcd versions other than " + machine.EmbeddedVersion() + ", which is built in",
 			"production's load, data size, disks and network",
 		},
-		rows: func(context.Context, *stage) ([]row, error) { return drill(), nil },
+		invocations: func(context.Context, *executor) ([]invocation, error) { return drill(), nil },
 	}.performOn(ctx, kind, spec.Machines)
 }
 
-// A show holds the settings that drills, rehearsals and benchmarks have in common.
-type show struct {
-	name    string
-	about   string // a description for the report; may be empty
-	rerun   string // the command that reproduces it
-	seed    int64  // the value of -seed; lab and workload use rig.Seed
-	out     string
-	report  io.Writer
-	quiet   time.Duration
-	profile workload.Profile // the workload's profile
-	rig     RigSpec
-	unknown []string
-	rows    func(ctx context.Context, s *stage) ([]row, error)
-	// ended, if not nil, is called after all rows have been run and checked, while the lab is
+// A runSpec holds the settings that drills, rehearsals and benchmarks have in common.
+type runSpec struct {
+	name        string
+	about       string // a description for the report; may be empty
+	rerun       string // the command that reproduces it
+	seed        int64  // the value of -seed; lab and workload use rig.Seed
+	out         string
+	report      io.Writer
+	quiet       time.Duration
+	profile     workload.Profile // the workload's profile
+	rig         RigSpec
+	unknown     []string
+	invocations func(ctx context.Context, s *executor) ([]invocation, error)
+	// ended, if not nil, is called after all invocations have been run and checked, while the lab is
 	// still up.
-	ended func(ctx context.Context, s *stage)
+	ended func(ctx context.Context, s *executor)
 	// expect, if not nil, derives from the final results what to expect in production.
 	expect func(sum Summary) []string
 }
 
-// perform builds the rig, runs the rows and the checkers, and saves the results.
-func perform(ctx context.Context, sh show) (Summary, error) {
+// perform builds the rig, runs the invocations and the checkers, and saves the results.
+func perform(ctx context.Context, sh runSpec) (Summary, error) {
 	if sh.report == nil {
 		sh.report = io.Discard
 	}
@@ -132,13 +132,13 @@ func perform(ctx context.Context, sh show) (Summary, error) {
 		sum.blame(Infra, "%v", err)
 		return sum, err
 	}
-	s := &stage{dir: dir, summary: &sum, seed: sh.rig.Seed, quiet: sh.quiet, profile: sh.profile}
-	s.tell = func(format string, args ...any) {
+	s := &executor{dir: dir, summary: &sum, seed: sh.rig.Seed, quiet: sh.quiet, profile: sh.profile}
+	s.progress = func(format string, args ...any) {
 		fmt.Fprintf(sh.report, "%6.1f s  %s\n", time.Since(began).Seconds(), fmt.Sprintf(format, args...))
 	}
 	fmt.Fprintf(sh.report, "%s, seed %d, in %s\n", sh.name, sh.seed, dir)
 
-	failed := s.onStage(ctx, sh)
+	failed := s.runOnLab(ctx, sh)
 	if err := dir.makePortable(); failed == nil && err != nil {
 		failed = fmt.Errorf("rename the files of the run: %w", err)
 	}
@@ -164,9 +164,9 @@ func perform(ctx context.Context, sh show) (Summary, error) {
 	return sum, failed
 }
 
-// onStage is the part of perform during which the lab is up.
-func (s *stage) onStage(ctx context.Context, sh show) error {
-	s.tell("starting the lab")
+// runOnLab is the part of perform during which the lab is up.
+func (s *executor) runOnLab(ctx context.Context, sh runSpec) error {
+	s.progress("starting the lab")
 	rig, err := Build(ctx, sh.rig)
 	if err != nil {
 		s.summary.blame(s.causeOf(ctx, Infra), "%v", err)
@@ -176,15 +176,15 @@ func (s *stage) onStage(ctx context.Context, sh show) error {
 	defer func() {
 		down, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 		defer cancel()
-		if err := rig.ground.Leave(down); err != nil {
+		if err := rig.backend.Leave(down); err != nil {
 			s.summary.blame(Infra, "take the lab down: %v", err)
 		}
 	}()
-	rows, err := sh.rows(ctx, s)
+	invocations, err := sh.invocations(ctx, s)
 	if err != nil {
 		s.summary.blame(s.causeOf(ctx, Infra), "%v", err)
 	} else {
-		s.play(ctx, rows)
+		s.play(ctx, invocations)
 	}
 	if sh.ended != nil {
 		sh.ended(ctx, s)
@@ -194,7 +194,7 @@ func (s *stage) onStage(ctx context.Context, sh show) error {
 
 // evaluates checks that a shell can evaluate the output of clientEnv, and that the output
 // lists the members' endpoints.
-func evaluates(ctx context.Context, s *stage, o Outcome) error {
+func evaluates(ctx context.Context, s *executor, o Outcome) error {
 	env, err := config.ParseClientEnv([]byte(o.Stdout))
 	if err != nil {
 		return fmt.Errorf("clientEnv: %w", err)
@@ -221,7 +221,7 @@ func evaluates(ctx context.Context, s *stage, o Outcome) error {
 }
 
 // verifies verifies the snapshot file again, and checks that it contains keys.
-func verifies(_ context.Context, s *stage, _ Outcome) error {
+func verifies(_ context.Context, s *executor, _ Outcome) error {
 	saved, err := sop.VerifySnapshot(filepath.Join(string(s.dir), "snapshot.db"))
 	if err == nil && saved.Keys == 0 {
 		err = fmt.Errorf("snapshot %s contains no keys", saved.Path)

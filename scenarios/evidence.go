@@ -298,7 +298,7 @@ func again(ctx context.Context, was Summary, e check.Evidence) Summary {
 			}
 		}
 	}
-	s := &stage{summary: &now, history: e.History}
+	s := &executor{summary: &now, history: e.History}
 	s.findings(ctx, e, checkers...)
 	if e.History != nil {
 		now.LostWrites = len(s.lost)
@@ -333,7 +333,7 @@ func (d runDir) checkCutOff(ctx context.Context, head runHead) (_ Summary, e che
 			checkers = append(checkers, c)
 		}
 	}
-	s := &stage{summary: &sum, history: h}
+	s := &executor{summary: &sum, history: h}
 	s.findings(ctx, e, checkers...)
 	return sum, e, nil
 }

@@ -105,7 +105,7 @@ func TestOtherOperatorsAreJudged(t *testing.T) {
 	first := Outcome{Began: at, Ended: at.Add(time.Minute), Journal: did(sop.SaveSnapshot{})}
 	second := Outcome{Began: at, Ended: at.Add(5 * time.Second), Journal: did(sop.Expel{ID: 0xabc, Host: three[2]})}
 	judged := func(o Outcome) *Summary {
-		s := &stage{summary: &Summary{Verdict: Pass}, played: []played{{row: row{command: "restart"}, args: []string{"restart"}, outcome: o, before: three, after: three}}}
+		s := &executor{summary: &Summary{Verdict: Pass}, results: []invocationResult{{invocation: invocation{command: "restart"}, args: []string{"restart"}, outcome: o, before: three, after: three}}}
 		s.judgeOperators(t.Context())
 		return s.summary
 	}
@@ -129,26 +129,26 @@ func TestOutageIsBlamed(t *testing.T) {
 	}
 	three := []string{"10.10.10.10", "10.10.10.11", "10.10.10.12"}
 	for name, c := range map[string]struct {
-		change func(p *played)
+		change func(p *invocationResult)
 		fault  check.Fault
 		blamed bool
 	}{
-		"undisturbed":                  {func(*played) {}, check.Fault{}, true},
-		"its own death is no excuse":   {func(*played) {}, check.Fault{Name: "kill the operator", Injected: at(8)}, true},
-		"a host was hurt long before":  {func(*played) {}, check.Fault{Hosts: three[:1], Injected: at(1), Healed: at(2)}, true},
-		"a host was hurt":              {func(*played) {}, check.Fault{Hosts: three[:1], Injected: at(8), Healed: at(9)}, false},
-		"a host is hurt still":         {func(*played) {}, check.Fault{Hosts: three[:1], Injected: at(1)}, false},
-		"two members":                  {func(p *played) { p.before = three[:2] }, check.Fault{}, false},
-		"a row that says otherwise":    {func(p *played) { p.available = false }, check.Fault{}, false},
-		"no load":                      {func(p *played) { p.loaded = false }, check.Fault{}, false},
-		"all clients have to log in":   {func(p *played) { p.args = []string{"enableAuth"} }, check.Fault{}, false},
-		"it was over when they waited": {func(p *played) { p.outcome.Ended = at(10) }, check.Fault{}, false},
+		"undisturbed":                  {func(*invocationResult) {}, check.Fault{}, true},
+		"its own death is no excuse":   {func(*invocationResult) {}, check.Fault{Name: "kill the operator", Injected: at(8)}, true},
+		"a host was hurt long before":  {func(*invocationResult) {}, check.Fault{Hosts: three[:1], Injected: at(1), Healed: at(2)}, true},
+		"a host was hurt":              {func(*invocationResult) {}, check.Fault{Hosts: three[:1], Injected: at(8), Healed: at(9)}, false},
+		"a host is hurt still":         {func(*invocationResult) {}, check.Fault{Hosts: three[:1], Injected: at(1)}, false},
+		"two members":                  {func(p *invocationResult) { p.before = three[:2] }, check.Fault{}, false},
+		"a row that says otherwise":    {func(p *invocationResult) { p.available = false }, check.Fault{}, false},
+		"no load":                      {func(p *invocationResult) { p.loaded = false }, check.Fault{}, false},
+		"all clients have to log in":   {func(p *invocationResult) { p.args = []string{"enableAuth"} }, check.Fault{}, false},
+		"it was over when they waited": {func(p *invocationResult) { p.outcome.Ended = at(10) }, check.Fault{}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := played{row: row{command: "restart", loaded: true, available: true}, args: []string{"restart"}, before: three, after: three,
+			p := invocationResult{invocation: invocation{command: "restart", loaded: true, available: true}, args: []string{"restart"}, before: three, after: three,
 				quiet: window{at(0), at(5)}, outcome: Outcome{Began: at(5), Ended: at(30)}}
 			c.change(&p)
-			s := &stage{summary: &Summary{Verdict: Pass}, played: []played{p}, taken: check.Evidence{History: h}, hurt: func() []check.Fault { return []check.Fault{c.fault} }}
+			s := &executor{summary: &Summary{Verdict: Pass}, results: []invocationResult{p}, taken: check.Evidence{History: h}, hurt: func() []check.Fault { return []check.Fault{c.fault} }}
 			s.judgeOperators(t.Context())
 			if !c.blamed {
 				require.Equal(t, Pass, s.summary.Verdict, "%v", s.summary.Reasons)
@@ -190,9 +190,9 @@ func TestReadsAndRecoveryAreJudged(t *testing.T) {
 					}
 				}
 			}
-			p := played{row: row{command: "restart", loaded: true, available: true}, args: []string{"restart"}, before: hosts, after: hosts,
+			p := invocationResult{invocation: invocation{command: "restart", loaded: true, available: true}, args: []string{"restart"}, before: hosts, after: hosts,
 				quiet: window{at(0), at(5)}, outcome: Outcome{Began: at(5), Ended: at(c.end - 1)}}
-			s := &stage{summary: &Summary{Verdict: Pass}, played: []played{p}, taken: check.Evidence{History: h}, hurt: func() []check.Fault { return c.faults }}
+			s := &executor{summary: &Summary{Verdict: Pass}, results: []invocationResult{p}, taken: check.Evidence{History: h}, hurt: func() []check.Fault { return c.faults }}
 			s.judgeOperators(t.Context())
 			if c.verdicts == "" {
 				require.NotEqual(t, Violation, s.summary.Verdict, "%v", s.summary.Reasons)
@@ -206,7 +206,7 @@ func TestReadsAndRecoveryAreJudged(t *testing.T) {
 
 // saveRun saves a run as a scenario does, and returns its directory. The run has a workload on
 // three real members, and the journal of one etcdrill process that added the third member.
-func saveRun(t *testing.T, spoil func(t *testing.T, s *stage)) string {
+func saveRun(t *testing.T, spoil func(t *testing.T, s *executor)) string {
 	t.Helper()
 	c, err := loopback.Start(t.Context(), t.TempDir(), loopback.Host(), t.Name(), 3)
 	require.NoError(t, err)
@@ -223,7 +223,7 @@ func saveRun(t *testing.T, spoil func(t *testing.T, s *stage)) string {
 	load, err := workload.Start(t.Context(), workload.Spec{Profile: profile, Seed: 4, Prefix: loadPrefix, Endpoints: workload.Fixed(c.Endpoints()...), Dial: dial}, log)
 	require.NoError(t, err)
 	require.Eventually(t, func() bool { return load.Acked() >= 100 }, time.Minute, 10*time.Millisecond, "there is something to judge")
-	s := &stage{summary: sum, dir: dir}
+	s := &executor{summary: sum, dir: dir}
 	s.history, err = load.Stop()
 	require.NoError(t, err)
 	e, err := check.Collect(t.Context(), check.Query{Endpoints: c.Endpoints(), Dial: dial, History: s.history, Intended: c.PeerURLs(), Log: true, Hash: true})
@@ -239,7 +239,7 @@ func saveRun(t *testing.T, spoil func(t *testing.T, s *stage)) string {
 		{Time: began, Seq: 5, State: sop.Finished},
 	}
 	require.NoError(t, dir.journal(journal))
-	s.played = []played{{row: row{name: "addMember"}, args: []string{"addMember", host}, verdict: Pass,
+	s.results = []invocationResult{{invocation: invocation{name: "addMember"}, args: []string{"addMember", host}, verdict: Pass,
 		outcome: Outcome{Journal: journal, Began: began, Ended: time.Now()}, before: []string{}, after: []string{host}}}
 	e.Taken = time.Now()
 	s.taken = e
@@ -259,12 +259,12 @@ func TestCheckComesToTheSame(t *testing.T) {
 	SkipIfShort(t)
 	t.Parallel()
 	for name, row := range map[string]struct {
-		spoil  func(t *testing.T, s *stage)
+		spoil  func(t *testing.T, s *executor)
 		want   Verdict
 		reason string
 	}{
 		"pass": {nil, Pass, ""},
-		"a key is gone": {func(t *testing.T, s *stage) {
+		"a key is gone": {func(t *testing.T, s *executor) {
 			final := s.taken.Views[1].Final
 			i := slices.IndexFunc(s.history.Ops, func(o workload.Op) bool {
 				return o.Acked() && final[o.Key].ModRevision == o.Revision
@@ -272,15 +272,15 @@ func TestCheckComesToTheSame(t *testing.T) {
 			require.GreaterOrEqual(t, i, 0)
 			delete(final, s.history.Ops[i].Key)
 		}, Violation, "acknowledged writes are missing"},
-		"a voter did not answer": {func(t *testing.T, s *stage) { s.taken.Views[2].Err = "no answer" }, Unknown, "no answer"},
-		"an operator failed":     {func(t *testing.T, s *stage) { s.summary.blame(Violation, "addMember: exit status 1") }, Violation, "addMember: exit status 1"},
-		"the lab failed":         {func(t *testing.T, s *stage) { s.summary.blame(Infra, "take the lab down: no") }, Infra, "take the lab down: no"},
-		"the lab's own check failed": {func(t *testing.T, s *stage) {
+		"a voter did not answer": {func(t *testing.T, s *executor) { s.taken.Views[2].Err = "no answer" }, Unknown, "no answer"},
+		"an operator failed":     {func(t *testing.T, s *executor) { s.summary.blame(Violation, "addMember: exit status 1") }, Violation, "addMember: exit status 1"},
+		"the lab failed":         {func(t *testing.T, s *executor) { s.summary.blame(Infra, "take the lab down: no") }, Infra, "take the lab down: no"},
+		"the lab's own check failed": {func(t *testing.T, s *executor) {
 			f := Finding{Checker: "inventory-agrees", Verdict: Violation, Reason: "it lists others"}
 			s.summary.Checks = append(s.summary.Checks, f)
 			s.summary.blamed(f)
 		}, Violation, "inventory-agrees: it lists others"},
-		"the journal has a hole": {func(t *testing.T, s *stage) { s.played[0].outcome.Journal[3].Seq = 9; rewriteJournal(t, s) }, Violation, "journal-truthful"},
+		"the journal has a hole": {func(t *testing.T, s *executor) { s.results[0].outcome.Journal[3].Seq = 9; rewriteJournal(t, s) }, Violation, "journal-truthful"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -309,10 +309,10 @@ func TestCheckComesToTheSame(t *testing.T) {
 	}
 }
 
-func rewriteJournal(t *testing.T, s *stage) {
+func rewriteJournal(t *testing.T, s *executor) {
 	t.Helper()
 	require.NoError(t, os.Remove(s.dir.path(journalFile)))
-	require.NoError(t, s.dir.journal(s.played[0].outcome.Journal))
+	require.NoError(t, s.dir.journal(s.results[0].outcome.Journal))
 }
 
 // A directory that is not a run, has another schema, or is truncated, corrupt or modified

@@ -18,15 +18,15 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// A row is one command of a drill, rehearsal or scenario, with its expected result.
-type row struct {
+// An invocation is one command of a drill, rehearsal or scenario, with its expected result.
+type invocation struct {
 	name string // name in the report; defaults to the command
 	// command is the etcdrill command line. The placeholders LEADER, FOLLOWER, LEFT (the host
-	// whose member was removed last), CLUSTERID, CONSENT and DIR are replaced when the row
+	// whose member was removed last), CLUSTERID, CONSENT and DIR are replaced when the invocation
 	// runs. If there is no command, only the workload runs, for the duration quiet.
 	command string
 	args    []string        // overrides command; arguments may contain spaces
-	say     func() []string // overrides both; evaluated when the row runs
+	say     func() []string // overrides both; evaluated when the invocation runs
 	loaded  bool            // run under load; starts the workload if needed
 	// status is the expected exit status. says is text that the output must contain.
 	status int
@@ -37,9 +37,9 @@ type row struct {
 	// untouched requires that no file on any host changes.
 	untouched bool
 	kill      *Kill // when to kill the process
-	// settled delays the row until etcd's HealthInterval has passed since the last change.
+	// settled delays the invocation until etcd's HealthInterval has passed since the last change.
 	settled bool
-	quiet   time.Duration // quiet window before the row; overrides the stage's
+	quiet   time.Duration // quiet window before the invocation; overrides the executor's
 	// moments is called at each moment of the run, while the process waits.
 	moments func(ctx context.Context, o *Held, m Moment)
 	// statuses lists the accepted exit statuses. It overrides status.
@@ -50,28 +50,28 @@ type row struct {
 	// called after the process exits.
 	begin, end func(ctx context.Context, args []string) error
 	inventory  string // another admin host's inventory
-	// audited compares all files before and after the row. The checkers decide which
+	// audited compares all files before and after the invocation. The checkers decide which
 	// differences are allowed.
 	audited bool
-	// available means that the row must not cause a long write gap, unless something else
+	// available means that the invocation must not cause a long write gap, unless something else
 	// prevents writes. See budget.
 	available bool
 	main      bool // the command under test; the report lists its steps
 	// goals returns the conditions that must hold if the process exits with status 0.
 	goals func(args []string) []goal
-	// unless, if it returns true when the row is reached, causes the row to be skipped.
+	// unless, if it returns true when the invocation is reached, causes the invocation to be skipped.
 	unless func() bool
 	// check runs additional checks on the outcome.
-	check func(ctx context.Context, s *stage, o Outcome) error
+	check func(ctx context.Context, s *executor, o Outcome) error
 }
 
-// A stage holds a rig on which rows run, the workload on its cluster, and the results.
-type stage struct {
-	rig     *Rig
-	dir     runDir
-	summary *Summary
-	seed    int64
-	tell    func(format string, args ...any) // prints progress
+// An executor holds a rig on which invocations run, the workload on its cluster, and the results.
+type executor struct {
+	rig      *Rig
+	dir      runDir
+	summary  *Summary
+	seed     int64
+	progress func(format string, args ...any) // prints progress
 	// quiet is the length of the quiet window before each procedure, in which only the
 	// workload runs.
 	quiet time.Duration
@@ -105,7 +105,7 @@ type stage struct {
 	history *workload.History
 	lost    []workload.Op
 	taken   check.Evidence // collected after the workload stopped
-	played  []played
+	results []invocationResult
 	changed time.Time // time of the last change to a member
 
 	// model is the installation of the first member of a layout, at the start.
@@ -125,13 +125,13 @@ type stage struct {
 	printed time.Time
 }
 
-// played is a row that has run, with its result.
-type played struct {
-	row
+// invocationResult is an invocation that has run, with its result.
+type invocationResult struct {
+	invocation
 	args    []string
 	out     string
 	outcome Outcome
-	quiet   window // the quiet window before the row
+	quiet   window // the quiet window before the invocation
 	verdict Verdict
 	reason  string
 	other   Spent // time spent before and after the process
@@ -142,28 +142,28 @@ type played struct {
 	events        []stepWindow // cluster events while a script ran
 }
 
-// play runs rows in order. It skips all rows after the first that does not pass.
-func (s *stage) play(ctx context.Context, rows []row) {
-	for i, r := range rows {
+// play runs invocations in order. It skips all invocations after the first that does not pass.
+func (s *executor) play(ctx context.Context, invocations []invocation) {
+	for i, r := range invocations {
 		if r.unless != nil && r.unless() {
 			continue
 		}
 		if s.summary.Verdict != Pass {
-			s.played = append(s.played, played{row: r, verdict: Skipped, reason: "skipped because an earlier command did not pass"})
+			s.results = append(s.results, invocationResult{invocation: r, verdict: Skipped, reason: "skipped because an earlier command did not pass"})
 			continue
 		}
 		if err := ctx.Err(); err != nil {
 			s.summary.blame(Unknown, "interrupted before %s", r.title())
-			s.played = append(s.played, played{row: r, verdict: Skipped, reason: "interrupted"})
+			s.results = append(s.results, invocationResult{invocation: r, verdict: Skipped, reason: "interrupted"})
 			continue
 		}
 		if err := s.loadAs(ctx, r); err != nil {
 			s.summary.blame(s.verdictOn(ctx, err), "%v", err)
-			s.played = append(s.played, played{row: r, verdict: Skipped, reason: "the load did not start"})
+			s.results = append(s.results, invocationResult{invocation: r, verdict: Skipped, reason: "the load did not start"})
 			continue
 		}
 		p := s.perform(ctx, i+1, r)
-		s.played = append(s.played, p)
+		s.results = append(s.results, p)
 		if p.verdict != Pass {
 			s.summary.blame(p.verdict, "%s: %s", r.title(), p.reason)
 		}
@@ -176,7 +176,7 @@ func (s *stage) play(ctx context.Context, rows []row) {
 
 // causeOf returns v as the verdict for a failure. If ctx has ended it returns Unknown, because
 // the interruption may be the cause.
-func (s *stage) causeOf(ctx context.Context, v Verdict) Verdict {
+func (s *executor) causeOf(ctx context.Context, v Verdict) Verdict {
 	if ctx.Err() != nil {
 		return Unknown
 	}
@@ -189,7 +189,7 @@ var errLab = errors.New("the lab failed")
 
 // verdictOn returns the verdict for the error of a check. It is a violation, unless the check
 // could not be made.
-func (s *stage) verdictOn(ctx context.Context, err error) Verdict {
+func (s *executor) verdictOn(ctx context.Context, err error) Verdict {
 	failed := errors.Is(err, errLab) || errors.Is(err, host.ErrUnreachable) || errors.Is(err, context.DeadlineExceeded)
 	if failed && !errors.Is(err, fault.ErrBroken) || s.gone(ctx) {
 		return s.causeOf(ctx, Infra)
@@ -198,14 +198,14 @@ func (s *stage) verdictOn(ctx context.Context, err error) Verdict {
 }
 
 // gone reports whether the lab is down, that is, all its hosts are unreachable.
-func (s *stage) gone(ctx context.Context) bool {
-	return !slices.ContainsFunc(s.rig.ground.Hosts(), func(name string) bool {
-		_, err := s.rig.ground.Host(name).Look(ctx, host.Question{})
+func (s *executor) gone(ctx context.Context) bool {
+	return !slices.ContainsFunc(s.rig.backend.Hosts(), func(name string) bool {
+		_, err := s.rig.backend.Host(name).Look(ctx, host.Question{})
 		return !errors.Is(err, host.ErrUnreachable)
 	})
 }
 
-func (r row) title() string {
+func (r invocation) title() string {
 	switch {
 	case r.name != "":
 		return r.name
@@ -215,10 +215,10 @@ func (r row) title() string {
 	return strings.Join(r.args, " ")
 }
 
-// perform runs one row.
-func (s *stage) perform(ctx context.Context, n int, r row) played {
-	p := played{row: r, verdict: Pass}
-	end := func(v Verdict, format string, args ...any) played {
+// perform runs one invocation.
+func (s *executor) perform(ctx context.Context, n int, r invocation) invocationResult {
+	p := invocationResult{invocation: r, verdict: Pass}
+	end := func(v Verdict, format string, args ...any) invocationResult {
 		p.verdict, p.reason = v, fmt.Sprintf(format, args...)
 		return p
 	}
@@ -260,7 +260,7 @@ func (s *stage) perform(ctx context.Context, n int, r row) played {
 	}
 	p.args, p.before, p.after = args, slices.Clone(s.intended), slices.Clone(s.intended)
 	p.out = filepath.Join("operators", portableName(fmt.Sprintf("%02d-%s", n, args[0])))
-	s.tell("%s", r.title())
+	s.progress("%s", r.title())
 	if s.load != nil {
 		s.load.Mark(r.title())
 	}
@@ -328,8 +328,8 @@ func (s *stage) perform(ctx context.Context, n int, r row) played {
 // settledSlack allows for the time that a started process needs to establish its connections.
 const settledSlack = 500 * time.Millisecond
 
-// operator runs a row's command and checks its exit status and output.
-func (s *stage) operator(ctx context.Context, p *played) (Outcome, error) {
+// operator runs an invocation's command and checks its exit status and output.
+func (s *executor) operator(ctx context.Context, p *invocationResult) (Outcome, error) {
 	if isScript(p.args) {
 		return s.runScript(ctx, p)
 	}

@@ -38,7 +38,7 @@ func (s Scenario) checkNames() []string {
 }
 
 // record adds the result of a check to the summary.
-func (s *stage) record(ctx context.Context, name string, err error) {
+func (s *executor) record(ctx context.Context, name string, err error) {
 	found := Finding{Checker: name, Verdict: Pass}
 	if err != nil {
 		found.Verdict, found.Reason = s.verdictOn(ctx, err), err.Error()
@@ -56,7 +56,7 @@ const (
 )
 
 func memberCount(which memberKind, want int) Inspection {
-	return Inspection{string(which), func(ctx context.Context, s *stage) error {
+	return Inspection{string(which), func(ctx context.Context, s *executor) error {
 		hosts, err := s.memberHosts(ctx, which)
 		if err == nil && len(hosts) != want {
 			err = fmt.Errorf("expected %d, found %d: %s", want, len(hosts), strings.Join(hosts, ", "))
@@ -66,10 +66,10 @@ func memberCount(which memberKind, want int) Inspection {
 }
 
 func membersOn(which memberKind, want []string) Inspection {
-	return Inspection{string(which), func(ctx context.Context, s *stage) error {
+	return Inspection{string(which), func(ctx context.Context, s *executor) error {
 		var inLab []string
 		for _, h := range want {
-			inLab = append(inLab, s.rig.ground.Here(h))
+			inLab = append(inLab, s.rig.backend.Here(h))
 		}
 		slices.Sort(inLab)
 		hosts, err := s.memberHosts(ctx, which)
@@ -82,7 +82,7 @@ func membersOn(which memberKind, want []string) Inspection {
 
 // memberHosts returns the sorted hosts of the member list that a quorum confirms. A member
 // on no host of the lab is listed with its peer URL.
-func (s *stage) memberHosts(ctx context.Context, which memberKind) (hosts []string, err error) {
+func (s *executor) memberHosts(ctx context.Context, which memberKind) (hosts []string, err error) {
 	if len(s.intended) == 0 {
 		return nil, nil // there is no cluster
 	}
@@ -92,7 +92,7 @@ func (s *stage) memberHosts(ctx context.Context, which memberKind) (hosts []stri
 			continue
 		}
 		name := strings.Join(m.PeerURLs, ",")
-		for _, h := range s.rig.ground.Hosts() {
+		for _, h := range s.rig.backend.Hosts() {
 			if peer, err := s.rig.peerURL(h); err == nil && slices.Contains(m.PeerURLs, peer) {
 				name = h
 			}
@@ -103,7 +103,7 @@ func (s *stage) memberHosts(ctx context.Context, which memberKind) (hosts []stri
 	return hosts, err
 }
 
-func (s *stage) confirmedMembers(ctx context.Context) ([]*pb.Member, error) {
+func (s *executor) confirmedMembers(ctx context.Context) ([]*pb.Member, error) {
 	ctx, stop := context.WithTimeout(ctx, outage)
 	defer stop()
 	dial, err := s.rig.Dial(embedded.Client)
@@ -111,7 +111,7 @@ func (s *stage) confirmedMembers(ctx context.Context) ([]*pb.Member, error) {
 		return nil, err
 	}
 	for {
-		for _, h := range slices.Concat(s.intended, s.rig.ground.Hosts()) {
+		for _, h := range slices.Concat(s.intended, s.rig.backend.Hosts()) {
 			url, err := s.rig.clientURL(h)
 			if err != nil {
 				return nil, err
@@ -128,7 +128,7 @@ func (s *stage) confirmedMembers(ctx context.Context) ([]*pb.Member, error) {
 
 // acceptVoters is for a change of members that stopped halfway, as the scenario expected.
 // The checks then apply to the voters that there are.
-func (s *stage) acceptVoters(ctx context.Context) {
+func (s *executor) acceptVoters(ctx context.Context) {
 	if voters, err := s.memberHosts(ctx, onlyVoters); err == nil { // else cluster-recovers fails
 		s.becomes(voters)
 	}
@@ -137,13 +137,13 @@ func (s *stage) acceptVoters(ctx context.Context) {
 
 // checkWriteGap measures from the start of the main command to the end of the load, because
 // a gap may outlast the command.
-func (s *stage) checkWriteGap(ctx context.Context, limit time.Duration) {
-	i := slices.IndexFunc(s.played, func(p played) bool { return p.main && !p.outcome.Began.IsZero() })
+func (s *executor) checkWriteGap(ctx context.Context, limit time.Duration) {
+	i := slices.IndexFunc(s.results, func(p invocationResult) bool { return p.main && !p.outcome.Began.IsZero() })
 	if i < 0 || s.history == nil {
 		return // the run has failed before
 	}
 	var err error
-	if gap := gapIn(s.history, window{s.played[i].outcome.Began, s.history.Base.Add(s.history.End())}).Longest; gap > limit {
+	if gap := gapIn(s.history, window{s.results[i].outcome.Began, s.history.Base.Add(s.history.End())}).Longest; gap > limit {
 		err = fmt.Errorf("writes paused for %v, and the limit is %v", gap.Round(time.Millisecond), limit)
 	}
 	s.record(ctx, writeGapCheck, err)

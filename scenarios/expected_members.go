@@ -4,7 +4,7 @@ import "slices"
 
 // follow updates the expected members from what a command did, whether or not that result was
 // expected. A non-nil err means that it is unknown how the process exited.
-func (s *stage) follow(p played, err error) {
+func (s *executor) follow(p invocationResult, err error) {
 	procedure := procedureOf(p.args[0])
 	changes := procedure.members != nil
 	done := err == nil && !p.outcome.Killed && p.outcome.Status == 0
@@ -29,16 +29,16 @@ func (s *stage) follow(p played, err error) {
 }
 
 // membersWithout returns a copy of the expected members without some hosts.
-func (s *stage) membersWithout(hosts ...string) []string {
+func (s *executor) membersWithout(hosts ...string) []string {
 	return slices.DeleteFunc(slices.Clone(s.intended), func(h string) bool { return slices.Contains(hosts, h) })
 }
 
 // unsettled reports whether the expected members are unknown. That is the case if a membership
-// change stopped midway and no later row completed it.
-func (s *stage) unsettled() bool { return s.midway && (s.halfway || s.summary.Verdict != Pass) }
+// change stopped midway and no later invocation completed it.
+func (s *executor) unsettled() bool { return s.midway && (s.halfway || s.summary.Verdict != Pass) }
 
 // becomes sets the expected members, and records the hosts that are no longer members.
-func (s *stage) becomes(members []string) {
+func (s *executor) becomes(members []string) {
 	for _, h := range s.intended {
 		if !slices.Contains(members, h) {
 			s.left = append(s.left, h)

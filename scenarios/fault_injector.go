@@ -19,15 +19,15 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// A striker injects the faults of a row.
-type striker struct {
-	ground  *fault.Ground
-	strikes []*pending
-	watches []Watch
-	stage   *stage
-	subject string
-	byLot   bool // a fault need not be triggered, take effect, or find a host
-	swept   bool // the triggers are the moments that another run reached
+// An injector injects the faults of an invocation.
+type injector struct {
+	env      *fault.Ground
+	strikes  []*pending
+	watches  []Watch
+	executor *executor
+	subject  string
+	byLot    bool // a fault need not be triggered, take effect, or find a host
+	swept    bool // the triggers are the moments that another run reached
 
 	newest uint64 // raft term at the last finished step, if a fault had ended by then
 
@@ -56,20 +56,20 @@ type pending struct {
 	hurts bool
 }
 
-// newStriker sets up the fault environment on the stage. The seed determines which hosts get
+// newInjector sets up the fault environment on the executor. The seed determines which hosts get
 // the faults.
-func (s *stage) newStriker(strikes []Strike, subject string, seed int64) (*striker, error) {
-	subject = s.rig.ground.Here(subject)
-	k := &striker{counted: visits{}, verdict: Pass, stage: s, subject: subject}
+func (s *executor) newInjector(strikes []Strike, subject string, seed int64) (*injector, error) {
+	subject = s.rig.backend.Here(subject)
+	k := &injector{counted: visits{}, verdict: Pass, executor: s, subject: subject}
 	for _, st := range strikes {
 		k.strikes = append(k.strikes, &pending{Strike: st})
 	}
-	journal, err := fault.OpenJournal(filepath.Join(s.rig.ground.Dir(), fault.JournalName))
+	journal, err := fault.OpenJournal(filepath.Join(s.rig.backend.Dir(), fault.JournalName))
 	if err != nil {
 		return nil, err
 	}
-	k.ground = &fault.Ground{
-		Lab: s.rig.ground, Kind: s.rig.ground.Kind(), Here: s.rig.here, Journal: journal, Random: rand.New(rand.NewPCG(uint64(seed), 1)),
+	k.env = &fault.Ground{
+		Lab: s.rig.backend, Kind: s.rig.backend.Kind(), Here: s.rig.here, Journal: journal, Random: rand.New(rand.NewPCG(uint64(seed), 1)),
 		Acked: s.heard, Clients: s.restarted(), PKI: s.rig.pki(), Beside: filepath.Dir(s.rig.Inventory()), Images: s.dir.path("kept"),
 		Cast: fault.Troupe{
 			// Dial lazily, because the client certificate exists only after the cluster is
@@ -93,18 +93,18 @@ func (s *stage) newStriker(strikes []Strike, subject string, seed int64) (*strik
 		},
 	}
 	if s.rig.layout != nil {
-		k.ground.Layout, k.ground.Addresses = s.rig.paths, s.rig.layout.Addresses()
+		k.env.Layout, k.env.Addresses = s.rig.paths, s.rig.layout.Addresses()
 	}
 	if s.rig.plainHTTP() {
-		k.ground.PKI = ""
+		k.env.PKI = ""
 	}
 	return k, nil
 }
 
 // probe returns an error if a fault cannot be injected in this lab.
-func (k *striker) probe() error {
+func (k *injector) probe() error {
 	for _, p := range k.strikes {
-		if err := p.Fault.Probe(k.ground); err != nil {
+		if err := p.Fault.Probe(k.env); err != nil {
 			return fmt.Errorf("%s: %w", p.Fault, err)
 		}
 	}
@@ -112,7 +112,7 @@ func (k *striker) probe() error {
 }
 
 // begin injects the faults that start before the procedure.
-func (k *striker) begin(ctx context.Context) error {
+func (k *injector) begin(ctx context.Context) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, p := range k.strikes {
@@ -126,7 +126,7 @@ func (k *striker) begin(ctx context.Context) error {
 }
 
 // moment injects and heals the faults that are due at m. It is called while the process waits.
-func (k *striker) moment(ctx context.Context, o *Held, m Moment) {
+func (k *injector) moment(ctx context.Context, o *Held, m Moment) {
 	k.watched(ctx, m) // without the lock, so that invariant checks do not delay timed healing
 	if m.State == sop.Done || m.State == sop.Skipped {
 		k.noteTerm(ctx)
@@ -139,8 +139,8 @@ func (k *striker) moment(ctx context.Context, o *Held, m Moment) {
 			p.visible = time.Now()
 		}
 	}
-	k.ground.Operator, k.ground.Target = o, m.Host
-	defer func() { k.ground.Operator, k.ground.Target = nil, "" }()
+	k.env.Operator, k.env.Target = o, m.Host
+	defer func() { k.env.Operator, k.env.Target = nil, "" }()
 	came := map[At]int{}
 	for _, p := range k.strikes {
 		for _, at := range []At{p.At, p.Until} {
@@ -168,17 +168,17 @@ func (k *striker) moment(ctx context.Context, o *Held, m Moment) {
 }
 
 // note records the first error of a fault.
-func (k *striker) note(err error) {
+func (k *injector) note(err error) {
 	if err == nil || k.verdict != Pass {
 		return
 	}
 	k.verdict, k.reason = strikeVerdict(err), err.Error()
 }
 
-func (k *striker) strike(ctx context.Context, p *pending, m Moment) error {
+func (k *injector) strike(ctx context.Context, p *pending, m Moment) error {
 	p.at, p.struck = m, true
 	var err error
-	p.wound, err = fault.Strike(ctx, k.ground, p.Fault)
+	p.wound, err = fault.Strike(ctx, k.env, p.Fault)
 	if k.byLot && errors.Is(err, fault.ErrNoRole) {
 		p.struck, p.dead = false, true
 		return nil
@@ -202,7 +202,7 @@ func (k *striker) strike(ctx context.Context, p *pending, m Moment) error {
 
 // heal removes a fault. It first checks whether the fault took effect, which cannot be
 // observed after healing.
-func (k *striker) heal(ctx context.Context, p *pending) error {
+func (k *injector) heal(ctx context.Context, p *pending) error {
 	p.dead = true
 	p.bit = p.wound.Bit(ctx)
 	return p.wound.Heal(ctx)
@@ -210,7 +210,7 @@ func (k *striker) heal(ctx context.Context, p *pending) error {
 
 // end injects the faults that are due after the procedure, and heals the faults that are not
 // marked Stays. If all is set, it heals those too.
-func (k *striker) end(ctx context.Context, all bool) error {
+func (k *injector) end(ctx context.Context, all bool) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	var errs []error
@@ -232,7 +232,7 @@ func (k *striker) end(ctx context.Context, all bool) error {
 
 // account returns the verdict on the faults. A fault that was never triggered, or never took
 // effect, proves nothing.
-func (k *striker) account() (Verdict, string) {
+func (k *injector) account() (Verdict, string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	switch k.verdict {
@@ -245,7 +245,7 @@ func (k *striker) account() (Verdict, string) {
 	for _, p := range k.strikes {
 		switch {
 		case k.byLot, p.Perhaps && !p.struck:
-		case !p.struck && len(k.visited) == 0 && k.stage != nil && k.stage.summary.Verdict != Pass: // it failed before the procedure
+		case !p.struck && len(k.visited) == 0 && k.executor != nil && k.executor.summary.Verdict != Pass: // it failed before the procedure
 		case !p.struck && k.swept && k.needless(p.At.Step):
 			return Skipped, fmt.Sprintf("the trigger %s was not reached: this run did not need that step", p.At)
 		case !p.struck:
@@ -258,12 +258,12 @@ func (k *striker) account() (Verdict, string) {
 }
 
 // needless reports whether the run skipped a step with this ID because it was already done.
-func (k *striker) needless(step string) bool {
+func (k *injector) needless(step string) bool {
 	return slices.ContainsFunc(k.visited, func(m Moment) bool { return m.State == sop.Skipped && At{Step: step}.names(m) })
 }
 
 // broken returns the violation that a fault or an invariant detected, or nil.
-func (k *striker) broken() error {
+func (k *injector) broken() error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.verdict != Violation {
@@ -273,7 +273,7 @@ func (k *striker) broken() error {
 }
 
 // moments lists the steps that were reached, each once.
-func (k *striker) moments() string {
+func (k *injector) moments() string {
 	var steps []string
 	for _, m := range k.visited {
 		if name := m.stepName(); name != "" && !slices.Contains(steps, name) {
@@ -285,7 +285,7 @@ func (k *striker) moments() string {
 
 // unreachable returns the hosts that a fault powered off, or partitioned from the admin host,
 // at any time in a window.
-func (k *striker) unreachable(w window) []string {
+func (k *injector) unreachable(w window) []string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	var hosts []string
@@ -302,7 +302,7 @@ func (k *striker) unreachable(w window) []string {
 
 // faults returns the injected faults in the form that the checkers of runs use. It omits
 // harmless faults.
-func (k *striker) faults() (all []check.Fault) {
+func (k *injector) faults() (all []check.Fault) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, p := range k.strikes {
@@ -323,7 +323,7 @@ func (k *striker) faults() (all []check.Fault) {
 }
 
 // close closes the fault journal.
-func (k *striker) close() error { return k.ground.Journal.Close() }
+func (k *injector) close() error { return k.env.Journal.Close() }
 
 // strikeVerdict returns the verdict for the error of a fault.
 func strikeVerdict(err error) Verdict {
@@ -337,15 +337,15 @@ func strikeVerdict(err error) Verdict {
 }
 
 // about sets the host that the procedure acts on, once it is known.
-func (k *striker) about(subject string) {
-	if t, ok := k.ground.Cast.(fault.Troupe); ok {
+func (k *injector) about(subject string) {
+	if t, ok := k.env.Cast.(fault.Troupe); ok {
 		t.Subject = subject
-		k.ground.Cast, k.subject = t, subject
+		k.env.Cast, k.subject = t, subject
 	}
 }
 
 // felt returns the hosts of the faults that are still active.
-func (k *striker) felt() []string {
+func (k *injector) felt() []string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	var hosts []string
@@ -359,7 +359,7 @@ func (k *striker) felt() []string {
 
 // healed returns the hosts of the faults that were healed, or from which a host recovers by
 // itself.
-func (k *striker) healed() []string {
+func (k *injector) healed() []string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	var hosts []string

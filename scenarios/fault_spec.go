@@ -205,7 +205,7 @@ func FaultList() string {
 		if needsDisks(f) {
 			labs += "*"
 		}
-		if f.Probe(&fault.Ground{Lab: &machineGround{}, Disks: true}) == nil {
+		if f.Probe(&fault.Ground{Lab: &containerBackend{}, Disks: true}) == nil {
 			labs += ", container"
 		}
 		fmt.Fprintf(table, "%s\t%s\t%s\n", strings.TrimSuffix(k.name+"="+k.value, "="), labs, k.help)

@@ -13,12 +13,12 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// untouched runs a row's command and checks that no file on any host changed. etcd may write
+// untouched runs an invocation's command and checks that no file on any host changed. etcd may write
 // on its own in the meantime, for example a version or a lease expiry. So if only etcd's files
 // differ, the command is retried: a change that it causes would occur again. On the last try,
 // such changes are a violation if the revision also advanced, because etcd does not create
 // revisions on its own.
-func (s *stage) untouched(ctx context.Context, p *played) (o Outcome, err error) {
+func (s *executor) untouched(ctx context.Context, p *invocationResult) (o Outcome, err error) {
 	const tries = 3
 	began, own := time.Now(), time.Duration(0)
 	for try := 1; ; try++ {
@@ -62,7 +62,7 @@ func (s *stage) untouched(ctx context.Context, p *played) (o Outcome, err error)
 }
 
 // revision returns the highest revision of any member, or 0 if none responds.
-func (s *stage) revision(ctx context.Context) (newest int64) {
+func (s *executor) revision(ctx context.Context) (newest int64) {
 	dial, err := s.rig.Dial(embedded.Client)
 	if err != nil {
 		return 0
@@ -75,9 +75,9 @@ func (s *stage) revision(ctx context.Context) (newest int64) {
 	return newest
 }
 
-// audited runs a row's command and records all file changes on the hosts, regardless of what
+// audited runs an invocation's command and records all file changes on the hosts, regardless of what
 // made them.
-func (s *stage) audited(ctx context.Context, p *played) (Outcome, error) {
+func (s *executor) audited(ctx context.Context, p *invocationResult) (Outcome, error) {
 	before, err := s.fingerprint(ctx, false)
 	if err != nil {
 		return Outcome{}, err
@@ -97,7 +97,7 @@ func (s *stage) audited(ctx context.Context, p *played) (Outcome, error) {
 
 // fingerprint returns a fingerprint of every file on every host. If again is set and nothing
 // was written since the previous fingerprint, it returns that one.
-func (s *stage) fingerprint(ctx context.Context, again bool) (map[string]string, error) {
+func (s *executor) fingerprint(ctx context.Context, again bool) (map[string]string, error) {
 	if again && s.prints != nil {
 		if newest, _, err := s.newestWrite(ctx); err == nil && newest.Before(s.printed) {
 			return s.prints, nil
@@ -116,7 +116,7 @@ func (s *stage) fingerprint(ctx context.Context, again bool) (map[string]string,
 const stillFor = time.Second
 
 // stillness waits until no files are being written on any host.
-func (s *stage) stillness(ctx context.Context) error {
+func (s *executor) stillness(ctx context.Context) error {
 	const patience = 30 * time.Second
 	tick := time.NewTicker(stillFor / 10)
 	defer tick.Stop()
@@ -140,9 +140,9 @@ func (s *stage) stillness(ctx context.Context) error {
 	}
 }
 
-func (s *stage) newestWrite(ctx context.Context) (newest time.Time, file string, err error) {
-	for _, name := range s.rig.ground.Hosts() {
-		at, written, err := s.rig.ground.Newest(ctx, name)
+func (s *executor) newestWrite(ctx context.Context) (newest time.Time, file string, err error) {
+	for _, name := range s.rig.backend.Hosts() {
+		at, written, err := s.rig.backend.Newest(ctx, name)
 		if err != nil {
 			return newest, file, fmt.Errorf("inspect the files of %s: %w", name, err)
 		}

@@ -40,7 +40,7 @@ func (r *Rig) Remains(ctx context.Context) (map[string]string, error) {
 	}
 	all["one cluster"] = fmt.Sprint(v.Admin.ClusterID == v.ClusterID())
 	all["debts"] = strings.Join(v.Admin.Debts, " ")
-	for _, name := range r.ground.Hosts() {
+	for _, name := range r.backend.Hosts() {
 		if err := r.remainsOf(ctx, name, all); err != nil {
 			return nil, fmt.Errorf("inspect the final state of %s: %w", name, err)
 		}
@@ -77,7 +77,7 @@ func (r *Rig) Remains(ctx context.Context) (map[string]string, error) {
 
 // remainsOf adds the final state of one host to all.
 func (r *Rig) remainsOf(ctx context.Context, name string, all map[string]string) error {
-	f, err := r.ground.Host(name).Look(ctx, host.Question{Units: []string{config.UnitName}})
+	f, err := r.backend.Host(name).Look(ctx, host.Question{Units: []string{config.UnitName}})
 	if err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (r *Rig) remainsOf(ctx context.Context, name string, all map[string]string)
 		u.Active, u.Sub = "", ""
 	}
 	all["unit "+name] = fmt.Sprintln(u.Load, u.Active, u.Sub, u.Enabled, u.Stale)
-	prints, err := r.ground.Fingerprint(ctx, name)
+	prints, err := r.backend.Fingerprint(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -102,7 +102,7 @@ func (r *Rig) remainsOf(ctx context.Context, name string, all map[string]string)
 		left := print[:strings.LastIndex(print, " ")+1] // mode and owner
 		switch filepath.Dir(path) {
 		case config.ConfDir, filepath.Dir(config.EnvPath):
-			content, _, err := r.ground.Read(ctx, name, path)
+			content, _, err := r.backend.Read(ctx, name, path)
 			if err != nil {
 				return err
 			}

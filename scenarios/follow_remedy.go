@@ -29,12 +29,12 @@ const remedyRounds = 3
 func diagnosed(id, says string) Ending { return Ending{diagnosis: &diagnosisTest{id: id, says: says}} }
 
 // followRemedies checks the first report of status, and then alternates between remedies and status.
-func (p *player) followRemedies(ctx context.Context, s *stage, first Outcome) error {
+func (p *scenarioRunner) followRemedies(ctx context.Context, s *executor, first Outcome) error {
 	d := p.sc.Ending.diagnosis
 	if d.removed != "" { // the checkers know the members from what the earlier commands left
 		s.becomes(s.membersWithout(s.rig.here(d.removed)))
-		for i := range s.played {
-			s.played[i].after = slices.Clone(s.intended)
+		for i := range s.results {
+			s.results[i].after = slices.Clone(s.intended)
 		}
 	}
 	due, err := needingAction(first)
@@ -56,7 +56,7 @@ func (p *player) followRemedies(ctx context.Context, s *stage, first Outcome) er
 				}
 			}
 		}
-		o, err := s.playNow(ctx, row{command: "status -json -check", statuses: []int{sop.ExitOK, sop.ExitFailed}})
+		o, err := s.playNow(ctx, invocation{command: "status -json -check", statuses: []int{sop.ExitOK, sop.ExitFailed}})
 		if err != nil {
 			return err
 		}
@@ -84,7 +84,7 @@ func needingAction(o Outcome) ([]sop.Diagnosis, error) {
 }
 
 // paste runs one line of a remedy. A call of etcdrill gets the consent that it asks for.
-func (p *player) paste(ctx context.Context, s *stage, line string) error {
+func (p *scenarioRunner) paste(ctx context.Context, s *executor, line string) error {
 	words, err := ssh.Words(line)
 	if err != nil {
 		return fmt.Errorf("%s: %w", line, err)
@@ -106,14 +106,14 @@ func (p *player) paste(ctx context.Context, s *stage, line string) error {
 	if procedureOf(args[0]).wholeCluster {
 		args = append(args, "-confirm=CONSENT")
 	}
-	if _, err = s.playNow(ctx, row{args: args}); err == nil && args[0] == "removeMember" {
-		p.striker.outlived(args[1])
+	if _, err = s.playNow(ctx, invocation{args: args}); err == nil && args[0] == "removeMember" {
+		p.injector.outlived(args[1])
 	}
 	return err
 }
 
 // outlived notes that the member on a host was removed, and with it any damage to its data.
-func (k *striker) outlived(name string) {
+func (k *injector) outlived(name string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, p := range k.strikes {
@@ -124,10 +124,10 @@ func (k *striker) outlived(name string) {
 }
 
 // playNow runs a command that was not known when the scenario began.
-func (s *stage) playNow(ctx context.Context, r row) (Outcome, error) {
+func (s *executor) playNow(ctx context.Context, r invocation) (Outcome, error) {
 	const afterPlanned = 50 // in the names of the output files
-	p := s.perform(ctx, afterPlanned+len(s.played), r)
-	s.played = append(s.played, p)
+	p := s.perform(ctx, afterPlanned+len(s.results), r)
+	s.results = append(s.results, p)
 	if p.verdict != Pass {
 		return p.outcome, fmt.Errorf("%s: %s", r.title(), p.reason)
 	}

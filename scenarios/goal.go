@@ -24,11 +24,11 @@ import (
 // are skipped.
 type goal struct {
 	name    string
-	reached func(ctx context.Context, s *stage, p played) error
+	reached func(ctx context.Context, s *executor, p invocationResult) error
 }
 
 // reached checks the goals of a run that succeeded.
-func (s *stage) reached(ctx context.Context, p played, goals []goal) error {
+func (s *executor) reached(ctx context.Context, p invocationResult, goals []goal) error {
 	for _, g := range goals {
 		if err := g.reached(ctx, s, p); err != nil {
 			return fmt.Errorf("etcdrill reported success, but goal %s was not reached: %w", g.name, err)
@@ -39,19 +39,19 @@ func (s *stage) reached(ctx context.Context, p played, goals []goal) error {
 
 // answersFor returns those of the hosts that the process could reach during the whole run. It
 // uses the faults that the lab injected, never the output of the process.
-func (p played) answersFor(hosts []string) []string {
+func (p invocationResult) answersFor(hosts []string) []string {
 	return slices.DeleteFunc(slices.Clone(hosts), func(h string) bool { return slices.Contains(p.unreachable, h) })
 }
 
 // everyHost calls look with the state of etcd's unit, data and files on each of the hosts. It
 // skips unreachable hosts.
-func (s *stage) everyHost(ctx context.Context, hosts []string, look func(name string, f host.Facts) error) error {
+func (s *executor) everyHost(ctx context.Context, hosts []string, look func(name string, f host.Facts) error) error {
 	for _, h := range hosts {
 		q := host.Question{Units: []string{config.UnitName}, Dirs: append(s.rig.keyDirs(h), s.rig.dataDir(h)), Files: []string{s.rig.confPath()}}
 		if !s.rig.plainHTTP() {
 			q.Files = append(q.Files, s.rig.paths(h).CA, s.rig.paths(h).Cert)
 		}
-		f, err := s.rig.ground.Host(h).Look(ctx, q)
+		f, err := s.rig.backend.Host(h).Look(ctx, q)
 		if errors.Is(err, host.ErrUnreachable) {
 			continue
 		}
@@ -67,7 +67,7 @@ func (s *stage) everyHost(ctx context.Context, hosts []string, look func(name st
 
 // clientsTold checks that the endpoint lists on each member's host have all reachable
 // members, and no host that is not a member.
-func clientsTold(ctx context.Context, s *stage, p played) error {
+func clientsTold(ctx context.Context, s *executor, p invocationResult) error {
 	hosts := p.after
 	if s.rig.layout != nil { // Patroni stays on the host of a former member
 		hosts = slices.Concat(p.after, s.former(p))
@@ -103,18 +103,18 @@ func clientsTold(ctx context.Context, s *stage, p played) error {
 // former returns the hosts that have no member after a run, and that had one before or were
 // named in a command. The latter covers an abandoned learner, which is never among the
 // expected members.
-func (s *stage) former(p played) []string {
+func (s *executor) former(p invocationResult) []string {
 	concerned := slices.Clone(p.before)
-	for _, o := range append(slices.Clone(s.played), p) {
+	for _, o := range append(slices.Clone(s.results), p) {
 		concerned = append(concerned, strings.Split(strings.Join(o.args, ","), ",")...)
 	}
-	return slices.DeleteFunc(p.answersFor(s.rig.ground.Hosts()), func(h string) bool {
+	return slices.DeleteFunc(p.answersFor(s.rig.backend.Hosts()), func(h string) bool {
 		return slices.Contains(p.after, h) || !slices.Contains(concerned, h)
 	})
 }
 
 // formerRetired checks that no former member is running or would start at the next boot.
-func formerRetired(ctx context.Context, s *stage, p played) error {
+func formerRetired(ctx context.Context, s *executor, p invocationResult) error {
 	return s.everyHost(ctx, s.former(p), func(name string, f host.Facts) error {
 		switch unit := f.Units[config.UnitName]; {
 		case f.Dirs[s.rig.dataDir(name)].WAL:
@@ -128,7 +128,7 @@ func formerRetired(ctx context.Context, s *stage, p played) error {
 
 // formerCannotStart checks that a former member has no configuration to start with. It also
 // checks that the unit is not masked, so that other tools can add the host again.
-func formerCannotStart(ctx context.Context, s *stage, p played) error {
+func formerCannotStart(ctx context.Context, s *executor, p invocationResult) error {
 	return s.everyHost(ctx, s.former(p), func(name string, f host.Facts) error {
 		switch {
 		case f.Files[s.rig.confPath()].Exists:
@@ -141,7 +141,7 @@ func formerCannotStart(ctx context.Context, s *stage, p played) error {
 }
 
 // nothingLeft checks that a purged host has no data and no private key.
-func nothingLeft(ctx context.Context, s *stage, p played) error {
+func nothingLeft(ctx context.Context, s *executor, p invocationResult) error {
 	purged := p.before
 	if subject := subjectOf(p.args); subject != "" {
 		purged = []string{subject}
@@ -157,7 +157,7 @@ func nothingLeft(ctx context.Context, s *stage, p played) error {
 }
 
 // formerDataKept returns the goal that the data which a new cluster replaces is set aside.
-func formerDataKept(ctx context.Context, s *stage, _ Start, _ []string) ([]goal, error) {
+func formerDataKept(ctx context.Context, s *executor, _ Start, _ []string) ([]goal, error) {
 	var had []string
 	err := s.everyHost(ctx, s.intended, func(name string, f host.Facts) error {
 		if f.Dirs[s.rig.dataDir(name)].WAL {
@@ -165,20 +165,20 @@ func formerDataKept(ctx context.Context, s *stage, _ Start, _ []string) ([]goal,
 		}
 		return nil
 	})
-	return []goal{{"former-data-kept", func(ctx context.Context, s *stage, p played) error {
+	return []goal{{"former-data-kept", func(ctx context.Context, s *executor, p invocationResult) error {
 		return s.keptAside(ctx, p.answersFor(had))
 	}}}, err
 }
 
 // renewed returns the goal that a property of every member, as computed by of, differs from
 // its current value.
-func (s *stage) renewed(ctx context.Context, what string, of func(name string, f host.Facts) string) ([]goal, error) {
+func (s *executor) renewed(ctx context.Context, what string, of func(name string, f host.Facts) string) ([]goal, error) {
 	had := map[string]string{}
 	err := s.everyHost(ctx, s.intended, func(name string, f host.Facts) error {
 		had[name] = of(name, f)
 		return nil
 	})
-	return []goal{{"new-" + what, func(ctx context.Context, s *stage, p played) error {
+	return []goal{{"new-" + what, func(ctx context.Context, s *executor, p invocationResult) error {
 		return s.everyHost(ctx, p.after, func(name string, f host.Facts) error {
 			if of(name, f) == had[name] {
 				return fmt.Errorf("the member on %s still has its previous %s", name, what)
@@ -189,7 +189,7 @@ func (s *stage) renewed(ctx context.Context, what string, of func(name string, f
 }
 
 // restartedGoal returns the goal that every member runs a new process.
-func (s *stage) restartedGoal(ctx context.Context) ([]goal, error) {
+func (s *executor) restartedGoal(ctx context.Context) ([]goal, error) {
 	return s.renewed(ctx, "process", func(_ string, f host.Facts) string {
 		return fmt.Sprint(f.Units[config.UnitName].PID, f.Units[config.UnitName].Since) // PIDs are reused after a boot
 	})
@@ -197,7 +197,7 @@ func (s *stage) restartedGoal(ctx context.Context) ([]goal, error) {
 
 // electedAfter returns the goal that an election has taken place since the given raft term.
 func electedAfter(term uint64) goal {
-	return goal{"leader-moved", func(ctx context.Context, s *stage, _ played) error {
+	return goal{"leader-moved", func(ctx context.Context, s *executor, _ invocationResult) error {
 		if term != 0 && s.raftTerm(ctx) == term {
 			return fmt.Errorf("the raft term is still %d", term)
 		}
@@ -208,7 +208,7 @@ func electedAfter(term uint64) goal {
 // wastesLess returns the goal that every member's database has fewer unused bytes than the
 // given number.
 func wastesLess(bytes int64) goal {
-	return goal{"space-given-back", func(ctx context.Context, s *stage, p played) error {
+	return goal{"space-given-back", func(ctx context.Context, s *executor, p invocationResult) error {
 		dial, err := s.rig.Dial(embedded.Client)
 		if err != nil {
 			return err
@@ -223,7 +223,7 @@ func wastesLess(bytes int64) goal {
 }
 
 // pastDiscarded checks that revision 1 can no longer be read.
-func pastDiscarded(ctx context.Context, s *stage, p played) error {
+func pastDiscarded(ctx context.Context, s *executor, p invocationResult) error {
 	ctx, stop := context.WithTimeout(ctx, 2*time.Second)
 	defer stop()
 	etcd, err := s.rig.member(ctx, p.after[0])

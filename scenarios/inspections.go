@@ -33,7 +33,7 @@ func standing() []Inspection {
 }
 
 // everyMember calls look with the status of each expected member.
-func (s *stage) everyMember(ctx context.Context, look func(name string, r *clientv3.StatusResponse) error) error {
+func (s *executor) everyMember(ctx context.Context, look func(name string, r *clientv3.StatusResponse) error) error {
 	dial, err := s.rig.Dial(embedded.Client)
 	if err != nil {
 		return err
@@ -51,7 +51,7 @@ func (s *stage) everyMember(ctx context.Context, look func(name string, r *clien
 }
 
 // noAlarm checks that no member reports an alarm.
-func noAlarm(ctx context.Context, s *stage) error {
+func noAlarm(ctx context.Context, s *executor) error {
 	return s.everyMember(ctx, func(name string, r *clientv3.StatusResponse) error {
 		for _, e := range r.Errors {
 			if strings.Contains(e, "alarm:") {
@@ -62,9 +62,9 @@ func noAlarm(ctx context.Context, s *stage) error {
 	})
 }
 
-func startsAtBoot(ctx context.Context, s *stage) error {
+func startsAtBoot(ctx context.Context, s *executor) error {
 	for _, h := range s.intended {
-		f, err := s.rig.ground.Host(h).Look(ctx, host.Question{Units: []string{config.UnitName}})
+		f, err := s.rig.backend.Host(h).Look(ctx, host.Question{Units: []string{config.UnitName}})
 		if err != nil {
 			return err
 		}
@@ -78,10 +78,10 @@ func startsAtBoot(ctx context.Context, s *stage) error {
 // aQuota matches the setting in YAML, as a variable and as a flag.
 var aQuota = regexp.MustCompile(`(?im)^[^#\n]*quota[-_]backend[-_]bytes[:= "']+([1-9]\d*)`)
 
-func sameQuota(ctx context.Context, s *stage) error {
+func sameQuota(ctx context.Context, s *executor) error {
 	quotas := map[string][]string{}
 	for _, h := range s.intended {
-		content, _, err := s.rig.ground.Read(ctx, h, s.rig.confPath())
+		content, _, err := s.rig.backend.Read(ctx, h, s.rig.confPath())
 		if err != nil {
 			return err
 		}
@@ -97,9 +97,9 @@ func sameQuota(ctx context.Context, s *stage) error {
 	return nil
 }
 
-func noDropIn(ctx context.Context, s *stage) error {
+func noDropIn(ctx context.Context, s *executor) error {
 	for _, h := range s.intended {
-		found, err := s.rig.ground.Glob(ctx, h, config.JoinDropInPath)
+		found, err := s.rig.backend.Glob(ctx, h, config.JoinDropInPath)
 		if err != nil {
 			return err
 		}
@@ -112,13 +112,13 @@ func noDropIn(ctx context.Context, s *stage) error {
 
 // dataKept checks that the data of each former member is still on its host, either set aside
 // or in place.
-func dataKept(ctx context.Context, s *stage) error {
+func dataKept(ctx context.Context, s *executor) error {
 	for _, h := range s.left {
-		aside, err := s.rig.ground.Glob(ctx, h, filepath.Join(s.rig.dataDir(h), host.AsidePrefix+"*", "*"))
+		aside, err := s.rig.backend.Glob(ctx, h, filepath.Join(s.rig.dataDir(h), host.AsidePrefix+"*", "*"))
 		if err != nil {
 			return err
 		}
-		data, err := s.rig.ground.Glob(ctx, h, filepath.Join(s.rig.dataDir(h), "member"))
+		data, err := s.rig.backend.Glob(ctx, h, filepath.Join(s.rig.dataDir(h), "member"))
 		if err != nil {
 			return err
 		}
@@ -133,7 +133,7 @@ func dataKept(ctx context.Context, s *stage) error {
 // The member list must not contain it, and writes must continue. If runs is set, the check
 // first waits until etcd has been started on that host.
 func staysApart(name string, runs bool) Inspection {
-	return Inspection{Name: "stays-apart", Look: func(ctx context.Context, s *stage) error {
+	return Inspection{Name: "stays-apart", Look: func(ctx context.Context, s *executor) error {
 		// Long enough for the old member to start several elections.
 		const watch = 4 * time.Second
 		name := s.rig.here(name)
@@ -171,11 +171,11 @@ func staysApart(name string, runs bool) Inspection {
 }
 
 // began waits until etcd has been started on a host, even if it has exited since.
-func (s *stage) began(ctx context.Context, name string) error {
+func (s *executor) began(ctx context.Context, name string) error {
 	ctx, stop := context.WithTimeout(ctx, 20*time.Second)
 	defer stop()
 	for {
-		f, err := s.rig.ground.Host(name).Look(ctx, host.Question{Units: []string{config.UnitName}})
+		f, err := s.rig.backend.Host(name).Look(ctx, host.Question{Units: []string{config.UnitName}})
 		if u := f.Units[config.UnitName]; err == nil && (u.PID != 0 || u.Exit != 0 || u.Active == "failed") {
 			return nil
 		}
@@ -189,7 +189,7 @@ func (s *stage) began(ctx context.Context, name string) error {
 // cluster, whose configuration is still on the host that was unavailable. With the same token,
 // the former member would be accepted as a member of the new cluster.
 func freshToken(away string) Inspection {
-	return Inspection{Name: "fresh-token", Look: func(ctx context.Context, s *stage) error {
+	return Inspection{Name: "fresh-token", Look: func(ctx context.Context, s *executor) error {
 		former, err := s.token(ctx, s.rig.here(away))
 		if err != nil {
 			return err
@@ -203,8 +203,8 @@ func freshToken(away string) Inspection {
 }
 
 // token returns the initial-cluster-token in a host's etcd.conf.
-func (s *stage) token(ctx context.Context, name string) (string, error) {
-	content, _, err := s.rig.ground.Read(ctx, name, config.ConfPath)
+func (s *executor) token(ctx context.Context, name string) (string, error) {
+	content, _, err := s.rig.backend.Read(ctx, name, config.ConfPath)
 	if err != nil {
 		return "", err
 	}
@@ -217,7 +217,7 @@ func (s *stage) token(ctx context.Context, name string) (string, error) {
 // their calls must fail.
 func staleAre(served bool) Inspection {
 	name := map[bool]string{true: "stale-clients-served", false: "stale-clients-left-behind"}[served]
-	return Inspection{name, func(ctx context.Context, s *stage) error {
+	return Inspection{name, func(ctx context.Context, s *executor) error {
 		if s.load == nil {
 			return errors.New("no load is running")
 		}
@@ -234,7 +234,7 @@ func staleAre(served bool) Inspection {
 	}}
 }
 
-func (s *stage) stale(served bool) error {
+func (s *executor) stale(served bool) error {
 	all := s.load.Stale()
 	if len(all) == 0 {
 		return errors.New("the load has no stale clients")
@@ -253,7 +253,7 @@ func (s *stage) stale(served bool) error {
 
 // keeps checks that every member has exactly n of the keys that a fault wrote.
 func keeps(n int64) Inspection {
-	return Inspection{fmt.Sprintf("keeps-%d", n), func(ctx context.Context, s *stage) error {
+	return Inspection{fmt.Sprintf("keeps-%d", n), func(ctx context.Context, s *executor) error {
 		dial, err := s.rig.Dial(embedded.Client)
 		if err != nil {
 			return err
@@ -268,7 +268,7 @@ func keeps(n int64) Inspection {
 }
 
 // counts checks that the member on a host has exactly n of the keys that a fault wrote.
-func (s *stage) counts(ctx context.Context, dial workload.Dial, name string, n int64) error {
+func (s *executor) counts(ctx context.Context, dial workload.Dial, name string, n int64) error {
 	etcd, err := s.rig.memberBy(ctx, dial, name)
 	if err != nil {
 		return err
@@ -291,7 +291,7 @@ type ackedWrite struct {
 }
 
 // heard records an acknowledged write.
-func (s *stage) heard(key string, revision int64) {
+func (s *executor) heard(key string, revision int64) {
 	s.acked = append(s.acked, ackedWrite{key, revision})
 }
 
@@ -307,7 +307,7 @@ type loss struct {
 // lossAsTold checks that the missing acknowledged writes are exactly those in the revisions
 // that the restore reported as lost. It saves their list with the run.
 func lossAsTold() Inspection {
-	return Inspection{"loss-as-told", func(ctx context.Context, s *stage) error {
+	return Inspection{"loss-as-told", func(ctx context.Context, s *executor) error {
 		var told sop.Restoring
 		if b, err := os.ReadFile(filepath.Join(s.rig.State(), "restore."+s.rig.Group)); err != nil {
 			return fmt.Errorf("%w: read the record of the restore: %w", errLab, err)
@@ -355,7 +355,7 @@ func (l loss) judge(all []ackedWrite) error {
 
 // allRun checks that every member runs the given version.
 func allRun(version string) Inspection {
-	return Inspection{"runs-" + version, func(ctx context.Context, s *stage) error {
+	return Inspection{"runs-" + version, func(ctx context.Context, s *executor) error {
 		return s.everyMember(ctx, func(name string, r *clientv3.StatusResponse) error {
 			if r.Version != version {
 				return fmt.Errorf("the member on %s runs etcd %s", name, r.Version)

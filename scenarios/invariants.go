@@ -23,7 +23,7 @@ type Watch struct {
 	// Always means that the invariant is also checked while a fault is active. It is for
 	// conditions that etcdrill must detect by itself.
 	Always bool
-	Look   func(ctx context.Context, s *stage, m Moment, subject string) error
+	Look   func(ctx context.Context, s *executor, m Moment, subject string) error
 
 	also []sop.StepID // more steps at which it is checked, in the state of At
 }
@@ -38,7 +38,7 @@ func (w Watch) moments() []At {
 }
 
 // watched checks all invariants of the procedure that apply to a moment.
-func (k *striker) watched(ctx context.Context, m Moment) {
+func (k *injector) watched(ctx context.Context, m Moment) {
 	for _, w := range k.watches {
 		if !slices.ContainsFunc(w.moments(), func(at At) bool { return at.is(m) }) {
 			continue
@@ -48,8 +48,8 @@ func (k *striker) watched(ctx context.Context, m Moment) {
 		if k.countEvaluation(w.Name, excused); excused {
 			continue
 		}
-		if err := w.Look(ctx, k.stage, m, k.subject); err != nil {
-			k.blame(k.stage.causeOf(ctx, Violation), fmt.Sprintf("%s, %s: %v", w.Name, m, err))
+		if err := w.Look(ctx, k.executor, m, k.subject); err != nil {
+			k.blame(k.executor.causeOf(ctx, Violation), fmt.Sprintf("%s, %s: %v", w.Name, m, err))
 		}
 	}
 	if m.State == Scanned {
@@ -58,7 +58,7 @@ func (k *striker) watched(ctx context.Context, m Moment) {
 }
 
 // countEvaluation records that the step of an invariant was reached.
-func (k *striker) countEvaluation(name string, excused bool) {
+func (k *injector) countEvaluation(name string, excused bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.evaluations == nil {
@@ -74,7 +74,7 @@ func (k *striker) countEvaluation(name string, excused bool) {
 }
 
 // invariantUse returns how often each invariant was evaluated.
-func (k *striker) invariantUse() []InvariantUse {
+func (k *injector) invariantUse() []InvariantUse {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	var all []InvariantUse
@@ -86,31 +86,31 @@ func (k *striker) invariantUse() []InvariantUse {
 	return all
 }
 
-// noteTerm advances the stage's raft term after a fault has ended. The fault may have caused
+// noteTerm advances the executor's raft term after a fault has ended. The fault may have caused
 // an election, which would otherwise disable the invariants about the leader. The term lags by
 // one step, because etcdrill cannot know of a leader that was elected after its last
 // observation.
-func (k *striker) noteTerm(ctx context.Context) {
+func (k *injector) noteTerm(ctx context.Context) {
 	k.mu.Lock()
 	struck := slices.ContainsFunc(k.strikes, func(p *pending) bool { return p.struck })
 	k.mu.Unlock()
 	if struck && !k.hurt(ctx) {
-		k.stage.term, k.newest = max(k.stage.term, k.newest), k.stage.raftTerm(ctx)
+		k.executor.term, k.newest = max(k.executor.term, k.newest), k.executor.raftTerm(ctx)
 	}
 }
 
 // blame records the finding of an invariant, unless there is an earlier finding.
-func (k *striker) blame(v Verdict, reason string) {
+func (k *injector) blame(v Verdict, reason string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.verdict == Pass {
 		k.verdict, k.reason = v, reason
-		k.stage.summary.ViolatedAt = time.Now().UTC()
+		k.executor.summary.ViolatedAt = time.Now().UTC()
 	}
 }
 
 // hurt reports whether a fault currently affects the members.
-func (k *striker) hurt(ctx context.Context) bool {
+func (k *injector) hurt(ctx context.Context) bool {
 	for _, p := range k.strikes {
 		if p.hurts = p.hurts && !k.over(ctx, p); p.hurts {
 			return true
@@ -121,7 +121,7 @@ func (k *striker) hurt(ctx context.Context) bool {
 
 // over reports whether a fault was healed or has ended by itself, and the affected members
 // respond again.
-func (k *striker) over(ctx context.Context, p *pending) bool {
+func (k *injector) over(ctx context.Context, p *pending) bool {
 	k.mu.Lock()
 	healed := p.dead
 	k.mu.Unlock()
@@ -129,12 +129,12 @@ func (k *striker) over(ctx context.Context, p *pending) bool {
 		return false
 	}
 	return !slices.ContainsFunc(p.wound.Hosts, func(h string) bool {
-		return slices.Contains(k.stage.intended, h) && k.ground.Cast.Answers(ctx, h) != nil
+		return slices.Contains(k.executor.intended, h) && k.env.Cast.Answers(ctx, h) != nil
 	})
 }
 
-func snapshotThere(_ context.Context, s *stage, _ Moment, _ string) error {
-	for _, dir := range []string{s.rig.State(), filepath.Join(s.rig.ground.Dir(), "elsewhere", ".etcdrill")} {
+func snapshotThere(_ context.Context, s *executor, _ Moment, _ string) error {
+	for _, dir := range []string{s.rig.State(), filepath.Join(s.rig.backend.Dir(), "elsewhere", ".etcdrill")} {
 		all, err := filepath.Glob(filepath.Join(dir, "snapshots", "*.db"))
 		if err != nil {
 			return err
@@ -147,12 +147,12 @@ func snapshotThere(_ context.Context, s *stage, _ Moment, _ string) error {
 }
 
 // notInReferences checks that no client's file lists the subject's endpoint.
-func notInReferences(ctx context.Context, s *stage, _ Moment, subject string) error {
+func notInReferences(ctx context.Context, s *executor, _ Moment, subject string) error {
 	url, err := s.rig.clientURL(subject)
 	if err != nil {
 		return err
 	}
-	for _, name := range s.rig.ground.Hosts() {
+	for _, name := range s.rig.backend.Hosts() {
 		if name == subject && s.rig.layout == nil || slices.Contains(s.left, name) {
 			continue // a removed member leaves its file behind
 		}
@@ -168,7 +168,7 @@ func notInReferences(ctx context.Context, s *stage, _ Moment, subject string) er
 }
 
 // votesNow checks that a new member is a voter before it is added to the clients' endpoints.
-func votesNow(ctx context.Context, s *stage, _ Moment, subject string) error {
+func votesNow(ctx context.Context, s *executor, _ Moment, subject string) error {
 	m, ok, err := s.member(ctx, subject)
 	if err != nil {
 		return nil // cannot be determined
@@ -181,7 +181,7 @@ func votesNow(ctx context.Context, s *stage, _ Moment, subject string) error {
 
 // oneLearner checks that the new member was added as a learner, and that no other member is a
 // learner or has an empty name.
-func oneLearner(ctx context.Context, s *stage, _ Moment, subject string) error {
+func oneLearner(ctx context.Context, s *executor, _ Moment, subject string) error {
 	peer, err := s.rig.peerURL(subject)
 	if err != nil {
 		return err
@@ -209,7 +209,7 @@ func oneLearner(ctx context.Context, s *stage, _ Moment, subject string) error {
 
 // learnerAnswers checks that a learner responds before it is promoted. etcd itself allows the
 // promotion of a learner that was stopped after it caught up.
-func learnerAnswers(ctx context.Context, s *stage, _ Moment, subject string) error {
+func learnerAnswers(ctx context.Context, s *executor, _ Moment, subject string) error {
 	dial, err := s.rig.Dial(embedded.Client)
 	if err != nil {
 		return err
@@ -222,8 +222,8 @@ func learnerAnswers(ctx context.Context, s *stage, _ Moment, subject string) err
 
 // runsStill checks that the member to be removed keeps running, with its data, until it is
 // removed from the member list.
-func runsStill(ctx context.Context, s *stage, _ Moment, subject string) error {
-	f, err := s.rig.ground.Host(subject).Look(ctx, host.Question{Units: []string{config.UnitName}, Dirs: []string{s.rig.dataDir(subject)}})
+func runsStill(ctx context.Context, s *executor, _ Moment, subject string) error {
+	f, err := s.rig.backend.Host(subject).Look(ctx, host.Question{Units: []string{config.UnitName}, Dirs: []string{s.rig.dataDir(subject)}})
 	if errors.Is(err, host.ErrUnreachable) {
 		return nil
 	}
@@ -239,7 +239,7 @@ func runsStill(ctx context.Context, s *stage, _ Moment, subject string) error {
 	return nil
 }
 
-func doesNotLead(ctx context.Context, s *stage, _ Moment, subject string) error {
+func doesNotLead(ctx context.Context, s *executor, _ Moment, subject string) error {
 	dial, err := s.rig.Dial(embedded.Client)
 	if err != nil {
 		return err
@@ -250,7 +250,7 @@ func doesNotLead(ctx context.Context, s *stage, _ Moment, subject string) error 
 // ledSince returns an error if the member on a host is the leader and has been since before
 // the run began. A leader from a later term is accepted, because it may have been elected
 // after etcdrill's last observation.
-func (s *stage) ledSince(ctx context.Context, dial workload.Dial, name string) error {
+func (s *executor) ledSince(ctx context.Context, dial workload.Dial, name string) error {
 	r, err := s.status(ctx, dial, name)
 	if err == nil && r.Leader == r.Header.MemberId && r.RaftTerm <= s.term {
 		return fmt.Errorf("%s is the leader, and is about to be stopped or removed", name)
@@ -258,7 +258,7 @@ func (s *stage) ledSince(ctx context.Context, dial workload.Dial, name string) e
 	return nil
 }
 
-func hostDoesNotLead(ctx context.Context, s *stage, m Moment, _ string) error {
+func hostDoesNotLead(ctx context.Context, s *executor, m Moment, _ string) error {
 	if len(s.intended) == 1 {
 		return nil // no other member could be the leader
 	}
@@ -266,12 +266,12 @@ func hostDoesNotLead(ctx context.Context, s *stage, m Moment, _ string) error {
 }
 
 // allAnswer checks that every member responds before one is restarted.
-func allAnswer(ctx context.Context, s *stage, _ Moment, _ string) error {
+func allAnswer(ctx context.Context, s *executor, _ Moment, _ string) error {
 	return s.answer(ctx, s.intended)
 }
 
 // answer checks that the members on hosts respond and have a leader.
-func (s *stage) answer(ctx context.Context, hosts []string) error {
+func (s *executor) answer(ctx context.Context, hosts []string) error {
 	dial, err := s.rig.Dial(embedded.Client)
 	if err != nil {
 		return err
@@ -287,7 +287,7 @@ func (s *stage) answer(ctx context.Context, hosts []string) error {
 // led waits until the member on a host has a leader. A member serves clients only after it has
 // had a leader. So if it responds and has none, an election is in progress, which is not a
 // violation.
-func (s *stage) led(ctx context.Context, dial workload.Dial, name string) error {
+func (s *executor) led(ctx context.Context, dial workload.Dial, name string) error {
 	ctx, stop := context.WithTimeout(ctx, sop.StandardDeadlines()[sop.Electing])
 	defer stop()
 	for {
@@ -303,9 +303,9 @@ func (s *stage) led(ctx context.Context, dial workload.Dial, name string) error 
 
 // restartedAnswer returns a check that the members restarted so far respond before the next
 // one is restarted, however long a fault delays them.
-func restartedAnswer() func(ctx context.Context, s *stage, m Moment, subject string) error {
+func restartedAnswer() func(ctx context.Context, s *executor, m Moment, subject string) error {
 	var restarted []string
-	return func(ctx context.Context, s *stage, m Moment, _ string) error {
+	return func(ctx context.Context, s *executor, m Moment, _ string) error {
 		restarted = slices.DeleteFunc(restarted, func(h string) bool { return h == m.Host })
 		if err := s.answer(ctx, restarted); err != nil {
 			return err
@@ -317,12 +317,12 @@ func restartedAnswer() func(ctx context.Context, s *stage, m Moment, subject str
 
 // toldOfVoters checks the clients' files on every host. Each must list no
 // learner, and at least two voters that respond, or all voters if there are fewer.
-func toldOfVoters(ctx context.Context, s *stage, _ Moment, _ string) error {
+func toldOfVoters(ctx context.Context, s *executor, _ Moment, _ string) error {
 	voters, learners, err := s.answeringMembers(ctx)
 	if err != nil || len(voters) == 0 {
 		return nil // cannot be determined
 	}
-	for _, name := range s.rig.ground.Hosts() {
+	for _, name := range s.rig.backend.Hosts() {
 		lists, err := s.rig.endpointLists(ctx, name)
 		if err != nil {
 			return err
@@ -350,7 +350,7 @@ func toldOfVoters(ctx context.Context, s *stage, _ Moment, _ string) error {
 
 // enoughVoters checks the number of voters that respond. It must be at least 3, or the
 // previous number of members if that was smaller, and at most 7.
-func enoughVoters(ctx context.Context, s *stage, _ Moment, _ string) error {
+func enoughVoters(ctx context.Context, s *executor, _ Moment, _ string) error {
 	voters, _, err := s.answeringMembers(ctx)
 	const most = 7
 	if err != nil || len(voters) == 0 {

@@ -24,7 +24,7 @@ func TestInventoryInit(t *testing.T) {
 			c, err := StartCluster(ctx, SuiteSpec{PlaySpec: playSpec(t), Report: t.Output()}, Start{Layout: l.Name})
 			require.NoError(t, err)
 			defer func() { require.NoError(t, c.Close(context.WithoutCancel(ctx))) }()
-			rig := c.stage.rig
+			rig := c.executor.rig
 			run := func(status int, args ...string) Outcome {
 				o, err := rig.Command(ctx, Command{Out: filepath.Join(t.TempDir(), "run"), Args: args})
 				require.NoError(t, err)

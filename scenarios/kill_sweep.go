@@ -98,7 +98,7 @@ func (s Scenario) points(base Result, seed int64) []Scenario {
 		if s.Sweep.Unseat {
 			k.Strikes = append(k.Strikes, at(afterwards(), fault.Unseat()))
 		}
-		k.Ending = Ending{MayDie: true}.then(sameAgain) // if it is not killed, the striker reports why
+		k.Ending = Ending{MayDie: true}.then(sameAgain) // if it is not killed, the injector reports why
 		if s.Sweep.Elsewhere {
 			k.Ending = k.Ending.then(elsewhere + sameAgain)
 		}

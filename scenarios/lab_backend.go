@@ -20,17 +20,17 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// A ground is a lab as an environment for running rows. Faults detect by themselves which
+// A labBackend is a lab as an environment for running invocations. Faults detect by themselves which
 // further capabilities the lab has.
-type ground interface {
+type labBackend interface {
 	fault.Lab
 	Kind() string // kind of lab, as in -lab
 	Dir() string  // the lab's directory on this machine
 	Inventory() string
-	// SetInventory replaces the lab's inventory. The content uses the addresses of the rows.
+	// SetInventory replaces the lab's inventory. The content uses the addresses of the invocations.
 	SetInventory(content []byte) error
 	Hosts() []string // all hosts, including those not in the inventory
-	// Here replaces the addresses of the rows in a text with the lab's own addresses.
+	// Here replaces the addresses of the invocations in a text with the lab's own addresses.
 	Here(text string) string
 	// Connect returns a function that dials from one of the lab's own hosts: the client host
 	// or the admin host.
@@ -65,34 +65,34 @@ type process interface {
 	Signal(sig os.Signal) error
 }
 
-// cells implements ground for an embedded lab.
-type cells struct{ *embedded.Lab }
+// embeddedBackend implements labBackend for an embedded lab.
+type embeddedBackend struct{ *embedded.Lab }
 
-func (c cells) Kind() string {
+func (c embeddedBackend) Kind() string {
 	if c.Info().Loopback {
 		return loopbackLab
 	}
 	return embeddedLab
 }
 
-func (c cells) Dir() string             { return c.Info().Dir }
-func (c cells) Inventory() string       { return c.Info().Inventory }
-func (c cells) Hosts() []string         { return c.Info().Hosts }
-func (c cells) Here(text string) string { return c.Info().Here(text) }
+func (c embeddedBackend) Dir() string             { return c.Info().Dir }
+func (c embeddedBackend) Inventory() string       { return c.Info().Inventory }
+func (c embeddedBackend) Hosts() []string         { return c.Info().Hosts }
+func (c embeddedBackend) Here(text string) string { return c.Info().Here(text) }
 
-func (c cells) Connect(at string) func(ctx context.Context, address string) (net.Conn, error) {
+func (c embeddedBackend) Connect(at string) func(ctx context.Context, address string) (net.Conn, error) {
 	return c.DialContext(c.Here(at))
 }
 
 // BearsLink implements fault.Choosy.
-func (c cells) BearsLink(_, _ fault.Role, _ netswitch.Rule) error {
+func (c embeddedBackend) BearsLink(_, _ fault.Role, _ netswitch.Rule) error {
 	return c.needsNamespaces("network")
 }
 
 // BearsDisk implements fault.Choosy.
-func (c cells) BearsDisk(baddisk.Fault) error { return c.needsNamespaces("disk") }
+func (c embeddedBackend) BearsDisk(baddisk.Fault) error { return c.needsNamespaces("disk") }
 
-func (c cells) needsNamespaces(what string) error {
+func (c embeddedBackend) needsNamespaces(what string) error {
 	if !c.Info().Loopback {
 		return nil
 	}
@@ -102,15 +102,15 @@ func (c cells) needsNamespaces(what string) error {
 // loopbackSuffers reports whether a loopback lab supports a fault that a swarm draws.
 func loopbackSuffers(f fault.Fault) bool { return f.Band() != fault.Network && !needsDisks(f) }
 
-func (c cells) Operate(ctx context.Context, argv, env []string, dir string, stdout, stderr *os.File) (process, error) {
+func (c embeddedBackend) Operate(ctx context.Context, argv, env []string, dir string, stdout, stderr *os.File) (process, error) {
 	return c.Exec(ctx, embedded.Admin, argv, env, dir, nil, stdout, stderr)
 }
 
-func (c cells) Surroundings() map[string]string {
+func (c embeddedBackend) Surroundings() map[string]string {
 	return map[string]string{"ETCDRILL_INSIDE": c.Info().Socket}
 }
 
-func (c cells) Read(_ context.Context, name, path string) ([]byte, time.Time, error) {
+func (c embeddedBackend) Read(_ context.Context, name, path string) ([]byte, time.Time, error) {
 	at := filepath.Join(c.Root(name), path)
 	info, err := os.Stat(at)
 	if err != nil {
@@ -120,15 +120,15 @@ func (c cells) Read(_ context.Context, name, path string) ([]byte, time.Time, er
 	return content, info.ModTime(), err
 }
 
-func (c cells) Glob(_ context.Context, name, pattern string) ([]string, error) {
+func (c embeddedBackend) Glob(_ context.Context, name, pattern string) ([]string, error) {
 	return filepath.Glob(filepath.Join(c.Root(name), pattern))
 }
 
-func (c cells) Fingerprint(_ context.Context, name string) (map[string]string, error) {
+func (c embeddedBackend) Fingerprint(_ context.Context, name string) (map[string]string, error) {
 	return machine.Fingerprint(c.Root(name))
 }
 
-func (c cells) Newest(_ context.Context, name string) (newest string, written time.Time, err error) {
+func (c embeddedBackend) Newest(_ context.Context, name string) (newest string, written time.Time, err error) {
 	root := c.Root(name)
 	err = filepath.WalkDir(root, func(at string, e fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) {
@@ -156,7 +156,7 @@ func (c cells) Newest(_ context.Context, name string) (newest string, written ti
 }
 
 // Logs concatenates all log files, each preceded by its name.
-func (c cells) Logs(_ context.Context, name string, to io.Writer) error {
+func (c embeddedBackend) Logs(_ context.Context, name string, to io.Writer) error {
 	logs := filepath.Join(c.Root(name), "var", "log")
 	return filepath.WalkDir(logs, func(at string, e fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) {
@@ -178,4 +178,4 @@ func (c cells) Logs(_ context.Context, name string, to io.Writer) error {
 	})
 }
 
-func (c cells) Leave(ctx context.Context) error { return c.Down(ctx) }
+func (c embeddedBackend) Leave(ctx context.Context) error { return c.Down(ctx) }

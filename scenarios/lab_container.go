@@ -80,7 +80,7 @@ func forMachines(all []Scenario) []Scenario {
 
 // machinesSuffer reports whether a container lab supports a fault.
 func machinesSuffer(f fault.Fault) bool {
-	return f.Probe(&fault.Ground{Lab: &machineGround{}}) == nil
+	return f.Probe(&fault.Ground{Lab: &containerBackend{}}) == nil
 }
 
 // spareDisk is the size of the spare host's disk, which a fault can fill. The disk is in
@@ -195,7 +195,7 @@ func (st *Stand) build(ctx context.Context, spec RigSpec) (*Rig, error) {
 		}
 		g.hands.Through(ctx, all)
 	}
-	return &Rig{Group: spec.Group, Executable: spec.Executable, ground: g}, nil
+	return &Rig{Group: spec.Group, Executable: spec.Executable, backend: g}, nil
 }
 
 func (st *Stand) clear(ctx context.Context, m *container.Machine, dirs []string) error {
@@ -222,9 +222,9 @@ func (st *Stand) down(ctx context.Context) error {
 	return st.lab.Down(ctx)
 }
 
-// machineGround implements ground for a container lab, for one scenario. etcdrill and the
+// containerBackend implements labBackend for a container lab, for one scenario. etcdrill and the
 // clients are processes on this machine, so no fault can be injected between them and the lab.
-type machineGround struct {
+type containerBackend struct {
 	*Stand
 	hands     *ssh.Client // used by checks and faults
 	inventory *inventory.Inventory
@@ -238,22 +238,22 @@ type machineGround struct {
 	off     map[string]bool          // hosts that are powered off
 }
 
-func newMachineGround(st *Stand, began time.Time) *machineGround {
-	return &machineGround{Stand: st, began: began, links: map[netswitch.Link]netswitch.Rule{}, hits: map[netswitch.Link]int64{}, refused: map[string]int64{}, off: map[string]bool{}}
+func newMachineGround(st *Stand, began time.Time) *containerBackend {
+	return &containerBackend{Stand: st, began: began, links: map[netswitch.Link]netswitch.Rule{}, hits: map[netswitch.Link]int64{}, refused: map[string]int64{}, off: map[string]bool{}}
 }
 
-func (g *machineGround) Kind() string            { return "container" }
-func (g *machineGround) Dir() string             { return g.lab.Info().Dir }
-func (g *machineGround) Inventory() string       { return g.lab.Info().Inventory }
-func (g *machineGround) Hosts() []string         { return slices.Clone(g.hosts) }
-func (g *machineGround) Here(text string) string { return g.lab.Info().Here(text) }
+func (g *containerBackend) Kind() string            { return "container" }
+func (g *containerBackend) Dir() string             { return g.lab.Info().Dir }
+func (g *containerBackend) Inventory() string       { return g.lab.Info().Inventory }
+func (g *containerBackend) Hosts() []string         { return slices.Clone(g.hosts) }
+func (g *containerBackend) Here(text string) string { return g.lab.Info().Here(text) }
 
-func (g *machineGround) SetInventory(content []byte) error {
+func (g *containerBackend) SetInventory(content []byte) error {
 	_, err := g.lab.Furnish(content)
 	return err
 }
 
-func (g *machineGround) Host(name string) host.Host {
+func (g *containerBackend) Host(name string) host.Host {
 	spec, err := ssh.SpecOf(g.inventory.Host(name))
 	if err != nil {
 		return lost{name, err}
@@ -279,10 +279,10 @@ func (l lost) Fetch(context.Context, string, io.Writer) error {
 	return fmt.Errorf("%w: %w", host.ErrUnreachable, l.err)
 }
 
-// Connect implements ground. A connection from a host of the lab is tunneled through SSH, so
+// Connect implements labBackend. A connection from a host of the lab is tunneled through SSH, so
 // that members see that host's address. If the lab is reached through a gate, all connections
 // are tunneled.
-func (g *machineGround) Connect(at string) func(ctx context.Context, address string) (net.Conn, error) {
+func (g *containerBackend) Connect(at string) func(ctx context.Context, address string) (net.Conn, error) {
 	return func(ctx context.Context, address string) (net.Conn, error) {
 		name := g.Here(at)
 		if !slices.Contains(g.hosts, name) && g.lab.Info().Gate != "" {
@@ -300,7 +300,7 @@ func (g *machineGround) Connect(at string) func(ctx context.Context, address str
 }
 
 // Operate starts an etcdrill process on this machine.
-func (g *machineGround) Operate(ctx context.Context, argv, env []string, dir string, stdout, stderr *os.File) (process, error) {
+func (g *containerBackend) Operate(ctx context.Context, argv, env []string, dir string, stdout, stderr *os.File) (process, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
@@ -352,7 +352,7 @@ func (p *localProcess) CPU() time.Duration {
 	return p.cmd.ProcessState.UserTime() + p.cmd.ProcessState.SystemTime()
 }
 
-func (g *machineGround) Surroundings() map[string]string {
+func (g *containerBackend) Surroundings() map[string]string {
 	if g.path == "" {
 		return nil
 	}
@@ -360,7 +360,7 @@ func (g *machineGround) Surroundings() map[string]string {
 }
 
 // sh runs a shell script on a host, with words as its positional parameters.
-func (g *machineGround) sh(ctx context.Context, name, script string, words ...string) (string, error) {
+func (g *containerBackend) sh(ctx context.Context, name, script string, words ...string) (string, error) {
 	m, err := g.lab.Machine(name)
 	if err != nil {
 		return "", err
@@ -368,8 +368,8 @@ func (g *machineGround) sh(ctx context.Context, name, script string, words ...st
 	return m.Run(ctx, append([]string{"/bin/sh", "-c", script, "sh"}, words...)...)
 }
 
-// Read implements ground.
-func (g *machineGround) Read(ctx context.Context, name, path string) ([]byte, time.Time, error) {
+// Read implements labBackend.
+func (g *containerBackend) Read(ctx context.Context, name, path string) ([]byte, time.Time, error) {
 	out, err := g.sh(ctx, name, `[ -e "$1" ] || exit 0; stat -L -c %.9Y "$1"; cat "$1"`, path)
 	if err != nil {
 		return nil, time.Time{}, err
@@ -396,8 +396,8 @@ func moment1970(text string) (time.Time, error) {
 	return time.Unix(s, ns), nil
 }
 
-// Glob implements ground. The pattern must not contain spaces.
-func (g *machineGround) Glob(ctx context.Context, name, pattern string) ([]string, error) {
+// Glob implements labBackend. The pattern must not contain spaces.
+func (g *containerBackend) Glob(ctx context.Context, name, pattern string) ([]string, error) {
 	out, err := g.sh(ctx, name, `for f in $1; do [ ! -e "$f" ] && [ ! -L "$f" ] || echo "$f"; done`, pattern)
 	return strings.Fields(out), err
 }
@@ -405,9 +405,9 @@ func (g *machineGround) Glob(ctx context.Context, name, pattern string) ([]strin
 // places lists the paths that a procedure may change on a host.
 const places = "/etc/etcd /etc/systemd/system /etc/profile.d /etc/passwd /etc/group /etc/pki /usr/bin/etcd /usr/bin/etcdctl /var/lib/etcd /data " + layoutPlaces + " " + host.LockPath
 
-// Fingerprint implements ground. It omits the members' data and the file that the disk-full
+// Fingerprint implements labBackend. It omits the members' data and the file that the disk-full
 // fault writes.
-func (g *machineGround) Fingerprint(ctx context.Context, name string) (map[string]string, error) {
+func (g *containerBackend) Fingerprint(ctx context.Context, name string) (map[string]string, error) {
 	if g.isOff(name) {
 		return map[string]string{"/": "switched off"}, nil
 	}
@@ -427,7 +427,7 @@ func (g *machineGround) Fingerprint(ctx context.Context, name string) (map[strin
 	return all, nil
 }
 
-func (g *machineGround) Newest(ctx context.Context, name string) (path string, written time.Time, err error) {
+func (g *containerBackend) Newest(ctx context.Context, name string) (path string, written time.Time, err error) {
 	if g.isOff(name) {
 		return "", time.Time{}, nil
 	}
@@ -440,7 +440,7 @@ func (g *machineGround) Newest(ctx context.Context, name string) (path string, w
 	return path, written, err
 }
 
-func (g *machineGround) Logs(ctx context.Context, name string, to io.Writer) error {
+func (g *containerBackend) Logs(ctx context.Context, name string, to io.Writer) error {
 	m, err := g.lab.Machine(name)
 	if err != nil {
 		return err
@@ -453,12 +453,12 @@ func (g *machineGround) Logs(ctx context.Context, name string, to io.Writer) err
 	return err
 }
 
-func (g *machineGround) Leave(context.Context) error { return g.hands.Close() }
+func (g *containerBackend) Leave(context.Context) error { return g.hands.Close() }
 
 // --- interfaces for faults ---
 
 // Member implements fault.Members.
-func (g *machineGround) Member(ctx context.Context, name string, sig syscall.Signal) error {
+func (g *containerBackend) Member(ctx context.Context, name string, sig syscall.Signal) error {
 	m, err := g.lab.Machine(name)
 	if err != nil {
 		return err
@@ -467,7 +467,7 @@ func (g *machineGround) Member(ctx context.Context, name string, sig syscall.Sig
 }
 
 // Power implements fault.Powered.
-func (g *machineGround) Power(ctx context.Context, name string, on bool) error {
+func (g *containerBackend) Power(ctx context.Context, name string, on bool) error {
 	m, err := g.lab.Machine(name)
 	if err != nil {
 		return err
@@ -485,7 +485,7 @@ func (g *machineGround) Power(ctx context.Context, name string, on bool) error {
 }
 
 // isOff reports whether a host is powered off. Its files are then neither read nor written.
-func (g *machineGround) isOff(name string) bool {
+func (g *containerBackend) isOff(name string) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.off[name]
@@ -493,7 +493,7 @@ func (g *machineGround) isOff(name string) bool {
 
 // BearsLink implements fault.Choosy. A packet filter can cut a link, but supports no other
 // network fault.
-func (g *machineGround) BearsLink(from, to fault.Role, rule netswitch.Rule) error {
+func (g *containerBackend) BearsLink(from, to fault.Role, rule netswitch.Rule) error {
 	for _, r := range []fault.Role{from, to} {
 		if r == fault.Admin || r == fault.Client {
 			return fmt.Errorf("container lab: etcdrill and the clients share one machine outside the lab: %w", errors.ErrUnsupported)
@@ -506,7 +506,7 @@ func (g *machineGround) BearsLink(from, to fault.Role, rule netswitch.Rule) erro
 }
 
 // BearsDisk implements fault.Choosy.
-func (g *machineGround) BearsDisk(f baddisk.Fault) error {
+func (g *containerBackend) BearsDisk(f baddisk.Fault) error {
 	if f.Full {
 		return nil
 	}
@@ -514,7 +514,7 @@ func (g *machineGround) BearsDisk(f baddisk.Fault) error {
 }
 
 // Link implements fault.Links with the packet filter of the receiving host.
-func (g *machineGround) Link(ctx context.Context, from, to string, rule netswitch.Rule) error {
+func (g *containerBackend) Link(ctx context.Context, from, to string, rule netswitch.Rule) error {
 	m, err := g.lab.Machine(to)
 	if err != nil {
 		return err
@@ -540,7 +540,7 @@ func (g *machineGround) Link(ctx context.Context, from, to string, rule netswitc
 }
 
 // count records the packets that a host's filter has dropped, before the filter is replaced.
-func (g *machineGround) count(ctx context.Context, to string) error {
+func (g *containerBackend) count(ctx context.Context, to string) error {
 	lost, err := g.lost(ctx, to)
 	for l, n := range lost {
 		g.hits[l] += n
@@ -548,7 +548,7 @@ func (g *machineGround) count(ctx context.Context, to string) error {
 	return err
 }
 
-func (g *machineGround) lost(ctx context.Context, to string) (map[netswitch.Link]int64, error) {
+func (g *containerBackend) lost(ctx context.Context, to string) (map[netswitch.Link]int64, error) {
 	m, err := g.lab.Machine(to)
 	if err != nil {
 		return nil, err
@@ -562,7 +562,7 @@ func (g *machineGround) lost(ctx context.Context, to string) (map[netswitch.Link
 }
 
 // Counters implements fault.Links.
-func (g *machineGround) Counters(ctx context.Context) (map[netswitch.Link]netswitch.Counter, error) {
+func (g *containerBackend) Counters(ctx context.Context) (map[netswitch.Link]netswitch.Counter, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	all := map[netswitch.Link]netswitch.Counter{}
@@ -589,7 +589,7 @@ func (g *machineGround) Counters(ctx context.Context) (map[netswitch.Link]netswi
 }
 
 // Disk implements fault.Disks. After it fills a disk, it immediately tests that a write fails.
-func (g *machineGround) Disk(ctx context.Context, name string, f baddisk.Fault) error {
+func (g *containerBackend) Disk(ctx context.Context, name string, f baddisk.Fault) error {
 	m, err := g.lab.Machine(name)
 	if err != nil {
 		return err
@@ -609,7 +609,7 @@ func (g *machineGround) Disk(ctx context.Context, name string, f baddisk.Fault) 
 }
 
 // DiskCounts implements fault.Disks.
-func (g *machineGround) DiskCounts(_ context.Context, name string) (baddisk.Counts, error) {
+func (g *containerBackend) DiskCounts(_ context.Context, name string) (baddisk.Counts, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return baddisk.Counts{Refused: g.refused[name]}, nil

@@ -15,7 +15,7 @@ import (
 
 // A hollow is a fake lab with a directory and one host, which reports no facts.
 type hollow struct {
-	ground
+	labBackend
 	dir  string
 	gone bool // the host is unreachable
 }
@@ -39,10 +39,10 @@ func (h hollowHost) Look(context.Context, host.Question) (host.Facts, error) {
 	return host.Facts{}, nil
 }
 
-func hollowStage(t *testing.T, gone bool) *stage {
+func hollowStage(t *testing.T, gone bool) *executor {
 	t.Helper()
 	dir := t.TempDir()
-	return &stage{dir: runDir(dir), summary: &Summary{Verdict: Pass}, rig: &Rig{ground: hollow{dir: dir, gone: gone}}}
+	return &executor{dir: runDir(dir), summary: &Summary{Verdict: Pass}, rig: &Rig{backend: hollow{dir: dir, gone: gone}}}
 }
 
 // A failure of the lab during a check is an infrastructure error, not a violation.
@@ -61,7 +61,7 @@ func TestLabFails(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := hollowStage(t, row.gone)
-			p := &player{striker: &striker{}, sc: Scenario{Inspections: []Inspection{{"x", func(context.Context, *stage) error { return row.found }}}}}
+			p := &scenarioRunner{injector: &injector{}, sc: Scenario{Inspections: []Inspection{{"x", func(context.Context, *executor) error { return row.found }}}}}
 			require.NoError(t, p.rest(t.Context(), s, Outcome{}))
 			require.Equal(t, row.want, s.summary.Verdict)
 			require.Equal(t, row.want, s.summary.Checks[0].Verdict)
@@ -69,7 +69,7 @@ func TestLabFails(t *testing.T) {
 	}
 	t.Run("no certificate for the load", func(t *testing.T) {
 		s := hollowStage(t, false)
-		s.play(t.Context(), []row{{loaded: true}})
+		s.play(t.Context(), []invocation{{loaded: true}})
 		require.Equal(t, Infra, s.summary.Verdict, "%v", s.summary.Reasons)
 	})
 }
@@ -77,9 +77,9 @@ func TestLabFails(t *testing.T) {
 // A scenario whose faults the lab does not support is recorded as skipped.
 func TestSkippedIsKept(t *testing.T) {
 	s := hollowStage(t, false)
-	p := &player{sc: Scenario{Procedure: "restart", Strikes: []Strike{from(fault.DiskFull(fault.Leader))}}}
-	rows, err := p.rows(t.Context(), s)
+	p := &scenarioRunner{sc: Scenario{Procedure: "restart", Strikes: []Strike{from(fault.DiskFull(fault.Leader))}}}
+	invocations, err := p.invocations(t.Context(), s)
 	require.NoError(t, err)
-	require.Empty(t, rows)
+	require.Empty(t, invocations)
 	require.Equal(t, Skipped, s.summary.Verdict)
 }

@@ -42,7 +42,7 @@ func ChooseLab(ctx context.Context, kind, executable string, report io.Writer) (
 }
 
 // performOn is perform on a kind of lab that ChooseLab has returned.
-func (sh show) performOn(ctx context.Context, kind string, machines MachineSpec) (sum Summary, err error) {
+func (sh runSpec) performOn(ctx context.Context, kind string, machines MachineSpec) (sum Summary, err error) {
 	sh.rig.Loopback = kind == loopbackLab
 	sh.unknown = append(sh.unknown, "Patroni and vip-manager: this lab does not run them")
 	if kind != containerLab {

@@ -129,14 +129,14 @@ func (s Start) layoutTwin() (*twin, error) {
 
 // useLayout records that the lab has a layout. The record has the addresses of the scenarios.
 func (r *Rig) useLayout(record layoutRecord) (err error) {
-	record.Members, record.Spares = mapped(record.Members, r.ground.Here), mapped(record.Spares, r.ground.Here)
+	record.Members, record.Spares = mapped(record.Members, r.backend.Here), mapped(record.Spares, r.backend.Here)
 	if r.layout, err = record.cluster(); err != nil {
 		return err
 	}
-	if r.layout.NamedURLs && r.ground.Kind() == loopbackLab {
+	if r.layout.NamedURLs && r.backend.Kind() == loopbackLab {
 		return fmt.Errorf("layout %s has host names in its URLs, which a loopback lab cannot resolve; lab:doctor says how to allow namespaces: %w", record.Name, errors.ErrUnsupported)
 	}
-	return writeJSON(filepath.Join(r.ground.Dir(), layoutFile), record)
+	return writeJSON(filepath.Join(r.backend.Dir(), layoutFile), record)
 }
 
 // installLayout starts the layout's cluster. The admin host gets only the CA.
@@ -152,18 +152,18 @@ func (r *Rig) installLayout(ctx context.Context) (err error) {
 		}
 	}
 	for _, h := range r.layout.Hosts() {
-		if err := r.ground.PrepareForLayout(ctx, h, r.layout.HostsFile()); err != nil {
+		if err := r.backend.PrepareForLayout(ctx, h, r.layout.HostsFile()); err != nil {
 			return fmt.Errorf("prepare %s for layout %s: %w", h.Address, r.layout.Name, err)
 		}
 	}
-	if err := r.layout.Install(ctx, r.ground.Host, ca); err != nil {
+	if err := r.layout.Install(ctx, r.backend.Host, ca); err != nil {
 		return fmt.Errorf("install layout %s: %w", r.layout.Name, err)
 	}
 	return nil
 }
 
-// PrepareForLayout implements ground. The host's etcdctl is a stub that has only a version.
-func (c cells) PrepareForLayout(ctx context.Context, h layout.Host, hosts string) error {
+// PrepareForLayout implements labBackend. The host's etcdctl is a stub that has only a version.
+func (c embeddedBackend) PrepareForLayout(ctx context.Context, h layout.Host, hosts string) error {
 	facts, err := c.Host(h.Address).Look(ctx, host.Question{Etcd: config.BinaryPath})
 	if err != nil {
 		return err
@@ -211,8 +211,8 @@ chown etcd:etcd /var/lib/etcd && systemctl daemon-reload`
 // layoutPlaces are the paths that only layouts use, as shell patterns.
 const layoutPlaces = "/usr/local/bin/etcd* /usr/lib/systemd/system/etcd.service* /etc/etcd.env* /etc/default/etcd* /etc/ssl/etcd /etc/patroni"
 
-// PrepareForLayout implements ground.
-func (g *machineGround) PrepareForLayout(ctx context.Context, h layout.Host, hosts string) error {
+// PrepareForLayout implements labBackend.
+func (g *containerBackend) PrepareForLayout(ctx context.Context, h layout.Host, hosts string) error {
 	g.withLayout = append(g.withLayout, h.Address)
 	_, err := g.sh(ctx, h.Address, prepareContainer, h.Hostname, hosts)
 	return err

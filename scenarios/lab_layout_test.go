@@ -35,10 +35,10 @@ func TestCommandsNameHostsAsTheInventoryDoes(t *testing.T) {
 	require.Equal(t, byAddress, withHosts(byName, r.address))
 }
 
-// The stories have a stage without a rig.
+// The stories have an executor without a rig.
 func TestMembersAreFollowedWithoutARig(t *testing.T) {
-	s := &stage{intended: []string{firstHost, third}}
-	s.follow(played{args: []string{"removeMember", third}}, nil)
+	s := &executor{intended: []string{firstHost, third}}
+	s.follow(invocationResult{args: []string{"removeMember", third}}, nil)
 	require.Equal(t, []string{firstHost}, s.intended)
 }
 
@@ -60,17 +60,17 @@ func TestLikeSiblingsFindsDifferences(t *testing.T) {
 	c, err := StartCluster(ctx, SuiteSpec{PlaySpec: playSpec(t), Report: t.Output()}, Start{Layout: "hard-way"})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, c.Close(context.WithoutCancel(ctx))) }()
-	require.NoError(t, likeSiblings(ctx, c.stage))
+	require.NoError(t, likeSiblings(ctx, c.executor))
 
-	rig, name := c.stage.rig, c.Members()[1]
-	h := rig.ground.Host(name)
+	rig, name := c.executor.rig, c.Members()[1]
+	h := rig.backend.Host(name)
 	require.NoError(t, rewrite(ctx, h, config.UnitPath, func(unit []byte) ([]byte, error) {
 		return []byte(strings.Replace(string(unit), ",https://127.0.0.1:2379", "", 1)), nil
 	}))
 	require.NoError(t, rewrite(ctx, h, rig.paths(name).Cert, func([]byte) ([]byte, error) { return rig.pki().LoadCert() }))
 	require.NoError(t, h.Do(ctx, host.RemoveFile{Path: "/usr/local/bin/etcdctl"}))
 	require.NoError(t, h.Do(ctx, host.MakeDir{Path: rig.dataDir(name), Mode: 0o755}))
-	err = likeSiblings(ctx, c.stage)
+	err = likeSiblings(ctx, c.executor)
 	for _, want := range []string{
 		"unexpected: /etc/systemd/system/etcd.service has --listen-client-urls=https://ADDRESS:2379;",
 		"missing: the certificate names kubernetes.default",
@@ -80,5 +80,5 @@ func TestLikeSiblingsFindsDifferences(t *testing.T) {
 	} {
 		require.ErrorContains(t, err, want)
 	}
-	require.Contains(t, c.stage.model, "etcd uses /var/lib/etcd/member/wal")
+	require.Contains(t, c.executor.model, "etcd uses /var/lib/etcd/member/wal")
 }

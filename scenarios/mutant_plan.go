@@ -94,7 +94,7 @@ func having(id sop.StepID) func(sop.Stage) bool {
 	}
 }
 
-// withoutStage omits every stage that contains the given step.
+// withoutStage omits every executor that contains the given step.
 func withoutStage(id sop.StepID) func(sop.Plan, sop.View) sop.Plan {
 	return func(p sop.Plan, _ sop.View) sop.Plan {
 		p.Stages = slices.DeleteFunc(slices.Clone(p.Stages), having(id))
@@ -102,13 +102,13 @@ func withoutStage(id sop.StepID) func(sop.Plan, sop.View) sop.Plan {
 	}
 }
 
-// stageBefore moves the first stage that contains id before the first stage that contains
+// stageBefore moves the first executor that contains id before the first executor that contains
 // other.
 func stageBefore(id, other sop.StepID) func(sop.Plan, sop.View) sop.Plan {
 	return moveStage(id, func(stages []sop.Stage) int { return slices.IndexFunc(stages, having(other)) })
 }
 
-// stageAfter moves the first stage that contains id after the last stage that contains other.
+// stageAfter moves the first executor that contains id after the last executor that contains other.
 func stageAfter(id, other sop.StepID) func(sop.Plan, sop.View) sop.Plan {
 	return moveStage(id, func(stages []sop.Stage) int {
 		for i, stage := range slices.Backward(stages) {
@@ -128,7 +128,7 @@ func moveStage(id sop.StepID, place func([]sop.Stage) int) func(sop.Plan, sop.Vi
 			return p
 		}
 		moved := stages[from]
-		// Drop the stage's safeguards, because they enforce the original order.
+		// Drop the executor's safeguards, because they enforce the original order.
 		moved.Steps = slices.Clone(moved.Steps)
 		for i := range moved.Steps {
 			moved.Steps[i].Needs = nil

@@ -14,7 +14,7 @@ import (
 )
 
 // fill replaces the placeholders in the words of a command.
-func (s *stage) fill(ctx context.Context, words []string) ([]string, error) {
+func (s *executor) fill(ctx context.Context, words []string) ([]string, error) {
 	if isScript(words) {
 		return s.fillScript(ctx, words)
 	}
@@ -29,7 +29,7 @@ func (s *stage) fill(ctx context.Context, words []string) ([]string, error) {
 		}
 	}
 	for i := range args {
-		args[i] = s.rig.ground.Here(args[i])
+		args[i] = s.rig.backend.Here(args[i])
 	}
 	args = withHosts(args, s.rig.address)
 	// CONSENT is replaced last, because the consent code depends on the other arguments.
@@ -59,7 +59,7 @@ func fillIn(words []string, name string, value func() (string, error)) error {
 }
 
 // consent requests the plan of a command and returns the plan's consent code.
-func (s *stage) consent(ctx context.Context, words []string) (string, error) {
+func (s *executor) consent(ctx context.Context, words []string) (string, error) {
 	args := slices.DeleteFunc(slices.Clone(words), func(w string) bool { return w == "" || strings.HasSuffix(w, "CONSENT") })
 	o, err := s.rig.Command(ctx, Command{Args: append(args, "-plan=true", "-json=true"), Out: s.dir.path("operators", "plan")})
 	if err != nil {
@@ -74,19 +74,19 @@ func (s *stage) consent(ctx context.Context, words []string) (string, error) {
 	return cmp.Or(plan.Consent, s.installedID), nil
 }
 
-func (s *stage) leader(ctx context.Context) (string, error) {
+func (s *executor) leader(ctx context.Context) (string, error) {
 	leader, _, _, err := s.roles(ctx)
 	return leader, err
 }
 
-func (s *stage) lastLeft(context.Context) (string, error) {
+func (s *executor) lastLeft(context.Context) (string, error) {
 	if len(s.left) == 0 {
 		return "", errors.New("no member was removed")
 	}
 	return s.left[len(s.left)-1], nil
 }
 
-func (s *stage) follower(ctx context.Context) (string, error) {
+func (s *executor) follower(ctx context.Context) (string, error) {
 	_, followers, _, err := s.roles(ctx)
 	if err == nil && len(followers) == 0 {
 		err = errors.New("there is none")
@@ -97,7 +97,7 @@ func (s *stage) follower(ctx context.Context) (string, error) {
 	return followers[0], nil
 }
 
-func (s *stage) clusterID(ctx context.Context) (string, error) {
+func (s *executor) clusterID(ctx context.Context) (string, error) {
 	_, _, id, err := s.roles(ctx)
 	return sop.ID(id), err
 }

@@ -18,7 +18,7 @@ import (
 
 // mark writes a marker that must be found again after the cluster is destroyed. If the cluster
 // accepts no writes, the previous marker remains in effect.
-func (s *stage) mark(ctx context.Context) {
+func (s *executor) mark(ctx context.Context) {
 	dial, err := s.rig.Dial(embedded.Client)
 	if err != nil {
 		return // no cluster was ever created
@@ -34,14 +34,14 @@ func (s *stage) mark(ctx context.Context) {
 
 // keptAside checks that a destroyed cluster left its data on its hosts. Each member must have
 // a backend and a WAL, and the WALs of a quorum must contain the last acknowledged marker.
-func (s *stage) keptAside(ctx context.Context, hosts []string) error {
+func (s *executor) keptAside(ctx context.Context, hosts []string) error {
 	marked := 0
 	for _, name := range hosts {
 		_, spec, err := s.rig.spec(name)
 		if err != nil {
 			return err
 		}
-		found, err := asideHolds(ctx, s.rig.ground.Host(name), spec, s.marked)
+		found, err := asideHolds(ctx, s.rig.backend.Host(name), spec, s.marked)
 		if err != nil {
 			return err
 		}

@@ -26,21 +26,23 @@ func lifecycleProcedures() []procedureRecord {
 		wholeCluster:   true,
 		founds:         true,
 		sweeps:         []sweepSetup{{name: "create", sampled: true, base: Scenario{Start: Start{Blank: true}, Procedure: "createCluster", Quiet: true}}},
-		twin: twinSetup{sequence: func(t *twin, main row) []row {
+		twin: twinSetup{sequence: func(t *twin, main invocation) []invocation {
 			if t.rebuilds() {
-				rows := t.takesDown(main)
-				return slices.Insert(rows, len(rows)-1, rootRows(t.args)...)
+				invocations := t.takesDown(main)
+				return slices.Insert(invocations, len(invocations)-1, rootInvocations(t.args)...)
 			}
 			main.loaded = false // the twin of no cluster is blank hosts
-			return append(rootRows(t.args), main, loadAloneRow())
+			return append(rootInvocations(t.args), main, loadAloneInvocation())
 		}},
 	}, {
-		name:         "destroyCluster",
-		steps:        append(takeDownSteps(), sop.StepRecordUsers, sop.StepForgetClusterID),
-		invariants:   snapshotFirst,
-		goals:        []goal{retired},
-		before:       func(ctx context.Context, s *stage) { s.mark(ctx) },
-		after:        func(ctx context.Context, s *stage, p played) error { return s.keptAside(ctx, p.answersFor(p.before)) },
+		name:       "destroyCluster",
+		steps:      append(takeDownSteps(), sop.StepRecordUsers, sop.StepForgetClusterID),
+		invariants: snapshotFirst,
+		goals:      []goal{retired},
+		before:     func(ctx context.Context, s *executor) { s.mark(ctx) },
+		after: func(ctx context.Context, s *executor, p invocationResult) error {
+			return s.keptAside(ctx, p.answersFor(p.before))
+		},
 		members:      noMembers,
 		wholeCluster: true,
 		sweeps:       []sweepSetup{{name: "destroy", sampled: true, base: Scenario{Procedure: "destroyCluster -confirm=CLUSTERID", Quiet: true}}},
@@ -59,31 +61,31 @@ func lifecycleProcedures() []procedureRecord {
 		steps:   purgeSteps,
 		subject: hostInArgument(1),
 		goals:   []goal{retired, purged},
-		after: func(_ context.Context, s *stage, p played) error { // its data need not be kept any more
+		after: func(_ context.Context, s *executor, p invocationResult) error { // its data need not be kept any more
 			s.left = slices.DeleteFunc(s.left, func(h string) bool { return h == p.args[1] })
 			return nil
 		},
 		wholeCluster: true,
 		sweeps: []sweepSetup{{name: "purge-host", base: Scenario{
 			Start: Start{Spares: 1, Before: []string{addSpare, giveUp}}, Procedure: "purgeHost " + spare + " -confirm=CONSENT"}}},
-		twin: twinSetup{adjust: func(t *twin, _ *stage, main *row) []row {
+		twin: twinSetup{adjust: func(t *twin, _ *executor, main *invocation) []invocation {
 			main.args = t.withConsent()
 			return nil
 		}},
 	}}
 }
 
-func membersOfInventory(s *stage, _ []string) {
+func membersOfInventory(s *executor, _ []string) {
 	if hosts, err := s.rig.Hosts(); err == nil {
 		s.intended, s.apart = hosts, false
 	}
 }
 
-func noMembers(s *stage, _ []string) { s.intended = nil }
+func noMembers(s *executor, _ []string) { s.intended = nil }
 
 // takesDown is the rehearsal of a procedure that ends the twin's cluster. The load
 // runs before it.
-func (t *twin) takesDown(main row) []row {
+func (t *twin) takesDown(main invocation) []invocation {
 	main.args, main.loaded = t.withConsent(), false
-	return []row{createTwin(t.asProduction), loadAloneRow(), main}
+	return []invocation{createTwin(t.asProduction), loadAloneInvocation(), main}
 }

@@ -16,7 +16,7 @@ func maintenanceProcedures() []procedureRecord {
 		name:       "restart",
 		steps:      rollingSteps(),
 		invariants: rollingInvariants(),
-		goalsFromStart: func(ctx context.Context, s *stage, _ Start, _ []string) ([]goal, error) {
+		goalsFromStart: func(ctx context.Context, s *executor, _ Start, _ []string) ([]goal, error) {
 			return s.restartedGoal(ctx)
 		},
 		restarts: true,
@@ -35,7 +35,7 @@ func maintenanceProcedures() []procedureRecord {
 		twin: twinSetup{
 			always: "install", // without it there is nothing to rehearse
 			caveat: "etcdctl's existing environment on production's hosts: the twin's hosts start without one",
-			adjust: func(_ *twin, s *stage, main *row) []row {
+			adjust: func(_ *twin, s *executor, main *invocation) []invocation {
 				main.begin = func(ctx context.Context, _ []string) error { return s.withoutEnv(ctx) } // the workload already has the endpoints
 				return nil
 			},
@@ -59,7 +59,7 @@ func maintenanceProcedures() []procedureRecord {
 	}, {
 		name:  "moveLeader",
 		steps: []sop.StepID{sop.StepTransferLeader},
-		goalsFromStart: func(_ context.Context, s *stage, _ Start, args []string) ([]goal, error) {
+		goalsFromStart: func(_ context.Context, s *executor, _ Start, args []string) ([]goal, error) {
 			if len(args) > 1 {
 				return nil, nil // a member that is named may be the leader already
 			}
@@ -73,7 +73,7 @@ func maintenanceProcedures() []procedureRecord {
 			{Name: "others-answer", At: before(sop.StepDefragment), Look: allAnswer},
 			{Name: "no-leader-is-defragmented", At: before(sop.StepDefragment), Look: hostDoesNotLead},
 		},
-		goalsFromStart: func(_ context.Context, _ *stage, start Start, _ []string) ([]goal, error) {
+		goalsFromStart: func(_ context.Context, _ *executor, start Start, _ []string) ([]goal, error) {
 			if start.Waste == 0 {
 				return nil, nil
 			}
@@ -84,7 +84,7 @@ func maintenanceProcedures() []procedureRecord {
 	}, {
 		name:  "compact",
 		steps: []sop.StepID{sop.StepCompact, sop.StepCompactAgain},
-		goalsFromStart: func(context.Context, *stage, Start, []string) ([]goal, error) {
+		goalsFromStart: func(context.Context, *executor, Start, []string) ([]goal, error) {
 			return []goal{{"past-discarded", pastDiscarded}}, nil
 		},
 		sweeps: []sweepSetup{{name: "compact", base: Scenario{Procedure: "compact -revision=5"}}},

@@ -27,7 +27,7 @@ func membershipProcedures() []procedureRecord {
 		{Name: "enough-to-spare", At: answered(sop.StepRemoveMember), Look: enoughVoters},
 	}
 	leaveGoals := []goal{{"clients-told", clientsTold}, {"former-members-retired", formerRetired}, {"former-members-cannot-start", formerCannotStart}}
-	moveTwin := twinSetup{adjust: func(t *twin, _ *stage, main *row) []row {
+	moveTwin := twinSetup{adjust: func(t *twin, _ *executor, main *invocation) []invocation {
 		if t.data != nil {
 			main.args = waivingToo(t.args, "data-compared") // the twin's members were just started from one file
 		}
@@ -48,7 +48,7 @@ func membershipProcedures() []procedureRecord {
 			{Name: "learner-answers", At: before(sop.StepPromote), Look: learnerAnswers, Always: true},
 		},
 		goals: []goal{{"clients-told", clientsTold}},
-		members: func(s *stage, args []string) {
+		members: func(s *executor, args []string) {
 			if !slices.Contains(s.intended, args[1]) {
 				s.becomes(append(slices.Clone(s.intended), args[1]))
 			}
@@ -65,7 +65,7 @@ func membershipProcedures() []procedureRecord {
 			{Name: "leader-handed-over", At: before(sop.StepRemoveMember), Look: doesNotLead},
 		},
 		goals:   leaveGoals,
-		members: func(s *stage, args []string) { s.becomes(s.membersWithout(args[1])) },
+		members: func(s *executor, args []string) { s.becomes(s.membersWithout(args[1])) },
 		sweeps:  []sweepSetup{{name: "remove-leader", sampled: true, elsewhere: true, base: Scenario{Procedure: removeThird, Strikes: leads(third)}}},
 	}, {
 		name:       "replaceMember",
@@ -74,7 +74,7 @@ func membershipProcedures() []procedureRecord {
 		subject:    hostInArgument(2),
 		invariants: moveInvariants,
 		goals:      leaveGoals,
-		members:    func(s *stage, args []string) { s.becomes(append(s.membersWithout(args[1], args[2]), args[2])) },
+		members:    func(s *executor, args []string) { s.becomes(append(s.membersWithout(args[1], args[2]), args[2])) },
 		sweeps:     []sweepSetup{{name: "replace", sampled: true, base: Scenario{Start: grows(), Procedure: replaceIt, Strikes: leads(third)}}},
 		twin:       moveTwin,
 	}, {
@@ -85,7 +85,7 @@ func membershipProcedures() []procedureRecord {
 		subject:    hostInArgument(1),
 		invariants: moveInvariants,
 		goals:      leaveGoals,
-		members:    func(s *stage, args []string) { s.becomes(strings.Split(args[1], ",")) },
+		members:    func(s *executor, args []string) { s.becomes(strings.Split(args[1], ",")) },
 		sweeps:     []sweepSetup{{name: "migrate", unseat: true, elsewhere: true, base: migration}},
 		twin:       moveTwin,
 	}}

@@ -14,7 +14,7 @@ func recoveryProcedures() []procedureRecord {
 		name:   "snapshot",
 		steps:  []sop.StepID{sop.StepSnapshot, sop.StepMakeDir, sop.StepReplayLog, sop.StepFetchSnapshot, sop.StepDeleteWorkDir},
 		sweeps: []sweepSetup{{name: "snapshot", base: Scenario{Procedure: "snapshot DIR/s.db"}}},
-		twin: twinSetup{adjust: func(t *twin, _ *stage, main *row) []row {
+		twin: twinSetup{adjust: func(t *twin, _ *executor, main *invocation) []invocation {
 			if len(t.args) > 1 { // the lab's admin host has this machine's files, and a rehearsal must not write the real one
 				main.args = append([]string{t.args[0], "DIR/" + filepath.Base(t.args[1])}, t.args[2:]...)
 			}
@@ -39,14 +39,14 @@ func recoveryProcedures() []procedureRecord {
 				}
 				return nil
 			},
-			sequence: func(t *twin, _ row) []row {
+			sequence: func(t *twin, _ invocation) []invocation {
 				args := slices.Clone(t.args)
 				if t.file != nil {
 					args[1] = t.file.Path
 				}
 				main := t.restores(args)
 				main.main = true
-				return []row{createTwin(nil), main, loadAloneRow()}
+				return []invocation{createTwin(nil), main, loadAloneInvocation()}
 			},
 		},
 	}}

@@ -36,7 +36,7 @@ func repairProcedures() []procedureRecord {
 		name:    "forgetHost",
 		steps:   []sop.StepID{sop.StepRemoveFromInventory},
 		subject: hostInArgument(1),
-		members: func(s *stage, _ []string) { s.apart = true }, // they stay members until the restore
+		members: func(s *executor, _ []string) { s.apart = true }, // they stay members until the restore
 		sweeps: []sweepSetup{{name: "forget", base: Scenario{Quiet: true, Procedure: "forgetHost " + secondHost + "," + third,
 			Strikes: []Strike{lasts(At{}, fault.PowerOff(secondHost)), lasts(At{}, fault.PowerOff(third))}}}},
 	}}

@@ -54,14 +54,14 @@ func securityProcedures() []procedureRecord {
 			base: Scenario{Start: Start{Users: true}, Procedure: "enableAuth", Inspections: []Inspection{asksForUsers()}}}},
 		twin: twinSetup{
 			caveat: "whether production's clients and etcdctl have the right credentials: in the twin they do; -plan checks their files",
-			adjust: func(*twin, *stage, *row) []row { return usersRows() },
+			adjust: func(*twin, *executor, *invocation) []invocation { return usersInvocations() },
 		},
 	}}
 }
 
 // rotationGoals: every member has other certificates than before. If the trusted CAs
 // change, every member was restarted too, because etcd reads them only at its start.
-func rotationGoals(ctx context.Context, s *stage, _ Start, args []string) ([]goal, error) {
+func rotationGoals(ctx context.Context, s *executor, _ Start, args []string) ([]goal, error) {
 	// Certificates have times in whole seconds: one of this very second would count as new.
 	if err := pause(ctx, time.Until(time.Now().Truncate(time.Second).Add(time.Second))); err != nil {
 		return nil, err

@@ -105,8 +105,8 @@ func TestInvariantAtAStepThatCannotOccur(t *testing.T) {
 }
 
 func TestInvariantsThatWereNeverEvaluatedAreReported(t *testing.T) {
-	holds := func(context.Context, *stage, Moment, string) error { return nil }
-	k := &striker{ground: &fault.Ground{}, counted: visits{}, verdict: Pass,
+	holds := func(context.Context, *executor, Moment, string) error { return nil }
+	k := &injector{env: &fault.Ground{}, counted: visits{}, verdict: Pass,
 		strikes: []*pending{{Strike: at(before(sop.StepStart), posed{Fault: fault.Pause(third)})}},
 		watches: []Watch{
 			{Name: "early", At: before(sop.StepAddLearner), Look: holds},
@@ -153,12 +153,12 @@ func TestOnlyTheLabExemptsAHostFromGoals(t *testing.T) {
 		{fault.Degrade(fault.Admin, third, fault.Slow(time.Millisecond, 0)), false, hosts},
 	} {
 		p := &pending{Strike: from(c.fault)}
-		k := &striker{strikes: []*pending{p}, ground: &fault.Ground{Lab: switchable{}, Cast: fault.Troupe{Hands: [2]string{embedded.Admin, embedded.Client}}}}
+		k := &injector{strikes: []*pending{p}, env: &fault.Ground{Lab: switchable{}, Cast: fault.Troupe{Hands: [2]string{embedded.Admin, embedded.Client}}}}
 		require.NoError(t, k.begin(t.Context()))
 		if c.healed {
 			require.NoError(t, k.heal(t.Context(), p))
 		}
-		run := played{outcome: Outcome{Stderr: firstHost + " cannot be reached\n" + third + " cannot be reached"}}
+		run := invocationResult{outcome: Outcome{Stderr: firstHost + " cannot be reached\n" + third + " cannot be reached"}}
 		run.unreachable = k.unreachable(window{time.Now(), time.Now().Add(time.Second)})
 		require.Equal(t, c.want, run.answersFor(hosts), "%s, healed: %t", c.fault, c.healed)
 	}

@@ -93,15 +93,15 @@ func Rehearse(ctx context.Context, spec RehearseSpec) (Summary, error) {
 		return Summary{Verdict: Infra, Seed: spec.Seed}, fmt.Errorf("rehearse %s: %w", strings.Join(spec.Args, " "), err)
 	}
 	defer remove()
-	sh, err := show{
+	sh, err := runSpec{
 		name: "rehearsal of " + strings.Join(t.args, " "), seed: spec.Seed, out: spec.Out, report: spec.Report,
 		rerun:   "etcdrill " + command.Quoted(spec.Args...),
 		profile: workload.Profile{Rate: spec.Rate},
 		rig: RigSpec{Root: spec.Root, Executable: spec.Executable, Inventory: t.founding, Group: spec.Group,
 			Spares: t.spares, Seed: spec.Seed, Version: t.version, Versions: versions},
-		unknown: t.unknown,
-		rows:    t.rows,
-		expect:  t.expect,
+		unknown:     t.unknown,
+		invocations: t.invocations,
+		expect:      t.expect,
 	}.withFaults(t, kind, spec.Faults)
 	if err != nil {
 		return Summary{Verdict: Infra, Seed: spec.Seed}, err
@@ -119,9 +119,9 @@ type twinSetup struct {
 	// prepare completes the twin before its lab exists.
 	prepare func(t *twin, spec RehearseSpec) error
 	// adjust may change the procedure's command. It returns the commands that must precede it.
-	adjust func(t *twin, s *stage, main *row) []row
+	adjust func(t *twin, s *executor, main *invocation) []invocation
 	// sequence replaces all commands, for a procedure that creates or destroys the cluster.
-	sequence func(t *twin, main row) []row
+	sequence func(t *twin, main invocation) []invocation
 }
 
 // A twin describes the copy of a cluster on which a procedure is rehearsed.
@@ -331,44 +331,46 @@ func founding(content []byte, group string, g *inventory.Group, members []string
 	return content, nil
 }
 
-// rows returns the rows of the rehearsal. The procedure runs under load, unless it leaves no
+// invocations returns the invocations of the rehearsal. The procedure runs under load, unless it leaves no
 // cluster to run the load on.
-func (t *twin) rows(_ context.Context, s *stage) ([]row, error) {
+func (t *twin) invocations(_ context.Context, s *executor) ([]invocation, error) {
 	// With production's data, all members share one disk, so gaps have no limit.
-	main := row{args: t.args, main: true, loaded: true, quiet: loadAlone, mayRefuse: true, available: t.data == nil}
+	main := invocation{args: t.args, main: true, loaded: true, quiet: loadAlone, mayRefuse: true, available: t.data == nil}
 	setup := t.procedure.twin
 	if setup.sequence != nil {
 		return setup.sequence(t, main), nil
 	}
 	main.settled, main.name = true, strings.Join(t.args, " ")
-	rows := []row{createTwin(t.asProduction)}
+	invocations := []invocation{createTwin(t.asProduction)}
 	if t.data != nil {
-		rows[0].check = nil                                                              // deferred until the restore has created the final members
+		invocations[0].check = nil                                                       // deferred until the restore has created the final members
 		data := t.restores([]string{"restore", t.data.Path, "-waive=snapshot-checksum"}) // a twin has nothing to lose
 		data.name, data.check = "restore the data into the twin", t.asProduction
-		rows = append(rows, data)
+		invocations = append(invocations, data)
 	}
 	if setup.adjust != nil {
-		rows = append(rows, setup.adjust(t, s, &main)...)
+		invocations = append(invocations, setup.adjust(t, s, &main)...)
 	}
-	return append(rows, main, loadAloneRow()), nil
+	return append(invocations, main, loadAloneInvocation()), nil
 }
 
-// createTwin returns the row that creates the twin's cluster and afterwards calls then, if it
+// createTwin returns the invocation that creates the twin's cluster and afterwards calls then, if it
 // is not nil.
-func createTwin(then func(context.Context, *stage, Outcome) error) row {
-	return row{command: "createCluster", mayRefuse: true, name: "createCluster for the twin", check: then}
+func createTwin(then func(context.Context, *executor, Outcome) error) invocation {
+	return invocation{command: "createCluster", mayRefuse: true, name: "createCluster for the twin", check: then}
 }
 
-func loadAloneRow() row { return row{name: "the load alone", loaded: true, quiet: loadAlone} }
+func loadAloneInvocation() invocation {
+	return invocation{name: "the load alone", loaded: true, quiet: loadAlone}
+}
 
 // withConsent returns the command line with the confirmation that the twin requires.
 func (t *twin) withConsent() []string { return append(slices.Clone(t.args), "-confirm=CONSENT") }
 
-// restores returns the row for a restore on the twin. It waives safeguards such as
+// restores returns the invocation for a restore on the twin. It waives safeguards such as
 // living-quorum, because the twin is healthy while production would have no live quorum.
-func (t *twin) restores(args []string) row {
-	return row{args: append(waivingToo(args, "living-quorum", "snapshot-cluster", "unfenced", "versions"), "-confirm=CONSENT"), name: strings.Join(t.args, " "), mayRefuse: true}
+func (t *twin) restores(args []string) invocation {
+	return invocation{args: append(waivingToo(args, "living-quorum", "snapshot-cluster", "unfenced", "versions"), "-confirm=CONSENT"), name: strings.Join(t.args, " "), mayRefuse: true}
 }
 
 // waivingToo returns the command with the named safeguards added to those that it already
@@ -435,8 +437,8 @@ func (t *twin) rebuilds() bool {
 
 // asProduction installs the user's inventory in the lab, after the twin has production's
 // members. From then on, inventory and members may differ, as they do in production.
-func (t *twin) asProduction(_ context.Context, s *stage, _ Outcome) error {
-	if err := s.rig.ground.SetInventory(t.inventory); err != nil {
+func (t *twin) asProduction(_ context.Context, s *executor, _ Outcome) error {
+	if err := s.rig.backend.SetInventory(t.inventory); err != nil {
 		return fmt.Errorf("copy production's inventory to the twin: %w", err)
 	}
 	s.apart = lists(s.rig.Inventory(), s.rig.Group, s.intended) != nil

@@ -14,7 +14,7 @@ import (
 // withFaults injects faults into the main command of a rehearsal. That command may end in
 // any way. If it does not succeed, it is run again once the faults are removed, and then
 // it must.
-func (sh show) withFaults(t twin, kind string, strikes []Strike) (show, error) {
+func (sh runSpec) withFaults(t twin, kind string, strikes []Strike) (runSpec, error) {
 	if len(strikes) == 0 {
 		return sh, nil
 	}
@@ -31,38 +31,38 @@ func (sh show) withFaults(t twin, kind string, strikes []Strike) (show, error) {
 			sh.rig.Disks = true
 		}
 	}
-	p := &player{sc: Scenario{Procedure: strings.Join(t.args, " "), Strikes: strikes, Start: Start{Disks: sh.rig.Disks}}, seed: sh.rig.Seed}
-	plain := sh.rows
+	p := &scenarioRunner{sc: Scenario{Procedure: strings.Join(t.args, " "), Strikes: strikes, Start: Start{Disks: sh.rig.Disks}}, seed: sh.rig.Seed}
+	plain := sh.invocations
 	sh.about, sh.ended = "faults: "+strings.Join(p.sc.faultWords(), "; "), p.ended
-	sh.rows = func(ctx context.Context, s *stage) ([]row, error) {
-		rows, err := plain(ctx, s)
+	sh.invocations = func(ctx context.Context, s *executor) ([]invocation, error) {
+		invocations, err := plain(ctx, s)
 		if err != nil {
 			return nil, err
 		}
 		if err := p.arm(s); err != nil || p.skipped {
 			return nil, err
 		}
-		i := slices.IndexFunc(rows, func(r row) bool { return r.main })
-		return slices.Replace(rows, i, i+1, p.underFaults(s, rows[i])...), nil
+		i := slices.IndexFunc(invocations, func(r invocation) bool { return r.main })
+		return slices.Replace(invocations, i, i+1, p.underFaults(s, invocations[i])...), nil
 	}
 	return sh, nil
 }
 
 // underFaults returns a command with the faults, and its rerun.
-func (p *player) underFaults(s *stage, main row) []row {
+func (p *scenarioRunner) underFaults(s *executor, main invocation) []invocation {
 	succeeded := false
 	again := main
 	again.name, again.settled, again.unless = "again: "+main.title(), false, func() bool { return succeeded }
 
 	main.statuses = []int{sop.ExitOK, sop.ExitFailed, sop.ExitRefused, sop.ExitUndecided, sop.ExitInfrastructure}
-	main.mayDie, main.moments = true, p.striker.moment
-	main.begin = func(ctx context.Context, _ []string) error { return p.striker.begin(ctx) }
+	main.mayDie, main.moments = true, p.injector.moment
+	main.begin = func(ctx context.Context, _ []string) error { return p.injector.begin(ctx) }
 	main.end = func(ctx context.Context, _ []string) error { return p.removeFaults(ctx, s) }
-	main.check = func(ctx context.Context, s *stage, o Outcome) error {
+	main.check = func(ctx context.Context, s *executor, o Outcome) error {
 		if succeeded = o.Status == sop.ExitOK && !o.Killed; succeeded && again.check != nil {
 			return again.check(ctx, s, o)
 		}
 		return nil
 	}
-	return []row{main, again}
+	return []invocation{main, again}
 }

@@ -56,43 +56,43 @@ func counted(n int, what string) string {
 }
 
 // withHistory first writes revisions, and makes the command compact exactly those.
-func (t *twin) withHistory(_ *stage, main *row) []row {
+func (t *twin) withHistory(_ *executor, main *invocation) []invocation {
 	var to int64
 	main.args, main.say = nil, func() []string {
 		words := slices.DeleteFunc(slices.Clone(t.args), func(w string) bool { return strings.HasPrefix(w, "-revision=") || strings.HasPrefix(w, "-keep=") })
 		return append(words, fmt.Sprintf("-revision=%d", to))
 	}
-	return []row{{name: "write a history to compact", check: func(ctx context.Context, s *stage, _ Outcome) (err error) {
+	return []invocation{{name: "write a history to compact", check: func(ctx context.Context, s *executor, _ Outcome) (err error) {
 		to, err = s.makePast(ctx, t.past)
 		return err
 	}}}
 }
 
 // withEarlierPhases runs the phases of a CA rotation that precede the rehearsed one.
-func (t *twin) withEarlierPhases(_ *stage, main *row) []row {
+func (t *twin) withEarlierPhases(_ *executor, main *invocation) []invocation {
 	phase := strideOf(t.args)
 	if phase != "" {
 		main.args = waivingToo(t.args, "unknown-clients")
 	}
-	trust, sign := row{command: trustCA}, row{command: "rotateCerts -ca=sign -waive=unknown-clients -reason=rehearsal"}
+	trust, sign := invocation{command: trustCA}, invocation{command: "rotateCerts -ca=sign -waive=unknown-clients -reason=rehearsal"}
 	switch phase {
 	case sop.Sign, sop.Abandon:
-		return []row{trust}
+		return []invocation{trust}
 	case sop.Retire:
-		return []row{trust, sign}
+		return []invocation{trust, sign}
 	}
 	return nil
 }
 
 // withAlarms raises production's alarms just before the command, while the load is running.
-func (t *twin) withAlarms(s *stage, main *row) []row {
+func (t *twin) withAlarms(s *executor, main *invocation) []invocation {
 	main.available = false // an alarm blocks all writes
 	main.begin = func(ctx context.Context, _ []string) error {
 		for _, a := range t.alarms {
 			if !slices.Contains(t.members, a.Host) {
 				continue
 			}
-			a.Host = s.rig.ground.Here(a.Host)
+			a.Host = s.rig.backend.Here(a.Host)
 			if err := s.raise(ctx, a); err != nil {
 				return fmt.Errorf("raise %s of the member on %s: %w", a.Kind, a.Host, err)
 			}
@@ -113,9 +113,9 @@ func strideOf(args []string) sop.Stride {
 }
 
 // withoutEnv removes etcdctl's environment file from the members' hosts.
-func (s *stage) withoutEnv(ctx context.Context) error {
+func (s *executor) withoutEnv(ctx context.Context) error {
 	for _, h := range s.intended {
-		if err := s.rig.ground.Host(h).Do(ctx, host.RemoveFile{Path: config.EnvPath}); err != nil {
+		if err := s.rig.backend.Host(h).Do(ctx, host.RemoveFile{Path: config.EnvPath}); err != nil {
 			return fmt.Errorf("remove etcdctl's environment from %s: %w", h, err)
 		}
 	}
@@ -123,7 +123,7 @@ func (s *stage) withoutEnv(ctx context.Context) error {
 }
 
 // makePast writes one key n times and returns the last revision.
-func (s *stage) makePast(ctx context.Context, n int) (revision int64, err error) {
+func (s *executor) makePast(ctx context.Context, n int) (revision int64, err error) {
 	etcd, err := s.rig.member(ctx, s.intended[0])
 	if err != nil {
 		return 0, err
@@ -140,7 +140,7 @@ func (s *stage) makePast(ctx context.Context, n int) (revision int64, err error)
 }
 
 // raise raises an alarm on behalf of the member on a.Host.
-func (s *stage) raise(ctx context.Context, a sop.AlarmStatus) error {
+func (s *executor) raise(ctx context.Context, a sop.AlarmStatus) error {
 	dial, err := s.rig.Dial(embedded.Client)
 	if err != nil {
 		return err

@@ -64,10 +64,10 @@ func TestTheReportTellsWhatIsRehearsed(t *testing.T) {
 	} {
 		twin, err := twinOf(RehearseSpec{Inventory: three, Group: "etcd", Args: strings.Fields(typed)})
 		require.NoError(t, err)
-		rows, err := twin.rows(t.Context(), &stage{})
+		invocations, err := twin.invocations(t.Context(), &executor{})
 		require.NoError(t, err)
 		var told []string
-		for _, r := range rows {
+		for _, r := range invocations {
 			if r.main {
 				told = append(told, r.title())
 			}
@@ -79,7 +79,7 @@ func TestTheReportTellsWhatIsRehearsed(t *testing.T) {
 
 // paper is a fake lab that has only an inventory.
 type paper struct {
-	ground
+	labBackend
 	inventory string
 }
 
@@ -105,11 +105,11 @@ func TestWhoAnswersForTheInventory(t *testing.T) {
 		t.Run(c.typed, func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "pigsty.yml")
 			require.NoError(t, os.WriteFile(file, append([]byte("# of the lab\n"), three...), 0o600))
-			s := &stage{summary: &Summary{Verdict: Pass}, rig: &Rig{Group: "etcd", ground: paper{inventory: file}}}
-			s.follow(played{args: []string{"createCluster"}}, nil)
+			s := &executor{summary: &Summary{Verdict: Pass}, rig: &Rig{Group: "etcd", backend: paper{inventory: file}}}
+			s.follow(invocationResult{args: []string{"createCluster"}}, nil)
 			require.Len(t, s.intended, 3)
 			require.NoError(t, (&twin{inventory: c.production}).asProduction(t.Context(), s, Outcome{}))
-			s.follow(played{args: strings.Fields(c.typed)}, nil)
+			s.follow(invocationResult{args: strings.Fields(c.typed)}, nil)
 			s.listed(check.Evidence{Intended: []string{"known"}})
 			require.Equal(t, c.want, s.summary.Verdict, "%v", s.summary.Reasons)
 		})

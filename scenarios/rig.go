@@ -36,9 +36,9 @@ type Rig struct {
 	// enabled.
 	Password string
 
-	ground ground
-	onTwin *twinLayout     // nil unless a scenario runs on a twin; a pointer keeps Rig comparable
-	layout *layout.Cluster // nil if members are installed as Pigsty does it
+	backend labBackend
+	onTwin  *twinLayout     // nil unless a scenario runs on a twin; a pointer keeps Rig comparable
+	layout  *layout.Cluster // nil if members are installed as Pigsty does it
 }
 
 // RigSpec configures a rig.
@@ -95,7 +95,7 @@ func Build(ctx context.Context, spec RigSpec) (*Rig, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start the lab: %w", err)
 	}
-	return &Rig{Lab: lab, Group: spec.Group, Executable: spec.Executable, ground: cells{lab}}, nil
+	return &Rig{Lab: lab, Group: spec.Group, Executable: spec.Executable, backend: embeddedBackend{lab}}, nil
 }
 
 func labHosts(spec RigSpec) ([]string, error) {
@@ -123,7 +123,7 @@ func labHosts(spec RigSpec) ([]string, error) {
 }
 
 // Inventory returns the path of the lab's inventory.
-func (r *Rig) Inventory() string { return r.ground.Inventory() }
+func (r *Rig) Inventory() string { return r.backend.Inventory() }
 
 // State returns the directory of journals and snapshots.
 func (r *Rig) State() string { return filepath.Join(filepath.Dir(r.Inventory()), ".etcdrill") }
@@ -190,7 +190,7 @@ func (r *Rig) Operator(run string) *Operator {
 		Etcdutl:   etcdutl.Run,
 		Inventory: r.Inventory(), Group: r.Group, Edit: "edit",
 		State: r.State(), PKI: r.pki(),
-		Hosts: func(spec inventory.Host) (host.Host, error) { return r.ground.Host(r.address(spec.Name)), nil },
+		Hosts: func(spec inventory.Host) (host.Host, error) { return r.backend.Host(r.address(spec.Name)), nil },
 		Dial: func(_ context.Context, endpoint string) (sop.Etcd, error) {
 			config, err := r.TLS()
 			if err != nil {
@@ -210,11 +210,11 @@ func (r *Rig) Operator(run string) *Operator {
 // writes.
 func (r *Rig) Fingerprint(ctx context.Context) (map[string]string, error) {
 	all := map[string]string{}
-	hosts := r.ground.Hosts()
+	hosts := r.backend.Hosts()
 	prints, errs := make([]map[string]string, len(hosts)), make([]error, len(hosts))
 	var hashing sync.WaitGroup
 	for i, name := range hosts {
-		hashing.Go(func() { prints[i], errs[i] = r.ground.Fingerprint(ctx, name) })
+		hashing.Go(func() { prints[i], errs[i] = r.backend.Fingerprint(ctx, name) })
 	}
 	hashing.Wait()
 	for i, name := range hosts {

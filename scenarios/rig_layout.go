@@ -67,9 +67,9 @@ func withHosts(args []string, convert func(host string) string) []string {
 	})
 }
 
-// connect is ground.Connect for addresses that may have host names.
+// connect is labBackend.Connect for addresses that may have host names.
 func (r *Rig) connect(at string) func(ctx context.Context, address string) (net.Conn, error) {
-	dial := r.ground.Connect(at)
+	dial := r.backend.Connect(at)
 	return func(ctx context.Context, address string) (net.Conn, error) {
 		if name, port, err := net.SplitHostPort(address); err == nil {
 			address = net.JoinHostPort(r.address(name), port)
@@ -124,7 +124,7 @@ type endpointList struct {
 // It skips files that are missing or cannot be read.
 func (r *Rig) endpointLists(ctx context.Context, name string) (lists []endpointList, err error) {
 	if r.layout == nil {
-		content, written, err := r.ground.Read(ctx, name, config.EnvPath)
+		content, written, err := r.backend.Read(ctx, name, config.EnvPath)
 		if err != nil {
 			return nil, nil
 		}
@@ -135,7 +135,7 @@ func (r *Rig) endpointLists(ctx context.Context, name string) (lists []endpointL
 		return []endpointList{{path: config.EnvPath, urls: env.Endpoints, written: written}}, nil
 	}
 	for _, c := range r.layout.Clients {
-		if content, written, err := r.ground.Read(ctx, name, c.Path); err == nil {
+		if content, written, err := r.backend.Read(ctx, name, c.Path); err == nil {
 			lists = append(lists, endpointList{c.Path, r.layout.Endpoints(content), written, c.Single})
 		}
 	}

@@ -130,10 +130,10 @@ func (d runDir) journal(records []sop.Record) error {
 
 // members saves the service logs of every host of the rig.
 func (d runDir) members(ctx context.Context, r *Rig) error {
-	for _, name := range r.ground.Hosts() {
+	for _, name := range r.backend.Hosts() {
 		to, err := os.Create(d.path("members", portableName(name)+".log"))
 		if err == nil {
-			err = errors.Join(r.ground.Logs(ctx, name, to), to.Close())
+			err = errors.Join(r.backend.Logs(ctx, name, to), to.Close())
 		}
 		if err != nil {
 			return fmt.Errorf("save the logs of %s: %w", name, err)

@@ -50,13 +50,13 @@ func OpenRunningLab(ctx context.Context, spec RunningLabSpec) (*RunningLab, erro
 		if l.rig.Lab, err = embedded.OpenSocket(ctx, socket); err != nil {
 			return nil, fmt.Errorf("open the lab of %s: %w", spec.Inventory, err)
 		}
-		l.name, l.rig.ground = l.rig.Lab.Info().Name, cells{l.rig.Lab}
+		l.name, l.rig.backend = l.rig.Lab.Info().Name, embeddedBackend{l.rig.Lab}
 	} else if dir, ok := container.DirOf(content); ok {
 		g, err := openMachines(ctx, dir)
 		if err != nil {
 			return nil, fmt.Errorf("open the lab of %s: %w", spec.Inventory, err)
 		}
-		l.name, l.rig.ground = g.lab.Info().Name, g
+		l.name, l.rig.backend = g.lab.Info().Name, g
 	} else {
 		return nil, fmt.Errorf("inventory %s is %w", spec.Inventory, ErrNotInLab)
 	}
@@ -66,7 +66,7 @@ func OpenRunningLab(ctx context.Context, spec RunningLabSpec) (*RunningLab, erro
 	return l, nil
 }
 
-func openMachines(ctx context.Context, dir string) (*machineGround, error) {
+func openMachines(ctx context.Context, dir string) (*containerBackend, error) {
 	lab, err := container.Open(ctx, dir)
 	if err != nil {
 		return nil, err
@@ -86,7 +86,7 @@ func (l *RunningLab) readInventory(spec RunningLabSpec) error {
 	if err != nil {
 		return err
 	}
-	if l.rig.layout, err = layoutIn(l.rig.ground.Dir()); err != nil {
+	if l.rig.layout, err = layoutIn(l.rig.backend.Dir()); err != nil {
 		return err
 	}
 	if l.rig.Group, err = inv.Choose(spec.Group); err != nil {
@@ -108,7 +108,7 @@ func (l *RunningLab) readInventory(spec RunningLabSpec) error {
 
 // Close releases the connections to the lab.
 func (l *RunningLab) Close() error {
-	if g, ok := l.rig.ground.(*machineGround); ok {
+	if g, ok := l.rig.backend.(*containerBackend); ok {
 		return g.hands.Close()
 	}
 	return nil
@@ -117,8 +117,8 @@ func (l *RunningLab) Close() error {
 // host returns the lab's name for a host, which may be given by its host name or by its address
 // in the inventory that the lab was made from.
 func (l *RunningLab) host(name string) (string, error) {
-	hosts := l.rig.ground.Hosts()
-	for _, h := range []string{l.rig.address(name), l.rig.ground.Here(name)} {
+	hosts := l.rig.backend.Hosts()
+	for _, h := range []string{l.rig.address(name), l.rig.backend.Here(name)} {
 		if slices.Contains(hosts, h) {
 			return h, nil
 		}
@@ -129,7 +129,7 @@ func (l *RunningLab) host(name string) (string, error) {
 // Logs writes etcd's log of a host, or with an empty name that of every host, with
 // the host before each line. If last is positive, it writes only that many lines per host.
 func (l *RunningLab) Logs(ctx context.Context, name string, last int, to io.Writer) error {
-	hosts := l.rig.ground.Hosts()
+	hosts := l.rig.backend.Hosts()
 	if name != "" {
 		h, err := l.host(name)
 		if err != nil {
@@ -161,9 +161,9 @@ func (l *RunningLab) Logs(ctx context.Context, name string, last int, to io.Writ
 // etcdLog writes a host's log in order of time. An embedded host has a file per service.
 func (l *RunningLab) etcdLog(ctx context.Context, name string, to *bytes.Buffer) error {
 	if l.rig.Lab == nil {
-		return l.rig.ground.Logs(ctx, name, to)
+		return l.rig.backend.Logs(ctx, name, to)
 	}
-	content, _, err := l.rig.ground.Read(ctx, name, "/var/log/journal-"+config.UnitName+".log")
+	content, _, err := l.rig.backend.Read(ctx, name, "/var/log/journal-"+config.UnitName+".log")
 	if to.Write(content); errors.Is(err, fs.ErrNotExist) {
 		return nil // etcd has never run there
 	}

@@ -82,7 +82,7 @@ func (l *RunningLab) Inject(ctx context.Context, specs string, seed int64, repor
 // faultGround prepares the lab for faults. Roles refer to the members that the cluster
 // lists, or to the inventory's hosts if no member answers.
 func (l *RunningLab) faultGround(ctx context.Context, seed int64) (*fault.Ground, error) {
-	s := &stage{rig: l.rig, dir: runDir(l.rig.ground.Dir())}
+	s := &executor{rig: l.rig, dir: runDir(l.rig.backend.Dir())}
 	var learners []string
 	if w, err := l.rig.watchCluster(ctx); err == nil { // else there is no cluster yet
 		s.intended, learners = w.voters(), w.hosts(true)
@@ -97,23 +97,23 @@ func (l *RunningLab) faultGround(ctx context.Context, seed int64) (*fault.Ground
 	if err := l.recallLinks(); err != nil {
 		return nil, err
 	}
-	k, err := s.newStriker(nil, "", seed)
+	k, err := s.newInjector(nil, "", seed)
 	if err != nil {
 		return nil, err
 	}
 	if len(learners) > 0 {
 		k.about(learners[0]) // so that a partition includes it
 	}
-	k.ground.Disks = l.hasDisks(ctx)
-	return k.ground, nil
+	k.env.Disks = l.hasDisks(ctx)
+	return k.env, nil
 }
 
 // hasDisks reports whether the lab was made with disks that can fail.
 func (l *RunningLab) hasDisks(ctx context.Context) bool {
-	if g, ok := l.rig.ground.(*machineGround); ok {
+	if g, ok := l.rig.backend.(*containerBackend); ok {
 		return slices.ContainsFunc(g.lab.Info().Machines, func(m container.MachineInfo) bool { return m.Disk > 0 })
 	}
-	_, err := l.rig.Lab.DiskCounts(ctx, l.rig.ground.Hosts()[0])
+	_, err := l.rig.Lab.DiskCounts(ctx, l.rig.backend.Hosts()[0])
 	return err == nil
 }
 
@@ -141,7 +141,7 @@ func (l *RunningLab) supports(g *fault.Ground, f fault.Fault) error {
 // journal. A machine's packet filter is always replaced as a whole, and other processes
 // may have added to it.
 func (l *RunningLab) recallLinks() error {
-	g, ok := l.rig.ground.(*machineGround)
+	g, ok := l.rig.backend.(*containerBackend)
 	if !ok {
 		return nil
 	}
@@ -157,5 +157,5 @@ func (l *RunningLab) recallLinks() error {
 
 // Heal removes the active faults, and returns a line for each.
 func (l *RunningLab) Heal(ctx context.Context) ([]string, error) {
-	return fault.HealLab(ctx, l.rig.ground, l.name, l.rig.ground.Dir())
+	return fault.HealLab(ctx, l.rig.backend, l.name, l.rig.backend.Dir())
 }

@@ -39,7 +39,7 @@ func (l *RunningLab) Run(ctx context.Context, c LabCommand) (status int, err err
 		if spec.host, err = l.host(c.Host); err != nil {
 			return 0, err
 		}
-		if g, ok := l.rig.ground.(*machineGround); ok {
+		if g, ok := l.rig.backend.(*containerBackend); ok {
 			return runOverSSH(ctx, g.lab.Info().SSHConfig, spec)
 		}
 		delete(spec.env, "PATH")

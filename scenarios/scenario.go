@@ -263,7 +263,7 @@ func inWords(then string) string {
 // cluster has recovered.
 type Inspection struct {
 	Name string
-	Look func(ctx context.Context, s *stage) error
+	Look func(ctx context.Context, s *executor) error
 }
 
 // ErrScenario reports an invalid scenario, or an invalid pattern for scenarios.

@@ -143,18 +143,18 @@ func Play(ctx context.Context, sc Scenario, spec PlaySpec) Result {
 		}
 		defer remove()
 	}
-	p := &player{sc: sc, seed: seed, twin: t, handOver: spec.handOver, userPath: spec.userPath}
+	p := &scenarioRunner{sc: sc, seed: seed, twin: t, handOver: spec.handOver, userPath: spec.userPath}
 	quiet := quietBeforeScenario
 	if sc.file != "" { // people read its report, and compare with the time before the command
 		quiet = quietBeforeEach
 	}
-	sum, err := perform(ctx, show{
+	sum, err := perform(ctx, runSpec{
 		name: "scenario " + sc.Name, seed: spec.Seed, out: spec.Out, report: io.Discard, quiet: quiet,
 		about: sc.about(), rerun: r.rerun("etcdrill "),
 		rig: RigSpec{Root: spec.Root, Executable: spec.Executable, Inventory: t.founding, Group: sc.Start.group(), layout: sc.Start.layout(), Spares: t.spares, Seed: seed, Crowded: true,
 			Disks: sc.Start.Disks && baddisk.Possible() == nil, Points: sc.Start.Points, Stand: spec.Stand, Loopback: spec.Loopback, Version: sc.Start.Etcd, Versions: versions},
-		unknown: append(spec.unknown(sc), t.unknown...),
-		rows:    p.rows, ended: p.ended,
+		unknown:     append(spec.unknown(sc), t.unknown...),
+		invocations: p.invocations, ended: p.ended,
 	})
 	r.Summary, r.Dir, r.Verdict, r.Reasons = sum, sum.Dir, sum.Verdict, sum.Reasons
 	if err != nil && sum.Verdict == Pass {
@@ -179,12 +179,12 @@ func (spec PlaySpec) unknown(sc Scenario) []string {
 	return []string{"Patroni and vip-manager: the embedded lab does not run them", "etcd versions other than " + cmp.Or(named, machine.EmbeddedVersion())}
 }
 
-// A player runs one scenario.
-type player struct {
+// A scenarioRunner runs one scenario.
+type scenarioRunner struct {
 	sc       Scenario
 	seed     int64
 	twin     *twin // the lab's inventory and data
-	striker  *striker
+	injector *injector
 	userPath string
 	skipped  bool // the lab does not support one of the faults
 	remains  map[string]string
@@ -225,8 +225,8 @@ func (s Start) inventory() ([]byte, []string) {
 	return []byte(b.String()), spares
 }
 
-// rows returns the commands of the scenario, in order.
-func (p *player) rows(ctx context.Context, s *stage) ([]row, error) {
+// invocations returns the commands of the scenario, in order.
+func (p *scenarioRunner) invocations(ctx context.Context, s *executor) ([]invocation, error) {
 	sc := p.sc
 	s.profile = loadOfScenario()
 	s.profile.Stale, s.profile.StaleHold = sc.Start.Stale, sc.Start.Hold
@@ -254,14 +254,14 @@ func (p *player) rows(ctx context.Context, s *stage) ([]row, error) {
 	}
 	s.rig.onTwin, s.summary.ExpectedViolations = &twinLayout{sc.renamed, dirs}, sc.violations
 	procedure := procedureOf(sc.Procedure)
-	p.striker.watches = procedure.invariants
+	p.injector.watches = procedure.invariants
 	loaded := !sc.Quiet && !sc.Ending.Untouched && !sc.Start.Blank
 	audited := s.rig.Lab != nil // auditing is too slow on the container lab
 	// With a snapshot, all members copy the data on one disk, so gaps have no built-in limit.
 	available := p.twin.data == nil
-	rows := p.setupRows()
+	invocations := p.setupInvocations()
 	if p.handOver != nil {
-		return append(rows, p.handOver.row(p.striker.ground.Disks)), nil
+		return append(invocations, p.handOver.invocation(p.injector.env.Disks)), nil
 	}
 	var typedArgs []string
 	var own []goal
@@ -271,15 +271,15 @@ func (p *player) rows(ctx context.Context, s *stage) ([]row, error) {
 		}
 		return procedureOf(args[0]).goals
 	}
-	main := row{
-		command: sc.Procedure, main: true, loaded: loaded, available: available, audited: audited, untouched: sc.Ending.Untouched, statuses: sc.Ending.Statuses, dies: sc.Ending.Killed, mayDie: sc.Ending.MayDie, says: s.rig.ground.Here(sc.Ending.Says),
-		moments: p.striker.moment, goals: goals,
+	main := invocation{
+		command: sc.Procedure, main: true, loaded: loaded, available: available, audited: audited, untouched: sc.Ending.Untouched, statuses: sc.Ending.Statuses, dies: sc.Ending.Killed, mayDie: sc.Ending.MayDie, says: s.rig.backend.Here(sc.Ending.Says),
+		moments: p.injector.moment, goals: goals,
 		begin: func(ctx context.Context, args []string) (err error) {
 			typedArgs = args
 			if t := subjectOf(args); t != "" { // LEADER has been resolved by now
-				p.striker.about(t)
+				p.injector.about(t)
 			}
-			if err := p.striker.begin(ctx); err != nil {
+			if err := p.injector.begin(ctx); err != nil {
 				return err
 			}
 			s.term = s.raftTerm(ctx)
@@ -291,24 +291,24 @@ func (p *player) rows(ctx context.Context, s *stage) ([]row, error) {
 		end: func(ctx context.Context, _ []string) error { return p.removeFaults(ctx, s) },
 	}
 	succeeded := false
-	main.check = func(_ context.Context, _ *stage, o Outcome) error {
+	main.check = func(_ context.Context, _ *executor, o Outcome) error {
 		succeeded = o.Status == 0 && !o.Killed
 		return nil
 	}
-	rows = append(rows, main)
+	invocations = append(invocations, main)
 	if sc.Ending.rerun {
-		rows = append(rows, p.watched(s, row{name: "again: " + main.title(), say: func() []string { return typedArgs },
+		invocations = append(invocations, p.watched(s, invocation{name: "again: " + main.title(), say: func() []string { return typedArgs },
 			unless: func() bool { return succeeded }, loaded: loaded, available: available, audited: audited, goals: goals}))
 	}
 	for i, c := range sc.Ending.Then {
 		name := fmt.Sprintf("then (%d) %s", i+1, inWords(c))
 		if script, ok := strings.CutPrefix(c, inShell); ok {
-			rows = append(rows, p.shellRow(fmt.Sprintf("after-%d", i+1), script, loaded))
+			invocations = append(invocations, p.shellInvocation(fmt.Sprintf("after-%d", i+1), script, loaded))
 			continue
 		}
 		away := strings.HasPrefix(c, elsewhere)
 		c = strings.TrimPrefix(c, elsewhere)
-		r := row{command: c, name: name, loaded: loaded, available: available, audited: audited, goals: goals}
+		r := invocation{command: c, name: name, loaded: loaded, available: available, audited: audited, goals: goals}
 		if c == sameAgain { // reuse the resolved arguments: the leader may have changed
 			r.command, r.say = "", func() []string { return typedArgs }
 			r = p.watched(s, r)
@@ -316,67 +316,67 @@ func (p *player) rows(ctx context.Context, s *stage) ([]row, error) {
 		if away {
 			r = p.away(s, r)
 		}
-		rows = append(rows, r)
+		invocations = append(invocations, r)
 	}
 	if sc.Ending.diagnosis != nil { // the last command was status
-		rows[len(rows)-1].check = p.followRemedies
+		invocations[len(invocations)-1].check = p.followRemedies
 	}
-	return append(rows, row{name: "wait for the cluster to recover", loaded: loaded, quiet: quietBeforeScenario, check: p.rest}), nil
+	return append(invocations, invocation{name: "wait for the cluster to recover", loaded: loaded, quiet: quietBeforeScenario, check: p.rest}), nil
 }
 
-// setupRows create the cluster that the scenario starts with.
-func (p *player) setupRows() (rows []row) {
+// setupInvocations create the cluster that the scenario starts with.
+func (p *scenarioRunner) setupInvocations() (invocations []invocation) {
 	start := p.sc.Start
 	if start.Blank && p.sc.file != "" {
-		rows = rootRows(commandWords(p.sc.Procedure))
+		invocations = rootInvocations(commandWords(p.sc.Procedure))
 	}
 	if start.Layout != "" {
-		rows = append(rows, row{name: "install the layout " + start.Layout, check: installLayout})
+		invocations = append(invocations, invocation{name: "install the layout " + start.Layout, check: installLayout})
 	} else if !start.Blank {
 		// A user's inventory may be refused, and then nothing was tested.
-		rows = append(rows, row{command: "createCluster", mayRefuse: start.Inventory != nil})
+		invocations = append(invocations, invocation{command: "createCluster", mayRefuse: start.Inventory != nil})
 	}
 	if data := p.twin.data; data != nil {
 		restore := p.twin.restores([]string{"restore", data.Path, "-waive=snapshot-checksum"})
 		restore.name = "restore " + filepath.Base(data.Path)
-		rows = append(rows, restore)
+		invocations = append(invocations, restore)
 	}
 	if !bytes.Equal(p.twin.founding, p.twin.inventory) {
-		rows = append(rows, row{name: "list the spare hosts in the inventory", check: p.twin.asProduction})
+		invocations = append(invocations, invocation{name: "list the spare hosts in the inventory", check: p.twin.asProduction})
 	}
 	if start.Waste > 0 {
-		rows = append(rows, row{name: "fill the databases", check: p.waste})
+		invocations = append(invocations, invocation{name: "fill the databases", check: p.waste})
 	}
 	if start.Users {
-		rows = append(rows, usersRows()...)
+		invocations = append(invocations, usersInvocations()...)
 	}
 	for i, c := range start.Before {
 		if script, ok := strings.CutPrefix(c, inShell); ok {
-			rows = append(rows, p.shellRow(fmt.Sprintf("before-%d", i+1), script, false))
+			invocations = append(invocations, p.shellInvocation(fmt.Sprintf("before-%d", i+1), script, false))
 		} else {
-			rows = append(rows, row{command: c})
+			invocations = append(invocations, invocation{command: c})
 		}
 	}
 	if start.Deputy {
-		rows = append(rows, row{name: "create a second admin user", check: func(ctx context.Context, s *stage, _ Outcome) error { return s.deputise(ctx) }})
+		invocations = append(invocations, invocation{name: "create a second admin user", check: func(ctx context.Context, s *executor, _ Outcome) error { return s.deputise(ctx) }})
 	}
-	return rows
+	return invocations
 }
 
 // arm prepares the injection of the scenario's faults. It sets p.skipped if the lab does
 // not support one of them.
-func (p *player) arm(s *stage) (err error) {
+func (p *scenarioRunner) arm(s *executor) (err error) {
 	sc := p.sc
-	if p.striker, err = s.newStriker(sc.Strikes, subjectOf(strings.Fields(sc.Procedure)), p.seed); err != nil {
+	if p.injector, err = s.newInjector(sc.Strikes, subjectOf(strings.Fields(sc.Procedure)), p.seed); err != nil {
 		return err
 	}
 	s.userPath = p.userPath
-	s.script = scriptSettings{dir: sc.Dir, timeout: sc.scriptTimeout, striker: p.striker}
-	s.hurt, s.unreachable = p.striker.faults, p.striker.unreachable
-	p.striker.ground.Disks = sc.Start.Disks && (s.rig.Lab == nil || baddisk.Possible() == nil)
-	p.striker.ground.Points = sc.Start.Points && s.rig.Lab != nil
-	p.striker.byLot, p.striker.swept = sc.Free, sc.like != nil
-	if err = p.striker.probe(); errors.Is(err, errors.ErrUnsupported) {
+	s.script = scriptSettings{dir: sc.Dir, timeout: sc.scriptTimeout, injector: p.injector}
+	s.hurt, s.unreachable = p.injector.faults, p.injector.unreachable
+	p.injector.env.Disks = sc.Start.Disks && (s.rig.Lab == nil || baddisk.Possible() == nil)
+	p.injector.env.Points = sc.Start.Points && s.rig.Lab != nil
+	p.injector.byLot, p.injector.swept = sc.Free, sc.like != nil
+	if err = p.injector.probe(); errors.Is(err, errors.ErrUnsupported) {
 		p.skipped = true
 		s.summary.blame(Skipped, "%v", err)
 		return nil
@@ -386,19 +386,19 @@ func (p *player) arm(s *stage) (err error) {
 
 // removeFaults removes the faults that end with the procedure, and waits until the
 // members answer again.
-func (p *player) removeFaults(ctx context.Context, s *stage) error {
-	if err := p.striker.end(ctx, false); err != nil {
+func (p *scenarioRunner) removeFaults(ctx context.Context, s *executor) error {
+	if err := p.injector.end(ctx, false); err != nil {
 		return err
 	}
-	if healed := p.striker.healed(); len(healed) > 0 && !p.sc.Ending.Untouched {
-		s.answering(ctx, append(healed, s.intended...), p.striker.felt()) // the others may have elected another leader
+	if healed := p.injector.healed(); len(healed) > 0 && !p.sc.Ending.Untouched {
+		s.answering(ctx, append(healed, s.intended...), p.injector.felt()) // the others may have elected another leader
 	}
-	return p.striker.broken()
+	return p.injector.broken()
 }
 
 // waste creates unused space in every member's backend.
-func (p *player) waste(ctx context.Context, s *stage, _ Outcome) error {
-	h, err := fault.Waste(p.sc.Start.Waste).Plan(ctx, p.striker.ground)
+func (p *scenarioRunner) waste(ctx context.Context, s *executor, _ Outcome) error {
+	h, err := fault.Waste(p.sc.Start.Waste).Plan(ctx, p.injector.env)
 	if err == nil {
 		err = h.Do(ctx)
 	}
@@ -409,19 +409,19 @@ func (p *player) waste(ctx context.Context, s *stage, _ Outcome) error {
 }
 
 // watched applies the invariants of the first run to a run that resumes the procedure.
-func (p *player) watched(s *stage, r row) row {
+func (p *scenarioRunner) watched(s *executor, r invocation) invocation {
 	r.begin = func(ctx context.Context, _ []string) error {
 		s.term = s.raftTerm(ctx)
 		return nil
 	}
-	r.moments = func(ctx context.Context, _ *Held, m Moment) { p.striker.watched(ctx, m) }
-	r.end = func(context.Context, []string) error { return p.striker.broken() }
+	r.moments = func(ctx context.Context, _ *Held, m Moment) { p.injector.watched(ctx, m) }
+	r.end = func(context.Context, []string) error { return p.injector.broken() }
 	return r
 }
 
-// away makes a row's command run on another admin host, which has the current inventory and
+// away makes an invocation's command run on another admin host, which has the current inventory and
 // keys but no journal.
-func (p *player) away(s *stage, r row) row {
+func (p *scenarioRunner) away(s *executor, r invocation) invocation {
 	r.inventory = s.rig.elsewhere()
 	begin := r.begin
 	r.begin = func(ctx context.Context, args []string) error {
@@ -433,14 +433,14 @@ func (p *player) away(s *stage, r row) row {
 		}
 		return nil
 	}
-	r.end = func(context.Context, []string) error { return errors.Join(s.rig.comeBack(), p.striker.broken()) }
+	r.end = func(context.Context, []string) error { return errors.Join(s.rig.comeBack(), p.injector.broken()) }
 	return r
 }
 
 // rest ends a scenario. It removes all faults, waits for the cluster to recover, and runs the
 // checks.
-func (p *player) rest(ctx context.Context, s *stage, _ Outcome) error {
-	if err := p.striker.end(ctx, true); err != nil {
+func (p *scenarioRunner) rest(ctx context.Context, s *executor, _ Outcome) error {
+	if err := p.injector.end(ctx, true); err != nil {
 		s.summary.blame(s.causeOf(ctx, Infra), "%v", err)
 		return nil
 	}
@@ -487,32 +487,32 @@ func (p *player) rest(ctx context.Context, s *stage, _ Outcome) error {
 
 // ended evaluates the injected faults. It runs after all other checks, while the lab is still
 // up.
-func (p *player) ended(ctx context.Context, s *stage) {
-	if p.striker == nil || p.skipped {
+func (p *scenarioRunner) ended(ctx context.Context, s *executor) {
+	if p.injector == nil || p.skipped {
 		return
 	}
-	if err := p.striker.end(ctx, true); err != nil {
+	if err := p.injector.end(ctx, true); err != nil {
 		s.summary.blame(s.causeOf(ctx, Infra), "%v", err)
 	}
-	if v, why := p.striker.account(); v != Pass {
+	if v, why := p.injector.account(); v != Pass {
 		s.summary.blame(v, "%s", why)
 	}
 	if p.sc.maxWriteGap > 0 {
 		s.checkWriteGap(ctx, p.sc.maxWriteGap)
 	}
 	s.summary.requireViolations()
-	s.summary.Invariants = p.striker.invariantUse()
-	_ = p.striker.close()
+	s.summary.Invariants = p.injector.invariantUse()
+	_ = p.injector.close()
 }
 
 // struck returns the result of each Strike.
-func (p *player) struck(v Verdict) []Struck {
-	if p.striker == nil {
+func (p *scenarioRunner) struck(v Verdict) []Struck {
+	if p.injector == nil {
 		return nil
 	}
 	var all []Struck
 	verb, _, _ := strings.Cut(p.sc.Procedure, " ")
-	for _, k := range p.striker.strikes {
+	for _, k := range p.injector.strikes {
 		st := Struck{Procedure: verb, Step: cmp.Or(k.At.stepName(), "("+k.At.String()+")"), Band: k.Fault.Band(), Fault: k.Fault.Kind(), Verdict: Skipped, Detail: k.Fault.String()}
 		var roles []string
 		for _, r := range k.Fault.Roles() {
@@ -528,9 +528,9 @@ func (p *player) struck(v Verdict) []Struck {
 	return all
 }
 
-func (p *player) points() []Moment {
-	if p.striker == nil {
+func (p *scenarioRunner) points() []Moment {
+	if p.injector == nil {
 		return nil
 	}
-	return slices.Clone(p.striker.visited)
+	return slices.Clone(p.injector.visited)
 }

@@ -405,7 +405,7 @@ func TestPointThatDoesNotCome(t *testing.T) {
 		{true, Moment{Title: "start etcd", State: sop.Skipped}, Unknown},
 		{false, Moment{Title: "stop etcd", State: sop.Skipped}, Unknown},
 	} {
-		k := striker{verdict: Pass, swept: c.swept, visited: []Moment{c.came}, strikes: []*pending{{Strike: at(before("stop etcd"), fault.KillOperator())}}}
+		k := injector{verdict: Pass, swept: c.swept, visited: []Moment{c.came}, strikes: []*pending{{Strike: at(before("stop etcd"), fault.KillOperator())}}}
 		v, why := k.account()
 		require.Equal(t, c.want, v, "%+v: %s", c, why)
 	}
@@ -672,7 +672,7 @@ addMember  write-ca-cert  operator  operator kill  operator  1               1
 // A randomly drawn fault that never took effect does not count as passed.
 func TestNeverBit(t *testing.T) {
 	lost := &pending{Strike: at(recorded("set aside"), fault.LoseReply()), struck: true, wound: &fault.Wound{Fault: fault.LoseReply()}}
-	p := player{sc: Scenario{Procedure: removeThird}, striker: &striker{strikes: []*pending{lost}}}
+	p := scenarioRunner{sc: Scenario{Procedure: removeThird}, injector: &injector{strikes: []*pending{lost}}}
 	require.Equal(t, Pass, p.struck(Pass)[0].Verdict)
 	lost.bit = errors.New("nothing was changed any more")
 	require.Equal(t, Skipped, p.struck(Pass)[0].Verdict)
@@ -839,7 +839,7 @@ func TestVerdictsOfStrikes(t *testing.T) {
 	require.Equal(t, Violation, strikeVerdict(fmt.Errorf("x: %w", fault.ErrBroken)))
 	require.Equal(t, Skipped, strikeVerdict(fmt.Errorf("x: %w", errors.ErrUnsupported)))
 	require.Equal(t, Infra, strikeVerdict(errors.New("x")))
-	k := &striker{verdict: Pass, strikes: []*pending{{Strike: at(before("start etcd"), fault.Kill(fault.Leader))}}}
+	k := &injector{verdict: Pass, strikes: []*pending{{Strike: at(before("start etcd"), fault.Kill(fault.Leader))}}}
 	v, why := k.account()
 	require.Equal(t, Unknown, v, "a strike that never struck has proved nothing")
 	require.Contains(t, why, "never triggered")
@@ -864,7 +864,7 @@ func (told) Plan(context.Context, *fault.Ground) (fault.Harm, error) {
 // A fault injected at the start of a step comes after etcdrill's observation. It is not
 // visible to etcdrill until the change has been recorded.
 func TestStrikeAfterTheLook(t *testing.T) {
-	k := &striker{ground: &fault.Ground{}, counted: visits{}, strikes: []*pending{
+	k := &injector{env: &fault.Ground{}, counted: visits{}, strikes: []*pending{
 		{Strike: at(before("promote to voter"), told{fault.Kill(fault.Follower)})},
 		{Strike: at(after("start etcd"), told{fault.Kill(fault.Follower)})},
 	}}

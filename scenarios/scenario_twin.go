@@ -138,7 +138,7 @@ func (t *twin) dataDirs(r *Rig) (map[string]string, error) {
 	dirs := map[string]string{}
 	for _, name := range slices.Concat(t.members, t.spares) {
 		h, _ := g.Host(name)
-		dirs[r.ground.Here(name)] = cmp.Or(h.DataDir, g.DataDir)
+		dirs[r.backend.Here(name)] = cmp.Or(h.DataDir, g.DataDir)
 	}
 	return dirs, nil
 }
@@ -169,7 +169,7 @@ func (r hostMap) inEach(texts []string) (renamed []string) {
 }
 
 // here puts the lab's addresses into a text from the code of a scenario.
-func (r *Rig) here(text string) string { return r.ground.Here(r.twinned().renamed.in(text)) }
+func (r *Rig) here(text string) string { return r.backend.Here(r.twinned().renamed.in(text)) }
 
 // A renamedFault describes itself with the hosts of a twin. It finds them through fault.Ground.Here.
 type renamedFault struct {

@@ -13,7 +13,7 @@ import (
 )
 
 // scriptVerb begins a Scenario.Procedure that is a user's own runbook. The rest of the line
-// is a shell command. As arguments of a row, they are two words.
+// is a shell command. As arguments of an invocation, they are two words.
 const scriptVerb = "script"
 
 // defaultScriptTimeout ends a script that hangs.
@@ -24,7 +24,7 @@ const defaultScriptTimeout = 10 * time.Minute
 func scriptRecord() procedureRecord {
 	return procedureRecord{
 		name: scriptVerb, waits: clusterEventNames(), restarts: true,
-		members: func(*stage, []string) {},
+		members: func(*executor, []string) {},
 		subject: func(args []string) string {
 			return cmp.Or(scriptAddresses(strings.Join(args, " "))...)
 		},
@@ -55,9 +55,9 @@ func scriptAddresses(line string) []string {
 
 // fillScript replaces LEADER, FOLLOWER and the inventory's addresses in a script's command
 // line. Unlike fill, it replaces whole words only, and leaves $NEW_LEADER alone.
-func (s *stage) fillScript(ctx context.Context, args []string) (filled []string, err error) {
+func (s *executor) fillScript(ctx context.Context, args []string) (filled []string, err error) {
 	roles := map[string]func(context.Context) (string, error){"LEADER": s.leader, "FOLLOWER": s.follower}
-	line := scriptWord.ReplaceAllStringFunc(s.rig.ground.Here(args[1]), func(word string) string {
+	line := scriptWord.ReplaceAllStringFunc(s.rig.backend.Here(args[1]), func(word string) string {
 		if roles[word] == nil || err != nil {
 			return word
 		}
@@ -70,16 +70,16 @@ func (s *stage) fillScript(ctx context.Context, args []string) (filled []string,
 	return []string{scriptVerb, line}, err
 }
 
-// scriptSettings are what a stage needs to run the script of a scenario.
+// scriptSettings are what an executor needs to run the script of a scenario.
 type scriptSettings struct {
-	dir     string
-	timeout time.Duration // 0 is defaultScriptTimeout
-	striker *striker
+	dir      string
+	timeout  time.Duration // 0 is defaultScriptTimeout
+	injector *injector
 }
 
-// runScript runs a row's script, injects its faults, and judges how it ended. The voters
+// runScript runs an invocation's script, injects its faults, and judges how it ended. The voters
 // that the cluster lists become the expected members.
-func (s *stage) runScript(ctx context.Context, p *played) (Outcome, error) {
+func (s *executor) runScript(ctx context.Context, p *invocationResult) (Outcome, error) {
 	w, err := s.rig.watchCluster(ctx)
 	if err != nil {
 		return Outcome{}, err
@@ -88,9 +88,9 @@ func (s *stage) runScript(ctx context.Context, p *played) (Outcome, error) {
 	timeout := cmp.Or(s.script.timeout, defaultScriptTimeout)
 	running, stop := context.WithTimeout(ctx, timeout)
 	defer stop()
-	m := &scriptMonitor{stage: s, cluster: w, out: s.dir.path(p.out)}
+	m := &scriptMonitor{executor: s, cluster: w, out: s.dir.path(p.out)}
 	if p.main { // a second run has no faults
-		m.striker = s.script.striker
+		m.injector = s.script.injector
 	}
 	spec := shellSpec{line: p.args[1], dir: s.script.dir, gated: m.awaited()}
 	s.apart = true // a runbook need not edit the inventory

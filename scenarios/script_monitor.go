@@ -26,12 +26,12 @@ const (
 )
 
 // A scriptMonitor follows the cluster and the output of a running script, and passes what
-// happens to the striker.
+// happens to the injector.
 type scriptMonitor struct {
-	stage   *stage
-	striker *striker // nil injects nothing
-	cluster *clusterWatcher
-	out     string // the script's output, without .out and .err
+	executor *executor
+	injector *injector // nil injects nothing
+	cluster  *clusterWatcher
+	out      string // the script's output, without .out and .err
 
 	read    map[string]int64 // bytes of whole lines, by suffix
 	moments int
@@ -48,12 +48,12 @@ type timedEvent struct {
 func (m *scriptMonitor) awaited() bool { return len(m.awaitedSteps()) > 0 }
 
 func (m *scriptMonitor) awaitedSteps() (steps []string) {
-	if m.striker == nil {
+	if m.injector == nil {
 		return nil
 	}
-	m.striker.mu.Lock()
-	defer m.striker.mu.Unlock()
-	for _, p := range m.striker.strikes {
+	m.injector.mu.Lock()
+	defer m.injector.mu.Unlock()
+	for _, p := range m.injector.strikes {
 		if !p.struck {
 			steps = append(steps, p.At.Step)
 		}
@@ -67,7 +67,7 @@ func (m *scriptMonitor) awaitedSteps() (steps []string) {
 
 // attend polls until the script has ended, and once more for its last changes.
 func (m *scriptMonitor) attend(ctx context.Context, script *shellProcess) {
-	held := &Held{rig: m.stage.rig, process: script, out: m.out, fill: m.stage.fill}
+	held := &Held{rig: m.executor.rig, process: script, out: m.out, fill: m.executor.fill}
 	// open fails if there is no gate, or no longer one.
 	open := func(name string) io.Closer {
 		f, _ := os.OpenFile(filepath.Join(script.tools, name), os.O_RDONLY|syscall.O_NONBLOCK, 0)
@@ -96,7 +96,7 @@ func (m *scriptMonitor) attend(ctx context.Context, script *shellProcess) {
 func (m *scriptMonitor) poll(ctx context.Context, held *Held) {
 	events := m.cluster.poll(ctx)
 	if voters := m.cluster.voters(); len(events) > 0 && len(voters) > 0 {
-		m.stage.becomes(voters)
+		m.executor.becomes(voters)
 	}
 	for _, e := range events {
 		// An event of a learner follows the same event of a member, and replaces it in the report.
@@ -106,7 +106,7 @@ func (m *scriptMonitor) poll(ctx context.Context, held *Held) {
 		m.events = append(m.events, timedEvent{e, time.Now()})
 	}
 	for _, e := range events {
-		if k := m.striker; k != nil && k.subject == "" && e.name != leaderChanged {
+		if k := m.injector; k != nil && k.subject == "" && e.name != leaderChanged {
 			k.mu.Lock()
 			k.about(e.host)
 			k.mu.Unlock()
@@ -125,9 +125,9 @@ func (m *scriptMonitor) poll(ctx context.Context, held *Held) {
 }
 
 func (m *scriptMonitor) pass(ctx context.Context, held *Held, step, host string) {
-	if m.striker != nil && ctx.Err() == nil {
+	if m.injector != nil && ctx.Err() == nil {
 		m.moments++
-		m.striker.moment(ctx, held, Moment{N: m.moments, Step: m.moments, StepID: sop.StepID(step), Title: step, Host: host, State: sop.Began})
+		m.injector.moment(ctx, held, Moment{N: m.moments, Step: m.moments, StepID: sop.StepID(step), Title: step, Host: host, State: sop.Began})
 	}
 }
 

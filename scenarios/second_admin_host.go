@@ -9,7 +9,7 @@ import (
 
 // elsewhere returns the path of the inventory on the second admin host.
 func (r *Rig) elsewhere() string {
-	return filepath.Join(r.ground.Dir(), "elsewhere", filepath.Base(r.Inventory()))
+	return filepath.Join(r.backend.Dir(), "elsewhere", filepath.Base(r.Inventory()))
 }
 
 // goElsewhere gives the second admin host a copy of the current inventory and keys, and

@@ -11,7 +11,7 @@ import (
 // Keys issued on the second admin host are copied back, because the end state is checked on
 // the first.
 func TestKeysComeBackFromElsewhere(t *testing.T) {
-	r := &Rig{ground: hollow{dir: t.TempDir()}}
+	r := &Rig{backend: hollow{dir: t.TempDir()}}
 	keep := func(inventory, name string) string {
 		file := filepath.Join(filepath.Dir(inventory), "files", "pki", name)
 		require.NoError(t, os.MkdirAll(filepath.Dir(file), 0o700))

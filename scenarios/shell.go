@@ -44,7 +44,7 @@ func (r *Rig) startShell(ctx context.Context, spec shellSpec) (_ *shellProcess, 
 	if r.Executable == "" {
 		return nil, ErrNoExecutable
 	}
-	tools, err := os.MkdirTemp(r.ground.Dir(), "shell-")
+	tools, err := os.MkdirTemp(r.backend.Dir(), "shell-")
 	if err != nil {
 		return nil, err
 	}
@@ -57,7 +57,7 @@ func (r *Rig) startShell(ctx context.Context, spec shellSpec) (_ *shellProcess, 
 	}()
 	c := embedded.Confined{
 		Host: cmp.Or(spec.host, embedded.Admin), Argv: []string{"bash", "--rcfile", toolPath(shellRC)},
-		Dir: cmp.Or(spec.dir, r.ground.Dir()), Writable: []string{r.ground.Dir()},
+		Dir: cmp.Or(spec.dir, r.backend.Dir()), Writable: []string{r.backend.Dir()},
 		Tools: tools, Executable: r.Executable, Program: shellProgram, Terminal: spec.terminal,
 	}
 	if spec.host != "" {
@@ -72,7 +72,7 @@ func (r *Rig) startShell(ctx context.Context, spec shellSpec) (_ *shellProcess, 
 	if c.Env, err = r.writeTools(tools, spec); err != nil {
 		return nil, err
 	}
-	if g, ok := r.ground.(*machineGround); ok {
+	if g, ok := r.backend.(*containerBackend); ok {
 		relay, err := r.openRelay(ctx, g.lab.Info())
 		if err != nil {
 			return nil, err
@@ -107,13 +107,13 @@ func (p *shellProcess) wait(ctx context.Context) (int, error) {
 // machine. It has etcdctl, with the expected members as endpoints. Addresses of the
 // scenario's inventory in the line are replaced by the lab's. The output is kept in
 // operators/NAME.out and .err. An error means that the line could not be run.
-func (s *stage) shell(ctx context.Context, name, line, dir string) (Outcome, error) {
-	return s.attendShell(ctx, s.dir.path("operators", portableName(name)), shellSpec{line: s.rig.ground.Here(line), dir: dir}, nil)
+func (s *executor) shell(ctx context.Context, name, line, dir string) (Outcome, error) {
+	return s.attendShell(ctx, s.dir.path("operators", portableName(name)), shellSpec{line: s.rig.backend.Here(line), dir: dir}, nil)
 }
 
 // attendShell runs a command line, with its output in out+".out" and out+".err". If attend
 // is not nil, it is called once the process runs, and must return when that has ended.
-func (s *stage) attendShell(ctx context.Context, out string, spec shellSpec, attend func(*shellProcess)) (o Outcome, err error) {
+func (s *executor) attendShell(ctx context.Context, out string, spec shellSpec, attend func(*shellProcess)) (o Outcome, err error) {
 	if spec.stdout, err = os.Create(out + ".out"); err != nil {
 		return o, err
 	}

@@ -9,22 +9,22 @@ import (
 
 // shellCheck passes if a shell command exits with status 0 on the lab's admin host.
 func shellCheck(name, dir, script string) Inspection {
-	return Inspection{name, func(ctx context.Context, s *stage) error {
+	return Inspection{name, func(ctx context.Context, s *executor) error {
 		return s.mustSucceed(ctx, fmt.Sprintf("check-%d", len(s.summary.Checks)+1), script, dir)
 	}}
 }
 
-// shellRow runs a shell command before or after the procedure.
-func (p *player) shellRow(id, script string, loaded bool) row {
-	return row{name: firstLine(script), loaded: loaded, check: func(ctx context.Context, s *stage, _ Outcome) error {
-		s.tell("%s", firstLine(script))
+// shellInvocation runs a shell command before or after the procedure.
+func (p *scenarioRunner) shellInvocation(id, script string, loaded bool) invocation {
+	return invocation{name: firstLine(script), loaded: loaded, check: func(ctx context.Context, s *executor, _ Outcome) error {
+		s.progress("%s", firstLine(script))
 		return s.mustSucceed(ctx, id, script, p.sc.Dir)
 	}}
 }
 
 // mustSucceed runs a shell command, and stops it if it takes too long. The id names the
 // files of its output.
-func (s *stage) mustSucceed(ctx context.Context, id, script, dir string) error {
+func (s *executor) mustSucceed(ctx context.Context, id, script, dir string) error {
 	const timeout = 5 * time.Minute
 	running, stop := context.WithTimeout(ctx, timeout)
 	defer stop()

@@ -50,7 +50,7 @@ func (r *Rig) writeTools(dir string, spec shellSpec) ([]string, error) {
 	}
 	if spec.terminal {
 		// The name is in a variable, because bash expands the prompt again.
-		where := fmt.Sprintf("[lab %s] %s", filepath.Base(r.ground.Dir()), cmp.Or(spec.host, embedded.Admin))
+		where := fmt.Sprintf("[lab %s] %s", filepath.Base(r.backend.Dir()), cmp.Or(spec.host, embedded.Admin))
 		files[shellRC] += "lab_prompt=" + ssh.Quote(where) + `; PS1='$lab_prompt:\w\$ '` + "\n"
 	}
 	files[shellHosts] = r.layout.HostsFile()
@@ -83,7 +83,7 @@ func (r *Rig) toolScripts(spec shellSpec) map[string]string {
 	for _, name := range []string{"ssh", "scp", "sftp"} {
 		// The real ssh could find an open connection to production in a control socket.
 		scripts[name] = missing("only the container lab has SSH")
-		if g, ok := r.ground.(*machineGround); ok {
+		if g, ok := r.backend.(*containerBackend); ok {
 			scripts[name] = gate + unwrap + fmt.Sprintf(`exec %s -F %s -o ControlPath=/run/ssh-%%C "$@"`, name, ssh.Quote(g.lab.Info().SSHConfig))
 		}
 	}

@@ -57,7 +57,7 @@ func TestSimulation(t *testing.T) {
 // A simulation is one incident in an embedded lab. A failure of the lab ends the test at
 // once. Errors are etcdrill's.
 type simulation struct {
-	*stage
+	*executor
 	t     *testing.T
 	hosts []string // by number; the last is the spare
 	sudo  bool
@@ -79,7 +79,7 @@ func simulate(t *testing.T, in incident.Incident) error {
 	rig, err := Build(ctx, RigSpec{Root: t.TempDir(), Executable: testBinary(t), Inventory: twin.founding, Spares: twin.spares, Crowded: true, layout: start.layout()})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, rig.Lab.Down(ctx)) }()
-	s := &simulation{stage: &stage{rig: rig, dir: runDir(t.TempDir())}, t: t, hosts: rig.ground.Hosts(), sudo: in.Root, gone: map[string]bool{}, undo: map[string]func(){}, confirmed: keySet{}}
+	s := &simulation{executor: &executor{rig: rig, dir: runDir(t.TempDir())}, t: t, hosts: rig.backend.Hosts(), sudo: in.Root, gone: map[string]bool{}, undo: map[string]func(){}, confirmed: keySet{}}
 	s.create(start, in.Cluster)
 	for _, e := range in.Events {
 		s.write()

@@ -146,15 +146,15 @@ func Story(ctx context.Context, spec StorySpec) (Summary, error) {
 		return sum, err
 	}
 	sum.Dir = string(dir)
-	t := &teller{spec: spec, runs: spec.Tale.Etcd, machines: &machines{executable: spec.Executable, path: spec.Path,
-		stage: &stage{dir: dir, summary: &sum, seed: spec.Seed, quiet: storyQuiet}}}
-	t.stage.tell = func(format string, args ...any) {
+	t := &storyRunner{spec: spec, runs: spec.Tale.Etcd, machines: &machines{executable: spec.Executable, path: spec.Path,
+		executor: &executor{dir: dir, summary: &sum, seed: spec.Seed, quiet: storyQuiet}}}
+	t.executor.progress = func(format string, args ...any) {
 		fmt.Fprintf(spec.Report, "%6.1f s  %s\n", time.Since(began).Seconds(), fmt.Sprintf(format, args...))
 	}
 	fmt.Fprintf(spec.Report, "%s, seed %d, in %s\n", sum.Name, spec.Seed, dir)
 
 	failed := t.tell(ctx)
-	t.stage.account()
+	t.executor.account()
 	if t.runs != spec.Tale.Etcd {
 		sum.EtcdVersion = spec.Tale.Etcd + " to " + t.runs
 	}
@@ -163,7 +163,7 @@ func Story(ctx context.Context, spec StorySpec) (Summary, error) {
 	if err := sum.write(); failed == nil {
 		failed = err
 	}
-	if err := dir.writeReport(sum, t.stage.taken); failed == nil {
+	if err := dir.writeReport(sum, t.executor.taken); failed == nil {
 		failed = err
 	}
 	if _, err := io.WriteString(spec.Report, "\n"+sum.Text()); failed == nil && err != nil {

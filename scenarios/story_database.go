@@ -7,7 +7,7 @@ import (
 )
 
 // account summarizes what PostgreSQL's clients observed.
-func account(e postgres.Evidence, chapters []played) *Database {
+func account(e postgres.Evidence, chapters []invocationResult) *Database {
 	gap, _, _ := e.WriteGap(e.Began, e.Ended)
 	d := &Database{Primary: e.After.Leader, Timeline: e.After.Timeline, AckedRows: e.Acked(), LostRows: len(e.Lost(e.After.Leader)),
 		MaxWriteGapMS: millis(gap), VIPGoneTimes: len(e.Gone()), Procedures: []DatabaseImpact{}}

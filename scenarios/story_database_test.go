@@ -39,9 +39,9 @@ func TestDatabaseAccount(t *testing.T) {
 			e.Rows["pg-test-1"] = append(e.Rows["pg-test-1"], w.ID)
 		}
 	}
-	d := account(e, []played{
-		{row: row{name: "addMember"}, outcome: Outcome{Began: at(1000), Ended: at(2000)}, quiet: window{at(0), at(1000)}},
-		{row: row{name: "never played"}},
+	d := account(e, []invocationResult{
+		{invocation: invocation{name: "addMember"}, outcome: Outcome{Began: at(1000), Ended: at(2000)}, quiet: window{at(0), at(1000)}},
+		{invocation: invocation{name: "never played"}},
 	})
 	require.Equal(t, &Database{
 		Primary: "pg-test-1", Timeline: 4, AckedRows: 29, LostRows: 1, MaxWriteGapMS: 300, VIPGoneMS: 30, VIPGoneTimes: 1, VIPTwiceMS: 2,

@@ -26,8 +26,8 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
-// A teller runs a story.
-type teller struct {
+// A storyRunner runs a story.
+type storyRunner struct {
 	*machines
 	spec StorySpec
 	runs string // the etcd version that all members should run now
@@ -36,13 +36,13 @@ type teller struct {
 
 // tell starts the lab and runs the story on it. A failure of the lab or its containers is an
 // infrastructure error. A broken guarantee is a violation.
-func (t *teller) tell(ctx context.Context) error {
-	s := t.stage
+func (t *storyRunner) tell(ctx context.Context) error {
+	s := t.executor
 	fail := func(err error) error {
 		s.summary.blame(s.causeOf(ctx, Infra), "%v", err)
 		return err
 	}
-	s.tell("starting the containers")
+	s.progress("starting the containers")
 	machines := []container.MachineSpec{{Host: "10.10.10.10"}, {Host: "10.10.10.11"}, {Host: "10.10.10.12"}}
 	for n := range machines {
 		machines[n].Etcd = t.runs
@@ -71,7 +71,7 @@ func (t *teller) tell(ctx context.Context) error {
 	if lab.Info().Gate != "" {
 		return fail(errors.New("the containers are reachable only through an SSH gateway, which PostgreSQL clients cannot use"))
 	}
-	s.tell("createCluster")
+	s.progress("createCluster")
 	if o, err := t.operate(ctx, "createCluster", []string{"createCluster"}, ""); err != nil {
 		return fail(err)
 	} else if o.Status != 0 {
@@ -81,7 +81,7 @@ func (t *teller) tell(ctx context.Context) error {
 	for _, m := range first {
 		s.intended = append(s.intended, lab.Info().Host(m.Host))
 	}
-	s.tell("starting PostgreSQL")
+	s.progress("starting PostgreSQL")
 	if err := t.database(ctx, databases); err != nil {
 		return fail(err)
 	}
@@ -89,7 +89,7 @@ func (t *teller) tell(ctx context.Context) error {
 }
 
 // database starts the PostgreSQL cluster on the given hosts.
-func (t *teller) database(ctx context.Context, hosts []string) error {
+func (t *storyRunner) database(ctx context.Context, hosts []string) error {
 	const patience = 2 * time.Minute
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -101,7 +101,7 @@ func (t *teller) database(ctx context.Context, hosts []string) error {
 	if err != nil {
 		return err
 	}
-	spec := postgres.Spec{Cluster: storyCluster, VIP: vip, Endpoints: Endpoints(t.stage.intended...), CA: ca, Random: rand.Reader, Clock: time.Now}
+	spec := postgres.Spec{Cluster: storyCluster, VIP: vip, Endpoints: Endpoints(t.executor.intended...), CA: ca, Random: rand.Reader, Clock: time.Now}
 	for _, h := range hosts {
 		m, err := t.lab.Machine(h)
 		if err != nil {
@@ -140,8 +140,8 @@ func vipOf(path string) (netip.Prefix, error) {
 
 // underLoad runs the chapters while clients write to etcd and to PostgreSQL, and then checks
 // the result.
-func (t *teller) underLoad(ctx context.Context, fail func(error) error) error {
-	s := t.stage
+func (t *storyRunner) underLoad(ctx context.Context, fail func(error) error) error {
+	s := t.executor
 	t.dial = func(ctx context.Context, endpoint string) (workload.Etcd, error) {
 		config, err := clientTLS(t.pki()) // uses the current signing CA
 		if err != nil {
@@ -173,11 +173,11 @@ func (t *teller) underLoad(ctx context.Context, fail func(error) error) error {
 	follow := t.following(watching, puts)
 	for n, c := range t.spec.Tale.Chapters {
 		if s.summary.Verdict != Pass {
-			s.played = append(s.played, played{row: c.row(), verdict: Skipped, reason: "skipped because an earlier command did not pass"})
+			s.results = append(s.results, invocationResult{invocation: c.invocation(), verdict: Skipped, reason: "skipped because an earlier command did not pass"})
 			continue
 		}
 		p := t.chapter(ctx, n+1, c)
-		s.played = append(s.played, p)
+		s.results = append(s.results, p)
 		if p.verdict != Pass {
 			s.summary.blame(p.verdict, "%s: %s", c.Name, p.reason)
 		}
@@ -213,7 +213,7 @@ const followEndpoints = time.Second
 // following makes the etcd clients follow the endpoint list in Patroni's file, like other
 // clients that are notified of a change. They reconnect when the list changes, and use a new
 // certificate when the CA changes. The returned function stops it.
-func (t *teller) following(ctx context.Context, load *workload.Load) (end func()) {
+func (t *storyRunner) following(ctx context.Context, load *workload.Load) (end func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
 	go func() {
@@ -245,14 +245,16 @@ func (t *teller) following(ctx context.Context, load *workload.Load) (end func()
 	}
 }
 
-func (c Chapter) row() row { return row{name: c.Name, command: c.Command, loaded: true} }
+func (c Chapter) invocation() invocation {
+	return invocation{name: c.Name, command: c.Command, loaded: true}
+}
 
 // chapter runs one command. It then checks the members' etcd versions and the endpoint lists
 // in the clients' files.
-func (t *teller) chapter(ctx context.Context, n int, c Chapter) played {
-	s := t.stage
-	p := played{row: c.row(), verdict: Pass}
-	end := func(v Verdict, format string, args ...any) played {
+func (t *storyRunner) chapter(ctx context.Context, n int, c Chapter) invocationResult {
+	s := t.executor
+	p := invocationResult{invocation: c.invocation(), verdict: Pass}
+	end := func(v Verdict, format string, args ...any) invocationResult {
 		p.verdict, p.reason = v, fmt.Sprintf(format, args...)
 		return p
 	}
@@ -285,7 +287,7 @@ func (t *teller) chapter(ctx context.Context, n int, c Chapter) played {
 		}
 		p.args = append(p.args, w)
 	}
-	s.tell("%s", strings.Join(p.args, " "))
+	s.progress("%s", strings.Join(p.args, " "))
 	name := fmt.Sprintf("%02d-%s", n, p.args[0])
 	p.out = filepath.Join("operators", portableName(name))
 	var err error
@@ -328,7 +330,7 @@ func lists(inventory, group string, intended []string) error {
 
 // ask sets an etcd version in the inventory, along with a binary of that version on the admin
 // host.
-func (t *teller) ask(ctx context.Context, version string) error {
+func (t *storyRunner) ask(ctx context.Context, version string) error {
 	dir, err := t.lab.Programs(ctx, version, t.spec.Report)
 	if err != nil {
 		return err
@@ -378,9 +380,9 @@ func asking(inventory []byte, version, binary, sum string) ([]byte, error) {
 // runEtcd checks that every member runs the expected version, and that the binary that systemd
 // would start has that version too. With some, for an interrupted upgrade, this must hold for
 // some members but not for all.
-func (t *teller) runEtcd(ctx context.Context, some bool) error {
+func (t *storyRunner) runEtcd(ctx context.Context, some bool) error {
 	found := map[string]string{}
-	for _, h := range t.stage.intended {
+	for _, h := range t.executor.intended {
 		r, err := t.status(ctx, Endpoints(h)[0])
 		if err != nil {
 			return fmt.Errorf("query the member on %s: %w", h, err)
@@ -422,13 +424,13 @@ func allOf(found map[string]string, release string, some bool) error {
 
 // namesVoters checks that the Patroni and vip-manager files on every host list exactly the
 // intended voters.
-func (t *teller) namesVoters(ctx context.Context) error {
+func (t *storyRunner) namesVoters(ctx context.Context) error {
 	all, err := t.trio.Listed(ctx)
 	if err != nil {
 		return err
 	}
 	var voters []string
-	for _, h := range t.stage.intended {
+	for _, h := range t.executor.intended {
 		voters = append(voters, net.JoinHostPort(h, "2379"))
 	}
 	slices.Sort(voters)
@@ -445,9 +447,9 @@ func (t *teller) namesVoters(ctx context.Context) error {
 }
 
 // judge runs all checkers and adds PostgreSQL's figures to the summary.
-func (t *teller) judge(ctx context.Context, seen postgres.Evidence) {
-	s := t.stage
-	s.tell("checking %d acknowledged writes of etcd and %d of PostgreSQL", s.history.Acked(), seen.Acked())
+func (t *storyRunner) judge(ctx context.Context, seen postgres.Evidence) {
+	s := t.executor
+	s.progress("checking %d acknowledged writes of etcd and %d of PostgreSQL", s.history.Acked(), seen.Acked())
 	var err error
 	if seen.Rows, err = t.trio.Rows(ctx); err != nil {
 		s.summary.blame(s.causeOf(ctx, Unknown), "%v", err)
@@ -459,5 +461,5 @@ func (t *teller) judge(ctx context.Context, seen postgres.Evidence) {
 	}
 	s.findings(ctx, evidence, check.ForLoad(evidence)...)
 	s.findings(ctx, evidence, seen.Checkers()...)
-	s.summary.Database = account(seen, s.played)
+	s.summary.Database = account(seen, s.results)
 }

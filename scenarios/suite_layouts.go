@@ -14,7 +14,7 @@ import (
 // layoutRows returns the scenarios that run procedures on clusters that other tools installed.
 func layoutRows() (rows []Scenario) {
 	inPR := []string{"layout-kubespray-add", "layout-debian-restore"}
-	formerKept := Inspection{"former-data-kept", func(ctx context.Context, s *stage) error { return s.keptAside(ctx, s.intended) }}
+	formerKept := Inspection{"former-data-kept", func(ctx context.Context, s *executor) error { return s.keptAside(ctx, s.intended) }}
 	for _, l := range layout.All() {
 		healthy := completes().then("status -check")
 		for _, sc := range []Scenario{
@@ -41,11 +41,11 @@ func layoutRows() (rows []Scenario) {
 	return rows
 }
 
-// installLayout is the first row of a scenario with a layout.
-func installLayout(ctx context.Context, s *stage, _ Outcome) error {
+// installLayout is the first invocation of a scenario with a layout.
+func installLayout(ctx context.Context, s *executor, _ Outcome) error {
 	err := s.rig.installLayout(ctx)
 	if first := s.rig.layout.Members[0]; err == nil {
-		s.model, err = s.rig.layout.Describe(ctx, s.rig.ground.Host(first.Address), first)
+		s.model, err = s.rig.layout.Describe(ctx, s.rig.backend.Host(first.Address), first)
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", errLab, err)
@@ -57,11 +57,11 @@ func installLayout(ctx context.Context, s *stage, _ Outcome) error {
 
 // likeSiblings checks that every member has the name and the URLs that the layout gives its
 // host, and is installed as the first member was at the start.
-func likeSiblings(ctx context.Context, s *stage) error {
+func likeSiblings(ctx context.Context, s *executor) error {
 	var errs []error
 	for _, name := range s.intended {
 		h, _ := s.rig.layout.Host(name)
-		found, err := s.rig.layout.Describe(ctx, s.rig.ground.Host(name), h)
+		found, err := s.rig.layout.Describe(ctx, s.rig.backend.Host(name), h)
 		if err != nil {
 			return fmt.Errorf("%w: inspect %s: %w", errLab, name, err)
 		}

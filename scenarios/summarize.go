@@ -9,15 +9,15 @@ import (
 )
 
 // account fills in the summary. It is called after all commands have run.
-func (s *stage) account() {
+func (s *executor) account() {
 	sum := s.summary
 	sum.Faults = s.taken.Faults
 	if s.history != nil {
 		sum.AckedWrites, sum.LostWrites = s.history.Acked(), len(s.lost)
 		sum.EtcdVersion = versionsOf(s.history)
 	}
-	for _, p := range s.played {
-		if p.command == "" && p.row.args == nil && p.say == nil { // only the load ran
+	for _, p := range s.results {
+		if p.command == "" && p.invocation.args == nil && p.say == nil { // only the load ran
 			sum.Time = sum.Time.plus(p.other)
 			continue
 		}
@@ -38,7 +38,7 @@ func versionsOf(h *workload.History) string {
 }
 
 // procedure summarizes one command.
-func (s *stage) procedure(p played) Procedure {
+func (s *executor) procedure(p invocationResult) Procedure {
 	o := p.outcome
 	w := window{o.Began, o.Ended}
 	proc := Procedure{
@@ -71,7 +71,7 @@ func (s *stage) procedure(p played) Procedure {
 }
 
 // lostIn counts the lost writes that were acknowledged in a window.
-func (s *stage) lostIn(w window) int {
+func (s *executor) lostIn(w window) int {
 	n := 0
 	for _, op := range s.lost {
 		if at := s.history.Base.Add(op.Return); !at.Before(w.from) && at.Before(w.to) {

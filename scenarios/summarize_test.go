@@ -65,7 +65,7 @@ func TestFindings(t *testing.T) {
 				}
 			}
 			tt.spoil(&e)
-			s := &stage{summary: &Summary{Verdict: Pass}, history: e.History}
+			s := &executor{summary: &Summary{Verdict: Pass}, history: e.History}
 			s.findings(t.Context(), e, check.ForLoad(e)...)
 			s.account()
 			require.Equal(t, tt.want, s.summary.Verdict, "%v", s.summary.Reasons)
@@ -166,8 +166,8 @@ func TestLostInAStep(t *testing.T) {
 	for s := range 9 {
 		h.Ops = append(h.Ops, workload.Op{Call: time.Duration(s) * time.Second, Return: time.Duration(s)*time.Second + 1, Kind: workload.Put, Outcome: workload.OK})
 	}
-	s := &stage{history: h, lost: h.Ops[5:7]}
-	p := s.procedure(played{row: row{loaded: true}, outcome: Outcome{Began: at(1), Ended: at(9), Journal: []sop.Record{
+	s := &executor{history: h, lost: h.Ops[5:7]}
+	p := s.procedure(invocationResult{invocation: invocation{loaded: true}, outcome: Outcome{Began: at(1), Ended: at(9), Journal: []sop.Record{
 		{Time: at(1), State: sop.Began},
 		{Time: at(4), State: sop.Done, Step: 1, Title: "announce", Took: 3 * time.Second},
 		{Time: at(6), State: sop.Done, Step: 2, Title: "start", Took: 2 * time.Second},
@@ -203,17 +203,17 @@ func TestReport(t *testing.T) {
 	require.NotContains(t, text, "STEP of never played")
 }
 
-// TestRowsThatMustFail runs rows on a real cluster that must not pass.
+// TestRowsThatMustFail runs invocations on a real cluster that must not pass.
 func TestRowsThatMustFail(t *testing.T) {
 	SkipIfShort(t)
 	t.Parallel()
-	red := func(t *testing.T, want Verdict, reason string, rows ...row) *Summary {
+	red := func(t *testing.T, want Verdict, reason string, invocations ...invocation) *Summary {
 		t.Helper()
 		inventory, spares := BuiltIn()
-		sum, err := perform(t.Context(), show{name: "red", seed: 1, out: t.TempDir(),
+		sum, err := perform(t.Context(), runSpec{name: "red", seed: 1, out: t.TempDir(),
 			rig: RigSpec{Root: t.TempDir(), Executable: testBinary(t), Inventory: inventory, Spares: spares, Seed: 1},
-			rows: func(context.Context, *stage) ([]row, error) {
-				return append([]row{{command: "createCluster"}}, rows...), nil
+			invocations: func(context.Context, *executor) ([]invocation, error) {
+				return append([]invocation{{command: "createCluster"}}, invocations...), nil
 			}})
 		require.NoError(t, err)
 		require.Equal(t, want, sum.Verdict, "%v", sum.Reasons)
@@ -226,45 +226,45 @@ func TestRowsThatMustFail(t *testing.T) {
 	t.Run("another exit status", func(t *testing.T) {
 		t.Parallel()
 		sum := red(t, Violation, "exit status 0, expected 3",
-			row{command: "createCluster", status: 3}, row{command: "status"})
+			invocation{command: "createCluster", status: 3}, invocation{command: "status"})
 		require.Equal(t, Skipped, sum.Procedures[2].Verdict, "what comes after is not played")
 	})
 	t.Run("a refusal that touches", func(t *testing.T) {
 		t.Parallel()
-		red(t, Violation, "it changed files that it must not change", row{command: "removeMember 10.10.10.12 -waive=spare -reason=test", untouched: true})
+		red(t, Violation, "it changed files that it must not change", invocation{command: "removeMember 10.10.10.12 -waive=spare -reason=test", untouched: true})
 	})
 	t.Run("a refusal that writes through etcd", func(t *testing.T) {
 		t.Parallel()
-		red(t, Violation, "it changed files that it must not change", row{command: "clientEnv -check=true", untouched: true})
+		red(t, Violation, "it changed files that it must not change", invocation{command: "clientEnv -check=true", untouched: true})
 	})
 	t.Run("a refusal whose questions etcd writes down", func(t *testing.T) {
 		t.Parallel()
-		red(t, Unknown, "so the cause is unknown", row{command: "enableAuth", status: 3, says: "root-password", untouched: true})
+		red(t, Unknown, "so the cause is unknown", invocation{command: "enableAuth", status: 3, says: "root-password", untouched: true})
 	})
 	t.Run("an operator that could not be killed", func(t *testing.T) {
 		t.Parallel()
-		red(t, Unknown, "before it could be killed", row{command: "restart -plan=true", kill: &Kill{Title: "no such step", State: sop.Done}})
+		red(t, Unknown, "before it could be killed", invocation{command: "restart -plan=true", kill: &Kill{Title: "no such step", State: sop.Done}})
 	})
 	// The verdict is also unknown if the membership was changed before.
 	never := &Kill{Title: "no such step", State: sop.Done}
 	t.Run("an operator that could not be killed and came to its goal", func(t *testing.T) {
 		t.Parallel()
-		red(t, Unknown, "before it could be killed", row{command: "addMember 10.10.10.13", loaded: true, kill: never})
+		red(t, Unknown, "before it could be killed", invocation{command: "addMember 10.10.10.13", loaded: true, kill: never})
 	})
 	t.Run("a change of members that nobody completed", func(t *testing.T) {
 		t.Parallel()
 		red(t, Unknown, "before it could be killed",
-			row{command: "addMember 10.10.10.13", loaded: true, kill: &Kill{Title: "add as learner", State: sop.Done}},
-			row{command: "restart -plan=true", loaded: true, kill: never})
+			invocation{command: "addMember 10.10.10.13", loaded: true, kill: &Kill{Title: "add as learner", State: sop.Done}},
+			invocation{command: "restart -plan=true", loaded: true, kill: never})
 	})
 	t.Run("words that were not said", func(t *testing.T) {
 		t.Parallel()
-		red(t, Violation, "expected the output to contain", row{command: "status", says: "all is lost"})
+		red(t, Violation, "expected the output to contain", invocation{command: "status", says: "all is lost"})
 	})
 	t.Run("a member that nobody intended", func(t *testing.T) {
 		t.Parallel()
 		sum := red(t, Violation, "membership-agrees",
-			row{command: "addMember 10.10.10.13", loaded: true, check: func(_ context.Context, s *stage, _ Outcome) error {
+			invocation{command: "addMember 10.10.10.13", loaded: true, check: func(_ context.Context, s *executor, _ Outcome) error {
 				s.intended = s.intended[:3]
 				return nil
 			}})

@@ -11,8 +11,8 @@ import (
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
-// loadAs starts or stops the load, as the row requires.
-func (s *stage) loadAs(ctx context.Context, r row) error {
+// loadAs starts or stops the load, as the invocation requires.
+func (s *executor) loadAs(ctx context.Context, r invocation) error {
 	switch {
 	case r.loaded && s.load == nil && s.history == nil:
 		return s.startLoad(ctx)
@@ -25,7 +25,7 @@ func (s *stage) loadAs(ctx context.Context, r row) error {
 // loadPrefix is the prefix of the load's keys.
 const loadPrefix = "/etcdrill/load/"
 
-func (s *stage) startLoad(ctx context.Context) error {
+func (s *executor) startLoad(ctx context.Context) error {
 	dial, err := s.rig.dialAs(embedded.Client, s.user, s.rig.Password)
 	if err != nil {
 		return fmt.Errorf("issue a certificate for the load: %w", err)
@@ -51,7 +51,7 @@ func (s *stage) startLoad(ctx context.Context) error {
 // with a working connection would never move, and a migration waits up to 15 minutes for the
 // clients of its last old member. On the container lab, each read costs a connection to every
 // host.
-func (s *stage) refresh() time.Duration {
+func (s *executor) refresh() time.Duration {
 	if s.rig.Lab == nil {
 		return 5 * time.Second
 	}
@@ -59,14 +59,14 @@ func (s *stage) refresh() time.Duration {
 }
 
 // restarted returns the load's stale clients, or nil if the profile has none.
-func (s *stage) restarted() fault.Restarted {
+func (s *executor) restarted() fault.Restarted {
 	if s.profile.Stale == 0 {
 		return nil
 	}
 	return staleOf{s}
 }
 
-type staleOf struct{ s *stage }
+type staleOf struct{ s *executor }
 
 // RestartStale implements fault.Restarted.
 func (o staleOf) RestartStale() {
@@ -78,8 +78,8 @@ func (o staleOf) RestartStale() {
 // endpoints returns the endpoints that a client in the lab uses: those of the newest
 // endpoint list on any host. The load thus depends on the endpoint lists as real clients
 // do.
-func (s *stage) endpoints(ctx context.Context) []string {
-	hosts := s.rig.ground.Hosts()
+func (s *executor) endpoints(ctx context.Context) []string {
+	hosts := s.rig.backend.Hosts()
 	written, named := make([]time.Time, len(hosts)), make([][]string, len(hosts))
 	var reading sync.WaitGroup
 	for i, name := range hosts {
