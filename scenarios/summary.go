@@ -68,6 +68,41 @@ type Summary struct {
 	ExpectedViolations []string `json:"expected_violations,omitempty"`
 	// ViolatedAt is when an invariant was first found broken. It is zero if none was.
 	ViolatedAt time.Time `json:"violated_at,omitzero"`
+
+	// Outages are the periods without a quorum, in order.
+	Outages []Outage `json:"outages,omitempty"`
+	// Changes compare the end of the run with the start of the command under test.
+	Changes []Change `json:"changes,omitempty"`
+	// Warnings do not change the verdict, except under -strict. Their Verdict is Warning.
+	Warnings []Finding `json:"warnings,omitempty"`
+}
+
+// Warning is the Verdict of the findings in Summary.Warnings. No run has this verdict.
+const Warning Verdict = "warning"
+
+// An Outage is a period without a quorum.
+type Outage struct {
+	Began   time.Time `json:"began"`
+	Seconds float64   `json:"seconds"`
+	Cause   string    `json:"cause"`
+	// Excuse says why the command is not responsible. If it is empty, the outage violates
+	// the check quorum-kept.
+	Excuse string `json:"excuse,omitempty"`
+}
+
+// String gives the length and the cause.
+func (o Outage) String() string {
+	if o.Seconds < 10 {
+		return fmt.Sprintf("no quorum for %.1f s: %s", o.Seconds, o.Cause)
+	}
+	return fmt.Sprintf("no quorum for %.0f s: %s", o.Seconds, o.Cause)
+}
+
+// A Change is one difference that a run made.
+type Change struct {
+	// Kind is members, keys, authentication, alarms, versions, files, endpoints or units.
+	Kind string `json:"kind"`
+	Text string `json:"text"`
 }
 
 // An InvariantUse says how often an invariant (a Watch) was evaluated.
