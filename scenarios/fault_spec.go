@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/lab/embedded/netswitch"
 	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/scenarios/internal/backend"
 	"github.com/etcdrill/etcdrill/sop"
 )
 
@@ -205,7 +206,7 @@ func FaultList() string {
 		if needsDisks(f) {
 			labs += "*"
 		}
-		if f.Probe(&fault.Ground{Lab: &containerBackend{}, Disks: true}) == nil {
+		if f.Probe(&fault.Ground{Lab: &backend.Container{}, Disks: true}) == nil {
 			labs += ", container"
 		}
 		fmt.Fprintf(table, "%s\t%s\t%s\n", strings.TrimSuffix(k.name+"="+k.value, "="), labs, k.help)

@@ -11,13 +11,14 @@ import (
 
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/scenarios/internal/backend"
 )
 
 // The kinds of lab, as -lab= names them.
 const (
-	embeddedLab  = "embedded"
-	loopbackLab  = "loopback"
-	containerLab = "container"
+	embeddedLab  = backend.EmbeddedKind
+	loopbackLab  = backend.LoopbackKind
+	containerLab = backend.ContainerKind
 )
 
 // ChooseLab returns the kind of lab to use: embedded, loopback or container. An empty

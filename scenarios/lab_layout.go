@@ -12,10 +12,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdrill/etcdrill/lab/embedded/machine"
 	"github.com/etcdrill/etcdrill/scenarios/internal/layout"
-	"github.com/etcdrill/etcdrill/sop/config"
-	"github.com/etcdrill/etcdrill/sop/host"
 )
 
 // A LabLayout describes a lab whose cluster is installed as another tool would install it.
@@ -160,60 +157,4 @@ func (r *Rig) installLayout(ctx context.Context) (err error) {
 		return fmt.Errorf("install layout %s: %w", r.layout.Name, err)
 	}
 	return nil
-}
-
-// PrepareForLayout implements labBackend. The host's etcdctl is a stub that has only a version.
-func (c embeddedBackend) PrepareForLayout(ctx context.Context, h layout.Host, hosts string) error {
-	facts, err := c.Host(h.Address).Look(ctx, host.Question{Etcd: config.BinaryPath})
-	if err != nil {
-		return err
-	}
-	stub := unfolded(machine.IdleProgram + facts.Etcd.Version)
-	_, err = host.DoAll(ctx, c.Host(h.Address), []host.Act{
-		host.WriteFile{Path: "/etc/hostname", Content: []byte(h.Hostname + "\n"), Mode: 0o644},
-		host.WriteFile{Path: "/etc/hosts", Content: []byte(hosts), Mode: 0o644},
-		host.WriteFile{Path: "/usr/bin/etcdctl", Content: []byte(stub), Mode: 0o755},
-	})
-	return err
-}
-
-// prepareContainer is a script that sets host name $1 and the hosts file $2, also after a
-// reboot, when Docker has reset them. It puts /var/lib/etcd on the disk that /data is on.
-const prepareContainer = `set -e
-mkdir -p /etc/lab-layout /data/var-lib-etcd
-cp /etc/hosts /etc/lab-layout/hosts.before
-printf %s "$2" >/etc/lab-layout/hosts
-cat >/etc/systemd/system/lab-layout.service <<EOF
-[Unit]
-Before=etcd.service ssh.service
-[Service]
-Type=oneshot
-RemainAfterExit=yes
-ExecStart=hostname $1
-ExecStart=cp /etc/lab-layout/hosts /etc/hosts
-ExecStart=mount --bind /data/var-lib-etcd /var/lib/etcd
-ExecStart=systemctl daemon-reload
-[Install]
-WantedBy=multi-user.target
-EOF
-systemctl -q enable --now lab-layout`
-
-// clearLayout is a script that undoes prepareContainer and any layout, except that it does
-// not put the programs back.
-const clearLayout = `systemctl -q disable --now lab-layout
-umount -l /var/lib/etcd
-hostname -F /etc/hostname
-cp /etc/lab-layout/hosts.before /etc/hosts
-rm -rf /etc/lab-layout /etc/systemd/system/lab-layout.service ` + layoutPlaces + `
-id etcd || useradd --system --user-group --home-dir /var/lib/etcd --shell /usr/sbin/nologin etcd
-chown etcd:etcd /var/lib/etcd && systemctl daemon-reload`
-
-// layoutPlaces are the paths that only layouts use, as shell patterns.
-const layoutPlaces = "/usr/local/bin/etcd* /usr/lib/systemd/system/etcd.service* /etc/etcd.env* /etc/default/etcd* /etc/ssl/etcd /etc/patroni"
-
-// PrepareForLayout implements labBackend.
-func (g *containerBackend) PrepareForLayout(ctx context.Context, h layout.Host, hosts string) error {
-	g.withLayout = append(g.withLayout, h.Address)
-	_, err := g.sh(ctx, h.Address, prepareContainer, h.Hostname, hosts)
-	return err
 }

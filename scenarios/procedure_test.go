@@ -16,6 +16,7 @@ import (
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/lab/embedded/netswitch"
 	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/scenarios/internal/backend"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -132,7 +133,7 @@ func TestInvariantsThatWereNeverEvaluatedAreReported(t *testing.T) {
 // switchable is a lab in which faults do nothing.
 type switchable struct{ fault.Lab }
 
-func (switchable) Host(name string) host.Host                                 { return lost{name, errors.New("off")} }
+func (switchable) Host(name string) host.Host                                 { return backend.Unreachable(name, errors.New("off")) }
 func (switchable) Power(context.Context, string, bool) error                  { return nil }
 func (switchable) Link(context.Context, string, string, netswitch.Rule) error { return nil }
 func (switchable) Counters(context.Context) (map[netswitch.Link]netswitch.Counter, error) {

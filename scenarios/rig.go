@@ -18,6 +18,7 @@ import (
 	"github.com/etcdrill/etcdrill/lab/etcdutl"
 	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/lab/workload"
+	"github.com/etcdrill/etcdrill/scenarios/internal/backend"
 	"github.com/etcdrill/etcdrill/scenarios/internal/layout"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -95,7 +96,7 @@ func Build(ctx context.Context, spec RigSpec) (*Rig, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start the lab: %w", err)
 	}
-	return &Rig{Lab: lab, Group: spec.Group, Executable: spec.Executable, backend: embeddedBackend{lab}}, nil
+	return &Rig{Lab: lab, Group: spec.Group, Executable: spec.Executable, backend: backend.Embedded{Lab: lab}}, nil
 }
 
 func labHosts(spec RigSpec) ([]string, error) {

@@ -13,8 +13,8 @@ import (
 
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/scenarios/internal/backend"
 	"github.com/etcdrill/etcdrill/sop/config"
-	"github.com/etcdrill/etcdrill/sop/host/ssh"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
@@ -50,13 +50,13 @@ func OpenRunningLab(ctx context.Context, spec RunningLabSpec) (*RunningLab, erro
 		if l.rig.Lab, err = embedded.OpenSocket(ctx, socket); err != nil {
 			return nil, fmt.Errorf("open the lab of %s: %w", spec.Inventory, err)
 		}
-		l.name, l.rig.backend = l.rig.Lab.Info().Name, embeddedBackend{l.rig.Lab}
+		l.name, l.rig.backend = l.rig.Lab.Info().Name, backend.Embedded{Lab: l.rig.Lab}
 	} else if dir, ok := container.DirOf(content); ok {
 		g, err := openMachines(ctx, dir)
 		if err != nil {
 			return nil, fmt.Errorf("open the lab of %s: %w", spec.Inventory, err)
 		}
-		l.name, l.rig.backend = g.lab.Info().Name, g
+		l.name, l.rig.backend = g.Lab.Info().Name, g
 	} else {
 		return nil, fmt.Errorf("inventory %s is %w", spec.Inventory, ErrNotInLab)
 	}
@@ -66,18 +66,12 @@ func OpenRunningLab(ctx context.Context, spec RunningLabSpec) (*RunningLab, erro
 	return l, nil
 }
 
-func openMachines(ctx context.Context, dir string) (*containerBackend, error) {
+func openMachines(ctx context.Context, dir string) (*backend.Container, error) {
 	lab, err := container.Open(ctx, dir)
 	if err != nil {
 		return nil, err
 	}
-	g := newMachineGround(&Stand{lab: lab}, lab.Info().Started)
-	g.hosts = lab.Info().Hosts
-	if g.inventory, err = inventory.Read(g.Inventory()); err != nil {
-		return nil, err
-	}
-	g.hands, err = ssh.New(ssh.Config{})
-	return g, err
+	return backend.OpenContainer(lab, lab.Info().Hosts, lab.Info().Started, "")
 }
 
 // readInventory finds the layout, the group and the login.
@@ -108,8 +102,8 @@ func (l *RunningLab) readInventory(spec RunningLabSpec) error {
 
 // Close releases the connections to the lab.
 func (l *RunningLab) Close() error {
-	if g, ok := l.rig.backend.(*containerBackend); ok {
-		return g.hands.Close()
+	if g, ok := l.rig.backend.(*backend.Container); ok {
+		return g.Leave(context.Background())
 	}
 	return nil
 }

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/container"
-	"github.com/etcdrill/etcdrill/lab/embedded/netswitch"
 	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/scenarios/internal/backend"
 )
 
 // Inject injects the faults of comma-separated specs, and reports each. A fault without a
@@ -110,8 +110,8 @@ func (l *RunningLab) faultGround(ctx context.Context, seed int64) (*fault.Ground
 
 // hasDisks reports whether the lab was made with disks that can fail.
 func (l *RunningLab) hasDisks(ctx context.Context) bool {
-	if g, ok := l.rig.backend.(*containerBackend); ok {
-		return slices.ContainsFunc(g.lab.Info().Machines, func(m container.MachineInfo) bool { return m.Disk > 0 })
+	if g, ok := l.rig.backend.(*backend.Container); ok {
+		return slices.ContainsFunc(g.Lab.Info().Machines, func(m container.MachineInfo) bool { return m.Disk > 0 })
 	}
 	_, err := l.rig.Lab.DiskCounts(ctx, l.rig.backend.Hosts()[0])
 	return err == nil
@@ -137,22 +137,12 @@ func (l *RunningLab) supports(g *fault.Ground, f fault.Fault) error {
 	return nil
 }
 
-// recallLinks loads the partitions that are active in a container lab from its fault
-// journal. A machine's packet filter is always replaced as a whole, and other processes
-// may have added to it.
+// recallLinks makes a container lab aware of the partitions that other processes have injected.
 func (l *RunningLab) recallLinks() error {
-	g, ok := l.rig.backend.(*containerBackend)
-	if !ok {
-		return nil
+	if g, ok := l.rig.backend.(*backend.Container); ok {
+		return g.RecallLinks()
 	}
-	active, err := fault.Active(g.Dir())
-	g.links = map[netswitch.Link]netswitch.Rule{}
-	for _, e := range active {
-		for _, link := range e.Remedy.Links {
-			g.links[link] = netswitch.Rule{Cut: true}
-		}
-	}
-	return err
+	return nil
 }
 
 // Heal removes the active faults, and returns a line for each.

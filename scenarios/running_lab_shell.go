@@ -15,6 +15,7 @@ import (
 	"github.com/creack/pty"
 	"golang.org/x/term"
 
+	"github.com/etcdrill/etcdrill/scenarios/internal/backend"
 	"github.com/etcdrill/etcdrill/sop/host/ssh"
 )
 
@@ -39,8 +40,8 @@ func (l *RunningLab) Run(ctx context.Context, c LabCommand) (status int, err err
 		if spec.host, err = l.host(c.Host); err != nil {
 			return 0, err
 		}
-		if g, ok := l.rig.backend.(*containerBackend); ok {
-			return runOverSSH(ctx, g.lab.Info().SSHConfig, spec)
+		if g, ok := l.rig.backend.(*backend.Container); ok {
+			return runOverSSH(ctx, g.Lab.Info().SSHConfig, spec)
 		}
 		delete(spec.env, "PATH")
 	}

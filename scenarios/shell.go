@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/scenarios/internal/backend"
 )
 
 // A shellSpec describes a user's command line that bash runs in a lab.
@@ -72,8 +73,8 @@ func (r *Rig) startShell(ctx context.Context, spec shellSpec) (_ *shellProcess, 
 	if c.Env, err = r.writeTools(tools, spec); err != nil {
 		return nil, err
 	}
-	if g, ok := r.backend.(*containerBackend); ok {
-		relay, err := r.openRelay(ctx, g.lab.Info())
+	if g, ok := r.backend.(*backend.Container); ok {
+		relay, err := r.openRelay(ctx, g.Lab.Info())
 		if err != nil {
 			return nil, err
 		}

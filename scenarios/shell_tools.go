@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/scenarios/internal/backend"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host/ssh"
 	"github.com/etcdrill/etcdrill/sop/pki"
@@ -83,8 +84,8 @@ func (r *Rig) toolScripts(spec shellSpec) map[string]string {
 	for _, name := range []string{"ssh", "scp", "sftp"} {
 		// The real ssh could find an open connection to production in a control socket.
 		scripts[name] = missing("only the container lab has SSH")
-		if g, ok := r.backend.(*containerBackend); ok {
-			scripts[name] = gate + unwrap + fmt.Sprintf(`exec %s -F %s -o ControlPath=/run/ssh-%%C "$@"`, name, ssh.Quote(g.lab.Info().SSHConfig))
+		if g, ok := r.backend.(*backend.Container); ok {
+			scripts[name] = gate + unwrap + fmt.Sprintf(`exec %s -F %s -o ControlPath=/run/ssh-%%C "$@"`, name, ssh.Quote(g.Lab.Info().SSHConfig))
 		}
 	}
 	if spec.host == "" {
