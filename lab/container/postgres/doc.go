@@ -28,7 +28,8 @@
 // The VIP is not polled: each host's kernel reports every address change, and all hosts
 // share one clock. So even a brief overlap on two hosts is seen, and a gap is measured to
 // the microsecond. The monitor tests itself with an address of its own at the start and
-// at the end; if that is not reported, its result is discarded.
+// at the end; if that is not reported, its result is discarded. After a reboot of a host,
+// its monitor starts again as soon as the host runs commands.
 //
 // A failover shows in the timeline, which PostgreSQL increases with each promotion, so
 // none can be missed between two checks. A restart of the primary shows in the start time

@@ -24,6 +24,7 @@ const (
 	home    = "/data/postgres" // /pg is a link to it
 	dataDir = "/pg/data"
 	certDir = "/pg/cert"
+	binDir  = "/usr/lib/postgresql/17/bin"
 )
 
 // A file is a symbolic link if link is set, a directory if it has no content, and otherwise a
@@ -87,6 +88,8 @@ type values struct {
 	DataDir, CertDir, User              string
 	Port, PatroniPort                   int
 	Replication, Superuser, Rewind      string
+	EtcdUser, EtcdPassword              string
+	Settings
 }
 
 func (c *Cluster) values(i instance, s secrets) (values, error) {
@@ -97,6 +100,7 @@ func (c *Cluster) values(i instance, s secrets) (values, error) {
 		Endpoints: slices.Sorted(slices.Values(c.spec.Endpoints)),
 		DataDir:   dataDir, CertDir: certDir, User: loadUser, Port: Port, PatroniPort: PatroniPort,
 		Replication: s.replication, Superuser: s.superuser, Rewind: s.rewind,
+		EtcdUser: c.spec.User, EtcdPassword: c.spec.Password, Settings: c.spec.Settings,
 	}
 	var hosts []string
 	for _, e := range v.Endpoints {
@@ -122,7 +126,7 @@ func render(name, text string, v values) ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// patroniYAML has the sections, order and timing of Pigsty's OLTP template, with memory
+// patroniYAML has the sections and order of Pigsty's OLTP template, with memory
 // settings for a lab. It exposes the instance's name as a setting, because a client that
 // connects through the VIP could not otherwise identify the server.
 const patroniYAML = `#==============================================================#
@@ -147,15 +151,19 @@ etcd3:
   cacert: {{.CertDir}}/ca.crt
   cert: {{.CertDir}}/server.crt
   key: {{.CertDir}}/server.key
+{{- if .EtcdUser}}
+  username: {{printf "%q" .EtcdUser}}
+  password: {{printf "%q" .EtcdPassword}}
+{{- end}}
 
 bootstrap:
   dcs:
-    loop_wait: 10               # interval between checks of etcd, in seconds
-    ttl: 30                     # of the leader key
-    retry_timeout: 10           # for etcd and PostgreSQL
+    loop_wait: {{.LoopWait}}               # interval between checks of etcd, in seconds
+    ttl: {{.TTL}}                     # of the leader key
+    retry_timeout: {{.RetryTimeout}}           # for etcd and PostgreSQL
     primary_start_timeout: 10
     maximum_lag_on_failover: 1048576
-    failsafe_mode: true
+    failsafe_mode: {{.FailsafeMode}}
     postgresql:
       use_slots: true
       use_pg_rewind: true
@@ -179,7 +187,7 @@ postgresql:
   listen: 0.0.0.0:{{.Port}}
   connect_address: {{.Address}}:{{.Port}}
   data_dir: {{.DataDir}}
-  bin_dir: /usr/lib/postgresql/17/bin
+  bin_dir: ` + binDir + `
   pgpass: /pg/.pgpass
   basebackup:
     - checkpoint: fast
@@ -231,6 +239,10 @@ dcs-endpoints:
 etcd-ca-file: {{.CertDir}}/ca.crt
 etcd-cert-file: {{.CertDir}}/server.crt
 etcd-key-file: {{.CertDir}}/server.key
+{{- if .EtcdUser}}
+etcd-user: {{printf "%q" .EtcdUser}}
+etcd-password: {{printf "%q" .EtcdPassword}}
+{{- end}}
 
 retry-num: 2
 retry-after: 250

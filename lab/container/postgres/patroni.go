@@ -25,7 +25,8 @@ type Topology struct {
 
 // A State is what Patroni reported about one instance at one time.
 type State struct {
-	At       time.Time
+	Asked    time.Time // when the request was sent
+	At       time.Time // when the response came
 	Instance string
 	Role     string // primary, replica, ...
 	State    string // running, starting, stopped, ...
@@ -88,8 +89,9 @@ func (c *Cluster) get(ctx context.Context, i instance, path string, into any) er
 // state queries the state of one instance.
 func (c *Cluster) state(ctx context.Context, i instance) State {
 	var r patroniReply
+	asked := c.spec.Clock()
 	err := c.get(ctx, i, "/patroni", &r)
-	s := State{At: c.spec.Clock(), Instance: i.Name}
+	s := State{Asked: asked, At: c.spec.Clock(), Instance: i.Name}
 	if err != nil {
 		s.Problem = err.Error()
 		return s
@@ -105,7 +107,7 @@ func (c *Cluster) state(ctx context.Context, i instance) State {
 // loop_wait. A Patroni that has lost access to etcd may keep running for a while without
 // reporting it. The error names such an instance.
 func (c *Cluster) Hears(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, answersWithin)
+	ctx, cancel := context.WithTimeout(ctx, answersWithin+time.Duration(c.spec.Settings.LoopWait)*time.Second)
 	defer cancel()
 	since := c.spec.Clock().Truncate(time.Second).Add(time.Second) // Patroni reports whole seconds
 	return c.each(func(_ int, i instance) error {
@@ -119,6 +121,15 @@ func (c *Cluster) Hears(ctx context.Context) error {
 			return nil
 		})
 	})
+}
+
+// Recovered waits until the cluster is Settled. It allows for the expiry of the leader key and
+// for an election.
+func (c *Cluster) Recovered(ctx context.Context) error {
+	s := c.spec.Settings
+	ctx, cancel := context.WithTimeout(ctx, answersWithin+time.Duration(s.TTL+2*s.LoopWait)*time.Second)
+	defer cancel()
+	return await(ctx, lookEvery, c.Settled)
 }
 
 // leads returns an error if the instance is not a running primary.

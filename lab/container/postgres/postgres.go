@@ -50,6 +50,9 @@ type Spec struct {
 	Endpoints []string
 	// CA signs the client certificates for etcd.
 	CA *pki.CA
+	// User and Password are the login of Patroni and vip-manager at etcd; by default, none.
+	User, Password string
+	Settings       Settings // default DefaultSettings
 	// Generation is the Pigsty version whose file layout is used, 3 or 4. The default is 4.
 	// The layouts differ in the chain of links to Patroni's configuration file.
 	Generation int
@@ -64,6 +67,7 @@ func (s Spec) withDefaults() (Spec, error) {
 	s.Cluster = cmp.Or(s.Cluster, "pg-test")
 	s.Interface = cmp.Or(s.Interface, "eth0")
 	s.Generation = cmp.Or(s.Generation, 4)
+	s.Settings = cmp.Or(s.Settings, DefaultSettings())
 	if s.Dial == nil {
 		s.Dial = new(net.Dialer).DialContext
 	}
@@ -171,6 +175,27 @@ func (c *Cluster) up(ctx context.Context) error {
 		return err
 	}
 	return await(ctx, lookEvery, c.Settled)
+}
+
+// remove is a script that undoes Up, whatever the state of the instance.
+const remove = `systemctl kill --signal=KILL --kill-whom=all patroni vip-manager 2>/dev/null
+systemctl disable --now patroni vip-manager 2>/dev/null
+runuser -u postgres -- ` + binDir + `/pg_ctl stop -m immediate -D ` + dataDir + ` 2>/dev/null
+ip -4 address flush secondary
+rm -rf /pg /var/run/postgresql/.s.PGSQL.* ` + home + ` ` + PatroniPath + ` ` + VIPManagerPath
+
+// Remove stops the instance on a machine, if it has one, and deletes its data and its
+// configuration files.
+func Remove(ctx context.Context, m Machine) error {
+	if _, err := m.Run(ctx, "sh", "-c", remove); err != nil {
+		return fmt.Errorf("remove PostgreSQL from %s: %w", m.Host(), err)
+	}
+	return nil
+}
+
+// Logs writes the logs of Patroni, PostgreSQL and vip-manager on a machine.
+func Logs(ctx context.Context, m Machine, to io.Writer) error {
+	return m.Exec(ctx, nil, to, "sh", "-c", "cat /pg/log/patroni/*.log; journalctl --no-pager -o short-iso-precise -u patroni -u vip-manager")
 }
 
 // newSecret returns a password that never needs quoting.

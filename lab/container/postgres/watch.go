@@ -50,6 +50,8 @@ type Watch struct {
 	ears     []*ear
 	cancel   context.CancelFunc
 	asking   sync.WaitGroup
+	resuming sync.WaitGroup // its goroutines replace the elements of ears
+	settle   context.CancelFunc
 
 	mu     sync.Mutex // guards the fields below
 	states []State
@@ -61,6 +63,8 @@ type ear struct {
 	vip      netip.Addr
 	from     time.Time // the time from which the VIP's state is known
 	held     bool      // whether the machine held the VIP at that time
+	boot     string    // identifies the machine's boot
+	earlier  []Holding // of the machine's earlier boots
 	mute     *io.PipeWriter
 	ended    chan struct{} // closed when the monitor command has exited
 	said     chan struct{}
@@ -91,15 +95,56 @@ func (c *Cluster) Watch(ctx context.Context) (*Watch, error) {
 		return nil, fmt.Errorf("watch the VIP: %w", err)
 	}
 	w.evidence.Began = c.spec.Clock()
-	for _, i := range c.instances {
+	resuming, settle := context.WithCancel(watching)
+	w.settle = settle
+	for n, i := range c.instances {
+		w.evidence.From = latest(w.evidence.From, w.ears[n].from)
 		w.asking.Go(func() { w.ask(watching, i) })
+		w.resuming.Go(func() { w.resume(resuming, watching, n) })
 	}
 	return w, nil
+}
+
+func latest(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+// resume starts a machine's monitor again after each reboot, until ctx ends. A machine that is
+// off holds no address. A monitor that exits for another reason stays broken.
+func (w *Watch) resume(ctx, watching context.Context, n int) {
+	for {
+		old := w.ears[n]
+		select {
+		case <-old.ended:
+		case <-ctx.Done():
+			return
+		}
+		off := w.cluster.spec.Clock()
+		var next *ear
+		err := await(ctx, lookEvery, func(ctx context.Context) error {
+			next = listen(watching, old.instance, old.vip)
+			err := next.begin(ctx, w.cluster)
+			if err != nil || next.boot == old.boot {
+				next.mute.Close()
+			}
+			return err
+		})
+		if err != nil || next.boot == old.boot {
+			return
+		}
+		next.earlier = old.holdings(off)
+		w.ears[n] = next
+	}
 }
 
 // Stop ends the watch and returns the evidence. An error means that the final state could not
 // be read. The evidence is then incomplete, and shows that too.
 func (w *Watch) Stop(ctx context.Context) (Evidence, error) {
+	w.settle()
+	w.resuming.Wait()
 	e := w.evidence
 	e.Ended = w.cluster.spec.Clock()
 	for _, x := range w.ears {
@@ -110,9 +155,6 @@ func (w *Watch) Stop(ctx context.Context) (Evidence, error) {
 		if err != nil {
 			e.Blind = append(e.Blind, fmt.Sprintf("%s: %v", x.instance.Name, err))
 			continue
-		}
-		if e.From.IsZero() || x.from.After(e.From) {
-			e.From = x.from
 		}
 		if e.To.IsZero() || until.Before(e.To) {
 			e.To = until
@@ -225,7 +267,11 @@ func (x *ear) trouble() error {
 
 // begin determines whether the machine holds the VIP. It checks while the monitor is known to
 // work, and retries if the VIP changed during the check.
-func (x *ear) begin(ctx context.Context, c *Cluster) error {
+func (x *ear) begin(ctx context.Context, c *Cluster) (err error) {
+	// Containers share the kernel's boot ID. This is the start time of their first process.
+	if x.boot, err = x.instance.Machine.Run(ctx, "cut", "-d", " ", "-f", "22", "/proc/1/stat"); err != nil {
+		return err
+	}
 	for {
 		from, err := x.prove(ctx)
 		if err != nil {
@@ -298,7 +344,7 @@ func (x *ear) marks() []time.Time {
 func (x *ear) holdings(until time.Time) []Holding {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	var all []Holding
+	all := slices.Clone(x.earlier)
 	held, since := x.held, x.from
 	for _, c := range x.changes {
 		if c.address != x.vip || c.at.Before(x.from) {
