@@ -13,7 +13,8 @@ import (
 
 // Etcds returns the paths of real etcd binaries by version. Each is built from its Go
 // module on first use, which needs the go command and about a minute, and is then kept in
-// cache. The built-in version needs no binary and is left out.
+// cache; see image.WithBinary for binaries of your own. The built-in version needs no binary
+// and is left out.
 func Etcds(ctx context.Context, cache string, log io.Writer, versions ...string) (map[string]string, error) {
 	all := map[string]string{}
 	for _, v := range versions {

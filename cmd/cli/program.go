@@ -26,6 +26,7 @@ const (
 	envCA        = "ETCDCTL_CACERT"
 	envCert      = "ETCDCTL_CERT"
 	envKey       = "ETCDCTL_KEY"
+	envEtcd      = "ETCDRILL_ETCD"
 	envDocker    = "DOCKER_HOST"
 	envInside    = "ETCDRILL_INSIDE" // control socket of the lab that this process runs in
 	envCalled    = "ETCDRILL_CALLED" // how the user called the process outside that lab
@@ -62,6 +63,10 @@ func (p Program) Run(ctx context.Context, c command.Call) error {
 		var stop context.CancelFunc
 		ctx, stop = interrupt.Context(ctx, p.Stderr, orphaned())
 		defer stop()
+	}
+	ctx, err := withOwnEtcds(ctx, c)
+	if err != nil {
+		return exitf(sop.ExitUsage, "%s: %w", envEtcd, err)
 	}
 	if run, ok := handlers[c.Target]; ok {
 		return run(p, ctx, c)

@@ -175,8 +175,8 @@ var pages = map[string]page{
 	"lab:up": {
 		see:   "labs.md",
 		about: "The lab runs until `lab:down`. With `INVENTORY` set to the printed path, every target works on the lab.",
-		options: map[string]string{"etcd": "For embedded labs: 3.5.16, 3.5.35, 3.6.16 or 3.7.3. " +
-			"Building an older version needs Go, and takes about a minute"},
+		options: map[string]string{"etcd": "For embedded labs: any release from 3.5.0 on. " +
+			"Building one needs Go and takes a few minutes; `ETCDRILL_ETCD` names binaries of your own"},
 		examples: []string{
 			"export INVENTORY=$(etcdrill lab:up)",
 			"etcdrill lab:up -inventory=pigsty.yml -hosts=10.10.10.13 # a twin, with a spare host",

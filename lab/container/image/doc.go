@@ -7,7 +7,11 @@
 //
 // # etcd
 //
-// The directory etcd has a module for each version: a .mod file that names etcd's three
+// Any release from 3.5.0 on is built from its Go modules, which the go command verifies.
+// [WithBinary] supplies a binary instead. For the versions that the suites use, the checksums
+// are built in.
+//
+// The directory etcd has a module for each of those: a .mod file that names etcd's three
 // programs as tools, and its .sum file. They are built without cgo in a temporary
 // directory, and cached under a hash of their inputs. They are separate modules because
 // one program cannot link three versions of etcd, and are not called go.mod because the

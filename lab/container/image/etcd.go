@@ -10,10 +10,12 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -25,10 +27,19 @@ const DefaultEtcd = "3.7.3"
 //go:embed etcd
 var modules embed.FS
 
-// ErrVersion indicates that there is no module for an etcd version.
+// ErrVersion indicates that an etcd version is not a release from 3.5.0 on, or that its Go
+// modules cannot be had.
 var ErrVersion = errors.New("this version of etcd cannot be built")
 
-// Versions returns the etcd versions that can be built, in an unspecified but stable order.
+// releaseForm matches the versions that have Go modules of the current layout.
+var releaseForm = regexp.MustCompile(`^3\.([5-9]|[1-9][0-9])\.(0|[1-9][0-9]{0,2})$`)
+
+// IsRelease reports whether a version names an etcd release from 3.5.0 on. Whether that release
+// exists shows only when it is built.
+func IsRelease(version string) bool { return releaseForm.MatchString(version) }
+
+// Versions returns the etcd versions whose checksums are built in, in an unspecified but stable
+// order. Other releases can be built too: see IsRelease.
 func Versions() []string {
 	entries, err := modules.ReadDir("etcd")
 	if err != nil {
@@ -52,10 +63,18 @@ func programs() map[string]string {
 	}
 }
 
-// module returns the go.mod and go.sum contents for a version.
+// module returns the go.mod and go.sum contents for a version. For a release that is not in
+// Versions, go.mod requires only etcd's programs, and go.sum is empty.
 func module(version string) (mod, sum []byte, err error) {
+	if !IsRelease(version) {
+		return nil, nil, fmt.Errorf("%w: %s; labs run releases from 3.5.0 on, written like 3.5.21", ErrVersion, version)
+	}
 	if !slices.Contains(Versions(), version) {
-		return nil, nil, fmt.Errorf("%w: %s; there are %s", ErrVersion, version, strings.Join(Versions(), ", "))
+		mod = []byte("module etcd\n\ngo 1.26.0\n")
+		for _, pkg := range slices.Sorted(maps.Values(programs())) {
+			mod = fmt.Appendf(mod, "\ntool %s\nrequire %s v%s\n", pkg, pkg, version)
+		}
+		return mod, nil, nil
 	}
 	if mod, err = modules.ReadFile(path.Join("etcd", version+".mod")); err != nil {
 		return nil, nil, err
@@ -82,14 +101,20 @@ func keyOfEtcd(version, arch string, more ...string) (string, error) {
 // Etcd returns a directory with statically linked etcd, etcdctl and etcdutl binaries of a
 // version, for Linux on arch (a GOARCH value). If they are not in cache, Etcd builds them,
 // which takes a minute or two, and reports that to log, which may be nil. Concurrent builds
-// are safe.
+// are safe. A binary that was given to WithBinary is used as it is.
 func Etcd(ctx context.Context, cache, version, arch string, log io.Writer) (string, error) {
+	if dir, ok := ctx.Value(ownBinary{version, arch}).(string); ok {
+		return dir, nil
+	}
+	if log == nil {
+		log = io.Discard
+	}
 	key, err := keyOfEtcd(version, arch)
 	if err != nil {
 		return "", err
 	}
 	return kept(ctx, cache, "etcd-"+version+"-"+arch+"-"+key, fmt.Sprintf("etcd %s for linux/%s", version, arch), log,
-		func(work string) error { return build(ctx, work, version, arch) })
+		func(work string) error { return build(ctx, work, version, arch, log) })
 }
 
 // kept returns the named directory of the cache. If it is missing, kept calls build, which
@@ -113,7 +138,7 @@ func kept(ctx context.Context, cache, name, what string, log io.Writer, build fu
 	if log == nil {
 		log = io.Discard
 	}
-	fmt.Fprintf(log, "building %s\n", what)
+	fmt.Fprintf(log, "building %s; this takes a few minutes, and is done once\n", what)
 	if err := os.Mkdir(filepath.Join(work, "bin"), 0o755); err != nil {
 		return "", fmt.Errorf("build %s: %w", what, err)
 	}
@@ -129,7 +154,7 @@ func kept(ctx context.Context, cache, name, what string, log io.Writer, build fu
 	return dir, nil
 }
 
-func build(ctx context.Context, work, version, arch string) error {
+func build(ctx context.Context, work, version, arch string, log io.Writer) error {
 	mod, sum, err := module(version)
 	if err != nil {
 		return err
@@ -137,7 +162,19 @@ func build(ctx context.Context, work, version, arch string) error {
 	if err := writeModule(work, mod, sum); err != nil {
 		return err
 	}
-	for name := range programs() {
+	if sum == nil {
+		// The release's own go.mod files fix the versions of all dependencies.
+		fmt.Fprintf(log, "  downloading the Go modules of etcd %s\n", version)
+		_, err := goCommand(ctx, work, arch, "list", "-mod=mod", "-deps", "tool")
+		if _, ran := errors.AsType[*exec.ExitError](err); ran && ctx.Err() == nil {
+			return fmt.Errorf("%w: check that the release exists and that Go can download modules, or name your own binary in ETCDRILL_ETCD: %w", ErrVersion, err)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for i, name := range slices.Sorted(maps.Keys(programs())) {
+		fmt.Fprintf(log, "  compiling %s (%d of %d)\n", name, i+1, len(programs()))
 		if err := buildProgram(ctx, work, arch, name); err != nil {
 			return err
 		}
@@ -156,7 +193,7 @@ func buildProgram(ctx context.Context, work, arch, name string) error {
 func goCommand(ctx context.Context, dir, arch string, args ...string) ([]byte, error) {
 	said, err := command(ctx, dir, []string{"CGO_ENABLED=0", "GOOS=linux", "GOARCH=" + arch, "GOFLAGS=", "GOWORK=off", "GOEXPERIMENT="}, "go", args...)
 	if errors.Is(err, exec.ErrNotFound) {
-		return nil, errors.New("the go command is needed but is not in the PATH: install Go, or create the lab once on a machine that has it and copy the image with docker save and docker load")
+		return nil, errors.New("the go command is needed but is not in the PATH: install Go, name your own etcd binary in ETCDRILL_ETCD, or create the lab once on a machine that has Go and copy the image with docker save and docker load")
 	}
 	return said, err
 }
