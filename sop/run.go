@@ -1,6 +1,7 @@
 package sop
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -122,6 +123,9 @@ func (r *Runner) Do(ctx context.Context, p Procedure) (res Result, err error) {
 		if v, err = r.guard(ctx, p, plan, plan.Reached, v, ""); err != nil {
 			return res, r.refused(p, err)
 		}
+		if err := newMembersAnswer(p, plan, v); err != nil {
+			return res, r.refused(p, err)
+		}
 		for _, w := range plan.Warnings {
 			if err := record(Warned, w); err != nil {
 				return res, err
@@ -239,7 +243,7 @@ func (r *Runner) reached(ctx context.Context, p Procedure, plan Plan, before Vie
 		if err := agree.Holds(v); err != nil {
 			return true, refusalOf(agree, err)
 		}
-		return false, open(goal, v)
+		return false, cmp.Or(open(goal, v), newMembersAnswer(goal, plan, v))
 	}, r.looksAgain(p))
 	return v, err
 }
