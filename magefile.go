@@ -693,8 +693,9 @@ func (Scenario) Run(
 	coverage *bool, // print the coverage table even for three runs or fewer
 	inventory *string, // run on a twin of this inventory, except for files that name their own
 	markdown *string, // write a summary to this file as Markdown
+	strict *bool, // fail a scenario that has a warning or is skipped
 ) error {
-	return cli.Mage(ctx, "scenario:run", pattern, lab, seed, count, walk, mutant, junit, shrink, shard, coverage, inventory, markdown)
+	return cli.Mage(ctx, "scenario:run", pattern, lab, seed, count, walk, mutant, junit, shrink, shard, coverage, inventory, markdown, strict)
 }
 
 // Init writes a starting set of scenario files for your inventory.

@@ -121,6 +121,9 @@ func (s *executor) operators() []check.Operator {
 			Killed: p.outcome.Killed, Before: p.before, After: p.after, Audit: p.audit, Budget: p.budget(s.profile.Rate), Records: recordsOf(p.outcome.Journal),
 			WholeCluster: procedureOf(p.args[0]).wholeCluster, Script: isScript(p.args),
 		}
+		if s.quorum.replacesBudget() {
+			o.Budget = nil
+		}
 		all = append(all, o)
 		for _, other := range p.outcome.Others { // the fault that started it checks its exit status
 			all = append(all, check.Operator{
@@ -183,5 +186,6 @@ func (s *executor) judgeOperators(ctx context.Context) {
 	if s.hurt != nil {
 		s.taken.Faults = recovering(s.hurt(), s.taken.History)
 	}
+	s.judgeQuorum(ctx)
 	s.findings(ctx, s.taken, check.ForOperators(s.taken)...)
 }

@@ -107,6 +107,8 @@ type executor struct {
 	taken   check.Evidence // collected after the workload stopped
 	results []invocationResult
 	changed time.Time // time of the last change to a member
+	quorum  quorumEvidence
+	changes changeTracker
 
 	// model is the installation of the first member of a layout, at the start.
 	model layout.Description
@@ -168,6 +170,8 @@ func (s *executor) play(ctx context.Context, invocations []invocation) {
 			s.summary.blame(p.verdict, "%s: %s", r.title(), p.reason)
 		}
 	}
+	s.quorum.stopMonitor()
+	s.listChanges(ctx)
 	s.judge(ctx)
 	if ctx.Err() == nil {
 		s.judgeOperators(ctx)
@@ -222,6 +226,9 @@ func (s *executor) perform(ctx context.Context, n int, r invocation) invocationR
 		p.verdict, p.reason = v, fmt.Sprintf(format, args...)
 		return p
 	}
+	if r.main {
+		s.noteStart(ctx)
+	}
 	quiet := window{from: time.Now()}
 	if r.settled {
 		if err := pause(ctx, time.Until(s.changed.Add(sop.HealthInterval+settledSlack))); err != nil {
@@ -267,6 +274,11 @@ func (s *executor) perform(ctx context.Context, n int, r invocation) invocationR
 	procedure := procedureOf(args[0])
 	if procedure.before != nil && !r.untouched {
 		procedure.before(ctx, s)
+	}
+	if !isScript(args) {
+		s.quorum.stopMonitor()
+	} else if err := s.monitorMembers(ctx); err != nil {
+		return end(s.causeOf(ctx, Infra), "%v", err)
 	}
 	if r.begin != nil {
 		if err := r.begin(ctx, args); err != nil {

@@ -23,13 +23,16 @@ const (
 
 // checkNames are the checks that a scenario may make.
 func (s Scenario) checkNames() []string {
-	names := []string{recoversCheck, inventoryCheck}
+	names := []string{recoversCheck, inventoryCheck, quorumCheck}
 	for _, c := range slices.Concat(check.ForLoad(check.Evidence{}), check.ForOperators(check.Evidence{Operators: make([]check.Operator, 1)}),
 		[]check.Checker{check.Watches(), check.Leases(), check.Available()}) {
 		names = append(names, c.Name)
 	}
 	for _, i := range append(standing(), s.Inspections...) {
 		names = append(names, i.Name)
+	}
+	if s.restartsAtEnd() {
+		names = append(names, restartCheck)
 	}
 	if s.maxWriteGap > 0 {
 		names = append(names, writeGapCheck)
@@ -124,6 +127,11 @@ func (s *executor) confirmedMembers(ctx context.Context) ([]*pb.Member, error) {
 			return nil, errors.New("no member returns a member list that a quorum confirms")
 		}
 	}
+}
+
+func (s *executor) hasLearner(ctx context.Context) bool {
+	members, _ := s.confirmedMembers(ctx) // cluster-recovers reports an error
+	return slices.ContainsFunc(members, func(m *pb.Member) bool { return m.IsLearner })
 }
 
 // acceptVoters is for a change of members that stopped halfway, as the scenario expected.

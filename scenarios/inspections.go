@@ -32,6 +32,15 @@ func standing() []Inspection {
 	}
 }
 
+// standing leaves out etcdrill's own conventions for a script, unless the scenario expects
+// one of them to fail.
+func (s Scenario) standing() []Inspection {
+	conventions := []string{"same-quota", "no-drop-in", "data-kept"}
+	return slices.DeleteFunc(standing(), func(i Inspection) bool {
+		return s.runsScript() && slices.Contains(conventions, i.Name) && !slices.Contains(s.violations, i.Name)
+	})
+}
+
 // everyMember calls look with the status of each expected member.
 func (s *executor) everyMember(ctx context.Context, look func(name string, r *clientv3.StatusResponse) error) error {
 	dial, err := s.rig.Dial(embedded.Client)

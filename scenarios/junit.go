@@ -75,6 +75,7 @@ func (res *SuiteResult) JUnit(spec SuiteSpec) ([]byte, error) {
 		for _, s := range r.Strikes {
 			c.Out += clean(s.Detail) + "\n"
 		}
+		c.Out += clean(r.Summary.effects(indented))
 		suite.Cases = append(suite.Cases, c)
 	}
 	b, err := xml.MarshalIndent(junitSuites{Suites: []junitSuite{suite}}, "", "  ")

@@ -41,6 +41,7 @@ func (s *Summary) Text() string {
 	for _, line := range s.faultLines() {
 		b.WriteString(fold("fault: ", line))
 	}
+	b.WriteString(s.effects(fold))
 	for _, f := range s.Checks {
 		if s.expected(f) {
 			f.Verdict += ", as expected"

@@ -50,6 +50,8 @@ type SuiteSpec struct {
 	// Markdown is a file to write a summary to, as for a CI job; empty for none.
 	Markdown string
 	Shrink   bool // minimize failing scenarios and print them
+	// Strict makes a scenario fail if it has a warning or is skipped.
+	Strict bool
 	// ShowCoverage prints the coverage table even for three runs or fewer.
 	ShowCoverage bool
 	// Prefix precedes the target name in the commands that the report suggests.
@@ -237,7 +239,7 @@ func (spec SuiteSpec) playAll(ctx context.Context, all []*act, began time.Time) 
 	for range spec.places() {
 		playing.Go(func() {
 			for a := q.next(); a != nil; a = q.next() {
-				a.result = spec.play(ctx, a.sc, a.seed)
+				a.result = spec.strictly(ctx, spec.play(ctx, a.sc, a.seed))
 				if a.sweeps && a.result.Verdict == Pass {
 					spec.expand(a)
 				}
@@ -462,7 +464,7 @@ func (spec SuiteSpec) tell(ctx context.Context, res *SuiteResult) (err error) {
 	}
 	shrunk := map[string]bool{}
 	for _, r := range res.Results {
-		if r.Verdict != Violation || shrunk[r.Scenario.Name] || ctx.Err() != nil {
+		if r.Verdict != Violation || r.failsOnlyStrictly() || shrunk[r.Scenario.Name] || ctx.Err() != nil {
 			continue
 		}
 		shrunk[r.Scenario.Name] = true

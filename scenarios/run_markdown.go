@@ -25,6 +25,9 @@ func (res *SuiteResult) markdown(spec SuiteSpec) string {
 			if verdict == Pass && len(r.Scenario.violations) > 0 {
 				note = "failed as expected: " + strings.Join(r.Scenario.violations, ", ")
 			}
+			if warnings := r.Summary.warningLines(); verdict == Pass && len(warnings) > 0 {
+				note = "warning: " + strings.Join(warnings, "; ")
+			}
 			fmt.Fprintf(&table, "| %s | %s | %s | %.0f s | %s |\n", verdict, markdownText(r.Scenario.Name), load, r.Seconds, markdownText(clip(note, 200)))
 			if verdict != Pass && verdict != Skipped {
 				// An indented block cannot be closed by the text in it.

@@ -17,6 +17,9 @@ func (r Result) line() string {
 	if r.Summary.AckedWrites > 0 {
 		s += fmt.Sprintf(": %d writes, longest gap %.0f ms", r.Summary.AckedWrites, r.Summary.MaxWriteGapMS)
 	}
+	if n := len(r.Summary.Warnings); n > 0 {
+		s += "; " + counted(n, "warning")
+	}
 	return s
 }
 
@@ -39,6 +42,7 @@ func (r Result) success() string {
 	for _, line := range r.Summary.faultLines() {
 		fmt.Fprintf(&b, "  fault: %s\n", line)
 	}
+	b.WriteString(r.Summary.effects(indented))
 	for _, f := range r.Summary.Checks {
 		if r.Summary.expected(f) {
 			fmt.Fprintf(&b, "  failed as expected: %s: %s\n", f.Checker, firstLine(f.Reason))
@@ -55,6 +59,9 @@ func (r Result) rerun(prefix string) string {
 		what = command.Quoted(file)
 	}
 	again := fmt.Sprintf("%sscenario:run %s%s -seed=%d%s", prefix, what, r.Scenario.inventoryFlag, r.Seed, r.lab)
+	if r.failsOnlyStrictly() {
+		again += " -strict"
+	}
 	if m := r.Scenario.Mutant; m != "" {
 		again += " -mutant=" + m
 	}
@@ -73,6 +80,7 @@ func (r Result) failure(prefix string) string {
 	for _, st := range r.Strikes {
 		fmt.Fprintf(&b, "  fault: %s\n", st.Detail)
 	}
+	b.WriteString(r.Summary.effects(indented))
 	if r.Dir != "" {
 		fmt.Fprintf(&b, "  report: %s\n  files: %s\n", runDir(r.Dir).path(reportFile), r.Dir)
 	}

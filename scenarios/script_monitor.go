@@ -128,6 +128,7 @@ func (m *scriptMonitor) pass(ctx context.Context, held *Held, step, host string)
 	if m.injector != nil && ctx.Err() == nil {
 		m.moments++
 		m.injector.moment(ctx, held, Moment{N: m.moments, Step: m.moments, StepID: sop.StepID(step), Title: step, Host: host, State: sop.Began})
+		m.executor.quorum.resumed = append(m.executor.quorum.resumed, time.Now())
 	}
 }
 

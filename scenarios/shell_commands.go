@@ -18,6 +18,11 @@ func shellCheck(name, dir, script string) Inspection {
 func (p *scenarioRunner) shellInvocation(id, script string, loaded bool) invocation {
 	return invocation{name: firstLine(script), loaded: loaded, check: func(ctx context.Context, s *executor, _ Outcome) error {
 		s.progress("%s", firstLine(script))
+		if loaded {
+			if err := s.monitorMembers(ctx); err != nil {
+				return err
+			}
+		}
 		return s.mustSucceed(ctx, id, script, p.sc.Dir)
 	}}
 }

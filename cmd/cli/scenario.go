@@ -78,7 +78,7 @@ func (p Program) scenarioRun(ctx context.Context, c command.Call) error {
 		return err
 	}
 	spec.Inventory, spec.Group, spec.UnusedInventory = c.Text("inventory"), os.Getenv(envCluster), os.Getenv(envInventory)
-	spec.Markdown = c.Text("markdown")
+	spec.Markdown, spec.Strict = c.Text("markdown"), c.Bool("strict")
 	spec.Source = &scenarios.SuiteSource{ReadInventory: p.scenarioInventory}
 	if spec.Group != "" {
 		spec.Prefix = envCluster + "=" + command.Quoted(spec.Group) + " " + spec.Prefix

@@ -31,7 +31,8 @@
 // If that is missing or its start was compacted, the checker uses a watcher that received
 // every event from the start. Failing that, it uses whatever observed the write: a get that
 // read it, a write that replaced it, or the final state. A write that nothing observed is
-// ignored. A delete that nothing observed makes the result inconclusive.
+// ignored. A delete that nothing observed makes the result inconclusive, unless its
+// revision was compacted.
 //
 // The check takes O(n log n) time. A million operations need less than two seconds of one
 // processor and less than a gigabyte.

@@ -149,11 +149,7 @@ const (
 // that change. The change is empty if the key has not changed since the load began.
 func (t *timeline) judge(op int) (change, saying) {
 	o := &t.ops[op]
-	at := o.Revision
-	if o.Acked() {
-		at-- // a write finds the state just before its own revision
-	}
-	return t.holds(t.keyOf[op], o.ModRevision, at, o.Return)
+	return t.holds(t.keyOf[op], o.ModRevision, readAt(o), o.Return)
 }
 
 // holds checks whether key k can have had mod revision mod at revision at. The observation was
@@ -167,6 +163,8 @@ func (t *timeline) holds(k int32, mod, at int64, by time.Duration) (change, sayi
 		return c, missed
 	case t.leaseOf(c) != 0:
 		return c, right // the lease may have expired; Leases checks that
+	case t.deleted[c] != 0 && at >= t.deleted[c]:
+		return c, right
 	}
 	for _, d := range t.hazyDeletes[k] {
 		if _, used := t.inferred[d]; (!used || t.begunLate()) && t.ops[d].Call < by {

@@ -19,8 +19,8 @@ func everything(seed uint64) simulation {
 }
 
 // A history that is correct by construction passes with the event log. It also passes if watch
-// events replace the whole log or the half that was compacted. Without watchers, and with half
-// a log or none, a check may be inconclusive but finds no violation.
+// events replace the whole log or the half that was compacted. Without watchers and without
+// a log, a check may be inconclusive but finds no violation.
 func TestGoodHistoriesPass(t *testing.T) {
 	doubts := 0
 	for seed := range uint64(150) {
@@ -44,6 +44,7 @@ func TestGoodHistoriesPass(t *testing.T) {
 			for _, f := range check.Judge(t.Context(), e, check.For(e)...) {
 				require.NotEqual(t, check.Violation, f.Verdict, "seed %d, with %s: %s: %v", seed, name, f.Checker, f.Err)
 				if f.Verdict == check.Undecided {
+					require.Nil(t, log, "seed %d: a compaction leaves no doubt: %s: %v", seed, f.Checker, f.Err)
 					doubts++
 				}
 			}

@@ -79,6 +79,8 @@ type timeline struct {
 	revokes     map[int64]int32 // acknowledged revokes, by lease
 	unlogged    []int32         // acknowledged writes that are missing from the log
 	vanished    []change        // deletions that no client requested
+	// deleted has the revision from which a change may be missing; see explainCompacted.
+	deleted map[change]int64
 
 	seen  []sighting // sorted by time of return
 	proof []sighting // the first sighting of each new highest revision
@@ -150,6 +152,7 @@ func newTimeline(h *workload.History, log *Log, views []View) *timeline {
 		t.settle()
 	}
 	t.checkRevisions()
+	t.explainCompacted(views, h.End())
 	return t
 }
 

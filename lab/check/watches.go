@@ -189,7 +189,9 @@ func (s *stream) checkWhole(e Evidence, found *faults) {
 			told = told[1:]
 			continue
 		}
-		if c.revision >= s.from && c.revision <= s.told && !s.skipped(c.revision) {
+		// Some releases of etcd drop a delete at the very revision that was compacted.
+		compacted := s.skipped(c.revision) || c.dead && s.skipped(c.revision-1)
+		if c.revision >= s.from && c.revision <= s.told && !compacted {
 			found.add("watcher %d received revisions %d to %d, but missed: %s", s.watcher, s.from, s.told, t.describe(c))
 		}
 	}

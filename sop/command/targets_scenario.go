@@ -15,6 +15,7 @@ func scenarioTargets() []Target {
 			boolean("coverage").about("print the coverage table even for three runs or fewer"),
 			text("inventory").about("run on a twin of this inventory, except for files that name their own"),
 			text("markdown").about("write a summary to this file as Markdown"),
+			boolean("strict").addedIn(3).about("fail a scenario that has a warning or is skipped"),
 		).arg("PATTERN", "a file, a directory, a tier, a suite, or a name with * in it; several with commas").alone(),
 		target("scenario:init", "writes a starting set of scenario files for your inventory",
 			bare(text("dir")).about("directory to write them to (etcd-scenarios). The value alone will do"),

@@ -22,6 +22,9 @@ type Run struct {
 	Commands []Command
 	Faults   []Fault
 	Checks   []Check
+	Outages  []string // the periods without a quorum
+	Changes  []string // without those that are warnings
+	Warnings []string
 	Expect   []string // what to expect of production
 	MustFail []string // the checks that the scenario expects to fail
 	Limits   []string // what the lab cannot show

@@ -1,0 +1,259 @@
+package scenarios
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/scenarios/internal/changes"
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+)
+
+// changeTracker compares the end of a run with the start of its main command.
+type changeTracker struct {
+	off      bool // built-in scenarios have exact checks of their own
+	intended changes.Intended
+	// volatile are the prefixes of keys that clients in the lab rewrite by themselves.
+	volatile []string
+
+	before *leasedState
+}
+
+// A leasedState is a changes.State with the leases of its keys.
+type leasedState struct {
+	changes.State
+	expiry map[string]time.Time // by key
+}
+
+// noteStart reads the state before the main command and its faults.
+func (s *executor) noteStart(ctx context.Context) {
+	if !s.changes.off {
+		s.changes.before = s.readState(ctx)
+	}
+}
+
+// listChanges adds the changes and their warnings to the summary.
+func (s *executor) listChanges(ctx context.Context) {
+	before := s.changes.before
+	if before == nil || ctx.Err() != nil {
+		return
+	}
+	after := s.readState(ctx)
+	for key, at := range before.expiry {
+		k := before.Keys[key]
+		k.Expires = at.Before(time.Now())
+		before.Keys[key] = k
+	}
+	for _, c := range changes.Compare(before.State, after.State, s.changes.intended) {
+		s.summary.Changes = append(s.summary.Changes, Change{Kind: string(c.Kind), Text: c.Text})
+		if c.Warns {
+			s.summary.Warnings = append(s.summary.Warnings, Finding{Checker: c.Kind.Warning(), Verdict: Warning, Reason: c.Text})
+		}
+	}
+}
+
+// readState reads what it can. The parts that it cannot read stay nil.
+func (s *executor) readState(ctx context.Context) *leasedState {
+	state := &leasedState{expiry: map[string]time.Time{}}
+	var reading sync.WaitGroup
+	reading.Go(func() { s.readHosts(ctx, &state.State) })
+	reading.Go(func() { s.readMembers(ctx, state) })
+	reading.Wait()
+	return state
+}
+
+func (s *executor) readMembers(ctx context.Context, state *leasedState) {
+	if len(s.intended) == 0 {
+		state.Members = map[string]string{}
+		return
+	}
+	dial, err := s.rig.Dial(embedded.Client)
+	if err != nil {
+		return
+	}
+	state.Versions = map[string]string{}
+	var serving []string
+	for _, name := range s.intended {
+		if status, err := s.status(ctx, dial, name); err == nil {
+			if state.Versions[name] = status.Version; status.Leader != 0 && !status.IsLearner {
+				serving = append(serving, name)
+			}
+		}
+	}
+	for _, name := range serving {
+		etcd, err := s.rig.memberBy(ctx, dial, name)
+		if err != nil {
+			continue
+		}
+		if client, ok := etcd.(*clientv3.Client); ok {
+			s.readCluster(ctx, client, state)
+		}
+		_ = etcd.Close() // it has only read
+		if state.Keys != nil {
+			return
+		}
+	}
+}
+
+// readCluster asks one member.
+func (s *executor) readCluster(ctx context.Context, client *clientv3.Client, state *leasedState) {
+	short, stop := context.WithTimeout(ctx, outage)
+	defer stop()
+	list, err := client.MemberList(short)
+	if err != nil {
+		return
+	}
+	hostOf := func(m *pb.Member) string { return cmp.Or(s.rig.layout.Addresses()[peerHost(m)], peerHost(m)) }
+	state.Members = map[string]string{}
+	hosts := map[uint64]string{}
+	for _, m := range list.Members {
+		hosts[m.ID], state.Members[hostOf(m)] = hostOf(m), "voter"
+		if m.IsLearner {
+			state.Members[hostOf(m)] = "learner"
+		}
+		state.Served = append(state.Served, m.ClientURLs...)
+		if url, err := s.rig.clientURL(hostOf(m)); err == nil {
+			state.Served = append(state.Served, url)
+		}
+	}
+	if alarms, err := client.AlarmList(short); err == nil {
+		state.Alarms = map[string]bool{}
+		for _, a := range alarms.Alarms {
+			state.Alarms[fmt.Sprintf("%s on %s", a.Alarm, cmp.Or(hosts[a.MemberID], "a former member"))] = true
+		}
+	}
+	state.Auth = readAuth(ctx, client)
+	state.Keys = s.readKeys(ctx, client, state.expiry)
+}
+
+// harnessPrefix has the keys of the load, the checks and etcdrill's lock.
+const harnessPrefix = "/etcdrill/"
+
+// readKeys reads all keys but the harness's own, in pages. It returns nil after an error.
+func (s *executor) readKeys(ctx context.Context, client *clientv3.Client, expiry map[string]time.Time) map[string]changes.Key {
+	ctx, stop := context.WithTimeout(ctx, 5*time.Minute)
+	defer stop()
+	keys, leases := map[string]changes.Key{}, map[int64]time.Time{}
+	for _, part := range [][2]string{{"\x00", harnessPrefix}, {clientv3.GetPrefixRangeEnd(harnessPrefix), "\x00"}} {
+		for from, more := part[0], true; more; {
+			page, err := client.Get(ctx, from, clientv3.WithRange(part[1]), clientv3.WithLimit(2000))
+			if err != nil {
+				return nil
+			}
+			for _, kv := range page.Kvs {
+				key := string(kv.Key)
+				volatile := kv.Lease != 0 || slices.ContainsFunc(s.changes.volatile, func(p string) bool { return strings.HasPrefix(key, p) })
+				keys[key], from = changes.Key{Sum: sha256.Sum256(kv.Value), Volatile: volatile}, key+"\x00"
+				if kv.Lease == 0 {
+					continue
+				}
+				if _, known := leases[kv.Lease]; !known {
+					leases[kv.Lease] = time.Now()
+					if left, err := client.TimeToLive(ctx, clientv3.LeaseID(kv.Lease)); err == nil {
+						leases[kv.Lease] = leases[kv.Lease].Add(time.Duration(left.TTL) * time.Second)
+					}
+				}
+				expiry[key] = leases[kv.Lease]
+			}
+			more = page.More
+		}
+	}
+	return keys
+}
+
+// readAuth returns nil after an error.
+func readAuth(ctx context.Context, client *clientv3.Client) *changes.Auth {
+	ctx, stop := context.WithTimeout(ctx, 3*outage)
+	defer stop()
+	status, err := client.AuthStatus(ctx)
+	if err != nil {
+		return nil
+	}
+	auth := &changes.Auth{Enabled: status.Enabled, Users: map[string][]string{}, Roles: map[string][]string{}}
+	users, err := client.UserList(ctx)
+	if err != nil {
+		return nil
+	}
+	for _, name := range users.Users {
+		user, err := client.UserGet(ctx, name)
+		if err != nil {
+			return nil
+		}
+		auth.Users[name] = user.Roles
+	}
+	roles, err := client.RoleList(ctx)
+	if err != nil {
+		return nil
+	}
+	for _, name := range roles.Roles {
+		role, err := client.RoleGet(ctx, name)
+		if err != nil {
+			return nil
+		}
+		auth.Roles[name] = nil
+		for _, p := range role.Perm {
+			text := fmt.Sprintf("%s on %+q", p.PermType, p.Key)
+			if len(p.RangeEnd) > 0 {
+				text += fmt.Sprintf(" up to %+q", p.RangeEnd)
+			}
+			auth.Roles[name] = append(auth.Roles[name], text)
+		}
+	}
+	return auth
+}
+
+// certAuthSetting matches client-cert-auth in YAML, as a variable and as a flag. It also
+// matches the setting for peers.
+var certAuthSetting = regexp.MustCompile(`(?im)^[^#\n]*client[-_]cert[-_]auth(?:[:= "']+true|\s*\\?$| +--)`)
+
+// isConfiguration reports whether a path is worth listing as a configuration file.
+func isConfiguration(path string) bool {
+	return strings.HasPrefix(path, "/etc/") && !slices.Contains([]string{"/etc/passwd", "/etc/group"}, path)
+}
+
+// readHosts reads the files and units of all hosts.
+func (s *executor) readHosts(ctx context.Context, state *changes.State) {
+	state.Endpoints, state.Enabled, state.CertAuth = map[changes.File][]string{}, map[string]bool{}, map[string]int{}
+	files, complete := map[changes.File]string{}, true
+	var mu sync.Mutex
+	var reading sync.WaitGroup
+	for _, name := range s.rig.backend.Hosts() {
+		reading.Go(func() {
+			facts, lookErr := s.rig.backend.Host(name).Look(ctx, host.Question{Units: []string{config.UnitName}})
+			prints, printErr := s.rig.backend.Fingerprint(ctx, name)
+			lists, _ := s.rig.endpointLists(ctx, name) // a file that cannot be parsed is listed as changed
+			conf, _, confErr := s.rig.backend.Read(ctx, name, s.rig.confPath())
+			mu.Lock()
+			defer mu.Unlock()
+			complete = complete && lookErr == nil && printErr == nil
+			state.Enabled[name] = facts.Units[config.UnitName].Enabled == "enabled"
+			if confErr == nil {
+				state.CertAuth[name] = len(certAuthSetting.FindAll(conf, -1))
+			}
+			for _, l := range lists {
+				state.Endpoints[changes.File{Host: name, Path: l.path}] = l.urls
+			}
+			for path, print := range prints {
+				// Each kind of lab marks a directory in its own way.
+				if isConfiguration(path) && !strings.HasPrefix(print, "d") && !strings.HasSuffix(print, " d ") {
+					files[changes.File{Host: name, Path: path}] = print
+				}
+			}
+		})
+	}
+	reading.Wait()
+	if complete {
+		state.Files = files
+	}
+}

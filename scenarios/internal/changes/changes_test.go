@@ -1,0 +1,67 @@
+package changes
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func cluster() State {
+	return State{
+		Members: map[string]string{"A": "voter", "B": "voter"}, Versions: map[string]string{"A": "3.5.1", "B": "3.5.1"},
+		Keys:   map[string]Key{"/pg/a/config": {}, "/pg/ab/config": {}, "/lock": {Expires: true, Volatile: true}},
+		Auth:   &Auth{Enabled: true, Users: map[string][]string{"app": {"reader"}}, Roles: map[string][]string{"reader": {"READ /a"}}},
+		Alarms: map[string]bool{}, Files: map[File]string{{"A", "/etc/x"}: "1", {"B", "/etc/x"}: "1"},
+		Endpoints: map[File][]string{{"A", "/etc/env"}: {"a", "b", "long-gone"}, {"B", "/etc/env"}: {"a", "b"}}, Served: []string{"a", "b"},
+		Enabled: map[string]bool{"A": true, "B": true}, CertAuth: map[string]int{"A": 2, "B": 2},
+	}
+}
+
+func TestCompare(t *testing.T) {
+	t.Parallel()
+	deleteBoth := func(s *State) { delete(s.Keys, "/pg/a/config"); delete(s.Keys, "/pg/ab/config") }
+	removeB := func(s *State) { delete(s.Members, "B"); s.Served = []string{"a"} }
+	for name, c := range map[string]struct {
+		change   func(*State)
+		intended Intended
+		want     []string // a warning begins with !
+	}{
+		"nothing":      {change: func(*State) {}},
+		"deleted keys": {change: deleteBoth, want: []string{`!2 keys were deleted: "/pg/a/config", "/pg/ab/config"`}},
+		"a declared key does not cover its neighbour": {deleteBoth, Intended{Keys: []string{"/pg/a"}},
+			[]string{`!1 key was deleted: "/pg/ab/config"`, `1 key was deleted: "/pg/a/config"`}},
+		"a declared prefix": {deleteBoth, Intended{Keys: []string{"/pg/a*"}}, []string{`2 keys were deleted: "/pg/a/config", "/pg/ab/config"`}},
+		"other keys": {change: func(s *State) {
+			s.Keys["/pg/a/config"], s.Keys["/new\n"] = Key{Sum: [32]byte{1}}, Key{}
+			delete(s.Keys, "/lock")
+		}, want: []string{`!1 key was changed: "/pg/a/config"`, `1 key was deleted, perhaps by a lease: "/lock"`, `1 key was created: "/new\n"`}},
+		"unreadable keys": {change: func(s *State) { s.Keys = nil }, want: []string{"!the keys could not be read at the end, so they were not compared"}},
+		"weaker authentication": {change: func(s *State) {
+			s.CertAuth["A"], s.Auth.Enabled, s.Auth.Users["app"], s.Auth.Roles["reader"] = 1, false, []string{"root"}, []string{"READ /a", "WRITE /a"}
+		}, want: []string{"!A no longer demands certificates from its clients or its peers", "!authentication was disabled", `!user "app" lost the role reader`,
+			`!user "app" got the role root`, `!role "reader" got the permission WRITE /a`}},
+		"a new user": {change: func(s *State) { s.Auth.Users["new"] = []string{"reader"} }, want: []string{`user "new" was added`, `user "new" got the role reader`}},
+		"an upgrade that ends in an alarm": {change: func(s *State) {
+			s.Versions["A"], s.Versions["B"], s.Files[File{"A", "/etc/x"}], s.Files[File{"B", "/etc/x"}], s.Alarms["NOSPACE on A"] = "3.6.1", "3.6.1", "2", "3", true
+		}, want: []string{"!the alarm NOSPACE on A was raised", "etcd 3.5.1 was replaced by 3.6.1 on A, B", "changed on A, B: /etc/x"}},
+		"a removal without cleanup": {change: removeB,
+			want: []string{"B was removed", "!/etc/env lists b, where there is no member, on A", "!etcd is still enabled on B, which is no longer a member"}},
+		"a declared removal without cleanup": {removeB, Intended{Kinds: []Kind{Endpoints, Units}},
+			[]string{"B was removed", "/etc/env lists b, where there is no member, on A", "etcd is still enabled on B, which is no longer a member"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			after := cluster()
+			c.change(&after)
+			var got []string
+			for _, change := range Compare(cluster(), after, c.intended) {
+				if change.Warns {
+					require.NotEmpty(t, change.Kind.Warning())
+					change.Text = "!" + change.Text
+				}
+				got = append(got, change.Text)
+			}
+			require.Equal(t, c.want, got)
+		})
+	}
+}

@@ -1,0 +1,78 @@
+package quorum
+
+import (
+	"slices"
+	"strings"
+)
+
+// An event is what happened to some hosts. Without hosts, the verb is a whole clause.
+type event struct {
+	hosts []string
+	verb  string
+}
+
+// cause lists the events that led to consecutive states without a quorum, in order.
+func cause(states []state) string {
+	var events []event
+	var named []string
+	for i, s := range states {
+		for _, d := range s.down {
+			if slices.Contains(named, d.Host) || s.neverStarted(d.Host) && d.Reason != NeverStarted {
+				continue
+			}
+			named = append(named, d.Host)
+			switch {
+			case d.Reason == NeverStarted:
+				events = append(events, event{verb: "a voter that was not running was added"})
+			case d.fault != nil:
+				events = append(events, event{[]string{d.Host}, d.fault.Verb})
+			default:
+				events = append(events, event{[]string{d.Host}, "was stopped"})
+			}
+		}
+		if i == 0 && s.byMembership() {
+			events = append(events, s.membershipEvents()...)
+		}
+	}
+	return sentence(events)
+}
+
+func (s state) membershipEvents() (events []event) {
+	for _, host := range s.Voters {
+		if !slices.Contains(s.previous, host) && !s.neverStarted(host) {
+			events = append(events, event{[]string{host}, "was promoted"})
+		}
+	}
+	for _, host := range s.previous {
+		if !slices.Contains(s.Voters, host) {
+			events = append(events, event{[]string{host}, "was removed"})
+		}
+	}
+	return events
+}
+
+// sentence joins events, and merges neighbours with the same verb.
+func sentence(events []event) string {
+	var clauses []string
+	for len(events) > 0 {
+		verb := events[0].verb
+		var hosts []string
+		for ; len(events) > 0 && events[0].verb == verb; events = events[1:] {
+			hosts = append(hosts, events[0].hosts...)
+		}
+		slices.Sort(hosts)
+		hosts = slices.Compact(hosts)
+		switch n := len(hosts); n {
+		case 0:
+			clauses = append(clauses, verb)
+		case 1:
+			clauses = append(clauses, hosts[0]+" "+verb)
+		default:
+			if rest, ok := strings.CutPrefix(verb, "was "); ok {
+				verb = "were " + rest
+			}
+			clauses = append(clauses, strings.Join(hosts[:n-1], ", ")+" and "+hosts[n-1]+" "+verb)
+		}
+	}
+	return strings.Join(clauses, ", then ")
+}

@@ -1,0 +1,136 @@
+package quorum
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+var epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+
+func at(seconds float64) time.Time { return epoch.Add(time.Duration(seconds * float64(time.Second))) }
+
+func span(from, to float64) Span { return Span{at(from), at(to)} }
+
+// voters is a membership that the command chose half a second before.
+func voters(from float64, hosts string) Membership {
+	return Membership{At: at(from), Checked: at(from - 0.5), Voters: strings.Split(hosts, "")}
+}
+
+func stop(host string, from, to float64, why Reason) Stop {
+	return Stop{Span: span(from, to), Host: host, Checked: at(from - 0.5), Reason: why}
+}
+
+func crash(hosts string, from, to float64) Fault {
+	return Fault{Span: span(from, to), Hosts: strings.Split(hosts, ""), Verb: "crashed", Effect: Halts}
+}
+
+// servedExcept has a successful request every quarter of a second for a minute, except in a gap.
+func servedExcept(from, to float64) (served []time.Time) {
+	for s := 0.0; s <= 60; s += 0.25 {
+		if s <= from || s >= to {
+			served = append(served, at(s))
+		}
+	}
+	return served
+}
+
+func TestOutages(t *testing.T) {
+	t.Parallel()
+	type (
+		members = []Membership
+		stops   = []Stop
+		faults  = []Fault
+	)
+	three := members{voters(0, "ABC")}
+	late := crash("A", 9, 30)
+	late.Visible = at(9.75)
+	for name, c := range map[string]struct {
+		Timeline
+		want   string // FROM-TO: CAUSE; empty for no outage
+		excuse Excuse
+	}{
+		"all are stopped at once": {Timeline{Memberships: three, Served: servedExcept(10, 16),
+			Stops: stops{stop("B", 10, 14, Stopped), stop("A", 10, 14, Stopped), stop("C", 11, 14, Stopped)}},
+			"10-16: A, B and C were stopped", ""},
+		"a restart although a member had crashed": {Timeline{Memberships: three, Served: servedExcept(10, 13),
+			Faults: faults{crash("A", 5, 30)}, Stops: stops{stop("A", 5.5, 31, Stopped), stop("B", 10, 12, Stopped)}},
+			"10-13: A crashed, then B was stopped", ""},
+		"a removal although a member had crashed": {Timeline{Memberships: members{voters(0, "ABC"), voters(10, "AB")}, Served: servedExcept(10, 31),
+			Faults: faults{crash("A", 5, 30)}},
+			"10-31: A crashed, then C was removed", ""},
+		"a promotion of a crashed learner": {Timeline{Memberships: members{voters(0, "A"), voters(10, "AB")}, Served: servedExcept(10, 31),
+			Faults: faults{crash("B", 5, 30)}},
+			"10-31: B crashed, then B was promoted", ""},
+		"a voter that is not running, and a crash": {Timeline{Memberships: members{voters(0, "ABC"), voters(5, "ABCD"), voters(40, "ABC")}, Served: servedExcept(10, 37),
+			Faults: faults{crash("B", 10, 35)}, Stops: stops{stop("D", 0, 60, Stopped), stop("D", 5, 40, NeverStarted)}},
+			"10-37: a voter that was not running was added, then B crashed", ""},
+		"a second voter that is not running": {Timeline{Memberships: members{voters(0, "A"), voters(10, "AB")}, Served: servedExcept(10, 15),
+			Stops: stops{stop("B", 10, 15, NeverStarted)}},
+			"10-15: a voter that was not running was added", ""},
+		"it is never started again": {Timeline{Memberships: three, Served: servedExcept(10, 99),
+			Stops: stops{{Span: Span{From: at(9)}, Host: "A"}, {Span: Span{From: at(10)}, Host: "B"}}},
+			"10-60: A and B were stopped", ""},
+		"a slow link excuses nothing": {Timeline{Memberships: three, Served: servedExcept(10, 15),
+			Faults: faults{{Span: span(0, 60), Hosts: []string{"A", "B"}}}, Stops: stops{stop("A", 9, 14, Stopped), stop("B", 10, 14, Stopped)}},
+			"10-15: A and B were stopped", ""},
+		"a fault that has ended excuses nothing": {Timeline{Memberships: three, Served: servedExcept(10, 15),
+			Faults: faults{crash("A", 1, 60)}, Stops: stops{stop("A", 1, 3, Stopped), stop("A", 9, 14, Stopped), stop("B", 10, 14, Stopped)}},
+			"10-15: A and B were stopped", ""},
+		"the command blocks the peers": {Timeline{Memberships: three, Served: servedExcept(10, 25), Leaderless: []time.Time{at(12), at(24)}},
+			"10-25: the members could not elect a leader, although no fault was active", ""},
+
+		"two crashes": {Timeline{Memberships: three, Served: servedExcept(10, 22), Faults: faults{crash("AB", 10, 20)}},
+			"10-22: A and B crashed", FaultsAlone},
+		"two crashes, and a recovery that stops the third": {Timeline{Memberships: three, Served: servedExcept(10, 22),
+			Faults: faults{crash("AB", 10, 20)}, Stops: stops{stop("C", 15, 21, Stopped)}},
+			"10-22: A and B crashed, then C was stopped", FaultsAlone},
+		"two crashes beside a voter that is not running": {Timeline{Memberships: members{voters(0, "ABC"), voters(5, "ABCD")}, Served: servedExcept(10, 22),
+			Faults: faults{crash("AB", 10, 20)}, Stops: stops{stop("D", 5, 40, NeverStarted)}},
+			"10-22: a voter that was not running was added, then A and B crashed", FaultsAlone},
+		"two hosts boot after a power failure": {Timeline{Memberships: three, Served: servedExcept(10, 25), Faults: faults{crash("AB", 10, 20)},
+			Stops: stops{{Span: span(21, 24), Host: "A", Answered: at(10)}, {Span: span(21, 24), Host: "B", Answered: at(10)}}},
+			"10-25: A and B crashed", FaultsAlone},
+		"full disks": {Timeline{Memberships: three, Served: servedExcept(10, 22),
+			Faults: faults{{Span: span(5, 20), Hosts: []string{"A", "B"}, Verb: "was full", Effect: MayCrash}}, Stops: stops{stop("A", 9, 21, Stopped), stop("B", 10, 21, Stopped)}},
+			"10-22: A and B were full", FaultsAlone},
+		"a partition": {Timeline{Memberships: three, Served: servedExcept(10, 25), Leaderless: []time.Time{at(24)},
+			Faults: faults{{Span: span(10, 24), Hosts: []string{"A", "B"}, Verb: "was cut off"}}},
+			"10-25: A and B were cut off, and the members could not elect a leader", FaultsAlone},
+		"a crash just before a restart": {Timeline{Memberships: three, Served: servedExcept(10, 13),
+			Faults: faults{crash("A", 9.75, 30)}, Stops: stops{stop("B", 10, 12, Stopped)}},
+			"10-13: A crashed, then B was stopped", LateFault},
+		"a crash while the command is held before a removal": {Timeline{Memberships: members{voters(0, "ABC"), voters(10, "AB")}, Served: servedExcept(10, 31),
+			Faults: faults{late}},
+			"10-31: A crashed, then C was removed", LateFault},
+		"a crash during a restart": {Timeline{Memberships: three, Served: servedExcept(10, 13),
+			Faults: faults{crash("A", 10, 30)}, Stops: stops{stop("B", 9, 12, Stopped)}},
+			"10-13: B was stopped, then A crashed", PlannedWork},
+		"a restart of one of two": {Timeline{Memberships: members{voters(0, "AB")}, Served: servedExcept(10, 13), Stops: stops{stop("B", 10, 12, Stopped)}},
+			"10-13: B was stopped", FewVoters},
+		"a restore without clients": {Timeline{Memberships: three, Stops: stops{stop("A", 9, 14, Rebuilt), stop("B", 10, 14, Rebuilt)}},
+			"10-14: A and B were stopped", WholeCluster},
+
+		"a rolling restart with an election": {Timeline: Timeline{Memberships: three, Served: servedExcept(10, 14), Leaderless: []time.Time{at(13)},
+			Stops: stops{stop("A", 10, 15, Stopped), stop("B", 15, 17, Stopped), stop("C", 17, 19, Stopped)}}},
+		"a starved machine": {Timeline: Timeline{Memberships: three, Served: servedExcept(10, 30), Leaderless: []time.Time{at(11)}}},
+		"a learner and a follower are down": {Timeline: Timeline{Memberships: three, Served: servedExcept(10, 12),
+			Faults: faults{crash("A", 10, 30)}, Stops: stops{stop("D", 0, 60, Stopped)}}},
+		"requests succeed although two seem to be down": {Timeline: Timeline{Memberships: three, Served: servedExcept(0, 0),
+			Stops: stops{stop("A", 10, 15, Stopped), stop("B", 14, 60, Stopped)}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c.End = at(60)
+			var got []string
+			for _, o := range c.Outages() {
+				got = append(got, fmt.Sprintf("%v-%v: %s", o.From.Sub(epoch).Seconds(), o.To.Sub(epoch).Seconds(), o.Cause))
+				require.Equal(t, c.excuse, o.Excuse)
+			}
+			require.Equal(t, c.want, strings.Join(got, "\n"))
+		})
+	}
+}

@@ -1,0 +1,147 @@
+package scenarios
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/lab/check"
+	"github.com/etcdrill/etcdrill/lab/workload"
+	"github.com/etcdrill/etcdrill/scenarios/internal/quorum"
+)
+
+const quorumCheck = "quorum-kept"
+
+// quorumEvidence is what an executor collects for the check quorum-kept. The journal says what
+// a procedure did. What a script did has to be observed.
+type quorumEvidence struct {
+	// limited is set if the scenario states max-write-gap, which then decides alone.
+	limited  bool
+	monitors []*memberMonitor
+	// resumed has the times at which a script went on after faults were injected.
+	resumed []time.Time
+	end     time.Time
+}
+
+// monitorMembers starts to observe the members, unless that is under way.
+func (s *executor) monitorMembers(ctx context.Context) error {
+	if n := len(s.quorum.monitors); n > 0 && s.quorum.monitors[n-1].ended.IsZero() || len(s.intended) == 0 {
+		return nil
+	}
+	m, err := s.rig.monitorMembers(ctx, s.intended)
+	if err == nil {
+		s.quorum.monitors = append(s.quorum.monitors, m)
+	}
+	return err
+}
+
+// stopMonitor is called before a procedure, which would take the monitor for a client.
+func (q *quorumEvidence) stopMonitor() {
+	for _, m := range q.monitors {
+		m.stop()
+	}
+	q.end = time.Now()
+}
+
+// replacesBudget reports whether the built-in limit of write gaps does not apply.
+func (q *quorumEvidence) replacesBudget() bool {
+	return q.limited || slices.ContainsFunc(q.monitors, func(m *memberMonitor) bool { return m.restored })
+}
+
+// judgeQuorum names every outage from the start of the main command on.
+func (s *executor) judgeQuorum(ctx context.Context) {
+	runs := s.taken.Operators
+	if i := slices.IndexFunc(s.results, func(p invocationResult) bool { return p.main }); i >= 0 {
+		began := s.results[i].outcome.Began
+		runs = slices.DeleteFunc(slices.Clone(runs), func(o check.Operator) bool { return began.IsZero() || o.Began.Before(began) })
+	}
+	if len(runs) == 0 {
+		return
+	}
+	var violations []error
+	for _, found := range s.quorum.timeline(runs, s.taken.Faults, s.history).Outages() {
+		o := Outage{Began: found.From.UTC(), Seconds: seconds(found.To.Sub(found.From)), Cause: found.Cause, Excuse: string(found.Excuse)}
+		if o.Excuse == "" && s.quorum.limited {
+			o.Excuse = "the limit max-write-gap decides"
+		}
+		if o.Excuse == "" {
+			violations = append(violations, errors.New(o.String()))
+		}
+		s.summary.Outages = append(s.summary.Outages, o)
+	}
+	s.record(ctx, quorumCheck, errors.Join(violations...))
+}
+
+// timeline combines the journals, the observations, the faults and the clients' history.
+func (q *quorumEvidence) timeline(runs []check.Operator, faults []check.Fault, h *workload.History) quorum.Timeline {
+	t := quorum.Timeline{End: q.end}
+	began := runs[0].Began
+	var changes []voterChange
+	for _, o := range runs {
+		changes = append(changes, readJournalInto(&t, o)...)
+	}
+	for _, m := range q.monitors {
+		for i := range t.Stops { // from now on, the monitor knows better
+			if stop := &t.Stops[i]; stop.From.Before(m.began) && (stop.To.IsZero() || stop.To.After(m.began)) {
+				stop.To = m.began
+			}
+		}
+		t.Stops, t.Leaderless, changes = append(t.Stops, m.stops...), append(t.Leaderless, m.leaderless...), append(changes, m.changes...)
+	}
+	for _, f := range faults {
+		if f.Injected.Before(began) {
+			began = f.Injected
+		}
+		if i := slices.IndexFunc(q.resumed, f.Injected.Before); i >= 0 && f.Injected.After(runs[0].Began) {
+			f.Visible = q.resumed[i]
+		}
+		if len(f.Hosts) > 0 {
+			t.Faults = append(t.Faults, quorumFault(f))
+		}
+	}
+	t.Memberships = memberships(quorum.Membership{At: began, Voters: runs[0].Before}, changes)
+	if h != nil {
+		readHistoryInto(&t, h)
+	}
+	return t
+}
+
+func quorumFault(f check.Fault) quorum.Fault {
+	q := quorum.Fault{Span: quorum.Span{From: f.Injected, To: f.Healed}, Hosts: f.Hosts, Visible: f.Visible, Verb: fmt.Sprintf("had the fault %q", f.Name)}
+	switch {
+	case f.Kills && f.Lasts:
+		q.Effect = quorum.Excludes
+	case f.Kills:
+		q.Effect = quorum.Halts
+	case f.Writes:
+		q.Effect = quorum.MayCrash
+	}
+	word, _, _ := strings.Cut(f.Name, " ")
+	verbs := map[string]string{"crash": "crashed", "kill": "was killed", "pause": "was paused", "isolate": "was isolated", "isolation": "was isolated", "power": "lost power", "power-cycle": "lost power"}
+	if verb, known := verbs[word]; known && f.Kills {
+		q.Verb = verb
+	}
+	return q
+}
+
+// readHistoryInto adds what the clients saw.
+func readHistoryInto(t *quorum.Timeline, h *workload.History) {
+	const noLeader = "no leader" // a history has only the text of an error
+	for i := range h.Ops {
+		switch o := &h.Ops[i]; {
+		case o.Outcome == workload.OK && o.Kind != workload.SerializableGet && o.Kind != workload.KeepAlive:
+			t.Served = append(t.Served, h.Base.Add(o.Return))
+		case strings.Contains(o.Error, noLeader):
+			t.Leaderless = append(t.Leaderless, h.Base.Add(o.Return))
+		}
+	}
+	for _, n := range h.Notices {
+		if strings.Contains(n.Error, noLeader) {
+			t.Leaderless = append(t.Leaderless, h.Base.Add(n.At))
+		}
+	}
+	slices.SortFunc(t.Served, time.Time.Compare)
+}

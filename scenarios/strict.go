@@ -1,0 +1,29 @@
+package scenarios
+
+import "context"
+
+// strictly fails a result that passed with warnings or was skipped, if the spec is strict. A
+// kill point that a run did not need is not a missing test.
+func (spec SuiteSpec) strictly(ctx context.Context, r Result) Result {
+	var reasons []string
+	switch {
+	case !spec.Strict || ctx.Err() != nil:
+	case r.Verdict == Pass:
+		for _, w := range r.Summary.Warnings {
+			reasons = append(reasons, "-strict allows no warning: "+w.Checker+": "+w.Reason)
+		}
+	case r.Verdict == Skipped && r.Scenario.like == nil:
+		for _, why := range r.Reasons {
+			reasons = append(reasons, "-strict allows no skipped scenario: "+why)
+		}
+	}
+	if len(reasons) > 0 {
+		r.Verdict, r.Reasons = Violation, reasons
+	}
+	return r
+}
+
+// failsOnlyStrictly reports whether strictly has changed the result.
+func (r Result) failsOnlyStrictly() bool {
+	return r.Verdict == Violation && r.Summary.Verdict != Violation
+}
