@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/etcdrill/etcdrill/scenarios/internal/hook"
 	"github.com/etcdrill/etcdrill/sop"
 )
 
@@ -133,13 +134,13 @@ func (r *Rig) Command(ctx context.Context, c Command) (Outcome, error) {
 	}
 	defer stderr.Close()
 
-	var gate *gatehouse
+	var gate *hook.Listener
 	if c.Moments != nil {
-		if gate, err = openGatehouse(r.backend.Dir()); err != nil {
+		if gate, err = hook.Listen(r.backend.Dir()); err != nil {
 			return Outcome{}, err
 		}
-		defer gate.close()
-		env := map[string]string{"ETCDRILL_GATE": gate.path}
+		defer gate.Close()
+		env := map[string]string{"ETCDRILL_GATE": gate.Path}
 		maps.Copy(env, c.Env)
 		c.Env = env
 	}
@@ -156,20 +157,20 @@ func (r *Rig) Command(ctx context.Context, c Command) (Outcome, error) {
 	held := &Held{rig: r, process: p, out: c.Out, fill: c.Fill}
 	if gate != nil {
 		go func() {
-			attended <- gate.attend(func(m Moment) verdict {
+			attended <- gate.Attend(func(m hook.Moment) hook.Reply {
 				held.lose, m.Host = false, r.address(m.Host)
 				if m.State == Unheard {
 					held.lost.Store(true)
 				}
-				c.Moments(ctx, held, m)
-				return verdict{Lose: held.lose}
+				c.Moments(ctx, held, Moment(m))
+				return hook.Reply{Lose: held.lose}
 			})
 		}()
 	}
 	o.Status, err = r.attend(ctx, p, c, earlier)
 	o.Ended, o.CPU = time.Now(), p.CPU()
 	if gate != nil {
-		gate.close()
+		gate.Close()
 		err = errors.Join(err, <-attended)
 		o.Others = held.others
 	}

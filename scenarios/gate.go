@@ -3,38 +3,26 @@ package scenarios
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
-	"net"
-	"os"
-	"path/filepath"
-	"strings"
-	"sync"
-	"sync/atomic"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"golang.org/x/sys/unix"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
+	"github.com/etcdrill/etcdrill/scenarios/internal/hook"
 	"github.com/etcdrill/etcdrill/sop"
 )
 
 // Applied is the moment when the reply to a membership change has arrived, but the
 // procedure has not seen it yet. A change that timed out has this moment too, because it
 // may have been applied. One that etcd rejected or postponed does not.
-const Applied sop.State = "applied"
+const Applied sop.State = hook.Applied
 
 // Unheard is the moment when the reply to a change was dropped.
-const Unheard sop.State = "unheard"
+const Unheard sop.State = hook.Unheard
 
 // Scanned is the moment before a HashKV request for revision 0. No procedure should make such
 // a request.
-const Scanned sop.State = "scanned"
+const Scanned sop.State = hook.Scanned
 
 // A Moment is a point in a run: a kill point, or a record of its journal.
 type Moment struct {
@@ -59,12 +47,6 @@ func (m Moment) stepName() string {
 	return cmp.Or(string(id), m.Title)
 }
 
-// in returns the moment of the same step in another state.
-func (m Moment) in(state sop.State) Moment {
-	m.State = state
-	return m
-}
-
 // String describes the moment: "recorded: promote to voter".
 func (m Moment) String() string {
 	at := ""
@@ -74,176 +56,45 @@ func (m Moment) String() string {
 	return fmt.Sprintf("%s: %s%s", m.State, m.Title, at)
 }
 
-// verdict is the harness's reply to a process that waits at a gate.
-type verdict struct {
-	// Lose drops the reply to the process's next membership change.
-	Lose bool `json:"lose,omitempty"`
-}
-
 // A Gate pauses an etcdrill process at every moment of its run, until the harness lets it
 // continue. It is the process's end of the connection. A nil Gate does nothing.
 //
 // If the harness is gone, the process dies: it was started for a test and must not
 // continue unsupervised.
-type Gate struct {
-	mu   sync.Mutex
-	conn net.Conn
-	enc  *json.Encoder
-	dec  *json.Decoder
-	n    int
-	last Moment // last moment of the current step
-	lose atomic.Bool
-	// putOff reports that etcd postponed the current change.
-	putOff atomic.Bool
-}
+type Gate struct{ gate *hook.Gate }
 
 // EnterGate connects to the gate that listens on a Unix socket.
 func EnterGate(socket string) (*Gate, error) {
-	conn, err := net.Dial("unix", socket)
+	g, err := hook.EnterGate(socket)
 	if err != nil {
-		return nil, fmt.Errorf("connect to the step gate: %w", err)
+		return nil, err
 	}
-	return &Gate{conn: conn, enc: json.NewEncoder(conn), dec: json.NewDecoder(conn)}, nil
+	return &Gate{g}, nil
 }
 
-// wait reports a moment to the harness, and blocks until the harness replies.
-func (g *Gate) wait(m Moment) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.n++
-	m.N = g.n
-	var v verdict
-	err := g.enc.Encode(m)
-	if err == nil {
-		err = g.dec.Decode(&v)
-	}
-	if err != nil {
-		_ = unix.Kill(os.Getpid(), unix.SIGKILL)
-		select {} // wait for the signal to arrive
-	}
-	if v.Lose {
-		g.lose.Store(true)
-	}
-	g.last = m
-}
-
-// Point is for sop.Runner's Point. A change that etcd postponed counts neither as sent nor
-// as answered, so a fault "once answered" applies to the attempt that has an effect.
-func (g *Gate) Point(p sop.Point) {
-	switch {
-	case g == nil:
-	case p.State == sop.Sent && g.putOff.Load():
-	case p.State == sop.Answered && g.putOff.Swap(false):
-	default:
-		g.wait(Moment{Step: p.Step, StepID: p.StepID, Title: p.Title, Host: p.Host, State: p.State})
-	}
-}
-
-// Append implements sop.Journal. It skips records that are also kill points, and records
-// outside of steps, except for waits for a safeguard.
-func (g *Gate) Append(r sop.Record) error {
-	waits := r.State == sop.Waiting && r.Safeguard != ""
-	if g == nil || r.State == sop.Recorded || r.State == sop.Answered || r.Step == 0 && !waits {
+func (g *Gate) unwrap() *hook.Gate {
+	if g == nil {
 		return nil
 	}
-	g.wait(Moment{Step: r.Step, StepID: r.StepID, Safeguard: r.Safeguard, Title: r.Title, Host: r.Host, State: r.State})
-	return nil
+	return g.gate
 }
+
+// Point is for sop.Runner's Point.
+func (g *Gate) Point(p sop.Point) { g.unwrap().Point(p) }
+
+// Append implements sop.Journal.
+func (g *Gate) Append(r sop.Record) error { return g.unwrap().Append(r) }
 
 // Unary is a gRPC interceptor that pauses the process between a membership change and its
 // reply, and drops the reply on request.
 func (g *Gate) Unary(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, call grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-	if r, ok := req.(*pb.HashKVRequest); ok && g != nil && r.Revision == 0 {
-		g.wait(Moment{State: Scanned})
-	}
-	err := call(ctx, method, req, reply, cc, opts...)
-	if g == nil || !changesMembers(method) {
-		return err
-	}
-	o := sop.Judge(rpctypes.Error(err))
-	g.putOff.Store(o == sop.Postponed)
-	if o == sop.Rejected || o == sop.Postponed {
-		return err
-	}
-	g.mu.Lock()
-	m := g.last
-	g.mu.Unlock()
-	g.wait(m.in(Applied))
-	if err == nil && g.lose.CompareAndSwap(true, false) {
-		g.wait(m.in(Unheard))
-		return status.Error(codes.DeadlineExceeded, "context deadline exceeded")
-	}
-	return err
+	return g.unwrap().Unary(ctx, method, req, reply, cc, call, opts...)
 }
 
-// heldCalls are the gRPC methods whose reply the gate can hold back, by the step that
-// calls them. Only these steps have the state Applied.
-func heldCalls() map[sop.StepID]string {
-	return map[sop.StepID]string{
-		sop.StepAddLearner: "/MemberAdd", sop.StepPromote: "/MemberPromote", sop.StepRemoveMember: "/MemberRemove",
-		sop.StepTransferLeader: "/MoveLeader", sop.StepDefragment: "/Defragment", sop.StepCompact: "/Compact", sop.StepCompactAgain: "/Compact",
-	}
+// KillPoints returns a test hook for sop.Runner's Point. The hook kills this process with
+// SIGKILL at the kill point with the number at, and appends a line of JSON to the file at
+// path for each point that it reaches. Either may be empty; if both are, the hook is nil.
+// Write errors are printed.
+func KillPoints(at, path string, tell io.Writer) (func(sop.Point), error) {
+	return hook.KillPoints(at, path, tell)
 }
-
-// changesMembers reports whether a call is one of heldCalls.
-func changesMembers(method string) bool {
-	for _, name := range heldCalls() {
-		if strings.HasSuffix(method, name) {
-			return true
-		}
-	}
-	return false
-}
-
-// --- the harness's side ---
-
-// A gatehouse is the harness's end of the gate for one etcdrill process.
-type gatehouse struct {
-	listener *net.UnixListener
-	path     string
-}
-
-// openGatehouse listens on a Unix socket in dir, whose path must be short.
-func openGatehouse(dir string) (*gatehouse, error) {
-	f, err := os.CreateTemp(dir, "gate")
-	if err != nil {
-		return nil, fmt.Errorf("open the step gate: %w", err)
-	}
-	path := f.Name()
-	if err := errors.Join(f.Close(), os.Remove(path)); err != nil {
-		return nil, fmt.Errorf("open the step gate: %w", err)
-	}
-	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: path, Net: "unix"})
-	if err != nil {
-		return nil, fmt.Errorf("open the step gate: %w", err)
-	}
-	return &gatehouse{l, filepath.Clean(path)}, nil
-}
-
-// attend accepts one process, calls f for each of its moments, and sends it the result of f.
-// It returns when the process exits or the gate is closed.
-func (g *gatehouse) attend(f func(m Moment) verdict) error {
-	conn, err := g.listener.Accept()
-	if errors.Is(err, net.ErrClosed) {
-		return nil // no process connected
-	}
-	if err != nil {
-		return fmt.Errorf("wait at the step gate: %w", err)
-	}
-	defer conn.Close()
-	enc, dec := json.NewEncoder(conn), json.NewDecoder(conn)
-	for {
-		var m Moment
-		if err := dec.Decode(&m); err != nil {
-			if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, unix.ECONNRESET) {
-				return nil // the process exited
-			}
-			return fmt.Errorf("read from etcdrill at the step gate: %w", err)
-		}
-		if err := enc.Encode(f(m)); err != nil {
-			return nil // the process was killed while it waited
-		}
-	}
-}
-
-func (g *gatehouse) close() { _ = g.listener.Close() }

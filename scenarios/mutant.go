@@ -3,21 +3,16 @@ package scenarios
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"google.golang.org/grpc"
 
+	"github.com/etcdrill/etcdrill/scenarios/internal/hook"
 	"github.com/etcdrill/etcdrill/sop"
-	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
 // A Mutant is etcdrill with one deliberate bug. Mutants show that the scenarios can detect
 // bugs.
-//
-// A plan is data, and etcd and the hosts are interfaces. So a mutant runs the real
-// procedures, and changes only what they plan, ask for, or send.
 type Mutant struct {
 	Name string
 	Does string // "promotes a learner that it has not checked"
@@ -25,149 +20,16 @@ type Mutant struct {
 	// enough.
 	Caught []string
 
-	// of limits plan and view to the commands that begin with these words. If it is empty,
-	// they also apply to the commands that set up a scenario.
-	of string
-
-	procedure func(p sop.Procedure) sop.Procedure
-	plan      func(p sop.Plan, v sop.View) sop.Plan
-	view      func(v sop.View) sop.View
-	host      func(ctx context.Context, h host.Host, a host.Act) error
-	conf      func(content string, h host.Host, s *sop.Site) string // rewrites a new member's etcd.conf
-	site      func(s *sop.Site)
-	request   func(ctx context.Context, method string, req any, call func() error) error
+	bug hook.Mutant
 }
 
 // Mutants returns all mutants.
 func Mutants() []Mutant {
-	disks := &backends{}
-	return []Mutant{
-		// adding a member
-		{Name: "promote-blindly", Does: "promotes a learner without checking that it has caught up",
-			Caught: []string{"learner-crashed-once-it-answered"},
-			plan:   both(skip(sop.StepWaitServing, sop.StepWaitCaughtUp), forget("learner-alive", "peers-reach"))},
-		{Name: "promote-unreached", Does: "does not check that the voters can reach the new member", Caught: []string{"firewall-before-promote"}, plan: forget("peers-reach", "learner-alive")},
-		{Name: "add-as-voter", Does: "adds a voter instead of a learner", Caught: []string{"add", "newcomer-never-starts-from-one"}, request: asVoter},
-		{Name: "list-the-learner", Does: "gives clients the learner's endpoint before it votes", Caught: []string{"add"},
-			of: "addMember", plan: stageBefore(sop.StepRefreshConfig, sop.StepPromote)},
-		{Name: "list-before-it-answers", Does: "gives clients the endpoint of a new member that has not started", Caught: []string{"add"},
-			of: "addMember", plan: stageBefore(sop.StepRefreshConfig, sop.StepStart)},
-		{Name: "ignore-former-data", Does: "starts a new member on existing data", Caught: []string{"add-on-copied-data", "add-on-stale-data"}, plan: forget("blank-host")},
-		{Name: "ignore-dead-voters", Does: "adds a member although that endangers quorum", Caught: []string{"add-with-one-dead"}, plan: forget("votes", "voters-answer")},
-		{Name: "initial-cluster-short", Does: "leaves the new member out of its own initial-cluster", Caught: []string{"add"}, conf: withoutSelf},
-		{Name: "initial-cluster-of-the-inventory", Does: "writes initial-cluster from the inventory instead of the member list",
-			Caught: []string{"add-beside-an-outdated-inventory"}, conf: inventoried},
-		{Name: "quota-of-the-template", Does: "writes the template's quota instead of the members'", Caught: []string{"add-with-quota"}, conf: templateQuota},
-		{Name: "no-snapshot", Does: "saves no snapshot before a membership change", Caught: []string{"add"}, plan: skip(sop.StepSnapshot)},
-		{Name: "not-enabled", Does: "does not enable the unit", Caught: []string{"add"}, plan: skip(sop.StepEnableUnit)},
-		{Name: "state-new", Does: "starts a new member as if the cluster were new", Caught: []string{"add"}, conf: stateNew},
-
-		// removal
-		{Name: "wipe-before-remove", Does: "stops a member and moves its data away before removing it from the cluster", Caught: []string{"remove"},
-			of: "removeMember", plan: stageBefore(sop.StepSetAsideData, sop.StepRemoveMember)},
-		{Name: "references-last", Does: "removes a member that clients are still configured with", Caught: []string{"remove"},
-			of: "removeMember", plan: stageAfter(sop.StepRefreshConfig, sop.StepRemoveMember)},
-		{Name: "remove-the-leader", Does: "does not transfer the leadership first", Caught: []string{"remove-leader"},
-			plan: both(skip(sop.StepTransferLeader), forget("leader-handed-over"))},
-		{Name: "go-on-with-the-leader", Does: "does not transfer the leadership when it resumes a removal", Caught: []string{"remove-leader-killed-early"},
-			plan: both(skip(sop.StepTransferLeader), forget("leader-handed-over"))},
-		{Name: "remove-another", Does: "uses the wrong member's ID", Caught: []string{"remove"}, plan: expelling(another)},
-		{Name: "ids-by-name", Does: "finds the member to remove by its name", Caught: []string{"wrong-ca-on-the-newcomer"}, plan: expelling(byName)},
-		{Name: "delete-data", Does: "deletes data instead of setting it aside", Caught: []string{"remove"}, host: deleting},
-		{Name: "rename-the-directory", Does: "renames a data directory instead of moving its contents", Caught: []string{"unsynced-lost-once-removed"}, host: renaming},
-		{Name: "delete-all-data", Does: "deletes the data of a cluster that it destroys", Caught: []string{"sample-destroy"}, host: deleting},
-		{Name: "ignore-spare", Does: "removes a member although no failure could be tolerated afterwards", Caught: []string{"remove-without-spare"}, plan: forget("spare")},
-		{Name: "leave-its-alarm", Does: "removes a corrupt member and does not clear its alarm", Caught: []string{"corrupt-removed-under-its-alarm"}, of: "removeMember", plan: withoutStage(sop.StepDisarmAlarm)},
-		{Name: "not-masked", Does: "leaves a removed member able to start", Caught: []string{"remove"}, plan: skip(sop.StepRemoveConfig)},
-		{Name: "blame-the-network", Does: "leaves a removed member behind and reports that its host is unreachable", Caught: []string{"remove"},
-			of: "removeMember", plan: blamingTheNetwork},
-
-		// migration and replacement
-		{Name: "migrate-clients-last", Does: "updates the clients only after the old members are gone", Caught: []string{"migrate"},
-			of: "migrate", plan: both(stageAfter(sop.StepRefreshConfig, sop.StepRemoveMember), forget("stale-clients"))},
-		{Name: "migrate-past-stale-clients", Does: "removes the last old member while a client has no other endpoint", Caught: []string{"migrate-refused-for-stale-clients"},
-			of: "migrate", plan: forget("stale-clients")},
-		{Name: "replace-removes-first", Does: "removes a healthy member before its replacement has joined", Caught: []string{"replace"},
-			of: "replaceMember", plan: stageBefore(sop.StepRemoveMember, sop.StepAddLearner)},
-		{Name: "replace-keeps-it-listed", Does: "leaves the replaced host in the inventory", Caught: []string{"replace"},
-			of: "replaceMember", plan: skip(sop.StepRemoveFromInventory)},
-
-		// upgrade
-		{Name: "upgrade-the-leader", Does: "restarts the leader without transferring the leadership", Caught: []string{"upgrade-to-3.7"},
-			of: "upgrade", plan: both(skip(sop.StepTransferLeader), forget("leader-handed-over"))},
-		{Name: "upgrade-without-restart", Does: "installs the new version and leaves the old processes running", Caught: []string{"upgrade-to-3.7"},
-			of: "upgrade", plan: both(withoutStage(sop.StepWaitClusterVersion), withoutRestarts, skip(sop.StepSnapshot))},
-
-		// authentication and CA rotation
-		{Name: "auth-left-off", Does: "creates the root user and does not enable authentication", Caught: []string{"enable-auth"},
-			of: "enableAuth", plan: both(withoutStage(sop.StepEnableAuth), skip(sop.StepRemoveRootUser))},
-		{Name: "auth-with-one-down", Does: "enables authentication while a member is down", Caught: []string{"enable-auth-with-one-down"},
-			of: "enableAuth", plan: forget("voters-answer")},
-		{Name: "ca-without-restart", Does: "adds the new CA to the members' files and does not restart them", Caught: []string{"rotate-ca-trust"},
-			of: "rotateCerts -ca=trust", plan: withoutRestarts},
-		{Name: "ca-old-certificates", Does: "switches to the new CA and leaves the members with their old certificates", Caught: []string{"rotate-ca-sign"},
-			of: "rotateCerts -ca=sign", plan: withoutStage(sop.StepWriteCert)},
-
-		// restarts
-		{Name: "restart-at-once", Does: "restarts the next member before the last answers", Caught: []string{"restart-one-slow-to-return"},
-			plan: both(skip(sop.StepWaitMember, sop.StepSoak), forget("quorum", "one-cluster", "same-list", "votes", "voters-keep-up", "voters-answer"))},
-		{Name: "restart-the-leader", Does: "restarts the leader without a leadership transfer", Caught: []string{"restart"},
-			plan: both(skip(sop.StepTransferLeader), forget("leader-handed-over"))},
-		{Name: "ignore-force-new-cluster", Does: "restarts a member that has force-new-cluster", Caught: []string{"restart-with-force-new-cluster"}, site: overlookingForceNewCluster},
-		{Name: "ignore-a-dead-member", Does: "restarts members while one is down", Caught: []string{"restart-with-one-down"}, plan: forget("voters-answer")},
-
-		// maintenance
-		{Name: "defragment-the-leader", Does: "defragments the leader without a leadership transfer", Caught: []string{"defragment"},
-			plan: both(skip(sop.StepTransferLeader), forget("leader-handed-over"))},
-		{Name: "defragment-with-one-dead", Does: "defragments a member while another is down", Caught: []string{"defragment-with-one-down"}, plan: forget("voters-answer", "votes")},
-		{Name: "disarm-blindly", Does: "disarms an alarm whose cause is still there", Caught: []string{"disarm-a-full-database"}, plan: forget("alarm-cause")},
-
-		// work left undone
-		{Name: "leave-it-behind", Does: "leaves the unit and data of a removed member in place", Caught: []string{"remove"}, of: "removeMember", plan: withoutStage(sop.StepSetAsideData)},
-		{Name: "forget-it-once-removed", Does: "assumes that a member that left the member list was also cleaned up", Caught: []string{"remove-killed-once-removed"}, of: "removeMember", plan: offTheList},
-		{Name: "leave-the-learner", Does: "leaves the unit and data of an abandoned learner in place", Caught: []string{"add-killed-given-up"}, of: "removeMember", plan: withoutStage(sop.StepSetAsideData)},
-		{Name: "leave-the-key", Does: "purges everything except a member's key", Caught: []string{"purge"}, plan: skip(sop.StepDeleteConfigDir)},
-		{Name: "clients-not-told", Does: "does not update clients with a new member", Caught: []string{"add"}, of: "addMember", plan: withoutStage(sop.StepRefreshConfig)},
-		{Name: "nothing-to-reload", Does: "does not notice stale files", Caught: []string{"reload-stale-file"}, of: "reloadConfig", plan: idle},
-		{Name: "nothing-to-restart", Does: "assumes that all members were restarted", Caught: []string{"restart"}, of: "restart", plan: idle},
-		{Name: "nothing-to-rotate", Does: "assumes that all certificates are new", Caught: []string{"rotate-certificates"}, of: "rotateCerts", plan: idle},
-		{Name: "nothing-to-move", Does: "chooses the leader itself as the transferee", Caught: []string{"move-leader"}, of: "moveLeader", plan: idle},
-		{Name: "nothing-to-defragment", Does: "does not notice unused space", Caught: []string{"defragment"}, of: "defrag", plan: idle},
-		{Name: "nothing-to-compact", Does: "assumes that the history was compacted", Caught: []string{"compact"}, of: "compact", plan: idle},
-
-		// recovery
-		{Name: "restore-over-the-data", Does: "deletes the data that a snapshot replaces", Caught: []string{"restore"}, host: deleting},
-		{Name: "restore-any-snapshot", Does: "does not check which cluster a snapshot is from", Caught: []string{"restore-of-another-cluster"}, plan: forget("snapshot-cluster")},
-		{Name: "newest-files", Does: "assumes that the most recently written data is the most advanced", Caught: []string{"survivors-one-behind"}, view: newestFiles},
-		{Name: "highest-revision-on-disk", Does: "assumes that the backend with the highest revision is the most advanced", Caught: []string{"survivors-one-behind"},
-			site: disks.of, view: disks.highest},
-		{Name: "drop-what-is-not-known", Does: "drops the entries that a survivor does not know to be committed", Caught: []string{"survivors-one-behind"}, host: forgetful},
-		{Name: "ignore-the-unread", Does: "assumes that an unreachable survivor is lost", Caught: []string{"survivors-one-unread"}, plan: forget("survivors")},
-		{Name: "ignore-a-data-quorum", Does: "restores a cluster that would recover by itself", Caught: []string{"survivors-are-a-quorum"}, plan: forget("data-quorum")},
-
-		// safeguards
-		{Name: "safeguard-by-port", Does: "assumes that a host is empty when no port is open", Caught: []string{"create-over-all-crashed", "create-over-crashed"}, view: portsOnly},
-		{Name: "ignore-etcd-clean", Does: "does not read etcd_clean and etcd_safeguard", Caught: []string{"destroy-safeguarded"}, view: unguarded},
-		{Name: "ignore-consent", Does: "destroys a cluster without consent", Caught: []string{"destroy-wrong-consent"}, plan: noConsent},
-		{Name: "purge-unasked", Does: "purges a cluster without consent", Caught: []string{"purge-wrong-consent"}, plan: noConsent},
-		{Name: "purge-unsaved", Does: "saves no snapshot of a cluster that it purges", Caught: []string{"purge"}, of: "purgeCluster", plan: withoutStage(sop.StepSnapshot)},
-		{Name: "ignore-unreachable", Does: "assumes that an unreachable host is lost", Caught: []string{"destroy-host-off"}, plan: forget("unreachable")},
-		{Name: "ignore-remembered", Does: "works on a different cluster than the inventory's", Caught: []string{"add-to-other-cluster"}, plan: forget("remembered-cluster")},
-		{Name: "ignore-inventory", Does: "writes the endpoints of a stale inventory", Caught: []string{"add-stale-inventory"}, plan: forget("inventory-agrees")},
-		{Name: "ignore-alarm", Does: "changes members under an alarm", Caught: []string{"alarm-raised"}, plan: forget("no-alarm", "quota-headroom")},
-		{Name: "ignore-ca", Does: "does not compare the CA with the members'", Caught: []string{"wrong-ca-on-a-member"}, plan: forget("ca", "certificates")},
-		{Name: "ignore-certificates", Does: "does not check the members' certificates", Caught: []string{"certificate-expired"}, plan: forget("certificates", "voters-answer", "ca")},
-		{Name: "ignore-clocks", Does: "does not compare clocks", Caught: []string{"clock-off"}, plan: forget("clocks")},
-
-		// the etcdrill process
-		{Name: "no-lock", Does: "takes no lock", Caught: []string{"second-operator-removes"}, plan: noLock},
-		{Name: "timeout-is-failure", Does: "assumes that a membership change that timed out was not applied", Caught: []string{"add-reply-lost", "remove-reply-lost"}, request: givingUp},
-		{Name: "believe-the-reply", Does: "continues after a failed promotion without reading the member list", Caught: []string{"leader-isolated-at-promote"},
-			request: pretending, plan: believing},
-		{Name: "stale-list", Does: "trusts a member list that no quorum confirmed", Caught: []string{"leader-that-has-lost-the-others"}, request: unconfirmed},
-		{Name: "same-token", Does: "creates every cluster with the same initial-cluster-token", Caught: []string{"old-member-after-destroy-and-create"}, procedure: sameToken},
-		{Name: "hash-at-zero", Does: "hashes the key space at revision 0", Caught: []string{"add-after-compaction"}, request: hashAtZero},
+	var all []Mutant
+	for _, m := range hook.Mutants() {
+		all = append(all, Mutant{Name: m.Name, Does: m.Does, Caught: m.Caught, bug: m})
 	}
+	return all
 }
 
 // MutantNamed returns the mutant with the given name.
@@ -183,71 +45,12 @@ func MutantNamed(name string) (Mutant, error) {
 }
 
 // Spoil applies the mutant to the requests that a site sends to its hosts.
-func (m Mutant) Spoil(s *sop.Site) {
-	if m.site != nil {
-		m.site(s)
-	}
-	if m.host == nil && m.conf == nil {
-		return
-	}
-	hosts := s.Hosts
-	s.Hosts = func(spec inventory.Host) (host.Host, error) {
-		h, err := hosts(spec)
-		if err != nil {
-			return nil, err
-		}
-		return &spoiltHost{Host: h, mutant: m, site: s, meant: map[string][]byte{}}, nil
-	}
-}
+func (m Mutant) Spoil(s *sop.Site) { m.bug.Spoil(s) }
 
 // Unary is the mutant's gRPC interceptor.
 func (m Mutant) Unary(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, call grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-	next := func() error { return call(ctx, method, req, reply, cc, opts...) }
-	if m.request == nil {
-		return next()
-	}
-	return m.request(ctx, method, req, next)
+	return m.bug.Unary(ctx, method, req, reply, cc, call, opts...)
 }
 
 // Procedure applies the mutant to a procedure.
-func (m Mutant) Procedure(p sop.Procedure) sop.Procedure {
-	if m.procedure != nil {
-		p = m.procedure(p)
-	}
-	if m.plan == nil && m.view == nil || m.of != "" && !strings.HasPrefix(p.String()+" ", m.of+" ") {
-		return p
-	}
-	return spoilt{p, m}
-}
-
-// A spoilt procedure applies a mutant to the plans of the procedure that it wraps.
-type spoilt struct {
-	sop.Procedure
-	mutant Mutant
-}
-
-// Unwrap lets the engine find the optional methods of the procedure.
-func (s spoilt) Unwrap() sop.Procedure { return s.Procedure }
-
-// Plan implements sop.Procedure.
-func (s spoilt) Plan(v sop.View) (sop.Plan, error) {
-	seen := v
-	if s.mutant.view != nil {
-		seen = s.mutant.view(v)
-	}
-	p, err := s.Procedure.Plan(seen)
-	if err != nil || p.Empty() {
-		return p, err
-	}
-	if see := s.mutant.view; see != nil {
-		through := func(c sop.Condition) sop.Condition { return func(v sop.View) error { return c(see(v)) } }
-		p = eachNeed(p, func(n sop.Safeguard) (sop.Safeguard, bool) { n.Holds = through(n.Holds); return n, true })
-	}
-	if s.mutant.plan != nil {
-		p = s.mutant.plan(p, v)
-		if !slices.ContainsFunc(p.Steps(), func(step sop.Step) bool { return step.Until(v) != nil }) {
-			return sop.Plan{}, nil // the mutant sees nothing to do; scenarios must detect the omission
-		}
-	}
-	return p, nil
-}
+func (m Mutant) Procedure(p sop.Procedure) sop.Procedure { return m.bug.Procedure(p) }

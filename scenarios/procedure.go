@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/scenarios/internal/hook"
 	"github.com/etcdrill/etcdrill/sop"
 )
 
@@ -100,7 +101,7 @@ func (p procedureRecord) checkMoment(at At) error {
 	if !p.hasStep(at) {
 		return fmt.Errorf("procedure %s has no step %q; it has %s", p.name, at.Step, strings.Join(p.stepNames(), ", "))
 	}
-	held := heldCalls()
+	held := hook.HeldCalls()
 	if at.State == Applied && !slices.ContainsFunc(at.ids(), func(id sop.StepID) bool { return held[id] != "" }) {
 		return fmt.Errorf("step %q has no state %q; these steps have it: %s", at.Step, Applied, strings.Join(stepNames(slices.Sorted(maps.Keys(held))), ", "))
 	}
@@ -172,6 +173,4 @@ func referenceSteps() []sop.StepID {
 		sop.StepRestartVIPManager, sop.StepWaitVIP, sop.StepRollBackVIPManager, sop.StepRestartAfterRollback, sop.StepCheckVIP)
 }
 
-func rollingSteps() []sop.StepID {
-	return []sop.StepID{sop.StepDaemonReload, sop.StepTransferLeader, sop.StepRestart, sop.StepWaitMember, sop.StepSoak}
-}
+func rollingSteps() []sop.StepID { return hook.RollingSteps() }

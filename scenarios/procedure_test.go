@@ -168,10 +168,10 @@ func TestOnlyTheLabExemptsAHostFromGoals(t *testing.T) {
 func TestMutantsOfOneProcedureLeaveOthersAlone(t *testing.T) {
 	m, err := MutantNamed("ca-without-restart")
 	require.NoError(t, err)
-	require.IsType(t, spoilt{}, m.Procedure(sop.RotateAuthority{Stride: sop.Trust}))
+	require.IsNotType(t, sop.RotateAuthority{}, m.Procedure(sop.RotateAuthority{Stride: sop.Trust}))
 	require.IsType(t, sop.RotateAuthority{}, m.Procedure(sop.RotateAuthority{Stride: sop.Sign}))
 	for _, m := range Mutants() {
-		require.True(t, m.of == "" || procedureOf(m.of).steps != nil, "%s is of %s", m.Name, m.of)
+		require.True(t, m.bug.Of == "" || procedureOf(m.bug.Of).steps != nil, "%s is of %s", m.Name, m.bug.Of)
 	}
 }
 
@@ -179,7 +179,7 @@ func TestMutantsKeepTheOptionalMethods(t *testing.T) {
 	m, err := MutantNamed("ignore-clocks")
 	require.NoError(t, err)
 	upgrade := m.Procedure(sop.Upgrade{Version: "3.7.3"})
-	require.IsType(t, spoilt{}, upgrade)
+	require.IsNotType(t, sop.Upgrade{}, upgrade)
 	target, ok := sop.ProcedureAs[sop.VersionTargeter](upgrade)
 	require.True(t, ok)
 	require.Equal(t, "3.7.3", target.Target())

@@ -18,8 +18,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"google.golang.org/grpc"
 
 	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/sop"
@@ -263,7 +261,7 @@ func TestMutantsForgetWhatThereIs(t *testing.T) {
 			source.Write(b)
 		}
 	}
-	b, err := os.ReadFile("mutant.go")
+	b, err := os.ReadFile("internal/hook/mutant.go")
 	require.NoError(t, err)
 	named := regexp.MustCompile(`forget\(((?:"[^"]*"(?:, )?)+)\)`).FindAllStringSubmatch(string(b), -1)
 	require.Greater(t, len(named), 20)
@@ -756,63 +754,6 @@ func TestLossIsHeldAgainstWhatWasTold(t *testing.T) {
 	require.ErrorContains(t, loss{From: 8, To: 8, Kept: 1, Lost: all[1:]}.judge(all), "c at revision 9, lost is true")
 	require.ErrorContains(t, loss{From: 8, To: 9, Kept: 2, Lost: all[2:]}.judge(all), "b at revision 8, lost is false")
 	require.ErrorIs(t, loss{From: 8, To: 9, Kept: 3}.judge(all), errLab, "nothing was tried")
-}
-
-// The etcdrill process pauses at each moment, and continues as the gate instructs.
-func TestGate(t *testing.T) {
-	dir := t.TempDir()
-	house, err := openGatehouse(dir)
-	require.NoError(t, err)
-	var met []string
-	attended := make(chan error, 1)
-	go func() {
-		attended <- house.attend(func(m Moment) verdict {
-			met = append(met, m.String())
-			return verdict{Lose: m.State == sop.Recorded}
-		})
-	}()
-	g, err := EnterGate(house.path)
-	require.NoError(t, err)
-	g.Point(sop.Point{Step: 1, Title: "add as learner", State: sop.Began})
-	g.Point(sop.Point{Step: 1, Title: "add as learner", State: sop.Recorded})
-	calls := 0
-	var answer error
-	call := func(method string) error {
-		return g.Unary(t.Context(), method, nil, nil, nil, func(context.Context, string, any, any, *grpc.ClientConn, ...grpc.CallOption) error {
-			calls++
-			return answer
-		})
-	}
-	require.NoError(t, call("/etcdserverpb.KV/Range"))
-	for _, answer = range []error{rpctypes.ErrGRPCUnhealthy, rpctypes.ErrGRPCTooManyLearners} { // nothing is applied
-		require.Equal(t, answer, call("/etcdserverpb.Cluster/MemberAdd"))
-		g.Point(sop.Point{Step: 1, Title: "add as learner", State: sop.Sent})
-		g.Point(sop.Point{Step: 1, Title: "add as learner", State: sop.Answered})
-	}
-	answer = rpctypes.ErrGRPCTimeout
-	require.Equal(t, answer, call("/etcdserverpb.Cluster/MemberAdd"), "there is no reply to lose")
-	answer = nil
-	require.ErrorContains(t, call("/etcdserverpb.Cluster/MemberAdd"), "deadline exceeded", "it was applied, and the reply lost")
-	require.NoError(t, call("/etcdserverpb.Cluster/MemberAdd"), "one reply, and no more")
-	require.Equal(t, 6, calls)
-	require.NoError(t, call("/etcdserverpb.KV/Compact"), "what it holds is changed as well")
-	require.NoError(t, g.Append(sop.Record{Step: 1, Title: "add as learner", State: sop.Done}))
-	require.NoError(t, g.Append(sop.Record{State: sop.Finished}))
-	require.NoError(t, g.conn.Close())
-	require.NoError(t, <-attended)
-	house.close()
-	require.Equal(t, []string{
-		"began: add as learner", "recorded: add as learner",
-		"sent: add as learner", "answered: add as learner", // for the rejected attempt, not the postponed one
-		"applied: add as learner", "applied: add as learner", "unheard: add as learner",
-		"applied: add as learner", "applied: add as learner", "done: add as learner",
-	}, met)
-
-	_, err = EnterGate(filepath.Join(dir, "none"))
-	require.ErrorContains(t, err, "connect to the step gate")
-	var none *Gate
-	none.Point(sop.Point{})
-	require.NoError(t, none.Append(sop.Record{Step: 1}))
 }
 
 func TestMoments(t *testing.T) {

@@ -2,6 +2,7 @@ package scenarios
 
 import (
 	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/scenarios/internal/hook"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/config"
 )
@@ -14,7 +15,7 @@ func reloadRows() []Scenario {
 		{Name: "restart-with-one-down", Suites: append([]string{"safeguard"}, suite...), Tier: PR,
 			Strikes: []Strike{from(fault.Crash(fault.Follower))}, Procedure: "restart", Ending: refuses("voters-answer")},
 		{Name: "restart-with-force-new-cluster", Suites: append([]string{"safeguard"}, suite...), Tier: PR,
-			Strikes:   []Strike{from(fault.Edit("10.10.10.11", config.ConfPath, "election-timeout:", forceNewCluster+"election-timeout:"))},
+			Strikes:   []Strike{from(fault.Edit("10.10.10.11", config.ConfPath, "election-timeout:", hook.ForceNewCluster+"election-timeout:"))},
 			Procedure: "restart", Ending: refuses("safe-settings")},
 		{Name: "restart-leader-killed-between", Suites: suite, Tier: PR,
 			Strikes: []Strike{at(before(sop.StepRestart).nth(2), fault.Kill(fault.Leader))}, Procedure: "restart", Ending: survives(sameAgain)},

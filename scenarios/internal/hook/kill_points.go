@@ -1,4 +1,4 @@
-package scenarios
+package hook
 
 import (
 	"encoding/json"

@@ -1,4 +1,4 @@
-package scenarios
+package hook
 
 import (
 	"bytes"
@@ -10,8 +10,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// forceNewCluster is the line that a manual recovery leaves in etcd.conf.
-const forceNewCluster = "force-new-cluster: true\n"
+// ForceNewCluster is the line that a manual recovery leaves in etcd.conf.
+const ForceNewCluster = "force-new-cluster: true\n"
 
 // overlookingForceNewCluster hides that line from a site. The Runner adds the safeguard
 // after a procedure has planned, so a mutant cannot take it out of the plan.
@@ -29,7 +29,7 @@ type overlookingHost struct{ host.Host }
 func (h overlookingHost) Look(ctx context.Context, q host.Question) (host.Facts, error) {
 	facts, err := h.Host.Look(ctx, q)
 	if f, ok := facts.Files[config.ConfPath]; ok {
-		f.Content = bytes.ReplaceAll(f.Content, []byte(forceNewCluster), nil)
+		f.Content = bytes.ReplaceAll(f.Content, []byte(ForceNewCluster), nil)
 		facts.Files[config.ConfPath] = f
 	}
 	return facts, err

@@ -1,4 +1,4 @@
-package scenarios
+package hook
 
 import (
 	"context"
@@ -15,6 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
 // A spoiltHost applies a mutant to the requests to a host. After the mutant writes a wrong
@@ -93,7 +94,11 @@ func withoutSelf(content string, h host.Host, _ *sop.Site) string {
 }
 
 func inventoried(content string, _ host.Host, s *sop.Site) string {
-	g, err := groupIn(s.Inventory, s.Group)
+	inv, err := inventory.Read(s.Inventory)
+	if err != nil {
+		return content
+	}
+	g, err := inv.Group(s.Group)
 	if err != nil {
 		return content
 	}

@@ -1,4 +1,4 @@
-package scenarios
+package hook
 
 import (
 	"context"
@@ -45,7 +45,12 @@ func blamingTheNetwork(p sop.Plan, v sop.View) sop.Plan {
 	return withoutStage(sop.StepSetAsideData)(p, v)
 }
 
-func withoutRestarts(p sop.Plan, v sop.View) sop.Plan { return skip(rollingSteps()...)(p, v) }
+func withoutRestarts(p sop.Plan, v sop.View) sop.Plan { return skip(RollingSteps()...)(p, v) }
+
+// RollingSteps returns the steps that restart one member.
+func RollingSteps() []sop.StepID {
+	return []sop.StepID{sop.StepDaemonReload, sop.StepTransferLeader, sop.StepRestart, sop.StepWaitMember, sop.StepSoak}
+}
 
 // eachNeed returns a plan in which f has changed or dropped each safeguard of the plan and of
 // its steps.
@@ -94,7 +99,7 @@ func having(id sop.StepID) func(sop.Stage) bool {
 	}
 }
 
-// withoutStage omits every executor that contains the given step.
+// withoutStage omits every stage that contains the given step.
 func withoutStage(id sop.StepID) func(sop.Plan, sop.View) sop.Plan {
 	return func(p sop.Plan, _ sop.View) sop.Plan {
 		p.Stages = slices.DeleteFunc(slices.Clone(p.Stages), having(id))
@@ -102,13 +107,13 @@ func withoutStage(id sop.StepID) func(sop.Plan, sop.View) sop.Plan {
 	}
 }
 
-// stageBefore moves the first executor that contains id before the first executor that contains
+// stageBefore moves the first stage that contains id before the first stage that contains
 // other.
 func stageBefore(id, other sop.StepID) func(sop.Plan, sop.View) sop.Plan {
 	return moveStage(id, func(stages []sop.Stage) int { return slices.IndexFunc(stages, having(other)) })
 }
 
-// stageAfter moves the first executor that contains id after the last executor that contains other.
+// stageAfter moves the first stage that contains id after the last stage that contains other.
 func stageAfter(id, other sop.StepID) func(sop.Plan, sop.View) sop.Plan {
 	return moveStage(id, func(stages []sop.Stage) int {
 		for i, stage := range slices.Backward(stages) {
@@ -128,7 +133,7 @@ func moveStage(id sop.StepID, place func([]sop.Stage) int) func(sop.Plan, sop.Vi
 			return p
 		}
 		moved := stages[from]
-		// Drop the executor's safeguards, because they enforce the original order.
+		// Drop the stage's safeguards, because they enforce the original order.
 		moved.Steps = slices.Clone(moved.Steps)
 		for i := range moved.Steps {
 			moved.Steps[i].Needs = nil
