@@ -35,7 +35,7 @@
 //	suites.go, suite_*.go      the built-in scenarios, one file per suite
 //	follow_remedy.go, mistakes.go   suite diagnosis: following the advice of status, and its faults
 //	kill_sweep.go, soak.go     scenarios generated from kill points and from the seed
-//	mutant*.go                 deliberate bugs that the scenarios must detect
+//	mutant*.go                 run the deliberate bugs of package internal/hook
 //
 // How it runs:
 //
@@ -46,10 +46,10 @@
 //	shell*.go                  run a user's shell command in a lab
 //	script*.go                 run a user's runbook, with faults at the events of cluster_events.go
 //	running_lab*.go            lab:shell, lab:exec, lab:fault and lab:logs
-//	gate.go, kill_points.go    pause or kill such a process at a step
+//	gate.go                    pause or kill such a process at a step, with package internal/hook
 //	fault_injector.go          inject and remove faults
 //	workload.go                the clients
-//	rig.go, lab_*.go           the embedded lab and the container lab
+//	rig.go, lab_*.go           create labs; package internal/backend has their common interface
 //	cluster*.go                queries to the members, and Cluster, for Go tests and checks
 //
 // What is checked:
