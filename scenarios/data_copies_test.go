@@ -150,6 +150,18 @@ func TestAdviceKeepsTheData(t *testing.T) {
 		in.stop(h10)
 		in.bootstrap(h10)
 	}
+	rotten := func(in incident, h string) { // in place, because etcd has the file open
+		file := in.file(h, "member/wal/0000000000000000-0000000000000000.wal")
+		content, err := os.ReadFile(file)
+		require.NoError(in.t, err)
+		f, err := os.OpenFile(file, os.O_WRONLY, 0)
+		require.NoError(in.t, err)
+		defer f.Close()
+		_, err = f.WriteAt([]byte("X"), int64(bytes.Index(content, []byte("value of old"))))
+		require.NoError(in.t, err)
+		_, err = run(in.t, in.Rig, sop.Restart{Since: time.Now()})
+		require.ErrorContains(in.t, err, "its WAL is damaged")
+	}
 	corrupted := func(in incident) {
 		in.stop(h11)
 		in.replace(in.file(h11, "member/snap/db"), "value of old", "value of odd")
@@ -231,6 +243,26 @@ func TestAdviceKeepsTheData(t *testing.T) {
 			require.NoError(in.t, os.CopyFS(in.file(h12, "member"), os.DirFS(in.file(h11, "member"))))
 			in.start(h11)
 		}},
+		{"damaged WAL under the only member", one, "data-not-on-disk", "", "", "old", func(in incident) { rotten(in, h10) }},
+		{"damaged WAL under one of three", three, "data-not-on-disk", "", "", "old", func(in incident) { rotten(in, h11) }},
+		{"every database is older than its raft snapshot", three, "majority-lost", "", "", "old", func(in incident) {
+			all, before := []string{h10, h11, h12}, map[string][]byte{}
+			in.stop(all...)
+			for _, h := range all {
+				before[h], _ = os.ReadFile(in.file(h, "member/snap/db"))
+				in.configure(h, "data-dir:", "snapshot-count: 5\ndata-dir:")
+			}
+			in.start(all...)
+			for range 20 {
+				in.put(h10, "old")
+			}
+			in.stop(all...)
+			for _, h := range all {
+				require.NoError(in.t, os.WriteFile(in.file(h, "member/snap/db"), before[h], 0o600))
+			}
+			_, err := run(in.t, in.Rig, sop.StartMember{Hosts: all})
+			require.Error(in.t, err)
+		}},
 		{"missing WAL", one, "majority-lost", "", "", "old", func(in incident) { in.stop(h10); in.remove(h10, "member/wal") }},
 		{"only data that was set aside", one, "majority-lost", "", "", "old", func(in incident) {
 			in.stop(h10)
@@ -288,6 +320,19 @@ func TestAdviceKeepsTheData(t *testing.T) {
 	}
 }
 
+func TestSettingsThatEtcdRejectsStopARestart(t *testing.T) {
+	in := newIncident(t, three)
+	in.configure(h11, "data-dir:", "log-format: loud\ndata-dir:")
+	r := in.report()
+	require.True(t, slices.ContainsFunc(r.Diagnoses, func(d sop.Diagnosis) bool { return d.ID == "settings-rejected" && d.Host == h11 }), r.Text())
+	require.Zero(t, r.Spare)
+	_, err := run(t, in.Rig, sop.Restart{Since: time.Now()})
+	require.ErrorContains(t, err, "loud")
+	in.configure(h11, "log-format: loud\n", "")
+	r = in.report()
+	require.False(t, r.NeedsAction(), r.Text())
+}
+
 func TestWritesAndCompactionCauseNoFalseAlarm(t *testing.T) {
 	in := newIncident(t, three)
 	c, err := in.client(h10, h11)
@@ -318,5 +363,6 @@ func TestWritesAndCompactionCauseNoFalseAlarm(t *testing.T) {
 		require.NoError(t, err)
 		r := sop.ReportOf(v)
 		require.Empty(t, r.Copies, r.Text())
+		require.NotContains(t, r.Text(), "data-not-on-disk")
 	}
 }

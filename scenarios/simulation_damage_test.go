@@ -45,6 +45,7 @@ func (s *simulation) damage(e incident.Event) {
 		incident.Reinstall:    {stop, wipe, start},
 		incident.Unlink:       {wipe},
 		incident.DamageWAL:    {stop, s.damageWAL, start},
+		incident.RotWAL:       {s.damageWAL},
 		incident.DamageDB:     {stop, func(h string) { s.overwrite(s.dataFile(h, "snap/db"), 0, 8192) }, start},
 		incident.LoseWrites:   {stop, s.loseWrites, start},
 		incident.ForceNew:     {stop, func(h string) { s.forceNew(h, start) }},

@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -221,6 +222,12 @@ func (s *simulation) unsound() error {
 		for _, file := range []string{s.dataFile(h, "snap/db"), s.configFile(h)} {
 			if _, err := os.Stat(file); err != nil {
 				return fmt.Errorf("%s would not restart: %w", h, err)
+			}
+		}
+		segments, _ := filepath.Glob(s.dataFile(h, "wal/*.wal"))
+		for _, file := range segments {
+			if content, _ := os.ReadFile(file); bytes.Contains(content, []byte("X"+simPrefix[1:])) { // see damageWAL
+				return fmt.Errorf("%s would not restart: its WAL is damaged", h)
 			}
 		}
 	}

@@ -1,12 +1,14 @@
 package scenarios
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -44,11 +46,16 @@ func TestSimulation(t *testing.T) {
 		run(t, in)
 		return
 	}
-	t.Run("start-limit", func(t *testing.T) { // systemd refused to start the rebuilt member
-		in, err := incident.Parse("3 yaml root; damage-db 2")
-		require.NoError(t, err)
-		run(t, in)
-	})
+	for name, text := range map[string]string{ // each has failed once
+		"start-limit":            "3 yaml root; damage-db 2",
+		"start-behind-partition": "5 pigsty new records; stop 0; partition 1 2 3; reinstall 2 3 4",
+	} {
+		t.Run(name, func(t *testing.T) {
+			in, err := incident.Parse(text)
+			require.NoError(t, err)
+			run(t, in)
+		})
+	}
 	for seed := *simFirst; seed < *simFirst+*simSeeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { run(t, incident.Draw(seed)) })
 	}
@@ -70,7 +77,8 @@ type simulation struct {
 	announced bool   // etcdrill has said that the advice loses data
 }
 
-func simulate(t *testing.T, in incident.Incident) error {
+// newSimulation builds a healthy cluster. Its lab lasts until down is called or the test ends.
+func newSimulation(t *testing.T, in incident.Cluster) (s *simulation, down func()) {
 	ctx := t.Context()
 	layouts := map[incident.Layout]string{incident.YAML: "percona", incident.Env: "debian", incident.Flags: "hard-way"}
 	start := Start{Hosts: in.Members, Spares: 1, Layout: layouts[in.Layout]}
@@ -78,9 +86,16 @@ func simulate(t *testing.T, in incident.Incident) error {
 	require.NoError(t, err)
 	rig, err := Build(ctx, RigSpec{Root: t.TempDir(), Executable: testBinary(t), Inventory: twin.founding, Spares: twin.spares, Crowded: true, layout: start.layout()})
 	require.NoError(t, err)
-	defer func() { require.NoError(t, rig.Lab.Down(ctx)) }()
-	s := &simulation{executor: &executor{rig: rig, dir: runDir(t.TempDir())}, t: t, hosts: rig.backend.Hosts(), sudo: in.Root, gone: map[string]bool{}, undo: map[string]func(){}, confirmed: keySet{}}
-	s.create(start, in.Cluster)
+	down = sync.OnceFunc(func() { require.NoError(t, rig.Lab.Down(context.WithoutCancel(ctx))) })
+	t.Cleanup(down)
+	s = &simulation{executor: &executor{rig: rig, dir: runDir(t.TempDir())}, t: t, hosts: rig.backend.Hosts(), sudo: in.Root, gone: map[string]bool{}, undo: map[string]func(){}, confirmed: keySet{}}
+	s.create(start, in)
+	return s, down
+}
+
+func simulate(t *testing.T, in incident.Incident) (err error) {
+	s, down := newSimulation(t, in.Cluster)
+	defer down()
 	for _, e := range in.Events {
 		s.write()
 		if !e.Kind.IsProcedure() {
@@ -91,7 +106,7 @@ func simulate(t *testing.T, in incident.Incident) error {
 	}
 	s.write()
 	if err = s.followStatus(); err != nil {
-		require.NoError(t, (&RunningLab{rig: rig}).Logs(ctx, "", 4, t.Output()))
+		require.NoError(t, (&RunningLab{rig: s.rig}).Logs(t.Context(), "", 4, t.Output()))
 	}
 	return err
 }

@@ -72,7 +72,7 @@ func copyOn(v View, name string) (copies.Copy, bool) {
 		return copies.Copy{}, false
 	case err != nil:
 		c.Kind, c.WALDamage = copies.Database, "the WAL is missing or has no valid header"
-	case exits.kind == crashDamaged && mentions(strings.ToLower(exits.line), "wal", "crc", "proto:"):
+	case exits.kind == crashDamaged && mentions(strings.ToLower(exits.line), "wal", "crc", "proto:", "failed to recover v3 backend", "does not match with snapshot"):
 		c.Kind, c.WALDamage = copies.Database, exits.line
 	}
 	return surveyed(v, c), true
@@ -246,6 +246,9 @@ func lostAtRestart(v View, name string) string {
 			return p.Deleted[0] + " was replaced by another file"
 		}
 	}
+	if damage := restartCheckOf(v, name).walDamage; damage != "" {
+		return "its WAL is damaged: " + damage
+	}
 	return ""
 }
 
@@ -262,7 +265,7 @@ func durableVoters(v View) (names []string) {
 
 // spareVoters is how many more voters may fail; negative if the quorum is lost.
 func spareVoters(v View) int {
-	voters := slices.DeleteFunc(durableVoters(v), func(h string) bool { return binaryProblem(v, h) != "" })
+	voters := slices.DeleteFunc(durableVoters(v), func(h string) bool { return binaryProblem(v, h)+restartCheckOf(v, h).rejected != "" })
 	return min(v.Votes().Spare(), max(0, tolerance(voters, brokenLinks(v), Quorum(len(v.Voters())))))
 }
 

@@ -21,7 +21,7 @@ func copyRules() []rule {
 		{id: "data-rolled-back", severity: SeverityCritical, explains: []string{"remembered-cluster"}, detect: rolledBack,
 			cause: "The members lost their data and formed a new cluster with the same ID, or were put back to an older state."},
 		{id: "data-not-on-disk", severity: SeverityCritical, explains: []string{"member-data", "last-copy"}, detect: notOnDisk,
-			cause: "The data directory of a running member was emptied, or its configuration now names another one."},
+			cause: "The data directory of a running member was emptied, its WAL is damaged, or its configuration now names another directory."},
 	}
 }
 
@@ -187,6 +187,9 @@ func notOnDisk(v View) (all []finding) {
 		}
 		f := finding{host: s.host, message: fmt.Sprintf("the member on %s would lose its data at the next restart: %s", s.host, why),
 			manual: "Do not restart it. If the data was moved, or a mount hides it, put it back and run status again."}
+		if restartCheckOf(v, s.host).walDamage != "" {
+			f.manual = "Do not restart it. Check the disk of that host."
+		}
 		own, _ := copyOn(v, s.host)
 		switch dir := dirWithLogOf(v, s); {
 		case dir != "":

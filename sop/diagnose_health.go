@@ -76,11 +76,7 @@ func tolerance(voters []string, broken []link, quorum int) int {
 	if len(broken) == 0 || spare < 0 {
 		return spare
 	}
-	canLead := func(a string) bool {
-		cutOff := func(b string) bool { return slices.Contains(broken, link{a, b}) || slices.Contains(broken, link{b, a}) }
-		return len(slices.DeleteFunc(slices.Clone(voters), cutOff)) >= quorum
-	}
-	if !slices.ContainsFunc(voters, canLead) {
+	if !slices.ContainsFunc(voters, func(h string) bool { return canLead(h, voters, broken, quorum) }) {
 		return -1
 	}
 	for i := range voters {

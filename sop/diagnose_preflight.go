@@ -66,7 +66,12 @@ func (a advice) procedure(v View) (Procedure, bool) {
 func (v View) wouldRefuse(a advice) *Refusal {
 	p, ok := a.procedure(v)
 	if !ok {
-		return v.firstRefusal(lastingNeeds(v, a), a.waived())
+		p, needs := a.recovery(v)
+		if r := v.firstRefusal(needs, a.waived()); r != nil || p == nil {
+			return r
+		}
+		v.waived = a.waived()
+		return v.refusalFor(p, v.waived)
 	}
 	if a.calls("startMember", "repairMember", "addMember") {
 		needs := []Safeguard{linked(strings.Split(a.args[1], ",")...)}
@@ -86,7 +91,7 @@ func (v View) wouldRefuse(a advice) *Refusal {
 // refusalFor returns the refusal that a procedure would meet before its first change, or nil.
 func (v View) refusalFor(p Procedure, waived []string) *Refusal {
 	plan, err := planFirst(p, v)
-	if r, refused := errors.AsType[*Refusal](err); refused {
+	if r, refused := errors.AsType[*Refusal](err); refused && !slices.Contains(v.assumed, r.Safeguard) {
 		return r
 	}
 	if plan.Empty() {
@@ -103,6 +108,9 @@ func (v View) refusalFor(p Procedure, waived []string) *Refusal {
 // time may repair, what only root can see, and hosts that were not observed.
 func (v View) firstRefusal(needs []Safeguard, waived []string) *Refusal {
 	for _, s := range needs {
+		if slices.Contains(v.assumed, s.Name) {
+			continue
+		}
 		why := s.unwaived(s.Holds(v), waived)
 		r, refused := errors.AsType[*Refusal](why)
 		if why != nil && v.examined && s.Passing == Electing { // Examine has already waited for an election
@@ -111,7 +119,8 @@ func (v View) firstRefusal(needs []Safeguard, waived []string) *Refusal {
 				return r
 			}
 		}
-		if !refused || s.Passing != Brief && !certain(why) {
+		lasting := v.examined && s.Name == sameList().Name // Examine has checked that twice
+		if !refused || s.Passing != Brief && !certain(why) && !lasting {
 			continue
 		}
 		if _, observed := v.Host(r.Host); r.Host != "" && !observed && slices.Contains([]string{"reachable", "references-reachable"}, s.Name) {
@@ -163,9 +172,6 @@ func (v View) withholdRefused(all []diagnosed) []diagnosed {
 		if first == "" {
 			r = v.wouldRefuse(d.remedy[at])
 		}
-		if r != nil && at > 0 && !aboutCluster(r) {
-			r = nil // what comes before the call removes this obstacle
-		}
 		if first == "" && r == nil {
 			r = d.shorten(v)
 		}
@@ -212,12 +218,6 @@ func (f *finding) checkChoices(v View) {
 			return
 		}
 	}
-}
-
-// aboutCluster reports whether a refusal is about the state of the whole cluster, which a
-// shell command on one host does not change.
-func aboutCluster(r *Refusal) bool {
-	return slices.Contains([]string{"quorum", "votes", "voters-answer", "no-alarm", "nothing-pending", "one-cluster", "inventory-agrees", "auth", "inventory-sound"}, r.Safeguard)
 }
 
 func (f *finding) withhold(why string) {

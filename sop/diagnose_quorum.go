@@ -222,7 +222,7 @@ func (v View) rebuildCluster() finding {
 		f.remedy = v.restoring(saved.Path)
 	case usable && !unread && (best.Kind == copies.Database || best.Kind == copies.SetAside || best.Kind == copies.Running && lostAtRestart(v, best.Host) != ""):
 		f.message += "; the best copy is " + best.String()
-		f.loses, f.remedy = "writes that are not in that database, such as the last ones in a damaged WAL", restoringFrom(v, best, majorityLost)
+		f.loses, f.remedy = "writes that are not in that database, such as those in a WAL that etcd cannot replay", restoringFrom(v, best, majorityLost)
 		if ours && !best.Verified {
 			f.manual += " If that database turns out to be damaged, restore " + saved.Path + "."
 		}

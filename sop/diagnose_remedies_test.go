@@ -89,7 +89,8 @@ func (c *remedyCase) resign(ca *pki.CA, validity time.Duration, usage ...x509.Ex
 	c.m.lay(config.ServerCertPath, "etcd", "etcd", 0o644, string(cert))
 }
 
-// remedyCases returns a case for each diagnosis that is not tested on real members.
+// remedyCases returns a case for each diagnosis that is not tested on real members. A further
+// remedy of the same diagnosis is named ID/NAME.
 func remedyCases() map[string]func(c *remedyCase) {
 	const year = 365 * 24 * time.Hour
 	return map[string]func(c *remedyCase){
@@ -132,6 +133,10 @@ func remedyCases() map[string]func(c *remedyCase) {
 			c.addSettings("broken: [", c.m.name)
 			c.byHand = func() { c.editConf(c.m.name, "broken: [", "") }
 		},
+		"settings-rejected": func(c *remedyCase) {
+			c.addRejectedSetting(c.m.name)
+			c.byHand = func() { c.editConf(c.m.name, "log-format: loud", "") }
+		},
 		"settings-drift": func(c *remedyCase) { c.setVars("etcd_election_timeout: 2000"); c.byHand = nil },
 		"settings-differ": func(c *remedyCase) {
 			c.addSettings("max-txn-ops: 256", c.m.name)
@@ -146,7 +151,12 @@ func remedyCases() map[string]func(c *remedyCase) {
 		"member-disk-full":         func(c *remedyCase) { c.exitsWith("no space left on device") },
 		"member-port-taken":        func(c *remedyCase) { c.exitsWith("address already in use") },
 		"member-permission-denied": func(c *remedyCase) { c.exitsWith("open /etc/etcd/server.key: permission denied") },
-		"member-binary-unusable":   func(c *remedyCase) { c.m.version = "3.6.16" },
+		"member-permission-denied/data": func(c *remedyCase) {
+			c.exitsWith("open " + databaseIn(config.DefaultDataDir) + ": permission denied")
+			c.m.mkdir(config.DefaultDataDir, "root", "root", 0o700)
+			c.byHand = nil
+		},
+		"member-binary-unusable": func(c *remedyCase) { c.m.version = "3.6.16" },
 		"member-slow": func(c *remedyCase) {
 			c.w.peril = func(_, what string) (f fault) {
 				if what == "status" {
@@ -211,6 +221,17 @@ func (c *remedyCase) execute(a advice) {
 		require.NoError(c.t, exec.Command("sh", "-c", a.shell).Run(), a.shell)
 		return
 	}
+	if a.shell != "" {
+		rest, ok := strings.CutPrefix(a.shell, "chown -R ")
+		require.True(c.t, ok, "the fake hosts cannot run %s", a.shell)
+		words, m := strings.Fields(rest), c.w.machines[a.host]
+		for _, dir := range words[1:] {
+			for _, name := range append(m.under(dir), dir) {
+				m.files[name].owner = strings.TrimSuffix(words[0], ":")
+			}
+		}
+		return
+	}
 	if a.calls("status", "inventory:check") {
 		return
 	}
@@ -234,7 +255,7 @@ func TestRemedyEndsItsDiagnosis(t *testing.T) {
 				c := &remedyCase{ground: g, m: g.w.machines[hosts[2]], newRun: g.operator}
 				prepare(c)
 				v := c.status()
-				named := func(d diagnosed) bool { return d.rule.id == id }
+				named := func(d diagnosed) bool { return d.rule.id == strings.Split(id, "/")[0] }
 				i := slices.IndexFunc(v.diagnose(), named)
 				require.NotEqual(g.t, -1, i, ReportOf(v).Text())
 				d := v.diagnose()[i]

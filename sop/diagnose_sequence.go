@@ -5,42 +5,79 @@ import (
 	"strings"
 )
 
-// A remedy is checked whole. Its first call gets all the safeguards of its procedure. A later one
-// gets those that the calls before it cannot satisfy, on the View that these are expected to leave.
+// A remedy is checked whole. Each call gets the safeguards of its procedure, on the View that the
+// calls before it are expected to leave. That View has only their effect on the members, so the
+// safeguards that they satisfy in other ways are skipped.
+
+// satisfiedBy lists those safeguards by target.
+var satisfiedBy = map[string][]string{
+	"stopMember":   {"stopped", "blank-host", "ports-free", "last-copy", "living-quorum", "silent-members"},
+	"removeMember": {"stopped", "blank-host", "last-copy", "member-data", "known-host", "inventory-agrees"},
+	"addMember":    {"inventory-agrees"},
+	"forgetHost":   {"reachable", "unreachable", "references-reachable", "votes", "inventory-agrees"},
+	"snapshot":     {"last-copy", "remembered-cluster"},
+	"compact":      {"alarm-cause", "disk"},
+	"defrag":       {"alarm-cause"},
+	"reloadConfig": {"alarm-cause"},
+	"rotateCerts":  {"ca", "certificates"},
+}
 
 // laterRefusal returns the first later call of a remedy that would be refused, and its index.
 func laterRefusal(v View, remedy []advice) (int, *Refusal) {
-	for i, a := range remedy {
-		// The inventory differs from the member list while members are rebuilt.
-		if r := v.firstRefusal(lastingNeeds(v, a), append(a.waived(), "inventory-agrees")); r != nil && i > 0 {
-			return i, r
+	for i := 1; i < len(remedy); i++ {
+		if v = expectedAfter(v, remedy[i-1]); len(remedy[i].args) > 0 {
+			if r := v.wouldRefuse(remedy[i]); r != nil {
+				return i, r
+			}
 		}
-		v = expectedAfter(v, a)
 	}
 	return len(remedy), nil
 }
 
-// lastingNeeds returns the safeguards of a call that are not about the files on its own hosts.
-func lastingNeeds(v View, a advice) []Safeguard {
+// recovery returns what a call that saves or rebuilds a cluster would run, as far as a View of
+// status can plan it, and further safeguards that do not need a plan. The procedure may be nil.
+func (a advice) recovery(v View) (Procedure, []Safeguard) {
+	building := []Safeguard{inventorySound(), notKubeadm(), clocksAgree(), noSecondCluster(), allStoppable(), linked(v.reachableNames()...)}
+	const token = "not-chosen-yet"
 	switch {
-	case a.calls("addMember"):
-		h := a.args[1]
-		return slices.Concat(clusterNeeds(h), membersReachable(v, h), []Safeguard{everyVoterAnswers(), canPromote(h), certificatesGiven(h), peersReach(h)})
-	case a.calls("removeMember"):
-		m, listed := removedBy(v, a)
-		if _, known := v.Wanted.Host(a.args[1]); known && len(v.Alarms()) == 0 { // a removal may disarm one
-			return RemoveMember{Host: a.args[1]}.needs(v, m, listed)
-		}
 	case a.calls("forgetHost"):
-		return []Safeguard{noSecondCluster()}
-	case a.calls("restore", "createCluster"):
-		needs := []Safeguard{inventorySound(), notKubeadm(), clocksAgree(), noSecondCluster(), allStoppable(), linked(v.reachableNames()...)}
-		if a.calls("createCluster") {
-			needs = append(needs, notMovedAway(false))
+		return nil, []Safeguard{inventorySound(), mayAdminister(), noSecondCluster()}
+	case a.calls("snapshot"):
+		p := Snapshot{File: a.args[1], Since: v.Taken}
+		p.From, _ = a.flag("from")
+		if name, file := p.source(); file == "" && (!answerOn(v, name).Answers() || answerOn(v, name).Learner) || p.From == "" {
+			return nil, []Safeguard{notKubeadm()} // the plan depends on WALs that status has not read
 		}
-		return needs
+		return p, nil
+	case a.calls("restore") && (v.Admin.Restoring == nil || v.Admin.Restoring.Done):
+		return Restore{File: a.args[1], Snapshot: expectedSnapshot(v, a.args[1]), Since: v.Taken, Token: token, Stamp: Stamp(v.Taken)}, building
+	case a.calls("restore"):
+		return nil, building
+	case a.calls("createCluster"):
+		building = append(building, notMovedAway(false))
+		if _, clean := a.flag("clean"); clean { // otherwise it may resume a run
+			return CreateCluster{Clean: new(true), Waive: a.waived(), Token: token, Stamp: Stamp(v.Taken)}, building
+		}
+		return nil, building
 	}
-	return nil
+	return nil, nil
+}
+
+// expectedSnapshot describes a snapshot that exists, or that an earlier call will save.
+func expectedSnapshot(v View, file string) Saved {
+	if s := v.Admin.Snapshot; s != nil && s.Path == file {
+		return *s
+	}
+	s := Saved{Path: file, Taken: v.Taken, Revision: v.Revision(), SHA256: strings.Repeat("0", 64)}
+	for _, h := range v.reachableNames() {
+		s.PeerURLs = append(s.PeerURLs, v.PeerURL(h))
+	}
+	for _, l := range v.Looks {
+		if l.Answers() && (s.Bytes == 0 || l.DBSize < s.Bytes) { // any of them may be the source
+			s.Bytes = l.DBSize
+		}
+	}
+	return s
 }
 
 // removedBy returns the member that a call of removeMember names.
@@ -53,6 +90,9 @@ func removedBy(v View, a advice) (Member, bool) {
 
 // expectedAfter returns the members and answers that are left after a call.
 func expectedAfter(v View, a advice) View {
+	if len(a.args) > 0 {
+		v.assumed = slices.Concat(v.assumed, satisfiedBy[a.args[0]])
+	}
 	var gone []memberState
 	switch {
 	case a.calls("removeMember"):
@@ -109,7 +149,7 @@ func disconnected(v View, name string) (seen bool) {
 		if !asked || h.Name == name {
 			continue
 		}
-		if !mentions(strings.ToLower(problem), "timeout", "timed out", "no route", "unreachable") {
+		if !mentions(strings.ToLower(problem), "timeout", "timed out", "deadline exceeded", "no route", "unreachable") {
 			return false
 		}
 		seen = seen || v.hostView(h.Name).Reachable()

@@ -16,6 +16,8 @@ func settingsRules() []rule {
 			cause: "A setting for a one-time recovery or for tests was left in a member's configuration."},
 		{id: "settings-unreadable", severity: SeverityWarning, detect: unreadableConfigurations,
 			cause: "A member's unit, environment file or configuration file is missing or cannot be understood."},
+		{id: "settings-rejected", severity: SeverityError, detect: rejectedConfigurations,
+			cause: "A running member's settings or binary were changed, and etcd exits when it is started with them."},
 		{id: "settings-drift", severity: SeverityWarning, detect: settingsDrift,
 			cause: "The inventory or a member's configuration was changed, and the other was not."},
 		{id: "settings-differ", severity: SeverityWarning, detect: differingSettings,
@@ -65,6 +67,16 @@ func unreadableConfigurations(v View) []finding {
 	for _, err := range unknown {
 		for _, r := range refusalsIn(err) { // what only root can read is listed as unknown
 			all = append(all, finding{host: r.Host, message: r.Found, manual: "Correct that on " + r.Host + ". Until then, no procedure starts etcd there."})
+		}
+	}
+	return all
+}
+
+func rejectedConfigurations(v View) (all []finding) {
+	for _, h := range v.Wanted.Hosts {
+		if why := restartCheckOf(v, h.Name).rejected; why != "" {
+			all = append(all, finding{host: h.Name, message: "the member on " + h.Name + " would not start again: " + why,
+				manual: "Do not restart it. Correct the setting in " + v.layout(h.Name).Conf + " or in its unit."})
 		}
 	}
 	return all

@@ -639,7 +639,7 @@ func (m *machine) try(t host.Trial) host.Tried {
 			return host.Tried{Status: 2, Said: said}
 		}
 	}
-	if !bytes.Contains(t.Config, []byte(config.Nowhere)) {
+	if !strings.Contains(string(t.Config)+fmt.Sprint(t.Env), config.Nowhere) {
 		return host.Tried{Status: 1, Said: "the fake's own rule: a trial had a data directory"}
 	}
 	return host.Tried{Status: 1, Said: `failed to list data directory","dir":"` + config.Nowhere}
@@ -744,8 +744,10 @@ func (m *machine) dial(to string) string {
 	}
 	other, ok := m.w.machines[address]
 	switch {
-	case m.deaf[to] || !ok || !other.on || m.w.tracksData && other != m && (m.apart || other.apart):
+	case m.deaf[to] || !ok || !other.on:
 		return "dial tcp " + to + ": i/o timeout"
+	case m.w.tracksData && other != m && (m.apart || other.apart):
+		return "connect to " + to + ": context deadline exceeded" // as in the embedded lab
 	case other.proc != nil && other.proc.listens(atoi(port)), other.listeners[atoi(port)] != "":
 		return ""
 	}

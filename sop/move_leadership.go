@@ -85,6 +85,9 @@ func (p MoveLeadership) heir(from string) Safeguard {
 			return &Refusal{certain: true, Host: p.To, Found: fmt.Sprintf("voter %s does not answer: %s", ID(m.ID), short(v.LookOf(m.ID).Problem)),
 				Needed: "an available voter", Hint: "bring the member back, or choose another one with -to=HOST"}
 		}
+		if cutOffFromQuorum(v, p.To) {
+			return &Refusal{certain: true, Host: p.To, Found: "this voter is not connected to a quorum", Needed: "a voter that reaches a quorum", Hint: "to check the links: status"}
+		}
 		return closeBehind(v, m)
 	}
 	return s

@@ -22,6 +22,17 @@ type copySurvey struct {
 	seen      copies.Copy
 	hidden    []hiddenPeer
 	unchecked []string
+	restarts  map[string]restartCheck // by host; see Site.checkRestarts
+	broken    []link                  // see Site.probeLinks
+}
+
+// amendSurvey returns v with a changed copy of its survey, which later Views share.
+func (s *Site) amendSurvey(v View, change func(*copySurvey)) View {
+	amended := *cmp.Or(v.survey, &copySurvey{})
+	change(&amended)
+	v.survey = &amended
+	s.survey.Store(v.survey)
+	return v
 }
 
 // surveyCopies returns v with a new copySurvey. It changes nothing.

@@ -82,6 +82,7 @@ func (s *Site) readLogOf(ctx context.Context, v View, c *copies.Copy) error {
 	}
 	if c.Log = []datadir.Entries{datadir.Committed(log)}; c.Kind == copies.Directory {
 		c.Term, c.Last, c.Commit, c.Empty = log.Last.Term, log.Last.Index, log.Commit, datadir.Unused(log)
+		c.RaftSnapshot = datadir.LastSnapshot(log)
 	}
 	return nil
 }
@@ -195,6 +196,13 @@ func (s *Site) readDatabaseOf(ctx context.Context, v View, c *copies.Copy, datab
 	}
 	c.Inspected, c.Verified, c.Keys, c.Peers, c.Voters = true, true, b.Keys, b.PeerURLs, b.Voters
 	c.Revision, c.Applied, c.Bound = max(b.Revision, b.Compacted, 1), b.Index, b.Index
+	if c.Kind == copies.Directory && b.Index != 0 && b.Index < c.RaftSnapshot {
+		// After a crash, the leader's database may still wait under this name.
+		received := path.Join(path.Dir(c.Path), fmt.Sprintf("%016x.snap.db", c.RaftSnapshot))
+		if facts, err := h.Look(ctx, host.Question{Globs: []string{received}}); err == nil && len(facts.Globs[received]) == 0 {
+			c.Kind, c.WALDamage = copies.Database, fmt.Sprintf("the database is at index %d, but the last raft snapshot is at %d", b.Index, c.RaftSnapshot)
+		}
+	}
 	if c.Kind != copies.Directory {
 		c.Term, c.Last, c.Commit = 0, b.Index, b.Index
 	}

@@ -19,7 +19,7 @@ func (s *Site) Examine(ctx context.Context) (View, error) {
 	}
 	v.examined = true
 	slow := s.slowHosts(ctx, v)
-	if len(slow) > 0 || v.Exists() && (!v.Linear || v.agreed() != nil || len(suspectLinks(v)) > 0) {
+	if len(slow) > 0 || v.Exists() && (!v.Linear || v.agreed() != nil || len(suspectLinks(v)) > 0 || sameList().Holds(v) != nil) {
 		if err := sleep(ctx, apart); err != nil {
 			return v, err
 		}
@@ -46,12 +46,12 @@ func (v View) allServe() bool {
 // Investigate returns v with what is too expensive to collect from a healthy cluster: the
 // logs of members that do not answer, whether they answer on their own hosts, and which
 // peer ports each host can reach. What a host does not report in time is left out. It also
-// compares the copies of the data.
+// compares the copies of the data, and checks that the members would start again.
 func (s *Site) Investigate(ctx context.Context, v View) View {
 	if missing, _ := v.drift(); len(missing) > 0 {
 		v.Admin.departing = s.departing()
 	}
-	return s.surveyCopies(ctx, s.investigateHosts(ctx, v))
+	return s.checkRestarts(ctx, s.surveyCopies(ctx, s.investigateHosts(ctx, v)), nil)
 }
 
 func (s *Site) investigateHosts(ctx context.Context, v View) View {

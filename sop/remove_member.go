@@ -282,7 +282,7 @@ func (v View) heir(from string, among ...string) (Member, bool) {
 	var longest time.Duration
 	for _, m := range v.LivingVoters() {
 		h, l := v.HostOf(m), v.LookOf(m.ID)
-		if h == from || len(among) > 0 && !slices.Contains(among, h) || l.Leader == 0 || l.Applied+MaxLag < head || distrusted(v, h) {
+		if h == from || len(among) > 0 && !slices.Contains(among, h) || l.Leader == 0 || l.Applied+MaxLag < head || distrusted(v, h) || cutOffFromQuorum(v, h) {
 			continue
 		}
 		// A member that has just started rejects membership changes for a while.
@@ -302,7 +302,11 @@ func hasHeir(from string, among ...string) Safeguard {
 	return Safeguard{Name: "heir", Show: "etcdctl endpoint status --cluster -w table", Passing: Electing,
 		Holds: func(v View) error {
 			if _, ok := v.heir(from, among...); !ok {
-				return fmt.Errorf("no other available voter%s is within %d entries of the leader", onOneOf(among), MaxLag)
+				linked := ""
+				if len(linksKnownBroken(v)) > 0 {
+					linked = " and connected to a quorum"
+				}
+				return fmt.Errorf("no other available voter%s is within %d entries of the leader%s", onOneOf(among), MaxLag, linked)
 			}
 			return nil
 		}}

@@ -29,8 +29,11 @@ func (r dataRules) appliesIn(v View) bool { return v.rulesOff&r == 0 }
 // planEffects is what a whole plan does to the copies.
 type planEffects struct {
 	founds, backsUp, confirmed, noCluster bool
-	started, promoted, expelled           []string // hosts
+	started, stopped, promoted, expelled  []string // hosts
 }
+
+// replaces reports whether the plan gives up the serving cluster, so that its quorum does not matter.
+func (e planEffects) replaces() bool { return e.founds || e.confirmed && e.noCluster }
 
 func effectsOf(p Plan) planEffects {
 	e := planEffects{confirmed: p.Consent != nil, noCluster: p.NoCluster}
@@ -40,6 +43,8 @@ func effectsOf(p Plan) planEffects {
 		switch {
 		case t.startsEtcd:
 			e.started = append(e.started, t.host)
+		case t.kind == ActStopEtcd:
+			e.stopped = append(e.stopped, t.host)
 		case t.kind == ActPromote:
 			e.promoted = append(e.promoted, t.host)
 		case t.kind == ActRemoveMember:
@@ -56,6 +61,9 @@ func (p Plan) guardData(v View) Plan {
 	for _, s := range open {
 		name := HostOfAct(s.Act)
 		reconfigured[name] = reconfigured[name] || s.ID == StepWriteConfig && dirWithLogOf(v, v.stateOf(name)) != ""
+		if kind := traitsOf(s.Act).kind; (kind == ActStopEtcd || kind == ActRestartEtcd) && !e.confirmed && !slices.Contains(e.expelled, name) {
+			p.Warnings = slices.Concat(p.Warnings, restartWarnings(v, name))
+		}
 		for _, need := range e.needs(v, s.Act) {
 			if need.Holds(v) != nil && !(reconfigured[name] && need.Name == hasItsData(name).Name) {
 				p.Needs = append(slices.Clip(p.Needs), need)
@@ -77,6 +85,13 @@ func (p Plan) guardData(v View) Plan {
 func (r *Runner) guardData(ctx context.Context, p Procedure, plan Plan, v View, a Act) error {
 	e := effectsOf(plan)
 	e.expelled = nil // a member that is still listed now counts
+	if !e.replaces() && voterTakenBy(v, a) != "" {
+		// A member that has just restarted needs a moment to connect. The guard reports the rest.
+		_ = r.patiently(ctx, func() (final bool, err error) {
+			v = r.Site.probeLinks(ctx, v)
+			return false, e.staysLinked(a).Holds(v)
+		}, r.looksAgain(p))
+	}
 	_, err := r.guard(ctx, p, plan, e.needs(v, a), v, HostOfAct(a))
 	return err
 }
@@ -94,6 +109,9 @@ func (e planEffects) needs(v View, a Act) (needs []Safeguard) {
 	}
 	if (t.founds || t.kind == ActRemoveFromInventory && e.noCluster) && ruleOneCluster.appliesIn(v) {
 		needs = append(needs, noSecondCluster())
+	}
+	if !e.replaces() && voterTakenBy(v, a) != "" && (t.kind != ActStopEtcd || !slices.Contains(e.expelled, t.host)) {
+		needs = append(needs, e.staysLinked(a))
 	}
 	if t.spreads && ruleAgreedSource.appliesIn(v) {
 		needs = append(needs, e.agreedSource(a))
@@ -124,8 +142,11 @@ func startsWithItsData(name string) Safeguard {
 	stopped := s.Holds
 	s.Holds = func(v View) error {
 		if why := lostAtRestart(v, name); why != "" {
-			return &Refusal{Host: name, Found: "the member is running, but would start again without its data: " + why, Needed: "the member's own data where its next start reads it",
-				Hint: "do not stop it; save its data with snapshot FILE, and status -sudo shows how to repair it"}
+			hint := "do not stop it; save its data with snapshot FILE, and status -sudo shows how to repair it"
+			if restartCheckOf(v, name).walDamage != "" { // status reads only the newest segment
+				hint = fmt.Sprintf("save its data with snapshot FILE; then restore that file or, if the other voters are a quorum: stopMember %[1]s; removeMember %[1]s -inventory=none; addMember %[1]s", name)
+			}
+			return &Refusal{Host: name, Found: "the member is running, but would start again without its data: " + why, Needed: "the member's own data where its next start reads it", Hint: hint}
 		}
 		if m, listed := v.At(name); v.Exists() && (!listed || m.pends()) {
 			return nil

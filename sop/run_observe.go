@@ -13,7 +13,7 @@ func (r *Runner) look(ctx context.Context, p Procedure, forReal bool) (v View, e
 	r.Site.survey.Store(nil)
 	defer func() {
 		if err == nil {
-			v, err = r.Site.surveyCopies(ctx, v), ctx.Err()
+			v, err = r.Site.surveyFor(ctx, p, r.Site.surveyCopies(ctx, v)), ctx.Err()
 		}
 	}()
 	r.Site.waived, r.Site.recovering = r.Waive, recovers(p)
@@ -31,6 +31,33 @@ func (r *Runner) look(ctx context.Context, p Procedure, forReal bool) (v View, e
 		return v, err
 	}
 	return r.survey(ctx, p, forReal)
+}
+
+// surveyFor adds the evidence that only a plan needs that takes a working member away.
+func (s *Site) surveyFor(ctx context.Context, p Procedure, v View) View {
+	plan, err := p.Plan(v)
+	if err != nil {
+		return v
+	}
+	e := effectsOf(plan)
+	var takes, stops bool
+	var returning []string // hosts whose WAL has to last
+	for _, step := range openSteps(plan, v) {
+		t := traitsOf(step.Act)
+		takes = takes || !e.replaces() && (voterTakenBy(v, step.Act) != "" || t.kind == ActTransferLeader)
+		if (t.kind == ActStopEtcd || t.kind == ActRestartEtcd) && answerOn(v, t.host).Answers() {
+			if stops = true; !e.confirmed && !slices.Contains(e.expelled, t.host) {
+				returning = append(returning, t.host)
+			}
+		}
+	}
+	if takes {
+		v = s.probeLinks(ctx, v)
+	}
+	if stops {
+		v = s.checkRestarts(ctx, v, returning)
+	}
+	return v
 }
 
 // survey observes everything that a plan is made from. Some hosts are observed twice,

@@ -2,6 +2,7 @@ package sop
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -118,7 +119,10 @@ func startNeeds(name string, reader func(View) *member.Reader) []Safeguard {
 	fsync := Safeguard{Name: "fsync", Show: show, Risk: riskOf("fsync"), Holds: off("unsafe-no-fsync")}
 	readable := Safeguard{Name: "settings-readable", Show: show, Risk: riskOf("settings-readable"),
 		Holds: func(v View) error {
-			_, err := reader(v).Resolve()
+			c, err := reader(v).Resolve()
+			if tried := restartCheckOf(v, name); err == nil && tried.rejected != "" && maps.Equal(tried.settings, c.Values) {
+				return &Refusal{Host: name, Found: tried.rejected, Needed: "settings that etcd accepts", Hint: "correct them on " + name + " and run the same command again; the member is still running"}
+			}
 			if err == nil || isHidden(err) {
 				return err
 			}

@@ -105,6 +105,10 @@ func keepsSpare(id uint64) Safeguard {
 				return nil // removing a dead voter does not reduce failure tolerance
 			}
 			n := v.Votes()
+			if n.RemoveLiving() == Allowed && tolerance(workingVoters(v, v.HostOf(m)), linksKnownBroken(v), Quorum(n.Voters-1)) == 0 {
+				return &Refusal{Host: v.HostOf(m), Found: "links between the remaining voters are broken, so the cluster would tolerate no failure",
+					Needed: "a cluster that still tolerates one failure", Hint: "repair the links first (status shows them), or add -waive=spare"}
+			}
 			if n.RemoveLiving() != NoSpare {
 				return nil
 			}

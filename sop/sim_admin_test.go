@@ -83,7 +83,7 @@ func (s *simulation) runRemedies(found []diagnosed) (acted bool) {
 			// A start may reveal a fault that nothing showed before.
 			if r, refused := errors.AsType[*Refusal](err); refused && sawAll {
 				s.violates(adviceAllowed, "%s: %s is refused by %s", d.rule.id, a.args[0], r.Safeguard)
-			} else if err != nil && sawAll && !a.calls("startMember", "repairMember") {
+			} else if err != nil && sawAll && !a.calls("startMember", "repairMember") || s.waitedInVain(err) {
 				s.violates(adviceAllowed, "%s: %s", d.rule.id, a.args[0])
 			}
 			if err != nil {
@@ -93,6 +93,14 @@ func (s *simulation) runRemedies(found []diagnosed) (acted bool) {
 		}
 	}
 	return acted
+}
+
+// waitedInVain reports whether a command has timed out for a reason that could be seen: not a crash,
+// and without root only a partition.
+func (s *simulation) waitedInVain(err error) bool {
+	visible := s.Root || slices.ContainsFunc(hosts, func(h string) bool { return s.w.machines[h].apart })
+	_, crashes := errors.AsType[*Falling](err)
+	return err != nil && visible && !crashes && strings.Contains(err.Error(), "timed out after")
 }
 
 var listAdvice = regexp.MustCompile(`add [\d., ]+ to the inventory`)

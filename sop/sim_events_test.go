@@ -180,8 +180,12 @@ func (s *simulation) damage(e incident.Event) {
 	}
 }
 
+func (s *simulation) walOn(m *machine) *node {
+	return m.files[strings.Replace(walPath, config.DefaultDataDir, s.dataDir, 1)]
+}
+
 func (s *simulation) damageHost(kind incident.Kind, m *machine) {
-	db, log := m.files[databaseIn(s.dataDir)], m.files[strings.Replace(walPath, config.DefaultDataDir, s.dataDir, 1)]
+	db, log := m.files[databaseIn(s.dataDir)], s.walOn(m)
 	switch kind {
 	case incident.Reboot:
 		m.powerOff()
@@ -194,7 +198,7 @@ func (s *simulation) damageHost(kind incident.Kind, m *machine) {
 		m.apart = true
 	case incident.Wipe, incident.Reinstall, incident.Unlink:
 		require.NoError(s.t, m.do(host.Delete{Path: s.dataDir + "/member"}))
-	case incident.DamageWAL:
+	case incident.DamageWAL, incident.RotWAL:
 		if log != nil {
 			log.damaged = true
 		}

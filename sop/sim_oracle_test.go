@@ -122,7 +122,7 @@ func (s *simulation) faults() (visible, other string) {
 			return m.name + " is not a working voter", ""
 		case keysOf(m.proc.data.writes) != keys:
 			return m.name + " has other data than the leader", ""
-		case err != nil || m.files[databaseIn(conf.DataDir)] == nil:
+		case err != nil || m.files[databaseIn(conf.DataDir)] == nil || s.walOn(m) != nil && s.walOn(m).damaged:
 			if other = m.name + " would not come back from a restart"; s.Root {
 				return other, ""
 			}

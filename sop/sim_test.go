@@ -132,6 +132,8 @@ func TestSimulationRegressions(t *testing.T) {
 		"only a snapshot names the cluster":     "1 pigsty records; addMember @23; unlist 0",
 		"no leader for addMember":               "2 pigsty root; partition 0; unlist 1",
 		"the only data is not in the inventory": "4 yaml new root; reinstall 0 2 3; unlist 1",
+		"a damaged WAL under the only member":   "1 pigsty root; rot-wal 0; restart",
+		"a damaged WAL under a majority":        "3 env root records; rot-wal 0 1; stopMember 0",
 		"corrupt beside wiped":                  "5 pigsty root; lose-writes 0; wipe 1",
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -119,11 +119,12 @@ func reloadForStart(v View, h string) []Step {
 }
 
 // awaitMembers waits until the members on some hosts serve. etcd serves nobody before it
-// has a quorum, so there is no wait if these members are too few for one.
+// has a quorum, so there is no wait if these members and those that they can reach are too few
+// for one.
 func awaitMembers(v View, names []string) Stage {
 	stage := Stage{Title: "wait for the members"}
 	up := v.statesWhere(func(s memberState) bool {
-		return !s.member.Learner && (s.alive || slices.Contains(names, s.host) || s.waitsForQuorum())
+		return !s.member.Learner && !disconnected(v, s.host) && (s.alive || slices.Contains(names, s.host) || s.waitsForQuorum())
 	})
 	if !v.Linear && len(up) < Quorum(v.size()) || v.denied() != nil {
 		return stage

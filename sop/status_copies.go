@@ -81,7 +81,7 @@ func uncheckedData(v View) (all []string) {
 	if len(hidden) > 0 {
 		all = append(all, "not known without root: whether "+strings.Join(hidden, ", ")+" would restart with the data")
 	}
-	return append(all, v.survey.unchecked...)
+	return slices.Concat(all, v.survey.unchecked, uncheckedRestarts(v))
 }
 
 func sharesHash(a, b copies.Copy) bool {

@@ -60,6 +60,8 @@ type View struct {
 	passwordProblem string    // why the members' etcd.pass could not be used
 	// waived are the safeguards that the run waives, for plans that depend on them.
 	waived []string
+	// assumed are the safeguards that the earlier commands of a remedy satisfy; see expectedAfter.
+	assumed []string
 	// recovering is set during a restore or a repair; see recovers.
 	recovering bool
 	restores   bool // the procedure is a restore

@@ -9,7 +9,7 @@ type Kind string
 const (
 	Running   Kind = "running"   // a member that answers
 	Directory Kind = "directory" // the data directory of a member that does not answer
-	Database  Kind = "database"  // such a directory, whose WAL is damaged or missing
+	Database  Kind = "database"  // such a directory, whose WAL is damaged, missing or does not continue the database
 	SetAside  Kind = "set aside" // a database that an earlier run moved away
 	Snapshot  Kind = "snapshot"  // a backup on the admin host
 	Seen      Kind = "last seen" // no data: how far the cluster was at the end of the last run
@@ -25,6 +25,8 @@ type Copy struct {
 
 	Term, Last uint64 // of its last raft entry
 	Commit     uint64 // the highest index that it knows to be committed
+	// RaftSnapshot is the index after which etcd replays the WAL. The database must reach it.
+	RaftSnapshot uint64
 	// Revision includes every entry up to index Applied, and none after index Bound. The
 	// two differ for a running member, which cannot report them in the same instant.
 	Revision       int64

@@ -50,6 +50,7 @@ type RaftLog struct {
 
 	runs     []run   // terms of the entries that were read, in order
 	entries  Entries // those that were read
+	snapshot uint64  // index of the last raft snapshot that was read
 	restored bool    // it begins at a snapshot
 	dir      string  // directory of the segments
 	segment  string  // name of the last segment
@@ -78,6 +79,15 @@ func (l RaftLog) termAt(index uint64) (term uint64, known bool) {
 		}
 	}
 	return term, known
+}
+
+// LastSnapshot returns the index of the raft snapshot from which etcd would start, or zero if it is
+// not among the records that were read.
+func LastSnapshot(l RaftLog) uint64 {
+	if l.snapshot > l.Commit { // etcd ignores it
+		return 0
+	}
+	return l.snapshot
 }
 
 // reaches reports whether the entries were read back to the commit index.
@@ -185,6 +195,8 @@ type logReader struct {
 	// may leave the snapshot record without its hard state. The snapshot then counts as never
 	// received.
 	before *RaftLog
+	// verifying is set to check only the framing and the checksums.
+	verifying bool
 }
 
 // maxRecord is the largest record length that is accepted as valid.
@@ -210,8 +222,12 @@ func (r *logReader) segment(name string, in io.Reader, last bool) error {
 			break
 		}
 	}
-	if _, err := io.Copy(io.Discard, b); err != nil { // the preallocated space
-		return fmt.Errorf("%w: %s: %w", ErrLog, name, err)
+	rest := io.Discard
+	if r.verifying {
+		rest = unusedSpace{}
+	}
+	if _, err := io.Copy(rest, b); err != nil { // the preallocated space
+		return fmt.Errorf("%w: %s at %d: %w", ErrLog, name, r.log.offset, err)
 	}
 	if !r.begun {
 		return fmt.Errorf("%w: %s: the file is empty", ErrLog, name)
@@ -273,6 +289,9 @@ func (r *logReader) next(b *bufio.Reader, last bool) (bool, error) {
 		r.log.crc = crc
 	}
 	r.log.offset += 8 + size + pad
+	if r.verifying && rec.kind >= metadataRecord && rec.kind <= snapshotRecord {
+		return true, nil
+	}
 	return true, r.take(rec)
 }
 
@@ -317,6 +336,7 @@ func (r *logReader) take(rec record) error {
 		return r.entry(Position{Term: n[2], Index: n[3]})
 	case snapshotRecord: // a walpb.Snapshot
 		n, err := numbers(rec.data)
+		l.snapshot = n[1]
 		if err == nil && n[1] > max(l.Last.Index, r.floor) { // received from a leader; a local snapshot covers only existing entries
 			l.restored = true
 			before := *l

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"go.etcd.io/etcd/client/pkg/v3/tlsutil"
 )
 
 // A Class says how a setting relates to the cluster.
@@ -140,6 +142,17 @@ func (k Key) Parse(text string) (string, error) {
 	}
 	if allowed := enumerations[k.Name]; allowed != nil && text != "" && !slices.Contains(allowed, text) {
 		return "", fmt.Errorf("%s must be one of %s, not %q", k, strings.Join(allowed, ", "), text)
+	}
+	// etcd checks these only after it has opened its data, which a trial start does not.
+	if kind, _, _ := strings.Cut(text, ","); k.Name == "auth-token" && !slices.Contains([]string{"", "simple", "jwt"}, kind) {
+		return "", fmt.Errorf("%s must begin with simple or jwt, not %q", k, kind)
+	}
+	if k.Name == "cipher-suites" {
+		for _, name := range Items(text) {
+			if _, known := tlsutil.GetCipherSuite(name); !known {
+				return "", fmt.Errorf("%s has the unknown cipher suite %q", k, name)
+			}
+		}
 	}
 	switch k.Type {
 	case Bool:

@@ -22,7 +22,7 @@ func Draw(seed uint64) Incident {
 	}
 	for range pick(r, 1, 2, 2, 3) {
 		in.Events = append(in.Events, in.event(r, pick(r, Stop, Stop, Reboot, LoseHost, LoseHost, Hide, Partition, Wipe, Reinstall, Reinstall,
-			Unlink, DamageWAL, DamageDB, LoseWrites, ForceNew, DeleteConfig, RemoveByHand, AddByHand, Unlist)))
+			Unlink, DamageWAL, RotWAL, DamageDB, LoseWrites, ForceNew, DeleteConfig, RemoveByHand, AddByHand, Unlist)))
 	}
 	if r.IntN(3) == 0 {
 		e := in.event(r, pick(r, Restart, Snapshot, StartMember, StopMember, MoveLeader, ForgetHost, RemoveMember, AddMember))
@@ -42,7 +42,7 @@ func (c Cluster) event(r *rand.Rand, k Kind) Event {
 	switch k {
 	case AddMember, AddByHand, Restart, Snapshot:
 		return Event{Kind: k}
-	case Stop, Reboot, Hide, Wipe, Reinstall, Unlink, DamageWAL, ForceNew:
+	case Stop, Reboot, Hide, Wipe, Reinstall, Unlink, DamageWAL, RotWAL, ForceNew:
 		n = pick(r, 1, 1, 1, c.Members/2+1, c.Members/2+1, c.Members)
 	case LoseHost, Partition, DamageDB:
 		n = pick(r, 1, 1, c.Members/2+1)

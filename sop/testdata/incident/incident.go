@@ -73,6 +73,7 @@ const (
 	Reinstall    Kind = "reinstall"         // Wipe and start, as a playbook does
 	Unlink       Kind = "unlink"            // delete DATA/member under the running process
 	DamageWAL    Kind = "damage-wal"        // stop, change a byte in a late WAL record, start
+	RotWAL       Kind = "rot-wal"           // change that byte under the running process
 	DamageDB     Kind = "damage-db"         // stop, overwrite the start of the database, start
 	LoseWrites   Kind = "lose-writes"       // stop, delete the newest revisions but keep consistent_index, start
 	ForceNew     Kind = "force-new-cluster" // restart once with that setting, and take it out again

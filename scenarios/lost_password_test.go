@@ -1,0 +1,54 @@
+package scenarios
+
+import (
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/testdata/incident"
+)
+
+func TestLostRootPasswordIsReplaced(t *testing.T) {
+	SkipIfShort(t)
+	if _, err := exec.LookPath("openssl"); err != nil || !HasNamespaces(t) {
+		t.Skip("NOT TESTED: the remedy needs openssl and namespaces")
+	}
+	s, _ := newSimulation(t, incident.Cluster{Members: 3, Layout: incident.Pigsty, Records: true})
+	as := func(password string, args ...string) Outcome {
+		o, err := s.rig.Command(t.Context(), Command{Args: args, Env: map[string]string{"ETCDCTL_USER": "root", "ETCDCTL_PASSWORD": password}, Out: s.dir.path("command")})
+		require.NoError(t, err)
+		return o
+	}
+	o := as("forgotten", "enableAuth")
+	require.Zero(t, o.Status, o.Stderr)
+	due, err := needingAction(as("new-secret", "status", "-json", "-check", "-sudo"))
+	require.NoError(t, err)
+	require.Equal(t, "credentials-rejected", due[0].ID)
+
+	const setting, next = "  client-cert-auth: true\n", "  cert-file:" // the clients' section comes first
+	for _, line := range due[0].Choices[0].Commands {
+		h, command, _ := strings.Cut(strings.TrimPrefix(line, "# on "), ": ")
+		switch {
+		case strings.Contains(command, "set client-cert-auth to true"):
+			s.editConfig(h, func(text string) string { return strings.Replace(text, next, setting+next, 1) })
+		case strings.Contains(command, "undo that change"):
+			s.editConfig(h, func(text string) string { return strings.Replace(text, setting, "", 1) })
+		case strings.HasPrefix(command, "systemctl restart"):
+			require.NoError(t, s.rig.Lab.Host(h).Do(t.Context(), host.Systemctl{Verb: host.Restart, Unit: config.UnitName}))
+		default:
+			if command, prompts := strings.CutPrefix(line, "# with lab:exec: "); prompts {
+				line = "echo new-secret | " + command + " --interactive=false"
+			}
+			o, err := s.attendShell(t.Context(), s.dir.path("shell"), shellSpec{line: line}, nil)
+			require.NoError(t, err)
+			require.Zero(t, o.Status, "%s\n%s", line, o.Stderr)
+		}
+	}
+	o = as("new-secret", "status", "-check")
+	require.Equal(t, sop.ExitOK, o.Status, o.Stdout)
+}
