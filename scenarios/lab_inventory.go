@@ -17,11 +17,21 @@ import (
 // variables and without secrets (see inventory.Inventory.Twin), adapted by ForLab. Spares
 // are hosts that may be added to the group. It also says what was set aside, and why.
 func TwinInventory(ctx context.Context, inv *inventory.Inventory, group string, spares []string, etcds ...string) (text []byte, left []string, err error) {
+	return twinInventory(ctx, inv, inv.Twin, group, spares, etcds)
+}
+
+// TwinInventoryForScripts is TwinInventory for a lab in which users' commands run. It also has
+// the variables that only they use; see inventory.Inventory.TwinForScripts.
+func TwinInventoryForScripts(ctx context.Context, inv *inventory.Inventory, group string, spares []string, etcds ...string) (text []byte, left []string, err error) {
+	return twinInventory(ctx, inv, inv.TwinForScripts, group, spares, etcds)
+}
+
+func twinInventory(ctx context.Context, inv *inventory.Inventory, write func(context.Context, string, ...string) ([]byte, error), group string, spares, etcds []string) (text []byte, left []string, err error) {
 	g, err := inv.Group(group)
 	if err != nil {
 		return nil, nil, err
 	}
-	if text, err = inv.Twin(ctx, group, spares...); err != nil {
+	if text, err = write(ctx, group, spares...); err != nil {
 		return nil, nil, err
 	}
 	text, left = ForLab(text, g, etcds...)

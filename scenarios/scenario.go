@@ -64,6 +64,7 @@ type Scenario struct {
 	violations  []string      // the checks that must fail
 
 	shellChecks   bool          // some of its Inspections are shell commands
+	packages      []string      // more etcd versions that the hosts can install
 	scriptTimeout time.Duration // 0 is defaultScriptTimeout
 
 	inventoryPath string  // of Start.Inventory, as the user wrote it
@@ -126,6 +127,8 @@ type Start struct {
 	// autobase, kubespray, debian, percona or hard-way. It excludes Inventory, Vars, Infra,
 	// Blank and Users. If it is empty, createCluster installs the cluster.
 	Layout string
+
+	forScripts bool // users' commands run in the lab
 }
 
 // versions returns the etcd versions that a scenario uses.
@@ -134,7 +137,7 @@ func (s Scenario) versions() []string {
 		return nil
 	}
 	all := []string{s.Start.Etcd}
-	for _, c := range slices.Concat(s.Start.Before, []string{s.Procedure}, s.Ending.Then) {
+	for _, c := range slices.Concat(s.packages, s.Start.Before, []string{s.Procedure}, s.Ending.Then) {
 		for _, w := range strings.Fields(c) {
 			if slices.Contains(image.Versions(), w) && !slices.Contains(all, w) {
 				all = append(all, w)

@@ -45,6 +45,7 @@ func (f *scenarioFile) keys() yamlKeys {
 		"group":       nil,
 		"hosts":       func(n *yaml.Node) { f.sc.Start.SpareHosts = f.hosts(n) },
 		"etcd":        f.version,
+		"versions":    nil,
 		"snapshot":    f.snapshot,
 		"lab":         f.lab,
 		"before":      nil,
@@ -129,6 +130,7 @@ func (f *scenarioFile) read(ctx context.Context, root *yaml.Node, inventories *i
 	f.name(root)
 	hasInventory := f.inventory(ctx, root, inventories)
 	f.commands(root)
+	f.versions()
 	f.faults(hasInventory)
 	for _, key := range []string{"members", "voters"} {
 		if n := f.at[key]; n != nil && hasInventory {
@@ -260,6 +262,16 @@ func (f *scenarioFile) lab(n *yaml.Node) {
 func (f *scenarioFile) version(n *yaml.Node) {
 	if v := f.text(n); v != "" && f.knownVersion(n, v) {
 		f.sc.Start.Etcd = v
+	}
+}
+
+// versions reads what the hosts can install. Only hosts with a named version have packages.
+func (f *scenarioFile) versions() {
+	for _, n := range f.items("versions") {
+		if v := f.text(n); v != "" && f.knownVersion(n, v) {
+			f.sc.packages = append(f.sc.packages, v)
+			f.sc.Start.Etcd = cmp.Or(f.sc.Start.Etcd, machine.EmbeddedVersion())
+		}
 	}
 }
 

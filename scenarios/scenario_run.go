@@ -132,6 +132,7 @@ func Play(ctx context.Context, sc Scenario, spec PlaySpec) Result {
 		}
 	}
 	seed := seedOf(spec.Seed, sc.Name)
+	sc.Start.forScripts = sc.usesShell()
 	t, err := sc.Start.twin(ctx)
 	if err != nil {
 		return end(Infra, "%v", err)

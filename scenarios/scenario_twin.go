@@ -80,7 +80,11 @@ func groupOf(content []byte, group string) (*inventory.Group, error) {
 // copyInventory gives a twin the user's inventory. Faults and checks expect etcd's unit and
 // files where Pigsty has them, so variables that name other places are disabled.
 func (s Start) copyInventory(ctx context.Context, t *twin) (err error) {
-	if t.inventory, t.unknown, err = TwinInventory(ctx, s.Inventory, s.group(), s.SpareHosts, cmp.Or(s.Etcd, machine.EmbeddedVersion())); err != nil {
+	write := TwinInventory
+	if s.forScripts {
+		write = TwinInventoryForScripts
+	}
+	if t.inventory, t.unknown, err = write(ctx, s.Inventory, s.group(), s.SpareHosts, cmp.Or(s.Etcd, machine.EmbeddedVersion())); err != nil {
 		return err
 	}
 	g, err := groupOf(t.inventory, s.group())

@@ -49,8 +49,11 @@ func (r *Rig) startShell(ctx context.Context, spec shellSpec) (_ *shellProcess, 
 	if err != nil {
 		return nil, err
 	}
-	lab, closeLab := r.Lab, func() error { return nil }
-	p := &shellProcess{tools: tools, release: func() error { return errors.Join(closeLab(), os.RemoveAll(tools)) }}
+	lab, closeLab, files := r.Lab, func() error { return nil }, &standIns{}
+	p := &shellProcess{tools: tools, release: func() error {
+		files.release()
+		return errors.Join(closeLab(), os.RemoveAll(tools))
+	}}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, p.release())
@@ -63,7 +66,10 @@ func (r *Rig) startShell(ctx context.Context, spec shellSpec) (_ *shellProcess, 
 	}
 	if spec.host != "" {
 		c.Dir = "/root"
+	} else if files, err = r.standIns(tools, c.Dir, spec.line); err != nil {
+		return nil, fmt.Errorf("hide production's files: %w", err)
 	}
+	c.Replace = files.replace
 	if r.layout != nil {
 		c.HostsFile = filepath.Join(tools, shellHosts)
 	}

@@ -27,7 +27,6 @@ const (
 	shellRC      = "rc"               // read by bash first
 	shellHosts   = "hosts"            // the host names of a layout
 	shellProgram = "libexec/etcdrill" // the etcdrill binary
-	shellEtcdctl = "libexec/etcdctl"  // a link to it
 )
 
 // toolPath is the path of a file in the tools directory, as the shell sees it.
@@ -56,7 +55,7 @@ func (r *Rig) writeTools(dir string, spec shellSpec) ([]string, error) {
 	}
 	files[shellHosts] = r.layout.HostsFile()
 	files[shellProgram] = "" // Confine mounts the binary here
-	for name, script := range r.toolScripts(spec) {
+	for name, script := range r.toolScripts(spec, env) {
 		files["bin/"+name] = "#!/bin/sh\n" + script + "\n"
 	}
 	var errs []error
@@ -64,7 +63,9 @@ func (r *Rig) writeTools(dir string, spec shellSpec) ([]string, error) {
 		name = filepath.Join(dir, name)
 		errs = append(errs, os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, []byte(content), 0o700))
 	}
-	errs = append(errs, os.Symlink(path.Base(shellProgram), filepath.Join(dir, shellEtcdctl)))
+	for _, name := range []string{"etcdctl", "etcdutl"} { // the binary acts as the program that it is called as
+		errs = append(errs, os.Symlink(path.Base(shellProgram), filepath.Join(dir, "libexec", name)))
+	}
 	if spec.gated {
 		errs = append(errs, syscall.Mkfifo(filepath.Join(dir, gateArrive), 0o600), syscall.Mkfifo(filepath.Join(dir, gateProceed), 0o600))
 	}
@@ -72,7 +73,7 @@ func (r *Rig) writeTools(dir string, spec shellSpec) ([]string, error) {
 }
 
 // toolScripts returns the commands that come first on the PATH of a shell, by name.
-func (r *Rig) toolScripts(spec shellSpec) map[string]string {
+func (r *Rig) toolScripts(spec shellSpec, env map[string]string) map[string]string {
 	gate := ""
 	if spec.gated {
 		gate = fmt.Sprintf("true >%s; true >%s\n", toolPath(gateArrive), toolPath(gateProceed))
@@ -80,7 +81,10 @@ func (r *Rig) toolScripts(spec shellSpec) map[string]string {
 	// With this directory off the PATH, a script finds the real program of its own name.
 	unwrap := fmt.Sprintf(`PATH=$(echo "$PATH" | tr : '\n' | grep -vxF %s | paste -sd: -)`, toolPath("bin")) + "\n"
 	missing := func(why string) string { return `echo "${0##*/}: ` + why + `" >&2; exit 127` }
-	scripts := map[string]string{"etcdctl": gate + "exec " + toolPath(shellEtcdctl) + ` "$@"`}
+	scripts := map[string]string{
+		"etcdctl": gate + yieldToFlags(env) + "exec " + toolPath("libexec/etcdctl") + ` "$@"`,
+		"etcdutl": "exec " + toolPath("libexec/etcdutl") + ` "$@"`,
+	}
 	for _, name := range []string{"ssh", "scp", "sftp"} {
 		// The real ssh could find an open connection to production in a control socket.
 		scripts[name] = missing("only the container lab has SSH")

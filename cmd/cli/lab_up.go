@@ -128,7 +128,7 @@ func (p Program) wantedLab(ctx context.Context, c command.Call) (labRequest, err
 	etcds := append(slices.Clone(want.etcds), machine.EmbeddedVersion())
 	if file == "" {
 		want.inventory, left = scenarios.ForLab(content, g, etcds...)
-	} else if want.inventory, left, err = scenarios.TwinInventory(ctx, inv, name, c.List("hosts"), etcds...); err != nil {
+	} else if want.inventory, left, err = scenarios.TwinInventoryForScripts(ctx, inv, name, c.List("hosts"), etcds...); err != nil {
 		return want, err
 	}
 	for _, l := range left {

@@ -61,7 +61,7 @@ func start() command.Request {
 // runHelper does not return if a lab started this binary as one of its own programs.
 func runHelper() {
 	embedded.Main(os.Args)
-	runEtcdctl()
+	runEtcdTool()
 }
 
 // mageOptions are the options that Mage also reads from the environment, and that must

@@ -37,6 +37,9 @@ type Confined struct {
 	Executable, Program string
 	// HostsFile, if set, is a file of this machine that the command sees as /etc/hosts on Admin.
 	HostsFile string
+	// Replace maps existing paths, without symbolic links, to the files or directories of this
+	// machine that the command sees in their place on Admin. It may write to them.
+	Replace map[string]string
 	// Terminal makes standard input, a pseudo-terminal, the controlling terminal.
 	Terminal bool
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -65,6 +66,9 @@ func (c confinement) mountAdmin() error {
 		if err == nil && dir != "/" && dir != "/run" {
 			binds, writable = append(binds, bind{dir, dir}), append(writable, dir)
 		}
+	}
+	for _, path := range slices.Sorted(maps.Keys(c.Replace)) {
+		binds, writable = append(binds, bind{c.Replace[path], path}), append(writable, path)
 	}
 	if c.HostsFile != "" {
 		binds = append(binds, bind{c.HostsFile, "/etc/hosts"})

@@ -28,6 +28,10 @@ const twinPassword = "lab-only-password"
 // It fails where something that applies to the group is not known, since the
 // twin would then not behave like the cluster.
 func (v *Inventory) Twin(ctx context.Context, group string, spares ...string) ([]byte, error) {
+	return v.twin(ctx, group, spares, false)
+}
+
+func (v *Inventory) twin(ctx context.Context, group string, spares []string, forScripts bool) ([]byte, error) {
 	g, err := v.Group(group)
 	if err != nil {
 		return nil, err
@@ -48,11 +52,12 @@ func (v *Inventory) Twin(ctx context.Context, group string, spares ...string) ([
 	if len(unknown) > 0 {
 		return nil, fmt.Errorf("inventory %s: cannot build a twin while values are unknown:\n%w", v.Path, errors.Join(unknown...))
 	}
+	t := &twin{v: v, forScripts: forScripts, all: mapping(0), entries: map[string]map[string]*yaml.Node{}}
 	wanted := map[string]map[string]any{}
 	planned.mu.Lock()
 	for _, name := range spares {
 		x := planned.hostVars(name)
-		wanted[name] = x.forTwin()
+		wanted[name] = t.variables(x)
 		if !slices.ContainsFunc(x.files, func(f *varsFiles) bool { _, ok := f.vars["etcd_seq"]; return ok }) {
 			delete(wanted[name], "etcd_seq") // addMember chooses it
 		}
@@ -61,7 +66,7 @@ func (v *Inventory) Twin(ctx context.Context, group string, spares ...string) ([
 
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	t := newTwin(v)
+	t.setGroups()
 	// What the groups alone give a host shows what it needs of its own.
 	bare, err := t.read()
 	if err != nil {
@@ -69,11 +74,14 @@ func (v *Inventory) Twin(ctx context.Context, group string, spares ...string) ([
 	}
 	for _, name := range v.names {
 		if wanted[name] == nil {
-			t.setHostVars(name, v.hostVars(name).forTwin(), bare.hostVars(name).forTwin(), "")
+			t.setHostVars(name, t.variables(v.hostVars(name)), t.variables(bare.hostVars(name)), "")
 		}
 	}
 	for _, name := range spares {
-		t.setHostVars(name, wanted[name], bare.varsOfGroups(slices.Concat(bare.above(group), bare.groupsOf(name))).forTwin(), "all")
+		t.setHostVars(name, wanted[name], t.variables(bare.varsOfGroups(slices.Concat(bare.above(group), bare.groupsOf(name)))), "all")
+	}
+	if forScripts && v.origin.loader != nil {
+		put(part(t.all, "vars"), twinOf, nodeOf(v.escapedPath()))
 	}
 	return t.text()
 }
@@ -129,9 +137,10 @@ func withoutSecrets(value any) any {
 
 // A twin is the YAML of a lab's inventory while it is built.
 type twin struct {
-	v       *Inventory
-	all     *yaml.Node
-	entries map[string]map[string]*yaml.Node // the variables of each host, by group
+	v          *Inventory
+	forScripts bool // see TwinForScripts
+	all        *yaml.Node
+	entries    map[string]map[string]*yaml.Node // the variables of each host, by group
 }
 
 func mapping(style yaml.Style) *yaml.Node { return &yaml.Node{Kind: yaml.MappingNode, Style: style} }
@@ -175,16 +184,17 @@ func nodeOf(value any) *yaml.Node {
 			n.Style = yaml.DoubleQuotedStyle
 		}
 		return n
+	case template:
+		return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: string(value), Style: yaml.DoubleQuotedStyle}
 	case nil:
 		return plainNode("null", 0)
 	}
 	return plainNode(fmt.Sprint(value), 0)
 }
 
-// newTwin writes every group as a child of all, with its hosts and variables.
-func newTwin(v *Inventory) *twin {
-	t := &twin{v: v, all: mapping(0), entries: map[string]map[string]*yaml.Node{}}
-	children := mapping(0)
+// setGroups writes every group as a child of all, with its hosts and variables.
+func (t *twin) setGroups() {
+	v, children := t.v, mapping(0)
 	for _, name := range v.order {
 		g, n := v.groups[name], t.all
 		if name != "all" {
@@ -193,12 +203,10 @@ func newTwin(v *Inventory) *twin {
 		for _, e := range g.entries {
 			t.entry(n, e.host, name)
 		}
-		resolved, own := v.groupVars(name).forTwin(), v.ownVars(name)
-		for _, k := range Variables {
-			if _, set := own.raw(own.strongest(k.Name)); set {
-				if value, ok := resolved[k.Name]; ok {
-					put(part(n, "vars"), k.Name, nodeOf(value))
-				}
+		resolved, own := t.variables(v.groupVars(name)), v.ownVars(name)
+		for _, key := range inOrder(resolved) {
+			if _, set := own.raw(own.strongest(key)); set {
+				put(part(n, "vars"), key, nodeOf(resolved[key]))
 			}
 		}
 		if name == "all" {
@@ -215,7 +223,6 @@ func newTwin(v *Inventory) *twin {
 		}
 	}
 	put(t.all, "children", children)
-	return t
 }
 
 // entry gives the variables of a host in a group, and lists the host there first
@@ -234,26 +241,26 @@ func (t *twin) entry(n *yaml.Node, host, group string) *yaml.Node {
 // etcd go to its entry in an etcd group, so that the others outlast its removal.
 // With a group, all go to an entry in that one.
 func (t *twin) setHostVars(host string, wanted, inherited map[string]any, group string) {
-	for _, k := range Variables {
-		value, ok := wanted[k.Name]
-		has, inherits := inherited[k.Name]
-		mark := slices.Contains(postgresMarks, k.Name) && t.v.hostVars(host).setOnHost(k.Name)
-		if !ok || inherits && reflect.DeepEqual(has, value) && !mark {
+	for _, key := range inOrder(wanted) {
+		value := wanted[key]
+		has, inherits := inherited[key]
+		mark := slices.Contains(postgresMarks, key) && t.v.hostVars(host).setOnHost(key)
+		if inherits && reflect.DeepEqual(has, value) && !mark {
 			continue
 		}
 		in := group
 		if in == "" {
 			in = t.v.postgresEntry(host).group
 			for _, e := range t.v.hosts[host].entries {
-				if !strings.HasPrefix(k.Name, "etcd_") && slices.Contains(t.v.etcdGroups(), in) && !t.v.numbered(in) {
+				if !strings.HasPrefix(key, "etcd_") && slices.Contains(t.v.etcdGroups(), in) && !t.v.numbered(in) {
 					in = e.group
 				}
-				if strings.HasPrefix(k.Name, "etcd_") && slices.ContainsFunc(t.v.above(e.group), func(name string) bool { return slices.Contains(t.v.etcdGroups(), name) }) {
+				if strings.HasPrefix(key, "etcd_") && slices.ContainsFunc(t.v.above(e.group), func(name string) bool { return slices.Contains(t.v.etcdGroups(), name) }) {
 					in = e.group
 				}
 			}
 		}
-		put(t.entry(t.all, host, in), k.Name, nodeOf(value))
+		put(t.entry(t.all, host, in), key, nodeOf(value))
 	}
 }
 
