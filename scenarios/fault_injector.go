@@ -28,6 +28,8 @@ type injector struct {
 	subject  string
 	byLot    bool // a fault need not be triggered, take effect, or find a host
 	swept    bool // the triggers are the moments that another run reached
+	// remove, if not nil, replaces the check and the removal of a fault. It is called with mu held.
+	remove func(ctx context.Context, p *pending) error
 
 	newest uint64 // raft term at the last finished step, if a fault had ended by then
 
@@ -204,6 +206,9 @@ func (k *injector) strike(ctx context.Context, p *pending, m Moment) error {
 // observed after healing.
 func (k *injector) heal(ctx context.Context, p *pending) error {
 	p.dead = true
+	if k.remove != nil {
+		return k.remove(ctx, p)
+	}
 	p.bit = p.wound.Bit(ctx)
 	return p.wound.Heal(ctx)
 }

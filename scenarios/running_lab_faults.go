@@ -1,7 +1,6 @@
 package scenarios
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,66 +21,77 @@ func (l *RunningLab) Inject(ctx context.Context, specs string, seed int64, repor
 	if err != nil {
 		return err
 	}
-	g, err := l.faultGround(ctx, seed)
+	k, err := l.newInjector(ctx, strikes, seed)
 	if err != nil {
 		return err
 	}
-	defer g.Journal.Close()
-	for _, k := range strikes {
-		if err := l.supports(g, k.Fault); err != nil {
+	defer k.close()
+	for _, s := range strikes {
+		if err := l.supports(k.env, s.Fault); err != nil {
 			return usageError{err}
 		}
 	}
-	var active []*pending
-	remove := func(p *pending) error {
+	var failed error // guarded by k.mu
+	removed := make(chan struct{}, len(strikes))
+	k.remove = func(ctx context.Context, p *pending) error {
 		ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Minute)
 		defer stop()
-		if err := errors.Join(l.recallLinks(), p.wound.Heal(ctx)); err != nil {
-			return fmt.Errorf("%w; try lab:heal -name=%s", err, l.name)
+		err := errors.Join(l.recallLinks(), p.wound.Heal(ctx))
+		if err != nil {
+			err = fmt.Errorf("%w; try lab:heal -name=%s", err, l.name)
 		}
-		return nil
-	}
-	for _, k := range strikes {
-		p := &pending{Strike: k}
-		if p.wound, err = fault.Strike(ctx, g, k.Fault); err != nil {
-			for _, p := range slices.Backward(active) {
-				err = errors.Join(err, remove(p))
-				fmt.Fprintf(report, "lab %s: removed: %s\n", l.name, p.wound)
-			}
+		if instant(p.wound) {
 			return err
 		}
-		switch {
-		case p.wound.Passing() || p.wound.Returns():
-			fmt.Fprintf(report, "lab %s: injected: %s\n", l.name, p.wound)
-			if err := remove(p); err != nil { // it is over, so the journal must not list it
-				return err
-			}
-			continue
-		case k.For > 0:
-			fmt.Fprintf(report, "lab %s: injected for %v: %s\n", l.name, k.For, p.wound)
-		default:
-			fmt.Fprintf(report, "lab %s: injected until lab:heal: %s\n", l.name, p.wound)
+		if err == nil {
+			fmt.Fprintf(report, "lab %s: removed: %s\n", l.name, p.wound)
 		}
-		active = append(active, p)
+		failed = errors.Join(failed, err)
+		removed <- struct{}{}
+		return nil
 	}
-	timed := slices.DeleteFunc(active, func(p *pending) bool { return p.For == 0 })
-	due := func(p *pending) time.Duration { return time.Until(p.wound.Struck.Add(p.For)) }
-	slices.SortStableFunc(timed, func(a, b *pending) int { return cmp.Compare(due(a), due(b)) })
-	var errs []error
-	for _, p := range timed {
-		_ = pause(ctx, due(p)) // an interruption only ends the fault sooner
-		if err := remove(p); err != nil {
-			errs = append(errs, err)
-			continue
+	timed, err := l.injectAll(ctx, k, report)
+	for ; err == nil && timed > 0; timed-- {
+		select {
+		case <-removed:
+		case <-ctx.Done(): // an interruption only ends the faults sooner
 		}
-		fmt.Fprintf(report, "lab %s: removed: %s\n", l.name, p.wound)
 	}
-	return errors.Join(append(errs, ctx.Err())...)
+	err = errors.Join(err, k.end(ctx, err != nil)) // no timer removes a fault after this
+	return errors.Join(err, failed, ctx.Err())
 }
 
-// faultGround prepares the lab for faults. Roles refer to the members that the cluster
+// injectAll injects and reports the faults. It returns how many of them a timer will remove.
+func (l *RunningLab) injectAll(ctx context.Context, k *injector, report io.Writer) (timed int, err error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, p := range k.strikes {
+		if err := k.strike(ctx, p, Moment{}); err != nil {
+			return 0, err
+		}
+		switch {
+		case instant(p.wound):
+			fmt.Fprintf(report, "lab %s: injected: %s\n", l.name, p.wound)
+			if err := k.heal(ctx, p); err != nil { // it is over, so the journal must not list it
+				return 0, err
+			}
+		case p.For > 0:
+			fmt.Fprintf(report, "lab %s: injected for %v: %s\n", l.name, p.For, p.wound)
+			timed++
+		default:
+			fmt.Fprintf(report, "lab %s: injected until lab:heal: %s\n", l.name, p.wound)
+			p.Stays = true
+		}
+	}
+	return timed, nil
+}
+
+// instant reports whether a fault ends by itself.
+func instant(w *fault.Wound) bool { return w.Passing() || w.Returns() }
+
+// newInjector prepares the lab for faults. Roles refer to the members that the cluster
 // lists, or to the inventory's hosts if no member answers.
-func (l *RunningLab) faultGround(ctx context.Context, seed int64) (*fault.Ground, error) {
+func (l *RunningLab) newInjector(ctx context.Context, strikes []Strike, seed int64) (*injector, error) {
 	s := &executor{rig: l.rig, dir: runDir(l.rig.backend.Dir())}
 	var learners []string
 	if w, err := l.rig.watchCluster(ctx); err == nil { // else there is no cluster yet
@@ -97,7 +107,7 @@ func (l *RunningLab) faultGround(ctx context.Context, seed int64) (*fault.Ground
 	if err := l.recallLinks(); err != nil {
 		return nil, err
 	}
-	k, err := s.newInjector(nil, "", seed)
+	k, err := s.newInjector(strikes, "", seed)
 	if err != nil {
 		return nil, err
 	}
@@ -105,7 +115,7 @@ func (l *RunningLab) faultGround(ctx context.Context, seed int64) (*fault.Ground
 		k.about(learners[0]) // so that a partition includes it
 	}
 	k.env.Disks = l.hasDisks(ctx)
-	return k.env, nil
+	return k, nil
 }
 
 // hasDisks reports whether the lab was made with disks that can fail.
