@@ -9,30 +9,37 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/etcdrill/etcdrill/lab/container"
 )
 
-// slowDown puts a link with a round-trip time between this machine and the sshd of every
-// host. Both etcdrill and the manual runbook then use it, until closeLinks.
-func (m *benchLab) slowDown(roundTrip time.Duration) error {
-	info := m.lab.Info()
+// slowLinks delay SSH between this machine and the hosts of a container lab.
+type slowLinks struct {
+	sshConfig  string // for ssh -F
+	forwarders []*forwarder
+}
+
+// open puts a link with a round-trip time before the sshd of every host. Both etcdrill and the
+// manual runbook then use it, until close.
+func (l *slowLinks) open(info container.Info, roundTrip time.Duration) error {
 	var config strings.Builder
 	for _, h := range info.Hosts {
 		listener, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			return fmt.Errorf("delay the link to %s: %w", h, err)
 		}
-		m.links = append(m.links, forwardSlowly(listener, net.JoinHostPort(h, "22"), roundTrip))
+		l.forwarders = append(l.forwarders, forwardSlowly(listener, net.JoinHostPort(h, "22"), roundTrip))
 		fmt.Fprintf(&config, "Host %[1]s\n  HostKeyAlias %[1]s\n  HostName 127.0.0.1\n  Port %d\n", h, listener.Addr().(*net.TCPAddr).Port)
 	}
 	fmt.Fprintf(&config, "Host *\n  Include %s\n", info.SSHConfig)
-	m.sshConfig = filepath.Join(info.Dir, "ssh_config.delayed")
+	l.sshConfig = filepath.Join(info.Dir, "ssh_config.delayed")
 	vars := filepath.Join(filepath.Dir(info.Inventory), "group_vars")
 	err := os.MkdirAll(vars, 0o700)
 	if err == nil {
-		err = os.WriteFile(m.sshConfig, []byte(config.String()), 0o600)
+		err = os.WriteFile(l.sshConfig, []byte(config.String()), 0o600)
 	}
 	if err == nil {
-		err = os.WriteFile(filepath.Join(vars, "all.yml"), fmt.Appendf(nil, "ansible_ssh_extra_args: %q\n", "-F "+m.sshConfig), 0o600)
+		err = os.WriteFile(filepath.Join(vars, "all.yml"), fmt.Appendf(nil, "ansible_ssh_extra_args: %q\n", "-F "+l.sshConfig), 0o600)
 	}
 	if err != nil {
 		return fmt.Errorf("delay the links: %w", err)
@@ -40,8 +47,8 @@ func (m *benchLab) slowDown(roundTrip time.Duration) error {
 	return nil
 }
 
-func (m *benchLab) closeLinks() {
-	for _, f := range m.links {
+func (l *slowLinks) close() {
+	for _, f := range l.forwarders {
 		_ = f.close() // nothing is buffered in a listener
 	}
 }

@@ -1,16 +1,10 @@
 package scenarios
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	_ "embed" // the runbook
-	"errors"
-	"fmt"
 	"os"
-	"os/exec"
 	"strings"
-	"time"
 )
 
 //go:embed bench_manual.sh
@@ -21,27 +15,28 @@ var manualRunbook string
 func manualInvocations() []invocation {
 	return []invocation{
 		{name: "CreateCluster", command: "createCluster"},
-		{name: "AddMember", command: "addMember SPARE", loaded: true},
+		{name: "AddMember", command: "addMember 10.10.10.13", loaded: true},
 		{name: "RemoveLeader", command: "removeMember LEADER", loaded: true},
 		{name: "RollingRestart", command: "restart", loaded: true},
 	}
 }
 
-// byHand runs a procedure of the manual runbook.
-func (m *benchLab) byHand(ctx context.Context, name string, args []string) (o Outcome, err error) {
-	cmd := exec.CommandContext(ctx, "sh", append([]string{"-c", manualRunbook, "runbook"}, args...)...)
-	cmd.Dir, cmd.WaitDelay = m.lab.Info().Dir, grace()
-	cmd.Env = []string{"PATH=" + cmp.Or(m.path, "/usr/local/bin:/usr/bin:/bin"), "SSH_CONFIG=" + m.sshConfig, "MEMBERS=" + strings.Join(m.executor.intended, " ")}
-	var output bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &output, &output
-	o.Began = time.Now()
-	err = cmd.Run()
-	o.Ended, o.Stderr = time.Now(), output.String()
-	if _, exited := errors.AsType[*exec.ExitError](err); err != nil && !exited {
-		return o, fmt.Errorf("manual runbook %v: %w", args, err)
+// byHand makes invocations run the manual runbook in place of etcdrill.
+func (s *executor) byHand(invocations []invocation, sshConfig string) ([]invocation, error) {
+	program := s.dir.path("runbook.sh")
+	for i := range invocations {
+		invocations[i].program = program
+		invocations[i].begin = func(context.Context, []string) (err error) {
+			members := s.intended
+			if len(members) == 0 {
+				members, err = s.rig.Hosts()
+			}
+			s.env = map[string]string{"SSH_CONFIG": sshConfig, "MEMBERS": strings.Join(members, " ")}
+			s.apart = true // the runbook does not edit the inventory
+			return err
+		}
 	}
-	o.Status = cmd.ProcessState.ExitCode()
-	return o, os.WriteFile(m.executor.dir.path("operators", portableName(name))+".err", output.Bytes(), 0o644)
+	return invocations, os.WriteFile(program, []byte(manualRunbook), 0o755)
 }
 
 // against adds to a result how it compares with the manual runbook's.

@@ -119,7 +119,7 @@ func (s *executor) operators() []check.Operator {
 		o := check.Operator{
 			Name: p.title(), Args: p.args, Began: p.outcome.Began, Ended: p.outcome.Ended, Status: p.outcome.Status, Wanted: wanted,
 			Killed: p.outcome.Killed, Before: p.before, After: p.after, Audit: p.audit, Budget: p.budget(s.profile.Rate), Records: recordsOf(p.outcome.Journal),
-			WholeCluster: procedureOf(p.args[0]).wholeCluster, Script: isScript(p.args),
+			WholeCluster: procedureOf(p.args[0]).wholeCluster, Script: isScript(p.args) || p.program != "",
 		}
 		if s.quorum.replacesBudget() {
 			o.Budget = nil

@@ -28,6 +28,8 @@ type invocation struct {
 	args    []string        // overrides command; arguments may contain spaces
 	say     func() []string // overrides both; evaluated when the invocation runs
 	loaded  bool            // run under load; starts the workload if needed
+	// program, if not empty, runs in place of etcdrill with the same arguments. It keeps no journal.
+	program string
 	// status is the expected exit status. says is text that the output must contain.
 	status int
 	says   string
@@ -95,6 +97,8 @@ type executor struct {
 	// env is added to the standard environment of each etcdrill process.
 	env     map[string]string
 	profile workload.Profile // the workload's profile
+	// fixedEndpoints keeps the workload from polling the hosts' endpoint lists.
+	fixedEndpoints bool
 	// user is the etcd user of the workload's clients, with the lab's shared password. If it
 	// is empty, they do not log in.
 	user     string
@@ -348,7 +352,9 @@ func (s *executor) operator(ctx context.Context, p *invocationResult) (Outcome, 
 	fill := func(ctx context.Context, words []string) ([]string, error) { // for a fault's command
 		return s.fill(ctx, s.rig.twinned().renamed.inEach(words))
 	}
-	o, err := s.rig.Command(ctx, Command{Args: p.args, Kill: p.kill, Out: s.dir.path(p.out), Moments: p.moments, Fill: fill, Inventory: p.inventory, Env: s.env})
+	rig := *s.rig
+	rig.Executable = cmp.Or(p.program, rig.Executable)
+	o, err := rig.Command(ctx, Command{Args: p.args, Kill: p.kill, Out: s.dir.path(p.out), Moments: p.moments, Fill: fill, Inventory: p.inventory, Env: s.env})
 	if err != nil {
 		return o, err
 	}

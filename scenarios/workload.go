@@ -36,6 +36,9 @@ func (s *executor) startLoad(ctx context.Context) error {
 	}
 	spec := workload.Spec{Profile: s.profile, Seed: s.seed, Prefix: loadPrefix,
 		Endpoints: func() []string { return s.endpoints(ctx) }, Refresh: s.refresh(), Dial: dial}
+	if s.fixedEndpoints {
+		spec.Endpoints, spec.Refresh = workload.Fixed(Endpoints(s.intended...)...), 0
+	}
 	if s.profile.Stale > 0 { // stale clients are identified by their address
 		if spec.DialStale, err = s.rig.Dial(infraOfScenario); err != nil {
 			return fmt.Errorf("issue a certificate for the stale clients: %w", err)
