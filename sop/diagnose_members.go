@@ -98,6 +98,9 @@ func peerURLWrong(v View, s memberState) *finding {
 }
 
 func clientURLWrong(v View, s memberState) *finding {
+	if on := s.unpublishedOn(v); len(on) > 0 {
+		return &finding{message: fmt.Sprintf("the member list on %s has no client URL for the member on %s", strings.Join(on, ", "), s.host), remedy: repairing(s)}
+	}
 	if s.staleClientURL(v) || s.alive && v.hiddenOn(s.host, v.layout(s.host).Conf) != nil && s.member.Started() && !slices.ContainsFunc(s.member.ClientURLs, func(u string) bool { return !localOnly(u) || localOnly(v.ClientURL(s.host)) }) {
 		return &finding{message: fmt.Sprintf("the member on %s advertises %s, and the inventory says %s", s.host, strings.Join(s.member.ClientURLs, ","), v.ClientURL(s.host)), remedy: repairing(s)}
 	}

@@ -148,6 +148,12 @@ func remedyCases() map[string]func(c *remedyCase) {
 			c.byHand = nil
 		},
 
+		"client-url-wrong/unpublished": func(c *remedyCase) {
+			list, started := c.look().Members, c.m.proc
+			list[slices.IndexFunc(list, func(m Member) bool { return m.ID == started.id })].ClientURLs = nil
+			c.etcd().lists[c.idOn(hosts[0])] = list
+			c.w.starts = func(*machine) bool { clear(started.c.lists); return true }
+		},
 		"member-disk-full":         func(c *remedyCase) { c.exitsWith("no space left on device") },
 		"member-port-taken":        func(c *remedyCase) { c.exitsWith("address already in use") },
 		"member-permission-denied": func(c *remedyCase) { c.exitsWith("open /etc/etcd/server.key: permission denied") },

@@ -156,7 +156,18 @@ func localOnly(url string) bool {
 func (s memberState) staleClientURL(v View) bool {
 	conf, err := v.installation(s.host).Configured()
 	want := v.ClientURL(s.host)
-	return s.alive && s.member.Started() && err == nil && conf.ClientURL == want && !slices.Contains(s.member.ClientURLs, want)
+	return s.alive && s.member.Started() && err == nil && conf.ClientURL == want && !slices.Contains(s.member.ClientURLs, want) || len(s.unpublishedOn(v)) > 0
+}
+
+// unpublishedOn returns the hosts of the voters that list a serving member without a client URL.
+// They have missed its announcement, which it repeats at each start.
+func (s memberState) unpublishedOn(v View) (names []string) {
+	for _, voter := range v.LivingVoters() {
+		if m, listed := find(v.LookOf(voter.ID).Members, s.member.ID); listed && len(m.ClientURLs) == 0 && s.alive && v.Linear && v.LookOf(voter.ID).Leader != 0 {
+			names = append(names, v.HostOf(voter))
+		}
+	}
+	return names
 }
 
 // configProblem says why etcd cannot use the configuration file of a host; empty if it
