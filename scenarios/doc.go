@@ -59,8 +59,12 @@
 //	inspections.go             at the end of a scenario
 //	expectations.go, shell_commands.go   what a scenario file expects, and its own checks
 //	checkers.go, file_audit.go histories, journals and files, with package lab/check
+//	quorum_*.go                the timeline for quorum-kept, with package internal/quorum
+//	survives_restart.go        restart each member after a script
+//	cluster_state.go           what changed, with package internal/changes
+//	check_list.go, strict.go   the description of each check; -strict
 //	evidence.go, rundir.go     the run directory, and scenario:check
-//	summary.go, report.go, run_report.go, run_markdown.go, junit.go, coverage.go   the results
+//	summary.go, report.go, report_effects.go, run_report.go, run_markdown.go, junit.go, coverage.go   the results
 //	report_html.go             report.html and the index, with package internal/report
 //
 // The other entry points are in drill.go, rehearse*.go, story*.go, bench*.go

@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/lab/container/image"
 	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/scenarios/internal/changes"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/host/ssh"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -62,6 +63,9 @@ type Scenario struct {
 	lab         string        // the only kind of lab that it runs on; empty for any
 	maxWriteGap time.Duration // 0 sets no limit of its own
 	violations  []string      // the checks that must fail
+
+	intendedChanges changes.Intended
+	statesMembers   bool // expect.members is set, which counts learners
 
 	shellChecks   bool          // some of its Inspections are shell commands
 	packages      []string      // more etcd versions that the hosts can install

@@ -70,6 +70,7 @@ func (f *scenarioFile) expectKeys() yamlKeys {
 		"voters":        func(n *yaml.Node) { f.members(n, onlyVoters) },
 		"max-write-gap": f.maxWriteGap,
 		"violations":    nil,
+		"changes":       f.intendedChanges,
 	})
 }
 
@@ -370,6 +371,7 @@ func (f *scenarioFile) members(n *yaml.Node, which memberKind) {
 // ending completes the expectations that depend on each other.
 func (f *scenarioFile) ending() {
 	e := &f.sc.Ending
+	f.sc.statesMembers = f.at["members"] != nil
 	if n := f.at["refusal"]; n != nil {
 		for _, key := range []string{"exit-status", "output"} {
 			if f.at[key] != nil {

@@ -43,10 +43,10 @@ func TestActionScript(t *testing.T) {
 	// Another test may fork while the file is open for writing, so a child makes the copy that runs.
 	cmd := exec.CommandContext(t.Context(), "sh", "-c", `install program etcdrill && "$GITHUB_ACTION_PATH/run.sh"`)
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), "GITHUB_ACTION_PATH="+action, "RUNNER_TEMP="+dir, "GITHUB_OUTPUT=output", "GITHUB_STEP_SUMMARY=summary",
-		"INPUT_SCENARIOS=a b; $(touch x)", "INPUT_INVENTORY=my *.yml", "INPUT_LAB=embedded", "INPUT_SHARD=2/4", "INPUT_SEED=1", "INPUT_ETCDRILL=./etcdrill", "INPUT_SUDO=false", "INPUT_ARTIFACT=e")
+		"INPUT_SCENARIOS=a b; $(touch x)", "INPUT_INVENTORY=my *.yml", "INPUT_LAB=embedded", "INPUT_SHARD=2/4", "INPUT_SEED=1", "INPUT_STRICT=true", "INPUT_ETCDRILL=./etcdrill", "INPUT_SUDO=false", "INPUT_ARTIFACT=e")
 	out, _ := cmd.CombinedOutput()
 	require.Equal(t, 4, cmd.ProcessState.ExitCode(), "%s", out)
-	require.Contains(t, string(out), "[scenario:run][a b; $(touch x)][-inventory=my *.yml][-lab=embedded][-shard=2/4][-seed=1]")
+	require.Contains(t, string(out), "[scenario:run][a b; $(touch x)][-inventory=my *.yml][-lab=embedded][-shard=2/4][-seed=1][-strict]")
 	output, err := os.ReadFile(filepath.Join(dir, "output"))
 	require.NoError(t, err)
 	require.Contains(t, string(output), "artifact=e-embedded-2-of-4\n")

@@ -254,6 +254,8 @@ func (p *scenarioRunner) invocations(ctx context.Context, s *executor) ([]invoca
 		return nil, err
 	}
 	s.rig.onTwin, s.summary.ExpectedViolations = &twinLayout{sc.renamed, dirs}, sc.violations
+	s.quorum.limited = sc.maxWriteGap > 0
+	s.changes.off, s.changes.intended = sc.file == "" && !sc.runsScript(), sc.intendedChanges
 	procedure := procedureOf(sc.Procedure)
 	p.injector.watches = procedure.invariants
 	loaded := !sc.Quiet && !sc.Ending.Untouched && !sc.Start.Blank
@@ -445,6 +447,7 @@ func (p *scenarioRunner) rest(ctx context.Context, s *executor, _ Outcome) error
 		s.summary.blame(s.causeOf(ctx, Infra), "%v", err)
 		return nil
 	}
+	s.midway = s.midway || p.sc.runsScript() && p.sc.statesMembers && s.hasLearner(ctx)
 	if p.sc.file != "" && s.midway {
 		s.acceptVoters(ctx)
 	}
@@ -467,7 +470,7 @@ func (p *scenarioRunner) rest(ctx context.Context, s *executor, _ Outcome) error
 	}
 	checks := p.sc.Inspections
 	if len(s.intended) > 0 {
-		checks = append(standing(), checks...)
+		checks = append(p.sc.standing(), checks...)
 	}
 	for _, c := range checks {
 		s.record(ctx, c.Name, c.Look(ctx, s))
@@ -500,6 +503,9 @@ func (p *scenarioRunner) ended(ctx context.Context, s *executor) {
 	}
 	if p.sc.maxWriteGap > 0 {
 		s.checkWriteGap(ctx, p.sc.maxWriteGap)
+	}
+	if p.sc.restartsAtEnd() {
+		s.checkRestarts(ctx)
 	}
 	s.summary.requireViolations()
 	s.summary.Invariants = p.injector.invariantUse()

@@ -6,3 +6,4 @@ faults:
   - pause:leader@member-removed+2s
 expect:
   voters: 2
+  changes: {endpoints: true, units: true} # the runbook leaves the hosts as they are

@@ -20,6 +20,7 @@ type section struct {
 var sections = []section{
 	{"safeguards.md", "safeguards", safeguardTables},
 	{"safeguards.md", "votes", votesTable},
+	{"checks.md", "checks", scenarios.CheckList},
 	{"variables.md", "variables", inventory.Reference},
 	{"faults.md", "faults", func() string { return "```text\n" + scenarios.FaultList() + "```\n" }},
 }
