@@ -50,6 +50,12 @@ var yamlSyntaxError = regexp.MustCompile(`(?s)^(?:yaml: )?(?:line (\d+): )?(.*)$
 
 // documents returns the root node of each document, up to a syntax error.
 func (r *yamlReader) documents(content []byte) (roots []*yaml.Node) {
+	if len(content) > maxScenarioBytes {
+		if namesCommand.Match(content) { // otherwise it is no scenario
+			r.errs = append(r.errs, lineError{1, fmt.Sprintf("a scenario file may have %d MiB; move long commands into scripts", maxScenarioBytes>>20)})
+		}
+		return nil
+	}
 	for decoder := yaml.NewDecoder(bytes.NewReader(content)); ; {
 		var doc yaml.Node
 		switch err := decoder.Decode(&doc); {
@@ -60,6 +66,8 @@ func (r *yamlReader) documents(content []byte) (roots []*yaml.Node) {
 			line, _ := strconv.Atoi(m[1]) // none is 0
 			r.errs = append(r.errs, lineError{line, "invalid YAML: " + m[2]})
 			return roots
+		case isScenario(doc.Content[0]) && !r.withinLimits(doc.Content[0]):
+			return nil
 		case doc.Content[0].Tag != "!!null":
 			roots = append(roots, doc.Content[0])
 		}

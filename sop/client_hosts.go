@@ -104,6 +104,7 @@ func withFormerHosts(v View) inventory.Group {
 			for name, args := range c.SSHArgs {
 				if args == "" && len(g.Hosts) > 0 {
 					args, _ = g.Hosts[0].Vars[name].(string)
+					spec.Secrets = slices.Concat(spec.Secrets, g.Hosts[0].Secrets)
 				}
 				spec.Vars = kept(spec.Vars, map[string]any{name: args})
 			}

@@ -202,9 +202,10 @@ func (a *ansible) evaluate(ctx context.Context, c call, expression string, items
 	maps.Copy(local, map[string]any{"ansible_connection": "local", "ansible_become": false, "ansible_become_method": "sudo", "ansible_host": "localhost", "ansible_ssh_host": "localhost"})
 	c.files = maps.Collect(maps.All(c.files))
 	c.files["host_vars/localhost.json"] = local
-	args, _ := json.Marshal(map[string]string{"msg": "{% set found = [] %}{% for item in etcdrill_items %}{% set _ = found.append(" + expression +
-		") %}{% endfor %}@etcdrill:{{ found | to_json | b64encode }}@"})
-	c.program, c.args = "ansible", append([]string{"localhost", "-m", "ansible.builtin.debug", "-a", string(args)}, c.args...)
+	// Before 2.14, Ansible reads only key=value after -a. The expression has no double quotes.
+	args := `msg="{% set found = [] %}{% for item in etcdrill_items %}{% set _ = found.append(` + expression +
+		`) %}{% endfor %}@etcdrill:{{ found | to_json | b64encode }}@"`
+	c.program, c.args = "ansible", append([]string{"localhost", "-m", "ansible.builtin.debug", "-a", args}, c.args...)
 	out, err := a.run(ctx, c)
 	if err != nil {
 		return nil, err

@@ -21,6 +21,7 @@ type Config struct {
 	env         map[string]string  // nil where the environment is not known
 	envSettings bool               // its ANSIBLE_* variables apply
 	chosen      bool               // by ANSIBLE_CONFIG or the working directory
+	playbooks   string             // its directory, if that has the playbooks
 	err         error              // why the file cannot be parsed
 }
 
@@ -55,6 +56,7 @@ func FindConfig(environ []string) *Config {
 		if content, err := readFile(path); err == nil {
 			found := parseConfig(path, content)
 			found.env, found.envSettings, found.chosen = c.env, true, i < len(chosen)
+			found.playbooks = playbooksBeside(path)
 			return found
 		}
 	}
@@ -202,19 +204,6 @@ func (c *Config) Locate() ([]string, error) {
 		return named, nil
 	}
 	return nil, errors.New("no ansible.cfg names one, and there is neither " + strings.Join(tried, " nor "))
-}
-
-// playbookDir is the directory of the playbooks, whose group_vars and host_vars
-// Ansible reads too: playbook_dir, or the directory of an ansible.cfg that has
-// Pigsty's etcd.yml beside it. It is "" where there is none.
-func (c *Config) playbookDir() string {
-	if s, ok := c.get("defaults.playbook_dir", "ANSIBLE_PLAYBOOK_DIR"); ok {
-		return c.path(s, s.value)
-	}
-	if dir := filepath.Dir(c.Path); c.Path != "" && exists(filepath.Join(dir, "etcd.yml")) && isDir(filepath.Join(dir, "roles")) {
-		return dir
-	}
-	return ""
 }
 
 // connectionSettings are the settings that give a variable its default.

@@ -92,6 +92,9 @@ type Host struct {
 	Connection string // "ssh", "local", or any other value as written
 
 	BecomePassword string // for sudo; "" unless set; never to be printed
+	// Secrets are the words in the host's ssh options that come from the vault or look like a
+	// password. They must never be printed.
+	Secrets []string
 	// Unresolved names the variables that say how to log in to the host and could
 	// not be resolved, each with the reason. Such a host must not be contacted.
 	Unresolved []string
@@ -114,7 +117,7 @@ func (g *Group) IsSet(name string) bool {
 	return slices.ContainsFunc(g.Hosts, func(h Host) bool { return h.IsSet(name) })
 }
 
-// Group resolves one group. The error is ErrNoGroup.
+// Group resolves one group. The error is ErrNoGroup, or says that the group has too many hosts.
 func (v *Inventory) Group(name string) (*Group, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -146,6 +149,9 @@ func (v *Inventory) withClients(name string) (*Group, error) {
 func (v *Inventory) members(name string) (*Group, error) {
 	if _, ok := v.groups[name]; !ok {
 		return nil, v.noGroup(name)
+	}
+	if n := len(v.hostsOf(name)); n > maxMembers {
+		return nil, fmt.Errorf("%w: group %s has %d hosts, and an etcd group may have %d; check its host ranges and children", errLimit, name, n, maxMembers)
 	}
 	own := v.groupVars(name)
 	g := &Group{Name: name, Clean: true}
@@ -259,7 +265,7 @@ func (v *Inventory) host(at place, x values, used []string) Host {
 	for _, name := range used {
 		switch y, ok := x.get(x.strongest(name)); {
 		case ok && y.unresolved == nil:
-			h.Vars[y.name] = v.plain(y.value)
+			h.Vars[y.name], h.Secrets = v.plain(y.value), append(h.Secrets, y.secrets...)
 		case ok && slices.Contains(loginVariables, name):
 			h.Unresolved = append(h.Unresolved, fmt.Sprintf("%s (%s) %s", y.name, v.located(y.at()), y.unresolved.why))
 		}

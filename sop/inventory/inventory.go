@@ -22,11 +22,26 @@ const (
 	maxFileSize = 64 << 20
 	maxHosts    = 200_000
 	maxEntries  = 2_000_000 // hosts, counted once for each group that lists them
+	maxValues   = 1_500_000 // in one file; each takes a few hundred bytes of memory
+	maxMembers  = 255       // hosts of the group that is used; several checks compare each with each
 	depthLimit  = 64        // of groups, directories, values and references
 )
 
 // errLimit marks the errors of an inventory that exceeds a limit.
 var errLimit = errors.New("limit exceeded")
+
+// checkValues refuses a file that would take too much memory to parse. Without parsing it, it
+// counts the characters that can begin a value.
+func checkValues(content []byte) error {
+	n := 0
+	for _, mark := range []string{",", ":", "[", "{", "- ", "? ", "\n"} {
+		n += bytes.Count(content, []byte(mark))
+	}
+	if n > maxValues {
+		return fmt.Errorf("%w: the file has more than %d values and lines; split it", errLimit, maxValues)
+	}
+	return nil
+}
 
 // An Inventory is the content of an inventory file or directory, together with the group_vars,
 // host_vars and ansible.cfg that apply to it. It is immutable and safe for concurrent use.
@@ -52,6 +67,8 @@ type Inventory struct {
 	varsDirs []*varsDir // lowest precedence first
 	watched  map[string]fileState
 	answers  map[question]answer
+	// encrypted has the paths of the files that come from the vault.
+	encrypted map[string]bool
 
 	mu          sync.Mutex // guards the caches below
 	ancestors   map[string][]string
@@ -122,6 +139,8 @@ type variable struct {
 	value *yaml.Node // never an alias
 	on    string     // "all.vars", "group NAME" or "host NAME"
 	file  string
+	// secrets are the words of the value that must not be shown. Only values.get sets them.
+	secrets []string
 	// unresolved is why the value is still a template or encrypted. Only
 	// values.get sets it.
 	unresolved *unresolved

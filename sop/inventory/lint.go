@@ -2,6 +2,7 @@ package inventory
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -75,7 +76,9 @@ func (v *Inventory) Lint(name string) []Finding {
 	defer v.mu.Unlock()
 	l := &linter{v: v, name: name, found: map[Finding]bool{}}
 	g, err := v.withClients(name)
-	if err != nil {
+	if errors.Is(err, errLimit) {
+		l.add(place{}, Fault, err.Error(), "")
+	} else if err != nil {
 		l.add(place{}, Fault, "there is no group "+name, v.there())
 	} else {
 		l.group, l.numbered = g, v.numbered(name)

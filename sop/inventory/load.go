@@ -74,7 +74,7 @@ func (o origin) load(ctx context.Context) (*Inventory, error) {
 	v := &Inventory{
 		Path: o.path, origin: o, config: &Config{},
 		groups: map[string]*group{}, edges: map[[2]string]bool{}, hosts: map[string]*hostRecord{},
-		watched: map[string]fileState{}, answers: map[question]answer{},
+		watched: map[string]fileState{}, answers: map[question]answer{}, encrypted: map[string]bool{},
 		ancestors: map[string][]string{}, plains: map[*yaml.Node]any{}, expansion: 20_000_000,
 	}
 	l := &loading{Inventory: v, ctx: ctx}
@@ -273,6 +273,7 @@ func (l *loading) readSource(s *source, before []string) (err error) {
 	}
 	content, extension := s.content, filepath.Ext(s.path)
 	if isEncrypted(content) {
+		l.encrypted[s.path] = true
 		plain := l.ansible.decrypt(l.ctx, map[string][]byte{s.path: content})[s.path]
 		if content = plain.text; plain.err != nil {
 			return plain.err
@@ -281,6 +282,9 @@ func (l *loading) readSource(s *source, before []string) (err error) {
 	program := bytes.HasPrefix(content, []byte("#!")) || bytes.HasPrefix(content, []byte("\x7fELF"))
 	if program && l.ansible != nil && isExecutable(s.path) || extension == ".toml" {
 		return l.readDynamic(s, nil)
+	}
+	if err := checkValues(content); err != nil {
+		return err
 	}
 	if extension != ".ini" {
 		if s.root, err = parseYAML(content); err == nil {

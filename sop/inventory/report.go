@@ -128,11 +128,8 @@ func (v *Inventory) Report(group string) (Report, error) {
 	return r, nil
 }
 
-// passwordInArgs matches options of ssh that may have a password in them.
-var passwordInArgs = regexp.MustCompile(`(?i)sshpass|proxy-auth|://[^/@\s]*:[^/@\s]*@`)
-
 func (v *Inventory) reportValue(y variable) ReportValue {
-	value := ReportValue{File: v.located(y.at()).file, Line: y.key.Line, Secret: isSecret(y.name) || passwordInArgs.MatchString(y.value.Value)}
+	value := ReportValue{File: v.located(y.at()).file, Line: y.key.Line, Secret: isSecret(y.name) || len(y.secrets) > 0 || passwordInArgs.MatchString(y.value.Value)}
 	if y.unresolved != nil {
 		value.Unresolved = y.unresolved.why
 	} else if !value.Secret {

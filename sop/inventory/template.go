@@ -78,7 +78,7 @@ func (x values) get(name string) (variable, bool) {
 	}
 	switch {
 	case err == nil:
-		y.value = value
+		y.value, y.secrets = value, x.secretsIn(name, value.Value)
 	case isSecret(name) && !err.public:
 		y.unresolved = &unresolved{why: "is a template that cannot be resolved", fix: err.fix, ask: err.ask}
 	default:

@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	neturl "net/url"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -65,12 +64,7 @@ func (x values) others() map[string]any {
 func (x values) decrypted(y variable) bool {
 	h := x.v.hosts[x.host]
 	listed := h != nil && h.listed[y.name].value != nil // its file is not known
-	for path, content := range x.v.origin.files {
-		if isEncrypted(content) && (listed || filepath.Base(path) == filepath.Base(x.v.located(y.at()).file)) {
-			return true
-		}
-	}
-	return false
+	return x.inVault(y) || listed && len(x.v.encrypted) > 0
 }
 
 // redacted replaces the secrets in a value. It keeps the structure, so that templates which

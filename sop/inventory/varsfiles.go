@@ -41,6 +41,7 @@ func (l *loading) readVarsDirs() error {
 	if dir := l.config.playbookDir(); dir != "" {
 		add(dir)
 	}
+	l.warnOfOtherVarsDirs(dirs)
 	var all []*varsFiles
 	for _, dir := range dirs {
 		d := &varsDir{
@@ -55,7 +56,7 @@ func (l *loading) readVarsDirs() error {
 			l.watched[path] = stateOf(path)
 			content, err := readFile(path)
 			if contents[path] = (plaintext{content, err}); isEncrypted(content) {
-				encrypted[path] = content
+				encrypted[path], l.encrypted[path] = content, true
 			}
 		}
 	}
@@ -138,6 +139,9 @@ func (l *loading) collect(files *varsFiles, path string, depth int) {
 }
 
 func (l *loading) readVarsFile(files *varsFiles, path string, content []byte) error {
+	if err := checkValues(content); err != nil {
+		return err
+	}
 	root, err := parseDocument(content)
 	switch {
 	case errors.Is(err, errEmpty):

@@ -37,7 +37,7 @@ func anAnswer() string {
 		raw("units 0 are", "LoadState=loaded\nMainPID=5\nExecMainStartTimestampMonotonic=2000000\nEnvironment=A=1\n"),
 		raw("stats 0 are", stat("/a", "regular file", 3)+stat("/b", "regular empty file", 0)+stat("/d", "directory", 0)),
 		"file 0 read", "file 1 read", "file 1 real /c", raw("heads 0 are", "==> /a <==\n==>\n==> /b <==\n"),
-		raw("sums 0 are", "00ff  /a\x00"),
+		"sum 0 exists\n", raw("sums 0 are", "00ff  /a\n"),
 		raw("dir 0 wal", "w"), raw("found 0 are", "/d\x00\x00d\x000\x001.5\x00/d\x00.removed-x\x00d\x000\x007.5\x00/d\x00.removed-x/y\x00f\x002\x001\x00/d\x00z\x00f\x003\x001\x00/d\x00cut"),
 		raw("mounts 0 are", "1 2 0:1 / /d rw - ext4 x rw\n"), "dir 0 at /", raw("spaces 0 are", "/\x0010\x004096\x00"),
 		"user 0 there", "port 0 0016 77", "holder 0 77 sshd", "holder 0 77 (activate)", raw("callers 0 are", "   1: 0A0A0A0A:0016 0D0A0A0A:C350 01 00000000:00000000\n"), raw("glob 0 are", "/b\x00/a\x00"), "addr 0 is 10.10.10.11/24",

@@ -10,7 +10,7 @@ import (
 // ByHand returns the command line that runs a shell command on the host, with sudo where
 // the inventory asks for it. It can be pasted on the admin host.
 func (s Spec) ByHand(command string) string {
-	args := s.target()
+	args := s.shown()
 	if !strings.HasPrefix(s.Addr, "-") {
 		args = slices.Delete(args, len(args)-2, len(args)-1) // "--" is not needed
 	}

@@ -107,7 +107,7 @@ func (l *link) connect(ctx context.Context) (*attempt, error) {
 		return nil, failed
 	case <-ctx.Done():
 		return nil, &Unreachable{Host: l.spec.Name, Said: "ssh has not connected yet (" + ctx.Err().Error() + ")",
-			Hint: "try it by hand: ssh " + quoteAll(l.spec.target()...)}
+			Hint: "try it by hand: " + l.spec.typed()}
 	}
 }
 
@@ -132,7 +132,7 @@ func (l *link) make(a *attempt) {
 	for {
 		select {
 		case <-p.done:
-			a.err = unreachable(l.spec, p.stderr.String())
+			a.err = l.explainHostKey(ctx, unreachable(l.spec, p.stderr.String()))
 			return
 		case <-ctx.Done():
 			p.signal(syscall.SIGTERM)

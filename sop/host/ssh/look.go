@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/netip"
 	"path"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -91,7 +92,13 @@ func question(q host.Question, known programs) (string, error) {
 		call(&waits, "package_versions", q.Package)
 	}
 	for i, t := range q.Trials {
-		words := slices.Concat([]string{"trial", strconv.Itoa(i), base64.StdEncoding.EncodeToString(t.Config)}, t.Env, []string{t.Program})
+		exports := ""
+		for _, variable := range t.Env {
+			if shellVariable.MatchString(variable) { // etcd reads no others
+				exports += "export " + Quote(variable) + "\n"
+			}
+		}
+		words := []string{"trial", strconv.Itoa(i), base64.StdEncoding.EncodeToString(t.Config), exports, t.Program}
 		if len(t.Config) > 0 {
 			words = append(words, "--config-file=/dev/stdin")
 		}
@@ -120,7 +127,7 @@ func question(q host.Question, known programs) (string, error) {
 		}
 		call(&waits, "handshake", strconv.Itoa(i), name, port, kind, h.CA, h.Cert, h.Key)
 	}
-	script := "exec </dev/null\n" + preludeScript + lookScript
+	script := "exec </dev/null\n" + preludeScript + lookScript + "requires stat head find grep sha256sum readlink id cat timeout\n"
 	if len(waits) > 0 {
 		script += "{\n" + strings.Join(waits, " &\n") + " &\nwait\n} | "
 		if len(q.HTTP)+len(q.Trials) > 0 {
@@ -132,6 +139,8 @@ func question(q host.Question, known programs) (string, error) {
 	calls = append(calls, "boot") // last, so that the clock is read at the time of the response
 	return script + "{\necho \"$mark\"\n" + strings.Join(calls, "\n") + "\n} | base64 -w 3000", errors.Join(errs...)
 }
+
+var shellVariable = regexp.MustCompile(`^[A-Za-z_]\w*=`)
 
 // globbed quotes a pattern, except for * and ?.
 func globbed(pattern string) string {
@@ -209,9 +218,10 @@ type reading struct {
 	reals   map[string]string // resolved paths of directories
 	at      map[string]string // the existing part of each directory's path
 	spaces  map[string]int64
-	inodes  map[string]int // ports by inode of the listening socket
-	parts   map[int]string // HTTP responses, in base64
-	tried   map[int]string // output of trials, in base64
+	listed  map[string]bool // whether find has reported each directory that it was given
+	inodes  map[string]int  // ports by inode of the listening socket
+	parts   map[int]string  // HTTP responses, in base64
+	tried   map[int]string  // output of trials, in base64
 	proc    procTree
 	clocked bool
 }
@@ -219,7 +229,7 @@ type reading struct {
 func (a *reading) prepare() {
 	q, f := a.q, &a.facts
 	a.stats, a.reals, a.at = map[string][]string{}, map[string]string{}, map[string]string{}
-	a.spaces, a.inodes = map[string]int64{}, map[string]int{}
+	a.spaces, a.inodes, a.listed = map[string]int64{}, map[string]int{}, map[string]bool{}
 	if len(q.Files) > 0 {
 		f.Files = map[string]host.File{}
 		for _, name := range q.Files {
@@ -323,7 +333,7 @@ func (a *reading) line(l string, content []byte) error {
 	case "sum":
 		name, err := asked(a.q.Sums, i)
 		if err == nil {
-			a.facts.Sums[name] = "" // the file exists but cannot be read
+			a.facts.Sums[name] = "" // unknown, until sha256sum has reported it
 		}
 		return err
 	case "dir":
@@ -337,8 +347,13 @@ func (a *reading) line(l string, content []byte) error {
 		a.heads = content
 		return nil
 	case "sums":
-		for _, l := range split0(content) {
-			if sum, name, ok := strings.Cut(l, "  "); ok {
+		for l := range strings.SplitSeq(string(content), "\n") {
+			l, escaped := strings.CutPrefix(l, `\`) // before 8.30, sha256sum has no -z
+			sum, name, _ := strings.Cut(l, "  ")
+			if escaped {
+				name = strings.NewReplacer(`\\`, `\`, `\n`, "\n", `\r`, "\r").Replace(name)
+			}
+			if _, exists := a.facts.Sums[name]; exists {
 				a.facts.Sums[name] = sum
 			}
 		}
@@ -506,6 +521,8 @@ func (a *reading) dir(i int, word, value string, head []byte) error {
 	switch word {
 	case "real":
 		a.reals[name] = value
+	case "listed":
+		a.listed[name] = false
 	case "at":
 		a.at[name] = value
 	case "problem":
@@ -529,6 +546,7 @@ func (a *reading) found(value []byte) error {
 	err := records(value, 5, func(r []string) error {
 		dir, below, kind := r[0], r[1], r[2]
 		if below == "" {
+			a.listed[dir] = true
 			return nil
 		}
 		d := a.facts.Dirs[dir]
@@ -612,7 +630,7 @@ func ownerAndMode(f []string) (owner, group string, mode fs.FileMode, err error)
 const maxFile = 8 << 20
 
 // errChanged means that a file changed while it was read and should be read again.
-var errChanged = errors.New("a file changed while it was read")
+var errChanged = errors.New("a file changed while it was read, or stat, head or find failed on it")
 
 // combine combines the output of stat, head and find for files and directories.
 func (a *reading) combine() error {
@@ -654,6 +672,9 @@ func (a *reading) combine() error {
 	}
 	for _, name := range a.q.Dirs {
 		d := a.facts.Dirs[name]
+		if found, exists := a.listed[name]; exists && (!found || a.stats[name] == nil) {
+			return fmt.Errorf("%w: %s", errChanged, name)
+		}
 		if st, ok := a.stats[name]; ok {
 			d.Exists = true
 			if d.Owner, d.Group, d.Mode, err = ownerAndMode(st); err != nil {

@@ -7,6 +7,13 @@ read -r mark </proc/sys/kernel/random/uuid
 begin() { printf '+%s %s %s\n' "$@"; } # KIND NUMBER WORD
 end() { printf '\n%s\n' "$mark"; }
 
+# requires PROGRAM...: without one of them, an answer would look like "there is no such file"
+requires() {
+	for p; do
+		command -v "$p" >/dev/null || die "$p is not installed, so the host's state is unknown; install coreutils, findutils and grep"
+	done
+}
+
 # b64 encodes the short output of a function that runs in parallel with others.
 b64() { [ -z "$1" ] || printf %.2000s "$1" | base64 -w 0; }
 
@@ -102,17 +109,14 @@ sums() { # PATH...
 	for f; do
 		shift
 		if exists sum "$n" "$f"; then
-			if [ -f "$f" ] && [ -r "$f" ]; then
-				set -- "$@" "$f"
-			else
-				printf 'sum %s problem\n' "$n"
-			fi
+			printf 'sum %s exists\n' "$n"
+			[ -f "$f" ] && [ -r "$f" ] && set -- "$@" "$f"
 		fi
 		n=$((n + 1))
 	done
 	[ $# = 0 ] && return
 	begin sums 0 are
-	sha256sum -z -- "$@" 2>/dev/null
+	sha256sum -- "$@" 2>/dev/null
 	end
 }
 
@@ -128,6 +132,7 @@ dirs() { # PATH...
 		real_path dir "$n" "$d"
 		if exists dir "$n" "$d" && [ -d "$d" ]; then
 			if can_list "$d" && can_list "$d/member" && can_list "$d/member/wal" && can_list "$d/wal"; then
+				printf 'dir %s listed\n' "$n"
 				set -- "$@" "$d"
 			else
 				printf 'dir %s problem Permission denied\n' "$n"
@@ -332,10 +337,15 @@ package_versions() { # PACKAGE
 	fi
 }
 
-trial() { # NUMBER CONFIG NAME=VALUE... PROGRAM ARGUMENT...: CONFIG in base64, on standard input
-	number=$1 config=$2
-	shift 2
-	s=$(printf %s "$config" | base64 -d | env -i "PATH=$PATH" ETCDRILL_TRIAL=1 timeout 5 env "$@" 2>&1)
+# The variables may be secret, so they reach the program through a pipe and on no command line.
+# shellcheck disable=SC2016 # the inner shell expands them
+trial() { # NUMBER CONFIG EXPORTS PROGRAM ARGUMENT...: CONFIG in base64, on standard input
+	number=$1 config=$2 exports=$3
+	shift 3
+	s=$(printf %s "$exports" | {
+		printf %s "$config" | base64 -d |
+			env -i "PATH=$PATH" ETCDRILL_TRIAL=1 timeout 5 /bin/sh -c 'eval "$(cat <&3)"; exec "$@" 3<&-' sh "$@"
+	} 3<&0 2>&1)
 	status=$?
 	printf %s "$s" | tail -c 4096 | base64 -w 3000 | while read -r l || [ "$l" ]; do printf 'trial %s part %s\n' "$number" "$l"; done
 	printf 'trial %s exited %s\n' "$number" "$status"

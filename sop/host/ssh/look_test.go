@@ -235,6 +235,25 @@ func TestTrials(t *testing.T) {
 	})
 }
 
+func TestTrialVariablesAreOnNoCommandLine(t *testing.T) {
+	r := newRig(t)
+	r.write("/usr/bin/etcd", "#!/bin/sh\necho \"$ETCD_TOKEN\"; tr '\\0' ' ' </proc/$PPID/cmdline\n", 0o755)
+	said := look(t, r.machine(), host.Question{Trials: []host.Trial{{Program: "/usr/bin/etcd", Env: []string{"ETCD_TOKEN=CANARY"}}}}).Trials[0].Said
+	require.Contains(t, said, "timeout")
+	require.Equal(t, 1, strings.Count(said, "CANARY"), said)
+}
+
+func TestFailingProgramsDoNotHideFiles(t *testing.T) {
+	r := newRig(t)
+	r.write("/etc/x", "x", 0o644)
+	const broken = "#!/bin/sh\nexit 1\n"
+	r.write("/usr/bin/sha256sum", broken, 0o755)
+	require.Equal(t, map[string]string{"/etc/x": ""}, look(t, r.machine(), host.Question{Sums: []string{"/etc/x", "/etc/none"}}).Sums)
+	r.write("/usr/bin/find", broken, 0o755)
+	_, err := r.machine().Look(t.Context(), host.Question{Dirs: []string{"/etc"}})
+	require.ErrorContains(t, err, "find failed")
+}
+
 // A file's change time is its inode's ctime, because its mtime can be set to any value.
 func TestFileChanged(t *testing.T) {
 	eachShell(t, func(t *testing.T, r *rig) {

@@ -117,7 +117,12 @@ func (l *link) open(ctx context.Context, a *attempt) (*session, error) {
 	}
 	stop()
 	s.quit()
-	if s.sudo.finish() {
+	prompts := s.sudo.finish()
+	if prompts == 1 && ctx.Err() == nil {
+		<-s.process.done
+	}
+	// With passwd_tries=1, sudo gives up without a second prompt.
+	if prompts > 1 || prompts == 1 && rejectsPassword.MatchString(s.process.stderr.String()) {
 		l.refused = true
 		return nil, wrongPassword(l.spec)
 	}

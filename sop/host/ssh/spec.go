@@ -2,10 +2,12 @@ package ssh
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
 
+	"github.com/etcdrill/etcdrill/sop/internal/secret"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
@@ -30,13 +32,15 @@ type Spec struct {
 	// Method is a become method other than sudo. None is supported, so such a host can only be
 	// used as the login user.
 	Method string
+
+	secrets []string // words of Args
 }
 
 // SpecOf builds a Spec from the ansible_* variables of a host. They have the same meaning as
 // in Ansible, with two exceptions: an SSH password is never used, and host keys are always
 // checked strictly.
 func SpecOf(h inventory.Host) (Spec, error) {
-	s := Spec{Name: h.Name, Addr: h.Addr, User: h.SSHUser, Port: h.SSHPort, Key: h.SSHKey, Become: h.Become,
+	s := Spec{Name: h.Name, Addr: h.Addr, User: h.SSHUser, Port: h.SSHPort, Key: h.SSHKey, Become: h.Become, secrets: h.Secrets,
 		Password: strings.TrimRight(h.BecomePassword, "\r\n")} // a value encrypted from echo ends in a line break
 	if len(h.Unresolved) > 0 { // a default could lead to another machine
 		return Spec{}, fmt.Errorf("host %s was not contacted: %s", h.Name, strings.Join(h.Unresolved, "; "))
@@ -79,9 +83,9 @@ func SpecOf(h inventory.Host) (Spec, error) {
 			err = optionsOnly(words)
 		}
 		if err != nil {
-			return Spec{}, fmt.Errorf("host %s: %s: %w", h.Name, name, err)
+			return Spec{}, fmt.Errorf("host %s: %s: %s", h.Name, name, secret.Hide(err.Error(), s.secrets))
 		}
-		s.Args = append(s.Args, words...)
+		s.Args = append(s.Args, keepingHostKeys(words)...)
 	}
 	return s, nil
 }
@@ -119,7 +123,19 @@ func optionsOnly(words []string) error {
 	return nil
 }
 
-// target returns the ssh arguments that select the host.
+// shown is target without secrets. All text for people and for journals uses it.
+func (s Spec) shown() []string {
+	s.Args = slices.Clone(s.Args)
+	for i, arg := range s.Args {
+		s.Args[i] = secret.Hide(arg, s.secrets)
+	}
+	return s.target()
+}
+
+// typed returns the command that logs in to the host.
+func (s Spec) typed() string { return "ssh " + quoteAll(s.shown()...) }
+
+// target returns the ssh arguments that select the host. They may contain secrets.
 func (s Spec) target() []string {
 	var words []string
 	if s.User != "" {

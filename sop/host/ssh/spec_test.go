@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/host/ssh"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
@@ -26,6 +27,8 @@ func TestSpecOf(t *testing.T) {
 		{"{ etcd_seq: 1 }", ssh.Spec{Name: "10.10.10.11", Addr: "10.10.10.11", Become: true}},
 		{"{ ansible_host: meta, ansible_user: dba, ansible_port: 2222, ansible_ssh_private_key_file: ~/.ssh/id, ansible_become: false }",
 			ssh.Spec{Name: "10.10.10.11", Addr: "meta", User: "dba", Port: 2222, Key: "~/.ssh/id"}},
+		{`{ ansible_ssh_args: -C -o UserKnownHostsFile=/dev/null -4, ansible_ssh_extra_args: "-oUserKnownHostsFile=none -o 'userknownhostsfile /dev/null'" }`,
+			ssh.Spec{Name: "10.10.10.11", Addr: "10.10.10.11", Become: true, Args: []string{"-C", "-4"}}},
 		{"{ ansible_connection: local, ansible_become_user: admin }", ssh.Spec{Name: "10.10.10.11", Addr: "10.10.10.11", Local: true, Become: true, As: "admin"}},
 		{`{ ansible_ssh_common_args: '-o ProxyCommand="ssh -W %h:%p -q bastion" -C', ansible_ssh_extra_args: -J bastion -4 }`,
 			ssh.Spec{Name: "10.10.10.11", Addr: "10.10.10.11", Become: true, Args: []string{"-o", "ProxyCommand=ssh -W %h:%p -q bastion", "-C", "-J", "bastion", "-4"}}},
@@ -54,4 +57,14 @@ func TestSpecOf(t *testing.T) {
 		require.ErrorContains(t, err, want, vars)
 		require.ErrorContains(t, err, "host 10.10.10.11", vars)
 	}
+}
+
+func TestSecretsReachSSHAndNoText(t *testing.T) {
+	s, err := ssh.SpecOf(hostOf(t, `{ ansible_host: 127.0.0.1, jump_password: CANARY, ansible_ssh_common_args: "-o ProxyCommand='echo {{ jump_password }} >&2; false'" }`))
+	require.NoError(t, err)
+	require.Contains(t, s.Args[1], "CANARY")
+	require.Contains(t, s.ByHand("true"), "ProxyCommand=echo ******** >&2")
+	_, err = newClient(t).Host(s).Look(t.Context(), host.Question{}) // the proxy command connects to nothing
+	require.ErrorIs(t, err, host.ErrUnreachable)
+	require.NotContains(t, err.Error(), "CANARY")
 }

@@ -3,6 +3,7 @@ package ssh
 import (
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 	"sync"
 )
@@ -67,13 +68,16 @@ func (a *sudoAnswer) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// finish stops answering, and reports whether sudo has prompted more than once.
-func (a *sudoAnswer) finish() (again bool) {
+// finish stops answering, and returns how often sudo has prompted.
+func (a *sudoAnswer) finish() (prompts int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.done = true
-	return a.prompts > 1
+	return a.prompts
 }
+
+// rejectsPassword matches what sudo, sudo-rs and PAM print after a wrong password.
+var rejectsPassword = regexp.MustCompile(`(?i)incorrect (password|authentication)|authentication fail|sorry, try again`)
 
 func wrongPassword(s Spec) *Unreachable {
 	return &Unreachable{Host: s.Name, Said: "sudo did not accept the password", password: true,

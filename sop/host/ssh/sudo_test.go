@@ -48,6 +48,13 @@ func TestSudoWithPassword(t *testing.T) {
 	}
 	require.Equal(t, 1, strings.Count(r.read("/tmp/sudo.log"), "incorrect password"), "a wrong password is tried once")
 
+	r.write("/etc/sudoers.d/tries", "Defaults passwd_tries=1\n", 0o440)
+	wrong = as("plain", "guess")
+	for range 2 {
+		require.ErrorIs(t, wrong.Do(t.Context(), write("/data/wrong", "x")), host.ErrSudoPassword)
+	}
+	require.Equal(t, 2, strings.Count(r.read("/tmp/sudo.log"), "incorrect password"), "also if sudo does not ask again")
+
 	err := as("plain", "").Do(t.Context(), write("/data/none", "x"))
 	require.ErrorIs(t, err, host.ErrSudoPassword)
 	require.ErrorContains(t, err, "-askBecomePass")

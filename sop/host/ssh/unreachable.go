@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/secret"
 )
 
 // An Unreachable describes why a host could not be contacted. It wraps host.ErrUnreachable.
@@ -36,10 +37,12 @@ func (u *Unreachable) Is(target error) bool { return u.password && target == hos
 // Unwrap returns host.ErrUnreachable.
 func (u *Unreachable) Unwrap() error { return host.ErrUnreachable }
 
+const unknownKey = "the host's key is not in known_hosts: compare its fingerprint and connect once by hand: "
+
 // unreachable builds an Unreachable from a message of ssh or sudo, with a hint that matches
 // the message.
 func unreachable(s Spec, said string) *Unreachable {
-	by := "ssh " + quoteAll(s.target()...)
+	by, said := s.typed(), secret.Hide(said, s.secrets)
 	user := s.User
 	if user == "" {
 		user = "that user"
@@ -50,8 +53,8 @@ func unreachable(s Spec, said string) *Unreachable {
 	}
 	for _, h := range []struct{ words, hint string }{
 		{"REMOTE HOST IDENTIFICATION HAS CHANGED", "the host's key differs from the one in known_hosts: find out why first; if the host was reinstalled, run `ssh-keygen -R " + Quote(s.known()) + "` and `" + by + "` once by hand"},
-		{"Host key verification failed", "the host's key is not in known_hosts: compare its fingerprint and connect once by hand: " + by},
-		{"host key is known", "the host's key is not in known_hosts: compare its fingerprint and connect once by hand: " + by},
+		{"Host key verification failed", unknownKey + by},
+		{"host key is known", unknownKey + by},
 		{"Bad owner or permissions", "correct the owner and mode of the file that ssh names"},
 		{"UNPROTECTED PRIVATE KEY", "correct the mode of the key: chmod 600"},
 		{"Too many authentication failures", "the agent offers too many keys: name one with ansible_ssh_private_key_file, or IdentitiesOnly in ~/.ssh/config"},

@@ -1,0 +1,25 @@
+package scenarios
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestLargeScenariosAreRefused(t *testing.T) {
+	for content, want := range map[string]string{
+		"run: restart\nfaults: [&a \"" + strings.Repeat("kill,", 100) + "\"" + strings.Repeat(",*a", 100) + "]": "s.yml:2: the scenario is too large",
+		"run: restart\nfaults: &a [*a]":                              "too large",
+		"run: restart\nhosts: [" + strings.Repeat("a,", 1<<20) + "]": "may have 1 MiB",
+		"all: {vars: {x: [" + strings.Repeat("a,", 1<<20) + "]}}":    "",
+	} {
+		r := yamlReader{path: "s.yml"}
+		require.Empty(t, r.documents([]byte(content)))
+		if want == "" {
+			require.NoError(t, r.err(), "an inventory in the same directory is ignored")
+		} else {
+			require.ErrorContains(t, r.err(), want)
+		}
+	}
+}
