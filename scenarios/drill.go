@@ -189,6 +189,8 @@ func (s *executor) runOnLab(ctx context.Context, sh runSpec) error {
 	if sh.ended != nil {
 		sh.ended(ctx, s)
 	}
+	s.diagnose(ctx)
+	s.summary.causeFirst()
 	return s.dir.members(context.WithoutCancel(ctx), rig)
 }
 

@@ -306,6 +306,7 @@ func again(ctx context.Context, was Summary, e check.Evidence) Summary {
 	if !judged && now.Verdict == Pass {
 		now.blame(Unknown, "it contains nothing that can be checked")
 	}
+	now.causeFirst()
 	return now
 }
 

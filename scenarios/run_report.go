@@ -74,8 +74,12 @@ func (r Result) failure(prefix string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "\n%s  %s\n", r.Verdict, r.Scenario.Name)
 	fmt.Fprintf(&b, "  scenario: %s\n", r.Scenario.sentence())
-	for _, why := range r.Reasons {
-		fmt.Fprintf(&b, "  why: %s\n", strings.ReplaceAll(why, "\n", "\n       | "))
+	for i, why := range r.Reasons {
+		if i > 0 && explained(r.Reasons) {
+			fmt.Fprintf(&b, "       also: %s\n", clip(firstLine(why), 200))
+		} else {
+			fmt.Fprintf(&b, "  why: %s\n", strings.ReplaceAll(why, "\n", "\n       | "))
+		}
 	}
 	for _, st := range r.Strikes {
 		fmt.Fprintf(&b, "  fault: %s\n", st.Detail)

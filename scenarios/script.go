@@ -99,10 +99,7 @@ func (s *executor) runScript(ctx context.Context, p *invocationResult) (Outcome,
 		return o, err
 	}
 	p.events = m.steps(o.Ended)
-	said := strings.TrimSpace(lastLines(o.Stdout) + "\n" + lastLines(o.Stderr))
-	if said != "" {
-		said = "; the end of its output and errors:\n" + said
-	}
+	said := scriptError(o)
 	wanted := p.statuses
 	if wanted == nil {
 		wanted = []int{p.status}
@@ -121,10 +118,4 @@ func (s *executor) runScript(ctx context.Context, p *invocationResult) (Outcome,
 		p.verdict, p.reason = Violation, fmt.Sprintf("the script did not print %q%s", p.says, said)
 	}
 	return o, nil
-}
-
-// lastLines returns the end of a command's output.
-func lastLines(output string) string {
-	lines := strings.Split(strings.TrimSpace(output), "\n")
-	return strings.Join(lines[max(0, len(lines)-6):], "\n")
 }

@@ -66,7 +66,7 @@ var (
 // A memberState is what a host's member was from a time on.
 type memberState struct {
 	at    time.Time
-	state string // leader, follower, candidate, learner or down
+	state string // leader, follower, candidate, learner, paused or down
 	term  int
 }
 
@@ -99,6 +99,29 @@ func memberStates(lines []LogLine) []memberState {
 		if len(states) == 0 || states[len(states)-1].state != next.state || states[len(states)-1].term != next.term {
 			states = append(states, next)
 		}
+	}
+	return states
+}
+
+// withSilence adds the periods in which a fault kept a member from logging its state.
+func withSilence(states []memberState, host string, faults []Fault) []memberState {
+	for _, f := range faults {
+		verb, _, _ := strings.Cut(f.Name, " ")
+		state := map[string]string{"pause": "paused", "power": "down", "power-cycle": "down"}[verb]
+		next := slices.IndexFunc(states, func(s memberState) bool { return s.at.After(f.From) })
+		if next < 0 {
+			next = len(states)
+		}
+		if state == "" || next == 0 || !slices.Contains(f.Hosts, host) {
+			continue
+		}
+		added := []memberState{{at: f.From, state: state}}
+		// A member that resumes logs a new state at once if it has missed an election.
+		if was := states[next-1]; state == "paused" && !f.To.IsZero() && (next == len(states) || states[next].at.After(f.To.Add(time.Second))) {
+			was.at = f.To
+			added = append(added, was)
+		}
+		states = slices.Insert(states, next, added...)
 	}
 	return states
 }

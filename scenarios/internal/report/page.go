@@ -58,7 +58,7 @@ func (r Run) WriteHTML(w io.Writer) error {
 	a := axisOf(r)
 	states := map[string][]memberState{}
 	for host, lines := range r.Logs {
-		states[host] = memberStates(lines)
+		states[host] = withSilence(memberStates(lines), host, r.Faults)
 	}
 	p := page{Run: r, axis: a, Ticks: a.ticks(), Lanes: a.lanes(r, states), Charts: a.charts(r.History), Errors: a.clientErrors(r.History)}
 	for _, f := range r.Faults {

@@ -12,6 +12,7 @@ type Run struct {
 	Description string
 	Verdict     string   // pass, violation, unknown, infra or skipped
 	Reasons     []string // why it did not pass
+	Explained   bool     // the first reason is the cause of the others
 	Rerun       string   // the command that reproduces it
 	Etcd        string
 	Seed        int64
