@@ -32,7 +32,7 @@ func (s *Summary) Text() string {
 		}
 	}
 	b.WriteString("\n")
-	fmt.Fprintf(&b, "%s: %d acknowledged writes, %d lost", s.Verdict, s.AckedWrites, s.LostWrites)
+	fmt.Fprintf(&b, "%s: %d acknowledged writes, %d lost", s.verdictText(), s.AckedWrites, s.LostWrites)
 	if slices.ContainsFunc(s.Procedures, func(p Procedure) bool { return p.UnderLoad }) {
 		fmt.Fprintf(&b, ", longest write gap %.0f ms\n", s.MaxWriteGapMS)
 	} else {
@@ -69,6 +69,20 @@ func (s *Summary) Text() string {
 		fmt.Fprintf(&b, "report: %s\n", runDir(s.Dir).path(reportFile))
 	}
 	return b.String() + s.Dir + "\n"
+}
+
+// The values of Summary.Twin.
+const (
+	fromCapture   = "capture"
+	fromInventory = "inventory"
+)
+
+// verdictText is the verdict, with a note if it says nothing about production's state.
+func (s *Summary) verdictText() string {
+	if s.Twin == fromInventory {
+		return string(s.Verdict) + " (from the inventory only; production was not reached)"
+	}
+	return string(s.Verdict)
 }
 
 // faultLines describes each fault, with times counted from the start of the run.

@@ -38,7 +38,7 @@ func (d runDir) writeReport(sum Summary, e check.Evidence) error {
 		Etcd: sum.EtcdVersion, Seed: sum.Seed, Began: sum.Began, Seconds: sum.Seconds, Acked: sum.AckedWrites, Lost: sum.LostWrites,
 		Expect: sum.Expect, MustFail: sum.ExpectedViolations, Limits: sum.Unknown, History: e.History,
 		Commands: reportedCommands(sum.Procedures, e.Operators), Checks: reportedChecks(sum),
-		Outages: sum.outageLines(), Changes: sum.changeLines(), Warnings: sum.warningLines(),
+		Explained: explained(sum.Reasons), Outages: sum.outageLines(), Changes: sum.changeLines(), Warnings: sum.warningLines(),
 	}
 	for _, f := range sum.Faults {
 		r.Faults = append(r.Faults, report.Fault{Span: report.Span{From: f.Injected, To: f.Healed}, Name: f.Name, Hosts: f.Hosts})

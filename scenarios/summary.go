@@ -69,6 +69,11 @@ type Summary struct {
 	// ViolatedAt is when an invariant was first found broken. It is zero if none was.
 	ViolatedAt time.Time `json:"violated_at,omitzero"`
 
+	// Twin says what the twin of a rehearsal was built from: "capture" or "inventory".
+	Twin string `json:"twin,omitempty"`
+	// Refused is the safeguard with which production would refuse a rehearsed procedure.
+	Refused string `json:"refused,omitempty"`
+
 	// Outages are the periods without a quorum, in order.
 	Outages []Outage `json:"outages,omitempty"`
 	// Changes compare the end of the run with the start of the command under test.
