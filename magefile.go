@@ -580,6 +580,18 @@ func Rehearse(
 	return cli.Mage(ctx, "rehearse", seed, lab)
 }
 
+// Capture writes a description of the cluster, without secrets or data, from which lab:up builds a twin.
+func Capture(
+	ctx context.Context,
+	file string, // the YAML file to write; an earlier capture is replaced
+	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
+	hosts *string, // further hosts to describe, such as those that you plan to add
+	sudo *bool, // read the hosts as root; true by default
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+) error {
+	return cli.Mage(ctx, "capture", file, tunnel, hosts, sudo, askBecomePass)
+}
+
 // Fault has the targets fault:...
 type Fault mg.Namespace
 
@@ -603,8 +615,10 @@ func (Lab) Up(
 	etcd *string, // etcd versions: hosts have the first and can install the others; built on first use
 	disks *bool, // give hosts data disks that lab:fault can fill or slow down
 	layout *string, // start a cluster as this tool or guide installs it, with its kind of inventory
+	from *string, // start the cluster of this capture, in the captured state
+	snapshot *string, // with -from: use the data of this snapshot instead of generated data
 ) error {
-	return cli.Mage(ctx, "lab:up", kind, inventory, hosts, name, etcd, disks, layout)
+	return cli.Mage(ctx, "lab:up", kind, inventory, hosts, name, etcd, disks, layout, from, snapshot)
 }
 
 // Shell opens a shell in a lab, with etcdctl and its environment.

@@ -43,6 +43,7 @@ func (s *executor) judge(ctx context.Context) {
 }
 
 func (s *executor) evidence(ctx context.Context) (check.Evidence, error) {
+	defer s.excuseBroken(ctx)()
 	s.progress("checking %d acknowledged writes", s.history.Acked())
 	dial, err := s.rig.Dial(embedded.Client)
 	if err != nil {

@@ -65,6 +65,8 @@ type layoutRecord struct {
 	Name    string   `json:"name"`
 	Members []string `json:"members"`
 	Spares  []string `json:"spares"`
+	// Captured is set for a twin of a capture, and has the addresses of the lab.
+	Captured *layout.Cluster `json:"captured,omitempty"`
 }
 
 func (s Start) layoutRecord() layoutRecord {
@@ -79,6 +81,9 @@ func (s Start) layoutRecord() layoutRecord {
 }
 
 func (r layoutRecord) cluster() (*layout.Cluster, error) {
+	if r.Captured != nil {
+		return r.Captured, nil
+	}
 	l, err := layout.Named(r.Name)
 	if err != nil {
 		return nil, err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -37,9 +38,10 @@ type Rig struct {
 	// enabled.
 	Password string
 
-	backend labBackend
-	onTwin  *twinLayout     // nil unless a scenario runs on a twin; a pointer keeps Rig comparable
-	layout  *layout.Cluster // nil if members are installed as Pigsty does it
+	backend  labBackend
+	onTwin   *twinLayout     // nil unless a scenario runs on a twin; a pointer keeps Rig comparable
+	layout   *layout.Cluster // nil if members are installed as Pigsty does it
+	captured *capturedTwin   // nil unless the lab is built from a capture
 }
 
 // RigSpec configures a rig.
@@ -65,12 +67,23 @@ type RigSpec struct {
 	// than the inventory's; see embedded.Spec.
 	Loopback bool
 
-	layout layout.Layout // zero for none
+	layout   layout.Layout // zero for none
+	captured *capturedTwin // nil for none
 }
 
 // Build starts a lab for an inventory. The lab has a host for each host of the group, each of
 // the group's client hosts, and each spare.
 func Build(ctx context.Context, spec RigSpec) (*Rig, error) {
+	r, err := startLab(ctx, spec)
+	if err == nil && spec.captured != nil {
+		if err := spec.captured.attach(r); err != nil {
+			return nil, errors.Join(err, r.backend.Leave(ctx))
+		}
+	}
+	return r, err
+}
+
+func startLab(ctx context.Context, spec RigSpec) (*Rig, error) {
 	if spec.Group == "" {
 		spec.Group = "etcd"
 	}

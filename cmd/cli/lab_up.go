@@ -52,8 +52,8 @@ func (p Program) labUp(ctx context.Context, c command.Call) error {
 		up = p.containerUp
 	}
 	lab, err := up(ctx, want)
-	if err == nil && want.layout != nil {
-		if err = want.layout.Install(ctx, lab.inventory); err != nil {
+	if err == nil {
+		if err = p.installCluster(ctx, want, lab.inventory, containers); err != nil {
 			cleanup, stop := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 			defer stop()
 			err = errors.Join(err, lab.down(cleanup))
@@ -74,6 +74,24 @@ func (p Program) labUp(ctx context.Context, c command.Call) error {
 	return nil
 }
 
+// installCluster starts the cluster of a layout or a capture in a new lab, if there is one.
+func (p Program) installCluster(ctx context.Context, want labRequest, inventory string, containers bool) error {
+	if want.layout != nil {
+		return want.layout.Install(ctx, inventory)
+	}
+	if want.twin == nil {
+		return nil
+	}
+	if containers { // they have the etcd of their image
+		want.etcds = nil
+	}
+	unlike, err := want.twin.Build(ctx, inventory, want.etcds)
+	for _, text := range unlike {
+		fmt.Fprintln(p.Stderr, "not reproduced: "+text)
+	}
+	return err
+}
+
 // A labRequest describes a lab to create.
 type labRequest struct {
 	name      string
@@ -84,11 +102,22 @@ type labRequest struct {
 	disks     bool                 // data disks can fail
 	loopback  bool                 // it has no namespaces
 	layout    *scenarios.LabLayout // nil leaves the hosts without a cluster
+	twin      *scenarios.LabTwin   // the same
 }
 
 // wantedLab reads the flags of lab:up, and the inventory that they name.
 func (p Program) wantedLab(ctx context.Context, c command.Call) (labRequest, error) {
 	want := labRequest{name: c.Text("name"), etcds: c.List("etcd"), disks: c.Bool("disks")}
+	if c.Has("from") {
+		if c.Has("inventory") || c.Has("layout") {
+			return want, errors.New("a capture has its own inventory and layout: remove -inventory= and -layout=, or -from=")
+		}
+		t, err := scenarios.NewLabTwin(c.Text("from"), c.Text("snapshot"), c.List("hosts")...)
+		if err == nil {
+			want.twin, want.inventory, want.hosts, want.etcds = t, t.Inventory, sortedSet(t.Hosts), append(t.Etcds, want.etcds...)
+		}
+		return want, err
+	}
 	if c.Has("layout") {
 		if c.Has("inventory") {
 			return want, errors.New("a layout has its own inventory: remove -inventory= or -layout=")

@@ -84,6 +84,7 @@ var unattended = []string{"lab:down", "lab:heal", "lab:list", "lab:doctor", "sce
 // handlers carry out the targets that are more than, or other than, a procedure.
 var handlers = map[string]func(Program, context.Context, command.Call) error{
 	"status":           Program.status,
+	"capture":          Program.capture,
 	"alarm:list":       Program.alarmList,
 	"clientEnv":        Program.clientEnv,
 	"inventory:check":  Program.inventoryCheck,

@@ -562,6 +562,18 @@ func Rehearse(
 	return cli.MageImported(ctx, "rehearse", seed, lab)
 }
 
+// Capture writes a description of the cluster, without secrets or data, from which lab:up builds a twin.
+func Capture(
+	ctx context.Context,
+	file string, // the YAML file to write; an earlier capture is replaced
+	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
+	hosts *string, // further hosts to describe, such as those that you plan to add
+	sudo *bool, // read the hosts as root; true by default
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+) error {
+	return cli.MageImported(ctx, "capture", file, tunnel, hosts, sudo, askBecomePass)
+}
+
 // Fault has the targets fault:...
 type Fault mg.Namespace
 

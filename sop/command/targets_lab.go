@@ -3,6 +3,11 @@ package command
 func labTargets() []Target {
 	return []Target{
 		target("rehearse", "runs the drill: a cluster's whole life in a lab, under load and with a kill", seed(), labKind("lab")).alone(),
+		onCluster("capture", "writes a description of the cluster, without secrets or data, from which lab:up builds a twin", connecting()...).with(
+			each("hosts", address).about("further hosts to describe, such as those that you plan to add"),
+			boolean("sudo").about("read the hosts as root; true by default"),
+			askBecomePass(),
+		).arg("FILE", "the YAML file to write; an earlier capture is replaced"),
 		target("fault:list", "lists the faults that -fault= takes, with their targets and parameters"),
 		target("lab:up", "creates a lab and prints the path of its inventory on stdout",
 			labKind("kind"),
@@ -12,6 +17,8 @@ func labTargets() []Target {
 			each("etcd", anyElement).about("etcd versions: hosts have the first and can install the others; built on first use"),
 			boolean("disks").about("give hosts data disks that lab:fault can fill or slow down"),
 			choice("layout", "autobase", "kubespray", "debian", "percona", "hard-way").about("start a cluster as this tool or guide installs it, with its kind of inventory").addedIn(3),
+			text("from").about("start the cluster of this capture, in the captured state").addedIn(3),
+			beside(text("snapshot"), "from").about("with -from: use the data of this snapshot instead of generated data").addedIn(3),
 		).alone(),
 		target("lab:shell", "opens a shell in a lab, with etcdctl and its environment", labName(), labHost()).alone(),
 		target("lab:exec", "runs a shell command in a lab, and exits with its status", labName(), labHost()).

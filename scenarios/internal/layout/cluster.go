@@ -3,6 +3,7 @@ package layout
 import (
 	"embed"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 	"text/template"
@@ -21,6 +22,19 @@ type Host struct {
 	Listed             string // its name in the inventory
 	Member             string
 	PeerURL, ClientURL string
+}
+
+// names returns the host name, and the other names that the inventory and the URLs have.
+func (h Host) names() (names []string) {
+	for _, name := range []string{h.Hostname, h.Listed, h.PeerURL, h.ClientURL} {
+		if u, err := url.Parse(name); err == nil && u.Host != "" {
+			name = u.Hostname()
+		}
+		if name != "" && name != h.Address && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // On places a layout on IPv4 addresses. Hosts are numbered in the order given.
@@ -55,7 +69,7 @@ func (c *Cluster) Hosts() []Host {
 // Host finds a host by its address or its host name.
 func (c *Cluster) Host(name string) (Host, bool) {
 	for _, h := range c.Hosts() {
-		if name == h.Address || name == h.Hostname {
+		if name == h.Address || slices.Contains(h.names(), name) {
 			return h, true
 		}
 	}
@@ -69,7 +83,9 @@ func (c *Cluster) Addresses() map[string]string {
 	}
 	all := map[string]string{}
 	for _, h := range c.Hosts() {
-		all[h.Hostname] = h.Address
+		for _, name := range h.names() {
+			all[name] = h.Address
+		}
 	}
 	return all
 }
@@ -78,7 +94,9 @@ func (c *Cluster) Addresses() map[string]string {
 func (c *Cluster) HostsFile() string {
 	text := "127.0.0.1 localhost\n::1 localhost\n"
 	for _, h := range c.Hosts() {
-		text += h.Address + " " + h.Hostname + "\n"
+		if names := h.names(); len(names) > 0 {
+			text += h.Address + " " + strings.Join(names, " ") + "\n"
+		}
 	}
 	return text
 }

@@ -57,7 +57,7 @@ func (c *Cluster) setUp(ctx context.Context, on host.Host, h Host) (acts []host.
 	}
 	bare := len(parts) == 0
 	if bare || c.User != "etcd" {
-		if acts, err = removeUser(ctx, on); err != nil {
+		if acts, err = RemoveUser(ctx, on); err != nil {
 			return nil, err
 		}
 	}
@@ -82,8 +82,8 @@ func (c *Cluster) setUp(ctx context.Context, on host.Host, h Host) (acts []host.
 
 var etcdAccount = regexp.MustCompile(`(?m)^etcd:.*\n`)
 
-// removeUser returns the actions that remove the user and the group etcd.
-func removeUser(ctx context.Context, on host.Host) (acts []host.Act, err error) {
+// RemoveUser returns the actions that remove the user and the group etcd.
+func RemoveUser(ctx context.Context, on host.Host) (acts []host.Act, err error) {
 	facts, err := on.Look(ctx, host.Question{Files: []string{"/etc/passwd", "/etc/group", "/etc/shadow", "/etc/gshadow"}})
 	for name, f := range facts.Files {
 		if etcdAccount.Match(f.Content) {
