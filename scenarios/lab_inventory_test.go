@@ -62,7 +62,7 @@ func TestForLab(t *testing.T) {
 // omits.
 func TestTwinOfWhatOnlyProductionHas(t *testing.T) {
 	text := builtIn + "        etcd_version: 3.6.4\n        etcd_client_key: /keys/production.key\n        etcd_client_cert: /keys/production.crt\n"
-	twin, err := twinOf(RehearseSpec{Inventory: []byte(text), Group: "etcd", Args: []string{"restart"}, Version: "3.6.4"})
+	twin, err := twinOf(RehearseSpec{Inventory: []byte(text), Group: "etcd", Args: []string{"restart"}, Version: "3.6.5"})
 	require.NoError(t, err)
 	for _, copied := range [][]byte{twin.founding, twin.inventory} {
 		require.Contains(t, string(copied), "production_etcd_version: 3.6.4")

@@ -26,14 +26,7 @@ func lifecycleProcedures() []procedureRecord {
 		wholeCluster:   true,
 		founds:         true,
 		sweeps:         []sweepSetup{{name: "create", sampled: true, base: Scenario{Start: Start{Blank: true}, Procedure: "createCluster", Quiet: true}}},
-		twin: twinSetup{sequence: func(t *twin, main invocation) []invocation {
-			if t.rebuilds() {
-				invocations := t.takesDown(main)
-				return slices.Insert(invocations, len(invocations)-1, rootInvocations(t.args)...)
-			}
-			main.loaded = false // the twin of no cluster is blank hosts
-			return append(rootInvocations(t.args), main, loadAloneInvocation())
-		}},
+		twin:           twinSetup{adjust: func(t *twin, _ *executor, _ *invocation) []invocation { return rootInvocations(t.args) }},
 	}, {
 		name:       "destroyCluster",
 		steps:      append(takeDownSteps(), sop.StepRecordUsers, sop.StepForgetClusterID),
@@ -46,7 +39,7 @@ func lifecycleProcedures() []procedureRecord {
 		members:      noMembers,
 		wholeCluster: true,
 		sweeps:       []sweepSetup{{name: "destroy", sampled: true, base: Scenario{Procedure: "destroyCluster -confirm=CLUSTERID", Quiet: true}}},
-		twin:         twinSetup{sequence: (*twin).takesDown},
+		twin:         twinSetup{endsCluster: true},
 	}, {
 		name:         "purgeCluster",
 		steps:        slices.Concat([]sop.StepID{sop.StepSnapshot}, purgeSteps, []sop.StepID{sop.StepForgetClusterID}),
@@ -55,7 +48,7 @@ func lifecycleProcedures() []procedureRecord {
 		members:      noMembers,
 		wholeCluster: true,
 		sweeps:       []sweepSetup{{name: "purge", base: Scenario{Procedure: "purgeCluster -confirm=CLUSTERID", Quiet: true}}},
-		twin:         twinSetup{sequence: (*twin).takesDown},
+		twin:         twinSetup{endsCluster: true},
 	}, {
 		name:    "purgeHost",
 		steps:   purgeSteps,
@@ -68,10 +61,6 @@ func lifecycleProcedures() []procedureRecord {
 		wholeCluster: true,
 		sweeps: []sweepSetup{{name: "purge-host", base: Scenario{
 			Start: Start{Spares: 1, Before: []string{addSpare, giveUp}}, Procedure: "purgeHost " + spare + " -confirm=CONSENT"}}},
-		twin: twinSetup{adjust: func(t *twin, _ *executor, main *invocation) []invocation {
-			main.args = t.withConsent()
-			return nil
-		}},
 	}}
 }
 
@@ -82,10 +71,3 @@ func membersOfInventory(s *executor, _ []string) {
 }
 
 func noMembers(s *executor, _ []string) { s.intended = nil }
-
-// takesDown is the rehearsal of a procedure that ends the twin's cluster. The load
-// runs before it.
-func (t *twin) takesDown(main invocation) []invocation {
-	main.args, main.loaded = t.withConsent(), false
-	return []invocation{createTwin(t.asProduction), loadAloneInvocation(), main}
-}

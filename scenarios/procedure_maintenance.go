@@ -34,9 +34,10 @@ func maintenanceProcedures() []procedureRecord {
 		sweeps: []sweepSetup{{name: "client-env", base: Scenario{Procedure: "clientEnv -install", Strikes: staleEnv}}},
 		twin: twinSetup{
 			always: "install", // without it there is nothing to rehearse
-			caveat: "etcdctl's existing environment on production's hosts: the twin's hosts start without one",
-			adjust: func(_ *twin, s *executor, main *invocation) []invocation {
-				main.begin = func(ctx context.Context, _ []string) error { return s.withoutEnv(ctx) } // the workload already has the endpoints
+			adjust: func(t *twin, s *executor, main *invocation) []invocation {
+				if t.captured == nil { // else the twin's files are as production's
+					main.begin = func(ctx context.Context, _ []string) error { return s.withoutEnv(ctx) } // the workload already has the endpoints
+				}
 				return nil
 			},
 		},

@@ -39,14 +39,16 @@ func recoveryProcedures() []procedureRecord {
 				}
 				return nil
 			},
-			sequence: func(t *twin, _ invocation) []invocation {
+			adjust: func(t *twin, _ *executor, main *invocation) []invocation {
 				args := slices.Clone(t.args)
 				if t.file != nil {
 					args[1] = t.file.Path
 				}
-				main := t.restores(args)
-				main.main = true
-				return []invocation{createTwin(nil), main, loadAloneInvocation()}
+				// The file is not of the twin's cluster. Production's preflight has checked these.
+				if main.args = waivingToo(args, "snapshot-cluster", "last-copy", "versions"); t.captured == nil {
+					main.args = waivingToo(main.args, "living-quorum", "unfenced")
+				}
+				return nil
 			},
 		},
 	}}

@@ -54,7 +54,12 @@ func securityProcedures() []procedureRecord {
 			base: Scenario{Start: Start{Users: true}, Procedure: "enableAuth", Inspections: []Inspection{asksForUsers()}}}},
 		twin: twinSetup{
 			caveat: "whether production's clients and etcdctl have the right credentials: in the twin they do; -plan checks their files",
-			adjust: func(*twin, *executor, *invocation) []invocation { return usersInvocations() },
+			adjust: func(t *twin, _ *executor, _ *invocation) []invocation {
+				if t.production != nil && t.production.Capture.Auth {
+					return nil // the twin has its users
+				}
+				return usersInvocations()
+			},
 		},
 	}}
 }

@@ -14,7 +14,7 @@ import (
 // withFaults injects faults into the main command of a rehearsal. That command may end in
 // any way. If it does not succeed, it is run again once the faults are removed, and then
 // it must.
-func (sh runSpec) withFaults(t twin, kind string, strikes []Strike) (runSpec, error) {
+func (sh runSpec) withFaults(t *twin, kind string, strikes []Strike) (runSpec, error) {
 	if len(strikes) == 0 {
 		return sh, nil
 	}
@@ -33,7 +33,7 @@ func (sh runSpec) withFaults(t twin, kind string, strikes []Strike) (runSpec, er
 	}
 	p := &scenarioRunner{sc: Scenario{Procedure: strings.Join(t.args, " "), Strikes: strikes, Start: Start{Disks: sh.rig.Disks}}, seed: sh.rig.Seed}
 	plain := sh.invocations
-	sh.about, sh.ended = "faults: "+strings.Join(p.sc.faultWords(), "; "), p.ended
+	sh.about, sh.ended = strings.TrimSpace(sh.about+" faults: "+strings.Join(p.sc.faultWords(), "; ")), p.ended
 	sh.invocations = func(ctx context.Context, s *executor) ([]invocation, error) {
 		invocations, err := plain(ctx, s)
 		if err != nil {

@@ -17,9 +17,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// A fresh cluster lacks the state that maintenance procedures act on: history to compact, an
-// alarm, clients that log in, or a CA that is being retired. The twin is given that state
-// first, as far as possible. The report lists what could not be reproduced.
+// A twin may lack the state that maintenance procedures act on: history to compact, clients
+// that log in, a CA that is being retired or, without a capture, an alarm. It is given that
+// state first, as far as possible. The report lists what could not be reproduced.
 
 // pastOfTwin is the maximum number of revisions that are written to a twin for compaction.
 const pastOfTwin = 1000
@@ -84,7 +84,7 @@ func (t *twin) withEarlierPhases(_ *executor, main *invocation) []invocation {
 	return nil
 }
 
-// withAlarms raises production's alarms just before the command, while the load is running.
+// withAlarms raises RehearseSpec.Alarms just before the command, while the load is running.
 func (t *twin) withAlarms(s *executor, main *invocation) []invocation {
 	main.available = false // an alarm blocks all writes
 	main.begin = func(ctx context.Context, _ []string) error {

@@ -31,6 +31,7 @@ func TestRehearseAddMember(t *testing.T) {
 	require.Zero(t, sum.LostWrites)
 	require.Positive(t, sum.AckedWrites)
 	require.Len(t, sum.Procedures, 2)
+	require.Contains(t, sum.Text(), "pass (from the inventory only; production was not reached): ")
 	add := sum.Procedures[1]
 	require.True(t, add.UnderLoad)
 	require.NotEmpty(t, add.Steps)
@@ -135,16 +136,16 @@ func TestRehearseOfWhatOnlyProductionHas(t *testing.T) {
 	slow(t)
 	t.Parallel()
 	sum, err := scenarios.Rehearse(t.Context(), scenarios.RehearseSpec{
-		Inventory: []byte(three + `        etcd_version: 3.6.4
+		Inventory: []byte(three + `        etcd_version: 3.4.30
         etcd_binary: /opt/etcd/bin/etcd
         etcd_binary_from: bin/etcd
         etcd_binary_sha256: ` + strings.Repeat("0", 64) + `
         etcd_package: our-etcd
-        etcd_package_version: 3.6.4-1*
+        etcd_package_version: 3.4.30-1*
         etcd_client_cert: /nowhere/production.crt
         etcd_client_key: /nowhere/production.key
         etcd_client_ca: /nowhere/production-ca.crt
-`), Args: []string{"addMember", h13}, Version: "3.6.4",
+`), Args: []string{"addMember", h13}, Cache: "/dev/null/none",
 		Executable: executable(t), Root: t.TempDir(), Out: t.TempDir(), Seed: 3, Rate: testRate, Report: os.Stderr,
 	})
 	require.NoError(t, err)

@@ -10,32 +10,61 @@ import (
 
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/lab/embedded/machine"
+	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// An upgrade can only be rehearsed from the minor version that production runs.
-func TestTwinOfAnUpgrade(t *testing.T) {
-	three, _ := BuiltIn()
-	for _, c := range []struct{ production, to, begins string }{
-		{"3.6.16", "3.7.3", "3.6.16"},
-		{"3.6.5", "3.7.3", "3.6.16"},
-		{"3.5.21", "3.6.16", "3.5.35"},
-		{"3.6.5", "3.6.16", ""},
-		{"3.4.30", "3.5.35", ""},
-		{"", "3.7.3", ""},
+// A release that cannot be built is replaced by the nearest. An upgrade can only be rehearsed
+// from the minor version that production runs.
+func TestStandInsForEtcd(t *testing.T) {
+	for _, c := range []struct {
+		production, to string
+		want           []string
+	}{
+		{"3.5.21", "", []string{"3.5.16", machine.EmbeddedVersion()}},
+		{"3.5.30", "", []string{"3.5.35", machine.EmbeddedVersion()}},
+		{"3.4.30", "", []string{"3.5.16", machine.EmbeddedVersion()}},
+		{"3.6.5", "3.7.3", []string{"3.6.16"}},
+		{"3.6.5", "3.6.16", []string{}},
+		{"3.4.30", "3.5.35", []string{}},
 	} {
-		twin, err := twinOf(RehearseSpec{Inventory: three, Group: "etcd", Args: []string{"upgrade", c.to}, Version: c.production})
-		if c.begins == "" {
-			require.Error(t, err, "%+v", c)
-			continue
-		}
-		require.NoError(t, err, "%+v", c)
-		require.Equal(t, c.begins, twin.version)
-		require.Equal(t, c.production != c.begins, strings.Contains(strings.Join(twin.unknown, "\n"), "production's etcd "))
+		require.Equal(t, c.want, standInsFor(c.production, c.to), "%+v", c)
 	}
-	twin, err := twinOf(RehearseSpec{Inventory: three, Group: "etcd", Args: []string{"restart"}, Version: machine.EmbeddedVersion()})
+	var log strings.Builder
+	etcds, err := etcdsFor(t.Context(), "/dev/null/none", &log, []string{"3.6.4"}, "")
 	require.NoError(t, err)
-	require.Empty(t, twin.version)
+	require.Equal(t, machine.EmbeddedVersion(), etcds.standIn["3.6.4"])
+	require.Contains(t, log.String(), "warning: production's etcd 3.6.4: it could not be built here")
+	_, err = etcdsFor(t.Context(), "/dev/null/none", &log, []string{"3.6.4"}, machine.EmbeddedVersion())
+	require.ErrorContains(t, err, "the twin needs production's etcd 3.6.4")
+}
+
+// A twin that plans otherwise than production predicts nothing, not even a violation.
+func TestAnotherPlanIsUnknown(t *testing.T) {
+	plan := func(steps ...sop.StepRecord) []string { return openSteps(sop.PlanRecord{Steps: steps}, strings.Clone) }
+	a, b := sop.StepRecord{ID: sop.StepRestart, Host: "a"}, sop.StepRecord{ID: sop.StepRestart, Host: "b"}
+	require.Empty(t, differences("plan", plan(a, b), plan(b, a, sop.StepRecord{ID: sop.StepStop, Holds: true})))
+	differs := differences("plan", plan(a, a), plan(a, b))
+	require.Contains(t, differs, "only in production: restart a\nonly in the twin: restart b")
+	for _, v := range []Verdict{Pass, Violation} {
+		sum := Summary{Verdict: v}
+		(&twin{differs: differs}).judgeLikeness(&sum)
+		require.Equal(t, Unknown, sum.Verdict)
+		require.Contains(t, sum.Text(), "only in the twin: restart b")
+	}
+}
+
+// What production would refuse needs no lab, and does not pass.
+func TestProductionsRefusalIsShown(t *testing.T) {
+	var report strings.Builder
+	sum, err := Rehearse(t.Context(), RehearseSpec{Args: []string{"restart", "-rehearse=true"}, Out: t.TempDir(), Report: &report,
+		Production: &Production{Preflight: Preflight{Problem: "refused by safeguard quorum", Status: sop.ExitRefused, Safeguard: "quorum"}}})
+	require.NoError(t, err)
+	require.Contains(t, report.String(), "refused by safeguard quorum\nunknown: production would refuse it")
+	saved, err := Check(t.Context(), sum.Dir)
+	require.NoError(t, err)
+	require.Equal(t, Unknown, saved.Verdict)
+	require.Equal(t, "quorum", saved.Refused)
 }
 
 // Flags that refer to the real cluster are not passed to the twin, and the remaining command
@@ -64,7 +93,7 @@ func TestTheReportTellsWhatIsRehearsed(t *testing.T) {
 	} {
 		twin, err := twinOf(RehearseSpec{Inventory: three, Group: "etcd", Args: strings.Fields(typed)})
 		require.NoError(t, err)
-		invocations, err := twin.invocations(t.Context(), &executor{})
+		invocations, err := twin.invocations(t.Context(), &executor{summary: &Summary{}})
 		require.NoError(t, err)
 		var told []string
 		for _, r := range invocations {

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"os"
 	"time"
 
 	"github.com/etcdrill/etcdrill/scenarios"
@@ -28,6 +29,10 @@ func (p Program) perform(ctx context.Context, c command.Call, proc procedure) er
 	if proc.access != nil {
 		needs = proc.access(c)
 	}
+	preflight := c.Bool("plan") && os.Getenv(scenarios.PreflightHook) != ""
+	if c.Bool("rehearse") || preflight { // they read what the real run would
+		needs.root = needs.root || !needs.readOnly
+	}
 	needs.readOnly = needs.readOnly || c.Bool("plan") || c.Bool("rehearse")
 	s, err := p.open(ctx, c, needs)
 	if err != nil {
@@ -42,6 +47,8 @@ func (p Program) perform(ctx context.Context, c command.Call, proc procedure) er
 	switch {
 	case c.Bool("rehearse"):
 		return s.rehearse(ctx, built, faults)
+	case preflight && s.inLab:
+		return failed(s.printJSON(s.preflight(ctx, built)))
 	case c.Bool("plan"):
 		return s.showPlan(ctx, built)
 	}

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strings"
+	"time"
 
 	"github.com/etcdrill/etcdrill/cmd/internal/labdir"
 	"github.com/etcdrill/etcdrill/scenarios"
@@ -27,7 +29,7 @@ func (p Program) drill(ctx context.Context, c command.Call) error {
 }
 
 // rehearse runs this call on a twin of the cluster, in a lab of its own. Production is
-// only read.
+// only read. Without a procedure, it rehearses the remedy of status.
 func (s *session) rehearse(ctx context.Context, p sop.Procedure, faults []scenarios.Strike) (err error) {
 	var snapshot string
 	if s.call.Has("snapshot") {
@@ -42,63 +44,88 @@ func (s *session) rehearse(ctx context.Context, p sop.Procedure, faults []scenar
 	if err != nil {
 		return failed(err)
 	}
-	spec, err := s.drillSpec(s.call)
+	lab, err := s.drillSpec(s.call)
 	if err != nil {
 		return infrastructure(err)
 	}
-	args := command.Line(s.Args[1:], command.Targets())
-	if s.call.Target == "restore" { // the run in the twin has another working directory
-		if args[1], err = filepath.Abs(args[1]); err != nil {
-			return failed(err)
-		}
+	spec := scenarios.RehearseSpec{
+		Source: s.inv, Group: s.site.Group, Args: command.Line(s.Args[1:], command.Targets()), Faults: faults,
+		Executable: lab.Executable, Root: lab.Root, Out: lab.Out, Seed: lab.Seed, Report: lab.Report,
+		Lab: lab.Lab, Machines: lab.Machines, Snapshot: snapshot, Revision: v.Revision(),
 	}
-	if s.call.Target == "removeMember" { // members of the twin have other IDs
-		hosts := sop.SubjectsOf(p)
-		if len(hosts) == 0 {
-			return exitf(sop.ExitUsage, "member %s is on no host of the inventory, so its removal cannot be rehearsed; use -plan for a dry run", args[1])
-		}
-		args[1] = hosts[0]
-	}
-	twin := scenarios.RehearseSpec{
-		Source: s.inv, Group: s.site.Group, Args: args, Faults: faults,
-		Executable: spec.Executable, Root: spec.Root, Out: spec.Out, Seed: spec.Seed, Report: spec.Report,
-		Lab: spec.Lab, Machines: spec.Machines,
-		Snapshot: snapshot, Revision: v.Revision(), Alarms: sop.AlarmsOf(v).Alarms,
-	}
-	if _, twin.Cache, err = labdir.Container(); err != nil {
+	if _, spec.Cache, err = labdir.Container(); err != nil {
 		return infrastructure(err)
 	}
-	twin.Members, twin.Unlike = twinMembers(v, s.call.Target == "removeMember")
-	if versions := v.Versions(); len(versions) > 0 {
-		twin.Version = versions[0]
+	if spec.Production, err = s.readProduction(ctx, p); err != nil {
+		return failed(err)
 	}
-	sum, err := scenarios.Rehearse(ctx, twin)
+	if spec.Production == nil || spec.Production.Preflight.Problem == "" {
+		if err := argsForTwin(spec.Args, p); err != nil {
+			return err
+		}
+	}
+	sum, err := scenarios.Rehearse(ctx, spec)
 	if errors.Is(err, scenarios.ErrScenario) || errors.Is(err, scenarios.ErrLab) {
 		return exit(sop.ExitUsage, err)
 	}
 	return judged(ctx, sum.Verdict, err)
 }
 
+// argsForTwin replaces the arguments that mean something else in a twin.
+func argsForTwin(args []string, p sop.Procedure) (err error) {
+	switch args[0] {
+	case "restore": // the run in the twin has another working directory
+		args[1], err = filepath.Abs(args[1])
+	case "removeMember": // members of the twin have other IDs
+		hosts := sop.SubjectsOf(p)
+		if len(hosts) == 0 {
+			return exitf(sop.ExitUsage, "member %s is on no host of the inventory, so its removal cannot be rehearsed; use -plan for a dry run", args[1])
+		}
+		args[1] = hosts[0]
+	}
+	return failed(err)
+}
+
+// readProduction captures the cluster, and finds out how the procedure would begin there. It returns
+// nil if no host and no member can be reached.
+func (s *session) readProduction(ctx context.Context, p sop.Procedure) (*scenarios.Production, error) {
+	fmt.Fprintln(s.Stderr, "reading production; nothing is changed there")
+	c, err := s.site.Capture(ctx, sop.SubjectsOf(p)...)
+	if errors.Is(err, sop.ErrNothingToCapture) {
+		fmt.Fprintf(s.Stderr, "warning: %v\n", err)
+		return nil, nil
+	}
+	if p != nil {
+		// A cluster that the procedure refuses may also be one that cannot be captured.
+		production := &scenarios.Production{Capture: c, Preflight: s.preflight(ctx, p)}
+		if production.Preflight.Problem != "" {
+			err = ctx.Err()
+		}
+		return production, err
+	}
+	if err != nil {
+		return nil, err
+	}
+	v, err := s.site.Examine(ctx)
+	return &scenarios.Production{Capture: c, Status: sop.ReportFor(v, s.caller())}, err
+}
+
+// preflight makes the checks of a real run up to its first change.
+func (s *session) preflight(ctx context.Context, p sop.Procedure) (pre scenarios.Preflight) {
+	r := sop.Runner{Site: s.site, Waive: waived(s.call), Poll: 50 * time.Millisecond}
+	res, err := r.Preflight(ctx, p)
+	if err == nil {
+		pre.Plan = res.Plan.Record(p.String(), res.View, r.Waive...)
+		return pre
+	}
+	if refusal, ok := errors.AsType[*sop.Refusal](err); ok {
+		pre.Safeguard = refusal.Safeguard
+	}
+	pre.Problem, pre.Status = strings.TrimSpace(s.ending(p, res, err)), sop.ExitStatus(err, false)
+	return pre
+}
+
 func (p Program) faultList(context.Context, command.Call) error {
 	_, err := fmt.Fprint(p.Stdout, scenarios.FaultList())
 	return err
-}
-
-// twinMembers gives the hosts that have a member in the twin, and how the twin differs
-// from the cluster. Members of a twin all vote, and all run.
-func twinMembers(v sop.View, withLearners bool) (hosts, unlike []string) {
-	for _, m := range v.Members {
-		h := v.HostOf(m)
-		switch {
-		case m.Learner && !withLearners:
-			unlike = append(unlike, "the learner on "+h+", which the twin does not have yet")
-			continue
-		case m.Learner:
-			unlike = append(unlike, "that the member on "+h+" is a learner: in the twin it votes")
-		case !v.Alive(m):
-			unlike = append(unlike, "the effects of the unreachable member on "+h+": in the twin it is running")
-		}
-		hosts = append(hosts, h)
-	}
-	return hosts, unlike
 }

@@ -9,11 +9,14 @@ import (
 )
 
 func (p Program) status(ctx context.Context, c command.Call) error {
-	s, err := p.open(ctx, c, access{readOnly: true, root: c.Bool("sudo")})
+	s, err := p.open(ctx, c, access{readOnly: true, root: c.Bool("sudo") || c.Bool("rehearse")})
 	if err != nil {
 		return failed(err)
 	}
 	defer s.close()
+	if c.Bool("rehearse") {
+		return s.rehearse(ctx, nil, nil)
+	}
 	v, err := s.site.Examine(ctx)
 	if err != nil {
 		return failed(err)

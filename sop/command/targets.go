@@ -85,11 +85,14 @@ func procedure(name, help string, own ...Flag) Target {
 	)
 }
 
-// repair gives a procedure for a list of broken hosts. It has no -rehearse, because the
-// members of a twin are not broken.
+// repair gives a procedure for a list of broken hosts.
 func repair(name, help string) Target {
 	t := procedure(name, help).arg("HOSTS", "inventory names of the hosts, comma separated").listing()
-	t.Flags = slices.DeleteFunc(t.Flags, func(f Flag) bool { return f.Name == "rehearse" || f.Beside == "rehearse" })
+	for i, f := range t.Flags {
+		if f.Name == "rehearse" || f.Beside == "rehearse" {
+			t.Flags[i] = f.addedIn(3)
+		}
+	}
 	return t
 }
 

@@ -1,0 +1,188 @@
+package scenarios
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"io/fs"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/testdata/incident"
+)
+
+var (
+	rehearsalSeed  = flag.Uint64("rehearsal.seed", 1, "first seed of TestRehearsalsAgree")
+	rehearsalSeeds = flag.Uint64("rehearsal.seeds", 3, "how many seeds TestRehearsalsAgree runs")
+)
+
+// TestRehearsalsAgree brings a lab into a random state, treats it as production, and compares the
+// rehearsal of a random command with its real run. One in twenty may be unknown; none may be wrong.
+func TestRehearsalsAgree(t *testing.T) {
+	SkipIfShort(t)
+	if !HasNamespaces(t) {
+		t.Skip("NOT TESTED: the incidents need namespaces")
+	}
+	var agreed, unknown atomic.Uint64
+	t.Cleanup(func() {
+		t.Logf("of %d rehearsals, %d agree and %d are unknown", *rehearsalSeeds, agreed.Load(), unknown.Load())
+		require.LessOrEqual(t, unknown.Load(), (*rehearsalSeeds+19)/20, "too many rehearsals are unknown")
+	})
+	for seed := *rehearsalSeed; seed < *rehearsalSeed+*rehearsalSeeds; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			in := incident.Draw(seed)
+			s, _ := newSimulation(t, in.Cluster)
+			for _, e := range in.Events {
+				if s.write(); e.Kind.IsProcedure() {
+					require.NoError(t, s.procedure(e))
+				} else {
+					s.damage(e)
+				}
+			}
+			s.write()
+			args := s.randomCommand(rand.New(rand.NewPCG(seed, 1)))
+			t.Logf("%s, then %s", in, strings.Join(args, " "))
+
+			before := s.productionState()
+			sum, printed := s.rehearsal(args)
+			require.Equal(t, before, s.productionState(), "the rehearsal changed production")
+
+			predicted, actual := predictionOf(sum), resultOf(s.withConsent(args))
+			t.Logf("rehearsal: %s, %+v\nreal run: %+v", sum.Verdict, predicted, actual)
+			switch unlike := slices.ContainsFunc(sum.Blamed, func(f Finding) bool { return f.Checker == planCheck }); {
+			case !unlike && predicted == actual && (sum.Verdict == Pass) == (actual.status == sop.ExitOK):
+				agreed.Add(1)
+			case sum.Verdict == Unknown && sum.Refused == "":
+				unknown.Add(1)
+				t.Log(printed)
+			default:
+				t.Fatalf("the rehearsal is wrong:\n%s\nagain: go test ./scenarios -run TestRehearsalsAgree -rehearsal.seed=%d -rehearsal.seeds=1", printed, seed)
+			}
+		})
+	}
+}
+
+// randomCommand draws a procedure and its hosts. Half of the time, it is one that status advises.
+func (s *simulation) randomCommand(r *rand.Rand) []string {
+	member, spare := s.hosts[r.IntN(len(s.hosts)-1)], s.hosts[len(s.hosts)-1]
+	commands := [][]string{
+		{"addMember", spare}, {"removeMember", member}, {"replaceMember", member, spare}, {"restart"}, {"moveLeader", "-to=" + member},
+		{"startMember", member}, {"stopMember", member}, {"repairMember", member}, {"forgetHost", member}, {"reloadConfig"},
+		{"snapshot", s.dir.path("drawn.db")}, {"snapshot", s.dir.path("drawn.db"), "-survivors"},
+	}
+	drawn := commands[r.IntN(len(commands))]
+	if r.IntN(2) == 0 {
+		return drawn
+	}
+	due, err := needingAction(s.etcdrill(nil, "status", "-json", "-sudo"))
+	require.NoError(s.t, err)
+	for _, d := range actionable(sop.Report{Diagnoses: due}) {
+		if len(d.Remedy) > 0 {
+			if args := remedyWords(d.Remedy[0]); args != nil && procedureOf(args[0]).steps != nil {
+				return args
+			}
+		}
+	}
+	return drawn
+}
+
+// rehearsal runs a command with -rehearse as a user does, from outside the lab.
+func (s *simulation) rehearsal(args []string) (sum Summary, printed string) {
+	cmd := exec.CommandContext(s.t.Context(), s.rig.Executable, append(withHosts(args, s.rig.listedAs), "-rehearse")...)
+	cmd.Dir, cmd.Env = s.t.TempDir(), append(os.Environ(), "INVENTORY="+s.rig.Inventory(), "CLUSTER="+s.rig.Group, "ETCDRILL_LAB=embedded")
+	out, _ := cmd.CombinedOutput()
+	require.NoError(s.t, runDir(filepath.Join(cmd.Dir, ".etcdrill/runs/latest")).read(summaryFile, &sum), "%s", out)
+	require.Equal(s.t, sum.Verdict == Pass, cmd.ProcessState.Success(), "%s", out)
+	return sum, string(out)
+}
+
+// productionState returns the hosts' files, the admin host's files, and each member's keys and
+// member list. It leaves out what changes by itself: the files of a member that keeps crashing or
+// campaigning, and the lock of a killed run.
+func (s *simulation) productionState() map[string]string {
+	state := map[string]string{}
+	for _, h := range s.hosts {
+		files, _ := s.rig.backend.Fingerprint(s.t.Context(), h) // a lost host has none
+		for path, sum := range files {
+			if !strings.Contains(path, "/member/") {
+				state[h+":"+path] = sum
+			}
+		}
+		s.ask(h, func(ctx context.Context, c *clientv3.Client) error {
+			r, err := c.Get(ctx, "", clientv3.WithPrefix(), clientv3.WithSerializable())
+			if err != nil {
+				return err
+			}
+			for _, kv := range r.Kvs {
+				if !strings.HasPrefix(string(kv.Key), sop.LockKey) {
+					state[h+" key "+string(kv.Key)] = fmt.Sprint(kv.ModRevision)
+				}
+			}
+			list, err := c.MemberList(ctx, clientv3.WithSerializable())
+			if err == nil {
+				state[h+" members"] = fmt.Sprint(list.Members)
+			}
+			return err
+		})
+	}
+	for _, root := range []string{s.rig.Inventory(), s.rig.State(), string(s.rig.pki())} {
+		_ = filepath.WalkDir(root, func(path string, _ fs.DirEntry, _ error) error { // it may be missing
+			content, _ := os.ReadFile(path) // a directory has none
+			state[path] = sop.Digest(string(content))
+			return nil
+		})
+	}
+	return state
+}
+
+// A runResult is what a rehearsal and the real run must agree in.
+type runResult struct {
+	status    int
+	safeguard string
+	steps     string // the IDs and hosts of the steps that made a change
+}
+
+func changesOf(journal []sop.Record) string {
+	var steps []string
+	for _, r := range journal {
+		if r.State == sop.Recorded && (r.StepID != sop.StepSnapshot || strings.HasPrefix(r.Procedure, "snapshot ")) { // see openSteps
+			steps = append(steps, strings.TrimSpace(string(r.StepID)+" "+r.Host))
+		}
+	}
+	slices.Sort(steps)
+	return strings.Join(slices.Compact(steps), ", ")
+}
+
+func resultOf(o Outcome) runResult {
+	result := runResult{status: o.Status, steps: changesOf(o.Journal)}
+	for _, r := range o.Journal {
+		if r.State == sop.Refused {
+			result.safeguard = r.Safeguard
+		}
+	}
+	return result
+}
+
+func predictionOf(sum Summary) runResult {
+	i := slices.IndexFunc(sum.Procedures, func(p Procedure) bool { return p.Main })
+	if i < 0 {
+		return runResult{status: -1}
+	}
+	main := sum.Procedures[i]
+	if sum.Twin == "" {
+		return runResult{status: main.Status, safeguard: sum.Refused}
+	}
+	journal, _ := readJournal(runDir(sum.Dir).path(journalFile)) // without it, no step agrees
+	return resultOf(Outcome{Status: main.Status, Journal: slices.DeleteFunc(journal, func(r sop.Record) bool { return r.Time.Before(main.Began) })})
+}

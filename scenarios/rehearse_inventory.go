@@ -1,0 +1,136 @@
+package scenarios
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/lab/embedded/machine"
+	"github.com/etcdrill/etcdrill/sop/inventory"
+)
+
+// fromInventory describes a twin without a capture: a new, healthy cluster on the inventory's hosts.
+func (t *twin) fromInventory(spec RehearseSpec) (err error) {
+	if t.args[0] == statusVerb {
+		return errors.New("production was not reached, so there is no remedy to rehearse")
+	}
+	inv, setup := spec.Source, t.procedure.twin
+	if inv == nil {
+		if inv, err = inventory.Parse("inventory", spec.Inventory); err != nil {
+			return err
+		}
+	}
+	g, err := inv.Group(spec.Group)
+	if err != nil {
+		return err
+	}
+	t.living, t.alarms, t.version = len(spec.Members) > 0, spec.Alarms, spec.Version
+	if t.version == "" && t.procedure.founds && labHas(g.Version) {
+		t.version = g.Version // the version that hosts without etcd will get
+	}
+	switch {
+	case t.version == "" && setup.changesVersion:
+		return errors.New("an upgrade must start from production's etcd version, which is unknown")
+	case t.version == "":
+		t.unknown = append(t.unknown, "etcd "+machine.EmbeddedVersion()+" runs in the lab; production's version was not queried")
+	case t.version == machine.EmbeddedVersion():
+		t.version = ""
+	}
+	var named, left []string
+	for _, w := range t.args[1:] {
+		hosts := strings.Split(w, ",")
+		if _, err := netip.ParseAddr(addressIn(inv)(hosts[0])); err == nil { // a list of hosts, not a flag
+			named = append(named, hosts...)
+		}
+	}
+	if t.inventory, left, err = TwinInventory(context.Background(), inv, spec.Group, named, cmp.Or(t.version, machine.EmbeddedVersion())); err != nil {
+		return err
+	}
+	t.unknown = slices.Concat(t.unknown, left, spec.Unlike, []string{"production's times: the twin has the inventory's timing settings, and not production's load, disks and network"})
+	if spec.Snapshot == "" {
+		t.unknown = append(t.unknown, "production's data size")
+	}
+	if g, err = groupOf(t.inventory, spec.Group); err != nil {
+		return err
+	}
+	t.args, t.members = append(t.args[:1], withHosts(t.args[1:], addressIn(inv))...), mapped(spec.Members, addressIn(inv))
+	if len(t.members) == 0 {
+		for _, h := range g.Hosts {
+			if !setup.subjectIsNew || h.Name != subjectOf(t.args) {
+				t.members = append(t.members, h.Name)
+			}
+		}
+		t.unknown = append(t.unknown, "whether production's members match the inventory: they were not queried")
+	}
+	for _, h := range g.Hosts {
+		t.spare(h.Name)
+	}
+	for _, h := range mapped(named, addressIn(inv)) {
+		t.spare(h)
+	}
+	t.founding, err = founding(t.inventory, spec.Group, g, t.members)
+	return err
+}
+
+// founding returns the inventory with exactly the given members in the group.
+func founding(content []byte, group string, g *inventory.Group, members []string) ([]byte, error) {
+	seq := g.NextSeq()
+	var err error
+	for _, m := range members {
+		if _, ok := g.Host(m); ok {
+			continue
+		}
+		if content, err = inventory.AddHost(content, group, m, seq); err != nil {
+			return nil, fmt.Errorf("add member %s, which is not in the inventory, to the twin: %w", m, err)
+		}
+		seq++
+	}
+	for _, h := range g.Hosts {
+		if slices.Contains(members, h.Name) {
+			continue
+		}
+		if content, err = inventory.RemoveHost(content, group, h.Name); err != nil {
+			return nil, fmt.Errorf("leave member %s out of the twin: %w", h.Name, err)
+		}
+	}
+	return content, nil
+}
+
+// create returns the invocations that build a twin from the inventory.
+func (t *twin) create() []invocation {
+	if t.procedure.founds && !t.rebuilds() {
+		return nil // the twin of no cluster is blank hosts
+	}
+	create := invocation{command: "createCluster", mayRefuse: true, name: "createCluster for the twin", check: t.asProduction}
+	if t.data == nil {
+		return []invocation{create}
+	}
+	create.check = nil                                                               // deferred until the restore has created the final members
+	data := t.restores([]string{"restore", t.data.Path, "-waive=snapshot-checksum"}) // a twin has nothing to lose
+	data.name, data.check = "restore the data into the twin", t.asProduction
+	return []invocation{create, data}
+}
+
+// rebuilds reports whether createCluster must first clear an existing cluster.
+func (t *twin) rebuilds() bool {
+	return t.living || slices.ContainsFunc(t.args, func(w string) bool {
+		name, value, given := strings.Cut(w, "=")
+		on, err := strconv.ParseBool(value)
+		return name == "-clean" && (!given || err == nil && on)
+	})
+}
+
+// asProduction installs the user's inventory in the lab, after the twin has production's
+// members. From then on, inventory and members may differ, as they do in production.
+func (t *twin) asProduction(_ context.Context, s *executor, _ Outcome) error {
+	if err := s.rig.backend.SetInventory(t.inventory); err != nil {
+		return fmt.Errorf("copy production's inventory to the twin: %w", err)
+	}
+	s.apart = lists(s.rig.Inventory(), s.rig.Group, s.intended) != nil
+	return nil
+}

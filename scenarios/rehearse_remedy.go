@@ -1,0 +1,192 @@
+package scenarios
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/host/ssh"
+)
+
+// statusVerb is the command whose rehearsal is that of the remedy that it prints.
+const statusVerb = "status"
+
+// mostRemedyRounds is how often a rehearsal follows status before it gives up.
+const mostRemedyRounds = 6
+
+// A remedy is a rehearsal that follows the advice of status on the twin until nothing needs action.
+type remedy struct {
+	twin   *twin
+	loaded bool     // the load runs throughout
+	lines  []string // what is kept, lost, and left to a person
+	loses  bool
+}
+
+// actionable returns the diagnoses that need action. Of alternatives, the first is chosen.
+func actionable(r sop.Report) (due []sop.Diagnosis) {
+	for _, d := range r.Diagnoses {
+		if len(d.Choices) > 0 {
+			d.Remedy, d.Loses = d.Choices[0].Commands, d.Choices[0].Loses
+		}
+		if d.NeedsAction() {
+			due = append(due, d)
+		}
+	}
+	return due
+}
+
+// remedyWords returns the arguments of a line of a remedy, or nil if it does not call etcdrill.
+func remedyWords(line string) []string {
+	words, _ := ssh.Words(line) // what cannot be split is for the shell
+	if i := slices.Index(words, "etcdrill"); i >= 0 && i+1 < len(words) {
+		return words[i+1:]
+	}
+	return nil
+}
+
+func diagnosisNames(due []sop.Diagnosis, inLab func(string) string) (names []string) {
+	for _, d := range due {
+		names = append(names, strings.TrimSpace(d.ID+" "+inLab(d.Host)))
+	}
+	return names
+}
+
+func (t *twin) remedyInvocation() invocation {
+	r := &remedy{twin: t}
+	// A remedy that announces a loss would lose the writes of the load too.
+	r.loaded = t.serves() && !slices.ContainsFunc(actionable(t.production.Status), func(d sop.Diagnosis) bool { return d.Loses != "" })
+	return invocation{name: "the remedy of status", loaded: r.loaded, check: func(ctx context.Context, s *executor, _ Outcome) error {
+		defer func() { t.outlook = r.lines }()
+		return r.follow(ctx, s)
+	}}
+}
+
+func (r *remedy) follow(ctx context.Context, s *executor) error {
+	production := r.twin.production.Status
+	for round := 0; ; round++ {
+		report, err := s.twinStatus(ctx)
+		if err != nil {
+			return err
+		}
+		due := actionable(report)
+		if round == 0 {
+			r.twin.differs = differences("diagnosis", diagnosisNames(actionable(production), s.rig.backend.Here), diagnosisNames(due, strings.Clone))
+			r.announce(actionable(production), "") // these have production's revisions and times
+		} else {
+			r.announce(due, "in the twin's numbers, ")
+		}
+		switch {
+		case len(due) == 0:
+			r.conclude(s, report, round)
+			return nil
+		case round == mostRemedyRounds:
+			return fmt.Errorf("after %d rounds status still reports %s: %s", round, due[0].ID, due[0].Message)
+		}
+		acted := false
+		for _, d := range due {
+			ran, err := r.apply(ctx, s, d)
+			if acted = acted || ran; err != nil && d.Manual == "" {
+				return fmt.Errorf("remedy of %s: %w", d.ID, err)
+			} else if err != nil {
+				s.results[len(s.results)-1].verdict = Unknown
+				s.summary.blame(Unknown, "the remedy of %s does not work without its manual part (%s): %v", d.ID, d.Manual, err)
+				return nil
+			}
+		}
+		if !acted {
+			s.summary.blame(Unknown, "the remedy of %s is not a command, so it cannot be rehearsed: %s", due[0].ID, cmp.Or(due[0].Manual, due[0].Message))
+			return nil
+		}
+	}
+}
+
+// apply runs the commands of one diagnosis, and reports whether any was more than status.
+func (r *remedy) apply(ctx context.Context, s *executor, d sop.Diagnosis) (ran bool, err error) {
+	for i, line := range d.Remedy {
+		args := remedyWords(line)
+		switch {
+		case args == nil && s.rig.Lab != nil && s.rig.Lab.Info().Loopback:
+			return ran, fmt.Errorf("%w: %s: shell commands need a lab with namespaces", errLab, line)
+		case args == nil:
+			s.progress("%s", line)
+			err = s.mustSucceed(ctx, fmt.Sprintf("%s-%d", d.ID, i+1), line, string(s.dir))
+		case args[0] == statusVerb:
+			continue
+		default:
+			err = r.run(ctx, s, args)
+		}
+		if ran = true; err != nil {
+			return ran, err
+		}
+	}
+	return ran, nil
+}
+
+// run runs one procedure, with the consent that it asks for.
+func (r *remedy) run(ctx context.Context, s *executor, args []string) error {
+	main := invocation{name: strings.Join(args, " "), args: args, main: true, loaded: r.loaded}
+	if procedureOf(args[0]).steps != nil {
+		if err := new(twin).preflight(&main).check(ctx, s, Outcome{}); err != nil {
+			return err
+		}
+	}
+	_, err := s.playNow(ctx, main)
+	return err
+}
+
+// announce notes what diagnoses say about losses and about work for a person.
+func (r *remedy) announce(due []sop.Diagnosis, numbers string) {
+	for _, d := range due {
+		if len(d.Choices) > 0 {
+			r.note("kept: %s%s (the first of %d choices for %s)", numbers, d.Choices[0].Keeps, len(d.Choices), d.ID)
+		}
+		if d.Loses != "" {
+			r.loses = true
+			r.note("lost: %s%s", numbers, d.Loses)
+		}
+		if d.Manual != "" {
+			r.note("by hand, and not rehearsed: %s", d.Manual)
+		}
+	}
+}
+
+func (r *remedy) note(format string, args ...any) {
+	if line := fmt.Sprintf(format, args...); !slices.Contains(r.lines, line) {
+		r.lines = append(r.lines, line)
+	}
+}
+
+// conclude describes the healthy cluster that the remedy has left.
+func (r *remedy) conclude(s *executor, end sop.Report, rounds int) {
+	s.summary.Checks = append(s.summary.Checks, Finding{Checker: "remedy-works", Verdict: Pass, Reason: "healthy after " + counted(rounds, "round")})
+	if rounds == 0 {
+		r.note("nothing needs action, so there is no remedy to rehearse")
+		return
+	}
+	for _, c := range r.twin.production.Status.Copies {
+		if c.Relation == "reference" && c.Revision > 0 {
+			r.note("the most advanced copy is on %s, at revision %d", cmp.Or(c.Host, "the admin host"), c.Revision)
+		}
+	}
+	var members, rebuilt []string
+	for _, m := range end.Members {
+		members = append(members, m.Host)
+	}
+	for _, p := range s.results {
+		for _, rec := range p.outcome.Journal {
+			if p.main && rec.StepID == sop.StepSetAsideData && rec.State == sop.Answered {
+				rebuilt = append(rebuilt, rec.Host)
+			}
+		}
+	}
+	r.note("kept: a healthy cluster on %s", strings.Join(members, ", "))
+	if len(rebuilt) > 0 {
+		r.note("kept: the old data directories of %s, which are set aside and not deleted", strings.Join(slices.Compact(slices.Sorted(slices.Values(rebuilt))), ", "))
+	}
+	if !r.loses {
+		r.note("lost: nothing; status announces no loss of acknowledged writes for any command of the remedy")
+	}
+}
