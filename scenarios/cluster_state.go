@@ -36,9 +36,9 @@ type leasedState struct {
 	expiry map[string]time.Time // by key
 }
 
-// noteStart reads the state before the main command and its faults.
+// noteStart reads the state before the first main command and its faults.
 func (s *executor) noteStart(ctx context.Context) {
-	if !s.changes.off {
+	if !s.changes.off && s.changes.before == nil {
 		s.changes.before = s.readState(ctx)
 	}
 }

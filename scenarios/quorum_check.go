@@ -79,7 +79,7 @@ func (s *executor) judgeQuorum(ctx context.Context) {
 func (q *quorumEvidence) timeline(runs []check.Operator, faults []check.Fault, h *workload.History) quorum.Timeline {
 	t := quorum.Timeline{End: q.end}
 	began := runs[0].Began
-	var changes []voterChange
+	changes := lastPromotions(runs)
 	for _, o := range runs {
 		changes = append(changes, readJournalInto(&t, o)...)
 	}

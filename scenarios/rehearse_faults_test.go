@@ -33,3 +33,18 @@ func TestRehearseUnderFaults(t *testing.T) {
 	require.Equal(t, "again: addMember 10.20.0.4", sum.Procedures[2].Name)
 	require.NotEmpty(t, sum.Procedures[2].Steps)
 }
+
+// A learner that dies at its promotion stops a cluster of one, and the summary says so.
+func TestRehearseNamesTheLostQuorum(t *testing.T) {
+	slow(t)
+	t.Parallel()
+	faults, err := scenarios.ParseFaults("crash:learner@promote", "addMember")
+	require.NoError(t, err)
+	sum, err := scenarios.Rehearse(t.Context(), scenarios.RehearseSpec{
+		Inventory: []byte("etcd:\n  hosts: { 10.20.0.1: { etcd_seq: 1 } }\n"), Args: []string{"addMember", "10.20.0.2"}, Faults: faults,
+		Executable: executable(t), Root: t.TempDir(), Out: keep(t), Seed: 7, Rate: testRate,
+	})
+	require.NoError(t, err)
+	require.Len(t, sum.Outages, 1)
+	require.Contains(t, sum.Text(), "no quorum for ")
+}

@@ -40,20 +40,6 @@ type Preflight struct {
 // as JSON.
 const PreflightHook = "ETCDRILL_PREFLIGHT"
 
-// The values of Summary.Twin.
-const (
-	fromCapture   = "capture"
-	fromInventory = "inventory"
-)
-
-// verdictText is the verdict, with a note if it says nothing about production's state.
-func (s *Summary) verdictText() string {
-	if s.Twin == fromInventory {
-		return string(s.Verdict) + " (from the inventory only; production was not reached)"
-	}
-	return string(s.Verdict)
-}
-
 // wouldNotBegin reports a procedure that production would not begin. That needs no lab. It
 // still makes a run directory, so that runs/latest is not an earlier pass.
 func wouldNotBegin(spec RehearseSpec) (Summary, error) {
