@@ -32,6 +32,17 @@ func checkGroups() []checkGroup {
 			{string(onlyVoters), "the voters are those of `expect.voters`"},
 			{writeGapCheck, "writes never pause for longer than `expect.max-write-gap`"},
 		}},
+		{"Runs with [PostgreSQL](postgres.md)", [][2]string{
+			{"no-acked-row-lost", "every committed row is on every instance at the end"},
+			{"one-primary", "two instances are never the primary at once (split brain)"},
+			{failoversCheck, "another instance becomes the primary as often as `expect.failovers` says; by default, never"},
+			{demotionsCheck, "the primary is demoted or restarted without a failover as often as `expect.demotions` says; by default, never"},
+			{sqlGapCheck, "SQL writes never pause for longer than `expect.max-sql-gap`"},
+			{"one-vip-holder", "the virtual IP is never on two hosts"},
+			{"vip-on-primary", "the virtual IP is on the primary at the end"},
+			{postgresRecoversCheck, "at the end, every Patroni reaches etcd, there is a primary, and all replicas stream"},
+			{samePrimaryCheck, "in a story, the primary and its timeline never change"},
+		}},
 		{"Procedures of etcdrill, but not scripts", [][2]string{
 			{"votes-kept", "one more voter could have failed at any time, unless that was waived"},
 			{"one-change-at-a-time", "no membership change begins while another is pending"},

@@ -50,6 +50,7 @@
 //	fault_injector.go          inject and remove faults
 //	workload.go                the clients
 //	rig.go, lab_*.go           create labs; package internal/backend has their common interface
+//	postgres_*.go              PostgreSQL, Patroni and vip-manager in a container lab, and their checks
 //	cluster*.go                queries to the members, and Cluster, for Go tests and checks
 //
 // What is checked:

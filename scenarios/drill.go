@@ -2,6 +2,7 @@ package scenarios
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os/exec"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/lab/container/postgres"
 	"github.com/etcdrill/etcdrill/lab/embedded/machine"
 	"github.com/etcdrill/etcdrill/lab/workload"
 	"github.com/etcdrill/etcdrill/sop"
@@ -107,6 +109,11 @@ type runSpec struct {
 	rig         RigSpec
 	unknown     []string
 	invocations func(ctx context.Context, s *executor) ([]invocation, error)
+	// postgres, if not nil, runs the inventory's PostgreSQL cluster with these settings of
+	// Patroni. A lab that cannot do that skips the run, unless postgresOptional is set.
+	postgres         *postgres.Settings
+	postgresOptional bool
+	postgresLimits   postgresLimits
 	// ended, if not nil, is called after all invocations have been run and checked, while the lab is
 	// still up.
 	ended func(ctx context.Context, s *executor)
@@ -184,14 +191,14 @@ func (s *executor) runOnLab(ctx context.Context, sh runSpec) error {
 	if err != nil {
 		s.summary.blame(s.causeOf(ctx, Infra), "%v", err)
 	} else {
-		s.play(ctx, invocations)
+		s.play(ctx, s.withPostgres(sh, invocations))
 	}
 	if sh.ended != nil {
 		sh.ended(ctx, s)
 	}
 	s.diagnose(ctx)
 	s.summary.causeFirst()
-	return s.dir.members(context.WithoutCancel(ctx), rig)
+	return errors.Join(s.dir.members(context.WithoutCancel(ctx), rig), s.savePostgresLogs(context.WithoutCancel(ctx)))
 }
 
 // evaluates checks that a shell can evaluate the output of clientEnv, and that the output

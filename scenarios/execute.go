@@ -28,6 +28,9 @@ type invocation struct {
 	args    []string        // overrides command; arguments may contain spaces
 	say     func() []string // overrides both; evaluated when the invocation runs
 	loaded  bool            // run under load; starts the workload if needed
+	// needsPostgres starts the run's PostgreSQL, if it has one, also without load.
+	needsPostgres bool
+	unlisted      bool // not among the procedures of the summary
 	// program, if not empty, runs in place of etcdrill with the same arguments. It keeps no journal.
 	program string
 	// status is the expected exit status. says is text that the output must contain.
@@ -105,6 +108,10 @@ type executor struct {
 	script   scriptSettings
 	userPath string // see PlaySpec
 
+	postgres *postgresRun // nil if the run has no PostgreSQL
+	// dial, if not nil, replaces the rig's connections for the workload.
+	dial workload.Dial
+
 	load    *workload.Load
 	history *workload.History
 	lost    []workload.Op
@@ -176,6 +183,7 @@ func (s *executor) play(ctx context.Context, invocations []invocation) {
 	}
 	s.quorum.stopMonitor()
 	s.listChanges(ctx)
+	s.judgePostgres(ctx)
 	s.judge(ctx)
 	if ctx.Err() == nil {
 		s.judgeOperators(ctx)

@@ -34,6 +34,9 @@ func (s Scenario) checkNames() []string {
 	if s.restartsAtEnd() {
 		names = append(names, restartCheck)
 	}
+	if s.Start.Postgres != nil {
+		names = append(names, s.postgresLimits.checkNames()...)
+	}
 	if s.maxWriteGap > 0 {
 		names = append(names, writeGapCheck)
 	}

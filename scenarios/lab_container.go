@@ -15,6 +15,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/lab/container/image"
+	"github.com/etcdrill/etcdrill/lab/container/postgres"
 	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/scenarios/internal/backend"
 )
@@ -87,6 +88,9 @@ func raise(ctx context.Context, spec MachineSpec, rows []Scenario, progress io.W
 			i := slices.IndexFunc(machines, func(m container.MachineSpec) bool { return m.Host == h })
 			if i < 0 {
 				i, machines = len(machines), append(machines, container.MachineSpec{Host: h})
+			}
+			if s.Start.Postgres != nil && slices.Contains(postgresHosts(t.founding, s.Start.group()), h) {
+				machines[i].Role = image.Database
 			}
 			if h == spare && s.Start.Inventory == nil || s.Start.Disks && len(t.spares) > 0 && h == t.spares[0] {
 				machines[i].Disk = spareDisk
@@ -178,6 +182,11 @@ func (st *Stand) clear(ctx context.Context, m *container.Machine, dirs []string)
 	}
 	if err := m.Power(ctx, true); err != nil {
 		return err
+	}
+	if m.Info().Role == image.Database && st.last != nil {
+		if err := postgres.Remove(ctx, m); err != nil {
+			return err
+		}
 	}
 	_, err := m.Run(ctx, append([]string{"/bin/sh", "-c", clear, "sh"}, dirs...)...)
 	if err != nil || st.last == nil {

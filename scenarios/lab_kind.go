@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/lab/container"
+	"github.com/etcdrill/etcdrill/lab/container/image"
+	"github.com/etcdrill/etcdrill/lab/container/postgres"
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/scenarios/internal/backend"
 )
@@ -45,7 +48,12 @@ func ChooseLab(ctx context.Context, kind, executable string, report io.Writer) (
 // performOn is perform on a kind of lab that ChooseLab has returned.
 func (sh runSpec) performOn(ctx context.Context, kind string, machines MachineSpec) (sum Summary, err error) {
 	sh.rig.Loopback = kind == loopbackLab
-	sh.unknown = append(sh.unknown, "Patroni and vip-manager: this lab does not run them")
+	databases := postgresHosts(sh.rig.Inventory, sh.rig.Group)
+	if kind != containerLab || len(databases) == 0 {
+		sh.postgres = nil
+	} else {
+		sh.postgres, sh.postgresOptional = cmp.Or(sh.postgres, new(postgres.DefaultSettings())), true
+	}
 	if kind != containerLab {
 		sh.unknown = append(sh.unknown, "real SSH, systemd and sudo: the lab simulates them")
 		return perform(ctx, sh)
@@ -66,6 +74,9 @@ func (spec MachineSpec) raiseFor(ctx context.Context, rig RigSpec, progress io.W
 	var machines []container.MachineSpec
 	for _, h := range hosts {
 		m := container.MachineSpec{Host: h}
+		if slices.Contains(postgresHosts(rig.Inventory, rig.Group), h) {
+			m.Role = image.Database
+		}
 		if rig.Disks {
 			m.Disk = spareDisk
 		}

@@ -74,11 +74,11 @@ var ErrLab = errors.New("cannot use this lab")
 
 // RunSuite runs scenarios, each on a lab of its own. An error means that none was run.
 func RunSuite(ctx context.Context, spec SuiteSpec) (res SuiteResult, err error) {
+	anyLab := spec.Lab == "" && !spec.Loopback
 	if err := spec.chooseLab(ctx); err != nil {
 		return SuiteResult{}, err
 	}
 	spec.userPath = spec.Machines.Path
-	onMachines := spec.Lab == containerLab
 	if err := spec.Shard.check(); err != nil {
 		return SuiteResult{}, err
 	}
@@ -86,6 +86,10 @@ func RunSuite(ctx context.Context, spec SuiteSpec) (res SuiteResult, err error) 
 	if err != nil {
 		return SuiteResult{}, err
 	}
+	if anyLab && len(picked) > 0 && !slices.ContainsFunc(picked, func(s Scenario) bool { return s.Start.Postgres == nil }) {
+		spec.Lab, spec.Loopback = containerLab, false
+	}
+	onMachines := spec.Lab == containerLab
 	walks := len(picked) == 1 && picked[0].Name == theWalk && picked[0].unfit == ""
 	if spec.Walk > 0 && !walks {
 		return SuiteResult{}, fmt.Errorf("%w: -walk applies only to soak, but %s was selected", ErrScenario, spec.Pattern)
@@ -102,6 +106,9 @@ func RunSuite(ctx context.Context, spec SuiteSpec) (res SuiteResult, err error) 
 		picked[i].Mutant = spec.Mutant
 		if lab := picked[i].lab; lab != "" && (lab == "container") != onMachines {
 			picked[i].unfit = "it needs -lab=" + lab
+		}
+		if picked[i].Start.Postgres != nil && !onMachines {
+			picked[i].unfit = needsContainers
 		}
 		bad = append(bad, picked[i].Check())
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/container/image"
+	"github.com/etcdrill/etcdrill/lab/container/postgres"
 	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/scenarios/internal/changes"
 	"github.com/etcdrill/etcdrill/sop/command"
@@ -66,6 +67,8 @@ type Scenario struct {
 
 	intendedChanges changes.Intended
 	statesMembers   bool // expect.members is set, which counts learners
+
+	postgresLimits postgresLimits
 
 	shellChecks   bool          // some of its Inspections are shell commands
 	packages      []string      // more etcd versions that the hosts can install
@@ -131,6 +134,11 @@ type Start struct {
 	// autobase, kubespray, debian, percona or hard-way. It excludes Inventory, Vars, Infra,
 	// Blank and Users. If it is empty, createCluster installs the cluster.
 	Layout string
+
+	// Postgres, if not nil, runs PostgreSQL, Patroni and vip-manager under load, with these
+	// settings; see WithPostgres for their hosts. It needs the container lab, and excludes
+	// Blank and Layout.
+	Postgres *postgres.Settings
 
 	forScripts bool // users' commands run in the lab
 }

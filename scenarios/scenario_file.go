@@ -31,7 +31,8 @@ type scenarioFile struct {
 	// at has the value of each key that the file sets, those of expect included.
 	at map[string]*yaml.Node
 	// snapshots are the files that commands write, as the scenario file names them.
-	snapshots []string
+	snapshots     []string
+	postgresHosts []string
 }
 
 // keys are the keys of the file. Those without a function depend on others, and are read
@@ -48,6 +49,7 @@ func (f *scenarioFile) keys() yamlKeys {
 		"versions":    nil,
 		"snapshot":    f.snapshot,
 		"lab":         f.lab,
+		"postgres":    f.postgres,
 		"before":      nil,
 		"run":         nil,
 		"script":      nil,
@@ -69,6 +71,9 @@ func (f *scenarioFile) expectKeys() yamlKeys {
 		"members":       func(n *yaml.Node) { f.members(n, allMembers) },
 		"voters":        func(n *yaml.Node) { f.members(n, onlyVoters) },
 		"max-write-gap": f.maxWriteGap,
+		"failovers":     func(n *yaml.Node) { f.sc.postgresLimits.failovers = f.number(n, 255) },
+		"demotions":     func(n *yaml.Node) { f.sc.postgresLimits.demotions = f.number(n, 255) },
+		"max-sql-gap":   f.maxSQLGap,
 		"violations":    nil,
 		"changes":       f.intendedChanges,
 	})
@@ -132,6 +137,7 @@ func (f *scenarioFile) read(ctx context.Context, root *yaml.Node, inventories *i
 	hasInventory := f.inventory(ctx, root, inventories)
 	f.commands(root)
 	f.versions()
+	f.fitPostgres(ctx)
 	f.faults(hasInventory)
 	for _, key := range []string{"members", "voters"} {
 		if n := f.at[key]; n != nil && hasInventory {
@@ -323,7 +329,7 @@ func (f *scenarioFile) faults(checkHosts bool) {
 }
 
 func (f *scenarioFile) inLab(n *yaml.Node, host string) {
-	if hosts := slices.Concat(f.sc.Start.members(), f.sc.Start.SpareHosts); !slices.Contains(hosts, host) {
+	if hosts := slices.Concat(f.sc.Start.members(), f.sc.Start.SpareHosts); !slices.Contains(hosts, host) && !slices.Contains(f.postgresHosts, host) {
 		f.fail(n, "the lab has no host %s; it has %s. Add spare hosts under hosts", host, strings.Join(hosts, ", "))
 	}
 }
@@ -380,8 +386,8 @@ func (f *scenarioFile) ending() {
 		}
 		refused := refuses(n.Value)
 		e.Says, e.Statuses = refused.Says, refused.Statuses
-		// Faults, logins and the load make members write. The checker refusals-harmless applies anyway.
-		e.Untouched = len(f.sc.Strikes) == 0 && !f.sc.Start.Users && len(e.Then) == 0 && !e.rerun && f.sc.maxWriteGap == 0
+		// Faults, logins, Patroni and the load make members write. The checker refusals-harmless applies anyway.
+		e.Untouched = len(f.sc.Strikes) == 0 && !f.sc.Start.Users && f.sc.Start.Postgres == nil && len(e.Then) == 0 && !e.rerun && f.sc.maxWriteGap == 0
 		if slices.ContainsFunc(f.sc.Strikes, func(k Strike) bool { return k.At != At{} }) {
 			e.Statuses = []int{sop.ExitFailed, sop.ExitRefused} // a refusal after the first change has status 1
 		}

@@ -155,7 +155,7 @@ func Play(ctx context.Context, sc Scenario, spec PlaySpec) Result {
 		rig: RigSpec{Root: spec.Root, Executable: spec.Executable, Inventory: t.founding, Group: sc.Start.group(), layout: sc.Start.layout(), Spares: t.spares, Seed: seed, Crowded: true,
 			Disks: sc.Start.Disks && baddisk.Possible() == nil, Points: sc.Start.Points, Stand: spec.Stand, Loopback: spec.Loopback, Version: sc.Start.Etcd, Versions: versions},
 		unknown:     append(spec.unknown(sc), t.unknown...),
-		invocations: p.invocations, ended: p.ended,
+		invocations: p.invocations, ended: p.ended, postgres: sc.Start.Postgres, postgresLimits: sc.postgresLimits,
 	})
 	r.Summary, r.Dir, r.Verdict, r.Reasons = sum, sum.Dir, sum.Verdict, sum.Reasons
 	if err != nil && sum.Verdict == Pass {
@@ -175,9 +175,9 @@ func Play(ctx context.Context, sc Scenario, spec PlaySpec) Result {
 func (spec PlaySpec) unknown(sc Scenario) []string {
 	named := strings.Join(sc.versions(), ", ")
 	if spec.Stand != nil {
-		return []string{"Patroni and vip-manager: these containers do not run them", "etcd versions other than " + cmp.Or(named, image.DefaultEtcd)}
+		return []string{"etcd versions other than " + cmp.Or(named, image.DefaultEtcd)}
 	}
-	return []string{"Patroni and vip-manager: the embedded lab does not run them", "etcd versions other than " + cmp.Or(named, machine.EmbeddedVersion())}
+	return []string{"etcd versions other than " + cmp.Or(named, machine.EmbeddedVersion())}
 }
 
 // A scenarioRunner runs one scenario.
@@ -275,7 +275,7 @@ func (p *scenarioRunner) invocations(ctx context.Context, s *executor) ([]invoca
 		return procedureOf(args[0]).goals
 	}
 	main := invocation{
-		command: sc.Procedure, main: true, loaded: loaded, available: available, audited: audited, untouched: sc.Ending.Untouched, statuses: sc.Ending.Statuses, dies: sc.Ending.Killed, mayDie: sc.Ending.MayDie, says: s.rig.backend.Here(sc.Ending.Says),
+		command: sc.Procedure, main: true, loaded: loaded, needsPostgres: true, available: available, audited: audited, untouched: sc.Ending.Untouched, statuses: sc.Ending.Statuses, dies: sc.Ending.Killed, mayDie: sc.Ending.MayDie, says: s.rig.backend.Here(sc.Ending.Says),
 		moments: p.injector.moment, goals: goals,
 		begin: func(ctx context.Context, args []string) (err error) {
 			typedArgs = args
@@ -354,11 +354,12 @@ func (p *scenarioRunner) setupInvocations() (invocations []invocation) {
 		invocations = append(invocations, usersInvocations()...)
 	}
 	for i, c := range start.Before {
+		r := invocation{command: c}
 		if script, ok := strings.CutPrefix(c, inShell); ok {
-			invocations = append(invocations, p.shellInvocation(fmt.Sprintf("before-%d", i+1), script, false))
-		} else {
-			invocations = append(invocations, invocation{command: c})
+			r = p.shellInvocation(fmt.Sprintf("before-%d", i+1), script, false)
 		}
+		r.needsPostgres = true
+		invocations = append(invocations, r)
 	}
 	if start.Deputy {
 		invocations = append(invocations, invocation{name: "create a second admin user", check: func(ctx context.Context, s *executor, _ Outcome) error { return s.deputise(ctx) }})
@@ -458,6 +459,7 @@ func (p *scenarioRunner) rest(ctx context.Context, s *executor, _ Outcome) error
 			return err
 		}
 	}
+	s.judgePostgres(ctx) // before the inspections, which may query or disturb it
 	if p.sc.Sweep != nil || p.sc.like != nil {
 		left, err := s.rig.Remains(ctx)
 		if err != nil {

@@ -62,6 +62,12 @@ func (s Start) twin(ctx context.Context) (*twin, error) {
 	for _, h := range s.SpareHosts {
 		t.spare(h)
 	}
+	if s.Postgres != nil {
+		var err error
+		if t.inventory, err = WithPostgres(t.inventory, s.group(), t.spares); err != nil {
+			return nil, err
+		}
+	}
 	g, err := groupOf(t.inventory, s.group())
 	if err == nil {
 		t.founding, err = founding(t.inventory, s.group(), g, t.members)

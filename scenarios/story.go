@@ -2,12 +2,14 @@ package scenarios
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"io"
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/lab/container/image"
+	"github.com/etcdrill/etcdrill/lab/container/postgres"
+	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
 // storyInventory is a small Pigsty site: etcd, and a PostgreSQL cluster with a virtual IP that
@@ -34,7 +36,6 @@ const storyInventory = `all:
 `
 
 const (
-	storyCluster  = "pg-test"
 	storyEtcdLoad = 2 // etcd clients in addition to PostgreSQL's
 	// storyQuiet is how long the loads run alone before each procedure and after the last one.
 	storyQuiet = 2 * time.Second
@@ -134,40 +135,29 @@ func Story(ctx context.Context, spec StorySpec) (Summary, error) {
 	if spec.Tale.Etcd == "" {
 		spec.Tale.Etcd = image.DefaultEtcd
 	}
-	began := time.Now()
-	sum := Summary{Verdict: Pass, Seed: spec.Seed, Name: "story of " + spec.Tale.Name, Began: began, EtcdVersion: spec.Tale.Etcd,
-		Procedures: []Procedure{}, Checks: []Finding{}, Unknown: []string{
-			"PostgreSQL with production's load, data and settings",
-			"slow networks, slow disks and clock skew: all containers share one kernel",
-		}}
-	dir, err := makeRunDir(spec.Out, began)
+	sh := runSpec{
+		name: "story of " + spec.Tale.Name, seed: spec.Seed, out: spec.Out, report: spec.Report, quiet: storyQuiet,
+		profile:  workload.Profile{Clients: storyEtcdLoad},
+		rig:      RigSpec{Executable: spec.Executable, Inventory: []byte(storyInventory), Group: "etcd", Seed: spec.Seed},
+		postgres: new(postgres.DefaultSettings()), ended: checkSamePrimary,
+		unknown: []string{"slow networks, slow disks and clock skew: all containers share one kernel"},
+	}
+	var machines []container.MachineSpec
+	for n := range 3 {
+		machines = append(machines, container.MachineSpec{Host: hostOfScenario(n), Etcd: spec.Tale.Etcd})
+	}
+	for _, m := range spec.Tale.Spares {
+		machines, sh.rig.Spares = append(machines, m), append(sh.rig.Spares, m.Host)
+	}
+	for _, h := range postgresHosts(sh.rig.Inventory, sh.rig.Group) {
+		machines = append(machines, container.MachineSpec{Host: h, Role: image.Database})
+	}
+	st, err := MachineSpec{Root: spec.Root, Cache: spec.Cache, Path: spec.Path}.up(ctx, machines, sh.rig.Inventory, spec.Report)
 	if err != nil {
-		sum.blame(Infra, "%v", err)
-		return sum, err
+		return Summary{Verdict: Infra, Seed: spec.Seed}, err
 	}
-	sum.Dir = string(dir)
-	t := &storyRunner{spec: spec, runs: spec.Tale.Etcd, machines: &machines{executable: spec.Executable, path: spec.Path,
-		executor: &executor{dir: dir, summary: &sum, seed: spec.Seed, quiet: storyQuiet}}}
-	t.executor.progress = func(format string, args ...any) {
-		fmt.Fprintf(spec.Report, "%6.1f s  %s\n", time.Since(began).Seconds(), fmt.Sprintf(format, args...))
-	}
-	fmt.Fprintf(spec.Report, "%s, seed %d, in %s\n", sum.Name, spec.Seed, dir)
-
-	failed := t.tell(ctx)
-	t.executor.account()
-	if t.runs != spec.Tale.Etcd {
-		sum.EtcdVersion = spec.Tale.Etcd + " to " + t.runs
-	}
-	sum.Seconds = seconds(time.Since(began))
-	sum.Time.Own += max(sum.Seconds-sum.Time.total(), 0)
-	if err := sum.write(); failed == nil {
-		failed = err
-	}
-	if err := dir.writeReport(sum, t.executor.taken); failed == nil {
-		failed = err
-	}
-	if _, err := io.WriteString(spec.Report, "\n"+sum.Text()); failed == nil && err != nil {
-		failed = fmt.Errorf("report: %w", err)
-	}
-	return sum, failed
+	sh.rig.Stand = st
+	sh.invocations = func(_ context.Context, s *executor) ([]invocation, error) { return spec.invocations(s, st), nil }
+	sum, err := perform(ctx, sh)
+	return sum, errors.Join(err, st.down(ctx))
 }

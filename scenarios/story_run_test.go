@@ -56,6 +56,6 @@ func TestAllOf(t *testing.T) {
 func TestLists(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "pigsty.yml")
 	require.NoError(t, os.WriteFile(path, []byte("all: { children: { etcd: { hosts: { 10.10.10.11: { etcd_seq: 2 }, 10.10.10.10: { etcd_seq: 1 } } } } }\n"), 0o600))
-	require.NoError(t, lists(path, machinesGroup, []string{"10.10.10.10", "10.10.10.11"}))
-	require.ErrorContains(t, lists(path, machinesGroup, []string{"10.10.10.10", "10.10.10.12"}), "should be [10.10.10.10 10.10.10.12]")
+	require.NoError(t, lists(path, "etcd", []string{"10.10.10.10", "10.10.10.11"}))
+	require.ErrorContains(t, lists(path, "etcd", []string{"10.10.10.10", "10.10.10.12"}), "should be [10.10.10.10 10.10.10.12]")
 }

@@ -14,10 +14,12 @@ func (s *executor) account() {
 	sum.Faults = s.taken.Faults
 	if s.history != nil {
 		sum.AckedWrites, sum.LostWrites = s.history.Acked(), len(s.lost)
-		sum.EtcdVersion = versionsOf(s.history)
+		if !sum.upgraded() {
+			sum.EtcdVersion = versionsOf(s.history)
+		}
 	}
 	for _, p := range s.results {
-		if p.command == "" && p.invocation.args == nil && p.say == nil { // only the load ran
+		if p.unlisted || p.command == "" && p.invocation.args == nil && p.say == nil { // only the load ran
 			sum.Time = sum.Time.plus(p.other)
 			continue
 		}
@@ -27,6 +29,9 @@ func (s *executor) account() {
 		sum.Procedures = append(sum.Procedures, proc)
 	}
 }
+
+// upgraded reports whether EtcdVersion names the first and the last version of a story.
+func (s *Summary) upgraded() bool { return strings.Contains(s.EtcdVersion, " to ") }
 
 func versionsOf(h *workload.History) string {
 	var all []string

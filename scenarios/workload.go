@@ -13,6 +13,11 @@ import (
 
 // loadAs starts or stops the load, as the invocation requires.
 func (s *executor) loadAs(ctx context.Context, r invocation) error {
+	if r.loaded || r.main {
+		if err := s.loadPostgres(ctx); err != nil {
+			return err
+		}
+	}
 	switch {
 	case r.loaded && s.load == nil && s.history == nil:
 		return s.startLoad(ctx)
@@ -29,6 +34,9 @@ func (s *executor) startLoad(ctx context.Context) error {
 	dial, err := s.rig.dialAs(embedded.Client, s.user, s.rig.Password)
 	if err != nil {
 		return fmt.Errorf("issue a certificate for the load: %w", err)
+	}
+	if s.dial != nil {
+		dial = s.dial
 	}
 	log, err := workload.CreateLog(s.dir.path(historyFile))
 	if err != nil {

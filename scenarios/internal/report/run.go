@@ -30,6 +30,8 @@ type Run struct {
 	MustFail []string // the checks that the scenario expects to fail
 	Limits   []string // what the lab cannot show
 
+	Database *Database // nil if PostgreSQL did not run
+
 	History *workload.History    // nil if no load ran
 	Logs    map[string][]LogLine // by host
 	// Incident is the best known time of the violation. It is zero if there is none.

@@ -43,6 +43,9 @@ func axisOf(r Run) axis {
 	if h := r.History; h != nil {
 		include(h.Base, h.Base.Add(h.End()))
 	}
+	if d := r.Database; d != nil {
+		include(d.From, d.To)
+	}
 	if a.From.IsZero() {
 		a.From = r.Began
 	}
@@ -154,7 +157,7 @@ func (a axis) lanes(r Run, states map[string][]memberState) []lane {
 		}
 		lanes = append(lanes, member)
 	}
-	return slices.DeleteFunc(lanes, func(l lane) bool { return len(l.Bars) == 0 })
+	return slices.DeleteFunc(append(lanes, a.databaseLanes(r.Database)...), func(l lane) bool { return len(l.Bars) == 0 })
 }
 
 // String names the fault and its hosts.

@@ -1,9 +1,6 @@
 package scenarios
 
 import (
-	"net/netip"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -40,7 +37,7 @@ func TestDatabaseAccount(t *testing.T) {
 		}
 	}
 	d := account(e, []invocationResult{
-		{invocation: invocation{name: "addMember"}, outcome: Outcome{Began: at(1000), Ended: at(2000)}, quiet: window{at(0), at(1000)}},
+		{invocation: invocation{command: "addMember"}, outcome: Outcome{Began: at(1000), Ended: at(2000)}, quiet: window{at(0), at(1000)}},
 		{invocation: invocation{name: "never played"}},
 	})
 	require.Equal(t, &Database{
@@ -59,15 +56,4 @@ func TestDatabaseAccount(t *testing.T) {
 
 	delete(e.Rows, "pg-test-1")
 	require.Zero(t, account(e, nil).LostRows, "rows that nobody looked for are not told as lost")
-}
-
-func TestVIPOf(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "pigsty.yml")
-	require.NoError(t, os.WriteFile(path, []byte(storyInventory), 0o600))
-	vip, err := vipOf(path)
-	require.NoError(t, err)
-	require.Equal(t, netip.MustParsePrefix("10.10.10.2/24"), vip)
-	require.NoError(t, os.WriteFile(path, []byte("all: {}\n"), 0o600))
-	_, err = vipOf(path)
-	require.ErrorContains(t, err, "pg_vip_address")
 }

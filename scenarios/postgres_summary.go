@@ -26,7 +26,7 @@ func account(e postgres.Evidence, chapters []invocationResult) *Database {
 		d.VIPTwiceMS += millis(o.To.Sub(o.From))
 	}
 	for _, p := range chapters {
-		if p.outcome.Began.IsZero() {
+		if p.outcome.Began.Before(e.Began) || p.command == "" && p.args == nil {
 			continue
 		}
 		w := window{p.outcome.Began, p.outcome.Ended}

@@ -1,0 +1,68 @@
+package scenarios
+
+import (
+	"context"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/etcdrill/etcdrill/lab/container/postgres"
+)
+
+// postgres reads true, false, or a mapping with Patroni's settings.
+func (f *scenarioFile) postgres(n *yaml.Node) {
+	settings := postgres.DefaultSettings()
+	if n.Tag == "!!bool" {
+		if f.boolean(n) {
+			f.sc.Start.Postgres = &settings
+		}
+		return
+	}
+	f.sc.Start.Postgres = &settings
+	if n.Kind != yaml.MappingNode {
+		f.fail(n, "expected true, false, or Patroni's settings, such as {ttl: 30, failsafe_mode: false}")
+		return
+	}
+	keys, errs := yamlKeys{}, len(f.errs)
+	for _, name := range postgres.SettingNames() {
+		keys[name] = func(n *yaml.Node) {
+			if err := settings.Set(name, n.Value); err != nil {
+				f.fail(n, "%v", err)
+			}
+		}
+	}
+	f.mapping(n, keys)
+	if err := settings.Check(); err != nil && len(f.errs) == errs {
+		f.fail(n, "%v", err)
+	}
+}
+
+func (f *scenarioFile) maxSQLGap(n *yaml.Node) {
+	var err error
+	if f.sc.postgresLimits.maxGap, err = time.ParseDuration(n.Value); err != nil || f.sc.postgresLimits.maxGap <= 0 {
+		f.fail(n, "max-sql-gap is a positive duration with a unit, such as 10s or 500ms")
+	}
+}
+
+// fitPostgres checks the keys that depend on postgres, and notes PostgreSQL's hosts, which
+// faults may name. The commands must have been read.
+func (f *scenarioFile) fitPostgres(ctx context.Context) {
+	switch start := f.sc.Start; {
+	case start.Postgres == nil:
+		for _, key := range []string{failoversCheck, demotionsCheck, sqlGapCheck} {
+			if n := f.at[key]; n != nil {
+				f.fail(n, "%s needs PostgreSQL; add postgres: true", key)
+			}
+		}
+	case start.Layout != "":
+		f.fail(f.at["postgres"], "the lab runs PostgreSQL only in Pigsty's layout; remove postgres or layout")
+	case f.sc.lab == embeddedLab:
+		f.fail(f.at["lab"], "PostgreSQL runs only in the container lab; remove lab or postgres")
+	case start.Blank:
+		f.fail(f.at["postgres"], "Patroni needs an etcd cluster, and this scenario starts without one; remove postgres")
+	default:
+		if t, err := start.twin(ctx); err == nil { // else read reports it
+			f.postgresHosts = postgresHosts(t.inventory, start.group())
+		}
+	}
+}
