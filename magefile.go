@@ -617,8 +617,10 @@ func (Lab) Up(
 	layout *string, // start a cluster as this tool or guide installs it, with its kind of inventory
 	from *string, // start the cluster of this capture, in the captured state
 	snapshot *string, // with -from: use the data of this snapshot instead of generated data
+	postgres *bool, // create the etcd cluster, and run PostgreSQL, Patroni and vip-manager on it; implies -kind=container
+	patroni *string, // -postgres with other settings, such as ttl=20,loop_wait=2,retry_timeout=3,failsafe_mode=false
 ) error {
-	return cli.Mage(ctx, "lab:up", kind, inventory, hosts, name, etcd, disks, layout, from, snapshot)
+	return cli.Mage(ctx, "lab:up", kind, inventory, hosts, name, etcd, disks, layout, from, snapshot, postgres, patroni)
 }
 
 // Shell opens a shell in a lab, with etcdctl and its environment.

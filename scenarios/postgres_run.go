@@ -174,6 +174,8 @@ func (s *executor) judgePostgres(ctx context.Context) {
 		seen.Rows, err = p.database.Rows(reading)
 	}
 	p.seen, s.summary.Database = seen, account(seen, s.results)
+	s.summary.Database.Settings = p.settings.String()
+	s.summary.Database.addHistory(seen)
 	s.findings(ctx, check.Evidence{}, p.limits.checkers(seen)...)
 	if unwell != nil { // without %w: a timeout is the finding here, not a failure of the lab
 		s.record(ctx, postgresRecoversCheck, errors.New("PostgreSQL did not recover: "+strings.ReplaceAll(unwell.Error(), context.DeadlineExceeded.Error()+": ", "")))

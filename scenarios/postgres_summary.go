@@ -1,9 +1,12 @@
 package scenarios
 
 import (
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/container/postgres"
+	"github.com/etcdrill/etcdrill/scenarios/internal/report"
 )
 
 // account summarizes what PostgreSQL's clients observed.
@@ -37,6 +40,59 @@ func account(e postgres.Evidence, chapters []invocationResult) *Database {
 			AckedRows: acked, VIPGoneMS: millis(gone(w))})
 	}
 	return d
+}
+
+// shortPause is the longest time between two rows that the summary does not list.
+const shortPause = 500 * time.Millisecond
+
+// addHistory adds the changes of the primary and the periods that the report draws.
+func (d *Database) addHistory(e postgres.Evidence) {
+	for _, c := range e.Changes() {
+		if d.Events = append(d.Events, changeText(c)); c.Failover() {
+			d.Failovers++
+		} else {
+			d.Demotions++
+		}
+	}
+	d.Observed = Period{From: e.Began, To: e.Ended}
+	for _, t := range e.Terms() {
+		d.Primaries = append(d.Primaries, Period{t.From, t.To, t.Instance})
+	}
+	for _, h := range e.Holdings {
+		d.VIPs = append(d.VIPs, Period{h.From, h.To, h.Instance})
+	}
+	for _, p := range e.Pauses(shortPause) {
+		d.Pauses = append(d.Pauses, Period{From: p.From, To: p.To})
+	}
+}
+
+func (d *Database) counts() string {
+	return fmt.Sprintf("%s, %s, longest gap %.0f ms", counted(d.Failovers, "failover"), counted(d.Demotions, "demotion"), d.MaxWriteGapMS)
+}
+
+// sentence says what happened to PostgreSQL.
+func (d *Database) sentence() string {
+	head := fmt.Sprintf("PostgreSQL: %s, %d rows committed, %d lost", d.counts(), d.AckedRows, d.LostRows)
+	return strings.Join(append([]string{head}, d.Events...), "; ")
+}
+
+// reported returns what the report shows. It is nil if there is nothing to draw.
+func (d *Database) reported() *report.Database {
+	if d == nil || d.Observed.From.IsZero() {
+		return nil
+	}
+	span := func(p Period) report.Span { return report.Span{From: p.From, To: p.To} }
+	r := &report.Database{Span: span(d.Observed), Sentence: d.sentence()}
+	for _, p := range d.Primaries {
+		r.Primaries = append(r.Primaries, report.Tenure{Span: span(p), Instance: p.Instance})
+	}
+	for _, p := range d.VIPs {
+		r.VIPs = append(r.VIPs, report.Tenure{Span: span(p), Instance: p.Instance})
+	}
+	for _, p := range d.Pauses {
+		r.Pauses = append(r.Pauses, span(p))
+	}
+	return r
 }
 
 func later(a, b time.Time) time.Time {

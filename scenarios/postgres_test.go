@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"bytes"
 	"net/netip"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/lab/container/postgres"
 	"github.com/etcdrill/etcdrill/lab/workload"
+	"github.com/etcdrill/etcdrill/scenarios/internal/report"
 )
 
 func TestPostgresInScenarioFile(t *testing.T) {
@@ -82,4 +84,12 @@ func TestPostgresDemotion(t *testing.T) {
 	require.Equal(t, []string{"demotions violation"}, failed(postgresLimits{}))
 	require.Empty(t, failed(postgresLimits{demotions: 1, maxGap: 8 * time.Second}))
 	require.Equal(t, []string{"failovers violation", "max-sql-gap violation"}, failed(postgresLimits{1, 1, 7 * time.Second}))
+
+	d := account(e, nil)
+	d.addHistory(e)
+	var page bytes.Buffer
+	require.NoError(t, report.Run{Began: at(0), Database: d.reported()}.WriteHTML(&page))
+	for _, text := range []string{"0 failovers, 1 demotion", "pg-1 was demoted", "PostgreSQL primary", "no primary", "Virtual IP: pg-1", "none for 8.0 s"} {
+		require.Contains(t, page.String(), text)
+	}
 }

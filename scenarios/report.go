@@ -115,6 +115,9 @@ func (d *Database) text() string {
 	}
 	b.WriteString(fold("", fmt.Sprintf("primary %s on timeline %d: %d acknowledged rows, %d lost, longest gap %.0f ms; the VIP was absent %s, for %.1f ms in total, and on two hosts at once for %.1f ms",
 		d.Primary, d.Timeline, d.AckedRows, d.LostRows, d.MaxWriteGapMS, counted(d.VIPGoneTimes, "time"), d.VIPGoneMS, d.VIPTwiceMS)))
+	if d.Settings != "" { // the first releases did not count failovers
+		b.WriteString(fold("", d.sentence()))
+	}
 	return b.String()
 }
 

@@ -37,7 +37,7 @@ func (d runDir) writeReport(sum Summary, e check.Evidence) error {
 		Name: sum.Name, Description: sum.Description, Verdict: string(sum.Verdict), Reasons: sum.Reasons, Rerun: sum.Rerun,
 		Etcd: sum.EtcdVersion, Seed: sum.Seed, Began: sum.Began, Seconds: sum.Seconds, Acked: sum.AckedWrites, Lost: sum.LostWrites,
 		Expect: sum.Expect, MustFail: sum.ExpectedViolations, Limits: sum.Unknown, History: e.History,
-		Commands: reportedCommands(sum.Procedures, e.Operators), Checks: reportedChecks(sum),
+		Commands: reportedCommands(sum.Procedures, e.Operators), Checks: reportedChecks(sum), Database: sum.Database.reported(),
 		Explained: explained(sum.Reasons), Outages: sum.outageLines(), Changes: sum.changeLines(), Warnings: sum.warningLines(),
 	}
 	for _, f := range sum.Faults {

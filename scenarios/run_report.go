@@ -17,6 +17,9 @@ func (r Result) line() string {
 	if r.Summary.AckedWrites > 0 {
 		s += fmt.Sprintf(": %d writes, longest gap %.0f ms", r.Summary.AckedWrites, r.Summary.MaxWriteGapMS)
 	}
+	if d := r.Summary.Database; d != nil {
+		s += "; PostgreSQL: " + d.counts()
+	}
 	if n := len(r.Summary.Warnings); n > 0 {
 		s += "; " + counted(n, "warning")
 	}
@@ -38,6 +41,9 @@ func (r Result) success() string {
 	fmt.Fprintf(&b, "\n%s  %s\n", r.Verdict, r.Scenario.Name)
 	if r.Summary.AckedWrites > 0 {
 		fmt.Fprintf(&b, "  writes: %d acknowledged, %d lost, longest gap %.0f ms\n", r.Summary.AckedWrites, r.Summary.LostWrites, r.Summary.MaxWriteGapMS)
+	}
+	if d := r.Summary.Database; d != nil {
+		fmt.Fprintf(&b, "  %s\n", d.sentence())
 	}
 	for _, line := range r.Summary.faultLines() {
 		fmt.Fprintf(&b, "  fault: %s\n", line)
@@ -80,6 +86,9 @@ func (r Result) failure(prefix string) string {
 		} else {
 			fmt.Fprintf(&b, "  why: %s\n", strings.ReplaceAll(why, "\n", "\n       | "))
 		}
+	}
+	if d := r.Summary.Database; d != nil {
+		fmt.Fprintf(&b, "  %s\n", d.sentence())
 	}
 	for _, st := range r.Strikes {
 		fmt.Fprintf(&b, "  fault: %s\n", st.Detail)

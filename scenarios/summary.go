@@ -139,6 +139,25 @@ type Database struct {
 	VIPGoneTimes  int              `json:"vip_gone_times"`
 	VIPTwiceMS    float64          `json:"vip_twice_ms"` // total time on two hosts
 	Procedures    []DatabaseImpact `json:"procedures"`
+
+	Settings  string `json:"settings,omitempty"` // of Patroni
+	Failovers int    `json:"failovers"`          // times that another instance became the primary
+	Demotions int    `json:"demotions"`          // times that the primary stopped accepting writes without a failover
+	// Events describes each failover and demotion.
+	Events []string `json:"events,omitempty"`
+	// Observed is the time under SQL load. The lists say who was the primary, who had the
+	// virtual IP, and when no row was acknowledged for more than half a second.
+	Observed  Period   `json:"observed,omitzero"`
+	Primaries []Period `json:"primaries,omitempty"`
+	VIPs      []Period `json:"vips,omitempty"`
+	Pauses    []Period `json:"pauses,omitempty"`
+}
+
+// A Period is a span of time in a Database.
+type Period struct {
+	From     time.Time `json:"from"`
+	To       time.Time `json:"to"`
+	Instance string    `json:"instance,omitempty"`
 }
 
 // A DatabaseImpact is the effect of one procedure on PostgreSQL's clients.

@@ -22,7 +22,10 @@ import (
 )
 
 func (p Program) labUp(ctx context.Context, c command.Call) error {
-	kind, err := scenarios.ChooseLab(ctx, labKind(c), "", p.Stderr)
+	patroni, kind, err := wantedPostgres(c)
+	if err == nil {
+		kind, err = scenarios.ChooseLab(ctx, kind, "", p.Stderr)
+	}
 	if err != nil {
 		return exit(sop.ExitUsage, err)
 	}
@@ -30,7 +33,7 @@ func (p Program) labUp(ctx context.Context, c command.Call) error {
 	if containers && c.Has("etcd") {
 		return exitf(sop.ExitUsage, "-etcd= is for labs of kind embedded or loopback: a container lab has the etcd of its image")
 	}
-	want, err := p.wantedLab(ctx, c)
+	want, err := p.wantedLab(ctx, c, patroni != nil)
 	if err != nil {
 		return exit(sop.ExitUsage, err)
 	}
@@ -53,7 +56,12 @@ func (p Program) labUp(ctx context.Context, c command.Call) error {
 	}
 	lab, err := up(ctx, want)
 	if err == nil {
-		if err = p.installCluster(ctx, want, lab.inventory, containers); err != nil {
+		if patroni != nil {
+			err = p.startPostgres(ctx, lab.inventory, *patroni)
+		} else {
+			err = p.installCluster(ctx, want, lab.inventory, containers)
+		}
+		if err != nil {
 			cleanup, stop := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 			defer stop()
 			err = errors.Join(err, lab.down(cleanup))
@@ -106,7 +114,7 @@ type labRequest struct {
 }
 
 // wantedLab reads the flags of lab:up, and the inventory that they name.
-func (p Program) wantedLab(ctx context.Context, c command.Call) (labRequest, error) {
+func (p Program) wantedLab(ctx context.Context, c command.Call, withPostgres bool) (labRequest, error) {
 	want := labRequest{name: c.Text("name"), etcds: c.List("etcd"), disks: c.Bool("disks")}
 	if c.Has("from") {
 		if c.Has("inventory") || c.Has("layout") {
@@ -162,6 +170,11 @@ func (p Program) wantedLab(ctx context.Context, c command.Call) (labRequest, err
 	}
 	for _, l := range left {
 		fmt.Fprintln(p.Stderr, "left out: "+l)
+	}
+	if withPostgres {
+		if want.inventory, err = scenarios.WithPostgres(want.inventory, name, slices.Concat(spare, c.List("hosts"))); err != nil {
+			return want, err
+		}
 	}
 	if inv, err = inventory.Parse("of the lab", want.inventory); err != nil { // it has no aliases
 		return want, err
