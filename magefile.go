@@ -473,8 +473,10 @@ func StartMember(
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 ) error {
-	return cli.Mage(ctx, "startMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
+	return cli.Mage(ctx, "startMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault)
 }
 
 // StopMember stops members, unless the cluster would lose its quorum.
@@ -490,8 +492,10 @@ func StopMember(
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 ) error {
-	return cli.Mage(ctx, "stopMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
+	return cli.Mage(ctx, "stopMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault)
 }
 
 // RepairMember corrects the URLs, configuration file and TLS files of members, and restarts them.
@@ -507,8 +511,10 @@ func RepairMember(
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 ) error {
-	return cli.Mage(ctx, "repairMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
+	return cli.Mage(ctx, "repairMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault)
 }
 
 // ForgetHost takes lost hosts out of the inventory of a cluster without a quorum, before a restore.
@@ -524,8 +530,10 @@ func ForgetHost(
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 ) error {
-	return cli.Mage(ctx, "forgetHost", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
+	return cli.Mage(ctx, "forgetHost", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault)
 }
 
 // Status shows the members, diagnoses failures, and prints the commands that repair them.
@@ -536,8 +544,9 @@ func Status(
 	check *bool, // exit with status 1 if anything needs action
 	sudo *bool, // also read what only root can: data directories, certificates and logs
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	rehearse *bool, // run the whole remedy on a twin of the cluster in a lab, and report what is kept and lost; reads as -sudo does
 ) error {
-	return cli.Mage(ctx, "status", tunnel, json, check, sudo, askBecomePass)
+	return cli.Mage(ctx, "status", tunnel, json, check, sudo, askBecomePass, rehearse)
 }
 
 // Inventory has the targets inventory:...
