@@ -188,5 +188,6 @@ func (s *executor) judgeOperators(ctx context.Context) {
 		s.taken.Faults = recovering(s.hurt(), s.taken.History)
 	}
 	s.judgeQuorum(ctx)
+	s.taken.Faults = append(s.taken.Faults, s.capturedDamage()...)
 	s.findings(ctx, s.taken, check.ForOperators(s.taken)...)
 }

@@ -107,6 +107,9 @@ func Rehearse(ctx context.Context, spec RehearseSpec) (Summary, error) {
 	if err != nil {
 		return Summary{Verdict: Infra, Seed: spec.Seed}, err
 	}
+	if t.captured != nil && kind == containerLab {
+		sh.postgres = t.captured.patroni()
+	}
 	faultsEnded := sh.ended
 	sh.ended = func(ctx context.Context, s *executor) {
 		if faultsEnded != nil {
