@@ -59,13 +59,13 @@ func (g *Container) Glob(ctx context.Context, name, pattern string) ([]string, e
 // places lists the paths that a procedure may change on a host.
 const places = "/etc/etcd /etc/systemd/system /etc/profile.d /etc/passwd /etc/group /etc/pki /usr/bin/etcd /usr/bin/etcdctl /var/lib/etcd /data " + layoutPlaces + " " + host.LockPath
 
-// Fingerprint implements Lab. It omits the members' data and the file that the disk-full
-// fault writes.
+// Fingerprint implements Lab. It omits the data of the members and of PostgreSQL, and the file
+// that the disk-full fault writes.
 func (g *Container) Fingerprint(ctx context.Context, name string) (map[string]string, error) {
 	if g.isOff(name) {
 		return map[string]string{"/": "switched off"}, nil
 	}
-	const look = `find $1 -xdev ! -path '*/member/*' ! -name .etcdrill-filler \( -type f -printf '%p\t%m %u:%g %s ' -exec sha256sum {} \; -o -printf '%p\t%m %u:%g %y %l\n' \) 2>/dev/null; true`
+	const look = `find $1 -xdev -path /data/postgres/data -prune -o ! -path '*/member/*' ! -name .etcdrill-filler \( -type f -printf '%p\t%m %u:%g %s ' -exec sha256sum {} \; -o -printf '%p\t%m %u:%g %y %l\n' \) 2>/dev/null; true`
 	out, err := g.sh(ctx, name, look, places)
 	if err != nil {
 		return nil, err
