@@ -50,7 +50,7 @@ func (spec StorySpec) invocations(s *executor, st *Stand) []invocation {
 				if err != nil {
 					return err
 				}
-				return ask(s.rig.Inventory(), c.Etcd, filepath.Join(dir, "etcd"))
+				return setEtcdVersion(s.rig.Inventory(), c.Etcd, filepath.Join(dir, "etcd"))
 			}
 		}
 		if c.Until != "" {
@@ -137,9 +137,9 @@ func lists(inventory, group string, intended []string) error {
 	return nil
 }
 
-// ask sets an etcd version in an inventory file, along with a binary of that version on the
+// setEtcdVersion sets an etcd version in an inventory file, along with a binary of that version on the
 // admin host.
-func ask(path, version, binary string) error {
+func setEtcdVersion(path, version, binary string) error {
 	content, err := os.ReadFile(binary)
 	if err != nil {
 		return err
