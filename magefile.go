@@ -713,7 +713,7 @@ func (Scenario) Run(
 	walk *time.Duration, // how long the soak tier runs (until Ctrl-C)
 	mutant *string, // run with this deliberately wrong implementation of the procedures
 	junit *string, // write the results to this file as JUnit XML
-	shrink *bool, // reduce a failed scenario to a minimal one, and print it as Go
+	shrink *bool, // reduce a failed scenario to a minimal one, and write it as a file, or print a built-in one as Go
 	shard *string, // run only part I of N equal parts, written I/N; give every part the same -seed
 	coverage *bool, // print the coverage table even for three runs or fewer
 	inventory *string, // run on a twin of this inventory, except for files that name their own
@@ -721,6 +721,22 @@ func (Scenario) Run(
 	strict *bool, // fail a scenario that has a warning or is skipped
 ) error {
 	return cli.Mage(ctx, "scenario:run", pattern, lab, seed, count, walk, mutant, junit, shrink, shard, coverage, inventory, markdown, strict)
+}
+
+// Explore searches for the faults under which a scenario's command or script harms the cluster.
+func (Scenario) Explore(
+	ctx context.Context,
+	file string, // a scenario file that passes without faults
+	budget *time.Duration, // how long to try faults (5m)
+	out *string, // directory for the findings and the report (etcd-findings)
+	lab *string, // kind of lab: embedded (namespaces), loopback (needs no privileges; no network or disk faults) or container (Docker, with systemd and SSH); by default ETCDRILL_LAB, else the first that this machine supports
+	seed *int, // seed of everything random; by default a new one, which is printed
+	shard *string, // run only part I of N equal parts, written I/N; give every part the same -seed
+	inventory *string, // run on a twin of this inventory, unless the file names its own
+	junit *string, // write the results to this file as JUnit XML
+	markdown *string, // write a summary to this file as Markdown
+) error {
+	return cli.Mage(ctx, "scenario:explore", file, budget, out, lab, seed, shard, inventory, junit, markdown)
 }
 
 // Init writes a starting set of scenario files for your inventory.

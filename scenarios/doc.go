@@ -34,6 +34,8 @@
 //	procedure*.go              one record per procedure: steps, invariants, goals, sweeps, rehearsal
 //	suites.go, suite_*.go      the built-in scenarios, one file per suite
 //	follow_remedy.go, mistakes.go   suite diagnosis: following the advice of status, and its faults
+//	explore*.go                scenario:explore, with package internal/explore
+//	scenario_document.go       variants of a scenario file, for explore and for shrink_file.go
 //	kill_sweep.go, soak.go     scenarios generated from kill points and from the seed
 //	mutant*.go                 run the deliberate bugs of package internal/hook
 //
@@ -48,6 +50,9 @@
 //	running_lab*.go            lab:shell, lab:exec, lab:fault and lab:logs
 //	gate.go                    pause or kill such a process at a step, with package internal/hook
 //	fault_injector.go          inject and remove faults
+//	fault_timer.go             faults at a time, and repeated
+//	scenario_may_stop.go       a command that may stop, as long as it does no harm
+//	user_workload.go           the keys load and workload
 //	workload.go                the clients
 //	rig.go, lab_*.go           create labs; package internal/backend has their common interface
 //	postgres_*.go              PostgreSQL, Patroni and vip-manager in a container lab, and their checks

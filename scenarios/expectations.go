@@ -37,6 +37,9 @@ func (s Scenario) checkNames() []string {
 	if s.Start.Postgres != nil {
 		names = append(names, s.postgresLimits.checkNames()...)
 	}
+	if s.workload != "" {
+		names = append(names, workloadCheck)
+	}
 	if s.maxWriteGap > 0 {
 		names = append(names, writeGapCheck)
 	}

@@ -36,6 +36,7 @@ type injector struct {
 	mu          sync.Mutex
 	counted     visits
 	visited     []Moment
+	stopTimers  func()                  // nil before begin
 	evaluations map[string]InvariantUse // by invariant
 	verdict     Verdict                 // result of the faults' own checks
 	reason      string
@@ -124,6 +125,7 @@ func (k *injector) begin(ctx context.Context) error {
 			}
 		}
 	}
+	k.stopTimers = k.startTimers(ctx)
 	return nil
 }
 
@@ -218,6 +220,9 @@ func (k *injector) heal(ctx context.Context, p *pending) error {
 func (k *injector) end(ctx context.Context, all bool) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	if k.stopTimers != nil {
+		k.stopTimers()
+	}
 	var errs []error
 	for _, p := range k.strikes {
 		if !p.struck && p.At == afterwards() {

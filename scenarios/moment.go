@@ -74,6 +74,8 @@ func (a At) String() string {
 		s = "when the output matches " + a.Step
 	} else if slices.Contains(clusterEventNames(), a.Step) {
 		s = "at " + a.Step
+	} else if _, timed := a.elapsed(); timed {
+		s = a.Step + " after the start"
 	}
 	if a.Nth > 1 {
 		s += fmt.Sprintf(" (%d)", a.Nth)

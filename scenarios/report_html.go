@@ -40,6 +40,7 @@ func (d runDir) writeReport(sum Summary, e check.Evidence) error {
 		Commands: reportedCommands(sum.Procedures, e.Operators), Checks: reportedChecks(sum), Database: sum.Database.reported(),
 		Explained: explained(sum.Reasons), Outages: sum.outageLines(), Changes: sum.changeLines(), Warnings: sum.warningLines(),
 	}
+	r.Workload = sum.WorkloadOutput
 	for _, f := range sum.Faults {
 		r.Faults = append(r.Faults, report.Fault{Span: report.Span{From: f.Injected, To: f.Healed}, Name: f.Name, Hosts: f.Hosts})
 	}

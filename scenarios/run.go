@@ -475,8 +475,11 @@ func (spec SuiteSpec) tell(ctx context.Context, res *SuiteResult) (err error) {
 			continue
 		}
 		shrunk[r.Scenario.Name] = true
-		small := Shrink(ctx, r, spec)
-		if _, err := fmt.Fprintf(spec.Report, "\nThis is the smallest scenario that still fails. Put it in place of %s, then run: %s\n\n%s\n", r.Scenario.Name, r.rerun(spec.Prefix), small.reduced()); err != nil {
+		text, err := spec.shrunk(ctx, r)
+		if err != nil {
+			return fmt.Errorf("shrink %s: %w", r.Scenario.Name, err)
+		}
+		if _, err := fmt.Fprintf(spec.Report, "\n%s\n", text); err != nil {
 			return fmt.Errorf("report: %w", err)
 		}
 	}

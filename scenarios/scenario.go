@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/lab/container/image"
 	"github.com/etcdrill/etcdrill/lab/container/postgres"
 	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/lab/workload"
 	"github.com/etcdrill/etcdrill/scenarios/internal/changes"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/host/ssh"
@@ -69,6 +70,9 @@ type Scenario struct {
 	statesMembers   bool // expect.members is set, which counts learners
 
 	postgresLimits postgresLimits
+
+	load     *workload.Profile // nil is loadOfScenario
+	workload string            // the user's own client, as a shell command
 
 	shellChecks   bool          // some of its Inspections are shell commands
 	packages      []string      // more etcd versions that the hosts can install
@@ -151,7 +155,7 @@ func (s Scenario) versions() []string {
 	all := []string{s.Start.Etcd}
 	for _, c := range slices.Concat(s.packages, s.Start.Before, []string{s.Procedure}, s.Ending.Then) {
 		for _, w := range strings.Fields(c) {
-			if slices.Contains(image.Versions(), w) && !slices.Contains(all, w) {
+			if image.IsRelease(w) && !slices.Contains(all, w) {
 				all = append(all, w)
 			}
 		}
@@ -191,6 +195,7 @@ type Ending struct {
 	Then []string
 
 	rerun     bool           // unless the command succeeds, it runs again once the faults are removed
+	mayStop   bool           // with rerun: that run may fail too
 	diagnosis *diagnosisTest // the last command is status, and its advice is followed
 }
 
@@ -242,6 +247,8 @@ const (
 func (e Ending) String() string {
 	var s string
 	switch {
+	case e.mayStop:
+		s = "completes, or stops without harm"
 	case e.rerun && e.Says == "":
 		s = "completes, at the latest in a second run"
 	case e.Killed:
@@ -323,11 +330,11 @@ func (s Scenario) Check() error {
 				bad("%s: %w", k.Fault, err)
 			}
 		}
-		if strings.HasSuffix(k.Fault.Kind(), " point") && !s.Start.Points {
+		if needsPoints(k.Fault) && !s.Start.Points {
 			bad("%s: failpoints need Start.Points", k.Fault)
 		}
 		for _, at := range []At{k.At, k.Until} {
-			if at.Step == "" || s.like != nil { // a sweep's kill point is known to be reached
+			if _, timed := at.elapsed(); timed || at.Step == "" || s.like != nil { // a sweep's kill point is known to be reached
 				continue
 			}
 			if err := procedure.checkMoment(at); err != nil {

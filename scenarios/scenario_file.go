@@ -29,7 +29,8 @@ type scenarioFile struct {
 	yamlReader
 	sc Scenario
 	// at has the value of each key that the file sets, those of expect included.
-	at map[string]*yaml.Node
+	at  map[string]*yaml.Node
+	dir string // that paths are relative to
 	// snapshots are the files that commands write, as the scenario file names them.
 	snapshots     []string
 	postgresHosts []string
@@ -41,6 +42,9 @@ func (f *scenarioFile) keys() yamlKeys {
 	return f.noting(yamlKeys{
 		"name":        func(n *yaml.Node) { f.sc.Name = f.text(n) },
 		"description": func(n *yaml.Node) { f.sc.description = f.text(n) },
+		"dir":         nil,
+		"load":        f.load,
+		"workload":    func(n *yaml.Node) { f.sc.workload, f.sc.shellChecks = f.text(n), true },
 		"inventory":   nil,
 		"layout":      nil,
 		"group":       nil,
@@ -68,6 +72,7 @@ func (f *scenarioFile) expectKeys() yamlKeys {
 		"refusal":       f.refusal,
 		"output":        func(n *yaml.Node) { ending.Says = f.text(n) },
 		"rerun":         func(n *yaml.Node) { ending.rerun = f.boolean(n) },
+		"may-stop":      func(n *yaml.Node) { ending.mayStop = f.boolean(n) },
 		"members":       func(n *yaml.Node) { f.members(n, allMembers) },
 		"voters":        func(n *yaml.Node) { f.members(n, onlyVoters) },
 		"max-write-gap": f.maxWriteGap,
@@ -132,7 +137,9 @@ func isScenario(root *yaml.Node) bool {
 }
 
 func (f *scenarioFile) read(ctx context.Context, root *yaml.Node, inventories *inventories) {
+	f.directory(root)
 	f.mapping(root, f.keys())
+	f.mayStop()
 	f.name(root)
 	hasInventory := f.inventory(ctx, root, inventories)
 	f.commands(root)
@@ -177,7 +184,18 @@ func (f *scenarioFile) resolve(path string) string {
 	if filepath.IsAbs(path) {
 		return path
 	}
-	return filepath.Join(filepath.Dir(f.path), path)
+	return filepath.Join(f.dir, path)
+}
+
+// directory reads the key dir, on which all other paths depend.
+func (f *scenarioFile) directory(root *yaml.Node) {
+	f.dir = filepath.Dir(f.path)
+	if n := unaliased(document(root.Content).get("dir")); n.Kind != 0 && n.Tag != "!!null" {
+		f.dir = f.resolve(f.text(n))
+		if info, err := os.Stat(f.dir); err != nil || !info.IsDir() {
+			f.fail(n, "%s is not a directory; dir is relative to the scenario file", f.dir)
+		}
+	}
 }
 
 // absolute is resolve for processes that have another working directory.
@@ -312,6 +330,7 @@ func (f *scenarioFile) faults(checkHosts bool) {
 		}
 		for _, k := range strikes {
 			f.sc.Start.Disks = f.sc.Start.Disks || needsDisks(k.Fault)
+			f.sc.Start.Points = f.sc.Start.Points || needsPoints(k.Fault)
 			for _, r := range k.Fault.Roles() {
 				if checkHosts && !slices.Contains(fault.Roles(), r) {
 					f.inLab(n, string(r))
@@ -394,6 +413,9 @@ func (f *scenarioFile) ending() {
 	}
 	if e.rerun && e.Statuses == nil {
 		e.Statuses, e.MayDie = []int{sop.ExitOK, sop.ExitFailed, sop.ExitRefused, sop.ExitUndecided, sop.ExitInfrastructure}, true
+	}
+	if n := f.at["load"]; n != nil && (f.sc.Quiet || e.Untouched) {
+		f.fail(n, "no client writes in a scenario that only expects a refusal, or that creates, restores or removes the whole cluster; remove load")
 	}
 	if f.sc.maxWriteGap > 0 && f.sc.Quiet {
 		f.fail(f.at["max-write-gap"], "max-write-gap cannot be measured: no client writes in a scenario that creates, restores or removes the whole cluster")

@@ -53,6 +53,17 @@ func (spec PlaySpec) labFlag() string {
 	return ""
 }
 
+// supports returns the filter for the faults that this kind of lab can inject.
+func (spec PlaySpec) supports() func(fault.Fault) bool {
+	if spec.Stand != nil {
+		return machinesSuffer
+	}
+	if spec.Loopback {
+		return loopbackSuffers
+	}
+	return anyFault
+}
+
 // A Result is the result of one scenario.
 type Result struct {
 	Scenario Scenario
@@ -66,7 +77,8 @@ type Result struct {
 	Points   []Moment          // the points that the procedure reached
 	Remains  map[string]string // the final state, for a sweep
 
-	lab string // the flag that selects the kind of lab, with a leading space
+	lab    string // the flag that selects the kind of lab, with a leading space
+	voters int    // at the start of the procedure
 }
 
 // Struck is the result of one Strike of a scenario.
@@ -103,13 +115,7 @@ func loadOfScenario() workload.Profile {
 // Play runs a scenario on a lab of its own. Errors are part of the result.
 func Play(ctx context.Context, sc Scenario, spec PlaySpec) Result {
 	began := time.Now()
-	suffers := anyFault
-	if spec.Stand != nil {
-		suffers = machinesSuffer
-	} else if spec.Loopback {
-		suffers = loopbackSuffers
-	}
-	sc = sc.drawn(spec.Seed, suffers)
+	sc = sc.drawn(spec.Seed, spec.supports())
 	r := Result{Scenario: sc, Seed: spec.Seed, Verdict: Skipped, lab: spec.labFlag()}
 	end := func(v Verdict, format string, args ...any) Result {
 		r.Verdict, r.Seconds = v, seconds(time.Since(began))
@@ -161,7 +167,7 @@ func Play(ctx context.Context, sc Scenario, spec PlaySpec) Result {
 	if err != nil && sum.Verdict == Pass {
 		r.Verdict, r.Reasons = Infra, append(r.Reasons, err.Error())
 	}
-	r.Strikes, r.Points, r.Remains = p.struck(r.Verdict), p.points(), p.remains
+	r.Strikes, r.Points, r.Remains, r.voters = p.struck(r.Verdict), p.points(), p.remains, p.voters
 	if r.Verdict == Pass && spec.Lean {
 		_ = os.Remove(filepath.Join(sum.Dir, historyFile)) // a failure only wastes space
 		_ = os.Remove(filepath.Join(sum.Dir, runFile))     // useless without the history
@@ -189,6 +195,10 @@ type scenarioRunner struct {
 	userPath string
 	skipped  bool // the lab does not support one of the faults
 	remains  map[string]string
+
+	voters       int    // at the start of the procedure
+	unfinished   bool   // the procedure may stop, and no run of it has succeeded
+	stopWorkload func() // nil unless the user's client runs
 
 	handOver *handOver // takes the place of all but the set-up; nil for a scenario
 }
@@ -230,6 +240,9 @@ func (s Start) inventory() ([]byte, []string) {
 func (p *scenarioRunner) invocations(ctx context.Context, s *executor) ([]invocation, error) {
 	sc := p.sc
 	s.profile = loadOfScenario()
+	if sc.load != nil {
+		s.profile = *sc.load
+	}
 	s.profile.Stale, s.profile.StaleHold = sc.Start.Stale, sc.Start.Hold
 	s.env = map[string]string{}
 	if sc.Mutant != "" {
@@ -278,7 +291,10 @@ func (p *scenarioRunner) invocations(ctx context.Context, s *executor) ([]invoca
 		command: sc.Procedure, main: true, loaded: loaded, needsPostgres: true, available: available, audited: audited, untouched: sc.Ending.Untouched, statuses: sc.Ending.Statuses, dies: sc.Ending.Killed, mayDie: sc.Ending.MayDie, says: s.rig.backend.Here(sc.Ending.Says),
 		moments: p.injector.moment, goals: goals,
 		begin: func(ctx context.Context, args []string) (err error) {
-			typedArgs = args
+			typedArgs, p.voters = args, len(s.intended)
+			if err := p.startWorkload(ctx, s); err != nil {
+				return err
+			}
 			if t := subjectOf(args); t != "" { // LEADER has been resolved by now
 				p.injector.about(t)
 			}
@@ -300,9 +316,10 @@ func (p *scenarioRunner) invocations(ctx context.Context, s *executor) ([]invoca
 	}
 	invocations = append(invocations, main)
 	if sc.Ending.rerun {
-		invocations = append(invocations, p.watched(s, invocation{name: "again: " + main.title(), say: func() []string { return typedArgs },
-			unless: func() bool { return succeeded }, loaded: loaded, available: available, audited: audited, goals: goals}))
+		invocations = append(invocations, p.watched(s, p.secondRun(invocation{name: "again: " + main.title(), say: func() []string { return typedArgs },
+			unless: func() bool { return succeeded }, loaded: loaded, available: available, audited: audited, goals: goals})))
 	}
+	firstAfter := len(invocations)
 	for i, c := range sc.Ending.Then {
 		name := fmt.Sprintf("then (%d) %s", i+1, inWords(c))
 		if script, ok := strings.CutPrefix(c, inShell); ok {
@@ -320,6 +337,9 @@ func (p *scenarioRunner) invocations(ctx context.Context, s *executor) ([]invoca
 			r = p.away(s, r)
 		}
 		invocations = append(invocations, r)
+	}
+	for i := firstAfter; i < len(invocations); i++ {
+		invocations[i].unless = func() bool { return p.unfinished }
 	}
 	if sc.Ending.diagnosis != nil { // the last command was status
 		invocations[len(invocations)-1].check = p.followRemedies
@@ -375,7 +395,7 @@ func (p *scenarioRunner) arm(s *executor) (err error) {
 		return err
 	}
 	s.userPath = p.userPath
-	s.script = scriptSettings{dir: sc.Dir, timeout: sc.scriptTimeout, injector: p.injector}
+	s.script = scriptSettings{dir: sc.Dir, timeout: sc.scriptTimeout, mayStop: sc.Ending.mayStop, injector: p.injector}
 	s.hurt, s.unreachable = p.injector.faults, p.injector.unreachable
 	p.injector.env.Disks = sc.Start.Disks && (s.rig.Lab == nil || baddisk.Possible() == nil)
 	p.injector.env.Points = sc.Start.Points && s.rig.Lab != nil
@@ -391,6 +411,7 @@ func (p *scenarioRunner) arm(s *executor) (err error) {
 // removeFaults removes the faults that end with the procedure, and waits until the
 // members answer again.
 func (p *scenarioRunner) removeFaults(ctx context.Context, s *executor) error {
+	p.linger(ctx, s)
 	if err := p.injector.end(ctx, false); err != nil {
 		return err
 	}
@@ -460,6 +481,7 @@ func (p *scenarioRunner) rest(ctx context.Context, s *executor, _ Outcome) error
 		}
 	}
 	s.judgePostgres(ctx) // before the inspections, which may query or disturb it
+	p.endWorkload()
 	if p.sc.Sweep != nil || p.sc.like != nil {
 		left, err := s.rig.Remains(ctx)
 		if err != nil {
@@ -471,6 +493,9 @@ func (p *scenarioRunner) rest(ctx context.Context, s *executor, _ Outcome) error
 		}
 	}
 	checks := p.sc.Inspections
+	if p.unfinished { // they describe the goal
+		checks = nil
+	}
 	if len(s.intended) > 0 {
 		checks = append(p.sc.standing(), checks...)
 	}
@@ -494,6 +519,7 @@ func (p *scenarioRunner) rest(ctx context.Context, s *executor, _ Outcome) error
 // ended evaluates the injected faults. It runs after all other checks, while the lab is still
 // up.
 func (p *scenarioRunner) ended(ctx context.Context, s *executor) {
+	p.endWorkload()
 	if p.injector == nil || p.skipped {
 		return
 	}

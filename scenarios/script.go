@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"regexp"
 	"slices"
@@ -23,7 +24,7 @@ const defaultScriptTimeout = 10 * time.Minute
 // that it leaves are observed; see runScript.
 func scriptRecord() procedureRecord {
 	return procedureRecord{
-		name: scriptVerb, waits: clusterEventNames(), restarts: true,
+		name: scriptVerb, waits: append(clusterEventNames(), slices.Sorted(maps.Keys(callSteps()))...), restarts: true,
 		members: func(*executor, []string) {},
 		subject: func(args []string) string {
 			return cmp.Or(scriptAddresses(strings.Join(args, " "))...)
@@ -74,6 +75,7 @@ func (s *executor) fillScript(ctx context.Context, args []string) (filled []stri
 type scriptSettings struct {
 	dir      string
 	timeout  time.Duration // 0 is defaultScriptTimeout
+	mayStop  bool          // the timeout is one more way to stop
 	injector *injector
 }
 
@@ -92,7 +94,7 @@ func (s *executor) runScript(ctx context.Context, p *invocationResult) (Outcome,
 	if p.main { // a second run has no faults
 		m.injector = s.script.injector
 	}
-	spec := shellSpec{line: p.args[1], dir: s.script.dir, gated: m.awaited()}
+	spec := shellSpec{line: p.args[1], dir: s.script.dir, gated: m.awaited(), traced: true}
 	s.apart = true // a runbook need not edit the inventory
 	o, err := s.attendShell(running, m.out, spec, func(script *shellProcess) { m.attend(ctx, script) })
 	if err = errors.Join(err, m.err); err != nil {
@@ -107,7 +109,7 @@ func (s *executor) runScript(ctx context.Context, p *invocationResult) (Outcome,
 	switch {
 	case ctx.Err() != nil:
 		p.verdict, p.reason = Unknown, "interrupted"
-	case o.Ended.Sub(o.Began) >= timeout && running.Err() != nil:
+	case o.Ended.Sub(o.Began) >= timeout && running.Err() != nil && !s.script.mayStop:
 		p.verdict, p.reason = Violation, fmt.Sprintf("the script did not finish within %v%s", timeout, said)
 	case o.Killed && (p.dies || p.mayDie):
 	case p.dies:

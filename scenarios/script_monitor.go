@@ -33,6 +33,7 @@ type scriptMonitor struct {
 	cluster  *clusterWatcher
 	out      string // the script's output, without .out and .err
 
+	calls   *callReader
 	read    map[string]int64 // bytes of whole lines, by suffix
 	moments int
 	events  []timedEvent
@@ -68,6 +69,11 @@ func (m *scriptMonitor) awaitedSteps() (steps []string) {
 // attend polls until the script has ended, and once more for its last changes.
 func (m *scriptMonitor) attend(ctx context.Context, script *shellProcess) {
 	held := &Held{rig: m.executor.rig, process: script, out: m.out, fill: m.executor.fill}
+	if m.calls, m.err = openCalls(script.tools); m.err != nil {
+		_ = script.Signal(syscall.SIGKILL) // its first call would block
+		return
+	}
+	defer m.calls.close()
 	// open fails if there is no gate, or no longer one.
 	open := func(name string) io.Closer {
 		f, _ := os.OpenFile(filepath.Join(script.tools, name), os.O_RDONLY|syscall.O_NONBLOCK, 0)
@@ -94,9 +100,13 @@ func (m *scriptMonitor) attend(ctx context.Context, script *shellProcess) {
 }
 
 func (m *scriptMonitor) poll(ctx context.Context, held *Held) {
+	calls := m.calls.lines() // before the events, so that those of earlier calls are known
 	events := m.cluster.poll(ctx)
 	if voters := m.cluster.voters(); len(events) > 0 && len(voters) > 0 {
+		k := m.executor.script.injector
+		k.mu.Lock() // a fault that is bound to a time reads the members
 		m.executor.becomes(voters)
+		k.mu.Unlock()
 	}
 	for _, e := range events {
 		// An event of a learner follows the same event of a member, and replaces it in the report.
@@ -121,6 +131,10 @@ func (m *scriptMonitor) poll(ctx context.Context, held *Held) {
 				}
 			}
 		}
+	}
+	for _, line := range calls {
+		step, host := callStep(line, m.executor.rig.backend.Hosts())
+		m.pass(ctx, held, step, host)
 	}
 }
 

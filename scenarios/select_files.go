@@ -48,7 +48,7 @@ func (spec SuiteSpec) pick(ctx context.Context) (picked []Scenario, ignored []st
 			all = forMachines(all)
 		}
 	}
-	inventories := &inventories{fallback: spec.Inventory, group: spec.Group, read: spec.source().ReadInventory, loaded: map[string]*inventory.Inventory{}}
+	inventories := spec.inventories()
 	if spec.Inventory != "" {
 		if err := inventories.use(ctx, &Scenario{}, spec.Inventory, ""); err != nil {
 			return nil, nil, usageError{fmt.Errorf("-inventory: %w", err)}
@@ -83,6 +83,10 @@ func (spec SuiteSpec) pick(ctx context.Context) (picked []Scenario, ignored []st
 		picked = append(picked, sc)
 	}
 	return picked, ignored, nil
+}
+
+func (spec SuiteSpec) inventories() *inventories {
+	return &inventories{fallback: spec.Inventory, group: spec.Group, read: spec.source().ReadInventory, loaded: map[string]*inventory.Inventory{}}
 }
 
 // splitPattern separates the paths in a pattern from tiers, suites and names. A directory

@@ -26,6 +26,7 @@ type shellSpec struct {
 
 	stdin, stdout, stderr *os.File
 	terminal              bool // stdin is a pseudo-terminal
+	traced                bool // etcdctl and ssh announce their calls to a scriptMonitor
 	gated                 bool // etcdctl and ssh wait for a scriptMonitor
 }
 

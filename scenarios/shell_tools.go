@@ -66,6 +66,9 @@ func (r *Rig) writeTools(dir string, spec shellSpec) ([]string, error) {
 	for _, name := range []string{"etcdctl", "etcdutl"} { // the binary acts as the program that it is called as
 		errs = append(errs, os.Symlink(path.Base(shellProgram), filepath.Join(dir, "libexec", name)))
 	}
+	if spec.traced {
+		errs = append(errs, syscall.Mkfifo(filepath.Join(dir, callsPipe), 0o600))
+	}
 	if spec.gated {
 		errs = append(errs, syscall.Mkfifo(filepath.Join(dir, gateArrive), 0o600), syscall.Mkfifo(filepath.Join(dir, gateProceed), 0o600))
 	}
@@ -75,8 +78,11 @@ func (r *Rig) writeTools(dir string, spec shellSpec) ([]string, error) {
 // toolScripts returns the commands that come first on the PATH of a shell, by name.
 func (r *Rig) toolScripts(spec shellSpec, env map[string]string) map[string]string {
 	gate := ""
+	if spec.traced {
+		gate = announceCall()
+	}
 	if spec.gated {
-		gate = fmt.Sprintf("true >%s; true >%s\n", toolPath(gateArrive), toolPath(gateProceed))
+		gate += fmt.Sprintf("true >%s; true >%s\n", toolPath(gateArrive), toolPath(gateProceed))
 	}
 	// With this directory off the PATH, a script finds the real program of its own name.
 	unwrap := fmt.Sprintf(`PATH=$(echo "$PATH" | tr : '\n' | grep -vxF %s | paste -sd: -)`, toolPath("bin")) + "\n"

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/scenarios/internal/explore"
 	"github.com/etcdrill/etcdrill/sop"
 )
 
@@ -19,31 +20,28 @@ const shrinkTries = 2
 // dropping faults, the load, and the commands before and after. It returns the smallest
 // version, which keeps the name, because its seeds derive from that.
 func Shrink(ctx context.Context, r Result, spec SuiteSpec) Scenario {
+	return shrink(r.Scenario, spec.failsLike(ctx, r))
+}
+
+// failsLike returns a function that runs a scenario, and reports whether it fails as r did.
+func (spec SuiteSpec) failsLike(ctx context.Context, r Result) func(Scenario) bool {
 	one := spec.PlaySpec
 	one.Seed, one.Lean = r.Seed, true
-	fails := func(s Scenario) bool {
-		for range shrinkTries {
-			if ctx.Err() != nil {
-				return false
-			}
-			if Play(ctx, s, one).failsAs(r) {
-				return true
-			}
-		}
-		return false
-	}
-	return shrink(r.Scenario, func(s Scenario) bool {
+	return func(s Scenario) bool {
 		row, outcome := s.sentence(), "no longer fails in the same way"
 		if s.Quiet {
 			row += "; without load"
 		}
-		still := fails(s)
+		still := false
+		for try := 0; try < shrinkTries && !still && ctx.Err() == nil; try++ {
+			still = Play(ctx, s, one).failsAs(r)
+		}
 		if still {
 			outcome = "still fails"
 		}
 		fmt.Fprintf(spec.Report, "shrink: %s: %s\n", row, outcome)
 		return still
-	})
+	}
 }
 
 // failsAs reports whether r contains the first violation of first. A scenario that fails for
@@ -68,16 +66,7 @@ func (f Finding) kind() string {
 // shrink removes one part of s at a time, as long as the remainder still fails. It returns
 // when no more parts can be removed.
 func shrink(s Scenario, fails func(Scenario) bool) Scenario {
-	for again := true; again; {
-		again = false
-		for _, smaller := range smallerThan(s) {
-			if fails(smaller) {
-				s, again = smaller, true
-				break
-			}
-		}
-	}
-	return s
+	return explore.Shrink(s, smallerThan, fails)
 }
 
 // smallerThan returns the variants of s with one part removed, the largest parts first.
@@ -109,18 +98,6 @@ func smallerThan(s Scenario) []Scenario {
 		without(func(c *Scenario) { c.Ending.Then = c.Ending.Then[:n-1] })
 	}
 	return all
-}
-
-// reduced describes the result of Shrink. A scenario from a file is not printed as Go.
-func (s Scenario) reduced() string {
-	if s.file == "" {
-		return s.Source()
-	}
-	text := s.sentence()
-	if len(s.Start.Before) > 0 {
-		text = "before: " + inWords(strings.Join(s.Start.Before, ", ")) + "\n" + text
-	}
-	return text
 }
 
 // Source is the scenario as Go source, to be added to a suite. What cannot be expressed in

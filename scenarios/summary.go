@@ -74,6 +74,9 @@ type Summary struct {
 	// Refused is the safeguard with which production would refuse a rehearsed procedure.
 	Refused string `json:"refused,omitempty"`
 
+	// WorkloadOutput is the end of what the user's own client printed.
+	WorkloadOutput string `json:"workload_output,omitempty"`
+
 	// Outages are the periods without a quorum, in order.
 	Outages []Outage `json:"outages,omitempty"`
 	// Changes compare the end of the run with the start of the command under test.

@@ -102,6 +102,7 @@ var handlers = map[string]func(Program, context.Context, command.Call) error{
 	"lab:doctor":       Program.labDoctor,
 	"lab:heal":         Program.labHeal,
 	"scenario:run":     Program.scenarioRun,
+	"scenario:explore": Program.scenarioExplore,
 	"scenario:init":    Program.scenarioInit,
 	"scenario:mutants": Program.scenarioMutants,
 	"scenario:list":    Program.scenarioList,

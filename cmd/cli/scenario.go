@@ -72,10 +72,11 @@ func (p Program) suiteSpec(c command.Call, pattern string) (scenarios.SuiteSpec,
 	return spec, nil
 }
 
-func (p Program) scenarioRun(ctx context.Context, c command.Call) error {
+// userSuiteSpec is suiteSpec for the targets that take the user's files and inventory.
+func (p Program) userSuiteSpec(c command.Call) (scenarios.SuiteSpec, error) {
 	spec, err := p.suiteSpec(c, c.Args[0])
 	if err != nil {
-		return err
+		return spec, err
 	}
 	spec.Inventory, spec.Group, spec.UnusedInventory = c.Text("inventory"), os.Getenv(envCluster), os.Getenv(envInventory)
 	spec.Markdown, spec.Strict = c.Text("markdown"), c.Bool("strict")
@@ -83,14 +84,27 @@ func (p Program) scenarioRun(ctx context.Context, c command.Call) error {
 	if spec.Group != "" {
 		spec.Prefix = envCluster + "=" + command.Quoted(spec.Group) + " " + spec.Prefix
 	}
+	return spec, nil
+}
+
+func (p Program) scenarioRun(ctx context.Context, c command.Call) error {
+	spec, err := p.userSuiteSpec(c)
+	if err != nil {
+		return err
+	}
 	res, err := scenarios.RunSuite(ctx, spec)
+	return suiteJudged(ctx, res.Verdict, err)
+}
+
+// suiteJudged gives the result of scenarios its exit status.
+func suiteJudged(ctx context.Context, verdict scenarios.Verdict, err error) error {
 	switch {
 	case errors.Is(err, scenarios.ErrScenario), errors.Is(err, scenarios.ErrLab):
 		return exit(sop.ExitUsage, err)
-	case err != nil && res.Verdict == "" && ctx.Err() == nil: // nothing was run
+	case err != nil && verdict == "" && ctx.Err() == nil: // nothing was run
 		return infrastructure(err)
 	}
-	return judged(ctx, res.Verdict, err)
+	return judged(ctx, verdict, err)
 }
 
 func (p Program) scenarioInventory(ctx context.Context, path string) (*inventory.Inventory, error) {

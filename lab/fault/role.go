@@ -31,11 +31,14 @@ const (
 	Client    Role = "client"   // the host that runs the workload
 	Admin     Role = "operator" // the admin host, where etcdrill runs
 	Everyone  Role = "everyone" // all members and the subject
+	// Bystander is one voter that is neither the subject nor the target. It is a follower if
+	// possible.
+	Bystander Role = "bystander"
 )
 
 // Roles returns all named roles.
 func Roles() []Role {
-	return []Role{Leader, Follower, Followers, Minority, Majority, Learner, Subject, Target, Others, Voters, Client, Admin, Everyone}
+	return []Role{Leader, Follower, Followers, Minority, Majority, Learner, Subject, Target, Others, Voters, Client, Admin, Everyone, Bystander}
 }
 
 // ErrNoRole reports that a role is unknown, or that no host has it now.
@@ -113,7 +116,7 @@ func (t Troupe) Hosts(ctx context.Context, g *Ground, r Role) ([]string, error) 
 		return t.learner(ctx, g)
 	case Voters:
 		hosts = sorted(t.Members())
-	case Leader, Follower, Followers, Minority, Majority:
+	case Leader, Follower, Followers, Minority, Majority, Bystander:
 		leader, followers, err := t.led(ctx)
 		if err != nil {
 			return nil, err
@@ -127,6 +130,10 @@ func (t Troupe) Hosts(ctx context.Context, g *Ground, r Role) ([]string, error) 
 			hosts, _ = sides(leader, followers)
 		case Majority:
 			_, hosts = sides(leader, followers)
+		case Bystander:
+			slices.Reverse(followers) // most runbooks come to the last host last
+			hosts = slices.DeleteFunc(append(followers, leader), func(h string) bool { return h == t.Subject || h == g.Target })
+			hosts = hosts[:min(len(hosts), 1)]
 		case Follower:
 			if len(followers) > 0 {
 				hosts = []string{followers[g.Random.IntN(len(followers))]}

@@ -5,6 +5,9 @@ inputs:
   scenarios:
     description: A directory or a file of scenarios, or a built-in tier, suite or name. Separate several with commas.
     required: true
+  explore:
+    description: A budget, such as 5m. The action then runs scenario:explore on the one file that scenarios names.
+    default: ""
   inventory:
     description: The inventory for scenarios that name none. By default, the built-in one.
     default: ""
@@ -44,6 +47,7 @@ runs:
       # Inputs reach the script as variables, so that the shell never parses them.
       env:
         INPUT_SCENARIOS: ${{ inputs.scenarios }}
+        INPUT_EXPLORE: ${{ inputs.explore }}
         INPUT_INVENTORY: ${{ inputs.inventory }}
         INPUT_LAB: ${{ inputs.lab }}
         INPUT_SHARD: ${{ inputs.shard }}

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs the scenarios for action.yml, collects the results in a new directory, and exits
-# with the status of scenario:run.
+# with the status of scenario:run or scenario:explore.
 set -euo pipefail
 
 fail() {
@@ -39,8 +39,13 @@ fi
 
 rm -f .etcdrill/runs/index*.html # of an earlier step
 earlier=$(printf '%s\n' .etcdrill/runs/*)
+command=(scenario:run "$INPUT_SCENARIOS")
+if [ -n "${INPUT_EXPLORE:-}" ]; then
+	# The findings go beside the runs, so that the links of the grid also work in the artifact.
+	command=(scenario:explore "$INPUT_SCENARIOS" "-budget=$INPUT_EXPLORE" "-out=.etcdrill/runs/findings-${work##*.}")
+fi
 status=0
-"${as[@]}" "$etcdrill" scenario:run "$INPUT_SCENARIOS" ${INPUT_INVENTORY:+"-inventory=$INPUT_INVENTORY"} \
+"${as[@]}" "$etcdrill" "${command[@]}" ${INPUT_INVENTORY:+"-inventory=$INPUT_INVENTORY"} \
 	"-lab=$INPUT_LAB" "-shard=$INPUT_SHARD" "-seed=$INPUT_SEED" \
 	"-junit=$results/junit.xml" "-markdown=$results/summary.md" 2>&1 | tee "$work/log" || status=$?
 

@@ -197,6 +197,14 @@ var pages = map[string]page{
 	"lab:heal":   {examples: []string{"etcdrill lab:heal", "etcdrill lab:heal -name=lab1"}},
 
 	"fault:list": {see: "faults.md", examples: []string{"etcdrill fault:list"}},
+	"scenario:explore": {
+		see:   "explore.md",
+		about: "Runs the file without faults, and then with one fault after another. Each cause of violations is written as a scenario file.",
+		examples: []string{
+			"etcdrill scenario:explore restart.yml",
+			"etcdrill scenario:explore restart.yml -budget=20m -seed=1 -out=findings",
+		},
+	},
 	"scenario:run": {
 		see:   "scenarios.md",
 		about: "A scenario is a procedure under faults. Each runs in a lab of its own.",

@@ -36,6 +36,8 @@ type Run struct {
 	Logs    map[string][]LogLine // by host
 	// Incident is the best known time of the violation. It is zero if there is none.
 	Incident time.Time
+
+	Workload string // output of the user's own client
 }
 
 // A Span is a period of time. A zero To means that it had not ended.

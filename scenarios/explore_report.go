@@ -1,0 +1,141 @@
+package scenarios
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/url"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/explore"
+	"github.com/etcdrill/etcdrill/scenarios/internal/report"
+)
+
+// report prints the result, and writes the grid and the files that the spec asks for.
+func (x *exploration) report() error {
+	var errs []error
+	text := x.text()
+	if x.baseline.Verdict == Pass {
+		page := filepath.Join(x.Dir, slug(x.scenario.Name+" explored"+x.Shard.label())+".html")
+		errs = append(errs, writePage(page, x.grid().WriteHTML))
+		text += "\ngrid: " + page + "\n"
+	}
+	text += fmt.Sprintf("\n%s: %s\n", x.verdict(), x.counts())
+	_, err := io.WriteString(x.Report, text)
+	if x.JUnit != "" {
+		errs = append(errs, x.suiteResult().writeJUnit(x.SuiteSpec))
+	}
+	if x.Markdown != "" { // an indented block cannot be closed by the text in it
+		errs = append(errs, writeFile(x.Markdown, fmt.Appendf(nil, "### etcdrill explore %s: %s\n%s\n",
+			markdownText(x.Pattern+x.Shard.label()), x.verdict(), strings.ReplaceAll(clean(text), "\n", "\n    "))))
+	}
+	return errors.Join(append(errs, err)...)
+}
+
+func (x *exploration) counts() string {
+	if x.baseline.Verdict != Pass {
+		return "the scenario does not pass without faults, so no fault was tried"
+	}
+	n, all := x.found.Count, len(x.found.Outcomes)
+	text := fmt.Sprintf("%d of %d trials were run and %d were not: %d did no harm, %d gave a warning, %d failed, %d were inconclusive, in %.0f s, seed %d",
+		all-n(explore.NotTried), all, n(explore.NotTried), n(explore.Passed, explore.Stopped), n(explore.Warning), n(explore.Violation), n(explore.Inconclusive), time.Since(x.began).Seconds(), x.Seed)
+	if all > 0 && n(explore.NotTried) == all {
+		text += "; raise -budget"
+	}
+	return text
+}
+
+// text describes the warnings, and then the findings.
+func (x *exploration) text() string {
+	if x.baseline.Verdict != Pass {
+		return x.baseline.failure(x.Prefix)
+	}
+	var b strings.Builder
+	describe := func(title string, o explore.Outcome, trials int, file string) {
+		r := x.results[o.Trial.String()]
+		r.Scenario.file = cmp.Or(file, r.Scenario.file)
+		fmt.Fprintf(&b, "\n%s, in %s\n  fault: %s\n  why: %s\n  report: %s\n  again: %s\n", title, counted(trials, "trial"), o.Trial, o.Reason, o.Report, r.rerun(x.Prefix))
+	}
+	for _, w := range x.baseline.Summary.Warnings {
+		fmt.Fprintf(&b, "\nwarning without faults: %s: %s\n", w.Checker, firstLine(w.Reason))
+	}
+	warnings, violations := x.found.Causes(explore.Warning), x.found.Causes(explore.Violation)
+	for _, cause := range slices.Sorted(maps.Keys(warnings)) {
+		describe("warning", warnings[cause][0], len(warnings[cause]), "")
+	}
+	for _, f := range x.found.Findings {
+		describe(findingTitle(f), f.Outcome, len(violations[f.Cause]), x.files[f.Cause])
+	}
+	return b.String()
+}
+
+func findingTitle(f explore.Finding) string {
+	if f.Confirmed {
+		return "violation"
+	}
+	return "violation that did not occur again"
+}
+
+func (x *exploration) grid() report.Grid {
+	g := report.Grid{Name: "explore " + x.Pattern + x.Shard.label(), Verdict: string(x.verdict()), Sentence: x.counts()}
+	dir, _ := filepath.Abs(x.Dir) // links are then absolute
+	note := func(o explore.Outcome) report.GridNote {
+		n := report.GridNote{GridCell: report.GridCell{Status: string(o.Status), Reason: o.Reason}, Faults: o.Trial.String()}
+		if o.Report != "" {
+			n.Link = (&url.URL{Path: pathFrom(dir, o.Report)}).String()
+		}
+		return n
+	}
+	for _, f := range x.found.Findings {
+		n := note(f.Outcome)
+		if n.Status = findingTitle(f); x.files[f.Cause] != "" {
+			n.File = filepath.Base(x.files[f.Cause])
+		}
+		g.Findings = append(g.Findings, n)
+	}
+	cells := map[explore.Fault]report.GridCell{}
+	for _, o := range x.found.Outcomes {
+		if len(o.Trial) == 1 {
+			cells[o.Trial[0]] = note(o).GridCell
+		} else if o.Status != explore.NotTried {
+			g.Pairs = append(g.Pairs, note(o))
+		}
+	}
+	for _, m := range x.moments {
+		g.Rows = append(g.Rows, report.GridRow{Moment: cmp.Or(m.String(), "before the start")})
+	}
+	for _, k := range explore.Kinds() {
+		if !slices.ContainsFunc(x.moments, func(m explore.Moment) bool { return cells[explore.Fault{Kind: k, Moment: m}].Status != "" }) {
+			continue
+		}
+		g.Columns = append(g.Columns, k.String())
+		for i, m := range x.moments {
+			g.Rows[i].Cells = append(g.Rows[i].Cells, cells[explore.Fault{Kind: k, Moment: m}])
+		}
+	}
+	return g
+}
+
+// suiteResult lists the runs for JUnit. A trial that shows nothing does not fail the search,
+// so it counts as skipped.
+func (x *exploration) suiteResult() *SuiteResult {
+	res := &SuiteResult{Verdict: x.verdict(), Seed: x.Seed, Seconds: seconds(time.Since(x.began)), Results: []Result{x.baseline}}
+	for _, o := range x.found.Outcomes {
+		r := x.results[o.Trial.String()]
+		switch o.Status {
+		case explore.NotTried:
+			continue
+		case explore.Inconclusive:
+			r.Verdict = Skipped
+		case explore.Warning:
+			r.Verdict = Pass
+		}
+		res.Results = append(res.Results, r)
+	}
+	return res
+}

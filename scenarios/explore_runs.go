@@ -1,0 +1,92 @@
+package scenarios
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/explore"
+	"github.com/etcdrill/etcdrill/scenarios/internal/hook"
+	"github.com/etcdrill/etcdrill/sop"
+)
+
+// momentsOf returns the moments that a run without faults has reached.
+func momentsOf(r Result) []explore.Moment {
+	// The steps and events that change the cluster, and what runs on their hosts.
+	changes := map[sop.StepID]explore.Host{
+		sop.StepAddLearner: explore.AnyHost, sop.StepStart: explore.AnyHost, sop.StepPromote: explore.Learner, sop.StepTransferLeader: explore.Voter,
+		sop.StepRemoveMember: explore.AnyHost, sop.StepStop: explore.AnyHost, sop.StepRestart: explore.Voter, sop.StepDefragment: explore.Voter,
+		memberAdded: explore.AnyHost, memberStarted: explore.Voter, learnerStarted: explore.Learner, promoted: explore.Voter, memberRemoved: explore.AnyHost,
+	}
+	procedure, calls, held := procedureOf(r.Scenario.Procedure), callSteps(), hook.HeldCalls()
+	voters, counts := r.voters, visits{}
+	all := []explore.Moment{{Voters: voters}}
+	for _, m := range r.Points {
+		switch done := m.State == sop.Done; {
+		case m.StepID == memberAdded, m.StepID == promoted, done && m.StepID == sop.StepPromote:
+			voters++
+		case m.StepID == learnerAdded, m.StepID == memberRemoved, done && m.StepID == sop.StepRemoveMember:
+			voters--
+		}
+		at := before(m.StepID)
+		if m.State != sop.Began || !procedure.hasStep(at) {
+			continue
+		}
+		nth, again := counts.count(at, m)
+		host, changing := changes[m.StepID]
+		if host = max(host, explore.AnyHost); m.Host == "" {
+			host = explore.NoHost
+		}
+		next := explore.Moment{Step: at.Step, Nth: nth, Voters: voters, Changes: changing || calls[at.Step] || m.StepID == learnerAdded, Host: host, Reply: held[m.StepID] != ""}
+		switch last := &all[len(all)-1]; {
+		case again, last.Step == next.Step && strings.HasPrefix(next.Step, "etcdctl-"): // a retry, or a loop that polls
+		case m.StepID == learnerAdded && last.Step == memberAdded, m.StepID == learnerStarted && last.Step == memberStarted:
+			*last = next // one event with two names
+		default:
+			all = append(all, next)
+		}
+	}
+	return all
+}
+
+// outcomeOf classifies the run of a trial.
+func outcomeOf(t explore.Trial, r Result) explore.Outcome {
+	o := explore.Outcome{Trial: t, Status: explore.Passed}
+	if r.Dir != "" {
+		o.Report = runDir(r.Dir).path(reportFile)
+	}
+	because := func(status explore.Status, f Finding) explore.Outcome {
+		line, _, _ := strings.Cut(f.Reason, "\n")
+		o.Status, o.Cause, o.Reason = status, cmp.Or(f.Checker, f.kind()), strings.TrimPrefix(f.Checker+": "+line, ": ")
+		return o
+	}
+	var main Procedure
+	if i := slices.IndexFunc(r.Summary.Procedures, func(p Procedure) bool { return p.Main }); i >= 0 {
+		main = r.Summary.Procedures[i]
+	}
+	warning := slices.IndexFunc(r.Summary.Warnings, func(f Finding) bool { return f.Checker == rerunWarning })
+	switch f, violated := gravest(r.Summary.Blamed); {
+	case violated && f.Checker == recoversCheck && main.Killed && isScript(commandWords(r.Scenario.Procedure)):
+		// No script can prevent that it is killed between a stop and a start.
+		return because(explore.Warning, Finding{Checker: rerunWarning, Reason: "the script was killed, and a second run left a member down"})
+	case violated:
+		return because(explore.Violation, f)
+	case r.Verdict != Pass:
+		o.Status, o.Reason = explore.Inconclusive, r.firstReason()
+	case warning >= 0:
+		return because(explore.Warning, r.Summary.Warnings[warning])
+	case main.Killed || main.Status != 0:
+		o.Status = explore.Stopped
+	}
+	return o
+}
+
+// gravest returns the violation of a run that the others are most likely to follow from.
+func gravest(blamed []Finding) (Finding, bool) {
+	violations := slices.DeleteFunc(slices.Clone(blamed), func(f Finding) bool { return f.Verdict != Violation })
+	if len(violations) == 0 {
+		return Finding{}, false
+	}
+	rising := []string{recoversCheck, restartCheck, quorumCheck, "no-acked-write-lost"}
+	return slices.MaxFunc(violations, func(a, b Finding) int { return slices.Index(rising, a.Checker) - slices.Index(rising, b.Checker) }), true
+}

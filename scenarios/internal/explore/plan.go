@@ -1,0 +1,201 @@
+package explore
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+)
+
+// A Moment is a point of the run without faults at which a fault can start.
+type Moment struct {
+	Step   string // as in a fault spec; empty is before the start
+	Nth    int    // counts the moments of that step, from 1
+	Voters int    // the number of voters at that time
+	// Changes is set if the cluster changes at this moment, or has just changed.
+	Changes bool
+	Host    Host
+	Reply   bool // the step makes a request whose reply can be lost
+}
+
+// A Host says what is known about the host of a moment.
+type Host int
+
+// The hosts of moments.
+const (
+	NoHost  Host = iota
+	AnyHost      // it may run no member
+	Voter
+	Learner
+)
+
+// String returns the moment as a fault spec has it after the @.
+func (m Moment) String() string {
+	if m.Nth > 1 {
+		return fmt.Sprintf("%s#%d", m.Step, m.Nth)
+	}
+	return m.Step
+}
+
+// likelihood ranks moments. It has no unit.
+func (m Moment) likelihood() float64 {
+	switch {
+	case m.Step == "":
+		return 1.1
+	case m.Changes:
+		return 1 / (0.8 + 0.2*float64(m.Nth))
+	}
+	return 0.3 / float64(m.Nth)
+}
+
+// A Kind is a fault with its target.
+type Kind struct {
+	Name, Target string
+
+	likelihood float64 // ranks the kinds
+	lasts      bool
+}
+
+// The names of faults and targets that the plan treats specially.
+const (
+	KillOperator = "kill-operator"
+	loseReply    = "lose-reply"
+	unreachable  = "unreachable"
+	target       = "target"
+)
+
+// duration is that of lasting faults. It outlasts an election and etcd's health interval.
+const duration = "8s"
+
+// Kinds returns the faults that are tried. A runbook most often overlooks a member that it
+// does not work on, so those come first.
+func Kinds() []Kind {
+	return []Kind{
+		{"crash", "bystander", 1, true},
+		{"pause", "bystander", 0.85, true},
+		{"pause", target, 0.7, true},
+		{"crash", "leader", 0.6, true},
+		{KillOperator, "", 0.55, false},
+		{"isolate", "leader", 0.5, true},
+		{"crash", target, 0.45, true},
+		{loseReply, "", 0.4, false},
+		{"isolate", "bystander", 0.35, true},
+		{unreachable, target, 0.3, true},
+		{"pause", "leader", 0.25, true},
+		{"kill", "leader", 0.2, false},
+	}
+}
+
+// String returns the start of a fault spec.
+func (k Kind) String() string { return strings.TrimSuffix(k.Name+":"+k.Target, ":") }
+
+// A Fault is a kind of fault at a moment.
+type Fault struct {
+	Kind   Kind
+	Moment Moment
+}
+
+// String returns the fault spec.
+func (f Fault) String() string {
+	spec := f.Kind.String()
+	if f.Moment.Step != "" {
+		spec += "@" + f.Moment.String()
+	}
+	if f.Kind.lasts {
+		spec += "+" + duration
+	}
+	return spec
+}
+
+// possible reports whether the moment has what the fault needs.
+func (f Fault) possible() bool {
+	switch k, m := f.Kind, f.Moment; {
+	case k.Name == KillOperator:
+		return m.Step != ""
+	case k.Name == loseReply:
+		return m.Reply
+	case k.Name == unreachable:
+		return m.Host != NoHost
+	case k.Target == target:
+		return m.Host == Voter || m.Host == Learner
+	}
+	return true
+}
+
+// stopsVoter reports whether the fault takes a vote away.
+func (f Fault) stopsVoter() bool {
+	k := f.Kind
+	return k.Target != "" && k.Name != unreachable && (k.Target != target || f.Moment.Host != Learner)
+}
+
+// A Trial is the faults of one run.
+type Trial []Fault
+
+// Specs returns the fault specs.
+func (t Trial) Specs() (specs []string) {
+	for _, f := range t {
+		specs = append(specs, f.String())
+	}
+	return specs
+}
+
+// String returns the fault specs, separated by commas.
+func (t Trial) String() string { return strings.Join(t.Specs(), ",") }
+
+// survivable reports whether the cluster alone would keep its quorum, even if the faults overlap.
+func (t Trial) survivable() bool {
+	stopping := slices.DeleteFunc(slices.Clone(t), func(f Fault) bool { return !f.stopsVoter() })
+	return !slices.ContainsFunc(stopping, func(f Fault) bool { return len(stopping) > (f.Moment.Voters-1)/2 })
+}
+
+// pairedFaults is how many of the likeliest single faults are combined into pairs.
+const pairedFaults = 24
+
+// Plan returns the trials for the moments of a run: single faults, then pairs, each with the
+// likeliest first. The seed varies the order of trials that are about equally likely.
+func Plan(moments []Moment, kinds []Kind, seed int64) []Trial {
+	var singles, pairs []Trial
+	for _, m := range moments {
+		for _, k := range kinds {
+			if t := (Trial{{k, m}}); t[0].possible() && t.survivable() {
+				singles = append(singles, t)
+			}
+		}
+	}
+	rank(singles, seed)
+	for i, first := range singles[:min(len(singles), pairedFaults)] {
+		for _, second := range singles[:i] {
+			t := Trial{first[0], second[0]}
+			if slices.Index(moments, t[1].Moment) < slices.Index(moments, t[0].Moment) {
+				slices.Reverse(t)
+			}
+			if t[0].Kind.Name != KillOperator && t.survivable() { // nothing follows a kill
+				pairs = append(pairs, t)
+			}
+		}
+	}
+	rank(pairs, seed)
+	return append(singles, pairs...)
+}
+
+func rank(trials []Trial, seed int64) {
+	score := map[string]float64{}
+	for _, t := range trials {
+		s := 1 + 0.1*rand.New(rand.NewPCG(uint64(seed), t.Hash())).Float64()
+		for _, f := range t {
+			s *= f.Kind.likelihood * f.Moment.likelihood()
+		}
+		score[t.String()] = s
+	}
+	slices.SortStableFunc(trials, func(a, b Trial) int { return cmp.Compare(score[b.String()], score[a.String()]) })
+}
+
+// Hash depends on the fault specs alone. So shards agree on it, even if their runs without
+// faults had different moments.
+func (t Trial) Hash() uint64 {
+	sum := sha256.Sum256([]byte(t.String()))
+	return binary.BigEndian.Uint64(sum[:])
+}

@@ -1,0 +1,171 @@
+package explore
+
+import (
+	"context"
+	"slices"
+	"sync"
+)
+
+// A Status is how a trial ended.
+type Status string
+
+// The statuses.
+const (
+	NotTried     Status = "not tried"
+	Passed       Status = "pass"
+	Stopped      Status = "stopped" // the command stopped without harm, and a second run finished
+	Warning      Status = "warning"
+	Violation    Status = "violation"
+	Inconclusive Status = "inconclusive"
+)
+
+// An Outcome is the result of one run of a trial.
+type Outcome struct {
+	Trial  Trial
+	Status Status
+	Cause  string // of a violation or a warning; the same for all runs that fail in the same way
+	Reason string
+	Report string // path of the run's report, if there is one
+}
+
+// A Finding is a cause of violations.
+type Finding struct {
+	Outcome        // of the smallest trial that has this cause
+	Confirmed bool // a second run had the same cause
+}
+
+// A Search runs trials.
+type Search struct {
+	Workers int
+	Run     func(context.Context, Trial) Outcome
+	// Tried is called after each trial of the plan, and Found for each confirmed finding.
+	// The calls do not overlap.
+	Tried func(Outcome)
+	Found func(Finding)
+}
+
+// A Result has one outcome for each trial, in the order of the plan.
+type Result struct {
+	Outcomes []Outcome
+	Findings []Finding
+}
+
+// Count returns the number of outcomes with one of the statuses.
+func (r Result) Count(statuses ...Status) (n int) {
+	for _, o := range r.Outcomes {
+		if slices.Contains(statuses, o.Status) {
+			n++
+		}
+	}
+	return n
+}
+
+// Causes groups the outcomes that have a status by their cause.
+func (r Result) Causes(status Status) map[string][]Outcome {
+	groups := map[string][]Outcome{}
+	for _, o := range r.Outcomes {
+		if o.Status == status {
+			groups[o.Cause] = append(groups[o.Cause], o)
+		}
+	}
+	return groups
+}
+
+// confirmations is how often a trial is repeated before its violation counts as not reproduced.
+const confirmations = 2
+
+type searching struct {
+	Search
+	mu         sync.Mutex
+	result     Result
+	next       int
+	confirming map[string]bool // by cause; stays set once it is confirmed
+}
+
+// Do runs the trials in order, until budget ends. A violation that was found by then is still
+// shrunk and confirmed, unless ctx ends.
+func (s Search) Do(ctx, budget context.Context, trials []Trial) Result {
+	x := &searching{Search: s, confirming: map[string]bool{}}
+	for _, t := range trials {
+		x.result.Outcomes = append(x.result.Outcomes, Outcome{Trial: t, Status: NotTried})
+	}
+	var workers sync.WaitGroup
+	for range s.Workers {
+		workers.Go(func() {
+			for i, ok := x.take(); ok && budget.Err() == nil; i, ok = x.take() {
+				o := s.Run(budget, trials[i])
+				if budget.Err() != nil && o.Status == Inconclusive {
+					return // it was cut short
+				}
+				if x.record(i, o) {
+					x.conclude(x.confirm(ctx, o))
+				}
+			}
+		})
+	}
+	workers.Wait()
+	return x.result
+}
+
+// take returns the next trial. It passes over one with a fault that is harmful by itself.
+func (x *searching) take() (int, bool) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	all := x.result.Outcomes
+	for x.next < len(all) {
+		i := x.next
+		x.next++
+		if !slices.ContainsFunc(all, func(o Outcome) bool {
+			return o.Status == Violation && len(o.Trial) == 1 && slices.Contains(all[i].Trial, o.Trial[0])
+		}) {
+			return i, true
+		}
+	}
+	return 0, false
+}
+
+// record stores an outcome, and reports whether the caller has to confirm it.
+func (x *searching) record(i int, o Outcome) bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.result.Outcomes[i] = o
+	x.Tried(o)
+	if o.Status != Violation || x.confirming[o.Cause] {
+		return false
+	}
+	x.confirming[o.Cause] = true
+	return true
+}
+
+func (x *searching) confirm(ctx context.Context, first Outcome) Finding {
+	f := Finding{Outcome: first}
+	fails := func(t Trial) bool {
+		if len(t) == 0 || ctx.Err() != nil { // the run without faults has passed
+			return false
+		}
+		o := x.Run(ctx, t)
+		if o.Status != Violation || o.Cause != first.Cause {
+			return false
+		}
+		f.Outcome = o
+		return true
+	}
+	smallest := Shrink(first.Trial, WithoutOne, fails)
+	for range confirmations {
+		if f.Confirmed = fails(smallest); f.Confirmed {
+			break
+		}
+	}
+	return f
+}
+
+// conclude keeps one finding for each cause. If it is not confirmed, a later trial may replace it.
+func (x *searching) conclude(f Finding) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.confirming[f.Cause] = f.Confirmed
+	x.result.Findings = append(slices.DeleteFunc(x.result.Findings, func(g Finding) bool { return g.Cause == f.Cause }), f)
+	if f.Confirmed {
+		x.Found(f)
+	}
+}

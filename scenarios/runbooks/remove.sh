@@ -1,0 +1,19 @@
+#!/usr/bin/env bash
+# Usage: remove.sh careless|careful ADDRESS
+# Removes a follower. The careless variant does not check that the other members answer.
+set -euo pipefail
+variant=$1 host=$2
+
+members=$(etcdctl member list)
+id=$(grep -F "//$host:" <<<"$members" | cut -d, -f1) || exit 0 # it is already removed
+ETCDCTL_ENDPOINTS=$(grep -vF "//$host:" <<<"$members" | cut -d, -f5 | tr -d ' ' | paste -sd,)
+
+# etcd refuses until the members have been connected for five seconds.
+for _ in {1..30}; do
+	if [ "$variant" = careful ]; then
+		etcdctl endpoint health --command-timeout=1s
+	fi
+	etcdctl member remove "$id" && exit 0
+	sleep 0.5
+done
+exit 1
