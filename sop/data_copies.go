@@ -149,9 +149,13 @@ func storedVoters(v View) []string {
 	if v.survey == nil || v.Exists() {
 		return nil
 	}
-	best, _ := copies.Best(slices.DeleteFunc(slices.Clone(v.survey.onHosts), func(c copies.Copy) bool {
+	own := slices.DeleteFunc(slices.Clone(v.survey.onHosts), func(c copies.Copy) bool {
 		return v.Admin.ClusterID != 0 && c.Cluster != v.Admin.ClusterID
-	}))
+	})
+	best, usable := copies.Best(own)
+	if !usable && len(own) == 1 { // a database without keys has a member list too
+		best = own[0]
+	}
 	if !slices.Contains(best.Voters, v.PeerURL(best.Host)) { // it is a learner's, or has other addresses
 		return nil
 	}

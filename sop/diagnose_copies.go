@@ -94,16 +94,25 @@ func choicesOfData(v View, reason string) (all []choice) {
 	for i, g := range groups {
 		others := slices.Concat(slices.Delete(slices.Clone(groups), i, i+1)...)
 		best, usable := copies.Best(g)
-		c := choice{keeps: "the data on " + strings.Join(hostsOfCopies(g), ", "),
-			loses: "writes that are only on " + strings.Join(hostsOfCopies(others), ", ") + "; that data is set aside"}
-		if best.Revision != 0 {
-			c.keeps += fmt.Sprintf(" (revision %d)", best.Revision)
-		}
-		if c.commands = evicting(v, others, reason); i > 0 || c.commands == nil {
+		commands, kept := evicting(v, others, reason), g
+		if i > 0 || commands == nil {
 			if !usable {
 				continue
 			}
-			c.commands = restoringFrom(v, best, reason)
+			// Only the best copy is restored, and no conflict does not prove that it has the others' writes.
+			commands, kept = restoringFrom(v, best, reason), nil
+			for _, c := range g {
+				if c.Host == best.Host || c.Empty || c.Kind == copies.Running && best.Kind == copies.Running || copies.Compare(c, best).Relation != copies.Unknown {
+					kept = append(kept, c)
+				} else {
+					others = append(others, c)
+				}
+			}
+		}
+		c := choice{keeps: "the data on " + strings.Join(hostsOfCopies(kept), ", "), commands: commands,
+			loses: "writes that are only on " + strings.Join(hostsOfCopies(others), ", ") + "; that data is set aside"}
+		if best.Revision != 0 {
+			c.keeps += fmt.Sprintf(" (revision %d)", best.Revision)
 		}
 		all = append(all, c)
 	}

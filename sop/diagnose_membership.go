@@ -239,6 +239,11 @@ func membersNotInInventory(v View) (all []finding) {
 		}
 		f := finding{host: s.host, message: describeMembers([]Member{m}) + " is not in the inventory", manual: "If there is a newer copy of the inventory, use that instead."}
 		switch {
+		case v.Alive(m) && sameHash().Holds(v) != nil: // addMember would refuse, and the repair needs its host
+			f.manual += " Otherwise add " + s.host + " to the inventory."
+		case !v.Alive(m) && v.Linear && !v.Votes().HasQuorum():
+			f.message += ", and does not answer"
+			f.manual = "It may be part of the quorum that serves. Repair the network between the admin host and " + s.host + ", and add " + s.host + " to the inventory."
 		case v.Alive(m) && v.addressable(m):
 			f.remedy = []advice{v.adding(s.host)}
 		case v.Alive(m):

@@ -71,7 +71,7 @@ func (v View) outage() (id string, f finding) {
 	switch {
 	case v.Admin.ClusterID == 0 && v.cutOff() && !wasInUse(v):
 		return procedureInterrupted, finding{message: "createCluster was not finished", remedy: []advice{runTarget("createCluster")}}
-	case v.neverCreated() && len(unlocated) == 0:
+	case v.neverCreated() && len(unlocated) == 0 && (v.Admin.Snapshot == nil || len(v.statesWhere(func(s memberState) bool { return s.unit.Enabled == "enabled" })) == 0):
 		return noCluster, finding{message: "no host of the inventory runs etcd or has its data", remedy: []advice{runTarget("createCluster")}}
 	case slowQuorum(v):
 		return quorumLost, finding{message: "no quorum was confirmed in time: a majority of the voters can be reached, but some are too slow",
@@ -85,8 +85,11 @@ func (v View) outage() (id string, f finding) {
 	case len(v.LivingVoters())+intact >= need && (mayRun == 0 || len(v.strayHosts()) == 0):
 		return quorumLost, v.revive(voters)
 	case mayRun > 0 && (len(v.LivingVoters())+intact+mayRun >= need || away > 0 || len(v.strayHosts()) > 0):
-		return clusterUnreachable, finding{message: unseen, remedy: v.revive(voters).remedy,
-			manual: "To go on, " + reachUnseen(v) + ". Do not restore a snapshot: the cluster may be serving."}
+		f := finding{message: unseen, manual: "To go on, " + reachUnseen(v) + ". Do not restore a snapshot: the cluster may be serving."}
+		if len(v.strayHosts()) == 0 { // a member outside the inventory may have removed these
+			f.remedy = v.revive(voters).remedy
+		}
+		return clusterUnreachable, f
 	case len(unlocated) > 0:
 		h := unlocated[0].host
 		return quorumLost, finding{host: h, message: "no quorum: the configuration on " + h + " is missing, so its data directory is unknown",
@@ -274,7 +277,7 @@ func onlyInMemory(v View) []string {
 func (v View) stopping() (remedy []advice) {
 	volatile := onlyInMemory(v)
 	for _, h := range volatile {
-		remedy = append(remedy, runTarget("snapshot", rescueFile(v, "copy-"+h), "-from="+h), runTarget("stopMember", h))
+		remedy = append(remedy, runTarget("snapshot", rescueFile(v, "copy-"+h), "-from="+h), despiteRecord(v, runTarget("stopMember", h), majorityLost))
 	}
 	running := slices.Concat( // those without data could found a cluster once the others are silent
 		v.statesWhere(func(s memberState) bool { return s.unit.Runs() && s.dataLost() }),
@@ -288,7 +291,7 @@ func (v View) stopping() (remedy []advice) {
 			foreign = append(foreign, s.host)
 		}
 	}
-	return append(remedy, runTarget("stopMember", hostList(running)).waiving(majorityLost, perHost("own-data", foreign)...))
+	return append(remedy, despiteRecord(v, runTarget("stopMember", hostList(running)).waiving(majorityLost, perHost("own-data", foreign)...), majorityLost))
 }
 
 // goneHosts are the hosts of the inventory that answer neither SSH nor as a member.

@@ -11,11 +11,11 @@ import (
 
 // satisfiedBy lists those safeguards by target.
 var satisfiedBy = map[string][]string{
-	"stopMember":   {"stopped", "blank-host", "ports-free", "last-copy", "living-quorum", "silent-members"},
+	"stopMember":   {"stopped", "blank-host", "ports-free", "last-copy", "living-quorum", "silent-members", "remembered-cluster"},
 	"removeMember": {"stopped", "blank-host", "last-copy", "member-data", "known-host", "inventory-agrees"},
 	"addMember":    {"inventory-agrees"},
 	"forgetHost":   {"reachable", "unreachable", "references-reachable", "votes", "inventory-agrees"},
-	"snapshot":     {"last-copy", "remembered-cluster"},
+	"snapshot":     {"last-copy"},
 	"compact":      {"alarm-cause", "disk"},
 	"defrag":       {"alarm-cause"},
 	"reloadConfig": {"alarm-cause"},

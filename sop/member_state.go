@@ -102,7 +102,7 @@ func (v View) dataOn(s memberState) (dataState, Identity) {
 	switch own := v.ownID(); {
 	case own != 0 && who.Cluster != own:
 		return dataForeign, who
-	case v.Linear && (!s.listed || who.Member != s.member.ID):
+	case v.Linear && (!s.listed || who.Member != s.member.ID), s.listed && !s.member.Started() && who.Member != s.member.ID:
 		return dataRemoved, who
 	}
 	return dataOwn, who

@@ -54,6 +54,7 @@ func (s *Site) surveyCopies(ctx context.Context, v View) View {
 	s.readCurrent(ctx, v, found)
 	if id, _ := v.outage(); id == splitCluster || id == majorityLost || wentBack(v) != "" ||
 		!v.Exists() && len(v.statesWhere(memberState.waitsForQuorum)) > 0 ||
+		!v.Exists() && id == quorumLost && len(v.strayHosts())+len(v.statesWhere(func(s memberState) bool { return !s.reachable || s.dataLost() })) > 0 ||
 		slices.ContainsFunc(found.onHosts, func(c copies.Copy) bool { return c.Cluster == 0 }) {
 		known := v.strayHosts()
 		if s.readDatabases(ctx, v, found); !slices.Equal(known, v.strayHosts()) {

@@ -134,6 +134,16 @@ func TestSimulationRegressions(t *testing.T) {
 		"the only data is not in the inventory": "4 yaml new root; reinstall 0 2 3; unlist 1",
 		"a damaged WAL under the only member":   "1 pigsty root; rot-wal 0; restart",
 		"a damaged WAL under a majority":        "3 env root records; rot-wal 0 1; stopMember 0",
+		"a copy that cannot be compared":        "3 flags new root; force-new-cluster 0 1 2; stop 0; unlink 1 2",
+		"a forced member is stopped":            "3 env root; snapshot; unlink 0; force-new-cluster 1; stop 0 1",
+		"a backup of an unrecorded cluster":     "1 pigsty new; snapshot; wipe 0",
+		"corrupt outside the inventory":         "3 flags new; unlist 1; lose-writes 1",
+		"a member list without keys":            "1 yaml new root; member-add; lose-writes 0",
+		"a stop after the revision went back":   "3 flags new; addMember @5; reinstall 0 1 2; unlink 1 2; reinstall 0 2",
+		"hidden outside the inventory":          "3 pigsty records; moveLeader 2; member-remove 2; unlist 0; hide 0",
+		"forced outside the inventory":          "3 env new; unlist 2; force-new-cluster 2",
+		"more voters than the inventory has":    "4 env new root records; lose-host 0; stop 0 1 2 3; unlist 3",
+		"the data of an earlier member":         "1 pigsty new records; addMember; force-new-cluster 0; member-add",
 		"corrupt beside wiped":                  "5 pigsty root; lose-writes 0; wipe 1",
 	} {
 		t.Run(name, func(t *testing.T) {
