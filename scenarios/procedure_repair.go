@@ -24,6 +24,7 @@ func repairProcedures() []procedureRecord {
 		subject: hostInArgument(1),
 		sweeps: []sweepSetup{{name: "stop", base: Scenario{Procedure: "stopMember " + third,
 			Strikes: []Strike{from(fault.Lead(third)), lasts(afterwards(), startsAtEnd(third))}}}},
+		twin: twinSetup{adjust: (*twin).leavesStopped},
 	}, {
 		name: "repairMember",
 		steps: append(slices.Clone(start), sop.StepUpdatePeerURL, sop.StepCopyNamedFile, sop.StepMakeDir, sop.StepBackUpConfig, sop.StepWriteConfig, sop.StepIssueCert, sop.StepWriteCACert, sop.StepWriteKey, sop.StepWriteCert,

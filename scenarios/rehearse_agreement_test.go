@@ -63,7 +63,7 @@ func TestRehearsalsAgree(t *testing.T) {
 			switch unlike := slices.ContainsFunc(sum.Blamed, func(f Finding) bool { return f.Checker == planCheck }); {
 			case !unlike && predicted == actual && (sum.Verdict == Pass) == (actual.status == sop.ExitOK):
 				agreed.Add(1)
-			case sum.Verdict == Unknown && sum.Refused == "":
+			case sum.Verdict == Unknown && sum.Refused == "", sum.Twin == fromInventory: // the latter says that it predicts nothing
 				unknown.Add(1)
 				t.Log(printed)
 			default:

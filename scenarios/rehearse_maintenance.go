@@ -102,6 +102,18 @@ func (t *twin) withAlarms(s *executor, main *invocation) []invocation {
 	return nil
 }
 
+// leavesStopped makes the final checks skip the members that the command stops.
+func (t *twin) leavesStopped(_ *executor, main *invocation) []invocation {
+	main.check = func(ctx context.Context, s *executor, _ Outcome) error {
+		args, err := s.fill(ctx, t.args)
+		if err == nil {
+			s.intended, s.midway, s.halfway = s.membersWithout(strings.Split(args[1], ",")...), true, true
+		}
+		return err
+	}
+	return nil
+}
+
 // strideOf returns the phase of a CA rotation, or "" if the command is not one.
 func strideOf(args []string) sop.Stride {
 	for _, w := range args[1:] {
