@@ -103,6 +103,18 @@ func (q *quorumEvidence) timeline(runs []check.Operator, faults []check.Fault, h
 		}
 	}
 	t.Memberships = memberships(quorum.Membership{At: began, Voters: runs[0].Before}, changes)
+	// A command can see every fault that was there when it began.
+	notBeforeStart := func(checked *time.Time) {
+		if checked.Before(runs[0].Began) {
+			*checked = runs[0].Began
+		}
+	}
+	for i := range t.Stops {
+		notBeforeStart(&t.Stops[i].Checked)
+	}
+	for i := range t.Memberships {
+		notBeforeStart(&t.Memberships[i].Checked)
+	}
 	if h != nil {
 		readHistoryInto(&t, h)
 	}

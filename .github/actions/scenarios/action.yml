@@ -20,6 +20,9 @@ inputs:
   seed:
     description: The seed. All shards need the same one.
     default: ${{ github.run_id }}
+  strict:
+    description: Fail if a scenario has a warning or is skipped.
+    default: "false"
   etcdrill:
     description: The path of an etcdrill program. By default, the action builds the version that it belongs to, which needs Go.
     default: ""
@@ -52,6 +55,7 @@ runs:
         INPUT_LAB: ${{ inputs.lab }}
         INPUT_SHARD: ${{ inputs.shard }}
         INPUT_SEED: ${{ inputs.seed }}
+        INPUT_STRICT: ${{ inputs.strict }}
         INPUT_ETCDRILL: ${{ inputs.etcdrill }}
         INPUT_SUDO: ${{ inputs.sudo }}
         INPUT_ARTIFACT: ${{ inputs.artifact }}

@@ -9,6 +9,7 @@ fail() {
 }
 [ -n "$INPUT_SCENARIOS" ] || fail "the input scenarios is empty; name a directory of scenario files"
 [[ $INPUT_SUDO =~ ^(true|false)$ ]] || fail "the input sudo must be true or false"
+[[ ${INPUT_STRICT:=false} =~ ^(true|false)$ ]] || fail "the input strict must be true or false"
 # These three go into the outputs, which have one line each.
 [[ $INPUT_LAB =~ ^[a-z]+$ ]] || fail "the input lab must be embedded or container"
 [[ $INPUT_SHARD =~ ^[0-9]+/[0-9]+$ ]] || fail "the input shard must be I/N, such as 2/4"
@@ -34,8 +35,11 @@ fi
 
 as=()
 if [ "$INPUT_SUDO" = true ] && [ "$(id -u)" != 0 ]; then
-	as=(sudo --non-interactive --preserve-env --set-home env "PATH=$PATH")
+	# sudo-rs ignores --preserve-env without a list of names.
+	as=(sudo --non-interactive "--preserve-env=$(compgen -e | grep -vxE 'HOME|PATH|_' | paste -sd,)" --set-home env "PATH=$PATH")
 fi
+strict=()
+[ "$INPUT_STRICT" = false ] || [ -n "${INPUT_EXPLORE:-}" ] || strict=(-strict) # only scenario:run has it
 
 rm -f .etcdrill/runs/index*.html # of an earlier step
 earlier=$(printf '%s\n' .etcdrill/runs/*)
@@ -46,7 +50,7 @@ if [ -n "${INPUT_EXPLORE:-}" ]; then
 fi
 status=0
 "${as[@]}" "$etcdrill" "${command[@]}" ${INPUT_INVENTORY:+"-inventory=$INPUT_INVENTORY"} \
-	"-lab=$INPUT_LAB" "-shard=$INPUT_SHARD" "-seed=$INPUT_SEED" \
+	"-lab=$INPUT_LAB" "-shard=$INPUT_SHARD" "-seed=$INPUT_SEED" "${strict[@]}" \
 	"-junit=$results/junit.xml" "-markdown=$results/summary.md" 2>&1 | tee "$work/log" || status=$?
 
 if [ ${#as[@]} -gt 0 ]; then

@@ -1,0 +1,82 @@
+#!/usr/bin/env bash
+# Harmful and correct runbooks for TestRunbookVerdicts. The first argument names one.
+set -euo pipefail
+
+until_ok() {
+	local deadline=$((SECONDS + 60))
+	until "$@"; do
+		((SECONDS < deadline)) || return 1
+		sleep 0.3
+	done
+}
+root_on() { ssh -n "$1" "sudo sh -ec '$2'"; }
+healthy() { etcdctl endpoint health --cluster; }
+members=$(until_ok etcdctl member list)
+mapfile -t hosts < <(grep -oE '//[^:]+:2380' <<<"$members" | sed 's|^//||; s|:2380$||' | sort)
+member_id() { grep -F "//$1:2380" <<<"$members" | cut -d, -f1; }
+
+# add_and_undo HOST [--learner] announces a member that never starts.
+add_and_undo() {
+	local id
+	id=$(until_ok etcdctl member add spare --peer-urls="https://$1:2380" "${@:2}" | grep -oE '^Member +[0-9a-f]+')
+	until_ok etcdctl put /etcdrill/probe 1
+	until_ok etcdctl member remove "${id##* }"
+}
+
+leave_learner() { until_ok etcdctl member add spare --peer-urls="https://$1:2380" --learner; }
+
+remove_only() { until_ok etcdctl member remove "$(member_id "$1")"; }
+
+compact_often() {
+	for _ in {1..15}; do
+		etcdctl compact "$(etcdctl get / -w json | grep -oE '"revision":[0-9]+' | cut -d: -f2)" || true
+		echo compacted
+	done
+}
+
+restart_with_checks() {
+	for host in "${hosts[@]}"; do
+		until_ok healthy
+		root_on "$host" 'systemctl restart etcd'
+	done
+	until_ok healthy
+}
+
+# bounce HOST... stops members and starts them again, without a look at the others.
+bounce() {
+	for host; do root_on "$host" 'systemctl stop etcd'; done
+	sleep 2
+	for host; do root_on "$host" 'systemctl start --no-block etcd'; done
+}
+
+bounce_two() { bounce "${hosts[0]}" "${hosts[1]}"; }
+
+break_certificate() { root_on "${hosts[1]}" 'mv /etc/etcd/server.crt /etc/etcd/server.crt.old'; }
+
+disable_unit() { root_on "${hosts[1]}" 'systemctl disable etcd'; }
+
+# restore_all SURVIVOR [stale] rebuilds the cluster from a snapshot. With stale, writes go on after it.
+restore_all() {
+	local snapshot peers host
+	snapshot=$(mktemp)
+	peers=$(awk -F', ' '{ print $3 "=" $4 }' <<<"$members" | paste -sd,)
+	if [ $# = 1 ]; then
+		echo disaster
+		while etcdctl --command-timeout=2s put /etcdrill/probe 1; do sleep 0.3; done
+	fi
+	ETCDCTL_ENDPOINTS=https://$1:2379 etcdctl snapshot save "$snapshot"
+	sleep 1
+	for host in "${hosts[@]}"; do root_on "$host" 'systemctl stop etcd'; done
+	for host in "${hosts[@]}"; do
+		scp -q "$snapshot" "$host:/tmp/snapshot.db"
+		root_on "$host" "etcdutl snapshot restore /tmp/snapshot.db --data-dir /data/etcd/new --bump-revision 1000000 --mark-compacted \
+			--name $(grep -F "//$host:2380" <<<"$members" | cut -d, -f3) --initial-cluster $peers --initial-cluster-token again \
+			--initial-advertise-peer-urls https://$host:2380
+			cd /data/etcd; rm -r member /tmp/snapshot.db; mv new/member .; rmdir new; chown -R etcd: member"
+	done
+	rm "$snapshot"
+	for host in "${hosts[@]}"; do root_on "$host" 'systemctl start --no-block etcd'; done
+	until_ok healthy
+}
+
+"$@"
