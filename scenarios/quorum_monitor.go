@@ -138,7 +138,7 @@ func (m *memberMonitor) note(p probe, now time.Time) {
 // extend begins a stop, or moves its end.
 func (m *memberMonitor) extend(key openStop, to time.Time) {
 	if _, begun := m.open[key]; !begun {
-		stop := quorum.Stop{Span: quorum.Span{From: to}, Host: key.host, Checked: m.checked(to), Answered: m.answered[key.host]}
+		stop := quorum.Stop{Span: quorum.Span{From: to}, Host: key.host, Checked: to.Add(-scriptReaction), Answered: m.answered[key.host]}
 		if !key.joined {
 			stop.Reason = quorum.NeverStarted
 		}
@@ -146,13 +146,6 @@ func (m *memberMonitor) extend(key openStop, to time.Time) {
 	}
 	// It lasts until the next probe, so that stops that were seen only once can overlap.
 	m.stops[m.open[key]].To = to.Add(probeEvery)
-}
-
-func (m *memberMonitor) checked(change time.Time) time.Time {
-	if at := change.Add(-scriptReaction); at.After(m.began) {
-		return at
-	}
-	return m.began
 }
 
 // noteCluster detects a restore. It begins a new raft log, usually with a new cluster ID.
@@ -202,7 +195,7 @@ func (m *memberMonitor) noteVoters(now time.Time) {
 			at = earlier(at, m.stops[i].From)
 		}
 	}
-	m.voters, m.changes = voters, append(m.changes, voterChange{at, m.checked(at), votersBecome(voters)})
+	m.voters, m.changes = voters, append(m.changes, voterChange{at, at.Add(-scriptReaction), votersBecome(voters)})
 }
 
 // A prober asks one host again and again.

@@ -40,7 +40,7 @@ func runbookCases() []runbookCase {
 		{name: "ssh-careful-restart", script: "restart_with_checks", rest: "faults: [crash:10.10.10.12+4s]"},
 		{name: "ssh-two-at-once", script: "bounce_two", fails: "quorum-kept", says: "were stopped", outage: "were stopped"},
 		{name: "ssh-blind-restart", script: "bounce 10.10.10.10", rest: "faults: [crash:10.10.10.12]", fails: "quorum-kept", says: ".10 was stopped", outage: ".12 crashed, then"},
-		{name: "ssh-certificate-gone", script: "break_certificate", fails: "survives-restart", says: "server.crt: no such file"},
+		{name: "ssh-certificate-gone", script: "break_certificate", fails: "survives-restart", says: "ca.crt: no such file"},
 		{name: "ssh-unit-disabled", script: "disable_unit", fails: "starts-at-boot", says: "would not start after a reboot"},
 		{name: "ssh-recovery", script: "restore_all 10.10.10.10", rest: "faults: ['crash:10.10.10.11@/^disaster/', 'crash:10.10.10.12@/^disaster/']", outage: "crashed"},
 		{name: "ssh-stale-restore", script: "restore_all 10.10.10.10 stale", fails: "no-acked-write-lost", says: "missing", outage: "stopped"},

@@ -51,7 +51,7 @@ bounce() {
 
 bounce_two() { bounce "${hosts[0]}" "${hosts[1]}"; }
 
-break_certificate() { root_on "${hosts[1]}" 'mv /etc/etcd/server.crt /etc/etcd/server.crt.old'; }
+break_certificate() { root_on "${hosts[1]}" 'mv /etc/etcd/ca.crt /etc/etcd/ca.crt.old'; }
 
 disable_unit() { root_on "${hosts[1]}" 'systemctl disable etcd'; }
 

@@ -3,6 +3,7 @@ package quorum
 import (
 	"slices"
 	"strings"
+	"time"
 )
 
 // An event is what happened to some hosts. Without hosts, the verb is a whole clause.
@@ -16,7 +17,7 @@ func cause(states []state) string {
 	var events []event
 	var named []string
 	for i, s := range states {
-		for _, d := range s.down {
+		for _, d := range slices.SortedStableFunc(slices.Values(s.down), func(a, b downtime) int { return a.began().Compare(b.began()) }) {
 			if slices.Contains(named, d.Host) || s.neverStarted(d.Host) && d.Reason != NeverStarted {
 				continue
 			}
@@ -35,6 +36,15 @@ func cause(states []state) string {
 		}
 	}
 	return sentence(events)
+}
+
+// began orders the events. A fault that the addition of a voter triggers may begin before
+// that addition is observed.
+func (d downtime) began() time.Time {
+	if d.Reason == NeverStarted {
+		return d.Checked
+	}
+	return d.From
 }
 
 func (s state) membershipEvents() (events []event) {
