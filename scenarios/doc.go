@@ -45,7 +45,7 @@
 //	run.go                     run several in parallel
 //	scenario_run.go            turn one scenario into a list of commands
 //	execute.go, command.go     run those commands as processes
-//	shell*.go                  run a user's shell command in a lab
+//	shell*.go                  run a user's shell command in a lab, with package internal/hosttools
 //	script*.go                 run a user's runbook, with faults at the events of cluster_events.go
 //	running_lab*.go            lab:shell, lab:exec, lab:fault and lab:logs
 //	gate.go                    pause or kill such a process at a step, with package internal/hook

@@ -196,6 +196,7 @@ func (s *executor) runOnLab(ctx context.Context, sh runSpec) error {
 	if sh.ended != nil {
 		sh.ended(ctx, s)
 	}
+	s.voidIfUnsupported()
 	s.diagnose(ctx)
 	s.summary.causeFirst()
 	return errors.Join(s.dir.members(context.WithoutCancel(ctx), rig), s.savePostgresLogs(context.WithoutCancel(ctx)))

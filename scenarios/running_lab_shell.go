@@ -33,7 +33,7 @@ type LabCommand struct {
 // Run runs a command in the lab and returns its exit status. When ctx ends, the command
 // is terminated.
 func (l *RunningLab) Run(ctx context.Context, c LabCommand) (status int, err error) {
-	spec := shellSpec{line: c.Line, dir: c.Dir, env: maps.Clone(l.env), stdin: c.Stdin, stdout: c.Stdout, stderr: c.Stderr}
+	spec := shellSpec{byHand: true, line: c.Line, dir: c.Dir, env: maps.Clone(l.env), stdin: c.Stdin, stdout: c.Stdout, stderr: c.Stderr}
 	spec.terminal = c.Line == "" && term.IsTerminal(int(c.Stdin.Fd()))
 	maps.Copy(spec.env, c.Env)
 	if c.Host != "" {

@@ -77,6 +77,8 @@ type scriptSettings struct {
 	timeout  time.Duration // 0 is defaultScriptTimeout
 	mayStop  bool          // the timeout is one more way to stop
 	injector *injector
+	// unsupported says what the embedded lab could not simulate for a shell command.
+	unsupported string
 }
 
 // runScript runs an invocation's script, injects its faults, and judges how it ended. The voters

@@ -9,11 +9,13 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/scenarios/internal/backend"
+	"github.com/etcdrill/etcdrill/scenarios/internal/hosttools"
 )
 
 // A shellSpec describes a user's command line that bash runs in a lab.
@@ -27,6 +29,7 @@ type shellSpec struct {
 	stdin, stdout, stderr *os.File
 	terminal              bool // stdin is a pseudo-terminal
 	traced                bool // etcdctl and ssh announce their calls to a scriptMonitor
+	byHand                bool // no verdict depends on the command
 	gated                 bool // etcdctl and ssh wait for a scriptMonitor
 }
 
@@ -35,6 +38,9 @@ type shellProcess struct {
 	*embedded.Process
 	tools   string // its tools directory on this machine
 	release func() error
+
+	hostTools   *hosttools.Installed // nil on a container lab
+	unsupported string               // what hostTools could not simulate; set by wait
 }
 
 // Signal implements process.
@@ -86,6 +92,8 @@ func (r *Rig) startShell(ctx context.Context, spec shellSpec) (_ *shellProcess, 
 			return nil, err
 		}
 		lab, closeLab = relay.lab, relay.close
+	} else if p.hostTools, err = r.installHostTools(&c, spec); err != nil {
+		return nil, err
 	}
 	p.Process, err = lab.Confine(ctx, c, spec.stdin, spec.stdout, spec.stderr)
 	return p, err
@@ -108,6 +116,9 @@ func (p *shellProcess) wait(ctx context.Context) (int, error) {
 		}
 	}
 	status, err := p.Wait()
+	if p.hostTools != nil {
+		p.unsupported = p.hostTools.Unsupported()
+	}
 	return status, errors.Join(append(errs, err, p.release())...)
 }
 
@@ -144,16 +155,18 @@ func (s *executor) attendShell(ctx context.Context, out string, spec shellSpec, 
 	if err != nil {
 		return o, fmt.Errorf("%w: start %s: %w", errLab, strings.TrimSpace(spec.line), err)
 	}
-	attended := make(chan struct{})
-	go func() {
-		defer close(attended)
-		if attend != nil {
-			attend(p)
-		}
-	}()
+	var attending sync.WaitGroup
+	attending.Go(p.killIfUnsupported)
+	if attend != nil {
+		attending.Go(func() { attend(p) })
+	}
 	o.Status, err = p.wait(ctx)
 	o.Ended, o.CPU, o.Killed = time.Now(), p.CPU(), o.Status == 128+int(syscall.SIGKILL)
-	<-attended
+	attending.Wait()
+	if p.unsupported != "" {
+		s.script.unsupported = cmp.Or(s.script.unsupported, "the embedded lab does not support "+p.unsupported+"; use the container lab: add lab: container, and run with -lab=container")
+		err = errors.Join(err, errors.New(s.script.unsupported))
+	}
 	if err = errors.Join(err, o.read(out)); err != nil {
 		return o, fmt.Errorf("%w: %w", errLab, err)
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/scenarios/internal/backend"
+	"github.com/etcdrill/etcdrill/scenarios/internal/hosttools"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host/ssh"
 	"github.com/etcdrill/etcdrill/sop/pki"
@@ -86,24 +87,23 @@ func (r *Rig) toolScripts(spec shellSpec, env map[string]string) map[string]stri
 	}
 	// With this directory off the PATH, a script finds the real program of its own name.
 	unwrap := fmt.Sprintf(`PATH=$(echo "$PATH" | tr : '\n' | grep -vxF %s | paste -sd: -)`, toolPath("bin")) + "\n"
-	missing := func(why string) string { return `echo "${0##*/}: ` + why + `" >&2; exit 127` }
 	scripts := map[string]string{
 		"etcdctl": gate + yieldToFlags(env) + "exec " + toolPath("libexec/etcdctl") + ` "$@"`,
 		"etcdutl": "exec " + toolPath("libexec/etcdutl") + ` "$@"`,
 	}
 	for _, name := range []string{"ssh", "scp", "sftp"} {
-		// The real ssh could find an open connection to production in a control socket.
-		scripts[name] = missing("only the container lab has SSH")
+		scripts[name] = gate + hosttools.Script(name)
 		if g, ok := r.backend.(*backend.Container); ok {
+			// Another control socket could be an open connection to production.
 			scripts[name] = gate + unwrap + fmt.Sprintf(`exec %s -F %s -o ControlPath=/run/ssh-%%C "$@"`, name, ssh.Quote(g.Lab.Info().SSHConfig))
 		}
 	}
-	if spec.host == "" {
-		scripts["etcdrill"] = gate + unwrap + "exec " + toolPath(shellProgram) + ` "$@"`
-		return scripts
+	if r.Lab != nil {
+		for _, name := range []string{"ansible", "ansible-playbook", "ssh-keyscan", "ssh-copy-id"} {
+			scripts[name] = hosttools.Script(name) // it records them as unsupported
+		}
 	}
-	scripts["systemctl"] = missing("only the container lab has systemd; lab:fault can stop etcd")
-	scripts["journalctl"] = missing("only the container lab has systemd; the logs are in /var/log")
+	scripts["etcdrill"] = gate + unwrap + "exec " + toolPath(shellProgram) + ` "$@"`
 	return scripts
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/cmd/internal/manual"
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
 )
@@ -62,6 +63,9 @@ func start() command.Request {
 func runHelper() {
 	embedded.Main(os.Args)
 	runEtcdTool()
+	if status, ran := scenarios.RunTool(context.Background(), os.Args, os.Environ()); ran {
+		os.Exit(status)
+	}
 }
 
 // mageOptions are the options that Mage also reads from the environment, and that must

@@ -18,12 +18,16 @@ const confineRole = "etcdrill-confine"
 // ToolsDir is where a Confined command finds its Tools.
 const ToolsDir = "/run/lab"
 
+// MachineDir is where a Confined command with Programs finds this machine's /usr, as MachineDir/usr.
+const MachineDir = ToolsDir + "/machine"
+
 // Confined is a user's command that runs in a lab and must not change this machine by
 // accident. It is no defence against a hostile program.
 //
 // On Admin it sees this machine's files, read-only except for Dir, Writable and the
 // temporary directories. Its /run is empty, so it cannot reach systemd or Docker. On any
 // other host it sees the host's own files, with this machine's programs in /usr.
+// There it has no disk devices, and no capability that acts on this machine.
 type Confined struct {
 	Host     string
 	Argv     []string // Argv[0] is looked up in the PATH of Env
@@ -40,6 +44,11 @@ type Confined struct {
 	// Replace maps existing paths, without symbolic links, to the files or directories of this
 	// machine that the command sees in their place on Admin. It may write to them.
 	Replace map[string]string
+	// Programs, if set, is a directory of this machine that the command sees as /usr/bin and
+	// /usr/sbin on a host. /usr/local and the unit files in /usr are then the host's own.
+	Programs string
+	// User is the user of the host whose rights to files the command has. Empty is root.
+	User string
 	// Terminal makes standard input, a pseudo-terminal, the controlling terminal.
 	Terminal bool
 }

@@ -76,42 +76,12 @@ func (c confinement) mountAdmin() error {
 	if err := mountOverRun(append(binds, c.tools("/")...)); err != nil {
 		return err
 	}
-	return readOnly(func(point string) bool { return !below(point, writable) })
-}
-
-// mountHost assembles a root from the host's files and this machine's programs, and
-// changes to it. The root takes the place of /run while it is assembled.
-func (c confinement) mountHost() error {
-	const root = "/run"
-	borrowed := []string{"usr", "bin", "sbin", "lib", "lib64", "etc/alternatives", "dev", "proc"}
-	own, err := os.ReadDir(c.Root)
-	if err != nil {
+	if err := readOnly(func(point string) bool { return !below(point, writable) }); err != nil {
 		return err
 	}
-	var binds []bind
-	for _, e := range own {
-		if e.IsDir() && !slices.Contains(borrowed, e.Name()) {
-			binds = append(binds, bind{filepath.Join(c.Root, e.Name()), filepath.Join(root, e.Name())})
-		}
-	}
-	var protected []string
-	for _, name := range borrowed {
-		if _, err := os.Stat("/" + name); err != nil {
-			continue
-		}
-		binds = append(binds, bind{"/" + name, filepath.Join(root, name)})
-		if name != "dev" && name != "proc" {
-			protected = append(protected, filepath.Join(root, name))
-		}
-	}
-	if err := mountOverRun(append(binds, c.tools(root)...)); err != nil {
-		return err
-	}
-	// A file in the root directory itself would be lost when the command ends.
-	if err := readOnly(func(point string) bool { return point == root || below(point, protected) }); err != nil {
-		return err
-	}
-	return unix.Chroot(root)
+	return dropCapabilities(func(capability uintptr) bool {
+		return capability == unix.CAP_SYS_TIME || capability == unix.CAP_SYS_BOOT || capability == unix.CAP_SYS_MODULE
+	})
 }
 
 // mountOverRun mounts an empty file system on /run, and then the binds in order. Their

@@ -1,7 +1,6 @@
 # yaml-language-server: $schema=../scenario.schema.json
 description: The manual runbook adds a member when nothing fails.
 inventory: pigsty.yml
-lab: container # the runbook uses ssh
 script: ./add-member.sh 10.20.0.4 etcd-4
 expect:
   voters: 4

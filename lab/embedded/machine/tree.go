@@ -201,7 +201,7 @@ func furnish(root, name string) error {
 			return err
 		}
 	}
-	for link, target := range map[string]string{"bin": "usr/bin", "lib": "usr/lib", "sbin": "usr/sbin"} {
+	for link, target := range map[string]string{"bin": "usr/bin", "lib": "usr/lib", "lib64": "usr/lib64", "sbin": "usr/sbin"} {
 		if err := os.Symlink(target, filepath.Join(root, link)); err != nil && !errors.Is(err, fs.ErrExist) {
 			return err
 		}
@@ -210,6 +210,7 @@ func furnish(root, name string) error {
 		"dev/null":     "", // never written; it only has to be a non-directory
 		"etc/hostname": name + "\n",
 		"etc/hosts":    "127.0.0.1 localhost\n::1 localhost\n",
+		"etc/profile":  "for file in /etc/profile.d/*.sh; do [ ! -r \"$file\" ] || . \"$file\"; done\n",
 		"etc/passwd": "root:x:0:0:root:/root:/bin/bash\n" +
 			"nobody:x:65534:65534:nobody:/nonexistent:/usr/sbin/nologin\n" +
 			"etcd:x:997:997::/var/lib/etcd:/usr/sbin/nologin\n" +
