@@ -64,8 +64,9 @@ func machineRound(ctx context.Context, b *bench) error {
 		return fmt.Errorf("manual runbook: %w", err)
 	}
 	own, err := b.onMachines(ctx, func(*executor, string) ([]invocation, error) {
-		if b.spec.Latency > 0 { // only SSH is delayed, so the calls to etcd must go through it
-			for i := range invocations {
+		for i := range invocations {
+			invocations[i].command += " -verbose=true" // for sshCounts
+			if b.spec.Latency > 0 {                    // only SSH is delayed, so the calls to etcd must go through it
 				invocations[i].command += " -tunnel=true"
 			}
 		}

@@ -241,7 +241,7 @@ func (s *session) printHeader(v sop.View) {
 }
 
 func (s *session) printSSHCounts() {
-	if s.ssh == nil {
+	if s.ssh == nil || !s.call.Bool("verbose") {
 		return
 	}
 	for _, c := range s.ssh.Counts() {
