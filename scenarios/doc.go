@@ -28,7 +28,7 @@
 // What is tested:
 //
 //	scenario.go, moment.go     the types that a scenario is written in
-//	scenario_file*.go          scenario files in YAML, with yaml_reader.go and scenario.schema.json
+//	scenario_file*.go          scenario files in YAML, with yaml_*.go and scenario.schema.json
 //	scenario_init.go           scenario:init, from the templates in starters/
 //	scenario_twin.go           a scenario on a twin of a user's inventory
 //	procedure*.go              one record per procedure: steps, invariants, goals, sweeps, rehearsal
@@ -69,6 +69,7 @@
 //	survives_restart.go        restart each member after a script
 //	cluster_state.go           what changed, with package internal/changes
 //	check_list.go, strict.go   the description of each check; -strict
+//	cause.go                   put the cause of a failure first
 //	evidence.go, rundir.go     the run directory, and scenario:check
 //	summary.go, report.go, report_effects.go, run_report.go, run_markdown.go, junit.go, coverage.go   the results
 //	report_html.go             report.html and the index, with package internal/report
