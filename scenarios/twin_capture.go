@@ -327,6 +327,9 @@ func (t *capturedTwin) compare(ctx context.Context, r *Rig) error {
 		own = append(own, strings.TrimSpace(d.ID+" "+d.Host))
 	}
 	for _, d := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(captured, own)))) {
+		if d == "slow-disk" { // a twin does not have production's disks
+			continue
+		}
 		if !slices.Contains(own, d) {
 			t.Unlike = append(t.Unlike, "the diagnosis "+d+": the twin does not have it")
 		} else if !slices.Contains(captured, d) {

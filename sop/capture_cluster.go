@@ -29,7 +29,9 @@ func (s *Site) Capture(ctx context.Context, subjects ...string) (*capture.Captur
 	}
 	c := &capturer{v: v, Capture: &capture.Capture{Version: capture.Version, Taken: toSecond(v.Taken), Group: v.Wanted.Name, Revision: v.Revision()}}
 	for _, d := range Diagnose(v, Caller{}) {
-		c.Diagnoses = append(c.Diagnoses, capture.Diagnosis{ID: d.ID, Host: d.Host})
+		if found := (capture.Diagnosis{ID: d.ID, Host: d.Host}); !slices.Contains(c.Diagnoses, found) {
+			c.Diagnoses = append(c.Diagnoses, found)
+		}
 	}
 	// A second observation has the hosts that are not in the inventory, and the number of keys.
 	outside := slices.DeleteFunc(slices.Concat(subjects, v.strayHosts()), func(h string) bool { _, listed := v.Wanted.Host(h); return listed })

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"maps"
 	"net"
+	"path"
 	"slices"
 	"strings"
 
@@ -244,6 +245,11 @@ func (c *capturer) installationOf(v View, name string) *capture.Installation {
 		Name: cmp.Or(in.Name, "member-"+Digest(name)), PeerURL: in.PeerURL, ClientURL: in.ClientURL, Unit: in.Unit, Binary: in.Binary, User: in.User, Form: string(in.Form), Conf: in.Conf,
 		DataDir: in.DataDir, WALDir: in.WALDir, Settings: sharedSettings(values), State: values["initial-cluster-state"],
 		Packaged: strings.Contains(cmp.Or(v.hostView(name).Facts.Units[in.Unit].Path, in.Template.Unit.Path), "/lib/systemd/"),
+	}
+	for _, file := range v.hostView(name).Facts.Units[in.Unit].DropIns {
+		if path.Dir(file) == in.JoinDropInDir() && file != in.JoinDropInPath() {
+			out.DropIns = append(out.DropIns, path.Base(file))
+		}
 	}
 	if m, ok := v.memberOn(name); ok && m.Started() {
 		out.Name = m.Name

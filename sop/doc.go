@@ -54,6 +54,7 @@
 //	observe_*.go      how the admin host, inventory, hosts and members are observed
 //	etcd*.go          connections to etcd, the meaning of its errors, and etcdutl
 //	references*.go    endpoint lists of etcdctl, Patroni, vip-manager and monitoring
+//	capture_*.go      Site.Capture: a description of the cluster for a twin
 //	diagnose*.go      the rules of status: known failures, their causes and remedies
 //	member_*.go       the state of one member and its log, for diagnoses and repairs
 //	snapshot*.go      snapshots: choosing the member, downloading, verifying and keeping them

@@ -15,6 +15,7 @@
 //	exit.go         exit statuses
 //	procedures.go   the table from target to sop.Procedure
 //	perform.go      running a procedure, or showing its plan
+//	capture.go      capture
 //	rehearse.go     -rehearse, and the drill
 //	inventory*.go   finding and reading the inventory, inventory:check and inventory:init
 //	session.go      the connections of one call

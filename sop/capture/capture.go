@@ -169,14 +169,15 @@ type Installation struct {
 	PeerURL   string `yaml:"peer-url" rule:"url"`
 	ClientURL string `yaml:"client-url" rule:"url"`
 
-	Unit     string `yaml:"unit,omitempty" rule:"name"`
-	Packaged bool   `yaml:"packaged-unit,omitempty"` // its file is in /usr/lib
-	Binary   string `yaml:"binary,omitempty" rule:"path"`
-	User     string `yaml:"user,omitempty" rule:"name"`
-	Form     string `yaml:"form,omitempty" rule:"yaml|env|flags"`
-	Conf     string `yaml:"config,omitempty" rule:"path"`
-	DataDir  string `yaml:"data-dir,omitempty" rule:"path"`
-	WALDir   string `yaml:"wal-dir,omitempty" rule:"path"`
+	Unit     string   `yaml:"unit,omitempty" rule:"name"`
+	Packaged bool     `yaml:"packaged-unit,omitempty"`             // its file is in /usr/lib
+	DropIns  []string `yaml:"drop-ins,omitempty,flow" rule:"name"` // the names of the unit's drop-in files
+	Binary   string   `yaml:"binary,omitempty" rule:"path"`
+	User     string   `yaml:"user,omitempty" rule:"name"`
+	Form     string   `yaml:"form,omitempty" rule:"yaml|env|flags"`
+	Conf     string   `yaml:"config,omitempty" rule:"path"`
+	DataDir  string   `yaml:"data-dir,omitempty" rule:"path"`
+	WALDir   string   `yaml:"wal-dir,omitempty" rule:"path"`
 	// StandardUnit and StandardConf are set if the file is exactly as etcdrill writes it.
 	StandardUnit bool `yaml:"standard-unit,omitempty"`
 	StandardConf bool `yaml:"standard-config,omitempty"`

@@ -200,6 +200,10 @@ func (b *builder) files(h capture.Host, s capture.Settings) []host.Act {
 	in := h.Installation
 	unit, conf := in.Render(s)
 	acts := append(parentOf(unitPath(h)), host.WriteFile{Path: unitPath(h), Content: unit, Owner: "root", Group: "root", Mode: 0o644})
+	for _, name := range in.DropIns {
+		file := path.Join(config.JoinDropInDir, name)
+		acts = append(append(acts, parentOf(file)...), host.WriteFile{Path: file, Content: []byte("# In place of a drop-in. The settings are in the configuration.\n[Service]\n"), Owner: "root", Group: "root", Mode: 0o644})
+	}
 	if conf != nil {
 		acts = append(acts, host.WriteFile{Path: in.Conf, Content: conf, Owner: in.User, Group: in.User, Mode: 0o644})
 	}
