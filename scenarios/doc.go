@@ -70,6 +70,7 @@
 //	cluster_state.go           what changed, with package internal/changes
 //	check_list.go, strict.go   the description of each check; -strict
 //	cause.go                   put the cause of a failure first
+//	twin_capture.go, scenario_capture.go   a lab in the state of a capture, with package internal/twin
 //	evidence.go, rundir.go     the run directory, and scenario:check
 //	summary.go, report.go, report_effects.go, run_report.go, run_markdown.go, junit.go, coverage.go   the results
 //	report_html.go             report.html and the index, with package internal/report

@@ -139,6 +139,8 @@ type Start struct {
 	// Blank and Users. If it is empty, createCluster installs the cluster.
 	Layout string
 
+	from *capturedStart // takes the place of Inventory and Layout; nil for none
+
 	// Postgres, if not nil, runs PostgreSQL, Patroni and vip-manager under load, with these
 	// settings; see WithPostgres for their hosts. It needs the container lab, and excludes
 	// Blank and Layout.

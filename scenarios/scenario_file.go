@@ -46,6 +46,7 @@ func (f *scenarioFile) keys() yamlKeys {
 		"load":        f.load,
 		"workload":    func(n *yaml.Node) { f.sc.workload, f.sc.shellChecks = f.text(n), true },
 		"inventory":   nil,
+		"from":        nil,
 		"layout":      nil,
 		"group":       nil,
 		"hosts":       func(n *yaml.Node) { f.sc.Start.SpareHosts = f.hosts(n) },
@@ -129,7 +130,7 @@ func readScenarioFile(ctx context.Context, path string, inventories *inventories
 // isScenario reports whether a document has one of the keys that mark a scenario.
 func isScenario(root *yaml.Node) bool {
 	for i := 0; root.Kind == yaml.MappingNode && i < len(root.Content); i += 2 {
-		if slices.Contains([]string{"name", "description", "run", "script", "faults", "expect", "checks", "before", "inventory", "hosts"}, root.Content[i].Value) {
+		if slices.Contains([]string{"name", "description", "run", "script", "faults", "expect", "checks", "before", "inventory", "from", "hosts"}, root.Content[i].Value) {
 			return true
 		}
 	}
@@ -159,7 +160,7 @@ func (f *scenarioFile) read(ctx context.Context, root *yaml.Node, inventories *i
 		return
 	}
 	if _, err := f.sc.Start.twin(ctx); err != nil {
-		f.fail(cmp.Or(f.at["inventory"], f.at["layout"], root), "%v", err)
+		f.fail(cmp.Or(f.at["inventory"], f.at["layout"], f.at["from"], root), "%v", err)
 	}
 }
 
@@ -209,6 +210,9 @@ func (f *scenarioFile) absolute(n *yaml.Node, path string) string {
 
 // inventory loads the scenario's inventory, and reports whether that succeeded.
 func (f *scenarioFile) inventory(ctx context.Context, root *yaml.Node, all *inventories) bool {
+	if n := f.at["from"]; n != nil {
+		return f.from(n)
+	}
 	if n := f.at["layout"]; n != nil {
 		return f.layout(n)
 	}

@@ -143,7 +143,7 @@ func Play(ctx context.Context, sc Scenario, spec PlaySpec) Result {
 	if err != nil {
 		return end(Infra, "%v", err)
 	}
-	if sc.Start.Snapshot != "" {
+	if sc.Start.Snapshot != "" && t.captured == nil {
 		remove, err := t.loadSnapshot(ctx, sc.Start.Snapshot, spec.Out)
 		if err != nil {
 			return end(Infra, "%v", err)
@@ -158,8 +158,8 @@ func Play(ctx context.Context, sc Scenario, spec PlaySpec) Result {
 	sum, err := perform(ctx, runSpec{
 		name: "scenario " + sc.Name, seed: spec.Seed, out: spec.Out, report: io.Discard, quiet: quiet,
 		about: sc.about(), rerun: r.rerun("etcdrill "),
-		rig: RigSpec{Root: spec.Root, Executable: spec.Executable, Inventory: t.founding, Group: sc.Start.group(), layout: sc.Start.layout(), Spares: t.spares, Seed: seed, Crowded: true,
-			Disks: sc.Start.Disks && baddisk.Possible() == nil, Points: sc.Start.Points, Stand: spec.Stand, Loopback: spec.Loopback, Version: sc.Start.Etcd, Versions: versions},
+		rig: t.inLab(RigSpec{Root: spec.Root, Executable: spec.Executable, Inventory: t.founding, Group: sc.Start.group(), layout: sc.Start.layout(), Spares: t.spares, Seed: seed, Crowded: true,
+			Disks: sc.Start.Disks && baddisk.Possible() == nil, Points: sc.Start.Points, Stand: spec.Stand, Loopback: spec.Loopback, Version: sc.Start.Etcd, Versions: versions}),
 		unknown:     append(spec.unknown(sc), t.unknown...),
 		invocations: p.invocations, ended: p.ended, postgres: sc.Start.Postgres, postgresLimits: sc.postgresLimits,
 	})
@@ -271,7 +271,7 @@ func (p *scenarioRunner) invocations(ctx context.Context, s *executor) ([]invoca
 	s.changes.off, s.changes.intended = sc.file == "" && !sc.runsScript(), sc.intendedChanges
 	procedure := procedureOf(sc.Procedure)
 	p.injector.watches = procedure.invariants
-	loaded := !sc.Quiet && !sc.Ending.Untouched && !sc.Start.Blank
+	loaded := !sc.Quiet && !sc.Ending.Untouched && !sc.Start.Blank && p.twin.serves()
 	audited := s.rig.Lab != nil // auditing is too slow on the container lab
 	// With a snapshot, all members copy the data on one disk, so gaps have no built-in limit.
 	available := p.twin.data == nil
@@ -353,7 +353,9 @@ func (p *scenarioRunner) setupInvocations() (invocations []invocation) {
 	if start.Blank && p.sc.file != "" {
 		invocations = rootInvocations(commandWords(p.sc.Procedure))
 	}
-	if start.Layout != "" {
+	if p.twin.captured != nil {
+		invocations = append(invocations, p.twin.captured.invocations()...)
+	} else if start.Layout != "" {
 		invocations = append(invocations, invocation{name: "install the layout " + start.Layout, check: installLayout})
 	} else if !start.Blank {
 		// A user's inventory may be refused, and then nothing was tested.
@@ -469,6 +471,7 @@ func (p *scenarioRunner) rest(ctx context.Context, s *executor, _ Outcome) error
 		s.summary.blame(s.causeOf(ctx, Infra), "%v", err)
 		return nil
 	}
+	defer s.excuseBroken(ctx)()
 	s.midway = s.midway || p.sc.runsScript() && p.sc.statesMembers && s.hasLearner(ctx)
 	if p.sc.file != "" && s.midway {
 		s.acceptVoters(ctx)
@@ -497,7 +500,7 @@ func (p *scenarioRunner) rest(ctx context.Context, s *executor, _ Outcome) error
 		checks = nil
 	}
 	if len(s.intended) > 0 {
-		checks = append(p.sc.standing(), checks...)
+		checks = append(s.standingChecks(p.sc), checks...)
 	}
 	for _, c := range checks {
 		s.record(ctx, c.Name, c.Look(ctx, s))

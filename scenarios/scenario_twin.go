@@ -42,11 +42,17 @@ func (s Start) listed() (hosts []string) {
 
 // members returns the hosts of the cluster that is created at the start.
 func (s Start) members() []string {
+	if s.from != nil {
+		return s.from.members()
+	}
 	return slices.DeleteFunc(s.listed(), func(h string) bool { return slices.Contains(s.SpareHosts, h) })
 }
 
 // twin describes the lab and the cluster of a start.
 func (s Start) twin(ctx context.Context) (*twin, error) {
+	if s.from != nil {
+		return s.capturedTwin()
+	}
 	if s.Layout != "" {
 		return s.layoutTwin()
 	}

@@ -66,7 +66,7 @@ func (spec SuiteSpec) pick(ctx context.Context) (picked []Scenario, ignored []st
 		}
 	}
 	for i := range picked {
-		if spec.Inventory != "" && picked[i].Start.Inventory == nil {
+		if spec.Inventory != "" && picked[i].Start.Inventory == nil && picked[i].Start.from == nil {
 			if picked[i], err = picked[i].onTwin(ctx, inventories); err != nil {
 				return nil, nil, usageError{err}
 			}
@@ -247,6 +247,9 @@ func (spec SuiteSpec) preamble(picked []Scenario, ignored []string) string {
 const builtInName = "built-in"
 
 func (s Scenario) inventoryName() string {
+	if s.Start.from != nil {
+		return "twin of the capture " + s.Start.from.path
+	}
 	if s.Start.Layout != "" {
 		return "layout " + s.Start.Layout
 	}

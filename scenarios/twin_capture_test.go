@@ -2,6 +2,7 @@ package scenarios
 
 import (
 	"context"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -133,5 +134,8 @@ func TestCaptureHasNoSecrets(t *testing.T) {
 	require.NotContains(t, string(text), "-----BEGIN")
 	after, err := rig.Fingerprint(ctx)
 	require.NoError(t, err)
+	for _, prints := range []map[string]string{before, after} { // etcd commits the test's write in its own time
+		maps.DeleteFunc(prints, func(file, _ string) bool { return strings.Contains(file, "/member/") })
+	}
 	require.Equal(t, before, after)
 }

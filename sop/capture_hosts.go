@@ -101,7 +101,7 @@ func (c *capturer) assumeInstalled(h *capture.Host, s memberState) {
 	switch {
 	case s.look.Answers():
 		h.Reach = capture.NoSSH
-	case slices.ContainsFunc(c.v.Hosts, reached), s.listed && slices.ContainsFunc(c.v.Looks, connected),
+	case slices.ContainsFunc(c.v.Hosts, reached), s.listed && c.v.Linear && slices.ContainsFunc(c.v.Looks, connected),
 		c.v.survey != nil && slices.ContainsFunc(c.v.survey.hidden, func(p hiddenPeer) bool { return p.host == h.Name && p.from != "" }):
 		h.Reach = capture.Hidden
 	}
@@ -129,7 +129,7 @@ func (c *capturer) describeService(v View, s memberState, h *capture.Host) {
 		if h.Service = capture.Starting; s.alive && s.look.Leader != 0 {
 			h.Service = capture.Running
 		}
-	case s.unit.Runs() && (v.certProblem(s.host) != nil || v.Admin.CA == "" && v.layout(s.host).TLS):
+	case s.unit.Runs() && (s.member.Learner && c.Auth || v.certProblem(s.host) != nil || v.Admin.CA == "" && v.layout(s.host).TLS):
 		h.Service = capture.Running
 	case s.unit.Runs() && asked && (local.Status != 0 || mentions(strings.ToLower(local.Problem), "certificate")):
 		h.Service, h.Reach = capture.Running, capture.NoClientPort

@@ -7,6 +7,7 @@ variant=$1 host=$2
 members=$(etcdctl member list)
 id=$(grep -F "//$host:" <<<"$members" | cut -d, -f1) || exit 0 # it is already removed
 ETCDCTL_ENDPOINTS=$(grep -vF "//$host:" <<<"$members" | cut -d, -f5 | tr -d ' ' | paste -sd,)
+export ETCDCTL_ENDPOINTS
 
 # etcd refuses until the members have been connected for five seconds.
 for _ in {1..30}; do

@@ -191,7 +191,8 @@ func (b *builder) damageData(ctx context.Context, h capture.Host) error {
 		})
 	case capture.DamagedWAL:
 		return b.edit(ctx, h, path.Join(cmp.Or(config.LogIn(in.WALDir), path.Join(in.DataDir, "member/wal")), "*.wal"), func(wal []byte) []byte {
-			if i := bytes.LastIndex(wal, []byte(prefix)); i >= 0 {
+			// The byte is inside an entry, because etcd repairs a wrong length by cutting the log.
+			if i := max(bytes.Index(wal, []byte(prefix)), bytes.Index(wal, []byte("peerURLs"))); i >= 0 {
 				wal[i] ^= 0xff
 			} else {
 				wal[len(bytes.TrimRight(wal, "\x00"))/2] ^= 0xff
