@@ -290,7 +290,10 @@ func (t *capturedTwin) operator(r *Rig, login bool) *Operator {
 func (t *capturedTwin) backUp(ctx context.Context, r *Rig, taken time.Time) error {
 	o := t.operator(r, true)
 	defer o.Site.Close()
-	if _, err := o.Runner.Do(ctx, sop.Snapshot{Since: time.Now()}); err != nil {
+	ctx, stop := context.WithTimeout(ctx, 5*time.Minute)
+	defer stop()
+	file := filepath.Join(filepath.Dir(r.Inventory()), fmt.Sprintf("twin-%d.db", time.Now().Unix()))
+	if _, err := o.Runner.Do(ctx, sop.Snapshot{File: file, Since: time.Now()}); err != nil {
 		return err
 	}
 	v, err := o.Site.Observe(ctx, sop.Scope{AllHosts: true})
@@ -307,7 +310,11 @@ func (t *capturedTwin) backUp(ctx context.Context, r *Rig, taken time.Time) erro
 	for _, id := range ids {
 		err = errors.Join(err, os.Remove(id))
 	}
-	return errors.Join(err, os.WriteFile(saved.Path+".json", record, 0o600))
+	records, _ := filepath.Glob(filepath.Join(r.State(), "snapshots", "*.json"))
+	for _, name := range append(records, file+".json") {
+		err = errors.Join(err, os.WriteFile(name, record, 0o600))
+	}
+	return err
 }
 
 // compare lists the diagnoses that only production or only the twin has. So a state that a
