@@ -95,18 +95,14 @@ func readJournalInto(t *quorum.Timeline, o check.Operator) (changes []voterChang
 	return changes
 }
 
-// lastPromotions returns the last promotion that was sent for each host that ends up as a voter.
+// lastPromotions returns the last promotion that was recorded for each host that ends up as a voter.
 // It has taken effect even if it was never confirmed, as when it cost the cluster its quorum.
 func lastPromotions(runs []check.Operator) (changes []voterChange) {
 	last := map[string]voterChange{}
 	for _, o := range runs {
-		var promotion check.Record
 		for _, r := range o.Records {
 			if r.State == check.Recorded && r.Effect == check.Promotes {
-				promotion = r
-			}
-			if host := promotion.Host; r.State == check.Sent && host != "" && r.Step == promotion.Step {
-				last[host] = voterChange{r.At, promotion.At, func(voters []string) []string { return append(voters, host) }}
+				last[r.Host] = voterChange{r.At, r.At, func(voters []string) []string { return append(voters, r.Host) }}
 			}
 		}
 	}
