@@ -15,7 +15,6 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/etcdrill/etcdrill/lab/container/image"
 	"github.com/etcdrill/etcdrill/lab/embedded/machine"
 	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/scenarios/internal/layout"
@@ -306,8 +305,7 @@ func (f *scenarioFile) versions() {
 
 func (f *scenarioFile) knownVersion(n *yaml.Node, version string) bool {
 	if !labHas(version) {
-		all := slices.Compact(slices.Sorted(slices.Values(append(image.Versions(), machine.EmbeddedVersion()))))
-		f.fail(n, "labs have no etcd %s; use one of %s", version, strings.Join(all, ", "))
+		f.fail(n, "labs have no etcd %s; use a release from 3.5.0 on, such as %s", version, machine.EmbeddedVersion())
 	}
 	return labHas(version)
 }

@@ -235,6 +235,9 @@ func (s Start) source() string {
 	if s.Layout != "" {
 		parts = append(parts, fmt.Sprintf("Layout: %q", s.Layout))
 	}
+	if s.Postgres != nil {
+		parts = append(parts, fmt.Sprintf("Postgres: %#v", s.Postgres))
+	}
 	if s.Snapshot != "" {
 		parts = append(parts, fmt.Sprintf("Snapshot: %q", s.Snapshot))
 	}

@@ -1,6 +1,12 @@
 package scenarios
 
-import "context"
+import (
+	"context"
+	"strings"
+)
+
+// strictAllows begins each reason that only -strict gives.
+const strictAllows = "-strict allows no "
 
 // strictly fails a result that passed with warnings or was skipped, if the spec is strict. A
 // kill point that a run did not need is not a missing test.
@@ -10,11 +16,11 @@ func (spec SuiteSpec) strictly(ctx context.Context, r Result) Result {
 	case !spec.Strict || ctx.Err() != nil:
 	case r.Verdict == Pass:
 		for _, w := range r.Summary.Warnings {
-			reasons = append(reasons, "-strict allows no warning: "+w.Checker+": "+w.Reason)
+			reasons = append(reasons, strictAllows+"warning: "+w.Checker+": "+w.Reason)
 		}
 	case r.Verdict == Skipped && r.Scenario.like == nil:
 		for _, why := range r.Reasons {
-			reasons = append(reasons, "-strict allows no skipped scenario: "+why)
+			reasons = append(reasons, strictAllows+"skipped scenario: "+why)
 		}
 	}
 	if len(reasons) > 0 {
@@ -25,5 +31,5 @@ func (spec SuiteSpec) strictly(ctx context.Context, r Result) Result {
 
 // failsOnlyStrictly reports whether strictly has changed the result.
 func (r Result) failsOnlyStrictly() bool {
-	return r.Verdict == Violation && r.Summary.Verdict != Violation
+	return len(r.Reasons) > 0 && strings.HasPrefix(r.Reasons[0], strictAllows)
 }
