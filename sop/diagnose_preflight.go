@@ -64,6 +64,9 @@ func (a advice) procedure(v View) (Procedure, bool) {
 
 // wouldRefuse returns the refusal that a call would meet now, or nil.
 func (v View) wouldRefuse(a advice) *Refusal {
+	if !v.examined { // a procedure's own observation may not have asked for the tools
+		v.assumed = slices.Concat(v.assumed, []string{"etcdutl"})
+	}
 	p, ok := a.procedure(v)
 	if !ok {
 		p, needs := a.recovery(v)

@@ -49,7 +49,7 @@ func (v View) outage() (id string, f finding) {
 			}
 		}
 	}
-	if v.usurped() {
+	if v.usurped() && (v.Linear || slices.ContainsFunc(v.reachableNames(), func(h string) bool { c, ok := copyOn(v, h); return ok && c.Usable() })) {
 		return splitCluster, splitFinding(v)
 	}
 	if v.Linear || v.lockedOut() {
@@ -276,22 +276,28 @@ func onlyInMemory(v View) []string {
 // that would not outlast that.
 func (v View) stopping() (remedy []advice) {
 	volatile := onlyInMemory(v)
+	stop := func(running []memberState) {
+		var foreign []string
+		for _, s := range running {
+			if s.data == dataForeign {
+				foreign = append(foreign, s.host)
+			}
+		}
+		if len(running) > 0 {
+			remedy = append(remedy, despiteRecord(v, runTarget("stopMember", hostList(running)).waiving(majorityLost, perHost("own-data", foreign)...), majorityLost))
+		}
+	}
+	// Those without data stop first: they could found a cluster once the others are silent.
+	first := v.statesWhere(func(s memberState) bool { return s.unit.Runs() && s.dataLost() && !slices.Contains(volatile, s.host) })
+	if len(volatile) > 0 {
+		stop(first)
+		first = nil
+	}
 	for _, h := range volatile {
 		remedy = append(remedy, runTarget("snapshot", rescueFile(v, "copy-"+h), "-from="+h), despiteRecord(v, runTarget("stopMember", h), majorityLost))
 	}
-	running := slices.Concat( // those without data could found a cluster once the others are silent
-		v.statesWhere(func(s memberState) bool { return s.unit.Runs() && s.dataLost() }),
-		v.statesWhere(func(s memberState) bool { return s.unit.Runs() && !s.dataLost() && !slices.Contains(volatile, s.host) }))
-	if len(running) == 0 {
-		return remedy
-	}
-	var foreign []string
-	for _, s := range running {
-		if s.data == dataForeign {
-			foreign = append(foreign, s.host)
-		}
-	}
-	return append(remedy, despiteRecord(v, runTarget("stopMember", hostList(running)).waiving(majorityLost, perHost("own-data", foreign)...), majorityLost))
+	stop(append(first, v.statesWhere(func(s memberState) bool { return s.unit.Runs() && !s.dataLost() && !slices.Contains(volatile, s.host) })...))
+	return remedy
 }
 
 // goneHosts are the hosts of the inventory that answer neither SSH nor as a member.

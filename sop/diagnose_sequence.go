@@ -45,7 +45,8 @@ func (a advice) recovery(v View) (Procedure, []Safeguard) {
 	case a.calls("snapshot"):
 		p := Snapshot{File: a.args[1], Since: v.Taken}
 		p.From, _ = a.flag("from")
-		if name, file := p.source(); file == "" && (!answerOn(v, name).Answers() || answerOn(v, name).Learner) || p.From == "" {
+		_, survivors := a.flag("survivors")
+		if name, file := p.source(); survivors || name != "" && file == "" && (!answerOn(v, name).Answers() || answerOn(v, name).Learner) {
 			return nil, []Safeguard{notKubeadm()} // the plan depends on WALs that status has not read
 		}
 		return p, nil

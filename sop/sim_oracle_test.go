@@ -131,6 +131,8 @@ func (s *simulation) faults() (visible, other string) {
 			return strings.Contains(fmt.Sprint(conf.Initial), h) != member || endpoints != "" && strings.Contains(endpoints, h) != member
 		}):
 			other = m.name + " has an outdated list of members"
+		case m.known != m.unitFiles():
+			other = "systemd on " + m.name + " has not loaded the changed unit"
 		}
 	}
 	if keys|s.givenUp != 1<<s.written-1 {

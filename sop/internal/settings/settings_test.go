@@ -103,6 +103,7 @@ func TestEtcdReadsWhatWeWrite(t *testing.T) {
 	samples := map[string]string{
 		"election-timeout": "2000", "log-level": "warn", "log-format": "console", "log-outputs": "stderr", "tls-min-version": "TLS1.3", "tls-max-version": "TLS1.3",
 		"auto-compaction-mode": "revision", "auto-compaction-retention": "10", "initial-cluster-state": "new", "cors": "https://example.org:443", "enable-grpc-gateway": "false",
+		"cipher-suites": "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256", "auth-token": "jwt,sign-method=RS256",
 	}
 	untried := []string{"logger", "feature-gates", "enable-log-rotation"} // no second value, not comparable, not valid alone
 	byType := map[settings.Type]string{settings.Text: "x", settings.Int: "7", settings.Duration: "7s", settings.List: "a,b", settings.URLs: "http://127.0.0.1:7", settings.File: "/x"}
