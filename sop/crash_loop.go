@@ -48,6 +48,18 @@ func comesUp(name string) Condition {
 	}
 }
 
+// staysUp is comesUp for a unit that was seen to run. etcd exits with status 0 if its peers have
+// removed it, and systemd does not start it again.
+func staysUp(name string) Condition {
+	return func(v View) error {
+		err := comesUp(name)(v)
+		if u := v.hostView(name).Facts.Units[v.unit(name)]; err != nil && u.Active == "inactive" {
+			return &Falling{Host: name, Unit: v.unit(name), State: "inactive, as after the removal of its member", Failed: true, Err: err}
+		}
+		return err
+	}
+}
+
 // falls counts how often a process has exited during a wait.
 type falls struct {
 	n    int

@@ -1,6 +1,7 @@
 package sop
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -160,6 +161,9 @@ func (v View) withholdRefused(all []diagnosed) []diagnosed {
 		if len(d.choices) > 0 {
 			d.checkChoices(v)
 			first = d.rule.id
+		}
+		if d.rule.id == clusterUnreachable && at < 0 && len(v.strayHosts()) > 0 { // a member there may have removed the others
+			first = cmp.Or(first, d.rule.id)
 		}
 		if at < 0 {
 			continue

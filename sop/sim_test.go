@@ -145,6 +145,9 @@ func TestSimulationRegressions(t *testing.T) {
 		"more voters than the inventory has":    "4 env new root records; lose-host 0; stop 0 1 2 3; unlist 3",
 		"the data of an earlier member":         "1 pigsty new records; addMember; force-new-cluster 0; member-add",
 		"corrupt beside wiped":                  "5 pigsty root; lose-writes 0; wipe 1",
+		"removed from outside the inventory":    "2 pigsty root records; unlist 1; member-remove 0",
+		"a removed member is started":           "2 pigsty root records; member-remove 1; stop 0",
+		"removed by a hidden member":            "3 pigsty root records; hide 2; force-new-cluster 2",
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := simulateText(t, text, 0)

@@ -136,7 +136,7 @@ func awaitMembers(v View, names []string) Stage {
 			}
 			return nil
 		}
-		stage.Steps = append(stage.Steps, Step{ID: StepWaitMember, Title: "wait until the member answers", Host: h, Until: All(comesUp(h), follows), Patience: Starting, Etcd: true, Sees: &Glimpse{Unit: true}})
+		stage.Steps = append(stage.Steps, Step{ID: StepWaitMember, Title: "wait until the member answers", Host: h, Until: All(staysUp(h), follows), Patience: Starting, Etcd: true, Sees: &Glimpse{Unit: true}})
 	}
 	return stage
 }
