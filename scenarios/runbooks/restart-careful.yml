@@ -1,6 +1,5 @@
 # yaml-language-server: $schema=../scenario.schema.json
 description: Restarts each member only while all are healthy.
-lab: container
 script: ./restart.sh careful
 expect:
   voters: 3

@@ -1,6 +1,5 @@
 # yaml-language-server: $schema=../scenario.schema.json
 description: Restarts the members one by one, without health checks.
-lab: container
 script: ./restart.sh careless
 expect:
   voters: 3
