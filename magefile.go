@@ -719,8 +719,9 @@ func (Scenario) Run(
 	inventory *string, // run on a twin of this inventory, except for files that name their own
 	markdown *string, // write a summary to this file as Markdown
 	strict *bool, // fail a scenario that has a warning or is skipped
+	etcd *string, // start with this etcd version, in place of the one that each scenario names
 ) error {
-	return cli.Mage(ctx, "scenario:run", pattern, lab, seed, count, walk, mutant, junit, shrink, shard, coverage, inventory, markdown, strict)
+	return cli.Mage(ctx, "scenario:run", pattern, lab, seed, count, walk, mutant, junit, shrink, shard, coverage, inventory, markdown, strict, etcd)
 }
 
 // Explore searches for the faults under which a scenario's command or script harms the cluster.

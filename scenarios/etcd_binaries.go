@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"maps"
@@ -30,14 +31,15 @@ func Etcds(ctx context.Context, cache string, log io.Writer, versions ...string)
 	return all, nil
 }
 
-// withPoints returns a copy of versions in which a binary with gofail points replaces the
-// built-in etcd, which has none. The binary is built like those of other versions.
-func withPoints(ctx context.Context, cache string, versions map[string]string) (map[string]string, error) {
-	dir, err := image.EtcdWithPoints(ctx, cache, machine.EmbeddedVersion(), runtime.GOARCH, nil)
+// withPoints returns a copy of versions in which one version has a binary with failpoints. An
+// empty version is the built-in one.
+func withPoints(ctx context.Context, cache string, versions map[string]string, version string) (map[string]string, error) {
+	version = cmp.Or(version, machine.EmbeddedVersion())
+	dir, err := image.EtcdWithPoints(ctx, cache, version, runtime.GOARCH, nil)
 	if err != nil {
 		return nil, err
 	}
 	all := maps.Clone(versions)
-	all[machine.EmbeddedVersion()] = filepath.Join(dir, "etcd")
+	all[version] = filepath.Join(dir, "etcd")
 	return all, nil
 }

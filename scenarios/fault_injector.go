@@ -73,7 +73,7 @@ func (s *executor) newInjector(strikes []Strike, subject string, seed int64) (*i
 	}
 	k.env = &fault.Ground{
 		Lab: s.rig.backend, Kind: s.rig.backend.Kind(), Here: s.rig.here, Journal: journal, Random: rand.New(rand.NewPCG(uint64(seed), 1)),
-		Acked: s.heard, Clients: s.restarted(), PKI: s.rig.pki(), Beside: filepath.Dir(s.rig.Inventory()), Images: s.dir.path("kept"),
+		Acked: s.heard, Clients: s.restarted(), PKI: s.rig.pki(), Beside: filepath.Dir(s.rig.Inventory()), Group: s.rig.Group, Images: s.dir.path("kept"),
 		Cast: fault.Troupe{
 			// Dial lazily, because the client certificate exists only after the cluster is
 			// created.
@@ -321,7 +321,7 @@ func (k *injector) faults() (all []check.Fault) {
 		}
 		kind := p.Fault.Kind()
 		injected, mended := p.wound.Gone()
-		damage := strings.HasPrefix(kind, "truncate") || strings.HasPrefix(kind, "flip") || kind == "corruption"
+		damage := strings.HasPrefix(kind, "truncate") || strings.HasPrefix(kind, "flip") || kind == "corruption" || fault.DamageKind(kind).Halts()
 		if damage {
 			mended = p.over
 		}

@@ -68,11 +68,12 @@ func asStrings[S ~string](all []S) (words []string) {
 
 func faultKinds() []faultKind {
 	roles, files := asStrings(fault.Roles()), []string{"wal", "db"}
-	return []faultKind{
+	all := []faultKind{
 		{name: "kill", help: "SIGKILL to etcd; systemd starts it again", momentary: true, build: onRole(fault.Kill)},
 		{name: "crash", help: "SIGKILL to etcd, which stays down", build: onRole(fault.Crash)},
 		{name: "pause", help: "SIGSTOP to etcd", build: onRole(fault.Pause)},
 		{name: "power-off", help: "switches the host off", build: onRole(fault.PowerOff)},
+		{name: "reboot", help: "switches the host off and on", momentary: true, build: onRole(fault.PowerCycle)},
 		{name: "power-loss", help: "reboots the host; unsynced data is lost", momentary: true, build: onRole(fault.PowerLoss)},
 		{name: "isolate", help: "partitions it from the other members", build: onRole(fault.Isolate)},
 		{name: "cut", help: "cuts its link to ROLE", value: "ROLE", choices: roles, build: towards(fault.Cut)},
@@ -100,6 +101,10 @@ func faultKinds() []faultKind {
 		{name: "kill-operator", help: "SIGKILL to etcdrill, or to the script", onProcess: true, momentary: true, build: alone(fault.KillOperator)},
 		{name: "lose-reply", help: "loses etcd's reply to the step's change", onProcess: true, momentary: true, at: sop.Recorded, build: alone(fault.LoseReply)},
 	}
+	for _, k := range fault.DamageKinds() {
+		all = append(all, faultKind{name: string(k), help: k.Help(), momentary: true, build: func(who fault.Role, _ faultValue) fault.Fault { return fault.Damage(k, who) }})
+	}
+	return all
 }
 
 const faultSyntax = "NAME[=VALUE][:TARGET][@STEP[#N][*COUNT]][+DURATION]"
@@ -274,4 +279,8 @@ func FaultList() string {
 }
 
 // needsDisks reports whether a fault needs a lab whose disks can fail.
-func needsDisks(f fault.Fault) bool { return f.Band() == fault.Disk }
+func needsDisks(f fault.Fault) bool { return f.Band() == fault.Disk && !isDamage(f) }
+
+func isDamage(f fault.Fault) bool {
+	return slices.Contains(fault.DamageKinds(), fault.DamageKind(f.Kind()))
+}

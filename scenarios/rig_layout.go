@@ -84,14 +84,15 @@ func (r *Rig) plainHTTP() bool { return r.layout != nil && !r.layout.TLS() }
 // paths returns where the member on a host has its data and its certificates.
 func (r *Rig) paths(name string) fault.Paths {
 	h, ok := r.layout.Host(name)
-	switch {
-	case !ok:
-		return fault.Paths{DataDir: cmp.Or(r.twinned().dataDirs[name], config.DefaultDataDir), CA: config.CAPath, Cert: config.ServerCertPath, Key: config.ServerKeyPath}
-	case r.plainHTTP():
-		return fault.Paths{DataDir: r.layout.DataDir}
+	if !ok {
+		return fault.Paths{DataDir: cmp.Or(r.twinned().dataDirs[name], config.DefaultDataDir), CA: config.CAPath, Cert: config.ServerCertPath, Key: config.ServerKeyPath, Conf: r.confPath()}
 	}
-	pair := r.layout.Pairs[0]
-	return fault.Paths{DataDir: r.layout.DataDir, CA: r.layout.CA, Cert: h.Expand(pair.Cert), Key: h.Expand(pair.Key)}
+	p := fault.Paths{DataDir: r.layout.DataDir, Conf: r.confPath(), Listed: h.Listed}
+	if !r.plainHTTP() {
+		pair := r.layout.Pairs[0]
+		p.CA, p.Cert, p.Key = r.layout.CA, h.Expand(pair.Cert), h.Expand(pair.Key)
+	}
+	return p
 }
 
 func (r *Rig) dataDir(name string) string { return r.paths(name).DataDir }

@@ -52,6 +52,8 @@ type SuiteSpec struct {
 	Shrink   bool // minimize failing scenarios and print them
 	// Strict makes a scenario fail if it has a warning or is skipped.
 	Strict bool
+	// Etcd, if not empty, replaces the etcd version at the start of each scenario.
+	Etcd string
 	// ShowCoverage prints the coverage table even for three runs or fewer.
 	ShowCoverage bool
 	// Prefix precedes the target name in the commands that the report suggests.
@@ -328,7 +330,7 @@ func (spec SuiteSpec) lacks(ctx context.Context, sc Scenario) error {
 	}
 	etcds, err := Etcds(ctx, spec.Cache, io.Discard, sc.versions()...)
 	if err == nil && sc.Start.Points {
-		_, err = withPoints(ctx, spec.Cache, etcds)
+		_, err = withPoints(ctx, spec.Cache, etcds, sc.Start.Etcd)
 	}
 	return err
 }

@@ -64,7 +64,7 @@ func (r Result) rerun(prefix string) string {
 	if file := r.Scenario.file; file != "" {
 		what = command.Quoted(file)
 	}
-	again := fmt.Sprintf("%sscenario:run %s%s -seed=%d%s", prefix, what, r.Scenario.inventoryFlag, r.Seed, r.lab)
+	again := fmt.Sprintf("%sscenario:run %s%s -seed=%d%s", prefix, what, r.Scenario.inventoryFlag+r.Scenario.etcdFlag, r.Seed, r.lab)
 	if r.failsOnlyStrictly() {
 		again += " -strict"
 	}

@@ -80,6 +80,7 @@ type Scenario struct {
 
 	inventoryPath string  // of Start.Inventory, as the user wrote it
 	inventoryFlag string  // what its command line needs for that inventory, after a space
+	etcdFlag      string  // likewise for a version that replaces its own
 	renamed       hostMap // if it was moved to a twin
 	unfit         string  // why it is skipped
 }

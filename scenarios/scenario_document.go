@@ -26,6 +26,9 @@ func documentOf(sc Scenario) (document, error) {
 		return nil, fmt.Errorf("%s has changed since it was read", sc.file)
 	}
 	d := document(plainNode(roots[0]).Content).withText("name", sc.Name).withText("dir", sc.Dir)
+	if sc.etcdFlag != "" {
+		d = d.withText("etcd", sc.Start.Etcd)
+	}
 	if sc.Start.Inventory == nil {
 		return d, nil
 	}

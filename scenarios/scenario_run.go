@@ -133,7 +133,7 @@ func Play(ctx context.Context, sc Scenario, spec PlaySpec) Result {
 		return end(Infra, "%v", err)
 	}
 	if sc.Start.Points && spec.Stand == nil {
-		if versions, err = withPoints(ctx, spec.Cache, versions); err != nil {
+		if versions, err = withPoints(ctx, spec.Cache, versions, sc.Start.Etcd); err != nil {
 			return end(Infra, "%v", err)
 		}
 	}

@@ -82,7 +82,24 @@ func (spec SuiteSpec) pick(ctx context.Context) (picked []Scenario, ignored []st
 		}
 		picked = append(picked, sc)
 	}
-	return picked, ignored, nil
+	return picked, ignored, spec.setVersion(picked)
+}
+
+// setVersion applies spec.Etcd.
+func (spec SuiteSpec) setVersion(all []Scenario) error {
+	if spec.Etcd == "" {
+		return nil
+	}
+	if !labHas(spec.Etcd) {
+		return usageError{fmt.Errorf("-etcd: labs have no etcd %s; use a release from 3.5.0 on, such as 3.5.21", spec.Etcd)}
+	}
+	for i := range all {
+		if all[i].Start.from != nil {
+			return usageError{fmt.Errorf("-etcd: %s takes its versions from a capture; edit them there", all[i].file)}
+		}
+		all[i].Start.Etcd, all[i].etcdFlag = spec.Etcd, " -etcd="+spec.Etcd
+	}
+	return nil
 }
 
 func (spec SuiteSpec) inventories() *inventories {

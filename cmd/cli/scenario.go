@@ -79,7 +79,7 @@ func (p Program) userSuiteSpec(c command.Call) (scenarios.SuiteSpec, error) {
 		return spec, err
 	}
 	spec.Inventory, spec.Group, spec.UnusedInventory = c.Text("inventory"), os.Getenv(envCluster), os.Getenv(envInventory)
-	spec.Markdown, spec.Strict = c.Text("markdown"), c.Bool("strict")
+	spec.Markdown, spec.Strict, spec.Etcd = c.Text("markdown"), c.Bool("strict"), c.Text("etcd")
 	spec.Source = &scenarios.SuiteSource{ReadInventory: p.scenarioInventory}
 	if spec.Group != "" {
 		spec.Prefix = envCluster + "=" + command.Quoted(spec.Group) + " " + spec.Prefix

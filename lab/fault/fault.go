@@ -84,6 +84,7 @@ type Ground struct {
 	Target string
 	// Beside is the directory on the admin host that contains the inventory.
 	Beside string
+	Group  string // the etcd group of that inventory; empty if it has only one
 	// Disks is set if the lab was created with support for disk faults. Points is set if its
 	// members were built with gofail failpoints.
 	Disks, Points bool
@@ -266,7 +267,7 @@ func (w *Wound) Heal(ctx context.Context) error {
 		return fmt.Errorf("heal %s: %w", w.Fault, err)
 	}
 	w.healed, w.Mended = true, w.ground.now()
-	if w.harm.Passing && w.harm.Remedy.Empty() && w.Fault.Band() == Disk {
+	if _, lasting := w.Fault.(*lastingDamage); lasting || w.harm.Passing && w.harm.Remedy.Empty() && w.Fault.Band() == Disk {
 		w.Mended = time.Time{} // the damage is permanent
 	}
 	return w.ground.Journal.healed(w.id, w.ground.now())

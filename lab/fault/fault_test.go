@@ -43,6 +43,7 @@ func all() []Fault {
 		Expired(Follower), WrongCA(Follower), ClockOff(Follower, time.Second), EnableAuth(),
 		MovePeer(Follower), ChangePassword(), Demote("deputy"),
 		TearJournal(), BlockJournal(), ForgetJournal(), RememberOther("etcd"), LoseCA(), EditInventory("a", "b"),
+		Damage("wipe", Leader, "10.10.10.12"),
 	}
 }
 

@@ -8,12 +8,18 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
-// Paths says where a member has its files. Without TLS, only DataDir is set.
-type Paths struct{ DataDir, CA, Cert, Key string }
+// Paths says where a member has its files.
+type Paths struct {
+	DataDir       string
+	CA, Cert, Key string // empty without TLS
+	WALDir        string // empty if the WAL is in DataDir
+	Conf          string // the file with the member's settings, which may be the unit
+	Listed        string // the name of the host in the inventory; empty for its address
+}
 
 func (g *Ground) paths(host string) Paths {
 	if g.Layout == nil {
-		return Paths{config.DefaultDataDir, config.CAPath, config.ServerCertPath, config.ServerKeyPath}
+		return Paths{DataDir: config.DefaultDataDir, CA: config.CAPath, Cert: config.ServerCertPath, Key: config.ServerKeyPath, Conf: config.ConfPath}
 	}
 	return g.Layout(host)
 }

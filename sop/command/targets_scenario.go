@@ -16,6 +16,7 @@ func scenarioTargets() []Target {
 			text("inventory").about("run on a twin of this inventory, except for files that name their own"),
 			text("markdown").about("write a summary to this file as Markdown"),
 			boolean("strict").addedIn(3).about("fail a scenario that has a warning or is skipped"),
+			text("etcd").addedIn(3).about("start with this etcd version, in place of the one that each scenario names"),
 		).arg("PATTERN", "a file, a directory, a tier, a suite, or a name with * in it; several with commas").alone(),
 		target("scenario:explore", "searches for the faults under which a scenario's command or script harms the cluster",
 			duration("budget").about("how long to try faults (5m)"),

@@ -154,24 +154,27 @@ func kept(ctx context.Context, cache, name, what string, log io.Writer, build fu
 	return dir, nil
 }
 
-func build(ctx context.Context, work, version, arch string, log io.Writer) error {
+// prepareModule writes the complete go.mod and go.sum of a version into work.
+func prepareModule(ctx context.Context, work, version, arch string, log io.Writer) error {
 	mod, sum, err := module(version)
 	if err != nil {
 		return err
 	}
-	if err := writeModule(work, mod, sum); err != nil {
+	if err := writeModule(work, mod, sum); err != nil || sum != nil {
 		return err
 	}
-	if sum == nil {
-		// The release's own go.mod files fix the versions of all dependencies.
-		fmt.Fprintf(log, "  downloading the Go modules of etcd %s\n", version)
-		_, err := goCommand(ctx, work, arch, "list", "-mod=mod", "-deps", "tool")
-		if _, ran := errors.AsType[*exec.ExitError](err); ran && ctx.Err() == nil {
-			return fmt.Errorf("%w: check that the release exists and that Go can download modules, or name your own binary in ETCDRILL_ETCD: %w", ErrVersion, err)
-		}
-		if err != nil {
-			return err
-		}
+	// The release's own go.mod files fix the versions of all dependencies.
+	fmt.Fprintf(log, "  downloading the Go modules of etcd %s\n", version)
+	_, err = goCommand(ctx, work, arch, "list", "-mod=mod", "-deps", "tool")
+	if _, ran := errors.AsType[*exec.ExitError](err); ran && ctx.Err() == nil {
+		return fmt.Errorf("%w: check that the release exists and that Go can download modules, or name your own binary in ETCDRILL_ETCD: %w", ErrVersion, err)
+	}
+	return err
+}
+
+func build(ctx context.Context, work, version, arch string, log io.Writer) error {
+	if err := prepareModule(ctx, work, version, arch, log); err != nil {
+		return err
 	}
 	for i, name := range slices.Sorted(maps.Keys(programs())) {
 		fmt.Fprintf(log, "  compiling %s (%d of %d)\n", name, i+1, len(programs()))

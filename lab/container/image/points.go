@@ -36,12 +36,13 @@ func EtcdWithPoints(ctx context.Context, cache, version, arch string, log io.Wri
 }
 
 func buildWithPoints(ctx context.Context, work, version, arch string) error {
-	mod, sum, err := module(version)
-	if err != nil {
+	// Write the unmodified module first, to locate etcd's source.
+	if err := prepareModule(ctx, work, version, arch, io.Discard); err != nil {
 		return err
 	}
-	// Write the unmodified module first, to locate etcd's source.
-	if err := writeModule(work, mod, sum); err != nil {
+	mod, errMod := os.ReadFile(filepath.Join(work, "go.mod"))
+	sum, errSum := os.ReadFile(filepath.Join(work, "go.sum"))
+	if err := errors.Join(errMod, errSum); err != nil {
 		return err
 	}
 	said, err := goCommand(ctx, work, arch, "list", "-mod=readonly", "-m", "-json", serverModule)
@@ -74,7 +75,7 @@ func buildWithPoints(ctx context.Context, work, version, arch string) error {
 		return err
 	}
 	tool := filepath.Join(work, "gofail")
-	if _, err := goCommand(ctx, work, runtime.GOARCH, "build", "-mod=readonly", "-o", tool, gofailModule); err != nil {
+	if _, err := goCommand(ctx, work, runtime.GOARCH, "build", "-mod=mod", "-o", tool, gofailModule); err != nil {
 		return err
 	}
 	if _, err := command(ctx, work, nil, tool, append([]string{"enable"}, with...)...); err != nil {

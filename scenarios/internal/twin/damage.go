@@ -1,12 +1,10 @@
 package twin
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -52,22 +50,27 @@ func (t *Twin) inOrderOfFailure() []capture.Host {
 	return voters
 }
 
+// inject injects a fault whose subject is a host.
+func (b *builder) inject(ctx context.Context, h capture.Host, f fault.Fault) error {
+	address, in := b.lab.Here(h.Address), h.Installation
+	_, err := fault.Strike(ctx, &fault.Ground{
+		Lab:    b.lab.Lab,
+		Layout: func(string) fault.Paths { return fault.Paths{DataDir: in.DataDir, WALDir: in.WALDir} },
+		Cast: fault.Troupe{
+			Dial:    func(ctx context.Context, url string) (workload.Etcd, error) { return b.lab.Dial(ctx, url, b.login) },
+			URL:     func(string) (string, error) { return b.lab.Here(in.ClientURL), nil },
+			Members: func() []string { return []string{address} }, Subject: address,
+		},
+	}, f)
+	return err
+}
+
 func (b *builder) corrupt(ctx context.Context) error {
 	for _, h := range b.where(func(h capture.Host) bool { return h.Data == capture.Corrupt && h.Member != nil && founds(h) }) {
-		address := b.lab.Here(h.Address)
-		g := &fault.Ground{Lab: b.lab.Lab, Layout: func(string) fault.Paths { return fault.Paths{DataDir: h.Installation.DataDir} }, Cast: fault.Troupe{
-			Dial:    func(ctx context.Context, url string) (workload.Etcd, error) { return b.lab.Dial(ctx, url, b.login) },
-			URL:     func(string) (string, error) { return b.lab.Here(h.Installation.ClientURL), nil },
-			Members: func() []string { return []string{address} }, Subject: address,
-		}}
-		f := fault.Corrupt(fault.Subject)
-		if f.Probe(g) != nil {
+		err := b.inject(ctx, h, fault.Corrupt(fault.Subject))
+		if errors.Is(err, errors.ErrUnsupported) {
 			b.note("the corrupt data on %s: this kind of lab cannot change a database", h.Name)
 			continue
-		}
-		harm, err := f.Plan(ctx, g)
-		if err == nil {
-			err = harm.Do(ctx)
 		}
 		if err == nil {
 			err = b.ask(ctx, func(ctx context.Context, c *clientv3.Client) error { // it would block the next phases
@@ -185,20 +188,9 @@ func (b *builder) damageData(ctx context.Context, h capture.Host) error {
 			return b.do(ctx, h, wipe...)
 		}
 	case capture.DamagedDatabase:
-		return b.edit(ctx, h, path.Join(in.DataDir, "member/snap/db"), func(db []byte) []byte {
-			copy(db, bytes.Repeat([]byte{'X'}, 8192)) // both meta pages
-			return db
-		})
+		return b.inject(ctx, h, fault.Damage("damage-db", fault.Subject))
 	case capture.DamagedWAL:
-		return b.edit(ctx, h, path.Join(cmp.Or(config.LogIn(in.WALDir), path.Join(in.DataDir, "member/wal")), "*.wal"), func(wal []byte) []byte {
-			// The byte is inside an entry, because etcd repairs a wrong length by cutting the log.
-			if i := max(bytes.Index(wal, []byte(prefix)), bytes.Index(wal, []byte("peerURLs"))); i >= 0 {
-				wal[i] ^= 0xff
-			} else {
-				wal[len(bytes.TrimRight(wal, "\x00"))/2] ^= 0xff
-			}
-			return wal
-		})
+		return b.inject(ctx, h, fault.Damage("damage-wal", fault.Subject))
 	case capture.Foreign:
 		s := b.firstSettings(h, []capture.Host{h}, config.StateNew)
 		s["initial-cluster-token"] = "foreign"
@@ -223,25 +215,6 @@ func (b *builder) runAlone(ctx context.Context, h capture.Host, s capture.Settin
 		acts = append(acts, systemctl(host.Stop))
 	}
 	return b.do(ctx, h, acts...)
-}
-
-// edit changes the last file that matches a pattern.
-func (b *builder) edit(ctx context.Context, h capture.Host, pattern string, change func([]byte) []byte) error {
-	facts, err := b.on(h).Look(ctx, host.Question{Globs: []string{pattern}})
-	files := facts.Globs[pattern]
-	if err != nil || len(files) == 0 {
-		return err
-	}
-	var content bytes.Buffer
-	file, user := files[len(files)-1], h.Installation.User
-	if err := b.on(h).Fetch(ctx, file, &content); err != nil {
-		return err
-	}
-	changed := change(content.Bytes())
-	if path.Ext(file) == ".wal" { // most of it is preallocated
-		changed = changed[:min(len(changed), len(bytes.TrimRight(changed, "\x00"))+4096)]
-	}
-	return b.do(ctx, h, host.WriteFile{Path: file, Content: changed, Owner: user, Group: user, Mode: 0o600, Secret: true})
 }
 
 // disconnect does what makes hosts unreachable, and so comes last.
