@@ -226,7 +226,7 @@ func (r invocation) title() string {
 	case r.name != "":
 		return r.name
 	case r.command != "":
-		return r.command
+		return firstLine(r.command)
 	}
 	return strings.Join(r.args, " ")
 }

@@ -15,6 +15,15 @@ import (
 
 func TestExploreExamplesAreValid(t *testing.T) { validFiles(t, SuiteSpec{Pattern: "runbooks/"}) }
 
+func TestEtcdFlagReplacesTheVersion(t *testing.T) {
+	for _, sc := range validFiles(t, SuiteSpec{Pattern: "etcd-bugs/", Etcd: "3.5.35"}) {
+		require.Equal(t, "3.5.35", sc.versions()[0])
+		require.Contains(t, Result{Scenario: sc}.rerun(""), " -etcd=3.5.35")
+	}
+	_, err := SuiteSpec{Pattern: "etcd-bugs/", Etcd: "3.4.0"}.Select(t.Context())
+	require.ErrorContains(t, err, "from 3.5.0 on")
+}
+
 func TestExploreMoments(t *testing.T) {
 	r := Result{Scenario: Scenario{Procedure: "script ./add.sh"}, voters: 3}
 	for i, step := range []sop.StepID{"etcdctl-member-add", "etcdctl-member-add", memberAdded, learnerAdded, "ssh", "ssh", promoted} {

@@ -217,7 +217,7 @@ func (res *SuiteResult) reproduced(count int) string {
 
 // sentence describes a scenario in words.
 func (s Scenario) sentence() string {
-	words := append([]string{s.Procedure}, s.faultWords()...)
+	words := append([]string{firstLine(s.Procedure)}, s.faultWords()...)
 	if len(s.Swarm) > 0 {
 		words = append(words, "random faults chosen by the seed")
 	}

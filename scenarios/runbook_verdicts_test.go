@@ -47,23 +47,26 @@ func runbookCases() []runbookCase {
 	}
 }
 
-// Harmful runbooks fail for the right reason, and correct ones pass.
+// Harmful runbooks fail for the right reason, and correct ones pass. Those that use ssh get the same
+// verdicts on both labs.
 func TestRunbookVerdicts(t *testing.T) {
 	slow(t)
 	scenarios.NeedNamespaces(t)
-	t.Run("embedded", func(t *testing.T) { runRunbooks(t, scenarios.SuiteSpec{Lab: "embedded"}, false) })
-	t.Run("container", func(t *testing.T) {
-		if _, err := container.Answers(t.Context()); err != nil {
-			t.Skip("NOT TESTED: this test needs Docker:", err)
-		}
-		cache, err := os.UserCacheDir()
-		require.NoError(t, err)
-		root, err := os.MkdirTemp("", "runbooks") // sockets need a short path
-		require.NoError(t, err)
-		t.Cleanup(func() { require.NoError(t, os.RemoveAll(root)) })
-		machines := scenarios.MachineSpec{Root: root, Cache: cache + "/etcdrill/images", Path: os.Getenv("PATH")}
-		runRunbooks(t, scenarios.SuiteSpec{Lab: "container", Machines: machines}, true)
-	})
+	for _, ssh := range []bool{false, true} {
+		t.Run(map[bool]string{false: "embedded", true: "embedded-ssh"}[ssh], func(t *testing.T) { runRunbooks(t, scenarios.SuiteSpec{Lab: "embedded"}, ssh) })
+	}
+	t.Run("container", func(t *testing.T) { runRunbooks(t, containerSuite(t), true) })
+}
+
+// containerSuite selects the container lab, or skips the test.
+func containerSuite(t *testing.T) scenarios.SuiteSpec {
+	if _, err := container.Answers(t.Context()); err != nil {
+		t.Skip("NOT TESTED: this test needs Docker:", err)
+	}
+	root, err := os.MkdirTemp("", "runbooks") // sockets need a short path
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, os.RemoveAll(root)) })
+	return scenarios.SuiteSpec{Lab: "container", Machines: scenarios.MachineSpec{Root: root, Cache: etcdCache(t), Path: os.Getenv("PATH")}}
 }
 
 // runRunbooks runs the cases that need ssh, or the others.

@@ -49,6 +49,7 @@ jobs:
       matrix:
         test:
           - ./scenarios -run TestSimulation -sim.seed=${{ github.run_id }} -sim.seeds=30 # incidents, on real etcd
+          - ./scenarios -run TestKnownEtcdBugs -etcd-bugs # docs/etcd-bugs.md
           - ./lab/embedded -run TestSurvivesKills -rounds=100 # labs, killed at any moment
           - ./sop -exhaustive # every kill point, on fakes
           - ./sop -run TestSimulation -sim.seed=${{ github.run_id }}0000 -sim.seeds=3000 # incidents, on fakes

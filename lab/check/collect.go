@@ -100,6 +100,8 @@ type asked struct {
 	view    *View
 	etcd    workload.Etcd
 	timeout time.Duration
+	// endRevision is that of the write that marks the end of the log; 0 if progress notifications do.
+	endRevision int64
 }
 
 func each(members []*asked, do func(*asked)) {
@@ -196,6 +198,12 @@ func logOf(ctx context.Context, members []*asked, h *workload.History) (*Log, st
 	why := "no voter answered"
 	for _, m := range voters {
 		l := &Log{Endpoint: m.view.Endpoint, From: h.StartRevision + 1, To: to}
+		if h.EarlyProgress() {
+			if err := m.markEnd(ctx, h.Prefix); err != nil {
+				why = fmt.Sprintf("member at %s: mark the end of the log: %v", m.view.Endpoint, err)
+				continue
+			}
+		}
 		err := m.log(ctx, h.Prefix, l)
 		if compacted := (compactedError{}); errors.As(err, &compacted) {
 			l.From, l.Events = compacted.revision+1, nil
@@ -207,6 +215,19 @@ func logOf(ctx context.Context, members []*asked, h *workload.History) (*Log, st
 		why = fmt.Sprintf("member at %s: %v", m.view.Endpoint, err)
 	}
 	return nil, why
+}
+
+// endKey is the first key after those with a prefix.
+func endKey(prefix string) string { return clientv3.GetPrefixRangeEnd(prefix) }
+
+func (m *asked) markEnd(ctx context.Context, prefix string) error {
+	ctx, stop := context.WithTimeout(ctx, m.timeout)
+	defer stop()
+	r, err := m.etcd.Put(ctx, endKey(prefix), "")
+	if err == nil {
+		m.endRevision = r.Header.Revision
+	}
+	return err
 }
 
 // compactedError indicates that a watch requested a compacted revision.
@@ -277,7 +298,11 @@ func (m *asked) part(ctx context.Context, prefix string, number int, p *part) er
 	defer cancel()
 	silence := time.NewTimer(m.timeout)
 	defer silence.Stop()
-	responses := m.etcd.Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithRev(p.from), clientv3.WithCreatedNotify())
+	keys := clientv3.WithPrefix()
+	if m.endRevision > 0 {
+		keys = clientv3.WithRange(endKey(prefix) + "\x00")
+	}
+	responses := m.etcd.Watch(ctx, prefix, keys, clientv3.WithRev(p.from), clientv3.WithCreatedNotify())
 	asking := time.NewTicker(settleEvery)
 	defer asking.Stop()
 	for {
@@ -306,13 +331,16 @@ func (m *asked) part(ctx context.Context, prefix string, number int, p *part) er
 				silence.Reset(m.timeout)
 			}
 			for _, x := range r.Events {
-				if x.Kv.ModRevision > p.to { // in a later part, or past the end of the log
+				if x.Kv.ModRevision > p.to || x.Kv.ModRevision == m.endRevision { // in a later part, or past the end of the log
 					return nil
+				}
+				if string(x.Kv.Key) == endKey(prefix) { // from an earlier call
+					continue
 				}
 				p.events = append(p.events, workload.Event{Key: string(x.Kv.Key), Deleted: x.Type == clientv3.EventTypeDelete,
 					Value: string(x.Kv.Value), ModRevision: x.Kv.ModRevision, Lease: x.Kv.Lease})
 			}
-			if r.IsProgressNotify() && r.Header.Revision >= p.to {
+			if r.IsProgressNotify() && m.endRevision == 0 && r.Header.Revision >= p.to {
 				return nil
 			}
 		}
@@ -329,17 +357,20 @@ func hash(ctx context.Context, members []*asked) {
 	for range hashRounds {
 		var revision int64
 		first := voters[0]
-		ok := first.askHash(ctx, "write "+HashKey, func(ctx context.Context) error {
-			r, err := first.etcd.Put(ctx, HashKey, "compacted")
-			if err == nil {
-				revision = r.Header.Revision
-			}
-			return err
-		}) && first.askHash(ctx, "compact", func(ctx context.Context) error {
+		write := func() bool {
+			return first.askHash(ctx, "write "+HashKey, func(ctx context.Context) error {
+				r, err := first.etcd.Put(ctx, HashKey, "compacted")
+				if err == nil {
+					revision = r.Header.Revision
+				}
+				return err
+			})
+		}
+		ok := write() && first.askHash(ctx, "compact", func(ctx context.Context) error {
 			_, err := first.etcd.Compact(ctx, revision, clientv3.WithCompactPhysical())
 			return err
 		})
-		if !ok {
+		if !ok || slices.ContainsFunc(voters, (*asked).hashesOnlyLaterRevisions) && !write() {
 			return
 		}
 		each(voters, func(m *asked) { m.hash(ctx, revision) })
@@ -352,6 +383,11 @@ func hash(ctx context.Context, members []*asked) {
 			return
 		}
 	}
+}
+
+// hashesOnlyLaterRevisions reports whether the member runs an etcd that keeps no hash of a compaction.
+func (m *asked) hashesOnlyLaterRevisions() bool {
+	return slices.Contains([]string{"3.5.0", "3.5.1", "3.5.2", "3.5.3", "3.5.4"}, m.view.Version)
 }
 
 // hash waits until the member has compacted and thereby cached the hash. A cached hash covers

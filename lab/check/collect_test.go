@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stretchr/testify/assert"
@@ -194,6 +195,40 @@ func TestCollectIsChecked(t *testing.T) {
 
 // Collect reads a long event log in parts. The result has every event once and in order. After
 // a compaction it has the remaining events.
+// earlyProgress answers a progress request at once, as etcd before 3.5.13 does.
+type earlyProgress struct{ workload.Etcd }
+
+func (e earlyProgress) Watch(ctx context.Context, key string, opts ...clientv3.OpOption) clientv3.WatchChan {
+	responses := make(chan clientv3.WatchResponse, 1)
+	responses <- clientv3.WatchResponse{Header: &etcdserverpb.ResponseHeader{Revision: 1 << 40}}
+	go func() {
+		for r := range e.Etcd.Watch(ctx, key, opts...) {
+			select {
+			case responses <- r:
+			case <-ctx.Done():
+			}
+		}
+	}()
+	return responses
+}
+
+func TestLogDoesNotRelyOnEarlyProgress(t *testing.T) {
+	c := startCluster(t, 1)
+	etcd := dial(t, c.Endpoints()[0])
+	h := &workload.History{Header: workload.Header{Prefix: prefix, StartRevision: 1, Etcd: map[string]string{"": "3.5.5"}}}
+	for want := 1; want <= 2; want++ {
+		_, err := etcd.Put(t.Context(), prefix+"key", "value")
+		require.NoError(t, err)
+		e, err := check.Collect(t.Context(), check.Query{Endpoints: c.Endpoints(), History: h, Log: true, Timeout: patience, Dial: func(ctx context.Context, endpoint string) (workload.Etcd, error) {
+			etcd, err := workload.Dialer{}.Dial(ctx, endpoint)
+			return earlyProgress{etcd}, err
+		}})
+		require.NoError(t, err)
+		require.Empty(t, e.LogErr)
+		require.Len(t, e.Log.Events, want)
+	}
+}
+
 func TestLogIsWholeAcrossItsParts(t *testing.T) {
 	c := startCluster(t, 1)
 	client := dial(t, c.Endpoint(0))

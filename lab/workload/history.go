@@ -284,6 +284,18 @@ type Header struct {
 	Profile *Profile `json:"profile,omitempty"`
 }
 
+// EarlyProgress reports whether a member runs an etcd before 3.5.13. Its watch progress
+// notifications can overtake events or stay away (etcd issues 15220 and 17507), so they prove nothing.
+func (h Header) EarlyProgress() bool {
+	for _, version := range h.Etcd {
+		var patch int
+		if _, err := fmt.Sscanf(version, "3.5.%d", &patch); err == nil && patch < 13 {
+			return true
+		}
+	}
+	return false
+}
+
 // A History is everything that the clients of a load observed, roughly in the order of the
 // replies. Calls that have no reply because the load was killed come last, with an unknown
 // outcome.

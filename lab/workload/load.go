@@ -78,6 +78,8 @@ type Load struct {
 	newest   atomic.Int64
 	arrivals chan struct{} // requests of an open loop; nil in a closed loop
 
+	earlyProgress bool // see Header.EarlyProgress
+
 	mu      sync.Mutex
 	chosen  []string // set by UseEndpoints; nil means spec.Endpoints
 	last    []string // the last non-empty result of spec.Endpoints
@@ -135,6 +137,7 @@ func Start(ctx context.Context, spec Spec, log *Log) (*Load, error) {
 		return nil, errors.Join(fmt.Errorf("start load: %w", err), closing)
 	}
 	log.header(h)
+	l.earlyProgress = h.EarlyProgress()
 	go func() {
 		defer close(l.flushed)
 		log.flushUntil(l.unflush)

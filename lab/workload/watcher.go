@@ -178,7 +178,7 @@ func (w *watcher) take(r clientv3.WatchResponse) {
 		close(w.started)
 	}
 	switch {
-	case r.IsProgressNotify():
+	case r.IsProgressNotify() && !w.load.earlyProgress:
 		w.note(Notice{Kind: Progress, Revision: r.Header.Revision})
 		w.next = max(w.next, r.Header.Revision+1)
 	case len(r.Events) > 0:
