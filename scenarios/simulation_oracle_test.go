@@ -1,7 +1,6 @@
 package scenarios
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 	bolt "go.etcd.io/bbolt"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/server/v3/storage/wal"
+	"go.uber.org/zap"
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -224,11 +225,8 @@ func (s *simulation) unsound() error {
 				return fmt.Errorf("%s would not restart: %w", h, err)
 			}
 		}
-		segments, _ := filepath.Glob(s.dataFile(h, "wal/*.wal"))
-		for _, file := range segments {
-			if content, _ := os.ReadFile(file); bytes.Contains(content, []byte("X"+simPrefix[1:])) { // see damageWAL
-				return fmt.Errorf("%s would not restart: its WAL is damaged", h)
-			}
+		if _, err := wal.ValidSnapshotEntries(zap.NewNop(), s.dataFile(h, "wal")); err != nil {
+			return fmt.Errorf("%s would not restart: %w", h, err)
 		}
 	}
 	return nil

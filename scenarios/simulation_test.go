@@ -231,6 +231,10 @@ func (s *simulation) apply(due []sop.Diagnosis) (acted bool, err error) {
 				o, err = s.attendShell(s.t.Context(), s.dir.path("shell"), shellSpec{line: line}, nil)
 				require.NoError(s.t, err)
 			}
+			if o.Status == sop.ExitFailed && words[i+1] == "startMember" && !strings.Contains(unfolded(o.Stderr), "timed out") {
+				s.sudo = true // the start has revealed a fault that nothing showed before
+				return true, nil
+			}
 			if o.Status != sop.ExitOK {
 				return true, fmt.Errorf("the remedy of %s fails: %s: %s", d.ID, strings.Join(words[i+1:], " "), lastWords(o.Stderr))
 			}

@@ -212,6 +212,9 @@ func notOnDisk(v View) (all []finding) {
 				own = serving
 			}
 			f.remedy, f.loses = restoringFrom(v, own, "data-not-on-disk"), "writes between the snapshot and the restore, so stop the clients first"
+			if more := unconfirmedLoss(v); more != "" {
+				f.loses += "; also " + more
+			}
 		}
 		all = append(all, f)
 	}

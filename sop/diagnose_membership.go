@@ -241,7 +241,7 @@ func membersNotInInventory(v View) (all []finding) {
 		switch {
 		case v.Alive(m) && sameHash().Holds(v) != nil: // addMember would refuse, and the repair needs its host
 			f.manual += " Otherwise add " + s.host + " to the inventory."
-		case !v.Alive(m) && v.Linear && !v.Votes().HasQuorum():
+		case !v.Alive(m) && v.Linear && (!v.Votes().HasQuorum() || slices.ContainsFunc(v.Looks, func(l Look) bool { return l.Leader == m.ID })):
 			f.message += ", and does not answer"
 			f.manual = "It may be part of the quorum that serves. Repair the network between the admin host and " + s.host + ", and add " + s.host + " to the inventory."
 		case v.Alive(m) && v.addressable(m):
@@ -292,9 +292,7 @@ func hostsNotMembers(v View) (all []finding) {
 			f.message, f.manual, f.remedy = f.message+": it serves cluster "+ID(s.owner.Cluster), "Remove it from "+v.Inventory.Path+".", nil
 		case s.data == dataRemoved:
 			f.message += fmt.Sprintf(": its member %s has been permanently removed", ID(s.owner.Member))
-			if len(v.Voters()) == 1 { // as after force-new-cluster
-				f.loses = "any writes that the only voter has lost, since no other voter confirms its data; the data on " + hostList(outside) + " is set aside"
-			}
+			f.loses = unconfirmedLoss(v)
 		case s.data == dataForeign:
 			f.message, f.loses = f.message+": it has data of cluster "+ID(s.owner.Cluster), "nothing of this cluster; the other cluster's data on "+s.host+" is set aside"
 		}
@@ -305,6 +303,16 @@ func hostsNotMembers(v View) (all []finding) {
 		all = append(all, f)
 	}
 	return all
+}
+
+// unconfirmedLoss says what is lost with the data of removed members, if only one voter is left, as
+// after force-new-cluster.
+func unconfirmedLoss(v View) string {
+	removed := v.statesWhere(func(s memberState) bool { return !s.listed && s.data == dataRemoved })
+	if len(v.Voters()) != 1 || len(removed) == 0 {
+		return ""
+	}
+	return "any writes that the only voter has lost, since no other voter confirms its data; the data on " + hostList(removed) + " is set aside"
 }
 
 // strays are the members that belong to no host of the inventory.

@@ -162,7 +162,7 @@ func (v View) withholdRefused(all []diagnosed) []diagnosed {
 			d.checkChoices(v)
 			first = d.rule.id
 		}
-		if d.rule.id == clusterUnreachable && at < 0 && len(v.strayHosts()) > 0 { // a member there may have removed the others
+		if _, mayRun := runningUnseen(v); d.rule.id == clusterUnreachable && at < 0 && (mayRun > 0 || len(v.strayHosts()) > 0) { // no member may be started
 			first = cmp.Or(first, d.rule.id)
 		}
 		if at < 0 {

@@ -86,7 +86,8 @@ func (v View) outage() (id string, f finding) {
 		return quorumLost, v.revive(voters)
 	case mayRun > 0 && (len(v.LivingVoters())+intact+mayRun >= need || away > 0 || len(v.strayHosts()) > 0):
 		f := finding{message: unseen, manual: "To go on, " + reachUnseen(v) + ". Do not restore a snapshot: the cluster may be serving."}
-		if len(v.strayHosts()) == 0 { // a member outside the inventory may have removed these
+		// A member outside the inventory may have removed these, and a quorum out of sight may overwrite them.
+		if len(v.strayHosts()) == 0 && mayRun < need {
 			f.remedy = v.revive(voters).remedy
 		}
 		return clusterUnreachable, f

@@ -55,6 +55,7 @@ func (s *Site) surveyCopies(ctx context.Context, v View) View {
 	if id, _ := v.outage(); id == splitCluster || id == majorityLost || wentBack(v) != "" ||
 		!v.Exists() && len(v.statesWhere(memberState.waitsForQuorum)) > 0 ||
 		!v.Exists() && id == quorumLost && len(v.strayHosts())+len(v.statesWhere(func(s memberState) bool { return !s.reachable || s.dataLost() })) > 0 ||
+		!v.Exists() && id == quorumLost && len(v.Wanted.Hosts) == 1 || // a voter that was added by hand would leave it no quorum
 		slices.ContainsFunc(found.onHosts, func(c copies.Copy) bool { return c.Cluster == 0 }) {
 		known := v.strayHosts()
 		if s.readDatabases(ctx, v, found); !slices.Equal(known, v.strayHosts()) {

@@ -64,6 +64,11 @@ func (p Plan) guardData(v View) Plan {
 		if kind := traitsOf(s.Act).kind; (kind == ActStopEtcd || kind == ActRestartEtcd) && !e.confirmed && !slices.Contains(e.expelled, name) {
 			p.Warnings = slices.Concat(p.Warnings, restartWarnings(v, name))
 		}
+		if t := traitsOf(s.Act); t.discards != "" && touchesData(v.Spec(name), t.discards) && v.Admin.departing[name] == "" && v.stateOf(name).data == dataRemoved {
+			if loss := unconfirmedLoss(v); loss != "" && !slices.Contains(p.Warnings, "this loses "+loss) {
+				p.Warnings = append(slices.Clip(p.Warnings), "this loses "+loss)
+			}
+		}
 		for _, need := range e.needs(v, s.Act) {
 			if need.Holds(v) != nil && !(reconfigured[name] && need.Name == hasItsData(name).Name) {
 				p.Needs = append(slices.Clip(p.Needs), need)

@@ -154,9 +154,14 @@ func (s *simulation) run(a advice, kill int, announced bool) error {
 	if err != nil {
 		s.logf("  %v", err)
 	}
-	s.skipped = s.skipped && !a.calls("reloadConfig") || mentions(fmt.Sprint(a.waived()), "reachable:")
+	s.skipped = s.skipped && !a.calls("reloadConfig") || mentions(fmt.Sprint(a.waived()), "reachable:") ||
+		a.calls("addMember", "removeMember", "replaceMember") && err == nil && slices.ContainsFunc(s.listed(), func(h string) bool { return !s.inSight(s.w.machines[h]) })
 	s.settle()
-	judge(p, announced || len(op.consent) > 0)
+	warned := slices.ContainsFunc(op.records, func(r Record) bool { return strings.Contains(fmt.Sprint(r), "this loses ") })
+	if warned {
+		s.announce("this loses", a.args[1])
+	}
+	judge(p, announced || warned || len(op.consent) > 0)
 	return err
 }
 

@@ -148,6 +148,13 @@ func TestSimulationRegressions(t *testing.T) {
 		"removed from outside the inventory":    "2 pigsty root records; unlist 1; member-remove 0",
 		"a removed member is started":           "2 pigsty root records; member-remove 1; stop 0",
 		"removed by a hidden member":            "3 pigsty root records; hide 2; force-new-cluster 2",
+		"an unconfirmed voter":                  "2 pigsty root records; lose-writes 0; force-new-cluster 0; removeMember 1",
+		"a restore beside removed members":      "4 pigsty root records; force-new-cluster 2 3; rot-wal 2 3; reboot 3",
+		"the hidden leader is not listed":       "3 pigsty root records; hide 2; unlist 2",
+		"a stopped half of two voters":          "1 pigsty root records; member-add; stop 0",
+		"one of two that start crashes":         "3 pigsty records; stop 0 1; partition 2; rot-wal 1",
+		"a hidden quorum is empty":              "4 pigsty new records; reinstall 0 1 2; hide 0 1 2",
+		"reinstalled after it has grown":        "5 yaml new; replaceMember 3 @41; addMember @27; stop 4; delete-config 3; reinstall 0 1 2 3 4",
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := simulateText(t, text, 0)

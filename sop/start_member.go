@@ -2,6 +2,7 @@ package sop
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -136,9 +137,27 @@ func awaitMembers(v View, names []string) Stage {
 			}
 			return nil
 		}
-		stage.Steps = append(stage.Steps, Step{ID: StepWaitMember, Title: "wait until the member answers", Host: h, Until: All(staysUp(h), follows), Patience: Starting, Etcd: true, Sees: &Glimpse{Unit: true}})
+		step := Step{ID: StepWaitMember, Title: "wait until the member answers", Host: h, Until: All(staysUp(h), follows), Patience: Starting, Etcd: true, Sees: &Glimpse{Unit: true}}
+		if !v.Linear && len(names) > 1 {
+			step.Until, step.Sees, step.Also = unlessOneExits(step.Until, names), nil, names
+		}
+		stage.Steps = append(stage.Steps, step)
 	}
 	return stage
+}
+
+// unlessOneExits is c, but reports any of the named members that exits. The others may wait for
+// its vote in vain.
+func unlessOneExits(c Condition, names []string) Condition {
+	return func(v View) error {
+		err := c(v)
+		for _, h := range names {
+			if f, exits := errors.AsType[*Falling](staysUp(h)(v)); exits && err != nil {
+				return f
+			}
+		}
+		return err
+	}
 }
 
 // size is the number of voters. Without any member list it is that of the inventory.

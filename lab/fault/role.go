@@ -135,6 +135,10 @@ func (t Troupe) Hosts(ctx context.Context, g *Ground, r Role) ([]string, error) 
 			hosts = slices.DeleteFunc(append(followers, leader), func(h string) bool { return h == t.Subject || h == g.Target })
 			hosts = hosts[:min(len(hosts), 1)]
 		case Follower:
+			// A voter that was added may not have started yet.
+			if started := slices.DeleteFunc(slices.Clone(followers), func(h string) bool { return h == t.Subject && t.Answers(ctx, h) != nil }); len(started) > 0 {
+				followers = started
+			}
 			if len(followers) > 0 {
 				hosts = []string{followers[g.Random.IntN(len(followers))]}
 			}
