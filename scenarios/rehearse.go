@@ -107,8 +107,8 @@ func Rehearse(ctx context.Context, spec RehearseSpec) (Summary, error) {
 	if err != nil {
 		return Summary{Verdict: Infra, Seed: spec.Seed}, err
 	}
-	if t.captured != nil && kind == containerLab {
-		sh.postgres = t.captured.patroni()
+	if t.captured != nil {
+		sh.postgres = capturedPatroni(&t.captured.Capture)
 	}
 	faultsEnded := sh.ended
 	sh.ended = func(ctx context.Context, s *executor) {

@@ -42,15 +42,7 @@ func TestRehearsalsAgree(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			in := incident.Draw(seed)
-			s, _ := newSimulation(t, in.Cluster)
-			for _, e := range in.Events {
-				if s.write(); e.Kind.IsProcedure() {
-					require.NoError(t, s.procedure(e))
-				} else {
-					s.damage(e)
-				}
-			}
-			s.write()
+			s := simulationAfter(t, in)
 			args := s.randomCommand(rand.New(rand.NewPCG(seed, 1)))
 			t.Logf("%s, then %s", in, strings.Join(args, " "))
 
@@ -71,6 +63,20 @@ func TestRehearsalsAgree(t *testing.T) {
 			}
 		})
 	}
+}
+
+// simulationAfter returns a lab in the state that an incident leaves.
+func simulationAfter(t *testing.T, in incident.Incident) *simulation {
+	s, _ := newSimulation(t, in.Cluster)
+	for _, e := range in.Events {
+		if s.write(); e.Kind.IsProcedure() {
+			require.NoError(t, s.procedure(e))
+		} else {
+			s.damage(e)
+		}
+	}
+	s.write()
+	return s
 }
 
 // randomCommand draws a procedure and its hosts. Half of the time, it is one that status advises.
@@ -185,4 +191,20 @@ func predictionOf(sum Summary) runResult {
 	}
 	journal, _ := readJournal(runDir(sum.Dir).path(journalFile)) // without it, no step agrees
 	return resultOf(Outcome{Status: main.Status, Journal: slices.DeleteFunc(journal, func(r sop.Record) bool { return r.Time.Before(main.Began) })})
+}
+
+// The rehearsal of a remedy measures what it loses, and does not repair production.
+func TestRehearseRemedy(t *testing.T) {
+	SkipIfShort(t)
+	NeedNamespaces(t)
+	t.Parallel()
+	in, err := incident.Parse("3 pigsty root records; stop 0; lose-host 1 2")
+	require.NoError(t, err)
+	s := simulationAfter(t, in)
+	before := s.productionState()
+	sum, printed := s.rehearsal([]string{statusVerb})
+	t.Log(printed)
+	require.Equal(t, Pass, sum.Verdict)
+	require.Regexp(t, `measured on the twin: \d+ of the \d+ generated keys`, printed)
+	require.Equal(t, before, s.productionState())
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/host/ssh"
@@ -80,8 +81,7 @@ func (r *remedy) follow(ctx context.Context, s *executor) error {
 		}
 		switch {
 		case len(due) == 0:
-			r.conclude(s, report, round)
-			return nil
+			return r.conclude(ctx, s, report, round)
 		case round == mostRemedyRounds:
 			return fmt.Errorf("after %d rounds status still reports %s: %s", round, due[0].ID, due[0].Message)
 		}
@@ -160,11 +160,11 @@ func (r *remedy) note(format string, args ...any) {
 }
 
 // conclude describes the healthy cluster that the remedy has left.
-func (r *remedy) conclude(s *executor, end sop.Report, rounds int) {
+func (r *remedy) conclude(ctx context.Context, s *executor, end sop.Report, rounds int) error {
 	s.summary.Checks = append(s.summary.Checks, Finding{Checker: "remedy-works", Verdict: Pass, Reason: "healthy after " + counted(rounds, "round")})
 	if rounds == 0 {
 		r.note("nothing needs action, so there is no remedy to rehearse")
-		return
+		return nil
 	}
 	for _, c := range r.twin.production.Status.Copies {
 		if c.Relation == "reference" && c.Revision > 0 {
@@ -186,7 +186,30 @@ func (r *remedy) conclude(s *executor, end sop.Report, rounds int) {
 	if len(rebuilt) > 0 {
 		r.note("kept: the old data directories of %s, which are set aside and not deleted", strings.Join(slices.Compact(slices.Sorted(slices.Values(rebuilt))), ", "))
 	}
-	if !r.loses {
-		r.note("lost: nothing; status announces no loss of acknowledged writes for any command of the remedy")
+	return r.measureLoss(ctx, s, end.Leader)
+}
+
+// measureLoss counts the keys that the twin had before its failure and does not have now.
+func (r *remedy) measureLoss(ctx context.Context, s *executor, leader string) error {
+	ctx, stop := context.WithTimeout(ctx, 30*time.Second)
+	defer stop()
+	etcd, err := s.rig.member(ctx, s.rig.address(leader))
+	if err != nil {
+		return fmt.Errorf("%w: connect to the twin: %w", errLab, err)
 	}
+	defer etcd.Close()
+	lost, written, err := r.twin.captured.CountLost(ctx, etcd)
+	switch {
+	case err != nil:
+		return fmt.Errorf("%w: count the twin's keys: %w", errLab, err)
+	case r.loses:
+	case lost == 0:
+		r.note("lost: nothing; status announces no loss of acknowledged writes for any command of the remedy")
+	default:
+		s.summary.blame(Unknown, "status announces no loss, but the twin lost %s", counted(lost, "key"))
+	}
+	if written > 0 {
+		r.note("measured on the twin: %d of the %s that it had before the failure are lost", lost, counted(written, "generated key"))
+	}
+	return nil
 }

@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -61,6 +62,9 @@ func (f *scenarioFile) fitPostgres(ctx context.Context) {
 	case start.Blank:
 		f.fail(f.at["postgres"], "Patroni needs an etcd cluster, and this scenario starts without one; remove postgres")
 	default:
+		if start.from != nil && f.at["postgres"].Kind != yaml.MappingNode {
+			f.sc.Start.Postgres = cmp.Or(capturedPatroni(start.from.Capture), start.Postgres)
+		}
 		if t, err := start.twin(ctx); err == nil { // else read reports it
 			f.postgresHosts = postgresHosts(t.inventory, start.group())
 		}

@@ -62,9 +62,9 @@ func (t *capturedTwin) serves() bool {
 // healthy reports whether all members are voters in good order.
 func (t *capturedTwin) healthy() bool { return t.serves() && len(t.Broken()) == 0 }
 
-// patroni returns the captured timing of Patroni, or nil.
-func (t *capturedTwin) patroni() *postgres.Settings {
-	for _, h := range t.Hosts {
+// capturedPatroni returns the captured timing of Patroni, or nil.
+func capturedPatroni(from *capture.Capture) *postgres.Settings {
+	for _, h := range from.Hosts {
 		for _, c := range h.Clients {
 			if p := c.Timing; p != nil {
 				return &postgres.Settings{TTL: int(p.TTL), LoopWait: int(p.LoopWait), RetryTimeout: int(p.RetryTimeout), FailsafeMode: p.Failsafe}

@@ -103,7 +103,7 @@ func (b *builder) takeDown(ctx context.Context) error {
 		if err := b.do(ctx, h, systemctl(host.Stop)); err != nil {
 			return err
 		}
-		if err := b.put(ctx, "missed", min(h.Member.Behind-voters[i+1].Member.Behind, mostWrites), 16); err != nil {
+		if err := b.put(ctx, fmt.Sprint("missed-", i), min(h.Member.Behind-voters[i+1].Member.Behind, mostWrites), 16); err != nil {
 			return err
 		}
 	}

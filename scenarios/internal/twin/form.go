@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -18,6 +19,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/lab/workload"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/capture"
 	"github.com/etcdrill/etcdrill/sop/config"
@@ -156,6 +158,7 @@ func (b *builder) fill(ctx context.Context) error {
 	if err := cmp.Or(b.put(ctx, "data", used/chunk, chunk-4096), b.put(ctx, "unused", (size-used)/chunk, chunk-4096)); err != nil || size-used < chunk {
 		return err
 	}
+	maps.DeleteFunc(b.written, func(key string, _ bool) bool { return strings.HasPrefix(key, prefix+"unused/") })
 	return b.ask(ctx, func(ctx context.Context, c *clientv3.Client) error {
 		r, err := c.Delete(ctx, prefix+"unused/", clientv3.WithPrefix())
 		if err == nil {
@@ -178,12 +181,27 @@ func (b *builder) put(ctx context.Context, name string, n int64, bytes int) erro
 	return b.ask(ctx, func(ctx context.Context, c *clientv3.Client) error {
 		for ; n > 0; n-- {
 			_, _ = rand.Read(value) // it never fails
-			if _, err := c.Put(ctx, fmt.Sprintf("%s%s/%d", prefix, name, n), string(value)); err != nil {
+			key := fmt.Sprintf("%s%s/%d", prefix, name, n)
+			if _, err := c.Put(ctx, key, string(value)); err != nil {
 				return unless(err, rpctypes.ErrNoSpace)
 			}
+			b.written[key] = true
 		}
 		return nil
 	})
+}
+
+// CountLost returns how many of the generated keys a cluster does not have, and how many there were.
+func (t *Twin) CountLost(ctx context.Context, c workload.Etcd) (lost, written int, err error) {
+	r, err := c.Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithKeysOnly())
+	if err != nil {
+		return 0, 0, err
+	}
+	missing := maps.Clone(t.written)
+	for _, kv := range r.Kvs {
+		delete(missing, string(kv.Key))
+	}
+	return len(missing), len(t.written), nil
 }
 
 // add puts a host into the member list. etcd refuses that until the voters have been connected

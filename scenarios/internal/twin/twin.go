@@ -33,12 +33,13 @@ type Twin struct {
 	// Unlike lists what the twin does not reproduce. Build adds to it.
 	Unlike []string
 
-	group *inventory.Group
+	group   *inventory.Group
+	written map[string]bool // the keys that Build has generated and not deleted
 }
 
 // New adds spare hosts to a copy of a capture, and fills in what the capture leaves open.
 func New(c *capture.Capture, spares ...string) (*Twin, error) {
-	t := &Twin{Capture: *c, Unlike: slices.Clone(c.Unknown)}
+	t := &Twin{Capture: *c, Unlike: slices.Clone(c.Unknown), written: map[string]bool{}}
 	t.Hosts = slices.Clone(c.Hosts)
 	var err error
 	if t.group, err = c.EtcdGroup(); err != nil {
