@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -92,14 +93,42 @@ func (s *executor) startError(ctx context.Context, name string, since time.Time,
 	if s.rig.backend.Logs(ctx, name, &log) != nil {
 		return otherwise
 	}
-	lines := slices.DeleteFunc(report.ParseLog(log.String()), func(l report.LogLine) bool { return l.At.Before(since) })
-	for _, level := range []string{"fatal", "panic", "error", "", "warn"} {
+	return cmp.Or(decidingMessage(log.String(), since), otherwise)
+}
+
+// decidingMessage returns the first message of the highest severity since a time. Of warnings
+// it takes the most frequent, because etcd logs some at every start.
+func decidingMessage(log string, since time.Time) string {
+	var lines []report.LogLine
+	var at time.Time
+	for text := range strings.Lines(log) {
+		line := report.LogLine{At: at, Text: strings.TrimPrefix(strings.TrimSpace(text), "etcdrill-member: ")} // an error in the flags has no time
+		if parsed := report.ParseLog(text); len(parsed) > 0 {
+			line = parsed[0]
+		}
+		if strings.HasPrefix(text, "== ") { // another unit's log begins
+			line.At = time.Time{}
+		}
+		if at = line.At; !at.Before(since) {
+			lines = append(lines, line)
+		}
+	}
+	for _, level := range []string{"fatal", "panic", "error", ""} {
 		for _, l := range lines {
-			// The lines without a level are systemd's, or errors in the flags.
-			if l.Level == level && (level != "" || !strings.HasPrefix(l.Text, "systemd[") || strings.Contains(l.Text, "Failed to")) {
+			if l.Level == level && l.Text != "" && (!strings.HasPrefix(l.Text, "systemd[") || strings.Contains(l.Text, "Failed to")) {
 				return l.Text
 			}
 		}
 	}
-	return otherwise
+	var commonest string
+	counts := map[string]int{}
+	for _, l := range lines {
+		if l.Level != "warn" {
+			continue
+		}
+		if counts[l.Text]++; counts[l.Text] >= counts[commonest] {
+			commonest = l.Text
+		}
+	}
+	return commonest
 }

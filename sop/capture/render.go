@@ -1,6 +1,7 @@
 package capture
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -34,8 +35,9 @@ func (in Installation) Render(s Settings) (unit, conf []byte) {
 		}
 	}
 	text := strings.Join(lines, "")
-	unitText := string(config.Unit(config.UnitSpec{DataDir: in.DataDir, ConfPath: in.Conf, Binary: in.Binary, User: in.User}))
-	switch file := " --config-file " + in.Conf; form {
+	confPath := cmp.Or(in.Conf, config.ConfPath) // flags have no file
+	unitText := string(config.Unit(config.UnitSpec{DataDir: in.DataDir, ConfPath: confPath, Binary: in.Binary, User: in.User}))
+	switch file := " --config-file " + confPath; form {
 	case config.Flags:
 		return []byte(strings.Replace(unitText, file, text, 1)), nil
 	case config.Env:
