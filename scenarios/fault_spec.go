@@ -69,7 +69,7 @@ func asStrings[S ~string](all []S) (words []string) {
 func faultKinds() []faultKind {
 	roles, files := asStrings(fault.Roles()), []string{"wal", "db"}
 	all := []faultKind{
-		{name: "kill", help: "SIGKILL to etcd; systemd starts it again", momentary: true, build: onRole(fault.Kill)},
+		{name: "kill", help: "SIGKILL to etcd; systemd restarts it", momentary: true, build: onRole(fault.Kill)},
 		{name: "crash", help: "SIGKILL to etcd, which stays down", build: onRole(fault.Crash)},
 		{name: "pause", help: "SIGSTOP to etcd", build: onRole(fault.Pause)},
 		{name: "power-off", help: "switches the host off", build: onRole(fault.PowerOff)},
@@ -93,13 +93,13 @@ func faultKinds() []faultKind {
 			return fault.CrashAt(who, fault.Point(v.word))
 		}},
 		{name: "truncate", help: "kills etcd, and truncates FILE", value: "FILE", choices: files, momentary: true, build: onFile(fault.Truncate)},
-		{name: "flip", help: "kills etcd, and inverts a byte of FILE", value: "FILE", choices: files, momentary: true, build: onFile(fault.Flip)},
+		{name: "flip", help: "kills etcd, inverts a byte of FILE", value: "FILE", choices: files, momentary: true, build: onFile(fault.Flip)},
 		{name: "corrupt", help: "changes a value in its database", momentary: true, build: onRole(fault.Corrupt)},
 		{name: "lose-data", help: "deletes the data of a crashed member", momentary: true, build: onRole(fault.LoseData)},
 		{name: "expired-cert", help: "installs an expired certificate", build: onRole(fault.Expired)},
 		{name: "wrong-ca", help: "trusts another CA from its next start", build: onRole(fault.WrongCA)},
 		{name: "kill-operator", help: "SIGKILL to etcdrill, or to the script", onProcess: true, momentary: true, build: alone(fault.KillOperator)},
-		{name: "lose-reply", help: "loses etcd's reply to the step's change", onProcess: true, momentary: true, at: sop.Recorded, build: alone(fault.LoseReply)},
+		{name: "lose-reply", help: "loses etcd's reply to a step's change", onProcess: true, momentary: true, at: sop.Recorded, build: alone(fault.LoseReply)},
 	}
 	for _, k := range fault.DamageKinds() {
 		all = append(all, faultKind{name: string(k), help: k.Help(), momentary: true, build: func(who fault.Role, _ faultValue) fault.Fault { return fault.Damage(k, who) }})

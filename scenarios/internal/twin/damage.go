@@ -258,8 +258,9 @@ func (b *builder) partition(ctx context.Context, h capture.Host) (err error) {
 
 func (b *builder) cut(ctx context.Context, one, other string, ports []int, what string) error {
 	err := errors.ErrUnsupported
-	if lab, ok := b.lab.Lab.(fault.Links); ok {
-		rule := netswitch.Rule{Cut: true, Ports: ports}
+	rule := netswitch.Rule{Cut: true, Ports: ports}
+	limited, _ := b.lab.Lab.(fault.Choosy)
+	if lab, ok := b.lab.Lab.(fault.Links); ok && (other != embedded.Admin || limited == nil || limited.BearsLink(fault.Admin, fault.Subject, rule) == nil) {
 		err = cmp.Or(lab.Link(ctx, one, other, rule), lab.Link(ctx, other, one, rule))
 	}
 	if errors.Is(err, errors.ErrUnsupported) {
