@@ -40,7 +40,8 @@ type Config struct {
 // A Client holds the connections of one run. It is safe for concurrent use.
 type Client struct {
 	config Config
-	dir    string // directory of the control sockets
+	dir    string   // directory of the control sockets
+	lock   *os.File // that directory, locked against sweep
 	ctx    context.Context
 	stop   context.CancelFunc
 	starts chan func() // functions to run on the thread that starts all processes
@@ -77,7 +78,8 @@ func New(config Config) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("make a directory for control sockets: %w", err)
 	}
-	c := &Client{config: config, dir: dir, limit: maxConnections, links: map[string]*link{}, starts: make(chan func())}
+	lock, _ := lockDir(dir) // where locks do not work, the process ID has to do
+	c := &Client{config: config, dir: dir, lock: lock, limit: maxConnections, links: map[string]*link{}, starts: make(chan func())}
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	go func() {
 		// The kernel signals a child when the thread that started it exits, not when the
@@ -101,10 +103,27 @@ func sweep(temp string) {
 		if err != nil || n <= 1 || syscall.Lstat(dir, &st) != nil || int(st.Uid) != os.Getuid() || st.Mode&syscall.S_IFMT != syscall.S_IFDIR {
 			continue
 		}
-		if errors.Is(unix.Kill(n, 0), unix.ESRCH) {
+		if !errors.Is(unix.Kill(n, 0), unix.ESRCH) {
+			continue
+		}
+		// The owner may be alive in another PID namespace.
+		if lock, err := lockDir(dir); !errors.Is(err, unix.EWOULDBLOCK) {
 			_ = os.RemoveAll(dir) // on failure, the next run tries again
+			_ = lock.Close()
 		}
 	}
+}
+
+// lockDir locks a directory until the result is closed.
+func lockDir(dir string) (*os.File, error) {
+	f, err := os.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
 }
 
 // Host returns a host for observations and changes. Calls with the same name share one
@@ -157,6 +176,7 @@ func (c *Client) Close() error {
 	c.stop()
 	c.running.Wait()
 	close(c.starts)
+	defer c.lock.Close() // a nil file only returns an error
 	if err := os.RemoveAll(c.dir); err != nil {
 		return fmt.Errorf("remove the control sockets: %w", err)
 	}

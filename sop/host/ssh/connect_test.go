@@ -666,6 +666,12 @@ func TestSweep(t *testing.T) {
 		require.NoError(t, syscall.Chown(theirs, 12345, 12345))
 		stay = append(stay, filepath.Base(theirs))
 	}
+	// A client in another PID namespace has a process ID that does not exist here.
+	other := newClient(t, func(c *ssh.Config) { c.Temp = filepath.Join(temp, "etcdrill-ssh-x-3") })
+	defer other.Close()
+	made, _ := filepath.Glob(filepath.Join(temp, "etcdrill-ssh-x-3", "*"))
+	stay = append(stay, fmt.Sprint("etcdrill-ssh-", dead.Process.Pid, "-6"))
+	require.NoError(t, os.Rename(made[0], filepath.Join(temp, stay[len(stay)-1])))
 	c := newClient(t, func(c *ssh.Config) { c.Temp = temp })
 	left, err := os.ReadDir(temp)
 	require.NoError(t, err)
