@@ -152,6 +152,7 @@ func (v View) firstAccepted(remedies ...[]advice) []advice {
 func (v View) withholdRefused(all []diagnosed) []diagnosed {
 	var first string // ID of the diagnosis that all later ones wait for
 	var offered []string
+	var starting string // ID of a diagnosis whose remedy starts a member; its data is compared only then
 	for i := range all {
 		d := &all[i]
 		at := slices.IndexFunc(d.remedy, func(a advice) bool { return len(a.args) > 0 && !a.calls("status") })
@@ -175,6 +176,9 @@ func (v View) withholdRefused(all []diagnosed) []diagnosed {
 			}
 		}
 		named := strings.Join(calls, ", then ")
+		if d.rule.id == "member-not-in-inventory" && d.remedy[at].calls("addMember") {
+			first = cmp.Or(first, starting)
+		}
 		var r *Refusal
 		if first == "" {
 			r = v.wouldRefuse(d.remedy[at])
@@ -193,6 +197,9 @@ func (v View) withholdRefused(all []diagnosed) []diagnosed {
 			first = d.rule.id
 		default:
 			offered = append(offered, fmt.Sprint(d.remedy), fmt.Sprint(d.remedy[:1]))
+			if d.remedy[at].calls("startMember", "repairMember") {
+				starting = d.rule.id
+			}
 		}
 	}
 	return all

@@ -155,6 +155,7 @@ func TestSimulationRegressions(t *testing.T) {
 		"one of two that start crashes":         "3 pigsty records; stop 0 1; partition 2; rot-wal 1",
 		"a hidden quorum is empty":              "4 pigsty new records; reinstall 0 1 2; hide 0 1 2",
 		"reinstalled after it has grown":        "5 yaml new; replaceMember 3 @41; addMember @27; stop 4; delete-config 3; reinstall 0 1 2 3 4",
+		"a start reveals lost writes":           "3 pigsty root records; delete-config 1; lose-writes 1; unlist 0",
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := simulateText(t, text, 0)
