@@ -117,6 +117,9 @@ func (t *capturedTwin) attach(r *Rig) error {
 func (t *capturedTwin) invocations() []invocation {
 	return []invocation{{name: "build the twin", check: func(ctx context.Context, s *executor, _ Outcome) error {
 		s.progress("building the twin")
+		if s.postgres != nil {
+			t.dropPostgresFiles()
+		}
 		err := t.build(ctx, s.rig)
 		for _, text := range t.Unlike {
 			if !slices.Contains(s.summary.Unknown, text) && !slices.Contains(t.unknown, text) {
@@ -187,6 +190,16 @@ func (s *executor) excuseBroken(ctx context.Context) (undo func()) {
 		s.intended, s.midway, s.halfway = working, true, true
 	}
 	return func() { s.intended, s.midway, s.halfway = intended, midway, halfway }
+}
+
+// dropPostgresFiles leaves the files of Patroni and vip-manager to the lab's PostgreSQL, which
+// writes its own.
+func (t *capturedTwin) dropPostgresFiles() {
+	for i, h := range t.Hosts {
+		t.Hosts[i].Clients = slices.DeleteFunc(slices.Clone(h.Clients), func(c capture.Client) bool {
+			return slices.Contains([]string{"patroni", "patronictl", "vip-manager"}, c.Kind)
+		})
+	}
 }
 
 // build brings the lab of a rig into the captured state.
