@@ -153,6 +153,7 @@ func (v View) withholdRefused(all []diagnosed) []diagnosed {
 	var first string // ID of the diagnosis that all later ones wait for
 	var offered []string
 	var starting string // ID of a diagnosis whose remedy starts a member; its data is compared only then
+	_, mayRun := runningUnseen(v)
 	for i := range all {
 		d := &all[i]
 		at := slices.IndexFunc(d.remedy, func(a advice) bool { return len(a.args) > 0 && !a.calls("status") })
@@ -163,7 +164,7 @@ func (v View) withholdRefused(all []diagnosed) []diagnosed {
 			d.checkChoices(v)
 			first = d.rule.id
 		}
-		if _, mayRun := runningUnseen(v); d.rule.id == clusterUnreachable && at < 0 && (mayRun > 0 || len(v.strayHosts()) > 0) { // no member may be started
+		if d.rule.id == clusterUnreachable && at < 0 && (mayRun > 0 || len(v.strayHosts()) > 0) { // no member may be started
 			first = cmp.Or(first, d.rule.id)
 		}
 		if at < 0 {

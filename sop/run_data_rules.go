@@ -59,12 +59,12 @@ func (p Plan) guardData(v View) Plan {
 	e, open := effectsOf(p), openSteps(p, v)
 	reconfigured := map[string]bool{} // where these hosts look for their data is checked at the start itself
 	for _, s := range open {
-		name := HostOfAct(s.Act)
+		name, t := HostOfAct(s.Act), traitsOf(s.Act)
 		reconfigured[name] = reconfigured[name] || s.ID == StepWriteConfig && dirWithLogOf(v, v.stateOf(name)) != ""
-		if kind := traitsOf(s.Act).kind; (kind == ActStopEtcd || kind == ActRestartEtcd) && !e.confirmed && !slices.Contains(e.expelled, name) {
+		if (t.kind == ActStopEtcd || t.kind == ActRestartEtcd) && !e.confirmed && !slices.Contains(e.expelled, name) {
 			p.Warnings = slices.Concat(p.Warnings, restartWarnings(v, name))
 		}
-		if t := traitsOf(s.Act); t.discards != "" && touchesData(v.Spec(name), t.discards) && v.Admin.departing[name] == "" && v.stateOf(name).data == dataRemoved {
+		if t.discards != "" && touchesData(v.Spec(name), t.discards) && v.Admin.departing[name] == "" && v.stateOf(name).data == dataRemoved {
 			if loss := unconfirmedLoss(v); loss != "" && !slices.Contains(p.Warnings, "this loses "+loss) {
 				p.Warnings = append(slices.Clip(p.Warnings), "this loses "+loss)
 			}

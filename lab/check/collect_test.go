@@ -193,8 +193,6 @@ func TestCollectIsChecked(t *testing.T) {
 	require.ErrorIs(t, err, context.Canceled)
 }
 
-// Collect reads a long event log in parts. The result has every event once and in order. After
-// a compaction it has the remaining events.
 // earlyProgress answers a progress request at once, as etcd before 3.5.13 does.
 type earlyProgress struct{ workload.Etcd }
 
@@ -229,6 +227,8 @@ func TestLogDoesNotRelyOnEarlyProgress(t *testing.T) {
 	}
 }
 
+// Collect reads a long event log in parts. The result has every event once and in order. After
+// a compaction it has the remaining events.
 func TestLogIsWholeAcrossItsParts(t *testing.T) {
 	c := startCluster(t, 1)
 	client := dial(t, c.Endpoint(0))
