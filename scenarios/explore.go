@@ -15,6 +15,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/scenarios/internal/explore"
 )
 
@@ -134,7 +135,7 @@ func (x *exploration) search(ctx context.Context) {
 		return
 	}
 	x.moments = momentsOf(x.baseline)
-	trials := slices.DeleteFunc(explore.Plan(x.moments, x.kinds(), x.Seed), func(t explore.Trial) bool { return !x.Shard.owns(int(t.Hash() >> 33)) })
+	trials := slices.DeleteFunc(explore.Plan(x.moments, supportedKinds(x.supports()), x.Seed), func(t explore.Trial) bool { return !x.Shard.owns(int(t.Hash() >> 33)) })
 	x.progress("%s, %s%s; budget %v, seed %d", counted(len(x.moments), "moment"), counted(len(trials), "trial"), x.Shard.label(), x.Budget, x.Seed)
 	tried := 0
 	x.found = explore.Search{
@@ -148,13 +149,17 @@ func (x *exploration) search(ctx context.Context) {
 	}.Do(ctx, budget, trials)
 }
 
-// kinds returns the faults that this kind of lab supports.
-func (x *exploration) kinds() []explore.Kind {
-	return slices.DeleteFunc(explore.Kinds(), func(k explore.Kind) bool {
-		all := faultKinds()
-		kind := all[slices.IndexFunc(all, func(f faultKind) bool { return f.name == k.Name })]
-		return !x.supports()(kind.example())
-	})
+// supportedKinds returns the faults of searches and swarms that a lab supports.
+func supportedKinds(supports func(fault.Fault) bool) []explore.Kind {
+	return slices.DeleteFunc(explore.Kinds(), func(k explore.Kind) bool { return !supports(faultOfKind(k)) })
+}
+
+func faultOfKind(k explore.Kind) fault.Fault {
+	name, value, _ := strings.Cut(k.Name, "=")
+	all := faultKinds()
+	kind := all[slices.IndexFunc(all, func(f faultKind) bool { return f.name == name })]
+	v, _ := kind.parse(value) // TestExploreMoments parses each
+	return kind.build(fault.Role(k.Target), v)
 }
 
 func (x *exploration) progress(format string, args ...any) {

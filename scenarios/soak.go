@@ -4,14 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/etcdrill/etcdrill/lab/embedded/netswitch"
 	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/scenarios/internal/explore"
 	"github.com/etcdrill/etcdrill/sop"
 )
 
@@ -148,11 +147,9 @@ func (s Scenario) swarmed(random *rand.Rand, steps []string, suffers func(fault.
 		}
 		return at
 	}
+	kinds := slices.DeleteFunc(supportedKinds(suffers), func(k explore.Kind) bool { return !k.FitsAnyStep() })
 	for range 1 + random.IntN(3) {
-		at, f := moment(), drawFault(random)
-		for !suffers(f) {
-			f = drawFault(random)
-		}
+		at, f := moment(), faultOfKind(kinds[random.IntN(len(kinds))])
 		s.Strikes = append(s.Strikes, Strike{At: at, Fault: f, For: time.Second + time.Duration(random.IntN(2000))*time.Millisecond})
 	}
 	s.Ending = survives(sameAgain)
@@ -162,28 +159,4 @@ func (s Scenario) swarmed(random *rand.Rand, steps []string, suffers func(fault.
 	}
 	s.Free = true
 	return s
-}
-
-// drawFault returns a random fault that a cluster recovers from by itself.
-func drawFault(random *rand.Rand) fault.Fault {
-	someone := []fault.Role{fault.Leader, fault.Follower}
-	who := func() fault.Role { return someone[random.IntN(len(someone))] }
-	switch random.IntN(8) {
-	case 0:
-		return fault.Kill(who())
-	case 1:
-		return fault.Pause(who())
-	case 2:
-		return fault.Isolate(who())
-	case 3:
-		return fault.Cut(fault.Admin, who())
-	case 4:
-		return fault.Degrade(fault.Voters, fault.Voters, netswitch.Rule{Loss: math.Round(20+80*random.Float64()) / 1000})
-	case 5:
-		return fault.Degrade(who(), fault.Everyone, fault.Slow(time.Duration(random.IntN(40))*time.Millisecond, 5*time.Millisecond))
-	case 6:
-		return fault.LoseReply()
-	default:
-		return fault.Bridge()
-	}
 }

@@ -53,10 +53,11 @@ func (m Moment) likelihood() float64 {
 
 // A Kind is a fault with its target.
 type Kind struct {
-	Name, Target string
+	Name, Target string // as in a fault spec; Name includes the value
 
 	likelihood float64 // ranks the kinds
 	lasts      bool
+	stops      bool // it takes the vote of its target away
 }
 
 // The names of faults and targets that the plan treats specially.
@@ -70,24 +71,33 @@ const (
 // duration is that of lasting faults. It outlasts an election and etcd's health interval.
 const duration = "8s"
 
-// Kinds returns the faults that are tried. A runbook most often overlooks a member that it
-// does not work on, so those come first.
+// Kinds returns the faults that a cluster recovers from by itself. A search tries them in turn,
+// and a swarm draws from them. A runbook most often overlooks a member that it does not work
+// on, so those come first.
 func Kinds() []Kind {
+	stopping := func(name, target string, likelihood float64) Kind { return Kind{name, target, likelihood, true, true} }
 	return []Kind{
-		{"crash", "bystander", 1, true},
-		{"pause", "bystander", 0.85, true},
-		{"pause", target, 0.7, true},
-		{"crash", "leader", 0.6, true},
-		{KillOperator, "", 0.55, false},
-		{"isolate", "leader", 0.5, true},
-		{"crash", target, 0.45, true},
-		{loseReply, "", 0.4, false},
-		{"isolate", "bystander", 0.35, true},
-		{unreachable, target, 0.3, true},
-		{"pause", "leader", 0.25, true},
-		{"kill", "leader", 0.2, false},
+		stopping("crash", "bystander", 1),
+		stopping("pause", "bystander", 0.85),
+		stopping("pause", target, 0.7),
+		stopping("crash", "leader", 0.6),
+		{Name: KillOperator, likelihood: 0.55},
+		stopping("isolate", "leader", 0.5),
+		stopping("crash", target, 0.45),
+		{Name: loseReply, likelihood: 0.4},
+		stopping("isolate", "bystander", 0.35),
+		{Name: unreachable, Target: target, likelihood: 0.3, lasts: true},
+		stopping("pause", "leader", 0.25),
+		{Name: "kill", Target: "leader", likelihood: 0.2, stops: true},
+		stopping("cut=follower", "leader", 0.15),
+		{Name: unreachable, Target: "leader", likelihood: 0.12, lasts: true},
+		{Name: "loss=5%", Target: "voters", likelihood: 0.1, lasts: true},
+		{Name: "delay=30ms", Target: "leader", likelihood: 0.08, lasts: true},
 	}
 }
+
+// FitsAnyStep reports whether the fault needs nothing of its step, and lets the command go on.
+func (k Kind) FitsAnyStep() bool { return k.Target != target && k.Name != KillOperator }
 
 // String returns the start of a fault spec.
 func (k Kind) String() string { return strings.TrimSuffix(k.Name+":"+k.Target, ":") }
@@ -117,7 +127,7 @@ func (f Fault) possible() bool {
 		return m.Step != ""
 	case k.Name == loseReply:
 		return m.Reply
-	case k.Name == unreachable:
+	case k.Name == unreachable && k.Target == target:
 		return m.Host != NoHost
 	case k.Target == target:
 		return m.Host == Voter || m.Host == Learner
@@ -127,8 +137,7 @@ func (f Fault) possible() bool {
 
 // stopsVoter reports whether the fault takes a vote away.
 func (f Fault) stopsVoter() bool {
-	k := f.Kind
-	return k.Target != "" && k.Name != unreachable && (k.Target != target || f.Moment.Host != Learner)
+	return f.Kind.stops && (f.Kind.Target != target || f.Moment.Host != Learner)
 }
 
 // A Trial is the faults of one run.
