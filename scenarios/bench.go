@@ -93,8 +93,10 @@ type benchmark struct {
 // gap-ms is the longest write gap, minus that of the quiet window. ssh-connections
 // and ssh-commands are the highest counts of any host. On a container lab,
 // manual-s and manual-gap-ms are those of a runbook of plain ssh and etcdctl, and
-// times-manual is ns/op divided by manual-s. A write that was lost, or any other
-// verdict than pass, is an error.
+// times-manual is ns/op divided by manual-s. cpu-s is the processor time of this
+// machine, hosts included. With Latency, round-trips and manual-round-trips are the
+// time that it adds, divided by it. A write that was lost, or any other verdict than
+// pass, is an error.
 func Bench(ctx context.Context, spec BenchSpec, w io.Writer) error {
 	if spec.Latency > 0 && spec.Lab != "container" {
 		return fmt.Errorf("%w: -latency delays SSH, which only -lab=container uses", ErrNoBenchmark)

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/shirou/gopsutil/v4/cpu"
+
 	"github.com/etcdrill/etcdrill/sop"
 )
 
@@ -50,30 +52,71 @@ func upTo(invocations []invocation, names []string) []invocation {
 	return invocations
 }
 
-// machineRound measures the manual runbook and then etcdrill, each on a fresh lab.
+// A comparison is one procedure, as etcdrill and the manual runbook ran it.
+type comparison struct {
+	name   string
+	own    result
+	manual *Procedure // nil if the runbook lacks the procedure
+}
+
+// machineRound prints a line for each procedure. With latency it measures twice, and expresses
+// the time that the latency adds in round trips.
 func machineRound(ctx context.Context, b *bench) error {
+	direct, err := b.compare(ctx, 0)
+	all := direct
+	if err == nil && b.spec.Latency > 0 {
+		all, err = b.compare(ctx, b.spec.Latency)
+	}
+	if err != nil {
+		return err
+	}
+	roundTrips := func(with, without result) float64 { return float64(with.op-without.op) / float64(b.spec.Latency) }
+	for i, c := range all {
+		r := c.own
+		if b.spec.Latency > 0 {
+			r.metrics = append(r.metrics, metric{"round-trips", roundTrips(r, direct[i].own)})
+		}
+		if c.manual != nil {
+			if r = r.against(*c.manual); b.spec.Latency > 0 {
+				r.metrics = append(r.metrics, metric{"manual-round-trips", roundTrips(measured(*c.manual), measured(*direct[i].manual))})
+			}
+		}
+		b.line(c.name, r)
+	}
+	return nil
+}
+
+// compare measures the manual runbook and then etcdrill, each on a fresh lab.
+func (b *bench) compare(ctx context.Context, latency time.Duration) (all []comparison, err error) {
 	invocations := upTo(machineInvocations(), b.spec.Only)
 	var names []string
 	for _, r := range invocations {
-		names = append(names, r.name)
+		names = append(names, listOf(r.name)...)
 	}
-	manual, err := b.onMachines(ctx, func(s *executor, sshConfig string) ([]invocation, error) {
+	manual, err := b.onMachines(ctx, latency, func(s *executor, sshConfig string) ([]invocation, error) {
 		return s.byHand(upTo(manualInvocations(), names), sshConfig)
 	})
 	if err != nil {
-		return fmt.Errorf("manual runbook: %w", err)
+		return nil, fmt.Errorf("manual runbook: %w", err)
 	}
-	own, err := b.onMachines(ctx, func(*executor, string) ([]invocation, error) {
+	busy := make([]float64, len(invocations))
+	own, err := b.onMachines(ctx, latency, func(*executor, string) ([]invocation, error) {
 		for i := range invocations {
 			invocations[i].command += " -verbose=true" // for sshCounts
 			if b.spec.Latency > 0 {                    // only SSH is delayed, so the calls to etcd must go through it
 				invocations[i].command += " -tunnel=true"
 			}
+			lap := func(ctx context.Context, _ []string) error {
+				now, err := busySeconds(ctx)
+				busy[i] = now - busy[i]
+				return err
+			}
+			invocations[i].begin, invocations[i].end = lap, lap
 		}
 		return invocations, nil
 	})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for i, p := range own.Procedures {
 		if invocations[i].name == "" {
@@ -81,22 +124,34 @@ func machineRound(ctx context.Context, b *bench) error {
 		}
 		stderr, err := os.ReadFile(filepath.Join(own.Dir, p.Output+".err"))
 		if err != nil {
-			return err
+			return nil, err
 		}
-		r := measured(p)
+		c := comparison{name: p.Name, own: measured(p)}
 		opened, run := sshCounts(string(stderr))
-		r.metrics = append(r.metrics, metric{"ssh-connections", float64(opened)}, metric{"ssh-commands", float64(run)})
-		if j := slices.IndexFunc(manual.Procedures, func(m Procedure) bool { return m.Name == p.Name }); j >= 0 {
-			r = r.against(manual.Procedures[j])
+		c.own.metrics = append(c.own.metrics, metric{"cpu-s", busy[i]}, metric{"ssh-connections", float64(opened)}, metric{"ssh-commands", float64(run)})
+		for _, m := range manual.Procedures {
+			if m.Name == p.Name && (c.manual == nil || m.Seconds < c.manual.Seconds) {
+				c.manual = &m
+			}
 		}
-		b.line(p.Name, r)
+		all = append(all, c)
 	}
-	return nil
+	return all, nil
+}
+
+// busySeconds returns the processor time that this machine has used, which includes the hosts of a lab.
+func busySeconds(ctx context.Context) (float64, error) {
+	times, err := cpu.TimesWithContext(ctx, false)
+	if err != nil || len(times) == 0 {
+		return 0, fmt.Errorf("read the processor time: %w", cmp.Or(err, errors.ErrUnsupported))
+	}
+	t := times[0]
+	return t.User + t.Nice + t.System + t.Irq + t.Softirq, nil
 }
 
 // onMachines runs invocations on a fresh container lab, and returns an error unless the verdict
 // is pass. sshConfig is the file for ssh -F.
-func (b *bench) onMachines(ctx context.Context, prepare func(s *executor, sshConfig string) ([]invocation, error)) (sum Summary, err error) {
+func (b *bench) onMachines(ctx context.Context, latency time.Duration, prepare func(s *executor, sshConfig string) ([]invocation, error)) (sum Summary, err error) {
 	rig := RigSpec{Group: "etcd"}
 	rig.Inventory, rig.Spares = BuiltIn()
 	if rig.Stand, err = (MachineSpec{Root: b.spec.Machines, Cache: b.spec.Cache, Path: b.spec.Path}).raiseFor(ctx, rig, b.spec.Report); err != nil {
@@ -107,8 +162,8 @@ func (b *bench) onMachines(ctx context.Context, prepare func(s *executor, sshCon
 	links := &slowLinks{sshConfig: info.SSHConfig}
 	defer links.close()
 	return b.play(ctx, func(_ context.Context, s *executor) ([]invocation, error) {
-		if b.spec.Latency > 0 {
-			if err := links.open(info, b.spec.Latency); err != nil {
+		if latency > 0 {
+			if err := links.open(info, latency); err != nil {
 				return nil, err
 			}
 		}

@@ -126,7 +126,7 @@ timeout 60 sh -c "until etcdctl member promote \$id; do sleep 0.1; done"
 END
 	each refresh "$@"
 	;;
-removeMember) # of the leader
+removeMember)
 	for host; do
 		shift
 		[ "$host" = "$subject" ] || set -- "$@" "$host"
@@ -135,11 +135,11 @@ removeMember) # of the leader
 	each refresh "$@"
 	on "$subject" <<END
 $(etcdctl_env "$subject")
-etcdctl move-leader $(id_of "$1")
+etcdctl move-leader $(id_of "$1") || : # only the leader accepts it
 $environment
 etcdctl member remove $(id_of "$subject")
 systemctl disable --now etcd
-mv /data/etcd/member /data/etcd/removed
+mv /data/etcd/member /data/etcd/removed.$$
 END
 	;;
 restart) # etcd hands the leadership over when it is stopped
