@@ -79,6 +79,8 @@ func (s *Site) keepClientRecord(r ClientRecord) error {
 // noteEdit records an edit that is about to be made. back means that it rolls back the
 // previous edit.
 func (s *Site) noteEdit(name, file string, v View, after []byte, back bool) error {
+	s.clientMu.Lock()
+	defer s.clientMu.Unlock()
 	h, _ := v.Host(name)
 	r := s.clientRecord()
 	switch file {
@@ -125,6 +127,8 @@ func (s *Site) tellPatroni(ctx context.Context, a TellPatroni, v View) error {
 		return err
 	}
 	sum := sha256.Sum256(h.Facts.Files[h.patroni().Path].Content)
+	s.clientMu.Lock()
+	defer s.clientMu.Unlock()
 	r := s.clientRecord()
 	if r.Patroni == nil {
 		r.Patroni = map[string]PatroniRecord{}

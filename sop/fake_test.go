@@ -15,6 +15,7 @@ import (
 	"os"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -754,8 +755,8 @@ func (m *machine) dial(to string) string {
 	return "dial tcp " + to + ": connect: connection refused"
 }
 
-func atoi(s string) (n int) {
-	_, _ = fmt.Sscan(s, &n)
+func atoi(s string) int {
+	n, _ := strconv.Atoi(s)
 	return n
 }
 

@@ -35,7 +35,7 @@ func (v View) authEnabled() (on, known bool) {
 
 // observeAuthMode asks the leader when all hosts are observed, and otherwise keeps the
 // last answer.
-func (s *Site) observeAuthMode(ctx context.Context, v, last View, scope Scope) authMode {
+func (s *Site) observeAuthMode(ctx context.Context, v, last View, scope Scope, leader leaderAnswers) authMode {
 	var was authMode
 	if v.Exists() && v.ClusterID() == last.ClusterID() {
 		was = last.authMode
@@ -46,6 +46,9 @@ func (s *Site) observeAuthMode(ctx context.Context, v, last View, scope Scope) a
 		return enabled
 	case was.known && !scope.AllHosts, !v.Linear:
 		return was
+	}
+	if m, _ := v.Leader(); leader.login != nil && v.LookOf(m.ID).Endpoint == leader.endpoint && is(leader.login(), rpctypes.ErrAuthNotEnabled) {
+		return authMode{known: true}
 	}
 	ctx, stop := context.WithTimeout(ctx, s.Deadlines[Looking])
 	defer stop()

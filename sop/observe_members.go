@@ -404,7 +404,7 @@ func (s *Site) hangUp(endpoint string, c Etcd) error {
 // membership requests a linearizable member list from a voter, and falls back to the list of
 // the member with the highest term. The leader is queried first. A follower with a hung disk
 // still reports a leader, and querying it would use up the whole timeout.
-func (s *Site) membership(ctx context.Context, looks []Look, cluster uint64, scope Scope) ([]Member, bool) {
+func (s *Site) membership(ctx context.Context, looks []Look, cluster uint64, scope Scope, leader leaderAnswers) ([]Member, bool) {
 	var best *Look
 	ctx, stop := context.WithTimeout(ctx, s.queryTimeout(scope))
 	defer stop()
@@ -427,6 +427,11 @@ func (s *Site) membership(ctx context.Context, looks []Look, cluster uint64, sco
 		}
 		if l.Leader == 0 {
 			continue
+		}
+		if l.Endpoint == leader.endpoint {
+			if list := leader.members(); list != nil && list.Header.GetClusterId() == cluster {
+				return membersOf(list.Members), true
+			}
 		}
 		c, err := s.conn(ctx, l.Endpoint)
 		if err != nil {

@@ -100,6 +100,8 @@ type Step struct {
 	// Abreast is set if the step does not depend on other hosts. Consecutive steps that
 	// have it run in parallel, in order on each host.
 	Abreast bool
+	// postgres names the PostgreSQL cluster that the step belongs to; see Runner.byCluster.
+	postgres string
 	// Together is set if the action takes effect immediately. Consecutive steps of one host
 	// that have it are sent as one batch.
 	Together bool

@@ -60,6 +60,16 @@ func (r *refreshment) join(o refreshment) {
 	r.parts, r.needs = append(r.parts, o.parts...), append(r.needs, o.needs...)
 }
 
+// ofPostgres marks the steps as those of one PostgreSQL cluster.
+func (r refreshment) ofPostgres(cluster string) refreshment {
+	for _, p := range r.parts {
+		for i := range p.steps {
+			p.steps[i].postgres = cluster
+		}
+	}
+	return r
+}
+
 func (r refreshment) warnings() []string {
 	var all []string
 	for _, p := range r.parts {
@@ -106,8 +116,11 @@ func (v View) refreshmentOf(c change) refreshment {
 		}
 	}
 	r.join(v.patronictlRefreshment(c))
-	r.join(v.patroniRefreshment(c))
-	r.join(v.vipRefreshment(c))
+	for _, cluster := range v.postgresClusters() {
+		p := v.postgres(cluster)
+		r.join(v.patroniRefreshment(c, p).ofPostgres(cluster))
+		r.join(v.vipRefreshment(c, p).ofPostgres(cluster))
+	}
 	r.join(furtherRefreshment(v, c))
 	r.join(v.targetRefreshment(c))
 	return r

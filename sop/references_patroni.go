@@ -177,40 +177,37 @@ func (v View) postgresClusters() []string {
 	return slices.Compact(names)
 }
 
-// patroniRefreshment returns the updates of Patroni's files, one cluster at a time.
-func (v View) patroniRefreshment(c change) (r refreshment) {
-	for _, cluster := range v.postgresClusters() {
-		p := v.postgres(cluster)
-		r.warn(PatroniConf, "", unlistedInstances(v, p)...)
-		var told []string
-		seen := 0
-		for _, h := range p.hosts {
-			a := c.of(h, v.hostView(h).patroni())
-			if !r.take(v, a) {
-				continue
-			}
-			if h == p.leader && len(told) > 0 { // check the replicas before the primary is updated
-				r.add(PatroniConf, told, goesOnStep(p, told))
-				seen = len(told)
-			}
-			r.add(PatroniConf, []string{h}, refreshStep(a))
-			was, stale := v.Admin.Clients.Patroni[h], isFresh(a)(v) != nil
-			switch {
-			case !v.unitRuns(h, v.hostView(h).patroni().Unit):
-				continue // it reads its file when it starts
-			case stale || was.Owed:
-				r.add(PatroniConf, []string{h}, Step{ID: StepReloadPatroni, Title: "reload Patroni", Host: h, Also: p.hosts, Act: TellPatroni{h}, Until: wasTold(h, a),
-					Needs: []Safeguard{postgresSound(p)}})
-				r.needs = append(r.needs, postgresSound(p))
-				r.warn(PatroniConf, h, v.pending(h)...)
-			case was.Told.IsZero() || v.Taken.Sub(was.Told) > lately:
-				continue
-			}
-			told = append(told, h)
+// patroniRefreshment returns the updates of Patroni's files in one PostgreSQL cluster.
+func (v View) patroniRefreshment(c change, p postgresView) (r refreshment) {
+	r.warn(PatroniConf, "", unlistedInstances(v, p)...)
+	var told []string
+	seen := 0
+	for _, h := range p.hosts {
+		a := c.of(h, v.hostView(h).patroni())
+		if !r.take(v, a) {
+			continue
 		}
-		if len(told) > seen {
+		if h == p.leader && len(told) > 0 { // check the replicas before the primary is updated
 			r.add(PatroniConf, told, goesOnStep(p, told))
+			seen = len(told)
 		}
+		r.add(PatroniConf, []string{h}, refreshStep(a))
+		was, stale := v.Admin.Clients.Patroni[h], isFresh(a)(v) != nil
+		switch {
+		case !v.unitRuns(h, v.hostView(h).patroni().Unit):
+			continue // it reads its file when it starts
+		case stale || was.Owed:
+			r.add(PatroniConf, []string{h}, Step{ID: StepReloadPatroni, Title: "reload Patroni", Host: h, Also: p.hosts, Act: TellPatroni{h}, Until: wasTold(h, a),
+				Needs: []Safeguard{postgresSound(p)}})
+			r.needs = append(r.needs, postgresSound(p))
+			r.warn(PatroniConf, h, v.pending(h)...)
+		case was.Told.IsZero() || v.Taken.Sub(was.Told) > lately:
+			continue
+		}
+		told = append(told, h)
+	}
+	if len(told) > seen {
+		r.add(PatroniConf, told, goesOnStep(p, told))
 	}
 	return r
 }

@@ -176,31 +176,28 @@ func (v View) vipOrder(p postgresView) []string {
 	return order
 }
 
-// vipRefreshment returns the updates of vip-manager's files, one cluster at a time.
-func (v View) vipRefreshment(c change) (r refreshment) {
-	for _, cluster := range v.postgresClusters() {
-		p := v.postgres(cluster)
-		for _, h := range v.vipOrder(p) {
-			a := c.of(h, v.hostView(h).vipManager())
-			if !r.take(v, a) {
-				continue
-			}
-			r.add(VIPConf, []string{h}, refreshStep(a))
-			if !v.unitRuns(h, v.hostView(h).vipManager().Unit) && !v.vipSuspect(h, cluster) {
-				continue
-			}
-			if err := vipEnough(a, c.vips)(v); err == nil && !v.vipSuspect(h, cluster) || v.hiddenOn(h, a.path()) != nil {
-				continue
-			}
-			r.needs = append(r.needs, vipVersion(h, cluster), postgresSound(p))
-			r.add(VIPConf, []string{h}, vipRestart(v, a, p, c.vips)...)
-			if ip, _ := v.vipOf(h); v.hasAddr(h, ip) {
-				r.warn(VIPConf, h, fmt.Sprintf("vip-manager on %s is restarted: the VIP %s is down until vip-manager has reconnected to etcd", h, ip))
-			}
-			if v.vipGuessed(h) {
-				r.warn(VIPConf, h, fmt.Sprintf("%s on %s was changed outside etcdrill after vip-manager started: "+
-					"the restart activates those changes too", a.path(), h))
-			}
+// vipRefreshment returns the updates of vip-manager's files in one PostgreSQL cluster.
+func (v View) vipRefreshment(c change, p postgresView) (r refreshment) {
+	for _, h := range v.vipOrder(p) {
+		a := c.of(h, v.hostView(h).vipManager())
+		if !r.take(v, a) {
+			continue
+		}
+		r.add(VIPConf, []string{h}, refreshStep(a))
+		if !v.unitRuns(h, v.hostView(h).vipManager().Unit) && !v.vipSuspect(h, p.name) {
+			continue
+		}
+		if err := vipEnough(a, c.vips)(v); err == nil && !v.vipSuspect(h, p.name) || v.hiddenOn(h, a.path()) != nil {
+			continue
+		}
+		r.needs = append(r.needs, vipVersion(h, p.name), postgresSound(p))
+		r.add(VIPConf, []string{h}, vipRestart(v, a, p, c.vips)...)
+		if ip, _ := v.vipOf(h); v.hasAddr(h, ip) {
+			r.warn(VIPConf, h, fmt.Sprintf("vip-manager on %s is restarted: the VIP %s is down until vip-manager has reconnected to etcd", h, ip))
+		}
+		if v.vipGuessed(h) {
+			r.warn(VIPConf, h, fmt.Sprintf("%s on %s was changed outside etcdrill after vip-manager started: "+
+				"the restart activates those changes too", a.path(), h))
 		}
 	}
 	return r

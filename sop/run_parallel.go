@@ -3,12 +3,15 @@ package sop
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
+	"sync/atomic"
 )
 
-// Steps that write files on different hosts are independent, so they run in parallel. Each
-// host has its own lane, in which its steps keep their order. A lane is an ordinary Runner. It
-// shares only the run's account, and keeps its own observations of its host.
+// Steps that write files on different hosts are independent, and so are the steps of different
+// PostgreSQL clusters. They run in parallel. Each host or cluster has its own lane, in which its
+// steps keep their order. A lane is an ordinary Runner. It shares only the run's account, and
+// keeps its own observations of its hosts.
 
 // An account is the state that the lanes of a run share.
 type account struct {
@@ -95,27 +98,70 @@ func (s Step) plain() bool {
 // wholeRun is the key under which a lane's context stores the run's context.
 type wholeRun struct{}
 
-// abreast runs the steps of several hosts in parallel. After the first failure no other step
-// starts, and changes in flight are completed. If the outcome of a change is unknown, that
-// error is returned together with the first failure.
-func (r *Runner) abreast(ctx context.Context, p Procedure, plan Plan, all []numbered, v View) (View, error) {
-	var hosts []string
-	lanes := map[string][]numbered{}
+// lanesBy divides steps into lanes, and keeps their order.
+func lanesBy(all []numbered, key func(numbered) string) (lanes [][]numbered) {
+	index := map[string]int{}
 	for _, s := range all {
-		if lanes[s.Host] == nil {
-			hosts = append(hosts, s.Host)
+		i, known := index[key(s)]
+		if !known {
+			i, index[key(s)], lanes = len(lanes), len(lanes), append(lanes, nil)
 		}
-		lanes[s.Host] = append(lanes[s.Host], s)
+		lanes[i] = append(lanes[i], s)
 	}
+	return lanes
+}
+
+// byHost runs the steps of several hosts in parallel. After the first failure no other step
+// starts, and changes in flight are completed.
+func (r *Runner) byHost(ctx context.Context, p Procedure, plan Plan, all []numbered, v View) (View, error) {
 	ctx, stop := context.WithCancel(context.WithValue(ctx, wholeRun{}, ctx))
 	defer stop()
+	return r.inLanes(lanesBy(all, func(s numbered) string { return s.Host }), hostsAtOnce, v, func(own *Runner, steps []numbered) error {
+		_, err := own.inTurn(ctx, p, plan, steps, v)
+		return err
+	}, stop)
+}
+
+// clustersAtOnce is how many PostgreSQL clusters are updated in parallel. With three hosts each,
+// their SSH connections stay open.
+const clustersAtOnce = 50
+
+// byCluster runs the steps of several PostgreSQL clusters. The one with the most changes goes
+// first, alone, so that a harmful change hits one database. The others follow in parallel. After
+// a failure no other cluster starts. One that has started is completed, because its last steps
+// may roll back a change.
+func (r *Runner) byCluster(ctx context.Context, p Procedure, plan Plan, all []numbered, v View) (View, error) {
+	lanes := lanesBy(all, func(s numbered) string { return s.postgres })
+	first, most := 0, 0
+	for i, steps := range lanes {
+		if n := len(slices.DeleteFunc(slices.Clone(steps), func(s numbered) bool { return s.Act == nil || traitsOf(s.Act).filesOnly && s.Until(v) == nil })); n > most {
+			first, most = i, n
+		}
+	}
+	v, err := r.inTurn(ctx, p, plan, lanes[first], v)
+	if err != nil || len(lanes) == 1 {
+		return v, err
+	}
+	var failed atomic.Bool
+	return r.inLanes(slices.Delete(lanes, first, first+1), clustersAtOnce, v, func(own *Runner, steps []numbered) error {
+		if failed.Load() {
+			return nil
+		}
+		_, err := own.inTurn(ctx, p, plan, steps, v)
+		return err
+	}, func() { failed.Store(true) })
+}
+
+// inLanes runs at most atOnce lanes in parallel, and calls stop when one fails. If the outcome of
+// a change is unknown, that error is returned together with the first failure.
+func (r *Runner) inLanes(lanes [][]numbered, atOnce int, v View, run func(*Runner, []numbered) error, stop func()) (View, error) {
 	var wg sync.WaitGroup
 	var first, unsure, worst sync.Once
 	var failed, undecided error
 	var panicked any // takes precedence over any error
-	runners := make([]*Runner, len(hosts))
-	places := make(baton, hostsAtOnce)
-	for i, h := range hosts {
+	runners := make([]*Runner, len(lanes))
+	places := make(baton, atOnce)
+	for i, steps := range lanes {
 		own := *r
 		runners[i] = &own
 		places.take()
@@ -127,7 +173,7 @@ func (r *Runner) abreast(ctx context.Context, p Procedure, plan Plan, all []numb
 					stop()
 				}
 			}()
-			if _, err := own.inTurn(ctx, p, plan, lanes[h], v); err != nil {
+			if err := run(&own, steps); err != nil {
 				first.Do(func() { failed = err })
 				if errors.Is(err, ErrUndecided) {
 					unsure.Do(func() { undecided = err })

@@ -22,9 +22,11 @@ func (r *Runner) steps(ctx context.Context, p Procedure, plan Plan, v View) (Vie
 		for len(all) > 0 {
 			next, take := 1, r.inTurn
 			if all[0].Abreast {
-				take = r.abreast
+				take = r.byHost
+			} else if all[0].postgres != "" {
+				take = r.byCluster
 			}
-			for next < len(all) && all[next].Abreast == all[0].Abreast {
+			for next < len(all) && all[next].Abreast == all[0].Abreast && (all[next].postgres == "") == (all[0].postgres == "") {
 				next++
 			}
 			err := r.Site.catchUp(ctx, v, func(why string) { _ = r.record(Record{Procedure: p.String(), State: Waiting, Detail: why}) })
@@ -54,7 +56,8 @@ const repeats = 4
 
 func (r *Runner) step(ctx context.Context, p Procedure, plan Plan, s Step, rec Record, v View) (View, error) {
 	traits := traitsOf(s.Act)
-	scope := ScopeOf(p, Scope{Host: s.Host, Also: s.Also, Subjects: plan.Subjects, Still: traits.filesOnly, Ports: traits.installs})
+	still := traits.filesOnly || s.postgres != "" && s.Act == nil // many clusters may wait at once
+	scope := ScopeOf(p, Scope{Host: s.Host, Also: s.Also, Subjects: plan.Subjects, Still: still, Ports: traits.installs})
 	wide := scope
 	wide.Shake, wide.Try, wide.Hash = s.Shake, s.Try, wide.Hash || s.Hash
 	if traits.membership {

@@ -92,6 +92,7 @@ type Site struct {
 	passwordSought  bool   // the members' etcd.pass was read
 	passwordProblem string // why that gave no password
 
+	clientMu  sync.Mutex // held while the ClientRecord is changed
 	adminMu   sync.Mutex // held while the admin host's state is read
 	admin     AdminView
 	adminKept bool // admin is still current
@@ -208,6 +209,8 @@ func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
 		return s.corrected(ctx, v, scope)
 	}
 	endpoints := s.endpoints(v, hosts, last)
+	leader, stop := s.askLastLeader(ctx, last, scope)
+	defer stop()
 	v.asked, v.Looks = v.Taken, s.askAll(ctx, endpoints, scope)
 	// Query the members that are not in the inventory.
 	var more []target
@@ -222,8 +225,11 @@ func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
 		}
 	}
 	v.Looks = append(v.Looks, s.askAll(ctx, more, scope)...)
-	v.Members, v.Linear = s.membership(ctx, v.Looks, v.ClusterID(), scope)
-	v.authMode = s.observeAuthMode(ctx, v, last, scope)
+	if s.Now().Sub(v.Taken) > apart { // a member was slow, and the quorum may have been lost since
+		leader = leaderAnswers{}
+	}
+	v.Members, v.Linear = s.membership(ctx, v.Looks, v.ClusterID(), scope, leader)
+	v.authMode = s.observeAuthMode(ctx, v, last, scope, leader)
 	s.askMore(ctx, &v, scope)
 	for i := range v.Looks { // Stored is too expensive to read twice, and changes only with the membership
 		if j := slices.IndexFunc(last.Looks, func(o Look) bool { return o.Stored != nil && o.MemberID == v.Looks[i].MemberID }); j >= 0 && v.Looks[i].Stored == nil {

@@ -13,7 +13,7 @@
 // directory. Concurrent callers wait for that connection and share it. A lost connection is
 // opened again by the next call. Host keys are always checked, and ssh never prompts for a
 // password. Each ssh process has its own session, so Ctrl-C reaches only etcdrill, and it
-// exits when etcdrill does, even after SIGKILL. At most 100 idle connections are kept.
+// exits when etcdrill does, even after SIGKILL. At most 150 idle connections are kept.
 //
 // # Sessions
 //

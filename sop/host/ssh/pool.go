@@ -8,7 +8,7 @@ import (
 // maxConnections is how many hosts a Client stays connected to. Beyond it, the
 // connection that has been idle longest is closed, and made again when it is
 // needed. Connections in use are never closed: callers bound how many those are.
-const maxConnections = 100
+const maxConnections = 150
 
 // used notes that a link has just been used, and closes those that are too many.
 func (c *Client) used(l *link) {
