@@ -47,6 +47,7 @@ func TestSimulation(t *testing.T) {
 		return
 	}
 	for name, text := range map[string]string{ // each has failed once
+		"removal-by-id":          "3 env; unlist 1; stop 1",
 		"start-limit":            "3 yaml root; damage-db 2",
 		"start-behind-partition": "5 pigsty new records; stop 0; partition 1 2 3; reinstall 2 3 4",
 	} {
@@ -64,6 +65,8 @@ func TestSimulation(t *testing.T) {
 // A simulation is one incident in an embedded lab. A failure of the lab ends the test at
 // once. Errors are etcdrill's.
 type simulation struct {
+	servingAtStatus int // how many members served before the last status
+
 	*executor
 	t     *testing.T
 	hosts []string // by number; the last is the spare
@@ -171,6 +174,7 @@ func (s *simulation) followStatus() error {
 	for range rounds {
 		s.settle()
 		before := s.unsound()
+		s.servingAtStatus = len(s.serving())
 		o := s.etcdrill(nil, "status", "-json", "-check", fmt.Sprint("-sudo=", s.sudo))
 		due, err := needingAction(o)
 		if err != nil {
@@ -234,6 +238,9 @@ func (s *simulation) apply(due []sop.Diagnosis) (acted bool, err error) {
 			if o.Status == sop.ExitFailed && words[i+1] == "startMember" && !strings.Contains(unfolded(o.Stderr), "timed out") {
 				s.sudo = true // the start has revealed a fault that nothing showed before
 				return true, nil
+			}
+			if o.Status == sop.ExitRefused && len(s.serving()) > s.servingAtStatus {
+				return true, nil // wiped members have founded a cluster since status ran
 			}
 			if o.Status != sop.ExitOK {
 				return true, fmt.Errorf("the remedy of %s fails: %s: %s", d.ID, strings.Join(words[i+1:], " "), lastWords(o.Stderr))

@@ -327,7 +327,7 @@ func (v View) restoring(file string) []advice {
 		}
 	}
 	restore := runTarget("restore", file)
-	if v.Linear { // it has come as far as the start of the new cluster
+	if v.Linear && (!v.usurped() || len(v.reachableNames()) >= Quorum(len(v.Wanted.Hosts))) { // the hosts that are left can form the new cluster
 		return []advice{restore.waiving(majorityLost, append(perHost("unreachable", unfenced), perHost("unfenced", v.strayHosts())...)...)}
 	}
 	return append(v.forgetting(), restore.waiving(majorityLost, perHost("unfenced", unfenced)...))

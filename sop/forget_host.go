@@ -50,14 +50,15 @@ func (p ForgetHost) Plan(v View) (Plan, error) {
 	return plan.ifOpen(v), nil
 }
 
-// hostsLost requires that the cluster has no quorum, and that nothing answers on these hosts.
+// hostsLost requires that nothing answers on these hosts, and that their cluster has no quorum. After
+// a split brain, the cluster that answers may be another one.
 func hostsLost(names []string) Safeguard {
 	return Safeguard{Name: "host-lost", Show: "ssh HOST true",
 		Holds: func(v View) error {
 			const needed = "an unreachable host, in a cluster without a quorum"
 			for _, h := range names {
 				switch s := v.stateOf(h); {
-				case v.Linear || v.Votes().HasQuorum():
+				case (v.Linear || v.Votes().HasQuorum()) && (s.listed || !v.usurped()):
 					return &Refusal{Host: h, Found: "the cluster has a quorum", Needed: needed, Hint: "remove its member: removeMember " + h}
 				case s.reachable || s.look.Answers():
 					return &Refusal{Host: h, Found: h + " can be reached", Needed: needed, Hint: "keep it in the inventory: restore gives it a new member"}

@@ -12,13 +12,16 @@ import (
 
 // Removal returns the procedure that removes what the user named: a host, or a member by its
 // ID, name or peer URL. A host of the inventory takes precedence over a member of the same
-// name. It queries only the members, so a word that is not a host is never contacted.
+// name. A word that is not a host of the inventory is never contacted.
 //
 // A member that is listed under the peer URL of a host of the inventory is removed with
 // RemoveMember. Any other member is only taken off the member list: its peer URL may be
 // mistyped and lead to an unrelated machine.
 func (s *Site) Removal(ctx context.Context, word, stamp string) (Procedure, error) {
 	v, err := s.Observe(ctx, Scope{})
+	if _, isHost := v.Wanted.Host(word); err == nil && !isHost && !v.Exists() { // the hosts' files say where the members listen
+		v, err = s.Observe(ctx, Scope{AllHosts: true, NoClients: true})
+	}
 	if err != nil {
 		return nil, err
 	}

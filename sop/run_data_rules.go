@@ -277,7 +277,8 @@ func noSecondCluster() Safeguard {
 			}
 			restoring := v.Admin.Restoring != nil && !v.Admin.Restoring.Done // it has set data and configurations aside
 			size := len(v.survey.hidden) + len(v.statesWhere(func(s memberState) bool {
-				return s.reachable && (s.listed || s.data != dataMissing || restoring && v.installation(s.host).Own() ||
+				joining := s.member.Learner || v.hostView(s.host).Facts.Files[v.layout(s.host).JoinDropInPath()].Exists // it may have no vote
+				return s.reachable && !joining && (s.listed || s.data != dataMissing || restoring && v.installation(s.host).Own() ||
 					len(v.installation(s.host).Next.Values["initial-cluster"]) > 0)
 			}))
 			if mayRun < Quorum(size) {

@@ -56,7 +56,7 @@ func (s *simulation) follow() {
 
 // runRemedies runs the printed commands in order, and reports whether there were any.
 func (s *simulation) runRemedies(found []diagnosed) (acted bool) {
-	sawAll := s.Root
+	sawAll, serving := s.Root, len(s.serving())
 	for _, d := range found {
 		if len(d.choices) > 0 {
 			c := d.choices[crc32.ChecksumIEEE([]byte(s.Incident.String()))%uint32(len(d.choices))]
@@ -81,7 +81,11 @@ func (s *simulation) runRemedies(found []diagnosed) (acted bool) {
 			acted = true
 			err := s.run(a, 0, d.loses != "")
 			// A start may reveal a fault that nothing showed before.
-			if r, refused := errors.AsType[*Refusal](err); refused && sawAll {
+			r, refused := errors.AsType[*Refusal](err)
+			if refused && r.Safeguard == "second-cluster" && len(s.serving()) > serving {
+				return true // wiped members out of reach have founded a cluster since status ran
+			}
+			if refused && sawAll {
 				s.violates(adviceAllowed, "%s: %s is refused by %s", d.rule.id, a.args[0], r.Safeguard)
 			} else if err != nil && sawAll && !a.calls("startMember", "repairMember") || s.waitedInVain(err) {
 				s.violates(adviceAllowed, "%s: %s", d.rule.id, a.args[0])
