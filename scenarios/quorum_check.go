@@ -61,8 +61,15 @@ func (s *executor) judgeQuorum(ctx context.Context) {
 	if len(runs) == 0 {
 		return
 	}
+	faults := slices.Clone(s.taken.Faults)
+	for _, f := range s.capturedDamage() {
+		if !s.rig.captured.HasQuorum() { // that outage is not the command's
+			f.Injected = runs[0].Began
+			faults = append(faults, f)
+		}
+	}
 	var violations []error
-	for _, found := range s.quorum.timeline(runs, s.taken.Faults, s.history).Outages() {
+	for _, found := range s.quorum.timeline(runs, faults, s.history).Outages() {
 		o := Outage{Began: found.From.UTC(), Seconds: seconds(found.To.Sub(found.From)), Cause: found.Cause, Excuse: string(found.Excuse)}
 		if o.Excuse == "" && s.quorum.limited {
 			o.Excuse = "the limit max-write-gap decides"
@@ -132,7 +139,7 @@ func quorumFault(f check.Fault) quorum.Fault {
 		q.Effect = quorum.MayCrash
 	}
 	word, _, _ := strings.Cut(f.Name, " ")
-	verbs := map[string]string{"crash": "crashed", "kill": "was killed", "pause": "was paused", "isolate": "was isolated", "isolation": "was isolated", "power": "lost power", "power-cycle": "lost power"}
+	verbs := map[string]string{"broken": "was broken as in production", "crash": "crashed", "kill": "was killed", "pause": "was paused", "isolate": "was isolated", "isolation": "was isolated", "power": "lost power", "power-cycle": "lost power"}
 	if verb, known := verbs[word]; known && f.Kills {
 		q.Verb = verb
 	}

@@ -13,11 +13,14 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/testdata/incident"
 )
 
@@ -28,15 +31,17 @@ var (
 
 // TestRehearsalsAgree brings a lab into a random state, treats it as production, and compares the
 // rehearsal of a random command with its real run. One in twenty may be unknown; none may be wrong.
+// A state in which no host can be reached has no twin to compare, and is not counted.
 func TestRehearsalsAgree(t *testing.T) {
 	SkipIfShort(t)
 	if !HasNamespaces(t) {
 		t.Skip("NOT TESTED: the incidents need namespaces")
 	}
-	var agreed, unknown atomic.Uint64
+	var agreed, unknown, unreachable atomic.Uint64
 	t.Cleanup(func() {
-		t.Logf("of %d rehearsals, %d agree and %d are unknown", *rehearsalSeeds, agreed.Load(), unknown.Load())
-		require.LessOrEqual(t, unknown.Load(), (*rehearsalSeeds+19)/20, "too many rehearsals are unknown")
+		compared := *rehearsalSeeds - unreachable.Load()
+		t.Logf("of %d rehearsals, %d agree and %d are unknown", compared, agreed.Load(), unknown.Load())
+		require.LessOrEqual(t, unknown.Load(), (compared+19)/20, "too many rehearsals are unknown")
 	})
 	for seed := *rehearsalSeed; seed < *rehearsalSeed+*rehearsalSeeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -49,13 +54,18 @@ func TestRehearsalsAgree(t *testing.T) {
 			before := s.productionState()
 			sum, printed := s.rehearsal(args)
 			require.Equal(t, before, s.productionState(), "the rehearsal changed production")
+			if sum.Twin == fromInventory {
+				unreachable.Add(1)
+				require.Contains(t, unfolded(printed), "production was not reached")
+				return
+			}
 
 			predicted, actual := predictionOf(sum), resultOf(s.withConsent(args))
 			t.Logf("rehearsal: %s, %+v\nreal run: %+v", sum.Verdict, predicted, actual)
 			switch unlike := slices.ContainsFunc(sum.Blamed, func(f Finding) bool { return f.Checker == planCheck }); {
 			case !unlike && predicted == actual && (sum.Verdict == Pass) == (actual.status == sop.ExitOK):
 				agreed.Add(1)
-			case sum.Verdict == Unknown && sum.Refused == "", sum.Twin == fromInventory: // the latter says that it predicts nothing
+			case sum.Verdict == Unknown && sum.Refused == "":
 				unknown.Add(1)
 				t.Log(printed)
 			default:
@@ -68,12 +78,28 @@ func TestRehearsalsAgree(t *testing.T) {
 // simulationAfter returns a lab in the state that an incident leaves.
 func simulationAfter(t *testing.T, in incident.Incident) *simulation {
 	s, _ := newSimulation(t, in.Cluster)
+	pid := func(i int) int {
+		facts, _ := s.rig.Lab.Host(s.hosts[i]).Look(t.Context(), host.Question{Units: []string{config.UnitName}}) // a lost host has none
+		return facts.Units[config.UnitName].PID
+	}
+	unlinked := map[int]int{} // PIDs by host
 	for _, e := range in.Events {
 		if s.write(); e.Kind.IsProcedure() {
 			require.NoError(t, s.procedure(e))
-		} else {
-			s.damage(e)
+			continue
 		}
+		for _, i := range e.Hosts {
+			if e.Kind == incident.Unlink && pid(i) != 0 {
+				unlinked[i] = pid(i)
+			}
+		}
+		s.damage(e)
+	}
+	// Without its data directory, etcd exits when it next purges old files, which it does every 30 s.
+	for i, was := range unlinked {
+		require.Eventually(t, func() bool { return pid(i) != was }, time.Minute, 200*time.Millisecond)
+		s.until(15*time.Second, func() bool { return pid(i) != 0 })
+		s.settle()
 	}
 	s.write()
 	return s
@@ -162,6 +188,9 @@ type runResult struct {
 func changesOf(journal []sop.Record) string {
 	var steps []string
 	for _, r := range journal {
+		if r.StepID == sop.StepStop && !strings.HasPrefix(r.Procedure, "stopMember ") {
+			continue // a member that was removed or keeps crashing may exit first
+		}
 		if r.State == sop.Recorded && (r.StepID != sop.StepSnapshot || strings.HasPrefix(r.Procedure, "snapshot ")) { // see openSteps
 			steps = append(steps, strings.TrimSpace(string(r.StepID)+" "+r.Host))
 		}

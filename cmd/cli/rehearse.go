@@ -90,6 +90,10 @@ func argsForTwin(args []string, p sop.Procedure) (err error) {
 // nil if no host and no member can be reached.
 func (s *session) readProduction(ctx context.Context, p sop.Procedure) (*scenarios.Production, error) {
 	fmt.Fprintln(s.Stderr, "reading production; nothing is changed there")
+	var pre scenarios.Preflight
+	if p != nil { // first, because a capture inspects hosts that the real run would not know
+		pre = s.preflight(ctx, p)
+	}
 	c, err := s.site.Capture(ctx, sop.SubjectsOf(p)...)
 	if errors.Is(err, sop.ErrNothingToCapture) {
 		fmt.Fprintf(s.Stderr, "warning: %v\n", err)
@@ -97,11 +101,10 @@ func (s *session) readProduction(ctx context.Context, p sop.Procedure) (*scenari
 	}
 	if p != nil {
 		// A cluster that the procedure refuses may also be one that cannot be captured.
-		production := &scenarios.Production{Capture: c, Preflight: s.preflight(ctx, p)}
-		if production.Preflight.Problem != "" {
+		if pre.Problem != "" {
 			err = ctx.Err()
 		}
-		return production, err
+		return &scenarios.Production{Capture: c, Preflight: pre}, err
 	}
 	if err != nil {
 		return nil, err
