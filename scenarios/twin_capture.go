@@ -38,6 +38,8 @@ type capturedTwin struct {
 	packages []string // the versions that they can install
 	// unmet are the standing checks that the captured state itself fails.
 	unmet []string
+	// withPostgres is set if the lab runs PostgreSQL.
+	withPostgres bool
 }
 
 // twinFrom prepares a twin of a capture, with further spare hosts.
@@ -118,7 +120,7 @@ func (t *capturedTwin) invocations() []invocation {
 	return []invocation{{name: "build the twin", check: func(ctx context.Context, s *executor, _ Outcome) error {
 		s.progress("building the twin")
 		if s.postgres != nil {
-			t.dropPostgresFiles()
+			t.leaveToPostgres(s.summary)
 		}
 		err := t.build(ctx, s.rig)
 		for _, text := range t.Unlike {
@@ -192,9 +194,13 @@ func (s *executor) excuseBroken(ctx context.Context) (undo func()) {
 	return func() { s.intended, s.midway, s.halfway = intended, midway, halfway }
 }
 
-// dropPostgresFiles leaves the files of Patroni and vip-manager to the lab's PostgreSQL, which
-// writes its own.
-func (t *capturedTwin) dropPostgresFiles() {
+// leaveToPostgres leaves Patroni and vip-manager to the lab's PostgreSQL, which writes their files
+// and starts them once the twin is built.
+func (t *capturedTwin) leaveToPostgres(sum *Summary) {
+	t.withPostgres = true
+	sum.Unknown = slices.DeleteFunc(slices.Clone(sum.Unknown), func(text string) bool {
+		return text == build.NotRunning("patroni") || text == build.NotRunning("vip-manager")
+	})
 	for i, h := range t.Hosts {
 		t.Hosts[i].Clients = slices.DeleteFunc(slices.Clone(h.Clients), func(c capture.Client) bool {
 			return slices.Contains([]string{"patroni", "patronictl", "vip-manager"}, c.Kind)
@@ -348,6 +354,9 @@ func (t *capturedTwin) compare(ctx context.Context, r *Rig) error {
 	}
 	for _, d := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(captured, own)))) {
 		if d == "slow-disk" { // a twin does not have production's disks
+			continue
+		}
+		if t.withPostgres && strings.HasPrefix(d, "endpoints-without-member") { // Patroni's files are not written yet
 			continue
 		}
 		if !slices.Contains(own, d) {

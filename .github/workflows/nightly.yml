@@ -49,6 +49,7 @@ jobs:
       matrix:
         test:
           - ./scenarios -run TestSimulation -sim.seed=${{ github.run_id }} -sim.seeds=30 # incidents, on real etcd
+          - ./scenarios -run TestRehearsalsAgree -rehearsal.seed=${{ github.run_id }} -rehearsal.seeds=60 # against real runs
           - ./scenarios -run TestKnownEtcdBugs -etcd-bugs # docs/etcd-bugs.md
           - ./lab/embedded -run TestSurvivesKills -rounds=100 # labs, killed at any moment
           - ./sop -exhaustive # every kill point, on fakes

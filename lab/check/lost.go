@@ -17,7 +17,11 @@ type LostError struct {
 
 func (e *LostError) Error() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%d acknowledged writes are missing", len(e.Writes))
+	if len(e.Writes) == 1 {
+		b.WriteString("1 acknowledged write is missing")
+	} else {
+		fmt.Fprintf(&b, "%d acknowledged writes are missing", len(e.Writes))
+	}
 	for i, o := range e.Writes {
 		if i == maxFaults {
 			fmt.Fprintf(&b, "\nand %d more", len(e.Writes)-i)

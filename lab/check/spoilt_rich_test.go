@@ -252,12 +252,12 @@ var spoiltRich = []spoiltRow{
 		r, key := e.Log.To, prefix+"c0/k9"
 		more(h, e, workload.Op{Kind: workload.Put, Key: key, Value: "0-900-16", Revision: r + 1},
 			workload.Op{Kind: workload.Delete, Key: key, Prev: "0-900-16", ModRevision: r + 1, Revision: r + 2})
-	}, map[string]string{"no-acked-write-lost": "1 acknowledged writes are missing", "linearizable": "the event log lacks this change", "watches": "but missed: "}},
+	}, map[string]string{"no-acked-write-lost": "1 acknowledged write is missing", "linearizable": "the event log lacks this change", "watches": "but missed: "}},
 	{"deleted-by-nobody", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		r, key := e.Log.To, prefix+"c0/k9"
 		more(h, e, workload.Op{Kind: workload.Put, Key: key, Value: "0-900-16", Revision: r + 1})
 		happens(e, workload.Event{Key: key, Deleted: true, ModRevision: r + 2})
-	}, map[string]string{"no-acked-write-lost": "1 acknowledged writes are missing", "linearizable": "no client made this change"}},
+	}, map[string]string{"no-acked-write-lost": "1 acknowledged write is missing", "linearizable": "no client made this change"}},
 	{"covered-and-gone", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		// A write was acknowledged but is missing from the event log. A later write overwrote
 		// its key.
@@ -265,7 +265,7 @@ var spoiltRich = []spoiltRow{
 		more(h, e, workload.Op{Kind: workload.Put, Key: key, Value: "0-900-16", Revision: r + 1},
 			workload.Op{Kind: workload.Put, Key: key, Value: "0-901-16", Revision: r + 2, Prev: "0-900-16", ModRevision: r + 1})
 		unhappen(h, e, r+1)
-	}, map[string]string{"no-acked-write-lost": "1 acknowledged writes are missing", "linearizable": "the event log lacks this change", "watches": "but missed: "}},
+	}, map[string]string{"no-acked-write-lost": "1 acknowledged write is missing", "linearizable": "the event log lacks this change", "watches": "but missed: "}},
 	{"from-the-future", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		// A serializable read may be stale, but it may not return a write from the future.
 		i := lastAcked(h, func(o workload.Op) bool { return o.Kind == workload.Put && o.Lease == 0 })

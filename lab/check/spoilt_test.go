@@ -26,12 +26,12 @@ var spoilt = []spoiltRow{
 		i := lastAcked(h, func(o workload.Op) bool { return o.Prev != "" })
 		o := h.Ops[i]
 		e.Views[1].Final[o.Key] = check.Value{Value: o.Prev, ModRevision: o.ModRevision}
-	}, map[string]string{"no-acked-write-lost": "1 acknowledged writes are missing"}},
+	}, map[string]string{"no-acked-write-lost": "1 acknowledged write is missing"}},
 	{"lost-and-covered", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		// A write was lost: the next write to its key found the value before it.
 		i, next := covered(h)
 		h.Ops[next].Prev, h.Ops[next].ModRevision = h.Ops[i].Prev, h.Ops[i].ModRevision
-	}, map[string]string{"no-acked-write-lost": "1 acknowledged writes are missing", "linearizable": "was found instead of", "second-opinion": ""}},
+	}, map[string]string{"no-acked-write-lost": "1 acknowledged write is missing", "linearizable": "was found instead of", "second-opinion": ""}},
 	{"stale-read", func(t *testing.T, h *workload.History, e *check.Evidence) {
 		// A get was served by a member that had not applied the last write. The revision in
 		// the response shows this.

@@ -94,13 +94,18 @@ func (t *Twin) completed(in capture.Installation) *capture.Installation {
 	return &in
 }
 
+// NotRunning is the entry of Twin.Unlike for a kind of client that runs only in production.
+func NotRunning(kind string) string {
+	return "the running " + kind + ": the twin has its file, with the captured endpoints"
+}
+
 func (t *Twin) complete(h *capture.Host) {
 	if h.Version == "" && (h.Service != "" && h.Service != capture.Masked || founds(*h)) {
 		h.Version = t.Version()
 	}
 	for _, c := range h.Clients {
 		if c.Runs {
-			t.unlike("the running %s: the twin has its file, with the captured endpoints", c.Kind)
+			t.unlike("%s", NotRunning(c.Kind))
 		}
 	}
 	if h.Member != nil && h.Member.Behind > 0 && Works(*h) && t.HasQuorum() {
