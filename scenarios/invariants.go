@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/lab/workload"
 	"github.com/etcdrill/etcdrill/sop"
@@ -223,6 +224,9 @@ func learnerAnswers(ctx context.Context, s *executor, _ Moment, subject string) 
 // runsStill checks that the member to be removed keeps running, with its data, until it is
 // removed from the member list.
 func runsStill(ctx context.Context, s *executor, _ Moment, subject string) error {
+	if slices.ContainsFunc(s.capturedDamage(), func(f check.Fault) bool { return slices.Contains(f.Hosts, subject) }) {
+		return nil
+	}
 	f, err := s.rig.backend.Host(subject).Look(ctx, host.Question{Units: []string{config.UnitName}, Dirs: []string{s.rig.dataDir(subject)}})
 	if errors.Is(err, host.ErrUnreachable) {
 		return nil

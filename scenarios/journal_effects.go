@@ -29,6 +29,8 @@ func recordsOf(journal []sop.Record) []check.Record {
 // effectOf returns what an action of a kind does to the cluster.
 func effectOf(kind sop.ActKind) check.Effect {
 	switch kind {
+	case sop.ActSaveSnapshot:
+		return check.SavesSnapshot
 	case sop.ActAddLearner:
 		return check.AddsLearner
 	case sop.ActPromote:

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"io/fs"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -53,7 +54,7 @@ func TestRehearsalsAgree(t *testing.T) {
 
 			before := s.productionState()
 			sum, printed := s.rehearsal(args)
-			require.Equal(t, before, s.productionState(), "the rehearsal changed production")
+			s.requireUnchanged(before)
 			if sum.Twin == fromInventory {
 				unreachable.Add(1)
 				require.Contains(t, unfolded(printed), "production was not reached")
@@ -178,6 +179,17 @@ func (s *simulation) productionState() map[string]string {
 	return state
 }
 
+// requireUnchanged compares production with an earlier state. It ignores a member that did not
+// answer then, because systemd may have started it since.
+func (s *simulation) requireUnchanged(before map[string]string) {
+	now := s.productionState()
+	maps.DeleteFunc(now, func(entry, _ string) bool {
+		h, _, _ := strings.Cut(entry, " ")
+		return slices.Contains(s.hosts, h) && before[h+" members"] == "" && before[entry] == ""
+	})
+	require.Equal(s.t, before, now, "the rehearsal changed production")
+}
+
 // A runResult is what a rehearsal and the real run must agree in.
 type runResult struct {
 	status    int
@@ -235,5 +247,5 @@ func TestRehearseRemedy(t *testing.T) {
 	t.Log(printed)
 	require.Equal(t, Pass, sum.Verdict)
 	require.Regexp(t, `measured on the twin: \d+ of the \d+ generated keys`, printed)
-	require.Equal(t, before, s.productionState())
+	s.requireUnchanged(before)
 }

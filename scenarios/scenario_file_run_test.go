@@ -32,6 +32,20 @@ func TestScenarioFilesInLabs(t *testing.T) {
 	require.ElementsMatch(t, []string{"voters", "members", "first-line-fails", "max-write-gap"}, failed, got["wrong-expectations"].Reasons)
 }
 
+// A member that was stopped in the capture is not held against the scenario.
+func TestScenarioFilesFromCapture(t *testing.T) {
+	slow(t)
+	scenarios.NeedNamespaces(t)
+	t.Parallel()
+	res, err := scenarios.RunSuite(t.Context(), scenarios.SuiteSpec{Pattern: "testdata/from/",
+		PlaySpec: scenarios.PlaySpec{Seed: 1, Executable: executable(t), Root: t.TempDir(), Out: keep(t)}})
+	require.NoError(t, err)
+	require.Len(t, res.Results, 2)
+	for _, r := range res.Results {
+		require.Equal(t, scenarios.Pass, r.Verdict, r.Reasons)
+	}
+}
+
 // The script of the GitHub Action, with a program that prints its arguments.
 func TestActionScript(t *testing.T) {
 	t.Parallel()

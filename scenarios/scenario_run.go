@@ -471,11 +471,11 @@ func (p *scenarioRunner) rest(ctx context.Context, s *executor, _ Outcome) error
 		s.summary.blame(s.causeOf(ctx, Infra), "%v", err)
 		return nil
 	}
-	defer s.excuseBroken(ctx)()
 	s.midway = s.midway || p.sc.runsScript() && p.sc.statesMembers && s.hasLearner(ctx)
 	if p.sc.file != "" && s.midway {
 		s.acceptVoters(ctx)
 	}
+	defer s.excuseBroken(ctx)()
 	if len(s.intended) > 0 {
 		if err := s.recovered(ctx); p.sc.file != "" {
 			s.record(ctx, recoversCheck, err) // the file may expect it to fail

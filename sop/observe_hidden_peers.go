@@ -18,9 +18,10 @@ type hiddenPeer struct {
 }
 
 // probeHiddenPeers asks every reachable host whether it reaches the members that the admin host
-// cannot. It asks only if the recorded cluster shows no quorum.
+// cannot. It asks only if the recorded cluster shows no quorum, or does not list such a host: a
+// member that was forced to form its own cluster keeps the cluster ID.
 func (s *Site) probeHiddenPeers(ctx context.Context, v View) []hiddenPeer {
-	if v.Linear && cmp.Or(v.Admin.ClusterID, v.ClusterID()) == v.ClusterID() {
+	if v.Linear && cmp.Or(v.Admin.ClusterID, v.ClusterID()) == v.ClusterID() && !slices.ContainsFunc(v.goneHosts(), func(s memberState) bool { return !s.listed }) {
 		return nil
 	}
 	names := v.strayHosts()

@@ -276,7 +276,14 @@ func noSecondCluster() Safeguard {
 				return nil
 			}
 			restoring := v.Admin.Restoring != nil && !v.Admin.Restoring.Done // it has set data and configurations aside
-			size := len(v.survey.hidden) + len(v.statesWhere(func(s memberState) bool {
+			voters := storedVoters(v)
+			for _, m := range v.Voters() {
+				voters = append(slices.Clip(voters), v.PeerURL(v.HostOf(m)))
+			}
+			hidden := slices.DeleteFunc(slices.Clone(v.survey.hidden), func(p hiddenPeer) bool { // a spare host has no vote
+				return p.closed && p.from == "" && voters != nil && !slices.Contains(voters, v.PeerURL(p.host))
+			})
+			size := len(hidden) + len(v.statesWhere(func(s memberState) bool {
 				joining := s.member.Learner || v.hostView(s.host).Facts.Files[v.layout(s.host).JoinDropInPath()].Exists // it may have no vote
 				return s.reachable && !joining && (s.listed || s.data != dataMissing || restoring && v.installation(s.host).Own() ||
 					len(v.installation(s.host).Next.Values["initial-cluster"]) > 0)

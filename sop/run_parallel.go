@@ -126,24 +126,31 @@ func (r *Runner) byHost(ctx context.Context, p Procedure, plan Plan, all []numbe
 // their SSH connections stay open.
 const clustersAtOnce = 50
 
-// byCluster runs the steps of several PostgreSQL clusters. The one with the most changes goes
-// first, alone, so that a harmful change hits one database. The others follow in parallel. After
-// a failure no other cluster starts. One that has started is completed, because its last steps
-// may roll back a change.
-func (r *Runner) byCluster(ctx context.Context, p Procedure, plan Plan, all []numbered, v View) (View, error) {
-	lanes := lanesBy(all, func(s numbered) string { return s.postgres })
-	first, most := 0, 0
-	for i, steps := range lanes {
-		if n := len(slices.DeleteFunc(slices.Clone(steps), func(s numbered) bool { return s.Act == nil || traitsOf(s.Act).filesOnly && s.Until(v) == nil })); n > most {
-			first, most = i, n
+// byCluster runs the steps of several PostgreSQL clusters. First come those that an earlier run has
+// begun, and then the one with the most changes, each alone, so that a harmful change hits one
+// database. The others follow in parallel. After a failure no other cluster starts. One that has
+// started is completed, because its last steps may roll back a change.
+func (r *Runner) byCluster(ctx context.Context, p Procedure, plan Plan, all []numbered, v View) (_ View, err error) {
+	var alone, lanes [][]numbered
+	for _, steps := range lanesBy(all, func(s numbered) string { return s.postgres }) {
+		if steps[0].Until(v) == nil { // its first file is up to date
+			alone = append(alone, steps)
+		} else {
+			lanes = append(lanes, steps)
 		}
 	}
-	v, err := r.inTurn(ctx, p, plan, lanes[first], v)
-	if err != nil || len(lanes) == 1 {
-		return v, err
+	slices.SortStableFunc(lanes, func(a, b []numbered) int { return len(b) - len(a) })
+	first := min(1, len(lanes))
+	for _, steps := range append(alone, lanes[:first]...) {
+		if v, err = r.inTurn(ctx, p, plan, steps, v); err != nil {
+			return v, err
+		}
+	}
+	if len(lanes) == first {
+		return v, nil
 	}
 	var failed atomic.Bool
-	return r.inLanes(slices.Delete(lanes, first, first+1), clustersAtOnce, v, func(own *Runner, steps []numbered) error {
+	return r.inLanes(lanes[first:], clustersAtOnce, v, func(own *Runner, steps []numbered) error {
 		if failed.Load() {
 			return nil
 		}

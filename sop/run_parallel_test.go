@@ -63,8 +63,13 @@ func TestFailureOfOnePostgresCluster(t *testing.T) {
 			clusters[failing].upset = func(p *fakePG, _ *machine) { p.timeline++ }
 			_, err := g.operator().do(AddMember{Host: hosts[3]})
 			require.ErrorContains(g.t, err, "is on timeline")
+			require.False(g.t, hasReloaded(g, clusters[failing]), "its primary is left alone")
+			_, err = g.operator().do(AddMember{Host: hosts[3]})
+			require.Error(g.t, err, "a second run goes on with the same cluster")
 			for i, pg := range clusters {
-				require.Equal(g.t, reloaded[i], hasReloaded(g, pg), "%s, when cluster %d fails", pg.name, failing)
+				if i != failing {
+					require.Equal(g.t, reloaded[i], hasReloaded(g, pg), "%s, when cluster %d fails", pg.name, failing)
+				}
 			}
 		})
 	}

@@ -113,6 +113,7 @@ func TestSimulationRegressions(t *testing.T) {
 	for name, text := range map[string]string{
 		"a learner beside a hidden voter":       "1 pigsty root records; addMember @60; snapshot; hide 0; forgetHost",
 		"a hidden majority starts in a remedy":  "3 pigsty new root records; hide 0 2; reinstall 0 2",
+		"a forced member and a hidden quorum":   "5 pigsty root records; force-new-cluster 0; stop 1; hide 2 3 4",
 		"a split brain of a minority":           "5 pigsty root records; force-new-cluster 2 3; lose-host 0 1 4",
 		"a learner outside the inventory":       "3 pigsty root records; addMember @7; lose-host 1",
 		"a voter outside the inventory":         "5 flags new root records; unlist 4; reinstall 3",

@@ -183,6 +183,8 @@ func hasItsData(name string) Safeguard {
 			switch {
 			case s.data == dataMissing:
 				found = "there is no member data in " + v.Spec(name).DataDir
+			case s.crash.kind == crashLostLog && !v.Linear: // it would vote for any member
+				found = "the member has lost its raft log"
 			case s.data == dataForeign:
 				found = fmt.Sprintf("the data on this host belongs to cluster %s, but this is cluster %s", ID(s.owner.Cluster), ID(v.ownID()))
 			case s.data == dataRemoved:

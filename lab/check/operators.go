@@ -86,12 +86,13 @@ const (
 	StopsMember    Effect = "stop member"
 	StartsMember   Effect = "start member"
 	RestartsMember Effect = "restart member"
-	TakesData      Effect = "take data"    // sets aside or deletes the contents of a data directory
-	TurnsVersion   Effect = "turn version" // enables or cancels a downgrade
-	NamesMembers   Effect = "name members" // writes the endpoint list to a file
-	MovesLeader    Effect = "move leader"  // transfers the leadership
-	DropsUser      Effect = "drop user"    // deletes a user, with its password and roles
-	MakesUser      Effect = "make user"    // adds a user or grants it a role
+	TakesData      Effect = "take data"     // sets aside or deletes the contents of a data directory
+	TurnsVersion   Effect = "turn version"  // enables or cancels a downgrade
+	NamesMembers   Effect = "name members"  // writes the endpoint list to a file
+	MovesLeader    Effect = "move leader"   // transfers the leadership
+	DropsUser      Effect = "drop user"     // deletes a user, with its password and roles
+	MakesUser      Effect = "make user"     // adds a user or grants it a role
+	SavesSnapshot  Effect = "save snapshot" // only reads the cluster
 	Other          Effect = "other"
 )
 
@@ -347,8 +348,9 @@ func (e Evidence) votes(o *Operator, s step, before, after roster) (said []strin
 				down = with(down, h)
 			}
 		}
-		// stopMember prepares the recovery of a cluster whose quorum is lost already.
-		if lost := o.verb() == "stopMember" && n-len(dead) < quorum(n); n > 2 && n-len(down) < quorum(n) && !lost {
+		// These prepare the recovery of a cluster whose quorum is lost already.
+		recovers := slices.Contains([]string{"stopMember", "startMember", "repairMember"}, o.verb())
+		if lost := recovers && n-len(dead) < quorum(n); n > 2 && n-len(down) < quorum(n) && !lost {
 			said = append(said, fmt.Sprintf("%d of %d voters are down, and there is no quorum", len(down), n))
 		}
 	}

@@ -137,7 +137,7 @@ func RefusalsHarmless() Checker {
 			reason := false
 			for _, r := range o.Records {
 				reason = reason || r.State == Refused && r.Detail != ""
-				if r.Step > 0 && r.Effect != "" && (r.State == Recorded || r.State == Sent || r.State == Answered) {
+				if r.Step > 0 && r.Effect != "" && r.Effect != SavesSnapshot && (r.State == Recorded || r.State == Sent || r.State == Answered) {
 					found.add("%s reported a refusal with nothing changed, but its journal has: %s %s", o.Name, r.State, r)
 				}
 			}

@@ -107,7 +107,7 @@ func (b *builder) takeDown(ctx context.Context) error {
 			return err
 		}
 	}
-	if spare >= 0 {
+	if spare >= 0 && (b.Alarmed() || len(others) < len(voters)) { // if most have stopped, there may be no quorum
 		if err := b.setAlarms(ctx); err != nil {
 			return err
 		}

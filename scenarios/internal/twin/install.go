@@ -52,7 +52,11 @@ func has(h capture.Host, part capture.Part) bool { return slices.Contains(h.Has,
 func (b *builder) install(ctx context.Context) error {
 	return inParallel(b.where(func(h capture.Host) bool { return h.Installation != nil }), func(h capture.Host) error {
 		in, runs := h.Installation, runsAtFirst(h)
-		acts := b.programs(h, cmp.Or(h.Running, h.Version), b.lab.Etcd)
+		version := cmp.Or(h.Running, h.Version)
+		if runs || h.Service != "" && h.Service != capture.Masked { // the unit must start the lab's etcd, whichever path the capture names
+			version = cmp.Or(version, b.lab.Etcd)
+		}
+		acts := b.programs(h, version, b.lab.Etcd)
 		files := runs || slices.ContainsFunc([]capture.Part{capture.Unit, capture.Config, capture.InvalidConfig, capture.Certificate}, func(p capture.Part) bool { return has(h, p) })
 		if !files && !has(h, capture.User) && h.Reach == "" || in.User != config.User {
 			removal, err := layout.RemoveUser(ctx, b.on(h))
