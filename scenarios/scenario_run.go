@@ -475,6 +475,11 @@ func (p *scenarioRunner) rest(ctx context.Context, s *executor, _ Outcome) error
 	if p.sc.file != "" && s.midway {
 		s.acceptVoters(ctx)
 	}
+	if p.sc.runsScript() && p.sc.Ending.mayStop { // a removal that timed out may be committed after the script has ended
+		if members, err := s.memberHosts(ctx, onlyVoters); err == nil {
+			s.becomes(slices.DeleteFunc(slices.Clone(s.intended), func(h string) bool { return !slices.Contains(members, h) }))
+		}
+	}
 	defer s.excuseBroken(ctx)()
 	if len(s.intended) > 0 {
 		if err := s.recovered(ctx); p.sc.file != "" {
