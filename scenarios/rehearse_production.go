@@ -107,7 +107,14 @@ func (t *twin) preflight(main *invocation) invocation {
 		case own.Problem != "":
 			t.differs = "production would begin the procedure, but the twin does not: " + own.Problem
 		default:
-			t.differs = differences("plan", openSteps(t.production.Preflight.Plan, s.rig.backend.Here), openSteps(own.Plan, strings.Clone))
+			here := s.rig.backend.Here
+			// A member that keeps crashing has to be stopped only if it happens to run.
+			byChance := func(step string) bool {
+				return slices.ContainsFunc(t.captured.Hosts, func(h capture.Host) bool {
+					return (h.Service == capture.Failing || h.Service == capture.Starting) && step == string(sop.StepStop)+" "+here(h.Name)
+				})
+			}
+			t.differs = differences("plan", slices.DeleteFunc(openSteps(t.production.Preflight.Plan, here), byChance), slices.DeleteFunc(openSteps(own.Plan, strings.Clone), byChance))
 		}
 		return nil
 	}}
