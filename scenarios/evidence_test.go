@@ -53,7 +53,7 @@ func TestEffects(t *testing.T) {
 		{sop.On{Host: "10.10.10.12", Act: host.Systemctl{Verb: host.Stop, Unit: "patroni.service"}}, check.Other, "10.10.10.12"},
 		{sop.On{Host: "10.10.10.12", Act: host.Systemctl{Verb: host.Restart, Unit: "vip-manager.service"}}, check.Other, "10.10.10.12"},
 		{sop.On{Host: "10.10.10.12", Act: host.WriteFile{Path: "/etc/etcd/etcd.conf"}}, check.Other, "10.10.10.12"},
-		{sop.SaveSnapshot{}, check.Other, ""},
+		{sop.SaveSnapshot{}, check.SavesSnapshot, ""},
 		{sop.Refresh{Host: "10.10.10.12", File: sop.Conf}, check.NamesMembers, "10.10.10.12"},
 		{sop.MakeCA{}, check.Other, ""},
 		{sop.ChangeAuth{Verb: sop.DropRootUser}, check.DropsUser, ""},

@@ -557,7 +557,7 @@ func TestSwarmsOnMachines(t *testing.T) {
 			kinds[k.Fault.Kind()] = true
 		}
 	}
-	require.ElementsMatch(t, []string{"kill", "pause", "isolation", "bridge", "reply lost", "operator kill"}, slices.Collect(maps.Keys(kinds)))
+	require.ElementsMatch(t, []string{"kill", "pause", "isolation", "cut", "crash", "reply lost", "operator kill"}, slices.Collect(maps.Keys(kinds)))
 }
 
 // A random walk uses the requested mutant. Otherwise it would run the correct code and pass.
