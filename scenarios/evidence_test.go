@@ -271,7 +271,7 @@ func TestCheckComesToTheSame(t *testing.T) {
 			})
 			require.GreaterOrEqual(t, i, 0)
 			delete(final, s.history.Ops[i].Key)
-		}, Violation, "acknowledged write"},
+		}, Violation, "1 acknowledged write is missing"},
 		"a voter did not answer": {func(t *testing.T, s *executor) { s.taken.Views[2].Err = "no answer" }, Unknown, "no answer"},
 		"an operator failed":     {func(t *testing.T, s *executor) { s.summary.blame(Violation, "addMember: exit status 1") }, Violation, "addMember: exit status 1"},
 		"the lab failed":         {func(t *testing.T, s *executor) { s.summary.blame(Infra, "take the lab down: no") }, Infra, "take the lab down: no"},

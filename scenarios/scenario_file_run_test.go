@@ -12,16 +12,22 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios"
 )
 
-// Each kind of expectation can fail.
-func TestScenarioFilesInLabs(t *testing.T) {
+// runScenarioFiles runs the files of a directory in embedded labs, as a slow and parallel test.
+func runScenarioFiles(t *testing.T, dir string) []scenarios.Result {
 	slow(t)
 	scenarios.NeedNamespaces(t)
 	t.Parallel()
-	res, err := scenarios.RunSuite(t.Context(), scenarios.SuiteSpec{Pattern: "testdata/files/",
+	res, err := scenarios.RunSuite(t.Context(), scenarios.SuiteSpec{Pattern: dir,
 		PlaySpec: scenarios.PlaySpec{Seed: 1, Executable: executable(t), Root: t.TempDir(), Out: keep(t)}})
 	require.NoError(t, err)
+	return res.Results
+}
+
+// Each kind of expectation can fail.
+func TestScenarioFilesInLabs(t *testing.T) {
+	results := runScenarioFiles(t, "testdata/files/")
 	got := map[string]scenarios.Result{}
-	for _, r := range res.Results {
+	for _, r := range results {
 		got[r.Scenario.Name] = r
 	}
 	require.Equal(t, scenarios.Pass, got["stops-halfway"].Verdict, got["stops-halfway"].Reasons)
@@ -34,14 +40,9 @@ func TestScenarioFilesInLabs(t *testing.T) {
 
 // A member that was stopped in the capture is not held against the scenario.
 func TestScenarioFilesFromCapture(t *testing.T) {
-	slow(t)
-	scenarios.NeedNamespaces(t)
-	t.Parallel()
-	res, err := scenarios.RunSuite(t.Context(), scenarios.SuiteSpec{Pattern: "testdata/from/",
-		PlaySpec: scenarios.PlaySpec{Seed: 1, Executable: executable(t), Root: t.TempDir(), Out: keep(t)}})
-	require.NoError(t, err)
-	require.Len(t, res.Results, 2)
-	for _, r := range res.Results {
+	results := runScenarioFiles(t, "testdata/from/")
+	require.Len(t, results, 2)
+	for _, r := range results {
 		require.Equal(t, scenarios.Pass, r.Verdict, r.Reasons)
 	}
 }

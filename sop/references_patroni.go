@@ -180,16 +180,16 @@ func (v View) postgresClusters() []string {
 // patroniRefreshment returns the updates of Patroni's files in one PostgreSQL cluster.
 func (v View) patroniRefreshment(c change, p postgresView) (r refreshment) {
 	r.warn(PatroniConf, "", unlistedInstances(v, p)...)
-	var told []string
-	seen := 0
+	var reloaded []string
+	checked := 0
 	for _, h := range p.hosts {
 		a := c.of(h, v.hostView(h).patroni())
 		if !r.take(v, a) {
 			continue
 		}
-		if h == p.leader && len(told) > 0 { // check the replicas before the primary is updated
-			r.add(PatroniConf, told, goesOnStep(p, told))
-			seen = len(told)
+		if h == p.leader && len(reloaded) > 0 { // check the replicas before the primary is updated
+			r.add(PatroniConf, reloaded, goesOnStep(p, reloaded))
+			checked = len(reloaded)
 		}
 		r.add(PatroniConf, []string{h}, refreshStep(a))
 		was, stale := v.Admin.Clients.Patroni[h], isFresh(a)(v) != nil
@@ -204,10 +204,10 @@ func (v View) patroniRefreshment(c change, p postgresView) (r refreshment) {
 		case was.Told.IsZero() || v.Taken.Sub(was.Told) > lately:
 			continue
 		}
-		told = append(told, h)
+		reloaded = append(reloaded, h)
 	}
-	if len(told) > seen {
-		r.add(PatroniConf, told, goesOnStep(p, told))
+	if len(reloaded) > checked {
+		r.add(PatroniConf, reloaded, goesOnStep(p, reloaded))
 	}
 	return r
 }
