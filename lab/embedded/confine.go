@@ -27,7 +27,7 @@ const MachineDir = ToolsDir + "/machine"
 // On Admin it sees this machine's files, read-only except for Dir, Writable and the
 // temporary directories. Its /run is empty, so it cannot reach systemd or Docker. On any
 // other host it sees the host's own files, with this machine's programs in /usr.
-// There it has no disk devices, and no capability that acts on this machine.
+// Everywhere it has no disk devices, and cannot mount or change the kernel's settings.
 type Confined struct {
 	Host     string
 	Argv     []string // Argv[0] is looked up in the PATH of Env

@@ -44,7 +44,7 @@ func (c confinement) mountHost() error {
 	if err := mountOverRun(binds); err != nil {
 		return err
 	}
-	if err := mountDevices(); err != nil {
+	if err := errors.Join(mountDevices(staged("dev")), os.Symlink("/tmp", staged("dev/shm"))); err != nil {
 		return fmt.Errorf("set up /dev: %w", err)
 	}
 	kept := []uintptr{unix.CAP_KILL, unix.CAP_NET_BIND_SERVICE, unix.CAP_NET_RAW}
@@ -79,21 +79,6 @@ func (c confinement) linkLoader() error {
 		return err // an earlier release has created the lab
 	}
 	return nil
-}
-
-// mountDevices makes a /dev without this machine's disks.
-func mountDevices() error {
-	errs := []error{unix.Mount("tmpfs", staged("dev"), "tmpfs", unix.MS_NOSUID, "mode=755")}
-	if errs[0] != nil {
-		return errs[0]
-	}
-	for _, name := range []string{"/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom", "/dev/tty"} {
-		errs = append(errs, os.WriteFile(staged(name), nil, 0o600), unix.Mount(name, staged(name), "", unix.MS_BIND, ""))
-	}
-	for name, target := range map[string]string{"fd": "", "stdin": "/0", "stdout": "/1", "stderr": "/2"} {
-		errs = append(errs, os.Symlink("/proc/self/fd"+target, staged("dev/"+name)))
-	}
-	return errors.Join(append(errs, os.Symlink("/tmp", staged("dev/shm")))...)
 }
 
 // mountForUser covers what the user may not read, and returns the mount points that must

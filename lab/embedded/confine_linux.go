@@ -57,10 +57,10 @@ func (c confinement) tools(root string) []bind {
 	return []bind{{c.Tools, dir}, {c.Executable, filepath.Join(dir, c.Program)}}
 }
 
-// mountAdmin hides /run, and makes this machine's files read-only.
+// mountAdmin hides /run and this machine's disks, and makes its files and settings read-only.
 func (c confinement) mountAdmin() error {
 	var binds []bind
-	writable := []string{"/run", "/dev", "/proc"}
+	writable := []string{"/run", "/dev"}
 	for _, dir := range append([]string{"/tmp", "/var/tmp", c.Dir}, c.Writable...) {
 		dir, err := filepath.EvalSymlinks(dir)
 		if err == nil && dir != "/" && dir != "/run" {
@@ -76,12 +76,46 @@ func (c confinement) mountAdmin() error {
 	if err := mountOverRun(append(binds, c.tools("/")...)); err != nil {
 		return err
 	}
+	if err := replaceDevices(); err != nil {
+		return fmt.Errorf("set up /dev: %w", err)
+	}
 	if err := readOnly(func(point string) bool { return !below(point, writable) }); err != nil {
 		return err
 	}
-	return dropCapabilities(func(capability uintptr) bool {
-		return capability == unix.CAP_SYS_TIME || capability == unix.CAP_SYS_BOOT || capability == unix.CAP_SYS_MODULE
-	})
+	dropped := []uintptr{unix.CAP_SYS_TIME, unix.CAP_SYS_BOOT, unix.CAP_SYS_MODULE, unix.CAP_SYS_ADMIN, unix.CAP_SYS_RAWIO, unix.CAP_MKNOD}
+	return dropCapabilities(func(capability uintptr) bool { return slices.Contains(dropped, capability) })
+}
+
+// replaceDevices covers /dev with one that has only harmless devices, terminals and shared memory.
+func replaceDevices() error {
+	const dev = "/run/dev"
+	if err := os.Mkdir(dev, 0o755); err != nil {
+		return err
+	}
+	if err := mountDevices(dev); err != nil {
+		return err
+	}
+	errs := []error{os.Mkdir(dev+"/pts", 0o755), os.Mkdir(dev+"/shm", 0o755), os.Symlink("pts/ptmx", dev+"/ptmx"),
+		unix.Mount("devpts", dev+"/pts", "devpts", unix.MS_NOSUID|unix.MS_NOEXEC, "newinstance,ptmxmode=0666")}
+	if _, err := os.Stat("/dev/shm"); err == nil { // it may hold a writable directory
+		errs = append(errs, unix.Mount("/dev/shm", dev+"/shm", "", unix.MS_BIND|unix.MS_REC, ""))
+	}
+	return errors.Join(append(errs, unix.Mount(dev, "/dev", "", unix.MS_MOVE, ""), os.Remove(dev))...)
+}
+
+// mountDevices makes a /dev without this machine's disks at a path.
+func mountDevices(dev string) error {
+	if err := unix.Mount("tmpfs", dev, "tmpfs", unix.MS_NOSUID, "mode=755"); err != nil {
+		return err
+	}
+	var errs []error
+	for _, name := range []string{"/null", "/zero", "/full", "/random", "/urandom", "/tty"} {
+		errs = append(errs, os.WriteFile(dev+name, nil, 0o600), unix.Mount("/dev"+name, dev+name, "", unix.MS_BIND, ""))
+	}
+	for name, target := range map[string]string{"/fd": "", "/stdin": "/0", "/stdout": "/1", "/stderr": "/2"} {
+		errs = append(errs, os.Symlink("/proc/self/fd"+target, dev+name))
+	}
+	return errors.Join(errs...)
 }
 
 // mountOverRun mounts an empty file system on /run, and then the binds in order. Their
