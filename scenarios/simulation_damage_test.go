@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/lab/embedded/netswitch"
 	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/testdata/incident"
 )
@@ -78,7 +79,11 @@ func (s *simulation) prepareUndo(h string) {
 }
 
 func (s *simulation) dataFile(h, name string) string {
-	return filepath.Join(s.rig.Lab.Root(h), s.rig.dataDir(h), "member", name)
+	dir := s.rig.dataDir(h)
+	if _, err := os.Stat(filepath.Join(s.rig.Lab.Root(h), config.ConfPath)); err == nil { // a host without a sibling gets Pigsty's layout
+		dir = config.DefaultDataDir
+	}
+	return filepath.Join(s.rig.Lab.Root(h), dir, "member", name)
 }
 
 func (s *simulation) configFile(h string) string {

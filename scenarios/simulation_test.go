@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/api/v3/version"
 
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/testdata/incident"
@@ -48,6 +49,7 @@ func TestSimulation(t *testing.T) {
 	}
 	for name, text := range map[string]string{ // each has failed once
 		"removal-by-id":          "3 env; unlist 1; stop 1",
+		"removed-survivor":       "3 yaml root records; member-remove 0; lose-host 1 2",
 		"start-limit":            "3 yaml root; damage-db 2",
 		"start-behind-partition": "5 pigsty new records; stop 0; partition 1 2 3; reinstall 2 3 4",
 	} {
@@ -239,6 +241,10 @@ func (s *simulation) apply(due []sop.Diagnosis) (acted bool, err error) {
 				s.sudo = true // the start has revealed a fault that nothing showed before
 				return true, nil
 			}
+			if found := noPackageManager.FindStringSubmatch(unfolded(o.Stderr)); o.Status == sop.ExitFailed && found != nil {
+				require.NoError(s.t, s.rig.Lab.Install(s.t.Context(), found[1], version.Version))
+				return true, nil // the embedded lab's hosts have no packages, so the administrator installs etcd
+			}
 			if o.Status == sop.ExitRefused && len(s.serving()) > s.servingAtStatus {
 				return true, nil // wiped members have founded a cluster since status ran
 			}
@@ -252,6 +258,8 @@ func (s *simulation) apply(due []sop.Diagnosis) (acted bool, err error) {
 	}
 	return acted, nil
 }
+
+var noPackageManager = regexp.MustCompile(`install package etcd on ([\d.]+\d).*neither apt-get nor dnf`)
 
 var listAdvice = regexp.MustCompile(`add [\w., ]+ to the inventory`)
 

@@ -156,6 +156,8 @@ func wiped(v View, s memberState) *finding {
 	case s.data == dataMissing:
 		f.message = fmt.Sprintf("the member on %s has no data in %s", s.host, strings.Join(dataDirs(v.Spec(s.host)), " or "))
 		f.manual = "If its data disk is not mounted, mount it and run status again."
+	case s.data == dataRemoved && (!s.listed || s.member.ID == s.owner.Member):
+		f.message = fmt.Sprintf("%s has the data of member %s, which was removed from the cluster", s.host, ID(s.owner.Member))
 	case s.data == dataRemoved:
 		f.message = fmt.Sprintf("%s has the data of member %s, but its member is %s", s.host, ID(s.owner.Member), ID(s.member.ID))
 	case s.crash.kind == crashLostLog:

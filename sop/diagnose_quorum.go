@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/copies"
 )
 
@@ -82,6 +83,9 @@ func (v View) outage() (id string, f finding) {
 			f.manual, f.remedy = "Open the client port to the admin host, or reach it through SSH with -tunnel.", []advice{checkAgain("-tunnel")}
 		}
 		return clusterUnreachable, f
+	case !v.Exists() && len(v.strayHosts()) > 0 && intact > 0 && intact == count(func(s memberState) bool { return onlyJoining(v, s.host) }):
+		return clusterUnreachable, finding{message: "no member answers, and only hosts that were still joining the cluster have data",
+			manual: "To go on, add " + strings.Join(v.strayHosts(), ", ") + " to the inventory. Do not restore a snapshot: the cluster may be serving."}
 	case len(v.LivingVoters())+intact >= need && (mayRun == 0 || len(v.strayHosts()) == 0):
 		return quorumLost, v.revive(voters)
 	case mayRun > 0 && (len(v.LivingVoters())+intact+mayRun >= need || away > 0 || len(v.strayHosts()) > 0):
@@ -99,6 +103,14 @@ func (v View) outage() (id string, f finding) {
 		return majorityLost, askRoot("no quorum: " + v.votersAnswering())
 	}
 	return majorityLost, withRenamedData(v, v.rebuildCluster())
+}
+
+// onlyJoining reports whether the member on a host is a learner, or was configured to join a
+// cluster and has received nothing from it yet.
+func onlyJoining(v View, name string) bool {
+	conf, err := v.installation(name).Configured()
+	c, exists := copyOn(v, name)
+	return answerOn(v, name).Learner || err == nil && conf.State == config.StateExisting && exists && c.Empty && c.Last == 0
 }
 
 // dataHidden reports whether only root could read the data directories of a host.
@@ -234,7 +246,7 @@ func (v View) rebuildCluster() finding {
 	case survivors > 0 && (unread || best.Kind != copies.Snapshot):
 		file := rescueFile(v, "survivors")
 		waivers := perHost("survivors", slices.Concat(lost, v.strayHosts(), onlyInMemory(v)))
-		if withLog := slices.DeleteFunc(candidates, func(c copies.Copy) bool { return c.Kind == copies.Database }); max(survivors, len(withLog)) >= Quorum(min(v.size(), len(v.Wanted.Hosts))) {
+		if withLog := slices.DeleteFunc(candidates, func(c copies.Copy) bool { return c.WALDamage != "" }); max(survivors, len(withLog)) >= Quorum(min(v.size(), len(v.Wanted.Hosts))) {
 			waivers = append(waivers, "data-quorum")
 		}
 		// A member that runs does not apply the end of its log, which may have been acknowledged.

@@ -39,6 +39,7 @@ type store struct {
 	deficit         int64 // the revisions that it has lost
 	writes          []clientWrite
 	members         []*pb.Member
+	removed         bool // its last entry is its own removal
 }
 
 func (s store) upTo(revision int64) []clientWrite {
@@ -81,7 +82,7 @@ func writesIn(file []byte) (all []clientWrite) {
 // encode returns the content of a WAL or a database.
 func (n *node) encode(w *world, name string) ([]byte, error) {
 	if path.Ext(name) == ".wal" {
-		log := w.clusters[n.data.history].logOf(n.data.member, n.data.index)
+		log := w.clusters[n.data.history].logOf(n.data.member, n.data.index, n.data.removed)
 		if n.damaged { // a record with a wrong checksum, before the unused space
 			log = slices.Insert(log, len(log)-4096, walFrame(entryRecord, []byte("damaged"))...)
 		}

@@ -423,7 +423,7 @@ func walFrame(kind uint64, data []byte) []byte {
 }
 
 // logOf returns the whole WAL of a member, as it is on disk.
-func (c *cluster) logOf(id, commit uint64) []byte {
+func (c *cluster) logOf(id, commit uint64, removed bool) []byte {
 	var crc uint32
 	var b []byte
 	add := func(kind uint64, fields ...uint64) {
@@ -431,7 +431,9 @@ func (c *cluster) logOf(id, commit uint64) []byte {
 		for i, n := range fields {
 			data = protowire.AppendVarint(protowire.AppendTag(data, protowire.Number(i+1), protowire.VarintType), n)
 		}
-		if kind == entryRecord && c.w.tracksData {
+		if kind == entryRecord && fields[0] == 1 { // a raftpb.ConfChange that removes the member
+			data = protowire.AppendBytes(protowire.AppendTag(data, 4, protowire.BytesType), protowire.AppendVarint([]byte{2 << 3, 1, 3 << 3}, id))
+		} else if kind == entryRecord && c.w.tracksData {
 			data = protowire.AppendString(protowire.AppendTag(data, 4, protowire.BytesType), ID(c.runAt(fields[2]).history))
 		}
 		crc = crc32.Update(crc, castagnoli(), data)
@@ -441,7 +443,11 @@ func (c *cluster) logOf(id, commit uint64) []byte {
 	add(metadataRecord, id, c.id)
 	add(snapshotRecord, 0, 0)
 	for i := uint64(1); i <= commit+c.beyond[id]; i++ {
-		add(entryRecord, 0, c.runAt(i).term, i)
+		var entryType uint64
+		if removed && i == commit {
+			entryType = 1
+		}
+		add(entryRecord, entryType, c.runAt(i).term, i)
 		if c.restored && i == foundingIndex {
 			add(snapshotRecord, i, 1)
 		}
@@ -707,6 +713,11 @@ func (c *cluster) remove(asked, id uint64, now time.Time) error {
 	delete(c.members, id)
 	c.removed[id] = now
 	c.head++
+	if p := c.procs[id]; c.w.tracksData && p != nil && p.ready && !p.m.apart { // the leader tells it of the commit
+		p.replicate()
+		p.data.removed = true
+		p.enter(c)
+	}
 	return nil
 }
 

@@ -99,10 +99,11 @@ func (v View) dataOn(s memberState) (dataState, Identity) {
 			return dataUnknown, Identity{}
 		}
 	}
+	stored, _ := copyOn(v, s.host)
 	switch own := v.ownID(); {
 	case own != 0 && who.Cluster != own:
 		return dataForeign, who
-	case v.Linear && (!s.listed || who.Member != s.member.ID), s.listed && !s.member.Started() && who.Member != s.member.ID:
+	case stored.Removed, v.Linear && (!s.listed || who.Member != s.member.ID), s.listed && !s.member.Started() && who.Member != s.member.ID:
 		return dataRemoved, who
 	}
 	return dataOwn, who

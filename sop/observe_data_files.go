@@ -82,7 +82,8 @@ func (s *Site) readLogOf(ctx context.Context, v View, c *copies.Copy) error {
 	}
 	if c.Log = []datadir.Entries{datadir.Committed(log)}; c.Kind == copies.Directory {
 		c.Term, c.Last, c.Commit, c.Empty = log.Last.Term, log.Last.Index, log.Commit, datadir.Unused(log)
-		c.RaftSnapshot = datadir.LastSnapshot(log)
+		removal := datadir.OwnRemoval(log)
+		c.RaftSnapshot, c.Unreplayable, c.Removed = datadir.LastSnapshot(log), removal != 0, removal != 0 && removal <= log.Commit
 	}
 	return nil
 }
@@ -202,6 +203,9 @@ func (s *Site) readDatabaseOf(ctx context.Context, v View, c *copies.Copy, datab
 		if facts, err := h.Look(ctx, host.Question{Globs: []string{received}}); err == nil && len(facts.Globs[received]) == 0 {
 			c.Kind, c.WALDamage = copies.Database, fmt.Sprintf("the database is at index %d, but the last raft snapshot is at %d", b.Index, c.RaftSnapshot)
 		}
+	}
+	if c.Unreplayable && !v.Linear {
+		c.Kind = copies.Database
 	}
 	if c.Kind != copies.Directory {
 		c.Term, c.Last, c.Commit = 0, b.Index, b.Index

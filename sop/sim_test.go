@@ -159,6 +159,10 @@ func TestSimulationRegressions(t *testing.T) {
 		"one of two that start crashes":         "3 pigsty records; stop 0 1; partition 2; rot-wal 1",
 		"a hidden quorum is empty":              "4 pigsty new records; reinstall 0 1 2; hide 0 1 2",
 		"reinstalled after it has grown":        "5 yaml new; replaceMember 3 @41; addMember @27; stop 4; delete-config 3; reinstall 0 1 2 3 4",
+		"a wiped member gets a WAL meanwhile":   "3 pigsty new root records; reinstall 1; lose-host 2; lose-writes 0",
+		"only a removed member has data":        "3 pigsty new root records; member-remove 1; reinstall 0; lose-host 2",
+		"a choice outside the inventory":        "3 flags new root records; addMember @51; reinstall 0 1 2; unlist 0",
+		"only a joining host is listed":         "1 yaml root records; snapshot; addMember @42; unlist 0; partition 0",
 		"a start reveals lost writes":           "3 pigsty root records; delete-config 1; lose-writes 1; unlist 0",
 	} {
 		t.Run(name, func(t *testing.T) {

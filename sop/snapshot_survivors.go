@@ -407,7 +407,9 @@ func quorumIsLost() Safeguard {
 			}
 			var names []string
 			for _, s := range v.Survivors() {
-				if m, listed := v.At(s.Host); !listed || !m.Learner {
+				// A wiped member begins a new WAL as soon as no peer answers it.
+				wiped := datadir.Unused(s.Log.internal()) && v.excluded(s.Host) != ""
+				if m, listed := v.At(s.Host); (!listed || !m.Learner) && !wiped {
 					names = append(names, s.Host)
 				}
 			}

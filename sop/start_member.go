@@ -41,6 +41,9 @@ func (v View) checkHosts(names []string) error {
 	hint := "name hosts of the inventory, separated by commas: " + hostList(v.memberStates())
 	for i, h := range names {
 		if _, ok := v.Wanted.Host(h); !ok {
+			if slices.Contains(v.strayHosts(), h) {
+				hint = "the cluster knows that host, so add " + h + " to the inventory"
+			}
 			return refuse("known-host", "", hint, "%q is not in group %s of the inventory", h, v.Wanted.Name)
 		}
 		if slices.Contains(names[:i], h) {

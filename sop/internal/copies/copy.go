@@ -25,6 +25,9 @@ type Copy struct {
 
 	Term, Last uint64 // of its last raft entry
 	Commit     uint64 // the highest index that it knows to be committed
+	// Unreplayable is set if its WAL has its member's removal, even uncommitted. Only the database
+	// can become a new cluster then.
+	Unreplayable bool
 	// RaftSnapshot is the index after which etcd replays the WAL. The database must reach it.
 	RaftSnapshot uint64
 	// Revision includes every entry up to index Applied, and none after index Bound. The
@@ -35,6 +38,7 @@ type Copy struct {
 	Log            []datadir.Entries
 
 	Empty     bool     // no client has written to it
+	Removed   bool     // its member's removal is committed in its own WAL
 	Inspected bool     // there was an attempt to read its files
 	Verified  bool     // its database was read from end to end, and is intact
 	Keys      int      // live keys, if it is Verified

@@ -52,6 +52,7 @@ type RaftLog struct {
 	entries  Entries // those that were read
 	snapshot uint64  // index of the last raft snapshot that was read
 	restored bool    // it begins at a snapshot
+	removal  uint64  // index of the entry that removes its own member, or zero
 	dir      string  // directory of the segments
 	segment  string  // name of the last segment
 	offset   int64   // end of the last complete record in that segment
@@ -89,6 +90,10 @@ func LastSnapshot(l RaftLog) uint64 {
 	}
 	return l.snapshot
 }
+
+// OwnRemoval returns the index of the entry that removes the log's member from its cluster, or
+// zero. etcd cannot force a member to form a cluster once it has applied that entry.
+func OwnRemoval(l RaftLog) uint64 { return l.removal }
 
 // reaches reports whether the entries were read back to the commit index.
 func (l RaftLog) reaches() bool { return len(l.runs) > 0 && l.runs[0].from <= max(l.Commit, 1) }
@@ -140,7 +145,6 @@ func (l RaftLog) alone() []byte {
 	if term != l.Term {
 		vote = 0
 	}
-	const changesMembers, addsNode = 1, 0
 	promotion := fmt.Appendf(nil, `{"id":%d,"peerURLs":null,"isPromote":true}`, l.Member)
 	change := protowire.AppendBytes(protowire.AppendTag(fields(0, addsNode, l.Member), 4, protowire.BytesType), promotion)
 	entry := protowire.AppendBytes(protowire.AppendTag(fields(changesMembers, term, index), 4, protowire.BytesType), change)
@@ -167,6 +171,12 @@ const (
 	stateRecord    = 3
 	crcRecord      = 4
 	snapshotRecord = 5
+)
+
+// The type of a raftpb.Entry that has a ConfChange, and two types of those.
+const (
+	changesMembers        = 1
+	addsNode, removesNode = 0, 1
 )
 
 // Frame encodes a walpb.Record as it is stored in a WAL: prefixed with its length, and padded
@@ -333,6 +343,14 @@ func (r *logReader) take(rec record) error {
 			return err
 		}
 		l.entries.put(n[3], n[2], rec.data)
+		if n[3] <= l.removal { // a new leader has replaced it
+			l.removal = 0
+		}
+		if n[1] == changesMembers {
+			if change, err := numbers(payload(rec.data)); err == nil && change[2] == removesNode && change[3] == l.Member {
+				l.removal = n[3]
+			}
+		}
 		return r.entry(Position{Term: n[2], Index: n[3]})
 	case snapshotRecord: // a walpb.Snapshot
 		n, err := numbers(rec.data)

@@ -118,6 +118,28 @@ func TestRaftLog(t *testing.T) {
 
 // For every point at which a crash can truncate a WAL, exactly the complete records are read.
 // A flipped bit in the middle of the WAL is reported.
+func TestOwnRemoval(t *testing.T) {
+	removing := func(member uint64) *segment {
+		s := openSegment(0, 0, 0).add(snapshotRecord, 0, 0).entries(2, 1, 5)
+		entry := protowire.AppendBytes(protowire.AppendTag(fields(changesMembers, 2, 6), 4, protowire.BytesType), fields(77, removesNode, member))
+		s.crc = crc32.Update(s.crc, castagnoli(), entry)
+		s.b = append(s.b, Frame(entryRecord, entry, s.crc)...)
+		return s
+	}
+	for name, c := range map[string]struct {
+		log   *segment
+		index uint64
+	}{
+		"its own":                  {removing(0xa).entries(2, 7, 8), 6},
+		"another member's":         {removing(0xb), 0},
+		"replaced by a new leader": {removing(0xa).entries(3, 6, 8), 0},
+	} {
+		log, err := readSegments(c.log)
+		require.NoError(t, err, name)
+		require.Equal(t, c.index, OwnRemoval(log), name)
+	}
+}
+
 func TestRaftLogDamaged(t *testing.T) {
 	whole := openSegment(0, 0, 0).add(snapshotRecord, 0, 0)
 	ends := map[int]uint64{}
