@@ -93,7 +93,7 @@ func choicesOfData(v View, reason string) (all []choice) {
 	groups := copyGroups(v)
 	for i, g := range groups {
 		others := slices.Concat(slices.Delete(slices.Clone(groups), i, i+1)...)
-		best, usable := copies.Best(g)
+		best, usable := copies.Best(slices.DeleteFunc(slices.Clone(g), func(c copies.Copy) bool { return distrusted(v, c.Host) && rivalOn(v, c.Host) == "" }))
 		commands, kept := evicting(v, others, reason), g
 		if i > 0 || commands == nil {
 			if !usable {

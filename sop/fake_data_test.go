@@ -31,6 +31,9 @@ type clientWrite struct {
 	index    uint64 // only in a cluster's log
 }
 
+// A removalEntry is the raft entry that removes a member.
+type removalEntry struct{ index, member uint64 }
+
 // A store is one member's data, in its process or in its files.
 type store struct {
 	history, member uint64
@@ -39,7 +42,6 @@ type store struct {
 	deficit         int64 // the revisions that it has lost
 	writes          []clientWrite
 	members         []*pb.Member
-	removed         bool // its last entry is its own removal
 }
 
 func (s store) upTo(revision int64) []clientWrite {
@@ -82,7 +84,7 @@ func writesIn(file []byte) (all []clientWrite) {
 // encode returns the content of a WAL or a database.
 func (n *node) encode(w *world, name string) ([]byte, error) {
 	if path.Ext(name) == ".wal" {
-		log := w.clusters[n.data.history].logOf(n.data.member, n.data.index, n.data.removed)
+		log := w.clusters[n.data.history].logOf(n.data.member, n.data.index)
 		if n.damaged { // a record with a wrong checksum, before the unused space
 			log = slices.Insert(log, len(log)-4096, walFrame(entryRecord, []byte("damaged"))...)
 		}
@@ -167,6 +169,7 @@ func (c *cluster) fork(from store) *cluster {
 	n.head, n.revision, n.compacted, n.restored = max(from.index, foundingIndex), from.revision+from.deficit, min(c.compacted, from.revision), c.restored
 	n.term, n.version, n.storage, n.removed = c.runAt(n.head).term, c.version, c.storage, maps.Clone(c.removed)
 	n.runs = slices.DeleteFunc(slices.Clone(c.runs), func(r run) bool { return r.from > n.head })
+	n.removals = slices.DeleteFunc(slices.Clone(c.removals), func(r removalEntry) bool { return r.index > n.head })
 	n.writes = slices.DeleteFunc(slices.Clone(c.writes), func(w clientWrite) bool { return w.index > n.head })
 	for _, m := range from.members {
 		n.members[m.ID] = &entry{id: m.ID, name: m.Name, peerURL: m.PeerURLs[0], learner: m.IsLearner}

@@ -42,12 +42,13 @@ type cluster struct {
 	writes   []clientWrite     // in its log
 	matched  map[uint64]uint64 // the last term in which each member acknowledged entries
 
-	members map[uint64]*entry
-	removed map[uint64]time.Time
-	procs   map[uint64]*proc
-	applied map[uint64]uint64
-	beyond  map[uint64]uint64 // number of log entries after applied, not known to be committed
-	runs    []run             // the log entries, by term
+	members  map[uint64]*entry
+	removed  map[uint64]time.Time
+	removals []removalEntry
+	procs    map[uint64]*proc
+	applied  map[uint64]uint64
+	beyond   map[uint64]uint64 // number of log entries after applied, not known to be committed
+	runs     []run             // the log entries, by term
 
 	head, term uint64
 	leader     uint64
@@ -423,16 +424,20 @@ func walFrame(kind uint64, data []byte) []byte {
 }
 
 // logOf returns the whole WAL of a member, as it is on disk.
-func (c *cluster) logOf(id, commit uint64, removed bool) []byte {
+func (c *cluster) logOf(id, commit uint64) []byte {
 	var crc uint32
 	var b []byte
+	removed := map[uint64]uint64{}
+	for _, r := range c.removals {
+		removed[r.index] = r.member
+	}
 	add := func(kind uint64, fields ...uint64) {
 		var data []byte
 		for i, n := range fields {
 			data = protowire.AppendVarint(protowire.AppendTag(data, protowire.Number(i+1), protowire.VarintType), n)
 		}
-		if kind == entryRecord && fields[0] == 1 { // a raftpb.ConfChange that removes the member
-			data = protowire.AppendBytes(protowire.AppendTag(data, 4, protowire.BytesType), protowire.AppendVarint([]byte{2 << 3, 1, 3 << 3}, id))
+		if kind == entryRecord && fields[0] == 1 { // a raftpb.ConfChange
+			data = protowire.AppendBytes(protowire.AppendTag(data, 4, protowire.BytesType), protowire.AppendVarint([]byte{2 << 3, 1, 3 << 3}, removed[fields[2]]))
 		} else if kind == entryRecord && c.w.tracksData {
 			data = protowire.AppendString(protowire.AppendTag(data, 4, protowire.BytesType), ID(c.runAt(fields[2]).history))
 		}
@@ -444,7 +449,7 @@ func (c *cluster) logOf(id, commit uint64, removed bool) []byte {
 	add(snapshotRecord, 0, 0)
 	for i := uint64(1); i <= commit+c.beyond[id]; i++ {
 		var entryType uint64
-		if removed && i == commit {
+		if removed[i] != 0 && c.w.tracksData {
 			entryType = 1
 		}
 		add(entryRecord, entryType, c.runAt(i).term, i)
@@ -713,9 +718,9 @@ func (c *cluster) remove(asked, id uint64, now time.Time) error {
 	delete(c.members, id)
 	c.removed[id] = now
 	c.head++
+	c.removals = append(slices.Clip(c.removals), removalEntry{c.head, id})
 	if p := c.procs[id]; c.w.tracksData && p != nil && p.ready && !p.m.apart { // the leader tells it of the commit
 		p.replicate()
-		p.data.removed = true
 		p.enter(c)
 	}
 	return nil

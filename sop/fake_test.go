@@ -589,7 +589,7 @@ func (m *machine) content(p string) ([]byte, error) {
 	case strings.HasSuffix(p, ".wal") && len(f.Content) < 1024:
 		who, err := Identify(f.Content)
 		if c := m.w.clusters[who.Cluster]; c != nil && err == nil {
-			return c.logOf(who.Member, c.applied[who.Member], false), nil
+			return c.logOf(who.Member, c.applied[who.Member]), nil
 		}
 	}
 	return f.Content, nil

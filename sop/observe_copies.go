@@ -144,9 +144,10 @@ func (s *Site) confirmRevisions(ctx context.Context, v View, running []*copies.C
 // cached and writes wait for it, so the limit is far below hashable.
 const quickToHash = 8 << 20
 
-// hashRecent hashes the voters at the newest revision that all of them have.
+// hashRecent hashes the voters at the newest revision that all of them have. That includes one
+// that votes only in its own member list.
 func (s *Site) hashRecent(ctx context.Context, v View, running []*copies.Copy) {
-	voters := slices.DeleteFunc(slices.Clone(running), func(c *copies.Copy) bool { return !c.Voter })
+	voters := slices.DeleteFunc(slices.Clone(running), func(c *copies.Copy) bool { return answerOn(v, c.Host).Learner })
 	cheap := len(v.Versions()) == 1 && !slices.ContainsFunc(v.Looks, func(l Look) bool { return l.DBUsed > quickToHash })
 	corrupt := slices.ContainsFunc(v.Looks, Look.corrupt) // there are no writes to delay
 	if len(voters) < 2 || !cheap && !corrupt {

@@ -37,7 +37,7 @@ func TestRestartVerifiesTheSegmentsThatStatusLeavesOut(t *testing.T) {
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		m := g.w.machines[hosts[1]]
-		log := g.etcd().logOf(m.proc.id, 100, false)
+		log := g.etcd().logOf(m.proc.id, 100)
 		m.lay(strings.Replace(walPath, "0000000000000000-", "0000000000000001-", 1), "etcd", "etcd", 0o600, string(log))
 		log = slices.Clone(log)
 		log[1000] ^= 0xff

@@ -163,6 +163,8 @@ func TestSimulationRegressions(t *testing.T) {
 		"only a removed member has data":        "3 pigsty new root records; member-remove 1; reinstall 0; lose-host 2",
 		"a choice outside the inventory":        "3 flags new root records; addMember @51; reinstall 0 1 2; unlist 0",
 		"only a joining host is listed":         "1 yaml root records; snapshot; addMember @42; unlist 0; partition 0",
+		"a corrupt member in a split brain":     "3 pigsty new records; partition 0; reinstall 1 2; lose-writes 1",
+		"two forced members without a quorum":   "3 pigsty root records; force-new-cluster 1 2; member-add; unlink 1",
 		"a start reveals lost writes":           "3 pigsty root records; delete-config 1; lose-writes 1; unlist 0",
 	} {
 		t.Run(name, func(t *testing.T) {

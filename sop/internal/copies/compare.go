@@ -47,7 +47,8 @@ func Compare(a, b Copy) Verdict {
 	}
 	sharedHash, mismatch := compareHashes(a, b)
 	if why := cmp.Or(lostWrites(a, b), mismatch); why != "" {
-		return Verdict{Diverged, why, false}
+		// A member outside the other's list has not lost writes: it has accepted its own.
+		return Verdict{Diverged, why, why == mismatch && a.Voter != b.Voter}
 	}
 	order := []Relation{Behind, Same, Ahead}
 	switch {
