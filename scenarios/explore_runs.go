@@ -39,7 +39,7 @@ func momentsOf(r Result) []explore.Moment {
 		}
 		next := explore.Moment{Step: at.Step, Nth: nth, Voters: voters, Changes: changing || calls[at.Step] || m.StepID == learnerAdded, Host: host, Reply: held[m.StepID] != ""}
 		switch last := &all[len(all)-1]; {
-		case again, last.Step == next.Step && strings.HasPrefix(next.Step, "etcdctl-"): // a retry, or a loop that polls
+		case again, repeatsCall(all, next.Step):
 		case m.StepID == learnerAdded && last.Step == memberAdded, m.StepID == learnerStarted && last.Step == memberStarted:
 			*last = next // one event with two names
 		default:
@@ -47,6 +47,17 @@ func momentsOf(r Result) []explore.Moment {
 		}
 	}
 	return all
+}
+
+// repeatsCall reports whether a call of etcdctl was made before, with only other such calls since.
+// That is a retry or a loop that polls, whose length differs from run to run.
+func repeatsCall(before []explore.Moment, step string) bool {
+	for _, m := range slices.Backward(before) {
+		if !strings.HasPrefix(m.Step, "etcdctl-") || m.Step == step {
+			return strings.HasPrefix(m.Step, "etcdctl-")
+		}
+	}
+	return false
 }
 
 // outcomeOf classifies the run of a trial.

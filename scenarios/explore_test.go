@@ -26,7 +26,7 @@ func TestEtcdFlagReplacesTheVersion(t *testing.T) {
 
 func TestExploreMoments(t *testing.T) {
 	r := Result{Scenario: Scenario{Procedure: "script ./add.sh"}, voters: 3}
-	for i, step := range []sop.StepID{"etcdctl-member-add", "etcdctl-member-add", memberAdded, learnerAdded, "ssh", "ssh", promoted} {
+	for i, step := range []sop.StepID{"etcdctl-member-add", "etcdctl-get", "etcdctl-member-add", memberAdded, learnerAdded, "ssh", "ssh", promoted} {
 		r.Points = append(r.Points, Moment{N: i + 1, Step: i + 1, StepID: step, State: sop.Began, Host: "10.20.0.4"})
 	}
 	var names []string
@@ -35,8 +35,8 @@ func TestExploreMoments(t *testing.T) {
 	for _, m := range moments {
 		names, voters = append(names, m.String()), append(voters, m.Voters)
 	}
-	require.Equal(t, []string{"", "etcdctl-member-add", learnerAdded, "ssh", "ssh#2", promoted}, names)
-	require.Equal(t, []int{3, 3, 3, 3, 3, 4}, voters)
+	require.Equal(t, []string{"", "etcdctl-member-add", "etcdctl-get", learnerAdded, "ssh", "ssh#2", promoted}, names)
+	require.Equal(t, []int{3, 3, 3, 3, 3, 3, 4}, voters)
 	for _, trial := range explore.Plan(moments, explore.Kinds(), 1) {
 		_, err := ParseFaults(trial.String(), r.Scenario.Procedure)
 		require.NoError(t, err)
