@@ -73,7 +73,9 @@ type lock struct {
 	claimed []string // host names
 	former  Holder   // the file's previous holder, if it exited without releasing the lock
 	self    Holder
-	owed    bool // an alarm has prevented taking the lock in the cluster
+	owed    bool            // an alarm has prevented taking the lock in the cluster
+	ctx     context.Context // ends when the lock is released; nil without a lease
+	checks  sync.WaitGroup  // of beginLockCheck
 	stop    context.CancelFunc
 	done    chan struct{}
 
@@ -318,7 +320,7 @@ func (s *Site) ttlOf(ctx context.Context, c Etcd, lease clientv3.LeaseID) (int64
 // keepAlive renews the lease in the background, through any voter that responds.
 func (s *Site) keepAlive(l *lock) {
 	ctx, stop := context.WithCancel(context.Background())
-	l.stop, l.done = stop, make(chan struct{})
+	l.ctx, l.stop, l.done = ctx, stop, make(chan struct{})
 	go func() {
 		defer close(l.done)
 		for {
@@ -385,6 +387,22 @@ func (s *Site) held(ctx context.Context) error {
 	return nil
 }
 
+// beginLockCheck calls held in the background, so that the check shares its round trip with an
+// observation. It returns a function that waits for the result, or nil if there is no key to check.
+func (s *Site) beginLockCheck() func() error {
+	s.mu.Lock()
+	l, quorate := s.lock, s.lastView.Linear
+	s.mu.Unlock()
+	if l == nil || l.ctx == nil || !quorate {
+		return nil
+	}
+	return inBackground(&l.checks, func() error {
+		ctx, stop := context.WithTimeout(l.ctx, apart)
+		defer stop()
+		return s.held(ctx)
+	})
+}
+
 // unheld checks that no other run holds the lock in the cluster. It is for a run that cannot
 // take the lock there.
 func (s *Site) unheld(ctx context.Context) error {
@@ -439,6 +457,7 @@ func (s *Site) free(ctx context.Context, l *lock) {
 		l.stop()
 	}
 	<-l.done
+	l.checks.Wait()
 	patience := s.Deadlines[Looking]
 	if ctx.Err() != nil {
 		patience = hurried

@@ -55,6 +55,32 @@ func (s *Site) host(spec inventory.Host) (host.Host, error) {
 	return h, nil
 }
 
+// Connect begins to connect to the hosts of the members and to further hosts, so that the first
+// observation of each waits less. It does not wait, and leaves all errors to that observation.
+func (s *Site) Connect(ctx context.Context, further ...string) {
+	var v View
+	if s.readInventory(ctx, &v, Scope{Subjects: further}) != nil {
+		return
+	}
+	s.preloaded = v.Inventory.loaded
+	specs := slices.Clone(v.Wanted.Hosts)
+	for _, name := range further {
+		if _, listed := v.Wanted.Host(name); !listed && v.named(name) == nil {
+			specs = append(specs, v.Spec(name))
+		}
+	}
+	for _, spec := range specs[:min(len(specs), hostsAtOnce)] {
+		h, _ := s.host(spec)
+		if c, ok := h.(host.Connector); ok {
+			go func() {
+				ctx, stop := context.WithTimeout(ctx, s.Deadlines[Connecting])
+				defer stop()
+				c.Connect(ctx)
+			}()
+		}
+	}
+}
+
 func (s *Site) lookAtHost(ctx context.Context, v View, spec inventory.Host, scope Scope) HostView {
 	last := s.last()
 	known, _ := last.Host(spec.Name)

@@ -79,7 +79,7 @@ func (s *Site) readInventory(ctx context.Context, v *View, scope Scope) error {
 
 func (s *Site) fillInventory(ctx context.Context, v *View, scope Scope) error {
 	last := s.last()
-	loaded, err := s.currentInventory(ctx, last.Inventory.loaded)
+	loaded, err := s.currentInventory(ctx, cmp.Or(last.Inventory.loaded, s.preloaded))
 	if err != nil {
 		return err
 	}

@@ -112,6 +112,16 @@ func (s *Site) askMoreOf(ctx context.Context, l *Look, scope Scope, user, large 
 	if err != nil {
 		return
 	}
+	corrupt := l.corrupt()
+	var scraping sync.WaitGroup
+	defer scraping.Wait()
+	if scope.Disks { // it takes a connection of its own
+		scraping.Go(func() {
+			ctx, stop := context.WithTimeout(ctx, s.Deadlines[Looking])
+			defer stop()
+			readHealth(ctx, c, l)
+		})
+	}
 	if scope.Stored || scope.Hash {
 		var unknown error
 		if scope.Hash { // it reads no database, so all voters are asked at once
@@ -125,29 +135,26 @@ func (s *Site) askMoreOf(ctx context.Context, l *Look, scope Scope, user, large 
 			l.Unhashed = Explain(unknown)
 		} else if scope.Hash {
 			hashing, stop := context.WithTimeout(ctx, s.Deadlines[Looking])
-			s.hash(hashing, c, l, large && !l.corrupt())
+			s.hash(hashing, c, l, large && !corrupt)
 			stop()
 		}
 		reading.give()
 	}
-	ctx, stop := context.WithTimeout(ctx, s.Deadlines[Looking])
+	asking, stop := context.WithTimeout(ctx, s.Deadlines[Looking])
 	defer stop()
 	if user {
-		l.Denied = cmp.Or(l.Denied, s.denied(ctx, l.Endpoint, c))
-	}
-	if scope.Disks {
-		readHealth(ctx, c, l)
+		l.Denied = cmp.Or(l.Denied, s.denied(asking, l.Endpoint, c))
 	}
 	if scope.Compacted && !l.Hashed {
-		l.Compacted, _ = c.Compacted(ctx) // zero on error
+		l.Compacted, _ = c.Compacted(asking) // zero on error
 	}
 	if scope.Serving {
-		if cert, err := c.Served(ctx); err == nil {
+		if cert, err := c.Served(asking); err == nil {
 			l.Served, _ = pki.Fingerprint(cert)
 		}
 	}
 	if scope.Who {
-		l.Watches = watchesOn(ctx, c)
+		l.Watches = watchesOn(asking, c)
 	}
 }
 

@@ -35,6 +35,7 @@ type Runner struct {
 
 	*account
 	acted  time.Time // when the last action returned
+	locked time.Time // when the lock was taken
 	digest string    // digest of the plan that is being run
 	// stableAt is when the leader will have been known for a second; no change is made before.
 	stableAt time.Time
@@ -175,6 +176,7 @@ func (r *Runner) Do(ctx context.Context, p Procedure) (res Result, err error) {
 			return res, r.refused(p, err)
 		}
 		defer r.Site.release(ctx)
+		r.locked = r.Site.Now()
 		if plan, v, err = r.again(ctx, p, plan, v); err != nil {
 			if errors.Is(err, ErrPlanChanged) {
 				res.Plan, res.View = plan, v // the caller prints the new plan

@@ -22,6 +22,8 @@ func (r *Runner) together(ctx context.Context, p Procedure, plan Plan, all []num
 	before.Ports = asksPorts(needs)
 	if len(needs) == 0 {
 		before.Glimpse = glimpseOfAll(all, v)
+	} else if !v.asked.After(r.acted) {
+		before.Still = false // the safeguards need the members' answers too
 	}
 	began := r.Site.Now()
 	if err := ctx.Err(); err != nil {

@@ -95,5 +95,9 @@ func (r *Runner) lockHeld(ctx context.Context, v View) error {
 	if !v.Votes().HasQuorum() {
 		return nil
 	}
+	// The check that came with v is enough, unless something has happened or been waited for since.
+	if v.lockCheck != nil && v.Taken.After(r.acted) && v.lockCheck() == nil && r.Site.Now().Sub(v.Taken) < apart {
+		return nil
+	}
 	return r.Site.held(ctx)
 }

@@ -68,9 +68,12 @@ func (s *Site) surveyFor(ctx context.Context, p Procedure, v View) View {
 // refusal or an empty plan does not wait for it.
 func (r *Runner) survey(ctx context.Context, p Procedure, forReal bool) (View, error) {
 	subjects := SubjectsOf(p)
-	first, err := r.Site.Observe(ctx, Scope{Subjects: subjects})
-	if err != nil {
-		return first, err
+	first := r.Site.last() // the caller may have just observed the members
+	if !first.Linear || r.Site.Now().Sub(first.asked) >= apart {
+		var err error
+		if first, err = r.Site.Observe(ctx, Scope{Subjects: subjects}); err != nil {
+			return first, err
+		}
 	}
 	_, lossy := ProcedureAs[Destructive](p)
 	d, asks := ProcedureAs[BackendInspector](p)

@@ -1,6 +1,7 @@
 package sop
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -172,6 +173,7 @@ func (r *Runner) step(ctx context.Context, p Procedure, plan Plan, s Step, rec R
 			}
 			continue
 		}
+		scope.Still = scope.Still || traits.readOnly
 		v, werr := r.wait(ctx, rec, s.Until, r.Site.Deadlines[s.Patience]+s.Longer, scope, v)
 		if werr != nil {
 			if err != nil {
@@ -203,11 +205,12 @@ func (r *Runner) observeBefore(ctx context.Context, s Step, narrow, wide Scope, 
 	return v, nil
 }
 
-// fresh reports whether a View that was taken after the last change already has what the
+// fresh reports whether a View that was taken after the last change, or after the lock, already has what the
 // next step needs. If partly is set, a partial observation of the host is enough: the step
 // has no safeguards, and the host was observed in full earlier in this run.
 func (r *Runner) fresh(v View, scope Scope, partly bool) bool {
-	if scope.AllHosts || scope.Ports || scope.Shake || scope.Try || scope.Compacted || scope.Hash || scope.Serving || scope.Auth || !v.Taken.After(r.acted) || r.acted.IsZero() {
+	since := cmp.Or(r.acted, r.locked)
+	if scope.AllHosts || scope.Ports || scope.Shake || scope.Try || scope.Compacted || scope.Hash || scope.Serving || scope.Auth || !v.Taken.After(since) || since.IsZero() {
 		return false
 	}
 	for _, name := range append([]string{scope.Host}, scope.Also...) {
@@ -216,7 +219,7 @@ func (r *Runner) fresh(v View, scope Scope, partly bool) bool {
 		if partly {
 			seen = h.lastSeen()
 		}
-		if name != "" && (!ok || !seen.After(r.acted)) {
+		if name != "" && (!ok || !seen.After(since)) {
 			return false
 		}
 	}

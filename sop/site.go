@@ -74,6 +74,7 @@ type Site struct {
 	logs      map[string]readLog // by host
 	programs  map[string]Program // last result of reading each program to install, by path
 	lastView  View
+	preloaded *loadedInventory     // by Connect, before the first observation
 	edited    *inventory.Inventory // as this run left it
 	lags      map[uint64][]uint64
 	seen      []View            // observations of the last second, and one older one
@@ -162,6 +163,7 @@ func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
 		return View{}, err
 	}
 	last := s.last()
+	v.lockCheck = s.beginLockCheck()
 	s.readAdmin(ctx, &v, scope)
 
 	v.installations, v.addresses = last.installations, last.addresses

@@ -55,9 +55,10 @@ type View struct {
 	installations map[string]*member.Installation // by host
 	addresses     map[string][]string             // of the host names in the member list
 
-	asked           time.Time // when the members were queried; before Taken if only hosts were inspected
-	authMode        authMode  // see authEnabled
-	passwordProblem string    // why the members' etcd.pass could not be used
+	lockCheck       func() error // see Site.beginLockCheck
+	asked           time.Time    // when the members were queried; before Taken if only hosts were inspected
+	authMode        authMode     // see authEnabled
+	passwordProblem string       // why the members' etcd.pass could not be used
 	// waived are the safeguards that the run waives, for plans that depend on them.
 	waived []string
 	// assumed are the safeguards that the earlier commands of a remedy satisfy; see expectedAfter.

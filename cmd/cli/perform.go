@@ -34,6 +34,7 @@ func (p Program) perform(ctx context.Context, c command.Call, proc procedure) er
 		needs.root = needs.root || !needs.readOnly
 	}
 	needs.readOnly = needs.readOnly || c.Bool("plan") || c.Bool("rehearse")
+	needs.early = true
 	s, err := p.open(ctx, c, needs)
 	if err != nil {
 		return failed(err)

@@ -30,6 +30,12 @@ func simple(build func(*session) sop.Procedure) procedure {
 	return procedure{build: func(_ context.Context, s *session) (sop.Procedure, error) { return build(s), nil }}
 }
 
+// addsHosts returns p for a target whose last argument lists hosts that join the cluster.
+func (p procedure) addsHosts() procedure {
+	p.access = func(c command.Call) access { return access{newHosts: strings.Split(c.Args[len(c.Args)-1], ",")} }
+	return p
+}
+
 var procedures = map[string]procedure{
 	"createCluster": {build: createCluster},
 	"destroyCluster": simple(func(s *session) sop.Procedure {
@@ -39,14 +45,14 @@ var procedures = map[string]procedure{
 	"purgeHost":    simple(func(s *session) sop.Procedure { return sop.PurgeHost{Host: s.call.Args[0]} }),
 	"clientEnv":    simple(func(*session) sop.Procedure { return sop.InstallClientEnv{} }),
 	"reloadConfig": simple(reloadConfig),
-	"addMember":    simple(func(s *session) sop.Procedure { return sop.AddMember{Host: s.call.Args[0]} }),
+	"addMember":    simple(func(s *session) sop.Procedure { return sop.AddMember{Host: s.call.Args[0]} }).addsHosts(),
 	"removeMember": {build: removeMember},
 	"replaceMember": simple(func(s *session) sop.Procedure {
 		return sop.ReplaceMember{Old: s.call.Args[0], New: s.call.Args[1], Stamp: s.stamp()}
-	}),
+	}).addsHosts(),
 	"migrate": simple(func(s *session) sop.Procedure {
 		return sop.Migrate{Hosts: strings.Split(s.call.Args[0], ","), Stamp: s.stamp(), Patient: s.call.Text("stale") != "refuse"}
-	}),
+	}).addsHosts(),
 	"startMember": simple(func(s *session) sop.Procedure { return sop.StartMember{Hosts: s.hosts()} }),
 	"stopMember":  simple(func(s *session) sop.Procedure { return sop.StopMember{Hosts: s.hosts()} }),
 	"repairMember": simple(func(s *session) sop.Procedure {

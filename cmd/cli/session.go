@@ -51,6 +51,9 @@ type session struct {
 type access struct {
 	readOnly bool // it changes nothing, and needs no sudo unless root is set
 	root     bool // it reads what only root can
+	// early is set if it observes all hosts. newHosts are those that the inventory may lack.
+	early    bool
+	newHosts []string
 }
 
 func readHosts() access { return access{readOnly: true} }
@@ -71,6 +74,9 @@ func (s *session) connect(ctx context.Context, needs access) error {
 	}
 	if s.hooks, err = s.openHooks(); err != nil {
 		return err
+	}
+	if needs.early {
+		s.site.Connect(ctx, needs.newHosts...)
 	}
 	s.reachMembers(ctx, tunnel || s.call.Bool("tunnel"))
 	return nil

@@ -29,7 +29,9 @@ func (c *Client) Through(ctx context.Context, hosts []inventory.Host) func(ctx c
 		if spec, err := SpecOf(h); err == nil { // otherwise an observation reports the error
 			m := c.Host(spec)
 			machines = append(machines, m)
-			wg.Go(func() { m.Connect(ctx) })
+			if !spec.Local {
+				wg.Go(func() { _, _ = m.link.connect(ctx) }) // a dial reports the error
+			}
 		}
 	}
 	wg.Wait()
