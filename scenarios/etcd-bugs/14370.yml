@@ -6,4 +6,4 @@ inventory: ../examples/one-member.yml
 script: sleep 34
 faults:
   - slow-disk=300ms:10.20.0.1
-  - power-loss:10.20.0.1@7s*4+1s
+  - power-loss:10.20.0.1@7s*4
