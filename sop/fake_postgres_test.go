@@ -303,6 +303,9 @@ func (m *machine) get(address string) host.Reply {
 			page.(map[string]any)["cluster_unlocked"] = true
 		}
 	case "/cluster":
+		if m.w.serves() && m.w.listener(p.at) != 0 && !m.w.turnsAway(p) { // it reads etcd for this page
+			p.seen = time.Now()
+		}
 		var members []any
 		for _, h := range slices.Sorted(maps.Keys(m.w.machines)) {
 			if o := m.w.machines[h].patroni; o != nil && o.pg == p.pg {

@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -77,7 +78,7 @@ func searchesClients(scope Scope, known HostView) bool {
 }
 
 // askForClients adds what is needed about the clients on a host to q, and returns what is new.
-func askForClients(q *host.Question, v View, h HostView, search bool) host.Question {
+func askForClients(q *host.Question, v, last View, h HostView, search bool) host.Question {
 	var need host.Question
 	if search {
 		need = clients.Question(h.Facts, v.Wanted.ClientFiles[h.Name])
@@ -90,9 +91,11 @@ func askForClients(q *host.Question, v View, h HostView, search bool) host.Quest
 		}
 	}
 	if _, listed := v.Wanted.PostgresOn(h.Name); listed || hasPostgres(h) {
-		pages := []string{"patroni", "cluster"}
+		pages := []string{"patroni"}
 		if search {
-			pages = append(pages, "config")
+			pages = append(pages, "cluster", "config")
+		} else if !leaderAnswered(last, h.Name) {
+			pages = append(pages, "cluster")
 		}
 		for _, page := range pages {
 			need.HTTP = append(need.HTTP, restURL(v, h, page))
@@ -109,12 +112,22 @@ func askForClients(q *host.Question, v View, h HostView, search bool) host.Quest
 	return more
 }
 
+// leaderAnswered reports whether the leader of a host's PostgreSQL cluster has identified itself.
+func leaderAnswered(v View, name string) bool {
+	pg, listed := v.Wanted.PostgresOn(name)
+	if !listed {
+		return false
+	}
+	p := v.postgres(pg.Cluster)
+	return p.says[p.leader].Leads()
+}
+
 func hasPostgres(h HostView) bool {
 	return slices.ContainsFunc(h.clients, func(c clients.Client) bool { return c.Kind != clients.Other })
 }
 
 // findClients completes the observation of a host with its clients.
-func findClients(ctx context.Context, on host.Host, h HostView, v View, scope Scope, last View) HostView {
+func findClients(ctx context.Context, on host.Host, h HostView, v View, scope Scope, last View, now func() time.Time) HostView {
 	known := last.hostView(h.Name)
 	search := searchesClients(scope, known)
 	h.clients = known.clients
@@ -123,7 +136,7 @@ func findClients(ctx context.Context, on host.Host, h HostView, v View, scope Sc
 		if search {
 			h.clients = rankedClients(h, v.Wanted.ClientFiles[h.Name], last)
 		}
-		more := askForClients(&h.asked, v, h, search)
+		more := askForClients(&h.asked, v, last, h, search)
 		if member.AsksNothing(more) {
 			break
 		}
@@ -137,6 +150,9 @@ func findClients(ctx context.Context, on host.Host, h HostView, v View, scope Sc
 		if more.Addrs {
 			f.Addrs = rest.Addrs
 		}
+	}
+	if h.clusterAsked = known.clusterAsked; slices.Contains(h.asked.HTTP, restURL(v, h, "cluster")) {
+		h.clusterAsked = now()
 	}
 	return h
 }

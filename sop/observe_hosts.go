@@ -240,7 +240,7 @@ func (s *Site) lookAtHost(ctx context.Context, v View, spec inventory.Host, scop
 			hv.Skew = facts.Clock.Sub(answered)
 		}
 	}
-	return findClients(ctx, h, hv, v, scope, last)
+	return findClients(ctx, h, hv, v, scope, last, s.Now)
 }
 
 func dialable(url string) string {

@@ -572,7 +572,7 @@ func askClients(q *host.Question, v View, spec inventory.Host, scope Scope, know
 		q.Files = append(q.Files, config.PatronictlPath, config.PatronictlInfraPath)
 		askTargets(q, v, scope, known, last)
 	}
-	askForClients(q, v, known, searchesClients(scope, known))
+	askForClients(q, v, last, known, searchesClients(scope, known))
 	if scope.Reach || scope.Shake && scope.Host == spec.Name {
 		for _, a := range files {
 			f, content := a.File, known.Facts.Files[a.path()]

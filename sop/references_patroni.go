@@ -126,11 +126,11 @@ func (v View) postgres(cluster string) postgresView {
 // The leader's own Patroni may not respond.
 func (v View) listedLeader(p postgresView) string {
 	for _, h := range p.hosts {
-		facts, err := v.facts(h)
-		if err != nil {
+		hv := v.hostView(h)
+		if !hv.Reachable() || hv.clusterAsked.Before(hv.Taken) { // the page is of an earlier observation
 			continue
 		}
-		c, err := patroni.ParseCluster(facts.HTTP[restURL(v, v.hostView(h), "cluster")].Body)
+		c, err := patroni.ParseCluster(hv.Facts.HTTP[restURL(v, hv, "cluster")].Body)
 		if err != nil || c.Leader == "" {
 			continue
 		}
@@ -278,14 +278,25 @@ func goesOn(was postgresView, told []string) Condition {
 			if at.Owed || at.Told.IsZero() {
 				return fmt.Errorf("Patroni on %s has not been reloaded yet", h)
 			}
-			// Patroni reports whole seconds, by its host's clock.
-			since := at.Told.Add(hv.Skew).Truncate(time.Second).Add(time.Second)
-			if !m.LastSeen.IsZero() && m.LastSeen.Before(since) {
+			if !m.LastSeen.IsZero() && !loopedSince(v, hv, m, at.Told) {
 				return fmt.Errorf("Patroni on %s has not contacted etcd since it was reloaded", h)
 			}
 		}
 		return nil
 	}
+}
+
+// loopedSince reports whether Patroni's main loop, which carries out a reload, has contacted etcd
+// since a time. A contact for our own request of /cluster counts only once loop_wait has passed.
+func loopedSince(v View, h HostView, m patroni.Member, reloaded time.Time) bool {
+	contacted := func(after time.Time) bool { // Patroni reports whole seconds, by its host's clock
+		return !m.LastSeen.Before(after.Add(h.Skew).Truncate(time.Second).Add(time.Second))
+	}
+	loopWait := patroni.DefaultLoopWait
+	if d, err := patroni.ParseDynamic(h.Facts.HTTP[restURL(v, h, "config")].Body); err == nil {
+		loopWait = d.LoopWait
+	}
+	return contacted(reloaded) && (contacted(h.clusterAsked) || contacted(reloaded.Add(loopWait)))
 }
 
 func (v View) hostView(name string) HostView {

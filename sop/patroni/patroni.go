@@ -187,6 +187,9 @@ type Dynamic struct {
 	LoopWait time.Duration // pause between iterations of Patroni's loop
 }
 
+// DefaultLoopWait is Patroni's default for loop_wait.
+const DefaultLoopWait = 10 * time.Second
+
 // ParseDynamic parses the response to GET /config.
 func ParseDynamic(body []byte) (Dynamic, error) {
 	var r struct {
@@ -197,7 +200,7 @@ func ParseDynamic(body []byte) (Dynamic, error) {
 		return Dynamic{}, fmt.Errorf("%w: %w", ErrReply, err)
 	}
 	// The defaults are those of patroni/config.py.
-	d := Dynamic{TTL: 30 * time.Second, LoopWait: 10 * time.Second}
+	d := Dynamic{TTL: 30 * time.Second, LoopWait: DefaultLoopWait}
 	for _, f := range []struct {
 		seconds *float64
 		into    *time.Duration
