@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net"
 	"regexp"
 	"slices"
 	"strconv"
@@ -167,6 +168,10 @@ func parseFault(spec string, procedure procedureRecord) (s Strike, err error) {
 		return s, err
 	case len(procedure.stepNames()) == 0 && (step != "" || kind.onProcess):
 		return s, fmt.Errorf("%s has no steps, so it takes neither @STEP nor a fault that needs one", procedure.name)
+	case !timed && isDuration(step):
+		return s, fmt.Errorf("@%s is not a time after the start; leave it out to start the fault before the procedure", step)
+	case value == string(target) && net.ParseIP(value) != nil:
+		return s, fmt.Errorf("%s has no link to itself; name two different hosts", value)
 	case timed && (kind.onProcess || target == fault.Target || nth != ""):
 		return s, fmt.Errorf("@%s is a time, not a step, so it excludes #N, target, kill-operator and lose-reply", step)
 	case procedure.name == scriptVerb && kind.at != "":
@@ -210,6 +215,11 @@ func parseFault(spec string, procedure procedureRecord) (s Strike, err error) {
 		}
 	}
 	return s, nil
+}
+
+func isDuration(text string) bool {
+	_, err := time.ParseDuration(text)
+	return err == nil
 }
 
 // parse reads the parameter of a fault; an empty text stands for the default.

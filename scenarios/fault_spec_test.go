@@ -40,6 +40,8 @@ func TestWrongFaults(t *testing.T) {
 		"pause+3s@restart":       "+3s@restart is not a positive duration",
 		"isolat:leader":          "there is no fault isolat; did you mean isolate?",
 		"pause:boss":             "neither an IP address nor a role; use one of leader,",
+		"pause@0s":               "is not a time after the start",
+		"cut=10.0.0.1:10.0.0.1":  "has no link to itself",
 		"pause@promote":          "restart has no step promote; use one of",
 		"pause@restart#0":        "write NAME",
 		"pause+0s":               "not a positive duration",

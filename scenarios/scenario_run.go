@@ -290,6 +290,7 @@ func (p *scenarioRunner) invocations(ctx context.Context, s *executor) ([]invoca
 	main := invocation{
 		command: sc.Procedure, main: true, loaded: loaded, needsPostgres: true, available: available, audited: audited, untouched: sc.Ending.Untouched, statuses: sc.Ending.Statuses, dies: sc.Ending.Killed, mayDie: sc.Ending.MayDie, says: s.rig.backend.Here(sc.Ending.Says),
 		moments: p.injector.moment, goals: goals,
+		settled: sc.runsScript(), // a runbook does not expect the refusals of a cluster that is seconds old
 		begin: func(ctx context.Context, args []string) (err error) {
 			typedArgs, p.voters = args, len(s.intended)
 			if err := p.startWorkload(ctx, s); err != nil {

@@ -38,6 +38,8 @@ type PatroniRecord struct {
 	// at that time; empty if unknown.
 	Leader   string `json:"leader,omitempty"`
 	Timeline int    `json:"timeline,omitempty"`
+	// Applied is set once a finished run has seen that Patroni carried out the reload.
+	Applied bool `json:"applied,omitempty"`
 }
 
 // A VIPEdit is one edit that etcdrill made to a vip-manager file.
@@ -136,5 +138,22 @@ func (s *Site) tellPatroni(ctx context.Context, a TellPatroni, v View) error {
 	pg, _ := v.Wanted.PostgresOn(a.Host)
 	was := v.postgres(pg.Cluster)
 	r.Patroni[a.Host] = PatroniRecord{Told: s.Now().UTC(), Sum: hex.EncodeToString(sum[:]), Leader: was.leader, Timeline: was.timeline}
+	return s.keepClientRecord(r)
+}
+
+// recordAppliedReloads notes the reloads that Patroni has carried out, so that no later run waits for them.
+func (s *Site) recordAppliedReloads(v View) error {
+	s.clientMu.Lock()
+	defer s.clientMu.Unlock()
+	r, changed := s.clientRecord(), false
+	for name, reload := range r.Patroni {
+		if m, err := v.patroniOn(name); err == nil && !reload.Applied && !reload.Told.IsZero() && loopedSince(v, v.hostView(name), m, reload.Told) {
+			reload.Applied, changed = true, true
+			r.Patroni[name] = reload
+		}
+	}
+	if !changed {
+		return nil
+	}
 	return s.keepClientRecord(r)
 }

@@ -273,6 +273,8 @@ func partitioned(v View, s memberState) *finding {
 		f.message, f.manual = f.message+": "+blocked, fmt.Sprintf("Open the peer port %d between the members, in both directions.", v.Spec(s.host).PeerPort)
 	case !v.Linear || v.Before != nil && v.Before.LookOf(s.member.ID).Leader != 0:
 		return nil
+	case len(v.strayHosts()) > 0:
+		f.manual = "To have its links checked, add " + strings.Join(v.strayHosts(), ", ") + " to the inventory."
 	default:
 		f.manual, f.remedy = "Its peer port accepts connections. Check for packet loss between the members; the command restarts it.", repairing(s)
 	}

@@ -67,6 +67,7 @@ func (v View) outage() (id string, f finding) {
 	away := count(func(s memberState) bool { return !s.reachable })
 	silent := count(func(s memberState) bool { return s.unit.Active == "active" && !s.dataLost() })
 	intact := count(func(s memberState) bool { return s.reachable && !s.dataLost() })
+	removed := count(func(s memberState) bool { return s.data == dataRemoved })
 	need := Quorum(v.size())
 	unseen, mayRun := runningUnseen(v)
 	switch {
@@ -83,8 +84,8 @@ func (v View) outage() (id string, f finding) {
 			f.manual, f.remedy = "Open the client port to the admin host, or reach it through SSH with -tunnel.", []advice{checkAgain("-tunnel")}
 		}
 		return clusterUnreachable, f
-	case !v.Exists() && len(v.strayHosts()) > 0 && intact > 0 && intact == count(func(s memberState) bool { return onlyJoining(v, s.host) }):
-		return clusterUnreachable, finding{message: "no member answers, and only hosts that were still joining the cluster have data",
+	case !v.Exists() && len(v.strayHosts()) > 0 && intact+removed > 0 && intact == count(func(s memberState) bool { return onlyJoining(v, s.host) }):
+		return clusterUnreachable, finding{message: "no member answers, and the hosts have only data of members that were removed or still joining",
 			manual: "To go on, add " + strings.Join(v.strayHosts(), ", ") + " to the inventory. Do not restore a snapshot: the cluster may be serving."}
 	case len(v.LivingVoters())+intact >= need && (mayRun == 0 || len(v.strayHosts()) == 0):
 		return quorumLost, v.revive(voters)
@@ -331,16 +332,26 @@ func (v View) restoring(file string) []advice {
 	for _, s := range v.goneHosts() {
 		unfenced = append(unfenced, s.host)
 	}
+	var peers []string
 	if saved := v.Admin.Snapshot; saved != nil && saved.Path == file {
-		for _, u := range saved.PeerURLs {
-			if _, wanted := v.Wanted.Host(hostPart(u)); !wanted && !slices.Contains(unfenced, hostPart(u)) {
-				unfenced = append(unfenced, hostPart(u))
+		peers = saved.PeerURLs
+	}
+	strays := v.strayHosts()
+	for _, l := range v.Looks { // after a split brain, another list may have a member that never started
+		for _, m := range l.Members {
+			if _, wanted := v.Wanted.Host(v.HostOf(m)); !wanted && !m.Started() && !slices.Contains(strays, v.HostOf(m)) {
+				strays, peers = append(strays, v.HostOf(m)), slices.Concat(peers, m.PeerURLs)
 			}
+		}
+	}
+	for _, u := range peers {
+		if _, wanted := v.Wanted.Host(hostPart(u)); !wanted && !slices.Contains(unfenced, hostPart(u)) {
+			unfenced = append(unfenced, hostPart(u))
 		}
 	}
 	restore := runTarget("restore", file)
 	if v.Linear && (!v.usurped() || len(v.reachableNames()) >= Quorum(len(v.Wanted.Hosts))) { // the hosts that are left can form the new cluster
-		return []advice{restore.waiving(majorityLost, append(perHost("unreachable", unfenced), perHost("unfenced", v.strayHosts())...)...)}
+		return []advice{restore.waiving(majorityLost, append(perHost("unreachable", unfenced), perHost("unfenced", strays)...)...)}
 	}
 	return append(v.forgetting(), restore.waiving(majorityLost, perHost("unfenced", unfenced)...))
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/patroni"
 )
 
 // Clients are searched for when all hosts are observed; other observations read what the last
@@ -119,7 +120,7 @@ func leaderAnswered(v View, name string) bool {
 		return false
 	}
 	p := v.postgres(pg.Cluster)
-	return p.says[p.leader].Leads()
+	return p.says[p.leader].Leads() && p.says[p.leader].Runs()
 }
 
 func hasPostgres(h HostView) bool {
@@ -151,8 +152,11 @@ func findClients(ctx context.Context, on host.Host, h HostView, v View, scope Sc
 			f.Addrs = rest.Addrs
 		}
 	}
-	if h.clusterAsked = known.clusterAsked; slices.Contains(h.asked.HTTP, restURL(v, h, "cluster")) {
+	h.clusterAsked, h.patroniLooped = known.clusterAsked, known.patroniLooped
+	if slices.Contains(h.asked.HTTP, restURL(v, h, "cluster")) {
 		h.clusterAsked = now()
+	} else if m, err := patroni.ParseMember(h.Facts.HTTP[restURL(v, h, "patroni")].Body); err == nil && laterOn(h, m.LastSeen, h.clusterAsked) {
+		h.patroniLooped = m.LastSeen
 	}
 	return h
 }

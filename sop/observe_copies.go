@@ -144,10 +144,18 @@ func (s *Site) confirmRevisions(ctx context.Context, v View, running []*copies.C
 // cached and writes wait for it, so the limit is far below hashable.
 const quickToHash = 8 << 20
 
-// hashRecent hashes the voters at the newest revision that all of them have. That includes one
-// that votes only in its own member list.
+// hashRecent hashes the voters. A member that votes only in its own member list may be far behind,
+// so it is compared with them in a second round.
 func (s *Site) hashRecent(ctx context.Context, v View, running []*copies.Copy) {
-	voters := slices.DeleteFunc(slices.Clone(running), func(c *copies.Copy) bool { return answerOn(v, c.Host).Learner })
+	all := slices.DeleteFunc(slices.Clone(running), func(c *copies.Copy) bool { return answerOn(v, c.Host).Learner })
+	listed := slices.DeleteFunc(slices.Clone(all), func(c *copies.Copy) bool { return !c.Voter })
+	if s.hashTogether(ctx, v, listed); len(all) > len(listed) {
+		s.hashTogether(ctx, v, all)
+	}
+}
+
+// hashTogether hashes some voters at the newest revision that all of them have.
+func (s *Site) hashTogether(ctx context.Context, v View, voters []*copies.Copy) {
 	cheap := len(v.Versions()) == 1 && !slices.ContainsFunc(v.Looks, func(l Look) bool { return l.DBUsed > quickToHash })
 	corrupt := slices.ContainsFunc(v.Looks, Look.corrupt) // there are no writes to delay
 	if len(voters) < 2 || !cheap && !corrupt {

@@ -278,7 +278,7 @@ func goesOn(was postgresView, told []string) Condition {
 			if at.Owed || at.Told.IsZero() {
 				return fmt.Errorf("Patroni on %s has not been reloaded yet", h)
 			}
-			if !m.LastSeen.IsZero() && !loopedSince(v, hv, m, at.Told) {
+			if !at.Applied && !m.LastSeen.IsZero() && !loopedSince(v, hv, m, at.Told) {
 				return fmt.Errorf("Patroni on %s has not contacted etcd since it was reloaded", h)
 			}
 		}
@@ -289,14 +289,17 @@ func goesOn(was postgresView, told []string) Condition {
 // loopedSince reports whether Patroni's main loop, which carries out a reload, has contacted etcd
 // since a time. A contact for our own request of /cluster counts only once loop_wait has passed.
 func loopedSince(v View, h HostView, m patroni.Member, reloaded time.Time) bool {
-	contacted := func(after time.Time) bool { // Patroni reports whole seconds, by its host's clock
-		return !m.LastSeen.Before(after.Add(h.Skew).Truncate(time.Second).Add(time.Second))
-	}
 	loopWait := patroni.DefaultLoopWait
 	if d, err := patroni.ParseDynamic(h.Facts.HTTP[restURL(v, h, "config")].Body); err == nil {
 		loopWait = d.LoopWait
 	}
-	return contacted(reloaded) && (contacted(h.clusterAsked) || contacted(reloaded.Add(loopWait)))
+	return laterOn(h, h.patroniLooped, reloaded) || laterOn(h, m.LastSeen, reloaded.Add(loopWait))
+}
+
+// laterOn reports whether a time that Patroni reports, in whole seconds by its host's clock, is
+// after a time of the admin host.
+func laterOn(h HostView, reported, than time.Time) bool {
+	return reported.After(than.Add(h.Skew).Truncate(time.Second))
 }
 
 func (v View) hostView(name string) HostView {

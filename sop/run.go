@@ -207,7 +207,7 @@ func (r *Runner) Do(ctx context.Context, p Procedure) (res Result, err error) {
 		return res, fmt.Errorf("all steps are done, but the final check failed: %w", err)
 	}
 	if !plan.ReadOnly {
-		if err := r.Site.settlePending(p, v); err != nil {
+		if err := errors.Join(r.Site.settlePending(p, v), r.Site.recordAppliedReloads(v)); err != nil {
 			return res, err
 		}
 	}

@@ -56,7 +56,11 @@ func (s *simulation) follow() {
 
 // runRemedies runs the printed commands in order, and reports whether there were any.
 func (s *simulation) runRemedies(found []diagnosed) (acted bool) {
-	sawAll, serving := s.Root, len(s.serving())
+	sawAll, unseen := s.Root, s.startedOutOfSight()
+	down := map[string]bool{}
+	for name, m := range s.w.machines {
+		down[name] = !m.linked()
+	}
 	for _, d := range found {
 		if len(d.choices) > 0 {
 			c := d.choices[crc32.ChecksumIEEE([]byte(s.Incident.String()))%uint32(len(d.choices))]
@@ -79,11 +83,15 @@ func (s *simulation) runRemedies(found []diagnosed) (acted bool) {
 				s.violates(adviceEnds, "it adds the host that was being replaced")
 			}
 			acted = true
+			rejoined := a.calls("removeMember") && down[a.args[1]] && s.w.machines[a.args[1]].linked()
 			err := s.run(a, 0, d.loses != "")
 			// A start may reveal a fault that nothing showed before.
 			r, refused := errors.AsType[*Refusal](err)
-			if refused && r.Safeguard == "second-cluster" && len(s.serving()) > serving {
-				return true // wiped members out of reach have founded a cluster since status ran
+			if refused && r.Safeguard == "second-cluster" && s.startedOutOfSight() > unseen {
+				return true // wiped members out of reach have left their crash loop since status ran
+			}
+			if refused && rejoined && r.Safeguard == "nothing-pending" {
+				return true // the wiped member has joined again by itself, so it is no longer removed as a dead one
 			}
 			if refused && sawAll {
 				s.violates(adviceAllowed, "%s: %s is refused by %s", d.rule.id, a.args[0], r.Safeguard)
@@ -97,6 +105,16 @@ func (s *simulation) runRemedies(found []diagnosed) (acted bool) {
 		}
 	}
 	return acted
+}
+
+// startedOutOfSight counts the members that listen on hosts that the admin host does not reach.
+func (s *simulation) startedOutOfSight() (n int) {
+	for _, m := range s.w.machines {
+		if m.linked() && !s.inSight(m) {
+			n++
+		}
+	}
+	return n
 }
 
 // waitedInVain reports whether a command has timed out for a reason that could be seen: not a crash,

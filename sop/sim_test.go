@@ -165,6 +165,11 @@ func TestSimulationRegressions(t *testing.T) {
 		"only a joining host is listed":         "1 yaml root records; snapshot; addMember @42; unlist 0; partition 0",
 		"a corrupt member in a split brain":     "3 pigsty new records; partition 0; reinstall 1 2; lose-writes 1",
 		"two forced members without a quorum":   "3 pigsty root records; force-new-cluster 1 2; member-add; unlink 1",
+		"a partition outside the inventory":     "3 pigsty root records; partition 1; unlist 2; unlist 0",
+		"a learner in the other member list":    "2 pigsty root records; addMember @7; member-remove 1; force-new-cluster 1",
+		"two broken voters and a learner":       "5 flags root records; addMember @22; damage-db 1; reinstall 2",
+		"a hidden member leaves its crash loop": "3 pigsty new root records; reinstall 1; hide 1; lose-host 0",
+		"only removed members are listed":       "3 pigsty root records; member-remove 0; unlist 1; unlist 2; hide 1 2; partition 0",
 		"a start reveals lost writes":           "3 pigsty root records; delete-config 1; lose-writes 1; unlist 0",
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -225,7 +225,8 @@ type HostView struct {
 	lacksSudo bool             // the Problem is that sudo has no valid password
 	asked     host.Question    // the query of the observation at Taken
 	// clusterAsked is when Patroni's page /cluster was last read. Patroni contacts etcd to answer.
-	clusterAsked time.Time
+	// patroniLooped is its last contact that was not for that page, by the host's clock.
+	clusterAsked, patroniLooped time.Time
 }
 
 // lastSeen returns the time of the last full or partial observation of the host.

@@ -63,6 +63,9 @@ func (p Program) suiteSpec(c command.Call, pattern string) (scenarios.SuiteSpec,
 		if spec.JUnit, err = filepath.Abs(c.Text("junit")); err != nil {
 			return spec, exit(sop.ExitUsage, err)
 		}
+		if err := os.MkdirAll(filepath.Dir(spec.JUnit), 0o755); err != nil { // not only after the last scenario
+			return spec, exitf(sop.ExitUsage, "-junit: %w", err)
+		}
 	}
 	if c.Has("shard") {
 		if spec.Shard, err = scenarios.ParseShard(c.Text("shard")); err != nil {

@@ -113,7 +113,7 @@ func TestSearchReportsWhatItCannotReproduce(t *testing.T) {
 
 func TestSearchEndsWithItsBudget(t *testing.T) {
 	trials := Plan(addition(3), Kinds(), 1)
-	for cause, tried := range map[string]int{"": 2, "data": 3} {
+	for cause, findings := range map[string]int{"": 0, "data": 1} {
 		r, found := search(t, trials, func(spec string, endBudget func()) string {
 			if spec != trials[2].String() {
 				return ""
@@ -121,7 +121,7 @@ func TestSearchEndsWithItsBudget(t *testing.T) {
 			endBudget()
 			return cause
 		})
-		require.Equal(t, len(trials)-tried, r.Count(NotTried))
-		require.Len(t, found, tried-2, "a violation is confirmed after the budget")
+		require.Equal(t, len(trials)-3, r.Count(NotTried), "the running trial is finished")
+		require.Len(t, found, findings, "a violation is confirmed after the budget")
 	}
 }

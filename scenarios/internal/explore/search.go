@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 )
 
 // A Status is how a trial ended.
@@ -79,11 +80,14 @@ type searching struct {
 	mu         sync.Mutex
 	result     Result
 	next       int
+	finished   int
+	took       time.Duration   // by the finished trials, in all
 	confirming map[string]bool // by cause; stays set once it is confirmed
 }
 
-// Do runs the trials in order, until budget ends. A violation that was found by then is still
-// shrunk and confirmed, unless ctx ends.
+// Do starts the trials in order, as long as an average one would end within budget. A trial that
+// has started is finished unless ctx ends, because the harmful ones take longest. So is the
+// shrinking and confirming of a violation.
 func (s Search) Do(ctx, budget context.Context, trials []Trial) Result {
 	x := &searching{Search: s, confirming: map[string]bool{}}
 	for _, t := range trials {
@@ -92,12 +96,13 @@ func (s Search) Do(ctx, budget context.Context, trials []Trial) Result {
 	var workers sync.WaitGroup
 	for range s.Workers {
 		workers.Go(func() {
-			for i, ok := x.take(); ok && budget.Err() == nil; i, ok = x.take() {
-				o := s.Run(budget, trials[i])
-				if budget.Err() != nil && o.Status == Inconclusive {
+			for i, ok := x.take(); ok && x.fits(budget); i, ok = x.take() {
+				began := time.Now()
+				o := s.Run(ctx, trials[i])
+				if ctx.Err() != nil && o.Status == Inconclusive {
 					return // it was cut short
 				}
-				if x.record(i, o) {
+				if x.record(i, o, time.Since(began)) {
 					x.conclude(x.confirm(ctx, o))
 				}
 			}
@@ -105,6 +110,14 @@ func (s Search) Do(ctx, budget context.Context, trials []Trial) Result {
 	}
 	workers.Wait()
 	return x.result
+}
+
+// fits reports whether another trial is likely to end within the budget.
+func (x *searching) fits(budget context.Context) bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	end, limited := budget.Deadline()
+	return budget.Err() == nil && (!limited || time.Until(end) >= x.took/time.Duration(max(x.finished, 1)))
 }
 
 // take returns the next trial. It passes over one with a fault that is harmful by itself.
@@ -125,10 +138,11 @@ func (x *searching) take() (int, bool) {
 }
 
 // record stores an outcome, and reports whether the caller has to confirm it.
-func (x *searching) record(i int, o Outcome) bool {
+func (x *searching) record(i int, o Outcome, took time.Duration) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.result.Outcomes[i] = o
+	x.finished, x.took = x.finished+1, x.took+took
 	x.Tried(o)
 	if o.Status != Violation || x.confirming[o.Cause] {
 		return false

@@ -37,6 +37,9 @@ type link struct {
 	opening chan struct{} // held while a session is opened with a password; it guards refused
 	refused bool          // sudo did not accept the password
 
+	connecting    chan struct{} // held by Machine.Connect; it guards connectCalled
+	connectCalled bool
+
 	mu          sync.Mutex
 	attempt     *attempt
 	tries       int
@@ -48,7 +51,7 @@ type link struct {
 }
 
 func newLink(c *Client, s Spec, socket string) *link {
-	return &link{client: c, spec: s, socket: socket, places: make(chan struct{}, sessions), opening: make(chan struct{}, 1)}
+	return &link{client: c, spec: s, socket: socket, places: make(chan struct{}, sessions), opening: make(chan struct{}, 1), connecting: make(chan struct{}, 1)}
 }
 
 // An attempt is a connection that is pending, established or failed.

@@ -40,12 +40,19 @@ var (
 // Name implements host.Host.
 func (m *Machine) Name() string { return m.link.spec.Name }
 
-// Connect implements host.Connector. If no connection was attempted yet, it opens the
+// Connect implements host.Connector. The first call opens the
 // connection and a session, bounded by ctx. Look reports any failure.
 func (m *Machine) Connect(ctx context.Context) {
-	if m.link.tried() {
+	select {
+	case m.link.connecting <- struct{}{}:
+		defer func() { <-m.link.connecting }()
+	case <-ctx.Done():
 		return
 	}
+	if m.link.connectCalled && m.link.tried() { // a tunnel makes a connection without a session
+		return
+	}
+	m.link.connectCalled = true
 	if s, err := m.link.acquire(ctx); err == nil {
 		m.link.release(s)
 	}
