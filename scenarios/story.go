@@ -37,6 +37,8 @@ const storyInventory = `all:
 
 const (
 	storyEtcdLoad = 2 // etcd clients in addition to PostgreSQL's
+	// storyEtcdRate is their calls per second in total. Without a limit they use up a small machine.
+	storyEtcdRate = 50
 	// storyQuiet is how long the loads run alone before each procedure and after the last one.
 	storyQuiet = 2 * time.Second
 )
@@ -137,7 +139,7 @@ func Story(ctx context.Context, spec StorySpec) (Summary, error) {
 	}
 	sh := runSpec{
 		name: "story of " + spec.Tale.Name, seed: spec.Seed, out: spec.Out, report: spec.Report, quiet: storyQuiet,
-		profile:  workload.Profile{Clients: storyEtcdLoad},
+		profile:  workload.Profile{Clients: storyEtcdLoad, Rate: storyEtcdRate},
 		rig:      RigSpec{Executable: spec.Executable, Inventory: []byte(storyInventory), Group: "etcd", Seed: spec.Seed},
 		postgres: new(postgres.DefaultSettings()), ended: checkSamePrimary,
 		unknown: []string{"slow networks, slow disks and clock skew: all containers share one kernel"},
