@@ -62,7 +62,7 @@ func (spec StorySpec) invocations(s *executor, st *Stand) []invocation {
 				signalled = o.Signal(os.Interrupt) == nil
 			}
 			if m.State == sop.Done {
-				reconnect(ctx)
+				reconnect(ctx, m.StepID)
 			}
 		}
 		all = append(all, r)
@@ -89,17 +89,20 @@ func (t Tale) words(c Chapter) []string {
 
 // followClientFiles returns a function that makes the etcd clients reconnect if the CA or the
 // endpoint list in Patroni's file has changed, like clients that are notified of a change.
-func followClientFiles(s *executor) func(ctx context.Context) {
+func followClientFiles(s *executor) func(context.Context, sop.StepID) {
 	var last string
-	return func(ctx context.Context) {
-		d := s.postgres.database
-		all, err := d.Listed(ctx)
-		ca, unread := os.ReadFile(s.rig.pki().CACertPath())
-		if err != nil || unread != nil {
-			return // try again after the next step
+	var urls []string
+	return func(ctx context.Context, done sop.StepID) {
+		if urls == nil || done == sop.StepRefreshPatroni { // etcdrill waits while the hosts are read, so not after every step
+			d := s.postgres.database
+			all, err := d.Listed(ctx)
+			if urls = nil; err != nil {
+				return // try again after the next step
+			}
+			urls = mapped(all[d.Instances()[0]].Patroni, func(member string) string { return "https://" + member })
 		}
-		urls := mapped(all[d.Instances()[0]].Patroni, func(member string) string { return "https://" + member })
-		if now := fmt.Sprint(urls, string(ca)); now != last {
+		ca, err := os.ReadFile(s.rig.pki().CACertPath())
+		if now := fmt.Sprint(urls, string(ca)); err == nil && now != last {
 			s.load.UseEndpoints(urls)
 			last = now
 		}
