@@ -53,8 +53,11 @@ func momentsOf(r Result) []explore.Moment {
 // That is a retry or a loop that polls, whose length differs from run to run.
 func repeatsCall(before []explore.Moment, step string) bool {
 	for _, m := range slices.Backward(before) {
-		if !strings.HasPrefix(m.Step, "etcdctl-") || m.Step == step {
-			return strings.HasPrefix(m.Step, "etcdctl-")
+		if !strings.HasPrefix(m.Step, "etcdctl-") {
+			return false
+		}
+		if m.Step == step {
+			return true
 		}
 	}
 	return false

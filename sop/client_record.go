@@ -147,7 +147,10 @@ func (s *Site) recordAppliedReloads(v View) error {
 	defer s.clientMu.Unlock()
 	r, changed := s.clientRecord(), false
 	for name, reload := range r.Patroni {
-		if m, err := v.patroniOn(name); err == nil && !reload.Applied && !reload.Told.IsZero() && loopedSince(v, v.hostView(name), m, reload.Told) {
+		if reload.Applied || reload.Told.IsZero() {
+			continue
+		}
+		if m, err := v.patroniOn(name); err == nil && reloadApplied(v, v.hostView(name), m, reload.Told) {
 			reload.Applied, changed = true, true
 			r.Patroni[name] = reload
 		}

@@ -719,7 +719,7 @@ func (c *cluster) remove(asked, id uint64, now time.Time) error {
 	c.removed[id] = now
 	c.head++
 	c.removals = append(slices.Clip(c.removals), removalEntry{c.head, id})
-	if p := c.procs[id]; c.w.tracksData && p != nil && p.ready && !p.m.apart { // the leader tells it of the commit
+	if p := c.procs[id]; c.w.tracksData && p != nil && p.ready && !p.m.apart { // the leader sends it the commit index
 		p.replicate()
 		p.enter(c)
 	}

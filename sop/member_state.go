@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/copies"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
@@ -84,6 +85,7 @@ func (v View) memberOn(name string) (Member, bool) {
 
 func (v View) dataOn(s memberState) (dataState, Identity) {
 	who := Identity{Member: s.look.MemberID, Cluster: s.look.ClusterID}
+	var stored copies.Copy // only the WAL of a member that is down can show its removal
 	if !s.look.Answers() {
 		facts, spec := v.hostView(s.host).Facts, v.Spec(s.host)
 		unreadable := func(dir string) bool { return facts.Dirs[dir].Problem != "" }
@@ -98,8 +100,8 @@ func (v View) dataOn(s memberState) (dataState, Identity) {
 		if who, err = Identify(head); err != nil {
 			return dataUnknown, Identity{}
 		}
+		stored, _ = copyOn(v, s.host)
 	}
-	stored, _ := copyOn(v, s.host)
 	switch own := v.ownID(); {
 	case own != 0 && who.Cluster != own:
 		return dataForeign, who

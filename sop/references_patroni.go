@@ -274,11 +274,11 @@ func goesOn(was postgresView, told []string) Condition {
 			case !slices.Contains(told, h):
 				continue
 			}
-			at := v.Admin.Clients.Patroni[h]
-			if at.Owed || at.Told.IsZero() {
+			reload := v.Admin.Clients.Patroni[h]
+			if reload.Owed || reload.Told.IsZero() {
 				return fmt.Errorf("Patroni on %s has not been reloaded yet", h)
 			}
-			if !at.Applied && !m.LastSeen.IsZero() && !loopedSince(v, hv, m, at.Told) {
+			if !reload.Applied && !m.LastSeen.IsZero() && !reloadApplied(v, hv, m, reload.Told) {
 				return fmt.Errorf("Patroni on %s has not contacted etcd since it was reloaded", h)
 			}
 		}
@@ -286,9 +286,9 @@ func goesOn(was postgresView, told []string) Condition {
 	}
 }
 
-// loopedSince reports whether Patroni's main loop, which carries out a reload, has contacted etcd
-// since a time. A contact for our own request of /cluster counts only once loop_wait has passed.
-func loopedSince(v View, h HostView, m patroni.Member, reloaded time.Time) bool {
+// reloadApplied reports whether Patroni's main loop, which applies a reload, has contacted etcd
+// since the reload. A contact that etcdrill's request for /cluster caused counts only after loop_wait.
+func reloadApplied(v View, h HostView, m patroni.Member, reloaded time.Time) bool {
 	loopWait := patroni.DefaultLoopWait
 	if d, err := patroni.ParseDynamic(h.Facts.HTTP[restURL(v, h, "config")].Body); err == nil {
 		loopWait = d.LoopWait

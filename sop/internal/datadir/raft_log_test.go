@@ -117,7 +117,6 @@ func TestRaftLog(t *testing.T) {
 }
 
 // For every point at which a crash can truncate a WAL, exactly the complete records are read.
-// A flipped bit in the middle of the WAL is reported.
 func TestOwnRemoval(t *testing.T) {
 	removing := func(member uint64) *segment {
 		s := openSegment(0, 0, 0).add(snapshotRecord, 0, 0).entries(2, 1, 5)
@@ -140,6 +139,7 @@ func TestOwnRemoval(t *testing.T) {
 	}
 }
 
+// A flipped bit in the middle of the WAL is reported.
 func TestRaftLogDamaged(t *testing.T) {
 	whole := openSegment(0, 0, 0).add(snapshotRecord, 0, 0)
 	ends := map[int]uint64{}
