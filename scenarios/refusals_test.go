@@ -84,7 +84,7 @@ func TestRefusedNewcomers(t *testing.T) {
 			act(t, rig, h14, host.WriteFile{Path: config.ConfPath, Content: []byte(conf), Owner: "etcd", Group: "etcd", Mode: 0o644}, host.Systemctl{Verb: host.Start, Unit: config.UnitName})
 		})
 		r := g.refused(t, sop.AddMember{Host: h14}, "blank-host")
-		require.Contains(t, r.Found, "etcd.service is active on this host")
+		require.Contains(t, r.Found, "/data/other contains the data of member")
 	})
 	chain(t, "purge a member", func(t *testing.T) {
 		g.refused(t, sop.PurgeHost{Host: h12}, "no-member")

@@ -155,8 +155,11 @@ func (s Scenario) versions() []string {
 	if s.Start.Etcd == "" {
 		return nil
 	}
-	all := []string{s.Start.Etcd}
-	for _, c := range slices.Concat(s.packages, s.Start.Before, []string{s.Procedure}, s.Ending.Then) {
+	all, commands := []string{s.Start.Etcd}, slices.Concat(s.packages, s.Start.Before)
+	if !strings.Contains(s.Ending.Says, "to-be-had") { // that refusal is about a version that the hosts lack
+		commands = slices.Concat(commands, []string{s.Procedure}, s.Ending.Then)
+	}
+	for _, c := range commands {
 		for _, w := range strings.Fields(c) {
 			if image.IsRelease(w) && !slices.Contains(all, w) {
 				all = append(all, w)

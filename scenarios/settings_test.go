@@ -56,7 +56,7 @@ func TestSettingsOfAHandmadeCluster(t *testing.T) {
 	metrics := "http://" + h13 + ":2381/health"
 	facts, err := rig.Lab.Host(h13).Look(t.Context(), host.Question{Files: []string{conf, key}, HTTP: []string{metrics}})
 	require.NoError(t, err)
-	require.Contains(t, string(facts.Files[conf].Content), `ETCD_MAX_TXN_OPS="512"`)
+	require.Contains(t, string(facts.Files[conf].Content), `DAEMON_ARGS="--max-txn-ops=512"`)
 	require.Contains(t, string(facts.Files[conf].Content), `ETCD_MAX_WALS="7"`)
 	require.Equal(t, "secret", string(facts.Files[key].Content))
 	require.Equal(t, 200, facts.HTTP[metrics].Status)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -150,7 +151,11 @@ func markOutvoted(databases map[*copies.Copy]datadir.Backend, quorum int) {
 				majority = append(majority, other)
 			}
 		}
-		if len(majority) >= quorum && !slices.ContainsFunc(majority, majority[0].Contradicts) {
+		if len(majority) < quorum || slices.ContainsFunc(majority, majority[0].Contradicts) {
+			continue
+		}
+		// With the data of former members, both sides can be a quorum.
+		if agreeing := slices.DeleteFunc(slices.Collect(maps.Values(databases)), majority[0].Contradicts); len(databases)-len(agreeing) < len(majority) {
 			c.Verified, c.Damage = false, fmt.Sprintf("its values differ from those of %d other members", len(majority))
 		}
 	}

@@ -76,7 +76,7 @@ func (p ReloadConfig) withSettings(v View, plan Plan, restarts []Stage) Plan {
 		plan.Needs = slices.DeleteFunc(plan.Needs, func(s Safeguard) bool { return s.Name == quotaHeadroom().Name })
 	}
 	plan.Needs = append(plan.Needs, checks...)
-	plan.Reached = checks
+	plan.Reached = append(plan.Reached, checks...)
 	plan.Warnings = append(plan.Warnings, v.settingsNotes(slices.Sorted(slices.Values(hosts)), p.Restart)...)
 	return plan
 }
@@ -101,7 +101,7 @@ func (p ReloadConfig) Plan(v View) (Plan, error) {
 		}
 		refs = refs.only(p.Only)
 	}
-	plan := Plan{Needs: needs, Warnings: refs.warnings(), Stages: []Stage{{"update the endpoint lists", refs.steps()}}}
+	plan := Plan{Needs: needs, Reached: []Safeguard{inventoryAgrees()}, Warnings: refs.warnings(), Stages: []Stage{{"update the endpoint lists", refs.steps()}}}
 	var restarts []Stage
 	if p.Restart {
 		restarts = restartStages(v, p.Since, p.Soak)

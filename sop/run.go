@@ -228,9 +228,11 @@ func (r *Runner) Do(ctx context.Context, p Procedure) (res Result, err error) {
 func (r *Runner) reached(ctx context.Context, p Procedure, plan Plan, before View) (View, error) {
 	copied := slices.ContainsFunc(plan.Steps(), func(s Step) bool { return traitsOf(s.Act).membership || traitsOf(s.Act).copiesData })
 	members := runningCopies(before)
+	outnumbered := func(c copies.Copy) bool { return 2*len(copies.Conflicting(c, members)) >= len(members) }
+	majority := slices.DeleteFunc(slices.Clone(members), outnumbered)
 	agree := ignoring(sameHash(), func(_ View, l Look) bool { // the run did not cause an earlier difference
 		return slices.ContainsFunc(members, func(c copies.Copy) bool {
-			return c.Member == l.MemberID && 2*len(copies.Conflicting(c, members)) >= len(members)
+			return c.Member == l.MemberID && (outnumbered(c) || len(copies.Conflicting(c, majority)) > 0)
 		})
 	})
 	goal := p

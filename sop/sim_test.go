@@ -170,6 +170,8 @@ func TestSimulationRegressions(t *testing.T) {
 		"two broken voters and a learner":       "5 flags root records; addMember @22; damage-db 1; reinstall 2",
 		"a hidden member leaves its crash loop": "3 pigsty new root records; reinstall 1; hide 1; lose-host 0",
 		"only removed members are listed":       "3 pigsty root records; member-remove 0; unlist 1; unlist 2; hide 1 2; partition 0",
+		"two databases outvote each other":      "2 pigsty root records; lose-writes 0; member-remove 1; delete-config 0",
+		"a stop beside a corrupt member":        "3 pigsty root records; rot-wal 0; partition 0; lose-writes 1",
 		"a start reveals lost writes":           "3 pigsty root records; delete-config 1; lose-writes 1; unlist 0",
 	} {
 		t.Run(name, func(t *testing.T) {
