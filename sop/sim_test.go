@@ -110,6 +110,9 @@ func TestSimulation(t *testing.T) {
 
 // Each of these has failed once.
 func TestSimulationRegressions(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	for name, text := range map[string]string{
 		"a learner beside a hidden voter":       "1 pigsty root records; addMember @60; snapshot; hide 0; forgetHost",
 		"a hidden majority starts in a remedy":  "3 pigsty new root records; hide 0 2; reinstall 0 2",
