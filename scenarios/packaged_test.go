@@ -146,10 +146,11 @@ func grownByApt(t *testing.T, s *site) {
 func (s *site) likeTheOthers(t *testing.T, was, name string) {
 	t.Helper()
 	conf := s.sh(t, was, "cat /etc/default/etcd")
-	for _, line := range []string{`ETCD_NAME="` + name + `"`, `ETCD_QUOTA_BACKEND_BYTES="4294967296"`, `ETCD_DATA_DIR="/var/lib/etcd/default"`,
+	for _, line := range []string{`ETCD_NAME="` + name + `"`, `ETCD_QUOTA_BACKEND_BYTES="4294967296"`,
 		`ETCD_TRUSTED_CA_FILE="/etc/ssl/etcd/ca.crt"`, `ETCD_PEER_KEY_FILE="/etc/ssl/etcd/server.key"`, `ETCD_INITIAL_CLUSTER_STATE="existing"`} {
 		require.Contains(t, conf+"\n", line+"\n")
 	}
+	require.Equal(t, "member", s.sh(t, was, "ls /var/lib/etcd/default"), "the unit names the data directory")
 }
 
 // grownByDnf adds a host without apt-get. The rpm contains the binary but no unit, so the new

@@ -109,7 +109,7 @@ var errNotScenario = errors.New("not a scenario file")
 
 // readScenarioFile reads a file. The error lists all that is wrong with it.
 func readScenarioFile(ctx context.Context, path string, inventories *inventories) (Scenario, error) {
-	content, err := os.ReadFile(path)
+	content, err := readUpToLimit(path)
 	if err != nil {
 		return Scenario{}, err
 	}

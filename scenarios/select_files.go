@@ -145,7 +145,7 @@ func readScenarioFiles(ctx context.Context, paths []string, inventories *invento
 			}
 		}
 		if err == nil && !found {
-			err = fmt.Errorf("%s has no scenario: a scenario is a .yml or .yaml file with the key run or script. scenario:init writes some", path)
+			err = fmt.Errorf("%s has no scenario: a scenario is a .yml or .yaml file of at most %d MiB with the key run or script. scenario:init writes some", path, maxScenarioBytes>>20)
 		}
 		errs = append(errs, err)
 	}

@@ -1,6 +1,8 @@
 package scenarios
 
 import (
+	"io"
+	"os"
 	"regexp"
 	"strings"
 
@@ -14,7 +16,17 @@ const (
 )
 
 // namesCommand recognizes a scenario in a file that is too large to parse.
-var namesCommand = regexp.MustCompile(`(?m)^\{?\s?["']?(run|script|faults)["']? *:`)
+var namesCommand = regexp.MustCompile(`(?m)^\{?\s?["']?(name|description|run|script|faults|expect)["']? *:`)
+
+// readUpToLimit reads a file, but only enough of a large one to show that it exceeds the limit.
+func readUpToLimit(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(io.LimitReader(f, maxScenarioBytes+1))
+}
 
 // withinLimits reports an error at the node at which a document exceeds a limit.
 func (r *yamlReader) withinLimits(root *yaml.Node) bool {

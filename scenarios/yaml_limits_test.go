@@ -7,6 +7,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+func TestEndlessScenarioIsNotReadWhole(t *testing.T) {
+	_, _, err := readScenarioFiles(t.Context(), []string{"/dev/zero"}, &inventories{})
+	require.ErrorContains(t, err, "at most 1 MiB")
+}
+
 func TestLargeScenariosAreRefused(t *testing.T) {
 	for content, want := range map[string]string{
 		"run: restart\nfaults: [&a \"" + strings.Repeat("kill,", 100) + "\"" + strings.Repeat(",*a", 100) + "]": "s.yml:2: the scenario is too large",

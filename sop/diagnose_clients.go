@@ -19,7 +19,7 @@ func clientRules() []rule {
 		{id: "former-host-unreachable", severity: SeverityInfo, detect: messages(formerHostsUnreachable, ""),
 			cause: "The host of a removed member had Patroni or another client, and its files cannot be checked."},
 		{id: "host-unreachable", severity: SeverityWarning, explains: []string{"references-reachable", "reachable"}, detect: hostsUnreachable,
-			cause: "SSH to the host fails, so its files cannot be checked or updated."},
+			cause: "SSH, sudo or a program on the host fails, so its files cannot be checked or updated."},
 		{id: "vip-misplaced", severity: SeverityWarning, detect: messages(View.vipFindings, "Check vip-manager on the PostgreSQL hosts: systemctl status vip-manager."),
 			cause: "The virtual IP does not follow the PostgreSQL leader."},
 		{id: "endpoints-overridden", severity: SeverityInfo, detect: messages(View.overrides, ""),
@@ -131,8 +131,8 @@ func hostsUnreachable(v View) (all []finding) {
 	for _, h := range v.Hosts {
 		_, wanted := v.Wanted.Host(h.Name)
 		if !h.Reachable() && !isFormerHost(v, h.Name) && (!wanted || !v.Exists() || v.stateOf(h.Name).alive) && !slices.Contains(v.pendingUpdates(), h.Name) {
-			all = append(all, finding{host: h.Name, message: h.Name + " cannot be reached: " + short(h.Problem), manual: "Repair SSH access to the host. " +
-				"If it is permanently gone, remove it from " + v.Inventory.Path + "."})
+			all = append(all, finding{host: h.Name, message: h.Name + " cannot be reached: " + short(h.Problem),
+				manual: "To go on, " + h.accessAdvice("repair SSH access to the host. If it is permanently gone, remove it from "+v.Inventory.Path) + "."})
 		}
 	}
 	return all

@@ -286,7 +286,10 @@ func hostGone(v View, s memberState) *finding {
 		return nil
 	}
 	f := &finding{message: fmt.Sprintf("neither the member on %s nor its host answers: %s", s.host, v.unreachableBecause(s.host))}
-	switch {
+	switch advice := v.hostView(s.host).accessAdvice(""); {
+	case advice != "":
+		f.message = fmt.Sprintf("the member on %s does not answer, and its host cannot be checked: %s", s.host, v.unreachableBecause(s.host))
+		f.manual = "The host is up. To go on, " + advice + "."
 	case v.reachedByPeers(s.host):
 		f.manual = "The other members reach it, so it may be serving. Repair the network between the admin host and " + s.host + "."
 	case v.Linear:
@@ -296,7 +299,7 @@ func hostGone(v View, s memberState) *finding {
 				"starting there and run status -sudo. Run the commands only if the host is gone for good."
 		}
 		for _, gone := range v.goneHosts() {
-			if gone.listed && !v.reachedByPeers(gone.host) {
+			if gone.listed && !v.reachedByPeers(gone.host) && v.hostView(gone.host).accessAdvice("") == "" {
 				f.remedy = append(f.remedy, v.removing(gone.member))
 			}
 		}

@@ -264,7 +264,7 @@ func clientCredentials() Safeguard {
 			for _, name := range v.referenceHosts() {
 				if h, ok := v.Host(name); !ok || !h.Reachable() {
 					return &Refusal{Host: name, Found: name + " cannot be reached, so the credentials of its clients cannot be checked: " + h.Problem, Needed: "SSH access to every host that has clients",
-						Hint: "bring the host back, or remove it from the inventory if it is permanently gone"}
+						Hint: h.accessAdvice("bring the host back, or remove it from the inventory if it is permanently gone")}
 				}
 			}
 			a := v.auth()

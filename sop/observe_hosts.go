@@ -188,6 +188,7 @@ func (s *Site) lookAtHost(ctx context.Context, v View, spec inventory.Host, scop
 	facts, err := h.Look(ctx, q)
 	if err != nil {
 		hv.Problem, hv.lacksSudo = err.Error(), errors.Is(err, host.ErrSudoPassword)
+		hv.loggedIn = !errors.Is(err, host.ErrUnreachable) && ctx.Err() == nil
 		return hv
 	}
 	answered := s.Now()

@@ -2,6 +2,7 @@ package sop
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -159,6 +160,32 @@ func TestHostWithoutSudoIsNotTakenForDead(t *testing.T) {
 			require.Contains(g.t, g.refusal(op, p, "sudo").Hint, "-askBecomePass")
 		}
 	})
+}
+
+func TestHostThatAnswersIsNotDiagnosedAsGone(t *testing.T) {
+	for want, problem := range map[string]error{"-askBecomePass": host.ErrSudoPassword, "SSH works": errors.New("grep is not installed")} {
+		bubble(t, 3, func(g *ground) {
+			g.up()
+			for _, stopped := range []bool{false, true} {
+				if stopped {
+					g.must(StopMember{Hosts: hosts[2:3]})
+				}
+				site := g.operator().Site
+				reach := site.Hosts
+				site.Hosts = func(spec inventory.Host) (host.Host, error) {
+					if spec.Name == hosts[2] {
+						return failingHost{look: func() error { return problem }}, nil
+					}
+					return reach(spec)
+				}
+				v, err := site.Observe(g.t.Context(), Scope{AllHosts: true})
+				require.NoError(g.t, err)
+				text := fmt.Sprint(Diagnose(v, Caller{}))
+				require.Contains(g.t, text, want)
+				require.NotContains(g.t, text, "gone")
+			}
+		})
+	}
 }
 
 // withManyClients gives an operator for an inventory with that many PostgreSQL

@@ -398,7 +398,7 @@ func (v View) outOfReach(name string) (found, remedy string) {
 	if h, tried := v.Host(name); h.lacksSudo {
 		return h.Problem, sudoAdvice
 	} else if tried {
-		return name + " cannot be reached: " + h.Problem, "bring the host back"
+		return name + " cannot be reached: " + h.Problem, h.accessAdvice("bring the host back")
 	}
 	return name + " is not in the inventory", "add it to the inventory"
 }

@@ -165,7 +165,7 @@ func clientsReachable(v View) []Safeguard {
 			Risk: riskOf("clients-reachable"),
 			Holds: func(v View) error {
 				if h, ok := v.Host(name); !ok || !h.Reachable() {
-					return &Refusal{Host: name, Found: name + " cannot be reached: " + h.Problem, Needed: "SSH access to every host that has clients", Hint: "bring the host back, or add -waive=clients-reachable:" + name}
+					return &Refusal{Host: name, Found: name + " cannot be reached: " + h.Problem, Needed: "SSH access to every host that has clients", Hint: h.accessAdvice("bring the host back") + ", or add -waive=clients-reachable:" + name}
 				}
 				for _, a := range clientPaths(v.hostView(name)) { // the plan has no steps for a client whose file is unreadable
 					if why := v.hiddenOn(name, a.path()); why != nil {

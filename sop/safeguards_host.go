@@ -17,7 +17,7 @@ func reachable(names ...string) Safeguard {
 			for _, name := range names {
 				if h, ok := v.Host(name); !ok || !h.Reachable() {
 					return &Refusal{Host: name, Found: name + " cannot be reached: " + h.Problem, Needed: "SSH access to the host",
-						Hint: "check that the host is up and accepts SSH logins, then run the same command again"}
+						Hint: h.accessAdvice("check that the host is up and accepts SSH logins") + ", then run the same command again"}
 				}
 			}
 			return nil

@@ -128,7 +128,7 @@ func allReachable() Safeguard {
 			for _, h := range v.Wanted.Hosts {
 				if hv, ok := v.Host(h.Name); !ok || !hv.Reachable() {
 					all = append(all, &Refusal{Host: h.Name, Found: h.Name + " cannot be reached: " + hv.Problem, Needed: "SSH access to every host before the first change",
-						Hint: "bring the host back; or make sure that etcd never starts there again, then add -waive=unreachable:" + h.Name})
+						Hint: hv.accessAdvice("bring the host back") + "; or make sure that etcd never starts there again, then add -waive=unreachable:" + h.Name})
 				}
 			}
 			return all.or(nil)

@@ -223,10 +223,22 @@ type HostView struct {
 	found     *discovery       // the last one, also if the host is unreachable now; nil for a client
 	clients   []clients.Client // see findClients
 	lacksSudo bool             // the Problem is that sudo has no valid password
+	loggedIn  bool             // the Problem arose after the login: a program on the host failed
 	asked     host.Question    // the query of the observation at Taken
 	// clusterAsked is when Patroni's page /cluster was last read. Patroni contacts etcd to answer.
 	// patroniLooped is its last contact that was not for that page, by the host's clock.
 	clusterAsked, patroniLooped time.Time
+}
+
+// accessAdvice says how to repair the Problem of a host. ifDown is the advice if SSH fails.
+func (h HostView) accessAdvice(ifDown string) string {
+	switch {
+	case h.lacksSudo:
+		return sudoAdvice
+	case h.loggedIn:
+		return "install or repair the program that fails on the host (SSH works)"
+	}
+	return ifDown
 }
 
 // lastSeen returns the time of the last full or partial observation of the host.

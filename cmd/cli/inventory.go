@@ -78,7 +78,9 @@ func (p Program) inventoryCheck(ctx context.Context, c command.Call) error {
 	var report inventory.Report
 	inv, group, err := p.loadInventory(ctx)
 	if err == nil {
-		report, err = inv.Report(group)
+		if report, err = inv.Report(group); err != nil {
+			err = fmt.Errorf("%w: %w", sop.ErrInventory, err)
+		}
 	}
 	if err != nil {
 		if c.Bool("json") && ctx.Err() == nil { // a program gets JSON in any case

@@ -32,6 +32,11 @@ func TestVariablesBesideThePlaybooks(t *testing.T) {
 	}
 }
 
+func TestVariablesAboveTheInventoryGetAWarning(t *testing.T) {
+	tree{"site/site.yml": "- hosts: etcd\n", "site/group_vars/etcd.yml": "etcd_safeguard: true\n", "site/inventory/hosts": "[etcd]\n10.0.0.1 etcd_seq=1\n"}.enter(t)
+	require.Contains(t, lintText(mustLoad(t, "site/inventory/hosts")), "are not read")
+}
+
 func TestSecretsInSSHOptions(t *testing.T) {
 	needAnsible(t)
 	tree{

@@ -50,7 +50,8 @@ func (l *loading) warnOfOtherVarsDirs(dirs []string) {
 	if !l.config.envSettings {
 		return
 	}
-	candidates := []string{absolute(".")}
+	above := filepath.Dir(filepath.Dir(absolute(l.Path))) // as in PROJECT/inventory/hosts and PROJECT/inventories/prod/hosts
+	candidates := []string{absolute("."), above, filepath.Dir(above)}
 	if l.config.chosen {
 		project := filepath.Dir(l.config.Path)
 		candidates = append(candidates, project)
@@ -59,7 +60,7 @@ func (l *loading) warnOfOtherVarsDirs(dirs []string) {
 			candidates = append(candidates, filepath.Join(project, e.Name()))
 		}
 	}
-	for _, dir := range slices.Compact(candidates) {
+	for _, dir := range slices.Compact(slices.Sorted(slices.Values(candidates))) {
 		read := slices.ContainsFunc(dirs, func(d string) bool { return absolute(d) == dir })
 		if !read && hasVarsDirs(dir) && (hasPlaybook(dir) || l.config.chosen && dir == filepath.Dir(l.config.Path)) {
 			l.warn(place{file: dir}, "its group_vars and host_vars are not read, although Ansible may use them; they could set etcd_safeguard",

@@ -193,7 +193,9 @@ func answer(q host.Question, out []byte, known programs) (host.Facts, error) {
 				return host.Facts{}, fmt.Errorf("answer %.80q: %w", line, errShort)
 			}
 		}
-		if err := a.line(string(what), value); err != nil {
+		if err := a.line(string(what), value); err != nil && bytes.HasSuffix(what, []byte(" problem")) {
+			return host.Facts{}, err // it quotes the program that failed
+		} else if err != nil {
 			return host.Facts{}, fmt.Errorf("answer %.80q: %w", line, err)
 		}
 	}

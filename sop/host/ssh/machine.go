@@ -2,6 +2,7 @@ package ssh
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	_ "embed" // for the scripts
 	"errors"
@@ -85,7 +86,8 @@ func (m *Machine) Look(ctx context.Context, q host.Question) (host.Facts, error)
 		case err != nil:
 			return host.Facts{}, unreachable(m.link.spec, err.Error())
 		case r.status != 0:
-			return host.Facts{}, fmt.Errorf("check host %s: the script exited with status %d: %s", m.Name(), r.status, r.said)
+			return host.Facts{}, fmt.Errorf("check host %s: the script exited with status %d: %s", m.Name(), r.status,
+				cmp.Or(r.said, "there is no message, so base64 may be broken"))
 		}
 		facts, err := answer(q, r.out, known)
 		if errors.Is(err, errChanged) && try < 3 {
