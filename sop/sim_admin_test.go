@@ -140,7 +140,7 @@ func (s *simulation) doByHand(d diagnosed) (changed bool) {
 			s.logf("%s is added to the inventory", name)
 			changed = true
 		}
-		if m.hidden && mentions(d.manual, "between the admin host and", "Repair SSH access") {
+		if m.hidden && mentions(strings.ToLower(d.manual), "between the admin host and", "repair ssh access") {
 			m.hidden, m.reach, changed = false, true, true
 			s.logf("the admin host reaches %s again", name)
 		}
