@@ -188,6 +188,10 @@ func (x *exploration) keep(f explore.Finding) {
 		return
 	}
 	x.files[f.Cause] = path
+	if len(f.Trial) == 0 {
+		x.progress("fails without any fault: %s", path)
+		return
+	}
 	x.progress("found: %s", path)
 }
 

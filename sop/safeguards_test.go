@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
@@ -628,6 +629,12 @@ func TestSafeguardTable(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestSafeguardDoesNotClaimEtcdOnAnUnreachableHost(t *testing.T) {
+	v := View{Hosts: []HostView{{Name: hosts[0], Problem: "connection timed out"}}}
+	v.Wanted.Safeguard, v.Wanted.Hosts = true, []inventory.Host{{Name: hosts[0]}}
+	require.ErrorContains(t, mayReplace(v, nil, nil), "etcd may exist on "+hosts[0])
 }
 
 // An unreachable host blocks create, destroy and purge, unless it is waived.

@@ -36,11 +36,15 @@ func mayReplace(v View, clean, safeguard *bool) error {
 		guarded = *safeguard
 	}
 	at := v.hostsWithEtcd()
+	exists := "exists"
+	if slices.ContainsFunc(at, func(h string) bool { return !v.hostView(h).Reachable() }) {
+		exists = "may exist"
+	}
 	switch {
 	case guarded:
-		return refuse("etcd_safeguard", at[0], "the variable protects this cluster; to override it for one run: -safeguard=false", "etcd_safeguard is true, and etcd exists on %s", strings.Join(at, ", "))
+		return refuse("etcd_safeguard", at[0], "the variable protects this cluster; to override it for one run: -safeguard=false", "etcd_safeguard is true, and etcd %s on %s", exists, strings.Join(at, ", "))
 	case !mayClean:
-		return refuse("etcd_clean", at[0], "to override it for one run: -clean=true", "etcd_clean is false, and etcd exists on %s", strings.Join(at, ", "))
+		return refuse("etcd_clean", at[0], "to override it for one run: -clean=true", "etcd_clean is false, and etcd %s on %s", exists, strings.Join(at, ", "))
 	}
 	return nil
 }

@@ -19,6 +19,14 @@ func TestInventoryOfOne(t *testing.T) {
 	require.Error(t, err)
 }
 
+func TestInventoryCheckRefusesAnOversizedGroup(t *testing.T) {
+	p := programFor(t, "inventory:check")
+	require.NoError(t, os.WriteFile(os.Getenv(envInventory), []byte("etcd:\n  hosts:\n    db[1:2000]:\n"), 0o600))
+	err := p.inventoryCheck(t.Context(), p.call)
+	require.ErrorIs(t, err, sop.ErrInventory)
+	require.ErrorContains(t, err, "has 2000 hosts")
+}
+
 // The shell empties the file of "inventory:init HOST > $INVENTORY", which may have been a lab's.
 func TestEmptiedInventoryIsNotTakenForProduction(t *testing.T) {
 	programFor(t, "status")

@@ -91,6 +91,33 @@ func TestSearchGroupsByCause(t *testing.T) {
 	require.Len(t, r.Causes(Violation)["quorum"], 3, "pairs with a harmful fault are not run")
 }
 
+func TestSearchConfirmsAnotherTrialWithTheSameCause(t *testing.T) {
+	trials := Plan(addition(3), Kinds(), 1)[:2]
+	rare, reliable := trials[0].String(), trials[1].String()
+	confirming, bothTried := make(chan struct{}), make(chan struct{})
+	rareRuns := 0
+	r := Search{Workers: 2, Found: func(Finding) {},
+		Tried: func(o Outcome) {
+			if o.Trial.String() == rare {
+				close(confirming)
+			} else {
+				close(bothTried)
+			}
+		},
+		Run: func(_ context.Context, trial Trial) Outcome {
+			if trial.String() == reliable {
+				<-confirming
+			} else if rareRuns++; rareRuns > 1 {
+				<-bothTried
+				return Outcome{Trial: trial, Status: Passed}
+			}
+			return Outcome{Trial: trial, Status: Violation, Cause: "quorum"}
+		}}.Do(t.Context(), t.Context(), trials)
+	require.Len(t, r.Findings, 1)
+	require.True(t, r.Findings[0].Confirmed)
+	require.Equal(t, reliable, r.Findings[0].Trial.String())
+}
+
 func TestSearchShrinks(t *testing.T) {
 	pairs := slices.DeleteFunc(Plan(addition(3), Kinds(), 1), func(t Trial) bool { return len(t) == 1 })
 	_, found := search(t, pairs, func(spec string, _ func()) string {

@@ -81,15 +81,16 @@ type searching struct {
 	result     Result
 	next       int
 	finished   int
-	took       time.Duration   // by the finished trials, in all
-	confirming map[string]bool // by cause; stays set once it is confirmed
+	took       time.Duration        // by the finished trials, in all
+	confirming map[string]bool      // by cause; stays set once it is confirmed
+	waiting    map[string][]Outcome // by cause: violations that came while another was being confirmed
 }
 
 // Do starts the trials in order, as long as an average one would end within budget. A trial that
 // has started is finished unless ctx ends, because the harmful ones take longest. So is the
 // shrinking and confirming of a violation.
 func (s Search) Do(ctx, budget context.Context, trials []Trial) Result {
-	x := &searching{Search: s, confirming: map[string]bool{}}
+	x := &searching{Search: s, confirming: map[string]bool{}, waiting: map[string][]Outcome{}}
 	for _, t := range trials {
 		x.result.Outcomes = append(x.result.Outcomes, Outcome{Trial: t, Status: NotTried})
 	}
@@ -102,8 +103,8 @@ func (s Search) Do(ctx, budget context.Context, trials []Trial) Result {
 				if ctx.Err() != nil && o.Status == Inconclusive {
 					return // it was cut short
 				}
-				if x.record(i, o, time.Since(began)) {
-					x.conclude(x.confirm(ctx, o))
+				for due := x.record(i, o, time.Since(began)); due; due = due && budget.Err() == nil {
+					o, due = x.conclude(x.confirm(ctx, o))
 				}
 			}
 		})
@@ -144,7 +145,11 @@ func (x *searching) record(i int, o Outcome, took time.Duration) bool {
 	x.result.Outcomes[i] = o
 	x.finished, x.took = x.finished+1, x.took+took
 	x.Tried(o)
-	if o.Status != Violation || x.confirming[o.Cause] {
+	if o.Status != Violation {
+		return false
+	}
+	if x.confirming[o.Cause] {
+		x.waiting[o.Cause] = append(x.waiting[o.Cause], o)
 		return false
 	}
 	x.confirming[o.Cause] = true
@@ -173,13 +178,17 @@ func (x *searching) confirm(ctx context.Context, first Outcome) Finding {
 	return f
 }
 
-// conclude keeps one finding for each cause. If it is not confirmed, a later trial may replace it.
-func (x *searching) conclude(f Finding) {
+// conclude keeps one finding for each cause. If it is not confirmed, another violation with that
+// cause may replace it. If one is waiting, the caller has to confirm that next.
+func (x *searching) conclude(f Finding) (next Outcome, due bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.confirming[f.Cause] = f.Confirmed
 	x.result.Findings = append(slices.DeleteFunc(x.result.Findings, func(g Finding) bool { return g.Cause == f.Cause }), f)
 	if f.Confirmed {
 		x.Found(f)
+	} else if waiting := x.waiting[f.Cause]; len(waiting) > 0 {
+		next, due, x.waiting[f.Cause] = waiting[0], true, waiting[1:]
 	}
+	x.confirming[f.Cause] = f.Confirmed || due
+	return next, due
 }
