@@ -16,7 +16,7 @@ import (
 
 var (
 	simFirst    = flag.Uint64("sim.seed", 1, "first seed of the simulation")
-	simSeeds    = flag.Uint64("sim.seeds", 300, "number of seeds of the simulation")
+	simSeeds    = flag.Uint64("sim.seeds", defaultSeeds, "number of seeds of the simulation")
 	simFailures = flag.Int("sim.failures", 3, "stop the simulation after this many failures")
 	simShrink   = flag.Bool("sim.shrink", true, "shrink the incidents that fail")
 	simIncident = flag.String("sim.incident", "", "simulate only this incident, and log its transcript")
