@@ -308,13 +308,17 @@ func hostsNotMembers(v View) (all []finding) {
 }
 
 // unconfirmedLoss says what is lost with the data of removed members, if only one voter is left, as
-// after force-new-cluster.
+// after force-new-cluster, or was left by a removal. Later voters have only copied its data.
 func unconfirmedLoss(v View) string {
 	removed := v.statesWhere(func(s memberState) bool { return !s.listed && s.data == dataRemoved })
-	if len(v.Voters()) != 1 || len(removed) == 0 {
+	leftOneVoter := func(s memberState) bool {
+		conf, err := v.installation(s.host).Configured() // its database is too costly to read for this
+		return len(v.Voters()) == 1 || err == nil && len(conf.Initial) == 2
+	}
+	if !slices.ContainsFunc(removed, leftOneVoter) {
 		return ""
 	}
-	return "any writes that the only voter has lost, since no other voter confirms its data; the data on " + hostList(removed) + " is set aside"
+	return "any writes that the only remaining voter had lost, since no other voter confirmed its data; the data on " + hostList(removed) + " is set aside"
 }
 
 // strays are the members that belong to no host of the inventory.

@@ -175,6 +175,7 @@ func TestSimulationRegressions(t *testing.T) {
 		"only removed members are listed":       "3 pigsty root records; member-remove 0; unlist 1; unlist 2; hide 1 2; partition 0",
 		"two databases outvote each other":      "2 pigsty root records; lose-writes 0; member-remove 1; delete-config 0",
 		"a stop beside a corrupt member":        "3 pigsty root records; rot-wal 0; partition 0; lose-writes 1",
+		"a new voter copies an unconfirmed one": "2 pigsty root records; addMember @39; lose-writes 0; member-remove 1",
 		"a start reveals lost writes":           "3 pigsty root records; delete-config 1; lose-writes 1; unlist 0",
 	} {
 		t.Run(name, func(t *testing.T) {
