@@ -178,22 +178,21 @@ func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
 
 	hosts := hostsOf(v, scope, last)
 	var wg sync.WaitGroup
-	looked := make([]HostView, len(hosts))
-	v.Hosts, v.hostAt = looked, make(map[string]int, len(hosts))
+	v.Hosts, v.hostAt = make([]HostView, len(hosts)), make(map[string]int, len(hosts))
 	var asked []int
 	for i, h := range hosts {
-		v.hostAt[h.Name] = i
-		if !scope.looksAt(h.Name, onlyClient(v, h.Name, scope, last)) {
-			old, ok := last.Host(h.Name)
-			if !ok {
-				old = HostView{Name: h.Name, Problem: "not inspected"}
-			}
-			v.Hosts[i] = old
-			continue
+		old, ok := last.Host(h.Name)
+		if !ok {
+			old = HostView{Name: h.Name, Problem: "not inspected"}
 		}
-		asked = append(asked, i)
+		v.Hosts[i], v.hostAt[h.Name] = old, i
+		if scope.looksAt(h.Name, onlyClient(v, h.Name, scope, last)) {
+			asked = append(asked, i)
+		}
 	}
-	wanted := v // a copy, because v is modified concurrently
+	// Hosts and members are asked concurrently, so both sides work on copies: v has the hosts
+	// as they were last seen until all of them have answered.
+	wanted, looked := v, slices.Clone(v.Hosts)
 	wg.Go(func() {
 		s.eachHost(ctx, len(asked), func(i int) {
 			looked[asked[i]] = s.lookAtHost(ctx, wanted, hosts[asked[i]], scope)
@@ -205,6 +204,7 @@ func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
 		v.Looks, v.Members, v.Linear, v.Before, v.Lags = last.Looks, last.Members, last.Linear, last.Before, last.Lags
 		v.asked, v.authMode, v.first = last.asked, last.authMode, last.first
 		wg.Wait()
+		v.Hosts = looked
 		v = withInstallations(v, member.Cluster{})
 		s.observeCerts(ctx, &v, scope, last)
 		s.keep(&v)
@@ -246,6 +246,7 @@ func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
 		}
 	}
 	wg.Wait()
+	v.Hosts = looked
 	if err := ctx.Err(); err != nil {
 		return View{}, err
 	}
