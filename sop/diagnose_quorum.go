@@ -224,7 +224,7 @@ func (v View) rebuildCluster() finding {
 			"Run the commands only if they are gone for good; they build a new cluster."
 	}
 	if len(gone) > 0 {
-		f.manual += " etcd must never start on " + strings.Join(gone, ", ") + " again."
+		f.manual += " A host that does not answer may still run etcd: make sure that etcd is stopped on " + strings.Join(gone, ", ") + ", and never starts there again."
 	}
 	saved := v.Admin.Snapshot
 	ours := saved != nil && saved.ClusterID == v.ownID()

@@ -176,6 +176,7 @@ func TestSimulationRegressions(t *testing.T) {
 		"two databases outvote each other":      "2 pigsty root records; lose-writes 0; member-remove 1; delete-config 0",
 		"a stop beside a corrupt member":        "3 pigsty root records; rot-wal 0; partition 0; lose-writes 1",
 		"a new voter copies an unconfirmed one": "2 pigsty root records; addMember @39; lose-writes 0; member-remove 1",
+		"a forced member that nothing reaches":  "2 pigsty root records; hide 0; force-new-cluster 0; partition 0",
 		"a start reveals lost writes":           "3 pigsty root records; delete-config 1; lose-writes 1; unlist 0",
 	} {
 		t.Run(name, func(t *testing.T) {
