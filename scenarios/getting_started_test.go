@@ -15,6 +15,7 @@ import (
 
 // TestGettingStarted runs the sh blocks of the page in one shell, as a reader would.
 func TestGettingStarted(t *testing.T) {
+	scenarios.SkipIfShort(t)
 	t.Parallel()
 	scenarios.NeedNamespaces(t)
 	var script strings.Builder

@@ -15,12 +15,15 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/scenarios"
 )
 
 // The code, the tests and the magefile must compile for macOS. This checks their types
 // from source, without the function bodies of other modules. That takes seconds;
 // GOOS=darwin go vet first compiles every dependency, which takes minutes.
 func TestCompilesForMacOS(t *testing.T) {
+	scenarios.SkipIfShort(t)
 	t.Parallel()
 	list := exec.CommandContext(t.Context(), "go", "list", "-deps", "-test", "-tags=mage", "-json=ImportPath,Dir,GoFiles,ImportMap", "./...")
 	list.Dir, list.Env, list.Stderr = house, append(os.Environ(), "GOOS=darwin", "GOARCH=arm64", "CGO_ENABLED=0"), os.Stderr

@@ -108,6 +108,7 @@ func (g *ground) unaware() *operator {
 // Any admin host can detect that members joined recently. So even one that did not add them
 // does not lock Patroni out of etcd before Patroni has reloaded the member list.
 func TestPatroniKeepsEtcdFromAnotherAdminHost(t *testing.T) {
+	t.Parallel()
 	for _, at := range []string{"transfer the leadership", "restart etcd, so that Patroni reloads the member list"} {
 		t.Run("migrate, cut off at "+at, func(t *testing.T) {
 			bubble(t, 3, func(g *ground) {

@@ -64,6 +64,7 @@ func TestCreateWithAuth(t *testing.T) {
 }
 
 func TestCreateWithAuthResumes(t *testing.T) {
+	t.Parallel()
 	bubble(t, 1, func(g *ground) {
 		for n := 1; ; n++ {
 			cut := g.clone(filepath.Join(scratch(t), fmt.Sprint(n)))

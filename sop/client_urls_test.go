@@ -29,6 +29,7 @@ func (g *ground) advertise(urls string) {
 }
 
 func TestHostLocalURLsStayOutOfEveryList(t *testing.T) {
+	t.Parallel()
 	for _, urls := range []string{"https://127.0.0.1:2379", "https://0.0.0.0:2379", "https://[::]:2379", "https://localhost:2379,https://[::1]:2379", "https://127.0.0.1:2379,OWN"} {
 		t.Run(urls, func(t *testing.T) {
 			bubble(t, 3, func(g *ground) {

@@ -254,6 +254,7 @@ func (c *remedyCase) execute(a advice) {
 }
 
 func TestRemedyEndsItsDiagnosis(t *testing.T) {
+	t.Parallel()
 	for id, prepare := range remedyCases() {
 		t.Run(id, func(t *testing.T) {
 			bubble(t, 3, func(g *ground) {

@@ -87,6 +87,7 @@ func (g *ground) ending(p Procedure) string {
 }
 
 func TestRemediesHealTheCluster(t *testing.T) {
+	t.Parallel()
 	a, b, c := hosts[0], hosts[1], hosts[2]
 	for _, tc := range []struct {
 		name   string

@@ -229,6 +229,7 @@ func TestEnableAuthWithAWrongPassword(t *testing.T) {
 // The etcdrill process is killed at every point. A rerun reaches the same end state as an
 // uninterrupted run.
 func TestEnableAuthKilled(t *testing.T) {
+	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		for n := 1; ; n++ {

@@ -1,6 +1,7 @@
 package sop
 
 import (
+	"runtime"
 	"runtime/debug"
 	"testing"
 
@@ -10,6 +11,7 @@ import (
 // TestMain checks that no goroutine outlives the tests. synctest already checks this for
 // goroutines in fake time.
 func TestMain(m *testing.M) {
-	debug.SetGCPercent(400) // with thousands of small clusters, GC took an eighth of the time
+	debug.SetGCPercent(400)    // with thousands of small clusters, GC took an eighth of the time
+	runtime.MemProfileRate = 0 // each GC visits every sampled stack; -memprofilerate turns it on
 	goleak.VerifyTestMain(m)
 }

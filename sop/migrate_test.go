@@ -590,6 +590,7 @@ func TestTurns(t *testing.T) {
 // locked out, whichever member it is connected to and however fast the old members are
 // removed.
 func TestMigrateWithPatroni(t *testing.T) {
+	t.Parallel()
 	for _, n := range []int{3, 1} {
 		t.Run(fmt.Sprintf("from %d", n), func(t *testing.T) {
 			bubble(t, n, func(g *ground) {

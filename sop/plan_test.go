@@ -41,6 +41,7 @@ import (
 //
 // Member IDs are printed as ID-OF-HOST.
 func TestPlans(t *testing.T) {
+	t.Parallel()
 	datadriven.Walk(t, "testdata/plan", func(t *testing.T, path string) {
 		synctest.Test(t, func(t *testing.T) {
 			var g *ground

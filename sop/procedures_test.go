@@ -767,6 +767,7 @@ func TestRejected(t *testing.T) {
 // If a response is lost, the outcome is unknown. The run determines it from the member list
 // and never sends the request twice.
 func TestAnswersLost(t *testing.T) {
+	t.Parallel()
 	add := func(*ground) Procedure { return AddMember{Host: hosts[4]} }
 	remove := func(*ground) Procedure { return RemoveMember{Host: hosts[1], Stamp: stampNow()} }
 	for what, p := range map[string]func(*ground) Procedure{"add": add, "promote": add, "remove": remove, "move": remove} {

@@ -200,6 +200,7 @@ func TestReplaceUncompared(t *testing.T) {
 
 // Facts that were requested before a wait are still available after it.
 func TestReplaceUncomparedAfterAWait(t *testing.T) {
+	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		c := g.etcd()

@@ -77,6 +77,7 @@ func TestRotateCA(t *testing.T) {
 
 // Members can be added and removed between the phases.
 func TestRotateCAWithChanges(t *testing.T) {
+	t.Parallel()
 	for _, s := range []Stride{Trust, Sign} {
 		t.Run(string(s), func(t *testing.T) {
 			bubble(t, 3, func(g *ground) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"runtime"
 	"strings"
 	"time"
 
@@ -22,8 +23,10 @@ func goTest(args ...string) []string {
 }
 
 func (p Program) test(ctx context.Context, c command.Call) error {
-	// The slowest packages come first, so that the others run beside them.
-	if err := p.develop(ctx, c, goTest("-short", "./scenarios", "./sop", "./sop/host/ssh", "./...")); err != nil {
+	// The slowest packages come first, so that the others run beside them. Many of those
+	// mostly wait, so one more package runs at once than there are processors.
+	packages := fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+1)
+	if err := p.develop(ctx, c, goTest("-short", packages, "./scenarios", "./sop", "./sop/host/ssh", "./...")); err != nil {
 		return err
 	}
 	fmt.Fprintln(p.Stderr, "NOT TESTED here: container labs, PostgreSQL under Patroni, other etcd versions and the slow tests; go tool mage check runs them")
