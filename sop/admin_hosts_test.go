@@ -17,6 +17,7 @@ import (
 // command continues from another admin host, even if the member is already a voter, and
 // records the member's own etcd_seq.
 func TestAddGoesOnFromAnotherAdminHost(t *testing.T) {
+	t.Parallel()
 	for _, at := range []string{"add to the inventory", "write etcd.conf", "promote to voter", "remove the join drop-in", "update etcdctl.sh"} {
 		t.Run(at, func(t *testing.T) {
 			bubble(t, 3, func(g *ground) {
@@ -78,6 +79,7 @@ func TestGoesOnFromAnotherAdminHost(t *testing.T) {
 // Two admin hosts share an inventory. The new member is a voter and is in the inventory, so
 // only its ID shows that endpoint lists may still need an update.
 func TestGoesOnFromAnotherAdminHostWithTheSameInventory(t *testing.T) {
+	t.Parallel()
 	for safeguard, p := range map[string]Procedure{"no-member-yet": AddMember{Host: hosts[3]}, "new-hosts": to(1, 2, 3, 4)} {
 		t.Run(p.String(), func(t *testing.T) {
 			bubble(t, 3, func(g *ground) {

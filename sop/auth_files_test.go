@@ -143,6 +143,7 @@ func authDiagnoses(v View) (messages []string) {
 }
 
 func TestRebuildSaysThatAuthIsLost(t *testing.T) {
+	t.Parallel()
 	const lost = "the replaced cluster had it on; these users are lost, with their roles: pg-meta, root"
 	yes := true
 	for name, destroyFirst := range map[string]bool{"at once": false, "destroyed first": true} {

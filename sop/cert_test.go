@@ -86,6 +86,7 @@ func (g *ground) backupsOf(h, file string) (contents []string) {
 }
 
 func TestRestoreKeepsCertsWithoutTheCAKey(t *testing.T) {
+	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.withForeignCerts()
 		require.NoError(t, os.Remove(g.pki().CAKeyPath()))
@@ -98,6 +99,7 @@ func TestRestoreKeepsCertsWithoutTheCAKey(t *testing.T) {
 }
 
 func TestRestoreReplacesOnlyBrokenCerts(t *testing.T) {
+	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.withForeignCerts()
 		g.loseQuorum()
@@ -114,6 +116,7 @@ func TestRestoreReplacesOnlyBrokenCerts(t *testing.T) {
 }
 
 func TestRepairKeepsCertIdentityAndEveryBackup(t *testing.T) {
+	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.withForeignCerts()
 		damaged := []string{"damaged once", "damaged twice"}
@@ -136,6 +139,7 @@ func TestNewMemberFollowsSiblingCerts(t *testing.T) {
 }
 
 func TestRotateCertsWithOnlyTheCA(t *testing.T) {
+	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.withForeignCerts()
 		original, key := g.fileOn(hosts[0], peerCert), g.fileOn(hosts[0], peerKey)
@@ -166,6 +170,7 @@ func TestRotateCertsIgnoresFileTimes(t *testing.T) {
 }
 
 func TestRotateCARestartsVIPManagerWithMemberCerts(t *testing.T) {
+	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		g.postgres("main", "10.10.10.99", hosts[0])

@@ -59,6 +59,7 @@ func TestFalling(t *testing.T) {
 // A crash loop is also detected while a cluster is created or its members are restarted. The
 // run does not wait for two minutes, and a rerun continues once the cause is fixed.
 func TestFallingWhileCreated(t *testing.T) {
+	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.w.machines[hosts[2]].broken = 1
 		p, began := g.create(), time.Now()
@@ -96,6 +97,7 @@ func TestFallingWhileRestarted(t *testing.T) {
 // A learner that exits before it writes its WAL, as on a full disk, leaves the directories
 // that etcd creates first. They do not count as foreign data.
 func TestAddAfterFullDisk(t *testing.T) {
+	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.write(inventoryText(3, "", "        etcd_wal_dir: /wal/etcd\n"))
 		g.up()

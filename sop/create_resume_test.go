@@ -46,6 +46,7 @@ func (g *ground) keeps(token string) {
 }
 
 func TestCreateCleanResumesByToken(t *testing.T) {
+	t.Parallel()
 	for name, kill := range map[string]func(*ground, Procedure){
 		"before the last steps": func(g *ground, p Procedure) { g.killAtNth(p, "set initial-cluster-state to existing", 2) },
 		"before the last step":  func(g *ground, p Procedure) { g.killAt(p, "record the cluster ID") },
@@ -92,6 +93,7 @@ func TestCreateCleanDoesNotResumeAClusterInUse(t *testing.T) {
 }
 
 func TestCreateCleanResumesAJournalOfTheFirstRelease(t *testing.T) {
+	t.Parallel()
 	for _, madeIt := range []bool{true, false} {
 		bubble(t, 3, func(g *ground) {
 			began, first := time.Now(), g.create()

@@ -15,6 +15,7 @@ import (
 )
 
 func TestTakingDownWarnsOfDataInAnotherDirectory(t *testing.T) {
+	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		g.loseQuorum()
@@ -32,6 +33,7 @@ func TestTakingDownWarnsOfDataInAnotherDirectory(t *testing.T) {
 const otherFile = "/data/postgres/PG_VERSION"
 
 func TestOnlyTheMembersOwnDirectoryIsEmptied(t *testing.T) {
+	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		g.putFile(hosts[0], otherFile, "17")
@@ -63,6 +65,7 @@ func TestDirectoryOfAnotherEtcdIsNotEmptied(t *testing.T) {
 }
 
 func TestStoppedMembersAreFoundInSpiteOfTheInventory(t *testing.T) {
+	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		g.beside("group_vars/etcd.yml", "etcd_data: /srv/etcd\netcd_conf: /etc/default/etcd\n")
@@ -77,6 +80,7 @@ func TestStoppedMembersAreFoundInSpiteOfTheInventory(t *testing.T) {
 }
 
 func TestNewClusterFollowsTheInventory(t *testing.T) {
+	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		g.beside("group_vars/etcd.yml", "etcd_data: /srv/etcd\netcd_peer_port: 2380\n")

@@ -7,6 +7,7 @@ import (
 )
 
 func TestRemedyIsWithheldIfAHostWouldRefuseALaterCommand(t *testing.T) {
+	t.Parallel()
 	for safeguard, prepare := range map[string]func(m *machine){
 		"disk":     func(m *machine) { m.free = 1 << 20 },
 		"no-proxy": func(m *machine) { m.env = []string{"HTTPS_PROXY=http://proxy:3128"} },

@@ -165,6 +165,7 @@ func TestLostMajorityLeadsToRestore(t *testing.T) {
 }
 
 func TestNotSafeWhileNobodyServes(t *testing.T) {
+	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		g.stopEtcd(hosts[0])
@@ -190,6 +191,7 @@ func TestUnsafeEndingNamesTheRepair(t *testing.T) {
 }
 
 func TestEndingOffersNoRefusedCommand(t *testing.T) {
+	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		end := g.ending(AddMember{Host: hosts[0]})

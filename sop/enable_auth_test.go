@@ -95,6 +95,7 @@ func TestEnableAuthWithAnotherRoot(t *testing.T) {
 
 // No known client is locked out.
 func TestEnableAuthWithClients(t *testing.T) {
+	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
 		g.envUsers(append([]string{infraHost}, hosts[:3]...)...)
@@ -129,6 +130,7 @@ func TestEnableAuthWithClients(t *testing.T) {
 // A Patroni version that cannot log in is detected before it is locked out. If that safeguard
 // is waived, the run reports the consequence.
 func TestEnableAuthWithAnOldPatroni(t *testing.T) {
+	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
 		g.envUsers(append([]string{infraHost}, hosts[:3]...)...)
@@ -148,6 +150,7 @@ func TestEnableAuthWithAnOldPatroni(t *testing.T) {
 
 // Credentials in a file do not count until the program has read them.
 func TestEnableAuthWithClientsNotTold(t *testing.T) {
+	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
 		g.envUsers(append([]string{infraHost}, hosts[:3]...)...)
@@ -190,6 +193,7 @@ func TestPlanEnableAuthWithoutRoot(t *testing.T) {
 
 // The run waits for an election to finish, and then repeats its queries about users.
 func TestEnableAuthAfterAnElection(t *testing.T) {
+	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
 		g.envUsers(append([]string{infraHost}, hosts[:3]...)...)
@@ -209,6 +213,7 @@ func TestEnableAuthAfterAnElection(t *testing.T) {
 // A client password that differs from etcd's is only detected after authentication is enabled.
 // The run fails, names the user, and says how to roll back.
 func TestEnableAuthWithAWrongPassword(t *testing.T) {
+	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
 		g.envUsers(append([]string{infraHost}, hosts[:3]...)...)

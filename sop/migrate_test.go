@@ -158,6 +158,7 @@ func (g *ground) movedAs(order []int, before int, seqs []int) {
 // A dead old member is removed first, because no learner can be promoted until then. After
 // that the cluster temporarily tolerates no failure.
 func TestMigrateWithOneDead(t *testing.T) {
+	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		g.w.machines[hosts[1]].kill()
@@ -323,6 +324,7 @@ func TestMigrateFromOtherPeerURLs(t *testing.T) {
 // Clients that are connected only to old members are reported before the last old member is
 // removed.
 func TestMigrateClientsLeftBehind(t *testing.T) {
+	t.Parallel()
 	const stale, both = "10.10.10.50:4711", "10.10.10.51:4711"
 	connect := func(g *ground) {
 		for _, h := range hosts[:3] {
@@ -490,6 +492,7 @@ func TestMigrateFromOneThatIsNotInTheInventory(t *testing.T) {
 // A target host may be a removed member that still has its data because the run was
 // interrupted. Its data is set aside, and it joins as a new member.
 func TestMigrateBackToOneThatWasRemoved(t *testing.T) {
+	t.Parallel()
 	for _, elsewhere := range []bool{false, true} {
 		bubble(t, 3, func(g *ground) {
 			g.up()
@@ -518,6 +521,7 @@ func TestMigrateBackToOneThatWasRemoved(t *testing.T) {
 // The minimum number of target hosts depends on all members before the migration. It is not
 // based only on the members that leave, and it ignores members added by an interrupted run.
 func TestMigrateToEnough(t *testing.T) {
+	t.Parallel()
 	bubble(t, 5, func(g *ground) {
 		g.up()
 		r := g.refusal(g.operator(), to(1, 2), "enough-hosts")
@@ -606,6 +610,7 @@ func TestMigrateWithPatroni(t *testing.T) {
 
 // Patroni also stays connected if each member is replaced by a separate command.
 func TestReplaceAllWithPatroni(t *testing.T) {
+	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
 		for i := range 3 {
@@ -661,6 +666,7 @@ func TestMigrateWithoutALearner(t *testing.T) {
 // A member whose host cannot be inspected is not restarted to make Patroni refresh its member
 // list. The run waits for Patroni's periodic refresh instead.
 func TestMigrateWithPatroniFromOneThatCannotBeLookedAt(t *testing.T) {
+	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
 		g.lead(hosts[2])

@@ -46,6 +46,7 @@ func TestPatroniURLFollowsTheMembers(t *testing.T) {
 }
 
 func TestPatroniWithProxiesKeepsItsLastMember(t *testing.T) {
+	t.Parallel()
 	for name, lines := range map[string]string{
 		"hosts": "  hosts: " + hosts[0] + ":2379\n  use_proxies: true",
 		"url":   "  url: https://" + hosts[0] + ":2379\n  use_proxies: yes",

@@ -122,6 +122,7 @@ func withComments(text string, n int) string {
 }
 
 func TestShrink(t *testing.T) {
+	t.Parallel()
 	bubble(t, 5, func(g *ground) {
 		g.up()
 		remove := func(n int) RemoveMember { return RemoveMember{Host: hosts[n-1], Stamp: stampNow()} }
@@ -227,6 +228,7 @@ func TestRemoveDeadMember(t *testing.T) {
 
 // An addMember can be rolled back at each of its stages, even if the new member is dead.
 func TestGiveUpAnAdd(t *testing.T) {
+	t.Parallel()
 	for _, at := range []string{"add to the inventory", "write etcd.conf", "start etcd", "promote to voter"} {
 		for _, dead := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, dead %v", at, dead), func(t *testing.T) {
@@ -976,6 +978,7 @@ func TestLagIsAbsolute(t *testing.T) {
 
 // A learner that takes longer to join than the unit's start timeout is not killed.
 func TestLongJoin(t *testing.T) {
+	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		g.w.transfer = 110 * time.Second

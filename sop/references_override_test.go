@@ -25,6 +25,7 @@ func (g *ground) lookedAt() string {
 // that would leave them without a live endpoint is refused before it starts. The refusal names
 // the variable, its location and the value to set, and prints none of the secrets next to it.
 func TestOverriddenClients(t *testing.T) {
+	t.Parallel()
 	const envFile, dropIn = "/etc/patroni_env.conf", "/etc/systemd/system/vip-manager.service.d/dcs.conf"
 	bare := strings.ReplaceAll(strings.Join(clientURLs(1, 2, 3), ","), "https://", "")
 	urls := strings.Join(clientURLs(1, 2, 3), ",")

@@ -135,6 +135,7 @@ func TestAddMemberWithClients(t *testing.T) {
 
 // Clients are updated before a member is removed.
 func TestRemoveMemberWithClients(t *testing.T) {
+	t.Parallel()
 	bubble(t, 4, func(g *ground) {
 		g.withClients(4)
 		before, from := g.clientFiles(), len(g.w.sent)
@@ -354,6 +355,7 @@ func (g *ground) spentList() {
 // A run that is killed before or during the rollback is run again. The VIP must end up on the
 // leader, whether or not the cause was fixed.
 func TestKilledWhilePuttingBack(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct{ mended, ends bool }{{false, false}, {true, false}, {false, true}, {true, true}} {
 		mended := c.mended
 		t.Run(fmt.Sprintf("mended %v, ends %v", c.mended, c.ends), func(t *testing.T) {
@@ -448,6 +450,7 @@ func TestUnlistedHostIsNotCalledDown(t *testing.T) {
 // as a pending update and shown by status. It is updated later, even if all members that it
 // knew are gone.
 func TestUnreachableClientIsADebt(t *testing.T) {
+	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
 		m := g.w.machines[pgHosts[1]]
@@ -576,6 +579,7 @@ func TestClientOfTheMemberOnItsHost(t *testing.T) {
 
 // If a reload disturbs PostgreSQL, the run stops before it changes the primary.
 func TestUpsetPostgres(t *testing.T) {
+	t.Parallel()
 	for name, upset := range map[string]func(p *fakePG, m *machine){
 		"now the leader": func(p *fakePG, m *machine) { p.leader = m.name; p.timeline++ },
 		"is on timeline": func(p *fakePG, _ *machine) { p.timeline++ },
@@ -742,6 +746,7 @@ func TestReloadOnlyKinds(t *testing.T) {
 // A run recovers from a lost response to any change on a client's host. It checks whether the
 // change took effect, and repeats the change if that cannot be observed.
 func TestClientAnswersLost(t *testing.T) {
+	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.spentList()
 		for _, h := range pgHosts {

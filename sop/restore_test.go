@@ -308,6 +308,7 @@ func TestRestoreWaivesForOneCluster(t *testing.T) {
 }
 
 func TestRestoreRefusals(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		safeguard string
 		prepare   func(g *ground)
@@ -551,6 +552,7 @@ func (g *ground) leaderKey(name string) {
 // been the leader since, the run refuses before any change, until the named Patroni is
 // stopped.
 func TestRestoreAfterAFailover(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		since func(pg *fakePG, old, other *machine)
 		found string // "" if no PostgreSQL data would be lost

@@ -23,6 +23,7 @@ import (
 // A full CA rotation locks no one out: neither members, nor known clients, nor an unknown
 // client that is updated between the phases.
 func TestRotateCA(t *testing.T) {
+	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		pg := g.withCerts(3)
 		keys := pki.Dir(filepath.Join(g.dir, "files/pki"))

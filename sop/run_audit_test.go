@@ -90,6 +90,7 @@ func TestWaiverKeepsItsReason(t *testing.T) {
 // No change starts after the NotAfter deadline, whenever in the run it falls. The run waits
 // for changes that were already sent, and the same command continues later.
 func TestNotAfter(t *testing.T) {
+	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		whole := g.clone(filepath.Join(scratch(g.t), "whole"))

@@ -80,6 +80,7 @@ func TestTogether(t *testing.T) {
 // The connection is lost after each change of a batch in turn. The run checks how many changes
 // were made and continues.
 func TestTogetherCut(t *testing.T) {
+	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		const most = 10 // changes in the largest batch

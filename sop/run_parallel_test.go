@@ -57,6 +57,7 @@ func TestPostgresClustersInParallel(t *testing.T) {
 }
 
 func TestFailureOfOnePostgresCluster(t *testing.T) {
+	t.Parallel()
 	for failing, reloaded := range [][]bool{{false, false, false}, {true, false, true}} {
 		bubble(t, 3, func(g *ground) {
 			clusters := withPostgresClusters(g, len(reloaded))

@@ -733,6 +733,7 @@ func TestLikelyMistakes(t *testing.T) {
 
 // A refusal's hint must name a next step that works and does no harm.
 func TestHints(t *testing.T) {
+	t.Parallel()
 	t.Run("one that is out of sight is not to be removed", func(t *testing.T) {
 		bubble(t, 3, func(g *ground) {
 			g.up()

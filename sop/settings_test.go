@@ -77,6 +77,7 @@ func (g *ground) settingsDiagnoses() map[string]Diagnosis {
 }
 
 func TestNewMembersGetTheMembersSettings(t *testing.T) {
+	t.Parallel()
 	for name, p := range map[string]Procedure{
 		"add":     AddMember{Host: hosts[3]},
 		"replace": ReplaceMember{Old: hosts[0], New: hosts[3], Stamp: "20260102T150405Z"},

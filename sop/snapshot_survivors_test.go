@@ -95,6 +95,7 @@ func (g *ground) mournThree() {
 // aside. A survivor's WAL is found there, even if another tool created it directly in the
 // mount point.
 func TestLogOnADiskOfItsOwn(t *testing.T) {
+	t.Parallel()
 	const disk = "/wal/etcd"
 	for _, of := range []string{disk + "/wal", disk} {
 		bubble(t, 3, func(g *ground) {
@@ -207,6 +208,7 @@ func TestSnapshotOfSurvivors(t *testing.T) {
 // A host that cannot be inspected may have newer data than the others. The snapshot is refused
 // unless that host is waived by name.
 func TestSurvivorsRefused(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		prepare          func(g *ground)
 		safeguard, found string

@@ -335,6 +335,7 @@ func TestUpgradeTriesBeforeItStops(t *testing.T) {
 // If a member does not start with the new etcd, the run fails quickly. The rollback brings
 // that member back before it restarts any other.
 func TestUpgradeOfOneThatDoesNotComeUp(t *testing.T) {
+	t.Parallel()
 	for n, h := range []string{hosts[1], hosts[2]} { // in upgrade order
 		t.Run(fmt.Sprintf("number %d", n+1), func(t *testing.T) {
 			bubble(t, 3, func(g *ground) {
