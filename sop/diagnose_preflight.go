@@ -180,6 +180,12 @@ func (v View) withholdRefused(all []diagnosed) []diagnosed {
 		if d.rule.id == "member-not-in-inventory" && d.remedy[at].calls("addMember") {
 			first = cmp.Or(first, starting)
 		}
+		// A restore keeps one copy, which would make the choice that a later diagnosis leaves open.
+		choice := slices.IndexFunc(all[i+1:], func(later diagnosed) bool { return len(later.choices) > 0 })
+		if first == "" && choice >= 0 && slices.ContainsFunc(d.remedy, func(a advice) bool { return a.calls("restore") }) {
+			d.withhold("Repair " + all[i+1+choice].rule.id + " first; status then says whether this still needs " + named + ".")
+			continue
+		}
 		var r *Refusal
 		if first == "" {
 			r = v.wouldRefuse(d.remedy[at])

@@ -26,6 +26,7 @@ func (s *simulation) follow() {
 	for range rounds {
 		op := s.operator()
 		op.plain, op.Site.rulesOff = !s.Root, s.rulesOff
+		running := s.running()
 		v, err := op.Site.Examine(context.Background())
 		require.NoError(s.t, err)
 		found := due(v)
@@ -43,7 +44,7 @@ func (s *simulation) follow() {
 		}
 		now := fmt.Sprint(found[0].rule.id, found[0].remedy, s.Root)
 		byHand := now == last && slices.ContainsFunc(found, s.doByHand)
-		if last = now; !byHand && !s.runRemedies(found) && !slices.ContainsFunc(found, s.doByHand) {
+		if last = now; !byHand && !s.runRemedies(found, running) && !slices.ContainsFunc(found, s.doByHand) {
 			s.violates(adviceEnds, "nothing to do about %s", found[0].rule.id)
 		}
 		if s.failure != nil {
@@ -55,7 +56,9 @@ func (s *simulation) follow() {
 }
 
 // runRemedies runs the printed commands in order, and reports whether there were any.
-func (s *simulation) runRemedies(found []diagnosed) (acted bool) {
+// running has the processes that ran when status began.
+func (s *simulation) runRemedies(found []diagnosed, running []*proc) (acted bool) {
+	untouched := true // no command has changed a host yet
 	sawAll, unseen := s.Root, s.startedOutOfSight()
 	down := map[string]bool{}
 	for name, m := range s.w.machines {
@@ -85,10 +88,15 @@ func (s *simulation) runRemedies(found []diagnosed) (acted bool) {
 			acted = true
 			rejoined := a.calls("removeMember") && down[a.args[1]] && s.w.machines[a.args[1]].linked()
 			err := s.run(a, 0, d.loses != "")
+			started := untouched && slices.ContainsFunc(s.running(), func(p *proc) bool { return !slices.Contains(running, p) })
+			untouched = untouched && a.calls("forgetHost", "snapshot")
 			// A start may reveal a fault that nothing showed before.
 			r, refused := errors.AsType[*Refusal](err)
 			if refused && r.Safeguard == "second-cluster" && s.startedOutOfSight() > unseen {
 				return true // wiped members out of reach have left their crash loop since status ran
+			}
+			if refused && started && (r.Safeguard == "second-cluster" || r.Safeguard == "inventory-agrees") {
+				return true // systemd has started a member since status began
 			}
 			if refused && rejoined && r.Safeguard == "nothing-pending" {
 				return true // the wiped member has joined again by itself, so it is no longer removed as a dead one
@@ -105,6 +113,16 @@ func (s *simulation) runRemedies(found []diagnosed) (acted bool) {
 		}
 	}
 	return acted
+}
+
+// running returns the processes that talk to their peers.
+func (s *simulation) running() (all []*proc) {
+	for _, m := range s.w.machines {
+		if m.linked() {
+			all = append(all, m.proc)
+		}
+	}
+	return all
 }
 
 // startedOutOfSight counts the members that listen on hosts that the admin host does not reach.

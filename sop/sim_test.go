@@ -177,6 +177,9 @@ func TestSimulationRegressions(t *testing.T) {
 		"a stop beside a corrupt member":        "3 pigsty root records; rot-wal 0; partition 0; lose-writes 1",
 		"a new voter copies an unconfirmed one": "2 pigsty root records; addMember @39; lose-writes 0; member-remove 1",
 		"a forced member that nothing reaches":  "2 pigsty root records; hide 0; force-new-cluster 0; partition 0",
+		"two copies differ, one only in memory": "2 pigsty root records; lose-writes 0; unlink 0; lose-writes 1",
+		"wiped members start after status":      "4 pigsty new root records; reinstall 0 2; lose-host 1; lose-writes 3",
+		"a hidden member restarts in status":    "3 flags new root records; reinstall 0; lose-host 1; hide 0",
 		"a start reveals lost writes":           "3 pigsty root records; delete-config 1; lose-writes 1; unlist 0",
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -184,6 +187,11 @@ func TestSimulationRegressions(t *testing.T) {
 			require.Nil(t, s.failure, s.transcript)
 		})
 	}
+}
+
+func TestChoiceOfDataNamesWhatIsNotSetAside(t *testing.T) {
+	s := simulateText(t, "2 pigsty root records; lose-writes 0; unlink 0; lose-writes 1", 0)
+	require.Contains(t, strings.Join(strings.Fields(s.transcript), " "), "set aside, except what "+hosts[0]+" has only in memory")
 }
 
 func TestSimulationFinishesAnInterruptedReplacement(t *testing.T) {
