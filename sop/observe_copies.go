@@ -40,14 +40,9 @@ func (s *Site) surveyCopies(ctx context.Context, v View) View {
 	v.survey = nil
 	found := &copySurvey{onHosts: hostCopies(v), seen: v.Admin.seen}
 	v.survey = found
-	var running []*copies.Copy
-	for i, c := range found.onHosts {
-		if c.Kind == copies.Running && c.Cluster == v.ClusterID() {
-			running = append(running, &found.onHosts[i])
-		}
-	}
+	running := found.running(v)
 	s.confirmLeaders(ctx, v, running)
-	s.confirmRevisions(ctx, v, running)
+	s.confirmRevisions(ctx, v, running, nil)
 	s.hashRecent(ctx, v, running)
 	found.hidden = s.probeHiddenPeers(ctx, v)
 	s.readLogs(ctx, v, found)
@@ -61,10 +56,24 @@ func (s *Site) surveyCopies(ctx context.Context, v View) View {
 		if s.readDatabases(ctx, v, found); !slices.Equal(known, v.strayHosts()) {
 			found.hidden = s.probeHiddenPeers(ctx, v)
 		}
+		if !v.Linear {
+			stopped := slices.DeleteFunc(slices.Clone(found.onHosts), func(c copies.Copy) bool { return !c.Verified || c.Cluster != v.ClusterID() })
+			s.confirmRevisions(ctx, v, found.running(v), stopped)
+		}
 		s.refreshCurrent(ctx, v, found)
 	}
 	s.survey.Store(found)
 	return v
+}
+
+// running returns the copies of the members that answer for the cluster.
+func (c *copySurvey) running(v View) (all []*copies.Copy) {
+	for i, on := range c.onHosts {
+		if on.Kind == copies.Running && on.Cluster == v.ClusterID() {
+			all = append(all, &c.onHosts[i])
+		}
+	}
+	return all
 }
 
 // statusAt asks one member for its status. If linearizable is set, the member first applies all
@@ -119,8 +128,11 @@ func (s *Site) confirmLeaders(ctx context.Context, v View, running []*copies.Cop
 // applied index. etcd reads the revision before the indexes, so one response proves nothing
 // under writes; the revision of a second response includes the applied index of the first.
 // The lowest is asked first, so that later writes do not hide the difference.
-func (s *Site) confirmRevisions(ctx context.Context, v View, running []*copies.Copy) {
+func (s *Site) confirmRevisions(ctx context.Context, v View, running []*copies.Copy, stopped []copies.Copy) {
 	var rough []copies.Copy
+	for _, c := range stopped {
+		rough = append(rough, copies.Copy{Revision: c.Revision, Bound: c.Bound, Applied: c.Applied})
+	}
 	for _, c := range running {
 		rough = append(rough, copies.Copy{Revision: c.Revision, Bound: c.Bound, Applied: answerOn(v, c.Host).Applied})
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/copies"
 	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 )
 
@@ -48,19 +49,21 @@ func (v View) excluded(name string) string {
 }
 
 // donor picks the most advanced survivor that is not excluded. Among equals it prefers one
-// that serves, and then one whose log can be replayed right now.
+// that has lost no writes, then one that serves, and then one whose log can be replayed right now.
 func (v View) donor() (Survivor, bool) {
-	var ready, blocked []Survivor
+	var ready, blocked, lossy []Survivor
 	for _, s := range v.Survivors() {
 		switch {
 		case v.excluded(s.Host) != "":
+		case hasAllWrites(s).Holds(v) != nil:
+			lossy = append(lossy, s)
 		case s.Serves || !slices.ContainsFunc(replayNeeds(v, s), func(n Safeguard) bool { return n.Holds(v) != nil }):
 			ready = append(ready, s)
 		default:
 			blocked = append(blocked, s)
 		}
 	}
-	all := append(ready, blocked...)
+	all := slices.Concat(ready, blocked, lossy)
 	best := datadir.Furthest(logsOf(all))
 	if best < 0 {
 		return Survivor{}, false
@@ -91,6 +94,25 @@ func noneAhead(from Survivor) Safeguard {
 					all = append(all, &Refusal{Host: s.Host, Needed: "a usable member whose log is at least as long",
 						Found: fmt.Sprintf("no snapshot could be made of its data (%s); its log ends at %s, and that of the next member, %s, at %s", why, s.Log.Last, from.Host, from.Log.Last),
 						Hint:  "to use " + from.Host + " and lose the difference: -waive=survivors:" + s.Host})
+				}
+			}
+			return all.or(nil)
+		}}
+}
+
+// hasAllWrites requires that no other survivor is known to have writes that the donor lacks. Equal
+// logs do not prove that: a database can lose writes that it counts as applied.
+func hasAllWrites(from Survivor) Safeguard {
+	return Safeguard{Name: "survivors", Show: "etcdutl snapshot status DATA/member/snap/db",
+		Risk: riskOf("survivors"),
+		Holds: func(v View) error {
+			own, _ := copyOn(v, from.Host)
+			var all refusals
+			for _, r := range rivals(v) {
+				other, _ := copyOn(v, r.host)
+				if verdict := copies.Compare(other, own); verdict.Unique && other.Cluster == own.Cluster && v.excluded(r.host) == "" {
+					all = append(all, &Refusal{Host: r.host, Found: verdict.Why, Needed: "a member that has the writes of all the others",
+						Hint: "to compare the copies: status -sudo; to use " + from.Host + " and lose the difference: -waive=survivors:" + r.host})
 				}
 			}
 			return all.or(nil)

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/testdata/incident"
 )
 
 // powerCut stops all of three members. etcd cannot open the backends on some hosts.
@@ -41,6 +42,27 @@ func (g *ground) savedFrom(name string) Saved {
 		require.Empty(g.t, g.w.machines[h].under(replayWork), "no copy is left on %s", h)
 	}
 	return saved
+}
+
+// Two survivors have the same log, and the database of the first has lost a write.
+func TestSurvivorsAvoidAMemberThatLostWrites(t *testing.T) {
+	for name, stop := range map[string]string{"only it runs": "; stop 4", "both are stopped": "; stop 1 4"} {
+		t.Run(name, func(t *testing.T) {
+			in, err := incident.Parse("5 pigsty root records; lose-writes 1; lose-host 0 2 3" + stop)
+			require.NoError(t, err)
+			bubble(t, in.Members, func(g *ground) {
+				s := &simulation{Incident: in, ground: g}
+				s.build()
+				for _, e := range in.Events {
+					s.damage(e)
+				}
+				require.NotEqual(g.t, s.keysOn(s.inSight), s.keysOn(func(m *machine) bool { return m.name == hosts[1] }))
+				g.waive = perHost("survivors", []string{hosts[0], hosts[2], hosts[3]})
+				g.must(g.survivors(time.Now()))
+				require.Equal(g.t, s.keysOn(s.inSight), keysInFile(g.file()))
+			})
+		})
+	}
 }
 
 func TestSurvivorsFallBackToAnEqualMember(t *testing.T) {

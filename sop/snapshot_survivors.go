@@ -155,7 +155,7 @@ func (p Snapshot) fromSurvivors(v View) (Plan, error) {
 		return Plan{}, refuse("survivors", "", cmp.Or(v.movedAside(v.lastHosts()...), "mount the members' data disks, "+
 			"or restore an earlier snapshot: restore FILE"), "no host has member data")
 	}
-	needs = append(needs, dataGone(), noneAhead(from))
+	needs = append(needs, dataGone(), noneAhead(from), hasAllWrites(from))
 	var plan Plan
 	if from.Serves {
 		plan = p.plan(v, SaveSnapshot{To: p.File, From: from.Host, Only: true}, append(needs, hasApplied(from))...)
@@ -198,6 +198,8 @@ func (v View) tellOf(all []Survivor, best int) []string {
 			line += "; it is not used (" + why + "), and writes that only it has are lost"
 		case why != "":
 			line += "; it is not used (" + why + ")"
+		case i != best && hasAllWrites(s).Holds(v) != nil:
+			line += "; it is not used, because it lacks writes that another member has"
 		case s.Log.Last.Compare(all[best].Log.Last) > 0:
 			line += "; its last entries were never committed, because another member has committed different ones"
 		}

@@ -211,7 +211,7 @@ var safeguardTopics = []struct {
 			"acknowledged writes that no other copy has are lost"},
 		{"second-cluster", "before a new cluster is built: no reachable host can connect to old members that are out of the admin host's reach and may form a quorum",
 			"two clusters accept writes at the same time (split brain)"},
-		{"survivors", "for `snapshot -survivors`: the end of every member's log is known. A missing log may be an unmounted disk, so you declare a host's data lost with `-waive=survivors:HOST`. The same waiver gives up a damaged member that is ahead of the others",
+		{"survivors", "for `snapshot -survivors`: the end of every member's log is known. A missing log may be an unmounted disk, so you declare a host's data lost with `-waive=survivors:HOST`. The same waiver gives up a member that is ahead of the one used, or has writes that it lacks",
 			"acknowledged writes that no other member has are lost"},
 		{"data-quorum", "for `snapshot -survivors`: too little data is left for the cluster to start by itself",
 			"a cluster that would recover by itself is replaced by a new one"},
