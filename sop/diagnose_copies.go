@@ -102,7 +102,7 @@ func choicesOfData(v View, reason string) (all []choice) {
 			// Only the best copy is restored, and no conflict does not prove that it has the others' writes.
 			commands, kept = restoringFrom(v, best, reason), nil
 			for _, c := range g {
-				if c.Host == best.Host || c.Empty || c.Kind == copies.Running && best.Kind == copies.Running || copies.Compare(c, best).Relation != copies.Unknown {
+				if c.Host == best.Host || c.Empty || sameRaftGroup(v, c, best) || copies.Compare(c, best).Relation != copies.Unknown {
 					kept = append(kept, c)
 				} else {
 					others = append(others, c)
@@ -120,6 +120,15 @@ func choicesOfData(v View, reason string) (all []choice) {
 		all = append(all, c)
 	}
 	return all
+}
+
+// sameRaftGroup reports whether two copies are of running members that list each other.
+func sameRaftGroup(v View, a, b copies.Copy) bool {
+	lists := func(c, other copies.Copy) bool {
+		_, listed := find(answerOn(v, c.Host).Members, other.Member)
+		return c.Kind == copies.Running && listed
+	}
+	return lists(a, b) && lists(b, a)
 }
 
 // evicting removes some copies while the cluster keeps serving. It returns nil if that is not

@@ -157,7 +157,7 @@ func (v View) withholdRefused(all []diagnosed) []diagnosed {
 	for i := range all {
 		d := &all[i]
 		at := slices.IndexFunc(d.remedy, func(a advice) bool { return len(a.args) > 0 && !a.calls("status") })
-		if len(d.choices) > 0 && first != "" {
+		if len(d.choices) > 0 && first != "" && first != d.rule.id {
 			d.choices, d.manual = nil, "Repair "+first+" first; status then says whether you have to choose between the copies."
 		}
 		if len(d.choices) > 0 {
@@ -183,8 +183,7 @@ func (v View) withholdRefused(all []diagnosed) []diagnosed {
 		// A restore keeps one copy, which would make the choice that a later diagnosis leaves open.
 		choice := slices.IndexFunc(all[i+1:], func(later diagnosed) bool { return len(later.choices) > 0 })
 		if first == "" && choice >= 0 && slices.ContainsFunc(d.remedy, func(a advice) bool { return a.calls("restore") }) {
-			d.withhold("Repair " + all[i+1+choice].rule.id + " first; status then says whether this still needs " + named + ".")
-			continue
+			first = all[i+1+choice].rule.id
 		}
 		var r *Refusal
 		if first == "" {

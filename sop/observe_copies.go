@@ -48,6 +48,7 @@ func (s *Site) surveyCopies(ctx context.Context, v View) View {
 	s.readLogs(ctx, v, found)
 	s.readCurrent(ctx, v, found)
 	if id, _ := v.outage(); id == splitCluster || id == majorityLost || wentBack(v) != "" ||
+		!v.Linear && len(v.Survivors()) > 1 || // only snapshot -survivors reads these logs
 		!v.Exists() && len(v.statesWhere(memberState.waitsForQuorum)) > 0 ||
 		!v.Exists() && id == quorumLost && len(v.strayHosts())+len(v.statesWhere(func(s memberState) bool { return !s.reachable || s.dataLost() })) > 0 ||
 		!v.Exists() && id == quorumLost && len(v.Wanted.Hosts) == 1 || // a voter that was added by hand would leave it no quorum

@@ -87,8 +87,9 @@ func (s *simulation) runRemedies(found []diagnosed, running []*proc) (acted bool
 			}
 			acted = true
 			rejoined := a.calls("removeMember") && down[a.args[1]] && s.w.machines[a.args[1]].linked()
+			sent := len(s.w.sent)
 			err := s.run(a, 0, d.loses != "")
-			started := untouched && slices.ContainsFunc(s.running(), func(p *proc) bool { return !slices.Contains(running, p) })
+			started := untouched && len(s.w.sent) == sent && slices.ContainsFunc(s.running(), func(p *proc) bool { return !slices.Contains(running, p) })
 			untouched = untouched && a.calls("forgetHost", "snapshot")
 			// A start may reveal a fault that nothing showed before.
 			r, refused := errors.AsType[*Refusal](err)

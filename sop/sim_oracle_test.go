@@ -158,13 +158,14 @@ func (s *simulation) judgeStatus(passes bool) {
 func (s *simulation) watch() func(p Procedure, announced bool) {
 	had, agreed, served, sent := s.keysOn(anywhere), s.agreedKeys(), s.serving(), len(s.w.sent)
 	// Nothing can find a cluster to which no host in sight has a connection.
-	findable := slices.ContainsFunc(hosts, func(h string) bool { return s.inSight(s.w.machines[h]) && !s.w.machines[h].apart }) &&
-		!slices.ContainsFunc(served, func(c *cluster) bool { m := c.procs[c.leader].m; return m.apart && !s.inSight(m) })
+	findable := slices.ContainsFunc(hosts, func(h string) bool { return s.inSight(s.w.machines[h]) && !s.w.machines[h].apart })
+	cutOff := func(c *cluster) bool { m := c.procs[c.leader].m; return m.apart && !s.inSight(m) }
+	served = slices.DeleteFunc(served, cutOff)
 	return func(p Procedure, announced bool) {
 		if lost := had &^ s.keysOn(anywhere); lost != 0 && !announced {
 			s.violates(keepsWrites, "after %s no member has the keys %b", p, lost)
 		}
-		if len(s.serving()) > max(1, len(served)) && findable {
+		if len(slices.DeleteFunc(s.serving(), cutOff)) > max(1, len(served)) && findable {
 			s.violates(oneServing, "after %s", p)
 		}
 		if saving, ok := p.(Snapshot); ok && saving.From == "" {

@@ -51,19 +51,18 @@ func (v View) excluded(name string) string {
 // donor picks the most advanced survivor that is not excluded. Among equals it prefers one
 // that has lost no writes, then one that serves, and then one whose log can be replayed right now.
 func (v View) donor() (Survivor, bool) {
-	var ready, blocked, lossy []Survivor
+	var ready, blocked []Survivor
 	for _, s := range v.Survivors() {
 		switch {
 		case v.excluded(s.Host) != "":
-		case hasAllWrites(s).Holds(v) != nil:
-			lossy = append(lossy, s)
+		case slices.ContainsFunc(v.Survivors(), func(o Survivor) bool { return v.excluded(o.Host) == "" && outdoes(v, o, s) }):
 		case s.Serves || !slices.ContainsFunc(replayNeeds(v, s), func(n Safeguard) bool { return n.Holds(v) != nil }):
 			ready = append(ready, s)
 		default:
 			blocked = append(blocked, s)
 		}
 	}
-	all := slices.Concat(ready, blocked, lossy)
+	all := append(ready, blocked...)
 	best := datadir.Furthest(logsOf(all))
 	if best < 0 {
 		return Survivor{}, false
@@ -71,13 +70,22 @@ func (v View) donor() (Survivor, bool) {
 	return all[best], true
 }
 
+// outdoes reports whether a has writes that b lacks, while b has nothing that a lacks.
+func outdoes(v View, a, b Survivor) bool {
+	return slices.ContainsFunc(writesMissingOn(v, b.Host), func(r rival) bool { return r.host == a.Host }) &&
+		!isAhead(b, a) && len(writesMissingOn(v, a.Host)) == 0
+}
+
 // isAhead reports whether a's log may hold committed entries that b's does not.
 func isAhead(a, b Survivor) bool {
 	return a.Log.Last != b.Log.Last && datadir.Furthest(logsOf([]Survivor{b, a})) == 1
 }
 
-// outrun reports whether another survivor is ahead of the one on a host.
+// outrun reports whether another survivor is ahead of the one on a host, or has writes that it lacks.
 func (v View) outrun(name string) bool {
+	if len(writesMissingOn(v, name)) > 0 {
+		return true
+	}
 	all := v.Survivors()
 	i := slices.IndexFunc(all, func(s Survivor) bool { return s.Host == name })
 	return i >= 0 && slices.ContainsFunc(all, func(s Survivor) bool { return v.excluded(s.Host) != "" && isAhead(s, all[i]) })
@@ -100,20 +108,28 @@ func noneAhead(from Survivor) Safeguard {
 		}}
 }
 
-// hasAllWrites requires that no other survivor is known to have writes that the donor lacks. Equal
-// logs do not prove that: a database can lose writes that it counts as applied.
+// writesMissingOn returns the hosts that are known to have writes that the data on a host lacks.
+// Equal logs do not rule that out: a database can lose writes that it counts as applied.
+func writesMissingOn(v View, name string) (found []rival) {
+	own, _ := copyOn(v, name)
+	for _, r := range rivals(v) {
+		other, _ := copyOn(v, r.host)
+		if verdict := copies.Compare(other, own); verdict.Unique && other.Cluster == own.Cluster {
+			found = append(found, rival{r.host, verdict.Why})
+		}
+	}
+	return found
+}
+
+// hasAllWrites requires a waiver for each host that has writes that the donor lacks.
 func hasAllWrites(from Survivor) Safeguard {
 	return Safeguard{Name: "survivors", Show: "etcdutl snapshot status DATA/member/snap/db",
 		Risk: riskOf("survivors"),
 		Holds: func(v View) error {
-			own, _ := copyOn(v, from.Host)
 			var all refusals
-			for _, r := range rivals(v) {
-				other, _ := copyOn(v, r.host)
-				if verdict := copies.Compare(other, own); verdict.Unique && other.Cluster == own.Cluster && v.excluded(r.host) == "" {
-					all = append(all, &Refusal{Host: r.host, Found: verdict.Why, Needed: "a member that has the writes of all the others",
-						Hint: "to compare the copies: status -sudo; to use " + from.Host + " and lose the difference: -waive=survivors:" + r.host})
-				}
+			for _, r := range writesMissingOn(v, from.Host) {
+				all = append(all, &Refusal{Host: r.host, Found: r.why, Needed: "a member that has the writes of all the others",
+					Hint: "to compare the copies: status -sudo; to give up the data on one of the two hosts: -waive=survivors:HOST"})
 			}
 			return all.or(nil)
 		}}

@@ -44,25 +44,58 @@ func (g *ground) savedFrom(name string) Saved {
 	return saved
 }
 
-// Two survivors have the same log, and the database of the first has lost a write.
+// afterLostWrites runs f after an incident in which the database on the second host has lost a write.
+func afterLostWrites(t *testing.T, text string, f func(s *simulation)) {
+	in, err := incident.Parse(text)
+	require.NoError(t, err)
+	bubble(t, in.Members, func(g *ground) {
+		s := &simulation{Incident: in, ground: g}
+		s.build()
+		s.clientsWrite() // so that a key is left
+		for _, e := range in.Events {
+			s.damage(e)
+		}
+		require.NotEqual(g.t, s.keysOn(s.inSight), s.keysOn(func(m *machine) bool { return m.name == hosts[1] }))
+		for _, h := range s.listed() {
+			if !g.w.machines[h].on {
+				g.waive = append(g.waive, "survivors:"+h)
+			}
+		}
+		f(s)
+	})
+}
+
 func TestSurvivorsAvoidAMemberThatLostWrites(t *testing.T) {
-	for name, stop := range map[string]string{"only it runs": "; stop 4", "both are stopped": "; stop 1 4"} {
+	for name, text := range map[string]string{
+		"only it runs":       "5 pigsty root records; lose-writes 1; lose-host 0 2 3; stop 4",
+		"both are stopped":   "5 pigsty root records; lose-writes 1; lose-host 0 2 3; stop 1 4",
+		"all hosts are left": "3 pigsty root records; lose-writes 1; lose-writes 0; stop 0 1 2",
+	} {
 		t.Run(name, func(t *testing.T) {
-			in, err := incident.Parse("5 pigsty root records; lose-writes 1; lose-host 0 2 3" + stop)
-			require.NoError(t, err)
-			bubble(t, in.Members, func(g *ground) {
-				s := &simulation{Incident: in, ground: g}
-				s.build()
-				for _, e := range in.Events {
-					s.damage(e)
-				}
-				require.NotEqual(g.t, s.keysOn(s.inSight), s.keysOn(func(m *machine) bool { return m.name == hosts[1] }))
-				g.waive = perHost("survivors", []string{hosts[0], hosts[2], hosts[3]})
-				g.must(g.survivors(time.Now()))
-				require.Equal(g.t, s.keysOn(s.inSight), keysInFile(g.file()))
+			afterLostWrites(t, text, func(s *simulation) {
+				s.waive = append(s.waive, "data-quorum")
+				s.must(s.survivors(time.Now()))
+				require.Equal(s.t, s.keysOn(s.inSight), keysInFile(s.file()))
 			})
 		})
 	}
+}
+
+func TestSurvivorsNeedAWaiverToFallBackToLostWrites(t *testing.T) {
+	afterLostWrites(t, "5 pigsty root records; lose-writes 1; lose-host 0 2 3; stop 1 4", func(s *simulation) {
+		s.w.peril = func(where, what string) fault {
+			if where == hosts[4] && strings.HasPrefix(what, "bring a copy") {
+				return fault{err: errors.New("panic: invalid database")}
+			}
+			return fault{}
+		}
+		_, err := s.operator().do(s.survivors(time.Now()))
+		require.ErrorContains(s.t, err, "refused by safeguard survivors on "+hosts[4])
+
+		s.waive = append(s.waive, "survivors:"+hosts[4])
+		s.must(s.survivors(time.Now()))
+		require.True(s.t, s.savedFrom(hosts[1]).Behind)
+	})
 }
 
 func TestSurvivorsFallBackToAnEqualMember(t *testing.T) {

@@ -194,11 +194,11 @@ func (v View) tellOf(all []Survivor, best int) []string {
 			line += "; last written " + s.Written.UTC().Format("2006-01-02 15:04:05 MST")
 		}
 		switch why := v.excluded(s.Host); {
-		case why != "" && isAhead(s, all[best]):
+		case why != "" && (isAhead(s, all[best]) || outdoes(v, s, all[best])):
 			line += "; it is not used (" + why + "), and writes that only it has are lost"
 		case why != "":
 			line += "; it is not used (" + why + ")"
-		case i != best && hasAllWrites(s).Holds(v) != nil:
+		case outdoes(v, all[best], s):
 			line += "; it is not used, because it lacks writes that another member has"
 		case s.Log.Last.Compare(all[best].Log.Last) > 0:
 			line += "; its last entries were never committed, because another member has committed different ones"
