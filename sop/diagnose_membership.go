@@ -310,10 +310,12 @@ func hostsNotMembers(v View) (all []finding) {
 // unconfirmedLoss says what is lost with the data of removed members, if only one voter is left, as
 // after force-new-cluster, or was left by a removal. Later voters have only copied its data.
 func unconfirmedLoss(v View) string {
-	removed := v.statesWhere(func(s memberState) bool { return !s.listed && s.data == dataRemoved })
+	removed := v.statesWhere(func(s memberState) bool { // without a quorum, an unlisted member is not known to be removed
+		return !s.listed && (s.data == dataRemoved || v.Exists() && !v.Linear && s.owner.Cluster == v.ClusterID())
+	})
 	leftOneVoter := func(s memberState) bool {
 		conf, err := v.installation(s.host).Configured() // its database is too costly to read for this
-		return len(v.Voters()) == 1 || err == nil && len(conf.Initial) == 2
+		return len(v.some(func(m Member) bool { return !m.Learner && m.Started() })) == 1 || err == nil && len(conf.Initial) == 2
 	}
 	if !slices.ContainsFunc(removed, leftOneVoter) {
 		return ""

@@ -277,6 +277,11 @@ func (v View) rebuildCluster() finding {
 		if len(lost) > 0 {
 			f.loses = "writes that reached only " + strings.Join(lost, " and ")
 		}
+		if more := unconfirmedLoss(v); more != "" && len(lost) > 0 {
+			f.loses += "; also " + more
+		} else if more != "" {
+			f.loses = more
+		}
 	}
 	return f
 }

@@ -182,6 +182,7 @@ func TestSimulationRegressions(t *testing.T) {
 		"a hidden member restarts in status":    "3 flags new root records; reinstall 0; lose-host 1; hide 0",
 		"a survivor has lost writes":            "5 pigsty root records; lose-writes 1; lose-host 0 2 3; stopMember 4",
 		"forced members are no group":           "3 env records; addMember; partition 0; force-new-cluster 0 1 2; member-add; forgetHost 0",
+		"a forced voter beside an added one":    "3 pigsty root records; lose-writes 2; force-new-cluster 2; member-add",
 		"a start reveals lost writes":           "3 pigsty root records; delete-config 1; lose-writes 1; unlist 0",
 	} {
 		t.Run(name, func(t *testing.T) {
