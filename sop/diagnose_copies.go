@@ -111,7 +111,7 @@ func choicesOfData(v View, reason string) (all []choice) {
 		}
 		c := choice{keeps: "the data on " + strings.Join(hostsOfCopies(kept), ", "), commands: commands,
 			loses: "writes that are only on " + strings.Join(hostsOfCopies(others), ", ") + "; that data is set aside"}
-		if volatile := slices.DeleteFunc(hostsOfCopies(others), func(h string) bool { return lostAtRestart(v, h) == "" }); len(volatile) > 0 {
+		if volatile := onlyInMemory(v, hostsOfCopies(others)); len(volatile) > 0 {
 			c.loses += ", except what " + strings.Join(volatile, ", ") + " has only in memory: save that first with snapshot -from"
 		}
 		if best.Revision != 0 {

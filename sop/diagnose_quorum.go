@@ -1,6 +1,7 @@
 package sop
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -246,7 +247,7 @@ func (v View) rebuildCluster() finding {
 		return f
 	case survivors > 0 && (unread || best.Kind != copies.Snapshot):
 		file := rescueFile(v, "survivors")
-		waivers := perHost("survivors", slices.Concat(lost, v.strayHosts(), onlyInMemory(v)))
+		waivers := perHost("survivors", slices.Concat(lost, v.strayHosts(), onlyInMemory(v, v.reachableNames())))
 		if withLog := slices.DeleteFunc(candidates, func(c copies.Copy) bool { return c.WALDamage != "" }); max(survivors, len(withLog)) >= Quorum(min(v.size(), len(v.Wanted.Hosts))) {
 			waivers = append(waivers, "data-quorum")
 		}
@@ -273,28 +274,27 @@ func (v View) rebuildCluster() finding {
 		f.remedy = append(v.forgetting(), create)
 	}
 	if survivors > 0 {
-		f.loses = "nothing that the remaining members have"
+		var losses []string
 		if len(lost) > 0 {
-			f.loses = "writes that reached only " + strings.Join(lost, " and ")
+			losses = append(losses, "writes that reached only "+strings.Join(lost, " and "))
 		}
-		if more := unconfirmedLoss(v); more != "" && len(lost) > 0 {
-			f.loses += "; also " + more
-		} else if more != "" {
-			f.loses = more
+		if more := unconfirmedLoss(v); more != "" {
+			losses = append(losses, more)
 		}
+		f.loses = cmp.Or(strings.Join(losses, "; also "), "nothing that the remaining members have")
 	}
 	return f
 }
 
-// onlyInMemory returns the hosts whose members lose their data when they stop.
-func onlyInMemory(v View) []string {
-	return slices.DeleteFunc(v.reachableNames(), func(h string) bool { return lostAtRestart(v, h) == "" })
+// onlyInMemory returns those of some hosts whose members lose their data when they stop.
+func onlyInMemory(v View, names []string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(h string) bool { return lostAtRestart(v, h) == "" })
 }
 
 // stopping stops every member that runs on a host that can be reached. It first saves the data
 // that would not outlast that.
 func (v View) stopping() (remedy []advice) {
-	volatile := onlyInMemory(v)
+	volatile := onlyInMemory(v, v.reachableNames())
 	stop := func(running []memberState) {
 		var foreign []string
 		for _, s := range running {

@@ -57,8 +57,8 @@ func (s *Site) surveyCopies(ctx context.Context, v View) View {
 		if s.readDatabases(ctx, v, found); !slices.Equal(known, v.strayHosts()) {
 			found.hidden = s.probeHiddenPeers(ctx, v)
 		}
-		if !v.Linear {
-			stopped := slices.DeleteFunc(slices.Clone(found.onHosts), func(c copies.Copy) bool { return !c.Verified || c.Cluster != v.ClusterID() })
+		stopped := slices.DeleteFunc(slices.Clone(found.onHosts), func(c copies.Copy) bool { return !c.Verified || c.Cluster != v.ClusterID() })
+		if !v.Linear && len(stopped) > 0 {
 			s.confirmRevisions(ctx, v, found.running(v), stopped)
 		}
 		s.refreshCurrent(ctx, v, found)

@@ -128,8 +128,8 @@ func (s *simulation) running() (all []*proc) {
 
 // startedOutOfSight counts the members that listen on hosts that the admin host does not reach.
 func (s *simulation) startedOutOfSight() (n int) {
-	for _, m := range s.w.machines {
-		if m.linked() && !s.inSight(m) {
+	for _, p := range s.running() {
+		if !s.inSight(p.m) {
 			n++
 		}
 	}

@@ -52,10 +52,10 @@ func (v View) excluded(name string) string {
 // that has lost no writes, then one that serves, and then one whose log can be replayed right now.
 func (v View) donor() (Survivor, bool) {
 	var ready, blocked []Survivor
-	for _, s := range v.Survivors() {
+	usable := slices.DeleteFunc(v.Survivors(), func(s Survivor) bool { return v.excluded(s.Host) != "" })
+	for _, s := range usable {
 		switch {
-		case v.excluded(s.Host) != "":
-		case slices.ContainsFunc(v.Survivors(), func(o Survivor) bool { return v.excluded(o.Host) == "" && outdoes(v, o, s) }):
+		case slices.ContainsFunc(usable, func(o Survivor) bool { return outdoes(v, o, s) }):
 		case s.Serves || !slices.ContainsFunc(replayNeeds(v, s), func(n Safeguard) bool { return n.Holds(v) != nil }):
 			ready = append(ready, s)
 		default:
@@ -70,7 +70,7 @@ func (v View) donor() (Survivor, bool) {
 	return all[best], true
 }
 
-// outdoes reports whether a has writes that b lacks, while b has nothing that a lacks.
+// outdoes reports whether a has writes that b lacks, while a lacks none and b's log is not ahead.
 func outdoes(v View, a, b Survivor) bool {
 	return slices.ContainsFunc(writesMissingOn(v, b.Host), func(r rival) bool { return r.host == a.Host }) &&
 		!isAhead(b, a) && len(writesMissingOn(v, a.Host)) == 0
