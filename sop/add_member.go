@@ -20,6 +20,10 @@ type AddMember struct {
 // String implements Procedure.
 func (p AddMember) String() string { return "addMember " + p.Host }
 
+func (p AddMember) traits() procedureTraits {
+	return procedureTraits{changesVoters: inEveryView, newMembers: func(View) []string { return []string{p.Host} }}
+}
+
 // Subject implements SingleHost.
 func (p AddMember) Subject() string { return p.Host }
 

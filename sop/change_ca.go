@@ -138,7 +138,7 @@ func (s *Site) behind(f InventoryFile) map[Stride][]string {
 				switch {
 				case r.State == Recorded && r.Act == ChangeCA{Do: do}.String():
 					gone[stride] = nil // no cluster has completed it for this CA
-				case r.State == Finished && strings.HasPrefix(r.Procedure, RotateAuthority{Stride: stride}.String()):
+				case r.State == Finished && strings.HasPrefix(r.Procedure, rotateAuthorityTitle(stride)):
 					gone[stride] = append(gone[stride], clusterOfRun(records))
 				}
 			}

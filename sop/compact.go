@@ -27,6 +27,8 @@ func (p Compact) String() string {
 	return fmt.Sprintf("compact to revision %d", p.Revision)
 }
 
+func (p Compact) traits() procedureTraits { return procedureTraits{ignoresClients: true} }
+
 // Lossy implements Destructive.
 func (p Compact) Lossy() {}
 

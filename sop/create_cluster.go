@@ -47,6 +47,10 @@ func (p CreateCluster) String() string {
 	return s
 }
 
+func (p CreateCluster) traits() procedureTraits {
+	return procedureTraits{changesVoters: inEveryView, createsWithoutAuth: !p.Auth}
+}
+
 // Asks implements ScopeWidener.
 func (p CreateCluster) Asks(s *Scope) { s.Auth = s.Auth || p.Auth }
 

@@ -43,6 +43,8 @@ const leastShare = 0.45
 // String implements Procedure.
 func (p Defragment) String() string { return "defrag" }
 
+func (p Defragment) traits() procedureTraits { return procedureTraits{ignoresClients: true} }
+
 // Plan implements Procedure.
 func (p Defragment) Plan(v View) (Plan, error) {
 	if !v.Exists() {

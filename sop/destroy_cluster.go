@@ -10,6 +10,8 @@ type DestroyCluster struct {
 // String implements Procedure.
 func (p DestroyCluster) String() string { return "destroyCluster" + overrides(p.Clean, p.Safeguard) }
 
+func (p DestroyCluster) traits() procedureTraits { return procedureTraits{removesCluster: true} }
+
 // Lossy implements Destructive.
 func (p DestroyCluster) Lossy() {}
 

@@ -14,6 +14,8 @@ type DisarmAlarm struct{}
 // String implements Procedure.
 func (p DisarmAlarm) String() string { return "alarm:disarm" }
 
+func (p DisarmAlarm) traits() procedureTraits { return procedureTraits{ignoresClients: true} }
+
 // Asks implements ScopeWidener: it needs the members' hashes to judge a CORRUPT alarm.
 func (p DisarmAlarm) Asks(s *Scope) { s.Hash = true }
 

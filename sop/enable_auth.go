@@ -28,6 +28,8 @@ const rootName = "root"
 // String implements Procedure.
 func (p EnableAuth) String() string { return "enableAuth" }
 
+func (p EnableAuth) traits() procedureTraits { return procedureTraits{enablesAuth: true} }
+
 // Asks implements ScopeWidener: it needs the users and roles. etcd sends these requests
 // through its raft log, as it does a login, but they change no data.
 func (p EnableAuth) Asks(s *Scope) { s.Auth = true }

@@ -48,6 +48,12 @@ func (s *Site) CutOffMove(now time.Time) (MoveLeadership, bool) {
 	return MoveLeadership{}, false
 }
 
+// removeMemberTitle is how journals name the removal of the member on a host.
+func removeMemberTitle(host string) string { return "removeMember " + host }
+
+// rotateAuthorityTitle is how journals name a phase of a CA rotation, without further flags.
+func rotateAuthorityTitle(phase Stride) string { return "rotateCerts -ca=" + string(phase) }
+
 // A pastRemoval is a member that an earlier run began to remove.
 type pastRemoval struct {
 	id   uint64
@@ -68,8 +74,8 @@ func (s *Site) pastRemoval(word string) (last pastRemoval, found bool) {
 			id, err := strconv.ParseUint(r.Member, 16, 64)
 			switch {
 			case err == nil && r.State == Recorded && word != r.ActHost && (spellsID(word, id) || word == r.MemberName):
-				last, found = pastRemoval{id, r.ActHost, r.Procedure == RemoveMember{Host: r.ActHost}.String()}, true
-			case r.State == Finished && r.Procedure == RemoveMember{Host: last.host}.String():
+				last, found = pastRemoval{id, r.ActHost, r.Procedure == removeMemberTitle(r.ActHost)}, true
+			case r.State == Finished && r.Procedure == removeMemberTitle(last.host):
 				last.interrupted = false
 			}
 		}
@@ -85,7 +91,7 @@ func (s *Site) departing() map[string]string {
 		for _, r := range s.ownRun(name) {
 			switch {
 			case r.State == Finished:
-				maps.DeleteFunc(all, func(h, by string) bool { return r.Procedure == by || r.Procedure == RemoveMember{Host: h}.String() })
+				maps.DeleteFunc(all, func(h, by string) bool { return r.Procedure == by || r.Procedure == removeMemberTitle(h) })
 			case r.ActKind == ActAddLearner:
 				delete(all, r.ActHost)
 			case r.ActKind == ActRemoveMember && !strings.HasPrefix(r.Procedure, "removeMember "):

@@ -27,6 +27,12 @@ type Migrate struct {
 // String implements Procedure.
 func (p Migrate) String() string { return "migrate " + strings.Join(p.Hosts, ",") }
 
+func (p Migrate) traits() procedureTraits {
+	return procedureTraits{changesVoters: inEveryView, newMembers: func(v View) []string {
+		return slices.DeleteFunc(slices.Clone(p.Hosts), func(h string) bool { return !v.came(h) })
+	}}
+}
+
 // Subjects implements MultiHost.
 func (p Migrate) Subjects() []string {
 	if targets(p.Hosts) != nil {

@@ -25,6 +25,8 @@ func (p MoveLeadership) String() string {
 	return "moveLeader from " + p.From
 }
 
+func (p MoveLeadership) traits() procedureTraits { return procedureTraits{ignoresClients: true} }
+
 // Plan implements Procedure. It has only the essential safeguards, so that the leadership
 // can leave an unhealthy host while another member is down.
 func (p MoveLeadership) Plan(v View) (Plan, error) {

@@ -92,14 +92,6 @@ func publicKeyOf(v View, sum string) (key crypto.PublicKey, known bool) {
 	return key, known
 }
 
-// recovers reports whether a procedure brings existing members back, so that the files on
-// their hosts are theirs even if there is no member list.
-func recovers(p Procedure) bool {
-	_, restores := ProcedureAs[Restore](p)
-	_, repairs := ProcedureAs[RepairMember](p)
-	return restores || repairs
-}
-
 // askHost sends a host one more question.
 func (s *Site) askHost(ctx context.Context, v View, name string, q host.Question) (host.Facts, error) {
 	h, err := s.host(v.Spec(name))

@@ -25,6 +25,8 @@ type PurgeCluster struct {
 // String implements Procedure.
 func (p PurgeCluster) String() string { return "purgeCluster" }
 
+func (p PurgeCluster) traits() procedureTraits { return procedureTraits{removesCluster: true} }
+
 // Lossy implements Destructive.
 func (p PurgeCluster) Lossy() {}
 

@@ -15,6 +15,8 @@ type PurgeHost struct{ Host string }
 // String implements Procedure.
 func (p PurgeHost) String() string { return "purgeHost " + p.Host }
 
+func (p PurgeHost) traits() procedureTraits { return procedureTraits{ignoresClients: true} }
+
 // Subject implements SingleHost.
 func (p PurgeHost) Subject() string { return p.Host }
 

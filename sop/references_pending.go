@@ -21,10 +21,10 @@ func (s *Site) settlePending(p Procedure, v View) error {
 		return fmt.Errorf("record the hosts that have clients: %w", err)
 	}
 	pending := v.pendingUpdates()
-	changes := v.changesVoters(p)
-	_, removes := ProcedureAs[RemoveMember](p) // a list can turn out to be useless only once the member is gone
+	traits := traitsOfProcedure(p)
+	changes := traits.changesVoters(v)
 	for _, name := range v.referenceHosts() {
-		if h, ok := v.Host(name); changes && (!ok || !h.Reachable()) || (changes || removes) && v.stubbornOn(name) {
+		if h, ok := v.Host(name); changes && (!ok || !h.Reachable()) || (changes || traits.removesHost) && v.stubbornOn(name) {
 			pending = append(pending, name)
 		}
 	}
@@ -39,24 +39,6 @@ func (s *Site) settlePending(p Procedure, v View) error {
 		return fmt.Errorf("record the pending updates: %w", err)
 	}
 	return nil
-}
-
-// changesVoters reports whether clients need another list of endpoints after p.
-func (v View) changesVoters(p Procedure) bool {
-	inLists := func(m Member, listed bool) bool { return listed && !m.pends() }
-	for layer := range layers(p) {
-		switch p := layer.(type) {
-		case AddMember, ReplaceMember, Migrate, CreateCluster:
-			return true
-		case RemoveMember:
-			return inLists(v.At(p.Host))
-		case removeStray:
-			return inLists(v.ByID(p.id))
-		case Restore:
-			return len(p.former(v)) > 0 || len(p.Snapshot.PeerURLs) != len(v.Wanted.Hosts)
-		}
-	}
-	return false
 }
 
 // pendingUpdates returns the recorded hosts that still belong to the cluster or its

@@ -33,7 +33,11 @@ type RemoveMember struct {
 }
 
 // String implements Procedure.
-func (p RemoveMember) String() string { return "removeMember " + p.Host }
+func (p RemoveMember) String() string { return removeMemberTitle(p.Host) }
+
+func (p RemoveMember) traits() procedureTraits {
+	return procedureTraits{removesHost: true, changesVoters: func(v View) bool { return inEndpointLists(v.At(p.Host)) }}
+}
 
 // Subject implements SingleHost.
 func (p RemoveMember) Subject() string { return p.Host }

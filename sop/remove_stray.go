@@ -177,6 +177,10 @@ type removeStray struct {
 // String implements Procedure.
 func (p removeStray) String() string { return "removeMember " + p.word }
 
+func (p removeStray) traits() procedureTraits {
+	return procedureTraits{changesVoters: func(v View) bool { return inEndpointLists(v.ByID(p.id)) }}
+}
+
 // Refuses returns an error if the word does not name exactly one member.
 func (p removeStray) Refuses(v View) error {
 	if _, listed := v.ByID(p.id); listed || p.rerun || !v.Exists() {

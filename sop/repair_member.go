@@ -25,6 +25,10 @@ type RepairMember struct {
 // String implements Procedure.
 func (p RepairMember) String() string { return "repairMember " + strings.Join(p.Hosts, ",") }
 
+func (p RepairMember) traits() procedureTraits {
+	return procedureTraits{ignoresClients: true, recovers: true}
+}
+
 // Plan implements Procedure.
 func (p RepairMember) Plan(v View) (Plan, error) {
 	plan, err := revival(v, p.Hosts)

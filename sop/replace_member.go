@@ -25,6 +25,10 @@ type ReplaceMember struct {
 // String implements Procedure.
 func (p ReplaceMember) String() string { return "replaceMember " + p.Old + " " + p.New }
 
+func (p ReplaceMember) traits() procedureTraits {
+	return procedureTraits{changesVoters: inEveryView, newMembers: func(View) []string { return []string{p.New} }}
+}
+
 // Subjects implements MultiHost.
 func (p ReplaceMember) Subjects() []string {
 	if p.invalid() != nil {

@@ -22,6 +22,8 @@ type Restart struct {
 // String implements Procedure.
 func (p Restart) String() string { return "restart" }
 
+func (p Restart) traits() procedureTraits { return procedureTraits{ignoresClients: true} }
+
 // Asks implements ScopeWidener.
 func (p Restart) Asks(s *Scope) { s.subjectTools = true }
 

@@ -55,6 +55,12 @@ func (p Restore) String() string {
 	return s
 }
 
+func (p Restore) traits() procedureTraits {
+	return procedureTraits{recovers: true, restores: true, changesVoters: func(v View) bool {
+		return len(p.former(v)) > 0 || len(p.Snapshot.PeerURLs) != len(v.Wanted.Hosts)
+	}}
+}
+
 // Lossy implements Destructive.
 func (p Restore) Lossy() {}
 

@@ -51,7 +51,7 @@ func Strides() []string {
 
 // String implements Procedure.
 func (p RotateAuthority) String() string {
-	s := "rotateCerts -ca=" + string(p.Stride)
+	s := rotateAuthorityTitle(p.Stride)
 	if p.Clients {
 		s += " -clients"
 	}

@@ -1,9 +1,6 @@
 package sop
 
-import (
-	"fmt"
-	"slices"
-)
+import "fmt"
 
 // newMembersAnswer returns an error if a member that the procedure added, in this run or in an
 // interrupted one, is down. The member list alone would show the goal as reached.
@@ -14,15 +11,7 @@ func newMembersAnswer(p Procedure, plan Plan, v View) error {
 			hosts = append(hosts, a.Host)
 		}
 	}
-	if a, ok := ProcedureAs[AddMember](p); ok {
-		hosts = append(hosts, a.Host)
-	}
-	if r, ok := ProcedureAs[ReplaceMember](p); ok {
-		hosts = append(hosts, r.New)
-	}
-	if m, ok := ProcedureAs[Migrate](p); ok {
-		hosts = append(hosts, slices.DeleteFunc(slices.Clone(m.Hosts), func(h string) bool { return !v.came(h) })...)
-	}
+	hosts = append(hosts, traitsOfProcedure(p).newMembers(v)...)
 	for _, h := range hosts {
 		if _, listed := v.At(h); !listed {
 			continue // the plan reports that

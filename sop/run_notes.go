@@ -4,7 +4,7 @@ package sop
 // or not it reached its goal. v is the last observation.
 func closingNotes(p Procedure, plan Plan, v View) []string {
 	notes := append(setAsideNotes(plan, v), manualEdits(plan, v)...)
-	if create, ok := ProcedureAs[CreateCluster](p); ok && !create.Auth {
+	if traitsOfProcedure(p).createsWithoutAuth {
 		if notice := v.authOffNotice(); notice != "" {
 			notes = append(notes, "Warning: "+notice+". To turn it on, run enableAuth.")
 		}

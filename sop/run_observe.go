@@ -16,8 +16,8 @@ func (r *Runner) look(ctx context.Context, p Procedure, forReal bool) (v View, e
 			v, err = r.Site.surveyFor(ctx, p, r.Site.surveyCopies(ctx, v)), ctx.Err()
 		}
 	}()
-	r.Site.waived, r.Site.recovering = r.Waive, recovers(p)
-	_, r.Site.restores = ProcedureAs[Restore](p)
+	traits := traitsOfProcedure(p)
+	r.Site.waived, r.Site.recovering, r.Site.restores = r.Waive, traits.recovers, traits.restores
 	if t, ok := ProcedureAs[VersionTargeter](p); ok {
 		r.Site.target = t.Target()
 	}

@@ -182,9 +182,8 @@ func (o Ending) walkAway(open []Step) string {
 
 // locksOut reports whether this run may have enabled authentication.
 func (o Ending) locksOut() bool {
-	_, enables := ProcedureAs[EnableAuth](o.Procedure)
 	a := o.Result.View.auth()
-	return enables && (a == nil || a.On)
+	return traitsOfProcedure(o.Procedure).enablesAuth && (a == nil || a.On)
 }
 
 // observed reports whether the run got as far as observing the cluster.
@@ -192,9 +191,7 @@ func (o Ending) observed() bool { return o.Result.View.Wanted.Name != "" }
 
 // meantToBeGone reports whether the procedure leaves no cluster on purpose, or had none.
 func (o Ending) meantToBeGone() bool {
-	_, destroys := ProcedureAs[DestroyCluster](o.Procedure)
-	_, purges := ProcedureAs[PurgeCluster](o.Procedure)
-	return destroys || purges || o.observed() && o.Result.View.neverCreated()
+	return traitsOfProcedure(o.Procedure).removesCluster || o.observed() && o.Result.View.neverCreated()
 }
 
 // notServing says why clients cannot read and write. It is empty if they can.

@@ -72,7 +72,7 @@ func inventorySound() Safeguard {
 // unknownValues refuses every change while the inventory leaves something unknown
 // about a member: a plan would have defaults in its place.
 func unknownValues(p Procedure, v View) error {
-	if _, saves := ProcedureAs[Snapshot](p); saves || len(v.Inventory.unresolved) == 0 {
+	if traitsOfProcedure(p).onlySaves || len(v.Inventory.unresolved) == 0 {
 		return nil
 	}
 	return refusalOf(inventorySound(), &Refusal{Found: strings.Join(v.Inventory.unresolved, "\n"), Show: "inventory:check",
@@ -81,14 +81,14 @@ func unknownValues(p Procedure, v View) error {
 
 // withInventoryNeeds adds to a plan what the state of the inventory asks for.
 func withInventoryNeeds(p Procedure, v View, plan Plan) Plan {
-	if _, saves := ProcedureAs[Snapshot](p); saves {
+	if traitsOfProcedure(p).onlySaves {
 		for _, text := range v.Inventory.unresolved {
 			plan.Warnings = append(slices.Clip(plan.Warnings), "unknown in the inventory: "+text)
 		}
 		return plan
 	}
 	plan.Warnings = append(slices.Clip(plan.Warnings), manualEdits(plan, v)...)
-	if s := clientsKnown(); involvesClients(p) && s.Holds(v) != nil {
+	if s := clientsKnown(); !traitsOfProcedure(p).ignoresClients && s.Holds(v) != nil {
 		plan = plan.needing(s)
 	}
 	// A host that only lacks a password must not be taken for a dead one.
@@ -110,18 +110,6 @@ var reachSafeguards = []string{"reachable", "unreachable", "references-reachable
 func (p Plan) needing(s Safeguard) Plan {
 	p.Needs, p.Reached = append([]Safeguard{s}, p.Needs...), append([]Safeguard{s}, p.Reached...)
 	return p
-}
-
-// involvesClients reports whether a procedure updates the clients of etcd, or has
-// safeguards about them. One that is not listed here is taken to.
-func involvesClients(p Procedure) bool {
-	for layer := range layers(p) {
-		switch layer.(type) {
-		case Compact, Defragment, DisarmAlarm, MoveLeadership, Restart, StartMember, RepairMember, PurgeHost:
-			return false
-		}
-	}
-	return true
 }
 
 // clientsKnown: the inventory says which hosts are clients, and how they are reached.

@@ -37,6 +37,8 @@ func (p Snapshot) String() string {
 	return s
 }
 
+func (p Snapshot) traits() procedureTraits { return procedureTraits{onlySaves: true} }
+
 // Asks implements ScopeWidener: it needs the logs of the members that are compared.
 func (p Snapshot) Asks(s *Scope) {
 	if s.Logs = p.Survivors; p.From != "" {

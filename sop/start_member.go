@@ -20,6 +20,8 @@ type StartMember struct {
 // String implements Procedure.
 func (p StartMember) String() string { return "startMember " + strings.Join(p.Hosts, ",") }
 
+func (p StartMember) traits() procedureTraits { return procedureTraits{ignoresClients: true} }
+
 // Plan implements Procedure.
 func (p StartMember) Plan(v View) (Plan, error) {
 	plan, err := revival(v, p.Hosts)

@@ -1,0 +1,55 @@
+package sop
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"path/filepath"
+	"slices"
+	"testing"
+)
+
+func TestTraitsPassThroughWrappersOnly(t *testing.T) {
+	type embedding struct{ Restore }
+	for _, c := range []struct {
+		p    Procedure
+		want bool
+	}{
+		{Restore{}, true},
+		{wrapped{wrapped{Restore{}}}, true},
+		{embedding{}, false},
+		{wrapped{embedding{}}, false},
+		{&Restore{}, false},
+		{Upgrade{}, false},
+		{nil, false},
+	} {
+		if got := traitsOfProcedure(c.p).restores; got != c.want {
+			t.Errorf("%T: restores = %v, want %v", c.p, got, c.want)
+		}
+	}
+}
+
+func TestDeclaredTraitsAreRegistered(t *testing.T) {
+	var declared, registered []string
+	for typ := range traitsByType {
+		registered = append(registered, typ.Name())
+	}
+	names, _ := filepath.Glob("*.go")
+	for _, name := range names {
+		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, d := range file.Decls {
+			if f, ok := d.(*ast.FuncDecl); ok && f.Recv != nil && f.Name.Name == "traits" {
+				declared = append(declared, types.ExprString(f.Recv.List[0].Type))
+			}
+		}
+	}
+	slices.Sort(declared)
+	slices.Sort(registered)
+	if !slices.Equal(declared, registered) {
+		t.Errorf("traits are declared by %v, and registered for %v", declared, registered)
+	}
+}
