@@ -8,6 +8,7 @@
 //	stored.zip     what it stored: admin/ (inventory, .etcdrill, files/pki), host/ (a
 //	               member's /etc) and run/ (the directory of a scenario run); since cdc751e
 //	               also removed/ (a removed member's /etc) and scenarios/
+//	capture.yml    a capture (f3a3c9f, which has no stored.zip: the other format versions did not change)
 //
 // The keys and passwords in stored.zip belong to a lab that no longer exists.
 package compat
