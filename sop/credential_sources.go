@@ -114,7 +114,7 @@ func withCredentialSources(v View, f finding) []finding {
 
 // addCredentialSources does the same for a refusal that these files would resolve.
 func (r *Refusal) addCredentialSources(v View, c Caller) {
-	if !slices.Contains([]string{"ca", "ca-key", certificateGiven}, r.Safeguard) && len(clientCertificateUnusable(v)) == 0 {
+	if !slices.Contains([]string{"ca", "ca-key", certificateGiven}, r.Safeguard) && clientCertificateProblem(v) == "" {
 		return
 	}
 	if where, commands := credentialsOnHosts(v); where != "" {

@@ -152,23 +152,14 @@ func uncheckedHealth(v View) (all []string) {
 const relieveSlowMember = "Check the disk (iostat -x 1, and \"slow fdatasync\" in etcd's log), the CPU and the memory. If a defragmentation is running, wait."
 
 func memberSlow(v View, s memberState) *finding {
-	if !slices.Contains(v.slow, s.host) {
-		return nil
-	}
 	f := &finding{message: "the member on " + s.host + " can be reached, but answers too slowly; the usual cause is a slow disk", manual: relieveSlowMember}
 	if h := s.look.health; h != nil && h.Stalls > 0 {
 		f.message += fmt.Sprintf(", and %s took more than a second since it started", counted(h.Stalls, "WAL fsync"))
 	}
-	if !s.alive && v.Linear && !slices.ContainsFunc(v.slow, func(h string) bool { return h != s.host }) {
-		f.manual, f.remedy = f.manual+" If the host is fine, the command restarts the member.", repairing(s)
+	if stallsAlone(v, s) {
+		f.manual += " If the host is fine, the command restarts the member."
 	}
 	return f
-}
-
-// slowQuorum reports whether there would be a quorum if the slow members kept up.
-func slowQuorum(v View) bool {
-	up := v.statesWhere(func(s memberState) bool { return !s.member.Learner && (s.alive || slices.Contains(v.slow, s.host)) })
-	return len(v.slow) > 0 && len(up) >= Quorum(v.size())
 }
 
 // startingStopped starts the members that could take the place of a slow one in the quorum.

@@ -137,9 +137,6 @@ func (v View) without(removed []memberState) View {
 }
 
 func foreignData(v View, s memberState) *finding {
-	if s.data != dataForeign {
-		return nil
-	}
 	f := &finding{message: fmt.Sprintf("%s has data of cluster %s, and this is cluster %s (cluster ID mismatch)", s.host, ID(s.owner.Cluster), ID(v.ownID())),
 		manual: "Check that you no longer need cluster " + ID(s.owner.Cluster) + ".", loses: "nothing of this cluster; the other cluster's data on " + s.host + " is set aside", remedy: v.rebuilding()}
 	if v.servesOthers(s) || !s.reachable {
@@ -160,10 +157,8 @@ func wiped(v View, s memberState) *finding {
 		f.message = fmt.Sprintf("%s has the data of member %s, which was removed from the cluster", s.host, ID(s.owner.Member))
 	case s.data == dataRemoved:
 		f.message = fmt.Sprintf("%s has the data of member %s, but its member is %s", s.host, ID(s.owner.Member), ID(s.member.ID))
-	case s.crash.kind == crashLostLog:
-		f.message = "the member on " + s.host + " has lost raft entries that it had acknowledged"
 	default:
-		return nil
+		f.message = "the member on " + s.host + " has lost raft entries that it had acknowledged"
 	}
 	if s.crash.line != "" {
 		f.message += ": " + s.crash.line
@@ -172,9 +167,6 @@ func wiped(v View, s memberState) *finding {
 }
 
 func damaged(v View, s memberState) *finding {
-	if s.crash.kind != crashDamaged {
-		return nil
-	}
 	return &finding{message: s.exits(), remedy: v.rebuilding()}
 }
 
@@ -231,7 +223,7 @@ func leftLearners(v View) (all []finding) {
 }
 
 func membersNotInInventory(v View) (all []finding) {
-	if len(inventoryURLsWrong(v)) > 0 || v.usurped() {
+	if inventoryURLMismatch(v) != "" || v.usurped() {
 		return nil
 	}
 	for _, m := range v.some(func(m Member) bool { return !m.pends() }) {
@@ -260,7 +252,7 @@ func membersNotInInventory(v View) (all []finding) {
 }
 
 func hostsNotMembers(v View) (all []finding) {
-	if !v.Linear || len(inventoryURLsWrong(v)) > 0 || v.usurped() {
+	if !v.Linear || inventoryURLMismatch(v) != "" || v.usurped() {
 		return nil
 	}
 	outside := v.statesWhere(func(s memberState) bool { return !s.listed })

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/copies"
 )
 
@@ -16,8 +15,8 @@ func quorumRules() []rule {
 	explains := []string{"quorum", "votes", "voters-answer", "one-cluster", "member-data", "data-quorum", "last-copy", "second-cluster"}
 	critical := func(id, cause string, more ...string) rule {
 		return rule{id: id, severity: SeverityCritical, explains: append(more, explains...), cause: cause, detect: func(v View) []finding {
-			if found, f := v.outage(); found == id {
-				return []finding{f}
+			if o := v.outage(); o.id() == id {
+				return []finding{outageFinding(v, o)}
 			}
 			return nil
 		}}
@@ -33,117 +32,54 @@ func quorumRules() []rule {
 	}
 }
 
-const (
-	procedureInterrupted = "procedure-interrupted"
-	noCluster            = "no-cluster"
-	clusterUnreachable   = "cluster-unreachable"
-	splitCluster         = "split-cluster"
-	quorumLost           = "quorum-lost"
-	majorityLost         = "majority-lost"
-)
-
-// outage says why the cluster does not serve. The ID is empty if it does.
-func (v View) outage() (id string, f finding) {
-	if r := v.Admin.Restoring; r != nil && !r.Done && r.isOf(v) {
-		for _, typed := range slices.Backward(v.Admin.Begun) {
-			if file, ok := strings.CutPrefix(strings.TrimSuffix(typed, " -again"), "restore "); ok {
-				return procedureInterrupted, finding{message: "the restore of " + file + " was not finished", loses: r.lost(), remedy: v.restoring(file)}
-			}
-		}
-	}
-	if v.usurped() && (v.Linear || slices.ContainsFunc(v.reachableNames(), func(h string) bool { c, ok := copyOn(v, h); return ok && c.Usable() })) {
-		return splitCluster, splitFinding(v)
-	}
-	if v.Linear || v.lockedOut() {
-		return "", finding{}
-	}
-	stored := storedVoters(v)
-	voters := v.statesWhere(func(s memberState) bool {
-		return !s.alive && !s.member.Learner && s.expected(v) && (stored == nil || slices.Contains(stored, v.PeerURL(s.host)))
-	})
-	unlocated := v.statesWhere(func(s memberState) bool { return dataUnlocated(v, s) })
-	count := func(is func(memberState) bool) int {
-		return len(slices.DeleteFunc(slices.Clone(voters), func(s memberState) bool { return !is(s) }))
-	}
-	away := count(func(s memberState) bool { return !s.reachable })
-	silent := count(func(s memberState) bool { return s.unit.Active == "active" && !s.dataLost() })
-	intact := count(func(s memberState) bool { return s.reachable && !s.dataLost() })
-	removed := count(func(s memberState) bool { return s.data == dataRemoved })
-	need := Quorum(v.size())
-	unseen, mayRun := runningUnseen(v)
-	switch {
-	case v.Admin.ClusterID == 0 && v.cutOff() && !wasInUse(v):
-		return procedureInterrupted, finding{message: "createCluster was not finished", remedy: []advice{runTarget("createCluster")}}
-	case v.neverCreated() && len(unlocated) == 0 && (v.Admin.Snapshot == nil || len(v.statesWhere(func(s memberState) bool { return s.unit.Enabled == "enabled" })) == 0):
-		return noCluster, finding{message: "no host of the inventory runs etcd or has its data", remedy: []advice{runTarget("createCluster")}}
-	case slowQuorum(v):
-		return quorumLost, finding{message: "no quorum was confirmed in time: a majority of the voters can be reached, but some are too slow",
+// outageFinding describes an outage, with its remedy.
+func outageFinding(v View, o outage) finding {
+	const mayBeServing = "Do not restore a snapshot: the cluster may be serving."
+	switch o.cause {
+	case outageRestoreUnfinished:
+		file, _ := unfinishedRestore(v)
+		return finding{message: "the restore of " + file + " was not finished", loses: v.Admin.Restoring.lost(), remedy: v.restoring(file)}
+	case outageSplitBrain:
+		return splitFinding(v)
+	case outageCreateUnfinished:
+		return finding{message: "createCluster was not finished", remedy: []advice{runTarget("createCluster")}}
+	case outageNeverCreated:
+		return finding{message: "no host of the inventory runs etcd or has its data", remedy: []advice{runTarget("createCluster")}}
+	case outageVotersSlow:
+		return finding{message: "no quorum was confirmed in time: a majority of the voters can be reached, but some are too slow",
 			manual: "Repair member-slow. Do not restore a snapshot: the cluster may still accept writes, and recovers by itself.", remedy: startingStopped(v)}
-	case !v.Exists() && (away == len(voters) || silent > 0 && silent+away >= need) && !slices.ContainsFunc(voters, v.repairable):
+	case outageMembersUnreachable:
 		f := finding{message: "no member answers the admin host" + because(v.silence()), manual: "Check the network and the firewall between the admin host and the members, and SSH."}
-		if silent > 0 {
+		if o.silent > 0 {
 			f.manual, f.remedy = "Open the client port to the admin host, or reach it through SSH with -tunnel.", []advice{checkAgain("-tunnel")}
 		}
-		return clusterUnreachable, f
-	case !v.Exists() && len(v.strayHosts()) > 0 && intact+removed > 0 && intact == count(func(s memberState) bool { return onlyJoining(v, s.host) }):
-		return clusterUnreachable, finding{message: "no member answers, and the hosts have only data of members that were removed or still joining",
-			manual: "To go on, add " + strings.Join(v.strayHosts(), ", ") + " to the inventory. Do not restore a snapshot: the cluster may be serving."}
-	case len(v.LivingVoters())+intact >= need && (mayRun == 0 || len(v.strayHosts()) == 0):
-		return quorumLost, v.revive(voters)
-	case mayRun > 0 && (len(v.LivingVoters())+intact+mayRun >= need || away > 0 || len(v.strayHosts()) > 0):
-		f := finding{message: unseen, manual: "To go on, " + reachUnseen(v) + ". Do not restore a snapshot: the cluster may be serving."}
+		return f
+	case outageVotersNotInInventory:
+		return finding{message: "no member answers, and the hosts have only data of members that were removed or still joining",
+			manual: "To go on, add " + strings.Join(v.strayHosts(), ", ") + " to the inventory. " + mayBeServing}
+	case outageVotersDown:
+		return v.revive(o.down)
+	case outageMembersRunUnseen:
+		unseen, mayRun := runningUnseen(v)
+		f := finding{message: unseen, manual: "To go on, " + reachUnseen(v) + ". " + mayBeServing}
 		// A member outside the inventory may have removed these, and a quorum out of sight may overwrite them.
-		if len(v.strayHosts()) == 0 && mayRun < need {
-			f.remedy = v.revive(voters).remedy
+		if len(v.strayHosts()) == 0 && mayRun < Quorum(v.size()) {
+			f.remedy = v.revive(o.down).remedy
 		}
-		return clusterUnreachable, f
-	case len(unlocated) > 0:
-		h := unlocated[0].host
-		return quorumLost, finding{host: h, message: "no quorum: the configuration on " + h + " is missing, so its data directory is unknown",
+		return f
+	case outageDataDirUnknown:
+		h := o.unlocated[0].host
+		return finding{host: h, message: "no quorum: the configuration on " + h + " is missing, so its data directory is unknown",
 			manual: "Do not restore a snapshot: the data may be intact. Set etcd_data in the inventory, or copy " + v.hostView(h).found.Conf + " from a backup."}
-	case slices.ContainsFunc(v.reachableNames(), func(h string) bool { return dataHidden(v, h) && !v.stateOf(h).alive }):
-		return majorityLost, askRoot("no quorum: " + v.votersAnswering())
+	case outageDataUnreadable:
+		return askRoot("no quorum: " + v.votersAnswering())
 	}
-	return majorityLost, withRenamedData(v, v.rebuildCluster())
+	return withRenamedData(v, v.rebuildCluster())
 }
-
-// onlyJoining reports whether the member on a host is a learner, or was configured to join a
-// cluster and has received nothing from it yet.
-func onlyJoining(v View, name string) bool {
-	conf, err := v.installation(name).Configured()
-	c, exists := copyOn(v, name)
-	return answerOn(v, name).Learner || err == nil && conf.State == config.StateExisting && exists && c.Empty && c.Last == 0
-}
-
-// dataHidden reports whether only root could read the data directories of a host.
-func dataHidden(v View, name string) bool { return v.hiddenOn(name, dataDirs(v.Spec(name))...) != nil }
 
 // askRoot is a finding whose remedy depends on data that is hidden.
 func askRoot(message string) finding {
 	return finding{message: message, manual: "The remedy depends on the members' data, which only root can read.", remedy: []advice{checkAgain("-sudo")}}
-}
-
-// dataUnlocated reports whether a host seems to have no data only because the file that named its
-// directory is gone.
-func dataUnlocated(v View, s memberState) bool {
-	hv, spec := v.hostView(s.host), v.Spec(s.host)
-	return s.data == dataMissing && s.unit.Enabled == "enabled" && hv.found != nil && !hv.found.Own() && hv.found.Conf != "" && !hv.Facts.Files[hv.found.Conf].Exists &&
-		!hv.Facts.Dirs[spec.DataDir].Exists && !spec.IsSet("etcd_data") && !spec.IsSet("etcd_seq")
-}
-
-// wasInUse reports whether a cluster that is configured like an unfinished createCluster may have
-// served, and was not created from this admin host.
-func wasInUse(v View) bool {
-	used := v.Admin.Snapshot != nil || slices.ContainsFunc(v.reachableNames(), func(h string) bool {
-		c, exists := copyOn(v, h)
-		return exists && !c.Empty || dataHidden(v, h)
-	})
-	return used && !slices.ContainsFunc(v.Admin.Begun, func(typed string) bool { return strings.HasPrefix(typed, "createCluster") })
-}
-
-// neverCreated reports whether there is no cluster, and none is missing.
-func (v View) neverCreated() bool {
-	return !v.Exists() && v.Admin.ClusterID == 0 && len(v.hostsWithEtcd()) == 0
 }
 
 // votersAnswering says how many voters answer.
@@ -187,16 +123,6 @@ func (v View) revive(down []memberState) finding {
 		f.manual = reconnect
 	}
 	return f
-}
-
-// repairable reports whether the remedy for a host is repairMember.
-func (v View) repairable(s memberState) bool {
-	for _, r := range memberRules() {
-		if f := r.member(v, s); f != nil {
-			return len(f.remedy) > 0 && f.remedy[0].calls("repairMember")
-		}
-	}
-	return false
 }
 
 // rebuildCluster makes a new cluster from the best data that is left.
@@ -359,31 +285,4 @@ func (v View) restoring(file string) []advice {
 		return []advice{restore.waiving(majorityLost, append(perHost("unreachable", unfenced), perHost("unfenced", strays)...)...)}
 	}
 	return append(v.forgetting(), restore.waiving(majorityLost, perHost("unfenced", unfenced)...))
-}
-
-// strayHosts are the hosts outside the inventory that the member list or a member's
-// configuration names.
-func (v View) strayHosts() (names []string) {
-	add := func(url string) {
-		h := v.HostOf(Member{PeerURLs: []string{url}})
-		_, wanted := v.Wanted.Host(h)
-		if _, removed := v.Admin.Removed[h]; !wanted && !removed && !slices.Contains(names, h) {
-			names = append(names, h)
-		}
-	}
-	for _, m := range v.Members {
-		for _, u := range m.PeerURLs {
-			add(u)
-		}
-	}
-	for _, u := range storedPeers(v) {
-		add(u)
-	}
-	for _, h := range v.Hosts {
-		conf, _ := v.installation(h.Name).Configured()
-		for _, p := range conf.Initial {
-			add(p.URL)
-		}
-	}
-	return names
 }

@@ -142,22 +142,6 @@ func allStoppable() Safeguard {
 	}}
 }
 
-// disconnected reports whether a host can connect to the peer port of no other host, although
-// some of them are up. A connection that is refused shows only that etcd is stopped.
-func disconnected(v View, name string) (seen bool) {
-	for _, h := range v.Wanted.Hosts {
-		problem, asked := v.hostView(name).Facts.Dials[dialable(v.PeerURL(h.Name))]
-		if !asked || h.Name == name {
-			continue
-		}
-		if !mentions(strings.ToLower(problem), "timeout", "timed out", "deadline exceeded", "no route", "unreachable") {
-			return false
-		}
-		seen = seen || v.hostView(h.Name).Reachable()
-	}
-	return seen
-}
-
 // linked requires that none of some hosts is disconnected. A member that starts there would wait
 // for its peers in vain.
 func linked(names ...string) Safeguard {

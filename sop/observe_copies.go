@@ -47,12 +47,7 @@ func (s *Site) surveyCopies(ctx context.Context, v View) View {
 	found.hidden = s.probeHiddenPeers(ctx, v)
 	s.readLogs(ctx, v, found)
 	s.readCurrent(ctx, v, found)
-	if id, _ := v.outage(); id == splitCluster || id == majorityLost || wentBack(v) != "" ||
-		!v.Linear && len(v.Survivors()) > 1 || // only snapshot -survivors reads these logs
-		!v.Exists() && len(v.statesWhere(memberState.waitsForQuorum)) > 0 ||
-		!v.Exists() && id == quorumLost && len(v.strayHosts())+len(v.statesWhere(func(s memberState) bool { return !s.reachable || s.dataLost() })) > 0 ||
-		!v.Exists() && id == quorumLost && len(v.Wanted.Hosts) == 1 || // a voter that was added by hand would leave it no quorum
-		slices.ContainsFunc(found.onHosts, func(c copies.Copy) bool { return c.Cluster == 0 }) {
+	if needsDatabases(v, found) {
 		known := v.strayHosts()
 		if s.readDatabases(ctx, v, found); !slices.Equal(known, v.strayHosts()) {
 			found.hidden = s.probeHiddenPeers(ctx, v)
@@ -65,6 +60,25 @@ func (s *Site) surveyCopies(ctx context.Context, v View) View {
 	}
 	s.survey.Store(found)
 	return v
+}
+
+// needsDatabases reports whether a decision may depend on the contents of the members' databases.
+func needsDatabases(v View, found *copySurvey) bool {
+	id := v.outage().id()
+	copyToChoose := id == splitCluster || id == majorityLost || wentBack(v) != ""
+	severalSurvivors := !v.Linear && len(v.Survivors()) > 1 // only snapshot -survivors reads these logs
+	ownerUnknown := slices.ContainsFunc(found.onHosts, func(c copies.Copy) bool { return c.Cluster == 0 })
+	return copyToChoose || severalSurvivors || ownerUnknown || !v.Exists() && needsStoredMembers(v, id)
+}
+
+// needsStoredMembers reports whether the member lists on disk may decide if a cluster that does
+// not answer can start.
+func needsStoredMembers(v View, outageID string) bool {
+	waiting := v.statesWhere(memberState.waitsForQuorum)
+	lost := v.statesWhere(func(s memberState) bool { return !s.reachable || s.dataLost() })
+	incomplete := len(v.strayHosts())+len(lost) > 0
+	single := len(v.Wanted.Hosts) == 1 // a voter that was added by hand would leave it no quorum
+	return len(waiting) > 0 || outageID == quorumLost && (incomplete || single)
 }
 
 // running returns the copies of the members that answer for the cluster.

@@ -32,16 +32,13 @@ func binaryProblem(v View, h string) string {
 
 func binaryUnusable(v View, s memberState) *finding {
 	problem := binaryProblem(v, s.host)
-	if problem == "" || !s.reachable {
-		return nil
-	}
-	f := &finding{message: "the member cannot start: " + problem, remedy: repairing(s),
+	f := &finding{message: "the member cannot start: " + problem,
 		manual: "The command copies another member's binary and keeps the data. If a package or a playbook installs etcd on this host, correct its version too."}
 	if s.alive {
 		f.message = "the member would not start again: " + problem
 	}
-	if s.dataLost() || len(programSources(v, s.host)) == 0 {
-		f.manual, f.remedy = "Install the version that the members run on "+s.host+", and correct etcd_version if the inventory sets it.", nil
+	if !binaryCanBeCopied(v, s) {
+		f.manual = "Install the version that the members run on " + s.host + ", and correct etcd_version if the inventory sets it."
 	}
 	return f
 }

@@ -103,7 +103,7 @@ func peerURLMoves(name string) Safeguard {
 			switch s := v.stateOf(name); {
 			case s.member.Learner: // before 3.6.12 an update makes it a voter
 				return &Refusal{Host: name, Found: "the member is a learner", Needed: "a voter", Hint: "remove the learner and add the host again"}
-			case len(inventoryURLsWrong(v)) > 0:
+			case inventoryURLMismatch(v) != "":
 				return &Refusal{Host: name, Found: "no member has the peer URL that the inventory gives it; this one has " + strings.Join(s.member.PeerURLs, ","), Needed: "an inventory that describes the cluster",
 					Hint: "correct the host's name, etcd_peer_port or etcd_scheme in " + v.Inventory.Path}
 			}

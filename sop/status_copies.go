@@ -28,7 +28,7 @@ type CopyStatus struct {
 
 // copyStatuses lists the copies if they disagree, or if the cluster has to be rebuilt from one.
 func copyStatuses(v View) (rows []CopyStatus) {
-	if id, _ := v.outage(); id != majorityLost && len(copyGroups(v)) < 2 && wentBack(v) == "" {
+	if v.outage().id() != majorityLost && len(copyGroups(v)) < 2 && wentBack(v) == "" {
 		return nil
 	}
 	all := append(hostCopies(v), backupCopies(v)...)
