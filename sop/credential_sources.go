@@ -107,7 +107,7 @@ func withCredentialSources(v View, f finding) []finding {
 	case where != "":
 		f.manual, f.remedy = f.manual+" Or take the files from a member. "+where, append(commands, checkAgain())
 	case slices.ContainsFunc(v.reachableNames(), func(h string) bool { return isHidden(v.installation(h).Problem) }):
-		f.manual, f.remedy = f.manual+" With -sudo, status says where these files are on the hosts.", []advice{checkAgain("-sudo")}
+		f.manual, f.remedy = f.manual+" With -sudo, status says where these files are on the hosts.", []advice{checkAgain().with(flagSudo)}
 	}
 	return []finding{f}
 }

@@ -34,7 +34,7 @@ func credentialsMissing(v View) []finding {
 	}
 	return []finding{{message: "the members answer, but authentication is enabled and no credentials were given: " + short(l.Denied),
 		manual: "Set ETCDCTL_USER=root and ETCDCTL_PASSWORD, or etcd_root_password in the inventory. If the members have /etc/etcd/etcd.pass, -sudo reads the password from there. If it is lost, set the one that you want: status then shows how to reset it.",
-		remedy: []advice{checkAgain("-sudo")}}}
+		remedy: []advice{checkAgain().with(flagSudo)}}}
 }
 
 func credentialsRejected(v View) []finding {

@@ -3,7 +3,6 @@ package sop
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
@@ -12,14 +11,17 @@ import (
 // An advice is one command of a remedy: a call of etcdrill, or a shell command on a host
 // or on the admin host.
 type advice struct {
-	args        []string // target, arguments and flags
+	// These describe a call of etcdrill. Caller.command turns them into text.
+	target   targetName // empty if the advice is no call
+	operands []string
+	flags    []callFlag
+	waived   []string // safeguards
+	reason   string   // for the waivers
+
 	host, shell string
 	copy        *remoteFile // instead of those: a file to fetch
 	connects    bool        // the command on the admin host connects to a member
 }
-
-// runTarget advises a call of etcdrill. The words are quoted when they are printed.
-func runTarget(args ...string) advice { return advice{args: args} }
 
 // runOnHost advises a shell command that root runs on a host. Prefer runTarget: it has
 // safeguards, and it works in an embedded lab, whose hosts have no shell.
@@ -27,43 +29,6 @@ func runOnHost(name, line string) advice { return advice{host: name, shell: line
 
 // runHere advises a command on the admin host. The words are quoted when they are printed.
 func runHere(words ...string) advice { return advice{shell: quoteWords(words)} }
-
-// checkAgain advises to run status once more.
-func checkAgain(flags ...string) advice { return runTarget(append([]string{"status"}, flags...)...) }
-
-// waiving adds waivers to a call, with the reason that they require.
-func (a advice) waiving(reason string, names ...string) advice {
-	if len(names) == 0 {
-		return a
-	}
-	if before := a.waived(); len(before) > 0 {
-		a.args, names = a.args[:len(a.args)-2], append(before, names...)
-	}
-	a.args = append(slices.Clone(a.args), "-waive="+strings.Join(names, ","), "-reason="+reason)
-	return a
-}
-
-// flag returns the value of a flag of a call.
-func (a advice) flag(name string) (value string, given bool) {
-	for _, w := range a.args {
-		if key, value, _ := strings.Cut(w, "="); key == "-"+name {
-			return value, true
-		}
-	}
-	return "", false
-}
-
-func (a advice) waived() []string {
-	if names, ok := a.flag("waive"); ok {
-		return strings.Split(names, ",")
-	}
-	return nil
-}
-
-// calls reports whether the advice is a call of one of these targets.
-func (a advice) calls(targets ...string) bool {
-	return len(a.args) > 0 && slices.Contains(targets, a.args[0])
-}
 
 // perHost returns the waiver of a safeguard for each host.
 func perHost(safeguard string, names []string) []string {
@@ -113,12 +78,12 @@ func (c Caller) command(v View, a advice) string {
 	case a.shell != "":
 		return fmt.Sprintf("# on %s: %s", a.host, a.shell)
 	}
-	words := slices.Clone(a.args)
-	if _, given := a.flag("tunnel"); c.Tunnel && !given {
-		words = append(words, "-tunnel")
+	words := a.words()
+	if c.Tunnel && !a.has(flagTunnel) {
+		words = append(words, flagTunnel.String())
 	}
-	if _, given := a.flag("sudo"); c.Sudo && !given && a.calls("status") {
-		words = append(words, "-sudo")
+	if c.Sudo && !a.has(flagSudo) && a.calls(targetStatus) {
+		words = append(words, flagSudo.String())
 	}
 	return cmp.Or(c.Prefix, "etcdrill ") + quoteWords(words)
 }

@@ -18,7 +18,7 @@ func authRules() []rule {
 			if len(v.Wanted.Postgres) > 0 {
 				manual = "Create the users that Patroni and vip-manager log in as (with Pigsty: ./pgsql.yml -t pg_etcd). " + manual
 			}
-			return []finding{{message: message, manual: manual, remedy: []advice{runTarget("enableAuth")}}}
+			return []finding{{message: message, manual: manual, remedy: []advice{runTarget(targetEnableAuth)}}}
 		},
 	}}
 }

@@ -41,7 +41,7 @@ func messages(texts func(View) []string, manual string) func(View) []finding {
 }
 
 func (v View) reloading() []advice {
-	return []advice{v.skippingClients(runTarget("reloadConfig"), "")}
+	return []advice{v.skippingClients(runTarget(targetReloadConfig), "")}
 }
 
 func updatesPending(v View) (all []finding) {

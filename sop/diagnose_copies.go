@@ -45,14 +45,14 @@ func restoringFrom(v View, c copies.Copy, reason string) (remedy []advice) {
 			from += ":" + c.Path
 		}
 		if s := v.stateOf(c.Host); (c.Kind != copies.Running || s.look.Learner) && c.Kind != copies.SetAside && s.unit.Runs() {
-			stop := runTarget("stopMember", c.Host)
+			stop := runTarget(targetStopMember, c.Host)
 			if s.data == dataForeign {
 				stop = stop.waiving(reason, "own-data:"+c.Host)
 			}
 			remedy = append(remedy, despiteRecord(v, stop, reason))
 		}
 		file = rescueFile(v, "copy-"+c.Host)
-		remedy = append(remedy, runTarget("snapshot", file, "-from="+from))
+		remedy = append(remedy, runTarget(targetSnapshot, file).withValue(flagFrom, from))
 	}
 	remedy = append(remedy, v.restoring(file)...)
 	if v.Votes().HasQuorum() || slices.ContainsFunc(v.Looks, func(l Look) bool { return l.Leader != 0 }) {
@@ -183,7 +183,7 @@ func rolledBack(v View) []finding {
 	if best, ok := copies.Best(ownBackups(v)); ok {
 		f.choices = []choice{{fmt.Sprintf("%s (revision %d)", best, best.Revision), "what is only in the running cluster; its data is set aside", restoringFrom(v, best, reason)}}
 	}
-	f.choices = append(f.choices, choice{"the running cluster as it is", "the writes that it has lost", []advice{despiteRecord(v, runTarget("snapshot", rescueFile(v, "accepted")), reason)}})
+	f.choices = append(f.choices, choice{"the running cluster as it is", "the writes that it has lost", []advice{despiteRecord(v, runTarget(targetSnapshot, rescueFile(v, "accepted")), reason)}})
 	return []finding{f}
 }
 
@@ -218,7 +218,7 @@ func notOnDisk(v View) (all []finding) {
 		case v.usurped() || len(v.statesWhere(func(o memberState) bool { return o.listed && o.reachable && !o.alive && !o.dataLost() })) > 0:
 			f.manual += " Repair the other members first."
 		case v.Linear && planEffects{}.clusterRemains(v, s.host):
-			f.remedy = slices.Concat([]advice{runTarget("stopMember", s.host)}, v.clearing(s), []advice{v.adding(s.host)})
+			f.remedy = slices.Concat([]advice{runTarget(targetStopMember, s.host)}, v.clearing(s), []advice{v.adding(s.host)})
 		case v.Linear:
 			if serving, ok := servingCopy(v); ok {
 				own = serving
@@ -260,13 +260,13 @@ func withRenamedData(v View, f finding) finding {
 		}
 		from, to := path.Join(dir, renamed[len(renamed)-1]), path.Join(dir, "member")
 		if places = append(places, from+" on "+s.host); s.unit.Runs() {
-			moves = append(moves, runTarget("stopMember", s.host))
+			moves = append(moves, runTarget(targetStopMember, s.host))
 		}
 		moves = append(moves, runOnHost(s.host, shell.Join("mv", "--backup=numbered", "-T", from, to)))
 	}
 	if len(places) > 0 {
 		f.message += "; there is renamed data in " + strings.Join(places, ", ")
-		f.choices = []choice{{"the renamed data", "nothing, if those are the members' last directories and not older backups", append(moves, checkAgain("-sudo"))}, {"only the other copies", f.loses, f.remedy}}
+		f.choices = []choice{{"the renamed data", "nothing, if those are the members' last directories and not older backups", append(moves, checkAgain().with(flagSudo))}, {"only the other copies", f.loses, f.remedy}}
 		f.loses, f.remedy = "", nil
 	}
 	return f

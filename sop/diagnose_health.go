@@ -170,5 +170,5 @@ func startingStopped(v View) []advice {
 	if len(stopped) == 0 {
 		return nil
 	}
-	return []advice{runTarget("startMember", hostList(stopped))}
+	return []advice{runTarget(targetStartMember, hostList(stopped))}
 }

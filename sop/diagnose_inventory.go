@@ -22,7 +22,7 @@ func inventoryRules() []rule {
 func unknownClients(v View) (all []finding) {
 	for _, f := range v.Inventory.Warnings {
 		if f.Clients {
-			all = append(all, finding{message: f.String(), manual: "Follow the advice in parentheses.", remedy: []advice{runTarget("inventory:check")}})
+			all = append(all, finding{message: f.String(), manual: "Follow the advice in parentheses.", remedy: []advice{runTarget(targetInventoryCheck)}})
 		}
 	}
 	return all
@@ -35,7 +35,7 @@ func layoutDiffers(v View) []finding {
 	for _, h := range v.Wanted.Hosts {
 		if found := v.hostView(h.Name).found; found != nil && !found.Own() && !found.Opaque && len(found.Others) > 0 {
 			all = append(all, finding{host: h.Name, message: fmt.Sprintf("%s on %s has no member, but there is one in %s", found.Unit, h.Name, strings.Join(found.Others, " and in ")),
-				manual: "If that is this cluster's member, set etcd_systemd_unit to its unit in " + v.Inventory.Path + ".", remedy: []advice{runTarget("inventory:check")}})
+				manual: "If that is this cluster's member, set etcd_systemd_unit to its unit in " + v.Inventory.Path + ".", remedy: []advice{runTarget(targetInventoryCheck)}})
 		}
 	}
 	return all
@@ -44,7 +44,7 @@ func layoutDiffers(v View) []finding {
 func contradictionFindings(v View, aboutData bool) (all []finding) {
 	for _, c := range contradictions(v) {
 		if c.aboutData() == aboutData {
-			all = append(all, finding{host: c.host, message: c.String(), remedy: []advice{runTarget("inventory:check")},
+			all = append(all, finding{host: c.host, message: c.String(), remedy: []advice{runTarget(targetInventoryCheck)},
 				manual: "Correct or remove " + c.variable + " in the inventory or its group_vars and host_vars. Procedures follow the host, but a new member gets the inventory's value."})
 		}
 	}

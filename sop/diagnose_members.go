@@ -21,7 +21,7 @@ func memberRules() (all []rule) {
 			}
 			f := t.describe(v, s)
 			if fault.repairable(v, s) {
-				f.remedy = []advice{runTarget("repairMember", s.host)}
+				f.remedy = []advice{runTarget(targetRepairMember, s.host)}
 			}
 			return f
 		}
@@ -73,7 +73,7 @@ func memberFaultTexts() map[memberFaultID]memberFaultText {
 	}
 }
 
-func starting(s memberState) []advice { return []advice{runTarget("startMember", s.host)} }
+func starting(s memberState) []advice { return []advice{runTarget(targetStartMember, s.host)} }
 
 // urlFinding reports the first wrong URL setting of one side.
 func urlFinding(v View, s memberState, peer bool) *finding {
@@ -151,7 +151,7 @@ func crashLoop(v View, s memberState) *finding {
 	f := &finding{message: s.exits(), manual: fmt.Sprintf("Remove the cause; journalctl -u %s on %s has the whole log.", v.unit(s.host), s.host), remedy: starting(s)}
 	switch {
 	case s.data == dataUnknown && s.crash.line == "":
-		f.manual, f.remedy = "Only root can read its log and its data directory.", []advice{checkAgain("-sudo")}
+		f.manual, f.remedy = "Only root can read its log and its data directory.", []advice{checkAgain().with(flagSudo)}
 	case v.Linear && v.crashesUnexplained(s):
 		f.manual = fmt.Sprintf("If you can remove the cause, do that and run startMember %s; journalctl -u %s there has the whole log. Otherwise the commands rebuild the member.", s.host, v.unit(s.host))
 		f.remedy = v.rebuilding()
@@ -166,7 +166,7 @@ func memberStopped(v View, s memberState) *finding {
 	}
 	f := &finding{message: fmt.Sprintf("the member on %s is down: %s is %s", s.host, v.unit(s.host), state), remedy: starting(s)}
 	if s.data == dataUnknown && unpublished(s.member) {
-		f.manual, f.remedy = "Do not start it yet. It has never served in this cluster, so its data may be of an earlier one, which only root can check.", []advice{checkAgain("-sudo")}
+		f.manual, f.remedy = "Do not start it yet. It has never served in this cluster, so its data may be of an earlier one, which only root can check.", []advice{checkAgain().with(flagSudo)}
 	}
 	if s.unit.Load == "not-found" {
 		f.manual = "Install the unit again, or correct etcd_unit in the inventory."
@@ -176,7 +176,7 @@ func memberStopped(v View, s memberState) *finding {
 
 func clientURLUnreachable(v View, s memberState) *finding {
 	return &finding{message: fmt.Sprintf("%s answers locally, but cannot be reached from the admin host: %s", v.ClientURL(s.host), short(s.look.Problem)),
-		manual: fmt.Sprintf("Open port %d of %s to the admin host and to clients, or reach it through SSH with -tunnel.", v.Spec(s.host).ClientPort, s.host), remedy: []advice{checkAgain("-tunnel")}}
+		manual: fmt.Sprintf("Open port %d of %s to the admin host and to clients, or reach it through SSH with -tunnel.", v.Spec(s.host).ClientPort, s.host), remedy: []advice{checkAgain().with(flagTunnel)}}
 }
 
 func unresponsive(v View, s memberState) *finding {

@@ -44,8 +44,8 @@ func (v View) besideOthers(a advice, subject string, alsoMissing ...string) advi
 }
 
 // removing removes one member.
-func (v View) removing(m Member, flags ...string) advice {
-	a := runTarget(append(strings.Fields(v.removeCommand(m)), flags...)...)
+func (v View) removing(m Member) advice {
+	a := runTarget(targetRemoveMember, v.removalOperand(m))
 	if !v.inInventory(m) && m.pends() {
 		return a
 	}
@@ -53,7 +53,7 @@ func (v View) removing(m Member, flags ...string) advice {
 }
 
 func (v View) adding(name string, alsoMissing ...string) advice {
-	return v.besideOthers(v.skippingClients(runTarget("addMember", name), name), name, alsoMissing...)
+	return v.besideOthers(v.skippingClients(runTarget(targetAddMember, name), name), name, alsoMissing...)
 }
 
 // mustRebuild reports whether a member has to be removed and added again.
@@ -72,12 +72,12 @@ func (v View) servesOthers(s memberState) bool {
 // clearing stops what runs on a host, removes its member if it has one, and sets its data
 // aside. The host stays in the inventory with its variables.
 func (v View) clearing(s memberState, alsoMissing ...string) (remedy []advice) {
-	remove := v.besideOthers(v.skippingClients(runTarget("removeMember", s.host, "-inventory=none"), s.host), s.host, alsoMissing...)
+	remove := v.besideOthers(v.skippingClients(runTarget(targetRemoveMember, s.host).withValue(flagInventory, "none"), s.host), s.host, alsoMissing...)
 	if s.data == dataForeign {
 		remove = remove.waiving("status", "own-data:"+s.host)
 	}
 	if s.data == dataForeign && s.look.Answers() {
-		remedy = append(remedy, runTarget("stopMember", s.host).waiving("status", "own-data:"+s.host))
+		remedy = append(remedy, runTarget(targetStopMember, s.host).waiving("status", "own-data:"+s.host))
 	}
 	if s.wrongPeerURL(v) {
 		remedy = append(remedy, v.removing(s.member))
@@ -108,7 +108,7 @@ func (v View) rebuilding() (remedy []advice) {
 // stopsFirst moves stopMember to the front: a foreign member that answers blocks every removal.
 func stopsFirst(remedy []advice) []advice {
 	slices.SortStableFunc(remedy, func(a, b advice) int {
-		return slices.Index([]bool{true, false}, a.calls("stopMember")) - slices.Index([]bool{true, false}, b.calls("stopMember"))
+		return slices.Index([]bool{true, false}, a.calls(targetStopMember)) - slices.Index([]bool{true, false}, b.calls(targetStopMember))
 	})
 	return remedy
 }
@@ -261,14 +261,14 @@ func hostsNotMembers(v View) (all []finding) {
 	for _, s := range slices.Backward(outside) {
 		switch {
 		case !s.reachable, v.Admin.departing[s.host] != "":
-			clear = append(clear, v.besideOthers(v.skippingClients(runTarget("removeMember", s.host), s.host), s.host))
+			clear = append(clear, v.besideOthers(v.skippingClients(runTarget(targetRemoveMember, s.host), s.host), s.host))
 			continue
 		case v.servesOthers(s):
 			continue
 		case s.data == dataRemoved || s.data == dataForeign || s.unit.Runs():
 			clear = append(clear, v.clearing(s)...)
 		}
-		add = append([]advice{runTarget("addMember", s.host)}, add...)
+		add = append([]advice{runTarget(targetAddMember, s.host)}, add...)
 		if add[0] = v.skippingClients(add[0], s.host); len(later) > 0 || slices.ContainsFunc(outside, v.servesOthers) || len(v.strays()) > 0 {
 			add[0] = add[0].waiving("status", "inventory-agrees")
 		}

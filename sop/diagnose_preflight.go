@@ -14,50 +14,46 @@ import (
 // procedure returns the procedure that a call would run now. It reports false for calls
 // whose refusals a View of status cannot predict.
 func (a advice) procedure(v View) (Procedure, bool) {
-	var arg string
-	if len(a.args) > 1 && !strings.HasPrefix(a.args[1], "-") {
-		arg = a.args[1]
-	}
-	has := func(flag string) bool { _, given := a.flag(flag); return given }
+	arg := a.operand()
 	list, stamp := strings.Split(arg, ","), Stamp(v.Taken)
 	var clean *bool
-	if has("clean") {
+	if a.has(flagClean) {
 		clean = new(true)
 	}
-	switch {
-	case a.calls("addMember"):
+	switch a.target {
+	case targetAddMember:
 		return AddMember{Host: arg}, true
-	case a.calls("removeMember"):
+	case targetRemoveMember:
 		return v.removal(arg, stamp), true
-	case a.calls("migrate"):
+	case targetMigrate:
 		return Migrate{Hosts: list, Stamp: stamp, Patient: true}, true
-	case a.calls("startMember"):
+	case targetStartMember:
 		return StartMember{Hosts: list}, true
-	case a.calls("stopMember"):
+	case targetStopMember:
 		return StopMember{Hosts: list}, true
-	case a.calls("repairMember"):
+	case targetRepairMember:
 		return RepairMember{Hosts: list, Since: v.Taken}, true
-	case a.calls("restart"):
+	case targetRestart:
 		return Restart{Since: v.Taken}, true
-	case a.calls("reloadConfig"):
-		only, _ := a.flag("only")
-		return ReloadConfig{Only: strings.FieldsFunc(only, func(r rune) bool { return r == ',' }), Settings: has("settings"), Restart: has("restart"), VIPs: has("vips"), Since: v.Taken}, true
-	case a.calls("upgrade"):
-		return Upgrade{Version: arg, Down: has("downgrade")}, true
-	case a.calls("compact"):
+	case targetReloadConfig:
+		only, _ := a.flag(flagOnly)
+		return ReloadConfig{Only: strings.FieldsFunc(only, func(r rune) bool { return r == ',' }), Settings: a.has(flagSettings), Restart: a.has(flagRestart), VIPs: a.has(flagVIPs), Since: v.Taken}, true
+	case targetUpgrade:
+		return Upgrade{Version: arg, Down: a.has(flagDowngrade)}, true
+	case targetCompact:
 		return Compact{Revision: v.Revision()}, true
-	case a.calls("defrag"):
+	case targetDefrag:
 		return Defragment{}, true
-	case a.calls("alarm:disarm"):
+	case targetAlarmDisarm:
 		return DisarmAlarm{}, true
-	case a.calls("rotateCerts") && has("ca"):
-		phase, _ := a.flag("ca")
-		return RotateAuthority{Stride: Stride(phase), Stamp: stamp}, true
-	case a.calls("rotateCerts"):
+	case targetRotateCerts:
+		if phase, given := a.flag(flagCA); given {
+			return RotateAuthority{Stride: Stride(phase), Stamp: stamp}, true
+		}
 		return RotateCerts{Since: v.Taken}, true
-	case a.calls("destroyCluster"):
+	case targetDestroyCluster:
 		return DestroyCluster{Clean: clean, Stamp: stamp}, true
-	case a.calls("purgeCluster"):
+	case targetPurgeCluster:
 		return PurgeCluster{}, true
 	}
 	return nil, false
@@ -71,25 +67,25 @@ func (v View) wouldRefuse(a advice) *Refusal {
 	p, ok := a.procedure(v)
 	if !ok {
 		p, needs := a.recovery(v)
-		if r := v.firstRefusal(needs, a.waived()); r != nil || p == nil {
+		if r := v.firstRefusal(needs, a.waived); r != nil || p == nil {
 			return r
 		}
-		v.waived = a.waived()
+		v.waived = a.waived
 		return v.refusalFor(p, v.waived)
 	}
-	if a.calls("startMember", "repairMember", "addMember") {
-		needs := []Safeguard{linked(strings.Split(a.args[1], ",")...)}
-		if m, _ := v.At(a.args[1]); m.Learner && a.calls("addMember") { // for its promotion
+	if a.calls(targetStartMember, targetRepairMember, targetAddMember) {
+		needs := []Safeguard{linked(strings.Split(a.operand(), ",")...)}
+		if m, _ := v.At(a.operand()); m.Learner && a.calls(targetAddMember) { // for its promotion
 			needs = append(needs, everyVoterAnswers())
 		}
-		if r := v.firstRefusal(needs, a.waived()); r != nil {
+		if r := v.firstRefusal(needs, a.waived); r != nil {
 			return r
 		}
 	}
-	if _, looksFurther := ProcedureAs[VersionTargeter](p); looksFurther || a.calls("rotateCerts") && len(a.args) > 1 && !caExpired(v) {
-		return v.firstRefusal([]Safeguard{mayAdminister(), quorate(), everyVoterAnswers()}, a.waived())
+	if _, looksFurther := ProcedureAs[VersionTargeter](p); looksFurther || a.calls(targetRotateCerts) && a.hasArguments() && !caExpired(v) {
+		return v.firstRefusal([]Safeguard{mayAdminister(), quorate(), everyVoterAnswers()}, a.waived)
 	}
-	return v.refusalFor(p, a.waived())
+	return v.refusalFor(p, a.waived)
 }
 
 // refusalFor returns the refusal that a procedure would meet before its first change, or nil.
@@ -156,7 +152,7 @@ func (v View) withholdRefused(all []diagnosed) []diagnosed {
 	_, mayRun := runningUnseen(v)
 	for i := range all {
 		d := &all[i]
-		at := slices.IndexFunc(d.remedy, func(a advice) bool { return len(a.args) > 0 && !a.calls("status") })
+		at := slices.IndexFunc(d.remedy, func(a advice) bool { return a.isCall() && !a.calls(targetStatus) })
 		if len(d.choices) > 0 && first != "" && first != d.rule.id {
 			d.choices, d.manual = nil, "Repair "+first+" first; status then says whether you have to choose between the copies."
 		}
@@ -172,17 +168,17 @@ func (v View) withholdRefused(all []diagnosed) []diagnosed {
 		}
 		var calls []string
 		for _, a := range d.remedy {
-			if len(a.args) > 0 {
-				calls = append(calls, strings.Join(slices.DeleteFunc(slices.Clone(a.args), func(w string) bool { return strings.HasPrefix(w, "-") }), " "))
+			if a.isCall() {
+				calls = append(calls, a.title())
 			}
 		}
 		named := strings.Join(calls, ", then ")
-		if d.rule.id == "member-not-in-inventory" && d.remedy[at].calls("addMember") {
+		if d.rule.id == "member-not-in-inventory" && d.remedy[at].calls(targetAddMember) {
 			first = cmp.Or(first, starting)
 		}
 		// A restore keeps one copy, which would make the choice that a later diagnosis leaves open.
 		choice := slices.IndexFunc(all[i+1:], func(later diagnosed) bool { return len(later.choices) > 0 })
-		if first == "" && choice >= 0 && slices.ContainsFunc(d.remedy, func(a advice) bool { return a.calls("restore") }) {
+		if first == "" && choice >= 0 && slices.ContainsFunc(d.remedy, func(a advice) bool { return a.calls(targetRestore) }) {
 			first = all[i+1+choice].rule.id
 		}
 		var r *Refusal
@@ -199,11 +195,13 @@ func (v View) withholdRefused(all []diagnosed) []diagnosed {
 			d.withhold("The commands above repair this too.")
 		case r != nil:
 			d.withhold("The remedy is " + named + ", but " + obstacleText(r))
-		case d.severity != SeverityInfo && (!v.Linear || slices.ContainsFunc(d.remedy, func(a advice) bool { return a.calls("addMember", "removeMember", "restore", "createCluster") })):
+		case d.severity != SeverityInfo && (!v.Linear || slices.ContainsFunc(d.remedy, func(a advice) bool {
+			return a.calls(targetAddMember, targetRemoveMember, targetRestore, targetCreateCluster)
+		})):
 			first = d.rule.id
 		default:
 			offered = append(offered, fmt.Sprint(d.remedy), fmt.Sprint(d.remedy[:1]))
-			if d.remedy[at].calls("startMember", "repairMember") {
+			if d.remedy[at].calls(targetStartMember, targetRepairMember) {
 				starting = d.rule.id
 			}
 		}
@@ -219,7 +217,7 @@ func obstacleText(r *Refusal) string {
 // by then. Otherwise it returns that refusal.
 func (f *finding) shorten(v View) *Refusal {
 	at, r := laterRefusal(v, f.remedy)
-	if r == nil || !f.remedy[at-1].calls("removeMember", "addMember") {
+	if r == nil || !f.remedy[at-1].calls(targetRemoveMember, targetAddMember) {
 		return r
 	}
 	f.manual, f.remedy = strings.TrimSpace(f.manual+" Afterwards, status says how to go on."), f.remedy[:at]

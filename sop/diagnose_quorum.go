@@ -42,16 +42,16 @@ func outageFinding(v View, o outage) finding {
 	case outageSplitBrain:
 		return splitFinding(v)
 	case outageCreateUnfinished:
-		return finding{message: "createCluster was not finished", remedy: []advice{runTarget("createCluster")}}
+		return finding{message: "createCluster was not finished", remedy: []advice{runTarget(targetCreateCluster)}}
 	case outageNeverCreated:
-		return finding{message: "no host of the inventory runs etcd or has its data", remedy: []advice{runTarget("createCluster")}}
+		return finding{message: "no host of the inventory runs etcd or has its data", remedy: []advice{runTarget(targetCreateCluster)}}
 	case outageVotersSlow:
 		return finding{message: "no quorum was confirmed in time: a majority of the voters can be reached, but some are too slow",
 			manual: "Repair member-slow. Do not restore a snapshot: the cluster may still accept writes, and recovers by itself.", remedy: startingStopped(v)}
 	case outageMembersUnreachable:
 		f := finding{message: "no member answers the admin host" + because(v.silence()), manual: "Check the network and the firewall between the admin host and the members, and SSH."}
 		if o.silent > 0 {
-			f.manual, f.remedy = "Open the client port to the admin host, or reach it through SSH with -tunnel.", []advice{checkAgain("-tunnel")}
+			f.manual, f.remedy = "Open the client port to the admin host, or reach it through SSH with -tunnel.", []advice{checkAgain().with(flagTunnel)}
 		}
 		return f
 	case outageVotersNotInInventory:
@@ -79,7 +79,7 @@ func outageFinding(v View, o outage) finding {
 
 // askRoot is a finding whose remedy depends on data that is hidden.
 func askRoot(message string) finding {
-	return finding{message: message, manual: "The remedy depends on the members' data, which only root can read.", remedy: []advice{checkAgain("-sudo")}}
+	return finding{message: message, manual: "The remedy depends on the members' data, which only root can read.", remedy: []advice{checkAgain().with(flagSudo)}}
 }
 
 // votersAnswering says how many voters answer.
@@ -108,15 +108,15 @@ func (v View) revive(down []memberState) finding {
 	switch {
 	case len(cutOff) > 0 && len(usable) < Quorum(v.size()):
 		f.message, f.manual = f.message+"; "+hostList(cutOff)+" cannot connect to the other hosts", reconnect
-	case len(v.ended()) == len(v.Wanted.Hosts) && v.wouldRefuse(runTarget("rotateCerts")) == nil && len(start) == 0:
-		f.message, f.remedy = f.message+": their certificates have expired", []advice{runTarget("rotateCerts")}
+	case len(v.ended()) == len(v.Wanted.Hosts) && v.wouldRefuse(runTarget(targetRotateCerts)) == nil && len(start) == 0:
+		f.message, f.remedy = f.message+": their certificates have expired", []advice{runTarget(targetRotateCerts)}
 	case len(repair) > 0:
 		both := v.statesWhere(func(s memberState) bool {
 			return slices.ContainsFunc(slices.Concat(start, repair), func(o memberState) bool { return o.host == s.host })
 		})
-		f.remedy = []advice{runTarget("repairMember", hostList(both))}
+		f.remedy = []advice{runTarget(targetRepairMember, hostList(both))}
 	case len(start) > 0:
-		f.remedy = []advice{runTarget("startMember", hostList(start))}
+		f.remedy = []advice{runTarget(targetStartMember, hostList(start))}
 	case len(cutOff) == 0 && slices.ContainsFunc(down, func(s memberState) bool { return s.reachable && dataHidden(v, s.host) }):
 		return askRoot(f.message)
 	default:
@@ -178,7 +178,7 @@ func (v View) rebuildCluster() finding {
 			waivers = append(waivers, "data-quorum")
 		}
 		// A member that runs does not apply the end of its log, which may have been acknowledged.
-		f.remedy = slices.Concat(v.stopping(), []advice{runTarget("snapshot", file, "-survivors").waiving(majorityLost, waivers...)}, v.restoring(file))
+		f.remedy = slices.Concat(v.stopping(), []advice{runTarget(targetSnapshot, file).with(flagSurvivors).waiving(majorityLost, waivers...)}, v.restoring(file))
 	case best.Kind == copies.Snapshot:
 		f.loses = fmt.Sprintf("every write after revision %d, which was saved at %s", saved.Revision, saved.Taken.UTC().Format(time.RFC3339))
 		if left := slices.DeleteFunc(candidates, func(c copies.Copy) bool { return !c.Usable() }); len(left) > 0 {
@@ -189,7 +189,7 @@ func (v View) rebuildCluster() finding {
 	default:
 		f.manual += " No snapshot is known here. If you have a backup, run restore with that file instead. If the cluster was moved, correct the inventory."
 		f.loses = "all data: the new cluster is empty"
-		create := runTarget("createCluster", "-clean=true")
+		create := runTarget(targetCreateCluster).withValue(flagClean, "true")
 		// A cluster that was moved away leaves no enabled unit behind.
 		if v.Admin.ClusterID != 0 && !slices.ContainsFunc(v.reachableNames(), v.hasEtcd) && len(v.statesWhere(func(s memberState) bool { return s.unit.Enabled == "enabled" })) > 0 {
 			create = create.waiving(majorityLost, "moved-away")
@@ -229,7 +229,7 @@ func (v View) stopping() (remedy []advice) {
 			}
 		}
 		if len(running) > 0 {
-			remedy = append(remedy, despiteRecord(v, runTarget("stopMember", hostList(running)).waiving(majorityLost, perHost("own-data", foreign)...), majorityLost))
+			remedy = append(remedy, despiteRecord(v, runTarget(targetStopMember, hostList(running)).waiving(majorityLost, perHost("own-data", foreign)...), majorityLost))
 		}
 	}
 	// Those without data stop first: they could found a cluster once the others are silent.
@@ -239,7 +239,7 @@ func (v View) stopping() (remedy []advice) {
 		first = nil
 	}
 	for _, h := range volatile {
-		remedy = append(remedy, runTarget("snapshot", rescueFile(v, "copy-"+h), "-from="+h), despiteRecord(v, runTarget("stopMember", h), majorityLost))
+		remedy = append(remedy, runTarget(targetSnapshot, rescueFile(v, "copy-"+h)).withValue(flagFrom, h), despiteRecord(v, runTarget(targetStopMember, h), majorityLost))
 	}
 	stop(append(first, v.statesWhere(func(s memberState) bool { return s.unit.Runs() && !s.dataLost() && !slices.Contains(volatile, s.host) })...))
 	return remedy
@@ -252,7 +252,7 @@ func (v View) goneHosts() []memberState {
 
 func (v View) forgetting() []advice {
 	if gone := v.goneHosts(); len(gone) > 0 {
-		return []advice{runTarget("forgetHost", hostList(gone))}
+		return []advice{runTarget(targetForgetHost, hostList(gone))}
 	}
 	return nil
 }
@@ -280,7 +280,7 @@ func (v View) restoring(file string) []advice {
 			unfenced = append(unfenced, hostPart(u))
 		}
 	}
-	restore := runTarget("restore", file)
+	restore := runTarget(targetRestore, file)
 	if v.Linear && (!v.usurped() || len(v.reachableNames()) >= Quorum(len(v.Wanted.Hosts))) { // the hosts that are left can form the new cluster
 		return []advice{restore.waiving(majorityLost, append(perHost("unreachable", unfenced), perHost("unfenced", strays)...)...)}
 	}

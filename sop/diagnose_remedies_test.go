@@ -249,7 +249,7 @@ func (c *remedyCase) execute(a advice) {
 	}
 	require.True(c.t, known, "%v", a)
 	op := c.newRun()
-	op.Runner.Waive = a.waived()
+	op.Runner.Waive = a.waived
 	c.mustAs(op, p)
 }
 

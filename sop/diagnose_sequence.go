@@ -10,22 +10,22 @@ import (
 // safeguards that they satisfy in other ways are skipped.
 
 // satisfiedBy lists those safeguards by target.
-var satisfiedBy = map[string][]string{
-	"stopMember":   {"stopped", "blank-host", "ports-free", "last-copy", "living-quorum", "silent-members", "remembered-cluster"},
-	"removeMember": {"stopped", "blank-host", "last-copy", "member-data", "known-host", "inventory-agrees"},
-	"addMember":    {"inventory-agrees"},
-	"forgetHost":   {"reachable", "unreachable", "references-reachable", "votes", "inventory-agrees"},
-	"snapshot":     {"last-copy"},
-	"compact":      {"alarm-cause", "disk"},
-	"defrag":       {"alarm-cause"},
-	"reloadConfig": {"alarm-cause"},
-	"rotateCerts":  {"ca", "certificates"},
+var satisfiedBy = map[targetName][]string{
+	targetStopMember:   {"stopped", "blank-host", "ports-free", "last-copy", "living-quorum", "silent-members", "remembered-cluster"},
+	targetRemoveMember: {"stopped", "blank-host", "last-copy", "member-data", "known-host", "inventory-agrees"},
+	targetAddMember:    {"inventory-agrees"},
+	targetForgetHost:   {"reachable", "unreachable", "references-reachable", "votes", "inventory-agrees"},
+	targetSnapshot:     {"last-copy"},
+	targetCompact:      {"alarm-cause", "disk"},
+	targetDefrag:       {"alarm-cause"},
+	targetReloadConfig: {"alarm-cause"},
+	targetRotateCerts:  {"ca", "certificates"},
 }
 
 // laterRefusal returns the first later call of a remedy that would be refused, and its index.
 func laterRefusal(v View, remedy []advice) (int, *Refusal) {
 	for i := 1; i < len(remedy); i++ {
-		if v = expectedAfter(v, remedy[i-1]); len(remedy[i].args) > 0 {
+		if v = expectedAfter(v, remedy[i-1]); remedy[i].isCall() {
 			if r := v.wouldRefuse(remedy[i]); r != nil {
 				return i, r
 			}
@@ -40,24 +40,23 @@ func (a advice) recovery(v View) (Procedure, []Safeguard) {
 	building := []Safeguard{inventorySound(), notKubeadm(), clocksAgree(), noSecondCluster(), allStoppable(), linked(v.reachableNames()...)}
 	const token = "not-chosen-yet"
 	switch {
-	case a.calls("forgetHost"):
+	case a.calls(targetForgetHost):
 		return nil, []Safeguard{inventorySound(), mayAdminister(), noSecondCluster()}
-	case a.calls("snapshot"):
-		p := Snapshot{File: a.args[1], Since: v.Taken}
-		p.From, _ = a.flag("from")
-		_, survivors := a.flag("survivors")
-		if name, file := p.source(); survivors || name != "" && file == "" && (!answerOn(v, name).Answers() || answerOn(v, name).Learner) {
+	case a.calls(targetSnapshot):
+		p := Snapshot{File: a.operand(), Since: v.Taken}
+		p.From, _ = a.flag(flagFrom)
+		if name, file := p.source(); a.has(flagSurvivors) || name != "" && file == "" && (!answerOn(v, name).Answers() || answerOn(v, name).Learner) {
 			return nil, []Safeguard{notKubeadm()} // the plan depends on WALs that status has not read
 		}
 		return p, nil
-	case a.calls("restore") && (v.Admin.Restoring == nil || v.Admin.Restoring.Done):
-		return Restore{File: a.args[1], Snapshot: expectedSnapshot(v, a.args[1]), Since: v.Taken, Token: token, Stamp: Stamp(v.Taken)}, building
-	case a.calls("restore"):
+	case a.calls(targetRestore) && (v.Admin.Restoring == nil || v.Admin.Restoring.Done):
+		return Restore{File: a.operand(), Snapshot: expectedSnapshot(v, a.operand()), Since: v.Taken, Token: token, Stamp: Stamp(v.Taken)}, building
+	case a.calls(targetRestore):
 		return nil, building
-	case a.calls("createCluster"):
+	case a.calls(targetCreateCluster):
 		building = append(building, notMovedAway(false))
-		if _, clean := a.flag("clean"); clean { // otherwise it may resume a run
-			return CreateCluster{Clean: new(true), Waive: a.waived(), Token: token, Stamp: Stamp(v.Taken)}, building
+		if a.has(flagClean) { // otherwise it may resume a run
+			return CreateCluster{Clean: new(true), Waive: a.waived, Token: token, Stamp: Stamp(v.Taken)}, building
 		}
 		return nil, building
 	}
@@ -83,30 +82,28 @@ func expectedSnapshot(v View, file string) Saved {
 
 // removedBy returns the member that a call of removeMember names.
 func removedBy(v View, a advice) (Member, bool) {
-	if called := v.membersCalled(a.args[1]); len(called) == 1 {
+	if called := v.membersCalled(a.operand()); len(called) == 1 {
 		return called[0], true
 	}
-	return v.leaving(a.args[1])
+	return v.leaving(a.operand())
 }
 
 // expectedAfter returns the members and answers that are left after a call.
 func expectedAfter(v View, a advice) View {
-	if len(a.args) > 0 {
-		v.assumed = slices.Concat(v.assumed, satisfiedBy[a.args[0]])
-	}
+	v.assumed = slices.Concat(v.assumed, satisfiedBy[a.target])
 	var gone []memberState
 	switch {
-	case a.calls("removeMember"):
+	case a.calls(targetRemoveMember):
 		m, _ := removedBy(v, a)
-		gone = append(gone, memberState{host: a.args[1], member: m})
-	case a.calls("stopMember"):
-		for h := range strings.SplitSeq(a.args[1], ",") {
+		gone = append(gone, memberState{host: a.operand(), member: m})
+	case a.calls(targetStopMember):
+		for h := range strings.SplitSeq(a.operand(), ",") {
 			gone = append(gone, memberState{host: h})
 		}
 	default:
 		return v
 	}
-	return leaderAwayFrom(v, a.args[1]).without(gone)
+	return leaderAwayFrom(v, a.operand()).without(gone)
 }
 
 // leaderAwayFrom returns v as it is when the member on a host has transferred its leadership.

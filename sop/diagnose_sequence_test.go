@@ -21,7 +21,7 @@ func TestRemedyIsWithheldIfAHostWouldRefuseALaterCommand(t *testing.T) {
 				v := g.examine()
 				at, r := laterRefusal(v, v.rebuilding())
 				require.NotNil(g.t, r)
-				require.Equal(g.t, []string{"addMember", safeguard}, []string{v.rebuilding()[at].args[0], r.Safeguard})
+				require.Equal(g.t, []string{"addMember", safeguard}, []string{string(v.rebuilding()[at].target), r.Safeguard})
 				require.Len(g.t, due(v)[0].remedy, 1, "only the removal")
 
 				g.wipeData(hosts[1])

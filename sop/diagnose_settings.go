@@ -48,9 +48,9 @@ func dangerousSettings(v View) []finding {
 			f := finding{host: m.host, message: danger(m.host, key, m.Config), manual: fmt.Sprintf("Remove %s from %s on %s.", key, m.Sources[key], m.host)}
 			switch {
 			case key != "force-new-cluster":
-				f.severity, f.remedy = SeverityWarning, []advice{runTarget("restart")}
+				f.severity, f.remedy = SeverityWarning, []advice{runTarget(targetRestart)}
 			case v.Linear && settingsEditable(m.host).Holds(v) == nil:
-				f.manual, f.remedy = "", []advice{runTarget("reloadConfig", "-settings", "-only="+m.host)}
+				f.manual, f.remedy = "", []advice{runTarget(targetReloadConfig).with(flagSettings).withValue(flagOnly, m.host)}
 			}
 			all = append(all, f)
 		}
@@ -94,7 +94,7 @@ func settingsDrift(v View) []finding {
 			names = append(names, c.key.Name)
 		}
 	}
-	f := finding{remedy: []advice{runTarget("reloadConfig", "-settings", "-restart")}}
+	f := finding{remedy: []advice{runTarget(targetReloadConfig).with(flagSettings).with(flagRestart)}}
 	var texts []string
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		k := settings.Lookup(name)
@@ -134,7 +134,7 @@ func differingSettings(v View) []finding {
 	}
 	return []finding{{message: "members differ from each other: " + strings.Join(texts, "; "),
 		manual: "Put the right values into " + extraConfig + " in the inventory. Copy a file that differs from the member that has the right one.",
-		remedy: []advice{runTarget("reloadConfig", "-settings", "-restart")}}}
+		remedy: []advice{runTarget(targetReloadConfig).with(flagSettings).with(flagRestart)}}}
 }
 
 // pendingRestarts compares the settings of each running member with those of its next start.
@@ -153,5 +153,5 @@ func pendingRestarts(v View) []finding {
 	if len(hosts) == 0 {
 		return nil
 	}
-	return []finding{{message: "settings were changed after etcd started on " + strings.Join(hosts, ", "), remedy: []advice{runTarget("restart")}}}
+	return []finding{{message: "settings were changed after etcd started on " + strings.Join(hosts, ", "), remedy: []advice{runTarget(targetRestart)}}}
 }

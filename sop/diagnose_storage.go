@@ -51,7 +51,7 @@ func corruptData(v View) (all []finding) {
 		r, stays := errors.AsType[*Refusal](v.cause(a))
 		switch m, listed := v.ByID(a.Member); {
 		case !stays:
-			f.message, f.remedy = f.message+", and its cause is gone", []advice{runTarget("alarm:disarm")}
+			f.message, f.remedy = f.message+", and its cause is gone", []advice{runTarget(targetAlarmDisarm)}
 		case listed && v.Alive(m):
 			found, hint := v.suspicion(f.host)
 			f.message, f.manual = f.message+"; "+found, hint
@@ -73,14 +73,14 @@ func (v View) shrinking(keep int64, share float64) (remedy []advice, loses strin
 		quota := v.quotaOfMember(l)
 		compacted, fits = max(compacted, l.Compacted), fits && (quota == 0 || float64(l.DBUsed) <= share*float64(quota))
 	}
-	defrag := runTarget("defrag", "-least=0")
+	defrag := runTarget(targetDefrag).withValue(flagLeast, "0")
 	switch {
 	case fits:
 		return []advice{defrag}, ""
 	case v.Revision()-keep <= compacted+1:
 		return nil, ""
 	}
-	compact := runTarget("compact", fmt.Sprintf("-keep=%d", keep))
+	compact := runTarget(targetCompact).withValue(flagKeep, fmt.Sprint(keep))
 	loses = fmt.Sprintf("the key history before revision %d; current values are kept", v.Revision()-keep)
 	if v.wouldRefuse(defrag) != nil {
 		return []advice{compact}, loses
@@ -94,7 +94,7 @@ func noSpace(v View) []finding {
 		return nil
 	}
 	f := finding{host: v.hostOfID(alarms[0].Member), message: "alarm NOSPACE is raised (database space exceeded)"}
-	disarm := runTarget("alarm:disarm")
+	disarm := runTarget(targetAlarmDisarm)
 	r, full := errors.AsType[*Refusal](v.full())
 	if !full {
 		f.message, f.remedy = f.message+", and its cause is gone", []advice{disarm}
@@ -102,7 +102,7 @@ func noSpace(v View) []finding {
 	}
 	f.host, f.message = r.Host, fmt.Sprintf("%s: on %s %s", f.message, r.Host, r.Found)
 	if v.quotaOfMember(v.LookAt(r.Host)) == 0 {
-		f.manual, f.remedy = "Only root can read its quota.", []advice{checkAgain("-sudo")}
+		f.manual, f.remedy = "Only root can read its quota.", []advice{checkAgain().with(flagSudo)}
 		return []finding{f}
 	}
 	if inventoryQuotaFits(v) && v.wouldRefuse(rollingOutQuota()) == nil {
@@ -115,7 +115,7 @@ func noSpace(v View) []finding {
 		f.remedy = []advice{rollingOutQuota(), disarm} // status says why it would be refused
 	case n == 0:
 		f.manual = liveKeysTooLarge(v, v.LookAt(r.Host))
-	case f.remedy[n-1].calls("defrag"):
+	case f.remedy[n-1].calls(targetDefrag):
 		f.remedy = append(f.remedy, disarm)
 	}
 	return []finding{f}

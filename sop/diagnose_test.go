@@ -37,14 +37,14 @@ func (g *ground) followAdvice() (typed []string) {
 				p, known := a.procedure(g.examine())
 				require.True(g.t, known, "%v", a)
 				op := g.operator()
-				op.Runner.Waive = a.waived()
+				op.Runner.Waive = a.waived
 				if edit, given := a.flag("inventory"); given {
 					op.Site.Edit = edit
 				} else {
 					op.Site.Edit = "edit"
 				}
 				_, err := op.do(p)
-				require.NoError(g.t, err, "%v\n%s", a.args, op.story())
+				require.NoError(g.t, err, "%v\n%s", a.words(), op.story())
 				typed = append(typed, p.String())
 			}
 		}

@@ -38,10 +38,10 @@ func certificatesExpiring(v View) (all []finding) {
 			continue
 		}
 		left := min(certificatesLast, v.halfLife())
-		ends, f := pki.NotAfter(cert), finding{host: s.host, remedy: []advice{runTarget("rotateCerts")}}
+		ends, f := pki.NotAfter(cert), finding{host: s.host, remedy: []advice{runTarget(targetRotateCerts)}}
 		what := "the certificate on " + s.host
 		if caEnds := pki.NotAfter(v.Admin.Signer); len(v.Admin.Signer) > 0 && caEnds.Sub(v.Taken) < left {
-			ends, what, f.remedy = caEnds, "the CA of "+s.host, []advice{runTarget("rotateCerts", "-ca=trust")}
+			ends, what, f.remedy = caEnds, "the CA of "+s.host, []advice{runTarget(targetRotateCerts).withValue(flagCA, "trust")}
 		}
 		if f.message = what + " expires on " + ends.UTC().Format("2006-01-02 15:04 MST"); ends.Sub(v.Taken) < left {
 			all = append(all, f)
@@ -67,11 +67,11 @@ func versionsMixed(v View) []finding {
 		y, _ := version.Parse(b)
 		return slices.Compare([]int{x.Major, x.Minor, x.Patch}, []int{y.Major, y.Minor, y.Patch})
 	})
-	f := finding{message: "the members run etcd " + strings.Join(running, " and "), remedy: []advice{runTarget("upgrade", running[len(running)-1])}}
+	f := finding{message: "the members run etcd " + strings.Join(running, " and "), remedy: []advice{runTarget(targetUpgrade, running[len(running)-1])}}
 	if i := slices.IndexFunc(v.Looks, func(l Look) bool { return l.Downgrading }); i >= 0 {
 		f.message += ", and a downgrade to " + v.Looks[i].DowngradeTo + " is in progress"
 		if len(running) > 1 {
-			f.remedy = []advice{runTarget("upgrade", running[0], "-downgrade")}
+			f.remedy = []advice{runTarget(targetUpgrade, running[0]).with(flagDowngrade)}
 		}
 	}
 	return []finding{f}

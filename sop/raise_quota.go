@@ -36,7 +36,9 @@ func onlyNoSpace(v View) error {
 	return noAlarm().Holds(v)
 }
 
-func rollingOutQuota() advice { return runTarget("reloadConfig", "-settings", "-restart") }
+func rollingOutQuota() advice {
+	return runTarget(targetReloadConfig).with(flagSettings).with(flagRestart)
+}
 
 // liveKeysTooLarge says how to make room if compaction cannot.
 func liveKeysTooLarge(v View, l Look) string {

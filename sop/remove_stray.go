@@ -93,11 +93,14 @@ func (v View) inInventory(m Member) bool {
 }
 
 // removeCommand returns the command that removes m and no other member.
-func (v View) removeCommand(m Member) string {
+func (v View) removeCommand(m Member) string { return "removeMember " + v.removalOperand(m) }
+
+// removalOperand names a member for removeMember: by its host if the inventory has it, or else by its ID.
+func (v View) removalOperand(m Member) string {
 	if v.inInventory(m) {
-		return "removeMember " + v.HostOf(m)
+		return v.HostOf(m)
 	}
-	return "removeMember " + ID(m.ID)
+	return ID(m.ID)
 }
 
 // misaddressed returns the members whose peer URL names a host with another scheme or

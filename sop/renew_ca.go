@@ -59,9 +59,9 @@ func expiredCA(v View) []finding {
 		f.manual = "Have its issuer renew it for the same key, and put the result in files/pki/ca/ca.crt. " + f.manual
 		return []finding{f}
 	}
-	f.remedy = []advice{runTarget("rotateCerts", "-ca="+string(renewPhase))}
+	f.remedy = []advice{runTarget(targetRotateCerts).withValue(flagCA, string(renewPhase))}
 	if members := v.statesWhere(func(s memberState) bool { return s.reachable && !s.dataLost() }); len(members) > 0 {
-		f.remedy = append(f.remedy, runTarget("repairMember", hostList(members)))
+		f.remedy = append(f.remedy, runTarget(targetRepairMember, hostList(members)))
 	}
 	return []finding{f}
 }

@@ -85,7 +85,7 @@ func (o Ending) goOn(obstacle *Refusal, causes []diagnosed, open []Step) string 
 	var remedy []advice
 	for _, d := range causes {
 		if remedy = append(remedy, d.remedy...); len(d.choices) > 0 {
-			remedy = append(remedy, checkAgain("-sudo"))
+			remedy = append(remedy, checkAgain().with(flagSudo))
 		}
 	}
 	label := "Go on:  "
@@ -96,7 +96,7 @@ func (o Ending) goOn(obstacle *Refusal, causes []diagnosed, open []Step) string 
 	// A remedy that calls this procedure, or builds a new cluster, takes its place.
 	replaced := obstacle != nil && slices.ContainsFunc(remedy, func(a advice) bool {
 		p, _ := a.procedure(v)
-		return a.calls("restore", "createCluster") || p != nil && p.String() == o.Procedure.String()
+		return a.calls(targetRestore, targetCreateCluster) || p != nil && p.String() == o.Procedure.String()
 	})
 	if obstacle != nil && !replaced && !slices.Contains(lasting, obstacle.Safeguard) {
 		fmt.Fprintf(&b, "Later:   %s   # refused by %s until that is repaired\n", o.Command, obstacle.Safeguard)
@@ -110,7 +110,7 @@ func (o Ending) giveUp() string {
 	if o.Err == nil || o.Result.Plan.GiveUp == "" || !o.Result.Changed && !o.pending() {
 		return ""
 	}
-	a := runTarget(strings.Fields(o.Result.Plan.GiveUp)...)
+	a := parseCall(strings.Fields(o.Result.Plan.GiveUp))
 	if !o.observed() {
 		return "Give up: " + o.Caller.command(v, a) + "\n"
 	}
@@ -121,21 +121,17 @@ func (o Ending) giveUp() string {
 	switch {
 	case r == nil:
 	case r.Safeguard == "etcd_clean":
-		a.args = append(a.args, "-clean=true")
+		a = a.withValue(flagClean, "true")
 	case r.Safeguard == "references-reachable":
-		subject := ""
-		if len(a.args) > 1 {
-			subject = a.args[1]
-		}
-		a = v.skippingClients(a, subject)
+		a = v.skippingClients(a, a.operand())
 	}
 	if r != nil {
 		if r = v.wouldRefuse(a); r != nil {
-			return wrap("", "  ", fmt.Sprintf("A rollback with %s is not possible now. Safeguard %s would refuse it: %s", a.args[0], r.Safeguard, r.Found))
+			return wrap("", "  ", fmt.Sprintf("A rollback with %s is not possible now. Safeguard %s would refuse it: %s", a.target, r.Safeguard, r.Found))
 		}
 	}
 	text := "Give up: " + o.Caller.command(v, a) + "\n"
-	if p, ok := a.procedure(v); ok && !a.calls("reloadConfig", "migrate", "destroyCluster") {
+	if p, ok := a.procedure(v); ok && !a.calls(targetReloadConfig, targetMigrate, targetDestroyCluster) {
 		if plan, err := p.Plan(v); err == nil {
 			text += byHand(openSteps(plan, v), v)
 		}

@@ -82,11 +82,11 @@ func (s *simulation) runRemedies(found []diagnosed, running []*proc) (acted bool
 			if a.calls("createCluster") && keysInFile(s.backup) != 0 {
 				s.violates(keepsWrites, "%s ignores the backup", d.rule.id)
 			}
-			if a.calls("addMember") && a.args[1] == s.replaced && d.rule.id == "host-not-member" {
+			if a.calls("addMember") && a.operand() == s.replaced && d.rule.id == "host-not-member" {
 				s.violates(adviceEnds, "it adds the host that was being replaced")
 			}
 			acted = true
-			rejoined := a.calls("removeMember") && down[a.args[1]] && s.w.machines[a.args[1]].linked()
+			rejoined := a.calls("removeMember") && down[a.operand()] && s.w.machines[a.operand()].linked()
 			sent := len(s.w.sent)
 			err := s.run(a, 0, d.loses != "")
 			started := untouched && len(s.w.sent) == sent && slices.ContainsFunc(s.running(), func(p *proc) bool { return !slices.Contains(running, p) })
@@ -103,9 +103,9 @@ func (s *simulation) runRemedies(found []diagnosed, running []*proc) (acted bool
 				return true // the wiped member has joined again by itself, so it is no longer removed as a dead one
 			}
 			if refused && sawAll {
-				s.violates(adviceAllowed, "%s: %s is refused by %s", d.rule.id, a.args[0], r.Safeguard)
+				s.violates(adviceAllowed, "%s: %s is refused by %s", d.rule.id, a.target, r.Safeguard)
 			} else if err != nil && sawAll && !a.calls("startMember", "repairMember") || s.waitedInVain(err) {
-				s.violates(adviceAllowed, "%s: %s", d.rule.id, a.args[0])
+				s.violates(adviceAllowed, "%s: %s", d.rule.id, a.target)
 			}
 			if err != nil {
 				s.Root = true // a run that fails prints what root sees
@@ -178,11 +178,11 @@ func (s *simulation) doByHand(d diagnosed) (changed bool) {
 // run runs one command as package cli does, and gives any consent that it asks for.
 func (s *simulation) run(a advice, kill int, announced bool) error {
 	op := s.operator()
-	op.Site.rulesOff, op.Site.Edit, op.Runner.Waive, op.Runner.Poll = s.rulesOff, "edit", a.waived(), 500*time.Millisecond
+	op.Site.rulesOff, op.Site.Edit, op.Runner.Waive, op.Runner.Poll = s.rulesOff, "edit", a.waived, 500*time.Millisecond
 	if edit, given := a.flag("inventory"); given {
 		op.Site.Edit = edit
 	}
-	s.logf("$ %s", strings.Join(a.args, " "))
+	s.logf("$ %s", strings.Join(a.words(), " "))
 	judge := s.watch()
 	p, err := s.procedureOf(op.Site, a)
 	if err == nil {
@@ -195,25 +195,25 @@ func (s *simulation) run(a advice, kill int, announced bool) error {
 	if err != nil {
 		s.logf("  %v", err)
 	}
-	s.skipped = s.skipped && !a.calls("reloadConfig") || mentions(fmt.Sprint(a.waived()), "reachable:") ||
+	s.skipped = s.skipped && !a.calls("reloadConfig") || mentions(fmt.Sprint(a.waived), "reachable:") ||
 		a.calls("addMember", "removeMember", "replaceMember") && err == nil && slices.ContainsFunc(s.listed(), func(h string) bool { return !s.inSight(s.w.machines[h]) })
 	s.settle()
 	warned := slices.ContainsFunc(op.records, func(r Record) bool { return strings.Contains(fmt.Sprint(r), "this loses ") })
 	if warned {
-		s.announce("this loses", a.args[1])
+		s.announce("this loses", a.operand())
 	}
 	judge(p, announced || warned || len(op.consent) > 0)
 	return err
 }
 
 func (s *simulation) procedureOf(site *Site, a advice) (Procedure, error) {
-	switch a.args[0] {
+	switch a.target {
 	case "removeMember":
-		return site.Removal(context.Background(), a.args[1], stampNow())
+		return site.Removal(context.Background(), a.operand(), stampNow())
 	case "replaceMember":
-		return ReplaceMember{Old: a.args[1], New: a.args[2], Stamp: stampNow()}, nil
+		return ReplaceMember{Old: a.operand(), New: a.operands[1], Stamp: stampNow()}, nil
 	case "forgetHost":
-		return ForgetHost{Hosts: strings.Split(a.args[1], ",")}, nil
+		return ForgetHost{Hosts: strings.Split(a.operand(), ",")}, nil
 	case "moveLeader":
 		to, _ := a.flag("to")
 		return MoveLeadership{To: to}, nil
@@ -222,19 +222,19 @@ func (s *simulation) procedureOf(site *Site, a advice) (Procedure, error) {
 		if _, clean := a.flag("clean"); clean {
 			p.Clean = new(true)
 		}
-		p.Waive = a.waived()
+		p.Waive = a.waived
 		p, _ = site.ResumeCreate(p)
 		return p, nil
 	case "snapshot":
-		_, err := os.Stat(a.args[1])
-		p := Snapshot{File: a.args[1], Exists: err == nil, Since: time.Now()}
+		_, err := os.Stat(a.operand())
+		p := Snapshot{File: a.operand(), Exists: err == nil, Since: time.Now()}
 		p.From, _ = a.flag("from")
 		_, p.Survivors = a.flag("survivors")
 		return p, nil
 	case "restore":
-		saved, err := ReadSnapshot(a.args[1])
+		saved, err := ReadSnapshot(a.operand())
 		p := s.restore(time.Now())
-		p.File, p.Snapshot, p.Problem = a.args[1], saved, ""
+		p.File, p.Snapshot, p.Problem = a.operand(), saved, ""
 		_, p.Again = a.flag("again")
 		return p, err
 	}

@@ -131,7 +131,7 @@ func (s *simulation) procedure(e incident.Event) {
 	case incident.Snapshot:
 		args[1] = filepath.Join(s.dir, stampNow()+".db")
 	}
-	switch err := s.run(runTarget(args...), e.Kill, false); {
+	switch err := s.run(parseCall(args), e.Kill, false); {
 	case err != nil:
 	case e.Kind == incident.Snapshot:
 		s.backup = args[1]
