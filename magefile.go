@@ -45,8 +45,9 @@ func CreateCluster(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
+	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 ) error {
-	return cli.Mage(ctx, "createCluster", clean, safeguard, auth, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
+	return cli.Mage(ctx, "createCluster", clean, safeguard, auth, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo)
 }
 
 // DestroyCluster stops the whole cluster and sets its data aside.
@@ -66,8 +67,9 @@ func DestroyCluster(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
+	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 ) error {
-	return cli.Mage(ctx, "destroyCluster", clean, safeguard, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
+	return cli.Mage(ctx, "destroyCluster", clean, safeguard, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo)
 }
 
 // PurgeCluster stops the whole cluster and deletes all its data.
@@ -85,8 +87,9 @@ func PurgeCluster(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
+	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 ) error {
-	return cli.Mage(ctx, "purgeCluster", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
+	return cli.Mage(ctx, "purgeCluster", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo)
 }
 
 // PurgeHost deletes what etcd left on a host that is in no cluster.
@@ -105,8 +108,9 @@ func PurgeHost(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
+	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 ) error {
-	return cli.Mage(ctx, "purgeHost", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
+	return cli.Mage(ctx, "purgeHost", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo)
 }
 
 // ClientEnv prints the environment for etcdctl, for eval "$(...)".
@@ -125,8 +129,9 @@ func ClientEnv(
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 ) error {
-	return cli.Mage(ctx, "clientEnv", install, check, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
+	return cli.Mage(ctx, "clientEnv", install, check, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, sudo)
 }
 
 // ReloadConfig updates every file that lists the endpoints.
@@ -149,8 +154,9 @@ func ReloadConfig(
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
+	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 ) error {
-	return cli.Mage(ctx, "reloadConfig", only, settings, restart, vips, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot)
+	return cli.Mage(ctx, "reloadConfig", only, settings, restart, vips, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot, sudo)
 }
 
 // AddMember adds one host to the cluster, as a learner first.
@@ -170,8 +176,9 @@ func AddMember(
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
+	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 ) error {
-	return cli.Mage(ctx, "addMember", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot)
+	return cli.Mage(ctx, "addMember", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, sudo)
 }
 
 // RemoveMember removes one member, or rolls back an interrupted addMember.
@@ -192,8 +199,9 @@ func RemoveMember(
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
+	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 ) error {
-	return cli.Mage(ctx, "removeMember", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm)
+	return cli.Mage(ctx, "removeMember", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm, sudo)
 }
 
 // ReplaceMember replaces a running, dead or corrupt member with a new host.
@@ -215,8 +223,9 @@ func ReplaceMember(
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
+	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 ) error {
-	return cli.Mage(ctx, "replaceMember", old, new, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm)
+	return cli.Mage(ctx, "replaceMember", old, new, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm, sudo)
 }
 
 // Migrate moves the cluster to other hosts and updates its clients.
@@ -238,8 +247,9 @@ func Migrate(
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
+	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 ) error {
-	return cli.Mage(ctx, "migrate", hosts, stale, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm)
+	return cli.Mage(ctx, "migrate", hosts, stale, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm, sudo)
 }
 
 // Restart restarts the members one at a time, the leader last.
@@ -258,8 +268,9 @@ func Restart(
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
+	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 ) error {
-	return cli.Mage(ctx, "restart", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot)
+	return cli.Mage(ctx, "restart", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot, sudo)
 }
 
 // Upgrade changes the etcd version of the members, one at a time, the leader last.
@@ -280,8 +291,9 @@ func Upgrade(
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
+	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 ) error {
-	return cli.Mage(ctx, "upgrade", version, downgrade, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot)
+	return cli.Mage(ctx, "upgrade", version, downgrade, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot, sudo)
 }
 
 // MoveLeader transfers the leadership.
@@ -300,8 +312,9 @@ func MoveLeader(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
+	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 ) error {
-	return cli.Mage(ctx, "moveLeader", to, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot)
+	return cli.Mage(ctx, "moveLeader", to, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot, sudo)
 }
 
 // Defrag defragments the databases, one member at a time.
@@ -321,8 +334,9 @@ func Defrag(
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
+	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 ) error {
-	return cli.Mage(ctx, "defrag", least, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot)
+	return cli.Mage(ctx, "defrag", least, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot, sudo)
 }
 
 // Compact compacts the key history up to a revision.
@@ -342,8 +356,9 @@ func Compact(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
+	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 ) error {
-	return cli.Mage(ctx, "compact", revision, keep, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot)
+	return cli.Mage(ctx, "compact", revision, keep, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot, sudo)
 }
 
 // Alarm has the targets alarm:...
@@ -373,8 +388,9 @@ func (Alarm) Disarm(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
+	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 ) error {
-	return cli.Mage(ctx, "alarm:disarm", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot)
+	return cli.Mage(ctx, "alarm:disarm", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot, sudo)
 }
 
 // RotateCerts renews the members' certificates without a restart; with -ca it replaces the CA.
@@ -395,8 +411,9 @@ func RotateCerts(
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
+	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 ) error {
-	return cli.Mage(ctx, "rotateCerts", ca, clients, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot)
+	return cli.Mage(ctx, "rotateCerts", ca, clients, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot, sudo)
 }
 
 // EnableAuth enables authentication.
@@ -414,8 +431,9 @@ func EnableAuth(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
+	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 ) error {
-	return cli.Mage(ctx, "enableAuth", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot)
+	return cli.Mage(ctx, "enableAuth", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot, sudo)
 }
 
 // Snapshot saves a backup of the key space to a file and verifies it.
@@ -435,8 +453,9 @@ func Snapshot(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	from *string, // save one copy: HOST for its member, running or stopped, or HOST:PATH for a database file
+	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 ) error {
-	return cli.Mage(ctx, "snapshot", file, survivors, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, from)
+	return cli.Mage(ctx, "snapshot", file, survivors, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, from, sudo)
 }
 
 // Restore builds a new cluster on the inventory's hosts from a snapshot.
@@ -456,8 +475,9 @@ func Restore(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
+	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 ) error {
-	return cli.Mage(ctx, "restore", file, again, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
+	return cli.Mage(ctx, "restore", file, again, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo)
 }
 
 // StartMember starts stopped members with the data that they have; it needs no quorum.
@@ -475,8 +495,9 @@ func StartMember(
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 ) error {
-	return cli.Mage(ctx, "startMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault)
+	return cli.Mage(ctx, "startMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault, sudo)
 }
 
 // StopMember stops members, unless the cluster would lose its quorum.
@@ -494,8 +515,9 @@ func StopMember(
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 ) error {
-	return cli.Mage(ctx, "stopMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault)
+	return cli.Mage(ctx, "stopMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault, sudo)
 }
 
 // RepairMember corrects the URLs, configuration file and TLS files of members, and restarts them.
@@ -513,8 +535,9 @@ func RepairMember(
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 ) error {
-	return cli.Mage(ctx, "repairMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault)
+	return cli.Mage(ctx, "repairMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault, sudo)
 }
 
 // ForgetHost takes lost hosts out of the inventory of a cluster without a quorum, before a restore.
@@ -532,8 +555,9 @@ func ForgetHost(
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 ) error {
-	return cli.Mage(ctx, "forgetHost", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault)
+	return cli.Mage(ctx, "forgetHost", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault, sudo)
 }
 
 // Status shows the members, diagnoses failures, and prints the commands that repair them.
@@ -545,8 +569,9 @@ func Status(
 	sudo *bool, // also read what only root can: data directories, certificates and logs
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	rehearse *bool, // run the whole remedy on a twin of the cluster in a lab, and report what is kept and lost; reads as -sudo does
+	verbose *bool, // also list each file that only root can read
 ) error {
-	return cli.Mage(ctx, "status", tunnel, json, check, sudo, askBecomePass, rehearse)
+	return cli.Mage(ctx, "status", tunnel, json, check, sudo, askBecomePass, rehearse, verbose)
 }
 
 // Inventory has the targets inventory:...

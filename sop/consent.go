@@ -46,7 +46,7 @@ func (a Agreement) Ask(ctx context.Context, c Consent) error {
 		// Do not reveal the right code after a wrong one. The user might retry with it and
 		// destroy the wrong cluster.
 		return &Refusal{Safeguard: consentName, Found: fmt.Sprintf("-confirm=%s does not match the confirmation code for this cluster", a.Given),
-			Needed: needed, Show: shows[consentName], Hint: "check that this is the right inventory; -plan shows the code"}
+			Needed: needed, Show: shows[consentName], Hint: "check that this is the right inventory; -plan -sudo shows the code"}
 	case a.In == nil:
 		return no("there is no terminal to ask for confirmation")
 	}

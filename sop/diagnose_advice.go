@@ -49,6 +49,8 @@ type Caller struct {
 	Tunnel bool
 	// Sudo is set if the hosts were read as root.
 	Sudo bool
+	// AskBecomePass is set if sudo needs a password that the user types.
+	AskBecomePass bool
 	// Embedded is set in an embedded lab. Commands for its hosts are printed as comments: they
 	// have no shell, and ssh to their addresses would reach production.
 	Embedded bool
@@ -84,6 +86,10 @@ func (c Caller) command(v View, a advice) string {
 	}
 	if c.Sudo && !a.has(flagSudo) && a.calls(targetStatus) {
 		words = append(words, flagSudo.String())
+	}
+	readsAsLogin := a.calls("inventory:check") || a.calls("status") && !slices.Contains(words, "-sudo")
+	if c.AskBecomePass && !readsAsLogin {
+		words = append(words, "-askBecomePass")
 	}
 	return cmp.Or(c.Prefix, "etcdrill ") + quoteWords(words)
 }

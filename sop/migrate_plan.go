@@ -195,7 +195,7 @@ func (r relocation) plan(v View) Plan {
 		if hv, ok := v.Host(h); ok && hv.Reachable() {
 			stage("stop etcd and set its data aside", h, retire(v, h, r.stamp)...)
 		} else {
-			plan.Warnings = append(plan.Warnings, fmt.Sprintf("%s cannot be reached, so its etcd is not stopped and its data is left in "+
+			plan.warnOfFollowUp(fmt.Sprintf("%s cannot be reached, so its etcd is not stopped and its data is left in "+
 				"place; run purgeHost %s when the host is back", h, h))
 		}
 		if _, in := v.Wanted.Host(h); in {

@@ -57,8 +57,11 @@ func (s *Site) checkRestarts(ctx context.Context, v View, thorough []string) Vie
 }
 
 func (s *Site) verifyWAL(ctx context.Context, v View, name string, whole bool, c *restartCheck) {
+	if dataHidden(v, name) && whole {
+		c.unchecked = append(c.unchecked, "the WAL on "+name+" cannot be verified without root")
+	}
 	if dataHidden(v, name) || lostAtRestart(v, name) != "" {
-		return // both are reported elsewhere
+		return // status reports both
 	}
 	timeout := s.Deadlines[Inspecting]
 	if whole {
@@ -69,7 +72,7 @@ func (s *Site) verifyWAL(ctx context.Context, v View, name string, whole bool, c
 	h, segments, err := s.walSegments(ctx, v, name)
 	if older := len(segments) - 1; older > 0 && !whole {
 		segments = segments[older:]
-		c.unchecked = append(c.unchecked, fmt.Sprintf("%s on %s not verified; to verify the whole WAL: restart -plan", counted(older, "older WAL segment"), name))
+		c.unchecked = append(c.unchecked, fmt.Sprintf("%s on %s not verified; to verify the whole WAL: restart -plan -sudo", counted(older, "older WAL segment"), name))
 	}
 	var first, second error
 	if err == nil {

@@ -1,32 +1,5 @@
 package sop
 
-import (
-	"errors"
-	"slices"
-)
-
-// Objections returns the refusals that the plan's first change would get in a View. It
-// leaves out safeguards that only need time.
-func (p Plan) Objections(v View, names ...string) []*Refusal {
-	needs := slices.Clone(p.Needs)
-	if open := openSteps(p, v); len(open) > 0 {
-		needs = append(needs, open[0].Needs...)
-	}
-	var all []*Refusal
-	for _, s := range needs {
-		why := s.unwaived(s.Holds(v), names)
-		if why == nil || isHidden(why) || s.Passing != Brief {
-			continue
-		}
-		var r *Refusal
-		if !errors.As(refusalOf(s, why), &r) || slices.ContainsFunc(all, func(o *Refusal) bool { return o.Safeguard == r.Safeguard && o.Found == r.Found }) {
-			continue
-		}
-		all = append(all, r)
-	}
-	return all
-}
-
 // A PlanRecord is the machine-readable form of a plan.
 type PlanRecord struct {
 	Procedure string       `json:"procedure"`
@@ -37,6 +10,10 @@ type PlanRecord struct {
 	Refused   []string     `json:"refused,omitempty"`  // safeguards that would refuse the run now
 	Steps     []StepRecord `json:"steps"`
 	Patch     string       `json:"patch,omitempty"` // diff of the inventory, with -inventory=patch
+	// Awaited are the safeguards that fail now, and refuse the run unless they pass in time.
+	Awaited []string `json:"awaited,omitempty"`
+	// NeedRoot are the safeguards that could not be checked without root.
+	NeedRoot []string `json:"need_root,omitempty"`
 }
 
 // A StepRecord is the machine-readable form of a step.
@@ -57,9 +34,8 @@ func (p Plan) Record(name string, v View, waived ...string) PlanRecord {
 	if p.Consent != nil {
 		rec.Consent = p.Consent.Code
 	}
-	for _, r := range p.Objections(v, waived...) {
-		rec.Refused = append(rec.Refused, r.Safeguard)
-	}
+	checks := p.failedChecks(v, waived)
+	rec.Refused, rec.Awaited, rec.NeedRoot = safeguardsWith(checkRefuses, checks), safeguardsWith(checkWaits, checks), safeguardsWith(checkNeedsRoot, checks)
 	for _, stage := range p.Stages {
 		for _, s := range stage.Steps {
 			sr := StepRecord{Stage: stage.Title, ID: s.ID, ActKind: KindOf(s.Act), Title: s.Title, Host: s.Host, Holds: s.Until(v) == nil}

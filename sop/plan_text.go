@@ -32,23 +32,13 @@ func (p Plan) Summary(v View, waived ...string) string {
 	if p.Empty() {
 		return ""
 	}
-	var hosts, refusing, skipped []string
+	var hosts []string
 	marks := map[string]int{}
 	for _, s := range p.Steps() {
 		mark := markOf(s, v)
 		marks[mark]++
 		if act := traitsOf(s.Act); mark != markHolds && act.host != "" && !act.readOnly {
 			hosts = append(hosts, act.host)
-		}
-	}
-	for _, r := range p.Objections(v, waived...) {
-		refusing = append(refusing, r.Safeguard)
-	}
-	if len(waived) > 0 {
-		for _, r := range p.Objections(v) {
-			if !slices.Contains(refusing, r.Safeguard) {
-				skipped = append(skipped, r.Safeguard)
-			}
 		}
 	}
 	var b strings.Builder
@@ -69,16 +59,10 @@ func (p Plan) Summary(v View, waived ...string) string {
 	row("steps", steps)
 	slices.Sort(hosts)
 	row("hosts", firstFew(slices.Compact(hosts), ", "))
-	switch {
-	case len(refusing) > 0:
-		row("checks", "a run would be REFUSED now, by "+strings.Join(slices.Compact(refusing), ", "))
-	case slices.ContainsFunc(p.Needs, func(s Safeguard) bool { return isHidden(s.Holds(v)) }):
-		row("checks", "no safeguard refuses it so far; some need root and are left to the run")
-	default:
-		row("checks", "no safeguard refuses it now")
-	}
-	if len(skipped) > 0 {
-		row("waived", "failing, but skipped by -waive: "+strings.Join(slices.Compact(skipped), ", "))
+	checks := p.failedChecks(v, waived)
+	row("checks", checksResult(checks))
+	if skipped := safeguardsWith(checkWaived, checks); len(skipped) > 0 {
+		row("waived", "failing, but skipped by -waive: "+strings.Join(skipped, ", "))
 	}
 	if p.Consent != nil {
 		row("confirm", "required: the run asks for a code, or takes it from -confirm")
@@ -101,24 +85,21 @@ func firstFew(items []string, separator string) string {
 // IDs, safeguards and equivalent manual commands. Summary explains the marks.
 func (p Plan) Text(v View) string {
 	var b strings.Builder
-	if p.Empty() {
-		for _, w := range p.Warnings {
-			fmt.Fprintf(&b, "   warning: %s\n", w)
-		}
-		return b.String() + "nothing to do\n"
-	}
-	if names := namesOf(p.Needs); names != "" {
+	if names := namesOf(p.Needs); names != "" && !p.Empty() {
 		b.WriteString(wrapList("   preflight checks: ", names))
 	}
-	for _, need := range p.Needs {
-		if err := need.Holds(v); isHidden(err) {
-			fmt.Fprintf(&b, "   ? %s: %v; a run checks it before the first change\n", need.Name, err)
-		} else if err != nil {
-			fmt.Fprintf(&b, "   ! %s would refuse now: %v\n", need.Name, brief(plain(err)))
-		}
+	var checks []string
+	for _, c := range p.failedChecks(v, v.waived) {
+		checks = append(checks, c.text())
 	}
-	for _, w := range p.Warnings {
+	for _, c := range oncePerNote(checks, v.hostNames()) {
+		fmt.Fprintf(&b, "   %s\n", c)
+	}
+	for _, w := range oncePerNote(p.Warnings, v.hostNames()) {
 		fmt.Fprintf(&b, "   warning: %s\n", w)
+	}
+	if p.Empty() {
+		return b.String() + "nothing to do\n"
 	}
 	if p.Expected != "" {
 		b.WriteString(wrapList("   expected: ", p.Expected))

@@ -56,6 +56,8 @@ type Plan struct {
 	// Finishes is the procedure of an interrupted run that this plan resumes, whose goal
 	// then applies. It is nil otherwise.
 	Finishes Procedure
+
+	followUps []string // see warnOfFollowUp
 }
 
 // Empty reports whether there is nothing to do.
@@ -229,7 +231,7 @@ func refuse(safeguard, host, hint, format string, args ...any) *Refusal {
 // Safeguard has its command in its Show field.
 var shows = map[string]string{
 	"ca-rotation":     "ls -R files/pki/ca",
-	"consent":         "the same command with -plan",
+	"consent":         "the same command with -plan -sudo",
 	"etcd_clean":      "systemctl status etcd; ls -A DATA",
 	"etcd_safeguard":  "systemctl status etcd; ls -A DATA",
 	"heir":            "etcdctl endpoint status --cluster -w table",

@@ -95,7 +95,7 @@ func (p RemoveMember) Plan(v View) (Plan, error) {
 			"to add it again afterwards: addMember %s", wrong, h))
 	}
 	if !hv.Reachable() {
-		plan.Warnings = append(plan.Warnings, fmt.Sprintf("%s cannot be reached, so its etcd is not stopped and its data is left in "+
+		plan.warnOfFollowUp(fmt.Sprintf("%s cannot be reached, so its etcd is not stopped and its data is left in "+
 			"place; run purgeHost %s when the host is back", h, h))
 	}
 	references := func() {
@@ -123,7 +123,7 @@ func (p RemoveMember) Plan(v View) (Plan, error) {
 		if why := own.unwaived(own.Holds(v), v.waived); errors.Is(why, ErrRefused) {
 			p.keepHost = true
 			plan.Finishes = p
-			plan.Warnings = append(plan.Warnings, fmt.Sprintf("%s is left unchanged: %s; to stop etcd there and set that data aside "+
+			plan.warnOfFollowUp(fmt.Sprintf("%s is left unchanged: %s; to stop etcd there and set that data aside "+
 				"afterwards: removeMember %s -waive=own-data -reason=TEXT", h, plain(why), h))
 		}
 	}

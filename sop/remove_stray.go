@@ -212,7 +212,7 @@ func (p removeStray) Plan(v View) (Plan, error) {
 	homes := slices.DeleteFunc(v.reachableNames(), func(name string) bool { o, ok := v.livesOn(name); return !ok || o.ID != m.ID })
 	plan := Plan{Warnings: []string{describeMembers([]Member{m}) + " belongs to no host of the inventory: etcd is not stopped and no data is set aside"}}
 	for _, name := range homes {
-		plan.Warnings = append(plan.Warnings, fmt.Sprintf("its data is on %s; to stop etcd there afterwards: removeMember %s", name, name))
+		plan.warnOfFollowUp(fmt.Sprintf("its data is on %s; to stop etcd there afterwards: removeMember %s", name, name))
 	}
 	// The journal says which hosts were removed, so it must not name one that has another member.
 	shared := len(v.some(func(o Member) bool { return v.HostOf(o) == h })) > 1
@@ -241,7 +241,7 @@ func (p removeStray) Plan(v View) (Plan, error) {
 		plan.Needs, leave = instead(plan.Needs, onlyFull()), insteadIn(leave, onlyFull())
 	}
 	if shared {
-		plan.Warnings = append(plan.Warnings, "another member has the same address, so the endpoint lists are not changed; afterwards run: reloadConfig")
+		plan.warnOfFollowUp("another member has the same address, so the endpoint lists are not changed; afterwards run: reloadConfig")
 	} else {
 		refs := v.refreshmentOf(change{without: []string{h}})
 		plan.Needs = slices.Concat(plan.Needs, membersReachable(v, except...), refs.needs)

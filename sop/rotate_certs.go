@@ -39,7 +39,7 @@ func (p RotateCerts) Plan(v View) (Plan, error) {
 	}
 	if !v.Exists() {
 		return Plan{}, v.nobody("to diagnose the cluster: status; only root can check whether the certificates have expired, " +
-			"so run the command without -plan for that")
+			"so a dry run needs -sudo for that")
 	}
 	if !v.layout(anyHost).TLS {
 		return Plan{Warnings: []string{"this cluster has no TLS, so there is nothing to renew"}}, nil

@@ -127,7 +127,7 @@ func (r *Runner) Do(ctx context.Context, p Procedure) (res Result, err error) {
 		if err := newMembersAnswer(p, plan, v); err != nil {
 			return res, r.refused(p, err)
 		}
-		for _, w := range plan.Warnings {
+		for _, w := range oncePerNote(plan.Warnings, v.hostNames()) {
 			if err := record(Warned, w); err != nil {
 				return res, err
 			}
@@ -143,7 +143,7 @@ func (r *Runner) Do(ctx context.Context, p Procedure) (res Result, err error) {
 	if r.Expect != "" && r.Expect != plan.Digest(v) {
 		return res, fmt.Errorf("%w: %s was reviewed, but the current plan is %s", ErrPlanChanged, r.Expect, plan.Digest(v))
 	}
-	for _, w := range append(slices.Clone(plan.Warnings), v.slowDisks()...) {
+	for _, w := range oncePerNote(slices.Concat(plan.Warnings, v.slowDisks()), v.hostNames()) {
 		if err := record(Warned, w); err != nil {
 			return res, err
 		}
@@ -162,7 +162,7 @@ func (r *Runner) Do(ctx context.Context, p Procedure) (res Result, err error) {
 	}
 	if plan.Consent != nil {
 		if r.Agree == nil {
-			return res, r.refused(p, refuse("consent", "", "give the code that -plan shows: -confirm=CODE", "there is no terminal to ask for confirmation"))
+			return res, r.refused(p, refuse("consent", "", "give the code that -plan -sudo shows: -confirm=CODE", "there is no terminal to ask for confirmation"))
 		}
 		if err := r.Agree(*plan.Consent); err != nil {
 			return res, r.refused(p, err)

@@ -75,7 +75,7 @@ func (o Ending) goOn(obstacle *Refusal, causes []diagnosed, open []Step) string 
 	case refused && r.Safeguard == consentName && r.Hint == "" && o.Result.Plan.Consent != nil:
 		return "Go on:   " + o.Result.Plan.Consent.ByHand(o.Command) + "\n"
 	case refused && r.Safeguard == consentName:
-		return "Go on:   " + o.Command + " -plan\n"
+		return "Go on:   " + o.Command + " -plan -sudo\n"
 	case o.Err != nil && obstacle == nil && o.Result.Changed:
 		return "Go on:   " + o.Command + "\n" + byHand(open, v)
 	case o.Err != nil && obstacle == nil:

@@ -11,22 +11,20 @@ import (
 // firstNeeds checks the safeguards of the first change before anything is changed, so that a
 // refusal leaves everything as it was.
 func (r *Runner) firstNeeds(ctx context.Context, p Procedure, plan Plan, v *View) error {
-	for _, s := range plan.Steps() {
-		if s.Until(*v) == nil || s.Act == nil {
-			continue
-		}
-		fresh, err := r.guard(ctx, p, plan, s.Needs, *v, s.Host)
-		if err != nil && ctx.Err() == nil && traitsOf(s.Act).membership && fresh.Taken.After(v.Taken) {
-			// A safeguard waited, and reachability between the hosts was probed before that
-			// wait. A new member may have started since.
-			if fresh, err = r.Site.Observe(ctx, Scope{Host: s.Host, Also: s.Also, AllHosts: true, Reach: true, NoClients: true, Subjects: plan.Subjects}); err == nil {
-				fresh, err = r.guard(ctx, p, plan, s.Needs, fresh, s.Host)
-			}
-		}
-		*v = fresh
-		return err
+	s, ok := plan.firstChange(*v)
+	if !ok {
+		return nil
 	}
-	return nil
+	fresh, err := r.guard(ctx, p, plan, s.Needs, *v, s.Host)
+	if err != nil && ctx.Err() == nil && traitsOf(s.Act).membership && fresh.Taken.After(v.Taken) {
+		// A safeguard waited, and reachability between the hosts was probed before that
+		// wait. A new member may have started since.
+		if fresh, err = r.Site.Observe(ctx, Scope{Host: s.Host, Also: s.Also, AllHosts: true, Reach: true, NoClients: true, Subjects: plan.Subjects}); err == nil {
+			fresh, err = r.guard(ctx, p, plan, s.Needs, fresh, s.Host)
+		}
+	}
+	*v = fresh
+	return err
 }
 
 // guardAct is guard for use immediately before a change. Observations between file changes do
@@ -60,7 +58,7 @@ func (r *Runner) guard(ctx context.Context, p Procedure, plan Plan, needs []Safe
 			continue
 		}
 		why = left
-		if s.Passing != Brief && !certain(why) {
+		if s.isWorthWaiting(why) {
 			fresh, err := r.wait(ctx, Record{Procedure: p.String(), Title: s.Name, Safeguard: s.Name, Host: name, Etcd: true}, s.Holds, r.untilThen(r.Site.Deadlines[s.Passing]), ScopeOf(p, Scope{Host: name, Also: s.Also, Ports: s.Ports, Subjects: plan.Subjects}), v)
 			v = fresh.after(v)
 			if round++; err == nil && round <= rounds {

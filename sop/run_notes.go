@@ -11,3 +11,17 @@ func closingNotes(p Procedure, plan Plan, v View) []string {
 	}
 	return notes
 }
+
+// warnOfFollowUp adds a warning that names a command for after the run. A run that reaches its
+// goal repeats it in its last lines.
+func (p *Plan) warnOfFollowUp(text string) {
+	p.Warnings, p.followUps = append(p.Warnings, text), append(p.followUps, text)
+}
+
+// followUps say what is left to the user after a plan was carried out. v is the last observation.
+func followUps(p Procedure, plan Plan, v View) []string {
+	if rotation, ok := ProcedureAs[RotateAuthority](p); ok && !plan.Empty() {
+		return rotation.next(v)
+	}
+	return plan.followUps
+}

@@ -3,6 +3,7 @@ package sop
 import (
 	"context"
 	"errors"
+	"slices"
 )
 
 // Preflight makes the checks that Do makes before its first change, and changes nothing. Unlike
@@ -10,7 +11,7 @@ import (
 // It returns the error that Do would end with, and nil if Do would begin or has nothing to do.
 // It does not ask for consent, and ignores Expect and NotAfter. It needs no Journal.
 func (r *Runner) Preflight(ctx context.Context, p Procedure) (res Result, err error) {
-	r = &Runner{Site: r.Site, Waive: r.Waive, Poll: r.Poll, Journal: JournalFunc(func(Record) error { return nil }), account: newAccount()}
+	r = r.withoutJournal()
 	if res.View, err = r.look(ctx, p, true); err != nil {
 		return res, err
 	}
@@ -34,6 +35,39 @@ func (r *Runner) Preflight(ctx context.Context, p Procedure) (res Result, err er
 		return res, err
 	}
 	return res, r.lockFree(ctx)
+}
+
+// ExplainFully is Explain with all that a real run reads before its first change, such as the
+// members' hashes and the lock. Unlike Preflight, it does not wait for safeguards: the plan's
+// Objections are what would refuse the run. It changes nothing, and needs no Journal.
+func (r *Runner) ExplainFully(ctx context.Context, p Procedure) (Plan, View, error) {
+	r = r.withoutJournal()
+	v, err := r.look(ctx, p, true)
+	if err != nil {
+		return Plan{}, v, err
+	}
+	plan, err := planFirst(p, v)
+	if err != nil {
+		return plan, v, err
+	}
+	if plan.Empty() {
+		return plan, v, newMembersAnswer(p, plan, v)
+	}
+	plan.Warnings = slices.Concat(plan.Warnings, v.slowDisks())
+	if plan.ReadOnly || !v.Linear {
+		return plan, v, nil
+	}
+	err = r.lockFree(ctx)
+	if held, ok := errors.AsType[*Refusal](err); ok {
+		plan.Needs = append(slices.Clip(plan.Needs), Safeguard{Name: held.Safeguard, Holds: func(View) error { return held }})
+		return plan, v, nil
+	}
+	return plan, v, err
+}
+
+// withoutJournal returns a Runner for the same checks that records nothing.
+func (r *Runner) withoutJournal() *Runner {
+	return &Runner{Site: r.Site, Waive: r.Waive, Poll: r.Poll, Journal: JournalFunc(func(Record) error { return nil }), account: newAccount()}
 }
 
 // lockFree reads the lock in the cluster without taking it. Like a real run, it waits for the

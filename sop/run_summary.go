@@ -45,13 +45,13 @@ func (o Ending) Text() string {
 	if o.Err != nil {
 		b.WriteString(o.reason(len(causes) > 0))
 	}
-	if errors.Is(o.Err, ErrPlanChanged) { // -plan runs without root, and may never show this plan
+	if errors.Is(o.Err, ErrPlanChanged) { // -plan without -sudo may never show this plan
 		b.WriteString("The current plan is:\n" + o.Result.Plan.Text(o.Result.View))
 	}
 	for _, d := range causes {
 		b.WriteString(d.export(o.Result.View, o.Caller).explanation())
 	}
-	for _, note := range notes {
+	for _, note := range oncePerNote(notes, o.Result.View.hostNames()) {
 		b.WriteString(wrap("", "  ", note))
 	}
 	open := o.open()
@@ -69,6 +69,11 @@ func (o Ending) Text() string {
 	}
 	b.WriteString(o.goOn(obstacle, causes, open))
 	b.WriteString(o.giveUp())
+	if o.Err == nil {
+		for _, note := range oncePerNote(followUps(o.Procedure, o.Result.Plan, o.Result.View), o.Result.View.hostNames()) {
+			b.WriteString(wrap("Next: ", "  ", note))
+		}
+	}
 	return b.String()
 }
 

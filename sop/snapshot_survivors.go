@@ -168,7 +168,7 @@ func (p Snapshot) fromSurvivors(v View) (Plan, error) {
 	if !plan.Empty() {
 		best := slices.IndexFunc(all, func(s Survivor) bool { return s.Host == from.Host })
 		plan.Warnings = append(plan.Warnings, v.tellOf(all, best)...)
-		plan.Warnings = append(plan.Warnings, "writes that none of these members has are lost; to create a cluster from the snapshot: restore "+shell.Quote(p.File))
+		plan.warnOfFollowUp("writes that none of these members has are lost; to create a cluster from the snapshot: restore " + shell.Quote(p.File))
 	}
 	return plan, nil
 }

@@ -34,6 +34,10 @@ type Report struct {
 	Unknown []string `json:"unknown,omitempty"`
 	// Diagnoses are the known failures that were found, in the order in which to repair them.
 	Diagnoses []Diagnosis `json:"diagnoses"`
+
+	hosts    []string // those that a note can name
+	needRoot []string // the part of Unknown that root could check
+	asRoot   string   // the command that checks it; empty if this was that command
 }
 
 // A MemberStatus is one line of a Report.
@@ -86,8 +90,12 @@ func ReportFor(v View, caller Caller) Report {
 	for _, f := range v.Inventory.Warnings {
 		s.Warnings = append(s.Warnings, f.String())
 	}
-	s.Findings, s.Unknown, s.Diagnoses = v.findings(), v.unknown(), Diagnose(v, caller)
-	s.Copies, s.Unknown = copyStatuses(v), slices.Concat(s.Unknown, uncheckedData(v), uncheckedHealth(v))
+	s.Findings, s.Diagnoses, s.Copies = v.findings(), Diagnose(v, caller), copyStatuses(v)
+	s.hosts, s.needRoot = v.hostNames(), slices.Concat(v.unknown(), hiddenData(v))
+	s.Unknown = slices.Concat(s.needRoot, uncheckedData(v), uncheckedHealth(v))
+	if !caller.Sudo {
+		s.asRoot = caller.command(v, checkAgain("-sudo"))
+	}
 	return s
 }
 

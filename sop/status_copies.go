@@ -64,24 +64,35 @@ func uncheckedData(v View) (all []string) {
 		return nil
 	}
 	voters := slices.DeleteFunc(runningCopies(v), func(c copies.Copy) bool { return !c.Voter })
-	var unhashed, hidden []string
+	var unhashed []string
 	for _, c := range voters {
 		if len(voters) > 1 && !slices.ContainsFunc(voters, func(o copies.Copy) bool {
 			return o.Host != c.Host && (copies.Compare(c, o).Conflict() || sharesHash(c, o))
 		}) {
 			unhashed = append(unhashed, c.Host)
 		}
-		if v.hiddenOn(c.Host, dataDirs(v.Spec(c.Host))...) != nil {
-			hidden = append(hidden, c.Host)
-		}
 	}
 	if len(unhashed) > 0 {
 		all = append(all, "the data on "+strings.Join(unhashed, ", ")+" was compared only by revision: there is no comparable hash until the next compaction")
 	}
-	if len(hidden) > 0 {
-		all = append(all, "not known without root: whether "+strings.Join(hidden, ", ")+" would restart with the data")
-	}
 	return slices.Concat(all, v.survey.unchecked, uncheckedRestarts(v))
+}
+
+// hiddenData says for which running voters only root can see the data.
+func hiddenData(v View) []string {
+	if v.survey == nil {
+		return nil
+	}
+	var hidden []string
+	for _, c := range runningCopies(v) {
+		if c.Voter && dataHidden(v, c.Host) {
+			hidden = append(hidden, c.Host)
+		}
+	}
+	if len(hidden) == 0 {
+		return nil
+	}
+	return []string{"not known without root: whether " + strings.Join(hidden, ", ") + " would restart with the data"}
 }
 
 func sharesHash(a, b copies.Copy) bool {

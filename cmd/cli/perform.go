@@ -18,6 +18,9 @@ func (p Program) perform(ctx context.Context, c command.Call, proc procedure) er
 			return exitf(sop.ExitUsage, "%s: %w", c.Target, err)
 		}
 	}
+	if c.Bool("sudo") && (c.Bool("rehearse") || !c.Bool("plan")) {
+		return exitf(sop.ExitUsage, "%s: -sudo is only for a dry run; a real run and a rehearsal use sudo without it", c.Target)
+	}
 	var faults []scenarios.Strike
 	if c.Has("fault") {
 		var err error
@@ -30,7 +33,7 @@ func (p Program) perform(ctx context.Context, c command.Call, proc procedure) er
 		needs = proc.access(c)
 	}
 	preflight := c.Bool("plan") && os.Getenv(scenarios.PreflightHook) != ""
-	if c.Bool("rehearse") || preflight { // they read what the real run would
+	if c.Bool("rehearse") || c.Bool("sudo") || preflight { // they read what the real run would
 		needs.root = needs.root || !needs.readOnly
 	}
 	needs.readOnly = needs.readOnly || c.Bool("plan") || c.Bool("rehearse")
@@ -55,47 +58,6 @@ func (p Program) perform(ctx context.Context, c command.Call, proc procedure) er
 	}
 	defer s.printSSHCounts()
 	return s.run(ctx, built)
-}
-
-// showPlan prints the plan of a procedure.
-func (s *session) showPlan(ctx context.Context, p sop.Procedure) error {
-	r := sop.Runner{Site: s.site, Waive: waived(s.call)}
-	plan, v, err := r.Explain(ctx, p)
-	res := sop.Result{Plan: plan, View: v}
-	fail := func(err error) error { return s.finish(p, res, err) }
-	if v.Wanted.Name != "" {
-		s.printHeader(v)
-	}
-	if err != nil {
-		return fail(err)
-	}
-	hash := plan.Digest(v)
-	patch, err := plan.Patch(v)
-	if err != nil {
-		return fail(err)
-	}
-	if s.call.Bool("json") {
-		rec := plan.Record(p.String(), v, waived(s.call)...)
-		rec.Patch = patch
-		if err := s.printJSON(rec); err != nil {
-			return fail(err)
-		}
-	} else {
-		fmt.Fprintf(s.Stdout, "plan of %s (dry run: nothing is changed)\n%s%s%s", p, plan.Summary(v, waived(s.call)...), plan.Text(v), patch)
-		if plan.Consent != nil {
-			fmt.Fprintf(s.Stdout, "consent: %s\n", plan.Consent.ByHand(s.command))
-		}
-		if !plan.Empty() {
-			fmt.Fprintf(s.Stdout, "reviewed: %s -expect=%s\n", s.command, hash)
-			if refusals := plan.Objections(v, waived(s.call)...); len(refusals) > 0 {
-				fmt.Fprint(s.Stderr, "\nA run would be "+s.ending(p, res, refusals[0]))
-			}
-		}
-	}
-	if e := s.call.Text("expect"); e != "" && e != hash {
-		return failed(fmt.Errorf("%w: %s was reviewed, but the current plan is %s", sop.ErrPlanChanged, e, hash))
-	}
-	return nil
 }
 
 // run carries out a procedure.
@@ -153,7 +115,7 @@ func (s *session) run(ctx context.Context, p sop.Procedure) error {
 func (s *session) ending(p sop.Procedure, res sop.Result, err error) string {
 	again := s.command
 	if s.call.Bool("plan") {
-		again += " -plan" // the advice must not turn a dry run into a real one
+		again = s.dryRunCommand(s.call.Bool("sudo")) // the advice must not turn a dry run into a real one
 	}
 	return sop.Ending{Procedure: p, Err: err, Result: res, Command: again, Prefix: s.prefix(), Now: time.Now(), Waive: waived(s.call), Caller: s.caller()}.Text()
 }

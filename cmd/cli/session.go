@@ -239,11 +239,14 @@ func (s *session) observe(ctx context.Context, scope sop.Scope) (sop.View, error
 
 // printHeader says which cluster this is, and whether it is production.
 func (s *session) printHeader(v sop.View) {
-	place := "PROD"
+	fmt.Fprint(s.Stderr, sop.Header(v, s.place()))
+}
+
+func (s *session) place() string {
 	if s.inLab {
-		place = "LAB"
+		return "LAB"
 	}
-	fmt.Fprint(s.Stderr, sop.Header(v, place))
+	return "PROD"
 }
 
 func (s *session) printSSHCounts() {

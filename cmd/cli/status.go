@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop"
@@ -21,9 +22,14 @@ func (p Program) status(ctx context.Context, c command.Call) error {
 	if err != nil {
 		return failed(err)
 	}
-	s.printHeader(v)
 	report := sop.ReportFor(v, s.caller())
-	if err := s.print(report); err != nil || !c.Bool("check") || !report.NeedsAction() {
+	if c.Bool("json") {
+		s.printHeader(v)
+		err = s.printJSON(report)
+	} else {
+		_, err = fmt.Fprint(s.Stdout, report.Format(s.place(), c.Bool("verbose")))
+	}
+	if err != nil || !c.Bool("check") || !report.NeedsAction() {
 		return failed(err)
 	}
 	var ids []string
@@ -37,7 +43,7 @@ func (p Program) status(ctx context.Context, c command.Call) error {
 
 // caller describes how this call reached the cluster, so that advice does the same.
 func (s *session) caller() sop.Caller {
-	c := sop.Caller{Prefix: s.prefix(), Tunnel: s.call.Bool("tunnel"), Sudo: s.call.Bool("sudo"), Embedded: s.lab != nil}
+	c := sop.Caller{Prefix: s.prefix(), Tunnel: s.call.Bool("tunnel"), Sudo: s.call.Bool("sudo"), AskBecomePass: s.call.Bool("askBecomePass"), Embedded: s.lab != nil}
 	if c.Embedded {
 		c.LabHosts = s.lab.Root("")
 	}

@@ -22,10 +22,13 @@ func Quoted(words ...string) string {
 }
 
 // Lasting returns a command line in canonical form, without the flags that apply to one
-// run only: -confirm, -expect, -notAfter and -plan. Advice repeats that line and appends flags.
+// run only: -confirm, -expect, -notAfter, and -plan with its -sudo. Advice repeats that line and
+// appends flags.
 func Lasting(args []string) []string {
-	return slices.DeleteFunc(ForMage(args, Targets()), func(a string) bool {
+	words := ForMage(args, Targets())
+	dryRun := Set(words, "plan")
+	return slices.DeleteFunc(words, func(a string) bool {
 		name, _, _ := strings.Cut(strings.ToLower(a), "=")
-		return name == "-confirm" || name == "-expect" || name == "-notafter" || name == "-plan"
+		return name == "-confirm" || name == "-expect" || name == "-notafter" || name == "-plan" || name == "-sudo" && dryRun
 	})
 }

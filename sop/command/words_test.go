@@ -22,4 +22,5 @@ func TestLasting(t *testing.T) {
 		Lasting([]string{"addMember", "h", "-plan", "-waive=votes", "-Confirm=cafe", "-expect=1", "-notAfter=17:00", "-planned=1", "-plan=true"}))
 	require.Equal(t, []string{"restore", "f", "-reason=it is time"},
 		Lasting([]string{"restore", "--dry-run", "--confirm", "cafe", "--reason", "it is time", "--not-after", "17:00", "--", "f"}))
+	require.Equal(t, []string{"restart", "-askBecomePass=true"}, Lasting([]string{"restart", "-plan", "-sudo", "-askBecomePass=true"}))
 }

@@ -10,18 +10,25 @@ import (
 
 const width = 80 // of help in a terminal
 
+// startWith are the targets that a new user needs first.
+var startWith = []string{"status", "addMember", "removeMember", "migrate", "rehearse"}
+
 // Overview lists the targets by purpose. called is what the user types before a target,
 // such as "go tool mage ".
 func Overview(targets []command.Target, called string) string {
 	var h help
 	h.paragraph("etcdrill runs administration procedures on etcd clusters, and tests them in labs.")
 	h.section("Usage", called+"TARGET [ARGUMENTS] [OPTIONS]")
-	for _, g := range groups {
-		var rows []row
-		for _, t := range g.targets(targets) {
-			rows = append(rows, row{signature(t), t.Help})
+	var first []command.Target
+	for _, name := range startWith {
+		if t, err := command.Find(name, targets); err == nil {
+			first = append(first, t)
 		}
-		h.table(string(g), rows)
+	}
+	h.targets("Start here", first)
+	h.paragraph("To try a procedure first, add -plan for a dry run, or -rehearse to run it on a twin of the cluster in a lab.")
+	for _, g := range groups {
+		h.targets(string(g), g.targets(targets))
 	}
 	h.table("Options before the target", leadingOptions)
 	h.table("Environment", environment)
@@ -91,6 +98,15 @@ func (h *help) section(title string, lines ...string) {
 	if len(lines) > 0 {
 		h.blocks = append(h.blocks, title+":\n  "+strings.Join(lines, "\n  "))
 	}
+}
+
+// targets adds a section with one row for each target.
+func (h *help) targets(title string, all []command.Target) {
+	var rows []row
+	for _, t := range all {
+		rows = append(rows, row{signature(t), t.Help})
+	}
+	h.table(title, rows)
 }
 
 // table adds a section of two columns. A long term gets a line of its own.

@@ -51,6 +51,15 @@ func TestHelpIsCompleteAndFits(t *testing.T) {
 	}
 }
 
+func TestHelpBeginsWithTheMainTargets(t *testing.T) {
+	_, listed, _ := strings.Cut(Overview(command.Targets(), "etcdrill "), "[OPTIONS]\n")
+	var names []string
+	for _, m := range regexp.MustCompile(`(?m)^  (\S+)`).FindAllStringSubmatch(listed, 5) {
+		names = append(names, m[1])
+	}
+	require.Equal(t, []string{"status", "addMember", "removeMember", "migrate", "rehearse"}, names)
+}
+
 func TestATargetNeedsNoPage(t *testing.T) {
 	targets := []command.Target{{Name: "lab:new", Help: "does <a|b>", Flags: []command.Flag{{Name: "colour", Type: "string", Help: "a|b *"}}}}
 	require.Contains(t, Overview(targets, ""), "Rehearse in a lab:\n  lab:new ")

@@ -1,0 +1,75 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop"
+)
+
+// showPlan prints the plan of a procedure.
+func (s *session) showPlan(ctx context.Context, p sop.Procedure) error {
+	r := &sop.Runner{Site: s.site, Waive: waived(s.call), Poll: 50 * time.Millisecond}
+	explain := r.Explain
+	if s.call.Bool("sudo") {
+		explain = r.ExplainFully
+	}
+	plan, v, err := explain(ctx, p)
+	res := sop.Result{Plan: plan, View: v}
+	fail := func(err error) error { return s.finish(p, res, err) }
+	if v.Wanted.Name != "" {
+		s.printHeader(v)
+	}
+	if err != nil {
+		return fail(err)
+	}
+	hash := plan.Digest(v)
+	patch, err := plan.Patch(v)
+	if err != nil {
+		return fail(err)
+	}
+	if s.call.Bool("json") {
+		rec := plan.Record(p.String(), v, r.Waive...)
+		rec.Patch = patch
+		if err := s.printJSON(rec); err != nil {
+			return fail(err)
+		}
+	} else {
+		fmt.Fprintf(s.Stdout, "plan of %s (dry run: nothing is changed)\n", p)
+		fmt.Fprint(s.Stdout, plan.Summary(v, r.Waive...), plan.Text(v), patch, s.planEnding(plan, v))
+		if refusals := plan.Objections(v, r.Waive...); len(refusals) > 0 {
+			fmt.Fprint(s.Stderr, "\nA run would be "+s.ending(p, res, refusals[0]))
+		}
+	}
+	if e := s.call.Text("expect"); e != "" && e != hash {
+		return failed(fmt.Errorf("%w: %s was reviewed, but the current plan is %s", sop.ErrPlanChanged, e, hash))
+	}
+	return nil
+}
+
+// planEnding returns the result of a dry run, and the commands that can follow it.
+func (s *session) planEnding(plan sop.Plan, v sop.View) string {
+	if plan.Empty() {
+		return ""
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, "\nresult: %s\n", plan.Verdict(v, waived(s.call)...))
+	if !s.call.Bool("sudo") {
+		fmt.Fprintf(&b, "full check: %s\n", s.dryRunCommand(true))
+	}
+	if plan.Consent != nil {
+		fmt.Fprintf(&b, "consent: %s\n", plan.Consent.ByHand(s.command))
+	}
+	fmt.Fprintf(&b, "reviewed: %s -expect=%s\n", s.command, plan.Digest(v))
+	return b.String()
+}
+
+// dryRunCommand is the command line for a dry run of this call.
+func (s *session) dryRunCommand(sudo bool) string {
+	if sudo {
+		return s.command + " -plan -sudo"
+	}
+	return s.command + " -plan"
+}

@@ -1,0 +1,43 @@
+package sop
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestOncePerNote(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct{ notes, want string }{
+		{"the disk on db1 is slow|other|the disk on db10 is slow|other", "the disk on db1, db10 is slow|other"},
+		{"db1: skipped|db2: skipped", "db1, db2: skipped"},
+		{"db1 is down; run purgeHost db1|db2 is down; run purgeHost db2", "for each HOST of db1, db2: HOST is down; run purgeHost HOST"},
+		{"7 watches on db1|8 watches on db2", "7 watches on db1|8 watches on db2"},
+		{"a file on db1 lists db2|a file on db2 lists db1", "a file on db1 lists db2|a file on db2 lists db1"},
+		{"no data in /srv/db1|no data in /srv/db2", "no data in /srv/db1|no data in /srv/db2"},
+	} {
+		require.Equal(t, tc.want, strings.Join(oncePerNote(strings.Split(tc.notes, "|"), []string{"db1", "db2", "db10"}), "|"))
+	}
+}
+
+func TestStatusEndsWithTheNextCommand(t *testing.T) {
+	t.Parallel()
+	down := func(host string) Diagnosis {
+		return Diagnosis{ID: "down", Severity: SeverityError, Message: "etcd on " + host + " is down", Remedy: []string{"etcdrill repair"}}
+	}
+	r := Report{Voters: 5, Alive: 3, Quorum: true, hosts: []string{"db1", "db2"}, Diagnoses: []Diagnosis{down("db1"), down("db2")}}
+	require.Contains(t, r.Text(), "! etcd on db1, db2 is down [down]\n")
+	require.Regexp(t, `\nquorum: 3 of 5 .*\nNeeds action: down\nNext: etcdrill repair\n$`, r.Text())
+
+	r.Diagnoses[0].Loses = "a write"
+	require.Contains(t, r.Text(), "! etcd on db2 is down [down]\n")
+	require.NotContains(t, r.Text(), "Next: etcdrill", "a command that loses data stands only beside that warning")
+}
+
+func TestAdviceAsksForTheSudoPasswordAgain(t *testing.T) {
+	t.Parallel()
+	advised := []advice{checkAgain(), checkAgain("-sudo"), runTarget("restart"), runTarget("inventory:check")}
+	require.Equal(t, []string{"etcdrill status", "etcdrill status -sudo -askBecomePass", "etcdrill restart -askBecomePass", "etcdrill inventory:check"},
+		Caller{AskBecomePass: true}.commands(View{}, advised))
+}
