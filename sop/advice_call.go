@@ -37,6 +37,8 @@ const (
 type flagName string
 
 const (
+	flagAskBecomePass flagName = "askBecomePass"
+
 	flagCA        flagName = "ca"
 	flagClean     flagName = "clean"
 	flagDowngrade flagName = "downgrade"

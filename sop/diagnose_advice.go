@@ -87,9 +87,9 @@ func (c Caller) command(v View, a advice) string {
 	if c.Sudo && !a.has(flagSudo) && a.calls(targetStatus) {
 		words = append(words, flagSudo.String())
 	}
-	readsAsLogin := a.calls("inventory:check") || a.calls("status") && !slices.Contains(words, "-sudo")
+	readsAsLogin := a.calls(targetInventoryCheck) || a.calls(targetStatus) && !c.Sudo && !a.has(flagSudo)
 	if c.AskBecomePass && !readsAsLogin {
-		words = append(words, "-askBecomePass")
+		words = append(words, flagAskBecomePass.String())
 	}
 	return cmp.Or(c.Prefix, "etcdrill ") + quoteWords(words)
 }

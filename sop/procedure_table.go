@@ -19,6 +19,7 @@ func init() {
 	registerTraits(ReplaceMember.traits)
 	registerTraits(Restart.traits)
 	registerTraits(Restore.traits)
+	registerTraits(RotateAuthority.traits)
 	registerTraits(Snapshot.traits)
 	registerTraits(StartMember.traits)
 }

@@ -31,6 +31,8 @@ type procedureTraits struct {
 	// newMembers returns the hosts whose members the procedure adds, or has added in an
 	// interrupted run.
 	newMembers func(View) []string
+	// nextPhase says how to continue once a procedure with several phases has finished one.
+	nextPhase func(View) []string
 }
 
 // traitsByType is filled by registerTraits before main starts. An interface would not do: its
@@ -57,6 +59,9 @@ func traitsOfProcedure(p Procedure) procedureTraits {
 	}
 	if t.newMembers == nil {
 		t.newMembers = func(View) []string { return nil }
+	}
+	if t.nextPhase == nil {
+		t.nextPhase = func(View) []string { return nil }
 	}
 	return t
 }

@@ -101,6 +101,8 @@ func (p RotateAuthority) Plan(v View) (Plan, error) {
 	return plan, nil
 }
 
+func (p RotateAuthority) traits() procedureTraits { return procedureTraits{nextPhase: p.next} }
+
 // fits refuses a phase that does not match the current state of the rotation.
 func (p RotateAuthority) fits(a AdminView) error {
 	r := a.Rotation

@@ -1,5 +1,7 @@
 package sop
 
+import "slices"
+
 // closingNotes are the facts that the last lines of a run must not leave out, whether
 // or not it reached its goal. v is the last observation.
 func closingNotes(p Procedure, plan Plan, v View) []string {
@@ -20,8 +22,8 @@ func (p *Plan) warnOfFollowUp(text string) {
 
 // followUps say what is left to the user after a plan was carried out. v is the last observation.
 func followUps(p Procedure, plan Plan, v View) []string {
-	if rotation, ok := ProcedureAs[RotateAuthority](p); ok && !plan.Empty() {
-		return rotation.next(v)
+	if plan.Empty() {
+		return nil // its warnings were the last lines
 	}
-	return plan.followUps
+	return slices.Concat(plan.followUps, traitsOfProcedure(p).nextPhase(v))
 }

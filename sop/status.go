@@ -94,7 +94,7 @@ func ReportFor(v View, caller Caller) Report {
 	s.hosts, s.needRoot = v.hostNames(), slices.Concat(v.unknown(), hiddenData(v))
 	s.Unknown = slices.Concat(s.needRoot, uncheckedData(v), uncheckedHealth(v))
 	if !caller.Sudo {
-		s.asRoot = caller.command(v, checkAgain("-sudo"))
+		s.asRoot = caller.command(v, checkAgain().with(flagSudo))
 	}
 	return s
 }

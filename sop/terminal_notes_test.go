@@ -37,7 +37,7 @@ func TestStatusEndsWithTheNextCommand(t *testing.T) {
 
 func TestAdviceAsksForTheSudoPasswordAgain(t *testing.T) {
 	t.Parallel()
-	advised := []advice{checkAgain(), checkAgain("-sudo"), runTarget("restart"), runTarget("inventory:check")}
+	advised := []advice{checkAgain(), checkAgain().with(flagSudo), runTarget(targetRestart), runTarget(targetInventoryCheck)}
 	require.Equal(t, []string{"etcdrill status", "etcdrill status -sudo -askBecomePass", "etcdrill restart -askBecomePass", "etcdrill inventory:check"},
 		Caller{AskBecomePass: true}.commands(View{}, advised))
 }
