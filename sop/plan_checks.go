@@ -93,7 +93,9 @@ func safeguardsWith(outcome checkOutcome, checks []failedCheck) (names []string)
 
 // Verdict says in one sentence whether the safeguards would let a run begin now. Waived names
 // the safeguards that the run would skip.
-func (p Plan) Verdict(v View, waived ...string) string { return checksResult(p.failedChecks(v, waived)) }
+func (p Plan) Verdict(v View, waived ...string) string {
+	return checksResult(p.failedChecks(v, waived))
+}
 
 func checksResult(checks []failedCheck) string {
 	list := func(outcome checkOutcome) string { return strings.Join(safeguardsWith(outcome, checks), ", ") }

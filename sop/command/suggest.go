@@ -61,7 +61,7 @@ func (t Target) foreignOption(name string) string {
 	case is("o", "output", "w", "write-out") && t.has("json"):
 		return "for JSON output, use -json"
 	case is("y", "yes") && t.has("confirm"):
-		return "use -confirm=CODE, with the code that -plan prints"
+		return "use -confirm=CODE, with the code that -plan -sudo prints"
 	case is("f", "force") && t.has("waive"):
 		return "skip a safeguard by its name, with -waive=NAME -reason=TEXT"
 	case is("K") && t.has("askBecomePass"):

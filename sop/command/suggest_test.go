@@ -24,7 +24,7 @@ func TestErrorsSayWhatToType(t *testing.T) {
 		"lab:up -i x.yml":                   `lab:up: unknown option "-i": use -inventory`,
 		"addMember h --check":               `addMember: unknown option "--check": for a dry run, use -plan`,
 		"status -w json":                    `status: unknown option "-w": for JSON output, use -json`,
-		"destroyCluster -y":                 `destroyCluster: unknown option "-y": use -confirm=CODE, with the code that -plan prints`,
+		"destroyCluster -y":                 `destroyCluster: unknown option "-y": use -confirm=CODE, with the code that -plan -sudo prints`,
 		"lab:up -host=h":                    `lab:up: unknown option "-host": did you mean -hosts?`,
 		"lab:down -i x.yml":                 `lab:down: unknown option "-i": to choose the lab, use -name`,
 		"lab:down -y":                       `lab:down: unknown option "-y"`,

@@ -5,7 +5,7 @@ import "github.com/etcdrill/etcdrill/sop"
 func clusterTargets() []Target {
 	const host = "inventory name of the host"
 	var (
-		confirm   = text("confirm").about("consent without a terminal: the cluster ID, or the code that -plan shows")
+		confirm   = text("confirm").about("consent without a terminal: the cluster ID, or the code that -plan -sudo shows")
 		data      = beside(text("snapshot"), "rehearse").about("with -rehearse: a snapshot of the real cluster to load into the twin")
 		soak      = duration("soak").about("how long to wait after each member before the next (10s; 0s in a lab)")
 		edit      = inventoryUpdate().about("how to update the inventory: edit, patch (print a diff) or none")
