@@ -44,7 +44,7 @@ func CreateCluster(
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
-	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
+	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 ) error {
 	return cli.Mage(ctx, "createCluster", clean, safeguard, auth, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo)
@@ -66,7 +66,7 @@ func DestroyCluster(
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
-	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
+	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 ) error {
 	return cli.Mage(ctx, "destroyCluster", clean, safeguard, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo)
@@ -86,7 +86,7 @@ func PurgeCluster(
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
-	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
+	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 ) error {
 	return cli.Mage(ctx, "purgeCluster", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo)
@@ -107,7 +107,7 @@ func PurgeHost(
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
-	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
+	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 ) error {
 	return cli.Mage(ctx, "purgeHost", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo)
@@ -198,7 +198,7 @@ func RemoveMember(
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
-	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
+	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 ) error {
 	return cli.Mage(ctx, "removeMember", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm, sudo)
@@ -222,7 +222,7 @@ func ReplaceMember(
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
-	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
+	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 ) error {
 	return cli.Mage(ctx, "replaceMember", old, new, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm, sudo)
@@ -246,7 +246,7 @@ func Migrate(
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
-	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
+	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 ) error {
 	return cli.Mage(ctx, "migrate", hosts, stale, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm, sudo)
@@ -474,7 +474,7 @@ func Restore(
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
-	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
+	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 ) error {
 	return cli.Mage(ctx, "restore", file, again, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo)

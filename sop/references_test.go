@@ -808,7 +808,7 @@ func TestClientsWithoutRoot(t *testing.T) {
 			plan, v, err := g.plain().Runner.Explain(context.Background(), p)
 			require.NoError(g.t, err)
 			require.Empty(g.t, plan.Objections(v))
-			require.Contains(g.t, plan.Text(v), "? references-editable: /etc/patroni/patroni.yml on 10.10.10.16 is not known without root")
+			require.Regexp(g.t, `\? references-editable: /etc/patroni/patroni.yml on 10.10.10.1[56], 10.10.10.1[56] is not known without root`, plan.Text(v))
 			require.Contains(g.t, plan.Text(v), "   ? 10.10.10.16     update vip-manager.yml [refresh-vip-manager]\n")
 		}
 		v, err := g.plain().Site.Observe(context.Background(), Scope{AllHosts: true})

@@ -309,9 +309,7 @@ func TestPlanRotateCAWithoutRoot(t *testing.T) {
 		plan, v, err := g.plain().Runner.Explain(context.Background(), RotateAuthority{Stride: Trust})
 		require.NoError(g.t, err)
 		require.Empty(g.t, plan.Objections(v))
-		for _, h := range pgHosts {
-			require.Contains(g.t, plan.Text(v), "? clients-reachable: "+config.PatroniPath+" on "+h+" is not known without root")
-		}
+		require.Contains(g.t, plan.Text(v), "? clients-reachable: "+config.PatroniPath+" on 10.10.10.15, 10.10.10.16 is not known without root")
 	})
 }
 

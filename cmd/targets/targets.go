@@ -30,7 +30,7 @@ func CreateCluster(
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
-	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
+	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 ) error {
 	return cli.MageImported(ctx, "createCluster", clean, safeguard, auth, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
 }
@@ -51,7 +51,7 @@ func DestroyCluster(
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
-	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
+	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 ) error {
 	return cli.MageImported(ctx, "destroyCluster", clean, safeguard, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
 }
@@ -70,7 +70,7 @@ func PurgeCluster(
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
-	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
+	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 ) error {
 	return cli.MageImported(ctx, "purgeCluster", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
 }
@@ -90,7 +90,7 @@ func PurgeHost(
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
-	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
+	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 ) error {
 	return cli.MageImported(ctx, "purgeHost", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
 }
@@ -437,7 +437,7 @@ func Restore(
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
-	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan shows
+	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 ) error {
 	return cli.MageImported(ctx, "restore", file, again, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
 }
