@@ -335,7 +335,9 @@ func receiver(d *ast.FuncDecl) string {
 // --- no package-level state ---
 
 func TestNoPackageVariables(t *testing.T) {
-	excused := exceptions{}
+	excused := exceptions{
+		"sop traitsByType": "a table of constants that init fills, because its types are declared in a higher layer",
+	}
 	v := violations{}
 	for _, f := range sources(t) {
 		if f.test {

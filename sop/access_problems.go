@@ -6,25 +6,14 @@ import (
 	"strings"
 )
 
-// Texts of TLS errors, as Go's client reports them.
-var (
-	rejectsOurCertificate = []string{"remote error: tls:"}
-	lacksOurCertificate   = []string{noClientCertificate, namedClientCertificate}
-	unknownAuthority      = []string{"certificate signed by unknown authority"}
-)
-
-func mentions(text string, words ...string) bool {
-	return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(text, w) })
-}
-
-// everyAttemptSays returns one error if no member answers, and each one that is up fails
-// with one of these texts.
-func (v View) everyAttemptSays(texts ...string) (problem string) {
+// everyAttemptFails returns one error if no member answers, and each one that is up fails
+// in one of these ways.
+func (v View) everyAttemptFails(kinds ...connFailure) (problem string) {
 	for _, s := range v.memberStates() {
 		switch {
-		case mentions(s.look.Problem, texts...):
+		case s.look.failedWith(kinds...):
 			problem = short(s.look.Problem)
-		case s.look.Answers() || mentions(s.look.Problem, "tls:", "x509:"):
+		case s.look.Answers() || s.look.failedWith(failedTLS):
 			return ""
 		}
 	}
@@ -36,14 +25,14 @@ func (v View) lockedOut() bool {
 	if v.Exists() {
 		return false
 	}
-	otherCA := v.everyAttemptSays(unknownAuthority...) != "" && !v.ownCAInUse()
+	otherCA := v.everyAttemptFails(failedUnknownAuthority) != "" && !v.ownCAInUse()
 	return v.denied() != nil || caExpired(v) || otherCA || clientCertificateProblem(v) != "" || inventoryURLMismatch(v) != ""
 }
 
 // clientCertificateProblem says why the admin host's certificate keeps it from every member. It is
 // empty if the members' own state may be the cause.
 func clientCertificateProblem(v View) string {
-	problem := v.everyAttemptSays(slices.Concat(rejectsOurCertificate, lacksOurCertificate)...)
+	problem := v.everyAttemptFails(failedClientRejected, failedNoClientCertificate)
 	if problem == "" {
 		return ""
 	}
@@ -64,7 +53,7 @@ func inventoryURLMismatch(v View) (example string) {
 			example = fmt.Sprintf("the member on %s has the peer URL %s, and the inventory says %s", s.host, strings.Join(s.member.PeerURLs, ","), v.PeerURL(s.host))
 		case !v.Exists() && len(changes) > 0:
 			example = fmt.Sprintf("the member on %s has %s %s, and the inventory says %s", s.host, changes[0].Key, changes[0].Old, changes[0].New)
-		case !v.Exists() && mentions(s.look.Problem, "does not look like a TLS handshake"):
+		case !v.Exists() && s.look.failedWith(failedPlainHTTP):
 			example = fmt.Sprintf("the member on %s does not use TLS, and the inventory says %s", s.host, v.ClientURL(s.host))
 		default:
 			return ""

@@ -72,7 +72,7 @@ func (c *capturer) addEtcdHost(v View, name string) {
 	c.describeService(v, s, h)
 	for _, other := range v.Wanted.Hosts {
 		problem, tried := link{name, other.Name}.dialed(v, 0)
-		blocked := tried && problem != "" && !mentions(strings.ToLower(problem), "refused")
+		blocked := tried && problem != "" && !hostFailedWith(problem, failedRefused)
 		broken := slices.Contains(brokenLinks(v), link{name, other.Name}) && v.certProblem(name) == nil && v.certProblem(other.Name) == nil
 		if other.Name != name && v.hostView(other.Name).Reachable() && (blocked || broken) {
 			h.CutOff = append(h.CutOff, other.Name)
@@ -131,7 +131,7 @@ func (c *capturer) describeService(v View, s memberState, h *capture.Host) {
 		}
 	case s.unit.Runs() && (s.member.Learner && c.Auth || v.certProblem(s.host) != nil || v.Admin.CA == "" && v.layout(s.host).TLS):
 		h.Service = capture.Running
-	case s.unit.Runs() && asked && (local.Status != 0 || mentions(strings.ToLower(local.Problem), "certificate")):
+	case s.unit.Runs() && asked && (local.Status != 0 || hostFailedWith(local.Problem, failedCertificate)):
 		h.Service, h.Reach = capture.Running, capture.NoClientPort
 	case s.unit.Runs():
 		h.Service = capture.Hung

@@ -15,13 +15,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-// The beginnings of ClientTLS's errors. A Look keeps only the text of an error, so
-// diagnoses recognize them by these constants.
-const (
-	noClientCertificate    = "no client certificate was found"
-	namedClientCertificate = "client certificate named by"
-)
-
 // ClientTLS finds the client certificate for connections to members. A certificate that
 // is specified but unusable is an error. It tries these sources in order:
 //
@@ -41,7 +34,7 @@ func (s *Site) ClientTLS(g *inventory.Group, named ClientFiles, own bool) (*tls.
 		}
 		c, err := loadTLS(files)
 		if err != nil {
-			return nil, "", fmt.Errorf(namedClientCertificate+" %s: %w", by, err)
+			return nil, "", fmt.Errorf("%w %s: %w", errNamedClientCertificate, by, err)
 		}
 		return c, by, nil
 	}
@@ -77,7 +70,7 @@ func (s *Site) ClientTLS(g *inventory.Group, named ClientFiles, own bool) (*tls.
 	for _, err := range tried {
 		why = append(why, err.Error())
 	}
-	return nil, "", fmt.Errorf(noClientCertificate+": %s; or specify a client certificate with ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY, or in the inventory with etcd_client_cert and etcd_client_key", strings.Join(why, "; "))
+	return nil, "", fmt.Errorf("%w: %s; or specify a client certificate with ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY, or in the inventory with etcd_client_cert and etcd_client_key", errNoClientCertificate, strings.Join(why, "; "))
 }
 
 // InventoryClient returns the client TLS files that the inventory specifies, as absolute

@@ -56,7 +56,7 @@ func clientCertificateUnusable(v View) []finding {
 }
 
 func caMismatch(v View) []finding {
-	problem := v.everyAttemptSays(unknownAuthority...)
+	problem := v.everyAttemptFails(failedUnknownAuthority)
 	if r := v.firstRefusal([]Safeguard{sameCA()}, nil); problem == "" && r != nil && v.Exists() {
 		problem = r.Found
 	}

@@ -28,7 +28,7 @@ func (l link) inactive(v View, end int) bool {
 // dialed returns the error of the TCP connection from one end of a link, if it could be tried.
 func (l link) dialed(v View, end int) (problem string, tried bool) {
 	problem, tried = v.hostView(l[end]).Facts.Dials[dialable(v.PeerURL(l[1-end]))]
-	return problem, tried && !mentions(problem, "neither bash nor curl")
+	return problem, tried && !hostFailedWith(problem, failedNoDialTool)
 }
 
 // blocked lists the TCP connections of a link that were seen to fail.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
@@ -69,8 +68,8 @@ func (s *Site) memberListAt(ctx context.Context, endpoint string) (all []member.
 	ctx, stop := context.WithTimeout(ctx, s.Deadlines[Connecting])
 	defer stop()
 	c, err := s.conn(ctx, endpoint)
-	if err != nil && strings.Contains(err.Error(), noClientCertificate) {
-		return nil, errors.New(noClientCertificate)
+	if errors.Is(err, errNoClientCertificate) {
+		return nil, errNoClientCertificate
 	} else if err != nil {
 		return nil, err
 	}

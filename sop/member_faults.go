@@ -161,11 +161,11 @@ func hasUnusableConfig(v View, s memberState) bool {
 
 // certificateProblem finds one kind of fault in a member's certificate: in its file if that can
 // be read, and otherwise in the error of our own connection.
-func certificateProblem(v View, s memberState, kind error, texts ...string) string {
+func certificateProblem(v View, s memberState, kind error, failures ...connFailure) string {
 	switch err := v.certProblem(s.host); {
 	case errors.Is(err, kind):
 		return err.Error()
-	case err == nil && mentions(s.look.Problem, texts...):
+	case err == nil && s.look.failedWith(failures...):
 		return short(s.look.Problem)
 	}
 	return ""
@@ -188,26 +188,26 @@ func keyProblem(v View, s memberState) string {
 }
 
 func authorityProblem(v View, s memberState) string {
-	return certificateProblem(v, s, pki.ErrUnknownAuthority, "certificate signed by unknown authority")
+	return certificateProblem(v, s, pki.ErrUnknownAuthority, failedUnknownAuthority)
 }
 
 func expiryProblem(v View, s memberState) string {
-	return certificateProblem(v, s, pki.ErrExpired, "certificate has expired or is not yet valid")
+	return certificateProblem(v, s, pki.ErrExpired, failedCertExpired)
 }
 
 func certNameProblem(v View, s memberState) string {
-	return certificateProblem(v, s, pki.ErrNotValidFor, "certificate is valid for", "cannot validate certificate for")
+	return certificateProblem(v, s, pki.ErrNotValidFor, failedCertName)
 }
 
 func certUsageProblem(v View, s memberState) string {
-	return certificateProblem(v, s, pki.ErrUsage, "incompatible key usage")
+	return certificateProblem(v, s, pki.ErrUsage, failedCertUsage)
 }
 
 func peerTrustProblem(v View, s memberState) string {
 	if err := v.trustProblem(s.host); err != nil {
 		return err.Error()
 	}
-	if mentions(s.look.Problem, rejectsOurCertificate...) {
+	if s.look.failedWith(failedClientRejected) {
 		return short(s.look.Problem)
 	}
 	return ""
@@ -232,7 +232,7 @@ func stallsAlone(v View, s memberState) bool {
 func answersOnlyLocally(v View, s memberState) bool {
 	reply, asked := v.hostView(s.host).Facts.HTTP[v.versionURL(s.host)]
 	// A member that demands a client certificate answers with a TLS alert.
-	answered := reply.Status != 0 || mentions(strings.ToLower(reply.Problem), "alert", "remote error")
+	answered := reply.Status != 0 || hostFailedWith(reply.Problem, failedTLSAlert)
 	return !s.alive && asked && answered
 }
 
@@ -292,7 +292,7 @@ func disconnected(v View, name string) (seen bool) {
 		if !asked || h.Name == name {
 			continue
 		}
-		if !mentions(strings.ToLower(problem), "timeout", "timed out", "deadline exceeded", "no route", "unreachable") {
+		if !hostFailedWith(problem, failedNoAnswer) {
 			return false
 		}
 		seen = seen || v.hostView(h.Name).Reachable()

@@ -57,7 +57,7 @@ func (s *Site) probeHiddenPeers(ctx context.Context, v View) []hiddenPeer {
 			if asked && problem == "" {
 				peers[j].from = askers[i].Name
 			}
-			peers[j].closed = peers[j].closed || mentions(strings.ToLower(problem), "refused")
+			peers[j].closed = peers[j].closed || hostFailedWith(problem, failedRefused)
 		}
 	}
 	return peers

@@ -46,7 +46,7 @@ func runningAnswer(v View) error {
 	for _, spec := range v.Wanted.Hosts {
 		h, ok := v.Host(spec.Name)
 		l := v.LookAt(spec.Name)
-		if ok && h.Reachable() && h.Facts.Units[v.unit(h.Name)].Runs() && !l.Answers() && l.Denied == "" && !mentions(l.Problem, lacksOurCertificate...) {
+		if ok && h.Reachable() && h.Facts.Units[v.unit(h.Name)].Runs() && !l.Answers() && l.Denied == "" && !l.failedWith(failedNoClientCertificate) {
 			return fmt.Errorf("etcd on %s is running but does not answer yet", spec.Name)
 		}
 	}

@@ -10,7 +10,6 @@ import (
 	"net"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/grpc"
@@ -273,7 +272,7 @@ func (s *session) close() {
 // asks the hosts for the members' scheme and ports.
 func (s *session) locate(ctx context.Context, scope sop.Scope) (sop.View, error) {
 	v, err := s.site.Observe(ctx, scope)
-	plainHTTP := slices.ContainsFunc(v.Looks, func(l sop.Look) bool { return strings.Contains(l.Problem, "handshake") })
+	plainHTTP := slices.ContainsFunc(v.Looks, sop.Look.HandshakeFailed)
 	if err != nil || v.Exists() || scope.AllHosts || v.Wanted.IsSet("etcd_seq") && v.Admin.CA != "" && !plainHTTP {
 		return v, err
 	}
