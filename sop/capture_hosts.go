@@ -313,7 +313,7 @@ func (c *capturer) hostsAt(endpoints []string) (names []string) {
 		})
 		if i >= 0 {
 			at = c.Hosts[i].Name
-		} else if at == "" || localOnly(net.JoinHostPort(at, "1")) {
+		} else if isHostLocal(net.JoinHostPort(at, "1")) {
 			c.unknown("an endpoint on the loopback address")
 			continue
 		}

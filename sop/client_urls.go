@@ -43,13 +43,7 @@ func isHostLocal(endpoint string) bool {
 	if strings.HasPrefix(endpoint, "unix:") || strings.HasPrefix(endpoint, "unixs:") {
 		return true
 	}
-	name := strings.TrimSuffix(strings.ToLower(hostPart(endpoint)), ".")
-	if _, err := netip.ParseAddr(name); err == nil {
-		return hostlocal.Is(name) || isWildcard(endpoint)
-	}
-	first, _, _ := strings.Cut(name, ".")
-	return name == "" || strings.HasSuffix(name, ".localhost") ||
-		slices.Contains([]string{"localhost", "localhost4", "localhost6", "ip6-localhost", "ip6-loopback"}, first) && (first == name || strings.Contains(name, ".localdomain"))
+	return hostlocal.InURL(hostPart(endpoint))
 }
 
 func isWildcard(endpoint string) bool {

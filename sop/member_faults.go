@@ -150,7 +150,7 @@ func hasWrongClientURL(v View, s memberState) bool {
 // advertisesWrongURL reports whether the member list has client URLs that clients cannot use.
 func advertisesWrongURL(v View, s memberState) bool {
 	confHidden := v.hiddenOn(s.host, v.layout(s.host).Conf) != nil
-	usable := slices.ContainsFunc(s.member.ClientURLs, func(u string) bool { return !localOnly(u) || localOnly(v.ClientURL(s.host)) })
+	usable := slices.ContainsFunc(s.member.ClientURLs, func(u string) bool { return !isHostLocal(u) || isHostLocal(v.ClientURL(s.host)) })
 	return s.staleClientURL(v) || s.alive && confHidden && s.member.Started() && !usable
 }
 

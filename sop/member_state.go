@@ -135,7 +135,7 @@ func (v View) urlChanges(name string) []config.URLChange {
 		return nil
 	}
 	works := slices.ContainsFunc(v.Looks, func(l Look) bool {
-		return l.Endpoint == conf.ClientURL && l.Answers() && !localOnly(l.Endpoint) && v.answerAt(v.ClientURL(name)).MemberID == l.MemberID
+		return l.Endpoint == conf.ClientURL && l.Answers() && !isHostLocal(l.Endpoint) && v.answerAt(v.ClientURL(name)).MemberID == l.MemberID
 	})
 	return slices.DeleteFunc(conf.URLChanges(v.PeerURL(name), v.ClientURL(name)), func(c config.URLChange) bool { return works && !c.Peer })
 }
@@ -146,12 +146,6 @@ func (v View) answerAt(endpoint string) Look {
 		return v.Looks[i]
 	}
 	return Look{}
-}
-
-// localOnly reports whether a URL leads nowhere, or to the wrong place, from another host.
-func localOnly(url string) bool {
-	h := hostPart(url)
-	return isLoopback(h) || slices.Contains([]string{"localhost", "0.0.0.0", "::"}, h)
 }
 
 // staleClientURL reports whether a running member has not published the client URL that

@@ -66,7 +66,7 @@ func advertises(advertised, want string) bool {
 	switch {
 	case !same || a == w:
 		return same
-	case a == "localhost" || hostlocal.Is(a) || ipA.IsUnspecified():
+	case a != "" && hostlocal.InURL(a): // a member may listen on a port alone
 		return false
 	}
 	return ipA == nil || ipW == nil || ipA.Equal(ipW)

@@ -26,9 +26,7 @@ func parseEndpoint(text string) endpoint {
 func (e endpoint) String() string { return e.scheme + "://" + net.JoinHostPort(e.host, e.port) }
 
 // local reports whether other hosts cannot use the endpoint.
-func (e endpoint) local() bool {
-	return e.host == "" || shortName(e.host) == "localhost" || hostlocal.Is(e.host) || net.ParseIP(e.host).IsUnspecified()
-}
+func (e endpoint) local() bool { return hostlocal.InURL(e.host) }
 
 func isIP(host string) bool {
 	_, err := netip.ParseAddr(host)

@@ -256,10 +256,7 @@ func parse(text string) *url.URL {
 	return cmp.Or(u, &url.URL{})
 }
 
-func isLocal(u string) bool {
-	name := parse(u).Hostname()
-	return name == "" || name == "localhost" || hostlocal.Is(name) || net.ParseIP(name).IsUnspecified()
-}
+func isLocal(u string) bool { return hostlocal.InURL(parse(u).Hostname()) }
 
 // remote returns the first URL that other hosts can use, or else the first.
 func remote(urls []string) string {
