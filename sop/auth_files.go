@@ -109,8 +109,7 @@ func (v View) replacedPasswords(names []string) (warnings []string) {
 // envCredentials: etcdctl logs in on every host, or will after the login steps for the
 // hosts in repaired.
 func envCredentials(repaired ...string) Safeguard {
-	return Safeguard{Name: "env-credentials", Show: "grep -c ETCDCTL_USER " + config.EnvPath,
-		Risk: riskOf("env-credentials"),
+	return waivable(Safeguard{Name: "env-credentials", Show: "grep -c ETCDCTL_USER " + config.EnvPath,
 		Holds: func(v View) error {
 			var all refusals
 			for _, name := range v.envHosts() {
@@ -130,5 +129,5 @@ func envCredentials(repaired ...string) Safeguard {
 				}
 			}
 			return all.or(nil)
-		}}
+		}})
 }

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"fmt"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"io"
 	"slices"
 	"strings"
@@ -35,7 +36,7 @@ func (a Agreement) Ask(ctx context.Context, c Consent) error {
 	}
 	const needed = "the confirmation code, which is the cluster ID if there is one"
 	no := func(found string) error {
-		return &Refusal{Safeguard: consentName, Found: found, Needed: needed, Show: shows[consentName]}
+		return &Refusal{Safeguard: consentName, Found: found, Needed: needed, Show: safeguard.Show(consentName)}
 	}
 	switch {
 	case c.Code == "":
@@ -46,7 +47,7 @@ func (a Agreement) Ask(ctx context.Context, c Consent) error {
 		// Do not reveal the right code after a wrong one. The user might retry with it and
 		// destroy the wrong cluster.
 		return &Refusal{Safeguard: consentName, Found: fmt.Sprintf("-confirm=%s does not match the confirmation code for this cluster", a.Given),
-			Needed: needed, Show: shows[consentName], Hint: "check that this is the right inventory; -plan -sudo shows the code"}
+			Needed: needed, Show: safeguard.Show(consentName), Hint: "check that this is the right inventory; -plan -sudo shows the code"}
 	case a.In == nil:
 		return no("there is no terminal to ask for confirmation")
 	}

@@ -159,8 +159,7 @@ func (p CreateCluster) Plan(v View) (Plan, error) {
 // have set-aside data and no etcd.conf, as those of removed members do, but they keep their
 // unit file. A package's unit stays in both cases, and then only a resumed run is exempt.
 func notMovedAway(resumed bool) Safeguard {
-	return Safeguard{Name: "moved-away", Show: "etcdctl member list, on the hosts of other copies of the inventory",
-		Risk: riskOf("moved-away"),
+	return waivable(Safeguard{Name: "moved-away", Show: "etcdctl member list, on the hosts of other copies of the inventory",
 		Holds: func(v View) error {
 			takenDown := !v.anyExisting() && slices.ContainsFunc(v.Wanted.Hosts, func(h inventory.Host) bool {
 				facts := v.hostView(h.Name).Facts
@@ -174,18 +173,17 @@ func notMovedAway(resumed bool) Safeguard {
 				Needed: "no other cluster recorded for this inventory", Hint: "check that " + v.Inventory.Path + " lists that cluster's members. " +
 					"If the record belongs to another inventory in the same directory, give each inventory its own directory. " +
 					"If that cluster no longer exists, delete the record: destroyCluster"}
-		}}
+		}})
 }
 
 // roomForLog requires disk space for a new member's WAL. Data that is set aside first stays on
 // the same disk, so it frees nothing.
 func roomForLog(name string) Safeguard {
-	return Safeguard{Name: "disk", Show: "df -h DATA",
-		Risk: riskOf("disk"),
+	return waivable(Safeguard{Name: "disk", Show: "df -h DATA",
 		Holds: func(v View) error {
 			spec := v.Spec(name)
 			return v.hasRoom(name, map[string]int64{logHome(spec): walRoom}, "", "two WAL segments")
-		}}
+		}})
 }
 
 // rebuilt reports whether the existing cluster was created by this same command, either with

@@ -123,7 +123,7 @@ func otherUser(v View, name, dir string) int {
 
 // onlyEtcdData requires that a data directory is not shared with other files.
 func onlyEtcdData(name, dir string) Safeguard {
-	return Safeguard{Name: "shared-directory", Show: shell.Join("ls", "-A", dir), Risk: riskOf("shared-directory"),
+	return waivable(Safeguard{Name: "shared-directory", Show: shell.Join("ls", "-A", dir),
 		Holds: func(v View) error {
 			d := v.hostView(name).Facts.Dirs[dir]
 			if !member.HoldsData(d) || len(member.OtherFiles(d)) == 0 {
@@ -131,7 +131,7 @@ func onlyEtcdData(name, dir string) Safeguard {
 			}
 			return &Refusal{Host: name, Found: fmt.Sprintf("%s would be emptied, and has other files beside etcd's data: %s", dir, otherFiles(d)),
 				Needed: "a directory that only etcd uses", Hint: "move these files elsewhere, then run the same command again"}
-		}}
+		}})
 }
 
 // dataWarnings are for a member that is to be removed: its data is not where the

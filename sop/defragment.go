@@ -154,8 +154,7 @@ func onlyFull() Safeguard {
 // soundDefrag requires that no member runs a version that applies entries twice after a crash
 // during defragmentation.
 func soundDefrag() Safeguard {
-	return Safeguard{Name: "defrag-version", Show: "etcdctl endpoint status --cluster -w table",
-		Risk: riskOf("defrag-version"),
+	return waivable(Safeguard{Name: "defrag-version", Show: "etcdctl endpoint status --cluster -w table",
 		Holds: func(v View) error {
 			var all refusals
 			for _, l := range v.Looks {
@@ -164,13 +163,12 @@ func soundDefrag() Safeguard {
 				}
 			}
 			return all.or(nil)
-		}}
+		}})
 }
 
 // roomToDefrag requires disk space for a second copy of the database.
 func roomToDefrag(name string) Safeguard {
-	return Safeguard{Name: "disk", Show: "df -h DATA",
-		Risk: riskOf("disk"),
+	return waivable(Safeguard{Name: "disk", Show: "df -h DATA",
 		Holds: func(v View) error {
 			facts, err := v.facts(name)
 			if err != nil {
@@ -188,7 +186,7 @@ func roomToDefrag(name string) Safeguard {
 					Needed: Bytes(need) + ": the size in use plus 10%", Hint: "free disk space on the host first"}
 			}
 			return nil
-		}}
+		}})
 }
 
 // DefragMember defragments the member on a host.

@@ -122,23 +122,6 @@ func leaderAwayFrom(v View, name string) View {
 	return v
 }
 
-// allStoppable requires that no member serves on a host where a new cluster could not stop it.
-// Advice waives that only for hosts that seem to be gone.
-func allStoppable() Safeguard {
-	return Safeguard{Name: "unfenced", Show: "etcdctl member list", Holds: func(v View) error {
-		names := slices.DeleteFunc(v.strayHosts(), func(h string) bool { return !answerOn(v, h).Answers() })
-		for _, s := range v.goneHosts() {
-			if v.reachedByPeers(s.host) && (v.Admin.Restoring == nil || v.Admin.Restoring.Done) {
-				names = append(names, s.host)
-			}
-		}
-		if len(names) == 0 {
-			return nil
-		}
-		return &Refusal{Found: "etcd runs on " + strings.Join(names, ", ") + ", where it cannot be stopped from here", Hint: reachUnseen(v)}
-	}}
-}
-
 // linked requires that none of some hosts is disconnected. A member that starts there would wait
 // for its peers in vain.
 func linked(names ...string) Safeguard {

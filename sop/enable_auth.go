@@ -286,8 +286,7 @@ func clientCredentials() Safeguard {
 // vip-manager reads its file at startup. Patroni also reads it on reload, but only reloads by
 // etcdrill can be detected.
 func clientsTold() Safeguard {
-	return Safeguard{Name: "clients-told", Show: "systemctl show -p ExecMainStartTimestamp patroni vip-manager",
-		Risk: riskOf("clients-told"),
+	return waivable(Safeguard{Name: "clients-told", Show: "systemctl show -p ExecMainStartTimestamp patroni vip-manager",
 		Holds: func(v View) error {
 			var all refusals
 			for _, c := range v.clientLogins() {
@@ -310,7 +309,7 @@ func clientsTold() Safeguard {
 					Hint: "on that host, restart vip-manager and reload Patroni; a reload cannot be detected, so then add -waive=clients-told:" + c.Host})
 			}
 			return all.or(nil)
-		}}
+		}})
 }
 
 // check returns the reason why a client would be locked out, or nil. The root user is created
@@ -414,8 +413,7 @@ func patronisLogIn(v View, with release, asks bool) []Safeguard {
 		if c.Path != v.hostView(c.Host).patroni().Path || c.User == "" && v.hiddenOn(c.Host, c.Path) == nil {
 			continue
 		}
-		all = append(all, Safeguard{Name: "patroni-version", Show: "patroni --version",
-			Risk: riskOf("patroni-version"),
+		all = append(all, waivable(Safeguard{Name: "patroni-version", Show: "patroni --version",
 			Holds: func(v View) error {
 				m, err := v.patroniOn(c.Host)
 				if err == nil && m.LogsIn() {
@@ -431,7 +429,7 @@ func patronisLogIn(v View, with release, asks bool) []Safeguard {
 					r.Found = fmt.Sprintf("it is unknown whether Patroni on this host is compatible with authentication in etcd %s: %v", with, err)
 				}
 				return r
-			}})
+			}}))
 	}
 	return all
 }

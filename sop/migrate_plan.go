@@ -371,14 +371,13 @@ func (r relocation) needs(v View, common []Safeguard) []Safeguard {
 // enough checks that the target cluster tolerates one failure, or as many as the cluster does
 // now.
 func (r relocation) enough() Safeguard {
-	return Safeguard{Name: "spare", Show: "etcdctl endpoint status --cluster",
-		Risk: riskOf("spare"),
+	return waivable(Safeguard{Name: "spare", Show: "etcdctl endpoint status --cluster",
 		Holds: func(v View) error {
 			if after := (Votes{Voters: len(r.to)}); after.Spare() < 1 && after.Spare() < v.Votes().Spare() {
 				return &Refusal{Found: fmt.Sprintf("a cluster of %s tolerates no failure", counted(len(r.to), "voter")), Needed: "a cluster that still tolerates one failure", Hint: "give one more host, or add -waive=spare"}
 			}
 			return nil
-		}}
+		}})
 }
 
 // keepsAsMuch checks that after the removal the cluster tolerates one failure, or as many as
@@ -417,7 +416,7 @@ func (r relocation) stillLost(id uint64) Safeguard {
 // etcdrill, is also unreachable for the other members. It may be alive behind a firewall. The
 // check uses the member's own host or, if that is unreachable too, the other members' hosts.
 func lostToAll(name string) Safeguard {
-	return Safeguard{Name: "silent-members", Show: "systemctl status etcd; nc -z HOST PEER_PORT", Risk: riskOf("silent-members"),
+	return waivable(Safeguard{Name: "silent-members", Show: "systemctl status etcd; nc -z HOST PEER_PORT",
 		Holds: func(v View) error {
 			m, listed := v.At(name)
 			h, _ := v.Host(name)
@@ -429,7 +428,7 @@ func lostToAll(name string) Safeguard {
 				return nil
 			}
 			return v.tooSilent([]string{name}, "a member that is unreachable for the other members too").or(nil)
-		}}
+		}})
 }
 
 // reachedByPeers reports whether the host of any live voter can connect to the peer port of
@@ -510,8 +509,7 @@ func counted(n int, what string) string {
 // Patroni knows the new members, and vip-manager is restarted if none of its endpoints would
 // remain.
 func (r relocation) noneLeftBehind(m Member, name string, last bool) Safeguard {
-	return Safeguard{Name: "stale-clients", Show: "ss -tn state established sport = :2379", Passing: r.clients, Also: slices.Concat(r.leave, r.to),
-		Risk: riskOf("stale-clients"),
+	return waivable(Safeguard{Name: "stale-clients", Show: "ss -tn state established sport = :2379", Passing: r.clients, Also: slices.Concat(r.leave, r.to),
 		Holds: func(v View) error {
 			if isGone(m.ID)(v) == nil {
 				return nil
@@ -547,7 +545,7 @@ func (r relocation) noneLeftBehind(m Member, name string, last bool) Safeguard {
 			slices.Sort(found)
 			return &Refusal{Host: name, Found: "these clients are connected only to this member: " + strings.Join(found, ", "), Needed: "clients that have the endpoints of the remaining members",
 				Hint: "restart the clients with the new endpoints, or accept that they lose access: -waive=stale-clients"}
-		}}
+		}})
 }
 
 // callersOf counts the connections to the client port of a host's member by source address, as

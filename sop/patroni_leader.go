@@ -28,8 +28,7 @@ func (p Restore) namesLeaders(v View) bool {
 // nobodyOvertaken checks that the snapshot's leader keys do not promote an instance that lacks
 // data that another instance has.
 func (p Restore) nobodyOvertaken(note Restoring) Safeguard {
-	return Safeguard{Name: "postgres-leader", Show: "curl http://HOST:8008/patroni",
-		Risk:    riskOf("postgres-leader"),
+	return waivable(Safeguard{Name: "postgres-leader", Show: "curl http://HOST:8008/patroni",
 		Passing: Settling, // without etcd, the primaries are about to be demoted
 		Holds: func(v View) error {
 			if note.made(v) {
@@ -40,7 +39,7 @@ func (p Restore) nobodyOvertaken(note Restoring) Safeguard {
 				all = append(all, v.overtaken(v.postgres(cluster), p.Snapshot.Leaders)...)
 			}
 			return all.or(nil)
-		}}
+		}})
 }
 
 // overtaken checks one PostgreSQL cluster. It refuses for the host that a leader key names, if

@@ -90,8 +90,7 @@ func (v View) known(at string, was []uint64, going ...string) (left time.Duratio
 // knowsAnother checks that the member to be removed is not the last one that a Patroni knows.
 // was lists the original members.
 func knowsAnother(id uint64, was []uint64) Safeguard {
-	return Safeguard{Name: "patroni-knows", Show: "journalctl -u etcd | grep 'ready to serve'", Passing: Following,
-		Risk: riskOf("patroni-knows"),
+	return waivable(Safeguard{Name: "patroni-knows", Show: "journalctl -u etcd | grep 'ready to serve'", Passing: Following,
 		Holds: func(v View) error {
 			m, listed := v.ByID(id)
 			if !listed || !v.Alive(m) {
@@ -112,7 +111,7 @@ func knowsAnother(id uint64, was []uint64) Safeguard {
 			return &Refusal{Host: at, Found: fmt.Sprintf("this may be the last member that Patroni on %s knows; "+
 				"Patroni reloads the member list within %d min", strings.Join(who, ", "), max(int(left.Minutes()), 1)),
 				Needed: "a Patroni that has reloaded the member list since the new members joined", Hint: "wait that long, then run the same command again"}
-		}}
+		}})
 }
 
 // askAgain returns the steps that restart a member that will be removed, while another member

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 )
 
 // A Procedure is a standard operating procedure together with its parameters, such as
@@ -223,34 +225,6 @@ func (r refusals) or(err error) error {
 }
 
 // refuse builds a Refusal for a Plan to return.
-func refuse(safeguard, host, hint, format string, args ...any) *Refusal {
-	return &Refusal{Safeguard: safeguard, Host: host, Hint: hint, Show: shows[safeguard], Found: fmt.Sprintf(format, args...)}
-}
-
-// shows maps the refusals that Plan methods return to a command that shows the problem. A
-// Safeguard has its command in its Show field.
-var shows = map[string]string{
-	"ca-rotation":     "ls -R files/pki/ca",
-	"consent":         "the same command with -plan -sudo",
-	"etcd_clean":      "systemctl status etcd; ls -A DATA",
-	"etcd_safeguard":  "systemctl status etcd; ls -A DATA",
-	"heir":            "etcdctl endpoint status --cluster -w table",
-	"inventory-sound": "status",
-	"enough-hosts":    "etcdctl member list",
-	"known-host":      "etcdctl member list",
-	"known-reference": "status",
-	"new-hosts":       "etcdctl member list",
-	"known-version":   "etcdctl endpoint status --cluster -w table",
-	"not-newer":       "etcdctl endpoint status --cluster -w table",
-	"not-older":       "etcdctl endpoint status --cluster -w table",
-	"one-minor":       "etcdctl endpoint status --cluster -w table",
-	"patch-level":     "etcdctl endpoint status --cluster -w table",
-	"no-member":       "etcdctl member list",
-	"no-member-yet":   "etcdctl member list",
-	"not-after":       "date",
-	"quorum":          "etcdctl endpoint health --cluster",
-	"valid-host":      "etcdctl member list",
-	"valid-hosts":     "etcdctl member list",
-	"valid-version":   "etcdctl endpoint status --cluster -w table",
-	"voters-answer":   "etcdctl endpoint status --cluster -w table",
+func refuse(name, host, hint, format string, args ...any) *Refusal {
+	return &Refusal{Safeguard: name, Host: host, Hint: hint, Show: safeguard.Show(name), Found: fmt.Sprintf(format, args...)}
 }

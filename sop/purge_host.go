@@ -104,7 +104,7 @@ func nothingForeign(name string) Safeguard {
 // refuses a host that is in the inventory. It also refuses a host that has this cluster's
 // data, which may be a member's host under another name.
 func certainlyAlone(name string) Safeguard {
-	return Safeguard{Name: "no-member", Show: "etcdctl member list", Risk: riskOf("no-member"),
+	return waivable(Safeguard{Name: "no-member", Show: "etcdctl member list",
 		Holds: func(v View) error {
 			if v.Exists() {
 				return nil
@@ -124,5 +124,5 @@ func certainlyAlone(name string) Safeguard {
 					Hint: "start etcd on the cluster's hosts, then run the same command again"}
 			}
 			return nil
-		}}
+		}})
 }

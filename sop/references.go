@@ -377,8 +377,7 @@ func membersReachable(v View, except ...string) []Safeguard {
 func hostsReachable(names []string) []Safeguard {
 	var all []Safeguard
 	for _, name := range names {
-		all = append(all, Safeguard{Name: "references-reachable", Show: "ssh HOST true",
-			Risk: riskOf("references-reachable"),
+		all = append(all, waivable(Safeguard{Name: "references-reachable", Show: "ssh HOST true",
 			Holds: func(v View) error {
 				h, ok := v.Host(name)
 				if ok && h.Reachable() {
@@ -387,7 +386,7 @@ func hostsReachable(names []string) []Safeguard {
 				found, remedy := v.outOfReach(name)
 				return &Refusal{Host: name, Found: found, Needed: "SSH access to every host that has an endpoint list",
 					Hint: remedy + ", or add -waive=references-reachable:" + name}
-			}})
+			}}))
 	}
 	return all
 }
@@ -406,8 +405,7 @@ func (v View) outOfReach(name string) (found, remedy string) {
 // referenceEditable checks that a client's file can be read, and that its endpoints can be
 // edited automatically.
 func referenceEditable(a Refresh) Safeguard {
-	return Safeguard{Name: "references-editable", Show: "less " + a.path(),
-		Risk: riskOf("references-editable"),
+	return waivable(Safeguard{Name: "references-editable", Show: "less " + a.path(),
 		Holds: func(v View) error {
 			s, why := v.standingOf(a)
 			switch {
@@ -422,7 +420,7 @@ func referenceEditable(a Refresh) Safeguard {
 			}
 			r.Hint += ", or add -waive=references-editable:" + a.Host
 			return r
-		}}
+		}})
 }
 
 // ownEditable checks that a member's or etcdctl's file can be edited in place. After the
@@ -469,8 +467,7 @@ func (v View) livingIn(endpoints, without []string) (n int) {
 // clientReaches checks that the live voters accept a client's certificate in a connection from
 // the client's host. If strict is set, a connection that could not be tested fails the check.
 func clientReaches(a Refresh, strict bool) Safeguard {
-	return Safeguard{Name: "client-reaches", Show: "openssl s_client -connect HOST:2379 -CAfile CA -cert CERT -key KEY",
-		Risk: riskOf("client-reaches"),
+	return waivable(Safeguard{Name: "client-reaches", Show: "openssl s_client -connect HOST:2379 -CAfile CA -cert CERT -key KEY",
 		Holds: func(v View) error {
 			h, ok := v.Host(a.Host)
 			f := h.Facts.Files[a.path()]
@@ -495,7 +492,7 @@ func clientReaches(a Refresh, strict bool) Safeguard {
 				}
 			}
 			return nil
-		}}
+		}})
 }
 
 // tried returns the result of a test connection: a TLS handshake, or a plain connection if s

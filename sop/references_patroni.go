@@ -310,15 +310,14 @@ func (v View) hostView(name string) HostView {
 // postgresSound checks that the PostgreSQL cluster has a leader and can reach etcd. Only then
 // can a later check show whether a reload or restart did harm.
 func postgresSound(p postgresView) Safeguard {
-	return Safeguard{Name: "postgres-sound", Show: "patronictl list", Passing: Settling, Also: p.hosts,
-		Risk: riskOf("postgres-sound"),
+	return waivable(Safeguard{Name: "postgres-sound", Show: "patronictl list", Passing: Settling, Also: p.hosts,
 		Holds: func(v View) error {
 			now := v.postgres(p.name)
 			if now.problem == "" {
 				return nil
 			}
 			return &Refusal{Host: p.hosts[len(p.hosts)-1], Found: now.problem, Needed: "a PostgreSQL leader that holds its leader key in etcd", Hint: "repair the PostgreSQL cluster first"}
-		}}
+		}})
 }
 
 // pending returns a warning about what a reload would activate besides etcdrill's edit, as far

@@ -384,8 +384,7 @@ func vipKept(a Refresh) Condition {
 
 // vipVersion checks that vip-manager is a version that supports etcd's v3 API.
 func vipVersion(name, cluster string) Safeguard {
-	return Safeguard{Name: "vip-manager-version", Show: "vip-manager --version",
-		Risk: riskOf("vip-manager-version"),
+	return waivable(Safeguard{Name: "vip-manager-version", Show: "vip-manager --version",
 		Holds: func(v View) error {
 			facts, err := v.facts(name)
 			if err != nil {
@@ -410,7 +409,7 @@ func vipVersion(name, cluster string) Safeguard {
 				return &Refusal{Host: name, Found: "the version of vip-manager on this host cannot be determined", Needed: "vip-manager 2 or newer", Hint: "check the version yourself, then add -waive=vip-manager-version:" + name}
 			}
 			return nil
-		}}
+		}})
 }
 
 // vipReadable checks that vip-manager would accept its current file.
@@ -433,8 +432,7 @@ func vipReadable(name string) Safeguard {
 // made one exit at startup may make the next one exit too, and there may be no old file to
 // roll back to.
 func vipManagersRun(p postgresView) Safeguard {
-	return Safeguard{Name: "vip-managers-run", Show: "journalctl -u " + config.VIPManagerUnit + " -n 40",
-		Risk: riskOf("vip-managers-run"),
+	return waivable(Safeguard{Name: "vip-managers-run", Show: "journalctl -u " + config.VIPManagerUnit + " -n 40",
 		Holds: func(v View) error {
 			var all refusals
 			for _, h := range p.hosts {
@@ -444,7 +442,7 @@ func vipManagersRun(p postgresView) Safeguard {
 				}
 			}
 			return all.or(nil)
-		}}
+		}})
 }
 
 // vipFindings reports VIPs that are on the wrong host, vip-managers that have failed, and

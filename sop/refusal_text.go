@@ -133,5 +133,8 @@ func showPort(address string) string {
 	return shell.Sprintf("nc -z %s %s", host, port)
 }
 
-// riskOf returns the Risk for a use of a safeguard that may be waived. Not every use may be.
-func riskOf(name string) string { return safeguard.Risk(name) }
+// waivable returns a use of a safeguard that may be waived, with its Risk. Not every use may be.
+func waivable(s Safeguard) Safeguard {
+	s.Risk = safeguard.Risk(s.Name)
+	return s
+}

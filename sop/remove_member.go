@@ -389,8 +389,7 @@ func (v View) livesOn(name string) (Member, bool) {
 func ownData(name string) Safeguard {
 	const hint = "if this host belongs to another cluster, correct the inventory; if a new member started its own cluster by mistake, " +
 		"add -waive=own-data"
-	return Safeguard{Name: "own-data", Show: "ETCDCTL_ENDPOINTS=HOST:2379 etcdctl endpoint status -w json",
-		Risk: riskOf("own-data"),
+	return waivable(Safeguard{Name: "own-data", Show: "ETCDCTL_ENDPOINTS=HOST:2379 etcdctl endpoint status -w json",
 		Holds: func(v View) error {
 			facts, err := v.facts(name)
 			if err != nil {
@@ -413,7 +412,7 @@ func ownData(name string) Safeguard {
 				return &Refusal{Host: name, Found: fmt.Sprintf("the data on this host belongs to cluster %s, but this is cluster %s", ID(who.Cluster), ID(own)), Needed: "data of this cluster", Hint: hint}
 			}
 			return nil
-		}}
+		}})
 }
 
 // isStopped checks that etcd is stopped, so that no data is moved while a process uses it.

@@ -66,8 +66,7 @@ func filesNamed() Safeguard {
 // othersFollow requires that the other clusters that use the CA in files/pki have also run
 // phase s.
 func othersFollow(s Stride) Safeguard {
-	return Safeguard{Name: "other-clusters", Show: "grep -l 'rotateCerts -ca=' .etcdrill/runs/*/journal.jsonl",
-		Risk: riskOf("other-clusters"),
+	return waivable(Safeguard{Name: "other-clusters", Show: "grep -l 'rotateCerts -ca=' .etcdrill/runs/*/journal.jsonl",
 		Holds: func(v View) error {
 			late := v.Admin.Behind[s]
 			if len(late) == 0 {
@@ -75,7 +74,7 @@ func othersFollow(s Stride) Safeguard {
 			}
 			return &Refusal{Found: fmt.Sprintf("%s uses the same CA, and %s has not been run for it from this admin host", strings.Join(late, ", "), RotateAuthority{Stride: s}),
 				Needed: "every cluster that uses this CA in the same phase", Hint: fmt.Sprintf("first: CLUSTER=%s etcdrill %s", late[0], RotateAuthority{Stride: s})}
-		}}
+		}})
 }
 
 // holdsCA requires that a file of trusted CAs is readable and contains the current signing CA.
@@ -161,8 +160,7 @@ func clientsReachable(v View) []Safeguard {
 		if v.isMemberHost(name) {
 			continue
 		}
-		all = append(all, Safeguard{Name: "clients-reachable", Show: "ssh HOST true",
-			Risk: riskOf("clients-reachable"),
+		all = append(all, waivable(Safeguard{Name: "clients-reachable", Show: "ssh HOST true",
 			Holds: func(v View) error {
 				if h, ok := v.Host(name); !ok || !h.Reachable() {
 					return &Refusal{Host: name, Found: name + " cannot be reached: " + h.Problem, Needed: "SSH access to every host that has clients", Hint: h.accessAdvice("bring the host back") + ", or add -waive=clients-reachable:" + name}
@@ -173,7 +171,7 @@ func clientsReachable(v View) []Safeguard {
 					}
 				}
 				return nil
-			}})
+			}}))
 	}
 	return all
 }
@@ -185,15 +183,14 @@ func clientsTrust(v View) []Safeguard {
 		if c.CA == "" {
 			continue
 		}
-		all = append(all, Safeguard{Name: "clients-trust", Show: "openssl crl2pkcs7 -nocrl -certfile FILE | openssl pkcs7 -print_certs -noout",
-			Risk: riskOf("clients-trust"),
+		all = append(all, waivable(Safeguard{Name: "clients-trust", Show: "openssl crl2pkcs7 -nocrl -certfile FILE | openssl pkcs7 -print_certs -noout",
 			Holds: func(v View) error {
 				err := All(trustsAll(pemFile{c.Host, c.CA}), c.hasRead(c.CA))(v)
 				if err == nil || isHidden(err) {
 					return err
 				}
 				return &Refusal{Host: c.Host, Found: err.Error() + " (configured in " + c.From + ")", Needed: "clients that trust both CAs", Hint: "first: rotateCerts -ca=trust"}
-			}})
+			}}))
 	}
 	return all
 }
@@ -207,8 +204,7 @@ func clientsRenewed(v View) []Safeguard {
 		if c.Cert == "" {
 			continue
 		}
-		all = append(all, Safeguard{Name: "clients-renewed", Show: "openssl x509 -in FILE -noout -issuer",
-			Risk: riskOf("clients-renewed"),
+		all = append(all, waivable(Safeguard{Name: "clients-renewed", Show: "openssl x509 -in FILE -noout -issuer",
 			Holds: func(v View) error {
 				read := c.hasRead(c.CA, c.Cert)
 				if c.CA != "" {
@@ -220,7 +216,7 @@ func clientsRenewed(v View) []Safeguard {
 				}
 				return &Refusal{Host: c.Host, Found: err.Error() + " (configured in " + c.From + ")", Needed: "no client with a certificate from the old CA",
 					Hint: "reissue the certificate with the CA in files/pki/ca, or run: rotateCerts -ca=sign -clients"}
-			}})
+			}}))
 	}
 	return all
 }
@@ -228,8 +224,7 @@ func clientsRenewed(v View) []Safeguard {
 // noStrangers requires that no unknown client is connected. The trusted CAs and the
 // certificate of such a client cannot be checked.
 func noStrangers() Safeguard {
-	return Safeguard{Name: "unknown-clients", Show: "ss -tn state established sport = :2379",
-		Risk: riskOf("unknown-clients"),
+	return waivable(Safeguard{Name: "unknown-clients", Show: "ss -tn state established sport = :2379",
 		Holds: func(v View) error {
 			if all := v.connectedStrangers(); len(all) > 0 {
 				return &Refusal{Found: strings.Join(all, "; ") + ", and etcdrill has no record of a client there", Needed: "a manual check of those clients",
@@ -237,7 +232,7 @@ func noStrangers() Safeguard {
 						"certificates from the first CA in that file; then add -waive=unknown-clients"}
 			}
 			return nil
-		}}
+		}})
 }
 
 // strangers returns a warning for each address of unknown clients, before any phase depends on

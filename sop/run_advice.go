@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 )
 
 // The last lines of a run say how to go on and how to give up. They use the rules of status.
@@ -60,11 +62,6 @@ func (o Ending) causes(obstacle *Refusal) []diagnosed {
 	return all
 }
 
-// lasting are the safeguards that refuse a command for its own arguments. No repair makes
-// the same command work.
-var lasting = []string{"valid-host", "valid-hosts", "valid-version", "known-host", "known-reference", "known-version", "no-member-yet", "no-overwriting",
-	"not-newer", "not-older", "one-minor", "etcd_clean", "etcd_safeguard", "host-lost", "snapshot-sound", "past-revision", "new-hosts"}
-
 // goOn returns the lines that say how to go on.
 func (o Ending) goOn(obstacle *Refusal, causes []diagnosed, open []Step) string {
 	v := o.Result.View
@@ -98,7 +95,7 @@ func (o Ending) goOn(obstacle *Refusal, causes []diagnosed, open []Step) string 
 		p, _ := a.procedure(v)
 		return a.calls(targetRestore, targetCreateCluster) || p != nil && p.String() == o.Procedure.String()
 	})
-	if obstacle != nil && !replaced && !slices.Contains(lasting, obstacle.Safeguard) {
+	if obstacle != nil && !replaced && !safeguard.Lasting(obstacle.Safeguard) {
 		fmt.Fprintf(&b, "Later:   %s   # refused by %s until that is repaired\n", o.Command, obstacle.Safeguard)
 	}
 	return b.String()

@@ -162,7 +162,7 @@ func startsWithItsData(name string) Safeguard {
 }
 
 func lastCopy(holds Condition) Safeguard {
-	return Safeguard{Name: "last-copy", Show: "status -sudo", Risk: riskOf("last-copy"), Holds: holds}
+	return waivable(Safeguard{Name: "last-copy", Show: "status -sudo", Holds: holds})
 }
 
 // notOverwritten requires that a member that starts meets no leader with another history.
@@ -264,7 +264,7 @@ func (e planEffects) backup(v View) string {
 
 // noSecondCluster requires that the members that cannot be stopped from here are no quorum.
 func noSecondCluster() Safeguard {
-	return Safeguard{Name: "second-cluster", Show: "nc -z HOST PEER_PORT", Risk: riskOf("second-cluster"),
+	return waivable(Safeguard{Name: "second-cluster", Show: "nc -z HOST PEER_PORT",
 		Holds: func(v View) error {
 			const needed = "an old cluster that cannot serve"
 			if names := quorumOutOfReach(v); names != nil {
@@ -293,7 +293,7 @@ func noSecondCluster() Safeguard {
 			}
 			return &Refusal{Found: evidence + "; they may have a quorum", Needed: needed,
 				Hint: reachUnseen(v) + ", or stop etcd there, then run status"}
-		}}
+		}})
 }
 
 // quorumOutOfReach returns the hosts of a quorum that answers, and on which no procedure can act.

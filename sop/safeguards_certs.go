@@ -21,8 +21,7 @@ func certificates() Safeguard { return certificatesFor(certificatesLast) }
 
 // certificatesFor is certificates with a given minimum remaining validity.
 func certificatesFor(left time.Duration) Safeguard {
-	return Safeguard{Name: "certificates", Show: "openssl x509 -in /etc/etcd/server.crt -noout -text",
-		Risk: riskOf("certificates"),
+	return waivable(Safeguard{Name: "certificates", Show: "openssl x509 -in /etc/etcd/server.crt -noout -text",
 		Holds: func(v View) error {
 			var all refusals
 			var hidden error
@@ -54,7 +53,7 @@ func certificatesFor(left time.Duration) Safeguard {
 				}
 			}
 			return all.or(hidden)
-		}}
+		}})
 }
 
 // sameCA requires that the CA in files/pki is the one that the members use. With a second CA,

@@ -10,8 +10,7 @@ import (
 // everyVoterAnswers requires that each voter responds when it is queried directly. A
 // cluster-wide call hides a dead voter. Members on the hosts in except may be dead.
 func everyVoterAnswers(except ...string) Safeguard {
-	return Safeguard{Name: "voters-answer", Show: "etcdctl endpoint status --cluster -w table",
-		Risk: riskOf("voters-answer"),
+	return waivable(Safeguard{Name: "voters-answer", Show: "etcdctl endpoint status --cluster -w table",
 		Holds: func(v View) error {
 			var all refusals
 			for _, m := range v.Voters() {
@@ -25,7 +24,7 @@ func everyVoterAnswers(except ...string) Safeguard {
 				}
 			}
 			return all.or(nil)
-		}}
+		}})
 }
 
 // mayServe reports whether a member that does not respond to the admin host may still serve
@@ -108,8 +107,7 @@ func oneCluster(except ...string) Safeguard {
 
 // sameCluster requires that the cluster ID is the one recorded for this inventory.
 func sameCluster() Safeguard {
-	return Safeguard{Name: "remembered-cluster", Show: "etcdctl endpoint status -w json",
-		Risk: riskOf("remembered-cluster"),
+	return waivable(Safeguard{Name: "remembered-cluster", Show: "etcdctl endpoint status -w json",
 		Holds: func(v View) error {
 			if r := v.Admin.Restoring; r != nil && !r.Done && v.ClusterID() == expectedCluster(v, r.Token) {
 				return nil // created by a restore from this admin host that was interrupted before it recorded the ID
@@ -123,7 +121,7 @@ func sameCluster() Safeguard {
 				return &Refusal{Found: "the cluster has the recorded ID, but has lost writes: " + why, Needed: "the same cluster as before", Hint: "to compare the copies of the data: status -sudo"}
 			}
 			return nil
-		}}
+		}})
 }
 
 // sameList requires that every voter reports the same member list.
@@ -155,8 +153,7 @@ func equalMember(a, b Member) bool {
 
 // oneMinor requires that all members run the same minor version.
 func oneMinor() Safeguard {
-	return Safeguard{Name: "versions", Show: "etcdctl endpoint status --cluster -w table",
-		Risk: riskOf("versions"),
+	return waivable(Safeguard{Name: "versions", Show: "etcdctl endpoint status --cluster -w table",
 		Holds: func(v View) error {
 			var all refusals
 			var first Look
@@ -177,7 +174,7 @@ func oneMinor() Safeguard {
 				}
 			}
 			return all.or(nil)
-		}}
+		}})
 }
 
 // mayAdminister requires valid credentials if authentication is enabled.
@@ -219,8 +216,7 @@ func (v View) silence() string {
 // clocksAgree requires that every host's clock is within a second of the admin host's.
 func clocksAgree() Safeguard {
 	const most = time.Second
-	return Safeguard{Name: "clocks", Show: "timedatectl",
-		Risk: riskOf("clocks"),
+	return waivable(Safeguard{Name: "clocks", Show: "timedatectl",
 		Holds: func(v View) error {
 			var all refusals
 			for _, h := range v.Hosts {
@@ -229,5 +225,5 @@ func clocksAgree() Safeguard {
 				}
 			}
 			return all.or(nil)
-		}}
+		}})
 }

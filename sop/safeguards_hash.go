@@ -36,14 +36,13 @@ func provedEqual(v View) bool {
 // large database. Otherwise sameHash proves nothing. A voter that copied its data from the
 // others within the last day, for example in an interrupted run, need not be compared.
 func dataCompared() Safeguard {
-	return Safeguard{Name: "data-compared", Show: "etcdctl endpoint hashkv --cluster --rev=COMPACTED",
-		Risk: riskOf("data-compared"),
+	return waivable(Safeguard{Name: "data-compared", Show: "etcdctl endpoint hashkv --cluster --rev=COMPACTED",
 		Holds: func(v View) error {
 			if v.compared(v.Voters()) == nil { // checked first, because addedWithin computes a hash for each second of the day
 				return nil
 			}
 			return v.compared(slices.DeleteFunc(v.Voters(), func(m Member) bool { return v.addedWithin(v.HostOf(m), 24*time.Hour) }))
-		}}
+		}})
 }
 
 // large reports whether the database is too large to request a hash that is not cached. A

@@ -133,8 +133,7 @@ func peersReach(name string) Safeguard {
 // noProxy requires that the unit's environment sets no HTTP proxy, which peer traffic would
 // use.
 func noProxy(name string) Safeguard {
-	return Safeguard{Name: "no-proxy", Show: "systemctl show -p Environment etcd",
-		Risk: riskOf("no-proxy"),
+	return waivable(Safeguard{Name: "no-proxy", Show: "systemctl show -p Environment etcd",
 		Holds: func(v View) error {
 			facts, err := v.facts(name)
 			if err != nil {
@@ -148,5 +147,5 @@ func noProxy(name string) Safeguard {
 				}
 			}
 			return nil
-		}}
+		}})
 }

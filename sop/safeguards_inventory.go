@@ -11,8 +11,7 @@ import (
 // inventoryAgrees requires that the inventory and the cluster have the same hosts, apart from
 // those that the procedure changes.
 func inventoryAgrees(except ...string) Safeguard {
-	return Safeguard{Name: "inventory-agrees", Show: "etcdctl member list",
-		Risk: riskOf("inventory-agrees"),
+	return waivable(Safeguard{Name: "inventory-agrees", Show: "etcdctl member list",
 		Holds: func(v View) error {
 			missing, extra := v.drift(except...)
 			var parts []string
@@ -27,7 +26,7 @@ func inventoryAgrees(except ...string) Safeguard {
 			}
 			return &Refusal{Found: strings.Join(parts, "; "), Needed: "an inventory that lists exactly the cluster's members",
 				Hint: "if this is an outdated copy of the inventory, edit " + v.Inventory.Path + "; if an earlier addMember or removeMember is unfinished, run it again"}
-		}}
+		}})
 }
 
 // drift compares the inventory's hosts with the members' hosts.
@@ -114,8 +113,7 @@ func (p Plan) needing(s Safeguard) Plan {
 
 // clientsKnown: the inventory says which hosts are clients, and how they are reached.
 func clientsKnown() Safeguard {
-	return Safeguard{Name: "inventory-clients", Show: "inventory:check",
-		Risk: riskOf("inventory-clients"),
+	return waivable(Safeguard{Name: "inventory-clients", Show: "inventory:check",
 		Holds: func(v View) error {
 			var found []string
 			for _, f := range v.Inventory.Warnings {
@@ -127,12 +125,12 @@ func clientsKnown() Safeguard {
 				return nil
 			}
 			return &Refusal{Found: strings.Join(found, "\n"), Needed: "an inventory that shows every client of etcd", Hint: "follow the advice in parentheses, then run the same command again"}
-		}}
+		}})
 }
 
 // sudoWorks: no host that answers lacks a valid password for sudo.
 func sudoWorks(names []string) Safeguard {
-	return Safeguard{Name: "sudo", Show: "ssh HOST sudo -n true", Risk: riskOf("sudo"),
+	return waivable(Safeguard{Name: "sudo", Show: "ssh HOST sudo -n true",
 		Holds: func(v View) error {
 			var all refusals
 			for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
@@ -141,7 +139,7 @@ func sudoWorks(names []string) Safeguard {
 				}
 			}
 			return all.or(nil)
-		}}
+		}})
 }
 
 const sudoAdvice = "give the password for sudo with -askBecomePass, or as ansible_become_password in the inventory"

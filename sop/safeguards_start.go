@@ -116,8 +116,8 @@ func startNeeds(name string, reader func(View) *member.Reader) []Safeguard {
 		}
 	}
 	safe := Safeguard{Name: "safe-settings", Show: show, Holds: off("force-new-cluster")}
-	fsync := Safeguard{Name: "fsync", Show: show, Risk: riskOf("fsync"), Holds: off("unsafe-no-fsync")}
-	readable := Safeguard{Name: "settings-readable", Show: show, Risk: riskOf("settings-readable"),
+	fsync := waivable(Safeguard{Name: "fsync", Show: show, Holds: off("unsafe-no-fsync")})
+	readable := waivable(Safeguard{Name: "settings-readable", Show: show,
 		Holds: func(v View) error {
 			c, err := reader(v).Resolve()
 			if tried := restartCheckOf(v, name); err == nil && tried.rejected != "" && maps.Equal(tried.settings, c.Values) {
@@ -128,7 +128,7 @@ func startNeeds(name string, reader func(View) *member.Reader) []Safeguard {
 			}
 			return &Refusal{Host: name, Found: unreadableSettings(name, err), Needed: "a configuration that can be checked before etcd starts with it",
 				Hint: "correct that and run the same command again; or check the settings yourself and add -waive=settings-readable:" + name}
-		}}
+		}})
 	return []Safeguard{safe, fsync, readable}
 }
 

@@ -25,8 +25,7 @@ func crowded(size, quota int64) bool { return quota > 0 && float64(size) > 0.8*f
 
 // quotaHeadroom requires that no backend is above 80% of its quota.
 func quotaHeadroom() Safeguard {
-	return Safeguard{Name: "quota-headroom", Show: "etcdctl endpoint status --cluster -w table",
-		Risk: riskOf("quota-headroom"),
+	return waivable(Safeguard{Name: "quota-headroom", Show: "etcdctl endpoint status --cluster -w table",
 		Holds: func(v View) error {
 			var all refusals
 			var hidden error
@@ -44,7 +43,7 @@ func quotaHeadroom() Safeguard {
 				}
 			}
 			return all.or(hidden)
-		}}
+		}})
 }
 
 // hiddenOn returns an error if any of the paths on a host could not be read for lack of
@@ -73,8 +72,7 @@ const walRoom = 2 * 64 * 1000 * 1000
 // roomOnDisk requires that the new member's host has space for twice the database size, and
 // for the WAL.
 func roomOnDisk(name string) Safeguard {
-	return Safeguard{Name: "disk", Show: "df -h DATA",
-		Risk: riskOf("disk"),
+	return waivable(Safeguard{Name: "disk", Show: "df -h DATA",
 		Holds: func(v View) error {
 			facts, err := v.facts(name)
 			if err != nil {
@@ -91,7 +89,7 @@ func roomOnDisk(name string) Safeguard {
 				room[logHome(spec)] += walRoom
 			}
 			return v.hasRoom(name, room, ", and the database size is "+Bytes(most), "twice the database size, and two WAL segments")
-		}}
+		}})
 }
 
 // hasRoom refuses if a data directory's disk has less free space than room specifies. In the

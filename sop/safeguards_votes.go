@@ -97,8 +97,7 @@ func canRemove(id uint64) Safeguard {
 
 // keepsSpare requires that the cluster still tolerates one failure after the removal.
 func keepsSpare(id uint64) Safeguard {
-	return Safeguard{Name: "spare", Show: "etcdctl endpoint status --cluster",
-		Risk: riskOf("spare"),
+	return waivable(Safeguard{Name: "spare", Show: "etcdctl endpoint status --cluster",
 		Holds: func(v View) error {
 			m, ok := v.ByID(id)
 			if !ok || m.Learner || !v.counts(m) {
@@ -114,7 +113,7 @@ func keepsSpare(id uint64) Safeguard {
 			}
 			return &Refusal{Host: v.HostOf(m), Found: fmt.Sprintf("with %d voters left, %d of them available, the cluster would tolerate no failure", n.Voters-1, n.Alive()-1),
 				Needed: "a cluster that still tolerates one failure", Hint: "add a member first (addMember HOST), or add -waive=spare"}
-		}}
+		}})
 }
 
 // canRestart requires that the cluster keeps its quorum while the member restarts.

@@ -117,8 +117,7 @@ func sameSettings(name string) Safeguard {
 }
 
 func carriesSettings(name string, of func(View) carried) Safeguard {
-	return Safeguard{Name: "same-settings", Show: "status",
-		Risk: riskOf("same-settings"),
+	return waivable(Safeguard{Name: "same-settings", Show: "status",
 		Holds: func(v View) error {
 			c := of(v)
 			if len(c.unknown) > 0 {
@@ -136,7 +135,7 @@ func carriesSettings(name string, of func(View) carried) Safeguard {
 				return &Refusal{Host: name, Found: "the members disagree: " + strings.Join(texts, "; "), Needed: "one value of each setting on all members", Hint: hint}
 			}
 			return v.canHave(name, c)
-		}}
+		}})
 }
 
 // canHave refuses if a host cannot be given some settings.

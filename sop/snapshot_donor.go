@@ -93,8 +93,7 @@ func (v View) outrun(name string) bool {
 
 // noneAhead: no survivor that failed as a donor has more than the one that takes its place.
 func noneAhead(from Survivor) Safeguard {
-	return Safeguard{Name: "survivors", Show: "etcdutl snapshot status DATA/member/snap/db",
-		Risk: riskOf("survivors"),
+	return waivable(Safeguard{Name: "survivors", Show: "etcdutl snapshot status DATA/member/snap/db",
 		Holds: func(v View) error {
 			var all refusals
 			for _, s := range v.Survivors() {
@@ -105,7 +104,7 @@ func noneAhead(from Survivor) Safeguard {
 				}
 			}
 			return all.or(nil)
-		}}
+		}})
 }
 
 // writesMissingOn returns the hosts that are known to have writes that the data on a host lacks.
@@ -123,8 +122,7 @@ func writesMissingOn(v View, name string) (found []rival) {
 
 // hasAllWrites requires a waiver for each host that has writes that the donor lacks.
 func hasAllWrites(from Survivor) Safeguard {
-	return Safeguard{Name: "survivors", Show: "etcdutl snapshot status DATA/member/snap/db",
-		Risk: riskOf("survivors"),
+	return waivable(Safeguard{Name: "survivors", Show: "etcdutl snapshot status DATA/member/snap/db",
 		Holds: func(v View) error {
 			var all refusals
 			for _, r := range writesMissingOn(v, from.Host) {
@@ -132,7 +130,7 @@ func hasAllWrites(from Survivor) Safeguard {
 					Hint: "to compare the copies: status -sudo; to give up the data on one of the two hosts: -waive=survivors:HOST"})
 			}
 			return all.or(nil)
-		}}
+		}})
 }
 
 // noDonor refuses when every survivor is excluded.

@@ -129,11 +129,10 @@ func (s *Site) plainSource(ctx context.Context, put host.PutFile) (host.PutFile,
 
 // hasChecksum: the backup is a snapshot, and not a copy of member/snap/db.
 func (p Restore) hasChecksum() Safeguard {
-	return Safeguard{Name: "snapshot-checksum", Show: shell.Sprintf("etcdutl snapshot status %s", p.File),
-		Risk: riskOf("snapshot-checksum"),
+	return waivable(Safeguard{Name: "snapshot-checksum", Show: shell.Sprintf("etcdutl snapshot status %s", p.File),
 		Holds: func(View) error {
 			return &Refusal{Found: fmt.Sprintf("%s is a copy of member/snap/db: it has no checksum. Its structure is intact, with %d keys at revision %d", p.File, p.Snapshot.Keys, p.Snapshot.Revision),
 				Needed: "a snapshot with its checksum",
 				Hint:   "if a member still has its whole data directory, prefer: snapshot FILE -survivors; to restore this copy: -waive=snapshot-checksum"}
-		}}
+		}})
 }

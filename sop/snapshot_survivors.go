@@ -317,8 +317,7 @@ func (s *Site) bringSnapshot(ctx context.Context, a BringSnapshot, v View) (stri
 // survivorRead requires that the end of the member's log on a host is known, if the host has
 // data.
 func survivorRead(name string) Safeguard {
-	return Safeguard{Name: "survivors", Show: "systemctl status etcd; ls -A DATA",
-		Risk: riskOf("survivors"),
+	return waivable(Safeguard{Name: "survivors", Show: "systemctl status etcd; ls -A DATA",
 		Holds: func(v View) error {
 			const needed = "access to the data of every member that may be ahead of the others"
 			h, ok := v.Host(name)
@@ -339,15 +338,14 @@ func survivorRead(name string) Safeguard {
 					Hint: "if the host had a member of this cluster, find that member's data; if not: -waive=survivors:" + name}
 			}
 			return nil // the log was read, or there is none; see dataGone
-		}}
+		}})
 }
 
 // dataGone refuses for hosts on which no member data is found, until the user confirms that it
 // is lost. After a power failure the disk may only be unmounted, and may have newer data than
 // all that was found.
 func dataGone() Safeguard {
-	return Safeguard{Name: "survivors", Show: "findmnt; ls -A DATA",
-		Risk: riskOf("survivors"),
+	return waivable(Safeguard{Name: "survivors", Show: "findmnt; ls -A DATA",
 		Holds: func(v View) error {
 			names := slices.DeleteFunc(v.lastHosts(), func(name string) bool {
 				h, ok := v.Host(name)
@@ -356,7 +354,7 @@ func dataGone() Safeguard {
 			return refuseOn(names, Refusal{Found: "there is no member data on " + strings.Join(names, ", ") + "; the data disk may not be mounted", Needed: "access to the data of every member that may be ahead of the others",
 				Hint: cmp.Or(v.movedAside(names...), "mount the disk and run the same command again; "+
 					"for each host whose data is permanently lost: -waive=survivors:HOST")}).or(nil)
-		}}
+		}})
 }
 
 // movedAside returns a hint on how to move back data that an interrupted procedure set aside
@@ -400,8 +398,7 @@ func oneLog() Safeguard {
 
 // quorumIsLost requires that too few members have data for the cluster to recover by itself.
 func quorumIsLost() Safeguard {
-	return Safeguard{Name: "data-quorum", Show: "systemctl status etcd; ls -A DATA",
-		Risk: riskOf("data-quorum"),
+	return waivable(Safeguard{Name: "data-quorum", Show: "systemctl status etcd; ls -A DATA",
 		Holds: func(v View) error {
 			n := len(v.lastHosts())
 			if v.Exists() {
@@ -421,14 +418,13 @@ func quorumIsLost() Safeguard {
 			return &Refusal{Found: fmt.Sprintf("%d of %d members have their data: %s", len(names), n, strings.Join(names, ", ")), Needed: "a permanently lost quorum",
 				Hint: "start etcd on these hosts and check with status: they form a quorum, so the cluster recovers. " +
 					"If they do not start because their data is damaged: -waive=data-quorum"}
-		}}
+		}})
 }
 
 // hasApplied requires that a running member has applied its whole log, so that its snapshot is
 // complete.
 func hasApplied(s Survivor) Safeguard {
-	return Safeguard{Name: "log-applied", Show: "ETCDCTL_ENDPOINTS=HOST:2379 etcdctl endpoint status -w json",
-		Risk: riskOf("log-applied"),
+	return waivable(Safeguard{Name: "log-applied", Show: "ETCDCTL_ENDPOINTS=HOST:2379 etcdctl endpoint status -w json",
 		Holds: func(v View) error {
 			applied := v.LookAt(s.Host).Applied
 			if hv, _ := v.Host(s.Host); hv.Log == nil || hv.Log.Last.Index <= applied {
@@ -437,7 +433,7 @@ func hasApplied(s Survivor) Safeguard {
 			return &Refusal{Host: s.Host, Found: fmt.Sprintf("the member's log ends at index %d, but it has applied only up to %d, "+
 				"because the rest is not marked as committed", s.Log.Last.Index, applied), Needed: "a snapshot with all entries of the member's log",
 				Hint: "stop etcd on that host (systemctl stop etcd) and run the same command again, which then replays the whole log"}
-		}}
+		}})
 }
 
 // isIdle requires that etcd is not running on the data that will be copied.
@@ -455,8 +451,7 @@ func isIdle(name string) Safeguard {
 // roomToReplay requires that the host has space for a copy of the data, unless an earlier run
 // has already replayed it.
 func roomToReplay(name, replayed string) Safeguard {
-	return Safeguard{Name: "disk", Show: "df -h DATA",
-		Risk: riskOf("disk"),
+	return waivable(Safeguard{Name: "disk", Show: "df -h DATA",
 		Holds: func(v View) error {
 			facts, err := v.facts(name)
 			if err != nil || hasCopy(name, replayed)(v) == nil {
@@ -475,7 +470,7 @@ func roomToReplay(name, replayed string) Safeguard {
 					"but keep the data that was set aside: it may contain writes that no member has"}
 			}
 			return nil
-		}}
+		}})
 }
 
 // --- reading a log ---

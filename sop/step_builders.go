@@ -105,8 +105,7 @@ func snapshotBefore(made Condition, v View, not ...string) Step {
 // roomToSave requires that the admin host has space for a snapshot. It may also be a member's
 // host, and etcd exits if it cannot write its WAL.
 func roomToSave() Safeguard {
-	return Safeguard{Name: "snapshot-room", Show: "df -h .etcdrill",
-		Risk: riskOf("snapshot-room"),
+	return waivable(Safeguard{Name: "snapshot-room", Show: "df -h .etcdrill",
 		Holds: func(v View) error {
 			size, _ := v.copying()
 			need := size + walRoom
@@ -116,7 +115,7 @@ func roomToSave() Safeguard {
 						"for example by deleting old snapshots in .etcdrill/snapshots"}
 			}
 			return nil
-		}}
+		}})
 }
 
 // aliveNow requires that the learner responds now and is nearly in sync. Neither etcd nor the

@@ -126,7 +126,7 @@ func takeDown(v View, stamp string) []Stage {
 // allReachable requires that every host is reachable. An unreachable host cannot be fenced,
 // and could come back with its old data.
 func allReachable() Safeguard {
-	return Safeguard{Name: "unreachable", Show: "ssh HOST true", Risk: riskOf("unreachable"),
+	return waivable(Safeguard{Name: "unreachable", Show: "ssh HOST true",
 		Holds: func(v View) error {
 			var all refusals
 			for _, h := range v.Wanted.Hosts {
@@ -136,7 +136,7 @@ func allReachable() Safeguard {
 				}
 			}
 			return all.or(nil)
-		}}
+		}})
 }
 
 // silent returns the hosts on which a member is running and has become ready, but does not
@@ -159,13 +159,13 @@ func (v View) tooSilent(on []string, needed string) refusals {
 // noneSilent requires that the cluster to take down responds, so that it can be identified and
 // backed up first. If a quorum responds, the other members need not.
 func noneSilent() Safeguard {
-	return Safeguard{Name: "silent-members", Show: "systemctl status etcd; etcdctl endpoint status", Risk: riskOf("silent-members"),
+	return waivable(Safeguard{Name: "silent-members", Show: "systemctl status etcd; etcdctl endpoint status",
 		Holds: func(v View) error {
 			if silent := v.silent(); len(silent) > 0 && !v.Votes().HasQuorum() {
 				return v.tooSilent(silent, "an answer from the cluster that would be taken down").or(nil)
 			}
 			return nil
-		}}
+		}})
 }
 
 // noForeignMembers requires that all members in the reported member lists are on hosts of the
@@ -192,8 +192,7 @@ func noForeignMembers() Safeguard {
 // that the members' configurations name. Members that are missing from the inventory may be
 // serving without the others.
 func noAbsentPeers() Safeguard {
-	return Safeguard{Name: "absent-peers", Show: "grep -i initial.cluster /etc/etcd/etcd.conf",
-		Risk: riskOf("absent-peers"),
+	return waivable(Safeguard{Name: "absent-peers", Show: "grep -i initial.cluster /etc/etcd/etcd.conf",
 		Holds: func(v View) error {
 			if name, peers := v.absentPeers(); len(peers) > 0 {
 				return &Refusal{Host: name, Found: fmt.Sprintf("no member answers, and the configuration on %s lists members that are "+
@@ -201,7 +200,7 @@ func noAbsentPeers() Safeguard {
 					Needed: "an inventory that names every member", Hint: "if this is an outdated copy of the inventory, correct " + v.Inventory.Path + "; if those members were removed earlier: -waive=absent-peers"}
 			}
 			return nil
-		}}
+		}})
 }
 
 // absentPeers applies when no member responds. It returns a host with member data, and the

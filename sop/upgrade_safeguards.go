@@ -193,21 +193,19 @@ func offered(version string, offers []string) bool {
 
 // wantedVersion requires that the inventory does not specify another version.
 func wantedVersion(version string) Safeguard {
-	return Safeguard{Name: "wanted-version", Show: "grep etcd_version INVENTORY",
-		Risk: riskOf("wanted-version"),
+	return waivable(Safeguard{Name: "wanted-version", Show: "grep etcd_version INVENTORY",
 		Holds: func(v View) error {
 			if w := v.Wanted.Version; w != "" && w != version {
 				return &Refusal{Found: fmt.Sprintf("the inventory sets etcd_version %s", w), Needed: "etcd_version " + version + ", or no etcd_version",
 					Hint: fmt.Sprintf("set etcd_version: %s in %s", version, v.Inventory.Path)}
 			}
 			return nil
-		}}
+		}})
 }
 
 // soundRelease requires that the version has no known bug that affects this cluster.
 func soundRelease(to release) Safeguard {
-	return Safeguard{Name: "sound-release", Show: "etcdctl auth status",
-		Risk: riskOf("sound-release"),
+	return waivable(Safeguard{Name: "sound-release", Show: "etcdctl auth status",
 		Holds: func(v View) error {
 			if !listsForRoot(to) || !v.asksForUser() {
 				return nil
@@ -215,7 +213,7 @@ func soundRelease(to release) Safeguard {
 			better, _ := newest(to.line())
 			return &Refusal{Found: fmt.Sprintf("authentication is enabled, and etcd %s allows only root to read the member list (etcd#21516)", to),
 				Needed: "a release without that bug", Hint: "upgrade " + better.String()}
-		}}
+		}})
 }
 
 // asksForUser reports whether authentication appears to be enabled. This is inferred; etcd's
@@ -252,7 +250,7 @@ func optionsKnown(name, line string) Safeguard {
 // readsConfiguration requires that the unit starts etcd with the host's configuration. A
 // package may have installed a unit that does not.
 func readsConfiguration(name string) Safeguard {
-	return Safeguard{Name: "unit-configuration", Show: "systemctl cat etcd", Risk: riskOf("unit-configuration"),
+	return waivable(Safeguard{Name: "unit-configuration", Show: "systemctl cat etcd",
 		Holds: func(v View) error {
 			l := v.installation(name)
 			if _, err := l.Configured(); err == nil || l.Problem != nil { // settings-readable reports a Problem
@@ -261,14 +259,13 @@ func readsConfiguration(name string) Safeguard {
 			u := v.hostView(name).Facts.Units[l.Unit]
 			return &Refusal{Host: name, Found: fmt.Sprintf("%s starts etcd without the member's configuration", u.Path), Needed: "a unit that starts etcd with its configuration",
 				Hint: "if " + l.Conf + " is missing: repairMember " + name + "; if a package has replaced the unit, install yours as " + l.UnitPath() + ", then run the same command again; the old etcd keeps running meanwhile"}
-		}}
+		}})
 }
 
 // settingsKnown requires that the configuration has no setting that the new etcd does not
 // support. etcd would silently ignore it.
 func settingsKnown(name, line string) Safeguard {
-	return Safeguard{Name: "settings-known", Show: "cat /etc/etcd/etcd.conf",
-		Risk: riskOf("settings-known"),
+	return waivable(Safeguard{Name: "settings-known", Show: "cat /etc/etcd/etcd.conf",
 		Holds: func(v View) error {
 			l := v.layout(name)
 			if err := v.hiddenOn(name, l.Conf); err != nil {
@@ -285,7 +282,7 @@ func settingsKnown(name, line string) Safeguard {
 				}
 			}
 			return cmp.Or(unknownTo(name, line, l.Conf+" has settings", inFile, hint), unknownTo(name, line, "the unit has settings", inUnit, hint))
-		}}
+		}})
 }
 
 // unknownTo refuses if any of the settings were removed in the given minor version.
