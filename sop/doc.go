@@ -55,8 +55,10 @@
 //	etcd*.go          connections to etcd, the meaning of its errors, and etcdutl
 //	references*.go    endpoint lists of etcdctl, Patroni, vip-manager and monitoring
 //	capture_*.go      Site.Capture: a description of the cluster for a twin
+//	outage.go         why a cluster does not serve, without advice
+//	advice_call.go    a call of etcdrill as a value
 //	diagnose*.go      the rules of status: known failures, their causes and remedies
-//	member_*.go       the state of one member and its log, for diagnoses and repairs
+//	member_*.go       the state, faults and log of one member, for diagnoses and repairs
 //	snapshot*.go      snapshots: choosing the member, downloading, verifying and keeping them
 //
 // Each procedure has a file named for it, such as add_member.go or upgrade.go.
@@ -65,7 +67,8 @@
 //
 // Create a file verb_noun.go with a struct for the parameters. Build the Plan from the
 // shared steps, conditions and safeguards, give each new kind of step an ID in
-// step_id.go, and add transcripts of the plans to testdata/plan. A plan's safeguards are
+// step_id.go, and add transcripts of the plans to testdata/plan. If the Runner must know
+// more about it, declare its traits; see procedure_traits.go. A plan's safeguards are
 // checked before its first change, and a step's safeguards just before that step, in a
 // fresh View. No safeguard relies on a check by etcd.
 package sop

@@ -6,10 +6,9 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
-	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
@@ -99,90 +98,16 @@ func (s *Site) lookAtHost(ctx context.Context, v View, spec inventory.Host, scop
 		hv.Problem = err.Error()
 		return hv
 	}
-	l := v.layout(spec.Name)
-	q := host.Question{Files: []string{kubeadmManifest, config.EnvPath}, Processes: []string{member.Program}}
-	member.Extend(&q, installationQuestion(v.installation(spec.Name)))
-	if known.found != nil {
-		member.Extend(&q, known.found.paths)
-	}
-	if l.TLS && v.Admin.CA == "" { // only needed before a CA is created
-		q.Files = append(q.Files, config.InfraCAPath)
-	}
-	// Facts that are expensive to collect, and that no step changes, are usually reused from
-	// the last observation.
 	client := onlyClient(v, spec.Name, scope, last)
-	if client {
-		q = host.Question{}
-	} else if scope.AllHosts || scope.Ports || known.Facts.Clock.IsZero() || misasked(v, known) {
-		q.Ports, q.Users, q.Etcd = []int{spec.ClientPort, spec.PeerPort}, []string{l.User}, l.Binary
-		q.Addrs, q.System = true, true
-	}
-	if !client && (scope.Trust || slices.Contains(scope.Also, spec.Name)) { // expensive: the kernel scans a table whose size grows with its memory
-		q.Callers = []int{spec.ClientPort}
-	}
-	if spec.DataDir == kubeadmDataDir && !client {
-		q.Units = append(q.Units, kubeletUnit)
-	}
-	if r := v.Admin.Restoring; r != nil && !r.Done && !client {
-		for _, d := range dataDirs(spec) {
-			q.Dirs = append(q.Dirs, r.work(d))
-		}
-	}
-	if m, ok := memberAt(last.Members, v.PeerURL(spec.Name)); ok && m.Learner && !client {
-		q.Globs = append(q.Globs, snapFiles(spec))
-	}
-	if u := known.Facts.Units[l.Unit]; scope.AllHosts && !client && (u.Active == "failed" || u.Active == "activating") {
-		q.Journals = []string{l.Unit} // the log shows why etcd exits
-	}
-	if !client {
-		q.Globs = append(q.Globs, databaseIn(spec.DataDir))
-	}
 	scope.Logs = scope.Logs || scope.logOn == spec.Name && !answerOn(last, spec.Name).Answers()
-	if scope.Logs && !client {
-		q.Globs, q.Dirs = append(q.Globs, walFiles(spec)...), append(q.Dirs, replayDir(spec))
-	}
-	shakes, programs := askClients(&q, v, spec, scope, known, last)
-	if (scope.Auth || v.rootSecret() != "") && slices.Contains(q.Dirs, config.ConfDir) {
-		q.Sums = append(q.Sums, config.PassPath)
-	}
-	if scope.Trust {
-		askTrust(&q, spec.Name, known)
-	}
-	if !client {
-		s.askPrograms(&q, v, scope, known)
-		q.Globs = append(q.Globs, toolsGlob(v, spec.Name))
-	}
-	if (scope.Reach || scope.links) && !client {
-		for _, other := range v.Wanted.Hosts {
-			if other.Name != spec.Name {
-				q.Dial = append(q.Dial, dialable(v.PeerURL(other.Name)))
-			}
-		}
-		for _, h := range scope.Subjects {
-			if u := dialable(v.PeerURL(h)); h != spec.Name && !slices.Contains(q.Dial, u) {
-				q.Dial = append(q.Dial, u)
-			}
-		}
-	}
-	if !client {
-		askSettings(&q, v, spec.Name, scope, last)
-		askCerts(&q, spec.Name, last)
-	}
+	q, shakes, programs := s.hostQuestion(v, spec, scope, client, known, last)
 	if scope.Fill && known.complete() && !misasked(v, known) && sameQuestion(q, known.asked) {
 		return known
 	}
 	hv.asked = q
-	if c, ok := h.(host.Connector); ok {
-		first, stop := context.WithTimeout(ctx, s.Deadlines[Connecting])
-		c.Connect(first)
-		stop()
-	}
-	patience := s.Deadlines[Inspecting]
-	if len(q.Dial) > 0 || len(q.TLS) > 0 {
-		patience *= 2 // the host waits for peers that do not respond
-	}
+	s.connect(ctx, h)
 	whole := ctx
-	ctx, stop := context.WithTimeout(ctx, patience)
+	ctx, stop := context.WithTimeout(ctx, s.timeoutOf(q))
 	defer stop()
 	asked := s.Now()
 	facts, err := h.Look(ctx, q)
@@ -192,38 +117,18 @@ func (s *Site) lookAtHost(ctx context.Context, v View, spec inventory.Host, scop
 		return hv
 	}
 	answered := s.Now()
-	if !q.Addrs {
-		facts.Addrs = known.Facts.Addrs
-	}
-	if !q.System {
-		facts.System = known.Facts.System
-	}
+	keepHostIdentity(&facts, known.Facts, q)
 	found, err := readNamedFiles(ctx, v, h, spec, client, known.found, &facts, &hv.asked)
 	if err != nil {
 		hv.Problem = err.Error()
 		return hv
 	}
 	hv.found = found
-	if q.Etcd == "" {
-		facts.Ports, facts.Users, facts.Etcd = known.Facts.Ports, known.Facts.Users, known.Facts.Etcd
-	}
-	if len(q.Callers) == 0 {
-		facts.Callers = known.Facts.Callers
-	}
+	keepUnaskedFacts(&facts, known.Facts, q, scope, programs)
 	if hv.Listen = known.Listen; q.Etcd != "" && isName(hostPart(v.PeerURL(spec.Name))) {
 		if hv.Listen = cmp.Or(spec.IP, spec.Name); !slices.Contains(facts.Addrs, hv.Listen) {
 			hv.Listen = s.listenOn(ctx, hostPart(v.PeerURL(spec.Name)), facts.Addrs)
 		}
-	}
-	if !scope.Reach {
-		facts.Dials = kept(known.Facts.Dials, facts.Dials)
-	}
-	facts.HTTP = kept(known.Facts.HTTP, facts.HTTP)
-	if !programs {
-		facts.Programs = kept(known.Facts.Programs, facts.Programs)
-	}
-	if q.Package == "" {
-		facts.Offers = known.Facts.Offers
 	}
 	if scope.Reach && !client {
 		readOffers(ctx, v, h, &facts)
@@ -232,16 +137,68 @@ func (s *Site) lookAtHost(ctx context.Context, v View, spec inventory.Host, scop
 		hv.Log, hv.LogProblem = s.raftLog(whole, h, spec, facts)
 	}
 	hv.Facts, hv.Shakes = facts, shaken(known.Shakes, shakes, facts.Handshakes)
-	if !facts.Clock.IsZero() {
-		// The host read its clock at some time between the request and the response.
-		switch {
-		case facts.Clock.Before(asked):
-			hv.Skew = facts.Clock.Sub(asked)
-		case facts.Clock.After(answered):
-			hv.Skew = facts.Clock.Sub(answered)
-		}
-	}
+	hv.Skew = leastSkew(facts.Clock, asked, answered)
 	return findClients(ctx, h, hv, v, scope, last, s.Now)
+}
+
+// connect opens the connection to a host, so that its login does not count against a question.
+func (s *Site) connect(ctx context.Context, h host.Host) {
+	if c, ok := h.(host.Connector); ok {
+		ctx, stop := context.WithTimeout(ctx, s.Deadlines[Connecting])
+		defer stop()
+		c.Connect(ctx)
+	}
+}
+
+// timeoutOf returns how long a host may take to answer a question.
+func (s *Site) timeoutOf(q host.Question) time.Duration {
+	if len(q.Dial) > 0 || len(q.TLS) > 0 {
+		return 2 * s.Deadlines[Inspecting] // the host waits for peers that do not respond
+	}
+	return s.Deadlines[Inspecting]
+}
+
+// keepHostIdentity reuses the addresses and the system of a host if q did not ask for them.
+func keepHostIdentity(facts *host.Facts, known host.Facts, q host.Question) {
+	if !q.Addrs {
+		facts.Addrs = known.Addrs
+	}
+	if !q.System {
+		facts.System = known.System
+	}
+}
+
+// keepUnaskedFacts reuses the other facts that q did not ask for.
+func keepUnaskedFacts(facts *host.Facts, known host.Facts, q host.Question, scope Scope, askedPrograms bool) {
+	if q.Etcd == "" {
+		facts.Ports, facts.Users, facts.Etcd = known.Ports, known.Users, known.Etcd
+	}
+	if len(q.Callers) == 0 {
+		facts.Callers = known.Callers
+	}
+	if !scope.Reach {
+		facts.Dials = kept(known.Dials, facts.Dials)
+	}
+	facts.HTTP = kept(known.HTTP, facts.HTTP)
+	if !askedPrograms {
+		facts.Programs = kept(known.Programs, facts.Programs)
+	}
+	if q.Package == "" {
+		facts.Offers = known.Offers
+	}
+}
+
+// leastSkew returns how far a host's clock is off at least. The host read it at some time between
+// the request and the response.
+func leastSkew(clock, asked, answered time.Time) time.Duration {
+	switch {
+	case clock.IsZero():
+	case clock.Before(asked):
+		return clock.Sub(asked)
+	case clock.After(answered):
+		return clock.Sub(answered)
+	}
+	return 0
 }
 
 func dialable(url string) string {

@@ -1,0 +1,353 @@
+package ssh
+
+import (
+	"bytes"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+)
+
+// answer parses the output of the script from question, and records program versions in known.
+func answer(q host.Question, out []byte, known programs) (host.Facts, error) {
+	a := reading{q: q, facts: host.Facts{}, parts: map[int]string{}, tried: map[int]string{}, known: known}
+	a.prepare()
+	text, err := base64.StdEncoding.DecodeString(string(out)) // the decoder ignores newlines
+	if err != nil {
+		return host.Facts{}, fmt.Errorf("answer %.80q: %w", out, err)
+	}
+	mark, rest, _ := bytes.Cut(text, []byte("\n"))
+	end := fmt.Appendf(nil, "\n%s\n", mark)
+	for len(rest) > 0 {
+		var line, value []byte
+		line, rest, _ = bytes.Cut(rest, []byte("\n"))
+		what, raw := bytes.CutPrefix(line, []byte("+"))
+		if raw {
+			if value, rest, raw = bytes.Cut(rest, end); !raw {
+				return host.Facts{}, fmt.Errorf("answer %.80q: %w", line, errShort)
+			}
+		}
+		if err := a.line(string(what), value); err != nil && bytes.HasSuffix(what, []byte(" problem")) {
+			return host.Facts{}, err // it quotes the program that failed
+		} else if err != nil {
+			return host.Facts{}, fmt.Errorf("answer %.80q: %w", line, err)
+		}
+	}
+	return a.facts, a.finish()
+}
+
+// errShort means that a script's output is incomplete.
+var errShort = errors.New("the answer was truncated")
+
+// A reading is the state of parsing a script's output.
+type reading struct {
+	q     host.Question
+	facts host.Facts
+	known programs
+
+	up      time.Duration // uptime
+	began   []uint64      // start time of each unit's process, in microseconds since boot
+	mounts  []string
+	stats   map[string][]string // by name: mode, owner, uid, group, gid, size, type, ctime
+	files   []int               // indexes of the files in heads
+	heads   []byte
+	reals   map[string]string // resolved paths of directories
+	at      map[string]string // the existing part of each directory's path
+	spaces  map[string]int64
+	listed  map[string]bool // whether find has reported each directory that it was given
+	inodes  map[string]int  // ports by inode of the listening socket
+	parts   map[int]string  // HTTP responses, in base64
+	tried   map[int]string  // output of trials, in base64
+	proc    procTree
+	clocked bool
+}
+
+func (a *reading) prepare() {
+	q, f := a.q, &a.facts
+	a.stats, a.reals, a.at = map[string][]string{}, map[string]string{}, map[string]string{}
+	a.spaces, a.inodes, a.listed = map[string]int64{}, map[string]int{}, map[string]bool{}
+	if len(q.Files) > 0 {
+		f.Files = map[string]host.File{}
+		for _, name := range q.Files {
+			f.Files[name] = host.File{}
+		}
+	}
+	if len(q.Sums) > 0 {
+		f.Sums = map[string]string{}
+	}
+	if len(q.Dirs) > 0 {
+		f.Dirs = map[string]host.Dir{}
+		for _, name := range q.Dirs {
+			f.Dirs[name] = host.Dir{}
+		}
+	}
+	if len(q.Users) > 0 {
+		f.Users = map[string]bool{}
+		for _, name := range q.Users {
+			f.Users[name] = false
+		}
+	}
+	if len(q.Ports) > 0 {
+		f.Ports = map[int]string{}
+	}
+	if len(q.Dial) > 0 {
+		f.Dials = map[string]string{}
+		for _, d := range q.Dial {
+			f.Dials[d] = "it was not tried"
+			if _, _, err := net.SplitHostPort(d); err != nil {
+				f.Dials[d] = err.Error()
+			}
+		}
+	}
+	if q.Etcd != "" {
+		f.Etcd.Path = q.Etcd
+	}
+	if len(q.Programs) > 0 {
+		f.Programs = map[string]host.Binary{}
+	}
+	if len(q.Trials) > 0 {
+		f.Trials = make([]host.Tried, len(q.Trials))
+	}
+	if len(q.Journals) > 0 {
+		f.Journals = map[string]string{}
+	}
+	if len(q.Globs) > 0 {
+		f.Globs = map[string][]string{}
+	}
+	if len(q.HTTP) > 0 {
+		f.HTTP = map[string]host.Reply{}
+		for _, u := range q.HTTP {
+			f.HTTP[u] = host.Reply{Problem: "not an http or https URL"}
+		}
+	}
+	if len(q.TLS) > 0 {
+		f.Handshakes = make([]string, len(q.TLS))
+		for i, h := range q.TLS {
+			if _, _, err := net.SplitHostPort(h.Address); err != nil {
+				f.Handshakes[i] = err.Error()
+			} else {
+				f.Handshakes[i] = "it was not tried"
+			}
+		}
+	}
+}
+
+// asked returns the requested item that an output line refers to by index.
+func asked[T any](all []T, i int) (T, error) {
+	if i < 0 || i >= len(all) {
+		var none T
+		return none, fmt.Errorf("item %d was not requested", i)
+	}
+	return all[i], nil
+}
+
+// line parses one result: a line and the raw content that follows it, if any.
+func (a *reading) line(l string, content []byte) error {
+	if l == "" {
+		return nil
+	}
+	kind, rest, _ := strings.Cut(l, " ")
+	number, rest, _ := strings.Cut(rest, " ")
+	word, value, _ := strings.Cut(rest, " ")
+	i, err := strconv.Atoi(number)
+	if err != nil {
+		return err
+	}
+	switch kind {
+	case "units":
+		return a.units(word, string(content))
+	case "proclinks":
+		return a.proc.readLinks(content)
+	case "procfiles":
+		a.proc.readFiles(content)
+		return nil
+	case "system":
+		a.system(word, value, string(content))
+		return nil
+	case "file":
+		return a.file(i, word, value)
+	case "sum":
+		name, err := asked(a.q.Sums, i)
+		if err == nil {
+			a.facts.Sums[name] = "" // unknown, until sha256sum has reported it
+		}
+		return err
+	case "dir":
+		return a.dir(i, word, value, content)
+	case "stats":
+		return records(content, 9, func(r []string) error {
+			a.stats[r[0]] = r[1:]
+			return nil
+		})
+	case "heads":
+		a.heads = content
+		return nil
+	case "sums":
+		for l := range strings.SplitSeq(string(content), "\n") {
+			l, escaped := strings.CutPrefix(l, `\`) // before 8.30, sha256sum has no -z
+			sum, name, _ := strings.Cut(l, "  ")
+			if escaped {
+				name = strings.NewReplacer(`\\`, `\`, `\n`, "\n", `\r`, "\r").Replace(name)
+			}
+			if _, exists := a.facts.Sums[name]; exists {
+				a.facts.Sums[name] = sum
+			}
+		}
+		return nil
+	case "found":
+		return a.found(content)
+	case "spaces":
+		return records(content, 3, func(r []string) error {
+			blocks, err := strconv.ParseInt(r[1], 10, 64)
+			if err != nil {
+				return err
+			}
+			size, err := strconv.ParseInt(r[2], 10, 64)
+			a.spaces[r[0]] = blocks * size
+			return err
+		})
+	case "mounts":
+		for l := range strings.Lines(string(content)) {
+			if f := strings.Fields(l); len(f) > 4 {
+				a.mounts = append(a.mounts, unescaped(f[4]))
+			}
+		}
+		return nil
+	case "user":
+		name, err := asked(a.q.Users, i)
+		if err == nil {
+			a.facts.Users[name] = true
+		}
+		return err
+	case "port":
+		port, err := strconv.ParseUint(word, 16, 16)
+		if err != nil {
+			return err
+		}
+		a.inodes[value] = int(port)
+		if _, known := a.facts.Ports[int(port)]; !known {
+			a.facts.Ports[int(port)] = unnamed
+		}
+		return nil
+	case "holder":
+		// Until it executes its program, a process that systemd starts has its parent's
+		// sockets and a name in parentheses.
+		if port, ok := a.inodes[word]; ok && value != "" && !strings.HasPrefix(value, "(") {
+			a.facts.Ports[port] = value
+		}
+		return nil
+	case "callers":
+		a.facts.Callers, err = host.CallersIn(string(content), a.q.Callers)
+		return err
+	case "journal":
+		unit, err := asked(a.q.Journals, i)
+		if err == nil {
+			a.facts.Journals[unit] = string(content)
+		}
+		return err
+	case "glob":
+		pattern, err := asked(a.q.Globs, i)
+		if err != nil {
+			return err
+		}
+		if names := split0(content); len(names) > 0 {
+			slices.Sort(names)
+			a.facts.Globs[pattern] = names
+		}
+		return nil
+	case "addr":
+		text, _, _ := strings.Cut(word+value, "/")
+		text = strings.TrimPrefix(text, "is")
+		text, _, _ = strings.Cut(text, "%")
+		addr, err := netip.ParseAddr(text)
+		if err == nil && !addr.IsLoopback() && !addr.IsLinkLocalUnicast() && !slices.Contains(a.facts.Addrs, addr.String()) {
+			a.facts.Addrs = append(a.facts.Addrs, addr.String())
+		}
+		return nil // ignore other words in the output of ip
+	case "program":
+		return a.program(i, word, value)
+	case "offer":
+		a.facts.Offers = append(a.facts.Offers, value)
+		return nil
+	case "trial":
+		return a.trial(i, word, value)
+	case "dial":
+		address, err := asked(a.q.Dial, i)
+		if err != nil {
+			return err
+		}
+		a.facts.Dials[address], err = connectionError(value)
+		if s := a.facts.Dials[address]; s != "" {
+			a.facts.Dials[address] = refusalIn(s)
+		}
+		return err
+	case "handshake":
+		if _, err := asked(a.q.TLS, i); err != nil {
+			return err
+		}
+		a.facts.Handshakes[i], err = connectionError(value)
+		return err
+	case "http":
+		a.parts[i] += value
+		return nil
+	case "boot":
+		a.facts.BootID = value
+		return nil
+	case "clock":
+		return a.clock(value)
+	}
+	return errors.New("unknown kind of answer")
+}
+
+// unnamed stands for a listener whose process cannot be inspected.
+const unnamed = "another program"
+
+// finish computes the facts that depend on more than one line.
+func (a *reading) finish() error {
+	if !a.clocked {
+		return errShort
+	}
+	if err := a.combine(); err != nil {
+		return err
+	}
+	for i, began := range a.began {
+		name := a.q.Units[i]
+		u := a.facts.Units[name]
+		if u.PID != 0 && began > 0 {
+			// Use the monotonic start time, because the wall clock may have been set since.
+			u.Since = a.facts.Clock.Add(time.Duration(began)*time.Microsecond - a.up)
+		}
+		a.facts.Units[name] = u
+	}
+	if len(a.q.Processes) > 0 {
+		a.facts.Processes = a.proc.processes(a.q.Processes)
+	}
+	slices.Sort(a.facts.Addrs)
+	for i, text := range a.parts {
+		url, err := asked(a.q.HTTP, i)
+		if err != nil {
+			return err
+		}
+		b, err := decode(text)
+		if err != nil {
+			return fmt.Errorf("reply of %s: %w", url, err)
+		}
+		a.facts.HTTP[url] = replyOf(b)
+	}
+	return nil
+}
+
+func decode(text string) ([]byte, error) {
+	b, err := base64.StdEncoding.DecodeString(text)
+	if len(b) == 0 {
+		b = nil
+	}
+	return b, err
+}

@@ -1,0 +1,290 @@
+package ssh
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+)
+
+func (a *reading) file(i int, word, value string) error {
+	name, err := asked(a.q.Files, i)
+	if err != nil {
+		return err
+	}
+	f := a.facts.Files[name]
+	switch word {
+	case "real":
+		f.Real = value
+	case "read":
+		a.files = append(a.files, i)
+	case "problem":
+		f.Exists, f.Problem = true, value // existence could not be checked
+	}
+	a.facts.Files[name] = f
+	return nil
+}
+
+func (a *reading) dir(i int, word, value string, head []byte) error {
+	name, err := asked(a.q.Dirs, i)
+	if err != nil {
+		return err
+	}
+	d := a.facts.Dirs[name]
+	switch word {
+	case "real":
+		a.reals[name] = value
+	case "listed":
+		a.listed[name] = false
+	case "at":
+		a.at[name] = value
+	case "problem":
+		d.Problem = value
+	case "wal":
+		d.WAL = true
+		if len(head) > 0 {
+			d.WALHead = head
+		}
+	}
+	a.facts.Dirs[name] = d
+	return nil
+}
+
+// found parses the output of find for everything in the directories. Each record has the
+// starting directory, the relative path, the type, the number of 512-byte blocks and the
+// modification time.
+func (a *reading) found(value []byte) error {
+	asides := map[string]*host.Aside{} // by path
+	dirs := map[string]string{}        // parent directory, by path
+	err := records(value, 5, func(r []string) error {
+		dir, below, kind := r[0], r[1], r[2]
+		if below == "" {
+			a.listed[dir] = true
+			return nil
+		}
+		d := a.facts.Dirs[dir]
+		var bytes int64
+		if kind != "d" {
+			blocks, err := strconv.ParseInt(r[3], 10, 64)
+			if err != nil {
+				return err
+			}
+			bytes = 512 * blocks
+		}
+		d.UsedBytes += bytes
+		top, _, deep := strings.Cut(below, "/")
+		stamp, aside := strings.CutPrefix(top, host.AsidePrefix)
+		switch at := path.Join(dir, top); {
+		case aside && !deep:
+			since, err := time.Parse("20060102T150405Z", stamp)
+			if err != nil {
+				if since, err = unixTime(r[4]); err != nil {
+					return err
+				}
+				since = since.Truncate(time.Second)
+			}
+			asides[at], dirs[at] = &host.Aside{Path: at, Bytes: bytes, Since: since}, dir
+		case aside:
+			if known := asides[at]; known != nil { // find lists a directory before its contents
+				known.Bytes += bytes
+			}
+		case !deep:
+			d.Entries = append(d.Entries, top)
+		}
+		if !aside && kind != "d" {
+			written, err := unixTime(r[4])
+			if err != nil {
+				return err
+			}
+			if written.After(d.Changed) {
+				d.Changed = written
+			}
+		}
+		a.facts.Dirs[dir] = d
+		return nil
+	})
+	for at, aside := range asides {
+		d := a.facts.Dirs[dirs[at]]
+		d.Aside = append(d.Aside, *aside)
+		a.facts.Dirs[dirs[at]] = d
+	}
+	return err
+}
+
+// records parses NUL-terminated values in groups of n. A truncated record at the end is
+// ignored.
+func records(text []byte, n int, each func([]string) error) error {
+	values := split0(text)
+	if len(text) > 0 && text[len(text)-1] != 0 {
+		values = values[:len(values)-1]
+	}
+	for ; len(values) >= n; values = values[n:] {
+		if err := each(values[:n]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ownerAndMode parses the mode, owner and group in the output of stat.
+func ownerAndMode(f []string) (owner, group string, mode fs.FileMode, err error) {
+	bits, err := strconv.ParseUint(f[0], 8, 32)
+	owner, group = f[1], f[3]
+	if owner == "UNKNOWN" {
+		owner = f[2]
+	}
+	if group == "UNKNOWN" {
+		group = f[4]
+	}
+	return owner, group, fs.FileMode(bits).Perm(), err
+}
+
+// maxFile is the maximum size of a file that is read.
+const maxFile = 8 << 20
+
+// errChanged means that a file changed while it was read and should be read again.
+var errChanged = errors.New("a file changed while it was read, or stat, head or find failed on it")
+
+// combine combines the output of stat, head and find for files and directories.
+func (a *reading) combine() error {
+	contents, err := a.contents()
+	if err != nil {
+		return err
+	}
+	for i, name := range a.q.Files {
+		f := a.facts.Files[name]
+		if f.Real == "" && f.Problem == "" {
+			f.Real = path.Clean(name)
+		}
+		if st, ok := a.stats[name]; ok {
+			f.Exists = true
+			if f.Owner, f.Group, f.Mode, err = ownerAndMode(st); err != nil {
+				return fmt.Errorf("stat of %s: %w", name, err)
+			}
+			if f.Changed, err = unixTime(st[7]); err != nil {
+				return fmt.Errorf("stat of %s: %w", name, err)
+			}
+			switch content, read := contents[i]; {
+			case f.Problem != "":
+			case st[6] == "directory":
+				f.Problem = "is a directory"
+			case !strings.HasPrefix(st[6], "regular"):
+				f.Problem = "not a regular file"
+			case len(content) > maxFile:
+				f.Problem = "it is larger than 8 MiB"
+			case read:
+				f.Content = content
+			default:
+				return fmt.Errorf("%w: %s", errChanged, name)
+			}
+			if f.Real == "" {
+				f.Real = path.Clean(name) // the file exists but cannot be read
+			}
+		}
+		a.facts.Files[name] = f
+	}
+	for _, name := range a.q.Dirs {
+		d := a.facts.Dirs[name]
+		if found, exists := a.listed[name]; exists && (!found || a.stats[name] == nil) {
+			return fmt.Errorf("%w: %s", errChanged, name)
+		}
+		if st, ok := a.stats[name]; ok {
+			d.Exists = true
+			if d.Owner, d.Group, d.Mode, err = ownerAndMode(st); err != nil {
+				return fmt.Errorf("stat of %s: %w", name, err)
+			}
+			if st[6] != "directory" {
+				d.Problem = "not a directory"
+			}
+		}
+		if d.Problem != "not a directory" {
+			d.FreeBytes = a.spaces[a.at[name]]
+		}
+		real := a.reals[name]
+		if real == "" {
+			real = path.Clean(name)
+		}
+		d.Mount = d.Exists && slices.Contains(a.mounts, real)
+		for _, m := range a.mounts {
+			if in, below := strings.CutPrefix(m, real+"/"); below && d.Exists && !strings.HasPrefix(in, host.AsidePrefix) {
+				d.Below = append(d.Below, m)
+			}
+		}
+		slices.Sort(d.Below)
+		slices.Sort(d.Entries)
+		slices.SortFunc(d.Aside, func(x, y host.Aside) int {
+			return cmp.Or(x.Since.Compare(y.Since), strings.Compare(x.Path, y.Path))
+		})
+		a.facts.Dirs[name] = d
+	}
+	return nil
+}
+
+// contents splits the output of head into files. Each file has a header line with its name,
+// followed by as many bytes as stat reported. An empty line precedes every header but the
+// first.
+func (a *reading) contents() (map[int][]byte, error) {
+	read := map[int][]byte{}
+	rest := a.heads
+	for n, i := range a.files {
+		name := a.q.Files[i]
+		st, ok := a.stats[name]
+		if !ok {
+			return nil, fmt.Errorf("%w: %s", errChanged, name)
+		}
+		length, err := strconv.ParseInt(st[5], 10, 64)
+		if err != nil {
+			return nil, fmt.Errorf("stat of %s: %w", name, err)
+		}
+		head := "==> " + name + " <==\n"
+		if n > 0 {
+			head = "\n" + head
+		}
+		length = min(length, maxFile+1)
+		if !bytes.HasPrefix(rest, []byte(head)) || int64(len(rest)-len(head)) < length {
+			return nil, fmt.Errorf("%w: %s", errChanged, name)
+		}
+		rest = rest[len(head):]
+		if length > 0 {
+			read[i] = rest[:length:length]
+		} else {
+			read[i] = nil
+		}
+		rest = rest[length:]
+	}
+	if len(rest) > 0 {
+		return nil, errChanged
+	}
+	return read, nil
+}
+
+func split0(text []byte) []string {
+	if len(text) == 0 {
+		return nil
+	}
+	return strings.Split(strings.TrimSuffix(string(text), "\x00"), "\x00")
+}
+
+// unescaped decodes the octal escapes of /proc/self/mountinfo.
+func unescaped(name string) string {
+	var b strings.Builder
+	for i := 0; i < len(name); i++ {
+		if name[i] == '\\' && i+3 < len(name) {
+			if n, err := strconv.ParseUint(name[i+1:i+4], 8, 8); err == nil {
+				b.WriteByte(byte(n))
+				i += 3
+				continue
+			}
+		}
+		b.WriteByte(name[i])
+	}
+	return b.String()
+}
