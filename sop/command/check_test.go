@@ -5,7 +5,6 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"go/types"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -244,11 +243,12 @@ func TestEverythingHasHelp(t *testing.T) {
 	}
 }
 
-// TestWaivable checks that Waivable lists exactly the safeguards that have a Risk.
+// TestWaivable checks that Waivable lists exactly the safeguards that are passed to waivable.
 func TestWaivable(t *testing.T) {
 	paths, err := filepath.Glob("../*.go")
 	require.NoError(t, err)
-	found := map[string]bool{}
+	functions := map[string]ast.Node{}
+	var waivable []ast.Expr
 	for _, path := range paths {
 		if strings.HasSuffix(path, "_test.go") {
 			continue
@@ -256,39 +256,50 @@ func TestWaivable(t *testing.T) {
 		file, err := parser.ParseFile(token.NewFileSet(), path, nil, 0)
 		require.NoError(t, err)
 		ast.Inspect(file, func(n ast.Node) bool {
-			lit, ok := n.(*ast.CompositeLit)
-			if !ok || typeName(lit.Type) != "Safeguard" {
-				return true
-			}
-			var name string
-			var risk bool
-			for _, e := range lit.Elts {
-				kv, ok := e.(*ast.KeyValueExpr)
-				if !ok {
-					continue
+			switch n := n.(type) {
+			case *ast.FuncDecl:
+				functions[n.Name.Name] = n
+			case *ast.CallExpr:
+				if typeName(n.Fun) == "waivable" {
+					waivable = append(waivable, n.Args[0])
 				}
-				switch kv.Key.(*ast.Ident).Name {
-				case "Name":
-					if l, ok := kv.Value.(*ast.BasicLit); ok { // otherwise it reuses another safeguard's name
-						name, _ = strconv.Unquote(l.Value)
-					}
-				case "Risk":
-					risk = true
-					require.Equal(t, "riskOf("+strconv.Quote(name)+")", types.ExprString(kv.Value), "%s: the text belongs in sop/internal/safeguard", path)
-				}
-			}
-			if risk {
-				found[name] = true
+			case *ast.CompositeLit:
+				require.Nil(t, safeguardField(n, "Risk"), "%s: call waivable; the text belongs in sop/internal/safeguard", path)
 			}
 			return true
 		})
 	}
 	var names []string
-	for n := range found {
-		names = append(names, n)
+	for _, arg := range waivable {
+		var source ast.Node = arg
+		if call, ok := arg.(*ast.CallExpr); ok { // a function that returns the literal
+			source = functions[typeName(call.Fun)]
+		}
+		for n := range ast.Preorder(source) {
+			if literal, ok := safeguardField(n, "Name").(*ast.BasicLit); ok {
+				name, _ := strconv.Unquote(literal.Value)
+				names = append(names, name)
+				break
+			}
+		}
 	}
+	require.Len(t, names, len(waivable), "each use of waivable names its safeguard")
 	slices.Sort(names)
-	require.Equal(t, names, Waivable(), "safeguards with a Risk, and those that -waive= takes")
+	require.Equal(t, slices.Compact(names), Waivable(), "safeguards with a Risk, and those that -waive= takes")
+}
+
+// safeguardField returns the value of a field if n is a Safeguard literal that sets it.
+func safeguardField(n ast.Node, field string) ast.Expr {
+	lit, ok := n.(*ast.CompositeLit)
+	if !ok || typeName(lit.Type) != "Safeguard" {
+		return nil
+	}
+	for _, e := range lit.Elts {
+		if kv, ok := e.(*ast.KeyValueExpr); ok && typeName(kv.Key) == field {
+			return kv.Value
+		}
+	}
+	return nil
 }
 
 func typeName(e ast.Expr) string {
