@@ -4,10 +4,11 @@ import (
 	"bufio"
 	"context"
 	"fmt"
-	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"io"
 	"slices"
 	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 )
 
 // consentName is the name of the safeguard for the user's confirmation.
