@@ -17,13 +17,7 @@ import (
 
 // Hidden is the error for a fact that could not be observed without root privileges.
 // It has the Host, and the Path that could not be read.
-type Hidden struct {
-	Host string
-	Path string // the path that could not be read
-}
-
-// Error names the path and the host.
-func (h *Hidden) Error() string { return (*member.Hidden)(h).Error() }
+type Hidden = member.Hidden
 
 func isHidden(err error) bool {
 	var h *Hidden

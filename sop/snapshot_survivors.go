@@ -173,10 +173,10 @@ func (p Snapshot) fromSurvivors(v View) (Plan, error) {
 	return plan, nil
 }
 
-func logsOf(all []Survivor) []datadir.RaftLog {
-	var logs []datadir.RaftLog
+func logsOf(all []Survivor) []RaftLog {
+	var logs []RaftLog
 	for _, s := range all {
-		logs = append(logs, s.Log.internal())
+		logs = append(logs, s.Log)
 	}
 	return logs
 }
@@ -241,7 +241,7 @@ func (p Snapshot) replayed(v View, from Survivor, needs []Safeguard) Plan {
 	h, spec, log := from.Host, v.Spec(from.Host), from.Log
 	work, saved := replayDir(spec), p.saved
 	file := replayedFile(v, from)
-	tail := datadir.TailOf(log.internal())
+	tail := datadir.TailOf(log)
 	replay := host.ReplayLog{Program: v.layout(spec.Name).Binary, DataDir: spec.DataDir, Work: work, Segment: tail.Segment, Offset: tail.Offset, Record: tail.Records, Path: file}
 	if spec.WALDir != "" {
 		replay.WALDir = tail.Dir
@@ -407,7 +407,7 @@ func quorumIsLost() Safeguard {
 			var names []string
 			for _, s := range v.Survivors() {
 				// A wiped member begins a new WAL as soon as no peer answers it.
-				wiped := datadir.Unused(s.Log.internal()) && v.excluded(s.Host) != ""
+				wiped := datadir.Unused(s.Log) && v.excluded(s.Host) != ""
 				if m, listed := v.At(s.Host); (!listed || !m.Learner) && !wiped {
 					names = append(names, s.Host)
 				}
@@ -520,7 +520,7 @@ func (s *Site) raftLog(ctx context.Context, h host.Host, spec inventory.Host, fa
 	if log, err := datadir.ReadLog(ctx, h.Fetch, names); err != nil {
 		read.problem = err.Error()
 	} else {
-		read.log = raftLogOf(log)
+		read.log = &log
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -24,8 +24,6 @@ jobs:
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v5
-        with:
-          fetch-depth: 0 # apidiff needs the released commit
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26.x"

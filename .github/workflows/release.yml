@@ -13,7 +13,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # apidiff needs the released commit, and GoReleaser the tags
+          fetch-depth: 0 # GoReleaser needs the tags
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26.x"

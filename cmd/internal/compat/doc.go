@@ -1,5 +1,6 @@
 // Package compat tests the compatibility promises of docs/compatibility.md against
-// files that a released version wrote. It has no code of its own.
+// files that a released version wrote. It has no code of its own. Package goapi
+// tests the exported Go names.
 //
 // testdata has a directory for each release, named for its commit. These files are
 // never edited: a test that fails here has found a broken promise.

@@ -72,7 +72,7 @@ func commandLines() (lines []string) {
 }
 
 // parameters describes what cli.Mage and the functions of cmd/targets take by position.
-// apidiff cannot see that two parameters of one type have changed places.
+// The compiler cannot see that two parameters of one type have changed places.
 func parameters() (lines []string) {
 	for _, t := range command.Targets() {
 		names := slices.Clone(t.Args)

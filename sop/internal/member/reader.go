@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"path"
-	"reflect"
 	"slices"
 	"strings"
 
@@ -23,16 +22,6 @@ type Hidden struct {
 // Error names the path and the host.
 func (h *Hidden) Error() string {
 	return fmt.Sprintf("%s on %s is not known without root", h.Path, h.Host)
-}
-
-// As lets errors.As match sop.Hidden, which has the same fields and cannot be imported here.
-func (h *Hidden) As(target any) bool {
-	to, from := reflect.ValueOf(target).Elem(), reflect.ValueOf(h)
-	ok := from.CanConvert(to.Type())
-	if ok {
-		to.Set(from.Convert(to.Type()))
-	}
-	return ok
 }
 
 // Denied reports whether a problem that a host reported is a permission error.
