@@ -23,7 +23,7 @@ import (
 
 // A Backend describes the content of a member's database.
 type Backend struct {
-	Revision  int64             // of the newest key; zero if it has none
+	Revision  int64             // of the newest key or restore; zero if it has none
 	Compacted int64             // revision of the last compaction
 	Index     uint64            // of the last applied raft entry
 	Keys      int               // live keys
@@ -34,7 +34,9 @@ type Backend struct {
 	Auth      bool              // authentication is enabled
 	Leaders   map[string]string // values of leader keys, such as Patroni's
 
-	sums map[[2]uint64]uint32 // of each revision; only from FetchBackend
+	sums   map[[2]uint64]uint32 // of each revision; only from FetchBackend
+	writes []write              // to the keys that are counted; only from FetchBackend
+	bumped int64                // the newest revision that a restore has stored
 }
 
 // ReadBackend checks the database in the first size bytes of f, and reads each page once. Keys
@@ -82,6 +84,9 @@ func (b Backend) read(f io.ReaderAt, size int64, uncounted string, strict bool) 
 	if err == nil && !hasKeys {
 		err = errors.New("it has no key bucket, so it is not an etcd database")
 	}
+	if err == nil && strict && b.bumped > b.Compacted { // a restore marks its revision as compacted
+		err = errRevision(b.bumped)
+	}
 	if err != nil {
 		return Backend{}, fmt.Errorf("%w: %w", ErrSnapshot, err)
 	}
@@ -91,10 +96,20 @@ func (b Backend) read(f io.ReaderAt, size int64, uncounted string, strict bool) 
 	return b, err
 }
 
+// revisionBytes is the length of a key in the key bucket. One that deletes has one more.
+const revisionBytes = 17
+
+func errRevision(revision int64) error { return fmt.Errorf("revision %d is damaged", revision) }
+
+// isBump reports whether a record has the form that etcdutl snapshot restore --bump-revision
+// stores. It belongs to no key, and the newest one survives every compaction.
+func isBump(k, value []byte) bool {
+	return len(value) == 0 && len(k) == revisionBytes && binary.BigEndian.Uint64(k[9:]) == 0
+}
+
 // readRevision is called for all revisions, oldest first. It finds the newest one, the live
 // keys and Patroni's leaders.
 func (b *Backend) readRevision(k, value []byte, live *keyset.Set, uncounted []byte, strict bool) error {
-	const revisionBytes = 17 // a revision that deletes its key has one more
 	if len(k) < 8 {
 		return fmt.Errorf("a key of %d bytes is not a valid revision", len(k))
 	}
@@ -103,11 +118,15 @@ func (b *Backend) readRevision(k, value []byte, live *keyset.Set, uncounted []by
 	if b.sums != nil && len(k) >= revisionBytes {
 		b.sums[[2]uint64{uint64(revision), binary.BigEndian.Uint64(k[9:])}] = crc32.ChecksumIEEE(value)
 	}
+	if isBump(k, value) {
+		b.bumped = revision
+		return nil
+	}
 	var kv mvccpb.KeyValue
 	err := proto.Unmarshal(value, &kv)
 	switch {
 	case strict && (err != nil || len(kv.Key) == 0 || !deleted && kv.ModRevision != revision):
-		return fmt.Errorf("revision %d is damaged", revision)
+		return errRevision(revision)
 	case err != nil: // etcd vouches for it, so it is the revision of some key
 		live.Put(k)
 		return nil
@@ -115,6 +134,9 @@ func (b *Backend) readRevision(k, value []byte, live *keyset.Set, uncounted []by
 		live.Delete(kv.Key)
 	case !bytes.HasPrefix(kv.Key, uncounted):
 		live.Put(kv.Key)
+	}
+	if b.sums != nil && !bytes.HasPrefix(kv.Key, uncounted) {
+		b.writes = append(b.writes, writeOf(revision, &kv, deleted))
 	}
 	b.keepLeader(&kv, deleted)
 	return nil

@@ -3,7 +3,7 @@ package datadir
 import (
 	"bytes"
 	"context"
-	"fmt"
+	"errors"
 	"io"
 	"path"
 )
@@ -49,8 +49,11 @@ type Tail struct {
 // TailOf returns the Tail for a log that ReadLog has read.
 func TailOf(l RaftLog) Tail { return Tail{l.dir, l.segment, l.offset, l.alone()} }
 
-// largestFetched is the size of the largest database that FetchBackend holds in memory.
-const largestFetched = 128 << 20
+// LargestFetched is the size of the largest database that FetchBackend holds in memory.
+const LargestFetched = 128 << 20
+
+// ErrTooLarge means that a database is larger than LargestFetched.
+var ErrTooLarge = errors.New("it is larger than 128 MiB")
 
 // FetchBackend is a strict ReadBackend of a small database on a host. It writes no file.
 func FetchBackend(ctx context.Context, fetch Fetch, file, uncounted string) (Backend, error) {
@@ -59,12 +62,12 @@ func FetchBackend(ctx context.Context, fetch Fetch, file, uncounted string) (Bac
 	in, out := io.Pipe()
 	defer in.Close()
 	go func() { _ = out.CloseWithError(fetch(ctx, file, out)) }() // the reader receives the error
-	content, err := io.ReadAll(io.LimitReader(in, largestFetched+1))
+	content, err := io.ReadAll(io.LimitReader(in, LargestFetched+1))
 	if err != nil {
 		return Backend{}, err
 	}
-	if len(content) > largestFetched {
-		return Backend{}, fmt.Errorf("it is larger than %d MiB", largestFetched>>20)
+	if len(content) > LargestFetched {
+		return Backend{}, ErrTooLarge
 	}
 	return Backend{sums: map[[2]uint64]uint32{}}.read(bytes.NewReader(content), int64(len(content)), uncounted, true)
 }
