@@ -99,7 +99,7 @@ func (v View) diagnose() []diagnosed {
 	var all []diagnosed
 	add := func(r rule, found ...finding) {
 		for _, f := range found {
-			f.severity = cmp.Or(f.severity, r.severity)
+			f.severity, f.loses = cmp.Or(f.severity, r.severity), f.lossesWithMissingWrites(v)
 			all = append(all, diagnosed{r, f})
 		}
 	}

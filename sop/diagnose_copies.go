@@ -271,3 +271,15 @@ func withRenamedData(v View, f finding) finding {
 	}
 	return f
 }
+
+// lossesWithMissingWrites adds, to what a remedy loses, the writes that only the members have that
+// it removes.
+func (f finding) lossesWithMissingWrites(v View) string {
+	losses := []string{f.loses}
+	for _, a := range f.remedy {
+		if a.calls(targetRemoveMember) {
+			losses = append(losses, missingWrites(v, a.operand()))
+		}
+	}
+	return strings.Join(slices.DeleteFunc(losses, func(loss string) bool { return loss == "" }), "; also ")
+}

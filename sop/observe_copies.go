@@ -23,6 +23,7 @@ type copySurvey struct {
 	hidden    []hiddenPeer
 	unchecked []string
 	restarts  map[string]restartCheck // by host; see Site.checkRestarts
+	writes    map[string]writesCheck  // by host; see Site.checkWrites
 	broken    []link                  // see Site.probeLinks
 }
 

@@ -51,7 +51,12 @@ func (s *Site) Investigate(ctx context.Context, v View) View {
 	if missing, _ := v.drift(); len(missing) > 0 {
 		v.Admin.departing = s.departing()
 	}
-	return s.checkRestarts(ctx, s.surveyCopies(ctx, s.investigateHosts(ctx, v)), nil)
+	v = s.surveyCopies(ctx, s.investigateHosts(ctx, v))
+	var lost []string // the remedies set their data aside
+	for _, state := range v.statesWhere(memberState.dataLost) {
+		lost = append(lost, state.host)
+	}
+	return s.checkRestarts(ctx, s.checkWrites(ctx, v, lost), nil)
 }
 
 func (s *Site) investigateHosts(ctx context.Context, v View) View {

@@ -80,6 +80,11 @@ func (p Plan) guardData(v View) Plan {
 			p.Warnings = append(slices.Clip(p.Warnings), "the hosts do not have the same data: "+r.why+"; to compare the copies: status")
 		}
 	}
+	for _, name := range emptiedBy(v, open) {
+		if unchecked := writesCheckOf(v, name).unchecked; unchecked != "" {
+			p.Warnings = append(slices.Clip(p.Warnings), unchecked)
+		}
+	}
 	if ruleKeepCopies.appliesIn(v) {
 		p.Consent = e.consent(v, p.Consent, open)
 	}
@@ -203,14 +208,10 @@ func (e planEffects) survivesStop(name string) Safeguard {
 // consent adds to a plan's consent, which may be nil, the copies that its open steps discard and
 // that the remaining cluster does not replace.
 func (e planEffects) consent(v View, given *Consent, open []Step) *Consent {
-	var emptied, lines, sole []string
-	deletes := false
-	for _, s := range open {
-		t := traitsOf(s.Act)
-		if t.discards == "" || slices.Contains(emptied, t.host) || !touchesData(v.Spec(t.host), t.discards) {
-			continue
-		}
-		emptied, deletes = append(emptied, t.host), deletes || t.kind != ActSetAside
+	var lines, sole []string
+	emptied, deletes := emptiedBy(v, open), false
+	for _, t := range discardsIn(v, open) {
+		deletes = deletes || t.kind != ActSetAside
 		if t.kind != ActSetAside && len(v.hostView(t.host).Facts.Dirs[t.discards].Aside) > 0 {
 			lines = append(lines, "the data that was set aside on "+t.host+" is deleted too; it may be the last copy of an earlier cluster")
 		}
@@ -221,6 +222,8 @@ func (e planEffects) consent(v View, given *Consent, open []Step) *Consent {
 		case !exists && v.hiddenOn(h, dataDirs(v.Spec(h))...) == nil:
 		case why != "":
 			lines = append(lines, fmt.Sprintf("LAST COPY: %s may have writes that the cluster lacks: %s", h, why))
+		case missingWrites(v, h) != "":
+			lines = append(lines, "LAST COPY: this loses "+missingWrites(v, h))
 		case !e.clusterRemains(v, emptied...), deletes && exists && c.Cluster != v.ClusterID():
 			if deletes || given == nil || lostAtRestart(v, h) != "" { // other data that is set aside can be moved back
 				sole = append(sole, h)
@@ -241,6 +244,26 @@ func (e planEffects) consent(v View, given *Consent, open []Step) *Consent {
 	}
 	c.Shown = slices.Concat(c.Shown, lines)
 	return &c
+}
+
+// discardsIn returns, for each host, the first of some steps' actions that discards its copy.
+func discardsIn(v View, steps []Step) (all []actTraits) {
+	for _, s := range steps {
+		t := traitsOf(s.Act)
+		again := slices.ContainsFunc(all, func(o actTraits) bool { return o.host == t.host })
+		if t.discards != "" && !again && touchesData(v.Spec(t.host), t.discards) {
+			all = append(all, t)
+		}
+	}
+	return all
+}
+
+// emptiedBy returns the hosts whose copies some steps discard.
+func emptiedBy(v View, steps []Step) (names []string) {
+	for _, t := range discardsIn(v, steps) {
+		names = append(names, t.host)
+	}
+	return names
 }
 
 // touchesData reports whether discarding a path takes files of a member's data with it.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/testdata/incident"
 )
 
 import pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -144,6 +145,52 @@ func TestConsentNamesTheLastCopy(t *testing.T) {
 		g.stopEtcd(hosts[0], hosts[1])
 		require.Contains(g.t, strings.Join(g.must(PurgeCluster{Since: time.Now()}).Plan.Consent.Shown, "\n"), "LAST COPY")
 	})
+}
+
+// The first member loses a write while the second is down, and the third starts empty and copies
+// the first. The two are a quorum, and their next write takes the revision of the lost one.
+func TestDiscardingAWriteThatTheQuorumLostNeedsConsent(t *testing.T) {
+	only := hosts[1]
+	for name, events := range map[string]string{
+		"damaged WAL": "damage-wal 1 2; lose-writes 0; unlink 2",
+		"intact WAL":  "stop 1 2; lose-writes 0; reinstall 2",
+	} {
+		t.Run(name, func(t *testing.T) {
+			in, err := incident.Parse("3 pigsty root records; " + events)
+			require.NoError(t, err)
+			bubble(t, in.Members, func(g *ground) {
+				s := &simulation{ground: g, Incident: in}
+				s.build()
+				for _, e := range in.Events {
+					s.damage(e)
+					s.clientsWrite()
+				}
+				lost := s.keysOn(anywhere) &^ s.agreedKeys()
+				require.NotZero(g.t, lost)
+				for _, p := range []Procedure{
+					RemoveMember{Host: only, Stamp: stampNow()},
+					ReplaceMember{Old: only, New: hosts[3], Stamp: stampNow()},
+					oneStep(func(View) Step {
+						return Step{ID: StepSetAsideData, Title: "set aside", Host: only, Act: On{only, host.SetAside{Path: s.dataDir, Stamp: stampNow()}}, Until: dirEmpty(only, s.dataDir)}
+					}),
+				} {
+					op := g.operator()
+					op.Runner.Agree = nil
+					g.refusal(op, p, consentName)
+					plan, _, err := op.Runner.Explain(context.Background(), p)
+					require.NoError(g.t, err)
+					require.Contains(g.t, strings.Join(plan.Consent.Shown, "\n"), "LAST COPY: this loses 1 write that the cluster lacks, in the database on "+only, p)
+				}
+				if name == "damaged WAL" {
+					require.Contains(g.t, due(g.examine())[0].loses, "stopMember "+only+"; snapshot FILE -from="+only+":"+databaseIn(s.dataDir))
+					require.NoError(g.t, s.run(runTarget(targetStopMember, only), 0, false))
+				}
+				file := g.dir + "/last.db"
+				require.NoError(g.t, s.run(runTarget(targetSnapshot, file).withValue(flagFrom, only+":"+databaseIn(s.dataDir)), 0, false))
+				require.Zero(g.t, lost&^keysInFile(file), "the advised snapshot has the write")
+			})
+		})
+	}
 }
 
 func TestChosenCopyMustExist(t *testing.T) {

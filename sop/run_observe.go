@@ -33,7 +33,7 @@ func (r *Runner) look(ctx context.Context, p Procedure, forReal bool) (v View, e
 	return r.survey(ctx, p, forReal)
 }
 
-// surveyFor adds the evidence that only a plan needs that takes a working member away.
+// surveyFor adds the evidence that only a plan needs that takes a working member or a copy away.
 func (s *Site) surveyFor(ctx context.Context, p Procedure, v View) View {
 	plan, err := p.Plan(v)
 	if err != nil {
@@ -50,6 +50,9 @@ func (s *Site) surveyFor(ctx context.Context, p Procedure, v View) View {
 				returning = append(returning, t.host)
 			}
 		}
+	}
+	if emptied := emptiedBy(v, openSteps(plan, v)); !e.replaces() && e.clusterRemains(v, emptied...) {
+		v = s.checkWrites(ctx, v, emptied)
 	}
 	if takes {
 		v = s.probeLinks(ctx, v)

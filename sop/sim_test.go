@@ -183,6 +183,7 @@ func TestSimulationRegressions(t *testing.T) {
 		"a survivor has lost writes":            "5 pigsty root records; lose-writes 1; lose-host 0 2 3; stopMember 4",
 		"forced members are no group":           "3 env records; addMember; partition 0; force-new-cluster 0 1 2; member-add; forgetHost 0",
 		"a forced voter beside an added one":    "3 pigsty root records; lose-writes 2; force-new-cluster 2; member-add",
+		"a new voter copies lost writes":        "3 pigsty root records; damage-wal 1 2; lose-writes 0; unlink 2",
 		"a start reveals lost writes":           "3 pigsty root records; delete-config 1; lose-writes 1; unlist 0",
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -75,6 +75,11 @@ func uncheckedData(v View) (all []string) {
 	if len(unhashed) > 0 {
 		all = append(all, "the data on "+strings.Join(unhashed, ", ")+" was compared only by revision: there is no comparable hash until the next compaction")
 	}
+	for _, h := range v.Wanted.Hosts {
+		if unchecked := writesCheckOf(v, h.Name).unchecked; unchecked != "" {
+			all = append(all, unchecked)
+		}
+	}
 	return slices.Concat(all, v.survey.unchecked, uncheckedRestarts(v))
 }
 
