@@ -119,6 +119,10 @@ type runSpec struct {
 	ended func(ctx context.Context, s *executor)
 	// expect, if not nil, derives from the final results what to expect in production.
 	expect func(sum Summary) []string
+	// next, if not nil, derives Summary.Next from them.
+	next func(sum Summary) []NextStep
+	// text, if not nil, formats the final report in place of Summary.Text.
+	text func(sum Summary) string
 }
 
 // perform builds the rig, runs the invocations and the checkers, and saves the results.
@@ -153,6 +157,9 @@ func perform(ctx context.Context, sh runSpec) (Summary, error) {
 	if sh.expect != nil {
 		sum.Expect = sh.expect(sum)
 	}
+	if sh.next != nil {
+		sum.Next = sh.next(sum)
+	}
 	sum.Seconds = seconds(time.Since(began))
 	// Time that is not attributed to any etcdrill run counts as the drill's own.
 	sum.Time.Own += max(sum.Seconds-sum.Time.total(), 0)
@@ -165,7 +172,11 @@ func perform(ctx context.Context, sh runSpec) (Summary, error) {
 	if err := dir.writeReport(sum, s.taken); failed == nil {
 		failed = err
 	}
-	if _, err := io.WriteString(sh.report, "\n"+sum.Text()); failed == nil && err != nil {
+	text := sum.Text()
+	if sh.text != nil {
+		text = sh.text(sum)
+	}
+	if _, err := io.WriteString(sh.report, "\n"+text); failed == nil && err != nil {
 		failed = fmt.Errorf("report: %w", err)
 	}
 	return sum, failed

@@ -58,6 +58,11 @@ type RehearseSpec struct {
 	// Lab is the kind of lab, as ChooseLab takes it. A container lab also needs Machines.
 	Lab      string
 	Machines MachineSpec
+
+	// Prefix is what the user types before a target; the default is "etcdrill ".
+	Prefix string
+	// Verbose adds Summary.Text, with every step and check, to the final report.
+	Verbose bool
 }
 
 // loadAlone is how long only the workload runs before the procedure of a rehearsal, and again
@@ -117,6 +122,8 @@ func Rehearse(ctx context.Context, spec RehearseSpec) (Summary, error) {
 		}
 		t.judgeLikeness(s.summary)
 	}
+	sh.next = func(sum Summary) []NextStep { return t.nextSteps(spec, sum) }
+	sh.text = func(sum Summary) string { return t.resultText(sum, spec.Verbose) }
 	return sh.performOn(ctx, kind, spec.Machines)
 }
 
@@ -152,6 +159,10 @@ type twin struct {
 	captured   *capturedTwin
 	differs    string   // how its plan differs from production's
 	outlook    []string // what the run has shown about production
+	// leftOut are the steps of production's plan that this lab cannot run. containersRunMore is
+	// set if a container lab could run some of them.
+	leftOut           []sop.StepRecord
+	containersRunMore bool
 
 	// Of a twin that is made from the inventory:
 	living bool // production has a cluster
@@ -260,19 +271,19 @@ func (t *twin) spare(name string) {
 // withoutProduction removes the flags that apply only to the real cluster and to its
 // maintenance window. It adds the flag of twinSetup.always.
 func withoutProduction(args []string) []string {
-	out := []string{"rehearse", "fault", "askbecomepass", "tunnel", "snapshot", "plan", "json", "confirm", "expect", "notafter"}
-	always := procedureOf(strings.Join(args, " ")).twin.always
-	if always != "" {
-		out = append(out, always)
-	}
-	args = slices.DeleteFunc(slices.Clone(args), func(w string) bool {
-		name, _, _ := strings.Cut(strings.TrimLeft(w, "-"), "=")
-		return strings.HasPrefix(w, "-") && slices.Contains(out, strings.ToLower(name))
-	})
-	if always != "" {
-		args = append(args, "-"+always+"=true")
+	args = withoutFlags(args, "rehearse", "fault", "lab", "verbose", "askbecomepass", "tunnel", "snapshot", "plan", "json", "confirm", "expect", "notafter")
+	if always := procedureOf(strings.Join(args, " ")).twin.always; always != "" {
+		return append(withoutFlags(args, always), "-"+always+"=true")
 	}
 	return args
+}
+
+// withoutFlags returns a command line without some flags, which are named in lower case.
+func withoutFlags(args []string, names ...string) []string {
+	return slices.DeleteFunc(slices.Clone(args), func(w string) bool {
+		name, _, _ := strings.Cut(strings.TrimLeft(w, "-"), "=")
+		return strings.HasPrefix(w, "-") && slices.Contains(names, strings.ToLower(name))
+	})
 }
 
 // serves reports whether the twin accepts writes at the start, and healthy whether nothing is wrong with it.
@@ -356,15 +367,20 @@ func waivingToo(args []string, names ...string) []string {
 	return append(args, "-waive="+waive, "-reason=rehearsal")
 }
 
-// expect describes what to expect in production.
-func (t *twin) expect(sum Summary) []string {
+// predictions describe what this run has shown about production.
+func (t *twin) predictions(sum Summary) []string {
 	if t.differs != "" {
 		return nil
 	}
+	return slices.Concat(t.outlook, t.durations(sum))
+}
+
+// expect adds to the predictions which times carry over to production.
+func (t *twin) expect(sum Summary) []string {
 	if t.captured == nil || sum.Verdict != Pass {
-		return append(t.outlook, t.durations(sum)...)
+		return t.predictions(sum)
 	}
-	return slices.Concat(t.outlook, t.durations(sum), []string{
+	return slices.Concat(t.predictions(sum), []string{
 		"times that carry over: the pauses of writes for elections and restarts, because the twin has production's timing settings; and the copying of data, in proportion to its size and on equally fast hardware",
 		"times that do not carry over: SSH, sudo and package installation; production's disks, network and load; and the pause after each restarted member (-soak), which a lab leaves out",
 	})

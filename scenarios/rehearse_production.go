@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -51,13 +50,14 @@ func wouldNotBegin(spec RehearseSpec) (Summary, error) {
 	sum := Summary{Verdict: Pass, Seed: spec.Seed, Name: "rehearsal of " + line, Began: began, Rerun: spec.rerun(), Refused: pre.Safeguard, Checks: []Finding{}, Unknown: []string{},
 		Procedures: []Procedure{{Name: line, Command: line, Main: true, Verdict: Unknown, Reason: reason, Status: pre.Status, Steps: []Step{}}}}
 	sum.blame(Unknown, "%s: %s: %s", line, reason, pre.Problem)
+	sum.Next = []NextStep{{"remove that cause, and rehearse again", spec.commandLine(spec.Args...)}}
 	dir, err := makeRunDir(spec.Out, began)
 	if err != nil {
 		return sum, err
 	}
 	sum.Dir = string(dir)
 	err = errors.Join(dir.begin(sum), sum.write(), dir.keep(check.Evidence{}), dir.writeReport(sum, check.Evidence{}))
-	_, failed := io.WriteString(spec.Report, fmt.Sprintf("%s\n%s: %s, so no twin was built\n%s\n", pre.Problem, sum.Verdict, reason, dir))
+	_, failed := fmt.Fprintf(spec.Report, "report: %s\n%s: %s, so no twin was built\n%s\n%s", dir.path(reportFile), sum.Verdict, reason, pre.Problem, sum.nextText())
 	return sum, errors.Join(err, failed)
 }
 
@@ -107,28 +107,15 @@ func (t *twin) preflight(main *invocation) invocation {
 		case own.Problem != "":
 			t.differs = "production would begin the procedure, but the twin does not: " + own.Problem
 		default:
-			here := s.rig.backend.Here
-			// A member that keeps crashing has to be stopped only if it happens to run.
-			byChance := func(step string) bool {
-				return slices.ContainsFunc(t.captured.Hosts, func(h capture.Host) bool {
-					return (h.Service == capture.Failing || h.Service == capture.Starting) && step == string(sop.StepStop)+" "+here(h.Name)
-				})
-			}
-			t.differs = differences("plan", slices.DeleteFunc(openSteps(t.production.Preflight.Plan, here), byChance), slices.DeleteFunc(openSteps(own.Plan, strings.Clone), byChance))
+			c := planComparison{hosts: t.production.Capture.Hosts, inLab: s.rig.backend.Here, databases: t.captured.databases}
+			c.postgresRuns = s.postgres != nil && s.postgres.database != nil
+			t.differs, t.leftOut = c.compare(t.production.Preflight.Plan, own.Plan)
+			t.containersRunMore = s.postgres == nil && main.loaded && slices.ContainsFunc(t.leftOut, func(step sop.StepRecord) bool {
+				return slices.Contains(t.captured.postgresHosts, step.Host)
+			})
 		}
 		return nil
 	}}
-}
-
-// openSteps returns the ID and the host of each step that a plan has yet to take. Whether a backup
-// is taken first is left out: it depends on the age of the last one, and changes no host.
-func openSteps(plan sop.PlanRecord, inLab func(string) string) (steps []string) {
-	for _, s := range plan.Steps {
-		if !s.Holds && (s.ID != sop.StepSnapshot || strings.HasPrefix(plan.Procedure, "snapshot ")) {
-			steps = append(steps, strings.TrimSpace(string(s.ID)+" "+inLab(s.Host)))
-		}
-	}
-	return steps
 }
 
 // differences describes what only one of two lists has, or returns "". Their order is ignored,
@@ -162,6 +149,9 @@ const planCheck = "same-as-production"
 // judgeLikeness records whether the twin planned as production would. If it did not, even a
 // violation says nothing about production.
 func (t *twin) judgeLikeness(sum *Summary) {
+	for _, s := range t.leftOut {
+		sum.NotRehearsed = append(sum.NotRehearsed, string(s.ID)+" "+s.Host)
+	}
 	switch {
 	case t.differs != "":
 		found := Finding{Checker: planCheck, Verdict: Unknown, Reason: t.differs}
@@ -169,6 +159,8 @@ func (t *twin) judgeLikeness(sum *Summary) {
 		if sum.blamed(found); sum.Verdict == Violation {
 			sum.Verdict = Unknown
 		}
+		last := len(sum.Reasons) - 1 // it explains the others, so it goes first
+		sum.Reasons = slices.Concat(sum.Reasons[last:], sum.Reasons[:last])
 	case t.production != nil && sum.Verdict == Pass:
 		sum.Checks = append(sum.Checks, Finding{Checker: planCheck, Verdict: Pass})
 	}

@@ -41,10 +41,14 @@ func TestStandInsForEtcd(t *testing.T) {
 
 // A twin that plans otherwise than production predicts nothing, not even a violation.
 func TestAnotherPlanIsUnknown(t *testing.T) {
-	plan := func(steps ...sop.StepRecord) []string { return openSteps(sop.PlanRecord{Steps: steps}, strings.Clone) }
-	a, b := sop.StepRecord{ID: sop.StepRestart, Host: "a"}, sop.StepRecord{ID: sop.StepRestart, Host: "b"}
-	require.Empty(t, differences("plan", plan(a, b), plan(b, a, sop.StepRecord{ID: sop.StepStop, Holds: true})))
-	differs := differences("plan", plan(a, a), plan(a, b))
+	compare := func(production, twin sop.PlanRecord) string {
+		differs, _ := planComparison{inLab: strings.Clone}.compare(production, twin)
+		return differs
+	}
+	reordered := planOf("stop a", "restart b", "restart a")
+	reordered.Steps[0].Holds = true
+	require.Empty(t, compare(planOf("restart a", "restart b"), reordered))
+	differs := compare(planOf("restart a", "restart a"), planOf("restart a", "restart b"))
 	require.Contains(t, differs, "only in production: restart a\nonly in the twin: restart b")
 	for _, v := range []Verdict{Pass, Violation} {
 		sum := Summary{Verdict: v}
@@ -60,7 +64,7 @@ func TestProductionsRefusalIsShown(t *testing.T) {
 	sum, err := Rehearse(t.Context(), RehearseSpec{Args: []string{"restart", "-rehearse=true"}, Out: t.TempDir(), Report: &report,
 		Production: &Production{Preflight: Preflight{Problem: "refused by safeguard quorum", Status: sop.ExitRefused, Safeguard: "quorum"}}})
 	require.NoError(t, err)
-	require.Contains(t, report.String(), "refused by safeguard quorum\nunknown: production would refuse it")
+	require.Contains(t, report.String(), "unknown: production would refuse it, so no twin was built\nrefused by safeguard quorum\nnext, ")
 	saved, err := Check(t.Context(), sum.Dir)
 	require.NoError(t, err)
 	require.Equal(t, Unknown, saved.Verdict)
@@ -73,9 +77,10 @@ func TestTwinIsToldNothingOfProduction(t *testing.T) {
 	three, _ := BuiltIn()
 	for typed, want := range map[string]string{
 		"addMember 10.10.10.13 -rehearse=true -notafter=03:00 -expect=cafe": "addMember 10.10.10.13",
-		"clientEnv -rehearse":              "clientEnv -install=true",
-		"clientEnv -install -rehearse":     "clientEnv -install=true",
-		"destroyCluster -confirm=c -clean": "destroyCluster -clean",
+		"restart -rehearse -lab=container":                                  "restart",
+		"clientEnv -rehearse":                                               "clientEnv -install=true",
+		"clientEnv -install -rehearse":                                      "clientEnv -install=true",
+		"destroyCluster -confirm=c -clean":                                  "destroyCluster -clean",
 	} {
 		twin, err := twinOf(RehearseSpec{Inventory: three, Group: "etcd", Args: strings.Fields(typed)})
 		require.NoError(t, err)

@@ -13,6 +13,7 @@ const columns = 80
 
 // Text formats the summary for a terminal, in 80 columns of plain ASCII.
 func (s *Summary) Text() string {
+	s = new(s.shown())
 	var b strings.Builder
 	fmt.Fprintf(&b, "%-32s %-9s %6s %7s %7s %7s %5s\n", "PROCEDURE", "VERDICT", "S", "GAP ms", "QUIET", "ACKED", "LOST")
 	for _, p := range s.Procedures {
@@ -32,12 +33,7 @@ func (s *Summary) Text() string {
 		}
 	}
 	b.WriteString("\n")
-	fmt.Fprintf(&b, "%s: %d acknowledged writes, %d lost", s.verdictText(), s.AckedWrites, s.LostWrites)
-	if slices.ContainsFunc(s.Procedures, func(p Procedure) bool { return p.UnderLoad }) {
-		fmt.Fprintf(&b, ", longest write gap %.0f ms\n", s.MaxWriteGapMS)
-	} else {
-		b.WriteString("; no procedure ran under load\n")
-	}
+	fmt.Fprintf(&b, "%s: %s\n", s.verdictText(), s.writesText())
 	for _, line := range s.faultLines() {
 		b.WriteString(fold("fault: ", line))
 	}
@@ -71,16 +67,28 @@ func (s *Summary) Text() string {
 	return b.String() + s.Dir + "\n"
 }
 
+// writesText says what happened to the writes of the load.
+func (s *Summary) writesText() string {
+	text := fmt.Sprintf("%d acknowledged writes, %d lost", s.AckedWrites, s.LostWrites)
+	if !slices.ContainsFunc(s.Procedures, func(p Procedure) bool { return p.UnderLoad }) {
+		return text + "; no procedure ran under load"
+	}
+	return text + fmt.Sprintf(", longest write gap %.0f ms", s.MaxWriteGapMS)
+}
+
 // The values of Summary.Twin.
 const (
 	fromCapture   = "capture"
 	fromInventory = "inventory"
 )
 
-// verdictText is the verdict, with a note if it says nothing about production's state.
+// verdictText is the verdict, with a note on what it does not cover.
 func (s *Summary) verdictText() string {
 	if s.Twin == fromInventory {
 		return string(s.Verdict) + " (from the inventory only; production was not reached)"
+	}
+	if left := s.notRehearsedText(); left != "" && s.Verdict == Pass {
+		return string(s.Verdict) + " (not rehearsed: " + left + ")"
 	}
 	return string(s.Verdict)
 }

@@ -33,6 +33,7 @@ func WriteReport(ctx context.Context, dir string) (string, error) {
 }
 
 func (d runDir) writeReport(sum Summary, e check.Evidence) error {
+	sum = sum.shown()
 	r := report.Run{
 		Name: sum.Name, Description: sum.Description, Verdict: string(sum.Verdict), Reasons: sum.Reasons, Rerun: sum.Rerun,
 		Etcd: sum.EtcdVersion, Seed: sum.Seed, Began: sum.Began, Seconds: sum.Seconds, Acked: sum.AckedWrites, Lost: sum.LostWrites,
@@ -40,7 +41,10 @@ func (d runDir) writeReport(sum Summary, e check.Evidence) error {
 		Commands: reportedCommands(sum.Procedures, e.Operators), Checks: reportedChecks(sum), Database: sum.Database.reported(),
 		Explained: explained(sum.Reasons), Outages: sum.outageLines(), Changes: sum.changeLines(), Warnings: sum.warningLines(),
 	}
-	r.Workload = sum.WorkloadOutput
+	r.Workload, r.NotRehearsed = sum.WorkloadOutput, sum.notRehearsedText()
+	for _, n := range sum.Next {
+		r.Next = append(r.Next, report.NextStep(n))
+	}
 	for _, f := range sum.Faults {
 		r.Faults = append(r.Faults, report.Fault{Span: report.Span{From: f.Injected, To: f.Healed}, Name: f.Name, Hosts: f.Hosts})
 	}

@@ -73,6 +73,11 @@ type Summary struct {
 	Twin string `json:"twin,omitempty"`
 	// Refused is the safeguard with which production would refuse a rehearsed procedure.
 	Refused string `json:"refused,omitempty"`
+	// NotRehearsed lists the steps of production's plan that the lab of a rehearsal cannot run, each
+	// as its ID and its host: "reload-patroni 10.10.10.21".
+	NotRehearsed []string `json:"not_rehearsed,omitempty"`
+	// Next says what to do after a rehearsal.
+	Next []NextStep `json:"next,omitempty"`
 
 	// WorkloadOutput is the end of what the user's own client printed.
 	WorkloadOutput string `json:"workload_output,omitempty"`
@@ -83,6 +88,12 @@ type Summary struct {
 	Changes []Change `json:"changes,omitempty"`
 	// Warnings do not change the verdict, except under -strict. Their Verdict is Warning.
 	Warnings []Finding `json:"warnings,omitempty"`
+}
+
+// A NextStep is a command that a result calls for.
+type NextStep struct {
+	Purpose string `json:"purpose"`
+	Command string `json:"command"` // for a shell
 }
 
 // Warning is the Verdict of the findings in Summary.Warnings. No run has this verdict.

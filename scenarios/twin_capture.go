@@ -38,8 +38,9 @@ type capturedTwin struct {
 	packages []string // the versions that they can install
 	// unmet are the standing checks that the captured state itself fails.
 	unmet []string
-	// withPostgres is set if the lab runs PostgreSQL.
-	withPostgres bool
+	// postgresHosts are the hosts on which a container lab runs PostgreSQL. databases are the same
+	// if this lab does so, and else empty.
+	postgresHosts, databases []string
 }
 
 // twinFrom prepares a twin of a capture, with further spare hosts.
@@ -91,6 +92,7 @@ func (t *capturedTwin) rigSpec(spec RigSpec) RigSpec {
 	if text, err := t.InventoryFor(labPassword, t.Versions()); err == nil && !slices.ContainsFunc(t.Hosts, func(h capture.Host) bool { return h.Name != h.Address }) {
 		spec.Inventory = text // a container lab needs it for its PostgreSQL hosts
 	}
+	t.postgresHosts = postgresHosts(spec.Inventory, spec.Group)
 	if spec.Version = ""; spec.Versions[t.Version()] != "" {
 		spec.Version = t.Version()
 	}
@@ -195,15 +197,15 @@ func (s *executor) excuseBroken(ctx context.Context) (undo func()) {
 }
 
 // leaveToPostgres leaves Patroni and vip-manager to the lab's PostgreSQL, which writes their files
-// and starts them once the twin is built.
+// and starts them once the twin is built. The hosts of other PostgreSQL clusters keep their files.
 func (t *capturedTwin) leaveToPostgres(sum *Summary) {
-	t.withPostgres = true
+	t.databases = t.postgresHosts
 	sum.Unknown = slices.DeleteFunc(slices.Clone(sum.Unknown), func(text string) bool {
 		return text == build.NotRunning("patroni") || text == build.NotRunning("vip-manager")
 	})
 	for i, h := range t.Hosts {
 		t.Hosts[i].Clients = slices.DeleteFunc(slices.Clone(h.Clients), func(c capture.Client) bool {
-			return slices.Contains([]string{"patroni", "patronictl", "vip-manager"}, c.Kind)
+			return slices.Contains(t.databases, h.Name) && slices.Contains([]string{"patroni", "patronictl", "vip-manager"}, c.Kind)
 		})
 	}
 }
@@ -356,7 +358,7 @@ func (t *capturedTwin) compare(ctx context.Context, r *Rig) error {
 		if d == "slow-disk" { // a twin does not have production's disks
 			continue
 		}
-		if t.withPostgres && strings.HasPrefix(d, "endpoints-without-member") { // Patroni's files are not written yet
+		if len(t.databases) > 0 && strings.HasPrefix(d, "endpoints-without-member") { // Patroni's files are not written yet
 			continue
 		}
 		if !slices.Contains(own, d) {

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/capture"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -88,6 +89,30 @@ func TestTwinHasTheCapturedState(t *testing.T) {
 			}
 			require.Equal(t, want.Hosts[2].CutOff, got.Hosts[2].CutOff)
 		})
+	}
+}
+
+// A large twin has the cached hashes that production needs for replaceMember.
+func TestLargeTwinHasCachedHashes(t *testing.T) {
+	SkipIfShort(t)
+	NeedNamespaces(t)
+	t.Parallel()
+	c, err := capture.Read(storedCapture)
+	require.NoError(t, err)
+	for i := range c.Hosts {
+		if c.Hosts[i].Version = ""; c.Hosts[i].Member != nil {
+			c.Hosts[i].Member.Size, c.Hosts[i].Member.Used = 150<<20, 140<<20
+		}
+	}
+	twin, rig := builtTwin(t, c)
+	o := twin.operator(rig, true)
+	defer o.Site.Close()
+	v, err := o.Site.Observe(t.Context(), sop.Scope{Hash: true})
+	require.NoError(t, err)
+	require.Len(t, v.Looks, 3)
+	for _, l := range v.Looks {
+		require.Greater(t, l.DBUsed, int64(128<<20))
+		require.True(t, l.Hashed, l.Unhashed)
 	}
 }
 

@@ -52,6 +52,7 @@ func (s *session) rehearse(ctx context.Context, p sop.Procedure, faults []scenar
 		Source: s.inv, Group: s.site.Group, Args: command.Line(s.Args[1:], command.Targets()), Faults: faults,
 		Executable: lab.Executable, Root: lab.Root, Out: lab.Out, Seed: lab.Seed, Report: lab.Report,
 		Lab: lab.Lab, Machines: lab.Machines, Snapshot: snapshot, Revision: v.Revision(),
+		Prefix: s.prefix(), Verbose: s.call.Bool("verbose"),
 	}
 	if _, spec.Cache, err = labdir.Container(); err != nil {
 		return infrastructure(err)
@@ -67,6 +68,9 @@ func (s *session) rehearse(ctx context.Context, p sop.Procedure, faults []scenar
 	sum, err := scenarios.Rehearse(ctx, spec)
 	if errors.Is(err, scenarios.ErrScenario) || errors.Is(err, scenarios.ErrLab) {
 		return exit(sop.ExitUsage, err)
+	}
+	if s.call.Bool("json") {
+		err = errors.Join(err, s.printJSON(sum))
 	}
 	return judged(ctx, sum.Verdict, err)
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// envLab is the kind of lab for calls that name none, and for -rehearse.
+// envLab is the kind of lab for calls that name none.
 const envLab = "ETCDRILL_LAB"
 
 // labKind returns the kind of lab that the user asked for; see scenarios.ChooseLab.

@@ -43,6 +43,8 @@ type session struct {
 	names labNames      // nil unless the lab has a layout
 	hooks hooks
 
+	containers *container.Info // nil unless the lab has containers
+
 	sudoPassword string // typed for -askBecomePass
 }
 
@@ -139,7 +141,7 @@ func (s *session) reachHosts(ctx context.Context, needs access) (tunnel bool, er
 	if !ok {
 		return false, nil
 	}
-	lab, err := s.confineTo(dir)
+	lab, err := s.confineTo(dir, needs.newHosts)
 	return lab.Gate != "", err
 }
 
@@ -150,41 +152,6 @@ func (s *session) withPassword(hosts ...inventory.Host) []inventory.Host {
 		hosts[i].BecomePassword = cmp.Or(h.BecomePassword, s.sudoPassword)
 	}
 	return hosts
-}
-
-// confineTo limits the session to the hosts of a container lab. The inventory may have
-// been edited, and a host on the command line may be a real one.
-func (s *session) confineTo(dir string) (container.Info, error) {
-	lab, err := container.Describe(dir)
-	if err != nil {
-		return lab, fmt.Errorf("%w: inventory %s belongs to the lab in %s (%w): create a new lab with lab:up -kind=container", sop.ErrGround, s.site.Inventory, dir, err)
-	}
-	if s.names, err = scenarios.LabAddresses(dir); err != nil {
-		return lab, err
-	}
-	holds := func(h inventory.Host) error {
-		if h.Connection == "local" {
-			return fmt.Errorf("%s is this machine (ansible_connection: local), and not in lab %s", h.Name, lab.Name)
-		}
-		if h.IP != "" && !slices.Contains(lab.Hosts, h.IP) {
-			return fmt.Errorf("host %s has the address %s, which is outside of lab %s", h.Name, h.IP, lab.Name)
-		}
-		return lab.Holds(s.names.address(h.Name), s.names.address(h.Addr))
-	}
-	for _, h := range s.group.Hosts {
-		if err := holds(h); err != nil {
-			return lab, fmt.Errorf("%w %s: line %d: %w; remove the host, or remove the file's first line if it no longer belongs to a lab", sop.ErrInventory, s.site.Inventory, h.Line, err)
-		}
-	}
-	s.inLab = true
-	reach := s.site.Hosts
-	s.site.Hosts = func(spec inventory.Host) (host.Host, error) {
-		if err := holds(spec); err != nil {
-			return nil, err
-		}
-		return reach(s.names.resolved(spec)[0])
-	}
-	return lab, nil
 }
 
 // reachMembers decides how etcd is reached, and with which credentials.
@@ -202,6 +169,9 @@ func (s *session) reachMembers(ctx context.Context, tunnel bool) {
 	case s.lab != nil && (os.Getenv(envInside) != s.inv.Lab || s.lab.Info().Loopback):
 		// This process has the machine's own network, which may lead to production.
 		way = s.lab.DialContext(embedded.Admin)
+	}
+	if s.containers != nil {
+		way, s.site.Resolve = confined(way, *s.containers), s.names.lookup
 	}
 	if s.names != nil {
 		way, s.site.Resolve = s.names.resolving(way), s.names.lookup

@@ -75,6 +75,7 @@ func procedure(name, help string, own ...Flag) Target {
 		beside(boolean("sudo"), "plan").about("with -plan: read all that the real run reads, also what only root can").addedIn(4),
 		boolean("rehearse").about("run it under load on a twin of the cluster in a lab"),
 		beside(text("fault"), "rehearse").about("with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list"),
+		rehearsalLab(),
 	).with(connecting()...).with(
 		beside(each("waive", waivable), "reason").about("names of safeguards to skip, comma separated"),
 		text("reason").about("a ticket or a sentence for the journals; required with -waive"),
@@ -90,7 +91,7 @@ func procedure(name, help string, own ...Flag) Target {
 func repair(name, help string) Target {
 	t := procedure(name, help).arg("HOSTS", "inventory names of the hosts, comma separated").listing()
 	for i, f := range t.Flags {
-		if f.Name == "rehearse" || f.Beside == "rehearse" {
+		if f.Name == "rehearse" || f.Name == "fault" {
 			t.Flags[i] = f.addedIn(3)
 		}
 	}
@@ -123,4 +124,8 @@ func seed() Flag {
 
 func labKind(name string) Flag {
 	return choice(name, "embedded", "loopback", "container").about("kind of lab: embedded (namespaces), loopback (needs no privileges; no network or disk faults) or container (Docker, with systemd and SSH); by default ETCDRILL_LAB, else the first that this machine supports")
+}
+
+func rehearsalLab() Flag {
+	return beside(labKind("lab"), "rehearse").about("with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports").addedIn(4)
 }

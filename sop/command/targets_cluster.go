@@ -74,6 +74,7 @@ func clusterTargets() []Target {
 			askBecomePass(),
 			boolean("rehearse").about("run the whole remedy on a twin of the cluster in a lab, and report what is kept and lost; reads as -sudo does").addedIn(3),
 			boolean("verbose").about("also list each file that only root can read").addedIn(4),
+			rehearsalLab(),
 		),
 		target("inventory:check", "prints the members, clients and variables of the inventory with their origin, and contacts no host",
 			boolean("json").about("print one line of JSON on stdout"),

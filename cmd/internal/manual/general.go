@@ -36,7 +36,7 @@ var environment = []row{
 	{"ETCDCTL_USER, ETCDCTL_PASSWORD", "the login, if etcd's authentication is enabled. By default `root` with `etcd_root_password`. " +
 		"They are sent only to a cluster that requires them, and never printed"},
 	{"ETCDCTL_CACERT, ETCDCTL_CERT, ETCDCTL_KEY", "a client certificate; labs do not use it. By default a certificate for one day is issued from `files/pki` beside the inventory"},
-	{"ETCDRILL_LAB", "the kind of lab for `-rehearse`, and for targets that are not given one: `embedded`, `loopback` or `container`"},
+	{"ETCDRILL_LAB", "the kind of lab for targets that are not given one: `embedded`, `loopback` or `container`"},
 	{"ETCDRILL_ETCD", "etcd binaries for labs, separated by colons. Each is used for the version that it reports, instead of building that version with Go"},
 	{"NO_COLOR", "if set, the terminal output has no colors"},
 }

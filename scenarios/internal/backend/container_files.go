@@ -57,15 +57,16 @@ func (g *Container) Glob(ctx context.Context, name, pattern string) ([]string, e
 }
 
 // places lists the paths that a procedure may change on a host.
-const places = "/etc/etcd /etc/systemd/system /etc/profile.d /etc/passwd /etc/group /etc/pki /usr/bin/etcd /usr/bin/etcdctl /var/lib/etcd /data " + layoutPlaces + " " + host.LockPath
+const places = "/etc/etcd /etc/systemd/system /etc/profile.d /etc/passwd /etc/group /etc/pki /usr/bin/etcd /usr/bin/etcdctl /var/lib/etcd /data /etc/default/vip-manager.yml " + layoutPlaces + " " + host.LockPath
 
 // Fingerprint implements Lab. It omits the data of the members and of PostgreSQL, and the file
-// that the disk-full fault writes.
+// that the disk-full fault writes. Patroni's file is a symbolic link, and includes its target's content.
 func (g *Container) Fingerprint(ctx context.Context, name string) (map[string]string, error) {
 	if g.isOff(name) {
 		return map[string]string{"/": "switched off"}, nil
 	}
-	const look = `find $1 -xdev -path /data/postgres/data -prune -o ! -path '*/member/*' ! -name .etcdrill-filler \( -type f -printf '%p\t%m %u:%g %s ' -exec sha256sum {} \; -o -printf '%p\t%m %u:%g %y %l\n' \) 2>/dev/null; true`
+	const look = `find $1 -xdev -path /data/postgres/data -prune -o ! -path '*/member/*' ! -name .etcdrill-filler \( -type f -printf '%p\t%m %u:%g %s ' -exec sha256sum {} \; ` +
+		`-o -path '/etc/patroni/*' -xtype f -printf '%p\t%m %u:%g %y %l ' -exec sha256sum {} \; -o -printf '%p\t%m %u:%g %y %l\n' \) 2>/dev/null; true`
 	out, err := g.sh(ctx, name, look, places)
 	if err != nil {
 		return nil, err

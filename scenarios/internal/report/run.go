@@ -1,6 +1,7 @@
 package report
 
 import (
+	"strings"
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/workload"
@@ -38,6 +39,22 @@ type Run struct {
 	Incident time.Time
 
 	Workload string // output of the user's own client
+
+	// Of a rehearsal:
+	NotRehearsed string // the work that its lab cannot do
+	Next         []NextStep
+}
+
+// A NextStep is a command that the result calls for.
+type NextStep struct{ Purpose, Command string }
+
+// CauseDetails returns the lines of the first reason that the verdict's sentence leaves out.
+func (r Run) CauseDetails() string {
+	if len(r.Reasons) == 0 {
+		return ""
+	}
+	_, details, _ := strings.Cut(r.Reasons[0], "\n")
+	return details
 }
 
 // A Span is a period of time. A zero To means that it had not ended.

@@ -159,13 +159,62 @@ func (b *builder) fill(ctx context.Context) error {
 		return err
 	}
 	maps.DeleteFunc(b.written, func(key string, _ bool) bool { return strings.HasPrefix(key, prefix+"unused/") })
-	return b.ask(ctx, func(ctx context.Context, c *clientv3.Client) error {
+	var deleted int64
+	err := b.ask(ctx, func(ctx context.Context, c *clientv3.Client) error {
 		r, err := c.Delete(ctx, prefix+"unused/", clientv3.WithPrefix())
 		if err == nil {
-			_, err = c.Compact(ctx, r.Header.Revision, clientv3.WithCompactPhysical())
+			deleted = r.Header.Revision
 		}
-		return unless(err, rpctypes.ErrCompacted)
+		return err
 	})
+	if err != nil {
+		return err
+	}
+	return b.compact(ctx, deleted)
+}
+
+// compact returns when each voter has finished a compaction. etcd also waits for that before it
+// answers that the revision is compacted already.
+func (b *builder) compact(ctx context.Context, revision int64) error {
+	return inParallel(b.inOrderOfFailure(), func(h capture.Host) error {
+		return retry(ctx, timeout, func(ctx context.Context) error {
+			return b.once(ctx, h, func(ctx context.Context, c *clientv3.Client) error {
+				_, err := c.Compact(ctx, revision, clientv3.WithCompactPhysical())
+				return unless(err, rpctypes.ErrCompacted)
+			})
+		})
+	})
+}
+
+// largeData is half the size above which procedures require cached hashes. The load of a rehearsal
+// adds to the data.
+const largeData = 64 << 20
+
+// cacheHashes gives the voters of a large database the hashes that two compactions leave. Without
+// them, the safeguard data-compared would refuse the twin. It discards only two revisions of history.
+func (b *builder) cacheHashes(ctx context.Context) error {
+	var large bool
+	var compacted, latest int64
+	err := b.ask(ctx, func(ctx context.Context, c *clientv3.Client) error {
+		s, err := c.Status(ctx, c.Endpoints()[0])
+		if large = err == nil && s.DbSize > largeData; !large {
+			return err
+		}
+		for i := range 2 { // so that there are revisions to compact
+			if _, err := c.Put(ctx, prefix+"compacted", fmt.Sprint(i)); unless(err, rpctypes.ErrNoSpace) != nil {
+				return err
+			}
+		}
+		h, err := c.HashKV(ctx, c.Endpoints()[0], 0)
+		if err == nil {
+			compacted, latest = max(h.CompactRevision, 0), h.Header.Revision
+		}
+		return err
+	})
+	if err != nil || !large || latest < compacted+2 {
+		return err
+	}
+	return cmp.Or(b.compact(ctx, compacted+1), b.compact(ctx, compacted+2))
 }
 
 func unless(err, harmless error) error {

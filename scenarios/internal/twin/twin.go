@@ -323,6 +323,7 @@ func (t *Twin) Build(ctx context.Context, lab Lab) error {
 		{"start the first members", b.found},
 		{"remove the former members", b.removeFormer},
 		{"generate the data", b.fill},
+		{"cache the hashes", b.cacheHashes},
 		{"add the learners", b.addLearners},
 		{"enable authentication", b.enableAuth},
 		{"write the admin host's records", b.record},

@@ -1,0 +1,88 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/lab/container"
+	"github.com/etcdrill/etcdrill/scenarios"
+	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/inventory"
+)
+
+// confineTo limits the session to the hosts of a container lab. The inventory may have
+// been edited, and a host on the command line may be a real one.
+func (s *session) confineTo(dir string, newHosts []string) (container.Info, error) {
+	lab, err := container.Describe(dir)
+	if err != nil {
+		return lab, fmt.Errorf("%w: inventory %s belongs to the lab in %s (%w): create a new lab with lab:up -kind=container", sop.ErrGround, s.site.Inventory, dir, err)
+	}
+	if s.names, err = scenarios.LabAddresses(dir); err != nil {
+		return lab, err
+	}
+	holds := func(h inventory.Host) error {
+		if h.Connection == "local" {
+			return fmt.Errorf("%s is this machine (ansible_connection: local), and not in lab %s", h.Name, lab.Name)
+		}
+		if h.IP != "" && !slices.Contains(lab.Hosts, h.IP) {
+			return fmt.Errorf("host %s has the address %s, which is outside of lab %s", h.Name, h.IP, lab.Name)
+		}
+		return lab.Holds(s.names.address(h.Name), s.names.address(h.Addr))
+	}
+	for _, h := range s.group.Hosts {
+		if err := holds(h); err != nil {
+			return lab, fmt.Errorf("%w %s: line %d: %w; remove the host, or remove the file's first line if it no longer belongs to a lab", sop.ErrInventory, s.site.Inventory, h.Line, err)
+		}
+	}
+	for _, name := range newHosts {
+		if name != "" && !slices.Contains(lab.Hosts, s.names.address(name)) {
+			return lab, exitf(sop.ExitRefused, "%s is not a host of lab %s, so it was not contacted\n%s", sop.Plain(name, true), lab.Name, s.spareHint(lab))
+		}
+	}
+	s.inLab, s.containers = true, &lab
+	reach := s.site.Hosts
+	s.site.Hosts = func(spec inventory.Host) (host.Host, error) {
+		if err := holds(spec); err != nil {
+			return nil, err
+		}
+		return reach(s.names.resolved(spec)[0])
+	}
+	return lab, nil
+}
+
+// spareHint names the hosts of a lab that the inventory does not use.
+func (s *session) spareHint(lab container.Info) string {
+	used := s.group.Clients()
+	for _, h := range s.group.Hosts {
+		used = append(used, h.Name)
+	}
+	spares := slices.DeleteFunc(slices.Clone(lab.Hosts), func(address string) bool {
+		return slices.ContainsFunc(used, func(name string) bool { return s.names.address(name) == address })
+	})
+	if len(spares) == 0 {
+		return "the lab has no spare host; create a lab with one: lab:up -kind=container -hosts=ADDRESS"
+	}
+	return "use one of its spare hosts: " + strings.Join(spares, ", ")
+}
+
+// confined makes a way refuse every address but those of a lab's hosts. A member list can name any
+// address. A nil way is this process's own network.
+func confined(way sop.Way, lab container.Info) sop.Way {
+	return func(ctx context.Context, address string) (net.Conn, error) {
+		name, _, err := net.SplitHostPort(address)
+		if err != nil {
+			return nil, err
+		}
+		if err := lab.Holds(name, name); err != nil {
+			return nil, err
+		}
+		if way != nil {
+			return way(ctx, address)
+		}
+		return new(net.Dialer).DialContext(ctx, "tcp", address)
+	}
+}
