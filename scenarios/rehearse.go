@@ -81,6 +81,8 @@ func Rehearse(ctx context.Context, spec RehearseSpec) (Summary, error) {
 	if spec.Production != nil && spec.Production.Preflight.Problem != "" {
 		return wouldNotBegin(spec)
 	}
+	progress := &lineCounter{Writer: spec.Report}
+	spec.Report = progress
 	fail := func(err error) (Summary, error) {
 		return Summary{Verdict: Infra, Seed: spec.Seed}, fmt.Errorf("rehearse %s: %w", strings.Join(spec.Args, " "), err)
 	}
@@ -123,7 +125,9 @@ func Rehearse(ctx context.Context, spec RehearseSpec) (Summary, error) {
 		t.judgeLikeness(s.summary)
 	}
 	sh.next = func(sum Summary) []NextStep { return t.nextSteps(spec, sum) }
-	sh.text = func(sum Summary) string { return t.resultText(sum, spec.Verbose) }
+	sh.text = func(sum Summary) string {
+		return t.resultText(sum, reportLines-int(progress.lines.Load()), spec.Verbose)
+	}
 	return sh.performOn(ctx, kind, spec.Machines)
 }
 

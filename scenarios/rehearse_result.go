@@ -1,10 +1,13 @@
 package scenarios
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
@@ -55,13 +58,24 @@ func (t *twin) nextSteps(spec RehearseSpec, sum Summary) []NextStep {
 	return []NextStep{{"rehearse those steps too", spec.commandLine(inContainers...)}, run}
 }
 
-// resultLines is the room for the result of a rehearsal. With the header and the progress, the
-// output then fits a terminal of 25 lines.
-const resultLines = 13
+// reportLines is the room for the progress and the result of a rehearsal. With the lines that
+// describe production, the output then fits a terminal of 25 lines.
+const reportLines = 20
 
-// resultText formats the result of a rehearsal. The verdict and the next steps are last. Changes get
-// the room that is left; everything that needs attention is always printed.
-func (t *twin) resultText(sum Summary, verbose bool) string {
+// A lineCounter counts the lines that are written through it.
+type lineCounter struct {
+	io.Writer
+	lines atomic.Int64
+}
+
+func (c *lineCounter) Write(b []byte) (int, error) {
+	c.lines.Add(int64(bytes.Count(b, []byte("\n"))))
+	return c.Writer.Write(b)
+}
+
+// resultText formats the result of a rehearsal for some lines of room. The verdict and the next steps
+// are last. Only changes are left out for lack of room.
+func (t *twin) resultText(sum Summary, room int, verbose bool) string {
 	if verbose {
 		return sum.Text() + "\n" + sum.conclusion()
 	}
@@ -84,14 +98,14 @@ func (t *twin) resultText(sum Summary, verbose bool) string {
 	}
 	fmt.Fprintf(&b, "report, with %s of this lab: %s\n", counted(len(sum.Unknown), "limit"), runDir(sum.Dir).path(reportFile))
 	b.WriteString(sum.conclusion())
-	return changesWithin(sum.changeLines(), resultLines-strings.Count(b.String(), "\n")) + b.String()
+	return changesWithin(sum.changeLines(), room-strings.Count(b.String(), "\n")) + b.String()
 }
 
 // changesWithin formats the changes that fit into some lines, and counts the others.
 func changesWithin(changes []string, room int) string {
 	var texts []string
 	for _, c := range changes {
-		texts = append(texts, fold("changed ", c))
+		texts = append(texts, fold("", c))
 	}
 	tooLong := func() bool { return len(texts) > 0 && strings.Count(strings.Join(texts, ""), "\n") > room }
 	if !tooLong() {
@@ -102,7 +116,7 @@ func changesWithin(changes []string, room int) string {
 		i := slices.Index(texts, longest)
 		texts = slices.Delete(texts, i, i+1)
 	}
-	return strings.Join(texts, "") + fmt.Sprintf("changed: %d more in the report\n", len(changes)-len(texts))
+	return strings.Join(texts, "") + fmt.Sprintf("(%s in the report)\n", counted(len(changes)-len(texts), "more change"))
 }
 
 // conclusion formats the verdict of a rehearsal, its cause, and the next steps.

@@ -68,13 +68,13 @@ func TestPassingRehearsalEndsWithVerdictAndCommands(t *testing.T) {
 	sum := concluded(t, twin)
 	require.Equal(t, []string{"reload-patroni p", "reload-patroni q", "wait-vip p"}, sum.NotRehearsed)
 	for _, verbose := range []bool{false, true} {
-		text := twin.resultText(sum, verbose)
+		text := twin.resultText(sum, 12, verbose)
 		require.True(t, strings.HasSuffix(text, `
 pass (not rehearsed: Patroni's reload, vip-manager's restart)
 next, rehearse those steps too: etcdrill addMember h -rehearse -tunnel -lab=container
 next, run it on production: etcdrill addMember h -tunnel
 `), text)
-		require.Equal(t, verbose, strings.Count(text, "\n") > resultLines, text)
+		require.Equal(t, verbose, strings.Count(text, "\n") > 12, text)
 	}
 }
 
@@ -85,7 +85,7 @@ func TestFailingRehearsalGivesCauseAndNextStep(t *testing.T) {
 	page, err := os.ReadFile(runDir(sum.Dir).path(reportFile))
 	require.NoError(t, err)
 	banner, _, _ := strings.Cut(string(page), "</header>")
-	for _, text := range []string{twin.resultText(sum, false), banner} {
+	for _, text := range []string{twin.resultText(sum, 12, false), banner} {
 		require.Regexp(t, `(?s)plan differs.*only in production: restart a.*etcdrill addMember h -tunnel -plan`, text)
 	}
 	require.Regexp(t, `(?s)addMember h +unknown .*same-as-production +unknown.*linearizable +pass`, sum.Text())
