@@ -40,7 +40,7 @@ func (t *twin) nextSteps(spec RehearseSpec, sum Summary) []NextStep {
 	case onProduction[0] == statusVerb && (sum.Verdict == Pass || sum.Verdict == Unknown):
 		return []NextStep{{"see production's diagnoses and their remedies", spec.commandLine(onProduction...)}}
 	case t.differs != "":
-		return []NextStep{{"review production's plan", spec.commandLine(append(onProduction, "-plan")...)}}
+		return []NextStep{{"review production's plan", spec.commandLine(append(onProduction, "-plan", "-sudo")...)}}
 	case failed >= 0:
 		return []NextStep{{"read what the command printed", command.Quoted("less", dir.path(sum.Procedures[failed].Output+".err"))}}
 	case sum.Verdict == Violation:

@@ -63,6 +63,7 @@ var commonOptions = map[string]string{
 	"sudo":          "",
 	"rehearse":      "The real cluster is only read",
 	"fault":         "",
+	"lab":           "",
 	"snapshot":      "It may be in any form that `restore` accepts",
 	"tunnel":        "",
 	"waive":         "`NAME:HOST` skips one for a single host. `help NAME` shows the risk",
