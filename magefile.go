@@ -46,8 +46,9 @@ func CreateCluster(
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
-	return cli.Mage(ctx, "createCluster", clean, safeguard, auth, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo)
+	return cli.Mage(ctx, "createCluster", clean, safeguard, auth, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo, lab)
 }
 
 // DestroyCluster stops the whole cluster and sets its data aside.
@@ -68,8 +69,9 @@ func DestroyCluster(
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
-	return cli.Mage(ctx, "destroyCluster", clean, safeguard, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo)
+	return cli.Mage(ctx, "destroyCluster", clean, safeguard, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo, lab)
 }
 
 // PurgeCluster stops the whole cluster and deletes all its data.
@@ -88,8 +90,9 @@ func PurgeCluster(
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
-	return cli.Mage(ctx, "purgeCluster", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo)
+	return cli.Mage(ctx, "purgeCluster", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo, lab)
 }
 
 // PurgeHost deletes what etcd left on a host that is in no cluster.
@@ -109,8 +112,9 @@ func PurgeHost(
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
-	return cli.Mage(ctx, "purgeHost", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo)
+	return cli.Mage(ctx, "purgeHost", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo, lab)
 }
 
 // ClientEnv prints the environment for etcdctl, for eval "$(...)".
@@ -130,8 +134,9 @@ func ClientEnv(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
-	return cli.Mage(ctx, "clientEnv", install, check, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, sudo)
+	return cli.Mage(ctx, "clientEnv", install, check, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, sudo, lab)
 }
 
 // ReloadConfig updates every file that lists the endpoints.
@@ -155,8 +160,9 @@ func ReloadConfig(
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
-	return cli.Mage(ctx, "reloadConfig", only, settings, restart, vips, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot, sudo)
+	return cli.Mage(ctx, "reloadConfig", only, settings, restart, vips, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot, sudo, lab)
 }
 
 // AddMember adds one host to the cluster, as a learner first.
@@ -177,8 +183,9 @@ func AddMember(
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
-	return cli.Mage(ctx, "addMember", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, sudo)
+	return cli.Mage(ctx, "addMember", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, sudo, lab)
 }
 
 // RemoveMember removes one member, or rolls back an interrupted addMember.
@@ -200,8 +207,9 @@ func RemoveMember(
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
-	return cli.Mage(ctx, "removeMember", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm, sudo)
+	return cli.Mage(ctx, "removeMember", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm, sudo, lab)
 }
 
 // ReplaceMember replaces a running, dead or corrupt member with a new host.
@@ -224,8 +232,9 @@ func ReplaceMember(
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
-	return cli.Mage(ctx, "replaceMember", old, new, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm, sudo)
+	return cli.Mage(ctx, "replaceMember", old, new, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm, sudo, lab)
 }
 
 // Migrate moves the cluster to other hosts and updates its clients.
@@ -248,8 +257,9 @@ func Migrate(
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
-	return cli.Mage(ctx, "migrate", hosts, stale, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm, sudo)
+	return cli.Mage(ctx, "migrate", hosts, stale, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm, sudo, lab)
 }
 
 // Restart restarts the members one at a time, the leader last.
@@ -269,8 +279,9 @@ func Restart(
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
-	return cli.Mage(ctx, "restart", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot, sudo)
+	return cli.Mage(ctx, "restart", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot, sudo, lab)
 }
 
 // Upgrade changes the etcd version of the members, one at a time, the leader last.
@@ -292,8 +303,9 @@ func Upgrade(
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
-	return cli.Mage(ctx, "upgrade", version, downgrade, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot, sudo)
+	return cli.Mage(ctx, "upgrade", version, downgrade, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot, sudo, lab)
 }
 
 // MoveLeader transfers the leadership.
@@ -313,8 +325,9 @@ func MoveLeader(
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
-	return cli.Mage(ctx, "moveLeader", to, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot, sudo)
+	return cli.Mage(ctx, "moveLeader", to, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot, sudo, lab)
 }
 
 // Defrag defragments the databases, one member at a time.
@@ -335,8 +348,9 @@ func Defrag(
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
-	return cli.Mage(ctx, "defrag", least, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot, sudo)
+	return cli.Mage(ctx, "defrag", least, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot, sudo, lab)
 }
 
 // Compact compacts the key history up to a revision.
@@ -357,8 +371,9 @@ func Compact(
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
-	return cli.Mage(ctx, "compact", revision, keep, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot, sudo)
+	return cli.Mage(ctx, "compact", revision, keep, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot, sudo, lab)
 }
 
 // Alarm has the targets alarm:...
@@ -389,8 +404,9 @@ func (Alarm) Disarm(
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
-	return cli.Mage(ctx, "alarm:disarm", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot, sudo)
+	return cli.Mage(ctx, "alarm:disarm", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot, sudo, lab)
 }
 
 // RotateCerts renews the members' certificates without a restart; with -ca it replaces the CA.
@@ -412,8 +428,9 @@ func RotateCerts(
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
-	return cli.Mage(ctx, "rotateCerts", ca, clients, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot, sudo)
+	return cli.Mage(ctx, "rotateCerts", ca, clients, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot, sudo, lab)
 }
 
 // EnableAuth enables authentication.
@@ -432,8 +449,9 @@ func EnableAuth(
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
-	return cli.Mage(ctx, "enableAuth", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot, sudo)
+	return cli.Mage(ctx, "enableAuth", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot, sudo, lab)
 }
 
 // Snapshot saves a backup of the key space to a file and verifies it.
@@ -454,8 +472,9 @@ func Snapshot(
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	from *string, // save one copy: HOST for its member, running or stopped, or HOST:PATH for a database file
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
-	return cli.Mage(ctx, "snapshot", file, survivors, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, from, sudo)
+	return cli.Mage(ctx, "snapshot", file, survivors, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, from, sudo, lab)
 }
 
 // Restore builds a new cluster on the inventory's hosts from a snapshot.
@@ -476,8 +495,9 @@ func Restore(
 	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
-	return cli.Mage(ctx, "restore", file, again, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo)
+	return cli.Mage(ctx, "restore", file, again, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo, lab)
 }
 
 // StartMember starts stopped members with the data that they have; it needs no quorum.
@@ -496,8 +516,9 @@ func StartMember(
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
-	return cli.Mage(ctx, "startMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault, sudo)
+	return cli.Mage(ctx, "startMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault, sudo, lab)
 }
 
 // StopMember stops members, unless the cluster would lose its quorum.
@@ -516,8 +537,9 @@ func StopMember(
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
-	return cli.Mage(ctx, "stopMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault, sudo)
+	return cli.Mage(ctx, "stopMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault, sudo, lab)
 }
 
 // RepairMember corrects the URLs, configuration file and TLS files of members, and restarts them.
@@ -536,8 +558,9 @@ func RepairMember(
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
-	return cli.Mage(ctx, "repairMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault, sudo)
+	return cli.Mage(ctx, "repairMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault, sudo, lab)
 }
 
 // ForgetHost takes lost hosts out of the inventory of a cluster without a quorum, before a restore.
@@ -556,8 +579,9 @@ func ForgetHost(
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
-	return cli.Mage(ctx, "forgetHost", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault, sudo)
+	return cli.Mage(ctx, "forgetHost", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault, sudo, lab)
 }
 
 // Status shows the members, diagnoses failures, and prints the commands that repair them.
@@ -570,8 +594,9 @@ func Status(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	rehearse *bool, // run the whole remedy on a twin of the cluster in a lab, and report what is kept and lost; reads as -sudo does
 	verbose *bool, // also list each file that only root can read
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
-	return cli.Mage(ctx, "status", tunnel, json, check, sudo, askBecomePass, rehearse, verbose)
+	return cli.Mage(ctx, "status", tunnel, json, check, sudo, askBecomePass, rehearse, verbose, lab)
 }
 
 // Inventory has the targets inventory:...

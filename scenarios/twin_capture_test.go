@@ -99,6 +99,7 @@ func TestLargeTwinHasCachedHashes(t *testing.T) {
 	t.Parallel()
 	c, err := capture.Read(storedCapture)
 	require.NoError(t, err)
+	c.Revision, c.Keys = 200, 150
 	for i := range c.Hosts {
 		if c.Hosts[i].Version = ""; c.Hosts[i].Member != nil {
 			c.Hosts[i].Member.Size, c.Hosts[i].Member.Used = 150<<20, 140<<20
