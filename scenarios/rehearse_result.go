@@ -60,7 +60,7 @@ func (t *twin) nextSteps(spec RehearseSpec, sum Summary) []NextStep {
 
 // reportLines is the room for the progress and the result of a rehearsal. With the lines that
 // describe production, the output then fits a terminal of 25 lines.
-const reportLines = 20
+const reportLines = 19
 
 // A lineCounter counts the lines that are written through it.
 type lineCounter struct {
