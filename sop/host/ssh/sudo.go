@@ -19,8 +19,8 @@ func (s Spec) command(readOnly bool) string {
 	if !s.Become || readOnly {
 		return "exec /bin/sh -c " + Quote(loop)
 	}
-	// The loop is passed as $0 because of the nested quoting. LC_ALL=C keeps sudo's messages
-	// in English for parsing.
+	// The loop is passed as $1 because of the nested quoting. It must not be $0, with which
+	// the shell begins its error messages. LC_ALL=C keeps sudo's messages in English for parsing.
 	sudo, same := "sudo -n", `test "$(id -u)" = 0`
 	if s.Password != "" {
 		sudo = "sudo -S -p " + sudoPrompt
@@ -29,11 +29,11 @@ func (s Spec) command(readOnly bool) string {
 		sudo += " -u " + Quote(s.As)
 		same = `test "$(id -un)" = ` + Quote(s.As)
 	}
-	become := "exec " + sudo + ` /bin/sh -c "$0"`
+	become := "exec " + sudo + ` /bin/sh -c "$1"`
 	if s.Method != "" {
 		become = "echo " + Quote("become_method "+s.Method+" is not supported") + " >&2; exit 1"
 	}
-	return "exec /bin/sh -c " + Quote("export LC_ALL=C; "+same+` && exec /bin/sh -c "$0"; `+become) + " " + Quote(loop)
+	return "exec /bin/sh -c " + Quote("export LC_ALL=C; "+same+` && exec /bin/sh -c "$1"; `+become) + " sh " + Quote(loop)
 }
 
 // A sudoAnswer watches the standard error of a session, and sends the password
