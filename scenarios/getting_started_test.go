@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/scenarios"
 )
 
@@ -18,6 +19,7 @@ func TestGettingStarted(t *testing.T) {
 	scenarios.SkipIfShort(t)
 	t.Parallel()
 	scenarios.NeedNamespaces(t)
+	testenv.NeedPrograms(t, "bash")
 	var script strings.Builder
 	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(readFile(t, "docs/getting-started.md"), -1) {
 		script.WriteString(block[1])

@@ -157,6 +157,7 @@ func TestOnlyFrontEndsReadArgumentsAndEnvironment(t *testing.T) {
 	excused := exceptions{
 		"lab/container/earlier/earlier.go os.LookupEnv": early, "lab/container/earlier/earlier.go os.Setenv": early,
 		"lab/container/earlier/earlier.go os.Getenv": early, "lab/container/earlier/earlier.go os.Unsetenv": early,
+		"internal/testenv/testenv.go os.Getenv":  "it is a part of the tests, and each test is a separate program",
 		"lab/embedded/lab.go os.Exit":            "Main is the whole program of a process that the lab started from this binary",
 		"lab/embedded/supervisor.go os.Exit":     "the supervisor is a process of its own, and this is its end",
 		"lab/embedded/machine/member.go os.Exit": "MemberMain is the whole program of a member's process",
@@ -492,7 +493,7 @@ func ownMirrors(t *testing.T) []string {
 func TestTopLevel(t *testing.T) {
 	known := []string{
 		".ci", ".gitattributes", ".github", ".gitignore", "LICENSE", "README.md", "README.zh.md",
-		"cmd", "docs", "go.mod", "go.sum", "lab", "magefile.go", "scenarios", "sop",
+		"cmd", "docs", "go.mod", "go.sum", "internal", "lab", "magefile.go", "scenarios", "sop",
 	}
 	for _, name := range tracked(t) {
 		top, _, _ := strings.Cut(name, "/")

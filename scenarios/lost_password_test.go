@@ -1,12 +1,12 @@
 package scenarios
 
 import (
-	"os/exec"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -15,9 +15,8 @@ import (
 
 func TestLostRootPasswordIsReplaced(t *testing.T) {
 	SkipIfShort(t)
-	if _, err := exec.LookPath("openssl"); err != nil || !HasNamespaces(t) {
-		t.Skip("NOT TESTED: the remedy needs openssl and namespaces")
-	}
+	testenv.NeedPrograms(t, "openssl")
+	NeedNamespaces(t)
 	s, _ := newSimulation(t, incident.Cluster{Members: 3, Layout: incident.Pigsty, Records: true})
 	as := func(password string, args ...string) Outcome {
 		o, err := s.rig.Command(t.Context(), Command{Args: args, Env: map[string]string{"ETCDCTL_USER": "root", "ETCDCTL_PASSWORD": password}, Out: s.dir.path("command")})

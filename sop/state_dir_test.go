@@ -7,13 +7,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
 )
 
 func TestGitIgnoresTheStateDirectory(t *testing.T) {
-	git, err := exec.LookPath("git")
-	if err != nil {
-		t.Skip("git is not installed")
-	}
+	testenv.NeedPrograms(t, "git")
 	dir := t.TempDir()
 	s := &Site{State: filepath.Join(dir, ".etcdrill")}
 	require.NoError(t, os.Mkdir(s.State, 0o700), "as the first release left it")
@@ -21,8 +20,8 @@ func TestGitIgnoresTheStateDirectory(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, journal.Close())
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "pigsty.yml"), nil, 0o600))
-	require.NoError(t, exec.Command(git, "init", "-q", dir).Run())
-	out, err := exec.Command(git, "-C", dir, "status", "--porcelain").Output()
+	require.NoError(t, exec.Command("git", "init", "-q", dir).Run())
+	out, err := exec.Command("git", "-C", dir, "status", "--porcelain").Output()
 	require.NoError(t, err)
 	require.Equal(t, "?? pigsty.yml\n", string(out))
 

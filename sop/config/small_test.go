@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
 )
 
 func TestNewToken(t *testing.T) {
@@ -108,9 +110,7 @@ func TestDiffMasksPasswords(t *testing.T) {
 
 // The patch program must be able to apply the output of Diff.
 func TestDiffIsWhatPatchTakes(t *testing.T) {
-	if _, err := exec.LookPath("patch"); err != nil {
-		t.Skip("patch is not installed; try: apt-get install patch")
-	}
+	testenv.NeedPrograms(t, "patch")
 	numbers := func(n int, but ...string) string {
 		var b strings.Builder
 		for i := range n {

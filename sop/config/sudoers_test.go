@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
 )
 
 const shell = "/bin/sh"
@@ -32,11 +34,7 @@ func TestSudoers(t *testing.T) {
 
 // visudo accepts the file, and sudo allows exactly the given command, with any arguments.
 func TestSudoersForReal(t *testing.T) {
-	for _, tool := range []string{"visudo", "sudo", "unshare", "setpriv"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skipf("NOT TESTED: there is no %s here", tool)
-		}
-	}
+	testenv.NeedPrograms(t, "visudo", "sudo", "unshare", "setpriv")
 	text, err := Sudoers([]SudoRule{{User: "nobody", Command: shell}})
 	require.NoError(t, err)
 	file := filepath.Join(t.TempDir(), "sudoers")

@@ -3,12 +3,13 @@ package inventory
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
 )
 
 const trio = `all:
@@ -50,10 +51,7 @@ func (files tree) enter(t *testing.T) string {
 func withoutAnsible(t *testing.T) { t.Setenv("PATH", t.TempDir()) }
 
 func needAnsible(t *testing.T) {
-	if _, err := exec.LookPath("ansible-inventory"); err != nil {
-		fmt.Fprintf(os.Stderr, "SKIPPED %s: no Ansible is installed (apt-get install ansible-core)\n", t.Name())
-		t.Skip("no Ansible is installed")
-	}
+	testenv.NeedPrograms(t, "ansible-inventory")
 }
 
 // mustLoad reads an inventory as the command does.

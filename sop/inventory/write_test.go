@@ -10,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
 )
 
 func TestWrite(t *testing.T) {
@@ -94,10 +96,7 @@ func names(t *testing.T, dir string) []string {
 
 // The patch program can apply the output of Diff.
 func TestDiff(t *testing.T) {
-	patch, err := exec.LookPath("patch")
-	if err != nil {
-		t.Skip("no patch on this machine")
-	}
+	testenv.NeedPrograms(t, "patch")
 	for _, c := range []struct{ before, after string }{
 		{"a\nb\nc\nd\ne\nf\ng\n", "a\nb\nc\nd\nnew\ne\nf\ng\n"},
 		{"a\nb", "a\nb\nc"},
@@ -114,7 +113,7 @@ func TestDiff(t *testing.T) {
 	} {
 		path := filepath.Join(t.TempDir(), "x.yml")
 		require.NoError(t, os.WriteFile(path, []byte(c.before), 0o600))
-		cmd := exec.Command(patch, "--binary", path)
+		cmd := exec.Command("patch", "--binary", path)
 		diff, err := Diff(path, []byte(c.before), []byte(c.after))
 		require.NoError(t, err)
 		require.NotContains(t, diff, "s3cret")

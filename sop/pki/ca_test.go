@@ -23,6 +23,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/internal/certs"
 )
 
@@ -141,9 +142,7 @@ func TestIssueRefuses(t *testing.T) {
 
 // OpenSSL, which an administrator would use to check them, accepts the generated files.
 func TestOpenSSLAgrees(t *testing.T) {
-	if _, err := exec.LookPath("openssl"); err != nil {
-		t.Skip("openssl is not installed; try: apt-get install openssl")
-	}
+	testenv.NeedPrograms(t, "openssl")
 	d := Dir(t.TempDir())
 	ca, err := NewCA(rand.Reader, time.Now())
 	require.NoError(t, err)

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
 )
 
 // rotating returns a directory with a saved CA, that CA, and a successor that is not saved
@@ -256,9 +258,7 @@ func TestResign(t *testing.T) {
 	require.Error(t, err)
 
 	// OpenSSL, which Patroni uses, picks the right one of two CAs with the same name.
-	if _, err := exec.LookPath("openssl"); err != nil {
-		t.Skip("openssl is not installed; try: apt-get install openssl")
-	}
+	testenv.NeedPrograms(t, "openssl")
 	now := time.Now()
 	old, err := NewCA(rand.Reader, now)
 	require.NoError(t, err)

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
 )
 
 // measure is a script that reports how each frame of its page is laid out.
@@ -31,10 +33,10 @@ onload = () => {
 }</script>`
 
 func TestLayoutInChromium(t *testing.T) {
-	chromium, err := exec.LookPath("chromium")
-	if err != nil || testing.Short() {
-		t.Skip("NOT TESTED: the report in a browser, which needs chromium and a run without -short")
+	if testing.Short() {
+		t.Skip("NOT TESTED: the report in a browser; go test without -short runs it")
 	}
+	testenv.NeedPrograms(t, "chromium")
 	long := hostile()
 	long.Name = strings.Repeat("a-very-long-name", 20)
 	frames := ""
@@ -48,7 +50,7 @@ func TestLayoutInChromium(t *testing.T) {
 	require.NoError(t, os.WriteFile(page, []byte(frames+measure), 0o600))
 
 	for scheme, background := range map[string]string{"0": "rgb(18, 22, 28)", "1": "rgb(255, 255, 255)"} {
-		out, err := exec.CommandContext(t.Context(), chromium, "--headless", "--no-sandbox", "--disable-gpu", "--user-data-dir="+dir,
+		out, err := exec.CommandContext(t.Context(), "chromium", "--headless", "--no-sandbox", "--disable-gpu", "--user-data-dir="+dir,
 			"--disable-background-networking", "--host-resolver-rules=MAP * ~NOTFOUND",
 			"--blink-settings=preferredColorScheme="+scheme, "--dump-dom", "file://"+page).Output()
 		require.NoError(t, err)

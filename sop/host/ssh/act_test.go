@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/host/ssh"
 )
@@ -93,6 +94,7 @@ func TestWriteThroughLinks(t *testing.T) {
 // Rewriting a file keeps what an administrator set on it: ACLs, and attributes such as an
 // SELinux label. Only the ACL is checked here.
 func TestWriteKeepsAccess(t *testing.T) {
+	testenv.NeedPrograms(t, "setfacl", "getfacl")
 	r := newRig(t)
 	m := r.machine()
 	r.shell("echo old >/data/x; chmod 0640 /data/x; setfacl -m u:etcd:r /data/x")
@@ -273,6 +275,7 @@ func TestSystemctl(t *testing.T) {
 
 // The command in a Failure can be pasted into a shell, whatever characters it contains.
 func TestCommandCanBePasted(t *testing.T) {
+	testenv.NeedPrograms(t, "sudo")
 	r := newRig(t)
 	m := newClient(t).Host(r.spec("dba"))
 	r.shell("mkdir -p '/data/it'\\''s' && touch '/data/it'\\''s/x' && mount -t tmpfs x '/data/it'\\''s'")
@@ -291,6 +294,7 @@ func putProgram(t *testing.T, content []byte, path string) host.PutProgram {
 }
 
 func TestPutProgram(t *testing.T) {
+	testenv.NeedPrograms(t, "sudo")
 	eachShell(t, func(t *testing.T, r *rig) {
 		c := newClient(t)
 		m := c.Host(r.spec("dba"))
@@ -324,6 +328,7 @@ func TestPutProgram(t *testing.T) {
 }
 
 func TestCopyProgram(t *testing.T) {
+	testenv.NeedPrograms(t, "sudo")
 	eachShell(t, func(t *testing.T, r *rig) {
 		m := newClient(t).Host(r.spec("dba"))
 		r.write("/usr/bin/etcd", "\x7fELF old", 0o755)
@@ -366,10 +371,8 @@ func TestAddUserAndNote(t *testing.T) {
 
 // The real apt installs a test package from a repository in a local directory.
 func TestInstallPackage(t *testing.T) {
+	testenv.NeedPrograms(t, "apt-get", "dpkg-deb")
 	r := newRig(t)
-	if _, err := os.Stat(r.path("/usr/bin/apt-get")); err != nil {
-		missing(t, "only Debian has apt-get")
-	}
 	m := r.machine()
 	r.shell(`mkdir -p /repo && cd /repo
 		for v in 1.0 2.0 2.01; do

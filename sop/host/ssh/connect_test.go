@@ -22,6 +22,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/host/ssh"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -166,6 +167,7 @@ func TestUnreachable(t *testing.T) {
 	argument := func(words string) func(*inventory.Host) {
 		return func(h *inventory.Host) { h.Vars["ansible_ssh_extra_args"] = words }
 	}
+	needSudo := func(t *testing.T) { testenv.NeedPrograms(t, "sudo") }
 	for _, c := range []struct {
 		name       string
 		user       string
@@ -187,10 +189,10 @@ func TestUnreachable(t *testing.T) {
 		}, nil, "UNPROTECTED PRIVATE KEY", "chmod 600"},
 		{"option of no ssh", "root", nil, argument("-o NoSuchOption=yes"), "Bad configuration option", "by hand: ssh "},
 		{"jump host gone", "root", nil, argument(fmt.Sprintf("-o ProxyCommand='nc -z 127.0.0.1 %d'", freePort(t))), "closed", "by hand"},
-		{"sudo wants a password", "plain", nil, nil, "a password is required", "NOPASSWD"},
-		{"no such user to become", "dba", nil, func(h *inventory.Host) { h.BecomeUser = "mallory" }, "unknown user", "by hand"},
-		{"sudo is not there", "dba", func(*testing.T) { r.shell("mv /usr/bin/sudo /usr/bin/sudo.gone") }, nil, "sudo: not found", "install sudo there"},
-		{"no shell", "plain", func(*testing.T) { r.shell("mv /usr/bin/sudo.gone /usr/bin/sudo; usermod -s /usr/sbin/nologin plain") }, nil, "This account is currently not available", "by hand"},
+		{"sudo wants a password", "plain", needSudo, nil, "a password is required", "NOPASSWD"},
+		{"no such user to become", "dba", needSudo, func(h *inventory.Host) { h.BecomeUser = "mallory" }, "unknown user", "by hand"},
+		{"sudo is not there", "dba", func(*testing.T) { r.shell("rm -f /usr/bin/sudo") }, nil, "sudo: not found", "install sudo there"},
+		{"no shell", "plain", func(*testing.T) { r.shell("usermod -s /usr/sbin/nologin plain") }, nil, "This account is currently not available", "by hand"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if c.before != nil {
@@ -208,6 +210,7 @@ func TestUnreachable(t *testing.T) {
 				require.ErrorContains(t, err, "10.10.10.11")
 				require.NotContains(t, err.Error(), "@@@")
 				require.NotContains(t, err.Error(), "\n")
+				require.NotContains(t, err.Error(), "eval", "the session's script is in the message")
 			}
 			require.NoFileExists(t, r.path("/data/x"))
 		})
@@ -225,9 +228,7 @@ func TestNoSSHProgram(t *testing.T) {
 
 // A server that never responds blocks the caller only until the caller's timeout.
 func TestSilence(t *testing.T) {
-	if _, err := exec.LookPath("ssh"); err != nil {
-		missing(t, err.Error())
-	}
+	testenv.NeedPrograms(t, "ssh")
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer l.Close()
@@ -243,6 +244,7 @@ func TestSilence(t *testing.T) {
 // An ordinary user acts as root if ansible_become is set. If it is not set, the error explains
 // why the action failed.
 func TestBecome(t *testing.T) {
+	testenv.NeedPrograms(t, "sudo")
 	r := newRig(t)
 	m := newClient(t).Host(r.spec("dba"))
 	do(t, m, host.MakeDir{Path: "/data/etcd", Owner: "etcd", Mode: 0o700})
@@ -286,6 +288,7 @@ func TestOtherSudo(t *testing.T) {
 
 // A login shell's output, and its use of standard input, do not affect the session.
 func TestNoisyLogin(t *testing.T) {
+	testenv.NeedPrograms(t, "sudo")
 	r := newRig(t)
 	r.write("/home/dba/.bashrc", "echo Welcome; echo '@etcdrill end 0'; echo noise >&2; printf 'no newline'; cd /tmp\n", 0o644)
 	m := newClient(t).Host(r.spec("dba"))
@@ -368,6 +371,7 @@ func socketOf(r *rig) string {
 
 // The context is cancelled before the change finishes.
 func TestDeadlineInTheMiddle(t *testing.T) {
+	testenv.NeedPrograms(t, "sudo")
 	r := newRig(t)
 	c := newClient(t)
 	m := c.Host(r.spec("dba"))
@@ -571,6 +575,7 @@ func listen(t *testing.T, text string) string {
 }
 
 func TestTunnel(t *testing.T) {
+	testenv.NeedPrograms(t, "sudo")
 	r := newRig(t)
 	c := newClient(t)
 	m := c.Host(r.spec("dba"))

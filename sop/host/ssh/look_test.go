@@ -28,6 +28,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
@@ -42,6 +43,7 @@ func eachShell(t *testing.T, test func(t *testing.T, r *rig)) {
 	for _, shell := range shells {
 		t.Run(shell, func(t *testing.T) {
 			t.Parallel()
+			testenv.NeedPrograms(t, shell)
 			r := newRig(t)
 			r.shell("ln -sf " + shell + " /bin/sh")
 			test(t, r)
@@ -332,9 +334,11 @@ func TestAddresses(t *testing.T) {
 
 // Connections are tested from the host, with whichever tools it has.
 func TestConnections(t *testing.T) {
+	testenv.NeedPrograms(t, "dash")
 	for _, with := range []string{"bash and curl", "curl", "wget and openssl"} {
 		t.Run(with, func(t *testing.T) {
 			t.Parallel()
+			testenv.NeedPrograms(t, strings.Split(with, " and ")...)
 			r := newRig(t)
 			// Remove the tools that this case must not use.
 			if !strings.Contains(with, "curl") {

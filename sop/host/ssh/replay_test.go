@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"errors"
 	"math/rand/v2"
-	"os"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
@@ -48,9 +48,7 @@ func TestFetchAsRoot(t *testing.T) {
 	var b bytes.Buffer
 	plain := newClient(t, readOnly).Host(r.spec("plain"))
 	require.ErrorContains(t, plain.Fetch(t.Context(), "/data/secret", &b), "Permission denied")
-	if _, err := os.Stat(r.path("/usr/bin/sudo")); err != nil {
-		missing(t, "sudo is not on this machine")
-	}
+	testenv.NeedPrograms(t, "sudo")
 	root := newClient(t, readOnly, asRoot).Host(r.spec("dba"))
 	require.NoError(t, root.Fetch(t.Context(), "/data/secret", &b))
 	require.Equal(t, "log", b.String())

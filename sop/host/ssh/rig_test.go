@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/host/ssh"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -74,13 +75,9 @@ exec chroot . /usr/sbin/sshd -D -e -f /etc/ssh/rig/sshd_config
 
 func newRig(t *testing.T, options ...string) *rig {
 	t.Helper()
-	for _, program := range []string{"/usr/sbin/sshd", "ssh", "ssh-keygen", "chroot"} {
-		if _, err := exec.LookPath(program); err != nil {
-			missing(t, err.Error())
-		}
-	}
+	testenv.NeedPrograms(t, "/usr/sbin/sshd", "ssh", "ssh-keygen", "chroot", "mount", "nsenter", "usermod")
 	if os.Getuid() != 0 {
-		missing(t, "only root can make a host with its own files")
+		t.Skip("NOT TESTED: only root can make a host with its own files")
 	}
 	dir := t.TempDir()
 	files := filepath.Join(dir, "files")
@@ -132,7 +129,7 @@ func newRig(t *testing.T, options ...string) *rig {
 		}
 		text, _ := os.ReadFile(r.log)
 		if strings.Contains(string(text), "mount:") || strings.Contains(string(text), "unshare") {
-			missing(t, "a root of its own cannot be made here: "+string(text))
+			testenv.Missing(t, "a root of its own cannot be made here: "+string(text))
 		}
 		select {
 		case <-ctx.Done():
@@ -140,16 +137,6 @@ func newRig(t *testing.T, options ...string) *rig {
 		case <-time.After(10 * time.Millisecond):
 		}
 	}
-}
-
-// missing skips the test with a NOT TESTED message if this machine cannot run the rig. On CI
-// it fails the test.
-func missing(t *testing.T, why string) {
-	t.Helper()
-	if os.Getenv("CI") == "true" {
-		t.Fatalf("CI has to have an sshd: %s", why)
-	}
-	t.Skipf("NOT TESTED: %s", why)
 }
 
 func keygen(t *testing.T, path string) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/host/ssh"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -16,9 +17,7 @@ import (
 
 func TestSudoWithPassword(t *testing.T) {
 	r := newRig(t)
-	if _, err := os.Stat(r.path("/usr/bin/sudo")); err != nil {
-		missing(t, "sudo is not on this machine")
-	}
+	testenv.NeedPrograms(t, "sudo", "chpasswd")
 	const password = `it's a "$ecret" \ 17`
 	r.write("/tmp/password", "plain:"+password+"\n", 0o600)
 	r.write("/etc/sudoers.d/plain", "plain ALL=(ALL) ALL\nDefaults logfile=/tmp/sudo.log\n", 0o440)

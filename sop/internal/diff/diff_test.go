@@ -10,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
 )
 
 func TestBothFormsHideTheSameSecrets(t *testing.T) {
@@ -56,9 +58,7 @@ func TestOrdinarySettingsAreShown(t *testing.T) {
 }
 
 func TestPatchProgramAppliesBothForms(t *testing.T) {
-	if _, err := exec.LookPath("patch"); err != nil {
-		t.Skip("patch is not installed; try: apt-get install patch")
-	}
+	testenv.NeedPrograms(t, "patch")
 	path := filepath.Join(t.TempDir(), "f")
 	check := func(before, after, patch string) {
 		t.Helper()
