@@ -52,7 +52,7 @@ func RemoveExecutable() error {
 	return os.RemoveAll(compiledIn)
 }
 
-// SkipIfShort skips a test that is too slow for `go tool mage test`.
+// SkipIfShort skips a test that is too slow even for .ci/slow. `go tool mage check` runs it.
 func SkipIfShort(t *testing.T) {
 	t.Helper()
 	if testing.Short() {

@@ -16,7 +16,7 @@ import (
 
 // TestGettingStarted runs the sh blocks of the page in one shell, as a reader would.
 func TestGettingStarted(t *testing.T) {
-	scenarios.SkipIfShort(t)
+	testenv.Slow(t)
 	t.Parallel()
 	scenarios.NeedNamespaces(t)
 	testenv.NeedPrograms(t, "bash")

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/sop"
@@ -95,6 +96,7 @@ func plainly(rig *scenarios.Rig) with {
 // A cluster that was set up by hand can be observed, and members can be added and removed. It
 // uses Debian's unit, an environment file, its own paths and names, and no TLS.
 func TestHandmadeCluster(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	rig := build(t, handmade, h13)
 	names := map[string]string{h10: "alpha", h11: "beta", h12: "gamma"}

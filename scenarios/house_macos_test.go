@@ -16,14 +16,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/scenarios"
+	"github.com/etcdrill/etcdrill/internal/testenv"
 )
 
 // The code, the tests and the magefile must compile for macOS. This checks their types
 // from source, without the function bodies of other modules. That takes seconds;
 // GOOS=darwin go vet first compiles every dependency, which takes minutes.
 func TestCompilesForMacOS(t *testing.T) {
-	scenarios.SkipIfShort(t)
+	testenv.Slow(t)
 	t.Parallel()
 	list := exec.CommandContext(t.Context(), "go", "list", "-deps", "-test", "-tags=mage", "-json=ImportPath,Dir,GoFiles,ImportMap", "./...")
 	list.Dir, list.Env, list.Stderr = house, append(os.Environ(), "GOOS=darwin", "GOARCH=arm64", "CGO_ENABLED=0"), os.Stderr

@@ -108,9 +108,13 @@ func TestDependenciesGoOneWay(t *testing.T) {
 		"scenarios: github.com/testcontainers/testcontainers-go imports testing":     besides,
 		"scenarios: github.com/testcontainers/testcontainers-go/log imports testing": besides,
 	}
+	listed := map[string]map[string][]string{}
 	for _, b := range borders() {
+		if listed[b.from] == nil {
+			listed[b.from] = dependencies(t, "./"+b.from+"/...")
+		}
 		var v violations
-		for p, importers := range dependencies(t, "./"+b.from+"/...") {
+		for p, importers := range listed[b.from] {
 			if within(p, []string{module}) || !b.forbids(p) {
 				continue
 			}
@@ -157,14 +161,13 @@ func TestOnlyFrontEndsReadArgumentsAndEnvironment(t *testing.T) {
 	excused := exceptions{
 		"lab/container/earlier/earlier.go os.LookupEnv": early, "lab/container/earlier/earlier.go os.Setenv": early,
 		"lab/container/earlier/earlier.go os.Getenv": early, "lab/container/earlier/earlier.go os.Unsetenv": early,
-		"internal/testenv/testenv.go os.Getenv":  "it is a part of the tests, and each test is a separate program",
 		"lab/embedded/lab.go os.Exit":            "Main is the whole program of a process that the lab started from this binary",
 		"lab/embedded/supervisor.go os.Exit":     "the supervisor is a process of its own, and this is its end",
 		"lab/embedded/machine/member.go os.Exit": "MemberMain is the whole program of a member's process",
 	}
 	v := violations{}
 	for _, f := range sources(t) {
-		if f.test || f.path == "magefile.go" || within(f.dir, []string{"cmd"}) { // a test is a separate program
+		if f.test || f.path == "magefile.go" || within(f.dir, []string{"cmd", "internal/testenv"}) { // a test is a separate program
 			continue
 		}
 		for _, imp := range f.ast.Imports {

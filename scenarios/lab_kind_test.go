@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/lab/embedded"
 )
@@ -30,6 +31,7 @@ func NeedNamespaces(t *testing.T) {
 
 // A loopback lab runs process faults, and skips the others with a reason.
 func TestLoopbackLab(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	var report strings.Builder
 	res, err := RunSuite(t.Context(), SuiteSpec{PlaySpec: playSpec(t), Lab: "loopback", Report: &report,

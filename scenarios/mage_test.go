@@ -19,6 +19,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/scenarios"
 )
@@ -51,6 +52,7 @@ func needsNoLoader(t *testing.T, binary string) {
 // has printed TEXT. orphaned instead kills the shell that started the command. from-file sets
 // an environment variable to the content of a file.
 func TestMage(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	binary := executable(t)
 	needsNoLoader(t, binary)

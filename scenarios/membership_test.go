@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/config"
@@ -17,6 +18,7 @@ import (
 )
 
 func TestGrowAndShrink(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	rig := build(t, one, h11, h12, h13, h14)
 	res := done(t, rig, create("grow"))

@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -34,7 +35,7 @@ var (
 // rehearsal of a random command with its real run. One in twenty may be unknown; none may be wrong.
 // A state in which no host can be reached has no twin to compare, and is not counted.
 func TestRehearsalsAgree(t *testing.T) {
-	SkipIfShort(t)
+	testenv.Slow(t)
 	if !HasNamespaces(t) {
 		t.Skip("NOT TESTED: the incidents need namespaces")
 	}

@@ -5,10 +5,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/scenarios"
 )
 
 func TestRehearseUnderFaults(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const inventory = "etcd:\n  hosts: { 10.20.0.1: { etcd_seq: 1 }, 10.20.0.2: { etcd_seq: 2 }, 10.20.0.3: { etcd_seq: 3 } }\n  vars: { etcd_port: 12379 }\n"
 	spec := scenarios.RehearseSpec{

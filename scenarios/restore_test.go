@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/config"
@@ -61,6 +62,7 @@ func wipe(t *testing.T, rig *scenarios.Rig, name string) {
 }
 
 func TestRestore(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	hosts := []string{h10, h11, h12}
 	rig := build(t, three)

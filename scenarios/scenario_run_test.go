@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
@@ -31,6 +32,7 @@ func named(t *testing.T, name string) Scenario {
 // A scenario passes, leaves no lab behind, and reports what it did. With a mutant, the same
 // scenario fails.
 func TestPlay(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	spec := playSpec(t)
 	sc := named(t, "remove-reply-lost")
@@ -85,6 +87,7 @@ func TestPlayTouchedElsewhere(t *testing.T) {
 
 // A fault at a step that is never reached proves nothing, so the scenario does not pass.
 func TestPlayNeverStruck(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	spec := playSpec(t)
 	sc := Scenario{Name: "x", Suites: []string{"reload"}, Tier: PR, Quiet: true, Procedure: "reloadConfig", Ending: completes(),

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop"
 )
 
@@ -67,6 +68,7 @@ func dryRun(t *testing.T, spec SuiteSpec) (names []string, cost int) {
 }
 
 func TestShardsRunEverythingOnce(t *testing.T) {
+	testenv.Slow(t)
 	for _, spec := range []SuiteSpec{
 		{Pattern: "smoke"}, {Pattern: "pr"}, {Pattern: "nightly"}, {Pattern: "learner,restart"}, {Pattern: "add", Count: 9},
 		{Pattern: "sweep-add"}, {Pattern: "sweep-restart,restart", Count: 2}, {Pattern: "sweep-*.began.*"}, {Pattern: "walk-3,walk-4"},
@@ -88,6 +90,7 @@ func TestShardsRunEverythingOnce(t *testing.T) {
 }
 
 func TestShardsAreEven(t *testing.T) {
+	testenv.Slow(t)
 	for _, pattern := range []string{"pr", "nightly", "learner", "sweep-migrate"} {
 		for _, n := range []int{2, 4, 5} {
 			var sizes, costs []int

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/version"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/testdata/incident"
 )
@@ -27,7 +28,7 @@ var (
 
 // TestSimulation runs the incidents of package sop's simulation on real etcd, and follows status.
 func TestSimulation(t *testing.T) {
-	SkipIfShort(t)
+	testenv.Slow(t)
 	if !HasNamespaces(t) {
 		t.Skip("NOT TESTED: the simulation needs namespaces")
 	}

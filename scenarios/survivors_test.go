@@ -16,6 +16,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/config"
@@ -91,6 +92,7 @@ func touch(t *testing.T, rig *scenarios.Rig, name string) {
 // them was behind, but has the newer backend on disk and the newer file times. Every
 // acknowledged write is in the other member's WAL, and is restored.
 func TestRestoreFromSurvivors(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for _, version := range []string{"", "3.6.16", "3.5.35"} {
 		t.Run("etcd "+version, func(t *testing.T) {
@@ -189,6 +191,7 @@ func TestRestoreFromALearner(t *testing.T) {
 // Our WAL reader gives the same result as etcd's on a real WAL that contains elections. It
 // also does so when the WAL is truncated at various offsets, as by a crash.
 func TestLogsAsEtcdReadsThem(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	rig := build(t, three)
 	g := on(rig)

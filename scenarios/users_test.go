@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/sop"
@@ -168,6 +169,7 @@ func TestRestoreWithUsers(t *testing.T) {
 
 // enableAuth enables authentication, and other procedures work as root afterwards.
 func TestEnableAuth(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	rig := build(t, three, h13)
 	g := on(rig)

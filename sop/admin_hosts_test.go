@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
@@ -17,6 +18,7 @@ import (
 // command continues from another admin host, even if the member is already a voter, and
 // records the member's own etcd_seq.
 func TestAddGoesOnFromAnotherAdminHost(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for _, at := range []string{"add to the inventory", "write etcd.conf", "promote to voter", "remove the join drop-in", "update etcdctl.sh"} {
 		t.Run(at, func(t *testing.T) {
@@ -46,6 +48,7 @@ func TestAddGoesOnFromAnotherAdminHost(t *testing.T) {
 // Wherever a run was interrupted, the same command reaches the same end state from another
 // admin host that has the original inventory.
 func TestGoesOnFromAnotherAdminHost(t *testing.T) {
+	testenv.Slow(t)
 	for _, c := range sweeps() {
 		if !slices.Contains([]string{"add to 3", "remove follower", "migrate 3 to 3", "replace", "replace dead"}, c.name) {
 			continue
@@ -79,6 +82,7 @@ func TestGoesOnFromAnotherAdminHost(t *testing.T) {
 // Two admin hosts share an inventory. The new member is a voter and is in the inventory, so
 // only its ID shows that endpoint lists may still need an update.
 func TestGoesOnFromAnotherAdminHostWithTheSameInventory(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for safeguard, p := range map[string]Procedure{"no-member-yet": AddMember{Host: hosts[3]}, "new-hosts": to(1, 2, 3, 4)} {
 		t.Run(p.String(), func(t *testing.T) {
@@ -110,6 +114,7 @@ func (g *ground) unaware() *operator {
 // Any admin host can detect that members joined recently. So even one that did not add them
 // does not lock Patroni out of etcd before Patroni has reloaded the member list.
 func TestPatroniKeepsEtcdFromAnotherAdminHost(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for _, at := range []string{"transfer the leadership", "restart etcd, so that Patroni reloads the member list"} {
 		t.Run("migrate, cut off at "+at, func(t *testing.T) {

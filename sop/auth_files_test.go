@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/authpb"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
@@ -64,6 +65,7 @@ func TestCreateWithAuth(t *testing.T) {
 }
 
 func TestCreateWithAuthResumes(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	bubble(t, 1, func(g *ground) {
 		for n := 1; ; n++ {
@@ -91,6 +93,7 @@ func TestCreateWithAuthLocksNoClientOut(t *testing.T) {
 }
 
 func TestNewMemberLogsIn(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.mustAs(g.asRoot(), g.createWithAuth())
 		n := g.w.machines[hosts[1]].files[config.EnvPath]
@@ -143,6 +146,7 @@ func authDiagnoses(v View) (messages []string) {
 }
 
 func TestRebuildSaysThatAuthIsLost(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const lost = "the replaced cluster had it on; these users are lost, with their roles: pg-meta, root"
 	yes := true

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
@@ -87,6 +88,7 @@ sudo() { [ "$1 $2" != "sh -c" ] || sh -n -c "$3"; }
 }
 
 func TestHostileValuesStayOneWord(t *testing.T) {
+	testenv.Slow(t)
 	for _, x := range []string{"MARK with space", `MARK it's "so" $HOME $(false) ` + "`false`" + ` a;b&c *   # d\e!`} {
 		dir := t.TempDir()
 		require.NoError(t, os.MkdirAll(filepath.Join(dir, x, "made/data/member/wal"), 0o700))

@@ -18,6 +18,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/certs"
 	"github.com/etcdrill/etcdrill/sop/pki"
@@ -131,6 +132,7 @@ func TestRepairKeepsCertIdentityAndEveryBackup(t *testing.T) {
 }
 
 func TestNewMemberFollowsSiblingCerts(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.withForeignCerts()
 		g.must(AddMember{Host: hosts[3]})
@@ -170,6 +172,7 @@ func TestRotateCertsIgnoresFileTimes(t *testing.T) {
 }
 
 func TestRotateCARestartsVIPManagerWithMemberCerts(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.up()

@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/pki"
@@ -79,6 +80,7 @@ func both() []x509.ExtKeyUsage {
 // If the CA's key is not on the admin host, certificates are signed externally. A missing
 // certificate is requested before anything is changed, and a supplied one is used.
 func TestCertificatesFromElsewhere(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		e := g.takeKey()

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
@@ -29,6 +30,7 @@ func (g *ground) advertise(urls string) {
 }
 
 func TestHostLocalURLsStayOutOfEveryList(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for _, urls := range []string{"https://127.0.0.1:2379", "https://0.0.0.0:2379", "https://[::]:2379", "https://localhost:2379,https://[::1]:2379", "https://127.0.0.1:2379,OWN"} {
 		t.Run(urls, func(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
@@ -139,6 +140,7 @@ func TestBegunWhileLookedAt(t *testing.T) {
 // A learner that starts while the rerun is observing the cluster is not mistaken for one
 // behind a firewall.
 func TestLearnerComesUpMeanwhile(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		op := g.operator()

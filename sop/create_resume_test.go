@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
 )
 
 // clean is "createCluster -clean=true" as the command line builds it.
@@ -46,6 +48,7 @@ func (g *ground) keeps(token string) {
 }
 
 func TestCreateCleanResumesByToken(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, kill := range map[string]func(*ground, Procedure){
 		"before the last steps": func(g *ground, p Procedure) { g.killAtNth(p, "set initial-cluster-state to existing", 2) },

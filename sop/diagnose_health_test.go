@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/internal/etcdclient"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
@@ -140,6 +141,7 @@ func TestHealthOldBinaryIsReplaced(t *testing.T) {
 }
 
 func TestHealthLargerQuotaEndsNoSpace(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.write(inventoryText(3, "", "        etcd_quota_backend_bytes: 4194304\n"))
 		g.up()
@@ -157,6 +159,7 @@ func TestHealthLargerQuotaEndsNoSpace(t *testing.T) {
 }
 
 func TestHealthExpiredCAIsRenewed(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		site := g.operator().Site
 		ca, err := pki.NewCA(site.Random, time.Now().Add(time.Hour-pki.CAValidity))

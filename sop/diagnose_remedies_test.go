@@ -18,6 +18,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -254,6 +255,7 @@ func (c *remedyCase) execute(a advice) {
 }
 
 func TestRemedyEndsItsDiagnosis(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for id, prepare := range remedyCases() {
 		t.Run(id, func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
@@ -87,6 +88,7 @@ func (g *ground) ending(p Procedure) string {
 }
 
 func TestRemediesHealTheCluster(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	a, b, c := hosts[0], hosts[1], hosts[2]
 	for _, tc := range []struct {

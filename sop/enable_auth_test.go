@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/authpb"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
@@ -130,6 +131,7 @@ func TestEnableAuthWithClients(t *testing.T) {
 // A Patroni version that cannot log in is detected before it is locked out. If that safeguard
 // is waived, the run reports the consequence.
 func TestEnableAuthWithAnOldPatroni(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
@@ -213,6 +215,7 @@ func TestEnableAuthAfterAnElection(t *testing.T) {
 // A client password that differs from etcd's is only detected after authentication is enabled.
 // The run fails, names the user, and says how to roll back.
 func TestEnableAuthWithAWrongPassword(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
@@ -234,6 +237,7 @@ func TestEnableAuthWithAWrongPassword(t *testing.T) {
 // The etcdrill process is killed at every point. A rerun reaches the same end state as an
 // uninterrupted run.
 func TestEnableAuthKilled(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -280,6 +284,7 @@ func TestCovers(t *testing.T) {
 
 // A client that logs in as root would be locked out if root got a different password.
 func TestEnableAuthWithAClientThatIsRoot(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
 		g.envUsers(append([]string{infraHost}, hosts[:3]...)...)

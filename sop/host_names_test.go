@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
@@ -30,6 +31,7 @@ func (g *ground) members() []string { return strings.Split(g.roles(), ", ") }
 // If hosts are given by name, the advertised URLs and the certificates use the name, and the
 // listen URLs use an IP address.
 func TestHostsByName(t *testing.T) {
+	testenv.Slow(t)
 	names := []string{"db-1.example", "db-2.example", "db-3.example", "db-4.example"}
 	bubble(t, 3, func(g *ground) {
 		for i, n := range names {
@@ -86,6 +88,7 @@ func TestHostsByName(t *testing.T) {
 
 // Hosts can be IPv6 addresses in any spelling.
 func TestHostsByIPv6(t *testing.T) {
+	testenv.Slow(t)
 	names := []string{"fd00:0::11", "fd00::12", "fd00::13"}
 	bubble(t, 3, func(g *ground) {
 		g.w.machines["fd00::11"] = g.w.machine(names[0])
@@ -124,6 +127,7 @@ func TestStatusNamesTheSnapshotsCluster(t *testing.T) {
 
 // Two clusters in one inventory do not affect each other.
 func TestSeveralGroups(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.write("all:\n  children:\n" + inventoryOf("etcd", "etcd", hosts[0]) + inventoryOf("etcd-b", "etcd-b", hosts[1], hosts[2], hosts[3]))
 		in := func(group string) *operator {

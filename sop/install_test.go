@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
@@ -55,6 +56,7 @@ func (g *ground) sentTo(name string) []string {
 // A suitable etcd on the new member's host is used. Otherwise etcd is installed from a package
 // or from a binary on the admin host.
 func TestInstallOnNewcomer(t *testing.T) {
+	testenv.Slow(t)
 	for _, c := range []struct {
 		name, has string
 		vars      func(g *ground) string
@@ -193,6 +195,7 @@ func TestInstallFails(t *testing.T) {
 
 // If the connection breaks during a package installation, the run checks the host again.
 func TestInstallOutcomeUnknown(t *testing.T) {
+	testenv.Slow(t)
 	for _, lost := range []bool{true, false} {
 		t.Run(fmt.Sprint(lost), func(t *testing.T) {
 			bubble(t, 3, func(g *ground) {

@@ -10,12 +10,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
 // Each procedure is killed at a sample of its kill points (all of them with -exhaustive) and
 // then run again. The final state must equal that of an uninterrupted run.
 func TestKillSweep(t *testing.T) {
+	testenv.Slow(t)
 	for _, c := range sweeps() {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()

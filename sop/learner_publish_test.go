@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
@@ -14,6 +15,7 @@ import (
 // otherwise take seven seconds to start serving. A learner that may still be applying a large
 // database is not restarted.
 func TestPublishedWithinASnapshot(t *testing.T) {
+	testenv.Slow(t)
 	for _, tt := range []struct {
 		name     string
 		swallows bool
@@ -55,6 +57,7 @@ func TestPublishedWithinASnapshot(t *testing.T) {
 
 // A learner that does not respond gets a grace period before it is considered stuck.
 func TestWaitsInVain(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		g.w.swallows = true

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
@@ -54,6 +55,7 @@ func (g *ground) other() *operator {
 
 // A second run is refused with the user, the host and the start time of the first.
 func TestSecondOperatorIsRefused(t *testing.T) {
+	testenv.Slow(t)
 	for name, second := range map[string]func(g *ground) *operator{
 		"same host":  (*ground).operator,
 		"other host": (*ground).other,
@@ -89,6 +91,7 @@ func TestSecondOperatorIsRefused(t *testing.T) {
 // The lock of a run that was killed on this admin host is taken over immediately. A run on
 // another admin host waits until the lock expires.
 func TestTakeover(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		kill, _ := g.hold(g.operator(), AddMember{Host: hosts[3]})
@@ -219,6 +222,7 @@ func TestLockLostWhileWaiting(t *testing.T) {
 // The lock cannot be acquired while an alarm is active. A run that started during an alarm
 // acquires the lock as soon as the alarm is cleared, so that it excludes the next run.
 func TestLockAfterAnAlarm(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		g.lead(hosts[0])
@@ -255,6 +259,7 @@ func (g *ground) onlyID() uint64 {
 
 // The lock is renewed for as long as the run takes.
 func TestLockIsKept(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		g.w.transfer = 100 * time.Second

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
@@ -192,6 +193,7 @@ func TestDefragmentLosesTheLeader(t *testing.T) {
 // A member that the plan skipped may become worth defragmenting during the run. The run does
 // not defragment it and does not report success. The next run defragments it.
 func TestDefragmentBeginsToPay(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		g.lead(hosts[0])
@@ -238,6 +240,7 @@ func TestDefragmentUnheard(t *testing.T) {
 }
 
 func TestDefragmentRefusals(t *testing.T) {
+	testenv.Slow(t)
 	p := Defragment{Least: LeastWin}
 	for _, c := range []struct {
 		name, safeguard string
@@ -497,6 +500,7 @@ func TestRotateCertsThatEnd(t *testing.T) {
 // An expired certificate locks all clients out of an otherwise healthy member. The rotation
 // renews it without removing the member, even if the certificates of all members have expired.
 func TestRotateCertsThatHaveEnded(t *testing.T) {
+	testenv.Slow(t)
 	for name, ended := range map[string][]string{"one": hosts[:1], "two": hosts[:2], "all": hosts[:3]} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, 3, func(g *ground) {
@@ -533,6 +537,7 @@ func TestRotateCertsThatHaveEnded(t *testing.T) {
 }
 
 func TestRotateCertsRefusals(t *testing.T) {
+	testenv.Slow(t)
 	for _, c := range []struct {
 		name, safeguard string
 		spoil           func(g *ground)
@@ -584,6 +589,7 @@ func endingCA(g *ground) {
 
 // If a member still presents its old certificate, the rotation stops before the next member.
 func TestRotateCertsThatAreNotTaken(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		time.Sleep(time.Hour)

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
 )
 
 // to returns a migration to the test hosts with these sequence numbers.
@@ -83,6 +85,7 @@ func (g *ground) watchOver(op *operator, least int) {
 }
 
 func TestMigrate(t *testing.T) {
+	testenv.Slow(t)
 	for _, c := range []struct {
 		from, to []int
 		spare    int // minimum throughout the run
@@ -158,6 +161,7 @@ func (g *ground) movedAs(order []int, before int, seqs []int) {
 // A dead old member is removed first, because no learner can be promoted until then. After
 // that the cluster temporarily tolerates no failure.
 func TestMigrateWithOneDead(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -197,6 +201,7 @@ func TestMigrateWithOneDead(t *testing.T) {
 // If the inventory is maintained elsewhere, the plan and the result have the same single patch
 // for all added and removed hosts. The inventory file is not changed.
 func TestMigrateGivesThePatch(t *testing.T) {
+	testenv.Slow(t)
 	for _, n := range []int{1, 3} {
 		bubble(t, n, func(g *ground) {
 			g.up()
@@ -230,6 +235,7 @@ func TestMigrateGivesThePatch(t *testing.T) {
 // If an interrupted migration is rerun with other target hosts, the work begun on the earlier
 // targets is rolled back.
 func TestMigrateElsewhereMidway(t *testing.T) {
+	testenv.Slow(t)
 	for _, title := range []string{"write etcd.conf", "promote to voter", "remove the join drop-in", "update etcdctl.sh"} {
 		t.Run(title, func(t *testing.T) {
 			t.Parallel()
@@ -251,6 +257,7 @@ func TestMigrateElsewhereMidway(t *testing.T) {
 // A migration that is resumed days later takes a new snapshot before it promotes or removes a
 // member.
 func TestMigrateGoesOnLater(t *testing.T) {
+	testenv.Slow(t)
 	for _, title := range []string{"start etcd", "promote to voter", "update etcdctl.sh"} {
 		t.Run(title, func(t *testing.T) {
 			t.Parallel()
@@ -281,6 +288,7 @@ func (g *ground) voterHosts() []string {
 }
 
 func TestMigrateRefused(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		g.refusal(g.operator(), Migrate{}, "valid-hosts")
@@ -303,6 +311,7 @@ func TestMigrateRefused(t *testing.T) {
 // A member whose peer URL differs from the inventory's is still a member. It must not be
 // mistaken for a former member and stopped first.
 func TestMigrateFromOtherPeerURLs(t *testing.T) {
+	testenv.Slow(t)
 	for _, dead := range []bool{false, true} {
 		bubble(t, 3, func(g *ground) {
 			g.write(inventoryText(3, "", "        etcd_peer_port: 12380\n"))
@@ -324,6 +333,7 @@ func TestMigrateFromOtherPeerURLs(t *testing.T) {
 // Clients that are connected only to old members are reported before the last old member is
 // removed.
 func TestMigrateClientsLeftBehind(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const stale, both = "10.10.10.50:4711", "10.10.10.51:4711"
 	connect := func(g *ground) {
@@ -404,6 +414,7 @@ func TestMigrateClientsLeftBehind(t *testing.T) {
 
 // A host that is temporarily unreachable is not assumed to have no connected clients.
 func TestMigrateStaleClientsOutOfSight(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		for _, h := range hosts[:3] {
@@ -438,6 +449,7 @@ func TestMigrateStaleClientsOutOfSight(t *testing.T) {
 // A member that only the admin host cannot reach still serves other clients, so it is not
 // removed as a dead member.
 func TestMigrateOneThatIsOutOfReach(t *testing.T) {
+	testenv.Slow(t)
 	for _, ssh := range []bool{true, false} {
 		bubble(t, 3, func(g *ground) {
 			g.up()
@@ -456,6 +468,7 @@ func TestMigrateOneThatIsOutOfReach(t *testing.T) {
 // If a host cannot be inspected, the clients of its member are unknown. The run refuses before
 // any change, and the safeguard can be waived for that host.
 func TestMigrateFromOneThatCannotBeLookedAt(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		g.w.machines[hosts[2]].reach = false
@@ -475,6 +488,7 @@ func TestMigrateFromOneThatCannotBeLookedAt(t *testing.T) {
 // The host of a member that is not in the inventory is not inspected. The run refuses, because
 // the member may be running and serving clients.
 func TestMigrateFromOneThatIsNotInTheInventory(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		text := g.read()
@@ -492,6 +506,7 @@ func TestMigrateFromOneThatIsNotInTheInventory(t *testing.T) {
 // A target host may be a removed member that still has its data because the run was
 // interrupted. Its data is set aside, and it joins as a new member.
 func TestMigrateBackToOneThatWasRemoved(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for _, elsewhere := range []bool{false, true} {
 		bubble(t, 3, func(g *ground) {
@@ -594,6 +609,7 @@ func TestTurns(t *testing.T) {
 // locked out, whichever member it is connected to and however fast the old members are
 // removed.
 func TestMigrateWithPatroni(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for _, n := range []int{3, 1} {
 		t.Run(fmt.Sprintf("from %d", n), func(t *testing.T) {
@@ -610,6 +626,7 @@ func TestMigrateWithPatroni(t *testing.T) {
 
 // Patroni also stays connected if each member is replaced by a separate command.
 func TestReplaceAllWithPatroni(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
@@ -636,6 +653,7 @@ func (g *ground) patronisSeeEtcd() {
 
 // An inventory that lists only the target hosts does not lead to a second cluster.
 func TestMigrateByAnInventoryOfTheNextHosts(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		g.write("all: {children: {etcd: {hosts: {" + hosts[3] + ": {etcd_seq: 4}, " + hosts[4] + ": {etcd_seq: 5}, " + hosts[5] + ": {etcd_seq: 6}}, vars: {etcd_cluster: etcd}}}}\n")
@@ -647,6 +665,7 @@ func TestMigrateByAnInventoryOfTheNextHosts(t *testing.T) {
 // A learner that is not on a target host is removed, even if its host is dead. Its host must
 // be in the inventory.
 func TestMigrateWithoutALearner(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		old := g.read()
@@ -666,6 +685,7 @@ func TestMigrateWithoutALearner(t *testing.T) {
 // A member whose host cannot be inspected is not restarted to make Patroni refresh its member
 // list. The run waits for Patroni's periodic refresh instead.
 func TestMigrateWithPatroniFromOneThatCannotBeLookedAt(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
@@ -682,6 +702,7 @@ func TestMigrateWithPatroniFromOneThatCannotBeLookedAt(t *testing.T) {
 
 // The run does not keep waiting for a member whose host dies during the migration.
 func TestMigrateFromOneThatDiesMidway(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		g.lead(hosts[0])
@@ -705,6 +726,7 @@ func TestMigrateFromOneThatDiesMidway(t *testing.T) {
 
 // A new member that already has the database does not need free space for a second copy.
 func TestAddGoesOnWhereTheDataIs(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		g.etcd().dbSize = 1 << 30

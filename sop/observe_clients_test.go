@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -86,6 +87,7 @@ func (g *ground) severitiesOf(id string) (all []Severity) {
 }
 
 func TestClientsFoundByProcess(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		primary, replica := hosts[2], hosts[5] // only the replica is in a database group
 		g.write(inventoryText(3, "", "") + "    postgres_cluster: { children: { replica: { hosts: { " + replica + ": {} } } } }\n")
@@ -118,6 +120,7 @@ func TestClientsFoundByProcess(t *testing.T) {
 }
 
 func TestClientsFoundOnAFormerHost(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		for _, h := range hosts[:2] {
@@ -148,6 +151,7 @@ func TestClientsFoundOnAFormerHost(t *testing.T) {
 }
 
 func TestClientsFoundInFurtherFiles(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.write(inventoryText(3, "", "") + "    apps: { hosts: { " + hosts[6] + ": { etcd_client_files: [/etc/app.env] } } }\n")
 		g.up()

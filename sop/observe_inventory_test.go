@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
@@ -28,6 +29,7 @@ func (g *ground) beside(name, content string) string {
 }
 
 func TestUnknownValuesRefuseEveryChange(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		g.beside("group_vars/etcd/prod/main.yml", "etcd_safeguard: true\n")
@@ -84,6 +86,7 @@ func TestUnknownClientsRefuseOnlyWhatInvolvesThem(t *testing.T) {
 }
 
 func TestRemoveSetsAsideTheMembersOwnData(t *testing.T) {
+	testenv.Slow(t)
 	for name, killAt := range map[string]string{"in one run": "", "after its configuration is gone": "set aside /data/etcd"} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, 3, func(g *ground) {
@@ -118,6 +121,7 @@ func TestRemoveSaysThatItFoundNoData(t *testing.T) {
 }
 
 func TestMembershipChangesEditADirectory(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		ini := "[etcd]\n" + hosts[0] + " etcd_seq=1\n" + hosts[1] + " etcd_seq=2\n" + hosts[2] + " etcd_seq=3\n"
@@ -163,6 +167,7 @@ func TestHostWithoutSudoIsNotTakenForDead(t *testing.T) {
 }
 
 func TestHostThatAnswersIsNotDiagnosedAsGone(t *testing.T) {
+	testenv.Slow(t)
 	for want, problem := range map[string]error{"-askBecomePass": host.ErrSudoPassword, "SSH works": errors.New("grep is not installed")} {
 		bubble(t, 3, func(g *ground) {
 			g.up()

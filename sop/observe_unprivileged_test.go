@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -145,6 +146,7 @@ func TestProtectedWhereAClientHidesItsFiles(t *testing.T) {
 
 // A plan without root does not print a confirmation code that a real run would reject.
 func TestCodeThatOnlyRootSees(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 4, func(g *ground) {
 		g.up()
 		g.must(RemoveMember{Host: hosts[3], Stamp: stampNow()})

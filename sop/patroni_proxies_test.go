@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
@@ -27,6 +28,7 @@ func (g *ground) restartPatroni(name string) {
 }
 
 func TestPatroniURLFollowsTheMembers(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 4, func(g *ground) {
 		g.withClients(4)
 		h := pgHosts[1]
@@ -46,6 +48,7 @@ func TestPatroniURLFollowsTheMembers(t *testing.T) {
 }
 
 func TestPatroniWithProxiesKeepsItsLastMember(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, lines := range map[string]string{
 		"hosts": "  hosts: " + hosts[0] + ":2379\n  use_proxies: true",
@@ -75,6 +78,7 @@ func TestPatroniWithProxiesKeepsItsLastMember(t *testing.T) {
 }
 
 func TestPatroniWithProxiesThatKnowsOthers(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 4, func(g *ground) {
 		g.withClients(4)
 		h := pgHosts[1]

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -90,6 +91,7 @@ func TestCreateCluster(t *testing.T) {
 }
 
 func TestGrowOneByOne(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 1, func(g *ground) {
 		g.up()
 		for n := 2; n <= 5; n++ {
@@ -228,6 +230,7 @@ func TestRemoveDeadMember(t *testing.T) {
 
 // An addMember can be rolled back at each of its stages, even if the new member is dead.
 func TestGiveUpAnAdd(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for _, at := range []string{"add to the inventory", "write etcd.conf", "start etcd", "promote to voter"} {
 		for _, dead := range []bool{false, true} {
@@ -465,6 +468,7 @@ func TestCreateCleanFinishesACreationThatWasCutOff(t *testing.T) {
 // destroyCluster keeps the data and purgeCluster deletes it. After either, a cluster with a
 // new ID can be created.
 func TestDestroyAndPurgeAndCreateAgain(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		first := g.etcd().id
@@ -503,6 +507,7 @@ func TestDestroyAndPurgeAndCreateAgain(t *testing.T) {
 }
 
 func TestPurgeHost(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 4, func(g *ground) {
 		g.up()
 		g.refusal(g.operator(), PurgeHost{Host: hosts[3]}, "no-member")
@@ -523,6 +528,7 @@ func TestPurgeHost(t *testing.T) {
 // A member's host is recognized under an alias, even if no member responds with the member
 // list.
 func TestPurgeHostByAnotherName(t *testing.T) {
+	testenv.Slow(t)
 	for _, c := range []struct {
 		killed []string
 		hint   string
@@ -545,6 +551,7 @@ func TestPurgeHostByAnotherName(t *testing.T) {
 // A member's host under an alias is not mistaken for a former member's host, even if it has
 // data that was set aside earlier.
 func TestRemoveByAnotherName(t *testing.T) {
+	testenv.Slow(t)
 	for _, runs := range []bool{true, false} {
 		bubble(t, 5, func(g *ground) {
 			g.up()
@@ -579,6 +586,7 @@ func (g *ground) operatorKnowing(alias, name string) *operator {
 // A disk that is mounted inside the data directory is reported before any change. It can be
 // unmounted only after etcd has stopped. Rerunning the command then completes the removal.
 func TestRemoveWithADiskInTheData(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 4, func(g *ground) {
 		g.up()
 		g.w.machines[hosts[3]].mounts["/data/etcd/member/wal"] = true
@@ -692,6 +700,7 @@ func TestJournalIsTruthful(t *testing.T) {
 
 // If etcd temporarily rejects a change, the run retries with backoff.
 func TestPostponed(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		var times []time.Time
@@ -769,6 +778,7 @@ func TestRejected(t *testing.T) {
 // If a response is lost, the outcome is unknown. The run determines it from the member list
 // and never sends the request twice.
 func TestAnswersLost(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	add := func(*ground) Procedure { return AddMember{Host: hosts[4]} }
 	remove := func(*ground) Procedure { return RemoveMember{Host: hosts[1], Stamp: stampNow()} }
@@ -825,6 +835,7 @@ func TestAnswersLost(t *testing.T) {
 
 // A run also recovers from a lost response to any change on a host.
 func TestHostAnswersLost(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		whole := g.clone(filepath.Join(scratch(g.t), "whole"))
@@ -863,6 +874,7 @@ func TestHostAnswersLost(t *testing.T) {
 
 // An interrupted run completes the change in flight and starts no other.
 func TestInterrupted(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		points := g.clone(filepath.Join(scratch(g.t), "whole")).count(AddMember{Host: hosts[3]})
@@ -917,6 +929,7 @@ func nextOf(records []Record) Record {
 
 // etcd would promote a learner that died after catching up. etcdrill refuses to.
 func TestDeadLearnerIsNotPromoted(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		answers, m := 0, g.w.machines[hosts[3]]
@@ -950,6 +963,7 @@ func TestDeadLearnerIsNotPromoted(t *testing.T) {
 // etcd promotes a learner that has 90% of a long log. etcdrill waits until the lag is at most
 // MaxLag entries.
 func TestLagIsAbsolute(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		c := g.etcd()
@@ -978,6 +992,7 @@ func TestLagIsAbsolute(t *testing.T) {
 
 // A learner that takes longer to join than the unit's start timeout is not killed.
 func TestLongJoin(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -1014,6 +1029,7 @@ func TestLongJoin(t *testing.T) {
 // The run waits until the voters have been up for etcd's health interval, reports the wait,
 // and sends the request only once.
 func TestWaitsForHealthInterval(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.must(g.create()) // without waiting for it to settle
 		n := 0
@@ -1033,6 +1049,7 @@ func TestWaitsForHealthInterval(t *testing.T) {
 
 // With -expect, a run proceeds only if its plan has the digest of the reviewed plan.
 func TestExpect(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		p := AddMember{Host: hosts[3]}
@@ -1057,6 +1074,7 @@ func TestExpect(t *testing.T) {
 // An interrupted rebuild prints the remaining steps for the new cluster, and no command that
 // would stop that cluster.
 func TestEndingOfARebuild(t *testing.T) {
+	testenv.Slow(t)
 	yes := true
 	for title, stops := range map[string]bool{"disable the unit": true, "set initial-cluster-state to existing": false} {
 		t.Run(title, func(t *testing.T) {
@@ -1232,6 +1250,7 @@ func TestConsentWithAHostThatIsOff(t *testing.T) {
 // A short-lived certificate passes the preflight check as long as half of its validity
 // remains.
 func TestShortLivedCertificates(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.write(inventoryText(3, "", "        cert_validity: 30d\n"))
 		g.up()
@@ -1297,6 +1316,7 @@ func TestHostAwayBeforeTheFirstStep(t *testing.T) {
 // An outdated inventory does not create a cluster on the former members' hosts. The admin host
 // remembers the cluster, which now runs on other hosts.
 func TestCreateWhereTheClusterHasMovedAway(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		old := g.read()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
@@ -25,6 +26,7 @@ func (g *ground) lookedAt() string {
 // that would leave them without a live endpoint is refused before it starts. The refusal names
 // the variable, its location and the value to set, and prints none of the secrets next to it.
 func TestOverriddenClients(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const envFile, dropIn = "/etc/patroni_env.conf", "/etc/systemd/system/vip-manager.service.d/dcs.conf"
 	bare := strings.ReplaceAll(strings.Join(clientURLs(1, 2, 3), ","), "https://", "")
@@ -86,6 +88,7 @@ func TestOverriddenClients(t *testing.T) {
 // If the refusal is waived, status reports a pending update, because the variable lists
 // removed members.
 func TestOverrideIsADebt(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
 		m := g.w.machines[pgHosts[1]]
@@ -108,6 +111,7 @@ func TestOverrideIsADebt(t *testing.T) {
 // vip-manager uses the endpoint list that it was started with, regardless of later manual
 // edits.
 func TestOverriddenVIPManagerIsRestartedByHand(t *testing.T) {
+	testenv.Slow(t)
 	const envFile = "/etc/default/vip-manager"
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
@@ -161,6 +165,7 @@ func TestOverrideByAnotherEtcd(t *testing.T) {
 // an unreachable host is back before the run ends. A pending update for a host that is no
 // longer in use is dropped.
 func TestDebtsOfAMigration(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
 		m := g.w.machines[pgHosts[1]]

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
@@ -135,6 +136,7 @@ func TestAddMemberWithClients(t *testing.T) {
 
 // Clients are updated before a member is removed.
 func TestRemoveMemberWithClients(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	bubble(t, 4, func(g *ground) {
 		g.withClients(4)
@@ -205,6 +207,7 @@ func TestSpentListIsRestarted(t *testing.T) {
 // vip-manager's running list can differ from its file. It is restarted for that difference
 // only on request.
 func TestRunningListIsRemembered(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
 		g.must(AddMember{Host: hosts[3]})
@@ -222,6 +225,7 @@ func TestRunningListIsRemembered(t *testing.T) {
 // Another admin host has no record of the edits made from this one. If the file is newer than
 // the process, the running list is unknown.
 func TestUnknownRunningListIsReplaced(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
 		g.must(AddMember{Host: hosts[3]})
@@ -263,6 +267,7 @@ func TestVIPRuns(t *testing.T) {
 // If the VIP does not come back with the new list, or vip-manager exits, the run rolls back to
 // the old list and reports that.
 func TestVIPIsPutBack(t *testing.T) {
+	testenv.Slow(t)
 	for name, ail := range map[string]func(v *fakeVIP, endpoint string){
 		"hears nothing": func(v *fakeVIP, endpoint string) { v.rejects = endpoint },
 		"ends":          func(v *fakeVIP, endpoint string) { v.dies = endpoint },
@@ -293,6 +298,7 @@ func TestVIPIsPutBack(t *testing.T) {
 // If a check fails after vip-manager's file was written, vip-manager is not restarted. The
 // running process still manages the VIP.
 func TestVIPManagerIsLeftRunning(t *testing.T) {
+	testenv.Slow(t)
 	for safeguard, spoil := range map[string]func(g *ground, m *machine){
 		"vip-manager-file": func(_ *ground, m *machine) {
 			m.lay(config.VIPManagerPath, "root", "postgres", 0o600, strings.Replace(m.text(config.VIPManagerPath), vip, "nowhere", 1))
@@ -355,6 +361,7 @@ func (g *ground) spentList() {
 // A run that is killed before or during the rollback is run again. The VIP must end up on the
 // leader, whether or not the cause was fixed.
 func TestKilledWhilePuttingBack(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for _, c := range []struct{ mended, ends bool }{{false, false}, {true, false}, {false, true}, {true, true}} {
 		mended := c.mended
@@ -450,6 +457,7 @@ func TestUnlistedHostIsNotCalledDown(t *testing.T) {
 // as a pending update and shown by status. It is updated later, even if all members that it
 // knew are gone.
 func TestUnreachableClientIsADebt(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
@@ -548,6 +556,7 @@ func TestClientsThatCannotFollow(t *testing.T) {
 // A client that reaches its local member only through the loopback address is locked out when
 // that member is removed. Other changes do not affect it.
 func TestClientOfTheMemberOnItsHost(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.withClients(3)
 		own := pgHosts[1]
@@ -579,6 +588,7 @@ func TestClientOfTheMemberOnItsHost(t *testing.T) {
 
 // If a reload disturbs PostgreSQL, the run stops before it changes the primary.
 func TestUpsetPostgres(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, upset := range map[string]func(p *fakePG, m *machine){
 		"now the leader": func(p *fakePG, m *machine) { p.leader = m.name; p.timeline++ },
@@ -746,6 +756,7 @@ func TestReloadOnlyKinds(t *testing.T) {
 // A run recovers from a lost response to any change on a client's host. It checks whether the
 // change took effect, and repeats the change if that cannot be observed.
 func TestClientAnswersLost(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.spentList()

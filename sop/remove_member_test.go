@@ -6,11 +6,14 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
 )
 
 // A member whose data is proven corrupt is removed like a dead member, and its CORRUPT alarm
 // is cleared. Its host can then be added again.
 func TestRemoveWrong(t *testing.T) {
+	testenv.Slow(t)
 	for _, c := range []struct {
 		name    string
 		prepare func(g *ground, wrong string)
@@ -68,6 +71,7 @@ func TestRemoveWrong(t *testing.T) {
 // Without proof of corruption, a member is not removed while the alarm is active. The refusal
 // reports what was measured and how to get the proof.
 func TestRemoveWrongNeedsProof(t *testing.T) {
+	testenv.Slow(t)
 	for _, c := range []struct {
 		name        string
 		prepare     func(g *ground)
@@ -118,6 +122,7 @@ func TestRestartedMembersProveNothing(t *testing.T) {
 // A voter that dies while another host joins is removed first, because no learner can be
 // promoted until then. The learner keeps the data that it has received.
 func TestRemoveDeadBesideALearner(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		add, remove := AddMember{Host: hosts[3]}, RemoveMember{Host: hosts[1], Stamp: stampNow()}

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
@@ -50,6 +51,7 @@ func (g *ground) removesStray(word string) {
 }
 
 func TestRemoveMistypedMemberByHost(t *testing.T) {
+	testenv.Slow(t)
 	for _, url := range []string{"https://%s:2379", "http://%s:2380"} {
 		for _, learner := range []bool{true, false} {
 			bubble(t, 3, func(g *ground) {
@@ -70,6 +72,7 @@ func TestRemoveMistypedMemberByHost(t *testing.T) {
 }
 
 func TestRemoveStrayByID(t *testing.T) {
+	testenv.Slow(t)
 	for name, c := range map[string]struct {
 		url, word, byHost string
 		learner           bool
@@ -106,6 +109,7 @@ func TestPendingMembersDoNotBlockEachOther(t *testing.T) {
 }
 
 func TestRemoveByIDOrNameResumes(t *testing.T) {
+	testenv.Slow(t)
 	for _, byName := range []bool{true, false} {
 		bubble(t, 5, func(g *ground) {
 			g.up()
@@ -126,6 +130,7 @@ func TestRemoveByIDOrNameResumes(t *testing.T) {
 
 // The inventory has lost a running voter, which leads.
 func TestRemoveRunningStray(t *testing.T) {
+	testenv.Slow(t)
 	for _, port := range []string{":2380", ":2390"} {
 		bubble(t, 5, func(g *ground) {
 			g.up()
@@ -155,6 +160,7 @@ func TestRemoveRefusesAnUnclearWord(t *testing.T) {
 }
 
 func TestBrokenLearnerBlocksNeitherSnapshotNorRemoval(t *testing.T) {
+	testenv.Slow(t)
 	for name, breaks := range map[string]func(g *ground){
 		"it rejects our token": func(g *ground) {
 			g.w.peril = func(where, _ string) fault {

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
@@ -45,6 +46,7 @@ func (g *ground) corrupt(name string) {
 func (g *ground) alarm(name string) { g.etcd().alarms[g.idOn(name)] = "CORRUPT" }
 
 func TestReplaceMember(t *testing.T) {
+	testenv.Slow(t)
 	for _, c := range []struct {
 		name    string
 		prepare func(g *ground)
@@ -165,6 +167,7 @@ func TestReplaceOneThatDiesMeanwhile(t *testing.T) {
 // A large database is not copied until the voters' hashes have been compared. A small database
 // is assumed to be new, and the plan only warns.
 func TestReplaceUncompared(t *testing.T) {
+	testenv.Slow(t)
 	const unknown = "it is unknown whether the voters have the same data"
 	bubble(t, 3, func(g *ground) {
 		g.up()
@@ -200,6 +203,7 @@ func TestReplaceUncompared(t *testing.T) {
 
 // Facts that were requested before a wait are still available after it.
 func TestReplaceUncomparedAfterAWait(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.up()

@@ -16,6 +16,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
@@ -163,6 +164,7 @@ func TestCreateAfterRestoreWasCutOff(t *testing.T) {
 
 // An earlier, abandoned restore has no effect on the cluster that was created after it.
 func TestRestoreGivenUp(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		g.loseQuorum()
@@ -234,6 +236,7 @@ func TestRestoreAfterALogWithoutItsData(t *testing.T) {
 // A second restore starts above the revision that clients saw after the first, which had
 // already bumped the revision.
 func TestRestoreRisesEachTime(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		g.loseQuorum()
@@ -265,6 +268,7 @@ func TestRestoreRisesEachTime(t *testing.T) {
 // A snapshot that is newer than the previously restored one is still older than what clients
 // have seen since. The revision must start above that.
 func TestRestoreRisesAboveAnEarlierOne(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		die := func() {
 			for _, h := range hosts[:3] {
@@ -308,6 +312,7 @@ func TestRestoreWaivesForOneCluster(t *testing.T) {
 }
 
 func TestRestoreRefusals(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		safeguard string
@@ -407,6 +412,7 @@ func (g *ground) restoreElsewhere() {
 // After a restore, the clients' endpoint lists name the restored members. PostgreSQL keeps its
 // leader and timeline.
 func TestRestoreWithClients(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		pg := g.withClients(3)
 		before := g.clientFiles()
@@ -523,6 +529,7 @@ func TestRestoreGoesOnWithTheRoomThatIsLeft(t *testing.T) {
 // Destroying the cluster of an incomplete restore ends that restore. The next restore has a
 // new token and starts above the revision that clients saw.
 func TestRestoreAfterItsClusterWasTakenDown(t *testing.T) {
+	testenv.Slow(t)
 	for _, met := range []bool{true, false} {
 		bubble(t, 3, func(g *ground) {
 			g.up()
@@ -552,6 +559,7 @@ func (g *ground) leaderKey(name string) {
 // been the leader since, the run refuses before any change, until the named Patroni is
 // stopped.
 func TestRestoreAfterAFailover(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		since func(pg *fakePG, old, other *machine)
@@ -662,6 +670,7 @@ func TestLeadersOfASnapshot(t *testing.T) {
 // vip-manager needs some time to reconnect to the members. The run waits and does not change
 // its file, because the list that it has used all along is not why the VIP is missing.
 func TestRestoreWaitsForTheVIP(t *testing.T) {
+	testenv.Slow(t)
 	for name, edited := range map[string]bool{"a file of others": false, "a file that was edited long ago": true} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, 3, func(g *ground) {
@@ -699,6 +708,7 @@ func TestRestoreWaitsForTheVIP(t *testing.T) {
 // Restored members may have served clients as soon as they started, whatever their
 // configuration files say. A rerun does not recreate the data of a single member.
 func TestRestoreGoesOnBeforeItsFilesSaySo(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		g.loseQuorum()
@@ -718,6 +728,7 @@ func TestRestoreGoesOnBeforeItsFilesSaySo(t *testing.T) {
 // If a restore is serving but was never completed, the same command only completes it and says
 // so. With -again, it starts a new restore.
 func TestRestoreThatWasNeverEnded(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.up()
 		g.loseQuorum()

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
@@ -16,6 +17,7 @@ func (g *ground) mask(name string) {
 }
 
 func TestHostThatTheFirstReleaseMasked(t *testing.T) {
+	testenv.Slow(t)
 	h := hosts[3]
 	for name, next := range map[string]Procedure{"add": AddMember{Host: h}, "remove": RemoveMember{Host: h, Stamp: "20260101T000000Z"}} {
 		t.Run(name, func(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
@@ -78,6 +79,7 @@ func TestRotateCA(t *testing.T) {
 
 // Members can be added and removed between the phases.
 func TestRotateCAWithChanges(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for _, s := range []Stride{Trust, Sign} {
 		t.Run(string(s), func(t *testing.T) {
@@ -103,6 +105,7 @@ func TestRotateCAWithChanges(t *testing.T) {
 
 // If the user puts a CA next to the signing CA, the rotation uses it.
 func TestRotateCAToAGivenOne(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.withCerts(3)
 		keys := pki.Dir(filepath.Join(g.dir, "files/pki"))
@@ -118,6 +121,7 @@ func TestRotateCAToAGivenOne(t *testing.T) {
 
 // An abandoned rotation leaves the trusted CA bundle as it was before.
 func TestAbandonCA(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.withCerts(3)
 		was := g.content(hosts[0], config.CAPath)
@@ -135,6 +139,7 @@ func TestAbandonCA(t *testing.T) {
 // A vip-manager that fails after its restart stops this run and the next. The vip-manager on
 // the VIP's host would fail in the same way and leave the VIP up but unmanaged.
 func TestRotateCAWhereVIPManagerEnds(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.withCerts(3)
 		bearer, replica := g.w.machines[pgHosts[0]], g.w.machines[pgHosts[1]]
@@ -156,6 +161,7 @@ func TestRotateCAWhereVIPManagerEnds(t *testing.T) {
 // The vip-manager on the VIP's host is restarted last. If it fails, no step remains, but
 // neither the run nor status may report success.
 func TestRotateCAWhereTheLastVIPManagerEnds(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.withCerts(3)
 		bearer := g.w.machines[pgHosts[0]]
@@ -177,6 +183,7 @@ func TestRotateCAWhereTheLastVIPManagerEnds(t *testing.T) {
 }
 
 func TestRotateCARefusals(t *testing.T) {
+	testenv.Slow(t)
 	trusted := func(g *ground) { g.withCerts(3); g.trusting() }
 	signed := func(g *ground) { trusted(g); g.signing() }
 	plain := func(g *ground) { g.withCerts(3) }
@@ -258,6 +265,7 @@ func TestRotateCARefusals(t *testing.T) {
 // Another cluster with the same CA must complete each phase before any cluster starts the next
 // one, because etcdrill connects to it with a certificate from that CA too.
 func TestRotateCAOfTwoClusters(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.withCerts(3)
 		g.write(g.read() +
@@ -316,6 +324,7 @@ func TestPlanRotateCAWithoutRoot(t *testing.T) {
 // TLS files that were explicitly given to etcdrill must be at the same phase of the rotation
 // as all other files.
 func TestRotateCAWithOwnFiles(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.withCerts(3)
 		was, err := pki.Dir(filepath.Join(g.dir, "files/pki")).Load()
@@ -340,6 +349,7 @@ func TestRotateCAWithOwnFiles(t *testing.T) {
 
 // A client certificate that is also a server certificate is re-signed only on request.
 func TestRotateCALeavesServersAlone(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 3, func(g *ground) {
 		g.withCerts(3)
 		g.trusting()

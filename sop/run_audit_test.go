@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
 )
 
 // A run writes one audit line on each host that it changes, and none on other hosts.
@@ -90,6 +92,7 @@ func TestWaiverKeepsItsReason(t *testing.T) {
 // No change starts after the NotAfter deadline, whenever in the run it falls. The run waits
 // for changes that were already sent, and the same command continues later.
 func TestNotAfter(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.up()

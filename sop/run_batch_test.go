@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
@@ -80,6 +81,7 @@ func TestTogether(t *testing.T) {
 // The connection is lost after each change of a batch in turn. The run checks how many changes
 // were made and continues.
 func TestTogetherCut(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.up()

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
 )
 
 // untilFirstChange runs a restart and returns how long it waited before its first change.
@@ -31,6 +33,7 @@ func TestDecidedOutcomesDoNotWait(t *testing.T) {
 }
 
 func TestFirstChangeNeedsStableLeader(t *testing.T) {
+	testenv.Slow(t)
 	for name, c := range map[string]struct {
 		prepare func(g *ground, op *operator)
 		least   time.Duration // zero: it does not wait

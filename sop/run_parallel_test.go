@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
@@ -57,6 +58,7 @@ func TestPostgresClustersInParallel(t *testing.T) {
 }
 
 func TestFailureOfOnePostgresCluster(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for failing, reloaded := range [][]bool{{false, false, false}, {true, false, true}} {
 		bubble(t, 3, func(g *ground) {

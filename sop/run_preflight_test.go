@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
 )
 
 // Preflight ends as the real run begins, and changes nothing.
@@ -45,6 +47,7 @@ func TestPreflightSeesTheLock(t *testing.T) {
 
 // A new member that dies after its promotion fails the run, and each rerun until it is back.
 func TestDeadNewMemberFailsTheRun(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	bubble(t, 3, func(g *ground) {
 		g.up()

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -20,6 +21,7 @@ import (
 // Each case sets up a state that causes a refusal. The refusal must name the safeguard and the
 // finding, and must change nothing.
 func TestRefusals(t *testing.T) {
+	testenv.Slow(t)
 	add := func(*ground) Procedure { return AddMember{Host: hosts[3]} }
 	removeOf := func(i int) func(*ground) Procedure {
 		return func(*ground) Procedure { return RemoveMember{Host: hosts[i], Stamp: stampNow()} }
@@ -272,6 +274,7 @@ func TestRefusals(t *testing.T) {
 // A problem that arises during a run stops the run before the change that it would affect. The
 // refusal reports that changes were made.
 func TestRefusalsInTheMiddle(t *testing.T) {
+	testenv.Slow(t)
 	m := func(g *ground, i int) *machine { return g.w.machines[hosts[i]] }
 	after := func(title, host string, do func(g *ground)) func(g *ground, r Record) {
 		return func(g *ground, r Record) {
@@ -448,6 +451,7 @@ func TestWaivers(t *testing.T) {
 
 // A waiver for one host does not apply to another, whichever host is checked first.
 func TestWaiverOfOneHost(t *testing.T) {
+	testenv.Slow(t)
 	for name, c := range map[string]struct {
 		ail func(m *machine)
 		p   Procedure
@@ -733,6 +737,7 @@ func TestLikelyMistakes(t *testing.T) {
 
 // A refusal's hint must name a next step that works and does no harm.
 func TestHints(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	t.Run("one that is out of sight is not to be removed", func(t *testing.T) {
 		bubble(t, 3, func(g *ground) {

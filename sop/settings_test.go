@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
@@ -77,6 +78,7 @@ func (g *ground) settingsDiagnoses() map[string]Diagnosis {
 }
 
 func TestNewMembersGetTheMembersSettings(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, p := range map[string]Procedure{
 		"add":     AddMember{Host: hosts[3]},
@@ -101,6 +103,7 @@ func TestNewMembersGetTheMembersSettings(t *testing.T) {
 }
 
 func TestRestoredMembersGetTheMembersSettings(t *testing.T) {
+	testenv.Slow(t)
 	for _, killedAt := range []StepID{"", StepSendSnapshot} { // by then the old files are gone
 		bubble(t, 3, func(g *ground) {
 			g.up()
@@ -135,6 +138,7 @@ func TestRestoredMembersGetTheMembersSettings(t *testing.T) {
 }
 
 func TestSettingsThatCannotBeCarried(t *testing.T) {
+	testenv.Slow(t)
 	for want, change := range map[string]func(g *ground){
 		"max-txn-ops is 1024 on 10.10.10.11 and unset on 10.10.10.12, 10.10.10.13": func(g *ground) { g.addSettings("max-txn-ops: 1024", hosts[0]) },
 		"auth-token names " + jwtKey + ", which has version 1 on": func(g *ground) {
@@ -231,6 +235,7 @@ func TestReloadConfigAppliesTheInventorysSettings(t *testing.T) {
 }
 
 func TestReloadConfigRefusesBadSettings(t *testing.T) {
+	testenv.Slow(t)
 	for extra, want := range map[string][2]string{
 		"max-txn-op: 1":                         {"inventory-settings", "max-txn-op is not a setting"},
 		"force-new-cluster: true":               {"inventory-settings", "can lose data"},

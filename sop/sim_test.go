@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/testdata/incident"
 )
 
@@ -85,9 +86,7 @@ func TestSimulation(t *testing.T) {
 		require.Nil(t, s.failure)
 		return
 	}
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	testenv.Slow(t)
 	failures := 0
 	for seed := *simFirst; seed < *simFirst+*simSeeds && failures < *simFailures; seed++ {
 		in := incident.Draw(seed)
@@ -110,9 +109,7 @@ func TestSimulation(t *testing.T) {
 
 // Each of these has failed once.
 func TestSimulationRegressions(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	testenv.Slow(t)
 	for name, text := range map[string]string{
 		"a learner beside a hidden voter":       "1 pigsty root records; addMember @60; snapshot; hide 0; forgetHost",
 		"a hidden majority starts in a remedy":  "3 pigsty new root records; hide 0 2; reinstall 0 2",

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/testdata/incident"
 )
@@ -66,6 +67,7 @@ func afterLostWrites(t *testing.T, text string, f func(s *simulation)) {
 }
 
 func TestSurvivorsAvoidAMemberThatLostWrites(t *testing.T) {
+	testenv.Slow(t)
 	for name, text := range map[string]string{
 		"only it runs":       "5 pigsty root records; lose-writes 1; lose-host 0 2 3; stop 4",
 		"both are stopped":   "5 pigsty root records; lose-writes 1; lose-host 0 2 3; stop 1 4",

@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 )
 
@@ -76,6 +77,7 @@ func TestSnapshotRecordsItsProgress(t *testing.T) {
 
 // removeMember edits the clients' files before its snapshot.
 func TestSnapshotOverlapsWithEarlierSteps(t *testing.T) {
+	testenv.Slow(t)
 	for name, c := range map[string]struct {
 		failFirst bool
 		pause     time.Duration // at the first change of a file

@@ -18,6 +18,8 @@ import (
 	"go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
 )
 
 // memberDB returns a member/snap/db as etcd writes it, with one revision for each write,
@@ -173,6 +175,7 @@ func TestDamagedCopiesNeverCrash(t *testing.T) {
 }
 
 func TestRestoreTakesEveryForm(t *testing.T) {
+	testenv.Slow(t)
 	db := memberDB(t, "a", "b")
 	for name, c := range map[string]struct {
 		content []byte

@@ -18,6 +18,8 @@ import (
 	"go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
 )
 
 // largeSnapshot writes a snapshot with keys of 8 KiB each, and returns its size.
@@ -63,6 +65,7 @@ func procNumber(t *testing.T, file, label string) (n int64) {
 
 // It is not parallel, because it measures the whole process.
 func TestSnapshotsTakeConstantMemoryAndFewPasses(t *testing.T) {
+	testenv.Slow(t)
 	const keys = 8000
 	dir := t.TempDir()
 	source := filepath.Join(dir, "source")

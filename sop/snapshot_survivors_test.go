@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
@@ -95,6 +96,7 @@ func (g *ground) mournThree() {
 // aside. A survivor's WAL is found there, even if another tool created it directly in the
 // mount point.
 func TestLogOnADiskOfItsOwn(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const disk = "/wal/etcd"
 	for _, of := range []string{disk + "/wal", disk} {
@@ -168,6 +170,7 @@ func TestRestoreOfSurvivorsThatServedAgain(t *testing.T) {
 // The snapshot is taken from the member with the most advanced log, regardless of other
 // criteria. Restoring it brings the cluster back.
 func TestSnapshotOfSurvivors(t *testing.T) {
+	testenv.Slow(t)
 	bubble(t, 5, func(g *ground) {
 		g.mournThree()
 		g.fallBehind(hosts[3], 3)
@@ -208,6 +211,7 @@ func TestSnapshotOfSurvivors(t *testing.T) {
 // A host that cannot be inspected may have newer data than the others. The snapshot is refused
 // unless that host is waived by name.
 func TestSurvivorsRefused(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		prepare          func(g *ground)

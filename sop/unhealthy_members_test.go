@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
 )
 
 // These tests cover unhealthy members that still respond but do not contribute to the quorum.
@@ -120,6 +122,7 @@ func TestCutOffIsAsGoodAsDead(t *testing.T) {
 // A voter whose disk hangs during a run still responds. The run must not go on to restart
 // another voter, promote a new member or remove a healthy voter.
 func TestDiskHangsMeanwhile(t *testing.T) {
+	testenv.Slow(t)
 	for _, c := range []struct {
 		title, host string // the step after which the disk hangs
 		procedure   func() Procedure

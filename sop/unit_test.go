@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
@@ -289,6 +290,7 @@ func TestVerifySnapshot(t *testing.T) {
 // Damage at the start of a large backend, here a duplicate revision key, is reported on every
 // attempt.
 func TestVerifySnapshotOfADamagedBackend(t *testing.T) {
+	testenv.Slow(t)
 	path := filepath.Join(t.TempDir(), "db")
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{NoSync: true})
 	require.NoError(t, err)
@@ -366,6 +368,7 @@ func TestDigest(t *testing.T) {
 
 // The digest of a reviewed plan is unchanged when the plan is computed again later.
 func TestDigestLater(t *testing.T) {
+	testenv.Slow(t)
 	yes := true
 	for name, p := range map[string]func(g *ground) Procedure{
 		"createCluster": func(g *ground) Procedure {

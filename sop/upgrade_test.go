@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
@@ -124,6 +125,7 @@ func TestUpgrade(t *testing.T) {
 
 // Each known upgrade hazard is detected by a specific safeguard before anything is changed.
 func TestUpgradeRefuses(t *testing.T) {
+	testenv.Slow(t)
 	edit := func(h, old, fresh string) func(g *ground) {
 		return func(g *ground) {
 			n := g.w.machines[h].files[config.ConfPath]
@@ -235,6 +237,7 @@ func TestUpgradeRefuses(t *testing.T) {
 // to 3.6. A newer 3.5 repairs the backends once every member has restarted while all the
 // others run that version.
 func TestUpgradeAfterPromotions(t *testing.T) {
+	testenv.Slow(t)
 	trap := func(g *ground) {
 		g.runs("3.5.16")
 		g.up()
@@ -335,6 +338,7 @@ func TestUpgradeTriesBeforeItStops(t *testing.T) {
 // If a member does not start with the new etcd, the run fails quickly. The rollback brings
 // that member back before it restarts any other.
 func TestUpgradeOfOneThatDoesNotComeUp(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for n, h := range []string{hosts[1], hosts[2]} { // in upgrade order
 		t.Run(fmt.Sprintf("number %d", n+1), func(t *testing.T) {
@@ -468,6 +472,7 @@ func TestDowngrade(t *testing.T) {
 // If the cluster loses quorum because of the new etcd, no procedure can roll back. The refusal
 // prints the commands for a manual rollback.
 func TestUpgradeThatCostsTheQuorum(t *testing.T) {
+	testenv.Slow(t)
 	for n := 1; n <= 2; n++ {
 		bubble(t, n, func(g *ground) {
 			g.runs("3.6.16")

@@ -1,6 +1,7 @@
 package testenv
 
 import (
+	"flag"
 	"fmt"
 	"runtime"
 	"testing"
@@ -14,6 +15,7 @@ type recorder struct {
 	outcome string
 }
 
+func (r *recorder) Skip(args ...any)                  { r.end("skip: %s", args...) }
 func (r *recorder) Skipf(format string, args ...any)  { r.end("skip: "+format, args...) }
 func (r *recorder) Fatalf(format string, args ...any) { r.end("fail: "+format, args...) }
 
@@ -42,4 +44,19 @@ func TestNeedPrograms(t *testing.T) {
 	t.Setenv("TESTENV_STRICT", "1")
 	require.Equal(t, "ran", outcome(t, present))
 	require.Regexp(t, "^fail: NOT TESTED.*no-such-program", outcome(t, absent))
+}
+
+func TestSlow(t *testing.T) {
+	set := func(name, value string) {
+		old := flag.Lookup(name).Value.String()
+		t.Cleanup(func() { require.NoError(t, flag.Set(name, old)) })
+		require.NoError(t, flag.Set(name, value))
+	}
+	set("test.run", "")
+	set("test.short", "false")
+	require.Equal(t, "ran", outcome(t, Slow))
+	set("test.short", "true")
+	require.Regexp(t, "^skip: NOT TESTED", outcome(t, Slow))
+	set("test.run", "TestSlow")
+	require.Equal(t, "ran", outcome(t, Slow))
 }
