@@ -24,8 +24,8 @@ func goTest(args ...string) []string {
 
 func (p Program) test(ctx context.Context, c command.Call) error {
 	// The slowest packages come first, so that the others run beside them. Many of those
-	// mostly wait, so one more package runs at once than there are processors.
-	packages := fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+1)
+	// mostly wait, so two more packages run at once than there are processors.
+	packages := fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+2)
 	if err := p.develop(ctx, c, goTest("-short", packages, "./scenarios", "./sop", "./sop/host/ssh", "./...")); err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
@@ -13,6 +14,7 @@ import (
 // All checkers pass, and none is inconclusive, on a workload with all kinds of calls during
 // which the leader is stopped and restarted twice.
 func TestEverythingOnRealMembers(t *testing.T) {
+	testenv.Slow(t)
 	c := startCluster(t, 3)
 	profile := workload.Everything()
 	profile.LeaseTTL = time.Second

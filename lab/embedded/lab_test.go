@@ -457,6 +457,7 @@ func TestKeptLabOutlivesItsCreator(t *testing.T) {
 }
 
 func TestDownOfAStoppedSupervisor(t *testing.T) {
+	t.Parallel()
 	lab := up(t, Spec{})
 	_, line := run(t, lab, Admin, "deaf")
 	require.Equal(t, "deaf\n", line)
@@ -469,6 +470,7 @@ func TestDownOfAStoppedSupervisor(t *testing.T) {
 // End removes a lab in any state. It leaves another lab unchanged, including that lab's
 // faults.
 func TestEnd(t *testing.T) {
+	t.Parallel()
 	dir := root(t)
 	neighbour := up(t, Spec{Root: dir, Name: "neighbour"})
 	ctx := deadline(t)

@@ -75,6 +75,7 @@ func TestLoopbackReachesNothingOutside(t *testing.T) {
 }
 
 func TestLoopbackMembers(t *testing.T) {
+	t.Parallel()
 	lab := up(t, Spec{Loopback: true, Hosts: hosts4[:3]})
 	ctx, hosts := deadline(t), lab.Info().Hosts
 	client := cluster(t, lab, hosts[:2])

@@ -99,6 +99,7 @@ func put(t testing.TB, c *clientv3.Client, key string) {
 }
 
 func TestMembers(t *testing.T) {
+	t.Parallel()
 	lab := up(t, Spec{Hosts: hosts4[:3]})
 	ctx := deadline(t)
 	client := cluster(t, lab, hosts4[:3])

@@ -15,11 +15,13 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
 // The workload makes every kind of call and records each one accurately.
 func TestEverything(t *testing.T) {
+	testenv.Slow(t)
 	c := startCluster(t, 3)
 	path := filepath.Join(t.TempDir(), "history.jsonl")
 	log, err := workload.CreateLog(path)
@@ -248,6 +250,7 @@ func (d deafened) Watch(ctx context.Context, key string, opts ...clientv3.OpOpti
 // The workload stops even if the call that opens a watch blocks forever, as it can with a dead
 // member.
 func TestWatchThatIsNeverOpened(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1)
 	s := spec(c.Endpoints()...)
 	s.Watchers = 1

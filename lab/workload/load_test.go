@@ -147,6 +147,7 @@ func TestClientsOutliveTheLeader(t *testing.T) {
 }
 
 func TestUseEndpointsMovesAllClients(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3)
 	l, err := workload.Start(t.Context(), spec(c.Endpoint(0)), nil)
 	require.NoError(t, err)
@@ -174,6 +175,7 @@ func TestUseEndpointsMovesAllClients(t *testing.T) {
 }
 
 func TestClientsLeaveWhatIsNotListedAnyMore(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3)
 	var listed atomic.Value
 	listed.Store(c.Endpoints()[:2])

@@ -14,6 +14,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
 )
 
 var (
@@ -33,6 +35,7 @@ func runAnsible(t *testing.T, program string, args ...string) []byte {
 // TestSameAsAnsible compares hosts, groups and variables with ansible-inventory.
 // Ansible is slow to start, so the inventories are few and large.
 func TestSameAsAnsible(t *testing.T) {
+	testenv.Slow(t)
 	needAnsible(t)
 	for seed := *firstSeed; seed < *firstSeed+*seedCount; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
@@ -215,6 +218,7 @@ func generate(seed uint64) tree {
 }
 
 func TestAskingAnsible(t *testing.T) {
+	testenv.Slow(t)
 	needAnsible(t)
 	tree{
 		"password":                      "for tests\n",

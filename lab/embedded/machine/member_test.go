@@ -27,6 +27,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/embedded/machine"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
@@ -178,6 +179,7 @@ func TestLogInADirectoryOfItsOwn(t *testing.T) {
 }
 
 func TestCluster(t *testing.T) {
+	testenv.Slow(t)
 	all := places(t, 3, "http")
 	for _, p := range all {
 		p.install(t, all, "new", "60")

@@ -38,6 +38,7 @@ func failure(t *testing.T, err error) *host.Failure {
 }
 
 func TestWriteFile(t *testing.T) {
+	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		m := r.machine()
 		every := make([]byte, 256*300)
@@ -78,6 +79,7 @@ func TestWriteFile(t *testing.T) {
 }
 
 func TestWriteThroughLinks(t *testing.T) {
+	t.Parallel()
 	r := newRig(t)
 	m := r.machine()
 	r.shell("mkdir -p /pg/conf /pg/bin /etc/patroni; echo old >/pg/conf/pg-1.yml; ln -s ../conf/pg-1.yml /pg/bin/patroni.yml; ln -s /pg/bin/patroni.yml /etc/patroni/patroni.yml; ln -s loop /pg/loop; ln -s /pg/conf/new.yml /pg/dangling")
@@ -94,6 +96,7 @@ func TestWriteThroughLinks(t *testing.T) {
 // Rewriting a file keeps what an administrator set on it: ACLs, and attributes such as an
 // SELinux label. Only the ACL is checked here.
 func TestWriteKeepsAccess(t *testing.T) {
+	t.Parallel()
 	testenv.NeedPrograms(t, "setfacl", "getfacl")
 	r := newRig(t)
 	m := r.machine()
@@ -107,6 +110,8 @@ func TestWriteKeepsAccess(t *testing.T) {
 }
 
 func TestDiskFull(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	r := newRig(t)
 	m := r.machine()
 	r.shell("mkdir /data/small && mount -t tmpfs -o size=64k x /data/small && echo old >/data/small/x")
@@ -122,6 +127,7 @@ func TestDiskFull(t *testing.T) {
 }
 
 func TestMakeAndRemove(t *testing.T) {
+	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		m := r.machine()
 		a := host.MakeDir{Path: "/data/one/etcd", Owner: "etcd", Group: "etcd", Mode: 0o700}
@@ -146,6 +152,7 @@ func TestMakeAndRemove(t *testing.T) {
 }
 
 func TestSetAside(t *testing.T) {
+	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		m := r.machine()
 		r.shell("mkdir /data/etcd && mount -t tmpfs x /data/etcd && mkdir /data/etcd/.removed-20250101T000000Z && chown etcd:etcd /data/etcd")
@@ -177,6 +184,7 @@ func TestSetAside(t *testing.T) {
 }
 
 func TestDelete(t *testing.T) {
+	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		m := r.machine()
 		r.shell("mkdir -p /data/etcd/member '/data/etcd/.removed-x' /data/other '/data/a b/c' && touch /data/etcd/member/x /data/other/keep && ln -s /data/other /data/etcd/link && mount -t tmpfs x '/data/a b/c' && touch '/data/a b/c/keep'")
@@ -199,6 +207,7 @@ func TestDelete(t *testing.T) {
 }
 
 func TestClaim(t *testing.T) {
+	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		m := r.machine()
 		first := host.Claim{Owner: "alice on admin since\nnoon, 'quoted'", Token: "t 1"}
@@ -223,6 +232,8 @@ func TestClaim(t *testing.T) {
 // Exactly one of several concurrent claims gets the lock. This also holds when they supersede
 // a run that is known to have ended.
 func TestClaimAtOnce(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	r := newRig(t)
 	const many = 6
 	machines := make([]*ssh.Machine, many)
@@ -256,6 +267,7 @@ func TestClaimAtOnce(t *testing.T) {
 }
 
 func TestSystemctl(t *testing.T) {
+	t.Parallel()
 	r := newRig(t)
 	m := r.machine()
 	do(t, m, host.Systemctl{Verb: host.Start, Unit: etcdUnit, NoBlock: true}, host.Systemctl{Verb: host.Mask, Unit: etcdUnit}, host.Systemctl{Verb: host.DaemonReload}, host.Systemctl{Verb: host.ResetFailed, Unit: etcdUnit})
@@ -275,6 +287,7 @@ func TestSystemctl(t *testing.T) {
 
 // The command in a Failure can be pasted into a shell, whatever characters it contains.
 func TestCommandCanBePasted(t *testing.T) {
+	t.Parallel()
 	testenv.NeedPrograms(t, "sudo")
 	r := newRig(t)
 	m := newClient(t).Host(r.spec("dba"))
@@ -294,6 +307,8 @@ func putProgram(t *testing.T, content []byte, path string) host.PutProgram {
 }
 
 func TestPutProgram(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	testenv.NeedPrograms(t, "sudo")
 	eachShell(t, func(t *testing.T, r *rig) {
 		c := newClient(t)
@@ -328,6 +343,7 @@ func TestPutProgram(t *testing.T) {
 }
 
 func TestCopyProgram(t *testing.T) {
+	t.Parallel()
 	testenv.NeedPrograms(t, "sudo")
 	eachShell(t, func(t *testing.T, r *rig) {
 		m := newClient(t).Host(r.spec("dba"))
@@ -344,6 +360,7 @@ func TestCopyProgram(t *testing.T) {
 }
 
 func TestAddUserAndNote(t *testing.T) {
+	t.Parallel()
 	r := newRig(t)
 	m := r.machine()
 	before := r.read("/etc/passwd")
@@ -371,6 +388,8 @@ func TestAddUserAndNote(t *testing.T) {
 
 // The real apt installs a test package from a repository in a local directory.
 func TestInstallPackage(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	testenv.NeedPrograms(t, "apt-get", "dpkg-deb")
 	r := newRig(t)
 	m := r.machine()
@@ -441,6 +460,7 @@ END
 // dnf cannot be run with a real package on this Debian system, so the test checks how it is
 // called.
 func TestInstallPackageByDnf(t *testing.T) {
+	t.Parallel()
 	r := newRig(t)
 	m := r.machine()
 	r.shell("rm -f /usr/bin/apt-get")
@@ -455,6 +475,7 @@ func TestInstallPackageByDnf(t *testing.T) {
 
 // No secret appears on a local or remote command line, or in an error.
 func TestSecretsStayOffCommandLines(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, "SetEnv PATH=/recorded:/usr/sbin:/usr/bin:/sbin:/bin")
 	// Wrap the host's programs so that each records its arguments before it runs.
 	r.shell(`mkdir /recorded && cat >/usr/local/lib/record <<'END'
@@ -500,6 +521,7 @@ func TestActThatIsNone(t *testing.T) {
 
 // DoAll runs several actions in one command and stops at the first failure.
 func TestDoAll(t *testing.T) {
+	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		c := newClient(t)
 		m := c.Host(r.spec("root"))
@@ -540,6 +562,7 @@ func TestDoAll(t *testing.T) {
 // If the connection is lost, the current action runs to completion and the remaining actions
 // are not started.
 func TestDoAllCut(t *testing.T) {
+	testenv.Slow(t)
 	r := newRig(t)
 	m := r.machine()
 	look(t, m, host.Question{})

@@ -135,6 +135,7 @@ func socketDir(t *testing.T) string {
 }
 
 func TestConnect(t *testing.T) {
+	t.Parallel()
 	r := newRig(t)
 	c := newClient(t)
 	m := c.Host(r.spec("root"))
@@ -151,6 +152,8 @@ func TestConnect(t *testing.T) {
 // The error for an unreachable host has the message from ssh or sudo and a hint. Nothing is
 // changed on the host.
 func TestUnreachable(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	r := newRig(t)
 	other := filepath.Join(t.TempDir(), "other")
 	keygen(t, other)
@@ -244,6 +247,8 @@ func TestSilence(t *testing.T) {
 // An ordinary user acts as root if ansible_become is set. If it is not set, the error explains
 // why the action failed.
 func TestBecome(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	testenv.NeedPrograms(t, "sudo")
 	r := newRig(t)
 	m := newClient(t).Host(r.spec("dba"))
@@ -270,6 +275,7 @@ func TestBecome(t *testing.T) {
 // sudo prints messages in the remote user's locale, but the hint is derived from their text,
 // so sudo must run in the C locale.
 func TestSudoSpeaksOtherLanguages(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, "SetEnv LANG=de_DE.UTF-8 LC_ALL=de_DE.UTF-8")
 	r.write("/usr/bin/sudo", "#!/bin/sh\ncase $LC_ALL in C) echo 'sudo: a password is required' ;; *) echo 'sudo: Ein Passwort ist notwendig' ;; esac >&2\nexit 1\n", 0o755)
 	require.ErrorContains(t, newClient(t).Host(r.spec("plain")).Do(t.Context(), write("/data/x", "x")), "NOPASSWD")
@@ -277,6 +283,7 @@ func TestSudoSpeaksOtherLanguages(t *testing.T) {
 
 // Ubuntu's sudo is sudo-rs, which prints different messages.
 func TestOtherSudo(t *testing.T) {
+	t.Parallel()
 	r := newRig(t)
 	for _, said := range []string{"interactive authentication is required", "I'm sorry plain. I'm afraid I can't do that"} {
 		r.write("/usr/bin/sudo", "#!/bin/sh\necho \"sudo: "+said+"\" >&2\nexit 1\n", 0o755)
@@ -288,6 +295,7 @@ func TestOtherSudo(t *testing.T) {
 
 // A login shell's output, and its use of standard input, do not affect the session.
 func TestNoisyLogin(t *testing.T) {
+	t.Parallel()
 	testenv.NeedPrograms(t, "sudo")
 	r := newRig(t)
 	r.write("/home/dba/.bashrc", "echo Welcome; echo '@etcdrill end 0'; echo noise >&2; printf 'no newline'; cd /tmp\n", 0o644)
@@ -317,6 +325,8 @@ func (r *rig) start(ctx context.Context, m *ssh.Machine) <-chan error {
 // If the connection is lost during a change, the outcome is unknown. The next Look has a
 // working connection again.
 func TestCutInTheMiddle(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	for name, cut := range map[string]func(r *rig){
 		"our ssh is killed":     func(r *rig) { require.NoError(r.t, unix.Kill(r.masters()[0].pid, unix.SIGKILL)) },
 		"our ssh is ended":      func(r *rig) { require.NoError(r.t, unix.Kill(r.masters()[0].pid, unix.SIGTERM)) },
@@ -371,6 +381,7 @@ func socketOf(r *rig) string {
 
 // The context is cancelled before the change finishes.
 func TestDeadlineInTheMiddle(t *testing.T) {
+	t.Parallel()
 	testenv.NeedPrograms(t, "sudo")
 	r := newRig(t)
 	c := newClient(t)
@@ -392,6 +403,7 @@ func TestDeadlineInTheMiddle(t *testing.T) {
 // A connection that was lost while idle is reestablished, and the change succeeds. Nothing is
 // sent on the dead connection.
 func TestCutBetween(t *testing.T) {
+	testenv.Slow(t)
 	r := newRig(t)
 	c := newClient(t)
 	m := c.Host(r.spec("root"))
@@ -409,6 +421,7 @@ func TestCutBetween(t *testing.T) {
 
 // A hung host does not respond, and the outcome of a change is unknown.
 func TestHang(t *testing.T) {
+	testenv.Slow(t)
 	r := newRig(t)
 	m := newClient(t).Host(r.spec("root"))
 	look(t, m, host.Question{})
@@ -428,6 +441,8 @@ func TestHang(t *testing.T) {
 
 // An interrupted upload of a program leaves no partial file.
 func TestCutWhileSending(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	r := newRig(t)
 	m := newClient(t).Host(r.spec("root"))
 	look(t, m, host.Question{})
@@ -450,6 +465,7 @@ func TestCutWhileSending(t *testing.T) {
 
 // A script that arrives only in part is not run.
 func TestCutWhileAsking(t *testing.T) {
+	t.Parallel()
 	r := newRig(t)
 	// This ssh wrapper forwards only part of the first script.
 	cut := filepath.Join(t.TempDir(), "ssh")
@@ -462,6 +478,7 @@ func TestCutWhileAsking(t *testing.T) {
 
 // No process outlives a killed run, and the next run removes its socket directory.
 func TestKilled(t *testing.T) {
+	testenv.Slow(t)
 	if spec := os.Getenv("ETCDRILL_TEST_SPEC"); spec != "" {
 		helper(spec)
 		return
@@ -575,6 +592,7 @@ func listen(t *testing.T, text string) string {
 }
 
 func TestTunnel(t *testing.T) {
+	t.Parallel()
 	testenv.NeedPrograms(t, "sudo")
 	r := newRig(t)
 	c := newClient(t)
@@ -632,6 +650,7 @@ func assert(t *testing.T, holds bool, args ...any) bool {
 }
 
 func TestTunnelForbidden(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, "AllowTcpForwarding no")
 	conn, err := newClient(t).Host(r.spec("root")).DialContext(t.Context(), listen(t, "hello"))
 	require.NoError(t, err)
@@ -642,6 +661,7 @@ func TestTunnelForbidden(t *testing.T) {
 
 // Hardened hosts may allow only one session at a time.
 func TestFewSessions(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, "MaxSessions 1")
 	m := newClient(t).Host(r.spec("root"))
 	do(t, m, write("/data/x", "x"))

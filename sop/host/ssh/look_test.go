@@ -52,6 +52,7 @@ func eachShell(t *testing.T, test func(t *testing.T, r *rig)) {
 }
 
 func TestFiles(t *testing.T) {
+	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		every := make([]byte, 256*3)
 		for i := range every {
@@ -90,6 +91,7 @@ func TestFiles(t *testing.T) {
 }
 
 func TestDirs(t *testing.T) {
+	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		r.shell(`mkdir -p /data/etcd/member/wal /data/blank /data/mounted '/data/a b' /data/walonly /data/walin/wal
 			mount -t tmpfs -o size=1m x /data/mounted; mount -t tmpfs x '/data/a b'
@@ -179,6 +181,7 @@ func TestUnitsInContainer(t *testing.T) {
 }
 
 func TestPortsUsersProgramsNames(t *testing.T) {
+	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		r.write("/usr/bin/etcd", "#!/bin/sh\necho 'etcd Version: 3.7.3'; echo 'Go Version: go1.26.8'\n", 0o755)
 		r.write("/usr/bin/etcdctl", "#!/bin/sh\n[ \"$*\" = version ] || { echo 'Error: unknown flag: --version' >&2; exit 1; }\necho 'etcdctl version: 3.7.3'; echo 'API version: 3.7'\n", 0o755)
@@ -219,6 +222,7 @@ func TestPortsUsersProgramsNames(t *testing.T) {
 // Each trial runs a program with its own arguments, environment and configuration, and leaves
 // no files behind.
 func TestTrials(t *testing.T) {
+	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		r.write("/usr/bin/etcd", "#!/bin/sh\necho \"args: $*\"; echo \"name: $ETCD_NAME\"; env | grep -c ^SECRET=; [ \"$1\" ] && cat \"${1#--config-file=}\"; exit 2\n", 0o755)
 		config := []byte("name: 'it''s'\ndata-dir: /dev/null/x\n")
@@ -238,6 +242,7 @@ func TestTrials(t *testing.T) {
 }
 
 func TestTrialVariablesAreOnNoCommandLine(t *testing.T) {
+	t.Parallel()
 	r := newRig(t)
 	r.write("/usr/bin/etcd", "#!/bin/sh\necho \"$ETCD_TOKEN\"; tr '\\0' ' ' </proc/$PPID/cmdline\n", 0o755)
 	said := look(t, r.machine(), host.Question{Trials: []host.Trial{{Program: "/usr/bin/etcd", Env: []string{"ETCD_TOKEN=CANARY"}}}}).Trials[0].Said
@@ -246,6 +251,7 @@ func TestTrialVariablesAreOnNoCommandLine(t *testing.T) {
 }
 
 func TestFailingProgramsDoNotHideFiles(t *testing.T) {
+	t.Parallel()
 	r := newRig(t)
 	r.write("/etc/x", "x", 0o644)
 	const broken = "#!/bin/sh\nexit 1\n"
@@ -258,6 +264,7 @@ func TestFailingProgramsDoNotHideFiles(t *testing.T) {
 
 // A file's change time is its inode's ctime, because its mtime can be set to any value.
 func TestFileChanged(t *testing.T) {
+	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		m := r.machine()
 		changed := func() time.Time {
@@ -280,6 +287,8 @@ func TestFileChanged(t *testing.T) {
 // A program's version is cached until the file changes, because querying it starts the whole
 // etcd binary.
 func TestVersionIsAskedOnce(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		etcd := func(version string) string {
 			return "#!/bin/sh\necho x >>/tmp/asked\necho 'etcd Version: " + version + "'\n"
@@ -310,6 +319,7 @@ func TestVersionIsAskedOnce(t *testing.T) {
 
 // Look reports the versions that the package manager can install.
 func TestOffers(t *testing.T) {
+	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		r.write("/usr/bin/apt-cache", "#!/bin/sh\n[ \"$*\" = 'madison -- etcd-server' ] && printf ' etcd-server | 3.6.16-1 | http://mirror.example trixie/main amd64 Packages\\n etcd-server | 3.5.16-4+b1 | http://mirror.example trixie/main amd64 Packages\\n'\n", 0o755)
 		require.Equal(t, []string{"3.6.16-1", "3.5.16-4+b1"}, look(t, r.machine(), host.Question{Package: "etcd-server"}).Offers)
@@ -318,6 +328,7 @@ func TestOffers(t *testing.T) {
 }
 
 func TestAddresses(t *testing.T) {
+	t.Parallel()
 	r := newRig(t)
 	var want []string
 	all, err := net.InterfaceAddrs()
@@ -334,6 +345,8 @@ func TestAddresses(t *testing.T) {
 
 // Connections are tested from the host, with whichever tools it has.
 func TestConnections(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	testenv.NeedPrograms(t, "dash")
 	for _, with := range []string{"bash and curl", "curl", "wget and openssl"} {
 		t.Run(with, func(t *testing.T) {
@@ -472,6 +485,7 @@ func certificate(t *testing.T, parent *x509.Certificate, signer any) (pair tls.C
 // Without root privileges, Look returns everything that is readable and reports the rest as
 // inaccessible.
 func TestReadOnly(t *testing.T) {
+	t.Parallel()
 	r := newRig(t)
 	r.write("/usr/bin/sudo", "#!/bin/sh\necho called >>/tmp/sudo\nexit 1\n", 0o755)
 	r.shell("chmod 01777 /tmp; mkdir -p /data/etcd/member/wal /etc/etcd; chmod 0700 /data/etcd; chmod 0750 /etc/etcd; echo secret >/etc/etcd/server.key; chmod 0600 /etc/etcd/server.key; echo key >/etc/open.key; chmod 0600 /etc/open.key; echo conf >/etc/open.conf")
@@ -502,6 +516,7 @@ func TestReadOnly(t *testing.T) {
 // A directory may be world-readable, as a mounted disk is, but hold data that only etcd can
 // read. Its contents are then reported as unknown.
 func TestHiddenData(t *testing.T) {
+	t.Parallel()
 	r := newRig(t)
 	r.shell("mkdir -p /data/etcd/member/wal /data/wal /data/blank; echo x >/data/wal/0.wal; chmod 0600 /data/wal/0.wal; chmod 0700 /data/etcd/member")
 	q := host.Question{Dirs: []string{"/data/etcd", "/data/wal", "/data/blank"}}
@@ -516,6 +531,7 @@ func TestHiddenData(t *testing.T) {
 
 // Look changes nothing on the host.
 func TestLookChangesNothing(t *testing.T) {
+	t.Parallel()
 	r := newRig(t)
 	m := r.machine()
 	q := host.Question{Units: []string{etcdUnit}, Files: []string{"/etc/passwd"}, Sums: []string{"/etc/shadow"}, Dirs: []string{"/etc"}, Ports: []int{1}, Users: []string{"etcd"},
@@ -535,6 +551,7 @@ func TestLookChangesNothing(t *testing.T) {
 }
 
 func TestLookEndsWithItsContext(t *testing.T) {
+	testenv.Slow(t)
 	r := newRig(t)
 	m := r.machine()
 	look(t, m, host.Question{})

@@ -7,11 +7,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/host/ssh"
 )
 
 func TestProcesses(t *testing.T) {
+	testenv.Slow(t)
 	eachShell(t, func(t *testing.T, r *rig) {
 		r.write("/data/patroni", "read -r _ </data/never\n", 0o755)
 		r.paste(r.spec("root").ByHand(`cd /data; mkfifo never; exec >/dev/null 2>&1 </dev/null
@@ -70,6 +72,7 @@ func TestServiceOfAProcess(t *testing.T) {
 }
 
 func TestSystem(t *testing.T) {
+	t.Parallel()
 	r := newRig(t)
 	r.write("/usr/bin/systemctl", "#!/bin/sh\ncat <<'E'\nLANG=C\nETCD_NAME=$'it\\'s'\nOLD=a b\nE\n", 0o755)
 	want := host.System{Hostname: strings.TrimSpace(r.shell("uname -n")), Platform: strings.TrimSpace(r.shell("uname -sm")),

@@ -14,6 +14,7 @@ import (
 )
 
 func TestFetch(t *testing.T) {
+	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		m := r.machine()
 		noise := make([]byte, 1<<20+7)
@@ -42,6 +43,7 @@ func TestFetch(t *testing.T) {
 
 // A read-only client can read as root if Config.Root is set.
 func TestFetchAsRoot(t *testing.T) {
+	t.Parallel()
 	r := newRig(t)
 	r.write("/data/secret", "log", 0o600)
 	r.shell("chmod 0700 /data")
@@ -72,6 +74,7 @@ while :; do sleep 0.05; done
 `
 
 func TestReplayLog(t *testing.T) {
+	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		m := r.machine()
 		r.write("/usr/local/bin/etcd", etcd, 0o755)
@@ -111,6 +114,7 @@ func TestReplayLog(t *testing.T) {
 // If the WAL or the whole member directory is a symbolic link to another disk, the link's
 // target is copied, not the link.
 func TestReplayLogBehindLinks(t *testing.T) {
+	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		m := r.machine()
 		r.write("/usr/local/bin/etcd", etcd, 0o755)

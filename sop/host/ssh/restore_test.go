@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
@@ -29,6 +30,7 @@ for a; do case $a in *-dir=*) ;; *) printf '%s\n' "$a" ;; esac; done >"$data/mem
 `
 
 func TestPutFile(t *testing.T) {
+	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		m := r.machine()
 		from := filepath.Join(t.TempDir(), "s.db")
@@ -50,6 +52,7 @@ func TestPutFile(t *testing.T) {
 // Ubuntu's own sync flushes all disks regardless of its arguments, and its stat adds a suffix
 // to error messages. The GNU versions are installed under other names.
 func TestUbuntusOwnTools(t *testing.T) {
+	t.Parallel()
 	r := newRig(t)
 	m := r.machine()
 	r.shell("mv /usr/bin/stat /usr/bin/gnustat; mv /usr/bin/sync /usr/bin/sync.gnu; ln -s nowhere /data/dangling")
@@ -70,6 +73,8 @@ func TestUbuntusOwnTools(t *testing.T) {
 }
 
 func TestRestoreData(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		m := r.machine()
 		r.write("/usr/local/bin/etcdutl", utility, 0o755)

@@ -16,6 +16,7 @@ import (
 )
 
 func TestSudoWithPassword(t *testing.T) {
+	testenv.Slow(t)
 	r := newRig(t)
 	testenv.NeedPrograms(t, "sudo", "chpasswd")
 	const password = `it's a "$ecret" \ 17`
@@ -65,6 +66,8 @@ func TestSudoWithPassword(t *testing.T) {
 }
 
 func TestIdleConnectionsAreBounded(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	r := newRig(t)
 	c := newClient(t)
 	ssh.SetConnectionLimit(c, 2)
