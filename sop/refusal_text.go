@@ -111,6 +111,9 @@ func (v View) placeholders(host string) map[string]string {
 		values["HOST"] = shell.Quote(host)
 		values["PEER_PORT"] = strconv.Itoa(spec.PeerPort)
 		values["ETCDCTL_ENDPOINTS=HOST:2379"] = "ETCDCTL_ENDPOINTS=" + shell.Quote(v.ClientURL(host))
+		if h, observed := v.Host(host); observed {
+			values["http://HOST:8008/patroni"] = shell.Quote(restURL(v, h, "patroni"))
+		}
 	}
 	return values
 }

@@ -114,7 +114,7 @@ func (s Report) nextText() string {
 		return ""
 	case len(due) == 0 && len(s.needRoot) > 0 && s.asRoot != "":
 		return "Nothing that was checked needs action.\n" + wrapCommand("Full check: ", Plain(s.asRoot, false))
-	case len(due) == 0 && len(s.needRoot) > 0:
+	case len(due) == 0 && len(s.Unknown) > 0:
 		return "Nothing that was checked needs action.\n"
 	case len(due) == 0:
 		return "Nothing needs action.\n"

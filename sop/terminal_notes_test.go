@@ -30,9 +30,21 @@ func TestStatusEndsWithTheNextCommand(t *testing.T) {
 	require.Contains(t, r.Text(), "! etcd on db1, db2 is down [down]\n")
 	require.Regexp(t, `\nquorum: 3 of 5 .*\nNeeds action: down\nNext: etcdrill repair\n$`, r.Text())
 
+	require.Contains(t, Report{}.Text(), "Nothing needs action.")
+	require.Contains(t, Report{Unknown: []string{"the WAL"}}.Text(), "Nothing that was checked needs action.")
+
 	r.Diagnoses[0].Loses = "a write"
 	require.Contains(t, r.Text(), "! etcd on db2 is down [down]\n")
 	require.NotContains(t, r.Text(), "Next: etcdrill", "a command that loses data stands only beside that warning")
+}
+
+func TestAdviceHasPatronisOwnURL(t *testing.T) {
+	t.Parallel()
+	bubble(t, 3, func(g *ground) {
+		g.withClients(3)
+		r := Refusal{Host: pgHosts[0], Show: Restore{}.nobodyOvertaken(Restoring{}).Show}
+		require.Equal(g.t, "curl http://"+pgHosts[0]+":8008/patroni", r.typeable(g.examine(), Caller{}).Show)
+	})
 }
 
 func TestAdviceAsksForTheSudoPasswordAgain(t *testing.T) {
