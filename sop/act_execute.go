@@ -214,9 +214,7 @@ func (s *Site) moveLeader(ctx context.Context, a MoveLeader, v View) (string, er
 		return "", err
 	}
 	err = c.MoveLeader(ctx, to.ID)
-	s.mu.Lock()
-	s.seen = nil // this run changed the leader, so the change is expected
-	s.mu.Unlock()
+	s.forgetRecentViews() // this run changed the leader, so the change is expected
 	return fmt.Sprintf("from %s to %s", ID(leader.ID), ID(to.ID)), err
 }
 

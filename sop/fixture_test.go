@@ -239,10 +239,7 @@ func (op *operator) dieAt(n int, p Procedure) (died bool, at Point, err error) {
 // abandon does what the kernel does for a killed process: it stops the goroutines and closes
 // the files, and nothing else.
 func (s *Site) abandon() {
-	s.mu.Lock()
-	l := s.lock
-	s.lock = nil
-	s.mu.Unlock()
+	l := s.swapLock(nil)
 	if l == nil {
 		return
 	}

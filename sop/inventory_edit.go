@@ -21,9 +21,7 @@ func (s *Site) editInventory(a EditInventory, v View) (string, error) {
 			return "", err
 		}
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.edited = after
+	s.keepEditedInventory(after)
 	return "", nil
 }
 

@@ -135,18 +135,14 @@ func (s *Site) acquire(ctx context.Context, v View, procedure string, where lock
 			return err
 		}
 	}
-	s.mu.Lock()
-	s.lock = l
-	s.mu.Unlock()
+	s.swapLock(l)
 	return nil
 }
 
 // catchUp takes the lock in the cluster once the alarm that prevented this is cleared. A later
 // run checks for the lock only in the cluster.
 func (s *Site) catchUp(ctx context.Context, v View, waiting func(string)) error {
-	s.mu.Lock()
-	l := s.lock
-	s.mu.Unlock()
+	l := s.currentLock()
 	if l == nil || !l.owed || !v.Linear || len(v.Alarms()) > 0 {
 		return nil
 	}
@@ -356,9 +352,7 @@ func (s *Site) renew(ctx context.Context, lease clientv3.LeaseID) error {
 
 // held checks that the run still holds the lock.
 func (s *Site) held(ctx context.Context) error {
-	s.mu.Lock()
-	l := s.lock
-	s.mu.Unlock()
+	l := s.currentLock()
 	if l == nil {
 		return ErrLockLost
 	}
@@ -390,9 +384,7 @@ func (s *Site) held(ctx context.Context) error {
 // beginLockCheck calls held in the background, so that the check shares its round trip with an
 // observation. It returns a function that waits for the result, or nil if there is no key to check.
 func (s *Site) beginLockCheck() func() error {
-	s.mu.Lock()
-	l, quorate := s.lock, s.lastView.Linear
-	s.mu.Unlock()
+	l, quorate := s.currentLock(), s.last().Linear
 	if l == nil || l.ctx == nil || !quorate {
 		return nil
 	}
@@ -439,11 +431,7 @@ func (s *Site) unheld(ctx context.Context) error {
 
 // release releases the lock. A part of the lock that it cannot reach expires later.
 func (s *Site) release(ctx context.Context) {
-	s.mu.Lock()
-	l := s.lock
-	s.lock = nil
-	s.mu.Unlock()
-	if l != nil {
+	if l := s.swapLock(nil); l != nil {
 		s.free(ctx, l)
 	}
 }
@@ -467,10 +455,7 @@ func (s *Site) free(ctx context.Context, l *lock) {
 	var wg sync.WaitGroup
 	kept := make([]bool, len(l.claimed))
 	for i, name := range l.claimed {
-		s.mu.Lock()
-		h := s.hosts[name]
-		s.mu.Unlock()
-		if h != nil {
+		if h := s.openHost(name); h != nil {
 			wg.Go(func() { kept[i] = h.Do(ctx, host.Release{Token: s.Self.token()}) != nil })
 		}
 	}
@@ -599,12 +584,11 @@ func sleep(ctx context.Context, d time.Duration) error {
 // underLease returns the options that attach a key to the lock's lease, so that the key is
 // deleted with the lock.
 func (s *Site) underLease() []clientv3.OpOption {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.lock == nil || s.lock.lease == 0 {
+	l := s.currentLock()
+	if l == nil || l.lease == 0 {
 		return nil
 	}
-	return []clientv3.OpOption{clientv3.WithLease(s.lock.lease)}
+	return []clientv3.OpOption{clientv3.WithLease(l.lease)}
 }
 
 // probe writes and deletes a temporary key through every live voter that is not on a host in

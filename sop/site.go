@@ -287,6 +287,43 @@ func (s *Site) last() View {
 	return s.lastView
 }
 
+// forgetRecentViews drops the observations that later ones would be compared with.
+func (s *Site) forgetRecentViews() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.seen = nil
+}
+
+// keepEditedInventory stores the inventory as this run left it.
+func (s *Site) keepEditedInventory(edited *inventory.Inventory) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.edited = edited
+}
+
+// openHost returns the connection to a host; nil if none was opened.
+func (s *Site) openHost(name string) host.Host {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.hosts[name]
+}
+
+// currentLock returns the lock that the run holds; nil if it holds none.
+func (s *Site) currentLock() *lock {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.lock
+}
+
+// swapLock records l as the lock that the run holds, and returns the previous one.
+func (s *Site) swapLock(l *lock) *lock {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	previous := s.lock
+	s.lock = l
+	return previous
+}
+
 // sampleLags records each learner's lag behind the leader, one sample per observation. The
 // samples of a learner that does not respond are discarded.
 func (s *Site) sampleLags(v View) map[uint64][]uint64 {
