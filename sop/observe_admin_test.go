@@ -20,7 +20,8 @@ func TestJournalsOfAnotherGroup(t *testing.T) {
 		s := &Site{State: dir, Group: "b", Now: func() time.Time { return began }}
 		file, err := s.BeginRun(RunName(began.Add(time.Duration(i)), p))
 		require.NoError(t, err)
-		r := &Runner{Site: s, Journal: file, account: newAccount()}
+		r := &Runner{Site: s, Journal: file}
+		r.initState()
 		require.NoError(t, r.record(Record{Procedure: p.String(), State: Recorded}))
 		require.NoError(t, file.Close())
 	}

@@ -261,7 +261,8 @@ func (g *ground) command(d *datadriven.TestData) string {
 		if err == nil {
 			checkPlanIdentified(g.t, plan)
 			// Run the preflight checks, as a real run does before its first change.
-			op.Runner.Journal, op.Runner.account = JournalFunc(func(Record) error { return nil }), newAccount()
+			op.Runner.Journal = JournalFunc(func(Record) error { return nil })
+			op.Runner.initState()
 			if v, err = op.Runner.guard(context.Background(), p, plan, plan.Needs, v, ""); err == nil {
 				err = op.Runner.firstNeeds(context.Background(), p, plan, &v)
 			}

@@ -95,12 +95,17 @@ func planFirst(p Procedure, v View) (Plan, error) {
 	return withInventoryNeeds(p, v, plan.guardStarts(v).guardDirs(v).guardData(v)), err
 }
 
-// Do runs a procedure until its goal is reached, a safeguard refuses, or something fails. It
-// can be called again after any outcome.
-func (r *Runner) Do(ctx context.Context, p Procedure) (res Result, err error) {
+// initState creates the state that the lanes of a run share, unless an earlier run has.
+func (r *Runner) initState() {
 	if r.account == nil {
 		r.account = newAccount()
 	}
+}
+
+// Do runs a procedure until its goal is reached, a safeguard refuses, or something fails. It
+// can be called again after any outcome.
+func (r *Runner) Do(ctx context.Context, p Procedure) (res Result, err error) {
+	r.initState()
 	began := r.Site.Now()
 	defer func() { res.Took, res.Changed = r.Site.Now().Sub(began), r.hasChanged() }()
 	record := func(state State, detail string) error {
