@@ -1,158 +1,85 @@
 package sop
 
 import (
-	"encoding/json"
-	"errors"
-	"fmt"
 	"io"
-	"os"
-	"sync"
 	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/output"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
 )
-
-// A State is the state of a step or a run in a Record.
-type State string
-
-// The states of a step. Recorded, Sent and Answered are kill points: if the etcdrill process
-// is killed there, the step stays in that state.
-const (
-	Began    State = "began"    // a run or a stage has started
-	Skipped  State = "skipped"  // the step's condition already holds
-	Waiting  State = "waiting"  // Detail is the reason
-	Recorded State = "recorded" // the action is about to be sent
-	Sent     State = "sent"     // sent; the response has not been examined yet
-	Answered State = "answered" // Detail is the response
-	Done     State = "done"     // the step's condition holds now
-	Warned   State = "warned"
-	Refused  State = "refused"
-	Failed   State = "failed"
-	Finished State = "finished" // the run has reached its goal
-)
-
-// A Record is one line of a journal.
-type Record struct {
-	Time      time.Time `json:"time"`
-	Run       string    `json:"run"`
-	Group     string    `json:"group,omitempty"` // the inventory group; earlier versions did not record it
-	Procedure string    `json:"procedure"`
-	Seq       int       `json:"seq"`            // the record's position in the run
-	Step      int       `json:"step,omitempty"` // 1 to Of; 0 for the run as a whole
-	Of        int       `json:"of,omitempty"`
-	Stage     string    `json:"stage,omitempty"`
-	StepID    StepID    `json:"step_id,omitempty"`
-	Title     string    `json:"title,omitempty"`
-	Host      string    `json:"host,omitempty"`
-	State     State     `json:"state"`
-	Detail    string    `json:"detail,omitempty"`
-	Act       string    `json:"act,omitempty"`
-	// ActKind and ActHost are set wherever Act is: see KindOf and HostOfAct.
-	ActKind ActKind `json:"act_kind,omitempty"`
-	ActHost string  `json:"act_host,omitempty"`
-	// Safeguard names the safeguard that is waited for (state Waiting), was waived
-	// (Warned) or refused the run (Refused).
-	Safeguard string `json:"safeguard,omitempty"`
-	// Cluster is the cluster ID in hexadecimal, and Term the raft term of its leader, in the
-	// records that begin and finish a run.
-	Cluster string `json:"cluster,omitempty"`
-	Term    uint64 `json:"term,omitempty"`
-	// Token is the initial-cluster-token of the cluster that a run creates or restores, in
-	// the record that begins the run.
-	Token string `json:"token,omitempty"`
-	// Member and MemberName are the ID in hexadecimal and the name of the member that an
-	// action removes.
-	Member     string        `json:"member,omitempty"`
-	MemberName string        `json:"member_name,omitempty"`
-	Took       time.Duration `json:"took_ns,omitempty"`
-	Etcd       bool          `json:"etcd,omitempty"` // the time was spent waiting for etcd
-	// Called is how much of the time since the previous record was spent waiting for
-	// members to respond.
-	Called time.Duration `json:"called_ns,omitempty"`
-}
 
 // A Journal records what a run is about to do, and the result. The run waits for Append
 // and stops if it fails, so no change goes unrecorded.
-type Journal interface {
-	Append(r Record) error
-}
+//
+//	Append(Record) error
+type Journal = observe.Journal
+
+// JournalFunc adapts a function to the Journal interface.
+type JournalFunc = observe.JournalFunc
 
 // Tee appends to several journals. The first is authoritative: it is written first, and
 // the others do not get a record that it failed to store.
-func Tee(first Journal, others ...Journal) Journal { return tee(append([]Journal{first}, others...)) }
-
-type tee []Journal
-
-func (t tee) Append(r Record) error {
-	for _, j := range t {
-		if err := j.Append(r); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// JournalFunc adapts a function to the Journal interface.
-type JournalFunc func(Record) error
-
-// Append calls f.
-func (f JournalFunc) Append(r Record) error { return f(r) }
+func Tee(first Journal, others ...Journal) Journal { return observe.Tee(first, others...) }
 
 // A FileJournal stores records as JSON lines. Actions that are about to run, and the end
 // of a run, are synced to disk before Append returns. A machine crash may lose the other
 // lines, which only describe what can be observed again.
-type FileJournal struct {
-	mu   sync.Mutex
-	file *os.File
-}
+type FileJournal = observe.FileJournal
 
 // OpenJournal opens a journal for appending, or creates it. Only the owner can read the
 // file.
-func OpenJournal(path string) (*FileJournal, error) {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		return nil, fmt.Errorf("open journal: %w", err)
-	}
-	return &FileJournal{file: f}, nil
-}
-
-// Append implements Journal.
-func (j *FileJournal) Append(r Record) error {
-	line, err := json.Marshal(r)
-	if err != nil {
-		return fmt.Errorf("write journal: %w", err)
-	}
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if _, err := j.file.Write(append(line, '\n')); err != nil {
-		return fmt.Errorf("write journal: %w", err)
-	}
-	switch r.State {
-	case Recorded, Refused, Failed, Finished:
-		if err := j.file.Sync(); err != nil {
-			return fmt.Errorf("write journal: %w", err)
-		}
-	}
-	return nil
-}
-
-// Close closes the file.
-func (j *FileJournal) Close() error { return j.file.Close() }
+func OpenJournal(path string) (*FileJournal, error) { return observe.OpenJournal(path) }
 
 // ReadJournal reads the records of a journal. It ignores a last line that a crash has
 // truncated, because that action never ran. Records of the first release get the step IDs,
 // action kinds and other fields that their text implies.
-func ReadJournal(r io.Reader) ([]Record, error) {
-	var all []Record
-	dec := json.NewDecoder(r)
-	for {
-		var rec Record
-		err := dec.Decode(&rec)
-		switch {
-		case err == nil:
-			all = append(all, rec.upgraded())
-		case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-			return all, nil
-		default:
-			return all, fmt.Errorf("read journal after record %d: %w", len(all), err)
-		}
-	}
+func ReadJournal(r io.Reader) ([]Record, error) { return observe.ReadJournal(r) }
+
+// A Terminal is a Journal that prints plain lines for people: one for each finished
+// step, each reason to wait, and each warning.
+type Terminal = output.Terminal
+
+// NewTerminal writes progress to w, with times in zone. Characters outside ASCII are
+// escaped unless tty is set.
+func NewTerminal(w io.Writer, tty bool, zone *time.Location) *Terminal {
+	return output.NewTerminal(w, tty, zone)
 }
+
+// JSONLines returns a Journal for programs, which writes one JSON record per line.
+func JSONLines(w io.Writer) Journal { return output.JSONLines(w) }
+
+// A Record is one line of a journal.
+//
+//	Time      time.Time
+//	Procedure string
+//	State     State
+//	StepID    StepID
+//	Title     string
+//	Host      string
+//	Detail    string
+type Record = observe.Record
+
+// A State is the state of a step or a run in a Record.
+type State = observe.State
+
+// The states of a Record.
+const (
+	Began    = observe.Began    // a run or a stage has started
+	Skipped  = observe.Skipped  // the step's condition already holds
+	Waiting  = observe.Waiting  // Detail is the reason
+	Recorded = observe.Recorded // the action is about to be sent
+	Sent     = observe.Sent     // sent; the response has not been examined yet
+	Answered = observe.Answered // Detail is the response
+	Done     = observe.Done     // the step's condition holds now
+	Warned   = observe.Warned
+	Refused  = observe.Refused
+	Failed   = observe.Failed
+	Finished = observe.Finished // the run has reached its goal
+)
+
+// A PlanRecord is the machine-readable form of a plan.
+type PlanRecord = plan.PlanRecord
+
+// A StepRecord is the machine-readable form of a step.
+type StepRecord = plan.StepRecord

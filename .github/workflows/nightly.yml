@@ -52,8 +52,8 @@ jobs:
           - ./scenarios -run TestRehearsalsAgree -rehearsal.seed=${{ github.run_id }} -rehearsal.seeds=60 # against real runs
           - ./scenarios -run TestKnownEtcdBugs -etcd-bugs # docs/etcd-bugs.md
           - ./lab/embedded -run TestSurvivesKills -rounds=100 # labs, killed at any moment
-          - ./sop -exhaustive # every kill point, on fakes
-          - ./sop -run TestSimulation -sim.seed=${{ github.run_id }}0000 -sim.seeds=3000 # incidents, on fakes
+          - ./sop/internal/{step,engine,procedure,diagnose} -exhaustive # every kill point, on fakes
+          - ./sop/internal/simulation -run TestSimulation -sim.seed=${{ github.run_id }}0000 -sim.seeds=3000 # incidents, on fakes
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     steps:

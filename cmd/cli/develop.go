@@ -26,7 +26,7 @@ func (p Program) test(ctx context.Context, c command.Call) error {
 	// The slowest packages come first, so that the others run beside them. Many of those
 	// mostly wait, so two more packages run at once than there are processors.
 	packages := fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+2)
-	if err := p.develop(ctx, c, goTest("-short", packages, "./scenarios", "./sop", "./sop/host/ssh", "./...")); err != nil {
+	if err := p.develop(ctx, c, goTest("-short", packages, "./scenarios", "./sop/internal/procedure", "./sop/host/ssh", "./...")); err != nil {
 		return err
 	}
 	fmt.Fprintln(p.Stderr, "NOT TESTED here: container labs, PostgreSQL under Patroni, other etcd versions and the slow tests; go tool mage check runs them")
@@ -48,7 +48,7 @@ func (p Program) check(ctx context.Context, c command.Call) error {
 		[]string{".ci/lint"},
 		[]string{".ci/vuln"},
 		[]string{".ci/race", "all"},
-		goTest("./sop", "./cmd/..."),
+		goTest("./sop/...", "./cmd/..."),
 		goTest("./scenarios/..."),
 		goTest("./scenarios", "-run=^TestStory$", "-stories"),
 		[]string{"go", "tool", "mage", "rehearse"},

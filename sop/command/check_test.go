@@ -243,14 +243,14 @@ func TestEverythingHasHelp(t *testing.T) {
 	}
 }
 
-// TestWaivable checks that Waivable lists exactly the safeguards that are passed to waivable.
+// TestWaivable checks that Waivable lists exactly the safeguards that are passed to plan.Waivable.
 func TestWaivable(t *testing.T) {
-	paths, err := filepath.Glob("../*.go")
+	paths, err := filepath.Glob("../internal/*/*.go")
 	require.NoError(t, err)
 	functions := map[string]ast.Node{}
 	var waivable []ast.Expr
 	for _, path := range paths {
-		if strings.HasSuffix(path, "_test.go") {
+		if strings.HasSuffix(path, "_test.go") || strings.Contains(path, "/fake/") {
 			continue
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), path, nil, 0)
@@ -260,11 +260,11 @@ func TestWaivable(t *testing.T) {
 			case *ast.FuncDecl:
 				functions[n.Name.Name] = n
 			case *ast.CallExpr:
-				if typeName(n.Fun) == "waivable" {
+				if typeName(n.Fun) == "Waivable" {
 					waivable = append(waivable, n.Args[0])
 				}
 			case *ast.CompositeLit:
-				require.Nil(t, safeguardField(n, "Risk"), "%s: call waivable; the text belongs in sop/internal/safeguard", path)
+				require.Nil(t, safeguardField(n, "Risk"), "%s: call plan.Waivable; the text belongs in sop/internal/safeguard", path)
 			}
 			return true
 		})
@@ -307,7 +307,7 @@ func typeName(e ast.Expr) string {
 	case *ast.Ident:
 		return e.Name
 	case *ast.SelectorExpr:
-		return typeName(e.X) + "." + e.Sel.Name
+		return e.Sel.Name
 	}
 	return ""
 }

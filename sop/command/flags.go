@@ -10,7 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // A Flag is a command-line option, written -name=value.
@@ -88,7 +89,7 @@ func positive(name string) Flag {
 
 func size(name string) Flag {
 	return Flag{Name: name, Type: "string", Check: func(v string) error {
-		_, err := sop.ParseBytes(v)
+		_, err := view.ParseBytes(v)
 		return err
 	}}
 }
@@ -172,9 +173,9 @@ func beside(f Flag, other string) Flag {
 	return f
 }
 
-// moment accepts what sop.ParseMoment reads.
+// moment accepts what plan.ParseMoment reads.
 func moment(v string) error {
-	_, err := sop.ParseMoment(v, time.Time{})
+	_, err := plan.ParseMoment(v, time.Time{})
 	return err
 }
 

@@ -1,6 +1,6 @@
 package command
 
-import "github.com/etcdrill/etcdrill/sop"
+import procedures "github.com/etcdrill/etcdrill/sop/internal/procedure"
 
 func clusterTargets() []Target {
 	const host = "inventory name of the host"
@@ -53,7 +53,7 @@ func clusterTargets() []Target {
 		query("alarm:list", "lists alarms, their causes, and what to do"),
 		procedure("alarm:disarm", "disarms the alarms whose cause is gone").with(data),
 		procedure("rotateCerts", "renews the members' certificates without a restart; with -ca it replaces the CA",
-			choice("ca", sop.Strides()...).about("phase of replacing the CA: trust, then sign, then retire; abandon rolls back before sign; renew extends a CA that has expired"),
+			choice("ca", procedures.Strides()...).about("phase of replacing the CA: trust, then sign, then retire; abandon rolls back before sign; renew extends a CA that has expired"),
 			beside(boolean("clients"), "ca").about("with -ca=sign: also reissue client certificates that servers use too"),
 		).with(soak, data),
 		procedure("enableAuth", "enables authentication").with(data),

@@ -1,0 +1,210 @@
+package sop
+
+import (
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// An Act is an action: one change, described as a value. It refers to hosts and files,
+// never to IDs that are not known yet. The Runner resolves it against a fresh View just
+// before it executes it.
+type Act = plan.Act
+
+// AddLearner adds a host to the cluster as a learner.
+type AddLearner = plan.AddLearner
+
+// Promote promotes the learner on a host to a voter.
+type Promote = plan.Promote
+
+// Expel removes a member from the cluster, with etcd's MemberRemove.
+type Expel = plan.Expel
+
+// MoveLeader transfers the leadership from the voter on a host to the voter that lags
+// least at that time.
+type MoveLeader = plan.MoveLeader
+
+// Downgrade enables a downgrade to the previous minor version.
+type Downgrade = plan.Downgrade
+
+// CancelDowngrade cancels a Downgrade.
+type CancelDowngrade = plan.CancelDowngrade
+
+// SaveSnapshot saves a snapshot from a follower and verifies the file.
+type SaveSnapshot = plan.SaveSnapshot
+
+// BringSnapshot fetches a backend file from a host as a snapshot, and verifies that it has
+// applied all entries up to an index.
+type BringSnapshot = plan.BringSnapshot
+
+// EditInventory adds a host to the inventory's group, or removes it.
+type EditInventory = plan.EditInventory
+
+// Remember records the cluster ID next to the inventory, or deletes that record.
+type Remember = plan.Remember
+
+// NoteRestore records on the admin host which snapshot is being restored, so that a rerun
+// can resume the restore.
+type NoteRestore = plan.NoteRestore
+
+// Install writes one of etcd's files on a host.
+type Install = plan.Install
+
+// Refresh updates the endpoints in an existing file on a host, and preserves every other
+// byte.
+type Refresh = plan.Refresh
+
+// On executes an action that needs only the host.
+//
+//	Host string   // inventory name
+//	Act  host.Act // such as host.Systemctl
+type On = plan.On
+
+// TellPatroni reloads Patroni on a host, with systemctl reload, which sends SIGHUP.
+type TellPatroni = plan.TellPatroni
+
+// CopyTarget writes the monitoring target of a member, using another member's target as a
+// template.
+type CopyTarget = plan.CopyTarget
+
+// PutBack rolls a vip-manager file back to the endpoints that it had before the last edit.
+type PutBack = plan.PutBack
+
+// CompactTo compacts the key history up to a revision.
+type CompactTo = plan.CompactTo
+
+// DefragMember defragments the member on a host.
+type DefragMember = plan.DefragMember
+
+// ClearAlarm disarms one alarm.
+type ClearAlarm = plan.ClearAlarm
+
+// MakeCA creates the CA of a new cluster.
+type MakeCA = plan.MakeCA
+
+// IssueCert issues the certificates that the member on a host lacks.
+type IssueCert = plan.IssueCert
+
+// RenewCert issues new certificates for the existing keys of the member on a host.
+type RenewCert = plan.RenewCert
+
+// EditTrust adds a CA to a trust bundle on a host, or removes one, and preserves every
+// other byte.
+type EditTrust = plan.EditTrust
+
+// Resign reissues a client's certificate for its existing key.
+type Resign = plan.Resign
+
+// ChangeCA makes one change in files/pki/ca.
+type ChangeCA = plan.ChangeCA
+
+// A CAVerb is one kind of change in files/pki/ca.
+type CAVerb = plan.CAVerb
+
+// The changes of ChangeCA.
+const (
+	MakeNext        = plan.MakeNext
+	TrustNext       = plan.TrustNext
+	SignWithNext    = plan.SignWithNext
+	TrustOldNoMore  = plan.TrustOldNoMore
+	PutOldAside     = plan.PutOldAside
+	TrustNextNoMore = plan.TrustNextNoMore
+	PutNextAside    = plan.PutNextAside
+)
+
+// ChangeAuth changes etcd's users, roles or authentication. It does not contain the
+// password.
+type ChangeAuth = plan.ChangeAuth
+
+// An AuthVerb is one change to etcd's users, roles or authentication.
+type AuthVerb = plan.AuthVerb
+
+// The changes of ChangeAuth.
+const (
+	AddRootRole  = plan.AddRootRole
+	DropRootUser = plan.DropRootUser
+	AddRootUser  = plan.AddRootUser
+	GrantRoot    = plan.GrantRoot
+	TurnOn       = plan.TurnOn
+)
+
+// A File is one of the files that procedures write on a host.
+type File = view.File
+
+// The files that an action can write.
+const (
+	Conf           = view.Conf
+	CACert         = view.CACert
+	ServerCert     = view.ServerCert
+	ServerKey      = view.ServerKey
+	UnitFile       = view.UnitFile
+	JoinDropIn     = view.JoinDropIn
+	EnvFile        = view.EnvFile
+	PatroniConf    = view.PatroniConf
+	VIPConf        = view.VIPConf
+	PatronictlConf = view.PatronictlConf
+)
+
+// An ActKind says what an action changes. It is stable across releases, so programs
+// match it instead of the action's text.
+type ActKind = plan.ActKind
+
+// The kinds of action. Their values are stable.
+const (
+	ActAddLearner          = plan.ActAddLearner
+	ActPromote             = plan.ActPromote
+	ActRemoveMember        = plan.ActRemoveMember
+	ActUpdatePeerURL       = plan.ActUpdatePeerURL
+	ActTransferLeader      = plan.ActTransferLeader
+	ActEnableDowngrade     = plan.ActEnableDowngrade
+	ActCancelDowngrade     = plan.ActCancelDowngrade
+	ActDefragment          = plan.ActDefragment
+	ActCompact             = plan.ActCompact
+	ActDisarmAlarm         = plan.ActDisarmAlarm
+	ActAddRole             = plan.ActAddRole
+	ActAddUser             = plan.ActAddUser
+	ActRemoveUser          = plan.ActRemoveUser
+	ActGrantRole           = plan.ActGrantRole
+	ActEnableAuth          = plan.ActEnableAuth
+	ActSaveSnapshot        = plan.ActSaveSnapshot
+	ActFetchSnapshot       = plan.ActFetchSnapshot
+	ActAddToInventory      = plan.ActAddToInventory
+	ActRemoveFromInventory = plan.ActRemoveFromInventory
+	ActRecordClusterID     = plan.ActRecordClusterID
+	ActForgetClusterID     = plan.ActForgetClusterID
+	ActRecordRestore       = plan.ActRecordRestore
+	ActRecordUsers         = plan.ActRecordUsers
+	ActMakeCA              = plan.ActMakeCA
+	ActChangeCA            = plan.ActChangeCA
+	ActIssueCert           = plan.ActIssueCert
+	ActStartEtcd           = plan.ActStartEtcd
+	ActStopEtcd            = plan.ActStopEtcd
+	ActRestartEtcd         = plan.ActRestartEtcd
+	ActSystemctl           = plan.ActSystemctl // any other verb, or a client's unit
+	ActReloadPatroni       = plan.ActReloadPatroni
+	ActWriteFile           = plan.ActWriteFile
+	ActRemoveFile          = plan.ActRemoveFile
+	ActMakeDir             = plan.ActMakeDir
+	ActRefreshEndpoints    = plan.ActRefreshEndpoints
+	ActRollBackEndpoints   = plan.ActRollBackEndpoints
+	ActEditTrust           = plan.ActEditTrust
+	ActReissueCert         = plan.ActReissueCert
+	ActSetAside            = plan.ActSetAside       // moves the contents of a directory aside
+	ActDelete              = plan.ActDelete         // deletes the contents of a directory
+	ActDeleteWorkDir       = plan.ActDeleteWorkDir  // deletes a temporary copy of the data
+	ActInstallProgram      = plan.ActInstallProgram // a binary or a package
+	ActAddSystemUser       = plan.ActAddSystemUser
+	ActSendFile            = plan.ActSendFile
+	ActRestoreData         = plan.ActRestoreData
+	ActReplayLog           = plan.ActReplayLog
+	ActHostLock            = plan.ActHostLock // takes or releases a host's lock
+	ActHostLog             = plan.ActHostLog  // writes a line to a host's journal
+)
+
+// KindOf returns the kind of an action. It is empty for nil and for a type that this
+// package cannot execute.
+func KindOf(a Act) ActKind { return plan.KindOf(a) }
+
+// HostOfAct returns the host that an action is about: the host that it changes, or the
+// host of the member that it adds, promotes, removes or takes the leadership from. It is
+// empty for an action on the whole cluster.
+func HostOfAct(a Act) string { return plan.HostOfAct(a) }

@@ -1,0 +1,148 @@
+package advice
+
+import (
+	"slices"
+	"strings"
+)
+
+// A TargetName is a target of etcdrill that advice can call.
+type TargetName string
+
+const (
+	TargetAddMember      TargetName = "addMember"
+	TargetAlarmDisarm    TargetName = "alarm:disarm"
+	TargetCompact        TargetName = "compact"
+	TargetCreateCluster  TargetName = "createCluster"
+	TargetDefrag         TargetName = "defrag"
+	TargetDestroyCluster TargetName = "destroyCluster"
+	TargetEnableAuth     TargetName = "enableAuth"
+	TargetForgetHost     TargetName = "forgetHost"
+	TargetInventoryCheck TargetName = "inventory:check"
+	TargetMigrate        TargetName = "migrate"
+	TargetPurgeCluster   TargetName = "purgeCluster"
+	TargetReloadConfig   TargetName = "reloadConfig"
+	TargetRemoveMember   TargetName = "removeMember"
+	TargetRepairMember   TargetName = "repairMember"
+	TargetRestart        TargetName = "restart"
+	TargetRestore        TargetName = "restore"
+	TargetRotateCerts    TargetName = "rotateCerts"
+	TargetSnapshot       TargetName = "snapshot"
+	TargetStartMember    TargetName = "startMember"
+	TargetStatus         TargetName = "status"
+	TargetStopMember     TargetName = "stopMember"
+	TargetUpgrade        TargetName = "upgrade"
+)
+
+// A flagName is a flag of a target, without its dash.
+type flagName string
+
+const (
+	flagAskBecomePass flagName = "askBecomePass"
+
+	FlagCA        flagName = "ca"
+	FlagClean     flagName = "clean"
+	FlagDowngrade flagName = "downgrade"
+	FlagFrom      flagName = "from"
+	FlagInventory flagName = "inventory"
+	FlagKeep      flagName = "keep"
+	FlagLeast     flagName = "least"
+	FlagOnly      flagName = "only"
+	flagReason    flagName = "reason"
+	FlagRestart   flagName = "restart"
+	FlagSettings  flagName = "settings"
+	FlagSudo      flagName = "sudo"
+	FlagSurvivors flagName = "survivors"
+	FlagTunnel    flagName = "tunnel"
+	FlagVIPs      flagName = "vips"
+	flagWaive     flagName = "waive"
+)
+
+// String returns the flag as it is typed.
+func (f flagName) String() string { return "-" + string(f) }
+
+// A callFlag is a flag as it is given in a call.
+type callFlag struct {
+	name     flagName // empty for a further word after a flag, which only ParseCall makes
+	value    string
+	hasValue bool
+}
+
+// ParseCall reads a call that the public API has as text: Plan.GiveUp.
+func ParseCall(words []string) (a Command) {
+	for i, word := range words {
+		text, isFlag := strings.CutPrefix(word, "-")
+		name, value, hasValue := strings.Cut(text, "=")
+		switch name := flagName(name); {
+		case i == 0:
+			a.Target = TargetName(word)
+		case !isFlag && len(a.flags) == 0:
+			a.Operands = append(a.Operands, word)
+		case !isFlag:
+			a.flags = append(a.flags, callFlag{value: word})
+		case name == flagWaive && hasValue:
+			a.WaiversOf = append(a.WaiversOf, strings.Split(value, ",")...)
+		case name == flagReason && hasValue && len(a.WaiversOf) > 0 && i == len(words)-1:
+			a.reason = value
+		default:
+			a.flags = append(a.flags, callFlag{name, value, hasValue})
+		}
+	}
+	return a
+}
+
+// With adds a flag that has no value to a call.
+func (a Command) With(name flagName) Command {
+	a.flags = append(slices.Clip(a.flags), callFlag{name: name})
+	return a
+}
+
+// WithValue adds a flag and its value to a call.
+func (a Command) WithValue(name flagName, value string) Command {
+	a.flags = append(slices.Clip(a.flags), callFlag{name, value, true})
+	return a
+}
+
+func (a Command) IsCall() bool { return a.Target != "" }
+
+// Operand returns the first operand of a call, or "" if it has none.
+func (a Command) Operand() string {
+	if len(a.Operands) == 0 {
+		return ""
+	}
+	return a.Operands[0]
+}
+
+// HasArguments reports whether a call is more than its target.
+func (a Command) HasArguments() bool { return len(a.Operands)+len(a.flags)+len(a.WaiversOf) > 0 }
+
+func (a Command) Has(name flagName) bool {
+	_, given := a.Flag(name)
+	return given
+}
+
+// Title names a call in a sentence: its target and operands.
+func (a Command) Title() string {
+	return strings.Join(append([]string{string(a.Target)}, a.Operands...), " ")
+}
+
+// Words returns the command line of a call, without quotes.
+func (a Command) Words() []string {
+	if len(a.WaiversOf) > 0 {
+		a = a.WithValue(flagWaive, strings.Join(a.WaiversOf, ","))
+	}
+	if a.reason != "" {
+		a = a.WithValue(flagReason, a.reason)
+	}
+	words := append([]string{string(a.Target)}, a.Operands...)
+	for _, f := range a.flags {
+		switch {
+		case f.name == "":
+			words = append(words, f.value)
+		case f.hasValue:
+			words = append(words, f.name.String()+"="+f.value)
+		default:
+			words = append(words, f.name.String())
+		}
+	}
+	return words
+}

@@ -1,0 +1,30 @@
+package advice
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+func TestCallIsPrintedWithItsWaiversLast(t *testing.T) {
+	base := Run(TargetSnapshot, "a b.db").WithWaivers("first", "survivors:h1").With(FlagSurvivors)
+	more := base.WithWaivers("second", "data-quorum").WithValue(FlagFrom, "h2")
+	require.Equal(t, "etcdrill snapshot 'a b.db' -survivors -waive=survivors:h1 -reason=first", FormatCommand(Caller{}, view.View{}, base))
+	require.Equal(t, "etcdrill snapshot 'a b.db' -survivors -from=h2 -waive=survivors:h1,data-quorum -reason=second -tunnel", FormatCommand(Caller{Tunnel: true}, view.View{}, more))
+}
+
+func TestParsedCallKeepsItsWords(t *testing.T) {
+	for _, line := range []string{
+		"destroyCluster",
+		"upgrade 3.6.16 -downgrade",
+		"rotateCerts -ca=abandon",
+		"removeMember h1 -inventory= -waive=spare,clocks -reason=why",
+		"ownTarget -n 3 --long=x h1",
+	} {
+		words := strings.Fields(line)
+		require.Equal(t, words, ParseCall(words).Words())
+	}
+}

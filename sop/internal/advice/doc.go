@@ -1,0 +1,6 @@
+// Package advice holds what etcdrill recommends, as values: a Command is a call of a target or a
+// shell command, and a Finding is a failure with the commands that repair it.
+//
+// Code inspects a Command by its target and flags. It becomes text only in FormatCommand, for a
+// Caller. This package does not decide what to recommend, and runs nothing.
+package advice

@@ -1,0 +1,207 @@
+package diagnose
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// A Diagnosis is one known failure that was found in a cluster, with its remedy.
+type Diagnosis struct {
+	// ID names the rule that found it. docs/troubleshooting.md has an entry for each.
+	ID       string          `json:"id"`
+	Severity advice.Severity `json:"severity"`
+	// Host is empty if the failure is not about one host.
+	Host string `json:"host"`
+	// Message says what was found in this cluster.
+	Message string `json:"message"`
+	// Cause explains the kind of failure in one sentence.
+	Cause string `json:"cause"`
+	// Manual is what a person has to do or decide before the remedy, if anything.
+	Manual string `json:"manual,omitempty"`
+	// Loses says which data the remedy discards. It is empty if nothing is lost.
+	Loses string `json:"loses,omitempty"`
+	// Remedy is a list of shell commands for the admin host, to be run in order. It is
+	// just "status" if only a person can act, or if an earlier Diagnosis comes first.
+	Remedy []string `json:"remedy"`
+	// Choices are set if the administrator has to decide which data to keep. Run the
+	// commands of only one of them.
+	Choices []Choice `json:"choices,omitempty"`
+}
+
+// A Choice is one of the ways to resolve a Diagnosis.
+type Choice struct {
+	Keeps    string   `json:"keeps"`
+	Loses    string   `json:"loses"`
+	Commands []string `json:"commands"`
+}
+
+// A Rule describes one known failure. It has either detect or member. Both read nothing but
+// the View, and report nothing if they cannot tell.
+type Rule struct {
+	ID       string // stable: users match it
+	Severity advice.Severity
+	Cause    string // one sentence
+	// explains names the safeguards that refuse because of this failure. Their refusals show
+	// its remedy.
+	explains []string
+	detect   func(v view.View) []advice.Finding
+	// member checks one host of the inventory. A host gets only the first finding of such
+	// rules, which is the root cause.
+	member func(v view.View, s view.MemberState) *advice.Finding
+}
+
+// Rules is the table of known failures, in the order in which they have to be repaired.
+func Rules() []Rule {
+	return slices.Concat(inventoryRules(), accessRules(), SettingsRules(), quorumRules(), copyRules(), memberRules(), membershipRules(),
+		healthRules(), storageRules(), clientRules(), authRules(), maintenanceRules(), []Rule{blockedRule()})
+}
+
+// DiagnosisIDs returns the IDs that a Diagnosis can have.
+func DiagnosisIDs() []string {
+	var ids []string
+	for _, r := range Rules() {
+		ids = append(ids, r.ID)
+	}
+	return ids
+}
+
+// A Diagnosed is a finding with the rule that found it.
+type Diagnosed struct {
+	Rule Rule
+	advice.Finding
+}
+
+// ApplyRules applies every rule. Warnings come after failures, and notes come last.
+func ApplyRules(v view.View) []Diagnosed {
+	var all []Diagnosed
+	add := func(r Rule, found ...advice.Finding) {
+		for _, f := range found {
+			f.Severity, f.Loses = cmp.Or(f.Severity, r.Severity), lossesWithMissingWrites(f, v)
+			all = append(all, Diagnosed{r, f})
+		}
+	}
+	undiagnosed := view.MemberStates(v)
+	for _, r := range Rules() {
+		if r.detect != nil {
+			add(r, r.detect(v)...)
+		}
+		if r.member == nil {
+			continue
+		}
+		undiagnosed = slices.DeleteFunc(undiagnosed, func(s view.MemberState) bool {
+			f := r.member(v, s)
+			if f != nil {
+				f.Host = s.Host
+				add(r, *f)
+			}
+			return f != nil
+		})
+	}
+	add(blockedRule(), unexplainedFailures(v, all)...)
+	late := func(d Diagnosed) int {
+		return slices.Index([]advice.Severity{advice.SeverityWarning, advice.SeverityInfo}, d.Severity)
+	}
+	slices.SortStableFunc(all, func(a, b Diagnosed) int { return late(a) - late(b) })
+	return withholdRefused(v, all)
+}
+
+// isExplained reports whether one of the diagnoses accounts for a safeguard's refusal.
+func isExplained(all []Diagnosed, safeguard string) bool {
+	return slices.ContainsFunc(all, func(d Diagnosed) bool { return d.Explains(safeguard) })
+}
+
+func (d Diagnosed) Explains(safeguard string) bool {
+	return d.Severity != advice.SeverityInfo && slices.Contains(d.Rule.explains, safeguard)
+}
+
+// blockedRule covers the failures that have no rule of their own.
+func blockedRule() Rule {
+	return Rule{ID: "procedures-blocked", Severity: advice.SeverityWarning, Cause: "A safeguard fails, so procedures refuse to run."}
+}
+
+// unexplainedFailures reports the safeguards of a running cluster that do not hold, unless a
+// diagnosis already says why.
+func unexplainedFailures(v view.View, known []Diagnosed) (all []advice.Finding) {
+	if !v.Linear {
+		return nil
+	}
+	for _, s := range statusSafeguards(v) {
+		if err := s.Holds(v); err != nil && !plan.IsHiddenError(err) && !isExplained(known, s.Name) {
+			r, _ := errors.AsType[*plan.Refusal](plan.AsRefusal(s, err))
+			all = append(all, advice.Finding{Host: r.Host, Message: s.Name + ": " + plan.DescribeFound(err), Manual: r.Hint})
+		}
+	}
+	return all
+}
+
+func (d Diagnosed) ToDiagnosis(v view.View, caller advice.Caller) Diagnosis {
+	remedy := d.Remedy
+	if len(remedy) == 0 && d.Severity != advice.SeverityInfo {
+		remedy = []advice.Command{advice.CheckAgain()}
+	}
+	var choices []Choice
+	for _, c := range d.Choices {
+		choices = append(choices, Choice{c.Keeps, c.Loses, advice.FormatCommands(caller, v, c.Commands)})
+	}
+	return Diagnosis{ID: d.Rule.ID, Severity: d.Severity, Host: d.Host, Message: d.Message, Cause: d.Rule.Cause,
+		Manual: d.Manual, Loses: d.Loses, Remedy: advice.FormatCommands(caller, v, remedy), Choices: choices}
+}
+
+// Diagnose returns the known failures that a View shows, in the order in which to repair
+// them. The commands of their remedies are written for the caller's shell.
+func Diagnose(v view.View, caller advice.Caller) []Diagnosis {
+	all := []Diagnosis{}
+	for _, d := range ApplyRules(v) {
+		all = append(all, d.ToDiagnosis(v, caller))
+	}
+	return all
+}
+
+// NeedsAction reports whether somebody has to do something about it.
+func (d Diagnosis) NeedsAction() bool { return d.Severity != advice.SeverityInfo }
+
+// Text formats a Diagnosis in 80 columns. The commands can be pasted as they are.
+func (d Diagnosis) Text() string {
+	var b strings.Builder
+	b.WriteString(Explanation(d))
+	for i, c := range d.Choices {
+		b.WriteString(plan.WrapText(fmt.Sprintf("  choice %d: ", i+1), "    ", view.Plain("keep "+c.Keeps, false)))
+		b.WriteString(plan.WrapText("    loses  ", strings.Repeat(" ", 11), view.Plain(c.Loses, false)))
+		for _, line := range c.Commands {
+			b.WriteString(plan.WrapCommand("    run    ", view.Plain(line, false)))
+		}
+	}
+	if len(d.Choices) > 0 {
+		return b.String()
+	}
+	for _, c := range d.Remedy {
+		b.WriteString(plan.WrapCommand("  run    ", view.Plain(c, false)))
+	}
+	return b.String()
+}
+
+// Explanation is Text without the commands.
+func Explanation(d Diagnosis) string {
+	var b strings.Builder
+	mark := "! "
+	if !d.NeedsAction() {
+		mark = "- "
+	}
+	b.WriteString(plan.WrapText(mark, "  ", view.Plain(plan.ShortenRPCErrors(d.Message), false)+" ["+d.ID+"]"))
+	if !d.NeedsAction() && len(d.Remedy) == 0 {
+		return b.String()
+	}
+	for _, row := range [][2]string{{"cause", d.Cause}, {"first", d.Manual}, {"loses", d.Loses}} {
+		if row[1] != "" {
+			b.WriteString(plan.WrapText(fmt.Sprintf("  %-7s", row[0]), strings.Repeat(" ", 9), view.Plain(row[1], false)))
+		}
+	}
+	return b.String()
+}

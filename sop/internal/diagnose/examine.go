@@ -1,0 +1,57 @@
+package diagnose
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// Examine observes a cluster for Diagnose. If a member seems to have a problem, it
+// observes again a second later, so that an election is not taken for a failure, and then
+// collects the evidence of Investigate. It changes nothing.
+func Examine(ctx context.Context, s *observe.Site) (view.View, error) {
+	v, err := s.Observe(ctx, view.WithProbesLinks(view.Scope{AllHosts: true, Hash: true, Disks: true}, true))
+	if err != nil {
+		return v, err
+	}
+	view.SetExamined(&v, true)
+	slow := s.SlowHosts(ctx, v)
+	if len(slow) > 0 || v.Exists() && (!v.Linear || view.CheckLeaderAgreed(v) != nil || len(view.SuspectLinks(v)) > 0 || guard.SameMemberList().Holds(v) != nil) {
+		if err := observe.Sleep(ctx, observe.ProgressGap); err != nil {
+			return v, err
+		}
+		again, err := s.Observe(ctx, view.WithAllowsSlowMembers(view.Scope{Disks: true}, len(slow) > 0))
+		if err != nil {
+			return v, err
+		}
+		v = view.WithCostlyFields(again, v)
+		view.SetExamined(&v, true)
+		if view.SetSlowHosts(&v, slow); !view.AllMembersServe(v) {
+			view.SetSlowHosts(&v, append(slow, s.SlowHosts(ctx, v)...))
+		} else if s.Now().Sub(again.Taken) < s.Deadlines[plan.Looking] { // one late answer is not a failure
+			view.SetSlowHosts(&v, slices.DeleteFunc(slow, func(h string) bool { return v.LookAt(h).Fsync < time.Second }))
+		}
+	}
+	return Investigate(ctx, s, v), ctx.Err()
+}
+
+// Investigate returns v with what is too expensive to collect from a healthy cluster: the
+// logs of members that do not answer, whether they answer on their own hosts, and which
+// peer ports each host can reach. What a host does not report in time is left out. It also
+// compares the copies of the data, and checks that the members would start again.
+func Investigate(ctx context.Context, s *observe.Site, v view.View) view.View {
+	if missing, _ := guard.InventoryDrift(v); len(missing) > 0 {
+		view.SetDepartingHosts(&v.Admin, s.DepartingHosts())
+	}
+	v = s.SurveyCopies(ctx, s.InvestigateHosts(ctx, v))
+	var lost []string // the remedies set their data aside
+	for _, state := range view.MemberStatesWhere(v, view.MemberState.HasLostData) {
+		lost = append(lost, state.Host)
+	}
+	return s.CheckRestarts(ctx, s.CheckWrites(ctx, v, lost), nil)
+}

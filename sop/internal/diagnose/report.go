@@ -1,0 +1,207 @@
+package diagnose
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/engine"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// A Report is the status of a cluster, for people and for programs. It is computed
+// from a View alone.
+type Report struct {
+	Inventory string         `json:"inventory"`
+	Group     string         `json:"group"`
+	ClusterID string         `json:"cluster_id,omitempty"`
+	Versions  []string       `json:"versions,omitempty"`
+	Voters    int            `json:"voters"`
+	Alive     int            `json:"alive"`
+	Spare     int            `json:"spare"` // how many more voters may fail; negative if quorum is lost
+	Quorum    bool           `json:"quorum"`
+	Leader    string         `json:"leader,omitempty"` // host of the leader
+	Members   []MemberStatus `json:"members"`
+	Alarms    []string       `json:"alarms,omitempty"`
+	Snapshot  *view.Saved    `json:"snapshot,omitempty"`
+	// Copies are listed if they disagree, or if the cluster has to be rebuilt from one.
+	Copies []CopyStatus `json:"copies,omitempty"`
+	// Findings are the raw results of the checks: drift between inventory, cluster
+	// and files, pending updates, alarms, lag, clocks. Diagnoses explain them.
+	Findings []string `json:"findings,omitempty"`
+	// Warnings are what is probably a mistake in the inventory, but blocks nothing.
+	Warnings []string `json:"warnings,omitempty"`
+	// Unknown lists what could not be checked, for example for lack of permission.
+	Unknown []string `json:"unknown,omitempty"`
+	// Diagnoses are the known failures that were found, in the order in which to repair them.
+	Diagnoses []Diagnosis `json:"diagnoses"`
+
+	hosts    []string // those that a note can name
+	needRoot []string // the part of Unknown that root could check
+	asRoot   string   // the command that checks it; empty if this was that command
+}
+
+// A MemberStatus is one line of a Report.
+type MemberStatus struct {
+	Host    string `json:"host"`
+	ID      string `json:"id,omitempty"`
+	Name    string `json:"name,omitempty"`
+	Role    string `json:"role"` // leader, follower, learner, unstarted, dead, no member, unknown
+	Version string `json:"version,omitempty"`
+	Lag     uint64 `json:"lag"`
+	DBSize  int64  `json:"db_size"`
+	Unit    string `json:"unit,omitempty"`
+	Problem string `json:"problem,omitempty"`
+}
+
+// ReportOf summarizes a View, with remedies for the default Caller.
+func ReportOf(v view.View) Report { return ReportFor(v, advice.Caller{}) }
+
+// ReportFor summarizes a View, with remedies that the caller can paste.
+func ReportFor(v view.View, caller advice.Caller) Report {
+	n := v.Votes()
+	s := Report{
+		Inventory: v.Inventory.Path, Group: v.Wanted.Name, Voters: n.Voters, Alive: n.Alive(), Spare: view.SpareVoters(v),
+		Quorum: n.HasQuorum() && v.Linear, Versions: v.Versions(), Alarms: v.Alarms(), Snapshot: v.Admin.Snapshot,
+	}
+	if id := v.ClusterID(); id != 0 {
+		s.ClusterID = view.ID(id)
+	}
+	leader, _ := v.Leader()
+	if leader.ID != 0 {
+		s.Leader = v.HostOf(leader)
+	}
+	head := v.LookOf(leader.ID).Index
+	for _, m := range v.Members {
+		s.Members = append(s.Members, memberStatus(v, m, leader.ID, head))
+	}
+	for _, h := range v.Wanted.Hosts {
+		if _, ok := v.At(h.Name); !ok {
+			ms := MemberStatus{Host: h.Name, Role: "no member", Unit: unitState(v, h.Name)}
+			if l := v.LookAt(h.Name); !l.Answers() {
+				ms.Problem = view.FirstLine(l.Problem)
+			}
+			if view.FirstAuthRejection(v) != nil && !v.Exists() {
+				ms.Role = "unknown"
+			}
+			s.Members = append(s.Members, ms)
+		}
+	}
+	slices.SortStableFunc(s.Members, func(a, b MemberStatus) int { return strings.Compare(a.Host, b.Host) })
+	for _, f := range v.Inventory.Warnings {
+		s.Warnings = append(s.Warnings, f.String())
+	}
+	s.Findings, s.Diagnoses, s.Copies = ReportFindings(v), Diagnose(v, caller), copyStatuses(v)
+	s.hosts, s.needRoot = plan.HostNames(v), slices.Concat(observe.MissingWithoutRoot(v), hiddenData(v))
+	s.Unknown = slices.Concat(s.needRoot, uncheckedData(v), uncheckedHealth(v))
+	if !caller.Sudo {
+		s.asRoot = advice.FormatCommand(caller, v, advice.CheckAgain().With(advice.FlagSudo))
+	}
+	return s
+}
+
+func memberStatus(v view.View, m view.Member, leader, head uint64) MemberStatus {
+	l := v.LookOf(m.ID)
+	ms := MemberStatus{Host: v.HostOf(m), ID: view.ID(m.ID), Name: m.Name, Role: "follower", Version: l.Version, DBSize: l.DBSize, Unit: unitState(v, v.HostOf(m))}
+	if head > l.Applied {
+		ms.Lag = head - l.Applied
+	}
+	switch {
+	case !m.Started():
+		ms.Role, ms.Lag = "unstarted", 0
+	case !l.Answers():
+		ms.Role, ms.Problem, ms.Lag = "dead", view.FirstLine(l.Problem), 0
+	case m.Learner:
+		ms.Role = "learner"
+	case m.ID == leader:
+		ms.Role = "leader"
+	case view.IsPartitioned(v, m):
+		ms.Problem = "it has no leader although the others have one: it is partitioned from them"
+	}
+	return ms
+}
+
+func unitState(v view.View, name string) string {
+	h, ok := v.Host(name)
+	switch {
+	case !ok:
+		return ""
+	case !h.Reachable():
+		return "unreachable"
+	}
+	u := h.Facts.Units[view.UnitName(v, name)]
+	state := u.Active
+	if u.Load == "masked" {
+		state = "masked"
+	} else if u.Enabled != "" {
+		state += ", " + u.Enabled
+	}
+	return state
+}
+
+// ReportFindings are the failing safeguards of a running cluster, files that have drifted,
+// and pending updates.
+func ReportFindings(v view.View) []string {
+	var all []string
+	all = append(all, v.Inventory.Faults...)
+	if !v.Exists() {
+		for _, h := range v.Hosts {
+			if !h.Reachable() {
+				all = append(all, h.Name+" cannot be reached: "+h.Problem)
+			}
+		}
+		return slices.Concat(all, []string{cmp.Or(WhyRejected(v), "no etcd member answers")}, setAsideNotes(v))
+	}
+	for _, s := range statusSafeguards(v) {
+		if err := s.Holds(v); err != nil && !plan.IsHiddenError(err) {
+			all = append(all, s.Name+": "+plan.DescribeFound(err))
+		}
+	}
+	for _, f := range findOutdatedFiles(v) {
+		all = append(all, "drift: "+f.why)
+	}
+	all = slices.Concat(all, step.DescribeOverrides(v), step.VIPProblems(v), procedure.RotationFindings(v.Admin))
+	for _, h := range engine.PendingUpdates(v) {
+		all = append(all, "pending update: the endpoint lists on "+h+" were not updated")
+	}
+	return slices.Concat(all, voterCountNotes(v), engine.SlowDiskWarnings(v), setAsideNotes(v))
+}
+
+// statusSafeguards are those that hold in a healthy cluster.
+func statusSafeguards(v view.View) []plan.Safeguard {
+	all := slices.Concat(guard.ClusterSafeguards(), []plan.Safeguard{guard.EveryVoterAnswers()}, step.EndpointHostsReachable(v), step.UpdateEndpoints(v, plan.EndpointChange{}).Needs)
+	return slices.DeleteFunc(all, func(s plan.Safeguard) bool { return s.Name == "inventory-sound" })
+}
+
+// WhyRejected explains why the members reject our requests. It is empty if they accept
+// them, or if no member answers.
+func WhyRejected(v view.View) string {
+	if r, ok := guard.CredentialsValid().Holds(v).(*plan.Refusal); ok && !v.Exists() { //nolint:errorlint // Holds does not wrap it
+		return fmt.Sprintf("authentication is enabled and no valid credentials were given: %s; %s", r.Found, r.Hint)
+	}
+	return ""
+}
+
+// setAsideNotes reports data that was set aside: it takes space until it is deleted.
+func setAsideNotes(v view.View) []string {
+	var all []string
+	for _, h := range v.Hosts {
+		for _, d := range view.DataDirs(v.Spec(h.Name)) {
+			for _, a := range h.Facts.Dirs[d].Aside {
+				all = append(all, fmt.Sprintf("set aside on %s: %s, %s, %v old", h.Name, a.Path, view.Bytes(a.Bytes), v.Taken.Sub(a.Since).Round(time.Minute)))
+			}
+		}
+	}
+	return all
+}
+
+// NeedsAction reports whether any diagnosis does.
+func (s Report) NeedsAction() bool { return slices.ContainsFunc(s.Diagnoses, Diagnosis.NeedsAction) }

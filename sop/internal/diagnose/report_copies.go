@@ -1,0 +1,124 @@
+package diagnose
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/copies"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// A CopyStatus describes one copy of the data in a Report. Numbers that are zero are unknown.
+type CopyStatus struct {
+	Host      string `json:"host,omitempty"` // empty for the admin host
+	Kind      string `json:"kind"`           // running, directory, database, set aside, snapshot, last seen
+	Path      string `json:"path,omitempty"`
+	ClusterID string `json:"cluster_id,omitempty"`
+	MemberID  string `json:"member_id,omitempty"`
+	Term      uint64 `json:"term,omitempty"`
+	Index     uint64 `json:"raft_index,omitempty"`
+	Revision  int64  `json:"revision,omitempty"`
+	// Integrity is the result of reading its files; empty if they were not read.
+	Integrity string `json:"integrity,omitempty"`
+	// Relation compares it with the copy that is the reference: same, behind, ahead,
+	// diverged, unrelated or unknown.
+	Relation string `json:"relation"`
+}
+
+// copyStatuses lists the copies if they disagree, or if the cluster has to be rebuilt from one.
+func copyStatuses(v view.View) (rows []CopyStatus) {
+	if health.ClassifyOutage(v).ID() != health.MajorityLost && len(copyGroups(v)) < 2 && view.LostHistoryEvidence(v) == "" {
+		return nil
+	}
+	all := append(view.HostCopies(v), view.BackupCopies(v)...)
+	reference, serves := view.ServingCopy(v)
+	if !serves {
+		reference, _ = copies.Best(all)
+	}
+	if view.LastSeenCopy(v.Admin).Cluster != 0 {
+		all = append(all, view.LastSeenCopy(v.Admin))
+	}
+	known := func(id uint64) string { return strings.TrimLeft(view.ID(id), "0") }
+	for _, c := range all {
+		row := CopyStatus{Host: c.Host, Kind: string(c.Kind), Path: c.Path, ClusterID: known(c.Cluster), MemberID: known(c.Member),
+			Term: c.Term, Index: c.Commit, Revision: c.Revision, Relation: string(copies.Compare(c, reference).Relation)}
+		if c.Kind == reference.Kind && c.Host == reference.Host {
+			row.Relation = "reference"
+		}
+		var notes []string
+		if c.Verified {
+			notes = append(notes, "intact, "+view.Pluralize(c.Keys, "key"))
+		} else if c.Damage != "" {
+			notes = append(notes, "damaged: "+c.Damage)
+		}
+		row.Integrity = strings.Join(append(notes, procedure.AsWarnings(c.WALDamage)...), "; ")
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+// uncheckedData says what could not be checked about the data.
+func uncheckedData(v view.View) (all []string) {
+	if view.Survey(v) == nil {
+		return nil
+	}
+	voters := slices.DeleteFunc(view.RunningCopies(v), func(c copies.Copy) bool { return !c.Voter })
+	var unhashed []string
+	for _, c := range voters {
+		if len(voters) > 1 && !slices.ContainsFunc(voters, func(o copies.Copy) bool {
+			return o.Host != c.Host && (copies.Compare(c, o).Conflict() || sharesHash(c, o))
+		}) {
+			unhashed = append(unhashed, c.Host)
+		}
+	}
+	if len(unhashed) > 0 {
+		all = append(all, "the data on "+strings.Join(unhashed, ", ")+" was compared only by revision: there is no comparable hash until the next compaction")
+	}
+	for _, h := range v.Wanted.Hosts {
+		if unchecked := observe.WritesCheckOf(v, h.Name).Unchecked; unchecked != "" {
+			all = append(all, unchecked)
+		}
+	}
+	return slices.Concat(all, view.Survey(v).Unchecked, observe.UncheckedRestarts(v))
+}
+
+// hiddenData says for which running voters only root can see the data.
+func hiddenData(v view.View) []string {
+	if view.Survey(v) == nil {
+		return nil
+	}
+	var hidden []string
+	for _, c := range view.RunningCopies(v) {
+		if c.Voter && health.DataNeedsRoot(v, c.Host) {
+			hidden = append(hidden, c.Host)
+		}
+	}
+	if len(hidden) == 0 {
+		return nil
+	}
+	return []string{"not known without root: whether " + strings.Join(hidden, ", ") + " would restart with the data"}
+}
+
+func sharesHash(a, b copies.Copy) bool {
+	return slices.ContainsFunc(a.Hashes, func(h copies.Hash) bool { return slices.Contains(b.Hashes, h) })
+}
+
+// copyTable shows the copies side by side.
+func copyTable(rows []CopyStatus) string {
+	table := []column{{"COPY ON"}, {"KIND"}, {"CLUSTER"}, {"TERM"}, {"INDEX"}, {"REVISION"}, {"RELATION"}}
+	var notes []string
+	number := func(n uint64) string { return strings.TrimLeft(strconv.FormatUint(n, 10), "0") }
+	for _, c := range rows {
+		for i, cell := range []string{cmp.Or(c.Host, "admin host"), c.Kind, c.ClusterID, number(c.Term), number(c.Index), number(uint64(c.Revision)), c.Relation} {
+			table[i] = append(table[i], view.Plain(orDash(cell), false))
+		}
+		notes = append(notes, view.Plain(c.Path+guard.ColonSuffix(c.Integrity), false))
+	}
+	return formatTable(table, []string{"CLUSTER", "TERM", "INDEX", "KIND", "REVISION", "RELATION"}, notes)
+}

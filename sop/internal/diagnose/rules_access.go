@@ -1,0 +1,115 @@
+package diagnose
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// accessRules are about the admin host's own way into the cluster. The members may be fine.
+func accessRules() []Rule {
+	access := []string{"quorum", "auth", "same-list", "voters-answer", "ca"}
+	return []Rule{
+		{ID: "credentials-missing", Severity: advice.SeverityError, explains: access, detect: credentialsMissing,
+			Cause: "Authentication is enabled, and no password was given."},
+		{ID: "credentials-rejected", Severity: advice.SeverityError, explains: access, detect: credentialsRejected,
+			Cause: "Authentication is enabled, and the password is wrong or the user lacks the root role."},
+		{ID: "ca-expired", Severity: advice.SeverityCritical, explains: append(access, "certificates", "ca-key"), detect: expiredCA,
+			Cause: "No certificate is valid without its CA. Existing connections go on, and new ones fail."},
+		{ID: "client-certificate-unusable", Severity: advice.SeverityError, explains: access, detect: observe.ClientCertificateUnusable,
+			Cause: "The admin host has no client certificate that the members accept."},
+		{ID: "ca-mismatch", Severity: advice.SeverityError, explains: append(access, "certificates"), detect: caMismatch,
+			Cause: "files/pki next to the inventory does not contain the CA that signed the members' certificates."},
+		{ID: "inventory-urls-wrong", Severity: advice.SeverityError, explains: append(access, "inventory-agrees", "no-member"), detect: inventoryURLsWrong,
+			Cause: "The members use a different scheme, port or address than the inventory says."},
+		{ID: "cluster-changed", Severity: advice.SeverityError, explains: []string{"remembered-cluster"}, detect: clusterChanged,
+			Cause: "The cluster was rebuilt by other means, or this is the wrong inventory."},
+	}
+}
+
+func credentialsMissing(v view.View) []advice.Finding {
+	l := view.FirstAuthRejection(v)
+	if l == nil || v.Admin.User != "" {
+		return nil
+	}
+	return []advice.Finding{{Message: "the members answer, but authentication is enabled and no credentials were given: " + view.FirstLine(l.Denied),
+		Manual: "Set ETCDCTL_USER=root and ETCDCTL_PASSWORD, or etcd_root_password in the inventory. If the members have /etc/etcd/etcd.pass, -sudo reads the password from there. If it is lost, set the one that you want: status then shows how to reset it.",
+		Remedy: []advice.Command{advice.CheckAgain().With(advice.FlagSudo)}}}
+}
+
+func credentialsRejected(v view.View) []advice.Finding {
+	l := view.FirstAuthRejection(v)
+	if l == nil || v.Admin.User == "" {
+		return nil
+	}
+	return []advice.Finding{{Message: fmt.Sprintf("the member on %s does not accept user %s as an administrator: %s", l.Host, v.Admin.User, view.FirstLine(l.Denied)),
+		Manual: "Correct ETCDCTL_USER and ETCDCTL_PASSWORD, or etcd_root_password in the inventory.", Choices: PasswordResetChoices(v)}}
+}
+
+func caMismatch(v view.View) []advice.Finding {
+	problem := health.EveryAttemptFails(v, view.FailedUnknownAuthority)
+	if r := FirstRefusal(v, []plan.Safeguard{guard.SameCA()}, nil); problem == "" && r != nil && v.Exists() {
+		problem = r.Found
+	}
+	if problem == "" || view.IsOwnCAInUse(v) {
+		return nil
+	}
+	return observe.WithCredentialSources(v, advice.Finding{Message: "the cluster's CA is not in files/pki: " + problem,
+		Manual: "Copy files/pki from the admin host that created the cluster to " + filepath.Dir(v.Inventory.Path) + ". Do not create a new CA: the members would reject its certificates."})
+}
+
+func inventoryURLsWrong(v view.View) []advice.Finding {
+	example := health.InventoryURLMismatch(v)
+	if example == "" {
+		return nil
+	}
+	return []advice.Finding{{Message: "no member matches the inventory: " + example,
+		Manual: "Correct etcd_scheme, etcd_port, etcd_peer_port or the host names in " + v.Inventory.Path + "."}}
+}
+
+func clusterChanged(v view.View) []advice.Finding {
+	r := FirstRefusal(v, []plan.Safeguard{guard.ClusterIDAsRecorded()}, nil)
+	if r == nil || health.HasSplitBrain(v) || view.LostHistoryEvidence(v) != "" {
+		return nil
+	}
+	record := filepath.Join(filepath.Dir(v.Inventory.Path), ".etcdrill", "cluster-id."+v.Wanted.Name)
+	return []advice.Finding{{Message: fmt.Sprintf("cluster %s answers, but this inventory was last used with cluster %s", view.ID(v.ClusterID()), view.ID(v.Admin.ClusterID)),
+		Manual: "Check that this is the right inventory and that the cluster was rebuilt on purpose. The command deletes the recorded ID.",
+		Remedy: []advice.Command{advice.RunLocal("rm", record)}}}
+}
+
+// unreachableBecause is the reason why a host cannot be reached over SSH.
+func unreachableBecause(v view.View, name string) string {
+	return view.FirstLine(cmp.Or(view.HostOrZero(v, name).Problem, "it is not in the inventory"))
+}
+
+// authRules are about whether authentication is enabled as intended.
+func authRules() []Rule {
+	return []Rule{{
+		ID: "auth-disabled", Severity: advice.SeverityWarning,
+		Cause: "A new cluster has no users and no authentication unless it is created with -auth.",
+		detect: func(v view.View) []advice.Finding {
+			message := step.AuthOffNotice(v)
+			if message == "" {
+				return nil
+			}
+			manual := "If it is meant to be off, remove etcd_root_password from the inventory"
+			if lost := view.RecordedLostAuth(v.Admin); lost != nil {
+				manual += " and delete " + lost.Path
+			}
+			manual += "."
+			if len(v.Wanted.Postgres) > 0 {
+				manual = "Create the users that Patroni and vip-manager log in as (with Pigsty: ./pgsql.yml -t pg_etcd). " + manual
+			}
+			return []advice.Finding{{Message: message, Manual: manual, Remedy: []advice.Command{advice.Run(advice.TargetEnableAuth)}}}
+		},
+	}}
+}

@@ -1,0 +1,141 @@
+package diagnose
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/engine"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// clientRules are about the files and programs that list the members.
+func clientRules() []Rule {
+	return []Rule{
+		{ID: "update-pending", Severity: advice.SeverityWarning, explains: []string{"references-reachable", "references-editable"}, detect: updatesPending,
+			Cause: "The members were changed while this host could not be updated, so its files list the old ones."},
+		{ID: "endpoints-outdated", Severity: advice.SeverityWarning, detect: endpointsOutdated,
+			Cause: "A file lists endpoints that differ from the cluster's voters."},
+		{ID: "endpoints-without-member", Severity: advice.SeverityWarning, detect: step.ListsWithoutMember,
+			Cause: "A client's file lists no current member. Unless it uses another cluster or a proxy, the client cannot reach etcd after its next start."},
+		{ID: "former-host-unreachable", Severity: advice.SeverityInfo, detect: findingsOfTexts(observe.UnreachableFormerHosts, ""),
+			Cause: "The host of a removed member had Patroni or another client, and its files cannot be checked."},
+		{ID: "host-unreachable", Severity: advice.SeverityWarning, explains: []string{"references-reachable", "reachable"}, detect: hostsUnreachable,
+			Cause: "SSH, sudo or a program on the host fails, so its files cannot be checked or updated."},
+		{ID: "vip-misplaced", Severity: advice.SeverityWarning, detect: findingsOfTexts(step.VIPProblems, "Check vip-manager on the PostgreSQL hosts: systemctl status vip-manager."),
+			Cause: "The virtual IP does not follow the PostgreSQL leader."},
+		{ID: "endpoints-overridden", Severity: advice.SeverityInfo, detect: findingsOfTexts(step.DescribeOverrides, ""),
+			Cause: "A variable or an option overrides the endpoints in a client's file, so that file is not updated."},
+	}
+}
+
+// findingsOfTexts makes a finding of each text, for failures of a running cluster that no command repairs.
+func findingsOfTexts(texts func(view.View) []string, manual string) func(view.View) []advice.Finding {
+	return func(v view.View) (all []advice.Finding) {
+		if !v.Exists() {
+			return nil
+		}
+		for _, text := range texts(v) {
+			all = append(all, advice.Finding{Message: text, Manual: manual})
+		}
+		return all
+	}
+}
+
+func updatesPending(v view.View) (all []advice.Finding) {
+	for _, h := range engine.PendingUpdates(v) {
+		f := advice.Finding{Host: h, Message: "an update of the endpoint lists on " + h + " is pending"}
+		switch {
+		case !view.HostOrZero(v, h).Reachable():
+			f.Message += ", and it cannot be reached: " + unreachableBecause(v, h)
+			f.Manual = "Bring the host back, and run reloadConfig. If it is permanently gone, remove it from " + v.Inventory.Path + "."
+		case engine.NeedsManualEdit(v, h):
+			f.Manual = "Edit the list by hand. The voters are " + strings.Join(v.VoterURLs(), ",") + "."
+			for _, s := range step.UpdateEndpoints(v, plan.EndpointChange{}).Needs {
+				if r := FirstRefusal(v, []plan.Safeguard{s}, nil); r != nil && r.Host == h && s.Name == "references-editable" {
+					f.Message += ": " + r.Found
+				}
+			}
+		default:
+			f.Remedy = step.ReloadAdvice(v)
+		}
+		all = append(all, f)
+	}
+	return all
+}
+
+// An outdatedFile is a file on a host that reloadConfig would change, or a client that has
+// not read its file since.
+type outdatedFile struct {
+	host, why string
+	unused    bool // it is a member's initial-cluster, which etcd ignores while it has data
+}
+
+// findOutdatedFiles leaves out the configuration of a member that is down: its failure has
+// another cause.
+func findOutdatedFiles(v view.View) (all []outdatedFile) {
+	for _, step := range step.UpdateEndpoints(v, plan.EndpointChange{}).Steps() {
+		if h, ok := v.Host(step.Host); !ok || !h.Reachable() || step.Act == nil {
+			continue
+		}
+		err := step.Until(v)
+		if err == nil || plan.IsHiddenError(err) {
+			continue
+		}
+		f := outdatedFile{host: step.Host, why: err.Error(), unused: step.ID == plan.StepRefreshConfig}
+		if a, ok := step.Act.(plan.Refresh); ok && f.unused {
+			if !view.MemberStateOn(v, f.host).Alive {
+				continue
+			}
+			conf, _ := view.InstallationOn(v, f.host).Configured()
+			want := plan.WantedPeers(a, v)
+			if len(conf.Initial) == len(want) && !slices.ContainsFunc(want, func(p config.Peer) bool { return !slices.Contains(conf.Initial, p) }) {
+				f.why = plan.RefreshPath(a) + " on " + f.host + " does not have initial-cluster-state existing"
+			}
+		}
+		all = append(all, f)
+	}
+	return all
+}
+
+func endpointsOutdated(v view.View) (all []advice.Finding) {
+	// The lists are right only once the members are.
+	if !v.Linear || len(strayMembers(v)) > 0 || slices.ContainsFunc(view.MemberStates(v), func(s view.MemberState) bool { return s.HasWrongPeerURL(v) }) {
+		return nil
+	}
+	var used, unused []string
+	var hosts []string
+	for _, f := range findOutdatedFiles(v) {
+		switch {
+		case slices.Contains(engine.PendingUpdates(v), f.host):
+		case f.unused:
+			unused = append(unused, f.why)
+		default:
+			used, hosts = append(used, f.why), append(hosts, f.host)
+		}
+	}
+	switch hosts = slices.Compact(hosts); {
+	case len(hosts) == 1:
+		return []advice.Finding{{Host: hosts[0], Message: strings.Join(used, "; "), Remedy: step.ReloadAdvice(v)}}
+	case len(hosts) > 1:
+		return []advice.Finding{{Message: strings.Join(used, "; "), Remedy: step.ReloadAdvice(v)}}
+	case len(unused) > 0:
+		return []advice.Finding{{Severity: advice.SeverityInfo, Message: strings.Join(unused, "; ") + "; etcd reads this only if its data directory is empty", Remedy: step.ReloadAdvice(v)}}
+	}
+	return nil
+}
+
+func hostsUnreachable(v view.View) (all []advice.Finding) {
+	for _, h := range v.Hosts {
+		_, wanted := v.Wanted.Host(h.Name)
+		if !h.Reachable() && !plan.IsFormerHost(v, h.Name) && (!wanted || !v.Exists() || view.MemberStateOn(v, h.Name).Alive) && !slices.Contains(engine.PendingUpdates(v), h.Name) {
+			all = append(all, advice.Finding{Host: h.Name, Message: h.Name + " cannot be reached: " + view.FirstLine(h.Problem),
+				Manual: "To go on, " + view.AccessAdvice(h, "repair SSH access to the host. If it is permanently gone, remove it from "+v.Inventory.Path) + "."})
+		}
+	}
+	return all
+}

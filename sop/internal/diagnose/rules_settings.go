@@ -1,0 +1,162 @@
+package diagnose
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/settings"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// SettingsRules are about the members' etcd settings.
+func SettingsRules() []Rule {
+	return []Rule{
+		{ID: "dangerous-setting", Severity: advice.SeverityCritical, detect: dangerousSettings,
+			Cause: "A setting for a one-time recovery or for tests was left in a member's configuration."},
+		{ID: "settings-unreadable", Severity: advice.SeverityWarning, detect: unreadableConfigurations,
+			Cause: "A member's unit, environment file or configuration file is missing or cannot be understood."},
+		{ID: "settings-rejected", Severity: advice.SeverityError, detect: rejectedConfigurations,
+			Cause: "A running member's settings or binary were changed, and etcd exits when it is started with them."},
+		{ID: "settings-drift", Severity: advice.SeverityWarning, detect: settingsDrift,
+			Cause: "The inventory or a member's configuration was changed, and the other was not."},
+		{ID: "settings-differ", Severity: advice.SeverityWarning, detect: differingSettings,
+			Cause: "A setting, or a file that it names, was changed on some members only."},
+		{ID: "restart-pending", Severity: advice.SeverityWarning, detect: pendingRestarts,
+			Cause: "etcd reads its settings only when it starts."},
+	}
+}
+
+// configuredMembers are the members' configurations. Without a member list, as when all
+// members are down, they are those left on the inventory's hosts.
+func configuredMembers(v view.View) []plan.MemberConfig {
+	members := view.MembersWhere(v, view.Member.Started)
+	for _, h := range v.Wanted.Hosts {
+		if !v.Exists() && len(view.WALHead(view.HostOrZero(v, h.Name).Facts, h)) > 0 {
+			members = append(members, view.Member{PeerURLs: []string{v.PeerURL(h.Name)}})
+		}
+	}
+	known, _ := plan.ReadMemberConfigs(v, members)
+	return known
+}
+
+func dangerousSettings(v view.View) []advice.Finding {
+	var all []advice.Finding
+	members := configuredMembers(v)
+	for _, m := range members {
+		for _, key := range guard.DangerousSettingsIn(m.Config) {
+			f := advice.Finding{Host: m.Host, Message: guard.DescribeDanger(m.Host, key, m.Config), Manual: fmt.Sprintf("Remove %s from %s on %s.", key, m.Sources[key], m.Host)}
+			switch {
+			case key != "force-new-cluster":
+				f.Severity, f.Remedy = advice.SeverityWarning, []advice.Command{advice.Run(advice.TargetRestart)}
+			case v.Linear && step.SettingsEditable(m.Host).Holds(v) == nil:
+				f.Manual, f.Remedy = "", []advice.Command{advice.Run(advice.TargetReloadConfig).With(advice.FlagSettings).WithValue(advice.FlagOnly, m.Host)}
+			}
+			all = append(all, f)
+		}
+		for _, text := range guard.OverriddenDangerWarnings(m.Host, m.Config) {
+			all = append(all, advice.Finding{Host: m.Host, Message: text, Severity: advice.SeverityInfo})
+		}
+	}
+	return all
+}
+
+func unreadableConfigurations(v view.View) []advice.Finding {
+	var all []advice.Finding
+	_, unknown := plan.ReadMemberConfigs(v, view.MembersWhere(v, v.Alive)) // other rules explain why a member is down
+	for _, err := range unknown {
+		for _, r := range plan.RefusalsIn(err) { // what only root can read is listed as unknown
+			all = append(all, advice.Finding{Host: r.Host, Message: r.Found, Manual: "Correct that on " + r.Host + ". Until then, no procedure starts etcd there."})
+		}
+	}
+	return all
+}
+
+func rejectedConfigurations(v view.View) (all []advice.Finding) {
+	for _, h := range v.Wanted.Hosts {
+		if why := view.RestartCheckOf(v, h.Name).SettingsError; why != "" {
+			all = append(all, advice.Finding{Host: h.Name, Message: "the member on " + h.Name + " would not start again: " + why,
+				Manual: "Do not restart it. Correct the setting in " + view.LayoutOn(v, h.Name).Conf + " or in its unit."})
+		}
+	}
+	return all
+}
+
+func settingsDrift(v view.View) []advice.Finding {
+	if err := step.InventorySettingsValid().Holds(v); err != nil {
+		return []advice.Finding{{Message: plan.RefusalReason(err), Manual: "Correct " + v.Inventory.Path + ".", Severity: advice.SeverityError}}
+	}
+	members := configuredMembers(v)
+	var names []string
+	for _, m := range members {
+		wanted, _ := plan.WantedSettings(v, m.Host)
+		for _, c := range plan.SettingChanges(m.Values, wanted) {
+			names = append(names, c.Key.Name)
+		}
+	}
+	f := advice.Finding{Remedy: []advice.Command{advice.Run(advice.TargetReloadConfig).With(advice.FlagSettings).With(advice.FlagRestart)}}
+	var texts []string
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		k := settings.Lookup(name)
+		var odd []plan.MemberConfig
+		var values []string
+		for _, m := range members {
+			if wanted, _ := plan.WantedSettings(v, m.Host); !k.Equal(m.Values[name], wanted[name]) {
+				odd, values = append(odd, m), append(values, fmt.Sprintf("%s instead of %s", cmp.Or(m.Values[name], "unset"), cmp.Or(wanted[name], "unset")))
+			}
+		}
+		texts = append(texts, k.String()+" is "+plan.ValuesByHost(odd, values))
+	}
+	if len(texts) == 0 {
+		return nil
+	}
+	for _, m := range members {
+		for _, r := range plan.RefusalsIn(step.SettingsEditable(m.Host).Holds(v)) {
+			f.Manual = fmt.Sprintf("Resolve this: %s; %s.", r.Found, r.Hint)
+		}
+	}
+	f.Message = "members differ from the inventory: " + strings.Join(texts, "; ")
+	return []advice.Finding{f}
+}
+
+func differingSettings(v view.View) []advice.Finding {
+	members := configuredMembers(v)
+	_, differences := plan.CommonSettings(v, members)
+	var texts []string
+	for _, d := range differences {
+		wanted, _ := plan.WantedSettings(v, members[0].Host)
+		if _, set := wanted[d.Key]; !set || d.InFile { // else it is reported as drift
+			texts = append(texts, d.Text)
+		}
+	}
+	if len(texts) == 0 {
+		return nil
+	}
+	return []advice.Finding{{Message: "members differ from each other: " + strings.Join(texts, "; "),
+		Manual: "Put the right values into " + plan.ExtraConfigVariable + " in the inventory. Copy a file that differs from the member that has the right one.",
+		Remedy: []advice.Command{advice.Run(advice.TargetReloadConfig).With(advice.FlagSettings).With(advice.FlagRestart)}}}
+}
+
+// pendingRestarts compares the settings of each running member with those of its next start.
+func pendingRestarts(v view.View) []advice.Finding {
+	var hosts []string
+	for _, m := range configuredMembers(v) {
+		running := view.InstallationOn(v, m.Host).Running
+		differs := func(name string) bool {
+			k := settings.Lookup(name)
+			return k.Class == settings.ClusterWide && !k.Equal(running.Values[name], m.Values[name])
+		}
+		if running != nil && slices.ContainsFunc(slices.Concat(running.Values.Names(), m.Values.Names()), differs) {
+			hosts = append(hosts, m.Host)
+		}
+	}
+	if len(hosts) == 0 {
+		return nil
+	}
+	return []advice.Finding{{Message: "settings were changed after etcd started on " + strings.Join(hosts, ", "), Remedy: []advice.Command{advice.Run(advice.TargetRestart)}}}
+}

@@ -1,0 +1,145 @@
+package diagnose
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// storageRules are about alarms, and about the members' databases.
+func storageRules() []Rule {
+	return []Rule{
+		{ID: "data-corrupt", Severity: advice.SeverityCritical, explains: []string{"no-alarm", "same-hash", "alarm-cause"}, detect: corruptData,
+			Cause: "A member has different data than the others; while the CORRUPT alarm is active, etcd serves no requests."},
+		{ID: "alarm-nospace", Severity: advice.SeverityCritical, explains: []string{"no-alarm", "quota-headroom", "alarm-cause"}, detect: noSpace,
+			Cause: "A database has reached its quota, and etcd rejects all writes until the alarm is disarmed."},
+		{ID: "quota-nearly-full", Severity: advice.SeverityWarning, explains: []string{"quota-headroom"}, detect: nearlyFull,
+			Cause: "A database is above 80 % of its quota; at 100 % etcd rejects all writes."},
+	}
+}
+
+func corruptData(v view.View) (all []advice.Finding) {
+	if health.HasSplitBrain(v) {
+		return nil
+	}
+	for _, h := range v.Wanted.Hosts {
+		if wrong := view.DivergenceEvidence(v, h.Name); wrong != nil {
+			all = append(all, advice.Finding{Host: h.Name, Message: wrong.Error(), Loses: "what only this member has; the majority's data is kept", Remedy: AdviseRebuildMembers(v)})
+		}
+	}
+	if len(all) > 0 {
+		return all
+	}
+	if r := FirstRefusal(v, []plan.Safeguard{guard.SameHash()}, nil); r != nil {
+		f := advice.Finding{Host: r.Host, Message: r.Found, Manual: "No majority shows which data is right. Bring every voter back, or restore a snapshot from before the corruption."}
+		switch {
+		case guard.IgnoringReports(guard.SameHash(), func(_ view.View, l view.Look) bool { return l.Learner }).Holds(v) == nil:
+			f.Manual = "The voters agree, so remove the learner."
+		case len(view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Listed && s.Reachable && !s.Alive && !s.HasLostData() })) == 0:
+			f.Manual, f.Choices = "No majority shows which data is right. "+chooseDataHint, choicesOfData(v, "data-corrupt")
+		}
+		return []advice.Finding{f}
+	}
+	for _, a := range procedure.AlarmsOfKind(v, "CORRUPT") {
+		f := advice.Finding{Host: procedure.HostOfID(v, a.Member), Message: "alarm CORRUPT is raised for member " + view.ID(a.Member) + " (corrupt cluster)"}
+		r, stays := errors.AsType[*plan.Refusal](procedure.AlarmCause(v, a))
+		switch m, listed := v.ByID(a.Member); {
+		case !stays:
+			f.Message, f.Remedy = f.Message+", and its cause is gone", []advice.Command{advice.Run(advice.TargetAlarmDisarm)}
+		case listed && v.Alive(m):
+			found, hint := procedure.DescribeHashes(v, f.Host)
+			f.Message, f.Manual = f.Message+"; "+found, hint
+		default:
+			f.Message, f.Manual = f.Message+": "+r.Found, r.Hint
+		}
+		all = append(all, f)
+	}
+	return all
+}
+
+// adviseShrink compacts the history but for keep revisions and defragments. It returns nothing
+// if that was done and the live keys alone are too large for a share of the quota.
+func adviseShrink(v view.View, keep int64, share float64) (remedy []advice.Command, loses string) {
+	var compacted int64
+	fits := true
+	for _, m := range v.LivingVoters() {
+		l := v.LookOf(m.ID)
+		quota := procedure.QuotaOfMember(v, l)
+		compacted, fits = max(compacted, l.Compacted), fits && (quota == 0 || float64(l.DBUsed) <= share*float64(quota))
+	}
+	defrag := advice.Run(advice.TargetDefrag).WithValue(advice.FlagLeast, "0")
+	switch {
+	case fits:
+		return []advice.Command{defrag}, ""
+	case v.Revision()-keep <= compacted+1:
+		return nil, ""
+	}
+	compact := advice.Run(advice.TargetCompact).WithValue(advice.FlagKeep, fmt.Sprint(keep))
+	loses = fmt.Sprintf("the key history before revision %d; current values are kept", v.Revision()-keep)
+	if WouldRefuse(v, defrag) != nil {
+		return []advice.Command{compact}, loses
+	}
+	return []advice.Command{compact, defrag}, loses
+}
+
+func noSpace(v view.View) []advice.Finding {
+	alarms := procedure.AlarmsOfKind(v, "NOSPACE")
+	if len(alarms) == 0 {
+		return nil
+	}
+	f := advice.Finding{Host: procedure.HostOfID(v, alarms[0].Member), Message: "alarm NOSPACE is raised (database space exceeded)"}
+	disarm := advice.Run(advice.TargetAlarmDisarm)
+	r, full := errors.AsType[*plan.Refusal](procedure.CheckQuotaRoom(v))
+	if !full {
+		f.Message, f.Remedy = f.Message+", and its cause is gone", []advice.Command{disarm}
+		return []advice.Finding{f}
+	}
+	f.Host, f.Message = r.Host, fmt.Sprintf("%s: on %s %s", f.Message, r.Host, r.Found)
+	if procedure.QuotaOfMember(v, v.LookAt(r.Host)) == 0 {
+		f.Manual, f.Remedy = "Only root can read its quota.", []advice.Command{advice.CheckAgain().With(advice.FlagSudo)}
+		return []advice.Finding{f}
+	}
+	if procedure.InventoryQuotaFits(v) && WouldRefuse(v, rollOutQuota()) == nil {
+		f.Remedy = []advice.Command{rollOutQuota(), disarm}
+		return []advice.Finding{f}
+	}
+	f.Remedy, f.Loses = adviseShrink(v, 0, procedure.MaxQuotaShare)
+	switch n := len(f.Remedy); {
+	case n == 0 && procedure.InventoryQuotaFits(v):
+		f.Remedy = []advice.Command{rollOutQuota(), disarm} // status says why it would be refused
+	case n == 0:
+		f.Manual = procedure.LiveKeysAdvice(v, v.LookAt(r.Host))
+	case f.Remedy[n-1].Calls(advice.TargetDefrag):
+		f.Remedy = append(f.Remedy, disarm)
+	}
+	return []advice.Finding{f}
+}
+
+func nearlyFull(v view.View) []advice.Finding {
+	r := FirstRefusal(v, []plan.Safeguard{guard.QuotaHasHeadroom()}, nil)
+	if r == nil || len(procedure.AlarmsOfKind(v, "NOSPACE")) > 0 {
+		return nil
+	}
+	l := v.LookAt(r.Host)
+	f := advice.Finding{Host: r.Host, Message: fmt.Sprintf("the database on %s takes %s of its quota of %s", r.Host, view.Bytes(l.DBSize), view.Bytes(procedure.QuotaOfMember(v, l)))}
+	if procedure.InventoryQuotaFits(v) {
+		f.Remedy = []advice.Command{rollOutQuota()}
+		return []advice.Finding{f}
+	}
+	// Watchers that are a little behind survive this.
+	if f.Remedy, f.Loses = adviseShrink(v, min(1000, (v.Revision()-cmp.Or(l.Compacted, 1))/10), 0.8); len(f.Remedy) == 0 {
+		f.Manual = procedure.LiveKeysAdvice(v, l)
+	}
+	return []advice.Finding{f}
+}
+
+func rollOutQuota() advice.Command {
+	return advice.Run(advice.TargetReloadConfig).With(advice.FlagSettings).With(advice.FlagRestart)
+}

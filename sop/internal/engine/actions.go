@@ -1,0 +1,181 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/pki"
+)
+
+// execute executes one action. The answer describes its result. An error carries the outcome that
+// Judge or the host determined.
+func execute(ctx context.Context, s *observe.Site, a plan.Act, v view.View) (answer string, err error) {
+	defer s.InvalidateAdminState()
+	switch a := a.(type) {
+	case plan.AddLearner:
+		return addLearner(ctx, s, a, v)
+	case plan.Promote:
+		return promoteLearner(ctx, s, a, v)
+	case plan.Expel:
+		return removeMember(ctx, s, a, v)
+	case plan.UpdatePeerURL:
+		return "", setPeerURL(ctx, s, a, v)
+	case plan.MoveLeader:
+		return moveLeader(ctx, s, a, v)
+	case plan.Downgrade:
+		return "", setDowngrade(ctx, s, a.To, v)
+	case plan.CancelDowngrade:
+		return "", setDowngrade(ctx, s, "", v)
+	case plan.ChangeAuth:
+		return changeAuth(ctx, s, a, v)
+	case plan.DefragMember:
+		return defragmentMember(ctx, s, a, v)
+	case plan.CompactTo:
+		return compactHistory(ctx, s, a, v)
+	case plan.ClearAlarm:
+		return clearAlarm(ctx, s, a, v)
+	case plan.SaveSnapshot:
+		return saveSnapshot(ctx, s, a, v)
+	case plan.BringSnapshot:
+		return snapshotFromBackend(ctx, s, a, v)
+	case plan.EditInventory:
+		return editInventory(s, a, v)
+	case plan.MakeCA:
+		ca, err := pki.NewCA(s.Random, s.Now())
+		if err != nil {
+			return "", err
+		}
+		return "", s.PKI.Save(ca)
+	case plan.IssueCert:
+		return issueCerts(s, a, v)
+	case plan.RenewCert:
+		return renewCert(s, a, v)
+	case plan.ChangeCA:
+		return changeCA(s, a)
+	case plan.Remember:
+		if a.Forget {
+			return "", s.ForgetCluster()
+		}
+		return view.ID(v.ClusterID()), s.RecordClusterID(v.ClusterID())
+	case plan.NoteRestore:
+		return observe.DescribeLostWrites(a.Restoring), s.WriteRestoreRecord(a.Restoring)
+	case plan.RecordUsers:
+		return "", s.RecordUsers(a)
+	case plan.CopyProgram:
+		return "", runCopyProgram(ctx, a, s, v)
+	case plan.BuildData:
+		return "", runBuildData(ctx, a, s, v)
+	case plan.CopyFile:
+		return "", runCopyFile(ctx, s, a, v)
+	case plan.TellPatroni:
+		return "", reloadPatroni(ctx, s, a, v)
+	}
+	if plan.TraitsOfAction(a).ChangesHost {
+		w, err := prepareHostAction(ctx, s, a, v)
+		if put, sends := w.(host.PutFile); sends {
+			w, err = s.WithPlainSnapshot(ctx, put)
+		}
+		if err != nil {
+			return "", err
+		}
+		err = ApplyOnHost(ctx, s, plan.HostOfAct(a), w, v)
+		if _, replays := w.(host.ReplayLog); replays && err != nil {
+			err = donorError{plan.HostOfAct(a), err}
+		}
+		return "", err
+	}
+	return "", fmt.Errorf("unknown action type %T", a)
+}
+
+// ExplainedError wraps an error, and adds the meaning of etcd's message to its text.
+type ExplainedError struct{ Err error }
+
+func (e ExplainedError) Error() string { return observe.Explain(e.Err) }
+func (e ExplainedError) Unwrap() error { return e.Err }
+
+// applyAction journals a change, applies it, and journals the result. Canceling ctx does not interrupt
+// a change in flight, which has its own deadline.
+func (r *Runner) applyAction(ctx context.Context, s plan.Step, rec observe.Record, v view.View) (plan.Outcome, error) {
+	traits := plan.TraitsOfAction(s.Act)
+	rec = observe.RecordWithAction(rec, s.Act)
+	if e, ok := s.Act.(plan.Expel); ok {
+		m, _ := v.ByID(e.ID)
+		rec.Member, rec.MemberName = view.ID(e.ID), m.Name
+	}
+	r.killPoint(rec, observe.Began)
+	if err := r.Record(observe.RecordWithState(rec, observe.Recorded, "", 0)); err != nil {
+		return plan.Rejected, err
+	}
+	if !traits.ReadOnly {
+		r.markChanged()
+	}
+	r.killPoint(rec, observe.Recorded)
+	began := r.Site.Now()
+	timeout := r.Site.Deadlines[traits.Timeout]
+	own, done := r.actionContext(ctx, timeout)
+	if traits.ReadOnly {
+		done()
+		own, done = context.WithTimeout(r.withByteProgress(ctx, rec), timeout) // it changes nothing, so it may be interrupted
+	}
+	answer, err := execute(own, r.Site, s.Act, v)
+	done()
+	r.actedAt = r.Site.Now()
+	r.killPoint(rec, observe.Sent)
+	outcome := traits.ClassifyError(err)
+	if err != nil {
+		answer = strings.TrimSpace(answer + " " + observe.Explain(err))
+	}
+	if jerr := r.Record(observe.RecordWithState(rec, observe.Answered, answer, r.Site.Now().Sub(began))); jerr != nil {
+		return plan.Rejected, jerr
+	}
+	r.killPoint(rec, observe.Answered)
+	return outcome, err
+}
+
+// actionContext returns a separate context for a change. The failure of a step on another host does
+// not shorten its deadline.
+func (r *Runner) actionContext(ctx context.Context, patience time.Duration) (context.Context, func()) {
+	if run, ok := ctx.Value(runContextKey{}).(context.Context); ok {
+		ctx = run
+	}
+	own, stop := context.WithTimeout(context.WithoutCancel(ctx), patience)
+	hurry := context.AfterFunc(ctx, func() {
+		if observe.Sleep(own, r.Site.Deadlines[plan.Acting]) == nil {
+			stop() // once the run is canceled, even a slow action gets only the Acting timeout
+		}
+	})
+	return own, func() {
+		hurry()
+		stop()
+	}
+}
+
+// executeAll applies actions on one host in order, and returns how many were applied.
+func executeAll(ctx context.Context, s *observe.Site, all []plan.Act, v view.View) (int, error) {
+	defer s.InvalidateAdminState()
+	var acts []host.Act
+	var bad error
+	for _, a := range all {
+		w, err := prepareHostAction(ctx, s, a, v)
+		if err != nil {
+			bad = err // the earlier actions are still applied
+			break
+		}
+		acts = append(acts, w)
+	}
+	h, err := s.HostConn(v.Spec(plan.HostOfAct(all[0])))
+	if err != nil {
+		return 0, err
+	}
+	made, err := host.DoAll(ctx, h, acts)
+	if err == nil {
+		err = bad
+	}
+	return made, err
+}

@@ -1,0 +1,71 @@
+package engine
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+func runBuildData(ctx context.Context, a plan.BuildData, s *observe.Site, v view.View) error {
+	plain, err := s.WithPlainSnapshot(ctx, a.Snapshot)
+	if err != nil {
+		return err
+	}
+	if sum, err := fileSHA256(plain.From); err != nil {
+		return err
+	} else if sum != plain.SHA256 {
+		return fmt.Errorf("%s has changed since it was verified", a.Snapshot.From)
+	}
+	// The directory has a fixed name, so that a run removes what a killed one has left.
+	s.BuildMutex().Lock()
+	defer s.BuildMutex().Unlock()
+	dir := filepath.Join(s.State, "restored."+s.Group)
+	if err := os.RemoveAll(dir); err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	if err := s.Etcdutl(a.EtcdutlArgs(plain.From, dir)); err != nil {
+		return fmt.Errorf("restore the data in %s: %w", dir, err)
+	}
+	placed := a.MoveIntoPlace()
+	err = fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		from, to := filepath.Join(dir, name), path.Join(placed.Built, name)
+		if e.IsDir() {
+			return ApplyOnHost(ctx, s, a.Host, host.MakeDir{Path: to, Owner: "root", Group: "root", Mode: 0o700}, v)
+		}
+		sum, err := fileSHA256(from)
+		if err != nil {
+			return err
+		}
+		return ApplyOnHost(ctx, s, a.Host, host.PutFile{From: from, Path: to, SHA256: sum}, v)
+	})
+	if err != nil {
+		return err
+	}
+	return ApplyOnHost(ctx, s, a.Host, placed, v)
+}
+
+func fileSHA256(file string) (string, error) {
+	f, err := os.Open(file)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	sum := sha256.New()
+	_, err = io.Copy(sum, f)
+	return hex.EncodeToString(sum.Sum(nil)), err
+}

@@ -1,0 +1,146 @@
+package engine
+
+import (
+	"crypto"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/certs"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/pki"
+)
+
+func issueCerts(s *observe.Site, a plan.IssueCert, v view.View) (string, error) {
+	ca, err := s.PKI.Load()
+	if err != nil {
+		return "", err
+	}
+	var names []string
+	for _, p := range guard.PairsToIssue(v, a.Host) {
+		if err := issuePair(s, ca, p, v); err != nil {
+			return "", fmt.Errorf("issue the certificate of %s: %w", p.FileName(v), err)
+		}
+		names = append(names, p.FileName(v))
+	}
+	return strings.Join(names, ", "), nil
+}
+
+func issuePair(s *observe.Site, ca *pki.CA, p view.KeyPair, v view.View) error {
+	if p.Cert == p.Key {
+		return fmt.Errorf("%s is both the certificate and the key; put a valid file there, or configure two files", p.Cert)
+	}
+	t := plan.CertTemplate(p, v)
+	pair, err := s.PKI.LoadPair(p.FileName(v))
+	var key crypto.Signer
+	if err == nil && p.MatchesHost(v, p.StoredCert(v)) { // the member's key in files/pki is not replaced
+		key, err = certs.ParseKey(pair.KeyPEM)
+	} else if key, err = certs.NewKey(s.Random, t.PublicKey); err == nil {
+		pair.KeyPEM, err = certs.EncodeKey(key)
+	}
+	if err != nil {
+		return err
+	}
+	t.PublicKey = key.Public()
+	if pair.CertPEM, err = ca.Sign(s.Random, s.Now(), t, v.Wanted.CertValidity); err != nil {
+		return err
+	}
+	if pair.CSRPEM, err = certs.Request(s.Random, t, key); err != nil {
+		return err
+	}
+	return s.PKI.SavePair(p.FileName(v), pair)
+}
+
+func renewCert(s *observe.Site, a plan.RenewCert, v view.View) (string, error) {
+	ca, err := s.PKI.Load()
+	if err != nil {
+		return "", err
+	}
+	var done []string
+	renewed := map[string]view.RenewedCert{}
+	for _, p := range view.ManagedPairs(v, a.Host) {
+		if err := p.CheckFiles(v); err != nil {
+			return "", err
+		}
+		name := p.FileName(v)
+		addresses, usages := p.RequiredNamesAndUsages(v)
+		cert, err := ca.Sign(s.Random, s.Now(), certs.Completed(certs.Leaf(p.CertOnHost(v)), addresses, usages), v.Wanted.CertValidity)
+		if err != nil {
+			return "", fmt.Errorf("renew the certificate of %s: %w", name, err)
+		}
+		if pair, err := s.PKI.LoadPair(name); err == nil && step.KeyIsInPKI(p, v) { // Pigsty installs this copy
+			pair.CertPEM = cert
+			if err := s.PKI.SavePair(name, pair); err != nil {
+				return "", err
+			}
+		}
+		renewed[name] = view.RenewedCert{Cert: cert, At: s.Now()}
+		done = append(done, fmt.Sprintf("%s, until %s", name, pki.NotAfter(cert).Format(time.DateOnly)))
+	}
+	return strings.Join(done, "; "), s.UpdateCertRecord(func(r *view.CertRecord) { r.Renewed = view.MergeFacts(r.Renewed, renewed) })
+}
+
+func changeCA(s *observe.Site, a plan.ChangeCA) (string, error) {
+	switch a.Do {
+	case plan.MakeNext:
+		ca, err := pki.NewCANamed(s.Random, s.Now(), pki.CAName+"-"+step.Stamp(s.Now()))
+		if err != nil {
+			return "", err
+		}
+		return ca.String(), s.PKI.SaveNext(ca)
+	case plan.RenewCAVerb:
+		return "", s.PKI.RenewCA(s.Random, s.Now(), a.Stamp)
+	case plan.TrustNext:
+		return "", s.PKI.TrustNext()
+	case plan.SignWithNext:
+		return "", s.PKI.SignWithNext()
+	case plan.TrustOldNoMore:
+		return "", s.PKI.TrustOldNoMore()
+	case plan.TrustNextNoMore:
+		return "", s.PKI.TrustNextNoMore()
+	case plan.PutOldAside:
+		return s.PKI.RetireOld(a.Stamp)
+	case plan.PutNextAside:
+		return s.PKI.RetireNext(a.Stamp)
+	}
+	return "", fmt.Errorf("unknown CA change %q", a.Do)
+}
+
+// writeSigningRequests writes signing requests for the certificates that a refusal reports as missing, and
+// adds instructions to the refusal. It writes only to files/pki.
+func writeSigningRequests(s *observe.Site, r *plan.Refusal) {
+	var paths []string
+	for _, m := range plan.SigningRequests(r) {
+		path, err := s.PKI.RequestLike(s.Random, m.Name, m.Template)
+		if err != nil {
+			r.Hint += fmt.Sprintf("; the signing request could not be written: %v", err)
+			return
+		}
+		paths = append(paths, path)
+	}
+	r.Hint = fmt.Sprintf("have the CA sign these requests for server and client authentication, with the requested names: %s. "+
+		"Save each certificate as %s, where its key already is, and run the same command again. If it is Pigsty's own CA, "+
+		"restore files/pki/ca/ca.key instead",
+		strings.Join(paths, ", "), s.PKI.CertPath("NAME"))
+}
+
+// tlsFileOf returns the path of the TLS file that an action writes, or "".
+func tlsFileOf(a plan.Act) string {
+	switch a := a.(type) {
+	case plan.Install:
+		if plan.IsTLSFile(a.File) {
+			return plan.InstallPath(a)
+		}
+	case plan.InstallRenewedCert:
+		return plan.InstallPath(a.Install)
+	case plan.EditTrust:
+		return a.Path
+	case plan.Resign:
+		return a.Path
+	}
+	return ""
+}

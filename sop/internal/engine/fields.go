@@ -1,0 +1,4 @@
+package engine
+
+// PlanDigest returns Runner.digest.
+func PlanDigest(r *Runner) string { return r.digest }

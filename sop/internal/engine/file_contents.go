@@ -1,0 +1,107 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/certs"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// renderInstall returns the file that an Install writes.
+func renderInstall(s *observe.Site, a plan.Install, v view.View) (host.WriteFile, error) {
+	content, err := guard.WantedContent(v, a)
+	if err != nil {
+		return host.WriteFile{}, err
+	}
+	return writeFileAction(v, a.Host, a.File, content), nil
+}
+
+func writeFileAction(v view.View, name string, f view.File, content []byte) host.WriteFile {
+	o := view.OwnedFileOn(v, name, f)
+	return host.WriteFile{Path: o.Path, Content: content, Owner: o.Owner, Group: o.Group, Mode: o.Mode, Secret: o.Secret}
+}
+
+// renderRefresh returns a file with updated endpoints and the same owner and mode.
+func renderRefresh(a plan.Refresh, v view.View) (host.WriteFile, error) {
+	facts, err := view.HostFacts(v, a.Host)
+	if err != nil {
+		return host.WriteFile{}, err
+	}
+	f := facts.Files[plan.RefreshPath(a)]
+	content, err := plan.RefreshedContent(v, f.Content, a)
+	if err != nil {
+		return host.WriteFile{}, err
+	}
+	return host.WriteFile{Path: plan.RefreshPath(a), Content: content, Owner: f.Owner, Group: f.Group, Mode: f.Mode, Secret: a.File != view.EnvFile}, nil
+}
+
+func renderPassword(a plan.WritePassword, v view.View) (host.WriteFile, error) {
+	password := view.RootPassword(v)
+	if password == "" {
+		return host.WriteFile{}, errors.New("the password of etcd's root user is not known: " + guard.CredentialsHint(v))
+	}
+	o := plan.OwnedPasswordFile(v, a.Host)
+	return host.WriteFile{Path: o.Path, Content: []byte(password), Owner: o.Owner, Group: o.Group, Mode: o.Mode, Secret: true}, nil
+}
+
+func renderLogin(a plan.AddLogin, v view.View) (host.WriteFile, error) {
+	facts, err := view.HostFacts(v, a.Host)
+	if err != nil {
+		return host.WriteFile{}, err
+	}
+	f := facts.Files[config.EnvPath]
+	return host.WriteFile{Path: config.EnvPath, Content: config.AddLogin(f.Content, config.PassPath, guard.LoginAdmins(v)), Owner: f.Owner, Group: f.Group, Mode: f.Mode}, nil
+}
+
+func renderResigned(s *observe.Site, a plan.Resign, v view.View) (host.WriteFile, error) {
+	f := view.HostOrZero(v, a.Host).Facts.Files[a.Path]
+	text, err := step.PEMContent(v, plan.PEMFile(a))
+	if err != nil {
+		return host.WriteFile{}, err
+	}
+	ca, err := s.PKI.Load()
+	if err != nil {
+		return host.WriteFile{}, err
+	}
+	text, err = ca.Resign(s.Random, s.Now(), text)
+	return host.WriteFile{Path: a.Path, Content: text, Owner: f.Owner, Group: f.Group, Mode: f.Mode}, err
+}
+
+// renderTarget returns the action that writes the new target file.
+func renderTarget(v view.View, a plan.CopyTarget) (host.WriteFile, error) {
+	like, ok := plan.TargetTemplateMember(v, a)
+	if !ok {
+		return host.WriteFile{}, fmt.Errorf("%s on %s has no target file of another member to use as a template", a.Dir, a.Host)
+	}
+	of := plan.ScrapedMember(v, a.Member)
+	f := view.HostOrZero(v, a.Host).Facts.Files[plan.TargetPath(v, a.Dir, like)]
+	content, err := config.TargetLike(f.Content, like, of)
+	return host.WriteFile{Path: plan.TargetPath(v, a.Dir, of), Content: content, Owner: f.Owner, Group: f.Group, Mode: f.Mode}, err
+}
+
+// renderRollback returns the action that writes the file with its old endpoints.
+func renderRollback(a plan.PutBack, v view.View) (host.WriteFile, error) {
+	edits := v.Admin.Clients.VIP[a.Host]
+	if len(edits) == 0 {
+		return host.WriteFile{}, fmt.Errorf("no edit of %s on %s is recorded", plan.VIPManagerClient(view.HostOrZero(v, a.Host)).Path, a.Host)
+	}
+	f := view.HostOrZero(v, a.Host).Facts.Files[plan.VIPManagerClient(view.HostOrZero(v, a.Host)).Path]
+	content, err := config.EditVIPManager(f.Content, edits[len(edits)-1].Before)
+	return host.WriteFile{Path: plan.VIPManagerClient(view.HostOrZero(v, a.Host)).Path, Content: content, Owner: f.Owner, Group: f.Group, Mode: f.Mode, Secret: true}, err
+}
+
+func renderRenewedCert(a plan.InstallRenewedCert, v view.View) (host.WriteFile, error) {
+	p := guard.InstalledPair(v, a.Install)
+	r := step.LastRenewal(p, v)
+	if r.At.IsZero() {
+		return host.WriteFile{}, fmt.Errorf("%s on %s was replaced during the renewal; run the same command again", p.Cert, p.Host)
+	}
+	return host.WriteFile{Path: p.Cert, Content: certs.ReplaceLeaf(p.CertOnHost(v), r.Cert)}, nil
+}

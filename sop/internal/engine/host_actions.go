@@ -1,0 +1,116 @@
+package engine
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/inventory"
+)
+
+// resolveHostAction resolves an action to the host.Act that runs on its host. It records an edit of a
+// client's file before the edit is made.
+func resolveHostAction(s *observe.Site, a plan.Act, v view.View) (host.Act, error) {
+	switch a := a.(type) {
+	case plan.Install:
+		if plan.IsTLSFile(a.File) {
+			return renderTLS(s, a, v)
+		}
+		return renderInstall(s, a, v)
+	case plan.InstallRenewedCert:
+		return renderRenewedCert(a, v)
+	case plan.Refresh:
+		w, err := renderRefresh(a, v)
+		if err != nil {
+			return nil, err
+		}
+		return w, s.RecordEdit(a.Host, w.Path, v, w.Content, false)
+	case plan.PutBack:
+		w, err := renderRollback(a, v)
+		if err != nil {
+			return nil, err
+		}
+		return w, s.RecordEdit(a.Host, w.Path, v, w.Content, true)
+	case plan.WritePassword:
+		return renderPassword(a, v)
+	case plan.AddLogin:
+		return renderLogin(a, v)
+	case plan.EditSettings:
+		w, _, err := guard.EditedSettingsFile(a, v)
+		return w, err
+	case plan.CopyTarget:
+		return renderTarget(v, a)
+	case plan.EditTrust:
+		return step.EditedTrustBundle(v, a)
+	case plan.Resign:
+		return renderResigned(s, a, v)
+	case plan.RestartClient:
+		return a.Act, nil
+	case plan.On:
+		return a.Act, nil
+	}
+	return nil, fmt.Errorf("action type %T does not run on a host", a)
+}
+
+func ApplyOnHost(ctx context.Context, s *observe.Site, name string, a host.Act, v view.View) error {
+	h, err := s.HostConn(v.Spec(name))
+	if err != nil {
+		return err
+	}
+	return h.Do(ctx, a)
+}
+
+// reloadPatroni reloads Patroni, and records the reload and the checksum of its file.
+func reloadPatroni(ctx context.Context, s *observe.Site, a plan.TellPatroni, v view.View) error {
+	h := view.HostOrZero(v, a.Host)
+	// A unit without ExecReload cannot be reloaded. The new list counts only at a start anyway.
+	if err := ApplyOnHost(ctx, s, a.Host, host.Systemctl{Verb: host.Reload, Unit: view.PatroniClient(h).Unit}, v); err != nil && !strings.Contains(err.Error(), "reload is not applicable") {
+		return err
+	}
+	sum := sha256.Sum256(h.Facts.Files[view.PatroniClient(h).Path].Content)
+	s.ClientRecordMutex().Lock()
+	defer s.ClientRecordMutex().Unlock()
+	r := s.ReadClientRecord()
+	if r.Patroni == nil {
+		r.Patroni = map[string]view.PatroniRecord{}
+	}
+	pg, _ := v.Wanted.PostgresOn(a.Host)
+	was := observe.PostgresState(v, pg.Cluster)
+	r.Patroni[a.Host] = view.PatroniRecord{Told: s.Now().UTC(), Sum: hex.EncodeToString(sum[:]), Leader: was.Leader, Timeline: was.Timeline}
+	return s.WriteClientRecord(r)
+}
+
+func editInventory(s *observe.Site, a plan.EditInventory, v view.View) (string, error) {
+	before, err := plan.SourceInventory(v.Inventory)
+	if err != nil {
+		return "", err
+	}
+	after, err := plan.EditedInventory(before, a, v)
+	if err != nil {
+		return "", err
+	}
+	for _, c := range after.Changes(before) {
+		if err := inventory.Write(c.Path, c.Before, c.After); err != nil {
+			return "", err
+		}
+	}
+	s.KeepEditedInventory(after)
+	return "", nil
+}
+
+// prepareHostAction resolves an action like resolveHostAction, and prepares the host if it writes a TLS file.
+func prepareHostAction(ctx context.Context, s *observe.Site, a plan.Act, v view.View) (host.Act, error) {
+	resolved, err := resolveHostAction(s, a, v)
+	if w, writes := resolved.(host.WriteFile); err == nil && writes && tlsFileOf(a) != "" {
+		return prepareTLSWrite(ctx, s, a, w, v)
+	}
+	return resolved, err
+}

@@ -1,0 +1,90 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+func (r *Runner) killPoint(rec observe.Record, state observe.State) {
+	r.killPointLock.Acquire()
+	defer r.killPointLock.Release()
+	r.killPoints++
+	if r.Point != nil {
+		r.Point(Point{N: r.killPoints, Step: rec.Step, StepID: rec.StepID, ActKind: rec.ActKind, Title: rec.Title, Host: rec.Host, State: state})
+	}
+}
+
+func (r *Runner) Record(rec observe.Record) error {
+	r.journalLock.Acquire()
+	defer r.journalLock.Release()
+	r.seq++
+	rec.Time, rec.Run, rec.Group, rec.Seq, rec.Called = r.Site.Now(), r.Run, r.Site.Group, r.seq, observe.TakeWaitTime(r.Site.Meter)
+	return r.Journal.Append(rec)
+}
+
+// recordFailure journals the end of a run that failed or was refused. It marks a refusal that came
+// after a change, because such a refusal did not leave everything as it was.
+func (r *Runner) recordFailure(p plan.Procedure, err error) error {
+	rec := observe.Record{Procedure: p.String(), State: observe.Failed}
+	var ref *plan.Refusal
+	if errors.As(err, &ref) {
+		if ref.Safeguard == guard.CertificateGivenName && !r.hasChanged() {
+			writeSigningRequests(r.Site, ref)
+		}
+		ref.Changed = r.hasChanged()
+		rec.State, rec.Safeguard = observe.Refused, ref.Safeguard
+	}
+	rec.Detail = err.Error()
+	if jerr := r.Record(rec); jerr != nil {
+		return errors.Join(err, jerr)
+	}
+	return err
+}
+
+// The audit trail of a run (-reason, lines in the hosts' journals) and its -notAfter limit.
+
+// reasonSuffix returns the suffix that adds the user's reason to a record, if one was given.
+func (r *Runner) reasonSuffix() string {
+	if r.Reason == "" {
+		return ""
+	}
+	return fmt.Sprintf(", reason: %s", r.Reason)
+}
+
+// writeAuditLine writes an audit line to a host's journal before the run's first change on that host.
+// It is called after all safeguards of that change have passed. It is not a step and has no
+// kill point. A failure to write the line is only a warning.
+func (r *Runner) writeAuditLine(ctx context.Context, p plan.Procedure, a plan.Act, v view.View) error {
+	t := plan.TraitsOfAction(a)
+	name := t.Host
+	if !t.ChangesHost || !r.markAudited(name) {
+		return nil
+	}
+	self := r.Site.Self
+	line := fmt.Sprintf("%s by %s on %s, run %s, plan %s%s", p, self.User, self.Host, r.Run, r.digest, r.reasonSuffix())
+	own, stop := context.WithTimeout(context.WithoutCancel(ctx), r.Site.Deadlines[plan.Looking])
+	defer stop()
+	if err := ApplyOnHost(own, r.Site, name, host.Note{Line: line}, v); err != nil {
+		return r.Record(observe.Record{Procedure: p.String(), State: observe.Warned, Host: name, Detail: "the audit line could not be written to the host's journal: " + err.Error()})
+	}
+	return nil
+}
+
+// A Point is a kill point: a moment at which tests can kill the process. Began is before
+// the journal entry of an action, and Recorded is after it.
+type Point struct {
+	N       int // position in the run, starting at 1
+	Step    int
+	StepID  plan.StepID
+	ActKind plan.ActKind
+	Title   string
+	Host    string
+	State   observe.State // Began, Recorded, Sent or Answered
+}

@@ -1,0 +1,50 @@
+package engine_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/sop/internal/fake"
+)
+
+// Each procedure is killed at a sample of its kill points (all of them with -exhaustive) and
+// then run again. The final state must equal that of an uninterrupted run.
+func TestKillSweep(t *testing.T) {
+	testenv.Slow(t)
+	for _, c := range fake.Sweeps() {
+		t.Run(c.Name, func(t *testing.T) {
+			t.Parallel()
+			fake.InFakeTime(t, c.Hosts, func(g *fake.Rig) {
+				c.Prepare(g)
+				whole := g.Clone(filepath.Join(fake.TempDir(g.T), "whole"))
+				points := whole.Count(c.Procedure(whole)(), c.Waive...)
+				whole.Settle()
+				want := whole.Dump()
+				for _, n := range fake.SweepPoints(g, points) {
+					cut := g.Clone(filepath.Join(fake.TempDir(g.T), fmt.Sprint(n)))
+					p, op := c.Procedure(cut), cut.Operator()
+					op.Runner.Waive = c.Waive
+					died, at, err := op.DieAt(n, p())
+					require.NoError(g.T, err, "point %d\n%s", n, op.Transcript())
+					require.True(g.T, died, "point %d was not reached", n)
+					again := cut.Operator()
+					again.Runner.Waive = c.Waive
+					_, err = again.Do(p())
+					require.NoError(g.T, err, "killed at %+v, then\n%s", at, again.Transcript())
+					cut.Settle()
+					require.Equal(g.T, want, cut.Dump(), "killed at %+v", at)
+					empty, err := cut.Operator().Do(p())
+					require.NoError(g.T, err)
+					require.True(g.T, empty.Plan.Empty(), "killed at %+v, run again, and there is still something to do", at)
+					require.Empty(g.T, cut.World.CutOff, "killed at %+v", at)
+					require.NoError(g.T, os.RemoveAll(cut.Dir))
+				}
+			})
+		})
+	}
+}

@@ -1,0 +1,238 @@
+package engine
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/user"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"golang.org/x/sys/unix"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/platform"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// Self returns the Holder for this process.
+func Self() observe.Holder {
+	h := observe.Holder{PID: os.Getpid(), BootID: platform.BootID()}
+	if u, err := user.Current(); err == nil {
+		h.User = u.Username
+	} else {
+		h.User = strconv.Itoa(os.Getuid())
+	}
+	h.Host, _ = os.Hostname() // without a hostname, the boot ID identifies the host
+	return h
+}
+
+// claimToken identifies the origin of a claim: the host, its boot and the lock file. The lock file
+// ensures that only one run at a time uses a token.
+func claimToken(h observe.Holder) string {
+	return fmt.Sprintf("%s %s %s %s", h.Host, h.BootID, h.File, h.Inode)
+}
+
+// Locked is the error for a lock that another run holds.
+type Locked struct{ By observe.Holder }
+
+// Error implements error.
+func (l *Locked) Error() string { return "the lock is held by " + l.By.String() }
+
+// A lockScope specifies where a lock is taken: in the cluster, on its hosts, or both. Both are
+// used, for example, when the cluster is about to be stopped.
+type lockScope struct {
+	inCluster, onHosts bool
+	clusterPending     bool     // also lock in the cluster, once no alarm prevents it
+	subjects           []string // hosts to lock although they are not in the inventory
+}
+
+// acquireLock takes the lock file on the admin host. Then it takes the lock in the cluster, on the
+// hosts, or both, as where specifies. It calls waiting with a description of what it waits
+// for.
+func acquireLock(ctx context.Context, s *observe.Site, v view.View, procedure string, where lockScope, waiting func(string)) error {
+	l := &observe.RunLock{Done: make(chan struct{})}
+	close(l.Done)
+	self := s.Self
+	self.Procedure, self.Started = procedure, s.Now()
+	if where.onHosts {
+		for _, hv := range v.Hosts {
+			if _, wanted := v.Wanted.Host(hv.Name); (wanted || slices.Contains(where.subjects, hv.Name)) && hv.Reachable() {
+				self.Claims = append(self.Claims, hv.Name)
+			}
+		}
+	}
+	if err := acquireLockFile(s, l, &self); err != nil {
+		return err
+	}
+	l.Self, l.ClusterLockPending = self, where.clusterPending
+	unlockStaleHosts(ctx, s, v, l.FormerHolder, self.Claims)
+	if where.inCluster {
+		if err := acquireLockKey(ctx, s, l, self, waiting); err != nil {
+			releaseLockParts(ctx, s, l)
+			return err
+		}
+	}
+	if where.onHosts {
+		if err := lockHosts(ctx, s, l, v, self); err != nil {
+			releaseLockParts(ctx, s, l)
+			return err
+		}
+	}
+	s.SwapLock(l)
+	return nil
+}
+
+// acquirePendingLock takes the lock in the cluster once the alarm that prevented this is cleared. A later
+// run checks for the lock only in the cluster.
+func acquirePendingLock(ctx context.Context, s *observe.Site, v view.View, waiting func(string)) error {
+	l := s.CurrentLock()
+	if l == nil || !l.ClusterLockPending || !v.Linear || len(v.Alarms()) > 0 {
+		return nil
+	}
+	l.ClusterLockPending = false
+	return acquireLockKey(ctx, s, l, l.Self, waiting)
+}
+
+// releaseLock releases the lock. A part of the lock that it cannot reach expires later.
+func releaseLock(ctx context.Context, s *observe.Site) {
+	if l := s.SwapLock(nil); l != nil {
+		releaseLockParts(ctx, s, l)
+	}
+}
+
+// ReleaseTimeout is the timeout for releasing the lock after the run was cancelled. By then the run
+// may already have waited for a change in flight.
+const ReleaseTimeout = time.Second
+
+func releaseLockParts(ctx context.Context, s *observe.Site, l *observe.RunLock) {
+	if l.Stop != nil {
+		l.Stop()
+	}
+	<-l.Done
+	l.Checks.Wait()
+	patience := s.Deadlines[plan.Looking]
+	if ctx.Err() != nil {
+		patience = ReleaseTimeout
+	}
+	ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), patience)
+	defer stop()
+	var wg sync.WaitGroup
+	kept := make([]bool, len(l.LockedHosts))
+	for i, name := range l.LockedHosts {
+		if h := s.OpenHost(name); h != nil {
+			wg.Go(func() { kept[i] = h.Do(ctx, host.Release{Token: claimToken(s.Self)}) != nil })
+		}
+	}
+	if l.Lease != 0 {
+		for _, endpoint := range s.LiveEndpoints() {
+			c, err := s.MemberConn(ctx, endpoint)
+			if err != nil {
+				continue
+			}
+			if _, err := c.Lease().Revoke(ctx, l.Lease); err == nil {
+				break
+			}
+		}
+	}
+	wg.Wait()
+	if l.File != nil {
+		if !slices.Contains(kept, true) {
+			_ = l.File.Truncate(0) // otherwise the next run releases the remaining host locks
+		}
+		l.File.Close()
+	}
+}
+
+// releaseStaleLock releases the lock of a run on this admin host that was killed after its last change,
+// when no other work remains.
+func releaseStaleLock(ctx context.Context, s *observe.Site, v view.View) {
+	f, err := os.OpenFile(filepath.Join(s.State, "operator."+s.Group), os.O_RDWR, 0)
+	if err != nil {
+		return
+	}
+	defer f.Close()
+	if unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) != nil {
+		return // the holder is still running
+	}
+	var former observe.Holder
+	if json.NewDecoder(f).Decode(&former) == nil {
+		unlockStaleHosts(ctx, s, v, former, nil)
+		_ = f.Truncate(0)
+	}
+}
+
+// takeLock takes the run lock and makes a probe write through every voter. These are the first
+// writes of a run.
+func (r *Runner) takeLock(ctx context.Context, p plan.Procedure, plan plan.Plan, v view.View) error {
+	waiting := func(why string) {
+		_ = r.Record(observe.Record{Procedure: p.String(), State: observe.Waiting, Detail: why})
+	}
+	where := lockScope{onHosts: plan.NoCluster || !v.Exists() || !v.Votes().HasQuorum(), subjects: plan.Subjects}
+	where.inCluster = v.Exists() && v.Votes().HasQuorum() && v.Linear
+	var err error
+	if where.inCluster && len(v.Alarms()) > 0 {
+		// During an alarm etcd rejects lease grants and puts. Operations that are allowed
+		// then, such as canceling an add, must not wait for the alarm to be cleared.
+		where.onHosts, where.inCluster, where.clusterPending, err = true, false, !plan.NoCluster, checkUnlocked(ctx, r.Site)
+	}
+	if err == nil {
+		err = acquireLock(ctx, r.Site, v, p.String(), where, waiting)
+	}
+	if err != nil {
+		return lockRefusal(err)
+	}
+	if where.onHosts {
+		return nil
+	}
+	if err := r.probeVoters(ctx, v, plan.Parting, waiting); err != nil {
+		releaseLock(ctx, r.Site)
+		return err
+	}
+	if v.Admin.ClusterID != v.ClusterID() { // first contact, or the user has accepted this cluster ID
+		return r.Site.RecordClusterID(v.ClusterID())
+	}
+	return nil
+}
+
+// lockRefusal converts a failure to take the lock into a refusal with the cause and a remedy.
+func lockRefusal(err error) error {
+	var held *Locked
+	switch {
+	case errors.As(err, &held):
+		return &plan.Refusal{Safeguard: "lock", Found: err.Error(), Needed: "one etcdrill run at a time",
+			Show: "etcdctl get " + observe.LockKey, Hint: "wait until the other run has finished, then run the same command again"}
+	case errors.Is(err, errLockWithoutLease):
+		return &plan.Refusal{Safeguard: "lock", Found: errLockWithoutLease.Error(), Needed: "no other key with the lock's name", Show: "etcdctl get " + observe.LockKey,
+			Hint: "a copy of another cluster's keys can contain it; delete it (etcdctl del " + observe.LockKey + "), then run the same command again"}
+	case errors.Is(err, host.ErrClaimed):
+		return &plan.Refusal{Safeguard: "lock", Found: err.Error(), Needed: "one etcdrill run at a time",
+			Show: "cat " + host.LockPath, Hint: "wait until the other run has finished; if you are sure that it has ended, run rm " + host.LockPath + " on that host"}
+	case plan.IsEtcdError(err, rpctypes.ErrUserEmpty, rpctypes.ErrPermissionDenied, rpctypes.ErrAuthFailed, rpctypes.ErrInvalidAuthToken):
+		return &plan.Refusal{Safeguard: "auth", Found: observe.Explain(err), Needed: "the credentials of etcd's root user, because authentication is enabled", Show: "etcdctl auth status",
+			Hint: "set ETCDCTL_USER=root and ETCDCTL_PASSWORD, or etcd_root_password in the inventory"}
+	}
+	return err
+}
+
+// checkLockHeld checks the lock immediately before a change. It skips the check if there is no
+// quorum: if this run has made the cluster unavailable, another etcdrill process cannot change
+// it either.
+func (r *Runner) checkLockHeld(ctx context.Context, v view.View) error {
+	if !v.Votes().HasQuorum() {
+		return nil
+	}
+	// The check that came with v is enough, unless something has happened or been waited for since.
+	if view.LockCheck(v) != nil && v.Taken.After(r.actedAt) && view.LockCheck(v)() == nil && r.Site.Now().Sub(v.Taken) < observe.ProgressGap {
+		return nil
+	}
+	return r.Site.CheckLock(ctx)
+}

@@ -1,0 +1,112 @@
+package engine
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// inodeOf returns the device and inode numbers, which identify a file on this machine.
+func inodeOf(f *os.File) string {
+	var st unix.Stat_t
+	if err := unix.Fstat(int(f.Fd()), &st); err != nil {
+		return ""
+	}
+	return fmt.Sprintf("%d:%d", st.Dev, st.Ino)
+}
+
+func acquireLockFile(s *observe.Site, l *observe.RunLock, self *observe.Holder) error {
+	if err := observe.MakeStateDir(s.State); err != nil {
+		return fmt.Errorf("take the lock: %w", err)
+	}
+	path := filepath.Join(s.State, "operator."+s.Group)
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
+	if err != nil {
+		return fmt.Errorf("take the lock: %w", err)
+	}
+	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+		defer f.Close()
+		if !errors.Is(err, unix.EWOULDBLOCK) {
+			return fmt.Errorf("take the lock: %w", err)
+		}
+		var other observe.Holder
+		if b, err := os.ReadFile(path); err == nil {
+			_ = json.Unmarshal(b, &other) // the holder may not have written the file yet
+		}
+		return &Locked{By: other}
+	}
+	if abs, err := filepath.Abs(path); err == nil {
+		path = abs
+	}
+	self.File, self.Inode = path, inodeOf(f)
+	if b, err := os.ReadFile(path); err == nil {
+		_ = json.Unmarshal(b, &l.FormerHolder) // the file is empty if the lock was released
+	}
+	b, err := json.Marshal(self)
+	if err == nil {
+		err = f.Truncate(0)
+	}
+	if err == nil {
+		_, err = f.WriteAt(b, 0)
+	}
+	if err != nil {
+		f.Close()
+		return fmt.Errorf("take the lock: %w", err)
+	}
+	l.File = f
+	return nil
+}
+
+// unlockStaleHosts releases the host locks that a killed run left behind, except on hosts that are
+// about to be locked again. A lock on an unreachable host ends at that host's next boot.
+func unlockStaleHosts(ctx context.Context, s *observe.Site, v view.View, former observe.Holder, except []string) {
+	for _, name := range former.Claims {
+		h, err := s.HostConn(v.Spec(name))
+		if err != nil || slices.Contains(except, name) {
+			continue
+		}
+		ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Looking])
+		_ = h.Do(ctx, host.Release{Token: claimToken(former)})
+		stop()
+	}
+}
+
+func lockHosts(ctx context.Context, s *observe.Site, l *observe.RunLock, v view.View, self observe.Holder) error {
+	s.Self.File, s.Self.Inode = self.File, self.Inode
+	claim := host.Claim{Owner: self.String(), Token: claimToken(self)}
+	if l.FormerHolder.File != "" {
+		claim.Supersedes = []string{claimToken(l.FormerHolder)} // the admin host may have rebooted since
+	}
+	take := func(name string) error {
+		h, err := s.HostConn(v.Spec(name))
+		if err == nil {
+			ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Acting])
+			defer stop()
+			err = h.Do(ctx, claim)
+		}
+		if err != nil {
+			return fmt.Errorf("take the lock of %s: %w", name, err)
+		}
+		return nil
+	}
+	// The first host decides between two runs. If both asked all hosts at once, both could lose.
+	first := min(1, len(self.Claims))
+	for _, names := range [][]string{self.Claims[:first], self.Claims[first:]} {
+		l.LockedHosts = append(l.LockedHosts, names...) // even if an answer is lost
+		if err := observe.InParallel(names, take); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,70 @@
+package engine
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// setAsideNotes says where a plan's steps have put data, as far as v shows it.
+func setAsideNotes(p plan.Plan, v view.View) []string {
+	var notes []string
+	for _, s := range p.Steps() {
+		on, _ := s.Act.(plan.On)
+		a, ok := on.Act.(host.SetAside)
+		if !ok {
+			continue
+		}
+		for _, aside := range view.HostOrZero(v, on.Host).Facts.Dirs[a.Path].Aside {
+			if path.Base(aside.Path) == host.AsidePrefix+a.Stamp {
+				notes = append(notes, fmt.Sprintf("Data set aside on %s: %s", on.Host, aside.Path))
+			}
+		}
+	}
+	if len(notes) > 0 {
+		notes = append(notes, "Pigsty's etcd-rm.yml deletes the data directory, including what was set aside in it. To keep that data, copy it elsewhere first.")
+	}
+	return notes
+}
+
+// ClosingNotes are the facts that the last lines of a run must not leave out, whether
+// or not it reached its goal. v is the last observation.
+func ClosingNotes(p plan.Procedure, pl plan.Plan, v view.View) []string {
+	notes := append(setAsideNotes(pl, v), guard.ManualInventoryEdits(pl, v)...)
+	if plan.TraitsOf(p).CreatesWithoutAuth {
+		if notice := step.AuthOffNotice(v); notice != "" {
+			notes = append(notes, "Warning: "+notice+". To turn it on, run enableAuth.")
+		}
+	}
+	return notes
+}
+
+// FollowUps say what is left to the user after a plan was carried out. v is the last observation.
+func FollowUps(p plan.Procedure, pl plan.Plan, v view.View) []string {
+	if pl.Empty() {
+		return nil // its warnings were the last lines
+	}
+	return slices.Concat(plan.FollowUpWarnings(pl), plan.TraitsOf(p).NextPhase(v))
+}
+
+// slowFsync is etcd's recommended limit for the 99th percentile of WAL fsync
+// (op-guide/hardware, "disks").
+const slowFsync = 10 * time.Millisecond
+
+// SlowDiskWarnings reports voters whose WAL fsync is slow.
+func SlowDiskWarnings(v view.View) []string {
+	var all []string
+	for _, m := range v.LivingVoters() {
+		if l := v.LookOf(m.ID); l.Fsync > slowFsync {
+			all = append(all, fmt.Sprintf("slow disk on %s: the 99th percentile of WAL fsync is above %v; etcd recommends less than %v", v.HostOf(m), l.Fsync, slowFsync))
+		}
+	}
+	return all
+}

@@ -1,0 +1,191 @@
+package engine
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// observeFirst makes the first observation of a run. It waits for members that an interrupted run
+// restarted and that are still starting. If that wait times out, the safeguards report the
+// state that they find.
+func (r *Runner) observeFirst(ctx context.Context, p plan.Procedure, forReal bool) (v view.View, err error) {
+	r.Site.ForgetSurvey()
+	defer func() {
+		if err == nil {
+			v, err = addRemovalEvidence(ctx, r.Site, p, r.Site.SurveyCopies(ctx, v)), ctx.Err()
+		}
+	}()
+	traits := plan.TraitsOf(p)
+	r.Site.SetWaivedSafeguards(r.Waive)
+	r.Site.SetRecovering(traits.Recovers)
+	r.Site.SetRestoring(traits.Restores)
+	if t, ok := plan.ProcedureAs[plan.VersionTargeter](p); ok {
+		r.Site.SetTargetVersion(t.Target())
+	}
+	v, err = r.observeForPlan(ctx, p, forReal)
+	a, ok := plan.ProcedureAs[plan.Awaiter](p)
+	if !ok || !forReal || err != nil || a.Awaits(v) == nil {
+		return v, err
+	}
+	rec := observe.Record{Procedure: p.String(), Title: "wait for members", Etcd: true}
+	if _, err := r.waitUntil(ctx, rec, a.Awaits, r.Site.Deadlines[plan.Electing], view.Scope{AllHosts: true}, v); ctx.Err() != nil {
+		return v, err
+	}
+	return r.observeForPlan(ctx, p, forReal)
+}
+
+// addRemovalEvidence adds the evidence that only a plan needs that takes a working member or a copy away.
+func addRemovalEvidence(ctx context.Context, s *observe.Site, p plan.Procedure, v view.View) view.View {
+	pl, err := p.Plan(v)
+	if err != nil {
+		return v
+	}
+	e := effectsOf(pl)
+	var takes, stops bool
+	var returning []string // hosts whose WAL has to last
+	for _, step := range plan.PendingSteps(pl, v) {
+		t := plan.TraitsOfAction(step.Act)
+		takes = takes || !e.replacesCluster() && (affectedVoter(v, step.Act) != "" || t.Kind == plan.ActTransferLeader)
+		if (t.Kind == plan.ActStopEtcd || t.Kind == plan.ActRestartEtcd) && view.ReportOn(v, t.Host).Answers() {
+			if stops = true; !e.confirmed && !slices.Contains(e.removed, t.Host) {
+				returning = append(returning, t.Host)
+			}
+		}
+	}
+	if emptied := emptiedBy(v, plan.PendingSteps(pl, v)); !e.replacesCluster() && e.ClusterRemains(v, emptied...) {
+		v = s.CheckWrites(ctx, v, emptied)
+	}
+	if takes {
+		v = probeLinks(ctx, s, v)
+	}
+	if stops {
+		v = s.CheckRestarts(ctx, v, returning)
+	}
+	return v
+}
+
+// observeForPlan observes everything that a plan is made from. Some hosts are observed twice,
+// because their files say what else to ask them.
+//
+// An election shows only between two observations that are a second apart. If the cluster
+// is steady, that second cannot change the plan, so it is left to confirmLeader: a
+// refusal or an empty plan does not wait for it.
+func (r *Runner) observeForPlan(ctx context.Context, p plan.Procedure, forReal bool) (view.View, error) {
+	subjects := plan.SubjectsOf(p)
+	first := r.Site.LastObservation() // the caller may have just observed the members
+	if !first.Linear || r.Site.Now().Sub(view.MembersQueriedAt(first)) >= observe.ProgressGap {
+		var err error
+		if first, err = r.Site.Observe(ctx, view.Scope{Subjects: subjects}); err != nil {
+			return first, err
+		}
+	}
+	_, lossy := plan.ProcedureAs[plan.Destructive](p)
+	d, asks := plan.ProcedureAs[plan.BackendInspector](p)
+	once, err := r.Site.Observe(ctx, plan.ScopeOf(p, view.Scope{AllHosts: true, Reach: true, Hash: forReal, Who: lossy, Disks: forReal && len(subjects) > 0, Subjects: subjects}))
+	if err != nil || !once.Exists() {
+		return once, err
+	}
+	if !first.Exists() {
+		first = once
+	}
+	v, err := r.Site.Observe(ctx, plan.ScopeOf(p, view.Scope{Stored: asks && d.Deep(once), AllHosts: true, Reach: true, Write: forReal, Fill: true, Subjects: subjects}))
+	if err != nil {
+		return once, err
+	}
+	r.stableAt = first.Taken.Add(observe.ProgressGap)
+	if steadySince(v, first) {
+		if seen, ok := TermRecordedAt(r.Site, v); ok && seen.Before(first.Taken) {
+			r.stableAt = seen.Add(observe.ProgressGap)
+		}
+		return view.WithCostlyFields(v, once), nil
+	}
+	if forReal {
+		err = r.awaitStableLeader(ctx, p)
+	} else {
+		err = observe.Sleep(ctx, r.stableAt.Sub(r.Site.Now()))
+	}
+	if err != nil {
+		return once, err
+	}
+	if v, err = r.Site.Observe(ctx, plan.ScopeOf(p, view.Scope{Subjects: subjects})); err != nil {
+		return v, err
+	}
+	return view.WithCostlyFields(v, once), nil
+}
+
+// steadySince reports whether nothing is in motion: the leader and its term are the same,
+// every voter that runs follows it and applies entries, and no unit is starting or stopping.
+func steadySince(v view.View, first view.View) bool {
+	v.Before = &first
+	inTransition := func(h view.HostView) bool {
+		state := h.Facts.Units[view.UnitName(v, h.Name)].Active
+		return state == "activating" || state == "deactivating"
+	}
+	return v.Linear && agreedTerm(v) != 0 && agreedTerm(v) == agreedTerm(first) && step.RunningMembersAnswer(v) == nil &&
+		!slices.ContainsFunc(v.Voters(), func(m view.Member) bool { return guard.IsStalled(v, m) }) && !slices.ContainsFunc(v.Hosts, inTransition)
+}
+
+// agreedTerm is the raft term of the leader that all living voters follow; zero if there is none.
+func agreedTerm(v view.View) uint64 {
+	leader, _ := v.Leader()
+	if view.CheckLeaderAgreed(v) != nil {
+		return 0
+	}
+	return v.LookOf(leader.ID).Term
+}
+
+// confirmLeader takes the second observation that survey has left out, and checks that the
+// leader has stayed. It comes before the lock, which is the first write of a run.
+func (r *Runner) confirmLeader(ctx context.Context, p plan.Procedure, pl plan.Plan, v view.View) (view.View, error) {
+	if !view.MembersQueriedAt(v).Before(r.stableAt) {
+		return v, nil
+	}
+	if err := r.awaitStableLeader(ctx, p); err != nil {
+		return v, err
+	}
+	fresh, err := r.Site.Observe(ctx, plan.ScopeOf(p, view.Scope{Subjects: plan.SubjectsOf(p)}))
+	if err != nil {
+		return v, err
+	}
+	needs := slices.DeleteFunc(slices.Clone(pl.Needs), func(s plan.Safeguard) bool { return s.Name != guard.OneCluster().Name })
+	return r.CheckSafeguards(ctx, p, pl, needs, view.WithCostlyFields(fresh, v), "")
+}
+
+// awaitStableLeader waits until the leader was first seen a second ago.
+func (r *Runner) awaitStableLeader(ctx context.Context, p plan.Procedure) error {
+	rest := r.stableAt.Sub(r.Site.Now())
+	if rest <= 0 {
+		return nil
+	}
+	if err := r.Record(observe.Record{Procedure: p.String(), State: observe.Waiting, Etcd: true, Took: rest, Detail: "checking that the leader is stable"}); err != nil {
+		return err
+	}
+	return observe.Sleep(ctx, rest)
+}
+
+// TermRecordedAt returns when the last run recorded the term that the cluster is still in.
+// A term has one leader and never comes back, so there has been no election since.
+func TermRecordedAt(s *observe.Site, v view.View) (time.Time, bool) {
+	leader, _ := v.Leader()
+	// A cluster that was created again can have the ID and the term of its predecessor.
+	up, known := plan.EtcdUptime(v, v.HostOf(leader))
+	for _, name := range slices.Backward(observe.GlobIn(s.RunsDir(), "*/journal.jsonl")) {
+		records := slices.DeleteFunc(s.ReadOwnRun(name), func(r observe.Record) bool { return r.Term == 0 })
+		for _, r := range records {
+			if known && r.Cluster == view.ID(v.ClusterID()) && r.Term == agreedTerm(v) && v.Taken.Sub(r.Time) <= up {
+				return r.Time, true
+			}
+		}
+		if len(records) > 0 {
+			break
+		}
+	}
+	return time.Time{}, false
+}

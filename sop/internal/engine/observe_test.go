@@ -1,0 +1,89 @@
+package engine_test
+
+import (
+	"os"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/sop/internal/engine"
+	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// untilFirstChange runs a restart and returns how long it waited before its first change.
+func untilFirstChange(op *fake.Operator) time.Duration {
+	began := time.Now()
+	_, err := op.Do(procedure.Restart{Since: began})
+	require.NoError(op.Rig.T, err, op.Transcript())
+	return op.Records[slices.IndexFunc(op.Records, func(r observe.Record) bool { return r.State == observe.Recorded })].Time.Sub(began)
+}
+
+func TestDecidedOutcomesDoNotWait(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		require.NoError(g.T, os.RemoveAll(g.Operator().Site.RunsDir()))
+		began := time.Now()
+		_, _, err := g.Operator().Runner.Explain(g.T.Context(), procedure.AddMember{Host: fake.Hosts[3]})
+		require.NoError(g.T, err)
+		g.Refusal(g.Operator(), procedure.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()}, "spare")
+		require.False(g.T, g.Must(g.Create()).Changed)
+		require.Less(g.T, time.Since(began), observe.ProgressGap)
+	})
+}
+
+func TestFirstChangeNeedsStableLeader(t *testing.T) {
+	testenv.Slow(t)
+	for name, c := range map[string]struct {
+		prepare func(g *fake.Rig, op *fake.Operator)
+		least   time.Duration // zero: it does not wait
+	}{
+		"term is in the last journal": {func(*fake.Rig, *fake.Operator) {}, 0},
+		"no journal":                  {func(g *fake.Rig, op *fake.Operator) { require.NoError(g.T, os.RemoveAll(op.Site.RunsDir())) }, observe.ProgressGap},
+		"election since the last run": {func(g *fake.Rig, _ *fake.Operator) { g.Lead(fake.Hosts[1]); time.Sleep(time.Second) }, observe.ProgressGap},
+		"election during the preflight checks": {func(g *fake.Rig, op *fake.Operator) {
+			op.On = func(r observe.Record) {
+				if r.State == observe.Began && r.Step == 0 {
+					g.Lead(fake.Hosts[1])
+				}
+			}
+		}, observe.ProgressGap},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fake.InFakeTime(t, 3, func(g *fake.Rig) {
+				g.UpWith()
+				op := g.Operator()
+				c.prepare(g, op)
+				if waited := untilFirstChange(op); c.least == 0 {
+					require.Less(g.T, waited, observe.ProgressGap, op.Transcript())
+				} else {
+					require.GreaterOrEqual(g.T, waited, c.least, op.Transcript())
+				}
+			})
+		})
+	}
+}
+
+// A cluster that was created again with the same token has the same ID and counts its terms anew.
+func TestTermOfAnEarlierClusterProvesNothing(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		site := g.Operator().Site
+		v, err := site.Observe(g.T.Context(), view.Scope{AllHosts: true})
+		require.NoError(g.T, err)
+		_, ok := engine.TermRecordedAt(site, v)
+		require.True(g.T, ok)
+		for _, h := range v.Hosts {
+			u := h.Facts.Units[view.UnitName(v, view.AnyHost)]
+			u.Since = h.Facts.Clock
+			h.Facts.Units[view.UnitName(v, view.AnyHost)] = u
+		}
+		_, ok = engine.TermRecordedAt(site, v)
+		require.False(g.T, ok)
+	})
+}

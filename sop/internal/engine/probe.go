@@ -1,0 +1,92 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// probeWrite writes and deletes a temporary key through every live voter that is not on a host in
+// except. Unlike a status request, a write needs a quorum.
+func probeWrite(ctx context.Context, s *observe.Site, v view.View, except []string) error {
+	key := observe.LockKey + ".probe." + s.Self.Run
+	voters := slices.DeleteFunc(v.LivingVoters(), func(m view.Member) bool { return slices.Contains(except, v.HostOf(m)) })
+	return observe.InParallel(voters, func(m view.Member) error {
+		endpoint := v.LookOf(m.ID).Endpoint
+		c, err := s.MemberConn(ctx, endpoint)
+		ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Calling])
+		defer stop()
+		if err == nil {
+			_, err = c.KV().Put(ctx, key, "probe", leaseOptions(s)...)
+		}
+		if err == nil {
+			_, err = c.KV().Delete(ctx, key)
+		}
+		if err != nil {
+			return fmt.Errorf("write through %s: %w", endpoint, ExplainedError{err})
+		}
+		return nil
+	})
+}
+
+// isTransient reports whether the error of a write may be transient: the request timed out, or the
+// server was unavailable.
+func isTransient(err error) bool {
+	code := status.Code(err)
+	if own := (rpctypes.EtcdError{}); errors.As(err, &own) {
+		code = own.Code()
+	}
+	return code == codes.Unavailable || code == codes.DeadlineExceeded || errors.Is(err, context.DeadlineExceeded)
+}
+
+// advanceRaftLog appends an entry to the raft log, and leaves no key behind.
+func advanceRaftLog(ctx context.Context, s *observe.Site) error {
+	c, err := s.AnyVoter(ctx)
+	if err != nil {
+		return fmt.Errorf("write to the cluster: %w", err)
+	}
+	_, err = observe.WithTimeout(ctx, s.Deadlines[plan.Calling], func(ctx context.Context) (*clientv3.DeleteResponse, error) {
+		return c.KV().Delete(ctx, observe.LockKey+".probe."+s.Self.Run)
+	})
+	if err != nil {
+		return fmt.Errorf("write to the cluster: %w", err)
+	}
+	return nil
+}
+
+// probeVoters writes through every voter that will remain. A write that a voter forwards to a leader
+// that has just gone fails only when the voter's own timeout expires. So transient errors are
+// retried until the Electing timeout.
+func (r *Runner) probeVoters(ctx context.Context, v view.View, parting []string, waiting func(why string)) error {
+	err := r.retry(ctx, func() (final bool, err error) {
+		err = probeWrite(ctx, r.Site, v, parting)
+		return err != nil && !isTransient(err), err
+	}, func(why error) error {
+		waiting(fmt.Sprintf("%v: retrying the write", why))
+		return nil
+	})
+	if err == nil || ctx.Err() != nil {
+		return err
+	}
+	return &plan.Refusal{Safeguard: "probe-write", Found: err.Error(), Needed: "a successful write through every remaining voter",
+		Show: "etcdctl put " + observe.LockKey + ".probe x", Hint: "find out why this voter cannot write: status"}
+}
+
+// removesVoter reports whether an action removes a voter that counts toward the quorum, and
+// returns its host. It reports false during an alarm, when a probe write would prove nothing;
+// no other removal happens during an alarm.
+func removesVoter(v view.View, a plan.Act) (name string, costs bool) {
+	e, expels := a.(plan.Expel)
+	m, listed := v.ByID(e.ID)
+	return e.Host, expels && listed && !m.Learner && view.CountsForQuorum(v, m) && len(v.Alarms()) == 0
+}

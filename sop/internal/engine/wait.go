@@ -1,0 +1,138 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// retry calls try until it succeeds, its error is final, or the Electing timeout has
+// passed. Before the second attempt it calls tell with the error.
+func (r *Runner) retry(ctx context.Context, try func() (final bool, err error), tell func(why error) error) error {
+	late := r.Site.Now().Add(r.Site.Deadlines[plan.Electing])
+	for told := false; ; told = true {
+		final, why := try()
+		if why == nil || final || !r.Site.Now().Before(late) {
+			return why
+		}
+		if !told {
+			if err := tell(why); err != nil {
+				return err
+			}
+		}
+		if stopped := observe.Sleep(ctx, r.Poll); stopped != nil {
+			return errors.Join(stopped, why)
+		}
+	}
+}
+
+// retryReporter returns a function that journals why a full observation is repeated.
+func (r *Runner) retryReporter(p plan.Procedure) func(why error) error {
+	return func(why error) error {
+		return r.Record(observe.Record{Procedure: p.String(), State: observe.Waiting, Took: r.Site.Deadlines[plan.Electing], Detail: why.Error() + ": checking again"})
+	}
+}
+
+// waitUntil polls until a condition holds. On a timeout, the error contains the condition's last
+// error.
+func (r *Runner) waitUntil(ctx context.Context, rec observe.Record, until plan.Condition, patience time.Duration, scope view.Scope, v view.View) (view.View, error) {
+	began := r.Site.Now()
+	deadline := began.Add(patience)
+	var told string
+	var fallen guard.ExitCounter
+	for {
+		looked := r.Site.Now()
+		fresh, err := r.Site.Observe(ctx, scope)
+		if err != nil {
+			return v, err
+		}
+		v = fresh
+		why := until(v)
+		if why == nil {
+			return v, nil
+		}
+		if fallen.ShouldGiveUp(why) {
+			return v, fmt.Errorf("%s: %w", strings.TrimSpace(rec.Title+" "+rec.Host), why)
+		}
+		last := deadline
+		if h, ok := v.Host(rec.Host); ok && !h.Reachable() && r.hasChanged() {
+			last = last.Add(unreachableGrace)
+		}
+		if !r.Site.Now().Before(last) {
+			return v, fmt.Errorf("%s: timed out after %v: %w", strings.TrimSpace(rec.Title+" "+rec.Host), patience.Round(100*time.Millisecond), why)
+		}
+		if text := plan.DescribeFound(why); text != told {
+			told = text
+			if err := r.Record(observe.RecordWithState(rec, observe.Waiting, text, 0)); err != nil {
+				return v, err
+			}
+		}
+		if err := observe.Sleep(ctx, r.pollDelay(scope, looked.Sub(began), r.Site.Now().Sub(looked))); err != nil {
+			return v, err
+		}
+	}
+}
+
+// pollDelay returns the delay before the next observation. The previous one started at offset late
+// in the wait, and lasted took. Continuous polling slows down the host that is being waited
+// for, and after a long wait another twentieth is negligible.
+func (r *Runner) pollDelay(scope view.Scope, late, took time.Duration) time.Duration {
+	rest := max(r.Poll, min(max(took, late/20), maxPollDelay))
+	if len(scope.Also) > 0 {
+		rest = max(rest, manyHostsPollDelay)
+	}
+	return rest
+}
+
+// maxPollDelay is short enough to detect a process that exits right after it starts.
+const maxPollDelay = 200 * time.Millisecond
+
+// unreachableGrace is the extra time that a step waits for an unreachable host once the run has made a
+// change. A network outage of a few seconds, or an overloaded host, should not leave a
+// procedure half done.
+const unreachableGrace = 20 * time.Second
+
+// manyHostsPollDelay is the pause between two observations of several hosts.
+const manyHostsPollDelay = 500 * time.Millisecond
+
+// withPeriodicWrites wraps a condition so that it makes a small write periodically until the condition
+// holds.
+func (r *Runner) withPeriodicWrites(ctx context.Context, until plan.Condition) plan.Condition {
+	const every = 500 * time.Millisecond
+	last := r.Site.Now()
+	return func(v view.View) error {
+		why := until(v)
+		if why != nil && r.Site.Now().Sub(last) >= every {
+			last = r.Site.Now()
+			_ = advanceRaftLog(ctx, r.Site) // other checks detect a cluster that rejects writes
+		}
+		return why
+	}
+}
+
+// idleFor holds when this run's last change was at least d ago. A rerun that has made no change
+// yet does not wait.
+func (r *Runner) idleFor(d time.Duration) plan.Condition {
+	return func(view.View) error {
+		if past := r.Site.Now().Sub(r.actedAt); !r.actedAt.IsZero() && past < d {
+			return fmt.Errorf("soak time: %v of %v", past.Round(time.Second), d)
+		}
+		return nil
+	}
+}
+
+// limitTimeout limits a timeout to the time left until NotAfter, because no change could start
+// after it. It is for waits that do not follow from one of this run's changes.
+func (r *Runner) limitTimeout(patience time.Duration) time.Duration {
+	if r.NotAfter.IsZero() {
+		return patience
+	}
+	return max(0, min(patience, r.NotAfter.Sub(r.Site.Now())))
+}

@@ -1,0 +1,240 @@
+package fake
+
+import (
+	"strings"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/engine"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// Count runs a procedure to completion and returns the number of kill points.
+func (g *Rig) Count(p plan.Procedure, waive ...string) (n int) {
+	g.T.Helper()
+	op := g.Operator()
+	op.Runner.Waive = waive
+	op.Runner.Point = func(engine.Point) { n++ }
+	_, err := op.Do(p)
+	require.NoError(g.T, err, "%s\n%s", p, op.Transcript())
+	return n
+}
+
+// Settle waits for the delayed effects of a run: removed members stop and leases expire.
+func (g *Rig) Settle() { time.Sleep(15 * time.Second) }
+
+type sweep struct {
+	Name    string
+	Hosts   int
+	Waive   []string
+	Prepare func(g *Rig)
+	// Procedure returns a function that builds the procedure for each run. Timestamps are new
+	// where a new command would have new ones.
+	Procedure func(g *Rig) func() plan.Procedure
+}
+
+// KillAt runs a procedure and kills the run just before the step with this title.
+func (g *Rig) KillAt(p plan.Procedure, title string) {
+	g.T.Helper()
+	g.KillAtNth(p, title, 1)
+}
+
+// KillAtNth is like killAt, but kills the run before the nth step with this title.
+func (g *Rig) KillAtNth(p plan.Procedure, title string, n int) {
+	g.T.Helper()
+	op := g.Operator()
+	op.Runner.Point = func(pt engine.Point) {
+		if pt.State == observe.Began && pt.Title == title {
+			n--
+		}
+		if n == 0 {
+			op.Dead.Store(true)
+			Abandon(op.Site)
+			panic(KilledAt{pt})
+		}
+	}
+	require.PanicsWithValue(g.T, KilledAt{}, func() {
+		defer func() {
+			if _, ok := recover().(KilledAt); ok {
+				panic(KilledAt{})
+			}
+		}()
+		_, _ = op.Do(p)
+	}, "it has no step %q", title)
+	g.Settle()
+}
+
+// restoring returns a function that builds a restore with a new token for each run, as the
+// command does.
+func restoring(g *Rig) func() plan.Procedure {
+	began := time.Now()
+	return func() plan.Procedure { return g.Restore(began) }
+}
+
+func always(p plan.Procedure) func(*Rig) func() plan.Procedure {
+	return func(*Rig) func() plan.Procedure { return func() plan.Procedure { return p } }
+}
+
+func remove(host string) func(*Rig) func() plan.Procedure {
+	return func(*Rig) func() plan.Procedure {
+		return func() plan.Procedure { return procedure.RemoveMember{Host: host, Stamp: StampNow()} }
+	}
+}
+
+func Sweeps() []sweep {
+	up := func(g *Rig) { g.UpWith() }
+	bare := func(*Rig) {}
+	yes := true
+	return []sweep{
+		{Name: "create 1", Hosts: 1, Prepare: bare, Procedure: func(g *Rig) func() plan.Procedure { return func() plan.Procedure { return g.Create() } }},
+		{Name: "create 3", Hosts: 3, Prepare: bare, Procedure: func(g *Rig) func() plan.Procedure { return func() plan.Procedure { return g.Create() } }},
+		{Name: "add to 1", Hosts: 1, Prepare: up, Procedure: always(procedure.AddMember{Host: Hosts[1]})},
+		{Name: "add to 3", Hosts: 3, Prepare: up, Procedure: always(procedure.AddMember{Host: Hosts[3]})},
+		{Name: "add one whose name is lost", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.World.Swallows = true }, Procedure: always(procedure.AddMember{Host: Hosts[3]})},
+		{Name: "create 3 and install", Hosts: 3, Prepare: func(g *Rig) { g.Bare(Hosts[:3]...) }, Procedure: func(g *Rig) func() plan.Procedure { return func() plan.Procedure { return g.Create() } }},
+		{Name: "add to 3 and install", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.Bare(Hosts[3]) }, Procedure: always(procedure.AddMember{Host: Hosts[3]})},
+		{Name: "remove follower", Hosts: 4, Prepare: func(g *Rig) { g.UpWith(); g.Lead(Hosts[0]); time.Sleep(time.Second) }, Procedure: remove(Hosts[1])},
+		{Name: "remove leader", Hosts: 4, Prepare: func(g *Rig) { g.UpWith(); g.Lead(Hosts[1]); time.Sleep(time.Second) }, Procedure: remove(Hosts[1])},
+		{Name: "remove dead", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.World.Machines[Hosts[1]].PowerOff(); time.Sleep(6 * time.Second) }, Procedure: remove(Hosts[1])},
+		{Name: "restart", Hosts: 3, Prepare: up, Procedure: func(g *Rig) func() plan.Procedure {
+			return always(procedure.Restart{Since: time.Now(), Soak: time.Second})(g)
+		}},
+		{Name: "restart 1", Hosts: 1, Prepare: up, Procedure: func(g *Rig) func() plan.Procedure {
+			return always(procedure.Restart{Since: time.Now()})(g)
+		}},
+		{Name: "upgrade", Hosts: 3, Prepare: func(g *Rig) { g.Runs("3.6.16"); g.UpWith() }, Procedure: always(procedure.Upgrade{Version: "3.7.3", Soak: time.Second})},
+		{Name: "upgrade from a binary", Hosts: 3, Prepare: func(g *Rig) {
+			g.Runs("3.5.35")
+			g.UpWith()
+			g.Write(InventoryText(3, "", g.Binary("3.6.16")))
+		}, Procedure: always(procedure.Upgrade{Version: "3.6.16"})},
+		{Name: "downgrade", Hosts: 3, Prepare: func(g *Rig) { g.Runs("3.7.3"); g.UpWith() }, Procedure: always(procedure.Upgrade{Version: "3.6.16", Down: true})},
+		{Name: "move the leader", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.Lead(Hosts[1]); time.Sleep(time.Second) }, Procedure: always(procedure.MoveLeadership{From: Hosts[1]})},
+		{Name: "move the leader to another", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.Lead(Hosts[1]); time.Sleep(time.Second) }, Procedure: always(procedure.MoveLeadership{To: Hosts[2]})},
+		{Name: "defragment", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.Waste(500<<20, Hosts[:3]...) }, Procedure: always(procedure.Defragment{Least: procedure.LeastWin, Soak: time.Second})},
+		{Name: "compact", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.Revisions(100) }, Procedure: always(procedure.Compact{Revision: 50})},
+		{Name: "disarm", Hosts: 3, Prepare: func(g *Rig) {
+			g.UpWith()
+			for _, h := range Hosts[:2] {
+				g.Etcd().Alarms[g.IDOn(h)] = "NOSPACE"
+			}
+		}, Procedure: always(procedure.DisarmAlarm{})},
+		{Name: "rotate certificates", Hosts: 3, Prepare: up, Procedure: func(g *Rig) func() plan.Procedure {
+			return always(procedure.RotateCerts{Since: time.Now(), Soak: time.Second})(g)
+		}},
+		{Name: "renew certificates that have ended", Hosts: 3, Prepare: func(g *Rig) {
+			g.Write(InventoryText(3, "", "        cert_validity: 40d\n"))
+			g.UpWith()
+			time.Sleep(41 * 24 * time.Hour)
+		}, Procedure: func(g *Rig) func() plan.Procedure {
+			return always(procedure.RotateCerts{Since: time.Now()})(g)
+		}},
+		{Name: "trust another CA", Hosts: 3, Prepare: func(g *Rig) { g.WithCerts(3) }, Procedure: always(procedure.RotateAuthority{Stride: view.Trust, Soak: time.Second})},
+		{Name: "sign with another CA", Hosts: 3, Prepare: func(g *Rig) { g.WithCerts(3); g.Trusting() }, Procedure: always(procedure.RotateAuthority{Stride: view.Sign, Clients: true})},
+		{Name: "retire a CA", Hosts: 3, Prepare: func(g *Rig) { g.WithCerts(3); g.Trusting(); g.Signing() }, Procedure: always(procedure.RotateAuthority{Stride: view.Retire, Stamp: "20260102T150405Z"})},
+		{Name: "abandon a CA", Hosts: 3, Prepare: func(g *Rig) { g.WithCerts(3); g.Trusting() }, Procedure: always(procedure.RotateAuthority{Stride: view.Abandon, Stamp: "20260102T150405Z"})},
+		{Name: "reload and restart", Hosts: 3, Prepare: func(g *Rig) {
+			g.UpWith()
+			m := g.World.Machines[Hosts[1]]
+			text := strings.ReplaceAll(string(m.File(config.EnvPath).Content), ",https://10.10.10.13:2379", "")
+			m.Files[config.EnvPath] = &Node{Content: []byte(text), Owner: "root", Group: "root", Mode: 0o644}
+		}, Procedure: func(g *Rig) func() plan.Procedure {
+			return always(procedure.ReloadConfig{Restart: true, Since: time.Now()})(g)
+		}},
+		{Name: "give up an unstarted one", Hosts: 3, Prepare: func(g *Rig) {
+			g.UpWith()
+			g.KillAt(procedure.AddMember{Host: Hosts[3]}, "write etcd.conf")
+		}, Procedure: remove(Hosts[3])},
+		{Name: "give up a learner", Hosts: 3, Prepare: func(g *Rig) {
+			g.UpWith()
+			g.KillAt(procedure.AddMember{Host: Hosts[3]}, "promote to voter")
+		}, Procedure: remove(Hosts[3])},
+		{Name: "purge a host", Hosts: 4, Prepare: func(g *Rig) {
+			g.UpWith()
+			g.Must(procedure.RemoveMember{Host: Hosts[3], Stamp: StampNow()})
+		}, Procedure: always(procedure.PurgeHost{Host: Hosts[3]})},
+		{Name: "add again", Hosts: 4, Prepare: func(g *Rig) {
+			g.UpWith()
+			g.Must(procedure.RemoveMember{Host: Hosts[3], Stamp: StampNow()})
+		}, Procedure: always(procedure.AddMember{Host: Hosts[3]})},
+		{Name: "environment", Hosts: 3, Prepare: func(g *Rig) {
+			g.UpWith()
+			for _, h := range Hosts[:3] {
+				delete(g.World.Machines[h].Files, config.EnvPath)
+			}
+		}, Procedure: always(procedure.InstallClientEnv{})},
+		{Name: "add with clients", Hosts: 3, Prepare: func(g *Rig) { g.WithClients(3) }, Procedure: always(procedure.AddMember{Host: Hosts[3]})},
+		{Name: "remove with clients", Hosts: 4, Prepare: func(g *Rig) { g.WithClients(4); g.Lead(Hosts[0]); time.Sleep(time.Second) }, Procedure: remove(Hosts[1])},
+		{Name: "reload clients", Hosts: 3, Prepare: func(g *Rig) { g.SpentList() }, Procedure: always(procedure.ReloadConfig{VIPs: true})},
+		{Name: "migrate 3 to 3", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.Lead(Hosts[0]); time.Sleep(time.Second) }, Procedure: always(To(4, 5, 6))},
+		{Name: "migrate and keep the leader", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.Lead(Hosts[2]); time.Sleep(time.Second) }, Procedure: always(To(3, 4, 5))},
+		{Name: "migrate 1 to 1", Hosts: 1, Prepare: up, Procedure: always(To(2))},
+		{Name: "migrate 5 to 3", Hosts: 5, Prepare: func(g *Rig) { g.UpWith(); g.Lead(Hosts[4]); time.Sleep(time.Second) }, Procedure: always(To(3, 6, 7))},
+		{Name: "migrate with one dead", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.World.Machines[Hosts[1]].Kill(); time.Sleep(6 * time.Second) }, Procedure: always(To(4, 5, 6))},
+		{Name: "migrate with clients", Hosts: 3, Prepare: func(g *Rig) { g.WithClients(3); g.Lead(Hosts[0]); time.Sleep(time.Second) }, Procedure: always(To(2, 3, 4))},
+		{Name: "migrate elsewhere", Hosts: 3, Prepare: func(g *Rig) {
+			g.UpWith()
+			g.Lead(Hosts[0])
+			time.Sleep(time.Second)
+			g.KillAt(To(4, 5, 6), "promote to voter")
+		}, Procedure: always(To(5, 6, 7))},
+		{Name: "replace", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.Lead(Hosts[1]); time.Sleep(time.Second) }, Procedure: always(Replace(2, 4))},
+		{Name: "replace dead", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.World.Machines[Hosts[1]].Kill(); time.Sleep(6 * time.Second) }, Procedure: always(Replace(2, 4))},
+		{Name: "replace corrupt", Hosts: 3, Prepare: func(g *Rig) {
+			g.UpWith()
+			g.Lead(Hosts[0])
+			g.Corrupt(Hosts[1])
+			time.Sleep(time.Second)
+		}, Procedure: always(Replace(2, 4))},
+		{Name: "replace corrupt under its alarm", Hosts: 3, Prepare: func(g *Rig) {
+			g.UpWith()
+			g.Lead(Hosts[0])
+			g.Corrupt(Hosts[1])
+			g.Alarm(Hosts[1])
+			time.Sleep(time.Second)
+		}, Procedure: always(Replace(2, 4))},
+		{Name: "remove corrupt under its alarm", Hosts: 3, Prepare: func(g *Rig) {
+			g.UpWith()
+			g.Lead(Hosts[1])
+			g.Corrupt(Hosts[1])
+			g.Alarm(Hosts[1])
+			time.Sleep(time.Second)
+		}, Procedure: remove(Hosts[1])},
+		{Name: "remove corrupt under its alarm, with clients", Hosts: 3, Prepare: func(g *Rig) {
+			g.WithClients(3)
+			g.Lead(Hosts[0])
+			g.Corrupt(Hosts[1])
+			g.Alarm(Hosts[1])
+			time.Sleep(time.Minute)
+		}, Procedure: remove(Hosts[1])},
+		{Name: "restore", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.LoseQuorum() }, Procedure: restoring},
+		{Name: "restore elsewhere, with clients", Hosts: 3, Waive: []string{"unfenced"}, Prepare: func(g *Rig) { g.RestoreElsewhere() }, Procedure: restoring},
+		{Name: "restore on blank hosts", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.Must(g.Snapshot()); g.Must(procedure.PurgeCluster{}) }, Procedure: restoring},
+		{Name: "snapshot of survivors", Hosts: 5, Waive: LostHosts(Hosts[:3]...), Prepare: func(g *Rig) { g.LoseThreeHosts(); g.FallBehind(Hosts[3], 3); g.KnowsLess(Hosts[4], 2) }, Procedure: func(g *Rig) func() plan.Procedure {
+			began := time.Now()
+			return func() plan.Procedure { return g.Survivors(began) }
+		}},
+		{Name: "destroy", Hosts: 3, Prepare: up, Procedure: func(g *Rig) func() plan.Procedure {
+			return func() plan.Procedure { return procedure.DestroyCluster{Stamp: StampNow()} }
+		}},
+		{Name: "purge", Hosts: 3, Prepare: up, Procedure: always(procedure.PurgeCluster{})},
+		{Name: "create over 3", Hosts: 3, Prepare: up, Procedure: func(g *Rig) func() plan.Procedure {
+			began := time.Now() // each run has its own token
+			return func() plan.Procedure {
+				p := g.Create()
+				p.Clean, p.Since = &yes, began
+				return p
+			}
+		}},
+		{Name: "create again", Hosts: 1, Prepare: up, Procedure: func(g *Rig) func() plan.Procedure {
+			p := g.Create() // the token identifies this creation, so reruns share it
+			p.Clean = &yes
+			return always(p)(g)
+		}},
+	}
+}

@@ -1,0 +1,586 @@
+package fake
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net"
+	"net/url"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/datadriven"
+	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/patroni"
+)
+
+// Fakes of Patroni and vip-manager. They reproduce behaviour measured on the real programs.
+
+// A Postgres is a PostgreSQL cluster. Its leader does not depend on the hosts' configuration
+// files, because a running Patroni discovers the etcd members itself.
+type Postgres struct {
+	Name     string
+	Leader   string // host name
+	Timeline int
+	vip      string
+	// Upset, if set, is called when a host's Patroni reloads its configuration file.
+	Upset func(p *Postgres, m *Machine)
+}
+
+// A patroniProcess is the Patroni daemon on one host.
+type patroniProcess struct {
+	Pg       *Postgres
+	name     string
+	Version  string
+	Restarts int
+	Since    time.Time
+	On       bool
+	Silent   bool      // its REST API does not respond
+	Read     string    // the configuration file as last read
+	hup      bool      // a reload is pending for the next loop
+	Phase    time.Time // start of the last loop; loops run every LoopWait
+	Seen     time.Time // last successful contact with etcd
+	pending  []string  // parameters that need a restart
+	Behind   int       // number of timelines it is behind
+	Lacks    int       // WAL bytes not yet received
+	Knows    []string  // member endpoints from the last discovery
+	asked    time.Time // time of the last discovery
+	at       string    // the endpoint it is connected to
+	with     int       // PID of the etcd on that endpoint
+}
+
+// follow keeps Patroni connected. When its member exits, Patroni's watch immediately moves to
+// another known endpoint and refreshes the member list. Otherwise Patroni refreshes the list
+// once every 10 times its ttl. After startup it does not use the endpoints in its
+// configuration file.
+func (p *patroniProcess) follow(w *world, now time.Time) {
+	if pid := w.listener(p.at); pid != 0 && pid == p.with && now.Sub(p.asked) < 10*leaderTTL {
+		return
+	}
+	i := slices.IndexFunc(p.Knows, func(e string) bool { return w.listener(e) != 0 && e != p.at })
+	switch pid := w.listener(p.at); {
+	case pid != 0 && (pid == p.with || i < 0):
+	case i >= 0:
+		p.at = p.Knows[i]
+	default:
+		return // etcd is unreachable until a known endpoint is back
+	}
+	p.with, p.asked, p.Knows = w.listener(p.at), now, w.endpoints()
+}
+
+// listener returns the PID of the etcd process on an endpoint, or 0 if there is none.
+func (w *world) listener(endpoint string) int {
+	if !w.answersOneOf([]string{endpoint}) {
+		return 0
+	}
+	u, _ := url.Parse(endpoint)
+	return w.Machines[u.Hostname()].Proc.Pid
+}
+
+// endpoints returns the client URLs of the members that have started.
+func (w *world) endpoints() (all []string) {
+	for _, c := range w.Clusters {
+		for _, e := range c.Members {
+			if e.ClientURL != "" {
+				all = append(all, e.ClientURL)
+			}
+		}
+	}
+	slices.Sort(all)
+	return all
+}
+
+// A VIPManager is vip-manager on one host.
+type VIPManager struct {
+	version  string
+	Enabled  bool
+	On       bool
+	code     int
+	Pid      int
+	since    time.Time
+	List     []string // endpoints read at startup
+	TLSParty          // CA bundle and certificate read at startup
+	Rejects  string   // if list has this endpoint, it gets no response
+	ip       string
+	dropped  bool   // the address was removed since startup
+	Dies     string // if list has this endpoint, it exits at startup
+	answers  time.Time
+}
+
+const (
+	LoopWait  = 10 * time.Second
+	leaderTTL = 30 * time.Second
+	vipDrop   = 20 * time.Millisecond // from startup until it removes the address
+	vipAnswer = vipDrop + 5*time.Millisecond
+)
+
+// tickClients advances Patroni and vip-manager to the time now.
+func (m *Machine) tickClients(now time.Time) {
+	if p := m.Patroni; p != nil && p.On {
+		p.follow(m.W, now)
+		for turn := p.Phase.Add(LoopWait); !turn.After(now); turn = turn.Add(LoopWait) {
+			p.Phase = turn
+			if p.hup {
+				p.hup = false
+				p.Read = m.Text(config.PatroniPath)
+				if p.Pg.Upset != nil {
+					p.Pg.Upset(p.Pg, m)
+				}
+			}
+			if m.W.serves() && m.W.listener(p.at) != 0 && !m.W.turnsAway(p) {
+				p.Seen = turn
+			}
+		}
+	}
+	if v := m.VIP; v != nil && v.On && !v.dropped && !now.Before(v.since.Add(vipDrop)) {
+		m.Addrs[v.ip], v.dropped = false, true
+	}
+	if v := m.VIP; v != nil && v.On && !now.Before(v.since.Add(vipAnswer)) {
+		// vip-manager polls once a second. If all members in its list are down, it changes
+		// nothing.
+		if m.W.answersOneOf(v.List) && (v.Rejects == "" || !slices.Contains(v.List, v.Rejects)) {
+			m.Addrs[m.Patroni.Pg.vip] = m.Patroni.Pg.Leader == m.Name
+			v.answers = now
+		}
+	}
+}
+
+// serves reports whether a cluster has quorum and serves reads.
+func (w *world) serves() bool {
+	for _, c := range w.Clusters {
+		if len(c.Procs) > 0 && c.quorum() && !errors.Is(c.full(), rpctypes.ErrCorrupt) {
+			return true
+		}
+	}
+	return false
+}
+
+// turnsAway reports whether a cluster has authentication enabled and Patroni is too old to log
+// in.
+func (w *world) turnsAway(p *patroniProcess) bool {
+	for _, c := range w.Clusters {
+		if c.Auth && !(patroni.Member{Version: p.Version}).LogsIn() {
+			return true
+		}
+	}
+	return false
+}
+
+// answersOneOf reports whether a member is serving on one of the endpoints.
+func (w *world) answersOneOf(endpoints []string) bool {
+	for _, e := range endpoints {
+		u, err := url.Parse(e)
+		if err != nil {
+			continue
+		}
+		if m := w.Machines[u.Hostname()]; m != nil && m.On && m.Proc != nil && m.Proc.Ready && m.Proc.listens(Atoi(u.Port())) {
+			return true
+		}
+	}
+	return false
+}
+
+func (m *Machine) Text(p string) string {
+	if n := m.Files[p]; n != nil {
+		return string(n.Content)
+	}
+	return ""
+}
+
+// StartVIP starts vip-manager. It exits if its configuration file is invalid. Otherwise it
+// removes the address until etcd has responded.
+func (m *Machine) StartVIP(now time.Time) {
+	v := m.VIP
+	c, err := config.ParseVIPManager([]byte(m.Text(config.VIPManagerPath)))
+	m.W.pids++
+	v.Pid, v.since, v.On, v.code = 5000+m.W.pids, now, err == nil, 0
+	if err == nil && v.Dies != "" && slices.Contains(c.Endpoints, v.Dies) {
+		err, v.On = errors.New("panic"), false
+	}
+	if err != nil {
+		v.Pid, v.code = 0, 1
+		return
+	}
+	if o, found := clients.Usual(clients.VIPManager).Override(m.clientFacts()); found {
+		c.Endpoints = o.Endpoints
+	}
+	v.List, v.ip, v.dropped = c.Endpoints, c.IP, false
+	v.TLSParty = TLSParty{Trust: m.File(c.CA).Content, Cert: m.File(c.Cert).Content}
+}
+
+// clientFacts returns the units of Patroni and vip-manager, and all files.
+func (m *Machine) clientFacts() host.Facts {
+	f := host.Facts{Units: map[string]host.Unit{}, Files: map[string]host.File{}}
+	for _, u := range []string{config.PatroniUnit, config.VIPManagerUnit} {
+		f.Units[u] = m.clientUnit(u)
+	}
+	for p := range m.Files {
+		f.Files[p] = m.File(p)
+	}
+	return f
+}
+
+// clientUnit returns the unit of Patroni or vip-manager.
+func (m *Machine) clientUnit(name string) host.Unit {
+	u := m.Reloaded[name]
+	u.Load, u.Active, u.Sub = "not-found", "inactive", "dead"
+	switch {
+	case name == config.PatroniUnit && m.Patroni != nil:
+		u.Load, u.Enabled = "loaded", "enabled"
+		if m.Patroni.On {
+			u.Active, u.Sub, u.PID, u.Since = "active", "running", 4000+m.Patroni.Restarts, m.Patroni.Since.Add(m.Skew)
+		}
+	case name == config.VIPManagerUnit && m.VIP != nil:
+		u.Load, u.Enabled = "loaded", "disabled"
+		if m.VIP.Enabled {
+			u.Enabled = "enabled"
+		}
+		switch {
+		case m.VIP.On:
+			u.Active, u.Sub, u.PID, u.Since = "active", "running", m.VIP.Pid, m.VIP.since.Add(m.Skew)
+		case m.VIP.code != 0:
+			u.Active, u.Sub, u.Exit = "failed", "failed", m.VIP.code
+		}
+	}
+	return u
+}
+
+// clientSystemctl simulates systemctl for Patroni and vip-manager.
+func (m *Machine) clientSystemctl(a host.Systemctl) error {
+	switch {
+	case a.Unit == config.PatroniUnit && m.Patroni != nil && a.Verb == host.Reload:
+		if !m.Patroni.On {
+			return errors.New("patroni.service is not active, cannot reload.")
+		}
+		m.Patroni.hup = true
+		return nil
+	case a.Unit == config.VIPManagerUnit && m.VIP != nil && a.Verb == host.Restart:
+		m.StartVIP(time.Now()) // SIGTERM keeps the address; startup removes it
+		return nil
+	}
+	return fmt.Errorf("Failed to %s %s: Unit %s not found.", a.Verb, a.Unit, a.Unit)
+}
+
+// get simulates Patroni's REST API.
+func (m *Machine) get(address string) host.Reply {
+	u, err := url.Parse(address)
+	if err != nil || m.Patroni == nil || !m.Patroni.On || m.Patroni.Silent || u.Scheme != "http" || u.Port() != "8008" || u.Hostname() != m.Name {
+		return host.Reply{Problem: "connect: connection refused"}
+	}
+	p := m.Patroni
+	role := func(h string) string {
+		if p.Pg.Leader == h {
+			return "primary"
+		}
+		return "replica"
+	}
+	var page any
+	switch u.Path {
+	case "/patroni":
+		page = map[string]any{
+			"state": "running", "role": role(m.Name), "timeline": p.Pg.Timeline - p.Behind, "dcs_last_seen": p.Seen.Add(m.Skew).Unix(), "server_version": 170005,
+			"xlog":    map[string]any{"received_location": 5000 - p.Lacks, "replayed_location": 4000},
+			"patroni": map[string]any{"version": p.Version, "scope": p.Pg.Name, "name": p.name},
+		}
+		if len(p.pending) > 0 {
+			reasons := map[string]any{}
+			for _, name := range p.pending {
+				reasons[name] = map[string]string{"old_value": "1", "new_value": "2"}
+			}
+			page.(map[string]any)["pending_restart"], page.(map[string]any)["pending_restart_reason"] = true, reasons
+		}
+		if p.Pg.Leader == "" || time.Since(p.Seen) > leaderTTL {
+			page.(map[string]any)["cluster_unlocked"] = true
+		}
+	case "/cluster":
+		if m.W.serves() && m.W.listener(p.at) != 0 && !m.W.turnsAway(p) { // it reads etcd for this page
+			p.Seen = time.Now()
+		}
+		var members []any
+		for _, h := range slices.Sorted(maps.Keys(m.W.Machines)) {
+			if o := m.W.Machines[h].Patroni; o != nil && o.Pg == p.Pg {
+				r := role(h)
+				if r == "primary" {
+					r = "leader"
+				}
+				members = append(members, map[string]any{"name": o.name, "role": r, "state": "running", "host": h, "port": 5432, "timeline": p.Pg.Timeline})
+			}
+		}
+		page = map[string]any{"members": members, "scope": p.Pg.Name}
+	default:
+		return host.Reply{Status: 404}
+	}
+	body, err := json.Marshal(page)
+	if err != nil {
+		return host.Reply{Problem: err.Error()}
+	}
+	return host.Reply{Status: 200, Body: body}
+}
+
+// shake simulates a TLS handshake and returns the error text, if any. A test can force a
+// failure with m.distrust.
+func (m *Machine) shake(s host.Handshake) string {
+	if problem := m.Distrust[s.Address]; problem != "" {
+		return problem
+	}
+	name, port, _ := net.SplitHostPort(s.Address)
+	if o := m.W.Machines[name]; o == nil || !o.On || o.Proc == nil || !o.Proc.Ready || !o.Proc.listens(Atoi(port)) {
+		return "dial tcp " + s.Address + ": connect: connection refused"
+	}
+	return m.W.Handshake(TLSParty{Trust: m.File(s.CA).Content, Cert: m.File(s.Cert).Content}, m.W.Machines[name].Proc)
+}
+
+// lookAtClients fills in the facts about clients that q requests.
+func (m *Machine) lookAtClients(q host.Question, f *host.Facts) {
+	for _, u := range q.HTTP {
+		if f.HTTP == nil {
+			f.HTTP = map[string]host.Reply{}
+		}
+		f.HTTP[u] = m.get(u)
+	}
+	if q.Addrs {
+		f.Addrs = nil
+		if !view.IsHostName(m.Name) {
+			f.Addrs = []string{m.Name}
+		}
+		for a, on := range m.Addrs {
+			if on && a != "" {
+				f.Addrs = append(f.Addrs, a)
+			}
+		}
+		slices.Sort(f.Addrs)
+	}
+	for _, p := range q.Programs {
+		if version, ok := m.Programs[p]; ok {
+			if f.Programs == nil {
+				f.Programs = map[string]host.Binary{}
+			}
+			f.Programs[p] = host.Binary{Path: p, Version: version}
+		}
+	}
+	paths := slices.AppendSeq(slices.Collect(maps.Keys(m.Files)), maps.Keys(m.Programs))
+	for _, g := range q.Globs {
+		fixed := g[:strings.IndexAny(g+"*", `*?[\`)]
+		for _, p := range paths {
+			if !strings.HasPrefix(p, fixed) { // much cheaper than Match
+				continue
+			}
+			if ok, _ := path.Match(g, p); ok {
+				if f.Globs == nil {
+					f.Globs = map[string][]string{}
+				}
+				f.Globs[g] = append(f.Globs[g], p)
+			}
+		}
+		slices.Sort(f.Globs[g])
+	}
+	for _, s := range q.TLS {
+		f.Handshakes = append(f.Handshakes, m.shake(s))
+	}
+}
+
+// dumpClients describes the running state of Patroni and vip-manager.
+func (m *Machine) dumpClients() string {
+	var b strings.Builder
+	if p := m.Patroni; p != nil {
+		fmt.Fprintf(&b, "  patroni of %s: on %v, hup %v, leads %v, timeline %d, read %s\n", p.Pg.Name, p.On, p.hup, p.Pg.Leader == m.Name, p.Pg.Timeline, hostsLine(p.Read))
+	}
+	if v := m.VIP; v != nil {
+		fmt.Fprintf(&b, "  vip-manager: on %v, list %v, bears %v\n", v.On, v.List, m.Addrs[m.Patroni.Pg.vip])
+	}
+	return b.String()
+}
+
+func hostsLine(text string) string {
+	hosts, err := config.PatroniEndpoints([]byte(text))
+	return fmt.Sprint(hosts, err)
+}
+
+// cloneClients copies the state of the clients to a machine of another world.
+func (m *Machine) cloneClients(to *Machine, pgs map[*Postgres]*Postgres) {
+	to.Addrs, to.Programs, to.Distrust, to.Reloaded = maps.Clone(m.Addrs), maps.Clone(m.Programs), maps.Clone(m.Distrust), maps.Clone(m.Reloaded)
+	if m.Patroni != nil {
+		p := *m.Patroni
+		if pgs[p.Pg] == nil {
+			pg := *p.Pg
+			pgs[p.Pg] = &pg
+		}
+		p.Pg = pgs[p.Pg]
+		to.Patroni = &p
+	}
+	if m.VIP != nil {
+		v := *m.VIP
+		to.VIP = &v
+	}
+}
+
+// Postgres creates a PostgreSQL cluster on the given hosts, with the first host as leader. Its
+// configuration files list the current voters.
+func (g *Rig) Postgres(name, vip string, on ...string) *Postgres {
+	g.T.Helper()
+	c := g.Etcd()
+	g.World.Mu.Lock()
+	defer g.World.Mu.Unlock()
+	var bare, urls []string
+	for _, e := range c.Members {
+		if !e.Learner {
+			urls = append(urls, e.ClientURL)
+			bare = append(bare, strings.TrimPrefix(e.ClientURL, "https://"))
+		}
+	}
+	slices.Sort(urls)
+	slices.Sort(bare)
+	pg := &Postgres{Name: name, Leader: on[0], Timeline: 1, vip: vip}
+	now := time.Now()
+	for i, h := range on {
+		m := g.World.Machine(h)
+		m.Users["postgres"] = true
+		instance := fmt.Sprintf("%s-%d", name, i+1)
+		m.Lay(config.PatroniPath, "postgres", "postgres", 0o640, patroniText(name, instance, h, bare))
+		m.Patroni = &patroniProcess{Pg: pg, name: instance, Version: "4.1.4", On: true, Since: now, Phase: now.Add(-time.Duration(i+1) * time.Second), Seen: now, Read: m.Text(config.PatroniPath),
+			Knows: urls, asked: now, at: urls[len(urls)-1]}
+		m.Patroni.with = g.World.listener(m.Patroni.at)
+		m.Lay(config.VIPManagerPath, "root", "postgres", 0o600, VIPText(name, instance, vip, urls))
+		m.Programs[config.VIPManagerBin] = "3.0.0"
+		m.VIP = &VIPManager{version: "3.0.0", Enabled: true}
+		m.StartVIP(now)
+	}
+	return pg
+}
+
+func (m *Machine) Lay(p, owner, group string, mode fs.FileMode, text string) {
+	if m.Files[path.Dir(p)] == nil {
+		m.Mkdir(path.Dir(p), "root", "root", 0o755)
+	}
+	m.Files[p] = &Node{Content: []byte(text), Owner: owner, Group: group, Mode: mode}
+}
+
+func patroniText(scope, name, address string, hosts []string) string {
+	return fmt.Sprintf(`# written by others
+scope: %s
+namespace: /pg/
+name: %s
+restapi:
+  listen: 0.0.0.0:8008
+  connect_address: %s:8008
+  authentication: { username: 'postgres', password: 'Patroni.API' }
+etcd3:
+  hosts: '%s' # sorted
+  protocol: https
+  cacert: /pg/cert/ca.crt
+  cert: /pg/cert/server.crt
+  key: /pg/cert/server.key
+  password: 'hush'
+postgresql:
+  connect_address: %s:5432
+`, scope, name, address, strings.Join(hosts, ","), address)
+}
+
+func VIPText(scope, name, vip string, urls []string) string {
+	return fmt.Sprintf(`interval: 1000
+trigger-key: "/pg/%s/leader"
+trigger-value: "%s"
+ip: %s
+netmask: 24
+interface: eth1
+dcs-type: etcd
+dcs-endpoints:
+  - %s
+etcd-ca-file: "/pg/cert/ca.crt"
+etcd-cert-file: "/pg/cert/server.crt"
+etcd-key-file: "/pg/cert/server.key"
+etcd-password: "hush"
+`, scope, name, vip, strings.Join(urls, "\n  - "))
+}
+
+// WithPostgres returns an inventory with the first n hosts as etcd hosts, plus the given infra
+// hosts and PostgreSQL clusters.
+func WithPostgres(n int, infra []string, clusters map[string][]string) string {
+	var b strings.Builder
+	b.WriteString(InventoryText(n, "", ""))
+	if len(infra) > 0 {
+		fmt.Fprintf(&b, "    infra: { hosts: { %s: { infra_seq: 1 } } }\n", strings.Join(infra, ": {}, "))
+	}
+	for _, name := range slices.Sorted(maps.Keys(clusters)) {
+		fmt.Fprintf(&b, "    %s:\n      hosts:\n", name)
+		for i, h := range clusters[name] {
+			role := "replica"
+			if i == 0 {
+				role = "primary"
+			}
+			fmt.Fprintf(&b, "        %s: { pg_seq: %d, pg_role: %s }\n", h, i+1, role)
+		}
+		fmt.Fprintf(&b, "      vars: { pg_cluster: %s }\n", name)
+	}
+	return b.String()
+}
+
+// Infra writes the files of an infra host for this cluster to a host.
+func (g *Rig) Infra(name string) {
+	g.T.Helper()
+	c := g.Etcd()
+	g.World.Mu.Lock()
+	defer g.World.Mu.Unlock()
+	m := g.World.Machine(name)
+	m.Users["victoria"] = true
+	var bare, urls []string
+	for _, e := range c.Members {
+		urls, bare = append(urls, e.ClientURL), append(bare, strings.TrimPrefix(e.ClientURL, "https://"))
+		text := fmt.Sprintf("# %s @ %s\n- labels: { ip: %s , ins: %s , cls: etcd }\n  targets: [ %s:2379 ]\n", e.Name, view.HostOfURL(e.PeerURL), view.HostOfURL(e.PeerURL), e.Name, view.HostOfURL(e.PeerURL))
+		m.Lay("/infra/targets/etcd/"+e.Name+".yml", "victoria", "infra", 0o640, text)
+	}
+	slices.Sort(urls)
+	slices.Sort(bare)
+	env := config.ClientEnv{Endpoints: urls, CAFile: config.InfraCAPath, CertFile: config.InfraCertPath, KeyFile: config.InfraKeyPath}
+	m.Lay(config.EnvPath, "root", "root", 0o644, string(env.Render()))
+	m.Lay(config.PatronictlInfraPath, "root", "admin", 0o640, strings.ReplaceAll(patroniText("", "", name, bare), "/pg/cert/server", "/etc/pki/infra"))
+}
+
+// Client changes the state of a PostgreSQL host as the directive specifies.
+func (g *Rig) Client(d *datadriven.TestData) string {
+	g.T.Helper()
+	var name string
+	d.ScanArgs(g.T.(*testing.T), "host", &name)
+	g.World.Mu.Lock()
+	defer g.World.Mu.Unlock()
+	m := g.World.Machines[name]
+	edit := func(p string, edit func([]byte, []string) ([]byte, error), list []string) {
+		after, err := edit(m.Files[p].Content, list)
+		require.NoError(g.T, err)
+		n := *m.Files[p]
+		n.Content = after
+		m.Files[p] = &n
+	}
+	for _, a := range d.CmdArgs {
+		switch a.Key {
+		case "patroni":
+			edit(config.PatroniPath, config.EditPatroni, a.Vals)
+		case "vip":
+			edit(config.VIPManagerPath, config.EditVIPManager, a.Vals)
+		case "runs":
+			m.VIP.List = a.Vals
+		case "version":
+			m.Programs[config.VIPManagerBin] = a.Vals[0]
+		case "off":
+			m.VIP.On, m.VIP.Pid = false, 0
+		case "leads":
+			m.Patroni.Pg.Leader = name
+		case "scope":
+			n := *m.Files[config.PatroniPath]
+			n.Content = []byte(strings.Replace(string(n.Content), "scope: pg-test", "scope: "+a.Vals[0], 1))
+			m.Files[config.PatroniPath] = &n
+		}
+	}
+	return ""
+}

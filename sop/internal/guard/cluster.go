@@ -1,0 +1,267 @@
+package guard
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// EveryVoterAnswers requires that each voter responds when it is queried directly. A
+// cluster-wide call hides a dead voter. Members on the hosts in except may be dead.
+func EveryVoterAnswers(except ...string) plan.Safeguard {
+	return plan.Waivable(plan.Safeguard{Name: "voters-answer", Show: "etcdctl endpoint status --cluster -w table",
+		Holds: func(v view.View) error {
+			var all plan.RefusalList
+			for _, m := range v.Voters() {
+				if h := v.HostOf(m); !slices.Contains(except, h) && !v.Alive(m) {
+					hint := "bring the member back, or remove it first: removeMember " + h
+					if mayBeServing(v, h) {
+						hint = mayBeServingHint
+					}
+					all = append(all, &plan.Refusal{Host: h, Found: fmt.Sprintf("voter %s on %s does not answer: %s", view.ID(m.ID), h, view.FirstLine(v.LookOf(m.ID).Problem)),
+						Needed: "an answer from every voter", Hint: hint})
+				}
+			}
+			return all.OrElse(nil)
+		}})
+}
+
+// mayBeServing reports whether a member that does not respond to the admin host may still serve
+// others: its process is running, or its peers reach its port.
+func mayBeServing(v view.View, name string) bool {
+	return slices.Contains(UnresponsiveHosts(v), name) || IsReachableFromPeers(v, name)
+}
+
+// mayBeServingHint is the hint for a member that may still be serving. It does not suggest removal.
+const mayBeServingHint = "etcd is running on that host and may be busy, for example defragmenting: wait, then run the same command again. " +
+	"If its client port cannot be reached from here, add -tunnel. If it serves no clients, " +
+	"stop it on that host and run the same command again: systemctl stop etcd"
+
+// QuorumHolds requires that a quorum has just confirmed the member list.
+func QuorumHolds() plan.Safeguard {
+	return plan.Safeguard{Name: "quorum", Show: "etcdctl endpoint health --cluster", Passing: plan.Electing,
+		Holds: func(v view.View) error {
+			if v.Linear && v.Votes().HasQuorum() {
+				return nil
+			}
+			n := v.Votes()
+			hint := "bring the missing voters back first (status shows how)"
+			for _, m := range v.Voters() {
+				if !m.Started() { // for example after a member add without --learner to a one-member cluster
+					hint = fmt.Sprintf("the voter on %s was added but never started: start etcd there with initial-cluster-state set to existing", v.HostOf(m))
+				}
+			}
+			return new(plan.WithPermanent(plan.Refusal{ // otherwise a leader is about to be elected
+				Found:  fmt.Sprintf("%d of %d voters answer, and no quorum confirms the member list", n.Alive(), n.Voters),
+				Needed: fmt.Sprintf("%d available voters", view.Quorum(n.Voters)), Hint: hint + "; the membership cannot be changed without a quorum"}, !n.HasQuorum()))
+		}}
+}
+
+// OneCluster requires that all members have the same cluster ID, and that they agree on the
+// leader and the term in two observations. Members on the hosts in except may be partitioned
+// from the others.
+func OneCluster(except ...string) plan.Safeguard {
+	return plan.Safeguard{Name: "one-cluster", Show: "etcdctl endpoint status --cluster -w json", Passing: plan.Electing,
+		Holds: func(v view.View) error {
+			for _, l := range v.Looks {
+				if l.Answers() && l.ClusterID != v.ClusterID() {
+					hint := ""
+					if m, listed := v.At(l.Host); listed {
+						hint = fmt.Sprintf("if that host now belongs to another cluster, run etcdctl member remove %s, "+
+							"remove the host from the inventory, then run reloadConfig", view.ID(m.ID))
+					}
+					return new(plan.WithPermanent(plan.Refusal{Host: l.Host, Found: fmt.Sprintf("%s belongs to cluster %s, but the other members "+
+						"belong to %s (cluster ID mismatch)", l.Endpoint, view.ID(l.ClusterID), view.ID(v.ClusterID())),
+						Needed: "one cluster ID on all endpoints", Hint: hint}, true))
+				}
+			}
+			for _, m := range v.Voters() {
+				if h := v.HostOf(m); !slices.Contains(except, h) && view.IsPartitioned(v, m) {
+					return &plan.Refusal{Host: h, Found: fmt.Sprintf("the voter on %s answers but has no leader, while the others have one: "+
+						"it is partitioned from them", h), Needed: "the same leader on all voters",
+						Hint: "check its peer port and its log: journalctl -u " + view.UnitName(v, h) + "; or remove it first: removeMember " + h}
+				}
+			}
+			if l, ok := v.Leader(); ok && !v.Alive(l) {
+				return &plan.Refusal{Host: v.HostOf(l), Found: "the other members report this member as their leader, but it does not answer the admin host", Needed: "a leader that answers",
+					Hint: "if its client port cannot be reached from here, add -tunnel; if it serves no clients, stop it on that host: systemctl stop " + view.UnitName(v, view.AnyHost)}
+			}
+			if err := view.CheckLeaderAgreed(v, except...); err != nil {
+				return err
+			}
+			if b := cmp.Or(v.Before, view.FirstView(v)); b != nil {
+				was, ok := b.Leader()
+				is, _ := v.Leader()
+				switch then, now := b.LookOf(was.ID).Term, v.LookOf(is.ID).Term; {
+				case !ok:
+				case was.ID != is.ID:
+					return fmt.Errorf("the leader moved from %s to %s between two checks", b.HostOf(was), v.HostOf(is))
+				case b.Alive(was) && then != now:
+					return fmt.Errorf("the leader on %s was re-elected between two checks: the raft term changed from %d to %d", v.HostOf(is), then, now)
+				}
+			}
+			return nil
+		}}
+}
+
+// ClusterIDAsRecorded requires that the cluster ID is the one recorded for this inventory.
+func ClusterIDAsRecorded() plan.Safeguard {
+	return plan.Waivable(plan.Safeguard{Name: "remembered-cluster", Show: "etcdctl endpoint status -w json",
+		Holds: func(v view.View) error {
+			if r := v.Admin.Restoring; r != nil && !r.Done && v.ClusterID() == view.ExpectedClusterID(v, r.Token) {
+				return nil // created by a restore from this admin host that was interrupted before it recorded the ID
+			}
+			if was := v.Admin.ClusterID; was != 0 && v.Exists() && was != v.ClusterID() {
+				return &plan.Refusal{Found: fmt.Sprintf("the cluster ID is %s, but the ID recorded for this inventory is %s", view.ID(v.ClusterID()), view.ID(was)),
+					Needed: "the same cluster as before", Hint: "check that this is the right inventory. " +
+						"Inventories in the same directory share the recorded cluster ID, so give each its own directory"}
+			}
+			if why := view.LostHistoryEvidence(v); why != "" {
+				return &plan.Refusal{Found: "the cluster has the recorded ID, but has lost writes: " + why, Needed: "the same cluster as before", Hint: "to compare the copies of the data: status -sudo"}
+			}
+			return nil
+		}})
+}
+
+// SameMemberList requires that every voter reports the same member list.
+func SameMemberList(except ...string) plan.Safeguard {
+	return plan.Safeguard{Name: "same-list", Show: "ETCDCTL_ENDPOINTS=HOST:2379 etcdctl member list -w table", Passing: plan.Looking,
+		Holds: func(v view.View) error {
+			for _, m := range v.LivingVoters() {
+				h, l := v.HostOf(m), v.LookOf(m.ID)
+				if slices.Contains(except, h) {
+					continue // it may be partitioned, which may be the reason for its removal
+				}
+				if l.Denied != "" {
+					return &plan.Refusal{Host: h, Found: "the member denies access to the member list: " + l.Denied, Needed: "an etcd user that is allowed to read the member list",
+						Hint: CredentialsHint(v)}
+				}
+				if !slices.EqualFunc(l.Members, v.Members, equalMember) {
+					return &plan.Refusal{Host: h, Found: fmt.Sprintf("the member list on %s differs from that of the other members", h), Needed: "equal lists on all members",
+						Hint: "the cause may be a zombie member or a promotion that was not persisted (etcd issues 20967, 19557); " +
+							"compare the lists and find the cause before you change the membership"}
+				}
+			}
+			return nil
+		}}
+}
+
+func equalMember(a, b view.Member) bool {
+	return a.ID == b.ID && a.Name == b.Name && a.Learner == b.Learner && slices.Equal(a.PeerURLs, b.PeerURLs) && slices.Equal(a.ClientURLs, b.ClientURLs)
+}
+
+// SameMinorVersion requires that all members run the same minor version.
+func SameMinorVersion() plan.Safeguard {
+	return plan.Waivable(plan.Safeguard{Name: "versions", Show: "etcdctl endpoint status --cluster -w table",
+		Holds: func(v view.View) error {
+			var all plan.RefusalList
+			var first view.Look
+			for _, l := range v.Looks {
+				if !l.Answers() {
+					continue
+				}
+				if l.Downgrading {
+					all = append(all, &plan.Refusal{Host: l.Host, Found: "a downgrade is in progress", Needed: "no downgrade in progress", Hint: "to finish it: upgrade VERSION -downgrade; " +
+						"to return to the newer version: upgrade VERSION"})
+				}
+				if first.Version != "" && view.MinorVersion(l.Version) != view.MinorVersion(first.Version) {
+					all = append(all, &plan.Refusal{Host: l.Host, Found: fmt.Sprintf("%s runs %s, %s runs %s", l.Host, l.Version, first.Host, first.Version),
+						Needed: "one minor version on all members", Hint: "finish the upgrade first: upgrade VERSION"})
+				}
+				if first.Version == "" {
+					first = l
+				}
+			}
+			return all.OrElse(nil)
+		}})
+}
+
+// CredentialsValid requires valid credentials if authentication is enabled.
+func CredentialsValid() plan.Safeguard {
+	return plan.Safeguard{Name: "auth", Show: "etcdctl auth status",
+		Holds: func(v view.View) error {
+			for _, l := range v.Looks {
+				if l.Denied != "" {
+					return &plan.Refusal{Host: l.Host, Found: "the member rejects the request: " + l.Denied, Needed: "the credentials of etcd's root user, " +
+						"because authentication is enabled",
+						Hint: CredentialsHint(v)}
+				}
+			}
+			return nil
+		}}
+}
+
+// RefuseNoCluster returns the refusal for the case that no member reports its member list, either
+// because none responds or because all require credentials.
+func RefuseNoCluster(v view.View, hint string) error {
+	auth := CredentialsValid()
+	if err := auth.Holds(v); err != nil {
+		return plan.AsRefusal(auth, err)
+	}
+	return plan.Refuse("quorum", "", hint, "no etcd member answers%s", ColonSuffix(FirstMemberError(v)))
+}
+
+// FirstMemberError returns the error of the first member that does not respond. The cause may be on the
+// admin host, such as an unreadable key.
+func FirstMemberError(v view.View) string {
+	for _, l := range v.Looks {
+		if l.Problem != "" {
+			return view.FirstLine(l.Problem)
+		}
+	}
+	return ""
+}
+
+// ClocksAgree requires that every host's clock is within a second of the admin host's.
+func ClocksAgree() plan.Safeguard {
+	const most = time.Second
+	return plan.Waivable(plan.Safeguard{Name: "clocks", Show: "timedatectl",
+		Holds: func(v view.View) error {
+			var all plan.RefusalList
+			for _, h := range v.Hosts {
+				if h.Reachable() && h.Skew.Abs() > most {
+					all = append(all, &plan.Refusal{Host: h.Name, Found: fmt.Sprintf("its clock differs from the admin host's by %v", h.Skew.Round(time.Millisecond)), Needed: "a difference of at most " + most.String(), Hint: "set up time synchronization (NTP) on both hosts"})
+				}
+			}
+			return all.OrElse(nil)
+		}})
+}
+
+// ClusterSafeguards returns the safeguards of every procedure on a running cluster. The subject may
+// be missing, pending, dead, or already in the inventory.
+func ClusterSafeguards(subject ...string) []plan.Safeguard {
+	return []plan.Safeguard{
+		InventoryValid(), NotManagedByKubeadm(), CredentialsValid(), QuorumHolds(), OneCluster(), ClusterIDAsRecorded(), SameMemberList(),
+		NothingPending(subject...), InventoryAgrees(subject...), NoAlarm(), QuotaHasHeadroom(), SameMinorVersion(),
+		SameHash(), VotersKeepUp(), ClocksAgree(), certsValid(), SameCA(),
+	}
+}
+
+// MembershipSafeguards returns the safeguards that are checked again immediately before each membership
+// change.
+func MembershipSafeguards(subject string, more ...plan.Safeguard) []plan.Safeguard {
+	return slices.Concat([]plan.Safeguard{QuorumHolds(), OneCluster(subject), SameMemberList(subject), NothingPending(subject), NoAlarm()}, more)
+}
+
+// UnresponsiveHosts returns the hosts on which a member is running and has become ready, but does not
+// respond to the admin host.
+func UnresponsiveHosts(v view.View) []string {
+	return slices.DeleteFunc(ReachableHostNames(v), func(name string) bool {
+		hv, _ := v.Host(name)
+		l := v.LookAt(name)
+		return hv.Facts.Units[view.UnitName(v, name)].Active != "active" || l.Answers() || l.Denied != ""
+	})
+}
+
+// CredentialsHint says how to provide root's password.
+func CredentialsHint(v view.View) string {
+	hint := "set ETCDCTL_USER=root and ETCDCTL_PASSWORD, or etcd_root_password in the inventory"
+	if view.PasswordProblem(v) != "" {
+		hint += " (" + view.PasswordProblem(v) + ")"
+	}
+	return hint
+}

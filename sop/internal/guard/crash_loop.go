@@ -1,0 +1,86 @@
+package guard
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// Falling is the error for a member in a crash loop: its process exits each time systemd
+// starts it.
+type Falling struct {
+	Host, Unit string
+	State      string // state of the unit, and exit status of its process
+	Failed     bool   // systemd has stopped restarting it
+	Err        error  // the error from the member's endpoint
+}
+
+// Error includes the command that shows the log.
+func (f *Falling) Error() string {
+	what := "is in a crash loop"
+	if f.Failed {
+		what = "has exited"
+	}
+	return fmt.Sprintf("%s on %s %s (%s); to see why, run on that host: journalctl -u %s -n 40", f.Unit, f.Host, what, f.State, f.Unit)
+}
+
+// Unwrap returns the endpoint's error.
+func (f *Falling) Unwrap() error { return f.Err }
+
+// MemberComesUp holds when the member on a host answers and has published its name. If its process
+// exits instead, the error is a Falling.
+func MemberComesUp(name string) plan.Condition {
+	serves := plan.All(MemberAnswers(name), MemberStarted(name))
+	return func(v view.View) error {
+		err := serves(v)
+		if err == nil {
+			return nil
+		}
+		facts, ferr := view.HostFacts(v, name)
+		if ferr != nil {
+			return err
+		}
+		u := facts.Units[view.UnitName(v, name)]
+		failed := u.Active == "failed"
+		if !failed && u.Sub != "auto-restart" {
+			return err
+		}
+		return &Falling{Host: name, Unit: view.UnitName(v, name), State: u.Active + ", " + u.Sub + ExitStatusSuffix(u), Failed: failed, Err: err}
+	}
+}
+
+// MemberStaysUp is MemberComesUp for a unit that was seen to run. etcd exits with status 0 if its peers have
+// removed it, and systemd does not start it again.
+func MemberStaysUp(name string) plan.Condition {
+	return func(v view.View) error {
+		err := MemberComesUp(name)(v)
+		if u := view.HostOrZero(v, name).Facts.Units[view.UnitName(v, name)]; err != nil && u.Active == "inactive" {
+			return &Falling{Host: name, Unit: view.UnitName(v, name), State: "inactive, as after the removal of its member", Failed: true, Err: err}
+		}
+		return err
+	}
+}
+
+// ExitCounter counts how often a process has exited during a wait.
+type ExitCounter struct {
+	exits   int
+	wasDown bool // at the last observation
+}
+
+// maxExits is the number of exits after which a wait is abandoned. A single exit may have a
+// transient cause, such as a peer that was briefly down.
+const maxExits = 3
+
+// ShouldGiveUp records the result of an observation, and reports whether the wait should be
+// abandoned.
+func (f *ExitCounter) ShouldGiveUp(why error) bool {
+	var falling *Falling
+	down := errors.As(why, &falling)
+	if down && !f.wasDown {
+		f.exits++
+	}
+	f.wasDown = down
+	return down && (falling.Failed || f.exits >= maxExits)
+}

@@ -1,0 +1,199 @@
+package guard
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/inventory"
+)
+
+// isUnrelatedDir reports whether a directory holds other files and no etcd data.
+func isUnrelatedDir(d host.Dir) bool { return !member.HoldsData(d) && len(member.OtherFiles(d)) > 0 }
+
+// EtcdDirs returns a host's data directories, without those that are somebody else's.
+func EtcdDirs(v view.View, name string) []string {
+	return slices.DeleteFunc(view.InstallationOn(v, name).DataDirs(), func(d string) bool { return isUnrelatedDir(view.HostOrZero(v, name).Facts.Dirs[d]) })
+}
+
+// UnrelatedDirWarnings name the directories that EtcdDirs leaves out.
+func UnrelatedDirWarnings(v view.View, names ...string) (all []string) {
+	for _, name := range names {
+		for _, dir := range view.InstallationOn(v, name).DataDirs() {
+			if d := view.HostOrZero(v, name).Facts.Dirs[dir]; isUnrelatedDir(d) {
+				all = append(all, fmt.Sprintf("%s on %s has no etcd data, but other files (%s); it is not emptied", dir, name, listOtherFiles(d)))
+			}
+		}
+	}
+	return all
+}
+
+func listOtherFiles(d host.Dir) string {
+	const most = 5
+	all := member.OtherFiles(d)
+	if len(all) > most {
+		all = append(all[:most], "...")
+	}
+	return strings.Join(all, ", ")
+}
+
+// WithDirSafeguards adds a safeguard to every step that empties a directory or replaces a
+// configuration. The Runner applies it
+// to each plan, so that no procedure can leave it out.
+func WithDirSafeguards(p plan.Plan, v view.View) plan.Plan {
+	p.Stages = slices.Clone(p.Stages)
+	for i := range p.Stages {
+		p.Stages[i].Steps = slices.Clone(p.Stages[i].Steps)
+		for j, s := range p.Stages[i].Steps {
+			on, _ := s.Act.(plan.On)
+			if s.ID == plan.StepRemoveConfig && p.NoCluster {
+				p.Needs = slices.Concat(p.Needs, installationStaysFindable(v, s.Host))
+			}
+			if s.ID == plan.StepRemoveConfig || s.ID == plan.StepWriteConfig {
+				p.Needs = slices.Concat(p.Needs, configBelongsToEtcd(v, s.Host))
+			}
+			var needs []plan.Safeguard
+			switch a := on.Act.(type) {
+			case host.SetAside:
+				needs = []plan.Safeguard{DirBelongsToEtcd(on.Host, a.Path), onlyEtcdData(on.Host, a.Path)}
+			case host.Delete:
+				if plan.TraitsOfAction(on).Kind == plan.ActDelete && s.ID != plan.StepDeleteConfigDir {
+					needs = []plan.Safeguard{DirBelongsToEtcd(on.Host, a.Path), onlyEtcdData(on.Host, a.Path)}
+				}
+			}
+			if len(needs) > 0 && s.Until(v) != nil {
+				p.Needs = slices.Concat(p.Needs, needs)
+			}
+			p.Stages[i].Steps[j].Needs = slices.Concat(s.Needs, needs)
+		}
+	}
+	return p
+}
+
+// DirBelongsToEtcd requires that a directory is etcd's, before it is emptied or given to etcd's user.
+func DirBelongsToEtcd(name, dir string) plan.Safeguard {
+	return plan.Safeguard{Name: "etcd-directory", Show: shell.Join("ls", "-A", dir),
+		Holds: func(v view.View) error {
+			d := view.HostOrZero(v, name).Facts.Dirs[dir]
+			r := &plan.Refusal{Host: name, Needed: "a directory that only etcd uses"}
+			switch {
+			case isUnrelatedDir(d):
+				r.Found = fmt.Sprintf("%s has no etcd data, but other files: %s", dir, listOtherFiles(d))
+				r.Hint = "set etcd_data and etcd_wal_dir to other directories, or move these files elsewhere"
+			case len(DirEntries(d)) > 0 && inventory.CheckDataDir(dir) != nil:
+				r.Found = inventory.CheckDataDir(dir).Error()
+				r.Hint = "stop etcd on this host, move its data to a directory of its own, set that as its data-dir, and start it again"
+			case isOtherClustersUnit(v, name):
+				r.Found = fmt.Sprintf("%s is for a member of another cluster, with the peer URL %s", view.UnitName(v, name), view.FoundInstallation(view.HostOrZero(v, name)).PeerURL)
+				r.Hint = "correct etcd_peer_port, or give this cluster its own etcd_systemd_unit, etcd_conf and etcd_data"
+			case otherEtcdPID(v, name, dir) != 0:
+				r.Found = fmt.Sprintf("%s is in use by an etcd that %s does not run (pid %d)", dir, view.UnitName(v, name), otherEtcdPID(v, name, dir))
+				r.Hint = "if it belongs to another cluster, correct etcd_data; otherwise stop it, or set etcd_systemd_unit to its unit"
+			default:
+				return nil
+			}
+			return r
+		}}
+}
+
+// isOtherClustersUnit reports whether a host's unit has neither this cluster's peer port nor its data.
+func isOtherClustersUnit(v view.View, name string) bool {
+	hv, spec := view.HostOrZero(v, name), v.Spec(name)
+	who, err := view.Identify(view.WALHead(hv.Facts, spec))
+	return err == nil && who.Cluster != view.OwnClusterID(v) && view.FoundInstallation(hv) != nil && view.FoundInstallation(hv).PeerURL != "" && !strings.HasSuffix(view.FoundInstallation(hv).PeerURL, fmt.Sprint(":", spec.PeerPort))
+}
+
+// otherEtcdPID returns the PID of an etcd outside the member's unit that has files open in a
+// directory, or zero.
+func otherEtcdPID(v view.View, name, dir string) int {
+	facts := view.HostOrZero(v, name).Facts
+	for _, p := range facts.Processes[member.Program] {
+		inside := func(file string) bool {
+			return strings.HasPrefix(file, dir+"/") && !strings.Contains(file, host.AsidePrefix)
+		}
+		if p.Unit != view.UnitName(v, name) && p.PID != facts.Units[view.UnitName(v, name)].PID && slices.ContainsFunc(p.Open, inside) {
+			return p.PID
+		}
+	}
+	return 0
+}
+
+// onlyEtcdData requires that a data directory is not shared with other files.
+func onlyEtcdData(name, dir string) plan.Safeguard {
+	return plan.Waivable(plan.Safeguard{Name: "shared-directory", Show: shell.Join("ls", "-A", dir),
+		Holds: func(v view.View) error {
+			d := view.HostOrZero(v, name).Facts.Dirs[dir]
+			if !member.HoldsData(d) || len(member.OtherFiles(d)) == 0 {
+				return nil
+			}
+			return &plan.Refusal{Host: name, Found: fmt.Sprintf("%s would be emptied, and has other files beside etcd's data: %s", dir, listOtherFiles(d)),
+				Needed: "a directory that only etcd uses", Hint: "move these files elsewhere, then run the same command again"}
+		}})
+}
+
+// DataDirWarnings are for a member that is to be removed: its data is not where the
+// inventory says, or cannot be found.
+func DataDirWarnings(v view.View, name string) []string {
+	hv, spec := view.HostOrZero(v, name), v.Spec(name)
+	all := UnrelatedDirWarnings(v, name)
+	for _, c := range view.LayoutConflicts(v) {
+		if c.Host == name && c.AffectsData() {
+			all = append(all, c.String()+"; the directory that the member uses is set aside")
+		}
+	}
+	m, listed := v.At(name)
+	if listed && m.Started() && hv.Reachable() && view.CheckReadableOn(v, name, append(view.DataDirs(spec), view.LayoutOn(v, name).Conf)...) == nil && len(view.WALHead(hv.Facts, spec)) == 0 {
+		all = append(all, fmt.Sprintf("no data of the member on %s was found in %s; if it is elsewhere, it is not set aside", name, strings.Join(view.DataDirs(spec), " or ")))
+	}
+	return all
+}
+
+// installationStaysFindable requires that an installation can still be found when its unit is stopped and its
+// configuration is removed. The rest of the run depends on that, and so does a rerun.
+func installationStaysFindable(v view.View, name string) []plan.Safeguard {
+	in, hv := view.InstallationOn(v, name), view.HostOrZero(v, name)
+	if in.Origin != member.FromHost || plan.IsHiddenError(in.Problem) || in.Template.From != name && in.Template.From != "" { // siblings show the layout
+		return nil
+	}
+	g := view.LoadedInventory(v.Inventory).Group
+	spec, _ := g.Host(name)
+	declared := member.Declared(g, spec)
+	after := member.ReadStopped(name, hv.Facts, *in, declared, spec.IsSet("etcd_systemd_unit"))
+	var lost []string
+	for _, f := range member.Fields() {
+		if now := *f.Of(in); now != cmp.Or(*f.Of(&after.Installation), *f.Of(&declared)) && (after.Unit == in.Unit && !after.Own() || f.Variable == "etcd_systemd_unit") {
+			lost = append(lost, f.Variable+": "+now)
+		}
+	}
+	if spec.Name == "" || len(lost) == 0 {
+		return nil
+	}
+	r := &plan.Refusal{Host: name, Found: "once etcd is stopped and disabled, this host no longer shows how it is installed",
+		Needed: "an installation that can be found again after an interruption", Hint: "add to the inventory: " + strings.Join(lost, ", ")}
+	s := plan.Safeguard{Name: "known-layout", Show: "systemctl cat etcd", Holds: func(view.View) error { return r }}
+	return []plan.Safeguard{s}
+}
+
+// etcdSettingPattern matches a configuration of etcd in any form, even if it has only comments.
+var etcdSettingPattern = regexp.MustCompile(`ETCD_|data-dir|-urls`)
+
+// configBelongsToEtcd requires that a file that only etcd_conf names is a configuration of etcd, before
+// it is replaced or removed.
+func configBelongsToEtcd(v view.View, name string) []plan.Safeguard {
+	hv, file := view.HostOrZero(v, name), view.LayoutOn(v, name).Conf
+	content := bytes.TrimSpace(hv.Facts.Files[file].Content)
+	if !v.Spec(name).IsSet("etcd_conf") || len(content) == 0 || etcdSettingPattern.Match(content) || view.FoundInstallation(hv) != nil && view.FoundInstallation(hv).Conf == file {
+		return nil
+	}
+	r := &plan.Refusal{Host: name, Found: "etcd_conf names " + file + ", which has no setting of etcd", Needed: "a configuration of etcd at that path, or no file", Hint: "correct or remove etcd_conf in the inventory"}
+	s := plan.Safeguard{Name: "known-layout", Show: shell.Join("less", file), Holds: func(view.View) error { return r }}
+	return []plan.Safeguard{s}
+}

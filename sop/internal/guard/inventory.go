@@ -1,0 +1,155 @@
+package guard
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// InventoryAgrees requires that the inventory and the cluster have the same hosts, apart from
+// those that the procedure changes.
+func InventoryAgrees(except ...string) plan.Safeguard {
+	return plan.Waivable(plan.Safeguard{Name: "inventory-agrees", Show: "etcdctl member list",
+		Holds: func(v view.View) error {
+			missing, extra := InventoryDrift(v, except...)
+			var parts []string
+			if len(missing) > 0 {
+				parts = append(parts, "in the inventory but not in the cluster: "+strings.Join(missing, ", "))
+			}
+			if len(extra) > 0 {
+				parts = append(parts, "in the cluster but not in the inventory: "+strings.Join(extra, ", "))
+			}
+			if len(parts) == 0 {
+				return nil
+			}
+			return &plan.Refusal{Found: strings.Join(parts, "; "), Needed: "an inventory that lists exactly the cluster's members",
+				Hint: "if this is an outdated copy of the inventory, edit " + v.Inventory.Path + "; if an earlier addMember or removeMember is unfinished, run it again"}
+		}})
+}
+
+// InventoryDrift compares the inventory's hosts with the members' hosts.
+func InventoryDrift(v view.View, except ...string) (missing, extra []string) {
+	for _, h := range v.Wanted.Hosts {
+		if _, ok := v.At(h.Name); !ok && !slices.Contains(except, h.Name) {
+			missing = append(missing, h.Name)
+		}
+	}
+	for _, m := range v.Members {
+		h := v.HostOf(m)
+		if _, ok := v.Wanted.Host(h); !ok && !slices.Contains(except, h) {
+			extra = append(extra, h)
+		}
+	}
+	return missing, extra
+}
+
+// InventoryWritable requires that the inventory file can be edited. This is tested before the
+// first change.
+func InventoryWritable() plan.Safeguard {
+	return plan.Safeguard{Name: "inventory-writable", Show: "ls -l INVENTORY",
+		Holds: func(v view.View) error {
+			if v.Inventory.Unwrites != "" {
+				return &plan.Refusal{Found: v.Inventory.Unwrites, Needed: "an inventory that can be edited", Hint: "make the file writable, or use -inventory=patch or -inventory=none"}
+			}
+			return nil
+		}}
+}
+
+// InventoryValid requires that the inventory lint found no error.
+func InventoryValid() plan.Safeguard {
+	return plan.Safeguard{Name: "inventory-sound", Show: "inventory:check",
+		Holds: func(v view.View) error {
+			if len(v.Inventory.Faults) > 0 {
+				return &plan.Refusal{Found: strings.Join(v.Inventory.Faults, "\n"), Needed: "an inventory without errors", Hint: "correct " + v.Inventory.Path}
+			}
+			return nil
+		}}
+}
+
+// UnknownValues refuses every change while the inventory leaves something unknown
+// about a member: a plan would have defaults in its place.
+func UnknownValues(p plan.Procedure, v view.View) error {
+	if plan.TraitsOf(p).OnlySaves || len(view.UnresolvedValues(v.Inventory)) == 0 {
+		return nil
+	}
+	return plan.AsRefusal(InventoryValid(), &plan.Refusal{Found: strings.Join(view.UnresolvedValues(v.Inventory), "\n"), Show: "inventory:check",
+		Needed: "an inventory whose files and values can all be resolved", Hint: "follow the advice in parentheses, then run the same command again"})
+}
+
+// WithInventorySafeguards adds to a plan what the state of the inventory asks for.
+func WithInventorySafeguards(p plan.Procedure, v view.View, pl plan.Plan) plan.Plan {
+	if plan.TraitsOf(p).OnlySaves {
+		for _, text := range view.UnresolvedValues(v.Inventory) {
+			pl.Warnings = append(slices.Clip(pl.Warnings), "unknown in the inventory: "+text)
+		}
+		return pl
+	}
+	pl.Warnings = append(slices.Clip(pl.Warnings), ManualInventoryEdits(pl, v)...)
+	if s := clientsKnown(); !plan.TraitsOf(p).IgnoresClients && s.Holds(v) != nil {
+		pl = prependSafeguard(pl, s)
+	}
+	// A host that only lacks a password must not be taken for a dead one.
+	hosts := slices.Clone(pl.Subjects)
+	if slices.ContainsFunc(slices.Concat(pl.Needs, pl.Reached), func(s plan.Safeguard) bool { return slices.Contains(reachabilitySafeguards, s.Name) }) {
+		for _, h := range v.Wanted.Hosts {
+			hosts = append(hosts, h.Name)
+		}
+	}
+	if s := sudoWorks(hosts); s.Holds(v) != nil {
+		pl = prependSafeguard(pl, s)
+	}
+	return pl
+}
+
+var reachabilitySafeguards = []string{"reachable", "unreachable", "references-reachable"}
+
+// prependSafeguard puts a safeguard before all others, also where there is nothing to do.
+func prependSafeguard(p plan.Plan, s plan.Safeguard) plan.Plan {
+	p.Needs, p.Reached = append([]plan.Safeguard{s}, p.Needs...), append([]plan.Safeguard{s}, p.Reached...)
+	return p
+}
+
+// clientsKnown: the inventory says which hosts are clients, and how they are reached.
+func clientsKnown() plan.Safeguard {
+	return plan.Waivable(plan.Safeguard{Name: "inventory-clients", Show: "inventory:check",
+		Holds: func(v view.View) error {
+			var found []string
+			for _, f := range v.Inventory.Warnings {
+				if f.Clients {
+					found = append(found, f.String())
+				}
+			}
+			if len(found) == 0 {
+				return nil
+			}
+			return &plan.Refusal{Found: strings.Join(found, "\n"), Needed: "an inventory that shows every client of etcd", Hint: "follow the advice in parentheses, then run the same command again"}
+		}})
+}
+
+// sudoWorks: no host that answers lacks a valid password for sudo.
+func sudoWorks(names []string) plan.Safeguard {
+	return plan.Waivable(plan.Safeguard{Name: "sudo", Show: "ssh HOST sudo -n true",
+		Holds: func(v view.View) error {
+			var all plan.RefusalList
+			for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+				if h := view.HostOrZero(v, name); view.LacksSudo(h) {
+					all = append(all, &plan.Refusal{Host: name, Found: h.Problem, Needed: "root privileges on the host", Hint: view.SudoHint})
+				}
+			}
+			return all.OrElse(nil)
+		}})
+}
+
+// ManualInventoryEdits describes the edits of the inventory that a plan leaves to the user.
+func ManualInventoryEdits(p plan.Plan, v view.View) (notes []string) {
+	for _, s := range p.Steps() {
+		if a, ok := s.Act.(plan.EditInventory); ok && a.Remove {
+			if advice := plan.ManualRemovalHint(v, a.Host); advice != "" {
+				notes = append(notes, "Once its member is removed, edit the inventory yourself: "+advice+".")
+			}
+		}
+	}
+	return notes
+}

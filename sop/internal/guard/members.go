@@ -1,0 +1,133 @@
+package guard
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// NotLeader checks that the member to be removed is not the leader.
+func NotLeader(id uint64) plan.Safeguard {
+	return plan.Safeguard{Name: "leader-handed-over", Show: "etcdctl endpoint status --cluster -w table",
+		Holds: func(v view.View) error {
+			if l, ok := v.Leader(); ok && l.ID == id && len(v.Voters()) > 1 {
+				return &plan.Refusal{Host: v.HostOf(l), Found: "this member is the leader", Needed: "another member as the leader", Hint: "run the same command again"}
+			}
+			return nil
+		}}
+}
+
+// NoMemberOnHost checks that no member of this cluster is on a host. The member list may have the
+// machine under a different name, address or port than the inventory.
+func NoMemberOnHost(name string) plan.Safeguard {
+	return plan.Safeguard{Name: "no-member", Show: "etcdctl member list",
+		Holds: func(v view.View) error {
+			m, lives := view.MemberResidingOn(v, name)
+			if !lives || servesElsewhere(v, m, name) {
+				return nil
+			}
+			hint := "to remove the member, give its host as the member list has it: removeMember " + v.HostOf(m)
+			if !HasStandardPeerURL(v, m) {
+				hint = "to remove the member, give its ID: " + RemoveCommand(v, m)
+			}
+			if _, inFile := v.Wanted.Host(name); inFile {
+				hint = "correct the inventory: the host's name, etcd_peer_port and etcd_scheme must match the URL in the member list; " +
+					"if the member's URL is the wrong one: " + RemoveCommand(v, m)
+			}
+			return &plan.Refusal{Host: name, Found: fmt.Sprintf("member %s of cluster %s runs on this host, but its peer URL is %s, not %s", view.ID(m.ID), view.ID(v.ClusterID()), strings.Join(m.PeerURLs, ","), v.PeerURL(name)),
+				Needed: "a host without a member", Hint: hint}
+		}}
+}
+
+// servesElsewhere reports whether a member serves from its own data on another machine, so that
+// a host has only a copy of that data.
+func servesElsewhere(v view.View, m view.Member, name string) bool {
+	home := v.HostOf(m)
+	here, there := view.HostOrZero(v, name).Facts, view.HostOrZero(v, home).Facts
+	who, _ := view.Identify(view.WALHead(there, v.Spec(home)))
+	return view.HostOrZero(v, name).Reachable() && view.CountsForQuorum(v, m) && who.Member == m.ID && there.Units[view.UnitName(v, home)].Active == "active" &&
+		(here.BootID != there.BootID || here.System.Hostname != there.System.Hostname)
+}
+
+// DataBelongsToCluster checks that the data and the running etcd on a host belong to this cluster. The host
+// may have been reassigned to another cluster.
+func DataBelongsToCluster(name string) plan.Safeguard {
+	const hint = "if this host belongs to another cluster, correct the inventory; if a new member started its own cluster by mistake, " +
+		"add -waive=own-data"
+	return plan.Waivable(plan.Safeguard{Name: "own-data", Show: "ETCDCTL_ENDPOINTS=HOST:2379 etcdctl endpoint status -w json",
+		Holds: func(v view.View) error {
+			facts, err := view.HostFacts(v, name)
+			if err != nil {
+				return err
+			}
+			own := view.OwnClusterID(v)
+			if l := v.LookAt(name); l.Answers() && l.ClusterID != own {
+				return &plan.Refusal{Host: name, Found: fmt.Sprintf("a member of cluster %s answers on this host, but this is cluster %s", view.ID(l.ClusterID), view.ID(own)), Needed: "a host of this cluster", Hint: hint}
+			}
+			head := view.WALHead(facts, v.Spec(name))
+			if len(head) == 0 {
+				// A member of this cluster has a WAL here before systemd reports it as active.
+				if hidden := view.CheckReadableIn(name, facts, view.DataDirs(v.Spec(name))...); hidden != nil || v.LookAt(name).Answers() || facts.Units[view.UnitName(v, name)].Active != "active" {
+					return hidden
+				}
+				return &plan.Refusal{Host: name, Found: fmt.Sprintf("etcd is running on this host, but it does not answer and has no data in %s", strings.Join(view.DataDirs(v.Spec(name)), " or ")), Needed: "a member of this cluster on the host, or no etcd at all",
+					Hint: hint, Show: "systemctl status etcd; ss -ltnp"}
+			}
+			if who, err := view.Identify(head); err != nil || who.Cluster != own {
+				return &plan.Refusal{Host: name, Found: fmt.Sprintf("the data on this host belongs to cluster %s, but this is cluster %s", view.ID(who.Cluster), view.ID(own)), Needed: "data of this cluster", Hint: hint}
+			}
+			return nil
+		}})
+}
+
+// EtcdStopped checks that etcd is stopped, so that no data is moved while a process uses it.
+func EtcdStopped(name string) plan.Safeguard {
+	return plan.Safeguard{Name: "stopped", Show: "systemctl is-active etcd; ss -ltnp", Passing: plan.Looking, Ports: true,
+		Holds: func(v view.View) error {
+			if err := UnitStopped(name)(v); err != nil {
+				return err
+			}
+			facts, err := view.HostFacts(v, name)
+			if err != nil {
+				return err
+			}
+			spec := v.Spec(name)
+			for _, port := range []int{spec.ClientPort, spec.PeerPort} {
+				if by, taken := facts.Ports[port]; taken {
+					return fmt.Errorf("%s still listens on port %d of %s", by, port, name)
+				}
+			}
+			return nil
+		}}
+}
+
+// HasMemberData: the host has the data of a current member of this cluster.
+func HasMemberData(name string) plan.Safeguard {
+	return plan.Safeguard{Name: "member-data", Show: "ls -A DATA",
+		Holds: func(v view.View) error {
+			s := view.MemberStateOn(v, name)
+			if !s.Reachable || s.Alive {
+				return nil // the first is for safeguard reachable
+			}
+			if err := view.CheckReadableOn(v, name, view.DataDirs(v.Spec(name))...); err != nil {
+				return err
+			}
+			var found string
+			switch {
+			case s.Data == view.DataMissing:
+				found = "there is no member data in " + v.Spec(name).DataDir
+			case s.Crash.Kind == view.CrashLostLog && !v.Linear: // it would vote for any member
+				found = "the member has lost its raft log"
+			case s.Data == view.DataForeign:
+				found = fmt.Sprintf("the data on this host belongs to cluster %s, but this is cluster %s", view.ID(s.Owner.Cluster), view.ID(view.OwnClusterID(v)))
+			case s.Data == view.DataRemoved:
+				found = fmt.Sprintf("the data on this host belongs to member %s, which is not this host's current member", view.ID(s.Owner.Member))
+			default:
+				return nil
+			}
+			return &plan.Refusal{Host: name, Found: found, Needed: "the member's own data", Hint: "if the data disk is not mounted, mount it; " +
+				"otherwise status shows how to rebuild the member"}
+		}}
+}

@@ -1,0 +1,179 @@
+package guard
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/settings"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// WithStartSafeguards adds the safeguards on settings to every step that starts or restarts etcd.
+// The Runner applies it to each plan, so that no procedure can leave them out. They are
+// also checked before the first change, on the files as the plan will leave them.
+func WithStartSafeguards(p plan.Plan, v view.View) plan.Plan {
+	var writes []plan.Step // the open steps so far that write a configuration or a unit
+	var stopped, started []string
+	p.Stages = slices.Clone(p.Stages)
+	for i := range p.Stages {
+		p.Stages[i].Steps = slices.Clone(p.Stages[i].Steps)
+		for j, s := range p.Stages[i].Steps {
+			t := plan.TraitsOfAction(s.Act)
+			if _, _, ok := writtenSettingsFile(v, s.Act); ok && s.Until(v) != nil {
+				writes = append(writes, s)
+			}
+			if t.Kind == plan.ActStopEtcd && s.Until(v) != nil {
+				stopped = append(stopped, t.Host)
+			}
+			if on, ok := s.Act.(plan.On); !ok || !t.StartsEtcd || !IsEtcdUnit(v, on) {
+				continue
+			}
+			now := func(v view.View) *member.Reader {
+				r := view.SettingsReaderOn(v, t.Host)
+				r.AsLoaded = true
+				return r
+			}
+			p.Stages[i].Steps[j].Needs = slices.Concat(s.Needs, StartSafeguards(t.Host, now))
+			if s.Until(v) == nil && !slices.Contains(stopped, t.Host) || slices.Contains(started, t.Host) {
+				continue
+			}
+			started = append(started, t.Host)
+			before := slices.Clone(writes)
+			planned := func(v view.View) *member.Reader { return readerAfterWrites(v, t.Host, before) }
+			p.Needs = slices.Concat(p.Needs, StartSafeguards(t.Host, planned))
+			if c, err := planned(v).Resolve(); err == nil {
+				p.Warnings = slices.Concat(p.Warnings, OverriddenDangerWarnings(t.Host, c))
+				if _, err := (member.Installation{Next: c}).Configured(); err != nil { // as when an optional environment file is missing
+					p.Needs = append(p.Needs, UnitReadsConfig(t.Host))
+				}
+			}
+		}
+	}
+	return p
+}
+
+// IsEtcdUnit reports whether a systemctl action is about this cluster's unit. A user's own
+// procedure may restart any other service.
+func IsEtcdUnit(v view.View, on plan.On) bool {
+	s, ok := on.Act.(host.Systemctl)
+	return ok && strings.TrimSuffix(s.Unit, ".service") == strings.TrimSuffix(view.UnitName(v, on.Host), ".service")
+}
+
+// writtenSettingsFile returns the file that an action writes, if settings may be in it.
+func writtenSettingsFile(v view.View, a plan.Act) (file string, content []byte, ok bool) {
+	switch a := a.(type) {
+	case plan.Install:
+		if a.File == view.Conf { // its member list may not be known yet
+			content, _ := RenderConfig(v, a.Host, plan.ConfigWithSettings(v, a, nil)) // plain-unit reports the error
+			return plan.InstallPath(a), content, true
+		}
+		if a.File == view.UnitFile {
+			content, _ := WantedContent(v, a) // rendering a unit cannot fail
+			return plan.InstallPath(a), content, true
+		}
+	case plan.EditSettings:
+		w, _, err := EditedSettingsFile(a, v)
+		return w.Path, w.Content, err == nil
+	case plan.On:
+		if w, ok := a.Act.(host.WriteFile); ok {
+			return w.Path, w.Content, true
+		}
+	}
+	return "", nil, false
+}
+
+// readerAfterWrites reads a host's settings as some steps will leave them.
+func readerAfterWrites(v view.View, name string, steps []plan.Step) *member.Reader {
+	r := view.SettingsReaderOn(v, name)
+	for _, s := range steps {
+		if plan.HostOfAct(s.Act) != name {
+			continue
+		}
+		if file, content, ok := writtenSettingsFile(v, s.Act); ok {
+			r.Assuming(file, content)
+		}
+	}
+	return r
+}
+
+// StartSafeguards are the safeguards of one start of etcd.
+func StartSafeguards(name string, reader func(view.View) *member.Reader) []plan.Safeguard {
+	const show = "systemctl cat etcd; cat /etc/etcd/etcd.conf"
+	off := func(key string) plan.Condition {
+		return func(v view.View) error {
+			c, _ := reader(v).Resolve() // settings-readable reports the error
+			if c.Values[key] != "true" {
+				return nil
+			}
+			hint := fmt.Sprintf("remove it from %s on %s, then run the same command again", c.Sources[key], name)
+			if m, ok := v.At(name); ok && v.Alive(m) && key == "force-new-cluster" && c.Sources[key] == view.LayoutOn(v, name).Conf {
+				hint += "; this removes it and applies the inventory's settings there: reloadConfig -settings -only=" + name
+			}
+			return &plan.Refusal{Host: name, Found: DescribeDanger(name, key, c), Needed: "a configuration without " + key, Hint: hint}
+		}
+	}
+	safe := plan.Safeguard{Name: "safe-settings", Show: show, Holds: off("force-new-cluster")}
+	fsync := plan.Waivable(plan.Safeguard{Name: "fsync", Show: show, Holds: off("unsafe-no-fsync")})
+	readable := plan.Waivable(plan.Safeguard{Name: "settings-readable", Show: show,
+		Holds: func(v view.View) error {
+			c, err := reader(v).Resolve()
+			if tried := view.RestartCheckOf(v, name); err == nil && tried.SettingsError != "" && maps.Equal(tried.Settings, c.Values) {
+				return &plan.Refusal{Host: name, Found: tried.SettingsError, Needed: "settings that etcd accepts", Hint: "correct them on " + name + " and run the same command again; the member is still running"}
+			}
+			if err == nil || plan.IsHiddenError(err) {
+				return err
+			}
+			return &plan.Refusal{Host: name, Found: plan.UnknownSettingsText(name, err), Needed: "a configuration that can be checked before etcd starts with it",
+				Hint: "correct that and run the same command again; or check the settings yourself and add -waive=settings-readable:" + name}
+		}})
+	return []plan.Safeguard{safe, fsync, readable}
+}
+
+// DangerousSettingEffects says what each dangerous setting does.
+var DangerousSettingEffects = map[string]string{
+	"force-new-cluster": "at its next start this member drops all other members, and acknowledged writes can be lost",
+	"unsafe-no-fsync":   "this member acknowledges writes that are not on its disk",
+}
+
+func DescribeDanger(name, key string, c settings.Config) string {
+	return fmt.Sprintf("%s is set in %s on %s: %s", key, c.Sources[key], name, DangerousSettingEffects[key])
+}
+
+// DangerousSettingsIn returns the dangerous settings that are turned on.
+func DangerousSettingsIn(c settings.Config) []string {
+	return slices.DeleteFunc(c.Values.Names(), func(key string) bool {
+		return settings.Lookup(key).Class != settings.Dangerous || c.Values[key] != "true"
+	})
+}
+
+// OverriddenDangerWarnings warns of dangerous flags and variables that a configuration file overrides.
+func OverriddenDangerWarnings(name string, c settings.Config) []string {
+	if c.Ignored == nil {
+		return nil
+	}
+	var all []string
+	for _, key := range DangerousSettingsIn(*c.Ignored) {
+		all = append(all, fmt.Sprintf("%s is set in %s on %s; etcd ignores it only because it reads %s, so remove it", key, c.Ignored.Sources[key], name, c.File))
+	}
+	return all
+}
+
+// UnitReadsConfig requires that the unit starts etcd with the host's configuration. A
+// package may have installed a unit that does not.
+func UnitReadsConfig(name string) plan.Safeguard {
+	return plan.Waivable(plan.Safeguard{Name: "unit-configuration", Show: "systemctl cat etcd",
+		Holds: func(v view.View) error {
+			l := view.InstallationOn(v, name)
+			if _, err := l.Configured(); err == nil || l.Problem != nil { // settings-readable reports a Problem
+				return nil
+			}
+			u := view.HostOrZero(v, name).Facts.Units[l.Unit]
+			return &plan.Refusal{Host: name, Found: fmt.Sprintf("%s starts etcd without the member's configuration", u.Path), Needed: "a unit that starts etcd with its configuration",
+				Hint: "if " + l.Conf + " is missing: repairMember " + name + "; if a package has replaced the unit, install yours as " + l.UnitPath() + ", then run the same command again; the old etcd keeps running meanwhile"}
+		}})
+}

@@ -1,0 +1,228 @@
+package guard
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/version"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// NothingPending requires that there is no learner and no unstarted member, apart from those
+// on the hosts in except.
+func NothingPending(except ...string) plan.Safeguard {
+	return plan.Safeguard{Name: "nothing-pending", Show: "etcdctl member list",
+		Holds: func(v view.View) error {
+			for _, m := range v.Members {
+				h := v.HostOf(m)
+				if slices.Contains(except, h) && HasStandardPeerURL(v, m) || !view.IsJoining(m) {
+					continue
+				}
+				what := "learner"
+				if !m.Learner {
+					what = "unstarted voter"
+				}
+				if !HasStandardPeerURL(v, m) {
+					return &plan.Refusal{Host: h, Found: fmt.Sprintf("%s has not finished joining, and the peer URL of that host should be %s", DescribeMembers([]view.Member{m}), v.PeerURL(h)), Needed: "one membership change at a time",
+						Hint: "remove it with: " + RemoveCommand(v, m)}
+				}
+				return &plan.Refusal{Host: h, Found: fmt.Sprintf("%s %s on %s has not finished joining", what, view.ID(m.ID), h), Needed: "one membership change at a time",
+					Hint: fmt.Sprintf("to finish adding it: addMember %s; to cancel: removeMember %s", h, h)}
+			}
+			return nil
+		}}
+}
+
+// CanPromote requires that a quorum remains with one more voter, even if the new member fails.
+func CanPromote(name string) plan.Safeguard {
+	return plan.Safeguard{Name: "votes", Show: "etcdctl endpoint status --cluster",
+		Holds: func(v view.View) error {
+			if m, ok := v.At(name); ok && !m.Learner {
+				return nil
+			}
+			n := v.Votes()
+			if n.Promote() != view.NoQuorum {
+				return nil
+			}
+			return &plan.Refusal{Found: fmt.Sprintf("%d of %d voters are down; if the new member failed too, "+
+				"a cluster of %d voters would have %d available and need %d", n.Dead, n.Voters, n.Voters+1, n.Alive(), view.Quorum(n.Voters+1)),
+				Needed: "enough available voters for a quorum of the larger cluster", Hint: "bring back the members that are down; otherwise, " + deadVotersHint(v)}
+		}}
+}
+
+// deadVotersHint returns a hint on how to reduce the number of dead voters.
+func deadVotersHint(v view.View) string {
+	var names []string
+	for _, m := range v.Voters() {
+		switch h := v.HostOf(m); {
+		case v.Alive(m):
+		case mayBeServing(v, h):
+			return h + " does not answer: " + mayBeServingHint
+		default:
+			names = append(names, "removeMember "+h)
+		}
+	}
+	if len(names) == 0 {
+		return "first remove the member that is down"
+	}
+	return "first remove the member that is down: " + strings.Join(names, "; ")
+}
+
+// CanRemove requires that a quorum remains after the removal of a voter, dead or alive.
+func CanRemove(id uint64) plan.Safeguard {
+	return plan.Safeguard{Name: "votes", Show: "etcdctl endpoint status --cluster",
+		Holds: func(v view.View) error {
+			m, ok := v.ByID(id)
+			if !ok || m.Learner {
+				return nil
+			}
+			n := v.Votes()
+			if n.Voters == 1 {
+				return &plan.Refusal{Host: v.HostOf(m), Found: "this member is the last voter", Needed: "at least one remaining voter", Hint: "to take the cluster down: destroyCluster"}
+			}
+			verdict, left := n.RemoveLiving(), view.Votes{Voters: n.Voters - 1, Dead: n.Dead}
+			if !view.CountsForQuorum(v, m) {
+				verdict, left = n.RemoveDead(), view.Votes{Voters: n.Voters - 1, Dead: n.Dead - 1}
+			}
+			if verdict != view.NoQuorum {
+				return nil
+			}
+			return &plan.Refusal{Host: v.HostOf(m), Found: fmt.Sprintf("%d of %d voters are down; after the removal %d of %d would be "+
+				"available, and a quorum needs %d", n.Dead, n.Voters, left.Alive(), left.Voters, view.Quorum(left.Voters)),
+				Needed: "a quorum before and after the removal", Hint: "bring back the members that are down; otherwise, " + deadVotersHint(v)}
+		}}
+}
+
+// KeepsFailureTolerance requires that the cluster still tolerates one failure after the removal.
+func KeepsFailureTolerance(id uint64) plan.Safeguard {
+	return plan.Waivable(plan.Safeguard{Name: "spare", Show: "etcdctl endpoint status --cluster",
+		Holds: func(v view.View) error {
+			m, ok := v.ByID(id)
+			if !ok || m.Learner || !view.CountsForQuorum(v, m) {
+				return nil // removing a dead voter does not reduce failure tolerance
+			}
+			n := v.Votes()
+			if n.RemoveLiving() == view.Allowed && view.FailureTolerance(plan.WorkingVoters(v, v.HostOf(m)), plan.KnownBrokenLinks(v), view.Quorum(n.Voters-1)) == 0 {
+				return &plan.Refusal{Host: v.HostOf(m), Found: "links between the remaining voters are broken, so the cluster would tolerate no failure",
+					Needed: "a cluster that still tolerates one failure", Hint: "repair the links first (status shows them), or add -waive=spare"}
+			}
+			if n.RemoveLiving() != view.NoSpare {
+				return nil
+			}
+			return &plan.Refusal{Host: v.HostOf(m), Found: fmt.Sprintf("with %d voters left, %d of them available, the cluster would tolerate no failure", n.Voters-1, n.Alive()-1),
+				Needed: "a cluster that still tolerates one failure", Hint: "add a member first (addMember HOST), or add -waive=spare"}
+		}})
+}
+
+// CanRestart requires that the cluster keeps its quorum while the member restarts.
+func CanRestart(name string) plan.Safeguard {
+	return plan.Safeguard{Name: "votes", Show: "etcdctl endpoint status --cluster",
+		Holds: func(v view.View) error {
+			m, ok := v.At(name)
+			if !ok || m.Learner || !v.Alive(m) {
+				return nil
+			}
+			n := v.Votes()
+			if n.Restart() != view.NoQuorum {
+				return nil
+			}
+			return &plan.Refusal{Host: name, Found: fmt.Sprintf("%d of %d voters are down; restarting this one would lose the quorum", n.Dead, n.Voters),
+				Needed: "a quorum without the member that restarts", Hint: "first bring back the member that is down (status shows how)"}
+		}}
+}
+
+// SettledToAdd and SettledToRemove require a quorum of the new cluster size. The new member,
+// and voters that have not been up for etcd's HealthInterval, count as dead. etcd makes the
+// same check on the connections of the member that receives the request, which is the leader.
+// The condition passes with time, so the run waits for it.
+func SettledToAdd() plan.Safeguard {
+	return enoughSettled(func(v view.View, n int) int {
+		if requiresAllConnected(v) {
+			return n
+		}
+		return min(n, view.Quorum(n+1))
+	})
+}
+
+func SettledToRemove(id uint64) plan.Safeguard {
+	return enoughSettled(func(v view.View, n int) int {
+		if m, ok := v.ByID(id); ok && view.CountsForQuorum(v, m) {
+			return view.Quorum(n-1) + 1 // the member to remove is among those counted
+		}
+		return view.Quorum(n - 1)
+	})
+}
+
+func enoughSettled(enough func(v view.View, voters int) int) plan.Safeguard {
+	return plan.Safeguard{Name: "settled", Passing: plan.Settling, Show: "systemctl show -p ActiveEnterTimestamp etcd",
+		Holds: func(v view.View) error {
+			if len(settledVoters(v)) >= enough(v, len(v.Voters())) {
+				return nil
+			}
+			return votersUpFor(plan.HealthInterval + plan.SettledMargin)(v)
+		}}
+}
+
+// settledVoters returns the voters that have been up and connected to the leader for etcd's
+// HealthInterval, as far as that is known.
+func settledVoters(v view.View) []view.Member {
+	young := func(m view.Member) bool {
+		up, known := plan.EtcdUptime(v, v.HostOf(m))
+		return known && up < plan.HealthInterval+plan.SettledMargin
+	}
+	leader, led := v.Leader()
+	return slices.DeleteFunc(v.LivingVoters(), func(m view.Member) bool {
+		return young(m) && m.ID != leader.ID || led && young(leader) && m.ID != leader.ID
+	})
+}
+
+// requiresAllConnected reports whether etcd requires every voter to be connected before it adds a
+// member. Versions before 3.5.30 and 3.6.11 do.
+func requiresAllConnected(v view.View) bool {
+	for _, m := range v.LivingVoters() {
+		is, ok := version.Parse(v.LookOf(m.ID).Version)
+		if !ok || is.Before(3, 5, 30) || is.Line() == "3.6" && is.Before(3, 6, 11) {
+			return true
+		}
+	}
+	return false
+}
+
+// VotersKeepUp requires that no living voter is far behind the leader or stalled, because a
+// slow voter is as good as dead in the next step. Voters on the hosts in except are exempt.
+func VotersKeepUp(except ...string) plan.Safeguard {
+	return plan.Safeguard{Name: "voters-keep-up", Passing: plan.Settling, Show: "etcdctl endpoint status --cluster -w table",
+		Holds: func(v view.View) error {
+			leader, ok := v.Leader()
+			if !ok {
+				return errors.New("the voters do not agree on a leader")
+			}
+			head := v.LookOf(leader.ID).Index
+			for _, m := range v.LivingVoters() {
+				h, l := v.HostOf(m), v.LookOf(m.ID)
+				switch {
+				case slices.Contains(except, h):
+				case head > l.Applied && head-l.Applied > 10*plan.MaxLag:
+					return fmt.Errorf("voter on %s is %d entries behind the leader", h, head-l.Applied)
+				case IsStalled(v, m):
+					return fmt.Errorf("voter on %s has not applied any entry that the leader committed a second ago; check whether its disk is stalled", h)
+				}
+			}
+			return nil
+		}}
+}
+
+// IsStalled reports whether a responding member has applied no entry since the previous
+// observation, although there were entries to apply. A member with a stalled disk still
+// reports its in-memory state normally.
+func IsStalled(v view.View, m view.Member) bool {
+	if v.Before == nil {
+		return false
+	}
+	leader, _ := v.Before.Leader()
+	now, was := v.LookOf(m.ID), v.Before.LookOf(m.ID)
+	return now.Answers() && was.Answers() && now.Applied == was.Applied && now.Applied < v.Before.LookOf(leader.ID).Applied
+}

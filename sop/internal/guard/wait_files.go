@@ -1,0 +1,235 @@
+package guard
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// --- conditions on a host ---
+
+// FileInstalled holds when a file on a host matches what the Install would write.
+func FileInstalled(a plan.Install) plan.Condition {
+	return func(v view.View) error {
+		facts, err := view.HostFacts(v, a.Host)
+		if err != nil {
+			return err
+		}
+		if err := view.CheckReadableIn(a.Host, facts, plan.InstallPath(a)); err != nil {
+			return err
+		}
+		if plan.IsTLSFile(a.File) {
+			return checkTLSFileInstalled(v, a, facts)
+		}
+		f := facts.Files[plan.InstallPath(a)]
+		if !f.Exists {
+			return fmt.Errorf("%s does not exist on %s", plan.InstallPath(a), a.Host)
+		}
+		want, err := WantedContent(v, a)
+		if err != nil {
+			return err
+		}
+		if !bytes.Equal(f.Content, want) {
+			return fmt.Errorf("%s on %s does not have the expected contents", plan.InstallPath(a), a.Host)
+		}
+		o := view.OwnedFileOn(v, a.Host, a.File)
+		if f.Owner != o.Owner || f.Group != o.Group || f.Mode.Perm() != o.Mode.Perm() {
+			return fmt.Errorf("%s on %s is %s:%s %04o, not %s:%s %04o", o.Path, a.Host, f.Owner, f.Group, f.Mode.Perm(), o.Owner, o.Group, o.Mode.Perm())
+		}
+		return nil
+	}
+}
+
+// EndpointsCurrent holds when a Refresh would change nothing. That includes the case that the file does
+// not exist.
+func EndpointsCurrent(a plan.Refresh) plan.Condition {
+	return func(v view.View) error {
+		facts, err := view.HostFacts(v, a.Host)
+		if err != nil {
+			return err
+		}
+		if err := view.CheckReadableIn(a.Host, facts, plan.RefreshPath(a)); err != nil {
+			return err
+		}
+		f := facts.Files[plan.RefreshPath(a)]
+		if !f.Exists || !plan.ListsThisCluster(v, a.Host, a.File, f.Content) {
+			return nil
+		}
+		want, err := plan.RefreshedContent(v, f.Content, a)
+		if err != nil {
+			return err
+		}
+		if !bytes.Equal(f.Content, want) {
+			return fmt.Errorf("%s on %s has outdated endpoints", plan.RefreshPath(a), a.Host)
+		}
+		return nil
+	}
+}
+
+// FileGone holds when a file does not exist on a host.
+func FileGone(name, path string) plan.Condition {
+	return func(v view.View) error {
+		facts, err := view.HostFacts(v, name)
+		if err != nil {
+			return err
+		}
+		if err := view.CheckReadableIn(name, facts, path); err != nil {
+			return err
+		}
+		if facts.Files[path].Exists {
+			return fmt.Errorf("%s exists on %s", path, name)
+		}
+		return nil
+	}
+}
+
+// DirExists holds when a directory exists with the given owner, group and mode.
+func DirExists(name string, d config.OwnedFile) plan.Condition {
+	return func(v view.View) error {
+		facts, err := view.HostFacts(v, name)
+		if err != nil {
+			return err
+		}
+		got := facts.Dirs[d.Path]
+		switch {
+		case !got.Exists && view.IsPermissionProblem(got.Problem):
+			return &view.Hidden{Host: name, Path: d.Path}
+		case !got.Exists:
+			return fmt.Errorf("%s does not exist on %s", d.Path, name)
+		case got.Owner != d.Owner || got.Group != d.Group || got.Mode.Perm() != d.Mode.Perm():
+			return fmt.Errorf("%s on %s is %s:%s %04o", d.Path, name, got.Owner, got.Group, got.Mode.Perm())
+		}
+		return nil
+	}
+}
+
+// DirEmpty holds when a directory contains nothing except set-aside data.
+func DirEmpty(name, path string) plan.Condition {
+	return func(v view.View) error {
+		facts, err := view.HostFacts(v, name)
+		if err != nil {
+			return err
+		}
+		if err := view.CheckReadableIn(name, facts, path); err != nil {
+			return err
+		}
+		if left := DirEntries(facts.Dirs[path]); len(left) > 0 {
+			return fmt.Errorf("%s on %s contains %s", path, name, strings.Join(left, ", "))
+		}
+		return nil
+	}
+}
+
+// DirGone holds when a directory does not exist, or is empty and has no set-aside data either.
+func DirGone(name, path string) plan.Condition {
+	return func(v view.View) error {
+		facts, err := view.HostFacts(v, name)
+		if err != nil {
+			return err
+		}
+		if err := view.CheckReadableIn(name, facts, path); err != nil {
+			return err
+		}
+		d := facts.Dirs[path]
+		if len(DirEntries(d)) > 0 || len(d.Aside) > 0 {
+			return fmt.Errorf("%s on %s is not empty", path, name)
+		}
+		return nil
+	}
+}
+
+// DirEntries returns a directory's entries, except lost+found.
+func DirEntries(d host.Dir) []string {
+	return slices.DeleteFunc(slices.Clone(d.Entries), func(e string) bool { return e == "lost+found" })
+}
+
+// IsDirectory holds when a directory exists, regardless of its owner.
+func IsDirectory(name, path string) plan.Condition {
+	return func(v view.View) error {
+		facts, err := view.HostFacts(v, name)
+		if err != nil {
+			return err
+		}
+		if !facts.Dirs[path].Exists {
+			return fmt.Errorf("%s does not exist on %s", path, name)
+		}
+		return nil
+	}
+}
+
+func FileExists(name, path string) plan.Condition {
+	return func(v view.View) error {
+		facts, err := view.HostFacts(v, name)
+		if err != nil {
+			return err
+		}
+		if err := view.CheckReadableIn(name, facts, path); err != nil {
+			return err
+		}
+		if !facts.Files[path].Exists {
+			return fmt.Errorf("%s does not exist on %s", path, name)
+		}
+		return nil
+	}
+}
+
+// checkTLSFileInstalled is FileInstalled for a TLS file.
+func checkTLSFileInstalled(v view.View, a plan.Install, facts host.Facts) error {
+	if a.File == view.ServerKey {
+		if want := v.Admin.KeySums[InstalledPair(v, a).FileName(v)]; want == "" || facts.Sums[plan.InstallPath(a)] != want {
+			return fmt.Errorf("%s on %s is not the key that was issued", plan.InstallPath(a), a.Host)
+		}
+		return nil
+	}
+	f, user := facts.Files[plan.InstallPath(a)], view.LayoutOn(v, a.Host).User
+	switch want, err := WantedTLSContent(v, a); {
+	case !f.Exists:
+		return fmt.Errorf("%s does not exist on %s", plan.InstallPath(a), a.Host)
+	case err != nil:
+		return err
+	case !bytes.Equal(f.Content, want):
+		return fmt.Errorf("%s on %s does not have the expected contents", plan.InstallPath(a), a.Host)
+	case !view.HasOwnTLSFiles(v, a.Host) && !UserCanRead(user, f):
+		return fmt.Errorf("%s on %s cannot be read by the user %s", plan.InstallPath(a), a.Host, user)
+	}
+	return nil
+}
+
+// UserCanRead assumes that a user other than root is in no group but its own.
+func UserCanRead(user string, f host.File) bool {
+	return user == "root" || f.Owner == user || f.Group == user && f.Mode&0o040 != 0 || f.Mode&0o004 != 0
+}
+
+// GlobMatches holds when a file is among the matches of a pattern.
+func GlobMatches(name, pattern, file string) plan.Condition {
+	return func(v view.View) error {
+		facts, err := view.HostFacts(v, name)
+		if err == nil && !slices.Contains(facts.Globs[pattern], file) {
+			err = fmt.Errorf("%s does not exist on %s", file, name)
+		}
+		return err
+	}
+}
+
+// HasContent holds when a file on a host has exactly this content.
+func HasContent(name, file string, content []byte) plan.Condition {
+	return plan.All(FileExists(name, file), func(v view.View) error {
+		if !bytes.Equal(view.HostOrZero(v, name).Facts.Files[file].Content, content) {
+			return fmt.Errorf("%s on %s does not have the expected contents", file, name)
+		}
+		return nil
+	})
+}
+
+func ColonSuffix(problem string) string {
+	if problem == "" {
+		return ""
+	}
+	return ": " + problem
+}

@@ -1,0 +1,178 @@
+package guard
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// votersUpFor holds when the etcd process of every available voter has run for at least d.
+func votersUpFor(d time.Duration) plan.Condition {
+	return func(v view.View) error {
+		for _, m := range v.LivingVoters() {
+			name := v.HostOf(m)
+			if up, known := plan.EtcdUptime(v, name); known && up < d {
+				return fmt.Errorf("etcd on %s started at %s, and etcd accepts a membership change only after all voters have been connected for %v", name, v.Taken.Add(-up).Format(time.TimeOnly), plan.HealthInterval)
+			}
+		}
+		return nil
+	}
+}
+
+// UnitRanFor holds when etcd on a host has run for at least d, the soak time.
+func UnitRanFor(name string, d time.Duration) plan.Condition {
+	return func(v view.View) error {
+		if d <= 0 {
+			return nil
+		}
+		up, ok := plan.EtcdUptime(v, name)
+		if !ok {
+			return fmt.Errorf("etcd on %s is not running", name)
+		}
+		if up < d {
+			return fmt.Errorf("soak time: etcd on %s has run for %v of %v", name, up.Round(time.Second), d)
+		}
+		return nil
+	}
+}
+
+// UnitStartedAfter holds when etcd on a host was started after t.
+func UnitStartedAfter(name string, t time.Time) plan.Condition {
+	return func(v view.View) error {
+		h, err := view.HostFacts(v, name)
+		if err != nil {
+			return err
+		}
+		u := h.Units[view.UnitName(v, name)]
+		hv, _ := v.Host(name)
+		if u.PID == 0 || !u.Since.Add(-hv.Skew).After(t) {
+			return fmt.Errorf("etcd on %s has not been restarted since %s", name, t.Format(time.TimeOnly))
+		}
+		return nil
+	}
+}
+
+// UnitRunning holds when the unit is running or is about to start.
+func UnitRunning(name string) plan.Condition {
+	return func(v view.View) error {
+		facts, err := view.HostFacts(v, name)
+		if err != nil {
+			return err
+		}
+		if u := facts.Units[view.UnitName(v, name)]; !u.Runs() {
+			return fmt.Errorf("%s on %s is %s (%s)%s", view.UnitName(v, name), name, u.Active, u.Sub, ExitStatusSuffix(u))
+		}
+		return nil
+	}
+}
+
+func ExitStatusSuffix(u host.Unit) string {
+	if u.Exit == 0 {
+		return ""
+	}
+	return fmt.Sprintf(", exit status %d", u.Exit)
+}
+
+// UnitStopped holds when the unit has no process and systemd will not start one.
+func UnitStopped(name string) plan.Condition {
+	return func(v view.View) error {
+		facts, err := view.HostFacts(v, name)
+		if err != nil {
+			return err
+		}
+		if u := facts.Units[view.UnitName(v, name)]; u.Runs() {
+			return fmt.Errorf("%s on %s is %s", view.UnitName(v, name), name, u.Active)
+		}
+		return nil
+	}
+}
+
+// UnitFileState holds when the unit file is in one of the wanted states, such as enabled, disabled
+// or masked.
+func UnitFileState(name string, want ...string) plan.Condition {
+	return func(v view.View) error {
+		facts, err := view.HostFacts(v, name)
+		if err != nil {
+			return err
+		}
+		u := facts.Units[view.UnitName(v, name)]
+		got := u.Enabled
+		if u.Load == "masked" {
+			got = "masked"
+		}
+		if !slices.Contains(want, got) {
+			return fmt.Errorf("%s on %s is %q, not %s", view.UnitName(v, name), name, got, strings.Join(want, " or "))
+		}
+		return nil
+	}
+}
+
+// UnitLoaded holds when systemd has loaded the current unit files.
+func UnitLoaded(name string) plan.Condition {
+	return func(v view.View) error {
+		facts, err := view.HostFacts(v, name)
+		if err != nil {
+			return err
+		}
+		if facts.Units[view.UnitName(v, name)].Stale {
+			return fmt.Errorf("systemd on %s has not reloaded the changed unit", name)
+		}
+		return nil
+	}
+}
+
+// UnitInstalled holds when a host needs no unit to be written: it has the template's, perhaps from
+// a package. Without a template, an environment file is taken to be for the host's own unit.
+func UnitInstalled(name string) plan.Condition {
+	return func(v view.View) error {
+		facts, err := view.HostFacts(v, name)
+		if err != nil {
+			return err
+		}
+		in := view.InstallationOn(v, name)
+		u, f := facts.Units[in.Unit], facts.Files[in.UnitPath()]
+		if !f.Exists {
+			f = facts.Files[u.Path]
+		}
+		if in.Template.Unit.Exists && bytes.Equal(f.Content, WantedUnit(in)) || !in.Template.Unit.Exists && in.Form == config.Env && f.Exists && u.Load == "loaded" {
+			return nil
+		}
+		return FileInstalled(plan.Install{Host: name, File: view.UnitFile, At: view.CustomPath(v, name, view.UnitFile)})(v)
+	}
+}
+
+// ConfigLoaded holds when etcd on a host started after the last change to its configuration.
+// So a resumed run restarts a member again if its etcd.conf was changed in between. Both times
+// are by the host's clock.
+func ConfigLoaded(name string) plan.Condition {
+	return func(v view.View) error {
+		facts, err := view.HostFacts(v, name)
+		if err != nil {
+			return err
+		}
+		if conf := view.LayoutOn(v, name).Conf; facts.Files[conf].Changed.After(facts.Units[view.UnitName(v, name)].Since) {
+			return fmt.Errorf("%s on %s was changed since etcd started", conf, name)
+		}
+		return nil
+	}
+}
+
+func NotMasked(name string) plan.Condition {
+	return func(v view.View) error {
+		facts, err := view.HostFacts(v, name)
+		if err != nil {
+			return err
+		}
+		if facts.Units[view.UnitName(v, name)].Load == "masked" {
+			return fmt.Errorf("%s on %s is masked", view.UnitName(v, name), name)
+		}
+		return nil
+	}
+}

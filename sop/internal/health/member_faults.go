@@ -1,0 +1,333 @@
+package health
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/pki"
+)
+
+// A MemberFaultID names a memberFault. It is also the ID of its diagnosis.
+type MemberFaultID string
+
+const (
+	FaultBinaryUnusable       MemberFaultID = "member-binary-unusable"
+	FaultPeerURLWrong         MemberFaultID = "peer-url-wrong"
+	FaultClientURLWrong       MemberFaultID = "client-url-wrong"
+	FaultConfigUnusable       MemberFaultID = "config-unusable"
+	FaultTLSFileMissing       MemberFaultID = "tls-file-missing"
+	FaultTLSKeyMismatch       MemberFaultID = "tls-key-mismatch"
+	FaultTLSUnknownAuthority  MemberFaultID = "tls-unknown-authority"
+	FaultTLSExpired           MemberFaultID = "tls-expired"
+	FaultTLSWrongName         MemberFaultID = "tls-wrong-name"
+	FaultTLSWrongUsage        MemberFaultID = "tls-wrong-usage"
+	FaultTLSUntrustedPeers    MemberFaultID = "tls-untrusted-peers"
+	FaultDiskFull             MemberFaultID = "member-disk-full"
+	FaultPortTaken            MemberFaultID = "member-port-taken"
+	FaultPermissionDenied     MemberFaultID = "member-permission-denied"
+	FaultCrashLoop            MemberFaultID = "member-crash-loop"
+	FaultStopped              MemberFaultID = "member-stopped"
+	FaultSlow                 MemberFaultID = "member-slow"
+	FaultClientURLUnreachable MemberFaultID = "client-url-unreachable"
+	FaultUnresponsive         MemberFaultID = "member-unresponsive"
+	FaultPartitioned          MemberFaultID = "member-partitioned"
+	FaultHostUnreachable      MemberFaultID = "member-host-unreachable"
+	FaultForeign              MemberFaultID = "member-foreign"
+	FaultWiped                MemberFaultID = "member-wiped"
+	FaultDataDamaged          MemberFaultID = "member-data-damaged"
+)
+
+// A memberFault is one way in which a member can fail. It holds no advice.
+type memberFault struct {
+	ID    MemberFaultID
+	Found memberTest
+	// Repairable reports whether repairMember removes a fault that was found.
+	Repairable memberTest
+}
+
+type memberTest func(view.View, view.MemberState) bool
+
+// MemberFaults lists causes before symptoms: the first that is found on a host is its fault.
+func MemberFaults() []memberFault {
+	always := func(view.View, view.MemberState) bool { return true }
+	never := func(view.View, view.MemberState) bool { return false }
+	caIsValid := func(v view.View, _ view.MemberState) bool { return !CAExpired(v) }
+	// intact is for faults that are repaired in place.
+	intact := func(found memberTest) memberTest {
+		return func(v view.View, s view.MemberState) bool {
+			return !s.HasLostData() && s.Reachable && s.Report.Denied == "" && found(v, s)
+		}
+	}
+	has := func(problem func(view.View, view.MemberState) string) memberTest {
+		return func(v view.View, s view.MemberState) bool { return problem(v, s) != "" }
+	}
+	crashesWith := func(kind view.CrashKind) memberTest {
+		return func(_ view.View, s view.MemberState) bool { return s.Crash.Kind == kind }
+	}
+	return []memberFault{
+		{FaultBinaryUnusable, hasUnusableBinary, BinaryCanBeCopied},
+		{FaultPeerURLWrong, intact(hasWrongPeerURL), peerURLCanBeUpdated},
+		{FaultClientURLWrong, intact(hasWrongClientURL), always},
+		{FaultConfigUnusable, intact(hasUnusableConfig), always},
+		{FaultTLSFileMissing, intact(has(TLSFileProblem)), caIsValid},
+		{FaultTLSKeyMismatch, intact(has(KeyProblem)), caIsValid},
+		{FaultTLSUnknownAuthority, intact(has(AuthorityProblem)), caIsValid},
+		{FaultTLSExpired, intact(has(ExpiryProblem)), caIsValid},
+		{FaultTLSWrongName, intact(has(CertNameProblem)), caIsValid},
+		{FaultTLSWrongUsage, intact(has(CertUsageProblem)), caIsValid},
+		{FaultTLSUntrustedPeers, intact(has(PeerTrustProblem)), caIsValid},
+		{FaultDiskFull, intact(crashesWith(view.CrashDiskFull)), never},
+		{FaultPortTaken, intact(crashesWith(view.CrashPort)), never},
+		{FaultPermissionDenied, intact(crashesWith(view.CrashPermission)), never},
+		{FaultCrashLoop, intact(keepsCrashing), never},
+		{FaultStopped, intact(isDownAndStopped), never},
+		{FaultSlow, isSlow, StallsAlone},
+		{FaultClientURLUnreachable, intact(answersOnlyLocally), never},
+		{FaultUnresponsive, intact(isUnresponsive), restartMayRevive},
+		{FaultPartitioned, isPartitioned, restartMayReconnect},
+		{FaultHostUnreachable, isGoneWithHost, never},
+		{FaultForeign, hasForeignData, never},
+		{FaultWiped, isWiped, never},
+		{FaultDataDamaged, crashesWith(view.CrashDamaged), never},
+	}
+}
+
+// MemberCanBeJudged reports whether a host should have a member, and no failure of the whole
+// cluster explains its state.
+func MemberCanBeJudged(v view.View, s view.MemberState) bool {
+	return s.IsExpected(v) && !AdminHostLockedOut(v) && !NeverCreated(v) && !HasSplitBrain(v)
+}
+
+func hasUnusableBinary(v view.View, s view.MemberState) bool {
+	return s.Reachable && view.BinaryProblem(v, s.Host) != ""
+}
+
+func BinaryCanBeCopied(v view.View, s view.MemberState) bool {
+	return !s.HasLostData() && len(guard.ProgramSources(v, s.Host)) > 0
+}
+
+// FirstURLChange returns the first wrong setting of a host for its peer URL or its client URL.
+func FirstURLChange(v view.View, name string, peer bool) (config.URLChange, bool) {
+	for _, c := range view.URLChanges(v, name) {
+		if c.Peer == peer {
+			return c, true
+		}
+	}
+	return config.URLChange{}, false
+}
+
+func hasWrongPeerURL(v view.View, s view.MemberState) bool {
+	if s.HasWrongPeerURL(v) {
+		return InventoryURLMismatch(v) == ""
+	}
+	_, misconfigured := FirstURLChange(v, s.Host, true)
+	return misconfigured
+}
+
+// peerURLCanBeUpdated is false for a learner with a wrong URL in the member list, which is removed instead.
+func peerURLCanBeUpdated(v view.View, s view.MemberState) bool {
+	return !s.HasWrongPeerURL(v) || !s.Member.Learner
+}
+
+func hasWrongClientURL(v view.View, s view.MemberState) bool {
+	_, misconfigured := FirstURLChange(v, s.Host, false)
+	return misconfigured || len(s.VotersMissingClientURL(v)) > 0 || AdvertisesWrongURL(v, s)
+}
+
+// AdvertisesWrongURL reports whether the member list has client URLs that clients cannot use.
+func AdvertisesWrongURL(v view.View, s view.MemberState) bool {
+	confHidden := view.CheckReadableOn(v, s.Host, view.LayoutOn(v, s.Host).Conf) != nil
+	usable := slices.ContainsFunc(s.Member.ClientURLs, func(u string) bool { return !view.IsHostLocal(u) || view.IsHostLocal(v.ClientURL(s.Host)) })
+	return s.HasStaleClientURL(v) || s.Alive && confHidden && s.Member.Started() && !usable
+}
+
+func hasUnusableConfig(v view.View, s view.MemberState) bool {
+	runsOutsideUnit := s.Report.Answers() && !s.Unit.Runs()
+	return view.ConfigProblem(v, s) != "" && !runsOutsideUnit
+}
+
+// certificateProblem finds one kind of fault in a member's certificate: in its file if that can
+// be read, and otherwise in the error of our own connection.
+func certificateProblem(v view.View, s view.MemberState, kind error, failures ...view.ConnFailure) string {
+	switch err := view.CertProblem(v, s.Host); {
+	case errors.Is(err, kind):
+		return err.Error()
+	case err == nil && view.FailedWith(s.Report, failures...):
+		return view.FirstLine(s.Report.Problem)
+	}
+	return ""
+}
+
+func TLSFileProblem(v view.View, s view.MemberState) string {
+	for _, err := range []error{view.CertProblem(v, s.Host), view.TrustProblem(v, s.Host)} {
+		if errors.Is(err, view.ErrTLSFileMissing) {
+			return err.Error()
+		}
+	}
+	return ""
+}
+
+func KeyProblem(v view.View, s view.MemberState) string {
+	if s.Crash.Kind == view.CrashKeyMismatch {
+		return s.Crash.Line
+	}
+	return certificateProblem(v, s, pki.ErrKeyMismatch)
+}
+
+func AuthorityProblem(v view.View, s view.MemberState) string {
+	return certificateProblem(v, s, pki.ErrUnknownAuthority, view.FailedUnknownAuthority)
+}
+
+func ExpiryProblem(v view.View, s view.MemberState) string {
+	return certificateProblem(v, s, pki.ErrExpired, view.FailedCertExpired)
+}
+
+func CertNameProblem(v view.View, s view.MemberState) string {
+	return certificateProblem(v, s, pki.ErrNotValidFor, view.FailedCertName)
+}
+
+func CertUsageProblem(v view.View, s view.MemberState) string {
+	return certificateProblem(v, s, pki.ErrUsage, view.FailedCertUsage)
+}
+
+func PeerTrustProblem(v view.View, s view.MemberState) string {
+	if err := view.TrustProblem(v, s.Host); err != nil {
+		return err.Error()
+	}
+	if view.FailedWith(s.Report, view.FailedClientRejected) {
+		return view.FirstLine(s.Report.Problem)
+	}
+	return ""
+}
+
+func keepsCrashing(_ view.View, s view.MemberState) bool {
+	const killed = 9 // systemd reports the signal as the exit status
+	failedSilently := s.Crash.Line == "" && s.Unit.Active == "failed"
+	onlyStopped := failedSilently && (s.Unit.Exit == killed || s.Data != view.DataUnknown)
+	return s.Crash.Kind != view.CrashNone && !onlyStopped
+}
+
+func isDownAndStopped(_ view.View, s view.MemberState) bool { return !s.Alive && !s.Unit.Runs() }
+
+func isSlow(v view.View, s view.MemberState) bool { return slices.Contains(view.SlowHosts(v), s.Host) }
+
+// StallsAlone reports whether a slow member does not answer, while the others serve at full speed.
+func StallsAlone(v view.View, s view.MemberState) bool {
+	return !s.Alive && v.Linear && !slices.ContainsFunc(view.SlowHosts(v), func(h string) bool { return h != s.Host })
+}
+
+func answersOnlyLocally(v view.View, s view.MemberState) bool {
+	reply, asked := view.HostOrZero(v, s.Host).Facts.HTTP[VersionURL(v, s.Host)]
+	// A member that demands a client certificate answers with a TLS alert.
+	answered := reply.Status != 0 || view.HostFailedWith(reply.Problem, view.FailedTLSAlert)
+	return !s.Alive && asked && answered
+}
+
+func isUnresponsive(v view.View, s view.MemberState) bool {
+	return !s.Alive && (v.Linear || !s.WaitsForQuorum())
+}
+
+func restartMayRevive(v view.View, s view.MemberState) bool {
+	return !MayBeBetweenCrashes(v, s) && !WaitsForBlockedPeers(v, s)
+}
+
+// MayBeBetweenCrashes reports whether only root could distinguish a slow start from a crash loop.
+func MayBeBetweenCrashes(v view.View, s view.MemberState) bool {
+	return s.Unit.Active != "active" && DataNeedsRoot(v, s.Host) && !IsDisconnected(v, s.Host)
+}
+
+func WaitsForBlockedPeers(v view.View, s view.MemberState) bool {
+	return s.Unit.Active != "active" && BlockedPeers(v, s.Host) != ""
+}
+
+func isPartitioned(v view.View, s view.MemberState) bool {
+	if !s.Alive || s.Report.Leader != 0 {
+		return false
+	}
+	justHadLeader := v.Before != nil && v.Before.LookOf(s.Member.ID).Leader != 0
+	return BlockedPeers(v, s.Host) != "" || v.Linear && !justHadLeader
+}
+
+// restartMayReconnect reports whether all links of a member were checked, and none is blocked.
+func restartMayReconnect(v view.View, s view.MemberState) bool {
+	return BlockedPeers(v, s.Host) == "" && len(StrayHosts(v)) == 0
+}
+
+func isGoneWithHost(v view.View, s view.MemberState) bool {
+	answers := s.Alive || s.Report.Answers() || s.Report.Denied != ""
+	return v.Exists() && !s.Reachable && !answers
+}
+
+func hasForeignData(_ view.View, s view.MemberState) bool { return s.Data == view.DataForeign }
+
+func isWiped(_ view.View, s view.MemberState) bool {
+	return s.Data == view.DataMissing || s.Data == view.DataRemoved || s.Crash.Kind == view.CrashLostLog
+}
+
+// BlockedPeers says which connections to and from a host's peer port fail.
+func BlockedPeers(v view.View, name string) string {
+	var all []string
+	for _, other := range v.LivingVoters() {
+		all = append(all, view.PeerLink{v.HostOf(other), name}.FailedDials(v)...)
+	}
+	return strings.Join(all, ", ")
+}
+
+// IsDisconnected reports whether a host can connect to the peer port of no other host, although
+// some of them are up. A connection that is refused shows only that etcd is stopped.
+func IsDisconnected(v view.View, name string) (seen bool) {
+	for _, h := range v.Wanted.Hosts {
+		problem, asked := view.HostOrZero(v, name).Facts.Dials[view.WithoutScheme(v.PeerURL(h.Name))]
+		if !asked || h.Name == name {
+			continue
+		}
+		if !view.HostFailedWith(problem, view.FailedNoAnswer) {
+			return false
+		}
+		seen = seen || view.HostOrZero(v, h.Name).Reachable()
+	}
+	return seen
+}
+
+// DataNeedsRoot reports whether only root could read the data directories of a host.
+func DataNeedsRoot(v view.View, name string) bool {
+	return view.CheckReadableOn(v, name, view.DataDirs(v.Spec(name))...) != nil
+}
+
+// StrayHosts are the hosts outside the inventory that the member list or a member's
+// configuration names.
+func StrayHosts(v view.View) (names []string) {
+	add := func(url string) {
+		h := v.HostOf(view.Member{PeerURLs: []string{url}})
+		_, wanted := v.Wanted.Host(h)
+		if _, removed := v.Admin.Removed[h]; !wanted && !removed && !slices.Contains(names, h) {
+			names = append(names, h)
+		}
+	}
+	for _, m := range v.Members {
+		for _, u := range m.PeerURLs {
+			add(u)
+		}
+	}
+	for _, u := range view.StoredPeerURLs(v) {
+		add(u)
+	}
+	for _, h := range v.Hosts {
+		conf, _ := view.InstallationOn(v, h.Name).Configured()
+		for _, p := range conf.Initial {
+			add(p.URL)
+		}
+	}
+	return names
+}
+
+func CAExpired(v view.View) bool {
+	return view.LayoutOn(v, view.AnyHost).TLS && len(v.Admin.Signer) > 0 && !v.Taken.Before(pki.NotAfter(v.Admin.Signer))
+}
+
+// VersionURL is a URL that a member answers without a quorum and without a user.
+func VersionURL(v view.View, name string) string { return v.ClientURL(name) + "/version" }

@@ -1,0 +1,265 @@
+package health
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// An outageCause says why a cluster does not serve.
+type outageCause int
+
+const (
+	noOutage outageCause = iota // it serves, or may serve others while it rejects the admin host
+	OutageRestoreUnfinished
+	OutageSplitBrain
+	OutageCreateUnfinished
+	OutageNeverCreated
+	OutageVotersSlow
+	OutageMembersUnreachable
+	OutageVotersNotInInventory
+	OutageVotersDown // a majority still has its data
+	OutageMembersRunUnseen
+	OutageDataDirUnknown
+	OutageDataUnreadable // without root
+	outageDataLost
+)
+
+// The classes of outages. They are also the IDs of their diagnoses.
+const (
+	ProcedureInterrupted = "procedure-interrupted"
+	NoCluster            = "no-cluster"
+	ClusterUnreachable   = "cluster-unreachable"
+	SplitCluster         = "split-cluster"
+	QuorumLost           = "quorum-lost"
+	MajorityLost         = "majority-lost"
+)
+
+// An Outage is the classification of a cluster that does not serve. It holds no advice.
+type Outage struct {
+	Cause     outageCause
+	Down      []view.MemberState // voters that do not answer
+	Unlocated []view.MemberState // hosts whose data directory is unknown
+	// These count the voters that are down.
+	away    int // the host cannot be reached
+	Silent  int // etcd runs with its data
+	intact  int // the host can be reached, and has the data
+	removed int // the data is of a member that was removed
+	joining int // see onlyJoining
+}
+
+// ID returns the class of the outage, or "" if there is none.
+func (o Outage) ID() string {
+	switch o.Cause {
+	case OutageRestoreUnfinished, OutageCreateUnfinished:
+		return ProcedureInterrupted
+	case OutageSplitBrain:
+		return SplitCluster
+	case OutageNeverCreated:
+		return NoCluster
+	case OutageMembersUnreachable, OutageVotersNotInInventory, OutageMembersRunUnseen:
+		return ClusterUnreachable
+	case OutageVotersSlow, OutageVotersDown, OutageDataDirUnknown:
+		return QuorumLost
+	case OutageDataUnreadable, outageDataLost:
+		return MajorityLost
+	}
+	return ""
+}
+
+// ClassifyOutage says why the cluster does not serve. The first cause that applies is the result.
+func ClassifyOutage(v view.View) Outage {
+	switch _, restoring := UnfinishedRestore(v); {
+	case restoring:
+		return Outage{Cause: OutageRestoreUnfinished}
+	case HasSplitBrain(v) && (v.Linear || hasUsableCopy(v)):
+		return Outage{Cause: OutageSplitBrain}
+	case v.Linear || AdminHostLockedOut(v):
+		return Outage{}
+	}
+	o := countVotersDown(v)
+	switch {
+	case firstCreateUnfinished(v):
+		o.Cause = OutageCreateUnfinished
+	case o.noSignOfCluster(v):
+		o.Cause = OutageNeverCreated
+	case quorumIfSlowKeptUp(v):
+		o.Cause = OutageVotersSlow
+	case o.onlyAdminHostCutOff(v):
+		o.Cause = OutageMembersUnreachable
+	case o.onlyNonVotersLeft(v):
+		o.Cause = OutageVotersNotInInventory
+	case o.quorumCanStart(v):
+		o.Cause = OutageVotersDown
+	case o.unseenMembersMatter(v):
+		o.Cause = OutageMembersRunUnseen
+	case len(o.Unlocated) > 0:
+		o.Cause = OutageDataDirUnknown
+	case stoppedDataHidden(v):
+		o.Cause = OutageDataUnreadable
+	default:
+		o.Cause = outageDataLost
+	}
+	return o
+}
+
+// countVotersDown returns an outage without its cause.
+func countVotersDown(v view.View) Outage {
+	stored := view.StoredVoterURLs(v)
+	down := view.MemberStatesWhere(v, func(s view.MemberState) bool {
+		votes := !s.Member.Learner && (stored == nil || slices.Contains(stored, v.PeerURL(s.Host)))
+		return !s.Alive && s.IsExpected(v) && votes
+	})
+	count := func(is func(view.MemberState) bool) int {
+		return len(slices.DeleteFunc(slices.Clone(down), func(s view.MemberState) bool { return !is(s) }))
+	}
+	return Outage{
+		Down:      down,
+		Unlocated: view.MemberStatesWhere(v, func(s view.MemberState) bool { return dataUnlocated(v, s) }),
+		away:      count(func(s view.MemberState) bool { return !s.Reachable }),
+		Silent:    count(func(s view.MemberState) bool { return s.Unit.Active == "active" && !s.HasLostData() }),
+		intact:    count(func(s view.MemberState) bool { return s.Reachable && !s.HasLostData() }),
+		removed:   count(func(s view.MemberState) bool { return s.Data == view.DataRemoved }),
+		joining:   count(func(s view.MemberState) bool { return onlyJoining(v, s.Host) }),
+	}
+}
+
+// UnfinishedRestore returns the snapshot file of a restore that was interrupted.
+func UnfinishedRestore(v view.View) (file string, found bool) {
+	if r := v.Admin.Restoring; r == nil || r.Done || !RestoreMatchesHosts(*r, v) {
+		return "", false
+	}
+	for _, typed := range slices.Backward(v.Admin.Begun) {
+		if file, ok := strings.CutPrefix(strings.TrimSuffix(typed, " -again"), "restore "); ok {
+			return file, true
+		}
+	}
+	return "", false
+}
+
+func hasUsableCopy(v view.View) bool {
+	return slices.ContainsFunc(guard.ReachableHostNames(v), func(h string) bool {
+		c, exists := view.CopyOn(v, h)
+		return exists && c.Usable()
+	})
+}
+
+// firstCreateUnfinished reports whether the creation of a cluster that never served was interrupted.
+func firstCreateUnfinished(v view.View) bool {
+	return v.Admin.ClusterID == 0 && CreateUnfinished(v) && !MayHaveServed(v)
+}
+
+// stoppedDataHidden reports whether only root could read the data of a member that does not answer.
+func stoppedDataHidden(v view.View) bool {
+	return slices.ContainsFunc(guard.ReachableHostNames(v), func(h string) bool { return DataNeedsRoot(v, h) && !view.MemberStateOn(v, h).Alive })
+}
+
+// noSignOfCluster reports whether nothing suggests that the hosts should have a cluster.
+func (o Outage) noSignOfCluster(v view.View) bool {
+	enabled := view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Unit.Enabled == "enabled" })
+	wiped := v.Admin.Snapshot != nil && len(enabled) > 0
+	return NeverCreated(v) && len(o.Unlocated) == 0 && !wiped
+}
+
+// onlyAdminHostCutOff reports whether the network alone explains that no member answers.
+func (o Outage) onlyAdminHostCutOff(v view.View) bool {
+	allAway := o.away == len(o.Down)
+	quorumMayRun := o.Silent > 0 && o.Silent+o.away >= view.Quorum(view.ClusterSize(v))
+	return !v.Exists() && (allAway || quorumMayRun) && !slices.ContainsFunc(o.Down, func(s view.MemberState) bool { return IsRepairable(v, s) })
+}
+
+// onlyNonVotersLeft reports whether the inventory has only members that were removed or still
+// joining, while their data names other hosts.
+func (o Outage) onlyNonVotersLeft(v view.View) bool {
+	nonVoters := o.intact+o.removed > 0 && o.intact == o.joining
+	return !v.Exists() && nonVoters && len(StrayHosts(v)) > 0
+}
+
+// quorumCanStart reports whether a majority has its data, and no member outside the inventory may
+// have gone on without it.
+func (o Outage) quorumCanStart(v view.View) bool {
+	_, mayRun := RunningHiddenPeers(v)
+	straysMayRun := mayRun > 0 && len(StrayHosts(v)) > 0
+	return len(v.LivingVoters())+o.intact >= view.Quorum(view.ClusterSize(v)) && !straysMayRun
+}
+
+// unseenMembersMatter reports whether members that the admin host cannot reach may be part of a quorum.
+func (o Outage) unseenMembersMatter(v view.View) bool {
+	_, mayRun := RunningHiddenPeers(v)
+	completeQuorum := len(v.LivingVoters())+o.intact+mayRun >= view.Quorum(view.ClusterSize(v))
+	hostsUnknown := o.away > 0 || len(StrayHosts(v)) > 0
+	return mayRun > 0 && (completeQuorum || hostsUnknown)
+}
+
+// onlyJoining reports whether the member on a host is a learner, or was configured to join a
+// cluster and has received nothing from it yet.
+func onlyJoining(v view.View, name string) bool {
+	conf, err := view.InstallationOn(v, name).Configured()
+	c, exists := view.CopyOn(v, name)
+	return view.ReportOn(v, name).Learner || err == nil && conf.State == config.StateExisting && exists && c.Empty && c.Last == 0
+}
+
+// dataUnlocated reports whether a host seems to have no data only because the file that named its
+// directory is gone.
+func dataUnlocated(v view.View, s view.MemberState) bool {
+	hv, spec := view.HostOrZero(v, s.Host), v.Spec(s.Host)
+	return s.Data == view.DataMissing && s.Unit.Enabled == "enabled" && view.FoundInstallation(hv) != nil && !view.FoundInstallation(hv).Own() && view.FoundInstallation(hv).Conf != "" && !hv.Facts.Files[view.FoundInstallation(hv).Conf].Exists &&
+		!hv.Facts.Dirs[spec.DataDir].Exists && !spec.IsSet("etcd_data") && !spec.IsSet("etcd_seq")
+}
+
+// NeverCreated reports whether there is no cluster, and none is missing.
+func NeverCreated(v view.View) bool {
+	return !v.Exists() && v.Admin.ClusterID == 0 && len(guard.HostsWithEtcd(v)) == 0
+}
+
+// quorumIfSlowKeptUp reports whether there would be a quorum if the slow members kept up.
+func quorumIfSlowKeptUp(v view.View) bool {
+	up := view.MemberStatesWhere(v, func(s view.MemberState) bool {
+		return !s.Member.Learner && (s.Alive || slices.Contains(view.SlowHosts(v), s.Host))
+	})
+	return len(view.SlowHosts(v)) > 0 && len(up) >= view.Quorum(view.ClusterSize(v))
+}
+
+// HasSplitBrain reports whether the cluster that answers is not the recorded one, while a host
+// still has data of the recorded one, or whether any other copy is a rival.
+func HasSplitBrain(v view.View) bool {
+	return v.Admin.ClusterID != 0 && v.Exists() && v.ClusterID() != v.Admin.ClusterID && slices.Contains(view.PresentClusters(v), v.Admin.ClusterID) ||
+		len(view.RivalCopies(v)) > 0
+}
+
+// RunningHiddenPeers describes the hidden peers that are running. If there is one, mayRun counts those
+// that are not known to be stopped.
+func RunningHiddenPeers(v view.View) (evidence string, mayRun int) {
+	if view.Survey(v) == nil {
+		return "", 0
+	}
+	var links []string
+	for _, p := range view.Survey(v).HiddenPeers {
+		if p.ReachableFrom != "" {
+			links = append(links, p.ReachableFrom+" can connect to "+view.WithoutScheme(v.PeerURL(p.Host)))
+		}
+		if p.ReachableFrom != "" || !p.Refused {
+			mayRun++
+		}
+	}
+	if len(links) == 0 {
+		return "", 0
+	}
+	return "etcd is running on hosts that the admin host cannot reach: " + strings.Join(links, ", "), mayRun
+}
+
+// IsRepairable reports whether a member has a fault that repairMember removes.
+func IsRepairable(v view.View, s view.MemberState) bool {
+	if !MemberCanBeJudged(v, s) {
+		return false
+	}
+	for _, fault := range MemberFaults() {
+		if fault.Found(v, s) {
+			return fault.Repairable(v, s)
+		}
+	}
+	return false
+}

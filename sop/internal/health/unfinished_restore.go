@@ -1,0 +1,78 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/inventory"
+)
+
+// These queries say which clusters the hosts have, and how a recorded restore relates to them.
+
+// RestoreMatchesHosts reports whether the hosts have only the clusters that this restore replaces or has
+// created. The record of an abandoned restore does not apply to a cluster that was created
+// later.
+func RestoreMatchesHosts(r view.Restoring, v view.View) bool {
+	id := view.ExpectedClusterID(v, r.Token)
+	if r.Done && !RestoredClusterServes(r, v) || !r.Done && lostDataAfterServing(r, v) {
+		return false
+	}
+	return !slices.ContainsFunc(view.PresentClusters(v), func(other uint64) bool { return other != id && !slices.Contains(r.Former, other) })
+}
+
+// lostDataAfterServing reports whether the new cluster has served clients, and a host has lost its
+// member's data since. That data must not be restored again: a member that returns without the
+// entries that it acknowledged and the votes that it cast corrupts the cluster.
+func lostDataAfterServing(r view.Restoring, v view.View) bool {
+	served := v.ClusterID() == view.ExpectedClusterID(v, r.Token)
+	for _, h := range guard.ReachableHosts(v) {
+		hv, _ := v.Host(h.Name)
+		c, err := view.InstallationOn(v, hv.Name).Configured()
+		served = served || err == nil && c.Token == r.Token // written only after all hosts had their data
+	}
+	return served && slices.ContainsFunc(guard.ReachableHosts(v), func(h inventory.Host) bool {
+		hv, _ := v.Host(h.Name)
+		if who, err := view.Identify(view.WALHead(hv.Facts, h)); err == nil && slices.Contains(r.Former, who.Cluster) {
+			return false // it was unreachable until now, and never got the new data
+		}
+		err := HasRestoredData(r, v, h)(v)
+		return err != nil && !plan.IsHiddenError(err)
+	})
+}
+
+// RestoredClusterServes reports whether the running cluster is the one that this restore creates, and has a
+// quorum.
+func RestoredClusterServes(r view.Restoring, v view.View) bool {
+	return v.ClusterID() == view.ExpectedClusterID(v, r.Token) && v.Votes().HasQuorum()
+}
+
+// HasRestoredData holds when a host has the complete data of its member of the new cluster.
+func HasRestoredData(r view.Restoring, v view.View, spec inventory.Host) plan.Condition {
+	return plan.All(HasRestoredWAL(r, v, spec), func(v view.View) error {
+		if hv, _ := v.Host(spec.Name); !slices.Contains(hv.Facts.Dirs[spec.DataDir].Entries, "member") {
+			return fmt.Errorf("%s on %s has the member's WAL but not its database", spec.DataDir, spec.Name)
+		}
+		return nil
+	})
+}
+
+// HasRestoredWAL holds when a host has the WAL of its member of the new cluster.
+func HasRestoredWAL(r view.Restoring, v view.View, spec inventory.Host) plan.Condition {
+	want := view.Identity{Member: view.ExpectedMemberID(v.PeerURL(spec.Name), r.Token), Cluster: view.ExpectedClusterID(v, r.Token)}
+	return func(v view.View) error {
+		facts, err := view.HostFacts(v, spec.Name)
+		if err != nil {
+			return err
+		}
+		if err := view.CheckReadableIn(spec.Name, facts, view.DataDirs(spec)...); err != nil {
+			return err
+		}
+		if who, err := view.Identify(view.WALHead(facts, spec)); err != nil || who != want {
+			return fmt.Errorf("%s on %s does not contain the data of member %s of cluster %s", spec.DataDir, spec.Name, view.ID(want.Member), view.ID(want.Cluster))
+		}
+		return nil
+	}
+}

@@ -1,0 +1,72 @@
+package observe
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// etcHosts has the addresses of host names that the admin host may not know.
+const etcHosts = "/etc/hosts"
+
+// memberAddresses resolves the host names in the member list, each once in a run.
+func (s *Site) memberAddresses(ctx context.Context, v view.View) map[string][]string {
+	all := view.ResolvedAddresses(v)
+	for _, m := range v.Members {
+		for _, u := range m.PeerURLs {
+			name := view.HostOfURL(u)
+			if _, inGroup := v.Wanted.Host(name); inGroup || !view.IsHostName(name) {
+				continue
+			}
+			found, asked := all[name]
+			for _, h := range v.Hosts {
+				if len(found) == 0 {
+					found = HostsFileAddresses(h.Facts.Files[etcHosts].Content, name)
+				}
+			}
+			if len(found) == 0 && !asked && s.Resolve != nil {
+				asking, stop := context.WithTimeout(ctx, s.Deadlines[plan.Looking])
+				found, _ = s.Resolve(asking, name) // there are other ways to match a member
+				stop()
+			}
+			all = view.MergeFacts(all, map[string][]string{name: found})
+		}
+	}
+	return all
+}
+
+// HostsFileAddresses returns the addresses other than loopback that a hosts file gives a name.
+func HostsFileAddresses(content []byte, name string) (all []string) {
+	for line := range strings.Lines(string(content)) {
+		line, _, _ = strings.Cut(line, "#")
+		if words := strings.Fields(line); len(words) > 1 && slices.Contains(words[1:], name) && !view.IsLoopback(words[0]) {
+			all = append(all, words[0])
+		}
+	}
+	return all
+}
+
+// listenAddress picks the address that etcd listens on for a host name: the host's own address that
+// the name resolves to on the admin host. The host itself often resolves its name to
+// 127.0.1.1. If the name resolves to none of the host's addresses, as with NAT, listenAddress
+// returns the host's only address. If the host has several, it returns "", which means all of
+// them.
+func (s *Site) listenAddress(ctx context.Context, name string, own []string) string {
+	if s.Resolve != nil {
+		if found, err := s.Resolve(ctx, name); err == nil {
+			slices.Sort(found)
+			for _, a := range found {
+				if slices.Contains(own, a) {
+					return a
+				}
+			}
+		}
+	}
+	if len(own) == 1 {
+		return own[0]
+	}
+	return ""
+}

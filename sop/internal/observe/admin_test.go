@@ -1,0 +1,60 @@
+package observe_test
+
+import (
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/sop/internal/engine"
+	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+)
+
+// Two clusters in one inventory share a journal directory. A run that was interrupted, removed
+// a member or started on one cluster does not count for the other. Journals of earlier
+// versions have no group and count for both.
+func TestJournalsOfAnotherGroup(t *testing.T) {
+	dir := t.TempDir()
+	now := time.Now()
+	began := now.Add(-time.Minute)
+	for i, p := range []plan.Procedure{procedure.MoveLeadership{From: fake.Hosts[0]}, procedure.Restart{}, procedure.RemoveMember{Host: fake.Hosts[1]}} {
+		s := &observe.Site{State: dir, Group: "b", Now: func() time.Time { return began }}
+		file, err := s.BeginRun(observe.RunName(began.Add(time.Duration(i)), p))
+		require.NoError(t, err)
+		r := &engine.Runner{Site: s, Journal: file}
+		r.InitState()
+		require.NoError(t, r.Record(observe.Record{Procedure: p.String(), State: observe.Recorded}))
+		require.NoError(t, file.Close())
+	}
+	for group, own := range map[string]bool{"a": false, "b": true} {
+		s := &observe.Site{State: dir, Group: group, Now: time.Now}
+		_, moved := procedure.CutOffMove(s, now)
+		require.Equal(t, own, moved)
+		_, restarted := s.CutOff("restart", now)
+		require.Equal(t, own, restarted)
+		removed, _, begun := s.ReadHistory()
+		require.Equal(t, own, len(removed) == 1)
+		require.Equal(t, own, len(begun) == 3)
+	}
+	for _, name := range observe.GlobIn((&observe.Site{State: dir}).RunsDir(), "*/journal.jsonl") {
+		text, err := os.ReadFile(name)
+		require.NoError(t, err)
+		require.NoError(t, os.WriteFile(name, []byte(strings.Replace(string(text), `"group":"b",`, "", 1)), 0o600))
+	}
+	_, moved := procedure.CutOffMove(&observe.Site{State: dir, Group: "a"}, now)
+	require.True(t, moved)
+}
+
+// A failed write leaves the previous content intact.
+func TestWhatIsNotedIsWhole(t *testing.T) {
+	s := &observe.Site{State: t.TempDir()}
+	require.NoError(t, s.RecordClusterID(0xa1))
+	require.NoError(t, os.Mkdir(s.ClusterIDPath()+".part", 0o700)) // fails the write, like a full disk
+	require.Error(t, s.RecordClusterID(0xb2))
+	require.EqualValues(t, 0xa1, s.RecordedClusterID())
+}

@@ -1,0 +1,149 @@
+package observe
+
+import (
+	"context"
+	"math"
+	"slices"
+
+	"go.etcd.io/etcd/api/v3/authpb"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/etcdclient"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// A ClientCredentials holds a client's credentials, as its configuration file has them.
+type ClientCredentials struct {
+	Host, Path     string
+	User, Password string
+	Prefix         string // prefix of its keys; for a read-only client, its only key
+	Writes         bool
+}
+
+func (c ClientCredentials) Key() string { return c.Host + ":" + c.Path }
+
+// ClientLogins returns the logins of all clients whose files refer to this cluster.
+func ClientLogins(v view.View) []ClientCredentials {
+	var all []ClientCredentials
+	for _, a := range plan.FoundClientFiles(v.Hosts...) {
+		if a.File == plan.OtherClientConf || !UsesCluster(v, a) {
+			continue
+		}
+		c := ClientCredentials{Host: a.Host, Path: plan.RefreshPath(a)}
+		content := view.HostOrZero(v, a.Host).Facts.Files[plan.RefreshPath(a)].Content
+		if a.File == view.PatroniConf {
+			p, _ := config.ParsePatroni(content) // an unparsable file has no user
+			c.User, c.Password, c.Prefix, c.Writes = p.User, p.Password, p.Prefix(), true
+		} else {
+			m, _ := config.ParseVIPManager(content)
+			c.User, c.Password, c.Prefix = m.User, m.Password, m.TriggerKey
+		}
+		all = append(all, c)
+	}
+	return all
+}
+
+// readAuthState reads the users and roles from a voter. If authentication is enabled, it also tests
+// the clients' logins. It returns nil if a read fails.
+func (s *Site) readAuthState(ctx context.Context, c Etcd) *view.AuthState {
+	auth := c.Auth()
+	st, err := auth.AuthStatus(ctx, &pb.AuthStatusRequest{})
+	if err != nil {
+		return nil
+	}
+	a := &view.AuthState{On: st.Enabled, Users: map[string][]string{}, Roles: map[string][]*authpb.Permission{}, Logins: map[string]string{}}
+	users, err := auth.UserList(ctx, &pb.AuthUserListRequest{})
+	if err != nil {
+		return nil
+	}
+	for _, name := range users.Users {
+		u, err := auth.UserGet(ctx, &pb.AuthUserGetRequest{Name: name})
+		if err != nil {
+			return nil
+		}
+		a.Users[name] = append([]string{}, u.Roles...)
+	}
+	roles, err := auth.RoleList(ctx, &pb.AuthRoleListRequest{})
+	if err != nil {
+		return nil
+	}
+	for _, name := range roles.Roles {
+		r, err := auth.RoleGet(ctx, &pb.AuthRoleGetRequest{Role: name})
+		if err != nil {
+			return nil
+		}
+		a.Roles[name] = append([]*authpb.Permission{}, r.Perm...)
+	}
+	if !a.On {
+		return a
+	}
+	for _, l := range ClientLogins(s.LastObservation()) {
+		a.Logins[l.Key()] = ""
+		if _, err := auth.Authenticate(ctx, &pb.AuthenticateRequest{Name: l.User, Password: l.Password}); err != nil {
+			a.Logins[l.Key()] = rpctypes.Error(err).Error()
+		}
+	}
+	return a
+}
+
+// observeAuthMode asks the leader when all hosts are observed, and otherwise keeps the
+// last answer.
+func (s *Site) observeAuthMode(ctx context.Context, v, last view.View, scope view.Scope, leader leaderAnswers) view.AuthStatus {
+	var was view.AuthStatus
+	if v.Exists() && v.ClusterID() == last.ClusterID() {
+		was = view.ObservedAuth(last)
+	}
+	enabled := view.AuthStatus{Enabled: true, Known: true, Users: was.Users}
+	switch {
+	case slices.ContainsFunc(v.Looks, func(l view.Look) bool { return l.Denied != "" && inOwnGroup(v, l) }):
+		return enabled
+	case was.Known && !scope.AllHosts, !v.Linear:
+		return was
+	}
+	if m, _ := v.Leader(); leader.login != nil && v.LookOf(m.ID).Endpoint == leader.endpoint && plan.IsEtcdError(leader.login(), rpctypes.ErrAuthNotEnabled) {
+		return view.AuthStatus{Known: true}
+	}
+	ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Looking])
+	defer stop()
+	c, err := s.VoterFor(ctx, v, 0)
+	if err != nil {
+		return was
+	}
+	// A connection has a user only if it was asked for one, but it can outlive its cluster.
+	if m, ok := c.(*etcdclient.Conn); ok && m.LoggedIn() && (last.Taken.IsZero() || was.Enabled) {
+		return enabled
+	}
+	// Unlike AuthStatus, a login without a name needs no user and adds nothing to the raft log.
+	switch err := tryLogin(ctx, c, "", ""); {
+	case plan.IsEtcdError(err, rpctypes.ErrAuthNotEnabled):
+		return view.AuthStatus{Known: true}
+	case isAuthError(err):
+		return enabled
+	}
+	return was
+}
+
+// inOwnGroup reports whether l is an observation of a host in the inventory's group.
+func inOwnGroup(v view.View, l view.Look) bool {
+	_, wanted := v.Wanted.Host(l.Host)
+	return wanted
+}
+
+func tryLogin(ctx context.Context, c Etcd, user, password string) error {
+	_, err := c.Auth().Authenticate(ctx, &pb.AuthenticateRequest{Name: user, Password: password})
+	return rpctypes.Error(err)
+}
+
+// adminDeniedReason returns the reason why c's user may not administer the cluster, or "" if it may. It
+// calls HashKV, because every user may list the members but only root may request a hash. A
+// request for a future revision costs nothing.
+func (s *Site) adminDeniedReason(ctx context.Context, endpoint string, c Etcd) string {
+	if _, err := c.HashKV(ctx, math.MaxInt64); isAuthError(err) {
+		s.loginOnNextCall(endpoint, c, err)
+		return Explain(err)
+	}
+	return ""
+}

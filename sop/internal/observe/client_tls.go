@@ -1,0 +1,163 @@
+package observe
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/pki"
+)
+
+// ClientTLS finds the client certificate for connections to members. A certificate that
+// is specified but unusable is an error. It tries these sources in order:
+//
+//  1. the environment: ETCDCTL_CERT, ETCDCTL_KEY and ETCDCTL_CACERT, passed in named
+//  2. the inventory: etcd_client_cert, etcd_client_key and etcd_client_ca
+//  3. the CA in files/pki, which issues a certificate for one day; it is not stored
+//  4. a member's certificate in files/pki/etcd, if the CA's key is missing
+//  5. with own, this machine's certificate as an infra host or a member, if this
+//     user can read it
+//
+// It also returns the source of the certificate. If there is none, the error says why
+// each source failed.
+func (s *Site) ClientTLS(g *inventory.Group, named view.ClientFiles, own bool) (*tls.Config, string, error) {
+	if files, by := s.specifiedTLSFiles(g, named); by != "" {
+		if files.CA == "" {
+			files.CA = s.PKI.CACertPath()
+		}
+		c, err := loadTLS(files)
+		if err != nil {
+			return nil, "", fmt.Errorf("%w %s: %w", view.ErrNamedClientCertificate, by, err)
+		}
+		return c, by, nil
+	}
+	var tried []error
+	ca, err := s.PKI.Load()
+	if err == nil {
+		c, err := s.issueOneDayCert(ca, named.CA)
+		return c, "issued for a day by the CA in " + string(s.PKI), err
+	}
+	tried = append(tried, err)
+	candidates := []view.ClientFiles{}
+	if errors.Is(err, pki.ErrHalfCA) {
+		for _, name := range s.issuedCertNames() {
+			candidates = append(candidates, view.ClientFiles{CA: s.PKI.CACertPath(), Cert: s.PKI.CertPath(name), Key: s.PKI.KeyPath(name)})
+		}
+	}
+	if own {
+		candidates = append(candidates,
+			view.ClientFiles{CA: config.InfraCAPath, Cert: config.InfraCertPath, Key: config.InfraKeyPath},
+			view.ClientFiles{CA: config.CAPath, Cert: config.ServerCertPath, Key: config.ServerKeyPath})
+	}
+	for _, f := range candidates {
+		if named.CA != "" {
+			f.CA = named.CA
+		}
+		c, err := loadTLS(f)
+		if err == nil {
+			return c, f.Cert, nil
+		}
+		tried = append(tried, err)
+	}
+	var why []string
+	for _, err := range tried {
+		why = append(why, err.Error())
+	}
+	return nil, "", fmt.Errorf("%w: %s; or specify a client certificate with ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY, or in the inventory with etcd_client_cert and etcd_client_key", view.ErrNoClientCertificate, strings.Join(why, "; "))
+}
+
+// InventoryClient returns the client TLS files that the inventory specifies, as absolute
+// paths.
+func (s *Site) InventoryClient(g *inventory.Group) view.ClientFiles {
+	at := func(p string) string {
+		if p == "" || filepath.IsAbs(p) {
+			return p
+		}
+		return filepath.Join(filepath.Dir(s.Inventory), p)
+	}
+	f := view.ClientFiles{CA: at(g.ClientCA), Cert: at(g.ClientCert), Key: at(g.ClientKey)}
+	if f.CA == "" && f.Cert != "" {
+		f.CA = s.PKI.CACertPath()
+	}
+	return f
+}
+
+// specifiedTLSFiles returns the client TLS files that the user specified, and the setting that specified
+// them. Both are empty if none were specified.
+func (s *Site) specifiedTLSFiles(g *inventory.Group, named view.ClientFiles) (files view.ClientFiles, by string) {
+	for _, from := range []struct {
+		by    string
+		files view.ClientFiles
+	}{
+		{"ETCDCTL_CERT and ETCDCTL_KEY", named},
+		{"etcd_client_cert and etcd_client_key", s.InventoryClient(g)},
+	} {
+		if from.files.Cert != "" || from.files.Key != "" {
+			return from.files, from.by
+		}
+	}
+	return view.ClientFiles{}, ""
+}
+
+// readOwnFiles reads the CA and client certificate that the user specified for connections to
+// members. Those from files/pki do not need to be checked.
+func (s *Site) readOwnFiles(g inventory.Group) view.OwnFiles {
+	files, by := s.specifiedTLSFiles(&g, s.Named)
+	if by == "" {
+		files = view.ClientFiles{CA: s.Named.CA}
+	}
+	o := view.OwnFiles{Files: files}
+	var err error
+	for _, f := range []struct {
+		path string
+		to   *[]byte
+	}{{o.Files.CA, &o.CA}, {o.Files.Cert, &o.Cert}} {
+		if f.path == "" {
+			continue
+		}
+		if *f.to, err = os.ReadFile(f.path); err != nil {
+			o.Problem = err.Error()
+		}
+	}
+	return o
+}
+
+func loadTLS(f view.ClientFiles) (*tls.Config, error) {
+	if err := view.CheckKeyReadable(f); err != nil {
+		return nil, err
+	}
+	var pem [3][]byte
+	for i, name := range []string{f.CA, f.Cert, f.Key} {
+		b, err := os.ReadFile(name)
+		if err != nil {
+			return nil, err
+		}
+		pem[i] = b
+	}
+	c, err := pki.TLSConfig(pem[0], pem[1], pem[2])
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", f.Cert, err)
+	}
+	return c, nil
+}
+
+func (s *Site) issueOneDayCert(ca *pki.CA, trustFile string) (*tls.Config, error) {
+	pair, err := ca.Issue(s.Random, s.Now(), pki.Leaf{Name: "etcdrill", Host: "127.0.0.1", Validity: 24 * time.Hour})
+	if err != nil {
+		return nil, fmt.Errorf("issue a client certificate: %w", err)
+	}
+	trust := ca.CertPEM
+	if trustFile != "" {
+		if trust, err = os.ReadFile(trustFile); err != nil {
+			return nil, fmt.Errorf("CA from ETCDCTL_CACERT: %w", err)
+		}
+	}
+	return pki.TLSConfig(trust, pair.CertPEM, pair.KeyPEM)
+}

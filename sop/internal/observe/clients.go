@@ -1,0 +1,168 @@
+package observe
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/patroni"
+)
+
+func RunsClient(h view.HostView, c clients.Client) bool {
+	return c.PID != 0 || h.Facts.Units[c.Unit].Runs()
+}
+
+// ClientEndpoints returns the endpoints that a client uses at its next start.
+func ClientEndpoints(h view.HostView, c clients.Client) []string {
+	if o, found := c.Override(h.Facts); found {
+		return o.Endpoints
+	}
+	endpoints, _ := plan.EndpointsIn(plan.ClientFileKinds[c.Kind], h.Facts.Files[c.Path].Content) // plan.ListStatusOf reports the error
+	return endpoints
+}
+
+func needsClientSearch(scope view.Scope, known view.HostView) bool {
+	return scope.AllHosts && !scope.NoClients || known.Facts.Clock.IsZero()
+}
+
+// addClientSearch adds what is needed about the clients on a host to q, and returns what is new.
+func addClientSearch(q *host.Question, v, last view.View, h view.HostView, search bool) host.Question {
+	var need host.Question
+	if search {
+		need = clients.Question(h.Facts, v.Wanted.ClientFiles[h.Name])
+	}
+	for _, c := range view.FoundClients(h) {
+		u := h.Facts.Units[c.Unit]
+		need.Files, need.Units = slices.Concat(need.Files, []string{c.Path}, u.EnvFiles), append(need.Units, c.Unit)
+		if _, found := c.Override(h.Facts); found { // one of these sets it
+			need.Files = slices.Concat(need.Files, []string{u.Path}, u.DropIns)
+		}
+	}
+	if _, listed := v.Wanted.PostgresOn(h.Name); listed || view.HasPostgres(h) {
+		pages := []string{"patroni"}
+		if search {
+			pages = append(pages, "cluster", "config")
+		} else if !leaderAnswered(last, h.Name) {
+			pages = append(pages, "cluster")
+		}
+		for _, page := range pages {
+			need.HTTP = append(need.HTTP, view.PatroniRESTURL(v, h, page))
+		}
+		if search || len(q.Programs) > 0 { // programs that are left out would be dropped from the facts
+			need.Programs = VIPManagerPaths(h)
+		}
+		need.Addrs = true
+	}
+	more := member.Extend(q, need)
+	if need.Addrs && !q.Addrs {
+		more.Addrs, q.Addrs = true, true
+	}
+	return more
+}
+
+// leaderAnswered reports whether the leader of a host's PostgreSQL cluster has identified itself.
+func leaderAnswered(v view.View, name string) bool {
+	pg, listed := v.Wanted.PostgresOn(name)
+	if !listed {
+		return false
+	}
+	p := PostgresState(v, pg.Cluster)
+	return p.Reports[p.Leader].Leads() && p.Reports[p.Leader].Runs()
+}
+
+// findClients completes the observation of a host with its clients.
+func findClients(ctx context.Context, on host.Host, h view.HostView, v view.View, scope view.Scope, last view.View, now func() time.Time) view.HostView {
+	known := view.HostOrZero(last, h.Name)
+	search := needsClientSearch(scope, known)
+	view.SetFoundClients(&h, view.FoundClients(known))
+	const depth = 8 // process, unit, environment, directory, pattern, file, REST API, and the result
+	for range depth {
+		if search {
+			view.SetFoundClients(&h, rankedClients(h, v.Wanted.ClientFiles[h.Name], last))
+		}
+		more := addClientSearch(view.LastQuestionRef(&h), v, last, h, search)
+		if member.AsksNothing(more) {
+			break
+		}
+		rest, err := on.Look(ctx, more)
+		if err != nil {
+			return view.WithFoundInstallation(view.HostView{Name: h.Name, Taken: h.Taken, Problem: err.Error()}, view.FoundInstallation(h))
+		}
+		f := &h.Facts
+		f.Files, f.Units, f.Globs = view.MergeFacts(f.Files, rest.Files), view.MergeFacts(f.Units, rest.Units), view.MergeFacts(f.Globs, rest.Globs)
+		f.HTTP, f.Programs = view.MergeFacts(f.HTTP, rest.HTTP), view.MergeFacts(f.Programs, rest.Programs)
+		if more.Addrs {
+			f.Addrs = rest.Addrs
+		}
+	}
+	view.SetPatroniClusterReadAt(&h, view.PatroniClusterReadAt(known))
+	view.SetPatroniLastLoop(&h, view.PatroniLastLoop(known))
+	if slices.Contains(view.LastQuestion(h).HTTP, view.PatroniRESTURL(v, h, "cluster")) {
+		view.SetPatroniClusterReadAt(&h, now())
+	} else if m, err := patroni.ParseMember(h.Facts.HTTP[view.PatroniRESTURL(v, h, "patroni")].Body); err == nil && reportedAfter(h, m.LastSeen, view.PatroniClusterReadAt(h)) {
+		view.SetPatroniLastLoop(&h, m.LastSeen)
+	}
+	return h
+}
+
+// rankedClients returns the clients on a host, the units that use this cluster first.
+func rankedClients(h view.HostView, named []string, last view.View) []clients.Client {
+	var first, rest []clients.Client
+	for _, c := range clients.Find(h.Facts, named) {
+		if c.Unit != "" && config.MeetsCluster(ClientEndpoints(h, c), plan.KnownURLs(last, h.Name)) {
+			first = append(first, c)
+		} else {
+			rest = append(rest, c)
+		}
+	}
+	return append(first, rest...)
+}
+
+// Dependents asks a voter which clients use the cluster. It only reads, and needs no
+// quorum.
+func (s *Site) Dependents(ctx context.Context, c Etcd) *view.Dependents {
+	const most = 8
+	d := &view.Dependents{Watchers: -1}
+	all, err := c.KV().Get(ctx, "", clientv3.WithFromKey(), clientv3.WithCountOnly(), clientv3.WithSerializable())
+	if err != nil {
+		if plan.IsEtcdError(err, rpctypes.ErrUserEmpty, rpctypes.ErrPermissionDenied) {
+			return nil
+		}
+		return d
+	}
+	d.Keys = all.Count
+	page, err := c.KV().Get(ctx, "", clientv3.WithFromKey(), clientv3.WithKeysOnly(), clientv3.WithSerializable(), clientv3.WithLimit(10_000))
+	if err == nil {
+		for _, kv := range page.Kvs {
+			if kv.Lease != 0 && string(kv.Key) != LockKey && len(d.Leased) < most {
+				d.Leased = append(d.Leased, string(kv.Key))
+			}
+		}
+	}
+	if n, err := c.Watchers(ctx); err == nil {
+		d.Watchers = n
+	}
+	return d
+}
+
+// readWatches queries a member for its open watches.
+func readWatches(ctx context.Context, c Etcd) *view.Watches {
+	open, err := c.Watchers(ctx)
+	if err != nil {
+		return nil // unknown without metrics
+	}
+	behind, err := c.Behind(ctx)
+	if err != nil {
+		return nil
+	}
+	return &view.Watches{Open: open, Behind: behind}
+}

@@ -1,0 +1,282 @@
+package observe
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/copies"
+	"github.com/etcdrill/etcdrill/sop/internal/datadir"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/inventory"
+)
+
+// walSegments lists the WAL files on a host, in order.
+func (s *Site) walSegments(ctx context.Context, v view.View, name string) (host.Host, []string, error) {
+	h, err := s.HostConn(v.Spec(name))
+	if err != nil {
+		return nil, nil, err
+	}
+	patterns := walGlobs(v.Spec(name))
+	facts, err := h.Look(ctx, host.Question{Globs: patterns})
+	for _, p := range patterns {
+		if names := facts.Globs[p]; len(names) > 0 {
+			return h, names, nil
+		}
+	}
+	return nil, nil, cmp.Or(err, errors.New("no WAL file can be read"))
+}
+
+// readLogs reads the end of the WAL of each member that is down, unlisted or disagrees with another.
+func (s *Site) readLogs(ctx context.Context, v view.View, found *view.CopySurvey) {
+	ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Inspecting])
+	defer stop()
+	members, read := view.RunningCopies(v), slices.Clone(found.OnHosts)
+	problems := make([]string, len(read))
+	outside := func(c copies.Copy) bool { _, listed := v.ByID(c.Member); return !listed || c.Kind != copies.Running }
+	anyDown := slices.ContainsFunc(read, outside)
+	var wg sync.WaitGroup
+	for i := range read {
+		c, hv := &read[i], view.HostOrZero(v, read[i].Host)
+		doubted := hv.Facts.Units[view.UnitName(v, c.Host)].Active != "active" && c.Cluster != 0
+		if c.Kind == copies.Running {
+			doubted = c.Cluster == v.ClusterID() && (outside(*c) || len(copies.Conflicting(*c, members)) > 0 || anyDown && !v.Linear)
+		}
+		if doubted && hv.Reachable() {
+			wg.Go(func() {
+				if err := s.readLogOf(ctx, v, c); err != nil {
+					problems[i] = fmt.Sprintf("the WAL on %s was not compared: %s", c.Host, view.FirstLine(err.Error()))
+				}
+			})
+		}
+	}
+	wg.Wait()
+	found.OnHosts, found.Unchecked = read, slices.DeleteFunc(problems, func(p string) bool { return p == "" })
+}
+
+func (s *Site) readLogOf(ctx context.Context, v view.View, c *copies.Copy) error {
+	c.Inspected = true
+	h, segments, err := s.walSegments(ctx, v, c.Host)
+	if err != nil {
+		return err
+	}
+	log, err := datadir.ReadLog(ctx, h.Fetch, segments)
+	if errors.Is(err, datadir.ErrChecksum) && c.Kind != copies.Running {
+		c.Kind, c.WALDamage = copies.Database, err.Error()
+		c.Log = []datadir.Entries{datadir.Committed(log)}
+		c.Commit = min(log.Commit, log.Last.Index)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if c.Log = []datadir.Entries{datadir.Committed(log)}; c.Kind == copies.Directory {
+		c.Term, c.Last, c.Commit, c.Empty = log.Last.Term, log.Last.Index, log.Commit, datadir.Unused(log)
+		removal := datadir.OwnRemoval(log)
+		c.RaftSnapshot, c.Unreplayable, c.Removed = datadir.LastSnapshot(log), removal != 0, removal != 0 && removal <= log.Commit
+	}
+	return nil
+}
+
+// readClusterPosition reads what the other copies are compared with: the position of the serving cluster,
+// and its entries where their logs end.
+func (s *Site) readClusterPosition(ctx context.Context, v view.View, found *view.CopySurvey) {
+	serving, ok := view.ServingCopy(v)
+	var ends []uint64
+	for _, c := range found.OnHosts {
+		if c.Cluster == serving.Cluster && len(c.Log) > 0 && !c.Empty {
+			ends = append(ends, c.Commit)
+		}
+	}
+	serving.Current = true // only a suspicion until it is read again
+	if !ok || len(ends) == 0 && copies.Compare(found.LastSeen, serving).Relation != copies.Diverged {
+		return
+	}
+	if s.refreshClusterPosition(ctx, v, found); len(ends) == 0 || !view.HostOrZero(v, serving.Host).Reachable() {
+		return
+	}
+	ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Inspecting])
+	defer stop()
+	h, segments, err := s.walSegments(ctx, v, serving.Host)
+	if err == nil {
+		found.Serving.Log, err = datadir.ReadAround(ctx, h.Fetch, segments, ends)
+	}
+	if err != nil {
+		found.Unchecked = append(found.Unchecked, fmt.Sprintf("the WAL on %s was not compared: %s", serving.Host, view.FirstLine(err.Error())))
+	}
+}
+
+// readDatabases verifies the databases of the members that are down, and the newest one that was
+// set aside on each host. It reads one at a time, because each is held in memory.
+func (s *Site) readDatabases(ctx context.Context, v view.View, found *view.CopySurvey) {
+	for _, name := range guard.ReachableHostNames(v) {
+		if c, ok := s.newestSetAside(ctx, v, name); ok {
+			found.SetAside = append(found.SetAside, c)
+		}
+	}
+	databases := map[*copies.Copy]datadir.Backend{}
+	for _, list := range [][]copies.Copy{found.OnHosts, found.SetAside} {
+		for i, c := range list {
+			if c.Kind != copies.SetAside && (c.Kind == copies.Running || view.MemberStateOn(v, c.Host).Unit.Active == "active") {
+				continue
+			}
+			if err := s.readDatabaseOf(ctx, v, &list[i], databases); err != nil {
+				found.Unchecked = append(found.Unchecked, fmt.Sprintf("%s on %s was not verified: %s", c.Path, c.Host, view.FirstLine(err.Error())))
+			}
+		}
+	}
+	if !health.HasSplitBrain(v) { // different histories differ anyway
+		markOutvoted(databases, view.Quorum(view.ClusterSize(v)))
+	}
+}
+
+// markOutvoted marks a database as damaged if a quorum of others, which are as advanced and agree
+// with each other, have other content for one of its revisions.
+func markOutvoted(databases map[*copies.Copy]datadir.Backend, quorum int) {
+	for c, own := range databases {
+		var majority []datadir.Backend
+		for _, other := range databases {
+			if other.Revision >= own.Revision && own.Contradicts(other) {
+				majority = append(majority, other)
+			}
+		}
+		if len(majority) < quorum || slices.ContainsFunc(majority, majority[0].Contradicts) {
+			continue
+		}
+		// With the data of former members, both sides can be a quorum.
+		if agreeing := slices.DeleteFunc(slices.Collect(maps.Values(databases)), majority[0].Contradicts); len(databases)-len(agreeing) < len(majority) {
+			c.Verified, c.Damage = false, fmt.Sprintf("its values differ from those of %d other members", len(majority))
+		}
+	}
+}
+
+func (s *Site) newestSetAside(ctx context.Context, v view.View, name string) (copies.Copy, bool) {
+	var q host.Question
+	for _, a := range view.HostOrZero(v, name).Facts.Dirs[v.Spec(name).DataDir].Aside {
+		q.Dirs, q.Globs = append(q.Dirs, a.Path), append(q.Globs, view.BackendPath(a.Path))
+	}
+	h, err := s.HostConn(v.Spec(name))
+	if err != nil || len(q.Dirs) == 0 {
+		return copies.Copy{}, false
+	}
+	ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Inspecting])
+	defer stop()
+	facts, _ := h.Look(ctx, q) // status lists the directories in any case
+	for _, dir := range slices.Backward(q.Dirs) {
+		if len(facts.Globs[view.BackendPath(dir)]) > 0 {
+			who, _ := view.Identify(facts.Dirs[dir].WALHead)
+			return copies.Copy{Kind: copies.SetAside, Host: name, Path: view.BackendPath(dir), Cluster: who.Cluster, Member: who.Member}, true
+		}
+	}
+	return copies.Copy{}, false
+}
+
+func (s *Site) readDatabaseOf(ctx context.Context, v view.View, c *copies.Copy, databases map[*copies.Copy]datadir.Backend) error {
+	h, err := s.HostConn(v.Spec(c.Host))
+	if err != nil {
+		return err
+	}
+	ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Inspecting])
+	defer stop()
+	b, err := datadir.FetchBackend(ctx, h.Fetch, c.Path, LockKey)
+	if errors.Is(err, ErrSnapshot) {
+		c.Damage = strings.TrimPrefix(err.Error(), ErrSnapshot.Error()+": ")
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if c.Kind != copies.SetAside {
+		databases[c] = b
+	}
+	c.Inspected, c.Verified, c.Keys, c.Peers, c.Voters = true, true, b.Keys, b.PeerURLs, b.Voters
+	c.Revision, c.Applied, c.Bound = max(b.Revision, b.Compacted, 1), b.Index, b.Index
+	if c.Kind == copies.Directory && b.Index != 0 && b.Index < c.RaftSnapshot {
+		// After a crash, the leader's database may still wait under this name.
+		received := path.Join(path.Dir(c.Path), fmt.Sprintf("%016x.snap.db", c.RaftSnapshot))
+		if facts, err := h.Look(ctx, host.Question{Globs: []string{received}}); err == nil && len(facts.Globs[received]) == 0 {
+			c.Kind, c.WALDamage = copies.Database, fmt.Sprintf("the database is at index %d, but the last raft snapshot is at %d", b.Index, c.RaftSnapshot)
+		}
+	}
+	if c.Unreplayable && !v.Linear {
+		c.Kind = copies.Database
+	}
+	if c.Kind != copies.Directory {
+		c.Term, c.Last, c.Commit = 0, b.Index, b.Index
+	}
+	c.Empty = b.Revision == 0 && (c.Empty || c.Kind != copies.Directory || len(c.Log) > 0 && b.Index >= c.Last)
+	return nil
+}
+
+// ReplayDir is the directory for the copy of a member's data. It is among the set-aside
+// directories, so that it is not mistaken for live data.
+func ReplayDir(h inventory.Host) string { return host.AsidePath(h.DataDir, "replay") }
+
+// --- reading a log ---
+
+// walGlobs returns the glob patterns of a host's WAL files. Members that other tools created
+// may have them directly in the WAL directory.
+func walGlobs(h inventory.Host) []string {
+	if h.WALDir != "" {
+		return []string{path.Join(config.LogIn(h.WALDir), "*.wal"), path.Join(h.WALDir, "*.wal")}
+	}
+	return []string{path.Join(h.DataDir, "member/wal/*.wal")}
+}
+
+// A cachedLog is a cached result of reading a log. The field of identifies the state of the
+// files that were read.
+type cachedLog struct {
+	fileState string
+	log       *view.RaftLog
+	problem   string
+}
+
+// readRaftLog reads a host's log as far back as necessary. It returns the cached result if the
+// files have not changed since the last read.
+func (s *Site) readRaftLog(ctx context.Context, h host.Host, spec inventory.Host, facts host.Facts) (*view.RaftLog, string) {
+	var names []string
+	for _, pattern := range walGlobs(spec) {
+		if names = facts.Globs[pattern]; len(names) > 0 {
+			break
+		}
+	}
+	if len(names) == 0 {
+		return nil, ""
+	}
+	of := strings.Join(names, " ")
+	for _, d := range view.DataDirs(spec) {
+		of += fmt.Sprintf(" %v %d", facts.Dirs[d].Changed, facts.Dirs[d].UsedBytes)
+	}
+	s.mu.Lock()
+	known := s.logCache[spec.Name]
+	s.mu.Unlock()
+	if known.fileState == of {
+		return known.log, known.problem
+	}
+	ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Installing])
+	defer stop()
+	read := cachedLog{fileState: of}
+	if log, err := datadir.ReadLog(ctx, h.Fetch, names); err != nil {
+		read.problem = err.Error()
+	} else {
+		read.log = &log
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.logCache == nil {
+		s.logCache = map[string]cachedLog{}
+	}
+	s.logCache[spec.Name] = read
+	return read.log, read.problem
+}

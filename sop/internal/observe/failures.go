@@ -1,0 +1,64 @@
+package observe
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+func (s *Site) InvestigateHosts(ctx context.Context, v view.View) view.View {
+	if view.AllMembersServe(v) && len(view.SuspectLinks(v)) == 0 {
+		return v
+	}
+	ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Inspecting])
+	defer stop()
+	hosts := slices.Clone(v.Hosts)
+	var wg sync.WaitGroup
+	for i, hv := range hosts {
+		spec, wanted := v.Wanted.Host(hv.Name)
+		if !wanted || !hv.Reachable() {
+			continue
+		}
+		q := evidenceQuestion(v, hv.Name)
+		if len(q.Journals)+len(q.Dial) == 0 {
+			continue
+		}
+		wg.Go(func() {
+			h, err := s.HostConn(spec)
+			if err != nil {
+				return
+			}
+			if found, err := h.Look(ctx, q); err == nil {
+				f := &hosts[i].Facts
+				f.Journals, f.Dials, f.HTTP = found.Journals, view.MergeFacts(f.Dials, found.Dials), view.MergeFacts(f.HTTP, found.HTTP)
+			}
+		})
+	}
+	wg.Wait()
+	v.Hosts = hosts
+	return v
+}
+
+// evidenceQuestion is what diagnose.Investigate asks one host.
+func evidenceQuestion(v view.View, name string) (q host.Question) {
+	if l := v.LookAt(name); !l.Answers() {
+		if l.Denied == "" {
+			q.Journals = []string{view.UnitName(v, name)}
+		}
+		if l.Denied == "" && view.HostOrZero(v, name).Facts.Units[view.UnitName(v, name)].Active == "active" {
+			q.HTTP = []string{health.VersionURL(v, name)}
+		}
+		return q
+	}
+	for _, h := range v.Wanted.Hosts {
+		if _, listed := v.At(h.Name); listed && h.Name != name && (v.LookAt(h.Name).Leader == 0 || v.LookAt(name).Leader == 0 || len(view.SuspectLinks(v)) > 0) {
+			q.Dial = append(q.Dial, view.WithoutScheme(v.PeerURL(h.Name)))
+		}
+	}
+	return q
+}

@@ -1,0 +1,72 @@
+package observe
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// probeHiddenPeers asks every reachable host whether it reaches the members that the admin host
+// cannot. It asks only if the recorded cluster shows no quorum, or does not list such a host: a
+// member that was forced to form its own cluster keeps the cluster ID.
+func (s *Site) probeHiddenPeers(ctx context.Context, v view.View) []view.HiddenPeer {
+	if v.Linear && cmp.Or(v.Admin.ClusterID, v.ClusterID()) == v.ClusterID() && !slices.ContainsFunc(GoneHosts(v), func(s view.MemberState) bool { return !s.Listed }) {
+		return nil
+	}
+	names := health.StrayHosts(v)
+	for _, gone := range GoneHosts(v) {
+		names = append(names, gone.Host)
+	}
+	var peers []view.HiddenPeer
+	var q host.Question
+	for _, name := range names {
+		if !view.ReportOn(v, name).Answers() {
+			peers, q.Dial = append(peers, view.HiddenPeer{Host: name}), append(q.Dial, view.WithoutScheme(v.PeerURL(name)))
+		}
+	}
+	if len(peers) == 0 {
+		return nil
+	}
+	ctx, stop := context.WithTimeout(ctx, 2*s.Deadlines[plan.Inspecting])
+	defer stop()
+	askers := guard.ReachableHosts(v)
+	answers := make([]host.Facts, len(askers))
+	var wg sync.WaitGroup
+	for i, spec := range askers {
+		answers[i] = view.HostOrZero(v, spec.Name).Facts
+		unasked := slices.ContainsFunc(q.Dial, func(to string) bool { _, asked := answers[i].Dials[to]; return !asked })
+		if h, err := s.HostConn(spec); err == nil && unasked {
+			wg.Go(func() { answers[i], _ = h.Look(ctx, q) }) // a host that does not answer gives no evidence
+		}
+	}
+	wg.Wait()
+	for i, facts := range answers {
+		for j, to := range q.Dial {
+			problem, asked := facts.Dials[to]
+			if asked && problem == "" {
+				peers[j].ReachableFrom = askers[i].Name
+			}
+			peers[j].Refused = peers[j].Refused || view.HostFailedWith(problem, view.FailedRefused)
+		}
+	}
+	return peers
+}
+
+// HiddenPeersHint says how to bring the running members that are out of reach under control.
+func HiddenPeersHint(v view.View) string {
+	running := slices.DeleteFunc(health.StrayHosts(v), func(h string) bool {
+		return !view.ReportOn(v, h).Answers() && (view.Survey(v) == nil || !slices.ContainsFunc(view.Survey(v).HiddenPeers, func(p view.HiddenPeer) bool { return p.Host == h && p.ReachableFrom != "" }))
+	})
+	if len(running) > 0 {
+		return "add " + strings.Join(running, ", ") + " to the inventory"
+	}
+	return "repair the network between the admin host and those hosts"
+}

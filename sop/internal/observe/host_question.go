@@ -1,0 +1,98 @@
+package observe
+
+import (
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/inventory"
+)
+
+// hostQuestion returns what an observation asks one host. client is set if the host only has
+// clients of etcd. The other results are those of addClientQueries.
+func (s *Site) hostQuestion(v view.View, spec inventory.Host, scope view.Scope, client bool, known view.HostView, last view.View) (q host.Question, shakes []host.Handshake, programs bool) {
+	if !client {
+		q = memberQuestion(v, spec, scope, known)
+		askData(&q, v, spec, scope, last)
+	}
+	shakes, programs = addClientQueries(&q, v, spec, scope, known, last)
+	if (scope.Auth || view.RootPassword(v) != "") && slices.Contains(q.Dirs, config.ConfDir) {
+		q.Sums = append(q.Sums, config.PassPath)
+	}
+	if scope.Trust {
+		addTrustQueries(&q, spec.Name, known)
+	}
+	if client {
+		return q, shakes, programs
+	}
+	s.addUpgradeQueries(&q, v, scope, known)
+	q.Globs = append(q.Globs, ToolsGlob(v, spec.Name))
+	if scope.Reach || view.ProbesLinks(scope) {
+		askPeerPorts(&q, v, spec, scope)
+	}
+	addSettingsQueries(&q, v, spec.Name, scope, last)
+	addCertQueries(&q, spec.Name, last)
+	return q, shakes, programs
+}
+
+// memberQuestion asks how etcd is installed on a host, and whether it runs.
+func memberQuestion(v view.View, spec inventory.Host, scope view.Scope, known view.HostView) host.Question {
+	l := view.LayoutOn(v, spec.Name)
+	q := host.Question{Files: []string{view.KubeadmManifest, config.EnvPath}, Processes: []string{member.Program}}
+	member.Extend(&q, installationQuestion(view.InstallationOn(v, spec.Name)))
+	if view.FoundInstallation(known) != nil {
+		member.Extend(&q, view.FoundInstallation(known).NeededPaths)
+	}
+	if l.TLS && v.Admin.CA == "" { // only needed before a CA is created
+		q.Files = append(q.Files, config.InfraCAPath)
+	}
+	// Facts that are expensive to collect, and that no step changes, are usually reused from
+	// the last observation.
+	if scope.AllHosts || scope.Ports || known.Facts.Clock.IsZero() || askedWrongPaths(v, known) {
+		q.Ports, q.Users, q.Etcd = []int{spec.ClientPort, spec.PeerPort}, []string{l.User}, l.Binary
+		q.Addrs, q.System = true, true
+	}
+	if scope.Trust || slices.Contains(scope.Also, spec.Name) { // expensive: the kernel scans a table whose size grows with its memory
+		q.Callers = []int{spec.ClientPort}
+	}
+	if spec.DataDir == view.KubeadmDataDir {
+		q.Units = append(q.Units, view.KubeletUnit)
+	}
+	if u := known.Facts.Units[l.Unit]; scope.AllHosts && (u.Active == "failed" || u.Active == "activating") {
+		q.Journals = []string{l.Unit} // the log shows why etcd exits
+	}
+	return q
+}
+
+// askData asks for the files in a member's data directories.
+func askData(q *host.Question, v view.View, spec inventory.Host, scope view.Scope, last view.View) {
+	if r := v.Admin.Restoring; r != nil && !r.Done {
+		for _, d := range view.DataDirs(spec) {
+			q.Dirs = append(q.Dirs, RestoreWorkDir(*r, d))
+		}
+	}
+	if m, ok := view.MemberByPeerURL(last.Members, v.PeerURL(spec.Name)); ok && m.Learner {
+		q.Globs = append(q.Globs, guard.SnapshotFilePattern(spec))
+	}
+	q.Globs = append(q.Globs, view.BackendPath(spec.DataDir))
+	if scope.Logs {
+		q.Globs, q.Dirs = append(q.Globs, walGlobs(spec)...), append(q.Dirs, ReplayDir(spec))
+	}
+}
+
+// askPeerPorts has a host connect to the other hosts and to the subjects of a procedure.
+func askPeerPorts(q *host.Question, v view.View, spec inventory.Host, scope view.Scope) {
+	for _, other := range v.Wanted.Hosts {
+		if other.Name != spec.Name {
+			q.Dial = append(q.Dial, view.WithoutScheme(v.PeerURL(other.Name)))
+		}
+	}
+	for _, h := range scope.Subjects {
+		if u := view.WithoutScheme(v.PeerURL(h)); h != spec.Name && !slices.Contains(q.Dial, u) {
+			q.Dial = append(q.Dial, u)
+		}
+	}
+}

@@ -1,0 +1,140 @@
+package observe
+
+import (
+	"context"
+	"path"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/inventory"
+)
+
+func placementOf(in *member.Installation) view.Placement {
+	return view.Placement{Layout: in.Layout, DataDir: in.DataDir, WALDir: in.WALDir, PeerURL: in.PeerURL, ClientURL: in.ClientURL}
+}
+
+// installationQuestion asks for the files of an installation and for their kept copies.
+func installationQuestion(in *member.Installation) host.Question {
+	q := host.Question{
+		Units: []string{in.Unit},
+		Files: append([]string{in.JoinDropInPath(), in.PackagedUnitPath()}, in.Template.Optional...),
+		Globs: member.UnitPatterns(),
+		Dirs:  slices.Concat(in.DataDirs(), []string{config.ConfDir, in.JoinDropInDir()}, InstallationDirs(in)),
+	}
+	files := []string{in.Conf, in.UnitPath()}
+	for _, f := range in.Template.Files {
+		files = append(files, f.Path)
+	}
+	for _, file := range files {
+		if file != "" {
+			q.Files, q.Globs = append(q.Files, file, config.KeptPath(file)), append(q.Globs, EarlierCopiesGlob(file))
+		}
+	}
+	if in.TLS {
+		q.Files, q.Sums = append(q.Files, in.CA, in.Cert), []string{in.Key}
+	}
+	if in.Form == config.Env || in.Form == config.Flags {
+		q.Files = append(q.Files, member.StartBlock(in.Layout))
+	}
+	if dir := WorkingDir(in); dir != "" {
+		q.Globs = append(q.Globs, dir)
+	}
+	if in.PeerURL != "" && view.IsHostName(view.HostOfURL(in.PeerURL)) {
+		q.Files = append(q.Files, etcHosts)
+	}
+	return q
+}
+
+// discoverInstallation reads the installation in some facts. known is the last discovery, or nil.
+func discoverInstallation(v view.View, spec inventory.Host, facts host.Facts, known *view.Discovery) *view.Discovery {
+	expected := view.InstallationOn(v, spec.Name)
+	d := &view.Discovery{Reading: member.Read(spec.Name, facts, *expected, spec.IsSet("etcd_systemd_unit")), Facts: facts, Assumed: placementOf(expected)}
+	if known != nil {
+		d.NeededPaths = known.NeededPaths
+	}
+	for _, q := range []host.Question{installationQuestion(expected), d.Needed, installationQuestion(&d.Installation), settingsQuestion(v, spec.Name, d.Values)} {
+		member.Extend(&d.NeededPaths, q)
+	}
+	return d
+}
+
+// readNamedFiles completes an answer with the files that it names and its question did not
+// ask for. It returns the installation, unless the host is only a client.
+func readNamedFiles(ctx context.Context, v view.View, h host.Host, spec inventory.Host, client bool, found *view.Discovery, facts *host.Facts, asked *host.Question) (*view.Discovery, error) {
+	const depth = 8 // unit, pattern, environment file, configuration, their kept copies, key, and one to spare
+	for range depth {
+		var more host.Question
+		if !client {
+			found = discoverInstallation(v, spec, *facts, found)
+			more = member.Extend(asked, found.NeededPaths)
+		}
+		if member.AsksNothing(more) {
+			break
+		}
+		rest, err := h.Look(ctx, more)
+		if err != nil {
+			return nil, err
+		}
+		facts.Files, facts.Sums, facts.Globs = view.MergeFacts(facts.Files, rest.Files), view.MergeFacts(facts.Sums, rest.Sums), view.MergeFacts(facts.Globs, rest.Globs)
+		facts.Units, facts.Dirs = view.MergeFacts(facts.Units, rest.Units), view.MergeFacts(facts.Dirs, rest.Dirs)
+	}
+	if client {
+		return nil, nil
+	}
+	// Without the configuration, the directory is a guess. Its absence does not show that the
+	// member has no data.
+	if guess := facts.Dirs[spec.DataDir]; found.Opaque && found.DataDir == "" && !guess.Exists && !spec.IsSet("etcd_data") && facts.Units[found.Unit].Enabled == "enabled" {
+		if guess.Problem = "the unit hides where the data is; set etcd_data"; plan.IsHiddenError(found.Problem) {
+			guess.Problem = guessedDirProblem
+		}
+		facts.Dirs = view.MergeFacts(facts.Dirs, map[string]host.Dir{spec.DataDir: guess})
+	}
+	return found, nil
+}
+
+// guessedDirProblem is the problem of a data directory whose path only root could confirm.
+const guessedDirProblem = "permission denied for the configuration that names it"
+
+// sameQuestion compares two questions, apart from the order of their paths.
+func sameQuestion(a, b host.Question) bool {
+	for _, q := range []*host.Question{&a, &b} {
+		for _, list := range []*[]string{&q.Units, &q.Files, &q.Sums, &q.Dirs, &q.Globs, &q.Programs} {
+			*list = slices.Compact(slices.Sorted(slices.Values(*list)))
+		}
+	}
+	return reflect.DeepEqual(a, b)
+}
+
+// A new or restored member gets the files of its installation's template: its own former
+// files, or a sibling's.
+
+// systemDirs exist on every host, and are too large to list.
+var systemDirs = []string{".", "/", "/etc", "/opt", "/srv", "/data", "/root", "/etc/systemd/system", "/lib/systemd/system", "/usr/lib/systemd/system"}
+
+// InstallationDirs returns the directories of an installation's files, parents first.
+func InstallationDirs(in *member.Installation) []string {
+	all := append(in.Dirs(), in.OwnDir())
+	for _, f := range in.Template.Files {
+		all = append(all, path.Dir(f.Path))
+	}
+	slices.Sort(all)
+	return slices.DeleteFunc(slices.Compact(all), func(d string) bool { return d == "" || slices.Contains(systemDirs, d) })
+}
+
+// WorkingDir returns the working directory of the template's unit, if it is a further one.
+func WorkingDir(in *member.Installation) string {
+	u, _ := config.ParseUnit(in.Template.Unit.Content) // without a unit there is none
+	if dir := path.Clean(u.DataDir); path.IsAbs(dir) && !strings.ContainsAny(dir, "%*?") && !strings.HasPrefix(in.DataDir+"/", strings.TrimSuffix(dir, "/")+"/") {
+		return dir
+	}
+	return ""
+}
+
+// EarlierCopiesGlob is the pattern of the copies that later ones have displaced.
+func EarlierCopiesGlob(file string) string { return config.KeptPath(file) + ".*" }

@@ -1,0 +1,218 @@
+package observe
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/pki"
+)
+
+type newMemberKey struct {
+	name string
+	seq  int
+}
+
+// A newMemberEntry is the entry that the inventory would have for a host that it does not list yet.
+type newMemberEntry struct {
+	inventory.Host
+	errors []inventory.Finding // errors that adding the host would introduce
+}
+
+func addInventoryFindings(f *view.InventoryFile, findings []inventory.Finding) {
+	for _, finding := range findings {
+		if finding.Level != inventory.Fault {
+			f.Warnings = append(f.Warnings, finding)
+			continue
+		}
+		if f.Faults = append(f.Faults, finding.String()); finding.Unresolved {
+			view.SetUnresolvedValues(f, append(view.UnresolvedValues(*f), finding.String()))
+		}
+	}
+}
+
+// readInventory checks the inventory's files at every observation, and reads them
+// again when they have changed.
+func (s *Site) readInventory(ctx context.Context, v *view.View, scope view.Scope) error {
+	err := s.fillInventory(ctx, v, scope)
+	if err != nil && ctx.Err() == nil {
+		return fmt.Errorf("%w: %w", view.ErrInventory, err)
+	}
+	return err
+}
+
+func (s *Site) fillInventory(ctx context.Context, v *view.View, scope view.Scope) error {
+	last := s.LastObservation()
+	loaded, err := s.currentInventory(ctx, cmp.Or(view.LoadedInventory(last.Inventory), s.preloaded))
+	if err != nil {
+		return err
+	}
+	if !scope.AllHosts && view.HasSubjects(last, scope.Subjects) && loaded == view.LoadedInventory(last.Inventory) {
+		v.Wanted, v.Newcomers, v.Inventory = last.Wanted, last.Newcomers, last.Inventory
+		return nil
+	}
+	v.Wanted = *loaded.Group
+	v.Inventory = view.WithLoadedInventory(view.InventoryFile{Path: s.Inventory, Content: loaded.Inventory.Bytes(), Edit: cmp.Or(s.Edit, "edit")}, loaded)
+	addInventoryFindings(&v.Inventory, loaded.Findings)
+	if view.LoadedInventory(last.Inventory) != nil && len(view.UnresolvedValues(last.Inventory)) == 0 && len(view.UnresolvedValues(v.Inventory)) > 0 {
+		// A running plan must not continue with defaults in place of the unknown values.
+		return fmt.Errorf("the inventory has changed and now has unknown values: %s", strings.Join(view.UnresolvedValues(v.Inventory), "; "))
+	}
+	least := loaded.Group.NextSeq()
+	for _, name := range scope.Subjects {
+		h, err := s.entryForNewMember(ctx, loaded, name, least)
+		if err != nil {
+			return err
+		}
+		v.Newcomers, least = append(v.Newcomers, h.Host), max(least, h.Seq+1)
+		addInventoryFindings(&v.Inventory, h.errors)
+	}
+	if scope.Write && v.Inventory.Edit == "edit" {
+		for _, path := range loaded.Inventory.FilesOf(s.Group) {
+			if err := inventory.CheckWritable(path); err != nil {
+				v.Inventory.Unwrites = err.Error()
+			}
+		}
+	}
+	return nil
+}
+
+// currentInventory returns known, or reloads the inventory if its files have changed.
+func (s *Site) currentInventory(ctx context.Context, known *view.ParsedInventory) (*view.ParsedInventory, error) {
+	var inv *inventory.Inventory
+	var err error
+	switch {
+	case known != nil && !known.Inventory.Changed():
+		return known, nil
+	case known != nil:
+		inv, err = s.stableInventory(ctx, known.Inventory)
+	case s.Loaded == nil:
+		inv, err = new(inventory.Loader).Load(ctx, s.Inventory)
+	case s.Loaded.Changed():
+		inv, err = s.Loaded.Reload(ctx)
+	default:
+		inv = s.Loaded
+	}
+	if err != nil {
+		return nil, err
+	}
+	g, err := inv.Group(s.Group)
+	if err = cmp.Or(err, ctx.Err()); err != nil {
+		return nil, err
+	}
+	return &view.ParsedInventory{Inventory: inv, Group: g, Findings: inv.Lint(s.Group)}, nil
+}
+
+// stableInventory reloads an inventory that has changed. While an editor saves a file, the
+// file may be missing or incomplete for a moment. So unless this run made the change, the
+// inventory is reloaded until it is stable.
+func (s *Site) stableInventory(ctx context.Context, known *inventory.Inventory) (*inventory.Inventory, error) {
+	const pause, most = 50 * time.Millisecond, 40
+	s.mu.Lock()
+	edited := s.editedInventory
+	s.mu.Unlock()
+	inv, err := known.Reload(ctx)
+	if err == nil && edited != nil && len(inv.Changes(edited)) == 0 && len(inv.Changes(known)) > 0 {
+		return inv, nil
+	}
+	for range most {
+		if stopped := Sleep(ctx, pause); stopped != nil {
+			return nil, stopped
+		}
+		if err == nil && !inv.Changed() {
+			break
+		}
+		inv, err = known.Reload(ctx)
+	}
+	return inv, err
+}
+
+// entryForNewMember returns the entry that the inventory would have for a host if it were added. Unless
+// its host_vars set etcd_seq, the host gets a number that is not used by the inventory, a
+// member, a certificate, or an earlier host of the same command.
+func (s *Site) entryForNewMember(ctx context.Context, loaded *view.ParsedInventory, name string, seq int) (newMemberEntry, error) {
+	g := loaded.Group
+	if h, ok := g.Host(name); ok && (h.HasSeq || !g.IsSet("etcd_seq")) {
+		return newMemberEntry{Host: h}, nil
+	}
+	numbered := func(member string) (int, bool) {
+		rest, ok := strings.CutPrefix(member, g.Cluster+"-")
+		n, err := strconv.Atoi(rest)
+		return n, ok && err == nil
+	}
+	used := func(member string) {
+		if n, ok := numbered(member); ok {
+			seq = max(seq, n+1)
+		}
+	}
+	members := s.LastObservation().Members
+	for _, m := range members {
+		used(m.Name)
+	}
+	// If etcdrill edits the inventory, it records the number there before it issues a
+	// certificate. A certificate with an unrecorded number then belongs to an earlier member
+	// on that host.
+	there, pending := view.MemberByPeerURL(members, g.PeerURL(inventory.Host{Name: name, PeerPort: g.PeerPort}))
+	pending = pending && s.Edit != "" && s.Edit != "edit"
+	// A certificate that an external CA has signed for this host is meant for it, so its
+	// number is reused. Otherwise each new certificate would raise the number, and require
+	// another certificate.
+	if _, err := s.PKI.Load(); errors.Is(err, pki.ErrHalfCA) {
+		pending = true
+	}
+	for _, n := range s.issuedCertNames() {
+		if own, ok := s.issuedSeq(n, g.Cluster, name); ok && pending {
+			seq = own // the host is being added, and already has this number
+			break
+		}
+		used(n)
+	}
+	if own, ok := numbered(there.Name); ok {
+		seq = own // added from another admin host; the member's name has the number
+	}
+	return resolveNewMember(ctx, loaded, name, seq)
+}
+
+// resolveNewMember resolves the inventory's settings for a host as a member with the etcd_seq seq.
+func resolveNewMember(ctx context.Context, l *view.ParsedInventory, name string, seq int) (newMemberEntry, error) {
+	if m, ok := l.PlannedMembers.Load(newMemberKey{name, seq}); ok {
+		return m.(newMemberEntry), nil
+	}
+	inv, err := l.Inventory.Plan(ctx, l.Group.Name, name, seq)
+	if ctx.Err() != nil {
+		return newMemberEntry{}, ctx.Err()
+	} else if err != nil { // not a valid host name; the procedure refuses it
+		inv = l.Inventory
+	}
+	m := newMemberEntry{Host: inv.Host(name)}
+	if !m.HasSeq && l.Group.IsSet("etcd_seq") {
+		m.Seq, m.HasSeq = seq, true
+	}
+	for _, f := range inv.Lint(l.Group.Name) {
+		known := func(o inventory.Finding) bool { return o.File == f.File && o.Text == f.Text && o.Level == f.Level }
+		if f.Level == inventory.Fault && view.CheckHostName(name) == nil && !slices.ContainsFunc(l.Findings, known) {
+			m.errors = append(m.errors, f)
+		}
+	}
+	l.PlannedMembers.Store(newMemberKey{name, seq}, m)
+	return m, nil
+}
+
+// issuedSeq returns the etcd_seq in a member name, if that member's certificate was issued to
+// host.
+func (s *Site) issuedSeq(member, cluster, host string) (int, bool) {
+	p, err := s.PKI.LoadPair(member)
+	if err != nil {
+		return 0, false
+	}
+	rest, ok := strings.CutPrefix(member, cluster+"-")
+	seq, err := strconv.Atoi(rest)
+	return seq, ok && err == nil && pki.IssuedTo(p.CertPEM, host)
+}

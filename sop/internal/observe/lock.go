@@ -1,0 +1,105 @@
+package observe
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"sync"
+	"time"
+
+	"go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+)
+
+// LockKey is the key of a cluster's lock, which has a lease of LockTTL.
+//
+// The lock keeps two etcdrill runs apart, with two limits. etcd has no membership call
+// that is conditional on a key, so a call that was sent before the lock was lost cannot be
+// fenced. And Ansible does not take the lock.
+const LockKey = "/etcdrill/lock"
+
+// A Holder identifies the process that holds a lock.
+type Holder struct {
+	User      string    `json:"user"`
+	Host      string    `json:"host"`
+	BootID    string    `json:"boot_id"`
+	PID       int       `json:"pid"`
+	Run       string    `json:"run"`
+	Procedure string    `json:"procedure"`
+	Started   time.Time `json:"started"`
+	File      string    `json:"file"`  // the lock file on the holder's host
+	Inode     string    `json:"inode"` // identifies that file, because two containers may use the same path
+	// Claims lists the hosts that the holder has locked, or was about to lock.
+	Claims []string `json:"claims,omitempty"`
+}
+
+// String describes the holder.
+func (h Holder) String() string {
+	return fmt.Sprintf("%s@%s (pid %d) since %s, doing %q", h.User, h.Host, h.PID, h.Started.Format(time.RFC3339), h.Procedure)
+}
+
+type RunLock struct {
+	File               *os.File
+	Lease              clientv3.LeaseID
+	LockedHosts        []string // host names
+	FormerHolder       Holder   // the file's previous holder, if it exited without releasing the lock
+	Self               Holder
+	ClusterLockPending bool            // an alarm has prevented taking the lock in the cluster
+	Ctx                context.Context // ends when the lock is released; nil without a lease
+	Checks             sync.WaitGroup  // of beginLockCheck
+	Stop               context.CancelFunc
+	Done               chan struct{}
+
+	Mu   sync.Mutex
+	Lost error
+}
+
+// ErrLockLost means that the run no longer holds its lock.
+var ErrLockLost = errors.New("the lock was lost")
+
+// CheckLock checks that the run still holds the lock.
+func (s *Site) CheckLock(ctx context.Context) error {
+	l := s.CurrentLock()
+	if l == nil {
+		return ErrLockLost
+	}
+	if l.Lease == 0 {
+		return nil // locks on hosts do not expire; only a reboot ends them
+	}
+	l.Mu.Lock()
+	lost := l.Lost
+	l.Mu.Unlock()
+	if lost != nil {
+		return fmt.Errorf("%w: %w", ErrLockLost, lost)
+	}
+	c, err := s.AnyVoter(ctx)
+	if err != nil {
+		return fmt.Errorf("check the lock: %w", err)
+	}
+	r, err := WithTimeout(ctx, s.Deadlines[plan.Calling], func(ctx context.Context) (*clientv3.GetResponse, error) {
+		return c.KV().Get(ctx, LockKey)
+	})
+	if err != nil {
+		return fmt.Errorf("check the lock: %w", err)
+	}
+	if len(r.Kvs) == 0 || clientv3.LeaseID(r.Kvs[0].Lease) != l.Lease {
+		return ErrLockLost
+	}
+	return nil
+}
+
+// beginLockCheck calls held in the background, so that the check shares its round trip with an
+// observation. It returns a function that waits for the result, or nil if there is no key to check.
+func (s *Site) beginLockCheck() func() error {
+	l, quorate := s.CurrentLock(), s.LastObservation().Linear
+	if l == nil || l.Ctx == nil || !quorate {
+		return nil
+	}
+	return inBackground(&l.Checks, func() error {
+		ctx, stop := context.WithTimeout(l.Ctx, ProgressGap)
+		defer stop()
+		return s.CheckLock(ctx)
+	})
+}

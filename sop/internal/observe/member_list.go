@@ -1,0 +1,103 @@
+package observe
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// convertMembers converts etcd's member list, and sorts it by ID.
+func convertMembers(list []*pb.Member) []view.Member {
+	var all []view.Member
+	for _, m := range list {
+		all = append(all, view.Member{ID: m.ID, Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, Learner: m.IsLearner})
+	}
+	slices.SortFunc(all, view.CompareMemberIDs)
+	return all
+}
+
+// readMemberList requests a linearizable member list from a voter, and falls back to the list of
+// the member with the highest term. The leader is queried first. A follower with a hung disk
+// still reports a leader, and querying it would use up the whole timeout.
+func (s *Site) readMemberList(ctx context.Context, looks []view.Look, cluster uint64, scope view.Scope, leader leaderAnswers) ([]view.Member, bool) {
+	var best *view.Look
+	ctx, stop := context.WithTimeout(ctx, s.queryTimeout(scope))
+	defer stop()
+	order := slices.Clone(looks)
+	slices.SortStableFunc(order, func(a, b view.Look) int {
+		leads := func(l view.Look) int {
+			if l.Leader != 0 && l.Leader == l.MemberID {
+				return 0
+			}
+			return 1
+		}
+		return cmp.Or(cmp.Compare(b.Term, a.Term), leads(a)-leads(b))
+	})
+	for i, l := range order {
+		if !l.Answers() || l.Learner || len(l.Members) == 0 || l.ClusterID != cluster {
+			continue
+		}
+		if best == nil {
+			best = &order[i]
+		}
+		if l.Leader == 0 {
+			continue
+		}
+		if l.Endpoint == leader.endpoint {
+			if list := leader.members(); list != nil && list.Header.GetClusterId() == cluster {
+				return convertMembers(list.Members), true
+			}
+		}
+		c, err := s.MemberConn(ctx, l.Endpoint)
+		if err != nil {
+			continue
+		}
+		list, err := c.Members(ctx, true)
+		if err != nil {
+			continue
+		}
+		return convertMembers(list.Members), true
+	}
+	if best == nil {
+		return nil, false
+	}
+	return best.Members, false
+}
+
+// An observation asks all members for their status, and then asks the leader. The leader rarely
+// changes, so the last one is asked at the same time as the others. That saves round trips.
+
+// leaderAnswers has the answers of the last observation's leader. Its functions wait for them.
+type leaderAnswers struct {
+	endpoint string                        // empty if nothing was asked, or the answers must not be used
+	members  func() *pb.MemberListResponse // linearizable; nil if the call failed
+	login    func() error                  // the result of a login without a name; nil if it was not tried
+}
+
+// queryLastLeader starts the queries. The returned function cancels them, and waits until they end.
+func (s *Site) queryLastLeader(ctx context.Context, last view.View, scope view.Scope) (a leaderAnswers, stop func()) {
+	leader, known := last.Leader()
+	if !known || !last.Linear || !last.Alive(leader) {
+		return a, func() {}
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.queryTimeout(scope))
+	endpoint := last.LookOf(leader.ID).Endpoint
+	c, err := s.MemberConn(ctx, endpoint)
+	if err != nil {
+		return a, cancel
+	}
+	var wg sync.WaitGroup
+	a.endpoint, a.members = endpoint, inBackground(&wg, func() *pb.MemberListResponse {
+		list, _ := c.Members(ctx, true) // without a list, the leader is asked again
+		return list
+	})
+	if scope.AllHosts && !view.ObservedAuth(last).Enabled {
+		a.login = inBackground(&wg, func() error { return tryLogin(ctx, c, "", "") })
+	}
+	return a, func() { cancel(); wg.Wait() }
+}

@@ -1,0 +1,98 @@
+package observe
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/etcdrill/etcdrill/sop/internal/copies"
+	"github.com/etcdrill/etcdrill/sop/internal/datadir"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// WritesCheckOf returns the result for a host, which is zero if there was nothing to compare.
+func WritesCheckOf(v view.View, name string) view.WritesCheck {
+	if view.Survey(v) == nil {
+		return view.WritesCheck{}
+	}
+	return view.Survey(v).Writes[name]
+}
+
+// MissingWrites names the writes that the database on a host has and the cluster lacks, or returns "".
+func MissingWrites(v view.View, name string) string {
+	missing := WritesCheckOf(v, name).Missing
+	if missing == 0 {
+		return ""
+	}
+	save := "snapshot FILE -from=" + name + ":" + view.BackendPath(v.Spec(name).DataDir)
+	if view.MemberStateOn(v, name).Unit.Runs() { // in a crash loop
+		save = "stopMember " + name + "; " + save
+	}
+	return fmt.Sprintf("%s that the cluster lacks, in the database on %s; to save that copy first: %s", view.Pluralize(missing, "write"), name, save)
+}
+
+// CheckWrites compares the databases on some hosts with that of the serving cluster. Running
+// members are left out, because their hashes are compared.
+func (s *Site) CheckWrites(ctx context.Context, v view.View, names []string) view.View {
+	serving, ok := view.ServingCopy(v)
+	if !ok || len(names) == 0 {
+		return v
+	}
+	all := map[string]view.WritesCheck{}
+	for _, name := range names {
+		c, exists := view.CopyOn(v, name)
+		if state := view.MemberStateOn(v, name); !exists || c.Kind == copies.Running || !state.Reachable || state.Unit.Active == "active" ||
+			len(view.HostOrZero(v, name).Facts.Globs[c.Path]) == 0 || c.Cluster != 0 && c.Cluster != serving.Cluster || view.RivalEvidenceOn(v, name) != "" {
+			continue
+		}
+		missing, err := s.countMissingWrites(ctx, v, c, view.ReportOn(v, serving.Host))
+		if all[name] = (view.WritesCheck{Missing: missing}); err != nil {
+			all[name] = view.WritesCheck{Unchecked: fmt.Sprintf("the database on %s was not compared with the cluster's: %s", name, view.FirstLine(err.Error()))}
+		}
+	}
+	return s.AmendSurvey(v, func(found *view.CopySurvey) { found.Writes = all })
+}
+
+func (s *Site) countMissingWrites(ctx context.Context, v view.View, c copies.Copy, serving view.Look) (int, error) {
+	if serving.DBSize > datadir.LargestFetched {
+		return 0, datadir.ErrTooLarge
+	}
+	h, err := s.HostConn(v.Spec(c.Host))
+	if err != nil {
+		return 0, err
+	}
+	ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Inspecting])
+	defer stop()
+	own, err := datadir.FetchBackend(ctx, h.Fetch, c.Path, LockKey)
+	if errors.Is(err, ErrSnapshot) || err == nil && own.Revision == 0 {
+		return 0, nil // no write could be restored from it
+	}
+	if err != nil {
+		return 0, err
+	}
+	cluster, err := datadir.FetchBackend(ctx, s.fetchCommitted, serving.Endpoint, LockKey)
+	if err != nil {
+		return 0, err
+	}
+	return own.WritesMissingFrom(cluster), nil
+}
+
+// fetchCommitted writes a snapshot that has all that a member's cluster has committed.
+func (s *Site) fetchCommitted(ctx context.Context, endpoint string, w io.Writer) error {
+	if _, _, err := s.statusAt(ctx, endpoint, true); err != nil {
+		return err
+	}
+	c, err := s.MemberConn(ctx, endpoint)
+	if err != nil {
+		return err
+	}
+	snapshot, err := c.Snapshot(ctx)
+	if err != nil {
+		return err
+	}
+	defer snapshot.Close()
+	_, err = io.Copy(w, snapshot)
+	return err
+}

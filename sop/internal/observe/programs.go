@@ -1,0 +1,215 @@
+package observe
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/settings"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/inventory"
+)
+
+// HasInstallSource reports whether the inventory says where etcd comes from.
+func HasInstallSource(v view.View) bool {
+	return v.Wanted.BinaryFrom != "" || v.Wanted.PackageSet || v.Wanted.PackageVersion != ""
+}
+
+// localBinaries inspects the binaries that are to be copied to hosts: etcd, and the etcdutl in
+// the same directory.
+func (s *Site) localBinaries(ctx context.Context, g inventory.Group) (etcd, utility *view.Program) {
+	if g.BinaryFrom == "" {
+		return nil, nil
+	}
+	path := g.BinaryFrom
+	if !filepath.IsAbs(path) {
+		path = filepath.Join(filepath.Dir(s.Inventory), path)
+	}
+	beside := filepath.Join(filepath.Dir(path), "etcdutl")
+	if _, err := os.Stat(beside); err == nil {
+		utility = s.localProgram(beside)
+	}
+	etcd = s.localProgram(path)
+	if s.Ask != nil && etcd.Version == "" && etcd.SHA256 != "" && etcd.SHA256 == g.BinarySHA256 { // never run an unverified binary
+		ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Looking])
+		etcd.Version, _ = s.Ask(ctx, path) // may fail: it may be built for another architecture
+		stop()
+		s.mu.Lock()
+		s.programCache[path] = *etcd
+		s.mu.Unlock()
+	}
+	return etcd, utility
+}
+
+// localProgram inspects a local binary. It computes the checksum again only if the file has
+// changed.
+func (s *Site) localProgram(path string) *view.Program {
+	p := view.Program{Path: path}
+	fail := func(err error) *view.Program {
+		p.Problem = err.Error()
+		return &p
+	}
+	f, err := os.Open(p.Path)
+	if err != nil {
+		return fail(err)
+	}
+	defer f.Close()
+	st, err := f.Stat()
+	if err != nil {
+		return fail(err)
+	}
+	view.SetProgramSize(&p, st.Size())
+	view.SetProgramModified(&p, st.ModTime())
+	s.mu.Lock()
+	last := s.programCache[p.Path]
+	s.mu.Unlock()
+	if last.Path == p.Path && view.ProgramSize(last) == view.ProgramSize(p) && view.ProgramModified(last).Equal(view.ProgramModified(p)) {
+		return &last
+	}
+	head := make([]byte, 2)
+	n, err := io.ReadFull(f, head)
+	if err != nil && n == 0 {
+		return fail(fmt.Errorf("%s: %w", p.Path, err))
+	}
+	if head = head[:n]; bytes.Equal(head, []byte(gzipMagic)) || bytes.Equal(head, []byte(zipMagic)) {
+		return fail(errors.New(p.Path + " is an archive: unpack it, and give the path of the etcd binary in it"))
+	}
+	sum := sha256.New()
+	if _, err := io.Copy(sum, io.MultiReader(bytes.NewReader(head), f)); err != nil {
+		return fail(err)
+	}
+	p.SHA256 = hex.EncodeToString(sum.Sum(nil))
+	s.mu.Lock()
+	if s.programCache == nil {
+		s.programCache = map[string]view.Program{}
+	}
+	s.programCache[p.Path] = p
+	s.mu.Unlock()
+	return &p
+}
+
+// Magic numbers of the archive formats that etcd is released in.
+const (
+	gzipMagic = "\x1f\x8b"
+	zipMagic  = "PK"
+)
+
+// VersionedPath is the path at which a version of a program is kept next to the one in use.
+func VersionedPath(program, version string) string {
+	return path.Join(path.Dir(program), path.Base(program)+"-"+version)
+}
+
+// --- host queries ---
+
+// addUpgradeQueries adds to a host query what an upgrade needs: which etcd versions are on the host
+// or can be installed, and whether the new one accepts the host's configuration.
+func (s *Site) addUpgradeQueries(q *host.Question, v view.View, scope view.Scope, known view.HostView) {
+	if s.target == "" {
+		return
+	}
+	l := view.LayoutOn(v, known.Name)
+	if q.Etcd != "" {
+		for _, version := range []string{s.target, known.Facts.Etcd.Version} {
+			if at := VersionedPath(l.Binary, version); version != "" && !slices.Contains(q.Programs, at) {
+				q.Programs = append(q.Programs, at)
+			}
+		}
+	}
+	if scope.AllHosts && v.Wanted.BinaryFrom == "" {
+		q.Package = v.Wanted.Package
+	}
+	if q.Etcd != "" || scope.Try && scope.Host == known.Name {
+		if t, ok := versionTrial(&member.Reader{Host: known.Name, Layout: l, Facts: known.Facts}, s.target); ok {
+			q.Trials = append(q.Trials, t)
+		}
+	}
+}
+
+// versionTrial returns a test start of an etcd version as the unit would start it, with the host's
+// own settings and no data directory. It has no other variables, which may be secrets.
+func versionTrial(r *member.Reader, version string) (host.Trial, bool) {
+	l := r.Layout
+	t := host.Trial{Program: l.Binary}
+	if at := VersionedPath(l.Binary, version); r.Facts.Programs[at].Version == version {
+		t.Program = at
+	} else if r.Facts.Etcd.Version != version {
+		return t, false
+	}
+	conf := r.Facts.Files[l.Conf]
+	if !conf.Exists || conf.Problem != "" {
+		return t, false
+	}
+	start := r.Start()
+	var variables []byte
+	for _, e := range start.Env {
+		if key, ok := settings.OfVariable(e.Name); ok && key != "config-file" && key != "discovery-password" || e.Name == "ETCD_UNSUPPORTED_ARCH" {
+			variables = config.SetVariable(variables, e.Name, e.Value)
+		}
+	}
+	if flags := settings.Flags(start.Args); start.Binary != "" {
+		delete(flags, "config-file")
+		for _, name := range slices.Sorted(maps.Keys(flags)) {
+			t.Args = append(t.Args, config.RehearsedOptions([]string{"--" + name + "=" + flags[name]})...)
+		}
+	}
+	var err error
+	if l.Form == config.YAML {
+		t.Env = config.Variables(variables)
+		t.Config, _, err = config.Rehearsed(config.YAML, conf.Content)
+	} else {
+		_, t.Env, err = config.Rehearsed(config.Env, variables)
+	}
+	return t, err == nil
+}
+
+// A new member can get etcd and its tools from a sibling: the host of another member.
+
+// ToolPath returns the path of etcdctl or etcdutl on a host. They are beside etcd.
+func ToolPath(v view.View, h, tool string) string {
+	return path.Join(path.Dir(view.LayoutOn(v, h).Binary), tool)
+}
+
+// ToolsGlob matches the tools on a host. Listing them starts no program there.
+func ToolsGlob(v view.View, h string) string { return ToolPath(v, h, "etcd?tl") }
+
+// readPackageVersions adds to the facts of a host without etcd which packages it can install.
+func readPackageVersions(ctx context.Context, v view.View, h host.Host, facts *host.Facts) {
+	if facts.Etcd.Version != "" || len(facts.Offers) > 0 || HasInstallSource(v) {
+		return
+	}
+	if more, err := h.Look(ctx, host.Question{Package: v.Wanted.Package}); err == nil { // otherwise a sibling is used
+		facts.Offers = more.Offers
+	}
+}
+
+func TrialRefusal(name, version string, status int, said string) error {
+	if strings.Contains(said, config.Nowhere) && strings.Contains(said, "data directory") {
+		return nil
+	}
+	said, _, _ = strings.Cut(said, "\nUsage:") // etcd prints its usage after an option error
+	if line := lastOutputLine(said); line != "" {
+		said = line
+	}
+	return &plan.Refusal{Host: name, Found: fmt.Sprintf("etcd %s rejects the host's configuration: exit status %d, %q", version, status, said), Needed: "a configuration that the new etcd accepts",
+		Hint: "correct the configuration and run the same command again; the old etcd is still running"}
+}
+
+// lastOutputLine returns the last non-blank line of a program's output.
+func lastOutputLine(said string) string {
+	lines := strings.Split(strings.TrimSpace(said), "\n")
+	return strings.TrimSpace(lines[len(lines)-1])
+}

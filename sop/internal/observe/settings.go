@@ -1,0 +1,96 @@
+package observe
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/settings"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// SettingsApplied holds when a host's configuration has the inventory's settings.
+func SettingsApplied(name string) plan.Condition {
+	return func(v view.View) error {
+		_, changes, err := plan.PendingSettingChanges(v, name)
+		if err == nil && len(changes) > 0 {
+			err = fmt.Errorf("%s on %s differs from the inventory", changes[0].Key, name)
+		}
+		return err
+	}
+}
+
+// CheckSettingsTrial refuses if a trial of the edited configuration failed.
+func CheckSettingsTrial(v view.View, name, version string, t host.Tried) error {
+	if _, reason, panicked := strings.Cut(t.Said, "panic: "); panicked { // and not the stack that follows
+		t.Said, _, _ = strings.Cut(reason, "\n")
+	}
+	err := TrialRefusal(name, version, t.Status, t.Said)
+	for _, r := range plan.RefusalsIn(err) {
+		r.Needed, r.Hint = "settings that etcd accepts", "correct "+v.Inventory.Path
+	}
+	return err
+}
+
+// settingsTrial starts a host's etcd with the edited configuration and no data directory.
+func settingsTrial(v view.View, name string) (host.Trial, bool) {
+	if SettingsApplied(name)(v) == nil {
+		return host.Trial{}, false
+	}
+	w, _, err := guard.EditedSettingsFile(plan.EditSettings{Host: name}, v)
+	if err != nil {
+		return host.Trial{}, false
+	}
+	r := view.SettingsReaderOn(v, name).Assuming(w.Path, w.Content)
+	return versionTrial(r, r.Facts.Etcd.Version)
+}
+
+// settingsQuestion asks for the checksums of the files that some settings name, for the CA
+// files among them, and whether the directories of their logs exist.
+func settingsQuestion(v view.View, name string, values settings.Values) host.Question {
+	q := host.Question{Globs: LogDirs(values)}
+	for _, f := range plan.SettingFiles(view.LayoutOn(v, name), values) {
+		if !path.IsAbs(f.Path) {
+			continue
+		}
+		if q.Sums = append(q.Sums, f.Path); f.Key == plan.ClientCASetting || f.Key == plan.PeerCASetting {
+			q.Files = append(q.Files, f.Path)
+		}
+	}
+	return q
+}
+
+// addSettingsQueries adds to the question to a host what the settings need that it may be given.
+func addSettingsQueries(q *host.Question, v view.View, name string, scope view.Scope, last view.View) {
+	wanted, _ := plan.WantedSettings(v, name)
+	member.Extend(q, settingsQuestion(v, name, wanted))
+	if r := v.Admin.Restoring; r != nil && !r.Done {
+		member.Extend(q, settingsQuestion(v, name, r.Settings[name]))
+	}
+	if m, listed := view.MemberByPeerURL(last.Members, v.PeerURL(name)); !listed || view.IsJoining(m) {
+		for _, h := range v.Wanted.Hosts {
+			member.Extend(q, settingsQuestion(v, h.Name, view.InstallationOn(v, h.Name).Next.Values))
+		}
+	}
+	if scope.Try && scope.AllHosts && scope.Host == "" { // see ReloadConfig.Asks
+		if t, ok := settingsTrial(last, name); ok {
+			q.Trials = append(q.Trials, t)
+		}
+	}
+}
+
+// LogDirs are the directories of the log files in some settings.
+func LogDirs(values settings.Values) []string {
+	var all []string
+	for _, output := range settings.Items(values["log-outputs"]) {
+		if dir := path.Dir(output); path.IsAbs(output) && dir != "/dev" && !slices.Contains(all, dir) {
+			all = append(all, dir)
+		}
+	}
+	return all
+}

@@ -1,0 +1,250 @@
+package output
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
+	"github.com/etcdrill/etcdrill/sop/internal/engine"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// An Ending describes how a run ended, and what to do next.
+type Ending struct {
+	Procedure plan.Procedure
+	Err       error // nil if the goal is reached
+	// Result is the run's; its View is the last observation.
+	Result engine.Result
+	// Command is the whole command as it was typed, without the confirmation code and the hash
+	// of a reviewed plan. Prefix is the text before the name of a target: "INVENTORY=x.yml go
+	// tool mage ".
+	Command, Prefix string
+	// Now is when the run ended.
+	Now time.Time
+	// Waive names the safeguards that the command skips.
+	Waive []string
+	// Caller says how to write remedies. Its Prefix defaults to the one above.
+	Caller advice.Caller
+}
+
+// Text reports how a run ended: what happened, whether it is safe to walk away, what is
+// pending, and the commands to go on and to give up. It offers no command that the last
+// observation shows to be refused.
+func (o Ending) Text() string {
+	var b strings.Builder
+	notes := engine.ClosingNotes(o.Procedure, o.Result.Plan, o.Result.View) // of the plan that was carried out
+	o.Result.Plan = RemainingPlan(o)
+	o.Caller.Prefix = cmp.Or(o.Caller.Prefix, o.Prefix)
+	obstacle := o.obstacle()
+	causes := o.causes(obstacle)
+	if o.Err != nil {
+		b.WriteString(o.reason(len(causes) > 0))
+	}
+	if errors.Is(o.Err, engine.ErrPlanChanged) { // -plan without -sudo may never show this plan
+		b.WriteString("The current plan is:\n" + o.Result.Plan.Text(o.Result.View))
+	}
+	for _, d := range causes {
+		b.WriteString(diagnose.Explanation(d.ToDiagnosis(o.Result.View, o.Caller)))
+	}
+	for _, note := range plan.OncePerNote(notes, plan.HostNames(o.Result.View)) {
+		b.WriteString(plan.WrapText("", "  ", note))
+	}
+	open := o.openSteps()
+	b.WriteString(plan.WrapText("", "  ", o.safetyText(open)))
+	if o.Err != nil && o.Result.Changed && len(open) > 0 {
+		s := open[0]
+		what := s.Title
+		if s.Host != "" {
+			what += " on " + s.Host
+		}
+		if more := len(open) - 1; more > 0 {
+			what += fmt.Sprintf(", and %d more", more)
+		}
+		b.WriteString(plan.WrapText("", "  ", "Pending: "+what))
+	}
+	b.WriteString(o.continueText(obstacle, causes, open))
+	b.WriteString(o.rollbackText())
+	if o.Err == nil {
+		for _, note := range plan.OncePerNote(engine.FollowUps(o.Procedure, o.Result.Plan, o.Result.View), plan.HostNames(o.Result.View)) {
+			b.WriteString(plan.WrapText("Next: ", "  ", note))
+		}
+	}
+	return b.String()
+}
+
+// subjectIsJoining reports whether the procedure is about a learner or an unstarted member. What an
+// earlier run began can be rolled back, even if this run changed nothing.
+func (o Ending) subjectIsJoining() bool {
+	return slices.ContainsFunc(o.Result.Plan.Subjects, func(h string) bool {
+		m, listed := o.Result.View.At(h)
+		return listed && view.IsJoining(m)
+	})
+}
+
+// RemainingPlan is what the same command would do now, if this run changed something. Finished
+// steps may no longer hold and must not be repeated: a rebuild stops the members of the
+// old cluster, not those of the new one. The rollback also depends on how far the run got.
+func RemainingPlan(o Ending) plan.Plan {
+	if o.Err == nil || !o.Result.Changed || o.Result.View.Wanted.Name == "" {
+		return o.Result.Plan
+	}
+	now, err := o.Procedure.Plan(o.Result.View)
+	if err != nil {
+		return o.Result.Plan
+	}
+	return now
+}
+
+// reason says why a run stopped. A diagnosis replaces the general hint of a safeguard that
+// is about the state of the cluster.
+func (o Ending) reason(diagnosed bool) string {
+	var r *plan.Refusal
+	if !errors.As(o.Err, &r) {
+		if o.interrupted() {
+			return "interrupted: it stopped before the next change\n"
+		}
+		// The front end prints this prefix.
+		const word = "Error: "
+		return strings.TrimPrefix(plan.WrapText(word, "  ", o.Err.Error()), word)
+	}
+	shown := *r
+	if diagnosed && slices.Contains([]string{"quorum", "voters-answer", "nothing-pending", "no-alarm", "member-data"}, r.Safeguard) {
+		shown.Hint = ""
+	}
+	if !diagnosed {
+		observe.AddCredentialSources(&shown, o.Result.View, o.Caller)
+	}
+	return WithRunnableCommands(shown, o.Result.View, o.Caller).Text()
+}
+
+func (o Ending) interrupted() bool {
+	return errors.Is(o.Err, context.Canceled) || errors.Is(o.Err, plan.ErrInterrupted)
+}
+
+// openSteps are the steps of the plan that do not hold in the last observation.
+func (o Ending) openSteps() []plan.Step {
+	if o.Result.View.Wanted.Name == "" {
+		return nil // nothing was observed
+	}
+	return plan.PendingSteps(o.Result.Plan, o.Result.View)
+}
+
+// safetyText says whether it is safe to leave. It is only if the cluster serves requests, or
+// was destroyed on purpose.
+func (o Ending) safetyText(open []plan.Step) string {
+	v, n := o.Result.View, o.Result.View.Votes()
+	const yes, no = "Safe to walk away: ", "NOT safe to walk away: "
+	down, risk := whyNotServing(v), guard.DataRisk(v)
+	switch {
+	case errors.Is(o.Err, engine.ErrUndecided):
+		return no + "a change was sent, and it is not yet known whether it took effect."
+	case down == "" && o.Err == nil && risk != "":
+		return no + "the goal is reached, but " + risk + "."
+	case down == "" && !o.Result.Changed && risk != "":
+		return no + "nothing was changed, but " + risk + "."
+	case o.Err == nil && (down == "" && n.Dead == 0 || o.expectsNoCluster()):
+		return yes + "the goal is reached."
+	case o.Err == nil && down == "" && n.Spare() < 1:
+		return no + fmt.Sprintf("the goal is reached, but only %d of %d voters answer, and none may fail.", n.Alive(), n.Voters)
+	case o.Err == nil && down == "":
+		return yes + fmt.Sprintf("the goal is reached. Only %d of %d voters answer, and %d may fail.", n.Alive(), n.Voters, n.Spare())
+	case o.Err == nil && (!o.observed() || health.AdminHostLockedOut(v)):
+		return "The goal is reached. It is not known whether the cluster serves requests."
+	case o.Err == nil:
+		return no + "the goal is reached, but " + down + "."
+	case !o.Result.Changed && down == "":
+		return yes + "nothing was changed."
+	case !o.Result.Changed && (!o.observed() || health.AdminHostLockedOut(v) || !v.Exists() && v.Admin.ClusterID == 0):
+		return "The run has ended, and nothing was changed."
+	case !o.Result.Changed:
+		return no + "nothing was changed, but " + down + "."
+	case !o.observed():
+		return no + "changes were made, and the cluster has not been checked since."
+	case o.Result.Plan.NoCluster && len(open) > 0 && n.HasQuorum():
+		return no + fmt.Sprintf("%d steps remain. Do not rely on the cluster on these hosts until they are done.", len(open))
+	case o.Result.Plan.NoCluster && len(open) > 0:
+		return no + fmt.Sprintf("%d steps remain. etcd is unavailable on these hosts until they are done.", len(open))
+	case o.locksOut() && v.Exists() && n.HasQuorum():
+		return no + "authentication may be enabled, and some clients may be locked out. To roll back: etcdctl --user=root auth disable"
+	case down != "":
+		return no + down + "."
+	case n.Spare() < 1:
+		return no + fmt.Sprintf("%d of %d voters answer, and none may fail.", n.Alive(), n.Voters)
+	case len(v.Learners()) > 0:
+		return yes + fmt.Sprintf("%d of %d voters answer; a learner is pending, and until it is promoted or removed no other member can be added.", n.Alive(), n.Voters)
+	}
+	return yes + fmt.Sprintf("%d of %d voters answer, and %d may fail.", n.Alive(), n.Voters, n.Spare())
+}
+
+// locksOut reports whether this run may have enabled authentication.
+func (o Ending) locksOut() bool {
+	a := view.ReportedAuth(o.Result.View)
+	return plan.TraitsOf(o.Procedure).EnablesAuth && (a == nil || a.On)
+}
+
+// observed reports whether the run got as far as observing the cluster.
+func (o Ending) observed() bool { return o.Result.View.Wanted.Name != "" }
+
+// expectsNoCluster reports whether the procedure leaves no cluster on purpose, or had none.
+func (o Ending) expectsNoCluster() bool {
+	return plan.TraitsOf(o.Procedure).RemovesCluster || o.observed() && health.NeverCreated(o.Result.View)
+}
+
+// whyNotServing says why clients cannot read and write. It is empty if they can.
+func whyNotServing(v view.View) string {
+	_, led := v.Leader()
+	switch n := v.Votes(); {
+	case !v.Exists():
+		return "no member answers: nothing can be read or written"
+	case !n.HasQuorum():
+		return fmt.Sprintf("%d of %d voters answer, which is not a quorum: nothing can be written", n.Alive(), n.Voters)
+	case !v.Linear && !led:
+		return "the voters have no leader: nothing can be written"
+	case len(view.ActiveAlarms(v)) > 0:
+		return "alarm " + view.ActiveAlarms(v)[0].Kind + " is raised: nothing can be written"
+	}
+	return ""
+}
+
+// manualCommands returns the manual commands for the open steps. If there are many, it prefers
+// those that change the membership, where a mistake costs most.
+func manualCommands(open []plan.Step, v view.View) string {
+	const most = 4
+	var all, members []string
+	for _, s := range open {
+		if s.Act == nil {
+			continue
+		}
+		lines := s.Act.ByHand(v)
+		all = append(all, lines...)
+		if plan.TraitsOfAction(s.Act).ChangesMembership {
+			members = append(members, lines...)
+		}
+	}
+	shown := all
+	if len(all) > most {
+		shown = members
+		if len(members) == 0 {
+			shown = all
+		}
+		shown = shown[:min(most, len(shown))]
+	}
+	var b strings.Builder
+	for _, c := range shown {
+		fmt.Fprintf(&b, "         $ %s\n", c)
+	}
+	if more := len(all) - len(shown); more > 0 {
+		fmt.Fprintf(&b, "         and %d more, which -plan lists in order\n", more)
+	}
+	return b.String()
+}

@@ -1,0 +1,143 @@
+package output
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
+	"github.com/etcdrill/etcdrill/sop/internal/engine"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+)
+
+// The last lines of a run say how to go on and how to give up. They use the rules of status.
+
+// obstacle returns the refusal that the same command would meet if it were run again now.
+func (o Ending) obstacle() *plan.Refusal {
+	v := o.Result.View
+	if r, refused := errors.AsType[*plan.Refusal](o.Err); refused {
+		if r.Safeguard == plan.ConsentSafeguard || r.Safeguard == "not-after" { // the next command line differs
+			return nil
+		}
+		return r
+	}
+	if o.Err == nil || errors.Is(o.Err, engine.ErrPlanChanged) || len(v.Hosts) == 0 {
+		return nil
+	}
+	if a, ok := plan.ProcedureAs[plan.Awaiter](o.Procedure); ok && a.Awaits(v) != nil && o.interrupted() {
+		return nil // the next run waits for that
+	}
+	if !o.Result.Changed && o.interrupted() {
+		return nil
+	}
+	p, err := o.Procedure.Plan(v) // its Prechecker may forbid the state that this run created
+	if r, refused := errors.AsType[*plan.Refusal](err); refused {
+		return r
+	}
+	return diagnose.FirstRefusal(v, p.Needs, o.Waive)
+}
+
+// causes returns the diagnoses that explain an obstacle, or why it is not safe to walk away
+// although the goal is reached.
+func (o Ending) causes(obstacle *plan.Refusal) []diagnose.Diagnosed {
+	v := o.Result.View
+	var relevant func(d diagnose.Diagnosed) bool
+	switch n := v.Votes(); {
+	case !o.observed():
+		return nil
+	case obstacle != nil:
+		relevant = func(d diagnose.Diagnosed) bool { return d.Explains(obstacle.Safeguard) }
+	case o.Err != nil || o.expectsNoCluster():
+		return nil
+	case whyNotServing(v) != "" || guard.DataRisk(v) != "":
+		relevant = func(d diagnose.Diagnosed) bool { return d.Severity == advice.SeverityCritical }
+	case n.Dead > 0 && n.Spare() < 1:
+		relevant = func(d diagnose.Diagnosed) bool { return d.Explains("voters-answer") }
+	default:
+		return nil
+	}
+	all := slices.DeleteFunc(diagnose.ApplyRules(v), func(d diagnose.Diagnosed) bool { return !relevant(d) })
+	if !v.Linear && len(all) > 1 { // the first says what to do about them all
+		return all[:1]
+	}
+	return all
+}
+
+// continueText returns the lines that say how to go on.
+func (o Ending) continueText(obstacle *plan.Refusal, causes []diagnose.Diagnosed, open []plan.Step) string {
+	v := o.Result.View
+	r, refused := errors.AsType[*plan.Refusal](o.Err)
+	switch {
+	case errors.Is(o.Err, engine.ErrPlanChanged):
+		return fmt.Sprintf("Go on:   %s -expect=%s   # after you have reviewed it\n", o.Command, o.Result.Plan.Digest(v))
+	case refused && r.Safeguard == plan.ConsentSafeguard && r.Hint == "" && o.Result.Plan.Consent != nil:
+		return "Go on:   " + o.Result.Plan.Consent.ByHand(o.Command) + "\n"
+	case refused && r.Safeguard == plan.ConsentSafeguard:
+		return "Go on:   " + o.Command + " -plan -sudo\n"
+	case o.Err != nil && obstacle == nil && o.Result.Changed:
+		return "Go on:   " + o.Command + "\n" + manualCommands(open, v)
+	case o.Err != nil && obstacle == nil:
+		return "Go on:   " + o.Command + "\n"
+	}
+	var b strings.Builder
+	var remedy []advice.Command
+	for _, d := range causes {
+		if remedy = append(remedy, d.Remedy...); len(d.Choices) > 0 {
+			remedy = append(remedy, advice.CheckAgain().With(advice.FlagSudo))
+		}
+	}
+	label := "Go on:  "
+	for _, c := range advice.FormatCommands(o.Caller, v, remedy) {
+		fmt.Fprintf(&b, "%s %s\n", label, c)
+		label = "Then:   "
+	}
+	// A remedy that calls this procedure, or builds a new cluster, takes its place.
+	replaced := obstacle != nil && slices.ContainsFunc(remedy, func(a advice.Command) bool {
+		p, _ := diagnose.ProcedureOf(a, v)
+		return a.Calls(advice.TargetRestore, advice.TargetCreateCluster) || p != nil && p.String() == o.Procedure.String()
+	})
+	if obstacle != nil && !replaced && !safeguard.Lasting(obstacle.Safeguard) {
+		fmt.Fprintf(&b, "Later:   %s   # refused by %s until that is repaired\n", o.Command, obstacle.Safeguard)
+	}
+	return b.String()
+}
+
+// rollbackText returns the lines that say how to roll back, if that is possible now.
+func (o Ending) rollbackText() string {
+	v := o.Result.View
+	if o.Err == nil || o.Result.Plan.GiveUp == "" || !o.Result.Changed && !o.subjectIsJoining() {
+		return ""
+	}
+	a := advice.ParseCall(strings.Fields(o.Result.Plan.GiveUp))
+	if !o.observed() {
+		return "Give up: " + advice.FormatCommand(o.Caller, v, a) + "\n"
+	}
+	var r *plan.Refusal
+	if len(v.Hosts) > 0 { // safeguards need the facts of the hosts
+		r = diagnose.WouldRefuse(v, a)
+	}
+	switch {
+	case r == nil:
+	case r.Safeguard == "etcd_clean":
+		a = a.WithValue(advice.FlagClean, "true")
+	case r.Safeguard == "references-reachable":
+		a = step.SkippingClients(v, a, a.Operand())
+	}
+	if r != nil {
+		if r = diagnose.WouldRefuse(v, a); r != nil {
+			return plan.WrapText("", "  ", fmt.Sprintf("A rollback with %s is not possible now. Safeguard %s would refuse it: %s", a.Target, r.Safeguard, r.Found))
+		}
+	}
+	text := "Give up: " + advice.FormatCommand(o.Caller, v, a) + "\n"
+	if p, ok := diagnose.ProcedureOf(a, v); ok && !a.Calls(advice.TargetReloadConfig, advice.TargetMigrate, advice.TargetDestroyCluster) {
+		if pl, err := p.Plan(v); err == nil {
+			text += manualCommands(plan.PendingSteps(pl, v), v)
+		}
+	}
+	return text
+}

@@ -1,0 +1,185 @@
+package output
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// repeatWait is how often a wait is printed again if only its numbers change.
+const repeatWait = 10 * time.Second
+
+// A Terminal is a Journal that prints plain lines for people: one for each finished
+// step, each reason to wait, and each warning.
+type Terminal struct {
+	// Verbose keeps raw gRPC errors, and also prints each action when it starts and each
+	// skipped step.
+	Verbose bool
+
+	w    io.Writer
+	tty  bool
+	zone *time.Location
+
+	stage   string
+	waits   map[string]time.Time // when each reason was last printed, by waitKey
+	warned  []string             // the warnings that were printed in this run
+	answers map[int]string       // short answers by step, to be printed when the step ends
+	failed  error
+}
+
+// NewTerminal writes progress to w, with times in zone. Characters outside ASCII are
+// escaped unless tty is set.
+func NewTerminal(w io.Writer, tty bool, zone *time.Location) *Terminal {
+	return &Terminal{w: w, tty: tty, zone: zone, waits: map[string]time.Time{}, answers: map[int]string{}}
+}
+
+// Append implements Journal. If the output is closed, the error is ErrInterrupted,
+// which stops the run.
+func (t *Terminal) Append(r observe.Record) error {
+	if r.Stage != "" && r.Stage != t.stage && (r.State != observe.Skipped || t.Verbose) {
+		t.stage = r.Stage
+		t.line("== ", r.Stage)
+	}
+	if !t.Verbose && (r.State == observe.Waiting || r.State == observe.Answered) {
+		r.Detail = r.Brief()
+	}
+	say := func(s string) { t.line(t.head(r), s) }
+	switch r.State {
+	case observe.Began:
+		t.warned = nil
+		say(r.Procedure + ": " + r.Detail)
+	case observe.Skipped:
+		if t.Verbose {
+			say("skipped: " + r.Subject())
+		}
+	case observe.Recorded:
+		if t.Verbose {
+			say("starting: " + cmp.Or(r.Act, r.Subject()))
+		}
+	case observe.Answered:
+		const short = 64
+		delete(t.answers, r.Step)
+		if len(r.Detail) > short || strings.Contains(r.Detail, "\n") {
+			say("answer: " + r.Detail)
+		} else if r.Detail != "" {
+			t.answers[r.Step] = r.Detail
+		}
+	case observe.Waiting:
+		key := waitKey(r)
+		if last, printed := t.waits[key]; !printed || r.Time.Sub(last) >= repeatWait {
+			t.waits[key] = r.Time
+			say("waiting: " + r.Detail)
+		}
+	case observe.Done:
+		text := r.Subject()
+		if answer, ok := t.answers[r.Step]; ok {
+			text += ": " + answer
+			delete(t.answers, r.Step)
+		}
+		if took := r.Took.Round(100 * time.Millisecond); took > 0 {
+			text += fmt.Sprintf(" (%.1fs)", took.Seconds())
+		}
+		say(text)
+	case observe.Warned:
+		if !slices.Contains(t.warned, r.Detail) {
+			t.warned = append(t.warned, r.Detail)
+			say("warning: " + r.Detail)
+		}
+	case observe.Finished:
+		say(r.Procedure + ": " + cmp.Or(r.Detail, "done"))
+	} // an Ending reports refusals and failures
+	return t.failed
+}
+
+// waitKey identifies the reason for a wait within its step, ignoring numbers.
+func waitKey(r observe.Record) string {
+	return fmt.Sprintln(r.Step, r.Title, r.Host) + strings.Map(func(c rune) rune {
+		if unicode.IsDigit(c) {
+			return -1
+		}
+		return c
+	}, r.Detail)
+}
+
+func (t *Terminal) head(r observe.Record) string {
+	h := r.Time.In(t.zone).Format("15:04:05 MST ")
+	if r.Of > 0 {
+		w := len(strconv.Itoa(r.Of))
+		h += fmt.Sprintf("%*d/%d ", w, r.Step, r.Of)
+	}
+	return h
+}
+
+func (t *Terminal) line(head, s string) {
+	indent := strings.Repeat(" ", min(len(head), 16))
+	for i, part := range strings.Split(strings.TrimRight(s, "\n"), "\n") {
+		if i > 0 {
+			head = indent // a text of several lines, such as a diff, keeps them
+		}
+		t.print(plan.WrapText(head, indent, view.Plain(part, !t.tty)))
+	}
+}
+
+func (t *Terminal) print(s string) {
+	if t.failed != nil {
+		return
+	}
+	if _, err := io.WriteString(t.w, s); err != nil {
+		t.failed = fmt.Errorf("%w: cannot write the output: %w", plan.ErrInterrupted, err)
+	}
+}
+
+// JSONLines returns a Journal for programs, which writes one JSON record per line.
+func JSONLines(w io.Writer) observe.Journal {
+	enc := json.NewEncoder(w)
+	return observe.JournalFunc(func(r observe.Record) error {
+		if err := enc.Encode(r); err != nil {
+			return fmt.Errorf("%w: cannot write the output: %w", plan.ErrInterrupted, err)
+		}
+		return nil
+	})
+}
+
+// Header is the first line of output: the inventory, the cluster and its health. The
+// place is PROD or LAB.
+func Header(v view.View, place string) string {
+	s := fmt.Sprintf("%s %s, cluster %s", place, v.Inventory.Path, v.Wanted.Cluster)
+	if !v.Exists() {
+		return plan.WrapText("", "  ", s+": "+cmp.Or(diagnose.WhyRejected(v), "no member answers"))
+	}
+	n := v.Votes()
+	s += fmt.Sprintf(" (%s), etcd %s, %d of %d voters alive, ", view.ID(v.ClusterID()), plan.OrNone(strings.Join(v.Versions(), ", ")), n.Alive(), n.Voters)
+	switch spare := view.SpareVoters(v); {
+	case !n.HasQuorum():
+		s += "NO QUORUM"
+	case spare == 0:
+		s += "none may fail"
+	case spare == 1:
+		s += "1 more may fail"
+	default:
+		s += fmt.Sprintf("%d more may fail", spare)
+	}
+	leader := "none"
+	if l, ok := v.Leader(); ok {
+		leader = v.HostOf(l)
+	}
+	s += ", leader " + leader
+	for _, m := range v.Learners() {
+		s += ", learner " + v.HostOf(m)
+	}
+	if alarms := v.Alarms(); len(alarms) > 0 {
+		s += ", ALARM " + strings.Join(alarms, ", ")
+	}
+	return plan.WrapText("", "  ", s)
+}

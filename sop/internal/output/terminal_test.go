@@ -1,0 +1,203 @@
+package output_test
+
+import (
+	"encoding/json"
+	"io"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+	"unicode/utf8"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/output"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// printedFor returns the terminal output for the records, which it timestamps one second apart.
+func printedFor(t *testing.T, tty bool, records ...observe.Record) string {
+	t.Helper()
+	var b strings.Builder
+	term := output.NewTerminal(&b, tty, time.UTC)
+	at := time.Date(2026, 11, 23, 18, 49, 0, 0, time.UTC)
+	for i, r := range records {
+		r.Time = at.Add(time.Duration(i) * time.Second)
+		require.NoError(t, term.Append(r))
+	}
+	return b.String()
+}
+
+func steps() []observe.Record {
+	const h = "10.10.10.13"
+	return []observe.Record{
+		{State: observe.Began, Procedure: "addMember " + h, Detail: "cluster 1f, plan abc"},
+		{State: observe.Skipped, Step: 1, Of: 12, Stage: "announce as learner", Title: "save a snapshot"},
+		{State: observe.Recorded, Step: 2, Of: 12, Stage: "announce as learner", Title: "add as learner"},
+		{State: observe.Answered, Step: 2, Of: 12, Stage: "announce as learner", Title: "add as learner", Detail: "member 2f"},
+		{State: observe.Done, Step: 2, Of: 12, Stage: "announce as learner", Title: "add as learner", Took: 420 * time.Millisecond},
+		{State: observe.Waiting, Step: 3, Of: 12, Stage: "promote to voter", Title: "wait until caught up", Host: h, Detail: "5000 entries behind"},
+		{State: observe.Waiting, Step: 3, Of: 12, Stage: "promote to voter", Title: "wait until caught up", Host: h, Detail: "4000 entries behind"},
+		{State: observe.Done, Step: 3, Of: 12, Stage: "promote to voter", Title: "wait until caught up", Host: h, Took: 10 * time.Millisecond},
+		{State: observe.Warned, Detail: "an even number of voters bears no more failures than one less, which is one thing to think of"},
+		{State: observe.Finished, Procedure: "addMember " + h},
+	}
+}
+
+func TestTerminal(t *testing.T) {
+	require.Equal(t, `18:49:00 UTC addMember 10.10.10.13: cluster 1f, plan abc
+== announce as learner
+18:49:04 UTC  2/12 add as learner: member 2f (0.4s)
+== promote to voter
+18:49:05 UTC  3/12 waiting: 5000 entries behind
+18:49:07 UTC  3/12 10.10.10.13: wait until caught up
+18:49:08 UTC warning: an even number of voters bears no more failures than one
+             less, which is one thing to think of
+18:49:09 UTC addMember 10.10.10.13: done
+`, printedFor(t, false, steps()...))
+}
+
+// Steps of a batch are all recorded before the first is done.
+func TestTerminalPrintsEachStepOnce(t *testing.T) {
+	var records []observe.Record
+	for _, state := range []observe.State{observe.Recorded, observe.Answered, observe.Done} {
+		for i, title := range []string{"write ca.crt", "write server.key"} {
+			r := observe.Record{State: state, Step: i + 1, Of: 2, Title: title}
+			if state == observe.Answered {
+				r.Detail = "written"
+			}
+			records = append(records, r)
+		}
+	}
+	for _, tty := range []bool{false, true} {
+		require.Equal(t, "18:49:04 UTC 1/2 write ca.crt: written\n18:49:05 UTC 2/2 write server.key: written\n", printedFor(t, tty, records...))
+	}
+}
+
+func TestBriefDropsRawRPCErrors(t *testing.T) {
+	for raw, want := range map[string]string{
+		"it does not answer: " + fake.RefusedRPC:                 "it does not answer: connection refused",
+		"a: " + fake.RefusedRPC + "; b: " + fake.RefusedRPC:      "a: connection refused; b: connection refused",
+		"no quorum (a: " + fake.RefusedRPC + "), and no leader":  "no quorum (a: connection refused), and no leader",
+		"etcd said " + strconv.Quote(fake.RefusedRPC) + ": wait": `etcd said "connection refused": wait`,
+		"a: context deadline exceeded":                           "a: timed out",
+		"5000 entries behind":                                    "5000 entries behind",
+
+		"rpc error: code = Unknown desc = something new":                                                       "something new",
+		"rpc error: code = Unavailable desc = error reading from server: EOF":                                  "connection closed",
+		"rpc error: code = Unavailable desc = etcdserver: unhealthy cluster (explained)":                       "etcdserver: unhealthy cluster (explained)",
+		`rpc error: code = Unavailable desc = connection error: desc = "transport: x509: expired" (explained)`: "x509: expired (explained)",
+	} {
+		require.Equal(t, want, observe.Record{Detail: raw}.Brief())
+	}
+}
+
+func TestTerminalKeepsRawErrorsForVerbose(t *testing.T) {
+	wait := observe.Record{State: observe.Waiting, Detail: fake.RefusedRPC}
+	require.Equal(t, "18:49:00 UTC waiting: connection refused\n", printedFor(t, false, wait))
+	var b strings.Builder
+	term := output.NewTerminal(&b, false, time.UTC)
+	term.Verbose = true
+	for _, r := range append(steps(), wait) {
+		require.NoError(t, term.Append(r))
+	}
+	for _, want := range []string{fake.RefusedRPC, "skipped: save a snapshot", "starting: add as learner"} {
+		require.Contains(t, strings.Join(strings.Fields(b.String()), " "), want)
+	}
+}
+
+func TestTerminalWaits(t *testing.T) {
+	var records []observe.Record
+	for i := range 25 {
+		records = append(records, observe.Record{State: observe.Waiting, Step: 1, Of: 1, Title: "wait", Detail: "entries behind: " + strings.Repeat("9", 1+i%3)})
+	}
+	require.Equal(t, 3, strings.Count(printedFor(t, false, records...), "waiting"), "once, and again every ten seconds")
+	records[13].Detail = "it does not answer"
+	require.Equal(t, 4, strings.Count(printedFor(t, false, records...), "waiting"), "another reason is told at once")
+	records[0].Step, records[1].Step = 1, 2
+	require.Contains(t, printedFor(t, false, records[:2]...), "2/1 waiting")
+}
+
+func TestTerminalWarnsOnce(t *testing.T) {
+	began := observe.Record{State: observe.Began}
+	spare := observe.Record{State: observe.Warned, Detail: "waived spare: none may fail"}
+	even := observe.Record{State: observe.Warned, Detail: "an even number of voters"}
+	require.Equal(t, 2, strings.Count(printedFor(t, false, began, spare, even, spare), "warning"))
+	require.Equal(t, 2, strings.Count(printedFor(t, false, began, spare, began, spare), "warning"), "each run tells its own")
+}
+
+func TestTerminalLinesFit(t *testing.T) {
+	long := strings.Repeat("a long reason ", 12)
+	records := append(steps(), observe.Record{State: observe.Answered, Step: 4, Of: 12, Title: "promote", Detail: long},
+		observe.Record{State: observe.Waiting, Step: 4, Of: 12, Title: "promote", Detail: long})
+	for _, tty := range []bool{false, true} {
+		for line := range strings.SplitSeq(printedFor(t, tty, records...), "\n") {
+			require.LessOrEqual(t, utf8.RuneCountInString(line), 80, line)
+		}
+	}
+}
+
+// Output from a host cannot move the cursor, and is escaped to ASCII unless the caller allows
+// other characters.
+func TestPlain(t *testing.T) {
+	require.Equal(t, `\x1b[2J\ufffdx\u00fc`, view.Plain("\x1b[2J\ufffdx\u00fc", true))
+	require.Equal(t, `\x1b[2Jxü`, view.Plain("\x1b[2Jxü", false))
+	require.Equal(t, `\xff\r`, view.Plain("\xff\r", false))
+	require.Equal(t, "a\n\tb", view.Plain("a\n\tb", true))
+	out := printedFor(t, false, observe.Record{State: observe.Waiting, Step: 1, Detail: "\x1b]0;owned\aü"})
+	for _, r := range out {
+		require.True(t, r == '\n' || r >= ' ' && r < 0x7f, "%q", out)
+	}
+}
+
+func FuzzPlain(f *testing.F) {
+	f.Add("\x1b[0m ü \xff\n")
+	f.Fuzz(func(t *testing.T, s string) {
+		for _, r := range view.Plain(s, true) {
+			require.True(t, r == '\n' || r == '\t' || r >= ' ' && r < 0x7f)
+		}
+		again := view.Plain(s, false)
+		require.Equal(t, again, view.Plain(again, false))
+	})
+}
+
+// A closed terminal interrupts the run.
+func TestTerminalGone(t *testing.T) {
+	for _, j := range []observe.Journal{output.NewTerminal(fake.BrokenPipe{}, false, time.UTC), output.JSONLines(fake.BrokenPipe{})} {
+		err := j.Append(observe.Record{State: observe.Began})
+		require.ErrorIs(t, err, plan.ErrInterrupted)
+		require.ErrorIs(t, err, io.ErrClosedPipe)
+		require.Equal(t, 130, output.ExitStatus(err, true))
+	}
+}
+
+func TestJSONLines(t *testing.T) {
+	var b strings.Builder
+	j := output.JSONLines(&b)
+	for _, r := range steps() {
+		require.NoError(t, j.Append(r))
+	}
+	lines := strings.Split(strings.TrimSpace(b.String()), "\n")
+	require.Len(t, lines, len(steps()))
+	var r observe.Record
+	require.NoError(t, json.Unmarshal([]byte(lines[3]), &r))
+	require.Equal(t, steps()[3], r)
+}
+
+func TestHeader(t *testing.T) {
+	one := func(s string) string { return strings.Join(strings.Fields(s), " ") }
+	require.Equal(t, "PROD pigsty.yml, cluster etcd (1f), etcd 3.7.3, 3 of 3 voters alive, 1 more may fail, leader 10.10.10.10", one(output.Header(fake.ClusterView(3, 0, 0), "PROD")))
+	require.Contains(t, one(output.Header(fake.ClusterView(3, 1, 1), "LAB")), "2 of 3 voters alive, none may fail, leader 10.10.10.11, learner 10.10.10.13")
+	require.Contains(t, one(output.Header(fake.ClusterView(3, 2, 0), "LAB")), "1 of 3 voters alive, NO QUORUM")
+	require.Contains(t, one(output.Header(fake.ClusterView(5, 0, 0), "LAB")), "2 more may fail")
+	require.Equal(t, "LAB pigsty.yml, cluster etcd: no member answers\n", output.Header(fake.ClusterView(0, 0, 0), "LAB"))
+	v := fake.ClusterView(3, 0, 0)
+	v.Looks[0].Alarms = []string{"memberID:1 alarm:NOSPACE"}
+	require.Contains(t, one(output.Header(v, "LAB")), "ALARM memberID:1 alarm:NOSPACE")
+	for line := range strings.SplitSeq(output.Header(v, "LAB"), "\n") {
+		require.LessOrEqual(t, len(line), 80)
+	}
+}

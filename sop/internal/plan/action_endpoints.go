@@ -1,0 +1,176 @@
+package plan
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/settings"
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// Refresh updates the endpoints in an existing file on a host, and preserves every other
+// byte.
+type Refresh struct {
+	Host    string
+	File    view.File
+	Without []string // hosts whose members are omitted
+	With    []string // hosts whose members will be voters by then
+	At      string   // path, if it differs from File.Path
+}
+
+// RefreshPath returns the file's path on the host.
+func RefreshPath(a Refresh) string {
+	if a.At != "" {
+		return a.At
+	}
+	return a.File.Path()
+}
+
+func (a Refresh) String() string {
+	return fmt.Sprintf("update the endpoints in %s on %s", RefreshPath(a), a.Host)
+}
+
+// ByHand implements Act.
+func (a Refresh) ByHand(v view.View) []string {
+	line := shell.Sprintf("vi %s", RefreshPath(a))
+	switch a.File {
+	case view.EnvFile:
+		line += "   # ETCDCTL_ENDPOINTS=" + strings.Join(WantedEndpoints(a, v), ",")
+	case view.PatroniConf, view.PatronictlConf:
+		line += "   # etcd3.hosts"
+	case view.VIPConf:
+		line += "   # dcs-endpoints"
+	case OtherClientConf:
+		line += "   # " + strings.Join(WantedEndpoints(a, v), ",")
+	default:
+		line += initialClusterComment(WantedPeers(a, v), "existing")
+	}
+	return []string{CommandOnHost(v, a.Host, line)}
+}
+
+// Diff returns the change to a client's file. It is empty if nothing changes or the change
+// is not known yet.
+func (a Refresh) Diff(v view.View) string {
+	f := view.HostOrZero(v, a.Host).Facts.Files[RefreshPath(a)]
+	if !isClientConfig(a.File) || !f.Exists {
+		return ""
+	}
+	after, err := RefreshedContent(v, f.Content, a)
+	if err != nil {
+		return ""
+	}
+	return config.Diff(RefreshPath(a), f.Content, after)
+}
+
+// WantedEndpoints returns the endpoints that the file must list: all voters and no learners. Dead
+// voters are included because they may come back.
+func WantedEndpoints(a Refresh, v view.View) []string {
+	urls := v.VoterURLs(a.Without...)
+	for _, h := range a.With {
+		urls = append(urls, v.ClientURL(h))
+	}
+	slices.Sort(urls)
+	return slices.Compact(urls)
+}
+
+// WantedPeers returns the members that an etcd.conf must list.
+func WantedPeers(a Refresh, v view.View) []config.Peer {
+	all := initialPeers(v, a.With, a.Without...)
+	for _, h := range a.With {
+		if !slices.ContainsFunc(all, func(p config.Peer) bool { return p.URL == v.PeerURL(h) }) {
+			all = append(all, config.Peer{Name: v.MemberName(h), URL: v.PeerURL(h)})
+		}
+	}
+	sortPeers(all)
+	return all
+}
+
+// initialPeers returns the initial-cluster of a View: every member, except those on the hosts in
+// without. Members on joining hosts get the names that they will have.
+func initialPeers(v view.View, joining []string, without ...string) []config.Peer {
+	var all []config.Peer
+	for _, m := range v.Members {
+		h := v.HostOf(m)
+		if slices.Contains(without, h) {
+			continue
+		}
+		name := m.Name
+		if name == "" || slices.Contains(joining, h) {
+			name = v.MemberName(h)
+		}
+		for _, u := range m.PeerURLs {
+			all = append(all, config.Peer{Name: name, URL: u})
+		}
+	}
+	sortPeers(all)
+	return all
+}
+
+func sortPeers(all []config.Peer) {
+	slices.SortFunc(all, func(a, b config.Peer) int { return strings.Compare(a.Name+a.URL, b.Name+b.URL) })
+}
+
+// editPeers sets the member list and the state "existing" in a configuration.
+func editPeers(in *member.Installation, content []byte, peers []config.Peer) ([]byte, error) {
+	state := config.StateExisting
+	now, err := in.Configured()
+	switch {
+	case in.Next.Values["discovery-srv"]+in.Next.Values["discovery"]+in.Next.Values["discovery-endpoints"] != "":
+		return content, nil // etcd exits if it has initial-cluster too
+	case in.Form == config.YAML:
+		return config.EditMember(content, config.MemberEdit{Initial: &peers, State: &state})
+	case in.Problem != nil:
+		return nil, in.Problem
+	case err != nil:
+		return content, nil // a package's file
+	}
+	changes := settings.Values{}
+	if sortPeers(now.Initial); !slices.Equal(now.Initial, peers) {
+		changes = RenderedSettings(config.Member{Initial: peers})
+	}
+	if now.State != state {
+		changes["initial-cluster-state"] = state
+	}
+	maps.DeleteFunc(changes, func(key, _ string) bool { return !in.Editable(content, key) }) // a member with data ignores both
+	return in.Edit(content, changes)
+}
+
+// editPatroniEndpoints updates the endpoints in a Patroni file. Where the file has room for one
+// member only, a running one is preferred.
+func editPatroniEndpoints(v view.View, content []byte, a Refresh) ([]byte, error) {
+	endpoints := WantedEndpoints(a, v)
+	if p, err := config.ParsePatroni(content); err == nil && p.ByURL {
+		running := slices.DeleteFunc(slices.Clone(endpoints), func(e string) bool { return CountLiveVotersIn(v, []string{e}, nil) == 0 })
+		endpoints = append(running, slices.DeleteFunc(endpoints, func(e string) bool { return slices.Contains(running, e) })...)
+	}
+	have, _ := config.PatroniEndpoints(content) // EditPatroni reports the error
+	for _, m := range v.Members {               // a member that is listed by its host's name stays so
+		at := slices.IndexFunc(endpoints, func(e string) bool { return slices.Contains(view.ReachableClientURLs(v, m), e) })
+		for _, name := range view.URLsNamingMember(v, m, a.Host) {
+			if at >= 0 && slices.Contains(have, name) && !config.MeetsCluster(have, view.ReachableClientURLs(v, m)) {
+				endpoints[at] = strings.TrimSuffix(endpoints[at], view.WithoutScheme(endpoints[at])) + name
+			}
+		}
+	}
+	return config.EditPatroni(content, endpoints)
+}
+
+func RefreshedContent(v view.View, content []byte, a Refresh) ([]byte, error) {
+	switch a.File {
+	case view.EnvFile:
+		return config.EditClientEnv(content, WantedEndpoints(a, v))
+	case view.PatroniConf, view.PatronictlConf:
+		return editPatroniEndpoints(v, content, a)
+	case OtherClientConf:
+		return clients.EditLists(content, KnownURLs(v, a.Host), WantedEndpoints(a, v))
+	case view.VIPConf:
+		return config.EditVIPManager(content, WantedEndpoints(a, v))
+	}
+	return editPeers(view.InstallationOn(v, a.Host), content, WantedPeers(a, v))
+}

@@ -1,0 +1,71 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/settings"
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// A settingChange is one setting that a member has otherwise than the inventory wants.
+type settingChange struct {
+	Key      settings.Key
+	from, To string // empty for etcd's default
+}
+
+func (c settingChange) String() string {
+	return fmt.Sprintf("%s: %s -> %s", c.Key, cmp.Or(c.from, "unset"), cmp.Or(c.To, "unset"))
+}
+
+func SettingChanges(have, wanted settings.Values) []settingChange {
+	var all []settingChange
+	for _, name := range wanted.Names() {
+		if k := settings.Lookup(name); !k.Equal(have[name], wanted[name]) {
+			all = append(all, settingChange{k, have[name], wanted[name]})
+		}
+	}
+	return all
+}
+
+// PendingSettingChanges are what reloadConfig -settings changes on a host. It also removes
+// force-new-cluster, which no inventory can ask for.
+func PendingSettingChanges(v view.View, name string) (settings.Config, []settingChange, error) {
+	c, err := view.SettingsOn(v, name)
+	if err != nil {
+		return c, nil, RefuseUnknownSettings(name, err)
+	}
+	wanted, err := WantedSettings(v, name)
+	if err != nil {
+		return c, nil, err
+	}
+	wanted["force-new-cluster"] = ""
+	return c, SettingChanges(c.Values, wanted), nil
+}
+
+// EditSettings applies the inventory's settings to the configuration file on a host.
+type EditSettings struct{ Host string }
+
+func (a EditSettings) String() string { return "apply the inventory's settings on " + a.Host }
+
+// ByHand implements Act.
+func (a EditSettings) ByHand(v view.View) []string {
+	return []string{CommandOnHost(v, a.Host, shell.Sprintf("vi %s", view.LayoutOn(v, a.Host).Conf))}
+}
+
+// Diff lists the settings that change. It quotes no other line, as the file may hold secrets.
+func (a EditSettings) Diff(v view.View) string {
+	_, changes, _ := PendingSettingChanges(v, a.Host)
+	var b strings.Builder
+	for _, c := range changes {
+		if c.from != "" {
+			fmt.Fprintf(&b, "-%s: %s\n", c.Key, c.from)
+		}
+		if c.To != "" {
+			fmt.Fprintf(&b, "+%s: %s\n", c.Key, c.To)
+		}
+	}
+	return b.String()
+}

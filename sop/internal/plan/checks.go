@@ -1,0 +1,114 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// A checkOutcome says what a run would do about a safeguard that does not hold.
+type checkOutcome int
+
+const (
+	checkRefuses   checkOutcome = iota
+	checkWaits                  // and refuses if the wait times out
+	checkWaived                 // by -waive
+	checkNeedsRoot              // a dry run without root cannot evaluate it
+)
+
+// A failedCheck is a safeguard that does not hold before the first change.
+type failedCheck struct {
+	safeguard Safeguard
+	outcome   checkOutcome
+	why       error
+}
+
+// failedChecks evaluates the safeguards that a run checks before its first change. Every form of
+// a dry run reports this one result: the summary, the text, the last lines and the JSON.
+func (p Plan) failedChecks(v view.View, waived []string) (all []failedCheck) {
+	needs := p.Needs
+	if p.Empty() {
+		needs = p.Reached
+	} else if first, ok := FirstChange(p, v); ok {
+		needs = slices.Concat(needs, first.Needs)
+	}
+	for _, s := range needs {
+		why := s.Holds(v)
+		if why == nil {
+			continue
+		}
+		c := failedCheck{safeguard: s, why: UnwaivedError(s, why, waived)}
+		switch {
+		case IsHiddenError(why):
+			c.outcome, c.why = checkNeedsRoot, why
+		case c.why == nil:
+			c.outcome, c.why = checkWaived, why
+		case IsWorthWaiting(s, c.why):
+			c.outcome = checkWaits
+		}
+		if !slices.ContainsFunc(all, func(o failedCheck) bool { return o.text() == c.text() }) {
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
+// FirstChange returns the first step that would act.
+func FirstChange(p Plan, v view.View) (Step, bool) {
+	for _, s := range p.Steps() {
+		if s.Act != nil && s.Until(v) != nil {
+			return s, true
+		}
+	}
+	return Step{}, false
+}
+
+// IsWorthWaiting reports whether a safeguard that fails for this reason can pass with time.
+func IsWorthWaiting(s Safeguard, why error) bool { return s.Passing != Brief && !IsCertainRefusal(why) }
+
+// text is the line of a check in the text of a plan.
+func (c failedCheck) text() string {
+	name, found := c.safeguard.Name, ShortenRPCErrors(RefusalReason(c.why))
+	switch c.outcome {
+	case checkNeedsRoot:
+		return fmt.Sprintf("? %s: %v; a run checks it before the first change", name, c.why)
+	case checkWaived:
+		return fmt.Sprintf("! %s fails, and is waived: %s", name, found)
+	case checkWaits:
+		return fmt.Sprintf("! %s fails now, and a run would wait for it: %s", name, found)
+	}
+	return fmt.Sprintf("! %s would refuse now: %s", name, found)
+}
+
+// safeguardsWith names the safeguards that have an outcome, each once.
+func safeguardsWith(outcome checkOutcome, checks []failedCheck) (names []string) {
+	for _, c := range checks {
+		if c.outcome == outcome && !slices.Contains(names, c.safeguard.Name) {
+			names = append(names, c.safeguard.Name)
+		}
+	}
+	return names
+}
+
+// Verdict says in one sentence whether the safeguards would let a run begin now. Waived names
+// the safeguards that the run would skip.
+func (p Plan) Verdict(v view.View, waived ...string) string {
+	return checksResult(p.failedChecks(v, waived))
+}
+
+func checksResult(checks []failedCheck) string {
+	list := func(outcome checkOutcome) string { return strings.Join(safeguardsWith(outcome, checks), ", ") }
+	switch {
+	case list(checkRefuses) != "":
+		return "a run would be REFUSED now, by " + list(checkRefuses)
+	case list(checkWaits) != "":
+		return "a run would wait for " + list(checkWaits) + ", and be REFUSED if the wait times out"
+	case list(checkNeedsRoot) != "":
+		return "no safeguard refuses it so far; some need root and are left to the run"
+	case list(checkWaived) != "":
+		return "only waived safeguards fail now"
+	}
+	return "no safeguard refuses it now"
+}

@@ -1,0 +1,150 @@
+package plan
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+func IsMemberHost(v view.View, name string) bool {
+	_, ok := v.At(name)
+	return ok
+}
+
+// ClientEnvHosts returns the hosts that have etcdctl's environment: the members' hosts, the infra
+// hosts and the admin host.
+func ClientEnvHosts(v view.View, also ...string) []string {
+	var names []string
+	add := func(name string) {
+		if name != "" && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	for _, m := range v.Members {
+		add(v.HostOf(m))
+	}
+	for _, name := range also {
+		add(name)
+	}
+	slices.Sort(names)
+	for _, name := range InfraHosts(v) {
+		add(name)
+	}
+	return names
+}
+
+// InfraHosts returns the hosts for monitoring and administration.
+func InfraHosts(v view.View) []string {
+	names := slices.Clone(v.Wanted.InfraHosts)
+	if a := v.Wanted.AdminHost; a != "" && !slices.Contains(names, a) {
+		names = append(names, a)
+	}
+	return names
+}
+
+// EndpointListHosts returns all hosts that may have endpoint lists.
+func EndpointListHosts(v view.View) []string {
+	names := ClientEnvHosts(v)
+	listed := map[string]bool{}
+	for _, name := range names {
+		listed[name] = true
+	}
+	for _, name := range append(PostgresHosts(v), slices.Sorted(maps.Keys(v.Wanted.ClientFiles))...) {
+		if !listed[name] && (view.HostOrZero(v, name).Reachable() || !IsFormerHost(v, name)) {
+			names, listed[name] = append(names, name), true
+		}
+	}
+	return names
+}
+
+// isClientConfig reports whether f is a client's own configuration file, which contains its
+// secrets.
+func isClientConfig(f view.File) bool {
+	return f == view.PatroniConf || f == view.VIPConf || f == view.PatronictlConf
+}
+
+// EndpointsIn returns the endpoints in a client's file.
+func EndpointsIn(f view.File, content []byte) ([]string, error) {
+	switch f {
+	case view.PatroniConf, view.PatronictlConf:
+		return config.PatroniEndpoints(content)
+	case view.VIPConf:
+		return config.VIPManagerEndpoints(content)
+	case OtherClientConf:
+		return clients.Endpoints(content), nil
+	}
+	env, err := config.ParseClientEnv(content)
+	return env.Endpoints, err
+}
+
+func PatronictlFiles(name string) []Refresh {
+	return []Refresh{{Host: name, File: view.PatronictlConf, At: config.PatronictlPath}, {Host: name, File: view.PatronictlConf, At: config.PatronictlInfraPath}}
+}
+
+// ClientHandshake returns the connection that a client would make to a member, according to its
+// file. Without a CA, the connection does not use TLS.
+func ClientHandshake(f view.File, content []byte, url string) host.Handshake {
+	s := host.Handshake{Address: view.WithoutScheme(url)}
+	if strings.HasPrefix(url, "http://") {
+		return s
+	}
+	switch f {
+	case view.PatroniConf, view.PatronictlConf:
+		if p, err := config.ParsePatroni(content); err == nil && !p.Plain {
+			s.CA, s.Cert, s.Key = p.CA, p.Cert, p.Key
+		}
+	case view.VIPConf:
+		if m, err := config.ParseVIPManager(content); err == nil {
+			s.CA, s.Cert, s.Key = m.CA, m.Cert, m.Key
+		}
+	}
+	return s
+}
+
+// Clients are searched for when all hosts are observed; other observations read what the last
+// search found. A host is asked again only if its answer names units or files that were not
+// asked for.
+
+// OtherClientConf is the kind of a file in etcd_client_files that has no known format.
+const OtherClientConf view.File = "client-files"
+
+var ClientFileKinds = map[clients.Kind]view.File{clients.Patroni: view.PatroniConf, clients.VIPManager: view.VIPConf, clients.Other: OtherClientConf}
+
+func VIPManagerClient(h view.HostView) clients.Client {
+	return view.ManagedClient(h, clients.VIPManager)
+}
+
+// ClientReading returns the client that reads a file, or the zero Client.
+func ClientReading(h view.HostView, file string) clients.Client {
+	if i := slices.IndexFunc(view.FoundClients(h), func(c clients.Client) bool { return c.Path == file }); i >= 0 {
+		return view.FoundClients(h)[i]
+	}
+	return clients.Client{}
+}
+
+// FoundClientFiles returns the files of the clients that were found on some hosts.
+func FoundClientFiles(hosts ...view.HostView) (all []Refresh) {
+	for _, h := range hosts {
+		for _, c := range view.FoundClients(h) {
+			all = append(all, EndpointChange{}.RefreshFor(h.Name, c))
+		}
+	}
+	return all
+}
+
+// PostgresHosts returns the PostgreSQL hosts in the inventory.
+func PostgresHosts(v view.View) (names []string) {
+	for _, p := range v.Wanted.Postgres {
+		names = append(names, p.Host)
+	}
+	return names
+}
+
+func IsFormerHost(v view.View, name string) bool {
+	return slices.ContainsFunc(view.FormerHosts(v), func(c view.ClientHost) bool { return c.Name == name })
+}

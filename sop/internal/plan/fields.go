@@ -1,0 +1,43 @@
+package plan
+
+// DonorChosen returns SaveSnapshot.chosen.
+func DonorChosen(s SaveSnapshot) bool { return s.chosen }
+
+// WithDonorChosen returns s with SaveSnapshot.chosen set.
+func WithDonorChosen(s SaveSnapshot, to bool) SaveSnapshot {
+	s.chosen = to
+	return s
+}
+
+// CopyChosen returns BringSnapshot.chosen.
+func CopyChosen(b BringSnapshot) bool { return b.chosen }
+
+// WithCopyChosen returns b with BringSnapshot.chosen set.
+func WithCopyChosen(b BringSnapshot, to bool) BringSnapshot {
+	b.chosen = to
+	return b
+}
+
+// FollowUpWarnings returns Plan.followUps.
+func FollowUpWarnings(p Plan) []string { return p.followUps }
+
+// PostgresCluster returns Step.postgres.
+func PostgresCluster(s Step) string { return s.postgres }
+
+// SetPostgresCluster sets Step.postgres.
+func SetPostgresCluster(s *Step, to string) { s.postgres = to }
+
+// WithPermanent returns r with Refusal.certain set.
+func WithPermanent(r Refusal, to bool) Refusal {
+	r.certain = to
+	return r
+}
+
+// SigningRequests returns Refusal.missing.
+func SigningRequests(r *Refusal) []SigningRequest { return r.missing }
+
+// SetSigningRequests sets Refusal.missing.
+func SetSigningRequests(r *Refusal, to []SigningRequest) { r.missing = to }
+
+// SetHintCommands sets Refusal.commands.
+func SetHintCommands(r *Refusal, to []string) { r.commands = to }

@@ -1,0 +1,75 @@
+package plan
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/inventory"
+)
+
+// Patch tests the plan's changes to the inventory and returns them as a diff, for users
+// who keep the file elsewhere. The diff is empty if the file is edited in place. The error
+// is a Refusal if the file cannot be edited, for example because another group shares its
+// hosts.
+func (p Plan) Patch(v view.View) (string, error) {
+	var come, leave []EditInventory // additions first, because the last host of a group cannot be removed
+	for _, s := range p.Steps() {
+		if a, ok := s.Act.(EditInventory); ok && !a.Remove {
+			come = append(come, a)
+		} else if ok && ManualRemovalHint(v, a.Host) == "" {
+			leave = append(leave, a)
+		}
+	}
+	if v.Inventory.Edit == "none" || len(come)+len(leave) == 0 {
+		return "", nil
+	}
+	before, err := SourceInventory(v.Inventory)
+	after := before
+	for _, a := range append(come, leave...) {
+		if err == nil {
+			after, err = EditedInventory(after, a, v)
+		}
+	}
+	if err != nil {
+		return "", Refuse("inventory-writable", "", "edit the inventory yourself, before or after the run, and add -inventory=none", "%v", err)
+	}
+	if v.Inventory.Edit != "patch" {
+		return "", nil
+	}
+	var patch string
+	for _, c := range after.Changes(before) {
+		diff, err := inventory.Diff(c.Path, c.Before, c.After)
+		if err != nil {
+			return "", fmt.Errorf("%w: %w; use -inventory=edit, or use -inventory=none and edit the file yourself", view.ErrInventory, err)
+		}
+		patch += diff
+	}
+	return patch, nil
+}
+
+// EditedInventory is not cancelled: an edit that has begun is finished.
+func EditedInventory(inv *inventory.Inventory, a EditInventory, v view.View) (*inventory.Inventory, error) {
+	if a.Remove {
+		return inv.Remove(context.Background(), v.Wanted.Name, a.Host)
+	}
+	return inv.AddNamed(context.Background(), v.Wanted.Name, a.Host, v.Spec(a.Host).Seq, v.MemberName(a.Host))
+}
+
+// ManualRemovalHint says what the user has to do to take a host out of the group, or "" if etcdrill
+// can do it. Such an edit does not hold up the removal of the member.
+func ManualRemovalHint(v view.View, host string) string {
+	inv, err := SourceInventory(v.Inventory)
+	if err != nil {
+		return ""
+	}
+	return inv.ManualRemoval(v.Wanted.Name, host)
+}
+
+// SourceInventory returns the parsed inventory. A View that was not created by a Site has only Content.
+func SourceInventory(f view.InventoryFile) (*inventory.Inventory, error) {
+	if view.LoadedInventory(f) != nil {
+		return view.LoadedInventory(f).Inventory, nil
+	}
+	return inventory.Parse(f.Path, f.Content)
+}

@@ -1,0 +1,63 @@
+package plan_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
+	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/output"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+func TestOncePerNote(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct{ notes, want string }{
+		{"the disk on db1 is slow|other|the disk on db10 is slow|other", "the disk on db1, db10 is slow|other"},
+		{"db1: skipped|db2: skipped", "db1, db2: skipped"},
+		{"db1 is down; run purgeHost db1|db2 is down; run purgeHost db2", "for each HOST of db1, db2: HOST is down; run purgeHost HOST"},
+		{"7 watches on db1|8 watches on db2", "7 watches on db1|8 watches on db2"},
+		{"a file on db1 lists db2|a file on db2 lists db1", "a file on db1 lists db2|a file on db2 lists db1"},
+		{"no data in /srv/db1|no data in /srv/db2", "no data in /srv/db1|no data in /srv/db2"},
+	} {
+		require.Equal(t, tc.want, strings.Join(plan.OncePerNote(strings.Split(tc.notes, "|"), []string{"db1", "db2", "db10"}), "|"))
+	}
+}
+
+func TestStatusEndsWithTheNextCommand(t *testing.T) {
+	t.Parallel()
+	down := func(host string) diagnose.Diagnosis {
+		return diagnose.Diagnosis{ID: "down", Severity: advice.SeverityError, Message: "etcd on " + host + " is down", Remedy: []string{"etcdrill repair"}}
+	}
+	r := diagnose.WithHosts(diagnose.Report{Voters: 5, Alive: 3, Quorum: true, Diagnoses: []diagnose.Diagnosis{down("db1"), down("db2")}}, []string{"db1", "db2"})
+	require.Contains(t, r.Text(), "! etcd on db1, db2 is down [down]\n")
+	require.Regexp(t, `\nquorum: 3 of 5 .*\nNeeds action: down\nNext: etcdrill repair\n$`, r.Text())
+
+	require.Contains(t, diagnose.Report{}.Text(), "Nothing needs action.")
+	require.Contains(t, diagnose.Report{Unknown: []string{"the WAL"}}.Text(), "Nothing that was checked needs action.")
+
+	r.Diagnoses[0].Loses = "a write"
+	require.Contains(t, r.Text(), "! etcd on db2 is down [down]\n")
+	require.NotContains(t, r.Text(), "Next: etcdrill", "a command that loses data stands only beside that warning")
+}
+
+func TestAdviceHasPatronisOwnURL(t *testing.T) {
+	t.Parallel()
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithClients(3)
+		r := plan.Refusal{Host: fake.PgHosts[0], Show: procedure.NoStaleLeader(procedure.Restore{}, view.Restoring{}).Show}
+		require.Equal(g.T, "curl http://"+fake.PgHosts[0]+":8008/patroni", output.WithRunnableCommands(r, g.Examine(), advice.Caller{}).Show)
+	})
+}
+
+func TestAdviceAsksForTheSudoPasswordAgain(t *testing.T) {
+	t.Parallel()
+	advised := []advice.Command{advice.CheckAgain(), advice.CheckAgain().With(advice.FlagSudo), advice.Run(advice.TargetRestart), advice.Run(advice.TargetInventoryCheck)}
+	require.Equal(t, []string{"etcdrill status", "etcdrill status -sudo -askBecomePass", "etcdrill restart -askBecomePass", "etcdrill inventory:check"},
+		advice.FormatCommands(advice.Caller{AskBecomePass: true}, view.View{}, advised))
+}

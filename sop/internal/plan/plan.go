@@ -1,0 +1,183 @@
+package plan
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// A Plan lists the steps of a procedure, in order.
+type Plan struct {
+	// Needs must hold before the first change, so a refusal here leaves everything unchanged.
+	// Steps have additional safeguards of their own.
+	Needs []Safeguard
+	// Reached must hold before an empty plan counts as success, because hosts that could
+	// not be inspected may still need changes.
+	Reached []Safeguard
+	// Consent is what the user has to confirm; nil if nothing is lost.
+	Consent *Consent
+	// Warnings are printed and do not stop the run.
+	Warnings []string
+	Stages   []Stage
+	// NoCluster is set if there is no cluster to store the lock in. The lock is then taken on
+	// the hosts.
+	NoCluster bool
+	// ReadOnly is set if the plan changes nothing in the cluster or on its hosts. Such a plan
+	// takes no lock.
+	ReadOnly bool
+	// Subjects are the hosts that the plan is about, which are inspected before every
+	// change. It is empty if the plan is about all hosts.
+	Subjects []string
+	// Parting are the hosts whose members are removed, and so need not accept a probe
+	// write.
+	Parting []string
+	// Expected is the estimated duration and its explanation; empty if there is no
+	// estimate.
+	Expected string
+	// Stamp is the timestamp in the names of data that is set aside, if the steps contain
+	// it.
+	Stamp string
+	// GiveUp is the command that rolls back an interrupted run of this plan; empty if there
+	// is nothing to roll back.
+	GiveUp string
+	// Finishes is the procedure of an interrupted run that this plan resumes, whose goal
+	// then applies. It is nil otherwise.
+	Finishes Procedure
+
+	followUps []string // see WarnOfFollowUp
+}
+
+// Empty reports whether there is nothing to do.
+func (p Plan) Empty() bool { return len(p.Stages) == 0 }
+
+// Steps returns all steps in order.
+func (p Plan) Steps() []Step {
+	var all []Step
+	for _, s := range p.Stages {
+		all = append(all, s.Steps...)
+	}
+	return all
+}
+
+// A Stage is a group of steps under one title, such as "add as learner".
+type Stage struct {
+	Title string
+	Steps []Step
+}
+
+// A Step makes at most one change in one place, and has a condition that shows when the
+// change has taken effect.
+type Step struct {
+	ID    StepID      // what it does, for programs
+	Title string      // what it does, for people; imperative and lower case: "promote to voter"
+	Host  string      // the host that it acts on; empty for the cluster or the admin host
+	Also  []string    // other hosts that its conditions need
+	Needs []Safeguard // must hold in a fresh View just before Act
+	Act   Act         // nil in a step that only waits
+	// Until is the condition that ends the step. If it already holds, the step is skipped. It
+	// is never nil.
+	Until Condition
+	// Patience selects the timeout of the wait.
+	Patience Patience
+	// Longer is added to that timeout.
+	Longer time.Duration
+	// Etcd is set if the time is spent waiting for etcd and not for etcdrill.
+	Etcd bool
+	// Nudge is set if the Runner writes to the cluster while a step without Act waits. etcd
+	// does some things only after a write.
+	Nudge bool
+	// Abreast is set if the step does not depend on other hosts. Consecutive steps that
+	// have it run in parallel, in order on each host.
+	Abreast bool
+	// postgres names the PostgreSQL cluster that the step belongs to; see engine.Runner.runByCluster.
+	postgres string
+	// Together is set if the action takes effect immediately. Consecutive steps of one host
+	// that have it are sent as one batch.
+	Together bool
+	// Sees is the part of Host that Until depends on and that can change while the step
+	// waits; nil for the whole host. Safeguards always see the whole of Host. In a change of
+	// members or of the leader, it is also all that they see of the other members' hosts.
+	Sees *view.Glimpse
+	// Rest ends a step without Act when this much time has passed since the run's last
+	// change, regardless of Until.
+	Rest time.Duration
+	// Shake is set if its safeguards need TLS handshakes from Host.
+	Shake bool
+	// Hash is set if they need the members' hashes.
+	Hash bool
+	// Try is set if they need a test start of the new etcd with Host's configuration.
+	Try bool
+}
+
+// A PlanRecord is the machine-readable form of a plan.
+type PlanRecord struct {
+	Procedure string       `json:"procedure"`
+	Hash      string       `json:"hash"`
+	Warnings  []string     `json:"warnings,omitempty"`
+	Expected  string       `json:"expected,omitempty"` // estimated duration
+	Consent   string       `json:"consent,omitempty"`  // the confirmation code
+	Refused   []string     `json:"refused,omitempty"`  // safeguards that would refuse the run now
+	Steps     []StepRecord `json:"steps"`
+	Patch     string       `json:"patch,omitempty"` // diff of the inventory, with -inventory=patch
+	// Awaited are the safeguards that fail now, and refuse the run unless they pass in time.
+	Awaited []string `json:"awaited,omitempty"`
+	// NeedRoot are the safeguards that could not be checked without root.
+	NeedRoot []string `json:"need_root,omitempty"`
+}
+
+// A StepRecord is the machine-readable form of a step.
+type StepRecord struct {
+	Stage   string   `json:"stage"`
+	ID      StepID   `json:"step_id,omitempty"`
+	ActKind ActKind  `json:"act_kind,omitempty"` // empty in a step that only waits
+	Title   string   `json:"title"`
+	Host    string   `json:"host,omitempty"`
+	Holds   bool     `json:"holds"` // the step is already satisfied
+	Needs   []string `json:"needs,omitempty"`
+	ByHand  []string `json:"by_hand,omitempty"`
+}
+
+// Record returns the machine-readable form of a plan.
+func (p Plan) Record(name string, v view.View, waived ...string) PlanRecord {
+	rec := PlanRecord{Procedure: name, Hash: p.Digest(v), Warnings: p.Warnings, Expected: p.Expected, Steps: []StepRecord{}}
+	if p.Consent != nil {
+		rec.Consent = p.Consent.Code
+	}
+	checks := p.failedChecks(v, waived)
+	rec.Refused, rec.Awaited, rec.NeedRoot = safeguardsWith(checkRefuses, checks), safeguardsWith(checkWaits, checks), safeguardsWith(checkNeedsRoot, checks)
+	for _, stage := range p.Stages {
+		for _, s := range stage.Steps {
+			sr := StepRecord{Stage: stage.Title, ID: s.ID, ActKind: KindOf(s.Act), Title: s.Title, Host: s.Host, Holds: s.Until(v) == nil}
+			for _, n := range s.Needs {
+				sr.Needs = append(sr.Needs, n.Name)
+			}
+			if s.Act != nil {
+				sr.ByHand = s.Act.ByHand(v)
+			}
+			rec.Steps = append(rec.Steps, sr)
+		}
+	}
+	return rec
+}
+
+// Objections returns the refusals that a run would get in a View before its first change. It
+// leaves out safeguards that may only need time.
+func (p Plan) Objections(v view.View, names ...string) []*Refusal {
+	var all []*Refusal
+	for _, c := range p.failedChecks(v, names) {
+		if r, ok := errors.AsType[*Refusal](AsRefusal(c.safeguard, c.why)); ok && c.outcome == checkRefuses {
+			all = append(all, r)
+		}
+	}
+	return all
+}
+
+// ErrInterrupted means that a signal, or the loss of the terminal, stopped a run before its
+// next change.
+var ErrInterrupted = errors.New("interrupted")
+
+func PendingSteps(p Plan, v view.View) []Step {
+	return slices.DeleteFunc(p.Steps(), func(s Step) bool { return s.Until(v) == nil })
+}

@@ -1,0 +1,187 @@
+package plan
+
+import (
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// A Refusal is the error of a safeguard that does not hold.
+type Refusal struct {
+	Safeguard string // the safeguard's name, as used with -waive
+	Host      string // the host that was checked; empty for the cluster
+	Found     string // what was found
+	Needed    string // what is required
+	Show      string // a command that shows the problem
+	Risk      string // the risk of waiving it; empty if it cannot be waived
+	Hint      string // what to do instead
+	Changed   bool   // the run had already made changes before it was refused
+
+	certain bool             // waiting will not fix it
+	missing []SigningRequest // certificates that an external CA has to sign
+
+	commands []string // for Text: they carry out the Hint
+}
+
+// ErrRefused matches every Refusal in errors.Is.
+var ErrRefused = errors.New("refused")
+
+// Error returns the safeguard's name, the host and what was found.
+func (r *Refusal) Error() string {
+	var b strings.Builder
+	b.WriteString("refused by safeguard " + r.Safeguard)
+	if r.Host != "" {
+		b.WriteString(" on " + r.Host)
+	}
+	b.WriteString(": " + r.Found)
+	return b.String()
+}
+
+// Is reports whether target is ErrRefused, for errors.Is.
+func (r *Refusal) Is(target error) bool { return target == ErrRefused }
+
+// RefusalList holds a safeguard's refusals for several hosts, so that each can be waived
+// separately. As a single error, it acts as the first refusal.
+type RefusalList []*Refusal
+
+func (r RefusalList) Error() string { return r[0].Error() }
+func (r RefusalList) Unwrap() error { return r[0] }
+
+// RefuseOnHosts returns a copy of r for each host.
+func RefuseOnHosts(hosts []string, r Refusal) RefusalList {
+	var all RefusalList
+	for _, h := range hosts {
+		one := r
+		one.Host = h
+		all = append(all, &one)
+	}
+	return all
+}
+
+// OrElse returns r as an error, or err if r is empty.
+func (r RefusalList) OrElse(err error) error {
+	if len(r) == 0 {
+		return err
+	}
+	return r
+}
+
+// Refuse builds a Refusal for a Plan to return.
+func Refuse(name, host, hint, format string, args ...any) *Refusal {
+	return &Refusal{Safeguard: name, Host: host, Hint: hint, Show: safeguard.Show(name), Found: fmt.Sprintf(format, args...)}
+}
+
+// RefusalsIn returns the refusals in a safeguard's error; none if it is another kind of error.
+func RefusalsIn(why error) RefusalList {
+	var all RefusalList
+	var one *Refusal
+	if !errors.As(why, &all) && errors.As(why, &one) {
+		return RefusalList{one}
+	}
+	return all
+}
+
+// DescribeFound returns what a safeguard found on each host, without the wording of a refusal, for use
+// in warnings and progress messages.
+func DescribeFound(why error) string {
+	all := RefusalsIn(why)
+	if len(all) == 0 {
+		return why.Error()
+	}
+	var texts []string
+	for _, r := range all {
+		text := r.Found
+		if len(all) > 1 && !strings.Contains(text, r.Host) {
+			text = r.Host + ": " + text
+		}
+		if !slices.Contains(texts, text) {
+			texts = append(texts, text)
+		}
+	}
+	return strings.Join(texts, "; ")
+}
+
+func IsCertainRefusal(why error) bool {
+	var ref *Refusal
+	return errors.As(why, &ref) && ref.certain
+}
+
+func AsRefusal(s Safeguard, why error) error {
+	var already *Refusal
+	if errors.As(why, &already) {
+		r := *already
+		r.Safeguard = s.Name
+		if r.Show == "" {
+			r.Show = s.Show
+		}
+		r.Risk = s.Risk
+		return &r
+	}
+	var h *view.Hidden
+	if errors.As(why, &h) {
+		return &Refusal{Safeguard: s.Name, Host: h.Host, Found: h.Path + " cannot be read by the current user on this host", Needed: "root privileges, for a run that makes changes",
+			Show: s.Show, Risk: s.Risk, Hint: "use sudo (ansible_become: true), or log in as root"}
+	}
+	r := &Refusal{Safeguard: s.Name, Found: fmt.Sprint(why), Show: s.Show, Risk: s.Risk, Hint: "to diagnose the cluster: status"}
+	if s.Passing != Brief {
+		r.Hint = "the wait for this condition timed out; check it with status, then run the same command again"
+	}
+	return r
+}
+
+// Text formats a refusal: the safeguard and the host, what was found and what is needed,
+// the command that shows it, and the risk of waiving it.
+func (r *Refusal) Text() string {
+	var b strings.Builder
+	head := "refused by safeguard " + r.Safeguard
+	if r.Host != "" {
+		head += " on " + r.Host
+	}
+	if r.Changed {
+		head += ", after changes were made"
+	}
+	b.WriteString(head + "\n")
+	row := func(name, s string) {
+		if s != "" {
+			b.WriteString(WrapText(fmt.Sprintf("  %-8s ", name), strings.Repeat(" ", 11), s))
+		}
+	}
+	row("found", r.Found)
+	row("needed", r.Needed)
+	if r.Show != "" {
+		fmt.Fprintf(&b, "  %-8s %s\n", "see", r.Show)
+	}
+	row("instead", r.Hint)
+	for _, line := range r.commands {
+		b.WriteString(WrapCommand("  run      ", view.Plain(line, false)))
+	}
+	if r.Risk != "" {
+		row("waiving", fmt.Sprintf("-waive=%s -reason=TEXT skips this check. Risk: %s", r.Safeguard, r.Risk))
+	}
+	return strings.ReplaceAll(b.String(), NoBreakSpace, " ")
+}
+
+// RefusalReason is the text of an error without the name of its safeguard.
+func RefusalReason(err error) string {
+	var r *Refusal
+	if errors.As(err, &r) {
+		return r.Found
+	}
+	return err.Error()
+}
+
+// A SigningRequest describes a certificate that an external CA has to sign.
+type SigningRequest struct {
+	Name     string
+	Template *x509.Certificate
+}
+
+func IsHiddenError(err error) bool {
+	var h *view.Hidden
+	return errors.As(err, &h)
+}

@@ -1,0 +1,89 @@
+package procedure
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// An AlarmReport lists the alarms, whether their cause is gone, and the database sizes.
+type AlarmReport struct {
+	Alarms    []AlarmStatus `json:"alarms"`
+	Databases []Database    `json:"databases"`
+}
+
+// An AlarmStatus is one alarm in an AlarmReport.
+type AlarmStatus struct {
+	Kind   string `json:"kind"`
+	Member string `json:"member"`
+	Host   string `json:"host,omitempty"`
+	// Cause is why the alarm cannot be disarmed, and Remedy is what to do; both are empty
+	// if it can be.
+	Cause  string `json:"cause,omitempty"`
+	On     string `json:"on,omitempty"` // the host on which the cause was found
+	Remedy string `json:"remedy,omitempty"`
+}
+
+// A Database describes the size of a member's database.
+type Database struct {
+	Host    string `json:"host"`
+	Size    int64  `json:"size"`
+	Used    int64  `json:"used"`
+	Quota   int64  `json:"quota,omitempty"` // zero if unknown
+	Problem string `json:"problem,omitempty"`
+}
+
+// AlarmsOf summarizes the alarms in a View.
+func AlarmsOf(v view.View) AlarmReport {
+	r := AlarmReport{Alarms: []AlarmStatus{}}
+	for _, a := range view.ActiveAlarms(v) {
+		s := AlarmStatus{Kind: a.Kind, Member: view.ID(a.Member), Host: HostOfID(v, a.Member)}
+		if why, ok := AlarmCause(v, a).(*plan.Refusal); ok { //nolint:errorlint // cause does not wrap it
+			s.Cause, s.On, s.Remedy = why.Found, why.Host, why.Hint
+		}
+		r.Alarms = append(r.Alarms, s)
+	}
+	for _, m := range v.Members {
+		l := v.LookOf(m.ID)
+		d := Database{Host: v.HostOf(m), Size: l.DBSize, Used: l.DBUsed, Quota: QuotaOfMember(v, l)}
+		if !l.Answers() {
+			d = Database{Host: v.HostOf(m), Problem: view.FirstLine(l.Problem)}
+		}
+		r.Databases = append(r.Databases, d)
+	}
+	slices.SortFunc(r.Databases, func(a, b Database) int { return strings.Compare(a.Host, b.Host) })
+	return r
+}
+
+// Text formats the report for the terminal.
+func (r AlarmReport) Text() string {
+	var b strings.Builder
+	if len(r.Alarms) == 0 {
+		b.WriteString("no alarm is raised\n")
+	}
+	for _, a := range r.Alarms {
+		fmt.Fprintf(&b, "! %s, member %s %s\n", a.Kind, a.Member, a.Host)
+		if a.Cause == "" {
+			b.WriteString("  its cause is gone; to clear it: alarm:disarm\n")
+			continue
+		}
+		b.WriteString(plan.WrapText("  cause:   ", "           ", strings.TrimSpace(a.On+" "+a.Cause)))
+		b.WriteString(plan.WrapText("  instead: ", "           ", a.Remedy))
+	}
+	fmt.Fprintf(&b, "\n%-15s %10s %10s %10s\n", "HOST", "DB", "IN USE", "QUOTA")
+	for _, d := range r.Databases {
+		quota := view.Bytes(d.Quota)
+		if d.Quota == 0 {
+			quota = "?"
+		}
+		if d.Problem != "" {
+			fmt.Fprintf(&b, "%-15s %s\n", d.Host, d.Problem)
+			continue
+		}
+		fmt.Fprintf(&b, "%-15s %10s %10s %10s\n", d.Host, view.Bytes(d.Size), view.Bytes(d.Used), quota)
+	}
+	return b.String()
+}

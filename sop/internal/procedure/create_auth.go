@@ -1,0 +1,81 @@
+package procedure
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// authStages enable authentication in a new cluster, once formed holds.
+func (p CreateCluster) authStages(v view.View, formed plan.Condition) []plan.Stage {
+	if !p.Auth {
+		return nil
+	}
+	var files []plan.Step
+	for _, h := range guard.ReachableHostNames(v) {
+		files = append(files, step.SetUpLogin(v, h)...)
+	}
+	needs := []plan.Safeguard{guard.QuorumHolds(), guard.OneCluster(), rootPasswordGiven()}
+	steps := append(createRootSteps(needs), enableAuthStep(needs), plan.Step{ID: plan.StepWaitClientsLogIn, Title: "wait until root can log in", Until: ownLoginAccepted, Patience: plan.Electing, Etcd: true})
+	for i := range steps { // not what a cluster that is being replaced says
+		steps[i].Until = plan.All(formed, steps[i].Until)
+	}
+	return []plan.Stage{{Title: "set up etcdctl's login", Steps: step.InParallel(files)}, {Title: "enable authentication", Steps: steps}}
+}
+
+// authSafeguards are the safeguards of -auth. An empty cluster has no clients to lock out, but
+// one whose creation was interrupted may have been put to use since.
+func (p CreateCluster) authSafeguards(v view.View, rebuild bool) []plan.Safeguard {
+	if !p.Auth {
+		return nil
+	}
+	needs := []plan.Safeguard{rootPasswordGiven()}
+	inUse := slices.ContainsFunc(v.Looks, func(l view.Look) bool { return l.Dependents != nil && l.Dependents.Keys > 0 })
+	if on, _ := view.AuthEnabled(v); inUse && !on && !rebuild {
+		needs = append(needs, clientsHaveCredentials(), clientsLoadedCredentials())
+	}
+	return needs
+}
+
+// authWarnings name the clients that cannot log in to a cluster whose only user is root.
+func (p CreateCluster) authWarnings(v view.View) []string {
+	if !p.Auth {
+		return nil
+	}
+	warnings := step.PasswordWarnings(v, guard.ReachableHostNames(v))
+	for _, c := range observe.ClientLogins(v) {
+		switch {
+		case view.CheckReadableOn(v, c.Host, c.Path) != nil, c.User == view.RootName && c.Password == view.RootPassword(v):
+		case c.User == "" || c.User == view.RootName:
+			warnings = append(warnings, fmt.Sprintf("%s on %s has no valid user and password, so that client is locked out until it gets them", c.Path, c.Host))
+		default:
+			warnings = append(warnings, fmt.Sprintf("%s on %s logs in as %s, and is locked out until that user is created (with Pigsty: ./pgsql.yml -t pg_etcd)", c.Path, c.Host, c.User))
+		}
+	}
+	return warnings
+}
+
+// authChangeWarnings says what createCluster is about to do to authentication, if that is
+// worth a warning.
+func (p CreateCluster) authChangeWarnings(v view.View, rebuild bool) []string {
+	lost := view.RecordedLostAuth(v.Admin)
+	if rebuild {
+		lost = cmp.Or(step.AuthToBeLost(v), lost)
+	} else if on, _ := view.AuthEnabled(v); on {
+		return nil
+	}
+	why := step.WhyAuthIsExpected(v, lost)
+	switch {
+	case !p.Auth && why != "":
+		return []string{fmt.Sprintf("authentication is off in the new cluster, although %s. To enable it, add -auth", why)}
+	case p.Auth && lost != nil:
+		return []string{"the new cluster gets only a new root user; " + step.DescribeLostAuth(lost, v)}
+	}
+	return nil
+}

@@ -1,0 +1,170 @@
+package procedure
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/pki"
+)
+
+// NotMovedAway refuses to create a cluster on hosts without etcd while another cluster is
+// recorded. That cluster may run on other hosts: the inventory may be an old copy, or may
+// already list the next hosts.
+//
+// The exception is a cluster whose teardown ended before its record was deleted. Its hosts
+// have set-aside data and no etcd.conf, as those of removed members do, but they keep their
+// unit file. A package's unit stays in both cases, and then only a resumed run is exempt.
+func NotMovedAway(resumed bool) plan.Safeguard {
+	return plan.Waivable(plan.Safeguard{Name: "moved-away", Show: "etcdctl member list, on the hosts of other copies of the inventory",
+		Holds: func(v view.View) error {
+			takenDown := !health.AnyMemberHasJoined(v) && slices.ContainsFunc(v.Wanted.Hosts, func(h inventory.Host) bool {
+				facts := view.HostOrZero(v, h.Name).Facts
+				ownUnit := facts.Files[view.LayoutOn(v, h.Name).UnitPath()].Exists && facts.Units[view.UnitName(v, h.Name)].Load != "masked"
+				return len(facts.Dirs[h.DataDir].Aside) > 0 && (ownUnit || resumed)
+			})
+			if v.Admin.ClusterID == 0 || len(guard.HostsWithEtcd(v)) > 0 || takenDown {
+				return nil
+			}
+			return &plan.Refusal{Found: "none of these hosts has etcd, but cluster " + view.ID(v.Admin.ClusterID) + " is recorded for this inventory and may be running on other hosts",
+				Needed: "no other cluster recorded for this inventory", Hint: "check that " + v.Inventory.Path + " lists that cluster's members. " +
+					"If the record belongs to another inventory in the same directory, give each inventory its own directory. " +
+					"If that cluster no longer exists, delete the record: destroyCluster"}
+		}})
+}
+
+// roomForWAL requires disk space for a new member's WAL. Data that is set aside first stays on
+// the same disk, so it frees nothing.
+func roomForWAL(name string) plan.Safeguard {
+	return plan.Waivable(plan.Safeguard{Name: "disk", Show: "df -h DATA",
+		Holds: func(v view.View) error {
+			spec := v.Spec(name)
+			return guard.CheckFreeSpace(v, name, map[string]int64{guard.WALParentDir(spec): guard.WALPreallocation}, "", "two WAL segments")
+		}})
+}
+
+// inventoryWarnings returns the inventory's warnings, which affect a new cluster. An existing
+// cluster keeps running as it is, and status reports the warnings for it.
+func inventoryWarnings(v view.View) []string {
+	var all []string
+	for _, f := range v.Inventory.Warnings {
+		if f.Level == inventory.Warning {
+			all = append(all, fmt.Sprintf("inventory, line %d: %s (%s)", f.Line, f.Text, f.Fix))
+		}
+	}
+	return all
+}
+
+// caExpiryWarnings warns if the CA expires soon, because the new cluster's certificates expire with
+// it.
+func caExpiryWarnings(v view.View) []string {
+	ends := pki.NotAfter(v.Admin.Signer)
+	if v.Admin.Signer == nil || !view.LayoutOn(v, view.AnyHost).TLS || ends.Sub(v.Taken) >= guard.MinCertValidity {
+		return nil
+	}
+	return []string{fmt.Sprintf("the CA expires at %s, and the new certificates expire with it; once the cluster is running, "+
+		"rotate the CA: rotateCerts -ca=trust", ends.Format(time.RFC3339))}
+}
+
+// caForCreate allows a CA to be created only if no host has one. Otherwise the CA in files/pki
+// must be the one that the members use.
+func caForCreate() plan.Safeguard {
+	return plan.Safeguard{Name: "ca", Show: "ls files/pki/ca; ls /etc/etcd /etc/pki",
+		Holds: func(v view.View) error {
+			if !view.LayoutOn(v, view.AnyHost).TLS {
+				return nil
+			}
+			if v.Admin.CAProblem != "" {
+				return &plan.Refusal{Found: v.Admin.CAProblem, Needed: "a valid CA in files/pki, or none at all",
+					Hint: "correct the files, or copy files/pki from the admin host that created the CA"}
+			}
+			if ends := pki.NotAfter(v.Admin.Signer); v.Admin.Signer != nil && !v.Taken.Before(ends) {
+				return &plan.Refusal{Found: "the CA in files/pki expired at " + ends.Format(time.RFC3339) + ", and all certificates expired with it", Needed: "a CA that has not expired",
+					Hint: "renew it with its existing key: rotateCerts -ca=renew; status then shows how to install it on existing members"}
+			}
+			onHost := guard.CheckCAOn
+			if v.Admin.CA == "" {
+				onHost = noCAOn
+			}
+			var hidden error
+			for _, h := range v.Wanted.Hosts {
+				if err := onHost(v, h.Name); plan.IsHiddenError(err) {
+					hidden = err
+				} else if err != nil {
+					return err
+				}
+			}
+			return hidden
+		}}
+}
+
+// noCAOn checks that a host has no CA certificate yet, so that a CA may be created. Pigsty
+// installs its CA on all hosts, with or without etcd, and Patroni uses it to connect to etcd.
+func noCAOn(v view.View, name string) error {
+	hv, _ := v.Host(name)
+	for _, path := range []string{view.LayoutOn(v, name).CA, config.InfraCAPath} {
+		if err := view.CheckReadableOn(v, name, path); err != nil {
+			return err
+		}
+		if hv.Facts.Files[path].Exists {
+			return &plan.Refusal{Host: name, Found: "the host has the CA certificate " + path + ", but there is no CA in files/pki", Needed: "the CA that signed this host's certificates",
+				Hint: "copy files/pki from the admin host that set up this host. If the CA is permanently lost, move " + path + " away on every host; createCluster then " +
+					"creates a new CA, which all clients must trust"}
+		}
+	}
+	return nil
+}
+
+// portsFree requires that no process other than the host's own etcd listens on etcd's ports.
+func portsFree(name string) plan.Safeguard {
+	return plan.Safeguard{Name: "ports-free", Show: "ss -ltnp",
+		Holds: func(v view.View) error {
+			facts, err := view.HostFacts(v, name)
+			if err != nil {
+				return err
+			}
+			if facts.Units[view.UnitName(v, name)].Runs() {
+				return nil
+			}
+			spec := v.Spec(name)
+			for _, port := range []int{spec.ClientPort, spec.PeerPort} {
+				if by, taken := facts.Ports[port]; taken {
+					return &plan.Refusal{Host: name, Found: fmt.Sprintf("port %d is in use by %s (address already in use), and %s is not running", port, by, view.UnitName(v, name)), Needed: "free client and peer ports", Hint: "stop the process that listens on the port"}
+				}
+			}
+			return nil
+		}}
+}
+
+// dataDirEmptyOrOf requires, before a member of a new cluster starts, that its data directory is
+// empty or holds data of this same cluster.
+func dataDirEmptyOrOf(name string, id uint64) plan.Safeguard {
+	return plan.Safeguard{Name: "blank-host", Show: "ls -A DATA",
+		Holds: func(v view.View) error {
+			facts, err := view.HostFacts(v, name)
+			if err != nil {
+				return err
+			}
+			if err := view.CheckReadableIn(name, facts, view.DataDirs(v.Spec(name))...); err != nil {
+				return err
+			}
+			for _, path := range view.DataDirs(v.Spec(name)) {
+				d := facts.Dirs[path]
+				if len(guard.DirEntries(d)) == 0 || !d.WAL && guard.HasOnlyInitialFiles(guard.DirEntries(d)) {
+					continue
+				}
+				if who, err := view.Identify(d.WALHead); err == nil && who.Cluster == id {
+					continue
+				}
+				return &plan.Refusal{Host: name, Found: path + " contains data that does not belong to the new cluster", Needed: "an empty data directory",
+					Hint: "move the contents elsewhere, then run the same command again"}
+			}
+			return nil
+		}}
+}

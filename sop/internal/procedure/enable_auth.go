@@ -1,0 +1,203 @@
+package procedure
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// EnableAuth creates etcd's root user and enables authentication.
+//
+// From then on, a client that does not log in is locked out without warning. So the
+// procedure refuses while a known client has no credentials in its file, or uses a user
+// that does not exist or lacks a permission. Passwords cannot be tested beforehand, so
+// they are checked first afterwards. The last check is that PostgreSQL keeps running.
+type EnableAuth struct{}
+
+// String implements Procedure.
+func (p EnableAuth) String() string { return "enableAuth" }
+
+func (p EnableAuth) traits() plan.ProcedureTraits { return plan.ProcedureTraits{EnablesAuth: true} }
+
+// Asks implements ScopeWidener: it needs the users and roles. etcd sends these requests
+// through its raft log, as it does a login, but they change no data.
+func (p EnableAuth) Asks(s *view.Scope) { s.Auth = true }
+
+// Lossy implements Destructive.
+func (p EnableAuth) Lossy() {}
+
+// Plan implements Procedure.
+func (p EnableAuth) Plan(v view.View) (plan.Plan, error) {
+	if !v.Exists() {
+		return plan.Plan{}, guard.RefuseNoCluster(v, "to diagnose the cluster: status")
+	}
+	changing := []plan.Safeguard{guard.QuorumHolds(), guard.OneCluster(), guard.EveryVoterAnswers(), rootPasswordGiven(), clientsHaveCredentials()}
+	repaired := step.LoginHosts(v)
+	var files []plan.Step
+	for _, h := range repaired {
+		files = append(files, step.SetUpLogin(v, h)...)
+	}
+	pl := plan.Plan{
+		Needs: slices.Concat(guard.ClusterSafeguards(), []plan.Safeguard{guard.EveryVoterAnswers(), rootPasswordGiven(), versionsAllowMemberList(), clientsHaveCredentials(), clientsLoadedCredentials(), step.EtcdctlLogsIn(repaired...)}),
+		Stages: []plan.Stage{
+			{Title: "set up etcdctl's login", Steps: step.InParallel(files)},
+			{Title: "create the root user", Steps: createRootSteps(changing)},
+			{Title: "enable authentication", Steps: []plan.Step{
+				enableAuthStep(append(slices.Clone(changing), clientsLoadedCredentials(), step.EtcdctlLogsIn())),
+				{ID: plan.StepWaitClientsLogIn, Title: "wait until all clients can log in", Until: plan.All(ownLoginAccepted, clientLoginsAccepted), Patience: plan.Electing, Etcd: true},
+			}},
+		},
+		Warnings: append(p.unknownClientWarnings(v), step.PasswordWarnings(v, repaired)...),
+	}
+	_, high := view.ReleaseRange(v)
+	pl.Needs = append(pl.Needs, patronisLogIn(v, high, true)...)
+	if authIsEnabled(v) != nil || v.Taken.Sub(v.Admin.Clients.Asked) < step.RecheckWindow {
+		last := &pl.Stages[len(pl.Stages)-1]
+		for _, pg := range dependentPostgres(v) {
+			pl.Needs = append(pl.Needs, step.PostgresHealthy(pg))
+			last.Steps = append(last.Steps, plan.Step{ID: plan.StepCheckPostgres, Title: "check that " + pg.Name + " keeps running", Host: pg.Hosts[len(pg.Hosts)-1], Also: pg.Hosts,
+				Until: postgresKeepsRunning(pg), Patience: plan.Settling, Longer: step.MaxPatroniSilence})
+		}
+	}
+	return step.UnlessDone(pl, v), nil
+}
+
+// createRootSteps create the root user with our password, unless authentication is on already.
+func createRootSteps(needs []plan.Safeguard) []plan.Step {
+	step := func(id plan.StepID, title string, do plan.AuthVerb, done plan.Condition) plan.Step {
+		return plan.Step{ID: id, Title: title, Act: plan.ChangeAuth{Verb: do}, Until: plan.AnyOf(authIsEnabled, done), Patience: plan.Electing, Etcd: true, Needs: slices.Clone(needs)}
+	}
+	return []plan.Step{
+		step(plan.StepAddRootRole, "add role root", plan.AddRootRole, hasRole(view.RootName)),
+		step(plan.StepRemoveRootUser, "remove a root user with an unknown password", plan.DropRootUser, lacksUser(view.RootName)),
+		step(plan.StepAddRootUser, "add user root", plan.AddRootUser, hasUser(view.RootName)),
+		step(plan.StepGrantRootRole, "grant the root role to root", plan.GrantRoot, hasUser(view.RootName, view.RootName)),
+	}
+}
+
+func enableAuthStep(needs []plan.Safeguard) plan.Step {
+	return plan.Step{ID: plan.StepEnableAuth, Title: "enable authentication", Act: plan.ChangeAuth{Verb: plan.TurnOn}, Until: authIsEnabled, Patience: plan.Electing, Etcd: true, Needs: needs}
+}
+
+// dependentPostgres returns the PostgreSQL clusters whose Patroni instances store their keys in this
+// cluster.
+func dependentPostgres(v view.View) []observe.PostgresView {
+	var all []observe.PostgresView
+	for _, cluster := range step.PostgresClusters(v) {
+		pg := observe.PostgresState(v, cluster)
+		if slices.ContainsFunc(step.PatroniHosts(v), func(h string) bool { return slices.Contains(pg.Hosts, h) }) {
+			all = append(all, pg)
+		}
+	}
+	return all
+}
+
+// postgresKeepsRunning holds when PostgreSQL keeps running with authentication enabled. A Patroni that is
+// locked out stays the leader until its lease expires, so the check waits that long.
+func postgresKeepsRunning(pg observe.PostgresView) plan.Condition {
+	goes := step.PostgresKeepsRunning(pg, nil)
+	return func(v view.View) error {
+		if err := authIsEnabled(v); err != nil {
+			return err
+		}
+		if v.Taken.Sub(v.Admin.Clients.Asked) < step.MaxPatroniSilence {
+			return fmt.Errorf("a Patroni that is locked out stays the leader for up to %v", step.MaxPatroniSilence)
+		}
+		if err := goes(v); err != nil {
+			return fmt.Errorf("%w; if Patroni cannot log in, roll back: etcdctl --user=root auth disable", err)
+		}
+		return nil
+	}
+}
+
+// unknownClientWarnings returns warnings about clients that appear in no known configuration file.
+func (p EnableAuth) unknownClientWarnings(v view.View) []string {
+	if authIsEnabled(v) == nil {
+		return nil
+	}
+	all := []string{"clients that etcdrill does not know are locked out unless they log in; to roll back: etcdctl --user=root auth disable"}
+	for _, m := range v.LivingVoters() {
+		if w := v.LookOf(m.ID).Watches; w != nil && w.Open > 0 {
+			all = append(all, fmt.Sprintf("%s has %d open watches; etcd does not report which clients own them", v.HostOf(m), w.Open))
+		}
+	}
+	slices.Sort(all[1:])
+	return all
+}
+
+// authIsEnabled holds when authentication is enabled.
+func authIsEnabled(v view.View) error {
+	switch a := view.ReportedAuth(v); {
+	case a == nil:
+		return fmt.Errorf("it is unknown whether authentication is enabled")
+	case !a.On:
+		return fmt.Errorf("authentication is off")
+	}
+	return nil
+}
+
+func hasRole(name string) plan.Condition {
+	return func(v view.View) error {
+		if a := view.ReportedAuth(v); a == nil || a.Roles[name] == nil {
+			return fmt.Errorf("there is no role %s", name)
+		}
+		return nil
+	}
+}
+
+func hasUser(name string, roles ...string) plan.Condition {
+	return func(v view.View) error {
+		a := view.ReportedAuth(v)
+		if a == nil || a.Users[name] == nil {
+			return fmt.Errorf("there is no user %s", name)
+		}
+		for _, r := range roles {
+			if !slices.Contains(a.Users[name], r) {
+				return fmt.Errorf("user %s has no role %s", name, r)
+			}
+		}
+		return nil
+	}
+}
+
+func lacksUser(name string) plan.Condition {
+	return func(v view.View) error {
+		if a := view.ReportedAuth(v); a == nil || a.Users[name] != nil {
+			return fmt.Errorf("user %s exists", name)
+		}
+		return nil
+	}
+}
+
+// ownLoginAccepted holds when every voter accepts etcdrill's root credentials.
+func ownLoginAccepted(v view.View) error {
+	for _, l := range v.Looks {
+		if l.Denied != "" {
+			return fmt.Errorf("%s rejects the root credentials: %s", l.Host, l.Denied)
+		}
+	}
+	return authIsEnabled(v)
+}
+
+// clientLoginsAccepted holds when etcd accepts the user and password of every known client.
+func clientLoginsAccepted(v view.View) error {
+	a := view.ReportedAuth(v)
+	if a == nil {
+		return authIsEnabled(v)
+	}
+	for _, c := range observe.ClientLogins(v) {
+		switch problem, tried := a.Logins[c.Key()]; {
+		case !tried:
+			return fmt.Errorf("the login of user %s from %s on %s has not been tested", c.User, c.Path, c.Host)
+		case problem != "":
+			return fmt.Errorf("user %s cannot log in with the password in %s on %s: %s; "+
+				"correct the file or the password in etcd (etcdctl --user=root user passwd %s), or roll back: etcdctl --user=root auth disable", c.User, c.Path, c.Host, problem, c.User)
+		}
+	}
+	return nil
+}

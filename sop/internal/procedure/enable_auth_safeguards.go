@@ -1,0 +1,191 @@
+package procedure
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"go.etcd.io/etcd/api/v3/authpb"
+
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/patroni"
+)
+
+// clientsHaveCredentials requires that every known client will be able to log in.
+func clientsHaveCredentials() plan.Safeguard {
+	return plan.Safeguard{Name: "client-credentials", Show: "etcdctl user list; etcdctl role list",
+		Holds: func(v view.View) error {
+			for _, name := range plan.EndpointListHosts(v) {
+				if h, ok := v.Host(name); !ok || !h.Reachable() {
+					return &plan.Refusal{Host: name, Found: name + " cannot be reached, so the credentials of its clients cannot be checked: " + h.Problem, Needed: "SSH access to every host that has clients",
+						Hint: view.AccessAdvice(h, "bring the host back, or remove it from the inventory if it is permanently gone")}
+				}
+			}
+			a := view.ReportedAuth(v)
+			var hidden error
+			for _, c := range observe.ClientLogins(v) {
+				if why := view.CheckReadableOn(v, c.Host, c.Path); why != nil {
+					hidden = why
+				} else if err := checkClientLogin(c, a, view.AdminPassword(v.Admin)); err != nil {
+					return err
+				}
+			}
+			return hidden
+		}}
+}
+
+// clientsLoadedCredentials requires that clients have loaded the credentials that are in their files.
+// vip-manager reads its file at startup. Patroni also reads it on reload, but only reloads by
+// etcdrill can be detected.
+func clientsLoadedCredentials() plan.Safeguard {
+	return plan.Waivable(plan.Safeguard{Name: "clients-told", Show: "systemctl show -p ExecMainStartTimestamp patroni vip-manager",
+		Holds: func(v view.View) error {
+			var all plan.RefusalList
+			for _, c := range observe.ClientLogins(v) {
+				unit := plan.ClientReading(view.HostOrZero(v, c.Host), c.Path).Unit
+				if c.Path == view.PatroniClient(view.HostOrZero(v, c.Host)).Path {
+					h := view.HostOrZero(v, c.Host)
+					if told := v.Admin.Clients.Patroni[c.Host].Told; told.Add(h.Skew).After(h.Facts.Files[c.Path].Changed) {
+						continue
+					}
+				}
+				if step.StartedAfterChange(c.Host, unit, c.Path)(v) == nil {
+					continue
+				}
+				found := fmt.Sprintf("%s was started before %s was changed", unit, c.Path)
+				if n := len(all); n > 0 && all[n-1].Host == c.Host {
+					all[n-1].Found += "; " + found
+					continue
+				}
+				all = append(all, &plan.Refusal{Host: c.Host, Found: found, Needed: "programs that have loaded their user and password",
+					Hint: "on that host, restart vip-manager and reload Patroni; a reload cannot be detected, so then add -waive=clients-told:" + c.Host})
+			}
+			return all.OrElse(nil)
+		}})
+}
+
+// checkClientLogin returns the reason why a client would be locked out, or nil. The root user is created
+// with the given password, regardless of any earlier one.
+func checkClientLogin(c observe.ClientCredentials, a *view.AuthState, root string) error {
+	wants := "read"
+	if c.Writes {
+		wants = "readwrite"
+	}
+	hint := fmt.Sprintf("etcdctl user add %[1]s; etcdctl role add %[1]s; etcdctl role grant-permission --prefix=true %[1]s %[2]s %[3]s; etcdctl user grant-role %[1]s %[1]s", plan.OrNone(c.User), wants, c.Prefix)
+	lacks := func(format string, args ...any) error {
+		return &plan.Refusal{Host: c.Host, Found: fmt.Sprintf(format, args...), Needed: "a client that logs in as a user with the permissions it needs", Hint: hint}
+	}
+	switch {
+	case c.User == "" || c.Password == "":
+		return &plan.Refusal{Host: c.Host, Found: c.Path + " has no user and password", Needed: "a client that logs in", Hint: "add a user and password to the file, " +
+			"and reload the client. They are harmless while authentication is off, except for Patroni before " + patroni.FirstToLogIn + ", which must be upgraded first"}
+	case c.User == view.RootName && c.Password != root:
+		return &plan.Refusal{Host: c.Host, Found: fmt.Sprintf("%s logs in as root, with a different password than the one root will get", c.Path), Needed: "a client with valid credentials",
+			Hint: "give the client its own user; or use the client's password for root, in ETCDCTL_PASSWORD or in etcd_root_password in the inventory"}
+	case c.User == view.RootName:
+		return nil
+	case a == nil:
+		return lacks("it is unknown whether etcd has the user %s", c.User)
+	case a.Users[c.User] == nil:
+		return lacks("etcd has no user %s, which %s uses", c.User, c.Path)
+	case !userMayAccess(a, c.User, c.Prefix, c.Writes):
+		return lacks("user %s, which %s uses, has no permission to %s %s", c.User, c.Path, wants, c.Prefix)
+	}
+	return nil
+}
+
+// userMayAccess reports whether a user may read the single key prefix or, with write, read and write all
+// keys with that prefix.
+func userMayAccess(a *view.AuthState, user, prefix string, write bool) bool {
+	var reads, writes bool
+	for _, role := range a.Users[user] {
+		if role == view.RootName {
+			return true
+		}
+		for _, p := range a.Roles[role] {
+			if !PermissionCovers(p, prefix, write) {
+				continue
+			}
+			reads = reads || p.PermType != authpb.WRITE
+			writes = writes || p.PermType != authpb.READ
+		}
+	}
+	return reads && (writes || !write)
+}
+
+// PermissionCovers reports whether a permission applies to a key or, with all, to every key with that
+// prefix. A permission that was granted without --prefix applies only to the exact key.
+func PermissionCovers(p *authpb.Permission, key string, all bool) bool {
+	from, to := string(p.Key), string(p.RangeEnd)
+	if to == "" {
+		return from == key && !all
+	}
+	return from <= key && (to == "\x00" || to > key && !(all && strings.HasPrefix(to, key)))
+}
+
+// rootPasswordGiven requires that a password for root was given.
+func rootPasswordGiven() plan.Safeguard {
+	return plan.Safeguard{Name: "root-password", Show: "env | grep -c ETCDCTL_PASSWORD",
+		Holds: func(v view.View) error {
+			if v.Admin.User == view.RootName {
+				return nil
+			}
+			return &plan.Refusal{Found: "no password for etcd's root user was given", Needed: "a password for root",
+				Hint: guard.CredentialsHint(v)}
+		}}
+}
+
+// versionsAllowMemberList requires that no member runs a version that allows only root to read the member
+// list. Patroni must read that list.
+func versionsAllowMemberList() plan.Safeguard {
+	return plan.Safeguard{Name: "auth-version", Show: "etcdctl endpoint status --cluster -w table",
+		Holds: func(v view.View) error {
+			for _, l := range v.Looks {
+				if slices.Contains([]string{"3.6.9", "3.5.28"}, l.Version) && len(v.Wanted.Postgres) > 0 {
+					return &plan.Refusal{Host: l.Host, Found: "etcd " + l.Version + " allows only root to read the member list (etcd#21516), " +
+						"and Patroni must read it", Needed: "a patch release without that bug",
+						Hint: "upgrade first: upgrade VERSION"}
+				}
+			}
+			return nil
+		}}
+}
+
+// patronisLogIn requires that every Patroni with a user is compatible with an etcd release.
+// With authentication enabled (asks), etcd 3.5.28 and later return the member list only to
+// authenticated clients. With authentication disabled, etcd 3.6 and later report that with a
+// different message, and an older Patroni does not start (patroni#3573, patroni#3525). There
+// is one safeguard per host, so that each can be waived separately.
+func patronisLogIn(v view.View, with view.Release, asks bool) []plan.Safeguard {
+	if with.Compare(view.Release{Major: 3, Minor: 5, Patch: 28}) < 0 || with.MinorVersion() == "3.5" && !asks {
+		return nil
+	}
+	var all []plan.Safeguard
+	for _, c := range observe.ClientLogins(v) {
+		if c.Path != view.PatroniClient(view.HostOrZero(v, c.Host)).Path || c.User == "" && view.CheckReadableOn(v, c.Host, c.Path) == nil {
+			continue
+		}
+		all = append(all, plan.Waivable(plan.Safeguard{Name: "patroni-version", Show: "patroni --version",
+			Holds: func(v view.View) error {
+				m, err := view.PatroniStatusOn(v, c.Host)
+				if err == nil && m.LogsIn() {
+					return nil
+				}
+				if why := view.CheckReadableOn(v, c.Host, c.Path); why != nil {
+					return why
+				}
+				r := &plan.Refusal{Host: c.Host, Found: fmt.Sprintf("Patroni %s on this host logs in to etcd, "+
+					"but is incompatible with authentication in etcd %s", plan.OrNone(m.Version), with),
+					Needed: "Patroni " + patroni.FirstToLogIn + " or newer", Hint: "upgrade Patroni first, replicas before the primary"}
+				if err != nil {
+					r.Found = fmt.Sprintf("it is unknown whether Patroni on this host is compatible with authentication in etcd %s: %v", with, err)
+				}
+				return r
+			}}))
+	}
+	return all
+}

@@ -1,0 +1,75 @@
+package procedure
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// ForgetHost removes permanently lost hosts from the inventory of a cluster that has no
+// quorum, so that Restore can build the new cluster on the remaining hosts. It changes
+// only the inventory. With a quorum, use RemoveMember.
+type ForgetHost struct {
+	Hosts []string // inventory names
+}
+
+// String implements Procedure.
+func (p ForgetHost) String() string { return "forgetHost " + strings.Join(p.Hosts, ",") }
+
+// stillInInventory are the hosts that the inventory still has.
+func (p ForgetHost) stillInInventory(v view.View) []string {
+	return slices.DeleteFunc(slices.Clone(p.Hosts), func(h string) bool { return guard.InventoryOmits(h)(v) == nil })
+}
+
+// Refuses implements Prechecker. It refuses a host that is not in the inventory, unless
+// this repeats an earlier run.
+func (p ForgetHost) Refuses(v view.View) error {
+	if slices.Contains(v.Admin.Begun, p.String()) {
+		return nil
+	}
+	return checkHosts(v, p.Hosts)
+}
+
+// Plan implements Procedure.
+func (p ForgetHost) Plan(v view.View) (plan.Plan, error) {
+	for _, h := range p.Hosts {
+		if advice := plan.ManualRemovalHint(v, h); advice != "" {
+			return plan.Plan{}, plan.Refuse("inventory-writable", h, "edit the inventory yourself; forgetHost changes nothing else", "%s", advice)
+		}
+	}
+	names := p.stillInInventory(v)
+	if len(names) >= len(v.Wanted.Hosts) {
+		return plan.Plan{}, plan.Refuse("enough-hosts", "", "add the hosts of the new cluster to "+v.Inventory.Path+" first", "no host would be left in group %s", v.Wanted.Name)
+	}
+	var steps []plan.Step
+	for _, h := range names {
+		steps = append(steps, removeFromInventory(h))
+	}
+	plan := plan.Plan{NoCluster: true, Needs: []plan.Safeguard{guard.InventoryValid(), guard.CredentialsValid(), hostsLost(names), guard.InventoryWritable()},
+		Warnings: []string{"etcd must never start on " + strings.Join(names, ", ") + " again: old members could form a second cluster (split brain)"},
+		Stages:   []plan.Stage{{Title: "remove the lost hosts from the inventory", Steps: steps}}}
+	return step.UnlessDone(plan, v), nil
+}
+
+// hostsLost requires that nothing answers on these hosts, and that their cluster has no quorum. After
+// a split brain, the cluster that answers may be another one.
+func hostsLost(names []string) plan.Safeguard {
+	return plan.Safeguard{Name: "host-lost", Show: "ssh HOST true",
+		Holds: func(v view.View) error {
+			const needed = "an unreachable host, in a cluster without a quorum"
+			for _, h := range names {
+				switch s := view.MemberStateOn(v, h); {
+				case (v.Linear || v.Votes().HasQuorum()) && (s.Listed || !health.HasSplitBrain(v)):
+					return &plan.Refusal{Host: h, Found: "the cluster has a quorum", Needed: needed, Hint: "remove its member: removeMember " + h}
+				case s.Reachable || s.Report.Answers():
+					return &plan.Refusal{Host: h, Found: h + " can be reached", Needed: needed, Hint: "keep it in the inventory: restore gives it a new member"}
+				}
+			}
+			return nil
+		}}
+}

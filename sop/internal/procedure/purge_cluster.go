@@ -1,0 +1,157 @@
+package procedure
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// PurgeCluster stops the whole cluster and deletes its data, including data that was set
+// aside, and its configuration, keys, unit and environment. It ignores etcd_clean and
+// etcd_safeguard. If the cluster is running, a snapshot is first saved on the admin host.
+type PurgeCluster struct {
+	Since time.Time // start of the command; an older snapshot does not count as the backup
+}
+
+// String implements Procedure.
+func (p PurgeCluster) String() string { return "purgeCluster" }
+
+func (p PurgeCluster) traits() plan.ProcedureTraits {
+	return plan.ProcedureTraits{RemovesCluster: true}
+}
+
+// Lossy implements Destructive.
+func (p PurgeCluster) Lossy() {}
+
+// Plan implements Procedure.
+func (p PurgeCluster) Plan(v view.View) (plan.Plan, error) {
+	v = view.WithInstallations(v, member.Cluster{Recall: true})
+	pl := step.TeardownPlan(v, maySaveSnapshot())
+	var wipe []plan.Step
+	for _, spec := range guard.ReachableHosts(v) {
+		wipe = append(wipe, purgeSteps(v, spec.Name)...)
+		pl.Warnings = append(pl.Warnings, keptKeyWarnings(v, spec.Name)...)
+	}
+	pl.Stages = append(step.SnapshotBeforeTeardown(v, p.Since), step.StopAll(v)...)
+	pl.Stages = append(pl.Stages, plan.Stage{Title: "delete the remaining files", Steps: step.InParallel(wipe)}, step.ForgetCluster("delete the record of the cluster"))
+	if pl = step.UnlessDone(pl, v); !pl.Empty() {
+		pl.Consent = plan.ConsentFor(v, "delete", p.String())
+	}
+	return pl, nil
+}
+
+// maySaveSnapshot is guard.CredentialsValid, with a hint for users who have lost the password.
+func maySaveSnapshot() plan.Safeguard {
+	s := guard.CredentialsValid()
+	known := s.Holds
+	s.Holds = func(v view.View) error {
+		err := known(v)
+		var r *plan.Refusal
+		if errors.As(err, &r) {
+			r.Hint += "; if the password is lost, stop etcd on every host (systemctl stop etcd) and run the same command again, " +
+				"which then saves no snapshot"
+		}
+		return err
+	}
+	return s
+}
+
+// purgeSteps returns the steps that delete etcd's remaining files on one host: data, key, unit and
+// environment.
+func purgeSteps(v view.View, h string) []plan.Step {
+	var steps []plan.Step
+	for _, d := range guard.EtcdDirs(v, h) {
+		steps = append(steps, plan.Step{ID: plan.StepDeleteData, Title: "delete the contents of " + d, Host: h, Act: plan.On{Host: h, Act: host.Delete{Path: d}}, Until: guard.DirGone(h, d), Needs: []plan.Safeguard{guard.EtcdStopped(h)}})
+	}
+	l := view.LayoutOn(v, h)
+	whole := ownsConfDir(v, h) && clientUsing(v, h, l.OwnDir()+"/") == ""
+	// The key goes before the configuration that names it. One that is not named for etcd may be
+	// the whole host's.
+	ownKey := view.InstallationOn(v, h).Own() && clientUsing(v, h, l.Key) == "" && (strings.Contains(l.Key, "etcd") || l.Key == v.Spec(h).KeyFile)
+	if l.TLS && ownKey && !(whole && path.Dir(l.Key) == l.OwnDir()) {
+		steps = append(steps, step.WithSafeguards(plan.Step{ID: plan.StepRemoveKey, Title: "remove the key", Host: h, Act: plan.On{Host: h, Act: host.RemoveFile{Path: l.Key}}, Until: checksumAbsent(h, l.Key)}, guard.EtcdStopped(h)))
+	}
+	if d := l.OwnDir(); whole {
+		steps = append(steps, plan.Step{ID: plan.StepDeleteConfigDir, Title: "delete configuration and key", Host: h, Act: plan.On{Host: h, Act: host.Delete{Path: d}}, Until: guard.DirGone(h, d), Needs: []plan.Safeguard{guard.EtcdStopped(h)}})
+	} else {
+		steps = append(steps, step.BackUpConf(v, h)...)
+		steps = append(steps, step.WithSafeguards(step.RemoveFile(plan.StepRemoveConfig, h, l.Conf, "remove the configuration"), guard.EtcdStopped(h)))
+		if guard.PasswordPath(v, h) != "" {
+			gone := func(v view.View) error {
+				if _, err := view.HostFacts(v, h); err != nil || guard.PasswordPath(v, h) == "" {
+					return err
+				}
+				return fmt.Errorf("%s exists on %s", config.PassPath, h)
+			}
+			steps = append(steps, plan.Step{ID: plan.StepRemoveKey, Title: "remove etcd.pass", Host: h, Act: plan.On{Host: h, Act: host.RemoveFile{Path: config.PassPath}}, Until: gone})
+		}
+	}
+	steps = append(steps, step.BackUpUnit(v, h)...)
+	steps = append(steps, step.UnblockStart(v, h)...)
+	steps = append(steps,
+		step.UnmaskUnit(v, h),
+		step.RemoveFile(plan.StepRemoveUnit, h, l.UnitPath(), "remove the unit file"),
+		step.RemoveFile(plan.StepRemoveDropIn, h, l.JoinDropInPath(), "remove the join drop-in"),
+		step.RemoveFile(plan.StepRemoveClientEnv, h, config.EnvPath, "remove etcdctl's environment"),
+	)
+	return append(step.Batched(steps...), step.DaemonReload(h))
+}
+
+// checksumAbsent holds when a file that is observed only by its checksum does not exist.
+func checksumAbsent(name, path string) plan.Condition {
+	return func(v view.View) error {
+		facts, err := view.HostFacts(v, name)
+		if err != nil {
+			return err
+		}
+		if _, there := facts.Sums[path]; there {
+			return fmt.Errorf("%s exists on %s", path, name)
+		}
+		return nil
+	}
+}
+
+// ownsConfDir reports whether the directory of the configuration has only the member's files
+// and their copies. Other tools keep more there, such as the only key of the CA.
+func ownsConfDir(v view.View, h string) bool {
+	l := view.LayoutOn(v, h)
+	return l.OwnDir() != "" && !slices.ContainsFunc(view.HostOrZero(v, h).Facts.Dirs[l.OwnDir()].Entries, func(entry string) bool {
+		file := path.Join(l.OwnDir(), backupSuffix.ReplaceAllString(entry, ""))
+		return !slices.Contains([]string{l.Conf, l.CA, l.Cert, l.Key, config.PassPath}, file)
+	})
+}
+
+// backupSuffix matches what etcdrill, Ansible, package managers and people append to a copy.
+var backupSuffix = regexp.MustCompile(`(\.etcdrill.*|(\.[0-9][0-9.@:-]*)?~|\.(bak|old|orig|rpmnew|rpmsave|dpkg-\w+))$`)
+
+// clientUsing returns a client's configuration on a host that names a path, or "".
+func clientUsing(v view.View, h, file string) string {
+	hv := view.HostOrZero(v, h)
+	for _, c := range view.FoundClients(hv) {
+		if bytes.Contains(hv.Facts.Files[c.Path].Content, []byte(file)) {
+			return c.Path
+		}
+	}
+	return ""
+}
+
+func keptKeyWarnings(v view.View, h string) []string {
+	key := view.LayoutOn(v, h).Key
+	if client := clientUsing(v, h, key); client != "" {
+		return []string{fmt.Sprintf("%s on %s is not deleted, because %s uses it", key, h, client)}
+	}
+	return nil
+}

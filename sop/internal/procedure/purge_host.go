@@ -1,0 +1,132 @@
+package procedure
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// PurgeHost deletes the remaining etcd files on a host that belongs to no cluster.
+type PurgeHost struct{ Host string }
+
+// String implements Procedure.
+func (p PurgeHost) String() string { return "purgeHost " + p.Host }
+
+func (p PurgeHost) traits() plan.ProcedureTraits { return plan.ProcedureTraits{IgnoresClients: true} }
+
+// Subject implements SingleHost.
+func (p PurgeHost) Subject() string { return p.Host }
+
+// Plan implements Procedure.
+func (p PurgeHost) Plan(v view.View) (plan.Plan, error) {
+	h := p.Host
+	if err := view.CheckHostName(h); err != nil {
+		return plan.Plan{}, plan.Refuse("valid-host", h, "write the host exactly as in the inventory", "%v", err)
+	}
+	if m, listed := v.At(h); listed {
+		return plan.Plan{}, plan.Refuse("no-member", h, "remove the member first: removeMember "+h, "the host runs member %s of cluster %s", view.ID(m.ID), view.ID(v.ClusterID()))
+	}
+	if s := guard.NoMemberOnHost(h); s.Holds(v) != nil {
+		return plan.Plan{}, plan.AsRefusal(s, s.Holds(v))
+	}
+	if l := v.LookAt(h); l.Answers() {
+		if own := v.ClusterID(); v.Exists() && l.ClusterID != own || !v.Linear && len(l.Members) > 1 {
+			return plan.Plan{}, plan.Refuse("no-member", h, "remove the member from its own cluster first", "member %s of cluster %s answers on this host", view.ID(l.MemberID), view.ID(l.ClusterID))
+		}
+	}
+	v = view.WithInstallations(v, member.Cluster{Recall: true})
+	pl := plan.Plan{NoCluster: true, Warnings: append(guard.UnrelatedDirWarnings(v, h), keptKeyWarnings(v, h)...), Subjects: []string{h}, Needs: []plan.Safeguard{guard.HostsReachable(h), guard.NotManagedByKubeadm(), provenNotMember(h), noForeignEtcd(h)}}
+	steps := slices.Concat([]plan.Step{
+		step.DisableUnit(v, h),
+		step.StopUnit(v, h),
+	}, purgeSteps(v, h))
+	pl.Stages = []plan.Stage{{Title: "delete the remaining files", Steps: steps}}
+	if pl = step.UnlessDone(pl, v); !pl.Empty() {
+		pl.Consent = p.consent(v)
+	}
+	return pl, nil
+}
+
+// consent returns the confirmation for the purge. Its code is the ID of the cluster whose data
+// is on the host, or a digest if the data has no readable ID.
+func (p PurgeHost) consent(v view.View) *plan.Consent {
+	hv, _ := v.Host(p.Host)
+	c := &plan.Consent{Verb: "delete", Shown: []string{"inventory: " + v.Inventory.Path, "host: " + p.Host}}
+	left := []string{p.String(), v.Inventory.Path}
+	for _, path := range guard.EtcdDirs(v, p.Host) {
+		d := hv.Facts.Dirs[path]
+		line := fmt.Sprintf("%s: %s", path, view.Bytes(d.UsedBytes))
+		if who, err := view.Identify(d.WALHead); err == nil {
+			c.Code = view.ID(who.Cluster)
+			line += fmt.Sprintf(", member %s of cluster %s", view.ID(who.Member), view.ID(who.Cluster))
+		}
+		c.Shown = append(c.Shown, line)
+		for _, a := range d.Aside {
+			c.Shown = append(c.Shown, fmt.Sprintf("%s: %s, set aside", a.Path, view.Bytes(a.Bytes)))
+			left = append(left, a.Path)
+		}
+	}
+	if c.Code == "" && view.CheckReadableOn(v, p.Host, view.DataDirs(v.Spec(p.Host))...) == nil {
+		c.Code = plan.Digest(strings.Join(left, "\n"))
+	}
+	return c
+}
+
+// noForeignEtcd checks that no etcd runs on the host, except for a member that was removed
+// from this cluster. An etcd without a usable response may be a member of another cluster,
+// with a different CA.
+func noForeignEtcd(name string) plan.Safeguard {
+	return plan.Safeguard{Name: "no-member", Show: "systemctl status etcd; ss -ltnp",
+		Holds: func(v view.View) error {
+			facts, err := view.HostFacts(v, name)
+			if err != nil {
+				return err
+			}
+			spec := v.Spec(name)
+			who, _ := view.Identify(view.WALHead(facts, spec))
+			_, runs := facts.Ports[spec.PeerPort]
+			if !runs && !facts.Units[view.UnitName(v, name)].Runs() {
+				return nil
+			}
+			if id := view.OwnClusterID(v); id != 0 && who.Cluster == id && v.Linear {
+				return nil // a former member: the linearizable member list does not have it
+			}
+			return &plan.Refusal{Host: name, Found: fmt.Sprintf("etcd is running on this host and may be a member of another cluster (its "+
+				"WAL has cluster ID %s)", view.ID(who.Cluster)),
+				Needed: "a host on which etcd is not running", Hint: "if you are sure that it is not needed, stop it on that host first: systemctl stop etcd"}
+		}}
+}
+
+// provenNotMember checks that a host has no member when no member responds to confirm that. It
+// refuses a host that is in the inventory. It also refuses a host that has this cluster's
+// data, which may be a member's host under another name.
+func provenNotMember(name string) plan.Safeguard {
+	return plan.Waivable(plan.Safeguard{Name: "no-member", Show: "etcdctl member list",
+		Holds: func(v view.View) error {
+			if v.Exists() {
+				return nil
+			}
+			const needed = "a member list that shows that the host is not a member"
+			if _, inFile := v.Wanted.Host(name); inFile {
+				if _, others := guard.AbsentPeers(v); len(v.Wanted.Hosts) == 1 && len(others) == 0 {
+					return nil
+				}
+				return &plan.Refusal{Host: name, Found: "the host is in the inventory, and no member answers to confirm that it has been removed", Needed: needed,
+					Hint: cmp.Or(restartHint(v), "to delete the whole cluster: purgeCluster")}
+			}
+			hv, _ := v.Host(name)
+			if who, err := view.Identify(view.WALHead(hv.Facts, v.Spec(name))); err == nil && slices.Contains(append(view.PresentClusters(v), v.Admin.ClusterID), who.Cluster) {
+				return &plan.Refusal{Host: name, Found: fmt.Sprintf("the host has the data of member %s of this inventory's cluster %s, "+
+					"and no member answers to confirm that it has been removed", view.ID(who.Member), view.ID(who.Cluster)), Needed: needed,
+					Hint: "start etcd on the cluster's hosts, then run the same command again"}
+			}
+			return nil
+		}})
+}

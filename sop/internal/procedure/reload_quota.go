@@ -1,0 +1,47 @@
+package procedure
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// If the live keys fill the quota, only a larger quota ends a NOSPACE alarm. The members have
+// to restart with it while the alarm is raised.
+
+// InventoryQuotaFits reports whether the inventory sets a quota with room for every database.
+func InventoryQuotaFits(v view.View) bool {
+	wanted, _ := plan.WantedSettings(v, view.AnyHost)
+	return wanted[plan.QuotaSetting] != "" && !slices.ContainsFunc(v.Looks, func(l view.Look) bool { return guard.IsNearQuota(l.DBSize, plan.QuotaIn(wanted)) })
+}
+
+// allowNoSpace lets a plan run under NOSPACE alarms, but under no other.
+func allowNoSpace(p plan.Plan) {
+	relax := func(needs []plan.Safeguard) {
+		for i, s := range needs {
+			if s.Name == guard.NoAlarm().Name {
+				needs[i].Holds = onlyNoSpace
+			}
+		}
+	}
+	relax(p.Needs)
+	for _, s := range p.Steps() {
+		relax(s.Needs)
+	}
+}
+
+func onlyNoSpace(v view.View) error {
+	if len(view.ActiveAlarms(v)) == len(AlarmsOfKind(v, "NOSPACE")) {
+		return nil
+	}
+	return guard.NoAlarm().Holds(v)
+}
+
+// LiveKeysAdvice says how to make room if compaction cannot.
+func LiveKeysAdvice(v view.View, l view.Look) string {
+	return fmt.Sprintf("The live keys alone fill the quota. Delete keys, or set etcd_quota_backend_bytes: %d in %s; status then gives the commands that roll it out (reloadConfig -settings -restart).",
+		2*max(l.DBSize, QuotaOfMember(v, l)), v.Inventory.Path)
+}

@@ -1,0 +1,180 @@
+package procedure
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// safeguards returns the safeguards that are checked before the first change.
+func (r Relocation) safeguards(v view.View, common []plan.Safeguard) []plan.Safeguard {
+	needs := append(common, guard.InventoryWritable(), guard.EveryVoterAnswers(r.dead...))
+	for _, h := range r.Joining {
+		needs = append(needs, slices.DeleteFunc(newMemberSafeguards(v, h), func(s plan.Safeguard) bool {
+			return s.Name == "blank-host" && slices.Contains(r.withOldData, h) // the plan sets the old data aside first
+		})...)
+	}
+	if len(r.dead) == 0 {
+		for _, h := range r.Joining {
+			needs = append(needs, guard.CanPromote(h))
+		}
+	}
+	for _, h := range r.dead {
+		m, _ := v.At(h)
+		needs = append(needs, guard.CanRemove(m.ID), unreachableForPeers(h))
+	}
+	for _, h := range slices.Concat(r.Leaving, r.dead, r.unwantedLearners, r.leftovers, r.withOldData) {
+		if _, listed := v.At(h); !listed {
+			needs = append(needs, guard.NoMemberOnHost(h))
+		}
+	}
+	if len(r.Joining) > 0 && len(r.Leaving) > 0 && guard.TooLargeToHash(v) {
+		needs = append(needs, guard.HashesCompared())
+	}
+	needs = append(needs, r.toleratesFailure())
+	return append(needs, step.EndpointHostsReachable(v, slices.Concat(r.Joining, r.dead, r.unwantedLearners)...)...)
+}
+
+// toleratesFailure checks that the target cluster tolerates one failure, or as many as the cluster does
+// now.
+func (r Relocation) toleratesFailure() plan.Safeguard {
+	return plan.Waivable(plan.Safeguard{Name: "spare", Show: "etcdctl endpoint status --cluster",
+		Holds: func(v view.View) error {
+			if after := (view.Votes{Voters: len(r.Targets)}); after.Spare() < 1 && after.Spare() < v.Votes().Spare() {
+				return &plan.Refusal{Found: fmt.Sprintf("a cluster of %s tolerates no failure", view.Pluralize(len(r.Targets), "voter")), Needed: "a cluster that still tolerates one failure", Hint: "give one more host, or add -waive=spare"}
+			}
+			return nil
+		}})
+}
+
+// keepsTolerance checks that after the removal the cluster tolerates one failure, or as many as
+// before the removal, or as many as the target cluster.
+func (r Relocation) keepsTolerance(id uint64) plan.Safeguard {
+	s := guard.KeepsFailureTolerance(id)
+	lowers := s.Holds
+	s.Holds = func(v view.View) error {
+		n := v.Votes()
+		if (view.Votes{Voters: n.Voters - 1, Dead: n.Dead}).Spare() >= min(n.Spare(), view.Votes{Voters: len(r.Targets)}.Spare()) {
+			return nil
+		}
+		return lowers(v)
+	}
+	return s
+}
+
+// stillDead checks that a member that is removed first, because it did not respond, has not
+// come back. If it has, the removal must satisfy keepsTolerance.
+func (r Relocation) stillDead(id uint64) plan.Safeguard {
+	s := r.keepsTolerance(id)
+	lowers := s.Holds
+	s.Holds = func(v view.View) error {
+		err := lowers(v)
+		var ref *plan.Refusal
+		if errors.As(err, &ref) {
+			ref.Found = "the member answers again; " + ref.Found
+			ref.Hint = "run the same command again: an available member is removed only after the new one is promoted"
+		}
+		return err
+	}
+	return s
+}
+
+// unreachableForPeers checks that a member that is removed as dead, because it did not respond to
+// etcdrill, is also unreachable for the other members. It may be alive behind a firewall. The
+// check uses the member's own host or, if that is unreachable too, the other members' hosts.
+func unreachableForPeers(name string) plan.Safeguard {
+	return plan.Waivable(plan.Safeguard{Name: "silent-members", Show: "systemctl status etcd; nc -z HOST PEER_PORT",
+		Holds: func(v view.View) error {
+			m, listed := v.At(name)
+			h, _ := v.Host(name)
+			lives := guard.IsReachableFromPeers(v, name)
+			if h.Reachable() { // the etcd there may belong to another cluster
+				lives = slices.Contains(guard.UnresponsiveHosts(v), name) && hasClusterData(v, name)
+			}
+			if !listed || v.Alive(m) || !lives {
+				return nil
+			}
+			return guard.UnresponsiveRefusals(v, []string{name}, "a member that is unreachable for the other members too").OrElse(nil)
+		}})
+}
+
+// --- clients that would lose access ---
+
+// noClientLeftBehind checks that no client is connected only to a member that will be removed. A
+// client that was started with that endpoint alone, and never discovers others, would have no
+// endpoint left.
+//
+// Clients are identified by address. A client is assumed to connect to every member that it
+// knows, as etcd's own client does. Before the last old member is removed, an address also
+// counts if it has more connections to that member than to any new one, because only some of
+// the clients behind it may have switched.
+//
+// PostgreSQL hosts whose files etcdrill updates are skipped. A separate safeguard checks that
+// Patroni knows the new members, and vip-manager is restarted if none of its endpoints would
+// remain.
+func (r Relocation) noClientLeftBehind(m view.Member, name string, last bool) plan.Safeguard {
+	return plan.Waivable(plan.Safeguard{Name: "stale-clients", Show: "ss -tn state established sport = :2379", Passing: r.clientTimeout, Also: slices.Concat(r.Leaving, r.Targets),
+		Holds: func(v view.View) error {
+			if guard.MemberGone(m.ID)(v) == nil {
+				return nil
+			}
+			if _, err := view.HostFacts(v, name); err != nil && !v.Alive(m) {
+				return new(plan.WithPermanent(plan.Refusal{Host: name, Found: "the member is down, so its clients cannot be listed: " + err.Error(), Needed: "a list of the member's client connections",
+					Hint: "run the same command again: a member that is down is removed first"}, true))
+			} else if err != nil {
+				return &plan.Refusal{Host: name, Found: "the member's clients cannot be listed: " + err.Error(), Needed: "a list of the member's client connections",
+					Hint: "make the host reachable, or accept that its clients may lose access: -waive=stale-clients"}
+			}
+			if h, _ := v.Host(name); len(view.LastQuestion(h).Callers) == 0 {
+				return fmt.Errorf("the client connections of %s have not been listed yet", name)
+			}
+			most := map[string]int{}
+			for _, o := range v.Voters() {
+				if o.ID == m.ID {
+					continue
+				}
+				for from, n := range clientConnections(v, v.HostOf(o)) {
+					most[from] = max(most[from], n)
+				}
+			}
+			var found []string
+			for from, n := range clientConnections(v, name) {
+				if n > most[from] && (last || most[from] == 0) && !isManagedClient(v, from) {
+					found = append(found, fmt.Sprintf("%s (%s)", from, view.Pluralize(n-most[from], "connection")))
+				}
+			}
+			if len(found) == 0 {
+				return nil
+			}
+			slices.Sort(found)
+			return &plan.Refusal{Host: name, Found: "these clients are connected only to this member: " + strings.Join(found, ", "), Needed: "clients that have the endpoints of the remaining members",
+				Hint: "restart the clients with the new endpoints, or accept that they lose access: -waive=stale-clients"}
+		}})
+}
+
+// clientConnections counts the connections to the client port of a host's member by source address, as
+// last observed. It excludes connections from the host itself and from etcdrill.
+func clientConnections(v view.View, name string) map[string]int {
+	h, _ := v.Host(name)
+	f, count := h.Facts, map[string]int{}
+	for _, c := range f.Callers[v.Spec(name).ClientPort] {
+		from := view.HostOfURL(c)
+		if from == name || from == v.Spec(name).Addr || view.IsLoopback(from) || slices.Contains(f.Addrs, from) || slices.Contains(v.Admin.Connections, c) {
+			continue
+		}
+		count[from]++
+	}
+	return count
+}
+
+// isManagedClient reports whether address belongs to a PostgreSQL host that runs Patroni on this
+// cluster, and whose endpoint lists etcdrill updates.
+func isManagedClient(v view.View, address string) bool {
+	return slices.ContainsFunc(step.PatroniHosts(v), func(h string) bool { return h == address || view.HasAddress(v, h, address) })
+}

@@ -1,0 +1,48 @@
+package procedure
+
+import (
+	"slices"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// OwnClusterIDs returns the IDs that this inventory's cluster is known to have or to have had:
+// those of the responding members and of the data on the hosts, the recorded ID, and the IDs
+// of the clusters that it was restored from.
+func OwnClusterIDs(v view.View) []uint64 {
+	ids := append(view.PresentClusters(v), v.Admin.ClusterID)
+	if r := v.Admin.Restoring; r != nil && (slices.Contains(ids, view.ExpectedClusterID(v, r.Token)) || !r.Done && health.RestoreMatchesHosts(*r, v)) {
+		ids = append(ids, r.Former...)
+	}
+	return view.SortedIDs(ids)
+}
+
+// UntouchedSince reports whether the inventory's hosts have member data, none of which was
+// written after t. The time t is by the admin host's clock.
+func UntouchedSince(v view.View, t time.Time) bool {
+	found := false
+	for _, h := range v.Wanted.Hosts {
+		hv, _ := v.Host(h.Name)
+		for _, d := range view.DataDirs(h) {
+			written := hv.Facts.Dirs[d].Changed
+			if written.After(t.Add(hv.Skew)) {
+				return false
+			}
+			found = found || !written.IsZero()
+		}
+	}
+	return found
+}
+
+// newestRevision returns the newest revision that any member reports, with or without a
+// quorum, and that member's host.
+func newestRevision(v view.View) (newest int64, where string) {
+	for _, l := range v.Looks {
+		if l.Answers() && l.Revision > newest {
+			newest, where = l.Revision, l.Host
+		}
+	}
+	return newest, where
+}

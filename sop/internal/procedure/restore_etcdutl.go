@@ -1,0 +1,149 @@
+package procedure
+
+import (
+	"fmt"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// A member's data directory is restored from a snapshot by etcdutl, on the member's host.
+// If a host lacks it, the etcdutl next to the etcd_binary_from binary is installed there.
+// Failing that, the data is restored on the admin host: see plan.BuildData.
+
+// restoredOnAdmin reports whether the data for a host is restored on the admin host. That
+// includes a host whose etcd is still to be installed, since its package may lack etcdutl.
+func restoredOnAdmin(v view.View, h string) bool {
+	if r, err := view.ParseRelease(view.HostOrZero(v, h).Facts.Etcd.Version); err == nil {
+		if _, supported := view.NewestTested(r.MinorVersion()); !supported {
+			return false
+		}
+	}
+	return view.CanRestoreLocally(v.Admin) && v.Admin.Utility == nil && plan.All(step.HasEtcdVersion(h), etcdutlFits(h))(v) != nil
+}
+
+// etcdutlFits holds when a host has an etcdutl of the same minor version as its etcd, and that
+// etcdutl can bump the revision.
+func etcdutlFits(name string) plan.Condition {
+	return func(v view.View) error {
+		facts, err := view.HostFacts(v, name)
+		if err != nil {
+			return err
+		}
+		at := observe.ToolPath(v, name, "etcdutl")
+		b := facts.Programs[at]
+		switch {
+		case b.Version == "":
+			return fmt.Errorf("there is no usable etcdutl at %s on %s%s", at, name, guard.ColonSuffix(b.Problem))
+		case view.MinorVersion(b.Version) != view.MinorVersion(facts.Etcd.Version):
+			return fmt.Errorf("etcdutl on %s is %s, and etcd is %s", name, b.Version, plan.OrNone(facts.Etcd.Version))
+		case checkCanBumpRevision(b.Version) != nil:
+			return fmt.Errorf("etcdutl on %s: %w", name, checkCanBumpRevision(b.Version))
+		}
+		return nil
+	}
+}
+
+// checkCanBumpRevision returns an error if this version of etcdutl cannot bump the revision in a restore.
+func checkCanBumpRevision(version string) error {
+	first := view.Release{Major: 3, Minor: 5, Patch: 10} // etcd pull request 16165
+	if r, err := view.ParseRelease(version); err == nil && r.Compare(first) < 0 {
+		return fmt.Errorf("version %s cannot bump the revision in a restore; that needs %s or newer", version, first)
+	}
+	return nil
+}
+
+// installEtcdutl returns the step that installs etcdutl on a host that lacks it. There is no
+// step if the admin host has no etcdutl to install.
+func (p Restore) installEtcdutl(v view.View, h string, done plan.Condition) []plan.Step {
+	u := v.Admin.Utility
+	if u == nil {
+		return nil
+	}
+	a := host.PutProgram{From: u.Path, Path: observe.ToolPath(v, h, "etcdutl"), SHA256: u.SHA256}
+	return []plan.Step{{ID: plan.StepInstallEtcdutl, Title: "install etcdutl", Host: h, Act: plan.On{Host: h, Act: a}, Until: plan.AnyOf(done, etcdutlFits(h)), Needs: []plan.Safeguard{p.restorable(h)}}}
+}
+
+// restorable requires that the host has a suitable etcdutl, that one can be installed, or
+// that the admin host has the space to restore the data.
+func (p Restore) restorable(name string) plan.Safeguard {
+	return plan.Safeguard{Name: "etcdutl", Show: "etcdutl version",
+		Holds: func(v view.View) error {
+			h, ok := v.Host(name)
+			if !ok || !h.Reachable() {
+				return nil // another safeguard reports this, and can be waived
+			}
+			if restoredOnAdmin(v, name) {
+				return p.roomOnAdmin(v, name)
+			}
+			why := etcdutlFits(name)(v)
+			u := v.Admin.Utility
+			switch {
+			case why == nil, u != nil && u.Problem == "":
+				return nil
+			case u != nil:
+				return &plan.Refusal{Host: name, Found: "etcdutl next to etcd_binary_from: " + u.Problem, Needed: "an etcdutl binary to install on the host",
+					Hint: "put etcdutl from the same release next to the binary that etcd_binary_from names"}
+			case step.HasEtcdVersion(name)(v) != nil && v.Wanted.BinaryFrom == "":
+				return nil // the package may include it; it is checked again before use
+			}
+			return &plan.Refusal{Host: name, Found: why.Error(), Needed: "an etcdutl of the same minor version as etcd",
+				Hint: "install the package that contains etcdutl (etcd-client on Debian), " +
+					"or set etcd_binary_from to an etcd binary that has etcdutl next to it"}
+		}}
+}
+
+func (p Restore) roomOnAdmin(v view.View, name string) error {
+	need := p.Snapshot.Bytes + guard.WALPreallocation
+	if p.unpackNotes() != nil {
+		need += p.Snapshot.Bytes
+	}
+	if free := view.StateFreeBytes(v.Admin); free > 0 && free < need {
+		return &plan.Refusal{Host: name, Found: fmt.Sprintf("the host has no suitable etcdutl, and the admin host has only %s free to restore its data", view.Bytes(free)),
+			Needed: view.Bytes(need) + " in .etcdrill/", Hint: "free disk space on the admin host, or install etcdutl on the host"}
+	}
+	return nil
+}
+
+// hasEtcdutl requires an installed etcdutl that matches etcd's version.
+func hasEtcdutl(name string) plan.Safeguard {
+	return plan.Safeguard{Name: "etcdutl", Show: "etcdutl version", Holds: func(v view.View) error {
+		if err := etcdutlFits(name)(v); err != nil {
+			return &plan.Refusal{Host: name, Found: err.Error(), Needed: "an etcdutl of the same minor version as etcd",
+				Hint: "install it on the host, then run the same command again"}
+		}
+		return nil
+	}}
+}
+
+// unpackNotes tells how the snapshot that is sent to the hosts is made of the backup.
+func (p Restore) unpackNotes() []string {
+	var commands []string
+	switch {
+	case p.Snapshot.Compressed:
+		commands = []string{shell.Sprintf("gzip -dc %s > NEW", p.File)}
+	case p.Snapshot.NoChecksum:
+		commands = []string{shell.Sprintf("cp %s NEW", p.File)}
+	default:
+		return nil
+	}
+	if p.Snapshot.NoChecksum {
+		commands = append(commands, "openssl dgst -sha256 -binary NEW >> NEW")
+	}
+	return []string{fmt.Sprintf("a plain snapshot of %s is kept in .etcdrill/ while it is sent to the hosts; by hand: %s", view.Bytes(p.Snapshot.Bytes), shell.And(commands...))}
+}
+
+// hasChecksum: the backup is a snapshot, and not a copy of member/snap/db.
+func (p Restore) hasChecksum() plan.Safeguard {
+	return plan.Waivable(plan.Safeguard{Name: "snapshot-checksum", Show: shell.Sprintf("etcdutl snapshot status %s", p.File),
+		Holds: func(view.View) error {
+			return &plan.Refusal{Found: fmt.Sprintf("%s is a copy of member/snap/db: it has no checksum. Its structure is intact, with %d keys at revision %d", p.File, p.Snapshot.Keys, p.Snapshot.Revision),
+				Needed: "a snapshot with its checksum",
+				Hint:   "if a member still has its whole data directory, prefer: snapshot FILE -survivors; to restore this copy: -waive=snapshot-checksum"}
+		}})
+}

@@ -1,0 +1,165 @@
+package procedure
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/pki"
+)
+
+// RotateCerts gives every member a new certificate, from the current CA and for its
+// existing key.
+//
+// etcd reads its certificate at each handshake, so nothing is restarted and no connection
+// is closed. The key does not change, so certificate and key always match. Members are
+// renewed one at a time, each after the previous one has presented its new certificate.
+//
+// Its goal is that every member presents a certificate that was issued after Since.
+type RotateCerts struct {
+	Since time.Time
+	Soak  time.Duration // pause between two members
+}
+
+// String implements Procedure.
+func (p RotateCerts) String() string { return "rotateCerts" }
+
+// Asks implements ScopeWidener: it needs the certificate that each member presents.
+func (p RotateCerts) Asks(s *view.Scope) { s.Serving = true }
+
+// Plan implements Procedure. It does not refuse for certificates that expire soon, because
+// it is the remedy for them.
+func (p RotateCerts) Plan(v view.View) (plan.Plan, error) {
+	if view.LayoutOn(v, view.AnyHost).TLS && len(HostsWithExpiredCerts(v)) > 0 {
+		return p.planExpired(v), nil
+	}
+	if !v.Exists() {
+		return plan.Plan{}, guard.RefuseNoCluster(v, "to diagnose the cluster: status; only root can check whether the certificates have expired, "+
+			"so a dry run needs -sudo for that")
+	}
+	if !view.LayoutOn(v, view.AnyHost).TLS {
+		return plan.Plan{Warnings: []string{"this cluster has no TLS, so there is nothing to renew"}}, nil
+	}
+	pl := plan.Plan{
+		Needs: slices.Concat([]plan.Safeguard{
+			guard.InventoryValid(), guard.NotManagedByKubeadm(), guard.CredentialsValid(), guard.QuorumHolds(), guard.OneCluster(), guard.ClusterIDAsRecorded(), guard.SameMemberList(), guard.NothingPending(), guard.InventoryAgrees(),
+			guard.ClocksAgree(), guard.SameCA(), guard.CanSignLocally(), guard.EveryVoterAnswers(), memberHostsReachable(),
+		}),
+		Reached:  []plan.Safeguard{guard.EveryVoterAnswers(), memberHostsReachable()},
+		Warnings: p.unrenewedWarnings(v),
+	}
+	for _, m := range rollingOrder(v) {
+		h := v.HostOf(m)
+		pl.Needs = append(pl.Needs, step.CertsMatchKeys(h))
+		fresh := step.RenewedSince(p.Since)
+		pl.Stages = append(pl.Stages, plan.Stage{Title: "renew the certificate of " + v.MemberName(h), Steps: renewMember(v, m, fresh, len(pl.Stages) > 0, p.Soak)})
+	}
+	return step.UnlessDone(pl, v), nil
+}
+
+// HostsWithExpiredCerts returns the hosts whose certificate has expired. Their members keep running, but new
+// connections to them fail.
+func HostsWithExpiredCerts(v view.View) []string {
+	return slices.DeleteFunc(guard.ReachableHostNames(v), func(name string) bool {
+		return !slices.ContainsFunc(view.ManagedPairs(v, name), func(p view.KeyPair) bool {
+			text, err := step.PEMContent(v, plan.PEMFile{Host: name, Path: p.Cert})
+			return err == nil && !v.Taken.Before(pki.NotAfter(text))
+		})
+	})
+}
+
+// planExpired renews the certificates of a cluster in which some or all have expired. It renews all
+// at once, because a rolling renewal checks each member before the next, and a member with an
+// expired certificate accepts no connections.
+func (p RotateCerts) planExpired(v view.View) plan.Plan {
+	names := guard.ReachableHostNames(v)
+	pl := plan.Plan{NoCluster: true, Needs: []plan.Safeguard{guard.InventoryValid(), guard.NotManagedByKubeadm(), guard.AllHostsReachable(), guard.ClocksAgree(), caForCreate(), guard.CanSignLocally()},
+		Warnings: []string{"certificates have expired on " + strings.Join(HostsWithExpiredCerts(v), ", ") + ": all are renewed at once, " +
+			"and the members load them without a restart"}}
+	var steps []plan.Step
+	for _, h := range names {
+		pl.Needs = append(pl.Needs, step.CertsMatchKeys(h))
+		issue, writes := step.RenewCerts(v, h, step.RenewedSince(p.Since))
+		steps = append(append(steps, issue), writes...)
+	}
+	steps = append(steps, plan.Step{ID: plan.StepWaitCluster, Title: "wait until the members answer", Until: plan.All(guard.QuorumHolds().Holds, guard.HasLeader), Patience: plan.Starting, Etcd: true})
+	pl.Stages = []plan.Stage{{Title: "renew all certificates", Steps: steps}}
+	return pl
+}
+
+// renewMember returns the steps that renew one member's certificates. New ones are issued only
+// if the last ones do not satisfy fresh.
+func renewMember(v view.View, m view.Member, fresh func(view.KeyPair) plan.Condition, another bool, soak time.Duration, needs ...plan.Safeguard) []plan.Step {
+	h := v.HostOf(m)
+	issue, writes := step.RenewCerts(v, h, fresh)
+	issue.Needs = slices.Concat([]plan.Safeguard{guard.SameCA()}, issue.Needs, needs)
+	steps := []plan.Step{issue}
+	for i, write := range writes {
+		if i == 0 && another && soak > 0 {
+			steps = append(steps, plan.Step{ID: plan.StepSoak, Title: "soak", Host: h, Until: write.Until, Rest: soak, Patience: plan.Settling, Longer: soak})
+		}
+		write.Needs = slices.Concat([]plan.Safeguard{guard.QuorumHolds(), guard.OneCluster(), guard.SameMemberList(), guard.EveryVoterAnswers()}, write.Needs, needs)
+		steps = append(steps, write)
+	}
+	return append(steps, plan.Step{ID: plan.StepWaitCertServed, Title: "wait until the member presents it", Host: h, Until: plan.All(issue.Until, presentsIssuedCert(h), guard.MemberAnswers(h), guard.HasLeader), Patience: plan.Starting, Etcd: true})
+}
+
+// unrenewedWarnings returns a warning for each certificate that this procedure does not renew.
+func (p RotateCerts) unrenewedWarnings(v view.View) []string {
+	const not = "is not renewed by this command; renew it with its issuer"
+	var all []string
+	name := func(host, cert string) {
+		if cert != "" && !(plan.IsMemberHost(v, host) && plan.IsManagedCert(v, host, cert)) {
+			all = append(all, fmt.Sprintf("%s on %s %s", cert, host, not))
+		}
+	}
+	for _, a := range plan.FoundClientFiles(v.Hosts...) {
+		if c, ok := plan.ParseClientTLS(a.Host, a.File, plan.RefreshPath(a), view.HostOrZero(v, a.Host).Facts.Files[plan.RefreshPath(a)].Content); ok && observe.UsesCluster(v, a) {
+			name(a.Host, c.Cert)
+			if a.File == view.VIPConf && plan.IsMemberFile(v, plan.PEMFile{Host: a.Host, Path: c.Cert}) {
+				all = append(all, fmt.Sprintf("vip-manager on %s uses %s and reads it only at its start; restart it before the old certificate expires", a.Host, c.Cert))
+			}
+		}
+	}
+	for _, m := range v.Members {
+		for _, pair := range view.ConfiguredPairs(v, v.HostOf(m)) {
+			name(pair.Host, pair.Cert)
+		}
+	}
+	for _, h := range plan.InfraHosts(v) {
+		if _, member := v.At(h); member {
+			continue
+		}
+		if f := view.HostOrZero(v, h).Facts.Files[config.EnvPath]; f.Exists {
+			name(h, config.InfraCertPath)
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// presentsIssuedCert holds when the member on a host presents the certificate that was most recently
+// issued for it.
+func presentsIssuedCert(name string) plan.Condition {
+	return func(v view.View) error {
+		want, err := pki.Fingerprint(step.LastRenewal(guard.ServerPair(v, name), v).Cert)
+		if err != nil {
+			return fmt.Errorf("certificate of %s: %w", name, err)
+		}
+		m, _ := v.At(name)
+		switch l := v.LookOf(m.ID); {
+		case l.Served == "":
+			return fmt.Errorf("the certificate that %s presents is not known yet", name)
+		case l.Served != want:
+			return fmt.Errorf("%s still presents a different certificate", name)
+		}
+		return nil
+	}
+}

@@ -1,0 +1,110 @@
+package procedure
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// Snapshot saves a backup to a file and verifies it. Its goal is a file that was saved
+// after the run began.
+//
+// The snapshot comes from a follower that is part of a quorum. Without a quorum, and only
+// on request, it compares the remaining data of running and stopped members, and uses the
+// most advanced one (see snapshot_survivors.go).
+type Snapshot struct {
+	File   string // absolute path
+	Since  time.Time
+	Exists bool // the file already existed; it is never overwritten
+	// Survivors takes the snapshot without a quorum, from the most advanced data.
+	Survivors bool
+	// From names the one copy to save: HOST for the member on a host, running or stopped, or
+	// HOST:PATH for a database file there.
+	From string
+}
+
+// String implements Procedure.
+func (p Snapshot) String() string {
+	s := "snapshot " + p.File
+	if p.Survivors {
+		s += " -survivors"
+	}
+	if p.From != "" {
+		s += " -from=" + p.From
+	}
+	return s
+}
+
+func (p Snapshot) traits() plan.ProcedureTraits { return plan.ProcedureTraits{OnlySaves: true} }
+
+// Asks implements ScopeWidener: it needs the logs of the members that are compared.
+func (p Snapshot) Asks(s *view.Scope) {
+	if s.Logs = p.Survivors; p.From != "" {
+		view.SetLogHost(s, p.From)
+		view.SetChosenSnapshot(s, p.File)
+	}
+}
+
+// saved holds when the file was saved after the run began.
+func (p Snapshot) saved(v view.View) error {
+	if s := v.Admin.Snapshot; s == nil || s.Path != p.File || s.Taken.Before(p.Since) {
+		return errors.New(p.File + " has not been saved yet")
+	}
+	return nil
+}
+
+// Plan implements Procedure.
+func (p Snapshot) Plan(v view.View) (plan.Plan, error) {
+	if p.Exists && p.saved(v) != nil {
+		r := plan.Refuse("no-overwriting", "", "give another file name", "%s already exists", p.File)
+		r.Show = shell.Join("ls", "-l", p.File)
+		return plan.Plan{}, r
+	}
+	if p.From != "" {
+		return p.fromChosen(v)
+	}
+	if p.Survivors && !(v.Linear && v.Votes().HasQuorum()) {
+		return p.fromSurvivors(v)
+	}
+	from, err := step.BestSnapshotSource(v)
+	if err != nil {
+		if auth := guard.VotersAcceptCredentials(); auth.Holds(v) != nil {
+			return plan.Plan{}, plan.AsRefusal(auth, auth.Holds(v))
+		}
+		return plan.Plan{}, plan.Refuse("voters-answer", "", "to diagnose the cluster: status", "%v", err)
+	}
+	return p.plan(v, plan.SaveSnapshot{To: p.File, From: v.HostOf(from)}, guard.VotersAcceptCredentials(), guard.ClusterIDAsRecorded(), p.quorate()), nil
+}
+
+// plan returns a plan that saves and verifies the snapshot.
+func (p Snapshot) plan(v view.View, act plan.SaveSnapshot, needs ...plan.Safeguard) plan.Plan {
+	return step.UnlessDone(plan.Plan{
+		Needs:    needs,
+		ReadOnly: true,
+		Stages: []plan.Stage{{Title: "save the snapshot", Steps: []plan.Step{
+			{ID: plan.StepSnapshot, Title: "save and verify", Act: act, Until: p.saved, Patience: plan.Saving, Etcd: true},
+		}}},
+	}, v)
+}
+
+// quorate requires that the cluster has a quorum when the snapshot is taken.
+func (p Snapshot) quorate() plan.Safeguard {
+	return plan.Safeguard{Name: "quorum", Show: "etcdctl endpoint health --cluster", Passing: plan.Electing,
+		Holds: func(v view.View) error {
+			n, unheard := v.Votes(), ""
+			if n.HasQuorum() {
+				if v.Linear {
+					return nil
+				}
+				unheard = ", but they do not form a quorum: some are partitioned from the others"
+			}
+			return new(plan.WithPermanent(plan.Refusal{Found: fmt.Sprintf("%d of %d voters answer%s", n.Alive(), n.Voters, unheard), Needed: fmt.Sprintf("%d available voters", view.Quorum(n.Voters)),
+				Hint: "bring the voters back; if they are permanently lost, save the remaining data: snapshot FILE -survivors"}, !n.HasQuorum()))
+		}}
+}

@@ -1,0 +1,257 @@
+package simulation_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
+	"github.com/etcdrill/etcdrill/sop/internal/engine"
+	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/testdata/incident"
+)
+
+// follow does what status says until it passes. It runs every command that is printed, even if
+// the text offers something more careful, and makes any choice that it is given. It follows the
+// text only where there is no command, or where the commands have not helped.
+func (s *simulation) follow() {
+	const rounds = 10
+	var existed keySet
+	var last string
+	for range rounds {
+		op := s.Operator()
+		op.Plain = !s.Root
+		op.Site.SetDisabledRules(s.rulesOff)
+		running := s.running()
+		v, err := diagnose.Examine(context.Background(), op.Site)
+		require.NoError(s.T, err)
+		found := fake.Due(v)
+		s.logf("$ status -sudo=%v", s.Root)
+		for _, d := range found {
+			s.logf("%s", strings.TrimSpace(d.ToDiagnosis(v, advice.Caller{}).Text()))
+		}
+		existed |= s.keysOn(s.inSight)
+		if s.judgeStatus(len(found) == 0); len(found) == 0 {
+			s.judgeEnd(existed)
+			return
+		}
+		if s.failure != nil || !slices.ContainsFunc(s.listed(), func(h string) bool { return s.World.Machines[h].On }) {
+			return // without a host, new ones have to be found
+		}
+		now := fmt.Sprint(found[0].Rule.ID, found[0].Remedy, s.Root)
+		byHand := now == last && slices.ContainsFunc(found, s.doByHand)
+		if last = now; !byHand && !s.runRemedies(found, running) && !slices.ContainsFunc(found, s.doByHand) {
+			s.violates(adviceEnds, "nothing to do about %s", found[0].Rule.ID)
+		}
+		if s.failure != nil {
+			return
+		}
+		s.clientsWrite()
+	}
+	s.violates(adviceEnds, "not within %d rounds", rounds)
+}
+
+// runRemedies runs the printed commands in order, and reports whether there were any.
+// running has the processes that ran when status began.
+func (s *simulation) runRemedies(found []diagnose.Diagnosed, running []*fake.Process) (acted bool) {
+	untouched := true // no command has changed a host yet
+	sawAll, unseen := s.Root, s.startedOutOfSight()
+	down := map[string]bool{}
+	for name, m := range s.World.Machines {
+		down[name] = !m.Linked()
+	}
+	for _, d := range found {
+		if len(d.Choices) > 0 {
+			c := d.Choices[crc32.ChecksumIEEE([]byte(s.Incident.String()))%uint32(len(d.Choices))]
+			d.Remedy, d.Loses = c.Commands, c.Loses
+			s.givenUp |= (1<<s.written - 1) &^ s.keysOn(func(m *fake.Machine) bool { return strings.Contains(c.Keeps, m.Name) })
+		} else {
+			s.announce(d.Loses, d.Host)
+		}
+		for _, a := range d.Remedy {
+			if a.Calls("status", "inventory:check") {
+				if _, sudo := a.Flag("sudo"); sudo && !s.Root {
+					s.Root, acted = true, true
+				}
+				continue
+			}
+			if a.Calls("createCluster") && keysInFile(s.backup) != 0 {
+				s.violates(keepsWrites, "%s ignores the backup", d.Rule.ID)
+			}
+			if a.Calls("addMember") && a.Operand() == s.replaced && d.Rule.ID == "host-not-member" {
+				s.violates(adviceEnds, "it adds the host that was being replaced")
+			}
+			acted = true
+			rejoined := a.Calls("removeMember") && down[a.Operand()] && s.World.Machines[a.Operand()].Linked()
+			sent := len(s.World.Sent)
+			err := s.run(a, 0, d.Loses != "")
+			started := untouched && len(s.World.Sent) == sent && slices.ContainsFunc(s.running(), func(p *fake.Process) bool { return !slices.Contains(running, p) })
+			untouched = untouched && a.Calls("forgetHost", "snapshot")
+			// A start may reveal a fault that nothing showed before.
+			r, refused := errors.AsType[*plan.Refusal](err)
+			if refused && r.Safeguard == "second-cluster" && s.startedOutOfSight() > unseen {
+				return true // wiped members out of reach have left their crash loop since status ran
+			}
+			if refused && started && (r.Safeguard == "second-cluster" || r.Safeguard == "inventory-agrees") {
+				return true // systemd has started a member since status began
+			}
+			if refused && rejoined && r.Safeguard == "nothing-pending" {
+				return true // the wiped member has joined again by itself, so it is no longer removed as a dead one
+			}
+			if refused && sawAll {
+				s.violates(adviceAllowed, "%s: %s is refused by %s", d.Rule.ID, a.Target, r.Safeguard)
+			} else if err != nil && sawAll && !a.Calls("startMember", "repairMember") || s.waitedInVain(err) {
+				s.violates(adviceAllowed, "%s: %s", d.Rule.ID, a.Target)
+			}
+			if err != nil {
+				s.Root = true // a run that fails prints what root sees
+				return true
+			}
+		}
+	}
+	return acted
+}
+
+// running returns the processes that talk to their peers.
+func (s *simulation) running() (all []*fake.Process) {
+	for _, m := range s.World.Machines {
+		if m.Linked() {
+			all = append(all, m.Proc)
+		}
+	}
+	return all
+}
+
+// startedOutOfSight counts the members that listen on hosts that the admin host does not reach.
+func (s *simulation) startedOutOfSight() (n int) {
+	for _, p := range s.running() {
+		if !s.inSight(p.M) {
+			n++
+		}
+	}
+	return n
+}
+
+// waitedInVain reports whether a command has timed out for a reason that could be seen: not a crash,
+// and without root only a partition.
+func (s *simulation) waitedInVain(err error) bool {
+	visible := s.Root || slices.ContainsFunc(fake.Hosts, func(h string) bool { return s.World.Machines[h].Partitioned })
+	_, crashes := errors.AsType[*guard.Falling](err)
+	return err != nil && visible && !crashes && strings.Contains(err.Error(), "timed out after")
+}
+
+var listAdvice = regexp.MustCompile(`add [\d., ]+ to the inventory`)
+
+// doByHand follows an instruction that has no command, and reports whether that changed anything.
+func (s *simulation) doByHand(d diagnose.Diagnosed) (changed bool) {
+	for i, name := range fake.Hosts {
+		m := s.World.Machines[name]
+		if strings.Contains(listAdvice.FindString(d.Manual), name) {
+			line := "        " + name + ":"
+			if s.Layout == incident.Pigsty {
+				line += fmt.Sprintf(" { etcd_seq: %d }", i+1)
+			}
+			s.Write(strings.Replace(s.Read(), "hosts:\n", "hosts:\n"+line+"\n", 1))
+			s.logf("%s is added to the inventory", name)
+			changed = true
+		}
+		if m.Hidden && view.ContainsAny(strings.ToLower(d.Manual), "between the admin host and", "repair ssh access") {
+			m.Hidden, m.Reach, changed = false, true, true
+			s.logf("the admin host reaches %s again", name)
+		}
+		if m.Files[s.World.ConfPath] == nil && s.deleted[name] != nil && view.ContainsAny(d.Manual, "copy "+s.World.ConfPath+" from a backup") {
+			m.Files[s.World.ConfPath], changed = s.deleted[name], true
+			s.logf("the configuration on %s is put back", name)
+		}
+		if m.Partitioned && view.ContainsAny(d.Manual, "peer port") {
+			m.Partitioned, changed = false, true
+			s.logf("the peers reach %s again", name)
+		}
+	}
+	return changed
+}
+
+// run runs one command as package cli does, and gives any consent that it asks for.
+func (s *simulation) run(a advice.Command, kill int, announced bool) error {
+	op := s.Operator()
+	op.Site.SetDisabledRules(s.rulesOff)
+	op.Site.Edit = "edit"
+	op.Runner.Waive = a.WaiversOf
+	op.Runner.Poll = 500 * time.Millisecond
+	if edit, given := a.Flag("inventory"); given {
+		op.Site.Edit = edit
+	}
+	s.logf("$ %s", strings.Join(a.Words(), " "))
+	judge := s.watch()
+	p, err := s.procedureOf(op.Site, a)
+	if err == nil {
+		var killed bool
+		var at engine.Point
+		if killed, at, err = op.DieAt(kill, p); killed {
+			err = errors.New("killed at " + string(at.StepID) + ", " + string(at.State))
+		}
+	}
+	if err != nil {
+		s.logf("  %v", err)
+	}
+	s.skipped = s.skipped && !a.Calls("reloadConfig") || view.ContainsAny(fmt.Sprint(a.WaiversOf), "reachable:") ||
+		a.Calls("addMember", "removeMember", "replaceMember") && err == nil && slices.ContainsFunc(s.listed(), func(h string) bool { return !s.inSight(s.World.Machines[h]) })
+	s.settle()
+	warned := slices.ContainsFunc(op.Records, func(r observe.Record) bool { return strings.Contains(fmt.Sprint(r), "this loses ") })
+	if warned {
+		s.announce("this loses", a.Operand())
+	}
+	judge(p, announced || warned || len(op.Consent) > 0)
+	return err
+}
+
+func (s *simulation) procedureOf(site *observe.Site, a advice.Command) (plan.Procedure, error) {
+	switch a.Target {
+	case "removeMember":
+		return procedure.Removal(context.Background(), site, a.Operand(), fake.StampNow())
+	case "replaceMember":
+		return procedure.ReplaceMember{Old: a.Operand(), New: a.Operands[1], Stamp: fake.StampNow()}, nil
+	case "forgetHost":
+		return procedure.ForgetHost{Hosts: strings.Split(a.Operand(), ",")}, nil
+	case "moveLeader":
+		to, _ := a.Flag("to")
+		return procedure.MoveLeadership{To: to}, nil
+	case "createCluster":
+		p := s.Create()
+		if _, clean := a.Flag("clean"); clean {
+			p.Clean = new(true)
+		}
+		p.Waive = a.WaiversOf
+		p, _ = procedure.ResumeCreate(site, p)
+		return p, nil
+	case "snapshot":
+		_, err := os.Stat(a.Operand())
+		p := procedure.Snapshot{File: a.Operand(), Exists: err == nil, Since: time.Now()}
+		p.From, _ = a.Flag("from")
+		_, p.Survivors = a.Flag("survivors")
+		return p, nil
+	case "restore":
+		saved, err := observe.ReadSnapshot(a.Operand())
+		p := s.Restore(time.Now())
+		p.File, p.Snapshot, p.Problem = a.Operand(), saved, ""
+		_, p.Again = a.Flag("again")
+		return p, err
+	}
+	p, known := diagnose.ProcedureOf(a, view.View{Taken: time.Now()})
+	require.True(s.T, known, "%s: the simulation cannot run %v", s.Incident, a)
+	return p, nil
+}

@@ -1,0 +1,234 @@
+package simulation_test
+
+import (
+	"flag"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/testdata/incident"
+)
+
+// The simulation builds the cluster of an incident on the fakes, applies its events
+// (sim_events_test.go) and follows status (sim_admin_test.go), under an oracle (sim_oracle_test.go).
+
+var (
+	simFirst    = flag.Uint64("sim.seed", 1, "first seed of the simulation")
+	simSeeds    = flag.Uint64("sim.seeds", fake.DefaultSeeds, "number of seeds of the simulation")
+	simFailures = flag.Int("sim.failures", 3, "stop the simulation after this many failures")
+	simShrink   = flag.Bool("sim.shrink", true, "shrink the incidents that fail")
+	simIncident = flag.String("sim.incident", "", "simulate only this incident, and log its transcript")
+)
+
+// A simulation is one run of an incident.
+type simulation struct {
+	*fake.Rig
+	incident.Incident
+	rulesOff view.DataRuleSet
+
+	dataDir    string
+	backup     string                // the last snapshot that an event has saved
+	replaced   string                // the host whose member an event has replaced
+	deleted    map[string]*fake.Node // configuration files, by host
+	skipped    bool                  // a host was skipped, and reloadConfig has not run since
+	written    int                   // the number of acknowledged writes
+	givenUp    keySet                // the writes whose loss was announced
+	transcript string
+	failure    *violation // the first
+}
+
+type violation struct {
+	demand demand
+	detail string
+}
+
+func (s *simulation) logf(format string, args ...any) {
+	s.transcript += strings.ReplaceAll(fmt.Sprintf(format, args...), s.Dir+"/", "") + "\n"
+}
+
+func (s *simulation) violates(d demand, format string, args ...any) {
+	if s.failure == nil {
+		s.failure = &violation{d, fmt.Sprintf(format, args...)}
+	}
+}
+
+func simulate(t *testing.T, in incident.Incident, off view.DataRuleSet) *simulation {
+	s := &simulation{Incident: in, rulesOff: off, deleted: map[string]*fake.Node{}}
+	fake.InFakeTime(t, in.Members, func(g *fake.Rig) {
+		s.Rig = g
+		s.build()
+		for _, e := range in.Events {
+			if e.Kind.IsProcedure() {
+				s.procedure(e)
+			} else {
+				s.damage(e)
+			}
+			s.clientsWrite()
+		}
+		s.follow()
+	})
+	return s
+}
+
+func simulateText(t *testing.T, text string, off view.DataRuleSet) *simulation {
+	in, err := incident.Parse(text)
+	require.NoError(t, err)
+	return simulate(t, in, off)
+}
+
+func TestSimulation(t *testing.T) {
+	if *simIncident != "" {
+		s := simulateText(t, *simIncident, 0)
+		t.Log("\n" + s.transcript)
+		require.Nil(t, s.failure)
+		return
+	}
+	testenv.Slow(t)
+	failures := 0
+	for seed := *simFirst; seed < *simFirst+*simSeeds && failures < *simFailures; seed++ {
+		in := incident.Draw(seed)
+		s := simulate(t, in, 0)
+		if s.failure == nil {
+			continue
+		}
+		if failures++; *simShrink {
+			in = incident.Shrink(in, func(simpler incident.Incident) bool {
+				again := simulate(t, simpler, 0)
+				if again.failure != nil && again.failure.demand == s.failure.demand {
+					s = again
+				}
+				return s == again
+			})
+		}
+		t.Errorf("seed %d: %s: %s: -sim.incident='%s'\n%s", seed, s.failure.demand, s.failure.detail, in, s.transcript)
+	}
+}
+
+// Each of these has failed once.
+func TestSimulationRegressions(t *testing.T) {
+	testenv.Slow(t)
+	for name, text := range map[string]string{
+		"a learner beside a hidden voter":       "1 pigsty root records; addMember @60; snapshot; hide 0; forgetHost",
+		"a hidden majority starts in a remedy":  "3 pigsty new root records; hide 0 2; reinstall 0 2",
+		"a forced member and a hidden quorum":   "5 pigsty root records; force-new-cluster 0; stop 1; hide 2 3 4",
+		"a split brain of a minority":           "5 pigsty root records; force-new-cluster 2 3; lose-host 0 1 4",
+		"a learner outside the inventory":       "3 pigsty root records; addMember @7; lose-host 1",
+		"a voter outside the inventory":         "5 flags new root records; unlist 4; reinstall 3",
+		"no member can be added":                "3 pigsty root records; addMember @14; hide 1",
+		"a partition outlasts an election":      "4 env root records; addMember @31; partition 3",
+		"a start behind a partition":            "5 pigsty new records; stop 0; partition 1 2 3; reinstall 2 3 4",
+		"only the database has the member list": "1 env new records; member-add; stop 0",
+		"the data directory is unknown":         "1 env root records; snapshot; delete-config 0",
+		"another history in a damaged WAL":      "3 flags new; force-new-cluster 1 2; damage-wal 1",
+		"a survivor without files":              "4 yaml root; stop 0 1 2; unlink 1 2 3",
+		"state new in a cluster that was used":  "2 pigsty new; damage-db 0",
+		"the survivor is not in the inventory":  "2 flags new root records; damage-db 0; unlist 1",
+		"a backup without a recorded ID":        "1 yaml root; snapshot; wipe 0",
+		"an empty cluster gets a new ID":        "2 pigsty new root records; moveLeader 1; wipe 0 1",
+		"a learner has the only copy":           "1 flags new; addMember @42; lose-writes 0; reinstall 0",
+		"wiped members start during a remedy":   "5 pigsty new root; reinstall 1 3 4",
+		"a restore beside a hidden minority":    "3 flags new root; hide 0; reinstall 0 2",
+		"a start beside a partitioned voter":    "5 env; partition 0; stop 1",
+		"a joining member keeps its name":       "3 env new root; addMember @26; damage-db 0",
+		"only a snapshot names the cluster":     "1 pigsty records; addMember @23; unlist 0",
+		"no leader for addMember":               "2 pigsty root; partition 0; unlist 1",
+		"the only data is not in the inventory": "4 yaml new root; reinstall 0 2 3; unlist 1",
+		"a damaged WAL under the only member":   "1 pigsty root; rot-wal 0; restart",
+		"a damaged WAL under a majority":        "3 env root records; rot-wal 0 1; stopMember 0",
+		"a copy that cannot be compared":        "3 flags new root; force-new-cluster 0 1 2; stop 0; unlink 1 2",
+		"a forced member is stopped":            "3 env root; snapshot; unlink 0; force-new-cluster 1; stop 0 1",
+		"a backup of an unrecorded cluster":     "1 pigsty new; snapshot; wipe 0",
+		"corrupt outside the inventory":         "3 flags new; unlist 1; lose-writes 1",
+		"a member list without keys":            "1 yaml new root; member-add; lose-writes 0",
+		"a stop after the revision went back":   "3 flags new; addMember @5; reinstall 0 1 2; unlink 1 2; reinstall 0 2",
+		"hidden outside the inventory":          "3 pigsty records; moveLeader 2; member-remove 2; unlist 0; hide 0",
+		"forced outside the inventory":          "3 env new; unlist 2; force-new-cluster 2",
+		"more voters than the inventory has":    "4 env new root records; lose-host 0; stop 0 1 2 3; unlist 3",
+		"the data of an earlier member":         "1 pigsty new records; addMember; force-new-cluster 0; member-add",
+		"corrupt beside wiped":                  "5 pigsty root; lose-writes 0; wipe 1",
+		"removed from outside the inventory":    "2 pigsty root records; unlist 1; member-remove 0",
+		"a removed member is started":           "2 pigsty root records; member-remove 1; stop 0",
+		"removed by a hidden member":            "3 pigsty root records; hide 2; force-new-cluster 2",
+		"an unconfirmed voter":                  "2 pigsty root records; lose-writes 0; force-new-cluster 0; removeMember 1",
+		"a restore beside removed members":      "4 pigsty root records; force-new-cluster 2 3; rot-wal 2 3; reboot 3",
+		"the hidden leader is not listed":       "3 pigsty root records; hide 2; unlist 2",
+		"a stopped half of two voters":          "1 pigsty root records; member-add; stop 0",
+		"one of two that start crashes":         "3 pigsty records; stop 0 1; partition 2; rot-wal 1",
+		"a hidden quorum is empty":              "4 pigsty new records; reinstall 0 1 2; hide 0 1 2",
+		"reinstalled after it has grown":        "5 yaml new; replaceMember 3 @41; addMember @27; stop 4; delete-config 3; reinstall 0 1 2 3 4",
+		"a wiped member gets a WAL meanwhile":   "3 pigsty new root records; reinstall 1; lose-host 2; lose-writes 0",
+		"only a removed member has data":        "3 pigsty new root records; member-remove 1; reinstall 0; lose-host 2",
+		"a choice outside the inventory":        "3 flags new root records; addMember @51; reinstall 0 1 2; unlist 0",
+		"only a joining host is listed":         "1 yaml root records; snapshot; addMember @42; unlist 0; partition 0",
+		"a corrupt member in a split brain":     "3 pigsty new records; partition 0; reinstall 1 2; lose-writes 1",
+		"two forced members without a quorum":   "3 pigsty root records; force-new-cluster 1 2; member-add; unlink 1",
+		"a partition outside the inventory":     "3 pigsty root records; partition 1; unlist 2; unlist 0",
+		"a learner in the other member list":    "2 pigsty root records; addMember @7; member-remove 1; force-new-cluster 1",
+		"two broken voters and a learner":       "5 flags root records; addMember @22; damage-db 1; reinstall 2",
+		"a hidden member leaves its crash loop": "3 pigsty new root records; reinstall 1; hide 1; lose-host 0",
+		"only removed members are listed":       "3 pigsty root records; member-remove 0; unlist 1; unlist 2; hide 1 2; partition 0",
+		"two databases outvote each other":      "2 pigsty root records; lose-writes 0; member-remove 1; delete-config 0",
+		"a stop beside a corrupt member":        "3 pigsty root records; rot-wal 0; partition 0; lose-writes 1",
+		"a new voter copies an unconfirmed one": "2 pigsty root records; addMember @39; lose-writes 0; member-remove 1",
+		"a forced member that nothing reaches":  "2 pigsty root records; hide 0; force-new-cluster 0; partition 0",
+		"two copies differ, one only in memory": "2 pigsty root records; lose-writes 0; unlink 0; lose-writes 1",
+		"wiped members start after status":      "4 pigsty new root records; reinstall 0 2; lose-host 1; lose-writes 3",
+		"a hidden member restarts in status":    "3 flags new root records; reinstall 0; lose-host 1; hide 0",
+		"a survivor has lost writes":            "5 pigsty root records; lose-writes 1; lose-host 0 2 3; stopMember 4",
+		"forced members are no group":           "3 env records; addMember; partition 0; force-new-cluster 0 1 2; member-add; forgetHost 0",
+		"a forced voter beside an added one":    "3 pigsty root records; lose-writes 2; force-new-cluster 2; member-add",
+		"a new voter copies lost writes":        "3 pigsty root records; damage-wal 1 2; lose-writes 0; unlink 2",
+		"a start reveals lost writes":           "3 pigsty root records; delete-config 1; lose-writes 1; unlist 0",
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := simulateText(t, text, 0)
+			require.Nil(t, s.failure, s.transcript)
+		})
+	}
+}
+
+func TestChoiceOfDataNamesWhatIsNotSetAside(t *testing.T) {
+	s := simulateText(t, "2 pigsty root records; lose-writes 0; unlink 0; lose-writes 1", 0)
+	require.Contains(t, strings.Join(strings.Fields(s.transcript), " "), "set aside, except what "+fake.Hosts[0]+" has only in memory")
+}
+
+func TestSimulationFinishesAnInterruptedReplacement(t *testing.T) {
+	s := simulateText(t, "3 pigsty root records; stop 2; replaceMember 2 @30", 0)
+	require.Nil(t, s.failure, s.transcript)
+	require.Contains(t, s.transcript, "$ removeMember "+fake.Hosts[2])
+}
+
+func TestSimulationFailsWithoutEachRule(t *testing.T) {
+	for _, tc := range []struct {
+		off      view.DataRuleSet
+		incident string
+		demand   demand
+	}{
+		{plan.RuleKeepCopies, "1 yaml new root; unlink 0; restart", keepsWrites},
+		{plan.RuleOneCluster, "3 env root records; snapshot; stop 0; hide 1 2; forgetHost 1 2", oneServing},
+		{plan.RuleAgreedSource, "3 flags root; lose-writes 1; moveLeader 1", keepsWrites},
+	} {
+		t.Run(tc.incident, func(t *testing.T) {
+			s := simulateText(t, tc.incident, 0)
+			require.Nil(t, s.failure, s.transcript)
+			s = simulateText(t, tc.incident, tc.off)
+			require.NotNil(t, s.failure, s.transcript)
+			require.Equal(t, tc.demand, s.failure.demand, s.transcript)
+		})
+	}
+}
+
+func TestSimulationShrinksAnIncident(t *testing.T) {
+	in, err := incident.Parse("5 env new; addMember @9; wipe 0 1 4; hide 3")
+	require.NoError(t, err)
+	in = incident.Shrink(in, func(in incident.Incident) bool { return strings.Contains(in.String(), "wipe 0 1") })
+	require.Equal(t, "2 pigsty root records; wipe 0 1", in.String())
+	_, err = incident.Parse("3 env; wipe one")
+	require.Error(t, err)
+}

@@ -1,0 +1,23 @@
+package step
+
+import (
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// SkippingClients lets a call go on without the hosts that cannot be reached. Their files
+// are recorded as pending updates.
+func SkippingClients(v view.View, a advice.Command, subject string) advice.Command {
+	away := slices.DeleteFunc(plan.EndpointListHosts(v), func(h string) bool {
+		hv, observed := v.Host(h)
+		return h == subject || observed && hv.Reachable()
+	})
+	return a.WithWaivers("status", advice.WaiversPerHost("references-reachable", away)...)
+}
+
+func ReloadAdvice(v view.View) []advice.Command {
+	return []advice.Command{SkippingClients(v, advice.Run(advice.TargetReloadConfig), "")}
+}

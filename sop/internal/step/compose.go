@@ -1,0 +1,82 @@
+package step
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// Steps that several procedures share.
+
+// UnlessDone returns the plan, or an empty plan if every step already holds.
+func UnlessDone(p plan.Plan, v view.View) plan.Plan {
+	for _, s := range p.Steps() {
+		if s.Until(v) != nil {
+			p.Warnings = append(slices.Clip(p.Warnings), mountWarnings(v, p)...)
+			if slices.ContainsFunc(plan.PendingSteps(p, v), func(s plan.Step) bool { a, saves := s.Act.(plan.SaveSnapshot); return saves && a.To == "" }) {
+				p.Needs = append(slices.Clip(p.Needs), snapshotFits())
+			}
+			return p
+		}
+	}
+	return plan.Plan{Reached: p.Reached, ReadOnly: p.ReadOnly}
+}
+
+// mountWarnings returns warnings about disks that are mounted inside directories that a plan
+// empties. They cannot be unmounted before etcd is stopped, so they do not cause a refusal.
+func mountWarnings(v view.View, p plan.Plan) []string {
+	var all []string
+	for _, s := range p.Steps() {
+		on, ok := s.Act.(plan.On)
+		if !ok {
+			continue
+		}
+		var dir string
+		switch a := on.Act.(type) {
+		case host.SetAside:
+			dir = a.Path
+		case host.Delete:
+			dir = a.Path
+		}
+		hv, _ := v.Host(on.Host)
+		for _, mount := range hv.Facts.Dirs[dir].Below {
+			all = append(all, fmt.Sprintf("on %s a disk is mounted at %s, so %s cannot be emptied: once etcd is stopped there, "+
+				"run umount %s, then run the same command again", on.Host, mount, dir, mount))
+		}
+	}
+	return all
+}
+
+// InParallel marks steps so that those on different hosts run in parallel.
+func InParallel(steps []plan.Step) []plan.Step {
+	for i := range steps {
+		steps[i].Abreast = true
+	}
+	return steps
+}
+
+// Batched marks steps so that consecutive ones on the same host are sent as one batch.
+func Batched(steps ...plan.Step) []plan.Step {
+	for i := range steps {
+		steps[i].Together = true
+	}
+	return steps
+}
+
+// ClusterToken returns the initial-cluster-token of the cluster that a plan creates or restores.
+func ClusterToken(p plan.Plan) string {
+	for _, s := range p.Steps() {
+		if a, ok := s.Act.(plan.Install); ok && a.Token != "" {
+			return a.Token
+		}
+	}
+	return ""
+}
+
+func WithSafeguards(s plan.Step, needs ...plan.Safeguard) plan.Step {
+	s.Needs = append(s.Needs, needs...)
+	return s
+}

@@ -1,0 +1,143 @@
+package step
+
+import (
+	"bytes"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// makeDirs returns the steps that create a member's directories.
+func makeDirs(v view.View, h string) []plan.Step {
+	in := view.InstallationOn(v, h)
+	var steps []plan.Step
+	for _, d := range observe.InstallationDirs(in) {
+		dir := config.OwnedFile{Path: d, Owner: "root", Group: "root", Mode: 0o755}
+		if like := view.HostOrZero(v, in.Template.From).Facts.Dirs[d]; like.Exists && like.Owner != "" {
+			dir.Owner, dir.Group, dir.Mode = view.LocalOwner(in, h, like.Owner), view.LocalOwner(in, h, like.Group), like.Mode
+		} else if d == in.OwnDir() {
+			dir = in.Place(config.ConfDirectory())
+		}
+		step := WithSafeguards(makeDir(h, dir), EtcdUserExists(h))
+		if d != in.OwnDir() { // others may use it too
+			step.Until = guard.IsDirectory(h, d)
+		}
+		steps = append(steps, step)
+	}
+	for _, d := range in.DataDirs() {
+		steps = append(steps, WithSafeguards(makeDir(h, DataDirectory(v, h, d)), EtcdUserExists(h)))
+	}
+	if d := observe.WorkingDir(in); d != "" {
+		step := makeDir(h, config.OwnedFile{Path: d, Owner: in.User, Group: in.User, Mode: 0o755})
+		step.Until, step.Sees = guard.GlobMatches(h, d, d), &view.Glimpse{Globs: []string{d}}
+		steps = append(steps, step)
+	}
+	return steps
+}
+
+// DataDirectory returns the owner and mode of a data directory. The user that runs an existing
+// member may have no group of its own name.
+func DataDirectory(v view.View, h, dir string) config.OwnedFile {
+	in := view.InstallationOn(v, h)
+	o := in.Place(config.DataDirectory(dir))
+	if d := view.HostOrZero(v, h).Facts.Dirs[in.DataDir]; in.Own() && d.Owner == in.User && d.Group != "" {
+		o.Group = d.Group
+	}
+	return o
+}
+
+var absolutePathPattern = regexp.MustCompile(`[=\s"'](/[\w./-]+)`)
+
+// UncreatedFileWarnings warns of the per-host files that a new member's template names for other
+// programs than etcd.
+func UncreatedFileWarnings(v view.View, h string) (warnings []string) {
+	in := view.InstallationOn(v, h)
+	for _, f := range in.Template.Files {
+		original, _ := view.InstallationOn(v, in.Template.From).Template.File(f.Path)
+		for _, assignment := range config.Variables(f.Content) {
+			m := absolutePathPattern.FindStringSubmatch(assignment)
+			if m != nil && original.Exists && !strings.HasPrefix(assignment, "ETCD_") && !bytes.Contains(original.Content, []byte(m[1])) &&
+				!slices.Contains([]string{in.Cert, in.Key, in.DataDir}, m[1]) {
+				warnings = append(warnings, fmt.Sprintf("%s on %s will name %s, which etcdrill does not create", f.Path, h, m[1]))
+			}
+		}
+	}
+	return warnings
+}
+
+// BackUpUnit keeps a copy of a unit before its file is removed or replaced, unless it is the
+// one that etcdrill writes from the inventory.
+func BackUpUnit(v view.View, h string, or ...plan.Condition) []plan.Step {
+	file, declared := view.LayoutOn(v, h).UnitPath(), member.Declared(&v.Wanted, v.Spec(h))
+	if bytes.Equal(view.HostOrZero(v, h).Facts.Files[file].Content, guard.WantedUnit(&declared)) {
+		return nil
+	}
+	return BackUpFile(plan.StepBackUpUnit, v, h, file, "back up the unit", append(or, guard.UnitFileState(h, "masked"))...)
+}
+
+// BackUpConf keeps a copy of a configuration before it is removed, replaced or edited.
+func BackUpConf(v view.View, h string, or ...plan.Condition) []plan.Step {
+	return BackUpFile(plan.StepBackUpConfig, v, h, view.LayoutOn(v, h).Conf, "back up the configuration", or...)
+}
+
+// BackUpReplacedConf is BackUpConf before an Install. A file that an interrupted run has
+// written, with nothing added to it, needs no copy.
+func BackUpReplacedConf(v view.View, h string, written plan.Condition) []plan.Step {
+	l, hv := view.LayoutOn(v, h), view.HostOrZero(v, h)
+	if m, err := config.ParseConf(l.Form, hv.Facts.Files[l.Conf].Content); err == nil && len(m.Other) == 0 && bytes.Equal(m.RenderConf(l.Form), hv.Facts.Files[l.Conf].Content) {
+		return nil
+	}
+	return BackUpConf(v, h, written)
+}
+
+// BackUpFile copies a file beside itself before it is removed or replaced, unless one of some
+// conditions holds. An earlier copy gets a name of its own first.
+func BackUpFile(id plan.StepID, v view.View, h, file, title string, or ...plan.Condition) []plan.Step {
+	files, to := view.HostOrZero(v, h).Facts.Files, config.KeptPath(file)
+	f := files[file]
+	if !f.Exists || f.Problem != "" || f.Real == "/dev/null" || len(f.Content) == 0 {
+		return nil
+	}
+	step := plan.Step{ID: id, Title: title, Host: h, Act: plan.On{Host: h, Act: writeCopy(f, to)}, Until: plan.AnyOf(append(or, guard.FileGone(h, file), guard.HasContent(h, to, f.Content))...)}
+	earlier := files[to]
+	if len(earlier.Content) == 0 || bytes.Equal(earlier.Content, f.Content) {
+		return []plan.Step{step}
+	}
+	backup := BackupAction(file, earlier)
+	return []plan.Step{{ID: id, Title: strings.Replace(title, "back up", "back up the previous backup of", 1), Host: h, Act: plan.On{Host: h, Act: backup}, Until: plan.AnyOf(step.Until, guard.GlobMatches(h, observe.EarlierCopiesGlob(file), backup.Path))}, step}
+}
+
+// BackupAction copies a file to a name that is made from its content, so that it replaces no
+// other copy.
+func BackupAction(file string, f host.File) host.WriteFile {
+	return writeCopy(f, config.KeptPath(file)+"."+plan.Digest(string(f.Content)))
+}
+
+func writeCopy(f host.File, to string) host.WriteFile {
+	return host.WriteFile{Path: to, Content: f.Content, Owner: f.Owner, Group: f.Group, Mode: f.Mode, Secret: true}
+}
+
+// PrepareHost returns the steps that create the directories and the unit on a host, and install
+// its certificate.
+func PrepareHost(v view.View, h string) []plan.Step {
+	env := plan.Install{Host: h, File: view.EnvFile}
+	return slices.Concat(Batched(append(makeDirs(v, h), installTLS(v, h)...)...), writeUnit(v, h),
+		Batched(plan.Step{ID: plan.StepWriteClientEnv, Title: "write etcdctl's environment", Host: h, Act: env, Until: plan.AnyOf(guard.FileExists(h, config.EnvPath), guard.FileInstalled(env))}))
+}
+
+func makeDir(h string, d config.OwnedFile) plan.Step {
+	return plan.Step{ID: plan.StepMakeDir, Title: "create " + d.Path, Host: h, Act: plan.On{Host: h, Act: host.MakeDir{Path: d.Path, Owner: d.Owner, Group: d.Group, Mode: d.Mode}}, Until: guard.DirExists(h, d)}
+}
+
+func RemoveFile(id plan.StepID, h, path, title string) plan.Step {
+	return plan.Step{ID: id, Title: title, Host: h, Act: plan.On{Host: h, Act: host.RemoveFile{Path: path}}, Until: guard.FileGone(h, path)}
+}

@@ -1,0 +1,201 @@
+package step
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// This file installs etcd on a host. An existing etcd is used if it matches etcd_version, or
+// if no version is requested. Otherwise installAction selects where it comes from. The result is
+// checked before any step relies on it.
+
+// InstallEtcd returns the steps that install etcd, its user and its tools. The package
+// comes first, because it may create the user. The steps skip a host whose member has already
+// run: only an upgrade changes that member's version.
+func InstallEtcd(v view.View, h string) []plan.Step {
+	ran := func(v view.View) error { return guard.MemberStarted(h)(v) }
+	source, _ := installAction(v, h) // installable reports the error
+	return append([]plan.Step{
+		{ID: plan.StepInstallEtcd, Title: "install etcd", Host: h, Act: source, Until: plan.AnyOf(ran, HasEtcdVersion(h)), Needs: []plan.Safeguard{EtcdInstallable(h)}},
+		{ID: plan.StepAddSystemUser, Title: "add the user " + view.LayoutOn(v, h).User, Host: h, Act: plan.On{Host: h, Act: host.AddUser{Name: view.LayoutOn(v, h).User, Home: config.HomeDir}}, Until: plan.AnyOf(ran, hasUser(h))},
+	}, installTools(v, h, ran)...)
+}
+
+// installAction returns the action that installs etcd on a host. It uses the first of:
+// etcd_binary_from; the package that the inventory names; the default package, if the host
+// offers the right version and the members have etcd where a package puts it; a sibling's
+// binary. If there is none, it returns the default package and a Refusal.
+func installAction(v view.View, h string) (plan.Act, error) {
+	g := v.Wanted
+	if g.BinaryFrom != "" {
+		return plan.On{Host: h, Act: PutAdminBinary(v, h)}, nil
+	}
+	siblings, version := guard.SiblingsWithEtcd(v, h), g.Version
+	if low, _ := view.ReleaseRange(v); version == "" && low != (view.Release{}) {
+		version = low.MinorVersion()
+	} else if version == "" && len(siblings) > 0 {
+		version = view.MinorVersion(siblings[0].Facts.Etcd.Version)
+	}
+	pkg := host.InstallPackage{Package: g.Package, Version: g.PackageVersion}
+	if pkg.Version == "" && version != "" {
+		pkg.Version = version + "*" // matches the package's release suffix
+	}
+	facts, binary := view.HostOrZero(v, h).Facts, view.LayoutOn(v, h).Binary
+	packagePath := slices.Contains([]string{config.BinaryPath, "/bin/etcd"}, binary)
+	// An etcd that is already there belongs to the package manager.
+	if observe.HasInstallSource(v) || len(siblings) == 0 || packagePath && (facts.Etcd.Version != "" || view.IsOffered(version, facts.Offers)) {
+		return plan.On{Host: h, Act: pkg}, nil
+	}
+	if sources := guard.ProgramSources(v, h); len(sources) > 0 {
+		return plan.CopyProgram{FromHost: sources[0].Name, FromPath: view.LayoutOn(v, sources[0].Name).Binary, ToHost: h, ToPath: binary}, nil
+	}
+	noPackage := fmt.Sprintf("the host's package lists have no %s %s", g.Package, version)
+	if !packagePath {
+		noPackage = "a package would not install " + binary
+	}
+	return plan.On{Host: h, Act: pkg}, &plan.Refusal{Host: h, Needed: "a source of etcd " + version,
+		Found: fmt.Sprintf("%s, and no member on the same platform (%s) has the right version to copy", noPackage, plan.OrNone(facts.System.Platform)),
+		Hint:  "install etcd at " + binary + " on the host, or set etcd_package, or etcd_binary_from and etcd_binary_sha256"}
+}
+
+// PutAdminBinary returns the action that installs the binary in etcd_binary_from.
+func PutAdminBinary(v view.View, h string) host.PutProgram {
+	a := host.PutProgram{From: v.Wanted.BinaryFrom, Path: view.LayoutOn(v, h).Binary, SHA256: v.Wanted.BinarySHA256}
+	if v.Admin.Binary != nil {
+		a.From = v.Admin.Binary.Path
+	}
+	return a
+}
+
+// HasEtcdVersion holds when a host has the requested version of etcd.
+func HasEtcdVersion(name string) plan.Condition {
+	return func(v view.View) error {
+		facts, err := view.HostFacts(v, name)
+		if err != nil {
+			return err
+		}
+		switch b, want := facts.Etcd, v.Wanted.Version; {
+		case b.Version == "":
+			return fmt.Errorf("there is no usable etcd at %s on %s%s", view.LayoutOn(v, name).Binary, name, guard.ColonSuffix(b.Problem))
+		case want != "" && b.Version != want:
+			return fmt.Errorf("etcd on %s is %s, and etcd_version requires %s", name, b.Version, want)
+		}
+		return nil
+	}
+}
+
+// hasUser holds when the user that runs etcd exists on a host.
+func hasUser(name string) plan.Condition {
+	return func(v view.View) error {
+		facts, err := view.HostFacts(v, name)
+		if err != nil {
+			return err
+		}
+		if user := view.LayoutOn(v, name).User; !facts.Users[user] {
+			return fmt.Errorf("there is no user %s on %s", user, name)
+		}
+		return nil
+	}
+}
+
+// EtcdInstallable checks that the host has the requested etcd, or that there is a source to
+// install it from.
+func EtcdInstallable(name string) plan.Safeguard {
+	return plan.Safeguard{Name: "installed", Show: "etcd --version",
+		Holds: func(v view.View) error {
+			h, ok := v.Host(name)
+			if !ok || !h.Reachable() {
+				return nil // another safeguard reports this, and can be waived
+			}
+			if HasEtcdVersion(name)(v) == nil {
+				return nil
+			}
+			g, b := v.Wanted, v.Admin.Binary
+			switch {
+			case b == nil:
+				_, err := installAction(v, name)
+				return err
+			case b.Problem != "":
+				return &plan.Refusal{Host: name, Found: "etcd_binary_from: " + b.Problem, Needed: "an etcd binary to install on the host", Hint: "correct etcd_binary_from"}
+			case b.SHA256 != g.BinarySHA256:
+				return &plan.Refusal{Host: name, Found: fmt.Sprintf("the sha256 of %s is %s, but etcd_binary_sha256 is %s", b.Path, b.SHA256, plan.OrNone(g.BinarySHA256)),
+					Needed: "a binary that matches etcd_binary_sha256", Hint: "compare both with the checksum of the etcd release, " +
+						"and correct etcd_binary_from or etcd_binary_sha256"}
+			}
+			return nil
+		}}
+}
+
+// EtcdInstalled checks that the host has the requested etcd. For a new cluster, it also checks
+// that the other hosts have the same minor version.
+func EtcdInstalled(name string) plan.Safeguard {
+	return plan.Safeguard{Name: "installed", Show: "etcd --version",
+		Holds: func(v view.View) error {
+			if err := HasEtcdVersion(name)(v); err != nil {
+				return &plan.Refusal{Host: name, Found: err.Error(), Needed: "an installed etcd",
+					Hint: "install etcd on the host, or correct etcd_binary_from, etcd_package or etcd_version in the inventory"}
+			}
+			if v.Exists() {
+				return nil // another safeguard compares it with the members' version
+			}
+			own, _ := v.Host(name)
+			for _, h := range guard.ReachableHosts(v) {
+				other, _ := v.Host(h.Name)
+				if b := other.Facts.Etcd; b.Version != "" && view.MinorVersion(b.Version) != view.MinorVersion(own.Facts.Etcd.Version) {
+					return &plan.Refusal{Host: name, Found: fmt.Sprintf("this host has etcd %s, but %s has %s", own.Facts.Etcd.Version, h.Name, b.Version), Needed: "one minor version on all hosts",
+						Hint: "set etcd_version in the inventory"}
+				}
+			}
+			return nil
+		}}
+}
+
+// EtcdUserExists checks that the user that runs etcd exists, before files are written with it as
+// their owner.
+func EtcdUserExists(name string) plan.Safeguard {
+	return plan.Safeguard{Name: "etcd-user", Show: "id etcd",
+		Holds: func(v view.View) error {
+			if err := hasUser(name)(v); err != nil {
+				return &plan.Refusal{Host: name, Found: err.Error(), Needed: "the user that runs etcd", Hint: "install the etcd package, or: useradd --system " + view.LayoutOn(v, name).User}
+			}
+			return nil
+		}}
+}
+
+func HasTool(h, tool string) plan.Condition {
+	return func(v view.View) error {
+		facts, err := view.HostFacts(v, h)
+		if at := observe.ToolPath(v, h, tool); err == nil && !slices.Contains(facts.Globs[observe.ToolsGlob(v, h)], at) {
+			err = fmt.Errorf("%s does not exist on %s", at, h)
+		}
+		return err
+	}
+}
+
+// installTools returns the steps that copy the tools that a host lacks and a sibling has.
+// They are skipped if a package has brought the tools by then, or if skip holds.
+func installTools(v view.View, h string, skip plan.Condition) []plan.Step {
+	if dir := view.HostOrZero(v, h).Facts.Dirs[v.Spec(h).DataDir]; len(guard.DirEntries(dir)) > 0 {
+		return nil // an existing member keeps the tools that it has
+	}
+	var steps []plan.Step
+	sources := guard.ProgramSources(v, h)
+	for _, tool := range []struct {
+		name string
+		step plan.StepID
+	}{{"etcdctl", plan.StepInstallEtcdctl}, {"etcdutl", plan.StepInstallEtcdutl}} {
+		i := slices.IndexFunc(sources, func(o view.HostView) bool { return HasTool(o.Name, tool.name)(v) == nil })
+		if has := HasTool(h, tool.name); i >= 0 && has(v) != nil {
+			a := plan.CopyProgram{FromHost: sources[i].Name, FromPath: observe.ToolPath(v, sources[i].Name, tool.name), ToHost: h, ToPath: observe.ToolPath(v, h, tool.name)}
+			steps = append(steps, plan.Step{ID: tool.step, Title: "install " + tool.name, Host: h, Act: a, Until: plan.AnyOf(skip, has)})
+		}
+	}
+	return steps
+}

@@ -1,0 +1,136 @@
+package step
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// On a cluster with authentication, a host logs in as it does with Pigsty 4: root's
+// password is in etcd.pass, and etcdctl.sh reads it from there.
+
+// SetUpLogin let etcdctl on a host log in as root. The steps in between run when etcd.pass
+// is there, and may write etcdctl.sh.
+func SetUpLogin(v view.View, h string, between ...plan.Step) []plan.Step {
+	var steps []plan.Step
+	if !view.HostOrZero(v, h).Facts.Dirs[config.ConfDir].Exists {
+		steps = append(steps, plan.Step{ID: plan.StepMakeDir, Title: "create " + config.ConfDir, Host: h,
+			Act: plan.On{Host: h, Act: host.MakeDir{Path: config.ConfDir, Owner: "root", Group: "root", Mode: 0o755}}, Until: UnlessUnreachable(v, h, guard.IsDirectory(h, config.ConfDir))})
+	}
+	steps = append(steps, plan.Step{ID: plan.StepWritePassword, Title: "write etcd.pass", Host: h, Act: plan.WritePassword{Host: h}, Until: UnlessUnreachable(v, h, hasPassword(h))})
+	steps = append(steps, between...)
+	return append(steps, plan.Step{ID: plan.StepAddLogin, Title: "add the login to etcdctl.sh", Host: h, Act: plan.AddLogin{Host: h}, Until: UnlessUnreachable(v, h, envSetsUser(h))})
+}
+
+// SetUpLoginIfEnabled is SetUpLogin for a cluster that has authentication enabled, and only
+// the steps in between for any other.
+func SetUpLoginIfEnabled(v view.View, h string, between ...plan.Step) []plan.Step {
+	if on, _ := view.AuthEnabled(v); !on || view.RootPassword(v) == "" {
+		return between
+	}
+	return SetUpLogin(v, h, between...)
+}
+
+// LoginWarnings says why SetUpLoginIfEnabled plans nothing although authentication is enabled.
+func LoginWarnings(v view.View) []string {
+	if on, _ := view.AuthEnabled(v); !on || view.RootPassword(v) != "" {
+		return nil
+	}
+	return []string{"authentication is enabled and root's password is not known, so " + config.PassPath + " is not written; to write it later, " +
+		guard.CredentialsHint(v) + ", and run clientEnv -install"}
+}
+
+// hasPassword holds when etcd.pass on a host has root's password. Only its checksum is
+// observed.
+func hasPassword(name string) plan.Condition {
+	return func(v view.View) error {
+		facts, err := view.HostFacts(v, name)
+		if err != nil {
+			return err
+		}
+		if err := view.CheckReadableIn(name, facts, config.PassPath); err != nil {
+			return err
+		}
+		if !slices.ContainsFunc([]string{"", "\n"}, func(end string) bool {
+			sum := sha256.Sum256([]byte(view.RootPassword(v) + end))
+			return facts.Sums[config.PassPath] == hex.EncodeToString(sum[:])
+		}) {
+			return fmt.Errorf("%s on %s does not have root's password", config.PassPath, name)
+		}
+		return nil
+	}
+}
+
+// envSetsUser holds when etcdctl.sh on a host sets a user. It also holds if there is no such
+// file, or if the file is for another cluster, which must not be sent our password.
+func envSetsUser(name string) plan.Condition {
+	return func(v view.View) error {
+		facts, err := view.HostFacts(v, name)
+		if err != nil {
+			return err
+		}
+		if err := view.CheckReadableIn(name, facts, config.EnvPath); err != nil {
+			return err
+		}
+		if f := facts.Files[config.EnvPath]; f.Exists && plan.ListsThisCluster(v, name, view.EnvFile, f.Content) && !config.SetsUser(f.Content) {
+			return fmt.Errorf("%s on %s sets no user", config.EnvPath, name)
+		}
+		return nil
+	}
+}
+
+// LoginHosts are the hosts whose login enableAuth maintains: the members, and other hosts
+// whose etcdctl.sh etcdrill wrote or that read etcd.pass already. Pigsty gives its infra
+// hosts no password, so they get it only from guard.clientEnvFor -install.
+func LoginHosts(v view.View) []string {
+	return slices.DeleteFunc(plan.ClientEnvHosts(v), func(name string) bool {
+		content := view.HostOrZero(v, name).Facts.Files[config.EnvPath].Content
+		env, err := config.ParseClientEnv(content)
+		own := err == nil && plan.ListsThisCluster(v, name, view.EnvFile, content) && (env.UserFile == config.PassPath || bytes.Equal(env.Render(), content))
+		return !own && !plan.IsMemberHost(v, name)
+	})
+}
+
+// PasswordWarnings warns of each etcd.pass that has another password.
+func PasswordWarnings(v view.View, names []string) (warnings []string) {
+	for _, name := range names {
+		if view.RootPassword(v) != "" && view.HostOrZero(v, name).Facts.Sums[config.PassPath] != "" && hasPassword(name)(v) != nil {
+			warnings = append(warnings, fmt.Sprintf("%s on %s has a different password than the one given for root, and is overwritten", config.PassPath, name))
+		}
+	}
+	return warnings
+}
+
+// EtcdctlLogsIn: etcdctl logs in on every host, or will after the login steps for the
+// hosts in repaired.
+func EtcdctlLogsIn(repaired ...string) plan.Safeguard {
+	return plan.Waivable(plan.Safeguard{Name: "env-credentials", Show: "grep -c ETCDCTL_USER " + config.EnvPath,
+		Holds: func(v view.View) error {
+			var all plan.RefusalList
+			for _, name := range plan.ClientEnvHosts(v) {
+				f := view.HostOrZero(v, name).Facts.Files[config.EnvPath]
+				env, err := config.ParseClientEnv(f.Content)
+				switch {
+				case !f.Exists, err == nil && !plan.ListsThisCluster(v, name, view.EnvFile, f.Content), env.UserFile != "" && env.UserFile != config.PassPath:
+				case err != nil || env.UserFile == "" && config.SetsUser(f.Content):
+					all = append(all, &plan.Refusal{Host: name, Found: "it is not known whether " + config.EnvPath + " logs in with a valid password", Needed: "an etcdctl that logs in",
+						Hint: "check the file, then add -waive=env-credentials:" + name})
+				case slices.Contains(repaired, name):
+				case env.UserFile == "":
+					all = append(all, &plan.Refusal{Host: name, Found: config.EnvPath + " gives etcdctl no user, and etcdrill did not write it", Needed: "an etcdctl that logs in",
+						Hint: "add -waive=env-credentials:" + name + "; afterwards clientEnv -install gives that host root's password in " + config.PassPath})
+				case hasPassword(name)(v) != nil:
+					all = append(all, &plan.Refusal{Host: name, Found: config.PassPath + " does not have root's password", Needed: "an etcdctl that logs in", Hint: "run the same command again"})
+				}
+			}
+			return all.OrElse(nil)
+		}})
+}

@@ -1,0 +1,79 @@
+package step
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// AuthToBeLost returns the authentication that is lost with the cluster that is there, or
+// nil if it has none. A cluster that cannot be asked is judged by its last snapshot and
+// by etcd.pass.
+func AuthToBeLost(v view.View) *view.LostAuth {
+	on, known := view.AuthEnabled(v)
+	if !known {
+		for _, h := range v.Wanted.Hosts {
+			on = on || holdsData(v, h.Name) && (guard.PasswordPath(v, h.Name) != "" || v.Admin.Snapshot != nil && v.Admin.Snapshot.Auth)
+		}
+	}
+	if !on {
+		return nil
+	}
+	return &view.LostAuth{Users: view.ObservedAuth(v).Users}
+}
+
+// recordAuth is the stage that records the users of a cluster before it is stopped.
+func recordAuth(v view.View) []plan.Stage {
+	lost := AuthToBeLost(v)
+	if lost == nil {
+		return nil
+	}
+	recorded := func(v view.View) error {
+		if r := view.RecordedLostAuth(v.Admin); r == nil || len(lost.Users) > 0 && !slices.Equal(r.Users, lost.Users) {
+			return errors.New("the users are not recorded yet")
+		}
+		return nil
+	}
+	return []plan.Stage{{Title: "record the users", Steps: []plan.Step{{ID: plan.StepRecordUsers, Title: "record the users of the old cluster", Act: plan.RecordUsers{Users: lost.Users}, Until: recorded}}}}
+}
+
+// DescribeLostAuth names the lost users. If they were not listed, it names those of the clients.
+func DescribeLostAuth(l *view.LostAuth, v view.View) string {
+	if len(l.Users) > 0 {
+		return "these users are lost, with their roles: " + strings.Join(l.Users, ", ")
+	}
+	users := []string{view.RootName}
+	for _, c := range observe.ClientLogins(v) {
+		if c.User != "" && !slices.Contains(users, c.User) {
+			users = append(users, c.User)
+		}
+	}
+	return "all users and roles are lost, among them " + strings.Join(users, ", ")
+}
+
+// WhyAuthIsExpected completes "authentication is off, although". It is empty if nothing
+// suggests that authentication should be on.
+func WhyAuthIsExpected(v view.View, lost *view.LostAuth) string {
+	switch {
+	case lost != nil:
+		return "the replaced cluster had it on; " + DescribeLostAuth(lost, v)
+	case v.Wanted.RootPassword != "" || v.Wanted.IsSet("etcd_root_password"):
+		return "the inventory sets etcd_root_password"
+	}
+	return ""
+}
+
+// AuthOffNotice describes a running cluster whose authentication is unexpectedly off. It
+// is empty for any other.
+func AuthOffNotice(v view.View) string {
+	why := WhyAuthIsExpected(v, view.RecordedLostAuth(v.Admin))
+	if on, known := view.AuthEnabled(v); on || !known || why == "" {
+		return ""
+	}
+	return "authentication is off, although " + why
+}

@@ -1,0 +1,84 @@
+package step
+
+import (
+	"bytes"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// hasTarget holds when a member has a target file that names it, or when no other member has
+// one.
+func hasTarget(a plan.CopyTarget) plan.Condition {
+	return func(v view.View) error {
+		facts, err := view.HostFacts(v, a.Host)
+		if err != nil {
+			return err
+		}
+		of := plan.ScrapedMember(v, a.Member)
+		p := plan.TargetPath(v, a.Dir, of)
+		f := facts.Files[p]
+		if f.Exists && (f.Problem != "" || bytes.Contains(f.Content, []byte(of.Host))) {
+			return nil
+		}
+		if _, ok := plan.TargetTemplateMember(v, a); !ok {
+			return nil
+		}
+		return fmt.Errorf("%s does not exist on %s", p, a.Host)
+	}
+}
+
+// targetsUpdate returns the updates of the monitoring targets on infra hosts.
+func targetsUpdate(v view.View, c plan.EndpointChange) (r EndpointUpdate) {
+	var voters []string
+	for _, m := range v.Voters() {
+		if h := v.HostOf(m); !slices.Contains(c.Without, h) {
+			voters = append(voters, h)
+		}
+	}
+	voters = append(voters, c.With...)
+	slices.Sort(voters)
+	voters = slices.Compact(voters)
+	for _, name := range plan.InfraHosts(v) {
+		facts, err := view.HostFacts(v, name)
+		if err != nil {
+			continue
+		}
+		for _, dir := range v.Wanted.TargetDirs {
+			for _, h := range voters {
+				a := plan.CopyTarget{Host: name, Dir: dir, Member: h}
+				if _, ok := plan.TargetTemplateMember(v, a); ok {
+					r.add(view.Targets, []string{name}, plan.Step{ID: plan.StepWriteTarget, Title: "write the monitoring target of " + plan.ScrapedMember(v, h).Name, Host: name, Act: a, Until: hasTarget(a)})
+				}
+			}
+			for _, p := range facts.Globs[observe.TargetGlob(dir)] {
+				if isStaleTarget(v, p, facts.Files[p], c.Without) {
+					r.add(view.Targets, []string{name}, RemoveFile(plan.StepRemoveTarget, name, p, "remove the monitoring target "+path.Base(p)))
+				}
+			}
+		}
+	}
+	return r
+}
+
+// isStaleTarget reports whether a file is the target of a member that is being removed, or that
+// was removed by a run from this admin host.
+func isStaleTarget(v view.View, p string, f host.File, without []string) bool {
+	h := config.TargetHost(f.Content)
+	if !f.Exists || h == "" || !strings.HasPrefix(path.Base(p), v.Wanted.Cluster+"-") || !bytes.Contains(f.Content, []byte(v.Wanted.Cluster)) {
+		return false
+	}
+	if slices.Contains(without, h) {
+		return true
+	}
+	_, removed := v.Admin.Removed[h]
+	_, wanted := v.Wanted.Host(h)
+	return removed && !wanted && !plan.IsMemberHost(v, h)
+}

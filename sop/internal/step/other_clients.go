@@ -1,0 +1,138 @@
+package step
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// etcdrill reloads or restarts one Patroni unit and one vip-manager unit on each host. The files
+// of further instances, and those in etcd_client_files, are only edited.
+
+// otherClientsUpdate returns the updates of those files, and warnings about the clients that
+// the user has to attend to.
+func otherClientsUpdate(v view.View, c plan.EndpointChange) (r EndpointUpdate) {
+	for _, h := range v.Hosts {
+		for _, client := range view.FoundClients(h) {
+			a := c.RefreshFor(h.Name, client)
+			further := client != view.PatroniClient(h) && client != plan.VIPManagerClient(h)
+			if !further && client.PID == 0 && h.Facts.Files[client.Path].Exists {
+				continue
+			}
+			if further && r.include(v, a) {
+				r.add(a.File, []string{h.Name}, refreshStep(a))
+			}
+			switch s, _ := plan.ListStatusOf(v, a); {
+			case s == plan.ListAbsent && observe.RunsClient(h, client):
+				r.warn(a.File, h.Name, fmt.Sprintf("%s runs on %s, but %s does not exist there; if it uses this cluster, name its file in etcd_client_files", client.Kind, h.Name, client.Path))
+			case s == plan.ListAbsent:
+				r.warn(a.File, h.Name, fmt.Sprintf("%s in etcd_client_files does not exist on %s", client.Path, h.Name))
+			case s == plan.ListEditable && client.Kind != clients.Patroni && guard.EndpointsCurrent(a)(v) != nil:
+				r.warn(a.File, h.Name, fmt.Sprintf("%s on %s is updated, but the program that reads it is not restarted; restart it afterwards", client.Path, h.Name))
+			}
+		}
+	}
+	r.warn(view.PatroniConf, "", observe.UnreachableFormerHosts(v)...)
+	return r
+}
+
+// ListsWithoutMember reports the clients whose lists have no current member. Such a client may
+// use another cluster, so it is a warning only if it lists a removed member or shares a host
+// with a member.
+func ListsWithoutMember(v view.View) (all []advice.Finding) {
+	if !v.Linear {
+		return nil
+	}
+	var removed []string
+	for name := range v.Admin.Removed {
+		removed = append(removed, v.ClientURL(name))
+	}
+	elsewhere := sync.OnceValue(func() []string { return otherClusterURLs(v) })
+	for _, h := range v.Hosts {
+		for _, c := range view.FoundClients(h) {
+			endpoints := observe.ClientEndpoints(h, c)
+			if len(endpoints) == 0 || slices.ContainsFunc(v.Members, func(m view.Member) bool { return plan.ListsMember(v, endpoints, h.Name, m) }) ||
+				slices.Contains(v.Admin.Debts, h.Name) || config.MeetsCluster(endpoints, elsewhere()) {
+				continue
+			}
+			f := advice.Finding{Host: h.Name, Message: fmt.Sprintf("%s on %s lists no current member", c.Path, h.Name)}
+			if c.Kind != clients.Other { // in a file of unknown format, a password can look like an endpoint
+				f.Message += ", only " + strings.Join(endpoints, ", ")
+			}
+			switch s, _ := plan.ListStatusOf(v, plan.EndpointChange{}.RefreshFor(h.Name, c)); {
+			case s == plan.ListEditable:
+				f.Remedy = ReloadAdvice(v)
+			case s == plan.ListForeign && !config.MeetsCluster(endpoints, removed) && !(plan.IsMemberHost(v, h.Name) && (c.Unit != "" || c == view.PatroniClient(h))):
+				f.Severity = advice.SeverityInfo
+				fallthrough
+			default:
+				f.Manual = "If this client uses this cluster and no proxy, put one of " + strings.Join(v.VoterURLs(), ",") + " in its list, and run reloadConfig."
+			}
+			all = append(all, f)
+		}
+	}
+	return all
+}
+
+// otherClusterURLs returns the client URLs of the inventory's other etcd groups.
+func otherClusterURLs(v view.View) (urls []string) {
+	inv, err := plan.SourceInventory(v.Inventory)
+	if err != nil {
+		return nil
+	}
+	for _, name := range inv.Groups() {
+		if g, err := inv.Group(name); err == nil && name != v.Wanted.Name {
+			for _, h := range g.Hosts {
+				urls = append(urls, g.ClientURL(h))
+			}
+		}
+	}
+	return urls
+}
+
+// overrideHint says how to fix an override. The suggested list also has live members for a program
+// that starts before the membership change.
+func overrideHint(o plan.EndpointOverride, v view.View, a plan.Refresh) string {
+	list := plan.WantedEndpoints(a, v)
+	if plan.CountLiveVotersIn(v, list, nil) == 0 {
+		list = append(list, v.VoterURLs()...)
+	}
+	text := fmt.Sprintf("remove %s from %s, so that %s takes effect", o.Name, o.Source, plan.RefreshPath(a))
+	switch o.Name {
+	case "PATRONI_ETCD3_HOSTS":
+		for i, u := range list {
+			list[i] = view.WithoutScheme(u)
+		}
+		fallthrough
+	case "VIP_DCS_ENDPOINTS", "--dcs-endpoints":
+		text += fmt.Sprintf(", or set %s=%s there", o.Name, strings.Join(list, ","))
+	}
+	if !strings.HasPrefix(o.Name, "PATRONI") {
+		text += ", and restart vip-manager"
+	}
+	return text
+}
+
+// DescribeOverrides describes every client of this cluster that uses an override instead of the file
+// that etcdrill updates.
+func DescribeOverrides(v view.View) (all []string) {
+	for _, a := range plan.FoundClientFiles(v.Hosts...) {
+		if s, why := plan.ListStatusOf(v, a); s == plan.ListOverridden {
+			text := fmt.Sprintf("endpoint list: %s is not changed: %v", plan.RefreshPath(a), why)
+			if o, _ := plan.FindOverride(view.HostOrZero(v, a.Host), plan.RefreshPath(a)); !config.SameEndpoints(o.Endpoints, plan.WantedEndpoints(a, v)) {
+				text += "; " + overrideHint(o, v, a)
+			}
+			all = append(all, text)
+		}
+	}
+	return all
+}

@@ -1,0 +1,216 @@
+package step
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/patroni"
+)
+
+// MaxPatroniSilence is how recently Patroni must have reached etcd. By default, its loop_wait is 10
+// s and its ttl is 30 s.
+const MaxPatroniSilence = 60 * time.Second
+
+// RecheckWindow is how long after an action on a client a rerun still checks the result.
+const RecheckWindow = 5 * time.Minute
+
+// unlistedInstances warns about the instances of a PostgreSQL cluster that Patroni reports on
+// hosts that etcdrill does not know.
+func unlistedInstances(v view.View, p observe.PostgresView) (warnings []string) {
+	h := view.HostOrZero(v, p.Hosts[0])
+	if view.IsPigstyPostgres(v, h.Name) || !observe.UsesCluster(v, plan.EndpointChange{}.RefreshFor(h.Name, view.PatroniClient(h))) {
+		return nil
+	}
+	c, _ := patroni.ParseCluster(h.Facts.HTTP[view.PatroniRESTURL(v, h, "cluster")].Body) // no answer lists no instance
+	for _, m := range c.Members {
+		if !slices.ContainsFunc(p.Hosts, func(name string) bool { return name == m.Host || PatroniInstanceName(v, name) == m.Name }) {
+			warnings = append(warnings, fmt.Sprintf("Patroni of %s also runs on %s, where its endpoint list is not updated; add that host to the group patroni in the inventory", p.Name, m.Host))
+		}
+	}
+	return warnings
+}
+
+// PostgresClusters returns the names of the PostgreSQL clusters in the inventory.
+func PostgresClusters(v view.View) []string {
+	var names []string
+	for _, p := range v.Wanted.Postgres {
+		names = append(names, p.Cluster)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// patroniUpdate returns the updates of Patroni's files in one PostgreSQL cluster.
+func patroniUpdate(v view.View, c plan.EndpointChange, p observe.PostgresView) (r EndpointUpdate) {
+	r.warn(view.PatroniConf, "", unlistedInstances(v, p)...)
+	var reloaded []string
+	checked := 0
+	for _, h := range p.Hosts {
+		a := c.RefreshFor(h, view.PatroniClient(view.HostOrZero(v, h)))
+		if !r.include(v, a) {
+			continue
+		}
+		if h == p.Leader && len(reloaded) > 0 { // check the replicas before the primary is updated
+			r.add(view.PatroniConf, reloaded, waitForPostgres(p, reloaded))
+			checked = len(reloaded)
+		}
+		r.add(view.PatroniConf, []string{h}, refreshStep(a))
+		was, stale := v.Admin.Clients.Patroni[h], guard.EndpointsCurrent(a)(v) != nil
+		switch {
+		case !view.UnitRuns(v, h, view.PatroniClient(view.HostOrZero(v, h)).Unit):
+			continue // it reads its file when it starts
+		case stale || was.Owed:
+			r.add(view.PatroniConf, []string{h}, plan.Step{ID: plan.StepReloadPatroni, Title: "reload Patroni", Host: h, Also: p.Hosts, Act: plan.TellPatroni{Host: h}, Until: wasReloaded(h, a),
+				Needs: []plan.Safeguard{PostgresHealthy(p)}})
+			r.Needs = append(r.Needs, PostgresHealthy(p))
+			r.warn(view.PatroniConf, h, reloadWarnings(v, h)...)
+		case was.Told.IsZero() || v.Taken.Sub(was.Told) > RecheckWindow:
+			continue
+		}
+		reloaded = append(reloaded, h)
+	}
+	if len(reloaded) > checked {
+		r.add(view.PatroniConf, reloaded, waitForPostgres(p, reloaded))
+	}
+	return r
+}
+
+// wasReloaded holds when Patroni's file is up to date, and Patroni has been reloaded since or is
+// not running.
+func wasReloaded(name string, a plan.Refresh) plan.Condition {
+	return func(v view.View) error {
+		if err := guard.EndpointsCurrent(a)(v); err != nil {
+			return err
+		}
+		if v.Admin.Clients.Patroni[name].Owed && view.UnitRuns(v, name, view.PatroniClient(view.HostOrZero(v, name)).Unit) {
+			return fmt.Errorf("Patroni on %s has not been reloaded yet", name)
+		}
+		return nil
+	}
+}
+
+// waitForPostgres returns a step that waits until PostgreSQL is seen to run as before. Patroni
+// reads its file at the start of its next loop iteration, up to loop_wait later, and then
+// contacts etcd.
+func waitForPostgres(p observe.PostgresView, told []string) plan.Step {
+	return plan.Step{ID: plan.StepCheckPostgres, Title: "check that " + p.Name + " keeps running", Host: told[len(told)-1], Also: p.Hosts, Until: PostgresKeepsRunning(p, slices.Clone(told)), Patience: plan.Settling, Longer: MaxPatroniSilence / 2}
+}
+
+// PostgresKeepsRunning holds when every Patroni that responded before still responds, with the same leader
+// and timeline, and has reached etcd since it was reloaded. The baseline is the leader just
+// before the first reload, because no reload can have caused an earlier change.
+func PostgresKeepsRunning(was observe.PostgresView, told []string) plan.Condition {
+	return func(v view.View) error {
+		was, is := was, observe.PostgresState(v, was.Name)
+		for _, h := range told {
+			if at := v.Admin.Clients.Patroni[h]; at.Told.After(was.ObservedAt) {
+				was.Leader, was.Timeline = at.Leader, at.Timeline
+				break
+			}
+		}
+		if was.Leader != "" && is.Leader != was.Leader {
+			return fmt.Errorf("%s was the leader of %s; now the leader is %s", was.Leader, was.Name, plan.OrNone(is.Leader))
+		}
+		for _, h := range was.Hosts {
+			if _, ok := was.Reports[h]; !ok {
+				continue // it did not respond before, so there is nothing to compare
+			}
+			if err := is.Unresponsive[h]; err != nil {
+				return err
+			}
+			m, hv := is.Reports[h], view.HostOrZero(v, h)
+			clock := hv.Facts.Clock
+			switch {
+			case !m.Runs() && was.Reports[h].Runs():
+				return fmt.Errorf("PostgreSQL on %s is %s", h, m.State)
+			case m.Unlocked && !was.Reports[h].Unlocked, m.Failsafe && !was.Reports[h].Failsafe:
+				return fmt.Errorf("Patroni on %s no longer sees the leader key of %s in etcd", h, was.Name)
+			case was.Timeline != 0 && m.Timeline != 0 && m.Timeline != was.Timeline && m.Timeline != was.Reports[h].Timeline:
+				return fmt.Errorf("PostgreSQL on %s is on timeline %d, %s was on %d", h, m.Timeline, was.Name, was.Timeline)
+			case !m.Fresh(clock, MaxPatroniSilence):
+				return fmt.Errorf("Patroni on %s last reached etcd %v ago", h, clock.Sub(m.LastSeen).Round(time.Second))
+			case !slices.Contains(told, h):
+				continue
+			}
+			reload := v.Admin.Clients.Patroni[h]
+			if reload.Owed || reload.Told.IsZero() {
+				return fmt.Errorf("Patroni on %s has not been reloaded yet", h)
+			}
+			if !reload.Applied && !m.LastSeen.IsZero() && !observe.ReloadApplied(v, hv, m, reload.Told) {
+				return fmt.Errorf("Patroni on %s has not contacted etcd since it was reloaded", h)
+			}
+		}
+		return nil
+	}
+}
+
+// PostgresHealthy checks that the PostgreSQL cluster has a leader and can reach etcd. Only then
+// can a later check show whether a reload or restart did harm.
+func PostgresHealthy(p observe.PostgresView) plan.Safeguard {
+	return plan.Waivable(plan.Safeguard{Name: "postgres-sound", Show: "patronictl list", Passing: plan.Settling, Also: p.Hosts,
+		Holds: func(v view.View) error {
+			now := observe.PostgresState(v, p.Name)
+			if now.Problem == "" {
+				return nil
+			}
+			return &plan.Refusal{Host: p.Hosts[len(p.Hosts)-1], Found: now.Problem, Needed: "a PostgreSQL leader that holds its leader key in etcd", Hint: "repair the PostgreSQL cluster first"}
+		}})
+}
+
+// reloadWarnings returns a warning about what a reload would activate besides etcdrill's edit, as far
+// as that can be known. It returns nil if a reload is already pending, or if the file has not
+// changed since etcdrill last reloaded Patroni.
+func reloadWarnings(v view.View, name string) []string {
+	h := view.HostOrZero(v, name)
+	content := h.Facts.Files[view.PatroniClient(h).Path].Content
+	sum := sha256.Sum256(content)
+	was := v.Admin.Clients.Patroni[name]
+	if was.Owed || was.Sum == hex.EncodeToString(sum[:]) {
+		return nil
+	}
+	var seen []string
+	m, err := view.PatroniStatusOn(v, name)
+	f, ferr := config.ParsePatroni(content)
+	if err == nil && ferr == nil {
+		c, _ := patroni.ParseCluster(h.Facts.HTTP[view.PatroniRESTURL(v, h, "cluster")].Body)
+		differs := func(what, file, runs string) {
+			if file != "" && runs != "" && file != runs {
+				seen = append(seen, fmt.Sprintf("%s is %s in the file and %s in the running Patroni", what, file, runs))
+			}
+		}
+		differs("scope", f.Scope, m.Scope)
+		differs("name", f.Name, m.Name)
+		for _, l := range c.Members {
+			if l.Name == m.Name && l.Name != "" {
+				host, _, _ := net.SplitHostPort(f.PostgresConnect)
+				differs("postgresql.connect_address", host, l.Host)
+			}
+		}
+		if len(m.Pending) > 0 {
+			seen = append(seen, "PostgreSQL has a pending restart for "+strings.Join(m.Pending, ", "))
+		}
+	}
+	text := fmt.Sprintf("reloading Patroni on %s also activates any other change made to %s since Patroni last read it; "+
+		"Patroni does not report which configuration it has loaded", name, view.PatroniClient(h).Path)
+	if len(seen) > 0 {
+		text += ". Known differences: " + strings.Join(seen, "; ")
+	}
+	return []string{text}
+}
+
+// PatroniInstanceName returns the name of the instance on a host, for messages.
+func PatroniInstanceName(v view.View, h string) string {
+	_, name := view.PatroniInstanceOn(v, h)
+	return cmp.Or(name, h)
+}

@@ -1,0 +1,40 @@
+package step
+
+import (
+	"fmt"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+func RunningMembersAnswer(v view.View) error {
+	for _, spec := range v.Wanted.Hosts {
+		h, ok := v.Host(spec.Name)
+		l := v.LookAt(spec.Name)
+		if ok && h.Reachable() && h.Facts.Units[view.UnitName(v, h.Name)].Runs() && !l.Answers() && l.Denied == "" && !view.FailedWith(l, view.FailedNoClientCertificate) {
+			return fmt.Errorf("etcd on %s is running but does not answer yet", spec.Name)
+		}
+	}
+	return nil
+}
+
+// RestartFollower returns the steps that restart a follower and wait until it serves requests
+// again.
+func RestartFollower(v view.View, h string, done plan.Condition) []plan.Step {
+	m, _ := v.At(h)
+	return []plan.Step{
+		{ID: plan.StepRestart, Title: "restart etcd", Host: h, Act: plan.On{Host: h, Act: host.Systemctl{Verb: host.Restart, Unit: view.UnitName(v, h), NoBlock: true}}, Until: done, Patience: plan.Starting, Etcd: true, Sees: &view.Glimpse{Unit: true},
+			Needs: guard.MembershipSafeguards("", guard.CanRestart(h), guard.EveryVoterAnswers(h), guard.VotersKeepUp(), guard.NotLeader(m.ID))},
+		{ID: plan.StepWaitMember, Title: "wait until the member answers", Host: h, Until: plan.All(guard.MemberComesUp(h), guard.HasLeader, guard.CaughtUp(h)), Patience: plan.Starting, Etcd: true, Sees: &view.Glimpse{Unit: true}},
+	}
+}
+
+// ReloadUnitBeforeRestart returns the step that makes systemd reread an edited unit, unless the restart
+// is already done. Otherwise systemd would start etcd with the unit's old options.
+func ReloadUnitBeforeRestart(h string, restarted plan.Condition) plan.Step {
+	s := DaemonReload(h)
+	s.Until = plan.AnyOf(restarted, s.Until)
+	return s
+}

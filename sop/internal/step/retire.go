@@ -1,0 +1,74 @@
+package step
+
+import (
+	"slices"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// RetireHost stops etcd on a host for good, and sets its configuration and data aside.
+//
+// The unit is disabled and cannot start without its configuration. It is not masked:
+// Pigsty before 4.5 adds the host as a voter and only then fails to start a masked
+// unit. The unit file in /etc goes, because it would override the one that such a
+// Pigsty writes to /usr/lib.
+func RetireHost(v view.View, h, stamp string) []plan.Step {
+	l := view.LayoutOn(v, h)
+	steps := []plan.Step{DisableUnit(v, h)}
+	if maskedByFirstRelease(v, h) {
+		steps = append(steps, UnmaskUnit(v, h))
+	}
+	if l.Conf != l.UnitPath() {
+		steps = append(append(steps, BackUpUnit(v, h)...),
+			plan.Step{ID: plan.StepRemoveUnit, Title: "remove the unit file", Host: h, Act: plan.On{Host: h, Act: host.RemoveFile{Path: l.UnitPath()}}, Until: plan.AnyOf(guard.UnitFileState(h, "masked"), guard.FileGone(h, l.UnitPath()))})
+	}
+	steps = slices.Concat(steps,
+		[]plan.Step{RemoveFile(plan.StepRemoveDropIn, h, l.JoinDropInPath(), "remove the join drop-in")},
+		blockStart(v, h),
+		BackUpFile(plan.StepBackUpConfig, v, h, l.Conf, "back up the configuration"),
+		[]plan.Step{WithSafeguards(RemoveFile(plan.StepRemoveConfig, h, l.Conf, "remove the configuration, so that etcd cannot start"), guard.NoMemberOnHost(h), guard.DataBelongsToCluster(h))})
+	for _, d := range guard.EtcdDirs(v, h) {
+		steps = append(steps, plan.Step{ID: plan.StepSetAsideData, Title: "set aside " + d, Host: h, Act: plan.On{Host: h, Act: host.SetAside{Path: d, Stamp: stamp}}, Until: guard.DirEmpty(h, d), Needs: []plan.Safeguard{guard.EtcdStopped(h), guard.NoMemberOnHost(h), guard.DataBelongsToCluster(h)}})
+	}
+	return slices.Concat([]plan.Step{WithSafeguards(StopUnit(v, h), guard.NoMemberOnHost(h), guard.DataBelongsToCluster(h))}, Batched(steps...), []plan.Step{DaemonReload(h)})
+}
+
+// HasLeftovers reports whether a host has any remains of a member.
+func HasLeftovers(v view.View, name string) bool {
+	h, ok := v.Host(name)
+	if !ok || !h.Reachable() {
+		return false
+	}
+	l, u := view.LayoutOn(v, name), h.Facts.Units[view.UnitName(v, name)]
+	if u.Runs() || u.Enabled == "enabled" {
+		return true
+	}
+	// A package brings a configuration too, so it counts only after a removal has begun.
+	if _, begun := v.Admin.Removed[name]; begun && (h.Facts.Files[l.Conf].Exists || u.Stale) {
+		return true
+	}
+	if u.Load != "masked" && h.Facts.Files[l.UnitPath()].Exists || h.Facts.Files[l.JoinDropInPath()].Exists {
+		return true
+	}
+	return holdsData(v, name)
+}
+
+func holdsData(v view.View, name string) bool {
+	return slices.ContainsFunc(guard.EtcdDirs(v, name), func(d string) bool { return len(guard.DirEntries(view.HostOrZero(v, name).Facts.Dirs[d])) > 0 })
+}
+
+// maskedByFirstRelease recognises how the first release left a removed member's host:
+// the unit masked, the data set aside, the configuration in place. A mask in any other
+// state is an administrator's, and stays.
+func maskedByFirstRelease(v view.View, name string) bool {
+	facts := view.HostOrZero(v, name).Facts
+	_, removed := v.Admin.Removed[name]
+	return removed && !plan.IsMemberHost(v, name) && facts.Units[view.UnitName(v, name)].Load == "masked" && facts.Files[view.LayoutOn(v, name).Conf].Exists && !holdsData(v, name)
+}
+
+// Stamp formats a time for the names of directories that are set aside.
+func Stamp(t time.Time) string { return t.UTC().Format("20060102T150405Z") }

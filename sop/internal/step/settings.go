@@ -1,0 +1,134 @@
+package step
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/settings"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// InventorySettingsValid: the settings in the inventory are valid.
+func InventorySettingsValid() plan.Safeguard {
+	return plan.Safeguard{Name: "inventory-settings", Show: "grep -A 9 etcd_extra_config INVENTORY",
+		Holds: func(v view.View) error {
+			for _, h := range v.Wanted.Hosts {
+				if _, err := plan.WantedSettings(v, h.Name); err != nil {
+					return &plan.Refusal{Found: err.Error(), Needed: "settings that etcd knows", Hint: "correct " + v.Inventory.Path}
+				}
+			}
+			return nil
+		}}
+}
+
+// NewClusterSafeguards are the safeguards on the settings of a new cluster.
+func NewClusterSafeguards(v view.View) []plan.Safeguard {
+	needs := []plan.Safeguard{InventorySettingsValid()}
+	for _, name := range guard.ReachableHostNames(v) {
+		if wanted, _ := plan.WantedSettings(v, name); len(wanted) == 0 {
+			continue
+		}
+		s := InventorySettingsValid()
+		s.Holds = func(v view.View) error {
+			return cmp.Or(checkSettingsUsable(v, name, plan.FoundingSettings(v, name)), checkSettingsFit(v, name, plan.CarriedSettings{Values: plan.FoundingSettings(v, name)}))
+		}
+		needs = append(needs, s)
+	}
+	return needs
+}
+
+// checkSettingsUsable refuses settings with which the member on a host would not start, or that it would ignore.
+func checkSettingsUsable(v view.View, name string, values settings.Values) error {
+	refusal := func(format string, args ...any) error {
+		return &plan.Refusal{Host: name, Found: fmt.Sprintf(format, args...), Needed: "settings that etcd can run with", Hint: "correct " + v.Inventory.Path}
+	}
+	const longestElection = 50000 // etcd's limit, in milliseconds
+	if election, heartbeat := plan.NumericSetting(values, plan.ElectionSetting), plan.NumericSetting(values, plan.HeartbeatSetting); heartbeat <= 0 || election < 5*heartbeat || election > longestElection {
+		return refusal("%s would be %d with a %s of %d; it must be at least five times that, and at most %d", plan.ElectionSetting, election, plan.HeartbeatSetting, heartbeat, longestElection)
+	}
+	wanted, _ := plan.WantedSettings(v, name)
+	for _, key := range wanted.Names() {
+		if address := plan.ForeignAddress(v, name, wanted[key]); address != "" && settings.Lookup(key).Type == settings.URLs {
+			return refusal("%s has %s, which is not the address of %s; write %s for each member's own", key, address, name, plan.AddressPlaceholder)
+		}
+	}
+	h := view.HostOrZero(v, name)
+	for _, f := range plan.SettingFiles(view.LayoutOn(v, name), wanted) {
+		if h.Facts.Sums[f.Path] == "" {
+			return cmp.Or(view.CheckReadableOn(v, name, f.Path), error(&plan.Refusal{Host: name, Found: fmt.Sprintf("%s names %s, which is not on %s", f.Key, f.Path, name),
+				Needed: "the files that settings name", Hint: "put it on every member's host first"}))
+		}
+	}
+	for _, line := range []string{"3.6", "3.7"} {
+		gone := config.Gone(line)
+		for _, key := range wanted.Names() {
+			if instead, removed := gone[key]; removed && wanted[key] != "" && h.Facts.Etcd.Version != "" && view.MinorVersion(h.Facts.Etcd.Version) >= line {
+				return refusal("etcd %s on %s ignores %s; its replacement is %s", h.Facts.Etcd.Version, name, key, plan.OrNone(instead))
+			}
+		}
+	}
+	return nil
+}
+
+// ApplySettings are the steps that give the member on a host the inventory's settings.
+func ApplySettings(v view.View, name string) []plan.Step {
+	applied := observe.SettingsApplied(name)
+	if applied(v) == nil {
+		return ReloadEditedUnit(v, name)
+	}
+	edit := plan.Step{ID: plan.StepEditSettings, Title: "apply the inventory's settings", Host: name, Act: plan.EditSettings{Host: name}, Until: applied}
+	return slices.Concat(BackUpConf(v, name, applied), []plan.Step{edit}, ReloadEditedUnit(v, name))
+}
+
+// SettingsEditable: the inventory's settings can be written on a host, and its etcd
+// accepts the result.
+func SettingsEditable(name string) plan.Safeguard {
+	return plan.Safeguard{Name: "settings-editable", Show: "systemctl cat etcd; cat /etc/etcd/etcd.conf",
+		Holds: func(v view.View) error {
+			if observe.SettingsApplied(name)(v) == nil {
+				return nil
+			}
+			_, values, err := guard.EditedSettingsFile(plan.EditSettings{Host: name}, v)
+			if err != nil {
+				return err
+			}
+			if err := checkSettingsUsable(v, name, values); err != nil {
+				return err
+			}
+			if size := v.LookAt(name).DBSize; guard.IsNearQuota(size, plan.QuotaIn(values)) {
+				return &plan.Refusal{Host: name, Found: fmt.Sprintf("%s would be %s, and the database size on %s is %s; the cluster would soon raise NOSPACE", plan.QuotaSetting, view.Bytes(plan.QuotaIn(values)), name, view.Bytes(size)),
+					Needed: "a database of at most 80 % of the quota", Hint: "raise etcd_quota_backend_bytes in " + v.Inventory.Path}
+			}
+			if h := view.HostOrZero(v, name); len(h.Facts.Trials) > 0 {
+				return observe.CheckSettingsTrial(v, name, h.Facts.Etcd.Version, h.Facts.Trials[0])
+			}
+			return nil
+		}}
+}
+
+// SettingsNotes says what a plan changes, so that a run prints and records it.
+func SettingsNotes(v view.View, hosts []string, restarts bool) []string {
+	var texts, notes []string
+	on := map[string][]string{}
+	for _, name := range hosts {
+		_, changes, _ := plan.PendingSettingChanges(v, name)
+		for _, c := range changes {
+			if on[c.String()] = append(on[c.String()], name); len(on[c.String()]) == 1 {
+				texts = append(texts, c.String())
+			}
+		}
+	}
+	for _, text := range texts {
+		notes = append(notes, text+" on "+strings.Join(on[text], ", "))
+	}
+	if len(notes) > 0 && !restarts {
+		notes = append(notes, "etcd reads its settings only when it starts; to roll them out: restart")
+	}
+	return notes
+}

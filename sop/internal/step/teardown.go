@@ -1,0 +1,136 @@
+package step
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// TeardownPlan returns a plan that takes the whole cluster down, without its stages. If
+// authentication is enabled, the backup needs credentials, which auth checks.
+func TeardownPlan(v view.View, auth plan.Safeguard) plan.Plan {
+	return plan.Plan{NoCluster: true, Warnings: append(view.LayoutWarnings(v), guard.UnrelatedDirWarnings(v, guard.ReachableHostNames(v)...)...), Reached: []plan.Safeguard{guard.AllHostsReachable()},
+		Needs: []plan.Safeguard{guard.InventoryValid(), guard.NotManagedByKubeadm(), auth, guard.AllHostsReachable(), guard.SingleClusterID(), guard.ClusterIDAsRecorded(), guard.ClusterResponds(), guard.NoForeignMembers(), guard.NoAbsentPeers()}}
+}
+
+// ForgetCluster deletes the recorded cluster ID, so that another cluster can replace this one
+// in the inventory.
+func ForgetCluster(title string) plan.Stage {
+	return plan.Stage{Title: title, Steps: []plan.Step{{ID: plan.StepForgetClusterID, Title: "delete the recorded cluster ID", Act: plan.Remember{Forget: true}, Until: ClusterIDRecorded(0)}}}
+}
+
+// CheckMayReplace applies etcd_safeguard and etcd_clean for createCluster and destroyCluster.
+func CheckMayReplace(v view.View, clean, safeguard *bool) error {
+	mayClean, guarded := v.Wanted.Clean, v.Wanted.Safeguard
+	if clean != nil {
+		mayClean = *clean
+	}
+	if safeguard != nil {
+		guarded = *safeguard
+	}
+	at := guard.HostsWithEtcd(v)
+	exists := "exists"
+	if slices.ContainsFunc(at, func(h string) bool { return !view.HostOrZero(v, h).Reachable() }) {
+		exists = "may exist"
+	}
+	switch {
+	case guarded:
+		return plan.Refuse("etcd_safeguard", at[0], "the variable protects this cluster; to override it for one run: -safeguard=false", "etcd_safeguard is true, and etcd %s on %s", exists, strings.Join(at, ", "))
+	case !mayClean:
+		return plan.Refuse("etcd_clean", at[0], "to override it for one run: -clean=true", "etcd_clean is false, and etcd %s on %s", exists, strings.Join(at, ", "))
+	}
+	return nil
+}
+
+// SnapshotBeforeTeardown takes a snapshot of a cluster before it is taken down, if it can provide one. A
+// snapshot from before since does not count.
+func SnapshotBeforeTeardown(v view.View, since time.Time) []plan.Stage {
+	if !v.Votes().HasQuorum() { // a quorum is enough even during an election, because a follower provides the snapshot
+		return nil
+	}
+	none := func(v view.View) error {
+		if !v.Exists() {
+			return nil
+		}
+		return fmt.Errorf("the cluster still exists")
+	}
+	recent := func(v view.View) error {
+		if s := v.Admin.Snapshot; s != nil && s.Taken.Before(since) {
+			return errors.New("the newest snapshot was taken before this run")
+		}
+		return nil
+	}
+	save := SnapshotBefore(none, v)
+	save.Until = plan.AnyOf(none, plan.All(recent, save.Until))
+	return []plan.Stage{{Title: "back up the old cluster", Steps: []plan.Step{save}}}
+}
+
+// StopAll stops every member, the leader last. A leader that stops with the others spends
+// seven seconds trying to transfer leadership to a member that is also stopping.
+func StopAll(v view.View) []plan.Stage {
+	leader, led := v.Leader()
+	var stop, last []plan.Step
+	for _, spec := range guard.ReachableHosts(v) {
+		h := spec.Name
+		steps := []plan.Step{
+			DisableUnit(v, h),
+			StopUnit(v, h),
+		}
+		if led && v.HostOf(leader) == h {
+			last = steps
+		} else {
+			stop = append(stop, steps...)
+		}
+	}
+	if len(last) > 0 {
+		return []plan.Stage{{Title: "stop every member except the leader", Steps: InParallel(stop)}, {Title: "stop the leader", Steps: last}}
+	}
+	return []plan.Stage{{Title: "stop every member", Steps: InParallel(stop)}}
+}
+
+// RemoveOldConf returns the steps after which a stopped member cannot start.
+func RemoveOldConf(v view.View, h string) []plan.Step {
+	block := blockStart(v, h)
+	steps := slices.Concat(block, BackUpConf(v, h), []plan.Step{RemoveFile(plan.StepRemoveConfig, h, view.LayoutOn(v, h).Conf, "remove the old etcd.conf")})
+	if len(block) > 0 {
+		steps = append(steps, DaemonReload(h))
+	}
+	return steps
+}
+
+// TearDown takes a backup if possible, stops every member, then sets all data aside.
+func TearDown(v view.View, stamp string) []plan.Stage {
+	var aside []plan.Step
+	for _, spec := range guard.ReachableHosts(v) {
+		h := spec.Name
+		// The old configuration must not bootstrap another cluster, because the same token
+		// gives the same cluster ID. It is removed first, because a rerun detects unfinished
+		// work on a host by its data.
+		aside = append(aside, RemoveOldConf(v, h)...)
+		for _, d := range guard.EtcdDirs(v, h) {
+			aside = append(aside, plan.Step{ID: plan.StepSetAsideData, Title: "set aside " + d, Host: h, Act: plan.On{Host: h, Act: host.SetAside{Path: d, Stamp: stamp}}, Until: guard.DirEmpty(h, d), Needs: []plan.Safeguard{guard.EtcdStopped(h)}})
+		}
+	}
+	stages := slices.Concat(SnapshotBeforeTeardown(v, time.Time{}), recordAuth(v), StopAll(v))
+	stages = append(stages, plan.Stage{Title: "set the data aside", Steps: InParallel(aside)})
+	return append(stages, ForgetCluster("delete the record of the old cluster"))
+}
+
+func ClusterIDRecorded(id uint64) plan.Condition {
+	return func(v view.View) error {
+		if v.Admin.ClusterID != id {
+			return fmt.Errorf("cluster ID %s is not recorded yet", view.ID(id))
+		}
+		if r := v.Admin.Restoring; id == 0 && r != nil && !r.Done {
+			return errors.New("an unfinished restore is still recorded")
+		}
+		return nil
+	}
+}

@@ -1,0 +1,137 @@
+package step
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/settings"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// writeUnit returns the steps that give a host its unit, with the drop-ins and environment
+// files other than the configuration.
+func writeUnit(v view.View, h string) []plan.Step {
+	in := view.InstallationOn(v, h)
+	// A package's unit becomes visible only after unmasking, and may be the right one.
+	unmask := UnmaskUnit(v, h)
+	unmask.Together = view.HostOrZero(v, h).Facts.Units[in.Unit].Load != "masked"
+	steps := []plan.Step{unmask}
+	if !guard.IsConfiguredInUnit(in.Layout) {
+		write := plan.Step{ID: plan.StepWriteUnit, Title: "write the unit", Host: h, Act: plan.Install{Host: h, File: view.UnitFile, At: view.CustomPath(v, h, view.UnitFile)}, Until: guard.UnitInstalled(h)}
+		steps = append(steps, Batched(append(BackUpUnit(v, h, write.Until), write)...)...)
+	}
+	for _, f := range in.Template.Files {
+		if f.Path == in.Conf {
+			continue
+		}
+		a := host.WriteFile{Path: f.Path, Content: f.Content, Owner: view.LocalOwner(in, h, f.Owner), Group: view.LocalOwner(in, h, f.Group), Mode: f.Mode, Secret: true}
+		write := plan.Step{ID: plan.StepCopyNamedFile, Title: "write " + f.Path + " as on " + in.Template.From, Host: h, Act: plan.On{Host: h, Act: a}, Until: guard.HasContent(h, f.Path, f.Content)}
+		steps = append(steps, Batched(append(BackUpFile(plan.StepBackUpUnit, v, h, f.Path, "back up "+f.Path, write.Until), write)...)...)
+	}
+	return steps
+}
+
+// plannedSettings is the effective configuration of a host once it has its unit and the
+// configuration of a member.
+func plannedSettings(v view.View, name string, m config.Member) (settings.Config, error) {
+	content, err := guard.RenderConfig(v, name, m)
+	if err != nil {
+		return settings.Config{}, err
+	}
+	return guard.ReaderWithPlannedUnit(v, name).Assuming(view.LayoutOn(v, name).Conf, content).Resolve()
+}
+
+// UnitHasOwnIdentity checks that a host would start as the member that an Install describes, and not
+// with the identity of the member that its files come from.
+func UnitHasOwnIdentity(v view.View, a plan.Install) []plan.Safeguard {
+	name := a.Host
+	if view.LayoutOn(v, name).Form == config.YAML { // etcd ignores all but that file
+		return nil
+	}
+	m := plan.ConfigToInstall(v, a)
+	got, err := plannedSettings(v, name, m)
+	want, conf := plan.RenderedSettings(m), view.LayoutOn(v, name).Conf
+	for _, key := range want.Names() {
+		k := settings.Lookup(key)
+		matters := k.Class == settings.PerMember || key == "initial-cluster" || key == "initial-cluster-state" || key == "initial-cluster-token" && a.State == config.StateNew
+		if err == nil && matters && !k.Equal(got.Values[key], want[key]) {
+			err = fmt.Errorf("%s would be %s instead of %s, because of %s", k, cmp.Or(got.Values[key], "unset"), want[key], cmp.Or(got.Sources[key], "the unit"))
+		}
+	}
+	if err != nil && !plan.IsHiddenError(err) {
+		err = &plan.Refusal{Host: name, Found: err.Error(), Needed: "a unit that takes a member's own settings from " + conf,
+			Hint: "move that setting to " + conf + " on the members, or correct etcd_conf in the inventory"}
+	}
+	s := plan.Safeguard{Name: "plain-unit", Show: "systemctl cat etcd", Holds: func(view.View) error { return err }}
+	return []plan.Safeguard{s}
+}
+
+// ReloadEditedUnit returns the step that makes systemd read a configuration that is in a unit.
+func ReloadEditedUnit(v view.View, h string) []plan.Step {
+	if hv, inspected := v.Host(h); view.LayoutOn(v, h).Form != config.Flags || !inspected || !hv.Reachable() {
+		return nil
+	}
+	return []plan.Step{DaemonReload(h)}
+}
+
+func UnmaskUnit(v view.View, h string) plan.Step {
+	return plan.Step{ID: plan.StepUnmaskUnit, Title: "unmask the unit", Host: h, Act: plan.On{Host: h, Act: host.Systemctl{Verb: host.Unmask, Unit: view.UnitName(v, h)}}, Until: guard.NotMasked(h)}
+}
+
+// blockStart makes a unit require its configuration. Packaged units treat the file
+// as optional, and would start an empty cluster with etcd's defaults without it.
+func blockStart(v view.View, h string) []plan.Step {
+	l := view.LayoutOn(v, h)
+	if l.Form == config.YAML {
+		return nil // etcd exits if its --config-file is missing
+	}
+	requirement := "[Service]\nEnvironmentFile"
+	if l.Form == config.Flags {
+		requirement = "[Unit]\nAssertPathExists"
+	}
+	a := host.WriteFile{Path: member.StartBlock(l), Owner: "root", Group: "root", Mode: 0o644, Content: fmt.Appendf(nil,
+		"# Written by etcdrill when it removed this host's member. The unit can start again\n# as soon as its configuration is back.\n%s=%s\n", requirement, l.Conf)}
+	return []plan.Step{
+		{ID: plan.StepMakeDropInDir, Title: "create " + l.JoinDropInDir(), Host: h, Act: plan.On{Host: h, Act: host.MakeDir{Path: l.JoinDropInDir(), Owner: "root", Group: "root", Mode: 0o755}}, Until: guard.IsDirectory(h, l.JoinDropInDir())},
+		{ID: plan.StepBlockStart, Title: "make the unit require its configuration", Host: h, Act: plan.On{Host: h, Act: a}, Until: guard.HasContent(h, a.Path, a.Content)},
+	}
+}
+
+// UnblockStart undoes blockStart.
+func UnblockStart(v view.View, h string) []plan.Step {
+	if view.LayoutOn(v, h).Form == config.YAML {
+		return nil
+	}
+	return []plan.Step{RemoveFile(plan.StepUnblockStart, h, member.StartBlock(view.LayoutOn(v, h)), "remove the drop-in of a removed member")}
+}
+
+func DaemonReload(h string) plan.Step {
+	return plan.Step{ID: plan.StepDaemonReload, Title: "reload systemd's unit files", Host: h, Act: plan.On{Host: h, Act: host.Systemctl{Verb: host.DaemonReload}}, Until: guard.UnitLoaded(h)}
+}
+
+func DisableUnit(v view.View, h string) plan.Step {
+	// Until the next daemon-reload, systemd calls a loaded unit whose file was removed "bad".
+	removed := plan.All(guard.UnitFileState(h, "bad", "not-found"), guard.FileGone(h, view.LayoutOn(v, h).UnitPath()))
+	return plan.Step{ID: plan.StepDisableUnit, Title: "disable the unit", Host: h, Act: plan.On{Host: h, Act: host.Systemctl{Verb: host.Disable, Unit: view.UnitName(v, h)}},
+		Until: plan.AnyOf(removed, guard.UnitFileState(h, "disabled", "masked", ""))}
+}
+
+func EnableUnit(v view.View, h string) plan.Step {
+	return plan.Step{ID: plan.StepEnableUnit, Title: "enable the unit", Host: h, Act: plan.On{Host: h, Act: host.Systemctl{Verb: host.Enable, Unit: view.UnitName(v, h)}}, Until: guard.UnitFileState(h, "enabled")}
+}
+
+// StartUnit does not wait for the readiness notification of Type=notify, which etcd sends only
+// once it has a quorum.
+func StartUnit(v view.View, h string, needs ...plan.Safeguard) plan.Step {
+	needs = append(needs, guard.NoProxy(h)) // systemd reports no drop-in until the unit itself exists
+	return plan.Step{ID: plan.StepStart, Title: "start etcd", Host: h, Act: plan.On{Host: h, Act: host.Systemctl{Verb: host.Start, Unit: view.UnitName(v, h), NoBlock: true}}, Until: guard.UnitRunning(h), Sees: &view.Glimpse{Unit: true}, Needs: needs}
+}
+
+func StopUnit(v view.View, h string) plan.Step {
+	return plan.Step{ID: plan.StepStop, Title: "stop etcd", Host: h, Act: plan.On{Host: h, Act: host.Systemctl{Verb: host.Stop, Unit: view.UnitName(v, h), NoBlock: true}}, Until: guard.UnitStopped(h), Sees: &view.Glimpse{Unit: true}, Patience: plan.Electing, Etcd: true}
+}

@@ -1,0 +1,74 @@
+package step
+
+import (
+	"context"
+	"fmt"
+	"os/exec"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// PlannedVersionMatches checks that the etcd that a new member has, or will get according to the
+// inventory, has the members' minor version. It is checked before anything is installed.
+func PlannedVersionMatches(name string) plan.Safeguard {
+	return plan.Safeguard{Name: "newcomer-version", Show: "etcd --version",
+		Holds: func(v view.View) error {
+			facts, err := view.HostFacts(v, name)
+			if err != nil {
+				return err
+			}
+			has, what := facts.Etcd.Version, "the host has etcd "+facts.Etcd.Version
+			if HasEtcdVersion(name)(v) != nil {
+				has, what = v.Wanted.Version, "etcd_version requires "+v.Wanted.Version
+			}
+			if has == "" {
+				return nil // the installed version is checked before the member is added
+			}
+			return checkMinorVersion(v, name, has, what)
+		}}
+}
+
+// InstalledVersionMatches checks that the etcd on a new member's host has the members' minor version.
+func InstalledVersionMatches(name string) plan.Safeguard {
+	return plan.Safeguard{Name: "newcomer-version", Show: "etcd --version",
+		Holds: func(v view.View) error {
+			facts, err := view.HostFacts(v, name)
+			if err != nil {
+				return err
+			}
+			b := facts.Etcd
+			if b.Version == "" {
+				return &plan.Refusal{Host: name, Found: fmt.Sprintf("there is no usable etcd at %s%s", view.LayoutOn(v, name).Binary, guard.ColonSuffix(b.Problem)), Needed: "an installed etcd",
+					Hint: "install the version that the members run"}
+			}
+			return checkMinorVersion(v, name, b.Version, "the host has etcd "+b.Version)
+		}}
+}
+
+func checkMinorVersion(v view.View, name, version, what string) error {
+	for _, l := range v.Looks {
+		if l.Answers() && view.MinorVersion(l.Version) != view.MinorVersion(version) {
+			return &plan.Refusal{Host: name, Found: fmt.Sprintf("%s, but the members run %s", what, l.Version), Needed: "the members' minor version",
+				Hint: "install the version that the members run, or set it in the inventory so that it is installed: etcd_version: " + l.Version}
+		}
+	}
+	return nil
+}
+
+// AskVersion returns the version of a local program that prints it as etcd does: "etcd
+// Version: 3.7.3".
+func AskVersion(ctx context.Context, program string) (string, error) {
+	out, err := exec.CommandContext(ctx, program, "--version").Output()
+	if err != nil {
+		return "", err
+	}
+	first, _, _ := strings.Cut(string(out), "\n")
+	_, version, ok := strings.Cut(first, "Version: ")
+	if !ok {
+		return "", fmt.Errorf("%s printed %q, which is not an etcd version", program, first)
+	}
+	return strings.TrimSpace(version), nil
+}

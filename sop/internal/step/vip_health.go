@@ -1,0 +1,182 @@
+package step
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/version"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/inventory"
+)
+
+const (
+	// vipSettleTime is how long a vip-manager must have run before the VIP's location is
+	// attributed to it. The previous process leaves the VIP in place.
+	vipSettleTime = 4 * time.Second
+	// VIPTimeout is the time that vip-manager gets to bring the VIP up.
+	VIPTimeout = 12 * time.Second
+)
+
+// vipConfig returns the VIP and the endpoints in a host's vip-manager file. It returns the
+// endpoints even if vip-manager would reject the file.
+func vipConfig(v view.View, name string) (ip string, endpoints []string) {
+	facts, err := view.HostFacts(v, name)
+	if err != nil {
+		return "", nil
+	}
+	content := facts.Files[plan.VIPManagerClient(view.HostOrZero(v, name)).Path].Content
+	endpoints, _ = config.VIPManagerEndpoints(content)
+	m, err := config.ParseVIPManager(content)
+	if err != nil {
+		return "", endpoints
+	}
+	return m.IP, endpoints
+}
+
+// VIPHealthy holds when vip-manager on a host has been running for vipSettleTime, and the VIP is on
+// the right host.
+func VIPHealthy(name, cluster string) plan.Condition {
+	return func(v view.View) error {
+		facts, err := view.HostFacts(v, name)
+		if err != nil {
+			return err
+		}
+		u := facts.Units[plan.VIPManagerClient(view.HostOrZero(v, name)).Unit]
+		if u.Active != "active" || u.PID == 0 {
+			return fmt.Errorf("vip-manager on %s is %s (%s)%s", name, plan.OrNone(u.Active), plan.OrNone(u.Sub), guard.ExitStatusSuffix(u))
+		}
+		if up := facts.Clock.Sub(u.Since); up < vipSettleTime {
+			return fmt.Errorf("vip-manager on %s has run for %v of %v", name, up.Round(time.Second), vipSettleTime)
+		}
+		ip, _ := vipConfig(v, name)
+		return checkVIPLocation(v, name, cluster, ip)
+	}
+}
+
+// checkVIPLocation checks the location of a VIP, as far as it concerns one host. If vip-manager runs
+// for that VIP on the leader, the VIP must be on the leader and on no other host. Problems
+// that involve only other hosts are ignored, because a later step on one of those hosts may
+// fix them.
+func checkVIPLocation(v view.View, name, cluster, ip string) error {
+	if ip == "" || view.IsLoopback(ip) {
+		return nil
+	}
+	p := observe.PostgresState(v, cluster)
+	var bear []string
+	for _, h := range p.Hosts {
+		if view.HasAddress(v, h, ip) {
+			bear = append(bear, h)
+		}
+	}
+	slices.Sort(bear)
+	expected := ""
+	if its, _ := vipConfig(v, p.Leader); p.Leader != "" && its == ip && view.UnitRuns(v, p.Leader, plan.VIPManagerClient(view.HostOrZero(v, p.Leader)).Unit) {
+		expected = p.Leader
+	}
+	here := slices.Contains(bear, name)
+	switch {
+	case len(bear) > 1 && (here || expected == name):
+		return fmt.Errorf("the VIP %s of %s is on %s", ip, cluster, strings.Join(bear, " and "))
+	case expected == name && !here:
+		return fmt.Errorf("the VIP %s is not on %s, the leader of %s", ip, expected, cluster)
+	case expected != "" && expected != name && here:
+		return fmt.Errorf("the VIP %s is on %s, but %s is the leader of %s", ip, name, expected, cluster)
+	}
+	return nil
+}
+
+// VIPVersionSupported checks that vip-manager is a version that supports etcd's v3 API.
+func VIPVersionSupported(name, cluster string) plan.Safeguard {
+	return plan.Waivable(plan.Safeguard{Name: "vip-manager-version", Show: "vip-manager --version",
+		Holds: func(v view.View) error {
+			facts, err := view.HostFacts(v, name)
+			if err != nil {
+				return err
+			}
+			reported, where := "", ""
+			for _, path := range observe.VIPManagerPaths(view.HostOrZero(v, name)) {
+				if b, ok := facts.Programs[path]; ok && reported == "" {
+					reported, where = b.Version, path
+				}
+			}
+			is, known := version.Parse(reported)
+			ip, _ := vipConfig(v, name)
+			switch {
+			case known && is.Before(2, 0, 0):
+				return &plan.Refusal{Host: name, Found: fmt.Sprintf("%s is vip-manager %s, which supports only etcd's v2 API and cannot see "+
+					"the leader key that Patroni writes with etcd3", where, reported),
+					Needed: "vip-manager 2 or newer", Hint: "install a newer vip-manager, or disable its unit: this version cannot have been working"}
+			case reported == "" && (view.HasAddress(v, name, ip) && checkVIPLocation(v, name, cluster, ip) == nil):
+				return nil // the version is unknown, but it works
+			case reported == "":
+				return &plan.Refusal{Host: name, Found: "the version of vip-manager on this host cannot be determined", Needed: "vip-manager 2 or newer", Hint: "check the version yourself, then add -waive=vip-manager-version:" + name}
+			}
+			return nil
+		}})
+}
+
+// VIPConfigValid checks that vip-manager would accept its current file.
+func VIPConfigValid(name string) plan.Safeguard {
+	return plan.Safeguard{Name: "vip-manager-file", Show: "less " + config.VIPManagerPath,
+		Holds: func(v view.View) error {
+			facts, err := view.HostFacts(v, name)
+			if err != nil {
+				return err
+			}
+			if _, err := config.ParseVIPManager(facts.Files[plan.VIPManagerClient(view.HostOrZero(v, name)).Path].Content); err != nil {
+				return &plan.Refusal{Host: name, Found: err.Error(), Needed: "a valid vip-manager configuration", Hint: "correct the file; otherwise vip-manager " +
+					"exits and leaves the VIP up and unmanaged"}
+			}
+			return nil
+		}}
+}
+
+// VIPManagersRun checks that no vip-manager of a PostgreSQL cluster has failed. The error that
+// made one exit at startup may make the next one exit too, and there may be no old file to
+// roll back to.
+func VIPManagersRun(p observe.PostgresView) plan.Safeguard {
+	return plan.Waivable(plan.Safeguard{Name: "vip-managers-run", Show: "journalctl -u " + config.VIPManagerUnit + " -n 40",
+		Holds: func(v view.View) error {
+			var all plan.RefusalList
+			for _, h := range p.Hosts {
+				if u := view.HostOrZero(v, h).Facts.Units[plan.VIPManagerClient(view.HostOrZero(v, h)).Unit]; u.Active == "failed" {
+					all = append(all, &plan.Refusal{Host: h, Found: "vip-manager has failed" + guard.ExitStatusSuffix(u), Needed: "a running vip-manager before the rotation continues",
+						Hint: "correct the error in its log, start it, and run the same command again"})
+				}
+			}
+			return all.OrElse(nil)
+		}})
+}
+
+// VIPProblems reports VIPs that are on the wrong host, vip-managers that have failed, and
+// files whose VIP differs from the inventory's.
+func VIPProblems(v view.View) (all []string) {
+	for _, cluster := range PostgresClusters(v) {
+		seen := map[string]bool{}
+		for _, pg := range v.Wanted.PostgresOf(cluster) {
+			ip, endpoints := vipConfig(v, pg.Host)
+			if ip == "" || !config.MeetsCluster(endpoints, plan.KnownURLs(v, pg.Host)) {
+				continue
+			}
+			if err := checkVIPLocation(v, pg.Host, cluster, ip); err != nil && !seen[err.Error()] {
+				all = append(all, "vip: "+err.Error())
+				seen[err.Error()] = true
+			}
+			if u := view.HostOrZero(v, pg.Host).Facts.Units[plan.VIPManagerClient(view.HostOrZero(v, pg.Host)).Unit]; u.Active == "failed" && !view.IsLoopback(ip) {
+				all = append(all, fmt.Sprintf("vip: vip-manager on %s has failed%s: the VIP %s does not follow a failover from or to that host", pg.Host, guard.ExitStatusSuffix(u), ip))
+			}
+			if vipDiffers(pg, ip) {
+				all = append(all, fmt.Sprintf("vip: %s on %s has %s, the inventory has %s", plan.VIPManagerClient(view.HostOrZero(v, pg.Host)).Path, pg.Host, ip, pg.VIP))
+			}
+		}
+	}
+	return all
+}
+
+func vipDiffers(pg inventory.Postgres, ip string) bool { return pg.VIP != "" && pg.VIP != ip }

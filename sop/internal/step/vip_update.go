@@ -1,0 +1,243 @@
+package step
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// VIPRunningEndpoints returns the endpoint list that the vip-manager on a host runs with, as far as it is
+// known. If two lists are possible, it returns their intersection. The only evidence is the
+// record of etcdrill's own edits. A process that started before the first edit is assumed to
+// have read the list that this edit found. If there are no edits, it is assumed to have read
+// the current file. See vipEndpointsGuessed.
+func VIPRunningEndpoints(v view.View, name string) []string {
+	facts, err := view.HostFacts(v, name)
+	if err != nil {
+		return nil
+	}
+	u := facts.Units[plan.VIPManagerClient(view.HostOrZero(v, name)).Unit]
+	edits := v.Admin.Clients.VIP[name]
+	k := slices.IndexFunc(edits, func(e view.VIPEdit) bool { return e.PID != 0 && e.PID == u.PID && e.BootID == facts.BootID })
+	_, now := vipConfig(v, name)
+	switch {
+	case len(edits) == 0:
+		return now
+	case k == 0:
+		return edits[0].Before
+	case k > 0: // it started between the previous edit and this one
+		return commonEndpoints(edits[k-1].After, edits[k].Before)
+	}
+	return commonEndpoints(edits[len(edits)-1].After, now)
+}
+
+// vipEndpointsGuessed reports whether the result of VIPRunningEndpoints is only a guess: the file was changed
+// externally after the process started, and its earlier content is unknown.
+func vipEndpointsGuessed(v view.View, name string) bool {
+	facts, err := view.HostFacts(v, name)
+	if err != nil {
+		return false
+	}
+	edits := v.Admin.Clients.VIP[name]
+	if len(edits) == 0 {
+		return observe.VIPFileChangedExternally(view.HostOrZero(v, name))
+	}
+	return edits[0].Unread && edits[0].PID == facts.Units[plan.VIPManagerClient(view.HostOrZero(v, name)).Unit].PID && edits[0].BootID == facts.BootID
+}
+
+// commonEndpoints returns the endpoints that are in both lists.
+func commonEndpoints(a, b []string) []string {
+	return slices.DeleteFunc(slices.Clone(a), func(e string) bool { return !config.MeetsCluster([]string{e}, b) })
+}
+
+// vipEndpointsAdequate holds when the list that vip-manager on a host runs with is adequate: it has two
+// live voters, or one if the new list has only one. If asked is set, it must also equal the
+// file's new list. A guessed list is adequate until a member is removed, because that member
+// may be the last one in it. The condition also holds if vip-manager is not running, so that
+// it is not started.
+func vipEndpointsAdequate(a plan.Refresh, asked bool) plan.Condition {
+	return func(v view.View) error {
+		if !view.UnitRuns(v, a.Host, plan.VIPManagerClient(view.HostOrZero(v, a.Host)).Unit) {
+			return nil
+		}
+		runs, want := VIPRunningEndpoints(v, a.Host), plan.WantedEndpoints(a, v)
+		if (asked || len(a.Without) > 0) && vipEndpointsGuessed(v, a.Host) {
+			return fmt.Errorf("the endpoints that vip-manager on %s uses are unknown: %s was changed outside etcdrill after it started", a.Host, plan.VIPManagerClient(view.HostOrZero(v, a.Host)).Path)
+		}
+		if n, least := plan.CountLiveVotersIn(v, runs, a.Without), min(2, len(want)); n < least {
+			return fmt.Errorf("vip-manager on %s runs with %s, %d of which are available", a.Host, plan.OrNone(strings.Join(runs, ", ")), n)
+		}
+		if asked && !config.SameEndpoints(runs, want) {
+			return fmt.Errorf("vip-manager on %s runs with %s", a.Host, plan.OrNone(strings.Join(runs, ", ")))
+		}
+		return nil
+	}
+}
+
+// VIPOrder returns the hosts of a PostgreSQL cluster, with the host that holds the VIP last.
+func VIPOrder(v view.View, p observe.PostgresView) []string {
+	order := slices.Clone(p.Hosts)
+	bears := func(h string) bool {
+		ip, _ := vipConfig(v, h)
+		return view.HasAddress(v, h, ip)
+	}
+	slices.SortStableFunc(order, func(a, b string) int {
+		switch {
+		case bears(a) == bears(b):
+			return 0
+		case bears(a):
+			return 1
+		}
+		return -1
+	})
+	return order
+}
+
+// vipUpdate returns the updates of vip-manager's files in one PostgreSQL cluster.
+func vipUpdate(v view.View, c plan.EndpointChange, p observe.PostgresView) (r EndpointUpdate) {
+	for _, h := range VIPOrder(v, p) {
+		a := c.RefreshFor(h, plan.VIPManagerClient(view.HostOrZero(v, h)))
+		if !r.include(v, a) {
+			continue
+		}
+		r.add(view.VIPConf, []string{h}, refreshStep(a))
+		if !view.UnitRuns(v, h, plan.VIPManagerClient(view.HostOrZero(v, h)).Unit) && !vipRestartUnfinished(v, h, p.Name) {
+			continue
+		}
+		if err := vipEndpointsAdequate(a, c.RestartVIPManagers)(v); err == nil && !vipRestartUnfinished(v, h, p.Name) || view.CheckReadableOn(v, h, plan.RefreshPath(a)) != nil {
+			continue
+		}
+		r.Needs = append(r.Needs, VIPVersionSupported(h, p.Name), PostgresHealthy(p))
+		r.add(view.VIPConf, []string{h}, vipRestartSteps(v, a, p, c.RestartVIPManagers)...)
+		if ip, _ := vipConfig(v, h); view.HasAddress(v, h, ip) {
+			r.warn(view.VIPConf, h, fmt.Sprintf("vip-manager on %s is restarted: the VIP %s is down until vip-manager has reconnected to etcd", h, ip))
+		}
+		if vipEndpointsGuessed(v, h) {
+			r.warn(view.VIPConf, h, fmt.Sprintf("%s on %s was changed outside etcdrill after vip-manager started: "+
+				"the restart activates those changes too", plan.RefreshPath(a), h))
+		}
+	}
+	return r
+}
+
+// vipRestartUnfinished reports whether etcdrill has edited the file, vip-manager has failed or started
+// recently, and VIPHealthy does not hold. A run that was interrupted in that state is resumed.
+func vipRestartUnfinished(v view.View, name, cluster string) bool {
+	if len(v.Admin.Clients.VIP[name]) == 0 || VIPHealthy(name, cluster)(v) == nil {
+		return false
+	}
+	facts, err := view.HostFacts(v, name)
+	if err != nil {
+		return false
+	}
+	u := facts.Units[plan.VIPManagerClient(view.HostOrZero(v, name)).Unit]
+	return u.Active == "failed" || u.Sub == "auto-restart" || !u.Since.IsZero() && facts.Clock.Sub(u.Since) < RecheckWindow
+}
+
+func RestartVIPManager(v view.View, h string) plan.Act {
+	unit := plan.VIPManagerClient(view.HostOrZero(v, h)).Unit
+	a := plan.On{Host: h, Act: host.Systemctl{Verb: host.Restart, Unit: unit}}
+	if unit != config.VIPManagerUnit {
+		return plan.RestartClient{On: a}
+	}
+	return a
+}
+
+// vipRestartSteps returns the steps that restart vip-manager, and that roll the edit back if the
+// VIP does not come up.
+func vipRestartSteps(v view.View, a plan.Refresh, p observe.PostgresView, asked bool) []plan.Step {
+	h := a.Host
+	sound, restart := VIPHealthy(h, p.Name), RestartVIPManager(v, h)
+	return []plan.Step{
+		{ID: plan.StepRestartVIPManager, Title: "restart vip-manager", Host: h, Also: p.Hosts, Act: restart, Until: plan.All(guard.EndpointsCurrent(a), vipEndpointsAdequate(a, asked)), Shake: true,
+			Needs: []plan.Safeguard{VIPVersionSupported(h, p.Name), VIPConfigValid(h), enoughLiveEndpoints(a), ClientCanConnect(a, true), PostgresHealthy(p)}},
+		{ID: plan.StepWaitVIP, Title: "wait for the VIP", Host: h, Also: p.Hosts, Until: plan.AnyOf(vipExitedOrTimedOut(h), sound), Patience: plan.Settling, Longer: VIPTimeout},
+		{ID: plan.StepRollBackVIPManager, Title: "roll back the endpoints if the VIP stays down", Host: h, Also: p.Hosts, Act: plan.PutBack{Host: h}, Until: plan.AnyOf(sound, vipFileRolledBack(h), vipUnaffectedByEdit(h))},
+		{ID: plan.StepRestartAfterRollback, Title: "restart vip-manager if rolled back", Host: h, Also: p.Hosts, Act: restart, Until: plan.AnyOf(sound, vipRollbackLoaded(h), vipUnaffectedByEdit(h))},
+		{ID: plan.StepCheckVIP, Title: "check that the VIP is up with the new endpoints", Host: h, Also: p.Hosts, Until: plan.All(vipEditKept(a), sound)},
+	}
+}
+
+// vipUnaffectedByEdit holds when no edit by etcdrill can be the reason why the VIP is down: there is no
+// edit, or vip-manager has run with it for a long time. A restore plans the restart while no
+// member is running, and no longer needs it once they are.
+func vipUnaffectedByEdit(name string) plan.Condition {
+	return func(v view.View) error {
+		facts, err := view.HostFacts(v, name)
+		if err != nil {
+			return err
+		}
+		u := facts.Units[plan.VIPManagerClient(view.HostOrZero(v, name)).Unit]
+		if len(v.Admin.Clients.VIP[name]) > 0 && (!u.Runs() || facts.Clock.Sub(u.Since) < RecheckWindow) {
+			return fmt.Errorf("vip-manager on %s has not run with the updated endpoints for long enough", name)
+		}
+		return nil
+	}
+}
+
+// vipExitedOrTimedOut holds when vip-manager has exited, or has run for VIPTimeout. If it was not
+// started for an edit by etcdrill, its uptime means nothing, and the step waits for its full
+// timeout.
+func vipExitedOrTimedOut(name string) plan.Condition {
+	return func(v view.View) error {
+		facts, err := view.HostFacts(v, name)
+		if err != nil {
+			return err
+		}
+		u := facts.Units[plan.VIPManagerClient(view.HostOrZero(v, name)).Unit]
+		if u.PID == 0 || u.Active != "active" {
+			return nil
+		}
+		if up := facts.Clock.Sub(u.Since); up < VIPTimeout {
+			return fmt.Errorf("vip-manager on %s has run for %v of %v", name, up.Round(time.Second), VIPTimeout)
+		}
+		if vipUnaffectedByEdit(name)(v) == nil {
+			return fmt.Errorf("vip-manager on %s may still bring the VIP up", name)
+		}
+		return nil
+	}
+}
+
+// vipFileRolledBack holds when the file has been rolled back to the list from before the last edit.
+func vipFileRolledBack(name string) plan.Condition {
+	return func(v view.View) error {
+		edits := v.Admin.Clients.VIP[name]
+		_, now := vipConfig(v, name)
+		if n := len(edits); n == 0 || !edits[n-1].Back || !config.SameEndpoints(now, edits[n-1].After) {
+			return fmt.Errorf("%s on %s has the new endpoints", plan.VIPManagerClient(view.HostOrZero(v, name)).Path, name)
+		}
+		return nil
+	}
+}
+
+// vipRollbackLoaded holds when the running vip-manager has read the rolled-back list.
+func vipRollbackLoaded(name string) plan.Condition {
+	return func(v view.View) error {
+		if err := vipFileRolledBack(name)(v); err != nil {
+			return err
+		}
+		_, now := vipConfig(v, name)
+		if !view.UnitRuns(v, name, plan.VIPManagerClient(view.HostOrZero(v, name)).Unit) || !config.SameEndpoints(VIPRunningEndpoints(v, name), now) {
+			return fmt.Errorf("vip-manager on %s is not running with the old endpoints", name)
+		}
+		return nil
+	}
+}
+
+// vipEditKept holds when the file is up to date and was not rolled back.
+func vipEditKept(a plan.Refresh) plan.Condition {
+	return func(v view.View) error {
+		if vipFileRolledBack(a.Host)(v) == nil {
+			return fmt.Errorf("vip-manager on %s was rolled back to its old endpoints: with the new ones, the VIP did not come up on the leader", a.Host)
+		}
+		return guard.EndpointsCurrent(a)(v)
+	}
+}

@@ -1,0 +1,71 @@
+package view
+
+import (
+	"crypto"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/certs"
+	"github.com/etcdrill/etcdrill/sop/pki"
+)
+
+var (
+	ErrTLSFileMissing = errors.New("the file does not exist or has no certificate")
+	errCANotTrusted   = errors.New("does not contain the CA in files/pki")
+)
+
+// TrustProblem says why the member on a host rejects the certificates of the others.
+func TrustProblem(v View, name string) error {
+	path := LayoutOn(v, name).CA
+	ca, asked := HostOrZero(v, name).Facts.Files[path]
+	if !v.usesTLSFile(name, path) || !asked || ca.Problem != "" || !IsOwnCAInUse(v) || pki.HoldsCerts(ca.Content, v.Admin.Signer) {
+		return nil
+	}
+	if pki.NotAfter(ca.Content).IsZero() {
+		return fmt.Errorf("%s: %w", path, ErrTLSFileMissing)
+	}
+	return fmt.Errorf("%s %w", path, errCANotTrusted)
+}
+
+// usesTLSFile reports whether the configuration on a host names a file.
+func (v View) usesTLSFile(name, path string) bool {
+	conf, err := InstallationOn(v, name).Configured()
+	return LayoutOn(v, AnyHost).TLS && err == nil && slices.Contains([]string{conf.CAFile, conf.CertFile, conf.KeyFile}, path)
+}
+
+// IsOwnCAInUse reports whether the CA in files/pki is the cluster's: it has signed the
+// certificate of at least one member. Otherwise the admin host is wrong, not the members.
+func IsOwnCAInUse(v View) bool {
+	return len(v.Admin.CACert) > 0 && slices.ContainsFunc(v.Hosts, func(h HostView) bool {
+		cert := h.Facts.Files[LayoutOn(v, h.Name).Cert].Content
+		return len(cert) > 0 && pki.SignedBy(cert, v.Admin.CACert)
+	})
+}
+
+// A CertRecord records what this admin host has done to TLS files. Without it, a file is backed
+// up needlessly, and an interrupted renewal starts again.
+type CertRecord struct {
+	Written []string               `json:"written,omitempty"` // Digest of each file that was written to a host
+	Renewed map[string]RenewedCert `json:"renewed,omitempty"` // by the pair's name
+}
+
+// A RenewedCert is a new certificate for a key that may exist only on the member's host.
+type RenewedCert struct {
+	Cert []byte    `json:"certificate"`
+	At   time.Time `json:"at"`
+}
+
+// PublicKeyOf returns the public key of the key file with a SHA-256 sum.
+func PublicKeyOf(v View, sum string) (key crypto.PublicKey, known bool) {
+	for name, stored := range v.Admin.KeySums {
+		if stored == sum {
+			if c := certs.Leaf(v.Admin.Issued[name]); c != nil {
+				return c.PublicKey, true
+			}
+		}
+	}
+	key, known = v.publicKeys[sum]
+	return key, known
+}

@@ -1,0 +1,212 @@
+package view
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/clients"
+	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/patroni"
+)
+
+// ManagedClient returns the Patroni or vip-manager of a host that etcdrill reloads, restarts and checks.
+func ManagedClient(h HostView, k clients.Kind) clients.Client {
+	if i := slices.IndexFunc(h.clients, func(c clients.Client) bool { return c.Kind == k }); i >= 0 {
+		return h.clients[i]
+	}
+	return clients.Usual(k)
+}
+
+func PatroniClient(h HostView) clients.Client { return ManagedClient(h, clients.Patroni) }
+
+func HasPostgres(h HostView) bool {
+	return slices.ContainsFunc(h.clients, func(c clients.Client) bool { return c.Kind != clients.Other })
+}
+
+// IsPigstyPostgres reports whether Pigsty's variables describe the PostgreSQL on a host.
+func IsPigstyPostgres(v View, name string) bool {
+	spec := inventoryEntry(v, name)
+	return spec.IsSet("pg_cluster") || spec.IsSet("pg_seq") || spec.IsSet("pg_role")
+}
+
+// inventoryEntry returns a host's entry. Unlike View.Spec, it does not depend on observations.
+func inventoryEntry(v View, name string) inventory.Host {
+	if h, ok := v.Wanted.Host(name); ok {
+		return h
+	}
+	h, _ := v.Wanted.Other(name)
+	return h
+}
+
+// observedPostgres returns the inventory's PostgreSQL hosts and those that were found. Without
+// Pigsty's variables, the scope in Patroni's file says which cluster a host belongs to.
+func observedPostgres(v View) []inventory.Postgres {
+	listed := v.Wanted
+	all := slices.Clone(listed.Postgres)
+	for _, h := range v.Hosts {
+		if _, ok := listed.PostgresOn(h.Name); !ok && HasPostgres(h) {
+			all = append(all, inventory.Postgres{Host: h.Name, Cluster: "PostgreSQL"})
+		}
+	}
+	for i, p := range all {
+		if !IsPigstyPostgres(v, p.Host) {
+			scope, _ := PatroniInstanceOn(v, p.Host)
+			all[i].Cluster = cmp.Or(scope, p.Cluster)
+		}
+	}
+	if slices.Equal(all, listed.Postgres) {
+		return listed.Postgres // keeps the group's index valid
+	}
+	return all
+}
+
+// PatroniRESTURL returns the URL of a page of Patroni's REST API, for a request from its own host.
+func PatroniRESTURL(v View, h HostView, page string) string {
+	p, listed := v.Wanted.PostgresOn(h.Name)
+	address, port, scheme := cmp.Or(inventoryEntry(v, h.Name).IP, h.Name), strconv.Itoa(cmp.Or(p.Port, 8008)), "http"
+	if !listed || !IsPigstyPostgres(v, h.Name) {
+		conf, _ := config.ParsePatroni(h.Facts.Files[PatroniClient(h).Path].Content) // plan.ListStatusOf reports the error
+		p.TLS = p.TLS || conf.RESTCert != ""
+		for _, setting := range []string{conf.RESTConnect, conf.RESTListen} {
+			if at, number, err := net.SplitHostPort(setting); err == nil {
+				if port = number; at != "" && at != "*" && !net.ParseIP(at).IsUnspecified() {
+					address = at
+				}
+			}
+		}
+	}
+	if p.TLS {
+		scheme = "https"
+	}
+	return scheme + "://" + net.JoinHostPort(address, port) + "/" + page
+}
+
+// A host that leaves the inventory with its member may still run Patroni. So the members' hosts
+// that have clients are recorded, and remain client hosts until those clients are gone.
+
+// A ClientHost records how to log in to a host, and its etcd_client_files. It has no password.
+type ClientHost struct {
+	Name       string            `json:"name"`
+	Addr       string            `json:"address"`
+	User       string            `json:"user,omitempty"`
+	Port       int               `json:"port,omitempty"`
+	Key        string            `json:"key_file,omitempty"`
+	Connection string            `json:"connection"`
+	Become     bool              `json:"become"`
+	BecomeUser string            `json:"become_user,omitempty"`
+	SSHArgs    map[string]string `json:"ssh_args,omitempty"` // by variable; "" stands for a member's value
+	Files      []string          `json:"files,omitempty"`
+
+	RecordPath string `json:"-"` // where the record is
+}
+
+// FormerHosts returns the recorded hosts that the inventory no longer has as members or clients.
+func FormerHosts(v View) []ClientHost {
+	return slices.DeleteFunc(slices.Clone(v.Admin.clientHosts), func(c ClientHost) bool {
+		_, member := v.Wanted.Host(c.Name)
+		return member || v.Inventory.loaded.Group.IsClient(c.Name)
+	})
+}
+
+// withFormerHosts returns the inventory's group with the former hosts added as clients.
+func withFormerHosts(v View) inventory.Group {
+	g := v.Wanted
+	for _, c := range FormerHosts(v) {
+		spec := v.Inventory.loaded.Inventory.Host(c.Name)
+		if spec.Line == 0 { // it is in no other group either
+			spec.Addr, spec.SSHUser, spec.SSHPort, spec.SSHKey = c.Addr, c.User, c.Port, c.Key
+			spec.Connection, spec.Become, spec.BecomeUser = c.Connection, c.Become, c.BecomeUser
+			for name, args := range c.SSHArgs {
+				if args == "" && len(g.Hosts) > 0 {
+					args, _ = g.Hosts[0].Vars[name].(string)
+					spec.Secrets = slices.Concat(spec.Secrets, g.Hosts[0].Secrets)
+				}
+				spec.Vars = MergeFacts(spec.Vars, map[string]any{name: args})
+			}
+		}
+		g.Others, g.ClientFiles = append(slices.Clip(g.Others), spec), MergeFacts(g.ClientFiles, map[string][]string{c.Name: c.Files})
+	}
+	return g
+}
+
+// A ClientRecord records this admin host's edits of files that a process reads only at
+// startup or on reload. No file, unit or API shows which endpoints such a process
+// currently uses. So each edit is recorded before it is made, together with the process
+// that was running then.
+type ClientRecord struct {
+	Patroni map[string]PatroniRecord `json:"patroni,omitempty"`     // by host
+	VIP     map[string][]VIPEdit     `json:"vip_manager,omitempty"` // by host, oldest first
+	Asked   time.Time                `json:"asked,omitzero"`        // when this admin host enabled authentication
+	// Started has, by host, how each Patroni with use_proxies was configured at its start.
+	Started map[string]PatroniStart `json:"patroni_started,omitempty"`
+}
+
+// A PatroniRecord records the last reload of Patroni on a host.
+type PatroniRecord struct {
+	Owed bool      `json:"owed,omitempty"` // its file was edited, and it has not been reloaded since
+	Told time.Time `json:"told,omitzero"`  // time of the last reload
+	Sum  string    `json:"sum,omitempty"`  // hex SHA-256 of the file that Patroni read then
+	// Leader and Timeline are the leader's host and the timeline of its PostgreSQL cluster
+	// at that time; empty if unknown.
+	Leader   string `json:"leader,omitempty"`
+	Timeline int    `json:"timeline,omitempty"`
+	// Applied is set once a finished run has seen that Patroni carried out the reload.
+	Applied bool `json:"applied,omitempty"`
+}
+
+// A VIPEdit is one edit that etcdrill made to a vip-manager file.
+type VIPEdit struct {
+	BootID string   `json:"boot_id,omitempty"`
+	PID    int      `json:"pid,omitempty"` // PID at that time; 0 if it was not running
+	Before []string `json:"before"`
+	After  []string `json:"after"`
+	Back   bool     `json:"back,omitempty"` // it rolled back the previous edit
+	// Unread is set if the file was changed outside etcdrill after that process started, so
+	// that the process may use neither list.
+	Unread bool `json:"unread,omitempty"`
+}
+
+// PatroniStatusOn returns the status that Patroni on a host reports.
+func PatroniStatusOn(v View, name string) (patroni.Member, error) {
+	facts, err := HostFacts(v, name)
+	if err != nil {
+		return patroni.Member{}, err
+	}
+	r, asked := facts.HTTP[PatroniRESTURL(v, HostOrZero(v, name), "patroni")]
+	switch {
+	case !asked:
+		return patroni.Member{}, fmt.Errorf("Patroni on %s was not queried", name)
+	case r.Status == 0:
+		return patroni.Member{}, fmt.Errorf("Patroni on %s does not answer: %s", name, FirstLine(r.Problem))
+	}
+	m, err := patroni.ParseMember(r.Body)
+	if err != nil {
+		return patroni.Member{}, fmt.Errorf("Patroni on %s: status %d: %w", name, r.Status, err)
+	}
+	return m, nil
+}
+
+// With etcd3.use_proxies, Patroni never asks for the member list, and a reload does not
+// change its endpoints. It uses those that it read at its start until it is restarted.
+
+// A PatroniStart is how a running Patroni was configured when it started. It is recorded
+// before our first edit of its file, because nothing shows it afterwards.
+type PatroniStart struct {
+	BootID     string   `json:"boot_id,omitempty"`
+	PID        int      `json:"pid"`
+	UseProxies bool     `json:"use_proxies,omitempty"`
+	Endpoints  []string `json:"endpoints,omitempty"` // empty if they are not known
+}
+
+// PatroniInstanceOn returns the scope and instance name of the Patroni on a host. It uses Patroni's
+// response or, if there is none, its configuration file.
+func PatroniInstanceOn(v View, h string) (scope, name string) {
+	m, _ := PatroniStatusOn(v, h)
+	f, _ := config.ParsePatroni(HostOrZero(v, h).Facts.Files[PatroniClient(HostOrZero(v, h)).Path].Content)
+	return cmp.Or(m.Scope, f.Scope), cmp.Or(m.Name, f.Name)
+}

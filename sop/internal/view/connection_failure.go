@@ -1,0 +1,72 @@
+package view
+
+import (
+	"errors"
+	"slices"
+	"strings"
+)
+
+// The errors of Site.ClientTLS begin with one of these.
+var (
+	ErrNoClientCertificate    = errors.New("no client certificate was found")
+	ErrNamedClientCertificate = errors.New("client certificate named by")
+)
+
+// A ConnFailure is a kind of failed connection. Such errors reach a View only as text: gRPC drops
+// their types, and those of a host are printed by its programs. Code asks for a kind, and only this
+// file knows the texts. One error can be of several kinds.
+type ConnFailure int
+
+// The kinds of Look.Problem.
+const (
+	FailedTLS ConnFailure = iota // any error of TLS or of a certificate
+	failedHandshake
+	FailedPlainHTTP // the member does not use TLS
+	FailedNoClientCertificate
+	FailedClientRejected // the member rejects the admin host's certificate
+	FailedUnknownAuthority
+	FailedCertExpired
+	FailedCertName
+	FailedCertUsage
+
+	// The kinds of what a host reports in Facts.Dials and Facts.HTTP.
+
+	FailedRefused
+	FailedNoAnswer   // packets are dropped, or there is no route
+	failedNoDialTool // the connection was not tried
+	FailedTLSAlert
+	FailedCertificate
+)
+
+// connFailureTexts has the texts of Go's client as they are, and those of hosts in lower case.
+var connFailureTexts = map[ConnFailure][]string{
+	FailedTLS:                 {"tls:", "x509:"},
+	failedHandshake:           {"handshake"},
+	FailedPlainHTTP:           {"does not look like a TLS handshake"},
+	FailedNoClientCertificate: {ErrNoClientCertificate.Error(), ErrNamedClientCertificate.Error()},
+	FailedClientRejected:      {"remote error: tls:"},
+	FailedUnknownAuthority:    {"certificate signed by unknown authority"},
+	FailedCertExpired:         {"certificate has expired or is not yet valid"},
+	FailedCertName:            {"certificate is valid for", "cannot validate certificate for"},
+	FailedCertUsage:           {"incompatible key usage"},
+
+	FailedRefused:     {"refused"},
+	FailedNoAnswer:    {"timeout", "timed out", "deadline exceeded", "no route", "unreachable"},
+	failedNoDialTool:  {"neither bash nor curl"},
+	FailedTLSAlert:    {"alert", "remote error"},
+	FailedCertificate: {"certificate"},
+}
+
+// FailedWith reports whether the connection to a member failed in one of these ways.
+func FailedWith(l Look, kinds ...ConnFailure) bool {
+	return slices.ContainsFunc(kinds, func(k ConnFailure) bool { return ContainsAny(l.Problem, connFailureTexts[k]...) })
+}
+
+// HandshakeFailed reports whether the endpoint was reached, but the TLS handshake failed. The
+// member may use plain HTTP, or other certificates.
+func (l Look) HandshakeFailed() bool { return FailedWith(l, failedHandshake) }
+
+// HostFailedWith reports whether a connection that a host has tried failed in this way.
+func HostFailedWith(problem string, kind ConnFailure) bool {
+	return ContainsAny(strings.ToLower(problem), connFailureTexts[kind]...)
+}

@@ -1,0 +1,141 @@
+package view
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+)
+
+// A CrashKind is why an etcd process exits.
+type CrashKind int
+
+const (
+	CrashNone        CrashKind = iota // it runs, or was stopped
+	CrashOther                        // the log names no known cause, or cannot be read
+	CrashLostLog                      // it lost raft entries that it had acknowledged
+	CrashDamaged                      // its files are damaged
+	CrashConfig                       // it rejects its configuration
+	CrashKeyMismatch                  // its certificate and key do not match
+	CrashPort                         // it cannot listen
+	CrashDiskFull                     // its disk is full
+	CrashPermission                   // it may not open a file
+)
+
+// A Crash is the reason why a member's process exits, with the deciding line of its log.
+type Crash struct {
+	Kind CrashKind
+	Line string // empty if the log has none
+}
+
+// crashSignatures maps etcd's error texts to causes. The first match wins.
+var crashSignatures = []struct {
+	kind  CrashKind
+	texts []string
+}{
+	{CrashDiskFull, []string{"no space left on device", "disk quota exceeded"}},
+	{CrashPermission, []string{"permission denied", "read-only file system"}},
+	{CrashPort, []string{"address already in use", "cannot assign requested address"}},
+	{CrashKeyMismatch, []string{"private key does not match public key", "private key type does not match", "failed to find any pem data in key", "failed to parse private key"}},
+	{CrashLostLog, []string{"tocommit(", "has already been bootstrapped"}},
+	{CrashDamaged, []string{
+		"crc mismatch", "wal: ", "walpb: ", "snap: ", "proto:", "failed to read wal", "failed to open wal", "cannot be repaired", "failed to repair wal", "failed to find database snapshot file",
+		"failed to recover v3 backend", "invalid database", "file size too small", "checksum error", "freepages: ", "page expected to be", "invalid page type",
+		"unexpected fault address", "fatal error: fault", "sigbus", "found data inconsistency", "database file (",
+	}},
+	{CrashConfig, []string{
+		"failed to verify flags", "unrecognized level", "invalid value ", "--election-timeout", "--heartbeat-interval", "auto-compaction", "compactionretention",
+		"invalid auth options", "cipher suite", "tls version",
+	}},
+}
+
+// CrashFromLog finds out why the process of a unit exits. It reads the log backwards, and not
+// past the last time that the member served: older errors were overcome.
+func CrashFromLog(u host.Unit, journal string) Crash {
+	looping := u.Active == "failed" || u.Sub == "auto-restart"
+	if !looping && u.Active != "activating" {
+		return Crash{}
+	}
+	var deciding string
+	for _, raw := range slices.Backward(strings.Split(journal, "\n")) {
+		waits := strings.Contains(raw, "is starting a new election") || strings.Contains(raw, "failed to publish local member")
+		if strings.Contains(raw, "ready to serve client requests") || waits && !looping { // the latter has read its data and waits for a quorum
+			break
+		}
+		line, fatal := parseFatalLine(raw)
+		if !fatal {
+			continue
+		}
+		if deciding == "" {
+			deciding = line
+			continue
+		}
+		// A Go panic repeats only the message of the log entry before it, without its error.
+		if message, panics := strings.CutPrefix(deciding, "panic: "); panics && strings.HasPrefix(line, message+": ") {
+			deciding = line
+		}
+		break
+	}
+	for _, s := range crashSignatures {
+		if ContainsAny(strings.ToLower(deciding), s.texts...) {
+			return Crash{s.kind, deciding}
+		}
+	}
+	if deciding != "" {
+		return Crash{CrashOther, deciding}
+	}
+	if looping {
+		return Crash{Kind: CrashOther}
+	}
+	return Crash{}
+}
+
+// plainFatalLine matches fatal lines that are not JSON: those of the Go runtime, of etcd's
+// flag parser, main function and console format, and of systemd when it cannot execute the program.
+var plainFatalLine = regexp.MustCompile(`^(panic: |fatal error: |unexpected fault address|flag provided but not defined|invalid value )|: (failed to (start|verify flags|list data)|listener failed)|\t(?i:fatal|panic)\t|Failed (at step|to (locate executable|execute|load environment))`)
+
+// parseFatalLine reports whether a log line says why the process ended, and returns its text.
+func parseFatalLine(raw string) (string, bool) {
+	const most = 300
+	var entry struct{ Level, Msg, Error string }
+	line, fatal := strings.TrimSpace(raw), plainFatalLine.MatchString(raw)
+	if json.Unmarshal([]byte(raw), &entry) == nil {
+		// etcd reports a bad configuration or a failed start as a warning, and exits.
+		fatal = entry.Level == "fatal" || entry.Level == "panic" || entry.Msg == "failed to verify flags" || entry.Msg == "failed to start etcd"
+		line = strings.TrimSuffix(entry.Msg+": "+entry.Error, ": ")
+	}
+	if runes := []rune(line); len(runes) > most {
+		line = string(runes[:most]) + "..."
+	}
+	return line, fatal
+}
+
+// String is the deciding line, for a message.
+func (c Crash) String() string { return cmp.Or(c.Line, "its log does not show the cause") }
+
+// BinaryProblem says why the etcd binary on a host cannot start its member: it is missing, or
+// older than the format of the cluster's data. It is empty if there is no such evidence.
+func BinaryProblem(v View, h string) string {
+	facts := HostOrZero(v, h).Facts
+	b, unit := facts.Etcd, facts.Units[UnitName(v, h)]
+	if b.Path != "" && b.Version == "" && b.Problem == "" && unit.Active != "active" && slices.Contains(unit.Args, b.Path) {
+		return fmt.Sprintf("%s does not exist on %s", b.Path, h)
+	}
+	installed, err := ParseRelease(b.Version)
+	if err != nil {
+		return ""
+	}
+	var problem string
+	for _, m := range v.LivingVoters() { // the storage version rises only when an upgrade is complete
+		storage, err := ParseRelease(v.LookOf(m.ID).Storage)
+		if err != nil || installed.Compare(storage) >= 0 || v.LookOf(m.ID).Downgrading {
+			return ""
+		}
+		problem = fmt.Sprintf("%s on %s is etcd %s, and the cluster's data needs %s", b.Path, h, b.Version, storage.MinorVersion())
+	}
+	return problem
+}

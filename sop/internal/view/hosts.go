@@ -1,0 +1,164 @@
+package view
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
+)
+
+// A HostView is the observation of one host.
+type HostView struct {
+	Name    string
+	Problem string // why it could not be inspected; empty if it could
+	Facts   host.Facts
+	Taken   time.Time
+	// Glimpsed is the time of the last partial observation (see Glimpse); zero if there was
+	// none since Taken.
+	Glimpsed time.Time
+	// Skew is how far the host's clock is ahead of the admin host's.
+	Skew time.Duration
+	// Shakes are the results of TLS handshakes from this host: "" if the member accepted
+	// the certificate, or else the error text. Missing entries were not tested.
+	Shakes map[host.Handshake]string
+	// Listen is the address for etcd to listen on if the inventory lists the host by name;
+	// empty for all addresses.
+	Listen string
+	// Log describes the member's write-ahead log; nil if there is none or it was not read.
+	// LogProblem says why it could not be read.
+	Log        *RaftLog
+	LogProblem string
+
+	found     *Discovery       // the last one, also if the host is unreachable now; nil for a client
+	clients   []clients.Client // see observe.findClients
+	lacksSudo bool             // the Problem is that sudo has no valid password
+	loggedIn  bool             // the Problem arose after the login: a program on the host failed
+	asked     host.Question    // the query of the observation at Taken
+	// clusterAsked is when Patroni's page /cluster was last read. Patroni contacts etcd to answer.
+	// patroniLooped is its last contact that was not for that page, by the host's clock.
+	clusterAsked, patroniLooped time.Time
+}
+
+// AccessAdvice says how to repair the Problem of a host. ifDown is the advice if SSH fails.
+func AccessAdvice(h HostView, ifDown string) string {
+	switch {
+	case h.lacksSudo:
+		return SudoHint
+	case h.loggedIn:
+		return "install or repair the program that fails on the host (SSH works)"
+	}
+	return ifDown
+}
+
+// LastObserved returns the time of the last full or partial observation of the host.
+func LastObserved(h HostView) time.Time {
+	if h.Glimpsed.After(h.Taken) {
+		return h.Glimpsed
+	}
+	return h.Taken
+}
+
+// Reachable reports whether the host could be inspected.
+func (h HostView) Reachable() bool { return h.Problem == "" }
+
+// IsFullyObserved reports whether every query of the observation got an answer. A query that timed
+// out may succeed on a retry. A refused connection counts as an answer.
+func IsFullyObserved(h HostView) bool {
+	for _, why := range h.Facts.Dials {
+		if why != "" && !strings.Contains(strings.ToLower(why), "refused") {
+			return false
+		}
+	}
+	for _, r := range h.Facts.HTTP {
+		if r.Problem != "" {
+			return false
+		}
+	}
+	for _, why := range h.Facts.Handshakes {
+		if why != "" {
+			return false
+		}
+	}
+	return h.Reachable() && !h.Taken.IsZero()
+}
+
+// Host returns the observation of one host.
+func (v View) Host(name string) (HostView, bool) {
+	if i, ok := v.hostAt[name]; ok && i < len(v.Hosts) && v.Hosts[i].Name == name {
+		return v.Hosts[i], true
+	}
+	for _, h := range v.Hosts {
+		if h.Name == name {
+			return h, true
+		}
+	}
+	return HostView{}, false
+}
+
+// status and -plan work without root, but some facts that conditions need are visible only to
+// root. Such a fact is treated as neither true nor false. It is reported as unknown, and a run
+// checks it before it changes anything.
+
+// Hidden is the error for a fact that could not be observed without root privileges.
+// It has the Host, and the Path that could not be read.
+type Hidden = member.Hidden
+
+// IsPermissionProblem reports whether the problem that a host reported for a file or directory is a
+// permission error.
+func IsPermissionProblem(problem string) bool { return member.Denied(problem) }
+
+// CheckReadableIn returns a Hidden error for the first path that could not be read without root. It
+// returns nil if all paths were read, or were not queried.
+func CheckReadableIn(name string, facts host.Facts, paths ...string) error {
+	for _, p := range paths {
+		sum, summed := facts.Sums[p]
+		f := facts.Files[p]
+		if IsPermissionProblem(f.Problem) || IsPermissionProblem(facts.Dirs[p].Problem) || summed && sum == "" && f.Problem == "" {
+			return &Hidden{Host: name, Path: p}
+		}
+	}
+	return nil
+}
+
+// HostFacts returns the facts of a host, or an error that says why there are none.
+func HostFacts(v View, name string) (host.Facts, error) {
+	h, ok := v.Host(name)
+	switch {
+	case !ok:
+		return host.Facts{}, fmt.Errorf("%s was not inspected", name)
+	case !h.Reachable():
+		return host.Facts{}, fmt.Errorf("%s cannot be inspected: %s", name, h.Problem)
+	}
+	return h.Facts, nil
+}
+
+func UnitRuns(v View, name, unit string) bool {
+	facts, err := HostFacts(v, name)
+	return err == nil && facts.Units[unit].Runs()
+}
+
+func HostOrZero(v View, name string) HostView {
+	h, _ := v.Host(name)
+	return h
+}
+
+// CheckReadableOn returns an error if any of the paths on a host could not be read for lack of
+// permission.
+func CheckReadableOn(v View, name string, paths ...string) error {
+	h, ok := v.Host(name)
+	if !ok || !h.Reachable() {
+		return nil
+	}
+	return CheckReadableIn(name, h.Facts, paths...)
+}
+
+func HasAddress(v View, name, ip string) bool {
+	facts, err := HostFacts(v, name)
+	return err == nil && ip != "" && slices.Contains(facts.Addrs, ip)
+}
+
+const SudoHint = "give the password for sudo with -askBecomePass, or as ansible_become_password in the inventory"

@@ -1,0 +1,216 @@
+package view
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/copies"
+)
+
+// A dataState says whose data is in a host's data directory.
+type dataState int
+
+const (
+	DataUnknown dataState = iota // the host or the directory cannot be read
+	DataOwn                      // of a current member of this cluster
+	DataMissing                  // there is no write-ahead log
+	DataForeign                  // of another cluster
+	DataRemoved                  // of a member that was removed from this cluster
+)
+
+// A MemberState is all that a View shows about one host of the inventory and its member.
+// Diagnoses and the procedures that repair members both read it, so that they agree.
+type MemberState struct {
+	Host      string
+	Reachable bool // over SSH
+	Unit      host.Unit
+	// Member is valid if listed is set. It is matched by peer URL, or else by the ID that
+	// the host reports or has on disk, or by the host part of its peer URL.
+	Member Member
+	Listed bool
+	Report Look // the answer of its etcd, or why there was none
+	Alive  bool // it answers as that member of this cluster
+	Data   dataState
+	Owner  Identity // of the data, or of the process that answers
+	Crash  Crash    // why its process exits, if it does
+}
+
+// MemberStates returns the state of each host of the inventory.
+func MemberStates(v View) []MemberState {
+	var all []MemberState
+	for _, h := range v.Wanted.Hosts {
+		all = append(all, MemberStateOn(v, h.Name))
+	}
+	return all
+}
+
+func MemberStateOn(v View, name string) MemberState {
+	hv, seen := v.Host(name)
+	s := MemberState{Host: name, Reachable: seen && hv.Reachable(), Unit: hv.Facts.Units[UnitName(v, name)], Report: v.LookAt(name)}
+	s.Member, s.Listed = MemberOnHost(v, name)
+	if s.Alive = s.Listed && v.Alive(s.Member); s.Alive {
+		s.Report = v.LookOf(s.Member.ID)
+	}
+	s.Data, s.Owner = v.dataStateOn(s)
+	if !s.Report.Answers() && s.Reachable {
+		s.Crash = CrashFromLog(s.Unit, hv.Facts.Journals[UnitName(v, name)])
+		if c, _ := CopyOn(v, name); s.Crash.Line == "" && c.Cluster != 0 && c.WALDamage != "" && !s.Unit.Runs() {
+			s.Crash = Crash{CrashDamaged, c.WALDamage}
+		}
+	}
+	return s
+}
+
+// MemberOnHost finds the member of a host even if the member list has a wrong peer URL for it.
+func MemberOnHost(v View, name string) (Member, bool) {
+	if m, ok := v.At(name); ok {
+		return m, true
+	}
+	if m, ok := MemberResidingOn(v, name); ok {
+		_, elsewhere := v.Wanted.Host(v.HostOf(m)) // then this is a copy of another host's data
+		return m, !elsewhere || v.HostOf(m) == name
+	}
+	for _, m := range v.Members {
+		if v.HostOf(m) == name {
+			return m, true
+		}
+	}
+	return Member{}, false
+}
+
+func (v View) dataStateOn(s MemberState) (dataState, Identity) {
+	who := Identity{Member: s.Report.MemberID, Cluster: s.Report.ClusterID}
+	var stored copies.Copy // only the WAL of a member that is down can show its removal
+	if !s.Report.Answers() {
+		facts, spec := HostOrZero(v, s.Host).Facts, v.Spec(s.Host)
+		unreadable := func(dir string) bool { return facts.Dirs[dir].Problem != "" }
+		if !s.Reachable || slices.ContainsFunc(DataDirs(spec), unreadable) {
+			return DataUnknown, Identity{}
+		}
+		head := WALHead(facts, spec)
+		if len(head) == 0 && s.Unit.Active != "active" { // one that serves has its data somewhere else
+			return DataMissing, Identity{}
+		}
+		var err error
+		if who, err = Identify(head); err != nil {
+			return DataUnknown, Identity{}
+		}
+		stored, _ = CopyOn(v, s.Host)
+	}
+	switch own := OwnClusterID(v); {
+	case own != 0 && who.Cluster != own:
+		return DataForeign, who
+	case stored.Removed, v.Linear && (!s.Listed || who.Member != s.Member.ID), s.Listed && !s.Member.Started() && who.Member != s.Member.ID:
+		return DataRemoved, who
+	}
+	return DataOwn, who
+}
+
+// IsExpected reports whether the host has, or should have, a member that has run before.
+// Without a member list the inventory decides.
+func (s MemberState) IsExpected(v View) bool {
+	return s.Listed && (s.Member.Started() || s.Data == DataOwn) || !v.Exists()
+}
+
+// HasLostData reports whether the member cannot come back with the data that it has.
+func (s MemberState) HasLostData() bool {
+	return s.Data == DataMissing || s.Data == DataForeign || s.Data == DataRemoved || s.Crash.Kind == CrashLostLog || s.Crash.Kind == CrashDamaged
+}
+
+// HasWrongPeerURL reports whether the member list has another peer URL than the inventory.
+func (s MemberState) HasWrongPeerURL(v View) bool {
+	return s.Listed && !slices.Contains(s.Member.PeerURLs, v.PeerURL(s.Host))
+}
+
+// URLChanges lists the URL settings on a host that do not fit the inventory. A member that
+// works may advertise a second address of its host.
+func URLChanges(v View, name string) []config.URLChange {
+	conf, err := InstallationOn(v, name).Configured()
+	if err != nil {
+		return nil
+	}
+	works := slices.ContainsFunc(v.Looks, func(l Look) bool {
+		return l.Endpoint == conf.ClientURL && l.Answers() && !IsHostLocal(l.Endpoint) && v.reportAtURL(v.ClientURL(name)).MemberID == l.MemberID
+	})
+	return slices.DeleteFunc(conf.URLChanges(v.PeerURL(name), v.ClientURL(name)), func(c config.URLChange) bool { return works && !c.Peer })
+}
+
+// HasStaleClientURL reports whether a running member has not published the client URL that
+// its configuration has now.
+func (s MemberState) HasStaleClientURL(v View) bool {
+	conf, err := InstallationOn(v, s.Host).Configured()
+	want := v.ClientURL(s.Host)
+	return s.Alive && s.Member.Started() && err == nil && conf.ClientURL == want && !slices.Contains(s.Member.ClientURLs, want) || len(s.VotersMissingClientURL(v)) > 0
+}
+
+// VotersMissingClientURL returns the hosts of the voters that list a serving member without a client URL.
+// They have missed its announcement, which it repeats at each start.
+func (s MemberState) VotersMissingClientURL(v View) (names []string) {
+	for _, voter := range v.LivingVoters() {
+		if m, listed := MemberByID(v.LookOf(voter.ID).Members, s.Member.ID); listed && len(m.ClientURLs) == 0 && s.Alive && v.Linear && v.LookOf(voter.ID).Leader != 0 {
+			names = append(names, v.HostOf(voter))
+		}
+	}
+	return names
+}
+
+// ConfigProblem says why etcd cannot use the configuration file of a host; empty if it
+// can, or if the file cannot be read from here.
+func ConfigProblem(v View, s MemberState) string {
+	hv, path := HostOrZero(v, s.Host), LayoutOn(v, s.Host).Conf
+	f, asked := hv.Facts.Files[path]
+	switch _, err := InstallationOn(v, hv.Name).Configured(); {
+	case !asked || f.Problem != "" || hv.found != nil && hv.found.Opaque:
+	case !f.Exists:
+		return path + " does not exist"
+	case err != nil:
+		return FirstLine(err.Error())
+	case s.Crash.Kind == CrashConfig:
+		return s.Crash.Line
+	}
+	return ""
+}
+
+// JoinHosts joins the hosts of some states for a command line.
+func JoinHosts(states []MemberState) string {
+	names := make([]string, len(states))
+	for i, s := range states {
+		names[i] = s.Host
+	}
+	return strings.Join(names, ",")
+}
+
+// MemberStatesWhere returns the states of the inventory's hosts that satisfy keep.
+func MemberStatesWhere(v View, keep func(MemberState) bool) []MemberState {
+	return slices.DeleteFunc(MemberStates(v), func(s MemberState) bool { return !keep(s) })
+}
+
+// WaitsForQuorum reports whether the member's process has started with its own data and
+// does not serve yet.
+func (s MemberState) WaitsForQuorum() bool {
+	return !s.Alive && s.Unit.Active == "activating" && s.Unit.PID != 0 && s.Crash.Kind == CrashNone && !s.HasLostData()
+}
+
+// WorksAsListed reports whether the member answers, and is configured for the peer URL
+// that the member list has.
+func (s MemberState) WorksAsListed(v View) bool {
+	conf, err := InstallationOn(v, s.Host).Configured()
+	return s.Alive && err == nil && slices.Contains(s.Member.PeerURLs, conf.PeerURL)
+}
+
+// HasUnexplainedCrash reports whether the member exits at each start, and neither its log nor
+// its files show a cause that can be repaired in place.
+func HasUnexplainedCrash(v View, s MemberState) bool {
+	return s.Crash.Kind == CrashOther && s.Crash.Line != "" && s.Data == DataOwn && !s.HasWrongPeerURL(v) &&
+		BinaryProblem(v, s.Host) == "" && ConfigProblem(v, s) == "" && len(URLChanges(v, s.Host)) == 0 && CertProblem(v, s.Host) == nil && TrustProblem(v, s.Host) == nil
+}
+
+// ServesOtherCluster reports whether a host runs a member of another cluster that has more members.
+func ServesOtherCluster(v View, s MemberState) bool {
+	return s.Data == DataForeign && s.Report.Answers() && slices.ContainsFunc(s.Report.Members, func(m Member) bool {
+		_, ours := v.Wanted.Host(v.HostOf(m))
+		return !ours
+	})
+}

@@ -1,0 +1,207 @@
+package view
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/hostlocal"
+	"github.com/etcdrill/etcdrill/sop/inventory"
+)
+
+// ReachableClientURLs returns the URLs at which other hosts reach a member. It is the only
+// source for endpoint lists.
+//
+// Members may advertise loopback or wildcard URLs, which lead every client to its own
+// host. Those are left out. If no other is advertised, the member's address is taken
+// from the inventory, or else from its peer URL. A member that has never started has
+// no URL.
+func ReachableClientURLs(v View, m Member) []string {
+	urls := slices.DeleteFunc(slices.Clone(m.ClientURLs), IsHostLocal)
+	if len(urls) > 0 || len(m.ClientURLs) == 0 {
+		return urls
+	}
+	name := v.HostOf(m)
+	if _, inFile := v.Wanted.Host(name); inFile {
+		return []string{v.ClientURL(name)}
+	}
+	spec := inventory.Host{Name: name, Addr: name, ClientPort: v.Wanted.ClientPort}
+	if u, err := url.Parse(m.ClientURLs[0]); err == nil && strings.HasPrefix(u.Scheme, "http") {
+		if _, err := strconv.Atoi(u.Port()); err == nil {
+			return []string{u.Scheme + "://" + net.JoinHostPort(name, u.Port())}
+		}
+	}
+	return []string{v.Wanted.ClientURL(spec)}
+}
+
+// IsHostLocal reports whether an endpoint means "this host" to whoever dials it: a
+// loopback or wildcard address, localhost, or a Unix socket.
+func IsHostLocal(endpoint string) bool {
+	if strings.HasPrefix(endpoint, "unix:") || strings.HasPrefix(endpoint, "unixs:") {
+		return true
+	}
+	return hostlocal.InURL(HostOfURL(endpoint))
+}
+
+func IsWildcard(endpoint string) bool {
+	ip, err := netip.ParseAddr(HostOfURL(endpoint))
+	return err == nil && ip.Unmap().IsUnspecified()
+}
+
+// URLsNamingMember returns the URLs by which a file on a host can name a member. An advertised
+// loopback URL counts only on the member's own host: elsewhere it is another etcd, or a
+// proxy. A wildcard counts everywhere, so that a list that has one is repaired.
+func URLsNamingMember(v View, m Member, on string) []string {
+	urls := ReachableClientURLs(v, m)
+	if h, ok := v.Host(v.HostOf(m)); ok && len(urls) > 0 { // a client may use the host's name instead of its address
+		port := urls[0][strings.LastIndexByte(urls[0], ':')+1:]
+		for _, name := range []string{h.Name, h.Facts.System.Hostname} {
+			if name != "" && IsHostName(name) && !strings.HasPrefix(name, "localhost") {
+				urls = append(slices.Clip(urls), name+":"+port)
+			}
+		}
+	}
+	for _, u := range m.ClientURLs {
+		if IsHostLocal(u) && (IsWildcard(u) || v.HostOf(m) == on) {
+			urls = append(urls, u)
+		}
+	}
+	return urls
+}
+
+// CountMembersIn counts the members that a list of our own making names. One member may have
+// several URLs in it, and a member that is still to be added has one.
+func CountMembersIn(v View, endpoints []string) int {
+	n := len(endpoints)
+	for _, m := range v.Voters() {
+		own := slices.DeleteFunc(ReachableClientURLs(v, m), func(u string) bool { return !slices.Contains(endpoints, u) })
+		n -= max(len(own)-1, 0)
+	}
+	return n
+}
+
+// DirectClientURL is a member's client URL with the inventory's address. The admin host may be
+// unable to resolve or reach the address that the member advertises.
+func DirectClientURL(v View, h inventory.Host) string {
+	g := inventory.Group{Scheme: strings.Split(v.ClientURL(h.Name), ":")[0]}
+	return g.ClientURL(h)
+}
+
+// PeerURL returns the peer URL that the member on a host has or would have.
+func (v View) PeerURL(name string) string { return InstallationOn(v, name).PeerURL }
+
+// ClientURL returns the client URL that the member on a host has or would have.
+func (v View) ClientURL(name string) string { return InstallationOn(v, name).ClientURL }
+
+// Endpoints returns the sorted client URLs of the available voters, for use by clients. It
+// never includes learners.
+func (v View) Endpoints() []string {
+	var urls []string
+	for _, m := range v.LivingVoters() {
+		urls = append(urls, ReachableClientURLs(v, m)...)
+	}
+	slices.Sort(urls)
+	return slices.Compact(urls)
+}
+
+// VoterURLs returns the client URLs of all voters, including those that are down, except
+// those on the given hosts.
+func (v View) VoterURLs(without ...string) []string {
+	var urls []string
+	for _, m := range v.Voters() {
+		if slices.Contains(without, v.HostOf(m)) {
+			continue
+		}
+		urls = append(urls, ReachableClientURLs(v, m)...)
+	}
+	slices.Sort(urls)
+	return slices.Compact(urls)
+}
+
+func HostOfURL(url string) string {
+	rest := url
+	if _, after, ok := strings.Cut(url, "://"); ok {
+		rest = after
+	}
+	if strings.HasPrefix(rest, "[") {
+		if inner, _, ok := strings.Cut(rest[1:], "]"); ok {
+			return inner
+		}
+	}
+	if i := strings.LastIndex(rest, ":"); i >= 0 {
+		return rest[:i]
+	}
+	return rest
+}
+
+// IsHostName reports whether host is a name rather than an IP address.
+func IsHostName(host string) bool {
+	_, err := netip.ParseAddr(host)
+	return err != nil
+}
+
+// CheckHostSpelling returns an error unless name is valid in URLs and is spelled as in the inventory or,
+// if the inventory does not list the host, as in the member list. Hosts are compared by their
+// spelling, and an IPv6 address has several spellings.
+func CheckHostSpelling(v View, name string) error {
+	if err := CheckHostName(name); err != nil {
+		return err
+	}
+	as := name
+	if h, ok := v.Wanted.Host(name); ok {
+		as = h.Name
+	} else if m, ok := v.At(name); ok {
+		as = v.HostOf(m)
+	}
+	if as != name {
+		return fmt.Errorf("%s is spelled %s in the inventory or member list", name, as)
+	}
+	return nil
+}
+
+// ListenURLs returns the listen URLs for an advertised URL.
+func ListenURLs(advertised, address string, more ...string) []string {
+	u, err := url.Parse(advertised)
+	if err != nil {
+		return nil
+	}
+	if address == "" {
+		address, more = "0.0.0.0", nil
+	}
+	var all []string
+	for _, a := range append([]string{address}, more...) {
+		all = append(all, u.Scheme+"://"+net.JoinHostPort(a, u.Port()))
+	}
+	return all
+}
+
+// CheckHostName checks that a name can be used in URLs and certificates.
+func CheckHostName(name string) error {
+	if bare := strings.Trim(name, "[]"); bare != name {
+		if _, err := netip.ParseAddr(bare); err == nil {
+			return fmt.Errorf("write %s without brackets: %s", name, bare)
+		}
+	}
+	if ip, err := netip.ParseAddr(name); err == nil && ip.Zone() == "" {
+		return nil
+	}
+	if _, err := url.Parse("https://" + name); err != nil || name == "" || strings.ContainsAny(name, "/,:* \t") {
+		return fmt.Errorf("%q is not a valid host name or address", name)
+	}
+	return nil
+}
+
+func WithoutScheme(url string) string {
+	if _, after, ok := strings.Cut(url, "://"); ok {
+		return after
+	}
+	return url
+}
+
+// IsLoopback reports whether ip is a loopback address. Until 3.7, Pigsty wrote 127.0.0.1 for a
+// cluster without a VIP.
+func IsLoopback(ip string) bool { return hostlocal.Is(ip) }

@@ -1,0 +1,180 @@
+package view
+
+import (
+	"crypto"
+	"crypto/sha1"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/inventory"
+)
+
+// A View is one observation of a cluster. It is never updated: observe again for newer
+// facts.
+type View struct {
+	Taken time.Time
+	// Wanted is the inventory's group, which is the desired state. Directories, ports, the
+	// scheme and further clients are those found on the hosts, as far as these were inspected.
+	Wanted inventory.Group
+	// Newcomers are the inventory entries that the subjects would get if they were added,
+	// in the order in which they were given.
+	Newcomers []inventory.Host
+	// Inventory is the inventory file.
+	Inventory InventoryFile
+	// Members is the member list. Linear is set if a quorum confirmed it just now;
+	// otherwise it comes from the member with the highest term.
+	Members []Member
+	Linear  bool
+	// Looks are the reports of the individual members, by endpoint.
+	Looks []Look
+	// Hosts are the observations of the hosts in the inventory's group, the hosts with
+	// endpoint lists, and the plan's subjects.
+	Hosts []HostView
+	// Admin is the state on the admin host.
+	Admin AdminView
+	// Lags are how many entries each learner was behind in the last few observations.
+	Lags map[uint64][]uint64
+	// Before is an observation from at least a second earlier, which shows what has
+	// changed; nil at first.
+	Before *View
+
+	// first is the first observation, which stands in for Before during the first second.
+	first *View
+
+	hostAt map[string]int // where each host is in Hosts; only a hint, since callers may change Hosts
+
+	installations map[string]*member.Installation // by host
+	addresses     map[string][]string             // of the host names in the member list
+
+	lockCheck       func() error // see observe.Site.beginLockCheck
+	asked           time.Time    // when the members were queried; before Taken if only hosts were inspected
+	authMode        AuthStatus   // see AuthEnabled
+	passwordProblem string       // why the members' etcd.pass could not be used
+	// waived are the safeguards that the run waives, for plans that depend on them.
+	waived []string
+	// assumed are the safeguards that the earlier commands of a remedy satisfy; see diagnose.expectedAfter.
+	assumed []string
+	// recovering is set during a restore or a repair; see Recovers.
+	recovering bool
+	restores   bool // the procedure is a restore
+	// publicKeys belong to the key files that were read on hosts, by their SHA-256 sums.
+	publicKeys map[string]crypto.PublicKey
+	// badDonors says, by host, why this run could not make a snapshot of the data there.
+	badDonors map[string]string
+	survey    *CopySurvey // nil if the copies were not surveyed
+	slow      []string    // see observe.Site.SlowHosts; only diagnose.Examine sets it
+	examined  bool        // by diagnose.Examine, so the facts about links are current
+	rulesOff  DataRuleSet
+}
+
+// Spec returns a host's inventory entry, or the entry that it would have if it were added to
+// the group.
+func (v View) Spec(name string) inventory.Host {
+	if h, ok := v.Wanted.Host(name); ok {
+		return h
+	}
+	for _, h := range v.Newcomers {
+		if h.Name == name {
+			return withInstallationPaths(h, v.installations[name])
+		}
+	}
+	spec := inventory.Host{Name: name, Addr: name, Become: true, Connection: "ssh"}
+	if h, ok := v.Wanted.Other(name); ok { // connection settings come from the host, etcd settings from the group
+		spec = h
+	}
+	spec.ClientPort, spec.PeerPort, spec.DataDir, spec.WALDir = v.Wanted.ClientPort, v.Wanted.PeerPort, v.Wanted.DataDir, v.Wanted.WALDir
+	return withInstallationPaths(spec, v.installations[name])
+}
+
+// IsSubject reports whether a host is a subject of the observation.
+func IsSubject(v View, name string) bool {
+	return slices.ContainsFunc(v.Newcomers, func(h inventory.Host) bool { return h.Name == name })
+}
+
+// HasSubjects reports whether names are the subjects of the View.
+func HasSubjects(v View, names []string) bool {
+	return slices.EqualFunc(v.Newcomers, names, func(h inventory.Host, name string) bool { return h.Name == name })
+}
+
+// Exists reports whether any member of a cluster answered.
+func (v View) Exists() bool { return len(v.Members) > 0 }
+
+// ClusterID returns the cluster ID of the members that answered, or zero if none did. If
+// they differ, it is the most frequent ID, and safeguard one-cluster refuses. A host
+// outside the inventory may belong to another cluster, so it counts only if no host of the
+// inventory answers.
+func (v View) ClusterID() uint64 {
+	count := map[uint64]int{}
+	var best uint64
+	for _, l := range v.Looks {
+		if _, wanted := v.Wanted.Host(l.Host); wanted && l.Host != "" && l.Answers() {
+			count[l.ClusterID]++
+		}
+	}
+	if len(count) == 0 {
+		for _, l := range v.Looks {
+			if l.Answers() {
+				count[l.ClusterID]++
+			}
+		}
+	}
+	for id, n := range count {
+		if n > count[best] || n == count[best] && (id == v.Admin.ClusterID || best != v.Admin.ClusterID && id < best) {
+			best = id
+		}
+	}
+	return best
+}
+
+// OwnClusterID returns the ID of the running cluster, or else the recorded ID.
+func OwnClusterID(v View) uint64 {
+	if id := v.ClusterID(); id != 0 {
+		return id
+	}
+	return v.Admin.ClusterID
+}
+
+// ID formats a member or cluster ID as etcdctl does.
+func ID(id uint64) string { return fmt.Sprintf("%x", id) }
+
+// ExpectedMemberID returns the ID that etcd assigns to a member of a new cluster: the first 8
+// bytes of the SHA-1 of its peer URL and the token (server/etcdserver/api/membership,
+// computeMemberID).
+func ExpectedMemberID(peerURL, token string) uint64 {
+	sum := sha1.Sum([]byte(peerURL + token))
+	return binary.BigEndian.Uint64(sum[:8])
+}
+
+// ExpectedClusterID returns the ID of a new cluster: the same hash over its members' IDs
+// (RaftCluster.genID). The same token on the same hosts gives the same cluster ID, so every
+// creation uses a new token.
+func ExpectedClusterID(v View, token string) uint64 {
+	var ids []uint64
+	for _, h := range v.Wanted.Hosts {
+		ids = append(ids, ExpectedMemberID(v.PeerURL(h.Name), token))
+	}
+	slices.Sort(ids)
+	b := make([]byte, 0, 8*len(ids))
+	for _, id := range ids {
+		b = binary.BigEndian.AppendUint64(b, id)
+	}
+	sum := sha1.Sum(b)
+	return binary.BigEndian.Uint64(sum[:8])
+}
+
+// The Runner applies three rules to every plan. They follow from the traits of its actions, so no
+// procedure can leave one out. Their safeguards are checked before the first change and again
+// before each action; a plan lists them only if they refuse.
+
+// DataRuleSet is a set of those rules. Tests switch one off to show that it is needed.
+type DataRuleSet uint8
+
+// ErrInventory means that the inventory cannot be used.
+var ErrInventory = errors.New("inventory")
+
+// ErrGround is an infrastructure error: a lab, SSH or Docker failed.
+var ErrGround = errors.New("infrastructure error")
