@@ -8,6 +8,7 @@ import (
 // A TargetName is a target of etcdrill that advice can call.
 type TargetName string
 
+// The targets that advice calls, spelled as on the command line.
 const (
 	TargetAddMember      TargetName = "addMember"
 	TargetAlarmDisarm    TargetName = "alarm:disarm"
@@ -36,6 +37,7 @@ const (
 // A flagName is a flag of a target, without its dash.
 type flagName string
 
+// The flags that advice passes to targets.
 const (
 	flagAskBecomePass flagName = "askBecomePass"
 
@@ -102,6 +104,7 @@ func (a Command) WithValue(name flagName, value string) Command {
 	return a
 }
 
+// IsCall reports whether the command runs a target of etcdrill, and is not a shell command or a copy.
 func (a Command) IsCall() bool { return a.Target != "" }
 
 // Operand returns the first operand of a call, or "" if it has none.
@@ -115,6 +118,7 @@ func (a Command) Operand() string {
 // HasArguments reports whether a call is more than its target.
 func (a Command) HasArguments() bool { return len(a.Operands)+len(a.flags)+len(a.WaiversOf) > 0 }
 
+// Has reports whether the command was given a flag, with any value.
 func (a Command) Has(name flagName) bool {
 	_, given := a.Flag(name)
 	return given

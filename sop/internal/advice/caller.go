@@ -37,6 +37,7 @@ func FormatCommands(c Caller, v view.View, all []Command) []string {
 	return lines
 }
 
+// FormatCommand returns a command as a line that the caller can paste into a shell.
 func FormatCommand(c Caller, v view.View, a Command) string {
 	switch {
 	case a.Copy != nil:
@@ -64,6 +65,7 @@ func FormatCommand(c Caller, v view.View, a Command) string {
 	return cmp.Or(c.Prefix, "etcdrill ") + QuoteWords(words)
 }
 
+// QuoteWords joins words into a command line, and quotes those that a shell would interpret.
 func QuoteWords(words []string) string {
 	quoted := make([]string, len(words))
 	for i, w := range words {

@@ -117,6 +117,8 @@ func isExplained(all []Diagnosed, safeguard string) bool {
 	return slices.ContainsFunc(all, func(d Diagnosed) bool { return d.Explains(safeguard) })
 }
 
+// Explains reports whether the diagnosis is a reason for a safeguard to refuse. One of severity info
+// never is.
 func (d Diagnosed) Explains(safeguard string) bool {
 	return d.Severity != advice.SeverityInfo && slices.Contains(d.Rule.explains, safeguard)
 }
@@ -141,6 +143,8 @@ func unexplainedFailures(v view.View, known []Diagnosed) (all []advice.Finding) 
 	return all
 }
 
+// ToDiagnosis returns the form that reports use, with the commands formatted for the caller. A problem
+// without a remedy gets the advice to check again.
 func (d Diagnosed) ToDiagnosis(v view.View, caller advice.Caller) Diagnosis {
 	remedy := d.Remedy
 	if len(remedy) == 0 && d.Severity != advice.SeverityInfo {

@@ -31,8 +31,11 @@ func unknownClients(v view.View) (all []advice.Finding) {
 	return all
 }
 
+// DataDirDiffers finds the conflicts between the inventory and a host that affect where the data is.
 func DataDirDiffers(v view.View) []advice.Finding { return contradictionFindings(v, true) }
 
+// LayoutDiffers finds the other conflicts between the inventory and a host's installation, and hosts
+// whose member is in another unit.
 func LayoutDiffers(v view.View) []advice.Finding {
 	all := contradictionFindings(v, false)
 	for _, h := range v.Wanted.Hosts {

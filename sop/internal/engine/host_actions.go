@@ -60,6 +60,7 @@ func resolveHostAction(s *observe.Site, a plan.Act, v view.View) (host.Act, erro
 	return nil, fmt.Errorf("action type %T does not run on a host", a)
 }
 
+// ApplyOnHost runs an action on the named host, over the site's connection to it.
 func ApplyOnHost(ctx context.Context, s *observe.Site, name string, a host.Act, v view.View) error {
 	h, err := s.HostConn(v.Spec(name))
 	if err != nil {

@@ -21,6 +21,8 @@ func (r *Runner) killPoint(rec observe.Record, state observe.State) {
 	}
 }
 
+// Record appends rec to the journal, with the time, the run and the next sequence number. It is safe
+// for concurrent use.
 func (r *Runner) Record(rec observe.Record) error {
 	r.journalLock.Acquire()
 	defer r.journalLock.Release()

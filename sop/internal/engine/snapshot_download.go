@@ -31,6 +31,7 @@ type download struct {
 	err   error
 }
 
+// PartSuffix ends the name of a snapshot file until its download is complete.
 const PartSuffix = ".part"
 
 // StartDownload starts to save what send writes. The caller must call discard.

@@ -208,6 +208,7 @@ func WantedTLSContent(v view.View, a plan.Install) ([]byte, error) {
 	return wantedCAFile(v, a.Host), nil
 }
 
+// ServerPair returns the paths of the server certificate and its key on a host.
 func ServerPair(v view.View, h string) view.KeyPair {
 	l := view.LayoutOn(v, h)
 	return view.KeyPair{Host: h, Role: view.ServerRole, Cert: l.Cert, Key: l.Key}

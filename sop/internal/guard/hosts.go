@@ -192,6 +192,7 @@ func ReachableHosts(v view.View) []inventory.Host {
 	})
 }
 
+// ReachableHostNames returns the names of ReachableHosts, in the same order.
 func ReachableHostNames(v view.View) []string {
 	var names []string
 	for _, h := range ReachableHosts(v) {

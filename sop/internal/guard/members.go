@@ -103,7 +103,7 @@ func EtcdStopped(name string) plan.Safeguard {
 		}}
 }
 
-// HasMemberData: the host has the data of a current member of this cluster.
+// HasMemberData requires that the host has the data of a current member of this cluster.
 func HasMemberData(name string) plan.Safeguard {
 	return plan.Safeguard{Name: "member-data", Show: "ls -A DATA",
 		Holds: func(v view.View) error {

@@ -85,6 +85,7 @@ func RemovalOperand(v view.View, m view.Member) string {
 	return view.ID(m.ID)
 }
 
+// DescribeMembers lists members for a message, each with its role, ID and peer URLs.
 func DescribeMembers(members []view.Member) string {
 	var all []string
 	for _, m := range members {

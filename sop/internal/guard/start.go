@@ -140,6 +140,7 @@ var DangerousSettingEffects = map[string]string{
 	"unsafe-no-fsync":   "this member acknowledges writes that are not on its disk",
 }
 
+// DescribeDanger says where a dangerous setting is set on a host, and what its effect is.
 func DescribeDanger(name, key string, c settings.Config) string {
 	return fmt.Sprintf("%s is set in %s on %s: %s", key, c.Sources[key], name, DangerousSettingEffects[key])
 }

@@ -157,9 +157,10 @@ const (
 	// CopyBytesPerSecond is the expected rate at which a new member receives the database, in bytes per
 	// second: half the capacity of a 1 Gbit/s link.
 	CopyBytesPerSecond = 60 << 20
-	// TimePerNewMember and TimePerRemoval are the expected times of the other steps, over SSH.
+	// TimePerNewMember is the expected time of the other steps that add a member, over SSH.
 	TimePerNewMember = 8 * time.Second
-	TimePerRemoval   = 6 * time.Second
+	// TimePerRemoval is the expected time of the steps that remove a member, over SSH.
+	TimePerRemoval = 6 * time.Second
 )
 
 // EstimateCopy returns the size of the largest database, and the time that a new member is expected

@@ -147,6 +147,7 @@ func SettledToAdd() plan.Safeguard {
 	})
 }
 
+// SettledToRemove requires enough settled voters for a quorum after a member is removed.
 func SettledToRemove(id uint64) plan.Safeguard {
 	return enoughSettled(func(v view.View, n int) int {
 		if m, ok := v.ByID(id); ok && view.CountsForQuorum(v, m) {

@@ -163,6 +163,7 @@ func IsDirectory(name, path string) plan.Condition {
 	}
 }
 
+// FileExists holds when a path exists on a host.
 func FileExists(name, path string) plan.Condition {
 	return func(v view.View) error {
 		facts, err := view.HostFacts(v, name)
@@ -227,6 +228,8 @@ func HasContent(name, file string, content []byte) plan.Condition {
 	})
 }
 
+// ColonSuffix returns ": " and the problem, to append to a message. It returns "" if there is no
+// problem.
 func ColonSuffix(problem string) string {
 	if problem == "" {
 		return ""

@@ -73,6 +73,8 @@ func UnitRunning(name string) plan.Condition {
 	}
 }
 
+// ExitStatusSuffix returns ", exit status N" to append to a message, or "" if the unit's exit status
+// is 0.
 func ExitStatusSuffix(u host.Unit) string {
 	if u.Exit == 0 {
 		return ""
@@ -164,6 +166,7 @@ func ConfigLoaded(name string) plan.Condition {
 	}
 }
 
+// NotMasked holds when etcd's unit on a host is not masked, so that systemd may start it.
 func NotMasked(name string) plan.Condition {
 	return func(v view.View) error {
 		facts, err := view.HostFacts(v, name)

@@ -14,6 +14,7 @@ import (
 // A MemberFaultID names a memberFault. It is also the ID of its diagnosis.
 type MemberFaultID string
 
+// The faults of a member. MemberFaults has the test for each.
 const (
 	FaultBinaryUnusable       MemberFaultID = "member-binary-unusable"
 	FaultPeerURLWrong         MemberFaultID = "peer-url-wrong"
@@ -106,6 +107,8 @@ func hasUnusableBinary(v view.View, s view.MemberState) bool {
 	return s.Reachable && view.BinaryProblem(v, s.Host) != ""
 }
 
+// BinaryCanBeCopied reports whether a member has not lost its data, and another host can supply the
+// etcd binary.
 func BinaryCanBeCopied(v view.View, s view.MemberState) bool {
 	return !s.HasLostData() && len(guard.ProgramSources(v, s.Host)) > 0
 }
@@ -162,6 +165,7 @@ func certificateProblem(v view.View, s view.MemberState, kind error, failures ..
 	return ""
 }
 
+// TLSFileProblem says which certificate or CA file of a member is missing, or returns "".
 func TLSFileProblem(v view.View, s view.MemberState) string {
 	for _, err := range []error{view.CertProblem(v, s.Host), view.TrustProblem(v, s.Host)} {
 		if errors.Is(err, view.ErrTLSFileMissing) {
@@ -171,6 +175,7 @@ func TLSFileProblem(v view.View, s view.MemberState) string {
 	return ""
 }
 
+// KeyProblem says that a member's private key does not match its certificate, or returns "".
 func KeyProblem(v view.View, s view.MemberState) string {
 	if s.Crash.Kind == view.CrashKeyMismatch {
 		return s.Crash.Line
@@ -178,22 +183,29 @@ func KeyProblem(v view.View, s view.MemberState) string {
 	return certificateProblem(v, s, pki.ErrKeyMismatch)
 }
 
+// AuthorityProblem says that a member's certificate is signed by an unknown CA, or returns "".
 func AuthorityProblem(v view.View, s view.MemberState) string {
 	return certificateProblem(v, s, pki.ErrUnknownAuthority, view.FailedUnknownAuthority)
 }
 
+// ExpiryProblem says that a member's certificate has expired, or returns "".
 func ExpiryProblem(v view.View, s view.MemberState) string {
 	return certificateProblem(v, s, pki.ErrExpired, view.FailedCertExpired)
 }
 
+// CertNameProblem says that a member's certificate is not valid for its name or address, or returns
+// "".
 func CertNameProblem(v view.View, s view.MemberState) string {
 	return certificateProblem(v, s, pki.ErrNotValidFor, view.FailedCertName)
 }
 
+// CertUsageProblem says that a member's certificate lacks a required key usage, or returns "".
 func CertUsageProblem(v view.View, s view.MemberState) string {
 	return certificateProblem(v, s, pki.ErrUsage, view.FailedCertUsage)
 }
 
+// PeerTrustProblem says why a member rejects the certificates of its peers or of the admin host, or
+// returns "".
 func PeerTrustProblem(v view.View, s view.MemberState) string {
 	if err := view.TrustProblem(v, s.Host); err != nil {
 		return err.Error()
@@ -240,6 +252,8 @@ func MayBeBetweenCrashes(v view.View, s view.MemberState) bool {
 	return s.Unit.Active != "active" && DataNeedsRoot(v, s.Host) && !IsDisconnected(v, s.Host)
 }
 
+// WaitsForBlockedPeers reports whether a member's unit is not active while peer connections to or from
+// its host fail.
 func WaitsForBlockedPeers(v view.View, s view.MemberState) bool {
 	return s.Unit.Active != "active" && BlockedPeers(v, s.Host) != ""
 }
@@ -325,6 +339,8 @@ func StrayHosts(v view.View) (names []string) {
 	return names
 }
 
+// CAExpired reports whether the cluster uses TLS, and the CA in files/pki had expired when the view
+// was taken.
 func CAExpired(v view.View) bool {
 	return view.LayoutOn(v, view.AnyHost).TLS && len(v.Admin.Signer) > 0 && !v.Taken.Before(pki.NotAfter(v.Admin.Signer))
 }

@@ -12,6 +12,7 @@ import (
 // An outageCause says why a cluster does not serve.
 type outageCause int
 
+// The causes, in the order in which ClassifyOutage tests them.
 const (
 	noOutage outageCause = iota // it serves, or may serve others while it rejects the admin host
 	OutageRestoreUnfinished

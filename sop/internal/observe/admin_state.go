@@ -103,12 +103,14 @@ func GlobIn(dir, pattern string) []string {
 	return names
 }
 
+// ClusterIDPath returns the file in the state directory that records the ID of this group's cluster.
 func (s *Site) ClusterIDPath() string { return s.clusterIDPathOf(s.Group) }
 
 func (s *Site) clusterIDPathOf(group string) string {
 	return filepath.Join(s.State, "cluster-id."+group)
 }
 
+// RecordedClusterID returns the cluster ID that is recorded for this group, or 0 if there is none.
 func (s *Site) RecordedClusterID() uint64 { return readClusterID(s.ClusterIDPath()) }
 
 // recordedClusterIDs returns the cluster IDs that this admin host has recorded, for all groups.
@@ -132,6 +134,7 @@ func readClusterID(path string) uint64 {
 	return id
 }
 
+// RecordClusterID writes the cluster ID to ClusterIDPath, replacing the previous one.
 func (s *Site) RecordClusterID(id uint64) error {
 	if err := s.WriteStateFile(s.ClusterIDPath(), []byte(view.ID(id))); err != nil {
 		return fmt.Errorf("record the cluster ID: %w", err)
@@ -179,8 +182,11 @@ func (s *Site) ForgetCluster() error {
 	return nil
 }
 
+// PendingUpdatesPath returns the file in the state directory that lists the hosts with a pending
+// update.
 func (s *Site) PendingUpdatesPath() string { return filepath.Join(s.State, "debts."+s.Group) }
 
+// ReadPendingUpdates returns the hosts with a pending update, or nil if the record cannot be read.
 func (s *Site) ReadPendingUpdates() []string {
 	b, err := os.ReadFile(s.PendingUpdatesPath())
 	if err != nil {

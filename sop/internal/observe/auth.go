@@ -23,6 +23,7 @@ type ClientCredentials struct {
 	Writes         bool
 }
 
+// Key identifies the credentials by the host and the file that they come from.
 func (c ClientCredentials) Key() string { return c.Host + ":" + c.Path }
 
 // ClientLogins returns the logins of all clients whose files refer to this cluster.

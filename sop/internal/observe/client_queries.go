@@ -98,6 +98,7 @@ func mergeHandshakes(known map[host.Handshake]string, asked []host.Handshake, an
 	return all
 }
 
+// TargetGlob returns the pattern that matches the Prometheus target files in dir.
 func TargetGlob(dir string) string { return path.Join(dir, "*.yml") }
 
 // addTargetQueries adds the queries for the existing target files to q. The contents of a directory

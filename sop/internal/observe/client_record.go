@@ -21,6 +21,7 @@ import (
 // assumed to use the endpoints from before the oldest one.
 const maxEdits = 32
 
+// ClientRecordPath returns the file in the state directory that holds this group's view.ClientRecord.
 func (s *Site) ClientRecordPath() string { return filepath.Join(s.State, "clients."+s.Group+".json") }
 
 // ReadClientRecord reads the record. An unreadable record counts as empty. The processes are then
@@ -34,6 +35,7 @@ func (s *Site) ReadClientRecord() view.ClientRecord {
 	return r
 }
 
+// WriteClientRecord replaces the record of the clients' endpoints.
 func (s *Site) WriteClientRecord(r view.ClientRecord) error {
 	if err := writeRecord(s, s.ClientRecordPath(), r); err != nil {
 		return fmt.Errorf("record the clients' endpoints: %w", err)
@@ -106,6 +108,7 @@ func (s *Site) RecordAppliedReloads(v view.View) error {
 
 func (s *Site) clientHostsDir() string { return filepath.Join(s.State, "client-hosts."+s.Group) }
 
+// ReadClientHosts returns the recorded client hosts. It skips records that are unreadable or invalid.
 func (s *Site) ReadClientHosts() (all []view.ClientHost) {
 	for _, file := range GlobIn(s.clientHostsDir(), "*.json") {
 		c := view.ClientHost{RecordPath: file}

@@ -17,6 +17,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/patroni"
 )
 
+// RunsClient reports whether a client has a process or a running unit on a host.
 func RunsClient(h view.HostView, c clients.Client) bool {
 	return c.PID != 0 || h.Facts.Units[c.Unit].Runs()
 }

@@ -49,6 +49,7 @@ func InParallel[T any](all []T, do func(T) error) error {
 	return cmp.Or(errs...)
 }
 
+// WithTimeout runs call with a context that is canceled after d.
 func WithTimeout[T any](ctx context.Context, d time.Duration, call func(context.Context) (T, error)) (T, error) {
 	ctx, stop := context.WithTimeout(ctx, d)
 	defer stop()
@@ -85,5 +86,8 @@ func inBackground[T any](wg *sync.WaitGroup, call func() T) func() T {
 // block for a long time.
 type Semaphore chan struct{}
 
+// Acquire blocks until the semaphore is free, and takes it.
 func (b Semaphore) Acquire() { b <- struct{}{} }
+
+// Release frees the semaphore. Only its holder may call it.
 func (b Semaphore) Release() { <-b }

@@ -29,6 +29,7 @@ func (s *Site) loginOnNextCall(endpoint string, c Etcd, err error) {
 	}
 }
 
+// MemberConn returns the connection to an endpoint. It dials on first use, and keeps the connection.
 func (s *Site) MemberConn(ctx context.Context, endpoint string) (Etcd, error) {
 	s.mu.Lock()
 	c, ok := s.conns[endpoint]
@@ -95,6 +96,7 @@ func (s *Site) disconnect(endpoint string, c Etcd) error {
 	return c.Close()
 }
 
+// HostConn returns the connection to a host. It is created on first use, and kept.
 func (s *Site) HostConn(spec inventory.Host) (host.Host, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

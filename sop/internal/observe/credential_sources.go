@@ -115,6 +115,8 @@ func AddCredentialSources(r *plan.Refusal, v view.View, c advice.Caller) {
 	}
 }
 
+// ClientCertificateUnusable returns a finding if the admin host's client certificate prevents all
+// queries to members.
 func ClientCertificateUnusable(v view.View) []advice.Finding {
 	problem := health.ClientCertificateProblem(v)
 	if problem == "" {

@@ -11,6 +11,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
+// InvestigateHosts adds evidence from the hosts to a view: unit logs and connection tests. It does
+// nothing if all members serve and no link is suspect.
 func (s *Site) InvestigateHosts(ctx context.Context, v view.View) view.View {
 	if view.AllMembersServe(v) && len(view.SuspectLinks(v)) == 0 {
 		return v

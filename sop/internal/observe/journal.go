@@ -175,6 +175,7 @@ func (t tee) Planned(plan plan.Plan) {
 	}
 }
 
+// AnnouncePlan passes a plan to j if j is a PlanJournal.
 func AnnouncePlan(j Journal, plan plan.Plan) {
 	if p, ok := j.(PlanJournal); ok {
 		p.Planned(plan)
@@ -199,6 +200,7 @@ func RecordWithAction(rec Record, a plan.Act) Record {
 	return rec
 }
 
+// RecordWithState returns a copy of rec with the given state, detail and duration.
 func RecordWithState(rec Record, state State, detail string, took time.Duration) Record {
 	rec.State, rec.Detail, rec.Took = state, detail, took
 	return rec

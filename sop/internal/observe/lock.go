@@ -40,6 +40,8 @@ func (h Holder) String() string {
 	return fmt.Sprintf("%s@%s (pid %d) since %s, doing %q", h.User, h.Host, h.PID, h.Started.Format(time.RFC3339), h.Procedure)
 }
 
+// A RunLock is what a run holds to exclude other runs: a local lock file, a lease in the cluster, and
+// locks on hosts.
 type RunLock struct {
 	File               *os.File
 	Lease              clientv3.LeaseID

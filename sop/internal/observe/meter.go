@@ -31,6 +31,8 @@ func (m *Meter) Unary(ctx context.Context, method string, req, reply any, c *grp
 	return invoke(ctx, method, req, reply, c, opts...)
 }
 
+// AddCalls changes the number of calls in progress: positive when calls begin, negative when they end.
+// m may be nil.
 func AddCalls(m *Meter, calls int) {
 	if m == nil {
 		return

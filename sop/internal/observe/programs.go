@@ -196,6 +196,8 @@ func readPackageVersions(ctx context.Context, v view.View, h host.Host, facts *h
 	}
 }
 
+// TrialRefusal judges the output of a trial run of a new etcd with a host's configuration. It returns
+// nil if etcd got as far as the data directory, and otherwise a refusal.
 func TrialRefusal(name, version string, status int, said string) error {
 	if strings.Contains(said, config.Nowhere) && strings.Contains(said, "data directory") {
 		return nil

@@ -64,6 +64,8 @@ func (s *Site) readCertRecord() (r view.CertRecord) {
 	return r
 }
 
+// UpdateCertRecord reads the certificate record, applies update and writes it back. It is safe for
+// concurrent use.
 func (s *Site) UpdateCertRecord(update func(*view.CertRecord)) error {
 	s.adminMu.Lock() // hosts are prepared in parallel
 	defer s.adminMu.Unlock()
@@ -75,6 +77,7 @@ func (s *Site) UpdateCertRecord(update func(*view.CertRecord)) error {
 	return nil
 }
 
+// LostAuthPath returns the file in the state directory that RecordUsers writes.
 func (s *Site) LostAuthPath() string { return filepath.Join(s.State, "lost-users."+s.Group) }
 
 // readLostAuth returns the record, or nil if there is none.
@@ -89,6 +92,7 @@ func (s *Site) readLostAuth() *view.LostAuth {
 // ForgetLostAuth removes the record. One that stays is ignored while authentication is on.
 func (s *Site) ForgetLostAuth() { _ = os.Remove(s.LostAuthPath()) }
 
+// RecordUsers writes the names of etcd users to LostAuthPath, one per line.
 func (s *Site) RecordUsers(a plan.RecordUsers) error {
 	return s.WriteStateFile(s.LostAuthPath(), []byte(strings.Join(a.Users, "\n")))
 }

@@ -71,6 +71,7 @@ func (s *Site) readRestoreRecord() *view.Restoring {
 	return &r
 }
 
+// WriteRestoreRecord replaces the record of a restore in the state directory.
 func (s *Site) WriteRestoreRecord(r view.Restoring) error {
 	if err := writeRecord(s, s.restoreRecordPath(), r); err != nil {
 		return fmt.Errorf("record the restore: %w", err)

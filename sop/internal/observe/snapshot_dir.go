@@ -35,6 +35,7 @@ func (s *Site) OldSnapshots(last int) []string {
 	return old
 }
 
+// SnapshotsDir returns the directory for snapshots in the state directory.
 func (s *Site) SnapshotsDir() string { return filepath.Join(s.State, "snapshots") }
 
 // snapshotSpace returns the bytes available for the next snapshot in the snapshots directory.

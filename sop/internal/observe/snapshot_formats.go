@@ -122,6 +122,7 @@ type SyncingWriter struct {
 
 const SyncChunkSize = 16 << 20 // bytes
 
+// Write writes b to the file, and calls fsync after every SyncChunkSize bytes.
 func (t *SyncingWriter) Write(b []byte) (int, error) {
 	before := t.unsynced / SyncChunkSize
 	n, err := t.File.Write(b)

@@ -60,6 +60,7 @@ const (
 // Judge classifies the response to a membership call.
 func Judge(err error) Outcome { return Outcome(etcdclient.Judge(err)) }
 
+// JudgeEtcdError classifies the response to any call other than a membership call.
 func JudgeEtcdError(err error) Outcome { return Outcome(etcdclient.JudgeAnswer(err)) }
 
 // RestartClient restarts a client's unit. The engine takes an On for any unit but the usual

@@ -114,6 +114,7 @@ func (a Resign) ByHand(v view.View) []string {
 // An expired CA cannot be rotated, because no member accepts a connection. It gets a new
 // certificate for its key, which repairMember then installs.
 
+// The phase and the action of rotateCerts -ca=renew.
 const (
 	RenewCAPhase view.Stride = "renew"
 	RenewCAVerb  CAVerb      = "renew the CA's certificate"

@@ -15,6 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
+// IsManagedCert reports whether a file on a host is a certificate that etcdrill issues.
 func IsManagedCert(v view.View, h, file string) bool {
 	return slices.ContainsFunc(view.ManagedPairs(v, h), func(p view.KeyPair) bool { return p.Cert == file })
 }

@@ -39,6 +39,8 @@ func (a CopyTarget) ByHand(v view.View) []string {
 	return []string{CommandOnHost(v, a.Host, shell.Sprintf("sed %s %s > %s", script, from, TargetPath(v, a.Dir, of)))}
 }
 
+// ScrapedMember returns the Prometheus target for a host. It uses the name in the member list, or else
+// the configured name.
 func ScrapedMember(v view.View, name string) config.Scraped {
 	if m, ok := v.At(name); ok && m.Name != "" {
 		return config.Scraped{Name: m.Name, Host: name}
@@ -46,6 +48,7 @@ func ScrapedMember(v view.View, name string) config.Scraped {
 	return config.Scraped{Name: v.MemberName(name), Host: name}
 }
 
+// TargetPath returns the path of a member's Prometheus target file in dir.
 func TargetPath(v view.View, dir string, m config.Scraped) string {
 	return path.Join(dir, m.Name+".yml")
 }

@@ -161,6 +161,8 @@ func editPatroniEndpoints(v view.View, content []byte, a Refresh) ([]byte, error
 	return config.EditPatroni(content, endpoints)
 }
 
+// RefreshedContent returns the content of a file with the endpoints or peers that a Refresh wants in
+// it.
 func RefreshedContent(v view.View, content []byte, a Refresh) ([]byte, error) {
 	switch a.File {
 	case view.EnvFile:

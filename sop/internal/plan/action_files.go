@@ -78,6 +78,7 @@ func (a CopyProgram) ByHand(v view.View) (lines []string) {
 
 // Every key, certificate and CA file reaches a host through engine.prepareTLSWrite.
 
+// IsTLSFile reports whether f is the CA certificate, the server certificate or the server key.
 func IsTLSFile(f view.File) bool {
 	return f == view.CACert || f == view.ServerCert || f == view.ServerKey
 }

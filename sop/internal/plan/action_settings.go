@@ -20,6 +20,8 @@ func (c settingChange) String() string {
 	return fmt.Sprintf("%s: %s -> %s", c.Key, cmp.Or(c.from, "unset"), cmp.Or(c.To, "unset"))
 }
 
+// SettingChanges lists the wanted settings whose current value differs. It ignores settings that are
+// only in have.
 func SettingChanges(have, wanted settings.Values) []settingChange {
 	var all []settingChange
 	for _, name := range wanted.Names() {

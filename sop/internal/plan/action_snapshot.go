@@ -100,6 +100,7 @@ func (a BuildData) MoveIntoPlace() host.RestoreData {
 	return d
 }
 
+// EtcdutlArgs returns the arguments with which etcdutl restores a snapshot file into dir.
 func (a BuildData) EtcdutlArgs(snapshot, dir string) []string {
 	d := a.Data
 	d.Snapshot = snapshot

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
+// IsMemberHost reports whether the member list has a member with the host's peer URL.
 func IsMemberHost(v view.View, name string) bool {
 	_, ok := v.At(name)
 	return ok
@@ -82,6 +83,8 @@ func EndpointsIn(f view.File, content []byte) ([]string, error) {
 	return env.Endpoints, err
 }
 
+// PatronictlFiles returns a Refresh for each of the two paths at which a host may have patronictl's
+// configuration.
 func PatronictlFiles(name string) []Refresh {
 	return []Refresh{{Host: name, File: view.PatronictlConf, At: config.PatronictlPath}, {Host: name, File: view.PatronictlConf, At: config.PatronictlInfraPath}}
 }
@@ -113,8 +116,10 @@ func ClientHandshake(f view.File, content []byte, url string) host.Handshake {
 // OtherClientConf is the kind of a file in etcd_client_files that has no known format.
 const OtherClientConf view.File = "client-files"
 
+// ClientFileKinds maps each kind of client to the kind of its configuration file.
 var ClientFileKinds = map[clients.Kind]view.File{clients.Patroni: view.PatroniConf, clients.VIPManager: view.VIPConf, clients.Other: OtherClientConf}
 
+// VIPManagerClient returns the vip-manager that etcdrill manages on a host.
 func VIPManagerClient(h view.HostView) clients.Client {
 	return view.ManagedClient(h, clients.VIPManager)
 }
@@ -145,6 +150,8 @@ func PostgresHosts(v view.View) (names []string) {
 	return names
 }
 
+// IsFormerHost reports whether a host is recorded as having clients, but is no longer in the
+// inventory.
 func IsFormerHost(v view.View, name string) bool {
 	return slices.ContainsFunc(view.FormerHosts(v), func(c view.ClientHost) bool { return c.Name == name })
 }

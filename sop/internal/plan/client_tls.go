@@ -81,6 +81,7 @@ func KnownClients(v view.View) []ClientTLS {
 // A PEMFile is a certificate file on a host.
 type PEMFile struct{ Host, Path string }
 
+// IsMemberFile reports whether f is the CA file or a managed certificate of the member on its host.
 func IsMemberFile(v view.View, f PEMFile) bool {
 	return IsMemberHost(v, f.Host) && (f.Path == view.LayoutOn(v, f.Host).CA || IsManagedCert(v, f.Host, f.Path))
 }

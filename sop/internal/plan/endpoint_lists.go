@@ -41,6 +41,8 @@ func ListsThisCluster(v view.View, name string, f view.File, content []byte) boo
 	return err == nil && config.MeetsCluster(endpoints, KnownURLs(v, name))
 }
 
+// KnownURLs returns the client URLs that mean this cluster in a host's files. For a former host, or
+// one with a pending update, they include those of removed members.
 func KnownURLs(v view.View, name string) []string {
 	var urls []string
 	for _, m := range v.Members {

@@ -14,11 +14,13 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
+// NumericSetting returns the value of an integer setting, or etcd's default if it is not set.
 func NumericSetting(values settings.Values, key string) int64 {
 	n, _ := strconv.ParseInt(cmp.Or(values[key], settings.Lookup(key).Default), 10, 64) // values are canonical
 	return n
 }
 
+// QuotaIn returns the backend quota in bytes that the settings result in.
 func QuotaIn(values settings.Values) int64 {
 	return quotaOrDefault(NumericSetting(values, QuotaSetting))
 }

@@ -178,6 +178,7 @@ func (p Plan) Objections(v view.View, names ...string) []*Refusal {
 // next change.
 var ErrInterrupted = errors.New("interrupted")
 
+// PendingSteps returns the steps of a plan whose postcondition does not hold in v.
 func PendingSteps(p Plan, v view.View) []Step {
 	return slices.DeleteFunc(p.Steps(), func(s Step) bool { return s.Until(v) == nil })
 }

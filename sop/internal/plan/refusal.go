@@ -106,11 +106,14 @@ func DescribeFound(why error) string {
 	return strings.Join(texts, "; ")
 }
 
+// IsCertainRefusal reports whether an error is a Refusal that waiting will not fix.
 func IsCertainRefusal(why error) bool {
 	var ref *Refusal
 	return errors.As(why, &ref) && ref.certain
 }
 
+// AsRefusal turns the error of a safeguard into a *Refusal that has the safeguard's name, command and
+// risk.
 func AsRefusal(s Safeguard, why error) error {
 	var already *Refusal
 	if errors.As(why, &already) {
@@ -181,6 +184,7 @@ type SigningRequest struct {
 	Template *x509.Certificate
 }
 
+// IsHiddenError reports whether err means that a fact could not be observed without root privileges.
 func IsHiddenError(err error) bool {
 	var h *view.Hidden
 	return errors.As(err, &h)

@@ -31,6 +31,8 @@ var rpcCauses = []struct{ words, cause string }{
 	{"context canceled", "canceled"},
 }
 
+// ShortenRPCErrors replaces each gRPC error in text with its cause. It keeps the messages of etcd,
+// x509 and TLS, which users search for.
 func ShortenRPCErrors(text string) string {
 	text = quotedRPCError.ReplaceAllStringFunc(text, func(quoted string) string {
 		inner, err := strconv.Unquote(quoted)
@@ -58,4 +60,5 @@ func ShortenRPCErrors(text string) string {
 	return strings.ReplaceAll(text, "context deadline exceeded", "timed out")
 }
 
+// IsEtcdError reports whether err is one of the given errors of etcd.
 func IsEtcdError(err error, targets ...error) bool { return etcdclient.Is(err, targets...) }

@@ -60,6 +60,8 @@ func ReadMemberConfigs(v view.View, members []view.Member) (known []MemberConfig
 	return known, unknown
 }
 
+// RefuseUnknownSettings returns the refusal for a host whose settings cannot be determined. An error
+// that only needs root privileges is returned unchanged.
 func RefuseUnknownSettings(name string, err error) error {
 	if IsHiddenError(err) {
 		return err
@@ -286,6 +288,7 @@ func OtherCAs(v view.View, bundle []byte) [][]byte {
 	return all
 }
 
+// UnknownSettingsText says that the settings on a host cannot be determined, and why.
 func UnknownSettingsText(name string, err error) string {
 	return fmt.Sprintf("the settings of etcd on %s are unknown: %v", name, err)
 }

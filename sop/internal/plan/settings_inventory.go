@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
+// ExtraConfigVariable is the inventory variable that holds additional etcd settings.
 const ExtraConfigVariable = "etcd_extra_config"
 
 // An inventorySetting is a setting that has an inventory variable of its own.
@@ -62,6 +63,8 @@ func FoundingSettings(v view.View, name string) settings.Values {
 	return WithOverrides(values, wanted)
 }
 
+// WithOverrides returns a copy of values with the overrides applied. Settings with an empty value are
+// left out.
 func WithOverrides(values, overrides settings.Values) settings.Values {
 	all := settings.Values{}
 	maps.Copy(all, values)

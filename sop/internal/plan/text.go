@@ -192,4 +192,5 @@ func QuoteArgument(word string) string {
 	return shell.Quote(word)
 }
 
+// OrNone returns s, or "none" if s is empty.
 func OrNone(s string) string { return cmp.Or(s, "none") }

@@ -83,6 +83,7 @@ const (
 	RuleAgreedSource                              // a copy that disagrees with the majority is not a source or a leader
 )
 
+// RuleApplies reports whether none of the data rules in r is disabled in the view.
 func RuleApplies(r view.DataRuleSet, v view.View) bool { return view.DisabledRules(v)&r == 0 }
 
 // --- rule 3 ---

@@ -48,6 +48,7 @@ func disarmStep(v view.View, a view.Alarm) plan.Step {
 		Needs: []plan.Safeguard{guard.QuorumHolds(), guard.OneCluster(), guard.EveryVoterAnswers(), alarmCausesGone()}}
 }
 
+// HostOfID returns the host of the member with an ID, or "" if there is no such member.
 func HostOfID(v view.View, id uint64) string {
 	m, _ := v.ByID(id)
 	return v.HostOf(m)

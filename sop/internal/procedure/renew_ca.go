@@ -10,8 +10,10 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
+// CARenewable reports whether etcdrill can renew the CA: it is self-signed, and not external.
 func CARenewable(v view.View) bool { return !v.Admin.External && pki.SelfIssued(v.Admin.Signer) }
 
+// ClientsNeedRenewedCA says what the user must do between the renewal of the CA and repairMember.
 const ClientsNeedRenewedCA = "Copy the renewed files/pki/ca/ca.crt to the clients, and renew their expired certificates, before repairMember: " +
 	"it restarts the members, which closes the connections that still work."
 

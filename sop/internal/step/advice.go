@@ -18,6 +18,7 @@ func SkippingClients(v view.View, a advice.Command, subject string) advice.Comma
 	return a.WithWaivers("status", advice.WaiversPerHost("references-reachable", away)...)
 }
 
+// ReloadAdvice returns the reloadConfig command, with a waiver for the hosts that cannot be reached.
 func ReloadAdvice(v view.View) []advice.Command {
 	return []advice.Command{SkippingClients(v, advice.Run(advice.TargetReloadConfig), "")}
 }

@@ -76,6 +76,7 @@ func ClusterToken(p plan.Plan) string {
 	return ""
 }
 
+// WithSafeguards returns s with more safeguards after those that it has.
 func WithSafeguards(s plan.Step, needs ...plan.Safeguard) plan.Step {
 	s.Needs = append(s.Needs, needs...)
 	return s

@@ -49,6 +49,7 @@ func (r EndpointUpdate) forPostgres(cluster string) EndpointUpdate {
 	return r
 }
 
+// Warnings returns the warnings of all parts, in order.
 func (r EndpointUpdate) Warnings() []string {
 	var all []string
 	for _, p := range r.parts {
@@ -57,6 +58,7 @@ func (r EndpointUpdate) Warnings() []string {
 	return all
 }
 
+// Steps returns the steps of all parts, in order.
 func (r EndpointUpdate) Steps() []plan.Step {
 	var all []plan.Step
 	for _, p := range r.parts {

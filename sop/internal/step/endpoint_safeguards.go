@@ -21,6 +21,7 @@ func EndpointHostsReachable(v view.View, except ...string) []plan.Safeguard {
 	return HostsReachable(slices.DeleteFunc(plan.EndpointListHosts(v), func(h string) bool { return slices.Contains(except, h) }))
 }
 
+// HostsReachable returns a waivable safeguard for each host, which requires SSH access to it.
 func HostsReachable(names []string) []plan.Safeguard {
 	var all []plan.Safeguard
 	for _, name := range names {

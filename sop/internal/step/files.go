@@ -138,6 +138,7 @@ func makeDir(h string, d config.OwnedFile) plan.Step {
 	return plan.Step{ID: plan.StepMakeDir, Title: "create " + d.Path, Host: h, Act: plan.On{Host: h, Act: host.MakeDir{Path: d.Path, Owner: d.Owner, Group: d.Group, Mode: d.Mode}}, Until: guard.DirExists(h, d)}
 }
 
+// RemoveFile returns a step that deletes a file on a host, and is done when the file is gone.
 func RemoveFile(id plan.StepID, h, path, title string) plan.Step {
 	return plan.Step{ID: id, Title: title, Host: h, Act: plan.On{Host: h, Act: host.RemoveFile{Path: path}}, Until: guard.FileGone(h, path)}
 }

@@ -169,6 +169,7 @@ func EtcdUserExists(name string) plan.Safeguard {
 		}}
 }
 
+// HasTool holds when a tool exists at its observe.ToolPath on a host.
 func HasTool(h, tool string) plan.Condition {
 	return func(v view.View) error {
 		facts, err := view.HostFacts(v, h)

@@ -109,7 +109,7 @@ func PasswordWarnings(v view.View, names []string) (warnings []string) {
 	return warnings
 }
 
-// EtcdctlLogsIn: etcdctl logs in on every host, or will after the login steps for the
+// EtcdctlLogsIn requires that etcdctl logs in on every host, or will after the login steps for the
 // hosts in repaired.
 func EtcdctlLogsIn(repaired ...string) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{Name: "env-credentials", Show: "grep -c ETCDCTL_USER " + config.EnvPath,

@@ -9,6 +9,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
+// RunningMembersAnswer holds when every running etcd on a reachable host answers. Rejecting the admin
+// host's credentials counts as an answer.
 func RunningMembersAnswer(v view.View) error {
 	for _, spec := range v.Wanted.Hosts {
 		h, ok := v.Host(spec.Name)

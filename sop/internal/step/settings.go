@@ -14,7 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// InventorySettingsValid: the settings in the inventory are valid.
+// InventorySettingsValid requires that the etcd settings in the inventory are valid.
 func InventorySettingsValid() plan.Safeguard {
 	return plan.Safeguard{Name: "inventory-settings", Show: "grep -A 9 etcd_extra_config INVENTORY",
 		Holds: func(v view.View) error {
@@ -86,7 +86,7 @@ func ApplySettings(v view.View, name string) []plan.Step {
 	return slices.Concat(BackUpConf(v, name, applied), []plan.Step{edit}, ReloadEditedUnit(v, name))
 }
 
-// SettingsEditable: the inventory's settings can be written on a host, and its etcd
+// SettingsEditable requires that the inventory's settings can be written on a host, and that its etcd
 // accepts the result.
 func SettingsEditable(name string) plan.Safeguard {
 	return plan.Safeguard{Name: "settings-editable", Show: "systemctl cat etcd; cat /etc/etcd/etcd.conf",

@@ -17,7 +17,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-// SettingsTransferable: a member that joins can be given the settings of the running members.
+// SettingsTransferable requires that a member that joins can be given the settings of the running
+// members.
 func SettingsTransferable(name string) plan.Safeguard {
 	return acceptsSettings(name, func(v view.View) plan.CarriedSettings { return plan.JoiningSettings(v, name) })
 }

@@ -128,6 +128,7 @@ func BestSnapshotSource(v view.View, not ...string) (view.Member, error) {
 	return view.Member{}, errors.New("no voter answers")
 }
 
+// SurvivorLogs returns the Raft log of each survivor, in the same order.
 func SurvivorLogs(all []view.Survivor) []view.RaftLog {
 	var logs []view.RaftLog
 	for _, s := range all {

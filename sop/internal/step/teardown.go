@@ -123,6 +123,8 @@ func TearDown(v view.View, stamp string) []plan.Stage {
 	return append(stages, ForgetCluster("delete the record of the old cluster"))
 }
 
+// ClusterIDRecorded holds when the admin host has recorded id. For id 0, no unfinished restore may be
+// recorded either.
 func ClusterIDRecorded(id uint64) plan.Condition {
 	return func(v view.View) error {
 		if v.Admin.ClusterID != id {

@@ -131,6 +131,7 @@ func ClientHasLoaded(c plan.ClientTLS, paths ...string) plan.Condition {
 	}
 }
 
+// CAName returns the name and fingerprint of a CA certificate, for messages.
 func CAName(certPEM []byte) string {
 	name, print := pki.Named(certPEM)
 	return fmt.Sprintf("%s (%s)", name, print)

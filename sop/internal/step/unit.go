@@ -79,6 +79,7 @@ func ReloadEditedUnit(v view.View, h string) []plan.Step {
 	return []plan.Step{DaemonReload(h)}
 }
 
+// UnmaskUnit returns the step that runs systemctl unmask for etcd's unit on a host.
 func UnmaskUnit(v view.View, h string) plan.Step {
 	return plan.Step{ID: plan.StepUnmaskUnit, Title: "unmask the unit", Host: h, Act: plan.On{Host: h, Act: host.Systemctl{Verb: host.Unmask, Unit: view.UnitName(v, h)}}, Until: guard.NotMasked(h)}
 }
@@ -110,10 +111,13 @@ func UnblockStart(v view.View, h string) []plan.Step {
 	return []plan.Step{RemoveFile(plan.StepUnblockStart, h, member.StartBlock(view.LayoutOn(v, h)), "remove the drop-in of a removed member")}
 }
 
+// DaemonReload returns the step that runs systemctl daemon-reload on a host.
 func DaemonReload(h string) plan.Step {
 	return plan.Step{ID: plan.StepDaemonReload, Title: "reload systemd's unit files", Host: h, Act: plan.On{Host: h, Act: host.Systemctl{Verb: host.DaemonReload}}, Until: guard.UnitLoaded(h)}
 }
 
+// DisableUnit returns the step that keeps etcd from starting at boot. A masked or removed unit counts
+// as disabled.
 func DisableUnit(v view.View, h string) plan.Step {
 	// Until the next daemon-reload, systemd calls a loaded unit whose file was removed "bad".
 	removed := plan.All(guard.UnitFileState(h, "bad", "not-found"), guard.FileGone(h, view.LayoutOn(v, h).UnitPath()))
@@ -121,6 +125,7 @@ func DisableUnit(v view.View, h string) plan.Step {
 		Until: plan.AnyOf(removed, guard.UnitFileState(h, "disabled", "masked", ""))}
 }
 
+// EnableUnit returns the step that makes etcd start at boot. It does not start etcd.
 func EnableUnit(v view.View, h string) plan.Step {
 	return plan.Step{ID: plan.StepEnableUnit, Title: "enable the unit", Host: h, Act: plan.On{Host: h, Act: host.Systemctl{Verb: host.Enable, Unit: view.UnitName(v, h)}}, Until: guard.UnitFileState(h, "enabled")}
 }
@@ -132,6 +137,8 @@ func StartUnit(v view.View, h string, needs ...plan.Safeguard) plan.Step {
 	return plan.Step{ID: plan.StepStart, Title: "start etcd", Host: h, Act: plan.On{Host: h, Act: host.Systemctl{Verb: host.Start, Unit: view.UnitName(v, h), NoBlock: true}}, Until: guard.UnitRunning(h), Sees: &view.Glimpse{Unit: true}, Needs: needs}
 }
 
+// StopUnit returns the step that stops etcd on a host and waits until it has stopped. The step has no
+// safeguards.
 func StopUnit(v view.View, h string) plan.Step {
 	return plan.Step{ID: plan.StepStop, Title: "stop etcd", Host: h, Act: plan.On{Host: h, Act: host.Systemctl{Verb: host.Stop, Unit: view.UnitName(v, h), NoBlock: true}}, Until: guard.UnitStopped(h), Sees: &view.Glimpse{Unit: true}, Patience: plan.Electing, Etcd: true}
 }

@@ -142,6 +142,7 @@ func vipRestartUnfinished(v view.View, name, cluster string) bool {
 	return u.Active == "failed" || u.Sub == "auto-restart" || !u.Since.IsZero() && facts.Clock.Sub(u.Since) < RecheckWindow
 }
 
+// RestartVIPManager returns the action that restarts the unit of the managed vip-manager on a host.
 func RestartVIPManager(v view.View, h string) plan.Act {
 	unit := plan.VIPManagerClient(view.HostOrZero(v, h)).Unit
 	a := plan.On{Host: h, Act: host.Systemctl{Verb: host.Restart, Unit: unit}}

@@ -18,6 +18,7 @@ import (
 // have only the server's pair, and use it in every role.
 type certRole string
 
+// The roles in which a member uses a certificate.
 const (
 	ServerRole     certRole = ""
 	PeerRole       certRole = "peer-"
@@ -104,6 +105,7 @@ func certSiblings(v View, h string) (hosts []string) {
 	return hosts
 }
 
+// CertOwner returns the names and addresses that identify the member on a host in a certificate.
 func CertOwner(v View, h string) certs.Owner {
 	return certs.Owner{Member: v.MemberName(h), Hostname: HostOrZero(v, h).Facts.System.Hostname, InventoryName: h,
 		PeerAddress: HostOfURL(v.PeerURL(h)), ClientAddress: HostOfURL(v.ClientURL(h))}

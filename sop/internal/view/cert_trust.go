@@ -12,6 +12,7 @@ import (
 )
 
 var (
+	// ErrTLSFileMissing is the problem of a TLS file that a member needs and cannot load.
 	ErrTLSFileMissing = errors.New("the file does not exist or has no certificate")
 	errCANotTrusted   = errors.New("does not contain the CA in files/pki")
 )

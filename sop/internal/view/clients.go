@@ -22,8 +22,10 @@ func ManagedClient(h HostView, k clients.Kind) clients.Client {
 	return clients.Usual(k)
 }
 
+// PatroniClient returns the Patroni that etcdrill manages on a host.
 func PatroniClient(h HostView) clients.Client { return ManagedClient(h, clients.Patroni) }
 
+// HasPostgres reports whether Patroni or vip-manager was found on a host.
 func HasPostgres(h HostView) bool {
 	return slices.ContainsFunc(h.clients, func(c clients.Client) bool { return c.Kind != clients.Other })
 }

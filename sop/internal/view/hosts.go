@@ -136,11 +136,13 @@ func HostFacts(v View, name string) (host.Facts, error) {
 	return h.Facts, nil
 }
 
+// UnitRuns reports whether a systemd unit runs on a host. It is false if the host was not observed.
 func UnitRuns(v View, name, unit string) bool {
 	facts, err := HostFacts(v, name)
 	return err == nil && facts.Units[unit].Runs()
 }
 
+// HostOrZero returns what was observed on a host, or the zero HostView if the view does not have it.
 func HostOrZero(v View, name string) HostView {
 	h, _ := v.Host(name)
 	return h
@@ -156,9 +158,11 @@ func CheckReadableOn(v View, name string, paths ...string) error {
 	return CheckReadableIn(name, h.Facts, paths...)
 }
 
+// HasAddress reports whether an IP address was observed on a host.
 func HasAddress(v View, name, ip string) bool {
 	facts, err := HostFacts(v, name)
 	return err == nil && ip != "" && slices.Contains(facts.Addrs, ip)
 }
 
+// SudoHint is the advice for a host on which sudo asks for a password.
 const SudoHint = "give the password for sudo with -askBecomePass, or as ansible_become_password in the inventory"

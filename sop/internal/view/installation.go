@@ -36,6 +36,7 @@ func InstallationOn(v View, name string) *member.Installation {
 	return &in
 }
 
+// LayoutOn returns the paths and the unit of etcd's installation on a host.
 func LayoutOn(v View, name string) config.Layout { return InstallationOn(v, name).Layout }
 
 // UnitName returns the name of the systemd unit that runs etcd.

@@ -99,6 +99,7 @@ func CustomPath(v View, name string, f File) string {
 	return ""
 }
 
+// DataDirs returns a host's data directory, and its WAL directory if that is separate.
 func DataDirs(h inventory.Host) []string {
 	if h.WALDir != "" {
 		return []string{h.DataDir, h.WALDir}

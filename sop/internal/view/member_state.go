@@ -46,6 +46,8 @@ func MemberStates(v View) []MemberState {
 	return all
 }
 
+// MemberStateOn collects what is known about the member on a host: its entry in the member list, its
+// unit, its data, and why it crashed.
 func MemberStateOn(v View, name string) MemberState {
 	hv, seen := v.Host(name)
 	s := MemberState{Host: name, Reachable: seen && hv.Reachable(), Unit: hv.Facts.Units[UnitName(v, name)], Report: v.LookAt(name)}

@@ -36,6 +36,7 @@ func (v View) At(name string) (Member, bool) {
 	return MemberByPeerURL(v.Members, v.PeerURL(name))
 }
 
+// MemberByPeerURL returns the first member that has exactly this peer URL.
 func MemberByPeerURL(members []Member, peerURL string) (Member, bool) {
 	for _, m := range members {
 		if slices.Contains(m.PeerURLs, peerURL) {
@@ -87,6 +88,7 @@ func (v View) LivingVoters() []Member {
 	return MembersWhere(v, func(m Member) bool { return !m.Learner && v.Alive(m) })
 }
 
+// MembersWhere returns the members for which keep is true, in the order of the view.
 func MembersWhere(v View, keep func(Member) bool) []Member {
 	var kept []Member
 	for _, m := range v.Members {
@@ -171,6 +173,7 @@ func PresentClusters(v View) []uint64 {
 	return SortedIDs(ids)
 }
 
+// SortedIDs sorts ids in place, and returns them without duplicates and without 0.
 func SortedIDs(ids []uint64) []uint64 {
 	slices.Sort(ids)
 	return slices.DeleteFunc(slices.Compact(ids), func(id uint64) bool { return id == 0 })
@@ -210,6 +213,7 @@ func (v View) Revision() int64 {
 	return newest
 }
 
+// MemberByID returns the member with an ID, and whether the list has it.
 func MemberByID(members []Member, id uint64) (Member, bool) {
 	for _, m := range members {
 		if m.ID == id {
@@ -236,4 +240,5 @@ func IsServingVoter(v View, name string) bool {
 // its name from initial-cluster, and no client URL.
 func NeverServed(m Member) bool { return m.Started() && len(m.ClientURLs) == 0 }
 
+// CompareMemberIDs orders members by ascending ID, for slices.SortFunc.
 func CompareMemberIDs(a, b Member) int { return cmp.Compare(a.ID, b.ID) }

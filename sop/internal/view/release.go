@@ -42,6 +42,7 @@ func (r Release) String() string { return fmt.Sprintf("%d.%d.%d", r.Major, r.Min
 // MinorVersion returns the release's minor version, such as "3.6".
 func (r Release) MinorVersion() string { return fmt.Sprintf("%d.%d", r.Major, r.Minor) }
 
+// Compare returns -1, 0 or +1 if r is older than, the same as or newer than o.
 func (r Release) Compare(o Release) int {
 	return cmp.Or(cmp.Compare(r.Major, o.Major), cmp.Compare(r.Minor, o.Minor), cmp.Compare(r.Patch, o.Patch))
 }
@@ -118,6 +119,8 @@ func ReleaseRange(v View) (low, high Release) {
 	return low, high
 }
 
+// ReleaseOf returns the etcd version that a member reports. If the member does not answer, it returns
+// the version installed on its host.
 func ReleaseOf(v View, m Member) string {
 	if l := v.LookOf(m.ID); l.Answers() {
 		return l.Version

@@ -59,6 +59,7 @@ func Plain(s string, ascii bool) string {
 	return b.String()
 }
 
+// Pluralize returns a count with its noun, such as "1 member" or "3 members".
 func Pluralize(n int, what string) string {
 	if n == 1 {
 		return "1 " + what
@@ -72,6 +73,7 @@ func FirstLine(text string) string {
 	return line
 }
 
+// ContainsAny reports whether at least one of the words is a substring of text.
 func ContainsAny(text string, words ...string) bool {
 	return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(text, w) })
 }

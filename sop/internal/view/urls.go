@@ -47,6 +47,7 @@ func IsHostLocal(endpoint string) bool {
 	return hostlocal.InURL(HostOfURL(endpoint))
 }
 
+// IsWildcard reports whether the address of an endpoint is 0.0.0.0 or ::.
 func IsWildcard(endpoint string) bool {
 	ip, err := netip.ParseAddr(HostOfURL(endpoint))
 	return err == nil && ip.Unmap().IsUnspecified()
@@ -122,6 +123,7 @@ func (v View) VoterURLs(without ...string) []string {
 	return slices.Compact(urls)
 }
 
+// HostOfURL returns the host of a URL or of host:port, without the brackets of an IPv6 address.
 func HostOfURL(url string) string {
 	rest := url
 	if _, after, ok := strings.Cut(url, "://"); ok {
@@ -195,6 +197,7 @@ func CheckHostName(name string) error {
 	return nil
 }
 
+// WithoutScheme returns what follows "://" in a URL, or the whole URL if it has no scheme.
 func WithoutScheme(url string) string {
 	if _, after, ok := strings.Cut(url, "://"); ok {
 		return after
