@@ -41,7 +41,7 @@ func (f RemoteFile) command(v view.View, c Caller) string {
 	return "(umask 077; " + read + " > " + plan.QuoteArgument(f.To) + ")"
 }
 
-// An Command is one command of a remedy: a call of etcdrill, or a shell command on a host
+// A Command is one command of a remedy: a call of etcdrill, or a shell command on a host
 // or on the admin host.
 type Command struct {
 	// These describe a call of etcdrill. FormatCommand turns them into text.
@@ -63,7 +63,7 @@ func RunOnHost(name, line string) Command { return Command{Host: name, Shell: li
 // RunLocal advises a command on the admin host. The words are quoted when they are printed.
 func RunLocal(words ...string) Command { return Command{Shell: QuoteWords(words)} }
 
-// Run advises a call of etcdrill. Add flags with advice.with and Command.WithValue.
+// Run advises a call of etcdrill. Add flags with Command.With and Command.WithValue.
 func Run(target TargetName, operands ...string) Command {
 	return Command{Target: target, Operands: operands}
 }

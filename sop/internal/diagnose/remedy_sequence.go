@@ -89,7 +89,7 @@ func expectedSnapshot(v view.View, file string) view.Saved {
 	return s
 }
 
-// removedBy returns the member that a call of engine.removeMember names.
+// removedBy returns the member that a call of removeMember names.
 func removedBy(v view.View, a advice.Command) (view.Member, bool) {
 	if called := procedure.MembersMatching(v, a.Operand()); len(called) == 1 {
 		return called[0], true

@@ -17,7 +17,7 @@ import (
 // steps keep their order. A lane is an ordinary Runner. It shares only the run's account, and
 // keeps its own observations of its hosts.
 
-// An runState is the state that the lanes of a run share.
+// A runState is the state that the lanes of a run share.
 type runState struct {
 	journalLock observe.Semaphore // guards journal writes and the fields below
 	seq         int

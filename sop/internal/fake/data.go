@@ -21,7 +21,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// The data of single members, in a world with tracksData, and what etcd does when members with one
+// The data of single members, in a world with TracksData, and what etcd does when members with one
 // cluster ID and different histories meet.
 
 // foundingIndex is the last raft index of a cluster that has never had a leader.

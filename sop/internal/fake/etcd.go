@@ -90,7 +90,7 @@ type Cluster struct {
 	Says   map[uint64]func(*pb.StatusResponse)
 }
 
-// An MemberEntry is one member in the member list.
+// A MemberEntry is one member in the member list.
 type MemberEntry struct {
 	ID                 uint64
 	Name               string

@@ -219,7 +219,7 @@ func (op *Operator) DoCtx(ctx context.Context, p plan.Procedure) (engine.Result,
 type KilledAt struct{ engine.Point }
 
 // DieAt runs a procedure and kills the run at its nth kill point. The run sends nothing after
-// that, and its files are closed as the kernel would close them. dieAt reports whether the run
+// that, and its files are closed as the kernel would close them. DieAt reports whether the run
 // reached that point.
 func (op *Operator) DieAt(n int, p plan.Procedure) (died bool, at engine.Point, err error) {
 	op.Runner.Point = func(pt engine.Point) {

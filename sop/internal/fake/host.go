@@ -34,7 +34,7 @@ import (
 type world struct {
 	// TimelessIDs keeps the time out of new members' IDs, by which members are ordered.
 	TimelessIDs bool
-	// TracksData gives each member its own data (fake_data_test.go). Without it, all members
+	// TracksData gives each member its own data (data.go). Without it, all members
 	// answer from the cluster's state, which a test may set as it likes.
 	TracksData bool
 	ConfPath   string // of every member; its name gives the form
@@ -62,7 +62,7 @@ type world struct {
 	RejectsSettings func(version string, t host.Trial) string
 
 	// strict makes a connection fail if one side does not trust the other. clients must be
-	// able to connect at all times. health.CreateUnfinished records who was locked out.
+	// able to connect at all times. CutOff records who was locked out.
 	strict  bool
 	clients map[string]TLSParty
 	CutOff  []string

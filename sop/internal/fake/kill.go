@@ -44,7 +44,7 @@ func (g *Rig) KillAt(p plan.Procedure, title string) {
 	g.KillAtNth(p, title, 1)
 }
 
-// KillAtNth is like killAt, but kills the run before the nth step with this title.
+// KillAtNth is like KillAt, but kills the run before the nth step with this title.
 func (g *Rig) KillAtNth(p plan.Procedure, title string, n int) {
 	g.T.Helper()
 	op := g.Operator()

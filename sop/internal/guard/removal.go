@@ -77,7 +77,7 @@ func IsInInventory(v view.View, m view.Member) bool {
 // RemoveCommand returns the command that removes m and no other member.
 func RemoveCommand(v view.View, m view.Member) string { return "removeMember " + RemovalOperand(v, m) }
 
-// RemovalOperand names a member for engine.removeMember: by its host if the inventory has it, or else by its ID.
+// RemovalOperand names a member for removeMember: by its host if the inventory has it, or else by its ID.
 func RemovalOperand(v view.View, m view.Member) string {
 	if IsInInventory(v, m) {
 		return v.HostOf(m)

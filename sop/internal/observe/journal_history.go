@@ -74,7 +74,7 @@ func (s *Site) LastRemoval(word string) (last pastRemoval, found bool) {
 }
 
 // DepartingHosts returns the hosts whose members an unfinished procedure has moved elsewhere, with that
-// procedure. engine.removeMember does not count, because it is also the first half of a rebuild.
+// procedure. removeMember does not count, because it is also the first half of a rebuild.
 func (s *Site) DepartingHosts() map[string]string {
 	all := map[string]string{}
 	for _, name := range GlobIn(s.RunsDir(), "*/journal.jsonl") {

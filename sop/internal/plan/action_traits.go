@@ -34,7 +34,7 @@ type ActionTraits struct {
 	// FoundsCluster is set if the action prepares a member of a new cluster.
 	FoundsCluster bool
 	// IsDataSource is set if the action makes a member's data the source of a backup or of other
-	// members. See run_data_rules.go for these three.
+	// members. See engine/data_rules.go for these three.
 	IsDataSource bool
 	// InstallsPrograms is set if the action adds programs or users to a host, so that both have
 	// to be observed again.

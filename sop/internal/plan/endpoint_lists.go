@@ -19,7 +19,7 @@ import (
 // belongs to this cluster if its current endpoints include one of the members. Other files are
 // not changed.
 
-// A EndpointChange describes the new endpoint lists: the current voters, minus the hosts in without,
+// An EndpointChange describes the new endpoint lists: the current voters, minus the hosts in without,
 // plus the hosts in with. Dead voters are included, because they may come back. Learners are
 // never included.
 type EndpointChange struct {

@@ -8,7 +8,7 @@ import (
 
 // ProcedureTraits is all that the layers below the procedures may know about one of them. The
 // zero value is right for a user's own procedure. A built-in procedure declares its traits in
-// its own file, and is listed in procedure_table.go.
+// its own file, and is listed in procedure/traits.go.
 type ProcedureTraits struct {
 	// IgnoresClients is set if the procedure neither updates the clients of etcd nor has
 	// safeguards about them.

@@ -9,7 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 )
 
-// A interruptedCreate is an interrupted run of createCluster, as its journal has it.
+// An interruptedCreate is an interrupted run of createCluster, as its journal has it.
 type interruptedCreate struct {
 	token string
 	// Journals of the first release have no token. The token and the name of the run were

@@ -29,7 +29,7 @@ import (
 //	cluster voters=3 [saved] [certs] [etcd=V] [leader=H] [dead=(H,H)] [off=(H)] [pending=H] [vars=TEXT]
 //	        [lost=(H,H)] [behind=(H)] [unheard=(H)]
 //	cut addMember H before=promote_to_voter     kill the run before that step
-//	done engine.removeMember H                         run it to completion
+//	done removeMember H                         run it to completion
 //	plan addMember H [waive=(NAME,NAME)]        print its plan or its refusal
 //	references addMember H                      print only the endpoint list stage of its plan
 //	client host=H [patroni=LIST] [vip=LIST] [runs=LIST] [version=V] [off] [leads]

@@ -83,7 +83,7 @@ func misaddressedMembers(v view.View, name string) []view.Member {
 	return view.MembersWhere(v, func(m view.Member) bool { return v.HostOf(m) == name && !guard.HasStandardPeerURL(v, m) })
 }
 
-// MemberToRemove returns the member that "engine.removeMember HOST" is about: the one at the host's peer
+// MemberToRemove returns the member that "removeMember HOST" is about: the one at the host's peer
 // URL, or else the only one that was announced for the host with a wrong scheme or port and
 // has never started.
 func MemberToRemove(v view.View, name string) (view.Member, bool) {

@@ -26,7 +26,7 @@ func announces(g *fake.Rig, id uint64, peerURL string, learner bool) {
 	g.Etcd().Members[id] = &fake.MemberEntry{ID: id, PeerURL: peerURL, Learner: learner}
 }
 
-// removal is "engine.removeMember word" as the command line builds it.
+// removal is "removeMember word" as the command line builds it.
 func removal(g *fake.Rig, word string) plan.Procedure {
 	g.T.Helper()
 	p, err := procedure.Removal(context.Background(), g.Operator().Site, word, fake.StampNow())

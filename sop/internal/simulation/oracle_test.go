@@ -105,7 +105,7 @@ func (s *simulation) agreedKeys() keySet {
 	return 0
 }
 
-// faults returns a fault that status must report, or else one that it may be unable to see OrElse
+// faults returns a fault that status must report, or else one that it may be unable to see or
 // that does no harm. Both are empty for a sound cluster.
 func (s *simulation) faults() (visible, other string) {
 	serving, listed := s.ours(), s.listed()

@@ -16,7 +16,7 @@ import (
 )
 
 // The simulation builds the cluster of an incident on the fakes, applies its events
-// (sim_events_test.go) and follows status (sim_admin_test.go), under an oracle (sim_oracle_test.go).
+// (events_test.go) and follows status (admin_test.go), under an oracle (oracle_test.go).
 
 var (
 	simFirst    = flag.Uint64("sim.seed", 1, "first seed of the simulation")

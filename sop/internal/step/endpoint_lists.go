@@ -20,7 +20,7 @@ type updatePart struct {
 	warnings []string
 }
 
-// A EndpointUpdate is a complete update of the endpoint lists: its parts in order, and the
+// An EndpointUpdate is a complete update of the endpoint lists: its parts in order, and the
 // safeguards that must hold before the first part.
 type EndpointUpdate struct {
 	parts []updatePart

@@ -89,7 +89,7 @@ func envSetsUser(name string) plan.Condition {
 
 // LoginHosts are the hosts whose login enableAuth maintains: the members, and other hosts
 // whose etcdctl.sh etcdrill wrote or that read etcd.pass already. Pigsty gives its infra
-// hosts no password, so they get it only from guard.clientEnvFor -install.
+// hosts no password, so they get it only from clientEnv -install.
 func LoginHosts(v view.View) []string {
 	return slices.DeleteFunc(plan.ClientEnvHosts(v), func(name string) bool {
 		content := view.HostOrZero(v, name).Facts.Files[config.EnvPath].Content

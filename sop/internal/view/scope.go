@@ -35,7 +35,7 @@ type Scope struct {
 	subjectTools bool
 	logOn        string // like Logs, for one host
 	snapshot     string // a file that counts as the newest snapshot, whichever cluster it is of
-	repeats      int    // see reobserveIfNeeded
+	repeats      int    // see observe.Site.reobserveIfNeeded
 	links        bool   // like Reach, but only between the members
 	// slowMembers gives the members more time to answer.
 	slowMembers bool

@@ -58,7 +58,7 @@ type View struct {
 	waived []string
 	// assumed are the safeguards that the earlier commands of a remedy satisfy; see diagnose.expectedAfter.
 	assumed []string
-	// recovering is set during a restore or a repair; see Recovers.
+	// recovering is set during a restore or a repair; see plan.ProcedureTraits.Recovers.
 	recovering bool
 	restores   bool // the procedure is a restore
 	// publicKeys belong to the key files that were read on hosts, by their SHA-256 sums.
