@@ -142,6 +142,7 @@ const (
 	PatroniConf    = view.PatroniConf
 	VIPConf        = view.VIPConf
 	PatronictlConf = view.PatronictlConf
+	Targets        = view.Targets // monitoring targets, one file per member
 )
 
 // An ActKind says what an action changes. It is stable across releases, so programs

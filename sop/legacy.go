@@ -186,12 +186,6 @@ func ScopeOf(p Procedure, scope Scope) Scope { return plan.ScopeOf(p, scope) }
 // SubjectsOf returns the hosts of a SingleHost or MultiHost procedure, and nil for others.
 func SubjectsOf(p Procedure) []string { return plan.SubjectsOf(p) }
 
-// Membership and leadership.
-const StepRecordClusterID = plan.StepRecordClusterID
-
-// Authentication.
-const StepRecordUsers = plan.StepRecordUsers
-
 // CutOffMove returns the last leadership transfer without a transferee that was
 // interrupted after its action was recorded, within the hour before now. That transfer may
 // have happened, and must not be repeated.
@@ -202,9 +196,6 @@ func (s *Site) CutOffMove(now time.Time) (MoveLeadership, bool) {
 // PatroniAsks is how often Patroni reloads the member list by default, plus one iteration
 // of its loop.
 const PatroniAsks = step.PatroniAsks
-
-// one file per member
-const Targets = view.Targets
 
 // A ClientRecord records this admin host's edits of files that a process reads only at
 // startup or on reload. No file, unit or API shows which endpoints such a process

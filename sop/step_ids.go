@@ -17,6 +17,7 @@ const (
 	StepUpdatePeerURL        = plan.StepUpdatePeerURL
 	StepAddToInventory       = plan.StepAddToInventory
 	StepRemoveFromInventory  = plan.StepRemoveFromInventory
+	StepRecordClusterID      = plan.StepRecordClusterID
 	StepForgetClusterID      = plan.StepForgetClusterID
 	StepStart                = plan.StepStart
 	StepStop                 = plan.StepStop
@@ -112,6 +113,7 @@ const (
 	StepWaitClientsLogIn     = plan.StepWaitClientsLogIn
 	StepWritePassword        = plan.StepWritePassword
 	StepAddLogin             = plan.StepAddLogin
+	StepRecordUsers          = plan.StepRecordUsers
 )
 
 // StepIDs returns the IDs of all steps that the built-in procedures can plan.
