@@ -184,6 +184,11 @@ type remote struct {
 
 func (h *remote) Name() string { return h.name }
 
+// DialContext connects to an address from the host.
+func (h *remote) DialContext(ctx context.Context, address string) (net.Conn, error) {
+	return h.lab.DialContext(h.name)(ctx, address)
+}
+
 func (h *remote) Look(ctx context.Context, q host.Question) (host.Facts, error) {
 	r, err := h.lab.ask(ctx, request{Op: opLook, At: h.name, Question: &q})
 	if errors.Is(err, ErrGone) || errors.Is(err, errNotHeard) {

@@ -45,7 +45,7 @@ type link struct {
 	tries       int
 	failed      error // error of the last attempt; nil if it succeeded
 	idle        []*session
-	tunnels     bool // the connection has carried one
+	tunnels     int // open ones
 	connections int
 	commands    int
 }

@@ -25,8 +25,15 @@ func (c *Client) used(l *link) {
 	})
 }
 
+// countTunnels adds n to the number of open tunnels.
+func (l *link) countTunnels(n int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.tunnels += n
+}
+
 // disconnect closes an idle connection. It reports false for one that is in use
-// or has carried a tunnel.
+// or carries a tunnel.
 func (l *link) disconnect() bool {
 	for range sessions {
 		select {
@@ -39,7 +46,7 @@ func (l *link) disconnect() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	a := l.attempt
-	if l.tunnels || a != nil && !a.over() {
+	if l.tunnels > 0 || a != nil && !a.over() {
 		return false
 	}
 	for _, s := range l.idle {

@@ -65,9 +65,9 @@ func (m *Machine) DialContext(ctx context.Context, address string) (net.Conn, er
 		var d net.Dialer
 		return d.DialContext(ctx, "tcp", address)
 	}
-	m.link.mu.Lock()
-	m.link.tunnels = true
-	m.link.mu.Unlock()
+	m.link.countTunnels(1)
+	defer m.link.countTunnels(-1)
+	m.link.client.used(m.link)
 	a, err := m.link.connect(ctx)
 	if err != nil {
 		return nil, err
@@ -95,7 +95,8 @@ func (m *Machine) DialContext(ctx context.Context, address string) (net.Conn, er
 	if err != nil {
 		return nil, errors.Join(&Unreachable{Host: m.Name(), Said: err.Error()}, conn.Close())
 	}
-	t := &tunnel{Conn: conn, process: p, to: address, through: m.Name()}
+	m.link.countTunnels(1)
+	t := &tunnel{Conn: conn, link: m.link, process: p, to: address, through: m.Name()}
 	t.mu.Lock() // if the client is already closed, Close runs immediately
 	t.unwatch = context.AfterFunc(m.link.client.ctx, func() { _ = t.Close() })
 	t.mu.Unlock()
@@ -114,6 +115,7 @@ func bracketed(address string) string {
 // A tunnel is a connection through ssh -W.
 type tunnel struct {
 	net.Conn
+	link    *link
 	process *process
 	to      string
 	through string // name of the host
@@ -157,6 +159,7 @@ func (t *tunnel) Close() error {
 		unwatch()
 		t.closed = t.Conn.Close()
 		t.process.signal(syscall.SIGKILL)
+		t.link.countTunnels(-1)
 	})
 	return t.closed
 }

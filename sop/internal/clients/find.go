@@ -207,14 +207,7 @@ func started(facts host.Facts, k Kind) (all []Client) {
 // commandLine returns the program in a command line, which may follow an interpreter or a
 // shell, and the absolute path of its configuration. Each is empty if it is not found.
 func commandLine(k Kind, args, env []string, dir string) (binary, file string) {
-	variable := func(name string) (value string) {
-		for _, e := range env {
-			if v, ok := strings.CutPrefix(e, name+"="); ok {
-				value = v
-			}
-		}
-		return value
-	}
+	variable := func(name string) string { return lastValue(env, name) }
 	if k == VIPManager {
 		file = variable("VIP_CONFIG")
 	}

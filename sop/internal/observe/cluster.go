@@ -222,6 +222,7 @@ func (s *Site) reobserveIfNeeded(ctx context.Context, v view.View, scope view.Sc
 	}
 	view.SetRepeatCount(&scope, view.RepeatCount(scope)+1)
 	if !again || view.RepeatCount(scope) > most || ctx.Err() != nil {
+		v = s.ProbeClients(ctx, v, scope)
 		return v, ctx.Err()
 	}
 	scope.Still, scope.Ports = false, true

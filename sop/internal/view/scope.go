@@ -39,6 +39,9 @@ type Scope struct {
 	links        bool   // like Reach, but only between the members
 	// slowMembers gives the members more time to answer.
 	slowMembers bool
+	// See ProbeClients.
+	probesClients bool
+	probedMembers []string
 }
 
 // A Glimpse is a partial observation of a host. A full observation starts two dozen

@@ -69,6 +69,8 @@ type View struct {
 	slow      []string    // see observe.Site.SlowHosts; only diagnose.Examine sets it
 	examined  bool        // by diagnose.Examine, so the facts about links are current
 	rulesOff  DataRuleSet
+
+	clientProbes []ClientProbe // see ProbeClients
 }
 
 // Spec returns a host's inventory entry, or the entry that it would have if it were added to

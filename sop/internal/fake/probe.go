@@ -1,0 +1,157 @@
+package fake
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/pem"
+	"net"
+	"slices"
+	"strings"
+
+	"go.etcd.io/etcd/api/v3/authpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/probe"
+	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// Probe implements probe.Simulator. A member answers by the settings that it started with.
+func (h *Host) Probe(ctx context.Context, r probe.Request) probe.Result {
+	if err := h.enter(ctx); err != nil {
+		return probe.Result{Outcome: probe.NotChecked, Reason: err.Error()}
+	}
+	m := h.m
+	defer m.W.Mu.Unlock()
+	if h.Op.Plain {
+		key := host.Facts{Files: map[string]host.File{r.Key: {}}}
+		if r.Key != "" {
+			m.hide(&key)
+		}
+		r.Anonymous = r.Anonymous || key.Files[r.Key].Problem != ""
+	}
+	name, port, _ := net.SplitHostPort(r.Address())
+	if view.IsHostLocal(r.URL) {
+		name = m.Name
+	}
+	if problem := m.dial(net.JoinHostPort(name, port)); problem != "" {
+		return probe.Result{Outcome: probe.Unreachable, Reason: problem}
+	}
+	p := m.W.Machines[name].Proc
+	switch {
+	case p == nil || !p.Ready:
+		return probe.Result{Outcome: probe.Unreachable, Reason: "i/o timeout"}
+	case !p.servesAPI(r.API):
+		return probe.Result{Outcome: probe.Rejected, Reason: "the member does not serve the " + string(r.API) + " (status 404)"}
+	case r.Anonymous:
+		return probe.Result{Outcome: probe.NotChecked, Reason: probe.NeedsRoot}
+	}
+	if reason := m.rejection(r, p); reason != "" {
+		return probe.Result{Outcome: probe.Rejected, Reason: reason}
+	}
+	return probe.Result{Outcome: probe.Accepted}
+}
+
+// setting returns the value of a setting that the process started with, or "".
+func (p *Process) setting(key string) string {
+	for _, s := range p.Conf.Other {
+		if s.Key == key && s.Section != "peer-transport-security" {
+			return strings.Trim(s.Value, "\"' \n")
+		}
+	}
+	return ""
+}
+
+func (p *Process) servesAPI(api probe.API) bool {
+	switch api {
+	case probe.V2:
+		return view.MinorVersion(p.Version) < "3.6" && p.setting("enable-v2") == "true"
+	case probe.Gateway:
+		return p.setting("enable-grpc-gateway") != "false"
+	}
+	return true
+}
+
+// rejection returns why a member rejects a request from this machine, or "".
+func (m *Machine) rejection(r probe.Request, p *Process) string {
+	if r.UsesTLS() != strings.HasPrefix(p.Conf.ClientURL, "https:") {
+		return "tls: first record does not look like a TLS handshake"
+	}
+	certName := ""
+	if r.UsesTLS() {
+		if r.Cert == "" && p.Conf.CAFile != "" {
+			return "remote error: tls: certificate required"
+		}
+		if problem := m.Distrust[r.Address()]; problem != "" {
+			return problem
+		}
+		if problem := m.W.Handshake(TLSParty{Trust: m.File(r.CA).Content, Cert: m.File(r.Cert).Content}, p); problem != "" {
+			return problem
+		}
+		if r.Cert != "" && p.setting("client-cert-auth") == "true" {
+			certName = m.commonName(r.Cert)
+		}
+	}
+	user := p.C.Users[r.User]
+	switch {
+	case !p.C.Auth || r.API == probe.V2: // the v2 API has users of its own
+		return ""
+	case r.API == probe.Gateway && certName != "":
+		return "the HTTP gateway answers with status 400: CommonName of client sending a request against gateway will be ignored and not used as expected"
+	case r.User == "" && certName == "":
+		return rpctypes.ErrUserEmpty.Error()
+	case r.User == "":
+		user = p.C.Users[certName]
+	case user == nil || user.Password != r.Password:
+		return rpctypes.ErrAuthFailed.Error()
+	}
+	onlyRootLists := r.ListsMembers && (p.Version == "3.6.9" || p.Version == "3.5.28")
+	if user == nil || !slices.Contains(user.Roles, view.RootName) && (onlyRootLists || !p.C.mayRead(user, r.Reads)) {
+		return rpctypes.ErrPermissionDenied.Error()
+	}
+	return ""
+}
+
+// commonName returns the common name of a certificate. If a test has made none, it is the
+// host's name, as with Pigsty.
+func (m *Machine) commonName(file string) string {
+	if block, _ := pem.Decode(m.File(file).Content); block != nil {
+		if cert, err := x509.ParseCertificate(block.Bytes); err == nil {
+			return cert.Subject.CommonName
+		}
+	}
+	return m.Name
+}
+
+func (c *Cluster) mayRead(u *User, key string) bool {
+	return slices.ContainsFunc(u.Roles, func(role string) bool {
+		return slices.ContainsFunc(c.Roles[role], func(p *authpb.Permission) bool {
+			return p.PermType != authpb.WRITE && procedure.PermissionCovers(p, key, strings.HasSuffix(key, "/"))
+		})
+	})
+}
+
+// GiveClientsLogin puts a user in the files of every Patroni and vip-manager, and creates it in
+// etcd with access to their keys. It does not enable authentication.
+func (g *Rig) GiveClientsLogin(user string) {
+	c := g.Etcd()
+	g.World.Mu.Lock()
+	defer g.World.Mu.Unlock()
+	c.Users[user] = &User{Password: "hush", Roles: []string{user}}
+	c.Roles[user] = []*authpb.Permission{{PermType: authpb.READWRITE, Key: []byte("/pg/"), RangeEnd: []byte("/pg0")}}
+	for _, m := range g.World.Machines {
+		if m.Patroni != nil {
+			m.Replace(config.PatroniPath, "  password: 'hush'", "  username: "+user+"\n  password: 'hush'")
+			m.Replace(config.VIPManagerPath, "etcd-password:", "etcd-user: "+user+"\netcd-password:")
+		}
+	}
+}
+
+// Replace changes the first occurrence of a text in a file, and keeps the file's time.
+func (m *Machine) Replace(file, old, text string) {
+	n := *m.Files[file]
+	n.Content = []byte(strings.Replace(string(n.Content), old, text, 1))
+	m.Files[file] = &n
+}

@@ -1,0 +1,91 @@
+package probe
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"path"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+)
+
+// readTLSFiles reads the files that the requests name. They do not become part of a view.
+func (p *Prober) readTLSFiles(ctx context.Context, h host.Host, requests []Request) (map[string]host.File, error) {
+	var q host.Question
+	for _, r := range requests {
+		for _, name := range []string{r.CA, r.Cert, r.Key} {
+			if r.UsesTLS() && path.IsAbs(name) {
+				q.Files = appendOnce(q.Files, name)
+			}
+		}
+	}
+	if len(q.Files) == 0 {
+		return nil, nil
+	}
+	ctx, stop := context.WithTimeout(ctx, p.Timeout)
+	defer stop()
+	facts, err := h.Look(ctx, q)
+	return facts.Files, err
+}
+
+// tlsConfig returns the configuration for a request, or nil without TLS. If the client's files
+// cannot be used, it returns the Prober's own, and unknown says why.
+func (p *Prober) tlsConfig(r Request, files map[string]host.File) (config *tls.Config, unknown, err error) {
+	if !r.UsesTLS() {
+		return nil, nil, nil
+	}
+	config, unknown = clientConfig(r, files)
+	if anonymous := r.Anonymous || unknown != nil; anonymous || r.CA == "" {
+		own, err := p.Own()
+		switch {
+		case err != nil && anonymous:
+			return nil, nil, errors.New(reasonOf(unknown))
+		case anonymous:
+			config = own.Clone()
+		case err == nil: // the host's system CAs are unknown, and a password goes only to a verified member
+			config.RootCAs = own.RootCAs
+		}
+	}
+	if config.ServerName, _, err = net.SplitHostPort(r.Address()); r.API == GRPC {
+		config.NextProtos = []string{"h2"}
+	}
+	return config, unknown, err
+}
+
+func clientConfig(r Request, files map[string]host.File) (*tls.Config, error) {
+	for _, name := range []string{r.CA, r.Cert, r.Key} {
+		switch f := files[name]; {
+		case name == "":
+		case strings.Contains(strings.ToLower(f.Problem), "permission denied"):
+			return nil, errors.New(NeedsRoot)
+		case f.Problem != "":
+			return nil, fmt.Errorf("%s cannot be read: %s", name, f.Problem)
+		case !f.Exists: // the client may run in a container, or in another directory
+			return nil, fmt.Errorf("%s was not found", name)
+		}
+	}
+	config := &tls.Config{}
+	if r.CA != "" {
+		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(files[r.CA].Content) {
+			return nil, fmt.Errorf("%s has no certificate", r.CA)
+		}
+	}
+	if r.Cert == "" {
+		return config, nil
+	}
+	key := r.Key
+	if key == "" { // Patroni accepts both in one file
+		key = r.Cert
+	}
+	pair, err := tls.X509KeyPair(files[r.Cert].Content, files[key].Content)
+	if err != nil {
+		return nil, fmt.Errorf("%s and its key cannot be loaded: %w", r.Cert, err)
+	}
+	// Present it even if the member asks for another issuer, so that the member says what is wrong.
+	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
+	return config, nil
+}
