@@ -30,6 +30,7 @@ import (
 const (
 	module = "github.com/etcdrill/etcdrill"
 	house  = ".." // the repository root
+	fakes  = "sop/internal/fake"
 )
 
 // --- imports go in one direction ---
@@ -108,10 +109,10 @@ func TestDependenciesGoOneWay(t *testing.T) {
 		"scenarios: github.com/testcontainers/testcontainers-go imports testing":     besides,
 		"scenarios: github.com/testcontainers/testcontainers-go/log imports testing": besides,
 	}
-	listed := map[string]map[string][]string{}
+	all, listed := packages(t), map[string]map[string][]string{}
 	for _, b := range borders() {
 		if listed[b.from] == nil {
-			listed[b.from] = dependencies(t, "./"+b.from+"/...")
+			listed[b.from] = dependencies(t, all, b.from)
 		}
 		var v violations
 		for p, importers := range listed[b.from] {
@@ -129,14 +130,20 @@ func TestDependenciesGoOneWay(t *testing.T) {
 	excused.allUsed(t)
 }
 
-// dependencies maps each direct or indirect dependency of the packages that match pattern to
+// dependencies maps each direct or indirect dependency of the product's packages under root to
 // its importers.
-func dependencies(t *testing.T, pattern string) map[string][]string {
+func dependencies(t *testing.T, all map[string][]source, root string) map[string][]string {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", "{{.ImportPath}} {{join .Imports \" \"}}", pattern)
+	args := []string{"list", "-deps", "-f", "{{.ImportPath}} {{join .Imports \" \"}}"}
+	for dir, files := range all {
+		if within(dir, []string{root}) && slices.ContainsFunc(files, func(f source) bool { return !f.test }) {
+			args = append(args, "./"+dir)
+		}
+	}
+	cmd := exec.CommandContext(t.Context(), "go", args...)
 	cmd.Dir = house
 	out, err := cmd.Output()
-	require.NoError(t, err, "go list -deps %s", pattern)
+	require.NoError(t, err, "go list -deps of %s", root)
 	importers := map[string][]string{}
 	for line := range strings.Lines(string(out)) {
 		words := strings.Fields(line)
@@ -340,7 +347,7 @@ func receiver(d *ast.FuncDecl) string {
 
 func TestNoPackageVariables(t *testing.T) {
 	excused := exceptions{
-		"sop traitsByType": "a table of constants that init fills, because its types are declared in a higher layer",
+		"sop/internal/plan TraitsByType": "a table of constants that init fills, because its types are declared in a higher layer",
 	}
 	v := violations{}
 	for _, f := range sources(t) {
@@ -400,13 +407,10 @@ func constantLike(name string, value ast.Expr) bool {
 // --- one procedure per file ---
 
 func TestOneProcedurePerFile(t *testing.T) {
-	excused := exceptions{
-		"Snapshot save_snapshot.go": "the verb of the file is the verb of the procedure",
-	}
 	v := violations{}
 	found := 0
 	for _, f := range sources(t) {
-		if f.test || f.dir != "sop" {
+		if f.test || !within(f.dir, []string{"sop/internal"}) {
 			continue
 		}
 		for _, d := range f.ast.Decls {
@@ -415,15 +419,14 @@ func TestOneProcedurePerFile(t *testing.T) {
 				continue
 			}
 			found++
-			name, file := receiver(fn), path.Base(f.path)
-			if want := snake(name) + ".go"; file != want && !excused.use(name+" "+file) {
+			name := receiver(fn)
+			if want := "sop/internal/procedure/" + snake(name) + ".go"; f.path != want {
 				v.add(f, fn, "procedure %s belongs into %s: who looks for a procedure finds it by its name", name, want)
 			}
 		}
 	}
 	require.Greater(t, found, 5, "procedures were found at all")
 	v.report(t)
-	excused.allUsed(t)
 }
 
 func takesView(fn *ast.FuncDecl) bool {
@@ -431,8 +434,18 @@ func takesView(fn *ast.FuncDecl) bool {
 	if fn.Recv == nil || len(p) != 1 {
 		return false
 	}
-	id, ok := p[0].Type.(*ast.Ident)
-	return ok && id.Name == "View"
+	return unqualified(p[0].Type) == "View"
+}
+
+// unqualified returns a name without its package, or "" if x is not a name.
+func unqualified(x ast.Expr) string {
+	switch x := x.(type) {
+	case *ast.Ident:
+		return x.Name
+	case *ast.SelectorExpr:
+		return x.Sel.Name
+	}
+	return ""
 }
 
 func snake(name string) string {
@@ -547,7 +560,7 @@ func TestEverySafeguardIsDescribed(t *testing.T) {
 }
 
 // safeguards returns the names that a refusal can have: those in Safeguard and Refusal
-// literals, the first arguments of refuse, and consentName.
+// literals, the first arguments of plan.Refuse, and plan.ConsentSafeguard.
 func safeguards(t *testing.T) []string {
 	t.Helper()
 	names := map[string]bool{}
@@ -557,18 +570,18 @@ func safeguards(t *testing.T) []string {
 		}
 	}
 	for _, f := range sources(t) {
-		if f.test || f.dir != "sop" {
+		if f.test || path.Dir(f.dir) != "sop/internal" {
 			continue
 		}
 		ast.Inspect(f.ast, func(n ast.Node) bool {
 			switch n := n.(type) {
 			case *ast.CallExpr:
-				if id, ok := n.Fun.(*ast.Ident); ok && id.Name == "refuse" && len(n.Args) > 0 {
+				if unqualified(n.Fun) == "Refuse" && len(n.Args) > 0 {
 					text(n.Args[0])
 				}
 			case *ast.CompositeLit:
-				id, ok := n.Type.(*ast.Ident)
-				if !ok || id.Name != "Safeguard" && id.Name != "Refusal" {
+				typ := unqualified(n.Type)
+				if typ != "Safeguard" && typ != "Refusal" {
 					break
 				}
 				for _, e := range n.Elts {
@@ -576,12 +589,12 @@ func safeguards(t *testing.T) []string {
 					if !ok {
 						continue
 					}
-					if key := kv.Key.(*ast.Ident).Name; id.Name == "Safeguard" && key == "Name" || id.Name == "Refusal" && key == "Safeguard" {
+					if key := kv.Key.(*ast.Ident).Name; typ == "Safeguard" && key == "Name" || typ == "Refusal" && key == "Safeguard" {
 						text(kv.Value)
 					}
 				}
 			case *ast.ValueSpec:
-				if n.Names[0].Name == "consentName" {
+				if n.Names[0].Name == "ConsentSafeguard" {
 					text(n.Values[0])
 				}
 			}
@@ -665,10 +678,15 @@ func sources(t *testing.T) []source {
 		fset := token.NewFileSet()
 		parsed, err := parser.ParseFile(fset, filepath.Join(house, name), nil, parser.ParseComments|parser.SkipObjectResolution)
 		require.NoError(t, err)
-		all = append(all, source{path: name, dir: path.Dir(name), test: strings.HasSuffix(name, "_test.go"), ast: parsed, fset: fset})
+		all = append(all, source{path: name, dir: path.Dir(name), test: isTestCode(name), ast: parsed, fset: fset})
 	}
 	require.Greater(t, len(all), 50, "Go files were found at all")
 	return all
+}
+
+// isTestCode reports whether only tests compile a file. TestLayersImportDownward ensures that for the fakes.
+func isTestCode(name string) bool {
+	return strings.HasSuffix(name, "_test.go") || path.Dir(name) == fakes
 }
 
 // packages groups the sources by directory.
