@@ -1,6 +1,9 @@
 package scenarios_test
 
 import (
+	"context"
+	"crypto/rand"
+	"errors"
 	"os"
 	"slices"
 	"strings"
@@ -9,8 +12,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/config"
 )
 
 // RestartOne restarts the member on one host, with the safeguards of a rolling restart.
@@ -32,14 +37,59 @@ func (p RestartOne) Plan(v sop.View) (sop.Plan, error) {
 	return plan, err
 }
 
+const threeHosts = `
+all:
+  children:
+    etcd:
+      hosts:
+        10.10.10.10: {etcd_seq: 1}
+        10.10.10.11: {etcd_seq: 2}
+        10.10.10.12: {etcd_seq: 3}
+      vars: {etcd_cluster: etcd}
+`
+
+// tryInLab builds a lab in dir, creates a cluster, restarts one member, and removes the lab.
+func tryInLab(ctx context.Context, dir string) (res sop.Result, err error) {
+	rig, err := scenarios.Build(ctx, scenarios.RigSpec{Root: dir, Inventory: []byte(threeHosts)})
+	if err != nil {
+		return res, err
+	}
+	defer func() { err = errors.Join(err, rig.Lab.Down(context.WithoutCancel(ctx))) }()
+
+	o := rig.Operator("restartOne")
+	defer o.Site.Close()
+	token, err := config.NewToken(time.Now(), rand.Reader) // every new cluster needs its own
+	if err != nil {
+		return res, err
+	}
+	if res, err = o.Runner.Do(ctx, sop.CreateCluster{Token: token, Stamp: sop.Stamp(time.Now())}); err != nil {
+		return res, err
+	}
+	return o.Runner.Do(ctx, RestartOne{Host: "10.10.10.11", Since: time.Now()})
+}
+
+func TestLabOfTheManual(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	scenarios.NeedNamespaces(t)
+	dir := t.TempDir()
+	res, err := tryInLab(t.Context(), dir)
+	require.NoError(t, err)
+	require.True(t, res.Changed)
+	left, err := os.ReadDir(dir)
+	require.NoError(t, err)
+	require.Empty(t, left, "the lab is removed")
+}
+
 func TestProcedureOfTheManual(t *testing.T) {
 	source, err := os.ReadFile("own_procedure_test.go")
 	require.NoError(t, err)
 	page, err := os.ReadFile("../docs/go-procedures.md")
 	require.NoError(t, err)
-	_, example, _ := strings.Cut(string(page), "```go\n")
-	example, _, _ = strings.Cut(example, "```")
-	require.Contains(t, string(source), "\n\n"+example+"\nfunc Test")
+	for _, block := range strings.Split(string(page), "```go\n")[1:3] {
+		example, _, _ := strings.Cut(block, "```")
+		require.Contains(t, string(source), "\n\n"+example+"\n")
+	}
 
 	scenarios.SkipIfShort(t)
 	g := on(buildSpec(t, scenarios.RigSpec{Inventory: []byte(three)}))
