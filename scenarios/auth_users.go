@@ -129,21 +129,21 @@ func (s *executor) makeUser(ctx context.Context, user, role string, makeRole fun
 // asksForUsers checks that every member rejects a request without credentials. asksNobody
 // checks that every member accepts it.
 func asksForUsers() Inspection {
-	return Inspection{"asks-for-users", func(ctx context.Context, s *executor) error { return s.withoutUser(ctx, rpctypes.ErrUserEmpty) }}
+	return Inspection{"asks-for-users", func(ctx context.Context, ev *evidence) error { return ev.withoutUser(ctx, rpctypes.ErrUserEmpty) }}
 }
 
 func asksNobody() Inspection {
-	return Inspection{"asks-nobody", func(ctx context.Context, s *executor) error { return s.withoutUser(ctx, nil) }}
+	return Inspection{"asks-nobody", func(ctx context.Context, ev *evidence) error { return ev.withoutUser(ctx, nil) }}
 }
 
 // withoutUser sends a request without credentials to every member and expects the error want.
-func (s *executor) withoutUser(ctx context.Context, want error) error {
-	dial, err := s.rig.dialAs(embedded.Client, "", "")
+func (ev *evidence) withoutUser(ctx context.Context, want error) error {
+	dial, err := ev.rig.dialAs(embedded.Client, "", "")
 	if err != nil {
 		return err
 	}
-	for _, h := range s.intended {
-		etcd, err := s.rig.memberBy(ctx, dial, h)
+	for _, h := range ev.intended {
+		etcd, err := ev.rig.memberBy(ctx, dial, h)
 		if err != nil {
 			return err
 		}

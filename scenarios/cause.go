@@ -15,20 +15,20 @@ import (
 
 // diagnose asks status why a cluster that failed a check is broken. The faults must be removed.
 // A member that is merely stopped or unreachable is a consequence, and not a cause.
-func (s *executor) diagnose(ctx context.Context) {
-	if s.summary.Verdict != Violation || len(s.intended) == 0 || s.summary.failed(restartCheck) || s.env["ETCDRILL_MUTANT"] != "" {
+func (ev *evidence) diagnose(ctx context.Context) {
+	if ev.summary.Verdict != Violation || len(ev.intended) == 0 || ev.summary.failed(restartCheck) {
 		return
 	}
 	ctx, stop := context.WithTimeout(ctx, time.Minute)
 	defer stop()
-	o, err := s.rig.Command(ctx, Command{Args: []string{"status", "-sudo", "-json"}, Out: s.dir.path("operators", "diagnosis")})
+	o, err := ev.rig.Command(ctx, Command{Args: []string{"status", "-sudo", "-json"}, Out: ev.dir.path("operators", "diagnosis")})
 	if err != nil {
 		return // the failed checks are reported as they are
 	}
 	due, _ := needingAction(o)
 	for _, d := range due {
 		if strings.HasPrefix(d.ID, "tls-") || strings.HasPrefix(d.ID, "data-") || slices.Contains(rootCauses, d.ID) {
-			s.summary.blamed(Finding{Checker: diagnosisCheck, Verdict: Violation, Reason: sop.Plain(d.Message, true) + " [" + d.ID + "]"})
+			ev.summary.blamed(Finding{Checker: diagnosisCheck, Verdict: Violation, Reason: sop.Plain(d.Message, true) + " [" + d.ID + "]"})
 		}
 	}
 }

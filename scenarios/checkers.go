@@ -2,7 +2,6 @@ package scenarios
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -29,7 +28,7 @@ func (s *executor) judge(ctx context.Context) {
 		return
 	}
 	asked := time.Now()
-	evidence, err := s.evidence(ctx)
+	collected, err := s.collect(ctx)
 	// Collecting evidence counts as waiting for etcd: for a long event log, a compaction and
 	// hashes.
 	s.summary.Time.Etcd += seconds(time.Since(asked))
@@ -37,73 +36,59 @@ func (s *executor) judge(ctx context.Context) {
 		s.summary.blame(s.causeOf(ctx, Unknown), "%v", err)
 		return
 	}
-	s.taken = evidence
-	s.findings(ctx, evidence, check.ForLoad(evidence)...)
-	s.listed(evidence)
+	s.taken = collected
+	s.findings(ctx, collected, check.ForLoad(collected)...)
+	s.listed(collected)
 }
 
-func (s *executor) evidence(ctx context.Context) (check.Evidence, error) {
-	defer s.excuseBroken(ctx)()
-	s.progress("checking %d acknowledged writes", s.history.Acked())
-	dial, err := s.rig.Dial(embedded.Client)
+// collect reads from the members what the checkers of the load need.
+func (ev *evidence) collect(ctx context.Context) (check.Evidence, error) {
+	defer ev.excuseBroken(ctx)()
+	ev.progress("checking %d acknowledged writes", ev.history.Acked())
+	dial, err := ev.rig.Dial(embedded.Client)
 	if err != nil {
 		return check.Evidence{}, err
 	}
-	q := check.Query{Dial: dial, History: s.history, Log: true, Hash: true}
-	for _, h := range s.intended {
-		client, err := s.rig.clientURL(h)
+	q := check.Query{Dial: dial, History: ev.history, Log: true, Hash: true}
+	for _, h := range ev.intended {
+		client, err := ev.rig.clientURL(h)
 		if err != nil {
 			return check.Evidence{}, err
 		}
-		peer, err := s.rig.peerURL(h)
+		peer, err := ev.rig.peerURL(h)
 		if err != nil {
 			return check.Evidence{}, err
 		}
 		q.Endpoints, q.Intended = append(q.Endpoints, client), append(q.Intended, peer)
 	}
-	if s.unsettled() {
+	if ev.unsettled() {
 		q.Intended = nil
 	}
 	e, err := check.Collect(ctx, q)
-	e.Halfway, e.Addresses = s.halfway, s.rig.layout.Addresses()
+	e.Halfway, e.Addresses = ev.halfway, ev.rig.layout.Addresses()
 	return e, err
-}
-
-// findings runs the checkers on the evidence and records their results.
-func (s *executor) findings(ctx context.Context, e check.Evidence, checkers ...check.Checker) {
-	for _, f := range check.Judge(ctx, e, checkers...) {
-		found := Finding{Checker: f.Checker, Verdict: Verdict(f.Verdict)}
-		if f.Err != nil {
-			found.Reason = f.Err.Error()
-			s.summary.blamed(found)
-		}
-		s.summary.Checks = append(s.summary.Checks, found)
-		if lost := (*check.LostError)(nil); errors.As(f.Err, &lost) {
-			s.lost = lost.Writes
-		}
-	}
 }
 
 // listed checks that the inventory lists the intended members. The check is skipped if they
 // are unknown, or if etcdrill does not maintain the inventory.
-func (s *executor) listed(e check.Evidence) {
-	if len(e.Intended) == 0 || s.apart {
+func (ev *evidence) listed(e check.Evidence) {
+	if len(e.Intended) == 0 || ev.apart {
 		return
 	}
 	found := Finding{Checker: inventoryCheck, Verdict: Pass}
-	want := mapped(s.intended, s.rig.listedAs)
-	if inv, err := inventory.Read(s.rig.Inventory()); err == nil { // else lists reports it
-		for _, h := range s.left {
-			if inv.ManualRemoval(s.rig.Group, h) != "" { // etcdrill leaves this edit to the user
+	want := mapped(ev.intended, ev.rig.listedAs)
+	if inv, err := inventory.Read(ev.rig.Inventory()); err == nil { // else lists reports it
+		for _, h := range ev.left {
+			if inv.ManualRemoval(ev.rig.Group, h) != "" { // etcdrill leaves this edit to the user
 				want = append(want, h)
 			}
 		}
 	}
-	if err := lists(s.rig.Inventory(), s.rig.Group, want); err != nil {
+	if err := lists(ev.rig.Inventory(), ev.rig.Group, want); err != nil {
 		found.Verdict, found.Reason = Violation, err.Error()
-		s.summary.blamed(found)
+		ev.summary.blamed(found)
 	}
-	s.summary.Checks = append(s.summary.Checks, found)
+	ev.summary.Checks = append(ev.summary.Checks, found)
 }
 
 // operators returns the etcdrill runs on the executor's cluster.
@@ -187,7 +172,17 @@ func (s *executor) judgeOperators(ctx context.Context) {
 	if s.hurt != nil {
 		s.taken.Faults = recovering(s.hurt(), s.taken.History)
 	}
-	s.judgeQuorum(ctx)
-	s.taken.Faults = append(s.taken.Faults, s.capturedDamage()...)
+	s.judgeQuorum(ctx, s.sinceMain(s.taken.Operators))
+	s.taken.Faults = append(s.taken.Faults, s.damage.asFaults(s.summary.Began)...)
 	s.findings(ctx, s.taken, check.ForOperators(s.taken)...)
+}
+
+// sinceMain leaves out the runs before the command under test, if there is such a command.
+func (s *executor) sinceMain(runs []check.Operator) []check.Operator {
+	i := slices.IndexFunc(s.results, func(p invocationResult) bool { return p.main })
+	if i < 0 {
+		return runs
+	}
+	began := s.results[i].outcome.Began
+	return slices.DeleteFunc(slices.Clone(runs), func(o check.Operator) bool { return began.IsZero() || o.Began.Before(began) })
 }

@@ -33,8 +33,8 @@ type Cluster struct {
 // commands, when all faults are removed and the cluster has recovered. An error is a
 // violation. The cluster is valid until check returns.
 func NewInspection(name string, check func(ctx context.Context, c *Cluster) error) Inspection {
-	return Inspection{Name: name, Look: func(ctx context.Context, s *executor) error {
-		c, err := s.cluster()
+	return Inspection{Name: name, Look: func(ctx context.Context, ev *evidence) error {
+		c, err := ev.admin.(*executor).cluster() // a Cluster runs commands too
 		if err != nil {
 			return err
 		}

@@ -52,7 +52,7 @@ func (c *Cluster) heal(ctx context.Context, strikers ...*injector) (err error) {
 		down = append(down, k.felt()...)
 	}
 	if len(healed) > 0 && len(c.executor.intended) > 0 {
-		c.executor.answering(ctx, append(healed, c.executor.intended...), down)
+		c.executor.rig.answering(ctx, append(healed, c.executor.intended...), down)
 	}
 	return err
 }

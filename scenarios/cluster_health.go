@@ -16,17 +16,17 @@ import (
 
 // recovered waits until every intended member responds, all agree on a leader, and each can
 // reach a quorum.
-func (s *executor) recovered(ctx context.Context) error {
+func (ev *evidence) recovered(ctx context.Context) error {
 	const within = 60 * time.Second
 	ctx, stop := context.WithTimeout(ctx, within)
 	defer stop()
-	dial, err := s.rig.Dial(embedded.Client)
+	dial, err := ev.rig.Dial(embedded.Client)
 	if err != nil {
 		return err
 	}
 	last := errors.New("no member was queried")
 	for {
-		err := s.well(ctx, dial)
+		err := ev.well(ctx, dial)
 		if err == nil {
 			return nil
 		}
@@ -41,14 +41,14 @@ func (s *executor) recovered(ctx context.Context) error {
 
 // well returns an error if a member does not respond or cannot reach a quorum, or if the
 // members disagree on the leader.
-func (s *executor) well(ctx context.Context, dial workload.Dial) error {
+func (ev *evidence) well(ctx context.Context, dial workload.Dial) error {
 	var ill []string
 	leaders := map[uint64]bool{}
-	for _, h := range s.intended {
-		leader, err := s.follows(ctx, dial, h)
+	for _, h := range ev.intended {
+		leader, err := ev.rig.follows(ctx, dial, h)
 		if err == nil {
 			leaders[leader] = true
-			err = s.hearsQuorum(ctx, dial, h)
+			err = ev.rig.hearsQuorum(ctx, dial, h)
 		}
 		if err != nil {
 			ill = append(ill, fmt.Sprintf("the member on %s: %v", h, err))
@@ -64,8 +64,8 @@ func (s *executor) well(ctx context.Context, dial workload.Dial) error {
 }
 
 // hearsQuorum requests a linearizable member list from the member on a host.
-func (s *executor) hearsQuorum(ctx context.Context, dial workload.Dial, name string) error {
-	url, err := s.rig.clientURL(name)
+func (r *Rig) hearsQuorum(ctx context.Context, dial workload.Dial, name string) error {
+	url, err := r.clientURL(name)
 	if err != nil {
 		return err
 	}
@@ -75,10 +75,10 @@ func (s *executor) hearsQuorum(ctx context.Context, dial workload.Dial, name str
 
 // writes tries a write through the member on a host. A member that reports a leader may still
 // forward proposals to the previous leader.
-func (s *executor) writes(ctx context.Context, dial workload.Dial, name, value string) error {
+func (r *Rig) writes(ctx context.Context, dial workload.Dial, name, value string) error {
 	ctx, stop := context.WithTimeout(ctx, time.Second)
 	defer stop()
-	etcd, err := s.rig.memberBy(ctx, dial, name)
+	etcd, err := r.memberBy(ctx, dial, name)
 	if err != nil {
 		return err
 	}
@@ -90,10 +90,10 @@ func (s *executor) writes(ctx context.Context, dial workload.Dial, name, value s
 // answering waits until the members on healed hosts respond and accept writes again. It skips
 // hosts that are not listed as voters, and hosts in down, which have an active fault. It
 // returns no error on timeout, because the next step reports the problem.
-func (s *executor) answering(ctx context.Context, hosts, down []string) {
+func (r *Rig) answering(ctx context.Context, hosts, down []string) {
 	ctx, stop := context.WithTimeout(ctx, 30*time.Second)
 	defer stop()
-	dial, err := s.rig.Dial(embedded.Client)
+	dial, err := r.Dial(embedded.Client)
 	if err != nil {
 		return
 	}
@@ -101,10 +101,10 @@ func (s *executor) answering(ctx context.Context, hosts, down []string) {
 	hosts = slices.DeleteFunc(slices.Compact(hosts), func(h string) bool { return slices.Contains(down, h) })
 	for _, h := range hosts {
 		for {
-			if leader, err := s.follows(ctx, dial, h); err == nil && leader != 0 && s.writes(ctx, dial, h, h) == nil {
+			if leader, err := r.follows(ctx, dial, h); err == nil && leader != 0 && r.writes(ctx, dial, h, h) == nil {
 				break
 			}
-			if listed, err := s.listedVoter(ctx, dial, hosts, h); err == nil && !listed {
+			if listed, err := r.listedVoter(ctx, dial, hosts, h); err == nil && !listed {
 				break
 			}
 			if pause(ctx, 100*time.Millisecond) != nil {
@@ -116,14 +116,14 @@ func (s *executor) answering(ctx context.Context, hosts, down []string) {
 
 // listedVoter reports whether the member on the named host is a voter. It queries hosts until
 // one returns a linearizable member list.
-func (s *executor) listedVoter(ctx context.Context, dial workload.Dial, hosts []string, name string) (bool, error) {
-	peer, err := s.rig.peerURL(name)
+func (r *Rig) listedVoter(ctx context.Context, dial workload.Dial, hosts []string, name string) (bool, error) {
+	peer, err := r.peerURL(name)
 	if err != nil {
 		return false, err
 	}
 	last := errors.New("there is no member to query")
 	for _, h := range hosts {
-		url, err := s.rig.clientURL(h)
+		url, err := r.clientURL(h)
 		if err != nil {
 			return false, err
 		}

@@ -14,17 +14,17 @@ import (
 )
 
 // roles polls each member until one reports that it is the leader.
-func (s *executor) roles(ctx context.Context) (leader string, followers []string, cluster uint64, err error) {
+func (ev *evidence) roles(ctx context.Context) (leader string, followers []string, cluster uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	dial, err := s.rig.Dial(embedded.Client)
+	dial, err := ev.rig.Dial(embedded.Client)
 	if err != nil {
 		return "", nil, 0, err
 	}
 	for {
 		leader, followers = "", nil
-		for _, h := range s.intended {
-			isLeader, id, askErr := s.role(ctx, dial, h)
+		for _, h := range ev.intended {
+			isLeader, id, askErr := ev.rig.role(ctx, dial, h)
 			switch {
 			case askErr != nil:
 				err = askErr
@@ -44,41 +44,41 @@ func (s *executor) roles(ctx context.Context) (leader string, followers []string
 }
 
 // follows returns the leader ID that the member on a host reports.
-func (s *executor) follows(ctx context.Context, dial workload.Dial, name string) (leader uint64, err error) {
-	r, err := s.status(ctx, dial, name)
+func (r *Rig) follows(ctx context.Context, dial workload.Dial, name string) (leader uint64, err error) {
+	resp, err := r.status(ctx, dial, name)
 	if err != nil {
 		return 0, err
 	}
-	if r.IsLearner {
+	if resp.IsLearner {
 		return 0, errors.New("it is a learner")
 	}
-	return r.Leader, nil
+	return resp.Leader, nil
 }
 
 // raftTerm returns the highest raft term of any member, or 0 if none responds.
-func (s *executor) raftTerm(ctx context.Context) (term uint64) {
-	dial, err := s.rig.Dial(embedded.Client)
+func (ev *evidence) raftTerm(ctx context.Context) (term uint64) {
+	dial, err := ev.rig.Dial(embedded.Client)
 	if err != nil {
 		return 0 // there is no cluster yet
 	}
-	for _, h := range s.intended {
-		if r, err := s.status(ctx, dial, h); err == nil {
+	for _, h := range ev.intended {
+		if r, err := ev.rig.status(ctx, dial, h); err == nil {
 			term = max(term, r.RaftTerm)
 		}
 	}
 	return term
 }
 
-func (s *executor) role(ctx context.Context, dial workload.Dial, name string) (leads bool, cluster uint64, err error) {
-	r, err := s.status(ctx, dial, name)
+func (r *Rig) role(ctx context.Context, dial workload.Dial, name string) (leads bool, cluster uint64, err error) {
+	resp, err := r.status(ctx, dial, name)
 	if err != nil {
 		return false, 0, err
 	}
-	return r.Leader == r.Header.MemberId, r.Header.ClusterId, nil
+	return resp.Leader == resp.Header.MemberId, resp.Header.ClusterId, nil
 }
 
-func (s *executor) status(ctx context.Context, dial workload.Dial, name string) (*clientv3.StatusResponse, error) {
-	url, err := s.rig.clientURL(name)
+func (r *Rig) status(ctx context.Context, dial workload.Dial, name string) (*clientv3.StatusResponse, error) {
+	url, err := r.clientURL(name)
 	if err != nil {
 		return nil, err
 	}
@@ -106,17 +106,17 @@ func statusOf(ctx context.Context, dial workload.Dial, url string) (r *clientv3.
 }
 
 // member looks up a host's entry in a linearizable member list.
-func (s *executor) member(ctx context.Context, name string) (*pb.Member, bool, error) {
-	dial, err := s.rig.Dial(embedded.Client)
+func (ev *evidence) member(ctx context.Context, name string) (*pb.Member, bool, error) {
+	dial, err := ev.rig.Dial(embedded.Client)
 	if err != nil {
 		return nil, false, err
 	}
-	peer, err := s.rig.peerURL(name)
+	peer, err := ev.rig.peerURL(name)
 	if err != nil {
 		return nil, false, err
 	}
-	for _, h := range s.intended {
-		url, uerr := s.rig.clientURL(h)
+	for _, h := range ev.intended {
+		url, uerr := ev.rig.clientURL(h)
 		if uerr != nil {
 			return nil, false, uerr
 		}
@@ -147,21 +147,21 @@ func memberList(ctx context.Context, dial workload.Dial, url string) (*clientv3.
 
 // answeringMembers returns the client URLs of the voters that respond, and of all learners,
 // according to a linearizable member list.
-func (s *executor) answeringMembers(ctx context.Context) (voters, learners []string, err error) {
-	dial, err := s.rig.Dial(embedded.Client)
+func (r *Rig) answeringMembers(ctx context.Context) (voters, learners []string, err error) {
+	dial, err := r.Dial(embedded.Client)
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, name := range s.rig.backend.Hosts() {
-		url, uerr := s.rig.clientURL(name)
+	for _, name := range r.backend.Hosts() {
+		url, uerr := r.clientURL(name)
 		if uerr != nil {
 			return nil, nil, uerr
 		}
-		var r *clientv3.MemberListResponse
-		if r, err = memberList(ctx, dial, url); err != nil {
+		var resp *clientv3.MemberListResponse
+		if resp, err = memberList(ctx, dial, url); err != nil {
 			continue
 		}
-		for _, m := range r.Members {
+		for _, m := range resp.Members {
 			for _, u := range m.ClientURLs {
 				switch {
 				case m.IsLearner:

@@ -37,67 +37,67 @@ type leasedState struct {
 }
 
 // noteStart reads the state before the first main command and its faults.
-func (s *executor) noteStart(ctx context.Context) {
-	if !s.changes.off && s.changes.before == nil {
-		s.changes.before = s.readState(ctx)
+func (ev *evidence) noteStart(ctx context.Context) {
+	if !ev.changes.off && ev.changes.before == nil {
+		ev.changes.before = ev.readState(ctx)
 	}
 }
 
 // listChanges adds the changes and their warnings to the summary.
-func (s *executor) listChanges(ctx context.Context) {
-	before := s.changes.before
+func (ev *evidence) listChanges(ctx context.Context) {
+	before := ev.changes.before
 	if before == nil || ctx.Err() != nil {
 		return
 	}
-	after := s.readState(ctx)
+	after := ev.readState(ctx)
 	for key, at := range before.expiry {
 		k := before.Keys[key]
 		k.Expires = at.Before(time.Now())
 		before.Keys[key] = k
 	}
-	for _, c := range changes.Compare(before.State, after.State, s.changes.intended) {
-		s.summary.Changes = append(s.summary.Changes, Change{Kind: string(c.Kind), Text: c.Text})
+	for _, c := range changes.Compare(before.State, after.State, ev.changes.intended) {
+		ev.summary.Changes = append(ev.summary.Changes, Change{Kind: string(c.Kind), Text: c.Text})
 		if c.Warns {
-			s.summary.Warnings = append(s.summary.Warnings, Finding{Checker: c.Kind.Warning(), Verdict: Warning, Reason: c.Text})
+			ev.summary.Warnings = append(ev.summary.Warnings, Finding{Checker: c.Kind.Warning(), Verdict: Warning, Reason: c.Text})
 		}
 	}
 }
 
 // readState reads what it can. The parts that it cannot read stay nil.
-func (s *executor) readState(ctx context.Context) *leasedState {
+func (ev *evidence) readState(ctx context.Context) *leasedState {
 	state := &leasedState{expiry: map[string]time.Time{}}
 	var reading sync.WaitGroup
-	reading.Go(func() { s.readHosts(ctx, &state.State) })
-	reading.Go(func() { s.readMembers(ctx, state) })
+	reading.Go(func() { ev.readHosts(ctx, &state.State) })
+	reading.Go(func() { ev.readMembers(ctx, state) })
 	reading.Wait()
 	return state
 }
 
-func (s *executor) readMembers(ctx context.Context, state *leasedState) {
-	if len(s.intended) == 0 {
+func (ev *evidence) readMembers(ctx context.Context, state *leasedState) {
+	if len(ev.intended) == 0 {
 		state.Members = map[string]string{}
 		return
 	}
-	dial, err := s.rig.Dial(embedded.Client)
+	dial, err := ev.rig.Dial(embedded.Client)
 	if err != nil {
 		return
 	}
 	state.Versions = map[string]string{}
 	var serving []string
-	for _, name := range s.intended {
-		if status, err := s.status(ctx, dial, name); err == nil {
+	for _, name := range ev.intended {
+		if status, err := ev.rig.status(ctx, dial, name); err == nil {
 			if state.Versions[name] = status.Version; status.Leader != 0 && !status.IsLearner {
 				serving = append(serving, name)
 			}
 		}
 	}
 	for _, name := range serving {
-		etcd, err := s.rig.memberBy(ctx, dial, name)
+		etcd, err := ev.rig.memberBy(ctx, dial, name)
 		if err != nil {
 			continue
 		}
 		if client, ok := etcd.(*clientv3.Client); ok {
-			s.readCluster(ctx, client, state)
+			ev.readCluster(ctx, client, state)
 		}
 		_ = etcd.Close() // it has only read
 		if state.Keys != nil {
@@ -107,14 +107,14 @@ func (s *executor) readMembers(ctx context.Context, state *leasedState) {
 }
 
 // readCluster asks one member.
-func (s *executor) readCluster(ctx context.Context, client *clientv3.Client, state *leasedState) {
+func (ev *evidence) readCluster(ctx context.Context, client *clientv3.Client, state *leasedState) {
 	short, stop := context.WithTimeout(ctx, outage)
 	defer stop()
 	list, err := client.MemberList(short)
 	if err != nil {
 		return
 	}
-	hostOf := func(m *pb.Member) string { return cmp.Or(s.rig.layout.Addresses()[peerHost(m)], peerHost(m)) }
+	hostOf := func(m *pb.Member) string { return cmp.Or(ev.rig.layout.Addresses()[peerHost(m)], peerHost(m)) }
 	state.Members = map[string]string{}
 	hosts := map[uint64]string{}
 	for _, m := range list.Members {
@@ -123,7 +123,7 @@ func (s *executor) readCluster(ctx context.Context, client *clientv3.Client, sta
 			state.Members[hostOf(m)] = "learner"
 		}
 		state.Served = append(state.Served, m.ClientURLs...)
-		if url, err := s.rig.clientURL(hostOf(m)); err == nil {
+		if url, err := ev.rig.clientURL(hostOf(m)); err == nil {
 			state.Served = append(state.Served, url)
 		}
 	}
@@ -134,14 +134,14 @@ func (s *executor) readCluster(ctx context.Context, client *clientv3.Client, sta
 		}
 	}
 	state.Auth = readAuth(ctx, client)
-	state.Keys = s.readKeys(ctx, client, state.expiry)
+	state.Keys = ev.readKeys(ctx, client, state.expiry)
 }
 
 // harnessPrefix has the keys of the load, the checks and etcdrill's lock.
 const harnessPrefix = "/etcdrill/"
 
 // readKeys reads all keys but the harness's own, in pages. It returns nil after an error.
-func (s *executor) readKeys(ctx context.Context, client *clientv3.Client, expiry map[string]time.Time) map[string]changes.Key {
+func (ev *evidence) readKeys(ctx context.Context, client *clientv3.Client, expiry map[string]time.Time) map[string]changes.Key {
 	ctx, stop := context.WithTimeout(ctx, 5*time.Minute)
 	defer stop()
 	keys, leases := map[string]changes.Key{}, map[int64]time.Time{}
@@ -153,7 +153,7 @@ func (s *executor) readKeys(ctx context.Context, client *clientv3.Client, expiry
 			}
 			for _, kv := range page.Kvs {
 				key := string(kv.Key)
-				volatile := kv.Lease != 0 || slices.ContainsFunc(s.changes.volatile, func(p string) bool { return strings.HasPrefix(key, p) })
+				volatile := kv.Lease != 0 || slices.ContainsFunc(ev.changes.volatile, func(p string) bool { return strings.HasPrefix(key, p) })
 				keys[key], from = changes.Key{Sum: sha256.Sum256(kv.Value), Volatile: volatile}, key+"\x00"
 				if kv.Lease == 0 {
 					continue
@@ -223,17 +223,17 @@ func isConfiguration(path string) bool {
 }
 
 // readHosts reads the files and units of all hosts.
-func (s *executor) readHosts(ctx context.Context, state *changes.State) {
+func (ev *evidence) readHosts(ctx context.Context, state *changes.State) {
 	state.Endpoints, state.Enabled, state.CertAuth = map[changes.File][]string{}, map[string]bool{}, map[string]int{}
 	files, complete := map[changes.File]string{}, true
 	var mu sync.Mutex
 	var reading sync.WaitGroup
-	for _, name := range s.rig.backend.Hosts() {
+	for _, name := range ev.rig.backend.Hosts() {
 		reading.Go(func() {
-			facts, lookErr := s.rig.backend.Host(name).Look(ctx, host.Question{Units: []string{config.UnitName}})
-			prints, printErr := s.rig.backend.Fingerprint(ctx, name)
-			lists, _ := s.rig.endpointLists(ctx, name) // a file that cannot be parsed is listed as changed
-			conf, _, confErr := s.rig.backend.Read(ctx, name, s.rig.confPath())
+			facts, lookErr := ev.rig.backend.Host(name).Look(ctx, host.Question{Units: []string{config.UnitName}})
+			prints, printErr := ev.rig.backend.Fingerprint(ctx, name)
+			lists, _ := ev.rig.endpointLists(ctx, name) // a file that cannot be parsed is listed as changed
+			conf, _, confErr := ev.rig.backend.Read(ctx, name, ev.rig.confPath())
 			mu.Lock()
 			defer mu.Unlock()
 			complete = complete && lookErr == nil && printErr == nil

@@ -143,7 +143,8 @@ func perform(ctx context.Context, sh runSpec) (Summary, error) {
 		sum.blame(Infra, "%v", err)
 		return sum, err
 	}
-	s := &executor{dir: dir, summary: &sum, seed: sh.rig.Seed, quiet: sh.quiet, profile: sh.profile}
+	s := &executor{evidence: evidence{dir: dir, summary: &sum, seed: sh.rig.Seed}, quiet: sh.quiet, profile: sh.profile}
+	s.admin = s
 	s.progress = func(format string, args ...any) {
 		fmt.Fprintf(sh.report, "%6.1f s  %s\n", time.Since(began).Seconds(), fmt.Sprintf(format, args...))
 	}
@@ -208,7 +209,9 @@ func (s *executor) runOnLab(ctx context.Context, sh runSpec) error {
 		sh.ended(ctx, s)
 	}
 	s.voidIfUnsupported()
-	s.diagnose(ctx)
+	if s.env["ETCDRILL_MUTANT"] == "" { // a mutant's status proves nothing
+		s.diagnose(ctx)
+	}
 	s.summary.causeFirst()
 	return errors.Join(s.dir.members(context.WithoutCancel(ctx), rig), s.savePostgresLogs(context.WithoutCancel(ctx)))
 }

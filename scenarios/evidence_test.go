@@ -105,7 +105,7 @@ func TestOtherOperatorsAreJudged(t *testing.T) {
 	first := Outcome{Began: at, Ended: at.Add(time.Minute), Journal: did(sop.SaveSnapshot{})}
 	second := Outcome{Began: at, Ended: at.Add(5 * time.Second), Journal: did(sop.Expel{ID: 0xabc, Host: three[2]})}
 	judged := func(o Outcome) *Summary {
-		s := &executor{summary: &Summary{Verdict: Pass}, results: []invocationResult{{invocation: invocation{command: "restart"}, args: []string{"restart"}, outcome: o, before: three, after: three}}}
+		s := &executor{evidence: evidence{summary: &Summary{Verdict: Pass}}, results: []invocationResult{{invocation: invocation{command: "restart"}, args: []string{"restart"}, outcome: o, before: three, after: three}}}
 		s.judgeOperators(t.Context())
 		return s.summary
 	}
@@ -148,7 +148,7 @@ func TestOutageIsBlamed(t *testing.T) {
 			p := invocationResult{invocation: invocation{command: "restart", loaded: true, available: true}, args: []string{"restart"}, before: three, after: three,
 				quiet: window{at(0), at(5)}, outcome: Outcome{Began: at(5), Ended: at(30)}}
 			c.change(&p)
-			s := &executor{summary: &Summary{Verdict: Pass}, results: []invocationResult{p}, taken: check.Evidence{History: h}, hurt: func() []check.Fault { return []check.Fault{c.fault} }}
+			s := &executor{evidence: evidence{summary: &Summary{Verdict: Pass}, taken: check.Evidence{History: h}}, results: []invocationResult{p}, hurt: func() []check.Fault { return []check.Fault{c.fault} }}
 			s.judgeOperators(t.Context())
 			if !c.blamed {
 				require.Equal(t, Pass, s.summary.Verdict, "%v", s.summary.Reasons)
@@ -192,7 +192,7 @@ func TestReadsAndRecoveryAreJudged(t *testing.T) {
 			}
 			p := invocationResult{invocation: invocation{command: "restart", loaded: true, available: true}, args: []string{"restart"}, before: hosts, after: hosts,
 				quiet: window{at(0), at(5)}, outcome: Outcome{Began: at(5), Ended: at(c.end - 1)}}
-			s := &executor{summary: &Summary{Verdict: Pass}, results: []invocationResult{p}, taken: check.Evidence{History: h}, hurt: func() []check.Fault { return c.faults }}
+			s := &executor{evidence: evidence{summary: &Summary{Verdict: Pass}, taken: check.Evidence{History: h}}, results: []invocationResult{p}, hurt: func() []check.Fault { return c.faults }}
 			s.judgeOperators(t.Context())
 			if c.verdicts == "" {
 				require.NotEqual(t, Violation, s.summary.Verdict, "%v", s.summary.Reasons)
@@ -223,7 +223,7 @@ func saveRun(t *testing.T, spoil func(t *testing.T, s *executor)) string {
 	load, err := workload.Start(t.Context(), workload.Spec{Profile: profile, Seed: 4, Prefix: loadPrefix, Endpoints: workload.Fixed(c.Endpoints()...), Dial: dial}, log)
 	require.NoError(t, err)
 	require.Eventually(t, func() bool { return load.Acked() >= 100 }, time.Minute, 10*time.Millisecond, "there is something to judge")
-	s := &executor{summary: sum, dir: dir}
+	s := &executor{evidence: evidence{summary: sum, dir: dir}}
 	s.history, err = load.Stop()
 	require.NoError(t, err)
 	e, err := check.Collect(t.Context(), check.Query{Endpoints: c.Endpoints(), Dial: dial, History: s.history, Intended: c.PeerURLs(), Log: true, Hash: true})

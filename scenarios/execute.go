@@ -11,9 +11,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/check"
-	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/lab/workload"
-	"github.com/etcdrill/etcdrill/scenarios/internal/layout"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
@@ -70,28 +68,13 @@ type invocation struct {
 	check func(ctx context.Context, s *executor, o Outcome) error
 }
 
-// An executor holds a rig on which invocations run, the workload on its cluster, and the results.
+// An executor runs invocations on a lab, and collects the evidence that the checks read.
 type executor struct {
-	rig      *Rig
-	dir      runDir
-	summary  *Summary
-	seed     int64
-	progress func(format string, args ...any) // prints progress
+	evidence
+
 	// quiet is the length of the quiet window before each procedure, in which only the
 	// workload runs.
 	quiet time.Duration
-	// intended lists the hosts that are currently expected to be members.
-	intended []string
-	// midway is set when a run that changes the membership stops before its goal. It is
-	// cleared when such a run succeeds.
-	midway bool
-	// halfway is set when a scenario ends in that state on purpose.
-	halfway bool
-	// apart is set when the inventory need not list the members: either it did not list them
-	// initially, or a run was not expected to edit it.
-	apart bool
-	left  []string // hosts whose member was removed
-	term  uint64   // raft term at the start of the main run; 0 if unknown
 	// hurt, if not nil, returns the faults that were injected.
 	hurt func() []check.Fault
 	// unreachable, if not nil, returns the hosts that faults made unreachable from the admin
@@ -112,27 +95,12 @@ type executor struct {
 	// dial, if not nil, replaces the rig's connections for the workload.
 	dial workload.Dial
 
-	load    *workload.Load
-	history *workload.History
-	lost    []workload.Op
-	taken   check.Evidence // collected after the workload stopped
 	results []invocationResult
 	changed time.Time // time of the last change to a member
-	quorum  quorumEvidence
-	changes changeTracker
 
-	// model is the installation of the first member of a layout, at the start.
-	model layout.Description
 	// installedID is the cluster ID of a layout. With no member running and no record on the
 	// admin host, a dry run cannot show that confirmation code, because it does not use sudo.
 	installedID string
-
-	// acked lists the acknowledged writes that faults made.
-	acked []ackedWrite
-
-	// marked is the marker that was written last before the cluster was destroyed. It must be
-	// found in the data that was set aside. It is empty if the write failed.
-	marked string
 
 	prints  map[string]string // the last fingerprint; printed is its start time
 	printed time.Time
@@ -190,33 +158,14 @@ func (s *executor) play(ctx context.Context, invocations []invocation) {
 	}
 }
 
-// causeOf returns v as the verdict for a failure. If ctx has ended it returns Unknown, because
-// the interruption may be the cause.
-func (s *executor) causeOf(ctx context.Context, v Verdict) Verdict {
-	if ctx.Err() != nil {
-		return Unknown
-	}
-	return v
-}
-
 // errLab means that a check could not be made, because the lab or the check's own tools
 // failed.
 var errLab = errors.New("the lab failed")
 
-// verdictOn returns the verdict for the error of a check. It is a violation, unless the check
-// could not be made.
-func (s *executor) verdictOn(ctx context.Context, err error) Verdict {
-	failed := errors.Is(err, errLab) || errors.Is(err, host.ErrUnreachable) || errors.Is(err, context.DeadlineExceeded)
-	if failed && !errors.Is(err, fault.ErrBroken) || s.gone(ctx) {
-		return s.causeOf(ctx, Infra)
-	}
-	return s.causeOf(ctx, Violation)
-}
-
 // gone reports whether the lab is down, that is, all its hosts are unreachable.
-func (s *executor) gone(ctx context.Context) bool {
-	return !slices.ContainsFunc(s.rig.backend.Hosts(), func(name string) bool {
-		_, err := s.rig.backend.Host(name).Look(ctx, host.Question{})
+func (r *Rig) gone(ctx context.Context) bool {
+	return !slices.ContainsFunc(r.backend.Hosts(), func(name string) bool {
+		_, err := r.backend.Host(name).Look(ctx, host.Question{})
 		return !errors.Is(err, host.ErrUnreachable)
 	})
 }
@@ -285,7 +234,7 @@ func (s *executor) perform(ctx context.Context, n int, r invocation) invocationR
 	}
 	procedure := procedureOf(args[0])
 	if procedure.before != nil && !r.untouched {
-		procedure.before(ctx, s)
+		procedure.before(ctx, &s.evidence)
 	}
 	if !isScript(args) {
 		s.quorum.stopMonitor()
@@ -313,10 +262,11 @@ func (s *executor) perform(ctx context.Context, n int, r invocation) invocationR
 	if s.unreachable != nil {
 		p.unreachable = s.unreachable(window{p.outcome.Began, p.outcome.Ended})
 	}
+	p.unreachable = append(p.unreachable, s.damage.unreachable...)
 	s.follow(p, err)
 	p.after = slices.Clone(s.intended)
 	if r.goals != nil && err == nil && p.verdict == Pass && !p.outcome.Killed && p.outcome.Status == 0 {
-		if missed := s.reached(ctx, p, r.goals(args)); missed != nil {
+		if missed := s.reached(ctx, s.completed(p), r.goals(args)); missed != nil {
 			p.verdict, p.reason = s.verdictOn(ctx, missed), missed.Error()
 		}
 	}
@@ -337,7 +287,7 @@ func (s *executor) perform(ctx context.Context, n int, r invocation) invocationR
 		return p
 	}
 	if procedure.after != nil && p.outcome.Status == 0 {
-		if err := procedure.after(ctx, s, p); err != nil {
+		if err := procedure.after(ctx, &s.evidence, s.completed(p)); err != nil {
 			return end(s.verdictOn(ctx, err), "%v", err)
 		}
 	}
@@ -347,6 +297,25 @@ func (s *executor) perform(ctx context.Context, n int, r invocation) invocationR
 		}
 	}
 	return p
+}
+
+// completed describes a command to its goals.
+func (s *executor) completed(p invocationResult) completedCommand {
+	c := completedCommand{args: p.args, subject: subjectOf(p.args), before: p.before, after: p.after, unreachable: p.unreachable}
+	for _, o := range append(slices.Clone(s.results), p) {
+		c.named = append(c.named, strings.Split(strings.Join(o.args, ","), ",")...)
+	}
+	return c
+}
+
+// mainBegan returns when the command under test began. It is zero if that never ran.
+func (s *executor) mainBegan() time.Time {
+	for _, p := range s.results {
+		if p.main && !p.outcome.Began.IsZero() {
+			return p.outcome.Began
+		}
+	}
+	return time.Time{}
 }
 
 // settledSlack allows for the time that a started process needs to establish its connections.

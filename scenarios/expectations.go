@@ -46,16 +46,6 @@ func (s Scenario) checkNames() []string {
 	return names
 }
 
-// record adds the result of a check to the summary.
-func (s *executor) record(ctx context.Context, name string, err error) {
-	found := Finding{Checker: name, Verdict: Pass}
-	if err != nil {
-		found.Verdict, found.Reason = s.verdictOn(ctx, err), err.Error()
-		s.summary.blamed(found)
-	}
-	s.summary.Checks = append(s.summary.Checks, found)
-}
-
 // A memberKind selects members, and is the name of their check.
 type memberKind string
 
@@ -65,8 +55,8 @@ const (
 )
 
 func memberCount(which memberKind, want int) Inspection {
-	return Inspection{string(which), func(ctx context.Context, s *executor) error {
-		hosts, err := s.memberHosts(ctx, which)
+	return Inspection{string(which), func(ctx context.Context, ev *evidence) error {
+		hosts, err := ev.memberHosts(ctx, which)
 		if err == nil && len(hosts) != want {
 			err = fmt.Errorf("expected %d, found %d: %s", want, len(hosts), strings.Join(hosts, ", "))
 		}
@@ -75,13 +65,13 @@ func memberCount(which memberKind, want int) Inspection {
 }
 
 func membersOn(which memberKind, want []string) Inspection {
-	return Inspection{string(which), func(ctx context.Context, s *executor) error {
+	return Inspection{string(which), func(ctx context.Context, ev *evidence) error {
 		var inLab []string
 		for _, h := range want {
-			inLab = append(inLab, s.rig.backend.Here(h))
+			inLab = append(inLab, ev.rig.backend.Here(h))
 		}
 		slices.Sort(inLab)
-		hosts, err := s.memberHosts(ctx, which)
+		hosts, err := ev.memberHosts(ctx, which)
 		if err == nil && !slices.Equal(hosts, inLab) {
 			err = fmt.Errorf("expected %s; found %s", strings.Join(inLab, ", "), strings.Join(hosts, ", "))
 		}
@@ -91,18 +81,18 @@ func membersOn(which memberKind, want []string) Inspection {
 
 // memberHosts returns the sorted hosts of the member list that a quorum confirms. A member
 // on no host of the lab is listed with its peer URL.
-func (s *executor) memberHosts(ctx context.Context, which memberKind) (hosts []string, err error) {
-	if len(s.intended) == 0 {
+func (ev *evidence) memberHosts(ctx context.Context, which memberKind) (hosts []string, err error) {
+	if len(ev.intended) == 0 {
 		return nil, nil // there is no cluster
 	}
-	members, err := s.confirmedMembers(ctx)
+	members, err := ev.confirmedMembers(ctx)
 	for _, m := range members {
 		if which == onlyVoters && m.IsLearner {
 			continue
 		}
 		name := strings.Join(m.PeerURLs, ",")
-		for _, h := range s.rig.backend.Hosts() {
-			if peer, err := s.rig.peerURL(h); err == nil && slices.Contains(m.PeerURLs, peer) {
+		for _, h := range ev.rig.backend.Hosts() {
+			if peer, err := ev.rig.peerURL(h); err == nil && slices.Contains(m.PeerURLs, peer) {
 				name = h
 			}
 		}
@@ -112,16 +102,16 @@ func (s *executor) memberHosts(ctx context.Context, which memberKind) (hosts []s
 	return hosts, err
 }
 
-func (s *executor) confirmedMembers(ctx context.Context) ([]*pb.Member, error) {
+func (ev *evidence) confirmedMembers(ctx context.Context) ([]*pb.Member, error) {
 	ctx, stop := context.WithTimeout(ctx, outage)
 	defer stop()
-	dial, err := s.rig.Dial(embedded.Client)
+	dial, err := ev.rig.Dial(embedded.Client)
 	if err != nil {
 		return nil, err
 	}
 	for {
-		for _, h := range slices.Concat(s.intended, s.rig.backend.Hosts()) {
-			url, err := s.rig.clientURL(h)
+		for _, h := range slices.Concat(ev.intended, ev.rig.backend.Hosts()) {
+			url, err := ev.rig.clientURL(h)
 			if err != nil {
 				return nil, err
 			}
@@ -135,32 +125,31 @@ func (s *executor) confirmedMembers(ctx context.Context) ([]*pb.Member, error) {
 	}
 }
 
-func (s *executor) hasLearner(ctx context.Context) bool {
-	members, _ := s.confirmedMembers(ctx) // cluster-recovers reports an error
+func (ev *evidence) hasLearner(ctx context.Context) bool {
+	members, _ := ev.confirmedMembers(ctx) // cluster-recovers reports an error
 	return slices.ContainsFunc(members, func(m *pb.Member) bool { return m.IsLearner })
 }
 
 // acceptVoters is for a change of members that stopped halfway, as the scenario expected.
 // The checks then apply to the voters that there are.
-func (s *executor) acceptVoters(ctx context.Context) {
-	if voters, err := s.memberHosts(ctx, onlyVoters); err == nil { // else cluster-recovers fails
-		s.becomes(voters)
+func (ev *evidence) acceptVoters(ctx context.Context) {
+	if voters, err := ev.memberHosts(ctx, onlyVoters); err == nil { // else cluster-recovers fails
+		ev.becomes(voters)
 	}
-	s.halfway = true
+	ev.halfway = true
 }
 
 // checkWriteGap measures from the start of the main command to the end of the load, because
 // a gap may outlast the command.
-func (s *executor) checkWriteGap(ctx context.Context, limit time.Duration) {
-	i := slices.IndexFunc(s.results, func(p invocationResult) bool { return p.main && !p.outcome.Began.IsZero() })
-	if i < 0 || s.history == nil {
+func (ev *evidence) checkWriteGap(ctx context.Context, began time.Time, limit time.Duration) {
+	if began.IsZero() || ev.history == nil {
 		return // the run has failed before
 	}
 	var err error
-	if gap := gapIn(s.history, window{s.results[i].outcome.Began, s.history.Base.Add(s.history.End())}).Longest; gap > limit {
+	if gap := gapIn(ev.history, window{began, ev.history.Base.Add(ev.history.End())}).Longest; gap > limit {
 		err = fmt.Errorf("writes paused for %v, and the limit is %v", gap.Round(time.Millisecond), limit)
 	}
-	s.record(ctx, writeGapCheck, err)
+	ev.record(ctx, writeGapCheck, err)
 }
 
 // expected reports whether a finding is a violation that the scenario expects.

@@ -18,7 +18,7 @@ func (s *executor) follow(p invocationResult, err error) {
 		s.apart = true
 	}
 	if changes {
-		procedure.members(s, p.args)
+		procedure.members(&s.evidence, p.args)
 		if err := s.rig.unlistByHand(s.left); err != nil {
 			s.summary.blame(Infra, "edit the inventory: %v", err)
 		}
@@ -29,21 +29,21 @@ func (s *executor) follow(p invocationResult, err error) {
 }
 
 // membersWithout returns a copy of the expected members without some hosts.
-func (s *executor) membersWithout(hosts ...string) []string {
-	return slices.DeleteFunc(slices.Clone(s.intended), func(h string) bool { return slices.Contains(hosts, h) })
+func (ev *evidence) membersWithout(hosts ...string) []string {
+	return slices.DeleteFunc(slices.Clone(ev.intended), func(h string) bool { return slices.Contains(hosts, h) })
 }
 
 // unsettled reports whether the expected members are unknown. That is the case if a membership
 // change stopped midway and no later invocation completed it.
-func (s *executor) unsettled() bool { return s.midway && (s.halfway || s.summary.Verdict != Pass) }
+func (ev *evidence) unsettled() bool { return ev.midway && (ev.halfway || ev.summary.Verdict != Pass) }
 
 // becomes sets the expected members, and records the hosts that are no longer members.
-func (s *executor) becomes(members []string) {
-	for _, h := range s.intended {
+func (ev *evidence) becomes(members []string) {
+	for _, h := range ev.intended {
 		if !slices.Contains(members, h) {
-			s.left = append(s.left, h)
+			ev.left = append(ev.left, h)
 		}
 	}
-	s.left = slices.DeleteFunc(s.left, func(h string) bool { return slices.Contains(members, h) })
-	s.intended = members
+	ev.left = slices.DeleteFunc(ev.left, func(h string) bool { return slices.Contains(members, h) })
+	ev.intended = members
 }

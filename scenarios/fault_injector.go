@@ -24,7 +24,7 @@ type injector struct {
 	env      *fault.Ground
 	strikes  []*pending
 	watches  []Watch
-	executor *executor
+	evidence *evidence
 	subject  string
 	byLot    bool // a fault need not be triggered, take effect, or find a host
 	swept    bool // the triggers are the moments that another run reached
@@ -63,7 +63,7 @@ type pending struct {
 // the faults.
 func (s *executor) newInjector(strikes []Strike, subject string, seed int64) (*injector, error) {
 	subject = s.rig.backend.Here(subject)
-	k := &injector{counted: visits{}, verdict: Pass, executor: s, subject: subject}
+	k := &injector{counted: visits{}, verdict: Pass, evidence: &s.evidence, subject: subject}
 	for _, st := range strikes {
 		k.strikes = append(k.strikes, &pending{Strike: st})
 	}
@@ -255,7 +255,7 @@ func (k *injector) account() (Verdict, string) {
 	for _, p := range k.strikes {
 		switch {
 		case k.byLot, p.Perhaps && !p.struck:
-		case !p.struck && len(k.visited) == 0 && k.executor != nil && k.executor.summary.Verdict != Pass: // it failed before the procedure
+		case !p.struck && len(k.visited) == 0 && k.evidence != nil && k.evidence.summary.Verdict != Pass: // it failed before the procedure
 		case !p.struck && k.swept && k.needless(p.At.Step):
 			return Skipped, fmt.Sprintf("the trigger %s was not reached: this run did not need that step", p.At)
 		case !p.struck:

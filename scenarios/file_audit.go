@@ -23,7 +23,7 @@ func (s *executor) untouched(ctx context.Context, p *invocationResult) (o Outcom
 	began, own := time.Now(), time.Duration(0)
 	for try := 1; ; try++ {
 		waits := time.Now()
-		if err := s.stillness(ctx); err != nil {
+		if err := s.rig.stillness(ctx); err != nil {
 			return o, err
 		}
 		p.other.Etcd += seconds(time.Since(waits))
@@ -62,13 +62,13 @@ func (s *executor) untouched(ctx context.Context, p *invocationResult) (o Outcom
 }
 
 // revision returns the highest revision of any member, or 0 if none responds.
-func (s *executor) revision(ctx context.Context) (newest int64) {
-	dial, err := s.rig.Dial(embedded.Client)
+func (ev *evidence) revision(ctx context.Context) (newest int64) {
+	dial, err := ev.rig.Dial(embedded.Client)
 	if err != nil {
 		return 0
 	}
-	for _, h := range s.intended {
-		if r, err := s.status(ctx, dial, h); err == nil {
+	for _, h := range ev.intended {
+		if r, err := ev.rig.status(ctx, dial, h); err == nil {
 			newest = max(newest, r.Header.Revision)
 		}
 	}
@@ -99,7 +99,7 @@ func (s *executor) audited(ctx context.Context, p *invocationResult) (Outcome, e
 // was written since the previous fingerprint, it returns that one.
 func (s *executor) fingerprint(ctx context.Context, again bool) (map[string]string, error) {
 	if again && s.prints != nil {
-		if newest, _, err := s.newestWrite(ctx); err == nil && newest.Before(s.printed) {
+		if newest, _, err := s.rig.newestWrite(ctx); err == nil && newest.Before(s.printed) {
 			return s.prints, nil
 		}
 	}
@@ -116,13 +116,13 @@ func (s *executor) fingerprint(ctx context.Context, again bool) (map[string]stri
 const stillFor = time.Second
 
 // stillness waits until no files are being written on any host.
-func (s *executor) stillness(ctx context.Context) error {
+func (r *Rig) stillness(ctx context.Context) error {
 	const patience = 30 * time.Second
 	tick := time.NewTicker(stillFor / 10)
 	defer tick.Stop()
 	began := time.Now()
 	for {
-		newest, file, err := s.newestWrite(ctx)
+		newest, file, err := r.newestWrite(ctx)
 		if err != nil {
 			return err
 		}
@@ -140,9 +140,9 @@ func (s *executor) stillness(ctx context.Context) error {
 	}
 }
 
-func (s *executor) newestWrite(ctx context.Context) (newest time.Time, file string, err error) {
-	for _, name := range s.rig.backend.Hosts() {
-		at, written, err := s.rig.backend.Newest(ctx, name)
+func (r *Rig) newestWrite(ctx context.Context) (newest time.Time, file string, err error) {
+	for _, name := range r.backend.Hosts() {
+		at, written, err := r.backend.Newest(ctx, name)
 		if err != nil {
 			return newest, file, fmt.Errorf("inspect the files of %s: %w", name, err)
 		}

@@ -42,13 +42,13 @@ func (s Scenario) standing() []Inspection {
 }
 
 // everyMember calls look with the status of each expected member.
-func (s *executor) everyMember(ctx context.Context, look func(name string, r *clientv3.StatusResponse) error) error {
-	dial, err := s.rig.Dial(embedded.Client)
+func (ev *evidence) everyMember(ctx context.Context, look func(name string, r *clientv3.StatusResponse) error) error {
+	dial, err := ev.rig.Dial(embedded.Client)
 	if err != nil {
 		return err
 	}
-	for _, h := range s.intended {
-		r, err := s.status(ctx, dial, h)
+	for _, h := range ev.intended {
+		r, err := ev.rig.status(ctx, dial, h)
 		if err != nil {
 			return fmt.Errorf("query the member on %s: %w", h, err)
 		}
@@ -60,8 +60,8 @@ func (s *executor) everyMember(ctx context.Context, look func(name string, r *cl
 }
 
 // noAlarm checks that no member reports an alarm.
-func noAlarm(ctx context.Context, s *executor) error {
-	return s.everyMember(ctx, func(name string, r *clientv3.StatusResponse) error {
+func noAlarm(ctx context.Context, ev *evidence) error {
+	return ev.everyMember(ctx, func(name string, r *clientv3.StatusResponse) error {
 		for _, e := range r.Errors {
 			if strings.Contains(e, "alarm:") {
 				return fmt.Errorf("%s says: %s", name, e)
@@ -71,9 +71,9 @@ func noAlarm(ctx context.Context, s *executor) error {
 	})
 }
 
-func startsAtBoot(ctx context.Context, s *executor) error {
-	for _, h := range s.intended {
-		f, err := s.rig.backend.Host(h).Look(ctx, host.Question{Units: []string{config.UnitName}})
+func startsAtBoot(ctx context.Context, ev *evidence) error {
+	for _, h := range ev.intended {
+		f, err := ev.rig.backend.Host(h).Look(ctx, host.Question{Units: []string{config.UnitName}})
 		if err != nil {
 			return err
 		}
@@ -87,10 +87,10 @@ func startsAtBoot(ctx context.Context, s *executor) error {
 // aQuota matches the setting in YAML, as a variable and as a flag.
 var aQuota = regexp.MustCompile(`(?im)^[^#\n]*quota[-_]backend[-_]bytes[:= "']+([1-9]\d*)`)
 
-func sameQuota(ctx context.Context, s *executor) error {
+func sameQuota(ctx context.Context, ev *evidence) error {
 	quotas := map[string][]string{}
-	for _, h := range s.intended {
-		content, _, err := s.rig.backend.Read(ctx, h, s.rig.confPath())
+	for _, h := range ev.intended {
+		content, _, err := ev.rig.backend.Read(ctx, h, ev.rig.confPath())
 		if err != nil {
 			return err
 		}
@@ -106,9 +106,9 @@ func sameQuota(ctx context.Context, s *executor) error {
 	return nil
 }
 
-func noDropIn(ctx context.Context, s *executor) error {
-	for _, h := range s.intended {
-		found, err := s.rig.backend.Glob(ctx, h, config.JoinDropInPath)
+func noDropIn(ctx context.Context, ev *evidence) error {
+	for _, h := range ev.intended {
+		found, err := ev.rig.backend.Glob(ctx, h, config.JoinDropInPath)
 		if err != nil {
 			return err
 		}
@@ -121,13 +121,13 @@ func noDropIn(ctx context.Context, s *executor) error {
 
 // dataKept checks that the data of each former member is still on its host, either set aside
 // or in place.
-func dataKept(ctx context.Context, s *executor) error {
-	for _, h := range s.left {
-		aside, err := s.rig.backend.Glob(ctx, h, filepath.Join(s.rig.dataDir(h), host.AsidePrefix+"*", "*"))
+func dataKept(ctx context.Context, ev *evidence) error {
+	for _, h := range ev.left {
+		aside, err := ev.rig.backend.Glob(ctx, h, filepath.Join(ev.rig.dataDir(h), host.AsidePrefix+"*", "*"))
 		if err != nil {
 			return err
 		}
-		data, err := s.rig.backend.Glob(ctx, h, filepath.Join(s.rig.dataDir(h), "member"))
+		data, err := ev.rig.backend.Glob(ctx, h, filepath.Join(ev.rig.dataDir(h), "member"))
 		if err != nil {
 			return err
 		}
@@ -142,20 +142,20 @@ func dataKept(ctx context.Context, s *executor) error {
 // The member list must not contain it, and writes must continue. If runs is set, the check
 // first waits until etcd has been started on that host.
 func staysApart(name string, runs bool) Inspection {
-	return Inspection{Name: "stays-apart", Look: func(ctx context.Context, s *executor) error {
+	return Inspection{Name: "stays-apart", Look: func(ctx context.Context, ev *evidence) error {
 		// Long enough for the old member to start several elections.
 		const watch = 4 * time.Second
-		name := s.rig.here(name)
+		name := ev.rig.here(name)
 		if runs {
-			if err := s.began(ctx, name); err != nil {
+			if err := ev.began(ctx, name); err != nil {
 				return err
 			}
 		}
-		peer, err := s.rig.peerURL(name)
+		peer, err := ev.rig.peerURL(name)
 		if err != nil {
 			return err
 		}
-		etcd, err := s.rig.member(ctx, s.intended[0])
+		etcd, err := ev.rig.member(ctx, ev.intended[0])
 		if err != nil {
 			return err
 		}
@@ -180,11 +180,11 @@ func staysApart(name string, runs bool) Inspection {
 }
 
 // began waits until etcd has been started on a host, even if it has exited since.
-func (s *executor) began(ctx context.Context, name string) error {
+func (ev *evidence) began(ctx context.Context, name string) error {
 	ctx, stop := context.WithTimeout(ctx, 20*time.Second)
 	defer stop()
 	for {
-		f, err := s.rig.backend.Host(name).Look(ctx, host.Question{Units: []string{config.UnitName}})
+		f, err := ev.rig.backend.Host(name).Look(ctx, host.Question{Units: []string{config.UnitName}})
 		if u := f.Units[config.UnitName]; err == nil && (u.PID != 0 || u.Exit != 0 || u.Active == "failed") {
 			return nil
 		}
@@ -198,12 +198,12 @@ func (s *executor) began(ctx context.Context, name string) error {
 // cluster, whose configuration is still on the host that was unavailable. With the same token,
 // the former member would be accepted as a member of the new cluster.
 func freshToken(away string) Inspection {
-	return Inspection{Name: "fresh-token", Look: func(ctx context.Context, s *executor) error {
-		former, err := s.token(ctx, s.rig.here(away))
+	return Inspection{Name: "fresh-token", Look: func(ctx context.Context, ev *evidence) error {
+		former, err := ev.token(ctx, ev.rig.here(away))
 		if err != nil {
 			return err
 		}
-		now, err := s.token(ctx, s.intended[0])
+		now, err := ev.token(ctx, ev.intended[0])
 		if err == nil && now == former {
 			err = fmt.Errorf("the new cluster reuses the previous initial-cluster-token, %s", now)
 		}
@@ -212,8 +212,8 @@ func freshToken(away string) Inspection {
 }
 
 // token returns the initial-cluster-token in a host's etcd.conf.
-func (s *executor) token(ctx context.Context, name string) (string, error) {
-	content, _, err := s.rig.backend.Read(ctx, name, config.ConfPath)
+func (ev *evidence) token(ctx context.Context, name string) (string, error) {
+	content, _, err := ev.rig.backend.Read(ctx, name, config.ConfPath)
 	if err != nil {
 		return "", err
 	}
@@ -226,13 +226,13 @@ func (s *executor) token(ctx context.Context, name string) (string, error) {
 // their calls must fail.
 func staleAre(served bool) Inspection {
 	name := map[bool]string{true: "stale-clients-served", false: "stale-clients-left-behind"}[served]
-	return Inspection{name, func(ctx context.Context, s *executor) error {
-		if s.load == nil {
+	return Inspection{name, func(ctx context.Context, ev *evidence) error {
+		if ev.load == nil {
 			return errors.New("no load is running")
 		}
 		var last error
 		for range 100 { // retry, because a call in flight may still have the old result
-			if last = s.stale(served); last == nil {
+			if last = ev.stale(served); last == nil {
 				return nil
 			}
 			if err := pause(ctx, 50*time.Millisecond); err != nil {
@@ -243,14 +243,14 @@ func staleAre(served bool) Inspection {
 	}}
 }
 
-func (s *executor) stale(served bool) error {
-	all := s.load.Stale()
+func (ev *evidence) stale(served bool) error {
+	all := ev.load.Stale()
 	if len(all) == 0 {
 		return errors.New("the load has no stale clients")
 	}
 	for _, c := range all {
-		known := slices.ContainsFunc(s.intended, func(h string) bool {
-			url, err := s.rig.clientURL(h)
+		known := slices.ContainsFunc(ev.intended, func(h string) bool {
+			url, err := ev.rig.clientURL(h)
 			return err == nil && slices.Contains(c.Knows, url)
 		})
 		if c.Served != served || known != served {
@@ -262,13 +262,13 @@ func (s *executor) stale(served bool) error {
 
 // keeps checks that every member has exactly n of the keys that a fault wrote.
 func keeps(n int64) Inspection {
-	return Inspection{fmt.Sprintf("keeps-%d", n), func(ctx context.Context, s *executor) error {
-		dial, err := s.rig.Dial(embedded.Client)
+	return Inspection{fmt.Sprintf("keeps-%d", n), func(ctx context.Context, ev *evidence) error {
+		dial, err := ev.rig.Dial(embedded.Client)
 		if err != nil {
 			return err
 		}
-		for _, h := range s.intended {
-			if err := s.counts(ctx, dial, h, n); err != nil {
+		for _, h := range ev.intended {
+			if err := ev.counts(ctx, dial, h, n); err != nil {
 				return err
 			}
 		}
@@ -277,8 +277,8 @@ func keeps(n int64) Inspection {
 }
 
 // counts checks that the member on a host has exactly n of the keys that a fault wrote.
-func (s *executor) counts(ctx context.Context, dial workload.Dial, name string, n int64) error {
-	etcd, err := s.rig.memberBy(ctx, dial, name)
+func (ev *evidence) counts(ctx context.Context, dial workload.Dial, name string, n int64) error {
+	etcd, err := ev.rig.memberBy(ctx, dial, name)
 	if err != nil {
 		return err
 	}
@@ -300,8 +300,8 @@ type ackedWrite struct {
 }
 
 // heard records an acknowledged write.
-func (s *executor) heard(key string, revision int64) {
-	s.acked = append(s.acked, ackedWrite{key, revision})
+func (ev *evidence) heard(key string, revision int64) {
+	ev.acked = append(ev.acked, ackedWrite{key, revision})
 }
 
 // A loss is the content of lost.json. It holds the data loss that a restore reported and the
@@ -316,35 +316,35 @@ type loss struct {
 // lossAsTold checks that the missing acknowledged writes are exactly those in the revisions
 // that the restore reported as lost. It saves their list with the run.
 func lossAsTold() Inspection {
-	return Inspection{"loss-as-told", func(ctx context.Context, s *executor) error {
+	return Inspection{"loss-as-told", func(ctx context.Context, ev *evidence) error {
 		var told sop.Restoring
-		if b, err := os.ReadFile(filepath.Join(s.rig.State(), "restore."+s.rig.Group)); err != nil {
+		if b, err := os.ReadFile(filepath.Join(ev.rig.State(), "restore."+ev.rig.Group)); err != nil {
 			return fmt.Errorf("%w: read the record of the restore: %w", errLab, err)
 		} else if err := json.Unmarshal(b, &told); err != nil {
 			return fmt.Errorf("read the record of the restore: %w", err)
 		}
-		etcd, err := s.rig.member(ctx, s.intended[0])
+		etcd, err := ev.rig.member(ctx, ev.intended[0])
 		if err != nil {
 			return err
 		}
 		defer etcd.Close()
 		r, err := etcd.Get(ctx, fault.KeptPrefix, clientv3.WithPrefix())
 		if err != nil {
-			return fmt.Errorf("query the member on %s: %w", s.intended[0], err)
+			return fmt.Errorf("query the member on %s: %w", ev.intended[0], err)
 		}
 		there := map[string]bool{}
 		for _, kv := range r.Kvs {
 			there[string(kv.Key)] = true
 		}
 		l := loss{From: told.Revision + 1, To: told.Newest}
-		for _, w := range s.acked {
+		for _, w := range ev.acked {
 			if there[w.Key] {
 				l.Kept++
 			} else {
 				l.Lost = append(l.Lost, w)
 			}
 		}
-		return errors.Join(writeJSON(s.dir.path("lost.json"), l), l.judge(s.acked))
+		return errors.Join(writeJSON(ev.dir.path("lost.json"), l), l.judge(ev.acked))
 	}}
 }
 
@@ -364,8 +364,8 @@ func (l loss) judge(all []ackedWrite) error {
 
 // allRun checks that every member runs the given version.
 func allRun(version string) Inspection {
-	return Inspection{"runs-" + version, func(ctx context.Context, s *executor) error {
-		return s.everyMember(ctx, func(name string, r *clientv3.StatusResponse) error {
+	return Inspection{"runs-" + version, func(ctx context.Context, ev *evidence) error {
+		return ev.everyMember(ctx, func(name string, r *clientv3.StatusResponse) error {
 			if r.Version != version {
 				return fmt.Errorf("the member on %s runs etcd %s", name, r.Version)
 			}

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/lab/workload"
 	"github.com/etcdrill/etcdrill/sop"
@@ -24,7 +23,7 @@ type Watch struct {
 	// Always means that the invariant is also checked while a fault is active. It is for
 	// conditions that etcdrill must detect by itself.
 	Always bool
-	Look   func(ctx context.Context, s *executor, m Moment, subject string) error
+	Look   func(ctx context.Context, ev *evidence, m Moment, subject string) error
 
 	also []sop.StepID // more steps at which it is checked, in the state of At
 }
@@ -49,8 +48,8 @@ func (k *injector) watched(ctx context.Context, m Moment) {
 		if k.countEvaluation(w.Name, excused); excused {
 			continue
 		}
-		if err := w.Look(ctx, k.executor, m, k.subject); err != nil {
-			k.blame(k.executor.causeOf(ctx, Violation), fmt.Sprintf("%s, %s: %v", w.Name, m, err))
+		if err := w.Look(ctx, k.evidence, m, k.subject); err != nil {
+			k.blame(k.evidence.causeOf(ctx, Violation), fmt.Sprintf("%s, %s: %v", w.Name, m, err))
 		}
 	}
 	if m.State == Scanned {
@@ -96,7 +95,7 @@ func (k *injector) noteTerm(ctx context.Context) {
 	struck := slices.ContainsFunc(k.strikes, func(p *pending) bool { return p.struck })
 	k.mu.Unlock()
 	if struck && !k.hurt(ctx) {
-		k.executor.term, k.newest = max(k.executor.term, k.newest), k.executor.raftTerm(ctx)
+		k.evidence.term, k.newest = max(k.evidence.term, k.newest), k.evidence.raftTerm(ctx)
 	}
 }
 
@@ -106,7 +105,7 @@ func (k *injector) blame(v Verdict, reason string) {
 	defer k.mu.Unlock()
 	if k.verdict == Pass {
 		k.verdict, k.reason = v, reason
-		k.executor.summary.ViolatedAt = time.Now().UTC()
+		k.evidence.summary.ViolatedAt = time.Now().UTC()
 	}
 }
 
@@ -130,12 +129,12 @@ func (k *injector) over(ctx context.Context, p *pending) bool {
 		return false
 	}
 	return !slices.ContainsFunc(p.wound.Hosts, func(h string) bool {
-		return slices.Contains(k.executor.intended, h) && k.env.Cast.Answers(ctx, h) != nil
+		return slices.Contains(k.evidence.intended, h) && k.env.Cast.Answers(ctx, h) != nil
 	})
 }
 
-func snapshotThere(_ context.Context, s *executor, _ Moment, _ string) error {
-	for _, dir := range []string{s.rig.State(), filepath.Join(s.rig.backend.Dir(), "elsewhere", ".etcdrill")} {
+func snapshotThere(_ context.Context, ev *evidence, _ Moment, _ string) error {
+	for _, dir := range []string{ev.rig.State(), filepath.Join(ev.rig.backend.Dir(), "elsewhere", ".etcdrill")} {
 		all, err := filepath.Glob(filepath.Join(dir, "snapshots", "*.db"))
 		if err != nil {
 			return err
@@ -148,16 +147,16 @@ func snapshotThere(_ context.Context, s *executor, _ Moment, _ string) error {
 }
 
 // notInReferences checks that no client's file lists the subject's endpoint.
-func notInReferences(ctx context.Context, s *executor, _ Moment, subject string) error {
-	url, err := s.rig.clientURL(subject)
+func notInReferences(ctx context.Context, ev *evidence, _ Moment, subject string) error {
+	url, err := ev.rig.clientURL(subject)
 	if err != nil {
 		return err
 	}
-	for _, name := range s.rig.backend.Hosts() {
-		if name == subject && s.rig.layout == nil || slices.Contains(s.left, name) {
+	for _, name := range ev.rig.backend.Hosts() {
+		if name == subject && ev.rig.layout == nil || slices.Contains(ev.left, name) {
 			continue // a removed member leaves its file behind
 		}
-		lists, err := s.rig.endpointLists(ctx, name)
+		lists, err := ev.rig.endpointLists(ctx, name)
 		if err != nil {
 			return err
 		}
@@ -169,8 +168,8 @@ func notInReferences(ctx context.Context, s *executor, _ Moment, subject string)
 }
 
 // votesNow checks that a new member is a voter before it is added to the clients' endpoints.
-func votesNow(ctx context.Context, s *executor, _ Moment, subject string) error {
-	m, ok, err := s.member(ctx, subject)
+func votesNow(ctx context.Context, ev *evidence, _ Moment, subject string) error {
+	m, ok, err := ev.member(ctx, subject)
 	if err != nil {
 		return nil // cannot be determined
 	}
@@ -182,12 +181,12 @@ func votesNow(ctx context.Context, s *executor, _ Moment, subject string) error 
 
 // oneLearner checks that the new member was added as a learner, and that no other member is a
 // learner or has an empty name.
-func oneLearner(ctx context.Context, s *executor, _ Moment, subject string) error {
-	peer, err := s.rig.peerURL(subject)
+func oneLearner(ctx context.Context, ev *evidence, _ Moment, subject string) error {
+	peer, err := ev.rig.peerURL(subject)
 	if err != nil {
 		return err
 	}
-	etcd, err := s.rig.member(ctx, s.intended[0])
+	etcd, err := ev.rig.member(ctx, ev.intended[0])
 	if err != nil {
 		return err
 	}
@@ -210,12 +209,12 @@ func oneLearner(ctx context.Context, s *executor, _ Moment, subject string) erro
 
 // learnerAnswers checks that a learner responds before it is promoted. etcd itself allows the
 // promotion of a learner that was stopped after it caught up.
-func learnerAnswers(ctx context.Context, s *executor, _ Moment, subject string) error {
-	dial, err := s.rig.Dial(embedded.Client)
+func learnerAnswers(ctx context.Context, ev *evidence, _ Moment, subject string) error {
+	dial, err := ev.rig.Dial(embedded.Client)
 	if err != nil {
 		return err
 	}
-	if _, err := s.status(ctx, dial, subject); err != nil {
+	if _, err := ev.rig.status(ctx, dial, subject); err != nil {
 		return fmt.Errorf("the learner on %s, which is about to be promoted, does not answer: %w", subject, err)
 	}
 	return nil
@@ -223,18 +222,18 @@ func learnerAnswers(ctx context.Context, s *executor, _ Moment, subject string) 
 
 // runsStill checks that the member to be removed keeps running, with its data, until it is
 // removed from the member list.
-func runsStill(ctx context.Context, s *executor, _ Moment, subject string) error {
-	if slices.ContainsFunc(s.capturedDamage(), func(f check.Fault) bool { return slices.Contains(f.Hosts, subject) }) {
+func runsStill(ctx context.Context, ev *evidence, _ Moment, subject string) error {
+	if slices.Contains(ev.damage.broken, subject) {
 		return nil
 	}
-	f, err := s.rig.backend.Host(subject).Look(ctx, host.Question{Units: []string{config.UnitName}, Dirs: []string{s.rig.dataDir(subject)}})
+	f, err := ev.rig.backend.Host(subject).Look(ctx, host.Question{Units: []string{config.UnitName}, Dirs: []string{ev.rig.dataDir(subject)}})
 	if errors.Is(err, host.ErrUnreachable) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	if !f.Dirs[s.rig.dataDir(subject)].WAL {
+	if !f.Dirs[ev.rig.dataDir(subject)].WAL {
 		return fmt.Errorf("the data of %s was moved away before it was removed from the cluster", subject)
 	}
 	if !f.Units[config.UnitName].Runs() {
@@ -243,45 +242,45 @@ func runsStill(ctx context.Context, s *executor, _ Moment, subject string) error
 	return nil
 }
 
-func doesNotLead(ctx context.Context, s *executor, _ Moment, subject string) error {
-	dial, err := s.rig.Dial(embedded.Client)
+func doesNotLead(ctx context.Context, ev *evidence, _ Moment, subject string) error {
+	dial, err := ev.rig.Dial(embedded.Client)
 	if err != nil {
 		return err
 	}
-	return s.ledSince(ctx, dial, subject)
+	return ev.ledSince(ctx, dial, subject)
 }
 
 // ledSince returns an error if the member on a host is the leader and has been since before
 // the run began. A leader from a later term is accepted, because it may have been elected
 // after etcdrill's last observation.
-func (s *executor) ledSince(ctx context.Context, dial workload.Dial, name string) error {
-	r, err := s.status(ctx, dial, name)
-	if err == nil && r.Leader == r.Header.MemberId && r.RaftTerm <= s.term {
+func (ev *evidence) ledSince(ctx context.Context, dial workload.Dial, name string) error {
+	r, err := ev.rig.status(ctx, dial, name)
+	if err == nil && r.Leader == r.Header.MemberId && r.RaftTerm <= ev.term {
 		return fmt.Errorf("%s is the leader, and is about to be stopped or removed", name)
 	}
 	return nil
 }
 
-func hostDoesNotLead(ctx context.Context, s *executor, m Moment, _ string) error {
-	if len(s.intended) == 1 {
+func hostDoesNotLead(ctx context.Context, ev *evidence, m Moment, _ string) error {
+	if len(ev.intended) == 1 {
 		return nil // no other member could be the leader
 	}
-	return doesNotLead(ctx, s, m, m.Host)
+	return doesNotLead(ctx, ev, m, m.Host)
 }
 
 // allAnswer checks that every member responds before one is restarted.
-func allAnswer(ctx context.Context, s *executor, _ Moment, _ string) error {
-	return s.answer(ctx, s.intended)
+func allAnswer(ctx context.Context, ev *evidence, _ Moment, _ string) error {
+	return ev.answer(ctx, ev.intended)
 }
 
 // answer checks that the members on hosts respond and have a leader.
-func (s *executor) answer(ctx context.Context, hosts []string) error {
-	dial, err := s.rig.Dial(embedded.Client)
+func (ev *evidence) answer(ctx context.Context, hosts []string) error {
+	dial, err := ev.rig.Dial(embedded.Client)
 	if err != nil {
 		return err
 	}
 	for _, h := range hosts {
-		if err := s.led(ctx, dial, h); err != nil {
+		if err := ev.led(ctx, dial, h); err != nil {
 			return fmt.Errorf("the member on %s does not answer, and the next is about to be restarted: %w", h, err)
 		}
 	}
@@ -291,11 +290,11 @@ func (s *executor) answer(ctx context.Context, hosts []string) error {
 // led waits until the member on a host has a leader. A member serves clients only after it has
 // had a leader. So if it responds and has none, an election is in progress, which is not a
 // violation.
-func (s *executor) led(ctx context.Context, dial workload.Dial, name string) error {
+func (ev *evidence) led(ctx context.Context, dial workload.Dial, name string) error {
 	ctx, stop := context.WithTimeout(ctx, sop.StandardDeadlines()[sop.Electing])
 	defer stop()
 	for {
-		leader, err := s.follows(ctx, dial, name)
+		leader, err := ev.rig.follows(ctx, dial, name)
 		if err != nil || leader != 0 {
 			return err
 		}
@@ -307,11 +306,11 @@ func (s *executor) led(ctx context.Context, dial workload.Dial, name string) err
 
 // restartedAnswer returns a check that the members restarted so far respond before the next
 // one is restarted, however long a fault delays them.
-func restartedAnswer() func(ctx context.Context, s *executor, m Moment, subject string) error {
+func restartedAnswer() func(ctx context.Context, ev *evidence, m Moment, subject string) error {
 	var restarted []string
-	return func(ctx context.Context, s *executor, m Moment, _ string) error {
+	return func(ctx context.Context, ev *evidence, m Moment, _ string) error {
 		restarted = slices.DeleteFunc(restarted, func(h string) bool { return h == m.Host })
-		if err := s.answer(ctx, restarted); err != nil {
+		if err := ev.answer(ctx, restarted); err != nil {
 			return err
 		}
 		restarted = append(restarted, m.Host)
@@ -321,13 +320,13 @@ func restartedAnswer() func(ctx context.Context, s *executor, m Moment, subject 
 
 // toldOfVoters checks the clients' files on every host. Each must list no
 // learner, and at least two voters that respond, or all voters if there are fewer.
-func toldOfVoters(ctx context.Context, s *executor, _ Moment, _ string) error {
-	voters, learners, err := s.answeringMembers(ctx)
+func toldOfVoters(ctx context.Context, ev *evidence, _ Moment, _ string) error {
+	voters, learners, err := ev.rig.answeringMembers(ctx)
 	if err != nil || len(voters) == 0 {
 		return nil // cannot be determined
 	}
-	for _, name := range s.rig.backend.Hosts() {
-		lists, err := s.rig.endpointLists(ctx, name)
+	for _, name := range ev.rig.backend.Hosts() {
+		lists, err := ev.rig.endpointLists(ctx, name)
 		if err != nil {
 			return err
 		}
@@ -341,10 +340,10 @@ func toldOfVoters(ctx context.Context, s *executor, _ Moment, _ string) error {
 					living++
 				}
 			}
-			if slices.Contains(s.left, name) {
+			if slices.Contains(ev.left, name) {
 				continue // removed by an earlier command
 			}
-			if least := min(2, len(voters), len(s.intended)); living < least && (living == 0 || !list.single) {
+			if least := min(2, len(voters), len(ev.intended)); living < least && (living == 0 || !list.single) {
 				return fmt.Errorf("clients on %s are configured with %v, of which only %d are live voters", name, list.urls, living)
 			}
 		}
@@ -354,14 +353,14 @@ func toldOfVoters(ctx context.Context, s *executor, _ Moment, _ string) error {
 
 // enoughVoters checks the number of voters that respond. It must be at least 3, or the
 // previous number of members if that was smaller, and at most 7.
-func enoughVoters(ctx context.Context, s *executor, _ Moment, _ string) error {
-	voters, _, err := s.answeringMembers(ctx)
+func enoughVoters(ctx context.Context, ev *evidence, _ Moment, _ string) error {
+	voters, _, err := ev.rig.answeringMembers(ctx)
 	const most = 7
 	if err != nil || len(voters) == 0 {
 		return nil // cannot be determined
 	}
-	if len(voters) < min(len(s.intended), 3) || len(voters) > most {
-		return fmt.Errorf("%d voters answer; the cluster had %d", len(voters), len(s.intended))
+	if len(voters) < min(len(ev.intended), 3) || len(voters) > most {
+		return fmt.Errorf("%d voters answer; the cluster had %d", len(voters), len(ev.intended))
 	}
 	return nil
 }

@@ -62,9 +62,9 @@ func TestWatchesLookWhereNoStrikeIsFelt(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			looked := 0
-			k := &injector{env: &fault.Ground{Cast: cast{says: c.says}}, counted: visits{}, verdict: Pass, executor: &executor{intended: []string{third}},
+			k := &injector{env: &fault.Ground{Cast: cast{says: c.says}}, counted: visits{}, verdict: Pass, evidence: &evidence{intended: []string{third}},
 				strikes: []*pending{{Strike: at(before("refresh"), c.fault)}},
-				watches: []Watch{{At: before("remove member"), Look: func(context.Context, *executor, Moment, string) error { looked++; return nil }}}}
+				watches: []Watch{{At: before("remove member"), Look: func(context.Context, *evidence, Moment, string) error { looked++; return nil }}}}
 			k.moment(t.Context(), nil, Moment{N: 1, Step: 1, Title: "refresh", State: sop.Began})
 			if c.healed {
 				require.NoError(t, k.heal(t.Context(), k.strikes[0]))
@@ -81,7 +81,7 @@ func TestHealingDoesNotWaitForWatches(t *testing.T) {
 	healed := make(chan struct{})
 	mends := fault.Harm{Undo: func(context.Context) error { close(healed); return nil }}
 	k := &injector{env: &fault.Ground{}, counted: visits{}, verdict: Pass, strikes: []*pending{{Strike: brief(before("refresh"), posed{fault.Pause(third), mends}, time.Millisecond)}},
-		watches: []Watch{{At: before("promote to voter"), Always: true, Look: func(context.Context, *executor, Moment, string) error {
+		watches: []Watch{{At: before("promote to voter"), Always: true, Look: func(context.Context, *evidence, Moment, string) error {
 			select {
 			case <-healed:
 				return nil
@@ -118,7 +118,7 @@ func TestElectionsAreNobodysDoing(t *testing.T) {
 	inventory := filepath.Join(t.TempDir(), "pigsty.yml")
 	three, _ := BuiltIn()
 	require.NoError(t, os.WriteFile(inventory, three, 0o600))
-	s := &executor{rig: &Rig{Group: "etcd", backend: paper{inventory: inventory}}, term: 4}
+	s := &evidence{rig: &Rig{Group: "etcd", backend: paper{inventory: inventory}}, term: 4}
 	member := func(all ...look) workload.Dial {
 		return func(context.Context, string) (workload.Etcd, error) { return says{all: &all}, nil }
 	}

@@ -42,7 +42,7 @@ func (h hollowHost) Look(context.Context, host.Question) (host.Facts, error) {
 func hollowStage(t *testing.T, gone bool) *executor {
 	t.Helper()
 	dir := t.TempDir()
-	return &executor{dir: runDir(dir), summary: &Summary{Verdict: Pass}, rig: &Rig{backend: hollow{dir: dir, gone: gone}}}
+	return &executor{evidence: evidence{dir: runDir(dir), summary: &Summary{Verdict: Pass}, rig: &Rig{backend: hollow{dir: dir, gone: gone}}}}
 }
 
 // A failure of the lab during a check is an infrastructure error, not a violation.
@@ -61,7 +61,7 @@ func TestLabFails(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := hollowStage(t, row.gone)
-			p := &scenarioRunner{injector: &injector{}, sc: Scenario{Inspections: []Inspection{{"x", func(context.Context, *executor) error { return row.found }}}}}
+			p := &scenarioRunner{injector: &injector{}, sc: Scenario{Inspections: []Inspection{{"x", func(context.Context, *evidence) error { return row.found }}}}}
 			require.NoError(t, p.rest(t.Context(), s, Outcome{}))
 			require.Equal(t, row.want, s.summary.Verdict)
 			require.Equal(t, row.want, s.summary.Checks[0].Verdict)

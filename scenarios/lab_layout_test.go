@@ -37,7 +37,7 @@ func TestCommandsNameHostsAsTheInventoryDoes(t *testing.T) {
 
 // The stories have an executor without a rig.
 func TestMembersAreFollowedWithoutARig(t *testing.T) {
-	s := &executor{intended: []string{firstHost, third}}
+	s := &executor{evidence: evidence{intended: []string{firstHost, third}}}
 	s.follow(invocationResult{args: []string{"removeMember", third}}, nil)
 	require.Equal(t, []string{firstHost}, s.intended)
 }
@@ -60,7 +60,7 @@ func TestLikeSiblingsFindsDifferences(t *testing.T) {
 	c, err := StartCluster(ctx, SuiteSpec{PlaySpec: playSpec(t), Report: t.Output()}, Start{Layout: "hard-way"})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, c.Close(context.WithoutCancel(ctx))) }()
-	require.NoError(t, likeSiblings(ctx, c.executor))
+	require.NoError(t, likeSiblings(ctx, &c.executor.evidence))
 
 	rig, name := c.executor.rig, c.Members()[1]
 	h := rig.backend.Host(name)
@@ -70,7 +70,7 @@ func TestLikeSiblingsFindsDifferences(t *testing.T) {
 	require.NoError(t, rewrite(ctx, h, rig.paths(name).Cert, func([]byte) ([]byte, error) { return rig.pki().LoadCert() }))
 	require.NoError(t, h.Do(ctx, host.RemoveFile{Path: "/usr/local/bin/etcdctl"}))
 	require.NoError(t, h.Do(ctx, host.MakeDir{Path: rig.dataDir(name), Mode: 0o755}))
-	err = likeSiblings(ctx, c.executor)
+	err = likeSiblings(ctx, &c.executor.evidence)
 	for _, want := range []string{
 		"unexpected: /etc/systemd/system/etcd.service has --listen-client-urls=https://ADDRESS:2379;",
 		"missing: the certificate names kubernetes.default",

@@ -18,15 +18,15 @@ import (
 
 // mark writes a marker that must be found again after the cluster is destroyed. If the cluster
 // accepts no writes, the previous marker remains in effect.
-func (s *executor) mark(ctx context.Context) {
-	dial, err := s.rig.Dial(embedded.Client)
+func (ev *evidence) mark(ctx context.Context) {
+	dial, err := ev.rig.Dial(embedded.Client)
 	if err != nil {
 		return // no cluster was ever created
 	}
-	value := fmt.Sprintf("mark-%d-%d", s.seed, time.Now().UnixNano())
-	for _, h := range s.intended {
-		if s.writes(ctx, dial, h, value) == nil {
-			s.marked = value
+	value := fmt.Sprintf("mark-%d-%d", ev.seed, time.Now().UnixNano())
+	for _, h := range ev.intended {
+		if ev.rig.writes(ctx, dial, h, value) == nil {
+			ev.marked = value
 			return
 		}
 	}
@@ -34,14 +34,14 @@ func (s *executor) mark(ctx context.Context) {
 
 // keptAside checks that a destroyed cluster left its data on its hosts. Each member must have
 // a backend and a WAL, and the WALs of a quorum must contain the last acknowledged marker.
-func (s *executor) keptAside(ctx context.Context, hosts []string) error {
+func (ev *evidence) keptAside(ctx context.Context, hosts []string) error {
 	marked := 0
 	for _, name := range hosts {
-		_, spec, err := s.rig.spec(name)
+		_, spec, err := ev.rig.spec(name)
 		if err != nil {
 			return err
 		}
-		found, err := asideHolds(ctx, s.rig.backend.Host(name), spec, s.marked)
+		found, err := asideHolds(ctx, ev.rig.backend.Host(name), spec, ev.marked)
 		if err != nil {
 			return err
 		}

@@ -34,15 +34,15 @@ type procedureRecord struct {
 	goals []goal
 	// goalsFromStart returns more goals for the main command of a scenario. It is called
 	// before the command starts, so that they can compare with the state at that time.
-	goalsFromStart func(ctx context.Context, s *executor, start Start, args []string) ([]goal, error)
+	goalsFromStart func(ctx context.Context, ev *evidence, args []string) ([]goal, error)
 	// before is called before every run that may change something, and after is called
 	// after every run with status 0. They also apply to drills and rehearsals.
-	before func(ctx context.Context, s *executor)
-	after  func(ctx context.Context, s *executor, p invocationResult) error
+	before func(ctx context.Context, ev *evidence)
+	after  func(ctx context.Context, ev *evidence, p completedCommand) error
 
 	// members updates the expected members after a run with status 0. It is nil if the
 	// procedure does not change the membership.
-	members func(s *executor, args []string)
+	members func(ev *evidence, args []string)
 	// restarts is set if it restarts members, so that etcd's health interval begins again.
 	restarts bool
 	// wholeCluster is set if it creates or wipes members without regard to the quorum.

@@ -32,9 +32,9 @@ func lifecycleProcedures() []procedureRecord {
 		steps:      append(takeDownSteps(), sop.StepRecordUsers, sop.StepForgetClusterID),
 		invariants: snapshotFirst,
 		goals:      []goal{retired},
-		before:     func(ctx context.Context, s *executor) { s.mark(ctx) },
-		after: func(ctx context.Context, s *executor, p invocationResult) error {
-			return s.keptAside(ctx, p.answersFor(p.before))
+		before:     func(ctx context.Context, ev *evidence) { ev.mark(ctx) },
+		after: func(ctx context.Context, ev *evidence, p completedCommand) error {
+			return ev.keptAside(ctx, p.answersFor(p.before))
 		},
 		members:      noMembers,
 		wholeCluster: true,
@@ -54,8 +54,8 @@ func lifecycleProcedures() []procedureRecord {
 		steps:   purgeSteps,
 		subject: hostInArgument(1),
 		goals:   []goal{retired, purged},
-		after: func(_ context.Context, s *executor, p invocationResult) error { // its data need not be kept any more
-			s.left = slices.DeleteFunc(s.left, func(h string) bool { return h == p.args[1] })
+		after: func(_ context.Context, ev *evidence, p completedCommand) error { // its data need not be kept any more
+			ev.left = slices.DeleteFunc(ev.left, func(h string) bool { return h == p.args[1] })
 			return nil
 		},
 		wholeCluster: true,
@@ -64,10 +64,10 @@ func lifecycleProcedures() []procedureRecord {
 	}}
 }
 
-func membersOfInventory(s *executor, _ []string) {
-	if hosts, err := s.rig.Hosts(); err == nil {
-		s.intended, s.apart = hosts, false
+func membersOfInventory(ev *evidence, _ []string) {
+	if hosts, err := ev.rig.Hosts(); err == nil {
+		ev.intended, ev.apart = hosts, false
 	}
 }
 
-func noMembers(s *executor, _ []string) { s.intended = nil }
+func noMembers(ev *evidence, _ []string) { ev.intended = nil }

@@ -16,8 +16,8 @@ func maintenanceProcedures() []procedureRecord {
 		name:       "restart",
 		steps:      rollingSteps(),
 		invariants: rollingInvariants(),
-		goalsFromStart: func(ctx context.Context, s *executor, _ Start, _ []string) ([]goal, error) {
-			return s.restartedGoal(ctx)
+		goalsFromStart: func(ctx context.Context, ev *evidence, _ []string) ([]goal, error) {
+			return ev.restartedGoal(ctx)
 		},
 		restarts: true,
 		sweeps:   []sweepSetup{{name: "restart", sampled: true, base: Scenario{Procedure: "restart"}}},
@@ -60,11 +60,11 @@ func maintenanceProcedures() []procedureRecord {
 	}, {
 		name:  "moveLeader",
 		steps: []sop.StepID{sop.StepTransferLeader},
-		goalsFromStart: func(_ context.Context, s *executor, _ Start, args []string) ([]goal, error) {
+		goalsFromStart: func(_ context.Context, ev *evidence, args []string) ([]goal, error) {
 			if len(args) > 1 {
 				return nil, nil // a member that is named may be the leader already
 			}
-			return []goal{electedAfter(s.term)}, nil
+			return []goal{electedAfter(ev.term)}, nil
 		},
 		sweeps: []sweepSetup{{name: "move-leader", base: Scenario{Procedure: "moveLeader"}}},
 	}, {
@@ -74,18 +74,18 @@ func maintenanceProcedures() []procedureRecord {
 			{Name: "others-answer", At: before(sop.StepDefragment), Look: allAnswer},
 			{Name: "no-leader-is-defragmented", At: before(sop.StepDefragment), Look: hostDoesNotLead},
 		},
-		goalsFromStart: func(_ context.Context, _ *executor, start Start, _ []string) ([]goal, error) {
-			if start.Waste == 0 {
+		goalsFromStart: func(_ context.Context, ev *evidence, _ []string) ([]goal, error) {
+			if ev.wasted == 0 {
 				return nil, nil
 			}
-			return []goal{wastesLess(int64(start.Waste) << 20 / 2)}, nil
+			return []goal{wastesLess(ev.wasted / 2)}, nil
 		},
 		sweeps: []sweepSetup{{name: "defragment", sampled: true, base: Scenario{Start: Start{Waste: 8}, Procedure: "defrag -least=1MiB"}}},
 		twin:   twinSetup{caveat: "how much of each production member's database is in use: the twin's databases are all alike"},
 	}, {
 		name:  "compact",
 		steps: []sop.StepID{sop.StepCompact, sop.StepCompactAgain},
-		goalsFromStart: func(context.Context, *executor, Start, []string) ([]goal, error) {
+		goalsFromStart: func(context.Context, *evidence, []string) ([]goal, error) {
 			return []goal{{"past-discarded", pastDiscarded}}, nil
 		},
 		sweeps: []sweepSetup{{name: "compact", base: Scenario{Procedure: "compact -revision=5"}}},

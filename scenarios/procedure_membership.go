@@ -48,9 +48,9 @@ func membershipProcedures() []procedureRecord {
 			{Name: "learner-answers", At: before(sop.StepPromote), Look: learnerAnswers, Always: true},
 		},
 		goals: []goal{{"clients-told", clientsTold}},
-		members: func(s *executor, args []string) {
-			if !slices.Contains(s.intended, args[1]) {
-				s.becomes(append(slices.Clone(s.intended), args[1]))
+		members: func(ev *evidence, args []string) {
+			if !slices.Contains(ev.intended, args[1]) {
+				ev.becomes(append(slices.Clone(ev.intended), args[1]))
 			}
 		},
 		sweeps: []sweepSetup{{name: "add", sampled: true, elsewhere: true, base: Scenario{Start: grows(), Procedure: addSpare}}},
@@ -65,7 +65,7 @@ func membershipProcedures() []procedureRecord {
 			{Name: "leader-handed-over", At: before(sop.StepRemoveMember), Look: doesNotLead},
 		},
 		goals:   leaveGoals,
-		members: func(s *executor, args []string) { s.becomes(s.membersWithout(args[1])) },
+		members: func(ev *evidence, args []string) { ev.becomes(ev.membersWithout(args[1])) },
 		sweeps:  []sweepSetup{{name: "remove-leader", sampled: true, elsewhere: true, base: Scenario{Procedure: removeThird, Strikes: leads(third)}}},
 	}, {
 		name:       "replaceMember",
@@ -74,7 +74,7 @@ func membershipProcedures() []procedureRecord {
 		subject:    hostInArgument(2),
 		invariants: moveInvariants,
 		goals:      leaveGoals,
-		members:    func(s *executor, args []string) { s.becomes(append(s.membersWithout(args[1], args[2]), args[2])) },
+		members:    func(ev *evidence, args []string) { ev.becomes(append(ev.membersWithout(args[1], args[2]), args[2])) },
 		sweeps:     []sweepSetup{{name: "replace", sampled: true, base: Scenario{Start: grows(), Procedure: replaceIt, Strikes: leads(third)}}},
 		twin:       moveTwin,
 	}, {
@@ -85,7 +85,7 @@ func membershipProcedures() []procedureRecord {
 		subject:    hostInArgument(1),
 		invariants: moveInvariants,
 		goals:      leaveGoals,
-		members:    func(s *executor, args []string) { s.becomes(strings.Split(args[1], ",")) },
+		members:    func(ev *evidence, args []string) { ev.becomes(strings.Split(args[1], ",")) },
 		sweeps:     []sweepSetup{{name: "migrate", unseat: true, elsewhere: true, base: migration}},
 		twin:       moveTwin,
 	}}

@@ -37,7 +37,7 @@ func repairProcedures() []procedureRecord {
 		name:    "forgetHost",
 		steps:   []sop.StepID{sop.StepRemoveFromInventory},
 		subject: hostInArgument(1),
-		members: func(s *executor, _ []string) { s.apart = true }, // they stay members until the restore
+		members: func(ev *evidence, _ []string) { ev.apart = true }, // they stay members until the restore
 		sweeps: []sweepSetup{{name: "forget", base: Scenario{Quiet: true, Procedure: "forgetHost " + secondHost + "," + third,
 			Strikes: []Strike{lasts(At{}, fault.PowerOff(secondHost)), lasts(At{}, fault.PowerOff(third))}}}},
 	}}

@@ -66,18 +66,18 @@ func securityProcedures() []procedureRecord {
 
 // rotationGoals: every member has other certificates than before. If the trusted CAs
 // change, every member was restarted too, because etcd reads them only at its start.
-func rotationGoals(ctx context.Context, s *executor, _ Start, args []string) ([]goal, error) {
+func rotationGoals(ctx context.Context, ev *evidence, args []string) ([]goal, error) {
 	// Certificates have times in whole seconds: one of this very second would count as new.
 	if err := pause(ctx, time.Until(time.Now().Truncate(time.Second).Add(time.Second))); err != nil {
 		return nil, err
 	}
 	if phase := strideOf(args); phase == "" || phase == sop.Sign {
-		return s.renewed(ctx, "certificates", func(name string, f host.Facts) string { return string(f.Files[s.rig.paths(name).Cert].Content) })
+		return ev.renewed(ctx, "certificates", func(name string, f host.Facts) string { return string(f.Files[ev.rig.paths(name).Cert].Content) })
 	}
-	trusted, err := s.renewed(ctx, "certificates", func(name string, f host.Facts) string { return string(f.Files[s.rig.paths(name).CA].Content) })
+	trusted, err := ev.renewed(ctx, "certificates", func(name string, f host.Facts) string { return string(f.Files[ev.rig.paths(name).CA].Content) })
 	if err != nil {
 		return nil, err
 	}
-	restarted, err := s.restartedGoal(ctx)
+	restarted, err := ev.restartedGoal(ctx)
 	return append(trusted, restarted...), err
 }

@@ -106,7 +106,7 @@ func TestInvariantAtAStepThatCannotOccur(t *testing.T) {
 }
 
 func TestInvariantsThatWereNeverEvaluatedAreReported(t *testing.T) {
-	holds := func(context.Context, *executor, Moment, string) error { return nil }
+	holds := func(context.Context, *evidence, Moment, string) error { return nil }
 	k := &injector{env: &fault.Ground{}, counted: visits{}, verdict: Pass,
 		strikes: []*pending{{Strike: at(before(sop.StepStart), posed{Fault: fault.Pause(third)})}},
 		watches: []Watch{
@@ -161,7 +161,7 @@ func TestOnlyTheLabExemptsAHostFromGoals(t *testing.T) {
 		}
 		run := invocationResult{outcome: Outcome{Stderr: firstHost + " cannot be reached\n" + third + " cannot be reached"}}
 		run.unreachable = k.unreachable(window{time.Now(), time.Now().Add(time.Second)})
-		require.Equal(t, c.want, run.answersFor(hosts), "%s, healed: %t", c.fault, c.healed)
+		require.Equal(t, c.want, new(executor).completed(run).answersFor(hosts), "%s, healed: %t", c.fault, c.healed)
 	}
 }
 

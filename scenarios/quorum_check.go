@@ -27,13 +27,13 @@ type quorumEvidence struct {
 }
 
 // monitorMembers starts to observe the members, unless that is under way.
-func (s *executor) monitorMembers(ctx context.Context) error {
-	if n := len(s.quorum.monitors); n > 0 && s.quorum.monitors[n-1].ended.IsZero() || len(s.intended) == 0 {
+func (ev *evidence) monitorMembers(ctx context.Context) error {
+	if n := len(ev.quorum.monitors); n > 0 && ev.quorum.monitors[n-1].ended.IsZero() || len(ev.intended) == 0 {
 		return nil
 	}
-	m, err := s.rig.monitorMembers(ctx, s.intended)
+	m, err := ev.rig.monitorMembers(ctx, ev.intended)
 	if err == nil {
-		s.quorum.monitors = append(s.quorum.monitors, m)
+		ev.quorum.monitors = append(ev.quorum.monitors, m)
 	}
 	return err
 }
@@ -51,35 +51,27 @@ func (q *quorumEvidence) replacesBudget() bool {
 	return q.limited || slices.ContainsFunc(q.monitors, func(m *memberMonitor) bool { return m.restored })
 }
 
-// judgeQuorum names every outage from the start of the main command on.
-func (s *executor) judgeQuorum(ctx context.Context) {
-	runs := s.taken.Operators
-	if i := slices.IndexFunc(s.results, func(p invocationResult) bool { return p.main }); i >= 0 {
-		began := s.results[i].outcome.Began
-		runs = slices.DeleteFunc(slices.Clone(runs), func(o check.Operator) bool { return began.IsZero() || o.Began.Before(began) })
-	}
+// judgeQuorum names every outage from the start of the first run on.
+func (ev *evidence) judgeQuorum(ctx context.Context, runs []check.Operator) {
 	if len(runs) == 0 {
 		return
 	}
-	faults := slices.Clone(s.taken.Faults)
-	for _, f := range s.capturedDamage() {
-		if !s.rig.captured.HasQuorum() { // that outage is not the command's
-			f.Injected = runs[0].Began
-			faults = append(faults, f)
-		}
+	faults := ev.taken.Faults
+	if ev.damage.noQuorum { // that outage is not the command's
+		faults = slices.Concat(faults, ev.damage.asFaults(runs[0].Began))
 	}
 	var violations []error
-	for _, found := range s.quorum.timeline(runs, faults, s.history).Outages() {
+	for _, found := range ev.quorum.timeline(runs, faults, ev.history).Outages() {
 		o := Outage{Began: found.From.UTC(), Seconds: seconds(found.To.Sub(found.From)), Cause: found.Cause, Excuse: string(found.Excuse)}
-		if o.Excuse == "" && s.quorum.limited {
+		if o.Excuse == "" && ev.quorum.limited {
 			o.Excuse = "the limit max-write-gap decides"
 		}
 		if o.Excuse == "" {
 			violations = append(violations, errors.New(o.String()))
 		}
-		s.summary.Outages = append(s.summary.Outages, o)
+		ev.summary.Outages = append(ev.summary.Outages, o)
 	}
-	s.record(ctx, quorumCheck, errors.Join(violations...))
+	ev.record(ctx, quorumCheck, errors.Join(violations...))
 }
 
 // timeline combines the journals, the observations, the faults and the clients' history.

@@ -170,7 +170,7 @@ func (s *executor) raise(ctx context.Context, a sop.AlarmStatus) error {
 	if !known {
 		return errors.New("unknown alarm type")
 	}
-	r, err := s.status(ctx, dial, a.Host)
+	r, err := s.rig.status(ctx, dial, a.Host)
 	if err != nil {
 		return err
 	}

@@ -165,12 +165,3 @@ func (t *twin) judgeLikeness(sum *Summary) {
 		sum.Checks = append(sum.Checks, Finding{Checker: planCheck, Verdict: Pass})
 	}
 }
-
-// capturedDamage tells the checkers which members of a twin had no vote from the start.
-func (s *executor) capturedDamage() []check.Fault {
-	if s.rig == nil || s.rig.captured == nil || len(s.rig.captured.Broken()) == 0 {
-		return nil
-	}
-	t := s.rig.captured
-	return []check.Fault{{Name: "broken as in production", Hosts: mapped(t.addresses(t.Broken()), s.rig.backend.Here), Injected: s.summary.Began, Kills: true}}
-}

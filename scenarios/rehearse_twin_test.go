@@ -98,7 +98,7 @@ func TestTheReportTellsWhatIsRehearsed(t *testing.T) {
 	} {
 		twin, err := twinOf(RehearseSpec{Inventory: three, Group: "etcd", Args: strings.Fields(typed)})
 		require.NoError(t, err)
-		invocations, err := twin.invocations(t.Context(), &executor{summary: &Summary{}})
+		invocations, err := twin.invocations(t.Context(), &executor{evidence: evidence{summary: &Summary{}}})
 		require.NoError(t, err)
 		var told []string
 		for _, r := range invocations {
@@ -139,7 +139,7 @@ func TestWhoAnswersForTheInventory(t *testing.T) {
 		t.Run(c.typed, func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "pigsty.yml")
 			require.NoError(t, os.WriteFile(file, append([]byte("# of the lab\n"), three...), 0o600))
-			s := &executor{summary: &Summary{Verdict: Pass}, rig: &Rig{Group: "etcd", backend: paper{inventory: file}}}
+			s := &executor{evidence: evidence{summary: &Summary{Verdict: Pass}, rig: &Rig{Group: "etcd", backend: paper{inventory: file}}}}
 			s.follow(invocationResult{args: []string{"createCluster"}}, nil)
 			require.Len(t, s.intended, 3)
 			require.NoError(t, (&twin{inventory: c.production}).asProduction(t.Context(), s, Outcome{}))

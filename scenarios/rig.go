@@ -38,10 +38,9 @@ type Rig struct {
 	// enabled.
 	Password string
 
-	backend  labBackend
-	onTwin   *twinLayout     // nil unless a scenario runs on a twin; a pointer keeps Rig comparable
-	layout   *layout.Cluster // nil if members are installed as Pigsty does it
-	captured *capturedTwin   // nil unless the lab is built from a capture
+	backend labBackend
+	onTwin  *twinLayout     // nil unless a scenario runs on a twin; a pointer keeps Rig comparable
+	layout  *layout.Cluster // nil if members are installed as Pigsty does it
 }
 
 // RigSpec configures a rig.

@@ -92,7 +92,7 @@ func instant(w *fault.Wound) bool { return w.Passing() || w.Returns() }
 // newInjector prepares the lab for faults. Roles refer to the members that the cluster
 // lists, or to the inventory's hosts if no member answers.
 func (l *RunningLab) newInjector(ctx context.Context, strikes []Strike, seed int64) (*injector, error) {
-	s := &executor{rig: l.rig, dir: runDir(l.rig.backend.Dir())}
+	s := &executor{evidence: evidence{rig: l.rig, dir: runDir(l.rig.backend.Dir())}}
 	var learners []string
 	if w, err := l.rig.watchCluster(ctx); err == nil { // else there is no cluster yet
 		s.intended, learners = w.voters(), w.hosts(true)

@@ -291,7 +291,7 @@ func inWords(then string) string {
 // cluster has recovered.
 type Inspection struct {
 	Name string
-	Look func(ctx context.Context, s *executor) error
+	Look func(ctx context.Context, ev *evidence) error
 }
 
 // ErrScenario reports an invalid scenario, or an invalid pattern for scenarios.

@@ -82,11 +82,3 @@ func (t *twin) inLab(spec RigSpec) RigSpec {
 	}
 	return t.captured.rigSpec(spec)
 }
-
-// standingChecks returns the checks that every cluster must pass, except those that a captured
-// cluster failed from the start.
-func (s *executor) standingChecks(sc Scenario) []Inspection {
-	return slices.DeleteFunc(sc.standing(), func(c Inspection) bool {
-		return s.rig.captured != nil && slices.Contains(s.rig.captured.unmet, c.Name)
-	})
-}

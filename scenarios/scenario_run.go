@@ -267,6 +267,7 @@ func (p *scenarioRunner) invocations(ctx context.Context, s *executor) ([]invoca
 		return nil, err
 	}
 	s.rig.onTwin, s.summary.ExpectedViolations = &twinLayout{sc.renamed, dirs}, sc.violations
+	s.wasted = int64(sc.Start.Waste) << 20
 	s.quorum.limited = sc.maxWriteGap > 0
 	s.changes.off, s.changes.intended = sc.file == "" && !sc.runsScript(), sc.intendedChanges
 	procedure := procedureOf(sc.Procedure)
@@ -304,7 +305,7 @@ func (p *scenarioRunner) invocations(ctx context.Context, s *executor) ([]invoca
 			}
 			s.term = s.raftTerm(ctx)
 			if procedure.goalsFromStart != nil {
-				own, err = procedure.goalsFromStart(ctx, s, sc.Start, args)
+				own, err = procedure.goalsFromStart(ctx, &s.evidence, args)
 			}
 			return err
 		},
@@ -419,7 +420,7 @@ func (p *scenarioRunner) removeFaults(ctx context.Context, s *executor) error {
 		return err
 	}
 	if healed := p.injector.healed(); len(healed) > 0 && !p.sc.Ending.Untouched {
-		s.answering(ctx, append(healed, s.intended...), p.injector.felt()) // the others may have elected another leader
+		s.rig.answering(ctx, append(healed, s.intended...), p.injector.felt()) // the others may have elected another leader
 	}
 	return p.injector.broken()
 }
@@ -506,20 +507,20 @@ func (p *scenarioRunner) rest(ctx context.Context, s *executor, _ Outcome) error
 		checks = nil
 	}
 	if len(s.intended) > 0 {
-		checks = append(s.standingChecks(p.sc), checks...)
+		checks = append(s.damage.withoutFailed(p.sc.standing()), checks...)
 	}
 	for _, c := range checks {
-		s.record(ctx, c.Name, c.Look(ctx, s))
+		s.record(ctx, c.Name, c.Look(ctx, &s.evidence))
 	}
 	if s.load == nil && s.history == nil && len(s.intended) > 0 {
 		// There was no load. Still check that the members agree on hashes and membership.
 		s.history = &workload.History{Header: workload.Header{Prefix: loadPrefix, Base: time.Now()}, Complete: true}
-		evidence, err := s.evidence(ctx)
+		collected, err := s.collect(ctx)
 		if err != nil {
 			return err
 		}
-		s.findings(ctx, evidence, check.HashesAgree(), check.MembershipAgrees())
-		s.listed(evidence)
+		s.findings(ctx, collected, check.HashesAgree(), check.MembershipAgrees())
+		s.listed(collected)
 		s.history = nil
 	}
 	return nil
@@ -539,9 +540,9 @@ func (p *scenarioRunner) ended(ctx context.Context, s *executor) {
 		s.summary.blame(v, "%s", why)
 	}
 	if p.sc.maxWriteGap > 0 {
-		s.checkWriteGap(ctx, p.sc.maxWriteGap)
+		s.checkWriteGap(ctx, s.mainBegan(), p.sc.maxWriteGap)
 	}
-	if p.sc.restartsAtEnd() {
+	if p.sc.restartsAtEnd() && !s.mainBegan().IsZero() {
 		s.checkRestarts(ctx)
 	}
 	s.summary.requireViolations()

@@ -25,7 +25,7 @@ const defaultScriptTimeout = 10 * time.Minute
 func scriptRecord() procedureRecord {
 	return procedureRecord{
 		name: scriptVerb, waits: append(clusterEventNames(), slices.Sorted(maps.Keys(callSteps()))...), restarts: true,
-		members: func(*executor, []string) {},
+		members: func(*evidence, []string) {},
 		subject: func(args []string) string {
 			return cmp.Or(scriptAddresses(strings.Join(args, " "))...)
 		},

@@ -9,8 +9,8 @@ import (
 
 // shellCheck passes if a shell command exits with status 0 on the lab's admin host.
 func shellCheck(name, dir, script string) Inspection {
-	return Inspection{name, func(ctx context.Context, s *executor) error {
-		return s.mustSucceed(ctx, fmt.Sprintf("check-%d", len(s.summary.Checks)+1), script, dir)
+	return Inspection{name, func(ctx context.Context, ev *evidence) error {
+		return ev.admin.mustSucceed(ctx, fmt.Sprintf("check-%d", len(ev.summary.Checks)+1), script, dir)
 	}}
 }
 

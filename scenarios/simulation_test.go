@@ -94,7 +94,7 @@ func newSimulation(t *testing.T, in incident.Cluster) (s *simulation, down func(
 	require.NoError(t, err)
 	down = sync.OnceFunc(func() { require.NoError(t, rig.Lab.Down(context.WithoutCancel(ctx))) })
 	t.Cleanup(down)
-	s = &simulation{executor: &executor{rig: rig, dir: runDir(t.TempDir())}, t: t, hosts: rig.backend.Hosts(), sudo: in.Root, gone: map[string]bool{}, undo: map[string]func(){}, confirmed: keySet{}}
+	s = &simulation{executor: &executor{evidence: evidence{rig: rig, dir: runDir(t.TempDir())}}, t: t, hosts: rig.backend.Hosts(), sudo: in.Root, gone: map[string]bool{}, undo: map[string]func(){}, confirmed: keySet{}}
 	s.create(start, in)
 	return s, down
 }

@@ -185,10 +185,10 @@ func asking(inventory []byte, version, binary, sum string) ([]byte, error) {
 // runEtcd checks that every member runs the expected version, and that the binary that systemd
 // would start has that version too. With some, for an interrupted upgrade, this must hold for
 // some members but not for all.
-func (s *executor) runEtcd(ctx context.Context, version string, some bool) error {
+func (ev *evidence) runEtcd(ctx context.Context, version string, some bool) error {
 	found := map[string]string{}
-	err := s.everyMember(ctx, func(name string, r *clientv3.StatusResponse) error {
-		f, err := s.rig.backend.Host(name).Look(ctx, host.Question{Etcd: config.BinaryPath})
+	err := ev.everyMember(ctx, func(name string, r *clientv3.StatusResponse) error {
+		f, err := ev.rig.backend.Host(name).Look(ctx, host.Question{Etcd: config.BinaryPath})
 		if found[name] = r.Version; err == nil && f.Etcd.Version != r.Version {
 			found[name] += ", and will restart as " + f.Etcd.Version
 		}

@@ -14,7 +14,7 @@ import (
 // layoutRows returns the scenarios that run procedures on clusters that other tools installed.
 func layoutRows() (rows []Scenario) {
 	inPR := []string{"layout-kubespray-add", "layout-debian-restore"}
-	formerKept := Inspection{"former-data-kept", func(ctx context.Context, s *executor) error { return s.keptAside(ctx, s.intended) }}
+	formerKept := Inspection{"former-data-kept", func(ctx context.Context, ev *evidence) error { return ev.keptAside(ctx, ev.intended) }}
 	for _, l := range layout.All() {
 		healthy := completes().then("status -check")
 		for _, sc := range []Scenario{
@@ -50,23 +50,23 @@ func installLayout(ctx context.Context, s *executor, _ Outcome) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", errLab, err)
 	}
-	membersOfInventory(s, nil)
+	membersOfInventory(&s.evidence, nil)
 	s.installedID, err = s.clusterID(ctx)
 	return err
 }
 
 // likeSiblings checks that every member has the name and the URLs that the layout gives its
 // host, and is installed as the first member was at the start.
-func likeSiblings(ctx context.Context, s *executor) error {
+func likeSiblings(ctx context.Context, ev *evidence) error {
 	var errs []error
-	for _, name := range s.intended {
-		h, _ := s.rig.layout.Host(name)
-		found, err := s.rig.layout.Describe(ctx, s.rig.backend.Host(name), h)
+	for _, name := range ev.intended {
+		h, _ := ev.rig.layout.Host(name)
+		found, err := ev.rig.layout.Describe(ctx, ev.rig.backend.Host(name), h)
 		if err != nil {
 			return fmt.Errorf("%w: inspect %s: %w", errLab, name, err)
 		}
-		differences := found.Differences(s.model)
-		switch m, listed, err := s.member(ctx, name); {
+		differences := found.Differences(ev.model)
+		switch m, listed, err := ev.member(ctx, name); {
 		case err != nil:
 			return err
 		case !listed:

@@ -65,7 +65,7 @@ func TestFindings(t *testing.T) {
 				}
 			}
 			tt.spoil(&e)
-			s := &executor{summary: &Summary{Verdict: Pass}, history: e.History}
+			s := &executor{evidence: evidence{summary: &Summary{Verdict: Pass}, history: e.History}}
 			s.findings(t.Context(), e, check.ForLoad(e)...)
 			s.account()
 			require.Equal(t, tt.want, s.summary.Verdict, "%v", s.summary.Reasons)
@@ -166,7 +166,7 @@ func TestLostInAStep(t *testing.T) {
 	for s := range 9 {
 		h.Ops = append(h.Ops, workload.Op{Call: time.Duration(s) * time.Second, Return: time.Duration(s)*time.Second + 1, Kind: workload.Put, Outcome: workload.OK})
 	}
-	s := &executor{history: h, lost: h.Ops[5:7]}
+	s := &executor{evidence: evidence{history: h, lost: h.Ops[5:7]}}
 	p := s.procedure(invocationResult{invocation: invocation{loaded: true}, outcome: Outcome{Began: at(1), Ended: at(9), Journal: []sop.Record{
 		{Time: at(1), State: sop.Began},
 		{Time: at(4), State: sop.Done, Step: 1, Title: "announce", Took: 3 * time.Second},

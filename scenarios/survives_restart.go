@@ -29,28 +29,27 @@ func (s Scenario) runsScript() bool { return strings.HasPrefix(s.Procedure, scri
 
 // checkRestarts restarts the members one at a time, after all measurements. It does nothing in
 // a cluster that is not healthy, which other checks have reported.
-func (s *executor) checkRestarts(ctx context.Context) {
-	ran := slices.ContainsFunc(s.results, func(p invocationResult) bool { return p.main && !p.outcome.Began.IsZero() })
-	dial, err := s.rig.Dial(embedded.Client)
-	if err != nil || !ran || len(s.intended) == 0 || s.summary.Verdict != Pass && s.well(ctx, dial) != nil {
+func (ev *evidence) checkRestarts(ctx context.Context) {
+	dial, err := ev.rig.Dial(embedded.Client)
+	if err != nil || len(ev.intended) == 0 || ev.summary.Verdict != Pass && ev.well(ctx, dial) != nil {
 		return
 	}
-	if slices.ContainsFunc(s.summary.Checks, func(f Finding) bool { return f.Checker == recoversCheck && f.Verdict != Pass }) {
+	if slices.ContainsFunc(ev.summary.Checks, func(f Finding) bool { return f.Checker == recoversCheck && f.Verdict != Pass }) {
 		return
 	}
-	s.progress("restarting each member")
-	for _, name := range s.intended {
-		if err = s.survivesRestart(ctx, dial, name); err != nil {
+	ev.progress("restarting each member")
+	for _, name := range ev.intended {
+		if err = ev.survivesRestart(ctx, dial, name); err != nil {
 			break // a second member would cost the quorum
 		}
 	}
-	s.record(ctx, restartCheck, err)
+	ev.record(ctx, restartCheck, err)
 }
 
 // survivesRestart restarts the member on a host with the files that a reboot would read.
-func (s *executor) survivesRestart(ctx context.Context, dial workload.Dial, name string) error {
+func (ev *evidence) survivesRestart(ctx context.Context, dial workload.Dial, name string) error {
 	const within = 60 * time.Second
-	h := s.rig.backend.Host(name)
+	h := ev.rig.backend.Host(name)
 	look := func() (host.Facts, error) { return h.Look(ctx, host.Question{Units: []string{config.UnitName}}) }
 	if err := h.Do(ctx, host.Systemctl{Verb: host.DaemonReload}); err != nil {
 		return fmt.Errorf("%w: %w", errLab, err)
@@ -58,7 +57,7 @@ func (s *executor) survivesRestart(ctx context.Context, dial workload.Dial, name
 	if err := h.Do(ctx, host.Systemctl{Verb: host.Stop, Unit: config.UnitName}); err != nil {
 		return fmt.Errorf("etcd on %s cannot be restarted: %w", name, err)
 	}
-	if s.hearsQuorum(ctx, dial, name) == nil {
+	if ev.rig.hearsQuorum(ctx, dial, name) == nil {
 		return fmt.Errorf("etcd on %s runs outside %s, so it would not start after a reboot", name, config.UnitName)
 	}
 	began := time.Now()
@@ -67,7 +66,7 @@ func (s *executor) survivesRestart(ctx context.Context, dial workload.Dial, name
 		return fmt.Errorf("etcd on %s does not start: %w", name, err)
 	}
 	for {
-		unwell := s.well(ctx, dial)
+		unwell := ev.well(ctx, dial)
 		if unwell == nil {
 			return nil
 		}
@@ -76,10 +75,10 @@ func (s *executor) survivesRestart(ctx context.Context, dial workload.Dial, name
 			return err
 		}
 		if u := facts.Units[config.UnitName]; u.Active == "failed" || u.Sub == "auto-restart" {
-			return fmt.Errorf("etcd on %s does not start: %s", name, s.startError(ctx, name, began, fmt.Sprint("exit status ", u.Exit)))
+			return fmt.Errorf("etcd on %s does not start: %s", name, ev.startError(ctx, name, began, fmt.Sprint("exit status ", u.Exit)))
 		}
 		if time.Since(began) > within {
-			return fmt.Errorf("etcd on %s does not rejoin the cluster within %v of a restart: %s", name, within, s.startError(ctx, name, began, unwell.Error()))
+			return fmt.Errorf("etcd on %s does not rejoin the cluster within %v of a restart: %s", name, within, ev.startError(ctx, name, began, unwell.Error()))
 		}
 		if err := pause(ctx, 100*time.Millisecond); err != nil {
 			return err
@@ -88,9 +87,9 @@ func (s *executor) survivesRestart(ctx context.Context, dial workload.Dial, name
 }
 
 // startError returns the most severe message that etcd on a host has logged since a time.
-func (s *executor) startError(ctx context.Context, name string, since time.Time, otherwise string) string {
+func (ev *evidence) startError(ctx context.Context, name string, since time.Time, otherwise string) string {
 	var log strings.Builder
-	if s.rig.backend.Logs(ctx, name, &log) != nil {
+	if ev.rig.backend.Logs(ctx, name, &log) != nil {
 		return otherwise
 	}
 	return cmp.Or(decidingMessage(log.String(), since), otherwise)

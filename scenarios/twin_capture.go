@@ -36,8 +36,6 @@ type capturedTwin struct {
 
 	etcd     string   // the version that the hosts have at first; empty for the lab's own
 	packages []string // the versions that they can install
-	// unmet are the standing checks that the captured state itself fails.
-	unmet []string
 	// postgresHosts are the hosts on which a container lab runs PostgreSQL. databases are the same
 	// if this lab does so, and else empty.
 	postgresHosts, databases []string
@@ -84,6 +82,11 @@ func (t *capturedTwin) addresses(hosts []capture.Host) (all []string) {
 	return all
 }
 
+// inLab returns the addresses that hosts have in a lab.
+func (t *capturedTwin) inLab(r *Rig, hosts []capture.Host) []string {
+	return mapped(t.addresses(hosts), r.backend.Here)
+}
+
 // rigSpec completes the description of the twin's lab. Its inventory is replaced when the twin
 // is built, and lists hosts by address until then.
 func (t *capturedTwin) rigSpec(spec RigSpec) RigSpec {
@@ -102,7 +105,6 @@ func (t *capturedTwin) rigSpec(spec RigSpec) RigSpec {
 
 // attach tells a rig where the twin has its members and their files.
 func (t *capturedTwin) attach(r *Rig) error {
-	r.captured = t
 	if c := t.Layout(r.backend.Here); c != nil {
 		return r.useLayout(layoutRecord{Name: c.Name, Captured: c})
 	}
@@ -121,6 +123,7 @@ func (t *capturedTwin) attach(r *Rig) error {
 func (t *capturedTwin) invocations() []invocation {
 	return []invocation{{name: "build the twin", check: func(ctx context.Context, s *executor, _ Outcome) error {
 		s.progress("building the twin")
+		s.damage = damageOf(t, s.rig)
 		if s.postgres != nil {
 			t.leaveToPostgres(s.summary)
 		}
@@ -139,61 +142,14 @@ func (t *capturedTwin) invocations() []invocation {
 }
 
 func (t *capturedTwin) expectOf(ctx context.Context, s *executor) {
-	here := func(hosts []capture.Host) []string { return mapped(t.addresses(hosts), s.rig.backend.Here) }
-	s.intended, s.changed = here(t.Members()), time.Now()
+	s.intended, s.changed = t.inLab(s.rig, t.Members()), time.Now()
 	s.apart = lists(s.rig.Inventory(), s.rig.Group, mapped(s.intended, s.rig.listedAs)) != nil
 	if s.user = ""; t.Auth && t.Admin.Login {
 		s.logIn(rootUser)
 	} else if t.Auth {
 		s.user = rootUser
 	}
-	gone, faults := here(slices.DeleteFunc(slices.Clone(t.Hosts), func(h capture.Host) bool { return h.Reach == "" })), s.unreachable
-	s.unreachable = func(w window) []string {
-		if faults == nil {
-			return gone
-		}
-		return slices.Concat(faults(w), gone)
-	}
-	all := s.intended
-	s.intended = slices.DeleteFunc(slices.Clone(all), func(h string) bool { return slices.Contains(gone, h) })
-	for _, c := range standing() {
-		if c.Look(ctx, s) != nil || c.Name == "data-kept" && !t.healthy() {
-			t.unmet = append(t.unmet, c.Name)
-		}
-	}
-	s.intended = all
-}
-
-// working returns the expected members, without those that were broken in a capture and still are.
-func (s *executor) working(ctx context.Context) []string {
-	t := s.rig.captured
-	if t == nil {
-		return s.intended
-	}
-	broken := mapped(t.addresses(t.Broken()), s.rig.backend.Here)
-	return slices.DeleteFunc(slices.Clone(s.intended), func(h string) bool {
-		if !slices.Contains(broken, h) {
-			return false
-		}
-		ctx, stop := context.WithTimeout(ctx, 5*time.Second)
-		defer stop()
-		etcd, err := s.rig.member(ctx, h)
-		if err == nil {
-			defer etcd.Close()
-			_, err = etcd.Get(ctx, loadPrefix) // it needs a quorum, and a learner refuses it
-		}
-		return err != nil
-	})
-}
-
-// excuseBroken makes the final checks skip the members that were broken in a capture and still
-// are. The returned function undoes that.
-func (s *executor) excuseBroken(ctx context.Context) (undo func()) {
-	intended, midway, halfway := s.intended, s.midway, s.halfway
-	if working := s.working(ctx); len(working) < len(intended) {
-		s.intended, s.midway, s.halfway = working, true, true
-	}
-	return func() { s.intended, s.midway, s.halfway = intended, midway, halfway }
+	s.noteFailedChecks(ctx, t.healthy())
 }
 
 // leaveToPostgres leaves Patroni and vip-manager to the lab's PostgreSQL, which writes their files
