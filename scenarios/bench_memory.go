@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/backend"
 )
 
 // memoryRound measures the peak memory of the procedures that move a whole database, with a
@@ -44,7 +46,7 @@ func memoryRound(ctx context.Context, b *bench) error {
 // A memoryMeter is a lab that notes the peak resident memory of etcdrill's processes, mapped
 // files included. It polls /proc, because the peak in a child's rusage is at least its parent's.
 type memoryMeter struct {
-	labBackend
+	backend.Lab
 	polling sync.WaitGroup
 	mu      sync.Mutex
 	peaks   map[string]int // KiB, by target
@@ -52,14 +54,14 @@ type memoryMeter struct {
 
 // meterMemory measures the commands of an executor from now on. The executor cannot inject faults then.
 func (s *executor) meterMemory() *memoryMeter {
-	m := &memoryMeter{labBackend: s.rig.backend, peaks: map[string]int{}}
+	m := &memoryMeter{Lab: s.rig.backend, peaks: map[string]int{}}
 	s.rig.backend = m
 	return m
 }
 
-// Operate implements labBackend.
-func (m *memoryMeter) Operate(ctx context.Context, argv, env []string, dir string, stdout, stderr *os.File) (process, error) {
-	p, err := m.labBackend.Operate(ctx, argv, env, dir, stdout, stderr)
+// Operate implements backend.Lab.
+func (m *memoryMeter) Operate(ctx context.Context, argv, env []string, dir string, stdout, stderr *os.File) (backend.Process, error) {
+	p, err := m.Lab.Operate(ctx, argv, env, dir, stdout, stderr)
 	if known, ok := p.(interface{ PID() int }); ok && err == nil {
 		m.polling.Go(func() { m.poll(argv[1], known.PID(), p.Done()) })
 	}

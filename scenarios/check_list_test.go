@@ -12,7 +12,8 @@ func TestEveryCheckIsListed(t *testing.T) {
 	t.Parallel()
 	builtIn, err := SuiteSpec{Pattern: "*"}.Select(t.Context())
 	require.NoError(t, err)
-	script := Scenario{Procedure: "script true", maxWriteGap: time.Second, Inspections: []Inspection{memberCount(allMembers, 1), memberCount(onlyVoters, 1)}}
+	script := Scenario{Procedure: "script true", Inspections: []Inspection{memberCount(allMembers, 1), memberCount(onlyVoters, 1)}}
+	script.extras.maxWriteGap = time.Second
 	list, number := CheckList(), regexp.MustCompile(`[0-9.]+$`)
 	for _, sc := range append(builtIn, script) {
 		for _, name := range sc.checkNames() {
@@ -38,6 +39,6 @@ func TestStrict(t *testing.T) {
 		require.Contains(t, failed.rerun(""), " -strict")
 	}
 	require.Equal(t, Pass, strict.strictly(t.Context(), Result{Verdict: Pass}).Verdict)
-	skipped.Scenario.like = map[string]string{}
+	skipped.Scenario.extras.like = map[string]string{}
 	require.Equal(t, Skipped, strict.strictly(t.Context(), skipped).Verdict, "a kill point that the run did not need")
 }

@@ -15,7 +15,7 @@ import (
 // a procedure, pass it to Run.
 func (c *Cluster) Inject(ctx context.Context, specs string) error {
 	if strings.Contains(specs, "@") {
-		return usageError{fmt.Errorf("fault %q: a step needs a procedure; pass it to Run as -fault=%s", specs, specs)}
+		return usageError(fmt.Errorf("fault %q: a step needs a procedure; pass it to Run as -fault=%s", specs, specs))
 	}
 	strikes, err := ParseFaults(specs, "Inject")
 	if err != nil {
@@ -63,7 +63,7 @@ func (c *Cluster) newInjector(strikes []Strike, subject string) (*injector, erro
 	for _, k := range strikes {
 		for _, r := range k.Fault.Roles() {
 			if hosts := s.rig.backend.Hosts(); !slices.Contains(fault.Roles(), r) && !slices.Contains(hosts, s.rig.backend.Here(string(r))) {
-				return nil, usageError{fmt.Errorf("fault %q: the lab has no host %s; it has %s", k.Fault, r, strings.Join(hosts, ", "))}
+				return nil, usageError(fmt.Errorf("fault %q: the lab has no host %s; it has %s", k.Fault, r, strings.Join(hosts, ", ")))
 			}
 		}
 	}

@@ -22,16 +22,24 @@ func StartCluster(ctx context.Context, spec SuiteSpec, start Start) (*Cluster, e
 			return nil, err
 		}
 	}
+	return handOverCluster(ctx, spec.PlaySpec, func(ctx context.Context, play PlaySpec) error {
+		res, err := RunSuite(ctx, SuiteSpec{PlaySpec: play, Lab: spec.Lab, Machines: spec.Machines, Report: spec.Report, Source: &SuiteSource{Scenarios: []Scenario{sc}}})
+		if err == nil && res.Verdict != Pass {
+			err = errors.New(strings.Join(res.Results[0].Reasons, "\n"))
+		}
+		return err
+	})
+}
+
+// handOverCluster calls run in the background, which must run one scenario with the spec that it gets.
+// It returns the scenario's cluster after the set-up. The context limits only that.
+func handOverCluster(ctx context.Context, spec PlaySpec, run func(context.Context, PlaySpec) error) (*Cluster, error) {
 	ready, closed, ended := make(chan *Cluster, 1), make(chan struct{}), make(chan error, 1)
 	spec.handOver = &handOver{ready, closed}
 	life, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	go func() {
 		defer cancel()
-		res, err := RunSuite(life, SuiteSpec{PlaySpec: spec.PlaySpec, Lab: spec.Lab, Machines: spec.Machines, Report: spec.Report, Source: &SuiteSource{Scenarios: []Scenario{sc}}})
-		if err == nil && res.Verdict != Pass {
-			err = errors.New(strings.Join(res.Results[0].Reasons, "\n"))
-		}
-		ended <- err
+		ended <- run(life, spec)
 	}()
 	select {
 	case c := <-ready:

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/etcdrill/etcdrill/scenarios/internal/backend"
 	"github.com/etcdrill/etcdrill/scenarios/internal/hook"
 	"github.com/etcdrill/etcdrill/sop"
 )
@@ -39,12 +40,17 @@ type Command struct {
 // Held is an etcdrill process that waits at a gate. It implements fault.Handle.
 type Held struct {
 	rig     *Rig
-	process process
+	process backend.Process
 	out     string
 	fill    func(ctx context.Context, words []string) ([]string, error)
 	lose    bool
 	lost    atomic.Bool
 	others  []Other
+}
+
+// hold returns the handle that faults use on a process. Out and fill are as in Command.
+func (r *Rig) hold(p backend.Process, out string, fill func(context.Context, []string) ([]string, error)) *Held {
+	return &Held{rig: r, process: p, out: out, fill: fill}
 }
 
 // Signal sends a signal to the process, but not to its children.
@@ -154,7 +160,7 @@ func (r *Rig) Command(ctx context.Context, c Command) (Outcome, error) {
 		return o, fmt.Errorf("start etcdrill %v: %w", c.Args, err)
 	}
 	attended := make(chan error, 1)
-	held := &Held{rig: r, process: p, out: c.Out, fill: c.Fill}
+	held := r.hold(p, c.Out, c.Fill)
 	if gate != nil {
 		go func() {
 			attended <- gate.Attend(func(m hook.Moment) hook.Reply {
@@ -216,7 +222,7 @@ func (r *Rig) environment(c Command) []string {
 
 // attend waits for the process to exit. It signals the process if c.Kill requires that or ctx
 // ends.
-func (r *Rig) attend(ctx context.Context, p process, c Command, earlier []string) (int, error) {
+func (r *Rig) attend(ctx context.Context, p backend.Process, c Command, earlier []string) (int, error) {
 	var look <-chan time.Time
 	if c.Kill != nil && c.Kill.Point == 0 {
 		tick := time.NewTicker(followEvery)

@@ -34,7 +34,7 @@
 //	procedure*.go              one record per procedure: steps, invariants, goals, sweeps, rehearsal
 //	suites.go, suite_*.go      the built-in scenarios, one file per suite
 //	follow_remedy.go, mistakes.go   suite diagnosis: following the advice of status, and its faults
-//	explore*.go                scenario:explore, with package internal/explore
+//	explore*.go                scenario:explore, with package internal/search
 //	scenario_document.go       variants of a scenario file, for explore and for shrink_file.go
 //	kill_sweep.go, soak.go     scenarios generated from kill points and from the seed
 //	mutant*.go                 run the deliberate bugs of package internal/hook

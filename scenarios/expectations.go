@@ -35,12 +35,12 @@ func (s Scenario) checkNames() []string {
 		names = append(names, restartCheck)
 	}
 	if s.Start.Postgres != nil {
-		names = append(names, s.postgresLimits.checkNames()...)
+		names = append(names, s.extras.postgresLimits.checkNames()...)
 	}
-	if s.workload != "" {
+	if s.extras.workload != "" {
 		names = append(names, workloadCheck)
 	}
-	if s.maxWriteGap > 0 {
+	if s.extras.maxWriteGap > 0 {
 		names = append(names, writeGapCheck)
 	}
 	return names

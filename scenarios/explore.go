@@ -16,7 +16,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/etcdrill/etcdrill/lab/fault"
-	"github.com/etcdrill/etcdrill/scenarios/internal/explore"
+	"github.com/etcdrill/etcdrill/scenarios/internal/search"
 )
 
 // An ExploreSpec describes a search for the faults under which a scenario's command does harm.
@@ -59,8 +59,8 @@ type exploration struct {
 	began    time.Time
 
 	baseline Result // the run without faults
-	moments  []explore.Moment
-	found    explore.Result
+	moments  []search.Moment
+	found    search.Result
 	files    map[string]string // the scenario files of findings, by cause
 	err      error             // from writing those
 
@@ -78,12 +78,12 @@ func (x *exploration) prepare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if len(picked) != 1 || picked[0].file == "" {
-		return usageError{fmt.Errorf("%s is not one scenario file; name a file with the key run or script. scenario:init writes some", x.Pattern)}
+	if len(picked) != 1 || picked[0].extras.file == "" {
+		return usageError(fmt.Errorf("%s is not one scenario file; name a file with the key run or script. scenario:init writes some", x.Pattern))
 	}
 	x.scenario = picked[0]
-	if lab := x.scenario.lab; lab != "" && (lab == containerLab) != (x.Lab == containerLab) {
-		return usageError{fmt.Errorf("%s needs -lab=%s", x.Pattern, lab)}
+	if lab := x.scenario.extras.lab; lab != "" && (lab == containerLab) != (x.Lab == containerLab) {
+		return usageError(fmt.Errorf("%s needs -lab=%s", x.Pattern, lab))
 	}
 	if x.document, err = documentOf(x.scenario); err != nil {
 		return err
@@ -94,7 +94,7 @@ func (x *exploration) prepare(ctx context.Context) error {
 		x.document = withoutEnding(x.document.without("faults"))
 	}
 	if err := os.MkdirAll(x.Dir, 0o755); err != nil {
-		return usageError{fmt.Errorf("cannot create the directory for the findings: %w", err)}
+		return usageError(fmt.Errorf("cannot create the directory for the findings: %w", err))
 	}
 	trials := filepath.Join(x.Out, ".etcdrill", "trials")
 	if err := os.MkdirAll(trials, 0o700); err != nil {
@@ -111,7 +111,7 @@ func withoutEnding(d document) document {
 }
 
 // documentFor returns the scenario file of a trial.
-func (x *exploration) documentFor(t explore.Trial) document {
+func (x *exploration) documentFor(t search.Trial) document {
 	d := x.document
 	if len(t) == 0 {
 		return d
@@ -130,18 +130,18 @@ func (x *exploration) search(ctx context.Context) {
 	x.progress("running %s without faults, to learn its moments", x.Pattern)
 	if x.baseline = x.playTrial(ctx, nil); x.baseline.Verdict != Pass {
 		if x.baseline.Verdict == Violation {
-			x.keep(explore.Finding{Outcome: outcomeOf(nil, x.baseline)})
+			x.keep(search.Finding{Outcome: outcomeOf(nil, x.baseline)})
 		}
 		return
 	}
 	x.moments = momentsOf(x.baseline)
-	trials := slices.DeleteFunc(explore.Plan(x.moments, supportedKinds(x.supports()), x.Seed), func(t explore.Trial) bool { return !x.Shard.owns(int(t.Hash() >> 33)) })
+	trials := slices.DeleteFunc(search.Plan(x.moments, supportedKinds(x.supports()), x.Seed), func(t search.Trial) bool { return !x.Shard.owns(int(t.Hash() >> 33)) })
 	x.progress("%s, %s%s; budget %v, seed %d", counted(len(x.moments), "moment"), counted(len(trials), "trial"), x.Shard.label(), x.Budget, x.Seed)
 	tried := 0
-	x.found = explore.Search{
+	x.found = search.Search{
 		Workers: x.places(),
-		Run:     func(ctx context.Context, t explore.Trial) explore.Outcome { return outcomeOf(t, x.playTrial(ctx, t)) },
-		Tried: func(o explore.Outcome) {
+		Run:     func(ctx context.Context, t search.Trial) search.Outcome { return outcomeOf(t, x.playTrial(ctx, t)) },
+		Tried: func(o search.Outcome) {
 			tried++
 			x.progress("%d of %d  %-12s  %s", tried, len(trials), o.Status, strings.TrimSuffix(o.Trial.String()+": "+clip(o.Reason, 160), ": "))
 		},
@@ -150,11 +150,11 @@ func (x *exploration) search(ctx context.Context) {
 }
 
 // supportedKinds returns the faults of searches and swarms that a lab supports.
-func supportedKinds(supports func(fault.Fault) bool) []explore.Kind {
-	return slices.DeleteFunc(explore.Kinds(), func(k explore.Kind) bool { return !supports(faultOfKind(k)) })
+func supportedKinds(supports func(fault.Fault) bool) []search.Kind {
+	return slices.DeleteFunc(search.Kinds(), func(k search.Kind) bool { return !supports(faultOfKind(k)) })
 }
 
-func faultOfKind(k explore.Kind) fault.Fault {
+func faultOfKind(k search.Kind) fault.Fault {
 	name, value, _ := strings.Cut(k.Name, "=")
 	all := faultKinds()
 	kind := all[slices.IndexFunc(all, func(f faultKind) bool { return f.name == name })]
@@ -166,7 +166,7 @@ func (x *exploration) progress(format string, args ...any) {
 	fmt.Fprintf(x.Report, "%6.1f s  %s\n", time.Since(x.began).Seconds(), fmt.Sprintf(format, args...))
 }
 
-func (x *exploration) playTrial(ctx context.Context, t explore.Trial) Result {
+func (x *exploration) playTrial(ctx context.Context, t search.Trial) Result {
 	sc, err := x.scenarioOf(ctx, x.documentFor(t), x.trialDir)
 	r := Result{Scenario: x.scenario, Seed: x.Seed, Verdict: Infra, Reasons: []string{fmt.Sprint(err)}}
 	if err == nil {
@@ -181,7 +181,7 @@ func (x *exploration) playTrial(ctx context.Context, t explore.Trial) Result {
 }
 
 // keep writes the scenario file of a finding.
-func (x *exploration) keep(f explore.Finding) {
+func (x *exploration) keep(f search.Finding) {
 	path, err := x.documentFor(f.Trial).withText("description", "Found by scenario:explore. "+f.Reason).save(x.Dir)
 	if err != nil {
 		x.err = errors.Join(x.err, fmt.Errorf("write a finding: %w", err))
@@ -202,11 +202,11 @@ func (x *exploration) verdict() Verdict {
 		return Unknown
 	case x.baseline.Verdict != Pass:
 		return x.baseline.Verdict
-	case slices.ContainsFunc(found.Findings, func(f explore.Finding) bool { return f.Confirmed }):
+	case slices.ContainsFunc(found.Findings, func(f search.Finding) bool { return f.Confirmed }):
 		return Violation
 	case len(found.Findings) > 0:
 		return Unknown
-	case found.Count(explore.Passed, explore.Stopped, explore.Warning) > 0, len(found.Outcomes) == 0 && x.Shard.Count > 1:
+	case found.Count(search.Passed, search.Stopped, search.Warning) > 0, len(found.Outcomes) == 0 && x.Shard.Count > 1:
 		return Pass
 	}
 	return Unknown

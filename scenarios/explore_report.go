@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdrill/etcdrill/scenarios/internal/explore"
 	"github.com/etcdrill/etcdrill/scenarios/internal/report"
+	"github.com/etcdrill/etcdrill/scenarios/internal/search"
 )
 
 // report prints the result, and writes the grid and the files that the spec asks for.
@@ -43,8 +43,8 @@ func (x *exploration) counts() string {
 	}
 	n, all := x.found.Count, len(x.found.Outcomes)
 	text := fmt.Sprintf("%d of %d trials were run and %d were not: %d did no harm, %d gave a warning, %d failed, %d were inconclusive, in %.0f s, seed %d",
-		all-n(explore.NotTried), all, n(explore.NotTried), n(explore.Passed, explore.Stopped), n(explore.Warning), n(explore.Violation), n(explore.Inconclusive), time.Since(x.began).Seconds(), x.Seed)
-	if all > 0 && n(explore.NotTried) == all {
+		all-n(search.NotTried), all, n(search.NotTried), n(search.Passed, search.Stopped), n(search.Warning), n(search.Violation), n(search.Inconclusive), time.Since(x.began).Seconds(), x.Seed)
+	if all > 0 && n(search.NotTried) == all {
 		text += "; raise -budget"
 	}
 	return text
@@ -56,15 +56,15 @@ func (x *exploration) text() string {
 		return x.baseline.failure(x.Prefix)
 	}
 	var b strings.Builder
-	describe := func(title string, o explore.Outcome, trials int, file string) {
+	describe := func(title string, o search.Outcome, trials int, file string) {
 		r := x.results[o.Trial.String()]
-		r.Scenario.file = cmp.Or(file, r.Scenario.file)
+		r.Scenario.extras.file = cmp.Or(file, r.Scenario.extras.file)
 		fmt.Fprintf(&b, "\n%s, in %s\n  fault: %s\n  why: %s\n  report: %s\n  again: %s\n", title, counted(trials, "trial"), o.Trial, o.Reason, o.Report, r.rerun(x.Prefix))
 	}
 	for _, w := range x.baseline.Summary.Warnings {
 		fmt.Fprintf(&b, "\nwarning without faults: %s: %s\n", w.Checker, firstLine(w.Reason))
 	}
-	warnings, violations := x.found.Causes(explore.Warning), x.found.Causes(explore.Violation)
+	warnings, violations := x.found.Causes(search.Warning), x.found.Causes(search.Violation)
 	for _, cause := range slices.Sorted(maps.Keys(warnings)) {
 		describe("warning", warnings[cause][0], len(warnings[cause]), "")
 	}
@@ -74,7 +74,7 @@ func (x *exploration) text() string {
 	return b.String()
 }
 
-func findingTitle(f explore.Finding) string {
+func findingTitle(f search.Finding) string {
 	if f.Confirmed {
 		return "violation"
 	}
@@ -84,7 +84,7 @@ func findingTitle(f explore.Finding) string {
 func (x *exploration) grid() report.Grid {
 	g := report.Grid{Name: "explore " + x.Pattern + x.Shard.label(), Verdict: string(x.verdict()), Sentence: x.counts()}
 	dir, _ := filepath.Abs(x.Dir) // links are then absolute
-	note := func(o explore.Outcome) report.GridNote {
+	note := func(o search.Outcome) report.GridNote {
 		n := report.GridNote{GridCell: report.GridCell{Status: string(o.Status), Reason: o.Reason}, Faults: o.Trial.String()}
 		if o.Report != "" {
 			n.Link = (&url.URL{Path: pathFrom(dir, o.Report)}).String()
@@ -98,24 +98,24 @@ func (x *exploration) grid() report.Grid {
 		}
 		g.Findings = append(g.Findings, n)
 	}
-	cells := map[explore.Fault]report.GridCell{}
+	cells := map[search.Fault]report.GridCell{}
 	for _, o := range x.found.Outcomes {
 		if len(o.Trial) == 1 {
 			cells[o.Trial[0]] = note(o).GridCell
-		} else if o.Status != explore.NotTried {
+		} else if o.Status != search.NotTried {
 			g.Pairs = append(g.Pairs, note(o))
 		}
 	}
 	for _, m := range x.moments {
 		g.Rows = append(g.Rows, report.GridRow{Moment: cmp.Or(m.String(), "before the start")})
 	}
-	for _, k := range explore.Kinds() {
-		if !slices.ContainsFunc(x.moments, func(m explore.Moment) bool { return cells[explore.Fault{Kind: k, Moment: m}].Status != "" }) {
+	for _, k := range search.Kinds() {
+		if !slices.ContainsFunc(x.moments, func(m search.Moment) bool { return cells[search.Fault{Kind: k, Moment: m}].Status != "" }) {
 			continue
 		}
 		g.Columns = append(g.Columns, k.String())
 		for i, m := range x.moments {
-			g.Rows[i].Cells = append(g.Rows[i].Cells, cells[explore.Fault{Kind: k, Moment: m}])
+			g.Rows[i].Cells = append(g.Rows[i].Cells, cells[search.Fault{Kind: k, Moment: m}])
 		}
 	}
 	return g
@@ -128,11 +128,11 @@ func (x *exploration) suiteResult() *SuiteResult {
 	for _, o := range x.found.Outcomes {
 		r := x.results[o.Trial.String()]
 		switch o.Status {
-		case explore.NotTried:
+		case search.NotTried:
 			continue
-		case explore.Inconclusive:
+		case search.Inconclusive:
 			r.Verdict = Skipped
-		case explore.Warning:
+		case search.Warning:
 			r.Verdict = Pass
 		}
 		res.Results = append(res.Results, r)

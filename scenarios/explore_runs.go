@@ -5,22 +5,22 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/scenarios/internal/explore"
 	"github.com/etcdrill/etcdrill/scenarios/internal/hook"
+	"github.com/etcdrill/etcdrill/scenarios/internal/search"
 	"github.com/etcdrill/etcdrill/sop"
 )
 
 // momentsOf returns the moments that a run without faults has reached.
-func momentsOf(r Result) []explore.Moment {
+func momentsOf(r Result) []search.Moment {
 	// The steps and events that change the cluster, and what runs on their hosts.
-	changes := map[sop.StepID]explore.Host{
-		sop.StepAddLearner: explore.AnyHost, sop.StepStart: explore.AnyHost, sop.StepPromote: explore.Learner, sop.StepTransferLeader: explore.Voter,
-		sop.StepRemoveMember: explore.AnyHost, sop.StepStop: explore.AnyHost, sop.StepRestart: explore.Voter, sop.StepDefragment: explore.Voter,
-		memberAdded: explore.AnyHost, memberStarted: explore.Voter, learnerStarted: explore.Learner, promoted: explore.Voter, memberRemoved: explore.AnyHost,
+	changes := map[sop.StepID]search.Host{
+		sop.StepAddLearner: search.AnyHost, sop.StepStart: search.AnyHost, sop.StepPromote: search.Learner, sop.StepTransferLeader: search.Voter,
+		sop.StepRemoveMember: search.AnyHost, sop.StepStop: search.AnyHost, sop.StepRestart: search.Voter, sop.StepDefragment: search.Voter,
+		memberAdded: search.AnyHost, memberStarted: search.Voter, learnerStarted: search.Learner, promoted: search.Voter, memberRemoved: search.AnyHost,
 	}
 	procedure, calls, held := procedureOf(r.Scenario.Procedure), callSteps(), hook.HeldCalls()
 	voters, counts := r.voters, visits{}
-	all := []explore.Moment{{Voters: voters}}
+	all := []search.Moment{{Voters: voters}}
 	for _, m := range r.Points {
 		switch done := m.State == sop.Done; {
 		case m.StepID == memberAdded, m.StepID == promoted, done && m.StepID == sop.StepPromote:
@@ -34,10 +34,10 @@ func momentsOf(r Result) []explore.Moment {
 		}
 		nth, again := counts.count(at, m)
 		host, changing := changes[m.StepID]
-		if host = max(host, explore.AnyHost); m.Host == "" {
-			host = explore.NoHost
+		if host = max(host, search.AnyHost); m.Host == "" {
+			host = search.NoHost
 		}
-		next := explore.Moment{Step: at.Step, Nth: nth, Voters: voters, Changes: changing || calls[at.Step] || m.StepID == learnerAdded, Host: host, Reply: held[m.StepID] != ""}
+		next := search.Moment{Step: at.Step, Nth: nth, Voters: voters, Changes: changing || calls[at.Step] || m.StepID == learnerAdded, Host: host, Reply: held[m.StepID] != ""}
 		switch last := &all[len(all)-1]; {
 		case again, repeatsCall(all, next.Step):
 		case m.StepID == learnerAdded && last.Step == memberAdded, m.StepID == learnerStarted && last.Step == memberStarted:
@@ -51,7 +51,7 @@ func momentsOf(r Result) []explore.Moment {
 
 // repeatsCall reports whether a call of etcdctl was made before, with only other such calls since.
 // That is a retry or a loop that polls, whose length differs from run to run.
-func repeatsCall(before []explore.Moment, step string) bool {
+func repeatsCall(before []search.Moment, step string) bool {
 	for _, m := range slices.Backward(before) {
 		if !strings.HasPrefix(m.Step, "etcdctl-") {
 			return false
@@ -64,12 +64,12 @@ func repeatsCall(before []explore.Moment, step string) bool {
 }
 
 // outcomeOf classifies the run of a trial.
-func outcomeOf(t explore.Trial, r Result) explore.Outcome {
-	o := explore.Outcome{Trial: t, Status: explore.Passed}
+func outcomeOf(t search.Trial, r Result) search.Outcome {
+	o := search.Outcome{Trial: t, Status: search.Passed}
 	if r.Dir != "" {
 		o.Report = runDir(r.Dir).path(reportFile)
 	}
-	because := func(status explore.Status, f Finding) explore.Outcome {
+	because := func(status search.Status, f Finding) search.Outcome {
 		line, _, _ := strings.Cut(f.Reason, "\n")
 		o.Status, o.Cause, o.Reason = status, cmp.Or(f.Checker, f.kind()), strings.TrimPrefix(f.Checker+": "+line, ": ")
 		return o
@@ -82,15 +82,15 @@ func outcomeOf(t explore.Trial, r Result) explore.Outcome {
 	switch f, violated := gravest(r.Summary.Blamed); {
 	case violated && f.Checker == recoversCheck && main.Killed && isScript(commandWords(r.Scenario.Procedure)):
 		// No script can prevent that it is killed between a stop and a start.
-		return because(explore.Warning, Finding{Checker: rerunWarning, Reason: "the script was killed, and a second run left a member down"})
+		return because(search.Warning, Finding{Checker: rerunWarning, Reason: "the script was killed, and a second run left a member down"})
 	case violated:
-		return because(explore.Violation, f)
+		return because(search.Violation, f)
 	case r.Verdict != Pass:
-		o.Status, o.Reason = explore.Inconclusive, r.firstReason()
+		o.Status, o.Reason = search.Inconclusive, r.firstReason()
 	case warning >= 0:
-		return because(explore.Warning, r.Summary.Warnings[warning])
+		return because(search.Warning, r.Summary.Warnings[warning])
 	case main.Killed || main.Status != 0:
-		o.Status = explore.Stopped
+		o.Status = search.Stopped
 	}
 	return o
 }

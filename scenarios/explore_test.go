@@ -9,7 +9,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/lab/workload"
-	"github.com/etcdrill/etcdrill/scenarios/internal/explore"
+	"github.com/etcdrill/etcdrill/scenarios/internal/search"
 	"github.com/etcdrill/etcdrill/sop"
 )
 
@@ -37,7 +37,7 @@ func TestExploreMoments(t *testing.T) {
 	}
 	require.Equal(t, []string{"", "etcdctl-member-add", "etcdctl-get", learnerAdded, "ssh", "ssh#2", promoted}, names)
 	require.Equal(t, []int{3, 3, 3, 3, 3, 3, 4}, voters)
-	for _, trial := range explore.Plan(moments, explore.Kinds(), 1) {
+	for _, trial := range search.Plan(moments, search.Kinds(), 1) {
 		_, err := ParseFaults(trial.String(), r.Scenario.Procedure)
 		require.NoError(t, err)
 	}
@@ -49,14 +49,14 @@ func TestExploreOutcomes(t *testing.T) {
 	for _, c := range []struct {
 		main   Procedure
 		failed []string
-		want   explore.Status
+		want   search.Status
 		cause  string
 	}{
-		{Procedure{}, nil, explore.Passed, ""},
-		{Procedure{Status: 1}, nil, explore.Stopped, ""},
-		{Procedure{}, []string{"available", quorumCheck, recoversCheck}, explore.Violation, quorumCheck},
-		{Procedure{Status: 1}, []string{recoversCheck}, explore.Violation, recoversCheck},
-		{Procedure{Killed: true}, []string{recoversCheck}, explore.Warning, rerunWarning},
+		{Procedure{}, nil, search.Passed, ""},
+		{Procedure{Status: 1}, nil, search.Stopped, ""},
+		{Procedure{}, []string{"available", quorumCheck, recoversCheck}, search.Violation, quorumCheck},
+		{Procedure{Status: 1}, []string{recoversCheck}, search.Violation, recoversCheck},
+		{Procedure{Killed: true}, []string{recoversCheck}, search.Warning, rerunWarning},
 	} {
 		c.main.Main = true
 		sum := Summary{Verdict: Pass, Procedures: []Procedure{c.main}}
@@ -75,14 +75,14 @@ func TestExploreWritesFilesThatRunElsewhere(t *testing.T) {
 	d, err := documentOf(sc)
 	require.NoError(t, err)
 	x := exploration{scenario: sc, document: d}
-	d = x.documentFor(explore.Trial{{Kind: explore.Kinds()[0]}})
+	d = x.documentFor(search.Trial{{Kind: search.Kinds()[0]}})
 	path, err := d.save("out/deep")
 	require.NoError(t, err)
 	saved := validFiles(t, SuiteSpec{Pattern: path})[0]
 	require.Equal(t, sc.Dir, saved.Dir)
 	require.Equal(t, sc.Start.members(), saved.Start.members())
 	require.True(t, saved.Ending.mayStop)
-	require.Zero(t, saved.maxWriteGap)
+	require.Zero(t, saved.extras.maxWriteGap)
 	require.Len(t, saved.Strikes, 1)
 	require.Len(t, smallerDocuments(d.withFaults([]string{"pause,crash@/a,b/"})), 2)
 
@@ -113,7 +113,7 @@ func TestScenarioFileFaultsAndLoad(t *testing.T) {
 		[]At{sc.Strikes[0].At, sc.Strikes[1].At, sc.Strikes[2].At, sc.Strikes[3].At})
 	require.Equal(t, fault.CutOneWay(fault.Leader, fault.Followers).Source(), sc.Strikes[4].Fault.Source())
 	require.True(t, sc.Start.Points)
-	require.Equal(t, workload.Mix{Put: 2, Get: 1}, sc.load.Mix)
+	require.Equal(t, workload.Mix{Put: 2, Get: 1}, sc.extras.load.Mix)
 	require.Contains(t, sc.checkNames(), workloadCheck)
 
 	for line, want := range map[string]string{

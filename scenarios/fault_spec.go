@@ -127,7 +127,7 @@ func ParseFaults(specs, procedure string) ([]Strike, error) {
 	for _, spec := range splitSpecs(specs) {
 		s, err := parseFault(strings.TrimSpace(spec), procedureOf(procedure))
 		if err != nil {
-			return nil, usageError{fmt.Errorf("fault %q: %w", spec, err)}
+			return nil, usageError(fmt.Errorf("fault %q: %w", spec, err))
 		}
 		count, _ := strconv.Atoi(faultSpec.FindStringSubmatch(strings.TrimSpace(spec))[6]) // none is 0
 		strikes = append(strikes, repeated(s, count)...)

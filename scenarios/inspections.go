@@ -37,7 +37,7 @@ func standing() []Inspection {
 func (s Scenario) standing() []Inspection {
 	conventions := []string{"same-quota", "no-drop-in", "data-kept"}
 	return slices.DeleteFunc(standing(), func(i Inspection) bool {
-		return s.runsScript() && slices.Contains(conventions, i.Name) && !slices.Contains(s.violations, i.Name)
+		return s.runsScript() && slices.Contains(conventions, i.Name) && !slices.Contains(s.extras.violations, i.Name)
 	})
 }
 

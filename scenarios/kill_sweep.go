@@ -33,38 +33,6 @@ func killed() []sop.State {
 	return []sop.State{sop.Began, sop.Recorded, Applied, sop.Sent, sop.Answered}
 }
 
-// A sweepSetup describes the kill sweeps of one way to run a procedure. It always
-// gives the scenario sweep-NAME in tier nightly, which tries every point.
-type sweepSetup struct {
-	name      string
-	base      Scenario // the run without a kill
-	sampled   bool     // also sample-NAME in tier pr, which tries one point
-	elsewhere bool     // also sweep-NAME-elsewhere; see Sweep.Elsewhere
-	unseat    bool     // see Sweep.Unseat
-}
-
-// sweep returns the kill sweeps of all procedures.
-func sweep() []Scenario {
-	var all []Scenario
-	for _, p := range procedures() {
-		for _, setup := range p.sweeps {
-			add := func(name string, tier Tier, sweep Sweep) {
-				s := setup.base
-				s.Name, s.Suites, s.Tier, s.Sweep = name, []string{"operator"}, tier, &sweep
-				all = append(all, s)
-			}
-			if setup.sampled {
-				add("sample-"+setup.name, PR, Sweep{Points: 1})
-			}
-			add("sweep-"+setup.name, Nightly, Sweep{Unseat: setup.unseat})
-			if setup.elsewhere {
-				add("sweep-"+setup.name+"-elsewhere", Nightly, Sweep{Elsewhere: true})
-			}
-		}
-	}
-	return all
-}
-
 // killPointsOf returns the kill points that a run passed. stepOf names the step of a moment.
 func killPointsOf(base Result, stepOf func(Moment) string) []At {
 	var all []At
@@ -92,7 +60,7 @@ func (s Scenario) points(base Result, seed int64) []Scenario {
 	var all []Scenario
 	for _, a := range killPointsOf(base, Moment.stepName) {
 		k := s
-		k.Sweep, k.like = nil, base.Remains
+		k.Sweep, k.extras.like = nil, base.Remains
 		k.Name = s.pointName(a)
 		k.Strikes = append(slices.Clone(s.Strikes), Strike{At: a, Fault: fault.KillOperator()})
 		if s.Sweep.Unseat {

@@ -5,12 +5,6 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/internal/backend"
 )
 
-// The interfaces of package backend that this package embeds and wraps.
-type (
-	labBackend = backend.Lab
-	process    = backend.Process
-)
-
 // loopbackSuffers reports whether a loopback lab supports a fault that a swarm draws.
 func loopbackSuffers(f fault.Fault) bool { return f.Band() != fault.Network && !needsDisks(f) }
 

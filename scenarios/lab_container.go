@@ -79,7 +79,7 @@ func raise(ctx context.Context, spec MachineSpec, rows []Scenario, progress io.W
 		if err != nil {
 			return nil, err
 		}
-		hosts, err := labHosts(RigSpec{Inventory: t.founding, Group: s.Start.group(), Spares: t.spares, layout: s.Start.layout()})
+		hosts, err := labHosts(t.inLab(RigSpec{Group: s.Start.group()}))
 		if err != nil {
 			return nil, err
 		}

@@ -10,12 +10,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/scenarios/internal/backend"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
 // A hollow is a fake lab with a directory and one host, which reports no facts.
 type hollow struct {
-	labBackend
+	backend.Lab
 	dir  string
 	gone bool // the host is unreachable
 }

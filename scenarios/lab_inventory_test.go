@@ -62,7 +62,7 @@ func TestForLab(t *testing.T) {
 // omits.
 func TestTwinOfWhatOnlyProductionHas(t *testing.T) {
 	text := builtIn + "        etcd_version: 3.6.4\n        etcd_client_key: /keys/production.key\n        etcd_client_cert: /keys/production.crt\n"
-	twin, err := twinOf(RehearseSpec{Inventory: []byte(text), Group: "etcd", Args: []string{"restart"}, Version: "3.6.5"})
+	twin, err := newRehearsal(RehearseSpec{Inventory: []byte(text), Group: "etcd", Args: []string{"restart"}, Version: "3.6.5"})
 	require.NoError(t, err)
 	for _, copied := range [][]byte{twin.founding, twin.inventory} {
 		require.Contains(t, string(copied), "production_etcd_version: 3.6.4")
@@ -70,11 +70,11 @@ func TestTwinOfWhatOnlyProductionHas(t *testing.T) {
 	}
 	require.Contains(t, strings.Join(twin.unknown, "\n"), "etcd_client_key")
 
-	twin, err = twinOf(RehearseSpec{Inventory: []byte(strings.Replace(text, "3.6.4", "3.6.16", 1)), Group: "etcd", Args: []string{"restart"}, Version: "3.6.16"})
+	twin, err = newRehearsal(RehearseSpec{Inventory: []byte(strings.Replace(text, "3.6.4", "3.6.16", 1)), Group: "etcd", Args: []string{"restart"}, Version: "3.6.16"})
 	require.NoError(t, err)
 	require.Contains(t, string(twin.founding), "        etcd_version: 3.6.16", "the twin has it too")
 
-	twin, err = twinOf(RehearseSpec{Inventory: []byte(builtIn + "        etcd_version: 3.6.16\n"), Group: "etcd", Args: []string{"createCluster"}})
+	twin, err = newRehearsal(RehearseSpec{Inventory: []byte(builtIn + "        etcd_version: 3.6.16\n"), Group: "etcd", Args: []string{"createCluster"}})
 	require.NoError(t, err)
 	require.Equal(t, "3.6.16", twin.version, "nobody runs etcd yet, and this is what is to come")
 	require.Contains(t, string(twin.founding), "        etcd_version: 3.6.16")

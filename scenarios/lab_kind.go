@@ -87,6 +87,6 @@ func (spec MachineSpec) raiseFor(ctx context.Context, rig RigSpec, progress io.W
 
 // usesShell reports whether a scenario runs shell commands on the lab's admin host.
 func (s Scenario) usesShell() bool {
-	return s.shellChecks || strings.HasPrefix(s.Procedure, scriptVerb+" ") ||
+	return s.extras.shellChecks || strings.HasPrefix(s.Procedure, scriptVerb+" ") ||
 		slices.ContainsFunc(slices.Concat(s.Start.Before, s.Ending.Then), func(c string) bool { return strings.HasPrefix(c, inShell) })
 }

@@ -126,7 +126,7 @@ func (s Start) layoutTwin() (*twin, error) {
 		return nil, err
 	}
 	content, err := c.Inventory()
-	return &twin{members: r.Members, spares: r.Spares, inventory: content, founding: content}, err
+	return &twin{members: r.Members, spares: r.Spares, inventory: content, founding: content, layout: s.layout()}, err
 }
 
 // useLayout records that the lab has a layout. The record has the addresses of the scenarios.

@@ -45,7 +45,7 @@ func TestMembersAreFollowedWithoutARig(t *testing.T) {
 func TestTwinListsAliasesByAddress(t *testing.T) {
 	lab, err := NewLabLayout("kubespray")
 	require.NoError(t, err)
-	twin, err := twinOf(RehearseSpec{Inventory: lab.Inventory, Group: "etcd", Members: []string{"node1", "node2", "node3"}, Args: []string{"addMember", "node4"}})
+	twin, err := newRehearsal(RehearseSpec{Inventory: lab.Inventory, Group: "etcd", Members: []string{"node1", "node2", "node3"}, Args: []string{"addMember", "node4"}})
 	require.NoError(t, err)
 	require.Equal(t, []string{"addMember", spare}, twin.args)
 	hosts, err := labHosts(RigSpec{Inventory: twin.founding, Group: "etcd", Spares: twin.spares})

@@ -26,7 +26,7 @@ expect: {failovers: 1, demotions: 2, max-sql-gap: 5s, violations: [max-sql-gap]}
 `)
 	sc := validFiles(t, SuiteSpec{Pattern: "a.yml"})[0]
 	require.Equal(t, &postgres.Settings{TTL: 40, LoopWait: 10, RetryTimeout: 10}, sc.Start.Postgres)
-	require.Equal(t, postgresLimits{1, 2, 5 * time.Second}, sc.postgresLimits)
+	require.Equal(t, postgresLimits{1, 2, 5 * time.Second}, sc.extras.postgresLimits)
 	twin, err := sc.Start.twin(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, []string{"10.20.0.21", "10.20.0.23", "10.20.0.24"}, postgresHosts(twin.founding, "etcd"))

@@ -13,8 +13,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// A procedureRecord holds all that the harness knows about one procedure. The records
-// are in the files procedure_*.go. Only name, steps and sweeps are required.
+// A procedureRecord holds what the harness knows about one procedure. The records
+// are in the files procedure_*.go. Only name and steps are required. Package suite has the
+// procedure's kill sweeps, and package rehearse what its twin needs.
 type procedureRecord struct {
 	name string // of the target: "addMember"
 
@@ -27,6 +28,8 @@ type procedureRecord struct {
 	rounds int
 	// subject returns the host that the role fault.Subject stands for.
 	subject func(args []string) string
+	// subjectIsNew is set if that host is not a member yet, even if the inventory lists it.
+	subjectIsNew bool
 
 	// invariants are checked at steps, in every scenario of the procedure.
 	invariants []Watch
@@ -51,9 +54,6 @@ type procedureRecord struct {
 	founds bool
 	// gapFactor multiplies the time for which clients may be without service. 0 means 1.
 	gapFactor int
-
-	sweeps []sweepSetup
-	twin   twinSetup
 }
 
 // procedures returns the records of all procedures. Each call makes new ones, because

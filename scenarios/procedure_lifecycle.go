@@ -25,8 +25,6 @@ func lifecycleProcedures() []procedureRecord {
 		members:        membersOfInventory,
 		wholeCluster:   true,
 		founds:         true,
-		sweeps:         []sweepSetup{{name: "create", sampled: true, base: Scenario{Start: Start{Blank: true}, Procedure: "createCluster", Quiet: true}}},
-		twin:           twinSetup{adjust: func(t *twin, _ *executor, _ *invocation) []invocation { return rootInvocations(t.args) }},
 	}, {
 		name:       "destroyCluster",
 		steps:      append(takeDownSteps(), sop.StepRecordUsers, sop.StepForgetClusterID),
@@ -38,8 +36,6 @@ func lifecycleProcedures() []procedureRecord {
 		},
 		members:      noMembers,
 		wholeCluster: true,
-		sweeps:       []sweepSetup{{name: "destroy", sampled: true, base: Scenario{Procedure: "destroyCluster -confirm=CLUSTERID", Quiet: true}}},
-		twin:         twinSetup{endsCluster: true},
 	}, {
 		name:         "purgeCluster",
 		steps:        slices.Concat([]sop.StepID{sop.StepSnapshot}, purgeSteps, []sop.StepID{sop.StepForgetClusterID}),
@@ -47,8 +43,6 @@ func lifecycleProcedures() []procedureRecord {
 		goals:        []goal{retired, purged},
 		members:      noMembers,
 		wholeCluster: true,
-		sweeps:       []sweepSetup{{name: "purge", base: Scenario{Procedure: "purgeCluster -confirm=CLUSTERID", Quiet: true}}},
-		twin:         twinSetup{endsCluster: true},
 	}, {
 		name:    "purgeHost",
 		steps:   purgeSteps,
@@ -59,8 +53,6 @@ func lifecycleProcedures() []procedureRecord {
 			return nil
 		},
 		wholeCluster: true,
-		sweeps: []sweepSetup{{name: "purge-host", base: Scenario{
-			Start: Start{Spares: 1, Before: []string{addSpare, giveUp}}, Procedure: "purgeHost " + spare + " -confirm=CONSENT"}}},
 	}}
 }
 

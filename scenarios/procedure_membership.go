@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/sop"
 )
 
@@ -27,19 +26,11 @@ func membershipProcedures() []procedureRecord {
 		{Name: "enough-to-spare", At: answered(sop.StepRemoveMember), Look: enoughVoters},
 	}
 	leaveGoals := []goal{{"clients-told", clientsTold}, {"former-members-retired", formerRetired}, {"former-members-cannot-start", formerCannotStart}}
-	moveTwin := twinSetup{adjust: func(t *twin, _ *executor, main *invocation) []invocation {
-		if t.data != nil {
-			main.args = waivingToo(t.args, "data-compared") // the twin's members were just started from one file
-		}
-		return nil
-	}}
-	// A sweep compares final states, so the same member must be the leader in every run.
-	leads := func(host fault.Role) []Strike { return []Strike{from(fault.Lead(host))} }
-	migration := Scenario{Start: moves(), Procedure: toSpares, Strikes: leads(firstHost)}
 	return []procedureRecord{{
-		name:    "addMember",
-		steps:   joinSteps,
-		subject: hostInArgument(1),
+		name:         "addMember",
+		steps:        joinSteps,
+		subject:      hostInArgument(1),
+		subjectIsNew: true,
 		invariants: []Watch{
 			{Name: "announced-with-a-snapshot", At: before(sop.StepAddLearner), Look: snapshotThere},
 			{Name: "learner-not-listed", At: before(sop.StepPromote), Look: notInReferences},
@@ -53,8 +44,6 @@ func membershipProcedures() []procedureRecord {
 				ev.becomes(append(slices.Clone(ev.intended), args[1]))
 			}
 		},
-		sweeps: []sweepSetup{{name: "add", sampled: true, elsewhere: true, base: Scenario{Start: grows(), Procedure: addSpare}}},
-		twin:   twinSetup{subjectIsNew: true},
 	}, {
 		name:    "removeMember",
 		steps:   leaveSteps,
@@ -66,7 +55,6 @@ func membershipProcedures() []procedureRecord {
 		},
 		goals:   leaveGoals,
 		members: func(ev *evidence, args []string) { ev.becomes(ev.membersWithout(args[1])) },
-		sweeps:  []sweepSetup{{name: "remove-leader", sampled: true, elsewhere: true, base: Scenario{Procedure: removeThird, Strikes: leads(third)}}},
 	}, {
 		name:       "replaceMember",
 		steps:      moveSteps,
@@ -75,8 +63,6 @@ func membershipProcedures() []procedureRecord {
 		invariants: moveInvariants,
 		goals:      leaveGoals,
 		members:    func(ev *evidence, args []string) { ev.becomes(append(ev.membersWithout(args[1], args[2]), args[2])) },
-		sweeps:     []sweepSetup{{name: "replace", sampled: true, base: Scenario{Start: grows(), Procedure: replaceIt, Strikes: leads(third)}}},
-		twin:       moveTwin,
 	}, {
 		name:       "migrate",
 		steps:      moveSteps,
@@ -86,7 +72,5 @@ func membershipProcedures() []procedureRecord {
 		invariants: moveInvariants,
 		goals:      leaveGoals,
 		members:    func(ev *evidence, args []string) { ev.becomes(strings.Split(args[1], ",")) },
-		sweeps:     []sweepSetup{{name: "migrate", unseat: true, elsewhere: true, base: migration}},
-		twin:       moveTwin,
 	}}
 }

@@ -27,22 +27,6 @@ func securityProcedures() []procedureRecord {
 		}, rollingSteps()),
 		invariants:     rollingInvariants(),
 		goalsFromStart: rotationGoals,
-		sweeps: []sweepSetup{
-			{name: "rotate", base: Scenario{Procedure: "rotateCerts"}},
-			{name: "rotate-ca-trust", base: Scenario{Procedure: trustCA}},
-			{name: "rotate-ca-sign", base: Scenario{Start: Start{Before: []string{trustCA}}, Procedure: signCA}},
-			{name: "rotate-ca-retire", base: Scenario{Start: Start{Before: []string{trustCA, signCA}}, Procedure: retireCA}},
-			{name: "rotate-ca-abandon", base: Scenario{Start: Start{Before: []string{trustCA}}, Procedure: "rotateCerts -ca=abandon"}},
-		},
-		twin: twinSetup{
-			prepare: func(t *twin, _ RehearseSpec) error {
-				if strideOf(t.args) != "" {
-					t.unknown = append(t.unknown, "whether production's other clients trust the new CA and have certificates from it: in the twin they do, and unknown-clients is waived")
-				}
-				return nil
-			},
-			adjust: (*twin).withEarlierPhases,
-		},
 	}, {
 		name: "enableAuth",
 		steps: []sop.StepID{
@@ -50,17 +34,6 @@ func securityProcedures() []procedureRecord {
 			sop.StepAddRootRole, sop.StepRemoveRootUser, sop.StepAddRootUser, sop.StepGrantRootRole, sop.StepEnableAuth, sop.StepWaitClientsLogIn, sop.StepCheckPostgres,
 		},
 		gapFactor: 3, // all clients log in at once, and checking passwords is slow
-		sweeps: []sweepSetup{{name: "enable-auth", sampled: true,
-			base: Scenario{Start: Start{Users: true}, Procedure: "enableAuth", Inspections: []Inspection{asksForUsers()}}}},
-		twin: twinSetup{
-			caveat: "whether production's clients and etcdctl have the right credentials: in the twin they do; -plan checks their files",
-			adjust: func(t *twin, _ *executor, _ *invocation) []invocation {
-				if t.production != nil && t.production.Capture.Auth {
-					return nil // the twin has its users
-				}
-				return usersInvocations()
-			},
-		},
 	}}
 }
 

@@ -32,10 +32,6 @@ func TestEveryProcedureHasARecord(t *testing.T) {
 	for _, p := range procedures() {
 		records = append(records, p.name)
 		require.NotEmpty(t, p.steps, p.name)
-		require.NotEmpty(t, p.sweeps, p.name)
-		for _, setup := range p.sweeps {
-			require.Equal(t, p.name, procedureOf(setup.base.Procedure).name, "sweep-%s", setup.name)
-		}
 		for _, id := range p.steps {
 			require.True(t, id.Known(), "%s: %s", p.name, id)
 		}

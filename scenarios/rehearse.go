@@ -86,7 +86,7 @@ func Rehearse(ctx context.Context, spec RehearseSpec) (Summary, error) {
 	fail := func(err error) (Summary, error) {
 		return Summary{Verdict: Infra, Seed: spec.Seed}, fmt.Errorf("rehearse %s: %w", strings.Join(spec.Args, " "), err)
 	}
-	t, err := twinOf(spec)
+	rh, err := newRehearsal(spec)
 	if err != nil {
 		return fail(err)
 	}
@@ -94,11 +94,11 @@ func Rehearse(ctx context.Context, spec RehearseSpec) (Summary, error) {
 	if err != nil {
 		return Summary{Verdict: Infra, Seed: spec.Seed}, err
 	}
-	rig, err := t.rigSpec(ctx, spec)
+	rig, err := rh.rigSpec(ctx, spec)
 	if err != nil {
 		return fail(err)
 	}
-	remove, err := t.disableAuth(ctx, spec.Out)
+	remove, err := rh.disableAuth(ctx, spec.Out)
 	if err != nil {
 		return fail(err)
 	}
@@ -108,59 +108,41 @@ func Rehearse(ctx context.Context, spec RehearseSpec) (Summary, error) {
 		about = "From the inventory only: production was not reached."
 	}
 	sh, err := runSpec{
-		name: "rehearsal of " + strings.Join(t.args, " "), about: about, seed: spec.Seed, out: spec.Out, report: spec.Report, rerun: spec.rerun(),
-		profile: workload.Profile{Rate: spec.Rate}, rig: rig, unknown: t.unknown, invocations: t.invocations, expect: t.expect,
-	}.withFaults(t, kind, spec.Faults)
+		name: "rehearsal of " + strings.Join(rh.args, " "), about: about, seed: spec.Seed, out: spec.Out, report: spec.Report, rerun: spec.rerun(),
+		profile: workload.Profile{Rate: spec.Rate}, rig: rig, unknown: rh.unknown, invocations: rh.invocations, expect: rh.expect,
+	}.withFaults(&rh.twin, rh.args, kind, spec.Faults)
 	if err != nil {
 		return Summary{Verdict: Infra, Seed: spec.Seed}, err
 	}
-	if t.captured != nil {
-		sh.postgres = capturedPatroni(&t.captured.Capture)
+	if rh.captured != nil {
+		sh.postgres = capturedPatroni(&rh.captured.Capture)
 	}
 	faultsEnded := sh.ended
 	sh.ended = func(ctx context.Context, s *executor) {
 		if faultsEnded != nil {
 			faultsEnded(ctx, s)
 		}
-		t.judgeLikeness(s.summary)
+		rh.judgeLikeness(s.summary)
 	}
-	sh.next = func(sum Summary) []NextStep { return t.nextSteps(spec, sum) }
+	sh.next = func(sum Summary) []NextStep { return rh.nextSteps(spec, sum) }
 	sh.text = func(sum Summary) string {
-		return t.resultText(sum, reportLines-int(progress.lines.Load()), spec.Verbose)
+		return rh.resultText(sum, reportLines-int(progress.lines.Load()), spec.Verbose)
 	}
 	return sh.performOn(ctx, kind, spec.Machines)
 }
 
 func (spec RehearseSpec) rerun() string { return "etcdrill " + command.Quoted(spec.Args...) }
 
-// A twinSetup is what the rehearsal of a procedure needs beyond a copy of production. The zero
-// value needs nothing.
-type twinSetup struct {
-	always         string // a boolean flag that the rehearsal always sets
-	subjectIsNew   bool   // the subject is not a member yet, even if the inventory lists it
-	changesVersion bool   // the first argument is an etcd version, and the twin must start from production's
-	endsCluster    bool   // the load can only run before it
-	caveat         string // what the rehearsal cannot show about production
-	// prepare completes the twin before its lab exists.
-	prepare func(t *twin, spec RehearseSpec) error
-	// adjust may change the procedure's command. It returns the commands that must precede it.
-	adjust func(t *twin, s *executor, main *invocation) []invocation
-}
-
-// A twin describes the copy of a cluster on which a procedure is rehearsed.
-type twin struct {
+// A rehearsal is the run of one procedure on a twin.
+type rehearsal struct {
+	twin
 	procedure procedureRecord
+	setup     twinSetup
 	args      []string // the procedure's command line
-	members   []string
-	spares    []string // non-members that the inventory or the command names
-	unknown   []string
-	data      *sop.Saved // the data to load into the twin; nil for none
-	file      *sop.Saved // the snapshot restored as data or by the procedure; nil for none
-	past      int        // number of revisions to write for a compaction to discard
+	past      int      // number of revisions to write for a compaction to discard
 
 	// Of a twin that is built from a capture:
 	production *Production
-	captured   *capturedTwin
 	differs    string   // how its plan differs from production's
 	outlook    []string // what the run has shown about production
 	// leftOut are the steps of production's plan that this lab cannot run. containersRunMore is
@@ -169,84 +151,82 @@ type twin struct {
 	containersRunMore bool
 
 	// Of a twin that is made from the inventory:
-	living bool // production has a cluster
-	// inventory is the user's inventory; see TwinInventory. founding is the inventory for
-	// createCluster, which lists only the members.
-	inventory, founding []byte
-	version             string // initial etcd version; empty for the built-in one
-	alarms              []sop.AlarmStatus
+	living  bool   // production has a cluster
+	version string // initial etcd version; empty for the built-in one
+	alarms  []sop.AlarmStatus
 }
 
-func twinOf(spec RehearseSpec) (*twin, error) {
-	t := &twin{args: withoutProduction(spec.Args), production: spec.Production}
-	if len(t.args) == 0 {
+func newRehearsal(spec RehearseSpec) (*rehearsal, error) {
+	rh := &rehearsal{args: withoutProduction(spec.Args), production: spec.Production}
+	if len(rh.args) == 0 {
 		return nil, errors.New("no procedure to rehearse")
 	}
-	t.procedure = procedureOf(t.args[0])
-	setup := t.procedure.twin
+	rh.procedure = procedureOf(rh.args[0])
+	setup := twinSetupOf(rh.args[0])
+	rh.setup = setup
 	if spec.Production == nil {
-		if err := t.fromInventory(spec); err != nil {
+		if err := rh.fromInventory(spec); err != nil {
 			return nil, err
 		}
 	}
-	t.unknown = append(t.unknown, listOf(setup.caveat)...)
+	rh.unknown = append(rh.unknown, listOf(setup.caveat)...)
 	if setup.prepare != nil {
-		if err := setup.prepare(t, spec); err != nil {
+		if err := setup.prepare(rh, spec); err != nil {
 			return nil, err
 		}
 	}
 	if spec.Snapshot == "" {
-		return t, nil
+		return rh, nil
 	}
 	saved, err := sop.ReadSnapshot(spec.Snapshot)
 	if err != nil {
 		return nil, err
 	}
-	if t.data = &saved; spec.Production == nil {
-		t.restoredFrom(t.data)
+	if rh.data = &saved; spec.Production == nil {
+		rh.restoredFrom(rh.data)
 	}
-	t.unknown = append(t.unknown, "production's load, disks and network: the data is production's, as of "+asOf(saved)+", but all members share this machine's disk and processors")
-	return t, nil
+	rh.unknown = append(rh.unknown, "production's load, disks and network: the data is production's, as of "+asOf(saved)+", but all members share this machine's disk and processors")
+	return rh, nil
 }
 
 // rigSpec builds the twin's etcd versions, and returns its lab.
-func (t *twin) rigSpec(ctx context.Context, spec RehearseSpec) (RigSpec, error) {
-	versions, target := listOf(t.version), ""
+func (rh *rehearsal) rigSpec(ctx context.Context, spec RehearseSpec) (RigSpec, error) {
+	versions, target := listOf(rh.version), ""
 	var c capture.Capture
-	if t.production != nil {
-		c = *t.production.Capture
+	if rh.production != nil {
+		c = *rh.production.Capture
 		c.Hosts = slices.Clone(c.Hosts)
 		for _, h := range c.Hosts {
 			versions = append(versions, listOf(h.Version)...)
 		}
 	}
-	if t.procedure.twin.changesVersion && len(t.args) > 1 && labHas(strings.TrimPrefix(t.args[1], "v")) { // else the procedure refuses it
-		target = strings.TrimPrefix(t.args[1], "v")
+	if rh.setup.changesVersion && len(rh.args) > 1 && labHas(strings.TrimPrefix(rh.args[1], "v")) { // else the procedure refuses it
+		target = strings.TrimPrefix(rh.args[1], "v")
 	}
 	etcds, err := etcdsFor(ctx, spec.Cache, spec.Report, versions, target)
 	if err != nil {
 		return RigSpec{}, err
 	}
-	t.unknown = append(t.unknown, etcds.warnings...)
+	rh.unknown = append(rh.unknown, etcds.warnings...)
 	rig := RigSpec{Root: spec.Root, Executable: spec.Executable, Seed: spec.Seed, Versions: etcds.paths}
-	if t.production == nil {
-		if etcds.standIn[t.version] != t.version {
-			t.founding, t.inventory = setAside(t.founding, "etcd_version"), setAside(t.inventory, "etcd_version")
+	if rh.production == nil {
+		if etcds.standIn[rh.version] != rh.version {
+			rh.founding, rh.inventory = setAside(rh.founding, "etcd_version"), setAside(rh.inventory, "etcd_version")
 		}
-		rig.Inventory, rig.Group, rig.Spares, rig.Version = t.founding, spec.Group, t.spares, etcds.standIn[t.version]
+		rig.Inventory, rig.Group, rig.Spares, rig.Version = rh.founding, spec.Group, rh.spares, etcds.standIn[rh.version]
 		return rig, nil
 	}
 	for i, h := range c.Hosts {
 		c.Hosts[i].Version = etcds.standIn[h.Version]
-		t.spare(h.Name)
-		t.spare(h.Address)
+		rh.spare(h.Name)
+		rh.spare(h.Address)
 	}
-	if t.captured, err = twinFrom(&c); err != nil {
+	if rh.captured, err = twinFrom(&c); err != nil {
 		return rig, err
 	}
-	t.captured.snapshot = spec.Snapshot
-	rig = t.captured.rigSpec(rig)
-	t.unknown = append(t.unknown, t.captured.unknown...)
+	rh.captured.snapshot = spec.Snapshot
+	rig = rh.captured.rigSpec(rig)
+	rh.unknown = append(rh.unknown, rh.captured.unknown...)
 	return rig, nil
 }
 
@@ -276,7 +256,7 @@ func (t *twin) spare(name string) {
 // maintenance window. It adds the flag of twinSetup.always.
 func withoutProduction(args []string) []string {
 	args = withoutFlags(args, "rehearse", "fault", "lab", "verbose", "askbecomepass", "tunnel", "snapshot", "plan", "json", "confirm", "expect", "notafter")
-	if always := procedureOf(strings.Join(args, " ")).twin.always; always != "" {
+	if always := twinSetupOf(strings.Join(args, " ")).always; always != "" {
 		return append(withoutFlags(args, always), "-"+always+"=true")
 	}
 	return args
@@ -295,40 +275,40 @@ func (t *twin) serves() bool  { return t.captured == nil || t.captured.serves() 
 func (t *twin) healthy() bool { return t.captured == nil || t.captured.healthy() }
 
 // invocations returns the invocations of the rehearsal. The load runs whenever the twin can serve it.
-func (t *twin) invocations(_ context.Context, s *executor) ([]invocation, error) {
+func (rh *rehearsal) invocations(_ context.Context, s *executor) ([]invocation, error) {
 	var all []invocation
-	if t.captured != nil {
-		s.summary.Twin, all = fromCapture, t.captured.invocations()
+	if rh.captured != nil {
+		s.summary.Twin, all = fromCapture, rh.captured.invocations()
 	} else {
-		s.summary.Twin, all = fromInventory, t.create()
+		s.summary.Twin, all = fromInventory, rh.create()
 	}
-	if t.args[0] == statusVerb {
-		main := t.remedyInvocation()
-		return slices.Concat(all, []invocation{main}, t.afterwards(main)), nil
+	if rh.args[0] == statusVerb {
+		main := rh.remedyInvocation()
+		return slices.Concat(all, []invocation{main}, rh.afterwards(main)), nil
 	}
-	setup, replaces := t.procedure.twin, t.procedure.wholeCluster && t.procedure.subject == nil
+	setup, replaces := rh.setup, rh.procedure.wholeCluster && rh.procedure.subject == nil
 	main := invocation{
-		name: strings.Join(t.args, " "), args: t.args, main: true, mayRefuse: true, quiet: loadAlone, settled: !replaces, loaded: t.serves() && !replaces,
-		available: t.data == nil && t.healthy(), // with production's data, all members share one disk, so gaps have no limit
+		name: strings.Join(rh.args, " "), args: rh.args, main: true, mayRefuse: true, quiet: loadAlone, settled: !replaces, loaded: rh.serves() && !replaces,
+		available: rh.data == nil && rh.healthy(), // with production's data, all members share one disk, so gaps have no limit
 	}
-	if setup.endsCluster && t.serves() {
+	if setup.endsCluster && rh.serves() {
 		all = append(all, loadAloneInvocation())
 	}
 	if setup.adjust != nil {
-		all = append(all, setup.adjust(t, s, &main)...)
+		all = append(all, setup.adjust(rh, s, &main)...)
 	}
-	all = append(all, t.preflight(&main))
+	all = append(all, rh.preflight(&main))
 	if all = append(all, main); setup.endsCluster {
 		return all, nil
 	}
-	return append(all, t.afterwards(main)...), nil
+	return append(all, rh.afterwards(main)...), nil
 }
 
 // afterwards runs the load alone, to reveal lasting effects. Of a cluster that was broken, it first
 // reports what is still wrong.
-func (t *twin) afterwards(main invocation) []invocation {
+func (rh *rehearsal) afterwards(main invocation) []invocation {
 	load := loadAloneInvocation()
-	if t.healthy() {
+	if rh.healthy() {
 		return []invocation{load}
 	}
 	serves := main.loaded
@@ -337,7 +317,7 @@ func (t *twin) afterwards(main invocation) []invocation {
 		report, err := s.twinStatus(ctx)
 		serves = serves || report.Quorum && len(report.Alarms) == 0
 		if due := actionable(report); len(due) > 0 {
-			t.outlook = append(t.outlook, "afterwards the cluster still needs action: "+strings.Join(diagnosisNames(due, strings.Clone), ", "))
+			rh.outlook = append(rh.outlook, "afterwards the cluster still needs action: "+strings.Join(diagnosisNames(due, strings.Clone), ", "))
 		}
 		return err
 	}}, load}
@@ -347,10 +327,11 @@ func loadAloneInvocation() invocation {
 	return invocation{name: "the load alone", loaded: true, quiet: loadAlone}
 }
 
-// restores returns the invocation for a restore on the twin. It waives safeguards such as
-// living-quorum, because the twin is healthy while production would have no live quorum.
-func (t *twin) restores(args []string) invocation {
-	return invocation{args: append(waivingToo(args, "living-quorum", "snapshot-cluster", "unfenced", "versions"), "-confirm=CONSENT"), name: strings.Join(t.args, " "), mayRefuse: true}
+// restoreInvocation restores a snapshot into a twin. It waives safeguards such as living-quorum,
+// because the twin is healthy while production would have no live quorum.
+func restoreInvocation(name string, data *sop.Saved) invocation {
+	args := []string{"restore", data.Path, "-waive=snapshot-checksum"} // a twin has nothing to lose
+	return invocation{args: append(waivingToo(args, "living-quorum", "snapshot-cluster", "unfenced", "versions"), "-confirm=CONSENT"), name: name, mayRefuse: true}
 }
 
 // waivingToo returns the command with the named safeguards added to those that it already
@@ -372,40 +353,40 @@ func waivingToo(args []string, names ...string) []string {
 }
 
 // predictions describe what this run has shown about production.
-func (t *twin) predictions(sum Summary) []string {
-	if t.differs != "" {
+func (rh *rehearsal) predictions(sum Summary) []string {
+	if rh.differs != "" {
 		return nil
 	}
-	return slices.Concat(t.outlook, t.durations(sum))
+	return slices.Concat(rh.outlook, rh.durations(sum))
 }
 
 // expect adds to the predictions which times carry over to production.
-func (t *twin) expect(sum Summary) []string {
-	if t.captured == nil || sum.Verdict != Pass {
-		return t.predictions(sum)
+func (rh *rehearsal) expect(sum Summary) []string {
+	if rh.captured == nil || sum.Verdict != Pass {
+		return rh.predictions(sum)
 	}
-	return slices.Concat(t.predictions(sum), []string{
+	return slices.Concat(rh.predictions(sum), []string{
 		"times that carry over: the pauses of writes for elections and restarts, because the twin has production's timing settings; and the copying of data, in proportion to its size and on equally fast hardware",
 		"times that do not carry over: SSH, sudo and package installation; production's disks, network and load; and the pause after each restarted member (-soak), which a lab leaves out",
 	})
 }
 
 // durations describes how long the procedure takes, based on a twin with production's data.
-func (t *twin) durations(sum Summary) []string {
-	if t.data == nil || sum.Verdict != Pass {
+func (rh *rehearsal) durations(sum Summary) []string {
+	if rh.data == nil || sum.Verdict != Pass {
 		return nil
 	}
-	i := slices.IndexFunc(sum.Procedures, func(p Procedure) bool { return p.Name == strings.Join(t.args, " ") })
+	i := slices.IndexFunc(sum.Procedures, func(p Procedure) bool { return p.Name == strings.Join(rh.args, " ") })
 	if i < 0 {
 		return nil
 	}
 	p := sum.Procedures[i]
-	size := sop.Bytes(t.data.Bytes)
+	size := sop.Bytes(rh.data.Bytes)
 	lines := []string{fmt.Sprintf("with production's %s of data it takes %.1f s, of which %.1f s is waiting for etcd; in production, add the SSH round trips and the pause after each restarted member (-soak, 10 s by default)", size, p.Seconds, p.Etcd)}
 	if p.UnderLoad {
 		lines = append(lines, fmt.Sprintf("the longest time without an acknowledged write was %.0f ms (%.0f ms in the baseline period just before)", p.MaxWriteGapMS, p.QuietGapMS))
 	}
-	if !slices.Contains(t.procedure.steps, sop.StepAddLearner) {
+	if !slices.Contains(rh.procedure.steps, sop.StepAddLearner) {
 		return lines
 	}
 	copying, slowest := map[string]float64{}, 0.0 // by new member

@@ -11,17 +11,17 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// withFaults injects faults into the main command of a rehearsal. That command may end in
+// withFaults injects faults into the main command of a run on a twin. That command may end in
 // any way. If it does not succeed, it is run again once the faults are removed, and then
 // it must.
-func (sh runSpec) withFaults(t *twin, kind string, strikes []Strike) (runSpec, error) {
+func (sh runSpec) withFaults(t *twin, args []string, kind string, strikes []Strike) (runSpec, error) {
 	if len(strikes) == 0 {
 		return sh, nil
 	}
 	for _, k := range strikes {
 		for _, r := range k.Fault.Roles() {
 			if hosts := slices.Concat(t.members, t.spares); !slices.Contains(fault.Roles(), r) && !slices.Contains(hosts, string(r)) {
-				return sh, usageError{fmt.Errorf("fault %q: the twin has no host %s; it has %s", k.Fault, r, strings.Join(hosts, ", "))}
+				return sh, usageError(fmt.Errorf("fault %q: the twin has no host %s; it has %s", k.Fault, r, strings.Join(hosts, ", ")))
 			}
 		}
 		if needsDisks(k.Fault) {
@@ -31,7 +31,7 @@ func (sh runSpec) withFaults(t *twin, kind string, strikes []Strike) (runSpec, e
 			sh.rig.Disks = true
 		}
 	}
-	p := &scenarioRunner{sc: Scenario{Procedure: strings.Join(t.args, " "), Strikes: strikes, Start: Start{Disks: sh.rig.Disks}}, seed: sh.rig.Seed}
+	p := &scenarioRunner{sc: Scenario{Procedure: strings.Join(args, " "), Strikes: strikes, Start: Start{Disks: sh.rig.Disks}}, seed: sh.rig.Seed}
 	plain := sh.invocations
 	sh.about, sh.ended = strings.TrimSpace(sh.about+" faults: "+strings.Join(p.sc.faultWords(), "; ")), p.ended
 	sh.invocations = func(ctx context.Context, s *executor) ([]invocation, error) {

@@ -15,11 +15,11 @@ import (
 )
 
 // fromInventory describes a twin without a capture: a new, healthy cluster on the inventory's hosts.
-func (t *twin) fromInventory(spec RehearseSpec) (err error) {
-	if t.args[0] == statusVerb {
+func (rh *rehearsal) fromInventory(spec RehearseSpec) (err error) {
+	if rh.args[0] == statusVerb {
 		return errors.New("production was not reached, so there is no remedy to rehearse")
 	}
-	inv, setup := spec.Source, t.procedure.twin
+	inv, setup := spec.Source, rh.setup
 	if inv == nil {
 		if inv, err = inventory.Parse("inventory", spec.Inventory); err != nil {
 			return err
@@ -29,51 +29,51 @@ func (t *twin) fromInventory(spec RehearseSpec) (err error) {
 	if err != nil {
 		return err
 	}
-	t.living, t.alarms, t.version = len(spec.Members) > 0, spec.Alarms, spec.Version
-	if t.version == "" && t.procedure.founds && labHas(g.Version) {
-		t.version = g.Version // the version that hosts without etcd will get
+	rh.living, rh.alarms, rh.version = len(spec.Members) > 0, spec.Alarms, spec.Version
+	if rh.version == "" && rh.procedure.founds && labHas(g.Version) {
+		rh.version = g.Version // the version that hosts without etcd will get
 	}
 	switch {
-	case t.version == "" && setup.changesVersion:
+	case rh.version == "" && setup.changesVersion:
 		return errors.New("an upgrade must start from production's etcd version, which is unknown")
-	case t.version == "":
-		t.unknown = append(t.unknown, "etcd "+machine.EmbeddedVersion()+" runs in the lab; production's version was not queried")
-	case t.version == machine.EmbeddedVersion():
-		t.version = ""
+	case rh.version == "":
+		rh.unknown = append(rh.unknown, "etcd "+machine.EmbeddedVersion()+" runs in the lab; production's version was not queried")
+	case rh.version == machine.EmbeddedVersion():
+		rh.version = ""
 	}
 	var named, left []string
-	for _, w := range t.args[1:] {
+	for _, w := range rh.args[1:] {
 		hosts := strings.Split(w, ",")
 		if _, err := netip.ParseAddr(addressIn(inv)(hosts[0])); err == nil { // a list of hosts, not a flag
 			named = append(named, hosts...)
 		}
 	}
-	if t.inventory, left, err = TwinInventory(context.Background(), inv, spec.Group, named, cmp.Or(t.version, machine.EmbeddedVersion())); err != nil {
+	if rh.inventory, left, err = TwinInventory(context.Background(), inv, spec.Group, named, cmp.Or(rh.version, machine.EmbeddedVersion())); err != nil {
 		return err
 	}
-	t.unknown = slices.Concat(t.unknown, left, spec.Unlike, []string{"production's times: the twin has the inventory's timing settings, and not production's load, disks and network"})
+	rh.unknown = slices.Concat(rh.unknown, left, spec.Unlike, []string{"production's times: the twin has the inventory's timing settings, and not production's load, disks and network"})
 	if spec.Snapshot == "" {
-		t.unknown = append(t.unknown, "production's data size")
+		rh.unknown = append(rh.unknown, "production's data size")
 	}
-	if g, err = groupOf(t.inventory, spec.Group); err != nil {
+	if g, err = groupOf(rh.inventory, spec.Group); err != nil {
 		return err
 	}
-	t.args, t.members = append(t.args[:1], withHosts(t.args[1:], addressIn(inv))...), mapped(spec.Members, addressIn(inv))
-	if len(t.members) == 0 {
+	rh.args, rh.members = append(rh.args[:1], withHosts(rh.args[1:], addressIn(inv))...), mapped(spec.Members, addressIn(inv))
+	if len(rh.members) == 0 {
 		for _, h := range g.Hosts {
-			if !setup.subjectIsNew || h.Name != subjectOf(t.args) {
-				t.members = append(t.members, h.Name)
+			if !rh.procedure.subjectIsNew || h.Name != subjectOf(rh.args) {
+				rh.members = append(rh.members, h.Name)
 			}
 		}
-		t.unknown = append(t.unknown, "whether production's members match the inventory: they were not queried")
+		rh.unknown = append(rh.unknown, "whether production's members match the inventory: they were not queried")
 	}
 	for _, h := range g.Hosts {
-		t.spare(h.Name)
+		rh.spare(h.Name)
 	}
 	for _, h := range mapped(named, addressIn(inv)) {
-		t.spare(h)
+		rh.spare(h)
 	}
-	t.founding, err = founding(t.inventory, spec.Group, g, t.members)
+	rh.founding, err = founding(rh.inventory, spec.Group, g, rh.members)
 	return err
 }
 
@@ -102,35 +102,37 @@ func founding(content []byte, group string, g *inventory.Group, members []string
 }
 
 // create returns the invocations that build a twin from the inventory.
-func (t *twin) create() []invocation {
-	if t.procedure.founds && !t.rebuilds() {
+func (rh *rehearsal) create() []invocation {
+	if rh.procedure.founds && !rh.rebuilds() {
 		return nil // the twin of no cluster is blank hosts
 	}
-	create := invocation{command: "createCluster", mayRefuse: true, name: "createCluster for the twin", check: t.asProduction}
-	if t.data == nil {
+	create := invocation{command: "createCluster", mayRefuse: true, name: "createCluster for the twin", check: installInventory(rh.inventory)}
+	if rh.data == nil {
 		return []invocation{create}
 	}
-	create.check = nil                                                               // deferred until the restore has created the final members
-	data := t.restores([]string{"restore", t.data.Path, "-waive=snapshot-checksum"}) // a twin has nothing to lose
-	data.name, data.check = "restore the data into the twin", t.asProduction
+	create.check = nil // deferred until the restore has created the final members
+	data := restoreInvocation("restore the data into the twin", rh.data)
+	data.check = installInventory(rh.inventory)
 	return []invocation{create, data}
 }
 
 // rebuilds reports whether createCluster must first clear an existing cluster.
-func (t *twin) rebuilds() bool {
-	return t.living || slices.ContainsFunc(t.args, func(w string) bool {
+func (rh *rehearsal) rebuilds() bool {
+	return rh.living || slices.ContainsFunc(rh.args, func(w string) bool {
 		name, value, given := strings.Cut(w, "=")
 		on, err := strconv.ParseBool(value)
 		return name == "-clean" && (!given || err == nil && on)
 	})
 }
 
-// asProduction installs the user's inventory in the lab, after the twin has production's
-// members. From then on, inventory and members may differ, as they do in production.
-func (t *twin) asProduction(_ context.Context, s *executor, _ Outcome) error {
-	if err := s.rig.backend.SetInventory(t.inventory); err != nil {
-		return fmt.Errorf("copy production's inventory to the twin: %w", err)
+// installInventory returns a check that installs the user's inventory in the lab, after the twin has
+// production's members. From then on, inventory and members may differ, as they do in production.
+func installInventory(content []byte) func(context.Context, *executor, Outcome) error {
+	return func(_ context.Context, s *executor, _ Outcome) error {
+		if err := s.rig.backend.SetInventory(content); err != nil {
+			return fmt.Errorf("copy production's inventory to the twin: %w", err)
+		}
+		s.apart = lists(s.rig.Inventory(), s.rig.Group, s.intended) != nil
+		return nil
 	}
-	s.apart = lists(s.rig.Inventory(), s.rig.Group, s.intended) != nil
-	return nil
 }

@@ -27,10 +27,10 @@ const pastOfTwin = 1000
 // compacts sets the number of revisions that the twin writes and compacts: as many as
 // production would discard, up to pastOfTwin. This is necessary because the twin has different
 // revision numbers, and a restore keeps no history.
-func (t *twin) compacts(spec RehearseSpec) error {
+func (rh *rehearsal) compacts(spec RehearseSpec) error {
 	revision := spec.Revision
 	discards := int64(pastOfTwin)
-	for _, w := range t.args[1:] {
+	for _, w := range rh.args[1:] {
 		name, value, _ := strings.Cut(strings.TrimLeft(w, "-"), "=")
 		n, err := strconv.ParseInt(value, 10, 64)
 		switch {
@@ -43,8 +43,8 @@ func (t *twin) compacts(spec RehearseSpec) error {
 			discards = revision - n
 		}
 	}
-	t.past = int(min(max(discards, 1), pastOfTwin))
-	t.unknown = append(t.unknown, fmt.Sprintf("how long compacting production's history takes: the twin compacts %s and keeps everything after that", counted(t.past, "revision")))
+	rh.past = int(min(max(discards, 1), pastOfTwin))
+	rh.unknown = append(rh.unknown, fmt.Sprintf("how long compacting production's history takes: the twin compacts %s and keeps everything after that", counted(rh.past, "revision")))
 	return nil
 }
 
@@ -56,25 +56,25 @@ func counted(n int, what string) string {
 }
 
 // withHistory first writes revisions, and makes the command compact exactly those.
-func (t *twin) withHistory(_ *executor, main *invocation) []invocation {
+func (rh *rehearsal) withHistory(_ *executor, main *invocation) []invocation {
 	var to int64
 	main.args, main.say = nil, func() []string {
-		words := slices.DeleteFunc(slices.Clone(t.args), func(w string) bool { return strings.HasPrefix(w, "-revision=") || strings.HasPrefix(w, "-keep=") })
+		words := slices.DeleteFunc(slices.Clone(rh.args), func(w string) bool { return strings.HasPrefix(w, "-revision=") || strings.HasPrefix(w, "-keep=") })
 		return append(words, fmt.Sprintf("-revision=%d", to))
 	}
 	return []invocation{{name: "write a history to compact", check: func(ctx context.Context, s *executor, _ Outcome) (err error) {
-		to, err = s.makePast(ctx, t.past)
+		to, err = s.makePast(ctx, rh.past)
 		return err
 	}}}
 }
 
 // withEarlierPhases runs the phases of a CA rotation that precede the rehearsed one.
-func (t *twin) withEarlierPhases(_ *executor, main *invocation) []invocation {
-	phase := strideOf(t.args)
+func (rh *rehearsal) withEarlierPhases(_ *executor, main *invocation) []invocation {
+	phase := strideOf(rh.args)
 	if phase != "" {
-		main.args = waivingToo(t.args, "unknown-clients")
+		main.args = waivingToo(rh.args, "unknown-clients")
 	}
-	trust, sign := invocation{command: trustCA}, invocation{command: "rotateCerts -ca=sign -waive=unknown-clients -reason=rehearsal"}
+	trust, sign := invocation{command: "rotateCerts -ca=trust"}, invocation{command: "rotateCerts -ca=sign -waive=unknown-clients -reason=rehearsal"}
 	switch phase {
 	case sop.Sign, sop.Abandon:
 		return []invocation{trust}
@@ -85,11 +85,11 @@ func (t *twin) withEarlierPhases(_ *executor, main *invocation) []invocation {
 }
 
 // withAlarms raises RehearseSpec.Alarms just before the command, while the load is running.
-func (t *twin) withAlarms(s *executor, main *invocation) []invocation {
+func (rh *rehearsal) withAlarms(s *executor, main *invocation) []invocation {
 	main.available = false // an alarm blocks all writes
 	main.begin = func(ctx context.Context, _ []string) error {
-		for _, a := range t.alarms {
-			if !slices.Contains(t.members, a.Host) {
+		for _, a := range rh.alarms {
+			if !slices.Contains(rh.members, a.Host) {
 				continue
 			}
 			a.Host = s.rig.backend.Here(a.Host)
@@ -103,9 +103,9 @@ func (t *twin) withAlarms(s *executor, main *invocation) []invocation {
 }
 
 // leavesStopped makes the final checks skip the members that the command stops.
-func (t *twin) leavesStopped(_ *executor, main *invocation) []invocation {
+func (rh *rehearsal) leavesStopped(_ *executor, main *invocation) []invocation {
 	main.check = func(ctx context.Context, s *executor, _ Outcome) error {
-		args, err := s.fill(ctx, t.args)
+		args, err := s.fill(ctx, rh.args)
 		if err == nil {
 			s.intended, s.midway, s.halfway = s.membersWithout(strings.Split(args[1], ",")...), true, true
 		}

@@ -84,7 +84,7 @@ func (s *executor) twinStatus(ctx context.Context) (sop.Report, error) {
 
 // preflight returns the invocation that plans the main command on the twin and compares the plan
 // with production's. It changes main to give the consent that this plan asks for.
-func (t *twin) preflight(main *invocation) invocation {
+func (rh *rehearsal) preflight(main *invocation) invocation {
 	words, say, consent := main.args, main.say, ""
 	if say == nil {
 		say = func() []string { return words }
@@ -103,15 +103,15 @@ func (t *twin) preflight(main *invocation) invocation {
 			consent = "-confirm=" + own.Plan.Consent
 		}
 		switch {
-		case t.production == nil:
+		case rh.production == nil:
 		case own.Problem != "":
-			t.differs = "production would begin the procedure, but the twin does not: " + own.Problem
+			rh.differs = "production would begin the procedure, but the twin does not: " + own.Problem
 		default:
-			c := planComparison{hosts: t.production.Capture.Hosts, inLab: s.rig.backend.Here, databases: t.captured.databases}
+			c := planComparison{hosts: rh.production.Capture.Hosts, inLab: s.rig.backend.Here, databases: rh.captured.databases}
 			c.postgresRuns = s.postgres != nil && s.postgres.database != nil
-			t.differs, t.leftOut = c.compare(t.production.Preflight.Plan, own.Plan)
-			t.containersRunMore = s.postgres == nil && main.loaded && slices.ContainsFunc(t.leftOut, func(step sop.StepRecord) bool {
-				return slices.Contains(t.captured.postgresHosts, step.Host)
+			rh.differs, rh.leftOut = c.compare(rh.production.Preflight.Plan, own.Plan)
+			rh.containersRunMore = s.postgres == nil && main.loaded && slices.ContainsFunc(rh.leftOut, func(step sop.StepRecord) bool {
+				return slices.Contains(rh.captured.postgresHosts, step.Host)
 			})
 		}
 		return nil
@@ -148,20 +148,20 @@ const planCheck = "same-as-production"
 
 // judgeLikeness records whether the twin planned as production would. If it did not, even a
 // violation says nothing about production.
-func (t *twin) judgeLikeness(sum *Summary) {
-	for _, s := range t.leftOut {
+func (rh *rehearsal) judgeLikeness(sum *Summary) {
+	for _, s := range rh.leftOut {
 		sum.NotRehearsed = append(sum.NotRehearsed, string(s.ID)+" "+s.Host)
 	}
 	switch {
-	case t.differs != "":
-		found := Finding{Checker: planCheck, Verdict: Unknown, Reason: t.differs}
+	case rh.differs != "":
+		found := Finding{Checker: planCheck, Verdict: Unknown, Reason: rh.differs}
 		sum.Checks = append(sum.Checks, found)
 		if sum.blamed(found); sum.Verdict == Violation {
 			sum.Verdict = Unknown
 		}
 		last := len(sum.Reasons) - 1 // it explains the others, so it goes first
 		sum.Reasons = slices.Concat(sum.Reasons[last:], sum.Reasons[:last])
-	case t.production != nil && sum.Verdict == Pass:
+	case rh.production != nil && sum.Verdict == Pass:
 		sum.Checks = append(sum.Checks, Finding{Checker: planCheck, Verdict: Pass})
 	}
 }

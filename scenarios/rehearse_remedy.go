@@ -20,10 +20,10 @@ const mostRemedyRounds = 6
 
 // A remedy is a rehearsal that follows the advice of status on the twin until nothing needs action.
 type remedy struct {
-	twin   *twin
-	loaded bool     // the load runs throughout
-	lines  []string // what is kept, lost, and left to a person
-	loses  bool
+	rehearsal *rehearsal
+	loaded    bool     // the load runs throughout
+	lines     []string // what is kept, lost, and left to a person
+	loses     bool
 }
 
 // actionable returns the diagnoses that need action. Of alternatives, the first is chosen.
@@ -55,18 +55,18 @@ func diagnosisNames(due []sop.Diagnosis, inLab func(string) string) (names []str
 	return names
 }
 
-func (t *twin) remedyInvocation() invocation {
-	r := &remedy{twin: t}
+func (rh *rehearsal) remedyInvocation() invocation {
+	r := &remedy{rehearsal: rh}
 	// A remedy that announces a loss would lose the writes of the load too.
-	r.loaded = t.serves() && !slices.ContainsFunc(actionable(t.production.Status), func(d sop.Diagnosis) bool { return d.Loses != "" })
+	r.loaded = rh.serves() && !slices.ContainsFunc(actionable(rh.production.Status), func(d sop.Diagnosis) bool { return d.Loses != "" })
 	return invocation{name: "the remedy of status", loaded: r.loaded, check: func(ctx context.Context, s *executor, _ Outcome) error {
-		defer func() { t.outlook = r.lines }()
+		defer func() { rh.outlook = r.lines }()
 		return r.follow(ctx, s)
 	}}
 }
 
 func (r *remedy) follow(ctx context.Context, s *executor) error {
-	production := r.twin.production.Status
+	production := r.rehearsal.production.Status
 	for round := 0; ; round++ {
 		report, err := s.twinStatus(ctx)
 		if err != nil {
@@ -74,7 +74,7 @@ func (r *remedy) follow(ctx context.Context, s *executor) error {
 		}
 		due := actionable(report)
 		if round == 0 {
-			r.twin.differs = differences("diagnosis", diagnosisNames(actionable(production), s.rig.backend.Here), diagnosisNames(due, strings.Clone))
+			r.rehearsal.differs = differences("diagnosis", diagnosisNames(actionable(production), s.rig.backend.Here), diagnosisNames(due, strings.Clone))
 			r.announce(actionable(production), "") // these have production's revisions and times
 		} else {
 			r.announce(due, "in the twin's numbers, ")
@@ -129,7 +129,7 @@ func (r *remedy) apply(ctx context.Context, s *executor, d sop.Diagnosis) (ran b
 func (r *remedy) run(ctx context.Context, s *executor, args []string) error {
 	main := invocation{name: strings.Join(args, " "), args: args, main: true, loaded: r.loaded}
 	if procedureOf(args[0]).steps != nil {
-		if err := new(twin).preflight(&main).check(ctx, s, Outcome{}); err != nil {
+		if err := new(rehearsal).preflight(&main).check(ctx, s, Outcome{}); err != nil {
 			return err
 		}
 	}
@@ -166,7 +166,7 @@ func (r *remedy) conclude(ctx context.Context, s *executor, end sop.Report, roun
 		r.note("nothing needs action, so there is no remedy to rehearse")
 		return nil
 	}
-	for _, c := range r.twin.production.Status.Copies {
+	for _, c := range r.rehearsal.production.Status.Copies {
 		if c.Relation == "reference" && c.Revision > 0 {
 			r.note("the most advanced copy is on %s, at revision %d", cmp.Or(c.Host, "the admin host"), c.Revision)
 		}
@@ -198,7 +198,7 @@ func (r *remedy) measureLoss(ctx context.Context, s *executor, leader string) er
 		return fmt.Errorf("%w: connect to the twin: %w", errLab, err)
 	}
 	defer etcd.Close()
-	lost, written, err := r.twin.captured.CountLost(ctx, etcd)
+	lost, written, err := r.rehearsal.captured.CountLost(ctx, etcd)
 	switch {
 	case err != nil:
 		return fmt.Errorf("%w: count the twin's keys: %w", errLab, err)

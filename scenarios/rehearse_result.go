@@ -24,14 +24,14 @@ func (spec RehearseSpec) realArgs() []string {
 	if args[0] == statusVerb {
 		return append(withoutFlags(args, "sudo"), "-sudo")
 	}
-	if always := procedureOf(args[0]).twin.always; always != "" {
+	if always := twinSetupOf(args[0]).always; always != "" {
 		return append(withoutFlags(args, always), "-"+always)
 	}
 	return args
 }
 
 // nextSteps says what to do after a rehearsal on a twin.
-func (t *twin) nextSteps(spec RehearseSpec, sum Summary) []NextStep {
+func (rh *rehearsal) nextSteps(spec RehearseSpec, sum Summary) []NextStep {
 	onProduction, dir := spec.realArgs(), runDir(sum.Dir)
 	failed := slices.IndexFunc(sum.Procedures, func(p Procedure) bool { return p.Verdict != Pass && p.Verdict != Skipped && p.Output != "" })
 	switch {
@@ -39,7 +39,7 @@ func (t *twin) nextSteps(spec RehearseSpec, sum Summary) []NextStep {
 		return []NextStep{{"check that this machine can run labs", spec.commandLine("lab:doctor")}}
 	case onProduction[0] == statusVerb && (sum.Verdict == Pass || sum.Verdict == Unknown):
 		return []NextStep{{"see production's diagnoses and their remedies", spec.commandLine(onProduction...)}}
-	case t.differs != "":
+	case rh.differs != "":
 		return []NextStep{{"review production's plan", spec.commandLine(append(onProduction, "-plan", "-sudo")...)}}
 	case failed >= 0:
 		return []NextStep{{"read what the command printed", command.Quoted("less", dir.path(sum.Procedures[failed].Output+".err"))}}
@@ -47,11 +47,11 @@ func (t *twin) nextSteps(spec RehearseSpec, sum Summary) []NextStep {
 		return []NextStep{{"read the members' logs", command.Quoted("less", dir.path("members")) + "/*.log"}}
 	case sum.Verdict != Pass:
 		return []NextStep{{"remove that cause, and rehearse again", spec.commandLine(spec.Args...)}}
-	case t.production == nil:
+	case rh.production == nil:
 		return []NextStep{{"find out why production was not reached", spec.commandLine(statusVerb)}}
 	}
 	run := NextStep{"run it on production", spec.commandLine(onProduction...)}
-	if !t.containersRunMore {
+	if !rh.containersRunMore {
 		return []NextStep{run}
 	}
 	inContainers := append(withoutFlags(spec.Args, "lab"), "-lab="+containerLab)
@@ -75,7 +75,7 @@ func (c *lineCounter) Write(b []byte) (int, error) {
 
 // resultText formats the result of a rehearsal for some lines of room. The verdict and the next steps
 // are last. Only changes are left out for lack of room.
-func (t *twin) resultText(sum Summary, room int, verbose bool) string {
+func (rh *rehearsal) resultText(sum Summary, room int, verbose bool) string {
 	if verbose {
 		return sum.Text() + "\n" + sum.conclusion()
 	}
@@ -84,7 +84,7 @@ func (t *twin) resultText(sum Summary, room int, verbose bool) string {
 		label string
 		lines []string
 	}{
-		{"fault: ", sum.faultLines()}, {"outage: ", sum.outageLines()}, {"warning: ", sum.warningLines()}, {"expect: ", t.predictions(sum)},
+		{"fault: ", sum.faultLines()}, {"outage: ", sum.outageLines()}, {"warning: ", sum.warningLines()}, {"expect: ", rh.predictions(sum)},
 	} {
 		for _, line := range part.lines {
 			b.WriteString(fold(part.label, line))

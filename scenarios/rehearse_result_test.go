@@ -51,7 +51,7 @@ func TestPlansAgreeInWhatTheLabCanRun(t *testing.T) {
 }
 
 // concluded returns the result of a rehearsal of addMember in which the command and the checks passed.
-func concluded(t *testing.T, twin *twin) Summary {
+func concluded(t *testing.T, twin *rehearsal) Summary {
 	sum := Summary{Verdict: Pass, Twin: fromCapture, Dir: t.TempDir(), AckedWrites: 9, Checks: []Finding{{Checker: "linearizable", Verdict: Pass}},
 		Procedures: []Procedure{{Name: "addMember h", Main: true, Verdict: Pass, UnderLoad: true}}}
 	for i := range 30 {
@@ -64,7 +64,7 @@ func concluded(t *testing.T, twin *twin) Summary {
 }
 
 func TestPassingRehearsalEndsWithVerdictAndCommands(t *testing.T) {
-	twin := &twin{leftOut: planOf("reload-patroni p", "reload-patroni q", "wait-vip p").Steps, containersRunMore: true}
+	twin := &rehearsal{leftOut: planOf("reload-patroni p", "reload-patroni q", "wait-vip p").Steps, containersRunMore: true}
 	sum := concluded(t, twin)
 	require.Equal(t, []string{"reload-patroni p", "reload-patroni q", "wait-vip p"}, sum.NotRehearsed)
 	for _, verbose := range []bool{false, true} {
@@ -79,7 +79,7 @@ next, run it on production: etcdrill addMember h -tunnel
 }
 
 func TestFailingRehearsalGivesCauseAndNextStep(t *testing.T) {
-	twin := &twin{differs: differences("plan", []string{"restart a"}, nil)}
+	twin := &rehearsal{differs: differences("plan", []string{"restart a"}, nil)}
 	sum := concluded(t, twin)
 	require.NoError(t, runDir(sum.Dir).writeReport(sum, check.Evidence{}))
 	page, err := os.ReadFile(runDir(sum.Dir).path(reportFile))

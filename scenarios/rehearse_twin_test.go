@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/lab/embedded/machine"
+	"github.com/etcdrill/etcdrill/scenarios/internal/backend"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
@@ -52,7 +53,7 @@ func TestAnotherPlanIsUnknown(t *testing.T) {
 	require.Contains(t, differs, "only in production: restart a\nonly in the twin: restart b")
 	for _, v := range []Verdict{Pass, Violation} {
 		sum := Summary{Verdict: v}
-		(&twin{differs: differs}).judgeLikeness(&sum)
+		(&rehearsal{differs: differs}).judgeLikeness(&sum)
 		require.Equal(t, Unknown, sum.Verdict)
 		require.Contains(t, sum.Text(), "only in the twin: restart b")
 	}
@@ -82,7 +83,7 @@ func TestTwinIsToldNothingOfProduction(t *testing.T) {
 		"clientEnv -install -rehearse":                                      "clientEnv -install=true",
 		"destroyCluster -confirm=c -clean":                                  "destroyCluster -clean",
 	} {
-		twin, err := twinOf(RehearseSpec{Inventory: three, Group: "etcd", Args: strings.Fields(typed)})
+		twin, err := newRehearsal(RehearseSpec{Inventory: three, Group: "etcd", Args: strings.Fields(typed)})
 		require.NoError(t, err)
 		require.Equal(t, want, strings.Join(twin.args, " "), typed)
 	}
@@ -96,7 +97,7 @@ func TestTheReportTellsWhatIsRehearsed(t *testing.T) {
 		"createCluster", "createCluster -clean=true", "destroyCluster", "purgeCluster", "purgeHost 10.10.10.13", "restore /s.db", "snapshot /s.db",
 		"addMember 10.10.10.13", "compact -keep=5", "rotateCerts -ca=sign", "rotateCerts -ca=retire", "enableAuth", "clientEnv",
 	} {
-		twin, err := twinOf(RehearseSpec{Inventory: three, Group: "etcd", Args: strings.Fields(typed)})
+		twin, err := newRehearsal(RehearseSpec{Inventory: three, Group: "etcd", Args: strings.Fields(typed)})
 		require.NoError(t, err)
 		invocations, err := twin.invocations(t.Context(), &executor{evidence: evidence{summary: &Summary{}}})
 		require.NoError(t, err)
@@ -113,7 +114,7 @@ func TestTheReportTellsWhatIsRehearsed(t *testing.T) {
 
 // paper is a fake lab that has only an inventory.
 type paper struct {
-	labBackend
+	backend.Lab
 	inventory string
 }
 
@@ -142,7 +143,7 @@ func TestWhoAnswersForTheInventory(t *testing.T) {
 			s := &executor{evidence: evidence{summary: &Summary{Verdict: Pass}, rig: &Rig{Group: "etcd", backend: paper{inventory: file}}}}
 			s.follow(invocationResult{args: []string{"createCluster"}}, nil)
 			require.Len(t, s.intended, 3)
-			require.NoError(t, (&twin{inventory: c.production}).asProduction(t.Context(), s, Outcome{}))
+			require.NoError(t, installInventory(c.production)(t.Context(), s, Outcome{}))
 			s.follow(invocationResult{args: strings.Fields(c.typed)}, nil)
 			s.listed(check.Evidence{Intended: []string{"known"}})
 			require.Equal(t, c.want, s.summary.Verdict, "%v", s.summary.Reasons)

@@ -38,7 +38,7 @@ type Rig struct {
 	// enabled.
 	Password string
 
-	backend labBackend
+	backend backend.Lab
 	onTwin  *twinLayout     // nil unless a scenario runs on a twin; a pointer keeps Rig comparable
 	layout  *layout.Cluster // nil if members are installed as Pigsty does it
 }

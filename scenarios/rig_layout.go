@@ -67,7 +67,7 @@ func withHosts(args []string, convert func(host string) string) []string {
 	})
 }
 
-// connect is labBackend.Connect for addresses that may have host names.
+// connect is backend.Lab.Connect for addresses that may have host names.
 func (r *Rig) connect(at string) func(ctx context.Context, address string) (net.Conn, error) {
 	dial := r.backend.Connect(at)
 	return func(ctx context.Context, address string) (net.Conn, error) {

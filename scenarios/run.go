@@ -92,7 +92,7 @@ func RunSuite(ctx context.Context, spec SuiteSpec) (res SuiteResult, err error) 
 		spec.Lab, spec.Loopback = containerLab, false
 	}
 	onMachines := spec.Lab == containerLab
-	walks := len(picked) == 1 && picked[0].Name == theWalk && picked[0].unfit == ""
+	walks := len(picked) == 1 && picked[0].Name == theWalk && picked[0].extras.unfit == ""
 	if spec.Walk > 0 && !walks {
 		return SuiteResult{}, fmt.Errorf("%w: -walk applies only to soak, but %s was selected", ErrScenario, spec.Pattern)
 	}
@@ -106,11 +106,11 @@ func RunSuite(ctx context.Context, spec SuiteSpec) (res SuiteResult, err error) 
 	}
 	for i := range picked {
 		picked[i].Mutant = spec.Mutant
-		if lab := picked[i].lab; lab != "" && (lab == "container") != onMachines {
-			picked[i].unfit = "it needs -lab=" + lab
+		if lab := picked[i].extras.lab; lab != "" && (lab == "container") != onMachines {
+			picked[i].extras.unfit = "it needs -lab=" + lab
 		}
 		if picked[i].Start.Postgres != nil && !onMachines {
-			picked[i].unfit = needsContainers
+			picked[i].extras.unfit = needsContainers
 		}
 		bad = append(bad, picked[i].Check())
 	}
@@ -121,7 +121,7 @@ func RunSuite(ctx context.Context, spec SuiteSpec) (res SuiteResult, err error) 
 		spec.Report = io.Discard
 	}
 	fmt.Fprint(spec.Report, spec.preamble(picked, ignored))
-	fitting := slices.DeleteFunc(slices.Clone(picked), func(s Scenario) bool { return s.unfit != "" })
+	fitting := slices.DeleteFunc(slices.Clone(picked), func(s Scenario) bool { return s.extras.unfit != "" })
 	if runs, _ := spec.schedule(picked); onMachines && len(runs) > 0 && len(fitting) > 0 {
 		if spec.Stand, err = raise(ctx, spec.Machines, fitting, spec.Report); err != nil {
 			return SuiteResult{}, err
@@ -201,7 +201,7 @@ func (s Scenario) twinIn(picked []Scenario) int {
 // twin reports whether s and the uninterrupted run of the sweep t are identical except for
 // their names.
 func (s Scenario) twin(t Scenario) bool {
-	if s.Sweep != nil || s.file != "" || len(s.Swarm)+len(s.Strikes)+len(t.Strikes)+len(s.Inspections)+len(t.Inspections) > 0 {
+	if s.Sweep != nil || s.extras.file != "" || len(s.Swarm)+len(s.Strikes)+len(t.Strikes)+len(s.Inspections)+len(t.Inspections) > 0 {
 		return false
 	}
 	return s.Procedure == t.Procedure && s.Quiet == t.Quiet && s.Mutant == t.Mutant &&
@@ -303,8 +303,8 @@ func (spec SuiteSpec) play(ctx context.Context, sc Scenario, seed int64) Result 
 	if ctx.Err() != nil {
 		return spec.skipped(sc, seed, "interrupted")
 	}
-	if sc.unfit != "" {
-		return spec.skipped(sc, seed, sc.unfit)
+	if sc.extras.unfit != "" {
+		return spec.skipped(sc, seed, sc.extras.unfit)
 	}
 	if err := spec.lacks(ctx, sc); err != nil {
 		return spec.skipped(sc, seed, err.Error())
@@ -315,7 +315,7 @@ func (spec SuiteSpec) play(ctx context.Context, sc Scenario, seed int64) Result 
 }
 
 // skipped returns the result of a scenario that is not run.
-func (spec SuiteSpec) skipped(sc Scenario, seed int64, why string) Result {
+func (spec PlaySpec) skipped(sc Scenario, seed int64, why string) Result {
 	return Result{Scenario: sc, Seed: seed, Verdict: Skipped, Reasons: []string{why}, lab: spec.labFlag()}
 }
 
@@ -361,7 +361,7 @@ func (spec SuiteSpec) acts(picked []Scenario) []*act {
 	for _, sc := range picked {
 		for i := range max(spec.Count, 1) {
 			a := &act{sc: sc, seed: spec.seedOf(i), sweeps: sc.Sweep != nil && i == 0}
-			if drawn, ok := drawnAs(sc.Name, a.seed); ok && a.seed != spec.Seed && sc.unfit == "" {
+			if drawn, ok := drawnAs(sc.Name, a.seed); ok && a.seed != spec.Seed && sc.extras.unfit == "" {
 				drawn.Mutant = sc.Mutant
 				a.sc = drawn
 			}

@@ -22,8 +22,8 @@ func (res *SuiteResult) markdown(spec SuiteSpec) string {
 				load = fmt.Sprintf("%d | %d | %.0f ms", s.AckedWrites, s.LostWrites, s.MaxWriteGapMS)
 			}
 			note := r.firstReason()
-			if verdict == Pass && len(r.Scenario.violations) > 0 {
-				note = "failed as expected: " + strings.Join(r.Scenario.violations, ", ")
+			if verdict == Pass && len(r.Scenario.extras.violations) > 0 {
+				note = "failed as expected: " + strings.Join(r.Scenario.extras.violations, ", ")
 			}
 			if warnings := r.Summary.warningLines(); verdict == Pass && len(warnings) > 0 {
 				note = "warning: " + strings.Join(warnings, "; ")

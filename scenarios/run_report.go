@@ -61,10 +61,10 @@ func (r Result) success() string {
 // rerun returns the command that reproduces a result.
 func (r Result) rerun(prefix string) string {
 	what := r.Scenario.Name
-	if file := r.Scenario.file; file != "" {
+	if file := r.Scenario.extras.file; file != "" {
 		what = command.Quoted(file)
 	}
-	again := fmt.Sprintf("%sscenario:run %s%s -seed=%d%s", prefix, what, r.Scenario.inventoryFlag+r.Scenario.etcdFlag, r.Seed, r.lab)
+	again := fmt.Sprintf("%sscenario:run %s%s -seed=%d%s", prefix, what, r.Scenario.extras.inventoryFlag+r.Scenario.extras.etcdFlag, r.Seed, r.lab)
 	if r.failsOnlyStrictly() {
 		again += " -strict"
 	}
@@ -111,7 +111,7 @@ func (r Result) failure(prefix string) string {
 func (res *SuiteResult) Text(spec SuiteSpec) string {
 	var b strings.Builder
 	// Users' own scenarios are read one by one, and are not meant to cover every step.
-	files := !slices.ContainsFunc(res.Results, func(r Result) bool { return r.Scenario.file == "" })
+	files := !slices.ContainsFunc(res.Results, func(r Result) bool { return r.Scenario.extras.file == "" })
 	few := len(res.Results) <= 3 || files
 	if !few || spec.ShowCoverage {
 		b.WriteString("\n" + res.Coverage.Text())
@@ -225,8 +225,8 @@ func (s Scenario) sentence() string {
 		words = append(words, "with mutant "+s.Mutant)
 	}
 	words = append(words, s.Ending.String())
-	if len(s.violations) > 0 {
-		words = append(words, "expected to fail: "+strings.Join(s.violations, ", "))
+	if len(s.extras.violations) > 0 {
+		words = append(words, "expected to fail: "+strings.Join(s.extras.violations, ", "))
 	}
 	return strings.Join(words, "; ")
 }
@@ -237,8 +237,8 @@ func (s Scenario) about() string {
 	if s.Start.Inventory != nil {
 		text += ". Inventory: " + s.inventoryName()
 	}
-	if s.description != "" {
-		text = strings.TrimSuffix(s.description, ".") + ". Scenario: " + text
+	if s.extras.description != "" {
+		text = strings.TrimSuffix(s.extras.description, ".") + ". Scenario: " + text
 	}
 	return text
 }

@@ -28,29 +28,35 @@ func (l *RunningLab) Inject(ctx context.Context, specs string, seed int64, repor
 	defer k.close()
 	for _, s := range strikes {
 		if err := l.supports(k.env, s.Fault); err != nil {
-			return usageError{err}
+			return usageError(err)
 		}
 	}
+	return k.injectByHand(ctx, l.name, l.recallLinks, report)
+}
+
+// injectByHand injects all faults now into the named lab, and reports each. It returns when those
+// with a duration have been removed. prepare is called before each removal.
+func (k *injector) injectByHand(ctx context.Context, lab string, prepare func() error, report io.Writer) error {
 	var failed error // guarded by k.mu
-	removed := make(chan struct{}, len(strikes))
+	removed := make(chan struct{}, len(k.strikes))
 	k.remove = func(ctx context.Context, p *pending) error {
 		ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Minute)
 		defer stop()
-		err := errors.Join(l.recallLinks(), p.wound.Heal(ctx))
+		err := errors.Join(prepare(), p.wound.Heal(ctx))
 		if err != nil {
-			err = fmt.Errorf("%w; try lab:heal -name=%s", err, l.name)
+			err = fmt.Errorf("%w; try lab:heal -name=%s", err, lab)
 		}
 		if instant(p.wound) {
 			return err
 		}
 		if err == nil {
-			fmt.Fprintf(report, "lab %s: removed: %s\n", l.name, p.wound)
+			fmt.Fprintf(report, "lab %s: removed: %s\n", lab, p.wound)
 		}
 		failed = errors.Join(failed, err)
 		removed <- struct{}{}
 		return nil
 	}
-	timed, err := l.injectAll(ctx, k, report)
+	timed, err := k.injectAll(ctx, lab, report)
 	for ; err == nil && timed > 0; timed-- {
 		select {
 		case <-removed:
@@ -62,7 +68,7 @@ func (l *RunningLab) Inject(ctx context.Context, specs string, seed int64, repor
 }
 
 // injectAll injects and reports the faults. It returns how many of them a timer will remove.
-func (l *RunningLab) injectAll(ctx context.Context, k *injector, report io.Writer) (timed int, err error) {
+func (k *injector) injectAll(ctx context.Context, lab string, report io.Writer) (timed int, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, p := range k.strikes {
@@ -71,15 +77,15 @@ func (l *RunningLab) injectAll(ctx context.Context, k *injector, report io.Write
 		}
 		switch {
 		case instant(p.wound):
-			fmt.Fprintf(report, "lab %s: injected: %s\n", l.name, p.wound)
+			fmt.Fprintf(report, "lab %s: injected: %s\n", lab, p.wound)
 			if err := k.heal(ctx, p); err != nil { // it is over, so the journal must not list it
 				return 0, err
 			}
 		case p.For > 0:
-			fmt.Fprintf(report, "lab %s: injected for %v: %s\n", l.name, p.For, p.wound)
+			fmt.Fprintf(report, "lab %s: injected for %v: %s\n", lab, p.For, p.wound)
 			timed++
 		default:
-			fmt.Fprintf(report, "lab %s: injected until lab:heal: %s\n", l.name, p.wound)
+			fmt.Fprintf(report, "lab %s: injected until lab:heal: %s\n", lab, p.wound)
 			p.Stays = true
 		}
 	}

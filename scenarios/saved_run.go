@@ -133,41 +133,57 @@ func Check(ctx context.Context, path string) (Summary, error) {
 }
 
 // check is Check, and also returns the evidence.
-func (d runDir) check(ctx context.Context) (_ Summary, e check.Evidence, _ error) {
+func (d runDir) check(ctx context.Context) (Summary, check.Evidence, error) {
+	was, e, err := d.readRun()
+	switch {
+	case errors.Is(err, errUnfinished):
+		return d.checkCutOff(ctx, was)
+	case err != nil:
+		return Summary{Verdict: Unknown}, e, err
+	}
+	return again(ctx, was, e), e, nil
+}
+
+// errUnfinished means that a run was interrupted before its evidence was saved.
+var errUnfinished = errors.New("the run has no evidence")
+
+// readRun reads a saved run, and verifies that it is unchanged. With errUnfinished, the summary has
+// only what was known at the start.
+func (d runDir) readRun() (_ Summary, e check.Evidence, _ error) {
 	path := string(d)
 	if err := d.isRun(); err != nil {
-		return Summary{Verdict: Unknown}, e, fmt.Errorf("check %s: %w: %w", path, ErrNoRun, err)
+		return Summary{}, e, fmt.Errorf("check %s: %w: %w", path, ErrNoRun, err)
 	}
 	var head runHead
 	if err := d.read(runFile, &head); err != nil {
-		return Summary{Verdict: Unknown}, e, err
+		return Summary{}, e, err
 	}
 	if head.Schema != runSchema {
-		return Summary{Verdict: Unknown}, e, fmt.Errorf("check %s: %w: schema %d in %s, this program reads %d", path, ErrNoRun, head.Schema, runFile, runSchema)
+		return Summary{}, e, fmt.Errorf("check %s: %w: schema %d in %s, this program reads %d", path, ErrNoRun, head.Schema, runFile, runSchema)
 	}
 	var kept keptEvidence
 	err := d.read(evidenceFile, &kept)
 	if errors.Is(err, fs.ErrNotExist) {
-		return d.checkCutOff(ctx, head)
+		return Summary{Seed: head.Seed, Name: head.Name, Began: head.Began, Dir: path}, e, errUnfinished
 	}
 	if err != nil {
-		return Summary{Verdict: Unknown}, e, err
+		return Summary{}, e, err
 	}
 	if kept.Schema != runSchema {
-		return Summary{Verdict: Unknown}, e, fmt.Errorf("check %s: %w: schema %d in %s, this program reads %d", path, ErrNoRun, kept.Schema, evidenceFile, runSchema)
+		return Summary{}, e, fmt.Errorf("check %s: %w: schema %d in %s, this program reads %d", path, ErrNoRun, kept.Schema, evidenceFile, runSchema)
 	}
 	if err := d.unchanged(kept.Files); err != nil {
-		return Summary{Verdict: Unknown}, e, err
+		return Summary{}, e, err
 	}
 	var was Summary
 	if err := d.read(summaryFile, &was); err != nil {
-		return Summary{Verdict: Unknown}, e, err
+		return Summary{}, e, err
 	}
 	if e, err = d.evidence(kept); err != nil {
-		return Summary{Verdict: Unknown}, e, err
+		return Summary{}, e, err
 	}
 	was.Dir, was.Faults = path, e.Faults
-	return again(ctx, was, e), e, nil
+	return was, e, nil
 }
 
 // isRun returns nil if d is a run directory. Otherwise the error says what d is and where to
@@ -312,8 +328,8 @@ func again(ctx context.Context, was Summary, e check.Evidence) Summary {
 
 // checkCutOff checks what remains of an interrupted run. Its history can show a violation, but
 // cannot establish a pass.
-func (d runDir) checkCutOff(ctx context.Context, head runHead) (_ Summary, e check.Evidence, _ error) {
-	sum := Summary{Verdict: Pass, Seed: head.Seed, Name: head.Name, Began: head.Began, Procedures: []Procedure{}, Checks: []Finding{}, Unknown: []string{}, Dir: string(d)}
+func (d runDir) checkCutOff(ctx context.Context, sum Summary) (_ Summary, e check.Evidence, _ error) {
+	sum.Verdict, sum.Procedures, sum.Checks, sum.Unknown = Pass, []Procedure{}, []Finding{}, []string{}
 	sum.blame(Unknown, "the run was interrupted before its evidence was collected")
 	h, err := workload.ReadHistory(d.path(historyFile))
 	switch {

@@ -58,6 +58,12 @@ type Scenario struct {
 	// Dir is the working directory of shell commands: that of the scenario's file.
 	Dir string
 
+	extras scenarioExtras
+}
+
+// scenarioExtras are the parts of a Scenario that only files, flags and kill sweeps set. They are
+// not part of the public API.
+type scenarioExtras struct {
 	like map[string]string // the expected final state, for a sweep
 
 	file        string        // that it was read from; empty if it is written in Go
@@ -100,6 +106,13 @@ const (
 
 // theWalk is the name of the random walk, the scenario that runs until it is stopped.
 const theWalk = "walk"
+
+// isDrawn reports whether a name is that of one scenario of the random walk.
+func isDrawn(name string) bool {
+	var n int
+	_, err := fmt.Sscanf(name, "walk-%d", &n)
+	return err == nil && name == fmt.Sprintf("walk-%d", n)
+}
 
 // Tiers returns all tiers, the smallest first.
 func Tiers() []Tier { return []Tier{Smoke, PR, Nightly, Soak} }
@@ -155,7 +168,7 @@ func (s Scenario) versions() []string {
 	if s.Start.Etcd == "" {
 		return nil
 	}
-	all, commands := []string{s.Start.Etcd}, slices.Concat(s.packages, s.Start.Before)
+	all, commands := []string{s.Start.Etcd}, slices.Concat(s.extras.packages, s.Start.Before)
 	if !strings.Contains(s.Ending.Says, "to-be-had") { // that refusal is about a version that the hosts lack
 		commands = slices.Concat(commands, []string{s.Procedure}, s.Ending.Then)
 	}
@@ -245,7 +258,6 @@ func (e Ending) then(commands ...string) Ending { e.Then = commands; return e }
 
 const (
 	sameAgain = "AGAIN"
-	elsewhere = "ELSEWHERE "
 	inShell   = "SHELL " // before a shell command in Start.Before or Ending.Then
 )
 
@@ -340,7 +352,7 @@ func (s Scenario) Check() error {
 			bad("%s: failpoints need Start.Points", k.Fault)
 		}
 		for _, at := range []At{k.At, k.Until} {
-			if _, timed := at.elapsed(); timed || at.Step == "" || s.like != nil { // a sweep's kill point is known to be reached
+			if _, timed := at.elapsed(); timed || at.Step == "" || s.extras.like != nil { // a sweep's kill point is known to be reached
 				continue
 			}
 			if err := procedure.checkMoment(at); err != nil {

@@ -42,8 +42,8 @@ func (f *scenarioFile) from(n *yaml.Node) bool {
 	start.from, start.Group = &capturedStart{c, path}, c.Group
 	for _, h := range c.Hosts {
 		for _, v := range []string{h.Running, h.Version} {
-			if v != "" && v != machine.EmbeddedVersion() && !slices.Contains(f.sc.packages, v) {
-				f.sc.packages = append(f.sc.packages, v)
+			if v != "" && v != machine.EmbeddedVersion() && !slices.Contains(f.extras().packages, v) {
+				f.extras().packages = append(f.extras().packages, v)
 			}
 			start.Etcd = cmp.Or(start.Etcd, v)
 		}
@@ -78,6 +78,7 @@ func (s Start) capturedTwin() (*twin, error) {
 // inLab completes the description of a scenario's lab.
 func (t *twin) inLab(spec RigSpec) RigSpec {
 	if t.captured == nil {
+		spec.Inventory, spec.Spares, spec.layout = t.founding, t.spares, t.layout
 		return spec
 	}
 	return t.captured.rigSpec(spec)

@@ -17,23 +17,23 @@ type document []*yaml.Node
 
 // documentOf returns the file of a scenario, in a form that can be saved in any directory.
 func documentOf(sc Scenario) (document, error) {
-	content, err := os.ReadFile(sc.file)
+	content, err := os.ReadFile(sc.extras.file)
 	if err != nil {
 		return nil, err
 	}
 	roots := (&yamlReader{}).documents(content)
 	if len(roots) != 1 {
-		return nil, fmt.Errorf("%s has changed since it was read", sc.file)
+		return nil, fmt.Errorf("%s has changed since it was read", sc.extras.file)
 	}
 	d := document(plainNode(roots[0]).Content).withText("name", sc.Name).withText("dir", sc.Dir)
-	if sc.etcdFlag != "" {
+	if sc.extras.etcdFlag != "" {
 		d = d.withText("etcd", sc.Start.Etcd)
 	}
 	if sc.Start.Inventory == nil {
 		return d, nil
 	}
-	if sc.inventoryFlag != "" { // it came from the command line
-		path, err := filepath.Abs(sc.inventoryPath)
+	if sc.extras.inventoryFlag != "" { // it came from the command line
+		path, err := filepath.Abs(sc.extras.inventoryPath)
 		if err != nil {
 			return nil, err
 		}

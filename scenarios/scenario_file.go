@@ -35,15 +35,17 @@ type scenarioFile struct {
 	postgresHosts []string
 }
 
+func (f *scenarioFile) extras() *scenarioExtras { return &f.sc.extras }
+
 // keys are the keys of the file. Those without a function depend on others, and are read
 // by the methods that read calls.
 func (f *scenarioFile) keys() yamlKeys {
 	return f.noting(yamlKeys{
 		"name":        func(n *yaml.Node) { f.sc.Name = f.text(n) },
-		"description": func(n *yaml.Node) { f.sc.description = f.text(n) },
+		"description": func(n *yaml.Node) { f.extras().description = f.text(n) },
 		"dir":         nil,
 		"load":        f.load,
-		"workload":    func(n *yaml.Node) { f.sc.workload, f.sc.shellChecks = f.text(n), true },
+		"workload":    func(n *yaml.Node) { f.extras().workload, f.extras().shellChecks = f.text(n), true },
 		"inventory":   nil,
 		"from":        nil,
 		"layout":      nil,
@@ -76,8 +78,8 @@ func (f *scenarioFile) expectKeys() yamlKeys {
 		"members":       func(n *yaml.Node) { f.members(n, allMembers) },
 		"voters":        func(n *yaml.Node) { f.members(n, onlyVoters) },
 		"max-write-gap": f.maxWriteGap,
-		"failovers":     func(n *yaml.Node) { f.sc.postgresLimits.failovers = f.number(n, 255) },
-		"demotions":     func(n *yaml.Node) { f.sc.postgresLimits.demotions = f.number(n, 255) },
+		"failovers":     func(n *yaml.Node) { f.extras().postgresLimits.failovers = f.number(n, 255) },
+		"demotions":     func(n *yaml.Node) { f.extras().postgresLimits.demotions = f.number(n, 255) },
 		"max-sql-gap":   f.maxSQLGap,
 		"violations":    nil,
 		"changes":       f.intendedChanges,
@@ -113,7 +115,8 @@ func readScenarioFile(ctx context.Context, path string, inventories *inventories
 	if err != nil {
 		return Scenario{}, err
 	}
-	f := &scenarioFile{yamlReader: yamlReader{path: path}, at: map[string]*yaml.Node{}, sc: Scenario{file: path, Suites: []string{"files"}}}
+	f := &scenarioFile{yamlReader: yamlReader{path: path}, at: map[string]*yaml.Node{}, sc: Scenario{Suites: []string{"files"}}}
+	f.extras().file = path
 	switch roots := f.documents(content); {
 	case len(f.errs) > 0:
 	case len(roots) == 0 || !isScenario(roots[0]):
@@ -170,11 +173,10 @@ func (f *scenarioFile) name(root *yaml.Node) {
 	base := strings.TrimSuffix(filepath.Base(f.path), filepath.Ext(f.path))
 	valid := cmp.Or(strings.Trim(notInName.ReplaceAllString(strings.ToLower(cmp.Or(f.sc.Name, base)), "-"), "-"), "scenario")
 	f.sc.Name = cmp.Or(f.sc.Name, valid)
-	_, drawn := drawnAs(f.sc.Name, 0)
 	switch at := cmp.Or(f.at["name"], root); {
 	case f.sc.Name != valid:
 		f.fail(at, "a name has lower-case letters, digits, dots and hyphens; write %s", valid)
-	case f.sc.Name == theWalk || drawn:
+	case f.sc.Name == theWalk || isDrawn(f.sc.Name):
 		f.fail(at, "the name %s is reserved for the soak test; set another with name:", f.sc.Name)
 	}
 }
@@ -282,8 +284,8 @@ func (f *scenarioFile) hosts(n *yaml.Node) (hosts []string) {
 
 func (f *scenarioFile) lab(n *yaml.Node) {
 	kinds := []string{"embedded", "container"}
-	if f.sc.lab = f.text(n); f.sc.lab != "" && !slices.Contains(kinds, f.sc.lab) {
-		f.fail(n, "unknown kind of lab %q; %s", f.sc.lab, suggest(f.sc.lab, kinds))
+	if f.extras().lab = f.text(n); f.extras().lab != "" && !slices.Contains(kinds, f.extras().lab) {
+		f.fail(n, "unknown kind of lab %q; %s", f.extras().lab, suggest(f.extras().lab, kinds))
 	}
 }
 
@@ -297,7 +299,7 @@ func (f *scenarioFile) version(n *yaml.Node) {
 func (f *scenarioFile) versions() {
 	for _, n := range f.items("versions") {
 		if v := f.text(n); v != "" && f.knownVersion(n, v) {
-			f.sc.packages = append(f.sc.packages, v)
+			f.extras().packages = append(f.extras().packages, v)
 			f.sc.Start.Etcd = cmp.Or(f.sc.Start.Etcd, machine.EmbeddedVersion())
 		}
 	}
@@ -381,7 +383,7 @@ func (f *scenarioFile) refusal(n *yaml.Node) {
 
 func (f *scenarioFile) maxWriteGap(n *yaml.Node) {
 	var err error
-	if f.sc.maxWriteGap, err = time.ParseDuration(n.Value); err != nil || f.sc.maxWriteGap <= 0 {
+	if f.extras().maxWriteGap, err = time.ParseDuration(n.Value); err != nil || f.extras().maxWriteGap <= 0 {
 		f.fail(n, "max-write-gap is a positive duration with a unit, such as 10s or 500ms")
 	}
 }
@@ -398,7 +400,7 @@ func (f *scenarioFile) members(n *yaml.Node, which memberKind) {
 // ending completes the expectations that depend on each other.
 func (f *scenarioFile) ending() {
 	e := &f.sc.Ending
-	f.sc.statesMembers = f.at["members"] != nil
+	f.extras().statesMembers = f.at["members"] != nil
 	if n := f.at["refusal"]; n != nil {
 		for _, key := range []string{"exit-status", "output"} {
 			if f.at[key] != nil {
@@ -408,7 +410,7 @@ func (f *scenarioFile) ending() {
 		refused := refuses(n.Value)
 		e.Says, e.Statuses = refused.Says, refused.Statuses
 		// Faults, logins, Patroni and the load make members write. The checker refusals-harmless applies anyway.
-		e.Untouched = len(f.sc.Strikes) == 0 && !f.sc.Start.Users && f.sc.Start.Postgres == nil && len(e.Then) == 0 && !e.rerun && f.sc.maxWriteGap == 0
+		e.Untouched = len(f.sc.Strikes) == 0 && !f.sc.Start.Users && f.sc.Start.Postgres == nil && len(e.Then) == 0 && !e.rerun && f.extras().maxWriteGap == 0
 		if slices.ContainsFunc(f.sc.Strikes, func(k Strike) bool { return k.At != At{} }) {
 			e.Statuses = []int{sop.ExitFailed, sop.ExitRefused} // a refusal after the first change has status 1
 		}
@@ -419,7 +421,7 @@ func (f *scenarioFile) ending() {
 	if n := f.at["load"]; n != nil && (f.sc.Quiet || e.Untouched) {
 		f.fail(n, "no client writes in a scenario that only expects a refusal, or that creates, restores or removes the whole cluster; remove load")
 	}
-	if f.sc.maxWriteGap > 0 && f.sc.Quiet {
+	if f.extras().maxWriteGap > 0 && f.sc.Quiet {
 		f.fail(f.at["max-write-gap"], "max-write-gap cannot be measured: no client writes in a scenario that creates, restores or removes the whole cluster")
 	}
 }
@@ -438,7 +440,7 @@ func (f *scenarioFile) checks(n *yaml.Node) {
 		}
 		if script != "" {
 			f.sc.Inspections = append(f.sc.Inspections, shellCheck(cmp.Or(name, firstLine(script)), f.absolute(item, "."), script))
-			f.sc.shellChecks = true
+			f.extras().shellChecks = true
 		}
 	}
 }
@@ -457,7 +459,7 @@ func (f *scenarioFile) violations() {
 		case !slices.Contains(names, name):
 			f.fail(n, "this scenario has no check %q; %s", name, suggest(name, names))
 		default:
-			f.sc.violations = append(f.sc.violations, name)
+			f.extras().violations = append(f.extras().violations, name)
 		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 
 // intendedChanges reads expect.changes.
 func (f *scenarioFile) intendedChanges(n *yaml.Node) {
-	intended := &f.sc.intendedChanges
+	intended := &f.extras().intendedChanges
 	keys := yamlKeys{string(changes.Keys): func(n *yaml.Node) {
 		for _, item := range f.list(n) {
 			intended.Keys = append(intended.Keys, f.text(item))

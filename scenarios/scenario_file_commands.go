@@ -56,7 +56,7 @@ func (f *scenarioFile) run(n *yaml.Node) {
 		return
 	}
 	start.Blank = procedure.founds && start.Snapshot == "" && !command.Set(words, "clean")
-	if procedure.twin.subjectIsNew && start.Inventory != nil && !slices.Contains(start.SpareHosts, subject) {
+	if procedure.subjectIsNew && start.Inventory != nil && !slices.Contains(start.SpareHosts, subject) {
 		start.SpareHosts = append(start.SpareHosts, subject) // the inventory may list it already
 	}
 }
@@ -83,7 +83,7 @@ func (f *scenarioFile) script(n *yaml.Node) {
 
 func (f *scenarioFile) timeout(n *yaml.Node) {
 	var err error
-	if f.sc.scriptTimeout, err = time.ParseDuration(n.Value); err != nil || f.sc.scriptTimeout <= 0 {
+	if f.extras().scriptTimeout, err = time.ParseDuration(n.Value); err != nil || f.extras().scriptTimeout <= 0 {
 		f.fail(n, "timeout is a positive duration with a unit, such as 30m")
 	} else if f.at["script"] == nil {
 		f.fail(n, "timeout applies only to a script")

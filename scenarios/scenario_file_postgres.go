@@ -40,7 +40,7 @@ func (f *scenarioFile) postgres(n *yaml.Node) {
 
 func (f *scenarioFile) maxSQLGap(n *yaml.Node) {
 	var err error
-	if f.sc.postgresLimits.maxGap, err = time.ParseDuration(n.Value); err != nil || f.sc.postgresLimits.maxGap <= 0 {
+	if f.extras().postgresLimits.maxGap, err = time.ParseDuration(n.Value); err != nil || f.extras().postgresLimits.maxGap <= 0 {
 		f.fail(n, "max-sql-gap is a positive duration with a unit, such as 10s or 500ms")
 	}
 }
@@ -57,7 +57,7 @@ func (f *scenarioFile) fitPostgres(ctx context.Context) {
 		}
 	case start.Layout != "":
 		f.fail(f.at["postgres"], "the lab runs PostgreSQL only in Pigsty's layout; remove postgres or layout")
-	case f.sc.lab == embeddedLab:
+	case f.extras().lab == embeddedLab:
 		f.fail(f.at["lab"], "PostgreSQL runs only in the container lab; remove lab or postgres")
 	case start.Blank:
 		f.fail(f.at["postgres"], "Patroni needs an etcd cluster, and this scenario starts without one; remove postgres")

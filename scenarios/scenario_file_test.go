@@ -60,9 +60,9 @@ func validFiles(t *testing.T, spec SuiteSpec) []Scenario {
 	require.NoError(t, err)
 	require.NotEmpty(t, all)
 	for _, sc := range all {
-		content, err := os.ReadFile(sc.file)
+		content, err := os.ReadFile(sc.extras.file)
 		require.NoError(t, err)
-		require.NoError(t, validate(t, content), sc.file)
+		require.NoError(t, validate(t, content), sc.extras.file)
 		require.NoError(t, sc.Check())
 	}
 	return all
@@ -109,8 +109,8 @@ checks: [./check.sh, {name: mine, shell: "false"}]
 	require.True(t, sc.Start.Disks)
 	require.True(t, sc.Ending.rerun)
 	require.Equal(t, []string{"moveLeader"}, sc.Ending.Then)
-	require.Equal(t, 1500*time.Millisecond, sc.maxWriteGap)
-	require.Equal(t, []string{"members", "mine"}, sc.violations)
+	require.Equal(t, 1500*time.Millisecond, sc.extras.maxWriteGap)
+	require.Equal(t, []string{"members", "mine"}, sc.extras.violations)
 	require.Subset(t, sc.checkNames(), []string{"voters", "./check.sh", "linearizable"})
 	require.Equal(t, "etcdrill scenario:run 's/Add Member.yml' -seed=7", Result{Scenario: sc, Seed: 7}.rerun("etcdrill "))
 }

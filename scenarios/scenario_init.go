@@ -31,11 +31,11 @@ var schema []byte
 func WriteStarters(ctx context.Context, dir string, inv *inventory.Inventory, group string) (written []string, err error) {
 	files, err := renderStarters(ctx, dir, Start{Inventory: inv, Group: group})
 	if err != nil {
-		return nil, usageError{err}
+		return nil, usageError(err)
 	}
 	for _, f := range files {
 		if _, err := os.Lstat(f.path); err == nil {
-			return nil, usageError{fmt.Errorf("%s exists, so nothing was written; name another directory: scenario:init DIR", f.path)}
+			return nil, usageError(fmt.Errorf("%s exists, so nothing was written; name another directory: scenario:init DIR", f.path))
 		}
 	}
 	for _, f := range append(files, starter{filepath.Join(dir, schemaFile), schema}) {

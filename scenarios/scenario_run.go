@@ -152,16 +152,16 @@ func Play(ctx context.Context, sc Scenario, spec PlaySpec) Result {
 	}
 	p := &scenarioRunner{sc: sc, seed: seed, twin: t, handOver: spec.handOver, userPath: spec.userPath}
 	quiet := quietBeforeScenario
-	if sc.file != "" { // people read its report, and compare with the time before the command
+	if sc.extras.file != "" { // people read its report, and compare with the time before the command
 		quiet = quietBeforeEach
 	}
 	sum, err := perform(ctx, runSpec{
 		name: "scenario " + sc.Name, seed: spec.Seed, out: spec.Out, report: io.Discard, quiet: quiet,
 		about: sc.about(), rerun: r.rerun("etcdrill "),
-		rig: t.inLab(RigSpec{Root: spec.Root, Executable: spec.Executable, Inventory: t.founding, Group: sc.Start.group(), layout: sc.Start.layout(), Spares: t.spares, Seed: seed, Crowded: true,
+		rig: t.inLab(RigSpec{Root: spec.Root, Executable: spec.Executable, Group: sc.Start.group(), Seed: seed, Crowded: true,
 			Disks: sc.Start.Disks && baddisk.Possible() == nil, Points: sc.Start.Points, Stand: spec.Stand, Loopback: spec.Loopback, Version: sc.Start.Etcd, Versions: versions}),
 		unknown:     append(spec.unknown(sc), t.unknown...),
-		invocations: p.invocations, ended: p.ended, postgres: sc.Start.Postgres, postgresLimits: sc.postgresLimits,
+		invocations: p.invocations, ended: p.ended, postgres: sc.Start.Postgres, postgresLimits: sc.extras.postgresLimits,
 	})
 	r.Summary, r.Dir, r.Verdict, r.Reasons = sum, sum.Dir, sum.Verdict, sum.Reasons
 	if err != nil && sum.Verdict == Pass {
@@ -203,6 +203,8 @@ type scenarioRunner struct {
 	handOver *handOver // takes the place of all but the set-up; nil for a scenario
 }
 
+func (p *scenarioRunner) extras() *scenarioExtras { return &p.sc.extras }
+
 // The addresses of the built-in inventory.
 const (
 	infraOfScenario = "10.10.10.9"
@@ -240,8 +242,8 @@ func (s Start) inventory() ([]byte, []string) {
 func (p *scenarioRunner) invocations(ctx context.Context, s *executor) ([]invocation, error) {
 	sc := p.sc
 	s.profile = loadOfScenario()
-	if sc.load != nil {
-		s.profile = *sc.load
+	if sc.extras.load != nil {
+		s.profile = *sc.extras.load
 	}
 	s.profile.Stale, s.profile.StaleHold = sc.Start.Stale, sc.Start.Hold
 	s.env = map[string]string{}
@@ -266,10 +268,10 @@ func (p *scenarioRunner) invocations(ctx context.Context, s *executor) ([]invoca
 	if err != nil {
 		return nil, err
 	}
-	s.rig.onTwin, s.summary.ExpectedViolations = &twinLayout{sc.renamed, dirs}, sc.violations
+	s.rig.onTwin, s.summary.ExpectedViolations = &twinLayout{sc.extras.renamed, dirs}, sc.extras.violations
 	s.wasted = int64(sc.Start.Waste) << 20
-	s.quorum.limited = sc.maxWriteGap > 0
-	s.changes.off, s.changes.intended = sc.file == "" && !sc.runsScript(), sc.intendedChanges
+	s.quorum.limited = sc.extras.maxWriteGap > 0
+	s.changes.off, s.changes.intended = sc.extras.file == "" && !sc.runsScript(), sc.extras.intendedChanges
 	procedure := procedureOf(sc.Procedure)
 	p.injector.watches = procedure.invariants
 	loaded := !sc.Quiet && !sc.Ending.Untouched && !sc.Start.Blank && p.twin.serves()
@@ -352,7 +354,7 @@ func (p *scenarioRunner) invocations(ctx context.Context, s *executor) ([]invoca
 // setupInvocations create the cluster that the scenario starts with.
 func (p *scenarioRunner) setupInvocations() (invocations []invocation) {
 	start := p.sc.Start
-	if start.Blank && p.sc.file != "" {
+	if start.Blank && p.extras().file != "" {
 		invocations = rootInvocations(commandWords(p.sc.Procedure))
 	}
 	if p.twin.captured != nil {
@@ -364,12 +366,10 @@ func (p *scenarioRunner) setupInvocations() (invocations []invocation) {
 		invocations = append(invocations, invocation{command: "createCluster", mayRefuse: start.Inventory != nil})
 	}
 	if data := p.twin.data; data != nil {
-		restore := p.twin.restores([]string{"restore", data.Path, "-waive=snapshot-checksum"})
-		restore.name = "restore " + filepath.Base(data.Path)
-		invocations = append(invocations, restore)
+		invocations = append(invocations, restoreInvocation("restore "+filepath.Base(data.Path), data))
 	}
 	if !bytes.Equal(p.twin.founding, p.twin.inventory) {
-		invocations = append(invocations, invocation{name: "list the spare hosts in the inventory", check: p.twin.asProduction})
+		invocations = append(invocations, invocation{name: "list the spare hosts in the inventory", check: installInventory(p.twin.inventory)})
 	}
 	if start.Waste > 0 {
 		invocations = append(invocations, invocation{name: "fill the databases", check: p.waste})
@@ -399,11 +399,11 @@ func (p *scenarioRunner) arm(s *executor) (err error) {
 		return err
 	}
 	s.userPath = p.userPath
-	s.script = scriptSettings{dir: sc.Dir, timeout: sc.scriptTimeout, mayStop: sc.Ending.mayStop, injector: p.injector}
+	s.script = scriptSettings{dir: sc.Dir, timeout: sc.extras.scriptTimeout, mayStop: sc.Ending.mayStop, injector: p.injector}
 	s.hurt, s.unreachable = p.injector.faults, p.injector.unreachable
 	p.injector.env.Disks = sc.Start.Disks && (s.rig.Lab == nil || baddisk.Possible() == nil)
 	p.injector.env.Points = sc.Start.Points && s.rig.Lab != nil
-	p.injector.byLot, p.injector.swept = sc.Free, sc.like != nil
+	p.injector.byLot, p.injector.swept = sc.Free, sc.extras.like != nil
 	if err = p.injector.probe(); errors.Is(err, errors.ErrUnsupported) {
 		p.skipped = true
 		s.summary.blame(Skipped, "%v", err)
@@ -473,8 +473,8 @@ func (p *scenarioRunner) rest(ctx context.Context, s *executor, _ Outcome) error
 		s.summary.blame(s.causeOf(ctx, Infra), "%v", err)
 		return nil
 	}
-	s.midway = s.midway || p.sc.runsScript() && p.sc.statesMembers && s.hasLearner(ctx)
-	if p.sc.file != "" && s.midway {
+	s.midway = s.midway || p.sc.runsScript() && p.extras().statesMembers && s.hasLearner(ctx)
+	if p.extras().file != "" && s.midway {
 		s.acceptVoters(ctx)
 	}
 	if p.sc.runsScript() && p.sc.Ending.mayStop { // a removal that timed out may be committed after the script has ended
@@ -484,7 +484,7 @@ func (p *scenarioRunner) rest(ctx context.Context, s *executor, _ Outcome) error
 	}
 	defer s.excuseBroken(ctx)()
 	if len(s.intended) > 0 {
-		if err := s.recovered(ctx); p.sc.file != "" {
+		if err := s.recovered(ctx); p.extras().file != "" {
 			s.record(ctx, recoversCheck, err) // the file may expect it to fail
 		} else if err != nil {
 			return err
@@ -492,13 +492,13 @@ func (p *scenarioRunner) rest(ctx context.Context, s *executor, _ Outcome) error
 	}
 	s.judgePostgres(ctx) // before the inspections, which may query or disturb it
 	p.endWorkload()
-	if p.sc.Sweep != nil || p.sc.like != nil {
+	if p.sc.Sweep != nil || p.extras().like != nil {
 		left, err := s.rig.Remains(ctx)
 		if err != nil {
 			return fmt.Errorf("%w: %w", errLab, err)
 		}
 		p.remains = left
-		if lines := differ(p.sc.like, left); p.sc.like != nil && len(lines) > 0 {
+		if lines := differ(p.extras().like, left); p.extras().like != nil && len(lines) > 0 {
 			s.summary.blame(Violation, "the final state differs from that of an uninterrupted run: %s", strings.Join(lines[:min(len(lines), 8)], "; "))
 		}
 	}
@@ -539,8 +539,8 @@ func (p *scenarioRunner) ended(ctx context.Context, s *executor) {
 	if v, why := p.injector.account(); v != Pass {
 		s.summary.blame(v, "%s", why)
 	}
-	if p.sc.maxWriteGap > 0 {
-		s.checkWriteGap(ctx, s.mainBegan(), p.sc.maxWriteGap)
+	if p.extras().maxWriteGap > 0 {
+		s.checkWriteGap(ctx, s.mainBegan(), p.extras().maxWriteGap)
 	}
 	if p.sc.restartsAtEnd() && !s.mainBegan().IsZero() {
 		s.checkRestarts(ctx)

@@ -356,8 +356,9 @@ func TestSource(t *testing.T) {
 
 // Source prints every field of a scenario, including fields that are added later.
 func TestSourceLeavesNothingOut(t *testing.T) {
-	row := Scenario{Strikes: []Strike{{At: before("start etcd"), Fault: fault.Bridge(), Until: after("start etcd")}}, Inspections: make([]Inspection, 1), Sweep: &Sweep{}, like: map[string]string{}, Ending: Ending{diagnosis: &diagnosisTest{}},
+	row := Scenario{Strikes: []Strike{{At: before("start etcd"), Fault: fault.Bridge(), Until: after("start etcd")}}, Inspections: make([]Inspection, 1), Sweep: &Sweep{}, Ending: Ending{diagnosis: &diagnosisTest{}},
 		Start: Start{Inventory: &inventory.Inventory{}, Postgres: &postgres.Settings{}}}
+	row.extras.like = map[string]string{}
 	parts := []reflect.Value{reflect.ValueOf(&row).Elem(), reflect.ValueOf(&row.Start).Elem(), reflect.ValueOf(&row.Ending).Elem(), reflect.ValueOf(&row.Strikes[0]).Elem(), reflect.ValueOf(row.Sweep).Elem()}
 	for _, part := range parts {
 		for i := range part.NumField() {

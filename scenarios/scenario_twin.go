@@ -18,6 +18,20 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
+// A twin describes the cluster that a lab starts with: a copy of a user's, or a built-in one.
+type twin struct {
+	members []string
+	spares  []string // non-members that the inventory or the command names
+	unknown []string // what the lab does not reproduce
+	// inventory is the user's inventory; see TwinInventory. founding is the inventory for
+	// createCluster, which lists only the members.
+	inventory, founding []byte
+	data                *sop.Saved    // the data to load into the twin; nil for none
+	file                *sop.Saved    // the snapshot restored as data or by the procedure; nil for none
+	layout              layout.Layout // zero for none
+	captured            *capturedTwin // nil unless it is built from a capture
+}
+
 func (s Start) group() string { return cmp.Or(s.layout().Group, s.Group, "etcd") }
 
 // layout is zero if the start has none.
@@ -209,7 +223,7 @@ func (f renamedFault) Roles() (roles []fault.Role) {
 // run's inventory. One that does not fit there is marked as skipped.
 func (s Scenario) onTwin(ctx context.Context, all *inventories) (Scenario, error) {
 	if s.Start.Layout != "" {
-		s.unfit = "its layout has an inventory of its own"
+		s.extras.unfit = "its layout has an inventory of its own"
 		return s, nil
 	}
 	if err := all.use(ctx, &s, all.fallback, ""); err != nil {
@@ -219,22 +233,22 @@ func (s Scenario) onTwin(ctx context.Context, all *inventories) (Scenario, error
 	if err != nil {
 		return s, err
 	}
-	if s.unfit = s.misfit(g); s.unfit != "" {
+	if s.extras.unfit = s.misfit(g); s.extras.unfit != "" {
 		return s, nil
 	}
 	spares, err := freeHosts(ctx, s.Start, s.Start.Spares)
 	if err != nil {
 		return s, err
 	}
-	s.renamed = hostMap{}
+	s.extras.renamed = hostMap{}
 	for i, h := range slices.Concat(s.Start.listed()[:s.Start.hosts()], spares) {
-		s.renamed[hostOfScenario(i)] = h
+		s.extras.renamed[hostOfScenario(i)] = h
 	}
-	s.Start.SpareHosts, s.Start.Before = spares, s.renamed.inEach(s.Start.Before)
-	s.Procedure, s.Ending.Says, s.Ending.Then = s.renamed.in(s.Procedure), s.renamed.in(s.Ending.Says), s.renamed.inEach(s.Ending.Then)
+	s.Start.SpareHosts, s.Start.Before = spares, s.extras.renamed.inEach(s.Start.Before)
+	s.Procedure, s.Ending.Says, s.Ending.Then = s.extras.renamed.in(s.Procedure), s.extras.renamed.in(s.Ending.Says), s.extras.renamed.inEach(s.Ending.Then)
 	s.Strikes = slices.Clone(s.Strikes)
 	for i := range s.Strikes {
-		s.Strikes[i].Fault = renamedFault{s.Strikes[i].Fault, s.renamed}
+		s.Strikes[i].Fault = renamedFault{s.Strikes[i].Fault, s.extras.renamed}
 	}
 	return s, nil
 }
@@ -251,9 +265,8 @@ func (s Scenario) misfit(g *inventory.Group) string {
 		!wipes && !uses(func(p procedureRecord) bool {
 		return slices.Contains([]string{"migrate", "forgetHost", "snapshot"}, p.name)
 	})
-	_, drawn := drawnAs(s.Name, 0)
 	switch n := s.Start.hosts(); {
-	case s.Tier == Soak || drawn:
+	case s.Tier == Soak || isDrawn(s.Name):
 		return "the soak test runs on the built-in inventory only"
 	case len(g.Hosts) < n || len(g.Hosts) > n && !anySize:
 		return fmt.Sprintf("it needs %s, and the inventory has %d", counted(n, "member"), len(g.Hosts))
@@ -296,7 +309,7 @@ func freeHosts(ctx context.Context, s Start, n int) (free []string, err error) {
 	words := strings.FieldsFunc(string(t.inventory), func(r rune) bool { return strings.ContainsRune(" \n\"'/,{}", r) })
 	next, err := netip.ParseAddr(t.members[len(t.members)-1])
 	if err != nil { // the members have names
-		next = netip.MustParseAddr(third)
+		next = netip.MustParseAddr(hostOfScenario(2))
 	}
 	address := next.AsSlice()
 	last := &address[len(address)-1]

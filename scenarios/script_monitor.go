@@ -68,7 +68,7 @@ func (m *scriptMonitor) awaitedSteps() (steps []string) {
 
 // attend polls until the script has ended, and once more for its last changes.
 func (m *scriptMonitor) attend(ctx context.Context, script *shellProcess) {
-	held := &Held{rig: m.executor.rig, process: script, out: m.out, fill: m.executor.fill}
+	held := m.executor.rig.hold(script, m.out, m.executor.fill)
 	if m.calls, m.err = openCalls(script.tools); m.err != nil {
 		_ = script.Signal(syscall.SIGKILL) // its first call would block
 		return

@@ -7,6 +7,9 @@ import (
 	"path/filepath"
 )
 
+// elsewhere begins a command that runs on the second admin host.
+const elsewhere = "ELSEWHERE "
+
 // elsewhere returns the path of the inventory on the second admin host.
 func (r *Rig) elsewhere() string {
 	return filepath.Join(r.backend.Dir(), "elsewhere", filepath.Base(r.Inventory()))

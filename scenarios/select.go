@@ -98,8 +98,8 @@ func ListText(all []Scenario) string {
 		if s.Pending != "" {
 			what = "PENDING: " + s.Pending
 		}
-		if s.unfit != "" {
-			what = "SKIPPED: " + s.unfit
+		if s.extras.unfit != "" {
+			what = "SKIPPED: " + s.extras.unfit
 		}
 		fmt.Fprintf(&b, "%s\t%s\t%s\t%s\n", s.Name, cmp.Or(s.Tier, "-"), strings.Join(s.Suites, ","), what)
 	}

@@ -15,10 +15,12 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// A usageError is an ErrScenario with a text of its own.
-type usageError struct{ error }
+// usageError returns an ErrScenario that has the text of err.
+func usageError(err error) error { return invalidUse{err} }
 
-func (usageError) Is(target error) bool { return target == ErrScenario }
+type invalidUse struct{ error }
+
+func (invalidUse) Is(target error) bool { return target == ErrScenario }
 
 // Select returns the scenarios that RunSuite would run in all shards. It reads and checks
 // the files that the pattern names, and starts no lab.
@@ -51,7 +53,7 @@ func (spec SuiteSpec) pick(ctx context.Context) (picked []Scenario, ignored []st
 	inventories := spec.inventories()
 	if spec.Inventory != "" {
 		if err := inventories.use(ctx, &Scenario{}, spec.Inventory, ""); err != nil {
-			return nil, nil, usageError{fmt.Errorf("-inventory: %w", err)}
+			return nil, nil, usageError(fmt.Errorf("-inventory: %w", err))
 		}
 	}
 	names, paths := splitPattern(all, spec.Pattern)
@@ -68,17 +70,17 @@ func (spec SuiteSpec) pick(ctx context.Context) (picked []Scenario, ignored []st
 	for i := range picked {
 		if spec.Inventory != "" && picked[i].Start.Inventory == nil && picked[i].Start.from == nil {
 			if picked[i], err = picked[i].onTwin(ctx, inventories); err != nil {
-				return nil, nil, usageError{err}
+				return nil, nil, usageError(err)
 			}
 		}
 	}
 	files, ignored, err := readScenarioFiles(ctx, paths, inventories)
 	if err != nil {
-		return nil, nil, usageError{err}
+		return nil, nil, usageError(err)
 	}
 	for _, sc := range files {
 		if i := slices.IndexFunc(picked, func(o Scenario) bool { return o.Name == sc.Name }); i >= 0 {
-			return nil, nil, usageError{fmt.Errorf("%s: the name %s is also used by %s; set another with the key name", sc.file, sc.Name, cmp.Or(picked[i].file, "a built-in scenario"))}
+			return nil, nil, usageError(fmt.Errorf("%s: the name %s is also used by %s; set another with the key name", sc.extras.file, sc.Name, cmp.Or(picked[i].extras.file, "a built-in scenario")))
 		}
 		picked = append(picked, sc)
 	}
@@ -91,13 +93,13 @@ func (spec SuiteSpec) setVersion(all []Scenario) error {
 		return nil
 	}
 	if !labHas(spec.Etcd) {
-		return usageError{fmt.Errorf("-etcd: labs have no etcd %s; use a release from 3.5.0 on, such as 3.5.21", spec.Etcd)}
+		return usageError(fmt.Errorf("-etcd: labs have no etcd %s; use a release from 3.5.0 on, such as 3.5.21", spec.Etcd))
 	}
 	for i := range all {
 		if all[i].Start.from != nil {
-			return usageError{fmt.Errorf("-etcd: %s takes its versions from a capture; edit them there", all[i].file)}
+			return usageError(fmt.Errorf("-etcd: %s takes its versions from a capture; edit them there", all[i].extras.file))
 		}
-		all[i].Start.Etcd, all[i].etcdFlag = spec.Etcd, " -etcd="+spec.Etcd
+		all[i].Start.Etcd, all[i].extras.etcdFlag = spec.Etcd, " -etcd="+spec.Etcd
 	}
 	return nil
 }
@@ -222,9 +224,9 @@ func (all *inventories) use(ctx context.Context, sc *Scenario, path, group strin
 	if err != nil {
 		return err
 	}
-	sc.Start.Inventory, sc.Start.Group, sc.inventoryPath = inv, group, path
+	sc.Start.Inventory, sc.Start.Group, sc.extras.inventoryPath = inv, group, path
 	if path == all.fallback {
-		sc.inventoryFlag = " " + command.Quoted("-inventory="+path)
+		sc.extras.inventoryFlag = " " + command.Quoted("-inventory="+path)
 	}
 	if sc.Start.Etcd == "" && !sc.Start.Points && labHas(g.Version) {
 		sc.Start.Etcd = g.Version
@@ -252,7 +254,7 @@ func (spec SuiteSpec) preamble(picked []Scenario, ignored []string) string {
 	if spec.UnusedInventory != "" && count[builtInName] > 0 {
 		fmt.Fprintf(&b, "note: INVENTORY does not apply to scenarios; to run them on a twin of it, add %s\n", command.Quoted("-inventory="+spec.UnusedInventory))
 	}
-	if spec.Inventory != "" && !slices.ContainsFunc(picked, func(s Scenario) bool { return s.inventoryFlag != "" }) {
+	if spec.Inventory != "" && !slices.ContainsFunc(picked, func(s Scenario) bool { return s.extras.inventoryFlag != "" }) {
 		b.WriteString("note: -inventory is not used, because every scenario names its own\n")
 	}
 	if len(ignored) > 0 {
@@ -273,5 +275,5 @@ func (s Scenario) inventoryName() string {
 	if s.Start.Inventory == nil {
 		return builtInName
 	}
-	return fmt.Sprintf("twin of %s, group %s (%s)", cmp.Or(s.inventoryPath, s.Start.Inventory.Path), s.Start.group(), strings.Join(s.Start.listed(), ", "))
+	return fmt.Sprintf("twin of %s, group %s (%s)", cmp.Or(s.extras.inventoryPath, s.Start.Inventory.Path), s.Start.group(), strings.Join(s.Start.listed(), ", "))
 }

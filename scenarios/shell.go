@@ -43,7 +43,7 @@ type shellProcess struct {
 	unsupported string               // what hostTools could not simulate; set by wait
 }
 
-// Signal implements process.
+// Signal implements backend.Process.
 func (p *shellProcess) Signal(sig os.Signal) error { return p.SignalGroup(sig.(syscall.Signal)) }
 
 // startShell starts a command line that can reach the lab and nothing else. The caller

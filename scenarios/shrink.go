@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/lab/fault"
-	"github.com/etcdrill/etcdrill/scenarios/internal/explore"
+	"github.com/etcdrill/etcdrill/scenarios/internal/search"
 	"github.com/etcdrill/etcdrill/sop"
 )
 
@@ -66,7 +66,7 @@ func (f Finding) kind() string {
 // shrink removes one part of s at a time, as long as the remainder still fails. It returns
 // when no more parts can be removed.
 func shrink(s Scenario, fails func(Scenario) bool) Scenario {
-	return explore.Shrink(s, smallerThan, fails)
+	return search.Shrink(s, smallerThan, fails)
 }
 
 // smallerThan returns the variants of s with one part removed, the largest parts first.
@@ -170,7 +170,7 @@ func (s Scenario) Source() string {
 	if s.Start.Inventory != nil {
 		fmt.Fprintf(&b, "// Inventory: %q; add it by hand\n", s.Start.Inventory.Path)
 	}
-	if s.like != nil {
+	if s.extras.like != nil {
 		b.WriteString("// like: the final state was compared with that of the sweep's uninterrupted run\n")
 	}
 	b.WriteString("},\n}\n")
@@ -258,7 +258,7 @@ func (a At) source() string {
 	}
 	s := fmt.Sprintf("%s(%q)", name, a.Step)
 	if a.Nth > 1 {
-		s += fmt.Sprintf(".nth(%d)", a.Nth)
+		s = fmt.Sprintf("nth(%s, %d)", s, a.Nth)
 	}
 	return s
 }

@@ -90,7 +90,7 @@ func newSimulation(t *testing.T, in incident.Cluster) (s *simulation, down func(
 	start := Start{Hosts: in.Members, Spares: 1, Layout: layouts[in.Layout]}
 	twin, err := start.twin(ctx)
 	require.NoError(t, err)
-	rig, err := Build(ctx, RigSpec{Root: t.TempDir(), Executable: testBinary(t), Inventory: twin.founding, Spares: twin.spares, Crowded: true, layout: start.layout()})
+	rig, err := Build(ctx, twin.inLab(RigSpec{Root: t.TempDir(), Executable: testBinary(t), Crowded: true}))
 	require.NoError(t, err)
 	down = sync.OnceFunc(func() { require.NoError(t, rig.Lab.Down(context.WithoutCancel(ctx))) })
 	t.Cleanup(down)

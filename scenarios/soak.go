@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/fault"
-	"github.com/etcdrill/etcdrill/scenarios/internal/explore"
+	"github.com/etcdrill/etcdrill/scenarios/internal/search"
 	"github.com/etcdrill/etcdrill/sop"
 )
 
@@ -147,7 +147,7 @@ func (s Scenario) swarmed(random *rand.Rand, steps []string, suffers func(fault.
 		}
 		return at
 	}
-	kinds := slices.DeleteFunc(supportedKinds(suffers), func(k explore.Kind) bool { return !k.FitsAnyStep() })
+	kinds := slices.DeleteFunc(supportedKinds(suffers), func(k search.Kind) bool { return !k.FitsAnyStep() })
 	for range 1 + random.IntN(3) {
 		at, f := moment(), faultOfKind(kinds[random.IntN(len(kinds))])
 		s.Strikes = append(s.Strikes, Strike{At: at, Fault: f, For: time.Second + time.Duration(random.IntN(2000))*time.Millisecond})

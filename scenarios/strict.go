@@ -18,7 +18,7 @@ func (spec SuiteSpec) strictly(ctx context.Context, r Result) Result {
 		for _, w := range r.Summary.Warnings {
 			reasons = append(reasons, strictAllows+"warning: "+w.Checker+": "+w.Reason)
 		}
-	case r.Verdict == Skipped && r.Scenario.like == nil:
+	case r.Verdict == Skipped && r.Scenario.extras.like == nil:
 		for _, why := range r.Reasons {
 			reasons = append(reasons, strictAllows+"skipped scenario: "+why)
 		}

@@ -28,7 +28,7 @@ func TestFindings(t *testing.T) {
 	require.Eventually(t, func() bool { return load.Acked() >= 500 }, time.Minute, 10*time.Millisecond, "keys are written again")
 	history, err := load.Stop()
 	require.NoError(t, err)
-	evidence, err := check.Collect(t.Context(), check.Query{Endpoints: c.Endpoints(), Dial: dial, History: history, Intended: c.PeerURLs(), Log: true, Hash: true})
+	collected, err := check.Collect(t.Context(), check.Query{Endpoints: c.Endpoints(), Dial: dial, History: history, Intended: c.PeerURLs(), Log: true, Hash: true})
 	require.NoError(t, err)
 
 	for name, tt := range map[string]struct {
@@ -65,7 +65,7 @@ func TestFindings(t *testing.T) {
 				}
 			}
 			tt.spoil(&e)
-			s := &executor{evidence: evidence{summary: &Summary{Verdict: Pass}, history: e.History}}
+			s := &evidence{summary: &Summary{Verdict: Pass}, history: e.History}
 			s.findings(t.Context(), e, check.ForLoad(e)...)
 			s.account()
 			require.Equal(t, tt.want, s.summary.Verdict, "%v", s.summary.Reasons)

@@ -39,12 +39,12 @@ func (f *scenarioFile) load(n *yaml.Node) {
 			}
 		},
 	})
-	f.sc.load = &p
+	f.extras().load = &p
 }
 
 // startWorkload starts the user's own client on the admin host, if the scenario has one.
 func (p *scenarioRunner) startWorkload(ctx context.Context, s *executor) error {
-	if p.sc.workload == "" {
+	if p.extras().workload == "" {
 		return nil
 	}
 	running, stop := context.WithCancel(ctx)
@@ -54,7 +54,7 @@ func (p *scenarioRunner) startWorkload(ctx context.Context, s *executor) error {
 	early := false
 	go func() {
 		defer close(ended)
-		spec := shellSpec{line: s.rig.backend.Here(p.sc.workload), dir: p.sc.Dir}
+		spec := shellSpec{line: s.rig.backend.Here(p.extras().workload), dir: p.sc.Dir}
 		o, err = s.attendShell(running, s.dir.path("operators", workloadCheck), spec, func(*shellProcess) { close(started) })
 		early = running.Err() == nil
 	}()
@@ -71,7 +71,7 @@ func (p *scenarioRunner) startWorkload(ctx context.Context, s *executor) error {
 		<-ended
 		stopped := !early && slices.Contains([]int{128 + int(syscall.SIGTERM), 128 + int(syscall.SIGKILL)}, o.Status)
 		if err == nil && o.Status != 0 && !stopped {
-			err = fmt.Errorf("%s exited with status %d: %s", firstLine(p.sc.workload), o.Status, cmp.Or(lastLines(o.Stdout+o.Stderr), "no output"))
+			err = fmt.Errorf("%s exited with status %d: %s", firstLine(p.extras().workload), o.Status, cmp.Or(lastLines(o.Stdout+o.Stderr), "no output"))
 		}
 		const most = 16 << 10
 		end := func(text string) string { return strings.ToValidUTF8(text[max(0, len(text)-most):], "") }
