@@ -56,16 +56,16 @@ func TestFindings(t *testing.T) {
 		"a member too many":      {func(e *check.Evidence) { e.Intended = e.Intended[:2] }, Violation, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			e := evidence
-			e.Views = slices.Clone(evidence.Views)
+			e := collected
+			e.Views = slices.Clone(collected.Views)
 			for i := range e.Views {
 				e.Views[i].Final = map[string]check.Value{}
-				for k, v := range evidence.Views[i].Final {
+				for k, v := range collected.Views[i].Final {
 					e.Views[i].Final[k] = v
 				}
 			}
 			tt.spoil(&e)
-			s := &evidence{summary: &Summary{Verdict: Pass}, history: e.History}
+			s := &executor{evidence: evidence{summary: &Summary{Verdict: Pass}, history: e.History}}
 			s.findings(t.Context(), e, check.ForLoad(e)...)
 			s.account()
 			require.Equal(t, tt.want, s.summary.Verdict, "%v", s.summary.Reasons)
