@@ -341,12 +341,15 @@ func memberRound(ctx context.Context, b *bench) error {
 	return nil
 }
 
+// migration moves the built-in cluster to its spare hosts.
+const migration = "migrate 10.10.10.13,10.10.10.14,10.10.10.15"
+
 // migrateInvocations returns invocations that move a three-member cluster to three other hosts. The cluster
 // is past its HealthInterval and holds only the workload's keys.
 func migrateInvocations(context.Context, *executor) ([]invocation, error) {
 	return []invocation{
 		{command: "createCluster"},
-		{name: "Migrate", command: toSpares, loaded: true, settled: true, quiet: 10 * time.Second},
+		{name: "Migrate", command: migration, loaded: true, settled: true, quiet: 10 * time.Second},
 	}, nil
 }
 

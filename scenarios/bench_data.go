@@ -27,7 +27,7 @@ func migrateDataRound(ctx context.Context, b *bench) error {
 		memory = s.meterMemory()
 		return []invocation{
 			{command: "createCluster", check: func(ctx context.Context, s *executor, _ Outcome) error { return s.fillWith(ctx, benchData) }},
-			{name: "MigrateData", command: toSpares + " -waive=data-compared -reason=bench", loaded: true, settled: true, quiet: 10 * time.Second,
+			{name: "MigrateData", command: migration + " -waive=data-compared -reason=bench", loaded: true, settled: true, quiet: 10 * time.Second,
 				check: func(ctx context.Context, s *executor, _ Outcome) (err error) {
 					copying, err = s.copyOut(ctx, 3, benchData)
 					return err

@@ -21,7 +21,7 @@ func memoryRound(ctx context.Context, b *bench) error {
 			memory = s.meterMemory()
 			return []invocation{
 				{command: "createCluster", check: func(ctx context.Context, s *executor, _ Outcome) error { return s.fillWith(ctx, size) }},
-				{command: "addMember " + secondHost},
+				{command: "addMember " + hostOfScenario(1)},
 				{command: "snapshot DIR/s.db"},
 				{command: "restore DIR/s.db -waive=living-quorum -reason=bench -confirm=CONSENT"},
 			}, nil

@@ -10,7 +10,7 @@ import (
 
 func TestEveryCheckIsListed(t *testing.T) {
 	t.Parallel()
-	builtIn, err := SuiteSpec{Pattern: "*"}.Select(t.Context())
+	builtIn, err := All("", 0)
 	require.NoError(t, err)
 	script := Scenario{Procedure: "script true", Inspections: []Inspection{memberCount(allMembers, 1), memberCount(onlyVoters, 1)}}
 	script.extras.maxWriteGap = time.Second

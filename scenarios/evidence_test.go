@@ -256,7 +256,9 @@ func saveRun(t *testing.T, spoil func(t *testing.T, s *executor)) string {
 
 // Checking a saved run gives the same result as the live run.
 func TestCheckComesToTheSame(t *testing.T) {
-	SkipIfShort(t)
+	if testing.Short() {
+		t.Skip("NOT TESTED: a slow test; go test without -short runs it")
+	}
 	t.Parallel()
 	for name, row := range map[string]struct {
 		spoil  func(t *testing.T, s *executor)

@@ -71,14 +71,14 @@ func TestExploreOutcomes(t *testing.T) {
 
 func TestExploreWritesFilesThatRunElsewhere(t *testing.T) {
 	inDirWith(t, "in/a.yml", "script: 'true'\nexpect: {voters: 3, max-write-gap: 1s}\n")
-	sc := validFiles(t, SuiteSpec{Pattern: "in/a.yml", Inventory: "pigsty.yml"})[0]
+	sc := selected(t, SuiteSpec{Pattern: "in/a.yml", Inventory: "pigsty.yml"})
 	d, err := documentOf(sc)
 	require.NoError(t, err)
 	x := exploration{scenario: sc, document: d}
 	d = x.documentFor(search.Trial{{Kind: search.Kinds()[0]}})
 	path, err := d.save("out/deep")
 	require.NoError(t, err)
-	saved := validFiles(t, SuiteSpec{Pattern: path})[0]
+	saved := selected(t, SuiteSpec{Pattern: path})
 	require.Equal(t, sc.Dir, saved.Dir)
 	require.Equal(t, sc.Start.members(), saved.Start.members())
 	require.True(t, saved.Ending.mayStop)
@@ -129,4 +129,14 @@ func TestScenarioFileFaultsAndLoad(t *testing.T) {
 		_, err := SuiteSpec{Pattern: "b.yml"}.Select(t.Context())
 		require.ErrorContains(t, err, want, line)
 	}
+}
+
+// selected returns the one scenario of a spec, which must be valid.
+func selected(t *testing.T, spec SuiteSpec) Scenario {
+	t.Helper()
+	all, err := spec.Select(t.Context())
+	require.NoError(t, err)
+	require.Len(t, all, 1)
+	require.NoError(t, all[0].Check())
+	return all[0]
 }

@@ -26,7 +26,7 @@ type posed struct {
 func (posed) Probe(*fault.Ground) error { return nil }
 
 func (p posed) Plan(context.Context, *fault.Ground) (fault.Harm, error) {
-	p.harm.Hosts, p.harm.Do = []string{third}, func(context.Context) error { return nil }
+	p.harm.Hosts, p.harm.Do = []string{host12}, func(context.Context) error { return nil }
 	return p.harm, nil
 }
 
@@ -50,20 +50,20 @@ func TestWatchesLookWhereNoStrikeIsFelt(t *testing.T) {
 		says   error
 		felt   bool
 	}{
-		"nobody is harmed":            {fault: posed{Fault: fault.Lead(third)}},
+		"nobody is harmed":            {fault: posed{Fault: fault.Lead(host12)}},
 		"the operator is struck":      {fault: posed{Fault: fault.LoseReply()}},
-		"it lasts":                    {fault: posed{Fault: fault.Pause(third)}, felt: true},
-		"it is healed":                {fault: posed{Fault: fault.Pause(third)}, healed: true},
-		"it is healed, and not well":  {fault: posed{Fault: fault.Pause(third)}, healed: true, says: gone, felt: true},
-		"data is wrong":               {fault: posed{fault.Corrupt(third), fault.Harm{Passing: true}}, felt: true},
-		"it comes back by itself":     {fault: posed{fault.Kill(third), fault.Harm{Passing: true, Returns: true}}},
-		"it has not come back yet":    {fault: posed{fault.Kill(third), fault.Harm{Passing: true, Returns: true}}, says: gone, felt: true},
-		"its end is still on its way": {fault: posed{fault.Kill(third), fault.Harm{Passing: true, Returns: true, Bit: still}}, felt: true},
+		"it lasts":                    {fault: posed{Fault: fault.Pause(host12)}, felt: true},
+		"it is healed":                {fault: posed{Fault: fault.Pause(host12)}, healed: true},
+		"it is healed, and not well":  {fault: posed{Fault: fault.Pause(host12)}, healed: true, says: gone, felt: true},
+		"data is wrong":               {fault: posed{fault.Corrupt(host12), fault.Harm{Passing: true}}, felt: true},
+		"it comes back by itself":     {fault: posed{fault.Kill(host12), fault.Harm{Passing: true, Returns: true}}},
+		"it has not come back yet":    {fault: posed{fault.Kill(host12), fault.Harm{Passing: true, Returns: true}}, says: gone, felt: true},
+		"its end is still on its way": {fault: posed{fault.Kill(host12), fault.Harm{Passing: true, Returns: true, Bit: still}}, felt: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			looked := 0
-			k := &injector{env: &fault.Ground{Cast: cast{says: c.says}}, counted: visits{}, verdict: Pass, evidence: &evidence{intended: []string{third}},
-				strikes: []*pending{{Strike: at(before("refresh"), c.fault)}},
+			k := &injector{env: &fault.Ground{Cast: cast{says: c.says}}, counted: visits{}, verdict: Pass, evidence: &evidence{intended: []string{host12}},
+				strikes: []*pending{{Strike: Strike{At: before("refresh"), Fault: c.fault}}},
 				watches: []Watch{{At: before("remove member"), Look: func(context.Context, *evidence, Moment, string) error { looked++; return nil }}}}
 			k.moment(t.Context(), nil, Moment{N: 1, Step: 1, Title: "refresh", State: sop.Began})
 			if c.healed {
@@ -80,7 +80,7 @@ func TestWatchesLookWhereNoStrikeIsFelt(t *testing.T) {
 func TestHealingDoesNotWaitForWatches(t *testing.T) {
 	healed := make(chan struct{})
 	mends := fault.Harm{Undo: func(context.Context) error { close(healed); return nil }}
-	k := &injector{env: &fault.Ground{}, counted: visits{}, verdict: Pass, strikes: []*pending{{Strike: brief(before("refresh"), posed{fault.Pause(third), mends}, time.Millisecond)}},
+	k := &injector{env: &fault.Ground{}, counted: visits{}, verdict: Pass, strikes: []*pending{{Strike: Strike{At: before("refresh"), Fault: posed{fault.Pause(host12), mends}, For: time.Millisecond}}},
 		watches: []Watch{{At: before("promote to voter"), Always: true, Look: func(context.Context, *evidence, Moment, string) error {
 			select {
 			case <-healed:
@@ -122,14 +122,14 @@ func TestElectionsAreNobodysDoing(t *testing.T) {
 	member := func(all ...look) workload.Dial {
 		return func(context.Context, string) (workload.Etcd, error) { return says{all: &all}, nil }
 	}
-	require.ErrorContains(t, s.ledSince(t.Context(), member(look{1, 4}), third), "is the leader, and is about to be")
-	require.NoError(t, s.ledSince(t.Context(), member(look{2, 4}), third))
-	require.NoError(t, s.ledSince(t.Context(), member(look{1, 5}), third), "it was elected since")
+	require.ErrorContains(t, s.ledSince(t.Context(), member(look{1, 4}), host12), "is the leader, and is about to be")
+	require.NoError(t, s.ledSince(t.Context(), member(look{2, 4}), host12))
+	require.NoError(t, s.ledSince(t.Context(), member(look{1, 5}), host12), "it was elected since")
 
-	require.NoError(t, s.led(t.Context(), member(look{2, 4}), third))
-	require.NoError(t, s.led(t.Context(), member(look{0, 4}, look{0, 5}, look{2, 5}), third), "it had none for a moment")
-	require.Error(t, s.led(t.Context(), member(), third))
+	require.NoError(t, s.led(t.Context(), member(look{2, 4}), host12))
+	require.NoError(t, s.led(t.Context(), member(look{0, 4}, look{0, 5}, look{2, 5}), host12), "it had none for a moment")
+	require.Error(t, s.led(t.Context(), member(), host12))
 	over, stop := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer stop()
-	require.ErrorContains(t, s.led(over, member(make([]look, 99)...), third), "has no leader")
+	require.ErrorContains(t, s.led(over, member(make([]look, 99)...), host12), "has no leader")
 }

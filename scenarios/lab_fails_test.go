@@ -4,41 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/lab/fault"
-	"github.com/etcdrill/etcdrill/scenarios/internal/backend"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
-
-// A hollow is a fake lab with a directory and one host, which reports no facts.
-type hollow struct {
-	backend.Lab
-	dir  string
-	gone bool // the host is unreachable
-}
-
-func (h hollow) Kind() string            { return "hollow" }
-func (h hollow) Dir() string             { return h.dir }
-func (h hollow) Inventory() string       { return filepath.Join(h.dir, "pigsty.yml") }
-func (h hollow) Here(text string) string { return text }
-func (h hollow) Hosts() []string         { return []string{firstHost} }
-func (h hollow) Host(string) host.Host   { return hollowHost{gone: h.gone} }
-
-type hollowHost struct {
-	host.Host
-	gone bool
-}
-
-func (h hollowHost) Look(context.Context, host.Question) (host.Facts, error) {
-	if h.gone {
-		return host.Facts{}, host.ErrUnreachable
-	}
-	return host.Facts{}, nil
-}
 
 func hollowStage(t *testing.T, gone bool) *executor {
 	t.Helper()
@@ -78,7 +50,7 @@ func TestLabFails(t *testing.T) {
 // A scenario whose faults the lab does not support is recorded as skipped.
 func TestSkippedIsKept(t *testing.T) {
 	s := hollowStage(t, false)
-	p := &scenarioRunner{sc: Scenario{Procedure: "restart", Strikes: []Strike{from(fault.DiskFull(fault.Leader))}}}
+	p := &scenarioRunner{sc: Scenario{Procedure: "restart", Strikes: []Strike{{Fault: fault.DiskFull(fault.Leader)}}}}
 	invocations, err := p.invocations(t.Context(), s)
 	require.NoError(t, err)
 	require.Empty(t, invocations)

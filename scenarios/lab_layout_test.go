@@ -19,17 +19,17 @@ func TestLayoutInventories(t *testing.T) {
 		require.NoError(t, err)
 		hosts, err := labHosts(RigSpec{Inventory: lab.Inventory, Group: l.Group, layout: l})
 		require.NoError(t, err)
-		require.Equal(t, []string{firstHost, secondHost, third}, hosts, l.Name)
+		require.Equal(t, []string{host10, host11, host12}, hosts, l.Name)
 	}
 	_, err := NewLabLayout("debian", "fd00::1")
 	require.ErrorContains(t, err, "needs IPv4 addresses")
 }
 
 func TestCommandsNameHostsAsTheInventoryDoes(t *testing.T) {
-	c, err := Start{Layout: "kubespray", Spares: 1}.layoutRecord().cluster()
+	c, err := layoutRecord{Name: "kubespray", Members: []string{host10, host11, host12}, Spares: []string{host13}}.cluster()
 	require.NoError(t, err)
 	r := &Rig{layout: c}
-	byAddress := []string{"migrate", third + "," + spare + ",10.10.10.100", "-waive=survivors:" + firstHost}
+	byAddress := []string{"migrate", host12 + "," + host13 + ",10.10.10.100", "-waive=survivors:" + host10}
 	byName := []string{"migrate", "node3,node4,10.10.10.100", "-waive=survivors:node1"}
 	require.Equal(t, byName, withHosts(byAddress, r.listedAs))
 	require.Equal(t, byAddress, withHosts(byName, r.address))
@@ -37,20 +37,22 @@ func TestCommandsNameHostsAsTheInventoryDoes(t *testing.T) {
 
 // The stories have an executor without a rig.
 func TestMembersAreFollowedWithoutARig(t *testing.T) {
-	s := &executor{evidence: evidence{intended: []string{firstHost, third}}}
-	s.follow(invocationResult{args: []string{"removeMember", third}}, nil)
-	require.Equal(t, []string{firstHost}, s.intended)
+	s := &executor{evidence: evidence{intended: []string{host10, host12}}}
+	s.follow(invocationResult{args: []string{"removeMember", host12}}, nil)
+	require.Equal(t, []string{host10}, s.intended)
 }
 
 func TestTwinListsAliasesByAddress(t *testing.T) {
-	lab, err := NewLabLayout("kubespray")
+	kubespray, err := layoutRecord{Name: "kubespray", Members: []string{host10, host11, host12}, Spares: []string{host13, host14}}.cluster()
 	require.NoError(t, err)
-	twin, err := newRehearsal(RehearseSpec{Inventory: lab.Inventory, Group: "etcd", Members: []string{"node1", "node2", "node3"}, Args: []string{"addMember", "node4"}})
+	content, err := kubespray.Inventory()
 	require.NoError(t, err)
-	require.Equal(t, []string{"addMember", spare}, twin.args)
+	twin, err := newRehearsal(RehearseSpec{Inventory: content, Group: "etcd", Members: []string{"node1", "node2", "node3"}, Args: []string{"addMember", "node4"}})
+	require.NoError(t, err)
+	require.Equal(t, []string{"addMember", host13}, twin.args)
 	hosts, err := labHosts(RigSpec{Inventory: twin.founding, Group: "etcd", Spares: twin.spares})
 	require.NoError(t, err)
-	require.Equal(t, []string{firstHost, secondHost, third, spare}, hosts)
+	require.Equal(t, []string{host10, host11, host12, host13}, hosts)
 }
 
 func TestLikeSiblingsFindsDifferences(t *testing.T) {

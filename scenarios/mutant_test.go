@@ -16,7 +16,7 @@ import (
 // drawer is a fake host that has only files.
 type drawer map[string][]byte
 
-func (drawer) Name() string                                   { return spare }
+func (drawer) Name() string                                   { return host13 }
 func (drawer) Fetch(context.Context, string, io.Writer) error { return nil }
 
 func (p drawer) Look(_ context.Context, q host.Question) (host.Facts, error) {

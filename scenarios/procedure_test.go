@@ -104,7 +104,7 @@ func TestInvariantAtAStepThatCannotOccur(t *testing.T) {
 func TestInvariantsThatWereNeverEvaluatedAreReported(t *testing.T) {
 	holds := func(context.Context, *evidence, Moment, string) error { return nil }
 	k := &injector{env: &fault.Ground{}, counted: visits{}, verdict: Pass,
-		strikes: []*pending{{Strike: at(before(sop.StepStart), posed{Fault: fault.Pause(third)})}},
+		strikes: []*pending{{Strike: Strike{At: before(sop.StepStart), Fault: posed{Fault: fault.Pause(host12)}}}},
 		watches: []Watch{
 			{Name: "early", At: before(sop.StepAddLearner), Look: holds},
 			{Name: "under-fault", At: before(sop.StepPromote), Look: holds},
@@ -117,9 +117,12 @@ func TestInvariantsThatWereNeverEvaluatedAreReported(t *testing.T) {
 	require.Equal(t, []InvariantUse{{"early", "add-learner", 1, 0}, {"under-fault", "promote", 0, 1}, {"late", "refresh-config", 0, 0}}, sum.Invariants)
 	require.Contains(t, unfolded(sum.Text()), "invariant never evaluated: under-fault (a fault was active at step promote) invariant never evaluated: late (step refresh-config was not reached)")
 	require.NotContains(t, sum.Text(), "early")
+}
 
+func TestInvariantsThatNoScenarioEvaluatedAreReported(t *testing.T) {
+	sum := Summary{Invariants: []InvariantUse{{"early", "add-learner", 1, 0}, {"under-fault", "promote", 0, 1}, {"late", "refresh-config", 0, 0}}}
 	other := Summary{Invariants: []InvariantUse{{"early", "add-learner", 0, 0}, {"under-fault", "promote", 2, 0}}}
-	add := Scenario{Procedure: addSpare}
+	add := Scenario{Procedure: "addMember " + host13}
 	res := SuiteResult{Results: []Result{{Scenario: add, Summary: sum}, {Scenario: add, Summary: other}}}
 	text := res.Text(SuiteSpec{})
 	require.Contains(t, text, "NEVER EVALUATED addMember: invariant late (step refresh-config was not reached)\n")
@@ -137,25 +140,25 @@ func (switchable) Counters(context.Context) (map[netswitch.Link]netswitch.Counte
 }
 
 func TestOnlyTheLabExemptsAHostFromGoals(t *testing.T) {
-	hosts := []string{firstHost, third}
+	hosts := []string{host10, host12}
 	for _, c := range []struct {
 		fault  fault.Fault
 		healed bool // before the operator began
 		want   []string
 	}{
-		{fault.PowerOff(third), false, hosts[:1]},
-		{fault.Blackhole(third), false, hosts[:1]},
-		{fault.Blackhole(third), true, hosts},
-		{fault.Cut(firstHost, third), false, hosts},
-		{fault.Degrade(fault.Admin, third, fault.Slow(time.Millisecond, 0)), false, hosts},
+		{fault.PowerOff(host12), false, hosts[:1]},
+		{fault.Blackhole(host12), false, hosts[:1]},
+		{fault.Blackhole(host12), true, hosts},
+		{fault.Cut(host10, host12), false, hosts},
+		{fault.Degrade(fault.Admin, host12, fault.Slow(time.Millisecond, 0)), false, hosts},
 	} {
-		p := &pending{Strike: from(c.fault)}
+		p := &pending{Strike: Strike{Fault: c.fault}}
 		k := &injector{strikes: []*pending{p}, env: &fault.Ground{Lab: switchable{}, Cast: fault.Troupe{Hands: [2]string{embedded.Admin, embedded.Client}}}}
 		require.NoError(t, k.begin(t.Context()))
 		if c.healed {
 			require.NoError(t, k.heal(t.Context(), p))
 		}
-		run := invocationResult{outcome: Outcome{Stderr: firstHost + " cannot be reached\n" + third + " cannot be reached"}}
+		run := invocationResult{outcome: Outcome{Stderr: host10 + " cannot be reached\n" + host12 + " cannot be reached"}}
 		run.unreachable = k.unreachable(window{time.Now(), time.Now().Add(time.Second)})
 		require.Equal(t, c.want, new(executor).completed(run).answersFor(hosts), "%s, healed: %t", c.fault, c.healed)
 	}

@@ -7,16 +7,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/lab/check"
+	"github.com/etcdrill/etcdrill/scenarios/internal/quorum"
 )
 
 // However fast a script is, it could have seen a fault that was there when it began.
 func TestScriptAnswersForEarlierFaults(t *testing.T) {
 	t.Parallel()
 	began := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-	m := &memberMonitor{began: began.Add(-time.Second), open: map[openStop]int{}}
-	for _, after := range []time.Duration{time.Second, 4 * time.Second} {
-		m.note(probe{memberReport: memberReport{from: "A"}, refused: true}, began.Add(after))
-	}
+	stop := quorum.Stop{Span: quorum.Span{From: began.Add(time.Second), To: began.Add(4 * time.Second)}, Host: "A", Checked: began.Add(-time.Second)}
+	m := &memberMonitor{began: began.Add(-time.Second), stops: []quorum.Stop{stop}}
 	q := quorumEvidence{monitors: []*memberMonitor{m}, end: began.Add(time.Minute)}
 	outages := q.timeline([]check.Operator{{Script: true, Began: began, Before: []string{"A", "B", "C"}}},
 		[]check.Fault{{Name: "crash C", Hosts: []string{"C"}, Kills: true, Injected: began.Add(-time.Millisecond)}}, nil).Outages()

@@ -109,9 +109,9 @@ func simulationAfter(t *testing.T, in incident.Incident) *simulation {
 
 // randomCommand draws a procedure and its hosts. Half of the time, it is one that status advises.
 func (s *simulation) randomCommand(r *rand.Rand) []string {
-	member, spare := s.hosts[r.IntN(len(s.hosts)-1)], s.hosts[len(s.hosts)-1]
+	member, host13 := s.hosts[r.IntN(len(s.hosts)-1)], s.hosts[len(s.hosts)-1]
 	commands := [][]string{
-		{"addMember", spare}, {"removeMember", member}, {"replaceMember", member, spare}, {"restart"}, {"moveLeader", "-to=" + member},
+		{"addMember", host13}, {"removeMember", member}, {"replaceMember", member, host13}, {"restart"}, {"moveLeader", "-to=" + member},
 		{"startMember", member}, {"stopMember", member}, {"repairMember", member}, {"forgetHost", member}, {"reloadConfig"},
 		{"snapshot", s.dir.path("drawn.db")}, {"snapshot", s.dir.path("drawn.db"), "-survivors"},
 	}

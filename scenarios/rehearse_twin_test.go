@@ -10,7 +10,6 @@ import (
 
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/lab/embedded/machine"
-	"github.com/etcdrill/etcdrill/scenarios/internal/backend"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
@@ -112,14 +111,6 @@ func TestTheReportTellsWhatIsRehearsed(t *testing.T) {
 	}
 }
 
-// paper is a fake lab that has only an inventory.
-type paper struct {
-	backend.Lab
-	inventory string
-}
-
-func (p paper) Inventory() string { return p.inventory }
-
 // The inventory is checked after a run only if it listed the members before the run and the
 // run was allowed to edit it.
 func TestWhoAnswersForTheInventory(t *testing.T) {
@@ -150,5 +141,3 @@ func TestWhoAnswersForTheInventory(t *testing.T) {
 		})
 	}
 }
-
-func (p paper) SetInventory(content []byte) error { return os.WriteFile(p.inventory, content, 0o600) }

@@ -2,6 +2,7 @@ package scenarios
 
 import (
 	"bytes"
+	_ "embed"
 	"encoding/json"
 	"maps"
 	"os"
@@ -19,27 +20,12 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// inventoryOf has members on hosts, and variables as in a YAML flow mapping.
-func inventoryOf(vars string, hosts ...string) string {
-	text := "all:\n  children:\n    etcd:\n      vars: {" + vars + "}\n      hosts:\n"
-	for i, h := range hosts {
-		text += "        " + h + ": {etcd_seq: " + string(rune('1'+i)) + "}\n"
-	}
-	return text
-}
-
-// inDirWith changes to a new directory with files, given as names and contents, and with pigsty.yml.
-func inDirWith(t *testing.T, files ...string) {
-	t.Helper()
-	t.Chdir(t.TempDir())
-	for pair := range slices.Chunk(append([]string{"pigsty.yml", inventoryOf("etcd_port: 12379", "10.20.0.1", "10.20.0.2", "10.20.0.3")}, files...), 2) {
-		require.NoError(t, writeFile(pair[0], []byte(pair[1])))
-	}
-}
+//go:embed scenario.schema.json
+var schemaJSON []byte
 
 func validate(t *testing.T, content []byte) error {
 	t.Helper()
-	doc, err := jsonschema.UnmarshalJSON(bytes.NewReader(schema))
+	doc, err := jsonschema.UnmarshalJSON(bytes.NewReader(schemaJSON))
 	require.NoError(t, err)
 	c := jsonschema.NewCompiler()
 	require.NoError(t, c.AddResource(schemaFile, doc))

@@ -70,7 +70,7 @@ type meddler struct{ fault.Fault }
 
 func (meddler) Plan(_ context.Context, g *fault.Ground) (fault.Harm, error) {
 	return fault.Harm{Passing: true, Do: func(ctx context.Context) error {
-		return g.Lab.Host(spare).Do(ctx, host.WriteFile{Path: "/etc/motd", Owner: "root", Group: "root", Mode: 0o644})
+		return g.Lab.Host(host13).Do(ctx, host.WriteFile{Path: "/etc/motd", Owner: "root", Group: "root", Mode: 0o644})
 	}}, nil
 }
 
@@ -78,11 +78,11 @@ func (meddler) Plan(_ context.Context, g *fault.Ground) (fault.Harm, error) {
 func TestPlayTouchedElsewhere(t *testing.T) {
 	SkipIfShort(t)
 	t.Parallel()
-	sc := Scenario{Name: "x", Suites: []string{"removal"}, Tier: PR, Start: grows(), Procedure: removeThird, Ending: completes(),
-		Strikes: []Strike{at(before("remove member"), meddler{fault.InterruptOperator()})}}
+	sc := Scenario{Name: "x", Suites: []string{"removal"}, Tier: PR, Start: Start{Spares: 1}, Procedure: "removeMember " + host12 + " -waive=spare -reason=scenario",
+		Strikes: []Strike{{At: before("remove member"), Fault: meddler{fault.InterruptOperator()}}}}
 	r := Play(t.Context(), sc, playSpec(t))
 	require.Equal(t, Violation, r.Verdict, "%v", r.Reasons)
-	require.Contains(t, strings.Join(r.Reasons, "\n"), "recorded no action on that host, but /etc/motd on "+spare+" is new")
+	require.Contains(t, strings.Join(r.Reasons, "\n"), "recorded no action on that host, but /etc/motd on "+host13+" is new")
 }
 
 // A fault at a step that is never reached proves nothing, so the scenario does not pass.
@@ -90,15 +90,15 @@ func TestPlayNeverStruck(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	spec := playSpec(t)
-	sc := Scenario{Name: "x", Suites: []string{"reload"}, Tier: PR, Quiet: true, Procedure: "reloadConfig", Ending: completes(),
-		Strikes: []Strike{at(before("restart etcd"), fault.Kill(fault.Leader))}}
+	sc := Scenario{Name: "x", Suites: []string{"reload"}, Tier: PR, Quiet: true, Procedure: "reloadConfig",
+		Strikes: []Strike{{At: before("restart etcd"), Fault: fault.Kill(fault.Leader)}}}
 	r := Play(t.Context(), sc, spec)
 	require.Equal(t, Unknown, r.Verdict, "%v", r.Reasons)
 	require.Contains(t, strings.Join(r.Reasons, "\n"), "never triggered")
 	require.Equal(t, Skipped, r.Strikes[0].Verdict)
 
 	// If the lab does not support a fault, the scenario is reported as skipped.
-	sc.Strikes = []Strike{from(fault.DiskFull(fault.Leader))}
+	sc.Strikes = []Strike{{Fault: fault.DiskFull(fault.Leader)}}
 	r = Play(t.Context(), sc, spec)
 	require.Equal(t, Skipped, r.Verdict)
 	require.Contains(t, r.Reasons[0], "disk faults need root")

@@ -70,28 +70,28 @@ func TestTheLockIsWhatRefusesASecondOperator(t *testing.T) {
 }
 
 func TestWhatMakesNoSense(t *testing.T) {
-	good := Scenario{Name: "x", Suites: []string{"learner"}, Tier: PR, Start: grows(), Procedure: addSpare, Ending: completes()}
+	good := Scenario{Name: "x", Suites: []string{"learner"}, Tier: PR, Start: Start{Spares: 1}, Procedure: "addMember " + host13}
 	require.NoError(t, good.Check())
 	for what, c := range map[string]struct {
 		change func(*Scenario)
 		says   string
 	}{
 		"step": {func(s *Scenario) {
-			s.Strikes = []Strike{at(before("promot"), fault.Kill(fault.Leader))}
+			s.Strikes = []Strike{{At: before("promot"), Fault: fault.Kill(fault.Leader)}}
 		}, `procedure addMember has no step "promot"; it has snapshot, add-learner`},
 		"step of a purge": {func(s *Scenario) {
-			s.Procedure, s.Strikes = "purgeHost "+spare, []Strike{at(before("wipe"), fault.KillOperator())}
+			s.Procedure, s.Strikes = "purgeHost "+host13, []Strike{{At: before("wipe"), Fault: fault.KillOperator()}}
 		}, `procedure purgeHost has no step "wipe"; it has disable-unit, stop`},
 		"step that changes nothing in etcd": {func(s *Scenario) {
-			s.Strikes = []Strike{at(applied("start etcd"), fault.Kill(fault.Leader))}
+			s.Strikes = []Strike{{At: applied("start etcd"), Fault: fault.Kill(fault.Leader)}}
 		}, `step "start etcd" has no state "applied"; these steps have it: add-learner, compact,`},
 		"points to crash at": {func(s *Scenario) {
-			s.Strikes = []Strike{from(fault.CrashAt(fault.Leader, fault.BeforeSave))}
+			s.Strikes = []Strike{{Fault: fault.CrashAt(fault.Leader, fault.BeforeSave)}}
 		}, "failpoints need Start.Points"},
 		"step to heal at": {func(s *Scenario) {
 			s.Strikes = []Strike{{Fault: fault.Kill(fault.Leader), Until: after("hand over the leadership")}}
 		}, `has no step "hand over the leadership"`},
-		"role":           {func(s *Scenario) { s.Strikes = []Strike{from(fault.Kill("boss"))} }, `"boss" is neither an address nor one of leader`},
+		"role":           {func(s *Scenario) { s.Strikes = []Strike{{Fault: fault.Kill("boss")}} }, `"boss" is neither an address nor one of leader`},
 		"fault":          {func(s *Scenario) { s.Strikes = []Strike{{At: before("start etcd")}} }, "a Strike has no fault"},
 		"tier":           {func(s *Scenario) { s.Tier = "weekly" }, `there is no tier "weekly"`},
 		"name":           {func(s *Scenario) { s.Name = "Add a member" }, "a name may contain only"},
@@ -275,8 +275,8 @@ func TestMutantsForgetWhatThereIs(t *testing.T) {
 
 func TestShrink(t *testing.T) {
 	noise := fault.Pause(fault.Follower)
-	s := Scenario{Name: "x", Procedure: addSpare, Ending: survives(sameAgain, "restart"), Start: Start{Spares: 1, Before: []string{"restart", "reloadConfig"}},
-		Strikes: []Strike{from(noise), at(before("start etcd"), fault.Kill(fault.Leader)), from(noise), at(before("promote to voter"), fault.KillOperator()), from(noise)}}
+	s := Scenario{Name: "x", Procedure: "addMember " + host13, Ending: survives(sameAgain, "restart"), Start: Start{Spares: 1, Before: []string{"restart", "reloadConfig"}},
+		Strikes: []Strike{{Fault: noise}, {At: before("start etcd"), Fault: fault.Kill(fault.Leader)}, {Fault: noise}, {At: before("promote to voter"), Fault: fault.KillOperator()}, {Fault: noise}}}
 	played := 0
 	needs := func(s Scenario, f fault.Fault) bool {
 		return slices.ContainsFunc(s.Strikes, func(k Strike) bool { return k.Fault.String() == f.String() })
@@ -296,10 +296,10 @@ func TestShrink(t *testing.T) {
 	require.Equal(t, s.Name, shrink(s, func(Scenario) bool { return false }).Name)
 
 	all := func(Scenario) bool { return true }
-	for _, e := range []Ending{resumes(), stops("", giveUp), {MayDie: true, Then: []string{sameAgain}}} {
+	for _, e := range []Ending{{Killed: true, Then: []string{sameAgain}}, {Statuses: []int{1, 4, 130}, Then: []string{"removeMember " + host13}}, {MayDie: true, Then: []string{sameAgain}}} {
 		require.Len(t, shrink(Scenario{Ending: e}, all).Ending.Then, 1, e.String())
 	}
-	for _, e := range []Ending{completes().then("restart"), refuses("votes").then(sameAgain)} {
+	for _, e := range []Ending{{Then: []string{"restart"}}, refuses("votes").then(sameAgain)} {
 		require.Empty(t, shrink(Scenario{Ending: e}, all).Ending.Then, e.String())
 	}
 }
@@ -405,7 +405,7 @@ func TestPointThatDoesNotCome(t *testing.T) {
 		{true, Moment{Title: "start etcd", State: sop.Skipped}, Unknown},
 		{false, Moment{Title: "stop etcd", State: sop.Skipped}, Unknown},
 	} {
-		k := injector{verdict: Pass, swept: c.swept, visited: []Moment{c.came}, strikes: []*pending{{Strike: at(before("stop etcd"), fault.KillOperator())}}}
+		k := injector{verdict: Pass, swept: c.swept, visited: []Moment{c.came}, strikes: []*pending{{Strike: Strike{At: before("stop etcd"), Fault: fault.KillOperator()}}}}
 		v, why := k.account()
 		require.Equal(t, c.want, v, "%+v: %s", c, why)
 	}
@@ -425,7 +425,7 @@ func TestPointComesInALaterRun(t *testing.T) {
 }
 
 func TestPointsOfASweep(t *testing.T) {
-	row := Scenario{Name: "sweep-add", Procedure: addSpare, Sweep: &Sweep{}}
+	row := Scenario{Name: "sweep-add", Procedure: "addMember " + host13, Sweep: &Sweep{}}
 	var base Result
 	come := func(step int, title string, states ...sop.State) {
 		for _, state := range states {
@@ -499,7 +499,7 @@ func TestDraw(t *testing.T) {
 	met := map[string]bool{}
 	for n := range 200 {
 		s := draw(7, n)
-		members, blank := []string{firstHost, secondHost, third}, []string{}
+		members, blank := []string{host10, host11, host12}, []string{}
 		for i := range s.Start.Spares {
 			blank = append(blank, hostOfScenario(3+i))
 		}
@@ -551,7 +551,7 @@ func TestDraw(t *testing.T) {
 // A swarm draws only faults that the container lab supports. One unsupported fault would skip
 // the whole scenario.
 func TestSwarmsOnMachines(t *testing.T) {
-	row := Scenario{Name: "swarm", Procedure: toSpares, Swarm: stepsOfMove()}
+	row := Scenario{Name: "swarm", Procedure: "migrate 10.10.10.13,10.10.10.14,10.10.10.15", Swarm: stepsOfMove()}
 	kinds := map[string]bool{}
 	for seed := range int64(100) {
 		for _, k := range row.drawn(seed, machinesSuffer).Strikes {
@@ -610,7 +610,7 @@ func results() SuiteResult {
 		if v == Unknown {
 			s.Verdict = Skipped
 		}
-		r := Result{Scenario: Scenario{Name: name, Suites: []string{"learner"}, Procedure: addSpare, Ending: completes()}, Seed: 7, Verdict: v, Seconds: 1.5, Strikes: []Struck{s},
+		r := Result{Scenario: Scenario{Name: name, Suites: []string{"learner"}, Procedure: "addMember " + host13}, Seed: 7, Verdict: v, Seconds: 1.5, Strikes: []Struck{s},
 			Points: []Moment{{Title: "promote to voter"}, {Title: "write ca.crt"}}}
 		if why != "" {
 			r.Reasons = []string{why}
@@ -661,9 +661,9 @@ func TestVerdicts(t *testing.T) {
 func TestCoverage(t *testing.T) {
 	var c Coverage
 	struck := Struck{Procedure: "addMember", Step: "write-ca-cert", Band: fault.Operator, Fault: "operator kill", Role: "operator", Verdict: Pass}
-	c.add(Result{Verdict: Pass, Strikes: []Struck{struck}, Scenario: Scenario{Procedure: addSpare}, Points: []Moment{{Title: "write ca.crt"}}})
+	c.add(Result{Verdict: Pass, Strikes: []Struck{struck}, Scenario: Scenario{Procedure: "addMember " + host13}, Points: []Moment{{Title: "write ca.crt"}}})
 	struck.Verdict = Skipped
-	c.add(Result{Verdict: Infra, Strikes: []Struck{struck}, Scenario: Scenario{Procedure: addSpare}})
+	c.add(Result{Verdict: Infra, Strikes: []Struck{struck}, Scenario: Scenario{Procedure: "addMember " + host13}})
 	require.Equal(t, `procedure  step           category  fault          role      passed  failed  unknown  not hit
 addMember  write-ca-cert  operator  operator kill  operator  1               1
 `, c.Text())
@@ -671,8 +671,8 @@ addMember  write-ca-cert  operator  operator kill  operator  1               1
 
 // A randomly drawn fault that never took effect does not count as passed.
 func TestNeverBit(t *testing.T) {
-	lost := &pending{Strike: at(recorded("set aside"), fault.LoseReply()), struck: true, wound: &fault.Wound{Fault: fault.LoseReply()}}
-	p := scenarioRunner{sc: Scenario{Procedure: removeThird}, injector: &injector{strikes: []*pending{lost}}}
+	lost := &pending{Strike: Strike{At: recorded("set aside"), Fault: fault.LoseReply()}, struck: true, wound: &fault.Wound{Fault: fault.LoseReply()}}
+	p := scenarioRunner{sc: Scenario{Procedure: "removeMember " + host12 + " -waive=spare -reason=scenario"}, injector: &injector{strikes: []*pending{lost}}}
 	require.Equal(t, Pass, p.struck(Pass)[0].Verdict)
 	lost.bit = errors.New("nothing was changed any more")
 	require.Equal(t, Skipped, p.struck(Pass)[0].Verdict)
@@ -700,7 +700,7 @@ func TestFailureLeadsToTheOperators(t *testing.T) {
 	r := Result{Scenario: Scenario{Name: "a"}, Verdict: Violation, Dir: "runs/1",
 		Reasons: []string{"exit status 3, 0 was wanted: " + lastWords("looking\nError: refused\n  found    a learner\n")},
 		Summary: Summary{Procedures: []Procedure{
-			{Command: "restart", Output: "operators/01", Killed: true, Steps: []Step{{Title: "restart etcd", Host: third, State: "began"}}},
+			{Command: "restart", Output: "operators/01", Killed: true, Steps: []Step{{Title: "restart etcd", Host: host12, State: "began"}}},
 			{Command: "restart", Output: "operators/02", Status: 3},
 			{Name: "come to rest"},
 		}}}
@@ -782,7 +782,7 @@ func TestVerdictsOfStrikes(t *testing.T) {
 	require.Equal(t, Violation, strikeVerdict(fmt.Errorf("x: %w", fault.ErrBroken)))
 	require.Equal(t, Skipped, strikeVerdict(fmt.Errorf("x: %w", errors.ErrUnsupported)))
 	require.Equal(t, Infra, strikeVerdict(errors.New("x")))
-	k := &injector{verdict: Pass, strikes: []*pending{{Strike: at(before("start etcd"), fault.Kill(fault.Leader))}}}
+	k := &injector{verdict: Pass, strikes: []*pending{{Strike: Strike{At: before("start etcd"), Fault: fault.Kill(fault.Leader)}}}}
 	v, why := k.account()
 	require.Equal(t, Unknown, v, "a strike that never struck has proved nothing")
 	require.Contains(t, why, "never triggered")
@@ -801,15 +801,15 @@ type told struct{ fault.Fault }
 func (told) Probe(*fault.Ground) error { return nil }
 
 func (told) Plan(context.Context, *fault.Ground) (fault.Harm, error) {
-	return fault.Harm{Hosts: []string{third}, Do: func(context.Context) error { return nil }}, nil
+	return fault.Harm{Hosts: []string{host12}, Do: func(context.Context) error { return nil }}, nil
 }
 
 // A fault injected at the start of a step comes after etcdrill's observation. It is not
 // visible to etcdrill until the change has been recorded.
 func TestStrikeAfterTheLook(t *testing.T) {
 	k := &injector{env: &fault.Ground{}, counted: visits{}, strikes: []*pending{
-		{Strike: at(before("promote to voter"), told{fault.Kill(fault.Follower)})},
-		{Strike: at(after("start etcd"), told{fault.Kill(fault.Follower)})},
+		{Strike: Strike{At: before("promote to voter"), Fault: told{fault.Kill(fault.Follower)}}},
+		{Strike: Strike{At: after("start etcd"), Fault: told{fault.Kill(fault.Follower)}}},
 	}}
 	k.moment(t.Context(), nil, Moment{N: 1, Step: 1, Title: "start etcd", State: sop.Done})
 	k.moment(t.Context(), nil, Moment{N: 2, Step: 2, Title: "promote to voter", State: sop.Began})
