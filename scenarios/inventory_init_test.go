@@ -11,7 +11,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/scenarios/internal/execute"
 	"github.com/etcdrill/etcdrill/scenarios/internal/layout"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/scenarios/internal/runner"
+	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
 )
 
 // A user with neither an inventory nor files/pki gets to a clean status by pasting what is printed.
@@ -21,17 +25,17 @@ func TestInventoryInit(t *testing.T) {
 	for _, l := range layout.All() {
 		t.Run(l.Name, func(t *testing.T) {
 			ctx := t.Context()
-			c, err := StartCluster(ctx, SuiteSpec{PlaySpec: playSpec(t), Report: t.Output()}, Start{Layout: l.Name})
+			c, err := runner.StartCluster(ctx, runner.SuiteSpec{PlaySpec: playSpec(t), Report: t.Output()}, scenario.Start{Layout: l.Name})
 			require.NoError(t, err)
 			defer func() { require.NoError(t, c.Close(context.WithoutCancel(ctx))) }()
-			rig := c.executor.rig
-			run := func(status int, args ...string) Outcome {
-				o, err := rig.Command(ctx, Command{Out: filepath.Join(t.TempDir(), "run"), Args: args})
+			r := execute.ExecutorOf(c).Rig
+			run := func(status int, args ...string) rig.Outcome {
+				o, err := r.Command(ctx, rig.Command{Out: filepath.Join(t.TempDir(), "run"), Args: args})
 				require.NoError(t, err)
 				require.Equal(t, status, o.Status, o.Stdout+o.Stderr)
 				return o
 			}
-			var o Outcome
+			var o rig.Outcome
 			for _, call := range []struct {
 				status int
 				line   string
@@ -39,9 +43,9 @@ func TestInventoryInit(t *testing.T) {
 				if !l.TLS() && call.status != 0 {
 					continue
 				}
-				require.NoError(t, os.RemoveAll(string(rig.pki())))
+				require.NoError(t, os.RemoveAll(string(r.PKI())))
 				o = run(call.status, strings.Fields(call.line)...)
-				require.NoFileExists(t, rig.pki().CAKeyPath())
+				require.NoFileExists(t, r.PKI().CAKeyPath())
 				script := strings.Join(fetching.FindAllString(o.Stdout+o.Stderr, -1), "\n")
 				require.Equal(t, l.Name == "autobase" || l.Name == "kubespray", strings.Contains(script, "ca/ca.key"), o.Stdout+o.Stderr)
 				out, err := exec.CommandContext(ctx, "sh", "-ec", script).CombinedOutput()
@@ -50,9 +54,9 @@ func TestInventoryInit(t *testing.T) {
 			}
 			require.Equal(t, l.TLS(), strings.Contains(o.Stderr, "initial-cluster"), o.Stderr)
 
-			path := filepath.Join(filepath.Dir(rig.Inventory()), "drafted.yml")
+			path := filepath.Join(filepath.Dir(r.Inventory()), "drafted.yml")
 			require.NoError(t, os.WriteFile(path, []byte(o.Stdout), 0o600))
-			o, err = rig.Command(ctx, Command{Out: filepath.Join(t.TempDir(), "run"), Args: []string{"status", "-check"}, Inventory: path, Env: map[string]string{"CLUSTER": ""}})
+			o, err = r.Command(ctx, rig.Command{Out: filepath.Join(t.TempDir(), "run"), Args: []string{"status", "-check"}, Inventory: path, Env: map[string]string{"CLUSTER": ""}})
 			require.NoError(t, err)
 			require.Zero(t, o.Status, o.Stdout+o.Stderr)
 			require.Contains(t, o.Stdout+o.Stderr, "drafted.yml")

@@ -11,14 +11,18 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rehearse"
+	"github.com/etcdrill/etcdrill/scenarios/internal/result"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/scenarios/internal/runner"
 )
 
 // HasNamespaces reports whether this user can make an embedded lab with namespaces.
 func HasNamespaces(t *testing.T) bool {
 	t.Helper()
-	kind, err := ChooseLab(t.Context(), "", "", io.Discard)
+	kind, err := rig.ChooseLab(t.Context(), "", "", io.Discard)
 	require.NoError(t, err)
-	return kind == embeddedLab
+	return kind == rig.EmbeddedLab
 }
 
 // NeedNamespaces skips a test that needs the inventory's own addresses, or network faults.
@@ -34,18 +38,18 @@ func TestLoopbackLab(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	var report strings.Builder
-	res, err := RunSuite(t.Context(), SuiteSpec{PlaySpec: playSpec(t), Lab: "loopback", Report: &report,
+	res, err := runner.RunSuite(t.Context(), runner.SuiteSpec{PlaySpec: playSpec(t), Lab: "loopback", Report: &report,
 		Pattern: "power-lost-once-promoted,leader-isolated-at-promote,disk-full-on-newcomer"})
 	require.NoError(t, err)
 	require.Equal(t, 1, strings.Count(report.String(), embedded.LoopbackLimits))
 	require.Len(t, res.Results, 3)
 	for _, r := range res.Results {
 		if r.Scenario.Name == "power-lost-once-promoted" {
-			require.Equal(t, Pass, r.Verdict, r.Reasons)
-			require.Equal(t, Pass, r.Strikes[0].Verdict)
+			require.Equal(t, result.Pass, r.Verdict, r.Reasons)
+			require.Equal(t, result.Pass, r.Strikes[0].Verdict)
 			continue
 		}
-		require.Equal(t, Skipped, r.Verdict, r.Reasons)
+		require.Equal(t, result.Skipped, r.Verdict, r.Reasons)
 		require.Contains(t, strings.Join(r.Reasons, " "), "faults need namespaces")
 	}
 }
@@ -61,12 +65,12 @@ func TestRehearseOnContainersBehindAGate(t *testing.T) {
 	root, err := os.MkdirTemp("", "gate") // sockets need a short path
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, os.RemoveAll(root)) })
-	inventory, spares := BuiltIn()
-	sum, err := Rehearse(t.Context(), RehearseSpec{
+	inventory, spares := rig.BuiltIn()
+	sum, err := rehearse.Rehearse(t.Context(), rehearse.RehearseSpec{
 		Inventory: inventory, Args: []string{"addMember", spares[0]}, Executable: testBinary(t), Out: t.TempDir(), Rate: 20,
-		Lab: "container", Machines: MachineSpec{Root: root, Cache: cache + "/etcdrill/images", Path: os.Getenv("PATH"), gate: true},
+		Lab: "container", Machines: rig.BehindGate(rig.MachineSpec{Root: root, Cache: cache + "/etcdrill/images", Path: os.Getenv("PATH")}),
 	})
 	require.NoError(t, err)
-	require.Equal(t, Pass, sum.Verdict, sum.Reasons)
+	require.Equal(t, result.Pass, sum.Verdict, sum.Reasons)
 	require.Positive(t, sum.AckedWrites)
 }

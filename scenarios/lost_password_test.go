@@ -7,6 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -18,14 +20,14 @@ func TestLostRootPasswordIsReplaced(t *testing.T) {
 	testenv.NeedPrograms(t, "openssl")
 	NeedNamespaces(t)
 	s, _ := newSimulation(t, incident.Cluster{Members: 3, Layout: incident.Pigsty, Records: true})
-	as := func(password string, args ...string) Outcome {
-		o, err := s.rig.Command(t.Context(), Command{Args: args, Env: map[string]string{"ETCDCTL_USER": "root", "ETCDCTL_PASSWORD": password}, Out: s.dir.path("command")})
+	as := func(password string, args ...string) rig.Outcome {
+		o, err := s.Rig.Command(t.Context(), rig.Command{Args: args, Env: map[string]string{"ETCDCTL_USER": "root", "ETCDCTL_PASSWORD": password}, Out: s.Dir.Path("command")})
 		require.NoError(t, err)
 		return o
 	}
 	o := as("forgotten", "enableAuth")
 	require.Zero(t, o.Status, o.Stderr)
-	due, err := needingAction(as("new-secret", "status", "-json", "-check", "-sudo"))
+	due, err := judge.NeedingAction(as("new-secret", "status", "-json", "-check", "-sudo"))
 	require.NoError(t, err)
 	require.Equal(t, "credentials-rejected", due[0].ID)
 
@@ -38,12 +40,12 @@ func TestLostRootPasswordIsReplaced(t *testing.T) {
 		case strings.Contains(command, "undo that change"):
 			s.editConfig(h, func(text string) string { return strings.Replace(text, setting, "", 1) })
 		case strings.HasPrefix(command, "systemctl restart"):
-			require.NoError(t, s.rig.Lab.Host(h).Do(t.Context(), host.Systemctl{Verb: host.Restart, Unit: config.UnitName}))
+			require.NoError(t, s.Rig.Lab.Host(h).Do(t.Context(), host.Systemctl{Verb: host.Restart, Unit: config.UnitName}))
 		default:
 			if command, prompts := strings.CutPrefix(line, "# with lab:exec: "); prompts {
 				line = "echo new-secret | " + command + " --interactive=false"
 			}
-			o, err := s.attendShell(t.Context(), s.dir.path("shell"), shellSpec{line: line}, nil)
+			o, err := s.AttendShell(t.Context(), s.Dir.Path("shell"), rig.ShellSpec{Line: line}, nil)
 			require.NoError(t, err)
 			require.Zero(t, o.Status, "%s\n%s", line, o.Stderr)
 		}

@@ -20,6 +20,12 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rehearse"
+	"github.com/etcdrill/etcdrill/scenarios/internal/result"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
+	"github.com/etcdrill/etcdrill/scenarios/internal/wording"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -56,18 +62,18 @@ func TestRehearsalsAgree(t *testing.T) {
 			before := s.productionState()
 			sum, printed := s.rehearsal(args)
 			s.requireUnchanged(before)
-			if sum.Twin == fromInventory {
+			if sum.Twin == result.FromInventory {
 				unreachable.Add(1)
-				require.Contains(t, unfolded(printed), "production was not reached")
+				require.Contains(t, wording.Unfold(printed), "production was not reached")
 				return
 			}
 
 			predicted, actual := predictionOf(sum), resultOf(s.withConsent(args))
 			t.Logf("rehearsal: %s, %+v\nreal run: %+v", sum.Verdict, predicted, actual)
-			switch unlike := slices.ContainsFunc(sum.Blamed, func(f Finding) bool { return f.Checker == planCheck }); {
-			case !unlike && predicted == actual && (sum.Verdict == Pass) == (actual.status == sop.ExitOK):
+			switch unlike := slices.ContainsFunc(sum.Blamed, func(f result.Finding) bool { return f.Checker == rehearse.PlanCheck }); {
+			case !unlike && predicted == actual && (sum.Verdict == result.Pass) == (actual.status == sop.ExitOK):
 				agreed.Add(1)
-			case sum.Verdict == Unknown && sum.Refused == "":
+			case sum.Verdict == result.Unknown && sum.Refused == "":
 				unknown.Add(1)
 				t.Log(printed)
 			default:
@@ -81,7 +87,7 @@ func TestRehearsalsAgree(t *testing.T) {
 func simulationAfter(t *testing.T, in incident.Incident) *simulation {
 	s, _ := newSimulation(t, in.Cluster)
 	pid := func(i int) int {
-		facts, _ := s.rig.Lab.Host(s.hosts[i]).Look(t.Context(), host.Question{Units: []string{config.UnitName}}) // a lost host has none
+		facts, _ := s.Rig.Lab.Host(s.hosts[i]).Look(t.Context(), host.Question{Units: []string{config.UnitName}}) // a lost host has none
 		return facts.Units[config.UnitName].PID
 	}
 	unlinked := map[int]int{} // PIDs by host
@@ -113,17 +119,17 @@ func (s *simulation) randomCommand(r *rand.Rand) []string {
 	commands := [][]string{
 		{"addMember", host13}, {"removeMember", member}, {"replaceMember", member, host13}, {"restart"}, {"moveLeader", "-to=" + member},
 		{"startMember", member}, {"stopMember", member}, {"repairMember", member}, {"forgetHost", member}, {"reloadConfig"},
-		{"snapshot", s.dir.path("drawn.db")}, {"snapshot", s.dir.path("drawn.db"), "-survivors"},
+		{"snapshot", s.Dir.Path("drawn.db")}, {"snapshot", s.Dir.Path("drawn.db"), "-survivors"},
 	}
 	drawn := commands[r.IntN(len(commands))]
 	if r.IntN(2) == 0 {
 		return drawn
 	}
-	due, err := needingAction(s.etcdrill(nil, "status", "-json", "-sudo"))
+	due, err := judge.NeedingAction(s.etcdrill(nil, "status", "-json", "-sudo"))
 	require.NoError(s.t, err)
-	for _, d := range actionable(sop.Report{Diagnoses: due}) {
+	for _, d := range rehearse.Actionable(sop.Report{Diagnoses: due}) {
 		if len(d.Remedy) > 0 {
-			if args := remedyWords(d.Remedy[0]); args != nil && procedureOf(args[0]).steps != nil {
+			if args := rehearse.RemedyWords(d.Remedy[0]); args != nil && scenario.ProcedureOf(args[0]).Steps != nil {
 				return args
 			}
 		}
@@ -132,12 +138,12 @@ func (s *simulation) randomCommand(r *rand.Rand) []string {
 }
 
 // rehearsal runs a command with -rehearse as a user does, from outside the lab.
-func (s *simulation) rehearsal(args []string) (sum Summary, printed string) {
-	cmd := exec.CommandContext(s.t.Context(), s.rig.Executable, append(withHosts(args, s.rig.listedAs), "-rehearse")...)
-	cmd.Dir, cmd.Env = s.t.TempDir(), append(os.Environ(), "INVENTORY="+s.rig.Inventory(), "CLUSTER="+s.rig.Group, "ETCDRILL_LAB=embedded")
+func (s *simulation) rehearsal(args []string) (sum result.Summary, printed string) {
+	cmd := exec.CommandContext(s.t.Context(), s.Rig.Executable, append(rig.MapHostsInArgs(args, s.Rig.ListedAs), "-rehearse")...)
+	cmd.Dir, cmd.Env = s.t.TempDir(), append(os.Environ(), "INVENTORY="+s.Rig.Inventory(), "CLUSTER="+s.Rig.Group, "ETCDRILL_LAB=embedded")
 	out, _ := cmd.CombinedOutput()
-	require.NoError(s.t, runDir(filepath.Join(cmd.Dir, ".etcdrill/runs/latest")).read(summaryFile, &sum), "%s", out)
-	require.Equal(s.t, sum.Verdict == Pass, cmd.ProcessState.Success(), "%s", out)
+	require.NoError(s.t, result.Dir(filepath.Join(cmd.Dir, ".etcdrill/runs/latest")).Read(result.SummaryFile, &sum), "%s", out)
+	require.Equal(s.t, sum.Verdict == result.Pass, cmd.ProcessState.Success(), "%s", out)
 	return sum, string(out)
 }
 
@@ -147,7 +153,7 @@ func (s *simulation) rehearsal(args []string) (sum Summary, printed string) {
 func (s *simulation) productionState() map[string]string {
 	state := map[string]string{}
 	for _, h := range s.hosts {
-		files, _ := s.rig.backend.Fingerprint(s.t.Context(), h) // a lost host has none
+		files, _ := s.Rig.Backend.Fingerprint(s.t.Context(), h) // a lost host has none
 		for path, sum := range files {
 			if !strings.Contains(path, "/member/") {
 				state[h+":"+path] = sum
@@ -170,7 +176,7 @@ func (s *simulation) productionState() map[string]string {
 			return err
 		})
 	}
-	for _, root := range []string{s.rig.Inventory(), s.rig.State(), string(s.rig.pki())} {
+	for _, root := range []string{s.Rig.Inventory(), s.Rig.State(), string(s.Rig.PKI())} {
 		_ = filepath.WalkDir(root, func(path string, _ fs.DirEntry, _ error) error { // it may be missing
 			content, _ := os.ReadFile(path) // a directory has none
 			state[path] = sop.Digest(string(content))
@@ -204,7 +210,7 @@ func changesOf(journal []sop.Record) string {
 		if r.StepID == sop.StepStop && !strings.HasPrefix(r.Procedure, "stopMember ") {
 			continue // a member that was removed or keeps crashing may exit first
 		}
-		if r.State == sop.Recorded && (r.StepID != sop.StepSnapshot || strings.HasPrefix(r.Procedure, "snapshot ")) { // see openSteps
+		if r.State == sop.Recorded && (r.StepID != sop.StepSnapshot || strings.HasPrefix(r.Procedure, "snapshot ")) { // see rehearse.openSteps
 			steps = append(steps, strings.TrimSpace(string(r.StepID)+" "+r.Host))
 		}
 	}
@@ -212,7 +218,7 @@ func changesOf(journal []sop.Record) string {
 	return strings.Join(slices.Compact(steps), ", ")
 }
 
-func resultOf(o Outcome) runResult {
+func resultOf(o rig.Outcome) runResult {
 	result := runResult{status: o.Status, steps: changesOf(o.Journal)}
 	for _, r := range o.Journal {
 		if r.State == sop.Refused {
@@ -222,8 +228,8 @@ func resultOf(o Outcome) runResult {
 	return result
 }
 
-func predictionOf(sum Summary) runResult {
-	i := slices.IndexFunc(sum.Procedures, func(p Procedure) bool { return p.Main })
+func predictionOf(sum result.Summary) runResult {
+	i := slices.IndexFunc(sum.Procedures, func(p result.Procedure) bool { return p.Main })
 	if i < 0 {
 		return runResult{status: -1}
 	}
@@ -231,8 +237,8 @@ func predictionOf(sum Summary) runResult {
 	if sum.Twin == "" {
 		return runResult{status: main.Status, safeguard: sum.Refused}
 	}
-	journal, _ := readJournal(runDir(sum.Dir).path(journalFile)) // without it, no step agrees
-	return resultOf(Outcome{Status: main.Status, Journal: slices.DeleteFunc(journal, func(r sop.Record) bool { return r.Time.Before(main.Began) })})
+	journal, _ := result.ReadJournal(result.Dir(sum.Dir).Path(result.JournalFile)) // without it, no step agrees
+	return resultOf(rig.Outcome{Status: main.Status, Journal: slices.DeleteFunc(journal, func(r sop.Record) bool { return r.Time.Before(main.Began) })})
 }
 
 // The rehearsal of a remedy measures what it loses, and does not repair production.
@@ -244,9 +250,9 @@ func TestRehearseRemedy(t *testing.T) {
 	require.NoError(t, err)
 	s := simulationAfter(t, in)
 	before := s.productionState()
-	sum, printed := s.rehearsal([]string{statusVerb})
+	sum, printed := s.rehearsal([]string{rehearse.StatusVerb})
 	t.Log(printed)
-	require.Equal(t, Pass, sum.Verdict)
+	require.Equal(t, result.Pass, sum.Verdict)
 	require.Regexp(t, `measured on the twin: \d+ of the \d+ generated keys`, printed)
 	s.requireUnchanged(before)
 }

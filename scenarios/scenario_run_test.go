@@ -12,19 +12,26 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/scenarios/internal/execute"
+	"github.com/etcdrill/etcdrill/scenarios/internal/moment"
+	"github.com/etcdrill/etcdrill/scenarios/internal/result"
+	"github.com/etcdrill/etcdrill/scenarios/internal/runner"
+	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
+	"github.com/etcdrill/etcdrill/scenarios/internal/suite"
+	"github.com/etcdrill/etcdrill/scenarios/testdata/fake"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-func playSpec(t *testing.T) PlaySpec {
+func playSpec(t *testing.T) execute.PlaySpec {
 	t.Helper()
-	return PlaySpec{Executable: testBinary(t), Root: t.TempDir(), Out: t.TempDir(), Seed: 1, Loopback: !HasNamespaces(t)}
+	return execute.PlaySpec{Executable: testBinary(t), Root: t.TempDir(), Out: t.TempDir(), Seed: 1, Loopback: !HasNamespaces(t)}
 }
 
-func named(t *testing.T, name string) Scenario {
+func named(t *testing.T, name string) scenario.Scenario {
 	t.Helper()
-	all, err := All("", 0)
+	all, err := suite.All("", 0)
 	require.NoError(t, err)
-	i := slices.IndexFunc(all, func(s Scenario) bool { return s.Name == name })
+	i := slices.IndexFunc(all, func(s scenario.Scenario) bool { return s.Name == name })
 	require.GreaterOrEqual(t, i, 0, "there is no scenario %s", name)
 	return all[i]
 }
@@ -36,10 +43,10 @@ func TestPlay(t *testing.T) {
 	t.Parallel()
 	spec := playSpec(t)
 	sc := named(t, "remove-reply-lost")
-	r := Play(t.Context(), sc, spec)
-	require.Equal(t, Pass, r.Verdict, "%v", r.Reasons)
+	r := execute.Play(t.Context(), sc, spec)
+	require.Equal(t, result.Pass, r.Verdict, "%v", r.Reasons)
 	require.Len(t, r.Strikes, 1)
-	require.Equal(t, Pass, r.Strikes[0].Verdict)
+	require.Equal(t, result.Pass, r.Strikes[0].Verdict)
 	require.Equal(t, "remove-member", r.Strikes[0].Step)
 	require.Equal(t, fault.Operator, r.Strikes[0].Band)
 	require.Contains(t, r.Strikes[0].Detail, "injected at ")
@@ -59,8 +66,8 @@ func TestPlay(t *testing.T) {
 	}
 
 	sc.Mutant = "timeout-is-failure"
-	r = Play(t.Context(), sc, spec)
-	require.Equal(t, Violation, r.Verdict, "%v", r.Reasons)
+	r = execute.Play(t.Context(), sc, spec)
+	require.Equal(t, result.Violation, r.Verdict, "%v", r.Reasons)
 	require.Contains(t, strings.Join(r.Reasons, "\n"), "exit status 1")
 }
 
@@ -70,7 +77,7 @@ type meddler struct{ fault.Fault }
 
 func (meddler) Plan(_ context.Context, g *fault.Ground) (fault.Harm, error) {
 	return fault.Harm{Passing: true, Do: func(ctx context.Context) error {
-		return g.Lab.Host(host13).Do(ctx, host.WriteFile{Path: "/etc/motd", Owner: "root", Group: "root", Mode: 0o644})
+		return g.Lab.Host(fake.Host13).Do(ctx, host.WriteFile{Path: "/etc/motd", Owner: "root", Group: "root", Mode: 0o644})
 	}}, nil
 }
 
@@ -78,11 +85,11 @@ func (meddler) Plan(_ context.Context, g *fault.Ground) (fault.Harm, error) {
 func TestPlayTouchedElsewhere(t *testing.T) {
 	SkipIfShort(t)
 	t.Parallel()
-	sc := Scenario{Name: "x", Suites: []string{"removal"}, Tier: PR, Start: Start{Spares: 1}, Procedure: "removeMember " + host12 + " -waive=spare -reason=scenario",
-		Strikes: []Strike{{At: before("remove member"), Fault: meddler{fault.InterruptOperator()}}}}
-	r := Play(t.Context(), sc, playSpec(t))
-	require.Equal(t, Violation, r.Verdict, "%v", r.Reasons)
-	require.Contains(t, strings.Join(r.Reasons, "\n"), "recorded no action on that host, but /etc/motd on "+host13+" is new")
+	sc := scenario.Scenario{Name: "x", Suites: []string{"removal"}, Tier: scenario.PR, Start: scenario.Start{Spares: 1}, Procedure: "removeMember " + fake.Host12 + " -waive=spare -reason=scenario",
+		Strikes: []scenario.Strike{{At: moment.Before("remove member"), Fault: meddler{fault.InterruptOperator()}}}}
+	r := execute.Play(t.Context(), sc, playSpec(t))
+	require.Equal(t, result.Violation, r.Verdict, "%v", r.Reasons)
+	require.Contains(t, strings.Join(r.Reasons, "\n"), "recorded no action on that host, but /etc/motd on "+fake.Host13+" is new")
 }
 
 // A fault at a step that is never reached proves nothing, so the scenario does not pass.
@@ -90,22 +97,22 @@ func TestPlayNeverStruck(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	spec := playSpec(t)
-	sc := Scenario{Name: "x", Suites: []string{"reload"}, Tier: PR, Quiet: true, Procedure: "reloadConfig",
-		Strikes: []Strike{{At: before("restart etcd"), Fault: fault.Kill(fault.Leader)}}}
-	r := Play(t.Context(), sc, spec)
-	require.Equal(t, Unknown, r.Verdict, "%v", r.Reasons)
+	sc := scenario.Scenario{Name: "x", Suites: []string{"reload"}, Tier: scenario.PR, Quiet: true, Procedure: "reloadConfig",
+		Strikes: []scenario.Strike{{At: moment.Before("restart etcd"), Fault: fault.Kill(fault.Leader)}}}
+	r := execute.Play(t.Context(), sc, spec)
+	require.Equal(t, result.Unknown, r.Verdict, "%v", r.Reasons)
 	require.Contains(t, strings.Join(r.Reasons, "\n"), "never triggered")
-	require.Equal(t, Skipped, r.Strikes[0].Verdict)
+	require.Equal(t, result.Skipped, r.Strikes[0].Verdict)
 
 	// If the lab does not support a fault, the scenario is reported as skipped.
-	sc.Strikes = []Strike{{Fault: fault.DiskFull(fault.Leader)}}
-	r = Play(t.Context(), sc, spec)
-	require.Equal(t, Skipped, r.Verdict)
+	sc.Strikes = []scenario.Strike{{Fault: fault.DiskFull(fault.Leader)}}
+	r = execute.Play(t.Context(), sc, spec)
+	require.Equal(t, result.Skipped, r.Verdict)
 	require.Contains(t, r.Reasons[0], "disk faults need root")
-	require.Equal(t, Skipped, r.Summary.Verdict, "what is kept says so too")
-	res := SuiteResult{Results: []Result{r}}
-	res.finish(r.Summary.Began)
-	require.Equal(t, Unknown, res.Verdict)
+	require.Equal(t, result.Skipped, r.Summary.Verdict, "what is kept says so too")
+	res := runner.SuiteResult{Results: []execute.Result{r}}
+	runner.Finish(&res, r.Summary.Began)
+	require.Equal(t, result.Unknown, res.Verdict)
 	_, err := os.Stat(filepath.Join(r.Dir, "summary.json"))
 	require.NoError(t, err)
 }

@@ -24,13 +24,13 @@ func (s *simulation) damage(e incident.Event) {
 	var hosts []string
 	var roles []fault.Role
 	for _, n := range e.Hosts { // the damage goes through the admin host, so a hidden host is spared
-		if _, err := s.rig.Lab.Host(s.hosts[n]).Look(ctx, host.Question{}); err == nil {
+		if _, err := s.Rig.Lab.Host(s.hosts[n]).Look(ctx, host.Question{}); err == nil {
 			hosts, roles = append(hosts, s.hosts[n]), append(roles, fault.Role(s.hosts[n]))
 		}
 	}
 	power := func(on bool) {
 		for _, h := range hosts {
-			require.NoError(s.t, s.rig.Lab.Power(ctx, h, on))
+			require.NoError(s.t, s.Rig.Lab.Power(ctx, h, on))
 			s.gone[h] = !on
 		}
 	}
@@ -53,11 +53,11 @@ func (s *simulation) damage(e incident.Event) {
 			s.prepareUndo(h)
 		}
 	}
-	s.intended = s.hosts
-	k, err := s.newInjector(nil, "", 0)
+	s.Members = s.hosts
+	k, err := s.NewInjector(nil, "", 0)
 	require.NoError(s.t, err)
-	defer k.close()
-	_, err = fault.Strike(ctx, k.env, fault.Damage(fault.DamageKind(e.Kind), roles...))
+	defer k.Close()
+	_, err = fault.Strike(ctx, k.Env, fault.Damage(fault.DamageKind(e.Kind), roles...))
 	require.NoError(s.t, err)
 }
 
@@ -66,42 +66,42 @@ func (s *simulation) prepareUndo(h string) {
 	if text, err := os.ReadFile(s.configFile(h)); err == nil {
 		s.undo[s.configFile(h)] = func() { require.NoError(s.t, os.WriteFile(s.configFile(h), text, 0o644)) }
 	}
-	text, err := os.ReadFile(s.rig.Inventory())
+	text, err := os.ReadFile(s.Rig.Inventory())
 	require.NoError(s.t, err)
-	if line := regexp.MustCompile(`(?m)^ *` + regexp.QuoteMeta(s.rig.listedAs(h)) + `\b.*\n`).Find(text); line != nil {
+	if line := regexp.MustCompile(`(?m)^ *` + regexp.QuoteMeta(s.Rig.ListedAs(h)) + `\b.*\n`).Find(text); line != nil {
 		s.undo[h] = func() {
-			now, err := os.ReadFile(s.rig.Inventory())
+			now, err := os.ReadFile(s.Rig.Inventory())
 			require.NoError(s.t, err)
 			now = regexp.MustCompile(`(hosts:|\[etcd\])\n`).ReplaceAll(now, append([]byte("${0}"), line...))
-			require.NoError(s.t, os.WriteFile(s.rig.Inventory(), now, 0o600))
+			require.NoError(s.t, os.WriteFile(s.Rig.Inventory(), now, 0o600))
 		}
 	}
 }
 
 func (s *simulation) dataFile(h, name string) string {
-	dir := s.rig.dataDir(h)
-	if _, err := os.Stat(filepath.Join(s.rig.Lab.Root(h), config.ConfPath)); err == nil { // a host without a sibling gets Pigsty's layout
+	dir := s.Rig.DataDir(h)
+	if _, err := os.Stat(filepath.Join(s.Rig.Lab.Root(h), config.ConfPath)); err == nil { // a host without a sibling gets Pigsty's layout
 		dir = config.DefaultDataDir
 	}
-	return filepath.Join(s.rig.Lab.Root(h), dir, "member", name)
+	return filepath.Join(s.Rig.Lab.Root(h), dir, "member", name)
 }
 
 func (s *simulation) configFile(h string) string {
-	return filepath.Join(s.rig.Lab.Root(h), s.rig.confPath())
+	return filepath.Join(s.Rig.Lab.Root(h), s.Rig.ConfPath())
 }
 
 func (s *simulation) cutLinks(h string, others ...string) {
 	for _, other := range others {
 		if other != h {
-			require.NoError(s.t, s.rig.Lab.Link(s.t.Context(), h, other, netswitch.Rule{Cut: true}))
-			require.NoError(s.t, s.rig.Lab.Link(s.t.Context(), other, h, netswitch.Rule{Cut: true}))
+			require.NoError(s.t, s.Rig.Lab.Link(s.t.Context(), h, other, netswitch.Rule{Cut: true}))
+			require.NoError(s.t, s.Rig.Lab.Link(s.t.Context(), other, h, netswitch.Rule{Cut: true}))
 		}
 	}
 	s.cut = true
 }
 
 func (s *simulation) healNetwork() {
-	_, err := s.rig.Lab.HealLinks(s.t.Context())
+	_, err := s.Rig.Lab.HealLinks(s.t.Context())
 	require.NoError(s.t, err)
 	s.t.Log("the network is repaired")
 	s.cut = false
@@ -111,6 +111,6 @@ func (s *simulation) healNetwork() {
 func (s *simulation) editConfig(h string, edit func(string) string) {
 	if text, err := os.ReadFile(s.configFile(h)); err == nil {
 		require.NoError(s.t, os.WriteFile(s.configFile(h), []byte(edit(string(text))), 0o644))
-		require.NoError(s.t, s.rig.Lab.Host(h).Do(s.t.Context(), host.Systemctl{Verb: host.DaemonReload}))
+		require.NoError(s.t, s.Rig.Lab.Host(h).Do(s.t.Context(), host.Systemctl{Verb: host.DaemonReload}))
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.uber.org/zap"
 
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
@@ -43,7 +44,7 @@ func (s *simulation) ask(h string, request func(context.Context, *clientv3.Clien
 	}
 	ctx, stop := context.WithTimeout(s.t.Context(), 2*time.Second)
 	defer stop()
-	c, err := s.rig.member(ctx, h)
+	c, err := s.Rig.Client(ctx, h)
 	if err != nil {
 		return false
 	}
@@ -55,7 +56,7 @@ func (s *simulation) ask(h string, request func(context.Context, *clientv3.Clien
 func (s *simulation) until(limit time.Duration, met func() bool) {
 	ctx, stop := context.WithTimeout(s.t.Context(), limit)
 	defer stop()
-	for !met() && pause(ctx, 200*time.Millisecond) == nil {
+	for !met() && rig.Pause(ctx, 200*time.Millisecond) == nil {
 	}
 }
 
@@ -82,7 +83,7 @@ func (s *simulation) settle() {
 	s.until(5*time.Second, func() bool {
 		serving := s.serving()
 		return !slices.ContainsFunc(s.hosts, func(h string) bool {
-			facts, _ := s.rig.Lab.Host(h).Look(s.t.Context(), host.Question{Units: []string{config.UnitName}})
+			facts, _ := s.Rig.Lab.Host(h).Look(s.t.Context(), host.Question{Units: []string{config.UnitName}})
 			return facts.Units[config.UnitName].PID != 0 && !slices.Contains(serving, h)
 		})
 	})
@@ -145,8 +146,8 @@ func (s *simulation) keysOf(h, prefix string, options ...clientv3.OpOption) (key
 func (s *simulation) keysInFile(file string) keySet {
 	keys := keySet{}
 	content, _ := os.ReadFile(file)
-	require.NoError(s.t, os.WriteFile(s.dir.path("copy"), content, 0o600))
-	db, err := bolt.Open(s.dir.path("copy"), 0o600, &bolt.Options{ReadOnly: true})
+	require.NoError(s.t, os.WriteFile(s.Dir.Path("copy"), content, 0o600))
+	db, err := bolt.Open(s.Dir.Path("copy"), 0o600, &bolt.Options{ReadOnly: true})
 	if err != nil {
 		return keys
 	}
@@ -181,7 +182,7 @@ func (s *simulation) existing(hosts []string) keySet {
 // backedUp returns the keys in the snapshots on the admin host.
 func (s *simulation) backedUp() keySet {
 	keys := keySet{}
-	for _, dir := range []string{string(s.dir), filepath.Join(s.rig.State(), "snapshots")} {
+	for _, dir := range []string{string(s.Dir), filepath.Join(s.Rig.State(), "snapshots")} {
 		files, _ := filepath.Glob(filepath.Join(dir, "*.db"))
 		for _, file := range files {
 			maps.Copy(keys, s.keysInFile(file))
@@ -191,7 +192,7 @@ func (s *simulation) backedUp() keySet {
 }
 
 func (s *simulation) inventoryHosts() []string {
-	hosts, err := s.rig.Hosts()
+	hosts, err := s.Rig.Hosts()
 	require.NoError(s.t, err)
 	return hosts
 }

@@ -15,6 +15,12 @@ import (
 	"go.etcd.io/etcd/api/v3/version"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/scenarios/internal/execute"
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
+	"github.com/etcdrill/etcdrill/scenarios/internal/result"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
+	"github.com/etcdrill/etcdrill/scenarios/internal/wording"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/testdata/incident"
 )
@@ -70,7 +76,7 @@ func TestSimulation(t *testing.T) {
 type simulation struct {
 	servingAtStatus int // how many members served before the last status
 
-	*executor
+	*execute.Executor
 	t     *testing.T
 	hosts []string // by number; the last is the spare
 	sudo  bool
@@ -87,14 +93,14 @@ type simulation struct {
 func newSimulation(t *testing.T, in incident.Cluster) (s *simulation, down func()) {
 	ctx := t.Context()
 	layouts := map[incident.Layout]string{incident.YAML: "percona", incident.Env: "debian", incident.Flags: "hard-way"}
-	start := Start{Hosts: in.Members, Spares: 1, Layout: layouts[in.Layout]}
-	twin, err := start.twin(ctx)
+	start := scenario.Start{Hosts: in.Members, Spares: 1, Layout: layouts[in.Layout]}
+	twin, err := scenario.TwinOf(ctx, start)
 	require.NoError(t, err)
-	rig, err := Build(ctx, twin.inLab(RigSpec{Root: t.TempDir(), Executable: testBinary(t), Crowded: true}))
+	rig, err := rig.Build(ctx, twin.RigSpec(rig.Spec{Root: t.TempDir(), Executable: testBinary(t), Crowded: true}))
 	require.NoError(t, err)
 	down = sync.OnceFunc(func() { require.NoError(t, rig.Lab.Down(context.WithoutCancel(ctx))) })
 	t.Cleanup(down)
-	s = &simulation{executor: &executor{evidence: evidence{rig: rig, dir: runDir(t.TempDir())}}, t: t, hosts: rig.backend.Hosts(), sudo: in.Root, gone: map[string]bool{}, undo: map[string]func(){}, confirmed: keySet{}}
+	s = &simulation{Executor: &execute.Executor{Evidence: judge.Evidence{Rig: rig, Dir: result.Dir(t.TempDir())}}, t: t, hosts: rig.Backend.Hosts(), sudo: in.Root, gone: map[string]bool{}, undo: map[string]func(){}, confirmed: keySet{}}
 	s.create(start, in)
 	return s, down
 }
@@ -112,32 +118,34 @@ func simulate(t *testing.T, in incident.Incident) (err error) {
 	}
 	s.write()
 	if err = s.followStatus(); err != nil {
-		require.NoError(t, (&RunningLab{rig: s.rig}).Logs(t.Context(), "", 4, t.Output()))
+		if lab, failed := OpenRunningLab(t.Context(), RunningLabSpec{Inventory: s.Rig.Inventory(), Group: s.Rig.Group}); failed == nil {
+			require.NoError(t, lab.Logs(t.Context(), "", 4, t.Output()))
+		}
 	}
 	return err
 }
 
 var clusterState = regexp.MustCompile(`(?i)(initial.cluster.state\W+)(new|existing)`)
 
-func (s *simulation) create(start Start, c incident.Cluster) {
+func (s *simulation) create(start scenario.Start, c incident.Cluster) {
 	first := "createCluster"
 	if start.Layout != "" {
-		require.NoError(s.t, s.rig.useLayout(start.layoutRecord()))
-		require.NoError(s.t, s.rig.installLayout(s.t.Context()))
+		require.NoError(s.t, s.Rig.UseLayout(scenario.LayoutRecordOf(start)))
+		require.NoError(s.t, s.Rig.InstallLayout(s.t.Context()))
 		first = "reloadConfig" // it leaves records
 	}
 	require.Zero(s.t, s.etcdrill(nil, first).Status)
 	if !c.Records {
-		require.NoError(s.t, os.RemoveAll(s.rig.State()))
+		require.NoError(s.t, os.RemoveAll(s.Rig.State()))
 	}
 	state := map[bool]string{true: "new", false: "existing"}[c.New]
-	for _, h := range start.members() {
+	for _, h := range scenario.MembersOf(start) {
 		s.editConfig(h, func(text string) string { return clusterState.ReplaceAllString(text, "${1}"+state) })
 	}
 }
 
-func (s *simulation) etcdrill(kill *Kill, args ...string) Outcome {
-	o, err := s.rig.Command(s.t.Context(), Command{Args: args, Kill: kill, Out: s.dir.path("command")})
+func (s *simulation) etcdrill(kill *rig.Kill, args ...string) rig.Outcome {
+	o, err := s.Rig.Command(s.t.Context(), rig.Command{Args: args, Kill: kill, Out: s.Dir.Path("command")})
 	require.NoError(s.t, err)
 	s.t.Logf("%s: status %d", strings.Join(args, " "), o.Status)
 	return o
@@ -155,11 +163,11 @@ func (s *simulation) procedure(e incident.Event) error {
 	case incident.MoveLeader:
 		args[1] = "-to=" + args[1]
 	case incident.Snapshot:
-		args = append(args, s.dir.path(fmt.Sprint(s.written, ".db")))
+		args = append(args, s.Dir.Path(fmt.Sprint(s.written, ".db")))
 	}
-	var kill *Kill
+	var kill *rig.Kill
 	if e.Kill > 0 {
-		kill = &Kill{Point: e.Kill}
+		kill = &rig.Kill{Point: e.Kill}
 	}
 	before := s.existing(s.hosts)
 	s.etcdrill(kill, args...)
@@ -179,7 +187,7 @@ func (s *simulation) followStatus() error {
 		before := s.unsound()
 		s.servingAtStatus = len(s.serving())
 		o := s.etcdrill(nil, "status", "-json", "-check", fmt.Sprint("-sudo=", s.sudo))
-		due, err := needingAction(o)
+		due, err := judge.NeedingAction(o)
 		if err != nil {
 			return err
 		}
@@ -224,33 +232,33 @@ func (s *simulation) apply(due []sop.Diagnosis) (acted bool, err error) {
 			d.Remedy, d.Loses = d.Choices[0].Commands, d.Choices[0].Loses
 		}
 		for _, line := range d.Remedy {
-			words := commandWords(line)
+			words := scenario.CommandWords(line)
 			i := slices.Index(words, "etcdrill")
 			if i >= 0 && words[i+1] == "status" {
 				s.sudo = s.sudo || strings.Contains(line, "-sudo")
 				continue
 			}
 			acted, s.announced = true, s.announced || d.Loses != ""
-			var o Outcome
+			var o rig.Outcome
 			if i >= 0 {
 				o = s.withConsent(words[i+1:])
 			} else {
-				o, err = s.attendShell(s.t.Context(), s.dir.path("shell"), shellSpec{line: line}, nil)
+				o, err = s.AttendShell(s.t.Context(), s.Dir.Path("shell"), rig.ShellSpec{Line: line}, nil)
 				require.NoError(s.t, err)
 			}
-			if o.Status == sop.ExitFailed && words[i+1] == "startMember" && !strings.Contains(unfolded(o.Stderr), "timed out") {
+			if o.Status == sop.ExitFailed && words[i+1] == "startMember" && !strings.Contains(wording.Unfold(o.Stderr), "timed out") {
 				s.sudo = true // the start has revealed a fault that nothing showed before
 				return true, nil
 			}
-			if found := noPackageManager.FindStringSubmatch(unfolded(o.Stderr)); o.Status == sop.ExitFailed && found != nil {
-				require.NoError(s.t, s.rig.Lab.Install(s.t.Context(), found[1], version.Version))
+			if found := noPackageManager.FindStringSubmatch(wording.Unfold(o.Stderr)); o.Status == sop.ExitFailed && found != nil {
+				require.NoError(s.t, s.Rig.Lab.Install(s.t.Context(), found[1], version.Version))
 				return true, nil // the embedded lab's hosts have no packages, so the administrator installs etcd
 			}
 			if o.Status == sop.ExitRefused && len(s.serving()) > s.servingAtStatus {
 				return true, nil // wiped members have founded a cluster since status ran
 			}
 			if o.Status != sop.ExitOK {
-				return true, fmt.Errorf("the remedy of %s fails: %s: %s", d.ID, strings.Join(words[i+1:], " "), lastWords(o.Stderr))
+				return true, fmt.Errorf("the remedy of %s fails: %s: %s", d.ID, strings.Join(words[i+1:], " "), rig.ErrorMessage(o.Stderr))
 			}
 		}
 	}
@@ -268,8 +276,8 @@ var listAdvice = regexp.MustCompile(`add [\w., ]+ to the inventory`)
 func (s *simulation) doByHand(advice string) {
 	for _, h := range s.hosts {
 		for what, asked := range map[string]bool{
-			h:               strings.Contains(listAdvice.FindString(advice), s.rig.listedAs(h)),
-			s.configFile(h): strings.Contains(advice, s.rig.confPath()+" from a backup"),
+			h:               strings.Contains(listAdvice.FindString(advice), s.Rig.ListedAs(h)),
+			s.configFile(h): strings.Contains(advice, s.Rig.ConfPath()+" from a backup"),
 		} {
 			if undo := s.undo[what]; asked && undo != nil {
 				undo()
@@ -281,7 +289,7 @@ func (s *simulation) doByHand(advice string) {
 
 var confirmation = regexp.MustCompile(`-confirm=\w+`)
 
-func (s *simulation) withConsent(args []string) Outcome {
+func (s *simulation) withConsent(args []string) rig.Outcome {
 	o := s.etcdrill(nil, args...)
 	if code := confirmation.FindString(o.Stderr); o.Status == sop.ExitRefused && code != "" {
 		return s.etcdrill(nil, append(args, code)...)

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/capture"
 	"github.com/etcdrill/etcdrill/sop/config"
@@ -20,19 +21,19 @@ import (
 
 const storedCapture = "../sop/capture/testdata/version-1.yml"
 
-func builtTwin(t *testing.T, c *capture.Capture) (*capturedTwin, *Rig) {
-	twin, err := twinFrom(c)
+func builtTwin(t *testing.T, c *capture.Capture) (*rig.CapturedTwin, *rig.Rig) {
+	twin, err := rig.NewCapturedTwin(c)
 	require.NoError(t, err)
 	spec := playSpec(t)
-	rig, err := Build(t.Context(), twin.rigSpec(RigSpec{Root: spec.Root, Executable: spec.Executable, Crowded: true}))
+	rig, err := rig.Build(t.Context(), twin.RigSpec(rig.Spec{Root: spec.Root, Executable: spec.Executable, Crowded: true}))
 	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, rig.backend.Leave(context.WithoutCancel(t.Context()))) })
-	require.NoError(t, twin.build(t.Context(), rig))
+	t.Cleanup(func() { require.NoError(t, rig.Backend.Leave(context.WithoutCancel(t.Context()))) })
+	require.NoError(t, twin.BuildOn(t.Context(), rig))
 	return twin, rig
 }
 
-func captureOf(t *testing.T, twin *capturedTwin, rig *Rig) *capture.Capture {
-	o := twin.operator(rig, true)
+func captureOf(t *testing.T, twin *rig.CapturedTwin, rig *rig.Rig) *capture.Capture {
+	o := twin.Operator(rig, true)
 	defer o.Site.Close()
 	c, err := o.Site.Capture(t.Context())
 	require.NoError(t, err)
@@ -106,7 +107,7 @@ func TestLargeTwinHasCachedHashes(t *testing.T) {
 		}
 	}
 	twin, rig := builtTwin(t, c)
-	o := twin.operator(rig, true)
+	o := twin.Operator(rig, true)
 	defer o.Site.Close()
 	v, err := o.Site.Observe(t.Context(), sop.Scope{Hash: true})
 	require.NoError(t, err)
@@ -127,7 +128,7 @@ func TestCaptureHasNoSecrets(t *testing.T) {
 	require.NoError(t, err)
 	twin, rig := builtTwin(t, stored)
 	first := stored.Hosts[0].Address
-	etcd, err := rig.member(ctx, first)
+	etcd, err := rig.Client(ctx, first)
 	require.NoError(t, err)
 	defer etcd.Close()
 	lease, err := etcd.Grant(ctx, 600)
@@ -141,8 +142,8 @@ func TestCaptureHasNoSecrets(t *testing.T) {
 		config.PassPath:    "SECRET",
 		"/etc/patroni.yml": "scope: pg\nname: a\netcd3:\n  hosts: " + first + ":2379\n  username: SECRET\n  password: SECRET\n",
 	} {
-		content, _, _ := rig.backend.Read(ctx, first, file) // it may be new
-		require.NoError(t, rig.backend.Host(first).Do(ctx, host.WriteFile{Path: file, Content: append(content, strings.ReplaceAll(text, "SECRET", secret)...), Mode: 0o644}))
+		content, _, _ := rig.Backend.Read(ctx, first, file) // it may be new
+		require.NoError(t, rig.Backend.Host(first).Do(ctx, host.WriteFile{Path: file, Content: append(content, strings.ReplaceAll(text, "SECRET", secret)...), Mode: 0o644}))
 	}
 	vars := "etcd_root_password: SECRET\npg_etcd_password: SECRET\nansible_become_password: SECRET\nother: SECRET\netcd_extra_config: {auth-token: SECRET}\n"
 	dir := filepath.Join(filepath.Dir(rig.Inventory()), "group_vars")

@@ -1,0 +1,14 @@
+// Package execute runs one list of commands on one lab, under load and faults, and collects the
+// evidence that package judge reads.
+//
+//	run.go, executor.go   Run builds the lab; the Executor runs each Invocation
+//	play.go, scenario.go  Play turns a scenario into invocations
+//	injector*.go          faults, and the invariants at each moment
+//	script*.go, shell.go  a user's runbook and shell commands
+//	load.go, postgres.go  the clients
+//	collect.go            what the checkers get; summarize.go measures each command
+//	cluster*.go           Cluster, for Go tests and users' checks
+//
+// It checks how a command exited and which files it changed. Other checks belong in package judge.
+// It does not select scenarios, read their files, or know the built-in ones.
+package execute

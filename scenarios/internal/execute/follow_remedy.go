@@ -1,0 +1,94 @@
+package execute
+
+import (
+	"context"
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
+	"github.com/etcdrill/etcdrill/scenarios/internal/result"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
+	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/host/ssh"
+)
+
+// remedyRounds is how often status may find something that needs action.
+const remedyRounds = 3
+
+// followRemedies checks the first report of status, and then alternates between remedies and status.
+func (p *scenarioRunner) followRemedies(ctx context.Context, ex *Executor, first rig.Outcome) error {
+	d := scenario.DiagnosisOf(p.sc.Ending)
+	if d.Removed != "" { // the checkers know the members from what the earlier commands left
+		ex.SetMembers(ex.MembersWithout(ex.Rig.InLab(d.Removed)))
+		for i := range ex.Results {
+			ex.Results[i].after = slices.Clone(ex.Members)
+		}
+	}
+	due, err := judge.NeedingAction(first)
+	switch {
+	case err != nil:
+		return err
+	case len(due) == 0:
+		return fmt.Errorf("status found nothing that needs action; want %s", d.ID)
+	case due[0].ID != d.ID || !strings.Contains(due[0].Message, ex.Rig.InLab(d.Message)):
+		return fmt.Errorf("the first diagnosis is %s (%s); want %s (%s)", due[0].ID, due[0].Message, d.ID, d.Message)
+	case d.Loses && due[0].Loses == "":
+		return fmt.Errorf("%s does not announce that its remedy loses writes", d.ID)
+	}
+	for round := 1; round <= remedyRounds; round++ {
+		for _, found := range due {
+			for _, line := range found.Remedy {
+				if err := p.runRemedyLine(ctx, ex, line); err != nil {
+					return fmt.Errorf("round %d, remedy of %s: %w", round, found.ID, err)
+				}
+			}
+		}
+		o, err := ex.RunNow(ctx, Invocation{Command: "status -json -check", Statuses: []int{sop.ExitOK, sop.ExitFailed}})
+		if err != nil {
+			return err
+		}
+		if due, err = judge.NeedingAction(o); err != nil {
+			return err
+		}
+		if (o.Status == sop.ExitOK) != (len(due) == 0) {
+			return fmt.Errorf("status -check exits with %d, and %d diagnoses need action", o.Status, len(due))
+		}
+		if len(due) == 0 {
+			ex.Summary.Checks = append(ex.Summary.Checks, result.Finding{Checker: "remedy-works", Verdict: result.Pass, Reason: fmt.Sprintf("healthy after round %d", round)})
+			return nil
+		}
+	}
+	return fmt.Errorf("after %d rounds status still reports %s: %s %s", remedyRounds, due[0].ID, due[0].Message, due[0].Manual)
+}
+
+// runRemedyLine runs one line of a remedy. A call of etcdrill gets the consent that it asks for.
+func (p *scenarioRunner) runRemedyLine(ctx context.Context, ex *Executor, line string) error {
+	words, err := ssh.Words(line)
+	if err != nil {
+		return fmt.Errorf("%s: %w", line, err)
+	}
+	prefix := []string{"INVENTORY=" + ex.Rig.Inventory(), "CLUSTER=" + ex.Rig.Group, "etcdrill"}
+	if ex.Rig.Group == "" {
+		prefix = slices.Delete(prefix, 1, 2)
+	}
+	if !slices.Contains(words, "etcdrill") {
+		if out, err := exec.CommandContext(ctx, "sh", "-c", line).CombinedOutput(); err != nil {
+			return fmt.Errorf("%s: %w: %s", line, err, out)
+		}
+		return nil
+	}
+	if len(words) <= len(prefix) || !slices.Equal(words[:len(prefix)], prefix) {
+		return fmt.Errorf("%s: it does not begin with %s", line, strings.Join(prefix, " "))
+	}
+	args := words[len(prefix):]
+	if scenario.ProcedureOf(args[0]).WholeCluster {
+		args = append(args, "-confirm=CONSENT")
+	}
+	if _, err = ex.RunNow(ctx, Invocation{Args: args}); err == nil && args[0] == "removeMember" {
+		p.injector.noteRemoved(args[1])
+	}
+	return err
+}

@@ -1,0 +1,195 @@
+package execute
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/lab/container/image"
+	"github.com/etcdrill/etcdrill/lab/embedded/baddisk"
+	"github.com/etcdrill/etcdrill/lab/embedded/machine"
+	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/scenarios/internal/moment"
+	"github.com/etcdrill/etcdrill/scenarios/internal/result"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
+	"github.com/etcdrill/etcdrill/sop/command"
+)
+
+// A PlaySpec says where scenarios run.
+type PlaySpec struct {
+	Executable string // the etcdrill binary, which runs the commands, the lab and the members
+	Root       string // absolute path of the directory for labs
+	Out        string // absolute path of the directory in which .etcdrill/runs is created
+	Seed       int64  // seed of the run; each scenario derives its own from it
+	// Lean removes the history of a scenario that passed, to save space.
+	Lean bool
+	// Cache is the directory for etcd binaries of other versions; see Etcds.
+	Cache string
+	// Stand is the container lab to run on. If it is nil, each scenario gets its own embedded
+	// lab.
+	Stand *rig.Stand
+	// Loopback makes each embedded lab one without namespaces; see embedded.Spec.
+	Loopback bool
+
+	handOver *handOver // set by StartCluster
+	userPath string    // PATH of the user's shell commands; empty is the system's
+}
+
+// labFlag returns the flag that makes a command run on the same kind of lab.
+func (spec PlaySpec) labFlag() string {
+	if spec.Stand != nil {
+		return " -lab=container"
+	}
+	if spec.Loopback {
+		return " -lab=loopback"
+	}
+	return ""
+}
+
+// FaultFilter returns the filter for the faults that this kind of lab can inject.
+func FaultFilter(spec PlaySpec) func(fault.Fault) bool {
+	if spec.Stand != nil {
+		return scenario.ContainerSupports
+	}
+	if spec.Loopback {
+		return scenario.LoopbackSupports
+	}
+	return scenario.EmbeddedSupports
+}
+
+// A Result is the result of one scenario.
+type Result struct {
+	Scenario scenario.Scenario
+	Seed     int64 // the seed of the PlaySpec
+	Verdict  result.Verdict
+	Reasons  []string
+	Strikes  []Struck
+	Seconds  float64
+	Dir      string // directory of the saved results
+	Summary  result.Summary
+	Points   []moment.Moment   // the points that the procedure reached
+	Remains  map[string]string // the final state, for a sweep
+
+	lab    string // the flag that selects the kind of lab, with a leading space
+	voters int    // at the start of the procedure
+}
+
+// Struck is the result of one Strike of a scenario.
+type Struck struct {
+	Procedure string         // the procedure's name
+	Step      string         // the step at which the fault was to be injected
+	Fault     string         // the kind of fault
+	Role      string         // the roles that the fault targets
+	Verdict   result.Verdict // the scenario's verdict; Skipped if the fault never took effect
+	Detail    string         // a description, with the hosts and the times of injection and removal
+	Band      fault.Band
+}
+
+// Play runs a scenario on a lab of its own. Errors are part of the result.
+func Play(ctx context.Context, sc scenario.Scenario, spec PlaySpec) Result {
+	began := time.Now()
+	sc = scenario.ExpandSwarm(sc, spec.Seed, FaultFilter(spec))
+	r := Result{Scenario: sc, Seed: spec.Seed, Verdict: result.Skipped, lab: spec.labFlag()}
+	end := func(v result.Verdict, format string, args ...any) Result {
+		r.Verdict, r.Seconds = v, result.Seconds(time.Since(began))
+		r.Reasons = append(r.Reasons, fmt.Sprintf(format, args...))
+		return r
+	}
+	if sc.Pending != "" {
+		return end(result.Skipped, "pending: %s", sc.Pending)
+	}
+	if err := sc.Check(); err != nil {
+		return end(result.Infra, "%v", err)
+	}
+	versions, err := rig.Etcds(ctx, spec.Cache, io.Discard, scenario.EtcdVersions(sc)...)
+	if err != nil {
+		return end(result.Infra, "%v", err)
+	}
+	if sc.Start.Points && spec.Stand == nil {
+		if versions, err = rig.WithFailpoints(ctx, spec.Cache, versions, sc.Start.Etcd); err != nil {
+			return end(result.Infra, "%v", err)
+		}
+	}
+	seed := scenario.DeriveSeed(spec.Seed, sc.Name)
+	scenario.SetForScripts(&sc.Start, scenario.UsesShell(sc))
+	t, err := scenario.TwinOf(ctx, sc.Start)
+	if err != nil {
+		return end(result.Infra, "%v", err)
+	}
+	if sc.Start.Snapshot != "" && t.Captured == nil {
+		remove, err := t.LoadSnapshot(ctx, sc.Start.Snapshot, spec.Out)
+		if err != nil {
+			return end(result.Infra, "%v", err)
+		}
+		defer remove()
+	}
+	p := &scenarioRunner{sc: sc, seed: seed, twin: t, handOver: spec.handOver, userPath: spec.userPath}
+	quiet := quietBeforeScenario
+	if scenario.ExtrasOf(&sc).File != "" { // people read its report, and compare with the time before the command
+		quiet = QuietWindow
+	}
+	sum, err := Run(ctx, RunSpec{
+		Name: "scenario " + sc.Name, Seed: spec.Seed, Out: spec.Out, Report: io.Discard, Quiet: quiet,
+		Description: scenario.Description(sc), Rerun: RerunCommand(r, "etcdrill "),
+		Rig: t.RigSpec(rig.Spec{Root: spec.Root, Executable: spec.Executable, Group: scenario.GroupOf(sc.Start), Seed: seed, Crowded: true,
+			Disks: sc.Start.Disks && baddisk.Possible() == nil, Points: sc.Start.Points, Stand: spec.Stand, Loopback: spec.Loopback, Version: sc.Start.Etcd, Versions: versions}),
+		Limits:      append(spec.limitsOf(sc), t.Limits...),
+		Invocations: p.invocations, Ended: p.finish, Postgres: sc.Start.Postgres, postgresLimits: scenario.ExtrasOf(&sc).PostgresLimits,
+	})
+	r.Summary, r.Dir, r.Verdict, r.Reasons = sum, sum.Dir, sum.Verdict, sum.Reasons
+	if err != nil && sum.Verdict == result.Pass {
+		r.Verdict, r.Reasons = result.Infra, append(r.Reasons, err.Error())
+	}
+	r.Strikes, r.Points, r.Remains, r.voters = p.faultResults(r.Verdict), p.points(), p.remains, p.voters
+	if r.Verdict == result.Pass && spec.Lean {
+		_ = os.Remove(filepath.Join(sum.Dir, result.HistoryFile)) // a failure only wastes space
+		_ = os.Remove(filepath.Join(sum.Dir, result.RunFile))     // useless without the history
+		_ = os.RemoveAll(filepath.Join(sum.Dir, "kept"))
+	}
+	r.Seconds = result.Seconds(time.Since(began))
+	return r
+}
+
+// limitsOf lists what a scenario does not test on this kind of lab.
+func (spec PlaySpec) limitsOf(sc scenario.Scenario) []string {
+	named := strings.Join(scenario.EtcdVersions(sc), ", ")
+	if spec.Stand != nil {
+		return []string{"etcd versions other than " + cmp.Or(named, image.DefaultEtcd)}
+	}
+	return []string{"etcd versions other than " + cmp.Or(named, machine.EmbeddedVersion())}
+}
+
+// RerunCommand returns the command that reproduces a result.
+func RerunCommand(r Result, prefix string) string {
+	what := r.Scenario.Name
+	if file := scenario.ExtrasOf(&r.Scenario).File; file != "" {
+		what = command.Quoted(file)
+	}
+	again := fmt.Sprintf("%sscenario:run %s%s -seed=%d%s", prefix, what, scenario.ExtrasOf(&r.Scenario).InventoryFlag+scenario.ExtrasOf(&r.Scenario).EtcdFlag, r.Seed, r.lab)
+	if FailsOnlyStrictly(r) {
+		again += " -strict"
+	}
+	if m := r.Scenario.Mutant; m != "" {
+		again += " -mutant=" + m
+	}
+	return again
+}
+
+// StrictPrefix begins each reason that only -strict gives.
+const StrictPrefix = "-strict allows no "
+
+// FailsOnlyStrictly reports whether strictly has changed the result.
+func FailsOnlyStrictly(r Result) bool {
+	return len(r.Reasons) > 0 && strings.HasPrefix(r.Reasons[0], StrictPrefix)
+}
+
+// SkippedResult returns the result of a scenario that is not run.
+func SkippedResult(spec PlaySpec, sc scenario.Scenario, seed int64, why string) Result {
+	return Result{Scenario: sc, Seed: seed, Verdict: result.Skipped, Reasons: []string{why}, lab: spec.labFlag()}
+}

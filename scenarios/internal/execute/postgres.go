@@ -1,0 +1,141 @@
+package execute
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/lab/check"
+	"github.com/etcdrill/etcdrill/lab/container/postgres"
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
+	"github.com/etcdrill/etcdrill/scenarios/internal/result"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+)
+
+// A postgresRun is the PostgreSQL cluster of an executor, with its load and its monitor.
+type postgresRun struct {
+	settings postgres.Settings
+	limits   judge.PostgresLimits
+	Database *rig.Database // nil before it starts
+	load     *postgres.Load
+	watch    *postgres.Watch
+	Seen     postgres.Evidence // set by checkPostgres
+}
+
+// withPostgres returns the invocations with one that starts PostgreSQL, before the first that
+// needs it or runs under load.
+func (ex *Executor) withPostgres(spec RunSpec, invocations []Invocation) []Invocation {
+	i := slices.IndexFunc(invocations, func(r Invocation) bool { return r.UnderLoad || r.needsPostgres })
+	if spec.Postgres == nil || i < 0 {
+		ex.Summary.Unknown = append(ex.Summary.Unknown, "Patroni and vip-manager: they do not run in this test")
+		return invocations
+	}
+	ex.Postgres = &postgresRun{settings: *spec.Postgres, limits: spec.postgresLimits}
+	return slices.Insert(invocations, i, Invocation{Name: "start PostgreSQL", Check: func(ctx context.Context, ex *Executor, _ rig.Outcome) error {
+		switch err := ex.startPostgres(ctx); {
+		case errors.Is(err, errors.ErrUnsupported) && spec.postgresOptional:
+			ex.Summary.Unknown = append(ex.Summary.Unknown, "Patroni and vip-manager: "+err.Error())
+		case errors.Is(err, errors.ErrUnsupported):
+			result.Blame(ex.Summary, result.Skipped, "%v", err)
+		case err != nil:
+			return fmt.Errorf("%w: %w", rig.ErrInfrastructure, err)
+		}
+		return nil
+	}})
+}
+
+func (ex *Executor) startPostgres(ctx context.Context) (err error) {
+	ex.Progress("starting PostgreSQL with %s", ex.Postgres.settings)
+	user := ex.user
+	if user == rig.LoadUser {
+		user = rig.PostgresUser
+	}
+	if ex.Postgres.Database, err = ex.Rig.StartPostgres(ctx, ex.Postgres.settings, ex.Members, user); err != nil {
+		return err
+	}
+	d := ex.Postgres.Database
+	ex.Changes.Volatile = append(ex.Changes.Volatile, rig.PatroniPrefix(d.Spec.Cluster))
+	ex.Summary.Unknown = append(ex.Summary.Unknown, fmt.Sprintf("production's PostgreSQL data, load and settings: the lab runs one empty cluster, %s, with %s", d.Spec.Cluster, d.Spec.Settings))
+	return nil
+}
+
+// loadPostgres starts the SQL load and the monitor, unless they run or there is no database.
+func (ex *Executor) loadPostgres(ctx context.Context) (err error) {
+	p := ex.Postgres
+	if p == nil || p.Database == nil || p.load != nil {
+		return nil
+	}
+	if p.load, err = p.Database.Load(ctx, postgres.LoadSpec{}); err == nil {
+		if p.watch, err = p.Database.Watch(ctx); err != nil {
+			p.load.Stop()
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %w", rig.ErrInfrastructure, err)
+	}
+	return nil
+}
+
+// checkPostgres waits for PostgreSQL to recover, stops its load and runs its checks. It does
+// nothing if there is no such load.
+func (ex *Executor) checkPostgres(ctx context.Context) {
+	p := ex.Postgres
+	if p == nil || p.watch == nil {
+		return
+	}
+	ex.Progress("checking PostgreSQL")
+	// Patroni reacts to a lost etcd only in its next loop, so first wait for one that succeeds.
+	unwell := p.Database.Hears(ctx)
+	if unwell == nil {
+		unwell = p.Database.Recovered(ctx)
+	}
+	_ = rig.Pause(ctx, QuietWindow) // the clients reconnect; an interruption is handled below
+	writes := p.load.Stop()
+	seen, err := p.watch.Stop(ctx)
+	seen.Writes, p.watch = writes, nil
+	if ctx.Err() != nil {
+		result.Blame(ex.Summary, result.Unknown, "interrupted before PostgreSQL was checked")
+		return
+	}
+	if err == nil {
+		reading, cancel := context.WithTimeout(ctx, time.Minute)
+		defer cancel()
+		seen.Rows, err = p.Database.Rows(reading)
+	}
+	p.Seen, ex.Summary.Database = seen, summarizeDatabase(seen, ex.Results)
+	ex.Summary.Database.Settings = p.settings.String()
+	addHistory(ex.Summary.Database, seen)
+	ex.RunCheckers(ctx, check.Evidence{}, p.limits.Checkers(seen)...)
+	if unwell != nil { // without %w: a timeout is the finding here, not a failure of the lab
+		ex.Record(ctx, judge.PostgresRecoversCheck, errors.New("PostgreSQL did not recover: "+strings.ReplaceAll(unwell.Error(), context.DeadlineExceeded.Error()+": ", "")))
+		return
+	}
+	ex.Record(ctx, judge.PostgresRecoversCheck, nil)
+	if err != nil {
+		result.Blame(ex.Summary, result.Unknown, "%v", err)
+	}
+}
+
+// savePostgresLogs saves the logs of each instance as postgres/HOST.log.
+func (ex *Executor) savePostgresLogs(ctx context.Context) error {
+	if ex.Postgres == nil || ex.Postgres.Database == nil {
+		return nil
+	}
+	if err := os.Mkdir(ex.Dir.Path("postgres"), 0o755); err != nil {
+		return err
+	}
+	for _, m := range ex.Postgres.Database.Spec.Machines {
+		var log strings.Builder
+		if err := postgres.Logs(ctx, m, &log); err != nil { // for example, the host is powered off
+			fmt.Fprintf(&log, "the log is incomplete: %v\n", err)
+		}
+		if err := os.WriteFile(ex.Dir.Path("postgres", m.Host()+".log"), []byte(log.String()), 0o644); err != nil {
+			return err
+		}
+	}
+	return nil
+}

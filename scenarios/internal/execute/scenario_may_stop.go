@@ -1,0 +1,40 @@
+package execute
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/result"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
+)
+
+// RerunWarning names the warning that a command which has stopped cannot be run again.
+const RerunWarning = "can-run-again"
+
+// linger keeps the faults active for a moment after the command. Otherwise an outage that its
+// last change caused would end before a client could notice it.
+func (p *scenarioRunner) linger(ctx context.Context, ex *Executor) {
+	if scenario.MayStop(p.sc.Ending) && len(p.injector.affectedHosts()) > 0 {
+		_ = rig.Pause(ctx, 2*time.Second) // the caller notices an interruption
+		ex.lastChange = time.Now()
+	}
+}
+
+// secondRun makes the failure of a second run a warning, if the command may stop.
+func (p *scenarioRunner) secondRun(again Invocation) Invocation {
+	if !scenario.MayStop(p.sc.Ending) {
+		return again
+	}
+	// A script need not expect etcd to refuse changes just after a member has returned.
+	again.Statuses, again.AfterHealthInterval = p.sc.Ending.Statuses, scenario.IsScript(scenario.CommandWords(p.sc.Procedure))
+	again.Check = func(_ context.Context, ex *Executor, o rig.Outcome) error {
+		if p.unfinished = o.Status != 0; p.unfinished {
+			ex.Summary.Warnings = append(ex.Summary.Warnings, result.Finding{Checker: RerunWarning, Verdict: result.Warning,
+				Reason: fmt.Sprintf("the command stopped, and a second run without faults ended with status %d\n%s", o.Status, rig.LastLines(o.Stderr))})
+		}
+		return nil
+	}
+	return again
+}

@@ -1,0 +1,72 @@
+package execute
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/monitor"
+	"github.com/etcdrill/etcdrill/scenarios/internal/result"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/scenarios/internal/wording"
+)
+
+// defaultScriptTimeout ends a script that hangs.
+const defaultScriptTimeout = 10 * time.Minute
+
+// scriptSettings are what an executor needs to run the script of a scenario.
+type scriptSettings struct {
+	dir      string
+	timeout  time.Duration // 0 is defaultScriptTimeout
+	mayStop  bool          // the timeout is one more way to stop
+	injector *Injector
+	// unsupported says what the embedded lab could not simulate for a shell command.
+	unsupported string
+}
+
+// runScript runs an invocation's script, injects its faults, and judges how it ended. The voters
+// that the cluster lists become the expected members.
+func (ex *Executor) runScript(ctx context.Context, p *invocationResult) (rig.Outcome, error) {
+	w, err := monitor.NewWatcher(ctx, ex.Rig)
+	if err != nil {
+		return rig.Outcome{}, err
+	}
+	defer w.Close()
+	timeout := cmp.Or(ex.script.timeout, defaultScriptTimeout)
+	running, stop := context.WithTimeout(ctx, timeout)
+	defer stop()
+	m := &scriptMonitor{executor: ex, cluster: w, out: ex.Dir.Path(p.out)}
+	if p.Main { // a second run has no faults
+		m.injector = ex.script.injector
+	}
+	spec := rig.ShellSpec{Line: p.args[1], Dir: ex.script.dir, Gated: m.awaited(), Traced: true}
+	ex.InventoryMayDiffer = true // a runbook need not edit the inventory
+	o, err := ex.AttendShell(running, m.out, spec, func(script *rig.ShellProcess) { m.attend(ctx, script) })
+	if err = errors.Join(err, m.err); err != nil {
+		return o, err
+	}
+	p.events = m.steps(o.Ended)
+	said := rig.ScriptError(o)
+	wanted := p.Statuses
+	if wanted == nil {
+		wanted = []int{p.Status}
+	}
+	switch {
+	case ctx.Err() != nil:
+		p.Verdict, p.reason = result.Unknown, "interrupted"
+	case o.Ended.Sub(o.Began) >= timeout && running.Err() != nil && !ex.script.mayStop:
+		p.Verdict, p.reason = result.Violation, fmt.Sprintf("the script did not finish within %v%s", timeout, said)
+	case o.Killed && (p.mustBeKilled || p.mayBeKilled):
+	case p.mustBeKilled:
+		p.Verdict, p.reason = result.Unknown, fmt.Sprintf("the script exited with status %d before a fault killed it%s", o.Status, said)
+	case !slices.Contains(wanted, o.Status):
+		p.Verdict, p.reason = result.Violation, fmt.Sprintf("the script exited with status %d, expected %s%s", o.Status, strings.Trim(fmt.Sprint(wanted), "[]"), said)
+	case !strings.Contains(wording.Unfold(o.Stdout+o.Stderr), wording.Unfold(p.Output)):
+		p.Verdict, p.reason = result.Violation, fmt.Sprintf("the script did not print %q%s", p.Output, said)
+	}
+	return o, nil
+}

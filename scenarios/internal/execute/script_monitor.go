@@ -1,0 +1,186 @@
+package execute
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/moment"
+	"github.com/etcdrill/etcdrill/scenarios/internal/monitor"
+	"github.com/etcdrill/etcdrill/scenarios/internal/result"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/sop"
+)
+
+// A scriptMonitor follows the cluster and the output of a running script, and passes what
+// happens to the injector.
+type scriptMonitor struct {
+	executor *Executor
+	injector *Injector // nil injects nothing
+	cluster  *monitor.Watcher
+	out      string // the script's output, without .out and .err
+
+	calls   *rig.CallReader
+	read    map[string]int64 // bytes of whole lines, by suffix
+	moments int
+	events  []timedEvent
+	err     error
+}
+
+type timedEvent struct {
+	monitor.Event
+	at time.Time
+}
+
+// awaited reports whether a fault still waits for its event or its line of output.
+func (m *scriptMonitor) awaited() bool { return len(m.awaitedSteps()) > 0 }
+
+func (m *scriptMonitor) awaitedSteps() (steps []string) {
+	if m.injector == nil {
+		return nil
+	}
+	m.injector.mu.Lock()
+	defer m.injector.mu.Unlock()
+	for _, p := range m.injector.strikes {
+		if !p.injected {
+			steps = append(steps, p.At.Step)
+		}
+		if !p.ended {
+			steps = append(steps, p.Until.Step)
+		}
+	}
+	slices.Sort(steps)
+	return slices.DeleteFunc(slices.Compact(steps), func(step string) bool { return step == "" })
+}
+
+// attend polls until the script has ended, and once more for its last changes.
+func (m *scriptMonitor) attend(ctx context.Context, script *rig.ShellProcess) {
+	held := m.executor.Rig.Hold(script, m.out, m.executor.Fill)
+	if m.calls, m.err = rig.OpenCalls(script.Tools); m.err != nil {
+		_ = script.Signal(syscall.SIGKILL) // its first call would block
+		return
+	}
+	defer m.calls.Close()
+	// open fails if there is no gate, or no longer one.
+	open := func(name string) io.Closer {
+		f, _ := os.OpenFile(filepath.Join(script.Tools, name), os.O_RDONLY|syscall.O_NONBLOCK, 0)
+		return f
+	}
+	tick := time.NewTicker(25 * time.Millisecond)
+	defer tick.Stop()
+	for gated, ended := true, false; !ended; {
+		if gated && !m.awaited() {
+			gated = false
+			defer open(rig.GateArrive).Close()
+			defer open(rig.GateProceed).Close()
+			tick.Reset(100 * time.Millisecond)
+		}
+		select {
+		case <-script.Done():
+			ended = true
+		case <-tick.C:
+		}
+		_ = open(rig.GateArrive).Close()
+		m.poll(ctx, held)
+		_ = open(rig.GateProceed).Close()
+	}
+}
+
+func (m *scriptMonitor) poll(ctx context.Context, held *rig.Held) {
+	calls := m.calls.Lines() // before the events, so that those of earlier calls are known
+	events := m.cluster.Poll(ctx)
+	if voters := m.cluster.Voters(); len(events) > 0 && len(voters) > 0 {
+		k := m.executor.script.injector
+		k.mu.Lock() // a fault that is bound to a time reads the members
+		m.executor.SetMembers(voters)
+		k.mu.Unlock()
+	}
+	for _, e := range events {
+		// An event of a learner follows the same event of a member, and replaces it in the report.
+		if n := len(m.events); n > 0 && (e.Name == moment.LearnerAdded || e.Name == moment.LearnerStarted) {
+			m.events = m.events[:n-1]
+		}
+		m.events = append(m.events, timedEvent{e, time.Now()})
+	}
+	for _, e := range events {
+		if k := m.injector; k != nil && k.subject == "" && e.Name != moment.LeaderChanged {
+			k.mu.Lock()
+			k.SetSubject(e.Host)
+			k.mu.Unlock()
+		}
+		m.pass(ctx, held, e.Name, e.Host)
+	}
+	for _, line := range m.newLines() {
+		for _, step := range m.awaitedSteps() {
+			if pattern, ok := moment.OutputPattern(step); ok {
+				if found, _ := regexp.MatchString(pattern, line); found { // checkMoment has compiled it
+					m.pass(ctx, held, step, "")
+				}
+			}
+		}
+	}
+	for _, line := range calls {
+		step, host := moment.CallStep(line, m.executor.Rig.Backend.Hosts())
+		m.pass(ctx, held, step, host)
+	}
+}
+
+func (m *scriptMonitor) pass(ctx context.Context, held *rig.Held, step, host string) {
+	if m.injector != nil && ctx.Err() == nil {
+		m.moments++
+		m.injector.atMoment(ctx, held, moment.Moment{N: m.moments, Step: m.moments, StepID: sop.StepID(step), Title: step, Host: host, State: sop.Began})
+		m.executor.Quorum.Resumed = append(m.executor.Quorum.Resumed, time.Now())
+	}
+}
+
+// newLines returns the whole lines that the script has written since the last call.
+func (m *scriptMonitor) newLines() (lines []string) {
+	if m.err != nil || !m.awaited() {
+		return nil
+	}
+	if m.read == nil {
+		m.read = map[string]int64{}
+	}
+	for _, suffix := range []string{".out", ".err"} {
+		text, err := readFrom(m.out+suffix, m.read[suffix])
+		m.err = errors.Join(m.err, err)
+		text = text[:bytes.LastIndexByte(text, '\n')+1]
+		m.read[suffix] += int64(len(text))
+		for line := range strings.Lines(string(text)) {
+			lines = append(lines, strings.TrimRight(line, "\r\n"))
+		}
+	}
+	return lines
+}
+
+func readFrom(path string, offset int64) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	if _, err := f.Seek(offset, io.SeekStart); err != nil {
+		return nil, err
+	}
+	return io.ReadAll(f)
+}
+
+// steps are the cluster's events as the steps of a report. Each lasts until the next.
+func (m *scriptMonitor) steps(end time.Time) (steps []stepWindow) {
+	for i, e := range m.events {
+		step := stepWindow{id: sop.StepID(e.Name), title: strings.ReplaceAll(e.Name, "-", " "), host: e.Host, state: sop.Done, Window: result.Window{From: result.Earlier(e.at, end), To: end}}
+		if i+1 < len(m.events) {
+			step.To = result.Earlier(m.events[i+1].at, end)
+		}
+		steps = append(steps, step)
+	}
+	return steps
+}

@@ -1,0 +1,116 @@
+package execute
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/result"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/scenarios/internal/wording"
+)
+
+// runShell runs a command line with bash on the lab's admin host, in a directory of this
+// machine. It has etcdctl, with the expected members as endpoints. Addresses of the
+// scenario's inventory in the line are replaced by the lab's. The output is kept in
+// operators/NAME.out and .err. An error means that the line could not be run.
+func (ex *Executor) runShell(ctx context.Context, name, line, dir string) (rig.Outcome, error) {
+	return ex.AttendShell(ctx, ex.Dir.Path("operators", result.PortableName(name)), rig.ShellSpec{Line: ex.Rig.Backend.Here(line), Dir: dir}, nil)
+}
+
+// AttendShell runs a command line, with its output in out+".out" and out+".err". If attend
+// is not nil, it is called once the process runs, and must return when that has ended.
+func (ex *Executor) AttendShell(ctx context.Context, out string, spec rig.ShellSpec, attend func(*rig.ShellProcess)) (o rig.Outcome, err error) {
+	if spec.Stdout, err = os.Create(out + ".out"); err != nil {
+		return o, err
+	}
+	defer spec.Stdout.Close()
+	if spec.Stderr, err = os.Create(out + ".err"); err != nil {
+		return o, err
+	}
+	defer spec.Stderr.Close()
+	if spec.Dir != "" {
+		if spec.Dir, err = filepath.Abs(spec.Dir); err != nil {
+			return o, err
+		}
+	}
+	spec.Env, spec.Members = map[string]string{}, ex.Members
+	if maps.Copy(spec.Env, ex.Env); ex.userPath != "" {
+		spec.Env["PATH"] = ex.userPath
+	}
+	o.Began = time.Now()
+	p, err := ex.Rig.StartShell(ctx, spec)
+	if err != nil {
+		return o, fmt.Errorf("%w: start %s: %w", rig.ErrInfrastructure, strings.TrimSpace(spec.Line), err)
+	}
+	var attending sync.WaitGroup
+	attending.Go(p.KillIfUnsupported)
+	if attend != nil {
+		attending.Go(func() { attend(p) })
+	}
+	o.Status, err = p.WaitAndRelease(ctx)
+	o.Ended, o.CPU, o.Killed = time.Now(), p.CPU(), o.Status == 128+int(syscall.SIGKILL)
+	attending.Wait()
+	if p.Unsupported != "" {
+		ex.script.unsupported = cmp.Or(ex.script.unsupported, "the embedded lab does not support "+p.Unsupported+"; use the container lab: add lab: container, and run with -lab=container")
+		err = errors.Join(err, errors.New(ex.script.unsupported))
+	}
+	if err = errors.Join(err, rig.ReadOutput(&o, out)); err != nil {
+		return o, fmt.Errorf("%w: %w", rig.ErrInfrastructure, err)
+	}
+	return o, nil
+}
+
+// shellInvocation runs a shell command before or after the procedure.
+func (p *scenarioRunner) shellInvocation(id, script string, loaded bool) Invocation {
+	return Invocation{Name: wording.FirstLine(script), UnderLoad: loaded, Check: func(ctx context.Context, ex *Executor, _ rig.Outcome) error {
+		ex.Progress("%s", wording.FirstLine(script))
+		if loaded {
+			if err := ex.MonitorMembers(ctx); err != nil {
+				return err
+			}
+		}
+		return ex.MustSucceed(ctx, id, script, p.sc.Dir)
+	}}
+}
+
+// MustSucceed runs a shell command, and stops it if it takes too long. The id names the
+// files of its output.
+func (ex *Executor) MustSucceed(ctx context.Context, id, script, dir string) error {
+	const timeout = 5 * time.Minute
+	running, stop := context.WithTimeout(ctx, timeout)
+	defer stop()
+	// Without the options, only the last command of several would count.
+	o, err := ex.runShell(running, id, "set -e -o pipefail; "+script, dir)
+	switch {
+	case ctx.Err() == nil && running.Err() != nil:
+		return fmt.Errorf("it did not exit within %v", timeout)
+	case err != nil:
+		return fmt.Errorf("%w: %w", rig.ErrInfrastructure, err)
+	case o.Status == 0:
+		return nil
+	}
+	return fmt.Errorf("exit status %d: %s", o.Status, cmp.Or(rig.LastLines(o.Stdout+o.Stderr), "no output"))
+}
+
+// voidIfUnsupported replaces the verdict of a run in which a command was not simulated. What
+// the checks found may be the lab's doing.
+func (ex *Executor) voidIfUnsupported() {
+	if ex.script.unsupported != "" {
+		ex.Summary.Verdict, ex.Summary.Blamed, ex.Summary.Reasons, ex.Summary.Warnings = result.Pass, nil, nil, nil
+		for i, p := range ex.Results {
+			if p.Verdict == result.Infra { // AttendShell has returned the same as an error
+				ex.Results[i].Verdict, ex.Results[i].reason = result.Unknown, ex.script.unsupported
+			}
+		}
+		result.Blame(ex.Summary, result.Unknown, "%s", ex.script.unsupported)
+	}
+}

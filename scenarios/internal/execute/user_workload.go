@@ -1,0 +1,61 @@
+package execute
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/scenarios/internal/wording"
+)
+
+// startWorkload starts the user's own client on the admin host, if the scenario has one.
+func (p *scenarioRunner) startWorkload(ctx context.Context, ex *Executor) error {
+	if p.extras().Workload == "" {
+		return nil
+	}
+	running, stop := context.WithCancel(ctx)
+	var o rig.Outcome
+	var err error
+	started, ended := make(chan struct{}), make(chan struct{})
+	early := false
+	go func() {
+		defer close(ended)
+		spec := rig.ShellSpec{Line: ex.Rig.Backend.Here(p.extras().Workload), Dir: p.sc.Dir}
+		o, err = ex.AttendShell(running, ex.Dir.Path("operators", judge.WorkloadCheck), spec, func(*rig.ShellProcess) { close(started) })
+		early = running.Err() == nil
+	}()
+	select {
+	case <-started:
+	case <-ended:
+		if err != nil {
+			stop()
+			return err
+		}
+	}
+	p.stopWorkload = func() {
+		stop()
+		<-ended
+		stopped := !early && slices.Contains([]int{128 + int(syscall.SIGTERM), 128 + int(syscall.SIGKILL)}, o.Status)
+		if err == nil && o.Status != 0 && !stopped {
+			err = fmt.Errorf("%s exited with status %d: %s", wording.FirstLine(p.extras().Workload), o.Status, cmp.Or(rig.LastLines(o.Stdout+o.Stderr), "no output"))
+		}
+		const most = 16 << 10
+		end := func(text string) string { return strings.ToValidUTF8(text[max(0, len(text)-most):], "") }
+		ex.Summary.WorkloadOutput = end(o.Stdout) + end(o.Stderr)
+		ex.Record(ctx, judge.WorkloadCheck, err)
+	}
+	return nil
+}
+
+// endWorkload stops the user's client, if it was started, and records how it ended.
+func (p *scenarioRunner) endWorkload() {
+	if stop := p.stopWorkload; stop != nil {
+		p.stopWorkload = nil
+		stop()
+	}
+}

@@ -1,0 +1,70 @@
+package execute
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/lab/embedded/baddisk"
+	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
+	"github.com/etcdrill/etcdrill/sop"
+)
+
+// WithFaults injects faults into the main command of a run on a twin. That command may end in
+// any way. If it does not succeed, it is run again once the faults are removed, and then
+// it must.
+func (spec RunSpec) WithFaults(t *rig.Twin, args []string, kind string, strikes []scenario.Strike) (RunSpec, error) {
+	if len(strikes) == 0 {
+		return spec, nil
+	}
+	for _, k := range strikes {
+		for _, r := range k.Fault.Roles() {
+			if hosts := slices.Concat(t.Members, t.Spares); !slices.Contains(fault.Roles(), r) && !slices.Contains(hosts, string(r)) {
+				return spec, scenario.UsageError(fmt.Errorf("fault %q: the twin has no host %s; it has %s", k.Fault, r, strings.Join(hosts, ", ")))
+			}
+		}
+		if scenario.NeedsDisks(k.Fault) {
+			if err := baddisk.Possible(); err != nil && kind == rig.EmbeddedLab {
+				return spec, fmt.Errorf("fault %q: this machine cannot inject disk faults (lab:doctor says why): %w", k.Fault, err)
+			}
+			spec.Rig.Disks = true
+		}
+	}
+	p := &scenarioRunner{sc: scenario.Scenario{Procedure: strings.Join(args, " "), Strikes: strikes, Start: scenario.Start{Disks: spec.Rig.Disks}}, seed: spec.Rig.Seed}
+	plain := spec.Invocations
+	spec.Description, spec.Ended = strings.TrimSpace(spec.Description+" faults: "+strings.Join(scenario.FaultDescriptions(p.sc), "; ")), p.finish
+	spec.Invocations = func(ctx context.Context, ex *Executor) ([]Invocation, error) {
+		invocations, err := plain(ctx, ex)
+		if err != nil {
+			return nil, err
+		}
+		if err := p.prepareFaults(ex); err != nil || p.skipped {
+			return nil, err
+		}
+		i := slices.IndexFunc(invocations, func(r Invocation) bool { return r.Main })
+		return slices.Replace(invocations, i, i+1, p.underFaults(ex, invocations[i])...), nil
+	}
+	return spec, nil
+}
+
+// underFaults returns a command with the faults, and its rerun.
+func (p *scenarioRunner) underFaults(ex *Executor, main Invocation) []Invocation {
+	succeeded := false
+	again := main
+	again.Name, again.AfterHealthInterval, again.SkipIf = "again: "+main.Title(), false, func() bool { return succeeded }
+
+	main.Statuses = []int{sop.ExitOK, sop.ExitFailed, sop.ExitRefused, sop.ExitUndecided, sop.ExitInfrastructure}
+	main.mayBeKilled, main.Moments = true, p.injector.atMoment
+	main.Begin = func(ctx context.Context, _ []string) error { return p.injector.begin(ctx) }
+	main.End = func(ctx context.Context, _ []string) error { return p.removeFaults(ctx, ex) }
+	main.Check = func(ctx context.Context, ex *Executor, o rig.Outcome) error {
+		if succeeded = o.Status == sop.ExitOK && !o.Killed; succeeded && again.Check != nil {
+			return again.Check(ctx, ex, o)
+		}
+		return nil
+	}
+	return []Invocation{main, again}
+}

@@ -1,0 +1,208 @@
+package explore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/execute"
+	"github.com/etcdrill/etcdrill/scenarios/internal/file"
+	"github.com/etcdrill/etcdrill/scenarios/internal/moment"
+	"github.com/etcdrill/etcdrill/scenarios/internal/result"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/scenarios/internal/runner"
+	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
+	"github.com/etcdrill/etcdrill/scenarios/internal/search"
+	"github.com/etcdrill/etcdrill/scenarios/internal/wording"
+)
+
+// An ExploreSpec describes a search for the faults under which a scenario's command does harm.
+type ExploreSpec struct {
+	// SuiteSpec names one scenario file in Pattern. Count, Same, Walk, Shrink and ShowCoverage
+	// do not apply.
+	runner.SuiteSpec
+	Budget time.Duration // 0 is five minutes
+	Dir    string        // for the findings and the report; empty is etcd-findings
+}
+
+// Explore runs a scenario file without faults, and then with faults of its own choice until
+// the budget is used. It writes a scenario file for each cause of violations. The verdict is
+// empty if nothing was run.
+func Explore(ctx context.Context, spec ExploreSpec) (_ result.Verdict, err error) {
+	spec.Report = cmp.Or[io.Writer](spec.Report, io.Discard)
+	spec.Budget, spec.Dir = cmp.Or(spec.Budget, 5*time.Minute), cmp.Or(spec.Dir, "etcd-findings")
+	x := &exploration{ExploreSpec: spec, results: map[string]execute.Result{}, files: map[string]string{}}
+	if err := x.prepare(ctx); err != nil {
+		return "", err
+	}
+	if x.Lab == rig.ContainerLab {
+		if x.Stand, err = runner.NewStand(ctx, x.Machines, []scenario.Scenario{x.scenario}, x.Report); err != nil {
+			return "", err
+		}
+		defer func() { err = errors.Join(err, rig.RemoveStand(ctx, x.Stand)) }()
+		x.AtOnce = 1 // there is only one lab
+	}
+	x.began = time.Now()
+	x.search(ctx)
+	return x.verdict(), errors.Join(x.err, x.report())
+}
+
+// An exploration is the state of Explore.
+type exploration struct {
+	ExploreSpec
+	scenario scenario.Scenario
+	document file.Document // of the scenario, without its faults
+	trialDir string        // has the scenario file of each trial
+	began    time.Time
+
+	baseline execute.Result // the run without faults
+	moments  []search.Moment
+	found    search.Result
+	files    map[string]string // the scenario files of findings, by cause
+	err      error             // from writing those
+
+	mu      sync.Mutex
+	results map[string]execute.Result // the first run of each trial, by its faults
+}
+
+// prepare reads the scenario, and checks what can be checked without a lab.
+func (x *exploration) prepare(ctx context.Context) error {
+	if err := errors.Join(runner.CheckShard(x.Shard), runner.ChooseLab(ctx, &x.ExploreSpec.SuiteSpec)); err != nil {
+		return err
+	}
+	execute.SetUserPath(&x.ExploreSpec.SuiteSpec.PlaySpec, x.Machines.Path)
+	x.Lean = true
+	picked, _, err := runner.SelectScenarios(ctx, x.ExploreSpec.SuiteSpec)
+	if err != nil {
+		return err
+	}
+	if len(picked) != 1 || scenario.ExtrasOf(&picked[0]).File == "" {
+		return scenario.UsageError(fmt.Errorf("%s is not one scenario file; name a file with the key run or script. scenario:init writes some", x.Pattern))
+	}
+	x.scenario = picked[0]
+	if lab := scenario.ExtrasOf(&x.scenario).Lab; lab != "" && (lab == rig.ContainerLab) != (x.Lab == rig.ContainerLab) {
+		return scenario.UsageError(fmt.Errorf("%s needs -lab=%s", x.Pattern, lab))
+	}
+	if x.document, err = file.DocumentOf(x.scenario); err != nil {
+		return err
+	}
+	fmt.Fprint(x.Report, runner.Preamble(x.ExploreSpec.SuiteSpec, picked, nil))
+	if len(x.scenario.Strikes) > 0 {
+		fmt.Fprintf(x.Report, "note: the faults of %s are not used\n", x.Pattern)
+		x.document = withoutEnding(x.document.Without("faults"))
+	}
+	if err := os.MkdirAll(x.Dir, 0o755); err != nil {
+		return scenario.UsageError(fmt.Errorf("cannot create the directory for the findings: %w", err))
+	}
+	trials := filepath.Join(x.Out, ".etcdrill", "trials")
+	if err := os.MkdirAll(trials, 0o700); err != nil {
+		return err
+	}
+	x.trialDir, err = os.MkdirTemp(trials, x.scenario.Name+"-")
+	return err
+}
+
+// withoutEnding removes the expectations that depend on the faults.
+func withoutEnding(d file.Document) file.Document {
+	expect := file.Document(d.Get("expect").Content).Without("exit-status", "output", "refusal", "rerun", "may-stop", "max-write-gap", "violations")
+	return d.WithItems("expect", yaml.MappingNode, expect)
+}
+
+// documentFor returns the scenario file of a trial.
+func (x *exploration) documentFor(t search.Trial) file.Document {
+	d := x.document
+	if len(t) == 0 {
+		return d
+	}
+	if d.Get("script").Value != "" && d.Get("timeout").Value == "" { // so that a script that hangs does not use up the budget
+		d = d.WithText("timeout", (time.Minute * time.Duration(1+int(x.baseline.Seconds)/30)).String())
+	}
+	d = withoutEnding(d).WithText("name", x.scenario.Name+"."+moment.Slug(t.String())).WithFaults(t.Specs())
+	expect := file.Document(d.Get("expect").Content).With("may-stop", &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!bool", Value: "true"})
+	return d.WithItems("expect", yaml.MappingNode, expect)
+}
+
+func (x *exploration) search(ctx context.Context) {
+	budget, stop := context.WithTimeout(ctx, x.Budget)
+	defer stop()
+	x.progress("running %s without faults, to learn its moments", x.Pattern)
+	if x.baseline = x.runTrial(ctx, nil); x.baseline.Verdict != result.Pass {
+		if x.baseline.Verdict == result.Violation {
+			x.keep(search.Finding{Outcome: outcomeOf(nil, x.baseline)})
+		}
+		return
+	}
+	x.moments = momentsOf(x.baseline)
+	trials := slices.DeleteFunc(search.Plan(x.moments, scenario.SupportedKinds(execute.FaultFilter(x.ExploreSpec.SuiteSpec.PlaySpec)), x.Seed), func(t search.Trial) bool { return !runner.ShardOwns(x.Shard, int(t.Hash()>>33)) })
+	x.progress("%s, %s%s; budget %v, seed %d", wording.Count(len(x.moments), "moment"), wording.Count(len(trials), "trial"), runner.ShardLabel(x.Shard), x.Budget, x.Seed)
+	tried := 0
+	x.found = search.Search{
+		Workers: runner.Workers(x.ExploreSpec.SuiteSpec),
+		Run:     func(ctx context.Context, t search.Trial) search.Outcome { return outcomeOf(t, x.runTrial(ctx, t)) },
+		Tried: func(o search.Outcome) {
+			tried++
+			x.progress("%d of %d  %-12s  %s", tried, len(trials), o.Status, strings.TrimSuffix(o.Trial.String()+": "+wording.Clip(o.Reason, 160), ": "))
+		},
+		Found: x.keep,
+	}.Do(ctx, budget, trials)
+}
+
+func (x *exploration) progress(format string, args ...any) {
+	fmt.Fprintf(x.Report, "%6.1f s  %s\n", time.Since(x.began).Seconds(), fmt.Sprintf(format, args...))
+}
+
+func (x *exploration) runTrial(ctx context.Context, t search.Trial) execute.Result {
+	sc, err := runner.ScenarioOf(ctx, x.ExploreSpec.SuiteSpec, x.documentFor(t), x.trialDir)
+	r := execute.Result{Scenario: x.scenario, Seed: x.Seed, Verdict: result.Infra, Reasons: []string{fmt.Sprint(err)}}
+	if err == nil {
+		r = runner.RunOne(ctx, x.ExploreSpec.SuiteSpec, sc, x.Seed)
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if _, ran := x.results[t.String()]; !ran {
+		x.results[t.String()] = r
+	}
+	return r
+}
+
+// keep writes the scenario file of a finding.
+func (x *exploration) keep(f search.Finding) {
+	path, err := x.documentFor(f.Trial).WithText("description", "Found by scenario:explore. "+f.Reason).Save(x.Dir)
+	if err != nil {
+		x.err = errors.Join(x.err, fmt.Errorf("write a finding: %w", err))
+		return
+	}
+	x.files[f.Cause] = path
+	if len(f.Trial) == 0 {
+		x.progress("fails without any fault: %s", path)
+		return
+	}
+	x.progress("found: %s", path)
+}
+
+// verdict is a pass only if a fault took effect, and every violation would have been reported.
+func (x *exploration) verdict() result.Verdict {
+	switch found := x.found; {
+	case x.baseline.Verdict == result.Skipped:
+		return result.Unknown
+	case x.baseline.Verdict != result.Pass:
+		return x.baseline.Verdict
+	case slices.ContainsFunc(found.Findings, func(f search.Finding) bool { return f.Confirmed }):
+		return result.Violation
+	case len(found.Findings) > 0:
+		return result.Unknown
+	case found.Count(search.Passed, search.Stopped, search.Warning) > 0, len(found.Outcomes) == 0 && x.Shard.Count > 1:
+		return result.Pass
+	}
+	return result.Unknown
+}

@@ -1,0 +1,98 @@
+package explore
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/execute"
+	"github.com/etcdrill/etcdrill/scenarios/internal/file"
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
+	"github.com/etcdrill/etcdrill/scenarios/internal/moment"
+	"github.com/etcdrill/etcdrill/scenarios/internal/result"
+	"github.com/etcdrill/etcdrill/scenarios/internal/runner"
+	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
+	"github.com/etcdrill/etcdrill/scenarios/internal/search"
+	"github.com/etcdrill/etcdrill/scenarios/testdata/fake"
+	"github.com/etcdrill/etcdrill/sop"
+)
+
+func TestExploreMoments(t *testing.T) {
+	r := execute.WithVotersAtStart(execute.Result{Scenario: scenario.Scenario{Procedure: "script ./add.sh"}}, 3)
+	for i, step := range []sop.StepID{"etcdctl-member-add", "etcdctl-get", "etcdctl-member-add", moment.MemberAdded, moment.LearnerAdded, "ssh", "ssh", moment.Promoted} {
+		r.Points = append(r.Points, moment.Moment{N: i + 1, Step: i + 1, StepID: step, State: sop.Began, Host: "10.20.0.4"})
+	}
+	var names []string
+	var voters []int
+	moments := momentsOf(r)
+	for _, m := range moments {
+		names, voters = append(names, m.String()), append(voters, m.Voters)
+	}
+	require.Equal(t, []string{"", "etcdctl-member-add", "etcdctl-get", moment.LearnerAdded, "ssh", "ssh#2", moment.Promoted}, names)
+	require.Equal(t, []int{3, 3, 3, 3, 3, 3, 4}, voters)
+	for _, trial := range search.Plan(moments, search.Kinds(), 1) {
+		_, err := scenario.ParseFaults(trial.String(), r.Scenario.Procedure)
+		require.NoError(t, err)
+	}
+	r.Scenario.Sweep = &scenario.Sweep{}
+	require.Len(t, runner.PointScenarios(r.Scenario, r, 1), len(r.Points), "a sweep kills a script at each call")
+}
+
+func TestExploreOutcomes(t *testing.T) {
+	for _, c := range []struct {
+		main   result.Procedure
+		failed []string
+		want   search.Status
+		cause  string
+	}{
+		{result.Procedure{}, nil, search.Passed, ""},
+		{result.Procedure{Status: 1}, nil, search.Stopped, ""},
+		{result.Procedure{}, []string{"available", result.QuorumCheck, judge.RecoversCheck}, search.Violation, result.QuorumCheck},
+		{result.Procedure{Status: 1}, []string{judge.RecoversCheck}, search.Violation, judge.RecoversCheck},
+		{result.Procedure{Killed: true}, []string{judge.RecoversCheck}, search.Warning, execute.RerunWarning},
+	} {
+		c.main.Main = true
+		sum := result.Summary{Verdict: result.Pass, Procedures: []result.Procedure{c.main}}
+		for _, name := range c.failed {
+			result.BlameFinding(&sum, result.Finding{Checker: name, Verdict: result.Violation, Reason: "why"})
+		}
+		o := outcomeOf(nil, execute.Result{Scenario: scenario.Scenario{Procedure: "script x"}, Verdict: sum.Verdict, Summary: sum})
+		require.Equal(t, c.want, o.Status, "%+v", c)
+		require.Equal(t, c.cause, o.Cause, "%+v", c)
+	}
+}
+
+func TestExploreWritesFilesThatRunElsewhere(t *testing.T) {
+	fake.ChdirToFiles(t, "in/a.yml", "script: 'true'\nexpect: {voters: 3, max-write-gap: 1s}\n")
+	sc := selected(t, runner.SuiteSpec{Pattern: "in/a.yml", Inventory: "pigsty.yml"})
+	d, err := file.DocumentOf(sc)
+	require.NoError(t, err)
+	x := exploration{scenario: sc, document: d}
+	d = x.documentFor(search.Trial{{Kind: search.Kinds()[0]}})
+	path, err := d.Save("out/deep")
+	require.NoError(t, err)
+	saved := selected(t, runner.SuiteSpec{Pattern: path})
+	require.Equal(t, sc.Dir, saved.Dir)
+	require.Equal(t, scenario.MembersOf(sc.Start), scenario.MembersOf(saved.Start))
+	require.True(t, scenario.MayStop(saved.Ending))
+	require.Zero(t, scenario.ExtrasOf(&saved).MaxWriteGap)
+	require.Len(t, saved.Strikes, 1)
+	require.Len(t, runner.SmallerDocuments(d.WithFaults([]string{"pause,crash@/a,b/"})), 2)
+
+	require.NoError(t, os.WriteFile(path, []byte("edited"), 0o644))
+	second, err := d.Save(filepath.Dir(path))
+	require.NoError(t, err)
+	require.NotEqual(t, path, second)
+}
+
+// selected returns the one scenario of a spec, which must be valid.
+func selected(t *testing.T, spec runner.SuiteSpec) scenario.Scenario {
+	t.Helper()
+	all, err := spec.Select(t.Context())
+	require.NoError(t, err)
+	require.Len(t, all, 1)
+	require.NoError(t, all[0].Check())
+	return all[0]
+}

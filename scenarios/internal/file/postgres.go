@@ -1,0 +1,75 @@
+package file
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/etcdrill/etcdrill/lab/container/postgres"
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
+)
+
+// postgres reads true, false, or a mapping with Patroni's settings.
+func (f *reader) postgres(n *yaml.Node) {
+	settings := postgres.DefaultSettings()
+	if n.Tag == "!!bool" {
+		if f.boolean(n) {
+			f.sc.Start.Postgres = &settings
+		}
+		return
+	}
+	f.sc.Start.Postgres = &settings
+	if n.Kind != yaml.MappingNode {
+		f.fail(n, "expected true, false, or Patroni's settings, such as {ttl: 30, failsafe_mode: false}")
+		return
+	}
+	keys, errs := yamlKeys{}, len(f.errs)
+	for _, name := range postgres.SettingNames() {
+		keys[name] = func(n *yaml.Node) {
+			if err := settings.Set(name, n.Value); err != nil {
+				f.fail(n, "%v", err)
+			}
+		}
+	}
+	f.mapping(n, keys)
+	if err := settings.Check(); err != nil && len(f.errs) == errs {
+		f.fail(n, "%v", err)
+	}
+}
+
+func (f *reader) maxSQLGap(n *yaml.Node) {
+	var err error
+	if f.extras().PostgresLimits.MaxGap, err = time.ParseDuration(n.Value); err != nil || f.extras().PostgresLimits.MaxGap <= 0 {
+		f.fail(n, "max-sql-gap is a positive duration with a unit, such as 10s or 500ms")
+	}
+}
+
+// fitPostgres checks the keys that depend on postgres, and notes PostgreSQL's hosts, which
+// faults may name. The commands must have been read.
+func (f *reader) fitPostgres(ctx context.Context) {
+	switch start := f.sc.Start; {
+	case start.Postgres == nil:
+		for _, key := range []string{judge.FailoversCheck, judge.DemotionsCheck, judge.SQLGapCheck} {
+			if n := f.at[key]; n != nil {
+				f.fail(n, "%s needs PostgreSQL; add postgres: true", key)
+			}
+		}
+	case start.Layout != "":
+		f.fail(f.at["postgres"], "the lab runs PostgreSQL only in Pigsty's layout; remove postgres or layout")
+	case f.extras().Lab == rig.EmbeddedLab:
+		f.fail(f.at["lab"], "PostgreSQL runs only in the container lab; remove lab or postgres")
+	case start.Blank:
+		f.fail(f.at["postgres"], "Patroni needs an etcd cluster, and this scenario starts without one; remove postgres")
+	default:
+		if scenario.CaptureOf(start) != nil && f.at["postgres"].Kind != yaml.MappingNode {
+			f.sc.Start.Postgres = cmp.Or(rig.CapturedPatroni(scenario.CaptureOf(start).Capture), start.Postgres)
+		}
+		if t, err := scenario.TwinOf(ctx, start); err == nil { // else read reports it
+			f.postgresHosts = rig.PostgresHosts(t.Inventory, scenario.GroupOf(start))
+		}
+	}
+}

@@ -1,0 +1,264 @@
+package judge
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/scenarios/internal/changes"
+	"github.com/etcdrill/etcdrill/scenarios/internal/monitor"
+	"github.com/etcdrill/etcdrill/scenarios/internal/result"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+)
+
+// changeTracker compares the end of a run with the start of its main command.
+type changeTracker struct {
+	Off      bool // built-in scenarios have exact checks of their own
+	Intended changes.Intended
+	// Volatile are the prefixes of keys that clients in the lab rewrite by themselves.
+	Volatile []string
+
+	before *leasedState
+}
+
+// A leasedState is a changes.State with the leases of its keys.
+type leasedState struct {
+	changes.State
+	expiry map[string]time.Time // by key
+}
+
+// RecordStartState reads the state before the first main command and its faults.
+func (ev *Evidence) RecordStartState(ctx context.Context) {
+	if !ev.Changes.Off && ev.Changes.before == nil {
+		ev.Changes.before = ev.readState(ctx)
+	}
+}
+
+// ListChanges adds the changes and their warnings to the summary.
+func (ev *Evidence) ListChanges(ctx context.Context) {
+	before := ev.Changes.before
+	if before == nil || ctx.Err() != nil {
+		return
+	}
+	after := ev.readState(ctx)
+	for key, at := range before.expiry {
+		k := before.Keys[key]
+		k.Expires = at.Before(time.Now())
+		before.Keys[key] = k
+	}
+	for _, c := range changes.Compare(before.State, after.State, ev.Changes.Intended) {
+		ev.Summary.Changes = append(ev.Summary.Changes, result.Change{Kind: string(c.Kind), Text: c.Text})
+		if c.Warns {
+			ev.Summary.Warnings = append(ev.Summary.Warnings, result.Finding{Checker: c.Kind.Warning(), Verdict: result.Warning, Reason: c.Text})
+		}
+	}
+}
+
+// readState reads what it can. The parts that it cannot read stay nil.
+func (ev *Evidence) readState(ctx context.Context) *leasedState {
+	state := &leasedState{expiry: map[string]time.Time{}}
+	var reading sync.WaitGroup
+	reading.Go(func() { ev.readHosts(ctx, &state.State) })
+	reading.Go(func() { ev.readMembers(ctx, state) })
+	reading.Wait()
+	return state
+}
+
+func (ev *Evidence) readMembers(ctx context.Context, state *leasedState) {
+	if len(ev.Members) == 0 {
+		state.Members = map[string]string{}
+		return
+	}
+	dial, err := ev.Rig.Dial(embedded.Client)
+	if err != nil {
+		return
+	}
+	state.Versions = map[string]string{}
+	var serving []string
+	for _, name := range ev.Members {
+		if status, err := ev.Rig.Status(ctx, dial, name); err == nil {
+			if state.Versions[name] = status.Version; status.Leader != 0 && !status.IsLearner {
+				serving = append(serving, name)
+			}
+		}
+	}
+	for _, name := range serving {
+		etcd, err := ev.Rig.ClientWith(ctx, dial, name)
+		if err != nil {
+			continue
+		}
+		if client, ok := etcd.(*clientv3.Client); ok {
+			ev.readCluster(ctx, client, state)
+		}
+		_ = etcd.Close() // it has only read
+		if state.Keys != nil {
+			return
+		}
+	}
+}
+
+// readCluster asks one member.
+func (ev *Evidence) readCluster(ctx context.Context, client *clientv3.Client, state *leasedState) {
+	short, stop := context.WithTimeout(ctx, rig.MaxOutage)
+	defer stop()
+	list, err := client.MemberList(short)
+	if err != nil {
+		return
+	}
+	hostOf := func(m *pb.Member) string {
+		return cmp.Or(ev.Rig.Layout.Addresses()[monitor.PeerHost(m)], monitor.PeerHost(m))
+	}
+	state.Members = map[string]string{}
+	hosts := map[uint64]string{}
+	for _, m := range list.Members {
+		hosts[m.ID], state.Members[hostOf(m)] = hostOf(m), "voter"
+		if m.IsLearner {
+			state.Members[hostOf(m)] = "learner"
+		}
+		state.Served = append(state.Served, m.ClientURLs...)
+		if url, err := ev.Rig.ClientURL(hostOf(m)); err == nil {
+			state.Served = append(state.Served, url)
+		}
+	}
+	if alarms, err := client.AlarmList(short); err == nil {
+		state.Alarms = map[string]bool{}
+		for _, a := range alarms.Alarms {
+			state.Alarms[fmt.Sprintf("%s on %s", a.Alarm, cmp.Or(hosts[a.MemberID], "a former member"))] = true
+		}
+	}
+	state.Auth = readAuth(ctx, client)
+	state.Keys = ev.readKeys(ctx, client, state.expiry)
+}
+
+// harnessPrefix has the keys of the load, the checks and etcdrill's lock.
+const harnessPrefix = "/etcdrill/"
+
+// readKeys reads all keys but the harness's own, in pages. It returns nil after an error.
+func (ev *Evidence) readKeys(ctx context.Context, client *clientv3.Client, expiry map[string]time.Time) map[string]changes.Key {
+	ctx, stop := context.WithTimeout(ctx, 5*time.Minute)
+	defer stop()
+	keys, leases := map[string]changes.Key{}, map[int64]time.Time{}
+	for _, part := range [][2]string{{"\x00", harnessPrefix}, {clientv3.GetPrefixRangeEnd(harnessPrefix), "\x00"}} {
+		for from, more := part[0], true; more; {
+			page, err := client.Get(ctx, from, clientv3.WithRange(part[1]), clientv3.WithLimit(2000))
+			if err != nil {
+				return nil
+			}
+			for _, kv := range page.Kvs {
+				key := string(kv.Key)
+				volatile := kv.Lease != 0 || slices.ContainsFunc(ev.Changes.Volatile, func(p string) bool { return strings.HasPrefix(key, p) })
+				keys[key], from = changes.Key{Sum: sha256.Sum256(kv.Value), Volatile: volatile}, key+"\x00"
+				if kv.Lease == 0 {
+					continue
+				}
+				if _, known := leases[kv.Lease]; !known {
+					leases[kv.Lease] = time.Now()
+					if left, err := client.TimeToLive(ctx, clientv3.LeaseID(kv.Lease)); err == nil {
+						leases[kv.Lease] = leases[kv.Lease].Add(time.Duration(left.TTL) * time.Second)
+					}
+				}
+				expiry[key] = leases[kv.Lease]
+			}
+			more = page.More
+		}
+	}
+	return keys
+}
+
+// readAuth returns nil after an error.
+func readAuth(ctx context.Context, client *clientv3.Client) *changes.Auth {
+	ctx, stop := context.WithTimeout(ctx, 3*rig.MaxOutage)
+	defer stop()
+	status, err := client.AuthStatus(ctx)
+	if err != nil {
+		return nil
+	}
+	auth := &changes.Auth{Enabled: status.Enabled, Users: map[string][]string{}, Roles: map[string][]string{}}
+	users, err := client.UserList(ctx)
+	if err != nil {
+		return nil
+	}
+	for _, name := range users.Users {
+		user, err := client.UserGet(ctx, name)
+		if err != nil {
+			return nil
+		}
+		auth.Users[name] = user.Roles
+	}
+	roles, err := client.RoleList(ctx)
+	if err != nil {
+		return nil
+	}
+	for _, name := range roles.Roles {
+		role, err := client.RoleGet(ctx, name)
+		if err != nil {
+			return nil
+		}
+		auth.Roles[name] = nil
+		for _, p := range role.Perm {
+			text := fmt.Sprintf("%s on %+q", p.PermType, p.Key)
+			if len(p.RangeEnd) > 0 {
+				text += fmt.Sprintf(" up to %+q", p.RangeEnd)
+			}
+			auth.Roles[name] = append(auth.Roles[name], text)
+		}
+	}
+	return auth
+}
+
+// certAuthSetting matches client-cert-auth in YAML, as a variable and as a flag. It also
+// matches the setting for peers.
+var certAuthSetting = regexp.MustCompile(`(?im)^[^#\n]*client[-_]cert[-_]auth(?:[:= "']+true|\s*\\?$| +--)`)
+
+// isConfiguration reports whether a path is worth listing as a configuration file.
+func isConfiguration(path string) bool {
+	return strings.HasPrefix(path, "/etc/") && !slices.Contains([]string{"/etc/passwd", "/etc/group"}, path)
+}
+
+// readHosts reads the files and units of all hosts.
+func (ev *Evidence) readHosts(ctx context.Context, state *changes.State) {
+	state.Endpoints, state.Enabled, state.CertAuth = map[changes.File][]string{}, map[string]bool{}, map[string]int{}
+	files, complete := map[changes.File]string{}, true
+	var mu sync.Mutex
+	var reading sync.WaitGroup
+	for _, name := range ev.Rig.Backend.Hosts() {
+		reading.Go(func() {
+			facts, lookErr := ev.Rig.Backend.Host(name).Look(ctx, host.Question{Units: []string{config.UnitName}})
+			prints, printErr := ev.Rig.Backend.Fingerprint(ctx, name)
+			lists, _ := ev.Rig.EndpointLists(ctx, name) // a file that cannot be parsed is listed as changed
+			conf, _, confErr := ev.Rig.Backend.Read(ctx, name, ev.Rig.ConfPath())
+			mu.Lock()
+			defer mu.Unlock()
+			complete = complete && lookErr == nil && printErr == nil
+			state.Enabled[name] = facts.Units[config.UnitName].Enabled == "enabled"
+			if confErr == nil {
+				state.CertAuth[name] = len(certAuthSetting.FindAll(conf, -1))
+			}
+			for _, l := range lists {
+				state.Endpoints[changes.File{Host: name, Path: l.Path}] = l.URLs
+			}
+			for path, print := range prints {
+				// Each kind of lab marks a directory in its own way.
+				if isConfiguration(path) && !strings.HasPrefix(print, "d") && !strings.HasSuffix(print, " d ") {
+					files[changes.File{Host: name, Path: path}] = print
+				}
+			}
+		})
+	}
+	reading.Wait()
+	if complete {
+		state.Files = files
+	}
+}

@@ -1,0 +1,98 @@
+package judge
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/result"
+)
+
+// A checkGroup is checks that apply to the same runs. Each has its name and what it demands.
+type checkGroup struct {
+	title  string
+	checks [][2]string
+}
+
+func checkGroups() []checkGroup {
+	return []checkGroup{
+		{"Every run", [][2]string{
+			{result.QuorumCheck, "the command does not [cost the cluster its quorum](#lost-quorum)"},
+			{"no-acked-write-lost", "every acknowledged write is on every voter, or a later write has replaced it"},
+			{"linearizable", "all that the clients saw agrees with the order of the revisions"},
+			{"second-opinion", "an independent search, which uses no revisions, finds parts of the history linearizable"},
+			{"watches", "watchers receive every event once and in order, except for compacted revisions"},
+			{"leases", "no key disappears before its lease expires, and none outlives a revoked lease"},
+			{"hashes-agree", "all members have the same key space"},
+			{"membership-agrees", "all members list the expected members, and each is a started voter. A script may leave a learner if `expect.members` counts it"},
+			{"available", "without a fault, reads and writes pause for at most 10 s; writes resume within 30 s after a fault. `max-write-gap` replaces the 10 s"},
+		}},
+		{"Scenarios", [][2]string{
+			{RecoversCheck, "within 60 s after the last fault, every voter answers and all agree on a leader"},
+			{"starts-at-boot", "the unit of every voter is enabled"},
+			{result.RestartCheck, "after a script or a shell command, every voter [starts again](#restart) with the files that are on its host"},
+			{string(AllMembers), "the members are those of `expect.members`"},
+			{string(OnlyVoters), "the voters are those of `expect.voters`"},
+			{WriteGapCheck, "writes never pause for longer than `expect.max-write-gap`"},
+		}},
+		{"Runs with [PostgreSQL](postgres.md)", [][2]string{
+			{"no-acked-row-lost", "every committed row is on every instance at the end"},
+			{"one-primary", "two instances are never the primary at once (split brain)"},
+			{FailoversCheck, "another instance becomes the primary as often as `expect.failovers` says; by default, never"},
+			{DemotionsCheck, "the primary is demoted or restarted without a failover as often as `expect.demotions` says; by default, never"},
+			{SQLGapCheck, "SQL writes never pause for longer than `expect.max-sql-gap`"},
+			{"one-vip-holder", "the virtual IP is never on two hosts"},
+			{"vip-on-primary", "the virtual IP is on the primary at the end"},
+			{PostgresRecoversCheck, "at the end, every Patroni reaches etcd, there is a primary, and all replicas stream"},
+			{SamePrimaryCheck, "in a story, the primary and its timeline never change"},
+		}},
+		{"Procedures of etcdrill, but not scripts", [][2]string{
+			{"votes-kept", "one more voter could have failed at any time, unless that was waived"},
+			{"one-change-at-a-time", "no membership change begins while another is pending"},
+			{"safeguards", "no data of a possible member is moved or deleted, and the journal explains every changed file"},
+			{"refusals-harmless", "a run that refuses changes nothing, and gives a reason"},
+			{"resumed", "the rerun of a killed run reaches the goal, and repeats no finished step"},
+			{"journal-truthful", "every action is recorded before it is made, and the journals imply the final members"},
+			{InventoryCheck, "the inventory lists the members"},
+			{"data-kept", "the data of a former member is still on its host"},
+			{"same-quota", "all members have the same backend quota"},
+			{"no-drop-in", "the temporary drop-in file for joining a cluster is gone"},
+		}},
+		{"Single built-in scenarios", [][2]string{
+			{"asks-for-users", "authentication is enabled"},
+			{"asks-nobody", "authentication is disabled"},
+			{"former-data-kept", "the data that a procedure has replaced is set aside"},
+			{"fresh-token", "a new cluster does not reuse the `initial-cluster-token` of the former one"},
+			{"keeps-N", "every member has exactly N of the keys that the scenario wrote"},
+			{"like-siblings", "every member is installed as its layout demands"},
+			{"loss-as-told", "a restore loses exactly the revisions that it reports"},
+			{"no-alarm", "no member has an alarm"},
+			{"remedy-works", "the advice of `status` leads to a healthy cluster"},
+			{"runs-VERSION", "every member runs that version of etcd"},
+			{"stale-clients-served", "clients that know only the first endpoints are still served"},
+			{"stale-clients-left-behind", "such clients know no member any more, and their requests fail"},
+			{"stays-apart", "a former member that returns neither rejoins nor disturbs the cluster"},
+		}},
+	}
+}
+
+// CheckList describes the built-in checks, as tables in Markdown.
+func CheckList() string {
+	var b strings.Builder
+	for _, g := range checkGroups() {
+		fmt.Fprintf(&b, "\n### %s\n\n| check | passes if |\n|---|---|\n", g.title)
+		for _, c := range g.checks {
+			fmt.Fprintf(&b, "| `%s` | %s |\n", c[0], c[1])
+		}
+	}
+	return b.String()
+}
+
+// The names of checks that are neither checkers nor inspections.
+const (
+	RecoversCheck  = "cluster-recovers"
+	WriteGapCheck  = "max-write-gap"
+	InventoryCheck = "inventory-agrees"
+)
+
+// WorkloadCheck fails if the user's own client does.
+const WorkloadCheck = "workload"

@@ -1,0 +1,18 @@
+// Package judge holds the checks. Each reads an Evidence: the lab, the expected members, and what
+// the run has recorded.
+//
+//	invariants.go     at a step, while the procedure waits
+//	goals.go          when a procedure exits with status 0
+//	inspections*.go   at the end of a scenario; restart.go after a script
+//	load.go           the clients' history, with package lab/check
+//	quorum*.go        quorum-kept, with package quorum
+//	changes.go        what a run changed, with package changes
+//	postgres.go       the limits for PostgreSQL
+//	saved_run.go      scenario:check
+//
+// inherited_damage.go excuses what was already wrong with the original of a twin. check_list.go
+// describes each check for the manual.
+//
+// A check may query the lab, and a few write a key or restart a member. None knows the executor, a
+// scenario or the injector of faults.
+package judge

@@ -1,0 +1,105 @@
+package judge
+
+import (
+	"context"
+	"errors"
+
+	"github.com/etcdrill/etcdrill/lab/check"
+	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/lab/workload"
+	"github.com/etcdrill/etcdrill/scenarios/internal/layout"
+	"github.com/etcdrill/etcdrill/scenarios/internal/result"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/sop/host"
+)
+
+// Evidence is all that a check may read: the lab, the state that the commands so far should have
+// left, and what the run has recorded. Checks add their results to the summary.
+type Evidence struct {
+	Rig      *rig.Rig
+	Dir      result.Dir
+	Summary  *result.Summary
+	Seed     int64
+	Progress func(format string, args ...any) // prints progress
+	Admin    adminHost
+
+	// Members lists the hosts that are currently expected to be members.
+	Members       []string
+	FormerMembers []string // hosts whose member was removed
+	// ChangeUnfinished is set when a run that changes the membership stops before its goal. It is
+	// cleared when such a run succeeds.
+	ChangeUnfinished bool
+	// UnfinishedOnPurpose is set when a scenario ends in that state on purpose.
+	UnfinishedOnPurpose bool
+	// InventoryMayDiffer is set when the inventory need not list the members: either it did not list them
+	// initially, or a run was not expected to edit it.
+	InventoryMayDiffer bool
+
+	Damage inheritedDamage
+	// FirstInstallation is the installation of the first member of a layout, at the start.
+	FirstInstallation layout.Description
+	StartTerm         uint64 // raft term at the start of the main run; 0 if unknown
+	WastedBytes       int64  // bytes of unused space that each backend was given at the start
+
+	Load       *workload.Load // nil unless it runs
+	History    *workload.History
+	LostWrites []workload.Op
+	Collected  check.Evidence // collected after the workload stopped
+	Quorum     quorumEvidence
+	Changes    changeTracker
+	// acked lists the acknowledged writes that faults made.
+	acked []ackedWrite
+	// marker is what was written last before the cluster was destroyed. It must be
+	// found in the data that was set aside. It is empty if the write failed.
+	marker string
+}
+
+// An adminHost runs the commands of users' own checks.
+type adminHost interface {
+	// MustSucceed runs a shell command in a directory. The id names the files of its output.
+	MustSucceed(ctx context.Context, id, script, dir string) error
+}
+
+// UnlessInterrupted returns v as the verdict for a failure. If ctx has ended it returns Unknown, because
+// the interruption may be the cause.
+func (ev *Evidence) UnlessInterrupted(ctx context.Context, v result.Verdict) result.Verdict {
+	if ctx.Err() != nil {
+		return result.Unknown
+	}
+	return v
+}
+
+// VerdictFor returns the verdict for the error of a check. It is a violation, unless the check
+// could not be made.
+func (ev *Evidence) VerdictFor(ctx context.Context, err error) result.Verdict {
+	failed := errors.Is(err, rig.ErrInfrastructure) || errors.Is(err, host.ErrUnreachable) || errors.Is(err, context.DeadlineExceeded)
+	if failed && !errors.Is(err, fault.ErrBroken) || ev.Rig.IsDown(ctx) {
+		return ev.UnlessInterrupted(ctx, result.Infra)
+	}
+	return ev.UnlessInterrupted(ctx, result.Violation)
+}
+
+// Record adds the result of a check to the summary.
+func (ev *Evidence) Record(ctx context.Context, name string, err error) {
+	found := result.Finding{Checker: name, Verdict: result.Pass}
+	if err != nil {
+		found.Verdict, found.Reason = ev.VerdictFor(ctx, err), err.Error()
+		result.BlameFinding(ev.Summary, found)
+	}
+	ev.Summary.Checks = append(ev.Summary.Checks, found)
+}
+
+// RunCheckers runs the checkers on the evidence and records their results.
+func (ev *Evidence) RunCheckers(ctx context.Context, e check.Evidence, checkers ...check.Checker) {
+	for _, f := range check.Judge(ctx, e, checkers...) {
+		found := result.Finding{Checker: f.Checker, Verdict: result.Verdict(f.Verdict)}
+		if f.Err != nil {
+			found.Reason = f.Err.Error()
+			result.BlameFinding(ev.Summary, found)
+		}
+		ev.Summary.Checks = append(ev.Summary.Checks, found)
+		if lost := (*check.LostError)(nil); errors.As(f.Err, &lost) {
+			ev.LostWrites = lost.Writes
+		}
+	}
+}

@@ -1,0 +1,77 @@
+package judge
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/etcdrill/etcdrill/lab/check"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/sop/capture"
+)
+
+// An inheritedDamage is what was already wrong with the cluster that a twin copies. No check
+// holds it against the command under test. The zero value excuses nothing.
+type inheritedDamage struct {
+	broken       []string // hosts whose members had no vote
+	Unreachable  []string // hosts that the admin host could not reach
+	noQuorum     bool
+	failedChecks []string // the standing checks that the copied state itself fails
+}
+
+// DamageOf returns the damage that a capture describes, with the addresses of a lab.
+func DamageOf(t *rig.CapturedTwin, r *rig.Rig) inheritedDamage {
+	unreachable := slices.DeleteFunc(slices.Clone(t.Hosts), func(h capture.Host) bool { return h.Reach == "" })
+	return inheritedDamage{broken: t.AddressesIn(r, t.Broken()), Unreachable: t.AddressesIn(r, unreachable), noQuorum: !t.HasQuorum()}
+}
+
+// AsFaults describes the broken members to the checkers, as a fault that began at a time.
+func (d inheritedDamage) AsFaults(since time.Time) []check.Fault {
+	if len(d.broken) == 0 {
+		return nil
+	}
+	return []check.Fault{{Name: "broken as in production", Hosts: d.broken, Injected: since, Kills: true}}
+}
+
+// WithoutFailed removes the checks that the copied state failed.
+func (d inheritedDamage) WithoutFailed(checks []Inspection) []Inspection {
+	return slices.DeleteFunc(checks, func(c Inspection) bool { return slices.Contains(d.failedChecks, c.Name) })
+}
+
+// NoteFailedChecks runs the standing checks on a twin that has just been built.
+func (ev *Evidence) NoteFailedChecks(ctx context.Context, healthy bool) {
+	all := ev.Members
+	ev.Members = ev.MembersWithout(ev.Damage.Unreachable...)
+	for _, c := range StandingInspections() {
+		if c.Look(ctx, ev) != nil || c.Name == "data-kept" && !healthy {
+			ev.Damage.failedChecks = append(ev.Damage.failedChecks, c.Name)
+		}
+	}
+	ev.Members = all
+}
+
+// ExcuseBroken makes the final checks skip the members that were broken from the start and still
+// are. The returned function undoes that.
+func (ev *Evidence) ExcuseBroken(ctx context.Context) (undo func()) {
+	intended, midway, halfway := ev.Members, ev.ChangeUnfinished, ev.UnfinishedOnPurpose
+	working := slices.DeleteFunc(slices.Clone(intended), func(h string) bool {
+		return slices.Contains(ev.Damage.broken, h) && !ev.servesReads(ctx, h)
+	})
+	if len(working) < len(intended) {
+		ev.Members, ev.ChangeUnfinished, ev.UnfinishedOnPurpose = working, true, true
+	}
+	return func() { ev.Members, ev.ChangeUnfinished, ev.UnfinishedOnPurpose = intended, midway, halfway }
+}
+
+// servesReads reports whether a host has a voter that reaches a quorum.
+func (ev *Evidence) servesReads(ctx context.Context, name string) bool {
+	ctx, stop := context.WithTimeout(ctx, 5*time.Second)
+	defer stop()
+	etcd, err := ev.Rig.Client(ctx, name)
+	if err != nil {
+		return false
+	}
+	defer etcd.Close()
+	_, err = etcd.Get(ctx, LoadPrefix)
+	return err == nil
+}

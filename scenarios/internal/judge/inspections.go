@@ -1,0 +1,136 @@
+package judge
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+)
+
+// StandingInspections returns the inspections that apply to every scenario that has members.
+func StandingInspections() []Inspection {
+	return []Inspection{
+		{"starts-at-boot", startsAtBoot},
+		{"same-quota", sameQuota},
+		{"no-drop-in", noDropIn},
+		{"data-kept", dataKept},
+	}
+}
+
+// EveryMember calls look with the status of each expected member.
+func (ev *Evidence) EveryMember(ctx context.Context, look func(name string, r *clientv3.StatusResponse) error) error {
+	dial, err := ev.Rig.Dial(embedded.Client)
+	if err != nil {
+		return err
+	}
+	for _, h := range ev.Members {
+		r, err := ev.Rig.Status(ctx, dial, h)
+		if err != nil {
+			return fmt.Errorf("query the member on %s: %w", h, err)
+		}
+		if err := look(h, r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// NoAlarm checks that no member reports an alarm.
+func NoAlarm(ctx context.Context, ev *Evidence) error {
+	return ev.EveryMember(ctx, func(name string, r *clientv3.StatusResponse) error {
+		for _, e := range r.Errors {
+			if strings.Contains(e, "alarm:") {
+				return fmt.Errorf("%s says: %s", name, e)
+			}
+		}
+		return nil
+	})
+}
+
+func startsAtBoot(ctx context.Context, ev *Evidence) error {
+	for _, h := range ev.Members {
+		f, err := ev.Rig.Backend.Host(h).Look(ctx, host.Question{Units: []string{config.UnitName}})
+		if err != nil {
+			return err
+		}
+		if e := f.Units[config.UnitName].Enabled; e != "enabled" {
+			return fmt.Errorf("%s is %q on %s: it would not start after a reboot", config.UnitName, e, h)
+		}
+	}
+	return nil
+}
+
+// quotaSetting matches the setting in YAML, as a variable and as a flag.
+var quotaSetting = regexp.MustCompile(`(?im)^[^#\n]*quota[-_]backend[-_]bytes[:= "']+([1-9]\d*)`)
+
+func sameQuota(ctx context.Context, ev *Evidence) error {
+	quotas := map[string][]string{}
+	for _, h := range ev.Members {
+		content, _, err := ev.Rig.Backend.Read(ctx, h, ev.Rig.ConfPath())
+		if err != nil {
+			return err
+		}
+		quota := "default"
+		if set := quotaSetting.FindSubmatch(content); set != nil {
+			quota = string(set[1])
+		}
+		quotas[quota] = append(quotas[quota], h)
+	}
+	if len(quotas) > 1 {
+		return fmt.Errorf("the members' quotas differ, in bytes: %v", quotas)
+	}
+	return nil
+}
+
+func noDropIn(ctx context.Context, ev *Evidence) error {
+	for _, h := range ev.Members {
+		found, err := ev.Rig.Backend.Glob(ctx, h, config.JoinDropInPath)
+		if err != nil {
+			return err
+		}
+		if len(found) > 0 {
+			return fmt.Errorf("%s was left on %s", config.JoinDropInPath, h)
+		}
+	}
+	return nil
+}
+
+// dataKept checks that the data of each former member is still on its host, either set aside
+// or in place.
+func dataKept(ctx context.Context, ev *Evidence) error {
+	for _, h := range ev.FormerMembers {
+		aside, err := ev.Rig.Backend.Glob(ctx, h, filepath.Join(ev.Rig.DataDir(h), host.AsidePrefix+"*", "*"))
+		if err != nil {
+			return err
+		}
+		data, err := ev.Rig.Backend.Glob(ctx, h, filepath.Join(ev.Rig.DataDir(h), "member"))
+		if err != nil {
+			return err
+		}
+		if len(aside) == 0 && len(data) == 0 {
+			return fmt.Errorf("the data of the former member on %s is gone", h)
+		}
+	}
+	return nil
+}
+
+// An Inspection is a check that runs after all commands of a scenario have ended and the
+// cluster has recovered.
+type Inspection struct {
+	Name string
+	Look func(ctx context.Context, ev *Evidence) error
+}
+
+// ShellCheck passes if a shell command exits with status 0 on the lab's admin host.
+func ShellCheck(name, dir, script string) Inspection {
+	return Inspection{name, func(ctx context.Context, ev *Evidence) error {
+		return ev.Admin.MustSucceed(ctx, fmt.Sprintf("check-%d", len(ev.Summary.Checks)+1), script, dir)
+	}}
+}

@@ -1,0 +1,174 @@
+package judge
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+)
+
+// StaysApart checks that an old member that came back does not rejoin or disturb the cluster.
+// The member list must not contain it, and writes must continue. If runs is set, the check
+// first waits until etcd has been started on that host.
+func StaysApart(name string, runs bool) Inspection {
+	return Inspection{Name: "stays-apart", Look: func(ctx context.Context, ev *Evidence) error {
+		// Long enough for the old member to start several elections.
+		const watch = 4 * time.Second
+		name := ev.Rig.InLab(name)
+		if runs {
+			if err := ev.waitForStart(ctx, name); err != nil {
+				return err
+			}
+		}
+		peer, err := ev.Rig.PeerURL(name)
+		if err != nil {
+			return err
+		}
+		etcd, err := ev.Rig.Client(ctx, ev.Members[0])
+		if err != nil {
+			return err
+		}
+		defer etcd.Close()
+		var r *clientv3.MemberListResponse
+		if err := fault.Unbroken(ctx, watch, func(ctx context.Context) error {
+			_, err := etcd.Put(ctx, "/etcdrill/apart", "x")
+			if err == nil {
+				r, err = etcd.MemberList(ctx)
+			}
+			return err
+		}); err != nil {
+			return fmt.Errorf("%w: after the old member on %s came back, no write succeeds: %w", fault.ErrBroken, name, err)
+		}
+		for _, m := range r.Members {
+			if slices.Contains(m.PeerURLs, peer) {
+				return fmt.Errorf("the old member on %s is in the member list again, as %x", name, m.ID)
+			}
+		}
+		return nil
+	}}
+}
+
+// waitForStart waits until etcd has been started on a host, even if it has exited since.
+func (ev *Evidence) waitForStart(ctx context.Context, name string) error {
+	ctx, stop := context.WithTimeout(ctx, 20*time.Second)
+	defer stop()
+	for {
+		f, err := ev.Rig.Backend.Host(name).Look(ctx, host.Question{Units: []string{config.UnitName}})
+		if u := f.Units[config.UnitName]; err == nil && (u.PID != 0 || u.Exit != 0 || u.Active == "failed") {
+			return nil
+		}
+		if rig.Pause(ctx, 100*time.Millisecond) != nil {
+			return fmt.Errorf("etcd on %s was never restarted, so this was not tested: %w", name, errors.Join(ctx.Err(), err))
+		}
+	}
+}
+
+// FreshToken checks that the cluster's initial-cluster-token differs from that of the former
+// cluster, whose configuration is still on the host that was unavailable. With the same token,
+// the former member would be accepted as a member of the new cluster.
+func FreshToken(away string) Inspection {
+	return Inspection{Name: "fresh-token", Look: func(ctx context.Context, ev *Evidence) error {
+		former, err := ev.token(ctx, ev.Rig.InLab(away))
+		if err != nil {
+			return err
+		}
+		now, err := ev.token(ctx, ev.Members[0])
+		if err == nil && now == former {
+			err = fmt.Errorf("the new cluster reuses the previous initial-cluster-token, %s", now)
+		}
+		return err
+	}}
+}
+
+// token returns the initial-cluster-token in a host's etcd.conf.
+func (ev *Evidence) token(ctx context.Context, name string) (string, error) {
+	content, _, err := ev.Rig.Backend.Read(ctx, name, config.ConfPath)
+	if err != nil {
+		return "", err
+	}
+	c, err := config.ParseMember(content)
+	return c.Token, err
+}
+
+// AllRunVersion checks that every member runs the given version.
+func AllRunVersion(version string) Inspection {
+	return Inspection{"runs-" + version, func(ctx context.Context, ev *Evidence) error {
+		return ev.EveryMember(ctx, func(name string, r *clientv3.StatusResponse) error {
+			if r.Version != version {
+				return fmt.Errorf("the member on %s runs etcd %s", name, r.Version)
+			}
+			return nil
+		})
+	}}
+}
+
+// A MemberKind selects members, and is the name of their check.
+type MemberKind string
+
+// The kinds of members.
+const (
+	AllMembers MemberKind = "members"
+	OnlyVoters MemberKind = "voters"
+)
+
+// MemberCount checks the number of members or of voters.
+func MemberCount(which MemberKind, want int) Inspection {
+	return Inspection{string(which), func(ctx context.Context, ev *Evidence) error {
+		hosts, err := ev.MemberHosts(ctx, which)
+		if err == nil && len(hosts) != want {
+			err = fmt.Errorf("expected %d, found %d: %s", want, len(hosts), strings.Join(hosts, ", "))
+		}
+		return err
+	}}
+}
+
+// MembersOn checks the hosts of the members or of the voters.
+func MembersOn(which MemberKind, want []string) Inspection {
+	return Inspection{string(which), func(ctx context.Context, ev *Evidence) error {
+		var inLab []string
+		for _, h := range want {
+			inLab = append(inLab, ev.Rig.Backend.Here(h))
+		}
+		slices.Sort(inLab)
+		hosts, err := ev.MemberHosts(ctx, which)
+		if err == nil && !slices.Equal(hosts, inLab) {
+			err = fmt.Errorf("expected %s; found %s", strings.Join(inLab, ", "), strings.Join(hosts, ", "))
+		}
+		return err
+	}}
+}
+
+// LikeSiblings checks that every member has the name and the URLs that the layout gives its
+// host, and is installed as the first member was at the start.
+func LikeSiblings(ctx context.Context, ev *Evidence) error {
+	var errs []error
+	for _, name := range ev.Members {
+		h, _ := ev.Rig.Layout.Host(name)
+		found, err := ev.Rig.Layout.Describe(ctx, ev.Rig.Backend.Host(name), h)
+		if err != nil {
+			return fmt.Errorf("%w: inspect %s: %w", rig.ErrInfrastructure, name, err)
+		}
+		differences := found.Differences(ev.FirstInstallation)
+		switch m, listed, err := ev.findMember(ctx, name); {
+		case err != nil:
+			return err
+		case !listed:
+			differences = append(differences, "no member has the peer URL "+h.PeerURL)
+		case m.Name != h.Member || !slices.Equal(m.ClientURLs, []string{h.ClientURL}):
+			differences = append(differences, fmt.Sprintf("it is %s at %v, expected %s at %s", m.Name, m.ClientURLs, h.Member, h.ClientURL))
+		}
+		if len(differences) > 0 {
+			errs = append(errs, fmt.Errorf("the member on %s differs from the layout: %s", name, strings.Join(differences, "; ")))
+		}
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,154 @@
+package judge
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+)
+
+// Roles polls each member until one reports that it is the leader.
+func (ev *Evidence) Roles(ctx context.Context) (leader string, followers []string, cluster uint64, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	dial, err := ev.Rig.Dial(embedded.Client)
+	if err != nil {
+		return "", nil, 0, err
+	}
+	for {
+		leader, followers = "", nil
+		for _, h := range ev.Members {
+			isLeader, id, askErr := ev.Rig.Role(ctx, dial, h)
+			switch {
+			case askErr != nil:
+				err = askErr
+			case isLeader:
+				leader, cluster = h, id
+			default:
+				followers, cluster = append(followers, h), id
+			}
+		}
+		if leader != "" {
+			return leader, followers, cluster, nil
+		}
+		if wait := rig.Pause(ctx, 50*time.Millisecond); wait != nil {
+			return "", nil, 0, errors.Join(errors.New("no member reports that it is the leader"), err)
+		}
+	}
+}
+
+// RaftTerm returns the highest raft term of any member, or 0 if none responds.
+func (ev *Evidence) RaftTerm(ctx context.Context) (term uint64) {
+	dial, err := ev.Rig.Dial(embedded.Client)
+	if err != nil {
+		return 0 // there is no cluster yet
+	}
+	for _, h := range ev.Members {
+		if r, err := ev.Rig.Status(ctx, dial, h); err == nil {
+			term = max(term, r.RaftTerm)
+		}
+	}
+	return term
+}
+
+// findMember looks up a host's entry in a linearizable member list.
+func (ev *Evidence) findMember(ctx context.Context, name string) (*pb.Member, bool, error) {
+	dial, err := ev.Rig.Dial(embedded.Client)
+	if err != nil {
+		return nil, false, err
+	}
+	peer, err := ev.Rig.PeerURL(name)
+	if err != nil {
+		return nil, false, err
+	}
+	for _, h := range ev.Members {
+		url, uerr := ev.Rig.ClientURL(h)
+		if uerr != nil {
+			return nil, false, uerr
+		}
+		var r *clientv3.MemberListResponse
+		if r, err = rig.MemberList(ctx, dial, url); err != nil {
+			continue
+		}
+		for _, m := range r.Members {
+			if slices.Contains(m.PeerURLs, peer) {
+				return m, true, nil
+			}
+		}
+		return nil, false, nil
+	}
+	return nil, false, err
+}
+
+// MemberHosts returns the sorted hosts of the member list that a quorum confirms. A member
+// on no host of the lab is listed with its peer URL.
+func (ev *Evidence) MemberHosts(ctx context.Context, which MemberKind) (hosts []string, err error) {
+	if len(ev.Members) == 0 {
+		return nil, nil // there is no cluster
+	}
+	members, err := ev.confirmedMembers(ctx)
+	for _, m := range members {
+		if which == OnlyVoters && m.IsLearner {
+			continue
+		}
+		name := strings.Join(m.PeerURLs, ",")
+		for _, h := range ev.Rig.Backend.Hosts() {
+			if peer, err := ev.Rig.PeerURL(h); err == nil && slices.Contains(m.PeerURLs, peer) {
+				name = h
+			}
+		}
+		hosts = append(hosts, name)
+	}
+	slices.Sort(hosts)
+	return hosts, err
+}
+
+func (ev *Evidence) confirmedMembers(ctx context.Context) ([]*pb.Member, error) {
+	ctx, stop := context.WithTimeout(ctx, rig.MaxOutage)
+	defer stop()
+	dial, err := ev.Rig.Dial(embedded.Client)
+	if err != nil {
+		return nil, err
+	}
+	for {
+		for _, h := range slices.Concat(ev.Members, ev.Rig.Backend.Hosts()) {
+			url, err := ev.Rig.ClientURL(h)
+			if err != nil {
+				return nil, err
+			}
+			if list, err := rig.MemberList(ctx, dial, url); err == nil {
+				return list.Members, nil
+			}
+		}
+		if rig.Pause(ctx, 100*time.Millisecond) != nil {
+			return nil, errors.New("no member returns a member list that a quorum confirms")
+		}
+	}
+}
+
+// HasLearner reports whether the member list has a learner.
+func (ev *Evidence) HasLearner(ctx context.Context) bool {
+	members, _ := ev.confirmedMembers(ctx) // cluster-recovers reports an error
+	return slices.ContainsFunc(members, func(m *pb.Member) bool { return m.IsLearner })
+}
+
+// Revision returns the highest revision of any member, or 0 if none responds.
+func (ev *Evidence) Revision(ctx context.Context) (newest int64) {
+	dial, err := ev.Rig.Dial(embedded.Client)
+	if err != nil {
+		return 0
+	}
+	for _, h := range ev.Members {
+		if r, err := ev.Rig.Status(ctx, dial, h); err == nil {
+			newest = max(newest, r.Header.Revision)
+		}
+	}
+	return newest
+}

@@ -1,0 +1,158 @@
+package judge
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/lab/check"
+	"github.com/etcdrill/etcdrill/lab/workload"
+	"github.com/etcdrill/etcdrill/scenarios/internal/monitor"
+	"github.com/etcdrill/etcdrill/scenarios/internal/quorum"
+	"github.com/etcdrill/etcdrill/scenarios/internal/result"
+)
+
+// quorumEvidence is what an executor collects for the check quorum-kept. The journal says what
+// a procedure did. What a script did has to be observed.
+type quorumEvidence struct {
+	// Limited is set if the scenario states max-write-gap, which then decides alone.
+	Limited  bool
+	monitors []*monitor.Recorder
+	// Resumed has the times at which a script went on after faults were injected.
+	Resumed []time.Time
+	end     time.Time
+}
+
+// MonitorMembers starts to observe the members, unless that is under way.
+func (ev *Evidence) MonitorMembers(ctx context.Context) error {
+	if n := len(ev.Quorum.monitors); n > 0 && ev.Quorum.monitors[n-1].Ended.IsZero() || len(ev.Members) == 0 {
+		return nil
+	}
+	m, err := monitor.StartRecorder(ctx, ev.Rig, ev.Members)
+	if err == nil {
+		ev.Quorum.monitors = append(ev.Quorum.monitors, m)
+	}
+	return err
+}
+
+// StopMonitor is called before a procedure, which would take the monitor for a client.
+func (q *quorumEvidence) StopMonitor() {
+	for _, m := range q.monitors {
+		m.Stop()
+	}
+	q.end = time.Now()
+}
+
+// ReplacesBudget reports whether the built-in limit of write gaps does not apply.
+func (q *quorumEvidence) ReplacesBudget() bool {
+	return q.Limited || slices.ContainsFunc(q.monitors, func(m *monitor.Recorder) bool { return m.Restored })
+}
+
+// CheckQuorum names every outage from the start of the first run on.
+func (ev *Evidence) CheckQuorum(ctx context.Context, runs []check.Operator) {
+	if len(runs) == 0 {
+		return
+	}
+	faults := ev.Collected.Faults
+	if ev.Damage.noQuorum { // that outage is not the command's
+		faults = slices.Concat(faults, ev.Damage.AsFaults(runs[0].Began))
+	}
+	var violations []error
+	for _, found := range ev.Quorum.timeline(runs, faults, ev.History).Outages() {
+		o := result.Outage{Began: found.From.UTC(), Seconds: result.Seconds(found.To.Sub(found.From)), Cause: found.Cause, Excuse: string(found.Excuse)}
+		if o.Excuse == "" && ev.Quorum.Limited {
+			o.Excuse = "the limit max-write-gap decides"
+		}
+		if o.Excuse == "" {
+			violations = append(violations, errors.New(o.String()))
+		}
+		ev.Summary.Outages = append(ev.Summary.Outages, o)
+	}
+	ev.Record(ctx, result.QuorumCheck, errors.Join(violations...))
+}
+
+// timeline combines the journals, the observations, the faults and the clients' history.
+func (q *quorumEvidence) timeline(runs []check.Operator, faults []check.Fault, h *workload.History) quorum.Timeline {
+	t := quorum.Timeline{End: q.end}
+	began := runs[0].Began
+	changes := lastPromotions(runs)
+	for _, o := range runs {
+		changes = append(changes, readJournalInto(&t, o)...)
+	}
+	for _, m := range q.monitors {
+		for i := range t.Stops { // from now on, the monitor knows better
+			if stop := &t.Stops[i]; stop.From.Before(m.Began) && (stop.To.IsZero() || stop.To.After(m.Began)) {
+				stop.To = m.Began
+			}
+		}
+		t.Stops, t.Leaderless, changes = append(t.Stops, m.Stops...), append(t.Leaderless, m.Leaderless...), append(changes, m.Changes...)
+	}
+	for _, f := range faults {
+		if f.Injected.Before(began) {
+			began = f.Injected
+		}
+		if i := slices.IndexFunc(q.Resumed, f.Injected.Before); i >= 0 && f.Injected.After(runs[0].Began) {
+			f.Visible = q.Resumed[i]
+		}
+		if len(f.Hosts) > 0 {
+			t.Faults = append(t.Faults, quorumFault(f))
+		}
+	}
+	t.Memberships = memberships(quorum.Membership{At: began, Voters: runs[0].Before}, changes)
+	// A command can see every fault that was there when it began.
+	notBeforeStart := func(checked *time.Time) {
+		if checked.Before(runs[0].Began) {
+			*checked = runs[0].Began
+		}
+	}
+	for i := range t.Stops {
+		notBeforeStart(&t.Stops[i].Checked)
+	}
+	for i := range t.Memberships {
+		notBeforeStart(&t.Memberships[i].Checked)
+	}
+	if h != nil {
+		readHistoryInto(&t, h)
+	}
+	return t
+}
+
+func quorumFault(f check.Fault) quorum.Fault {
+	q := quorum.Fault{Span: quorum.Span{From: f.Injected, To: f.Healed}, Hosts: f.Hosts, Visible: f.Visible, Verb: fmt.Sprintf("had the fault %q", f.Name)}
+	switch {
+	case f.Kills && f.Lasts:
+		q.Effect = quorum.Excludes
+	case f.Kills:
+		q.Effect = quorum.Halts
+	case f.Writes:
+		q.Effect = quorum.MayCrash
+	}
+	word, _, _ := strings.Cut(f.Name, " ")
+	verbs := map[string]string{"broken": "was broken as in production", "crash": "crashed", "kill": "was killed", "pause": "was paused", "isolate": "was isolated", "isolation": "was isolated", "power": "lost power", "power-cycle": "lost power"}
+	if verb, known := verbs[word]; known && f.Kills {
+		q.Verb = verb
+	}
+	return q
+}
+
+// readHistoryInto adds what the clients saw.
+func readHistoryInto(t *quorum.Timeline, h *workload.History) {
+	const noLeader = "no leader" // a history has only the text of an error
+	for i := range h.Ops {
+		switch o := &h.Ops[i]; {
+		case o.Outcome == workload.OK && o.Kind != workload.SerializableGet && o.Kind != workload.KeepAlive:
+			t.Served = append(t.Served, h.Base.Add(o.Return))
+		case strings.Contains(o.Error, noLeader):
+			t.Leaderless = append(t.Leaderless, h.Base.Add(o.Return))
+		}
+	}
+	for _, n := range h.Notices {
+		if strings.Contains(n.Error, noLeader) {
+			t.Leaderless = append(t.Leaderless, h.Base.Add(n.At))
+		}
+	}
+	slices.SortFunc(t.Served, time.Time.Compare)
+}

@@ -1,0 +1,26 @@
+package judge
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/lab/check"
+	"github.com/etcdrill/etcdrill/scenarios/internal/monitor"
+	"github.com/etcdrill/etcdrill/scenarios/internal/quorum"
+)
+
+// However fast a script is, it could have seen a fault that was there when it began.
+func TestScriptAnswersForEarlierFaults(t *testing.T) {
+	t.Parallel()
+	began := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	stop := quorum.Stop{Span: quorum.Span{From: began.Add(time.Second), To: began.Add(4 * time.Second)}, Host: "A", Checked: began.Add(-time.Second)}
+	m := &monitor.Recorder{Began: began.Add(-time.Second), Stops: []quorum.Stop{stop}}
+	q := quorumEvidence{monitors: []*monitor.Recorder{m}, end: began.Add(time.Minute)}
+	outages := q.timeline([]check.Operator{{Script: true, Began: began, Before: []string{"A", "B", "C"}}},
+		[]check.Fault{{Name: "crash C", Hosts: []string{"C"}, Kills: true, Injected: began.Add(-time.Millisecond)}}, nil).Outages()
+	require.Len(t, outages, 1)
+	require.Equal(t, "C crashed, then A was stopped", outages[0].Cause)
+	require.Empty(t, outages[0].Excuse)
+}

@@ -1,0 +1,96 @@
+package monitor
+
+import (
+	"cmp"
+	"maps"
+	"net/url"
+	"slices"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/moment"
+)
+
+// A Event is something that happened to the member on a host.
+type Event struct{ Name, Host string }
+
+// A memberReport is one member's own view of the cluster. It may be out of date.
+type memberReport struct {
+	from         string // the member's host
+	term, leader uint64
+	members      []*pb.Member
+}
+
+// A clusterHistory turns reports into events. A member only moves forward, from added to
+// removed, so that a report that is out of date repeats no event.
+type clusterHistory struct {
+	members      map[uint64]*memberHistory
+	term, leader uint64
+	addresses    map[string]string // of the host names in peer URLs
+}
+
+type memberHistory struct {
+	host                      string
+	learner, started, removed bool
+	listedBy                  map[string]bool
+}
+
+// add returns the events that a report shows for the first time.
+func (h *clusterHistory) add(r memberReport) (events []Event) {
+	if h.members == nil {
+		h.members = map[uint64]*memberHistory{}
+	}
+	note := func(happened bool, name string, m *memberHistory) {
+		if happened {
+			events = append(events, Event{name, m.host})
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(h.members)) {
+		listed := slices.ContainsFunc(r.members, func(m *pb.Member) bool { return m.ID == id })
+		if m := h.members[id]; !listed && !m.removed && m.listedBy[r.from] {
+			m.removed = true
+			note(true, moment.MemberRemoved, m)
+		}
+	}
+	for _, now := range r.members {
+		m := h.members[now.ID]
+		if m == nil {
+			m = &memberHistory{host: cmp.Or(h.addresses[PeerHost(now)], PeerHost(now)), learner: now.IsLearner, listedBy: map[string]bool{}}
+			h.members[now.ID] = m
+			note(true, moment.MemberAdded, m)
+			note(m.learner, moment.LearnerAdded, m)
+		}
+		m.listedBy[r.from] = true
+		starts := !m.started && now.Name != "" // a member publishes its name when it has joined
+		note(starts, moment.MemberStarted, m)
+		note(starts && m.learner, moment.LearnerStarted, m)
+		note(m.learner && !now.IsLearner, moment.Promoted, m)
+		m.started, m.learner = m.started || starts, m.learner && now.IsLearner
+	}
+	if leader := h.members[r.leader]; leader != nil && r.term > h.term {
+		note(h.leader != 0 && h.leader != r.leader, moment.LeaderChanged, leader)
+		h.term, h.leader = r.term, r.leader
+	}
+	return events
+}
+
+// PeerHost returns the host in a member's peer URL.
+func PeerHost(m *pb.Member) string {
+	for _, raw := range m.PeerURLs {
+		if u, err := url.Parse(raw); err == nil {
+			return u.Hostname()
+		}
+	}
+	return ""
+}
+
+// Hosts returns the sorted hosts of the learners, or of the voters.
+func (h *clusterHistory) Hosts(learners bool) (hosts []string) {
+	for _, m := range h.members {
+		if !m.removed && m.learner == learners {
+			hosts = append(hosts, m.host)
+		}
+	}
+	slices.Sort(hosts)
+	return hosts
+}

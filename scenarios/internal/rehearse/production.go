@@ -1,0 +1,170 @@
+package rehearse
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/lab/check"
+	"github.com/etcdrill/etcdrill/scenarios/internal/execute"
+	"github.com/etcdrill/etcdrill/scenarios/internal/result"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/capture"
+)
+
+// Production is what a rehearsal has read from the real cluster.
+type Production struct {
+	// Capture describes the cluster. It is not needed if the Preflight has a Problem.
+	Capture *capture.Capture
+	// Preflight is how the procedure would begin there. A rehearsal of status has none.
+	Preflight Preflight
+	// Status is the cluster's status, for a rehearsal of its remedy.
+	Status sop.Report
+}
+
+// A Preflight is the result of sop.Runner.Preflight.
+type Preflight struct {
+	Plan sop.PlanRecord `json:"plan"`
+	// Problem is the text that the run would end with before its first change, and Status its
+	// exit status. Problem is empty if the run would begin.
+	Problem   string `json:"problem,omitempty"`
+	Status    int    `json:"status"`
+	Safeguard string `json:"safeguard,omitempty"` // the one that would refuse
+}
+
+// PreflightHook is the environment variable that makes a dry run in a lab print its Preflight
+// as JSON.
+const PreflightHook = "ETCDRILL_PREFLIGHT"
+
+// wouldNotBegin reports a procedure that production would not begin. That needs no lab. It
+// still makes a run directory, so that runs/latest is not an earlier pass.
+func wouldNotBegin(spec RehearseSpec) (result.Summary, error) {
+	began, line, pre := time.Now(), strings.Join(withoutProduction(spec.Args), " "), spec.Production.Preflight
+	reason := "production would refuse it"
+	if pre.Status != sop.ExitRefused {
+		reason = "it would fail in production before its first change"
+	}
+	sum := result.Summary{Verdict: result.Pass, Seed: spec.Seed, Name: "rehearsal of " + line, Began: began, Rerun: spec.rerun(), Refused: pre.Safeguard, Checks: []result.Finding{}, Unknown: []string{},
+		Procedures: []result.Procedure{{Name: line, Command: line, Main: true, Verdict: result.Unknown, Reason: reason, Status: pre.Status, Steps: []result.Step{}}}}
+	result.Blame(&sum, result.Unknown, "%s: %s: %s", line, reason, pre.Problem)
+	sum.Next = []result.NextStep{{Purpose: "remove that cause, and rehearse again", Command: spec.commandLine(spec.Args...)}}
+	dir, err := result.MakeDir(spec.Out, began)
+	if err != nil {
+		return sum, err
+	}
+	sum.Dir = string(dir)
+	err = errors.Join(dir.Begin(sum), result.WriteSummary(&sum), dir.SaveEvidence(check.Evidence{}), dir.WriteReport(sum, check.Evidence{}))
+	_, failed := fmt.Fprintf(spec.Report, "report: %s\n%s: %s, so no twin was built\n%s\n%s", dir.Path(result.ReportFile), sum.Verdict, reason, pre.Problem, result.NextStepsText(&sum))
+	return sum, errors.Join(err, failed)
+}
+
+// ask runs a command that only reads the twin, and decodes the JSON that it prints.
+func ask[T Preflight | sop.Report](ctx context.Context, ex *execute.Executor, args []string, hooks ...string) (answer T, err error) {
+	env := map[string]string{}
+	maps.Copy(env, ex.Env)
+	for _, name := range hooks {
+		env[name] = "1"
+	}
+	o, err := ex.Rig.Command(ctx, rig.Command{Args: args, Env: env, Out: ex.Dir.Path("operators", "read-"+result.PortableName(args[0]))})
+	if err != nil {
+		return answer, fmt.Errorf("%w: %w", rig.ErrInfrastructure, err)
+	}
+	if err := json.Unmarshal([]byte(o.Stdout), &answer); err != nil {
+		return answer, fmt.Errorf("%w: %s: exit status %d: %s", rig.ErrInfrastructure, strings.Join(args, " "), o.Status, rig.ErrorMessage(o.Stderr))
+	}
+	return answer, nil
+}
+
+func twinStatus(ctx context.Context, ex *execute.Executor) (sop.Report, error) {
+	return ask[sop.Report](ctx, ex, []string{"status", "-json=true", "-sudo=true"})
+}
+
+// preflight returns the invocation that plans the main command on the twin and compares the plan
+// with production's. It changes main to give the consent that this plan asks for.
+func (rh *rehearsal) preflight(main *execute.Invocation) execute.Invocation {
+	words, say, consent := main.Args, main.LateArgs, ""
+	if say == nil {
+		say = func() []string { return words }
+	}
+	main.Args, main.LateArgs = nil, func() []string { return slices.Concat(say(), ListOf(consent)) }
+	return execute.Invocation{Name: "plan on the twin", UnderLoad: main.UnderLoad, Check: func(ctx context.Context, ex *execute.Executor, _ rig.Outcome) error {
+		args, err := ex.Fill(ctx, say())
+		if err != nil {
+			return err
+		}
+		own, err := ask[Preflight](ctx, ex, append(args, "-plan=true"), PreflightHook)
+		if err != nil {
+			return err
+		}
+		if own.Plan.Consent != "" {
+			consent = "-confirm=" + own.Plan.Consent
+		}
+		switch {
+		case rh.production == nil:
+		case own.Problem != "":
+			rh.differs = "production would begin the procedure, but the twin does not: " + own.Problem
+		default:
+			c := planComparison{hosts: rh.production.Capture.Hosts, inLab: ex.Rig.Backend.Here, databases: rh.Captured.Databases}
+			c.postgresRuns = ex.Postgres != nil && ex.Postgres.Database != nil
+			rh.differs, rh.leftOut = c.compare(rh.production.Preflight.Plan, own.Plan)
+			rh.containersRunMore = ex.Postgres == nil && main.UnderLoad && slices.ContainsFunc(rh.leftOut, func(step sop.StepRecord) bool {
+				return slices.Contains(rh.Captured.PostgresHosts, step.Host)
+			})
+		}
+		return nil
+	}}
+}
+
+// differences describes what only one of two lists has, or returns "". Their order is ignored,
+// because it follows member IDs.
+func differences(what string, production, twin []string) string {
+	onlyTwin := slices.Clone(twin)
+	var onlyProduction []string
+	for _, entry := range production {
+		if i := slices.Index(onlyTwin, entry); i >= 0 {
+			onlyTwin = slices.Delete(onlyTwin, i, i+1)
+		} else {
+			onlyProduction = append(onlyProduction, entry)
+		}
+	}
+	if len(onlyProduction)+len(onlyTwin) == 0 {
+		return ""
+	}
+	text := fmt.Sprintf("the twin's %s differs from production's, so this run does not predict the real one", what)
+	if len(onlyProduction) > 0 {
+		text += "\nonly in production: " + strings.Join(onlyProduction, ", ")
+	}
+	if len(onlyTwin) > 0 {
+		text += "\nonly in the twin: " + strings.Join(onlyTwin, ", ")
+	}
+	return text
+}
+
+// PlanCheck is the name of the comparison with production.
+const PlanCheck = "same-as-production"
+
+// compareWithProduction records whether the twin planned as production would. If it did not, even a
+// violation says nothing about production.
+func (rh *rehearsal) compareWithProduction(sum *result.Summary) {
+	for _, s := range rh.leftOut {
+		sum.NotRehearsed = append(sum.NotRehearsed, string(s.ID)+" "+s.Host)
+	}
+	switch {
+	case rh.differs != "":
+		found := result.Finding{Checker: PlanCheck, Verdict: result.Unknown, Reason: rh.differs}
+		sum.Checks = append(sum.Checks, found)
+		if result.BlameFinding(sum, found); sum.Verdict == result.Violation {
+			sum.Verdict = result.Unknown
+		}
+		last := len(sum.Reasons) - 1 // it explains the others, so it goes first
+		sum.Reasons = slices.Concat(sum.Reasons[last:], sum.Reasons[:last])
+	case rh.production != nil && sum.Verdict == result.Pass:
+		sum.Checks = append(sum.Checks, result.Finding{Checker: PlanCheck, Verdict: result.Pass})
+	}
+}

@@ -1,0 +1,93 @@
+package rehearse
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/lab/check"
+	"github.com/etcdrill/etcdrill/scenarios/internal/result"
+	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/capture"
+)
+
+// planOf makes a plan from steps such as "restart a".
+func planOf(steps ...string) (plan sop.PlanRecord) {
+	for _, s := range steps {
+		id, host, _ := strings.Cut(s, " ")
+		plan.Steps = append(plan.Steps, sop.StepRecord{ID: sop.StepID(id), Host: host})
+	}
+	return plan
+}
+
+func TestPlansAgreeInWhatTheLabCanRun(t *testing.T) {
+	patroni := []capture.Client{{Kind: "patroni", Runs: true}}
+	embedded := planComparison{inLab: strings.Clone, hosts: []capture.Host{{Name: "p", Clients: patroni}, {Name: "q", Clients: patroni}}}
+	containers := embedded
+	containers.databases, containers.postgresRuns = []string{"p"}, true
+	const edit, reload = "refresh-patroni p", "reload-patroni p"
+	for name, c := range map[string]struct {
+		lab                       planComparison
+		production, twin, leftOut []string
+		differs                   string
+	}{
+		"embedded":             {lab: embedded, production: []string{edit, reload, "wait-vip p"}, twin: []string{edit}, leftOut: []string{reload, "wait-vip p"}},
+		"embedded, no edit":    {lab: embedded, production: []string{edit, reload}, leftOut: []string{reload}, differs: "only in production: " + edit},
+		"containers":           {lab: containers, production: []string{edit, reload}, twin: []string{edit, reload}},
+		"containers, no load":  {lab: containers, production: []string{edit, reload}, twin: []string{edit}, differs: "only in production: " + reload},
+		"a second cluster":     {lab: containers, production: []string{reload, "reload-patroni q"}, twin: []string{reload}, leftOut: []string{"reload-patroni q"}},
+		"no vip-manager":       {lab: containers, production: []string{reload}, twin: []string{reload, "refresh-vip-manager p", "restart-vip-manager p"}},
+		"one more in the twin": {lab: containers, twin: []string{reload}, differs: "only in the twin: " + reload},
+	} {
+		t.Run(name, func(t *testing.T) {
+			differs, leftOut := c.lab.compare(planOf(c.production...), planOf(c.twin...))
+			_, details, _ := strings.Cut(differs, "\n")
+			require.Equal(t, c.differs, details)
+			require.Equal(t, planOf(c.leftOut...).Steps, leftOut)
+		})
+	}
+}
+
+// concluded returns the result of a rehearsal of addMember in which the command and the checks passed.
+func concluded(t *testing.T, twin *rehearsal) result.Summary {
+	sum := result.Summary{Verdict: result.Pass, Twin: result.FromCapture, Dir: t.TempDir(), AckedWrites: 9, Checks: []result.Finding{{Checker: "linearizable", Verdict: result.Pass}},
+		Procedures: []result.Procedure{{Name: "addMember h", Main: true, Verdict: result.Pass, UnderLoad: true}}}
+	for i := range 30 {
+		sum.Changes = append(sum.Changes, result.Change{Kind: "files", Text: fmt.Sprint("changed /etc/", i)})
+	}
+	twin.production = &Production{}
+	twin.compareWithProduction(&sum)
+	sum.Next = twin.nextSteps(RehearseSpec{Args: []string{"addMember", "h", "-rehearse", "-tunnel", "-lab=embedded"}}, sum)
+	return sum
+}
+
+func TestPassingRehearsalEndsWithVerdictAndCommands(t *testing.T) {
+	twin := &rehearsal{leftOut: planOf("reload-patroni p", "reload-patroni q", "wait-vip p").Steps, containersRunMore: true}
+	sum := concluded(t, twin)
+	require.Equal(t, []string{"reload-patroni p", "reload-patroni q", "wait-vip p"}, sum.NotRehearsed)
+	for _, verbose := range []bool{false, true} {
+		text := twin.resultText(sum, 12, verbose)
+		require.True(t, strings.HasSuffix(text, `
+pass (not rehearsed: Patroni's reload, vip-manager's restart)
+next, rehearse those steps too: etcdrill addMember h -rehearse -tunnel -lab=container
+next, run it on production: etcdrill addMember h -tunnel
+`), text)
+		require.Equal(t, verbose, strings.Count(text, "\n") > 12, text)
+	}
+}
+
+func TestFailingRehearsalGivesCauseAndNextStep(t *testing.T) {
+	twin := &rehearsal{differs: differences("plan", []string{"restart a"}, nil)}
+	sum := concluded(t, twin)
+	require.NoError(t, result.Dir(sum.Dir).WriteReport(sum, check.Evidence{}))
+	page, err := os.ReadFile(result.Dir(sum.Dir).Path(result.ReportFile))
+	require.NoError(t, err)
+	banner, _, _ := strings.Cut(string(page), "</header>")
+	for _, text := range []string{twin.resultText(sum, 12, false), banner} {
+		require.Regexp(t, `(?s)plan differs.*only in production: restart a.*etcdrill addMember h -tunnel -plan`, text)
+	}
+	require.Regexp(t, `(?s)addMember h +unknown .*same-as-production +unknown.*linearizable +pass`, sum.Text())
+}

@@ -1,0 +1,71 @@
+package result
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/lab/check"
+	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/host"
+)
+
+// stored writes records to a journal and reads them again.
+func stored(t *testing.T, records ...sop.Record) []sop.Record {
+	dir := Dir(t.TempDir())
+	require.NoError(t, dir.AppendJournal(records))
+	read, err := ReadJournal(dir.Path(JournalFile))
+	require.NoError(t, err)
+	return read
+}
+
+// An action has the same effect whether a journal has its kind, or only its old wording.
+func TestEffects(t *testing.T) {
+	asReleased := strings.NewReplacer("enable a downgrade to", "let the cluster go down to",
+		"transfer the leadership", "move the leadership", "update the endpoints", "refresh the endpoints")
+	for _, row := range []struct {
+		act  sop.Act
+		want check.Effect
+		host string
+	}{
+		{sop.AddLearner{Host: "10.10.10.13"}, check.AddsLearner, "10.10.10.13"},
+		{sop.Promote{Host: "10.10.10.13"}, check.Promotes, "10.10.10.13"},
+		{sop.Expel{ID: 0xabc, Host: "fd00::12"}, check.RemovesMember, "fd00::12"},
+		{sop.Downgrade{To: "3.5"}, check.TurnsVersion, ""},
+		{sop.MoveLeader{From: "10.10.10.10"}, check.MovesLeader, ""},
+		{sop.CancelDowngrade{}, check.TurnsVersion, ""},
+		{sop.On{Host: "10.10.10.12", Act: host.SetAside{Path: "/data/etcd"}}, check.TakesData, "10.10.10.12"},
+		{sop.On{Host: "10.10.10.12", Act: host.Delete{Path: "/data/etcd"}}, check.TakesData, "10.10.10.12"},
+		{sop.On{Host: "10.10.10.12", Act: host.Delete{Path: "/data/etcd/.removed-replay"}}, check.Other, "10.10.10.12"},
+		{sop.On{Host: "10.10.10.12", Act: host.Systemctl{Verb: host.Stop, Unit: "etcd.service"}}, check.StopsMember, "10.10.10.12"},
+		{sop.On{Host: "10.10.10.12", Act: host.Systemctl{Verb: host.Start, Unit: "etcd.service"}}, check.StartsMember, "10.10.10.12"},
+		{sop.On{Host: "10.10.10.12", Act: host.Systemctl{Verb: host.Restart, Unit: "etcd.service", NoBlock: true}}, check.RestartsMember, "10.10.10.12"},
+		{sop.On{Host: "10.10.10.12", Act: host.Systemctl{Verb: host.Stop, Unit: "patroni.service"}}, check.Other, "10.10.10.12"},
+		{sop.On{Host: "10.10.10.12", Act: host.Systemctl{Verb: host.Restart, Unit: "vip-manager.service"}}, check.Other, "10.10.10.12"},
+		{sop.On{Host: "10.10.10.12", Act: host.WriteFile{Path: "/etc/etcd/etcd.conf"}}, check.Other, "10.10.10.12"},
+		{sop.SaveSnapshot{}, check.SavesSnapshot, ""},
+		{sop.Refresh{Host: "10.10.10.12", File: sop.Conf}, check.NamesMembers, "10.10.10.12"},
+		{sop.MakeCA{}, check.Other, ""},
+		{sop.ChangeAuth{Verb: sop.DropRootUser}, check.DropsUser, ""},
+		{sop.ChangeAuth{Verb: sop.AddRootUser}, check.MakesUser, ""},
+		{sop.ChangeAuth{Verb: sop.GrantRoot}, check.MakesUser, ""},
+		{sop.ChangeAuth{Verb: sop.AddRootRole}, check.Other, ""},
+	} {
+		old := sop.Record{Step: 1, Act: asReleased.Replace(row.act.String())}
+		reworded := sop.Record{Step: 1, Act: "other words", ActKind: sop.KindOf(row.act), ActHost: sop.HostOfAct(row.act)}
+		for _, r := range CheckerRecords(stored(t, old, reworded)) {
+			require.Equal(t, row.want, r.Effect, "%s: %s", row.act, r.Act)
+			require.Equal(t, row.host, r.Host, "%s: %s", row.act, r.Act)
+		}
+	}
+	records := CheckerRecords(stored(t,
+		sop.Record{Seq: 1, State: sop.Warned, Detail: "waived spare: nothing may fail afterwards"},
+		sop.Record{Seq: 2, State: sop.Warned, Detail: "an even number of members"},
+		sop.Record{Seq: 3, State: sop.Recorded, Step: 4, Title: "promote", Act: sop.Promote{Host: "h"}.String()},
+		sop.Record{Seq: 4, State: sop.Done, Step: 4, Title: "promote"},
+	))
+	require.Equal(t, "spare", records[0].Waived)
+	require.Empty(t, records[1].Waived)
+	require.Equal(t, check.Record{Seq: 3, Step: 4, Title: "promote", Host: "h", State: check.Recorded, Effect: check.Promotes, Act: "promote the learner on h"}, records[2])
+}

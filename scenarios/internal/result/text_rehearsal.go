@@ -1,0 +1,42 @@
+package result
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/wording"
+	"github.com/etcdrill/etcdrill/sop"
+)
+
+// Conclusion formats the verdict of a rehearsal, its cause, and the next steps.
+func Conclusion(s *Summary) string {
+	text := s.verdictText() + "\n"
+	if len(s.Reasons) > 0 {
+		text = wording.Fold(s.verdictText()+": ", s.Reasons[0])
+	}
+	if len(s.Reasons) > 1 {
+		text += fmt.Sprintf("  (and %s in the report)\n", wording.Count(len(s.Reasons)-1, "more reason"))
+	}
+	return text + NextStepsText(s)
+}
+
+// NextStepsText does not fold its lines, so that their commands can be copied.
+func NextStepsText(s *Summary) (text string) {
+	for _, n := range s.Next {
+		text += sop.Plain(fmt.Sprintf("next, %s: %s", n.Purpose, n.Command), true) + "\n"
+	}
+	return text
+}
+
+// notRehearsedText names the work that Summary.NotRehearsed is part of, or returns "".
+func (s *Summary) notRehearsedText() string {
+	var names []string
+	for _, entry := range s.NotRehearsed {
+		id, _, _ := strings.Cut(entry, " ")
+		if step, _ := ClientStepOf(sop.StepID(id)); !slices.Contains(names, step.name) {
+			names = append(names, step.name)
+		}
+	}
+	return strings.Join(names, ", ")
+}

@@ -1,0 +1,48 @@
+package rig
+
+import (
+	"context"
+	"crypto/rand"
+	"os"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/lab/etcdutl"
+	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/inventory"
+)
+
+// An Operator runs procedures on a rig within this process, using the network of the lab's
+// admin host.
+type Operator struct {
+	Site   *sop.Site
+	Runner *sop.Runner
+	Told   []sop.Record // all records of its journal
+}
+
+// Operator returns a new Operator. Close its Site when done.
+func (r *Rig) Operator(run string) *Operator {
+	o := &Operator{}
+	dial := r.Connector(embedded.Admin)
+	o.Site = &sop.Site{
+		Etcdutl:   etcdutl.Run,
+		Inventory: r.Inventory(), Group: r.Group, Edit: "edit",
+		State: r.State(), PKI: r.PKI(),
+		Hosts: func(spec inventory.Host) (host.Host, error) { return r.Backend.Host(r.Address(spec.Name)), nil },
+		Dial: func(_ context.Context, endpoint string) (sop.Etcd, error) {
+			config, err := r.TLS()
+			if err != nil {
+				return nil, err
+			}
+			return sop.DialMember(clientv3.Config{TLS: config, DialTimeout: 2 * time.Second}, endpoint, dial)
+		},
+		Now: time.Now, Random: rand.Reader, Deadlines: sop.StandardDeadlines(),
+		Self: sop.Holder{User: "operator", Host: "admin", BootID: "lab", PID: os.Getpid(), Run: run},
+	}
+	o.Runner = &sop.Runner{Site: o.Site, Run: run, Poll: 50 * time.Millisecond,
+		Journal: sop.JournalFunc(func(rec sop.Record) error { o.Told = append(o.Told, rec); return nil })}
+	return o
+}

@@ -1,0 +1,90 @@
+package rig
+
+import (
+	"cmp"
+	"encoding/json"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+var (
+	terminalCode = regexp.MustCompile(`\x1b(\[[0-9;?]*[ -/]*[@-~]|\][^\a\x1b]*(\a|\x1b\\)|[()][A-Z0-9])`)
+	// progressLine matches progress bars, the logs of etcd's client, and Ansible's routine lines.
+	progressLine   = regexp.MustCompile(`\d+(\.\d+)?%.*(\[[=>\-_# ]{5,}\]|p/s|ETA)|^\{"level":"(info|warn)"|^(ok|changed|skipping): \[|^FAILED - RETRYING|^PLAY |^\S+ +: ok=\d+`)
+	ansibleTask    = regexp.MustCompile(`^(?:TASK|RUNNING HANDLER) \[(.*)\] \**$`)
+	ansibleFailure = regexp.MustCompile(`^(?:fatal|failed): \[([^\]]*)\].*? => (\{.*)$`)
+)
+
+// outputLines returns the lines of a command's output as a terminal would show them.
+func outputLines(output string) (lines []string) {
+	for line := range strings.Lines(terminalCode.ReplaceAllString(output, "")) {
+		line = strings.TrimRight(line, " \r\n")
+		if line = strings.TrimSpace(line[strings.LastIndexByte(line, '\r')+1:]); line != "" && !progressLine.MatchString(line) {
+			lines = append(lines, line)
+		}
+	}
+	return lines
+}
+
+// LastLines returns the end of a command's output.
+func LastLines(output string) string {
+	lines := outputLines(output)
+	return strings.Join(lines[max(0, len(lines)-6):], "\n")
+}
+
+// ScriptError continues a sentence about how a script ended: with Ansible's failed task or the
+// script's last error, and then the end of its output on further lines.
+func ScriptError(o Outcome) string {
+	end := strings.TrimSpace(LastLines(o.Stdout) + "\n" + LastLines(o.Stderr))
+	if end == "" {
+		return ""
+	}
+	headline := cmp.Or(failedTask(o.Stdout), end[strings.LastIndexByte(end, '\n')+1:])
+	if end == headline {
+		return ": " + headline
+	}
+	return ": " + headline + "\n" + end
+}
+
+// failedTask describes the last Ansible task that failed and was not ignored, if there is one.
+func failedTask(output string) string {
+	var task string
+	var failures []string
+	lines := outputLines(output)
+	for i, line := range lines {
+		if m := ansibleTask.FindStringSubmatch(line); m != nil {
+			task = m[1]
+		} else if m := ansibleFailure.FindStringSubmatch(line); m != nil {
+			var result struct{ Msg, Stderr string }
+			// The result may continue on further lines. If it is not JSON, the task's name has to do.
+			_ = json.NewDecoder(strings.NewReader(m[2] + strings.Join(lines[i+1:min(i+200, len(lines))], "\n"))).Decode(&result)
+			why := outputLines(cmp.Or(result.Stderr, result.Msg))
+			failures = append(failures, strings.Join(append([]string{"Ansible task \"" + task + "\" failed on " + m[1]}, why[max(0, len(why)-1):]...), ": "))
+		} else if line == "...ignoring" && len(failures) > 0 {
+			failures = failures[:len(failures)-1]
+		}
+	}
+	return strings.Join(failures[max(0, len(failures)-1):], "")
+}
+
+// ErrorMessage returns the error message in the output of etcdrill, with its line breaks. If
+// there is none, it returns the last lines. The first line of the result identifies a finding,
+// so it is never a progress line, which varies between runs.
+func ErrorMessage(said string) string {
+	const most = 6
+	var lines []string
+	for line := range strings.Lines(said) {
+		if line = strings.TrimSpace(line); line != "" {
+			lines = append(lines, line)
+		}
+	}
+	if len(lines) == 0 {
+		return "(no output)"
+	}
+	from := slices.IndexFunc(lines, func(line string) bool { return strings.HasPrefix(line, "Error: ") })
+	if from < 0 {
+		return "no error was printed; the last lines were\n" + strings.Join(lines[max(0, len(lines)-most):], "\n")
+	}
+	return strings.Join(lines[from:min(from+most, len(lines))], "\n")
+}

@@ -1,0 +1,139 @@
+package rig
+
+import (
+	"cmp"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/scenarios/internal/backend"
+	"github.com/etcdrill/etcdrill/scenarios/internal/hosttools"
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host/ssh"
+	"github.com/etcdrill/etcdrill/sop/pki"
+)
+
+// Files in the tools directory of a shell.
+const (
+	shellRC      = "rc"               // read by bash first
+	shellHosts   = "hosts"            // the host names of a layout
+	shellProgram = "libexec/etcdrill" // the etcdrill binary
+)
+
+// toolPath is the path of a file in the tools directory, as the shell sees it.
+func toolPath(name string) string { return path.Join(embedded.ToolsDir, name) }
+
+// writeTools fills the tools directory of a shell, and returns the shell's environment.
+func (r *Rig) writeTools(dir string, spec ShellSpec) ([]string, error) {
+	files, env, err := r.clientFiles(spec.Members)
+	if err != nil {
+		return nil, err
+	}
+	env["PYTHONUNBUFFERED"] = "1" // a fault may wait for a line of output
+	if r.Lab == nil {
+		env["ANSIBLE_INVENTORY"] = r.Inventory()
+	}
+	maps.Copy(env, spec.Env)
+	files[shellRC] = "PATH=" + toolPath("bin") + ":$PATH\n"
+	if spec.Host != "" {
+		env["HOME"] = "/root"
+		files[shellRC] += fmt.Sprintf("if [ -r %[1]s ]; then . %[1]s; fi\n", config.EnvPath)
+	}
+	if spec.Terminal {
+		// The name is in a variable, because bash expands the prompt again.
+		where := fmt.Sprintf("[lab %s] %s", filepath.Base(r.Backend.Dir()), cmp.Or(spec.Host, embedded.Admin))
+		files[shellRC] += "lab_prompt=" + ssh.Quote(where) + `; PS1='$lab_prompt:\w\$ '` + "\n"
+	}
+	files[shellHosts] = r.Layout.HostsFile()
+	files[shellProgram] = "" // Confine mounts the binary here
+	for name, script := range r.toolScripts(spec, env) {
+		files["bin/"+name] = "#!/bin/sh\n" + script + "\n"
+	}
+	var errs []error
+	for name, content := range files {
+		name = filepath.Join(dir, name)
+		errs = append(errs, os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, []byte(content), 0o700))
+	}
+	for _, name := range []string{"etcdctl", "etcdutl"} { // the binary acts as the program that it is called as
+		errs = append(errs, os.Symlink(path.Base(shellProgram), filepath.Join(dir, "libexec", name)))
+	}
+	if spec.Traced {
+		errs = append(errs, syscall.Mkfifo(filepath.Join(dir, callsPipe), 0o600))
+	}
+	if spec.Gated {
+		errs = append(errs, syscall.Mkfifo(filepath.Join(dir, GateArrive), 0o600), syscall.Mkfifo(filepath.Join(dir, GateProceed), 0o600))
+	}
+	return r.environment(Command{Inventory: r.Inventory(), Env: env}), errors.Join(errs...)
+}
+
+// toolScripts returns the commands that come first on the PATH of a shell, by name.
+func (r *Rig) toolScripts(spec ShellSpec, env map[string]string) map[string]string {
+	gate := ""
+	if spec.Traced {
+		gate = announceCall()
+	}
+	if spec.Gated {
+		gate += fmt.Sprintf("true >%s; true >%s\n", toolPath(GateArrive), toolPath(GateProceed))
+	}
+	// With this directory off the PATH, a script finds the real program of its own name.
+	unwrap := fmt.Sprintf(`PATH=$(echo "$PATH" | tr : '\n' | grep -vxF %s | paste -sd: -)`, toolPath("bin")) + "\n"
+	scripts := map[string]string{
+		"etcdctl": gate + yieldToFlags(env) + "exec " + toolPath("libexec/etcdctl") + ` "$@"`,
+		"etcdutl": "exec " + toolPath("libexec/etcdutl") + ` "$@"`,
+	}
+	for _, name := range []string{"ssh", "scp", "sftp"} {
+		scripts[name] = gate + hosttools.Script(name)
+		if g, ok := r.Backend.(*backend.Container); ok {
+			// Another control socket could be an open connection to production.
+			scripts[name] = gate + unwrap + fmt.Sprintf(`exec %s -F %s -o ControlPath=/run/ssh-%%C "$@"`, name, ssh.Quote(g.Lab.Info().SSHConfig))
+		}
+	}
+	if r.Lab != nil {
+		for _, name := range []string{"ansible", "ansible-playbook", "ssh-keyscan", "ssh-copy-id"} {
+			scripts[name] = hosttools.Script(name) // it records them as unsupported
+		}
+	}
+	scripts["etcdrill"] = gate + unwrap + "exec " + toolPath(shellProgram) + ` "$@"`
+	return scripts
+}
+
+// clientFiles returns a client certificate as files of the tools directory, and etcdctl's
+// environment. There is no certificate before a cluster was created.
+func (r *Rig) clientFiles(members []string) (files, env map[string]string, err error) {
+	urls := make([]string, len(members))
+	for i, h := range members {
+		if urls[i], err = r.ClientURL(h); err != nil {
+			return nil, nil, err
+		}
+	}
+	files, env = map[string]string{}, map[string]string{"ETCDCTL_ENDPOINTS": strings.Join(urls, ",")}
+	plain := slices.ContainsFunc(urls, func(u string) bool { return strings.HasPrefix(u, "http://") })
+	if _, err := os.Stat(r.PKI().CACertPath()); plain || errors.Is(err, fs.ErrNotExist) {
+		return files, env, nil
+	}
+	ca, err := r.PKI().Load()
+	if err != nil {
+		return nil, nil, err
+	}
+	pair, err := ca.Issue(rand.Reader, time.Now(), pki.Leaf{Name: "etcdrill-client", Host: "127.0.0.1", Validity: 30 * 24 * time.Hour})
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, f := range []struct {
+		variable, name string
+		content        []byte
+	}{{"ETCDCTL_CACERT", "ca.crt", ca.CertPEM}, {"ETCDCTL_CERT", "client.crt", pair.CertPEM}, {"ETCDCTL_KEY", "client.key", pair.KeyPEM}} {
+		files[f.name], env[f.variable] = string(f.content), toolPath(f.name)
+	}
+	return files, env, nil
+}

@@ -1,0 +1,98 @@
+package rig
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"slices"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/layout"
+	"github.com/etcdrill/etcdrill/sop"
+)
+
+// A Twin describes the cluster that a lab starts with: a copy of a user's, or a built-in one.
+type Twin struct {
+	Members []string
+	Spares  []string // non-members that the inventory or the command names
+	Limits  []string // what the lab does not reproduce
+	// Inventory is the user's inventory; see TwinInventory. FoundingInventory is the inventory for
+	// createCluster, which lists only the members.
+	Inventory, FoundingInventory []byte
+	Data                         *sop.Saved    // the data to load into the twin; nil for none
+	Snapshot                     *sop.Saved    // the snapshot restored as data or by the procedure; nil for none
+	Layout                       layout.Layout // zero for none
+	Captured                     *CapturedTwin // nil unless it is built from a capture
+}
+
+// LoadSnapshot makes a twin hold the data of a snapshot. It may need a copy, which it
+// makes in a new directory below out and which the returned function removes.
+func (t *Twin) LoadSnapshot(ctx context.Context, path, out string) (remove func(), err error) {
+	saved, err := sop.ReadSnapshot(path)
+	if err != nil {
+		return nil, err
+	}
+	t.SetRestoredSnapshot(&saved)
+	t.Data = t.Snapshot
+	return t.DisableAuth(ctx, out)
+}
+
+// DisableAuth replaces the twin's snapshot with a copy in which authentication is off.
+func (t *Twin) DisableAuth(ctx context.Context, out string) (remove func(), err error) {
+	if t.Snapshot == nil || !t.Snapshot.Auth {
+		return func() {}, nil
+	}
+	dir, err := os.MkdirTemp(out, "twin")
+	if err != nil {
+		return nil, err
+	}
+	remove = func() { _ = os.RemoveAll(dir) }
+	if t.Snapshot.Path, err = withoutUsers(ctx, *t.Snapshot, dir); err != nil {
+		remove()
+		return nil, err
+	}
+	return remove, nil
+}
+
+// DataDirs returns the data directory of each host of a twin, by its address in the lab.
+func (t *Twin) DataDirs(r *Rig) (map[string]string, error) {
+	g, err := ParseGroup(t.Inventory, r.Group)
+	if err != nil {
+		return nil, err
+	}
+	dirs := map[string]string{}
+	for _, name := range slices.Concat(t.Members, t.Spares) {
+		h, _ := g.Host(name)
+		dirs[r.Backend.Here(name)] = cmp.Or(h.DataDir, g.DataDir)
+	}
+	return dirs, nil
+}
+
+// SetRestoredSnapshot records the snapshot that is restored into the twin.
+func (t *Twin) SetRestoredSnapshot(saved *sop.Saved) {
+	t.Snapshot = saved
+	if saved.Auth {
+		t.Limits = append(t.Limits, "authentication: it is enabled in the snapshot and disabled in the twin")
+	}
+}
+
+// AddSpare adds a spare host, unless the twin has that host.
+func (t *Twin) AddSpare(name string) {
+	if !slices.Contains(t.Members, name) && !slices.Contains(t.Spares, name) {
+		t.Spares = append(t.Spares, name)
+	}
+}
+
+// Serves reports whether the twin accepts writes at the start, and healthy whether nothing is wrong with it.
+func (t *Twin) Serves() bool { return t.Captured == nil || t.Captured.serves() }
+
+// Healthy reports whether nothing is wrong with the twin at the start.
+func (t *Twin) Healthy() bool { return t.Captured == nil || t.Captured.Healthy() }
+
+// RigSpec completes the description of a scenario's lab.
+func (t *Twin) RigSpec(spec Spec) Spec {
+	if t.Captured == nil {
+		spec.Inventory, spec.Spares, spec.layout = t.FoundingInventory, t.Spares, t.Layout
+		return spec
+	}
+	return t.Captured.RigSpec(spec)
+}

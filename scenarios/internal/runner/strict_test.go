@@ -1,0 +1,28 @@
+package runner
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/execute"
+	"github.com/etcdrill/etcdrill/scenarios/internal/result"
+	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
+)
+
+func TestStrict(t *testing.T) {
+	t.Parallel()
+	warned := execute.Result{Verdict: result.Pass, Summary: result.Summary{Verdict: result.Pass, Warnings: []result.Finding{{Checker: "keys-kept", Verdict: result.Warning, Reason: "1 key was deleted"}}}}
+	skipped := execute.Result{Verdict: result.Skipped, Reasons: []string{"it needs -lab=container"}}
+	strict := SuiteSpec{Strict: true}
+	for reason, r := range map[string]execute.Result{"keys-kept: 1 key was deleted": warned, "it needs -lab=container": skipped} {
+		require.Equal(t, r, SuiteSpec{}.applyStrict(t.Context(), r))
+		failed := strict.applyStrict(t.Context(), r)
+		require.Equal(t, result.Violation, failed.Verdict)
+		require.Contains(t, FirstReason(failed), reason)
+		require.Contains(t, execute.RerunCommand(failed, ""), " -strict")
+	}
+	require.Equal(t, result.Pass, strict.applyStrict(t.Context(), execute.Result{Verdict: result.Pass}).Verdict)
+	scenario.ExtrasOf(&skipped.Scenario).FinalState = map[string]string{}
+	require.Equal(t, result.Skipped, strict.applyStrict(t.Context(), skipped).Verdict, "a kill point that the run did not need")
+}

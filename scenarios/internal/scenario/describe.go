@@ -1,0 +1,104 @@
+package scenario
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/wording"
+)
+
+// Sentence describes a scenario in words.
+func Sentence(s Scenario) string {
+	words := append([]string{wording.FirstLine(s.Procedure)}, FaultDescriptions(s)...)
+	if len(s.Swarm) > 0 {
+		words = append(words, "random faults chosen by the seed")
+	}
+	if s.Mutant != "" {
+		words = append(words, "with mutant "+s.Mutant)
+	}
+	words = append(words, s.Ending.String())
+	if len(s.extras.Violations) > 0 {
+		words = append(words, "expected to fail: "+strings.Join(s.extras.Violations, ", "))
+	}
+	return strings.Join(words, "; ")
+}
+
+// Description describes a scenario in its report.
+func Description(s Scenario) string {
+	text := Sentence(s)
+	if s.Start.Inventory != nil {
+		text += ". Inventory: " + InventoryName(s)
+	}
+	if s.extras.Description != "" {
+		text = strings.TrimSuffix(s.extras.Description, ".") + ". Scenario: " + text
+	}
+	return text
+}
+
+// FaultDescriptions describes each fault of a scenario.
+func FaultDescriptions(s Scenario) (words []string) {
+	for _, k := range s.Strikes {
+		w := fmt.Sprintf("%s: %s", k.At, k.Fault)
+		if k.Until.Step != "" {
+			w += fmt.Sprintf(" (until %s)", k.Until)
+		}
+		if k.For > 0 {
+			w += fmt.Sprintf(" (for %v)", k.For)
+		}
+		if k.Stays {
+			w += " (permanently)"
+		}
+		words = append(words, w)
+	}
+	return words
+}
+
+// ListText is scenario:list: one line for each scenario, with its name, tier, suites and
+// a description. A single scenario is described in full.
+func ListText(all []Scenario) string {
+	var b strings.Builder
+	for _, s := range all {
+		what := Sentence(s)
+		if len(all) > 1 {
+			what = s.brief()
+		}
+		if s.Pending != "" {
+			what = "PENDING: " + s.Pending
+		}
+		if s.extras.SkipReason != "" {
+			what = "SKIPPED: " + s.extras.SkipReason
+		}
+		fmt.Fprintf(&b, "%s\t%s\t%s\t%s\n", s.Name, cmp.Or(s.Tier, "-"), strings.Join(s.Suites, ","), what)
+	}
+	return b.String()
+}
+
+// brief is a scenario's procedure and first fault.
+func (s Scenario) brief() string {
+	text, _, _ := strings.Cut(s.Procedure, " ")
+	if len(s.Strikes) > 0 {
+		text += ": " + s.Strikes[0].Fault.String()
+	}
+	if len(s.Strikes) > 1 {
+		text += ", ..."
+	}
+	return wording.Clip(text, 48)
+}
+
+// BuiltInName is the InventoryName of the built-in inventory.
+const BuiltInName = "built-in"
+
+// InventoryName describes the inventory that a scenario runs on.
+func InventoryName(s Scenario) string {
+	if s.Start.from != nil {
+		return "twin of the capture " + s.Start.from.Path
+	}
+	if s.Start.Layout != "" {
+		return "layout " + s.Start.Layout
+	}
+	if s.Start.Inventory == nil {
+		return BuiltInName
+	}
+	return fmt.Sprintf("twin of %s, group %s (%s)", cmp.Or(s.extras.InventoryPath, s.Start.Inventory.Path), GroupOf(s.Start), strings.Join(s.Start.listedHosts(), ", "))
+}

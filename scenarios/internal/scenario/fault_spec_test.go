@@ -1,0 +1,104 @@
+package scenario
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/lab/embedded/netswitch"
+	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/scenarios/internal/moment"
+	"github.com/etcdrill/etcdrill/sop"
+)
+
+func TestParseFaults(t *testing.T) {
+	for spec, want := range map[string][]Strike{
+		"isolate:leader@promote+3s":   {{At: moment.Before(sop.StepPromote), Fault: fault.Isolate(fault.Leader), For: 3 * time.Second}},
+		"pause":                       {{Fault: fault.Pause(fault.Leader)}},
+		"crash:fd00::12@start#2+1m1s": {{At: moment.Nth(moment.Before(sop.StepStart), 2), Fault: fault.Crash("fd00::12"), For: 61 * time.Second}},
+		"loss=25%:subject":            {{Fault: fault.Degrade(fault.Subject, fault.Everyone, netswitch.Rule{Loss: 0.25})}},
+		"slow-disk:follower":          {{Fault: fault.SlowSync(fault.Follower, 300*time.Millisecond)}},
+		"lose-reply@add-learner, kill-operator@start": {
+			{At: moment.OnceRecorded(sop.StepAddLearner), Fault: fault.LoseReply()}, {At: moment.Before(sop.StepStart), Fault: fault.KillOperator()},
+		},
+	} {
+		got, err := ParseFaults(spec, "addMember")
+		require.NoError(t, err, spec)
+		require.Len(t, got, len(want), spec)
+		for i := range want {
+			require.Equal(t, want[i].Fault.Source(), got[i].Fault.Source(), spec)
+			require.Equal(t, want[i].At, got[i].At, spec)
+			require.Equal(t, want[i].For, got[i].For, spec)
+		}
+	}
+}
+
+func TestWrongFaults(t *testing.T) {
+	for spec, want := range map[string]string{
+		"isolate,":               "write NAME",
+		"pause+3s@restart":       "+3s@restart is not a positive duration",
+		"isolat:leader":          "there is no fault isolat; did you mean isolate?",
+		"pause:boss":             "neither an IP address nor a role; use one of leader,",
+		"pause@0s":               "is not a time after the start",
+		"cut=10.0.0.1:10.0.0.1":  "has no link to itself",
+		"pause@promote":          "restart has no step promote; use one of",
+		"pause@restart#0":        "write NAME",
+		"pause+0s":               "not a positive duration",
+		"pause=3s":               "takes no value",
+		"loss=0.1":               "such as loss=10%",
+		"loss=NaN%":              "such as loss=10%",
+		"delay=fast":             "such as delay=100ms",
+		"kill+3s":                "takes no duration",
+		"kill-operator":          "needs a step",
+		"kill-operator:leader@x": "takes no target",
+		"pause:target":           "needs @STEP",
+		"pause:subject":          "has no subject",
+	} {
+		_, err := ParseFaults(spec, "restart")
+		require.ErrorIs(t, err, ErrScenario, spec)
+		require.ErrorContains(t, err, want, spec)
+	}
+}
+
+func TestFaultBeforeAStepThatOnlyWaits(t *testing.T) {
+	skipped := func(id sop.StepID) moment.Moment { return moment.Moment{StepID: id, State: sop.Skipped} }
+	require.True(t, moment.Matches(moment.Before(sop.StepWaitCaughtUp), skipped(sop.StepWaitCaughtUp)))
+	require.True(t, moment.Matches(moment.Before(sop.StepSoak), moment.Moment{StepID: sop.StepSoak, State: sop.Waiting}))
+	require.True(t, moment.Matches(moment.After(sop.StepWaitCaughtUp), skipped(sop.StepWaitCaughtUp)))
+	require.False(t, moment.Matches(moment.Before(sop.StepPromote), skipped(sop.StepPromote)))
+}
+
+func TestFaultsOfScripts(t *testing.T) {
+	got, err := ParseFaults(`pause:target@learner-started+3s, isolate@/^a{1,2}\/b+ #1/#2+1s,kill-operator@promoted`, "script ./add.sh")
+	require.NoError(t, err)
+	require.Len(t, got, 3)
+	require.Equal(t, moment.Before(moment.LearnerStarted), got[0].At)
+	require.Equal(t, moment.Nth(moment.Before(`/^a{1,2}\/b+ #1/`), 2), got[1].At)
+	require.Equal(t, time.Second, got[1].For)
+	require.NoError(t, Scenario{Name: "add", Procedure: "script ./add.sh", Strikes: got}.Check())
+
+	for spec, want := range map[string]string{
+		"pause@promote":       "promoted",
+		"pause@/(/":           "missing closing )",
+		"pause:target@/x/":    "has no target",
+		"lose-reply@promoted": "own procedures",
+	} {
+		_, err := ParseFaults(spec, "script ./add.sh")
+		require.ErrorIs(t, err, ErrScenario, spec)
+		require.ErrorContains(t, err, want, spec)
+	}
+	_, err = ParseFaults("pause@/x/", "restart")
+	require.ErrorContains(t, err, "only a script takes a pattern")
+}
+
+func TestFaultList(t *testing.T) {
+	list := FaultList()
+	require.Regexp(t, `\npause +embedded, container +`, list)
+	require.Regexp(t, `\ndelay=100ms +embedded  +delays`, list)
+	require.Regexp(t, `\npower-loss +embedded\*  +`, list)
+	for line := range strings.Lines(list) {
+		require.LessOrEqual(t, len(line), 81, line)
+	}
+}

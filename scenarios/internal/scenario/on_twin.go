@@ -1,0 +1,113 @@
+package scenario
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/scenarios/internal/wording"
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/inventory"
+)
+
+// A renamedFault describes itself with the hosts of a twin. It finds them through fault.Ground.Here.
+type renamedFault struct {
+	fault.Fault
+	hosts rig.HostMap
+}
+
+func (f renamedFault) String() string { return f.hosts.Replace(f.Fault.String()) }
+
+func (f renamedFault) Roles() (roles []fault.Role) {
+	for _, r := range f.Fault.Roles() {
+		if renamed := fault.Role(f.hosts.Replace(string(r))); renamed.Check() == nil { // a host name is not a valid role
+			r = renamed
+		}
+		roles = append(roles, r)
+	}
+	return roles
+}
+
+// MoveToTwin moves a scenario that was written for the built-in inventory to a twin of the
+// run's inventory. One that does not fit there is marked as skipped.
+func MoveToTwin(ctx context.Context, s Scenario, all *Inventories) (Scenario, error) {
+	if s.Start.Layout != "" {
+		s.extras.SkipReason = "its layout has an inventory of its own"
+		return s, nil
+	}
+	if err := all.Use(ctx, &s, all.Fallback, ""); err != nil {
+		return s, err
+	}
+	g, err := s.Start.Inventory.Group(s.Start.Group)
+	if err != nil {
+		return s, err
+	}
+	if s.extras.SkipReason = s.whyNotOnTwin(g); s.extras.SkipReason != "" {
+		return s, nil
+	}
+	spares, err := FreeHosts(ctx, s.Start, s.Start.Spares)
+	if err != nil {
+		return s, err
+	}
+	s.extras.Renamed = rig.HostMap{}
+	for i, h := range slices.Concat(s.Start.listedHosts()[:s.Start.hostCount()], spares) {
+		s.extras.Renamed[rig.BuiltInHost(i)] = h
+	}
+	s.Start.SpareHosts, s.Start.Before = spares, s.extras.Renamed.ReplaceEach(s.Start.Before)
+	s.Procedure, s.Ending.Says, s.Ending.Then = s.extras.Renamed.Replace(s.Procedure), s.extras.Renamed.Replace(s.Ending.Says), s.extras.Renamed.ReplaceEach(s.Ending.Then)
+	s.Strikes = slices.Clone(s.Strikes)
+	for i := range s.Strikes {
+		s.Strikes[i].Fault = renamedFault{s.Strikes[i].Fault, s.extras.Renamed}
+	}
+	return s, nil
+}
+
+// whyNotOnTwin says why a scenario cannot run on a twin of a group. It is empty if it can.
+func (s Scenario) whyNotOnTwin(g *inventory.Group) string {
+	commands := slices.Concat(s.Start.Before, []string{s.Procedure}, s.Ending.Then)
+	uses := func(is func(Procedure) bool) bool {
+		return slices.ContainsFunc(commands, func(c string) bool { return is(ProcedureOf(strings.TrimPrefix(c, rig.ElsewherePrefix))) })
+	}
+	wipes := uses(func(p Procedure) bool { return p.WholeCluster && p.Subject == nil })
+	// More members change the arithmetic of the quorum, and with it what is refused.
+	anySize := s.Start.Hosts == 0 && s.Ending.diagnosis == nil && (s.Ending.Statuses == nil || slices.Contains(s.Ending.Statuses, 0)) &&
+		!wipes && !uses(func(p Procedure) bool {
+		return slices.Contains([]string{"migrate", "forgetHost", "snapshot"}, p.Name)
+	})
+	switch n := s.Start.hostCount(); {
+	case s.Tier == Soak || IsWalkRun(s.Name):
+		return "the soak test runs on the built-in inventory only"
+	case len(g.Hosts) < n || len(g.Hosts) > n && !anySize:
+		return fmt.Sprintf("it needs %s, and the inventory has %d", wording.Count(n, "member"), len(g.Hosts))
+	case s.Start.Vars != "":
+		return "it sets variables of its own: " + strings.ReplaceAll(s.Start.Vars, "\n", ", ")
+	case s.Start.Infra:
+		return "it needs an infra host of its own"
+	case wipes && g.Safeguard:
+		return "it replaces or removes the cluster, and the inventory sets etcd_safeguard"
+	}
+	ownPorts := slices.ContainsFunc(g.Hosts, func(h inventory.Host) bool { return h.ClientPort != 2379 || h.PeerPort != 2380 })
+	ownDirs := slices.ContainsFunc(g.Hosts, func(h inventory.Host) bool { return h.DataDir != config.DefaultDataDir || h.WALDir != "" })
+	if (ownPorts || ownDirs) && (len(s.Swarm) > 0 || s.Ending.diagnosis != nil) {
+		return "it needs the default ports and data directory"
+	}
+	for _, k := range s.Strikes {
+		switch kind := k.Fault.Kind(); {
+		case ownPorts && (slices.Contains(faultsOnDefaultPorts, kind) || strings.Contains(k.Fault.Source(), ":2379")):
+			return fmt.Sprintf("its fault %q needs the ports 2379 and 2380", kind)
+		case ownDirs && slices.Contains(faultsOnDefaultDir, kind):
+			return fmt.Sprintf("its fault %q needs the data directory %s", kind, config.DefaultDataDir)
+		}
+	}
+	return ""
+}
+
+// The kinds of fault that do not follow the inventory.
+var (
+	faultsOnDefaultPorts = []string{"firewall", "peer URL", "foreign cluster", "mistake", "edited inventory"}
+	faultsOnDefaultDir   = []string{"corruption", "truncate WAL", "truncate backend", "flip WAL", "flip backend", "image", "old image", "stale data", "former data",
+		"foreign cluster", "lost data", "newer file", "mistake"}
+)

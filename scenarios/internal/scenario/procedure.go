@@ -1,0 +1,179 @@
+package scenario
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/hook"
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
+	"github.com/etcdrill/etcdrill/scenarios/internal/moment"
+	"github.com/etcdrill/etcdrill/sop"
+)
+
+// A Procedure holds what the harness knows about one procedure. The records
+// are in the files procedure_*.go. Only Name and Steps are required. Package suite has the
+// procedure's kill sweeps, and package rehearse what its twin needs.
+type Procedure struct {
+	Name string // of the target: "addMember"
+
+	// Steps are the IDs of all steps that its plans can have.
+	Steps []sop.StepID
+	// waits are the safeguards that it waits for and that a scenario may name like a step.
+	waits []string
+	// rounds is how often most steps occur in a typical run, if more than once. Random
+	// faults are spread over that many.
+	rounds int
+	// Subject returns the host that the role fault.Subject stands for.
+	Subject func(args []string) string
+	// SubjectIsNew is set if that host is not a member yet, even if the inventory lists it.
+	SubjectIsNew bool
+
+	// Invariants are checked at steps, in every scenario of the procedure.
+	Invariants []Watch
+	// Goals must hold whenever the procedure exits with status 0.
+	Goals []judge.Goal
+	// GoalsFromStart returns more goals for the main command of a scenario. It is called
+	// before the command starts, so that they can compare with the state at that time.
+	GoalsFromStart func(ctx context.Context, ev *judge.Evidence, args []string) ([]judge.Goal, error)
+	// Before is called before every run that may change something, and After is called
+	// after every run with status 0. They also apply to drills and rehearsals.
+	Before func(ctx context.Context, ev *judge.Evidence)
+	After  func(ctx context.Context, ev *judge.Evidence, p judge.CompletedCommand) error
+
+	// UpdateMembers updates the expected members after a run with status 0. It is nil if the
+	// procedure does not change the membership.
+	UpdateMembers func(ev *judge.Evidence, args []string)
+	// Restarts is set if it restarts members, so that etcd's health interval begins again.
+	Restarts bool
+	// WholeCluster is set if it creates or wipes members without regard to the quorum.
+	WholeCluster bool
+	// CreatesCluster is set if it creates an empty cluster on blank hosts.
+	CreatesCluster bool
+	// GapFactor multiplies the time for which clients may be without service. 0 means 1.
+	GapFactor int
+}
+
+// Procedures returns the records of all procedures. Each call makes new ones, because
+// an invariant may keep state during a scenario.
+func Procedures() []Procedure {
+	return slices.Concat(lifecycleProcedures(), membershipProcedures(), maintenanceProcedures(), securityProcedures(), recoveryProcedures(), repairProcedures())
+}
+
+// ProcedureOf returns the record for a command line or a target's name. It is empty for
+// a target that is not a procedure, such as status.
+func ProcedureOf(line string) Procedure {
+	name, _, _ := strings.Cut(line, " ")
+	for _, p := range append(Procedures(), scriptRecord()) {
+		if p.Name == name {
+			return p
+		}
+	}
+	return Procedure{Name: name}
+}
+
+// StepNames returns what At.Step can be for this procedure, each name once.
+func (p Procedure) StepNames() []string { return append(StepNames(p.Steps), p.waits...) }
+
+// StepNames returns step IDs as strings, each once.
+func StepNames(ids []sop.StepID) []string {
+	var names []string
+	for _, id := range ids {
+		if !slices.Contains(names, string(id)) {
+			names = append(names, string(id))
+		}
+	}
+	return names
+}
+
+// HasStep reports whether the step of a moment can occur in the procedure.
+func (p Procedure) HasStep(at moment.At) bool {
+	return slices.Contains(p.waits, at.Step) || slices.ContainsFunc(moment.StepIDs(at), func(id sop.StepID) bool { return slices.Contains(p.Steps, id) })
+}
+
+// checkMoment returns an error if a moment can never occur in the procedure.
+func (p Procedure) checkMoment(at moment.At) error {
+	if pattern, ok := moment.OutputPattern(at.Step); ok && p.Name == ScriptVerb {
+		_, err := regexp.Compile(pattern)
+		return err
+	}
+	if !p.HasStep(at) {
+		return fmt.Errorf("procedure %s has no step %q; it has %s", p.Name, at.Step, strings.Join(p.StepNames(), ", "))
+	}
+	held := hook.HeldCalls()
+	if at.State == moment.Applied && !slices.ContainsFunc(moment.StepIDs(at), func(id sop.StepID) bool { return held[id] != "" }) {
+		return fmt.Errorf("step %q has no state %q; these steps have it: %s", at.Step, moment.Applied, strings.Join(StepNames(slices.Sorted(maps.Keys(held))), ", "))
+	}
+	return nil
+}
+
+// checkInvariants returns an error for each invariant that could never be evaluated.
+func (p Procedure) checkInvariants() error {
+	var errs []error
+	for _, w := range p.Invariants {
+		for _, at := range MomentsOf(w) {
+			if err := p.checkMoment(at); err != nil {
+				errs = append(errs, fmt.Errorf("invariant %s: %w", w.Name, err))
+			}
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// SubjectOf returns the host that a command line is about, if there is one.
+func SubjectOf(args []string) string {
+	if len(args) == 0 {
+		return ""
+	}
+	if subject := ProcedureOf(args[0]).Subject; subject != nil {
+		return subject(args)
+	}
+	return ""
+}
+
+// hostInArgument is a subject: the n-th argument, or its first host if it is a list.
+func hostInArgument(n int) func(args []string) string {
+	return func(args []string) string {
+		if n >= len(args) {
+			return ""
+		}
+		first, _, _ := strings.Cut(args[n], ",")
+		return first
+	}
+}
+
+// Sequences of steps that several procedures share.
+
+func provisionSteps() []sop.StepID {
+	return []sop.StepID{
+		sop.StepInstallEtcd, sop.StepInstallEtcdctl, sop.StepInstallEtcdutl, sop.StepAddSystemUser, sop.StepIssueCert, sop.StepMakeDir, sop.StepWriteCACert, sop.StepWriteKey, sop.StepWriteCert,
+		sop.StepUnblockStart, sop.StepUnmaskUnit, sop.StepWriteUnit, sop.StepWriteClientEnv, sop.StepWritePassword, sop.StepAddLogin,
+		sop.StepCopyNamedFile, sop.StepBackUpUnit, sop.StepBackUpConfig, sop.StepWriteConfig, sop.StepDaemonReload, sop.StepResetFailed, sop.StepEnableUnit, sop.StepStart,
+	}
+}
+
+func bootstrapSteps() []sop.StepID {
+	return slices.Concat([]sop.StepID{sop.StepMakeCA}, provisionSteps(),
+		[]sop.StepID{sop.StepWaitMember, sop.StepWaitCluster, sop.StepSetStateExisting, sop.StepRefreshClientEnv, sop.StepRecordClusterID})
+}
+
+func takeDownSteps() []sop.StepID {
+	return []sop.StepID{sop.StepSnapshot, sop.StepDisableUnit, sop.StepStop, sop.StepMakeDropInDir, sop.StepBlockStart, sop.StepBackUpConfig, sop.StepRemoveConfig, sop.StepDaemonReload, sop.StepSetAsideData}
+}
+
+// refreshSteps rewrite a list of endpoints.
+func refreshSteps() []sop.StepID {
+	return []sop.StepID{sop.StepRefreshConfig, sop.StepRefreshClientEnv, sop.StepRefreshPatronictl, sop.StepRefreshPatroni, sop.StepRefreshVIPManager}
+}
+
+// referenceSteps bring all clients up to date.
+func referenceSteps() []sop.StepID {
+	return append(refreshSteps(), sop.StepReloadPatroni, sop.StepCheckPostgres, sop.StepWriteTarget, sop.StepRemoveTarget,
+		sop.StepRestartVIPManager, sop.StepWaitVIP, sop.StepRollBackVIPManager, sop.StepRestartAfterRollback, sop.StepCheckVIP)
+}
+
+func rollingSteps() []sop.StepID { return hook.RollingSteps() }

@@ -1,0 +1,80 @@
+package scenario
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
+	"github.com/etcdrill/etcdrill/scenarios/internal/moment"
+	"github.com/etcdrill/etcdrill/sop"
+)
+
+// membershipProcedures returns the procedures that add and remove members.
+func membershipProcedures() []Procedure {
+	joinSteps := slices.Concat([]sop.StepID{sop.StepSnapshot, sop.StepAddLearner, sop.StepAddToInventory}, provisionSteps(), []sop.StepID{
+		sop.StepMakeDropInDir, sop.StepWriteDropIn, sop.StepWaitMember, sop.StepRestartLearner, sop.StepWaitServing,
+		sop.StepWaitCaughtUp, sop.StepPromote, sop.StepRemoveDropIn,
+	}, referenceSteps())
+	leaveSteps := append(referenceSteps(),
+		sop.StepSnapshot, sop.StepTransferLeader, sop.StepRemoveMember, sop.StepDisarmAlarm, sop.StepStop, sop.StepDisableUnit, sop.StepBackUpConfig, sop.StepBackUpUnit,
+		sop.StepRemoveUnit, sop.StepRemoveDropIn, sop.StepUnmaskUnit, sop.StepMakeDropInDir, sop.StepBlockStart, sop.StepRemoveConfig,
+		sop.StepSetAsideData, sop.StepDaemonReload, sop.StepRemoveFromInventory)
+	moveSteps := slices.Concat(joinSteps, leaveSteps, []sop.StepID{sop.StepRestart}) // a restart makes Patroni reload the member list
+	moveInvariants := []Watch{
+		{Name: "announced-with-a-snapshot", At: moment.Before(sop.StepAddLearner), Look: judge.SnapshotSaved},
+		{Name: "told-of-two-living-voters", At: moment.Before(sop.StepRemoveMember), Look: judge.EndpointsListVoters},
+		{Name: "no-learner-told-of", At: moment.Before(sop.StepPromote), Look: judge.EndpointsListVoters, Always: true},
+		{Name: "told-of-two-living-voters-afterwards", At: moment.OnceAnswered(sop.StepRemoveMember), Look: judge.EndpointsListVoters},
+		{Name: "enough-to-spare", At: moment.OnceAnswered(sop.StepRemoveMember), Look: judge.EnoughVoters},
+	}
+	leaveGoals := []judge.Goal{{Name: "clients-told", Check: judge.EndpointsListMembers}, {Name: "former-members-retired", Check: judge.FormerRetired}, {Name: "former-members-cannot-start", Check: judge.FormerCannotStart}}
+	return []Procedure{{
+		Name:         "addMember",
+		Steps:        joinSteps,
+		Subject:      hostInArgument(1),
+		SubjectIsNew: true,
+		Invariants: []Watch{
+			{Name: "announced-with-a-snapshot", At: moment.Before(sop.StepAddLearner), Look: judge.SnapshotSaved},
+			{Name: "learner-not-listed", At: moment.Before(sop.StepPromote), Look: judge.NotInEndpoints},
+			{Name: "one-learner-at-most", At: moment.OnceAnswered(sop.StepAddLearner), Look: judge.OneLearner},
+			{Name: "votes-before-references", At: moment.Before(sop.StepRefreshClientEnv), also: refreshSteps(), Look: judge.IsVoter, Always: true},
+			{Name: "learner-answers", At: moment.Before(sop.StepPromote), Look: judge.LearnerAnswers, Always: true},
+		},
+		Goals: []judge.Goal{{Name: "clients-told", Check: judge.EndpointsListMembers}},
+		UpdateMembers: func(ev *judge.Evidence, args []string) {
+			if !slices.Contains(ev.Members, args[1]) {
+				ev.SetMembers(append(slices.Clone(ev.Members), args[1]))
+			}
+		},
+	}, {
+		Name:    "removeMember",
+		Steps:   leaveSteps,
+		Subject: hostInArgument(1),
+		Invariants: []Watch{
+			{Name: "runs-until-removed", At: moment.Before(sop.StepRemoveMember), Look: judge.StillRuns},
+			{Name: "references-first", At: moment.Before(sop.StepRemoveMember), Look: judge.NotInEndpoints},
+			{Name: "leader-handed-over", At: moment.Before(sop.StepRemoveMember), Look: judge.SubjectIsNotLeader},
+		},
+		Goals:         leaveGoals,
+		UpdateMembers: func(ev *judge.Evidence, args []string) { ev.SetMembers(ev.MembersWithout(args[1])) },
+	}, {
+		Name:       "replaceMember",
+		Steps:      moveSteps,
+		waits:      []string{"stale-clients"},
+		Subject:    hostInArgument(2),
+		Invariants: moveInvariants,
+		Goals:      leaveGoals,
+		UpdateMembers: func(ev *judge.Evidence, args []string) {
+			ev.SetMembers(append(ev.MembersWithout(args[1], args[2]), args[2]))
+		},
+	}, {
+		Name:          "migrate",
+		Steps:         moveSteps,
+		waits:         []string{"stale-clients"},
+		rounds:        3,
+		Subject:       hostInArgument(1),
+		Invariants:    moveInvariants,
+		Goals:         leaveGoals,
+		UpdateMembers: func(ev *judge.Evidence, args []string) { ev.SetMembers(strings.Split(args[1], ",")) },
+	}}
+}

@@ -1,0 +1,24 @@
+package scenario
+
+import (
+	"slices"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
+	"github.com/etcdrill/etcdrill/sop"
+)
+
+// recoveryProcedures save and restore snapshots.
+func recoveryProcedures() []Procedure {
+	return []Procedure{{
+		Name:  "snapshot",
+		Steps: []sop.StepID{sop.StepSnapshot, sop.StepMakeDir, sop.StepReplayLog, sop.StepFetchSnapshot, sop.StepDeleteWorkDir},
+	}, {
+		Name: "restore",
+		Steps: slices.Concat([]sop.StepID{sop.StepBeginRestore}, takeDownSteps(), []sop.StepID{sop.StepSendSnapshot, sop.StepRestoreData},
+			bootstrapSteps(), referenceSteps(), []sop.StepID{sop.StepDeleteWorkDir, sop.StepFinishRestore}),
+		Goals:          []judge.Goal{{Name: "clients-told", Check: judge.EndpointsListMembers}},
+		GoalsFromStart: judge.FormerDataKept,
+		UpdateMembers:  judge.MembersOfInventory,
+		WholeCluster:   true,
+	}}
+}

@@ -1,0 +1,87 @@
+package suite
+
+import (
+	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
+	"github.com/etcdrill/etcdrill/sop/config"
+)
+
+// sweepSetups returns the kill sweeps. Every procedure needs at least one.
+func sweepSetups() []sweepSetup {
+	// A sweep compares final states, so the same member must be the leader in every run.
+	leads := func(host fault.Role) []Strike { return []Strike{from(fault.Lead(host))} }
+	migration := Scenario{Start: threeSpares(), Procedure: migrateToSpares, Strikes: leads(firstHost)}
+	staleEnv := []Strike{from(fault.Edit(secondHost, config.EnvPath, "https://"+thirdHost+":2379", "https://10.10.10.99:2379"))}
+	crashed := lasts(At{}, fault.Crash(thirdHost))
+	return []sweepSetup{
+		{name: "create", sampled: true, base: Scenario{Start: Start{Blank: true}, Procedure: "createCluster", Quiet: true}},
+		{name: "destroy", sampled: true, base: Scenario{Procedure: "destroyCluster -confirm=CLUSTERID", Quiet: true}},
+		{name: "purge", base: Scenario{Procedure: "purgeCluster -confirm=CLUSTERID", Quiet: true}},
+		{name: "purge-host", base: Scenario{
+			Start: Start{Spares: 1, Before: []string{addSpare, removeSpare}}, Procedure: "purgeHost " + spareHost + " -confirm=CONSENT"}},
+		{name: "add", sampled: true, elsewhere: true, base: Scenario{Start: oneSpare(), Procedure: addSpare}},
+		{name: "remove-leader", sampled: true, elsewhere: true, base: Scenario{Procedure: removeThird, Strikes: leads(thirdHost)}},
+		{name: "replace", sampled: true, base: Scenario{Start: oneSpare(), Procedure: replaceThird, Strikes: leads(thirdHost)}},
+		{name: "migrate", unseat: true, elsewhere: true, base: migration},
+		{name: "restart", sampled: true, base: Scenario{Procedure: "restart"}},
+		{name: "reload", sampled: true, base: Scenario{Procedure: "reloadConfig -restart=true", Strikes: staleEnv}},
+		{name: "client-env", base: Scenario{Procedure: "clientEnv -install", Strikes: staleEnv}},
+		{name: "upgrade", sampled: true, base: Scenario{Start: Start{Etcd: "3.6.16"}, Procedure: "upgrade 3.7.3", Inspections: []Inspection{judge.AllRunVersion("3.7.3")}}},
+		{name: "downgrade", base: Scenario{Start: Start{Etcd: "3.7.3"}, Procedure: "upgrade 3.6.16 -downgrade", Inspections: []Inspection{judge.AllRunVersion("3.6.16")}}},
+		{name: "move-leader", base: Scenario{Procedure: "moveLeader"}},
+		{name: "defragment", sampled: true, base: Scenario{Start: Start{Waste: 8}, Procedure: "defrag -least=1MiB"}},
+		{name: "compact", base: Scenario{Procedure: "compact -revision=5"}},
+		// A temporarily small quota leaves an alarm whose cause is gone.
+		{name: "disarm", base: Scenario{Procedure: "alarm:disarm", Quiet: true, Strikes: []Strike{
+			lasts(At{}, fault.Crash(thirdHost)), lasts(At{}, fault.SmallQuota(thirdHost, 1<<10)), from(fault.Write(1)), from(fault.AwaitAlarm()),
+			lasts(At{}, fault.SmallQuota(thirdHost, 8<<30)), from(fault.AwaitAlarm()),
+		}}},
+		{name: "rotate", base: Scenario{Procedure: "rotateCerts"}},
+		{name: "rotate-ca-trust", base: Scenario{Procedure: trustCA}},
+		{name: "rotate-ca-sign", base: Scenario{Start: Start{Before: []string{trustCA}}, Procedure: signCA}},
+		{name: "rotate-ca-retire", base: Scenario{Start: Start{Before: []string{trustCA, signCA}}, Procedure: retireCA}},
+		{name: "rotate-ca-abandon", base: Scenario{Start: Start{Before: []string{trustCA}}, Procedure: "rotateCerts -ca=abandon"}},
+		{name: "enable-auth", sampled: true,
+			base: Scenario{Start: Start{Users: true}, Procedure: "enableAuth", Inspections: []Inspection{judge.AuthEnabled()}}},
+		{name: "snapshot", base: Scenario{Procedure: "snapshot DIR/s.db"}},
+		{name: "restore", base: Scenario{Quiet: true, Start: Start{Before: []string{"clientEnv -check", "snapshot DIR/s.db"}},
+			Strikes: []Strike{lasts(At{}, fault.Crash(fault.Voters))}, Procedure: "restore DIR/s.db -confirm=CONSENT"}},
+		{name: "start", base: Scenario{Strikes: []Strike{crashed}, Procedure: "startMember " + thirdHost}},
+		{name: "stop", base: Scenario{Procedure: "stopMember " + thirdHost,
+			Strikes: []Strike{from(fault.Lead(thirdHost)), lasts(afterwards(), startsAtEnd(thirdHost))}}},
+		{name: "repair", base: Scenario{Procedure: "repairMember " + thirdHost,
+			Strikes: []Strike{crashed, from(fault.Edit(thirdHost, config.ConfPath, thirdHost+":2379", thirdHost+":2479"))}}},
+		{name: "forget", base: Scenario{Quiet: true, Procedure: "forgetHost " + secondHost + "," + thirdHost,
+			Strikes: []Strike{lasts(At{}, fault.PowerOff(secondHost)), lasts(At{}, fault.PowerOff(thirdHost))}}},
+	}
+}
+
+// A sweepSetup describes the kill sweeps of one way to run a procedure. It always
+// gives the scenario sweep-NAME in tier nightly, which tries every point.
+type sweepSetup struct {
+	name      string
+	base      Scenario // the run without a kill
+	sampled   bool     // also sample-NAME in tier pr, which tries one point
+	elsewhere bool     // also sweep-NAME-elsewhere; see Sweep.Elsewhere
+	unseat    bool     // see Sweep.Unseat
+}
+
+// sweepScenarios returns the scenarios of the kill sweeps.
+func sweepScenarios() []Scenario {
+	var all []Scenario
+	for _, setup := range sweepSetups() {
+		add := func(name string, tier Tier, sweep Sweep) {
+			s := setup.base
+			s.Name, s.Suites, s.Tier, s.Sweep = name, []string{"operator"}, tier, &sweep
+			all = append(all, s)
+		}
+		if setup.sampled {
+			add("sample-"+setup.name, PR, Sweep{Points: 1})
+		}
+		add("sweep-"+setup.name, Nightly, Sweep{Unseat: setup.unseat})
+		if setup.elsewhere {
+			add("sweep-"+setup.name+"-elsewhere", Nightly, Sweep{Elsewhere: true})
+		}
+	}
+	return all
+}

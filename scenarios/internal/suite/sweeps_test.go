@@ -1,0 +1,21 @@
+package suite
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
+)
+
+func TestEveryProcedureHasASweep(t *testing.T) {
+	var swept, names []string
+	for _, setup := range sweepSetups() {
+		swept = append(swept, scenario.ProcedureOf(setup.base.Procedure).Name)
+	}
+	for _, p := range scenario.Procedures() {
+		names = append(names, p.Name)
+	}
+	require.ElementsMatch(t, names, slices.Compact(swept))
+}
