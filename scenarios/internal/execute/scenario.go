@@ -98,7 +98,9 @@ func (p *scenarioRunner) invocations(ctx context.Context, ex *Executor) ([]Invoc
 		return scenario.ProcedureOf(args[0]).Goals
 	}
 	main := Invocation{
-		Command: sc.Procedure, Main: true, UnderLoad: loaded, needsPostgres: true, LimitGaps: available, audited: audited, Untouched: sc.Ending.Untouched, Statuses: sc.Ending.Statuses, mustBeKilled: sc.Ending.Killed, mayBeKilled: sc.Ending.MayDie, Output: ex.Rig.Backend.Here(sc.Ending.Says),
+		Command: sc.Procedure, Main: true, UnderLoad: loaded, needsPostgres: true, LimitGaps: available, audited: audited,
+		Untouched: sc.Ending.Untouched, Statuses: sc.Ending.Statuses, mustBeKilled: sc.Ending.Killed, mayBeKilled: sc.Ending.MayDie,
+		Output:  ex.Rig.Backend.Here(sc.Ending.Says),
 		Moments: p.injector.atMoment, goals: goals,
 		AfterHealthInterval: scenario.RunsScript(sc), // a runbook does not expect the refusals of a cluster that is seconds old
 		Begin: func(ctx context.Context, args []string) (err error) {

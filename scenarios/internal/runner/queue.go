@@ -28,7 +28,7 @@ func (spec SuiteSpec) runAll(ctx context.Context, all []*job, began time.Time) [
 					spec.expandSweep(a)
 				}
 				q.done(a, func(ended, total int) {
-					line := fmt.Sprintf("%6.1f s  %d of %d  %s", time.Since(began).Seconds(), ended, total, line(a.result))
+					line := fmt.Sprintf("%6.1f s  %d of %d  %s", time.Since(began).Seconds(), ended, total, resultLine(a.result))
 					if len(a.points) > 0 {
 						line += fmt.Sprintf(": %d kill points to run", len(a.points))
 					}

@@ -26,7 +26,7 @@ func TestTwinsArePlayedOnce(t *testing.T) {
 	require.NoError(t, err)
 	left, twins := SuiteSpec{}.withoutDuplicates(picked)
 	require.Len(t, twins, 1)
-	require.Equal(t, "skipped    restart: the sweep sample-restart runs it first", line(twins[0]), "it is in the report")
+	require.Equal(t, "skipped    restart: the sweep sample-restart runs it first", resultLine(twins[0]), "it is in the report")
 	require.Len(t, left, 3, "a sweep that begins with a strike is no twin of a row without")
 	picked, err = Pick(all, "restart,remove")
 	require.NoError(t, err)
@@ -169,7 +169,7 @@ func TestFailureLeadsToTheOperators(t *testing.T) {
 			{Command: "restart", Output: "operators/02", Status: 3},
 			{Name: "come to rest"},
 		}}}
-	require.Equal(t, "violation  a: exit status 3, 0 was wanted: Error: refused", line(r))
+	require.Equal(t, "violation  a: exit status 3, 0 was wanted: Error: refused", resultLine(r))
 	require.Contains(t, Failure(r, "mage "), `
   why: exit status 3, 0 was wanted: Error: refused
        | found    a learner
@@ -207,7 +207,7 @@ func TestWithoutGo(t *testing.T) {
 	for _, start := range []scenario.Start{{Etcd: "3.6.16"}, {Points: true}} {
 		r := RunOne(t.Context(), spec, scenario.Scenario{Name: "x", Start: start, Procedure: "restart"}, 7)
 		require.Equal(t, result.Skipped, r.Verdict)
-		require.Contains(t, line(r), "install Go")
+		require.Contains(t, resultLine(r), "install Go")
 	}
 	require.NoError(t, spec.checkPrerequisites(t.Context(), scenario.Scenario{Procedure: "restart"}))
 	spec.Stand = &rig.Stand{}

@@ -12,7 +12,7 @@ import (
 )
 
 // shrinkTries is how many times a reduced scenario runs before it counts as not failing. A
-// failure may be intermittent.
+// failureText may be intermittent.
 const shrinkTries = 2
 
 // Shrink reduces a failed scenario for as long as it still fails for the same reason, by

@@ -11,8 +11,8 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/internal/wording"
 )
 
-// line formats a result in one line.
-func line(r execute.Result) string {
+// resultLine formats a result in one line.
+func resultLine(r execute.Result) string {
 	s := fmt.Sprintf("%-9s  %s", r.Verdict, r.Scenario.Name)
 	if why := FirstReason(r); why != "" {
 		return s + ": " + why
@@ -38,8 +38,8 @@ func FirstReason(r execute.Result) string {
 	return why
 }
 
-// success describes a result that passed.
-func success(r execute.Result) string {
+// successText describes a result that passed.
+func successText(r execute.Result) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "\n%s  %s\n", r.Verdict, r.Scenario.Name)
 	if r.Summary.AckedWrites > 0 {
@@ -108,7 +108,7 @@ func (res *SuiteResult) Text(spec SuiteSpec) string {
 	}
 	for _, r := range res.Results {
 		if few && r.Verdict == result.Pass {
-			b.WriteString(success(r))
+			b.WriteString(successText(r))
 		}
 	}
 	for _, r := range res.Results {

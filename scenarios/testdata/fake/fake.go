@@ -30,7 +30,7 @@ type Lab struct {
 	Unreachable bool // the host is unreachable
 }
 
-func (h Lab) Kind() string { return "hollow" }
+func (h Lab) Kind() string { return "fake" }
 
 func (h Lab) Dir() string { return h.Root }
 
