@@ -5,6 +5,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/scenarios/internal/bench"
 	"github.com/etcdrill/etcdrill/scenarios/internal/execute"
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
 	"github.com/etcdrill/etcdrill/scenarios/internal/moment"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
 	"github.com/etcdrill/etcdrill/scenarios/internal/runner"
@@ -51,9 +52,16 @@ type Coverage = runner.Coverage
 // A Catch is the result for one mutant.
 type Catch = runner.Catch
 
-// A Watch is an invariant: a condition that is checked while the procedure is paused at a
-// step, because a violation would not show at the end.
-type Watch = scenario.Watch
+// A Watch described an invariant: a condition that is checked while the procedure is paused at a
+// step. No function takes or returns one.
+type Watch struct {
+	Name   string
+	At     At
+	Always bool
+	Look   func(ctx context.Context, h judge.Handle, m Moment, subject string) error
+
+	_ struct{} // as in the releases, a literal needs field names
+}
 
 // A Stand is a container lab on which scenarios run one after another. Containers are slow
 // to create, so they are reset between scenarios.

@@ -59,7 +59,7 @@ type Outage = result.Outage
 // A Change is one difference that a run made.
 type Change = result.Change
 
-// An InvariantUse says how often an invariant (a Watch) was evaluated.
+// An InvariantUse says how often an invariant was evaluated.
 type InvariantUse = result.InvariantUse
 
 // A NextStep is a command that a result calls for.

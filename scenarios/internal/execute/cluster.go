@@ -37,13 +37,13 @@ type Cluster struct {
 // commands, when all faults are removed and the cluster has recovered. An error is a
 // violation. The cluster is valid until check returns.
 func NewInspection(name string, check func(ctx context.Context, c *Cluster) error) judge.Inspection {
-	return judge.Inspection{Name: name, Look: func(ctx context.Context, ev *judge.Evidence) error {
+	return judge.NewInspection(name, func(ctx context.Context, ev *judge.Evidence) error {
 		c, err := ev.Admin.(*Executor).cluster() // a Cluster runs commands too
 		if err != nil {
 			return err
 		}
 		return errors.Join(check(ctx, c), c.Close(ctx))
-	}}
+	})
 }
 
 // cluster connects to the cluster of an executor.

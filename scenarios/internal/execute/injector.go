@@ -28,7 +28,7 @@ import (
 type Injector struct {
 	Env        *fault.Ground
 	strikes    []*strikeState
-	invariants []scenario.Watch
+	invariants []scenario.Invariant
 	evidence   *judge.Evidence
 	subject    string
 	random     bool // a fault need not be triggered, take effect, or find a host

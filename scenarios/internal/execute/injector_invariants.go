@@ -22,7 +22,7 @@ func (k *Injector) checkInvariants(ctx context.Context, m moment.Moment) {
 		if k.countEvaluation(w.Name, excused); excused {
 			continue
 		}
-		if err := w.Look(ctx, k.evidence, m, k.subject); err != nil {
+		if err := w.Check(ctx, k.evidence, m, k.subject); err != nil {
 			k.blame(k.evidence.UnlessInterrupted(ctx, result.Violation), fmt.Sprintf("%s, %s: %v", w.Name, m, err))
 		}
 	}

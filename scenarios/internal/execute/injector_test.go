@@ -71,7 +71,7 @@ func TestWatchesLookWhereNoStrikeIsFelt(t *testing.T) {
 			looked := 0
 			k := &Injector{Env: &fault.Ground{Cast: cast{says: c.says}}, counted: moment.Counter{}, verdict: result.Pass, evidence: &judge.Evidence{Members: []string{fake.Host12}},
 				strikes:    []*strikeState{{Strike: scenario.Strike{At: moment.Before("refresh"), Fault: c.fault}}},
-				invariants: []scenario.Watch{{At: moment.Before("remove member"), Look: func(context.Context, *judge.Evidence, moment.Moment, string) error { looked++; return nil }}}}
+				invariants: []scenario.Invariant{{At: moment.Before("remove member"), Check: func(context.Context, *judge.Evidence, moment.Moment, string) error { looked++; return nil }}}}
 			k.atMoment(t.Context(), nil, moment.Moment{N: 1, Step: 1, Title: "refresh", State: sop.Began})
 			if c.healed {
 				require.NoError(t, k.heal(t.Context(), k.strikes[0]))
@@ -88,7 +88,7 @@ func TestHealingDoesNotWaitForWatches(t *testing.T) {
 	healed := make(chan struct{})
 	mends := fault.Harm{Undo: func(context.Context) error { close(healed); return nil }}
 	k := &Injector{Env: &fault.Ground{}, counted: moment.Counter{}, verdict: result.Pass, strikes: []*strikeState{{Strike: scenario.Strike{At: moment.Before("refresh"), Fault: posed{fault.Pause(fake.Host12), mends}, For: time.Millisecond}}},
-		invariants: []scenario.Watch{{At: moment.Before("promote to voter"), Always: true, Look: func(context.Context, *judge.Evidence, moment.Moment, string) error {
+		invariants: []scenario.Invariant{{At: moment.Before("promote to voter"), Always: true, Check: func(context.Context, *judge.Evidence, moment.Moment, string) error {
 			select {
 			case <-healed:
 				return nil
@@ -178,10 +178,10 @@ func TestInvariantsThatWereNeverEvaluatedAreReported(t *testing.T) {
 	holds := func(context.Context, *judge.Evidence, moment.Moment, string) error { return nil }
 	k := &Injector{Env: &fault.Ground{}, counted: moment.Counter{}, verdict: result.Pass,
 		strikes: []*strikeState{{Strike: scenario.Strike{At: moment.Before(sop.StepStart), Fault: posed{Fault: fault.Pause(fake.Host12)}}}},
-		invariants: []scenario.Watch{
-			{Name: "early", At: moment.Before(sop.StepAddLearner), Look: holds},
-			{Name: "under-fault", At: moment.Before(sop.StepPromote), Look: holds},
-			{Name: "late", At: moment.Before(sop.StepRefreshConfig), Look: holds},
+		invariants: []scenario.Invariant{
+			{Name: "early", At: moment.Before(sop.StepAddLearner), Check: holds},
+			{Name: "under-fault", At: moment.Before(sop.StepPromote), Check: holds},
+			{Name: "late", At: moment.Before(sop.StepRefreshConfig), Check: holds},
 		}}
 	for i, id := range []sop.StepID{sop.StepAddLearner, sop.StepStart, sop.StepPromote} {
 		k.atMoment(t.Context(), nil, moment.Moment{N: i + 1, Step: i + 1, StepID: id, State: sop.Began})

@@ -39,7 +39,7 @@ func TestLabFails(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			ex := executorOnFakeLab(t, row.gone)
-			p := &scenarioRunner{injector: &Injector{}, sc: scenario.Scenario{Inspections: []judge.Inspection{{Name: "x", Look: func(context.Context, *judge.Evidence) error { return row.found }}}}}
+			p := &scenarioRunner{injector: &Injector{}, sc: scenario.Scenario{Inspections: []judge.Inspection{judge.NewInspection("x", func(context.Context, *judge.Evidence) error { return row.found })}}}
 			require.NoError(t, p.finalChecks(t.Context(), ex, rig.Outcome{}))
 			require.Equal(t, row.want, ex.Summary.Verdict)
 			require.Equal(t, row.want, ex.Summary.Checks[0].Verdict)

@@ -321,7 +321,7 @@ func (p *scenarioRunner) finalChecks(ctx context.Context, ex *Executor, _ rig.Ou
 		checks = append(ex.Damage.WithoutFailed(scenario.StandingInspections(p.sc)), checks...)
 	}
 	for _, c := range checks {
-		ex.Record(ctx, c.Name, c.Look(ctx, &ex.Evidence))
+		ex.Record(ctx, c.Name, ex.Inspect(ctx, c))
 	}
 	if ex.Load == nil && ex.History == nil && len(ex.Members) > 0 {
 		// There was no load. Still check that the members agree on hashes and membership.

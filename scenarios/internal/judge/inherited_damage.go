@@ -43,7 +43,7 @@ func (ev *Evidence) NoteFailedChecks(ctx context.Context, healthy bool) {
 	all := ev.Members
 	ev.Members = ev.MembersWithout(ev.Damage.Unreachable...)
 	for _, c := range StandingInspections() {
-		if c.Look(ctx, ev) != nil || c.Name == "data-kept" && !healthy {
+		if ev.Inspect(ctx, c) != nil || c.Name == "data-kept" && !healthy {
 			ev.Damage.failedChecks = append(ev.Damage.failedChecks, c.Name)
 		}
 	}

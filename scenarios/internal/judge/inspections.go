@@ -17,10 +17,10 @@ import (
 // StandingInspections returns the inspections that apply to every scenario that has members.
 func StandingInspections() []Inspection {
 	return []Inspection{
-		{"starts-at-boot", startsAtBoot},
-		{"same-quota", sameQuota},
-		{"no-drop-in", noDropIn},
-		{"data-kept", dataKept},
+		NewInspection("starts-at-boot", startsAtBoot),
+		NewInspection("same-quota", sameQuota),
+		NewInspection("no-drop-in", noDropIn),
+		NewInspection("data-kept", dataKept),
 	}
 }
 
@@ -125,12 +125,24 @@ func dataKept(ctx context.Context, ev *Evidence) error {
 // cluster has recovered.
 type Inspection struct {
 	Name string
-	Look func(ctx context.Context, ev *Evidence) error
+	Look func(ctx context.Context, h Handle) error
 }
+
+// A Handle carries the evidence through the public field Inspection.Look, and keeps its fields and
+// methods out of the public API.
+type Handle struct{ ev *Evidence }
+
+// NewInspection names a check of the evidence.
+func NewInspection(name string, check func(ctx context.Context, ev *Evidence) error) Inspection {
+	return Inspection{Name: name, Look: func(ctx context.Context, h Handle) error { return check(ctx, h.ev) }}
+}
+
+// Inspect runs an inspection, and returns what it found.
+func (ev *Evidence) Inspect(ctx context.Context, i Inspection) error { return i.Look(ctx, Handle{ev}) }
 
 // ShellCheck passes if a shell command exits with status 0 on the lab's admin host.
 func ShellCheck(name, dir, script string) Inspection {
-	return Inspection{name, func(ctx context.Context, ev *Evidence) error {
+	return NewInspection(name, func(ctx context.Context, ev *Evidence) error {
 		return ev.Admin.MustSucceed(ctx, fmt.Sprintf("check-%d", len(ev.Summary.Checks)+1), script, dir)
-	}}
+	})
 }

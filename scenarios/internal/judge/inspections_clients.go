@@ -18,7 +18,7 @@ import (
 // their calls must fail.
 func StaleClientsServed(served bool) Inspection {
 	name := map[bool]string{true: "stale-clients-served", false: "stale-clients-left-behind"}[served]
-	return Inspection{name, func(ctx context.Context, ev *Evidence) error {
+	return NewInspection(name, func(ctx context.Context, ev *Evidence) error {
 		if ev.Load == nil {
 			return errors.New("no load is running")
 		}
@@ -32,7 +32,7 @@ func StaleClientsServed(served bool) Inspection {
 			}
 		}
 		return last
-	}}
+	})
 }
 
 func (ev *Evidence) checkStaleClients(served bool) error {
@@ -54,14 +54,14 @@ func (ev *Evidence) checkStaleClients(served bool) error {
 
 // AuthEnabled checks that every member rejects a request without credentials.
 func AuthEnabled() Inspection {
-	return Inspection{"asks-for-users", func(ctx context.Context, ev *Evidence) error {
+	return NewInspection("asks-for-users", func(ctx context.Context, ev *Evidence) error {
 		return ev.requestWithoutUser(ctx, rpctypes.ErrUserEmpty)
-	}}
+	})
 }
 
 // AuthDisabled checks that every member accepts a request without credentials.
 func AuthDisabled() Inspection {
-	return Inspection{"asks-nobody", func(ctx context.Context, ev *Evidence) error { return ev.requestWithoutUser(ctx, nil) }}
+	return NewInspection("asks-nobody", func(ctx context.Context, ev *Evidence) error { return ev.requestWithoutUser(ctx, nil) })
 }
 
 // requestWithoutUser sends a request without credentials to every member and expects the error want.

@@ -21,7 +21,7 @@ import (
 
 // KeepsKeys checks that every member has exactly n of the keys that a fault wrote.
 func KeepsKeys(n int64) Inspection {
-	return Inspection{fmt.Sprintf("keeps-%d", n), func(ctx context.Context, ev *Evidence) error {
+	return NewInspection(fmt.Sprintf("keeps-%d", n), func(ctx context.Context, ev *Evidence) error {
 		dial, err := ev.Rig.Dial(embedded.Client)
 		if err != nil {
 			return err
@@ -32,7 +32,7 @@ func KeepsKeys(n int64) Inspection {
 			}
 		}
 		return nil
-	}}
+	})
 }
 
 // checkKeyCount checks that the member on a host has exactly n of the keys that a fault wrote.
@@ -75,7 +75,7 @@ type loss struct {
 // LossAsReported checks that the missing acknowledged writes are exactly those in the revisions
 // that the restore reported as lost. It saves their list with the run.
 func LossAsReported() Inspection {
-	return Inspection{"loss-as-told", func(ctx context.Context, ev *Evidence) error {
+	return NewInspection("loss-as-told", func(ctx context.Context, ev *Evidence) error {
 		var told sop.Restoring
 		if b, err := os.ReadFile(filepath.Join(ev.Rig.State(), "restore."+ev.Rig.Group)); err != nil {
 			return fmt.Errorf("%w: read the record of the restore: %w", rig.ErrInfrastructure, err)
@@ -104,7 +104,7 @@ func LossAsReported() Inspection {
 			}
 		}
 		return errors.Join(result.WriteJSON(ev.Dir.Path("lost.json"), l), l.compare(ev.acked))
-	}}
+	})
 }
 
 // compare compares the missing writes with the reported range of revisions.

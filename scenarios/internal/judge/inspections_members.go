@@ -20,7 +20,7 @@ import (
 // The member list must not contain it, and writes must continue. If runs is set, the check
 // first waits until etcd has been started on that host.
 func StaysApart(name string, runs bool) Inspection {
-	return Inspection{Name: "stays-apart", Look: func(ctx context.Context, ev *Evidence) error {
+	return NewInspection("stays-apart", func(ctx context.Context, ev *Evidence) error {
 		// Long enough for the old member to start several elections.
 		const watch = 4 * time.Second
 		name := ev.Rig.InLab(name)
@@ -54,7 +54,7 @@ func StaysApart(name string, runs bool) Inspection {
 			}
 		}
 		return nil
-	}}
+	})
 }
 
 // waitForStart waits until etcd has been started on a host, even if it has exited since.
@@ -76,7 +76,7 @@ func (ev *Evidence) waitForStart(ctx context.Context, name string) error {
 // cluster, whose configuration is still on the host that was unavailable. With the same token,
 // the former member would be accepted as a member of the new cluster.
 func FreshToken(away string) Inspection {
-	return Inspection{Name: "fresh-token", Look: func(ctx context.Context, ev *Evidence) error {
+	return NewInspection("fresh-token", func(ctx context.Context, ev *Evidence) error {
 		former, err := ev.token(ctx, ev.Rig.InLab(away))
 		if err != nil {
 			return err
@@ -86,7 +86,7 @@ func FreshToken(away string) Inspection {
 			err = fmt.Errorf("the new cluster reuses the previous initial-cluster-token, %s", now)
 		}
 		return err
-	}}
+	})
 }
 
 // token returns the initial-cluster-token in a host's etcd.conf.
@@ -101,14 +101,14 @@ func (ev *Evidence) token(ctx context.Context, name string) (string, error) {
 
 // AllRunVersion checks that every member runs the given version.
 func AllRunVersion(version string) Inspection {
-	return Inspection{"runs-" + version, func(ctx context.Context, ev *Evidence) error {
+	return NewInspection("runs-"+version, func(ctx context.Context, ev *Evidence) error {
 		return ev.EveryMember(ctx, func(name string, r *clientv3.StatusResponse) error {
 			if r.Version != version {
 				return fmt.Errorf("the member on %s runs etcd %s", name, r.Version)
 			}
 			return nil
 		})
-	}}
+	})
 }
 
 // A MemberKind selects members, and is the name of their check.
@@ -122,18 +122,18 @@ const (
 
 // MemberCount checks the number of members or of voters.
 func MemberCount(which MemberKind, want int) Inspection {
-	return Inspection{string(which), func(ctx context.Context, ev *Evidence) error {
+	return NewInspection(string(which), func(ctx context.Context, ev *Evidence) error {
 		hosts, err := ev.MemberHosts(ctx, which)
 		if err == nil && len(hosts) != want {
 			err = fmt.Errorf("expected %d, found %d: %s", want, len(hosts), strings.Join(hosts, ", "))
 		}
 		return err
-	}}
+	})
 }
 
 // MembersOn checks the hosts of the members or of the voters.
 func MembersOn(which MemberKind, want []string) Inspection {
-	return Inspection{string(which), func(ctx context.Context, ev *Evidence) error {
+	return NewInspection(string(which), func(ctx context.Context, ev *Evidence) error {
 		var inLab []string
 		for _, h := range want {
 			inLab = append(inLab, ev.Rig.Backend.Here(h))
@@ -144,7 +144,7 @@ func MembersOn(which MemberKind, want []string) Inspection {
 			err = fmt.Errorf("expected %s; found %s", strings.Join(inLab, ", "), strings.Join(hosts, ", "))
 		}
 		return err
-	}}
+	})
 }
 
 // LikeSiblings checks that every member has the name and the URLs that the layout gives its

@@ -98,7 +98,7 @@ type Change struct {
 	Text string `json:"text"`
 }
 
-// An InvariantUse says how often an invariant (a Watch) was evaluated.
+// An InvariantUse says how often an invariant was evaluated.
 type InvariantUse struct {
 	Name      string `json:"name"`
 	Step      string `json:"step_id"`

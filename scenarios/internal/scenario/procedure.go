@@ -34,7 +34,7 @@ type Procedure struct {
 	SubjectIsNew bool
 
 	// Invariants are checked at steps, in every scenario of the procedure.
-	Invariants []Watch
+	Invariants []Invariant
 	// Goals must hold whenever the procedure exits with status 0.
 	Goals []judge.Goal
 	// GoalsFromStart returns more goals for the main command of a scenario. It is called

@@ -15,7 +15,7 @@ func lifecycleProcedures() []Procedure {
 		sop.StepDisableUnit, sop.StepStop, sop.StepDeleteData, sop.StepDeleteConfigDir, sop.StepRemoveConfig, sop.StepRemoveKey,
 		sop.StepUnblockStart, sop.StepUnmaskUnit, sop.StepRemoveUnit, sop.StepRemoveDropIn, sop.StepRemoveClientEnv, sop.StepDaemonReload,
 	}
-	snapshotFirst := []Watch{{Name: "taken-down-with-a-snapshot", At: moment.Before(sop.StepStop), Look: judge.SnapshotSaved}}
+	snapshotFirst := []Invariant{{Name: "taken-down-with-a-snapshot", At: moment.Before(sop.StepStop), Check: judge.SnapshotSaved}}
 	retired, purged := judge.Goal{Name: "former-members-retired", Check: judge.FormerRetired}, judge.Goal{Name: "nothing-left", Check: judge.NothingLeft}
 	return []Procedure{{
 		Name: "createCluster",

@@ -33,10 +33,10 @@ func maintenanceProcedures() []Procedure {
 		Steps: slices.Concat([]sop.StepID{
 			sop.StepSendRelease, sop.StepSnapshot, sop.StepEnableDowngrade, sop.StepWaitStorageVersion, sop.StepCancelDowngrade, sop.StepBackUpRelease, sop.StepInstallRelease,
 		}, rollingSteps(), []sop.StepID{sop.StepWaitClusterVersion}),
-		Invariants: []Watch{
-			{Name: "upgraded-with-a-snapshot", At: moment.Before(sop.StepRestart), Look: judge.SnapshotSaved},
-			{Name: "others-answer", At: moment.Before(sop.StepRestart), Look: judge.AllAnswer},
-			{Name: "followers-first", At: moment.Before(sop.StepRestart), Look: judge.HostIsNotLeader},
+		Invariants: []Invariant{
+			{Name: "upgraded-with-a-snapshot", At: moment.Before(sop.StepRestart), Check: judge.SnapshotSaved},
+			{Name: "others-answer", At: moment.Before(sop.StepRestart), Check: judge.AllAnswer},
+			{Name: "followers-first", At: moment.Before(sop.StepRestart), Check: judge.HostIsNotLeader},
 		},
 		Restarts: true,
 	}, {
@@ -51,9 +51,9 @@ func maintenanceProcedures() []Procedure {
 	}, {
 		Name:  "defrag",
 		Steps: []sop.StepID{sop.StepSoak, sop.StepTransferLeader, sop.StepDefragment, sop.StepWaitMember},
-		Invariants: []Watch{
-			{Name: "others-answer", At: moment.Before(sop.StepDefragment), Look: judge.AllAnswer},
-			{Name: "no-leader-is-defragmented", At: moment.Before(sop.StepDefragment), Look: judge.HostIsNotLeader},
+		Invariants: []Invariant{
+			{Name: "others-answer", At: moment.Before(sop.StepDefragment), Check: judge.AllAnswer},
+			{Name: "no-leader-is-defragmented", At: moment.Before(sop.StepDefragment), Check: judge.HostIsNotLeader},
 		},
 		GoalsFromStart: func(_ context.Context, ev *judge.Evidence, _ []string) ([]judge.Goal, error) {
 			if ev.WastedBytes == 0 {
@@ -74,10 +74,10 @@ func maintenanceProcedures() []Procedure {
 }
 
 // rollingInvariants returns the invariants of a procedure that restarts members one at a time.
-func rollingInvariants() []Watch {
-	return []Watch{
-		{Name: "others-answer", At: moment.Before(sop.StepRestart), Look: judge.AllAnswer},
-		{Name: "restarted-answer", At: moment.Before(sop.StepRestart), Look: judge.RestartedAnswer(), Always: true},
-		{Name: "followers-first", At: moment.Before(sop.StepRestart), Look: judge.HostIsNotLeader},
+func rollingInvariants() []Invariant {
+	return []Invariant{
+		{Name: "others-answer", At: moment.Before(sop.StepRestart), Check: judge.AllAnswer},
+		{Name: "restarted-answer", At: moment.Before(sop.StepRestart), Check: judge.RestartedAnswer(), Always: true},
+		{Name: "followers-first", At: moment.Before(sop.StepRestart), Check: judge.HostIsNotLeader},
 	}
 }

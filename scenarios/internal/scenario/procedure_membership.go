@@ -20,12 +20,12 @@ func membershipProcedures() []Procedure {
 		sop.StepRemoveUnit, sop.StepRemoveDropIn, sop.StepUnmaskUnit, sop.StepMakeDropInDir, sop.StepBlockStart, sop.StepRemoveConfig,
 		sop.StepSetAsideData, sop.StepDaemonReload, sop.StepRemoveFromInventory)
 	moveSteps := slices.Concat(joinSteps, leaveSteps, []sop.StepID{sop.StepRestart}) // a restart makes Patroni reload the member list
-	moveInvariants := []Watch{
-		{Name: "announced-with-a-snapshot", At: moment.Before(sop.StepAddLearner), Look: judge.SnapshotSaved},
-		{Name: "told-of-two-living-voters", At: moment.Before(sop.StepRemoveMember), Look: judge.EndpointsListVoters},
-		{Name: "no-learner-told-of", At: moment.Before(sop.StepPromote), Look: judge.EndpointsListVoters, Always: true},
-		{Name: "told-of-two-living-voters-afterwards", At: moment.OnceAnswered(sop.StepRemoveMember), Look: judge.EndpointsListVoters},
-		{Name: "enough-to-spare", At: moment.OnceAnswered(sop.StepRemoveMember), Look: judge.EnoughVoters},
+	moveInvariants := []Invariant{
+		{Name: "announced-with-a-snapshot", At: moment.Before(sop.StepAddLearner), Check: judge.SnapshotSaved},
+		{Name: "told-of-two-living-voters", At: moment.Before(sop.StepRemoveMember), Check: judge.EndpointsListVoters},
+		{Name: "no-learner-told-of", At: moment.Before(sop.StepPromote), Check: judge.EndpointsListVoters, Always: true},
+		{Name: "told-of-two-living-voters-afterwards", At: moment.OnceAnswered(sop.StepRemoveMember), Check: judge.EndpointsListVoters},
+		{Name: "enough-to-spare", At: moment.OnceAnswered(sop.StepRemoveMember), Check: judge.EnoughVoters},
 	}
 	leaveGoals := []judge.Goal{{Name: "clients-told", Check: judge.EndpointsListMembers}, {Name: "former-members-retired", Check: judge.FormerRetired}, {Name: "former-members-cannot-start", Check: judge.FormerCannotStart}}
 	return []Procedure{{
@@ -33,12 +33,12 @@ func membershipProcedures() []Procedure {
 		Steps:        joinSteps,
 		Subject:      hostInArgument(1),
 		SubjectIsNew: true,
-		Invariants: []Watch{
-			{Name: "announced-with-a-snapshot", At: moment.Before(sop.StepAddLearner), Look: judge.SnapshotSaved},
-			{Name: "learner-not-listed", At: moment.Before(sop.StepPromote), Look: judge.NotInEndpoints},
-			{Name: "one-learner-at-most", At: moment.OnceAnswered(sop.StepAddLearner), Look: judge.OneLearner},
-			{Name: "votes-before-references", At: moment.Before(sop.StepRefreshClientEnv), also: refreshSteps(), Look: judge.IsVoter, Always: true},
-			{Name: "learner-answers", At: moment.Before(sop.StepPromote), Look: judge.LearnerAnswers, Always: true},
+		Invariants: []Invariant{
+			{Name: "announced-with-a-snapshot", At: moment.Before(sop.StepAddLearner), Check: judge.SnapshotSaved},
+			{Name: "learner-not-listed", At: moment.Before(sop.StepPromote), Check: judge.NotInEndpoints},
+			{Name: "one-learner-at-most", At: moment.OnceAnswered(sop.StepAddLearner), Check: judge.OneLearner},
+			{Name: "votes-before-references", At: moment.Before(sop.StepRefreshClientEnv), also: refreshSteps(), Check: judge.IsVoter, Always: true},
+			{Name: "learner-answers", At: moment.Before(sop.StepPromote), Check: judge.LearnerAnswers, Always: true},
 		},
 		Goals: []judge.Goal{{Name: "clients-told", Check: judge.EndpointsListMembers}},
 		UpdateMembers: func(ev *judge.Evidence, args []string) {
@@ -50,10 +50,10 @@ func membershipProcedures() []Procedure {
 		Name:    "removeMember",
 		Steps:   leaveSteps,
 		Subject: hostInArgument(1),
-		Invariants: []Watch{
-			{Name: "runs-until-removed", At: moment.Before(sop.StepRemoveMember), Look: judge.StillRuns},
-			{Name: "references-first", At: moment.Before(sop.StepRemoveMember), Look: judge.NotInEndpoints},
-			{Name: "leader-handed-over", At: moment.Before(sop.StepRemoveMember), Look: judge.SubjectIsNotLeader},
+		Invariants: []Invariant{
+			{Name: "runs-until-removed", At: moment.Before(sop.StepRemoveMember), Check: judge.StillRuns},
+			{Name: "references-first", At: moment.Before(sop.StepRemoveMember), Check: judge.NotInEndpoints},
+			{Name: "leader-handed-over", At: moment.Before(sop.StepRemoveMember), Check: judge.SubjectIsNotLeader},
 		},
 		Goals:         leaveGoals,
 		UpdateMembers: func(ev *judge.Evidence, args []string) { ev.SetMembers(ev.MembersWithout(args[1])) },

@@ -72,9 +72,9 @@ func TestRecordsAgreeWithThePlans(t *testing.T) {
 
 func TestInvariantAtAStepThatCannotOccur(t *testing.T) {
 	p := ProcedureOf("restart")
-	for _, w := range []Watch{{At: moment.Before(sop.StepPromote)}, {At: moment.Before("restrat")}, {At: moment.OnceApplied(sop.StepRestart)}, {At: moment.Before(sop.StepRestart), also: refreshSteps()}, {}} {
+	for _, w := range []Invariant{{At: moment.Before(sop.StepPromote)}, {At: moment.Before("restrat")}, {At: moment.OnceApplied(sop.StepRestart)}, {At: moment.Before(sop.StepRestart), also: refreshSteps()}, {}} {
 		w.Name = "x"
-		p.Invariants = []Watch{w}
+		p.Invariants = []Invariant{w}
 		require.ErrorContains(t, p.checkInvariants(), "invariant x: ", "%v", w.At)
 	}
 }

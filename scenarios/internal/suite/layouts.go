@@ -12,7 +12,7 @@ import (
 // layoutScenarios returns the scenarios that run procedures on clusters that other tools installed.
 func layoutScenarios() (rows []Scenario) {
 	inPR := []string{"layout-kubespray-add", "layout-debian-restore"}
-	formerKept := Inspection{Name: "former-data-kept", Look: func(ctx context.Context, ev *judge.Evidence) error { return ev.CheckDataSetAside(ctx, ev.Members) }}
+	formerKept := judge.NewInspection("former-data-kept", func(ctx context.Context, ev *judge.Evidence) error { return ev.CheckDataSetAside(ctx, ev.Members) })
 	for _, l := range layout.All() {
 		healthy := followedBy(completes(), "status -check")
 		for _, sc := range []Scenario{
@@ -32,7 +32,7 @@ func layoutScenarios() (rows []Scenario) {
 			if sc.Tier = Nightly; slices.Contains(inPR, sc.Name) {
 				sc.Tier = PR
 			}
-			sc.Inspections = append(sc.Inspections, Inspection{Name: "like-siblings", Look: judge.LikeSiblings})
+			sc.Inspections = append(sc.Inspections, judge.NewInspection("like-siblings", judge.LikeSiblings))
 			rows = append(rows, sc)
 		}
 	}

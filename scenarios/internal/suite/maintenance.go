@@ -70,6 +70,6 @@ func maintenanceScenarios() []Scenario {
 		// Clients try to write throughout. No acknowledged write may be lost.
 		{Name: "disarm-while-clients-write", Suites: append([]string{"disk"}, suite...), Tier: Nightly, Start: Start{Vars: fmt.Sprintf("etcd_quota_backend_bytes: %d", 16<<20)},
 			Strikes:   []Strike{from(fault.FillQuota()), from(fault.EmptyQuota()), at(afterwards(), fault.Write(50))},
-			Procedure: "alarm:disarm", Ending: completes(), Inspections: []Inspection{{Name: "no-alarm", Look: judge.NoAlarm}, judge.KeepsKeys(50)}},
+			Procedure: "alarm:disarm", Ending: completes(), Inspections: []Inspection{judge.NewInspection("no-alarm", judge.NoAlarm), judge.KeepsKeys(50)}},
 	}
 }

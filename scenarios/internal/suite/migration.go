@@ -82,10 +82,10 @@ func migrationScenarios() []Scenario {
 		{Name: "replace-dead-killed-between", Suites: and("operator"), Tier: PR, Start: oneSpare(),
 			Strikes: []Strike{lasts(At{}, fault.Crash(thirdHost)), at(before(sop.StepAddLearner), fault.KillOperator())}, Procedure: replaceThird, Ending: resumes()},
 		{Name: "replace-corrupt-under-its-alarm", Suites: and("disk"), Tier: PR, Start: oneSpare(), Quiet: true,
-			Strikes: []Strike{from(fault.Corrupt(thirdHost))}, Procedure: replaceThird, Ending: completes(), Inspections: []Inspection{{Name: "no-alarm", Look: judge.NoAlarm}}},
+			Strikes: []Strike{from(fault.Corrupt(thirdHost))}, Procedure: replaceThird, Ending: completes(), Inspections: []Inspection{judge.NewInspection("no-alarm", judge.NoAlarm)}},
 		{Name: "replace-corrupt-killed-before-its-alarm-is-disarmed", Suites: and("disk", "operator"), Tier: Nightly, Start: oneSpare(), Quiet: true,
 			Strikes:   []Strike{from(fault.Corrupt(thirdHost)), at(before(sop.StepDisarmAlarm), fault.KillOperator())},
-			Procedure: replaceThird, Ending: resumes(), Inspections: []Inspection{{Name: "no-alarm", Look: judge.NoAlarm}}},
+			Procedure: replaceThird, Ending: resumes(), Inspections: []Inspection{judge.NewInspection("no-alarm", judge.NoAlarm)}},
 		{Name: "replace-second-failure-at-catch-up", Suites: and("learner"), Tier: PR, Start: oneSpare(),
 			Strikes: []Strike{at(after(sop.StepStart), fault.Kill(fault.Leader))}, Procedure: replaceThird, Ending: survives(sameAgain)},
 	}
