@@ -47,7 +47,7 @@ func TestMutantsAreToBeCaught(t *testing.T) {
 // Every safeguard that a mutant disables by name still exists.
 func TestMutantsForgetWhatThereIs(t *testing.T) {
 	var source strings.Builder
-	files, err := filepath.Glob("../../../sop/*.go")
+	files, err := filepath.Glob("../../../sop/internal/*/*.go")
 	require.NoError(t, err)
 	for _, name := range files {
 		if !strings.HasSuffix(name, "_test.go") {
@@ -56,7 +56,7 @@ func TestMutantsForgetWhatThereIs(t *testing.T) {
 			source.Write(b)
 		}
 	}
-	b, err := os.ReadFile("internal/hook/mutant.go")
+	b, err := os.ReadFile("../hook/mutant.go")
 	require.NoError(t, err)
 	named := regexp.MustCompile(`forget\(((?:"[^"]*"(?:, )?)+)\)`).FindAllStringSubmatch(string(b), -1)
 	require.Greater(t, len(named), 20)
