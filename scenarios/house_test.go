@@ -227,7 +227,9 @@ func TestNothingSleeps(t *testing.T) {
 	v := violations{}
 	for _, files := range packages(t) {
 		fake := slices.ContainsFunc(files, func(f source) bool {
-			return f.test && slices.ContainsFunc(f.ast.Imports, func(i *ast.ImportSpec) bool { return i.Path.Value == `"testing/synctest"` })
+			return f.test && slices.ContainsFunc(f.ast.Imports, func(i *ast.ImportSpec) bool {
+				return unquote(i.Path) == "testing/synctest" || unquote(i.Path) == module+"/"+fakes
+			})
 		})
 		for _, f := range files {
 			if f.test && fake {

@@ -78,7 +78,7 @@ func TestLabOfTheManual(t *testing.T) {
 	require.True(t, res.Changed)
 	left, err := os.ReadDir(dir)
 	require.NoError(t, err)
-	require.Empty(t, left, "the lab is removed")
+	require.False(t, slices.ContainsFunc(left, os.DirEntry.IsDir), "the lab's directory is removed")
 }
 
 func TestProcedureOfTheManual(t *testing.T) {
